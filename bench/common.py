@@ -1,5 +1,6 @@
 """What the benchmarks share: load, memory, CPU time, and how figures are written."""
 import datetime
+import math
 import os
 import pathlib
 import platform
@@ -9,10 +10,21 @@ import sys
 
 # h2load reads the request from its file for every call: from memory, or that is a tenth of its time.
 BODIES = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
+PANEL_WIDTH, PANEL_HEIGHT, PANELS_IN_ROW = 480, 260, 2
 
 
 def say(text):
     print(f"bench: {text}", file=sys.stderr, flush=True)
+
+
+def newest_peer():
+    """The newest etcd of upstream that is unpacked here. The caller has tests/ on its path."""
+    from harness.server import peer_binary, version_of
+    cache = pathlib.Path(__file__).resolve().parents[1] / ".cache/peers"
+    found = [*cache.glob("*/usr/bin/etcd"), *filter(None, [peer_binary()])]
+    if not found:
+        raise SystemExit("no etcd of upstream here: ./dev setup test fetches Debian's")
+    return str(max(found, key=version_of))
 
 
 def payload(folder, name, request):
@@ -58,3 +70,32 @@ def machine():
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     return (f"{cpu[1] if cpu else platform.machine()}, {os.cpu_count()} cores, Linux "
             f"{platform.release()}, {datetime.date.today()}")
+
+
+def panel(title, across, sizes, figures, version, log):
+    left, right, bottom = 70, PANEL_WIDTH - 100, PANEL_HEIGHT - 40
+    scale = math.log10 if log else float
+    heights = [scale(v) for line in figures.values() for v in line]
+    low = min(heights) - 0.5 if log else 0
+    xs = [left + i / (len(sizes) - 1) * (right - left) for i in range(len(sizes))]
+    out = [f'<path d="M{left} 26V{bottom}H{right + 30}" fill="none" stroke="#888"/>', f'<text x="4" y="18">{title}</text>',
+           f'<text x="{(left + right) // 2}" y="{bottom + 34}" text-anchor="middle">{across}</text>']
+    out += [f'<text x="{x:.0f}" y="{bottom + 18}" text-anchor="middle">{n:,}</text>' for x, n in zip(xs, sizes)]
+    for name, colour, text in (("ours", "#1f6feb", "stead"), ("peer", "#d1742f", f"etcd {version}")):
+        points = [(x, bottom * (1 - 0.8 * (scale(v) - low) / (max(heights) - low))) for x, v in zip(xs, figures[name])]
+        out.append(f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in points)}" fill="none" stroke="{colour}" stroke-width="2"/>')
+        out += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="3" fill="{colour}"/>'
+                f'<text x="{x:.0f}" y="{y - 7:.0f}" text-anchor="middle">{number(v, "").strip()}</text>'
+                for (x, y), v in zip(points, figures[name])]
+        out.append(f'<text x="{points[-1][0] + 12:.0f}" y="{points[-1][1] + 4:.0f}" fill="{colour}">{text}</text>')
+    return out
+
+
+def plot(panels, version, log=False):
+    """An SVG. Each panel is (title, what grows, its sizes, {"ours": a figure for each size, "peer": ...})."""
+    width, height = PANEL_WIDTH * min(len(panels), PANELS_IN_ROW), PANEL_HEIGHT * math.ceil(len(panels) / PANELS_IN_ROW)
+    out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" font-family="sans-serif" font-size="12">']
+    for i, one in enumerate(panels):
+        row, column = divmod(i, PANELS_IN_ROW)
+        out += [f'<g transform="translate({column * PANEL_WIDTH} {row * PANEL_HEIGHT})">', *panel(*one, version, log), "</g>"]
+    return "\n".join([*out, "</svg>"]) + "\n"
