@@ -23,7 +23,7 @@ foreach name, script : stead_demo
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,
     install_mode: 'rwxr-xr-x')
 endforeach
-executable('vault', vault_cli_sources, '../src/vault/core/zero_free.c', dependencies: dep_vault_cli, include_directories: inc,
+executable('vault', vault_cli_sources, '../src/vault/server/zero_free.c', dependencies: dep_vault_cli, include_directories: inc,
   install: true, install_dir: libexec)
 # rkt is static, so that it starts at once; rkt-full has what links libraries.
 static_link = get_option('b_sanitize') == 'none' ? ['-static'] : []

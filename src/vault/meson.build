@@ -12,6 +12,7 @@ subdir('identity')
 subdir('sys')
 subdir('engine')
 subdir('auth')
+subdir('server')
 
 cc_m = cc.find_library('m')
 lib_vault = static_library('vault', vault_sources, include_directories: inc,

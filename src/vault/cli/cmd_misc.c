@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "crypto/bind_now.h"
 #include "vault/cli/cli.h"
-#include "vault/core/server_main.h"
+#include "vault/server/server_main.h"
 
 static int cmd_server(struct cli *c, int argc, char **argv)
 {

@@ -1,6 +1,6 @@
 /*
  * engine: what a secret engine or an auth method is: a row with its routes. The table of all of
- * them is core/engines.c.
+ * them is server/engines.c.
  */
 #ifndef VAULT_CORE_ENGINE_H
 #define VAULT_CORE_ENGINE_H

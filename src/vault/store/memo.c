@@ -6,7 +6,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
-#include "vault/core/metrics.h"
+#include "vault/store/metrics.h"
 
 #define SHARDS          16 /* more than the threads that are likely to meet */
 #define SHARD_BYTES     (MEMO_BYTES_MAX / SHARDS)

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "vault/core/metrics.h"
+#include "vault/store/metrics.h"
 
 /* The whole path of a key of the view. */
 struct path {

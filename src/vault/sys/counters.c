@@ -1,7 +1,7 @@
 /* counters: how many tokens and entities there are, requests there were, versions ran here. */
 #include "base/clock.h"
-#include "vault/core/metrics.h"
 #include "vault/core/vault.h"
+#include "vault/store/metrics.h"
 #include "vault/sys/tables.h"
 #include "vault/sys/version.h"
 

@@ -1,5 +1,5 @@
 /* metrics: what was counted, as go-metrics' JSON and as the text Prometheus reads. */
-#include "vault/core/metrics.h"
+#include "vault/store/metrics.h"
 
 #include <dirent.h>
 #include <malloc.h>
@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "vault/core/inflight.h"
-#include "vault/core/conf.h"
+#include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
 #include "vault/sys/tables.h"
 #include "vault/token/lease.h"

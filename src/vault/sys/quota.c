@@ -7,8 +7,8 @@
 #include "base/map.h"
 #include "crypto/digest.h"
 #include "vault/audit/audit.h"
-#include "vault/core/metrics.h"
 #include "vault/core/vault.h"
+#include "vault/store/metrics.h"
 #include "vault/sys/limiter.h"
 
 #define STORED     "sys/quotas"       /* {"config": {...}, "rules": {name: {...}}} */

@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "vault/core/ident.h"
-#include "vault/core/metrics.h"
 #include "vault/core/vault.h"
+#include "vault/store/metrics.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"

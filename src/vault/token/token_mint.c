@@ -1,6 +1,6 @@
 /* token_mint: the moment a token comes to be: its id, its accessor, its place. */
 #include "vault/core/ident.h"
-#include "vault/core/metrics.h"
+#include "vault/store/metrics.h"
 #include "vault/token/lease.h"
 #include "vault/token/token_store.h"
 

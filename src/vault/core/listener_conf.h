@@ -1,0 +1,31 @@
+/*
+ * listener_conf: the settings of one listener, as server/conf_listener.c has read them.
+ */
+#ifndef VAULT_CORE_LISTENER_CONF_H
+#define VAULT_CORE_LISTENER_CONF_H
+
+#include "vault/core/request.h"
+
+struct listener_conf {
+    const char *host;
+    uint16_t port;
+    bool tls_disable, tls_require_client_cert, tls_no_client_certs, tls13_only, tls12_only;
+    char **ciphers; /* of TLS 1.2, by their registered names; NULL: the good ones */
+    const char *cert, *key, *client_ca;
+    int64_t body_max;
+    struct json_limits json;
+    bool metrics_anon;
+    /* Networks of proxies whose X-Forwarded-For is believed, an array; NULL: nobody's. */
+    const struct json *proxies;
+    /* Who may say in the PROXY protocol for whom it connects: everybody, or these networks (an
+     * array; NULL: nobody). Others are connected as themselves, or not at all. */
+    bool proxied_all, proxied_or_close;
+    const struct json *balancers;
+    int64_t forwarded_skip;   /* hops before the last that are proxies too */
+    bool proxied_or_refuse;   /* the header from elsewhere: 400 */
+    bool forwarded_or_refuse; /* no such header: 400 */
+    /* {"default" | "4xx" | "404": {name: value}}, sent with answers; NULL: none. */
+    const struct json *headers;
+};
+
+#endif

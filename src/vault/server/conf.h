@@ -1,0 +1,47 @@
+/*
+ * conf: the server's settings, from files in HCL or JSON. Pure but for reading the files.
+ */
+#ifndef VAULT_SERVER_CONF_H
+#define VAULT_SERVER_CONF_H
+
+#include "base/arena.h"
+#include "base/err.h"
+#include "vault/auth/lockout.h"
+#include "vault/core/listener_conf.h"
+#include "vault/server/log_file.h"
+#include "wire/json.h"
+
+#define CONF_LISTENERS_MAX 16
+#define CONF_FILE_MAX      (1024 * 1024)
+#define CONF_HEADERS_MAX   16 /* that a listener adds to answers */
+
+struct server_conf {
+    struct arena arena;       /* owns every string */
+    const char *storage_type; /* "file", "raft", "inmem" ... as named */
+    const char *storage_path; /* NULL: in memory */
+    struct listener_conf listeners[CONF_LISTENERS_MAX];
+    size_t nlisteners;
+    int64_t default_ttl_s, max_ttl_s;
+    bool ui, disable_mlock, raw_endpoint, introspection;
+    const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
+    struct log_file_conf log_file; /* its path NULL: none */
+    struct lockout_rules lockout[LOCKOUT_METHODS];
+    unsigned lockout_said[LOCKOUT_METHODS]; /* a bit for each key said of the method, not of all */
+    struct json *sanitized;                 /* for sys/config/state/sanitized */
+    struct json *warnings;                  /* array of texts for the log */
+    /* The first warning of what no new store is made with, since nothing would be as meant; NULL:
+     * none. A store that earlier versions made with it goes on. */
+    const char *unserved;
+};
+
+void server_conf_init(struct server_conf *c);
+void server_conf_deinit(struct server_conf *c);
+/* Adds a file, or every .hcl and .json file of a directory in the order of names. Later ones win;
+ * listeners gather. Errors name file, line and key. */
+int server_conf_read(struct server_conf *c, const char *path, struct err *e);
+/* The same from text; name is for errors. */
+int server_conf_parse(struct server_conf *c, const char *name, struct slice text, struct err *e);
+/* After all files: defaults, and what must be there. */
+int server_conf_check(struct server_conf *c, struct err *e);
+
+#endif

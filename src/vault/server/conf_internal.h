@@ -1,0 +1,37 @@
+/*
+ * conf_internal: what the files of conf share.
+ */
+#ifndef VAULT_SERVER_CONF_INTERNAL_H
+#define VAULT_SERVER_CONF_INTERNAL_H
+
+#include "vault/server/conf.h"
+
+enum conf_value {
+    V_STR,
+    V_BOOL,
+    V_SECONDS,
+    V_SIZE,
+    V_SKIP, /* read elsewhere, or of no interest */
+    V_WARN, /* upstream's, without effect here */
+};
+
+struct conf_key {
+    const char *name;
+    enum conf_value value;
+    size_t offset; /* in the target */
+};
+
+/* "FILE: line 3: KEY: expected ...": ERR_CONFIG. */
+int conf_bad(struct err *e, const char *file, const struct json *v, const char *expected);
+/* A warning with the place of v. */
+void conf_warn(struct server_conf *c, const char *file, const struct json *v, const char *what);
+/* The members of obj into target, as keys (a NULL name at the end) say; unknown ones are warned of.
+ */
+int conf_take_keys(struct server_conf *c, const char *file, const struct conf_key *keys,
+                   const struct json *obj, void *target, struct err *e);
+
+/* conf_listener.c: one listener more. kind: its type and settings. */
+int conf_take_listener(struct server_conf *c, const char *file, const struct json *kind,
+                       struct err *e);
+
+#endif

@@ -1,0 +1,344 @@
+#include "vault/server/front.h"
+
+#include <unistd.h>
+
+#include "vault/core/parse.h"
+#include "vault/core/place.h"
+#include "vault/core/stream.h"
+#include "vault/server/answer.h"
+#include "vault/server/listener.h"
+#include "vault/server/upload.h"
+#include "vault/sys/cors.h"
+#include "vault/sys/snapshot.h"
+
+#define CALLS_KEPT 256 /* with one small arena chunk each: what a busy moment uses again */
+/* Past these a request is long work: some milliseconds to parse, to hash for the audit devices and
+ * to encrypt. Hashing costs by the value, whatever its length. */
+#define LONG_BODY_BYTES  (256 * 1024)
+#define LONG_BODY_VALUES 1000
+
+struct call {
+    struct pool_job job;
+    struct front *front;
+    struct http_exchange *x; /* NULL: the peer is gone */
+    struct call *next_spare;
+    struct arena arena;
+    struct request rq;
+    struct http_request http;
+    struct peer peer;
+    struct slice body;
+    bool parsed;
+};
+
+struct front {
+    struct vault *vault;
+    struct pool *pool;
+    struct streams *streams;
+    struct call *spare;
+    size_t nspare, open;
+};
+
+struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop)
+{
+    struct front *f = xcalloc(1, sizeof *f);
+
+    f->vault = v;
+    f->pool = p;
+    f->streams = streams_new(loop);
+    return f;
+}
+
+void front_stop(struct front *f)
+{
+    streams_stop(f->streams);
+}
+
+static void call_free(struct call *c)
+{
+    arena_deinit(&c->arena);
+    free(c);
+}
+
+void front_free(struct front *f)
+{
+    struct call *next;
+
+    if (!f)
+        return;
+    assert(f->open == 0);
+    for (struct call *c = f->spare; c; c = next) {
+        next = c->next_spare;
+        call_free(c);
+    }
+    streams_free(f->streams);
+    free(f);
+}
+
+static struct call *call_take(struct front *f)
+{
+    struct call *c = f->spare;
+
+    f->open++;
+    if (c) {
+        f->spare = c->next_spare;
+        f->nspare--;
+        return c;
+    }
+    c = xcalloc(1, sizeof *c);
+    c->front = f;
+    arena_init(&c->arena, REQUEST_ARENA_BYTES);
+    arena_set_spare(&c->arena, REQUEST_SPARE_BYTES);
+    return c;
+}
+
+/* Nothing of a request stays in memory that waits for the next. */
+static void call_give(struct call *c)
+{
+    struct front *f = c->front;
+
+    f->open--;
+    if (c->rq.body_file > 0)
+        close(c->rq.body_file);
+    if (f->nspare >= CALLS_KEPT) {
+        call_free(c);
+        return;
+    }
+    arena_reset_wipe(&c->arena);
+    explicit_bzero(&c->rq, sizeof c->rq);
+    explicit_bzero(&c->http, sizeof c->http);
+    c->peer = (struct peer){0};
+    c->body = SLICE_EMPTY;
+    c->parsed = false;
+    c->x = NULL;
+    c->next_spare = f->spare;
+    f->spare = c;
+    f->nspare++;
+}
+
+static struct slice keep(struct arena *a, struct slice s)
+{
+    return s.n ? slice_of(arena_dup(a, s.p, s.n), s.n) : slice_str("");
+}
+
+/* "//v1/...", of an address that ends in a slash: upstream sends such clients on to the right
+ * place, and not all of them go. */
+static struct slice without_double_slash(struct slice path)
+{
+    while (path.n > 1 && path.p[0] == '/' && path.p[1] == '/')
+        path = slice_skip(path, 1);
+    return path;
+}
+
+/* The exchange's bytes end with the connection, which may be any moment. */
+static void keep_request(struct call *c, const struct http_exchange *x)
+{
+    const struct http_request *from = x->req;
+    struct http_request *to = &c->http;
+    struct arena *a = &c->arena;
+
+    *to = (struct http_request){
+        .method = keep(a, from->method),
+        .path = keep(a, without_double_slash(from->path)),
+        .query = keep(a, from->query),
+        .authority = keep(a, from->authority),
+        .body = keep(a, from->body),
+        .version = from->version,
+    };
+    for (size_t i = 0; i < from->nheaders; i++)
+        to->headers[to->nheaders++] =
+            (struct http_header){keep(a, from->headers[i].name), keep(a, from->headers[i].value)};
+    if (!x->peer)
+        return;
+    memcpy(c->peer.addr, x->peer->addr, sizeof x->peer->addr);
+    memcpy(c->peer.cert_serial, x->peer->cert_serial, sizeof x->peer->cert_serial);
+    c->peer.port = x->peer->port;
+    c->peer.listener = x->peer->listener;
+    c->peer.cert_der = keep(a, x->peer->cert_der);
+    c->peer.cert_chain = keep(a, x->peer->cert_chain);
+}
+
+static const struct listener_conf *listener_of(const struct front *f, size_t index)
+{
+    static const struct listener_conf none;
+
+    return f->vault->conf.listeners ? &f->vault->conf.listeners[index] : &none;
+}
+
+enum io_proxied front_proxied(void *ctx, const struct http_peer *from)
+{
+    return listener_proxied(listener_of(ctx, from->listener), from->addr);
+}
+
+/* The request without its data; REQ_FAILED: from somewhere it may not be from. */
+static int begin(struct call *c)
+{
+    c->rq.limits = listener_of(c->front, c->peer.listener)->json;
+    c->rq.arena = &c->arena;
+    c->rq.http = &c->http;
+    c->rq.peer = &c->peer;
+    return listener_client(listener_of(c->front, c->peer.listener), &c->rq, &c->peer);
+}
+
+/* Whether there is something to handle. */
+static bool parse(struct call *c)
+{
+    struct request *rq = &c->rq;
+
+    if (begin(c) < 0 || cors_answers(c->front->vault, rq))
+        return false;
+    rq->job = &c->job;
+    c->parsed = parse_request(rq) == 0;
+    if (!c->parsed)
+        cors_headers(c->front->vault, rq);
+    return c->parsed;
+}
+
+/* Whether it has come to its answer; else it goes on in another place. */
+static bool handle(struct call *c)
+{
+    struct request *rq = &c->rq;
+
+    if (!c->parsed) {
+        if (!parse(c))
+            return true;
+        if (rq->nvalues > LONG_BODY_VALUES && place_long(rq) < 0)
+            return false;
+    }
+    if (!vault_handle(c->front->vault, rq))
+        return false;
+    cors_headers(c->front->vault, rq);
+    return true;
+}
+
+static enum pool_next run(struct pool_job *j)
+{
+    struct call *c = container_of(j, struct call, job);
+    struct request *rq = &c->rq;
+
+    if (!handle(c)) {
+        memo_release(c->front->vault->memo, &rq->held);
+        return place_move(rq);
+    }
+    c->body = answer_body(rq);
+    if (arena_failed(&c->arena) && !rq->resp.errors) {
+        rq->resp = (struct response){.status = 500, .raw_type = "application/json"};
+        c->body = SLICE_LIT("{\"errors\":[\"the answer needs more memory than one may use\"]}\n");
+    }
+    memo_release(c->front->vault->memo, &rq->held);
+    return POOL_DONE;
+}
+
+static void on_abort(struct http_exchange *x)
+{
+    struct call *c = x->user;
+
+    c->x = NULL;
+}
+
+#define HEADERS_OWN 3 /* beside those a response may add */
+
+static void reply(struct call *c)
+{
+    const struct response *a = &c->rq.resp;
+    struct http_header h[HEADERS_OWN + ARRAY_LEN(a->headers) + CONF_HEADERS_MAX];
+    size_t n = 0;
+
+    h[n++] = (struct http_header){SLICE_LIT("Cache-Control"), SLICE_LIT("no-store")};
+    if (c->body.n || c->rq.stream)
+        h[n++] = (struct http_header){SLICE_LIT("Content-Type"),
+                                      slice_str(a->raw_type ? a->raw_type : "application/json")};
+    if (a->location)
+        h[n++] = (struct http_header){SLICE_LIT("Location"), slice_str(a->location)};
+    for (size_t i = 0; i < a->nheaders; i++)
+        h[n++] = a->headers[i];
+    n = listener_headers(listener_of(c->front, c->peer.listener), a->status, h, n, ARRAY_LEN(h));
+    bool streamed = c->rq.stream && !a->errors && !slice_eq_str(c->http.method, "HEAD");
+    if (streamed)
+        streams_add(c->front->streams, c->x, a->status, h, n, take_ptr(&c->rq.stream));
+    else
+        c->x->ops->reply(c->x, a->status, h, n, c->body);
+}
+
+static void done(struct pool_job *j)
+{
+    struct call *c = container_of(j, struct call, job);
+
+    if (c->x)
+        reply(c);
+    request_stream_drop(&c->rq);
+    call_give(c);
+}
+
+/* What is not below /v1/. */
+static void answer_elsewhere(struct front *f, struct http_exchange *x)
+{
+    struct http_header h[1 + CONF_HEADERS_MAX] = {
+        {SLICE_LIT("Content-Type"), SLICE_LIT("application/json")}};
+    struct slice body = SLICE_LIT("{\"errors\":[]}\n");
+    bool robots = slice_eq_str(x->req->path, "/robots.txt");
+    int status = robots ? 200 : 404;
+
+    if (robots) {
+        h[0].value = SLICE_LIT("text/plain");
+        body = SLICE_LIT("User-agent: *\nDisallow: /\n");
+    }
+    size_t n = listener_headers(listener_of(f, x->peer ? x->peer->listener : 0), status, h, 1,
+                                ARRAY_LEN(h));
+    x->ops->reply(x, status, h, n, body);
+}
+
+void front_http(void *ctx, struct http_exchange *x)
+{
+    struct front *f = ctx;
+
+    if (!slice_starts(without_double_slash(x->req->path), SLICE_LIT("/v1/"))) {
+        answer_elsewhere(f, x);
+        return;
+    }
+    struct call *c = call_take(f);
+    c->x = x;
+    x->user = c;
+    x->on_abort = on_abort;
+    keep_request(c, x);
+    if (x->req->sink)
+        c->rq.body_file = upload_file(x->req->sink);
+    c->job.run = run;
+    c->job.done = done;
+    c->job.lane = x->req->body.n > LONG_BODY_BYTES ? POOL_LONG : POOL_QUICK;
+    pool_submit(f->pool, &c->job);
+}
+
+/* As a handler's errors look. */
+static const struct http_refusal denied = {403, "{\"errors\":[\"permission denied\"]}"};
+static const struct http_refusal not_now = {503, "{\"errors\":[\"Vault is sealed, or busy\"]}"};
+static const struct http_refusal no_file = {
+    413, "{\"errors\":[\"larger than max_request_size, and there is no file to keep it in\"]}"};
+
+/* The store is asked on the loop's thread: it is a read, and such requests are rare. */
+struct http_sink *front_sinks(void *ctx, const struct http_request *head,
+                              const struct http_peer *peer, struct http_refusal *ret_no)
+{
+    struct front *f = ctx;
+    const struct http_exchange x = {.req = head, .peer = peer};
+
+    if (!slice_starts(head->path, SLICE_LIT("/v1/sys/storage/raft/snapshot")))
+        return NULL;
+    struct call *c = call_take(f);
+    keep_request(c, &x);
+    bool asks = begin(c) == 0 && parse_request(&c->rq) == 0 && c->rq.op == OP_UPDATE;
+    int r = asks ? vault_lets(f->vault, &c->rq) : REQ_FAILED;
+    memo_release(f->vault->memo, &c->rq.held);
+    call_give(c);
+    struct http_sink *s =
+        r == 0 ? upload_new(f->vault->conf.storage_path, SNAPSHOT_INFLATED_MAX) : NULL;
+    if (asks && !s)
+        *ret_no = r == 0 ? no_file : r == REQ_FAILED ? denied : not_now;
+    return s;
+}
+
+void front_turn(void *ctx)
+{
+    struct front *f = ctx;
+
+    pool_kick(f->pool);
+}

@@ -1,0 +1,67 @@
+/* Values of fields, as a login takes them from anybody, and X-Forwarded-For. */
+#include "vault/core/field.h"
+#include "vault/server/listener.h"
+#include "vault/token/cidr.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void convert(struct arena *a, struct json *sent)
+{
+    for (int t = F_STR; t <= F_ANY; t++) {
+        struct field_value v = {0};
+        const char *why = NULL;
+        if (field_convert(a, (enum field_type)t, sent, &v, &why) < 0)
+            assert(why || arena_failed(a));
+    }
+}
+
+static void read_texts(struct slice in, const char *text)
+{
+    int64_t n;
+    uint64_t ns;
+    bool b;
+
+    (void)field_seconds(in, &n);
+    (void)field_i64(in, &n);
+    (void)field_bool(in, &b);
+    (void)time_parse_rfc3339(in, &ns);
+    (void)cidr_valid(in);
+    (void)cidr_contains(in, "10.1.2.3");
+    (void)cidr_contains(SLICE_LIT("2001:db8::/32"), text);
+}
+
+static void pass_on(struct arena *a, struct slice in, int64_t skip)
+{
+    struct http_request http = {.nheaders = 1};
+    struct json *proxies;
+
+    http.headers[0] = (struct http_header){SLICE_LIT("x-forwarded-for"), in};
+    if (json_parse(a, SLICE_LIT("[\"10.0.0.0/8\"]"), &proxies, NULL) < 0)
+        return;
+    struct listener_conf l = {.proxies = proxies,
+                              .forwarded_skip = skip,
+                              .proxied_or_refuse = true,
+                              .forwarded_or_refuse = true};
+    struct request rq = {.arena = a, .http = &http};
+    struct peer peer = {.addr = "10.0.0.1"};
+    if (listener_client(&l, &rq, &peer) == 0)
+        assert(strlen(peer.addr) < sizeof peer.addr);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct slice in = slice_of(data, size);
+    struct json *sent;
+    struct arena a;
+
+    arena_init(&a, 16 << 20);
+    const char *text = arena_dup(&a, in.p, in.n);
+    if (text)
+        read_texts(in, text);
+    convert(&a, json_str(&a, in));
+    if (json_parse(&a, in, &sent, NULL) == 0)
+        convert(&a, sent);
+    pass_on(&a, in, (int64_t)(size % 4));
+    arena_deinit(&a);
+    return 0;
+}

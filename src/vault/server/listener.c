@@ -1,0 +1,130 @@
+#include "vault/server/listener.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#include "vault/token/cidr.h"
+
+/*
+ * X-Forwarded-For: each proxy appends whom it got the request from.
+ */
+
+/* The number of hops in all such headers together; *ret is the one at index, if there is. */
+static size_t hops(const struct http_request *http, size_t index, struct slice *ret)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < http->nheaders; i++) {
+        if (!http_token_is(http->headers[i].name, "x-forwarded-for"))
+            continue;
+        struct slice rest = http->headers[i].value;
+        for (bool more = true; more; n++) {
+            const uint8_t *comma = rest.n ? memchr(rest.p, ',', rest.n) : NULL;
+            size_t len = comma ? (size_t)(comma - rest.p) : rest.n;
+            if (n == index)
+                *ret = slice_trim(slice_of(rest.p, len), " \t");
+            more = comma;
+            rest = slice_skip(rest, comma ? len + 1 : len);
+        }
+    }
+    return n;
+}
+
+/* "10.1.2.3", "2001:db8::1"; some proxies add a port: "10.1.2.3:80", "[2001:db8::1]:80". */
+static bool take_address(struct slice hop, char *to, size_t size)
+{
+    uint8_t bytes[16];
+    char text[64];
+
+    if (!hop.n || hop.n >= sizeof text || memchr(hop.p, 0, hop.n))
+        return false;
+    memcpy(text, hop.p, hop.n);
+    text[hop.n] = 0;
+    bool bracket = text[0] == '[';
+    char *colon = strchr(text, ':');
+    char *end = bracket ? strchr(text, ']') : colon && !strchr(colon + 1, ':') ? colon : NULL;
+    if (end)
+        *end = 0;
+    const char *addr = text + bracket;
+    if (bracket && !end)
+        return false;
+    if (inet_pton(AF_INET, addr, bytes) != 1 && inet_pton(AF_INET6, addr, bytes) != 1)
+        return false;
+    snprintf(to, size, "%s", addr);
+    return true;
+}
+
+static bool is_in(const struct json *nets, const char *addr)
+{
+    json_each (net, nets)
+        if (cidr_contains(net->text, addr))
+            return true;
+    return false;
+}
+
+enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr)
+{
+    if (l->proxied_all || is_in(l->balancers, addr))
+        return IO_PROXIED;
+    return l->proxied_or_close ? IO_REFUSED : IO_DIRECT;
+}
+
+int listener_client(const struct listener_conf *l, struct request *rq, struct peer *peer)
+{
+    struct slice hop = SLICE_EMPTY;
+
+    if (!l->proxies)
+        return 0;
+    size_t n = hops(rq->http, SIZE_MAX, &hop);
+    if (!n)
+        return l->forwarded_or_refuse
+                   ? req_fail(rq, 400,
+                              "missing x-forwarded-for header and configured to reject when not "
+                              "present")
+                   : 0;
+    if (!is_in(l->proxies, peer->addr))
+        return l->proxied_or_refuse
+                   ? req_fail(rq, 400,
+                              "client address not authorized for x-forwarded-for and configured to "
+                              "reject connection")
+                   : 0;
+    if ((uint64_t)l->forwarded_skip >= n)
+        return req_fail(rq, 400,
+                        "malformed x-forwarded-for configuration or request, hops to skip "
+                        "(%" PRId64 ") would skip before earliest chain link (chain length %zu)",
+                        l->forwarded_skip, n);
+    hops(rq->http, n - 1 - (size_t)l->forwarded_skip, &hop);
+    if (!take_address(hop, peer->addr, sizeof peer->addr))
+        return req_fail(rq, 400, "malformed x-forwarded-for header: expected addresses");
+    return 0;
+}
+
+/*
+ * Headers of answers.
+ */
+
+static bool has(const struct http_header *h, size_t n, struct slice name)
+{
+    for (size_t i = 0; i < n; i++)
+        if (h[i].name.n == name.n &&
+            !strncasecmp((const char *)h[i].name.p, (const char *)name.p, name.n))
+            return true;
+    return false;
+}
+
+size_t listener_headers(const struct listener_conf *l, int status, struct http_header *h, size_t n,
+                        size_t max)
+{
+    char exact[16], group[16];
+    const char *const levels[] = {exact, group, "default"}; /* the closest first */
+
+    if (!l->headers)
+        return n;
+    snprintf(exact, sizeof exact, "%d", status);
+    snprintf(group, sizeof group, "%dxx", status / 100);
+    for (size_t i = 0; i < ARRAY_LEN(levels); i++)
+        json_each (f, json_get(l->headers, levels[i]))
+            if (n < max && !has(h, n, f->key))
+                h[n++] = (struct http_header){f->key, f->text};
+    return n;
+}

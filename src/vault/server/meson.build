@@ -1,0 +1,8 @@
+vault_sources += files('answer.c', 'conf.c', 'conf_listener.c', 'dev.c', 'engines.c', 'front.c', 'listener.c',
+  'log_file.c', 'server_main.c', 'upload.c', 'vault.c', 'way.c')
+foreach name : ['answer', 'bounds', 'clear', 'conf', 'judge', 'listener', 'log_file', 'way']
+  vault_tests += [[name, files('test_' + name + '.c')]]
+endforeach
+foreach name : ['answers', 'conf', 'field', 'given']
+  vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
+endforeach

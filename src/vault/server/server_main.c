@@ -1,0 +1,549 @@
+/* vault server: reads its settings, opens the store, listens, and runs until it is told to end. */
+#include <fcntl.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/map_fault.h"
+#include "base/notify.h"
+#include "base/opt.h"
+#include "crypto/locked.h"
+#include "io/server.h"
+#include "io/tls.h"
+#include "vault/audit/audit.h"
+#include "vault/core/field.h"
+#include "vault/core/outside.h"
+#include "vault/seal/seal.h"
+#include "vault/server/conf.h"
+#include "vault/server/dev.h"
+#include "vault/server/front.h"
+#include "vault/server/server_main.h"
+#include "vault/sys/snapshot.h"
+
+#define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
+#define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
+#define TICK_MS       60000        /* periodic work of mounts */
+#define LOG_TICK_MS   5000         /* a log_file may grow so long past its bound */
+#define WORKERS       128       /* as many writes can gather in one commit; started when needed */
+#define MALLOC_ARENAS 4         /* more cost memory and win nothing on few processors */
+#define TRIM_BYTES    (1 << 20) /* free memory kept at the heap's end */
+
+struct flags {
+    char **config;
+    bool dev, dev_no_store_token, dev_kv_v1, help;
+    char *dev_root_token_id, *dev_listen_address, *log_level, *log_format, *restore;
+};
+
+#define F(field) struct flags, field
+static const struct opt rows[] = {
+    OPT_LIST("config", F(config),
+             .help = "Settings: a file or a directory of .hcl and .json files"),
+    OPT_BOOL("dev", F(dev),
+             .help = "In memory, unsealed, for trying things out; never in production"),
+    OPT_STR("dev-root-token-id", F(dev_root_token_id), .help = "Root token of -dev"),
+    OPT_STR("dev-listen-address", F(dev_listen_address), .def = "127.0.0.1:8200",
+            .help = "Where -dev listens"),
+    OPT_BOOL("dev-no-store-token", F(dev_no_store_token),
+             .help = "Do not write the token of -dev to ~/.vault-token"),
+    OPT_BOOL("dev-kv-v1", F(dev_kv_v1), .help = "kv version 1 at secret/ of -dev"),
+    OPT_STR("log-level", F(log_level), .help = "trace, debug, info, warn or error"),
+    OPT_STR("restore", F(restore), .arg = "FILE",
+            .help = "Put a snapshot (- for stdin) in the place of all that is stored, and end"),
+    OPT_STR("log-format", F(log_format), .help = "standard or json"),
+    OPT_IGNORED("exit-on-core-shutdown", .arg = "", .help = "Accepted; has no effect"),
+    OPT_IGNORED("recovery", .arg = "", .help = "Accepted; has no effect"),
+    OPT_IGNORED("experiment", .help = "Accepted; has no effect"),
+    OPT_END};
+
+struct served {
+    struct tls_context *tls; /* NULL: cleartext */
+    uint16_t port;
+};
+
+struct daemon {
+    struct flags flags;
+    struct server_conf conf;
+    uv_loop_t loop;
+    struct pool *pool;
+    struct store *store;
+    struct vault *vault;
+    struct front *front;
+    struct io_server *io;
+    struct served served[CONF_LISTENERS_MAX];
+    uv_signal_t signals[3];
+    uv_timer_t tick, log_tick;
+    struct log_file *log_file; /* NULL: none */
+    struct pool_job tick_job;
+    bool ticking, ending;
+};
+
+/*
+ * While it runs.
+ */
+
+static enum pool_next tick_run(struct pool_job *j)
+{
+    struct daemon *d = container_of(j, struct daemon, tick_job);
+
+    vault_tick(d->vault);
+    return POOL_DONE;
+}
+
+static void tick_done(struct pool_job *j)
+{
+    struct daemon *d = container_of(j, struct daemon, tick_job);
+
+    d->ticking = false;
+}
+
+static void on_tick(uv_timer_t *t)
+{
+    struct daemon *d = t->data;
+
+    if (d->ticking || d->ending)
+        return;
+    d->ticking = true;
+    d->tick_job = (struct pool_job){.run = tick_run, .done = tick_done, .lane = POOL_LONG};
+    pool_submit(d->pool, &d->tick_job);
+    pool_kick(d->pool);
+}
+
+static void on_log_tick(uv_timer_t *t)
+{
+    struct daemon *d = t->data;
+
+    log_file_turn(d->log_file, clock_wall_ns(&clock_system));
+}
+
+static void reload(struct daemon *d)
+{
+    struct err e = {0};
+
+    for (size_t i = 0; i < d->conf.nlisteners; i++)
+        if (d->served[i].tls && tls_context_reload(d->served[i].tls, &e) < 0)
+            log_error("core", "certificates not reloaded, the old ones stay",
+                      LOG_STR("error", e.msg));
+    audit_reopen(d->vault->audit);
+    log_file_reopen(d->log_file);
+    log_info("core", "reloaded certificates, opened audit and log files again");
+}
+
+static void on_pool_closed(void *ctx)
+{
+}
+
+static void on_io_stopped(void *ctx)
+{
+    struct daemon *d = ctx;
+
+    outside_end(d->vault->outside);
+    pool_stop(d->pool, on_pool_closed, d);
+    for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
+        uv_close((uv_handle_t *)&d->signals[i], NULL);
+    uv_close((uv_handle_t *)&d->tick, NULL);
+    uv_close((uv_handle_t *)&d->log_tick, NULL);
+}
+
+static void on_signal(uv_signal_t *s, int number)
+{
+    struct daemon *d = s->data;
+
+    if (number == SIGHUP) {
+        reload(d);
+        return;
+    }
+    if (d->ending)
+        return;
+    d->ending = true;
+    notify_tell(NOTIFY_STOPPING);
+    fputs("==> Vault shutdown triggered\n", stderr);
+    notify_tell(NOTIFY_STOPPING);
+    front_stop(d->front);
+    io_server_stop(d->io, STOP_GRACE_MS, on_io_stopped, d);
+}
+
+/*
+ * Start.
+ */
+
+static int read_settings(struct daemon *d, struct err *e)
+{
+    int r = 0;
+
+    if (d->flags.dev) {
+        cleanup_free char *text = xasprintf("storage \"inmem\" {}\ndisable_mlock = true\n"
+                                            "listener \"tcp\" { address = \"%s\" tls_disable = "
+                                            "true }\nraw_storage_endpoint = true\n",
+                                            d->flags.dev_listen_address);
+        r = server_conf_parse(&d->conf, "-dev", slice_str(text), e);
+    } else if (!d->flags.config) {
+        return err_set(e, ERR_USAGE, "say where the settings are with -config=PATH, or use -dev");
+    }
+    for (char **path = d->flags.config; r == 0 && path && *path; path++)
+        r = server_conf_read(&d->conf, *path, e);
+    return r == 0 ? server_conf_check(&d->conf, e) : r;
+}
+
+static int set_up_log(struct daemon *d, struct err *e)
+{
+    const char *name = d->flags.log_level ? d->flags.log_level : d->conf.log_level;
+    const char *format = d->flags.log_format ? d->flags.log_format : d->conf.log_format;
+    enum log_level level = LOG_INFO;
+
+    if (name && !strcmp(name, "trace"))
+        level = LOG_DEBUG;
+    else if (name && log_level_parse(name, &level) < 0)
+        return err_set(e, ERR_CONFIG, "log_level '%s': expected trace, debug, info, warn or error",
+                       name);
+    log_setup(level, format && !strcmp(format, "json") ? LOG_JSON : LOG_KV, STDERR_FILENO);
+    if (d->conf.log_file.path &&
+        log_file_open(&d->conf.log_file, clock_wall_ns(&clock_system), &d->log_file, e) < 0)
+        return ERR_CONFIG;
+    json_each (w, d->conf.warnings)
+        log_warn("config", (const char *)w->text.p);
+    return 0;
+}
+
+static void protect(struct daemon *d)
+{
+    int r = locked_process(!d->conf.disable_mlock);
+
+    if (r < 0)
+        log_warn(
+            "core",
+            "memory beyond the keys may be swapped: allow locking (CAP_IPC_LOCK, or an unlimited "
+            "RLIMIT_MEMLOCK), or set disable_mlock = true where swap is off or encrypted",
+            LOG_STR("error", strerror(-r)));
+    if (!locked_works())
+        log_warn("core", "keys could not be locked into memory: raise RLIMIT_MEMLOCK");
+}
+
+static void raise_files(void)
+{
+    struct rlimit l;
+
+    if (getrlimit(RLIMIT_NOFILE, &l) == 0) {
+        l.rlim_cur = l.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &l);
+    }
+}
+
+static bool lockout_disabled(void)
+{
+    bool said = false;
+
+    return field_bool(slice_str(getenv("VAULT_DISABLE_USER_LOCKOUT")), &said) == 0 && said;
+}
+
+static int open_vault(struct daemon *d, struct err *e)
+{
+    struct store_conf sc = {.dir = d->conf.storage_path,
+                            .volatile_ = !d->conf.storage_path,
+                            .on_wait = pool_wait,
+                            .wait_ctx = d->pool};
+    struct vault_conf vc = {
+        .default_ttl_s = d->conf.default_ttl_s,
+        .max_ttl_s = d->conf.max_ttl_s,
+        .storage_type = d->conf.storage_type,
+        .cluster_name = d->conf.cluster_name,
+        .api_addr = d->conf.api_addr,
+        .storage_path = d->conf.storage_path,
+        .raw_endpoint = d->conf.raw_endpoint,
+        .ui = d->conf.ui,
+        .introspection = d->conf.introspection,
+        .no_lockout = lockout_disabled(),
+        .sanitized = d->conf.sanitized,
+        .listeners = d->conf.listeners,
+        .lockout = d->conf.lockout,
+        .on_wait = pool_wait,
+        .wait_ctx = d->pool,
+    };
+    int r = store_open(&sc, &d->store, e);
+
+    if (r < 0)
+        return r;
+    log_info("storage",
+             sc.dir ? "kept in the embedded engine (LMDB)"
+                    : "kept in the embedded engine, in memory: gone when the server ends",
+             LOG_STR("asked_for", d->conf.storage_type), LOG_STR("path", sc.dir ? sc.dir : ""));
+    return vault_new(&vc, d->store, &clock_system, &d->vault, e);
+}
+
+static int is_initialized(struct request *rq, void *ctx)
+{
+    *(int *)ctx = seal_initialized(rq);
+    return MIN(*(int *)ctx, 0);
+}
+
+static int check_served(struct daemon *d, struct err *e)
+{
+    int initialized = 0;
+    int r = d->conf.unserved ? vault_internal(d->vault, is_initialized, &initialized) : 0;
+
+    if (r < 0)
+        return err_set(e, r, "look whether the store was initialized");
+    return d->conf.unserved && !initialized ? err_set(e, ERR_CONFIG, "%s", d->conf.unserved) : 0;
+}
+
+static int make_tls(const struct listener_conf *l, struct tls_context **ret, struct err *e)
+{
+    struct tls_files f = {.cert = l->cert,
+                          .key = l->key,
+                          .trusted_ca = l->client_ca,
+                          .client_cert_required = l->tls_require_client_cert,
+                          .client_cert_asked =
+                              !l->tls_require_client_cert && !l->tls_no_client_certs,
+                          .no_client_certs = l->tls_no_client_certs,
+                          .tls13_only = l->tls13_only,
+                          .tls12_only = l->tls12_only,
+                          .ciphers = l->ciphers};
+
+    return l->tls_disable ? 0 : tls_server_context(&f, ret, e);
+}
+
+static int listen_all(struct daemon *d, struct err *e)
+{
+    struct io_server_conf ic = {.loop = &d->loop,
+                                .http = front_http,
+                                .sinks = front_sinks,
+                                .proxied = front_proxied,
+                                .http_ctx = d->front,
+                                .on_turn = front_turn,
+                                .wipe = true,
+                                .bodies_max = BODIES_MAX,
+                                .turn_ctx = d->front};
+    int r = 0;
+
+    for (size_t i = 0; i < d->conf.nlisteners; i++)
+        if (d->conf.listeners[i].body_max > (int64_t)ic.body_max)
+            ic.body_max = (size_t)d->conf.listeners[i].body_max;
+    ic.body_max = MIN(ic.body_max, (size_t)STORE_VALUE_MAX - 1024 * 1024);
+    r = io_server_new(&ic, &d->io, e);
+    for (size_t i = 0; r == 0 && i < d->conf.nlisteners; i++) {
+        const struct listener_conf *l = &d->conf.listeners[i];
+        r = make_tls(l, &d->served[i].tls, e);
+        if (r == 0)
+            r = io_server_listen(d->io, l->host, l->port, d->served[i].tls, &d->served[i].port, e);
+    }
+    return r;
+}
+
+static void print_settings(struct daemon *d)
+{
+    printf("==> Vault server configuration:\n\n");
+    printf("%20s: %s\n", "Api Address", d->conf.api_addr ? d->conf.api_addr : "none");
+    for (size_t i = 0; i < d->conf.nlisteners; i++)
+        printf("%18s %zu: tcp (addr: \"%s:%u\", tls: \"%s\")\n", "Listener", i + 1,
+               d->conf.listeners[i].host, d->served[i].port,
+               d->served[i].tls ? "enabled" : "disabled");
+    printf("%20s: %s\n", "Mlock",
+           d->conf.disable_mlock ? "supported: true, enabled: false"
+                                 : "supported: true, enabled: true");
+    printf("%20s: %s\n", "Storage", d->conf.storage_type);
+    printf("%20s: Vault v" VAULT_VERSION " (stead " STEAD_VERSION ")\n\n", "Version");
+    printf("==> Vault server started! Log data will stream in below:\n\n");
+    fflush(stdout);
+}
+
+static void store_token(const char *token)
+{
+    const char *home = getenv("HOME");
+
+    if (!home)
+        return;
+    cleanup_free char *path = xasprintf("%s/.vault-token", home);
+    cleanup_close int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0 || write(fd, token, strlen(token)) < 0)
+        log_warn("core", "could not write the token helper's file", LOG_STR("path", path));
+}
+
+static int start_dev(struct daemon *d, struct err *e)
+{
+    struct dev_conf dc = {d->flags.dev_root_token_id, d->flags.dev_kv_v1};
+    cleanup_free char *key = NULL, *token = NULL;
+    int r = dev_start(d->vault, &dc, &key, &token, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "start -dev");
+    printf("WARNING! dev mode is enabled! In this mode, Vault runs entirely in-memory\n"
+           "and starts unsealed with a single unseal key. The root token is already\n"
+           "authenticated to the CLI, so you can immediately begin using Vault.\n\n"
+           "You may need to set the following environment variables:\n\n"
+           "    $ export VAULT_ADDR='http://%s:%u'\n\n"
+           "The unseal key and root token are displayed below in case you want to\n"
+           "seal/unseal the Vault or re-authenticate.\n\n"
+           "Unseal Key: %s\nRoot Token: %s\n\n"
+           "Development mode should NOT be used in production installations!\n\n",
+           d->conf.listeners[0].host, d->served[0].port, key, token);
+    fflush(stdout);
+    if (!d->flags.dev_no_store_token)
+        store_token(token);
+    explicit_bzero(key, strlen(key));
+    return 0;
+}
+
+static int write_pid(const struct daemon *d, struct err *e)
+{
+    if (!d->conf.pid_file)
+        return 0;
+    FILE *f = fopen(d->conf.pid_file, "we");
+    if (!f)
+        return err_set(e, -errno, "write pid_file '%s'", d->conf.pid_file);
+    fprintf(f, "%d\n", (int)getpid());
+    return fclose(f) == 0 ? 0 : err_set(e, -errno, "write pid_file '%s'", d->conf.pid_file);
+}
+
+static void catch_signals(struct daemon *d)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+        uv_signal_init(&d->loop, &d->signals[i]);
+        d->signals[i].data = d;
+        uv_signal_start(&d->signals[i], on_signal, numbers[i]);
+    }
+    uv_timer_init(&d->loop, &d->tick);
+    d->tick.data = d;
+    uv_timer_start(&d->tick, on_tick, TICK_MS, TICK_MS);
+    uv_timer_init(&d->loop, &d->log_tick);
+    d->log_tick.data = d;
+    if (d->log_file)
+        uv_timer_start(&d->log_tick, on_log_tick, LOG_TICK_MS, LOG_TICK_MS);
+    signal(SIGPIPE, SIG_IGN);
+}
+
+static int start(struct daemon *d, struct err *e)
+{
+    int r = read_settings(d, e);
+
+    if (r == 0)
+        r = set_up_log(d, e);
+    if (r < 0)
+        return r;
+    protect(d);
+    raise_files();
+    uv_loop_init(&d->loop);
+    r = pool_new(&d->loop, WORKERS, 0, &d->pool);
+    if (r < 0)
+        return err_set(e, r, "start worker threads");
+    r = open_vault(d, e);
+    if (r == 0)
+        r = check_served(d, e);
+    if (r < 0)
+        return r;
+    d->front = front_new(d->vault, d->pool, &d->loop);
+    r = listen_all(d, e);
+    if (r == 0)
+        r = write_pid(d, e);
+    if (r < 0)
+        return r;
+    catch_signals(d);
+    print_settings(d);
+    r = d->flags.dev ? start_dev(d, e) : 0;
+    if (r == 0)
+        notify_tell(NOTIFY_READY); /* sealed or not: people unseal it through the port */
+    return r;
+}
+
+static void finish(struct daemon *d)
+{
+    io_server_free(d->io);
+    front_free(d->front);
+    pool_free(d->pool);
+    vault_free(d->vault);
+    store_close(d->store);
+    for (size_t i = 0; i < d->conf.nlisteners; i++)
+        tls_context_free(d->served[i].tls);
+    if (d->conf.pid_file)
+        unlink(d->conf.pid_file);
+    uv_loop_close(&d->loop);
+    log_file_close(d->log_file);
+    server_conf_deinit(&d->conf);
+}
+
+/* Instead of serving: of any size, and without anybody's leave but that of the files. */
+static int restore(struct daemon *d, struct err *e)
+{
+    struct store_conf sc = {0};
+    uint64_t n;
+    int r = read_settings(d, e);
+
+    if (r == 0)
+        r = set_up_log(d, e);
+    if (r == 0 && !d->conf.storage_path)
+        r = err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");
+    sc.dir = d->conf.storage_path;
+    if (r == 0)
+        r = store_open(&sc, &d->store, e);
+    if (r == 0)
+        r = snapshot_restore_file(d->store, sc.dir, d->flags.restore, &n, e);
+    if (r == 0)
+        printf("Restored %" PRIu64
+               " records. Start the server without -restore, and unseal it with "
+               "the keys of the snapshot.\n",
+               n);
+    store_close(d->store);
+    server_conf_deinit(&d->conf);
+    return r;
+}
+
+static int parse_flags(struct daemon *d, struct opt_set *opts, int argc, char **argv, struct err *e)
+{
+    cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
+    int nwords;
+
+    opt_init(opts, rows, &d->flags, NULL);
+    int r = opt_parse_args(opts, argc, argv, false, words, &nwords, &d->flags.help, e);
+    if (r == 0 && nwords && !d->flags.help)
+        r = err_set(e, ERR_USAGE, "unexpected argument '%s': vault server takes flags only",
+                    words[0]);
+    if (!d->flags.log_level && getenv("VAULT_LOG_LEVEL"))
+        d->flags.log_level = xstrdup(getenv("VAULT_LOG_LEVEL"));
+    if (!d->flags.dev_root_token_id && getenv("VAULT_DEV_ROOT_TOKEN_ID"))
+        d->flags.dev_root_token_id = xstrdup(getenv("VAULT_DEV_ROOT_TOKEN_ID"));
+    return r;
+}
+
+static void print_help(void)
+{
+    puts("Usage: vault server [options]\n\n"
+         "  Starts a server that answers requests. With a configuration file:\n\n"
+         "      $ vault server -config=/etc/vault/config.hcl\n\n"
+         "  For trying things out, in memory and unsealed:\n\n"
+         "      $ vault server -dev\n\nOptions:");
+    opt_print_help(rows, stdout);
+}
+
+int vault_server_main(int argc, char **argv)
+{
+    static struct daemon d; /* large, and there is one */
+    struct opt_set opts;
+    struct err e = {0};
+
+    mallopt(M_ARENA_MAX, MALLOC_ARENAS);
+    mallopt(M_TRIM_THRESHOLD, TRIM_BYTES);
+    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
+    map_fault_install();
+    server_conf_init(&d.conf);
+    int r = parse_flags(&d, &opts, argc, argv, &e);
+    if (r == 0 && d.flags.help) {
+        print_help();
+        opt_free(&opts);
+        return 0;
+    }
+    bool serves = !d.flags.restore;
+    if (r == 0)
+        r = serves ? start(&d, &e) : restore(&d, &e);
+    if (r < 0) {
+        fprintf(stderr, "vault server: %s\n", e.msg);
+        return 1;
+    }
+    if (!serves)
+        return 0;
+    uv_run(&d.loop, UV_RUN_DEFAULT);
+    finish(&d);
+    opt_free(&opts);
+    return 0;
+}

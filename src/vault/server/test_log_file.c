@@ -1,0 +1,170 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <dirent.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "vault/server/log_file.h"
+
+static char dir[64];
+
+static int setup(void **state)
+{
+    snprintf(dir, sizeof dir, "/tmp/test_log_file_XXXXXX");
+    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
+    return mkdtemp(dir) ? 0 : -1;
+}
+
+/* How many files there are; one that is not asked for by name is removed with remove. */
+static int count(bool remove)
+{
+    DIR *d = opendir(dir);
+    int n = 0;
+
+    for (struct dirent *i = readdir(d); i; i = readdir(d)) {
+        cleanup_free char *path = xasprintf("%s/%s", dir, i->d_name);
+        if (i->d_name[0] == '.')
+            continue;
+        n++;
+        if (remove)
+            unlink(path);
+    }
+    closedir(d);
+    return n;
+}
+
+static int teardown(void **state)
+{
+    count(true);
+    return rmdir(dir);
+}
+
+static off_t size_of(const char *name)
+{
+    cleanup_free char *path = xasprintf("%s/%s", dir, name);
+    struct stat st;
+
+    return stat(path, &st) == 0 ? st.st_size : -1;
+}
+
+static struct log_file *open_at(const char *name, int64_t bytes, int64_t files)
+{
+    cleanup_free char *path = xasprintf("%s/%s", dir, name);
+    struct log_file_conf c = {path, bytes, 60, files};
+    struct log_file *f;
+    struct err e;
+
+    assert_int_equal(log_file_open(&c, NS_PER_S, &f, &e), 0);
+    return f;
+}
+
+static void lines_go_to_the_file_until_it_is_closed(void **state)
+{
+    static const char *const names[][2] = {
+        {"", "vault.log"}, {"a", "a.log"}, {"b.txt", "b.txt"}, {NULL, NULL}};
+
+    for (size_t i = 0; names[i][1]; i++) {
+        struct log_file *f = open_at(names[i][0], 0, 0);
+        log_info("test", "a line");
+        off_t n = size_of(names[i][1]);
+        assert_true(n > 0);
+        log_file_close(f);
+        log_info("test", "another");
+        assert_int_equal(size_of(names[i][1]), n);
+    }
+    struct log_file_conf c = {"/nowhere/at/all", 0, 1, 0};
+    struct log_file *f;
+    struct err e;
+    assert_int_equal(log_file_open(&c, 0, &f, &e), -ENOENT);
+    assert_non_null(strstr(e.msg, "open log_file '/nowhere/at/all.log'"));
+}
+
+static void a_file_that_is_full_or_old_is_put_away(void **state)
+{
+    struct log_file *f = open_at("v.log", 100, 0);
+
+    log_file_turn(f, 100 * NS_PER_S); /* old, but there is nothing in it */
+    assert_int_equal(count(false), 1);
+    log_info("test", "a");
+    log_file_turn(f, 2 * NS_PER_S);
+    assert_int_equal(count(false), 1);
+    log_info("test", "a line that makes more than a hundred bytes, together with the other one");
+    log_file_turn(f, 3 * NS_PER_S);
+    assert_int_equal(size_of("v.log"), 0);
+    assert_true(size_of("v-3000000000.log") > 100);
+    log_info("test", "b");
+    log_file_turn(f, 63 * NS_PER_S);
+    assert_int_equal(count(false), 2);
+    log_file_turn(f, 64 * NS_PER_S);
+    assert_true(size_of("v-64000000000.log") > 0);
+    log_file_close(f);
+}
+
+static void the_newest_old_files_are_kept(void **state)
+{
+    struct log_file *f = open_at("v.log", 1, 2);
+
+    for (uint64_t s = 8; s < 13; s++) {
+        log_info("test", "a line");
+        log_file_turn(f, s * NS_PER_S);
+    }
+    assert_int_equal(count(false), 3);
+    assert_true(size_of("v-11000000000.log") > 0 && size_of("v-12000000000.log") > 0);
+    log_file_close(f);
+    f = open_at("v.log", 1, -1);
+    log_info("test", "a line");
+    log_file_turn(f, 13 * NS_PER_S);
+    assert_int_equal(count(false), 1);
+    log_file_close(f);
+}
+
+static void a_file_that_cannot_be_put_away_is_left_for_an_hour(void **state)
+{
+    struct log_file *f = open_at("v.log", 1, 0);
+    cleanup_free char *in_its_way = xasprintf("%s/v-2000000000.log", dir);
+
+    assert_int_equal(mkdir(in_its_way, 0700), 0);
+    log_info("test", "a line");
+    log_file_turn(f, 2 * NS_PER_S);
+    log_file_turn(f, 3601 * NS_PER_S);
+    assert_int_equal(rmdir(in_its_way), 0);
+    assert_int_equal(count(false), 1);
+    log_file_turn(f, 3602 * NS_PER_S);
+    assert_int_equal(count(false), 2);
+    log_file_close(f);
+}
+
+static void somebody_else_may_move_the_file(void **state)
+{
+    struct log_file *f = open_at("v.log", 0, 0);
+    cleanup_free char *from = xasprintf("%s/v.log", dir), *to = xasprintf("%s/v.log.1", dir);
+
+    assert_int_equal(rename(from, to), 0);
+    log_info("test", "a line");
+    assert_int_equal(size_of("v.log"), -1);
+    log_file_reopen(f);
+    log_info("test", "a line");
+    assert_true(size_of("v.log") > 0);
+    log_file_close(f);
+}
+
+int main(void)
+{
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        T(lines_go_to_the_file_until_it_is_closed),
+        T(a_file_that_is_full_or_old_is_put_away),
+        T(the_newest_old_files_are_kept),
+        T(a_file_that_cannot_be_put_away_is_left_for_an_hour),
+        T(somebody_else_may_move_the_file),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

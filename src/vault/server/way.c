@@ -1,0 +1,515 @@
+/*
+ * way: a request's way through vault.
+ *
+ *     mount and route -> token -> acl -> audit -> handler -> lease, token, wrapping -> commit ->
+ * audit
+ */
+#include "base/log.h"
+#include "vault/audit/audit.h"
+#include "vault/core/ident.h"
+#include "vault/core/inflight.h"
+#include "vault/core/outside.h"
+#include "vault/core/parse.h"
+#include "vault/core/vault.h"
+#include "vault/identity/identity.h"
+#include "vault/identity/mfa.h"
+#include "vault/policy/policies.h"
+#include "vault/seal/seal.h"
+#include "vault/server/answer.h"
+#include "vault/store/metrics.h"
+#include "vault/sys/quota.h"
+#include "vault/sys/sys.h"
+#include "vault/token/lease.h"
+#include "vault/token/token.h"
+
+#define ATTEMPTS_MAX 200 /* conflicts in a row; each means that another request got ahead */
+
+static const char denied[] = "1 error occurred:\n\t* permission denied\n\n";
+
+static uint8_t capability_of(enum vault_op op)
+{
+    switch (op) {
+    case OP_READ:
+        return CAP_READ;
+    case OP_LIST:
+        return CAP_LIST;
+    case OP_CREATE:
+        return CAP_CREATE;
+    case OP_PATCH:
+        return CAP_PATCH;
+    case OP_DELETE:
+        return CAP_DELETE;
+    case OP_UPDATE:
+        return CAP_UPDATE;
+    case OP_HELP:
+        return 0;
+    }
+    return CAP_DENY;
+}
+
+/*
+ * Where it goes.
+ */
+
+/* "transit" asks for help about "transit/". */
+static struct slice with_slash(struct request *rq)
+{
+    return arena_fmt(rq->arena, "%.*s/", (int)rq->path.n, (const char *)rq->path.p);
+}
+
+int request_find_mount(struct request *rq)
+{
+    const struct mounts *mounts;
+    int r = mounts_get(&rq->root, &mounts);
+
+    rq->mount = r == 0 ? mounts_find(mounts, rq->path) : NULL;
+    if (r == 0 && !rq->mount && rq->op == OP_HELP)
+        rq->mount = mounts_find(mounts, with_slash(rq));
+    if (r < 0 || !rq->mount)
+        return r;
+    rq->rest = slice_skip(rq->path, MIN(rq->mount->path.n, rq->path.n));
+    rq->view = view_sub_slice(&rq->root, rq->mount->storage);
+    if (rq->mount->engine)
+        rq->route = route_find(rq, rq->mount->engine);
+    return 0;
+}
+
+/* The handler's half of routing: what cannot be served says so only to those who may know. */
+static int resolve(struct request *rq)
+{
+    if (!rq->mount || !rq->mount->engine)
+        return req_fail(rq, 404, "no handler for route \"%.*s\". route entry not found.",
+                        (int)rq->path.n, (const char *)rq->path.p);
+    if (rq->mount->tainted)
+        return req_fail(rq, 404, "no handler for route \"%.*s\". route entry is tainted.",
+                        (int)rq->path.n, (const char *)rq->path.p);
+    return route_resolve(rq, rq->mount->engine);
+}
+
+/*
+ * Who asks.
+ */
+
+static int load_acl(struct request *rq)
+{
+    struct policy_subject subject;
+    struct slice *names;
+    size_t n;
+    bool has_entity = rq->token->entity_id.n;
+
+    int r = token_effective_policies(rq, rq->token, &names, &n);
+    if (r == 0 && has_entity)
+        r = identity_subject(rq, rq->token->entity_id, &subject);
+    if (r == 0)
+        r = policies_acl(rq, names, n, has_entity ? &subject : NULL, &rq->acl);
+    if (r == 0)
+        rq->is_root = acl_is_root(rq->acl);
+    return r;
+}
+
+static int refuse(struct request *rq)
+{
+    return req_fail(rq, 403, "permission denied");
+}
+
+static int authenticate(struct request *rq)
+{
+    METRIC_TIMED(TIME_CHECK_TOKEN);
+
+    if (!rq->token_id.n)
+        return refuse(rq);
+    int r = token_lookup(rq, rq->token_id, &rq->token);
+    if (r == -ENOENT)
+        return refuse(rq);
+    if (r < 0)
+        return r;
+    if (!token_bound_ok(rq->token, rq->peer)) {
+        rq->token = NULL; /* who may not use it, may not use it up either */
+        return refuse(rq);
+    }
+    if (rq->token->entity_id.n && identity_disabled(rq, rq->token->entity_id))
+        return refuse(rq);
+    inflight_client(rq->token->entity_id);
+    return load_acl(rq);
+}
+
+static int authorise(struct request *rq)
+{
+    struct acl_query q = {
+        .capability = capability_of(rq->op),
+        .data = rq->op & (OP_CREATE | OP_UPDATE | OP_PATCH | OP_READ) ? rq->data : NULL,
+        .wrap_ttl_s = rq->wrap_ttl_s,
+        .sudo = rq->route && rq->route->sudo,
+    };
+    struct acl_verdict *verdict = arena_alloc(rq->arena, sizeof *verdict);
+
+    if (!verdict)
+        return -ENOMEM;
+    if (rq->is_root)
+        return 0;
+    request_judge(rq, &q, verdict);
+    rq->verdict = verdict;
+    if (verdict->allowed)
+        return 0;
+    if (log_enabled(LOG_INFO)) {
+        struct slice why = acl_explain(rq->arena, &q, verdict);
+        struct slice path = request_shown_path(rq, rq->arena);
+        log_info("policy", (const char *)why.p, LOG_STR("request_id", rq->id),
+                 LOG_STR("operation", vault_op_name(rq->op)),
+                 LOG_STR("path", (const char *)path.p));
+    }
+    return req_fail(rq, 403, "%s", denied);
+}
+
+/*
+ * What comes after the handler.
+ */
+
+static int finish_login(struct request *rq)
+{
+    int r = mfa_login(rq, rq->resp.auth);
+
+    if (r == 0)
+        r = token_create(rq, rq->resp.auth, NULL, rq->mount, rq->path);
+    return r < 0 ? r : 0;
+}
+
+static bool answers_something(const struct response *a)
+{
+    return a->data || a->auth || a->secret || a->wrap || a->raw_type || a->warnings ||
+           a->lease_id.n;
+}
+
+static int wrap(struct request *rq)
+{
+    struct response *a = &rq->resp;
+
+    if (!rq->wrap_ttl_s || !(a->data || a->auth) || a->raw_type || a->bare)
+        return 0;
+    if (a->auth && a->auth->mfa_requirement) /* no secret, and the caller must see it */
+        return 0;
+    struct slice accessor = a->auth ? a->auth->accessor : SLICE_EMPTY;
+    struct slice body = answer_envelope(rq);
+    return token_wrap(rq, body, rq->wrap_ttl_s, request_shown_path(rq, rq->arena), accessor);
+}
+
+/* An auth method asks for a token; token's own answers bring theirs. */
+static bool is_login(const struct request *rq)
+{
+    const struct auth *a = rq->resp.auth;
+
+    return a && !a->client_token.n && !a->accessor.n;
+}
+
+static int run_handler(struct request *rq)
+{
+    int r = route_run(rq);
+
+    if (r == 0 && rq->resp.secret)
+        r = lease_register(rq);
+    if (r == 0 && is_login(rq))
+        r = finish_login(rq);
+    if (r == 0)
+        r = wrap(rq);
+    return r;
+}
+
+/*
+ * Uses of a token are spent whatever comes of the request.
+ */
+
+static int spend(struct request *rq, void *ctx)
+{
+    const struct slice *id = ctx;
+    const struct token *t;
+    bool last;
+    int r = token_lookup(rq, *id, &t);
+
+    return r == 0 ? token_use(rq, t, &last) : r == -ENOENT ? 0 : r;
+}
+
+/*
+ * One attempt.
+ */
+
+static int tell_request(struct request *rq, const char *error)
+{
+    /* Health, status and what unseals are no business of the devices: upstream's neither. */
+    if (rq->audited || (rq->route && rq->route->sealed_ok))
+        return 0;
+    rq->audited = true;
+    METRIC_TIMED(TIME_AUDIT_REQUEST);
+    if (audit_request(rq->vault->audit, rq, slice_str(error)) == 0)
+        return 0;
+    metric_add(COUNT_AUDIT_REQUEST_FAILURE);
+    return ERR_INTERNAL;
+}
+
+/* The error texts a refused request is audited with. */
+static const char *first_error(const struct request *rq)
+{
+    struct json *e = rq->resp.errors ? rq->resp.errors->first : NULL;
+
+    return e ? (const char *)e->text.p : "internal error";
+}
+
+static bool is_anon(const struct request *rq)
+{
+    const struct route *r = rq->route;
+
+    return r && (r->anon || (r->anon_if && r->anon_if(rq)));
+}
+
+/* A token is used up by what needs it. */
+static bool spends(const struct request *rq)
+{
+    return rq->token && rq->token->num_uses > 0 && !is_anon(rq);
+}
+
+/* Who asks, where that widens the answer but nobody needs to say. */
+static int recognise(struct request *rq)
+{
+    if (!rq->route->token_helps || !rq->token_id.n)
+        return 0;
+    int r = authenticate(rq);
+    rq->token = NULL; /* whose rights are known; no use of it is spent */
+    if (r != REQ_FAILED)
+        return r;
+    rq->resp.errors = NULL;
+    rq->resp.status = 0;
+    rq->acl = NULL;
+    return 0;
+}
+
+static int check(struct request *rq)
+{
+    bool anon = is_anon(rq);
+    bool early = rq->route && rq->route->precheck;
+    int resolved = early ? resolve(rq) : 0;
+    int r = early && resolved == 0 ? rq->route->precheck(rq) : 0;
+
+    if (r == 0)
+        r = anon ? recognise(rq) : authenticate(rq);
+    if (r < 0)
+        return r;
+    if (!early)
+        resolved = resolve(rq);
+    if (!anon && (resolved == 0 || resolved == REQ_FAILED)) {
+        struct json *errors = rq->resp.errors;
+        int status = rq->resp.status;
+        rq->resp.errors = NULL;
+        r = authorise(rq);
+        if (r == 0) {
+            rq->resp.errors = errors;
+            rq->resp.status = status;
+        }
+    }
+    return r < 0 ? r : resolved;
+}
+
+int vault_lets(struct vault *v, struct request *rq)
+{
+    int r = vault_internal_begin(v, rq->arena, rq);
+
+    if (r < 0)
+        return r;
+    r = vault_sealed(v) ? ERR_SEALED : request_find_mount(rq);
+    if (r == 0)
+        r = check(rq);
+    vault_internal_end(rq, -ECANCELED);
+    return MIN(r, 0);
+}
+
+/* The devices hash each value of a body: who shows no good token may not ask for much of that. */
+static int refuse_many_values(struct request *rq)
+{
+    rq->resp.errors = NULL;
+    return req_fail(rq, 413, "JSON input holds more than %d values, and comes without a good token",
+                    BODY_STRANGER_VALUES_MAX);
+}
+
+static int process(struct request *rq)
+{
+    int r = request_find_mount(rq);
+
+    if (r < 0)
+        return r;
+    r = check(rq);
+    if (rq->nvalues > BODY_STRANGER_VALUES_MAX && !rq->token && r != -EAGAIN)
+        return refuse_many_values(rq);
+    if (r < 0) {
+        int told = r == -EAGAIN ? 0 : tell_request(rq, first_error(rq));
+        return told < 0 ? told : r;
+    }
+    r = tell_request(rq, "");
+    if (r < 0)
+        return r;
+    bool last = false;
+    if (spends(rq)) {
+        r = token_use(rq, rq->token, &last);
+        if (r < 0)
+            return r;
+    }
+    return run_handler(rq);
+}
+
+/* While sealed nothing answers but what says it can. */
+static int process_sealed(struct request *rq)
+{
+    struct slice sys = slice_str("sys/");
+
+    if (slice_starts(rq->path, sys)) {
+        rq->rest = slice_skip(rq->path, sys.n);
+        rq->route = route_find(rq, &sys_engine);
+    }
+    if (!rq->route || !rq->route->sealed_ok)
+        return ERR_SEALED;
+    int r = route_resolve(rq, &sys_engine);
+    return r < 0 ? r : route_run(rq);
+}
+
+static int attempt(struct request *rq)
+{
+    struct vault *v = rq->vault;
+    int r = vault_internal_begin(v, rq->arena, rq);
+
+    if (r < 0)
+        return r;
+    r = vault_sealed(v) ? process_sealed(rq) : process(rq);
+    return vault_internal_end(rq, rq->moves ? REQ_ELSEWHERE : r);
+}
+
+static void forget_attempt(struct request *rq)
+{
+    memo_release(rq->vault->memo, &rq->held);
+    rq->resp = (struct response){0};
+    rq->route = NULL;
+    rq->token = NULL;
+    rq->acl = NULL;
+    rq->verdict = NULL;
+    rq->mount = NULL;
+    rq->is_root = false;
+    rq->then = NULL;
+    if (rq->op == OP_CREATE)
+        rq->op = OP_UPDATE;
+}
+
+static void settle_uses(struct request *rq, int r)
+{
+    if (r < 0 && spends(rq))
+        (void)vault_internal(rq->vault, spend, &rq->token_id);
+}
+
+static void answer_failure(struct request *rq, int r)
+{
+    static const struct {
+        int code, status;
+        bool callers; /* the caller's own doing, and nothing for the log */
+        const char *text;
+    } known[] = {
+        {-ENAMETOOLONG, 400, true, "the path is longer than the storage can keep"},
+        {-EFBIG, 413, true, "the value is larger than the storage can keep"},
+        {-ENOMEM, 413, false, "the request needs more memory than one request may use"},
+        {-ENOSPC, 500, false, "no space left in the storage: nothing was written"},
+        {0, 500, false, "1 error occurred:\n\t* internal error\n\n"},
+    };
+    struct response *a = &rq->resp;
+    size_t i = 0;
+
+    /* What the handler had put together before it failed is neither whole nor stored. */
+    *a = (struct response){.status = a->status, .errors = a->errors, .warnings = a->warnings};
+    if (r == REQ_FAILED)
+        return;
+    a->errors = NULL;
+    /* Whatever it was: keys, devices and caches go one after the other, and any of them may have
+     * been missed; but for what needs none of them. */
+    if (r == ERR_SEALED || (vault_sealed(rq->vault) && !(rq->route && rq->route->sealed_ok))) {
+        req_fail(rq, 503, "Vault is sealed");
+        return;
+    }
+    while (known[i].code && known[i].code != r)
+        i++;
+    if (!known[i].callers)
+        log_error("core", "request failed", LOG_STR("request_id", rq->id),
+                  LOG_STR("operation", vault_op_name(rq->op)), LOG_STR("error", err_text(r)));
+    req_fail(rq, known[i].status, "%s", known[i].text);
+}
+
+static void settle_status(struct request *rq, int r)
+{
+    struct response *a = &rq->resp;
+
+    if (r < 0)
+        answer_failure(rq, r);
+    else if (r == REQ_NOTHING && rq->op & (OP_READ | OP_LIST))
+        a->status = 404;
+    else if (!a->status)
+        a->status = answers_something(a) ? 200 : 204;
+}
+
+static void tell_response(struct request *rq)
+{
+    if (!rq->audited)
+        return;
+    METRIC_TIMED(TIME_AUDIT_RESPONSE);
+    bool failed = rq->resp.errors;
+    if (audit_response(rq->vault->audit, rq, slice_str(failed ? first_error(rq) : "")) == 0)
+        return;
+    metric_add(COUNT_AUDIT_RESPONSE_FAILURE);
+    rq->resp = (struct response){0};
+    answer_failure(rq, ERR_INTERNAL);
+}
+
+static int try_all(struct request *rq)
+{
+    int r = -EAGAIN;
+
+    for (; r == -EAGAIN && rq->attempt < ATTEMPTS_MAX; rq->attempt++) {
+        if (rq->attempt)
+            forget_attempt(rq);
+        r = attempt(rq);
+    }
+    return r;
+}
+
+/* Whether it has come to its answer. */
+static bool handle(struct request *rq)
+{
+    struct metric_timer timer = metric_timer_begin(TIME_HANDLE_REQUEST);
+    int r = try_all(rq);
+
+    if (r == REQ_ELSEWHERE)
+        return false;
+    settle_uses(rq, r);
+    if (r >= 0 && rq->then)
+        r = rq->then(rq);
+    settle_status(rq, r);
+    tell_response(rq);
+    if (rq->seal_after && r >= 0)
+        vault_seal(rq->vault);
+    /* Upstream's word for whatever needs no token. */
+    if (rq->route && rq->route->anon && rq->mount)
+        timer.what = TIME_HANDLE_LOGIN;
+    metric_timer_end(&timer);
+    return true;
+}
+
+bool vault_handle(struct vault *v, struct request *rq)
+{
+    bool again = rq->counted, done = true;
+
+    rq->vault = v;
+    if (again || !rq->now_ns) /* what it has waited for its place is no part of its time */
+        rq->now_ns = clock_wall_ns(v->clock);
+    if (!rq->id[0])
+        ident_uuid(rq->id);
+    inflight_enter(rq);
+    rq->counted = true;
+    if (again || quotas_check(rq, &rq->quota) == 0)
+        done = handle(rq);
+    if (done)
+        quotas_add_headers(rq, &rq->quota);
+    outside_leave(rq);
+    inflight_leave();
+    return done;
+}
