@@ -8,7 +8,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "vault/auth/cert.h"
-#include "vault/engine/pki_names.h"
+#include "vault/engine/pki/pki_names.h"
 
 static struct slice of_string(struct arena *a, const ASN1_STRING *s)
 {

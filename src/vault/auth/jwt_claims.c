@@ -1,7 +1,7 @@
 /* jwt_claims: what a token says, against what a role asks. */
 #include "vault/auth/jwt.h"
 #include "vault/auth/params.h"
-#include "vault/engine/pki_names.h"
+#include "vault/engine/pki/pki_names.h"
 
 static const struct json *claim_of(const struct json *claims, struct slice name)
 {

@@ -9,7 +9,7 @@
 #include "vault/engine/totp.h"
 #include "vault/engine/totp_code.h"
 #include "vault/engine/totp_uri.h"
-#include "vault/engine/transit_text.h"
+#include "vault/engine/transit/transit_text.h"
 
 #define SECRET_20 "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ" /* RFC 6238's "12345678901234567890" */
 

@@ -4,7 +4,7 @@
 #include "vault/engine/totp_code.h"
 #include "vault/engine/totp_qr.h"
 #include "vault/engine/totp_uri.h"
-#include "vault/engine/transit_text.h"
+#include "vault/engine/transit/transit_text.h"
 
 #define KEY_SIZE_MAX                                                                               \
     512 /* bytes of a secret: far more than any hash uses; it must fit a QR code                   \

@@ -5,7 +5,7 @@
 #include "vault/engine/totp_code.h"
 #include "vault/engine/totp_qr.h"
 #include "vault/engine/totp_uri.h"
-#include "vault/engine/transit_text.h"
+#include "vault/engine/transit/transit_text.h"
 #include "vault/identity/mfa_internal.h"
 
 static struct slice key_of(struct request *rq, struct slice method_id, struct slice entity_id)

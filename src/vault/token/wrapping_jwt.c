@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "vault/auth/jwt_token.h"
 #include "vault/core/vault.h"
-#include "vault/engine/transit_pkey.h"
+#include "vault/engine/transit/transit_pkey.h"
 
 #define KEY_PATH        "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
 #define HALF_BYTES      66                       /* of r, of s: the field of P-521 */

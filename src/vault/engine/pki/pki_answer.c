@@ -1,0 +1,129 @@
+/* What issuing and signing answer, in the three formats. */
+#include "base/base64.h"
+#include "base/util.h"
+#include "vault/engine/pki/pki_issue.h"
+
+int pki_format_get(struct request *rq, enum pki_format *ret)
+{
+    static const char *const names[] = {"pem", "der", "pem_bundle"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (slice_eq_str(req_str(rq, "format"), names[i])) {
+            *ret = (enum pki_format)i;
+            return 0;
+        }
+    return req_fail(rq, 400,
+                    "the \"format\" path parameter must be \"pem\", \"der\", or \"pem_bundle\"");
+}
+
+static struct slice base64_text(struct arena *a, struct slice der)
+{
+    size_t n = base64_encoded_len(der.n);
+    char *text = arena_alloc(a, n + 1);
+
+    if (!text)
+        return SLICE_EMPTY;
+    base64_encode(der.p, der.n, text);
+    return slice_of(text, n);
+}
+
+struct slice pki_formatted(struct arena *a, enum pki_format f, const char *label, struct slice der)
+{
+    return f == PKI_FORMAT_DER ? base64_text(a, der) : pki_pem(a, label, der);
+}
+
+int pki_answer_key(struct request *rq, const EVP_PKEY *key, struct slice *ret)
+{
+    bool pkcs8 = slice_eq_str(req_str(rq, "private_key_format"), "pkcs8");
+    enum pki_format f;
+    struct slice der;
+    int id = EVP_PKEY_get_base_id(key);
+    int r = pki_format_get(rq, &f);
+
+    if (r == 0)
+        r = pki_private_der(rq->arena, key, pkcs8, &der);
+    if (r != 0)
+        return r;
+    *ret = pki_formatted(rq->arena, f, pki_private_label(key, pkcs8), der);
+    pki_zero(der);
+    out_str(rq, "private_key", *ret);
+    out_cstr(rq, "private_key_type",
+             pki_kind_name(id == EVP_PKEY_RSA  ? PKI_RSA
+                           : id == EVP_PKEY_EC ? PKI_EC
+                                               : PKI_ED25519));
+    return 0;
+}
+
+/* A chain's PEM texts as base64 of DER. */
+static struct json *chain_der(struct request *rq, const struct pki_issuer *i, bool without_root)
+{
+    struct json *l = json_arr(rq->arena);
+
+    for (size_t k = 0; k < i->chain.n; k++) {
+        const struct pki_issuer *link;
+
+        if (pki_issuer_get(&rq->view, i->chain.v[k], &link) == 0 &&
+            !(without_root && link->self_signed))
+            json_add(l, json_str(rq->arena, base64_text(rq->arena, link->der)));
+    }
+    return l;
+}
+
+/* Key, certificate and chain one after another. */
+static struct slice bundle(struct arena *a, struct slice key, struct slice cert,
+                           const struct json *chain)
+{
+    struct slice s =
+        key.n ? arena_fmt(a, "%.*s\n%.*s", (int)key.n, key.p, (int)cert.n, cert.p) : cert;
+
+    json_each (it, chain)
+        s = arena_fmt(a, "%.*s\n%.*s", (int)s.n, s.p, (int)it->text.n, it->text.p);
+    return s;
+}
+
+static int answer_chain(struct request *rq, const struct pki_ca *ca, enum pki_format f,
+                        struct json **ret)
+{
+    bool without_root = req_bool(rq, "remove_roots_from_chain");
+    const struct pki_issuer *i = ca->issuer;
+    int r = 0;
+
+    if (f == PKI_FORMAT_DER)
+        *ret = chain_der(rq, i, without_root);
+    else
+        r = pki_chain_pems(rq, i, without_root, ret);
+    if (r < 0)
+        return r;
+    out_str(rq, "issuing_ca", f == PKI_FORMAT_DER ? base64_text(rq->arena, i->der) : i->pem);
+    if ((*ret)->n)
+        out_json(rq, "ca_chain", *ret);
+    return 0;
+}
+
+int pki_answer(struct request *rq, const struct pki_cert *cert, struct slice der,
+               const struct pki_ca *ca, const EVP_PKEY *key)
+{
+    struct slice text, key_text = SLICE_EMPTY;
+    struct json *chain = NULL;
+    enum pki_format f;
+    int r = pki_format_get(rq, &f);
+
+    if (r != 0)
+        return r;
+    text = pki_formatted(rq->arena, f, "CERTIFICATE", der);
+    if (ca)
+        r = answer_chain(rq, ca, f, &chain);
+    else
+        out_str(rq, "issuing_ca", text);
+    if (r == 0 && key)
+        r = pki_answer_key(rq, key, &key_text);
+    if (r != 0)
+        return r;
+    if (f == PKI_FORMAT_BUNDLE)
+        text = bundle(rq->arena, key_text, text, chain);
+    out_str(rq, "certificate", text);
+    out_str(rq, "serial_number",
+            pki_serial_text(rq->arena, slice_of(cert->serial, PKI_SERIAL_BYTES), ':'));
+    out_i64(rq, "expiration", cert->not_after_s);
+    return 0;
+}

@@ -1,0 +1,394 @@
+/* Roots and intermediates: made, asked for, signed. */
+#include "vault/engine/pki/pki_ca.h"
+
+#include "base/util.h"
+#include "vault/engine/pki/pki_crl.h"
+#include "vault/engine/pki/pki_issue.h"
+
+static struct pki_strs list_field(struct request *rq, const char *name)
+{
+    struct pki_strs l;
+
+    l.v = req_list(rq, name, &l.n);
+    return l;
+}
+
+/* A CA's names and its end are nobody's business but the operator's: a role that allows everything.
+ */
+static void ca_role(struct request *rq, struct pki_role *role)
+{
+    static struct slice all[] = {{(const uint8_t *)"*", 1}};
+    static struct slice disabled[] = {{(const uint8_t *)"disabled", 8}};
+    const struct pki_strs everything = {all, 1};
+
+    *role = (struct pki_role){
+        .allow_any_name = true,
+        .allow_localhost = true,
+        .allow_ip_sans = true,
+        .allow_wildcard_certificates = true,
+        .require_cn = true,
+        .allowed_uri_sans = everything,
+        .allowed_other_sans = everything,
+        .allowed_serial_numbers = everything,
+        .allowed_user_ids = everything,
+        .cn_validations = {disabled, 1},
+        .key_type = SLICE_LIT("any"),
+        .signature_bits = req_int(rq, "signature_bits"),
+        .use_pss = req_bool(rq, "use_pss"),
+        .not_before_duration = req_seconds(rq, "not_before_duration"),
+        .not_after = req_str(rq, "not_after"),
+        .ou = list_field(rq, "ou"),
+        .organization = list_field(rq, "organization"),
+        .country = list_field(rq, "country"),
+        .locality = list_field(rq, "locality"),
+        .province = list_field(rq, "province"),
+        .street_address = list_field(rq, "street_address"),
+        .postal_code = list_field(rq, "postal_code"),
+    };
+}
+
+/* A key pair as the path's last segment says: new, or one that is stored. */
+struct ca_key {
+    const struct pki_key *stored;
+    EVP_PKEY *made; /* ours to free */
+    EVP_PKEY *pkey; /* the one of the two */
+    struct pki_public pub;
+    struct slice id, name;
+    bool exported;
+};
+
+static void cleanup_ca_key_p(struct ca_key *k)
+{
+    EVP_PKEY_free(k->made);
+}
+#define cleanup_ca_key __attribute__((cleanup(cleanup_ca_key_p)))
+
+static int ca_key_existing(struct request *rq, struct ca_key *k)
+{
+    int r = pki_key_resolve(rq, req_str(rq, "key_ref"), &k->stored);
+
+    if (r != 0)
+        return r;
+    k->pkey = k->stored->pkey;
+    k->pub = k->stored->pub;
+    k->id = k->stored->id;
+    k->name = k->stored->name;
+    return 0;
+}
+
+static int ca_key_new(struct request *rq, struct ca_key *k)
+{
+    int64_t bits = req_int(rq, "key_bits");
+    enum pki_kind kind;
+    struct err e = {0};
+    int r;
+
+    if (pki_bits_check(req_str(rq, "key_type"), &bits, &e) < 0)
+        return req_fail(rq, 400, "%s", e.msg);
+    if (pki_kind_parse(req_str(rq, "key_type"), &kind) < 0)
+        return req_fail(rq, 400, "unknown key type %s", req_cstr(rq, "key_type"));
+    k->name = req_str(rq, "key_name");
+    r = pki_key_name_check(rq, k->name);
+    if (r != 0)
+        return r;
+    r = pki_key_make(rq, kind, bits, &k->made);
+    k->pkey = k->made;
+    if (r == 0)
+        r = pki_public(rq->arena, k->made, &k->pub);
+    return r < 0 ? r : pki_key_add(rq, k->made, k->name, &k->id);
+}
+
+static int ca_key_get(struct request *rq, const char *how, struct ca_key *k)
+{
+    if (strcmp(how, "existing") == 0)
+        return ca_key_existing(rq, k);
+    k->exported = strcmp(how, "exported") == 0;
+    if (k->exported || strcmp(how, "internal") == 0)
+        return ca_key_new(rq, k);
+    return req_fail(rq, 400,
+                    "unable to generate a key of kind \"%s\": expected internal, exported "
+                    "or existing",
+                    how);
+}
+
+static int signature_check(struct request *rq)
+{
+    struct err e = {0};
+
+    if (pki_signature_bits_check(req_int(rq, "signature_bits"), &e) < 0)
+        return req_fail(rq, 400, "%s", e.msg);
+    return 0;
+}
+
+static void make_ca(struct request *rq, struct pki_cert *cert, int path_len)
+{
+    cert->ca = true;
+    cert->max_path_len = path_len;
+    cert->key_usage = PKI_USAGE_CERT_SIGN | PKI_USAGE_CRL_SIGN;
+    cert->permitted_dns = list_field(rq, "permitted_dns_domains");
+    if (path_len == 0)
+        req_warn(rq,
+                 "Max path length of the generated certificate is zero. This certificate cannot "
+                 "be used to issue intermediate CA certificates.");
+}
+
+static int path_len_asked(struct request *rq)
+{
+    return (int)MAX(MIN(req_int(rq, "max_path_length"), (int64_t)INT16_MAX), (int64_t)-1);
+}
+
+static int root_build(struct request *rq, const struct pki_role *role, const struct ca_key *k,
+                      struct pki_cert *cert, struct slice *ret_der)
+{
+    struct pki_signer signer =
+        pki_signer(k->pkey, k->pub.kind, k->pub.bits, role->signature_bits, role->use_pss);
+    int r = pki_urls_get(rq, NULL, &cert->urls);
+
+    if (r != 0)
+        return r;
+    pki_serial_draw(cert->serial);
+    cert->spki = k->pub.spki;
+    cert->ski = cert->aki = slice_of(k->pub.ski, PKI_SKI_BYTES);
+    return pki_cert_build(rq->arena, cert, &signer, ret_der);
+}
+
+static int root_with(struct request *rq, const char *how, struct slice issuer_name)
+{
+    struct pki_cert cert = {0};
+    cleanup_ca_key struct ca_key k = {0};
+    struct slice der, issuer_id;
+    struct pki_role role;
+    struct pki_ask ask;
+    int r = signature_check(rq);
+
+    if (r == 0)
+        r = pki_issuer_name_check(rq, issuer_name);
+    if (r == 0)
+        r = ca_key_get(rq, how, &k);
+    if (r < 0)
+        return r;
+    ca_role(rq, &role);
+    pki_ask_read(rq, &ask);
+    ask.for_ca = true;
+    r = pki_decide(rq, &role, &ask, NULL, &cert);
+    if (r != 0)
+        return r;
+    make_ca(rq, &cert, path_len_asked(rq));
+    r = root_build(rq, &role, &k, &cert, &der);
+    if (r == 0)
+        r = pki_store(rq, &cert, der);
+    if (r == 0)
+        r = pki_issuer_add(rq, der, issuer_name, k.id, &issuer_id);
+    if (r == 0)
+        r = pki_crl_rebuild_all(rq);
+    if (r == 0)
+        r = pki_answer(rq, &cert, der, NULL, k.exported ? k.pkey : NULL);
+    if (r < 0)
+        return r;
+    out_str(rq, "issuer_id", issuer_id);
+    out_str(rq, "issuer_name", issuer_name);
+    out_str(rq, "key_id", k.id);
+    out_str(rq, "key_name", k.name);
+    return 0;
+}
+
+static int root_generate(struct request *rq)
+{
+    return root_with(rq, req_cstr(rq, "exported"), req_str(rq, "issuer_name"));
+}
+
+static int root_rotate(struct request *rq)
+{
+    struct slice name = req_str(rq, "issuer_name");
+
+    return root_with(rq, req_cstr(rq, "exported"), name.n ? name : SLICE_LIT("next"));
+}
+
+static int intermediate_with(struct request *rq, const char *how)
+{
+    cleanup_ca_key struct ca_key k = {0};
+    struct pki_cert names = {0};
+    struct pki_signer signer;
+    struct slice der, key_text;
+    struct pki_csr csr;
+    enum pki_format f;
+    struct pki_role role;
+    struct pki_ask ask;
+    int r = signature_check(rq);
+
+    if (r == 0)
+        r = pki_format_get(rq, &f);
+    if (r == 0)
+        r = ca_key_get(rq, how, &k);
+    if (r < 0)
+        return r;
+    ca_role(rq, &role);
+    role.require_cn = false;
+    pki_ask_read(rq, &ask);
+    ask.for_ca = true;
+    r = pki_decide(rq, &role, &ask, NULL, &names);
+    if (r != 0)
+        return r;
+    csr = (struct pki_csr){.subject = names.subject,
+                           .sans = names.sans,
+                           .spki = k.pub.spki,
+                           .basic_constraints = req_bool(rq, "add_basic_constraints")};
+    signer = pki_signer(k.pkey, k.pub.kind, k.pub.bits, role.signature_bits, role.use_pss);
+    r = pki_csr_build(rq->arena, &csr, &signer, &der);
+    if (r < 0)
+        return r;
+    out_str(rq, "csr", pki_formatted(rq->arena, f, "CERTIFICATE REQUEST", der));
+    out_str(rq, "key_id", k.id);
+    return k.exported ? pki_answer_key(rq, k.pkey, &key_text) : 0;
+}
+
+static int intermediate_generate(struct request *rq)
+{
+    return intermediate_with(rq, req_cstr(rq, "exported"));
+}
+
+static int intermediate_cross_sign(struct request *rq)
+{
+    return intermediate_with(rq, "existing");
+}
+
+/* How many CAs may follow: as asked for, else one less than the issuer's. */
+static int path_len_below(struct request *rq, const struct pki_issuer *issuer, int *ret)
+{
+    *ret = path_len_asked(rq);
+    if (issuer->max_path_len == 0)
+        return req_fail(rq, 400,
+                        "signing certificate has a max path length of zero, and cannot "
+                        "issue further CA certificates");
+    if (!req_given(rq, "max_path_length") && issuer->max_path_len > 0)
+        *ret = issuer->max_path_len - 1;
+    return 0;
+}
+
+static int sign_intermediate_by(struct request *rq, struct slice ref)
+{
+    struct pki_cert cert = {0};
+    struct pki_request csr;
+    struct pki_issuer permissive;
+    struct pki_role role;
+    struct pki_ask ask;
+    struct pki_ca ca;
+    struct slice der;
+    struct err e = {0};
+    int path_len, r = signature_check(rq);
+
+    if (r == 0)
+        r = pki_ca_get(rq, ref, PKI_USE_ISSUE, &ca);
+    if (r == 0)
+        r = path_len_below(rq, ca.issuer, &path_len);
+    if (r != 0)
+        return r;
+    if (pki_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0)
+        return req_fail(rq, 400, "%s", e.msg);
+    ca_role(rq, &role);
+    pki_ask_read(rq, &ask);
+    ask.for_ca = true;
+    ask.csr = &csr;
+    role.use_csr_sans = req_bool(rq, "use_csr_values");
+    role.use_csr_common_name = ask.cn.n == 0 || role.use_csr_sans;
+    role.require_cn = false;
+    if (pki_decide_key(&role, &csr.pub, &e) < 0)
+        return req_fail(rq, 400, "%s", e.msg);
+    if (role.use_csr_sans) {
+        cert.subject.raw = csr.subject.raw;
+        cert.extra = csr.extensions;
+        cert.nextra = csr.nextensions;
+    }
+    /* Upstream lets an intermediate outlive its issuer, whatever that says of leaves. */
+    permissive = *ca.issuer;
+    permissive.leaf = PKI_LEAF_PERMIT;
+    r = pki_decide(rq, &role, &ask, &permissive, &cert);
+    if (r != 0)
+        return r;
+    make_ca(rq, &cert, path_len);
+    r = pki_make(rq, &ca, &csr.pub, &role, &cert, &der);
+    if (r == 0)
+        r = pki_store(rq, &cert, der);
+    return r == 0 ? pki_answer(rq, &cert, der, &ca, NULL) : r;
+}
+
+static int sign_intermediate(struct request *rq)
+{
+    return sign_intermediate_by(rq, SLICE_LIT("default"));
+}
+
+static int sign_intermediate_ref(struct request *rq)
+{
+    return sign_intermediate_by(rq, req_str(rq, "issuer_ref"));
+}
+
+static int root_delete(struct request *rq)
+{
+    static const char *const below[] = {"issuer/", "issuer-name/", "key/", "key-name/", "crl/"};
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(below); i++) {
+        struct view v = view_sub(&rq->view, below[i]);
+
+        r = view_delete_all(&v);
+    }
+    if (r == 0)
+        r = view_delete(&rq->view, SLICE_LIT("config/issuers"));
+    return r < 0 ? r : view_delete(&rq->view, SLICE_LIT("config/keys"));
+}
+
+#define CA_FIELDS                                                                                  \
+    PKI_ASK_FIELDS, {"ou", F_LIST, NULL, "Organizational units"},                                  \
+        {"organization", F_LIST, NULL, "Organizations"}, {"country", F_LIST, NULL, "Countries"},   \
+        {"locality", F_LIST, NULL, "Localities"}, {"province", F_LIST, NULL, "Provinces"},         \
+        {"street_address", F_LIST, NULL, "Street addresses"},                                      \
+        {"postal_code", F_LIST, NULL, "Postal codes"},                                             \
+        {"not_before_duration", F_SECONDS, "30s", "How far validity begins before now"},           \
+        {"signature_bits", F_INT, NULL, "256, 384 or 512: the digest of RSA signatures"},          \
+        {"use_pss", F_BOOL, NULL, "RSA-PSS"}
+#define KEY_FIELDS                                                                                 \
+    {"key_type", F_STR, "rsa", "rsa, ec or ed25519"},                                              \
+        {"key_bits", F_INT, NULL, "Key size; 0: 2048 for rsa, 256 for ec"},                        \
+        {"key_name", F_STR, NULL, "Name of the new key"},                                          \
+        {"key_ref", F_STR, "default", "The key of \"existing\""}
+#define SIGNED_FIELDS                                                                              \
+    {"max_path_length", F_INT, "-1", "How many CAs may follow; -1: any number"},                   \
+        {"permitted_dns_domains", F_LIST, NULL, "Domains this CA may sign for"}
+
+static const struct field root_fields[] = {
+    CA_FIELDS, KEY_FIELDS, SIGNED_FIELDS, {"issuer_name", F_STR, NULL, "Name of the issuer"}, {0}};
+static const struct field intermediate_fields[] = {
+    CA_FIELDS,
+    KEY_FIELDS,
+    {"add_basic_constraints", F_BOOL, NULL, "The request says CA:TRUE, as some want it"},
+    {0},
+};
+static const struct field sign_fields[] = {
+    CA_FIELDS,
+    SIGNED_FIELDS,
+    {"csr", F_STR, NULL, "PKCS#10 request as PEM"},
+    {"use_csr_values", F_BOOL, NULL, "Subject and extensions as the request has them"},
+    {"issuer_name", F_STR, NULL, "Accepted and of no meaning"},
+    {0},
+};
+
+const struct route pki_ca_routes[] = {
+    {"root/generate/:exported", .write = root_generate, .fields = root_fields,
+     .help = "Makes a self-signed CA."},
+    {"issuers/generate/root/:exported", .write = root_generate, .fields = root_fields,
+     .help = "Makes a self-signed CA."},
+    {"root/rotate/:exported", .write = root_rotate, .fields = root_fields,
+     .help = "Makes a further self-signed CA."},
+    {"root", .del = root_delete, .sudo = true, .help = "Deletes all issuers and keys."},
+    {"intermediate/generate/:exported", .write = intermediate_generate,
+     .fields = intermediate_fields, .help = "Makes a key and a request for a CA certificate."},
+    {"issuers/generate/intermediate/:exported", .write = intermediate_generate,
+     .fields = intermediate_fields, .help = "Makes a key and a request for a CA certificate."},
+    {"intermediate/cross-sign", .write = intermediate_cross_sign, .fields = intermediate_fields,
+     .help = "A request for another certificate of a key that is here."},
+    {"root/sign-intermediate", .write = sign_intermediate, .fields = sign_fields,
+     .help = "Signs a CA's request."},
+    {"issuer/:issuer_ref/sign-intermediate", .write = sign_intermediate_ref, .fields = sign_fields,
+     .help = "The same by a chosen issuer."},
+    {0},
+};

@@ -1,0 +1,356 @@
+/* Certificates and requests. Extensions stand in the order Go writes them. RFC 5280. */
+#include "vault/engine/pki/pki_cert.h"
+
+#include <arpa/inet.h>
+
+#include "base/hex.h"
+#include "base/util.h"
+#include "vault/engine/pki/pki_name.h"
+
+#define EXT_SKI          "2.5.29.14"
+#define EXT_KEY_USAGE    "2.5.29.15"
+#define EXT_SAN          "2.5.29.17"
+#define EXT_BASIC        "2.5.29.19"
+#define EXT_NAME_LIMITS  "2.5.29.30"
+#define EXT_CRL_POINTS   "2.5.29.31"
+#define EXT_POLICIES     "2.5.29.32"
+#define EXT_AKI          "2.5.29.35"
+#define EXT_EKU          "2.5.29.37"
+#define EXT_AIA          "1.3.6.1.5.5.7.1.1"
+#define OID_OCSP         "1.3.6.1.5.5.7.48.1"
+#define OID_CA_ISSUERS   "1.3.6.1.5.5.7.48.2"
+#define OID_EXTENSIONS   "1.2.840.113549.1.9.14"
+#define GENERAL_URI      6
+#define GENERAL_DNS_NAME 2
+
+static void oid(struct der *d, const char *dotted)
+{
+    assert(der_oid(d, slice_str(dotted)) == 0);
+}
+
+void pki_extension(struct der *d, const char *id, bool critical, size_t mark)
+{
+    der_wrap(d, DER_OCTETS, mark);
+    if (critical)
+        der_bool(d, true);
+    oid(d, id);
+    der_wrap(d, DER_SEQ, mark);
+}
+
+void pki_extension_aki(struct der *d, struct slice key_id)
+{
+    size_t mark = der_mark(d);
+
+    der_tlv(d, DER_CTX(0), key_id);
+    der_wrap(d, DER_SEQ, mark);
+    pki_extension(d, EXT_AKI, false, mark);
+}
+
+/* Whether one of the extra extensions is of that kind. */
+static bool given(const struct pki_cert *c, const char *id)
+{
+    uint8_t room[32];
+    struct der d;
+    struct slice want;
+
+    der_init(&d, room, sizeof(room));
+    oid(&d, id);
+    want = der_slice(&d);
+    for (size_t i = 0; i < c->nextra; i++) {
+        struct slice e = c->extra[i];
+        size_t header = e.n > 2 && (e.p[1] & 0x80) ? 2 + (e.p[1] & 0x7f) : 2;
+
+        if (e.n > header && slice_starts(slice_skip(e, header), want))
+            return true;
+    }
+    return false;
+}
+
+static void ext_key_usage(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
+
+    if (c->key_usage == 0 || given(c, EXT_KEY_USAGE))
+        return;
+    der_named_bits(d, c->key_usage);
+    pki_extension(d, EXT_KEY_USAGE, true, mark);
+}
+
+/* SEQUENCE of OIDs, each perhaps in a SEQUENCE of its own. */
+static int oid_list(struct der *d, const struct pki_strs *l, bool wrapped)
+{
+    for (size_t i = l->n; i-- > 0;) {
+        size_t mark = der_mark(d);
+
+        if (der_oid(d, l->v[i]) < 0)
+            return -EINVAL;
+        if (wrapped)
+            der_wrap(d, DER_SEQ, mark);
+    }
+    return 0;
+}
+
+static int ext_oids(struct der *d, const struct pki_cert *c, const struct pki_strs *l,
+                    const char *id, bool wrapped)
+{
+    size_t mark = der_mark(d);
+
+    if (l->n == 0 || given(c, id))
+        return 0;
+    if (oid_list(d, l, wrapped) < 0)
+        return -EINVAL;
+    der_wrap(d, DER_SEQ, mark);
+    pki_extension(d, id, false, mark);
+    return 0;
+}
+
+static void ext_basic(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
+
+    if (!(c->ca || c->basic_constraints) || given(c, EXT_BASIC))
+        return;
+    if (c->ca && c->max_path_len >= 0)
+        der_i64(d, c->max_path_len);
+    if (c->ca)
+        der_bool(d, true);
+    der_wrap(d, DER_SEQ, mark);
+    pki_extension(d, EXT_BASIC, true, mark);
+}
+
+static void ext_key_ids(struct der *d, const struct pki_cert *c)
+{
+    size_t mark;
+
+    if (c->aki.n && !given(c, EXT_AKI))
+        pki_extension_aki(d, c->aki);
+    if (!c->ski.n || given(c, EXT_SKI))
+        return;
+    mark = der_mark(d);
+    der_tlv(d, DER_OCTETS, c->ski);
+    pki_extension(d, EXT_SKI, false, mark);
+}
+
+static void access_descriptions(struct der *d, const struct pki_strs *l, const char *method)
+{
+    for (size_t i = l->n; i-- > 0;) {
+        size_t mark = der_mark(d);
+
+        der_tlv(d, DER_CTX(GENERAL_URI), l->v[i]);
+        oid(d, method);
+        der_wrap(d, DER_SEQ, mark);
+    }
+}
+
+static void ext_aia(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
+
+    if ((c->urls.issuing.n == 0 && c->urls.ocsp.n == 0) || given(c, EXT_AIA))
+        return;
+    access_descriptions(d, &c->urls.issuing, OID_CA_ISSUERS);
+    access_descriptions(d, &c->urls.ocsp, OID_OCSP);
+    der_wrap(d, DER_SEQ, mark);
+    pki_extension(d, EXT_AIA, false, mark);
+}
+
+static void ext_crl_points(struct der *d, const struct pki_cert *c)
+{
+    size_t all = der_mark(d);
+
+    if (c->urls.crl.n == 0 || given(c, EXT_CRL_POINTS))
+        return;
+    for (size_t i = c->urls.crl.n; i-- > 0;) {
+        size_t mark = der_mark(d);
+
+        der_tlv(d, DER_CTX(GENERAL_URI), c->urls.crl.v[i]);
+        der_wrap(d, DER_CTX_MADE(0), mark); /* fullName */
+        der_wrap(d, DER_CTX_MADE(0), mark); /* distributionPoint */
+        der_wrap(d, DER_SEQ, mark);
+    }
+    der_wrap(d, DER_SEQ, all);
+    pki_extension(d, EXT_CRL_POINTS, false, all);
+}
+
+static void ext_name_limits(struct der *d, const struct pki_cert *c)
+{
+    size_t all = der_mark(d);
+
+    if (c->permitted_dns.n == 0 || given(c, EXT_NAME_LIMITS))
+        return;
+    for (size_t i = c->permitted_dns.n; i-- > 0;) {
+        size_t mark = der_mark(d);
+
+        der_tlv(d, DER_CTX(GENERAL_DNS_NAME), c->permitted_dns.v[i]);
+        der_wrap(d, DER_SEQ, mark);
+    }
+    der_wrap(d, DER_CTX_MADE(0), all); /* permittedSubtrees */
+    der_wrap(d, DER_SEQ, all);
+    pki_extension(d, EXT_NAME_LIMITS, true, all);
+}
+
+static int ext_sans(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
+
+    if (pki_sans_empty(&c->sans) || given(c, EXT_SAN))
+        return 0;
+    if (pki_sans_write(d, &c->sans) < 0)
+        return -EINVAL;
+    pki_extension(d, EXT_SAN, pki_subject_empty(&c->subject), mark);
+    return 0;
+}
+
+/* From the last to the first. */
+static int extensions(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
+
+    for (size_t i = c->nextra; i-- > 0;)
+        der_raw(d, c->extra[i]);
+    ext_crl_points(d, c);
+    ext_name_limits(d, c);
+    if (ext_oids(d, c, &c->policies, EXT_POLICIES, true) < 0 || ext_sans(d, c) < 0)
+        return -EINVAL;
+    ext_aia(d, c);
+    ext_key_ids(d, c);
+    ext_basic(d, c);
+    if (ext_oids(d, c, &c->eku, EXT_EKU, false) < 0)
+        return -EINVAL;
+    ext_key_usage(d, c);
+    if (der_mark(d) == mark)
+        return 0;
+    der_wrap(d, DER_SEQ, mark);
+    der_wrap(d, DER_CTX_MADE(3), mark);
+    return 0;
+}
+
+struct building {
+    const struct pki_cert *cert;
+    const struct pki_csr *csr;
+    const struct pki_signer *signer;
+};
+
+static int write_tbs(struct der *d, void *ctx)
+{
+    const struct building *b = ctx;
+    const struct pki_cert *c = b->cert;
+    size_t mark;
+
+    if (extensions(d, c) < 0)
+        return -EINVAL;
+    der_raw(d, c->spki);
+    pki_subject_write(d, &c->subject);
+    mark = der_mark(d);
+    der_time(d, c->not_after_s);
+    der_time(d, c->not_before_s);
+    der_wrap(d, DER_SEQ, mark);
+    if (c->issuer.p)
+        der_raw(d, c->issuer);
+    else
+        pki_subject_write(d, &c->subject);
+    pki_signer_algorithm(d, b->signer);
+    der_uint(d, slice_of(c->serial, sizeof(c->serial)));
+    mark = der_mark(d);
+    der_i64(d, 2); /* version 3 */
+    der_wrap(d, DER_CTX_MADE(0), mark);
+    der_wrap(d, DER_SEQ, 0);
+    return 0;
+}
+
+int pki_cert_build(struct arena *a, const struct pki_cert *c, const struct pki_signer *s,
+                   struct slice *ret)
+{
+    struct building b = {.cert = c, .signer = s};
+    struct slice tbs;
+    int r = der_build(a, write_tbs, &b, &tbs);
+
+    return r < 0 ? r : pki_signed(a, s, tbs, ret);
+}
+
+/* The attribute extensionRequest, RFC 2985 5.4.2. */
+static int requested_extensions(struct der *d, const struct pki_csr *c)
+{
+    const struct pki_cert like = {
+        .sans = c->sans, .subject = c->subject, .ca = c->basic_constraints, .max_path_len = -1};
+    size_t mark = der_mark(d);
+
+    if (ext_sans(d, &like) < 0)
+        return -EINVAL;
+    ext_basic(d, &like);
+    if (der_mark(d) == mark)
+        return 0;
+    der_wrap(d, DER_SEQ, mark);
+    der_wrap(d, DER_SET, mark);
+    oid(d, OID_EXTENSIONS);
+    der_wrap(d, DER_SEQ, mark);
+    return 0;
+}
+
+static int write_csr(struct der *d, void *ctx)
+{
+    const struct building *b = ctx;
+
+    if (requested_extensions(d, b->csr) < 0)
+        return -EINVAL;
+    der_wrap(d, DER_CTX_MADE(0), 0);
+    der_raw(d, b->csr->spki);
+    pki_subject_write(d, &b->csr->subject);
+    der_i64(d, 0);
+    der_wrap(d, DER_SEQ, 0);
+    return 0;
+}
+
+int pki_csr_build(struct arena *a, const struct pki_csr *c, const struct pki_signer *s,
+                  struct slice *ret)
+{
+    struct building b = {.csr = c, .signer = s};
+    struct slice tbs;
+    int r = der_build(a, write_csr, &b, &tbs);
+
+    return r < 0 ? r : pki_signed(a, s, tbs, ret);
+}
+
+struct slice pki_serial_text(struct arena *a, struct slice bytes, char separator)
+{
+    char *text = arena_alloc(a, 3 * bytes.n + 1), *p = text;
+
+    if (!text || bytes.n == 0)
+        return SLICE_EMPTY;
+    for (size_t i = 0; i < bytes.n; i++) {
+        hex_encode(bytes.p + i, 1, p);
+        p[2] = separator;
+        p += 3;
+    }
+    p[-1] = '\0';
+    return slice_of(text, 3 * bytes.n - 1);
+}
+
+struct slice pki_serial_key(struct arena *a, struct slice text)
+{
+    uint8_t digits[4 * PKI_SERIAL_BYTES], bytes[2 * PKI_SERIAL_BYTES];
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == ':' || text.p[i] == '-')
+            continue;
+        if (n == sizeof(digits))
+            return SLICE_EMPTY;
+        digits[n++] = text.p[i];
+    }
+    if (n == 0 || hex_decode(slice_of(digits, n), bytes) < 0)
+        return SLICE_EMPTY;
+    return pki_serial_text(a, slice_of(bytes, n / 2), '-');
+}
+
+int pki_ip_parse(struct slice text, struct pki_ip *ret)
+{
+    char z[INET6_ADDRSTRLEN + 1];
+
+    if (text.n >= sizeof(z) || text.n == 0)
+        return -EINVAL;
+    memcpy(z, text.p, text.n);
+    z[text.n] = '\0';
+    ret->n = strchr(z, ':') ? 16 : 4;
+    return inet_pton(ret->n == 4 ? AF_INET : AF_INET6, z, ret->bytes) == 1 ? 0 : -EINVAL;
+}

@@ -1,0 +1,46 @@
+/*
+ * pki_decide: from what a client asks for, what its role allows and what the issuer bears, the
+ * certificate to be made. Pure; what is refused is said in e, in upstream's words.
+ */
+#ifndef VAULT_ENGINE_PKI_PKI_DECIDE_H
+#define VAULT_ENGINE_PKI_PKI_DECIDE_H
+
+#include "vault/engine/pki/pki_csr.h"
+#include "vault/engine/pki/pki_issuer.h"
+
+#define PKI_NAMES_MAX 10000 /* alternative names asked for in one certificate */
+
+struct pki_ask {
+    const struct pki_request *csr; /* NULL: the key is ours */
+    struct slice cn, serial_number, not_after, display_name;
+    struct pki_strs alt_names, ip_sans, uri_sans, other_sans, user_ids;
+    bool exclude_cn;
+    bool for_ca;   /* whose common name may be any text: what is no DNS name is none */
+    int64_t ttl_s; /* 0: the role's */
+};
+
+struct pki_bounds {
+    int64_t now_s, default_ttl_s, max_ttl_s;
+    bool has_ca;
+    int64_t ca_not_after_s;
+    enum pki_leaf leaf;
+};
+
+/* Subject and alternative names. 0, -EINVAL (e), -ENOMEM. */
+int pki_decide_names(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
+                     struct pki_cert *ret, struct err *e);
+/* Validity. ret_warning: empty when nothing was cut. */
+int pki_decide_times(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
+                     const struct pki_bounds *b, struct pki_cert *ret, struct slice *ret_warning,
+                     struct err *e);
+/* Usages, policies. */
+int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_cert *ret);
+/* Whether the role takes a request's key. 0 or -EINVAL. */
+int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, struct err *e);
+
+/* "2023-08-24T13:19:12Z". */
+struct slice pki_time_text(struct arena *a, int64_t unix_s);
+/* RFC 3339, years up to 9999 (IEEE 802.1AR wants the last one). 0 or -EINVAL. */
+int pki_time_parse(struct slice s, int64_t *ret_unix_s);
+
+#endif

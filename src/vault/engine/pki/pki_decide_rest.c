@@ -1,0 +1,212 @@
+/* Times, usages and keys of the certificate to be made. */
+#include <time.h>
+
+#include "base/util.h"
+#include "vault/core/request.h"
+#include "vault/engine/pki/pki_decide.h"
+
+#define YEAR_9999_END_S 253402300799 /* the last second X.509 can tell */
+
+struct slice pki_time_text(struct arena *a, int64_t unix_s)
+{
+    char text[32];
+    time_t t = unix_s;
+    struct tm tm;
+    size_t n;
+
+    if (!gmtime_r(&t, &tm))
+        return SLICE_EMPTY;
+    n = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+    return slice_of(arena_dup(a, text, n), n);
+}
+
+/* "Z", "+01:00": seconds east of Greenwich. */
+static int zone(const char *p, int64_t *ret)
+{
+    int h, m, used = 0;
+
+    *ret = 0;
+    if (strcmp(p, "Z") == 0 || strcmp(p, "z") == 0)
+        return 0;
+    if ((*p != '+' && *p != '-') || sscanf(p + 1, "%2d:%2d%n", &h, &m, &used) != 2 || used != 5 ||
+        p[6] || h > 23 || m > 59)
+        return -EINVAL;
+    *ret = (*p == '-' ? -1 : 1) * (h * 3600 + m * 60);
+    return 0;
+}
+
+int pki_time_parse(struct slice s, int64_t *ret)
+{
+    struct tm tm = {0};
+    char text[64];
+    int64_t east;
+    const char *p;
+
+    if (s.n == 0 || s.n >= sizeof(text))
+        return -EINVAL;
+    memcpy(text, s.p, s.n);
+    text[s.n] = '\0';
+    p = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    if (p && *p == '.')
+        p += 1 + strspn(p + 1, "0123456789");
+    if (!p || zone(p, &east) < 0)
+        return -EINVAL;
+    *ret = timegm(&tm) - east;
+    return *ret >= 0 && *ret <= YEAR_9999_END_S ? 0 : -EINVAL;
+}
+
+static int64_t max_ttl(const struct pki_role *role, const struct pki_bounds *b)
+{
+    return role->max_ttl > 0 ? role->max_ttl : b->max_ttl_s;
+}
+
+static void end_by_ttl(struct arena *a, const struct pki_role *role, int64_t ttl,
+                       const struct pki_bounds *b, int64_t *ret, struct slice *ret_warning)
+{
+    int64_t max = max_ttl(role, b);
+
+    if (ttl == 0)
+        ttl = role->ttl > 0 ? role->ttl : b->default_ttl_s;
+    if (ttl > max) {
+        struct slice asked = duration_text(a, ttl), used = duration_text(a, max);
+
+        *ret_warning = arena_fmt(a,
+                                 "TTL \"%.*s\" is longer than permitted maxTTL \"%.*s\", so maxTTL "
+                                 "is being used",
+                                 (int)asked.n, asked.p, (int)used.n, used.p);
+        ttl = max;
+    }
+    *ret = MIN(ttl, YEAR_9999_END_S - b->now_s) + b->now_s;
+}
+
+/* The end that a client names is bounded as one by ttl is. */
+static void cut_end(struct arena *a, const struct pki_role *role, const struct pki_bounds *b,
+                    int64_t *end, struct slice *ret_warning)
+{
+    int64_t last = MIN(max_ttl(role, b), YEAR_9999_END_S - b->now_s) + b->now_s;
+
+    if (*end <= last)
+        return;
+    struct slice asked = pki_time_text(a, *end), used = pki_time_text(a, last);
+    *ret_warning = arena_fmt(a,
+                             "not_after \"%.*s\" is later than the permitted maxTTL allows, so "
+                             "\"%.*s\" is being used",
+                             (int)asked.n, asked.p, (int)used.n, used.p);
+    *end = last;
+}
+
+static int within_ca(struct arena *a, const struct pki_bounds *b, int64_t *end, struct err *e)
+{
+    struct slice asked, ca;
+
+    if (!b->has_ca || *end <= b->ca_not_after_s || b->leaf == PKI_LEAF_PERMIT)
+        return 0;
+    if (b->leaf == PKI_LEAF_TRUNCATE) {
+        *end = b->ca_not_after_s;
+        return 0;
+    }
+    asked = pki_time_text(a, *end);
+    ca = pki_time_text(a, b->ca_not_after_s);
+    err_set(e, ERR_USAGE,
+            "cannot satisfy request, as TTL would result in notAfter of %.*s that is beyond the "
+            "expiration of the CA certificate at %.*s",
+            (int)asked.n, asked.p, (int)ca.n, ca.p);
+    return -EINVAL;
+}
+
+int pki_decide_times(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
+                     const struct pki_bounds *b, struct pki_cert *ret, struct slice *ret_warning,
+                     struct err *e)
+{
+    struct slice fixed = role->not_after.n ? role->not_after : ask->not_after;
+
+    *ret_warning = SLICE_EMPTY;
+    ret->not_before_s = b->now_s - role->not_before_duration;
+    if (ask->ttl_s < 0) {
+        err_set(e, ERR_USAGE, "ttl must not be negative");
+        return -EINVAL;
+    }
+    if (ask->ttl_s > 0 && fixed.n) {
+        err_set(e, ERR_USAGE,
+                "either ttl or not_after should be provided. Both should not be "
+                "provided in the same request.");
+        return -EINVAL;
+    }
+    if (!fixed.n) {
+        end_by_ttl(a, role, ask->ttl_s, b, &ret->not_after_s, ret_warning);
+    } else if (pki_time_parse(fixed, &ret->not_after_s) < 0) {
+        err_set(e, ERR_USAGE,
+                "not_after \"%.*s\" is no time of RFC 3339, such as "
+                "2030-01-02T15:04:05Z",
+                (int)MIN(fixed.n, (size_t)64), fixed.p);
+        return -EINVAL;
+    }
+    if (fixed.n && !role->not_after.n) /* the role's own is the operator's word */
+        cut_end(a, role, b, &ret->not_after_s, ret_warning);
+    return within_ca(a, b, &ret->not_after_s, e);
+}
+
+static void add_eku(struct pki_strs *l, struct slice oid)
+{
+    for (size_t i = 0; i < l->n; i++)
+        if (slice_eq(l->v[i], oid))
+            return;
+    l->v[l->n++] = oid;
+}
+
+int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_cert *ret)
+{
+    const struct {
+        bool set;
+        const char *name;
+    } flags[] = {
+        {role->server_flag, "ServerAuth"},
+        {role->client_flag, "ClientAuth"},
+        {role->code_signing_flag, "CodeSigning"},
+        {role->email_protection_flag, "EmailProtection"},
+    };
+    size_t max = ARRAY_LEN(flags) + role->ext_key_usage.n + role->ext_key_usage_oids.n;
+
+    ret->eku.v = arena_alloc(a, max * sizeof(*ret->eku.v));
+    ret->eku.n = 0;
+    if (!ret->eku.v)
+        return -ENOMEM;
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        if (flags[i].set)
+            add_eku(&ret->eku, slice_str(pki_ext_key_usage(slice_str(flags[i].name))));
+    for (size_t i = 0; i < role->ext_key_usage.n; i++) {
+        const char *oid = pki_ext_key_usage(role->ext_key_usage.v[i]);
+
+        if (oid)
+            add_eku(&ret->eku, slice_str(oid));
+    }
+    for (size_t i = 0; i < role->ext_key_usage_oids.n; i++)
+        add_eku(&ret->eku, role->ext_key_usage_oids.v[i]);
+    ret->key_usage = pki_key_usage(&role->key_usage);
+    ret->policies = role->policy_identifiers;
+    ret->basic_constraints = role->basic_constraints_valid_for_non_ca;
+    return 0;
+}
+
+int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, struct err *e)
+{
+    if (pub->kind == PKI_RSA && pub->bits < PKI_RSA_BITS_MIN) {
+        err_set(e, ERR_USAGE, "RSA keys < %d bits are unsafe and not supported: got %d",
+                PKI_RSA_BITS_MIN, pub->bits);
+        return -EINVAL;
+    }
+    if (slice_eq_str(role->key_type, "any"))
+        return 0;
+    if (!slice_eq_str(role->key_type, pki_kind_name(pub->kind))) {
+        err_set(e, ERR_USAGE, "role requires keys of type %.*s", (int)role->key_type.n,
+                role->key_type.p);
+        return -EINVAL;
+    }
+    if (pub->kind != PKI_ED25519 && pub->bits < role->key_bits) {
+        err_set(e, ERR_USAGE,
+                "role requires a minimum of a %" PRId64 "-bit key, but CSR's key is %d bits",
+                role->key_bits, pub->bits);
+        return -EINVAL;
+    }
+    return 0;
+}

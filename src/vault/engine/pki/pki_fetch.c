@@ -1,0 +1,361 @@
+#include "vault/engine/pki/pki_fetch.h"
+
+#include "base/util.h"
+#include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_crl.h"
+#include "vault/engine/pki/pki_revoke.h"
+
+#define TYPE_CERT "application/pkix-cert"
+#define TYPE_PEM  "application/pem-certificate-chain"
+#define TYPE_CRL  "application/pkix-crl"
+#define TYPE_FILE "application/x-pem-file"
+
+/* Nothing there yet: 204. */
+static int raw(struct request *rq, const char *type, struct slice body)
+{
+    if (body.n == 0)
+        return 0;
+    rq->resp.raw_type = type;
+    rq->resp.raw = body;
+    return 0;
+}
+
+static int raw_cert(struct request *rq, struct slice der, bool pem)
+{
+    if (pem && der.n)
+        return raw(rq, TYPE_PEM, pki_pem(rq->arena, "CERTIFICATE", der));
+    return raw(rq, TYPE_CERT, der);
+}
+
+static int raw_crl(struct request *rq, struct slice der, bool pem)
+{
+    if (pem && der.n)
+        return raw(rq, TYPE_FILE, pki_pem(rq->arena, "X509 CRL", der));
+    return raw(rq, TYPE_CRL, der);
+}
+
+/* The default issuer; *ret NULL when there is none. */
+static int default_issuer(struct request *rq, const struct pki_issuer **ret)
+{
+    struct slice id;
+    int r = pki_default_issuer(&rq->view, &id);
+
+    *ret = NULL;
+    if (r == 0)
+        r = pki_issuer_get(&rq->view, id, ret);
+    return r == -ENOENT ? 0 : r;
+}
+
+static int chain_text(struct request *rq, const struct pki_issuer *i, struct slice *ret)
+{
+    struct json *pems;
+    int r = pki_chain_pems(rq, i, false, &pems);
+
+    *ret = SLICE_EMPTY;
+    if (r < 0)
+        return r;
+    json_each (it, pems)
+        *ret = ret->n ? arena_fmt(rq->arena, "%.*s\n%.*s", (int)ret->n, ret->p, (int)it->text.n,
+                                  it->text.p)
+                      : it->text;
+    return 0;
+}
+
+/* What the words "ca", "ca_chain" and "crl" and serial numbers stand for. */
+struct found {
+    struct slice der, pem; /* DER, or a text that is ready */
+    const struct pki_issuer *issuer;
+    bool crl;
+};
+
+static int find_crl(struct request *rq, const struct pki_issuer *i, struct found *f)
+{
+    int r = i ? pki_crl_get(&rq->view, i->id, &f->der) : -ENOENT;
+
+    f->crl = true;
+    return r == -ENOENT ? 0 : r;
+}
+
+static int find_serial(struct request *rq, struct slice serial, struct found *f)
+{
+    struct slice key = pki_serial_key(rq->arena, serial);
+    const struct pki_issuer **all;
+    size_t n;
+    int r = key.n ? pki_cert_get(&rq->view, key, &f->der) : -ENOENT;
+
+    if (r != -ENOENT || !key.n)
+        return r;
+    r = pki_issuers_all(&rq->view, &all, &n);
+    for (size_t i = 0; r == 0 && i < n; i++)
+        if (slice_eq(pki_serial_key(rq->arena, all[i]->serial), key))
+            f->der = all[i]->der;
+    return r == 0 && !f->der.n ? -ENOENT : r;
+}
+
+static int find(struct request *rq, struct slice what, struct found *f)
+{
+    int r;
+
+    *f = (struct found){0};
+    r = default_issuer(rq, &f->issuer);
+    if (r < 0)
+        return r;
+    if (slice_eq_str(what, "crl"))
+        return find_crl(rq, f->issuer, f);
+    if (slice_eq_str(what, "ca") || slice_eq_str(what, "ca_chain")) {
+        if (!f->issuer)
+            return 0;
+        f->der = f->issuer->der;
+        return slice_eq_str(what, "ca") ? 0 : chain_text(rq, f->issuer, &f->pem);
+    }
+    f->issuer = NULL;
+    return find_serial(rq, what, f);
+}
+
+static int out_revocation(struct request *rq, struct slice serial)
+{
+    struct slice key = pki_serial_key(rq->arena, serial);
+    struct json *o = NULL;
+    int r = key.n ? pki_revoked_get(&rq->view, key, &o) : -ENOENT;
+    uint64_t ns = r == 0 ? (uint64_t)json_get_i64(o, "revocation_ns", 0) : 0;
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    out_i64(rq, "revocation_time", r == 0 ? json_get_i64(o, "revocation_time", 0) : 0);
+    out_str(rq, "revocation_time_rfc3339", ns ? time_rfc3339(rq->arena, ns) : slice_str(""));
+    out_str(rq, "issuer_id", r == 0 ? json_get_str(o, "issuer_id") : slice_str(""));
+    return 0;
+}
+
+static int cert_json(struct request *rq, struct slice what)
+{
+    struct found f;
+    int r = find(rq, what, &f);
+
+    if (r < 0 || (f.der.n == 0 && f.pem.n == 0))
+        return r == -ENOENT || r == 0 ? REQ_NOTHING : r;
+    if (!f.pem.n)
+        f.pem = pki_pem(rq->arena, f.crl ? "X509 CRL" : "CERTIFICATE", f.der);
+    out_str(rq, "certificate", f.pem);
+    if (slice_eq_str(what, "ca_chain"))
+        out_str(rq, "ca_chain", f.pem);
+    return out_revocation(rq, what);
+}
+
+static int cert_raw(struct request *rq, struct slice what, bool pem)
+{
+    struct found f;
+    int r = find(rq, what, &f);
+
+    if (r < 0)
+        return r == -ENOENT ? REQ_NOTHING : r;
+    if (f.pem.n)
+        return raw(rq, TYPE_PEM, f.pem);
+    return f.crl ? raw_crl(rq, f.der, pem) : raw_cert(rq, f.der, pem);
+}
+
+/* Takes suffix off s. */
+static bool take_suffix(struct slice *s, struct slice suffix)
+{
+    if (s->n <= suffix.n || memcmp(s->p + s->n - suffix.n, suffix.p, suffix.n) != 0)
+        return false;
+    s->n -= suffix.n;
+    return true;
+}
+
+/* A serial number holds ':', which segments of a route do not: it is taken apart here. */
+static int cert(struct request *rq)
+{
+    struct slice what = req_str(rq, "serial");
+
+    if (take_suffix(&what, SLICE_LIT("/raw/pem")))
+        return cert_raw(rq, what, true);
+    if (take_suffix(&what, SLICE_LIT("/raw")))
+        return cert_raw(rq, what, false);
+    return cert_json(rq, what);
+}
+
+static int ca_as(struct request *rq, bool pem)
+{
+    const struct pki_issuer *i;
+    int r = default_issuer(rq, &i);
+
+    return r < 0 ? r : raw_cert(rq, i ? i->der : SLICE_EMPTY, pem);
+}
+
+static int ca_der(struct request *rq)
+{
+    return ca_as(rq, false);
+}
+
+static int ca_pem(struct request *rq)
+{
+    return ca_as(rq, true);
+}
+
+static int ca_chain(struct request *rq)
+{
+    const struct pki_issuer *i;
+    struct slice text = SLICE_EMPTY;
+    int r = default_issuer(rq, &i);
+
+    if (r == 0 && i)
+        r = chain_text(rq, i, &text);
+    return r < 0 ? r : raw(rq, TYPE_CERT, text);
+}
+
+static int crl_as(struct request *rq, bool pem)
+{
+    struct found f;
+    int r = find(rq, SLICE_LIT("crl"), &f);
+
+    return r < 0 ? r : raw_crl(rq, f.der, pem);
+}
+
+static int crl_der(struct request *rq)
+{
+    return crl_as(rq, false);
+}
+
+static int crl_pem(struct request *rq)
+{
+    return crl_as(rq, true);
+}
+
+/* There are no deltas: every CRL is whole. */
+static int nothing(struct request *rq)
+{
+    return 0;
+}
+
+static int issuer_json(struct request *rq)
+{
+    const struct pki_issuer *i;
+    struct json *chain;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    if (r == 0)
+        r = pki_chain_pems(rq, i, false, &chain);
+    if (r != 0)
+        return r;
+    out_str(rq, "certificate", i->pem);
+    out_json(rq, "ca_chain", chain);
+    out_str(rq, "issuer_id", i->id);
+    out_str(rq, "issuer_name", i->name);
+    return 0;
+}
+
+static int issuer_as(struct request *rq, bool pem)
+{
+    const struct pki_issuer *i;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    return r != 0 ? r : raw_cert(rq, i->der, pem);
+}
+
+static int issuer_der(struct request *rq)
+{
+    return issuer_as(rq, false);
+}
+
+static int issuer_pem(struct request *rq)
+{
+    return issuer_as(rq, true);
+}
+
+static int issuer_crl(struct request *rq, struct slice *ret)
+{
+    const struct pki_issuer *i;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    *ret = SLICE_EMPTY;
+    if (r == 0)
+        r = pki_crl_get(&rq->view, i->id, ret);
+    return r == -ENOENT ? 0 : r;
+}
+
+static int issuer_crl_json(struct request *rq)
+{
+    struct slice der;
+    int r = issuer_crl(rq, &der);
+
+    if (r == 0 && der.n)
+        out_str(rq, "crl", pki_pem(rq->arena, "X509 CRL", der));
+    return r;
+}
+
+static int issuer_crl_der(struct request *rq)
+{
+    struct slice der;
+    int r = issuer_crl(rq, &der);
+
+    return r != 0 ? r : raw_crl(rq, der, false);
+}
+
+static int issuer_crl_pem(struct request *rq)
+{
+    struct slice der;
+    int r = issuer_crl(rq, &der);
+
+    return r != 0 ? r : raw_crl(rq, der, true);
+}
+
+/* Serial numbers are kept with '-' and shown with ':'. */
+static int list_serials(struct request *rq, struct slice dir)
+{
+    struct json *keys;
+    int r = view_list(&rq->view, dir, SLICE_EMPTY, 0, &keys);
+
+    if (r < 0)
+        return r;
+    json_each (it, keys) {
+        char *text = arena_dup(rq->arena, it->text.p, it->text.n);
+
+        if (!text)
+            return -ENOMEM;
+        for (size_t i = 0; i < it->text.n; i++)
+            if (text[i] == '-')
+                text[i] = ':';
+        it->text.p = (const uint8_t *)text;
+    }
+    return out_keys(rq, keys);
+}
+
+static int certs_list(struct request *rq)
+{
+    return list_serials(rq, SLICE_LIT("certs/"));
+}
+
+static int revoked_list(struct request *rq)
+{
+    return list_serials(rq, SLICE_LIT("revoked/"));
+}
+
+const struct route pki_fetch_routes[] = {
+    {"ca", .read = ca_der, .anon = true, .help = "The default issuer's certificate, DER."},
+    {"ca/pem", .read = ca_pem, .anon = true, .help = "The default issuer's certificate, PEM."},
+    {"ca_chain", .read = ca_chain, .anon = true, .help = "The default issuer's chain, PEM."},
+    {"crl", .read = crl_der, .anon = true, .help = "The default issuer's CRL, DER."},
+    {"crl/pem", .read = crl_pem, .anon = true, .help = "The default issuer's CRL, PEM."},
+    {"crl/delta", .read = nothing, .anon = true, .help = "Empty: there are no deltas."},
+    {"crl/delta/pem", .read = nothing, .anon = true, .help = "Empty: there are no deltas."},
+    {"certs/?", .list = certs_list, .help = "Serial numbers of what was issued."},
+    {"certs/revoked/?", .list = revoked_list, .help = "Serial numbers of what was revoked."},
+    {"cert/*serial", .read = cert, .anon = true,
+     .help = "A certificate by serial number, or ca, ca_chain, crl; SERIAL/raw and "
+             "SERIAL/raw/pem."},
+    {"issuer/:issuer_ref/json", .read = issuer_json, .anon = true,
+     .help = "An issuer's certificate and chain."},
+    {"issuer/:issuer_ref/der", .read = issuer_der, .anon = true, .help = "The same, DER."},
+    {"issuer/:issuer_ref/pem", .read = issuer_pem, .anon = true, .help = "The same, PEM."},
+    {"issuer/:issuer_ref/crl", .read = issuer_crl_json, .anon = true, .help = "Its CRL."},
+    {"issuer/:issuer_ref/crl/der", .read = issuer_crl_der, .anon = true, .help = "Its CRL, DER."},
+    {"issuer/:issuer_ref/crl/pem", .read = issuer_crl_pem, .anon = true, .help = "Its CRL, PEM."},
+    {"issuer/:issuer_ref/crl/delta", .read = nothing, .anon = true,
+     .help = "Empty: there are no deltas."},
+    {"issuer/:issuer_ref/crl/delta/der", .read = nothing, .anon = true,
+     .help = "Empty: there are no deltas."},
+    {"issuer/:issuer_ref/crl/delta/pem", .read = nothing, .anon = true,
+     .help = "Empty: there are no deltas."},
+    {0},
+};

@@ -1,0 +1,352 @@
+/* Issuers as stored: read, found by name, added. */
+#include "vault/engine/pki/pki_issuer.h"
+
+#include <ctype.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "base/util.h"
+#include "vault/core/ident.h"
+#include "vault/engine/pki/pki_config.h"
+
+#define ISSUER_ARENA (4 * 1024 * 1024) /* a certificate in three forms, lists of URLs */
+
+static struct slice issuer_key(const struct view *v, struct slice id)
+{
+    return view_keyf(v, "issuer/%.*s", (int)id.n, id.p);
+}
+
+static struct slice name_key(const struct view *v, struct slice name)
+{
+    return view_keyf(v, "issuer-name/%.*s", (int)name.n, name.p);
+}
+
+struct pki_strs pki_strs_of(struct arena *a, const struct json *arr)
+{
+    struct pki_strs s = {0};
+
+    if (!arr || arr->kind != JSON_ARR || arr->n == 0)
+        return s;
+    s.v = arena_alloc(a, arr->n * sizeof(*s.v));
+    if (!s.v)
+        return s;
+    json_each (it, arr)
+        if (it->kind == JSON_STR)
+            s.v[s.n++] = it->text;
+    return s;
+}
+
+static void issuer_free(void *object)
+{
+    struct pki_issuer *i = object;
+
+    X509_free(i->cert);
+    arena_deinit(&i->arena);
+    free(i);
+}
+
+static struct slice name_der(struct arena *a, const X509_NAME *name)
+{
+    const unsigned char *p;
+    size_t n;
+
+    if (X509_NAME_get0_der(name, &p, &n) != 1)
+        return SLICE_EMPTY;
+    return slice_of(arena_dup(a, p, n), n);
+}
+
+static struct slice octets(struct arena *a, const ASN1_OCTET_STRING *s)
+{
+    size_t n = s ? (size_t)ASN1_STRING_length(s) : 0;
+
+    return n ? slice_of(arena_dup(a, ASN1_STRING_get0_data(s), n), n) : SLICE_EMPTY;
+}
+
+int64_t pki_asn1_time(const ASN1_TIME *t)
+{
+    struct tm tm = {0};
+
+    return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+struct slice pki_x509_serial(struct arena *a, const X509 *cert, char separator)
+{
+    const ASN1_INTEGER *n = X509_get0_serialNumber(cert);
+
+    return pki_serial_text(a, slice_of(ASN1_STRING_get0_data(n), (size_t)ASN1_STRING_length(n)),
+                           separator);
+}
+
+/* What is read out of the certificate once. */
+static int issuer_certificate(struct pki_issuer *i)
+{
+    struct arena *a = &i->arena;
+    BIO *bio = BIO_new_mem_buf(i->pem.p, (int)i->pem.n);
+    unsigned char *p = NULL;
+    int n;
+
+    i->cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+    BIO_free(bio);
+    n = i->cert ? i2d_X509(i->cert, &p) : 0;
+    if (n <= 0)
+        return ERR_DATA_DAMAGED;
+    i->der = slice_of(arena_dup(a, p, (size_t)n), (size_t)n);
+    OPENSSL_free(p);
+    /* Fills OpenSSL's cache of extensions now, while nobody else sees the object. */
+    i->self_signed = X509_self_signed(i->cert, 0) == 1;
+    i->serial = pki_x509_serial(a, i->cert, ':');
+    i->subject = name_der(a, X509_get_subject_name(i->cert));
+    i->issuer = name_der(a, X509_get_issuer_name(i->cert));
+    i->ski = octets(a, X509_get0_subject_key_id(i->cert));
+    i->aki = octets(a, X509_get0_authority_key_id(i->cert));
+    i->not_before_s = pki_asn1_time(X509_get0_notBefore(i->cert));
+    i->not_after_s = pki_asn1_time(X509_get0_notAfter(i->cert));
+    i->max_path_len = (int)X509_get_pathlen(i->cert);
+    return 0;
+}
+
+static enum pki_leaf leaf_of(struct slice s)
+{
+    if (slice_eq_str(s, "truncate"))
+        return PKI_LEAF_TRUNCATE;
+    return slice_eq_str(s, "permit") ? PKI_LEAF_PERMIT : PKI_LEAF_ERR;
+}
+
+static void issuer_fields(struct pki_issuer *i, const struct json *o)
+{
+    struct arena *a = &i->arena;
+
+    i->id = json_get_str(o, "id");
+    i->name = json_get_str(o, "name");
+    i->key_id = json_get_str(o, "key_id");
+    i->pem = json_get_str(o, "certificate");
+    i->leaf = leaf_of(json_get_str(o, "leaf_not_after_behavior"));
+    i->usage = (unsigned)json_get_i64(o, "usage", PKI_USE_ALL);
+    i->chain = pki_strs_of(a, json_get(o, "chain"));
+    i->manual_chain = pki_strs_of(a, json_get(o, "manual_chain"));
+    i->urls.issuing = pki_strs_of(a, json_get(o, "issuing_certificates"));
+    i->urls.crl = pki_strs_of(a, json_get(o, "crl_distribution_points"));
+    i->urls.ocsp = pki_strs_of(a, json_get(o, "ocsp_servers"));
+    i->own_urls = i->urls.issuing.n || i->urls.crl.n || i->urls.ocsp.n;
+    i->templating = json_get_bool(o, "enable_aia_url_templating", false);
+    i->revoked_ns = json_get_i64(o, "revoked_ns", 0);
+    i->revocation_algorithm = json_get_str(o, "revocation_signature_algorithm");
+}
+
+static int issuer_decode(void *ctx, struct slice plain, void **ret)
+{
+    struct pki_issuer *i = xcalloc(1, sizeof(*i));
+    struct slice text;
+    int r;
+
+    arena_init(&i->arena, ISSUER_ARENA);
+    text = slice_of(arena_dup(&i->arena, plain.p, plain.n), plain.n);
+    r = text.p ? json_parse_object(&i->arena, text, &i->stored, NULL) : -ENOMEM;
+    if (r == 0) {
+        issuer_fields(i, i->stored);
+        r = issuer_certificate(i);
+    }
+    if (r == 0 && arena_failed(&i->arena))
+        r = -ENOMEM;
+    if (r < 0)
+        issuer_free(i);
+    else
+        *ret = i;
+    return r;
+}
+
+int pki_issuer_get(const struct view *v, struct slice id, const struct pki_issuer **ret)
+{
+    static const struct memo_kind kind = {"pki issuer", issuer_decode, issuer_free};
+    const void *object;
+    int r = memo_get(v, &kind, issuer_key(v, id), NULL, &object);
+
+    if (r == 0)
+        *ret = object;
+    return r;
+}
+
+int pki_issuer_find(const struct view *v, struct slice ref, struct slice *ret)
+{
+    struct slice value;
+    int r;
+
+    if (slice_eq_str(ref, "default"))
+        return pki_default_issuer(v, ret);
+    if (!pki_ref_name_ok(ref))
+        return -ENOENT;
+    r = view_get(v, name_key(v, ref), ret);
+    if (r != -ENOENT)
+        return r;
+    *ret = ref;
+    return view_get(v, issuer_key(v, ref), &value);
+}
+
+int pki_issuer_resolve(struct request *rq, struct slice ref, const struct pki_issuer **ret)
+{
+    struct slice id;
+    int r = pki_issuer_find(&rq->view, ref, &id);
+
+    if (r == 0)
+        r = pki_issuer_get(&rq->view, id, ret);
+    if (r != -ENOENT)
+        return r;
+    if (slice_eq_str(ref, "default"))
+        return req_fail(rq, 500,
+                        "error fetching CA certificate: no default issuer currently "
+                        "configured");
+    return req_fail(rq, 400, "unable to find PKI issuer for reference: %.*s", (int)ref.n, ref.p);
+}
+
+int pki_issuers_all(const struct view *v, const struct pki_issuer ***ret, size_t *n)
+{
+    struct json *ids;
+    int r = view_list(v, SLICE_LIT("issuer/"), SLICE_EMPTY, PKI_ISSUERS_MAX, &ids);
+
+    *n = 0;
+    if (r < 0)
+        return r;
+    *ret = arena_alloc(v->arena, (ids->n + 1) * sizeof(**ret));
+    if (!*ret)
+        return -ENOMEM;
+    json_each (it, ids) {
+        r = pki_issuer_get(v, it->text, &(*ret)[*n]);
+        if (r < 0)
+            return r;
+        ++*n;
+    }
+    return 0;
+}
+
+int pki_issuer_put(const struct view *v, const struct json *o, struct slice old_name)
+{
+    struct slice id = json_get_str(o, "id"), name = json_get_str(o, "name");
+    int r = 0;
+
+    if (old_name.n && !slice_eq(old_name, name))
+        r = view_delete(v, name_key(v, old_name));
+    if (r == 0 && name.n)
+        r = view_put(v, name_key(v, name), id);
+    return r < 0 ? r : view_put_json(v, issuer_key(v, id), o);
+}
+
+int pki_issuer_remove(const struct view *v, const struct pki_issuer *i)
+{
+    int r = view_delete(v, issuer_key(v, i->id));
+
+    if (r == 0 && i->name.n)
+        r = view_delete(v, name_key(v, i->name));
+    return r < 0 ? r : view_delete(v, view_keyf(v, "crl/of/%.*s", (int)i->id.n, i->id.p));
+}
+
+/* An issuer with that very certificate, or NULL. */
+static int find_same(const struct view *v, struct slice der, const struct pki_issuer **ret)
+{
+    const struct pki_issuer **all;
+    size_t n;
+    int r = pki_issuers_all(v, &all, &n);
+
+    *ret = NULL;
+    for (size_t i = 0; r == 0 && i < n; i++)
+        if (slice_eq(all[i]->der, der))
+            *ret = all[i];
+    return r;
+}
+
+static int issuer_new(struct request *rq, struct slice der, struct slice name, struct slice key_id,
+                      struct slice id)
+{
+    struct arena *a = rq->arena;
+    struct json *o = json_obj(a);
+
+    json_set_cstr(o, "id", json_str(a, id));
+    json_set_cstr(o, "name", json_str(a, name));
+    json_set_cstr(o, "key_id", json_str(a, key_id));
+    json_set_cstr(o, "certificate", json_str(a, pki_pem(a, "CERTIFICATE", der)));
+    json_set_cstr(o, "leaf_not_after_behavior", json_cstr(a, "err"));
+    json_set_cstr(o, "usage", json_i64(a, PKI_USE_ALL));
+    return pki_issuer_put(&rq->view, o, SLICE_EMPTY);
+}
+
+int pki_issuer_add(struct request *rq, struct slice der, struct slice name, struct slice key_id,
+                   struct slice *ret_id)
+{
+    const struct pki_issuer *same;
+    int r = find_same(&rq->view, der, &same);
+
+    if (r < 0)
+        return r;
+    if (same) {
+        *ret_id = same->id;
+        return 1;
+    }
+    *ret_id = ident_uuid_arena(rq->arena);
+    r = issuer_new(rq, der, name, key_id, *ret_id);
+    if (r == 0)
+        r = pki_chains_rebuild(rq);
+    return r < 0 ? r : pki_default_issuer_follow(rq, *ret_id, key_id.n > 0);
+}
+
+/* Names are single segments of letters, digits, '_', '-', '.'. */
+bool pki_ref_name_ok(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (!isalnum(s.p[i]) && !((s.p[i] == '-' || s.p[i] == '.') && i && i + 1 < s.n) &&
+            s.p[i] != '_')
+            return false;
+    return s.n > 0;
+}
+
+int pki_issuer_name_check(struct request *rq, struct slice name)
+{
+    struct slice id;
+    int r;
+
+    if (name.n == 0)
+        return 0;
+    if (slice_eq_str(name, "default"))
+        return req_fail(rq, 400, "reserved keyword 'default' can not be used as issuer name");
+    if (!pki_ref_name_ok(name))
+        return req_fail(rq, 400, "issuer name contained invalid characters");
+    r = pki_issuer_find(&rq->view, name, &id);
+    if (r == 0)
+        return req_fail(rq, 400, "issuer name already in use");
+    return r == -ENOENT ? 0 : r;
+}
+
+struct usage_word {
+    unsigned bit;
+    const char *word;
+};
+static const struct usage_word usage_words[] = {
+    {PKI_USE_READ, "read-only"},
+    {PKI_USE_ISSUE, "issuing-certificates"},
+    {PKI_USE_CRL, "crl-signing"},
+    {PKI_USE_OCSP, "ocsp-signing"},
+};
+
+struct slice pki_usage_text(struct arena *a, unsigned usage)
+{
+    struct slice s = SLICE_EMPTY;
+
+    for (size_t i = 0; i < ARRAY_LEN(usage_words); i++)
+        if (usage & usage_words[i].bit)
+            s = arena_fmt(a, "%.*s%s%s", (int)s.n, s.p ? (const char *)s.p : "", s.n ? "," : "",
+                          usage_words[i].word);
+    return s;
+}
+
+int pki_usage_parse(const struct slice *words, size_t n, unsigned *ret)
+{
+    *ret = PKI_USE_READ;
+    for (size_t w = 0; w < n; w++) {
+        size_t i = 0;
+
+        while (i < ARRAY_LEN(usage_words) && !slice_eq_str(words[w], usage_words[i].word))
+            i++;
+        if (i == ARRAY_LEN(usage_words))
+            return -EINVAL;
+        *ret |= usage_words[i].bit;
+    }
+    return 0;
+}

@@ -1,0 +1,122 @@
+/*
+ * pki_issuer: the CA certificates of a mount and the key pairs they sign with, as stored.
+ *
+ * Below the mount: issuer/ID and key/ID (JSON), issuer-name/NAME and key-name/NAME (the id),
+ * config/issuers and config/keys (the defaults). Issuer and key are memoised apart, each parsed
+ * once; a key stays with its issuer by key_id. docs/formats/vault-pki.md.
+ */
+#ifndef VAULT_ENGINE_PKI_PKI_ISSUER_H
+#define VAULT_ENGINE_PKI_PKI_ISSUER_H
+
+#include <openssl/x509.h>
+
+#include "vault/engine/pki/pki_cert.h"
+
+#define PKI_CHAIN_MAX   20         /* certificates from a leaf to its root */
+#define PKI_ISSUERS_MAX 1000       /* of one mount: chains are built by trying all pairs */
+#define PKI_BUNDLE_MAX  (1u << 20) /* bytes of PEM brought in at once */
+
+enum pki_usage {
+    PKI_USE_READ = 1,
+    PKI_USE_ISSUE = 2,
+    PKI_USE_CRL = 4,
+    PKI_USE_OCSP = 8,
+    PKI_USE_ALL = 15,
+};
+enum pki_leaf { PKI_LEAF_ERR, PKI_LEAF_TRUNCATE, PKI_LEAF_PERMIT };
+
+/* An issuer; shared, read-only, held until the request ends. */
+struct pki_issuer {
+    struct arena arena;
+    struct slice id, name, key_id, pem, der, serial; /* serial "aa:bb" */
+    X509 *cert;
+    struct slice subject, issuer; /* DER of the Names */
+    struct slice ski, aki;        /* key ids; empty when the certificate has none */
+    int64_t not_before_s, not_after_s;
+    int max_path_len;
+    bool self_signed;
+    enum pki_leaf leaf;
+    unsigned usage;
+    struct pki_strs chain, manual_chain; /* ids, itself first */
+    struct pki_urls urls;
+    bool own_urls, templating;
+    int64_t revoked_ns; /* 0: not */
+    struct slice revocation_algorithm;
+    struct json *stored;
+};
+
+/* A key pair; likewise. */
+struct pki_key {
+    struct arena arena;
+    struct slice id, name;
+    EVP_PKEY *pkey;
+    struct pki_public pub;
+};
+
+/* By id. 0, -ENOENT, and as memo_get. */
+int pki_issuer_get(const struct view *v, struct slice id, const struct pki_issuer **ret);
+int pki_key_get(const struct view *v, struct slice id, const struct pki_key **ret);
+
+/* By id, name or "default". 0; -ENOENT; or as view_get. The id lies in the arena. */
+int pki_issuer_find(const struct view *v, struct slice ref, struct slice *ret_id);
+int pki_key_find(const struct view *v, struct slice ref, struct slice *ret_id);
+/* The same as the request's matter: REQ_FAILED with upstream's texts. */
+int pki_issuer_resolve(struct request *rq, struct slice ref, const struct pki_issuer **ret);
+int pki_key_resolve(struct request *rq, struct slice ref, const struct pki_key **ret);
+
+/* All of them, by id; their number is at most PKI_ISSUERS_MAX. */
+int pki_issuers_all(const struct view *v, const struct pki_issuer ***ret, size_t *n);
+
+/* Writes the issuer's JSON, with its name's index; old_name: what to unlink. */
+int pki_issuer_put(const struct view *v, const struct json *o, struct slice old_name);
+/* The issuer, its name's index and its CRL are gone afterwards; its key stays. */
+int pki_issuer_remove(const struct view *v, const struct pki_issuer *i);
+/* An issuer's JSON as issuer/:ref answers it. */
+int pki_issuer_answer(struct request *rq, const struct json *o);
+/* Stores a certificate as an issuer; one that is there already is found (1) rather than doubled.
+ * key_id may be empty. The mount's first becomes the default. Chains are built anew. */
+int pki_issuer_add(struct request *rq, struct slice der, struct slice name, struct slice key_id,
+                   struct slice *ret_id);
+/* Stores a key pair; likewise 1 when it is there. Issuers without a key that match get it. */
+int pki_key_add(struct request *rq, EVP_PKEY *key, struct slice name, struct slice *ret_id);
+/* The id of the pair with that public key. 0 or -ENOENT. */
+int pki_key_of(const struct view *v, const EVP_PKEY *pub, struct slice *ret_id);
+/* Who signed whom, for all of the mount. */
+int pki_chains_rebuild(struct request *rq);
+
+/* Whether a text can be an id or a name at all: no '/' or other things a storage key has. */
+bool pki_ref_name_ok(struct slice s);
+/* Checks a new name: REQ_FAILED when it is taken, reserved or malformed; 0 for an empty one. */
+int pki_issuer_name_check(struct request *rq, struct slice name);
+int pki_key_name_check(struct request *rq, struct slice name);
+/* A new pair for the request, the caller's to free. 0, -EIO, or as place_long: RSA takes its time.
+ */
+int pki_key_make(struct request *rq, enum pki_kind kind, int64_t bits, EVP_PKEY **ret);
+
+/* What signs: an issuer with its key and the URLs its certificates name. */
+struct pki_ca {
+    const struct pki_issuer *issuer;
+    const struct pki_key *key;
+    struct pki_urls urls;
+};
+/* 0, or REQ_FAILED: unknown, without key, or not for that usage. */
+int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_ca *ret);
+/* The chain as PEM texts. without_root: no self-signed ones. */
+int pki_chain_pems(struct request *rq, const struct pki_issuer *i, bool without_root,
+                   struct json **ret);
+
+/* Usage texts: "read-only,issuing-certificates,crl-signing,ocsp-signing". */
+struct slice pki_usage_text(struct arena *a, unsigned usage);
+int pki_usage_parse(const struct slice *words, size_t n, unsigned *ret);
+
+/* Strings of a JSON array; views into it. */
+struct pki_strs pki_strs_of(struct arena *a, const struct json *arr);
+
+/* Seconds since 1970; 0 for what is no time. */
+int64_t pki_asn1_time(const ASN1_TIME *t);
+struct slice pki_x509_serial(struct arena *a, const X509 *cert, char separator);
+
+extern const struct route pki_issuer_routes[];
+extern const struct route pki_key_routes[];
+
+#endif

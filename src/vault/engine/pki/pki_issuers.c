@@ -1,0 +1,289 @@
+/* The endpoints of issuers: listed, read, named, taken out. */
+#include "base/clock.h"
+#include "base/util.h"
+#include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_crl.h"
+#include "vault/engine/pki/pki_issuer.h"
+
+static int issuers_list(struct request *rq)
+{
+    struct json *keys = json_arr(rq->arena), *info = json_obj(rq->arena);
+    const struct pki_issuer **all;
+    struct slice def = SLICE_EMPTY;
+    size_t n;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+
+    if (r < 0)
+        return r;
+    pki_default_issuer(&rq->view, &def);
+    for (size_t i = 0; i < n; i++) {
+        struct json *o = json_obj(rq->arena);
+
+        json_set_cstr(o, "issuer_name", json_str(rq->arena, all[i]->name));
+        json_set_cstr(o, "is_default", json_bool(rq->arena, slice_eq(all[i]->id, def)));
+        json_set_cstr(o, "serial_number", json_str(rq->arena, all[i]->serial));
+        json_set_cstr(o, "key_id", json_str(rq->arena, all[i]->key_id));
+        json_set(info, all[i]->id, o);
+        json_add(keys, json_str(rq->arena, all[i]->id));
+    }
+    if (n)
+        out_json(rq, "key_info", info);
+    return out_keys(rq, keys);
+}
+
+static void out_list(struct request *rq, const struct json *o, const char *name)
+{
+    struct pki_strs l = pki_strs_of(rq->arena, json_get(o, name));
+
+    out_strs(rq, name, l.v, l.n);
+}
+
+static int out_chain(struct request *rq, const struct json *o)
+{
+    struct pki_strs ids = pki_strs_of(rq->arena, json_get(o, "chain"));
+    struct json *pems = json_arr(rq->arena);
+
+    for (size_t i = 0; i < ids.n; i++) {
+        const struct pki_issuer *link;
+        int r = pki_issuer_get(&rq->view, ids.v[i], &link);
+
+        if (r < 0 && r != -ENOENT)
+            return r;
+        if (r == 0)
+            json_add(pems, json_str(rq->arena, link->pem));
+    }
+    out_json(rq, "ca_chain", pems);
+    return 0;
+}
+
+int pki_issuer_answer(struct request *rq, const struct json *o)
+{
+    unsigned usage = (unsigned)json_get_i64(o, "usage", PKI_USE_ALL);
+    uint64_t revoked_ns = (uint64_t)json_get_i64(o, "revoked_ns", 0);
+    struct json *manual = json_get(o, "manual_chain");
+
+    out_str(rq, "issuer_id", json_get_str(o, "id"));
+    out_str(rq, "issuer_name", json_get_str(o, "name"));
+    out_str(rq, "key_id", json_get_str(o, "key_id"));
+    out_str(rq, "certificate", json_get_str(o, "certificate"));
+    if (manual && manual->n)
+        out_json(rq, "manual_chain", manual);
+    else
+        out_null(rq, "manual_chain");
+    out_str(rq, "leaf_not_after_behavior", json_get_str(o, "leaf_not_after_behavior"));
+    out_str(rq, "usage", pki_usage_text(rq->arena, usage));
+    out_str(rq, "revocation_signature_algorithm",
+            json_get_str(o, "revocation_signature_algorithm"));
+    out_bool(rq, "revoked", revoked_ns != 0);
+    out_list(rq, o, "issuing_certificates");
+    out_list(rq, o, "crl_distribution_points");
+    out_list(rq, o, "ocsp_servers");
+    out_bool(rq, "enable_aia_url_templating", json_get_bool(o, "enable_aia_url_templating", false));
+    if (revoked_ns) {
+        out_i64(rq, "revocation_time", (int64_t)(revoked_ns / NS_PER_S));
+        out_str(rq, "revocation_time_rfc3339", time_rfc3339(rq->arena, revoked_ns));
+    }
+    return out_chain(rq, o);
+}
+
+static int issuer_read(struct request *rq)
+{
+    const struct pki_issuer *i;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    return r != 0 ? r : pki_issuer_answer(rq, i->stored);
+}
+
+static int set_name(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    struct slice name = req_str(rq, "issuer_name");
+    int r = slice_eq(name, i->name) ? 0 : pki_issuer_name_check(rq, name);
+
+    if (r == 0)
+        json_set_cstr(o, "name", json_str(rq->arena, name));
+    return r;
+}
+
+static int set_leaf(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    struct slice s = req_str(rq, "leaf_not_after_behavior");
+
+    if (!slice_eq_str(s, "err") && !slice_eq_str(s, "truncate") && !slice_eq_str(s, "permit"))
+        return req_fail(rq, 400,
+                        "Unknown value for field `leaf_not_after_behavior`. Possible values "
+                        "are `err`, `truncate`, and `permit`.");
+    json_set_cstr(o, "leaf_not_after_behavior", json_str(rq->arena, s));
+    return 0;
+}
+
+static int set_usage(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    unsigned usage;
+    size_t n;
+    struct slice *words = req_list(rq, "usage", &n);
+
+    if (pki_usage_parse(words, n, &usage) < 0)
+        return req_fail(rq, 400,
+                        "Unable to parse specified usages: expected read-only, "
+                        "issuing-certificates, crl-signing and ocsp-signing");
+    if (i->revoked_ns && (usage & PKI_USE_ISSUE))
+        return req_fail(rq, 400, "Cannot add issuing-certificates usage to a revoked issuer");
+    json_set_cstr(o, "usage", json_i64(rq->arena, usage));
+    return 0;
+}
+
+/* "self" and references, as ids. */
+static int set_chain(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    struct json *ids = json_arr(rq->arena);
+    size_t n;
+    struct slice *refs = req_list(rq, "manual_chain", &n);
+
+    for (size_t k = 0; k < n; k++) {
+        const struct pki_issuer *link = i;
+        int r = 0;
+
+        if (k >= PKI_CHAIN_MAX)
+            return req_fail(rq, 400, "a chain has at most %d certificates", PKI_CHAIN_MAX);
+        if (!slice_eq_str(refs[k], "self"))
+            r = pki_issuer_resolve(rq, refs[k], &link);
+        if (r != 0)
+            return r;
+        json_add(ids, json_str(rq->arena, link->id));
+    }
+    if (n && !slice_eq(ids->first->text, i->id))
+        return req_fail(rq, 400, "Manual chain must begin with the issuer itself");
+    json_set_cstr(o, "manual_chain", ids);
+    return 0;
+}
+
+static int set_list(struct request *rq, struct json *o, const char *name)
+{
+    size_t n;
+    struct slice *l = req_list(rq, name, &n);
+
+    json_set_cstr(o, name, json_strs(rq->arena, l, n));
+    return 0;
+}
+
+static int set_issuing(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    return set_list(rq, o, "issuing_certificates");
+}
+
+static int set_crl(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    return set_list(rq, o, "crl_distribution_points");
+}
+
+static int set_ocsp(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    return set_list(rq, o, "ocsp_servers");
+}
+
+static int set_templating(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    json_set_cstr(o, "enable_aia_url_templating",
+                  json_bool(rq->arena, req_bool(rq, "enable_aia_url_templating")));
+    return 0;
+}
+
+static int set_algorithm(struct request *rq, const struct pki_issuer *i, struct json *o)
+{
+    json_set_cstr(o, "revocation_signature_algorithm",
+                  json_str(rq->arena, req_str(rq, "revocation_signature_algorithm")));
+    return 0;
+}
+
+/* What can be set. A write sets all, a patch those given. */
+static const struct {
+    const char *name;
+    int (*set)(struct request *rq, const struct pki_issuer *i, struct json *o);
+} setters[] = {
+    {"issuer_name", set_name},
+    {"leaf_not_after_behavior", set_leaf},
+    {"usage", set_usage},
+    {"manual_chain", set_chain},
+    {"issuing_certificates", set_issuing},
+    {"crl_distribution_points", set_crl},
+    {"ocsp_servers", set_ocsp},
+    {"enable_aia_url_templating", set_templating},
+    {"revocation_signature_algorithm", set_algorithm},
+};
+
+static int issuer_change(struct request *rq, bool given_only)
+{
+    const struct pki_issuer *i, *now;
+    struct json *o;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    if (r != 0)
+        return r;
+    o = json_clone(rq->arena, i->stored);
+    for (size_t k = 0; r == 0 && k < ARRAY_LEN(setters); k++)
+        if (!given_only || req_given(rq, setters[k].name))
+            r = setters[k].set(rq, i, o);
+    if (r == 0)
+        r = pki_issuer_put(&rq->view, o, i->name);
+    if (r == 0)
+        r = pki_chains_rebuild(rq);
+    if (r == 0)
+        r = pki_issuer_get(&rq->view, i->id, &now);
+    return r != 0 ? r : pki_issuer_answer(rq, now->stored);
+}
+
+static int issuer_write(struct request *rq)
+{
+    return issuer_change(rq, false);
+}
+
+static int issuer_patch(struct request *rq)
+{
+    return issuer_change(rq, true);
+}
+
+static int issuer_delete(struct request *rq)
+{
+    struct slice def = SLICE_EMPTY, ref = req_str(rq, "issuer_ref"), id;
+    const struct pki_issuer *i;
+    int r = pki_issuer_find(&rq->view, ref, &id);
+
+    if (r == 0)
+        r = pki_issuer_get(&rq->view, id, &i);
+    if (r < 0)
+        return r == -ENOENT ? REQ_NOTHING : r;
+    pki_default_issuer(&rq->view, &def);
+    if (slice_eq(def, id)) {
+        req_warn(rq,
+                 "Deleted issuer %.*s (via issuer_ref %.*s); this was configured as the default "
+                 "issuer. Operations without an explicit issuer will not work until a new "
+                 "default is configured.",
+                 (int)id.n, id.p, (int)ref.n, ref.p);
+        r = pki_default_issuer_set(rq, SLICE_EMPTY);
+    }
+    if (r == 0)
+        r = pki_issuer_remove(&rq->view, i);
+    return r < 0 ? r : pki_chains_rebuild(rq);
+}
+
+static const struct field fields[] = {
+    {"issuer_name", F_STR, NULL, "Name of the issuer"},
+    {"leaf_not_after_behavior", F_STR, "err",
+     "When a certificate would outlive the issuer: err, truncate, permit"},
+    {"usage", F_LIST, "read-only,issuing-certificates,crl-signing,ocsp-signing",
+     "What it may be used for"},
+    {"manual_chain", F_LIST, NULL, "Its chain, itself first; none: found out"},
+    {"issuing_certificates", F_LIST, NULL, "URLs of the issuing certificate"},
+    {"crl_distribution_points", F_LIST, NULL, "URLs of the CRL"},
+    {"ocsp_servers", F_LIST, NULL, "URLs of the OCSP server"},
+    {"enable_aia_url_templating", F_BOOL, NULL, "Whether the URLs hold {{issuer_id}} and the like"},
+    {"revocation_signature_algorithm", F_STR, NULL, "How CRLs are signed"},
+    {0},
+};
+
+const struct route pki_issuer_routes[] = {
+    {"issuers/?", .list = issuers_list, .anon = true, .help = "The issuers of this mount."},
+    {"issuer/:issuer_ref", .read = issuer_read, .write = issuer_write, .patch = issuer_patch,
+     .del = issuer_delete, .fields = fields, .help = "One issuer: its certificate and settings."},
+    {0},
+};

@@ -1,0 +1,43 @@
+/*
+ * pki_names: which names a role allows in a certificate. Pure: upstream's rules, one by one.
+ */
+#ifndef VAULT_ENGINE_PKI_PKI_NAMES_H
+#define VAULT_ENGINE_PKI_PKI_NAMES_H
+
+#include "vault/engine/pki/pki_role.h"
+
+#define PKI_LABEL_MAX 63 /* RFC 1035 2.3.4 */
+#define PKI_NAME_MAX  253
+
+/* '*' stands for any run of bytes, none included. */
+bool pki_glob(struct slice pattern, struct slice s);
+bool pki_contains(struct slice s, const char *part);
+bool pki_globs(const struct pki_strs *patterns, struct slice s);
+/* Letters, digits and inner '-' in labels; a leading "*." and a last '.' are fine. */
+bool pki_hostname_ok(struct slice s);
+/* Whether a name can be looked up at all: ASCII, labels of 1 to 63, 253 in all. */
+bool pki_name_fits_dns(struct slice s);
+
+/* Whether the role allows a DNS name or an email address. display_name: the token's. */
+bool pki_name_allowed(const struct pki_role *r, struct slice display_name, struct slice name);
+/* The same of a common name, cn_validations included. */
+bool pki_cn_allowed(const struct pki_role *r, struct slice display_name, struct slice cn);
+
+struct pki_other_san {
+    struct slice oid, value; /* views */
+};
+/* "1.2.3;UTF8:value": 0 or -EINVAL. */
+int pki_other_san_parse(struct slice s, struct pki_other_san *ret);
+enum pki_other_verdict { PKI_OTHER_OK, PKI_OTHER_BAD_OID, PKI_OTHER_BAD_VALUE };
+enum pki_other_verdict pki_other_san_allowed(const struct pki_role *r,
+                                             const struct pki_other_san *san);
+
+/* Bits of KeyUsage, as der_named_bits takes them; names in any case, with or without "KeyUsage"
+ * before; unknown ones count for nothing, as upstream has it. */
+#define PKI_USAGE_CERT_SIGN (1u << 5)
+#define PKI_USAGE_CRL_SIGN  (1u << 6)
+uint32_t pki_key_usage(const struct pki_strs *names);
+/* The OID of an extended key usage by name ("ServerAuth", "ExtKeyUsageServerAuth"), or NULL. */
+const char *pki_ext_key_usage(struct slice name);
+
+#endif

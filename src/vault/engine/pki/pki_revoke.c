@@ -1,0 +1,294 @@
+#include "vault/engine/pki/pki_revoke.h"
+
+#include <openssl/pem.h>
+
+#include "base/clock.h"
+#include "base/util.h"
+#include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_crl.h"
+
+#define EXPIRY_SLACK_S 2 /* as good as expired */
+
+static inline void cleanup_x509_p(X509 **x)
+{
+    X509_free(*x);
+}
+#define cleanup_x509 __attribute__((cleanup(cleanup_x509_p)))
+
+int pki_cert_get(const struct view *v, struct slice key, struct slice *ret)
+{
+    return view_get(v, view_keyf(v, "certs/%.*s", (int)key.n, key.p), ret);
+}
+
+static struct slice revoked_key(const struct view *v, struct slice key)
+{
+    return view_keyf(v, "revoked/%.*s", (int)key.n, key.p);
+}
+
+int pki_revoked_get(const struct view *v, struct slice key, struct json **ret)
+{
+    return view_get_json(v, revoked_key(v, key), ret);
+}
+
+int pki_issuer_of(struct request *rq, X509 *cert, const struct pki_issuer **ret)
+{
+    const struct pki_issuer **all;
+    size_t n;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+
+    *ret = NULL;
+    for (size_t i = 0; r == 0 && !*ret && i < n; i++)
+        if (X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(all[i]->cert)) == 0 &&
+            X509_verify(cert, X509_get0_pubkey(all[i]->cert)) == 1)
+            *ret = all[i];
+    return r;
+}
+
+static int out_revoked(struct request *rq, const struct json *o)
+{
+    struct slice when = time_rfc3339(rq->arena, (uint64_t)json_get_i64(o, "revocation_ns", 0));
+
+    out_i64(rq, "revocation_time", json_get_i64(o, "revocation_time", 0));
+    out_str(rq, "revocation_time_rfc3339", when);
+    out_cstr(rq, "state", "revoked");
+    return 0;
+}
+
+/* A certificate that was not kept (no_store) is kept from here on: it can be read, and tells why.
+ */
+static int keep_cert(struct request *rq, struct slice key, struct slice der)
+{
+    struct slice old;
+    int r = pki_cert_get(&rq->view, key, &old);
+
+    if (r != -ENOENT)
+        return r;
+    return view_put(&rq->view, view_keyf(&rq->view, "certs/%.*s", (int)key.n, key.p), der);
+}
+
+static int record(struct request *rq, struct slice key, X509 *cert, const struct pki_issuer *issuer,
+                  struct json **ret)
+{
+    struct json *o = *ret = json_obj(rq->arena);
+
+    json_set_cstr(o, "revocation_time", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
+    json_set_cstr(o, "revocation_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
+    json_set_cstr(o, "issuer_id", json_str(rq->arena, issuer->id));
+    json_set_cstr(o, "not_after", json_i64(rq->arena, pki_asn1_time(X509_get0_notAfter(cert))));
+    return view_put_json(&rq->view, revoked_key(&rq->view, key), o);
+}
+
+static int revoke_new(struct request *rq, struct slice key, struct slice der, X509 *cert)
+{
+    const struct pki_issuer *issuer;
+    struct pki_crl_config config;
+    struct json *o;
+    int r = pki_issuer_of(rq, cert, &issuer);
+
+    if (r < 0)
+        return r;
+    if (!issuer)
+        return req_fail(rq, 400,
+                        "refusing to revoke a certificate that none of this mount's "
+                        "issuers has signed");
+    r = record(rq, key, cert, issuer, &o);
+    if (r == 0)
+        r = keep_cert(rq, key, der);
+    if (r == 0)
+        r = pki_crl_config_get(&rq->view, &config);
+    if (r == 0 && !config.auto_rebuild)
+        r = pki_crl_rebuild_all(rq);
+    return r < 0 ? r : out_revoked(rq, o);
+}
+
+static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
+{
+    struct slice key = pki_x509_serial(rq->arena, cert, '-');
+    int64_t end = pki_asn1_time(X509_get0_notAfter(cert));
+    struct json *old;
+    int r = pki_revoked_get(&rq->view, key, &old);
+
+    if (r == 0)
+        return out_revoked(rq, old);
+    if (r != -ENOENT)
+        return r;
+    if (end < (int64_t)(rq->now_ns / NS_PER_S) + EXPIRY_SLACK_S) {
+        struct slice serial = pki_x509_serial(rq->arena, cert, ':');
+
+        req_warn(rq, "certificate with serial %.*s already expired; refusing to add to CRL",
+                 (int)serial.n, serial.p);
+        rq->resp.status = 200;
+        return 0;
+    }
+    return revoke_new(rq, key, der, cert);
+}
+
+static X509 *from_der(struct slice der)
+{
+    const unsigned char *p = der.p;
+
+    return d2i_X509(NULL, &p, (long)der.n);
+}
+
+/* By serial number: of what was issued here, or is an issuer here. */
+static int find_by_serial(struct request *rq, struct slice serial, struct slice *ret_der)
+{
+    struct slice key = pki_serial_key(rq->arena, serial);
+    const struct pki_issuer **all;
+    size_t n;
+    int r = key.n ? pki_cert_get(&rq->view, key, ret_der) : -ENOENT;
+
+    if (r != -ENOENT || !key.n)
+        return r;
+    r = pki_issuers_all(&rq->view, &all, &n);
+    for (size_t i = 0; r == 0 && i < n; i++)
+        if (slice_eq(pki_serial_key(rq->arena, all[i]->serial), key)) {
+            *ret_der = all[i]->der;
+            return 0;
+        }
+    return r < 0 ? r : -ENOENT;
+}
+
+static int find_by_pem(struct request *rq, struct slice pem, struct slice *ret_der)
+{
+    BIO *bio = BIO_new_mem_buf(pem.p, (int)MIN(pem.n, (size_t)PKI_BUNDLE_MAX));
+    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+    unsigned char *p = NULL;
+    int n = cert ? i2d_X509(cert, &p) : 0;
+
+    BIO_free(bio);
+    X509_free(cert);
+    if (n <= 0)
+        return req_fail(rq, 400, "unable to parse the certificate: expected one in PEM");
+    *ret_der = slice_of(arena_dup(rq->arena, p, (size_t)n), (size_t)n);
+    OPENSSL_free(p);
+    return ret_der->p ? 0 : -ENOMEM;
+}
+
+static int find(struct request *rq, struct slice *ret_der)
+{
+    struct slice serial = req_str(rq, "serial_number"), pem = req_str(rq, "certificate");
+    int r;
+
+    if (serial.n == 0 && pem.n == 0)
+        return req_fail(rq, 400, "The serial number or certificate to revoke must be provided.");
+    if (serial.n && pem.n)
+        return req_fail(rq, 400,
+                        "Must provide either the certificate or the serial to revoke; not both.");
+    if (pem.n)
+        return find_by_pem(rq, pem, ret_der);
+    r = find_by_serial(rq, serial, ret_der);
+    if (r == -ENOENT)
+        return req_fail(rq, 400, "certificate with serial %.*s not found.", (int)serial.n,
+                        serial.p);
+    return r;
+}
+
+/* Issuers have an endpoint of their own. */
+static int refuse_issuers(struct request *rq, struct slice der)
+{
+    const struct pki_issuer **all;
+    size_t n;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+
+    for (size_t i = 0; r == 0 && i < n; i++)
+        if (slice_eq(all[i]->der, der))
+            return req_fail(rq, 400, "adding issuer (id: %.*s) to its own CRL is not allowed",
+                            (int)all[i]->id.n, all[i]->id.p);
+    return r;
+}
+
+static int revoke_one(struct request *rq)
+{
+    cleanup_x509 X509 *cert = NULL;
+    struct slice der;
+    int r = find(rq, &der);
+
+    if (r == 0)
+        r = refuse_issuers(rq, der);
+    if (r != 0)
+        return r;
+    cert = from_der(der);
+    return cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
+}
+
+/* Who has the key may revoke, whatever policies say of others' certificates. */
+static int revoke_with_key(struct request *rq)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+    cleanup_x509 X509 *cert = NULL;
+    struct slice der;
+    int r = find(rq, &der);
+
+    if (r == 0)
+        r = refuse_issuers(rq, der);
+    if (r != 0)
+        return r;
+    key = pki_key_parse_pem(req_str(rq, "private_key"));
+    if (!key)
+        return req_fail(rq, 400,
+                        "failed to parse provided private_key: expected an unencrypted "
+                        "private key in PEM");
+    cert = from_der(der);
+    if (!cert)
+        return ERR_DATA_DAMAGED;
+    if (EVP_PKEY_eq(X509_get0_pubkey(cert), key) != 1)
+        return req_fail(rq, 400,
+                        "provided private_key does not match the certificate's public key");
+    return revoke_cert(rq, der, cert);
+}
+
+static int issuer_revoke(struct request *rq)
+{
+    const struct pki_issuer *i, *parent;
+    struct json *o;
+    int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
+
+    if (r != 0)
+        return r;
+    o = json_clone(rq->arena, i->stored);
+    if (i->revoked_ns == 0) {
+        json_set_cstr(o, "revoked_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
+        json_set_cstr(o, "usage", json_i64(rq->arena, i->usage & ~(unsigned)PKI_USE_ISSUE));
+        r = pki_issuer_put(&rq->view, o, SLICE_EMPTY);
+        if (r == 0)
+            r = pki_issuer_of(rq, i->cert, &parent);
+        if (r == 0 && parent && !slice_eq(parent->id, i->id)) {
+            r = revoke_cert(rq, i->der, i->cert);
+            rq->resp.data = NULL;
+        }
+    }
+    return r != 0 ? r : pki_issuer_answer(rq, o);
+}
+
+int pki_lease_revoke(struct request *rq, const struct json *internal, struct err *e)
+{
+    cleanup_x509 X509 *cert = NULL;
+    struct slice der;
+    int r = find_by_serial(rq, json_get_str(internal, "serial_number"), &der);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r; /* tidied away since */
+    cert = from_der(der);
+    if (!cert)
+        return ERR_DATA_DAMAGED;
+    r = revoke_cert(rq, der, cert);
+    if (r == REQ_FAILED) /* its issuer is gone: nothing could sign the revocation */
+        return 0;
+    return r < 0 ? err_set(e, r, "revoke the certificate") : 0;
+}
+
+static const struct field fields[] = {
+    {"serial_number", F_STR, NULL, "Serial number, with ':' or '-' or neither"},
+    {"certificate", F_STR, NULL, "Or the certificate, as PEM"},
+    {"private_key", F_STR, NULL, "Its private key, as PEM"},
+    {0},
+};
+
+const struct route pki_revoke_routes[] = {
+    {"revoke", .write = revoke_one, .fields = fields, .help = "Revokes a certificate."},
+    {"revoke-with-key", .write = revoke_with_key, .fields = fields,
+     .help = "Revokes a certificate whose private key one has."},
+    {"issuer/:issuer_ref/revoke", .write = issuer_revoke, .help = "Revokes an issuer."},
+    {0},
+};

@@ -1,0 +1,22 @@
+/*
+ * pki_revoke: certificates that are good no more.
+ */
+#ifndef VAULT_ENGINE_PKI_PKI_REVOKE_H
+#define VAULT_ENGINE_PKI_PKI_REVOKE_H
+
+#include "vault/engine/pki/pki_issuer.h"
+
+/* The engine's revoke: the end of a certificate's lease. */
+int pki_lease_revoke(struct request *rq, const struct json *internal, struct err *e);
+
+/* A stored certificate by its key ("aa-bb"): 0 or -ENOENT. */
+int pki_cert_get(const struct view *v, struct slice key, struct slice *ret_der);
+/* What is stored of a revocation: revocation_time, revocation_ns, issuer_id, not_after.
+ * 0 or -ENOENT. */
+int pki_revoked_get(const struct view *v, struct slice key, struct json **ret);
+/* The issuer whose key signed it, or NULL. */
+int pki_issuer_of(struct request *rq, X509 *cert, const struct pki_issuer **ret);
+
+extern const struct route pki_revoke_routes[];
+
+#endif

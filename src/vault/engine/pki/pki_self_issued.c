@@ -1,0 +1,136 @@
+/* root/sign-self-issued: another root's certificate under our signature, so that who trusts us
+ * trusts it while they move. */
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "base/util.h"
+#include "vault/engine/pki/pki_ca.h"
+#include "vault/engine/pki/pki_config.h"
+
+static X509 *read_pem(struct slice pem)
+{
+    BIO *bio = BIO_new_mem_buf(pem.p, (int)MIN(pem.n, (size_t)PKI_BUNDLE_MAX));
+    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+
+    BIO_free(bio);
+    return cert;
+}
+
+/* All its extensions but the issuer's key id, which changes. */
+static int extensions(struct arena *a, const X509 *cert, struct pki_cert *ret)
+{
+    int n = X509_get_ext_count(cert);
+
+    ret->extra = arena_alloc(a, ((size_t)n + 1) * sizeof(*ret->extra));
+    if (!ret->extra)
+        return -ENOMEM;
+    for (int i = 0; i < n; i++) {
+        X509_EXTENSION *x = X509_get_ext(cert, i);
+        unsigned char *p = NULL;
+        int len;
+
+        if (OBJ_obj2nid(X509_EXTENSION_get_object(x)) == NID_authority_key_identifier)
+            continue;
+        len = i2d_X509_EXTENSION(x, &p);
+        if (len > 0)
+            ret->extra[ret->nextra++] = slice_of(arena_dup(a, p, (size_t)len), (size_t)len);
+        OPENSSL_free(p);
+    }
+    return 0;
+}
+
+static int serial_of(const X509 *cert, uint8_t out[PKI_SERIAL_BYTES])
+{
+    const ASN1_INTEGER *s = X509_get0_serialNumber(cert);
+    size_t n = (size_t)ASN1_STRING_length(s);
+
+    if (n > PKI_SERIAL_BYTES)
+        return -EINVAL;
+    memset(out, 0, PKI_SERIAL_BYTES);
+    memcpy(out + PKI_SERIAL_BYTES - n, ASN1_STRING_get0_data(s), n);
+    return 0;
+}
+
+/* The same certificate, described anew. */
+static int describe(struct arena *a, X509 *cert, struct pki_cert *ret)
+{
+    EVP_PKEY *key = X509_get0_pubkey(cert);
+    struct pki_public pub;
+    const unsigned char *p;
+    size_t n;
+
+    *ret = (struct pki_cert){.max_path_len = -1};
+    if (!key || pki_public(a, key, &pub) < 0 || serial_of(cert, ret->serial) < 0 ||
+        X509_NAME_get0_der(X509_get_subject_name(cert), &p, &n) != 1)
+        return -EINVAL;
+    ret->subject.raw = slice_of(arena_dup(a, p, n), n);
+    ret->spki = pub.spki;
+    ret->not_before_s = pki_asn1_time(X509_get0_notBefore(cert));
+    ret->not_after_s = pki_asn1_time(X509_get0_notAfter(cert));
+    return extensions(a, cert, ret);
+}
+
+static int sign(struct request *rq, X509 *cert)
+{
+    struct pki_signer signer;
+    struct pki_cert c;
+    struct pki_ca ca;
+    struct slice der;
+    int r;
+
+    if (X509_check_ca(cert) != 1)
+        return req_fail(rq, 400, "given certificate is not a CA certificate");
+    if (X509_self_signed(cert, 1) != 1)
+        return req_fail(rq, 400, "given certificate is not self-issued");
+    r = pki_ca_get(rq, SLICE_LIT("default"), PKI_USE_ISSUE, &ca);
+    if (r != 0)
+        return r;
+    if (req_bool(rq, "require_matching_certificate_algorithms") &&
+        EVP_PKEY_get_base_id(X509_get0_pubkey(cert)) != EVP_PKEY_get_base_id(ca.key->pkey))
+        return req_fail(rq, 400,
+                        "signing certificate's and given certificate's key types differ, "
+                        "and require_matching_certificate_algorithms is set");
+    if (describe(rq->arena, cert, &c) < 0)
+        return req_fail(rq, 400,
+                        "given certificate has a key or serial number that is not "
+                        "supported");
+    c.issuer = ca.issuer->subject;
+    c.aki = ca.issuer->ski;
+    c.urls = ca.urls;
+    signer = pki_signer(ca.key->pkey, ca.key->pub.kind, ca.key->pub.bits, 0, false);
+    r = pki_cert_build(rq->arena, &c, &signer, &der);
+    if (r < 0)
+        return r;
+    out_str(rq, "certificate", pki_pem(rq->arena, "CERTIFICATE", der));
+    out_str(rq, "issuing_ca", ca.issuer->pem);
+    return 0;
+}
+
+static int sign_self_issued(struct request *rq)
+{
+    struct slice pem = req_str(rq, "certificate");
+    X509 *cert;
+    int r;
+
+    if (pem.n == 0)
+        return req_fail(rq, 400, "missing \"certificate\" parameter");
+    cert = read_pem(pem);
+    if (!cert)
+        return req_fail(rq, 400, "certificate could not be PEM-decoded");
+    r = sign(rq, cert);
+    X509_free(cert);
+    return r;
+}
+
+static const struct field fields[] = {
+    {"certificate", F_STR, NULL, "A self-signed CA certificate as PEM"},
+    {"require_matching_certificate_algorithms", F_BOOL, NULL,
+     "Refuse when its key is of another kind than ours"},
+    {0},
+};
+
+const struct route pki_self_issued_routes[] = {
+    {"root/sign-self-issued", .write = sign_self_issued, .fields = fields, .sudo = true,
+     .help = "Another root's certificate under our signature."},
+    {0},
+};
