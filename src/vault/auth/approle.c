@@ -2,9 +2,9 @@
 #include "vault/auth/approle.h"
 
 #include "base/clock.h"
-#include "vault/auth/lockout.h"
 #include "vault/auth/params.h"
 #include "vault/core/ident.h"
+#include "vault/identity/lockout.h"
 
 /* The role exists: guesses of its secret ids are counted. */
 static int bad_secret(struct request *rq)

@@ -5,7 +5,7 @@
 #ifndef VAULT_AUTH_AUTH_TESTING_H
 #define VAULT_AUTH_AUTH_TESTING_H
 
-#include "vault/auth/lockout.h"
+#include "vault/identity/lockout.h"
 #include "vault/core/mount.h"
 #include "vault/engine/engine_testing.h"
 

@@ -8,7 +8,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "vault/auth/cert.h"
-#include "vault/engine/pki/pki_names.h"
+#include "vault/core/go_text.h"
 
 static struct slice of_string(struct arena *a, const ASN1_STRING *s)
 {
@@ -134,7 +134,7 @@ struct slice cert_extension(struct arena *a, X509 *leaf, struct slice oid, bool 
 static bool any_glob(const struct json *patterns, struct slice s)
 {
     json_each (p, patterns)
-        if (s.p && pki_glob(p->text, s))
+        if (s.p && text_glob(p->text, s))
             return true;
     return false;
 }
@@ -203,7 +203,7 @@ static bool meets_extensions(struct arena *a, const struct json *required, X509 
             return false;
         struct slice oid = slice_of(rest.p, (size_t)(colon - rest.p));
         struct slice got = cert_extension(a, leaf, oid, as_hex);
-        if (!got.p || !pki_glob(slice_skip(rest, oid.n + 1), got))
+        if (!got.p || !text_glob(slice_skip(rest, oid.n + 1), got))
             return false;
     }
     return true;

@@ -1,7 +1,7 @@
 /* jwt_claims: what a token says, against what a role asks. */
 #include "vault/auth/jwt.h"
 #include "vault/auth/params.h"
-#include "vault/engine/pki/pki_names.h"
+#include "vault/core/go_text.h"
 
 static const struct json *claim_of(const struct json *claims, struct slice name)
 {
@@ -17,7 +17,7 @@ static const struct json *claim_of(const struct json *claims, struct slice name)
 static bool value_matches(const struct json *bound, const struct json *got, bool glob)
 {
     if (glob)
-        return got->kind == JSON_STR && pki_glob(bound->text, got->text);
+        return got->kind == JSON_STR && text_glob(bound->text, got->text);
     return json_equal(bound, got);
 }
 

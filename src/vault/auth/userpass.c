@@ -1,9 +1,9 @@
 #include "vault/auth/userpass.h"
 
 #include "vault/auth/bcrypt.h"
-#include "vault/auth/lockout.h"
 #include "vault/auth/params.h"
 #include "vault/core/place.h"
+#include "vault/identity/lockout.h"
 
 static struct slice user_key(struct request *rq)
 {

@@ -6,7 +6,7 @@
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
 #include "vault/engine/pg.h"
-#include "vault/sys/password.h"
+#include "vault/policy/password.h"
 
 #define PASSWORD_CHARS 32 /* base62: 190 bits */
 

@@ -1,7 +1,6 @@
 vault_sources += files('database.c', 'database_config.c', 'database_static.c', 'database_user.c', 'db_mask.c',
   'db_template.c', 'db_template_fn.c', 'db_text.c', 'kv1.c', 'kv2.c', 'kv_data.c', 'kv_meta.c',
-  'kv_metadata.c', 'kv_ttl.c', 'pg.c', 'pg_hosts.c', 'pg_link.c', 'postgresql.c', 'tools.c', 'totp.c',
-  'totp_code.c', 'totp_qr.c', 'totp_uri.c')
+  'kv_metadata.c', 'kv_ttl.c', 'pg.c', 'pg_hosts.c', 'pg_link.c', 'postgresql.c', 'tools.c', 'totp.c')
 foreach name : ['database', 'db_template', 'db_text', 'kv', 'pg_hosts', 'totp']
   vault_tests += [[name, files('test_' + name + '.c')]]
 endforeach

@@ -7,8 +7,8 @@
 
 #include "vault/engine/engine_testing.h"
 #include "vault/engine/totp.h"
-#include "vault/engine/totp_code.h"
-#include "vault/engine/totp_uri.h"
+#include "crypto/totp_code.h"
+#include "crypto/totp_uri.h"
 #include "vault/engine/transit/transit_text.h"
 
 #define SECRET_20 "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ" /* RFC 6238's "12345678901234567890" */

@@ -3,7 +3,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "crypto/digest.h"
-#include "vault/engine/transit/transit_text.h"
+#include "vault/core/go_text.h"
 
 /* quote: what upstream puts around the name, which differs. */
 static int read_format(struct request *rq, const char *quote, bool *ret_hex)

@@ -1,10 +1,10 @@
 #include "vault/engine/totp.h"
 
 #include "base/clock.h"
-#include "vault/engine/totp_code.h"
-#include "vault/engine/totp_qr.h"
-#include "vault/engine/totp_uri.h"
-#include "vault/engine/transit/transit_text.h"
+#include "crypto/totp_code.h"
+#include "crypto/totp_uri.h"
+#include "vault/core/go_text.h"
+#include "vault/core/totp_qr.h"
 
 #define KEY_SIZE_MAX                                                                               \
     512 /* bytes of a secret: far more than any hash uses; it must fit a QR code                   \

@@ -1,6 +1,6 @@
 /* mfa_method: which second factors there are: identity/mfa/method. */
+#include "crypto/totp_code.h"
 #include "vault/core/ident.h"
-#include "vault/engine/totp_code.h"
 #include "vault/identity/mfa_internal.h"
 #include "vault/token/token.h"
 

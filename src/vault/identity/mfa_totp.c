@@ -1,11 +1,11 @@
 /* mfa_totp: secrets of entities, and the codes made of them. */
 #include "base/clock.h"
-#include "vault/auth/lockout.h"
+#include "crypto/totp_code.h"
+#include "crypto/totp_uri.h"
+#include "vault/core/go_text.h"
+#include "vault/core/totp_qr.h"
 #include "vault/core/vault.h"
-#include "vault/engine/totp_code.h"
-#include "vault/engine/totp_qr.h"
-#include "vault/engine/totp_uri.h"
-#include "vault/engine/transit/transit_text.h"
+#include "vault/identity/lockout.h"
 #include "vault/identity/mfa_internal.h"
 
 static struct slice key_of(struct request *rq, struct slice method_id, struct slice entity_id)

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "vault/auth/lockout.h"
 #include "vault/core/field.h"
 #include "vault/core/mount.h"
+#include "vault/identity/lockout.h"
 #include "vault/server/conf_internal.h"
 #include "wire/hcl.h"
 

@@ -6,8 +6,8 @@
 
 #include "base/arena.h"
 #include "base/err.h"
-#include "vault/auth/lockout.h"
 #include "vault/core/listener_conf.h"
+#include "vault/identity/lockout.h"
 #include "vault/server/log_file.h"
 #include "wire/json.h"
 

@@ -1,8 +1,8 @@
 #include "vault/sys/tune.h"
 
-#include "vault/auth/lockout.h"
 #include "vault/core/field.h"
 #include "vault/core/vault.h"
+#include "vault/identity/lockout.h"
 #include "vault/sys/mounts.h"
 
 /* What a mount's config may hold. */

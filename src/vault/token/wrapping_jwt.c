@@ -6,9 +6,9 @@
 
 #include "base/base64.h"
 #include "base/clock.h"
-#include "vault/auth/jwt_token.h"
+#include "crypto/pkey.h"
 #include "vault/core/vault.h"
-#include "vault/engine/transit/transit_pkey.h"
+#include "vault/token/jwt_token.h"
 
 #define KEY_PATH        "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
 #define HALF_BYTES      66                       /* of r, of s: the field of P-521 */
@@ -20,11 +20,11 @@
 
 static int make_key(struct request *rq, EVP_PKEY **ret)
 {
-    int r = transit_pkey_make(transit_type_find(slice_str("ecdsa-p521")), ret);
+    int r = pkey_make_ec("P-521", ret);
 
     if (r < 0)
         return r;
-    struct slice der = transit_pkey_private_der(rq->arena, *ret);
+    struct slice der = pkey_private_der(rq->arena, *ret);
     return der.n ? view_put(&rq->root, slice_str(KEY_PATH), der) : -ENOMEM;
 }
 
@@ -35,7 +35,7 @@ static int get_key(struct request *rq, EVP_PKEY **ret)
 
     if (r == -ENOENT)
         return make_key(rq, ret);
-    return r < 0 ? r : transit_pkey_read_private(der, ret);
+    return r < 0 ? r : pkey_read_private(der, ret);
 }
 
 /* --- out ----------------------------------------------------------------------------------- */
@@ -138,9 +138,9 @@ static int check_signature(struct request *rq, const struct jwt *t)
     int r = view_get(&rq->root, slice_str(KEY_PATH), &der);
 
     if (r == 0)
-        r = transit_pkey_read_private(der, &key);
+        r = pkey_read_private(der, &key);
     if (r == 0)
-        r = jwt_verify_pem(t, transit_pkey_pem(rq->arena, key, PEM_PUBLIC));
+        r = jwt_verify_pem(t, pkey_pem(rq->arena, key, PEM_PUBLIC));
     if (r == -EBADMSG || r == -ENOENT)
         return req_fail(rq, 400, "wrapping token signature could not be validated");
     return r;

@@ -6,29 +6,6 @@
 #include "base/util.h"
 #include "vault/engine/pki/pki_der.h"
 
-bool pki_glob(struct slice pat, struct slice s)
-{
-    size_t i = 0, j = 0, star = SIZE_MAX, mark = 0;
-
-    while (j < s.n) {
-        if (i < pat.n && pat.p[i] == '*') {
-            star = i++;
-            mark = j;
-        } else if (i < pat.n && pat.p[i] == s.p[j]) {
-            i++;
-            j++;
-        } else if (star != SIZE_MAX) { /* let the last star take one byte more */
-            i = star + 1;
-            j = ++mark;
-        } else {
-            return false;
-        }
-    }
-    while (i < pat.n && pat.p[i] == '*')
-        i++;
-    return i == pat.n;
-}
-
 bool pki_contains(struct slice s, const char *part)
 {
     return s.n && memmem(s.p, s.n, part, strlen(part));
@@ -37,7 +14,7 @@ bool pki_contains(struct slice s, const char *part)
 bool pki_globs(const struct pki_strs *patterns, struct slice s)
 {
     for (size_t i = 0; i < patterns->n; i++)
-        if (pki_glob(patterns->v[i], s))
+        if (text_glob(patterns->v[i], s))
             return true;
     return false;
 }
@@ -126,7 +103,7 @@ static bool glob_fold(struct slice pat, struct slice s)
         a[i] = (uint8_t)tolower(pat.p[i]);
     for (size_t i = 0; i < s.n; i++)
         b[i] = (uint8_t)tolower(s.p[i]);
-    return pki_glob(slice_of(a, pat.n), slice_of(b, s.n));
+    return text_glob(slice_of(a, pat.n), slice_of(b, s.n));
 }
 
 /* A name taken apart: what the rules look at. */
@@ -291,7 +268,7 @@ enum pki_other_verdict pki_other_san_allowed(const struct pki_role *r,
         if (pki_other_san_parse(r->allowed_other_sans.v[i], &rule) < 0 ||
             !slice_eq(rule.oid, san->oid))
             continue;
-        if (pki_glob(rule.value, san->value))
+        if (text_glob(rule.value, san->value))
             return PKI_OTHER_OK;
         verdict = PKI_OTHER_BAD_VALUE;
     }

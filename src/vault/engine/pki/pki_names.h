@@ -4,13 +4,12 @@
 #ifndef VAULT_ENGINE_PKI_PKI_NAMES_H
 #define VAULT_ENGINE_PKI_PKI_NAMES_H
 
+#include "vault/core/go_text.h"
 #include "vault/engine/pki/pki_role.h"
 
 #define PKI_LABEL_MAX 63 /* RFC 1035 2.3.4 */
 #define PKI_NAME_MAX  253
 
-/* '*' stands for any run of bytes, none included. */
-bool pki_glob(struct slice pattern, struct slice s);
 bool pki_contains(struct slice s, const char *part);
 bool pki_globs(const struct pki_strs *patterns, struct slice s);
 /* Letters, digits and inner '-' in labels; a leading "*." and a last '.' are fine. */

@@ -119,7 +119,7 @@ static void globs_match_as_a_whole(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        if (pki_glob(slice_str(cases[i].pattern), slice_str(cases[i].text)) != cases[i].match)
+        if (text_glob(slice_str(cases[i].pattern), slice_str(cases[i].text)) != cases[i].match)
             fail_msg("%s against %s", cases[i].pattern, cases[i].text);
 }
 

@@ -1,6 +1,6 @@
 /* Ciphertexts, signatures, one-time passwords' addresses: everything short a client hands in. */
-#include "vault/engine/totp_code.h"
-#include "vault/engine/totp_uri.h"
+#include "crypto/totp_code.h"
+#include "crypto/totp_uri.h"
 #include "vault/engine/transit/transit_crypto.h"
 #include "vault/engine/transit/transit_sign.h"
 

@@ -24,7 +24,7 @@ static int find_name(const char *const *names, size_t n, struct slice s)
 static struct slice as_pem(struct arena *a, const struct transit_key *k, EVP_PKEY *pkey,
                            enum pkey_pem what)
 {
-    struct slice s = transit_pkey_pem(a, pkey, what);
+    struct slice s = pkey_pem(a, pkey, what);
 
     if (k->type->family != FAMILY_RSA && s.n && s.p[s.n - 1] == '\n')
         s.n--;
@@ -41,7 +41,7 @@ static struct slice private_text(struct arena *a, const struct transit_key *k,
     if (ed && (form == FORM_DEFAULT || form == FORM_RAW))
         return text_to_base64(a, secret_slice(&v->key));
     if (form == FORM_DER)
-        return text_to_base64(a, transit_pkey_private_der(a, v->pkey));
+        return text_to_base64(a, pkey_private_der(a, v->pkey));
     return as_pem(a, k, v->pkey, form == FORM_PEM || ed ? PEM_PKCS8 : PEM_TRADITIONAL);
 }
 
@@ -51,7 +51,7 @@ static struct slice public_text(struct arena *a, const struct transit_key *k,
     uint8_t raw[ED25519_BYTES];
 
     if (form == FORM_DER)
-        return text_to_base64(a, transit_pkey_public_der(a, v->pkey));
+        return text_to_base64(a, pkey_public_der(a, v->pkey));
     if (k->type->family == FAMILY_ED25519 && form != FORM_PEM &&
         transit_pkey_ed25519_public(v->pkey, raw) == 0)
         return text_to_base64(a, slice_of(raw, sizeof(raw)));

@@ -46,7 +46,7 @@ static int load_wrapping_key(struct request *rq, EVP_PKEY **ret)
         return r;
     r = text_base64(rq->arena, json_get_str(stored, "key"), &der);
     if (r == 0)
-        r = transit_pkey_read_private(der, ret);
+        r = pkey_read_private(der, ret);
     if (der.n)
         OPENSSL_cleanse((void *)(uintptr_t)der.p, der.n);
     return r == -EINVAL ? ERR_DATA_DAMAGED : r;
@@ -62,7 +62,7 @@ static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
         return r;
     if (transit_pkey_make_rsa(WRAPPING_BITS, ret) < 0)
         return -EIO;
-    der = transit_pkey_private_der(rq->arena, *ret);
+    der = pkey_private_der(rq->arena, *ret);
     json_set_cstr(stored, "key", json_str(rq->arena, text_to_base64(rq->arena, der)));
     return view_put_json(&rq->view, SLICE_LIT(WRAPPING_KEY), stored);
 }
@@ -76,7 +76,7 @@ int transit_wrapping_read(struct request *rq)
         r = make_wrapping_key(rq, &pkey);
     if (r < 0)
         return r;
-    out_str(rq, "public_key", transit_pkey_pem(rq->arena, pkey, PEM_PUBLIC));
+    out_str(rq, "public_key", pkey_pem(rq->arena, pkey, PEM_PUBLIC));
     return 0;
 }
 
@@ -113,8 +113,7 @@ static int take_pair(struct request *rq, const struct transit_type *t, struct sl
 {
     cleanup_pkey EVP_PKEY *pkey = NULL;
     struct err e = {0};
-    int r = m->public_only ? transit_pkey_read_public_pem(sent, &pkey)
-                           : transit_pkey_read_private(sent, &pkey);
+    int r = m->public_only ? pkey_read_public_pem(sent, &pkey) : pkey_read_private(sent, &pkey);
 
     if (r < 0)
         return req_fail(rq, 400, "%s",
@@ -125,8 +124,7 @@ static int take_pair(struct request *rq, const struct transit_type *t, struct sl
         return transit_fail(rq, r, &e);
     if (!m->public_only && !transit_pkey_whole(pkey))
         return req_fail(rq, 400, "error parsing asymmetric key: its parts do not belong together");
-    m->key = m->public_only ? transit_pkey_public_der(rq->arena, pkey)
-                            : transit_pkey_private_der(rq->arena, pkey);
+    m->key = m->public_only ? pkey_public_der(rq->arena, pkey) : pkey_private_der(rq->arena, pkey);
     return m->key.n ? 0 : -ENOMEM;
 }
 
@@ -252,9 +250,9 @@ static int complete_version(struct request *rq, struct json *tree, int64_t numbe
         return req_fail(
             rq, 400, "cannot add a public key to a key version that already has a public key set");
     if (text_base64(rq->arena, json_get_str(v, "public"), &der) < 0 ||
-        transit_pkey_read_public(der, &have) < 0)
+        pkey_read_public(der, &have) < 0)
         return ERR_DATA_DAMAGED;
-    if (transit_pkey_read_private(m->key, &got) < 0 || EVP_PKEY_eq(have, got) != 1)
+    if (pkey_read_private(m->key, &got) < 0 || EVP_PKEY_eq(have, got) != 1)
         return req_fail(rq, 400, "cannot import key, key pair does not match");
     json_remove(v, SLICE_LIT("public"));
     json_set_cstr(v, "key", json_str(rq->arena, text_to_base64(rq->arena, m->key)));
@@ -305,7 +303,7 @@ static int wrap_version(struct request *rq, const struct transit_version *dst,
     uint8_t *both;
     int r;
 
-    plain = transit_type_asymmetric(src->type) ? transit_pkey_private_der(rq->arena, v->pkey)
+    plain = transit_type_asymmetric(src->type) ? pkey_private_der(rq->arena, v->pkey)
                                                : secret_slice(&v->key);
     if (v->public_only || !plain.n)
         return req_fail(rq, 400, "key version does not have a private counterpart");

@@ -64,7 +64,7 @@ static int public_key(struct request *rq, const struct transit_key *k,
 
     *ret = slice_str("");
     if (k->type->family != FAMILY_ED25519) {
-        *ret = transit_pkey_pem(rq->arena, v->pkey, PEM_PUBLIC);
+        *ret = pkey_pem(rq->arena, v->pkey, PEM_PUBLIC);
         return ret->n ? 0 : -ENOMEM;
     }
     if (k->derived && !context.n)

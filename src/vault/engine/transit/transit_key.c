@@ -37,8 +37,7 @@ static int load_symmetric(const struct transit_key *k, struct slice raw, struct 
 static int load_pair(const struct transit_key *k, struct slice der, struct transit_version *v)
 {
     uint8_t raw[ED25519_PRIVATE_BYTES];
-    int r = v->public_only ? transit_pkey_read_public(der, &v->pkey)
-                           : transit_pkey_read_private(der, &v->pkey);
+    int r = v->public_only ? pkey_read_public(der, &v->pkey) : pkey_read_private(der, &v->pkey);
 
     if (r < 0 || transit_pkey_fits(k->type, v->pkey, NULL) < 0)
         return ERR_DATA_DAMAGED;

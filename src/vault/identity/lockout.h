@@ -8,8 +8,8 @@
  * Guessing costs a bcrypt each, so nobody pushes a name out before its time is over. Thread-safe;
  * time is an argument.
  */
-#ifndef VAULT_AUTH_LOCKOUT_H
-#define VAULT_AUTH_LOCKOUT_H
+#ifndef VAULT_IDENTITY_LOCKOUT_H
+#define VAULT_IDENTITY_LOCKOUT_H
 
 #include "vault/core/engine.h"
 

@@ -7,7 +7,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "vault/auth/lockout.h"
+#include "vault/identity/lockout.h"
 
 static const struct lockout_rules usual = {5, 900, 900, false};
 

@@ -7,8 +7,8 @@
  * Every character is drawn evenly from all charsets together; what lacks a rule's min-chars is
  * thrown away and drawn anew, so that all passwords that keep the rules are equally likely.
  */
-#ifndef VAULT_SYS_PASSWORD_H
-#define VAULT_SYS_PASSWORD_H
+#ifndef VAULT_POLICY_PASSWORD_H
+#define VAULT_POLICY_PASSWORD_H
 
 #include "vault/core/engine.h"
 

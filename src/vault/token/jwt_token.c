@@ -1,6 +1,6 @@
-#include "vault/auth/jwt_token.h"
+#include "vault/token/jwt_token.h"
 
-#include "vault/auth/jwt_text.h"
+#include "vault/token/jwt_text.h"
 
 /*
  * header.payload.signature

@@ -2,8 +2,8 @@
  * totp_code: RFC 4226 and RFC 6238: a code out of a secret and the time; and base32 (RFC 4648), as
  * these secrets are written. Pure.
  */
-#ifndef VAULT_ENGINE_TOTP_CODE_H
-#define VAULT_ENGINE_TOTP_CODE_H
+#ifndef CRYPTO_TOTP_CODE_H
+#define CRYPTO_TOTP_CODE_H
 
 #include "base/arena.h"
 #include "crypto/digest.h"

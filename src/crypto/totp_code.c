@@ -1,4 +1,4 @@
-#include "vault/engine/totp_code.h"
+#include "crypto/totp_code.h"
 
 #include <openssl/crypto.h>
 

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
-#include "vault/auth/jwt_testing.h"
-#include "vault/auth/jwt_text.h"
+#include "vault/token/jwt_testing.h"
+#include "vault/token/jwt_text.h"
 
 static struct arena arena;
 

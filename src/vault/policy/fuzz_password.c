@@ -1,6 +1,6 @@
 /* Password policies as anybody may write them: read, and if they read, kept. */
 #include "base/util.h"
-#include "vault/sys/password.h"
+#include "vault/policy/password.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 
 #include "base/util.h"
 #include "crypto/digest.h"
-#include "vault/sys/password.h"
+#include "vault/policy/password.h"
 
 #define ARENA_MAX (1 << 20)
 

@@ -1,4 +1,4 @@
-#include "vault/engine/totp_uri.h"
+#include "crypto/totp_uri.h"
 
 #include "base/buf.h"
 #include "base/hex.h"

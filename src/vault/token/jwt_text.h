@@ -1,10 +1,10 @@
 /*
  * jwt_text: what both halves of jwt_token share.
  */
-#ifndef VAULT_AUTH_JWT_TEXT_H
-#define VAULT_AUTH_JWT_TEXT_H
+#ifndef VAULT_TOKEN_JWT_TEXT_H
+#define VAULT_TOKEN_JWT_TEXT_H
 
-#include "vault/auth/jwt_token.h"
+#include "vault/token/jwt_token.h"
 
 /* base64url without padding, RFC 7515 section 2: 0 or -EINVAL, also for the other alphabet. */
 int jwt_base64url(struct arena *a, struct slice text, struct slice *ret);

@@ -2,8 +2,8 @@
  * jwt_testing: keys and signed tokens for tests, and the examples of the RFCs. Included behind
  * cmocka.h.
  */
-#ifndef VAULT_AUTH_JWT_TESTING_H
-#define VAULT_AUTH_JWT_TESTING_H
+#ifndef VAULT_TOKEN_JWT_TESTING_H
+#define VAULT_TOKEN_JWT_TESTING_H
 
 #include <openssl/bio.h>
 #include <openssl/ec.h>
@@ -14,7 +14,7 @@
 
 #include "base/base64.h"
 #include "base/util.h"
-#include "vault/auth/jwt_token.h"
+#include "vault/token/jwt_token.h"
 
 /* RFC 7515 appendix A.2 and A.3: one payload, expired in 2011. */
 #define RFC7515_PAYLOAD                                                                            \

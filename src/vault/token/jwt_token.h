@@ -5,8 +5,8 @@
  * Only asymmetric algorithms exist here. "none" and HS* are not in the table, so no key can be
  * mistaken for a shared secret; and each algorithm names the one kind of key it takes.
  */
-#ifndef VAULT_AUTH_JWT_TOKEN_H
-#define VAULT_AUTH_JWT_TOKEN_H
+#ifndef VAULT_TOKEN_JWT_TOKEN_H
+#define VAULT_TOKEN_JWT_TOKEN_H
 
 #include "base/err.h"
 #include "wire/json.h"

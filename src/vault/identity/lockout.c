@@ -1,4 +1,4 @@
-#include "vault/auth/lockout.h"
+#include "vault/identity/lockout.h"
 
 #include <pthread.h>
 

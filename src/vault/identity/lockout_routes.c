@@ -1,9 +1,9 @@
 /* lockout_routes: the mount's rules applied to a login, and sys/locked-users. */
 #include "base/log.h"
-#include "vault/auth/lockout.h"
 #include "vault/core/field.h"
 #include "vault/core/mount.h"
 #include "vault/core/vault.h"
+#include "vault/identity/lockout.h"
 
 const struct lockout_rules lockout_defaults = {LOCKOUT_THRESHOLD, LOCKOUT_DURATION_S,
                                                LOCKOUT_RESET_S, false};

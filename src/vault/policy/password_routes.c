@@ -3,7 +3,7 @@
 #include "crypto/digest.h"
 #include "vault/core/field.h"
 #include "vault/core/vault.h"
-#include "vault/sys/password.h"
+#include "vault/policy/password.h"
 
 #define STORED "sys/policies/password/" /* NAME: {"policy": text} */
 

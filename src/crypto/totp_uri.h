@@ -2,8 +2,8 @@
  * totp_uri: "otpauth://totp/ISSUER:ACCOUNT?secret=...", what the QR code of a second factor says.
  * Pure.
  */
-#ifndef VAULT_ENGINE_TOTP_URI_H
-#define VAULT_ENGINE_TOTP_URI_H
+#ifndef CRYPTO_TOTP_URI_H
+#define CRYPTO_TOTP_URI_H
 
 #include "base/arena.h"
 

@@ -1,8 +1,8 @@
 /*
  * totp_qr: a text as a QR code in a PNG.
  */
-#ifndef VAULT_ENGINE_TOTP_QR_H
-#define VAULT_ENGINE_TOTP_QR_H
+#ifndef VAULT_CORE_TOTP_QR_H
+#define VAULT_CORE_TOTP_QR_H
 
 #include "base/arena.h"
 #include "base/err.h"

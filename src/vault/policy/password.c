@@ -1,4 +1,4 @@
-#include "vault/sys/password.h"
+#include "vault/policy/password.h"
 
 #include "base/utf8.h"
 #include "wire/hcl.h"

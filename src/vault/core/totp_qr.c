@@ -1,4 +1,4 @@
-#include "vault/engine/totp_qr.h"
+#include "vault/core/totp_qr.h"
 
 #include <png.h>
 #include <qrencode.h>
