@@ -1,20 +1,9 @@
-#include "client/client_internal.h"
+#include "client/client_http.h"
 
 #include <poll.h>
 #include <sys/socket.h>
 
-/* A page by HTTP/1.0: one request, and the answer ends with the connection. */
-
-#define REQUEST_MAX 4096u
-#define READ_BYTES  16384u
-
-struct page {
-    int fd;
-    struct tls_conn *tls;
-    struct buf request; /* what is left of it; with TLS it waits in there */
-    struct buf *answer;
-    uint64_t deadline_ns;
-};
+#define READ_BYTES 16384u
 
 static int send_some(struct page *p)
 {
@@ -36,20 +25,22 @@ static int receive_some(struct page *p, struct err *e)
     return buf_append(p->answer, bytes, (size_t)n) < 0 ? err_set(e, ERR_LIMIT, "too long") : 0;
 }
 
-static int fetch(struct page *p, struct err *e)
+int page_wait(struct page *p, uint64_t deadline_ns, int wake_fd, struct err *e)
 {
-    for (int r = 0;;) {
+    for (;;) {
         int blocked = send_some(p);
         if (blocked < 0)
             return err_set(e, blocked, "write");
-        struct pollfd f = {.fd = p->fd, .events = (short)(POLLIN | (blocked ? POLLOUT : 0))};
-        uint64_t now = client_now_ns();
-        if (now >= p->deadline_ns)
-            return err_set(e, ERR_DEADLINE, "no answer in time");
-        if (poll(&f, 1, client_wait_ms(p->deadline_ns)) > 0)
-            r = receive_some(p, e);
+        struct pollfd f[] = {{.fd = p->fd, .events = (short)(POLLIN | (blocked ? POLLOUT : 0))},
+                             {.fd = wake_fd, .events = POLLIN}};
+        poll(f, ARRAY_LEN(f), client_wait_ms(deadline_ns));
+        if (f[1].revents)
+            return -EINTR;
+        int r = f[0].revents ? receive_some(p, e) : 0;
         if (r != 0)
-            return r < 0 ? r : 0;
+            return MIN(r, 0);
+        if (client_now_ns() >= deadline_ns)
+            return err_set(e, ERR_DEADLINE, "no answer in time");
     }
 }
 
@@ -67,7 +58,7 @@ static int take_body(struct buf *answer, struct err *e)
     return 0;
 }
 
-static int make_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e)
+int page_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e)
 {
     const struct tls_files files = {.cert = conf->cert,
                                     .key = conf->key,
@@ -78,45 +69,63 @@ static int make_tls(const struct client_conf *conf, struct tls_context **ret, st
     return tls_client_context(&files, ret, e);
 }
 
-static int get(const struct client_conf *conf, const struct endpoint *ep, const char *path,
-               struct page *p, struct err *e)
+int page_open(struct page *p, const struct endpoint *ep, struct tls_context *tls,
+              struct slice request, uint64_t deadline_ns, struct err *e)
 {
-    struct tls_context *context = NULL;
-    int r = ep->tls ? make_tls(conf, &context, e) : 0;
+    int r = client_dial(ep, deadline_ns, &p->fd, e);
 
-    if (r == 0)
-        r = client_dial(ep, p->deadline_ns, &p->fd, e);
-    if (r == 0)
-        r = buf_printf(&p->request, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, ep->authority);
-    if (r == 0 && ep->tls) {
-        p->tls = tls_conn_new(context, conf->server_name ? conf->server_name : ep->host);
-        r = tls_conn_write(p->tls, buf_slice(&p->request));
+    if (r < 0)
+        return r;
+    if (!ep->tls) {
+        buf_init(&p->request, request.n);
+        return buf_append_slice(&p->request, request);
     }
-    if (r == 0)
-        r = fetch(p, e);
+    p->tls = tls_conn_new(tls, ep->server_name ? ep->server_name : ep->host);
+    return tls_conn_write(p->tls, request);
+}
+
+void page_close(struct page *p)
+{
     if (p->tls)
         tls_conn_free(p->tls);
-    tls_context_free(context);
     if (p->fd >= 0)
         close(p->fd);
-    return r < 0 ? r : take_body(p->answer, e);
+    buf_deinit(&p->request);
+    *p = (struct page){.fd = -1, .answer = p->answer};
+}
+
+static int get(const struct client_conf *conf, const struct endpoint *ep, const char *path,
+               struct buf *ret_body, struct err *e)
+{
+    const uint64_t deadline_ns =
+        client_now_ns() + (conf->dial_timeout_ns ?: CLIENT_DIAL_TIMEOUT_NS);
+    cleanup_free char *request =
+        xasprintf("GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, ep->authority);
+    struct page p = {.fd = -1, .answer = ret_body};
+    struct tls_context *context = NULL;
+    int r = ep->tls ? page_tls(conf, &context, e) : 0;
+
+    if (r == 0)
+        r = page_open(&p, ep, context, slice_str(request), deadline_ns, e);
+    if (r == 0)
+        r = page_wait(&p, deadline_ns, -1, e);
+    page_close(&p);
+    tls_context_free(context);
+    return r < 0 ? r : take_body(ret_body, e);
 }
 
 int client_http_get(const struct client_conf *conf, const char *path, struct buf *ret_body,
                     struct err *e)
 {
-    uint64_t timeout_ns = conf->dial_timeout_ns ? conf->dial_timeout_ns : CLIENT_DIAL_TIMEOUT_NS;
-    struct page p = {.fd = -1, .answer = ret_body, .deadline_ns = client_now_ns() + timeout_ns};
     struct endpoint ep = {0};
     struct err why = {0};
     int r = endpoint_parse(&ep, conf->endpoints[0], conf->cacert || conf->cert || conf->key, &why);
 
-    buf_init(&p.request, REQUEST_MAX);
+    ep.server_name = conf->server_name ? xstrdup(conf->server_name) : NULL;
     if (r == 0)
-        r = get(conf, &ep, path, &p, &why);
+        r = get(conf, &ep, path, ret_body, &why);
     if (r < 0)
         r = err_set(e, r, "get %s from %s: %s", path, conf->endpoints[0], why.msg);
     endpoint_deinit(&ep);
-    buf_deinit(&p.request);
     return r;
 }

@@ -4,16 +4,20 @@
 
 #include "base/rng.h"
 #include "client/client_internal.h"
+#include "client/follow_v2.h"
 
 /*
  *   READ ----> OPEN ----> WATCH
  *    ^  ^       | ^         |  |
  *    |  +-------+ +---------+  |      OPEN -> READ: the store is not the one that was read
  *    +-------------------------+      WATCH -> OPEN: the connection is lost; -> READ: compacted
+ *
+ * On the v2 API a watch is one request: READ and OPEN take turns.
  */
 enum state { READ, OPEN, WATCH };
 
 struct follow {
+    struct follow_v2 *v2; /* either this, or: */
     struct client *c;
     struct client_stream *stream;
     struct view view;
@@ -24,23 +28,38 @@ struct follow {
     struct rng rng;
 };
 
-int follow_new(const struct client_conf *conf, const struct follow_range *ranges, size_t n,
-               void (*changed)(void *ctx, struct slice key), void *ctx, struct follow **ret,
-               struct err *e)
+static struct follow *make(const struct follow_range *ranges, size_t n,
+                           void (*changed)(void *ctx, struct slice key), void *ctx)
 {
-    struct client *c;
-    int r = client_new(conf, &c, e);
-
-    if (r < 0)
-        return r;
     struct follow *f = xcalloc(1, sizeof *f);
-    f->c = c;
+
     view_init(&f->view, ranges, n);
     f->view.changed = changed;
     f->view.ctx = ctx;
     rng_seed_os(&f->rng);
-    *ret = f;
-    return 0;
+    return f;
+}
+
+int follow_new(const struct client_conf *conf, const struct follow_range *ranges, size_t n,
+               void (*changed)(void *ctx, struct slice key), void *ctx, struct follow **ret,
+               struct err *e)
+{
+    *ret = make(ranges, n, changed, ctx);
+    int r = client_new(conf, &(*ret)->c, e);
+    if (r < 0)
+        follow_free(take_ptr(ret));
+    return r;
+}
+
+int follow_new_v2(const struct client_conf *conf, const struct slice *roots, size_t n,
+                  void (*changed)(void *ctx, struct slice key), void *ctx, struct follow **ret,
+                  struct err *e)
+{
+    *ret = make(&(struct follow_range){0}, 0, changed, ctx);
+    int r = follow_v2_new(conf, roots, n, &(*ret)->v2, e);
+    if (r < 0)
+        follow_free(take_ptr(ret));
+    return r;
 }
 
 void follow_free(struct follow *f)
@@ -49,6 +68,7 @@ void follow_free(struct follow *f)
         return;
     client_stream_close(f->stream);
     client_free(f->c);
+    follow_v2_free(f->v2);
     view_deinit(&f->view);
     free(f);
 }
@@ -80,7 +100,8 @@ static int call_range(struct follow *f, const Etcdserverpb__RangeRequest *q,
         client_response_free(m);
         return err_set(e, ERR_MALFORMED, "an answer without a revision");
     }
-    return r;
+    /* To our caller ERR_DEADLINE would say that all is well and nothing has changed. */
+    return r == ERR_DEADLINE ? ERR_UNAVAILABLE : r;
 }
 
 /* One range at a revision (0: the newest, which it becomes), page by page. */
@@ -129,8 +150,6 @@ static int read_all(struct follow *f, struct err *e)
     if (r < 0)
         return r;
     view_finish_read(&f->view, revision, cluster);
-    f->state = OPEN;
-    f->is_read = true;
     return 0;
 }
 
@@ -169,7 +188,7 @@ static int send_create(struct follow *f, struct view_range *range, struct err *e
 
 static int open_watch(struct follow *f, struct err *e)
 {
-    int r = check_store(f, e);
+    int r = f->view.n ? check_store(f, e) : 0;
 
     if (r < 0 || f->state == READ)
         return r;
@@ -212,7 +231,9 @@ static int take_message(struct follow *f, uint64_t timeout_ns, int wake_fd, bool
 static void fall_back(struct follow *f)
 {
     client_stream_close(take_ptr(&f->stream));
-    if (f->state == WATCH)
+    if (f->v2)
+        f->state = READ;
+    else if (f->state == WATCH)
         f->state = OPEN;
     f->retry_ns = MIN(MAX(2 * f->retry_ns, FOLLOW_RETRY_MIN_NS), FOLLOW_RETRY_MAX_NS);
     /* Many followers of one store do not come back at the same moment. */
@@ -233,6 +254,30 @@ static int wait_for_retry(const struct follow *f, uint64_t deadline_ns, int wake
     return 0;
 }
 
+static int read_anew(struct follow *f, bool *ret_changed, struct err *e)
+{
+    const uint64_t before = f->view.changes;
+    int r = f->v2 ? follow_v2_read(f->v2, &f->view, e) : read_all(f, e);
+
+    if (r < 0)
+        return r;
+    *ret_changed |= !f->is_read || f->view.changes > before;
+    f->is_read = true;
+    f->state = OPEN;
+    return 0;
+}
+
+static int watch_v2(struct follow *f, uint64_t deadline_ns, int wake_fd, struct err *e)
+{
+    int r = follow_v2_watch(f->v2, deadline_ns, wake_fd, e);
+
+    if (r == 0) {
+        f->state = READ;
+        f->retry_ns = 0;
+    }
+    return r;
+}
+
 static int step(struct follow *f, uint64_t deadline_ns, int wake_fd, bool *ret_changed,
                 struct err *e)
 {
@@ -241,13 +286,10 @@ static int step(struct follow *f, uint64_t deadline_ns, int wake_fd, bool *ret_c
 
     if (r < 0)
         return r;
-    if (f->state == READ) {
-        uint64_t before = f->view.changes;
-        bool first = !f->is_read;
-        r = read_all(f, e);
-        *ret_changed |= r == 0 && (first || f->view.changes > before);
-        return r;
-    }
+    if (f->state == READ)
+        return read_anew(f, ret_changed, e);
+    if (f->v2)
+        return watch_v2(f, deadline_ns, wake_fd, e);
     if (f->state == OPEN)
         return open_watch(f, e);
     /* What has arrived behind a change is taken along. */

@@ -32,6 +32,11 @@ struct follow;
 int follow_new(const struct client_conf *conf, const struct follow_range *ranges, size_t n,
                void (*changed)(void *ctx, struct slice key), void *ctx, struct follow **ret,
                struct err *e);
+/* The same on etcd's v2 API, of keys that each stand for themselves and all below them ("/app").
+ * Trees are read one after another, not at one revision. */
+int follow_new_v2(const struct client_conf *conf, const struct slice *roots, size_t n,
+                  void (*changed)(void *ctx, struct slice key), void *ctx, struct follow **ret,
+                  struct err *e);
 void follow_free(struct follow *f);
 
 /* Waits until something has changed, or the first read is done: 0. ERR_DEADLINE after timeout_ns

@@ -4,7 +4,7 @@
 #ifndef WIRE_HTTP_URL_H
 #define WIRE_HTTP_URL_H
 
-#include "base/slice.h"
+#include "base/buf.h"
 
 #define HTTP_HOST_MAX 254 /* a DNS name's longest, and a NUL */
 
@@ -18,5 +18,10 @@ struct http_url {
 
 /* The slices are views of url. -EINVAL: no such URL, or one with a user name or a fragment. */
 int http_url_parse(const char *url, struct http_url *ret);
+
+/* Appends text as a value in a query or a form has it (Go's url.QueryEscape), or as a path, whose
+ * slashes stay. 0 or -ENOBUFS. */
+enum http_url_part { HTTP_URL_QUERY, HTTP_URL_PATH };
+int http_url_escape(struct buf *out, struct slice text, enum http_url_part part);
 
 #endif
