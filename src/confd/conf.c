@@ -11,7 +11,8 @@
 
 const struct opt conf_rows[] = {
     OPT_STR("backend", struct conf, backend, .def = "etcd",
-            .help = "where settings come from: etcd (etcdv3 is the same), vault, file, env"),
+            .help =
+                "where settings come from: etcd (etcdv3 is the same), etcdv2, vault, file, env"),
     OPT_LIST("node", struct conf, nodes, .whole = true, .arg = "ADDRESS",
              .help = "a node of the backend; may be repeated"),
     OPT_STR("confdir", struct conf, confdir, .def = "/etc/confd",
@@ -139,12 +140,24 @@ static int take_setting(struct opt_set *set, const struct json *v, struct arena 
     return r;
 }
 
+int conf_take(struct opt_set *set, struct slice text, struct err *e)
+{
+    struct json *root;
+    struct arena a;
+
+    arena_init(&a, MEMORY_MAX);
+    int r = toml_parse(&a, text, &root, e);
+    json_each (v, r == 0 ? root : NULL)
+        if (r == 0)
+            r = take_setting(set, v, &a, e);
+    arena_deinit(&a);
+    return r;
+}
+
 static int read_file(struct conf *c, struct opt_set *set, struct err *e)
 {
     cleanup_buf struct buf text = {.max = TOML_BYTES_MAX};
     cleanup_free char *path = xstrdup(c->config_file);
-    struct json *root;
-    struct arena a;
     int r = file_read(AT_FDCWD, path, &text);
 
     if (r == -ENOENT) {
@@ -154,12 +167,7 @@ static int read_file(struct conf *c, struct opt_set *set, struct err *e)
     if (r < 0)
         return err_set(e, r, "%s", path);
     say(SAY_DEBUG, "Loading %s", path);
-    arena_init(&a, MEMORY_MAX);
-    r = toml_parse(&a, buf_slice(&text), &root, e);
-    json_each (v, r == 0 ? root : NULL)
-        if (r == 0)
-            r = take_setting(set, v, &a, e);
-    arena_deinit(&a);
+    r = conf_take(set, buf_slice(&text), e);
     return r < 0 ? err_wrap(e, ERR_CONFIG, "%s", path) : 0;
 }
 
@@ -242,9 +250,11 @@ static void drop_nodes(struct conf *c)
 
 static int find_in_dns(struct conf *c, struct err *e)
 {
-    cleanup_free char *record = *c->srv_record
-                                    ? xstrdup(c->srv_record)
-                                    : xasprintf("_%s._tcp.%s.", c->backend, c->srv_domain);
+    cleanup_free char *record =
+        *c->srv_record
+            ? xstrdup(c->srv_record)
+            : xasprintf("_%s._tcp.%s.", strcmp(c->backend, "etcdv2") == 0 ? "etcd" : c->backend,
+                        c->srv_domain);
     struct srv found[SRV_MAX];
     struct arena a;
     size_t n;

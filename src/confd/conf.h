@@ -7,6 +7,7 @@
 #define CONFD_CONF_H
 
 #include "base/opt.h"
+#include "base/slice.h"
 
 struct conf {
     char *backend, **nodes;
@@ -29,6 +30,8 @@ extern const struct opt conf_rows[];
 /* Reads all of it. What has no effect is told as a warning. 0, ERR_USAGE: the command line is
  * wrong; else ERR_CONFIG or a negated errno. conf_free in either case. */
 int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e);
+/* The text of a confd.toml, over what is set. 0, or negative with the place. */
+int conf_take(struct opt_set *set, struct slice text, struct err *e);
 void conf_free(struct opt_set *set);
 /* The nodes, from DNS or the default of the backend where none are given. */
 int conf_find_nodes(struct conf *c, struct err *e);

@@ -112,10 +112,12 @@ static int run_interval(struct confd *c, struct err *e)
         if (r < 0)
             say(SAY_ERROR, "%s", e->msg);
         while ((now = clock_mono_ns(&clock_system)) < next_ns) {
-            if (pause_until(c, MIN(next_ns - now, rounds_wait_ns(&c->rounds))) < 0)
+            const bool known = source_is_read(c->source);
+            if (pause_until(
+                    c, MIN(next_ns - now, known ? rounds_wait_ns(&c->rounds) : UINT64_MAX)) < 0)
                 return -EINTR;
             rounds_retry(&c->rounds, c->all);
-            if (rounds_wait_ns(&c->rounds) == 0 && c->source &&
+            if (rounds_wait_ns(&c->rounds) == 0 && known &&
                 rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)
                 return -EINTR;
         }
@@ -130,7 +132,7 @@ static int run_watch(struct confd *c, struct err *e)
 
     while (r == 0 && !c->source && c->all) {
         r = source_open(&c->conf, c->wishes, c->nwishes, changed, c, &c->source, e);
-        if (r == ERR_CONFIG || r == 0)
+        if (r == ERR_CONFIG || r == ERR_USAGE || r == 0)
             break;
         say(SAY_ERROR, "%s", e->msg);
         r = pause_until(c, RETRY_MIN_NS);
@@ -153,7 +155,7 @@ static int run_watch(struct confd *c, struct err *e)
             continue;
         }
         rounds_retry(&c->rounds, c->all);
-        if (rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)
+        if (source_is_read(c->source) && rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)
             return -EINTR;
     }
 }

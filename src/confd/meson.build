@@ -12,6 +12,7 @@ unit_tests += [
   ['confd', 'confd_resource', files('test_resource.c'), dep_confd],
 ]
 fuzz_targets += [
+  ['confd', 'confd_conf', files('fuzz_conf.c'), dep_confd],
   ['confd', 'confd_resource', files('fuzz_resource.c'), dep_confd],
   ['confd', 'confd_yaml_keys', files('fuzz_yaml_keys.c'), dep_confd],
 ]

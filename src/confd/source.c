@@ -4,12 +4,14 @@
 
 #include "base/clock.h"
 
+#define FIRST_READ_PAUSE_NS (2 * NS_PER_S) /* between tries, as upstream has it */
+
 static const struct {
     const char *backend;
     const struct source_ops *ops;
 } backends[] = {
-    {"etcd", &source_etcd}, {"etcdv3", &source_etcd}, {"vault", &source_vault},
-    {"file", &source_file}, {"env", &source_env},
+    {"etcd", &source_etcd},   {"etcdv3", &source_etcd}, {"etcdv2", &source_etcd_v2},
+    {"vault", &source_vault}, {"file", &source_file},   {"env", &source_env},
 };
 /* Those of upstream's confd that are not here. */
 static const char *const others[] = {"consul",   "zookeeper", "redis",       "rancher",
@@ -22,10 +24,6 @@ static int find_ops(const char *backend, const struct source_ops **ret, struct e
             *ret = backends[i].ops;
             return 0;
         }
-    if (strcmp(backend, "etcdv2") == 0)
-        return err_set(e, ERR_CONFIG,
-                       "backend 'etcdv2': the v2 API of etcd is not spoken here; put the keys into "
-                       "v3 (etcdctl put) and use etcd");
     for (const char *const *at = others; *at; at++)
         if (strcmp(backend, *at) == 0)
             return err_set(e, ERR_CONFIG,
@@ -70,6 +68,11 @@ bool source_can_watch(const struct source *s)
     return s->ops->wait != NULL;
 }
 
+bool source_is_read(const struct source *s)
+{
+    return s && s->is_read;
+}
+
 const struct keys *source_keys(const struct source *s)
 {
     return s->ops->keys ? s->ops->keys(s->state) : &s->keys;
@@ -100,6 +103,9 @@ int source_wait(struct source *s, uint64_t timeout_ns, int wake_fd, struct err *
     if (s->is_read)
         r = s->ops->wait ? s->ops->wait(s, s->state, timeout_ns, wake_fd, e)
                          : sleep_for(timeout_ns, wake_fd);
+    else if (s->is_tried)
+        r = sleep_for(FIRST_READ_PAUSE_NS, wake_fd);
+    s->is_tried = true;
     if (r < 0)
         return r;
     r = s->ops->read(s, s->state, &fresh, e);

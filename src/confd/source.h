@@ -22,6 +22,8 @@ void source_close(struct source *s);
 int source_wait(struct source *s, uint64_t timeout_ns, int wake_fd, struct err *e);
 /* Whether changes are told at once. */
 bool source_can_watch(const struct source *s);
+/* Whether its keys have been read. Before that no file may be made of them. s may be NULL. */
+bool source_is_read(const struct source *s);
 
 const struct keys *source_keys(const struct source *s);
 /* How wishes select keys: see view_selects. */

@@ -27,9 +27,9 @@ struct source {
     void (*changed)(void *ctx, struct slice key);
     void *ctx;
     struct keys keys;
-    bool is_read;
+    bool is_read, is_tried;
 };
 
-extern const struct source_ops source_etcd, source_vault, source_file, source_env;
+extern const struct source_ops source_etcd, source_etcd_v2, source_vault, source_file, source_env;
 
 #endif

@@ -8,7 +8,10 @@
 #include "base/opt.h"
 #include "client/client.h"
 
+enum { API_V3, API_V2 };
+
 struct conf {
+    int api;
     char **endpoints;
     char *key_file, *cert_file, *ca_file;
     char *username, *password;

@@ -37,10 +37,9 @@ static int complain(const char *fmt, ...)
 
 static int open_lock(const struct conf *c, struct lock **ret)
 {
-    const struct client_conf conf = conf_client(c);
     struct err e = {0};
 
-    if (lock_open(&conf, c->group, ret, &e) == 0)
+    if (lock_open(c, c->group, ret, &e) == 0)
         return 0;
     return complain("Error initializing etcd client: %s", e.msg);
 }
@@ -107,7 +106,7 @@ static int run_lock(const struct conf *c, int argc, char **argv)
 
     if (which_machine(argc, argv, own, &machine) || open_lock(c, &l))
         return 1;
-    int r = lock_take(l, machine, (int64_t)(c->ttl_ns / NS_PER_S), &e);
+    int r = lock_take(l, machine, &e);
     lock_close(l);
     return r < 0 ? complain("Error locking: %s", e.msg) : 0;
 }
@@ -168,7 +167,7 @@ static int run_reboot(const struct conf *c, int argc, char **argv)
         lock_close(l);
         return complain("Error initializing login connection: %s", e.msg);
     }
-    r = lock_take(l, own, (int64_t)(c->ttl_ns / NS_PER_S), &e);
+    r = lock_take(l, own, &e);
     if (r < 0) {
         complain("Error locking: %s", e.msg);
     } else if (bus_reboot(b, &e) < 0) {

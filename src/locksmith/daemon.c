@@ -120,15 +120,14 @@ enum ticket_wish { HELD, TAKE, GIVE };
 
 static int ask_store(struct daemon *d, enum ticket_wish wish, struct err *e)
 {
-    const struct client_conf conf = conf_client(d->conf);
     struct semaphore s;
     struct lock *l;
-    int r = lock_open(&conf, d->conf->group, &l, e);
+    int r = lock_open(d->conf, d->conf->group, &l, e);
 
     if (r < 0)
         return r;
     if (wish == TAKE)
-        r = lock_take(l, d->machine, (int64_t)(d->conf->ttl_ns / NS_PER_S), e);
+        r = lock_take(l, d->machine, e);
     else if (wish == GIVE)
         r = lock_give(l, d->machine, e);
     else if ((r = lock_read(l, &s, e)) == 0)
@@ -290,7 +289,11 @@ static int reboot_now(struct daemon *d, struct err *e)
         return run_command(d, d->conf->reboot_command, e);
     if (!d->bus)
         r = bus_open(&d->bus, e);
-    return r < 0 ? r : bus_reboot(d->bus, e);
+    if (r == 0)
+        r = bus_reboot(d->bus, e);
+    if (r < 0 && needs_ticket(d)) /* nobody is to wait for a machine that stays up */
+        ticket(d, GIVE, &(struct err){0});
+    return r;
 }
 
 static int conduct(struct daemon *d, struct err *e)
@@ -331,11 +334,11 @@ static int read_strategy(struct daemon *d, struct err *e)
     d->strategy = REBOOT;
     for (size_t i = 0; text && *text; i++) {
         if (i == ARRAY_LEN(strategies))
-            return err_say(
-                e, ERR_CONFIG,
-                "unknown strategy: %s; REBOOT_STRATEGY is reboot, etcd-lock, best-effort or "
-                "off",
-                text);
+            return err_say(e, ERR_CONFIG,
+                           "unknown strategy: %s; REBOOT_STRATEGY is reboot, etcd-lock, "
+                           "fleet-lock, best-effort or "
+                           "off",
+                           text);
         if (strcmp(text, strategies[i]) == 0) {
             d->strategy = (enum strategy)i;
             break;
@@ -450,6 +453,9 @@ int daemon_run(const struct conf *c)
     log_setup(c->debug ? LOG_DEBUG : LOG_INFO, LOG_KV, STDERR_FILENO);
     int r = read_strategy(&d, &e);
     if (r == 0 && d.strategy == OFF) {
+        if (coordinator_open(&d.coordinator, c->state_file, strategies[OFF], &e) == 0)
+            set_state(&d, "disabled");
+        coordinator_close(&d.coordinator);
         log_info(NAME, "Reboot strategy is \"off\" - locksmithd is exiting.");
         return 0;
     }

@@ -55,14 +55,13 @@ static void answer(struct http_exchange *x, int status, const char *kind, const 
 static void ask_store(uv_work_t *work)
 {
     struct job *j = container_of(work, struct job, work);
-    const struct client_conf conf = conf_client(j->conf);
     struct lock *l;
 
-    j->result = lock_open(&conf, j->client.group, &l, &j->e);
+    j->result = lock_open(j->conf, j->client.group, &l, &j->e);
     if (j->result < 0)
         return;
     if (j->takes)
-        j->result = lock_take(l, j->client.id, (int64_t)(j->conf->ttl_ns / NS_PER_S), &j->e);
+        j->result = lock_take(l, j->client.id, &j->e);
     else
         j->result = lock_give(l, j->client.id, &j->e);
     /* Who is well and holds nothing is well all the same. */

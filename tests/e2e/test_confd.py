@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.ring import Confd, needs, program, until
+from harness.ring import confd, needs, program, until  # noqa: F401
 from harness.server import peer_binary
 from harness.vault import VaultServer, vault_binary
 
@@ -28,18 +28,6 @@ def store():
         for key, value in KEYS.items():
             s.api.Put(key=key.encode(), value=value.encode())
         yield s
-
-
-@pytest.fixture
-def confd(tmp_path):
-    made = []
-
-    def make(*args):
-        made.append(Confd(tmp_path / str(len(made)), *args))
-        return made[-1]
-    yield make
-    for c in made:
-        c.stop()
 
 
 # What the original gives.
@@ -272,7 +260,7 @@ def test_validate_names_every_mistake_and_asks_nobody(confd):
 
 @needs_ours
 @pytest.mark.parametrize("args,words", [
-    (["-backend", "consul"], "backend 'consul' is not there"), (["-backend", "etcdv2"], "v2 API of etcd is not spoken here"), (["-backend", "x"], "Invalid backend 'x'"),
+    (["-backend", "consul"], "backend 'consul' is not there"), (["-backend", "x"], "Invalid backend 'x'"),
     (["-backend", "vault"], "you have to set the auth type"), (["-backend", "file"], "needs -file PATH"), (["-log-level", "loud"], 'not a valid level: "loud"')])
 def test_settings_that_cannot_be_are_refused(confd, args, words):
     c = confd()
@@ -374,3 +362,16 @@ def test_users_of_upstreams_etcd(confd, new_server):
     until(lambda: c.read("a") == "3")
     c.process.send_signal(signal.SIGINT)
     assert c.process.wait(10) == 0
+
+
+@needs_ours
+def test_no_file_is_made_of_keys_that_could_not_be_read(confd, fresh):
+    """A reload that is tried again must not take a store that is away for an empty one."""
+    fresh.api.Put(key=b"/app/a", value=b"1")
+    c = confd("-node", fresh.url, "-interval", "4")
+    c.add("a", '{{getvs "/app/*"}}', reload_cmd="false")
+    c.start()
+    until(lambda: c.read("a") == "[1]")
+    fresh.kill()
+    until(lambda: c.log.count("connection refused") >= 2, patience=60)
+    assert c.read("a") == "[1]"

@@ -77,10 +77,12 @@ def test_the_key_is_the_originals(store):
 
 
 def test_a_machine_that_never_comes_back_blocks_only_for_a_while(ctl):
-    ctl.run("lock", "dead", flags=["-lock-ttl", "1s"])
-    ctl.run("lock", "next", status=1)
-    until(lambda: subprocess.run([program("locksmithctl"), "-endpoint", ctl.store.url, "-group", ctl.group, "lock", "next"], capture_output=True).returncode == 0)
-    assert ctl.holders() == ["next\n"]
+    ctl.run("set-max", "2")
+    ctl.run("lock", "slow", flags=["-lock-ttl", "1h"])
+    ctl.run("lock", "dead", flags=["-lock-ttl", "500ms"])
+    until(lambda: ctl.holders() == ["slow\n"])
+    ctl.run("lock", "next")
+    ctl.run("lock", "third", status=1)
 
 
 def test_ages(ctl):
@@ -207,6 +209,7 @@ def test_only_one_coordinates(daemon, by_files):
 def test_strategies_that_do_nothing(daemon, strategy, status, words):
     d = daemon(strategy=strategy)
     assert d.process.wait(PATIENCE_S) == status and words in d.log
+    assert d.state.get("STATE") == ("disabled" if strategy == "off" else None)
 
 
 @pytest.fixture
@@ -237,6 +240,14 @@ def test_update_engine_asks_and_logind_reboots(daemon, ctl, machine, tmp_path):
     until(lambda: d.state["STATE"] == "rebooting")
     assert (tmp_path / "asked").read_text() == "Reboot(false)\n"
     assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+def test_the_daemon_gives_its_ticket_back_when_logind_refuses(daemon, ctl, machine, tmp_path):
+    (tmp_path / "asked.no").touch()
+    d = daemon("-reboot-sentinel-command", "true", bus=machine)
+    assert d.process.wait(PATIENCE_S) == 1 and "not today" in d.log
+    assert ctl.holders() == [""]
 
 
 @needs_machine_id

@@ -76,3 +76,15 @@ class Confd:
         if self.process:
             self.process.terminate()
             return self.process.wait(PATIENCE_S)
+
+
+@pytest.fixture
+def confd(tmp_path):
+    made = []
+
+    def make(*args):
+        made.append(Confd(tmp_path / str(len(made)), *args))
+        return made[-1]
+    yield make
+    for c in made:
+        c.stop()

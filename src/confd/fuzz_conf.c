@@ -1,0 +1,20 @@
+#include "confd/conf.h"
+#include "confd/say.h"
+
+/* Whatever stands in confd.toml is refused with words, or leaves settings that can be used. */
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct conf c = {0};
+    struct opt_set set;
+    struct err e = {0};
+
+    say_set_level("fatal");
+    opt_init(&set, conf_rows, &c, NULL);
+    if (conf_take(&set, slice_of(data, size), &e) < 0)
+        assert(e.msg[0]);
+    else
+        assert(c.backend && c.confdir && c.interval_s > 0);
+    conf_free(&set);
+    return 0;
+}
