@@ -122,3 +122,8 @@ void *mempool_resize(struct mempool *p, void *block, size_t n)
     mempool_give(p, block);
     return new;
 }
+
+bool mempool_wipes(const struct mempool *p)
+{
+    return p->wipe;
+}

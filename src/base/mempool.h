@@ -18,6 +18,7 @@
 struct mempool;
 struct mempool *mempool_new(size_t keep_bytes, bool wipe);
 void mempool_free(struct mempool *p); /* every block has been given back; NULL is fine */
+bool mempool_wipes(const struct mempool *p);
 
 /* NULL when there is no memory. n may be 0. Aligned as malloc's. */
 void *mempool_take(struct mempool *p, size_t n);

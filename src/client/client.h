@@ -1,6 +1,6 @@
 /*
  * client: an etcd v3 client for straight-line programs: blocking calls with deadlines, over HTTP/2
- * on nghttp2, cleartext or TLS.
+ * on HTTP/2, cleartext or TLS.
  *
  * One struct client is one connection (made at the first call, made again after a failure, trying
  * the endpoints in turn until dial_timeout has passed) and may carry several streams. Not for two

@@ -39,8 +39,12 @@ enum http2_error {
     HTTP2_NO_ERROR = 0,
     HTTP2_PROTOCOL_ERROR = 1,
     HTTP2_INTERNAL_ERROR = 2,
+    HTTP2_FLOW_CONTROL_ERROR = 3,
+    HTTP2_STREAM_CLOSED = 5,
+    HTTP2_FRAME_SIZE_ERROR = 6,
     HTTP2_REFUSED_STREAM = 7,
     HTTP2_CANCEL = 8,
+    HTTP2_COMPRESSION_ERROR = 9,
     HTTP2_ENHANCE_YOUR_CALM = 11,
 };
 
@@ -108,7 +112,7 @@ void http2_terminate(struct http2 *h, enum http2_error error, const char *text);
 
 void *http2_user(const struct http2 *h);
 size_t http2_open_streams(const struct http2 *h);
-/* Bytes waiting in all streams, the output and frames to be written: beyond LIMIT_CONN_QUEUE stop
+/* Bytes waiting in all streams and the output: beyond LIMIT_CONN_QUEUE stop
  * reading. */
 size_t http2_queued(const struct http2 *h);
 /* Those of them that wait in streams whose sender stops by itself when it has to: they keep nobody

@@ -4,19 +4,20 @@
 
 #include "wire/http.h"
 
-enum rule { ANY, NEVER, METHOD, SCHEME, PATH, AUTHORITY, HOST, LENGTH, TE };
+enum rule { ANY, NEVER, METHOD, SCHEME, PATH, AUTHORITY, STATUS, HOST, LENGTH, TE };
 
 #define ONCE_REQUIRED (1u << METHOD | 1u << SCHEME | 1u << PATH)
+#define PSEUDO        (ONCE_REQUIRED | 1u << AUTHORITY | 1u << STATUS)
 
 /* By the name's length, so that most fields are told apart without a comparison. */
 static const struct {
     const char *name;
     enum rule rule;
-} rules[][3] = {
+} rules[][4] = {
     [2] = {{"te", TE}},
     [4] = {{"host", HOST}},
     [5] = {{":path", PATH}},
-    [7] = {{":method", METHOD}, {":scheme", SCHEME}, {"upgrade", NEVER}},
+    [7] = {{":method", METHOD}, {":scheme", SCHEME}, {":status", STATUS}, {"upgrade", NEVER}},
     [10] = {{":authority", AUTHORITY}, {"connection", NEVER}, {"keep-alive", NEVER}},
     [14] = {{"content-length", LENGTH}},
     [16] = {{"proxy-connection", NEVER}},
@@ -52,6 +53,9 @@ static bool value_fits(struct http2_fields *f, enum rule rule, struct slice v)
                (v.p[0] == '/' || slice_eq_str(v, "*")); /* the server itself */
     case SCHEME:
         return v.n > 0;
+    case STATUS:
+        f->informational = v.n && v.p[0] == '1';
+        return v.n == 3;
     case LENGTH:
         return take_length(f, v);
     case TE:
@@ -100,5 +104,15 @@ bool http2_fields_request(const struct http2_fields *f)
 {
     unsigned want = f->connect ? 1u << METHOD | 1u << AUTHORITY : ONCE_REQUIRED;
 
-    return !f->malformed && (f->seen & (want | ONCE_REQUIRED)) == want;
+    return !f->malformed && (f->seen & (want | ONCE_REQUIRED | 1u << STATUS)) == want;
+}
+
+bool http2_fields_answer(const struct http2_fields *f)
+{
+    return !f->malformed && (f->seen & PSEUDO) == 1u << STATUS;
+}
+
+bool http2_fields_trailers(const struct http2_fields *f)
+{
+    return !f->malformed && !(f->seen & PSEUDO);
 }

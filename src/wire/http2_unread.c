@@ -3,11 +3,9 @@
  */
 #include "wire/http2_internal.h"
 
-#define FRAME_BYTES 200 /* memory of a frame that waits inside nghttp2 */
-
 size_t http2_queued(const struct http2 *h)
 {
-    return h->queued + h->out.n + FRAME_BYTES * nghttp2_session_get_outbound_queue_size(h->ng);
+    return h->queued + h->out.n;
 }
 
 size_t http2_queued_paced(const struct http2 *h)

@@ -17,7 +17,7 @@ dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_b
 
 lib_wire = static_library('wire',
   'grpc.c', 'grpc_call.c', 'grpc_client.c', 'grpc_conn.c', 'grpc_gzip.c', 'grpc_text.c', 'http.c', 'http_budget.c', 'http_url.c', 'http1.c',
-  'http1_answer.c', 'http1_grammar.c', 'http1_line.c', 'http1_parse.c', 'http2.c', 'http2_fields.c', 'http2_intake.c', 'http2_lend.c', 'http2_exchange.c', 'http2_stream.c', 'http2_unread.c',
+  'http1_answer.c', 'http1_grammar.c', 'http1_line.c', 'http1_parse.c', 'http2.c', 'http2_fields.c', 'http2_frames.c', 'http2_in.c', 'http2_out.c', 'hpack.c', 'http2_exchange.c', 'http2_stream.c', 'http2_unread.c',
   'pb.c', 'proxy_header.c',
   include_directories: inc, dependencies: [dep_json, dep_pb, dep_nghttp2, dep_zlib])
 dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_etcd_file, dep_hcl, dep_json, dep_pb, dep_nghttp2, dep_zlib])
@@ -36,6 +36,8 @@ unit_tests += [
   ['wire', 'http1_pieces', files('test_http1_pieces.c'), dep_wire],
   ['wire', 'http2', files('test_http2.c'), dep_wire],
   ['wire', 'http2_fields', files('test_http2_fields.c'), dep_wire],
+  ['wire', 'http2_frames', files('test_http2_frames.c'), dep_wire],
+  ['wire', 'hpack', files('test_hpack.c'), dep_wire],
   ['wire', 'http2_guard', files('test_http2_guard.c'), dep_wire],
   ['wire', 'json', files('test_json.c'), dep_wire],
   ['wire', 'json_indent', files('test_json_indent.c'), dep_json],

@@ -68,7 +68,7 @@ static bool depth_allowed(const ProtobufCMessageDescriptor *d, struct slice in)
     struct {
         const ProtobufCMessageDescriptor *d;
         const uint8_t *end;
-    } stack[PB_DEPTH_MAX];
+    } stack[PB_DEPTH_MAX] __attribute__((uninitialized)); /* zeroing costs more than the walk */
     int top = 0;
     const uint8_t *p = in.p;
 

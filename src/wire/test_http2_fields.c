@@ -47,7 +47,7 @@ static void requests_that_make_sense(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct http2_fields f = http2_fields_begin(false);
+        struct http2_fields f = http2_fields_begin();
         assert_int_equal(take_all(&f, cases[i].fields), cases[i].taken);
         if (!http2_fields_request(&f))
             fail_msg("case %zu", i);
@@ -93,7 +93,7 @@ static void requests_that_make_none(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct http2_fields f = http2_fields_begin(false);
+        struct http2_fields f = http2_fields_begin();
         take_all(&f, cases[i]);
         if (http2_fields_request(&f))
             fail_msg("case %zu", i);
@@ -102,12 +102,13 @@ static void requests_that_make_none(void **state)
 
 static void trailers_have_no_pseudo_fields(void **state)
 {
-    struct http2_fields f = http2_fields_begin(true);
+    struct http2_fields f = http2_fields_begin();
 
     assert_true(http2_fields_take(&f, slice_str("x-sum"), slice_str("1")));
-    assert_false(f.malformed);
-    assert_false(http2_fields_take(&f, slice_str(":path"), slice_str("/")));
-    assert_true(f.malformed);
+    assert_true(http2_fields_trailers(&f));
+    f = http2_fields_begin();
+    http2_fields_take(&f, slice_str(":path"), slice_str("/"));
+    assert_false(http2_fields_trailers(&f));
 }
 
 int main(void)

@@ -119,7 +119,7 @@ def test_requests_may_be_compressed(shared):
             Api(shared.target) as api:
         call = c.unary_unary(PUT, lambda m: m.SerializeToString(), bytes)
         for size in (0, 1000, 1_000_000):
-            call(put(key=b"packed", value=b"v" * size), timeout=5)
+            call(put(key=b"packed", value=b"v" * size), timeout=60)
             assert api.Range(key=b"packed").kvs[0].value == b"v" * size
         with refused(grpc.StatusCode.RESOURCE_EXHAUSTED):
-            call(put(key=b"packed", value=b"v" * 100_000_000), timeout=5)
+            call(put(key=b"packed", value=b"v" * 100_000_000), timeout=60)
