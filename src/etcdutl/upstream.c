@@ -168,7 +168,8 @@ static int convert(struct conversion *x, const char *db_path, const struct upstr
     if (r == 0)
         r = check_auth(x, choice->drop_auth);
     if (r == 0)
-        r = upstream_store_make(&x->s, db_path, &x->u, NULL, x->e);
+        r = upstream_store_make(&x->s, db_path, &(struct chain_link){x->u.path, &x->u}, 1, NULL,
+                                x->e);
     if (r == 0 && choice->wal_dir)
         r = convert_log(x, choice);
     return r < 0 ? r : upstream_store_commit(&x->s, x->e);

@@ -1,4 +1,4 @@
-"""The power fails during the very first start and during a restore, at every sync: nothing acknowledged is lost, and a restore that
+"""The power fails during the very first start, a restore and the install of an increment, at every sync: nothing acknowledged is lost, and a restore that
 was cut short never becomes an empty member."""
 import concurrent.futures
 import pathlib
@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from harness.behind import leader_and_learner, outrun_log, snapshots_sent
 from harness.ctl import Ctl, our_etcdctl
 from harness.marks import needs_ours
 from harness.server import Server, etcd_binary, scratch_dir
@@ -91,3 +92,36 @@ def test_power_fails_during_a_restore(fresh, folder, there):
     for image, keys in outcomes:
         assert keys == list(range(KEYS)) or (keys is None and not image.note), (keys, sorted(image.tree))
     assert any(image.note for image, _ in outcomes) and len(outcomes) > 10
+
+
+def test_power_fails_while_an_increment_is_installed(folder):
+    """The member starts with the store that it had or with the leader's, never with anything between."""
+    def store_of(server):
+        r = server.api.HashKV()
+        return r.header.revision, r.hash
+
+    with leader_and_learner() as (c, leader, far):
+        far.data_dir = folder / "disk/data"
+        far.start()
+        put_keys(leader)
+        c.wait_equal()
+        far.stop()
+        old = store_of(leader)
+        outrun_log(leader)
+        new = store_of(leader)
+        with Power(folder / "disk", LIBRARY) as power:
+            far.env = power.env
+            far.spawn().wait_log("applied snapshot", timeout=120)
+            power.cut()
+            far.kill()
+            images = power.images[:]
+        assert snapshots_sent(leader)[-1][1] == old[0]
+        leader.kill()
+        far.env, found = {}, set()
+        for image in images:
+            shutil.rmtree(folder / "disk")
+            image.lay_down(folder / "disk")
+            far.spawn().wait_log("serving client traffic")
+            found.add(store_of(far))
+            far.kill()
+        assert found == {old, new}

@@ -183,7 +183,7 @@ static void copy_snapshot(struct life *l, int fd, const char *path)
 }
 
 static void send_snapshot(struct peers *p, const struct raft_message *m, struct slice v2, int fd,
-                          uint64_t bytes)
+                          uint64_t bytes, uint64_t sum)
 {
     struct life *l = p->node->life;
     struct node *to = node_by_id(l, m->to);
@@ -222,17 +222,30 @@ static uint64_t active_since_ns(const struct peers *p, uint64_t id)
 struct answer {
     void (*done)(void *ctx, int status, struct slice body);
     void *ctx;
+    int status;
+    char body[80];
 };
 
 static void on_answer(struct life *l, struct event *e)
 {
-    static const char version[] = "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"3.6.0\"}";
     struct answer *a = e->p;
 
-    a->done(a->ctx, e->a ? 200 : ERR_UNAVAILABLE, e->a ? slice_str(version) : SLICE_EMPTY);
+    a->done(a->ctx, a->status, slice_str(a->body));
 }
 
-/* The only question that the server itself asks: for the version. */
+/* The server itself asks for the version, and for what a snapshot may leave out; now and then that
+ * page is unknown, as it is to upstream's members. */
+static void find_answer(struct node *of, const char *path, struct answer *a)
+{
+    if (strcmp(path, SNAPSHOT_BASE_PATH) != 0) {
+        snprintf(a->body, sizeof a->body,
+                 "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"3.6.0\"}");
+        a->status = 200;
+    } else if (node_runs(of)) {
+        a->status = chance(of->life, 200) ? 404 : server_snapshot_base(of->server, a->body);
+    }
+}
+
 static struct peers_question *ask(struct peers *p, uint64_t id, const char *method,
                                   const char *path, struct slice body, uint32_t timeout_ms,
                                   void (*done)(void *ctx, int status, struct slice body), void *ctx)
@@ -241,11 +254,11 @@ static struct peers_question *ask(struct peers *p, uint64_t id, const char *meth
     struct node *to = node_by_id(l, id);
     struct answer *a = xcalloc(1, sizeof *a);
 
-    *a = (struct answer){done, ctx};
-    struct event *e =
-        event_add(l, l->now + between(l, 1, timeout_ms) * NS_PER_MS, on_answer, p->node);
-    e->p = a;
-    e->a = to && network_connected(l, p->node, to) && network_connected(l, to, p->node);
+    *a = (struct answer){done, ctx, ERR_UNAVAILABLE};
+    if (to && network_connected(l, p->node, to) && network_connected(l, to, p->node))
+        find_answer(to, path, a);
+    uint64_t takes_ns = chance(l, 800) ? delay_ns(l) : between(l, 1, timeout_ms) * NS_PER_MS;
+    event_add(l, l->now + takes_ns, on_answer, p->node)->p = a;
     return (struct peers_question *)a;
 }
 

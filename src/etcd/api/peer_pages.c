@@ -319,6 +319,20 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
     arena_deinit(&a);
 }
 
+/* --- what a snapshot for us may leave out --- */
+
+static void page_snapshot_base(struct server *s, struct http_exchange *x, struct slice sub)
+{
+    char text[SNAPSHOT_BASE_CHARS];
+
+    if (other_cluster(s, x)) {
+        say(s, x, 412, "cluster ID mismatch");
+        return;
+    }
+    int status = server_snapshot_base(s, text);
+    answer(s, x, status, "application/json", slice_str(text));
+}
+
 /* --- versions --- */
 
 static void page_version(struct server *s, struct http_exchange *x, struct slice sub)
@@ -350,6 +364,7 @@ static const struct page pages[] = {
     {"POST", "/members/promote/", true, page_promote},
     {"POST", "/leases", false, page_renew},
     {"POST", "/leases/internal", false, page_time_to_live},
+    {"GET", SNAPSHOT_BASE_PATH, false, page_snapshot_base},
     {"GET", "/version", false, page_version},
     {"GET", "/downgrade/enabled", false, page_downgrade},
 };

@@ -99,6 +99,16 @@ static const char *get_finished(struct facts *f, struct arena *a, const struct b
     return get_revision(pair, &f->finished_compact);
 }
 
+static const char *get_since(struct facts *f, struct arena *a, const struct bbolt_pair *pair)
+{
+    return get_revision(pair, &f->since);
+}
+
+static const char *get_until(struct facts *f, struct arena *a, const struct bbolt_pair *pair)
+{
+    return get_revision(pair, &f->revision);
+}
+
 /* raftpb.ConfState as JSON. */
 static const char *get_conf_state(struct facts *f, struct arena *a, const struct bbolt_pair *pair)
 {
@@ -250,6 +260,8 @@ static const struct {
     {"meta", "confState", get_conf_state},
     {"meta", "consistent_index", get_index},
     {"meta", "finishedCompactRev", get_finished},
+    {"meta", "incrementSince", get_since},
+    {"meta", "incrementUntil", get_until},
     {"meta", "scheduledCompactRev", get_scheduled},
     {"meta", "storageVersion", get_storage_version},
     {"meta", "term", get_term},

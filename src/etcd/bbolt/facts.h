@@ -39,6 +39,7 @@ struct facts {
     struct facts_ids voters, learners, voters_outgoing, learners_next;
     bool auto_leave;
     struct slice storage_version; /* "3.6.0": only from there on */
+    int64_t since, revision;      /* ours, of an increment: it holds what changed between the two */
 
     struct slice cluster_version; /* "3.5.0" */
     struct slice downgrade_target;

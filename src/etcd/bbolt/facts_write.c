@@ -218,7 +218,7 @@ void facts_write_first(struct bbolt_writer *w, struct arena *a, const struct fac
 
 static void write_meta(struct bbolt_writer *w, struct arena *a, const struct facts *f)
 {
-    struct rows rows = begin(w, a, "meta", 6);
+    struct rows rows = begin(w, a, "meta", 8);
 
     add_conf_state(&rows, f);
     if (f->consistent_index)
@@ -227,6 +227,8 @@ static void write_meta(struct bbolt_writer *w, struct arena *a, const struct fac
         add_number(&rows, "term", f->term);
     add_revision(&rows, "finishedCompactRev", f->finished_compact);
     add_revision(&rows, "scheduledCompactRev", f->scheduled_compact);
+    add_revision(&rows, "incrementSince", f->since);
+    add_revision(&rows, "incrementUntil", f->revision);
     if (f->storage_version.n)
         add(&rows, SLICE_LIT("storageVersion"), f->storage_version);
     end(&rows);

@@ -2,7 +2,7 @@
  * fuzz_bbolt_rows: any bytes as a pair of each bucket of upstream's. First byte: length of the key.
  */
 #include "etcd/bbolt/facts.h"
-#include "etcd/bbolt/rows.h"
+#include "etcd/bbolt/kept.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -39,6 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena a;
     struct row_key k;
     struct row_lease l;
+    struct kept_row kept;
 
     size_t n = size ? MIN((size_t)data[0], size - 1) : 0;
     if (n == 0) /* the reader gives no pair without a key */
@@ -49,6 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(k.main > 0 && k.sub >= 0 && (k.tombstone || !k.key.n || k.create > 0));
     if (!row_lease_get(&pair, &a, &l))
         assert(l.id != 0);
+    if (!kept_get(&pair, &a, &kept))
+        assert(kept.revs[0].main > 0 && kept.revs[kept.n - 1].main >= kept.revs[0].main);
     check_facts(&a, &pair);
     arena_deinit(&a);
     return 0;

@@ -1,5 +1,5 @@
 # The database files of upstream's etcd: bytes in, bytes out.
-lib_bbolt = static_library('bbolt', 'facts.c', 'facts_write.c', 'log.c', 'page.c', 'reader.c', 'rows.c', 'writer.c',
+lib_bbolt = static_library('bbolt', 'facts.c', 'facts_write.c', 'kept.c', 'log.c', 'page.c', 'reader.c', 'rows.c', 'writer.c',
   include_directories: inc, dependencies: dep_wire)
 dep_bbolt = declare_dependency(link_with: lib_bbolt, dependencies: dep_wire)
 

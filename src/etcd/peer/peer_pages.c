@@ -174,6 +174,7 @@ bool peers_handle(struct peers *p, struct http_exchange *x)
         {SLICE_LIT("/raft"), false, message_page},
         {SLICE_LIT("/raft/probing"), false, probing_page},
         {SLICE_LIT("/raft/snapshot"), false, peer_snapshot_page},
+        {SLICE_LIT(SNAPSHOT_PART_PATH), false, peer_snapshot_part_page},
         {SLICE_LIT("/raft/stream/"), true, stream_page},
     };
 

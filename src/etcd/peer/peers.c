@@ -119,6 +119,8 @@ static void on_tick(uv_timer_t *timer)
         }
         peer_probe_tick(m, now);
     }
+    peer_snapshots_in_tick(p, now);
+    peer_snapshots_out_tick(p, now);
 }
 
 /* --- life --- */
@@ -188,6 +190,7 @@ void peers_stop(struct peers *p, void (*done)(void *ctx), void *ctx)
         peer_close(container_of(it, struct member, node));
     peer_questions_cancel(p);
     peer_snapshots_cancel(p);
+    peer_snapshots_in_tick(p, UINT64_MAX); /* nobody will go on with a part */
     http_client_stop(p->client, on_client_stopped, p);
     uv_close((uv_handle_t *)&p->tick, on_closed);
     uv_close((uv_handle_t *)&p->soon, on_closed);

@@ -166,6 +166,14 @@ void peer_questions_cancel(struct peers *p);
 void peer_probe_tick(struct member *m, uint64_t now_ns);
 
 /* peer_snap_in.c, peer_snap_out.c */
+#define SNAPSHOT_SUM_FIELD    "X-Snapshot-Sum" /* both in hex, as ids are */
+#define SNAPSHOT_OFFSET_FIELD "X-Snapshot-Offset"
+#define SNAPSHOT_PART_PATH    "/raft/snapshot/part"
+/* So long both sides keep their files for a snapshot that gets no further. */
+#define SNAPSHOT_RESUME_NS (60 * NS_PER_S)
+void peer_snapshot_part_page(struct peers *p, struct http_exchange *x);
+void peer_snapshots_in_tick(struct peers *p, uint64_t now_ns);
+void peer_snapshots_out_tick(struct peers *p, uint64_t now_ns);
 void peer_snapshot_page(struct peers *p, struct http_exchange *x);
 void peer_snapshots_clean(const struct peers *p);
 void peer_snapshots_cancel(struct peers *p);

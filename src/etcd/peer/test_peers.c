@@ -442,7 +442,7 @@ static void send_snapshot(struct node *n, uint64_t from, uint64_t to)
     const struct raft_message m = {
         .type = RAFT_MSG_SNAP, .from = from, .to = to, .term = 2, .snapshot = &snapshot};
 
-    peers_send_snapshot(n->peers, &m, SLICE_LIT("{\"Root\":{}}"), database(), DB_BYTES);
+    peers_send_snapshot(n->peers, &m, SLICE_LIT("{\"Root\":{}}"), database(), DB_BYTES, 0);
 }
 
 static void a_snapshot_arrives_as_a_file(void **state)

@@ -47,7 +47,7 @@ struct network {
     void (*drop)(struct peers *p, uint64_t id);
     void (*send)(struct peers *p, const struct raft_message *m, size_t n);
     void (*send_snapshot)(struct peers *p, const struct raft_message *m, struct slice v2, int fd,
-                          uint64_t bytes);
+                          uint64_t bytes, uint64_t sum);
     uint64_t (*active_since_ns)(const struct peers *p, uint64_t id);
     struct peers_question *(*ask)(struct peers *p, uint64_t id, const char *method,
                                   const char *path, struct slice body, uint32_t timeout_ms,

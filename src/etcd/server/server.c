@@ -38,6 +38,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     list_init(&s->later);
     list_init(&s->waiting_jobs);
     list_init(&s->snapshots);
+    list_init(&s->transfers);
     list_init(&s->tickers);
     list_init(&s->commit_waits);
     uv_sem_init(&s->checkpoint_synced, 0);
@@ -145,6 +146,7 @@ void server_free(struct server *s)
     server_forget_later(s);
     watch_hub_free(s->watches);
     s->network->free(s->peers);
+    server_transfers_free(s);
     log_writer_free(s->writer);
     raft_free(s->raft);
     wal_close(s->wal);

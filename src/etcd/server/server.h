@@ -145,6 +145,13 @@ typedef void hash_done(void *ctx, int code, const struct mvcc_hash *hash);
 struct hash_ask *server_hash(struct server *s, int64_t rev, hash_done *done, void *ctx);
 void server_hash_cancel(struct hash_ask *a); /* done is not called any more */
 
+/* The page of the peer port at which a leader asks, before it makes a snapshot for us, since which
+ * revision we need one (0: a whole one). Gives the answer's JSON, and returns its HTTP status. */
+#define SNAPSHOT_BASE_PATH  "/snapshot/base"
+#define SNAPSHOT_BASE_BUSY  409 /* with the last one: ask again */
+#define SNAPSHOT_BASE_CHARS 40
+int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS]);
+
 struct server_stats {
     uint64_t proposals_committed, proposals_applied, proposals_pending, proposals_failed;
     uint64_t slow_applies, leader_changes;

@@ -59,6 +59,7 @@ void server_install_step(struct server *s)
     s->installing = s->hard_state_dirty = false;
     s->log_last = s->log_commit = s->marked_index = s->install.index;
     s->cut = s->cut_next = (struct log_place){s->install.index, s->install.term};
+    s->just_installed = true;
     replace_store(s);
     raft_installed(s->raft, s->install.index);
     server_turn_soon(s);

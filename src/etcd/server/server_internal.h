@@ -133,6 +133,9 @@ struct server {
     bool receiving;      /* a store of the leader's is being made ours */
     bool installing;     /* it waits to take the old one's place */
     struct raft_snapshot install;
+    bool just_installed;   /* and no leader has asked for our revision since */
+    bool wants_whole;      /* the last snapshot was of no use: our store may be the reason */
+    struct list transfers; /* of the store to other members */
     bool v2_loss_logged;
 
     uint64_t checkpoint_at_ns;    /* when the last one began */
@@ -251,6 +254,16 @@ struct mvcc *server_written_mvcc(struct server *s);
 /* server_peers.c */
 int server_peers_open(struct server *s, struct tls_context *tls, struct err *e);
 void server_send(struct server *s, const struct raft_ready *rd);
+void server_hear(struct server *s, const struct raft_message *m);
+/* server_snap_out.c */
+void server_send_snapshot(struct server *s, const struct raft_message *m); /* m: the core's wish */
+void server_snapshot_sent(void *server, uint64_t id, bool ok);
+/* Whether a cut of the log at index would take what a member needs behind its snapshot. */
+bool server_log_is_needed(struct server *s, uint64_t index);
+void server_transfers_free(struct server *s);
+/* server_snap_in.c: as peers_conf.snapshot. */
+void server_receive_snapshot(void *server, const struct raft_message *m, struct slice v2,
+                             const char *path);
 /* server_install.c */
 void server_install(struct server *s, const struct raft_snapshot *snapshot);
 void server_install_step(struct server *s);

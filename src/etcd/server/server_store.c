@@ -103,7 +103,8 @@ static void choose_cut(struct server *s)
     s->durable_applied = now.index;
     if ((now.index < s->cut_next.index + s->conf->snapshot_count &&
          s->stats.wal_bytes < s->cut_log_bytes + LOG_BYTES_KEPT) ||
-        (!alone && now.index < s->cut_next.index + s->conf->catchup_entries))
+        (!alone && now.index < s->cut_next.index + s->conf->catchup_entries) ||
+        server_log_is_needed(s, s->cut_next.index))
         return;
     s->cut = alone ? now : s->cut_next;
     s->cut_next = now;

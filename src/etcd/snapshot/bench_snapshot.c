@@ -74,7 +74,7 @@ static void write_file(const struct bench *b)
 
     open_store(b, &db, &m);
     must(db_view_begin(db, &view), &e);
-    must(snapshot_write(db, view, fd, NULL, &bytes, &e), &e);
+    must(snapshot_write(db, view, 0, fd, NULL, &bytes, &e), &e);
     db_view_end(db, view);
     mvcc_free(m);
     db_close(db);
@@ -85,7 +85,7 @@ static void read_file(const struct bench *b)
     cleanup_close int fd = open(b->file, O_RDONLY | O_CLOEXEC);
     struct err e = {0};
 
-    must(snapshot_read(fd, b->received, NULL, &e), &e);
+    must(snapshot_read(fd, NULL, b->received, NULL, &e), &e);
 }
 
 /* In a process of its own, whose memory the kernel then tells. */

@@ -9,7 +9,19 @@
 
 #define FACTS_BYTES_MAX (32u << 20) /* members and alarms, with what is built of them */
 
-int snapshot_write(struct db *db, MDB_txn *view, int fd, const atomic_bool *gone,
+static int mark_increment(struct db *db, MDB_txn *view, int64_t since, struct facts *f,
+                          struct err *e)
+{
+    int r = chain_link_revision(&(struct chain_link){.db = db, .view = view}, &f->revision, e);
+
+    assert(since > 0);
+    f->since = since;
+    /* It names nothing that a compaction will remove: the base may be rid of that already. */
+    f->finished_compact = f->scheduled_compact;
+    return r == 0 && since > f->revision ? ERR_FUTURE_REV : r;
+}
+
+int snapshot_write(struct db *db, MDB_txn *view, int64_t since, int fd, const atomic_bool *gone,
                    uint64_t *ret_bytes, struct err *e)
 {
     struct cluster members = {0};
@@ -18,6 +30,8 @@ int snapshot_write(struct db *db, MDB_txn *view, int fd, const atomic_bool *gone
 
     arena_init(&a, FACTS_BYTES_MAX);
     int r = upstream_gather(db, view, &a, &facts, e);
+    if (r == 0 && since)
+        r = mark_increment(db, view, since, &facts, e);
     if (r == 0)
         r = members_gather(db, view, &a, &facts, &members, e);
     if (r == 0)
@@ -42,15 +56,20 @@ static int check_auth(const struct upstream *u, struct err *e)
                    f->auth_enabled ? "on" : "off", f->n_users, f->n_roles);
 }
 
-static int fill(struct upstream *u, struct upstream_store *s, const char *db_path,
-                const atomic_bool *gone, struct err *e)
+static int fill(struct upstream *u, const struct chain_link *base, struct upstream_store *s,
+                const char *db_path, const atomic_bool *gone, struct err *e)
 {
+    struct chain_link links[2];
+    size_t n = 0;
     int r = upstream_read_facts(u);
 
+    if (base && u->facts.since)
+        links[n++] = *base;
+    links[n++] = (struct chain_link){u->path, u};
     if (r == 0)
         r = check_auth(u, e);
     if (r == 0)
-        r = upstream_store_make(s, db_path, u, gone, e);
+        r = upstream_store_make(s, db_path, links, n, gone, e);
     if (r == 0)
         r = members_keep(s->m, &u->facts, e);
     return r < 0 ? r : upstream_store_commit(s, e);
@@ -65,7 +84,8 @@ static int sync_names(const char *dir, struct err *e)
     return r < 0 ? err_set(e, r, "sync directory '%s'", dir) : 0;
 }
 
-int snapshot_read(int fd, const char *dir, const atomic_bool *gone, struct err *e)
+int snapshot_read(int fd, const struct chain_link *base, const char *dir, const atomic_bool *gone,
+                  struct err *e)
 {
     cleanup_free char *db_path = xasprintf("%s/db", dir);
     struct upstream_store s = {0};
@@ -75,7 +95,7 @@ int snapshot_read(int fd, const char *dir, const atomic_bool *gone, struct err *
         return err_set(e, -errno, "make directory '%s'", dir);
     int r = upstream_open_fd(&u, fd, "the received snapshot", e);
     if (r == 0)
-        r = fill(&u, &s, db_path, gone, e);
+        r = fill(&u, base, &s, db_path, gone, e);
     upstream_store_close(&s);
     upstream_close(&u);
     if (r == 0)

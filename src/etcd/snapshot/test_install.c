@@ -78,7 +78,7 @@ static void member_new(struct member *m)
     m->fd = mkstemp(path);
     unlink(path);
     assert_int_equal(db_view_begin(leader.db, &view), 0);
-    assert_int_equal(snapshot_write(leader.db, view, m->fd, NULL, &bytes, &leader.e), 0);
+    assert_int_equal(snapshot_write(leader.db, view, 0, m->fd, NULL, &bytes, &leader.e), 0);
     db_view_end(leader.db, view);
     m->new_hash = store_hash_kv(&leader, 0);
     store_free(&leader);
@@ -104,7 +104,7 @@ static int receive(const struct member *m, struct err *e)
     int r = install_begin(m->store.dir, &dir, e);
 
     if (r == 0)
-        r = snapshot_read(m->fd, dir, NULL, e);
+        r = snapshot_read(m->fd, NULL, dir, NULL, e);
     return r < 0 ? r : install_stage(m->store.dir, NEW_INDEX, 2, e);
 }
 

@@ -90,7 +90,7 @@ static int new_file(void)
     return fd;
 }
 
-static int send_store(struct store *s, int fd, const atomic_bool *gone)
+static int send_since(struct store *s, int64_t since, int fd, const atomic_bool *gone)
 {
     MDB_txn *view;
     uint64_t bytes;
@@ -98,13 +98,18 @@ static int send_store(struct store *s, int fd, const atomic_bool *gone)
 
     store_checkpoint(s);
     assert_int_equal(db_view_begin(s->db, &view), 0);
-    int r = snapshot_write(s->db, view, fd, gone, &bytes, &s->e);
+    int r = snapshot_write(s->db, view, since, fd, gone, &bytes, &s->e);
     db_view_end(s->db, view);
     if (r == 0) {
         assert_int_equal(fstat(fd, &st), 0);
         assert_int_equal(st.st_size, bytes);
     }
     return r;
+}
+
+static int send_store(struct store *s, int fd, const atomic_bool *gone)
+{
+    return send_since(s, 0, fd, gone);
 }
 
 /* A directory that is not there yet; the store of the fixture lies in it. */
@@ -121,7 +126,7 @@ static void begin_receive(struct store *s)
 static void receive(struct store *s, int fd)
 {
     begin_receive(s);
-    if (snapshot_read(fd, s->dir, NULL, &s->e) < 0)
+    if (snapshot_read(fd, NULL, s->dir, NULL, &s->e) < 0)
         fail_msg("%s", s->e.msg);
     store_open(s);
 }
@@ -189,8 +194,114 @@ static void who_is_gone_gets_nothing(void **state)
     from.e = (struct err){0};
     assert_int_equal(send_store(&from, whole, NULL), 0);
     begin_receive(&to);
-    assert_int_equal(snapshot_read(whole, to.dir, &gone, &to.e), ERR_STOPPED);
+    assert_int_equal(snapshot_read(whole, NULL, to.dir, &gone, &to.e), ERR_STOPPED);
     end_receive(&to);
+    store_free(&from);
+}
+
+/* --- increments --- */
+
+/* Makes `to` of base and what has changed in `from`; end_receive follows. */
+static int pass_increment(struct store *from, int64_t since, struct store *base, struct store *to)
+{
+    struct chain_link link = {.name = "base", .db = base->db};
+    cleanup_close int fd = new_file();
+
+    assert_int_equal(send_since(from, since, fd, NULL), 0);
+    store_checkpoint(base);
+    assert_int_equal(db_view_begin(base->db, &link.view), 0);
+    begin_receive(to);
+    int r = snapshot_read(fd, &link, to->dir, NULL, &to->e);
+    db_view_end(base->db, link.view);
+    return r;
+}
+
+/* Each member gets as far with it as it happens to. */
+static void compact_partly(struct store *s, int64_t rev, struct rng *rng)
+{
+    if (mvcc_compact(s->m, rev) == 0)
+        assert_true(mvcc_compact_step(s->m, rng_below(rng, 2 * (uint64_t)rev)) >= 0);
+}
+
+static int64_t any_revision(const struct store *s, struct rng *rng)
+{
+    return 1 + (int64_t)rng_below(rng, (uint64_t)mvcc_revision(s->m));
+}
+
+static void common_past(struct store *s, uint64_t seed, struct rng *rng)
+{
+    new_life(s, seed, seed % 4 ? 100 : 2500);
+    store_delete(s, SLICE_LIT("key/1"), SLICE_LIT("key/2")); /* many in one revision */
+    if (seed % 5 == 0)
+        assert_int_equal(mvcc_skip(s->m, 50), 0);
+    live(s, seed + 100, 50);
+    if (seed % 3 == 0)
+        compact_partly(s, mvcc_revision(s->m) / 2, rng);
+}
+
+static void an_increment_gives_what_a_whole_snapshot_would(void **state)
+{
+    for (uint64_t seed = 0; seed < 60; seed++) {
+        struct store from, base, to, whole;
+        cleanup_close int fd = new_file();
+        struct rng rng;
+        rng_seed(&rng, seed);
+        common_past(&from, seed, &rng);
+        common_past(&base, seed, &rng);
+        live(&from, seed + 200, seed % 7 ? 400 : 0);
+        assert_int_equal(mvcc_lease_put(base.m, &(struct mvcc_lease){9, 60}), 0); /* gone since */
+        for (uint64_t n = rng_below(&rng, 3); n; n--)
+            compact_partly(&from, any_revision(&from, &rng), &rng);
+        int64_t since = rng_below(&rng, 3) ? mvcc_revision(base.m) : any_revision(&base, &rng);
+        if (pass_increment(&from, since, &base, &to) < 0)
+            fail_msg("seed %" PRIu64 ": %s", seed, to.e.msg);
+        store_open(&to);
+        assert_int_equal(store_check(&to), 0);
+        assert_int_equal(store_hash_kv(&to, 0), store_hash_kv(&from, 0));
+        assert_int_equal(mvcc_compact_step(from.m, SIZE_MAX), 0);
+        assert_int_equal(send_store(&from, fd, NULL), 0);
+        receive(&whole, fd);
+        assert_int_equal(store_hash_all(&to), store_hash_all(&whole));
+        end_receive(&whole);
+        end_receive(&to);
+        store_free(&base);
+        store_free(&from);
+    }
+}
+
+static void an_increment_that_does_not_fit_is_refused(void **state)
+{
+    static const struct {
+        const char *value; /* the base's first, where the other store has "v" */
+        int64_t lease;
+        unsigned writes;
+        bool compacted;
+        const char *said;
+    } cases[] = {
+        {"w", 0, 100, false, "does not continue 'base'"},
+        {"v", 1, 100, false, "does not continue 'base'"},
+        {"v", 0, 100, true, "does not continue 'base'"},
+        {"v", 0, 20, false, "there is a gap"},
+        {"v", 0, 300, false, "is older than 'base'"},
+    };
+    struct store from, base, to;
+    cleanup_close int fd = new_file();
+
+    new_life(&from, 1, 0);
+    store_put(&from, SLICE_LIT("k"), SLICE_LIT("v"), 0);
+    live(&from, 1, 200);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        new_life(&base, 1, 0);
+        store_put(&base, SLICE_LIT("k"), slice_str(cases[i].value), cases[i].lease);
+        live(&base, 1, cases[i].writes);
+        if (cases[i].compacted)
+            store_compact_all(&base, 50);
+        assert_int_equal(pass_increment(&from, 50, &base, &to), ERR_FORMAT);
+        assert_non_null(strstr(to.e.msg, cases[i].said));
+        end_receive(&to);
+        store_free(&base);
+    }
+    assert_int_equal(send_since(&from, mvcc_revision(from.m) + 1, fd, NULL), ERR_FUTURE_REV);
     store_free(&from);
 }
 
@@ -226,7 +337,7 @@ static void users_are_refused(void **state)
         new_life(&from, 1, 10);
         write_with_users(&from, fd, enabled);
         begin_receive(&to);
-        assert_int_equal(snapshot_read(fd, to.dir, NULL, &to.e), ERR_FORMAT);
+        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_FORMAT);
         assert_non_null(strstr(to.e.msg, enabled ? "authentication on, with 1 users"
                                                  : "authentication off, with 1 users"));
         end_receive(&to);
@@ -243,7 +354,7 @@ static void what_is_no_database_is_refused(void **state)
         cleanup_close int fd = new_file();
         assert_int_equal(file_write_fd(fd, slice_str(contents[i])), 0);
         begin_receive(&to);
-        assert_int_equal(snapshot_read(fd, to.dir, NULL, &to.e), ERR_FORMAT);
+        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_FORMAT);
         assert_true(to.e.msg[0]);
         end_receive(&to);
     }
@@ -255,6 +366,8 @@ int main(void)
         cmocka_unit_test(a_sent_store_arrives_whole),
         cmocka_unit_test(a_store_is_sent_in_the_middle_of_a_compaction),
         cmocka_unit_test(who_is_gone_gets_nothing),
+        cmocka_unit_test(an_increment_gives_what_a_whole_snapshot_would),
+        cmocka_unit_test(an_increment_that_does_not_fit_is_refused),
         cmocka_unit_test(users_are_refused),
         cmocka_unit_test(what_is_no_database_is_refused),
     };

@@ -14,7 +14,7 @@ struct conversion {
     struct upstream *u;
     struct upstream_store *s;
     const atomic_bool *gone;
-    struct bbolt_cursor keys;
+    struct chain *versions;
     struct arena row;
     uint64_t leases;
     struct err *e;
@@ -28,35 +28,15 @@ static bool is_gone(const struct conversion *x)
 static int next_version(void *ctx, struct mvcc_version *ret, struct err *e)
 {
     struct conversion *x = ctx;
-    struct bbolt_pair pair;
-    struct row_key row;
-    int r = is_gone(x) ? ERR_STOPPED : bbolt_next(&x->keys, &pair);
 
-    if (r <= 0)
-        return r;
-    arena_reset(&x->row);
-    upstream_note_read(x->u, pair.key.n + pair.value.n);
-    const char *wrong = row_key_get(&pair, &x->row, &row);
-    if (!wrong && row.sub > UINT32_MAX)
-        wrong = "bucket key: more changes in one revision than can be";
-    if (wrong)
-        return bbolt_damaged(&x->u->file, pair.page, wrong);
-    *ret = (struct mvcc_version){.main = row.main,
-                                 .sub = (uint32_t)row.sub,
-                                 .tombstone = row.tombstone,
-                                 .kv = {.key = row.key,
-                                        .value = row.value,
-                                        .create_rev = row.create,
-                                        .version = row.version,
-                                        .lease = row.lease}};
-    return 1;
+    return is_gone(x) ? ERR_STOPPED : chain_next(x->versions, ret);
 }
 
 static int rewind_keys(void *ctx, struct err *e)
 {
     struct conversion *x = ctx;
 
-    return upstream_enter(x->u, "key", &x->keys);
+    return chain_rewind(x->versions);
 }
 
 static int convert_keys(struct conversion *x)
@@ -67,12 +47,11 @@ static int convert_keys(struct conversion *x)
     struct mvcc_source source = {next_version, rewind_keys, x,
                                  .compact_rev = MAX(f->scheduled_compact, finished),
                                  .compact_done = finished};
-    int r = rewind_keys(x, x->e);
 
     *strrchr(dir, '/') = 0;
     if (source.compact_rev == 0)
         source.compact_rev = -1;
-    return r < 0 ? r : mvcc_import(x->s->db, x->s->m, dir, &source, x->e);
+    return mvcc_import(x->s->db, x->s->m, dir, &source, x->e);
 }
 
 static int convert_lease(void *ctx, struct slice bucket, const struct bbolt_pair *pair)
@@ -108,16 +87,20 @@ static int convert_alarms(struct conversion *x)
     return r < 0 ? err_set(x->e, r, "write the alarms") : 0;
 }
 
-int upstream_store_make(struct upstream_store *s, const char *db_path, struct upstream *u,
-                        const atomic_bool *gone, struct err *e)
+int upstream_store_make(struct upstream_store *s, const char *db_path,
+                        const struct chain_link *links, size_t n, const atomic_bool *gone,
+                        struct err *e)
 {
     /* Synced once, at the end. */
     struct db_conf dc = {.path = db_path, .map_bytes = MAP_BYTES, .unsafe_no_fsync = true};
+    struct upstream *u = links[n - 1].file;
     struct conversion x = {.u = u, .s = s, .gone = gone, .e = e};
 
     *s = (struct upstream_store){.db_path = db_path};
     arena_init(&x.row, ROW_BYTES_MAX);
-    int r = db_open(&dc, &s->db, e);
+    int r = chain_new(links, n, &x.versions, e);
+    if (r == 0)
+        r = db_open(&dc, &s->db, e);
     if (r == 0)
         r = mvcc_open(s->db, &s->m, e);
     if (r == 0)
@@ -126,6 +109,7 @@ int upstream_store_make(struct upstream_store *s, const char *db_path, struct up
         r = upstream_walk(u, "lease", convert_lease, &x);
     if (r == 0)
         r = convert_alarms(&x);
+    chain_free(x.versions);
     arena_deinit(&x.row);
     if (r == 0)
         mvcc_set_applied(s->m, MAX(u->facts.consistent_index, 1u), MAX(u->facts.term, 1u));

@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "etcd/snapshot/upstream_file.h"
+#include "etcd/snapshot/chain.h"
 #include "etcd/store/mvcc.h"
 
 /* A store to be filled. */
@@ -18,11 +18,12 @@ struct upstream_store {
 };
 
 /* Makes the store and takes over keys, leases, alarms, compaction and how far the log is applied
- * (u->facts are read then); users and members are for the caller. Nothing is synced, and what came
- * last is not committed. gone: once true, nobody wants it any more; may be NULL. 0, ERR_STOPPED, or
- * a failure told in e. upstream_store_close follows always. */
-int upstream_store_make(struct upstream_store *s, const char *db_path, struct upstream *u,
-                        const atomic_bool *gone, struct err *e);
+ * from a chain whose last link is a file; users and members are for the caller. Nothing is synced,
+ * and what came last is not committed. gone: once true, nobody wants it any more; may be NULL. 0,
+ * ERR_STOPPED, or a failure told in e. upstream_store_close follows always. */
+int upstream_store_make(struct upstream_store *s, const char *db_path,
+                        const struct chain_link *links, size_t n, const atomic_bool *gone,
+                        struct err *e);
 /* Commits the rest. */
 int upstream_store_commit(struct upstream_store *s, struct err *e);
 void upstream_store_close(struct upstream_store *s);

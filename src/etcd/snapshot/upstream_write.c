@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "etcd/apply/alarm.h"
-#include "etcd/bbolt/rows.h"
+#include "etcd/bbolt/kept.h"
 
 #define CHUNK_BYTES   (256u * 1024)
 #define ROW_BYTES_MAX (1u << 30) /* far above the largest request */
@@ -52,20 +52,44 @@ static int after_row(const struct writing *x)
                                                                           : x->w.failure;
 }
 
-static int write_version(void *ctx, const struct mvcc_version *v)
+struct row_key upstream_row(const struct mvcc_version *v)
 {
-    struct writing *x = ctx;
-    struct row_key row = {.main = v->main,
-                          .sub = v->sub,
-                          .tombstone = v->tombstone,
-                          .key = v->kv.key,
-                          .value = v->kv.value,
-                          .create = v->kv.create_rev,
-                          .version = v->kv.version,
-                          .lease = v->kv.lease};
+    return (struct row_key){.main = v->main,
+                            .sub = v->sub,
+                            .tombstone = v->tombstone,
+                            .key = v->kv.key,
+                            .value = v->kv.value,
+                            .create = v->kv.create_rev,
+                            .version = v->kv.version,
+                            .lease = v->kv.lease};
+}
 
-    row_key_put(&x->w, &x->row, &row);
-    return after_row(x);
+static int next_row(const struct writing *x, struct mvcc_versions *versions, struct row_key *ret)
+{
+    struct mvcc_version v;
+    int r = after_row(x);
+
+    if (r == 0 && (r = mvcc_versions_next(versions, &v)) > 0)
+        *ret = upstream_row(&v);
+    return r;
+}
+
+/* Those up to since are only named. */
+static int write_versions(struct writing *x, struct mvcc_versions *versions, int64_t since)
+{
+    cleanup_free struct kept_writer *kept = xcalloc(1, sizeof *kept);
+    struct row_key row = {0};
+    int r;
+
+    if (since)
+        bbolt_write_bucket(&x->w, SLICE_LIT(KEPT_BUCKET));
+    while ((r = next_row(x, versions, &row)) > 0 && row.main <= since)
+        kept_put(kept, &x->w, &row);
+    kept_flush(kept, &x->w);
+    bbolt_write_bucket(&x->w, slice_str(since ? LATER_BUCKET : "key"));
+    for (; r > 0; r = next_row(x, versions, &row))
+        row_key_put(&x->w, &x->row, &row);
+    return r;
 }
 
 static int write_lease(void *ctx, const struct mvcc_lease *l)
@@ -118,13 +142,16 @@ int upstream_write(struct db *db, MDB_txn *view, const struct facts *facts, stru
                    const atomic_bool *gone, uint64_t *ret_bytes, struct err *e)
 {
     struct writing x = {.gone = gone, .fd = fd};
+    struct mvcc_versions *versions = NULL;
 
     buf_init(&x.row, ROW_BYTES_MAX);
     buf_init(&x.chunk, 4ull * BBOLT_VALUE_MAX);
     bbolt_writer_init(&x.w, take_pages, &x);
     facts_write_first(&x.w, a, facts);
-    bbolt_write_bucket(&x.w, SLICE_LIT("key"));
-    int r = mvcc_each_version(db, view, write_version, &x, e);
+    int r = mvcc_versions_new(db, view, facts->since > 0, &versions, e);
+    if (r == 0)
+        r = write_versions(&x, versions, facts->since);
+    mvcc_versions_free(versions);
     bbolt_write_bucket(&x.w, SLICE_LIT("lease"));
     if (r == 0)
         r = mvcc_view_leases(db, view, write_lease, &x, e);

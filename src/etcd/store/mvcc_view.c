@@ -61,59 +61,85 @@ static void note_read(struct read_pages *p, struct slice s)
     p->bytes = 0;
 }
 
-/* The way to where the raised revision has its place. */
-struct version_walk {
-    int (*each)(void *ctx, const struct mvcc_version *v);
-    void *ctx;
+struct mvcc_versions {
+    struct table_reader r; /* with the compacted revision, if what it will remove is left out */
+    struct history_iter it;
+    struct history_record rec; /* the next, if found is 1 */
+    int found;
     struct rev raised; /* not given yet */
+    struct read_pages pages;
 };
 
-static int give_raised(struct version_walk *w)
-{
-    struct mvcc_version v = {.main = w->raised.main, .sub = w->raised.sub};
-
-    if (w->raised.main == 0)
-        return 0;
-    w->raised = REV_NONE;
-    return w->each(w->ctx, &v);
-}
-
-static int give_version(struct version_walk *w, const struct history_record *rec)
-{
-    struct mvcc_version v = {.main = rec->rev.main,
-                             .sub = rec->rev.sub,
-                             .tombstone = rec->tombstone,
-                             .kv = {.key = rec->key,
-                                    .value = rec->value,
-                                    .create_rev = rec->create,
-                                    .mod_rev = rec->rev.main,
-                                    .version = rec->version,
-                                    .lease = rec->lease}};
-    int rc = rev_cmp(w->raised, rec->rev) < 0 ? give_raised(w) : 0;
-
-    return rc < 0 ? rc : w->each(w->ctx, &v);
-}
-
-int mvcc_each_version(struct db *db, MDB_txn *view,
-                      int (*each)(void *ctx, const struct mvcc_version *v), void *ctx,
+int mvcc_versions_new(struct db *db, MDB_txn *view, bool settled, struct mvcc_versions **ret,
                       struct err *e)
 {
-    struct table_reader r = mvcc_view_reader(db, view, e);
-    cleanup_history_iter struct history_iter it = {0};
-    struct version_walk w = {.each = each, .ctx = ctx};
-    struct read_pages pages = {0};
-    struct history_record rec;
-    int rc = history_iter_init(&it, &r);
+    struct mvcc_view_state s = {0};
+    int rc = mvcc_view_state(db, view, &s, e);
 
-    if (rc == 0)
-        rc = mvcc_raised(&r, &w.raised);
     if (rc < 0)
+        return rc;
+    struct mvcc_versions *w = xcalloc(1, sizeof *w);
+    w->r = mvcc_view_reader(db, view, e);
+    if (settled && s.compact_done < s.compact_rev)
+        w->r.compact_rev = s.compact_rev;
+    rc = history_iter_init(&w->it, &w->r);
+    if (rc == 0)
+        rc = mvcc_raised(&w->r, &w->raised);
+    if (rc < 0) {
+        mvcc_versions_free(w);
         return err_set(e, rc, "read the history");
-    for (rc = history_iter_seek(&it, REV_NONE, &rec); rc > 0; rc = history_iter_next(&it, &rec)) {
-        rc = give_version(&w, &rec);
-        if (rc < 0)
-            return rc;
-        note_read(&pages, slice_of(rec.key.p, rec.key.n + rec.value.n));
     }
-    return rc < 0 ? rc : give_raised(&w);
+    w->found = history_iter_seek(&w->it, REV_NONE, &w->rec);
+    *ret = w;
+    return 0;
+}
+
+void mvcc_versions_free(struct mvcc_versions *w)
+{
+    if (w)
+        history_iter_deinit(&w->it);
+    free(w);
+}
+
+/* 1 if the compaction leaves it (mvcc_compact.c has the rule), 0, or a failure. */
+static int stays(const struct table_reader *r, const struct history_record *rec)
+{
+    struct history_record standing;
+    struct index_entry entry;
+
+    if (rec->rev.main >= r->compact_rev)
+        return 1;
+    int rc = rec->tombstone ? ERR_KEY_NOT_FOUND : index_get(r, rec->key, &entry);
+    if (rc == 0)
+        rc = links_find(r, rec->key, &entry, r->compact_rev, &standing);
+    if (rc == 0)
+        return rev_cmp(standing.rev, rec->rev) == 0;
+    return rc == ERR_KEY_NOT_FOUND ? 0 : rc;
+}
+
+int mvcc_versions_next(struct mvcc_versions *w, struct mvcc_version *ret)
+{
+    const struct history_record *rec = &w->rec;
+
+    while (w->found > 0 && (!w->raised.main || rev_cmp(rec->rev, w->raised) <= 0)) {
+        int rc = stays(&w->r, rec);
+        *ret = (struct mvcc_version){.main = rec->rev.main,
+                                     .sub = rec->rev.sub,
+                                     .tombstone = rec->tombstone,
+                                     .kv = {.key = rec->key,
+                                            .value = rec->value,
+                                            .create_rev = rec->create,
+                                            .mod_rev = rec->rev.main,
+                                            .version = rec->version,
+                                            .lease = rec->lease}};
+        note_read(&w->pages, slice_of(rec->key.p, rec->key.n + rec->value.n));
+        w->found = history_iter_next(&w->it, &w->rec);
+        if (rc != 0)
+            return rc;
+    }
+    if (w->found < 0 || !w->raised.main)
+        return w->found;
+    *ret = (struct mvcc_version){.main = w->raised.main, .sub = w->raised.sub};
+    w->raised = REV_NONE;
+    return 1;
 }

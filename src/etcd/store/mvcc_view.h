@@ -26,11 +26,16 @@ struct mvcc_version {
     bool tombstone; /* then kv has a key only. Without a key it only says how far revisions are */
     struct mvcc_kv kv; /* mod_rev does not count */
 };
-/* Every version in the order of revisions. each returns 0 to go on; a failure of it ends the walk,
- * here and below. */
-int mvcc_each_version(struct db *db, MDB_txn *view,
-                      int (*each)(void *ctx, const struct mvcc_version *v), void *ctx,
+/* A walk over every version in the order of revisions. settled: without those that a compaction
+ * under way has yet to remove. The view and e are borrowed until it is freed. */
+struct mvcc_versions;
+int mvcc_versions_new(struct db *db, MDB_txn *view, bool settled, struct mvcc_versions **ret,
                       struct err *e);
+void mvcc_versions_free(struct mvcc_versions *w);
+/* 1 and the next one, which lies in the view; 0 at the end; or a failure. */
+int mvcc_versions_next(struct mvcc_versions *w, struct mvcc_version *ret);
+
+/* each returns 0 to go on; a failure of it ends the walk. */
 int mvcc_view_leases(struct db *db, MDB_txn *view,
                      int (*each)(void *ctx, const struct mvcc_lease *l), void *ctx, struct err *e);
 

@@ -3,7 +3,7 @@ protoc_c = find_program('protoc-c')
 pb_c = []
 pb_h = []
 foreach proto : ['kv', 'rpc', 'lock', 'election', 'health', 'auth', 'lease',
-    'raft_request']
+    'increment', 'raft_request']
   generated = custom_target('pb_' + proto,
     input: proto + '.proto',
     output: [proto + '.pb-c.c', proto + '.pb-c.h'],

@@ -1,0 +1,108 @@
+/* A snapshot that the leader sent is made into a store of ours, beside the one in use, from which
+ * an increment takes its older versions. Then the core decides whether it counts
+ * (server_install.c). */
+#include "etcd/server/server_internal.h"
+
+#include <fcntl.h>
+
+#include "base/log.h"
+#include "etcd/snapshot/install.h"
+#include "etcd/snapshot/snapshot.h"
+
+struct received {
+    struct server *server;
+    struct raft_message m;
+    struct raft_snapshot meta;
+    char *path;
+    struct commit_wait wait;
+    struct chain_link own; /* without a view if there was none to be had */
+    struct err err;
+};
+
+int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS])
+{
+    /* The first question after an install may have crossed our word that it is done. */
+    bool busy = s->receiving || s->installing || s->just_installed;
+
+    s->just_installed = false;
+    snprintf(ret, SNAPSHOT_BASE_CHARS, "{\"revision\":%" PRId64 "}",
+             s->wants_whole ? 0 : mvcc_revision(s->mvcc));
+    return busy ? SNAPSHOT_BASE_BUSY : 200;
+}
+
+static int receive_run(void *arg)
+{
+    struct received *x = arg;
+    struct server *s = x->server;
+    cleanup_free char *dir = NULL;
+    cleanup_close int fd = open(x->path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0)
+        return err_set(&x->err, -errno, "open '%s'", x->path);
+    unlink(x->path);
+    int r = install_begin(s->snap_dir, &dir, &x->err);
+    if (r == 0)
+        r = snapshot_read(fd, x->own.view ? &x->own : NULL, dir, NULL, &x->err);
+    return r == 0 ? install_stage(s->snap_dir, x->meta.index, x->meta.term, &x->err) : r;
+}
+
+static void receive_after(void *arg, int result)
+{
+    struct received *x = arg;
+    struct server *s = x->server;
+
+    if (x->own.view)
+        server_view_end(s, x->own.view);
+    s->receiving = false;
+    s->wants_whole = result < 0;
+    if (result < 0 && result != ERR_STOPPED)
+        log_error("snapshot", "cannot use the snapshot that was received",
+                  LOG_HEX("from", x->m.from),
+                  LOG_STR("error", x->err.msg[0] ? x->err.msg : err_text(result)));
+    if (result == 0 && !s->stopping)
+        server_hear(s, &x->m);
+    free(x->path);
+    free(x);
+    if (!s->stopping)
+        server_turn(s);
+}
+
+/* A view shows the revision that the leader was told. */
+static void receive_begin(struct commit_wait *w)
+{
+    struct received *x = container_of(w, struct received, wait);
+    struct server *s = x->server;
+
+    x->own = (struct chain_link){.name = "this member's store", .db = s->db};
+    if (server_view_begin(s, &x->own.view) < 0)
+        x->own.view = NULL;
+    server_offload(s, receive_run, receive_after, x);
+}
+
+void server_receive_snapshot(void *server, const struct raft_message *m, struct slice v2,
+                             const char *path)
+{
+    struct server *s = server;
+    uint64_t applied, term;
+
+    if (s->stopping || s->receiving || s->installing) {
+        unlink(path);
+        return;
+    }
+    mvcc_applied(s->mvcc, &applied, &term);
+    if (m->snapshot->index <= applied) { /* the core only says how far we are */
+        unlink(path);
+        server_hear(s, m);
+        server_turn_soon(s);
+        return;
+    }
+    struct received *x = xcalloc(1, sizeof *x);
+    x->server = s;
+    x->m = *m;
+    x->meta = *m->snapshot;
+    x->m.snapshot = &x->meta;
+    x->path = xstrdup(path);
+    x->wait.done = receive_begin;
+    s->receiving = true;
+    server_when_committed(s, &x->wait);
+}

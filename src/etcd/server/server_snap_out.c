@@ -1,0 +1,224 @@
+/*
+ * The store, to a member that needs what the log no longer has.
+ *
+ *   ask for its revision -> wait for a commit -> write a view into a file -> send it -> linger
+ *
+ * The file lets the view end however slow the network is, and is what a broken connection goes on
+ * with. All the while, and a little longer, the log keeps what follows the snapshot: else a member
+ * of a busy cluster would need the next one as soon as it has this one.
+ */
+#include "etcd/server/server_internal.h"
+
+#include <fcntl.h>
+
+#include "base/log.h"
+#include "etcd/snapshot/snapshot.h"
+#include "wire/json.h"
+
+/* Snapshots being written for members: each takes as much disk as the store. */
+#define COPIES_MAX 4
+#define ASK_MS     2000 /* it is answered from memory */
+/* From the last sign that a member works on its snapshot until it has read the log behind it. */
+#define LINGER_NS (10 * NS_PER_S)
+/* Of log that is kept for a member: one whose disk hangs must not fill ours. */
+#define LOG_HELD_BYTES_MAX (1ULL << 30)
+#define ANSWER_BYTES_MAX   (64u * 1024) /* one number, as decoded */
+
+/* One for each member that has needed a snapshot since our start. */
+struct transfer {
+    struct list link; /* in server.transfers */
+    struct server *server;
+    uint64_t to;
+    bool running;
+    uint64_t term; /* in which we led when it began */
+    bool of_ours;  /* the member knows increments, and goes on after a break */
+    int64_t since; /* 0: a whole one */
+    struct commit_wait wait;
+    MDB_txn *view;
+    struct raft_snapshot meta;
+    struct buf v2; /* members, for those up to 3.5 */
+    int fd;
+    uint64_t bytes, sum;
+    struct err err;
+    uint64_t log_bytes;                           /* stats.wal_bytes at meta.index */
+    bool under_way;                               /* from the view until it is sent */
+    uint64_t linger_until_ns, linger_until_index; /* whichever the member reaches first */
+};
+
+static struct transfer *transfer_to(struct server *s, uint64_t id)
+{
+    list_for_each (it, &s->transfers) {
+        struct transfer *t = container_of(it, struct transfer, link);
+        if (t->to == id)
+            return t;
+    }
+    struct transfer *t = xmalloc(sizeof *t);
+    *t = (struct transfer){.server = s, .to = id, .fd = -1};
+    buf_init(&t->v2, 8 * CLUSTER_JSON_MAX);
+    list_add_tail(&s->transfers, &t->link);
+    return t;
+}
+
+void server_transfers_free(struct server *s)
+{
+    list_for_each (it, &s->transfers) {
+        struct transfer *t = container_of(it, struct transfer, link);
+        buf_deinit(&t->v2);
+        free(t);
+    }
+}
+
+static void linger(struct transfer *t)
+{
+    t->linger_until_ns = server_now_ns(t->server) + LINGER_NS;
+    t->linger_until_index = t->server->log_last;
+}
+
+/* After a failure the core asks again, once the member has answered a heartbeat. */
+static void end(struct transfer *t, bool ok)
+{
+    if (t->fd >= 0)
+        close(take_fd(&t->fd));
+    if (ok)
+        linger(t);
+    t->running = t->under_way = false;
+    raft_snapshot_sent(t->server->raft, t->to, ok);
+}
+
+void server_snapshot_sent(void *server, uint64_t id, bool ok)
+{
+    end(transfer_to(server, id), ok);
+}
+
+/* Who sends a snapshot says by it that he leads. */
+static bool still_wanted(const struct transfer *t)
+{
+    struct raft_status st;
+
+    raft_status(t->server->raft, &st);
+    return !t->server->stopping && st.state == RAFT_LEADER && st.term == t->term;
+}
+
+static int copy_run(void *arg)
+{
+    struct transfer *t = arg;
+    struct server *s = t->server;
+
+    t->err = (struct err){0};
+    t->sum = 0;
+    t->fd = open(s->snap_dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (t->fd < 0)
+        return err_set(&t->err, -errno, "make a file in '%s'", s->snap_dir);
+    int r = snapshot_write(s->db, t->view, t->since, t->fd, NULL, &t->bytes, &t->err);
+    return r == 0 && t->of_ours ? peers_snapshot_sum(t->fd, &t->sum) : r;
+}
+
+static void copy_after(void *arg, int result)
+{
+    struct transfer *t = arg;
+    struct server *s = t->server;
+    struct raft_message m = {.type = RAFT_MSG_SNAP,
+                             .to = t->to,
+                             .from = s->member_id,
+                             .term = t->term,
+                             .snapshot = &t->meta};
+
+    server_view_end(s, t->view);
+    s->copies--;
+    if (result < 0)
+        log_warn("snapshot", "cannot make a snapshot for a member", LOG_HEX("to", t->to),
+                 LOG_STR("error", t->err.msg[0] ? t->err.msg : err_text(result)));
+    if (result < 0 || !still_wanted(t)) {
+        end(t, false);
+        return;
+    }
+    log_info("snapshot", "sending a snapshot to a member that is far behind", LOG_HEX("to", t->to),
+             LOG_U64("index", t->meta.index), LOG_U64("bytes", t->bytes),
+             LOG_I64("since-revision", t->since));
+    s->network->send_snapshot(s->peers, &m, buf_slice(&t->v2), take_fd(&t->fd), t->bytes, t->sum);
+}
+
+/* The core names the moment it asks at; what is sent is the store as it stands now, which is no
+ * older, and says so itself. */
+static void copy_begin(struct commit_wait *w)
+{
+    struct transfer *t = container_of(w, struct transfer, wait);
+    struct server *s = t->server;
+
+    if (!still_wanted(t) || s->copies == COPIES_MAX || server_view_begin(s, &t->view) < 0) {
+        end(t, false);
+        return;
+    }
+    if (t->since <= 1 || t->since > mvcc_revision(s->mvcc))
+        t->since = 0;
+    mvcc_applied(s->mvcc, &t->meta.index, &t->meta.term);
+    cluster_config(&s->cluster, &t->meta.config);
+    buf_clear(&t->v2);
+    cluster_v2_store(&s->cluster, t->meta.index, &t->v2);
+    t->log_bytes = s->stats.wal_bytes;
+    t->under_way = true;
+    s->copies++;
+    server_offload(s, copy_run, copy_after, t);
+}
+
+/* Negative: it is no answer of server_snapshot_base. */
+static int64_t revision_in(struct slice body)
+{
+    struct arena a;
+    struct json *v;
+
+    arena_init(&a, ANSWER_BYTES_MAX);
+    int64_t rev = json_parse_object(&a, body, &v, NULL) < 0 ? -1 : json_get_i64(v, "revision", -1);
+    arena_deinit(&a);
+    return rev;
+}
+
+static void on_base(void *ctx, int status, struct slice body)
+{
+    struct transfer *t = ctx;
+
+    if (status == SNAPSHOT_BASE_BUSY)
+        linger(t);
+    if (status < 0 || status == SNAPSHOT_BASE_BUSY) {
+        end(t, false);
+        return;
+    }
+    t->since = status == 200 ? revision_in(body) : -1; /* upstream's members say 404 */
+    t->of_ours = t->since >= 0;
+    t->wait.done = copy_begin;
+    server_when_committed(t->server, &t->wait);
+}
+
+void server_send_snapshot(struct server *s, const struct raft_message *m)
+{
+    struct transfer *t = transfer_to(s, m->to);
+
+    if (t->running) /* its end will answer this wish as well */
+        return;
+    t->running = true;
+    t->term = m->term;
+    if (!s->network->ask(s->peers, t->to, "GET", SNAPSHOT_BASE_PATH, SLICE_EMPTY, ASK_MS, on_base,
+                         t))
+        end(t, false);
+}
+
+static bool needs_log(const struct transfer *t, uint64_t index)
+{
+    struct server *s = t->server;
+    uint64_t match;
+    bool recent;
+
+    if (!still_wanted(t) || !raft_member_match(s->raft, t->to, &match, &recent) ||
+        MAX(match, t->meta.index) >= index || server_disk_full(s) ||
+        s->stats.wal_bytes - t->log_bytes >= LOG_HELD_BYTES_MAX)
+        return false;
+    return t->under_way || (server_now_ns(s) < t->linger_until_ns && match < t->linger_until_index);
+}
+
+bool server_log_is_needed(struct server *s, uint64_t index)
+{
+    list_for_each (it, &s->transfers)
+        if (needs_log(container_of(it, struct transfer, link), index))
+            return true;
+    return false;
+}
