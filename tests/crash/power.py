@@ -70,6 +70,7 @@ class Power:
         self._socket.listen(16)
         for ino, names in self._walk(self.folder).items():
             self._names[ino] = names  # what was there before is taken for synced
+        self._content = {self._inode(p): Content(p) for p in self.folder.rglob("*") if p.is_file()}
         threading.Thread(target=self._accept, daemon=True).start()
         return self
 

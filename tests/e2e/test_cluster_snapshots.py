@@ -4,8 +4,10 @@ import threading
 
 import pytest
 
-from harness.behind import Line, leader_and_learner, outrun_log, snapshots_sent
-from harness.marks import needs_ours
+from harness.behind import SHORT_LOG, Line, leader_and_learner, outrun_log, snapshots_sent
+from harness.cluster import Cluster
+from harness.marks import needs_ours, needs_peer
+from harness.server import peer_binary
 
 pytestmark = needs_ours
 
@@ -126,3 +128,18 @@ def test_who_is_killed_halfway_gets_a_new_snapshot(pair, halfway):
     far.start()
     c.wait_equal()
     assert "no part of it to go on with" in leader.log
+
+
+@needs_peer
+def test_a_member_of_upstreams_gets_a_whole_snapshot():
+    with Cluster(binaries=[None, None, peer_binary()], args=()) as c:
+        c[0].args = c[1].args = SHORT_LOG
+        c.start()
+        c[2].api.Put(key=b"before")
+        c[2].stop()
+        c.wait_leader()
+        for m in c.living():
+            outrun_log(m)
+        c[2].start()
+        c.wait_equal()
+        assert {since for m in c.members[:2] for _, since in snapshots_sent(m)} == {0}

@@ -7,7 +7,7 @@ import time
 
 from harness.cluster import QUICK, Cluster, Member
 
-SHORT_LOG = (*QUICK, "--snapshot-count=10", "--snapshot-catchup-entries=5")
+SHORT_LOG = ("--snapshot-count=10", "--snapshot-catchup-entries=5")
 
 
 class Line:
@@ -92,7 +92,7 @@ class FarMember(Member):
 
 
 @contextlib.contextmanager
-def leader_and_learner(binary=None, args=SHORT_LOG):
+def leader_and_learner(binary=None, args=QUICK + SHORT_LOG):
     """(cluster, leader, a FarMember that has not started yet). With one voter no election comes between, however busy
     the machine is."""
     with Cluster(binaries=[binary], args=args) as c:

@@ -10,7 +10,6 @@
 #define RECEIVED  "received-" /* then the index in 16 hexadecimal digits */
 #define MAP_BYTES (64ULL << 30)
 
-/* Moved in this order: as long as `db` is there, the whole store is. */
 static const char *const moved[] = {"db", "db-mark"};
 
 static char *received_dir(const char *snap_dir, uint64_t index)
@@ -75,6 +74,17 @@ int install_stage(const char *snap_dir, uint64_t index, uint64_t term, struct er
     return r;
 }
 
+/* The file keeps its old name too: a power cut in a rename between two directories must not leave
+ * it with none. One that is not there has its place already. */
+static int give_name(const char *snap_dir, const char *from, const char *to)
+{
+    cleanup_free char *second = xasprintf("%s/" RECEIVED "link", snap_dir);
+
+    unlink(second);
+    bool linked = link(from, second) == 0; /* not every file system can, nor a full one */
+    return rename(linked ? second : from, to) < 0 && errno != ENOENT ? -errno : 0;
+}
+
 /* Each move is durable before the next, so a cut leaves one of the states that this begins with. */
 static int take_place(const char *snap_dir, const char *received, struct err *e)
 {
@@ -83,8 +93,7 @@ static int take_place(const char *snap_dir, const char *received, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(moved) && r == 0; i++) {
         cleanup_free char *from = xasprintf("%s/%s", received, moved[i]);
         cleanup_free char *to = xasprintf("%s/%s", snap_dir, moved[i]);
-        if (rename(from, to) < 0 && errno != ENOENT)
-            r = -errno;
+        r = give_name(snap_dir, from, to);
         if (r == 0)
             r = file_sync_dir(AT_FDCWD, snap_dir);
         if (r == 0)
