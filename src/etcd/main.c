@@ -479,6 +479,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "etcd: %s\nTry 'etcd --help'.\n", e.msg);
         return r == ERR_USAGE ? 2 : 1;
     }
+    setenv("UV_THREADPOOL_SIZE", SERVER_POOL_THREADS, 0);
     mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
     mallopt(M_TRIM_THRESHOLD, TRIM_BYTES);
     setup_log(&d.conf);

@@ -12,7 +12,7 @@ lib_etcd_core = static_library('etcd_core',
 dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_base, dep_wire, dep_ssl])
 
 lib_etcd_apply = static_library('etcd_apply',
-  'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/respond.c',
+  'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
   include_directories: inc, dependencies: [dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
 dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply, dependencies: [dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
 
@@ -29,11 +29,11 @@ etcd_watch_sources = files(
 
 lib_etcd = static_library('etcd', etcd_watch_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
-  'api/metrics_export.c', 'api/metrics_methods.c', 'api/need_leader.c', 'api/peer_pages.c',
+  'api/api_reading.c', 'api/metrics_export.c', 'api/metrics_methods.c', 'api/need_leader.c', 'api/peer_pages.c',
   'server/conf.c', 'server/conf_cluster.c', 'server/data_dir.c', 'server/log_writer.c', 'server/machine_uv.c', 'server/server.c',
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_compact.c',
   'server/server_compare.c', 'server/server_hash.c', 'server/server_install.c', 'server/server_join.c', 'server/server_members.c',
-  'server/server_open.c', 'server/server_peers.c', 'server/server_propose.c', 'server/server_read.c', 'server/server_srv.c',
+  'server/server_long.c', 'server/server_open.c', 'server/server_peers.c', 'server/server_propose.c', 'server/server_read.c', 'server/server_srv.c',
   'server/server_snap_in.c', 'server/server_snap_out.c',
   'server/server_store.c', 'server/server_tick.c', 'server/server_versions.c', 'server/server_write.c',
   include_directories: inc,

@@ -15,6 +15,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/arena.h"
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
 
@@ -64,6 +65,9 @@ size_t grpc_call_queued(const struct grpc_call *c);
  * kind have LIMIT_CONN_QUEUE waiting together. Never with less than GRPC_LOW_WATER of its own, so
  * that on_writable tells when to go on. */
 bool grpc_call_crowded(const struct grpc_call *c);
+/* Whether a unary call that has waited may make a large answer now. False while too much is unread
+ * on its connection, by the rule that holds back new calls. */
+bool grpc_call_may_answer(struct grpc_call *c);
 
 /* Answers. Each copies what it is given. Messages past LIMIT_RESPONSE_BYTES fail the call with
  * RESOURCE_EXHAUSTED and return ERR_LIMIT: the call is over as after finish, without on_cancel. */
@@ -81,6 +85,12 @@ int grpc_call_send_framed(struct grpc_call *c, const struct slice *parts, size_t
 void grpc_call_finish(struct grpc_call *c, int grpc_status, const char *text);
 /* send + finish(0). */
 void grpc_call_reply(struct grpc_call *c, const ProtobufCMessage *msg);
+/* The same for a large message that is encoded already, behind its GRPC_FRAME_HEAD bytes. It is not
+ * copied: framed and give_back are as for http2_send_buf. */
+void grpc_call_reply_with(struct grpc_call *c, struct buf *framed,
+                          void (*give_back)(void *ctx, struct buf *b), void *ctx);
+/* finish as for a message of n bytes that cannot be sent. */
+void grpc_call_fail_too_large(struct grpc_call *c, size_t n);
 /* finish with the status and text of a code of err_table.h. */
 void grpc_call_fail(struct grpc_call *c, int code);
 

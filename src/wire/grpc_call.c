@@ -247,6 +247,24 @@ void grpc_call_reply(struct grpc_call *call, const ProtobufCMessage *msg)
         grpc_call_finish(call, GRPC_OK, NULL);
 }
 
+void grpc_call_reply_with(struct grpc_call *call, struct buf *framed,
+                          void (*give_back)(void *ctx, struct buf *b), void *ctx)
+{
+    size_t n = framed->n - GRPC_FRAME_HEAD;
+
+    if (call->stream) {
+        answer_begin(call);
+        if (http2_send_buf(call->stream, framed, give_back, ctx) == 0)
+            count_sent(call, 1, n);
+    }
+    grpc_call_finish(call, GRPC_OK, NULL);
+}
+
+void grpc_call_fail_too_large(struct grpc_call *call, size_t n)
+{
+    fail_too_large(call, n);
+}
+
 /*
  * Ends that are not the method's.
  */
@@ -540,6 +558,14 @@ static bool may_run(struct grpc_call *call)
         return false;
     c->extra[c->nextra++] = http2_stream_id(call->stream);
     return true;
+}
+
+bool grpc_call_may_answer(struct grpc_call *call)
+{
+    for (size_t i = 0; i < call->conn->nextra; i++)
+        if (call->conn->extra[i] == http2_stream_id(call->stream))
+            return true;
+    return may_run(call);
 }
 
 static void run_single(struct grpc_call *call)

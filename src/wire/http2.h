@@ -147,6 +147,11 @@ int http2_send_parts(struct http2_stream *s, const struct slice *parts, size_t n
 /* Room for n body bytes that the caller fills at once, before any other call here; NULL as above.
  */
 uint8_t *http2_send_reserve(struct http2_stream *s, size_t n);
+/* The whole body, without a copy: the stream takes b's memory and leaves b empty. Once it is sent
+ * or dropped, give_back gets it to keep or free, and must call nothing here. 0, or -EPIPE: b is
+ * unchanged. */
+int http2_send_buf(struct http2_stream *s, struct buf *b,
+                   void (*give_back)(void *ctx, struct buf *b), void *ctx);
 /* After the queued bytes: end the stream. Double calls are ignored. */
 void http2_send_end(struct http2_stream *s);
 /* Server: after the queued bytes, trailers, and with them the end. Copied. As every end said before

@@ -89,6 +89,8 @@ struct http2_stream {
     uint32_t taken;   /* bytes received since our last WINDOW_UPDATE */
     struct buf queue; /* body bytes not yet sent, from head on */
     size_t head;
+    void (*give_back)(void *ctx, struct buf *b); /* the queue's memory; NULL: it is ours */
+    void *give_back_ctx;
     int64_t body_left;       /* server: bytes of the body that were announced and have not come; -1:
                                 nobody said how many */
     size_t usual;            /* what the queue held lately at most, halved each time it held less */
@@ -175,6 +177,8 @@ struct http2_stream *http2_stream_add(struct http2 *h, int32_t id);
 struct http2_stream *http2_stream_find(const struct http2 *h, int32_t id); /* or NULL */
 /* Tells the user and frees. */
 void http2_stream_gone(struct http2_stream *s, uint32_t error);
+/* Keeps up to so many bytes of its memory, if that is its own. */
+void http2_empty_queue(struct http2_stream *s, size_t keep);
 /* The stream has n bytes more, or fewer, that wait. */
 static inline void http2_count(struct http2_stream *s, ssize_t n)
 {

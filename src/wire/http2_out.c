@@ -180,8 +180,7 @@ static void send_body(struct http2_stream *s)
     http2_count(s, -(ssize_t)n);
     if (n == have) {
         s->usual = MIN(MAX(s->queue.n, s->usual / 2), USUAL_MAX);
-        s->head = 0;
-        buf_shrink(&s->queue, COMPACT_BYTES);
+        http2_empty_queue(s, COMPACT_BYTES);
     }
     http2_schedule(s);
     if (s->was_high && have - n < HTTP2_LOW_WATER) {

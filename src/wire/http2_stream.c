@@ -68,6 +68,17 @@ struct http2_stream *http2_stream_add(struct http2 *h, int32_t id)
     return s;
 }
 
+void http2_empty_queue(struct http2_stream *s, size_t keep)
+{
+    if (s->give_back) {
+        s->give_back(s->give_back_ctx, &s->queue);
+        s->give_back = NULL;
+        buf_init(&s->queue, HTTP2_STREAM_QUEUE_MAX);
+    }
+    s->head = 0;
+    buf_shrink(&s->queue, keep);
+}
+
 void http2_stream_gone(struct http2_stream *s, uint32_t error)
 {
     struct http2 *h = s->h;
@@ -81,7 +92,7 @@ void http2_stream_gone(struct http2_stream *s, uint32_t error)
     s->ended = s->reset = true; /* for sends from within on_close */
     if (s->announced && h->ops->on_close)
         h->ops->on_close(s, error);
-    buf_deinit(&s->queue);
+    http2_empty_queue(s, 0);
     give(h, s->kept.copy);
     give(h, s);
 }
@@ -186,6 +197,21 @@ int http2_send(struct http2_stream *s, struct slice data)
     return 0;
 }
 
+int http2_send_buf(struct http2_stream *s, struct buf *b,
+                   void (*give_back)(void *ctx, struct buf *b), void *ctx)
+{
+    if (s->ended || s->reset)
+        return -EPIPE;
+    assert(http2_stream_queued(s) == 0);
+    http2_empty_queue(s, 0);
+    s->queue = *b;
+    s->give_back = give_back;
+    s->give_back_ctx = ctx;
+    buf_init(b, b->max);
+    queued_more(s, s->queue.n);
+    return 0;
+}
+
 void http2_send_end(struct http2_stream *s)
 {
     if (s->ended || s->reset)
@@ -220,8 +246,7 @@ void http2_reset(struct http2_stream *s, enum http2_error error)
         return;
     s->reset = true;
     http2_count(s, -(ssize_t)http2_stream_queued(s));
-    s->head = 0;
-    buf_shrink(&s->queue, 0);
+    http2_empty_queue(s, 0);
     s->error = error;
     http2_schedule(s);
     http2_touch(s->h);

@@ -59,10 +59,7 @@ def care(api, number, count):
     api.HashKV()
     api.Hash()
     assert sum(len(r.blob) for r in api.snapshot())
-    try:
-        api.Defragment()
-    except grpc.RpcError as e:
-        assert e.code() == grpc.StatusCode.UNAVAILABLE  # somebody else reads it
+    api.Defragment(timeout=60)  # waits while others read
     if revision > 100:
         api.Compact(revision=revision - 50 + number, physical=True)
 

@@ -71,6 +71,8 @@ void api_cancel(struct grpc_call *c)
         server_proposal_abandon(take_ptr(&st->pending));
     if (take_ptr(&st->call))
         server_read_cancel(&st->read);
+    if (st->long_read)
+        server_read_long_cancel(take_ptr(&st->long_read));
 }
 
 /* --- leases --- */

@@ -27,6 +27,7 @@ extern const struct grpc_method auth_methods[];
 struct api_state {
     struct proposal *pending;
     struct read_wait read;
+    struct long_read *long_read;
     struct grpc_call *call; /* while it waits for read */
     const ProtobufCMessage *msg;
     void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg);
@@ -42,6 +43,25 @@ void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializabl
               void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg));
 /* on_cancel of such methods: a write takes its course. */
 void api_cancel(struct grpc_call *c);
+
+/* --- reads of the store that may be large --- */
+
+struct api_reading {
+    struct mvcc *store;
+    Etcdserverpb__ResponseHeader header; /* as of store */
+    struct arena *arena;
+    struct grpc_call *call; /* api_reading.c's own, like the next */
+    struct long_call *beside;
+};
+/* Reads, answers by one of the two functions below and returns 0; or returns the store's failure.
+ * It may be run again, and in another thread, so it touches nothing but x and msg. */
+typedef int api_reader(struct api_reading *x, const ProtobufCMessage *msg);
+void api_answer(struct api_reading *x, const ProtobufCMessage *response);
+/* Room for an answer of n bytes that the reader encodes itself; NULL: it cannot be sent. */
+uint8_t *api_answer_room(struct api_reading *x, size_t n);
+/* Ends a call, whose state begins with api_state, with what reader makes of msg: at once if that is
+ * quick, else later from a snapshot. msg is copied then. */
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader);
 
 /* --- errors --- */
 

@@ -9,11 +9,7 @@
 #include "etcd/apply/respond.h"
 #include "etcd/server/server.h"
 #include "etcd/apply/txn.h"
-#include "wire/limits.h"
 #include "wire/pb.h"
-
-#define RESPONSE_ARENA_BYTES                                                                       \
-    (2ULL * LIMIT_RESPONSE_BYTES) /* the decoded form of the largest answer */
 
 /* --- reads --- */
 
@@ -29,43 +25,26 @@ void api_fail_read(struct grpc_call *c, int code)
     grpc_call_finish(c, GRPC_DATA_LOSS, damage);
 }
 
-static int answer_range(struct grpc_call *c, struct server *s, const Etcdserverpb__RangeRequest *q,
-                        struct arena *a)
+static int answer_range(struct api_reading *x, const ProtobufCMessage *msg)
 {
-    struct mvcc_range query = respond_query(q);
+    struct mvcc_range query = respond_query((const Etcdserverpb__RangeRequest *)msg);
+    const Etcdserverpb__ResponseHeader *now = &x->header;
     struct mvcc_range_result res;
-    Etcdserverpb__ResponseHeader now;
     struct wire_header header;
-    uint8_t *room;
-    int r = mvcc_range(server_mvcc(s), &query, a, &res);
+    int r = mvcc_range(x->store, &query, x->arena, &res);
 
     if (r < 0)
         return r;
-    server_header(s, &now);
-    wire_header_set(&header, now.cluster_id, now.member_id, now.revision, now.raft_term);
-    r = grpc_call_send_room(c, wire_range_size(&header, &res), &room);
-    if (r == 0)
+    wire_header_set(&header, now->cluster_id, now->member_id, now->revision, now->raft_term);
+    uint8_t *room = api_answer_room(x, wire_range_size(&header, &res));
+    if (room)
         wire_range_put(room, &header, &res);
-    if (r != ERR_LIMIT)
-        grpc_call_finish(c, GRPC_OK, NULL);
     return 0;
 }
 
 static void read_range(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    const Etcdserverpb__RangeRequest *q = (const Etcdserverpb__RangeRequest *)msg;
-    struct server *s = grpc_call_app(c);
-    int r = answer_range(c, s, q, grpc_call_arena(c));
-
-    if (r == ERR_LIMIT) {
-        /* A very large answer: built in memory that is given back at once. */
-        struct arena big;
-        arena_init(&big, RESPONSE_ARENA_BYTES);
-        r = answer_range(c, s, q, &big);
-        arena_deinit(&big);
-    }
-    if (r < 0)
-        api_fail_read(c, r);
+    api_read_store(c, msg, answer_range);
 }
 
 static void kv_range(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
@@ -110,24 +89,22 @@ static void kv_delete_range(struct grpc_call *c, const ProtobufCMessage *msg, st
         api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, raw);
 }
 
+static int answer_txn(struct api_reading *x, const ProtobufCMessage *msg)
+{
+    struct apply_ctx ctx = {.mvcc = x->store, .arena = x->arena};
+    ProtobufCMessage *resp;
+    int r = apply_read_txn(&ctx, (const Etcdserverpb__TxnRequest *)msg, &resp);
+
+    if (r < 0)
+        return r;
+    *apply_header(resp) = x->header;
+    api_answer(x, resp);
+    return 0;
+}
+
 static void read_txn(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    struct server *s = grpc_call_app(c);
-    struct apply_ctx x = {
-        .mvcc = server_mvcc(s), .leases = server_leases(s), .alarms = server_alarms(s)};
-    struct arena a;
-    ProtobufCMessage *resp;
-
-    arena_init(&a, RESPONSE_ARENA_BYTES);
-    x.arena = &a;
-    int r = apply_read_txn(&x, (const Etcdserverpb__TxnRequest *)msg, &resp);
-    if (r == 0) {
-        server_header(s, apply_header(resp));
-        grpc_call_reply(c, resp);
-    }
-    arena_deinit(&a);
-    if (r < 0)
-        api_fail_read(c, r);
+    api_read_store(c, msg, answer_txn);
 }
 
 static void kv_txn(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)

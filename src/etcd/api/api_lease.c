@@ -200,13 +200,13 @@ static void keep_alive_cancel(struct grpc_call *c)
 /* --- what is left of a lease --- */
 
 /* The attached keys into the answer. */
-static int add_keys(struct server *s, struct arena *a, int64_t id,
+static int add_keys(struct mvcc *m, struct arena *a, int64_t id,
                     Etcdserverpb__LeaseTimeToLiveResponse *out)
 {
     struct slice *keys;
     size_t n;
 
-    int r = mvcc_lease_keys(server_mvcc(s), id, a, &keys, &n);
+    int r = mvcc_lease_keys(m, id, a, &keys, &n);
     if (r < 0)
         return r;
     out->keys = arena_alloc(a, n * sizeof *out->keys);
@@ -228,34 +228,64 @@ int api_time_to_live(struct server *s, const Etcdserverpb__LeaseTimeToLiveReques
         ret->grantedttl = 0;
         return 0;
     }
-    return q->keys ? add_keys(s, a, q->id, ret) : 0;
+    return q->keys ? add_keys(server_mvcc(s), a, q->id, ret) : 0;
 }
 
 struct time_to_live_state {
     struct api_state api; /* first: api.c's */
     struct ask_leader *asked;
+    /* The leader is asked for the times only. Keys may be many, and every member has them. */
+    Etcdserverpb__LeaseTimeToLiveRequest times;
+    bool keys;
+    Etcdserverpb__LeaseTimeToLiveResponse out;
 };
 
 static void ask_time_to_live(struct grpc_call *c, const ProtobufCMessage *msg);
 
+static int answer_with_keys(struct api_reading *x, const ProtobufCMessage *times)
+{
+    Etcdserverpb__LeaseTimeToLiveResponse out =
+        *(const Etcdserverpb__LeaseTimeToLiveResponse *)times;
+    int r = add_keys(x->store, x->arena, out.id, &out);
+
+    out.header = &x->header;
+    if (r == 0)
+        api_answer(x, &out.base);
+    return r;
+}
+
+static void read_keys(struct grpc_call *c, const ProtobufCMessage *times)
+{
+    api_read_store(c, times, answer_with_keys);
+}
+
+/* The times are known. current: the store is known to be up to date as well. */
+static void tell_time_to_live(struct grpc_call *c, bool current)
+{
+    struct time_to_live_state *st = grpc_call_state(c);
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    Etcdserverpb__LeaseTimeToLiveResponse out = st->out;
+
+    if (st->keys && out.grantedttl > 0) {
+        api_read(c, &st->out.base, current, read_keys);
+        return;
+    }
+    server_header(grpc_call_app(c), &header);
+    out.header = &header;
+    grpc_call_reply(c, &out.base);
+}
+
 static void time_to_live_here(struct grpc_call *c, const ProtobufCMessage *msg)
 {
+    struct time_to_live_state *st = grpc_call_state(c);
     struct server *s = grpc_call_app(c);
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Etcdserverpb__LeaseTimeToLiveResponse out = ETCDSERVERPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
 
     if (!server_leads(s)) { /* not any more */
         ask_time_to_live(c, msg);
         return;
     }
-    int r = api_time_to_live(s, (const void *)msg, grpc_call_arena(c), &out);
-    if (r < 0) {
-        grpc_call_fail(c, r);
-        return;
-    }
-    server_header(s, &header);
-    out.header = &header;
-    grpc_call_reply(c, &out.base);
+    (void)api_time_to_live(s, &st->times, NULL, &st->out); /* only keys can fail */
+    tell_time_to_live(c, true);
 }
 
 static void on_time_to_live(void *ctx, int status, struct slice body)
@@ -264,28 +294,20 @@ static void on_time_to_live(void *ctx, int status, struct slice body)
     struct time_to_live_state *st = grpc_call_state(c);
     Steadpb__LeaseInternalResponse *said =
         status == 200 ? steadpb__lease_internal_response__unpack(NULL, body.n, body.p) : NULL;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Etcdserverpb__LeaseTimeToLiveResponse gone = ETCDSERVERPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
 
     st->asked = NULL;
-    server_header(grpc_call_app(c), &header);
-    gone.header = &header;
-    gone.ttl = -1;
-    gone.id = ((const Etcdserverpb__LeaseTimeToLiveRequest *)(const void *)st->api.msg)->id;
-    if (status == 0)
-        time_to_live_here(c, st->api.msg);
-    else if (status < 0)
-        grpc_call_fail(c, status);
-    else if (said && said->time_to_live) {
-        Etcdserverpb__ResponseHeader *theirs = said->time_to_live->header;
-        said->time_to_live->header = &header;
-        grpc_call_reply(c, &said->time_to_live->base);
-        said->time_to_live->header = theirs;
-    } else {
-        grpc_call_reply(c, &gone.base);
+    if (said && said->time_to_live) {
+        st->out.ttl = said->time_to_live->ttl;
+        st->out.grantedttl = said->time_to_live->grantedttl;
     }
     if (said)
         steadpb__lease_internal_response__free_unpacked(said, NULL);
+    if (status == 0)
+        time_to_live_here(c, &st->times.base);
+    else if (status < 0)
+        grpc_call_fail(c, status);
+    else
+        tell_time_to_live(c, false);
 }
 
 static void ask_time_to_live(struct grpc_call *c, const ProtobufCMessage *msg)
@@ -295,23 +317,25 @@ static void ask_time_to_live(struct grpc_call *c, const ProtobufCMessage *msg)
     Steadpb__LeaseInternalRequest ask = STEADPB__LEASE_INTERNAL_REQUEST__INIT;
 
     ask.time_to_live = (Etcdserverpb__LeaseTimeToLiveRequest *)(uintptr_t)msg;
-    st->api.msg = msg;
-    size_t n = steadpb__lease_internal_request__get_packed_size(&ask);
-    if (n > sizeof body) {
-        grpc_call_fail(c, ERR_MALFORMED); /* fields nobody knows */
-        return;
-    }
-    steadpb__lease_internal_request__pack(&ask, body);
+    size_t n = steadpb__lease_internal_request__pack(&ask, body);
     st->asked = ask_leader_start(grpc_call_app(c), "POST", "/leases/internal", slice_of(body, n),
                                  on_time_to_live, c);
 }
 
 static void time_to_live(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
+    const Etcdserverpb__LeaseTimeToLiveRequest *q = (const void *)msg;
+    struct time_to_live_state *st = grpc_call_state(c);
+
+    etcdserverpb__lease_time_to_live_request__init(&st->times);
+    etcdserverpb__lease_time_to_live_response__init(&st->out);
+    st->times.id = st->out.id = q->id;
+    st->out.ttl = -1;
+    st->keys = q->keys;
     if (server_leads(grpc_call_app(c)))
-        api_read(c, msg, false, time_to_live_here);
+        api_read(c, &st->times.base, false, time_to_live_here);
     else
-        ask_time_to_live(c, msg);
+        ask_time_to_live(c, &st->times.base);
 }
 
 static void time_to_live_cancel(struct grpc_call *c)

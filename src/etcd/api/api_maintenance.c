@@ -74,19 +74,19 @@ static void maintenance_alarm(struct grpc_call *c, const ProtobufCMessage *msg, 
 
 /* --- Defragment: blocks the member, as upstream --- */
 
-static void maintenance_defragment(struct grpc_call *c, const ProtobufCMessage *msg,
-                                   struct slice raw)
+struct defragment_state {
+    struct grpc_call *call;
+    struct quiet_wait wait;
+};
+
+static void defragment(struct quiet_wait *w)
 {
+    struct grpc_call *c = container_of(w, struct defragment_state, wait)->call;
     struct server *s = grpc_call_app(c);
     Etcdserverpb__DefragmentResponse resp = ETCDSERVERPB__DEFRAGMENT_RESPONSE__INIT;
     struct err e = {0};
     uint64_t before = db_size(server_db(s));
 
-    if (server_busy_with_views(s)) {
-        grpc_call_finish(c, GRPC_UNAVAILABLE,
-                         "a snapshot or check of the store is being read; try again");
-        return;
-    }
     server_checkpoint_now(s);
     int r = db_compact_file(server_db(s), &e);
     if (r < 0) {
@@ -97,6 +97,22 @@ static void maintenance_defragment(struct grpc_call *c, const ProtobufCMessage *
     log_info("backend", "finished defragmenting", LOG_U64("size-before", before),
              LOG_U64("size-after", db_size(server_db(s))));
     grpc_call_reply(c, &resp.base); /* without a header, as upstream */
+}
+
+static void maintenance_defragment(struct grpc_call *c, const ProtobufCMessage *msg,
+                                   struct slice raw)
+{
+    struct defragment_state *st = grpc_call_state(c);
+
+    *st = (struct defragment_state){.call = c, .wait.done = defragment};
+    server_when_quiet(grpc_call_app(c), &st->wait);
+}
+
+static void defragment_cancel(struct grpc_call *c)
+{
+    struct defragment_state *st = grpc_call_state(c);
+
+    list_del(&st->wait.link);
 }
 
 /* --- Hash, HashKV --- */
@@ -259,7 +275,9 @@ const struct grpc_method maintenance_methods[] = {
      .on_cancel = api_cancel},
     {.path = "/etcdserverpb.Maintenance/Defragment",
      .request = &etcdserverpb__defragment_request__descriptor,
-     .on_message = maintenance_defragment},
+     .state_size = sizeof(struct defragment_state),
+     .on_message = maintenance_defragment,
+     .on_cancel = defragment_cancel},
     {.path = "/etcdserverpb.Maintenance/Hash",
      .request = &etcdserverpb__hash_request__descriptor,
      .state_size = sizeof(struct hash_state),

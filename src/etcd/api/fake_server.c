@@ -1,4 +1,5 @@
 #include "base/list.h"
+#include "etcd/api/api.h"
 #include "etcd/api/ask_leader.h"
 #include "etcd/api/fake_etcd.h"
 
@@ -383,6 +384,27 @@ int server_read(struct server *s, struct read_wait *w)
 }
 
 void server_read_cancel(struct read_wait *w)
+{
+}
+
+/* No read is long here. */
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+{
+    struct server *s = grpc_call_app(c);
+    struct api_reading x = {s->mvcc, ETCDSERVERPB__RESPONSE_HEADER__INIT, grpc_call_arena(c), c};
+
+    server_header(s, &x.header);
+    int r = reader(&x, msg);
+    if (r < 0)
+        grpc_call_fail(c, r);
+}
+
+void api_answer(struct api_reading *x, const ProtobufCMessage *response)
+{
+    grpc_call_reply(x->call, response);
+}
+
+void server_read_long_cancel(struct long_read *r)
 {
 }
 

@@ -255,7 +255,8 @@ static int do_lease_revoke(struct apply_ctx *x, const Steadpb__RaftRequest *req,
         e = mvcc_lease_delete(x->mvcc, id);
     if (e < 0)
         return e;
-    lease_remove(x->leases, id);
+    if (!x->leases_shared)
+        lease_remove(x->leases, id);
     return done(x, &etcdserverpb__lease_revoke_response__descriptor, ret);
 }
 

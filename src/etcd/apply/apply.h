@@ -19,8 +19,9 @@ struct apply_ctx {
     struct cluster *cluster; /* NULL: what is said about members does not matter */
     uint64_t now_ns;
     struct arena *arena; /* of this request: response and events */
-    size_t answer_max; /* bytes of the arena for pairs that only the answer needs: what ranges find
-                          and deletes take; 0: no bound of their own */
+    size_t answer_max;  /* bytes of the arena for pairs that only the answer needs: what ranges find
+                           and deletes take; 0: no bound of their own */
+    bool leases_shared; /* with another thread: none is removed, the caller does that afterwards */
 
     /* Results beside the response. */
     struct mvcc_event *events;
@@ -36,6 +37,9 @@ struct apply_ctx {
  * client gets; a refused request leaves the store as it was. ERR_DATA_DAMAGED: the store cannot go
  * on. */
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
+/* Whether applying it now would take longer than to write so many keys. Takes less than that, and
+ * changes nothing. */
+bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);
 /* The members as they stand in x->cluster, into the store: after each change of them. */
 int apply_store_cluster(struct apply_ctx *x);
 /* Members up to 3.5 say what concerns the cluster as writes to their version 2 store: 1 when the

@@ -63,7 +63,7 @@ struct machine {
     struct clock clock;
     uint64_t (*random)(struct machine *m);
     const struct wal_conf *wal; /* the log's disk */
-    uint64_t large_keys;        /* a delete of so many had better go to another thread */
+    uint64_t large_keys;        /* a write of more had better go to another thread */
     const struct network *network;
     /* every_ms: for the first three kinds, and from now on; 0 ends each kind. */
     void (*wake)(struct machine *m, enum wake what, uint64_t every_ms);

@@ -3,7 +3,7 @@
 #include "etcd/server/server_internal.h"
 #include "etcd/wal/wal_internal.h"
 
-#define LARGE_KEYS 10000 /* 20 ms; two more waits for the disk are worth it from there on */
+#define LARGE_KEYS 5000 /* 10 ms; two more waits for the disk are worth it from there on */
 
 struct machine_uv {
     struct machine m;

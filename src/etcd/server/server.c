@@ -44,6 +44,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     uv_sem_init(&s->checkpoint_synced, 0);
     server_write_init(s);
     server_read_init(s);
+    server_long_init(s);
     server_propose_init(s);
     init_histograms(s);
     return s;
@@ -144,6 +145,7 @@ void server_free(struct server *s)
         return;
     server_fail_pending(s); /* a start that failed */
     server_forget_later(s);
+    server_long_free(s);
     watch_hub_free(s->watches);
     s->network->free(s->peers);
     server_transfers_free(s);

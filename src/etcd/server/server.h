@@ -34,6 +34,10 @@ struct tls_context;
 
 /* --- life cycle, for main --- */
 
+/* Threads that libuv's pool needs so that no kind of work waits for another: two each for hashes
+ * and copies, for long reads, and for what writes wait for. */
+#define SERVER_POOL_THREADS "6"
+
 /* Opens (or makes) the data directory, or finds the cluster to join, and brings the store up to
  * date from the log. Blocks. The machine is the server's from now on, also after a failure. conf,
  * and peer_tls, with which other members are called (NULL: in clear text), are borrowed. */
@@ -88,6 +92,30 @@ struct read_wait {
 int server_read(struct server *s, struct read_wait *w);
 void server_read_cancel(struct read_wait *w);
 
+/* A read that takes too long for the loop. The caller sets the three functions and zeroes the rest.
+ */
+struct long_read {
+    bool (*may_begin)(struct long_read *r);      /* false: others go first */
+    int (*run)(struct long_read *r);             /* in another thread; again after ERR_STOPPED */
+    void (*done)(struct long_read *r, int code); /* on the loop, with what run has returned */
+
+    struct mvcc *store; /* for run: a snapshot with all that was applied before the read came */
+    Etcdserverpb__ResponseHeader header; /* as of the snapshot */
+    struct buf answer;                   /* empty, for run to fill; done may take its memory */
+
+    struct server *server; /* the server's own, like the next two */
+    struct list link;
+    bool canceled;
+};
+/* r begins a block of malloc, which the server frees. done is never called from within. */
+void server_read_long(struct server *s, struct long_read *r);
+/* Neither may_begin nor done is called any more. Needed for all that are open at a stop. */
+void server_read_long_cancel(struct long_read *r);
+/* Takes back the memory of an answer, for the next one. */
+void server_answer_sent(void *server, struct buf *answer);
+/* Memory for one short read at a time, which resets it at its end. */
+struct arena *server_scratch(struct server *s);
+
 struct mvcc *server_mvcc(struct server *s);
 struct db *server_db(struct server *s);
 struct lease_set *server_leases(struct server *s);
@@ -129,7 +157,12 @@ void server_reserve_space(struct server *s);
 /* Frozen views of the last checkpoint, counted: the file cannot be rewritten while one is open. */
 int server_view_begin(struct server *s, MDB_txn **ret);
 void server_view_end(struct server *s, MDB_txn *view);
-bool server_busy_with_views(const struct server *s);
+/* done is called once no view is open: from within if none is. Given up by list_del(&w->link). */
+struct quiet_wait {
+    struct list link;
+    void (*done)(struct quiet_wait *w);
+};
+void server_when_quiet(struct server *s, struct quiet_wait *w);
 /* done is called once a view shows all that is applied now: from within if it would already. A
  * disk that is slow holds up nobody else. Given up by list_del(&w->link). */
 struct commit_wait {
@@ -159,6 +192,7 @@ struct server_stats {
     uint64_t lease_granted, lease_revoked, lease_expired;
     uint64_t wal_bytes;
     uint64_t views;
+    uint64_t long_reads, long_writes; /* beside the loop */
 };
 void server_stats(const struct server *s, struct server_stats *ret);
 struct histogram;

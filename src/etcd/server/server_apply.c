@@ -110,12 +110,8 @@ static void tell(struct server *s, const struct raft_entry *e, const struct appl
 void server_applied_aside(struct server *s, const struct raft_entry *e, struct apply_ctx *x,
                           const Steadpb__RaftRequest *req, int code, ProtobufCMessage *resp)
 {
-    const Etcdserverpb__DeleteRangeRequest *r = req->delete_range;
-
-    if (x->nevents)
-        watch_hub_publish_many(s->watches, x->events, x->nevents, x->events_rev,
-                               &(struct watch_key){pb_slice(r->key), pb_slice(r->range_end)});
-    x->nevents = 0;
+    if (code == 0 && req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE)
+        lease_remove(s->leases, req->lease_revoke->id);
     tell(s, e, x, req, code, resp);
 }
 
@@ -141,7 +137,7 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
     if (apply_old_form(s, &x, e))
         return true;
     const Steadpb__RaftRequest *req = unpack(s, e);
-    if (!also_large && server_is_large(s, req))
+    if (!also_large && s->started && apply_takes_long(s->mvcc, req, s->machine->large_keys))
         return false;
     int code = apply_request(&x, req, &resp);
     if (apply_is_fatal(code))

@@ -1,4 +1,5 @@
-/* Large deletes, applied beside the loop. To delete 1,000,000 keys takes two seconds, in which a
+/* Large writes, applied beside the loop: deletes of folders, transactions of many operations, the
+ * end of a lease with many keys. To delete 1,000,000 keys takes a second or two, in which a
  * leader that serves nobody loses its followers. So another thread does it, in one transaction as
  * always, while the loop reads what the store showed before (mvcc_freeze):
  *
@@ -19,6 +20,7 @@
 struct later {
     struct list link;
     struct raft_entry entry;
+    bool is_large; /* found so when its turn came */
 };
 
 struct aside {
@@ -30,24 +32,8 @@ struct aside {
     const Steadpb__RaftRequest *req;
     ProtobufCMessage *resp;
     int code;
+    struct slice *keys; /* of its events, in order; NULL: they are few */
 };
-
-bool server_is_large(struct server *s, const Steadpb__RaftRequest *req)
-{
-    const Etcdserverpb__DeleteRangeRequest *r = req->delete_range;
-    struct mvcc_range_result found;
-    struct arena a;
-
-    if (!s->started || req->request_case != STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE ||
-        r->range_end.len == 0 || mvcc_key_count(s->mvcc) < s->machine->large_keys)
-        return false;
-    struct mvcc_range q = {
-        .key = pb_slice(r->key), .end = pb_slice(r->range_end), .count_only = true};
-    arena_init(&a, 4096);
-    int rc = mvcc_range(s->mvcc, &q, &a, &found);
-    arena_deinit(&a);
-    return rc == 0 && (uint64_t)found.count >= s->machine->large_keys;
-}
 
 /* --- what waits --- */
 
@@ -55,7 +41,7 @@ void server_apply_later(struct server *s, const struct raft_entry *e)
 {
     struct later *l = xmalloc(sizeof *l + e->data.n);
 
-    l->entry = *e;
+    *l = (struct later){.entry = *e};
     l->entry.data = slice_of(l + 1, e->data.n);
     if (e->data.n)
         memcpy(l + 1, e->data.p, e->data.n);
@@ -80,14 +66,36 @@ void server_forget_later(struct server *s)
 
 /* --- in the other thread --- */
 
+static int by_bytes(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+/* For the loop to see at a glance which watchers are concerned. */
+static void list_keys(struct aside *a)
+{
+    size_t n = a->x.nevents;
+
+    if (n < a->server->machine->large_keys ||
+        !(a->keys = arena_alloc(&a->arena, n * sizeof *a->keys)))
+        return;
+    for (size_t i = 0; i < n; i++)
+        a->keys[i] = a->x.events[i].kv.key;
+    if (a->req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN) /* the others go in order */
+        qsort(a->keys, n, sizeof *a->keys, by_bytes);
+}
+
 static int run(void *arg)
 {
     struct aside *a = arg;
     int r;
 
-    a->code = apply_request(&a->x, a->req, &a->resp);
+    a->req = (const Steadpb__RaftRequest *)pb_unpack(&steadpb__raft_request__descriptor, &a->arena,
+                                                     a->later->entry.data);
+    a->code = a->req ? apply_request(&a->x, a->req, &a->resp) : -ENOMEM;
     if (apply_is_fatal(a->code))
         return a->code;
+    list_keys(a);
     mvcc_set_applied(a->mvcc, a->later->entry.index, a->later->entry.term);
     r = mvcc_flush(a->mvcc);
     if (r == 0)
@@ -143,9 +151,14 @@ static void done(void *arg, int result)
     s->views--;
     s->mvcc = a->mvcc;
     s->aside = NULL;
-    s->wrote_much = true;
+    s->wrote_much |= a->keys != NULL;
+    s->stats.long_writes++;
     watch_hub_read_from(s->watches, s->mvcc);
     server_commit_done(s, server_now_ns(s));
+    if (a->keys) {
+        watch_hub_publish_many(s->watches, a->x.events, a->x.nevents, a->x.events_rev, a->keys);
+        a->x.nevents = 0;
+    }
     server_applied_aside(s, e, &a->x, a->req, a->code, a->resp);
     server_note_applied(s, e);
     drop_first(s);
@@ -161,9 +174,8 @@ static struct aside *prepare(struct server *s, const struct later *l)
     a->server = s;
     a->later = l;
     arena_init(&a->arena, APPLY_ARENA_BYTES);
-    a->req = (const Steadpb__RaftRequest *)pb_unpack(&steadpb__raft_request__descriptor, &a->arena,
-                                                     l->entry.data);
     a->x = server_apply_ctx(s, &a->arena);
+    a->x.leases_shared = true;
     return a;
 }
 
@@ -193,8 +205,9 @@ static bool begin(struct server *s, const struct later *l)
 void server_aside_step(struct server *s)
 {
     while (!s->aside && !list_empty(&s->later) && server_checkpoint_within(s)) {
-        const struct later *l = list_first(&s->later, struct later, link);
-        if (!server_apply_some(s, &l->entry, 1, false)) {
+        struct later *l = list_first(&s->later, struct later, link);
+        if (l->is_large || !server_apply_some(s, &l->entry, 1, false)) {
+            l->is_large = true;
             if (begin(s, l))
                 return;
             if (!server_apply_some(s, &l->entry, 1, true))

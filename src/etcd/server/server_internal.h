@@ -35,9 +35,8 @@
                   */
 #define ANSWER_ARENA_BYTES                                                                         \
     (2ULL * LIMIT_RESPONSE_BYTES) /* of it for pairs in an answer, as decoded */
-#define LONG_JOBS_MAX                                                                              \
-    2 /* hashes, copies and checks at a time: half of libuv's four threads stay free for the       \
-         checkpoint and the log's spare segment, which writes wait for */
+#define LONG_JOBS_MAX          2  /* hashes, copies and checks at a time: see SERVER_POOL_THREADS */
+#define LONG_READS_MAX         2  /* the same for long reads */
 #define TICK_MS                100
 #define LEASE_SCAN_NS          (500 * NS_PER_MS) /* upstream's */
 #define LEASE_REVOKES_PER_SCAN 500               /* 1000 a second, upstream's */
@@ -65,6 +64,17 @@ struct hash_round {
     struct read_wait read;
     size_t n, answered;
     struct hash_answer answers[RAFT_MEMBERS_MAX];
+};
+
+/* server_long.c */
+struct long_reads {
+    struct list waiting, quiet_waits;
+    size_t running;
+    bool look_again;                  /* at the next turn: one may be able to begin */
+    struct buf spare[LONG_READS_MAX]; /* of answers that are sent */
+    size_t nspare;
+    uint64_t spare_at_ns; /* when the last one came */
+    struct arena scratch;
 };
 
 struct server {
@@ -163,6 +173,7 @@ struct server {
     bool disk_full_logged;
     bool checking;
     size_t views;
+    struct long_reads long_reads;
     struct list snapshots, tickers, commit_waits;
     struct hash_round hash_round;
     int64_t hashes_compared; /* of compactions up to here, by all members */
@@ -240,8 +251,13 @@ struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena);
 void server_applied_aside(struct server *s, const struct raft_entry *e, struct apply_ctx *x,
                           const Steadpb__RaftRequest *req, int code, ProtobufCMessage *resp);
 
+/* server_long.c */
+void server_long_init(struct server *s);
+void server_long_free(struct server *s);
+void server_long_step(struct server *s); /* begins what can begin */
+void server_long_tick(struct server *s, uint64_t now_ns);
+
 /* server_aside.c */
-bool server_is_large(struct server *s, const Steadpb__RaftRequest *req);
 void server_apply_later(struct server *s, const struct raft_entry *e); /* copied */
 void server_forget_later(struct server *s);
 /* Goes on with what waits. */
@@ -280,6 +296,8 @@ bool server_publish(struct server *s);
 bool server_store_lags(const struct server *s);
 void server_checkpoint_maybe(struct server *s, uint64_t now_ns);
 void server_wake_committed(struct server *s);
+/* Whether a view would show all that is applied; commits for that if it can. */
+bool server_shows_all(struct server *s);
 /* The data of this member are wrong; 0: nobody knows whose are. */
 void server_raise_corrupt(struct server *s, uint64_t member_id);
 /* server_compare.c */

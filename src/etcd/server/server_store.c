@@ -132,6 +132,7 @@ static void checkpoint_done(void *arg, int result)
     if (s->stopping)
         return;
     server_wake_committed(s);
+    server_long_step(s);
     server_turn(s); /* log batches may have waited for this */
 }
 
@@ -177,14 +178,14 @@ void server_when_committed(struct server *s, struct commit_wait *w)
     server_wake_committed(s);
 }
 
-static bool shows_all(struct server *s)
+bool server_shows_all(struct server *s)
 {
     return !s->aside && mvcc_flush(s->mvcc) == 0 && server_commit(s, server_now_ns(s));
 }
 
 void server_wake_committed(struct server *s)
 {
-    while (!list_empty(&s->commit_waits) && (s->stopping || shows_all(s))) {
+    while (!list_empty(&s->commit_waits) && (s->stopping || server_shows_all(s))) {
         struct commit_wait *w = list_first(&s->commit_waits, struct commit_wait, link);
         list_del(&w->link);
         w->done(w);
@@ -271,11 +272,6 @@ void server_view_end(struct server *s, MDB_txn *view)
 {
     db_view_end(s->db, view);
     s->views--;
-}
-
-bool server_busy_with_views(const struct server *s)
-{
-    return s->views > 0;
 }
 
 /* --- the log's spare segment --- */

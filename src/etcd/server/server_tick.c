@@ -266,6 +266,7 @@ static void on_tick(struct server *s)
     server_check_maybe(s, now);
     server_shrink_maybe(s);
     server_wake_committed(s);
+    server_long_tick(s, now);
     server_compare_maybe(s, now);
     feed(s, now);
     tick_others(s);
@@ -295,6 +296,8 @@ void server_woken(void *server, enum wake what)
         feed(s, server_now_ns(s));
     else
         server_turn(s);
+    if (s->long_reads.look_again)
+        server_long_step(s);
     server_hand_over_step(s);
 }
 

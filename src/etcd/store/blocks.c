@@ -104,8 +104,11 @@ static int move(const struct table_reader *r, MDB_cursor *c, MDB_cursor_op op, s
 {
     struct slice payload;
     MDB_val k, v;
-    int rc = mdb_cursor_get(c, &k, &v, op);
+    int rc = table_spend(r, 1);
 
+    if (rc < 0)
+        return rc;
+    rc = mdb_cursor_get(c, &k, &v, op);
     if (rc)
         return rc == MDB_NOTFOUND ? 0 : err_set(r->e, db_error(rc), "table count: a page is wrong");
     struct slice key = slice_of(k.mv_data, k.mv_size);
@@ -400,7 +403,8 @@ static int compare(struct comparison *x)
 
     while (rc >= 0 && (rc = index_iter_next(&it, &key, &entry)) > 0) {
         while (rc > 0 && x->more && slice_cmp(key, begin_of(&x->next)) >= 0)
-            rc = end_block(x) < 0 ? ERR_DATA_DAMAGED : 1;
+            if ((rc = end_block(x)) == 0)
+                rc = 1;
         x->found.records += it.records - records;
         x->found.live += !entry.tombstone;
         records = it.records;

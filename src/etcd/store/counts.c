@@ -67,6 +67,15 @@ void counts_keep(struct counts *c, struct slice key, struct slice end, int64_t r
     r->used = ++c->uses;
 }
 
+void counts_take(struct counts *c, const struct counts *copy, uint64_t since, int64_t now_rev)
+{
+    for (size_t i = 0; i < COUNTS_KEPT; i++) {
+        const struct count_range *r = &copy->ranges[i];
+        if (r->used > since)
+            counts_keep(c, key_of(r), end_of(r), r->rev, r->rev == now_rev, r->at_rev);
+    }
+}
+
 static bool holds(const struct count_range *r, struct slice key)
 {
     bool endless = r->nend == 1 && r->end[0] == 0;

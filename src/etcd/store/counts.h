@@ -34,6 +34,8 @@ int64_t counts_get(struct counts *c, struct slice key, struct slice end, int64_t
 /* What a walk has found. */
 void counts_keep(struct counts *c, struct slice key, struct slice end, int64_t rev, bool is_now,
                  int64_t n);
+/* What a copy of c has found or used since its `uses` was `since`. now_rev: the newest for c. */
+void counts_take(struct counts *c, const struct counts *copy, uint64_t since, int64_t now_rev);
 /* A key is there that was not (by 1), or the other way round (by -1). */
 void counts_change(struct counts *c, struct slice key, int64_t by);
 

@@ -120,6 +120,8 @@ int history_get(const struct table_reader *r, struct rev rev, struct history_rec
     int rc = db_get_in(r->db, r->txn, DB_HISTORY, key, &value);
     if (rc == ERR_DATA_DAMAGED)
         return table_damaged(r->e, DB_HISTORY, key, "a page of the file is wrong");
+    if (rc == 0)
+        rc = table_spend(r, TABLE_SEEK_STEPS + value.n / TABLE_STEP_BYTES);
     if (rc < 0)
         return rc;
     return open_record(key, value, ret, r->e);
@@ -155,17 +157,16 @@ void history_iter_deinit(struct history_iter *it)
 static int step(struct history_iter *it, MDB_val *k, MDB_cursor_op op, struct history_record *ret)
 {
     MDB_val v;
-
-    if (table_stopped(it->r))
-        return ERR_STOPPED;
     int rc = mdb_cursor_get(it->cursor, k, &v, op);
 
     if (rc == MDB_NOTFOUND)
         return 0;
     if (rc)
         return err_set(it->r->e, db_error(rc), "table history: a page of the file is wrong");
-    rc = open_record(slice_of(k->mv_data, k->mv_size), slice_of(v.mv_data, v.mv_size), ret,
-                     it->r->e);
+    rc = table_spend(it->r, 1 + v.mv_size / TABLE_STEP_BYTES);
+    if (rc == 0)
+        rc = open_record(slice_of(k->mv_data, k->mv_size), slice_of(v.mv_data, v.mv_size), ret,
+                         it->r->e);
     return rc < 0 ? rc : 1;
 }
 

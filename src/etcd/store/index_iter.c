@@ -73,12 +73,13 @@ static int first_record(struct index_iter *it, MDB_val *ret_key, MDB_val *ret_va
 static int next_record(struct index_iter *it, struct slice *ret_key, struct slice *ret_value)
 {
     MDB_val k, v;
+    int rc = table_spend(it->r, it->placed ? 1 : TABLE_SEEK_STEPS);
 
-    if (table_stopped(it->r))
-        return ERR_STOPPED;
-    int rc = it->placed || it->from.n == 0
-                 ? mdb_cursor_get(it->cursor, &k, &v, MDB_NEXT) /* unplaced: the first */
-                 : first_record(it, &k, &v);
+    if (rc < 0)
+        return rc;
+    rc = it->placed || it->from.n == 0
+             ? mdb_cursor_get(it->cursor, &k, &v, MDB_NEXT) /* unplaced: the first */
+             : first_record(it, &k, &v);
     it->placed = true;
     if (rc == MDB_NOTFOUND)
         return 0;
@@ -167,10 +168,11 @@ static int next_deep(struct index_iter *it, struct slice *ret_key, struct index_
     struct long_id id = last_id(it);
     struct slice payload;
     MDB_val k, v;
+    int rc = table_spend(it->r, 1 + it->key.n / TABLE_STEP_BYTES);
 
-    if (table_stopped(it->r))
-        return ERR_STOPPED;
-    int rc = it->entered ? first_deep(it, &k, &v) : mdb_cursor_get(it->deep, &k, &v, MDB_NEXT);
+    if (rc < 0)
+        return rc;
+    rc = it->entered ? first_deep(it, &k, &v) : mdb_cursor_get(it->deep, &k, &v, MDB_NEXT);
     if (rc && rc != MDB_NOTFOUND)
         return err_set(it->r->e, db_error(rc), "table long: a page of the file is wrong");
     struct slice key = rc ? SLICE_EMPTY : slice_of(k.mv_data, k.mv_size);

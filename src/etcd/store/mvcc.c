@@ -141,18 +141,40 @@ void mvcc_free(struct mvcc *m)
     free(m);
 }
 
-int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
+void mvcc_allow(struct mvcc *m, uint64_t steps)
+{
+    assert(!m->writing && !m->bounded);
+    m->bounded = true;
+    m->allowance = steps;
+    m->ranges_before = m->stats.ranges;
+}
+
+bool mvcc_spend(struct mvcc *m, uint64_t steps)
+{
+    assert(m->bounded);
+    return table_spend(&(struct table_reader){.allowance = &m->allowance}, steps) == 0;
+}
+
+void mvcc_allow_all(struct mvcc *m, bool counted)
+{
+    m->bounded = false;
+    if (!counted)
+        m->stats.ranges = m->ranges_before;
+}
+
+static int copy_on_view(struct mvcc *m, bool is_snapshot, struct mvcc **ret)
 {
     MDB_txn *view;
 
-    assert(!m->writing && !m->dirty && !m->view && !db_checkpoint_pending(m->db));
-    db_let_go(m->db);
+    assert(!m->writing && !m->dirty && !m->view && db_changes(m->db) == 0);
     int r = db_view_begin(m->db, &view);
     if (r < 0)
         return r;
     struct mvcc *f = xmalloc(sizeof *f);
     *f = *m;
     f->view = view;
+    f->is_snapshot = is_snapshot;
+    f->counts_before = m->counts.uses;
     f->stats = (struct mvcc_stats){0};
     f->damage = (struct err){0};
     blocks_init(&f->blocks);
@@ -161,9 +183,22 @@ int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
     return 0;
 }
 
+int mvcc_snapshot(struct mvcc *m, struct mvcc **ret)
+{
+    return copy_on_view(m, true, ret);
+}
+
+int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
+{
+    assert(!db_checkpoint_pending(m->db));
+    db_let_go(m->db);
+    return copy_on_view(m, false, ret);
+}
+
 void mvcc_unfreeze(struct mvcc *m, struct mvcc *frozen)
 {
     db_view_end(m->db, frozen->view);
+    counts_take(&m->counts, &frozen->counts, frozen->counts_before, m->s.rev);
     m->stats.ranges += frozen->stats.ranges;
     m->stats.walked += frozen->stats.walked;
     if (frozen->damage.msg[0])

@@ -81,6 +81,19 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
  * keys. */
 int mvcc_get(struct mvcc *m, struct slice key, int64_t rev, struct mvcc_kv *ret);
 
+/* --- reads that may take long ---
+ * From now on all reads together may take so many steps of about 0.1 us: one for a key that is
+ * passed, some more for a value. Then they fail with -EWOULDBLOCK. Nothing is written meanwhile. */
+void mvcc_allow(struct mvcc *m, uint64_t steps);
+/* Takes steps for other work from the allowance. False: there are not so many. */
+bool mvcc_spend(struct mvcc *m, uint64_t steps);
+/* Ends the allowance. counted: its ranges stay in the statistics, for they are not done again. */
+void mvcc_allow_all(struct mvcc *m, bool counted);
+/* What m shows now, for another thread to read while m is written to. All changes must be
+ * committed. Its reads end with ERR_STOPPED after db_views_stop; mvcc_unfreeze ends it. 0, or as
+ * db_view_begin. */
+int mvcc_snapshot(struct mvcc *m, struct mvcc **ret);
+
 /* --- writes ---
  * begin; any number of put and delete; end. Reads in between see the writes. All of one begin/end
  * share one revision, which counts only if something was written. */

@@ -22,7 +22,11 @@ struct mvcc_state {
 
 struct mvcc {
     struct db *db;
-    MDB_txn *view; /* of one that mvcc_freeze gave; else NULL */
+    MDB_txn *view; /* of one that mvcc_freeze or mvcc_snapshot gave; else NULL */
+    bool is_snapshot;
+    uint64_t counts_before; /* of those two: counts.uses when they were made */
+    bool bounded;           /* by mvcc_allow, to which the next two belong */
+    uint64_t allowance, ranges_before;
     struct mvcc_state s;
     bool dirty; /* s differs from the record */
     struct err damage;
@@ -48,8 +52,9 @@ struct mvcc {
 
 static inline struct table_reader mvcc_reader(struct mvcc *m)
 {
-    return (struct table_reader){m->db, m->view ? m->view : db_txn(m->db), m->s.compact_rev,
-                                 &m->damage};
+    return (struct table_reader){
+        m->db,          m->view ? m->view : db_txn(m->db), m->s.compact_rev, &m->damage,
+        m->is_snapshot, m->bounded ? &m->allowance : NULL};
 }
 /* compact_rev is for the caller to set, once the state is read. */
 static inline struct table_reader mvcc_view_reader(struct db *db, MDB_txn *view, struct err *e)
@@ -83,6 +88,11 @@ int mvcc_compare_counts(const struct table_reader *r, const struct mvcc_state *s
  * key as given unless the record was read), ERR_KEY_NOT_FOUND if it did not stand then. */
 int mvcc_version_at(const struct table_reader *r, struct slice key, const struct index_entry *entry,
                     int64_t rev, bool want_value, struct mvcc_kv *ret);
+
+/* Gives the index's entries from key up to end (as in mvcc_range) to each, which returns 0 to go
+ * on, 1 to stop, or a failure. live: long runs of deleted keys may be left out. 0 or negative. */
+int mvcc_walk(const struct table_reader *r, struct slice key, struct slice end, bool live,
+              int (*each)(void *ctx, struct slice key, const struct index_entry *entry), void *ctx);
 
 /* How many keys stand between key and end (not empty) at rev (not compacted): 1 with *ret, or 0: a
  * walk over them tells no later. */

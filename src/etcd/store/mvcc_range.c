@@ -1,5 +1,7 @@
 #include "etcd/store/mvcc_internal.h"
 
+#define SORT_SPARE 1024 /* pairs gathered beyond twice a limit before those past it are dropped */
+
 /* --- one version --- */
 
 static void kv_of_record(const struct history_record *rec, struct mvcc_kv *ret)
@@ -166,46 +168,6 @@ static bool goes_on(const struct collect *c)
     return c->known < 0 || (c->count < c->known && wants_more(c));
 }
 
-/* 1: behind so many deleted keys in a row that it pays to ask where the next one lives; io_from is
- * the last of them then. */
-static int walk_from(struct collect *c, struct slice *io_from, uint8_t raw[INDEX_TABLE_KEY_MAX])
-{
-    cleanup_index_iter struct index_iter it = {0};
-    struct index_entry entry;
-    struct slice key;
-    int rc = index_iter_init(&it, &c->r, *io_from, c->q->end), dead = 0;
-
-    while (rc >= 0 && goes_on(c) && (rc = index_iter_next(&it, &key, &entry)) > 0) {
-        rc = collect_key(c, key, &entry);
-        dead = entry.tombstone ? dead + 1 : 0;
-        if (rc < 0 || dead < BLOCK_RECORDS_MAX || !c->is_now || key.n > INDEX_KEY_INLINE_MAX)
-            continue;
-        memcpy(raw, key.p, key.n);
-        *io_from = slice_of(raw, key.n);
-        return 1;
-    }
-    return rc < 0 ? rc : 0;
-}
-
-static int walk(struct collect *c)
-{
-    uint8_t raw[INDEX_TABLE_KEY_MAX], next[INDEX_TABLE_KEY_MAX];
-    struct slice from = c->q->key;
-    struct index_entry entry;
-    int rc;
-
-    if (c->q->end.n == 0) {
-        rc = index_get(&c->r, c->q->key, &entry);
-        if (rc < 0)
-            return rc == ERR_KEY_NOT_FOUND ? 0 : rc;
-        return collect_key(c, c->q->key, &entry);
-    }
-    while ((rc = walk_from(c, &from, raw)) > 0 &&
-           (rc = blocks_next_live(&c->r, from, next, &from)) > 0)
-        ;
-    return rc;
-}
-
 static int cmp_i64(int64_t a, int64_t b)
 {
     return a < b ? -1 : a > b;
@@ -238,6 +200,25 @@ static int compare(const void *pa, const void *pb, void *ctx)
     if (c == 0)
         c = slice_cmp(a->key, b->key);
     return q->sort_order == MVCC_SORT_DESCEND ? -c : c;
+}
+
+static void sort(struct collect *c)
+{
+    qsort_r(c->kvs, c->n, sizeof *c->kvs, compare, (void *)(uintptr_t)c->q);
+}
+
+static int visit(void *ctx, struct slice key, const struct index_entry *entry)
+{
+    struct collect *c = ctx;
+    int rc = collect_key(c, key, entry);
+
+    /* The first few of a large folder need no memory for all of it. */
+    if (c->sorted && c->q->limit > 0 && c->n > SORT_SPARE &&
+        (c->n - SORT_SPARE) / 2 >= (uint64_t)c->q->limit) {
+        sort(c);
+        c->n = (size_t)c->q->limit;
+    }
+    return rc < 0 ? rc : !goes_on(c);
 }
 
 /* Values of the pairs that are left, for a walk that did not take them. */
@@ -277,13 +258,8 @@ static int finish(struct collect *c, struct mvcc_range_result *ret)
 {
     const struct mvcc_range *q = c->q;
 
-    if (c->sorted && c->n > 1) {
-        union {
-            const struct mvcc_range *c;
-            void *p;
-        } ctx = {.c = q};
-        qsort_r(c->kvs, c->n, sizeof *c->kvs, compare, ctx.p);
-    }
+    if (c->sorted && c->n > 1)
+        sort(c);
     if (q->limit > 0 && c->matching > q->limit) {
         c->n = MIN(c->n, (size_t)q->limit);
         ret->more = true;
@@ -353,8 +329,8 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
         m->ops++;
     c.is_now = c.rev == mvcc_read_rev(m);
     rc = learn_count(m, &c);
-    if (rc == 0)
-        rc = walk(&c);
+    if (rc == 0 && goes_on(&c))
+        rc = mvcc_walk(&c.r, q->key, q->end, c.is_now, visit, &c);
     m->stats.walked += c.walked;
     if (rc == 0)
         rc = finish(&c, ret);

@@ -2,7 +2,7 @@
 
 void mvcc_write_begin(struct mvcc *m, struct arena *a)
 {
-    assert(!m->writing);
+    assert(!m->writing && !m->bounded);
     m->writing = true;
     m->arena = a;
     m->sub = 0;
@@ -141,39 +141,22 @@ struct victim {
     struct index_entry entry;
 };
 struct victims {
+    struct arena *arena;
     struct victim *v;
     size_t n, cap;
 };
 
-static int add_victim(struct mvcc *m, struct victims *vs, struct slice key,
-                      const struct index_entry *entry)
+static int add_victim(void *ctx, struct slice key, const struct index_entry *entry)
 {
+    struct victims *vs = ctx;
+
     if (entry->tombstone)
         return 0;
-    if (!mvcc_grow(m->arena, &vs->v, sizeof *vs->v, vs->n, 1, &vs->cap) ||
-        !copy_slice(m->arena, key, &vs->v[vs->n].key))
+    if (!mvcc_grow(vs->arena, &vs->v, sizeof *vs->v, vs->n, 1, &vs->cap) ||
+        !copy_slice(vs->arena, key, &vs->v[vs->n].key))
         return ERR_LIMIT;
     vs->v[vs->n++].entry = *entry;
     return 0;
-}
-
-static int find_victims(struct mvcc *m, const struct table_reader *r, struct slice key,
-                        struct slice end, struct victims *ret)
-{
-    struct index_entry entry;
-    int rc;
-
-    if (end.n == 0) {
-        rc = index_get(r, key, &entry);
-        if (rc < 0)
-            return rc == ERR_KEY_NOT_FOUND ? 0 : rc;
-        return add_victim(m, ret, key, &entry);
-    }
-    cleanup_index_iter struct index_iter it = {0};
-    rc = index_iter_init(&it, r, key, end);
-    while (rc >= 0 && (rc = index_iter_next(&it, &key, &entry)) > 0)
-        rc = add_victim(m, ret, key, &entry);
-    return rc;
 }
 
 static int copy_pairs(struct mvcc *m, const struct table_reader *r, const struct victims *vs,
@@ -211,7 +194,7 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
                       struct mvcc_prevs *prevs)
 {
     struct table_reader r = mvcc_reader(m);
-    struct victims vs = {0};
+    struct victims vs = {.arena = m->arena};
 
     assert(m->writing);
     *ret_deleted = 0;
@@ -219,7 +202,7 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
         *prevs = (struct mvcc_prevs){.max = prevs->max};
     if (key.n == 0)
         return ERR_EMPTY_KEY;
-    int rc = find_victims(m, &r, key, end, &vs);
+    int rc = mvcc_walk(&r, key, end, true, add_victim, &vs);
     if (rc == 0 && prevs && vs.n)
         rc = copy_prevs(m, &r, &vs, prevs);
     if (rc < 0)

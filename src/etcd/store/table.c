@@ -77,8 +77,10 @@ int table_get(const struct table_reader *r, enum db_table t, struct slice key,
               struct slice *ret_payload, uint32_t *ret_crc)
 {
     struct slice value;
-    int rc = db_get_in(r->db, r->txn, t, key, &value);
+    int rc = table_spend(r, TABLE_SEEK_STEPS);
 
+    if (rc == 0)
+        rc = db_get_in(r->db, r->txn, t, key, &value);
     if (rc == ERR_DATA_DAMAGED)
         return table_damaged(r->e, t, key, "a page of the file is wrong");
     if (rc < 0)
@@ -150,8 +152,8 @@ int table_each(const struct table_reader *r, enum db_table t,
         int our = table_open(t, key, slice_of(v.mv_data, v.mv_size), &payload, &crc, r->e);
         if (our == 0)
             our = each(ctx, key, payload);
-        if (our == 0 && table_stopped(r))
-            our = ERR_STOPPED;
+        if (our == 0)
+            our = table_spend(r, 1);
         if (our)
             return our;
         sum.count++;

@@ -22,10 +22,20 @@ struct table_reader {
     int64_t compact_rev; /* links to revisions below it may lead nowhere */
     struct err *e;       /* what was found damaged */
     bool is_view;        /* then walks end with ERR_STOPPED after db_views_stop */
+    uint64_t *allowance; /* steps that are left (mvcc_allow); NULL: any number */
 };
-static inline bool table_stopped(const struct table_reader *r)
+
+/* A step is the way to the next small record, about 0.1 us. */
+#define TABLE_SEEK_STEPS 4   /* to find a record by its key */
+#define TABLE_STEP_BYTES 256 /* of a record, checked and copied */
+/* Before work of so many steps: 0, ERR_STOPPED, or -EWOULDBLOCK: the allowance is used up. */
+static inline int table_spend(const struct table_reader *r, uint64_t steps)
 {
-    return r->is_view && db_views_stopped(r->db);
+    if (r->allowance && *r->allowance < steps)
+        return -EWOULDBLOCK;
+    if (r->allowance)
+        *r->allowance -= steps;
+    return r->is_view && db_views_stopped(r->db) ? ERR_STOPPED : 0;
 }
 
 struct table_sum {

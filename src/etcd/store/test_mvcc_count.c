@@ -159,6 +159,52 @@ static void a_count_within_a_write_is_not_that_of_its_revision(void **state)
     assert_int_equal(range(s, q).count, FOLDER + 3);
 }
 
+static void no_read_goes_past_its_allowance(void **state)
+{
+    struct store *s = *state;
+    const struct mvcc_range queries[] = {
+        {S("f/"), S("f0")},
+        {S("f/"), S("f0"), .limit = 1, .sort_order = MVCC_SORT_DESCEND},
+        {S("f/"), S("f0"), .limit = 1, .min_mod_rev = FOLDER},
+        {S("f/"), S("f0"), .rev = 2, .count_only = true},
+    };
+    struct mvcc_range_result res;
+
+    fill(s);
+    for (size_t i = 0; i < ARRAY_LEN(queries); i++) {
+        for (uint64_t steps = 0; steps < FOLDER / 2; steps += 1 + steps / 4) {
+            uint64_t before = walked(s);
+            mvcc_allow(s->m, steps);
+            assert_int_equal(mvcc_range(s->m, &queries[i], &s->arena, &res), -EWOULDBLOCK);
+            mvcc_allow_all(s->m, false);
+            assert_uint_in_range(walked(s) - before, 0, steps);
+        }
+    }
+    assert_string_equal(mvcc_damage(s->m), "");
+}
+
+static void a_snapshot_stays_as_it_was_and_hands_its_counts_back(void **state)
+{
+    struct store *s = *state;
+    struct mvcc_range q = {S("f/"), S("f0"), .count_only = true};
+    struct mvcc_range_result res;
+    struct mvcc *snapshot;
+
+    fill(s);
+    store_checkpoint(s);
+    assert_int_equal(mvcc_snapshot(s->m, &snapshot), 0);
+    int64_t then = store_put(s, S("f/new"), S("v"), 0) - 1;
+    assert_int_equal(mvcc_range(snapshot, &q, &s->arena, &res), 0);
+    assert_int_equal(res.count, FOLDER);
+    mvcc_unfreeze(s->m, snapshot);
+    uint64_t before = walked(s);
+    q.rev = then;
+    assert_int_equal(range(s, q).count, FOLDER);
+    assert_int_equal(walked(s), before);
+    q.rev = 0;
+    assert_int_equal(range(s, q).count, FOLDER + 1);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -166,6 +212,8 @@ int main(void)
         T(a_page_reads_little_more_than_itself),
         T(a_folder_asked_for_again_is_not_counted_again),
         T(deleted_keys_are_passed_over),
+        T(no_read_goes_past_its_allowance),
+        T(a_snapshot_stays_as_it_was_and_hands_its_counts_back),
         T(blocks_that_do_not_fit_are_made_anew),
         T(a_count_within_a_write_is_not_that_of_its_revision),
     };

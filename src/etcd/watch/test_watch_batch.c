@@ -251,9 +251,9 @@ static void very_many_events_are_read_by_those_they_concern(void **state)
     fake_end(m);
     const struct mvcc_event *ev = fake_events(m, mvcc_revision(m), &n);
     watch_hub_publish_many(server_watches(f->s), ev, n, mvcc_revision(m),
-                           &(struct watch_key){SLICE_LIT("b"), SLICE_LIT("d")});
+                           (struct slice[]){SLICE_LIT("b"), SLICE_LIT("c")});
     watch_hub_stats(server_watches(f->s), &stats);
-    assert_int_equal(stats.slow_watchers, 4);
+    assert_int_equal(stats.slow_watchers, 3);
     while (step(f))
         ;
     static const char *const want[] = {"#0 r2 +b=1@2; #3 r2 +b=1@2; ", "#0 r3 -b@3", "#2 r3 -c@3",

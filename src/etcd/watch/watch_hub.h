@@ -47,10 +47,10 @@ void watch_hub_free(struct watch_hub *h);
  * encoded here for those that watch them (ev may go afterwards) and wait for the flush; local
  * watchers are told at once. */
 void watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev);
-/* The same for very many that all lie in a range: those whom it concerns read them from the store,
- * step by step, so that nobody else waits. */
+/* The same for very many: those whom it concerns read them from the store later. keys: those of
+ * the n events, sorted. */
 void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev,
-                            const struct watch_key *range);
+                            const struct slice *keys);
 /* Where the hub reads what its watchers have missed: another view of the same store. */
 void watch_hub_read_from(struct watch_hub *h, struct mvcc *m);
 /* Sends what was published since the last flush: to each watcher one message, its header with the

@@ -298,15 +298,22 @@ void watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t 
 
 /* --- many at once --- */
 
-static bool begins_before_end(const struct watch_key *a, const struct watch_key *b)
+static bool holds_any(const struct watch_key *k, const struct slice *sorted, size_t n)
 {
-    if (b->end.n == 0)
-        return slice_cmp(a->key, b->key) <= 0;
-    return (b->end.n == 1 && b->end.p[0] == 0) || slice_cmp(a->key, b->end) < 0;
+    size_t low = 0, high = n;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (slice_cmp(sorted[middle], k->key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < n && watch_key_holds(k, sorted[low]);
 }
 
 void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev,
-                            const struct watch_key *range)
+                            const struct slice *keys)
 {
     struct publish p = {.h = h, .ev = ev, .n = n, .rev = rev};
 
@@ -314,8 +321,7 @@ void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, si
     watch_hub_flush(h);
     map_for_each (e, &h->ids) {
         struct watcher *w = e->value;
-        if (!(w->flags & WATCHER_BEHIND) && w->next_rev <= rev &&
-            begins_before_end(&w->key, range) && begins_before_end(range, &w->key))
+        if (!(w->flags & WATCHER_BEHIND) && w->next_rev <= rev && holds_any(&w->key, keys, n))
             watcher_set_behind(w, MAX(w->next_rev, rev));
     }
     h->publishing = true;

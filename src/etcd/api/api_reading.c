@@ -1,0 +1,121 @@
+/* Reads of any size. Each is tried on the loop with a small allowance; one that needs more begins
+ * anew in another thread, which also encodes its answer. */
+#include "etcd/api/api.h"
+
+#include "wire/grpc_text.h"
+#include "wire/limits.h"
+#include "wire/pb.h"
+
+#define LOOP_STEPS  10000                         /* about 1 ms: 1,400 pairs of 256 bytes */
+#define ARENA_BYTES (2ULL * LIMIT_RESPONSE_BYTES) /* the decoded form of the largest answer */
+#define SLACK_MAX   4 /* an answer that nobody takes holds at most so many times its size */
+
+/* Has its own copy of the request: the call may end while the thread reads. */
+struct long_call {
+    struct long_read read; /* first: the server frees it */
+    struct grpc_call *call;
+    api_reader *reader;
+    size_t answer_bytes;
+    const ProtobufCMessageDescriptor *kind;
+    size_t request_bytes;
+    uint8_t request[];
+};
+
+uint8_t *api_answer_room(struct api_reading *x, size_t n)
+{
+    uint8_t *room;
+
+    if (!x->beside) {
+        int r = grpc_call_send_room(x->call, n, &room);
+        if (r == ERR_LIMIT)
+            x->call = NULL; /* it is over */
+        return r == 0 ? room : NULL;
+    }
+    struct buf *out = &x->beside->read.answer;
+    x->beside->answer_bytes = n;
+    buf_shrink(out, SLACK_MAX * n);
+    if (n > LIMIT_RESPONSE_BYTES || buf_reserve(out, GRPC_FRAME_HEAD + n) < 0)
+        return NULL;
+    out->n = GRPC_FRAME_HEAD + n;
+    grpc_frame_head(out->p, n);
+    return out->p + GRPC_FRAME_HEAD;
+}
+
+void api_answer(struct api_reading *x, const ProtobufCMessage *response)
+{
+    uint8_t *room = api_answer_room(x, protobuf_c_message_get_packed_size(response));
+
+    if (room)
+        protobuf_c_message_pack(response, room);
+}
+
+/* --- beside the loop --- */
+
+static bool may_begin(struct long_read *r)
+{
+    return grpc_call_may_answer(container_of(r, struct long_call, read)->call);
+}
+
+static int run(struct long_read *r)
+{
+    struct long_call *l = container_of(r, struct long_call, read);
+    struct arena a;
+    struct api_reading x = {.store = r->store, .header = r->header, .arena = &a, .beside = l};
+
+    arena_init(&a, ARENA_BYTES);
+    const ProtobufCMessage *msg = pb_unpack(l->kind, &a, slice_of(l->request, l->request_bytes));
+    int code = msg ? l->reader(&x, msg) : ERR_LIMIT;
+    arena_deinit(&a);
+    return code;
+}
+
+static void done(struct long_read *r, int code)
+{
+    struct long_call *l = container_of(r, struct long_call, read);
+    struct api_state *st = grpc_call_state(l->call);
+
+    st->long_read = NULL;
+    if (code < 0)
+        api_fail_read(l->call, code);
+    else if (r->answer.n == 0)
+        grpc_call_fail_too_large(l->call, l->answer_bytes);
+    else
+        grpc_call_reply_with(l->call, &r->answer, server_answer_sent, grpc_call_app(l->call));
+}
+
+static void read_beside(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+{
+    struct api_state *st = grpc_call_state(c);
+    struct long_call *l = xmalloc(sizeof *l + protobuf_c_message_get_packed_size(msg));
+
+    *l = (struct long_call){.read = {.may_begin = may_begin, .run = run, .done = done},
+                            .call = c,
+                            .reader = reader,
+                            .kind = msg->descriptor};
+    l->request_bytes = protobuf_c_message_pack(msg, l->request);
+    st->long_read = &l->read;
+    server_read_long(grpc_call_app(c), &l->read);
+}
+
+/* --- on the loop --- */
+
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+{
+    struct server *s = grpc_call_app(c);
+    struct api_reading x = {.store = server_mvcc(s),
+                            .header = ETCDSERVERPB__RESPONSE_HEADER__INIT,
+                            .arena = server_scratch(s),
+                            .call = c};
+
+    server_header(s, &x.header);
+    mvcc_allow(x.store, LOOP_STEPS);
+    int r = reader(&x, msg);
+    mvcc_allow_all(x.store, r != -EWOULDBLOCK);
+    arena_reset(x.arena);
+    if (r == -EWOULDBLOCK)
+        read_beside(c, msg, reader);
+    else if (r < 0)
+        api_fail_read(c, r);
+    else if (x.call)
+        grpc_call_finish(c, GRPC_OK, NULL);
+}

@@ -1,0 +1,97 @@
+/* Whether a request takes long, found out before anything is written: what it would read is read
+ * with an allowance, and what it would write is taken from the same. Both branches of a transaction
+ * count. The outcome only decides which thread applies it, so members need not agree on it. */
+#include "etcd/apply/apply_internal.h"
+
+#include "etcd/apply/respond.h"
+#include "wire/pb.h"
+
+#define WRITE_STEPS 10 /* of one key, in the steps of mvcc_allow */
+#define GET_STEPS   3
+
+struct scales {
+    struct mvcc *mvcc;
+    struct arena arena;
+    uint64_t puts; /* so far: each later range may find them all */
+};
+
+/* Here and below: false when the allowance is used up. Other failures are for the apply to tell. */
+static bool range_fits(struct scales *w, struct mvcc_range q, bool deletes)
+{
+    struct mvcc_range_result found;
+
+    if (q.end.n == 0)
+        return mvcc_spend(w->mvcc, deletes ? WRITE_STEPS : GET_STEPS);
+    arena_reset(&w->arena);
+    return mvcc_range(w->mvcc, &q, &w->arena, &found) != -EWOULDBLOCK &&
+           mvcc_spend(w->mvcc, w->puts + (deletes ? found.n * WRITE_STEPS : 0));
+}
+
+static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest *r)
+{
+    struct mvcc_range q = {pb_slice(r->key), pb_slice(r->range_end), .keys_only = !r->prev_kv};
+
+    return range_fits(w, q, true);
+}
+
+static bool txn_fits(struct scales *w, const Etcdserverpb__TxnRequest *r);
+
+static bool op_fits(struct scales *w, const Etcdserverpb__RequestOp *op)
+{
+    switch (op->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return range_fits(w, respond_query(op->request_range), false);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return delete_fits(w, op->request_delete_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return mvcc_spend(w->mvcc, 1) && txn_fits(w, op->request_txn);
+    default:
+        w->puts++;
+        return mvcc_spend(w->mvcc, WRITE_STEPS);
+    }
+}
+
+static bool txn_fits(struct scales *w, const Etcdserverpb__TxnRequest *r)
+{
+    bool fits = true;
+
+    for (size_t i = 0; fits && i < r->n_compare; i++) {
+        struct mvcc_range q = {.key = pb_slice(r->compare[i]->key),
+                               .end = pb_slice(r->compare[i]->range_end)};
+        fits = range_fits(w, q, false);
+    }
+    for (size_t i = 0; fits && i < r->n_success; i++)
+        fits = op_fits(w, r->success[i]);
+    for (size_t i = 0; fits && i < r->n_failure; i++)
+        fits = op_fits(w, r->failure[i]);
+    return fits;
+}
+
+static bool revoke_fits(struct scales *w, int64_t id)
+{
+    struct slice *keys;
+    size_t n = 0;
+
+    return mvcc_lease_keys(w->mvcc, id, &w->arena, &keys, &n) != -EWOULDBLOCK &&
+           mvcc_spend(w->mvcc, n * WRITE_STEPS);
+}
+
+bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys)
+{
+    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_PUT)
+        return false;
+    struct scales w = {.mvcc = m};
+    bool fits = true;
+
+    arena_init(&w.arena, SIZE_MAX); /* the allowance bounds it */
+    mvcc_allow(m, keys * WRITE_STEPS);
+    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE)
+        fits = delete_fits(&w, req->delete_range);
+    else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN)
+        fits = txn_fits(&w, req->txn);
+    else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE)
+        fits = revoke_fits(&w, req->lease_revoke->id);
+    mvcc_allow_all(m, false);
+    arena_deinit(&w.arena);
+    return !fits;
+}

@@ -1,0 +1,179 @@
+/* Long reads, beside the loop. Each gets a snapshot of all that is applied when its turn has come,
+ * so it sees every write that was answered before it was asked:
+ *
+ *     waiting --a thread is free--> the store is committed --> snapshot, run --> done
+ *
+ * A waiting read holds no view, so there may be any number of them. */
+#include "etcd/server/server_internal.h"
+
+#include "wire/limits.h"
+
+#define ANSWER_BYTES_MAX (LIMIT_RESPONSE_BYTES + LIMIT_GRPC_OVERHEAD)
+#define SPARE_KEPT_NS    NS_PER_S /* clients that list again and again come back sooner */
+
+/* --- memory of answers: fresh pages cost more than filling them --- */
+
+void server_answer_sent(void *server, struct buf *answer)
+{
+    struct server *s = server;
+    struct long_reads *l = &s->long_reads;
+
+    if (l->nspare < ARRAY_LEN(l->spare) && answer->cap)
+        l->spare[l->nspare++] =
+            (struct buf){.p = take_ptr(&answer->p), .cap = answer->cap, .max = ANSWER_BYTES_MAX};
+    buf_deinit(answer);
+    l->spare_at_ns = server_now_ns(s);
+    l->look_again = !list_empty(&l->waiting);
+    if (l->look_again)
+        server_turn_soon(s);
+}
+
+static int free_spare(void *bytes)
+{
+    free(bytes);
+    return 0;
+}
+
+static void spare_freed(void *bytes, int result)
+{
+}
+
+/* --- one read --- */
+
+static int run(void *arg)
+{
+    struct long_read *r = arg;
+
+    return r->run(r);
+}
+
+static void end(struct long_read *r, int code)
+{
+    if (!r->canceled)
+        r->done(r, code);
+    server_answer_sent(r->server, &r->answer);
+    free(r);
+}
+
+static void after(void *arg, int code)
+{
+    struct long_read *r = arg;
+    struct server *s = r->server;
+
+    mvcc_unfreeze(s->mvcc, take_ptr(&r->store));
+    s->views--;
+    s->long_reads.running--;
+    if (code == ERR_STOPPED && !s->stopping && !r->canceled) /* the leader has sent another store */
+        list_add_head(&s->long_reads.waiting, &r->link);
+    else
+        end(r, code);
+    server_long_step(s);
+}
+
+/* False: no view is free, and the next tick tries again. */
+static bool begin(struct server *s, struct long_read *r)
+{
+    struct long_reads *l = &s->long_reads;
+
+    if (mvcc_snapshot(s->mvcc, &r->store) < 0)
+        return false;
+    list_del(&r->link);
+    if (l->nspare && !r->answer.cap)
+        r->answer = l->spare[--l->nspare];
+    server_header(s, &r->header);
+    s->views++;
+    s->stats.long_reads++;
+    l->running++;
+    server_offload_short(s, run, after, r);
+    return true;
+}
+
+/* --- whose turn it is --- */
+
+static struct long_read *next(struct server *s)
+{
+    struct long_reads *l = &s->long_reads;
+    bool in_the_way = !list_empty(&l->quiet_waits) && s->views == l->running;
+
+    if (l->running == LONG_READS_MAX || s->stopping || s->installing || in_the_way)
+        return NULL;
+    list_for_each (it, &l->waiting) {
+        struct long_read *r = container_of(it, struct long_read, link);
+        if (r->may_begin(r))
+            return r;
+    }
+    return NULL;
+}
+
+static void begin_some(struct server *s)
+{
+    struct long_read *r;
+
+    while ((r = next(s)) && server_shows_all(s) && begin(s, r))
+        ;
+}
+
+void server_long_step(struct server *s)
+{
+    struct long_reads *l = &s->long_reads;
+
+    l->look_again = false;
+    while (!s->stopping && !s->views && !list_empty(&l->quiet_waits)) {
+        struct quiet_wait *w = list_first(&l->quiet_waits, struct quiet_wait, link);
+        list_del(&w->link);
+        w->done(w);
+    }
+    begin_some(s);
+}
+
+void server_long_tick(struct server *s, uint64_t now_ns)
+{
+    struct long_reads *l = &s->long_reads;
+
+    server_long_step(s);
+    while (l->nspare && now_ns > l->spare_at_ns + SPARE_KEPT_NS && !s->stopping)
+        server_offload_short(s, free_spare, spare_freed, l->spare[--l->nspare].p);
+}
+
+void server_read_long(struct server *s, struct long_read *r)
+{
+    r->server = s;
+    etcdserverpb__response_header__init(&r->header);
+    buf_init(&r->answer, ANSWER_BYTES_MAX);
+    list_add_tail(&s->long_reads.waiting, &r->link);
+    begin_some(s);
+}
+
+void server_read_long_cancel(struct long_read *r)
+{
+    r->canceled = true;
+    if (r->store)
+        return;
+    list_del(&r->link);
+    end(r, ERR_CANCELED);
+}
+
+void server_when_quiet(struct server *s, struct quiet_wait *w)
+{
+    list_add_tail(&s->long_reads.quiet_waits, &w->link);
+    server_long_step(s);
+}
+
+struct arena *server_scratch(struct server *s)
+{
+    return &s->long_reads.scratch;
+}
+
+void server_long_init(struct server *s)
+{
+    arena_init(&s->long_reads.scratch, ANSWER_ARENA_BYTES);
+    list_init(&s->long_reads.waiting);
+    list_init(&s->long_reads.quiet_waits);
+}
+
+void server_long_free(struct server *s)
+{
+    arena_deinit(&s->long_reads.scratch);
+    while (s->long_reads.nspare)
+        buf_deinit(&s->long_reads.spare[--s->long_reads.nspare]);
+}
