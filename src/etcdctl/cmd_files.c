@@ -5,6 +5,7 @@
  */
 #include <limits.h>
 
+#include "base/beside.h"
 #include "etcdctl/ctl.h"
 
 struct restore_flags {
@@ -35,20 +36,6 @@ static const struct opt restore_rows[] = {
     OPT_END};
 #undef R
 
-/* The program beside this one, owned by the caller: another one's in PATH knows nothing of our
- * files. */
-static char *etcdutl_path(void)
-{
-    char dir[PATH_MAX];
-    ssize_t n = readlink("/proc/self/exe", dir, sizeof dir - 1);
-
-    if (n < 0)
-        return NULL;
-    dir[n] = '\0';
-    *(strrchr(dir, '/') + 1) = '\0';
-    return xasprintf("%setcdutl", dir);
-}
-
 static char *flag_text(const struct opt *row, const struct ctl_flags *flags)
 {
     const char *at = (const char *)flags + row->offset;
@@ -62,7 +49,7 @@ static char *flag_text(const struct opt *row, const struct ctl_flags *flags)
 int ctl_run_etcdutl(const struct ctl *ctl, const char *const *words, const struct opt *rows,
                     int argc, char **argv)
 {
-    cleanup_free char *path = etcdutl_path();
+    cleanup_free char *path = beside_program("etcdutl");
     cleanup_free char **line = xcalloc(OPT_ROWS_MAX + (size_t)argc, sizeof *line);
     size_t n = 0;
 

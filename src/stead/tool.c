@@ -1,7 +1,6 @@
 #include "stead/tool.h"
 
-#include <limits.h>
-
+#include "base/beside.h"
 #include "base/opt.h"
 
 const struct tool tools[] = {
@@ -17,26 +16,13 @@ const struct tool tools[] = {
     {NULL, NULL},
 };
 
-/* The folder of the running program, with a trailing slash. */
-static int own_dir(char dir[PATH_MAX], struct err *e)
-{
-    ssize_t n = readlink("/proc/self/exe", dir, PATH_MAX - 1);
-
-    if (n < 0)
-        return err_set(e, -errno, "find my own folder");
-    dir[n] = '\0';
-    *(strrchr(dir, '/') + 1) = '\0';
-    return 0;
-}
-
 int tool_find(const char *name, char **ret_path, struct err *e)
 {
     static const char *const places[] = {"", "../libexec/stead/bin/"};
-    char dir[PATH_MAX];
-    int r = own_dir(dir, e);
+    cleanup_free char *dir = beside_program("");
 
-    if (r < 0)
-        return r;
+    if (!dir)
+        return err_set(e, -errno, "find my own folder");
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
         cleanup_free char *path = xasprintf("%s%s%s", dir, places[i], name);
         if (access(path, X_OK) == 0) {
