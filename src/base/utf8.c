@@ -142,3 +142,10 @@ void utf8_tame(void *text, size_t n, bool colours)
             memset(p + i, p[i] == '\r' ? ' ' : '?', step = MAX(step, (size_t)1));
     }
 }
+
+struct slice utf8_skip_mark(struct slice s)
+{
+    const struct slice mark = SLICE_LIT("\xef\xbb\xbf");
+
+    return slice_starts(s, mark) ? slice_skip(s, mark.n) : s;
+}

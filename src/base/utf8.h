@@ -21,6 +21,8 @@ uint32_t utf8_decode(struct slice s, size_t *ret_n);
 size_t utf8_encode(uint32_t c, uint8_t out[UTF8_MAX]);
 /* Characters in s; each byte that belongs to none counts as one. */
 size_t utf8_count(struct slice s);
+/* s without the byte order mark that some editors begin a file with. */
+struct slice utf8_skip_mark(struct slice s);
 
 /* Makes a stranger's text harmless to a terminal, which would obey it: what is no character, and
  * control characters other than line ends and tabs, become '?' (and '\r' a space). colours: ESC [

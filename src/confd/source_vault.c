@@ -27,6 +27,7 @@ static int open_vault(struct source *s, void **ret, struct err *e)
                                     .type = c->auth_type,
                                     .mount = c->path,
                                     .token = c->auth_token,
+                                    .jwt = strcmp(c->auth_type, "jwt") == 0 ? c->auth_token : NULL,
                                     .username = c->username,
                                     .password = c->password,
                                     .role_id = c->role_id,
@@ -103,14 +104,13 @@ static int read_one(struct round *rd, const struct vault_mount *m, struct slice 
 static int walk(struct round *rd, const struct vault_mount *m, struct slice key, int deep)
 {
     struct json *listed;
-    struct err ignored;
     int r = read_one(rd, m, key);
 
-    /* What may be read but not listed ends here. */
-    if (r < 0 || deep > DEEP_MAX ||
-        vault_get(rd->v, &rd->a, "LIST", vault_path(&rd->a, m, "metadata", key), &listed,
-                  &ignored) < 0)
+    if (r < 0 || deep > DEEP_MAX)
         return r;
+    r = vault_get(rd->v, &rd->a, "LIST", vault_path(&rd->a, m, "metadata", key), &listed, rd->e);
+    if (r < 0) /* what may be read but not listed ends here */
+        return r == ERR_UNAVAILABLE ? r : 0;
     json_each (it, json_get(listed, "keys"))
         if (r == 0 && it->kind == JSON_STR)
             r = walk(rd, m, path_join(&rd->a, key, it->text), deep + 1);
@@ -125,7 +125,7 @@ static int read_vault(struct source *s, void *state, struct keys *fresh, struct 
     arena_init(&rd.a, MEMORY_MAX);
     for (size_t i = 0; i < s->n && r == 0; i++) {
         struct vault_mount m;
-        r = vault_find_mount(state, &rd.a, s->wishes[i], &m);
+        r = vault_find_mount(state, &rd.a, s->wishes[i], &m, e);
         if (r == 0)
             r = walk(&rd, &m, s->wishes[i], 0);
     }

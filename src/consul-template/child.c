@@ -14,7 +14,7 @@
 
 void child_init(struct child *c, const struct conf *conf)
 {
-    *c = (struct child){.conf = conf, .fd = -1};
+    *c = (struct child){.conf = conf, .fd = -1, .deadline_ns = UINT64_MAX};
 }
 
 /*
@@ -37,8 +37,8 @@ static bool keeps(const struct conf *c, const char *variable)
            (!c->env_allow || fits(c->env_allow, name));
 }
 
-/* Strings stay whose they are. */
-static char **make_environment(const struct conf *c)
+/* Strings stay whose they are. Of two with one name the shell takes the last. */
+static char **make_environment(const struct conf *c, char **more)
 {
     size_t n = 0, k = 0;
 
@@ -46,11 +46,15 @@ static char **make_environment(const struct conf *c)
         n++;
     for (char **at = c->env_custom; at && *at; at++)
         n++;
+    for (char **at = more; *at; at++)
+        n++;
     char **ret = xcalloc(n + 1, sizeof *ret);
     for (char **at = environ; *at; at++)
         if (keeps(c, *at))
             ret[k++] = *at;
     for (char **at = c->env_custom; at && *at; at++)
+        ret[k++] = *at;
+    for (char **at = more; *at; at++)
         ret[k++] = *at;
     return ret;
 }
@@ -61,7 +65,7 @@ static char **make_environment(const struct conf *c)
 
 int child_start(struct child *c, struct err *e)
 {
-    char **environment = make_environment(c->conf);
+    char **environment = make_environment(c->conf, c->variables);
     sigset_t none;
     pid_t pid = fork();
 
@@ -78,6 +82,8 @@ int child_start(struct child *c, struct err *e)
         return err_set(e, -errno, "start %s", c->conf->exec);
     setpgid(pid, pid); /* whoever comes first */
     c->pid = pid;
+    if (c->conf->exec_timeout_ns)
+        c->deadline_ns = clock_mono_ns(&clock_system) + c->conf->exec_timeout_ns;
     c->fd = (int)syscall(SYS_pidfd_open, pid, 0);
     say(SAY_INFO, "(child) started: %s", c->conf->exec);
     return c->fd < 0 ? err_set(e, -errno, "watch %s", c->conf->exec) : 0;

@@ -8,8 +8,10 @@
 
 struct child {
     const struct conf *conf;
-    int pid; /* 0: none */
-    int fd;  /* readable when it has ended; -1 */
+    int pid;              /* 0: none */
+    int fd;               /* readable when it has ended; -1 */
+    uint64_t deadline_ns; /* of -exec-timeout (monotonic); UINT64_MAX: none */
+    char **variables;     /* more for its environment, ending with NULL; the owner's */
 };
 
 void child_init(struct child *c, const struct conf *conf);

@@ -8,6 +8,8 @@
 
 #include "base/arena.h"
 #include "base/opt.h"
+#include "consul-template/say.h"
+#include "wire/json.h"
 
 /* Exit codes of upstream. */
 enum {
@@ -19,6 +21,19 @@ enum {
 
 #define CONF_BYTES_MAX (16u << 20) /* of one file */
 
+/* After a change: until nothing has changed for min, or max is over. min 0: no waiting. */
+struct wait {
+    uint64_t min_ns, max_ns;
+};
+
+/* A file that gets the token. */
+struct sink {
+    const struct sink *next;
+    const char *path;
+    int64_t mode;
+    uint64_t wrap_ns; /* 0: the token itself */
+};
+
 /* One file to be made. Strings lie in the conf's arena. */
 struct item {
     const char *source, *contents, *dest, *command, *left, *right, *user, *group;
@@ -26,25 +41,37 @@ struct item {
     int64_t mode;        /* -1: that of the file that is there, or 0644 */
     int64_t uid, gid;    /* -1: whose it is */
     bool make_dirs, backup, error_on_missing_key;
+    bool is_variable;          /* dest names a variable of the child's environment, and no file */
+    int fatal;                 /* whether its failure ends the program; -1: as for all */
+    struct wait wait;          /* its own */
+    const struct json *denied; /* patterns of functions, or NULL */
+    const char *sandbox;       /* the folder that `file` may read in, or NULL */
 };
 
 struct conf {
     char **configs, **templates;
     bool once, dry, version, help, parse_only;
+    bool template_fatal, lookup_fatal, login_fatal;
+    struct say_conf log;
     char *left, *right, *wait, *log_level, *pid_file, *kill_signal, *reload_signal;
     char *exec, *exec_kill_signal, *exec_reload_signal;
-    uint64_t exec_splay_ns, exec_kill_timeout_ns;
+    uint64_t exec_splay_ns, exec_kill_timeout_ns, exec_timeout_ns;
     bool env_pristine;
     char **env_custom, **env_allow, **env_deny;
     char *vault_addr, *vault_namespace, *vault_token, *token_file, *vault_threshold;
-    char *ca_cert, *ca_path, *cert, *key, *server_name;
+    char *ca_cert, *ca_path, *ca_bytes, *user_agent, *cert, *key, *server_name;
     char *auth_method, *auth_mount, *role_id, *secret_id, *username, *password;
+    char *role_id_file, *secret_id_file, *wrapping_path, *jwt, *jwt_file;
+    bool remove_secret_id, remove_jwt;
     bool vault_verify, vault_renew, vault_unwrap, vault_retry;
     uint64_t vault_attempts, vault_backoff_ns, vault_max_backoff_ns, vault_lease_ns;
     char **etcd_endpoints;
     char *etcd_user, *etcd_cacert, *etcd_cert, *etcd_key;
 
-    uint64_t wait_min_ns, wait_max_ns; /* both 0: no waiting */
+    bool agent;       /* it is `vault agent`: logs in unasked, and takes SIGTERM for itself */
+    bool child_stays; /* whatever changes */
+    const struct sink *sinks;
+    struct wait wait_all;
     struct arena arena;
     struct item *items;
     size_t nitems;
@@ -52,11 +79,23 @@ struct conf {
 
 extern const struct opt conf_rows[];
 
-/* 0; ERR_USAGE: the command line is wrong; ERR_CONFIG: a file. */
+/* All defaults; conf_free. */
+void conf_init(struct conf *c, struct opt_set *set);
+/* conf_init, and all that consul-template is told. 0; ERR_USAGE: the command line is wrong;
+ * ERR_CONFIG: a file. */
 int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e);
+typedef int conf_take_fn(struct conf *c, struct opt_set *set, struct slice text, struct err *e);
+/* Gives take the file, or all files in and below the folder by their names. 0, or negative with the
+ * path. */
+int conf_read_path(struct conf *c, struct opt_set *set, const char *path, conf_take_fn *take,
+                   struct err *e);
+/* Takes the environment and checks the whole. 0, ERR_USAGE, ERR_CONFIG. */
+int conf_finish(struct conf *c, struct opt_set *set, struct err *e);
 /* Settings as a file has them. 0, or negative with the line. */
 int conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e);
 void conf_free(struct conf *c, struct opt_set *set);
+/* The longest pause before Vault is asked again, after so many failures before this one. */
+uint64_t conf_pause_ns(const struct conf *c, unsigned failures);
 /* "SIGHUP" or "HUP": its number, 0 of "", or -EINVAL. */
 int conf_signal(const char *name);
 

@@ -7,11 +7,12 @@
 #include "consul-template/conf.h"
 #include "wire/json.h"
 
-/* A template block of a file. 0 or ERR_CONFIG. */
-int conf_item_read(struct conf *c, const struct json *v, struct err *e);
+/* A template block of a file. variable: the one that it makes (kept), or NULL: it makes a file. 0
+ * or ERR_CONFIG. */
+int conf_item_read(struct conf *c, const struct json *v, const char *variable, struct err *e);
 /* IN:OUT[:COMMAND]. 0 or ERR_USAGE. */
 int conf_item_flag(struct conf *c, const char *text, struct err *e);
-/* A command as a file has it: a line for the shell, or a list of words. */
-int conf_command(struct conf *c, const struct json *v, const char **ret, struct err *e);
+/* Sets uid and gid of user and group, where these are given: names or numbers. 0 or ERR_CONFIG. */
+int conf_item_owner(struct item *it, struct err *e);
 
 #endif

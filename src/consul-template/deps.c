@@ -216,8 +216,8 @@ static int sleep_until(uint64_t ns, int wake_fd)
     return poll(&p, 1, ms) > 0 ? -EINTR : ERR_DEADLINE;
 }
 
-/* What there is to do besides keys. Whether a file or a secret has changed; and until when to wait
- * for the next look. */
+/* What there is to do besides keys. Whether a file or a secret may have changed; and until when to
+ * wait for the next look. */
 static bool look(struct deps *d, uint64_t *ret_ns)
 {
     uint64_t next_ns;
@@ -239,19 +239,19 @@ int deps_wait(struct deps *d, uint64_t timeout_ns, int wake_fd)
     struct err e = {0};
 
     if (look(d, &wait_ns))
-        return 0;
+        wait_ns = 0; /* signals and keys have their turn all the same */
     wait_ns = MIN(wait_ns, timeout_ns);
     int r = d->stale ? follow(d, &e) : 0;
     if (r < 0)
         say(SAY_ERR, "(etcd) %s", e.msg);
     if (r < 0 || !d->follow) {
         r = sleep_until(r < 0 ? MIN(wait_ns, NS_PER_S) : wait_ns, wake_fd);
-        return r == ERR_DEADLINE && wait_ns < timeout_ns ? 0 : r;
+        return r == -EINTR ? r : 0;
     }
     r = follow_wait(d->follow, wait_ns, wake_fd, &e);
     if (follow_is_read(d->follow))
         set_ready(d);
     if (r < 0 && r != -EINTR && r != ERR_DEADLINE)
         say(SAY_WARN, "(etcd) %s", e.msg);
-    return r == -EINTR || (r == ERR_DEADLINE && wait_ns == timeout_ns) ? r : 0;
+    return r == -EINTR ? r : 0;
 }

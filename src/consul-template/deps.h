@@ -33,8 +33,8 @@ struct secrets *deps_secrets(struct deps *d);
 
 /* Whether something was asked for that is not read yet, and can be had by waiting. */
 bool deps_want(const struct deps *d);
-/* Waits until something may have changed: 0. -EINTR: wake_fd is readable. ERR_DEADLINE after
- * timeout_ns. */
+/* Waits until something may have changed, for timeout_ns at most: 0. -EINTR: wake_fd is readable.
+ */
 int deps_wait(struct deps *d, uint64_t timeout_ns, int wake_fd);
 
 #endif

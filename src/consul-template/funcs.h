@@ -22,6 +22,7 @@ struct run {
     struct deps *deps;
     const struct item *item;
     const struct template *template;
+    bool dry;       /* nothing is written */
     unsigned depth; /* of executeTemplate in itself */
     struct uses *uses;
     size_t missing; /* calls that had nothing to answer with yet */
@@ -31,7 +32,8 @@ struct run {
 
 /* Tables for template_conf; the first that has a name counts. */
 extern const struct template_func store_funcs[], vault_funcs[], text_funcs[], data_funcs[],
-    maths_funcs[], file_funcs[], foreign_funcs[], sprig_text_funcs[], sprig_data_funcs[];
+    maths_funcs[], file_funcs[], toml_funcs[], foreign_funcs[], sprig_text_funcs[],
+    sprig_data_funcs[];
 
 void run_use(struct run *run, const uint64_t *version);
 /* An argument as a C string in the arena, or NULL. */

@@ -155,6 +155,21 @@ static int call_safe_tree(struct template_call *c)
  * Files and the environment.
  */
 
+/* By where links lead. */
+static int read_in_sandbox(const char *sandbox, const char *path, struct buf *out, struct err *e)
+{
+    cleanup_free char *folder = realpath(sandbox, NULL);
+    cleanup_free char *real = folder ? realpath(path, NULL) : NULL;
+
+    if (!real)
+        return err_set(e, -errno, "file: %s", folder ? path : sandbox);
+    const size_t n = folder[1] ? strlen(folder) : 0;
+    if (strncmp(real, folder, n) != 0 || real[n] != '/')
+        return err_say(e, ERR_CONFIG, "'%s' is outside of sandbox", path);
+    int r = file_read(AT_FDCWD, real, out);
+    return r < 0 ? err_set(e, r, "file: %s", path) : 0;
+}
+
 static int call_file(struct template_call *c)
 {
     struct run *run = c->ctx;
@@ -170,9 +185,10 @@ static int call_file(struct template_call *c)
     if (!dep->ready)
         return 0;
     buf_init(&text, c->arena->max);
-    int r = file_read(AT_FDCWD, dep->name, &text);
+    const char *sandbox = run->item->sandbox;
+    int r = read_in_sandbox(sandbox && *sandbox ? sandbox : "/", dep->name, &text, c->e);
     int copied = template_return(c, &text);
-    return r < 0 ? err_set(c->e, r, "file: %s", dep->name) : copied;
+    return r < 0 ? r : copied;
 }
 
 static int env(struct template_call *c, const char *otherwise)

@@ -31,7 +31,9 @@ static const struct secret *get(struct template_call *c, const char *method, con
     const struct slice path = slice_trim(c->args[0].s, "/ \t\n");
     struct run *run = c->ctx;
     const struct secret_ask ask = {method, arena_dup(c->arena, path.p, path.n), body, keeper};
-    const struct secret *s = ask.path ? secrets_get(deps_secrets(run->deps), &ask) : NULL;
+    /* What is missing may be one of its arguments, and a write cannot be taken back. */
+    const bool early = body && run->missing;
+    const struct secret *s = ask.path && !early ? secrets_get(deps_secrets(run->deps), &ask) : NULL;
 
     if (!s)
         return NULL;
@@ -173,7 +175,8 @@ static int call_pki_cert(struct template_call *c)
     c->ret = value_nil();
     if (r < 0 || !c->n)
         return r;
-    const struct secret *s = get(c, "PUT", body ? body : "{}", run->item->dest);
+    const struct secret *s =
+        get(c, "PUT", body ? body : "{}", run->item->is_variable ? "" : run->item->dest);
     if (!s)
         return 0;
     r = pems_read(c->arena, buf_slice(&s->answer), &p);

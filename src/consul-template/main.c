@@ -2,27 +2,10 @@
  * consul-template: keeps files current with secrets of Vault and keys of etcd. It takes the command
  * line, configuration, templates and exit codes of upstream's consul-template 0.42.
  */
-#include <signal.h>
-#include <sys/signalfd.h>
-
-#include "base/file.h"
 #include "consul-template/runner.h"
 #include "consul-template/say.h"
 
 #define UPSTREAM "v0.42.1"
-
-static int catch_signals(void)
-{
-    static const int caught[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
-    sigset_t set;
-
-    sigemptyset(&set);
-    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
-        sigaddset(&set, caught[i]);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    signal(SIGPIPE, SIG_IGN);
-    return signalfd(-1, &set, SFD_CLOEXEC);
-}
 
 static void print_help(void)
 {
@@ -33,26 +16,16 @@ static void print_help(void)
     opt_print_help(conf_rows, stdout);
 }
 
-static int write_pid(const struct conf *c, struct err *e)
+static int run(const struct conf *c)
 {
-    cleanup_free char *text = xasprintf("%d", (int)getpid());
-    int r = *c->pid_file ? file_write(AT_FDCWD, c->pid_file, slice_str(text), 0644) : 0;
-
-    return r < 0 ? err_set(e, r, "%s", c->pid_file) : 0;
-}
-
-static int run(const struct conf *c, struct err *e)
-{
-    const int signals = catch_signals();
+    struct err e = {0};
 
     say(SAY_INFO, "consul-template " UPSTREAM " (stead " STEAD_VERSION ")");
-    if (write_pid(c, e) < 0)
-        return EXIT_RUNNER;
-    int code = runner_run(c, signals, e);
-    if (*c->pid_file && code != RUNNER_RELOAD)
-        unlink(c->pid_file);
-    close(signals);
-    return code;
+    int code = runner_run(c, &e);
+    if (code != RUNNER_FAILED)
+        return code == RUNNER_INTERRUPTED ? EXIT_INTERRUPTED : code;
+    fprintf(stderr, "consul-template: %s\n", e.msg);
+    return EXIT_RUNNER;
 }
 
 int main(int argc, char **argv)
@@ -68,8 +41,8 @@ int main(int argc, char **argv)
     else if (r == 0 && c.version)
         printf("consul-template " UPSTREAM " (stead %s)\n", STEAD_VERSION);
     else if (r == 0)
-        code = run(&c, &e);
-    if (code > 0 && e.code)
+        code = run(&c);
+    else
         fprintf(stderr, "consul-template: %s\n", e.msg);
     conf_free(&c, &set);
     if (code == RUNNER_RELOAD) {

@@ -1,7 +1,8 @@
-# Sources of consul-template; the program itself is made in bin/.
+# Sources of consul-template and vault-agent; the programs themselves are made in bin/.
 lib_consul_template = static_library('consul_template_core',
   'child.c', 'conf.c', 'conf_item.c', 'deps.c', 'funcs.c', 'funcs_data.c', 'funcs_files.c', 'funcs_foreign.c', 'funcs_maths.c',
   'funcs_sprig_data.c', 'funcs_sprig_text.c', 'funcs_store.c', 'funcs_text.c', 'funcs_vault.c', 'pems.c',
+  'agent_conf.c', 'conf_rows.c', 'conf_value.c', 'credential.c', 'dest.c', 'funcs_toml.c', 'login.c',
   'render.c', 'runner.c', 'say.c', 'secret_wait.c', 'secrets.c',
   include_directories: inc,
   dependencies: [dep_client, dep_ring, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto])
@@ -12,3 +13,4 @@ unit_tests += [
   ['consul-template', 'consul_template_secret_wait', files('test_secret_wait.c'), dep_consul_template],
 ]
 fuzz_targets += [['consul-template', 'consul_template_conf', files('fuzz_conf.c'), dep_consul_template]]
+fuzz_targets += [['consul-template', 'vault_agent_conf', files('fuzz_agent_conf.c'), dep_consul_template]]

@@ -1,31 +1,68 @@
 #include "consul-template/render.h"
 
+#include <fnmatch.h>
+
 #include "base/file.h"
+#include "consul-template/dest.h"
 #include "consul-template/say.h"
 #include "template/regex.h"
 
 #define MEMORY_MAX ((size_t)1 << 30) /* of one execution */
 
 static const struct template_func *const tables[] = {
-    store_funcs, vault_funcs,      file_funcs,       text_funcs,    data_funcs, maths_funcs,
-    regex_funcs, sprig_text_funcs, sprig_data_funcs, foreign_funcs, NULL};
+    store_funcs, vault_funcs,      file_funcs,       text_funcs, data_funcs,    maths_funcs,
+    regex_funcs, sprig_text_funcs, sprig_data_funcs, toml_funcs, foreign_funcs, NULL};
 
 static const char *pick(const char *own, const char *all)
 {
     return own && *own ? own : all;
 }
 
+static int call_denied(struct template_call *c)
+{
+    return err_say(c->e, ERR_CONFIG, "function is disabled");
+}
+
+static bool is_denied(const struct item *item, const char *name)
+{
+    json_each (it, item->denied) {
+        cleanup_free char *pattern = xasprintf("%.*s", (int)it->text.n, (const char *)it->text.p);
+        if (fnmatch(pattern, name, 0) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* All tables, and before them one that hides what is denied. */
+static void choose_functions(struct target *t)
+{
+    size_t n = 0;
+
+    t->denied = xcalloc(1, sizeof *t->denied);
+    for (size_t i = 0; tables[i]; i++)
+        for (const struct template_func *f = tables[i]; f->name; f++)
+            if (is_denied(t->item, f->name)) {
+                t->denied = xrealloc(t->denied, (n + 2) * sizeof *t->denied);
+                t->denied[n++] = (struct template_func){f->name, "..." VALUE_ANY, call_denied};
+                t->denied[n] = (struct template_func){NULL};
+            }
+    t->tables = xcalloc(ARRAY_LEN(tables) + 1, sizeof *t->tables);
+    t->tables[0] = t->denied;
+    memcpy(t->tables + 1, tables, sizeof tables);
+}
+
 int target_open(struct target *t, const struct item *item, const struct conf *c, struct err *e)
 {
     cleanup_buf struct buf text = {.max = TEMPLATE_TEXT_MAX};
-    const struct template_conf conf = {
-        .funcs = tables,
-        .left = pick(item->left, c->left),
-        .right = pick(item->right, c->right),
-        .missing = item->error_on_missing_key ? TEMPLATE_MISSING_ERROR : TEMPLATE_MISSING_ZERO};
+    struct template_conf conf = {.left = pick(item->left, c->left),
+                                 .right = pick(item->right, c->right),
+                                 .missing = item->error_on_missing_key ? TEMPLATE_MISSING_ERROR
+                                                                       : TEMPLATE_MISSING_ZERO};
     int r = 0;
 
     *t = (struct target){.item = item, .due = true};
+    choose_functions(t);
+    conf.funcs = t->tables;
     if (item->source)
         r = file_read(AT_FDCWD, item->source, &text);
     if (r < 0)
@@ -36,104 +73,48 @@ int target_open(struct target *t, const struct item *item, const struct conf *c,
     return r;
 }
 
+static void forget_variable(struct target *t)
+{
+    if (t->variable)
+        explicit_bzero(t->variable, strlen(t->variable));
+    free(take_ptr(&t->variable));
+}
+
 void target_close(struct target *t)
 {
+    forget_variable(t);
+    free(take_ptr(&t->tables));
+    free(take_ptr(&t->denied));
     template_free(take_ptr(&t->template));
     free(take_ptr(&t->uses.all));
 }
 
-bool target_has_news(const struct target *t)
+uint64_t target_news(const struct target *t)
 {
+    uint64_t sum = 0;
+
     for (size_t i = 0; i < t->uses.n; i++)
-        if (*t->uses.all[i].version != t->uses.all[i].seen)
-            return true;
-    return false;
-}
-
-bool target_is_due(const struct target *t)
-{
-    return t->due || target_has_news(t);
-}
-
-/*
- * The file.
- */
-
-static int make_parents(const struct item *it, struct err *e)
-{
-    const char *slash = strrchr(it->dest, '/');
-    cleanup_free char *folder =
-        slash && slash != it->dest ? xasprintf("%.*s", (int)(slash - it->dest), it->dest) : NULL;
-    int r = folder && it->make_dirs ? file_make_dirs(AT_FDCWD, folder, 0755) : 0;
-
-    return r < 0 ? err_set(e, r, "make %s", folder) : 0;
-}
-
-static int keep_backup(const struct item *it, struct err *e)
-{
-    cleanup_free char *backup = xasprintf("%s.bak", it->dest);
-    cleanup_free char *fresh = xasprintf("%s.bak.new", it->dest);
-
-    unlink(fresh);
-    if (link(it->dest, fresh) == 0 && rename(fresh, backup) == 0)
-        return 0;
-    return errno == ENOENT ? 0 : err_set(e, -errno, "keep %s", backup);
-}
-
-/* Beside its place, flushed, with owner and mode; then there at once. */
-static int replace(const struct item *it, struct slice content, const struct stat *old,
-                   struct err *e)
-{
-    cleanup_free char *stage = xasprintf("%s.new-%d", it->dest, (int)getpid());
-    const mode_t mode = it->mode >= 0 ? (mode_t)it->mode : old ? old->st_mode & 07777 : 0644;
-    const uid_t uid = it->uid >= 0 ? (uid_t)it->uid : old ? old->st_uid : geteuid();
-    const gid_t gid = it->gid >= 0 ? (gid_t)it->gid : old ? old->st_gid : getegid();
-    int r = make_parents(it, e);
-
-    if (r < 0)
-        return r;
-    r = file_write(AT_FDCWD, stage, content, mode & 0700);
-    if (r < 0)
-        return err_set(e, r, "write %s", stage);
-    if ((uid != geteuid() || gid != getegid()) && chown(stage, uid, gid) < 0)
-        r = err_set(e, -errno, "give %s to %u:%u", it->dest, uid, gid);
-    if (r == 0 && chmod(stage, mode) < 0)
-        r = err_set(e, -errno, "chmod %s", stage);
-    if (r == 0 && it->backup)
-        r = keep_backup(it, e);
-    if (r == 0 && rename(stage, it->dest) < 0)
-        r = err_set(e, -errno, "rename %s", stage);
-    if (r < 0)
-        unlink(stage);
-    else
-        file_sync_parent(AT_FDCWD, it->dest);
-    return r;
+        sum += *t->uses.all[i].version - t->uses.all[i].seen;
+    return sum;
 }
 
 /* 1: it was another. */
-static int put(const struct item *it, struct slice content, struct err *e)
+static int set_variable(struct target *t, struct slice value, struct err *e)
 {
-    cleanup_buf struct buf there = {.max = content.n + 1};
-    struct stat st;
-    const bool old = stat(it->dest, &st) == 0;
-    const bool same = old && (size_t)st.st_size == content.n &&
-                      file_read(AT_FDCWD, it->dest, &there) == 0 &&
-                      slice_eq(buf_slice(&there), content);
-
-    if (same && (it->mode < 0 || (st.st_mode & 07777) == (mode_t)it->mode) &&
-        (it->uid < 0 || st.st_uid == (uid_t)it->uid) &&
-        (it->gid < 0 || st.st_gid == (gid_t)it->gid))
-        return 0;
-    int r = replace(it, content, old ? &st : NULL, e);
-    if (r == 0)
-        say(SAY_INFO, "(runner) rendered \"%s\" => \"%s\"", it->source ? it->source : "(dynamic)",
-            it->dest);
-    return r < 0 ? r : !same;
+    if (value.n && memchr(value.p, 0, value.n))
+        return err_say(e, ERR_CONFIG, "%s: a variable cannot hold a NUL", t->item->dest);
+    char *text =
+        xasprintf("%s=%.*s", t->item->dest, (int)value.n, value.n ? (const char *)value.p : "");
+    const bool same = t->variable && strcmp(t->variable, text) == 0;
+    forget_variable(t);
+    t->variable = text;
+    return !same;
 }
 
 int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
 {
-    struct run run = {.deps = d, .item = t->item, .template = t->template, .uses = &t->uses};
+    struct run run = {
+        .deps = d, .item = t->item, .template = t->template, .uses = &t->uses, .dry = dry};
     struct arena a;
     struct buf out;
 
@@ -153,8 +134,8 @@ int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
         fflush(stdout);
         t->made = true;
     } else if (r == 0) {
-        r = put(t->item, buf_slice(&out), e);
-        t->changed |= r > 0;
+        r = t->item->is_variable ? set_variable(t, buf_slice(&out), e)
+                                 : dest_put(t->item, buf_slice(&out), e);
         t->made |= r >= 0;
     }
     t->failed = r < 0;
@@ -162,5 +143,5 @@ int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
     buf_deinit(&out);
     arena_reset_wipe(&a);
     arena_deinit(&a);
-    return MIN(r, 0);
+    return r;
 }

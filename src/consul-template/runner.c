@@ -6,6 +6,7 @@
 #include <sys/signalfd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/notify.h"
 #include "base/shell.h"
 #include "consul-template/child.h"
@@ -15,18 +16,26 @@
 #define OUTPUT_MAX   (1u << 20) /* of a command */
 #define RETRY_MIN_NS NS_PER_S   /* after a failure, doubled each time ... */
 #define RETRY_MAX_NS (60 * NS_PER_S)
-#define GO_ON        (-2) /* what came ends nothing */
+#define GO_ON        INT32_MIN /* what came ends nothing */
 
+/* The waiting of one file, or of all that have no wait of their own. */
+struct quiet {
+    uint64_t news, seen;          /* changes that wait: now, and at the last look */
+    uint64_t until_ns, latest_ns; /* 0: nothing waits */
+};
 struct runner {
     const struct conf *conf;
     struct deps *deps;
     struct target *targets;
+    struct quiet *quiets; /* of each target, and behind them the common one */
     size_t n;
     struct child child;
     int signals;
     int wake; /* readable with a signal, or when the child has ended */
     bool told_ready;
-    uint64_t retry_ns; /* the pause after the last failure; 0: all is well */
+    bool news_for_child;
+    uint64_t pause_ns; /* after the last failure; 0: all is well */
+    uint64_t retry_ns; /* when it is over; UINT64_MAX: none is under way */
 };
 
 static uint64_t now_ns(void)
@@ -38,12 +47,28 @@ static uint64_t now_ns(void)
  * Files.
  */
 
-static bool any_due(const struct runner *r)
+static struct quiet *quiet_of(const struct runner *r, size_t i)
+{
+    return &r->quiets[r->targets[i].item->wait.min_ns ? i : r->n];
+}
+
+/* Each change begins the shorter time of a wait anew. */
+static void count_news(struct runner *r, uint64_t now)
 {
     for (size_t i = 0; i < r->n; i++)
-        if (target_is_due(&r->targets[i]))
-            return true;
-    return false;
+        quiet_of(r, i)->news += r->targets[i].made ? target_news(&r->targets[i]) : 0;
+    for (size_t i = 0; i <= r->n; i++) {
+        const struct wait *w = i < r->n ? &r->targets[i].item->wait : &r->conf->wait_all;
+        struct quiet *q = &r->quiets[i];
+        if (q->news > q->seen) {
+            q->latest_ns = q->latest_ns ?: now + w->max_ns;
+            q->until_ns = MIN(now + w->min_ns, q->latest_ns);
+        }
+        q->seen = q->news;
+        q->news = 0;
+        if (q->until_ns <= now || r->conf->once)
+            *q = (struct quiet){0};
+    }
 }
 
 static bool all_made(const struct runner *r)
@@ -54,22 +79,47 @@ static bool all_made(const struct runner *r)
     return true;
 }
 
-/* 0, or the last failure; each has been told. */
+static bool is_used(void *ctx, const uint64_t *version)
+{
+    const struct runner *r = ctx;
+
+    for (const struct target *t = r->targets; t < r->targets + r->n; t++) {
+        if (t->failed)
+            return true; /* what it uses is not known */
+        for (size_t i = 0; i < t->uses.n; i++)
+            if (t->uses.all[i].version == version)
+                return true;
+    }
+    return false;
+}
+
+/* Failures are told and marked. 0, or one that ends the program. */
 static int make_due(struct runner *r, struct err *e)
 {
+    const struct conf *c = r->conf;
+    bool any = false, whole = true;
     struct err one;
     int failure = 0;
 
+    count_news(r, now_ns());
     for (size_t i = 0; i < r->n; i++) {
         struct target *t = &r->targets[i];
-        if (!target_is_due(t))
-            continue;
-        int made = target_make(t, r->deps, r->conf->dry, &one);
-        if (made < 0) {
+        const bool waits = t->made && quiet_of(r, i)->until_ns;
+        const bool now = !waits && (t->due || target_news(t));
+        int made = now ? target_make(t, r->deps, c->dry, &one) : 0;
+        any |= now;
+        whole &= !t->due;
+        if (made > 0) {
+            t->command = *t->item->command ? COMMAND_OWED : COMMAND_DONE;
+            r->news_for_child = !c->child_stays;
+        } else if (made < 0) {
             say(SAY_ERR, "(runner) %s", one.msg);
-            failure = err_say(e, made, "%s", one.msg);
+            if (c->once || (t->item->fatal < 0 ? c->template_fatal : t->item->fatal))
+                failure = err_say(e, made, "%s", one.msg);
         }
     }
+    if (any && whole)
+        secrets_keep_only(deps_secrets(r->deps), is_used, r);
     return failure;
 }
 
@@ -77,12 +127,11 @@ static int make_due(struct runner *r, struct err *e)
  * Commands.
  */
 
-/* Of several files with the same command, the first that has changed stands for all. */
-static bool is_first(const struct runner *r, size_t at)
+/* Whether all files with this command are there, and none is about to change. */
+static bool may_run(const struct runner *r, const char *command)
 {
-    for (size_t i = 0; i < at; i++)
-        if (r->targets[i].changed &&
-            strcmp(r->targets[i].item->command, r->targets[at].item->command) == 0)
+    for (const struct target *t = r->targets; t < r->targets + r->n; t++)
+        if (strcmp(t->item->command, command) == 0 && (!t->made || (t->due && deps_want(r->deps))))
             return false;
     return true;
 }
@@ -92,7 +141,7 @@ static int run_command(struct runner *r, const struct item *it, struct err *e)
     cleanup_buf struct buf out = {.max = OUTPUT_MAX};
 
     say(SAY_INFO, "(runner) executing command \"%s\" from \"%s\"", it->command, it->dest);
-    int failure = shell_run(it->command, it->timeout_ns, r->signals, &out, e);
+    int failure = shell_run(it->command, it->timeout_ns ?: UINT64_MAX, r->signals, &out, e);
     if (out.n)
         fwrite(out.p, 1, out.n, stdout);
     fflush(stdout);
@@ -102,30 +151,35 @@ static int run_command(struct runner *r, const struct item *it, struct err *e)
                : failure;
 }
 
-/* What has to run after changes, each once. A command that fails has its turn again later. 0,
- * -EINTR, or the last failure, which has been told. */
-static int run_commands(struct runner *r, bool *ret_changed, struct err *e)
+/* What has to run after changes, each once. Failures are told and marked. 0, -EINTR, or one that
+ * ends the program. */
+static int run_commands(struct runner *r, struct err *e)
 {
-    bool *done = xcalloc(r->n + 1, sizeof *done);
     int failure = 0;
 
-    for (size_t i = 0; i < r->n && failure != -EINTR; i++) {
-        struct target *t = &r->targets[i];
-        *ret_changed |= t->changed;
-        if (!t->changed || !is_first(r, i))
+    for (const struct target *t = r->targets; t < r->targets + r->n; t++) {
+        if (t->command != COMMAND_OWED || !may_run(r, t->item->command))
             continue;
-        int ran = *t->item->command ? run_command(r, t->item, e) : 0;
-        if (ran < 0)
-            failure = ran;
-        if (ran < 0 && ran != -EINTR)
+        int ran = run_command(r, t->item, e);
+        if (ran == -EINTR)
+            return ran;
+        if (ran < 0) {
             say(SAY_ERR, "(runner) %s", e->msg);
-        for (size_t k = i; k < r->n && ran == 0; k++)
-            done[k] |= strcmp(r->targets[k].item->command, t->item->command) == 0;
+            failure = ran;
+        }
+        for (struct target *same = r->targets; same < r->targets + r->n; same++)
+            if (strcmp(same->item->command, t->item->command) == 0)
+                same->command = ran < 0 ? COMMAND_FAILED : COMMAND_DONE;
     }
+    return r->conf->once ? failure : 0;
+}
+
+static bool all_have_run(const struct runner *r)
+{
     for (size_t i = 0; i < r->n; i++)
-        r->targets[i].changed &= !done[i];
-    free(done);
-    return failure;
+        if (r->targets[i].command != COMMAND_DONE)
+            return false;
+    return true;
 }
 
 static int watch(struct runner *r, int fd)
@@ -136,12 +190,16 @@ static int watch(struct runner *r, int fd)
 }
 
 /* The child starts, or learns of the change. */
-static int tend_child(struct runner *r, bool changed, struct err *e)
+static int tend_child(struct runner *r, struct err *e)
 {
     int failure = 0;
 
-    if (!*r->conf->exec || r->conf->dry || (r->child.pid && !changed))
+    if (!*r->conf->exec || r->conf->dry || (r->child.pid && !r->news_for_child))
         return 0;
+    r->news_for_child = false;
+    for (size_t i = 0, n = 0; i < r->n; i++)
+        if (r->targets[i].variable)
+            r->child.variables[n++] = r->targets[i].variable;
     int before = r->child.pid;
     failure = before ? child_reload(&r->child, e) : child_start(&r->child, e);
     if (failure == 0 && r->child.pid != before)
@@ -153,7 +211,20 @@ static int tend_child(struct runner *r, bool changed, struct err *e)
  * Signals.
  */
 
-/* RUNNER_RELOAD, an exit code, or GO_ON. */
+static int catch_signals(void)
+{
+    static const int caught[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
+    sigset_t set;
+
+    sigemptyset(&set);
+    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
+        sigaddset(&set, caught[i]);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    signal(SIGPIPE, SIG_IGN);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+/* What runner_run ends with, or GO_ON. */
 static int take_signal(struct runner *r)
 {
     struct pollfd p = {.fd = r->signals, .events = POLLIN};
@@ -167,11 +238,13 @@ static int take_signal(struct runner *r)
         return RUNNER_RELOAD;
     }
     /* Upstream hands SIGTERM to the child, and without one does nothing. */
-    if (signal == conf_signal(r->conf->kill_signal) || (signal == SIGTERM && !r->child.pid)) {
+    if (signal == conf_signal(r->conf->kill_signal) ||
+        (signal == SIGTERM && (!r->child.pid || r->conf->agent))) {
         fprintf(stderr, "Cleaning up...\n");
-        return EXIT_INTERRUPTED;
+        return RUNNER_INTERRUPTED;
     }
-    child_signal(&r->child, signal);
+    if (!r->conf->agent)
+        child_signal(&r->child, signal);
     return GO_ON;
 }
 
@@ -193,128 +266,131 @@ static int woken(struct runner *r)
  * The loop.
  */
 
-/* How often anything that templates use has changed. */
-static uint64_t changes(const struct runner *r)
+/* What has failed is due again after a pause that grows. */
+static void plan_retry(struct runner *r)
 {
-    uint64_t sum = 0;
+    bool any = false;
 
     for (size_t i = 0; i < r->n; i++)
-        for (size_t k = 0; k < r->targets[i].uses.n; k++)
-            sum += *r->targets[i].uses.all[k].version;
-    return sum;
+        any |= r->targets[i].failed || r->targets[i].command == COMMAND_FAILED;
+    if (any && r->retry_ns != UINT64_MAX)
+        return;
+    r->pause_ns = any ? MIN(MAX(2 * r->pause_ns, RETRY_MIN_NS), RETRY_MAX_NS) : 0;
+    r->retry_ns = any ? now_ns() + r->pause_ns : UINT64_MAX;
 }
 
-/* After a change, until it has been quiet for -wait's first time, or its second is over. */
-static int wait_for_quiet(struct runner *r)
+static void retry(struct runner *r)
 {
-    const struct conf *c = r->conf;
-    uint64_t now = now_ns();
-    const uint64_t latest = now + c->wait_max_ns;
-    uint64_t until = now + c->wait_min_ns, seen = changes(r);
-
-    while (c->wait_min_ns && r->told_ready && any_due(r) && (now = now_ns()) < until) {
-        if (deps_wait(r->deps, until - now, r->wake) == -EINTR)
-            return -EINTR;
-        if (changes(r) != seen)
-            until = MIN(now_ns() + c->wait_min_ns, latest);
-        seen = changes(r);
+    r->retry_ns = UINT64_MAX;
+    for (struct target *t = r->targets; t < r->targets + r->n; t++) {
+        t->due |= t->failed;
+        t->command = t->command == COMMAND_FAILED ? COMMAND_OWED : t->command;
     }
-    return 0;
 }
 
-/* All that can be done now. 1: everything is made, and has run. 0: something is awaited. */
+/* All that can be done now. 0, -EINTR, or what ends the program. */
 static int work(struct runner *r, struct err *e)
 {
-    bool changed = false;
-    int failure = make_due(r, e);
+    const struct conf *c = r->conf;
+    const struct login *login = secrets_login(deps_secrets(r->deps));
 
-    if (failure < 0 || !all_made(r) || deps_want(r->deps))
+    if (c->agent && !login_count(login))
+        return 0;
+    if (now_ns() >= r->retry_ns)
+        retry(r);
+    int failure = make_due(r, e);
+    if (failure == 0 && (!c->once || all_made(r)))
+        failure = run_commands(r, e);
+    plan_retry(r);
+    if (failure < 0 || !all_made(r) || !all_have_run(r) || deps_want(r->deps))
         return failure;
-    failure = run_commands(r, &changed, e);
-    if (failure == 0)
-        failure = tend_child(r, changed, e);
-    if (failure == 0 && !r->told_ready) {
+    failure = tend_child(r, e);
+    if (failure == 0 && !r->told_ready && (!c->agent || login_is_settled(login))) {
         notify_send("READY=1");
         r->told_ready = true;
     }
-    return failure < 0 ? failure : 1;
+    return failure;
 }
 
-/* After the pause, what has failed is due again. */
-static void retry(struct runner *r)
-{
-    for (size_t i = 0; i < r->n; i++)
-        r->targets[i].due |= r->targets[i].failed;
-}
-
-static bool has_news(const struct runner *r)
-{
-    for (size_t i = 0; i < r->n; i++)
-        if (target_has_news(&r->targets[i]))
-            return true;
-    return false;
-}
-
-/* Until there is something to do: 0, or -EINTR. */
+/* Until there may be something to do: 0, or -EINTR. */
 static int wait_for_work(struct runner *r)
 {
-    const uint64_t pause = r->retry_ns ? r->retry_ns : UINT64_MAX;
+    const uint64_t now = now_ns();
+    uint64_t until = MIN(r->retry_ns, r->child.deadline_ns);
     struct pollfd p = {.fd = r->wake, .events = POLLIN};
-    int waited = 0;
 
-    if (r->conf->once && r->child.pid) { /* nothing but its end is awaited */
-        poll(&p, 1, -1);
-        return -EINTR;
-    }
-    while (waited == 0 && !has_news(r)) {
-        waited = deps_wait(r->deps, pause, r->wake);
-        if (any_due(r))
-            break; /* what it lacked may be there */
-    }
-    if (waited == ERR_DEADLINE)
-        retry(r);
-    return waited == -EINTR ? waited : wait_for_quiet(r);
+    for (size_t i = 0; i <= r->n; i++)
+        until = MIN(until, r->quiets[i].until_ns ?: UINT64_MAX);
+    const uint64_t left = until == UINT64_MAX ? until : until > now ? until - now : 0;
+    if (r->conf->once && r->child.pid) /* nothing but its end is awaited */
+        return poll(&p, 1, (int)MIN(left / NS_PER_MS + 1, (uint64_t)INT32_MAX)) > 0 ? -EINTR : 0;
+    return deps_wait(r->deps, left, r->wake);
 }
 
 static int loop(struct runner *r, struct err *e)
 {
     for (;;) {
         int done = work(r, e);
-        if (done == 1 && r->conf->once && !r->child.pid)
+        if (done == 0 && r->told_ready && r->conf->once && !r->child.pid)
             return 0;
-        if (done != -EINTR && r->conf->once &&
-            (done < 0 || secrets_failure(deps_secrets(r->deps), e) < 0))
-            return EXIT_RUNNER;
-        if (done == 1)
-            r->retry_ns = 0;
-        else if (done < 0 && done != -EINTR)
-            r->retry_ns = r->retry_ns ? MIN(2 * r->retry_ns, RETRY_MAX_NS) : RETRY_MIN_NS;
+        if (done == 0)
+            done = secrets_failure(deps_secrets(r->deps), e);
+        if (done == 0 && now_ns() >= r->child.deadline_ns)
+            done = err_say(e, ERR_DEADLINE, "the command of exec has not ended within its timeout");
+        if (done < 0 && done != -EINTR)
+            return RUNNER_FAILED;
         int code = done == -EINTR || wait_for_work(r) == -EINTR ? woken(r) : GO_ON;
         if (code != GO_ON)
             return code;
     }
 }
 
-int runner_run(const struct conf *c, int signals, struct err *e)
+static int run(const struct conf *c, int signals, struct err *e)
 {
-    struct runner r = {.conf = c, .n = 0, .signals = signals};
+    struct runner r = {.conf = c, .signals = signals, .retry_ns = UINT64_MAX};
     int code = 0;
 
     r.deps = deps_new(c);
     r.targets = xcalloc(c->nitems + 1, sizeof *r.targets);
+    r.quiets = xcalloc(c->nitems + 1, sizeof *r.quiets);
     r.wake = epoll_create1(EPOLL_CLOEXEC);
     child_init(&r.child, c);
+    r.child.variables = xcalloc(c->nitems + 1, sizeof *r.child.variables);
     watch(&r, signals);
     for (; r.n < c->nitems && code == 0; r.n++)
         if (target_open(&r.targets[r.n], &c->items[r.n], c, e) < 0)
-            code = EXIT_RUNNER;
+            code = RUNNER_FAILED;
     if (code == 0 && !c->parse_only)
         code = loop(&r, e);
     child_stop(&r.child);
     for (size_t i = 0; i < r.n; i++)
         target_close(&r.targets[i]);
+    free(r.child.variables);
+    free(r.quiets);
     free(r.targets);
     deps_free(r.deps);
     close(r.wake);
+    return code;
+}
+
+static int write_pid(const struct conf *c, struct err *e)
+{
+    cleanup_free char *text = xasprintf("%d", (int)getpid());
+    int r = *c->pid_file ? file_write(AT_FDCWD, c->pid_file, slice_str(text), 0644) : 0;
+
+    return r < 0 ? err_set(e, r, "%s", c->pid_file) : 0;
+}
+
+int runner_run(const struct conf *c, struct err *e)
+{
+    cleanup_close int signals = catch_signals();
+    int code = RUNNER_FAILED;
+
+    if (say_open(&c->log, e) == 0 && write_pid(c, e) == 0) {
+        code = run(c, signals, e);
+        if (*c->pid_file && code != RUNNER_RELOAD)
+            unlink(c->pid_file);
+    }
+    say_close();
     return code;
 }

@@ -6,10 +6,14 @@
 
 #include "consul-template/conf.h"
 
-#define RUNNER_RELOAD (-1) /* the configuration is to be read anew */
+enum {
+    RUNNER_RELOAD = -1,      /* the configuration is to be read anew */
+    RUNNER_FAILED = -2,      /* the words are in e */
+    RUNNER_INTERRUPTED = -3, /* by a signal */
+};
 
-/* Until it has ended: an exit code, with the words in e for one of its own failures; or
- * RUNNER_RELOAD. signals: a signalfd. */
-int runner_run(const struct conf *c, int signals, struct err *e);
+/* Takes over the signals of the process, opens the log, keeps the pid file, and works until it has
+ * ended: 0, the exit code of the child, or one of the above. */
+int runner_run(const struct conf *c, struct err *e);
 
 #endif

@@ -6,7 +6,7 @@
 #ifndef CONSUL_TEMPLATE_SECRETS_H
 #define CONSUL_TEMPLATE_SECRETS_H
 
-#include "consul-template/conf.h"
+#include "consul-template/login.h"
 #include "wire/json.h"
 
 /* What is asked. Strings are copied. */
@@ -24,6 +24,8 @@ struct secret {
     char *real_path;   /* with what its mount needs; NULL: not asked yet */
     bool versioned;    /* the mount keeps versions */
     char *lease;       /* that can be renewed, or NULL */
+    bool leased;       /* it ends with the token ... */
+    uint64_t token;    /* ... of this login_count */
     int64_t lease_s;   /* what it was at first */
     uint64_t next_ns;  /* when to ask again */
     unsigned failures; /* since the last answer */
@@ -32,12 +34,16 @@ struct secret {
 struct secrets;
 struct secrets *secrets_new(const struct conf *c);
 void secrets_free(struct secrets *s);
+const struct login *secrets_login(const struct secrets *s);
+/* Frees those that no template uses any more, known by the address of their version. */
+void secrets_keep_only(struct secrets *s, bool (*is_used)(void *ctx, const uint64_t *version),
+                       void *ctx);
 /* The one that is asked so; asked at once when it is new. */
 const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask);
-/* Asks for all whose time has come; whether any has changed. *ret_next_ns: the time of the next,
+/* Asks for all whose time has come; whether there was any. *ret_next_ns: the time of the next,
  * UINT64_MAX: none. */
 bool secrets_tick(struct secrets *s, uint64_t *ret_next_ns);
-/* With -once: what Vault refused as often as it may. 0 or that. */
+/* 0, or the failure of Vault that the settings want the program to end with. */
 int secrets_failure(const struct secrets *s, struct err *e);
 
 /* After how many seconds to ask again for such an answer; chance between 0 and 1. Sets *ret_renew:

@@ -1,16 +1,20 @@
 """consul-template makes files of Vault's secrets and etcd's keys, and keeps them current.
 
 CONSUL_TEMPLATE_BIN: another one, such as the original: what both promise holds for it too (it knows no etcd)."""
+import http.server
+import json
 import os
 import re
 import signal
+import socket
 import subprocess
+import threading
 import time
 
 import pytest
 
-from harness.ring import needs, program, until
-from harness.server import Server, inherited_environment
+from harness.ring import needs, program, tool, until  # noqa: F401
+from harness.server import Server
 from harness.vault import VaultServer, vault_binary
 
 pytestmark = needs("consul-template")
@@ -69,6 +73,8 @@ FUNCTIONS = [
     ('{{ plugin "echo" "a b" "c" }}', 'a b c'),
     ('{{ toJSON 1.5 }} {{ toJSON nil }} {{ toJSON (split "," "a,b") }} {{ toJSONPretty (split "," "a,b") }}',
      '1.5 null ["a","b"] [\n  "a",\n  "b"\n]'),
+    ('{{ parseJSON `{"big":1e7,"tiny":1e-7,"a b":"x\\n\\"","n":null,"l":[1.5,"s",{"k":true},[]],"t":{"u":{"v":2},"w":[{"x":1},{"x":2}],"y":""}}` | toTOML }}',
+     '"a b" = "x\\n\\""\nbig = 10000000.0\nl = [1.5, "s", {k = true}, []]\ntiny = 0.0000001\n\n[t]\n  y = ""\n  [t.u]\n    v = 2.0\n\n  [[t.w]]\n    x = 1.0\n\n  [[t.w]]\n    x = 2.0'),
     ('{{ "" | split "," | len }} {{ split "" "abc" }}', '0 [a b c]'),
     ('{{ with parseJSON "{\\"a\\": [1, 2.5, \\"x\\", null, true, {\\"k\\": [], \\"l\\": {}}], \\"b\\": {\\"c\\": \\"yes\\", \\"d\\": \\"12\\", \\"e\\": \\"\\", \\"f\\": \\"a: b\\", \\"g\\": \\"2001-01-01\\", \\"h\\": \\"12:30\\", \\"i\\": \\"- x\\", \\"j\\": \\"l1\\\\nl2\\\\n\\", \\"k\\": \\" lead\\", \\"l\\": \\"#x\\", \\"m\\": \\"it\'s\\", \\"n\\": \\"a\\\\tb\\", \\"o\\": \\"null\\", \\"p\\": \\"~\\", \\"q\\": \\"1e3\\", \\"r\\": \\"0x10\\", \\"s\\": \\"<<\\", \\"t\\": \\"é\\"}, \\"a10\\": 1, \\"a2\\": 2, \\"yes\\": 1, \\"1\\": 2}" }}{{ . | toYAML }}{{ end }}',
      '"1": 2\na:\n- 1\n- 2.5\n- x\n- null\n- true\n- k: []\n  l: {}\na2: 2\na10: 1\nb:\n  c: "yes"\n  d: "12"\n  e: ""\n  f: \'a: b\'\n  g: "2001-01-01"\n  h: "12:30"\n  i: \'- x\'\n  j: |\n    l1\n    l2\n  k: \' lead\'\n  l: \'#x\'\n  m: it\'s\n  "n": "a\\tb"\n  o: "null"\n  p: "~"\n  q: "1e3"\n  r: "0x10"\n  s: <<\n  t: é\n"yes": 1'),
@@ -83,57 +89,6 @@ FUNCTIONS = [
     ('{{ toYAML (parseJSON "{\\"long\\": \\"aaaaaaaaaaaaaaaaaaaaaaaaaa bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb ccccccccccccccccccccccccccccc ddddddddddddd eeeeeeeeeee\\"}") }}',
      'long: aaaaaaaaaaaaaaaaaaaaaaaaaa bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb ccccccccccccccccccccccccccccc\n  ddddddddddddd eeeeeeeeeee'),
 ]
-
-
-class Tool:
-    """A folder with templates, and consul-template over it."""
-
-    def __init__(self, folder, env):
-        self.dir, self.env, self.process = folder, env, None
-
-    def path(self, name):
-        return self.dir / name
-
-    def read(self, name):
-        return self.path(name).read_text() if self.path(name).exists() else None
-
-    def template(self, name, text, command=""):
-        """The flag of a template that makes the file NAME."""
-        self.path(f"{name}.tpl").write_text(text)
-        return ["-template", f"{self.path(name)}.tpl:{self.path(name)}" + (f":{command}" if command else "")]
-
-    def config(self, text, name="conf.hcl"):
-        self.path(name).write_text(text.replace("DIR", str(self.dir)))
-        return ["-config", str(self.path(name))]
-
-    def run(self, *args, status=0, **env):
-        done = subprocess.run([program("consul-template"), *args], capture_output=True, text=True, timeout=60,
-                              env={**inherited_environment(), **self.env, **env})
-        assert done.returncode == status, done.stdout + done.stderr
-        return done
-
-    def once(self, *args, **more):
-        return self.run("-once", *args, **more)
-
-    def start(self, *args, **env):
-        log = open(self.path("log"), "ab")
-        self.process = subprocess.Popen([program("consul-template"), "-log-level", "debug", *args], stdout=log, stderr=log,
-                                        env={**inherited_environment(), **self.env, **env})
-        return self
-
-    def stop(self, sig=signal.SIGINT):
-        if self.process:
-            self.process.send_signal(sig)
-            return self.process.wait(20)
-
-
-@pytest.fixture
-def tool(tmp_path):
-    t = Tool(tmp_path, {"ONE": "1"})
-    yield t
-    if t.process and t.process.poll() is None:
-        t.process.kill()
-        t.process.wait()
 
 
 @pytest.fixture(scope="module")
@@ -279,13 +234,20 @@ def test_changes_of_keys(tool, etcd):
 @needs_ours
 def test_waiting_for_quiet(tool, etcd):
     etcd.api.Put(key=b"quiet", value=b"0")
-    tool.start("-etcd-endpoints", etcd.url, "-wait", "400ms:5s", *tool.template("x", '{{ key "quiet" }}', f"cat {tool.path('x')} >> {tool.path('ran')}"))
-    until(lambda: tool.read("ran") == "0")
-    for i in range(1, 6):
-        etcd.api.Put(key=b"quiet", value=str(i).encode())
-        time.sleep(0.05)
-    until(lambda: tool.read("x") == "5")
-    until(lambda: tool.read("ran") == "05")
+    own = "".join('template { contents = "{{ key `quiet` }}" destination = "DIR/%s" wait { min = "%s" max = "1h" } }\n' % pair
+                  for pair in [("soon", "50ms"), ("late", "1h")])
+    tool.start("-etcd-endpoints", etcd.url, "-wait", "1h", *tool.template("x", '{{ key "quiet" }}'), *tool.config(own))
+    until(lambda: tool.read("x") == tool.read("soon") == tool.read("late") == "0")
+    etcd.api.Put(key=b"quiet", value=b"1")
+    until(lambda: tool.read("soon") == "1")
+    assert tool.read("x") == tool.read("late") == "0"
+
+
+@needs_ours
+def test_waiting_ends_though_it_is_never_quiet(tool, etcd):
+    tool.start("-etcd-endpoints", etcd.url, "-wait", "500ms:600ms", *tool.template("x", '{{ keyOrDefault "busy" "0" }}'))
+    until(lambda: tool.read("x") == "0")
+    until(lambda: etcd.api.Put(key=b"busy", value=b"1") and tool.read("x") == "1")
 
 
 # ---- secrets of Vault --------------------------------------------------------------------------------
@@ -296,10 +258,11 @@ def test_secrets(tool, vault):
              '{{ with secret "two/app" }}{{ .Data.data.user }} {{ .Data.data | toJSON }} {{ .Data.metadata.version }}{{ end }}': 'u2 {"list":["a","b"],"user":"u2"} 1',
              '{{ with secret "two/data/app?version=1" }}{{ .Data.data.user }}{{ end }}': "u2",
              '{{ range secrets "one/" }}{{ . }} {{ end }}{{ range secrets "two" }}{{ . }}{{ end }}': "app app",
-             '{{ with secret "pki/issue/web" "common_name=a.example" "ttl=1h" }}{{ .Data.certificate | regexMatch "BEGIN CERTIFICATE" }}{{ end }}': None}
+             '{{ with secret "pki/issue/web" "common_name=a.example" "ttl=1h" }}{{ .Data.certificate | regexMatch "BEGIN CERTIFICATE" }}{{ end }}': "true",
+             '{{ secrets "one/empty" }}': "[]"}
     for text, output in texts.items():
         tool.once(*tool.template("x", text), **to(vault))
-        assert tool.read("x") == output or output is None
+        assert tool.read("x") == output
 
 
 def test_certificates(tool, vault):
@@ -313,12 +276,10 @@ def test_certificates(tool, vault):
 
 @needs_ours
 def test_certificates_are_renewed(tool, vault):
-    text = '{{ with pkiCert "pki/issue/web" "common_name=a.example" "ttl=4s" }}{{ .Cert }}{{ .Key }}{{ end }}'
+    text = '{{ with pkiCert "pki/issue/web" "common_name=a.example" "ttl=2s" }}{{ .Cert }}{{ .Key }}{{ end }}'
     tool.start(*tool.template("pem", text, f"echo x >> {tool.path('ran')}"), **to(vault))
-    until(lambda: tool.read("ran") == "x\n")
-    first = tool.read("pem")
-    until(lambda: tool.read("ran") == "x\nx\n")
-    assert tool.read("pem") != first
+    first = until(lambda: tool.read("pem"))
+    until(lambda: tool.read("pem") != first and "x\nx\n" in tool.read("ran"))
 
 
 @needs_ours
@@ -430,3 +391,130 @@ def test_what_fails_is_tried_again(tool):
     until(lambda: "failed to execute command" in tool.read("log"))
     tool.path("go").touch()
     until(lambda: tool.read("ran") == "ran\n")
+
+
+@needs_ours
+def test_a_template_that_fails_or_waits_holds_up_no_other(tool):
+    tool.start(*tool.template("bad", '{{ sprig_fail "no" }}'), *tool.template("waits", f'{{{{ file "{tool.path("none")}" }}}}'),
+               *tool.template("good", "1", f"echo ran >> {tool.path('ran')}"))
+    until(lambda: tool.read("ran") == "ran\n")
+
+
+# ---- settings ----------------------------------------------------------------------------------------
+
+
+def block(tool, contents, settings=""):
+    return tool.config(f'template {{\n contents = {json.dumps(contents)}\n destination = "DIR/x"\n {settings}\n}}')
+
+
+def test_failures_end_it_where_asked(tool, vault):
+    assert "no way" in tool.run(*block(tool, '{{ sprig_fail "no way" }}', "error_fatal = true"), status=14).stderr
+    assert "no way" in tool.run(*block(tool, '{{ sprig_fail "no way" }}'), "-template-error-fatal", status=14).stderr
+    assert "one/nope" in tool.run(*block(tool, '{{ secret "one/nope" }}'), "-vault-retry=false", status=14, CT_LOCAL_CONFIG="err_on_failed_lookup = true",
+                                  **to(vault)).stderr
+
+
+@needs_ours
+def test_a_child_has_its_time(tool):
+    assert "timeout" in tool.run(*tool.config('exec { command = ["sleep", "1000"] timeout = "100ms" kill_signal = "SIGKILL" }'), status=14).stderr
+
+
+def test_denied_functions(tool):
+    denied = 'function_denylist = ["env", "sprig_*"]'
+    for text in '{{ env "ONE" }}', '{{ sprig_env "ONE" }}', '{{ define "p" }}{{ env "ONE" }}{{ end }}{{ executeTemplate "p" }}':
+        assert "function is disabled" in tool.once(*block(tool, text, denied), status=14).stderr
+    tool.once(*block(tool, '{{ mustEnv "ONE" }}', denied))
+    assert tool.read("x") == "1"
+
+
+def test_files_are_read_in_the_sandbox_only(tool):
+    tool.path("box").mkdir()
+    tool.path("box/in").write_text("in")
+    tool.path("box2").write_text("out")
+    tool.path("box/link").symlink_to("../box2")
+    for name in "box2", "box/../box2", "box/link":
+        assert "outside of sandbox" in tool.once(*block(tool, '{{ file "DIR/%s" }}' % name, 'sandbox_path = "DIR/box"'), status=14).stderr
+    tool.once(*block(tool, '{{ file "DIR/box/in" }}', f'sandbox_path = "DIR/box" user = {os.getuid()} group = "{os.getgid()}"'))
+    assert tool.read("x") == "in"
+
+
+@needs_ours
+def test_other_files_are_replaced_whole_and_not_in_a_dry_run(tool):
+    write = block(tool, '{{ env "ONE" | writeToFile "DIR/new/other" "" "" "0600" }}')
+    tool.once("-dry", *write)
+    assert not tool.path("new").exists()
+    tool.once(*write)
+    with open(tool.path("new/other")) as reader:
+        tool.once(*write, ONE="2")
+        assert (reader.read(), tool.read("new/other")) == ("1", "2")
+
+
+@needs_ours
+def test_what_has_no_effect_is_named(tool):
+    said = tool.once(*tool.config('{"max_stale": "10m", "wait": "1s:2s", "pid_file": null, "vault": [{"transport": [{"dial_timeout": "1s"}]}]}')).stderr
+    assert "max-stale has no effect" in said and "vault-transport-dial-timeout has no effect" in said
+
+
+def test_thousands_of_templates(tool):
+    many = "".join(f'template {{ contents = "{i}" destination = "DIR/{i}" }}\n' for i in range(2000))
+    assert tool.once("-dry", *tool.config(many)).stdout.count("> ") == 2000
+
+
+@needs_ours
+def test_log_files_take_turns(tool):
+    tool.path("ct-notes.log").write_text("another's")
+    tool.once(*tool.config('log_level = "info"\nlog_file { path = "DIR/ct.log" log_rotate_bytes = 1 log_rotate_max_files = 1 }'),
+              *[word for name in "abc" for word in tool.template(name, "1")])
+    assert [p.read_text()[-4:] for p in sorted(tool.dir.glob("ct-*.log"))] == ['/b"\n', '/c"\n', "er's"]
+
+
+@needs_ours
+def test_syslog(tool):
+    """With a /dev of its own, so that nothing reaches the machine's log."""
+    private = ["unshare", "-rm", "sh", "-c", 'mount --bind "$0" /dev && exec "$@"', tool.dir]
+    if subprocess.run([*private, "true"], capture_output=True).returncode:
+        pytest.skip("no mount namespace can be made here")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as log:
+        log.bind(str(tool.path("log")))
+        tool.command[:0] = private
+        tool.once("-syslog", "-syslog-facility", "LOCAL5", "-syslog-name", "ct", *block(tool, '{{ sprig_fail "no way" }}'), status=14)
+        tool.path("log").unlink()
+        assert re.match(rb"<171>.* ct\[\d+\]: .*no way", log.recv(4096, socket.MSG_DONTWAIT))
+
+
+@needs_ours
+def test_a_certificate_follows_its_name(tool, vault, etcd):
+    subject = lambda: subprocess.run(["openssl", "x509", "-noout", "-subject", "-in", tool.path("pem")], capture_output=True, text=True).stdout  # noqa: E731
+    tool.start("-etcd-endpoints", etcd.url, *tool.template("pem", '{{ with pkiCert "pki/issue/web" (print "common_name=" (key "cn")) "ttl=1h" }}{{ .Cert }}{{ .Key }}{{ end }}'),
+               **to(vault))
+    for name in "a.example", "b.example":
+        etcd.api.Put(key=b"cn", value=name.encode())
+        until(lambda: name in subject())
+    assert "to pki/issue/web" not in tool.read("log"), "nothing was asked for before the name was known"
+
+
+@needs_ours
+def test_a_vault_that_was_away_at_first_is_asked_everything_again(tool):
+    """A stand-in whose first answer to each question is that it is sealed."""
+    answers = {"/v1/auth/token/renew-self": {"auth": {"lease_duration": 1, "renewable": True}}, "/v1/kv/data/a": {"data": {"data": {"v": "1"}}},
+               "/v1/sys/internal/ui/mounts/kv/a": {"data": {"path": "kv/", "options": {"version": "2"}}}}
+    asked, agents = [], set()
+
+    class Sealed(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            self.send_response(200 if self.path in asked else 503)
+            asked.append(self.path)
+            agents.add(self.headers["User-Agent"])
+            self.end_headers()
+            self.wfile.write(json.dumps(answers.get(self.path)).encode())
+        do_PUT = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Sealed) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        tool.start("-vault-client-user-agent", "shop", *block(tool, '{{ with secret "kv/a" }}{{ .Data.data.v }}{{ end }}'),
+                   VAULT_ADDR=f"http://127.0.0.1:{server.server_port}", VAULT_TOKEN="t")
+        until(lambda: tool.read("x") == "1" and asked.count("/v1/auth/token/renew-self") >= 3)
+        tool.stop()
+        server.shutdown()
+    assert set(asked) == set(answers) and agents == {"shop"}

@@ -1,6 +1,8 @@
-"""The tools that live on etcd: where they are, and a folder of confd's to run one in."""
+"""The tools that live on etcd: where they are, and folders to run them in."""
 import os
 import pathlib
+import re
+import signal
 import subprocess
 import time
 
@@ -8,6 +10,7 @@ import pytest
 
 from harness.api import ROOT
 from harness.server import etcd_binary, inherited_environment
+from harness.vault import inherited_environment as without_vault
 
 PATIENCE_S = 20
 
@@ -88,3 +91,58 @@ def confd(tmp_path):
     yield make
     for c in made:
         c.stop()
+
+
+class Tool:
+    """A folder with templates, and consul-template over it."""
+
+    def __init__(self, folder, env, command=None):
+        self.command = command or [program("consul-template")]
+        self.dir, self.env, self.process = folder, env, None
+
+    def path(self, name):
+        return self.dir / name
+
+    def read(self, name):
+        return self.path(name).read_text() if self.path(name).exists() else None
+
+    def template(self, name, text, command=""):
+        """The flag of a template that makes the file NAME."""
+        self.path(f"{name}.tpl").write_text(text)
+        return ["-template", f"{self.path(name)}.tpl:{self.path(name)}" + (f":{command}" if command else "")]
+
+    def config(self, text, name="conf.hcl"):
+        self.path(name).write_text(text.replace("DIR", str(self.dir)))
+        return ["-config", str(self.path(name))]
+
+    def run(self, *args, status=0, **env):
+        done = subprocess.run([*self.command, *args], capture_output=True, text=True, timeout=60,
+                              env={**without_vault(), **self.env, **env})
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def once(self, *args, **more):
+        return self.run("-once", *args, **more)
+
+    def start(self, *args, **env):
+        log = open(self.path("log"), "ab")
+        self.process = subprocess.Popen([*self.command, "-log-level", "debug", *args], stdout=log, stderr=log,
+                                        env={**without_vault(), **self.env, **env})
+        return self
+
+    def stop(self, sig=signal.SIGINT):
+        if self.process:
+            self.process.send_signal(sig)
+            return self.process.wait(20)
+
+
+@pytest.fixture
+def tool(tmp_path):
+    t = Tool(tmp_path, {"ONE": "1", "HOME": str(tmp_path)})
+    yield t
+    try:
+        t.stop()  # so that it takes its child along
+    finally:
+        if t.process:
+            t.process.kill()
+    assert not re.search("Sanitizer|runtime error:", t.read("log") or ""), t.read("log")

@@ -1,4 +1,5 @@
-/* The server, and names of upstream that are not here. */
+/* The server, the agent, and names of upstream that are not here. */
+#include "base/beside.h"
 #include "base/log.h"
 #include "crypto/bind_now.h"
 #include "vault/cli/cli.h"
@@ -16,6 +17,18 @@ static int cmd_server(struct cli *c, int argc, char **argv)
     return vault_server_main(argc, argv);
 }
 
+static int cmd_agent(struct cli *c, int argc, char **argv)
+{
+    cleanup_free char *path = beside_program("vault-agent");
+
+    if (path) {
+        argv[0] = path;
+        execv(path, argv);
+    }
+    return cli_fail(c, 1, "vault agent needs the program vault-agent beside this one: %s",
+                    strerror(errno));
+}
+
 static int cmd_missing(struct cli *c, int argc, char **argv)
 {
     return cli_fail(c, 1, "vault %s is not supported by this vault; the HTTP API has what it uses",
@@ -28,7 +41,8 @@ static int cmd_missing(struct cli *c, int argc, char **argv)
 const struct cli_command misc_commands[] = {
     {"server", "[options]", "Start a Vault server", NULL, 0, CLI_ARGS_ANY,
      CLI_COMMON | CLI_ALL_ARGS, NULL, cmd_server},
-    MISSING("agent"),
+    {"agent", "[options]", "Start a Vault agent", NULL, 0, CLI_ARGS_ANY, CLI_COMMON | CLI_ALL_ARGS,
+     NULL, cmd_agent},
     MISSING("proxy"),
     MISSING("ssh"),
     MISSING("debug"),

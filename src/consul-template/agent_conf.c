@@ -1,0 +1,322 @@
+#include "consul-template/agent_conf.h"
+
+#include "consul-template/conf_item.h"
+#include "consul-template/conf_value.h"
+
+#define METHOD "auto_auth.method."
+#define SINK   "auto_auth.sink."
+
+struct reader {
+    struct conf *c;
+    struct opt_set *set;
+    struct sink *sink; /* whose block is being read */
+    struct err *e;
+};
+
+static int read_member(struct reader *r, const char *prefix, const struct json *v);
+
+static int read_block(struct reader *r, const char *prefix, const struct json *v)
+{
+    int failure = conf_is_block(v) ? 0 : conf_wrong(v, "a block", r->e);
+
+    conf_each_block (one, v)
+        json_each (it, one)
+            if (failure == 0)
+                failure = read_member(r, prefix, it);
+    return failure;
+}
+
+/* `sink "file" {...}` or `sink {type = "file" ...}`: the block with the settings, and the type. */
+static const struct json *unlabel(const struct json *v, struct slice *ret_type)
+{
+    const bool labelled = v->kind == JSON_OBJ && v->n == 1 && conf_is_block(v->first);
+
+    *ret_type = labelled ? v->first->key : json_get_str(v, "type");
+    return labelled ? v->first : v;
+}
+
+/*
+ * Settings that are more than a flag by another name.
+ */
+
+static int read_method(struct reader *r, const struct json *v)
+{
+    static const char *const types[] = {"approle", "cert", "jwt", "kubernetes", "token_file"};
+    struct slice type;
+    const struct json *block = unlabel(v, &type);
+
+    if (*r->c->auth_method)
+        return err_say(r->e, ERR_CONFIG, "line %u: auto_auth has one method only", v->line);
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
+        if (slice_eq_str(type, types[i])) {
+            opt_set_value(r->set, "vault-auth-method", types[i], OPT_FROM_FILE, r->e);
+            r->c->remove_jwt = slice_eq_str(type, "jwt");
+            return read_block(r, METHOD, block);
+        }
+    return err_say(
+        r->e, ERR_CONFIG,
+        "line %u: method: expected the type approle, cert, jwt, kubernetes or token_file", v->line);
+}
+
+static int read_mount(struct reader *r, const struct json *v)
+{
+    struct json mount = *v;
+
+    mount.text = slice_trim(v->text, "/");
+    if (!slice_starts(mount.text, SLICE_LIT("auth/")))
+        return conf_wrong(v, "a path below auth/", r->e);
+    mount.text = slice_skip(mount.text, strlen("auth/"));
+    return conf_set(r->c, r->set, "vault-auth-mount", &mount, r->e);
+}
+
+static int read_sink(struct reader *r, const struct json *v)
+{
+    struct slice type;
+    const struct json *block = unlabel(v, &type);
+
+    if (!slice_eq_str(type, "file"))
+        return err_say(r->e, ERR_CONFIG, "line %u: sink: expected the type file", v->line);
+    r->sink = arena_alloc(&r->c->arena, sizeof *r->sink);
+    if (!r->sink)
+        return err_say(r->e, ERR_LIMIT, "too many sinks");
+    *r->sink = (struct sink){.next = r->c->sinks, .mode = 0640};
+    r->c->sinks = r->sink;
+    int failure = read_block(r, SINK, block);
+    if (failure == 0 && !r->sink->path)
+        return err_say(r->e, ERR_CONFIG, "line %u: sink: config.path is missing", v->line);
+    return failure;
+}
+
+static int read_sinks(struct reader *r, const struct json *v)
+{
+    return json_get(v, "type") ? read_sink(r, v) : read_block(r, "auto_auth.", v);
+}
+
+static int read_sink_path(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_TEXT, &r->sink->path, v, r->e);
+}
+
+static int read_sink_mode(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_MODE, &r->sink->mode, v, r->e);
+}
+
+static int read_sink_wrap(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_DURATION, &r->sink->wrap_ns, v, r->e);
+}
+
+static int read_template(struct reader *r, const struct json *v)
+{
+    return conf_item_read(r->c, v, NULL, r->e);
+}
+
+static int read_variables(struct reader *r, const struct json *v)
+{
+    /* Other names do not pass the shell that starts the child. */
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+
+    if (v->kind != JSON_OBJ)
+        return conf_wrong(v, "a name and a block", r->e);
+    json_each (it, v) {
+        const char *name = arena_dup(&r->c->arena, it->key.p, it->key.n);
+        if (!name || *name <= '9' || slice_trim(it->key, letters).n)
+            return conf_wrong(it, "a name of letters, digits and _", r->e);
+        int failure = conf_item_read(r->c, it, name, r->e);
+        if (failure < 0)
+            return failure;
+    }
+    return 0;
+}
+
+static int read_skip_verify(struct reader *r, const struct json *v)
+{
+    int failure = conf_set(r->c, r->set, "vault-ssl-verify", v, r->e);
+
+    if (opt_source_of(r->set, "vault-ssl-verify") == OPT_FROM_FILE)
+        r->c->vault_verify = !r->c->vault_verify;
+    return failure;
+}
+
+/* 0 is the default, and -1 none. */
+static int read_retries(struct reader *r, const struct json *v)
+{
+    int64_t n = 0;
+    int failure = conf_store(r->c, CONF_NUMBER, &n, v, r->e);
+
+    if (n)
+        r->c->vault_attempts = (uint64_t)MAX(n, 0) + 1;
+    return failure;
+}
+
+static int read_restart(struct reader *r, const struct json *v)
+{
+    r->c->child_stays = slice_eq_str(v->text, "never");
+    return r->c->child_stays || slice_eq_str(v->text, "always")
+               ? 0
+               : conf_wrong(v, "always or never", r->e);
+}
+
+/*
+ * All settings. One that has nothing but its name was read with its block.
+ */
+
+#define NO_PROXY       "this agent passes no requests on"
+#define ONE_CONNECTION "there is one connection to Vault"
+static const struct setting {
+    const char *name;
+    const char *option; /* the flag of consul-template that it is */
+    int (*read)(struct reader *r, const struct json *v);
+    const char *idle;    /* why it has no effect */
+    const char *refused; /* why the agent does not start with it */
+} settings[] = {
+    {"pid_file", "pid-file"},
+    {"exit_after_auth", "once"},
+    {"log_level", "log-level"},
+    {"log_file", "log-file"},
+    {"log_rotate_bytes", "log-rotate-bytes"},
+    {"log_rotate_duration", "log-rotate-duration"},
+    {"log_rotate_max_files", "log-rotate-max-files"},
+    {"log_format", .idle = "the log is plain text"},
+    {"vault.address", "vault-addr"},
+    {"vault.namespace", "vault-namespace"},
+    {"vault.ca_cert", "vault-ssl-ca-cert"},
+    {"vault.ca_path", "vault-ssl-ca-path"},
+    {"vault.client_cert", "vault-ssl-cert"},
+    {"vault.client_key", "vault-ssl-key"},
+    {"vault.tls_server_name", "vault-ssl-server-name"},
+    {"vault.tls_skip_verify", .read = read_skip_verify},
+    {"vault.retry.num_retries", .read = read_retries},
+    {"auto_auth.method", .read = read_method},
+    {METHOD "type"},
+    {METHOD "mount_path", .read = read_mount},
+    {METHOD "namespace", "vault-namespace"},
+    {METHOD "min_backoff", "vault-retry-backoff"},
+    {METHOD "max_backoff", "vault-retry-max-backoff"},
+    {METHOD "exit_on_err", "err-on-failed-login"},
+    {METHOD "wrap_ttl", .refused = "give the sink a wrap_ttl instead"},
+    {METHOD "config.role_id_file_path", "vault-role-id-file"},
+    {METHOD "config.secret_id_file_path", "vault-secret-id-file"},
+    {METHOD "config.remove_secret_id_file_after_reading", "vault-remove-secret-id-file"},
+    {METHOD "config.secret_id_response_wrapping_path", "vault-secret-id-wrapping-path"},
+    {METHOD "config.role", "vault-role-id"},
+    {METHOD "config.path", "vault-jwt-file"},
+    {METHOD "config.token_path", "vault-jwt-file"},
+    {METHOD "config.remove_jwt_after_reading", "vault-remove-jwt-file"},
+    {METHOD "config.remove_jwt_follows_symlinks", .idle = "the link itself is removed"},
+    {METHOD "config.jwt_read_period", .idle = "the file is read at each login"},
+    {METHOD "config.name", "vault-role-id"},
+    {METHOD "config.ca_cert", "vault-ssl-ca-cert"},
+    {METHOD "config.client_cert", "vault-ssl-cert"},
+    {METHOD "config.client_key", "vault-ssl-key"},
+    {METHOD "config.reload", .idle = "the files are read for each connection"},
+    {METHOD "config.token_file_path", "vault-agent-token-file"},
+    {"auto_auth.sink", .read = read_sink},
+    {"auto_auth.sinks", .read = read_sinks},
+    {SINK "type"},
+    {SINK "config.path", .read = read_sink_path},
+    {SINK "config.mode", .read = read_sink_mode},
+    {SINK "wrap_ttl", .read = read_sink_wrap},
+    {SINK "dh_type", .refused = "tokens are not encrypted here"},
+    {"template", .read = read_template},
+    {"env_template", .read = read_variables},
+    {"template_config.exit_on_retry_failure", "err-on-failed-lookup"},
+    {"template_config.static_secret_render_interval", "vault-default-lease-duration"},
+    {"template_config.lease_renewal_threshold", "vault-lease-renewal-threshold"},
+    {"template_config.max_connections_per_host", .idle = ONE_CONNECTION},
+    {"exec.command", "exec"},
+    {"exec.restart_on_secret_changes", .read = read_restart},
+    {"exec.restart_stop_signal", "exec-kill-signal"},
+    {"listener", .refused = NO_PROXY "; let programs ask Vault with the token of a sink"},
+    {"api_proxy", .idle = NO_PROXY},
+    {"cache", .idle = NO_PROXY},
+    {"telemetry", .idle = "this agent keeps no metrics"},
+    {"disable_idle_connections", .idle = ONE_CONNECTION},
+    {"disable_keep_alives", .idle = ONE_CONNECTION},
+};
+
+static int apply(struct reader *r, const struct setting *s, const struct json *v)
+{
+    int failure = 0;
+
+    if (s->refused)
+        return err_say(r->e, ERR_CONFIG, "line %u: %s is not supported: %s", v->line, s->name,
+                       s->refused);
+    if (s->idle)
+        say(SAY_WARN, "line %u: %s has no effect: %s", v->line, s->name, s->idle);
+    if (s->option)
+        return conf_set(r->c, r->set, s->option, v, r->e);
+    conf_each_block (one, v)
+        if (failure == 0 && s->read && one->kind != JSON_NULL)
+            failure =
+                one->kind == JSON_ARR ? conf_wrong(v, "no list of lists", r->e) : s->read(r, one);
+    return failure;
+}
+
+static int read_member(struct reader *r, const char *prefix, const struct json *v)
+{
+    cleanup_free char *name = xasprintf("%s%.*s", prefix, (int)v->key.n, (const char *)v->key.p);
+    cleanup_free char *inner = xasprintf("%s.", name);
+    const bool plain =
+        !strchr(name + strlen(prefix), '.'); /* or it would pass for one in a block */
+
+    for (size_t i = 0; plain && i < ARRAY_LEN(settings); i++) {
+        if (strcmp(settings[i].name, name) == 0)
+            return v->kind == JSON_NULL ? 0 : apply(r, &settings[i], v);
+        if (strncmp(settings[i].name, inner, strlen(inner)) == 0)
+            return v->kind == JSON_NULL ? 0 : read_block(r, inner, v);
+    }
+    return err_say(r->e, ERR_CONFIG, "line %u: there is no setting '%s'", v->line, name);
+}
+
+void agent_conf_init(struct conf *c, struct opt_set *set)
+{
+    static const char *const defaults[][2] = {
+        {"log-level", "info"},
+        {"reload-signal", ""},
+        {"exec-kill-signal", "SIGTERM"},
+        {"vault-retry-backoff", "1s"},
+        {"vault-retry-max-backoff", "5m"},
+        {"vault-remove-secret-id-file", "true"},
+    };
+
+    conf_init(c, set);
+    c->agent = true;
+    for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
+        opt_set_value(set, defaults[i][0], defaults[i][1], OPT_FROM_DEFAULT, NULL);
+}
+
+int agent_conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e)
+{
+    struct json *root;
+    int r = conf_parse(c, text, &root, e);
+
+    return r < 0 ? r : read_block(&(struct reader){.c = c, .set = set, .e = e}, "", root);
+}
+
+int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
+{
+    const struct {
+        const char *method, *name, *value;
+    } needs[] = {{"approle", "role_id_file_path", c->role_id_file},
+                 {"jwt", "path", c->jwt_file},
+                 {"kubernetes", "role", c->role_id},
+                 {"token_file", "token_file_path", c->token_file}};
+
+    if (!*c->auth_method)
+        return err_say(e, ERR_CONFIG, "auto_auth with a method is missing");
+    for (size_t i = 0; i < ARRAY_LEN(needs); i++)
+        if (strcmp(c->auth_method, needs[i].method) == 0 && !*needs[i].value)
+            return err_say(e, ERR_CONFIG, "method %s: config.%s is missing", needs[i].method,
+                           needs[i].name);
+    if (!c->sinks && !c->nitems)
+        return err_say(e, ERR_CONFIG, "auto_auth needs a sink or a template");
+    for (size_t i = 0; i < c->nitems; i++)
+        if (c->items[i].is_variable && !*c->exec)
+            return err_say(e, ERR_CONFIG, "env_template needs exec with a command");
+    if (strcmp(c->auth_method, "token_file") == 0)
+        *c->auth_method = 0; /* no login: the token is given */
+    c->template_fatal = c->lookup_fatal;
+    return conf_finish(c, set, e);
+}

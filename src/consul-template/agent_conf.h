@@ -1,0 +1,17 @@
+/*
+ * agent_conf: the configuration of `vault agent`, read into that of consul-template, whose work it
+ * is.
+ */
+#ifndef CONSUL_TEMPLATE_AGENT_CONF_H
+#define CONSUL_TEMPLATE_AGENT_CONF_H
+
+#include "consul-template/conf.h"
+
+/* conf_init, with an agent's defaults. */
+void agent_conf_init(struct conf *c, struct opt_set *set);
+/* One file's text. 0, or negative with the line. */
+int agent_conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e);
+/* After the last file: whether they make an agent. 0, or negative with what is missing. */
+int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e);
+
+#endif

@@ -1,0 +1,92 @@
+/*
+ * vault-agent: what `vault agent` becomes. It logs in, keeps the token in files, and makes files or
+ * a program's environment of secrets. A program of its own, so that the secrets server carries
+ * neither templates nor a client of etcd.
+ */
+#include "consul-template/agent_conf.h"
+#include "consul-template/runner.h"
+
+/* Each flag is one of consul-template's. */
+static const struct {
+    const char *name, *option, *help;
+} flags[] = {
+    {"config", "config"},
+    {"exit-after-auth", "once", "write sinks and templates once, and end"},
+    {"address", "vault-addr"},
+    {"namespace", "vault-namespace"},
+    {"ca-cert", "vault-ssl-ca-cert"},
+    {"ca-path", "vault-ssl-ca-path"},
+    {"client-cert", "vault-ssl-cert"},
+    {"client-key", "vault-ssl-key"},
+    {"tls-server-name", "vault-ssl-server-name"},
+    {"tls-skip-verify", "vault-ssl-verify", "do not check who answers [VAULT_SKIP_VERIFY]"},
+    {"log-level", "log-level"},
+    {"log-file", "log-file"},
+    {"log-rotate-bytes", "log-rotate-bytes"},
+    {"log-rotate-duration", "log-rotate-duration"},
+    {"log-rotate-max-files", "log-rotate-max-files"},
+};
+
+static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e)
+{
+    struct opt rows[ARRAY_LEN(flags) + 2] = {[ARRAY_LEN(flags)] =
+                                                 OPT_IGNORED("log-format", .hidden = true)};
+    cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
+    struct opt_set own; /* over the same fields, which set frees */
+    int n;
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        rows[i] = *opt_find(set, flags[i].option);
+        rows[i].name = flags[i].name;
+        rows[i].help = flags[i].help ?: rows[i].help;
+        rows[i].def = NULL;
+    }
+    opt_init(&own, rows, c, NULL);
+    int r = opt_parse_args(&own, argc, argv, false, words, &n, &c->help, e);
+    if (r < 0)
+        return r;
+    if (c->help) {
+        printf("Usage: vault agent -config=PATH [options]\n\n  Logs in to Vault, keeps the token "
+               "in files, and makes files of secrets.\n\n");
+        opt_print_help(rows, stdout);
+        return 0;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        set->source[opt_find(set, flags[i].option) - set->rows] = own.source[i];
+    c->vault_verify ^= opt_given(&own, "tls-skip-verify");
+    if (opt_given(&own, "log-format"))
+        say(SAY_WARN, "-log-format has no effect: the log is plain text");
+    if (n)
+        return err_say(e, ERR_USAGE, "'%s' is no option", words[0]);
+    return c->configs
+               ? 0
+               : err_say(e, ERR_USAGE, "Must specify at least one config path using -config");
+}
+
+static int run(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e)
+{
+    int r = read_flags(c, set, argc, argv, e);
+
+    if (c->help)
+        return 0;
+    for (char **at = c->configs; r == 0 && *at; at++)
+        r = conf_read_path(c, set, *at, agent_conf_take, e);
+    if (r == 0)
+        r = agent_conf_finish(c, set, e);
+    return r < 0 ? RUNNER_FAILED : runner_run(c, e);
+}
+
+int main(int argc, char **argv)
+{
+    struct conf c;
+    struct opt_set set;
+    struct err e = {0};
+
+    agent_conf_init(&c, &set);
+    int code = run(&c, &set, argc, argv, &e);
+    conf_free(&c, &set);
+    if (code != RUNNER_FAILED)
+        return MAX(code, 0);
+    fprintf(stderr, "vault agent: %s\n", e.msg);
+    return 1;
+}

@@ -1,0 +1,168 @@
+#include "consul-template/conf_value.h"
+
+#include "wire/hcl.h"
+
+int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e)
+{
+    const uint8_t *kept = arena_dup(&c->arena, text.p, text.n);
+
+    if (!kept)
+        return err_set(e, ERR_LIMIT, "more than %zu MiB of settings", c->arena.max >> 20);
+    return hcl_parse(&c->arena, slice_of(kept, text.n), ret, e);
+}
+
+static bool is_list_of(const struct json *v, enum json_kind kind)
+{
+    json_each (it, v)
+        if (it->kind != kind)
+            return false;
+    return v->kind == JSON_ARR;
+}
+
+bool conf_is_block(const struct json *v)
+{
+    return v->kind == JSON_OBJ || (v->n && is_list_of(v, JSON_OBJ));
+}
+
+int conf_wrong(const struct json *v, const char *expected, struct err *e)
+{
+    return err_set(e, ERR_CONFIG, "line %u: %.*s: expected %s", v->line, (int)v->key.n,
+                   v->key.n ? (const char *)v->key.p : "", expected);
+}
+
+/* NULL is "". free(). */
+static char *text_of(const struct json *v, const char *unit)
+{
+    if (v && v->kind == JSON_BOOL)
+        return xstrdup(v->truth ? "true" : "false");
+    if (!v || !v->text.n)
+        return xstrdup("");
+    const bool bare = !slice_trim(v->text, "0123456789").n;
+    return xasprintf("%.*s%s", (int)v->text.n, (const char *)v->text.p, bare ? unit : "");
+}
+
+char *conf_wait_text(const struct json *v)
+{
+    if (!conf_is_block(v))
+        return text_of(v, "");
+    const struct json *block = v->kind == JSON_ARR ? v->last : v;
+    cleanup_free char *min = text_of(json_get(block, "min"), "");
+    cleanup_free char *max = text_of(json_get(block, "max"), "");
+    if (!*min || !json_get_bool(block, "enabled", true))
+        return xstrdup("");
+    return xasprintf("%s%s%s", min, *max ? ":" : "", max);
+}
+
+int conf_wait(const char *text, struct wait *ret, struct err *e)
+{
+    const char *colon = strchr(text, ':');
+    cleanup_free char *min = xasprintf("%.*s", (int)strcspn(text, ":"), text);
+
+    if (!*text)
+        return 0;
+    if (opt_parse_duration(min, &ret->min_ns) < 0 ||
+        (colon && opt_parse_duration(colon + 1, &ret->max_ns) < 0))
+        return err_set(e, ERR_USAGE, "-wait '%s': expected MIN or MIN:MAX, as 5s:20s", text);
+    if (!colon)
+        ret->max_ns = 4 * ret->min_ns;
+    if (ret->min_ns > ret->max_ns)
+        return err_set(e, ERR_USAGE, "-wait '%s': the first is larger than the second", text);
+    return 0;
+}
+
+static int store_command(struct conf *c, const struct json *v, const char **ret, struct err *e)
+{
+    cleanup_buf struct buf out = {.max = CONF_BYTES_MAX};
+    bool words = v->kind == JSON_ARR && v->n > 1;
+
+    if (v->kind == JSON_STR)
+        buf_append_slice(&out, v->text);
+    else if (v->kind != JSON_ARR)
+        return err_set(e, ERR_CONFIG, "line %u: a command is a text or a list of texts", v->line);
+    json_each (it, v->kind == JSON_ARR ? v : NULL) {
+        buf_append_str(&out, words ? (it == v->first ? "exec '" : " '") : "");
+        for (size_t i = 0; i < it->text.n; i++)
+            if (words && it->text.p[i] == '\'')
+                buf_append_str(&out, "'\\''");
+            else
+                buf_append_byte(&out, it->text.p[i]);
+        buf_append_str(&out, words ? "'" : "");
+    }
+    *ret = arena_dup(&c->arena, out.p, out.n);
+    return *ret ? 0 : err_set(e, ERR_LIMIT, "too much");
+}
+
+/* 0600 was a number of its own before it came here. */
+static bool store_mode(const struct json *v, const char *text, int64_t *ret)
+{
+    char *end = NULL;
+
+    if (v->kind != JSON_NUM || json_to_i64(v, ret) < 0)
+        *ret = strtol(text, &end, 8);
+    return *text && (!end || !*end) && *ret >= 0 && *ret <= 07777;
+}
+
+int conf_store(struct conf *c, enum conf_type type, void *at, const struct json *v, struct err *e)
+{
+    cleanup_free char *text = type == CONF_WAIT
+                                  ? conf_wait_text(v)
+                                  : text_of(v, type == CONF_DURATION && c->agent ? "s" : "");
+    const bool yes = strcmp(text, "true") == 0;
+
+    switch (type) {
+    case CONF_TEXT:
+    case CONF_NAME:
+        if (v->kind != JSON_STR && (type == CONF_TEXT || v->kind != JSON_NUM))
+            return conf_wrong(v, "a text", e);
+        *(const char **)at = arena_dup(&c->arena, text, strlen(text));
+        return *(const char **)at ? 0 : err_set(e, ERR_LIMIT, "too much");
+    case CONF_COMMAND:
+        return store_command(c, v, at, e);
+    case CONF_TRUTH:
+    case CONF_CHOICE:
+        if (type == CONF_TRUTH)
+            *(bool *)at = yes;
+        else
+            *(int *)at = yes;
+        return yes || strcmp(text, "false") == 0 ? 0 : conf_wrong(v, "true or false", e);
+    case CONF_NUMBER:
+        return json_to_i64(v, at) == 0 ? 0 : conf_wrong(v, "a number", e);
+    case CONF_MODE:
+        return store_mode(v, text, at) ? 0 : conf_wrong(v, "a mode, as 0600", e);
+    case CONF_DURATION:
+        return opt_parse_duration(text, at) == 0 ? 0 : conf_wrong(v, "a duration, as 10s", e);
+    case CONF_WAIT:
+        return conf_wait(text, at, e) == 0 ? 0
+                                           : conf_wrong(v, "a min and a larger max, as 5s:20s", e);
+    case CONF_TEXTS:
+        *(const struct json **)at = v;
+        return is_list_of(v, JSON_STR) ? 0 : conf_wrong(v, "a list of texts", e);
+    }
+    return 0;
+}
+
+int conf_set(struct conf *c, struct opt_set *set, const char *option, const struct json *v,
+             struct err *e)
+{
+    const bool seconds = c->agent && opt_find(set, option)->type == OPT_TYPE_DURATION;
+    const char *command = NULL;
+    int r = 0;
+
+    if (v->kind == JSON_NULL)
+        return 0;
+    if (v->kind == JSON_OBJ)
+        return conf_wrong(v, "a value, and no block", e);
+    if (strcmp(option, "exec") == 0) {
+        r = store_command(c, v, &command, e);
+        return r < 0 ? r : opt_set_value(set, option, command, OPT_FROM_FILE, e);
+    }
+    if (v->kind == JSON_ARR) {
+        json_each (it, v)
+            if (r == 0)
+                r = conf_set(c, set, option, it, e);
+        return r;
+    }
+    cleanup_free char *text = text_of(v, seconds ? "s" : "");
+    r = opt_set_value(set, option, text, OPT_FROM_FILE, e);
+    return r < 0 ? err_wrap(e, ERR_CONFIG, "line %u", v->line) : 0;
+}

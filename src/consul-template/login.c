@@ -1,0 +1,336 @@
+#include "consul-template/login.h"
+
+#include "base/clock.h"
+#include "base/rng.h"
+#include "consul-template/credential.h"
+#include "consul-template/say.h"
+
+#define MEMORY_MAX  ((size_t)16 << 20) /* of the answers of one step */
+#define FILES_NS    NS_PER_S /* how often the token's file is looked at, and a sink tried again */
+#define YOUNG_NS    (60 * NS_PER_S) /* a younger token that is refused lacks a right, not time */
+#define LEASE_MAX_S (100LL * 365 * 86400) /* so that nanoseconds fit */
+
+struct login {
+    const struct conf *conf;
+    struct vault *vault;
+    struct arena arena; /* of one step */
+    struct rng rng;
+    struct buf given, role_id, secret_id, wrapped, jwt; /* as their files last had them */
+
+    enum { ENTER, RENEW } next; /* what is done at next_ns */
+    uint64_t next_ns;
+    unsigned failures;
+    struct err failure; /* of the last login */
+
+    uint64_t count;
+    uint64_t since_ns, end_ns; /* of the token */
+    uint64_t lease_ns;         /* its whole time; 0: not known */
+    bool sees_itself;          /* its policies let it ask whether it lives */
+
+    uint64_t files_ns;
+    const struct sink *unwritten; /* the first that lacks the token */
+};
+#define CREDENTIALS(l) {&(l)->given, &(l)->role_id, &(l)->secret_id, &(l)->wrapped, &(l)->jwt}
+
+static uint64_t now_ns(void)
+{
+    return clock_mono_ns(&clock_system);
+}
+
+struct login *login_new(const struct conf *c)
+{
+    struct login *l = xcalloc(1, sizeof *l);
+    struct buf *const all[] = CREDENTIALS(l);
+
+    *l = (struct login){.conf = c, .next_ns = c->agent ? 0 : UINT64_MAX, .files_ns = UINT64_MAX};
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        buf_init(all[i], CREDENTIAL_MAX);
+    buf_append_str(&l->given, *c->token_file ? "" : c->vault_token);
+    buf_append_str(&l->role_id, c->role_id);
+    buf_append_str(&l->secret_id, c->secret_id);
+    buf_append_str(&l->jwt, c->jwt);
+    arena_init(&l->arena, MEMORY_MAX);
+    rng_seed_os(&l->rng);
+    return l;
+}
+
+void login_free(struct login *l)
+{
+    if (!l)
+        return;
+    struct buf *const all[] = CREDENTIALS(l);
+    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+        buf_wipe(all[i]);
+        buf_deinit(all[i]);
+    }
+    vault_close(l->vault);
+    arena_deinit(&l->arena);
+    free(l);
+}
+
+/*
+ * Getting a token.
+ */
+
+static int reach_vault(struct login *l, struct err *e)
+{
+    const struct conf *c = l->conf;
+    const struct vault_conf conf = {
+        .address = *c->vault_addr ? c->vault_addr : "https://127.0.0.1:8200",
+        .name_space = c->vault_namespace,
+        .user_agent = c->user_agent,
+        .ca_cert = c->ca_cert,
+        .ca_path = c->ca_path,
+        .ca_bytes = c->ca_bytes,
+        .client_cert = c->cert,
+        .client_key = c->key,
+        .server_name = c->server_name,
+        .insecure = !c->vault_verify,
+    };
+
+    return l->vault ? 0 : vault_new(&conf, &l->vault, e);
+}
+
+/* A sink that wraps writes JSON, with the wrapping token in it. */
+static int unwrap_token(struct login *l, struct slice *token, struct err *e)
+{
+    struct json *j;
+
+    if (token->p[0] == '{' && json_parse(&l->arena, *token, &j, NULL) == 0 &&
+        json_get_str(j, "token").n)
+        *token = json_get_str(j, "token");
+    int r = credential_unwrap(l->vault, &l->arena, *token, "", &j, e);
+    if (r < 0)
+        return r;
+    *token = json_get_str(json_get(j, "auth"), "client_token");
+    if (!token->n)
+        *token = json_get_str(json_get(j, "data"), "token");
+    return token->n ? 0 : err_set(e, ERR_CONFIG, "what was unwrapped is no token");
+}
+
+static int look_at_itself(struct login *l, struct err *e)
+{
+    struct json *answer;
+
+    return vault_ask(l->vault, &l->arena, "GET", "auth/token/lookup-self", NULL, &answer, e);
+}
+
+static int take_given(struct login *l, struct err *e)
+{
+    cleanup_free char *own = xasprintf("%s/.vault-token", getenv("HOME") ?: "");
+    int r = credential_read(l->conf->token_file, false, &l->given, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "no token for Vault");
+    if (!l->given.n && credential_read(own, false, &l->given, e) < 0)
+        return err_set(
+            e, ERR_CONFIG,
+            "no token for Vault: set VAULT_TOKEN, -vault-agent-token-file or -vault-auth-method");
+    struct slice token = buf_slice(&l->given);
+    r = l->conf->vault_unwrap ? unwrap_token(l, &token, e) : 0;
+    if (r < 0)
+        return r;
+    vault_set_token(l->vault, token);
+    return l->conf->agent ? look_at_itself(l, e) : 0; /* sinks get no token that is dead */
+}
+
+static int read_secret_id(struct login *l, struct err *e)
+{
+    const struct conf *c = l->conf;
+    struct json *answer;
+
+    if (!*c->wrapping_path)
+        return credential_read(c->secret_id_file, c->remove_secret_id, &l->secret_id, e);
+    int r = credential_read(c->secret_id_file, c->remove_secret_id, &l->wrapped, e);
+    if (r == 1)
+        buf_wipe(&l->secret_id);
+    if (r < 0 || l->secret_id.n || !l->wrapped.n)
+        return r;
+    r = credential_unwrap(l->vault, &l->arena, buf_slice(&l->wrapped), c->wrapping_path, &answer,
+                          e);
+    if (r == 0)
+        buf_append_slice(&l->secret_id, json_get_str(json_get(answer, "data"), "secret_id"));
+    return r;
+}
+
+static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
+{
+    const struct conf *c = l->conf;
+    int r = credential_read(c->role_id_file, false, &l->role_id, e);
+
+    if (r >= 0)
+        r = read_secret_id(l, e);
+    if (r >= 0)
+        r = credential_read(c->jwt_file, c->remove_jwt, &l->jwt, e);
+    if (r < 0)
+        return r;
+    const struct vault_conf how = {
+        .type = c->auth_method,
+        .mount = c->auth_mount,
+        .token = c->vault_token,
+        .username = c->username,
+        .password = c->password,
+        .role_id = buf_cstr(&l->role_id),
+        .secret_id = buf_cstr(&l->secret_id),
+        .jwt = buf_cstr(&l->jwt),
+    };
+    r = vault_log_in(l->vault, &how, ret_lease_s, e);
+    if (r == 0 && !c->once)
+        l->sees_itself = look_at_itself(l, &(struct err){0}) != ERR_NOT_TRUSTED;
+    return r;
+}
+
+/*
+ * Keeping it.
+ */
+
+/* In the second half of that time: not all machines come at once. */
+static void plan_within(struct login *l, uint64_t ns)
+{
+    l->next_ns = now_ns() + ns / 2 + rng_below(&l->rng, ns / 2 + 1);
+}
+
+/* Returns what is left of the token. */
+static uint64_t plan_renewal(struct login *l, int64_t lease_s)
+{
+    const uint64_t left_ns = (uint64_t)MIN(MAX(lease_s, 0), LEASE_MAX_S) * NS_PER_S;
+
+    l->lease_ns = l->lease_ns ?: left_ns;
+    l->end_ns = now_ns() + left_ns;
+    l->next_ns = UINT64_MAX;
+    if (left_ns)
+        plan_within(l, left_ns / 3);
+    return left_ns;
+}
+
+static int enter(struct login *l, struct err *e)
+{
+    const struct conf *c = l->conf;
+    int64_t lease_s = 0;
+    int r = reach_vault(l, e);
+
+    if (r == 0)
+        r = *c->auth_method ? log_in(l, &lease_s, e) : take_given(l, e);
+    l->failure = r < 0 ? *e : (struct err){0};
+    if (r < 0)
+        return r;
+    say(SAY_INFO, "(vault) took the new token");
+    l->count++;
+    l->next = RENEW;
+    l->lease_ns = 0;
+    l->files_ns = l->since_ns = now_ns();
+    l->unwritten = c->sinks;
+    plan_renewal(l, lease_s);
+    if (!*c->auth_method && c->vault_renew)
+        l->next_ns = 0; /* the first renewal tells how long it lives */
+    return 0;
+}
+
+static int renew(struct login *l, struct err *e)
+{
+    struct json *answer;
+    int r = vault_ask(l->vault, &l->arena, "PUT", "auth/token/renew-self", json_obj(&l->arena),
+                      &answer, e);
+
+    if (r == ERR_UNAVAILABLE)
+        return r;
+    l->next_ns = UINT64_MAX;
+    say(SAY_DEBUG, "(vault) the token is %s%s", r < 0 ? "not renewed: " : "renewed",
+        r < 0 ? e->msg : "");
+    const uint64_t left_ns =
+        r < 0 ? 0 : plan_renewal(l, json_get_i64(json_get(answer, "auth"), "lease_duration", 0));
+    if (!*l->conf->auth_method || left_ns > l->lease_ns / 2)
+        return 0;
+    /* It is gone, near its maximum, or of a kind that is not renewed. */
+    const uint64_t now = now_ns();
+    const bool gone = (r == ERR_NOT_TRUSTED && l->sees_itself) || l->end_ns <= now;
+    l->next = ENTER;
+    plan_within(l, gone ? 0 : (l->end_ns - now) / 3 * 2);
+    return 0;
+}
+
+static void step(struct login *l)
+{
+    struct err e = {0};
+
+    if ((l->next == ENTER ? enter(l, &e) : renew(l, &e)) == 0) {
+        l->failures = 0;
+        return;
+    }
+    const uint64_t pause_ns = conf_pause_ns(l->conf, l->failures++);
+    plan_within(l, now_ns() < l->end_ns ? MIN(pause_ns, l->lease_ns / 6) : pause_ns);
+    say(SAY_WARN, "(vault) %s (tried again later)", e.msg);
+}
+
+static void tend_files(struct login *l)
+{
+    struct err e;
+
+    if (credential_read(l->conf->token_file, false, &l->given, &e) == 1) {
+        l->next = ENTER;
+        l->next_ns = 0;
+    }
+    while (l->unwritten && credential_write(l->vault, &l->arena, l->unwritten, &e) == 0)
+        l->unwritten = l->unwritten->next;
+    if (l->unwritten)
+        say(SAY_ERR, "(vault) %s", e.msg);
+    l->files_ns = l->unwritten || *l->conf->token_file ? now_ns() + FILES_NS : UINT64_MAX;
+}
+
+bool login_tick(struct login *l)
+{
+    if (now_ns() < login_next_ns(l))
+        return false;
+    if (now_ns() >= l->next_ns)
+        step(l);
+    if (l->next_ns == 0) /* a given token is renewed at once, also with -once */
+        step(l);
+    if (now_ns() >= l->files_ns)
+        tend_files(l);
+    arena_reset_wipe(&l->arena);
+    return true;
+}
+
+int login_get(struct login *l, struct vault **ret, struct err *e)
+{
+    if (!l->count && !l->failures) {
+        l->next_ns = 0;
+        login_tick(l);
+    }
+    *ret = l->vault;
+    return l->count ? 0 : login_failure(l, e);
+}
+
+void login_doubt(struct login *l)
+{
+    struct err e;
+
+    if (!*l->conf->auth_method || !l->count || l->failure.code)
+        return;
+    if (l->sees_itself ? look_at_itself(l, &e) == ERR_NOT_TRUSTED
+                       : now_ns() - l->since_ns > YOUNG_NS) {
+        l->next = ENTER;
+        l->next_ns = l->since_ns + NS_PER_S; /* tokens of one use make no storm of logins */
+    }
+    arena_reset_wipe(&l->arena);
+}
+
+uint64_t login_next_ns(const struct login *l)
+{
+    return MIN(l->next_ns, l->files_ns);
+}
+
+uint64_t login_count(const struct login *l)
+{
+    return l->count;
+}
+
+bool login_is_settled(const struct login *l)
+{
+    return l->count && !l->unwritten;
+}
+
+int login_failure(const struct login *l, struct err *e)
+{
+    return l->failure.code ? err_say(e, l->failure.code, "%s", l->failure.msg) : 0;
+}

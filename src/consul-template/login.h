@@ -1,0 +1,33 @@
+/*
+ * login: the life of the token that secrets are asked with. It is given, stands in a file, or comes
+ * from a login. It is renewed while that can be done, and replaced before it ends. A Vault that is
+ * away ends nothing: the same token is tried again.
+ */
+#ifndef CONSUL_TEMPLATE_LOGIN_H
+#define CONSUL_TEMPLATE_LOGIN_H
+
+#include "consul-template/conf.h"
+#include "ring/vault.h"
+
+struct login;
+/* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed. */
+struct login *login_new(const struct conf *c);
+void login_free(struct login *l);
+
+/* Vault with a token, good as long as l. 0, or why there is no token. */
+int login_get(struct login *l, struct vault **ret, struct err *e);
+/* Vault has refused something: finds out whether the token has ended. */
+void login_doubt(struct login *l);
+/* Does what is due, and tells whether anything was. Failures are logged and tried again. */
+bool login_tick(struct login *l);
+/* When something is due next (monotonic); UINT64_MAX: never. */
+uint64_t login_next_ns(const struct login *l);
+
+/* How many tokens it has had. Leases end with the token that they were taken with. */
+uint64_t login_count(const struct login *l);
+/* Whether there is a token, and all sinks have it. */
+bool login_is_settled(const struct login *l);
+/* 0, or why the last login has failed. */
+int login_failure(const struct login *l, struct err *e);
+
+#endif
