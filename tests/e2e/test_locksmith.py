@@ -178,6 +178,20 @@ def test_the_daemon_waits_for_its_turn(daemon, ctl, by_files, tmp_path):
 
 
 @needs_machine_id
+def test_turns_are_kept_through_a_crash_of_the_store(daemon, ctl, store, by_files, tmp_path):
+    ctl.run("lock", "other")
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files)
+    until(lambda: "semaphore is at 0" in d.log)
+    store.kill()
+    store.start()
+    assert ctl.holders() == ["other\n"] and not (tmp_path / "reboots").exists()
+    ctl.run("unlock", "other")
+    until(lambda: d.state["STATE"] == "rebooting", patience=60)
+    assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
 def test_checks_come_before_the_lock(daemon, ctl, by_files, tmp_path):
     (tmp_path / "needed").touch()
     d = daemon(*by_files, "-check-command", f"test -e {tmp_path}/quiet", "-before-command", f"echo drained >>{tmp_path}/reboots")
@@ -220,9 +234,9 @@ def machine(tmp_path):
         pytest.skip("no dbus-daemon, or no mock-machine (a build with -Dtests=true makes it)")
     (tmp_path / "bus.conf").write_text(BUS_CONFIG % (tmp_path / "bus"))
     env = {**os.environ, "DBUS_SYSTEM_BUS_ADDRESS": f"unix:path={tmp_path}/bus"}
-    running = [subprocess.Popen(["dbus-daemon", "--nofork", "--nopidfile", f"--config-file={tmp_path}/bus.conf"], env=env)]
+    running = [subprocess.Popen(["dbus-daemon", "--nofork", "--nopidfile", "--print-address", f"--config-file={tmp_path}/bus.conf"], env=env, stdout=subprocess.PIPE)]
     try:
-        until((tmp_path / "bus").exists)
+        assert running[0].stdout.readline(), "it listens"
         running.append(subprocess.Popen([mock, tmp_path / "asked"], env=env, stdout=subprocess.PIPE, text=True))
         assert running[1].stdout.readline() == "ready\n"
         yield env["DBUS_SYSTEM_BUS_ADDRESS"]

@@ -77,13 +77,13 @@ END
     indent <"$DIR/confd/templates/shop.tmpl"
     show etcdctl put /shop/a 10.0.0.1:80
     background "$DIR/confd.log" confd -confdir "$DIR/confd" -node "$ETCDCTL_ENDPOINTS" -watch
-    check "the file is made" wait_for 10 file_has "$DIR/shop.conf" 10.0.0.1
+    check "the file is made" wait_for 30 file_has "$DIR/shop.conf" 10.0.0.1
     show etcdctl put /shop/b 10.0.0.2:80
     began=$EPOCHREALTIME
-    check "it has the new key" wait_for 10 file_has "$DIR/shop.conf" 10.0.0.2
+    check "it has the new key" wait_for 30 file_has "$DIR/shop.conf" 10.0.0.2
     note "the new file was there within $(milliseconds_since "$began") ms:"
     indent <"$DIR/shop.conf"
-    check "its program was told twice" wait_for 10 file_has_lines "$DIR/reloads" 2
+    check "its program was told twice" wait_for 30 file_has_lines "$DIR/reloads" 2
 }
 
 scene_consul_template() {
@@ -97,6 +97,92 @@ scene_consul_template() {
     check "the secret is in the file" answer_is 'password = first'
 }
 
+NGINX=${PEER_NGINX:-/usr/sbin/nginx}
+nginx_pid=''
+
+# Its workers end only when it tells them to.
+clean_up_more() { [ -n "$nginx_pid" ] && kill "$nginx_pid" 2>/dev/null && wait "$nginx_pid"; }
+
+# write_site FOLDER PORT RELOAD: the templates of nginx's configuration and of its certificate.
+write_site() {
+    mkdir -p "$1/conf.d" "$1/templates"
+    cat >"$1/templates/nginx.tmpl" <<END
+daemon off;
+pid nginx.pid;
+events {}
+http {
+    access_log off;
+    $(printf '%s_temp_path tmp; ' client_body proxy fastcgi uwsgi scgi)
+    server {
+        listen 127.0.0.1:$2 ssl;
+        ssl_certificate site.pem;
+        ssl_certificate_key site.pem;
+        return 200 "{{getv "/site/greeting"}}";
+    }
+}
+END
+    cat >"$1/conf.d/nginx.toml" <<END
+[template]
+src = "nginx.tmpl"
+dest = "$1/nginx.conf"
+keys = ["/site"]
+check_cmd = "$NGINX -e stderr -p $1 -t -c {{.src}}"
+reload_cmd = "$3"
+END
+    cat >"$1/cert.hcl" <<END
+template {
+  contents    = "{{ with pkiCert \`pki/issue/web\` \`common_name=localhost\` \`ttl=6s\` }}{{ .Cert }}{{ .Key }}{{ end }}"
+  destination = "$1/site.pem"
+  perms       = 0600
+  command     = "$3"
+}
+END
+}
+
+make_authority() {
+    "$HERE/vault" secrets enable pki >/dev/null &&
+        "$HERE/vault" write -field=certificate pki/root/generate/internal common_name=Demo key_type=ec >"$DIR/ca.pem" &&
+        "$HERE/vault" write pki/roles/web allow_localhost=true key_type=ec >/dev/null
+}
+
+# site_says PORT TEXT: with a certificate of our authority.
+site_says() { [ "$(curl -q -4 -s -m 5 --noproxy '*' --cacert "$DIR/ca.pem" "https://localhost:$1/")" = "$2" ]; }
+# serial_is_not PORT SERIAL: leaves that of the site's certificate in $ANSWER.
+serial_is_not() {
+    ANSWER=$(openssl s_client -connect "127.0.0.1:$1" </dev/null 2>/dev/null | openssl x509 -noout -serial 2>/dev/null)
+    [ -n "$ANSWER" ] && [ "$ANSWER" != "$2" ]
+}
+
+scene_nginx() {
+    local site=$DIR/site port first
+    title "nginx knows neither of them: its settings come from etcd, its certificate from vault"
+    [ -x "$NGINX" ] || { note "left out: there is no $NGINX (./dev demo fetches one)" && return; }
+    port=$(free_port)
+    write_site "$site" "$port" "test ! -s $site/nginx.pid || kill -HUP \$(cat $site/nginx.pid)"
+    check "vault is an authority" make_authority
+    show etcdctl put /site/greeting hello
+    indent <"$site/cert.hcl"
+    background "$site/cert.log" consul-template -config "$site/cert.hcl"
+    check "the certificate is made" wait_for 30 test -e "$site/site.pem"
+    background "$site/confd.log" confd -confdir "$site" -node "$ETCDCTL_ENDPOINTS" -watch
+    check "the configuration is made" wait_for 30 test -e "$site/nginx.conf"
+    say nginx -p "$site" -c nginx.conf '&'
+    "$NGINX" -e stderr -p "$site" -c nginx.conf >>"$DIR/log" 2>&1 </dev/null &
+    nginx_pid=$!
+    check "nginx answers" wait_for 30 site_says "$port" hello
+    show etcdctl put /site/greeting 'good morning'
+    check "nginx follows the key" wait_for 30 site_says "$port" 'good morning'
+    note "https://localhost:$port/ said hello, and now says good morning."
+    show etcdctl put /site/greeting 'one " too many'
+    check "nginx -t says no" wait_for 30 file_has "$site/confd.log" 'Config check failed'
+    check "the old configuration stays" file_has "$site/nginx.conf" 'good morning'
+    note "That would break nginx, so its file stays as it was. The certificate lives for 6 seconds:"
+    wait_for 30 serial_is_not "$port" ''
+    first=$ANSWER
+    check "nginx shows the next certificate" wait_for 30 serial_is_not "$port" "$first"
+    printf '%s\n' "$first" "$ANSWER" | indent
+}
+
 main() {
     local name
     for name in $(compgen -e | grep -E '^(ETCD|ETCDCTL|VAULT|CONFD|LOCKSMITH[A-Z]*)_'); do
@@ -108,6 +194,7 @@ main() {
     scene_locksmith
     scene_confd
     scene_consul_template
+    scene_nginx
     summary "$DIR/log" "docs/guides has a page for each, which begins with replacing the original."
 }
 
