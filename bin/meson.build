@@ -6,7 +6,7 @@ executable('etcd', '../src/etcd/main.c', dependencies: dep_etcd, include_directo
   install: true, install_dir: libexec)
 executable('etcdctl', etcdctl_sources, dependencies: dep_etcdctl, include_directories: inc,
   install: true, install_dir: libexec)
-executable('etcdutl', etcdutl_sources, dependencies: [dep_etcd, dep_etcd_snapshot], include_directories: inc,
+executable('etcdutl', etcdutl_sources, dependencies: [dep_cli, dep_etcd, dep_etcd_snapshot], include_directories: inc,
   install: true, install_dir: libexec)
 locksmithctl = executable('locksmithctl', '../src/locksmith/ctl.c', dependencies: dep_locksmith, include_directories: inc,
   install: true, install_dir: libexec)

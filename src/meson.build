@@ -4,6 +4,7 @@ unit_tests = []
 fuzz_targets = []
 
 subdir('base')
+subdir('cli')
 subdir('crypto')
 subdir('wire')
 subdir('template')

@@ -1,6 +1,6 @@
 #include "etcdctl/print.h"
 
-#include "base/text_table.h"
+#include "cli/text_table.h"
 #include "base/gotext.h"
 #include "rpc.pb-c.h"
 

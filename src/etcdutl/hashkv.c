@@ -2,7 +2,7 @@
  */
 #include <stdio.h>
 
-#include "base/text_table.h"
+#include "cli/text_table.h"
 #include "etcd/store/mvcc.h"
 #include "etcdutl/commands.h"
 #include "etcdutl/snapshot_file.h"

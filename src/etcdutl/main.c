@@ -3,6 +3,7 @@
 
 #include "base/map_fault.h"
 #include "base/opt.h"
+#include "cli/commands.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/data_dir.h"
 #include "etcdutl/commands.h"
@@ -40,7 +41,7 @@ static const struct opt options[] = {
 #undef C
 
 struct command {
-    const char *words[2]; /* second NULL: one word */
+    const char *name;
     int (*run)(const struct util_conf *c, int nargs, char **args, struct err *e);
     int nargs;
     bool needs_data_dir;
@@ -48,49 +49,22 @@ struct command {
     const char *help;
 };
 static const struct command commands[] = {
-    {{"check"},
-     util_check,
-     0,
-     true,
-     "check --data-dir DIR",
+    {"check", util_check, 0, true, "check --data-dir DIR",
      "Reads and verifies everything a member has stored."},
-    {{"defrag"},
-     util_defrag,
-     0,
-     true,
-     "defrag --data-dir DIR",
+    {"defrag", util_defrag, 0, true, "defrag --data-dir DIR",
      "Rewrites the store's file without free pages."},
-    {{"hashkv"},
-     util_hashkv,
-     1,
-     false,
-     "hashkv FILE",
+    {"hashkv", util_hashkv, 1, false, "hashkv FILE",
      "Hash of a snapshot's or store's keys with their history."},
-    {{"snapshot", "status"},
-     util_snapshot_status,
-     1,
-     false,
-     "snapshot status FILE",
+    {"snapshot status", util_snapshot_status, 1, false, "snapshot status FILE",
      "Hash, revision, keys and bytes of a snapshot."},
-    {{"snapshot", "restore"},
-     util_snapshot_restore,
-     1,
-     false,
-     "snapshot restore FILE --data-dir DIR",
+    {"snapshot restore", util_snapshot_restore, 1, false, "snapshot restore FILE --data-dir DIR",
      "Makes a data directory from a snapshot."},
-    {{"import"},
-     util_import,
-     1,
-     true,
-     "import OLD --data-dir DIR",
+    {"import", util_import, 1, true, "import OLD --data-dir DIR",
      "Makes a data directory from that of upstream's etcd."},
-    {{"export"},
-     util_export,
-     2,
-     false,
-     "export SNAPSHOT FILE",
+    {"export", util_export, 2, false, "export SNAPSHOT FILE",
      "Makes a snapshot that upstream's etcdutl restores."},
-    {{"version"}, util_version, 0, false, "version", "Prints the version."},
+    {"version", util_version, 0, false, "version", "Prints the version."},
+    {NULL},
 };
 
 int util_version(const struct util_conf *c, int nargs, char **args, struct err *e)
@@ -102,43 +76,26 @@ int util_version(const struct util_conf *c, int nargs, char **args, struct err *
 static void print_help(void)
 {
     printf("Usage: etcdutl COMMAND [flags]\n\nCommands on the files of a stopped member:\n");
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+    for (size_t i = 0; commands[i].name; i++)
         printf("  %-42s %s\n", commands[i].usage, commands[i].help);
     printf("\nFlags:\n");
     opt_print_help(options, stdout);
 }
 
-/* The one command whose words begin so, as upstream's takes them: "snap stat". */
-static const struct command *find(int n, char **words)
-{
-    const struct command *found = NULL;
-
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-        const struct command *c = &commands[i];
-        int need = c->words[1] ? 2 : 1;
-        if (n < need || strncmp(c->words[0], words[0], strlen(words[0])) != 0 ||
-            (need == 2 && strncmp(c->words[1], words[1], strlen(words[1])) != 0))
-            continue;
-        if (found)
-            return NULL;
-        found = c;
-    }
-    return found;
-}
-
 static int run(struct util_conf *c, struct opt_set *set, int n, char **words, struct err *e)
 {
-    static const char *const names[] = {"check",  "defrag",   "export",  "hashkv",
-                                        "import", "snapshot", "version", NULL};
-    const struct command *cmd = find(n, words);
+    static const struct command *const groups[] = {commands, NULL};
+    struct slice parent;
+    int taken;
+    const struct command *cmd = commands_find_short(COMMANDS(groups), n, words, &taken, &parent);
 
     if (!cmd) {
-        const char *near = n ? opt_did_you_mean(words[0], names) : NULL;
+        cleanup_free char *near =
+            n ? commands_nearest(COMMANDS(groups), SLICE_EMPTY, words[0]) : NULL;
         return err_set(e, ERR_USAGE, "unknown command '%s'%s%s%s; see etcdutl --help",
                        n ? words[0] : "", near ? " (did you mean '" : "", near ? near : "",
                        near ? "'?)" : "");
     }
-    int taken = cmd->words[1] ? 2 : 1;
     if (n - taken != cmd->nargs)
         return err_set(e, ERR_USAGE, "usage: etcdutl %s", cmd->usage);
     if (cmd->needs_data_dir && !c->data_dir)

@@ -1,7 +1,7 @@
 /* snapshot status: what a snapshot holds; of ours from a copy that is removed again. */
 #include <stdio.h>
 
-#include "base/text_table.h"
+#include "cli/text_table.h"
 #include "etcd/server/conf.h"
 #include "etcd/store/mvcc.h"
 #include "etcdutl/commands.h"

@@ -1,4 +1,5 @@
 /* From the words of the command line to the function of a command. */
+#include "cli/commands.h"
 #include "vault/cli/cli.h"
 #include "vault/cli/env.h"
 
@@ -13,65 +14,17 @@ const struct cli_command *const cli_families[] = {
 
 const struct cli_command *cli_next(const struct cli_command *prev)
 {
-    if (!prev)
-        return cli_families[0];
-    if (prev[1].name)
-        return prev + 1;
-    for (const struct cli_command *const *f = cli_families; *f; f++)
-        for (const struct cli_command *row = *f; row->name; row++)
-            if (row == prev)
-                return f[1];
-    return NULL;
-}
-
-/* How many words of argv the name is, when all of it stands there; else 0. */
-static int words_matched(const char *name, int argc, char **argv)
-{
-    int n = 0;
-
-    for (const char *p = name; *p; n++) {
-        size_t len = strcspn(p, " ");
-        if (n >= argc || strlen(argv[n]) != len || memcmp(argv[n], p, len) != 0)
-            return 0;
-        p += len + (p[len] == ' ');
-    }
-    return n;
+    return commands_next(COMMANDS(cli_families), prev);
 }
 
 const struct cli_command *cli_find(int argc, char **argv, int *ret_words)
 {
-    const struct cli_command *best = NULL;
-
-    *ret_words = 0;
-    for (const struct cli_command *row = cli_next(NULL); row; row = cli_next(row)) {
-        int n = words_matched(row->name, argc, argv);
-        if (n > *ret_words) {
-            *ret_words = n;
-            best = row;
-        }
-    }
-    return best;
-}
-
-/* The known names that begin with parent, cut to its next word; for "did you mean". */
-static const char *nearest(struct cli *c, const char *parent, const char *word)
-{
-    const char *names[512]; /* about 150 commands */
-    size_t n = 0, skip = strlen(parent);
-
-    for (const struct cli_command *row = cli_next(NULL); row; row = cli_next(row)) {
-        bool below = strncmp(row->name, parent, skip) == 0 && (!skip || row->name[skip] == ' ');
-        const char *rest = row->name + skip + (skip > 0);
-        if (below && n < ARRAY_LEN(names) - 1)
-            names[n++] = cli_str(c, slice_of(rest, strcspn(rest, " ")));
-    }
-    names[n] = NULL;
-    return opt_did_you_mean(word, names);
+    return commands_find(COMMANDS(cli_families), argc, argv, ret_words);
 }
 
 static int unknown(struct cli *c, const char *parent, const char *word)
 {
-    const char *near = nearest(c, parent, word);
+    cleanup_free char *near = commands_nearest(COMMANDS(cli_families), slice_str(parent), word);
 
     if (near)
         return cli_fail(c, 127, "vault: unknown command \"%s%s%s\"; did you mean \"%s\"?", parent,

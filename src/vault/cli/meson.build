@@ -9,7 +9,7 @@ lib_vault_cli = static_library('vault_cli',
   'prompt.c', 'secret.c', 'shown.c', 'table.c', 'token_file.c', 'yaml.c',
   include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_fetch, dep_yaml])
 dep_vault_cli = declare_dependency(link_with: lib_vault_cli,
-  dependencies: [dep_vault, dep_wire, dep_crypto, dep_fetch, dep_yaml])
+  dependencies: [dep_cli, dep_vault, dep_wire, dep_crypto, dep_fetch, dep_yaml])
 vault_cli_sources = files('main.c')
 unit_tests += [
   ['vault', 'vault_cli_commands', files('test_commands.c'), dep_vault_cli],

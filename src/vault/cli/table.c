@@ -2,6 +2,8 @@
 
 #include <stdarg.h>
 
+#include "cli/text_table.h"
+
 void table_init(struct table *t, struct cli *c, const char *const *names, unsigned columns)
 {
     assert(columns > 0 && columns <= TABLE_COLUMNS_MAX);
@@ -50,29 +52,10 @@ void table_pair(struct table *t, const char *key, const char *fmt, ...)
     free(text);
 }
 
-/* Characters, not bytes: what a terminal shows, for most scripts. */
-static size_t width_of(const char *s)
-{
-    size_t n = 0;
-
-    for (; *s; s++)
-        n += ((unsigned char)*s & 0xc0) != 0x80;
-    return n;
-}
-
 void table_print(struct table *t)
 {
-    size_t widths[TABLE_COLUMNS_MAX] = {0};
-
     assert(t->n % t->columns == 0);
-    for (size_t i = 0; i < t->n; i++)
-        widths[i % t->columns] = MAX(widths[i % t->columns], width_of(t->cells[i]));
-    for (size_t i = 0; i < t->n; i++) {
-        size_t column = i % t->columns;
-        bool last = column == t->columns - 1;
-        size_t pad = last ? 0 : widths[column] - width_of(t->cells[i]);
-        fprintf(t->c->out, "%s%*s%s", t->cells[i], (int)pad, "", last ? "\n" : t->glue);
-    }
+    text_columns_write(t->c->out, t->columns, t->cells, t->n / t->columns, t->glue);
     free(t->cells);
     t->cells = NULL;
 }

@@ -1,8 +1,8 @@
 /*
  * text_table: tables and sizes for people to read, drawn as the command lines we follow draw them.
  */
-#ifndef BASE_TEXT_TABLE_H
-#define BASE_TEXT_TABLE_H
+#ifndef CLI_TEXT_TABLE_H
+#define CLI_TEXT_TABLE_H
 
 #include <stdio.h>
 
@@ -10,6 +10,10 @@
 
 /* A framed table. columns: the heads, ending with NULL; cells: rows of as many, row after row. */
 void text_table_write(FILE *f, const char *const *columns, const char *const *cells, size_t rows);
+/* Without frame or heads: up to 32 columns, each but the last padded to its widest cell, with glue
+ * between them. */
+void text_columns_write(FILE *f, size_t count, const char *const *cells, size_t rows,
+                        const char *glue);
 
 #define TEXT_BYTES_MAX 40
 /* go-humanize's Bytes: "20 kB", "1.2 MB". Returns out. */

@@ -1,4 +1,4 @@
-#include "base/text_table.h"
+#include "cli/text_table.h"
 
 #define COLUMNS_MAX 32
 
@@ -37,6 +37,27 @@ static void cell(FILE *f, const char *text, size_t left, size_t width)
     spaces(f, width - left - width_of(text) + 1);
 }
 
+static void widen(size_t *width, size_t count, const char *const *cells, size_t rows)
+{
+    assert(count <= COLUMNS_MAX);
+    for (size_t i = 0; i < rows * count; i++)
+        width[i % count] = MAX(width[i % count], width_of(cells[i]));
+}
+
+void text_columns_write(FILE *f, size_t count, const char *const *cells, size_t rows,
+                        const char *glue)
+{
+    size_t width[COLUMNS_MAX] = {0};
+
+    widen(width, count, cells, rows);
+    for (size_t i = 0; i < rows * count; i++) {
+        const bool last = i % count == count - 1;
+        fputs(cells[i], f);
+        spaces(f, last ? 0 : width[i % count] - width_of(cells[i]));
+        fputs(last ? "\n" : glue, f);
+    }
+}
+
 void text_table_write(FILE *f, const char *const *columns, const char *const *cells, size_t rows)
 {
     size_t width[COLUMNS_MAX] = {0}, count = 0;
@@ -45,8 +66,7 @@ void text_table_write(FILE *f, const char *const *columns, const char *const *ce
         assert(count < COLUMNS_MAX);
         width[count] = width_of(columns[count]);
     }
-    for (size_t i = 0; i < rows * count; i++)
-        width[i % count] = MAX(width[i % count], width_of(cells[i]));
+    widen(width, count, cells, rows);
     rule(f, width, count);
     for (size_t c = 0; c < count; c++)
         cell(f, columns[c], (width[c] - width_of(columns[c])) / 2, width[c]);

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "base/text_table.h"
+#include "cli/text_table.h"
 
 static void a_table_has_a_frame_and_aligned_cells(void **state)
 {
