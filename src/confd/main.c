@@ -58,6 +58,8 @@ static void changed(void *ctx, struct slice key)
 {
     struct confd *c = ctx;
 
+    if (!source_is_read(c->source))
+        return; /* all are due */
     for (struct resource *res = c->all; res; res = res->next)
         for (size_t i = 0; i < res->nwishes && !res->due; i++)
             res->due = view_selects(res->wishes[i], key, source_by_prefix(c->source));

@@ -1,6 +1,8 @@
 #include "confd/target.h"
 
-#include <openssl/evp.h>
+/* The sum is for the log only, and OpenSSL's newer way to it starts its providers: megabytes. */
+#define OPENSSL_SUPPRESS_DEPRECATED
+#include <openssl/md5.h>
 
 #include "base/file.h"
 #include "base/goquote.h"
@@ -90,12 +92,10 @@ static int fill_stage(const struct resource *r, int fd, const char *path, struct
 static void sum_of(struct slice content, char out[2 * MD5_BYTES + 1])
 {
     uint8_t sum[MD5_BYTES];
-    unsigned n = 0;
 
-    if (!EVP_Digest(content.p, content.n, sum, &n, EVP_md5(), NULL))
-        n = 0; /* machines that refuse MD5 */
-    hex_encode(sum, n, out);
-    out[2 * n] = 0;
+    MD5(content.p, content.n, sum);
+    hex_encode(sum, MD5_BYTES, out);
+    out[2 * MD5_BYTES] = 0;
 }
 
 /* "-rw-r--r--" */
@@ -109,16 +109,21 @@ static void mode_text(mode_t mode, char out[11])
     out[10] = 0;
 }
 
-static bool same_content(const char *path, const struct stat *st, struct slice content)
+static bool holds(const char *path, const struct stat *st, struct slice content)
 {
     cleanup_buf struct buf there = {.max = content.n + 1};
+
+    return (size_t)st->st_size == content.n && file_read(AT_FDCWD, path, &there) == 0 &&
+           slice_eq(buf_slice(&there), content);
+}
+
+static bool same_content(const char *path, const struct stat *st, struct slice content)
+{
+    cleanup_buf struct buf there = {.max = SIZE_MAX};
     char is[2 * MD5_BYTES + 1] = "", should[2 * MD5_BYTES + 1];
 
-    if ((size_t)st->st_size == content.n && file_read(AT_FDCWD, path, &there) == 0 &&
-        slice_eq(buf_slice(&there), content))
+    if (holds(path, st, content))
         return true;
-    buf_deinit(&there);
-    buf_init(&there, SIZE_MAX);
     if (file_read(AT_FDCWD, path, &there) == 0)
         sum_of(buf_slice(&there), is);
     sum_of(content, should);
@@ -229,14 +234,28 @@ static int compare(const struct resource *r, const struct conf *c, int fd, const
     return failure < 0 ? failure : 1;
 }
 
+/* Most files are right already, which is seen without staging one. */
+static bool is_right(const struct resource *r, struct slice content)
+{
+    struct stat st;
+
+    return stat(r->dest, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == r->uid &&
+           st.st_gid == r->gid && (r->mode == MODE_KEEP || (st.st_mode & 07777) == r->mode) &&
+           holds(r->dest, &st, content);
+}
+
 int target_stage(struct resource *r, const struct conf *c, struct slice content, int wake_fd,
                  struct staged *ret, struct err *e)
 {
     cleanup_free char *stage = NULL;
     cleanup_close int fd = -1;
-    int outcome = make_stage(r, &stage, &fd, e);
 
     *ret = (struct staged){.r = r};
+    if (!c->noop && !c->keep_stage_file && is_right(r, content)) {
+        say(SAY_DEBUG, "Target config %s in sync", r->dest);
+        return 0;
+    }
+    int outcome = make_stage(r, &stage, &fd, e);
     if (outcome < 0)
         return outcome;
     outcome = fill_stage(r, fd, stage, content, e);

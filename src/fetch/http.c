@@ -1,7 +1,8 @@
 #include "fetch/http.h"
 
-#include <curl/curl.h>
 #include <strings.h>
+
+#include "fetch/libcurl.h"
 
 /* Go's client waits one to one and a half seconds between attempts. */
 #define RETRY_WAIT_US 1000000
@@ -23,7 +24,7 @@ static size_t take_body(char *p, size_t size, size_t n, void *ctx)
     long status = 0;
 
     if (h->to)
-        curl_easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
+        libcurl.easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200 && status < 300)
         return fwrite(p, size, n, h->to) == n && fflush(h->to) == 0 ? size * n : 0;
     return buf_append(h->body, p, size * n) < 0 ? 0 : size * n;
@@ -79,14 +80,14 @@ static void set_authorities(struct http *h)
 
     if (!c->ca_bytes && !c->ca_cert && !c->ca_path)
         return;
-    curl_easy_setopt(h->curl, CURLOPT_CAINFO, NULL);
-    curl_easy_setopt(h->curl, CURLOPT_CAPATH, c->ca_path);
+    libcurl.easy_setopt(h->curl, CURLOPT_CAINFO, NULL);
+    libcurl.easy_setopt(h->curl, CURLOPT_CAPATH, c->ca_path);
     if (c->ca_bytes) {
         struct curl_blob blob = {(void *)(uintptr_t)c->ca_bytes, strlen(c->ca_bytes),
                                  CURL_BLOB_COPY};
-        curl_easy_setopt(h->curl, CURLOPT_CAINFO_BLOB, &blob);
+        libcurl.easy_setopt(h->curl, CURLOPT_CAINFO_BLOB, &blob);
     } else if (c->ca_cert) {
-        curl_easy_setopt(h->curl, CURLOPT_CAINFO, c->ca_cert);
+        libcurl.easy_setopt(h->curl, CURLOPT_CAINFO, c->ca_cert);
     }
 }
 
@@ -94,32 +95,32 @@ static void set_tls(struct http *h)
 {
     const struct http_conf *c = &h->conf;
 
-    curl_easy_setopt(h->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    libcurl.easy_setopt(h->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     set_authorities(h);
     if (c->client_cert)
-        curl_easy_setopt(h->curl, CURLOPT_SSLCERT, c->client_cert);
+        libcurl.easy_setopt(h->curl, CURLOPT_SSLCERT, c->client_cert);
     if (c->client_key)
-        curl_easy_setopt(h->curl, CURLOPT_SSLKEY, c->client_key);
+        libcurl.easy_setopt(h->curl, CURLOPT_SSLKEY, c->client_key);
     if (c->skip_verify) {
-        curl_easy_setopt(h->curl, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(h->curl, CURLOPT_SSL_VERIFYHOST, 0L);
+        libcurl.easy_setopt(h->curl, CURLOPT_SSL_VERIFYPEER, 0L);
+        libcurl.easy_setopt(h->curl, CURLOPT_SSL_VERIFYHOST, 0L);
     }
 }
 
 static void set_up(struct http *h)
 {
-    curl_easy_setopt(h->curl, CURLOPT_ERRORBUFFER, h->error);
-    curl_easy_setopt(h->curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(h->curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(h->curl, CURLOPT_FOLLOWLOCATION, 0L);
-    curl_easy_setopt(h->curl, CURLOPT_PATH_AS_IS, 1L); /* the server refuses "..", not we */
-    curl_easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, (long)h->conf.timeout_ms);
-    curl_easy_setopt(h->curl, CURLOPT_WRITEFUNCTION, take_body);
-    curl_easy_setopt(h->curl, CURLOPT_WRITEDATA, h);
-    curl_easy_setopt(h->curl, CURLOPT_HEADERFUNCTION, take_header);
-    curl_easy_setopt(h->curl, CURLOPT_HEADERDATA, h);
+    libcurl.easy_setopt(h->curl, CURLOPT_ERRORBUFFER, h->error);
+    libcurl.easy_setopt(h->curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(h->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    libcurl.easy_setopt(h->curl, CURLOPT_FOLLOWLOCATION, 0L);
+    libcurl.easy_setopt(h->curl, CURLOPT_PATH_AS_IS, 1L); /* the server refuses "..", not we */
+    libcurl.easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, (long)h->conf.timeout_ms);
+    libcurl.easy_setopt(h->curl, CURLOPT_WRITEFUNCTION, take_body);
+    libcurl.easy_setopt(h->curl, CURLOPT_WRITEDATA, h);
+    libcurl.easy_setopt(h->curl, CURLOPT_HEADERFUNCTION, take_header);
+    libcurl.easy_setopt(h->curl, CURLOPT_HEADERDATA, h);
     if (h->conf.proxy)
-        curl_easy_setopt(h->curl, CURLOPT_PROXY, h->conf.proxy);
+        libcurl.easy_setopt(h->curl, CURLOPT_PROXY, h->conf.proxy);
     set_tls(h);
 }
 
@@ -128,7 +129,7 @@ static int set_address(struct http *h, struct err *e)
     const char *a = h->conf.address;
 
     if (strncmp(a, "unix://", 7) == 0) {
-        curl_easy_setopt(h->curl, CURLOPT_UNIX_SOCKET_PATH, a + 7);
+        libcurl.easy_setopt(h->curl, CURLOPT_UNIX_SOCKET_PATH, a + 7);
         h->base = xstrdup("http://localhost");
         return 0;
     }
@@ -147,10 +148,12 @@ static int set_address(struct http *h, struct err *e)
 
 int http_new(const struct http_conf *conf, struct http **ret, struct err *e)
 {
+    if (libcurl_load(e) < 0)
+        return ERR_CONFIG;
     struct http *h = xcalloc(1, sizeof *h);
 
     h->conf = *conf;
-    h->curl = curl_easy_init();
+    h->curl = libcurl.easy_init();
     if (!h->curl) {
         free(h);
         return err_set(e, -ENOMEM, "libcurl");
@@ -169,7 +172,7 @@ void http_free(struct http *h)
 {
     if (!h)
         return;
-    curl_easy_cleanup(h->curl);
+    libcurl.easy_cleanup(h->curl);
     free(h->base);
     free(h->connect_to);
     free(h->location);
@@ -185,12 +188,13 @@ const char *http_base(const struct http *h)
 static void set_body(struct http *h, const struct http_request *rq)
 {
     if (rq->body.p || rq->method[0] == 'P') {
-        curl_easy_setopt(h->curl, CURLOPT_POSTFIELDS, rq->body.p ? (const char *)rq->body.p : "");
-        curl_easy_setopt(h->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)rq->body.n);
+        libcurl.easy_setopt(h->curl, CURLOPT_POSTFIELDS,
+                            rq->body.p ? (const char *)rq->body.p : "");
+        libcurl.easy_setopt(h->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)rq->body.n);
     } else {
-        curl_easy_setopt(h->curl, CURLOPT_HTTPGET, 1L);
+        libcurl.easy_setopt(h->curl, CURLOPT_HTTPGET, 1L);
     }
-    curl_easy_setopt(h->curl, CURLOPT_CUSTOMREQUEST, rq->method);
+    libcurl.easy_setopt(h->curl, CURLOPT_CUSTOMREQUEST, rq->method);
 }
 
 static struct curl_slist *header_list(const struct http_request *rq)
@@ -198,10 +202,10 @@ static struct curl_slist *header_list(const struct http_request *rq)
     struct curl_slist *list = NULL;
 
     for (const char *const *line = rq->headers; line && *line; line++)
-        list = curl_slist_append(list, *line);
+        list = libcurl.slist_append(list, *line);
     /* libcurl would wait for a 100 before a larger body, and call every body a form. */
-    list = curl_slist_append(list, "Expect:");
-    return rq->body.p ? list : curl_slist_append(list, "Content-Type:");
+    list = libcurl.slist_append(list, "Expect:");
+    return rq->body.p ? list : libcurl.slist_append(list, "Content-Type:");
 }
 
 /* Upstream's words for a failed exchange begin with the verb as Go writes it: Get "URL": why. */
@@ -219,26 +223,26 @@ static int perform(struct http *h, const struct http_request *rq, struct http_re
                    struct err *e)
 {
     struct curl_slist *headers = header_list(rq);
-    struct curl_slist *connect = h->connect_to ? curl_slist_append(NULL, h->connect_to) : NULL;
+    struct curl_slist *connect = h->connect_to ? libcurl.slist_append(NULL, h->connect_to) : NULL;
     long status = 0;
 
-    curl_easy_setopt(h->curl, CURLOPT_CONNECT_TO, connect);
-    curl_easy_setopt(h->curl, CURLOPT_URL, ret->url);
-    curl_easy_setopt(h->curl, CURLOPT_HTTPHEADER, headers);
+    libcurl.easy_setopt(h->curl, CURLOPT_CONNECT_TO, connect);
+    libcurl.easy_setopt(h->curl, CURLOPT_URL, ret->url);
+    libcurl.easy_setopt(h->curl, CURLOPT_HTTPHEADER, headers);
     set_body(h, rq);
     h->body = &ret->body;
     h->to = rq->to;
-    curl_easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, rq->patient ? 0L : (long)h->conf.timeout_ms);
+    libcurl.easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, rq->patient ? 0L : (long)h->conf.timeout_ms);
     h->error[0] = 0;
-    CURLcode code = curl_easy_perform(h->curl);
-    curl_easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_setopt(h->curl, CURLOPT_HTTPHEADER, NULL);
-    curl_slist_free_all(headers);
-    curl_slist_free_all(connect);
+    CURLcode code = libcurl.easy_perform(h->curl);
+    libcurl.easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
+    libcurl.easy_setopt(h->curl, CURLOPT_HTTPHEADER, NULL);
+    libcurl.slist_free_all(headers);
+    libcurl.slist_free_all(connect);
     ret->status = (unsigned)status;
     if (code == CURLE_OK)
         return 0;
-    return no_answer(rq, ret->url, h->error[0] ? h->error : curl_easy_strerror(code), e);
+    return no_answer(rq, ret->url, h->error[0] ? h->error : libcurl.easy_strerror(code), e);
 }
 
 static bool worth_retrying(int r, unsigned status)
