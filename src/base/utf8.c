@@ -149,3 +149,16 @@ struct slice utf8_skip_mark(struct slice s)
 
     return slice_starts(s, mark) ? slice_skip(s, mark.n) : s;
 }
+
+struct slice utf8_unify_lines(void *text, size_t n)
+{
+    uint8_t *p = text;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < n; i++)
+        if (p[i] != '\r')
+            p[kept++] = p[i];
+        else if (i + 1 == n || p[i + 1] != '\n')
+            p[kept++] = '\n';
+    return slice_of(p, kept);
+}

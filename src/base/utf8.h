@@ -23,6 +23,8 @@ size_t utf8_encode(uint32_t c, uint8_t out[UTF8_MAX]);
 size_t utf8_count(struct slice s);
 /* s without the byte order mark that some editors begin a file with. */
 struct slice utf8_skip_mark(struct slice s);
+/* Makes each line end (CRLF, CR) an LF, in place. Returns the text, which may be shorter. */
+struct slice utf8_unify_lines(void *text, size_t n);
 
 /* Makes a stranger's text harmless to a terminal, which would obey it: what is no character, and
  * control characters other than line ends and tabs, become '?' (and '\r' a space). colours: ESC [

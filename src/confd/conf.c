@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/utf8.h"
 #include "confd/say.h"
 #include "io/srv.h"
 #include "wire/toml.h"
@@ -168,7 +169,7 @@ static int read_file(struct conf *c, struct opt_set *set, struct err *e)
     if (r < 0)
         return err_set(e, r, "%s", path);
     say(SAY_DEBUG, "Loading %s", path);
-    r = conf_take(set, buf_slice(&text), e);
+    r = conf_take(set, utf8_unify_lines(text.p, text.n), e);
     return r < 0 ? err_wrap(e, ERR_CONFIG, "%s", path) : 0;
 }
 

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/utf8.h"
 #include "confd/paths.h"
 #include "confd/say.h"
 #include "wire/toml.h"
@@ -193,6 +194,8 @@ static void load_one(struct arena *a, const char *path, const struct conf *c,
     struct resource *res = arena_alloc(a, sizeof *res);
     struct err e = {0};
     int r = file_read(AT_FDCWD, path, &text);
+    text.n =
+        utf8_unify_lines(text.p, text.n).n; /* a shell takes no CR in commands of several lines */
     struct slice kept = slice_of(arena_dup(a, text.p, text.n), text.n);
 
     say(SAY_DEBUG, "Loading template resource from %s", path);

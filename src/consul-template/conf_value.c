@@ -1,14 +1,15 @@
 #include "consul-template/conf_value.h"
 
+#include "base/utf8.h"
 #include "wire/hcl.h"
 
 int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e)
 {
-    const uint8_t *kept = arena_dup(&c->arena, text.p, text.n);
+    uint8_t *kept = arena_dup(&c->arena, text.p, text.n);
 
     if (!kept)
         return err_set(e, ERR_LIMIT, "more than %zu MiB of settings", c->arena.max >> 20);
-    return hcl_parse(&c->arena, slice_of(kept, text.n), ret, e);
+    return hcl_parse(&c->arena, utf8_unify_lines(kept, text.n), ret, e);
 }
 
 static bool is_list_of(const struct json *v, enum json_kind kind)

@@ -21,6 +21,8 @@ static int run(const struct conf *c)
     struct err e = {0};
 
     say(SAY_INFO, "consul-template " UPSTREAM " (stead " STEAD_VERSION ")");
+    if (!c->nitems && !*c->exec)
+        say(SAY_WARN, "no template is given, so there is nothing to do");
     int code = runner_run(c, &e);
     if (code != RUNNER_FAILED)
         return code == RUNNER_INTERRUPTED ? EXIT_INTERRUPTED : code;

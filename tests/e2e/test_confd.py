@@ -375,3 +375,25 @@ def test_no_file_is_made_of_keys_that_could_not_be_read(confd, fresh):
     fresh.kill()
     until(lambda: c.log.count("connection refused") >= 2, patience=60)
     assert c.read("a") == "[1]"
+
+
+@needs_ours
+@pytest.mark.parametrize("end", ["\r\n", "\r"])
+def test_settings_as_editors_save_them(confd, end):
+    c = confd("-backend", "env")
+    c.add("a", '{{getv "/app/a"}}')
+    resource, settings = c.dir / "conf.d/a.toml", c.dir / "confd.toml"
+    resource.write_text(resource.read_text() + 'check_cmd = """\ntest -s {{.src}}\ntrue\n"""\n', "utf-8-sig", newline=end)
+    settings.write_text(f'# a note\nbackend = "file"\nfile = ["{c.dir}/keys.yaml"]\n', "utf-8-sig", newline=end)
+    (c.dir / "keys.yaml").write_text("app:\n  a: one\n", "utf-8-sig", newline=end)
+    c.once("-config-file", settings)
+    assert c.read("a") == "one"
+
+
+@needs_ours
+def test_a_resource_without_keys_can_be_watched(confd, store):
+    c = confd("-node", store.url)
+    c.add("a", "x", keys=[])
+    c.start("-watch")
+    until(lambda: c.read("a") == "x")
+    assert c.stop() == 0 and "ERROR" not in c.log

@@ -407,6 +407,7 @@ def block(tool, contents, settings=""):
     return tool.config(f'template {{\n contents = {json.dumps(contents)}\n destination = "DIR/x"\n {settings}\n}}')
 
 
+@needs_ours
 def test_failures_end_it_where_asked(tool, vault):
     assert "no way" in tool.run(*block(tool, '{{ sprig_fail "no way" }}', "error_fatal = true"), status=14).stderr
     assert "no way" in tool.run(*block(tool, '{{ sprig_fail "no way" }}'), "-template-error-fatal", status=14).stderr
@@ -419,6 +420,7 @@ def test_a_child_has_its_time(tool):
     assert "timeout" in tool.run(*tool.config('exec { command = ["sleep", "1000"] timeout = "100ms" kill_signal = "SIGKILL" }'), status=14).stderr
 
 
+@needs_ours
 def test_denied_functions(tool):
     denied = 'function_denylist = ["env", "sprig_*"]'
     for text in '{{ env "ONE" }}', '{{ sprig_env "ONE" }}', '{{ define "p" }}{{ env "ONE" }}{{ end }}{{ executeTemplate "p" }}':
@@ -427,6 +429,7 @@ def test_denied_functions(tool):
     assert tool.read("x") == "1"
 
 
+@needs_ours
 def test_files_are_read_in_the_sandbox_only(tool):
     tool.path("box").mkdir()
     tool.path("box/in").write_text("in")
@@ -455,6 +458,7 @@ def test_what_has_no_effect_is_named(tool):
     assert "max-stale has no effect" in said and "vault-transport-dial-timeout has no effect" in said
 
 
+@needs_ours
 def test_thousands_of_templates(tool):
     many = "".join(f'template {{ contents = "{i}" destination = "DIR/{i}" }}\n' for i in range(2000))
     assert tool.once("-dry", *tool.config(many)).stdout.count("> ") == 2000
@@ -518,3 +522,11 @@ def test_a_vault_that_was_away_at_first_is_asked_everything_again(tool):
         tool.stop()
         server.shutdown()
     assert set(asked) == set(answers) and agents == {"shop"}
+
+
+@needs_ours
+@pytest.mark.parametrize("end", ["\r\n", "\r"])
+def test_settings_as_editors_save_them(tool, end):
+    text = '\ufeff# a note\ntemplate {\n contents = <<E\nx\nE\n destination = "DIR/x"\n command = <<E\ntrue\nE\n}\n'
+    tool.once(*tool.config(text.replace("\n", end)))
+    assert tool.path("x").read_bytes() == b"x\n"
