@@ -7,7 +7,11 @@ import platform
 import re
 import subprocess
 import sys
+import time
 
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+BUILD = ROOT / os.environ.get("BUILD_DIR", "build-bench")
+WARM_UP_S = 1  # h2load's, which costs CPU time too
 # h2load reads the request from its file for every call: from memory, or that is a tenth of its time.
 BODIES = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 PANEL_WIDTH, PANEL_HEIGHT, PANELS_IN_ROW = 480, 260, 2
@@ -17,10 +21,16 @@ def say(text):
     print(f"bench: {text}", file=sys.stderr, flush=True)
 
 
+def program(name, *args):
+    """The words that one of the programs in bench/ prints."""
+    return subprocess.run([BUILD / "bench" / f"bench_{name}", *map(str, args)], check=True,
+                          text=True, stdout=subprocess.PIPE).stdout.split()
+
+
 def newest_peer():
     """The newest etcd of upstream that is unpacked here. The caller has tests/ on its path."""
     from harness.server import peer_binary, version_of
-    cache = pathlib.Path(__file__).resolve().parents[1] / ".cache/peers"
+    cache = ROOT / ".cache/peers"
     found = [*cache.glob("*/usr/bin/etcd"), *filter(None, [peer_binary()])]
     if not found:
         raise SystemExit("no etcd of upstream here: ./dev setup test fetches Debian's")
@@ -39,7 +49,7 @@ def h2load(target, path, body, connections, streams, seconds):
     """Answers per second; every one of them an HTTP 200."""
     out = subprocess.run(
         ["h2load", f"-c{connections}", f"-m{streams}", "-t1", "-D", str(seconds),
-         "--warm-up-time", "1", "-d", str(body), "-H", "content-type: application/grpc", "-H",
+         "--warm-up-time", str(WARM_UP_S), "-d", str(body), "-H", "content-type: application/grpc", "-H",
          "te: trailers", f"http://{target}{path}"], check=True, text=True, capture_output=True).stdout
     rate = float(re.search(r"finished in [\d.]+\w+, ([\d.]+) req/s", out)[1])
     bad = re.search(r"(\d+) failed, (\d+) errored, (\d+) timeout", out)
@@ -57,8 +67,7 @@ def memory(pid, *fields):
 
 def cpu_seconds(pid):
     """User and system time of a process so far."""
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return time.clock_gettime(~pid << 3 | 2)  # clock_getcpuclockid(3), which Python lacks; /proc counts in 10 ms
 
 
 def number(v, unit):
