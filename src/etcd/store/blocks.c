@@ -197,7 +197,7 @@ int blocks_change(struct blocks *b, const struct table_reader *r, struct slice k
         rc = find(r, c, key, &block);
     if (rc < 0)
         return rc;
-    if ((records < 0 && !block.records) || (live < 0 && !block.live))
+    if ((records < 0 && !block.records) || (live < 0 && block.live < (uint64_t)-live))
         return table_damaged(r->e, DB_COUNT, begin_of(&block), "counts too little");
     block.records += (uint32_t)records;
     block.live += (uint64_t)(int64_t)live;
@@ -206,6 +206,38 @@ int blocks_change(struct blocks *b, const struct table_reader *r, struct slice k
     if (records < 0 && block.records < b->max / 8)
         return join(b, r, c, &block);
     return replace_block(c, &block);
+}
+
+/* How many of the keys lie in the block of the first: 1 to n, or negative. */
+static int in_one_block(const struct table_reader *r, const struct slice *keys, int n)
+{
+    cleanup_cursor MDB_cursor *c = NULL;
+    struct block block;
+    int rc = open_cursor(r, &c), i = 1;
+
+    if (rc == 0)
+        rc = find(r, c, keys[0], &block);
+    if (rc > 0)
+        rc = move(r, c, MDB_NEXT, &block);
+    if (rc <= 0)
+        return rc < 0 ? rc : n;
+    while (i < n && slice_cmp(keys[i], begin_of(&block)) < 0)
+        i++;
+    return i;
+}
+
+int blocks_deleted(struct blocks *b, const struct table_reader *r, const struct slice *keys,
+                   size_t n)
+{
+    while (n) {
+        int some = n == 1 ? 1 : in_one_block(r, keys, (int)MIN(n, (size_t)BLOCK_RECORDS_MAX));
+        int rc = some < 0 ? some : blocks_change(b, r, keys[0], 0, -some);
+        if (rc < 0)
+            return rc;
+        keys += some;
+        n -= (size_t)some;
+    }
+    return 0;
 }
 
 /* --- all of it --- */

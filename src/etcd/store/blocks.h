@@ -55,9 +55,13 @@ int blocks_make_end(struct blocks *b, const struct table_reader *r, struct block
 int blocks_stamp(struct blocks *b, const struct table_reader *r, const struct table_sum *index);
 
 /* After each change of the index: how many records it has more (-1, 0, 1) at key, and how many live
- * keys (the same). */
+ * keys of its block. */
 int blocks_change(struct blocks *b, const struct table_reader *r, struct slice key, int records,
                   int live);
+
+/* The same for n live keys, in order, that were deleted: each block is written once. */
+int blocks_deleted(struct blocks *b, const struct table_reader *r, const struct slice *keys,
+                   size_t n);
 
 struct blocks_sum {
     uint64_t records, live;

@@ -57,7 +57,7 @@ static int copy_prev(struct mvcc *m, const struct table_reader *r, struct slice 
 }
 
 /* Writes one new version of key: history, index, lease. rec has its own facts; links and revision
- * are found here. old: the index entry there was, or NULL. */
+ * are found here. old: the index entry there was, or NULL. Blocks are the caller's. */
 static int write_version(struct mvcc *m, const struct table_reader *r,
                          const struct index_entry *old, struct history_record *rec)
 {
@@ -65,7 +65,6 @@ static int write_version(struct mvcc *m, const struct table_reader *r,
                                 .create = rec->create,
                                 .version = rec->version,
                                 .lease = rec->lease};
-    uint64_t records = index_records(r);
 
     rec->rev = entry.mod = (struct rev){m->s.rev + 1, m->sub};
     int rc = links_extend(r, old, rec, &entry);
@@ -78,9 +77,6 @@ static int write_version(struct mvcc *m, const struct table_reader *r,
     if (rc == 0 && rec->lease)
         rc = mvcc_lease_attach(m, rec->lease, rec->rev);
     bool was_live = old && !old->tombstone, is_live = !rec->tombstone;
-    if (rc == 0)
-        rc = blocks_change(&m->blocks, r, rec->key, (int)(index_records(r) - records),
-                           is_live - was_live);
     if (rc < 0)
         return rc;
     m->s.keys += (uint64_t)is_live - (uint64_t)was_live;
@@ -131,20 +127,30 @@ int mvcc_put(struct mvcc *m, struct slice key, struct slice value, int64_t lease
     }
     m->stats.puts++;
     m->ops++;
-    return write_version(m, &r, known ? &old : NULL, &rec);
+    if (live)
+        return write_version(m, &r, &old, &rec);
+    uint64_t records = index_records(&r);
+    rc = write_version(m, &r, known ? &old : NULL, &rec);
+    return rc < 0 ? rc
+                  : blocks_change(&m->blocks, &r, rec.key, (int)(index_records(&r) - records), 1);
 }
 
 /* --- deletes: first find, then change, since a walk cannot see the table change --- */
 
-struct victim {
-    struct slice key; /* in the arena */
-    struct index_entry entry;
-};
 struct victims {
     struct arena *arena;
-    struct victim *v;
+    struct slice *keys; /* in the arena */
+    struct index_entry *entries;
     size_t n, cap;
 };
+
+static bool grow_victims(struct victims *vs, size_t more)
+{
+    size_t cap = vs->cap;
+
+    return mvcc_grow(vs->arena, &vs->keys, sizeof *vs->keys, vs->n, more, &cap) &&
+           mvcc_grow(vs->arena, &vs->entries, sizeof *vs->entries, vs->n, more, &vs->cap);
+}
 
 static int add_victim(void *ctx, struct slice key, const struct index_entry *entry)
 {
@@ -152,11 +158,22 @@ static int add_victim(void *ctx, struct slice key, const struct index_entry *ent
 
     if (entry->tombstone)
         return 0;
-    if (!mvcc_grow(vs->arena, &vs->v, sizeof *vs->v, vs->n, 1, &vs->cap) ||
-        !copy_slice(vs->arena, key, &vs->v[vs->n].key))
+    if (!grow_victims(vs, 1) || !copy_slice(vs->arena, key, &vs->keys[vs->n]))
         return ERR_LIMIT;
-    vs->v[vs->n++].entry = *entry;
+    vs->entries[vs->n++] = *entry;
     return 0;
+}
+
+/* Counted first: lists that grow step by step take three times the memory. */
+static int find_victims(const struct table_reader *r, struct slice key, struct slice end,
+                        struct victims *vs)
+{
+    struct blocks_sum sum;
+    int rc = end.n ? blocks_count(r, key, end, &sum) : 0;
+
+    if (rc > 0 && !grow_victims(vs, sum.live))
+        return ERR_LIMIT;
+    return rc < 0 ? rc : mvcc_walk(r, key, end, true, add_victim, vs);
 }
 
 static int copy_pairs(struct mvcc *m, const struct table_reader *r, const struct victims *vs,
@@ -167,7 +184,7 @@ static int copy_pairs(struct mvcc *m, const struct table_reader *r, const struct
     if (!kvs)
         return ERR_LIMIT;
     for (size_t i = 0; i < vs->n; i++) {
-        int rc = copy_prev(m, r, vs->v[i].key, &vs->v[i].entry, &kvs[i]);
+        int rc = copy_prev(m, r, vs->keys[i], &vs->entries[i], &kvs[i]);
         if (rc < 0)
             return rc;
     }
@@ -202,7 +219,7 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
         *prevs = (struct mvcc_prevs){.max = prevs->max};
     if (key.n == 0)
         return ERR_EMPTY_KEY;
-    int rc = mvcc_walk(&r, key, end, true, add_victim, &vs);
+    int rc = find_victims(&r, key, end, &vs);
     if (rc == 0 && prevs && vs.n)
         rc = copy_prevs(m, &r, &vs, prevs);
     if (rc < 0)
@@ -210,9 +227,11 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
     if (!grow_events(m, vs.n))
         return ERR_LIMIT;
     for (size_t i = 0; i < vs.n && rc == 0; i++) {
-        struct history_record rec = {.tombstone = true, .key = vs.v[i].key};
-        rc = write_version(m, &r, &vs.v[i].entry, &rec);
+        struct history_record rec = {.tombstone = true, .key = vs.keys[i]};
+        rc = write_version(m, &r, &vs.entries[i], &rec);
     }
+    if (rc == 0)
+        rc = blocks_deleted(&m->blocks, &r, vs.keys, vs.n);
     m->stats.deletes++;
     m->ops++;
     *ret_deleted = (int64_t)vs.n;
