@@ -33,6 +33,8 @@ static int answer_range(struct api_reading *x, const ProtobufCMessage *msg)
     struct wire_header header;
     int r = mvcc_range(x->store, &query, x->arena, &res);
 
+    x->key = query.key;
+    x->end = query.end;
     if (r < 0)
         return r;
     wire_header_set(&header, now->cluster_id, now->member_id, now->revision, now->raft_term);

@@ -83,15 +83,18 @@ static void done(struct long_read *r, int code)
         grpc_call_reply_with(l->call, &r->answer, server_answer_sent, grpc_call_app(l->call));
 }
 
-static void read_beside(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg,
+                        api_reader *reader)
 {
+    struct grpc_call *c = x->call;
     struct api_state *st = grpc_call_state(c);
     struct long_call *l = xmalloc(sizeof *l + protobuf_c_message_get_packed_size(msg));
 
-    *l = (struct long_call){.read = {.may_begin = may_begin, .run = run, .done = done},
-                            .call = c,
-                            .reader = reader,
-                            .kind = msg->descriptor};
+    *l = (struct long_call){
+        .read = {.may_begin = may_begin, .run = run, .done = done, .key = x->key, .end = x->end},
+        .call = c,
+        .reader = reader,
+        .kind = msg->descriptor};
     l->request_bytes = protobuf_c_message_pack(msg, l->request);
     st->long_read = &l->read;
     server_read_long(grpc_call_app(c), &l->read);
@@ -113,7 +116,7 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader
     mvcc_allow_all(x.store, r != -EWOULDBLOCK);
     arena_reset(x.arena);
     if (r == -EWOULDBLOCK)
-        read_beside(c, msg, reader);
+        read_beside(&x, msg, reader);
     else if (r < 0)
         api_fail_read(c, r);
     else if (x.call)

@@ -391,7 +391,8 @@ void server_read_cancel(struct read_wait *w)
 void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
 {
     struct server *s = grpc_call_app(c);
-    struct api_reading x = {s->mvcc, ETCDSERVERPB__RESPONSE_HEADER__INIT, grpc_call_arena(c), c};
+    struct api_reading x = {s->mvcc, ETCDSERVERPB__RESPONSE_HEADER__INIT, grpc_call_arena(c),
+                            .call = c};
 
     server_header(s, &x.header);
     int r = reader(&x, msg);

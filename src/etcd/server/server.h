@@ -92,12 +92,15 @@ struct read_wait {
 int server_read(struct server *s, struct read_wait *w);
 void server_read_cancel(struct read_wait *w);
 
-/* A read that takes too long for the loop. The caller sets the three functions and zeroes the rest.
+/* A read that takes too long for the loop. The caller sets the first five fields and zeroes the
+ * rest.
  */
 struct long_read {
     bool (*may_begin)(struct long_read *r);      /* false: others go first */
     int (*run)(struct long_read *r);             /* in another thread; again after ERR_STOPPED */
     void (*done)(struct long_read *r, int code); /* on the loop, with what run has returned */
+    /* The one range that run reads, if that is known; borrowed until done or the cancel. */
+    struct slice key, end;
 
     struct mvcc *store; /* for run: a snapshot with all that was applied before the read came */
     Etcdserverpb__ResponseHeader header; /* as of the snapshot */

@@ -1,7 +1,7 @@
 /* Long reads, beside the loop. Each gets a snapshot of all that is applied when its turn has come,
  * so it sees every write that was answered before it was asked:
  *
- *     waiting --a thread is free--> the store is committed --> snapshot, run --> done
+ *     waiting --a thread is free--> a commit, if needed --> snapshot, run --> done
  *
  * A waiting read holds no view, so there may be any number of them. */
 #include "etcd/server/server_internal.h"
@@ -70,12 +70,23 @@ static void after(void *arg, int code)
     server_long_step(s);
 }
 
-/* False: no view is free, and the next tick tries again. */
+/* A commit is synced, which slows the log's syncs: it is spared where the last one will do. */
+static bool take_snapshot(struct server *s, struct long_read *r)
+{
+    if (s->aside)
+        return false;
+    if (r->key.n && mvcc_snapshot_range(s->mvcc, r->key, r->end, &r->store) == 0)
+        return true;
+    r->key = SLICE_EMPTY;
+    return server_shows_all(s) && mvcc_snapshot(s->mvcc, &r->store) == 0;
+}
+
+/* False: not now. The end of a checkpoint and each tick try again. */
 static bool begin(struct server *s, struct long_read *r)
 {
     struct long_reads *l = &s->long_reads;
 
-    if (mvcc_snapshot(s->mvcc, &r->store) < 0)
+    if (!take_snapshot(s, r))
         return false;
     list_del(&r->link);
     if (l->nspare && !r->answer.cap)
@@ -109,7 +120,7 @@ static void begin_some(struct server *s)
 {
     struct long_read *r;
 
-    while ((r = next(s)) && server_shows_all(s) && begin(s, r))
+    while ((r = next(s)) && begin(s, r))
         ;
 }
 

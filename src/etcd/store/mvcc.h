@@ -93,6 +93,9 @@ void mvcc_allow_all(struct mvcc *m, bool counted);
  * committed. Its reads end with ERR_STOPPED after db_views_stop; mvcc_unfreeze ends it. 0, or as
  * db_view_begin. */
 int mvcc_snapshot(struct mvcc *m, struct mvcc **ret);
+/* The same without a commit, for reads of one range only. -ESTALE: a key of it has changed since
+ * the last commit, or it takes too long to find out. */
+int mvcc_snapshot_range(struct mvcc *m, struct slice key, struct slice end, struct mvcc **ret);
 
 /* --- writes ---
  * begin; any number of put and delete; end. Reads in between see the writes. All of one begin/end

@@ -2,11 +2,6 @@
  * an older revision along the history. */
 #include "etcd/store/mvcc_internal.h"
 
-static bool holds(struct slice key, struct slice end, struct slice k)
-{
-    return slice_cmp(k, key) >= 0 && ((end.n == 1 && end.p[0] == 0) || slice_cmp(k, end) < 0);
-}
-
 /* Takes back what came after rev. Compaction leaves all of it as long as rev can be read. 0: that
  * is more than max records. */
 static int go_back(struct mvcc *m, struct slice key, struct slice end, int64_t rev, uint64_t max,
@@ -24,7 +19,7 @@ static int go_back(struct mvcc *m, struct slice key, struct slice end, int64_t r
         if (max-- == 0)
             return 0;
         m->stats.walked++;
-        if ((rec.tombstone || rec.version == 1) && holds(key, end, rec.key))
+        if ((rec.tombstone || rec.version == 1) && mvcc_holds(key, end, rec.key))
             *io += rec.tombstone ? 1 : -1;
     }
     return rc < 0 ? rc : 1;

@@ -66,6 +66,13 @@ static inline int64_t mvcc_read_rev(const struct mvcc *m)
 {
     return m->s.rev + (m->writing && m->sub > 0);
 }
+/* Whether k lies in a range as mvcc_range has it. */
+static inline bool mvcc_holds(struct slice key, struct slice end, struct slice k)
+{
+    if (end.n == 0)
+        return slice_eq(k, key);
+    return slice_cmp(k, key) >= 0 && ((end.n == 1 && end.p[0] == 0) || slice_cmp(k, end) < 0);
+}
 /* The state a transaction holds. 0, ERR_KEY_NOT_FOUND, ERR_DATA_DAMAGED. */
 int mvcc_state_read(const struct table_reader *r, struct mvcc_state *ret);
 /* As mvcc_meta_get and mvcc_lease_each, through any transaction. */

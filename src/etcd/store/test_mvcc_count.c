@@ -205,6 +205,26 @@ static void a_snapshot_stays_as_it_was_and_hands_its_counts_back(void **state)
     assert_int_equal(range(s, q).count, FOLDER + 1);
 }
 
+static void a_range_needs_a_commit_only_when_it_has_changed(void **state)
+{
+    struct store *s = *state;
+    struct mvcc *snapshot;
+    struct mvcc_kv kv;
+
+    store_put(s, S("f/1"), S("v"), 0);
+    store_checkpoint(s);
+    int64_t now = store_put(s, S("f0"), S("v"), 0);
+    assert_int_equal(mvcc_snapshot_range(s->m, S("f/"), S("f0"), &snapshot), 0);
+    assert_int_equal(mvcc_get(snapshot, S("f/1"), now, &kv), 0);
+    mvcc_unfreeze(s->m, snapshot);
+    assert_int_equal(mvcc_snapshot_range(s->m, S("f0"), SLICE_EMPTY, &snapshot), -ESTALE);
+    assert_int_equal(mvcc_snapshot_range(s->m, S("f/"), S("\0"), &snapshot), -ESTALE);
+    store_delete(s, S("f/1"), SLICE_EMPTY);
+    assert_int_equal(mvcc_snapshot_range(s->m, S("f/"), S("f0"), &snapshot), -ESTALE);
+    store_compact_all(s, store_put(s, S("g"), S("v"), 0)); /* no trace of the delete is left */
+    assert_int_equal(mvcc_snapshot_range(s->m, S("f/"), S("f0"), &snapshot), -ESTALE);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -212,6 +232,7 @@ int main(void)
         T(a_page_reads_little_more_than_itself),
         T(a_folder_asked_for_again_is_not_counted_again),
         T(deleted_keys_are_passed_over),
+        T(a_range_needs_a_commit_only_when_it_has_changed),
         T(no_read_goes_past_its_allowance),
         T(a_snapshot_stays_as_it_was_and_hands_its_counts_back),
         T(blocks_that_do_not_fit_are_made_anew),

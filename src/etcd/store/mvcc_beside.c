@@ -1,0 +1,101 @@
+/* For work beside the loop: allowances that tell what takes long, and the store as one thread reads
+ * it while another writes. */
+#include "etcd/store/mvcc_internal.h"
+
+#define UNCOMMITTED_STEPS 5000 /* to look through what is not committed; a commit takes longer */
+
+void mvcc_allow(struct mvcc *m, uint64_t steps)
+{
+    assert(!m->writing && !m->bounded);
+    m->bounded = true;
+    m->allowance = steps;
+    m->ranges_before = m->stats.ranges;
+}
+
+bool mvcc_spend(struct mvcc *m, uint64_t steps)
+{
+    assert(m->bounded);
+    return table_spend(&(struct table_reader){.allowance = &m->allowance}, steps) == 0;
+}
+
+void mvcc_allow_all(struct mvcc *m, bool counted)
+{
+    m->bounded = false;
+    if (!counted)
+        m->stats.ranges = m->ranges_before;
+}
+
+static int copy_on_view(struct mvcc *m, bool is_snapshot, struct mvcc **ret)
+{
+    MDB_txn *view;
+
+    assert(!m->writing && !m->view);
+    int r = db_view_begin(m->db, &view);
+    if (r < 0)
+        return r;
+    struct mvcc *f = xmalloc(sizeof *f);
+    *f = *m;
+    f->view = view;
+    f->is_snapshot = is_snapshot;
+    f->counts_before = m->counts.uses;
+    f->stats = (struct mvcc_stats){0};
+    f->damage = (struct err){0};
+    blocks_init(&f->blocks);
+    buf_init(&f->scratch, 1); /* it writes nothing */
+    *ret = f;
+    return 0;
+}
+
+int mvcc_snapshot(struct mvcc *m, struct mvcc **ret)
+{
+    assert(!m->dirty && db_changes(m->db) == 0);
+    return copy_on_view(m, true, ret);
+}
+
+int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
+{
+    assert(!m->dirty && !db_checkpoint_pending(m->db));
+    db_let_go(m->db);
+    return copy_on_view(m, false, ret);
+}
+
+void mvcc_unfreeze(struct mvcc *m, struct mvcc *frozen)
+{
+    db_view_end(m->db, frozen->view);
+    counts_take(&m->counts, &frozen->counts, frozen->counts_before, m->s.rev);
+    m->stats.ranges += frozen->stats.ranges;
+    m->stats.walked += frozen->stats.walked;
+    if (frozen->damage.msg[0])
+        m->damage = frozen->damage;
+    mvcc_free(frozen);
+}
+
+static int changes_range(void *ctx, const struct mvcc_event *ev)
+{
+    const struct mvcc_range *q = ctx;
+
+    return mvcc_holds(q->key, q->end, ev->kv.key);
+}
+
+int mvcc_snapshot_range(struct mvcc *m, struct slice key, struct slice end, struct mvcc **ret)
+{
+    struct mvcc_state committed;
+    struct mvcc *copy;
+    int rc = copy_on_view(m, true, &copy);
+
+    if (rc < 0)
+        return rc;
+    struct table_reader r = mvcc_reader(copy);
+    rc = mvcc_state_read(&r, &committed);
+    mvcc_allow(m, UNCOMMITTED_STEPS);
+    if (rc == 0)
+        rc = mvcc_events(m, committed.rev + 1, m->s.rev, changes_range,
+                         &(struct mvcc_range){key, end});
+    mvcc_allow_all(m, false);
+    if (rc != 0) {
+        mvcc_unfreeze(m, copy);
+        return -ESTALE;
+    }
+    *ret = copy;
+    return 0;
+}
