@@ -195,7 +195,7 @@ def test_an_authority_that_would_be_ignored_is_refused(tmp_path):
 @needs_ours
 def test_more_bytes_than_can_be_taken_are_a_warning(new_server):
     s = new_server(args=["--max-request-bytes", "33554432"]).start()
-    assert '"used":7340032' in s.log
+    assert '"used":10485760' in s.log
     s.api.Put(key=b"k", value=b"v" * 7000000)
 
 

@@ -151,3 +151,14 @@ def test_a_follower_does_the_same():
         assert metric(follower, "stead_long_writes_total") == 1
         cluster.wait_equal()
         assert follower.api.LeaseTimeToLive(ID=LEASE, keys=True).TTL == -1
+
+
+def test_requests_of_upstreams_recommended_maximum():
+    value = b"v" * (10 * 2**20 - 100)
+    with Cluster(3, args=["--max-request-bytes=10485760"]).start() as cluster:
+        follower = cluster.followers()[0]
+        for key in b"a", b"b":  # no two fit into a segment of the log
+            follower.api.Put(key=key, value=value, timeout=PATIENCE_S)
+        follower.kill()
+        follower.start()
+        assert [kv.value == value for kv in follower.api.Range(key=b"a", range_end=b"c").kvs] == [True, True]

@@ -59,7 +59,7 @@ const struct opt etcd_options[] = {
     OPT_U64("max-txn-ops", C, max_txn_ops, .def = "128", .min = 1, .max = 100000,
             .help = "Operations in one transaction."),
     OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .min = 1024,
-            .max = INT64_MAX, .unit = "bytes", .help = "Size of one request; at most 7 MiB."),
+            .max = INT64_MAX, .unit = "bytes", .help = "Size of one request; at most 10 MiB."),
     OPT_U64("max-concurrent-streams", C, max_streams, .def = "4294967295",
             .help = "Streams on one connection; at most 1000 are granted."),
     OPT_DURATION("grpc-keepalive-min-time", C, keepalive_min_ns, .def = "5s",

@@ -12,7 +12,7 @@
 #define ETCD_QUOTA_DEFAULT   (2ULL * 1024 * 1024 * 1024) /* upstream's; bytes */
 
 /* More would not fit into a frame of the log, with what stands around the request. */
-#define ETCD_REQUEST_BYTES_MAX (7u * 1024 * 1024)
+#define ETCD_REQUEST_BYTES_MAX (10u * 1024 * 1024)
 
 enum etcd_compaction_mode { COMPACT_PERIODIC, COMPACT_REVISION };
 
