@@ -27,6 +27,7 @@ const struct mvcc_event *fake_events(struct mvcc *m, int64_t rev, size_t *ret_n)
 void fake_compact(struct mvcc *m, int64_t rev);
 /* mvcc_events, mvcc_range and mvcc_prev fail with it from now on; 0: no more. */
 void fake_mvcc_fail(struct mvcc *m, int code);
+size_t fake_mvcc_read(const struct mvcc *m); /* events of history given so far */
 
 /* --- server --- */
 

@@ -6,6 +6,7 @@ struct mvcc {
     int64_t rev, compact_rev;
     bool open;
     int fail;
+    size_t read;
 };
 
 struct mvcc *fake_mvcc_new(void)
@@ -15,6 +16,11 @@ struct mvcc *fake_mvcc_new(void)
     m->rev = 1;
     m->compact_rev = -1;
     return m;
+}
+
+size_t fake_mvcc_read(const struct mvcc *m)
+{
+    return m->read;
 }
 
 void mvcc_free(struct mvcc *m)
@@ -54,6 +60,7 @@ static void add_event(struct mvcc *m, struct mvcc_event ev)
     }
     ev.kv.key = copy(ev.kv.key);
     ev.kv.value = copy(ev.kv.value);
+    ev.sub = (uint32_t)m->n;
     m->events[m->n++] = ev;
 }
 
@@ -123,8 +130,8 @@ int64_t mvcc_compact_revision(const struct mvcc *m)
     return m->compact_rev;
 }
 
-int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
-                int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
+int mvcc_events_from(struct mvcc *m, int64_t from, uint32_t sub, int64_t to,
+                     int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
 {
     if (m->fail)
         return m->fail;
@@ -132,8 +139,10 @@ int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
         return ERR_COMPACTED;
     for (size_t i = 0; i < m->n; i++) {
         const struct mvcc_event *ev = &m->events[i];
-        if (ev->kv.mod_rev < from || ev->kv.mod_rev > to)
+        if (ev->kv.mod_rev < from || ev->kv.mod_rev > to ||
+            (ev->kv.mod_rev == from && ev->sub < sub))
             continue;
+        m->read++;
         int r = each(ctx, ev);
         if (r)
             return r;

@@ -102,6 +102,7 @@ int mvcc_snapshot_range(struct mvcc *m, struct slice key, struct slice end, stru
  * share one revision, which counts only if something was written. */
 struct mvcc_event {
     bool is_delete;
+    uint32_t sub;      /* of one from history: its place in the revision */
     struct mvcc_kv kv; /* for a delete only key and mod_rev; key and value in the write's arena */
 };
 /* a: takes copies of keys, values, previous pairs and the events; lives until the caller is done
@@ -129,9 +130,15 @@ int64_t mvcc_write_end(struct mvcc *m, struct mvcc_event **ret_events, size_t *r
 /* --- history --- */
 /* The events of revisions [from, to] in order, for watchers that catch up. 0 when all were given, 1
  * when each returned 1 to stop, negative. Slices valid during the call. ERR_COMPACTED when from is
- * below the compact revision; what that one itself wrote is kept until the next compaction. */
-int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
-                int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx);
+ * below the compact revision; what that one itself wrote is kept until the next compaction. Of
+ * revision `from` those before `sub` are left out. */
+int mvcc_events_from(struct mvcc *m, int64_t from, uint32_t sub, int64_t to,
+                     int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx);
+static inline int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
+                              int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
+{
+    return mvcc_events_from(m, from, 0, to, each, ctx);
+}
 /* The pair that stood at ev's key just before ev's revision: 0, ERR_KEY_NOT_FOUND (created by it,
  * or compacted). */
 int mvcc_prev(struct mvcc *m, const struct mvcc_kv *kv, struct mvcc_kv *ret);

@@ -4,6 +4,7 @@ static void event_of(const struct history_record *rec, struct mvcc_event *ret)
 {
     *ret = (struct mvcc_event){
         .is_delete = rec->tombstone,
+        .sub = rec->rev.sub,
         .kv = {.key = rec->key,
                .value = rec->value,
                .create_rev = rec->create,
@@ -13,8 +14,8 @@ static void event_of(const struct history_record *rec, struct mvcc_event *ret)
     };
 }
 
-int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
-                int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
+int mvcc_events_from(struct mvcc *m, int64_t from, uint32_t sub, int64_t to,
+                     int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
 {
     struct table_reader r = mvcc_reader(m);
     cleanup_history_iter struct history_iter it = {0};
@@ -26,7 +27,7 @@ int mvcc_events(struct mvcc *m, int64_t from, int64_t to,
     int rc = history_iter_init(&it, &r);
     if (rc < 0)
         return rc;
-    rc = history_iter_seek(&it, (struct rev){MAX(from, (int64_t)0), 0}, &rec);
+    rc = history_iter_seek(&it, (struct rev){MAX(from, (int64_t)0), sub}, &rec);
     while (rc > 0 && rec.rev.main <= to) {
         event_of(&rec, &ev);
         rc = each(ctx, &ev);

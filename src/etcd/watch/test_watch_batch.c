@@ -365,6 +365,48 @@ static void who_comes_back_with_others_misses_nothing(void **state)
     }
 }
 
+static void a_thousand_who_come_back_read_history_a_few_times(void **state)
+{
+    struct fix *f = *state;
+    struct mvcc *m = server_mvcc(f->s);
+
+    while (mvcc_revision(m) < HISTORY)
+        write_next(f);
+    for (int i = 0; i < 1000; i++)
+        CREATE(f, KEY("other"), .start_rev = 2);
+    while (step(f))
+        ;
+    assert_true(fake_mvcc_read(m) >= HISTORY - 1 && fake_mvcc_read(m) < 10 * HISTORY);
+}
+
+static void a_very_large_revision_is_read_in_steps_and_sent_whole(void **state)
+{
+    enum { EVENTS = 45000, STEP_MAX = 30000 };
+    struct fix *f = *state;
+    struct mvcc *m = server_mvcc(f->s);
+    struct grpc_call *leaves = fake_call(f->s, watch_methods, "/etcdserverpb.Watch/Watch");
+
+    fake_begin(m);
+    for (int i = 0; i < EVENTS; i++)
+        fake_delete(m, "a");
+    fake_end(m);
+    gather(f, "a", "later");
+    create_on(leaves, (struct watch_create){.key = SLICE_LIT("a"), .start_rev = 2});
+    CREATE(f, KEY("a"), .start_rev = 2);
+    assert_true(fake_mvcc_read(m) < STEP_MAX);
+    fake_cancel(leaves); /* in the midst of its message */
+    fake_call_free(leaves);
+    for (bool more = true; more;) {
+        size_t before = fake_mvcc_read(m);
+        more = step(f);
+        assert_true(fake_mvcc_read(m) - before < STEP_MAX);
+    }
+    assert_true(next(f->c)->created);
+    assert_int_equal(next(f->c)->n_events, EVENTS);
+    assert_int_equal(next(f->c)->n_events, 1);
+    assert_null(next(f->c));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -380,6 +422,8 @@ int main(void)
         TEST(much_for_many_streams_goes_out_in_steps),
         TEST(batch_for_many_watchers_is_flushed_early),
         TEST(very_many_events_are_read_by_those_they_concern),
+        TEST(a_thousand_who_come_back_read_history_a_few_times),
+        TEST(a_very_large_revision_is_read_in_steps_and_sent_whole),
         TEST(who_comes_back_with_others_misses_nothing),
     };
     return cmocka_run_group_tests_name("watch_batch", tests, NULL, NULL);

@@ -44,6 +44,9 @@ static int feed_event(void *ctx, const struct mvcc_event *ev)
         }
         f->rev = ev->kv.mod_rev;
         f->rev_counted = false;
+    } else if (f->records >= f->records_max + WATCH_STEP_RECORDS) {
+        h->paused = (struct watch_pause){f->w, f->rev, ev->sub};
+        return 1;
     }
     f->records++;
     if (!watcher_wants(f->w, ev) || !watch_key_holds(&f->w->key, ev->kv.key))
@@ -87,8 +90,9 @@ static bool feed_send(struct feed *f, int64_t now_rev)
     return ok;
 }
 
-static void feed_clear(struct watch_hub *h)
+void watch_feed_clear(struct watch_hub *h)
 {
+    h->paused.w = NULL;
     buf_clear(&h->feed_buf);
     buf_shrink(&h->feed_buf, WATCH_SCRATCH_KEEP);
     vec_shrink(&h->feed_at);
@@ -99,6 +103,21 @@ static void budget_take(struct watch_budget *b, size_t records, size_t bytes)
 {
     b->records -= MIN(b->records, records);
     b->bytes -= MIN(b->bytes, bytes);
+}
+
+/* As mvcc_events. After a pause only the rest of that revision is read. */
+static int feed_read(struct feed *f, int64_t now_rev)
+{
+    struct watch_hub *h = f->h;
+
+    if (take_ptr(&h->paused.w)) {
+        f->rev = h->paused.rev;
+        f->records_max = 0;
+        return mvcc_events_from(h->conf.mvcc, f->rev, h->paused.sub, now_rev, feed_event, f);
+    }
+    return f->w->next_rev > now_rev
+               ? 0
+               : mvcc_events(h->conf.mvcc, f->w->next_rev, now_rev, feed_event, f);
 }
 
 void watcher_feed(struct watcher *w, struct watch_budget *budget)
@@ -116,11 +135,14 @@ void watcher_feed(struct watcher *w, struct watch_budget *budget)
         cancel_compacted(w, compact_rev);
         return;
     }
-    int r =
-        w->next_rev > now_rev ? 0 : mvcc_events(h->conf.mvcc, w->next_rev, now_rev, feed_event, &f);
+    if (h->paused.w && h->paused.w != w)
+        return;
+    int r = feed_read(&f, now_rev);
     budget_take(budget, f.records, h->feed_buf.n);
+    if (h->paused.w)
+        return;
     if (r < 0) {
-        feed_clear(h);
+        watch_feed_clear(h);
         if (r == ERR_COMPACTED)
             cancel_compacted(w, compact_rev);
         else
@@ -133,7 +155,7 @@ void watcher_feed(struct watcher *w, struct watch_budget *budget)
         else
             watcher_set_synced(w, MAX(w->next_rev, now_rev + 1));
     }
-    feed_clear(h);
+    watch_feed_clear(h);
 }
 
 /* One watcher of the stream whose turn it is; both go to the end of their queues. */
@@ -233,7 +255,9 @@ bool watch_hub_step(struct watch_hub *h, uint64_t now_ns)
     watch_hub_flush_some(h, WATCH_FLUSH_BYTES);
     h->now_ns = now_ns;
     notify_step(h);
-    while (!list_empty(&h->feed) && budget.records && budget.bytes) {
+    if (h->paused.w)
+        watcher_feed(h->paused.w, &budget);
+    while (!h->paused.w && !list_empty(&h->feed) && budget.records && budget.bytes) {
         if (!watch_herd_feed(h, &budget))
             feed_stream(list_first(&h->feed, struct watch_stream, feed_link), &budget);
         budget_take(&budget, WATCH_STEP_PER_WATCHER, 0);
@@ -243,5 +267,5 @@ bool watch_hub_step(struct watch_hub *h, uint64_t now_ns)
 
 bool watch_hub_busy(const struct watch_hub *h)
 {
-    return h->touched.n || !list_empty(&h->feed);
+    return h->touched.n || h->paused.w || !list_empty(&h->feed);
 }

@@ -44,7 +44,8 @@ static int pass_event(void *ctx, const struct mvcc_event *ev)
     }
     p->records++;
     watch_publish_old(p->h, p->h->herd_index, ev);
-    return 0;
+    return p->h->hits.n < WATCH_GATHER_HITS + WATCH_HITS_MAX ? 0
+                                                             : -ENOBUFS; /* the rest is in vain */
 }
 
 /* Who is near the position in history, and can take more. */

@@ -69,6 +69,8 @@ void watcher_free(struct watcher *w)
     struct watch_stream *s = w->stream;
     struct watch_hub *h = s->hub;
 
+    if (h->paused.w == w)
+        watch_feed_clear(h);
     if (w->flags & WATCHER_BEHIND)
         h->nbehind--;
     else

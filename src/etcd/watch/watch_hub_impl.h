@@ -184,6 +184,12 @@ struct watch_hub {
     /* Of a watcher being fed; reused. */
     struct buf feed_buf;
     VEC(struct watch_span) feed_at;
+    /* One whose message takes several steps, for a very large revision, keeps those two. */
+    struct watch_pause {
+        struct watcher *w; /* NULL: none */
+        int64_t rev;       /* where it goes on */
+        uint32_t sub;
+    } paused;
     VEC(struct watcher *) herd;
     size_t herd_max; /* members of the next one */
 
@@ -237,6 +243,8 @@ struct watch_budget {
 /* Gives w its next message from history, within the budget. The watcher or its stream may be gone
  * afterwards. w is behind. */
 void watcher_feed(struct watcher *w, struct watch_budget *budget);
+/* Forgets the message that is being made. */
+void watch_feed_clear(struct watch_hub *h);
 void watch_notify_start(struct watch_stream *s);
 
 /* watch_herd.c */
