@@ -162,3 +162,18 @@ def test_requests_of_upstreams_recommended_maximum():
         follower.kill()
         follower.start()
         assert [kv.value == value for kv in follower.api.Range(key=b"a", range_end=b"c").kvs] == [True, True]
+
+
+@pytest.mark.parametrize("reason", ["writers", "overtaken"])
+def test_a_compaction_that_falls_behind_makes_no_pauses(new_server, reason):
+    server = new_server(args=["--compaction-batch-limit=10", "--compaction-sleep-interval=1h"]).start()
+    puts = [op_put(k) for k in KEYS[:100]]
+    for _ in range(3):
+        revision = server.api.txn(then=puts).header.revision
+    server.api.Compact(revision=revision - 1)
+    assert metric(server, "etcd_debugging_mvcc_db_compaction_keys_total") <= 10
+    if reason == "writers":
+        server.api.txn(then=puts)
+    else:
+        server.api.Compact(revision=revision)
+    wait_until(lambda: metric(server, "etcd_debugging_mvcc_db_compaction_keys_total") >= 100)

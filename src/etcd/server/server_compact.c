@@ -1,6 +1,6 @@
 /* Compaction beside everything else: small steps with pauses between them, so that nobody waits for
- * long, and no pauses to speak of when a new compaction overtakes the one under way: then writers
- * are faster, and the file would grow for ever.
+ * long, and no pauses to speak of when writers are about as fast, or a new compaction overtakes the
+ * one under way: then the file would grow for ever.
  *
  * Before anything goes a view is taken, of which another thread makes the hash that members compare
  * for the revision at which a compaction ended. */
@@ -118,8 +118,32 @@ static bool step(struct server *s, uint64_t now_ns)
     return r > 0;
 }
 
+static uint64_t puts_so_far(const struct server *s)
+{
+    struct mvcc_stats st;
+
+    mvcc_stats(s->mvcc, &st);
+    return st.puts;
+}
+
+/* Half as much was written in one pause as a step removes. */
+static bool writers_keep_up(const struct server *s)
+{
+    return puts_so_far(s) > s->compact_puts + s->conf->compaction_batch / 2;
+}
+
+static void hurry(struct server *s)
+{
+    if (s->compacting && !s->compact_hurries && s->started) {
+        s->compact_hurries = true;
+        s->machine->wake(s->machine, WAKE_COMPACT, HURRIED_MS);
+    }
+}
+
 void server_compact_step(struct server *s)
 {
+    s->compact_hurries |= writers_keep_up(s);
+    s->compact_puts = puts_so_far(s);
     if (step(s, server_now_ns(s))) {
         uint64_t pause_ms = s->conf->compaction_sleep_ns / NS_PER_MS;
         s->machine->wake(s->machine, WAKE_COMPACT,
@@ -134,15 +158,18 @@ void server_compact_step(struct server *s)
 
 void server_compact_maybe(struct server *s)
 {
+    if (writers_keep_up(s))
+        hurry(s);
     if (!s->started || s->compacting ||
         (!mvcc_compact_pending(s->mvcc) && list_empty(&s->compact_waits)))
         return;
     s->compacting = true;
+    s->compact_puts = puts_so_far(s);
     s->machine->wake(s->machine, WAKE_COMPACT, HURRIED_MS);
 }
 
 void server_compacted(struct server *s)
 {
-    s->compact_hurries = s->compacting;
+    hurry(s);
     server_compact_maybe(s);
 }

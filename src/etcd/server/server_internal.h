@@ -168,7 +168,8 @@ struct server {
     struct list compact_waits;
     bool compacting; /* WAKE_COMPACT is on: there is something to remove */
     bool compact_hurries;
-    bool hashing; /* what a compaction has found */
+    uint64_t compact_puts; /* of the store's statistics, at the last step */
+    bool hashing;          /* what a compaction has found */
     bool quota_alarm_proposed;
     bool disk_full_logged;
     bool checking;

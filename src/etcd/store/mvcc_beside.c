@@ -38,7 +38,7 @@ static int copy_on_view(struct mvcc *m, bool is_snapshot, struct mvcc **ret)
     f->view = view;
     f->is_snapshot = is_snapshot;
     f->counts_before = m->counts.uses;
-    f->stats = (struct mvcc_stats){0};
+    f->stats_before = m->stats;
     f->damage = (struct err){0};
     blocks_init(&f->blocks);
     buf_init(&f->scratch, 1); /* it writes nothing */
@@ -63,8 +63,8 @@ void mvcc_unfreeze(struct mvcc *m, struct mvcc *frozen)
 {
     db_view_end(m->db, frozen->view);
     counts_take(&m->counts, &frozen->counts, frozen->counts_before, m->s.rev);
-    m->stats.ranges += frozen->stats.ranges;
-    m->stats.walked += frozen->stats.walked;
+    m->stats.ranges += frozen->stats.ranges - frozen->stats_before.ranges;
+    m->stats.walked += frozen->stats.walked - frozen->stats_before.walked;
     if (frozen->damage.msg[0])
         m->damage = frozen->damage;
     mvcc_free(frozen);

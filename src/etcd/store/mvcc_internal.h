@@ -24,8 +24,9 @@ struct mvcc {
     struct db *db;
     MDB_txn *view; /* of one that mvcc_freeze or mvcc_snapshot gave; else NULL */
     bool is_snapshot;
-    uint64_t counts_before; /* of those two: counts.uses when they were made */
-    bool bounded;           /* by mvcc_allow, to which the next two belong */
+    uint64_t counts_before;         /* of those two: counts.uses when they were made */
+    struct mvcc_stats stats_before; /* likewise */
+    bool bounded;                   /* by mvcc_allow, to which the next two belong */
     uint64_t allowance, ranges_before;
     struct mvcc_state s;
     bool dirty; /* s differs from the record */

@@ -53,6 +53,9 @@ static void a_long_delete_is_seen_when_it_is_whole(void **state)
     fill(&s);
     int64_t rev = mvcc_revision(s.m);
     assert_int_equal(mvcc_freeze(s.m, &frozen), 0);
+    struct mvcc_stats stats;
+    mvcc_stats(frozen, &stats);
+    assert_int_equal(stats.puts, FOLDER); /* counters in /metrics never fall */
     assert_int_equal(pthread_create(&thread, NULL, delete_folder, &s), 0);
     while (pthread_tryjoin_np(thread, NULL) != 0) {
         assert_int_equal(count(frozen, &a), FOLDER);
