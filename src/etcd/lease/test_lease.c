@@ -305,6 +305,27 @@ static void random_life_agrees_with_the_model(void **state)
     lease_set_free(s);
 }
 
+static void each_of_many_idle_leases_is_written_once_for_each_halving(void **state)
+{
+    enum { LEASES = 5000, TTL = 1024 };
+    struct lease_set *s = lease_set_new(MIN_TTL, seed);
+    struct lease_remaining due[1000];
+    int written[LEASES + 1] = {0};
+
+    for (int id = 1; id <= LEASES; id++)
+        assert_int_equal(lease_add(s, id, TTL, 0, 0), 0);
+    for (uint64_t now = 0; now < TTL - 100; now++) { /* past 512, 256 and 128 s left */
+        size_t n = lease_checkpoint_due(s, now * S, due, ARRAY_LEN(due));
+        for (size_t i = 0; i < n; i++) {
+            lease_checkpointed(s, due[i].id, due[i].remaining_s);
+            written[due[i].id]++;
+        }
+    }
+    for (int id = 1; id <= LEASES; id++)
+        assert_int_equal(written[id], 3);
+    lease_set_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +338,7 @@ int main(void)
         cmocka_unit_test(checkpoint_is_due_when_half_the_time_is_gone),
         cmocka_unit_test(a_checkpoint_on_its_way_is_taken_back_as_well),
         cmocka_unit_test(who_leads_next_ends_no_lease_early),
+        cmocka_unit_test(each_of_many_idle_leases_is_written_once_for_each_halving),
         cmocka_unit_test(random_life_agrees_with_the_model),
     };
 

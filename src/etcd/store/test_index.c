@@ -158,11 +158,27 @@ static void an_old_store_hands_its_long_keys_over(void **state)
     store_free(&s);
 }
 
+static void long_keys_that_begin_alike_write_the_same_each(void **state)
+{
+    struct store s;
+    char key[1001];
+
+    store_new(&s);
+    for (int i = 0; i < KEYS; i++) {
+        uint64_t before = db_change_bytes(s.db);
+        snprintf(key, sizeof key, "%01000d", i);
+        store_put(&s, slice_str(key), SLICE_LIT("v"), 0);
+        assert_true(db_change_bytes(s.db) - before < 3 * sizeof key);
+    }
+    store_free(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_of_long_keys_go_on_where_they_ended),
         cmocka_unit_test(nothing_stays_of_long_keys_that_are_gone),
+        cmocka_unit_test(long_keys_that_begin_alike_write_the_same_each),
         cmocka_unit_test(an_old_store_hands_its_long_keys_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -225,6 +225,18 @@ static void a_range_needs_a_commit_only_when_it_has_changed(void **state)
     assert_int_equal(mvcc_snapshot_range(s->m, S("f/"), S("f0"), &snapshot), -ESTALE);
 }
 
+static void a_delete_takes_memory_in_proportion_and_keeps_the_blocks_right(void **state)
+{
+    struct store *s = *state;
+
+    fill(s);
+    arena_reset(&s->arena);
+    assert_int_equal(store_delete(s, S("f/0100"), S("f/4100")), 4000);
+    assert_uint_in_range(s->arena.used, 1, 4000 * 256);
+    store_checkpoint(s);
+    assert_int_equal(store_check(s), 0);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -232,6 +244,7 @@ int main(void)
         T(a_page_reads_little_more_than_itself),
         T(a_folder_asked_for_again_is_not_counted_again),
         T(deleted_keys_are_passed_over),
+        T(a_delete_takes_memory_in_proportion_and_keeps_the_blocks_right),
         T(a_range_needs_a_commit_only_when_it_has_changed),
         T(no_read_goes_past_its_allowance),
         T(a_snapshot_stays_as_it_was_and_hands_its_counts_back),
