@@ -12,26 +12,30 @@
 struct scales {
     struct mvcc *mvcc;
     struct arena arena;
-    uint64_t puts; /* so far: each later range may find them all */
+    struct mvcc_range_result found; /* by the last range */
+    uint64_t puts;                  /* so far: each later range may find them all */
 };
 
 /* Here and below: false when the allowance is used up. Other failures are for the apply to tell. */
-static bool range_fits(struct scales *w, struct mvcc_range q, bool deletes)
+static bool range_fits(struct scales *w, struct mvcc_range q)
 {
-    struct mvcc_range_result found;
-
     if (q.end.n == 0)
-        return mvcc_spend(w->mvcc, deletes ? WRITE_STEPS : GET_STEPS);
+        return mvcc_spend(w->mvcc, GET_STEPS);
     arena_reset(&w->arena);
-    return mvcc_range(w->mvcc, &q, &w->arena, &found) != -EWOULDBLOCK &&
-           mvcc_spend(w->mvcc, w->puts + (deletes ? found.n * WRITE_STEPS : 0));
+    return mvcc_range(w->mvcc, &q, &w->arena, &w->found) != -EWOULDBLOCK &&
+           mvcc_spend(w->mvcc, w->puts);
 }
 
+/* The count is quick to tell of many keys; the walk tells of large values and of deleted keys. */
 static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest *r)
 {
-    struct mvcc_range q = {pb_slice(r->key), pb_slice(r->range_end), .keys_only = !r->prev_kv};
+    struct slice key = pb_slice(r->key), end = pb_slice(r->range_end);
 
-    return range_fits(w, q, true);
+    if (end.n == 0)
+        return mvcc_spend(w->mvcc, WRITE_STEPS);
+    return range_fits(w, (struct mvcc_range){key, end, .count_only = true}) &&
+           mvcc_spend(w->mvcc, (uint64_t)w->found.count * WRITE_STEPS) &&
+           range_fits(w, (struct mvcc_range){key, end, .keys_only = !r->prev_kv});
 }
 
 static bool txn_fits(struct scales *w, const Etcdserverpb__TxnRequest *r);
@@ -40,7 +44,7 @@ static bool op_fits(struct scales *w, const Etcdserverpb__RequestOp *op)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return range_fits(w, respond_query(op->request_range), false);
+        return range_fits(w, respond_query(op->request_range));
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         return delete_fits(w, op->request_delete_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
@@ -58,7 +62,7 @@ static bool txn_fits(struct scales *w, const Etcdserverpb__TxnRequest *r)
     for (size_t i = 0; fits && i < r->n_compare; i++) {
         struct mvcc_range q = {.key = pb_slice(r->compare[i]->key),
                                .end = pb_slice(r->compare[i]->range_end)};
-        fits = range_fits(w, q, false);
+        fits = range_fits(w, q);
     }
     for (size_t i = 0; fits && i < r->n_success; i++)
         fits = op_fits(w, r->success[i]);

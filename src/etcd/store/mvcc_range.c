@@ -249,9 +249,10 @@ static void plan(struct collect *c)
         c->fetch_max = limit;
     else if (q->sort_order == MVCC_SORT_NONE && !has_filters(q) && limit)
         c->fetch_max = limit == INT64_MAX ? limit : limit + 1;
-    /* A sorted range with a limit drops most of what it walks over: values come at the end. */
+    /* Filters, and a limit after a sort, drop most of what is walked over: values come at the end.
+     */
     c->want_value = q->sort_target == MVCC_SORT_VALUE ||
-                    (!q->keys_only && !(c->sorted && limit && !c->fetch_max));
+                    (!q->keys_only && !has_filters(q) && !(c->sorted && limit && !c->fetch_max));
 }
 
 static int finish(struct collect *c, struct mvcc_range_result *ret)
