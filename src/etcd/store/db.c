@@ -177,6 +177,7 @@ int db_env_open(struct db *db, struct err *e)
                        "'%s': %s lays its file out differently from LMDB 0.9; use that library",
                        db->path, mdb_version(NULL, NULL, NULL));
     db->reserved_end = 0;
+    db_pages_begin(db);
     return 0;
 }
 

@@ -49,6 +49,7 @@ static int sync_and_mark(struct db *db, struct err *e)
 
     if (!db->sync_needed)
         return 0;
+    db_pages_release(db);
     if (db->sync && fdatasync(db->fd) < 0)
         return err_set(e, -errno, "sync '%s'", db->path);
     int r = db_mark_write(db->mark_fd, &mark, db->sync);

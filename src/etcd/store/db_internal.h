@@ -52,6 +52,9 @@ struct db {
     bool free_pages_known;
     uint64_t reserved_end; /* offset up to which the file system holds room for us */
 
+    uintptr_t map;         /* where the file is mapped; 0: unknown */
+    uint64_t released_end; /* of the file, when its new pages were last let go of */
+
     struct db_mark mark;
     enum db_sync_state sync_state; /* loop's thread */
     bool sync_needed;              /* between begin and end both threads only read it */
@@ -78,6 +81,9 @@ int db_env_open(struct db *db, struct err *e);
 void db_env_close(struct db *db);
 /* Reads the root of the last commit back into db->last, and the file's length. */
 int db_note_commit(struct db *db);
+/* Once the file is open, and after each commit: what it has grown by does not stay mapped. */
+void db_pages_begin(struct db *db);
+void db_pages_release(struct db *db);
 /* Whether the file system has that many bytes left: 0 or -ENOSPC. */
 int db_has_free(const struct db *db, uint64_t bytes);
 int db_sync_dir(const char *path, struct err *e); /* of the file's directory */

@@ -1,7 +1,39 @@
 #include <sys/mman.h>
 
 #include "base/lmdb_pages.h"
+#include "base/map_fault.h"
 #include "etcd/store/db_internal.h"
+
+#define RELEASE_BYTES (2u << 20) /* the most that the kernel maps for one touch */
+
+static uint64_t whole_steps(const struct db *db)
+{
+    return db->last.last_page * db->last.page_bytes / RELEASE_BYTES * RELEASE_BYTES;
+}
+
+void db_pages_begin(struct db *db)
+{
+    uintptr_t end;
+
+    if (!map_find(db->fd, &db->map, &end) || end - db->map < db->map_bytes)
+        db->map = 0;
+    db->released_end = whole_steps(db);
+}
+
+/* A commit reads a few pages that the one before wrote, and the kernel maps their neighbours too: a
+ * member's resident memory would grow with all history, which nobody may ever read. The pages stay
+ * in the page cache, and each is let go of only twice (the next commit may touch it again), so
+ * readers lose next to nothing. */
+void db_pages_release(struct db *db)
+{
+    uint64_t end = whole_steps(db);
+
+    if (!db->map || end <= db->released_end)
+        return;
+    uint64_t from = db->released_end - MIN(db->released_end, (uint64_t)RELEASE_BYTES);
+    madvise((void *)(db->map + from), end - from, MADV_DONTNEED);
+    db->released_end = end;
+}
 
 int db_check_pages(struct db *db, struct err *e)
 {

@@ -54,10 +54,49 @@ static void bounds_that_a_write_would_follow_are_looked_at(void **state)
     store_free(&s);
 }
 
+/* Of the mapping of this file; -1: nobody says. */
+static long resident_kb(const char *path)
+{
+    FILE *f = fopen("/proc/self/smaps", "re");
+    char line[1024];
+    bool ours = false;
+    long kb = -1;
+
+    while (f && kb < 0 && fgets(line, sizeof line, f)) {
+        const char *name = strstr(line, path);
+        ours |= name && name[strlen(path)] == '\n';
+        if (ours && strncmp(line, "Rss:", 4) == 0)
+            kb = strtol(line + 4, NULL, 10);
+    }
+    if (f)
+        fclose(f);
+    return kb;
+}
+
+static void history_that_nobody_reads_does_not_stay_resident(void **state)
+{
+    static uint8_t value[1000];
+    struct store s;
+
+    store_new(&s);
+    for (int commit = 0; commit < 400; commit++) {
+        for (int i = 0; i < 64; i++)
+            store_put(&s, SLICE_LIT("k"), slice_of(value, sizeof value), 0);
+        arena_reset(&s.arena);
+        store_checkpoint(&s);
+    }
+    long kb = resident_kb(s.path);
+    store_free(&s);
+    if (kb <= 0)
+        skip(); /* an emulator */
+    assert_uint_in_range(kb, 1, 10000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bounds_that_a_write_would_follow_are_looked_at),
+        cmocka_unit_test(history_that_nobody_reads_does_not_stay_resident),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
