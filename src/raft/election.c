@@ -5,6 +5,9 @@
  */
 #include "raft/raft_internal.h"
 
+#define DOUBT_BEATS                                                                                \
+    3 /* a leader that cannot be reached may miss so many: one or two are just late */
+
 static void enter(struct raft *r, enum raft_state state, uint64_t leader)
 {
     r->state = state;
@@ -120,6 +123,17 @@ int vote_answer(struct raft *r, const struct raft_message *m)
 bool election_leased(const struct raft *r)
 {
     return r->leader && r->elapsed < r->conf.election_ticks;
+}
+
+/* A timeout is long since silence may be a slow line. A connection that broke says more: the wait
+ * is cut to a few heartbeats and its random part, and any word of the leader makes it whole again.
+ * Only with pre-votes (9.6), where a member that errs deposes nobody. */
+void election_hasten(struct raft *r)
+{
+    unsigned doubt = DOUBT_BEATS * r->conf.heartbeat_ticks;
+
+    if (r->conf.pre_vote && r->elapsed + doubt < r->conf.election_ticks)
+        r->elapsed = r->conf.election_ticks - doubt;
 }
 
 /* One vote a term, first come, first served (3.4), and only for a log that holds all we may have

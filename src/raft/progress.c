@@ -54,7 +54,7 @@ static void enter(struct progress *p, enum progress_state state)
 void progress_reset(struct progress *p, uint64_t next)
 {
     enter(p, PROGRESS_PROBE);
-    p->match = p->sent_commit = p->read_round = 0;
+    p->match = p->sent_commit = p->awaited = p->read_round = 0;
     p->next = next;
     p->recent = false;
     p->due = true;

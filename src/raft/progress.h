@@ -40,6 +40,7 @@ struct progress {
     uint64_t match;       /* durable there and equal to ours up to here */
     uint64_t next;        /* first entry to send */
     uint64_t sent_commit; /* commit index it will have once all that was sent arrives */
+    uint64_t awaited;     /* its clients wait until this is applied there */
     uint64_t snapshot;    /* index of the one on its way */
     uint64_t read_round;  /* newest round of reads it has confirmed us in (read_index.c) */
     enum quorum_vote vote;

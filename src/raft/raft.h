@@ -106,6 +106,12 @@ int raft_read(struct raft *r, uint64_t id);
  * Proposals are refused meanwhile. 0, ERR_NO_LEADER, ERR_BAD_TRANSFEREE. */
 int raft_transfer(struct raft *r, uint64_t to);
 
+/* While this is on, a leader sends only what somebody waits for: entries to the fastest majority,
+ * and no message for a commit index alone, but to members whose clients have asked something. The
+ * rest goes with the first raft_ready after it is turned off, which a shell does every few
+ * milliseconds: a member of that majority may have become slow. */
+void raft_set_thrifty(struct raft *r, bool on);
+
 /* Older entries that a member needs and that only the disk still has. */
 struct raft_fetch {
     uint64_t to;
@@ -162,7 +168,8 @@ int raft_apply_change(struct raft *r, const struct raft_change *c);
  * message to send at once with them; false when it is not wanted any more. */
 bool raft_fetched(struct raft *r, uint64_t to, const struct raft_entry *entries, size_t n,
                   struct raft_message *ret);
-/* A message to this member was lost for certain. */
+/* A message to this member was lost for certain. If it is our leader, and says nothing more, the
+ * next one is sought sooner. */
 void raft_unreachable(struct raft *r, uint64_t id);
 /* The sending of a snapshot has ended, well or not. */
 void raft_snapshot_sent(struct raft *r, uint64_t id, bool ok);

@@ -72,6 +72,7 @@ struct raft {
 
     /* replicate.c */
     uint64_t term_first; /* index of the empty entry our term as leader began with */
+    bool thrifty;
     struct raft_snapshot sent_snapshot;
     struct raft_fetch fetches[RAFT_MEMBERS_MAX];
     size_t nfetches;
@@ -127,6 +128,7 @@ static inline bool entries_idle(const struct raft *r)
 /* election.c */
 void become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void election_start(struct raft *r, bool pre_vote, bool forced);
+void election_hasten(struct raft *r);
 void election_count(struct raft *r, uint64_t id, bool yes);
 int vote_request(struct raft *r, const struct raft_message *m);
 int vote_answer(struct raft *r, const struct raft_message *m);
@@ -147,7 +149,9 @@ int follow_snapshot(struct raft *r, const struct raft_message *m);
 
 /* replicate.c */
 void replicate_begin(struct raft *r); /* a term as leader */
-void replicate_send(struct raft *r);  /* whatever others lack, as far as they can take it */
+/* Clients of this member wait until it has applied index. */
+void replicate_awaited(struct raft *r, uint64_t id, uint64_t index);
+void replicate_send(struct raft *r); /* whatever others lack, as far as they can take it */
 void replicate_commit(struct raft *r);
 void replicate_heartbeat(struct raft *r);
 int replicate_answer(struct raft *r, const struct raft_message *m);

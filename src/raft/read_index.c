@@ -63,6 +63,7 @@ static int ask(struct raft *r, uint64_t from, const void *context, size_t n)
                           .index = MAX(r->hs.commit, r->term_first),
                           .context_n = n};
     memcpy(read->context, context, n);
+    replicate_awaited(r, from, read->index);
     reads_check(r); /* a sole voter is its own majority */
     return 0;
 }

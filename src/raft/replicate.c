@@ -86,6 +86,36 @@ static void fetch(struct raft *r, size_t i)
     };
 }
 
+/* Whether we and those who are ahead of member i are a majority without it. */
+static bool is_spare(const struct raft *r, size_t i)
+{
+    enum quorum_vote ahead[RAFT_MEMBERS_MAX];
+
+    for (size_t k = 0; k < r->config.n; k++) {
+        const struct progress *p = &r->peers[k];
+        bool before = p->state == PROGRESS_REPLICATE && p->match + (k < i) > r->peers[i].match;
+        ahead[k] = before || r->config.members[k].id == r->conf.id ? VOTE_YES : VOTE_NO;
+    }
+    return quorum_result(&r->config, ahead) == QUORUM_WON;
+}
+
+/* Dissertation 10.2.2: what is sent later is sent and synced together. A change of members never
+ * waits: who is removed by it is not spoken to afterwards. */
+static bool may_wait(const struct raft *r, size_t i)
+{
+    const struct progress *p = &r->peers[i];
+
+    if (!r->thrifty || r->transferee || p->due || p->state != PROGRESS_REPLICATE ||
+        p->sent_commit < MAX(p->awaited, r->change_index) || p->next < r->log.first)
+        return false;
+    return p->next > raft_last(r) || is_spare(r, i);
+}
+
+void raft_set_thrifty(struct raft *r, bool on)
+{
+    r->thrifty = on;
+}
+
 /* One message, if there is something to say and it may be said. Whether more may follow. */
 static bool send_one(struct raft *r, size_t i)
 {
@@ -94,7 +124,7 @@ static bool send_one(struct raft *r, size_t i)
     uint64_t bytes = 0;
     size_t n = 0;
 
-    if (progress_paused(p))
+    if (progress_paused(p) || may_wait(r, i))
         return false;
     if (p->next - 1 < log_terms_first(&r->log.terms) ||
         (p->next > 1 && !log_terms_at(&r->log.terms, p->next - 1))) {
@@ -169,6 +199,14 @@ static struct progress *progress_of(struct raft *r, uint64_t id)
     return r->state == RAFT_LEADER && i >= 0 && id != r->conf.id ? &r->peers[i] : NULL;
 }
 
+void replicate_awaited(struct raft *r, uint64_t id, uint64_t index)
+{
+    struct progress *p = progress_of(r, id);
+
+    if (p)
+        p->awaited = MAX(p->awaited, index);
+}
+
 int replicate_answer(struct raft *r, const struct raft_message *m)
 {
     struct progress *p = progress_of(r, m->from);
@@ -220,6 +258,8 @@ void raft_unreachable(struct raft *r, uint64_t id)
 
     if (p && p->state == PROGRESS_REPLICATE)
         progress_probe(p);
+    if (r->state == RAFT_FOLLOWER && id == r->leader)
+        election_hasten(r);
 }
 
 void raft_snapshot_sent(struct raft *r, uint64_t id, bool ok)

@@ -31,6 +31,7 @@ static int propose(struct raft *r, const struct raft_message *m)
 
     for (size_t i = 0; rc == 0 && i < m->nentries; i++)
         rc = raft_propose(r, m->entries[i].type, m->entries[i].data, &index, &term);
+    replicate_awaited(r, m->from, raft_last(r));
     return rc;
 }
 

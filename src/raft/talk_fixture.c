@@ -181,6 +181,8 @@ static int happen(struct talk *t, const char *line)
         raft_installed(t->r, t->last = t->snapshot);
     else if (IS("unreachable"))
         raft_unreachable(t->r, talk_number(&arg));
+    else if (IS("thrifty"))
+        raft_set_thrifty(t->r, talk_number(&arg));
     else if (IS("sent"))
         id = talk_number(&arg), raft_snapshot_sent(t->r, id, strcmp(arg, " well") == 0);
     else if (IS("fetched"))

@@ -16,6 +16,19 @@ static void a_silent_leader_is_replaced(void **state)
          {"VoteResp<3 t3", ""});
 }
 
+static void a_leader_whose_connection_broke_is_replaced_sooner(void **state)
+{
+    const struct talk_begin b = {.members = "1v 2v 3v", .term = 1};
+    const struct talk_line beat = {"Beat<2 t1", "BeatResp>2 t1"};
+
+    TALK(&b, beat, {"unreachable 2", ""}, {"tick 2", ""}, {"unreachable 2", ""},
+         {"tick 1", "PreVote>2 t2, PreVote>3 t2"});
+    TALK(&b, beat, {"unreachable 2", ""}, {"tick 2", ""}, beat, {"tick 9", ""}); /* it lives */
+    TALK(&b, beat, {"unreachable 3", ""}, {"tick 9", ""});
+    TALK((&(struct talk_begin){.members = "1v 2v 3v", .term = 1, .no_pre_vote = true}), beat,
+         {"unreachable 2", ""}, {"tick 9", ""});
+}
+
 static void an_election_can_be_lost_or_stay_open(void **state)
 {
     const struct talk_begin three = {.members = "1v 2v 3v", .no_pre_vote = true};
@@ -155,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_leader_is_replaced),
+        cmocka_unit_test(a_leader_whose_connection_broke_is_replaced_sooner),
         cmocka_unit_test(an_election_can_be_lost_or_stay_open),
         cmocka_unit_test(a_pre_vote_disturbs_nobody),
         cmocka_unit_test(one_vote_a_term_and_only_for_a_log_as_good_as_ours),

@@ -51,6 +51,26 @@ static void logs_that_differ_are_brought_together(void **state)
          {"AppResp<2 t6 3/0 no 0/0", "App>2 t6 +1,3,3,3,5,5,5,5,5,6"});
 }
 
+#define THRIFTY                                                                                    \
+    {"AppResp<2 t1 1/0", "App>2 t1 1/1 c1, apply 1..1"}, {"AppResp<3 t1 1/0", "App>3 t1 1/1 c1"},  \
+        {"applied", ""}, {"thrifty 1", ""}, {"propose x", "App>2 t1 1/1 +1 c1, write t1 v1 2:1"},  \
+        {"written", ""}
+
+static void a_thrifty_leader_sends_what_somebody_waits_for(void **state)
+{
+    TALK(&leader, THRIFTY, {"AppResp<2 t1 2/0", "apply 2..2"},
+         {"thrifty 0", "App>2 t1 2/1 c2, App>3 t1 1/1 +1 c2"});
+    /* 2 has become slow: 3 takes its place. */
+    TALK(&leader, THRIFTY, {"thrifty 0", "App>3 t1 1/1 +1 c1"}, {"thrifty 1", ""},
+         {"AppResp<3 t1 2/0", "apply 2..2"}, {"propose y", "App>3 t1 2/1 +1 c2, write t1 v1 3:1"});
+    /* Clients of 3 read, or write. */
+    TALK(&leader, THRIFTY, {"AppResp<2 t1 2/0", "apply 2..2"},
+         {"Read<3 r9", "App>3 t1 1/1 +1 c2, Beat>2 t1 c2 r1, Beat>3 t1 c1 r1"});
+    TALK(&leader, THRIFTY,
+         {"Prop<3 +0", "App>2 t1 2/1 +1 c1, App>3 t1 1/1 +1,1 c1, write t1 v1 3:1"},
+         {"written", ""}, {"AppResp<2 t1 3/0", "App>3 t1 3/1 c3, apply 2..3"});
+}
+
 static void a_probe_that_was_lost_is_repeated_with_the_heartbeat(void **state)
 {
     TALK(&leader, {"propose x", "write t1 v1 2:1"}, {"tick 1", "Beat>2 t1, Beat>3 t1"},
@@ -125,6 +145,7 @@ int main(void)
         cmocka_unit_test(an_entry_is_committed_when_a_majority_holds_it),
         cmocka_unit_test(older_terms_are_committed_only_with_an_entry_of_our_own),
         cmocka_unit_test(logs_that_differ_are_brought_together),
+        cmocka_unit_test(a_thrifty_leader_sends_what_somebody_waits_for),
         cmocka_unit_test(a_probe_that_was_lost_is_repeated_with_the_heartbeat),
         cmocka_unit_test(what_is_on_its_way_is_bounded),
         cmocka_unit_test(old_entries_come_from_the_disk),

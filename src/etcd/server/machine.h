@@ -22,6 +22,7 @@ enum wake {
     WAKE_TICK,    /* again and again: its upkeep */
     WAKE_RAFT,    /* again and again: time for elections and heartbeats */
     WAKE_COMPACT, /* again and again: steps of a compaction */
+    WAKE_BURST,   /* again and again: writes follow each other closely */
     WAKE_SOON,    /* once, when all that has arrived is read */
     WAKE_FEED,    /* in each round of the loop, which does not wait meanwhile */
     WAKES
@@ -65,7 +66,7 @@ struct machine {
     const struct wal_conf *wal; /* the log's disk */
     uint64_t large_keys;        /* a write of more had better go to another thread */
     const struct network *network;
-    /* every_ms: for the first three kinds, and from now on; 0 ends each kind. */
+    /* every_ms: for the kinds that come again and again, and from now on; 0 ends each kind. */
     void (*wake)(struct machine *m, enum wake what, uint64_t every_ms);
     void (*work)(struct machine *m, struct work *w, enum work_kind kind);
     /* Until something that is at work posts it. */

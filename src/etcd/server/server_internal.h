@@ -126,6 +126,8 @@ struct server {
     bool waits_for_spare;          /* the next batch needs a new segment */
     bool spare_failed;             /* the last try to make one: no space */
     uint64_t last_sync_ns;         /* how long the last batch took to write */
+    bool bursting;                 /* WAKE_BURST is on */
+    unsigned burst_sends;          /* of new entries to the others, since its last call */
     uint64_t log_last, log_commit; /* as the log has them once all that was gathered is written */
 
     struct db *db;
@@ -237,6 +239,7 @@ void server_expire_reads(struct server *s, uint64_t now_ns);
 /* server_write.c */
 void server_write_init(struct server *s);
 void server_write_free(struct server *s);
+void server_burst_step(struct server *s);
 void server_log_done(void *server, struct log_job *job);
 int server_catch_up(struct server *s,
                     struct err *e); /* at start: until what is known as committed is applied */

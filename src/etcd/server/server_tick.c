@@ -292,6 +292,8 @@ void server_woken(void *server, enum wake what)
         on_raft_tick(s);
     else if (what == WAKE_COMPACT)
         server_compact_step(s);
+    else if (what == WAKE_BURST)
+        server_burst_step(s);
     else if (what == WAKE_FEED)
         feed(s, server_now_ns(s));
     else

@@ -5,6 +5,8 @@
 #include "base/log.h"
 
 #define FRAME_BUF_KEEP (256u * 1024) /* memory an idle batch keeps */
+#define BURST_MS       2 /* how much later a member may hear what nobody there has asked for */
+#define BURST_SENDS    2 /* within that time are a burst */
 
 void server_write_init(struct server *s)
 {
@@ -98,6 +100,32 @@ static void gather_snapshot_mark(struct server *s)
     s->marked_index = s->cut.index;
 }
 
+/* A write now and then goes to all members at once, and so does its commit. In a burst, what nobody
+ * waits for is gathered. */
+static void note_sent(struct server *s)
+{
+    if (!server_leads(s) || s->cluster.n == 1 || !s->started)
+        return;
+    if (!s->bursting)
+        s->machine->wake(s->machine, WAKE_BURST, BURST_MS);
+    s->bursting = true;
+    if (++s->burst_sends == BURST_SENDS)
+        raft_set_thrifty(s->raft, true);
+}
+
+void server_burst_step(struct server *s)
+{
+    bool goes_on = s->burst_sends >= BURST_SENDS;
+
+    s->burst_sends = 0;
+    s->bursting = goes_on;
+    if (!goes_on)
+        s->machine->wake(s->machine, WAKE_BURST, 0);
+    raft_set_thrifty(s->raft, false);
+    server_turn(s);
+    raft_set_thrifty(s->raft, goes_on);
+}
+
 /* Takes what raft has to say: messages to the others, entries and hard state into frames, committed
  * entries to the store. A commit index that moved alone waits for the next entries: it can be told
  * from them. */
@@ -120,8 +148,10 @@ static void drain_ready(struct server *s)
             gather_hard_state(s);
         for (size_t i = 0; i < rd.nentries; i++)
             gather_entry(s, &rd.entries[i]);
-        if (rd.nentries)
+        if (rd.nentries) {
             gather_snapshot_mark(s);
+            note_sent(s);
+        }
         if (rd.ncommitted)
             server_apply(s, rd.committed, rd.ncommitted);
         server_answer_reads(s, rd.reads, rd.nreads);

@@ -170,6 +170,7 @@ static void unit(struct sim *s)
         struct node *n = &s->nodes[i];
         if (!sim_runs(s, n) || (s->now + i) % n->tick_every)
             continue;
+        raft_set_thrifty(n->raft, rng_below(&s->rng, 4) == 0);
         raft_tick(n->raft, rng_u64(&s->rng));
         node_turn(s, n);
     }
