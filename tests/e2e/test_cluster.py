@@ -236,9 +236,8 @@ def test_who_joins_a_busy_cluster_catches_up():
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            began = time.monotonic()
-            c.join()
-            assert time.monotonic() - began < 8
+            assert c.join().api.Range(key=b"busy").count == 1  # linearizable: it has caught up
+            assert writer.is_alive()
         finally:
             done.set()
             writer.join()
