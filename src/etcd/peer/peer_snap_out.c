@@ -23,6 +23,7 @@ struct snap_out {
     int status;
     char answer[PEER_ANSWER_MAX];
     size_t answer_n;
+    uv_work_t closing;
 };
 
 int peers_snapshot_sum(int fd, uint64_t *ret)
@@ -38,12 +39,33 @@ int peers_snapshot_sum(int fd, uint64_t *ret)
     return n < 0 ? -errno : 0;
 }
 
+/* On another thread: giving back a file takes as long as it is large. It is emptied, because a
+ * connection that is kept may still have it open. */
+static void close_file(uv_work_t *work)
+{
+    struct snap_out *s = container_of(work, struct snap_out, closing);
+    int r = ftruncate(s->fd, 0);
+
+    (void)r; /* then the last close does it */
+    close(s->fd);
+}
+
+static void on_closed(uv_work_t *work, int status)
+{
+    struct snap_out *s = container_of(work, struct snap_out, closing);
+    struct peers *p = s->peers;
+
+    free(s);
+    peers_check_stopped(p);
+}
+
 static void snap_free(struct snap_out *s)
 {
     list_del(&s->node);
     buf_deinit(&s->message);
-    close(s->fd);
-    free(s);
+    s->peers->nhandles++;
+    if (uv_queue_work(s->peers->conf.loop, &s->closing, close_file, on_closed) < 0)
+        abort(); /* only for a missing function */
 }
 
 static void on_head(struct http_call *c, const struct http1_answer *a)

@@ -61,9 +61,9 @@ void peers_drop(struct peers *p, uint64_t id);
  * snapshots; messages to 0 and to strangers are dropped. */
 void peers_send(struct peers *p, const struct raft_message *m, size_t n);
 /* A snapshot's message with v2 inside, and behind it the file, of so many bytes. The descriptor is
- * peers' from now on. sum: of peers_snapshot_sum for a member of ours, which checks it, and with
- * which a broken connection goes on where it ended; 0 for one of upstream's. snapshot_sent tells
- * the end, once. */
+ * peers' from now on, and the file is emptied at the end. sum: of peers_snapshot_sum for a member
+ * of ours, which checks it, and with which a broken connection goes on where it ended; 0 for one of
+ * upstream's. snapshot_sent tells the end, once. */
 void peers_send_snapshot(struct peers *p, const struct raft_message *m, struct slice v2, int fd,
                          uint64_t bytes, uint64_t sum);
 /* Reads a whole file for its sum, which is never 0; for any thread but the loop's. 0 or a negated
