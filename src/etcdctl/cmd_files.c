@@ -4,8 +4,11 @@
  * work.
  */
 #include <limits.h>
+#include <spawn.h>
 
 #include "base/beside.h"
+#include "base/file.h"
+#include "etcdctl/child.h"
 #include "etcdctl/ctl.h"
 
 struct restore_flags {
@@ -35,6 +38,36 @@ static const struct opt restore_rows[] = {
     OPT_STR("initial-memory-map-size", R, initial_memory_map_size, .hidden = true),
     OPT_END};
 #undef R
+
+static int cannot_run(const char *path, int error)
+{
+    return ctl_error(CTL_BAD_FEATURE, "this works on a file, which etcdutl does: run %s: %s",
+                     path ? path : "etcdutl", strerror(error));
+}
+
+int ctl_last_revision(char *file, struct buf *out)
+{
+    cleanup_free char *path = beside_program("etcdutl");
+    char *line[] = {path, (char[]){"snapshot"}, (char[]){"last-revision"}, (char[]){"--"}, file,
+                    NULL};
+    posix_spawn_file_actions_t actions;
+    int ends[2];
+    pid_t pid;
+
+    if (!path || pipe2(ends, O_CLOEXEC) < 0)
+        return cannot_run(path, errno);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    int error = posix_spawn(&pid, path, &actions, NULL, line, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    close(ends[1]);
+    int r = file_read_fd(ends[0], out);
+    close(ends[0]);
+    if (error)
+        return cannot_run(path, error);
+    int code = child_wait(pid);
+    return r < 0 ? cannot_run(path, -r) : code;
+}
 
 static char *flag_text(const struct opt *row, const struct ctl_flags *flags)
 {
@@ -66,8 +99,7 @@ int ctl_run_etcdutl(const struct ctl *ctl, const char *const *words, const struc
         line[n++] = xstrdup(argv[i]);
     if (path)
         execv(path, line);
-    int code = ctl_error(CTL_BAD_FEATURE, "this works on a file, which etcdutl does: run %s: %s",
-                         path ? path : "etcdutl", strerror(errno));
+    int code = cannot_run(path, errno);
     while (n > 0)
         free(line[--n]);
     return code;
@@ -90,7 +122,8 @@ static int run_restore(struct ctl *ctl, const struct ctl_flags *flags, int argc,
 const struct command commands_files[] = {
     {"snapshot status", "<filename>", "Hash, revision, keys and bytes of a snapshot (by etcdutl)",
      NULL, NULL, 0, run_status, true},
-    {"snapshot restore", "<filename>", "Makes a data directory from a snapshot (by etcdutl)",
+    {"snapshot restore", "<filename> [increment...]",
+     "Makes a data directory from a snapshot (by etcdutl)",
      "$ etcdctl snapshot restore backup.db --data-dir restored.etcd\n", restore_rows,
      sizeof(struct restore_flags), run_restore, true},
     {.name = NULL}};

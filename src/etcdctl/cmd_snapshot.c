@@ -1,6 +1,7 @@
 /*
  * snapshot save: into FILE.part, which becomes FILE once everything is on the disk and its checksum
- * was found right. What stands under either name is replaced only when it is a snapshot itself.
+ * was found right. What stands under either name is replaced only when it is a snapshot itself,
+ * and FILE never by an increment.
  */
 #include <fcntl.h>
 #include <openssl/evp.h>
@@ -8,12 +9,25 @@
 
 #include "base/file.h"
 #include "etcdctl/ctl.h"
+#include "increment.pb-c.h"
 #include "wire/etcd_file.h"
 
 #define SUM_BYTES 32u /* SHA-256 of all before it, the end of every snapshot */
 
+#define REVISION_CHARS_MAX 64u
+
+struct save_flags {
+    struct ctl_flags g;
+    char *since;
+};
+static const struct opt save_rows[] = {
+    OPT_STR("since", struct save_flags, since, .arg = "FILE|REVISION",
+            .help = "save only what changed since an earlier backup, or since its revision"),
+    OPT_END};
+
 /* What has come: the last SUM_BYTES are held back until more comes, for they may be the sum. */
 struct received {
+    int64_t since; /* of an increment; 0: a whole snapshot */
     int fd;
     uint64_t bytes, remaining;
     EVP_MD_CTX *sum;
@@ -91,19 +105,37 @@ static int receive(struct client_stream *s, struct received *in, struct err *e)
     }
 }
 
+static void explain_no_increment(int status, int64_t since, struct err *e)
+{
+    if (status == GRPC_UNIMPLEMENTED)
+        err_say(e, e->code,
+                "this member makes no increments: it is upstream's etcd or an older stead; leave "
+                "out --since");
+    if (status == GRPC_OUT_OF_RANGE)
+        err_say(e, e->code,
+                "this member has not reached revision %" PRId64
+                ": it is behind, of another cluster, or was restored; take a whole snapshot",
+                since);
+}
+
 static int fetch(struct client *c, struct received *in, struct err *e)
 {
     Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+    Steadpb__IncrementRequest increment = STEADPB__INCREMENT_REQUEST__INIT;
+    const char *path =
+        in->since ? "/steadpb.Backup/Increment" : "/etcdserverpb.Maintenance/Snapshot";
     struct client_stream *s = NULL;
-    int r = client_stream_open(c, "/etcdserverpb.Maintenance/Snapshot",
-                               &etcdserverpb__snapshot_response__descriptor, &s, e);
+    int r = client_stream_open(c, path, &etcdserverpb__snapshot_response__descriptor, &s, e);
 
+    increment.since = in->since;
     if (r == 0)
-        r = client_stream_send(s, &request.base, e);
+        r = client_stream_send(s, in->since ? &increment.base : &request.base, e);
     if (r == 0)
         r = client_stream_half_close(s, e);
     if (r == 0)
         r = receive(s, in, e);
+    if (r < 0 && s && in->since)
+        explain_no_increment(client_stream_status(s), in->since, e);
     client_stream_close(s);
     return r;
 }
@@ -132,8 +164,14 @@ static int may_replace(const char *path, bool part, struct err *e)
 static int save(struct client *c, const char *path, struct received *in, struct err *e)
 {
     cleanup_free char *part = xasprintf("%s.part", path);
-    int r = may_replace(path, false, e);
+    struct stat st;
 
+    if (in->since && stat(path, &st) == 0 && st.st_size > 0)
+        return err_set(e, ERR_USAGE,
+                       "%s is there, and an increment replaces no file: other backups may need it; "
+                       "give another name",
+                       path);
+    int r = may_replace(path, false, e);
     if (r == 0)
         r = may_replace(part, true, e);
     if (r < 0)
@@ -156,8 +194,28 @@ static int save(struct client *c, const char *path, struct received *in, struct 
     return r < 0 ? err_set(e, r, "sync the directory of %s", path) : 0;
 }
 
+/* Digits are a revision, all else is a file. An exit code. */
+static int find_since(char *given, int64_t *ret)
+{
+    cleanup_buf struct buf said = {.max = REVISION_CHARS_MAX};
+    bool is_file = given[strspn(given, "0123456789")] != 0;
+    int code = is_file ? ctl_last_revision(given, &said) : CTL_OK;
+
+    if (code != CTL_OK)
+        return code;
+    const char *digits = is_file ? buf_cstr(&said) : given;
+    errno = 0;
+    *ret = digits ? strtoll(digits, NULL, 10) : 0;
+    if (errno || *ret < 1)
+        return ctl_error(CTL_BAD_ARGS,
+                         "--since expects an earlier backup or a revision from 1 on, not '%s'",
+                         given);
+    return CTL_OK;
+}
+
 static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
 {
+    char *since = ((const struct save_flags *)flags)->since;
     struct received in = {.fd = -1};
     struct err e = {0};
     int code;
@@ -167,6 +225,8 @@ static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
     if (ctl->flags->endpoints && ctl->flags->endpoints[0] && ctl->flags->endpoints[1])
         return ctl_error(CTL_BAD_ARGS,
                          "snapshot must be requested to one selected node, not multiple");
+    if (since && (code = find_since(since, &in.since)) != CTL_OK)
+        return code;
     struct client *c = ctl_client(ctl, &code);
     if (!c)
         return code;
@@ -176,7 +236,10 @@ static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
     EVP_MD_CTX_free(in.sum);
     if (r < 0)
         return ctl_error(CTL_INTERRUPTED, "%s", e.msg);
-    printf("Snapshot saved at %s\n", argv[0]);
+    if (since)
+        printf("Changes since revision %" PRId64 " saved at %s\n", in.since, argv[0]);
+    else
+        printf("Snapshot saved at %s\n", argv[0]);
     if (*in.version)
         printf("Server version %s\n", in.version);
     return CTL_OK;
@@ -184,5 +247,6 @@ static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
 
 const struct command commands_snapshot[] = {
     {"snapshot save", "<filename>", "Stores an etcd node backend snapshot to a given file",
-     "$ etcdctl snapshot save backup.db\n", NULL, 0, run_save},
+     "$ etcdctl snapshot save backup.db\n$ etcdctl snapshot save monday.inc --since backup.db\n",
+     save_rows, sizeof(struct save_flags), run_save},
     {.name = NULL}};

@@ -28,6 +28,10 @@ int util_defrag(const struct util_conf *c, int nargs, char **args, struct err *e
 int util_snapshot_status(const struct util_conf *c, int nargs, char **args, struct err *e);
 /* Of a store's file as well. */
 int util_hashkv(const struct util_conf *c, int nargs, char **args, struct err *e);
+/* args: a snapshot or an increment. */
+int util_snapshot_last_revision(const struct util_conf *c, int nargs, char **args, struct err *e);
+/* args, of both: a whole snapshot, and any increments behind it. */
+int util_snapshot_verify(const struct util_conf *c, int nargs, char **args, struct err *e);
 int util_snapshot_restore(const struct util_conf *c, int nargs, char **args, struct err *e);
 /* args: upstream's data directory, or a snapshot. */
 int util_import(const struct util_conf *c, int nargs, char **args, struct err *e);

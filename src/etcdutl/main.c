@@ -47,6 +47,7 @@ struct command {
     bool needs_data_dir;
     const char *usage;
     const char *help;
+    bool takes_more; /* arguments than nargs */
 };
 static const struct command commands[] = {
     {"check", util_check, 0, true, "check --data-dir DIR",
@@ -57,8 +58,13 @@ static const struct command commands[] = {
      "Hash of a snapshot's or store's keys with their history."},
     {"snapshot status", util_snapshot_status, 1, false, "snapshot status FILE",
      "Hash, revision, keys and bytes of a snapshot."},
-    {"snapshot restore", util_snapshot_restore, 1, false, "snapshot restore FILE --data-dir DIR",
-     "Makes a data directory from a snapshot."},
+    {"snapshot restore", util_snapshot_restore, 1, false,
+     "snapshot restore FILE [INCREMENT...] --data-dir DIR",
+     "Makes a data directory from a snapshot.", true},
+    {"snapshot verify", util_snapshot_verify, 1, false, "snapshot verify FILE [INCREMENT...]",
+     "Checks that the files are whole and belong together.", true},
+    {"snapshot last-revision", util_snapshot_last_revision, 1, false, "snapshot last-revision FILE",
+     "The revision at which a snapshot or increment ends."},
     {"import", util_import, 1, true, "import OLD --data-dir DIR",
      "Makes a data directory from that of upstream's etcd."},
     {"export", util_export, 2, false, "export SNAPSHOT FILE",
@@ -77,7 +83,7 @@ static void print_help(void)
 {
     printf("Usage: etcdutl COMMAND [flags]\n\nCommands on the files of a stopped member:\n");
     for (size_t i = 0; commands[i].name; i++)
-        printf("  %-42s %s\n", commands[i].usage, commands[i].help);
+        printf("  %-52s %s\n", commands[i].usage, commands[i].help);
     printf("\nFlags:\n");
     opt_print_help(options, stdout);
 }
@@ -96,7 +102,7 @@ static int run(struct util_conf *c, struct opt_set *set, int n, char **words, st
                        n ? words[0] : "", near ? " (did you mean '" : "", near ? near : "",
                        near ? "'?)" : "");
     }
-    if (n - taken != cmd->nargs)
+    if (n - taken < cmd->nargs || (n - taken > cmd->nargs && !cmd->takes_more))
         return err_set(e, ERR_USAGE, "usage: etcdutl %s", cmd->usage);
     if (cmd->needs_data_dir && !c->data_dir)
         return err_set(e, ERR_USAGE, "--data-dir is missing; usage: etcdutl %s", cmd->usage);

@@ -10,6 +10,7 @@
 #include "etcd/wal/wal.h"
 #include "etcdutl/commands.h"
 #include "etcdutl/restore_dir.h"
+#include "etcdutl/snapshot_chain.h"
 #include "etcdutl/snapshot_file.h"
 #include "etcdutl/upstream.h"
 
@@ -17,6 +18,8 @@ struct source {
     const char *name;    /* as the user gave it */
     const char *db;      /* the file with the store */
     const char *wal_dir; /* upstream's log that goes with it, or NULL */
+    char *const *chain;  /* db and the increments behind it */
+    size_t n_chain;
 };
 
 /* A log that begins behind what the store holds. */
@@ -112,6 +115,9 @@ static int make_store(const struct source *source, const struct util_conf *c, co
                                      .drop_auth = c->drop_auth,
                                      .wal_dir = source->wal_dir};
 
+    if (source->n_chain > 1)
+        return snapshot_chain_extract(source->chain, source->n_chain, db_path, c->skip_hash_check,
+                                      e);
     if (source->wal_dir || upstream_is(source->db))
         return upstream_extract(source->db, db_path, &choice, e);
     return snapshot_extract(source->db, db_path, c->skip_hash_check, e);
@@ -172,7 +178,10 @@ static int restore(const struct util_conf *c, const struct source *source, struc
 
 int util_snapshot_restore(const struct util_conf *c, int nargs, char **args, struct err *e)
 {
-    return restore(c, &(struct source){.name = args[0], .db = args[0]}, e);
+    struct source source = {
+        .name = args[nargs - 1], .db = args[0], .chain = args, .n_chain = (size_t)nargs};
+
+    return restore(c, &source, e);
 }
 
 int util_import(const struct util_conf *c, int nargs, char **args, struct err *e)

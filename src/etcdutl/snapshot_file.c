@@ -32,6 +32,7 @@ static int recognise(int fd, const char *path, bool skip_sum, uint64_t *ret_page
     return 0;
 }
 
+/* out: -1 if only the sum is wanted. */
 static int copy_pages(int in, int out, uint64_t left, uint8_t ret_sum[EVP_MAX_MD_SIZE])
 {
     cleanup_free uint8_t *chunk = xmalloc(COPY_CHUNK);
@@ -46,7 +47,7 @@ static int copy_pages(int in, int out, uint64_t left, uint8_t ret_sum[EVP_MAX_MD
             break;
         }
         EVP_DigestUpdate(sum, chunk, (size_t)n);
-        r = file_write_fd(out, slice_of(chunk, (size_t)n));
+        r = out < 0 ? 0 : file_write_fd(out, slice_of(chunk, (size_t)n));
         left -= (uint64_t)n;
     }
     EVP_DigestFinal_ex(sum, ret_sum, NULL);
@@ -77,6 +78,11 @@ static int copy_checked(const char *path, int out, bool skip_sum, struct err *e)
                        "'%s': the SHA-256 at its end does not match its content; take another copy",
                        path);
     return 0;
+}
+
+int snapshot_check(const char *snapshot, bool skip_sum, struct err *e)
+{
+    return copy_checked(snapshot, -1, skip_sum, e);
 }
 
 /* The copied file has no mark beside it yet: its newest root is whole, the sum has just shown that.

@@ -14,6 +14,9 @@
  * not yet. skip_sum: take also what has no sum behind it, or a wrong one. */
 int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, struct err *e);
 
+/* Only the checks of that: whether it is a snapshot of ours, with the right sum. */
+int snapshot_check(const char *snapshot, bool skip_sum, struct err *e);
+
 /* A snapshot, also of upstream's, made into a store for a moment, in a folder of its own beside
  * some file. */
 struct snapshot_copy {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/crc32c.h"
+#include "etcd/bbolt/kept.h"
 #include "etcd/snapshot/upstream_store.h"
 #include "etcd/store/spill.h"
 #include "etcdutl/upstream_replay.h"
@@ -62,7 +63,8 @@ static int count(void *ctx, struct slice bucket, const struct bbolt_pair *pair)
         return 0;
     }
     *hash = crc32c(crc32c(*hash, pair->key.p, pair->key.n), pair->value.p, pair->value.n);
-    return slice_eq_str(bucket, "key") ? count_version(c, pair) : 0;
+    bool is_version = slice_eq_str(bucket, "key") || slice_eq_str(bucket, LATER_BUCKET);
+    return is_version ? count_version(c, pair) : 0;
 }
 
 /* The newest version of each key comes last. */
@@ -117,6 +119,7 @@ int upstream_status(const char *path, bool skip_sum, struct upstream_status *ret
     if (r == 0) {
         struct slice v = u.facts.storage_version;
         snprintf(ret->version, sizeof ret->version, "%.*s", (int)v.n, (const char *)v.p);
+        ret->revision = MAX(ret->revision, u.facts.revision);
         ret->bytes = bbolt_size(&u.file);
     }
     upstream_close(&u);

@@ -265,6 +265,8 @@ READS_DAMAGE = {"check": lambda data, db, out: ["check", "--data-dir", data],
                 "hashkv": lambda data, db, out: ["hashkv", db],
                 "snapshot status": lambda data, db, out: ["snapshot", "status", db],
                 "snapshot restore": lambda data, db, out: ["snapshot", "restore", db, "--skip-hash-check", "--data-dir", out],
+                "snapshot verify": lambda data, db, out: ["snapshot", "verify", db, "--skip-hash-check"],
+                "snapshot last-revision": lambda data, db, out: ["snapshot", "last-revision", db, "--skip-hash-check"],
                 "export": lambda data, db, out: ["export", "--skip-hash-check", db, out],
                 "import": None, "version": None}
 DAMAGES = 12  # of each command; a wrong byte in each of these many pages
@@ -272,7 +274,7 @@ DAMAGES = 12  # of each command; a wrong byte in each of these many pages
 
 def test_no_command_dies_of_damage(fresh, tmp_path):
     """A wrong byte in a page is named, or does no harm; what is to find damage does not end by it."""
-    commands = re.findall(r"^  ([a-z]+(?: [a-z]+)?) (?:--|[A-Z]|  )", run("--help").stdout, re.M)
+    commands = re.findall(r"^  ([a-z]+(?: [a-z][a-z-]+)?) (?:--|[A-Z]|  )", run("--help").stdout, re.M)
     assert sorted(commands) == sorted(READS_DAMAGE), "what does the new one do with a damaged file?"
     fill(fresh)
     fresh.stop()

@@ -11,6 +11,8 @@
  * Where the disk has no room for a copy, and a backup is wanted most, the store's own file is sent
  * while that transaction stays open. Then the client has to keep taking, and gives way when writes
  * would be refused for it.
+ *
+ * Backup.Increment, which is ours, goes the same way with an increment in the place of the copy.
  */
 #include "etcd/api/api.h"
 
@@ -23,6 +25,8 @@
 #include "etcd/server/conf.h"
 #include "etcd/store/db_root.h"
 #include "etcd/server/server.h"
+#include "etcd/snapshot/snapshot.h"
+#include "increment.pb-c.h"
 #include "wire/pb.h"
 
 #define SNAPSHOT_PIECE     (32u * 1024)  /* upstream's */
@@ -44,6 +48,7 @@ struct snapshot {
     bool copying;             /* or waits to be; fd and size are the worker's */
     bool direct;              /* from the store's own file; fd is not used */
     atomic_bool gone;         /* the call, while copying */
+    int64_t since;            /* of an increment; 0: the whole store */
     int fd;
     uint64_t size, sent;
     EVP_MD_CTX *sum;
@@ -72,6 +77,15 @@ static void snapshot_free(struct snapshot *sn)
     free(sn);
 }
 
+static int write_increment(struct snapshot *sn)
+{
+    struct err e = {0};
+    int r = snapshot_write(server_db(sn->server), sn->view, sn->since, sn->fd, &sn->gone, &sn->size,
+                           &e);
+
+    return r == -ENOSPC ? ERR_NO_SPACE : r; /* it cannot be sent without its file */
+}
+
 static int copy_run(void *arg)
 {
     struct snapshot *sn = arg;
@@ -85,6 +99,8 @@ static int copy_run(void *arg)
     if (sn->fd < 0)
         return -errno;
     unlink(path);
+    if (sn->since)
+        return write_increment(sn);
     int r = db_copy(server_db(sn->server), &sn->root, sn->fd, &sn->gone);
     if (r == 0 && fstat(sn->fd, &st) < 0)
         r = -errno;
@@ -243,7 +259,7 @@ static void on_committed(struct commit_wait *w)
         finish(sn, r);
 }
 
-static void on_snapshot(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+static void begin(struct grpc_call *c, int64_t since)
 {
     struct server *s = grpc_call_app(c);
     struct snapshot_state *st = grpc_call_state(c);
@@ -256,6 +272,7 @@ static void on_snapshot(struct grpc_call *c, const ProtobufCMessage *msg, struct
     list_add_tail(server_snapshots(s), &sn->link);
     sn->call = c;
     sn->server = s;
+    sn->since = since;
     sn->fd = -1;
     sn->began_ns = server_now_ns(s);
     sn->sum = EVP_MD_CTX_new();
@@ -263,6 +280,22 @@ static void on_snapshot(struct grpc_call *c, const ProtobufCMessage *msg, struct
     sn->copying = true;
     st->snapshot = sn;
     server_when_committed(s, &sn->wait);
+}
+
+static void on_snapshot(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    begin(c, 0);
+}
+
+static void on_increment(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    int64_t since = ((const Steadpb__IncrementRequest *)msg)->since;
+
+    if (since > 0)
+        begin(c, since);
+    else
+        grpc_call_finish(c, GRPC_INVALID_ARGUMENT,
+                         "etcdserver: since must be a revision from 1 on");
 }
 
 static void on_cancel(struct grpc_call *c)
@@ -293,6 +326,13 @@ const struct grpc_method snapshot_methods[] = {
      .server_streaming = true,
      .state_size = sizeof(struct snapshot_state),
      .on_message = on_snapshot,
+     .on_cancel = on_cancel,
+     .on_writable = on_writable},
+    {.path = "/steadpb.Backup/Increment",
+     .request = &steadpb__increment_request__descriptor,
+     .server_streaming = true,
+     .state_size = sizeof(struct snapshot_state),
+     .on_message = on_increment,
      .on_cancel = on_cancel,
      .on_writable = on_writable},
     {0},

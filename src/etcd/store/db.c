@@ -94,10 +94,10 @@ int db_note_commit(struct db *db)
     return 0;
 }
 
-static int open_tables(struct db *db)
+static int open_tables(struct db *db, unsigned txn_flags)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(db->env, NULL, 0, &txn);
+    int rc = mdb_txn_begin(db->env, NULL, txn_flags, &txn);
 
     if (rc)
         return rc;
@@ -156,7 +156,7 @@ int db_env_make(struct db *db, unsigned more_flags)
         !(rc = mdb_env_get_fd(db->env, &db->fd))) {
         watch_faults(db);
         rc = free_list_check(db->env);
-        rc = rc ? rc : open_tables(db);
+        rc = rc ? rc : open_tables(db, flags & MDB_RDONLY);
     }
     return rc;
 }
@@ -239,7 +239,7 @@ static int open_files(struct db *db, struct err *e)
     return r == 0 && db->sync ? db_sync_dir(db->path, e) : r;
 }
 
-int db_open(const struct db_conf *conf, struct db **ret, struct err *e)
+static struct db *db_new(const struct db_conf *conf)
 {
     struct db *db = xcalloc(1, sizeof *db);
 
@@ -251,10 +251,40 @@ int db_open(const struct db_conf *conf, struct db **ret, struct err *e)
     db->sync = !conf->unsafe_no_fsync;
     db->fd = db->mark_fd = -1;
     pthread_mutex_init(&db->lock, NULL);
+    return db;
+}
+
+int db_open(const struct db_conf *conf, struct db **ret, struct err *e)
+{
+    struct db *db = db_new(conf);
     int r = open_files(db, e);
+
     if (r < 0) {
         db_close(db);
         return r;
+    }
+    *ret = db;
+    return 0;
+}
+
+int db_open_copy(const char *path, struct db **ret, struct err *e)
+{
+    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct db_root_page pages[2];
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return err_set(e, -errno, "open '%s'", path);
+    const struct db_root_page *root = db_root_read(fd, pages) < 0 ? NULL : db_root_newest(pages);
+    if (!root || root->last_page >= (uint64_t)st.st_size / root->page_bytes)
+        return err_set(e, ERR_DATA_DAMAGED, "'%s' holds no store, or was cut short", path);
+    /* Whatever length a damaged record names ends within the mapping, where faults are told. */
+    uint64_t map_bytes = db_copy_bytes(root) + (8ULL << 30);
+    struct db *db = db_new(&(struct db_conf){.path = path, .map_bytes = map_bytes});
+    int rc = db_env_make(db, MDB_RDONLY | MDB_NOLOCK);
+    if (rc) {
+        db_close(db);
+        return err_say(e, db_error(rc), "open database '%s': %s", path, mdb_strerror(rc));
     }
     *ret = db;
     return 0;

@@ -58,6 +58,9 @@ int db_look(const char *path, struct err *e);
     "running etcd are copied with 'etcdctl make-mirror'"
 /* Opens or makes the file (0600). Cheap checks: file long enough for its pages, roots sane. */
 int db_open(const struct db_conf *conf, struct db **ret, struct err *e);
+/* Opens a file that db_copy wrote, where it lies, for views and nothing else. Nobody may write to
+ * it meanwhile. 0, ERR_DATA_DAMAGED or a negated errno. */
+int db_open_copy(const char *path, struct db **ret, struct err *e);
 /* Whether all pages in use have a form that LMDB can write to: reads the whole file. Before the
  * first write to a file that nobody vouches for. 0 or ERR_DATA_DAMAGED. */
 int db_check_pages(struct db *db, struct err *e);
