@@ -206,13 +206,17 @@ static int settle(struct db *db, struct err *e)
     return r;
 }
 
-/* A new file's first transaction is made durable and marked at once. */
+/* A new file's first transaction is made durable and marked at once. Its name lasts first: a mark
+ * without its file is damage. */
 static int mark_first(struct db *db, struct err *e)
 {
     if (db->sync && fdatasync(db->fd) < 0)
         return err_set(e, -errno, "sync '%s'", db->path);
+    int r = db->sync ? db_sync_dir(db->path, e) : 0;
+    if (r < 0)
+        return r;
     db->mark = (struct db_mark){.n = 1, .roots = {db->last.root}};
-    int r = db_mark_write(db->mark_fd, &db->mark, db->sync);
+    r = db_mark_write(db->mark_fd, &db->mark, db->sync);
     return r < 0 ? err_set(e, r, "write '%s'", db->mark_path) : 0;
 }
 
@@ -234,7 +238,7 @@ static int open_files(struct db *db, struct err *e)
     if (r == 0)
         r = db_env_open(db, e);
     if (r == 0 && fresh)
-        r = mark_first(db, e);
+        return mark_first(db, e);
     /* Not only of a new store: who made the names may have been killed before this. */
     return r == 0 && db->sync ? db_sync_dir(db->path, e) : r;
 }
