@@ -3,6 +3,9 @@
 #include "etcd/api/ask_leader.h"
 
 #define GRANT_COST 64 /* bytes a lease counts for against the quota, as upstream */
+/* That wait on one stream: a client renews all its leases at once, and each takes some 200 bytes.
+ */
+#define RENEWALS_MAX 65536
 
 static void lease_grant(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
@@ -40,71 +43,78 @@ struct renewal {
     struct ask_leader *asked;
     struct proposal *pending;
     struct read_wait read; /* in its list while reading */
-    bool reading;
+    bool reading, done;
     int64_t id, ttl;
 };
 struct keep_alive_state {
-    struct list renewals; /* zeroed: none yet */
+    struct list renewals; /* oldest first; valid while n is not 0 */
+    size_t n;
+    bool closed; /* the client sends no more */
 };
 
-static struct renewal *new_renewal(struct grpc_call *c, int64_t id)
+static void free_renewal(struct keep_alive_state *st, struct renewal *r)
 {
-    struct keep_alive_state *st = grpc_call_state(c);
-    struct renewal *r = xcalloc(1, sizeof *r);
-
-    if (!st->renewals.next)
-        list_init(&st->renewals);
-    r->call = c;
-    r->id = id;
-    list_add_tail(&st->renewals, &r->link);
-    return r;
-}
-
-static void free_renewal(struct renewal *r)
-{
+    if (r->asked)
+        ask_leader_cancel(r->asked);
+    if (r->reading)
+        server_read_cancel(&r->read);
+    if (r->pending)
+        server_proposal_abandon(r->pending);
     list_del(&r->link);
+    st->n--;
     free(r);
 }
 
-static void answer_renewal(struct grpc_call *c, int64_t id, int64_t ttl)
+static void keep_alive_cancel(struct grpc_call *c)
 {
+    struct keep_alive_state *st = grpc_call_state(c);
+
+    while (st->n)
+        free_renewal(st, list_first(&st->renewals, struct renewal, link));
+}
+
+static void keep_alive_fail(struct grpc_call *c, int code)
+{
+    keep_alive_cancel(c);
+    grpc_call_fail(c, code);
+}
+
+/* In the order in which they were asked. */
+static void answer_renewals(struct grpc_call *c)
+{
+    struct keep_alive_state *st = grpc_call_state(c);
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Etcdserverpb__LeaseKeepAliveResponse out = ETCDSERVERPB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
+    struct renewal *r;
 
     server_header(grpc_call_app(c), &header);
     out.header = &header;
-    out.id = id;
-    out.ttl = ttl;
-    grpc_call_send(c, &out.base);
+    while (st->n && (r = list_first(&st->renewals, struct renewal, link))->done) {
+        out.id = r->id;
+        out.ttl = r->ttl;
+        free_renewal(st, r);
+        grpc_call_send(c, &out.base);
+    }
+    if (st->closed && !st->n)
+        grpc_call_finish(c, GRPC_OK, NULL);
+}
+
+/* Unknown or expired: told by a time to live of 0, not by an error. */
+static void end_renewal(struct renewal *r, int code)
+{
+    r->done = true;
+    if (code == 0 || code == ERR_LEASE_NOT_FOUND)
+        answer_renewals(r->call);
+    else
+        keep_alive_fail(r->call, code);
 }
 
 static void on_logged(void *ctx, int code, const ProtobufCMessage *response)
 {
     struct renewal *r = ctx;
-    struct renewal copy = *r;
 
-    free_renewal(r);
-    if (code < 0)
-        grpc_call_fail(copy.call, code);
-    else
-        answer_renewal(copy.call, copy.id, copy.ttl);
-}
-
-/* Unknown or expired: told by a time to live of 0, not by an error. */
-static void renew_here(struct renewal *r)
-{
-    struct grpc_call *c = r->call;
-    int64_t id = r->id, ttl = 0;
-    int e = server_lease_renew(grpc_call_app(c), id, &r->ttl, on_logged, r, &r->pending);
-
-    if (e == 1)
-        return;
-    ttl = e == 0 ? r->ttl : 0;
-    free_renewal(r);
-    if (e < 0 && e != ERR_LEASE_NOT_FOUND)
-        grpc_call_fail(c, e);
-    else
-        answer_renewal(c, id, ttl);
+    r->pending = NULL;
+    end_renewal(r, code);
 }
 
 static void renew(struct renewal *r);
@@ -113,43 +123,38 @@ static void renew(struct renewal *r);
 static void on_current(struct read_wait *w, int code)
 {
     struct renewal *r = container_of(w, struct renewal, read);
-    struct grpc_call *c = r->call;
+    struct server *s = grpc_call_app(r->call);
 
     r->reading = false;
-    if (code < 0) {
-        free_renewal(r);
-        grpc_call_fail(c, code);
-    } else if (server_leads(grpc_call_app(c))) {
-        renew_here(r);
-    } else {
+    if (code == 0 && !server_leads(s)) {
         renew(r);
+        return;
     }
+    if (code == 0)
+        code = server_lease_renew(s, r->id, &r->ttl, on_logged, r, &r->pending);
+    if (code != 1)
+        end_renewal(r, code);
 }
 
 static void on_renewed(void *ctx, int status, struct slice body)
 {
     struct renewal *r = ctx;
-    struct grpc_call *c = r->call;
-    int64_t id = r->id;
-
-    r->asked = NULL;
-    if (status == 0) {
-        renew(r);
-        return;
-    }
-    free_renewal(r);
-    if (status < 0) {
-        grpc_call_fail(c, status);
-        return;
-    }
     Etcdserverpb__LeaseKeepAliveResponse *said =
         status == 200 ? etcdserverpb__lease_keep_alive_response__unpack(NULL, body.n, body.p)
                       : NULL;
-    answer_renewal(c, id, said ? said->ttl : 0);
-    if (said)
+
+    r->asked = NULL;
+    if (said) {
+        r->ttl = said->ttl;
         etcdserverpb__lease_keep_alive_response__free_unpacked(said, NULL);
+    }
+    if (status == 0)
+        renew(r);
+    else
+        end_renewal(r, MIN(status, 0));
 }
 
+/* During an election it waits for the next leader. */
 static void renew(struct renewal *r)
 {
     struct server *s = grpc_call_app(r->call);
@@ -173,28 +178,26 @@ static void renew(struct renewal *r)
 static void keep_alive(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     const Etcdserverpb__LeaseKeepAliveRequest *q = (const void *)msg;
-    int r = server_read_check(grpc_call_app(c), false);
+    struct keep_alive_state *st = grpc_call_state(c);
 
-    if (r < 0) {
-        grpc_call_fail(c, r);
+    if (st->n == RENEWALS_MAX) {
+        keep_alive_fail(c, ERR_TOO_MANY_REQUESTS);
         return;
     }
-    renew(new_renewal(c, q->id));
+    struct renewal *r = xmalloc(sizeof *r);
+    *r = (struct renewal){.call = c, .id = q->id};
+    if (!st->n++)
+        list_init(&st->renewals);
+    list_add_tail(&st->renewals, &r->link);
+    renew(r);
 }
 
-static void keep_alive_cancel(struct grpc_call *c)
+static void keep_alive_close(struct grpc_call *c)
 {
     struct keep_alive_state *st = grpc_call_state(c);
 
-    while (st->renewals.next && !list_empty(&st->renewals)) {
-        struct renewal *r = list_first(&st->renewals, struct renewal, link);
-        if (r->asked)
-            ask_leader_cancel(r->asked);
-        if (r->reading)
-            server_read_cancel(&r->read);
-        server_proposal_abandon(r->pending);
-        free_renewal(r);
-    }
+    st->closed = true;
+    answer_renewals(c);
 }
 
 /* --- what is left of a lease --- */
@@ -402,6 +405,7 @@ const struct grpc_method lease_methods[] = {
         .server_streaming = true,
         .state_size = sizeof(struct keep_alive_state),
         .on_message = keep_alive,
+        .on_half_close = keep_alive_close,
         .on_cancel = keep_alive_cancel,
     },
     {

@@ -13,7 +13,7 @@ struct lease {
     uint64_t deadline_ns;
     size_t heap_pos; /* NOT_IN_HEAP: handed out for revocation */
     bool expired;    /* was handed out once; no way back */
-    bool doubted;    /* a checkpoint of less than all was handed out since the last one of all */
+    unsigned doubts; /* checkpoints of less than all that were handed out and not yet applied */
 };
 
 struct lease_set {
@@ -174,7 +174,7 @@ int lease_renew(struct lease_set *s, int64_t id, uint64_t now_ns, int64_t *ret_t
     l->deadline_ns = deadline_after(now_ns, l->ttl_s);
     heap_place(s, l->heap_pos, l);
     *ret_ttl_s = l->ttl_s;
-    return l->doubted || l->stored_s < l->ttl_s;
+    return l->doubts || l->stored_s < l->ttl_s;
 }
 
 static uint64_t left_ns(const struct lease *l, uint64_t now_ns)
@@ -255,7 +255,8 @@ void lease_promote(struct lease_set *s, uint64_t now_ns, uint64_t extend_ns)
 {
     map_for_each (e, &s->by_id) {
         struct lease *l = e->value;
-        l->expired = l->doubted = false;
+        l->expired = false;
+        l->doubts = 0;
         l->deadline_ns = deadline_after(now_ns + extend_ns, l->stored_s);
         if (l->heap_pos == NOT_IN_HEAP)
             heap_push(s, l);
@@ -278,7 +279,7 @@ size_t lease_checkpoint_due(struct lease_set *s, uint64_t now_ns, struct lease_r
         int64_t left_s = (int64_t)(ns / NS_PER_S + (ns % NS_PER_S > 0));
         if (ns > 0 && left_s <= l->stored_s / 2) {
             out[n++] = (struct lease_remaining){l->id, left_s};
-            l->doubted = true;
+            l->doubts++;
         }
     }
     return n;
@@ -291,5 +292,11 @@ void lease_checkpointed(struct lease_set *s, int64_t id, int64_t remaining_s)
     if (!l)
         return;
     l->stored_s = remaining_s ? remaining_s : l->ttl_s;
-    l->doubted = l->doubted && l->stored_s < l->ttl_s;
+    l->doubts -= remaining_s && l->doubts;
+}
+
+void lease_checkpoint_refused(struct lease_set *s, const struct lease_remaining *due, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        find(s, due[i].id)->doubts--;
 }

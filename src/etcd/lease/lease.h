@@ -57,5 +57,7 @@ size_t lease_checkpoint_due(struct lease_set *s, uint64_t now_ns, struct lease_r
                             size_t max);
 /* A checkpoint was applied. */
 void lease_checkpointed(struct lease_set *s, int64_t id, int64_t remaining_s);
+/* What lease_checkpoint_due has just handed out will never be written. */
+void lease_checkpoint_refused(struct lease_set *s, const struct lease_remaining *due, size_t n);
 
 #endif

@@ -150,6 +150,7 @@ static void checkpoint_is_due_when_half_the_time_is_gone(void **state)
     lease_checkpointed(s, 9, 1);
     assert_int_equal(lease_checkpoint_due(s, 749 * S, out, 4), 0);
     assert_int_equal(lease_checkpoint_due(s, 750 * S, out, 4), 1);
+    lease_checkpoint_refused(s, out, 1);
     /* Renewed: what was written is too little now. */
     assert_int_equal(lease_renew(s, 1, 749 * S, &ttl), 1);
     lease_checkpointed(s, 1, 0); /* the full ttl */
@@ -172,6 +173,13 @@ static void a_checkpoint_on_its_way_is_taken_back_as_well(void **state)
     assert_int_equal(lease_renew(s, 1, 6 * S, &ttl), 1);
     lease_checkpointed(s, 1, 0);
     assert_int_equal(lease_renew(s, 1, 6 * S, &ttl), 0);
+    /* A slow log: the next one is on its way before the one before is taken back. */
+    assert_int_equal(lease_checkpoint_due(s, 12 * S, &out, 1), 1);
+    assert_int_equal(lease_renew(s, 1, 12 * S, &ttl), 1);
+    assert_int_equal(lease_checkpoint_due(s, 18 * S, &out, 1), 1);
+    lease_checkpointed(s, 1, out.remaining_s);
+    lease_checkpointed(s, 1, 0);
+    assert_int_equal(lease_renew(s, 1, 18 * S, &ttl), 1);
     lease_set_free(s);
 }
 

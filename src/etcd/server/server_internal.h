@@ -329,6 +329,7 @@ void server_tick_stop(struct server *s);
 void server_woken(void *server, enum wake what);
 void server_ready_maybe(struct server *s);
 void server_note_leader(struct server *s);
+void server_time_leases(struct server *s); /* brings times_leases up to date */
 /* Once all that has arrived in this turn of the loop is read. */
 void server_turn_soon(struct server *s);
 /* As server_offload, for what others wait for and takes milliseconds. */

@@ -77,6 +77,8 @@ void server_ask_reads(struct server *s)
 /* Word came for these rounds. */
 void server_answer_reads(struct server *s, const uint64_t *ids, size_t n)
 {
+    if (n) /* some ask about leases, and have waited for the first entry of our term */
+        server_time_leases(s);
     for (size_t i = 0; i < n; i++) {
         list_for_each (it, &s->read_rounds) {
             struct read_round *r = container_of(it, struct read_round, link);

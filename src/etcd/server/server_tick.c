@@ -91,14 +91,15 @@ static void checkpoint_leases(struct server *s, uint64_t now_ns)
         return;
     s->lease_checkpoint_at_ns = now_ns + LEASE_CHECKPOINT_NS;
     size_t n = lease_checkpoint_due(s->leases, now_ns, due, ARRAY_LEN(due));
-    if (n)
-        propose_remaining(s, due, n, ignore_result, NULL, NULL);
+    if (n && propose_remaining(s, due, n, ignore_result, NULL, NULL) < 0)
+        lease_checkpoint_refused(s->leases, due, n);
 }
 
 int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposal_done *done,
                        void *ctx, struct proposal **ret)
 {
-    int r = lease_renew(s->leases, id, server_now_ns(s), ret_ttl_s);
+    int r = s->times_leases ? lease_renew(s->leases, id, server_now_ns(s), ret_ttl_s)
+                            : ERR_LEADER_CHANGED;
 
     if (r <= 0)
         return r;
@@ -184,11 +185,16 @@ static void log_election(struct server *s, const struct raft_status *st)
 
 /* Begins with the entry that begins our term: the renewals that the last leader has answered are
  * applied then. Remaining times are as of their last checkpoint; an election more, since nobody
- * could renew meanwhile. Who leads alone has timed them all along. */
-static void time_leases(struct server *s, bool ours)
+ * could renew meanwhile. Who is alone needs no time for that. */
+void server_time_leases(struct server *s)
 {
-    if (ours && !s->times_leases && cluster_voters(&s->cluster) > 1)
-        lease_promote(s->leases, server_now_ns(s), s->conf->election_ms * NS_PER_MS);
+    struct raft_status st;
+
+    raft_status(s->raft, &st);
+    bool ours = st.state == RAFT_LEADER && s->applied_term == st.term;
+    if (ours && !s->times_leases)
+        lease_promote(s->leases, server_now_ns(s),
+                      cluster_voters(&s->cluster) > 1 ? s->conf->election_ms * NS_PER_MS : 0);
     s->times_leases = ours;
 }
 
@@ -215,10 +221,8 @@ void server_note_leader(struct server *s)
     struct raft_status st;
 
     raft_status(s->raft, &st);
-    /* Nothing older than its term's first entry is unapplied. */
-    bool current = st.state == RAFT_LEADER && s->applied_term == st.term;
-    s->leads_alone = current && cluster_voters(&s->cluster) == 1;
-    time_leases(s, current);
+    server_time_leases(s);
+    s->leads_alone = s->times_leases && cluster_voters(&s->cluster) == 1;
     set_raft_timer(s);
     if (st.leader == s->leader && st.state == s->state)
         return;
@@ -241,10 +245,17 @@ void server_on_tick(struct server *s, struct ticker *t)
     list_add_tail(&s->tickers, &t->link);
 }
 
+/* Each may take any of them out of the list. */
 static void tick_others(struct server *s)
 {
-    list_for_each (it, &s->tickers) {
-        struct ticker *t = container_of(it, struct ticker, link);
+    struct list due;
+
+    list_init(&due);
+    list_splice_tail(&due, &s->tickers);
+    while (!list_empty(&due)) {
+        struct ticker *t = list_first(&due, struct ticker, link);
+        list_del(&t->link);
+        list_add_tail(&s->tickers, &t->link);
         t->tick(t);
     }
 }
