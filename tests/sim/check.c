@@ -1,35 +1,62 @@
 /* What must hold at every moment, whatever happens. */
 #include "life.h"
 
-/* Dissertation 3.4: a term has one leader. And equal logs make equal stores: at the same applied
- * index each member is at the same revision. */
-void check_node(struct node *n)
+/* Dissertation 3.4: a term has one leader; 3.6: who has all that was committed before. That those
+ * are the same entries shows when it applies them. */
+static void check_leader(struct node *n, const struct raft_status *st)
 {
     struct life *l = n->life;
+
+    l->terms = grown(l->terms, &l->terms_cap, st->term, sizeof *l->terms);
+    struct term *t = &l->terms[st->term];
+    if (t->leader && t->leader != n->id)
+        life_fail(l, "term %" PRIu64 " has two leaders", st->term);
+    for (const struct term *old = l->terms; !t->leader && old < t; old++)
+        if (old->commit > st->last)
+            life_fail(l, "%s leads without entry %" PRIu64 ", which was committed", n->name,
+                      old->commit);
+    l->counts->elections += !t->leader;
+    *t = (struct term){n->id, st->commit};
+}
+
+/* Equal logs make equal stores. */
+static void check_state(struct node *n)
+{
+    struct life *l = n->life;
+    const struct cluster *c = server_cluster(n->server);
+    struct state now = {.revision = mvcc_revision(n->server->mvcc)};
+    uint64_t index;
+
+    mvcc_applied(n->server->mvcc, &index, &now.term);
+    for (size_t i = 0; i < c->n; i++)
+        now.members = 31 * now.members + c->members[i].id + c->members[i].is_learner;
+    l->states = grown(l->states, &l->states_cap, index, sizeof *l->states);
+    struct state *known = &l->states[index];
+    l->nstates = MAX(l->nstates, index + 1);
+    l->counts->applied += !known->revision;
+    if (!known->revision)
+        *known = now;
+    const char *other = known->revision != now.revision ? "another revision"
+                        : known->term != now.term       ? "another term"
+                        : known->members != now.members ? "other members"
+                                                        : NULL;
+    if (other)
+        life_fail(l, "after entry %" PRIu64 ", %s has %s than was seen there before", index,
+                  n->name, other);
+}
+
+void check_node(struct node *n)
+{
     struct raft_status st;
-    uint64_t index, term;
 
     raft_status(n->server->raft, &st);
-    if (st.state == RAFT_LEADER) {
-        l->leaders = grown(l->leaders, &l->leaders_cap, st.term, sizeof *l->leaders);
-        if (l->leaders[st.term] && l->leaders[st.term] != n->id)
-            life_fail(l, "term %" PRIu64 " has two leaders", st.term);
-        l->counts->elections += !l->leaders[st.term];
-        l->leaders[st.term] = n->id;
-    }
-    mvcc_applied(n->server->mvcc, &index, &term);
-    if (index == n->checked)
-        return;
-    n->checked = index;
-    int64_t rev = mvcc_revision(n->server->mvcc) + 1;
-    l->revisions = grown(l->revisions, &l->revisions_cap, index, sizeof *l->revisions);
-    l->counts->applied += !l->revisions[index];
-    if (l->revisions[index] && l->revisions[index] != rev)
-        life_fail(l,
-                  "%s is at revision %" PRId64 " after entry %" PRIu64
-                  ", another member was at %" PRId64,
-                  n->name, rev - 1, index, l->revisions[index] - 1);
-    l->revisions[index] = rev;
+    if (st.state == RAFT_LEADER)
+        check_leader(n, &st);
+    if (st.term < n->vote_term || (st.term == n->vote_term && st.vote != n->vote)) /* 3.8 */
+        life_fail(n->life, "%s has forgotten its vote of term %" PRIu64, n->name, n->vote_term);
+    if (alarm_stands(server_alarms(n->server), ETCDSERVERPB__ALARM_TYPE__CORRUPT))
+        life_fail(n->life, "the alarm CORRUPT stands at %s", n->name);
+    check_state(n);
 }
 
 static void compare_hash(struct node *n, const struct hash *h)
@@ -73,7 +100,7 @@ void check_hash(struct node *n)
     server_view_end(s, view);
 }
 
-/* Whether it has applied as much as any. */
+/* Whether it has applied as much as any, and nothing is left to end. */
 static bool is_equal(struct node *n, uint64_t newest, bool must)
 {
     struct life *l = n->life;
@@ -85,7 +112,9 @@ static bool is_equal(struct node *n, uint64_t newest, bool must)
         life_fail(l, "%s did not come back", n->name);
     if (must && index != newest)
         life_fail(l, "%s has applied %" PRIu64 " of %" PRIu64 " entries", n->name, index, newest);
-    return index == newest;
+    if (must && lease_count(n->server->leases))
+        life_fail(l, "%s keeps leases that nobody renews", n->name);
+    return node_runs(n) && index == newest && !lease_count(n->server->leases);
 }
 
 bool check_equal(struct life *l, bool must)
@@ -110,7 +139,6 @@ bool check_equal(struct life *l, bool must)
         server_checkpoint_now(n->server);
         disk_use(NULL);
         check_hash(n);
-        leases_check(l, n);
     }
     return true;
 }

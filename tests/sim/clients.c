@@ -5,6 +5,7 @@
 #include "wire/pb.h"
 
 #define PATIENCE_NS (12 * NS_PER_S) /* more than a member takes to say that it timed out */
+#define HURRY_NS    (2 * NS_PER_S)  /* most try another member sooner */
 
 /* A question at a member; stays when the member crashes. */
 struct asking {
@@ -53,7 +54,7 @@ static void on_reply(struct life *l, struct event *e)
         op->done = r->done;
         if (op->kind == LINEAR_GET)
             op->value = r->value;
-        c->done_calm += l->calm;
+        c->done_calm += l->calm && op->kind != LINEAR_GET;
         l->counts->operations++;
         if (op->kind != LINEAR_GET && r->done) {
             l->acks = grown(l->acks, &l->acks_cap, l->nacks, sizeof *l->acks);
@@ -63,7 +64,8 @@ static void on_reply(struct life *l, struct event *e)
     c->asked = 0;
     if (r->code < 0)
         c->name = (uint32_t)++l->numbers;
-    next_operation(l, r->client, between(l, 0, r->code < 0 ? 300 : 60) * NS_PER_MS);
+    next_operation(l, r->client,
+                   between(l, 0, r->code < 0 ? 300 : l->weather.think_ms) * NS_PER_MS);
 }
 
 static void on_patience(struct life *l, struct event *e)
@@ -194,9 +196,7 @@ static int cas(struct server *s, const struct linear_op *op, struct asking *a)
 static int get(struct server *s, const struct linear_op *op, struct asking *a)
 {
     a->wait.done = on_read;
-    int r = server_read_check(s, false);
-    if (r == 0)
-        r = server_read(s, &a->wait);
+    int r = server_read(s, &a->wait);
     if (r == 0)
         on_read(&a->wait, 0);
     return MIN(r, 0);
@@ -309,7 +309,8 @@ static void on_next(struct life *l, struct event *e)
     struct event *ask = event_add(l, l->now + between(l, 20, 500) * NS_PER_US, on_question, n);
     ask->a = e->a;
     ask->b = c->asked;
-    struct event *patience = event_add(l, l->now + PATIENCE_NS, on_patience, NULL);
+    struct event *patience = event_add(
+        l, l->now + (chance(l, 200) && !l->calm ? PATIENCE_NS : HURRY_NS), on_patience, NULL);
     patience->a = e->a;
     patience->b = c->asked;
 }

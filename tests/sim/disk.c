@@ -5,7 +5,6 @@
  * reservations come here because a program's own functions stand before those of the C library. */
 #include "life.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -13,9 +12,8 @@
 #include "base/file.h"
 #include "etcd/wal/wal_internal.h"
 
-#define SECTOR        512u
-#define PAGE          4096u
-#define SEGMENT_BYTES (1u << 20)
+#define SECTOR 512u
+#define PAGE   4096u
 
 /* A write to the log, with what stood there before. */
 struct unsynced {
@@ -41,16 +39,29 @@ void disk_use(struct disk *d)
     current = d;
 }
 
-/* False: the power is gone. */
-static bool power(struct disk *d)
+/* Does not return when the power goes. */
+static void need_power(struct disk *d)
 {
-    if (d->calls_left == UINT_MAX)
-        return true;
-    d->calls_left -= d->calls_left > 0;
-    return d->calls_left > 0;
+    if (d->power_cut && d->calls_left && !--d->calls_left)
+        longjmp(*d->power_cut, 1);
 }
 
-static ino_t file_of(int fd)
+/* What all syncs begin with. True: it was of a directory, and is done. */
+static bool sync_dir(struct disk *d, int fd)
+{
+    struct life *l = d->life;
+    struct stat st;
+    bool dir = fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
+
+    if (dir && !l->calm && chance(l, l->weather.fragile))
+        d->calls_left = (unsigned)between(l, 1, 3);
+    need_power(d);
+    if (dir)
+        disk_sync_names(d, fd);
+    return dir;
+}
+
+ino_t disk_file_of(int fd)
 {
     struct stat st;
 
@@ -70,8 +81,7 @@ static int log_allocate(void *ctx, int fd, off_t n)
 {
     struct disk *d = ctx;
 
-    if (!power(d))
-        return -EIO;
+    need_power(d);
     if (d->full)
         return -ENOSPC;
     return ftruncate(fd, n) < 0 ? -errno : 0;
@@ -80,11 +90,14 @@ static int log_allocate(void *ctx, int fd, off_t n)
 static ssize_t log_pwrite(void *ctx, int fd, const void *p, size_t n, off_t offset)
 {
     struct disk *d = ctx;
-    struct unsynced *u = xcalloc(1, sizeof *u + n);
 
+    need_power(d);
+    if (d->full && d->life->weather.copies_on_write && !wal_is_zero(p, n))
+        return -ENOSPC;
+    struct unsynced *u = xcalloc(1, sizeof *u + n);
     *u = (struct unsynced){
-        .next = d->unsynced, .file = file_of(fd), .n = n, .offset = (uint64_t)offset};
-    if (!power(d) || pread(fd, u->old, n, offset) < 0 || pwrite(fd, p, n, offset) != (ssize_t)n) {
+        .next = d->unsynced, .file = disk_file_of(fd), .n = n, .offset = (uint64_t)offset};
+    if (pread(fd, u->old, n, offset) < 0 || pwrite(fd, p, n, offset) != (ssize_t)n) {
         free(u);
         return -EIO;
     }
@@ -95,10 +108,11 @@ static ssize_t log_pwrite(void *ctx, int fd, const void *p, size_t n, off_t offs
 static int log_sync(void *ctx, int fd)
 {
     struct disk *d = ctx;
-    ino_t file = file_of(fd);
+    ino_t file = disk_file_of(fd);
 
-    if (!power(d))
-        return -EIO;
+    if (sync_dir(d, fd))
+        return 0;
+    box_wait_for_disk(d->node->box);
     for (struct unsynced **u = &d->unsynced; *u;) {
         struct unsynced *x = *u;
         if (x->file != file) {
@@ -113,7 +127,8 @@ static int log_sync(void *ctx, int fd)
 
 static int log_rename(void *ctx, int dirfd, const char *from, const char *to)
 {
-    return !power(ctx) ? -EIO : renameat(dirfd, from, dirfd, to) < 0 ? -errno : 0;
+    need_power(ctx);
+    return renameat(dirfd, from, dirfd, to) < 0 ? -errno : 0;
 }
 
 /* --- the store --- */
@@ -142,7 +157,7 @@ static struct image *image_of(struct disk *d, ino_t file)
 
 static void keep_image(struct disk *d, int fd)
 {
-    ino_t file = file_of(fd);
+    ino_t file = disk_file_of(fd);
     struct image *i = image_of(d, file);
     struct stat st;
 
@@ -164,13 +179,7 @@ static void keep_image(struct disk *d, int fd)
 
 static int sync_file(int fd)
 {
-    if (!current)
-        return 0;
-    if (!power(current)) {
-        errno = EIO;
-        return -1;
-    }
-    if (is_store(fd))
+    if (current && !sync_dir(current, fd) && is_store(fd))
         keep_image(current, fd);
     return 0;
 }
@@ -241,59 +250,39 @@ static void forget_store(struct disk *d, ino_t file, uint8_t *p, size_t n, unsig
     }
 }
 
-static void copy_file(struct disk *d, struct disk *next, const char *from, const char *to,
-                      const char *name)
+void disk_copy_file(struct disk *d, struct disk *next, int fd, const char *to)
 {
     static const unsigned keeps[] = {0, 500, 1000};
     unsigned keep = keeps[rng_below(&d->life->rng, ARRAY_LEN(keeps))];
-    cleanup_close int fd = open(from, O_RDONLY | O_CLOEXEC);
+    const char *name = strrchr(to, '/') + 1;
     cleanup_close int out = open(to, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     cleanup_buf struct buf b;
 
     buf_init(&b, 1u << 30);
-    int r = file_read_fd(fd, &b);
+    int r = lseek(fd, 0, SEEK_SET) < 0 ? -errno : file_read_fd(fd, &b);
     assert(r == 0 && out >= 0);
     if (strcmp(name, "db") == 0)
-        forget_store(d, file_of(fd), b.p, b.n, keep, PAGE);
+        forget_store(d, disk_file_of(fd), b.p, b.n, keep, PAGE);
     else if (strcmp(name, "db-mark") == 0)
-        forget_store(d, file_of(fd), b.p, b.n, keep, SECTOR);
+        forget_store(d, disk_file_of(fd), b.p, b.n, keep, SECTOR);
     else
-        forget_log(d, file_of(fd), b.p, b.n, keep);
+        forget_log(d, disk_file_of(fd), b.p, b.n, keep);
     r = file_write_fd(out, buf_slice(&b));
     assert(r == 0);
     if (is_store(out))
         keep_image(next, out);
 }
 
-void disk_survivors(struct disk *d, struct disk *next, const char *from, const char *to)
-{
-    struct dirent **names = NULL;
-    int n = scandir(from, &names, NULL, alphasort);
-
-    if (mkdir(to, 0700) < 0 || n < 0)
-        life_fail(d->life, "the simulation cannot copy %s to %s: %s", from, to, strerror(errno));
-    for (int i = 0; i < n; i++) {
-        const char *name = names[i]->d_name;
-        cleanup_free char *a = xasprintf("%s/%s", from, name), *b = xasprintf("%s/%s", to, name);
-        if (names[i]->d_type == DT_DIR && name[0] != '.')
-            disk_survivors(d, next, a, b);
-        else if (names[i]->d_type == DT_REG && strcmp(name, "db-lock") != 0)
-            copy_file(d, next, a, b, name);
-        free(names[i]);
-    }
-    free(names);
-}
-
 /* --- life --- */
 
-struct disk *disk_new(struct life *l)
+struct disk *disk_new(struct node *n)
 {
     struct disk *d = xcalloc(1, sizeof *d);
 
-    d->life = l;
-    d->calls_left = UINT_MAX;
+    d->life = n->life;
+    d->node = n;
     d->io = (struct wal_io){log_open, log_allocate, log_pwrite, log_sync, log_rename, d};
-    d->wal = (struct wal_conf){&d->io, SEGMENT_BYTES};
+    d->wal = (struct wal_conf){&d->io, n->life->weather.segment_bytes};
     return d;
 }
 
@@ -310,5 +299,6 @@ void disk_free(struct disk *d)
         free(i->bytes);
         free(i);
     }
+    disk_free_names(d);
     free(d);
 }

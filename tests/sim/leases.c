@@ -2,7 +2,7 @@
  * nobody renews do end. */
 #include "life.h"
 
-#include "wire/pb.h"
+#include "etcd/api/fake_etcd.h"
 
 #define LOOK_NS (50 * NS_PER_MS)
 
@@ -11,8 +11,6 @@ struct lease_ask {
     size_t lease;
     int64_t id, ttl_s;
     uint64_t asked_at;
-    struct server *server;
-    struct read_wait read;
 };
 
 /* What a member said reaches the client. */
@@ -54,28 +52,6 @@ static int grant(struct server *s, struct lease_ask *a)
                               NULL);
 }
 
-/* As the Lease service does it: who may have slept makes sure that it still leads. */
-static void on_current(struct read_wait *w, int code)
-{
-    struct lease_ask *a = container_of(w, struct lease_ask, read);
-    int r = code == 0 && !server_leads(a->server) ? ERR_NOT_LEADER : code;
-
-    if (r == 0)
-        r = server_lease_renew(a->server, a->id, &a->ttl_s, on_done, a, NULL);
-    if (r == 0)
-        tell(a);
-    else if (r < 0)
-        free(a);
-}
-
-static void renew(struct server *s, struct lease_ask *a)
-{
-    a->read.done = on_current;
-    int r = server_leads(s) ? server_read(s, &a->read) : ERR_NOT_LEADER;
-    if (r <= 0)
-        on_current(&a->read, r);
-}
-
 static void on_ask(struct life *l, struct event *e)
 {
     const struct held_lease *h = &l->leases[e->a];
@@ -83,12 +59,26 @@ static void on_ask(struct life *l, struct event *e)
     struct lease_ask *a = xcalloc(1, sizeof *a);
 
     *a = (struct lease_ask){
-        .life = l, .lease = e->a, .id = h->id, .ttl_s = h->ttl_s, .asked_at = e->b, .server = s};
-    if (h->granted)
-        renew(s, a);
-    else if (grant(s, a) < 0)
+        .life = l, .lease = e->a, .id = h->id, .ttl_s = h->ttl_s, .asked_at = e->b};
+    if (grant(s, a) < 0)
         free(a);
     server_turn(s);
+}
+
+/* At any member, and mostly on the stream that it has, without waiting for earlier answers. */
+static void renew(struct life *l, struct held_lease *h, struct node *n)
+{
+    Etcdserverpb__LeaseKeepAliveRequest m = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+
+    if (!stream_lives(&h->stream) || h->nasked == ARRAY_LEN(h->asked_at) || chance(l, 100)) {
+        stream_open(&h->stream, n, lease_methods, "/etcdserverpb.Lease/LeaseKeepAlive");
+        h->nasked = 0;
+    }
+    if (!node_runs(h->stream.node))
+        return;
+    m.id = h->id;
+    h->asked_at[h->nasked++] = l->now;
+    stream_send(&h->stream, &m.base);
 }
 
 static void on_hold(struct life *l, struct event *e)
@@ -98,36 +88,62 @@ static void on_hold(struct life *l, struct event *e)
 
     if (l->calm)
         return;
-    if (!h->id || l->now > h->safe_until + 3 * (uint64_t)h->ttl_s * NS_PER_S || chance(l, 10))
+    if (!h->id || l->now > h->safe_until + (uint64_t)h->ttl_s * NS_PER_S || chance(l, 10)) {
+        stream_close(&h->stream);
         *h = (struct held_lease){
             .id = (int64_t)++l->numbers, .ttl_s = (int64_t)between(l, 2, 8), .safe_until = l->now};
-    if (n) {
+    }
+    if (n && h->granted) {
+        renew(l, h, n);
+    } else if (n) {
         struct event *ask = event_add(l, l->now + between(l, 20, 500) * NS_PER_US, on_ask, n);
         ask->a = e->a;
         ask->b = l->now;
     }
-    event_add(l, l->now + (uint64_t)h->ttl_s * NS_PER_S / between(l, 3, 20), on_hold, NULL)->a =
+    event_add(l, l->now + (uint64_t)h->ttl_s * NS_PER_S * 2 / between(l, 3, 20), on_hold, NULL)->a =
         e->a;
 }
 
 /* Whose clock goes wrong by a thousandth may be early by that. */
-static void look_at(struct life *l, const struct node *n, struct held_lease *h)
+static void check_over(struct life *l, const struct node *n, const struct held_lease *h)
 {
-    uint64_t margin = (uint64_t)h->ttl_s * NS_PER_S / 100;
-
-    if (lease_exists(n->server->leases, h->id))
-        h->seen[n->place] = n->start;
-    else if (h->seen[n->place] == n->start && l->now + margin < h->safe_until)
+    if (l->now + (uint64_t)h->ttl_s * NS_PER_S / 100 < h->safe_until)
         life_fail(l, "lease %" PRId64 " of %" PRId64 " s ended %.3f s early at %s", h->id, h->ttl_s,
                   (double)(h->safe_until - l->now) / 1e9, n->name);
 }
 
+static void hear(struct life *l, struct held_lease *h)
+{
+    const Etcdserverpb__LeaseKeepAliveResponse *r;
+
+    while ((r = (const void *)fake_next(h->stream.call,
+                                        &etcdserverpb__lease_keep_alive_response__descriptor))) {
+        if (!r->ttl)
+            check_over(l, h->stream.node, h);
+        else
+            h->safe_until = MAX(h->safe_until, h->asked_at[0] + (uint64_t)r->ttl * NS_PER_S);
+        memmove(h->asked_at, h->asked_at + 1, --h->nasked * sizeof *h->asked_at);
+        l->counts->renewals++;
+    }
+}
+
+static void look_at(struct life *l, const struct node *n, struct held_lease *h)
+{
+    if (lease_exists(n->server->leases, h->id))
+        h->seen[n->place] = n->start;
+    else if (h->seen[n->place] == n->start)
+        check_over(l, n, h);
+}
+
 static void on_look(struct life *l, struct event *e)
 {
-    for (size_t i = 0; i < ARRAY_LEN(l->leases); i++)
+    for (struct held_lease *h = l->leases; h < l->leases + ARRAY_LEN(l->leases); h++) {
+        if (h->stream.call && h->stream.node->busy_until <= l->now)
+            hear(l, h);
         for (size_t k = 0; k < NODES_MAX; k++)
-            if (l->leases[i].granted && l->nodes[k].up)
-                look_at(l, &l->nodes[k], &l->leases[i]);
+            if (h->granted && node_runs(&l->nodes[k]))
+                look_at(l, &l->nodes[k], h);
+    }
     event_add(l, l->now + LOOK_NS, on_look, NULL);
 }
 
@@ -138,11 +154,4 @@ void leases_start(struct life *l)
     for (size_t i = 0; i < n; i++)
         event_add(l, l->now + between(l, 1000, 3000) * NS_PER_MS, on_hold, NULL)->a = i;
     event_add(l, l->now + LOOK_NS, on_look, NULL);
-}
-
-void leases_check(struct life *l, const struct node *n)
-{
-    if (lease_count(n->server->leases))
-        life_fail(l, "%s keeps %zu leases that nobody renews", n->name,
-                  lease_count(n->server->leases));
 }

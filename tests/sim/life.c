@@ -7,9 +7,10 @@
 #include "base/file.h"
 
 #define WEATHER_NS    (50 * NS_PER_MS)
-#define CALM_NS       (40 * NS_PER_S) /* at the end, for all to catch up */
-#define QUIET_NS      (10 * NS_PER_S) /* without clients, for all to become equal */
-#define PROGRESS_NEED 3               /* operations of each client meanwhile */
+#define CALM_NS       (40 * NS_PER_S) /* at the end, for all clients to get answers */
+#define QUIET_NS      (40 * NS_PER_S) /* without clients, for leases to end and all to become equal */
+#define EQUAL_NS      (2 * NS_PER_S) /* which they stay for so long */
+#define PROGRESS_NEED 3              /* writes of each client meanwhile */
 
 /* --- telling --- */
 
@@ -101,19 +102,15 @@ static void run_event(struct life *l, struct event *e)
     struct node *n = e->node;
 
     l->now = MAX(l->now, e->at);
-    if (n && n->up && n->start == e->start && n->paused_until > l->now) {
-        e->at = n->paused_until;
+    if (n && n->up && n->start == e->start && !node_runs(n)) {
+        e->at = MAX(n->paused_until, n->busy_until);
         heap_put(l, e);
         return;
     }
-    if (!n || (n->up && n->start == e->start)) {
-        l->counts->events++;
-        disk_use(n ? n->disk : NULL);
+    if (!n)
         e->run(l, e);
-        disk_use(NULL);
-        if (n && n->up)
-            check_node(n);
-    }
+    else if (n->up && n->start == e->start)
+        node_do(e, e->run);
     free(e->p);
     free(e);
 }
@@ -128,20 +125,31 @@ static void draw_weather(struct life *l)
     *w = (struct weather){.drop = chance(l, 500) ? between(l, 1, 100) : 0,
                           .duplicate = chance(l, 300) ? between(l, 1, 100) : 0,
                           .delay_ms = chance(l, 500) ? between(l, 1, 100) : 1,
-                          .disk_us = between(l, 100, 20000),
+                          .disk_us = between(l, 100, chance(l, 500) ? 1500 : 20000),
                           .stall = chance(l, 300) ? between(l, 1, 20) : 0,
-                          .crash = chance(l, 700) ? between(l, 1, 15) : 0,
-                          .crash_at_work = chance(l, 400) ? between(l, 1, 5) : 0,
+                          .crash = chance(l, 600) ? between(l, 1, 20) : 0,
+                          .power_cut = chance(l, 500) ? between(l, 1, 20) : 0,
+                          .blackout = chance(l, 200) ? between(l, 1, 4) : 0,
+                          .fragile = chance(l, 400) ? between(l, 1, 50) : 0,
                           .stop = chance(l, 300) ? between(l, 1, 5) : 0,
-                          .restart = between(l, 10, 200),
+                          .restart = between(l, 50, 600),
                           .pause = chance(l, 400) ? between(l, 1, 15) : 0,
                           .cut = chance(l, 600) ? between(l, 1, 40) : 0,
                           .heal = between(l, 10, 100),
-                          .full = chance(l, 200) ? between(l, 1, 10) : 0,
+                          .full = chance(l, 300) ? between(l, 1, 20) : 0,
                           .transfer = chance(l, 400) ? between(l, 1, 15) : 0,
                           .compact = chance(l, 600) ? between(l, 1, 20) : 0,
                           .sweep = chance(l, 500) ? between(l, 1, 40) : 0,
-                          .change = chance(l, 400) ? between(l, 1, 30) : 0};
+                          .change = chance(l, 400) ? between(l, 1, 80) : 0,
+                          .storm = 1000 >> between(l, 0, 2),
+                          .scapegoat = chance(l, 400) ? 900 : 0,
+                          .changes_left = between(l, 1, chance(l, 500) ? 2 : 20),
+                          .quota = chance(l, 200) ? between(l, 1, 10) : 0,
+                          .think_ms = chance(l, 200) ? 60 : 300,
+                          .segment_bytes = 16384u << between(l, 0, 2),
+                          .copies_on_write = chance(l, 500)};
+    /* Who removes members while another one is lost may be left without a majority. */
+    w->replace = !w->change && chance(l, 400) ? between(l, 1, 20) : 0;
 }
 
 static void set_cut(struct life *l, size_t from, size_t to, bool cut)
@@ -151,10 +159,20 @@ static void set_cut(struct life *l, size_t from, size_t to, bool cut)
     l->cut[from][to] = cut;
 }
 
-/* One link, one direction of it, or one member from all others. */
-static void cut_some(struct life *l)
+static struct node *some_member(struct life *l)
 {
-    size_t a = rng_below(&l->rng, NODES_MAX), b = rng_below(&l->rng, NODES_MAX);
+    struct node *n;
+
+    do
+        n = &l->nodes[rng_below(&l->rng, NODES_MAX)];
+    while (!n->member);
+    return n;
+}
+
+/* One link, one direction of it, or one member from all others. */
+static void cut_some(struct life *l, size_t a)
+{
+    size_t b = some_member(l)->place;
     unsigned way = (unsigned)rng_below(&l->rng, 5);
 
     life_trace(l, "cut %zu %zu, way %u", a + 1, b + 1, way);
@@ -175,15 +193,26 @@ static void heal_all(struct life *l)
             set_cut(l, i, k, false);
 }
 
+static void black_out(struct life *l)
+{
+    for (size_t i = 0; i < NODES_MAX; i++)
+        if (l->nodes[i].up)
+            node_crash(&l->nodes[i]);
+}
+
 static void storm(struct life *l)
 {
     const struct weather *w = &l->weather;
-    struct node *n = &l->nodes[rng_below(&l->rng, NODES_MAX)];
+    struct node *n = chance(l, w->scapegoat) ? &l->nodes[0] : some_member(l);
 
     if (chance(l, w->cut))
-        cut_some(l);
+        cut_some(l, n->place);
     if (chance(l, w->heal))
         heal_all(l);
+    if (chance(l, w->blackout))
+        black_out(l);
+    if (chance(l, w->power_cut))
+        n->disk->calls_left = (unsigned)between(l, 1, 20);
     if (n->up && chance(l, w->crash))
         node_crash(n);
     else if (node_runs(n) && chance(l, w->stop))
@@ -192,7 +221,7 @@ static void storm(struct life *l)
         n->paused_until = l->now + between(l, 50, 8000) * NS_PER_MS;
         life_trace(l, "%s is paused", n->name);
     }
-    if (chance(l, w->full)) {
+    if (chance(l, n->disk->full ? w->heal : w->full)) {
         n->disk->full = !n->disk->full;
         life_trace(l, "the disk of %s is %s", n->name,
                    n->disk->full ? "full" : "not full any more");
@@ -202,11 +231,11 @@ static void storm(struct life *l)
 
 static void on_weather(struct life *l, struct event *e)
 {
-    struct node *n = &l->nodes[rng_below(&l->rng, NODES_MAX)];
+    struct node *n = some_member(l);
 
-    if (!l->calm)
+    if (!l->calm && chance(l, l->weather.storm))
         storm(l);
-    if (!n->up && n->member && !n->left && (l->calm || chance(l, l->weather.restart)))
+    if (!n->up && !n->lost && !n->left && (l->calm || chance(l, l->weather.restart)))
         node_start(n);
     operators_work(l);
     n = node_any(l);
@@ -221,9 +250,9 @@ static void clear_up(struct life *l)
     l->calm = true;
     heal_all(l);
     for (size_t i = 0; i < NODES_MAX; i++) {
-        l->nodes[i].paused_until = 0;
         l->nodes[i].slowness = 1;
         l->nodes[i].disk->full = false;
+        l->nodes[i].disk->calls_left = 0;
     }
 }
 
@@ -236,9 +265,36 @@ static void run_until(struct life *l, uint64_t end)
     l->now = end;
 }
 
+static void wait_for_progress(struct life *l)
+{
+    uint64_t end = l->now + CALM_NS;
+
+    for (size_t i = 0; i < l->nclients; i++) {
+        while (l->clients[i].done_calm < PROGRESS_NEED && l->now < end)
+            run_until(l, l->now + WEATHER_NS);
+        if (l->clients[i].done_calm < PROGRESS_NEED)
+            life_fail(l, "no progress: client %zu had %zu writes answered in the last %llu s", i,
+                      l->clients[i].done_calm, CALM_NS / NS_PER_S);
+    }
+}
+
+static void wait_until_equal(struct life *l)
+{
+    uint64_t end = l->now + QUIET_NS;
+    size_t applied = 0;
+
+    l->quiet = true;
+    for (uint64_t since = l->now; l->now < end && l->now - since < EQUAL_NS;) {
+        run_until(l, l->now + WEATHER_NS);
+        if (!check_equal(l, false) || applied != l->nstates)
+            since = l->now;
+        applied = l->nstates;
+    }
+}
+
 void life_run(struct life *l, uint64_t seconds)
 {
-    static const size_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5, 5};
+    static const size_t sizes[] = {1, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 7};
 
     rng_seed(&l->rng, l->seed);
     draw_weather(l);
@@ -257,16 +313,9 @@ void life_run(struct life *l, uint64_t seconds)
     watchers_start(l);
     run_until(l, seconds * NS_PER_S);
     clear_up(l);
-    run_until(l, l->now + CALM_NS);
-    for (size_t i = 0; i < l->nclients; i++)
-        if (l->clients[i].done_calm < PROGRESS_NEED)
-            life_fail(l, "no progress: client %zu had %zu answers in the last %llu s", i,
-                      l->clients[i].done_calm, CALM_NS / NS_PER_S);
-    l->quiet = true;
-    for (uint64_t end = l->now + QUIET_NS; l->now < end && !check_equal(l, false);)
-        run_until(l, l->now + 100 * NS_PER_MS);
-    run_until(l, l->now + NS_PER_S); /* for the watchers to hear of it */
+    wait_for_progress(l);
+    wait_until_equal(l);
     check_equal(l, true);
-    watchers_check(l, mvcc_revision(node_any(l)->server->mvcc));
+    watchers_check(l);
     clients_check(l);
 }

@@ -13,9 +13,11 @@
 #ifndef SIM_LIFE_H
 #define SIM_LIFE_H
 
+#include <setjmp.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "base/map.h"
 #include "base/rng.h"
 #include "etcd/server/server_internal.h"
 #include "etcd/wal/wal_internal.h"
@@ -34,7 +36,6 @@ struct event {
     void (*run)(struct life *l, struct event *e);
     struct node *node;
     unsigned start; /* of the node: what an earlier start began does not end in this one */
-    bool clients;   /* clients come and go: they are kept waiting by a pause, not by a crash */
     void *p;        /* freed behind it */
     uint64_t a, b;
 };
@@ -42,12 +43,15 @@ struct event {
 /* disk.c: the files of one member as its machine sees them. */
 struct disk {
     struct life *life;
+    struct node *node;
     struct wal_io io;
     struct wal_conf wal;
     bool full;
-    unsigned calls_left;       /* until the power goes; UINT_MAX: it stays */
+    unsigned calls_left;       /* until the power goes; 0: it stays */
+    jmp_buf *power_cut;        /* where the simulation goes on then; NULL: not now */
     struct unsynced *unsynced; /* newest first */
     struct image *images;
+    struct name *names; /* disk_names.c */
 };
 
 /* machine_sim.c */
@@ -63,29 +67,47 @@ struct node {
     bool member; /* of the cluster, so it has a machine */
     bool joins;  /* it was added to a running cluster */
     bool up, left;
+    bool lost; /* with its disk, for good */
     uint64_t paused_until;
+    uint64_t busy_until;      /* it waits for its disk, and its clock is there already */
+    uint64_t vote_term, vote; /* as it told others last */
     int64_t skew_ppm;
-    uint64_t skew_ns, slowness;
+    uint64_t skew_ns, wall_ns, slowness;
     struct etcd_conf conf;
     struct opt_set opts;
     struct box *box;
     struct disk *disk;
     struct server *server;
-    uint64_t checked; /* applied index that check_node has seen */
+};
+
+/* streams.c: a client's call of a service at one member. */
+struct stream {
+    struct grpc_call *call; /* NULL: none */
+    struct node *node;
+    unsigned start; /* of the node */
 };
 
 /* Chances are in 1/1000, for a message or for each 50 ms. */
 struct weather {
     unsigned drop, duplicate, delay_ms, disk_us, stall;
     unsigned crash, stop, restart, pause, cut, heal, full;
-    unsigned crash_at_work; /* for each thing that another thread does */
-    unsigned transfer, compact, change, sweep;
+    unsigned power_cut; /* a crash at one of the next calls of the disk */
+    unsigned blackout;  /* of all machines */
+    unsigned fragile;   /* a crash, for each sync of a directory */
+    unsigned transfer, compact, change, replace, sweep, quota;
+    unsigned storm;        /* that a machine or link is at risk at all */
+    unsigned scapegoat;    /* that it is the first member, so that the others leave it behind */
+    unsigned changes_left; /* so that lives end with any set of members */
+    unsigned think_ms;     /* of clients between two operations, at most */
+    unsigned segment_bytes;
+    bool copies_on_write; /* a full disk refuses writes to room that was reserved */
 };
 
 /* What has happened, in all processes together. */
 struct counts {
-    atomic_uint_least64_t events, operations, unanswered, elections, crashes, torn, snapshots,
-        changes, applied, compactions, transfers, watched, sum; /* sum: of what all lives drew */
+    atomic_uint_least64_t operations, unanswered, elections, crashes, torn, snapshots, changes,
+        applied, compactions, transfers, watched, names, renewals, replaced,
+        sum; /* sum: of what all lives drew */
 };
 
 struct life {
@@ -97,11 +119,20 @@ struct life {
     char dir[96];
     struct node nodes[NODES_MAX];
     unsigned addresses;
+    char *first_members;                   /* as --initial-cluster */
     bool cut[NODES_MAX][NODES_MAX];        /* from, to */
     uint64_t cut_at[NODES_MAX][NODES_MAX]; /* when that changed */
     struct event **events;                 /* a heap, soonest first */
     size_t nevents, events_cap;
     struct counts *counts;
+
+    /* operators.c */
+    struct node *replacing; /* NULL: none */
+    uint64_t *former;       /* ids that have had a machine */
+    size_t nformer, former_cap;
+
+    /* check_messages.c */
+    struct map entries, requests;
 
     /* clients.c */
     struct client {
@@ -124,24 +155,31 @@ struct life {
         bool granted;
         uint64_t safe_until;
         unsigned seen[NODES_MAX]; /* in which start of each member */
+        struct stream stream;
+        uint64_t asked_at[4]; /* renewals on it that wait for their answers */
+        size_t nasked;
     } leases[3];
 
     /* watchers.c */
     struct watcher {
-        struct grpc_call *call; /* NULL: none */
-        struct node *node;
-        unsigned start; /* of the node */
-        int64_t seen;   /* revision */
+        struct stream stream;
+        unsigned starved; /* looks without news, though its member had some */
+        int64_t seen;     /* revision */
         uint64_t ends_at;
     } watchers[3];
     uint32_t *events_seen; /* by revision: what watchers were told of it */
     size_t events_seen_cap;
 
     /* check.c */
-    uint64_t *leaders; /* by term */
-    size_t leaders_cap;
-    int64_t *revisions; /* by applied index, plus one */
-    size_t revisions_cap;
+    struct term {
+        uint64_t leader, commit;
+    } *terms;
+    size_t terms_cap;
+    struct state {
+        int64_t revision; /* 0: nobody was seen there */
+        uint64_t term, members;
+    } *states; /* by applied index */
+    size_t nstates, states_cap;
     struct hash {
         int64_t rev, compacted;
         uint32_t hash;
@@ -172,9 +210,12 @@ void *grown(void *list, size_t *cap, size_t i, size_t size);
 void node_init(struct life *l, size_t place);
 void node_start(struct node *n);
 void node_crash(struct node *n);
+/* Lets the member of e do something, in the middle of which its power may go. */
+void node_do(struct event *e, void (*run)(struct life *l, struct event *e));
 void node_stop(struct node *n);        /* in order */
 struct node *node_any(struct life *l); /* one that runs; NULL: none does */
 bool node_runs(const struct node *n);
+uint64_t node_now(const struct node *n); /* the life's time, or later: it has waited for its disk */
 /* As what the cluster knows it; NULL: it does not. */
 const struct member *node_in(const struct node *n, const struct cluster *c);
 /* Who belongs to the cluster, as the one knows who has applied most; NULL: nobody runs. */
@@ -183,21 +224,47 @@ const struct cluster *life_cluster(const struct life *l);
 /* machine_sim.c */
 struct machine *box_new(struct node *n);
 struct node *box_node(struct machine *m);
-bool box_run_one(struct box *b);   /* of what is at work; false: nothing is */
-void box_power_off(struct box *b); /* in the middle of what is at work */
+bool box_run_one(struct box *b);       /* of what is at work; false: nothing is */
+void box_wait_for_disk(struct box *b); /* the thread that runs now, as long as a sync takes */
 
 /* network_sim.c */
 extern const struct network network_sim;
 bool network_connected(const struct life *l, const struct node *from, const struct node *to);
 
+struct node *network_node(struct life *l, uint64_t id); /* NULL: it has no machine */
+bool network_loses(struct life *l, const struct node *from, const struct node *to);
+uint64_t network_delay_ns(struct life *l);
+
+/* questions.c: as peers_ask and peers_ask_cancel */
+struct peers_question *question_ask(struct node *from, uint64_t id, const char *method,
+                                    const char *path, struct slice body, uint32_t timeout_ms,
+                                    void (*done)(void *ctx, int status, struct slice body),
+                                    void *ctx);
+void question_cancel(struct peers_question *q);
+
 /* disk.c */
-struct disk *disk_new(struct life *l);
+struct disk *disk_new(struct node *n);
 /* From now on files are touched by the member that lives on d. */
 void disk_use(struct disk *d);
-/* What is left of the files in `from` after a power cut, to the new directory `to` on the disk
- * next. */
-void disk_survivors(struct disk *d, struct disk *next, const char *from, const char *to);
+/* What is left of the file behind fd after a power cut, to the new file `to` on the disk next. */
+void disk_copy_file(struct disk *d, struct disk *next, int fd, const char *to);
+ino_t disk_file_of(int fd);
 void disk_free(struct disk *d);
+
+/* disk_names.c */
+void disk_sync_names(struct disk *d, int dirfd);
+/* What is left of the directory `from` after a power cut, to the new one `to` on the disk next. */
+void disk_survivors(struct disk *d, struct disk *next, const char *from, const char *to);
+void disk_free_names(struct disk *d);
+
+/* streams.c */
+void stream_open(struct stream *s, struct node *n, const struct grpc_method *table,
+                 const char *path);
+bool stream_lives(const struct stream *s);
+void stream_send(struct stream *s, const ProtobufCMessage *m); /* it lives, and its member runs */
+void stream_close(struct stream *s);
+/* The member stops in order: connections end before it. */
+void streams_leave(const struct node *n);
 
 /* clients.c */
 void clients_start(struct life *l);
@@ -207,17 +274,16 @@ void clients_check(struct life *l); /* at the end */
 
 /* watchers.c */
 void watchers_start(struct life *l);
-/* The member stops in order: connections end before it. */
-void watchers_leave(struct life *l, const struct node *n);
-/* At the end, when all members stand at that revision. */
-void watchers_check(struct life *l, int64_t revision);
+void watchers_check(struct life *l); /* at the end */
 
 /* leases.c */
 void leases_start(struct life *l);
-void leases_check(struct life *l, const struct node *n); /* at the end */
 
 /* operators.c */
 void operators_work(struct life *l);
+
+/* check_messages.c */
+void check_message(struct node *from, const struct raft_message *m);
 
 /* check.c */
 void check_node(struct node *n);

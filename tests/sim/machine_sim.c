@@ -18,7 +18,6 @@ struct box {
     uint64_t wakes[WAKES]; /* counts changes: an older wish is no wish */
     uint64_t every_ms[WAKES];
     struct list jobs; /* oldest first */
-    uint64_t log_free_at;
 };
 
 /* --- time --- */
@@ -26,14 +25,16 @@ struct box {
 static uint64_t mono_ns(void *ctx)
 {
     const struct box *b = ctx;
-    uint64_t now = b->life->now;
+    uint64_t now = node_now(b->node);
 
-    return now + b->node->skew_ns + (uint64_t)((int64_t)(now / 1000000) * b->node->skew_ppm);
+    return now + b->node->skew_ns + (uint64_t)((int64_t)now * b->node->skew_ppm / 1000000);
 }
 
 static uint64_t wall_ns(void *ctx)
 {
-    return 1700000000ULL * NS_PER_S + mono_ns(ctx);
+    const struct box *b = ctx;
+
+    return b->node->wall_ns + node_now(b->node);
 }
 
 static uint64_t random_u64(struct machine *m)
@@ -79,10 +80,15 @@ static void wake(struct machine *m, enum wake what, uint64_t every_ms)
 
 /* --- other threads --- */
 
+/* The time that it takes is not the loop's. */
 static void run_job(struct job *j)
 {
+    struct node *n = j->box->node;
+    uint64_t busy_until = n->busy_until;
+
     j->ran = true;
     j->work->run(j->work);
+    n->busy_until = busy_until;
 }
 
 static void end_job(struct job *j)
@@ -117,10 +123,6 @@ static void on_run(struct life *l, struct event *e)
 
     if (!j)
         return;
-    if (!l->calm && chance(l, l->weather.crash_at_work)) {
-        node_crash(e->node);
-        return;
-    }
     if (!j->ran)
         run_job(j);
     event_add(l, l->now + between(l, 1, 200) * NS_PER_US, on_done, e->node)->a = e->a;
@@ -181,18 +183,9 @@ static void turn(struct machine *m)
         life_fail(b->life, "%s waits for ever", b->node->name);
 }
 
-void box_power_off(struct box *b)
+void box_wait_for_disk(struct box *b)
 {
-    struct disk *d = b->node->disk;
-
-    list_for_each (it, &b->jobs) {
-        struct job *j = container_of(it, struct job, link);
-        d->calls_left = (unsigned)between(b->life, 1, 4);
-        if (!j->ran && chance(b->life, 800))
-            run_job(j);
-        if (!d->calls_left)
-            return;
-    }
+    b->node->busy_until = node_now(b->node) + takes_ns(b);
 }
 
 static void close_box(struct machine *m)
@@ -209,6 +202,7 @@ struct machine *box_new(struct node *n)
     b->m = (struct machine){.clock = {mono_ns, wall_ns, b},
                             .random = random_u64,
                             .wal = &n->disk->wal,
+                            .frame_bytes = n->disk->wal.segment_bytes / 4,
                             .large_keys = 2,
                             .network = &network_sim,
                             .wake = wake,

@@ -7,6 +7,7 @@ test('linear', executable('test_linear', 'test_linear.c', include_directories: i
 
 # Lives of whole clusters: the server on simulated machines.
 sim = executable('sim', 'sim_main.c', 'life.c', 'nodes.c', 'machine_sim.c', 'network_sim.c', 'disk.c', 'clients.c', 'leases.c', 'watchers.c', 'no_io.c', 'operators.c', 'check.c',
+  'check_messages.c', 'disk_names.c', 'questions.c', 'streams.c',
   '../../src/etcd/api/fake_grpc.c', include_directories: inc, c_args: '-DSOURCE_ROOT="' + meson.project_source_root() + '"',
   dependencies: [dep_etcd, dep_linear])
 test('sim', sim, args: ['--seed', '1', '--seeds', '60', '--seconds', '30'], suite: ['etcd', 'unit'], timeout: 600)

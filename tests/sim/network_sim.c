@@ -17,7 +17,7 @@ struct peers {
     char *snap_dir;
 };
 
-static struct node *node_by_id(struct life *l, uint64_t id)
+struct node *network_node(struct life *l, uint64_t id)
 {
     for (size_t i = 0; i < NODES_MAX; i++)
         if (l->nodes[i].id == id && l->nodes[i].member)
@@ -28,6 +28,11 @@ static struct node *node_by_id(struct life *l, uint64_t id)
 bool network_connected(const struct life *l, const struct node *from, const struct node *to)
 {
     return to->up && from->up && !l->cut[from->place][to->place];
+}
+
+bool network_loses(struct life *l, const struct node *from, const struct node *to)
+{
+    return !to || !network_connected(l, from, to) || (!l->calm && chance(l, l->weather.drop));
 }
 
 static struct peers *peers_of(struct node *n)
@@ -103,7 +108,7 @@ static void on_letter(struct life *l, struct event *e)
     arena_init(&a, MESSAGE_MAX);
     int r = raft_message_decode(slice_of(letter->bytes, letter->n), &a, &m, &data);
     assert(r == 0);
-    struct node *from = node_by_id(l, m.from);
+    struct node *from = network_node(l, m.from);
     if (p->conf.cluster_id != letter->cluster_id || m.to != p->conf.member_id) {
         life_trace(l, "%s: not for us", e->node->name);
     } else if (p->conf.is_removed(p->conf.ctx, m.from)) {
@@ -118,7 +123,7 @@ static void on_letter(struct life *l, struct event *e)
     arena_deinit(&a);
 }
 
-static uint64_t delay_ns(struct life *l)
+uint64_t network_delay_ns(struct life *l)
 {
     if (l->calm)
         return between(l, 50, 500) * NS_PER_US;
@@ -142,17 +147,18 @@ static struct letter *letter_new(struct peers *p, const struct raft_message *m, 
 static void send_one(struct peers *p, const struct raft_message *m)
 {
     struct life *l = p->node->life;
-    struct node *to = node_by_id(l, m->to);
-    bool lost =
-        !to || !network_connected(l, p->node, to) || (!l->calm && chance(l, l->weather.drop));
+    struct node *to = network_node(l, m->to);
+    bool lost = network_loses(l, p->node, to);
     /* The wire never repeats a message, and a proposal must not be: it would be done twice. */
     bool twice = !l->calm && m->type != RAFT_MSG_PROP && chance(l, l->weather.duplicate);
     unsigned copies = lost ? 0 : 1 + twice;
 
+    check_message(p->node, m);
     for (unsigned i = 0; i < copies; i++)
-        event_add(l, l->now + delay_ns(l), on_letter, to)->p = letter_new(p, m, SLICE_EMPTY);
+        event_add(l, node_now(p->node) + network_delay_ns(l), on_letter, to)->p =
+            letter_new(p, m, SLICE_EMPTY);
     if (lost && to && chance(l, 300)) /* else nobody notices */
-        event_add(l, l->now + delay_ns(l), on_lost, p->node)->a = m->to;
+        event_add(l, l->now + network_delay_ns(l), on_lost, p->node)->a = m->to;
 }
 
 static void send_all(struct peers *p, const struct raft_message *m, size_t n)
@@ -186,7 +192,7 @@ static void send_snapshot(struct peers *p, const struct raft_message *m, struct 
                           uint64_t bytes, uint64_t sum)
 {
     struct life *l = p->node->life;
-    struct node *to = node_by_id(l, m->to);
+    struct node *to = network_node(l, m->to);
     bool ok = to && network_connected(l, p->node, to) && peers_of(to) &&
               (l->calm || !chance(l, 4 * l->weather.drop));
     uint64_t arrives = l->now + between(l, 1, 800) * NS_PER_MS;
@@ -208,7 +214,7 @@ static void send_snapshot(struct peers *p, const struct raft_message *m, struct 
 static uint64_t active_since_ns(const struct peers *p, uint64_t id)
 {
     struct life *l = p->node->life;
-    const struct node *from = node_by_id(l, id);
+    const struct node *from = network_node(l, id);
     const struct clock *clock = &p->server->clock;
 
     if (!from)
@@ -219,47 +225,14 @@ static uint64_t active_since_ns(const struct peers *p, uint64_t id)
     return clock_mono_ns(clock) - (l->now - changed) + 1;
 }
 
-struct answer {
-    void (*done)(void *ctx, int status, struct slice body);
-    void *ctx;
-    int status;
-    char body[80];
-};
-
-static void on_answer(struct life *l, struct event *e)
-{
-    struct answer *a = e->p;
-
-    a->done(a->ctx, a->status, slice_str(a->body));
-}
-
-/* The server itself asks for the version, and for what a snapshot may leave out; now and then that
- * page is unknown, as it is to upstream's members. */
-static void find_answer(struct node *of, const char *path, struct answer *a)
-{
-    if (strcmp(path, SNAPSHOT_BASE_PATH) != 0) {
-        snprintf(a->body, sizeof a->body,
-                 "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"3.6.0\"}");
-        a->status = 200;
-    } else if (node_runs(of)) {
-        a->status = chance(of->life, 200) ? 404 : server_snapshot_base(of->server, a->body);
-    }
-}
-
+/* Now and then what a snapshot may leave out is not to be learned, as from upstream's members. */
 static struct peers_question *ask(struct peers *p, uint64_t id, const char *method,
                                   const char *path, struct slice body, uint32_t timeout_ms,
                                   void (*done)(void *ctx, int status, struct slice body), void *ctx)
 {
-    struct life *l = p->node->life;
-    struct node *to = node_by_id(l, id);
-    struct answer *a = xcalloc(1, sizeof *a);
-
-    *a = (struct answer){done, ctx, ERR_UNAVAILABLE};
-    if (to && network_connected(l, p->node, to) && network_connected(l, to, p->node))
-        find_answer(to, path, a);
-    uint64_t takes_ns = chance(l, 800) ? delay_ns(l) : between(l, 1, timeout_ms) * NS_PER_MS;
-    event_add(l, l->now + takes_ns, on_answer, p->node)->p = a;
-    return (struct peers_question *)a;
+    if (strcmp(path, SNAPSHOT_BASE_PATH) == 0 && chance(p->node->life, 200))
+        path = "/unknown";
+    return question_ask(p->node, id, method, path, body, timeout_ms, done, ctx);
 }
 
 static int members(struct machine *m, struct tls_context *tls, const char *url, struct cluster *ret,
@@ -290,4 +263,5 @@ const struct network network_sim = {.open = open_peers,
                                     .send_snapshot = send_snapshot,
                                     .active_since_ns = active_since_ns,
                                     .ask = ask,
+                                    .ask_cancel = question_cancel,
                                     .members = members};

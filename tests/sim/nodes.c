@@ -7,7 +7,12 @@ extern char **environ;
 
 bool node_runs(const struct node *n)
 {
-    return n->up && n->paused_until <= n->life->now;
+    return n->up && MAX(n->paused_until, n->busy_until) <= n->life->now;
+}
+
+uint64_t node_now(const struct node *n)
+{
+    return MAX(n->life->now, n->busy_until);
 }
 
 struct node *node_any(struct life *l)
@@ -65,7 +70,8 @@ void node_init(struct life *l, size_t place)
     n->name = xasprintf("m%u", ++l->addresses);
     n->url = xasprintf("http://%s:2380", n->name);
     n->dir = xasprintf("%s/%s.0", l->dir, n->name);
-    n->disk = disk_new(l);
+    n->wall_ns = 1700000000ULL * NS_PER_S + between(l, 0, 1000 * NS_PER_S);
+    n->disk = disk_new(n);
 }
 
 /* As --initial-cluster: the first members, or those of the running cluster that it joins. */
@@ -89,7 +95,11 @@ static char *list_of(const struct node *n)
 static void configure(struct node *n)
 {
     struct life *l = n->life;
-    char *list = list_of(n), *client = xasprintf("http://%s:2379", n->name);
+
+    if (!l->first_members)
+        l->first_members = list_of(n);
+    char *list = n->joins ? list_of(n) : l->first_members;
+    char *client = xasprintf("http://%s:2379", n->name);
     const char *const words[] = {"etcd",
                                  "--name",
                                  n->name,
@@ -116,10 +126,11 @@ static void configure(struct node *n)
     if (etcd_conf_parse(&n->conf, &n->opts, ARRAY_LEN(words), argv, none, &e) != 0)
         life_fail(l, "%s: %s", n->name, e.msg);
     /* Small, so that a short life sees the log cut and snapshots sent. */
-    n->conf.snapshot_count = between(l, 20, 200);
-    n->conf.catchup_entries = between(l, 5, 100);
+    n->conf.snapshot_count = between(l, 2, 40);
+    n->conf.catchup_entries = between(l, 2, 20);
     n->conf.compaction_batch = between(l, 1, 50);
     n->conf.check_interval_ns = 20 * NS_PER_S;
+    n->conf.corrupt_check_ns = n->conf.compact_check_ns = 7 * NS_PER_S;
 }
 
 static void on_ready(void *ctx)
@@ -137,21 +148,33 @@ static void on_left(void *ctx)
     life_trace(n->life, "%s was removed", n->name);
 }
 
-void node_start(struct node *n)
+void node_do(struct event *e, void (*run)(struct life *l, struct event *e))
 {
-    struct life *l = n->life;
-    struct err e = {0};
+    jmp_buf power_cut;
 
-    n->start++;
-    n->skew_ppm = (int64_t)between(l, 0, 2000) - 1000;
-    n->skew_ns = between(l, 1, 1000) * NS_PER_S;
-    configure(n);
-    life_trace(l, "%s starts", n->name);
+    if (setjmp(power_cut)) {
+        node_crash(e->node);
+        return;
+    }
+    struct node *n = e->node;
+    n->disk->power_cut = &power_cut;
     disk_use(n->disk);
+    run(n->life, e);
+    disk_use(NULL);
+    n->disk->power_cut = NULL;
+    if (n->up)
+        check_node(n);
+}
+
+static void open_member(struct life *l, struct event *event)
+{
+    struct node *n = event->node;
+    struct err e = {0};
     int r = server_open(&n->conf, box_new(n), NULL, &n->server, &e);
-    if (r < 0 && n->joins && r != ERR_DATA_DAMAGED) { /* nobody answered: it is tried again */
+    bool unanswered = n->joins && (r == ERR_UNAVAILABLE || r == ERR_CONFIG);
+
+    if (r < 0 && r != ERR_DATA_DAMAGED && (unanswered || n->disk->full)) { /* tried again */
         life_trace(l, "%s does not start: %s", n->name, e.msg);
-        disk_use(NULL);
         return;
     }
     if (r < 0)
@@ -160,13 +183,26 @@ void node_start(struct node *n)
     touch_links(n);
     server_when_left(n->server, on_left, n);
     server_start(n->server, NULL, on_ready, n);
-    disk_use(NULL);
+}
+
+void node_start(struct node *n)
+{
+    struct life *l = n->life;
+
+    n->start++;
+    n->paused_until = 0;
+    n->skew_ppm = (int64_t)between(l, 0, 2000) - 1000;
+    n->skew_ns = between(l, 1, 1000) * NS_PER_S;
+    n->wall_ns += NS_PER_S; /* no machine is back at once */
+    configure(n);
+    life_trace(l, "%s starts", n->name);
+    node_do(&(struct event){.node = n}, open_member);
 }
 
 void node_stop(struct node *n)
 {
     life_trace(n->life, "%s stops", n->name);
-    watchers_leave(n->life, n);
+    streams_leave(n);
     disk_use(n->disk);
     n->up = false;
     server_stop(n->server);
@@ -184,11 +220,9 @@ void node_crash(struct node *n)
     life_trace(l, "%s crashes", n->name);
     l->counts->crashes++;
     n->up = false;
-    disk_use(n->disk);
-    box_power_off(n->box);
     disk_use(NULL);
     n->server = NULL;
-    struct disk *disk = disk_new(l);
+    struct disk *disk = disk_new(n);
     disk_survivors(n->disk, disk, n->dir, next);
     free(n->dir);
     n->dir = next;

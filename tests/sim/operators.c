@@ -4,6 +4,8 @@
 #include "etcd/cluster/member_id.h"
 #include "wire/pb.h"
 
+#define MENDING 150 /* the chance of what operators do in any weather */
+
 static void on_compacted(void *ctx, int code, const ProtobufCMessage *response)
 {
     struct node *n = ctx;
@@ -32,6 +34,33 @@ static void transfer(struct life *l, struct node *n)
     l->counts->transfers += r == 0;
 }
 
+/* --- quotas --- */
+
+static void lower_quota(struct life *l, struct node *n)
+{
+    life_trace(l, "%s is over its quota", n->name);
+    n->conf.quota_bytes = 1;
+}
+
+static void on_disarmed(void *ctx, int code, const ProtobufCMessage *response)
+{
+}
+
+static void make_room(struct life *l, struct node *n)
+{
+    Etcdserverpb__AlarmRequest m = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    const struct alarm_set *alarms = server_alarms(n->server);
+
+    n->conf.quota_bytes = 0;
+    if (!alarms->n)
+        return;
+    m.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    m.memberid = alarms->list[0].member_id;
+    m.alarm = alarms->list[0].type;
+    server_propose_msg(n->server, STEADPB__RAFT_REQUEST__REQUEST_ALARM, &m.base, on_disarmed, NULL,
+                       NULL);
+}
+
 /* --- members --- */
 
 static void on_changed(void *ctx, int code, const ProtobufCMessage *response)
@@ -40,6 +69,8 @@ static void on_changed(void *ctx, int code, const ProtobufCMessage *response)
 
     life_trace(n->life, "a change of members: %s", code < 0 ? err_text(code) : "done");
     n->life->counts->changes += code == 0;
+    if (code == 0 && !--n->life->weather.changes_left)
+        n->life->weather.change = 0;
 }
 
 static void change(struct life *l, struct node *at, const struct member_change *x)
@@ -80,6 +111,63 @@ static void change_member(struct life *l, struct node *at)
     change(l, at, &x);
 }
 
+/* A machine is lost with its disk, in a cluster that can bear it. */
+static void lose_machine(struct life *l, struct node *n)
+{
+    if (l->replacing || cluster_voters(server_cluster(n->server)) < 3)
+        return;
+    for (size_t i = 0; i < NODES_MAX; i++)
+        if (l->nodes[i].member && !(l->nodes[i].up && l->nodes[i].server->ready_told))
+            return;
+    life_trace(l, "%s is lost for good", n->name);
+    node_crash(n);
+    n->lost = true;
+    l->replacing = n;
+}
+
+/* Its member is removed, and another one added at the same address. */
+static void replace(struct life *l, struct node *at)
+{
+    struct node *n = l->replacing;
+
+    if (!n)
+        return;
+    char *urls[] = {n->url, NULL};
+    struct member_change x = {.type = RAFT_REMOVE, .member = {.id = n->id, .peer_urls = urls}};
+    if (!n->member) {
+        x.type = RAFT_ADD_VOTER;
+        x.member.id = member_id_make_joining(urls, l->nformer);
+    }
+    change(l, at, &x);
+}
+
+/* Not for a member that is gone, of which those who run may not have heard yet. */
+static void give_machine(struct life *l, struct node *n, uint64_t id)
+{
+    for (size_t i = 0; i < l->nformer; i++)
+        if (l->former[i] == id)
+            return;
+    n->member = n->joins = true;
+    n->id = id;
+    if (n == l->replacing) {
+        l->replacing = NULL;
+        l->counts->replaced++;
+    }
+}
+
+static void take_machine(struct life *l, struct node *n)
+{
+    char *url = n->url;
+
+    l->former = grown(l->former, &l->former_cap, l->nformer, sizeof *l->former);
+    l->former[l->nformer++] = n->id;
+    if (n->up)
+        node_stop(n);
+    node_init(l, n->place);
+    if (n == l->replacing)
+        n->url = url;
+}
+
 /* Who was added gets a machine, who was removed gives it back and is somebody else next time. */
 static void follow_changes(struct life *l)
 {
@@ -89,16 +177,12 @@ static void follow_changes(struct life *l)
     for (size_t i = 0; i < NODES_MAX && (c = life_cluster(l)); i++) {
         struct node *n = &l->nodes[i];
         const struct member *m = node_in(n, c);
-        if (m && !n->member) {
-            n->member = n->joins = true;
-            n->id = m->id;
-        }
+        if (m && !n->member)
+            give_machine(l, n, m->id);
         /* One that runs is left to find out by itself. */
         if (m || !n->member || (n->up ? !n->left : !cluster_removed(c, n->id)))
             continue;
-        if (n->up)
-            node_stop(n);
-        node_init(l, i);
+        take_machine(l, n);
     }
 }
 
@@ -106,24 +190,23 @@ static void follow_changes(struct life *l)
 
 void operators_work(struct life *l)
 {
-    static const struct {
-        size_t chance; /* offset in struct weather */
+    const struct weather *w = l->calm ? &(struct weather){0} : &l->weather;
+    const struct {
+        unsigned chance;
         void (*run)(struct life *l, struct node *n);
-    } jobs[] = {{offsetof(struct weather, compact), compact},
-                {offsetof(struct weather, transfer), transfer},
-                {offsetof(struct weather, sweep), clients_sweep},
-                {offsetof(struct weather, change), change_member}};
+    } jobs[] = {{w->compact, compact},      {w->transfer, transfer}, {w->sweep, clients_sweep},
+                {w->change, change_member}, {w->quota, lower_quota}, {MENDING, make_room},
+                {w->replace, lose_machine}, {MENDING, replace}};
 
     follow_changes(l);
-    for (size_t i = 0; i < ARRAY_LEN(jobs) && !l->calm; i++) {
-        struct node *n = node_any(l);
-        unsigned often =
-            *(const unsigned *)(const void *)((const char *)&l->weather + jobs[i].chance);
-        if (!n || !chance(l, often))
+    for (size_t i = 0; i < ARRAY_LEN(jobs); i++) {
+        struct node *n = chance(l, jobs[i].chance) ? node_any(l) : NULL;
+        if (!n)
             continue;
         disk_use(n->disk);
         jobs[i].run(l, n);
-        server_turn(n->server);
+        if (n->up)
+            server_turn(n->server);
         disk_use(NULL);
     }
 }

@@ -17,7 +17,7 @@
 
 struct wish {
     uint64_t seed, seeds, seconds, hours, jobs, minutes;
-    bool trace, again;
+    bool trace, again, keep_going;
 };
 
 static const struct opt rows[] = {
@@ -28,12 +28,13 @@ static const struct opt rows[] = {
     OPT_U64("hours", struct wish, hours, .arg = "H",
             .help = "as many as there is time for, instead"),
     OPT_U64("minutes", struct wish, minutes, .arg = "M", .help = "the same, shorter"),
-    OPT_U64("seconds", struct wish, seconds, .def = "60", .min = 1, .max = 100000, .arg = "S",
+    OPT_U64("seconds", struct wish, seconds, .def = "30", .min = 1, .max = 100000, .arg = "S",
             .help = "how long the faults of each last, in simulated time"),
     OPT_U64("jobs", struct wish, jobs, .def = "0", .max = JOBS_MAX, .arg = "N",
             .help = "lives at a time; 0: as there are processors"),
     OPT_BOOL("again", struct wish, again,
              .help = "live all twice, and fail when something went otherwise"),
+    OPT_BOOL("keep-going", struct wish, keep_going, .help = "go on behind a life that failed"),
     OPT_BOOL("trace", struct wish, trace, .help = "print what happens"),
     OPT_END};
 
@@ -50,7 +51,7 @@ static int read_wish(struct opt_set *set, int argc, char **argv, bool *ret_help,
 
 struct child {
     pid_t pid;
-    uint64_t seed;
+    uint64_t seed, seconds;
 };
 
 static void dir_of(uint64_t seed, char *ret, size_t n)
@@ -64,7 +65,10 @@ _Noreturn static void live(const struct wish *w, uint64_t seed, const char *dir,
                            struct counts *counts)
 {
     struct life *l = xcalloc(1, sizeof *l);
+    struct rlimit files;
 
+    getrlimit(RLIMIT_NOFILE, &files); /* who crashes closes none */
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_SECONDS, CPU_SECONDS + 1});
     log_setup(w->trace ? LOG_INFO : LOG_FATAL, LOG_KV, w->trace ? STDOUT_FILENO : STDERR_FILENO);
     l->seed = seed;
@@ -79,7 +83,7 @@ _Noreturn static void live(const struct wish *w, uint64_t seed, const char *dir,
 
 static struct child begin(const struct wish *w, uint64_t seed, struct counts *counts)
 {
-    struct child c = {.seed = seed};
+    struct child c = {.seed = seed, .seconds = w->seconds};
     char dir[96];
 
     dir_of(seed, dir, sizeof dir);
@@ -90,7 +94,7 @@ static struct child begin(const struct wish *w, uint64_t seed, struct counts *co
     return c;
 }
 
-static void say_failed(uint64_t seed, int status)
+static void say_failed(uint64_t seed, uint64_t seconds, int status)
 {
     if (WIFSIGNALED(status))
         fprintf(stderr, "seed %" PRIu64 ": ended by signal %d (%s)\n", seed, WTERMSIG(status),
@@ -100,7 +104,10 @@ static void say_failed(uint64_t seed, int status)
     int r = system("git -C '" SOURCE_ROOT "' log -1 --format=' at revision %h' >&2 2>/dev/null");
     if (r != 0)
         fputc('\n', stderr);
-    fprintf(stderr, "again, step by step: ./dev sim server --seed %" PRIu64 " --trace\n", seed);
+    fprintf(stderr,
+            "again, step by step: ./dev sim server --seed %" PRIu64 " --seconds %" PRIu64
+            " --trace\n",
+            seed, seconds);
 }
 
 /* Waits for one of them. Whether its life was good. */
@@ -116,7 +123,7 @@ static bool end_one(struct child *children, size_t *n)
         dir_of(children[i].seed, dir, sizeof dir);
         file_remove_all(AT_FDCWD, dir);
         if (status)
-            say_failed(children[i].seed, status);
+            say_failed(children[i].seed, children[i].seconds, status);
         children[i] = children[--*n];
         return status == 0;
     }
@@ -128,9 +135,11 @@ static void print_counts(const struct wish *w, uint64_t lives, const struct coun
     printf("seeds %" PRIu64 " to %" PRIu64 ": %" PRIu64 " operations, %" PRIu64
            " without answer, %" PRIu64 " entries, %" PRIu64 " leaders, %" PRIu64
            " crashes, %" PRIu64 " lost writes of disks, %" PRIu64 " snapshots, %" PRIu64
-           " compactions, %" PRIu64 " changes of members, %" PRIu64 " events for watchers\n",
+           " compactions, %" PRIu64 " changes of members, %" PRIu64 " events for watchers, %" PRIu64
+           " lost names of files, %" PRIu64 " renewals, %" PRIu64 " members replaced\n",
            w->seed, w->seed + lives - 1, c->operations, c->unanswered, c->applied, c->elections,
-           c->crashes, c->torn, c->snapshots, c->compactions, c->changes, c->watched);
+           c->crashes, c->torn, c->snapshots, c->compactions, c->changes, c->watched, c->names,
+           c->renewals, c->replaced);
 }
 
 /* ret_sum: another one when anything went otherwise. */
@@ -145,10 +154,11 @@ static bool live_all(struct wish w, uint64_t *ret_sum)
     bool good = true;
 
     assert(counts != MAP_FAILED);
-    while (good && (time ? clock_mono_ns(&clock_system) - began < time : lives < w.seeds)) {
+    while ((good || w.keep_going) &&
+           (time ? clock_mono_ns(&clock_system) - began < time : lives < w.seeds)) {
         if (n == w.jobs)
-            good = end_one(children, &n);
-        if (good)
+            good &= end_one(children, &n);
+        if (good || w.keep_going)
             children[n++] = begin(&w, w.seed + lives++, counts);
     }
     while (n)

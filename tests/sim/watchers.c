@@ -5,17 +5,8 @@
 #include "base/map.h"
 #include "etcd/api/fake_etcd.h"
 
-#define LOOK_NS (70 * NS_PER_MS)
-
-static void end_call(struct watcher *w)
-{
-    if (w->node && w->node->up && w->node->start == w->start && !fake_finished(w->call)) {
-        disk_use(w->node->disk);
-        fake_cancel(w->call);
-        disk_use(NULL);
-    }
-    fake_call_free(take_ptr(&w->call));
-}
+#define LOOK_NS       (70 * NS_PER_MS)
+#define STARVED_LOOKS 30 /* a member that runs needs one or two to tell what it has */
 
 static void begin_call(struct life *l, struct watcher *w, struct node *n)
 {
@@ -23,18 +14,14 @@ static void begin_call(struct life *l, struct watcher *w, struct node *n)
     Etcdserverpb__WatchRequest r = ETCDSERVERPB__WATCH_REQUEST__INIT;
     uint8_t all[1] = {0};
 
-    w->node = n;
-    w->start = n->start;
-    w->call = fake_call(n->server, watch_methods, "/etcdserverpb.Watch/Watch");
+    stream_open(&w->stream, n, watch_methods, "/etcdserverpb.Watch/Watch");
+    w->starved = 0;
     w->ends_at = l->now + between(l, 100, 10000) * NS_PER_MS;
     create.key = create.range_end = (ProtobufCBinaryData){1, all};
     create.start_revision = w->seen + 1;
     r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     r.create_request = &create;
-    disk_use(n->disk);
-    fake_message(w->call, &r.base);
-    server_turn(n->server);
-    disk_use(NULL);
+    stream_send(&w->stream, &r.base);
 }
 
 static uint32_t sum_of(const Mvccpb__Event *e)
@@ -56,17 +43,18 @@ static size_t check_revision(struct life *l, struct watcher *w, Mvccpb__Event *c
     size_t i = 0;
 
     if (rev != w->seen + 1)
-        life_fail(l, "a watcher at %s got revision %" PRId64 " behind %" PRId64, w->node->name, rev,
-                  w->seen);
+        life_fail(l, "a watcher at %s got revision %" PRId64 " behind %" PRId64,
+                  w->stream.node->name, rev, w->seen);
     for (; i < n && events[i]->kv->mod_revision == rev; i++)
         sum = 5 * sum + sum_of(events[i]);
     w->seen = rev;
+    w->starved = 0;
     l->events_seen =
         grown(l->events_seen, &l->events_seen_cap, (size_t)rev, sizeof *l->events_seen);
     uint32_t *known = &l->events_seen[rev];
     if (*known && *known != (sum | 1))
-        life_fail(l, "a watcher at %s was told something else of revision %" PRId64, w->node->name,
-                  rev);
+        life_fail(l, "a watcher at %s was told something else of revision %" PRId64,
+                  w->stream.node->name, rev);
     *known = sum | 1;
     l->counts->watched++;
     return i;
@@ -77,7 +65,7 @@ static void hear(struct life *l, struct watcher *w)
     const Etcdserverpb__WatchResponse *r;
 
     while ((r = (const Etcdserverpb__WatchResponse *)fake_next(
-                w->call, &etcdserverpb__watch_response__descriptor))) {
+                w->stream.call, &etcdserverpb__watch_response__descriptor))) {
         for (size_t i = 0; i < r->n_events;)
             i += check_revision(l, w, r->events + i, r->n_events - i);
         if (r->compact_revision > w->seen + 1)
@@ -85,10 +73,10 @@ static void hear(struct life *l, struct watcher *w)
         if (r->canceled)
             w->ends_at = 0;
     }
-    if (fake_finished(w->call))
-        w->ends_at = 0;
-    else
-        fake_set_queued(w->call, 0);
+    if (w->seen < mvcc_revision(w->stream.node->server->mvcc) && ++w->starved > STARVED_LOOKS)
+        life_fail(l, "a watcher at %s hears nothing behind revision %" PRId64, w->stream.node->name,
+                  w->seen);
+    fake_set_queued(w->stream.call, 0);
 }
 
 static void on_look(struct life *l, struct event *e)
@@ -96,15 +84,14 @@ static void on_look(struct life *l, struct event *e)
     struct watcher *w = &l->watchers[e->a];
     struct node *n = node_any(l);
 
-    if (w->call && node_runs(w->node) && w->node->start == w->start) {
-        disk_use(w->node->disk);
+    if (stream_lives(&w->stream) && node_runs(w->stream.node)) {
+        disk_use(w->stream.node->disk);
         hear(l, w);
         disk_use(NULL);
     }
-    if (w->call && ((!l->quiet && l->now > w->ends_at) || !w->ends_at || !w->node->up ||
-                    w->node->start != w->start))
-        end_call(w);
-    if (!w->call && n)
+    if (!stream_lives(&w->stream) || !w->ends_at || (!l->quiet && l->now > w->ends_at))
+        stream_close(&w->stream);
+    if (!w->stream.call && n)
         begin_call(l, w, n);
     event_add(l, l->now + LOOK_NS, on_look, NULL)->a = e->a;
 }
@@ -119,19 +106,15 @@ void watchers_start(struct life *l)
     }
 }
 
-void watchers_leave(struct life *l, const struct node *n)
-{
-    for (size_t i = 0; i < ARRAY_LEN(l->watchers); i++)
-        if (l->watchers[i].call && l->watchers[i].node == n)
-            end_call(&l->watchers[i]);
-}
-
-void watchers_check(struct life *l, int64_t revision)
+void watchers_check(struct life *l)
 {
     for (size_t i = 0; i < ARRAY_LEN(l->watchers); i++) {
         const struct watcher *w = &l->watchers[i];
-        if (w->call && w->seen != revision)
-            life_fail(l, "a watcher at %s has seen revision %" PRId64 " of %" PRId64, w->node->name,
-                      w->seen, revision);
+        if (!stream_lives(&w->stream) || !node_in(w->stream.node, life_cluster(l)))
+            continue;
+        int64_t revision = mvcc_revision(w->stream.node->server->mvcc);
+        if (w->seen != revision)
+            life_fail(l, "a watcher at %s has seen revision %" PRId64 " of %" PRId64,
+                      w->stream.node->name, w->seen, revision);
     }
 }

@@ -1,20 +1,19 @@
 #include "etcd/api/ask_leader.h"
 
-#include "etcd/peer/peers.h"
+#include "etcd/server/machine.h"
 
-#define TRY_MS   1000 /* for one try: upstream's members wait so long for what is not applied yet */
-#define BODY_MAX 4096
+#define TRY_MS 1000 /* for one try: upstream's members wait so long for what is not applied yet */
 
 struct ask_leader {
     struct server *server;
     const char *method, *path;
-    uint8_t body[BODY_MAX];
-    size_t n;
     struct peers_question *question; /* NULL: the next tick tries again */
     struct ticker ticker;
     uint64_t began_ns;
     ask_leader_done *done;
     void *ctx;
+    size_t n;
+    uint8_t body[];
 };
 
 static void end(struct ask_leader *a, int status, struct slice body)
@@ -56,17 +55,16 @@ static void try_again(struct ticker *t)
     else if (server_now_ns(s) - a->began_ns > server_request_timeout_ns(s))
         end(a, st.leader ? ERR_TIMEOUT : ERR_NO_LEADER, SLICE_EMPTY);
     else if (st.leader)
-        a->question = peers_ask(server_peers(s), st.leader, a->method, a->path,
-                                slice_of(a->body, a->n), TRY_MS, on_answer, a);
+        a->question = server_network(s)->ask(server_peers(s), st.leader, a->method, a->path,
+                                             slice_of(a->body, a->n), TRY_MS, on_answer, a);
 }
 
 struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
                                     struct slice body, ask_leader_done *done, void *ctx)
 {
-    struct ask_leader *a = xcalloc(1, sizeof *a);
+    struct ask_leader *a = xcalloc(1, sizeof *a + body.n);
     struct raft_status st;
 
-    assert(body.n <= sizeof a->body);
     a->server = s;
     a->method = method;
     a->path = path;
@@ -87,7 +85,7 @@ struct ask_leader *ask_leader_start(struct server *s, const char *method, const 
 void ask_leader_cancel(struct ask_leader *a)
 {
     if (a->question)
-        peers_ask_cancel(a->question);
+        server_network(a->server)->ask_cancel(a->question);
     list_del(&a->ticker.link);
     free(a);
 }

@@ -54,6 +54,7 @@ struct network {
                                   const char *path, struct slice body, uint32_t timeout_ms,
                                   void (*done)(void *ctx, int status, struct slice body),
                                   void *ctx);
+    void (*ask_cancel)(struct peers_question *q);
     void (*metrics)(const struct peers *p, struct buf *out); /* NULL: none */
     /* Asks the member at a peer URL who belongs to its cluster; blocks. */
     int (*members)(struct machine *m, struct tls_context *tls, const char *url, struct cluster *ret,
@@ -65,6 +66,7 @@ struct machine {
     uint64_t (*random)(struct machine *m);
     const struct wal_conf *wal; /* the log's disk */
     uint64_t large_keys;        /* a write of more had better go to another thread */
+    size_t frame_bytes;         /* of one write to it: any entry fits, and it fits a segment */
     const struct network *network;
     /* every_ms: for the kinds that come again and again, and from now on; 0 ends each kind. */
     void (*wake)(struct machine *m, enum wake what, uint64_t every_ms);

@@ -203,6 +203,7 @@ static const struct network network = {.open = open_peers,
                                        .active_since_ns = peers_active_since_ns,
                                        .metrics = peers_metrics,
                                        .ask = peers_ask,
+                                       .ask_cancel = peers_ask_cancel,
                                        .members = server_ask_members};
 
 int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
@@ -212,6 +213,7 @@ int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
     u->m = (struct machine){.clock = clock_system,
                             .random = random_u64,
                             .wal = &wal_conf_default,
+                            .frame_bytes = WAL_FRAME_BYTES_MAX,
                             .large_keys = LARGE_KEYS,
                             .network = &network,
                             .wake = wake,

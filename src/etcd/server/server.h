@@ -29,6 +29,7 @@ struct etcd_conf;
 struct alarm_set;
 struct io_server;
 struct machine;
+struct network;
 struct peers;
 struct tls_context;
 
@@ -206,6 +207,7 @@ double server_start_seconds(const struct server *s); /* since 1970 */
 
 const struct cluster *server_cluster(const struct server *s);
 struct peers *server_peers(const struct server *s);
+const struct network *server_network(const struct server *s);      /* by which they are asked */
 void server_peer_metrics(const struct server *s, struct buf *out); /* as peers_metrics */
 /* Whether a change of members may be asked for now: 0 or the code for who asks. ERR_NOT_LEADER:
  * only the leader knows. */

@@ -217,3 +217,7 @@ struct peers *server_peers(const struct server *s)
 {
     return s->peers;
 }
+const struct network *server_network(const struct server *s)
+{
+    return s->network;
+}

@@ -42,7 +42,7 @@ static struct batch *new_batch(struct server *s)
 
     if (list_empty(&s->spare_batches)) {
         b = xcalloc(1, sizeof *b);
-        buf_init(&b->frame, WAL_FRAME_BYTES_MAX);
+        buf_init(&b->frame, s->machine->frame_bytes);
     } else {
         b = list_first(&s->spare_batches, struct batch, link);
         list_del(&b->link);

@@ -65,8 +65,7 @@ int wal_open(const char *dir, uint64_t after,
 void wal_close(struct wal *w);
 
 /* Building a frame: memory only. A frame holds any of hard state, entries, snapshot mark. */
-void wal_frame_begin(
-    struct buf *frame); /* frame was buf_init'ed with WAL_FRAME_BYTES_MAX or more */
+void wal_frame_begin(struct buf *frame); /* full at its own bound, or WAL_FRAME_BYTES_MAX */
 int wal_frame_hard_state(struct buf *frame, const struct raft_hard_state *hs);
 int wal_frame_entry(struct buf *frame,
                     const struct raft_entry *entry); /* -ENOBUFS: frame is full */

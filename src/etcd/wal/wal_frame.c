@@ -10,7 +10,6 @@ void wal_frame_begin(struct buf *frame)
 {
     static const uint8_t head[WAL_FRAME_HEAD];
 
-    assert(frame->max >= WAL_FRAME_BYTES_MAX);
     buf_clear(frame);
     if (buf_append(frame, head, sizeof head) < 0)
         abort(); /* no memory for 32 bytes */
@@ -30,7 +29,8 @@ static int record_append(struct buf *frame, enum wal_record_type type, uint8_t e
     if (data.n > WAL_FRAME_BYTES_MAX)
         return -ENOBUFS;
     size_t n = WAL_RECORD_HEAD + round_up(data.n, WAL_RECORD_ALIGN);
-    if (round_up(frame->n + n + WAL_FRAME_TRAILER, WAL_FRAME_ALIGN) > WAL_FRAME_BYTES_MAX)
+    if (round_up(frame->n + n + WAL_FRAME_TRAILER, WAL_FRAME_ALIGN) >
+        MIN(frame->max, (size_t)WAL_FRAME_BYTES_MAX))
         return -ENOBUFS;
     int r = buf_reserve(frame, n);
     if (r < 0)
