@@ -132,7 +132,7 @@ static int make_member(const struct restore_dir *d, const struct util_conf *c,
     cleanup_free char *db_path = xasprintf("%s/db", snap);
     cleanup_free char *wal = data_dir_log(d->data, d->wal_dir);
     const struct cluster_told told = {c->name, c->initial_advertise_peer_urls, c->initial_cluster,
-                                      c->initial_cluster_token};
+                                      c->initial_cluster_token, NULL};
     struct cluster members;
     struct member *self;
     uint64_t index, term;

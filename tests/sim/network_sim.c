@@ -235,8 +235,8 @@ static struct peers_question *ask(struct peers *p, uint64_t id, const char *meth
     return question_ask(p->node, id, method, path, body, timeout_ms, done, ctx);
 }
 
-static int members(struct machine *m, struct tls_context *tls, const char *url, struct cluster *ret,
-                   uint64_t *ret_cluster_id, struct err *e)
+static int members(struct machine *m, struct tls_context *tls, const char *url, uint32_t timeout_ms,
+                   struct cluster *ret, uint64_t *ret_cluster_id, struct err *e)
 {
     struct node *asks = box_node(m);
     struct life *l = asks->life;
@@ -246,6 +246,12 @@ static int members(struct machine *m, struct tls_context *tls, const char *url, 
     for (size_t i = 0; i < NODES_MAX; i++) {
         struct node *n = &l->nodes[i];
         if (strcmp(n->url, url) != 0 || !node_runs(n) || l->cut[asks->place][n->place])
+            continue;
+        /* Who is so far behind that it still waits for the last member at this address would hand
+         * out that one's id. The new one would be told that it was removed, and need an operator.
+         */
+        const struct member *known = node_in(asks, server_cluster(n->server));
+        if (asks->joins && known && known->id != asks->id && !known->client_urls[0])
             continue;
         cluster_members_write(server_cluster(n->server), &text);
         *ret_cluster_id = n->server->cluster_id;
@@ -264,4 +270,5 @@ const struct network network_sim = {.open = open_peers,
                                     .active_since_ns = active_since_ns,
                                     .ask = ask,
                                     .ask_cancel = question_cancel,
+                                    .urls_alike = urls_equal,
                                     .members = members};

@@ -108,6 +108,7 @@ struct cluster_told {
     const char
         *list; /* as above; NULL, or naming one member: it is alone, whatever is said there */
     const char *token;
+    bool (*urls_alike)(char *const *a, char *const *b); /* though not equal; NULL: none are */
 };
 /* The first members, and which one it is itself. 0 or ERR_CONFIG. */
 int cluster_begin(const struct cluster_told *t, struct cluster *ret, struct member **ret_self,

@@ -117,7 +117,8 @@ static int find_self(const struct cluster_told *t, const struct cluster *list, s
                        "couldn't find local name \"%s\" in the initial cluster configuration: "
                        "--initial-cluster must name every member, this one too",
                        t->name);
-    if (!urls_equal((*ret)->peer_urls, t->peer_urls))
+    if (!urls_equal((*ret)->peer_urls, t->peer_urls) &&
+        !(t->urls_alike && t->urls_alike((*ret)->peer_urls, t->peer_urls)))
         return err_set(e, ERR_CONFIG,
                        "--initial-cluster has %s=%s but --initial-advertise-peer-urls says %s: "
                        "both must list the same URLs",

@@ -46,7 +46,7 @@ static void every_member_makes_the_same_cluster(void **state)
         places[i].own = true;
         const char *url = places[i].tls ? "https://x:1" : "http://x:1";
         assert_int_equal(srv_members(places, 3, "default", url, &list, &own, NULL), 0);
-        const struct cluster_told told = {"default", (char *[]){own, NULL}, list, "token"};
+        const struct cluster_told told = {"default", (char *[]){own, NULL}, list, "token", NULL};
         assert_int_equal(cluster_begin(&told, &c, &self, NULL), 0);
         assert_int_equal(c.n, 3);
         assert_string_equal(self->name, "default");

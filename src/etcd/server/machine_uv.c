@@ -204,6 +204,7 @@ static const struct network network = {.open = open_peers,
                                        .metrics = peers_metrics,
                                        .ask = peers_ask,
                                        .ask_cancel = peers_ask_cancel,
+                                       .urls_alike = server_urls_alike,
                                        .members = server_ask_members};
 
 int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)

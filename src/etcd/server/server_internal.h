@@ -210,9 +210,13 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e);
  * The members as --initial-cluster lists them, and our peer URL as it stands there; both are the
  * caller's. 0, ERR_CONFIG or ERR_UNAVAILABLE. */
 int server_ask_dns(const struct etcd_conf *c, char **ret_list, char **ret_own, struct err *e);
+/* Whether both lists lead to the same ports of the same machines, by whatever names. May wait for
+ * DNS; a name without an address is like itself only. */
+bool server_urls_alike(char *const *a, char *const *b);
 /* network.members of the real machine. */
 int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       struct cluster *ret, uint64_t *ret_cluster_id, struct err *e);
+                       uint32_t timeout_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                       struct err *e);
 
 /* server_propose.c */
 void server_propose_init(struct server *s);

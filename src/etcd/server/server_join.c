@@ -6,7 +6,9 @@
 #include "etcd/peer/peer_check.h"
 #include "io/http_client.h"
 
-#define ANSWER_HEAD_MS 5000 /* a member has so long to say who belongs to the cluster */
+#define JOIN_MS  5000 /* a member has so long to say who belongs to the cluster */
+#define BEGIN_MS 1000 /* the same where none is expected to run yet: upstream's bootstrap timeout  \
+                       */
 
 /* One question: who belongs to the cluster? */
 struct question {
@@ -55,7 +57,8 @@ static void on_stopped(void *ctx)
 }
 
 int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       struct cluster *ret, uint64_t *ret_cluster_id, struct err *e)
+                       uint32_t timeout_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                       struct err *e)
 {
     struct http_client *client =
         http_client_new(&(struct http_client_conf){.loop = machine_uv_loop(m), .tls = tls});
@@ -63,8 +66,9 @@ int server_ask_members(struct machine *m, struct tls_context *tls, const char *u
     struct question q = {.r = ERR_UNAVAILABLE};
     struct http_ask ask = {.method = "GET",
                            .url = page,
-                           .head_ms = ANSWER_HEAD_MS,
-                           .silence_ms = ANSWER_HEAD_MS,
+                           .connect_ms = timeout_ms,
+                           .head_ms = timeout_ms,
+                           .silence_ms = timeout_ms,
                            .on_head = on_head,
                            .on_piece = on_piece,
                            .on_done = on_done,
@@ -88,72 +92,122 @@ int server_ask_members(struct machine *m, struct tls_context *tls, const char *u
                               q.why[0] ? q.why : "the answer is no list of members");
 }
 
-/* The first good answer counts. */
-static int ask_members(struct server *s, const struct cluster *list, const struct member *self,
-                       struct cluster *ret, struct err *e)
+/* DNS is asked only when no member has these very URLs. NULL: none is there. */
+static const struct member *member_at(const struct server *s, const struct cluster *c,
+                                      char *const *urls)
 {
-    int r = err_set(e, ERR_CONFIG,
-                    "--initial-cluster-state existing joins a running cluster, but "
-                    "--initial-cluster names no other member to ask");
-
-    for (size_t i = 0; i < list->n && r < 0; i++)
-        for (char **u = list->members[i].peer_urls; &list->members[i] != self && *u && r < 0; u++) {
-            r = s->network->members(s->machine, s->peer_tls, *u, ret, &s->cluster_id, e);
-            if (r == 0 && ret->n == 0) /* it joined a moment ago, and has heard nothing yet */
-                r = err_set(e, ERR_UNAVAILABLE, "'%s' does not know yet who belongs to the cluster",
-                            *u);
-        }
-    return r;
+    for (size_t i = 0; i < c->n; i++)
+        if (urls_equal(c->members[i].peer_urls, urls))
+            return &c->members[i];
+    for (size_t i = 0; i < c->n; i++)
+        if (s->network->urls_alike(c->members[i].peer_urls, urls))
+            return &c->members[i];
+    return NULL;
 }
 
-/* Ours are the peer URLs that were given when we were added. */
-static int match(struct server *s, const struct cluster *list, const struct cluster *running,
-                 const struct member *self, struct err *e)
+/* Who has told the cluster its client URLs has had a log. Without it, it could vote twice in a term
+ * or help to elect a leader that lacks what was acknowledged (dissertation 3.8). */
+static int check_new(const struct member *m, struct err *e)
 {
-    if (running->n != list->n)
+    if (!m || !m->client_urls[0])
+        return 0;
+    return err_set(
+        e, ERR_CONFIG,
+        "member %" PRIx64 " has already been bootstrapped, but its data are not here: give "
+        "its --data-dir, or 'etcdctl member remove' it, 'etcdctl member add' it again and "
+        "start with --initial-cluster-state existing",
+        m->id);
+}
+
+/* Which of the members in s->met we are. */
+static int match(struct server *s, const struct cluster *list, const struct member *self,
+                 struct err *e)
+{
+    if (s->met.n != list->n)
         return err_set(e, ERR_CONFIG,
-                       "the running cluster has %zu members, but --initial-cluster names %zu: add "
+                       "member count is unequal: the running cluster has %zu members, but "
+                       "--initial-cluster names %zu: add "
                        "this one first ('etcdctl member add'), then give the list it prints",
-                       running->n, list->n);
-    s->member_id = 0;
-    for (size_t i = 0; i < running->n; i++) {
-        const struct member *m = &running->members[i];
-        size_t k = 0;
-        while (k < list->n && !urls_equal(list->members[k].peer_urls, m->peer_urls))
-            k++;
-        if (k == list->n)
+                       s->met.n, list->n);
+    for (const struct member *m = s->met.members; m < s->met.members + s->met.n; m++)
+        if (!member_at(s, list, m->peer_urls))
             return err_set(e, ERR_CONFIG,
                            "the running cluster has a member at %s, which --initial-cluster does "
                            "not name: give the list that 'etcdctl member add' printed",
                            m->peer_urls[0] ? m->peer_urls[0] : "no URL");
-        if (urls_equal(m->peer_urls, self->peer_urls))
-            s->member_id = m->id;
-    }
-    return s->member_id ? 0
-                        : err_set(e, ERR_CONFIG,
-                                  "no member of the running cluster has the URLs of "
-                                  "--initial-advertise-peer-urls");
+    const struct member *known = member_at(s, &s->met, self->peer_urls);
+    if (!known)
+        return err_set(
+            e, ERR_CONFIG,
+            "no member of the running cluster has the URLs of --initial-advertise-peer-urls");
+    s->member_id = known->id;
+    return check_new(known, e);
 }
 
-/* We know the others' URLs until the log tells us more. */
+static int join_at(struct server *s, const char *url, const struct cluster *list,
+                   const struct member *self, struct err *e)
+{
+    int r = s->network->members(s->machine, s->peer_tls, url, JOIN_MS, &s->met, &s->cluster_id, e);
+
+    if (r == 0 && s->met.n == 0) /* it joined a moment ago, and has heard nothing yet */
+        r = err_set(e, ERR_UNAVAILABLE, "'%s' does not know yet who belongs to the cluster", url);
+    if (r == 0)
+        r = match(s, list, self, e);
+    if (r < 0)
+        cluster_deinit(&s->met);
+    return r;
+}
+
+/* The first answer that fits counts, for a member may not have heard of us yet. One that does not
+ * fit says more than none. We know the others' URLs until the log tells us more. */
 static int join(struct server *s, const struct cluster *list, const struct member *self,
                 struct err *e)
 {
-    int r = ask_members(s, list, self, &s->met, e);
+    int r = 0;
 
-    if (r == 0)
-        r = match(s, list, &s->met, self, e);
-    if (r == 0)
-        log_info("etcdserver", "joining a running cluster", LOG_HEX("cluster-id", s->cluster_id),
-                 LOG_HEX("local-member-id", s->member_id), LOG_U64("members", s->met.n));
-    return r;
+    for (const struct member *m = list->members; m < list->members + list->n; m++)
+        for (char **u = m->peer_urls; m != self && *u; u++) {
+            struct err why = {0};
+            int code = join_at(s, *u, list, self, &why);
+            if (code == 0) {
+                *e = why;
+                log_info("etcdserver", "joining a running cluster",
+                         LOG_HEX("cluster-id", s->cluster_id),
+                         LOG_HEX("local-member-id", s->member_id), LOG_U64("members", s->met.n));
+                return 0;
+            }
+            if (r != ERR_CONFIG) {
+                r = code;
+                *e = why;
+            }
+        }
+    return r < 0 ? r
+                 : err_set(e, ERR_CONFIG,
+                           "--initial-cluster-state existing joins a running cluster, but "
+                           "--initial-cluster names no other member to ask");
+}
+
+/* The cluster that we are told to begin may run already, and know us. */
+static int check_not_begun(struct server *s, const struct cluster *list, struct err *e)
+{
+    for (const struct member *m = list->members; m < list->members + list->n; m++) {
+        struct cluster running = {0};
+        uint64_t id;
+        if (m->id == s->member_id || s->network->members(s->machine, s->peer_tls, m->peer_urls[0],
+                                                         BEGIN_MS, &running, &id, NULL) < 0)
+            continue;
+        int r = id == s->cluster_id ? check_new(cluster_member(&running, s->member_id), e) : 0;
+        cluster_deinit(&running);
+        return r;
+    }
+    return 0;
 }
 
 int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
 {
     const struct etcd_conf *c = s->conf;
     struct cluster_told told = {c->name, c->initial_advertise_peer_urls, c->initial_cluster,
-                                c->initial_cluster_token};
+                                c->initial_cluster_token, s->network->urls_alike};
     cleanup_free char *found = NULL, *own = NULL;
     struct member *self;
     int r = c->discovery_srv ? server_ask_dns(c, &found, &own, e) : 0;
@@ -170,7 +224,7 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
     s->member_id = self->id;
     s->cluster_id = cluster_first_id(ret);
     if (!c->initial_cluster_state || strcmp(c->initial_cluster_state, "existing") != 0)
-        return 0;
+        return check_not_begun(s, ret, e);
     r = join(s, ret, self, e);
     cluster_deinit(ret);
     return r;

@@ -262,6 +262,11 @@ static int open_log(struct server *s, const char *dir, struct err *e)
     /* Also when the first start was cut off behind the making of the log. */
     if (r == 0 && rec.last_index == 0 && !first.n && !s->met.n)
         r = server_find_cluster(s, &first, e);
+    if (r == 0 && s->met.n && s->member_id != rec.meta.member_id)
+        r = err_set(e, ERR_CONFIG,
+                    "'%s' was begun for member %" PRIx64
+                    ", but the cluster knows this one as %" PRIx64 ": empty the data directory",
+                    dir, rec.meta.member_id, s->member_id);
     if (r == 0 && rec.last_index == 0 && first.n)
         r = write_first_entries(s, &first, &rec, &x, e);
     if (r == 0 && !s->cluster.n && (x.applied || (x.n && x.first_type == RAFT_ENTRY_NORMAL)))

@@ -1,4 +1,5 @@
-/* The first start of a member that is told a domain: its records say who begins the cluster. */
+/* What a member asks DNS at its first start: who begins the cluster, if it is told a domain, and
+ * which names are those of one machine. */
 #include "etcd/server/server_internal.h"
 
 #include <netdb.h>
@@ -58,6 +59,39 @@ static bool share_address(const struct addrinfo *a, const struct addrinfo *b)
                 memcmp(a->ai_addr, x->ai_addr, a->ai_addrlen) == 0)
                 return true;
     return false;
+}
+
+static bool url_alike(const char *a, const char *b)
+{
+    struct addrinfo *here = NULL, *there = NULL;
+    struct etcd_url x, y;
+    bool alike = strcmp(a, b) == 0 ||
+                 (etcd_url_parse(a, &x, NULL) == 0 && etcd_url_parse(b, &y, NULL) == 0 &&
+                  x.tls == y.tls && x.port == y.port && resolve(x.host, x.port, &here, NULL) == 0 &&
+                  resolve(y.host, y.port, &there, NULL) == 0 && share_address(here, there));
+
+    if (here)
+        freeaddrinfo(here);
+    if (there)
+        freeaddrinfo(there);
+    return alike;
+}
+
+static bool all_among(char *const *urls, char *const *others)
+{
+    for (; *urls; urls++) {
+        char *const *other = others;
+        while (*other && !url_alike(*urls, *other))
+            other++;
+        if (!*other)
+            return false;
+    }
+    return true;
+}
+
+bool server_urls_alike(char *const *a, char *const *b)
+{
+    return all_among(a, b) && all_among(b, a);
 }
 
 /* Every name must have an address: a member that is left out of the list because of a name server
