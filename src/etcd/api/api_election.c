@@ -190,6 +190,7 @@ static void leader(struct grpc_call *c, const ProtobufCMessage *msg, struct slic
 }
 
 struct observe_state {
+    struct api_state api; /* first: api.c's */
     struct observe *observe;
 };
 
@@ -205,22 +206,25 @@ static void send_leader(struct grpc_call *c, const struct mvcc_kv *from, int64_t
     grpc_call_send(c, &out.base);
 }
 
-static void observe(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+static void observe_from_now(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     const V3electionpb__LeaderRequest *q = (const void *)msg;
     struct observe_state *state = grpc_call_state(c);
 
-    int r = server_read_check(grpc_call_app(c), false);
-    if (r < 0)
-        api_fail_inside(c, r);
-    else
-        observe_start(grpc_call_app(c), c, pb_slice(q->name), send_leader, &state->observe);
+    observe_start(grpc_call_app(c), c, pb_slice(q->name), send_leader, &state->observe);
+}
+
+/* A member that is behind would begin with a leader who has resigned. */
+static void observe(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    api_read(c, msg, false, observe_from_now);
 }
 
 static void observe_cancel(struct grpc_call *c)
 {
     struct observe_state *state = grpc_call_state(c);
 
+    api_cancel(c);
     observe_free(take_ptr(&state->observe));
 }
 

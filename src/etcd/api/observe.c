@@ -47,10 +47,16 @@ static void fail(struct observe *o, int code)
 static void look(struct observe *o);
 static void on_event(struct watch_local *w, const struct mvcc_event *ev);
 
+static void on_gap(struct watch_local *w)
+{
+    look(container_of(w, struct observe, watch));
+}
+
 static void watch(struct observe *o, enum observe_state state, struct slice key, struct slice end)
 {
     o->state = state;
-    o->watch = (struct watch_local){.key = {.key = key, .end = end}, .on_event = on_event};
+    o->watch = (struct watch_local){
+        .key = {.key = key, .end = end}, .on_event = on_event, .on_gap = on_gap};
     watch_hub_add_local(server_watches(o->server), &o->watch);
 }
 

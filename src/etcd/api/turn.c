@@ -87,14 +87,35 @@ static void leave_queue(struct turn *t)
 
 static void wait_tick(struct turn *t);
 
-static void on_older(struct watch_local *w, const struct mvcc_event *ev)
+static void on_older_gap(struct watch_local *w)
 {
     struct turn *t = container_of(w, struct turn, older);
 
-    if (!ev->is_delete)
-        return;
     unwatch_older(t);
     wait_tick(t);
+}
+
+static void on_older(struct watch_local *w, const struct mvcc_event *ev)
+{
+    if (ev->is_delete)
+        on_older_gap(w);
+}
+
+/* 0 if the key still is the one we put. */
+static int check_own(struct turn *t)
+{
+    struct mvcc_kv kv;
+    int r = mvcc_get(server_mvcc(t->server), t->res.key, 0, &kv);
+
+    return r == ERR_KEY_NOT_FOUND || (r == 0 && kv.create_rev != t->res.create_rev) ? t->q.lost : r;
+}
+
+static void on_own_gap(struct watch_local *w)
+{
+    struct turn *t = container_of(w, struct turn, own);
+
+    if (check_own(t) == t->q.lost)
+        turn_end(t, t->q.lost);
 }
 
 /* Upstream notices a lost key only when its turn comes; there is nothing to wait for, though. */
@@ -113,6 +134,7 @@ static void watch_older(struct turn *t, struct slice key)
     memcpy(copy, key.p, key.n);
     t->older.key.key = slice_of(copy, key.n);
     t->older.on_event = on_older;
+    t->older.on_gap = on_older_gap;
     watch_hub_add_local(server_watches(t->server), &t->older);
 }
 
@@ -129,10 +151,7 @@ static int wait_look(struct turn *t)
         watch_older(t, kv.key);
         r = 1;
     } else if (r == ERR_KEY_NOT_FOUND) {
-        /* Our turn, if the key still is the one we put. */
-        r = mvcc_get(m, t->res.key, 0, &kv);
-        if (r == ERR_KEY_NOT_FOUND || (r == 0 && kv.create_rev != t->res.create_rev))
-            r = t->q.lost;
+        r = check_own(t);
     }
     arena_deinit(&a);
     return r;
@@ -156,6 +175,7 @@ static void wait_start(struct turn *t)
     turn_move(t, TURN_WAIT);
     t->own.key.key = t->res.key;
     t->own.on_event = on_own;
+    t->own.on_gap = on_own_gap;
     watch_hub_add_local(server_watches(t->server), &t->own);
     wait_tick(t);
 }

@@ -13,6 +13,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     h->conf = *c;
     h->index = watch_index_new(c->seed);
     h->local_index = watch_index_new(c->seed);
+    list_init(&h->locals);
     h->herd_index = watch_index_new(c->seed);
     map_init(&h->ids, c->seed);
     list_init(&h->feed);
@@ -298,11 +299,13 @@ bool watch_deliver(struct watcher *w, const struct wire_header *header, struct s
 void watch_hub_add_local(struct watch_hub *h, struct watch_local *w)
 {
     watch_index_add(h->local_index, &w->key);
+    list_add_tail(&h->locals, &w->link);
 }
 
 void watch_hub_remove_local(struct watch_hub *h, struct watch_local *w)
 {
     watch_index_remove(h->local_index, &w->key);
+    list_del(&w->link);
     for (size_t i = 0; i < h->local_hits.n; i++) {
         if (h->local_hits.v[i].w == w)
             h->local_hits.v[i].w = NULL;

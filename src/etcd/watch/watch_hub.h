@@ -18,6 +18,7 @@
 #ifndef ETCD_WATCH_HUB_H
 #define ETCD_WATCH_HUB_H
 
+#include "base/list.h"
 #include "etcd/store/mvcc.h"
 #include "etcd/watch/watch.h"
 #include "rpc.pb-c.h"
@@ -83,6 +84,10 @@ extern const struct grpc_method watch_methods[];
 struct watch_local {
     struct watch_key key;
     void (*on_event)(struct watch_local *w, const struct mvcc_event *ev);
+    /* Another store has taken the place, whose history may not tell all that happened: it has to
+     * look anew. Free to do what on_event may. */
+    void (*on_gap)(struct watch_local *w);
+    struct list link; /* the hub's */
 };
 void watch_hub_add_local(struct watch_hub *h, struct watch_local *w);
 void watch_hub_remove_local(struct watch_hub *h, struct watch_local *w);

@@ -158,6 +158,7 @@ struct watch_hub {
     struct watch_hub_conf conf;
     struct watch_index *index;       /* synced watchers of streams */
     struct watch_index *local_index; /* watch_local */
+    struct list locals;              /* the same */
     struct watch_index *herd_index;  /* empty but during a pass of watch_herd.c */
     struct map ids;                  /* (stream, id) -> watcher */
     struct list feed, blocked;       /* streams with watchers behind */

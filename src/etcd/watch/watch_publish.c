@@ -336,18 +336,22 @@ void watch_hub_read_from(struct watch_hub *h, struct mvcc *m)
     h->conf.mvcc = m;
 }
 
-static int replay_local(void *ctx, const struct mvcc_event *ev)
+static void tell_of_gap(struct watch_hub *h)
 {
-    struct publish p = {.h = ctx, .ev = ev, .n = 1, .rev = ev->kv.mod_rev};
+    struct list untold;
 
-    publish_locals(&p);
-    return 0;
+    list_init(&untold);
+    list_splice_tail(&untold, &h->locals);
+    while (!list_empty(&untold)) {
+        struct watch_local *w = list_first(&untold, struct watch_local, link);
+        list_del(&w->link);
+        list_add_tail(&h->locals, &w->link);
+        w->on_gap(w);
+    }
 }
 
 void watch_hub_replace_store(struct watch_hub *h, struct mvcc *m, int64_t last_rev)
 {
-    int64_t from = MAX(last_rev + 1, mvcc_compact_revision(m));
-
     watch_hub_flush(h);
     h->conf.mvcc = m;
     map_for_each (e, &h->ids) {
@@ -355,8 +359,5 @@ void watch_hub_replace_store(struct watch_hub *h, struct mvcc *m, int64_t last_r
         if (!(w->flags & WATCHER_BEHIND) && w->next_rev <= mvcc_revision(m))
             watcher_set_behind(w, MAX(w->next_rev, last_rev + 1));
     }
-    h->publishing = true;
-    if (watch_index_count(h->local_index) && from <= mvcc_revision(m))
-        (void)mvcc_events(m, from, mvcc_revision(m), replay_local, h); /* damage: reads say so */
-    h->publishing = false;
+    tell_of_gap(h);
 }
