@@ -160,6 +160,17 @@ static bool peers_want_tls(const struct etcd_conf *c)
     return false;
 }
 
+/* A member that listens in clear text needs no certificates to start. */
+static int call_with_tls_only(struct daemon *d, const struct tls_files *f)
+{
+    struct err e = {0};
+
+    if ((f->cert || f->trusted_ca || f->skip_verify) &&
+        tls_client_context(f, &d->peer_client_tls, &e) < 0)
+        log_warn("embed", "members at https:// URLs cannot be called", LOG_STR("error", e.msg));
+    return 0;
+}
+
 /* The same certificate serves for calling others, unless another one is given for that. */
 static int open_peer_tls(struct daemon *d, struct err *e)
 {
@@ -171,6 +182,8 @@ static int open_peer_tls(struct daemon *d, struct err *e)
                           .client_cert_required =
                               c->peer_client_cert_auth || c->peer_trusted_ca_file,
                           .ciphers = c->cipher_suites,
+                          .tls13_only = c->tls_min == ETCD_TLS_13,
+                          .tls12_only = c->tls_max == ETCD_TLS_12,
                           .allowed_cn = c->peer_cert_allowed_cn,
                           .allowed_hostname = c->peer_cert_allowed_hostname,
                           .check_source = !c->peer_skip_source};
@@ -178,12 +191,16 @@ static int open_peer_tls(struct daemon *d, struct err *e)
         .cert = c->peer_client_cert_file ? c->peer_client_cert_file : c->peer_cert_file,
         .key = c->peer_client_key_file ? c->peer_client_key_file : c->peer_key_file,
         .trusted_ca = c->peer_trusted_ca_file,
+        .tls13_only = f.tls13_only,
+        .tls12_only = f.tls12_only,
+        .allowed_cn = f.allowed_cn,
+        .allowed_hostname = f.allowed_hostname,
         .http1_only = true,
         .skip_verify = c->peer_auto_tls && !c->peer_cert_file};
     int r = 0;
 
-    if (!peers_want_tls(c))
-        return 0;
+    if (!peers_want_tls(c)) /* others may, in a cluster that changes over member by member */
+        return call_with_tls_only(d, &out);
     if (!c->peer_cert_file && !c->peer_auto_tls)
         return err_set(e, ERR_CONFIG,
                        "an https:// URL is listened on for members: give --peer-cert-file and "
@@ -392,7 +409,7 @@ static void watch_signals(struct daemon *d)
         uv_signal_start(&d->signals[i], on_signal, numbers[i]);
     }
     signal(SIGPIPE, SIG_IGN);
-    if (!d->tls && !d->peer_tls)
+    if (!d->tls && !d->peer_client_tls)
         return;
     uv_timer_init(&d->loop, &d->tls_timer);
     d->tls_timer.data = d;
