@@ -2,9 +2,12 @@
 #include "etcd/api/api.h"
 
 #include "base/clock.h"
+#include "etcd/api/ask_leader.h"
 #include "etcd/cluster/member_id.h"
 #include "etcd/peer/peers.h"
 #include "etcd/server/conf.h"
+
+#define PROMOTE_MS 7000 /* as long as a write may take: a second try would find no learner */
 
 /* --- answers --- */
 
@@ -65,8 +68,10 @@ static void member_list(struct grpc_call *c, const ProtobufCMessage *msg, struct
 /* --- changes --- */
 
 struct change_state {
-    struct api_state api; /* first: api.c's */
-    uint64_t id;          /* of the member it is about */
+    struct api_state api;     /* first: api.c's */
+    uint64_t id;              /* of the member it is about */
+    struct ask_leader *asked; /* for a promotion, at path */
+    char path[sizeof "/members/promote/18446744073709551615"];
 };
 
 /* Each answer has header and members in the same places. */
@@ -162,11 +167,51 @@ static void member_update(struct grpc_call *c, const ProtobufCMessage *msg, stru
         grpc_call_fail(c, ERR_BAD_URLS);
 }
 
+static void promote_here(struct grpc_call *c, uint64_t id)
+{
+    change(c, &(struct member_change){.type = RAFT_ADD_VOTER, .promote = true, .member.id = id});
+}
+
+/* The leader's refusals differ by their words only, and each make has its own. */
+static void on_promoted(void *ctx, int status, struct slice body)
+{
+    struct grpc_call *c = ctx;
+    struct change_state *st = grpc_call_state(c);
+    bool behind = body.n && memmem(body.p, body.n, "in sync", strlen("in sync"));
+
+    st->asked = NULL;
+    if (status == 0)
+        promote_here(c, st->id);
+    else if (status == 200)
+        api_read(c, NULL, false, answer_list);
+    else if (status == 412)
+        grpc_call_fail(c, behind ? ERR_LEARNER_NOT_READY : ERR_NOT_LEARNER);
+    else
+        grpc_call_fail(c, status < 0 ? status : ERR_MEMBER_NOT_FOUND);
+}
+
+/* Only the leader knows how far a learner is. */
 static void member_promote(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     const Etcdserverpb__MemberPromoteRequest *q = (const void *)msg;
+    struct change_state *st = grpc_call_state(c);
+    struct server *s = grpc_call_app(c);
 
-    change(c, &(struct member_change){.type = RAFT_ADD_VOTER, .promote = true, .member.id = q->id});
+    st->id = q->id;
+    snprintf(st->path, sizeof st->path, "/members/promote/%" PRIu64, q->id);
+    if (server_leads(s))
+        promote_here(c, q->id);
+    else
+        st->asked = ask_leader_start(s, "POST", st->path, SLICE_EMPTY, PROMOTE_MS, on_promoted, c);
+}
+
+static void change_cancel(struct grpc_call *c)
+{
+    struct change_state *st = grpc_call_state(c);
+
+    api_cancel(c);
+    if (st->asked)
+        ask_leader_cancel(take_ptr(&st->asked));
 }
 
 #define CHANGE(name, descriptor, handler)                                                          \
@@ -175,7 +220,7 @@ static void member_promote(struct grpc_call *c, const ProtobufCMessage *msg, str
         .request = &etcdserverpb__##descriptor##__descriptor,                                      \
         .state_size = sizeof(struct change_state),                                                 \
         .on_message = (handler),                                                                   \
-        .on_cancel = api_cancel,                                                                   \
+        .on_cancel = change_cancel,                                                                \
     }
 
 const struct grpc_method cluster_methods[] = {

@@ -6,6 +6,7 @@
 /* That wait on one stream: a client renews all its leases at once, and each takes some 200 bytes.
  */
 #define RENEWALS_MAX 65536
+#define TRY_MS       1000 /* at the leader: upstream's wait so long for what is not applied yet */
 
 static void lease_grant(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
@@ -172,7 +173,7 @@ static void renew(struct renewal *r)
     }
     q.id = r->id;
     size_t n = etcdserverpb__lease_keep_alive_request__pack(&q, body);
-    r->asked = ask_leader_start(s, "POST", "/leases", slice_of(body, n), on_renewed, r);
+    r->asked = ask_leader_start(s, "POST", "/leases", slice_of(body, n), TRY_MS, on_renewed, r);
 }
 
 static void keep_alive(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
@@ -322,7 +323,7 @@ static void ask_time_to_live(struct grpc_call *c, const ProtobufCMessage *msg)
     ask.time_to_live = (Etcdserverpb__LeaseTimeToLiveRequest *)(uintptr_t)msg;
     size_t n = steadpb__lease_internal_request__pack(&ask, body);
     st->asked = ask_leader_start(grpc_call_app(c), "POST", "/leases/internal", slice_of(body, n),
-                                 on_time_to_live, c);
+                                 TRY_MS, on_time_to_live, c);
 }
 
 static void time_to_live(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)

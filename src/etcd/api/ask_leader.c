@@ -2,14 +2,13 @@
 
 #include "etcd/server/machine.h"
 
-#define TRY_MS 1000 /* for one try: upstream's members wait so long for what is not applied yet */
-
 struct ask_leader {
     struct server *server;
     const char *method, *path;
     struct peers_question *question; /* NULL: the next tick tries again */
     struct ticker ticker;
     uint64_t began_ns;
+    uint32_t try_ms;
     ask_leader_done *done;
     void *ctx;
     size_t n;
@@ -56,11 +55,12 @@ static void try_again(struct ticker *t)
         end(a, st.leader ? ERR_TIMEOUT : ERR_NO_LEADER, SLICE_EMPTY);
     else if (st.leader)
         a->question = server_network(s)->ask(server_peers(s), st.leader, a->method, a->path,
-                                             slice_of(a->body, a->n), TRY_MS, on_answer, a);
+                                             slice_of(a->body, a->n), a->try_ms, on_answer, a);
 }
 
 struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
-                                    struct slice body, ask_leader_done *done, void *ctx)
+                                    struct slice body, uint32_t try_ms, ask_leader_done *done,
+                                    void *ctx)
 {
     struct ask_leader *a = xcalloc(1, sizeof *a + body.n);
     struct raft_status st;
@@ -68,6 +68,7 @@ struct ask_leader *ask_leader_start(struct server *s, const char *method, const 
     a->server = s;
     a->method = method;
     a->path = path;
+    a->try_ms = try_ms;
     a->done = done;
     a->ctx = ctx;
     a->began_ns = server_now_ns(s);

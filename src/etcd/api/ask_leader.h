@@ -12,9 +12,11 @@ struct ask_leader;
  * nobody has answered for as long as a request may take. The asking is over then. */
 typedef void ask_leader_done(void *ctx, int status, struct slice body);
 
-/* The path must stay, the body is copied. done is never called from within. */
+/* The path must stay, the body is copied. After try_ms without an answer it is asked again. done is
+ * never called from within. */
 struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
-                                    struct slice body, ask_leader_done *done, void *ctx);
+                                    struct slice body, uint32_t try_ms, ask_leader_done *done,
+                                    void *ctx);
 /* done is not called any more. Not after it. */
 void ask_leader_cancel(struct ask_leader *a);
 

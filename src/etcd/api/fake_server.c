@@ -416,7 +416,8 @@ int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposa
 }
 
 struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
-                                    struct slice body, ask_leader_done *done, void *ctx)
+                                    struct slice body, uint32_t try_ms, ask_leader_done *done,
+                                    void *ctx)
 {
     assert(s->follows && !s->asked);
     s->asked = done;

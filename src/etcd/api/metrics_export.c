@@ -69,6 +69,8 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     server_raft_status(s, &v->raft);
     v->has_leader = v->raft.leader != 0;
     v->is_leader = v->raft.leader == v->raft.id;
+    const struct member *self = cluster_member(server_cluster(s), v->raft.id);
+    v->is_learner = self && self->is_learner;
     v->quota = server_quota_bytes(s);
     v->db_size = server_store_bytes(s);
     v->db_in_use = db_size_in_use(server_db(s));

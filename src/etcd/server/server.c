@@ -118,6 +118,8 @@ void server_start(struct server *s, struct io_server *io, void (*on_ready)(void 
     server_tick_start(s);
     server_spare_maybe(s);
     server_ready_maybe(s);
+    if (cluster_removed(&s->cluster, s->member_id))
+        server_left(s);
 }
 
 void server_stop(struct server *s)

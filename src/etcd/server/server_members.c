@@ -14,11 +14,13 @@ void server_know_members(struct server *s)
     for (size_t i = 0; i < s->cluster.n; i++)
         if (s->cluster.members[i].id != s->member_id)
             s->network->set(s->peers, s->cluster.members[i].id, s->cluster.members[i].peer_urls);
+    for (size_t i = 0; i < s->cluster.nremoved; i++)
+        s->network->drop(s->peers, s->cluster.removed[i]);
 }
 
 void server_left(struct server *s)
 {
-    if (s->left)
+    if (s->left || !s->started) /* server_start looks again */
         return;
     s->left = true;
     log_warn("etcdserver", "this member was removed from its cluster and stops",
