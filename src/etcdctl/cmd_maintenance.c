@@ -198,6 +198,43 @@ static int run_move_leader(struct ctl *ctl, const struct ctl_flags *flags, int a
     return ctl_error(CTL_BAD_ARGS, "no leader endpoint given");
 }
 
+static int downgrade(struct ctl *ctl, Etcdserverpb__DowngradeRequest__DowngradeAction action,
+                     int argc, char **argv)
+{
+    Etcdserverpb__DowngradeRequest request = ETCDSERVERPB__DOWNGRADE_REQUEST__INIT;
+    const struct ctl_call call = {
+        .path = "/etcdserverpb.Maintenance/Downgrade",
+        .request = &request.base,
+        .response = &etcdserverpb__downgrade_response__descriptor,
+    };
+    int needed = action != ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
+
+    if (argc != needed)
+        return ctl_error(CTL_BAD_ARGS, argc ? "too many arguments" : "TARGET_VERSION not provided");
+    request.action = action;
+    if (argc)
+        request.version = argv[0];
+    return ctl_call_print(ctl, &call, OUT_DOWNGRADE, &(struct out_arg){.id = action});
+}
+
+static int run_downgrade_validate(struct ctl *ctl, const struct ctl_flags *flags, int argc,
+                                  char **argv)
+{
+    return downgrade(ctl, ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__VALIDATE, argc, argv);
+}
+
+static int run_downgrade_enable(struct ctl *ctl, const struct ctl_flags *flags, int argc,
+                                char **argv)
+{
+    return downgrade(ctl, ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE, argc, argv);
+}
+
+static int run_downgrade_cancel(struct ctl *ctl, const struct ctl_flags *flags, int argc,
+                                char **argv)
+{
+    return downgrade(ctl, ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL, argc, argv);
+}
+
 const struct command commands_maintenance[] = {
     {"compaction", "<revision>", "Compacts the event history in etcd",
      "$ etcdctl compaction 1234\ncompacted revision 1234\n", compaction_rows,
@@ -206,6 +243,13 @@ const struct command commands_maintenance[] = {
     {"alarm disarm", "", "Disarms all alarms", NULL, NULL, 0, run_alarm_disarm},
     {"defrag", "", "Defragments the storage of the etcd members with given endpoints", NULL,
      defrag_rows, sizeof(struct maintenance_flags), run_defrag},
+    {"downgrade validate", "<TARGET_VERSION>",
+     "Validate downgrade capability before starting downgrade", NULL, NULL, 0,
+     run_downgrade_validate},
+    {"downgrade enable", "<TARGET_VERSION>", "Start a downgrade action to cluster", NULL, NULL, 0,
+     run_downgrade_enable},
+    {"downgrade cancel", "", "Cancel the ongoing downgrade action to cluster", NULL, NULL, 0,
+     run_downgrade_cancel},
     {"move-leader", "<transferee-member-id>",
      "Transfers leadership to another etcd cluster member.", NULL, NULL, 0, run_move_leader},
     {.name = NULL}};

@@ -119,5 +119,6 @@ const struct out_format out_protobuf = {
             [OUT_MEMBER_UPDATE] = protobuf_message,
             [OUT_MEMBER_PROMOTE] = protobuf_message,
             [OUT_MOVE_LEADER] = protobuf_message,
+            [OUT_DOWNGRADE] = protobuf_message,
         },
 };

@@ -29,6 +29,7 @@ enum out_kind {
     OUT_MEMBER_UPDATE,
     OUT_MEMBER_PROMOTE,
     OUT_MOVE_LEADER, /* arg.id: from, arg.id2: to */
+    OUT_DOWNGRADE,   /* arg.id: the action */
     OUT_KINDS,
 };
 enum out_list { OUT_HEALTH, OUT_STATUS, OUT_HASHKV, OUT_LISTS };

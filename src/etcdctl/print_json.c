@@ -379,6 +379,7 @@ const struct out_format out_json = {
             [OUT_MEMBER_UPDATE] = member,
             [OUT_MEMBER_PROMOTE] = member,
             [OUT_MOVE_LEADER] = plain,
+            [OUT_DOWNGRADE] = plain,
         },
     .list = {[OUT_HEALTH] = health_list, [OUT_STATUS] = status_list, [OUT_HASHKV] = hashkv_list},
 };

@@ -201,6 +201,14 @@ static void member_promote(struct out *o, const ProtobufCMessage *m, const struc
             cluster_id(r->header));
 }
 
+static void downgrade(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    static const char *const actions[] = {"validate", "enable", "cancel"};
+    const Etcdserverpb__DowngradeResponse *r = (const void *)m;
+
+    fprintf(o->f, "Downgrade %s success, cluster version %s\n", actions[arg->id], r->version);
+}
+
 static void move_leader(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     fprintf(o->f, "Leadership transferred from %" PRIx64 " to %" PRIx64 "\n", arg->id, arg->id2);
@@ -262,6 +270,7 @@ const struct out_format out_simple = {
             [OUT_MEMBER_UPDATE] = member_update,
             [OUT_MEMBER_PROMOTE] = member_promote,
             [OUT_MOVE_LEADER] = move_leader,
+            [OUT_DOWNGRADE] = downgrade,
         },
     .list = {[OUT_HEALTH] = health_list, [OUT_STATUS] = status_list, [OUT_HASHKV] = hashkv_list},
 };

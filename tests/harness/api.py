@@ -47,7 +47,7 @@ _service("etcdserverpb", "etcdserverpb.Lease",
          _same("LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"))
 _service("etcdserverpb", "etcdserverpb.Cluster", _same("MemberList"))
 _service("etcdserverpb", "etcdserverpb.Maintenance",
-         _same("Alarm", "Status", "Hash", "HashKV", "Snapshot", "MoveLeader") +
+         _same("Alarm", "Status", "Hash", "HashKV", "Snapshot", "MoveLeader", "Downgrade") +
          [("Defragment", "DefragmentRequest", "DefragmentResponse")])
 _service("etcdserverpb", "etcdserverpb.Auth", [("AuthStatus", "AuthStatusRequest", "AuthStatusResponse")])
 _service("v3lockpb", "v3lockpb.Lock", _same("Lock", "Unlock"))

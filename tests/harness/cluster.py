@@ -5,11 +5,21 @@ import os
 import pathlib
 import subprocess
 import time
+import urllib.request
 
 from harness.ctl import Ctl, our_etcdctl
 from harness.server import START_TIMEOUT_S, Server, etcd_binary
 
 QUICK = ("--heartbeat-interval=50", "--election-timeout=500")
+
+
+def eventually(what, timeout=60):
+    """What the function gives, once that is true."""
+    deadline = time.monotonic() + timeout
+    while not (found := what()):
+        assert time.monotonic() < deadline, "waited in vain"
+        time.sleep(0.1)
+    return found
 
 
 class Member(Server):
@@ -18,11 +28,16 @@ class Member(Server):
     flag = "--initial-cluster"  # which tells of the others
     cluster = ""  # its value
     state = "new"
+    peer_scheme = "http"
     prefix = ()  # of its command line: what leads it to where it runs
 
     @property
     def peer_url(self):
-        return f"http://{self.host}:{self.peer_port}"
+        return f"{self.peer_scheme}://{self.host}:{self.peer_port}"
+
+    def page(self, path):
+        with urllib.request.urlopen(self.url + path, timeout=START_TIMEOUT_S) as answer:
+            return answer.read().decode()
 
     def may_stall(self):
         """Before it starts."""
@@ -40,7 +55,8 @@ class Member(Server):
         self.stall_file.unlink()
 
     def command(self):
-        args = super().command()
+        port = f"://{self.host}:{self.peer_port}"
+        args = [self.peer_scheme + port if a == "http" + port else a for a in super().command()]
         at = args.index("--initial-cluster")
         args[at:at + 2] = [self.flag, self.cluster]
         return [*self.prefix, *args, "--initial-cluster-state", self.state]
@@ -128,15 +144,19 @@ class Cluster:
             assert "unhealthy cluster" in p.stderr and time.monotonic() < deadline, p.stderr
             time.sleep(0.2)
 
-    def join(self, binary=None, learner=False, args=None):
+    def join(self, **how):
         """Adds a member and starts it."""
+        return self.add(**how).start()
+
+    def add(self, binary=None, learner=False, args=None):
+        """A member that is yet to be started."""
         self.named += 1
         m = Member(name=f"n{self.named - 1}", binary=binary, args=self.args if args is None else args)
         m.state = "existing"
         said = self.change(self.ctl(), "add", m.name, f"--peer-urls={m.peer_url}", *["--learner"] * learner)
         m.cluster = next(line.split('"')[1] for line in said.splitlines() if "INITIAL_CLUSTER=" in line)
         self.members.append(m)
-        return m.start()
+        return m
 
     def id_of(self, member):
         """As etcdctl prints it."""

@@ -119,6 +119,8 @@ static void kv_txn(struct grpc_call *c, const ProtobufCMessage *msg, struct slic
         api_read(c, msg, txn_is_serializable(q), read_txn);
         return;
     }
+    if (r == 0 && server_cluster(s)->n > 1 && txn_may_fail_midway(q))
+        r = ERR_KEY_NOT_FOUND;
     if (r == 0)
         r = check_space(s, txn_cost(q));
     if (r < 0)

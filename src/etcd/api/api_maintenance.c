@@ -56,6 +56,9 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
     resp.raftindex = st.commit;
     resp.raftterm = st.term;
     resp.raftappliedindex = st.applied;
+    downgrade.enabled = server_cluster(s)->downgrade != NULL;
+    if (downgrade.enabled)
+        downgrade.targetversion = server_cluster(s)->downgrade;
     resp.downgradeinfo = &downgrade;
     const struct member *self = cluster_member(server_cluster(s), server_member_id(s));
     resp.islearner = self && self->is_learner;
@@ -69,7 +72,65 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
 
 static void maintenance_alarm(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_ALARM, raw);
+    const Etcdserverpb__AlarmRequest *q = (const void *)msg;
+
+    /* Upstream's members stop at such an entry, at each start again. */
+    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+        (unsigned)q->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT)
+        grpc_call_finish(c, GRPC_INVALID_ARGUMENT, "etcdserver: unknown alarm type");
+    else
+        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_ALARM, raw);
+}
+
+/* --- Downgrade: says where to; the leader does the rest (server_versions.c) --- */
+
+static void answer_downgrade(void *ctx, int code, const ProtobufCMessage *response)
+{
+    struct grpc_call *c = ctx;
+    struct server *s = grpc_call_app(c);
+    Etcdserverpb__DowngradeResponse resp = ETCDSERVERPB__DOWNGRADE_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    struct version now = version_of(server_cluster(s)->version);
+    cleanup_free char *text = xasprintf("%u.%u", now.major, now.minor);
+
+    server_header(s, &header);
+    resp.header = &header;
+    resp.version = text;
+    if (code < 0)
+        grpc_call_fail(c, code);
+    else
+        grpc_call_reply(c, &resp.base);
+}
+
+static void judge_downgrade(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    const Etcdserverpb__DowngradeRequest *q = (const void *)msg;
+    struct api_state *st = grpc_call_state(c);
+    struct server *s = grpc_call_app(c);
+    const struct cluster *cl = server_cluster(s);
+    bool cancel = q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
+    bool writes = cancel || q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE;
+    struct version to = version_of(cancel ? NULL : q->version);
+    const char *not_now = cancel ? (cl->downgrade ? NULL : "etcdserver: no inflight downgrade job")
+                          : cl->downgrade ? "etcdserver: cluster has a downgrade job in progress"
+                          : !cl->version  ? "etcdserver: cluster version not found during downgrade"
+                                          : NULL;
+    const char *never = cancel ? NULL : version_why_not_down(version_of(cl->version), to);
+
+    if (not_now || never) {
+        grpc_call_finish(c, not_now ? GRPC_FAILED_PRECONDITION : GRPC_INVALID_ARGUMENT,
+                         not_now ? not_now : never);
+        return;
+    }
+    int r = writes ? server_propose_downgrade(s, to, answer_downgrade, c, &st->pending) : 0;
+    if (r < 0 || !writes)
+        answer_downgrade(c, r, NULL);
+}
+
+static void maintenance_downgrade(struct grpc_call *c, const ProtobufCMessage *msg,
+                                  struct slice raw)
+{
+    api_read(c, msg, false, judge_downgrade);
 }
 
 /* --- Defragment: blocks the member, as upstream --- */
@@ -272,6 +333,11 @@ const struct grpc_method maintenance_methods[] = {
      .request = &etcdserverpb__alarm_request__descriptor,
      .state_size = sizeof(struct api_state),
      .on_message = maintenance_alarm,
+     .on_cancel = api_cancel},
+    {.path = "/etcdserverpb.Maintenance/Downgrade",
+     .request = &etcdserverpb__downgrade_request__descriptor,
+     .state_size = sizeof(struct api_state),
+     .on_message = maintenance_downgrade,
      .on_cancel = api_cancel},
     {.path = "/etcdserverpb.Maintenance/Defragment",
      .request = &etcdserverpb__defragment_request__descriptor,

@@ -133,13 +133,24 @@ static void on_promoted(void *ctx, int code, const ProtobufCMessage *response)
         answer_members(copy.server, copy.x);
 }
 
+static bool read_id(struct slice text, uint64_t *io)
+{
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] < '0' || text.p[i] > '9' || __builtin_mul_overflow(*io, 10, io) ||
+            __builtin_add_overflow(*io, text.p[i] - '0', io))
+            return false;
+    return true;
+}
+
 /* sub: the id, in decimal. */
 static void page_promote(struct server *s, struct http_exchange *x, struct slice sub)
 {
     struct member_change change = {.type = RAFT_ADD_VOTER, .promote = true};
 
-    for (size_t i = 0; i < sub.n && sub.p[i] >= '0' && sub.p[i] <= '9'; i++)
-        change.member.id = change.member.id * 10 + (uint64_t)(sub.p[i] - '0');
+    if (!read_id(sub, &change.member.id)) {
+        say(s, x, 404, err_text(ERR_MEMBER_NOT_FOUND));
+        return;
+    }
     int r = server_may_change(s, &change);
     if (r < 0) {
         say(s, x, status_of(r), err_text(r));
@@ -305,10 +316,6 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
     struct json *q;
     struct arena a;
 
-    if (other_cluster(s, x)) {
-        say(s, x, 412, "cluster ID mismatch");
-        return;
-    }
     arena_init(&a, 64u * 1024);
     if (json_parse(&a, x->req->body, &q, NULL) < 0) {
         say(s, x, 400, "error unmarshalling request");
@@ -335,12 +342,15 @@ static void page_snapshot_base(struct server *s, struct http_exchange *x, struct
 
 /* --- versions --- */
 
+/* Upstream's members join no cluster that says "not_decided", as one member alone would for ever.
+ */
 static void page_version(struct server *s, struct http_exchange *x, struct slice sub)
 {
     const char *version = server_cluster(s)->version;
+    struct version own = server_version(s);
     cleanup_free char *text =
-        xasprintf("{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\"}", version_for_peers(version),
-                  version ? version : "not_decided");
+        xasprintf("{\"etcdserver\":\"%u.%u.0\",\"etcdcluster\":\"%s\",\"stead\":\"%s\"}", own.major,
+                  own.minor, version ? version : "3.0.0", STEAD_VERSION);
 
     answer(s, x, 200, "application/json", slice_str(text));
 }
@@ -381,7 +391,9 @@ void peer_pages_handle(void *server, struct http_exchange *x)
                                : slice_eq_str(x->req->path, p->path);
         if (!here)
             continue;
-        if (slice_eq_str(x->req->method, p->method))
+        if (other_cluster(s, x))
+            say(s, x, 412, "cluster ID mismatch");
+        else if (slice_eq_str(x->req->method, p->method))
             p->reply(s, x, slice_skip(x->req->path, strlen(p->path)));
         else
             say(s, x, 405, "Method Not Allowed");

@@ -51,6 +51,16 @@ static void replace(char **io, const char *text)
     *io = copy;
 }
 
+/* An older member stops at an entry that names a newer version: it is to get a snapshot. */
+static void set_downgrade(struct apply_ctx *x, const Steadpb__DowngradeInfoSet *to)
+{
+    uint64_t before, term;
+
+    replace(&x->cluster->downgrade, to->enabled ? to->ver : NULL);
+    mvcc_applied(x->mvcc, &before, &term);
+    x->cluster->begun = before + 1;
+}
+
 int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req)
 {
     if (!x->cluster)
@@ -60,7 +70,7 @@ int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req)
     else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_CLUSTER_VERSION)
         replace(&x->cluster->version, req->cluster_version->ver);
     else
-        replace(&x->cluster->downgrade, req->downgrade->enabled ? req->downgrade->ver : NULL);
+        set_downgrade(x, req->downgrade);
     return apply_store_cluster(x);
 }
 

@@ -138,3 +138,45 @@ uint64_t txn_cost(const Etcdserverpb__TxnRequest *r)
 
     return MAX(then, els);
 }
+
+static bool fails_behind(const Etcdserverpb__TxnRequest *r, struct slice *io_from);
+
+/* Empty stands for no key at all. */
+static struct slice lower_key(struct slice a, struct slice b)
+{
+    return !a.n || (b.n && slice_cmp(b, a) < 0) ? b : a;
+}
+
+/* io_from: all keys from here on may have been deleted. */
+static bool ops_fail_behind(Etcdserverpb__RequestOp *const *ops, size_t n, struct slice *io_from)
+{
+    bool fails = false;
+
+    for (size_t i = 0; i < n && !fails; i++) {
+        const Etcdserverpb__RequestOp *op = ops[i];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+            fails = fails_behind(op->request_txn, io_from);
+        else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            fails = (op->request_put->ignore_value || op->request_put->ignore_lease) &&
+                    io_from->n && slice_cmp(pb_slice(op->request_put->key), *io_from) >= 0;
+        else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE &&
+                 delete_has_no_end(op->request_delete_range))
+            *io_from = lower_key(*io_from, pb_slice(op->request_delete_range->key));
+    }
+    return fails;
+}
+
+static bool fails_behind(const Etcdserverpb__TxnRequest *r, struct slice *io_from)
+{
+    struct slice other = *io_from;
+    bool fails = ops_fail_behind(r->success, r->n_success, io_from) ||
+                 ops_fail_behind(r->failure, r->n_failure, &other);
+
+    *io_from = lower_key(*io_from, other);
+    return fails;
+}
+
+bool txn_may_fail_midway(const Etcdserverpb__TxnRequest *r)
+{
+    return fails_behind(r, &(struct slice){0});
+}

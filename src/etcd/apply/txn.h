@@ -26,6 +26,10 @@ int check_txn(const Etcdserverpb__TxnRequest *r, size_t max_ops);
  * takes these for empty, so only they can delete a key before a put of the same transaction. */
 bool delete_has_no_end(const Etcdserverpb__DeleteRangeRequest *d);
 
+/* Whether a put that keeps value or lease may come behind such a delete of its key. We refuse that
+ * transaction whole when it comes to it; upstream's members stop at it, at each start again. */
+bool txn_may_fail_midway(const Etcdserverpb__TxnRequest *r);
+
 /* Only ranges, all of them at the top: answered without a log entry. */
 bool txn_is_read_only(const Etcdserverpb__TxnRequest *r);
 /* Read-only, and each range asks for a serializable read. True for an empty transaction. */

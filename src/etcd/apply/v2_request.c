@@ -46,7 +46,7 @@ bool v2_request_read(struct slice entry, struct v2_request *ret)
 
 bool v2_request_is_users(const struct v2_request *r)
 {
-    return !slice_eq_str(r->method, "QGET") && !slice_eq_str(r->method, "SYNC") &&
+    return (slice_eq_str(r->method, "PUT") || slice_eq_str(r->method, "POST")) &&
            !slice_starts(r->path, SLICE_LIT("/0/"));
 }
 

@@ -18,7 +18,7 @@ struct v2_request {
 bool v2_request_read(struct slice entry, struct v2_request *ret);
 /* Appends a PUT, byte for byte as upstream's members write it. 0 or -ENOBUFS. */
 int v2_request_put(struct slice path, struct slice value, uint64_t id, struct buf *out);
-/* Whether it changes what users keep there: members and versions are below /0, all else is
+/* Whether it adds to what users keep there: members and versions are below /0, all else is
  * theirs. */
 bool v2_request_is_users(const struct v2_request *r);
 

@@ -34,8 +34,9 @@ struct cluster {
     size_t nremoved;
     char *version;   /* "3.5.0": what all members can do; NULL: not agreed on yet */
     char *downgrade; /* to which version the cluster is on its way down; NULL: to none */
-    uint64_t begun;  /* entries of the log up to here do not tell who belongs: who needs them gets
-                        a snapshot instead. A matter of this member alone; 0: all do */
+    uint64_t begun;  /* entries of the log up to here do not tell who belongs, or are of a newer
+                        version: who needs them gets  a snapshot instead. A matter of this member
+                        alone; 0: all do */
 };
 
 void cluster_deinit(struct cluster *c);
@@ -95,6 +96,9 @@ int cluster_decode(struct slice json, struct cluster *c); /* as cluster_members_
 /* Everything as members up to 3.5 want it beside a snapshot: as their version 2 store, in which
  * members, versions and removed ids are keys. index: of the snapshot. */
 void cluster_v2_store(const struct cluster *c, uint64_t index, struct buf *out);
+/* Whether such a store holds anything of its users: keys, or accounts. One that is too large or
+ * deep to be read does. */
+bool cluster_v2_is_used(struct slice json);
 
 /* --- at the first start (cluster_start.c) --- */
 

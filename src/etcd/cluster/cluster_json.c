@@ -373,3 +373,20 @@ int member_change_read(const struct raft_change *c, struct member_change *ret)
     member_change_deinit(ret);
     return ERR_MALFORMED;
 }
+
+bool cluster_v2_is_used(struct slice json)
+{
+    struct json *v;
+    struct arena a;
+
+    arena_init(&a, TREE_MAX);
+    int r = json_parse(&a, json, &v, NULL);
+    bool used = r == ERR_LIMIT;
+    const struct json *folders = r == 0 ? json_get(json_get(v, "Root"), "Children") : NULL;
+    json_each (it, folders) {
+        const struct json *within = json_get(it, "Children");
+        used |= !slice_eq_str(it->key, "0") && within && within->n;
+    }
+    arena_deinit(&a);
+    return used;
+}

@@ -7,14 +7,6 @@
 #include "base/util.h"
 #include "etcd/cluster/version.h"
 
-static struct version v(const char *text)
-{
-    struct version ret;
-
-    version_parse(slice_str(text), &ret);
-    return ret;
-}
-
 static void versions_are_read(void **state)
 {
     struct version ret;
@@ -41,19 +33,36 @@ static void the_oldest_member_decides(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct version servers[3] = {v(rows[i].servers[0]), v(rows[i].servers[1]),
-                                     v(rows[i].servers[2])};
-        struct version next = version_decide(v(rows[i].now), servers, 3);
-        assert_int_equal(version_cmp(next, v(rows[i].next)), 0);
+        struct version servers[3] = {version_of(rows[i].servers[0]), version_of(rows[i].servers[1]),
+                                     version_of(rows[i].servers[2])};
+        struct version next = version_decide(version_of(rows[i].now), servers, 3);
+        assert_int_equal(version_cmp(next, version_of(rows[i].next)), 0);
     }
 }
 
 static void we_are_what_the_cluster_is(void **state)
 {
-    assert_string_equal(version_for_peers(NULL), "3.5.0");
-    assert_string_equal(version_for_peers("3.0.0"), "3.5.0");
-    assert_string_equal(version_for_peers("3.4.0"), "3.4.0");
-    assert_string_equal(version_for_peers("3.6.0"), "3.6.0");
+    static const struct {
+        const char *now, *others, *we;
+    } rows[] = {{NULL, NULL, "3.5"},      {"3.0.0", NULL, "3.5"},  {"3.4.0", NULL, "3.4"},
+                {"3.6.0", NULL, "3.6"},   {NULL, "3.4.23", "3.4"}, {"3.4.0", "3.5.16", "3.5"},
+                {"3.5.0", "3.7.0", "3.6"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        assert_int_equal(
+            version_cmp(version_for_peers(version_of(rows[i].now), version_of(rows[i].others)),
+                        version_of(rows[i].we)),
+            0);
+}
+
+static void a_cluster_goes_down_one_step(void **state)
+{
+    static const char *const bad[][2] = {
+        {"3.6", "3.4"}, {"3.5", "3.5"}, {"3.5", "2.4"}, {"3.4", "3.3"}, {"3.5", "x"}};
+
+    assert_null(version_why_not_down(version_of("3.6.0"), version_of("3.5")));
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+        assert_non_null(version_why_not_down(version_of(bad[i][0]), version_of(bad[i][1])));
 }
 
 int main(void)
@@ -62,6 +71,7 @@ int main(void)
         cmocka_unit_test(versions_are_read),
         cmocka_unit_test(the_oldest_member_decides),
         cmocka_unit_test(we_are_what_the_cluster_is),
+        cmocka_unit_test(a_cluster_goes_down_one_step),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,11 +33,30 @@ int version_cmp(struct version a, struct version b)
     return a.minor < b.minor ? -1 : a.minor > b.minor;
 }
 
-const char *version_for_peers(const char *cluster)
+struct version version_of(const char *text)
 {
     struct version v;
 
-    return cluster && version_parse(slice_str(cluster), &v) && v.minor > 0 ? cluster : "3.5.0";
+    version_parse(slice_str(text ? text : ""), &v);
+    return v;
+}
+
+struct version version_for_peers(struct version now, struct version others)
+{
+    struct version v = version_cmp(others, now) > 0 ? others : now;
+
+    if (version_cmp(v, VERSION_NEWEST) > 0)
+        return VERSION_NEWEST;
+    return v.minor ? v : (struct version){3, 5};
+}
+
+const char *version_why_not_down(struct version now, struct version to)
+{
+    if (!to.major)
+        return "etcdserver: wrong downgrade target version format";
+    if (to.major != now.major || to.minor + 1 != now.minor || version_cmp(to, VERSION_OLDEST) < 0)
+        return "etcdserver: invalid downgrade target version";
+    return NULL;
 }
 
 struct version version_decide(struct version now, const struct version *servers, size_t n)

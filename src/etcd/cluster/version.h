@@ -2,9 +2,9 @@
  * version: which version of etcd a cluster stands at: what the oldest of its members can do, as
  * upstream decides it (etcdserver/version/monitor.go). Pure.
  *
- * To other members we are what the cluster stands at, and 3.5 where that is open, though we can do
- * what 3.6 can. So a cluster with one of us stays where it is, and members of the version it had
- * may join it at any time: nobody who comes from there is locked out.
+ * We can do what 3.4 to 3.6 can, and to other members we are what upstream's members among them
+ * are. So those alone move the cluster up. Without any it stays where it is (a new one at 3.5), and
+ * members of the version it had may join it at any time: nobody who comes from there is locked out.
  */
 #ifndef ETCD_VERSION_OF_CLUSTER_H
 #define ETCD_VERSION_OF_CLUSTER_H
@@ -18,8 +18,17 @@ struct version {
 bool version_parse(struct slice text, struct version *ret);
 int version_cmp(struct version a, struct version b);
 
-/* What we say to members of a cluster that stands at `cluster` (NULL: not decided yet). */
-const char *version_for_peers(const char *cluster);
+/* The same for a text that may be NULL; 0.0 for what is none. */
+struct version version_of(const char *text);
+
+#define VERSION_OLDEST ((struct version){3, 4})
+#define VERSION_NEWEST ((struct version){3, 6})
+
+/* What we say to members of a cluster that stands at `now` (0.0: not decided yet). others: the
+ * oldest of upstream's members in it; 0.0: there are none, or it is not known. */
+struct version version_for_peers(struct version now, struct version others);
+/* NULL if a cluster may go from `now` down to `to`; else why not, in upstream's words. */
+const char *version_why_not_down(struct version now, struct version to);
 /* What the cluster is to stand at, now that it stands at `now` (0.0: not decided yet) and its
  * members have said what they are (0.0: no answer). 0.0: no change. */
 struct version version_decide(struct version now, const struct version *servers, size_t n);

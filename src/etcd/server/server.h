@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "etcd/cluster/cluster.h"
+#include "etcd/cluster/version.h"
 #include "etcd/lease/lease.h"
 #include "etcd/store/mvcc.h"
 #include "etcd/watch/watch_hub.h"
@@ -75,6 +76,10 @@ int server_propose_msg(struct server *s, Steadpb__RaftRequest__RequestCase what,
  * only. */
 int server_propose_change(struct server *s, const struct member_change *x, proposal_done *done,
                           void *ctx, struct proposal **ret);
+/* Proposes that the cluster goes down to that version; 0.0: that this is over. As server_propose.
+ */
+int server_propose_downgrade(struct server *s, struct version to, proposal_done *done, void *ctx,
+                             struct proposal **ret);
 /* The asker went away: the write takes its course, done is not called. */
 void server_proposal_abandon(struct proposal *p);
 
@@ -206,6 +211,7 @@ const struct histogram *server_apply_histogram(const struct server *s);
 double server_start_seconds(const struct server *s); /* since 1970 */
 
 const struct cluster *server_cluster(const struct server *s);
+struct version server_version(const struct server *s); /* what we are to other members */
 struct peers *server_peers(const struct server *s);
 const struct network *server_network(const struct server *s);      /* by which they are asked */
 void server_peer_metrics(const struct server *s, struct buf *out); /* as peers_metrics */

@@ -4,9 +4,10 @@
 #include "base/log.h"
 #include "wire/pb.h"
 
-/* Upstream's numbers of the requests about users, in InternalRaftRequest. */
-#define AUTH_FIELD_FIRST 1000u
-#define AUTH_FIELD_LAST  1299u
+/* Upstream's numbers of requests in InternalRaftRequest. Its others about users change nothing as
+ * long as there are none: questions, logins, and what is refused for want of one. */
+#define AUTH_USER_ADD 1100u
+#define AUTH_ROLE_ADD 1200u
 
 static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *resp)
 {
@@ -47,14 +48,19 @@ static void die_of_store(struct server *s, int code)
                mvcc_damage(s->mvcc)[0] ? mvcc_damage(s->mvcc) : err_text(code));
 }
 
+void server_cannot_keep(const char *what)
+{
+    server_die(xasprintf("the cluster has %s, which this member cannot keep", what),
+               "remove it from the cluster; docs/guides/cluster.md says how to move without them");
+}
+
 /* Other members apply it: who goes on without is not equal to them any more. */
 static void check_known(const Steadpb__RaftRequest *req)
 {
     for (unsigned i = 0; i < req->base.n_unknown_fields; i++)
-        if (req->base.unknown_fields[i].tag >= AUTH_FIELD_FIRST &&
-            req->base.unknown_fields[i].tag <= AUTH_FIELD_LAST)
-            server_die("the cluster has users or roles, which this member cannot check",
-                       "remove it from the cluster, or delete them and join it anew");
+        if (req->base.unknown_fields[i].tag == AUTH_USER_ADD ||
+            req->base.unknown_fields[i].tag == AUTH_ROLE_ADD)
+            server_cannot_keep(USERS_AND_ROLES);
 }
 
 /* True when the entry has the form of old members, and is done with. */
@@ -70,10 +76,8 @@ static bool apply_old_form(struct server *s, struct apply_ctx *x, const struct r
         die_of_store(s, r);
     if (r == 0)
         return false;
-    if (lost && !s->v2_loss_logged)
-        log_warn("etcdserver",
-                 "a member has written keys of the version 2 API; this member does not keep them");
-    s->v2_loss_logged |= lost;
+    if (lost)
+        server_cannot_keep(KEYS_OF_V2);
     mvcc_set_applied(s->mvcc, e->index, e->term);
     server_header(s, &header);
     resp.header = &header;
@@ -215,6 +219,8 @@ void server_note_applied(struct server *s, const struct raft_entry *e)
     s->stats.proposals_applied = e->index;
     s->applied_term = e->term;
     raft_applied(s->raft, e->index);
+    if (s->cluster.begun && s->cluster.begun <= e->index)
+        raft_compacted(s->raft, s->cluster.begun);
 }
 
 size_t server_apply_some(struct server *s, const struct raft_entry *entries, size_t n,

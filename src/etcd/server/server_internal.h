@@ -148,7 +148,6 @@ struct server {
     bool just_installed;   /* and no leader has asked for our revision since */
     bool wants_whole;      /* the last snapshot was of no use: our store may be the reason */
     struct list transfers; /* of the store to other members */
-    bool v2_loss_logged;
 
     uint64_t checkpoint_at_ns;    /* when the last one began */
     uint64_t checkpoint_applied;  /* applied index it holds */
@@ -184,6 +183,7 @@ struct server {
     bool stopping;
     struct version_round *version_round; /* under way; NULL: none */
     uint64_t ask_versions_at_ns;
+    struct version others_version; /* of the oldest of upstream's members; 0.0: none is known */
     bool publishing, ready_told;
     void (*on_ready)(void *ctx);
     void *on_ready_ctx;
@@ -264,6 +264,11 @@ void server_long_init(struct server *s);
 void server_long_free(struct server *s);
 void server_long_step(struct server *s); /* begins what can begin */
 void server_long_tick(struct server *s, uint64_t now_ns);
+
+/* Ends the process: the cluster holds what this member would lose or leave unguarded. */
+_Noreturn void server_cannot_keep(const char *what);
+#define USERS_AND_ROLES "users or roles"
+#define KEYS_OF_V2      "keys of the version 2 API"
 
 /* server_aside.c */
 void server_apply_later(struct server *s, const struct raft_entry *e); /* copied */

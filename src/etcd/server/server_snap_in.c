@@ -59,6 +59,8 @@ static void receive_after(void *arg, int result)
         log_error("snapshot", "cannot use the snapshot that was received",
                   LOG_HEX("from", x->m.from),
                   LOG_STR("error", x->err.msg[0] ? x->err.msg : err_text(result)));
+    if (result == ERR_NOT_CAPABLE)
+        server_cannot_keep(USERS_AND_ROLES);
     if (result == 0 && !s->stopping)
         server_hear(s, &x->m);
     free(x->path);
@@ -96,6 +98,8 @@ void server_receive_snapshot(void *server, const struct raft_message *m, struct 
         server_turn_soon(s);
         return;
     }
+    if (cluster_v2_is_used(v2))
+        server_cannot_keep(KEYS_OF_V2);
     struct received *x = xcalloc(1, sizeof *x);
     x->server = s;
     x->m = *m;

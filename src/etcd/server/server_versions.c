@@ -1,5 +1,5 @@
-/* Which version the cluster stands at: the leader asks all members what they are, and writes down
- * what the oldest can do (cluster/version.h). Who is alone decides nothing yet. */
+/* Which version the cluster stands at: members ask each other what they are, and the leader writes
+ * down what the oldest can do (cluster/version.h). Who is alone decides nothing yet. */
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
@@ -16,32 +16,85 @@ struct version_round {
     struct version_answer {
         struct version_round *round;
         struct version version;
+        bool ours; /* of this make */
     } answers[RAFT_MEMBERS_MAX];
 };
 
-static void ignore_result(void *ctx, int code, const ProtobufCMessage *response)
+struct version server_version(const struct server *s)
 {
+    return s->cluster.downgrade
+               ? version_of(s->cluster.downgrade)
+               : version_for_peers(version_of(s->cluster.version), s->others_version);
+}
+
+int server_propose_downgrade(struct server *s, struct version to, proposal_done *done, void *ctx,
+                             struct proposal **ret)
+{
+    Steadpb__DowngradeInfoSet m = STEADPB__DOWNGRADE_INFO_SET__INIT;
+    cleanup_free char *text = xasprintf("%u.%u.0", to.major, to.minor);
+
+    m.enabled = to.major != 0;
+    if (m.enabled)
+        m.ver = text;
+    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_DOWNGRADE, &m.base, done, ctx, ret);
+}
+
+/* The next step need not wait. */
+static void on_written(void *ctx, int code, const ProtobufCMessage *response)
+{
+    struct server *s = ctx;
+
+    s->ask_versions_at_ns = 0;
+}
+
+static void propose_version(struct server *s, struct version next)
+{
+    cleanup_free char *text = xasprintf("%u.%u.0", next.major, next.minor);
+
+    log_info("etcdserver", "updating cluster version", LOG_STR("from", s->cluster.version),
+             LOG_STR("to", text));
+    (void)server_propose_version(s, text, on_written, s);
+}
+
+/* On the way down the cluster goes first, and has arrived when all members have followed. */
+static void decide(struct server *s, const struct version *servers, size_t n)
+{
+    struct version now = version_of(s->cluster.version), down = version_of(s->cluster.downgrade);
+    struct version next = down.major ? down : version_decide(now, servers, n);
+    size_t arrived = 0;
+
+    for (size_t i = 0; i < n; i++)
+        arrived += version_cmp(servers[i], down) == 0;
+    if (next.major && version_cmp(next, now) != 0)
+        propose_version(s, next);
+    else if (down.major && arrived == n)
+        (void)server_propose_downgrade(s, (struct version){0}, on_written, s, NULL);
+    server_turn_soon(s);
+}
+
+/* Who did not answer may be the oldest: that gives 0.0. */
+static struct version oldest_of_others(const struct version_round *round)
+{
+    const struct version *oldest = NULL;
+
+    for (const struct version_answer *a = round->answers; a < round->answers + round->n; a++)
+        if (!a->ours && (!oldest || version_cmp(a->version, *oldest) < 0))
+            oldest = &a->version;
+    return oldest ? *oldest : (struct version){0};
 }
 
 static void end_round(struct version_round *round)
 {
     struct server *s = round->server;
-    struct version servers[RAFT_MEMBERS_MAX], now = {0};
+    struct version servers[RAFT_MEMBERS_MAX];
 
-    for (size_t i = 0; i < round->n; i++)
-        servers[i] = round->answers[i].version;
-    if (s->cluster.version)
-        version_parse(slice_str(s->cluster.version), &now);
-    struct version next = version_decide(now, servers, round->n);
-    free(round);
     s->version_round = NULL;
-    if (!next.major || s->stopping || !server_leads(s))
-        return;
-    cleanup_free char *text = xasprintf("%u.%u.0", next.major, next.minor);
-    log_info("etcdserver", "updating cluster version", LOG_STR("from", s->cluster.version),
-             LOG_STR("to", text));
-    (void)server_propose_version(s, text, ignore_result, NULL);
-    server_turn_soon(s);
+    s->others_version = oldest_of_others(round);
+    for (size_t i = 0; i < round->n; i++) /* those of our make will come to the same as we */
+        servers[i] = round->answers[i].ours ? server_version(s) : round->answers[i].version;
+    if (!s->stopping && server_leads(s))
+        decide(s, servers, round->n);
+    free(round);
 }
 
 static void on_answer(void *ctx, int status, struct slice body)
@@ -52,8 +105,10 @@ static void on_answer(void *ctx, int status, struct slice body)
     struct arena a;
 
     arena_init(&a, 64u * 1024);
-    if (status == 200 && json_parse(&a, body, &v, NULL) == 0)
+    if (status == 200 && json_parse(&a, body, &v, NULL) == 0) {
         (void)version_parse(json_get_str(v, "etcdserver"), &answer->version);
+        answer->ours = json_get(v, "stead") != NULL;
+    }
     arena_deinit(&a);
     if (++round->answered == round->n)
         end_round(round);
@@ -61,7 +116,11 @@ static void on_answer(void *ctx, int status, struct slice body)
 
 void server_ask_versions(struct server *s, uint64_t now_ns)
 {
-    if (s->cluster.n < 2 || !server_leads(s) || s->version_round || now_ns < s->ask_versions_at_ns)
+    if (version_cmp(version_of(s->cluster.version), VERSION_NEWEST) > 0)
+        server_die("the cluster stands at a newer version than this member knows",
+                   s->cluster.version);
+    if ((s->cluster.n < 2 && !s->cluster.downgrade) || !s->leader || s->version_round ||
+        now_ns < s->ask_versions_at_ns)
         return;
     struct version_round *round = xcalloc(1, sizeof *round);
     s->version_round = round;
@@ -73,8 +132,7 @@ void server_ask_versions(struct server *s, uint64_t now_ns)
         struct version_answer *answer = &round->answers[i];
         uint64_t id = s->cluster.members[i].id;
         answer->round = round;
-        if (id == s->member_id)
-            (void)version_parse(slice_str(version_for_peers(s->cluster.version)), &answer->version);
+        answer->ours = id == s->member_id;
         if (id == s->member_id || !s->network->ask(s->peers, id, "GET", "/version", SLICE_EMPTY,
                                                    ASK_MS, on_answer, answer))
             round->answered++;

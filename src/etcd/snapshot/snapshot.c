@@ -49,7 +49,7 @@ static int check_auth(const struct upstream *u, struct err *e)
 
     if (!f->auth_enabled && !f->n_users && !f->n_roles)
         return 0;
-    return err_set(e, ERR_FORMAT,
+    return err_set(e, ERR_NOT_CAPABLE,
                    "the cluster has authentication %s, with %zu users and %zu roles, which this "
                    "etcd cannot keep: remove them (etcdctl auth disable, user delete, role delete) "
                    "before it joins",

@@ -337,7 +337,7 @@ static void users_are_refused(void **state)
         new_life(&from, 1, 10);
         write_with_users(&from, fd, enabled);
         begin_receive(&to);
-        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_FORMAT);
+        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_NOT_CAPABLE);
         assert_non_null(strstr(to.e.msg, enabled ? "authentication on, with 1 users"
                                                  : "authentication off, with 1 users"));
         end_receive(&to);

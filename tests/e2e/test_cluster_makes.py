@@ -1,0 +1,95 @@
+"""Where members of ours and upstream's differ: versions, certificates, and what only one of them can keep."""
+import json
+import urllib.request
+
+import grpc
+import pytest
+
+from harness.api import op_del, op_put, op_txn, refused
+from harness.cluster import Cluster, eventually
+from harness.pki import Pki
+from test_cluster_mixed import PEERS, peer, pytestmark  # noqa: F401
+
+NAMED_U = b"\x0a\x01u"  # a request whose first field is that name
+
+
+def stands_at(member, version):
+    eventually(lambda: json.loads(member.page("/version"))["etcdcluster"] == version)
+
+
+@pytest.mark.parametrize("kind", ["auto", "mutual"])
+def test_members_of_both_makes_talk_with_tls(peer, kind, tmp_path):
+    """The third still listens in clear text, as while a cluster changes over."""
+    pki = Pki(tmp_path)
+    cert, key = pki.issue("member", "member")
+    args = ["--peer-auto-tls"] if kind == "auto" else [
+        f"--peer-cert-file={cert}", f"--peer-key-file={key}", f"--peer-trusted-ca-file={pki.ca}",
+        "--peer-client-cert-auth", "--peer-cert-allowed-cn=member"]
+    with Cluster(binaries=[peer, None, None], args=args) as c:
+        c[0].peer_scheme = c[1].peer_scheme = "https"
+        c.tell()
+        for m in c.start().members:
+            m.api.Put(key=b"k", value=m.name.encode())
+        assert c.wait_equal() == 4
+
+
+def test_what_would_stop_upstreams_members_stays_out_of_the_log(peer):
+    with Cluster(1, args=()) as c:
+        api = c.start()[0].api
+        api.Put(key=b"k", value=b"v")
+        c.join(binary=peer)
+        clear, keep = op_del(b"b", range_end=b"\0"), op_put(b"k", ignore_value=True)
+        for ops in [clear, keep], [op_txn(then=[clear]), op_txn(then=[keep])]:
+            with refused(grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: key not found"):
+                api.txn(then=ops)
+        with refused(grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: unknown alarm type"):
+            api.Alarm(action="ACTIVATE", alarm=9)
+        api.txn(then=[op_del(b"l", range_end=b"\0"), keep], other=[clear])
+        assert c[1].api.Range(key=b"k").kvs[0].version == 2
+
+
+def add_role(member):
+    member.api.raw("/etcdserverpb.Auth/RoleAdd", NAMED_U)
+    return "users or roles"
+
+
+def put_v2(member):
+    urllib.request.urlopen(urllib.request.Request(member.url + "/v2/keys/k?value=v", method="PUT"), timeout=30).close()
+    return "keys of the version 2 API"
+
+
+@pytest.mark.parametrize("add", [add_role, put_v2])
+def test_ours_stops_at_what_it_cannot_keep(peer, add):
+    """In the log, and in a snapshot. Questions about users pass through the log too, and do no harm."""
+    with Cluster(binaries=[peer], args=["--enable-v2", "--snapshot-count=1"]) as c:
+        ours = c.start().join(learner=True, args=())
+        c[0].api.raw("/etcdserverpb.Auth/UserList", b"")
+        ours.api.Put(key=b"k", value=b"v")
+        said = f"the cluster has {add(c[0])}, which this member cannot keep"
+        assert ours.wait_exit() == 6 and said in ours.log
+        c.leave(ours).remove()
+        c[0].api.Put(key=b"k", value=b"v")
+        c[0].restart()  # its log begins at its last snapshot now
+        ours = c.add(learner=True, args=()).spawn()
+        assert ours.wait_exit(60) == 6 and said in ours.log and "added member" not in ours.log
+
+
+@pytest.mark.skipif(not {"3.4", "3.5"} <= set(PEERS), reason="needs upstream's etcd 3.4 and 3.5")
+def test_a_cluster_goes_down_for_an_older_member_and_up_with_it():
+    with Cluster(2, args=["--strict-reconfig-check=false"]) as c:
+        c.start()[0].api.Put(key=b"k", value=b"v")
+        stands_at(c[0], "3.5.0")
+        ctl = c.ctl(c[0])
+        assert "invalid downgrade target version" in ctl.run("downgrade", "enable", "3.3").stderr
+        assert "no inflight downgrade job" in ctl.run("downgrade", "cancel").stderr
+        assert ctl("downgrade", "validate", "3.4") == "Downgrade validate success, cluster version 3.5\n"
+        ctl("downgrade", "enable", "3.4")
+        for m in c.members:
+            stands_at(m, "3.4.0")
+            eventually(lambda: not m.api.Status().downgradeInfo.enabled)
+        old = c.join(binary=PEERS["3.4"])
+        assert c.wait_equal() == 2
+        old.binary = PEERS["3.5"]
+        old.restart()
+        for m in c.members:
+            stands_at(m, "3.5.0")
