@@ -77,6 +77,14 @@ void api_cancel(struct grpc_call *c)
 
 /* --- leases --- */
 
+uint64_t api_term(const struct server *s)
+{
+    Etcdserverpb__ResponseHeader now;
+
+    server_header(s, &now);
+    return now.raft_term;
+}
+
 int64_t api_lease_pick_id(struct server *s)
 {
     int64_t id;

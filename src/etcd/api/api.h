@@ -82,5 +82,6 @@ int api_time_to_live(struct server *s, const Etcdserverpb__LeaseTimeToLiveReques
 #define LEASE_ID_MAX INT64_MAX
 /* A random positive id that no lease has. */
 int64_t api_lease_pick_id(struct server *s);
+uint64_t api_term(const struct server *s); /* raft's, as of now */
 
 #endif

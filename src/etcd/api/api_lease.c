@@ -46,6 +46,7 @@ struct renewal {
     struct read_wait read; /* in its list while reading */
     bool reading, done;
     int64_t id, ttl;
+    uint64_t term; /* in which we renewed it */
 };
 struct keep_alive_state {
     struct list renewals; /* oldest first; valid while n is not 0 */
@@ -110,15 +111,20 @@ static void end_renewal(struct renewal *r, int code)
         keep_alive_fail(r->call, code);
 }
 
+static void renew(struct renewal *r);
+
 static void on_logged(void *ctx, int code, const ProtobufCMessage *response)
 {
     struct renewal *r = ctx;
 
     r->pending = NULL;
-    end_renewal(r, code);
+    if (code == 0 && r->term != api_term(grpc_call_app(r->call))) {
+        r->ttl = 0;
+        renew(r);
+    } else {
+        end_renewal(r, code);
+    }
 }
-
-static void renew(struct renewal *r);
 
 /* We may have slept while another member was elected, and have timed the lease on our own. */
 static void on_current(struct read_wait *w, int code)
@@ -131,6 +137,7 @@ static void on_current(struct read_wait *w, int code)
         renew(r);
         return;
     }
+    r->term = api_term(s);
     if (code == 0)
         code = server_lease_renew(s, r->id, &r->ttl, on_logged, r, &r->pending);
     if (code != 1)

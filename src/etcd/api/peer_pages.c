@@ -57,6 +57,7 @@ struct waiting {
     bool reading;
     void (*answer)(struct server *s, struct http_exchange *x);
     int64_t id, ttl;
+    uint64_t term; /* in which we renewed that lease */
 };
 
 static void on_abort(struct http_exchange *x)
@@ -193,6 +194,8 @@ static void on_renewed(void *ctx, int code, const ProtobufCMessage *response)
 
     free(w);
     copy.x->on_abort = NULL;
+    if (code == 0 && copy.term != api_term(copy.server))
+        code = ERR_LEADER_CHANGED;
     if (code < 0)
         say(copy.server, copy.x, 500, err_text(code));
     else
@@ -204,6 +207,7 @@ static void renew(struct server *s, struct http_exchange *x, int64_t id)
     struct waiting *w = wait_for(s, x);
 
     w->id = id;
+    w->term = api_term(s);
     int r = server_lease_renew(s, id, &w->ttl, on_renewed, w, &w->pending);
     if (r == 1)
         return;

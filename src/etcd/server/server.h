@@ -222,7 +222,8 @@ int server_may_change(const struct server *s, const struct member_change *x);
 void server_when_left(struct server *s, void (*left)(void *ctx), void *ctx);
 bool server_leads(const struct server *s);
 /* As leader: gives a lease its full time again. 0; 1: that counts once done is called, as by
- * server_propose; ERR_LEASE_NOT_FOUND, also when it has expired; or refused. */
+ * server_propose, if the term is still the same: another leader does not time it anew.
+ * ERR_LEASE_NOT_FOUND, also when it has expired; or refused. */
 int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposal_done *done,
                        void *ctx, struct proposal **ret);
 /* How long a request may take, until its asker hears that it timed out. */
