@@ -56,8 +56,10 @@ static void on_ask(struct life *l, struct event *e)
 {
     const struct held_lease *h = &l->leases[e->a];
     struct server *s = e->node->server;
-    struct lease_ask *a = xcalloc(1, sizeof *a);
 
+    if (h->granted || h->safe_until != e->b) /* it has given up, and asks for another one */
+        return;
+    struct lease_ask *a = xcalloc(1, sizeof *a);
     *a = (struct lease_ask){
         .life = l, .lease = e->a, .id = h->id, .ttl_s = h->ttl_s, .asked_at = e->b};
     if (grant(s, a) < 0)
@@ -88,7 +90,7 @@ static void on_hold(struct life *l, struct event *e)
 
     if (l->calm)
         return;
-    if (!h->id || l->now > h->safe_until + (uint64_t)h->ttl_s * NS_PER_S || chance(l, 10)) {
+    if (!h->granted || l->now > h->safe_until + (uint64_t)h->ttl_s * NS_PER_S || chance(l, 10)) {
         stream_close(&h->stream);
         *h = (struct held_lease){
             .id = (int64_t)++l->numbers, .ttl_s = (int64_t)between(l, 2, 8), .safe_until = l->now};

@@ -67,7 +67,8 @@ struct node {
     bool member; /* of the cluster, so it has a machine */
     bool joins;  /* it was added to a running cluster */
     bool up, left;
-    bool lost; /* with its disk, for good */
+    bool doomed; /* its removal was asked for, and may come about at any time */
+    bool lost;   /* with its disk, for good */
     uint64_t paused_until;
     uint64_t busy_until;      /* it waits for its disk, and its clock is there already */
     uint64_t vote_term, vote; /* as it told others last */

@@ -74,6 +74,13 @@ void node_init(struct life *l, size_t place)
     n->disk = disk_new(n);
 }
 
+static void name_member(char **io_list, const char *name, const char *url)
+{
+    cleanup_free char *had = *io_list;
+
+    *io_list = xasprintf("%s%s%s=%s", had, *had ? "," : "", name, url);
+}
+
 /* As --initial-cluster: the first members, or those of the running cluster that it joins. */
 static char *list_of(const struct node *n)
 {
@@ -81,13 +88,12 @@ static char *list_of(const struct node *n)
     const struct cluster *c = n->joins ? life_cluster(l) : NULL;
     char *list = xstrdup("");
 
-    for (size_t i = 0; i < NODES_MAX; i++) {
-        const struct node *x = &l->nodes[i];
-        if (c ? !node_in(x, c) : !x->member)
-            continue;
-        char *more = xasprintf("%s%s%s=%s", list, *list ? "," : "", x->name, x->url);
-        free(list);
-        list = more;
+    for (size_t i = 0; !c && i < NODES_MAX; i++)
+        if (l->nodes[i].member)
+            name_member(&list, l->nodes[i].name, l->nodes[i].url);
+    for (size_t i = 0; c && i < c->n; i++) {
+        const char *url = c->members[i].peer_urls[0];
+        name_member(&list, strcmp(url, n->url) == 0 ? n->name : url, url);
     }
     return list;
 }

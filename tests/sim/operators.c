@@ -83,6 +83,17 @@ static void change(struct life *l, struct node *at, const struct member_change *
                r < 0 ? err_text(r) : "it tries");
 }
 
+static size_t voters_beside(const struct node *goes, const struct cluster *c)
+{
+    size_t count = 0;
+
+    for (const struct node *n = goes->life->nodes; n < goes->life->nodes + NODES_MAX; n++) {
+        const struct member *m = node_in(n, c);
+        count += n != goes && !n->doomed && m && !m->is_learner;
+    }
+    return count;
+}
+
 /* Adds who is not in the cluster, promotes a learner, removes a voter. */
 static void change_member(struct life *l, struct node *at)
 {
@@ -95,13 +106,14 @@ static void change_member(struct life *l, struct node *at)
     if (m) {
         x.member.id = m->id;
         x.promote = m->is_learner;
-        /* Of two, who goes may leave the other waiting (docs/components/raft.md). */
-        if (!x.promote && cluster_voters(c) < 3)
+        /* Of two, who goes may stop before the other knows that this was agreed. */
+        if (!x.promote && voters_beside(n, c) < 2)
             return;
+        n->doomed |= !x.promote;
         if (!x.promote)
             x.type = RAFT_REMOVE;
     } else if (!n->member) {
-        x.member.id = member_id_make_joining(urls, l->now);
+        x.member.id = member_id_make_joining(urls, 0); /* a late request adds nobody again */
         x.member.is_learner = chance(l, 500);
         if (x.member.is_learner)
             x.type = RAFT_ADD_LEARNER;
