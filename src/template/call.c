@@ -203,7 +203,7 @@ __attribute__((noinline)) static int call_it(struct exec *x, const struct templa
                                              struct value *ret)
 {
     struct err e = {0};
-    struct template_call c = {.args = x->args + from,
+    struct template_call c = {.args = x->args ? x->args + from : NULL,
                               .n = x->nargs - from,
                               .self = self,
                               .arena = x->run->arena,
