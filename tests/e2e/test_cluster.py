@@ -96,7 +96,7 @@ def test_the_others_go_on_when_the_leader_dies():
 
 
 def test_a_leader_that_is_told_to_end_hands_over():
-    with Cluster(3, args=("--election-timeout=3000",)) as c:
+    with Cluster(3, args=("--election-timeout=3000", "--pre-vote=false")) as c:  # no election comes early
         c.start()
         leader = c.wait_leader()
         began = time.monotonic()
