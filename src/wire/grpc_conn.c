@@ -6,28 +6,20 @@ static struct grpc_conn *conn_of(struct http2_stream *s)
     return http2_user(http2_stream_conn(s));
 }
 
-/* Names are told apart by length first: one comparison for most fields. */
+/* With constants each comparison is one of lengths, and at most two of words. */
 void request_head_add(struct request_head *head, const struct http_header *h)
 {
-    static const struct {
-        const char *name;
-        size_t n, offset;
-    } wanted[] = {
-        {":path", 5, offsetof(struct request_head, path)},
-        {":method", 7, offsetof(struct request_head, method)},
-        {":authority", 10, offsetof(struct request_head, authority)},
-        {"content-type", 12, offsetof(struct request_head, content_type)},
-        {"grpc-timeout", 12, offsetof(struct request_head, timeout)},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(wanted); i++) {
-        if (h->name.n != wanted[i].n || memcmp(h->name.p, wanted[i].name, wanted[i].n) != 0)
-            continue;
-        *(struct slice *)(void *)((char *)head + wanted[i].offset) = h->value;
-        return;
-    }
-    if (h->name.n == 4 && memcmp(h->name.p, "host", 4) == 0 && head->authority.n == 0)
+    if (slice_eq(SLICE_LIT(":path"), h->name))
+        head->path = h->value;
+    else if (slice_eq(SLICE_LIT(":method"), h->name))
+        head->method = h->value;
+    else if (slice_eq(SLICE_LIT(":authority"), h->name) ||
+             (slice_eq(SLICE_LIT("host"), h->name) && head->authority.n == 0))
         head->authority = h->value;
+    else if (slice_eq(SLICE_LIT("content-type"), h->name))
+        head->content_type = h->value;
+    else if (slice_eq(SLICE_LIT("grpc-timeout"), h->name))
+        head->timeout = h->value;
 }
 
 /* Only who answers by the host's name needs to know it: gRPC does not. As HTTP/1 has it. */
