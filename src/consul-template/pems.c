@@ -32,6 +32,7 @@ static int take_certificate(struct pems *p, struct slice part)
     if (X509_check_ca(x)) {
         add_authority(p, part);
     } else {
+        p->several |= p->cert.n && !slice_eq(p->cert, part);
         p->cert = part;
         p->from_s = seconds(X509_get0_notBefore(x));
         p->until_s = seconds(X509_get0_notAfter(x));

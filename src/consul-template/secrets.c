@@ -164,14 +164,15 @@ static int find_path(struct secrets *s, struct secret *one, struct arena *a, str
  * Certificates.
  */
 
-/* Keeps the text when its certificate is good for a while. */
+/* Keeps the text when its certificate is good for a while. Of several in a file nobody knows whose
+ * each is. */
 static bool take_pems(struct secrets *s, struct secret *one, struct arena *a, struct slice text,
                       bool issued)
 {
     int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
     struct pems p;
 
-    if (pems_read(a, text, &p) < 0 || !p.cert.n || !p.key.n)
+    if (pems_read(a, text, &p) < 0 || !p.cert.n || !p.key.n || (p.several && !issued))
         return false;
     double part = s->threshold + (chance(s) - 0.5) * 0.06;
     double left = (double)(p.from_s - now_s) + (double)(p.until_s - p.from_s) * MIN(part, 0.99);

@@ -275,6 +275,14 @@ def test_certificates(tool, vault):
 
 
 @needs_ours
+def test_two_certificates_of_one_file_keep_their_places_after_a_restart(tool, vault):
+    one = '{{ with pkiCert "pki/issue/web" "common_name=%s.example" "ttl=1h" }}{{ .Cert }}{{ .Key }}{{ end }}'
+    for _ in range(2):
+        tool.once(*tool.template("pem", one % "a" + one % "b"), **to(vault))
+        assert b"a.example" in subprocess.check_output(["openssl", "x509", "-noout", "-subject", "-in", tool.path("pem")])
+
+
+@needs_ours
 def test_certificates_are_renewed(tool, vault):
     text = '{{ with pkiCert "pki/issue/web" "common_name=a.example" "ttl=2s" }}{{ .Cert }}{{ .Key }}{{ end }}'
     tool.start(*tool.template("pem", text, f"echo x >> {tool.path('ran')}"), **to(vault))
