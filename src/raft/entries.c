@@ -123,7 +123,8 @@ static void give_writes(struct raft *r, struct raft_ready *ret)
 }
 
 /* Only what our own disk holds too: a state machine must never be ahead of its log. One stretch at
- * a time: a state machine that has to stop amid it need not remember others. */
+ * a time: a state machine that has to stop amid it need not remember others. A change of members
+ * begins a stretch, so it never stands behind an entry that takes long. */
 static void give_committed(struct raft *r, struct raft_ready *ret)
 {
     uint64_t to = MIN(r->hs.commit, r->persisted);
@@ -131,8 +132,9 @@ static void give_committed(struct raft *r, struct raft_ready *ret)
     if (to <= r->given_applied || r->applied < r->given_applied)
         return;
     ret->committed = raft_log_at(&r->log, r->given_applied + 1);
-    ret->ncommitted = (size_t)(to - r->given_applied);
-    r->given_applied = to;
+    ret->ncommitted = 1;
+    while (++r->given_applied < to && ret->committed[ret->ncommitted].type == RAFT_ENTRY_NORMAL)
+        ret->ncommitted++;
 }
 
 static void give_messages(struct raft *r, struct raft_ready *ret)

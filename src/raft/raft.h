@@ -134,7 +134,7 @@ struct raft_ready {
                      what the log has from the first one's index on */
     size_t nentries;
     const struct raft_entry *committed; /* to apply, in order, also in parts; until raft_applied,
-                                           and none meanwhile */
+                                           and none meanwhile. Only the first can change members */
     size_t ncommitted;
     bool must_sync; /* term, vote or entries changed: durable before anything is answered */
 

@@ -75,8 +75,17 @@ static void a_second_change_commits_the_first(void **state)
 {
     TALK((&(struct talk_begin){.members = "1v 2v 3v", .terms = "1", .no_pre_vote = true}),
          {"App<2 t1 1/1 +1*", "AppResp>2 t1 1/0, write t1 2:1"}, {"written", "AppResp>2 t1 2/0"},
-         {"App<2 t1 2/1 +1*", "write t1 3:1, apply 1..2"}, {"written", "AppResp>2 t1 3/0"},
-         {"tick 10", ""}, {"applied", ""}, {"tick 10", "write t2 v1"});
+         {"App<2 t1 2/1 +1*", "write t1 3:1, apply 1..1"}, {"applied", "apply 2..2"},
+         {"written", "AppResp>2 t1 3/0"}, {"tick 10", ""}, {"applied", ""},
+         {"tick 10", "write t2 v1"});
+}
+
+static void a_change_is_not_given_out_behind_other_entries(void **state)
+{
+    TALK((&(struct talk_begin){.members = "1v 2v 3v", .term = 1}),
+         {"App<2 t1 +1,1,1*,1 c4", "write t1 1:1,1,1,1"},
+         {"written", "AppResp>2 t1 4/0, apply 1..2"}, {"Beat<2 t1", "BeatResp>2 t1"},
+         {"applied", "apply 3..4"});
 }
 
 int main(void)
@@ -89,6 +98,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_is_removed_hands_over),
         cmocka_unit_test(who_votes_is_known_before_an_election_begins),
         cmocka_unit_test(a_second_change_commits_the_first),
+        cmocka_unit_test(a_change_is_not_given_out_behind_other_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -229,7 +229,9 @@ size_t server_apply_some(struct server *s, const struct raft_entry *entries, siz
     uint64_t begin = server_now_ns(s);
     size_t done = 0;
 
-    while (done < n && server_checkpoint_within(s) && apply_any(s, &entries[done], also_large))
+    /* A change of members waits for no disk: the core is to know it before it goes on. */
+    while (done < n && (entries[done].type != RAFT_ENTRY_NORMAL || server_checkpoint_within(s)) &&
+           apply_any(s, &entries[done], also_large))
         done++;
     watch_hub_flush_little(s->watches);
     server_feed_maybe(s);

@@ -45,7 +45,7 @@ void server_apply_later(struct server *s, const struct raft_entry *e)
     l->entry.data = slice_of(l + 1, e->data.n);
     if (e->data.n)
         memcpy(l + 1, e->data.p, e->data.n);
-    s->changes_later += e->type != RAFT_ENTRY_NORMAL;
+    assert(e->type == RAFT_ENTRY_NORMAL);
     list_add_tail(&s->later, &l->link);
 }
 
@@ -53,7 +53,6 @@ static void drop_first(struct server *s)
 {
     struct later *l = list_first(&s->later, struct later, link);
 
-    s->changes_later -= l->entry.type != RAFT_ENTRY_NORMAL;
     list_del(&l->link);
     free(l);
 }

@@ -136,9 +136,8 @@ struct server {
     struct alarm_set alarms;
     struct watch_hub *watches;
     struct arena apply_arena;
-    struct list later;    /* committed, behind an entry that takes long, or waits for the disk */
-    size_t changes_later; /* of members among them */
-    bool wrote_much;      /* the store keeps the memory of it */
+    struct list later;   /* committed, behind an entry that takes long, or waits for the disk */
+    bool wrote_much;     /* the store keeps the memory of it */
     struct aside *aside; /* that entry, in another thread; mvcc is frozen and nothing else writes */
     char *snap_dir;      /* member/snap */
     size_t copies;       /* of the store being written for other members */

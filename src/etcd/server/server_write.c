@@ -135,8 +135,7 @@ static void drain_ready(struct server *s)
 
     server_pass_held(s);
     server_ask_reads(s);
-    /* The core is to know a change of members before it goes on. */
-    while (!s->changes_later && raft_ready(s->raft, &rd)) {
+    while (raft_ready(s->raft, &rd)) {
         server_send(s, &rd);
         if (rd.hard_state_changed) {
             s->hard_state = rd.hard_state;
