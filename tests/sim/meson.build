@@ -10,8 +10,10 @@ sim = executable('sim', 'sim_main.c', 'life.c', 'nodes.c', 'machine_sim.c', 'net
   'check_messages.c', 'disk_names.c', 'questions.c', 'streams.c',
   '../../src/etcd/api/fake_grpc.c', include_directories: inc, c_args: '-DSOURCE_ROOT="' + meson.project_source_root() + '"',
   dependencies: [dep_etcd, dep_linear])
-test('sim', sim, args: ['--seed', '1', '--seeds', '60', '--seconds', '30'], suite: ['etcd', 'unit'], timeout: 600)
+test('sim', sim, args: ['--seed', '1', '--seeds', '100'], suite: ['etcd', 'unit'], timeout: 600)
 test('sim_replay', sim, args: ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], suite: ['etcd', 'unit'], timeout: 600)
 if get_option('b_sanitize') == 'none'
-  test('sim_fresh', sim, args: ['--minutes', '1', '--seconds', '30'], suite: ['etcd', 'unit'], timeout: 600)
+  test('sim_fresh', sim, args: ['--minutes', '2', '--jobs', '1'], priority: 1, suite: ['etcd', 'unit'], timeout: 600)
+  test('sim_mutants_apply', find_program('mutants'), args: '--check', suite: ['etcd', 'unit'])
+  test('raft_mutants_apply', find_program('../../src/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit'])
 endif
