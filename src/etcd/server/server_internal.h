@@ -92,7 +92,7 @@ struct server {
     uint64_t leader;          /* 0: none */
     uint64_t leader_since_ns; /* the last one */
     uint64_t applied_term;    /* of the last applied entry */
-    bool leads_alone;         /* the only voter, and up to date: reads need ask nobody */
+    bool leads_alone;         /* the only voter, and up to date */
     bool times_leases;        /* leads, and knows all that leaders before it have done */
     struct cluster cluster;
     struct cluster met; /* of a running cluster that we join, as one of its members told */

@@ -1,4 +1,4 @@
-/* Reads that see everything acknowledged before them (dissertation 6.4). Who leads alone knows it
+/* Reads that see everything acknowledged before them (dissertation 6.4). Who is alone knows it
  * all; else those that gathered in a turn ask the core together, and wait for its word. */
 #include "etcd/server/server_internal.h"
 
@@ -40,11 +40,18 @@ void server_fail_reads(struct server *s)
         end_round(list_first(&s->read_rounds, struct read_round, link), ERR_STOPPED);
 }
 
+/* To be the only voter is not enough: while a large write is applied here, a learner, or who was a
+ * member a moment ago, may have applied it and told its client. */
+static bool nobody_is_ahead(const struct server *s)
+{
+    return s->leads_alone && s->cluster.n == 1 && (!s->cluster.nremoved || list_empty(&s->later));
+}
+
 int server_read(struct server *s, struct read_wait *w)
 {
     if (s->stopping)
         return ERR_STOPPED;
-    if (s->leads_alone)
+    if (nobody_is_ahead(s))
         return 0;
     w->began_ns = server_now_ns(s);
     list_add_tail(&s->reads, &w->link);
