@@ -20,18 +20,22 @@ PACK = {"": bytes, "gz": lambda b: gzip.compress(b, mtime=0), "bz2": bz2.compres
         "zst": lambda b: subprocess.run(["zstd", "-q", "-c"], input=b, stdout=subprocess.PIPE, check=True).stdout}
 
 
-def digest(data):
-    return "sha256:" + hashlib.sha256(data).hexdigest()
+def digest(data, algorithm="sha256"):
+    return f"{algorithm}:{hashlib.new(algorithm, data).hexdigest()}"
 
 
 def tar(files, pack=""):
-    """name -> bytes, or None for a folder; the same names make the same bytes."""
+    """name -> bytes, or None for a folder, or a pair of these and fields of a TarInfo; the same names make the same
+    bytes."""
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as t:
         for name, content in files.items():
+            content, fields = content if isinstance(content, tuple) else (content, {})
             entry = tarfile.TarInfo(name)
             entry.type, entry.mode = (tarfile.DIRTYPE, 0o755) if content is None else (tarfile.REGTYPE, 0o755)
             entry.size = len(content or b"")
+            for field, value in fields.items():
+                setattr(entry, field, value)
             t.addfile(entry, io.BytesIO(content or b""))
     return PACK[pack](out.getvalue())
 
@@ -58,20 +62,20 @@ def aci(name, files=None, *, version="1.0", pack="gz", dependencies=(), **manife
 class Layered:
     """An image of layers: `blobs` by digest, among them its configuration; `manifest` as bytes."""
 
-    def __init__(self, *layers, pack="gz", types=None, arch=None, **config):
+    def __init__(self, *layers, pack="gz", types=None, arch=None, algorithm="sha256", **config):
         self.types = {**OCI_TYPES, **(types or {})}
         self.arch = arch or machine()
         plain = [tar(files) for files in layers]
         packed = [PACK[pack](p) for p in plain]
-        self.layers = [digest(p) for p in packed]
+        self.layers = [digest(p, algorithm) for p in packed]
         text = json.dumps({"os": "linux", "architecture": self.arch, "config": {"Cmd": ["/bin/sh"], **config},
-                           "rootfs": {"type": "layers", "diff_ids": [digest(p) for p in plain]}}).encode()
-        self.config = digest(text)
+                           "rootfs": {"type": "layers", "diff_ids": [digest(p, algorithm) for p in plain]}}).encode()
+        self.config = digest(text, algorithm)
         self.blobs = {self.config: text, **dict(zip(self.layers, packed))}
         self.manifest = json.dumps({
             "schemaVersion": 2, "mediaType": self.types["manifest"], "config": self.describe("config", self.config),
             "layers": [self.describe("layer", d) for d in self.layers]}).encode()
-        self.digest = digest(self.manifest)
+        self.digest = digest(self.manifest, algorithm)
 
     def describe(self, kind, of):
         return {"mediaType": self.types[kind], "digest": of, "size": len(self.blobs[of])}
@@ -93,7 +97,7 @@ def layout_files(images):
     files = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}', "index.json": index(*entries)}
     for image in images.values():
         for d, data in {**image.blobs, image.digest: image.manifest}.items():
-            files["blobs/sha256/" + d[7:]] = data
+            files["blobs/" + d.replace(":", "/")] = data
     return files
 
 

@@ -140,7 +140,7 @@ class Registry(Web):
         else:
             kind, data = image.types["manifest"], image.manifest
             self.blobs.update(image.blobs)
-        for reference in (tag, digest(data)):
+        for reference in (tag, digest(data), digest(data, "sha512")):
             self.manifests[f"{name}/{reference}"] = (kind, data)
         return f"docker://{self.host}/{name}:{tag}"
 

@@ -36,7 +36,7 @@ def registry():
 
 def blobs(rkt):
     """The layers in the store, by digest."""
-    return {"sha256:" + p.name for p in rkt.data.glob("cas/blob/sha256/*/*")}
+    return {f"{p.parts[-3]}:{p.name}" for p in rkt.data.glob("cas/blob/*/*/[0-9a-f]*")}
 
 
 def configure(rkt, name, text):
@@ -422,6 +422,41 @@ def test_layouts(rkt, tmp_path, form):
     assert blobs(rkt) == set(two.layers)
     which = rkt("--insecure-options=image", "fetch", f"oci:{where}", status=254)
     assert "its tags: one, two" in which.err
+
+
+@pytest.mark.parametrize("source", ["registry", "folder", "archive"])
+def test_digests_of_sha512(rkt, registry, tmp_path, source):
+    image = Layered({"a": b"1"}, {"b": b"2"}, algorithm="sha512")
+
+    def offer():
+        if source == "registry":
+            return f"{registry.put('a/b', '1', image)}@{image.digest}"
+        if source == "folder":
+            write_layout(tmp_path / "it", {"1": image})
+        else:
+            (tmp_path / "it").write_bytes(tar(layout_files({"1": image})))
+        return f"oci:{tmp_path}/it@{image.digest}"
+
+    for name in (image.config, image.layers[0]):
+        honest = image.blobs[name]
+        image.blobs[name] = honest[:-1] + b"?"
+        assert "the digest is sha512:" in rkt("--insecure-options=http", "fetch", offer(), status=254).err
+        image.blobs[name] = honest
+    key = rkt("--insecure-options=http", "fetch", offer()).out.strip()
+    rkt("image", "gc")
+    assert blobs(rkt) == set(image.layers)
+    rkt("image", "render", key, tmp_path / "out")
+    assert [(tmp_path / "out/rootfs" / name).read_text() for name in "ab"] == ["1", "2"]
+    rkt("image", "rm", key)
+    assert not blobs(rkt)
+
+
+@pytest.mark.parametrize("kind, status", [("application/octet-stream", 0), ("", 0), (None, 0),
+                                          ("application/vnd.cncf.helm.config.v1+json", 254)])
+def test_older_types_of_the_configuration(rkt, registry, kind, status):
+    image = Layered({"a": b"1"}, types={**DOCKER_TYPES, "config": kind})
+    rkt(LOOSE, "fetch", registry.put("a/b", "1", image), status=status)
+    assert bool(blobs(rkt)) == (status == 0)
 
 
 def test_archive_of_docker_save(rkt, tmp_path):

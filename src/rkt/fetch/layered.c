@@ -22,7 +22,7 @@ int layered_check(const struct oci_descriptor *d, struct slice bytes, struct err
 {
     char digest[DIGEST_TEXT_MAX];
 
-    hash_once(HASH_SHA256, bytes, digest);
+    hash_once(hash_kind_of(d->digest), bytes, digest);
     if (strcmp(digest, d->digest) != 0)
         return err_set(e, ERR_MALFORMED, "the digest is %s, and not %s as expected", digest,
                        d->digest);
@@ -166,7 +166,7 @@ static const struct slice *find_document(const struct documents *d, const char *
     char found[DIGEST_TEXT_MAX];
 
     for (size_t i = 0; i < d->n; i++) {
-        hash_once(HASH_SHA256, d->v[i], found);
+        hash_once(hash_kind_of(digest), d->v[i], found);
         if (strcmp(found, digest) == 0)
             return &d->v[i];
     }

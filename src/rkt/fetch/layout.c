@@ -15,6 +15,12 @@
 #define PIECE         (256 << 10)
 #define DOCUMENTS_MAX ((size_t)64 << 20) /* bytes of all documents of an archive */
 
+/* Where a layout has what a valid digest names: "blobs/sha256/HEX". The caller frees it. */
+static char *path_of(const char *digest)
+{
+    return xasprintf("blobs/%.*s/%s", DIGEST_HEX_AT - 1, digest, digest + DIGEST_HEX_AT);
+}
+
 /* ---- layers into the store ---- */
 
 static int copy_file(int fd, struct blob_writer *w, struct err *e)
@@ -63,7 +69,7 @@ static int end_blob(struct blob_writer *w, int r, const char *digest, struct err
 
 static int open_blob(const struct layout *l, const char *digest, struct err *e)
 {
-    cleanup_free char *path = xasprintf("blobs/sha256/%s", digest + strlen("sha256:"));
+    cleanup_free char *path = path_of(digest);
     cleanup_close int fd = openat(l->dirfd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     struct stat st;
 
@@ -185,12 +191,10 @@ struct layout_file *layout_find(const struct layout *l, const char *name)
 /* Whether a file has what that digest names. */
 static bool is_of(const struct layout_file *f, const char *digest)
 {
-    static const char prefix[] = "blobs/sha256/";
-
     if (f->digest)
         return strcmp(f->digest, digest) == 0;
-    return strncmp(f->name, prefix, sizeof(prefix) - 1) == 0 &&
-           strcmp(f->name + sizeof(prefix) - 1, digest + strlen("sha256:")) == 0;
+    cleanup_free char *path = path_of(digest);
+    return strcmp(f->name, path) == 0;
 }
 
 static int archive_document(void *ctx, const struct oci_descriptor *d, bool is_manifest,

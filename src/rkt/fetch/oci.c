@@ -11,8 +11,9 @@ static const char *const index_types[] = {OCI("index.v1+json"),
                                           DOCKER("distribution.manifest.list.v2+json"), NULL};
 static const char *const old_types[] = {DOCKER("distribution.manifest.v1+json"),
                                         DOCKER("distribution.manifest.v1+prettyjws"), NULL};
+/* Early versions of Docker pushed the configuration as plain bytes, or without a type. */
 static const char *const config_types[] = {OCI("config.v1+json"), DOCKER("container.image.v1+json"),
-                                           NULL};
+                                           "application/octet-stream", "", NULL};
 /* Which compression it is, unpacking finds out by itself. */
 static const char *const layer_types[] = {OCI("layer.v1.tar"),
                                           OCI("layer.v1.tar+gzip"),
@@ -63,7 +64,7 @@ static int take_descriptor(struct arena *a, const struct json *v, uint64_t size_
         .full_name = text_of(a, notes, "io.containerd.image.name"),
     };
     if (!ret->digest || !digest_valid(slice_str(ret->digest)))
-        return err_set(e, ERR_MALFORMED, "expected a digest sha256:HEX");
+        return err_set(e, ERR_MALFORMED, "expected a digest sha256:HEX or sha512:HEX");
     if (size < 0 || (uint64_t)size > size_max)
         return err_set(e, ERR_MALFORMED, "a size of %lld bytes: expected 0 to %llu",
                        (long long)size, (unsigned long long)size_max);
@@ -102,10 +103,10 @@ static int take_manifest(struct arena *a, const struct json *v, struct oci_docum
 
     if (r < 0)
         return err_wrap(e, r, "the image's configuration");
-    if (!is_one_of(ret->config.media_type, config_types))
+    if (ret->config.media_type && !is_one_of(ret->config.media_type, config_types))
         return err_set(e, ERR_MALFORMED,
                        "this is no image but something else that registries keep: %s",
-                       ret->config.media_type ? ret->config.media_type : "(of no type)");
+                       ret->config.media_type);
     r = take_items(a, json_get(v, "layers"), LAYERS_MAX, OCI_LAYER_MAX, ret, e);
     if (r < 0)
         return err_wrap(e, r, "the image's layers");
@@ -196,8 +197,9 @@ int oci_diff_ids(const struct json *config, struct layer *layers, size_t n, stru
                        "number of layers");
     json_each (id, ids) {
         if (id->kind != JSON_STR || !digest_valid(id->text))
-            return err_set(e, ERR_MALFORMED,
-                           "the image's configuration: diff_ids: expected sha256:HEX");
+            return err_set(
+                e, ERR_MALFORMED,
+                "the image's configuration: diff_ids: expected sha256:HEX or sha512:HEX");
         memcpy(layers[i].diff_id, id->text.p, id->text.n);
         layers[i++].diff_id[id->text.n] = 0;
     }

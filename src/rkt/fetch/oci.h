@@ -41,7 +41,7 @@ int oci_parse(struct arena *a, struct slice text, const char *media_type, struct
 int oci_choose(const struct oci_document *index, const char *os, const char *arch,
                const char *variant, const struct oci_descriptor **ret, struct err *e);
 
-/* The layers' diff_ids of an image's configuration, "sha256:HEX" each; as many as there are layers.
+/* The layers' diff_ids of an image's configuration, a digest each; as many as there are layers.
  * ERR_MALFORMED when they are not. */
 int oci_diff_ids(const struct json *config, struct layer *layers, size_t n, struct err *e);
 

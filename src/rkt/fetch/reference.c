@@ -19,19 +19,6 @@ static bool is_hex(const char *s, size_t n)
     return strspn(s, "0123456789abcdef") >= n;
 }
 
-bool digest_valid(struct slice s)
-{
-    static const char prefix[] = "sha256:";
-    size_t n = sizeof(prefix) - 1;
-
-    if (s.n != n + 64 || memcmp(s.p, prefix, n) != 0)
-        return false;
-    for (size_t i = n; i < s.n; i++)
-        if (!strchr("0123456789abcdef", s.p[i]) || !s.p[i])
-            return false;
-    return true;
-}
-
 /* ---- docker:// ---- */
 
 /* One part of a repository's name: [a-z0-9]+((\.|_|__|-+)[a-z0-9]+)* */
@@ -95,7 +82,8 @@ static int cut_digest(char *text, struct ref *ret, struct err *e)
     return digest_valid(slice_str(ret->digest))
                ? 0
                : err_set(e, ERR_MALFORMED,
-                         "expected @sha256: and 64 hex digits after the image's name");
+                         "expected @sha256: and 64 hex digits after the image's name, or @sha512: "
+                         "and 128");
 }
 
 static void cut_tag(char *text, struct ref *ret)

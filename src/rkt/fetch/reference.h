@@ -5,6 +5,7 @@
 #define RKT_FETCH_REFERENCE_H
 
 #include "rkt/appc/manifest.h"
+#include "rkt/pack/hash.h"
 
 #define REF_TEXT_MAX   4096 /* bytes of a reference: paths are the longest */
 #define REPOSITORY_MAX 255  /* bytes of a repository's name, as registries have it */
@@ -27,15 +28,12 @@ struct ref { /* strings lie in the arena */
     const char *registry;   /* DOCKER: "host" or "host:port" to ask */
     const char *repository; /* DOCKER: "library/busybox" */
     const char *tag;        /* DOCKER: "latest" when not said; OCI: or NULL */
-    const char *digest;     /* DOCKER, OCI: "sha256:HEX" when pinned, or NULL */
+    const char *digest;     /* DOCKER, OCI: a valid one when pinned, or NULL */
 };
 
 /* is_file: there is a regular file of that very name. 0; ERR_MALFORMED says what is expected;
  * -ENOMEM.
  */
 int ref_parse(struct arena *a, const char *text, bool is_file, struct ref *ret, struct err *e);
-
-/* "sha256:" and 64 lower-case hex digits. */
-bool digest_valid(struct slice s);
 
 #endif

@@ -114,7 +114,7 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
     int r = ask_manifest(s, reference, &manifest, &t, e);
     if (r < 0)
         return r;
-    hash_once(HASH_SHA256, buf_slice(&manifest), digest);
+    hash_once(hash_kind_of(s->ref->digest), buf_slice(&manifest), digest);
     if (s->ref->digest && strcmp(digest, s->ref->digest) != 0)
         return err_set(e, ERR_MALFORMED, "%s sent the manifest %s, and not %s that was asked for",
                        s->ref->registry, digest, s->ref->digest);

@@ -118,7 +118,7 @@ static void mistakes_are_refused(void **state)
                                         "docker://b:",
                                         "docker://b:-a",
                                         "docker://b@sha256:12",
-                                        "docker://b@sha512:" HEX64 HEX64,
+                                        "docker://b@sha512:" HEX64,
                                         "docker://a/b_",
                                         "docker://a/b___c",
                                         "docker://a/b..c",

@@ -19,7 +19,7 @@ struct layout {
 
 static void blob_name(const char *digest, char out[static 128])
 {
-    snprintf(out, 128, "blobs/sha256/%s", digest + strlen("sha256:"));
+    snprintf(out, 128, "blobs/sha256/%.64s", digest + strlen("sha256:"));
 }
 
 static int put_text(struct layout *l, struct slice text, struct blob *ret)

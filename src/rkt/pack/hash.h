@@ -8,16 +8,25 @@
 
 #include "base/slice.h"
 
-#define DIGEST_TEXT_MAX 80 /* "sha256:" and 64 hex digits, or "sha512-" and 64; NUL */
+#define DIGEST_TEXT_MAX 136 /* the longest: "sha512:", 128 hex digits, NUL */
+#define DIGEST_HEX_AT   7   /* where the digits begin, in every kind */
 
 enum hash_kind {
     HASH_SHA256, /* "sha256:HEX": layers, manifests */
+    HASH_SHA512, /* "sha512:HEX": the same, where the maker of an image chose it */
     HASH_KEY,    /* "sha512-HEX", the first half of it: image keys */
 };
 struct hash {
     EVP_MD_CTX *ctx;
     enum hash_kind kind;
 };
+
+/* Whether s is a digest as OCI has them: "sha256:" and 64 lower-case hex digits, or "sha512:" and
+ * 128. */
+bool digest_valid(struct slice s);
+/* The kind with which bytes are compared to this digest or key. HASH_SHA256 for NULL and for any
+ * other text. */
+enum hash_kind hash_kind_of(const char *digest);
 
 void hash_init(struct hash *h, enum hash_kind kind);
 void hash_deinit(struct hash *h); /* zeroed ones are fine */

@@ -60,10 +60,10 @@ static ssize_t read_summed(void *ctx, const void **ret_p)
     return n;
 }
 
-struct source summed_source_init(struct summed_source *s, struct source from)
+struct source summed_source_init(struct summed_source *s, struct source from, enum hash_kind kind)
 {
     s->from = from;
-    hash_init(&s->hash, HASH_SHA256);
+    hash_init(&s->hash, kind);
     return (struct source){read_summed, s};
 }
 

@@ -40,8 +40,8 @@ struct summed_source {
     struct source from;
     struct hash hash;
 };
-struct source summed_source_init(struct summed_source *s, struct source from);
-/* Reads what is left, and frees what s holds. out: the sha256 of all. 0 or a negated errno. */
+struct source summed_source_init(struct summed_source *s, struct source from, enum hash_kind kind);
+/* Reads what is left, and frees what s holds. out: the digest of all. 0 or a negated errno. */
 int summed_source_finish(struct summed_source *s, char out[static DIGEST_TEXT_MAX]);
 
 #endif

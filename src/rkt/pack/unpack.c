@@ -203,7 +203,7 @@ static int unpack_summed(struct unpacking *u, struct source from, struct err *e)
 
     if (!u->how->diff_id)
         return unpack_plain(u, from, e);
-    int r = unpack_plain(u, summed_source_init(&sum, from), e);
+    int r = unpack_plain(u, summed_source_init(&sum, from, hash_kind_of(u->how->diff_id)), e);
     int failure = summed_source_finish(&sum, found);
     if (r == 0 && failure < 0)
         r = err_set(e, failure, "read the archive to its end");

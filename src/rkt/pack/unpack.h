@@ -34,7 +34,7 @@ struct unpack {
     /* Absolute paths to keep, NULL-terminated; NULL: all. */
     const char *const *whitelist;       /* folders come in any case */
     const char *const *upper_whitelist; /* of an image that depends on this one: folders count */
-    const char *diff_id; /* what the sha256 of the uncompressed tar has to be; NULL: anything */
+    const char *diff_id; /* what the digest of the uncompressed tar has to be; NULL: anything */
 };
 
 /* Reads the archive to its end: tar, plain or compressed by gzip, bzip2, xz or zstd. Returns 0;

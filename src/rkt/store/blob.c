@@ -13,22 +13,18 @@ struct blob_writer {
     uint64_t bytes;
 };
 
-static bool hex_digits(const char *p, size_t n)
-{
-    return strlen(p) == n && strspn(p, "0123456789abcdef") == n;
-}
-
 bool image_key_valid(const char *key)
 {
-    return strncmp(key, "sha512-", 7) == 0 && hex_digits(key + 7, 64);
+    return hash_kind_of(key) == HASH_KEY;
 }
 
 int blob_path(const char *digest, char out[static BLOB_PATH_MAX])
 {
     if (image_key_valid(digest))
-        snprintf(out, BLOB_PATH_MAX, "blob/sha512/%.2s/%s", digest + 7, digest);
-    else if (strncmp(digest, "sha256:", 7) == 0 && hex_digits(digest + 7, 64))
-        snprintf(out, BLOB_PATH_MAX, "blob/sha256/%.2s/%s", digest + 7, digest + 7);
+        snprintf(out, BLOB_PATH_MAX, "blob/sha512/%.2s/%s", digest + DIGEST_HEX_AT, digest);
+    else if (digest_valid(slice_str(digest)))
+        snprintf(out, BLOB_PATH_MAX, "blob/%.6s/%.2s/%s", digest, digest + DIGEST_HEX_AT,
+                 digest + DIGEST_HEX_AT);
     else
         return -EINVAL;
     return 0;
@@ -168,16 +164,15 @@ static int take_place(struct blob_writer *w, bool wait, struct err *e)
 int blob_begin(struct store *s, const char *digest, struct blob_writer **ret, uint64_t *ret_have,
                struct err *e)
 {
-    char path[BLOB_PATH_MAX];
-
     if (!digest)
         return blob_new(s, HASH_SHA256, ret, e);
-    if (strncmp(digest, "sha256:", 7) != 0 || blob_path(digest, path) < 0)
-        return err_say(e, -EINVAL, "'%.100s' is no digest of the form sha256:HEX", digest);
+    if (!digest_valid(slice_str(digest)))
+        return err_say(e, -EINVAL, "'%.100s' is no digest of the form sha256:HEX or sha512:HEX",
+                       digest);
     bool alone = __atomic_load_n(&s->writers, __ATOMIC_RELAXED) == 0;
-    struct blob_writer *w = writer_new(s, HASH_SHA256);
+    struct blob_writer *w = writer_new(s, hash_kind_of(digest));
     snprintf(w->want, sizeof(w->want), "%s", digest);
-    snprintf(w->tmp, sizeof(w->tmp), "tmp/sha256-%s", digest + 7);
+    snprintf(w->tmp, sizeof(w->tmp), "tmp/%.6s-%s", digest, digest + DIGEST_HEX_AT);
     int r = take_place(w, alone, e);
     if (r != 0) {
         writer_free(w);

@@ -17,7 +17,7 @@ int blob_read(struct store *s, const char *digest,
 
     if (fd < 0)
         return err_set(e, fd, "open %s in the store", digest);
-    int r = hashed_new(fd, image_key_valid(digest) ? HASH_KEY : HASH_SHA256, &h, e);
+    int r = hashed_new(fd, hash_kind_of(digest), &h, e);
     if (r < 0)
         return r;
     r = use(ctx, hashed_source(h), e);

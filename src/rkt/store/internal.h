@@ -6,7 +6,7 @@
 
 #include "rkt/store/store.h"
 
-#define BLOB_PATH_MAX  128
+#define BLOB_PATH_MAX  (DIGEST_TEXT_MAX + 24)
 #define RECORD_MAX     (MANIFEST_MAX + (256 << 10)) /* with the lines of LAYERS_MAX layers */
 #define BLOB_BYTES_MAX (64ULL << 30)                /* an ACI's tar; no image comes near */
 
@@ -29,8 +29,9 @@ int shared_open(int dirfd, const char *path);
 /* The shared lock on cas that says that we are here. ERR_IN_USE. */
 int store_lock(struct store *s, struct err *e);
 
-/* Where a blob lies beneath cas: "blob/sha256/ab/abcd..." or "blob/sha512/ab/sha512-abcd...".
- * -EINVAL: no digest, so nothing a stranger says becomes a path. */
+/* Where a blob lies beneath cas: "blob/ALGORITHM/ab/abcd...", or for an ACI
+ * "blob/sha512/ab/sha512-abcd...". -EINVAL: no digest, so nothing a stranger says becomes a path.
+ */
 int blob_path(const char *digest, char out[static BLOB_PATH_MAX]);
 bool image_key_valid(const char *key);
 /* A writer whose digest will be of that kind. */

@@ -2,8 +2,8 @@
  * store: images on disk, under the digest of what they are.
  *
  * A blob is a file whose bytes hash to its name: an ACI's uncompressed tar (sha512, shortened as
- * upstream's keys are), or a layer as the registry served it (sha256). An image is a record: its
- * manifest and the blobs it is made of, first the lowest. Layers are shared between images.
+ * upstream's keys are), or a layer as the registry served it (by its digest). An image is a record:
+ * its manifest and the blobs it is made of, first the lowest. Layers are shared between images.
  * Everything appears by rename; two fetches of one blob wait for each other by a lock of its name,
  * and the second finds it there.
  *
@@ -25,7 +25,7 @@
 struct store; /* one per process; not for two threads, but for blob writers */
 
 struct layer {
-    char digest[DIGEST_TEXT_MAX];  /* of the blob: "sha256:HEX" */
+    char digest[DIGEST_TEXT_MAX];  /* of the blob: "sha256:HEX" or "sha512:HEX" */
     char diff_id[DIGEST_TEXT_MAX]; /* of the uncompressed tar; "" when not known */
     uint64_t size;                 /* of the blob, bytes */
 };
@@ -59,7 +59,7 @@ static inline void cleanup_store_p(struct store **s)
 /* ---- blobs ---- */
 struct blob_writer;
 /* Begins, or goes on with what an interrupted download left (ret_have: bytes there already; NULL:
- * from the beginning). digest: "sha256:HEX", or NULL when it is not known before. -EINVAL: a digest
+ * from the beginning). digest: a valid one, or NULL when it is not known before. -EINVAL: a digest
  * of another form.
  *
  * While another process writes the same blob this waits, and may then find it done: returns 1 and

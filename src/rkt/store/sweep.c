@@ -17,7 +17,7 @@ static int note_used(void *ctx, const struct image *m)
 
     for (size_t i = 0; i < n; i++) {
         /* File names: what blobs are called in their folder. */
-        char *name = xstrdup(m->is_aci ? m->key : m->layers[i].digest + strlen("sha256:"));
+        char *name = xstrdup(m->is_aci ? m->key : m->layers[i].digest + DIGEST_HEX_AT);
         free(map_put(used, slice_str(name), name));
     }
     return 0;

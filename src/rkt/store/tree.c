@@ -31,7 +31,7 @@ static void name_deps(const struct content *list, char out[static TREE_ID_MAX])
     }
     hash_text(&h, digest);
     hash_deinit(&h);
-    snprintf(out, TREE_ID_MAX, "deps-%s", digest);
+    snprintf(out, TREE_ID_MAX, "deps-%.*s", IMAGE_KEY_MAX - 1, digest);
 }
 
 /* The image itself when it is resolved, else a copy that is. */
@@ -61,7 +61,7 @@ int tree_list(struct store *s, struct arena *a, const struct image *image, bool 
         trees[i] = (struct tree){.image = image, .layer = layer};
         if (layer)
             snprintf(trees[i].id, TREE_ID_MAX, "%.*s", TREE_LAYER_ID,
-                     layer->digest + strlen("sha256:"));
+                     layer->digest + DIGEST_HEX_AT);
         else
             name_deps(image->content, trees[i].id);
     }
