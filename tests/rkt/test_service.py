@@ -6,7 +6,7 @@ import struct
 import pytest
 
 from harness.images import aci
-from harness.rkt import BUSYBOX
+from harness.rkt import BUSYBOX, children
 
 RUN = ["/bin/busybox"]
 
@@ -50,6 +50,7 @@ def test_a_pod_is_ready_when_all_its_apps_run(rkt, manager, handlers):
     assert "busybox" in names
     process.terminate()
     process.wait(20)
+    assert manager.told(0) == ("STOPPING=1", process.pid)
     assert manager.told(0) is None
 
 
@@ -68,6 +69,42 @@ def test_run_tells_too_and_apps_do_not_learn_whom(rkt, manager):
               env={**manager.env, "WATCHDOG_USEC": "1", "SEEN": "yes"}).out
     assert "SEEN=yes" in out and "NOTIFY_SOCKET" not in out and "WATCHDOG" not in out
     assert manager.told(5)[0] == "READY=1"
+
+
+@pytest.mark.parametrize("flags", [[], ["--private-users"]])
+def test_apps_that_say_when_they_are_ready_are_waited_for(rkt, manager, flags):
+    notifies = "appc.io/executor/supports-systemd-notify"
+    script = "[ -w $NOTIFY_SOCKET ] && echo $AC_APP_NAME $NOTIFY_SOCKET && exec busybox sleep 1000"
+    for name, notes in (("one", [{"name": notifies, "value": "true"}]), ("two", [])):
+        (rkt.dir / f"{name}.aci").write_bytes(aci(
+            f"example.com/{name}", {"bin": None, "bin/busybox": open(BUSYBOX, "rb").read()}, pack="", annotations=notes,
+            app={"exec": [*RUN, "sh", "-c", script], "user": "7", "group": "7"}))
+    process = rkt.start("--insecure-options=image", "run", "--net=none", *flags, rkt.dir / "one.aci", rkt.dir / "two.aci",
+                        f"--annotation={notifies}=true", env={**os.environ, **manager.env})
+    sockets = dict(process.stdout.readline().split()[-2:] for _ in range(2))
+
+    def say(app, text):
+        """As the app would, and with sd_notify_barrier(3) behind it: returns when rkt has read it."""
+        pid = children(process.pid)[0]
+        ours, theirs = socket.socketpair()
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s, ours:
+            s.connect(f"/proc/{pid}/root{sockets[app]}")
+            s.send(text)
+            with theirs:
+                socket.send_fds(s, [b"BARRIER=1"], [theirs.fileno()])
+            ours.settimeout(60)
+            assert ours.recv(1) == b""
+
+    for app, text in (("one", b"READY=1"), ("one", b"READY=1"), ("two", b""), ("two", b"x" * 9000),
+                      ("two", b"STATUS=READY=1\nREADY=10\nMAINPID=1")):
+        say(app, text)
+        assert manager.told(0) is None
+    say("two", b"STATUS=up\nREADY=1\n")
+    assert manager.told(60) == ("READY=1", process.pid)
+    say("two", b"READY=1")
+    assert manager.told(0) is None
+    process.terminate()
+    assert process.wait(60) == 0
 
 
 def test_who_cannot_be_told_is_named(rkt):

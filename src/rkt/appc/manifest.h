@@ -10,6 +10,9 @@
 
 #include "wire/json.h"
 
+/* An annotation. "true": the app says itself when it is ready, by sd_notify(3). */
+#define AC_NOTIFIES "appc.io/executor/supports-systemd-notify"
+
 #define MANIFEST_MAX (4 << 20) /* bytes of a manifest: upstream's largest are some 10 KiB */
 
 struct ac_pair { /* a label, an annotation, a variable of the environment */

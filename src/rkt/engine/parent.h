@@ -14,6 +14,8 @@ struct watched_app {
     int pipes[2]; /* reading ends of its stdout and stderr; -1: closed, or a terminal */
     int code;     /* -1: runs */
     int stopped;  /* its code when it ends because it was told to */
+    int notices;  /* where it says that it is ready (ready.h), or -1 */
+    bool awaited; /* it has not said so yet */
 };
 struct parent {
     struct watched_app *apps;
@@ -24,6 +26,7 @@ struct parent {
     int signals;
     int up;                 /* ready.h; -1: nobody waits for it */
     bool some_cannot;       /* run: an app has said so there */
+    size_t awaited;         /* until the pod is ready: the end of `up`, and apps that say so */
     int exit_code;          /* of the first app that failed; 0 until then */
     struct console console; /* of an interactive app */
     bool wants_terminal;    /* the app will send its terminal */

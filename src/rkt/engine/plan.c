@@ -76,7 +76,7 @@ static int plan_mounts(struct arena *a, const struct pod_manifest *m, const stru
     return r;
 }
 
-#define ENV_SPARE 2 /* TERM, AC_METADATA_URL */
+#define ENV_SPARE 3 /* TERM, AC_METADATA_URL, NOTIFY_SOCKET */
 
 static char **plan_env(struct arena *a, const struct ac_pairs *env)
 {
@@ -136,10 +136,12 @@ static int plan_app(struct arena *a, const struct pod_manifest *m, const struct 
     if (!pa->app->exec || !pa->app->exec[0])
         return err_set(e, ERR_CONFIG, "app \"%s\" has nothing to execute: give it --exec",
                        pa->name);
+    const char *notifies = ac_pairs_get(&pa->annotations, AC_NOTIFIES);
     *ret =
         (struct plan_app){.name = pa->name,
                           .app = pa->app,
                           .read_only = pa->read_only_rootfs,
+                          .notifies = notifies && strcasecmp(notifies, "true") == 0,
                           .stop_signal = plan_signal(ac_pairs_get(&pa->annotations, DOCKER_STOP)),
                           .root = -1};
     int r = isolators_decode(a, pa->app->isolators, pa->app->nisolators, lenient, &ret->limits, e);

@@ -33,6 +33,7 @@ struct plan_app {
     const struct ac_app *app;
     struct app_limits limits;
     bool read_only;
+    bool notifies;   /* says itself when it is ready */
     int stop_signal; /* asks it to end */
     struct plan_mount *mounts;
     size_t nmounts;
@@ -52,9 +53,8 @@ struct plan {
 
 /* The number of "SIGINT", "INT", "2" or "SIGRTMIN+3"; SIGTERM for NULL, and for what is none. */
 int plan_signal(const char *name);
-/* One more variable, unless the app has its own idea of it: TERM, AC_METADATA_URL. value NULL:
- * none.
- */
+/* One more variable, unless the app has its own idea of it: one of the few that only the engine
+ * knows. value NULL: none. */
 void plan_set_env(struct plan_app *app, const char *name, const char *value);
 /* Everything lies in the arena or is borrowed from the manifest. lenient: isolators that are not
  * known or cannot be enforced are left out. -EINVAL with what does not fit; -EOPNOTSUPP. */

@@ -2,10 +2,15 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 
 #include "base/notify.h"
 
-#define SOCKET_ENV "NOTIFY_SOCKET"
+#define SOCKET_ENV   "NOTIFY_SOCKET"
+#define MESSAGE_MAX  4096 /* bytes, as systemd takes them */
+#define MESSAGES_MAX 512  /* in a row: an app that never stops sending is not all there is */
 
 static char *manager; /* a copy, since the environment is blotted out when the pod runs */
 
@@ -35,11 +40,50 @@ bool ready_read(int fd, bool *all)
     return n == 0 || (errno != EAGAIN && errno != EINTR);
 }
 
-void ready_tell(void)
+int ready_listen(int dev, const char *name, struct err *e)
 {
-    int r = setenv(SOCKET_ENV, manager, 1) < 0 ? -errno : notify_send(NOTIFY_READY);
+    cleanup_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
 
+    snprintf(at.sun_path, sizeof(at.sun_path), "/proc/self/fd/%d/%s", dev, name);
+    if (fd < 0 || bind(fd, (struct sockaddr *)&at, sizeof(at)) < 0 ||
+        fchmodat(dev, name, 0666, 0) < 0)
+        return err_set(e, -errno, "make the socket /dev/%s", name);
+    return take_fd(&fd);
+}
+
+/* Descriptors that come along are closed by the kernel, which is all that BARRIER=1 waits for. */
+bool ready_heard(int fd)
+{
+    static const char line[] = "\n" NOTIFY_READY "\n";
+    char text[1 + MESSAGE_MAX + 1] = "\n";
+    ssize_t n;
+
+    for (int i = 0; i < MESSAGES_MAX && (n = recv(fd, text + 1, MESSAGE_MAX, 0)) >= 0; i++) {
+        text[1 + n] = '\n';
+        if (memmem(text, (size_t)n + 2, line, strlen(line)))
+            return true;
+    }
+    return false;
+}
+
+static void tell(const char *state, const char *verb)
+{
+    if (!manager)
+        return;
+    int r = setenv(SOCKET_ENV, manager, 1) < 0 ? -errno : notify_send(state);
     notify_forget();
     if (r < 0)
-        fprintf(stderr, "run: cannot tell \"%s\" that the pod runs: %s\n", manager, strerror(-r));
+        fprintf(stderr, "run: cannot tell \"%s\" that the pod %s: %s\n", manager, verb,
+                strerror(-r));
+}
+
+void ready_tell(void)
+{
+    tell(NOTIFY_READY, "runs");
+}
+
+void ready_tell_stopping(void)
+{
+    tell(NOTIFY_STOPPING, "ends");
 }

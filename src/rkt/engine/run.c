@@ -53,6 +53,37 @@ static int read_plan(struct run *run, struct err *e)
                              s->no_seccomp, &run->inside.plan, e);
 }
 
+static int await_app(struct run *run, size_t i, struct err *e)
+{
+    struct plan_app *app = &run->inside.plan.apps[i];
+    struct watched_app *w = &run->parent.apps[i];
+    char path[40];
+
+    if (run->inside.fly) { /* its /dev is the host's */
+        fprintf(stderr, "run: with fly an app cannot say that it is ready: it is when it runs\n");
+        return 0;
+    }
+    snprintf(path, sizeof(path), "/dev/notify-%zu", i);
+    w->notices = ready_listen(run->inside.dev, path + strlen("/dev/"), e);
+    if (w->notices < 0)
+        return w->notices;
+    plan_set_env(app, "NOTIFY_SOCKET", path);
+    w->awaited = true;
+    run->parent.awaited++;
+    return 0;
+}
+
+static int await_apps(struct run *run, struct err *e)
+{
+    int r = ready_open(&run->parent.up, &run->inside.up, e);
+
+    run->parent.awaited = 1;
+    for (size_t i = 0; r == 0 && run->parent.up >= 0 && i < run->inside.plan.n; i++)
+        if (run->inside.plan.apps[i].notifies)
+            r = await_app(run, i, e);
+    return r;
+}
+
 static int open_channels(struct run *run, struct err *e)
 {
     sigset_t signals;
@@ -63,7 +94,7 @@ static int open_channels(struct run *run, struct err *e)
         return err_set(e, -errno, "make the pod's socket");
     run->parent.events = pair[0];
     run->events = run->inside.events = pair[1];
-    int r = ready_open(&run->parent.up, &run->inside.up, e);
+    int r = await_apps(run, e);
     if (r < 0)
         return r;
     sigemptyset(&signals);

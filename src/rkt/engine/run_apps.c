@@ -53,7 +53,8 @@ static int open_stdio(struct run *run, struct plan_app *app, struct watched_app 
 
 static void watch_app(struct run *run, const struct plan_app *app, struct watched_app *w)
 {
-    *w = (struct watched_app){.pipes = {-1, -1}, .code = -1, .stopped = 128 + app->stop_signal};
+    *w = (struct watched_app){
+        .pipes = {-1, -1}, .notices = -1, .code = -1, .stopped = 128 + app->stop_signal};
     w->output = (struct output){.app = app->name,
                                 .dirfd = run->parent.podfd,
                                 .log = -1,

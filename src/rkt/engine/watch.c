@@ -115,9 +115,26 @@ static void on_signal(struct parent *p)
         console_resize(&p->console);
         return;
     }
+    if (!p->asked)
+        ready_tell_stopping();
     kill(p->supervisor, p->asked ? SIGKILL : SIGTERM);
     p->stops |= !p->asked && info.ssi_signo == SIGTERM;
     p->asked = true;
+}
+
+static void one_less_awaited(struct parent *p)
+{
+    if (--p->awaited == 0 && !p->some_cannot && !p->failed && !p->asked)
+        ready_tell();
+}
+
+/* What comes later is read too: an app that reports on and on must not wait for us. */
+static void read_notices(struct parent *p, struct watched_app *app)
+{
+    if (app->notices >= 0 && ready_heard(app->notices) && app->awaited) {
+        app->awaited = false;
+        one_less_awaited(p);
+    }
 }
 
 /* What was told of a pod that failed is there before the pipe ends. */
@@ -130,26 +147,32 @@ static bool on_up(struct parent *p, bool alive)
         return alive;
     close(take_fd(&p->up));
     alive = alive && read_events(p);
-    if (all && !p->failed)
-        ready_tell();
+    one_less_awaited(p);
     return alive;
 }
+
+#define OF_APP 3 /* descriptors of each app: its two outputs and its notices */
 
 static size_t list_pipes(struct parent *p, struct pollfd *fds)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < p->n; i++)
-        for (int k = 0; k < 2; k++)
-            if (p->apps[i].pipes[k] >= 0)
-                fds[n++] = (struct pollfd){.fd = p->apps[i].pipes[k], .events = POLLIN};
+    for (size_t i = 0; i < p->n; i++) {
+        const struct watched_app *app = &p->apps[i];
+        const int own[OF_APP] = {app->pipes[0], app->pipes[1], app->notices};
+        for (int k = 0; k < OF_APP; k++)
+            if (own[k] >= 0)
+                fds[n++] = (struct pollfd){.fd = own[k], .events = POLLIN};
+    }
     return n;
 }
 
 static void read_pipes(struct parent *p)
 {
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->n; i++) {
+        read_notices(p, &p->apps[i]);
         read_app(&p->apps[i]);
+    }
 }
 
 /* The supervisor's end is the pod's: the kernel has ended all its processes before wait returns, so
@@ -160,6 +183,8 @@ static int finish(struct parent *p)
 
     while (waitpid(p->supervisor, &status, 0) < 0 && errno == EINTR)
         ;
+    if (p->up >= 0 && WIFEXITED(status)) /* a pod may be over before we have seen it run */
+        on_up(p, false);
     read_pipes(p);
     console_finish(&p->console);
     if (p->failed)
@@ -173,7 +198,7 @@ static int finish(struct parent *p)
 
 int parent_watch(struct parent *p)
 {
-    cleanup_free struct pollfd *fds = xcalloc(OWN + CONSOLE_PUMPS + 2 * p->n, sizeof(*fds));
+    cleanup_free struct pollfd *fds = xcalloc(OWN + CONSOLE_PUMPS + OF_APP * p->n, sizeof(*fds));
 
     for (bool alive = true; alive;) {
         fds[0] = (struct pollfd){.fd = p->events, .events = POLLIN};

@@ -171,13 +171,17 @@ static struct ac_app *copy_app(const struct compose *c, const struct ac_app *fro
 }
 
 /* An engine asks no image: what it has to know of it goes into the pod's manifest. */
-static int set_stop(const struct compose *c, const struct image *image, struct pod_app *pa)
+static int pass_annotations(const struct compose *c, const struct image *image, struct pod_app *pa)
 {
-    const char *stop = ac_pairs_get(&image->manifest.annotations, DOCKER_STOP);
+    static const char *const names[] = {DOCKER_STOP, AC_NOTIFIES};
 
-    if (!stop || ac_pairs_get(&pa->annotations, DOCKER_STOP))
-        return 0;
-    return ac_pairs_set(c->a, &pa->annotations, DOCKER_STOP, stop) < 0 ? compose_full(c) : 0;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const char *value = ac_pairs_get(&image->manifest.annotations, names[i]);
+        if (value && !ac_pairs_get(&pa->annotations, names[i]) &&
+            ac_pairs_set(c->a, &pa->annotations, names[i], value) < 0)
+            return compose_full(c);
+    }
+    return 0;
 }
 
 static void set_image(const struct image *image, struct pod_app *pa)
@@ -206,7 +210,7 @@ int compose_app(const struct compose *c, const struct app_wish *wish, const stru
     if (r == 0)
         r = set_limits(c, &wish->flags, true, image, ret, i);
     if (r == 0)
-        r = set_stop(c, image, pa);
+        r = pass_annotations(c, image, pa);
     return r == 0 ? set_env(c, &wish->flags, pa->name, pa->app) : r;
 }
 
@@ -229,6 +233,6 @@ int compose_complete_app(const struct compose *c, const struct image *image, str
         return compose_full(c);
     r = set_limits(c, NULL, of_image, image, ret, i);
     if (r == 0)
-        r = set_stop(c, image, pa);
+        r = pass_annotations(c, image, pa);
     return r == 0 ? set_env(c, NULL, pa->name, pa->app) : r;
 }
