@@ -67,8 +67,8 @@ def test_user_group_folder_and_root_are_as_asked(run, image):
 
 
 @pytest.mark.parametrize("user, seen", [
-    ("me", "uid=7(me) gid=8(us) groups=5(more) HOME=/home/me USER=me"), ("7", "uid=7(me) gid=8(us) groups=5(more) HOME=/home/me USER=me"),
-    ("7:9", "uid=7(me) gid=9 HOME=/home/me USER=me"), ("1001", "uid=1001 gid=0 HOME=/ USER=1001"), ("", "uid=0(root) gid=0 HOME=/root USER=root")])
+    ("me", "uid=7(me) gid=8(us) groups=5(more),8(us) HOME=/home/me USER=me"), ("7", "uid=7(me) gid=8(us) groups=5(more),8(us) HOME=/home/me USER=me"),
+    ("7:9", "uid=7(me) gid=9 groups=9 HOME=/home/me USER=me"), ("1001", "uid=1001 gid=0 groups=0 HOME=/ USER=1001"), ("", "uid=0(root) gid=0 groups=0 HOME=/root USER=root")])
 def test_a_user_of_docker_has_his_groups_and_home(rkt, run, user, seen):
     accounts = {"etc/passwd": b"root:x:0:0::/root:\nme:x:7:8::/home/me:\n", "etc/group": b"us:x:8:\nmore:x:5:me\n"}
     layout = write_layout(rkt.dir / "oci", {"latest": Layered(FILES, accounts, User=user, Cmd=[

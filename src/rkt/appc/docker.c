@@ -18,6 +18,17 @@ const struct json *docker_member(const struct json *obj, const char *key)
     return v && v->kind != JSON_NULL ? v : NULL;
 }
 
+const struct json *docker_entrypoint(const struct docker_convert *c)
+{
+    const struct json *words = docker_member(c->config, "Entrypoint");
+
+    if (words && words->kind == JSON_ARR && words->n == 1)
+        json_each (only, words)
+            if (only->kind == JSON_STR && only->text.n == 0)
+                return NULL;
+    return words;
+}
+
 int docker_text(const struct docker_convert *c, const struct json *obj, const char *key,
                 const char **ret)
 {
@@ -84,7 +95,7 @@ static int add_json(const struct docker_convert *c, const char *name, const stru
     return add(c, &c->to->annotations, name, value);
 }
 
-static bool is_root(const char *user)
+bool docker_is_root(const char *user)
 {
     return strcmp(user, "0") == 0 || strcmp(user, "root") == 0;
 }
@@ -103,6 +114,7 @@ static int convert_annotations(const struct docker_convert *c, const struct json
         r = docker_text(c, c->config, "StopSignal", &stop);
     if (r < 0)
         return r;
+    const char *colon = strchr(user, ':');
     const struct ac_pair rows[] = {
         {"author", author},
         {"created", created},
@@ -112,13 +124,13 @@ static int convert_annotations(const struct docker_convert *c, const struct json
         {"appc.io/docker/tag", from->tag},
         {"appc.io/docker/imageid", from->image_id},
         {"appc.io/docker/manifesthash", from->manifest_hash},
-        {DOCKER_USER, strchr(user, ':') || is_root(user) ? NULL : user},
+        {DOCKER_USER, (colon && colon[1]) || docker_is_root(user) ? NULL : user},
         {DOCKER_STOP, strcmp(stop, "SIGTERM") == 0 ? NULL : stop},
     };
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(rows); i++)
         r = add(c, &c->to->annotations, rows[i].name, rows[i].value);
     if (r == 0)
-        r = add_json(c, DOCKER_ENTRYPOINT, docker_member(c->config, "Entrypoint"));
+        r = add_json(c, DOCKER_ENTRYPOINT, docker_entrypoint(c));
     return r == 0 ? add_json(c, DOCKER_CMD, docker_member(c->config, "Cmd")) : r;
 }
 

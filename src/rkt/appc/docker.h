@@ -18,6 +18,15 @@
 
 #define DOCKER_STOP "appc.io/docker/stopsignal" /* "SIGINT": what asks the app to end */
 
+/* Whether these annotations, of an image or of an app in a pod, say that it was made for Docker. */
+static inline bool docker_made(const struct ac_pairs *annotations)
+{
+    return ac_pairs_get(annotations, DOCKER_REPOSITORY);
+}
+
+/* Whether a user is root by name or number. */
+bool docker_is_root(const char *user);
+
 /* Where the image came from; what is NULL is left out. */
 struct docker_source {
     const char *original;      /* as the user wrote it: "busybox:1" */

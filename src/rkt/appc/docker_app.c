@@ -3,6 +3,7 @@
  */
 #include "rkt/appc/docker_internal.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "rkt/appc/expect.h"
@@ -19,8 +20,8 @@ static int words_of(const struct docker_convert *c, const char *key, const char 
 
 static int convert_exec(const struct docker_convert *c)
 {
-    const char **entrypoint, **cmd;
-    int r = words_of(c, "Entrypoint", &entrypoint);
+    const char **entrypoint = NULL, **cmd;
+    int r = docker_entrypoint(c) ? words_of(c, "Entrypoint", &entrypoint) : 0;
 
     if (r == 0)
         r = words_of(c, "Cmd", &cmd);
@@ -45,7 +46,7 @@ static int convert_user(const struct docker_convert *c)
     return name ? 0 : docker_full(c);
 }
 
-/* "NAME=VALUE" each. Docker allows names that appc does not ("a b"); no program asks for those by
+/* "NAME=VALUE" each. Docker allows names that we do not ("a b"); no program asks for those by
  * getenv, and they are left out. */
 static int convert_env(const struct docker_convert *c)
 {
@@ -99,13 +100,15 @@ static int add_mount_point(const struct docker_convert *c, struct slice path)
             snprintf(text + n, sizeof text - (size_t)n, "-%u", i);
         r = ac_name_from(slice_str(text), name);
     }
-    if (r < 0 || path.n == 0 || memchr(path.p, 0, path.n) || path.p[0] != '/')
+    if (r < 0 || path.n == 0 || memchr(path.p, 0, path.n))
         return err_set(c->rd.e, ERR_MALFORMED,
-                       "expected an absolute path of at most %d characters as a volume, found "
+                       "expected a path of at most %d characters as a volume, found "
                        "'%.*s'",
                        AC_NAME_MAX - 16, (int)MIN(path.n, 400U), path.p);
+    struct json *absolute =
+        json_fmt(c->rd.a, "%s%.*s", path.p[0] == '/' ? "" : "/", (int)path.n, path.p);
     *point = (struct ac_mount_point){.name = arena_dup(c->rd.a, name, strlen(name)),
-                                     .path = arena_dup(c->rd.a, path.p, path.n)};
+                                     .path = absolute ? (const char *)absolute->text.p : NULL};
     c->app->nmount_points++;
     return point->name && point->path ? 0 : docker_full(c);
 }
@@ -143,6 +146,8 @@ static int read_port(const struct docker_convert *c, const char *text, struct ac
     const char *rest = text + n;
     if (*rest == '/' && strlen(rest) < sizeof protocol)
         memcpy(protocol, rest + 1, strlen(rest));
+    for (char *p = protocol; *p; p++)
+        *p = (char)tolower((unsigned char)*p);
     if (seen < 1 || (*rest && *rest != '/') || strlen(rest) >= sizeof protocol ||
         expect_protocol(slice_str(protocol)) || first == 0 || last < first || last > 65535)
         return err_set(c->rd.e, ERR_MALFORMED, "expected a port like '80/tcp', found '%.64s'",

@@ -25,5 +25,7 @@ const char **words_join(struct arena *a, const char *const *one, const char *con
 
 /* Makes c->app, which becomes the manifest's. */
 int docker_convert_app(struct docker_convert *c);
+/* NULL also for [""], by which an image takes back that of its base. */
+const struct json *docker_entrypoint(const struct docker_convert *c);
 
 #endif

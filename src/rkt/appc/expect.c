@@ -56,16 +56,17 @@ const char *expect_absolute(struct slice s)
     return s.n && s.p[0] == '/' ? NULL : "an absolute path";
 }
 
+/* More than appc allows: images of Docker have names such as "Logging:Level" and "2FA". */
 const char *expect_variable(struct slice s)
 {
-    bool good = s.n && !(s.p[0] >= '0' && s.p[0] <= '9') && s.p[0] != '.' && s.p[0] != '-';
+    bool good = s.n && s.p[0] != '.' && s.p[0] != '-';
 
     for (size_t i = 0; good && i < s.n; i++) {
         uint8_t c = s.p[i] | 0x20;
         good = (c >= 'a' && c <= 'z') || (s.p[i] >= '0' && s.p[i] <= '9') || s.p[i] == '_' ||
-               s.p[i] == '.' || s.p[i] == '-';
+               s.p[i] == '.' || s.p[i] == '-' || s.p[i] == ':';
     }
-    return good ? NULL : "the name of an environment variable: letters, digits, '_', '.', '-'";
+    return good ? NULL : "the name of an environment variable: letters, digits, '_', '.', '-', ':'";
 }
 
 const char *expect_protocol(struct slice s)

@@ -126,8 +126,8 @@ static void what_is_wrong_is_said(void **state)
          "expected a port like '80/tcp', found '80/x'"},
         {"{\"config\":{\"ExposedPorts\":{\"9-8/tcp\":{}}}}",
          "expected a port like '80/tcp', found '9-8/tcp'"},
-        {"{\"config\":{\"Volumes\":{\"a\":{}}}}",
-         "expected an absolute path of at most 240 characters as a volume, found 'a'"},
+        {"{\"config\":{\"Volumes\":{\"\":{}}}}",
+         "expected a path of at most 240 characters as a volume, found ''"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 
 #include "base/file.h"
+#include "rkt/appc/docker.h"
 
 #define TREES_MAX (1 << 20) /* bytes of a list of trees: LAYERS_MAX of them are 40 KiB */
 
@@ -99,13 +100,14 @@ static bool image_has(const struct rkt *r, const struct pod *p, const char *app,
     return has == 1;
 }
 
+/* Docker always covers these files, so in its images they are what the builder's machine left. */
 static bool any_has(const struct rkt *r, const struct pod *p, const struct pod_manifest *m,
                     const char *file)
 {
     bool has = false;
 
     for (size_t i = 0; i < m->napps && !has; i++)
-        has = image_has(r, p, m->apps[i].name, file);
+        has = !docker_made(&m->apps[i].annotations) && image_has(r, p, m->apps[i].name, file);
     return has;
 }
 

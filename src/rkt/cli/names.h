@@ -10,7 +10,7 @@
 
 /* What every pod has, written ahead by `prepare`: its name, and hosts. */
 int names_prepare(const struct pod *p, struct err *e);
-/* Takes the file hosts away again when the image of one of the apps brings its own, and the mark
+/* Takes the file hosts away again when the ACI of one of the apps brings its own, and the mark
  * for the host's resolver. After the images have been rendered. */
 void names_prefer_images(const struct rkt *r, const struct pod *p, const struct pod_manifest *m);
 /* Changes them by what is wanted of this run. Touches nothing when nothing is. hostname: NULL or ""

@@ -92,12 +92,25 @@ static void make_working_dir(const struct plan_app *app)
         close(fd);
 }
 
+/* Programs look for these to learn their mounts, and that they are in a container. Made before any
+ * volume is there; what the image has in their place stays. */
+static void add_dockers_files(int root)
+{
+    cleanup_close int etc = target_open(root, "/etc", true);
+
+    if (etc >= 0)
+        (void)!symlinkat("/proc/mounts", etc, "mtab");
+    (void)mknodat(root, ".dockerenv", S_IFREG | 0644, 0);
+}
+
 static int enter_root(const struct plan_app *app, struct err *e)
 {
     int r = mnt_attach(app->root, AT_FDCWD, "/root");
 
     if (r < 0)
         return err_set(e, r, "mount the app's root");
+    if (app->of_docker)
+        add_dockers_files(app->root);
     r = mount_all(app, e);
     if (r < 0)
         return r;

@@ -20,7 +20,7 @@ static const struct {
     {"null", 1, 3},   {"zero", 1, 5},    {"full", 1, 7},
     {"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0},
 };
-static const char *const dev_dirs[] = {"pts", "shm"};
+static const char *const dev_dirs[] = {"pts", "shm", "mqueue"};
 static const struct {
     const char *name, *to;
 } links[] = {

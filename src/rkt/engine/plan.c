@@ -76,7 +76,7 @@ static int plan_mounts(struct arena *a, const struct pod_manifest *m, const stru
     return r;
 }
 
-#define ENV_SPARE 3 /* TERM, AC_METADATA_URL, NOTIFY_SOCKET */
+#define ENV_SPARE 4 /* TERM, HOSTNAME, AC_METADATA_URL, NOTIFY_SOCKET */
 
 static char **plan_env(struct arena *a, const struct ac_pairs *env)
 {
@@ -106,6 +106,12 @@ void plan_set_env(struct plan_app *app, const char *name, const char *value)
     app->env[n + 1] = NULL;
 }
 
+/* 0: there is no such signal. */
+static long real_time(int base, long offset)
+{
+    return offset >= SIGRTMIN - base && offset <= SIGRTMAX - base ? base + offset : 0;
+}
+
 int plan_signal(const char *name)
 {
     char *end;
@@ -113,15 +119,15 @@ int plan_signal(const char *name)
     if (!name)
         return SIGTERM;
     long n = strtol(name, &end, 10);
-    name += strncmp(name, "SIG", 3) == 0 ? 3 : 0;
-    if (strncmp(name, "RTMIN+", 6) == 0)
-        n = SIGRTMIN + strtol(name + 6, &end, 10);
-    else if (strncmp(name, "RTMAX-", 6) == 0)
-        n = SIGRTMAX - strtol(name + 6, &end, 10);
+    name += strncasecmp(name, "SIG", 3) == 0 ? 3 : 0;
+    if (strncasecmp(name, "RTMIN", 5) == 0)
+        n = real_time(SIGRTMIN, strtol(name + 5, &end, 10));
+    else if (strncasecmp(name, "RTMAX", 5) == 0)
+        n = real_time(SIGRTMAX, strtol(name + 5, &end, 10));
     else
         for (int i = 1; *end && i < SIGRTMIN; i++) {
             const char *known = sigabbrev_np(i);
-            if (known && strcmp(known, name) == 0)
+            if (known && strcasecmp(known, name) == 0)
                 return i;
         }
     return *end == 0 && n > 0 && n <= SIGRTMAX ? (int)n : SIGTERM;
@@ -141,6 +147,7 @@ static int plan_app(struct arena *a, const struct pod_manifest *m, const struct 
         (struct plan_app){.name = pa->name,
                           .app = pa->app,
                           .read_only = pa->read_only_rootfs,
+                          .of_docker = docker_made(&pa->annotations),
                           .notifies = notifies && strcasecmp(notifies, "true") == 0,
                           .stop_signal = plan_signal(ac_pairs_get(&pa->annotations, DOCKER_STOP)),
                           .root = -1};

@@ -33,6 +33,7 @@ struct plan_app {
     const struct ac_app *app;
     struct app_limits limits;
     bool read_only;
+    bool of_docker;  /* expects what Docker adds to every root */
     bool notifies;   /* says itself when it is ready */
     int stop_signal; /* asks it to end */
     struct plan_mount *mounts;
@@ -51,7 +52,8 @@ struct plan {
     size_t n;
 };
 
-/* The number of "SIGINT", "INT", "2" or "SIGRTMIN+3"; SIGTERM for NULL, and for what is none. */
+/* The number of "SIGINT", "INT", "2" or "SIGRTMIN+3", in either case; SIGTERM for NULL, and for
+ * what is none. */
 int plan_signal(const char *name);
 /* One more variable, unless the app has its own idea of it: one of the few that only the engine
  * knows. value NULL: none. */

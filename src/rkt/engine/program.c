@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "rkt/engine/diagnose.h"
@@ -28,6 +29,7 @@ static noreturn void fail(struct err *e, int code)
 static void find_program(const struct plan_app *app, const char *name, char out[PATH_MAX])
 {
     const char *path = ac_pairs_get(&app->app->env, "PATH");
+    struct stat st;
 
     snprintf(out, PATH_MAX, "%s", name);
     if (strchr(name, '/'))
@@ -35,7 +37,7 @@ static void find_program(const struct plan_app *app, const char *name, char out[
     for (path = path ? path : DEFAULT_PATH; *path;) {
         size_t n = strcspn(path, ":");
         if (snprintf(out, PATH_MAX, "%.*s/%s", (int)n, path, name) < PATH_MAX &&
-            access(out, X_OK) == 0)
+            stat(out, &st) == 0 && !S_ISDIR(st.st_mode) && access(out, X_OK) == 0)
             return;
         path += n + (path[n] == ':');
     }

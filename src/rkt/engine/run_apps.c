@@ -99,6 +99,8 @@ static int open_app(struct run *run, struct plan_app *app, struct watched_app *w
         app->limits.caps = UINT64_MAX;
     if (run->inside.fly)
         set_free(app);
+    if (app->of_docker)
+        plan_set_env(app, "HOSTNAME", run->inside.hostname);
     int r = open_stdio(run, app, w, e);
     if (r == 0)
         r = open_mounts(run, app, e);

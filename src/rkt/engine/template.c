@@ -25,7 +25,8 @@ static const char *const hidden_files[] = {
     "proc/kmem",          "proc/mem",         "proc/timer_list", "proc/timer_stats",
     "proc/latency_stats", "proc/sched_debug", "proc/interrupts",
 };
-#define CPUS "sys/devices/system/cpu"
+#define TTY_GROUP "5" /* in every distribution */
+#define CPUS      "sys/devices/system/cpu"
 
 /* Paths are relative to the pod's empty root, which is the working directory. What this kernel does
  * not have needs no cover. A copy has the attributes of what it is a copy of, so folders are
@@ -115,6 +116,15 @@ static int open_shm(const struct inside *p, struct err *e)
     return fd < 0 ? err_set(e, fd, "open the host's /dev/shm") : fd;
 }
 
+/* Only the pod's own queues are shown. A kernel may have none at all. */
+static int mount_queues(const struct inside *p, struct err *e)
+{
+    if (p->settings->ipc == IPC_PARENT)
+        return 0;
+    int fd = mnt_new("mqueue", NULL, MNT_PLAIN, e);
+    return fd == -ENODEV ? 0 : attach(fd, p->world, "dev/mqueue", e);
+}
+
 static int mount_hosts(const struct inside *p, struct err *e)
 {
     int r = 0;
@@ -128,7 +138,9 @@ int template_mount(const struct inside *p, struct err *e)
 {
     if (p->fly)
         return mount_hosts(p, e);
-    static const struct mnt_opt pts[] = {{"mode", "0620"}, {"ptmxmode", "0666"}, {NULL}};
+    /* A pod with few users of its own may not have the group of terminals. */
+    const struct mnt_opt pts[] = {
+        {"mode", "0620"}, {"ptmxmode", "0666"}, {p->own_users ? NULL : "gid", TTY_GROUP}, {NULL}};
     bool open = p->settings->no_path_limits;
     unsigned sys_attrs = MNT_PLAIN | (open ? 0 : MOUNT_ATTR_RDONLY);
     int r = attach(mnt_new("proc", NULL, MNT_PLAIN, e), p->world, "proc", e);
@@ -142,5 +154,7 @@ int template_mount(const struct inside *p, struct err *e)
                    "dev/pts", e);
     if (r == 0)
         r = attach(open_shm(p, e), p->world, "dev/shm", e);
+    if (r == 0)
+        r = mount_queues(p, e);
     return r < 0 || open ? r : protect(p->world, e);
 }

@@ -170,6 +170,9 @@ static void signals_have_names_and_numbers(void **state)
                  {"-9", SIGTERM},
                  {"999", SIGTERM},
                  {"SIGRTMIN+99", SIGTERM},
+                 {"SIGRTMIN+9223372036854775807", SIGTERM},
+                 {"SIGRTMIN-1", SIGTERM},
+                 {"rtmax", SIGRTMAX},
                  {"9x", SIGTERM}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)

@@ -97,7 +97,7 @@ static int set_ports(const struct compose *c, struct pod_manifest *m)
 /* Such an image may have been made into an ACI, by docker2aci, which leaves a note. */
 static bool is_dockers(const struct image *image)
 {
-    return !image->is_aci || ac_pairs_get(&image->manifest.annotations, DOCKER_REPOSITORY);
+    return !image->is_aci || docker_made(&image->manifest.annotations);
 }
 
 /* What holds for every pod, whoever wrote its manifest. */

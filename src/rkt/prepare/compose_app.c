@@ -173,7 +173,7 @@ static struct ac_app *copy_app(const struct compose *c, const struct ac_app *fro
 /* An engine asks no image: what it has to know of it goes into the pod's manifest. */
 static int pass_annotations(const struct compose *c, const struct image *image, struct pod_app *pa)
 {
-    static const char *const names[] = {DOCKER_STOP, AC_NOTIFIES};
+    static const char *const names[] = {DOCKER_REPOSITORY, DOCKER_STOP, AC_NOTIFIES};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const char *value = ac_pairs_get(&image->manifest.annotations, names[i]);

@@ -148,7 +148,7 @@ static int decide_roots(struct prepare *p, int podfd, struct err *e)
 static int make_root(const struct prepare *p, int podfd, const struct pod_app *app,
                      const struct image *image, struct err *e)
 {
-    bool looks_inside = has_fills(p, app->name) || user_needs_image(app->app);
+    bool looks_inside = has_fills(p, app->name) || user_needs_image(image, app->app);
     struct tree_stack stack;
     int r = tree_render(p->store, p->a, image, p->copy_roots, &stack, e);
 

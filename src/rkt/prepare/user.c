@@ -15,9 +15,10 @@ static int full(struct err *e)
     return err_say(e, ERR_LIMIT, "the pod's manifest is too large");
 }
 
-bool user_needs_image(const struct ac_app *app)
+bool user_needs_image(const struct image *image, const struct ac_app *app)
 {
-    return strcmp(app->user, "0") != 0 && strcmp(app->user, "root") != 0 && app->user[0] != '/';
+    return (!docker_is_root(app->user) || docker_made(&image->manifest.annotations)) &&
+           app->user[0] != '/';
 }
 
 /* Docker's configuration said "USER" and no group, and the user of rkt did not say otherwise. */
@@ -26,7 +27,8 @@ static bool has_no_group(const struct image *image, const struct ac_app *app)
     const struct ac_app *own = image->manifest.app;
 
     return own && app->user == own->user && app->group == own->group &&
-           ac_pairs_get(&image->manifest.annotations, DOCKER_USER);
+           (ac_pairs_get(&image->manifest.annotations, DOCKER_USER) ||
+            (docker_is_root(own->user) && strcmp(own->user, own->group) == 0));
 }
 
 static int set_groups(struct arena *a, const struct account *user, struct slice group,
@@ -43,6 +45,25 @@ static int set_groups(struct arena *a, const struct account *user, struct slice 
         return 0;
     app->ngids = account_groups(group, user->name, gids, USER_GROUPS_MAX);
     app->gids = arena_dup(a, gids, app->ngids * sizeof *gids);
+    return app->gids ? 0 : full(e);
+}
+
+/* Else a setgid program would rid the app of a group to which something is denied (CVE-2022-36109).
+ */
+static int repeat_own_group(struct arena *a, struct slice group, struct ac_app *app, struct err *e)
+{
+    uint32_t gids[1 + USER_GROUPS_MAX], unused;
+    size_t n = 1;
+
+    assert(app->ngids <= USER_GROUPS_MAX);
+    if (account_number(slice_str(app->group), gids) < 0 &&
+        account_find(group, app->group, gids, &unused) < 0)
+        return 0;
+    for (size_t i = 0; i < app->ngids; i++)
+        if (app->gids[i] != gids[0])
+            gids[n++] = app->gids[i];
+    app->ngids = n;
+    app->gids = arena_dup(a, gids, n * sizeof *gids);
     return app->gids ? 0 : full(e);
 }
 
@@ -67,12 +88,17 @@ int user_apply(struct arena *a, const struct image *image, struct slice passwd, 
 {
     struct account user = {0};
 
-    if (!user_needs_image(app))
+    if (!user_needs_image(image, app))
         return set_env(a, "root", "/root", app, e);
     bool found = account_find_user(passwd, app->user, &user) == 0;
+    bool groups_given = app->ngids;
     int r = has_no_group(image, app) ? set_groups(a, &user, group, app, e) : 0;
+    if (r == 0 && !groups_given && docker_made(&image->manifest.annotations))
+        r = repeat_own_group(a, group, app, e);
     if (r < 0)
         return r;
+    if (!found && docker_is_root(app->user))
+        return set_env(a, "root", "/root", app, e);
     bool has_home = found && user.home.n && user.home.p[0] == '/' && utf8_valid(user.home);
     const char *name =
         found && utf8_valid(user.name) ? arena_dup(a, user.name.p, user.name.n) : app->user;
@@ -99,7 +125,7 @@ int user_complete(struct arena *a, const struct image *image, int root, struct a
     cleanup_buf struct buf passwd = {0}, group = {0};
     int r = 0;
 
-    if (user_needs_image(app)) {
+    if (user_needs_image(image, app)) {
         r = read_text(root, "/etc/passwd", &passwd, e);
         r = r < 0 ? r : read_text(root, "/etc/group", &group, e);
     }

@@ -9,13 +9,13 @@
 
 #define USER_GROUPS_MAX 256 /* of one user in the image's /etc/group */
 
-/* Whether the image has to be looked into: root's home is known. */
-bool user_needs_image(const struct ac_app *app);
+/* Whether the image has to be looked into: in an ACI root's home is known. */
+bool user_needs_image(const struct image *image, const struct ac_app *app);
 
 /* Completes the app's environment by USER, LOGNAME and HOME. When the image's configuration names a
  * user without a group, the app gets his group, or 0 when he has no account, and those that list
- * him as a member: as with Docker. root: the image's root folder, of which links do not lead out;
- * -1 unless user_needs_image. */
+ * him as a member: as with Docker, where the app's group is also among its supplementary ones.
+ * root: the image's root folder, of which links do not lead out; -1 unless user_needs_image. */
 int user_complete(struct arena *a, const struct image *image, int root, struct ac_app *app,
                   struct err *e);
 
