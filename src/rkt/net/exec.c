@@ -1,9 +1,12 @@
 #include "rkt/net/exec.h"
 
+#include <poll.h>
+#include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
@@ -100,6 +103,16 @@ static int spawn(const char *program, const struct cni_call *call, int in, int o
     return r;
 }
 
+/* Kills what has not ended by then, and says whether it had to. */
+static bool kill_after(pid_t pid, unsigned wait_ms)
+{
+    cleanup_close int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    struct pollfd end = {.fd = fd, .events = POLLIN};
+
+    return fd >= 0 && TEMP_FAILURE_RETRY(poll(&end, 1, (int)wait_ms)) == 0 &&
+           kill(pid, SIGKILL) == 0;
+}
+
 static int wait_for(pid_t pid)
 {
     int status;
@@ -157,7 +170,12 @@ int cni_exec(struct arena *a, const char *program, const struct cni_call *call, 
     int r = spawn(program, call, in, out, &pid);
     if (r < 0)
         return err_set(e, r, "execute plugin %s", program);
+    unsigned wait_ms = call->wait_ms ? call->wait_ms : CNI_WAIT_MS;
+    bool late = kill_after(pid, wait_ms);
     int status = wait_for(pid);
+    if (late)
+        return err_set(e, ERR_UNAVAILABLE, "plugin %s did not end within %u s and was killed",
+                       program, wait_ms / 1000);
     if (status < 0)
         return err_set(e, status, "wait for plugin %s", program);
     r = read_answer(a, out, ret, &unread);

@@ -9,6 +9,7 @@
 #include "rkt/net/exec.h"
 
 static struct arena arena;
+static unsigned wait_ms;
 static char dir_name[] = "/tmp/stead-test-cni-XXXXXX";
 
 static int setup(void **state)
@@ -35,6 +36,7 @@ static int run_with(const char *args, const char *script, const char *conf, stru
                                   .ifname = "eth0",
                                   .args = args,
                                   .path = "/p",
+                                  .wait_ms = wait_ms,
                                   .lock = -1};
 
     assert_int_equal(file_write(AT_FDCWD, path, slice_str(text), 0755), 0);
@@ -95,6 +97,18 @@ static void a_failure_is_told_in_the_plugins_words(void **state)
     }
 }
 
+static void a_plugin_that_hangs_is_killed(void **state)
+{
+    struct json *v;
+    struct err e = {0};
+
+    wait_ms = 50;
+    int r = run("exec sleep 1000", "{}", &v, &e);
+    wait_ms = 0;
+    assert_int_equal(r, ERR_UNAVAILABLE);
+    assert_non_null(strstr(e.msg, "did not end within"));
+}
+
 static void an_answer_is_nothing_or_json_of_a_bounded_size(void **state)
 {
     struct json *v;
@@ -143,6 +157,7 @@ int main(void)
         cmocka_unit_test(a_plugin_gets_its_call_and_answers),
         cmocka_unit_test(a_plugin_may_ignore_arguments_meant_for_another),
         cmocka_unit_test(a_failure_is_told_in_the_plugins_words),
+        cmocka_unit_test(a_plugin_that_hangs_is_killed),
         cmocka_unit_test(an_answer_is_nothing_or_json_of_a_bounded_size),
         cmocka_unit_test(no_descriptor_of_ours_goes_along),
         cmocka_unit_test(a_plugin_is_found_in_the_first_folder_that_has_it),

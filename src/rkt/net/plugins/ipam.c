@@ -19,6 +19,7 @@ static int run(struct plugin_call *c, struct json **ret, struct err *e)
 
     if (!type[0] || strchr(type, '/'))
         return err_set(e, ERR_CONFIG, "\"ipam\": \"type\": expected the name of a plugin");
+    c->env.wait_ms = CNI_WAIT_MS * 3 / 4; /* before we are killed ourselves, and it stays behind */
     int r = cni_find(c->env.path, type, program, e);
     return r < 0 ? r : cni_exec(&c->a, program, &c->env, c->text, ret, e);
 }
