@@ -111,6 +111,7 @@ def test_an_archive_becomes_an_image_too(rkt, root, tmp_path):
     (["--name=a/b", "--output=o", "/nowhere"], "No such file or directory"),
     (["--name=a/b", "--output=o", "--port=http", "/"], "expected NAME:PROTOCOL:PORT"),
     (["--name=a/b", "--output=o", "--port=http:tcp:99999", "/"], "from 1 to 65535"),
+    (["--name=a/b", "--output=o", "--port=http:tpc:80", "/"], 'expected "tcp"'),
     (["--name=a/b", "--output=o", "--env=A", "/"], "expected NAME=VALUE"),
     (["--name=a/b", "--output=o", "--mount-point=a:b", "/"], "expected NAME:/PATH"),
 ])

@@ -11,16 +11,9 @@ int docker_full(const struct docker_convert *c)
     return err_set(c->rd.e, ERR_LIMIT, "the image's configuration is too large");
 }
 
-const struct json *docker_member(const struct json *obj, const char *key)
-{
-    const struct json *v = json_get(obj, key);
-
-    return v && v->kind != JSON_NULL ? v : NULL;
-}
-
 const struct json *docker_entrypoint(const struct docker_convert *c)
 {
-    const struct json *words = docker_member(c->config, "Entrypoint");
+    const struct json *words = go_member(c->config, "Entrypoint");
 
     if (words && words->kind == JSON_ARR && words->n == 1)
         json_each (only, words)
@@ -32,7 +25,7 @@ const struct json *docker_entrypoint(const struct docker_convert *c)
 int docker_text(const struct docker_convert *c, const struct json *obj, const char *key,
                 const char **ret)
 {
-    const struct json *v = docker_member(obj, key);
+    const struct json *v = go_member(obj, key);
     const struct place at = {.key = key};
 
     *ret = "";
@@ -131,7 +124,7 @@ static int convert_annotations(const struct docker_convert *c, const struct json
         r = add(c, &c->to->annotations, rows[i].name, rows[i].value);
     if (r == 0)
         r = add_json(c, DOCKER_ENTRYPOINT, docker_entrypoint(c));
-    return r == 0 ? add_json(c, DOCKER_CMD, docker_member(c->config, "Cmd")) : r;
+    return r == 0 ? add_json(c, DOCKER_CMD, go_member(c->config, "Cmd")) : r;
 }
 
 const char **words_join(struct arena *a, const char *const *one, const char *const *two)
@@ -165,7 +158,7 @@ int docker_to_manifest(struct arena *a, struct slice config, const struct docker
     int r = json_parse_object(a, config, &top, e);
     if (r < 0)
         return err_wrap(e, r, "the image's configuration");
-    c.config = docker_member(top, "config");
+    c.config = go_member(top, "config");
     if ((r = convert_name(&c, from)) < 0 || (r = convert_labels(&c, top, from)) < 0 ||
         (r = convert_annotations(&c, top, from)) < 0)
         return r;

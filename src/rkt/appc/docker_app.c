@@ -11,7 +11,7 @@
 
 static int words_of(const struct docker_convert *c, const char *key, const char ***ret)
 {
-    const struct json *v = docker_member(c->config, key);
+    const struct json *v = go_member(c->config, key);
     const struct place config = {.key = "config"}, at = {&config, key, 0};
 
     *ret = NULL;
@@ -117,7 +117,7 @@ static int add_mount_point(const struct docker_convert *c, struct slice path)
 
 static int convert_volumes(const struct docker_convert *c)
 {
-    const struct json *volumes = docker_member(c->config, "Volumes");
+    const struct json *volumes = go_member(c->config, "Volumes");
     int r = 0;
 
     if (!volumes || volumes->n == 0)
@@ -175,7 +175,7 @@ static bool port_is_there(const struct ac_app *app, const struct ac_port *port)
 
 static int convert_ports(const struct docker_convert *c)
 {
-    const struct json *ports = docker_member(c->config, "ExposedPorts");
+    const struct json *ports = go_member(c->config, "ExposedPorts");
     struct ac_app *app = c->app;
 
     if (!ports || ports->n == 0)

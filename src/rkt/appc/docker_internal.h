@@ -15,8 +15,6 @@ struct docker_convert {
 
 /* Says that the arena is used up: ERR_LIMIT. */
 int docker_full(const struct docker_convert *c);
-/* A member; NULL when it is absent or null. */
-const struct json *docker_member(const struct json *obj, const char *key);
 /* The string at key, "" when absent. */
 int docker_text(const struct docker_convert *c, const struct json *obj, const char *key,
                 const char **ret);

@@ -17,7 +17,7 @@ typedef int decode_fn(struct decoder *d, const struct place *at, const struct js
 static int decode_limit(struct decoder *d, const struct place *at, const struct json *v,
                         int64_t *ret_milli)
 {
-    const struct json *limit = json_get(v, "limit");
+    const struct json *limit = go_member(v, "limit");
     const struct place place = {at, "limit", 0};
 
     *ret_milli = 0;
@@ -25,7 +25,7 @@ static int decode_limit(struct decoder *d, const struct place *at, const struct 
         return shape_fail(&d->rd, at, "expected an object like {\"limit\": \"1\"}");
     if (json_get_bool(v, "default", false))
         return shape_fail(&d->rd, at, "\"default\" is not allowed here");
-    if (!limit || limit->kind == JSON_NULL)
+    if (!limit)
         return 0;
     if (limit->kind != JSON_STR && limit->kind != JSON_NUM)
         return shape_fail(&d->rd, &place, "expected a quantity like \"500m\" or \"1Gi\"");
@@ -98,7 +98,7 @@ static int decode_no_new_privs(struct decoder *d, const struct place *at, const 
 static int decode_set(struct decoder *d, const struct place *at, const struct json *v,
                       const char ***ret)
 {
-    const struct json *set = json_get(v, "set");
+    const struct json *set = go_member(v, "set");
     const struct place place = {at, "set", 0};
 
     if (!set || set->kind != JSON_ARR)
@@ -141,7 +141,7 @@ static bool errno_valid(const char *s)
 
 static int decode_seccomp(struct decoder *d, const struct place *at, const struct json *v, int mode)
 {
-    const struct json *code = json_get(v, "errno");
+    const struct json *code = go_member(v, "errno");
     const struct place place = {at, "errno", 0};
 
     if (d->to->seccomp != SECCOMP_DEFAULT)

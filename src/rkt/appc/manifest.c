@@ -52,14 +52,10 @@ static int check_image(const struct reader *rd, const struct place *at, void *ta
 {
     struct image_manifest *m = target;
     const char *expected = expect_labels(&m->labels);
-    struct place labels = {at, "labels", 0}, whitelist = {at, "pathWhitelist", 0};
+    struct place labels = {at, "labels", 0};
 
     if (expected)
         return shape_fail(rd, &labels, "expected %s", expected);
-    for (size_t i = 0; m->whitelist && m->whitelist[i]; i++)
-        if (expect_absolute(slice_str(m->whitelist[i])))
-            return shape_fail(rd, &whitelist, "expected absolute paths, found \"%s\"",
-                              m->whitelist[i]);
     if (m->whitelist && !m->whitelist[0])
         m->whitelist = NULL;
     return 0;

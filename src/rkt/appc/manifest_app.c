@@ -9,17 +9,17 @@
 
 static const struct shape mount_point_shape = {
     .size = sizeof(struct ac_mount_point),
-    .unique = offsetof(struct ac_mount_point, name) + 1,
     .members = (const struct member[]){
         {"name", M_STR, MUST, AT(ac_mount_point, name), .expected = expect_name},
-        {"path", M_STR, MUST, AT(ac_mount_point, path), .expected = expect_absolute},
+        {"path", M_STR, MUST, AT(ac_mount_point, path), .expected = expect_something},
         {"readOnly", M_BOOL, 0, AT(ac_mount_point, read_only)},
         {.kind = M_END},
     }};
 
-static void one_port(void *target)
+static void one_tcp_port(void *target)
 {
     ((struct ac_port *)target)->count = 1;
+    ((struct ac_port *)target)->protocol = "tcp";
 }
 
 static int check_port(const struct reader *rd, const struct place *at, void *target)
@@ -35,12 +35,11 @@ static int check_port(const struct reader *rd, const struct place *at, void *tar
 
 const struct shape port_shape = {
     .size = sizeof(struct ac_port),
-    .unique = offsetof(struct ac_port, name) + 1,
-    .defaults = one_port,
+    .defaults = one_tcp_port,
     .check = check_port,
     .members = (const struct member[]){
         {"name", M_STR, MUST, AT(ac_port, name), .expected = expect_name},
-        {"protocol", M_STR, MUST, AT(ac_port, protocol), .expected = expect_protocol},
+        {"protocol", M_STR, 0, AT(ac_port, protocol)},
         {"port", M_U32, MUST, AT(ac_port, port), .min = 1, .max = 65535},
         {"count", M_U32, KEEP, AT(ac_port, count), .max = 65535},
         {"socketActivated", M_BOOL, KEEP, AT(ac_port, socket_activated)},
@@ -59,8 +58,9 @@ static int read_handler(const struct reader *rd, const struct place *at, const s
                         struct ac_app *app)
 {
     struct place name = {at, "name", 0}, exec = {at, "exec", 0};
-    struct slice text = json_get_str(v, "name");
-    const struct json *words = json_get(v, "exec");
+    const struct json *called = go_member(v, "name");
+    struct slice text = called && called->kind == JSON_STR ? called->text : SLICE_EMPTY;
+    const struct json *words = go_member(v, "exec");
     const char ***to = slice_eq_str(text, "pre-start")   ? &app->pre_start
                        : slice_eq_str(text, "post-stop") ? &app->post_stop
                                                          : NULL;
@@ -69,8 +69,8 @@ static int read_handler(const struct reader *rd, const struct place *at, const s
         return shape_fail(rd, &name, "expected \"pre-start\" or \"post-stop\"");
     if (*to)
         return shape_fail(rd, &name, "only one handler of each name is allowed");
-    if (!words || words->n == 0)
-        return shape_fail(rd, &exec, "expected a command");
+    if (!words || (words->kind == JSON_ARR && words->n == 0))
+        return 0;
     return shape_read_strs(rd, &exec, words, to);
 }
 

@@ -176,7 +176,7 @@ static int read_pair(const struct reader *rd, const struct place *at, const stru
                      const struct json *v, struct ac_pair *ret)
 {
     struct place name = {at, "name", 0}, value = {at, "value", 0};
-    const struct json *n = json_get(v, "name"), *t = json_get(v, "value");
+    const struct json *n = go_member(v, "name"), *t = go_member(v, "value");
     int r = expect(rd, at, v, JSON_OBJ);
 
     if (r == 0 && !n)
@@ -328,6 +328,12 @@ static int read_member(const struct reader *rd, const struct place *at, const st
     return ERR_INTERNAL;
 }
 
+/* To Go an empty text is one that is not there. */
+static bool is_left_empty(const struct member *m, const struct json *v)
+{
+    return m->kind == M_STR && !(m->rules & MUST) && v->kind == JSON_STR && v->text.n == 0;
+}
+
 int shape_read(const struct reader *rd, const struct place *at, const struct shape *shape,
                const struct json *v, void *target)
 {
@@ -337,8 +343,8 @@ int shape_read(const struct reader *rd, const struct place *at, const struct sha
         shape->defaults(target);
     for (const struct member *m = shape->members; r == 0 && m->kind != M_END; m++) {
         struct place member = {at, m->key, 0};
-        const struct json *value = json_get(v, m->key);
-        if (value && value->kind != JSON_NULL) {
+        const struct json *value = go_member(v, m->key);
+        if (value && !is_left_empty(m, value)) {
             r = read_member(rd, &member, m, value, target);
             if (m->given)
                 *((bool *)target + m->given) = true;

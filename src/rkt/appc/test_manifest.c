@@ -112,7 +112,6 @@ static void what_is_wrong_is_named_with_its_place(void **state)
         {APP "\"eventHandlers\":[{\"name\":\"pre-start\",\"exec\":[\"a\"]},{\"name\":\"pre-start\","
              "\"exec\":[\"a\"]}]}}",
          "app.eventHandlers[1].name: only one handler of each name is allowed"},
-        {HEAD ",\"pathWhitelist\":[\"a\"]}", "pathWhitelist: expected absolute paths, found \"a\""},
     };
     struct image_manifest m;
 
@@ -121,6 +120,39 @@ static void what_is_wrong_is_named_with_its_place(void **state)
         assert_int_equal(image_manifest_parse(*state, slice_str(cases[i].text), &m, &e),
                          ERR_MALFORMED);
         assert_string_equal(e.msg, cases[i].error);
+    }
+}
+
+static void what_appc_lets_through_is_read(void **state)
+{
+    static const struct {
+        const char *text, *written;
+    } cases[] = {
+        {APP "\"workingDirectory\":\"\"}}", "\"group\":\"0\"}"},
+        {APP "\"WorkingDirectory\":\"/w\"}}", "\"workingDirectory\":\"/w\""},
+        {APP "\"mountPoints\":[{\"name\":\"a\",\"path\":\"d\",\"readonly\":true}]}}",
+         "\"path\":\"d\",\"readOnly\":true"},
+        {APP
+         "\"mountPoints\":[{\"name\":\"a\",\"path\":\"/d\"},{\"name\":\"a\",\"path\":\"/e\"}]}}",
+         "\"/e\""},
+        {APP "\"ports\":[{\"name\":\"a\",\"port\":1}]}}", "\"protocol\":\"tcp\""},
+        {APP "\"ports\":[{\"name\":\"a\",\"port\":1},{\"name\":\"a\",\"protocol\":\"http\","
+             "\"port\":2}]}}",
+         "\"protocol\":\"http\""},
+        {APP "\"environment\":[{\"Name\":\"A\",\"value\":null}]}}",
+         "{\"name\":\"A\",\"value\":\"\"}"},
+        {APP "\"eventHandlers\":[{\"name\":\"pre-start\",\"exec\":[]}]}}", "[\"/a\"],\"user\""},
+        {HEAD ",\"pathWhitelist\":[\"b\"]}", "[\"b\"]"},
+    };
+    struct image_manifest m;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct err e = {0};
+        if (image_manifest_parse(*state, slice_str(cases[i].text), &m, &e) < 0)
+            fail_msg("%s", e.msg);
+        const char *text = (const char *)image_manifest_text(*state, &m, false).p;
+        if (!strstr(text, cases[i].written))
+            fail_msg("%s", text);
     }
 }
 
@@ -146,6 +178,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_pod_has_its_members_in_upstreams_order, setup, teardown),
         cmocka_unit_test_setup_teardown(an_empty_pod_has_nulls_where_upstream_has, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_wrong_is_named_with_its_place, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_appc_lets_through_is_read, setup, teardown),
         cmocka_unit_test_setup_teardown(endless_lists_are_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "rkt/appc/expect.h"
 #include "rkt/appc/types.h"
 #include "rkt/cli/cmd_image.h"
 #include "rkt/cli/output.h"
@@ -57,7 +58,8 @@ static int parse_port(struct spec *s, const char *text, struct ac_port *ret)
     if (*end || end == number || port < 1 || port > 65535)
         return err_say(s->e, ERR_USAGE, "--port=%s: expected a port from 1 to 65535", text);
     *ret = (struct ac_port){name, number == protocol ? "tcp" : protocol, (uint32_t)port, 1, false};
-    return 0;
+    const char *expected = expect_protocol(slice_str(ret->protocol));
+    return expected ? err_say(s->e, ERR_USAGE, "--port=%s: expected %s", text, expected) : 0;
 }
 
 static int add_ports(struct spec *s)

@@ -2,21 +2,11 @@
 
 #include <strings.h>
 
-static bool same_key(struct slice key, const char *want)
-{
-    return key.n == strlen(want) && strncasecmp((const char *)key.p, want, key.n) == 0;
-}
+#include "rkt/appc/go_member.h"
 
 struct json *member(const struct json *obj, const char *key)
 {
-    struct json *found = NULL;
-
-    if (!obj || obj->kind != JSON_OBJ)
-        return NULL;
-    json_each (it, obj)
-        if (same_key(it->key, key))
-            found = it;
-    return found && found->kind != JSON_NULL ? found : NULL;
+    return go_member(obj, key);
 }
 
 static struct slice text_of(const struct json *v)

@@ -75,7 +75,7 @@ static int check_port(const struct compose *c, const struct pod_manifest *m,
         return err_say(c->e, ERR_CONFIG, "no app of the pod has a port called \"%s\"", port->name);
     for (const struct ac_exposed_port *other = m->ports; other < port; other++)
         if (other->host_port == port->host_port && same_ip(other->host_ip, port->host_ip) &&
-            strcmp(other->pod_port->protocol, port->pod_port->protocol) == 0)
+            strcasecmp(other->pod_port->protocol, port->pod_port->protocol) == 0)
             return err_say(c->e, ERR_CONFIG,
                            "ports \"%s\" and \"%s\" both want port %u of the host", other->name,
                            port->name, port->host_port);
