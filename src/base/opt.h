@@ -54,6 +54,7 @@ struct opt {
     const char *bare; /* what the flag means without a value, which must then be attached ("--wait",
                          "--wait=5s"); NULL: it needs one */
     bool hidden;      /* parsed, not listed */
+    bool lenient;     /* OPT_TYPE_ENUM: a choice in any case, and "" for the default */
     bool whole;       /* OPT_TYPE_LIST: a value is one item, commas and all */
     bool replace; /* OPT_TYPE_LIST: a repeated flag replaces the list (Go's flag package) instead of
                      adding to it */

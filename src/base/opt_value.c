@@ -93,8 +93,10 @@ static int parse_i64(const char *s, int64_t *ret_v)
 
 static int parse_choice(const struct opt *row, const char *s, int *ret_v)
 {
+    if (row->lenient && !*s && row->def)
+        s = row->def;
     for (int i = 0; row->choices[i]; i++) {
-        if (strcmp(s, row->choices[i]) == 0) {
+        if ((row->lenient ? strcasecmp : strcmp)(s, row->choices[i]) == 0) {
             *ret_v = i;
             return 0;
         }

@@ -1,5 +1,6 @@
 /* etcd: reads its settings, opens the member, listens, and runs the loop until it is told to end.
  */
+#include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -71,13 +72,32 @@ static void warn_ignored(const struct opt_set *opts)
                      LOG_STR("flag", o->name));
 }
 
-static void cap_request_bytes(struct etcd_conf *c)
+/* Upstream takes any number for these, and for most of them 0 as the default. */
+static void fit_numbers(const struct opt_set *opts, struct etcd_conf *c)
 {
-    if (c->max_request_bytes <= ETCD_REQUEST_BYTES_MAX)
-        return;
-    log_warn("etcdmain", "--max-request-bytes is more than can be taken; the most is used",
-             LOG_U64("given", c->max_request_bytes), LOG_U64("used", ETCD_REQUEST_BYTES_MAX));
-    c->max_request_bytes = ETCD_REQUEST_BYTES_MAX;
+    const struct {
+        const char *flag;
+        uint64_t *value, min, max;
+    } rows[] = {
+        {"snapshot-count", &c->snapshot_count, 1, 1000000000},
+        {"max-txn-ops", &c->max_txn_ops, 1, 100000},
+        {"max-request-bytes", &c->max_request_bytes, 1024, ETCD_REQUEST_BYTES_MAX},
+        {"compaction-batch-limit", &c->compaction_batch, 1, 1000000},
+        {"self-signed-cert-validity", &c->self_signed_years, 1, 50},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        uint64_t given = *rows[i].value, at_least = MAX(given, rows[i].min);
+        uint64_t used = given ? MIN(at_least, rows[i].max)
+                              : strtoull(opt_find(opts, rows[i].flag)->def, NULL, 10);
+        if (used == given)
+            continue;
+        cleanup_free char *text = xasprintf(
+            "--%s is %s", rows[i].flag,
+            given > used ? "more than can be taken; the most is used" : "too small; more is used");
+        log_warn("etcdmain", text, LOG_U64("given", given), LOG_U64("used", used));
+        *rows[i].value = used;
+    }
 }
 
 static void warn_of_name(const struct etcd_conf *c)
@@ -90,12 +110,39 @@ static void warn_of_name(const struct etcd_conf *c)
                  LOG_STR("discovery-srv-name", c->discovery_srv_name));
 }
 
+/* A descriptor for the life of the process, or a negated errno. Under systemd, stderr is the
+ * journal. */
+static int open_log_output(const char *name)
+{
+    if (strcmp(name, "default") == 0 || strcmp(name, "stderr") == 0 ||
+        strcmp(name, "systemd/journal") == 0)
+        return STDERR_FILENO;
+    if (strcmp(name, "stdout") == 0)
+        return STDOUT_FILENO;
+    int fd = open(name, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0640);
+    return fd < 0 ? -errno : fd;
+}
+
+/* A log that cannot be written is no reason not to serve. */
 static void setup_log(const struct etcd_conf *c)
 {
     static const enum log_level levels[] = {LOG_DEBUG, LOG_INFO,  LOG_WARN,
                                             LOG_ERROR, LOG_FATAL, LOG_FATAL};
+    enum log_format format = c->log_format == 0 ? LOG_JSON : LOG_KV;
+    int fds[] = {STDERR_FILENO, -1};
+    size_t n = 0;
 
-    log_setup(levels[c->log_level], c->log_format == 0 ? LOG_JSON : LOG_KV, STDERR_FILENO);
+    log_setup(LOG_WARN, format, STDERR_FILENO);
+    for (char **name = c->log_outputs; name && *name; name++) {
+        int fd = n < ARRAY_LEN(fds) ? open_log_output(*name) : -E2BIG;
+        if (fd < 0)
+            log_warn("etcdmain", "this one of --log-outputs is left out", LOG_STR("output", *name),
+                     LOG_STR("error", fd == -E2BIG ? "at most two are written" : err_text(fd)));
+        else if (n == 0 || fd != fds[0])
+            fds[n++] = fd;
+    }
+    log_setup(levels[c->log_level], format, fds[0]);
+    log_also(fds[1]);
 }
 
 /* Connections are bounded by our own limit, not by a low soft limit of the shell's. */
@@ -504,7 +551,7 @@ int main(int argc, char **argv)
     map_fault_install();
     warn_ignored(&d.opts);
     warn_of_name(&d.conf);
-    cap_request_bytes(&d.conf);
+    fit_numbers(&d.opts, &d.conf);
     log_info("etcdmain", "starting etcd", LOG_STR("version", ETCD_VERSION),
              LOG_STR("stead-version", STEAD_VERSION), LOG_STR("data-dir", d.conf.data_dir));
     uv_loop_init(&d.loop);

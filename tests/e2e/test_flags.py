@@ -229,6 +229,32 @@ def test_log_lines_are_json_with_the_usual_fields(fresh):
 
 
 @needs_36
+def test_the_log_is_added_to_a_file(new_server, tmp_path):
+    log = tmp_path / "etcd.log"
+    log.write_text("earlier\n")
+    new_server(args=["--logger=zap", f"--log-outputs={log},stderr"]).start().stop()
+    assert log.read_text().startswith("earlier\n") and "ready to serve client requests" in log.read_text()
+
+
+@needs_ours
+def test_a_log_that_cannot_be_written_is_named(new_server, tmp_path):
+    s = new_server(args=[f"--log-outputs={tmp_path}/no/log"]).start()
+    assert f'left out","output":"{tmp_path}/no/log"' in s.log
+
+
+@needs_ours  # 3.5 starts with each of them too, and warns of none
+@pytest.mark.parametrize("flag, used", [
+    ("--log-level=INFO", None), ("--log-level=", None), ("--auto-compaction-mode=", None),
+    ("--auto-compaction-retention=", None), ("--listen-metrics-urls= HTTP://127.0.0.1:0\n", None),
+    ("--snapshot-count=0", 10000), ("--snapshot-count=99999999999", 10**9), ("--max-txn-ops=1000000", 100000),
+    ("--max-request-bytes=0", 1572864), ("--self-signed-cert-validity=100", 50),
+    ("--experimental-compaction-batch-limit=0", 1000)])
+def test_values_are_read_as_leniently_as_upstream_reads_them(new_server, flag, used):
+    s = new_server(args=[flag]).start()
+    s.api.Put(key=b"k", value=b"v")
+    assert re.findall(r'"used":(\d+)', s.log) == ([str(used)] if used else [])
+
+
 def test_log_level_hides_what_is_below(new_server):
     s = new_server(args=["--log-level", "error"])
     s.spawn()

@@ -1,5 +1,6 @@
 #include "etcd/server/conf.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "io/opt_yaml.h"
@@ -19,7 +20,7 @@ const struct opt etcd_options[] = {
     OPT_STR("name", C, name, .def = "default", .help = "Human-readable name of this member."),
     OPT_STR("data-dir", C, data_dir, .help = "Path of the data directory (default: NAME.etcd)."),
     OPT_STR("wal-dir", C, wal_dir, .help = "Path of a separate directory for the log."),
-    OPT_U64("snapshot-count", C, snapshot_count, .def = "10000", .min = 1, .max = 1000000000,
+    OPT_U64("snapshot-count", C, snapshot_count, .def = "10000",
             .help = "Applied entries after which the log is cut."),
     OPT_MS("heartbeat-interval", C, heartbeat_ms, .def = "100", .min = 1, .max = 50000,
            .unit = "ms", .help = "Time between heartbeats."),
@@ -56,10 +57,9 @@ const struct opt etcd_options[] = {
             .help = "Entries kept in the log for members that are behind."),
     OPT_I64("quota-backend-bytes", C, quota_bytes, .def = "0", .unit = "bytes",
             .help = "Size at which the NOSPACE alarm is raised; 0: 2 GiB, negative: none."),
-    OPT_U64("max-txn-ops", C, max_txn_ops, .def = "128", .min = 1, .max = 100000,
-            .help = "Operations in one transaction."),
-    OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .min = 1024,
-            .max = INT64_MAX, .unit = "bytes", .help = "Size of one request; at most 10 MiB."),
+    OPT_U64("max-txn-ops", C, max_txn_ops, .def = "128", .help = "Operations in one transaction."),
+    OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .unit = "bytes",
+            .help = "Size of one request; at most 10 MiB."),
     OPT_U64("max-concurrent-streams", C, max_streams, .def = "4294967295",
             .help = "Streams on one connection; at most 1000 are granted."),
     OPT_DURATION("grpc-keepalive-min-time", C, keepalive_min_ns, .def = "5s",
@@ -69,10 +69,11 @@ const struct opt etcd_options[] = {
     OPT_DURATION("grpc-keepalive-timeout", C, keepalive_timeout_ns, .def = "20s",
                  .help = "And dropped when no answer comes within this."),
     OPT_ENUM("auto-compaction-mode", C, compaction_mode, .def = "periodic",
-             .choices = compaction_modes, .help = "How --auto-compaction-retention is read."),
+             .choices = compaction_modes, .lenient = true,
+             .help = "How --auto-compaction-retention is read."),
     OPT_STR("auto-compaction-retention", C, compaction_retention, .def = "0",
             .help = "History to keep: hours or a duration, or revisions; 0: all."),
-    OPT_U64("compaction-batch-limit", C, compaction_batch, .def = "1000", .min = 1, .max = 1000000,
+    OPT_U64("compaction-batch-limit", C, compaction_batch, .def = "1000",
             .help = "Revisions removed in one step of a compaction."),
     OPT_DURATION("compaction-sleep-interval", C, compaction_sleep_ns, .def = "10ms",
                  .help = "Pause between steps of a compaction."),
@@ -98,8 +99,8 @@ const struct opt etcd_options[] = {
     OPT_LIST("cipher-suites", C, cipher_suites, .replace = true,
              .help = "Ciphers of TLS 1.2 to speak, by names such as "
                      "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256."),
-    OPT_U64("self-signed-cert-validity", C, self_signed_years, .def = "1", .min = 1, .max = 50,
-            .unit = "years", .help = "Life of that certificate."),
+    OPT_U64("self-signed-cert-validity", C, self_signed_years, .def = "1", .unit = "years",
+            .help = "Life of that certificate."),
     OPT_STR("peer-cert-file", C, peer_cert_file, .help = "PEM certificate for other members."),
     OPT_STR("peer-key-file", C, peer_key_file, .help = "Its key."),
     OPT_STR("peer-client-cert-file", C, peer_client_cert_file,
@@ -122,12 +123,15 @@ const struct opt etcd_options[] = {
              .help = "Origins whose web pages may read /health, /metrics and the like; *: all."),
     OPT_LIST("host-whitelist", C, host_whitelist, .replace = true, .def = "*",
              .help = "Host names that HTTP requests without TLS may come by; *: all."),
-    OPT_ENUM("metrics", C, metrics, .def = "basic", .choices = metrics_kinds,
+    OPT_ENUM("metrics", C, metrics, .def = "basic", .choices = metrics_kinds, .lenient = true,
              .help = "basic, or extensive: also how long calls take, by method."),
-    OPT_ENUM("log-level", C, log_level, .def = "info", .choices = log_levels,
+    OPT_ENUM("log-level", C, log_level, .def = "info", .choices = log_levels, .lenient = true,
              .help = "Least severe lines that are written."),
-    OPT_ENUM("log-format", C, log_format, .def = "json", .choices = log_formats,
+    OPT_ENUM("log-format", C, log_format, .def = "json", .choices = log_formats, .lenient = true,
              .help = "json, or console for key=value."),
+    OPT_LIST("log-outputs", C, log_outputs, .replace = true,
+             .help = "Where the log goes: one or two of stderr (default), stdout and files."),
+    OPT_LIST("log-output", C, log_outputs, .replace = true, .hidden = true), /* up to 3.3 */
     OPT_BOOL("unsafe-no-fsync", C, unsafe_no_fsync,
              .help = "Do not wait for the disk: a power failure loses data."),
     OPT_DURATION("data-check-interval", C, check_interval_ns, .def = "24h",
@@ -142,8 +146,7 @@ const struct opt etcd_options[] = {
     /* What they were called up to 3.5. */
     OPT_U64("experimental-snapshot-catchup-entries", C, catchup_entries, .max = 1000000000,
             .hidden = true),
-    OPT_U64("experimental-compaction-batch-limit", C, compaction_batch, .min = 1, .max = 1000000,
-            .hidden = true),
+    OPT_U64("experimental-compaction-batch-limit", C, compaction_batch, .hidden = true),
     OPT_DURATION("experimental-compaction-sleep-interval", C, compaction_sleep_ns, .hidden = true),
     OPT_DURATION("experimental-watch-progress-notify-interval", C, watch_progress_ns,
                  .hidden = true),
@@ -170,8 +173,6 @@ const struct opt etcd_options[] = {
     IGNORED("enable-pprof"),
     IGNORED("enable-v2"),
     IGNORED("logger"),
-    IGNORED("log-outputs"),
-    IGNORED("log-output"),
     IGNORED("debug"),
     IGNORED("log-package-levels"),
     IGNORED("warning-unary-request-duration"),
@@ -347,6 +348,25 @@ static void drop_empty(struct etcd_conf *c)
     }
 }
 
+/* As upstream reads a list of URLs: blanks around each do not count, nor the case of its scheme. */
+static void tidy_url(char *url)
+{
+    struct slice bare = slice_trim(slice_str(url), " \t\r\n");
+
+    memmove(url, bare.p, bare.n);
+    url[bare.n] = 0;
+    for (char *end = strstr(url, "://"); end && url < end; url++)
+        *url = (char)tolower((unsigned char)*url);
+}
+
+static void tidy_urls(struct etcd_conf *c)
+{
+    for (const struct opt *o = etcd_options; o->type != OPT_TYPE_END; o++)
+        if (o->type == OPT_TYPE_LIST && strstr(o->name, "-urls"))
+            for (char **url = *(char ***)(void *)((char *)c + o->offset); url && *url; url++)
+                tidy_url(*url);
+}
+
 int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **argv, char **env,
                     struct err *e)
 {
@@ -370,6 +390,7 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
     if (r < 0)
         return r;
     drop_empty(c);
+    tidy_urls(c);
     if (!c->data_dir)
         c->data_dir = xasprintf("%s.etcd", c->name);
     return check(c, set, e);

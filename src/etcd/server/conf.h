@@ -51,6 +51,7 @@ struct etcd_conf {
     char **cors, **host_whitelist;
     uint64_t self_signed_years;
     int log_level, log_format;
+    char **log_outputs;
     int metrics; /* enum etcd_metrics */
     bool unsafe_no_fsync;
     uint64_t corrupt_check_ns, compact_check_ns; /* comparisons with other members; 0: none */
