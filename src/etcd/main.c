@@ -33,6 +33,9 @@
  * write that many watch. Without it each such write pays for fresh pages. */
 #define TRIM_BYTES (4 * 1024 * 1024)
 
+/* Bytes of all clients' unfinished requests: some 700 of the largest at once, by default. */
+#define ARRIVING_MAX (1024u * 1024 * 1024)
+
 extern char **environ;
 
 struct daemon {
@@ -333,6 +336,7 @@ static struct io_server_conf io_conf(struct daemon *d)
         .http = endpoints_handle,
         .http_ctx = d->endpoints,
         .request_max = c->max_request_bytes + LIMIT_GRPC_OVERHEAD,
+        .bodies_max = ARRIVING_MAX,
         .streams_max = (uint32_t)MIN(c->max_streams, (uint64_t)LIMIT_CALLS),
         .connections_max = LIMIT_CONNECTIONS,
         .keepalive_min_ns = c->keepalive_min_ns,

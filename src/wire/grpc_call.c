@@ -44,6 +44,7 @@ static void call_release(struct grpc_call *call)
         list_del(&call->insisting);
     c->open--;
     c->request_bytes -= call->held;
+    http_share_end(&call->share);
     grpc_reader_deinit(&call->reader);
     arena_reset(&call->arena);
     if (m->idle == CALL_POOL_MAX) {
@@ -302,6 +303,21 @@ void call_lost(struct grpc_call *call)
  * What comes in.
  */
 
+static void give_way(struct http_share *s)
+{
+    call_abort(container_of(s, struct grpc_call, share), GRPC_RESOURCE_EXHAUSTED,
+               "grpc: too many bytes of unfinished requests on this server");
+}
+
+/* A single request is arriving until its client has ended it; one of a stream until it is whole. */
+static void count_arriving(struct grpc_call *call)
+{
+    size_t n = call->m->client_streaming ? call->reader.body.n : call->held;
+
+    if (n > call->share.n && !http_share_take(&call->share, n - call->share.n))
+        give_way(&call->share);
+}
+
 static void keep_metadata(struct grpc_call *call, const struct http_header *h, size_t n)
 {
     struct http_room room = {.n = http_headers_bytes(h, n)};
@@ -333,6 +349,7 @@ static struct grpc_call *call_new(struct grpc_conn *c, struct http2_stream *s,
     call->m = entry->stats.method;
     call->deadline_ns = UINT64_MAX;
     grpc_reader_init(&call->reader, c->conf->request_max);
+    http_share_init(&call->share, c->conf->budget, give_way);
     list_add_tail(&c->calls, &call->node);
     c->open++;
     http2_stream_set_user(s, call);
@@ -468,8 +485,10 @@ static void got_message(struct grpc_call *call, struct slice msg)
         call_abort(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many answers of this call are unread");
         return;
     }
+    http_share_end(&call->share);
     deliver(call, scratch, msg);
     arena_reset(scratch);
+    buf_shrink(&call->reader.body, 0);
 }
 
 /* A compressed message, as 3.5 and later take them; its length counts when it is unpacked too. */
@@ -542,6 +561,8 @@ void call_data(struct grpc_call *call, struct slice data)
         ;
     if (!call->finished && hold(call, call->reader.body.n + call->arena.used) < 0)
         call_abort(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many request bytes on one connection");
+    if (!call->finished)
+        count_arriving(call);
     leave(call);
 }
 
@@ -590,6 +611,7 @@ static void run_single(struct grpc_call *call)
 void call_half_close(struct grpc_call *call)
 {
     call->busy = true;
+    http_share_end(&call->share);
     if (grpc_reader_midway(&call->reader)) {
         call_abort(call, GRPC_INTERNAL, "unexpected EOF");
     } else if (!call->m->client_streaming) {

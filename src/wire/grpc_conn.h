@@ -23,7 +23,7 @@ struct grpc_conn_conf {
     size_t request_max; /* bytes of the largest message accepted */
     size_t
         body_max; /* bytes of the largest body of a request that is no call; 0: LIMIT_HTTP1_BODY */
-    struct http_budget *budget; /* for those bodies; NULL: none */
+    struct http_budget *budget; /* for those bodies and unfinished calls; NULL: none */
     uint32_t streams_max;       /* the rest as in http2.h */
     uint64_t keepalive_min_ns;
     uint64_t keepalive_interval_ns;

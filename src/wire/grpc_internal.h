@@ -74,6 +74,8 @@ struct grpc_call {
     struct http_header *metadata;
     size_t nmetadata;
     size_t held; /* this call's part of request_bytes */
+    struct http_share
+        share; /* of a request that is still arriving, in the budget of all connections */
     uint64_t deadline_ns;
     uint64_t began_ns; /* by the methods' clock; 0: not timed */
     bool got_message;  /* raw is set */

@@ -25,7 +25,15 @@ static void on_unary(struct grpc_call *c, const ProtobufCMessage *msg, struct sl
     grpc_call_reply(c, &r.base);
 }
 
+static void on_streamed(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+}
+
 static const struct grpc_method methods[] = {
+    {.path = "/t.S/Stream",
+     .request = &grpc__health__v1__health_check_request__descriptor,
+     .client_streaming = true,
+     .on_message = on_streamed},
     {.path = "/t.S/Unary",
      .request = &grpc__health__v1__health_check_request__descriptor,
      .on_message = on_unary},
@@ -475,6 +483,39 @@ static void an_http_body_that_is_slow_to_arrive_gives_way(void **state)
     r->conf.budget = NULL;
 }
 
+static void a_call_counts_while_it_arrives_and_gives_way(void **state)
+{
+    struct rig *r = *state;
+    struct http_budget all;
+    struct http_share other;
+    struct plain p;
+
+    http_budget_init(&all, 10000);
+    http_share_init(&other, &all, give_way);
+    r->conf.budget = &all;
+    r->conf.request_max = 100;
+    for (int i = 0; i < 4; i++) {
+        bool unary = i & 1, whole = i & 2;
+        struct http2_stream *s =
+            plain_request(r, &p, "POST", unary ? "/t.S/Unary" : "/t.S/Stream", "application/grpc",
+                          SLICE_LIT("\0\0\0\0\4\n\2x"), false);
+        assert_true(all.used >= 3);
+        if (whole)
+            http2_send(s, SLICE_LIT("y"));
+        if (whole && unary)
+            http2_send_end(s);
+        plain_run(r, &p);
+        assert_true(http_share_take(&other, all.max));
+        plain_run(r, &p);
+        assert_string_equal(p.grpc_status, whole ? "" : "8");
+        assert_int_equal(p.closed, unary || !whole);
+        plain_done(r, &p);
+        http_share_end(&other);
+        assert_int_equal(all.used, 0);
+    }
+    r->conf.budget = NULL;
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -490,6 +531,7 @@ int main(void)
         T(http_answer_may_come_in_pieces),
         T(http_body_is_bounded),
         T(http_bodies_share_a_budget),
+        T(a_call_counts_while_it_arrives_and_gives_way),
         T(an_http_body_that_is_slow_to_arrive_gives_way),
     };
 
