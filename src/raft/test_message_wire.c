@@ -83,7 +83,7 @@ static const struct {
       .term = 4,
       .log_term = 3,
       .index = 10,
-      .context = "CampaignTransfer",
+      .context = {'C', 'a', 'm', 'p', 'a', 'i', 'g', 'n', 'T', 'r', 'a', 'n', 's', 'f', 'e', 'r'},
       .context_n = 16},
      SLICE_LIT(
          "\x08\x05\x10\x01\x18\x02\x20\x04\x28\x03\x30\x0a\x40\x00\x50\x00\x58\x00\x62\x10\x43"
