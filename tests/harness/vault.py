@@ -28,7 +28,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCRATCH = os.environ.get("STEAD_SCRATCH", "/var/tmp")
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
-CALL_TIMEOUT_S = 30
+CALL_TIMEOUT_S = 180  # some calls look for the primes of an RSA key of 4096 bits, which takes a random time
 
 
 def vault_binary():
