@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 
-#define LEFT_MAX 38  /* a longer left side pushes its help to a line of its own */
+#define LEFT_MAX 38 /* a longer left side pushes its help to a line of its own */
+#define COLUMNS  80
 #define SIDE_MAX 256 /* memory for a left side */
 
 static const char *placeholder(const struct opt *row)
@@ -102,6 +103,34 @@ static int widest_left(const struct opt *rows)
     return widest ? widest : LEFT_MAX;
 }
 
+/* Begins at that column, and goes on there when a word does not fit into the line. */
+static void print_folded(const char *text, int column, FILE *out)
+{
+    for (int at = column; *text;) {
+        int n = (int)strcspn(text, " ");
+        if (at > column && at + 1 + n > COLUMNS) {
+            fprintf(out, "\n%*s", column, "");
+            at = column;
+        }
+        at += fprintf(out, "%s%.*s", at > column ? " " : "", n, text);
+        text += n + (text[n] == ' ');
+    }
+}
+
+static void print_right(const struct opt *row, int column, FILE *out)
+{
+    cleanup_free char *text = NULL;
+    size_t n;
+    FILE *whole = open_memstream(&text, &n);
+
+    if (whole) {
+        fputs(row->help, whole);
+        print_facts(row, whole);
+        fclose(whole);
+    }
+    print_folded(text ? text : row->help, column, out);
+}
+
 void opt_print_help(const struct opt *rows, FILE *out)
 {
     int column = widest_left(rows) + 2;
@@ -115,8 +144,8 @@ void opt_print_help(const struct opt *rows, FILE *out)
         if (row->help) {
             if (n > LEFT_MAX)
                 fputc('\n', out);
-            fprintf(out, "%*s%s", n > LEFT_MAX ? column : column - n, "", row->help);
-            print_facts(row, out);
+            fprintf(out, "%*s", n > LEFT_MAX ? column : column - n, "");
+            print_right(row, column, out);
         }
         fputc('\n', out);
     }

@@ -32,8 +32,16 @@ _stead() {
             mapfile -t COMPREPLY < <(stead rkt __complete -- "${COMP_WORDS[@]:2:COMP_CWORD-1}" 2>/dev/null)
             return
             ;;
-        vault:*) words='server read write delete list patch unwrap login status kv secrets auth audit
-            policy token lease operator path-help version -help' ;;
+        etcdutl:etcdutl) words='check defrag hashkv snapshot import export version --help' ;;
+        etcdutl:snapshot) words='status restore' ;;
+        etcdutl:*)
+            mapfile -t COMPREPLY < <(compgen -f -W "$(stead etcdutl --help | grep -o -- '--[a-z-]*')" -- "$current")
+            return
+            ;;
+        vault:*)
+            local line=${COMP_WORDS[*]:1:COMP_CWORD}
+            words=$(env COMP_LINE="$line" COMP_POINT=${#line} stead vault 2>/dev/null)
+            ;;
         esac
     fi
     mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")

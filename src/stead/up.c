@@ -266,9 +266,13 @@ static int prepare(struct up *u, struct err *e)
 static void usage(void)
 {
     puts("usage: stead up [--dir DIR]\n\n"
-         "Brings the services of this node up in the foreground, says where they listen, restarts\n"
-         "what dies, and stops cleanly on Ctrl-C.\n");
+         "Brings the services of this node up in the foreground, says where they listen,\n"
+         "restarts what dies, and stops cleanly on Ctrl-C.\n");
     opt_print_help(up_opts, stdout);
+    puts("\nData is in DIR/etcd and DIR/vault. Logs go to standard error.\n"
+         "TLS for vault: set tls_cert_file and tls_key_file in DIR/vault/vault.hcl, and\n"
+         "remove tls_disable. For etcd: run 'stead etcd' with --cert-file and --key-file.\n"
+         "As a service, once installed: systemctl enable --now stead");
 }
 
 static int parse(struct opt_set *set, int argc, char **argv, bool *ret_help, struct err *e)

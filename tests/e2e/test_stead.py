@@ -158,6 +158,18 @@ def stead(*args):
     return subprocess.run([STEAD, *args], text=True, capture_output=True, timeout=20)
 
 
+@pytest.mark.parametrize("typed, offered", [("vault kv ro", "rollback"), ("vault stat", "status"),
+                                            ("etcdutl snapshot r", "restore"), ("etcdutl check --wal", "--wal-dir")])
+def test_the_shell_completes_below_a_tool(typed, offered):
+    script = (f". {ROOT}/src/stead/stead.bash; PATH={os.path.dirname(STEAD)}:$PATH; COMP_WORDS=(stead {typed}); "
+              f"COMP_CWORD={len(typed.split())}; _stead; echo ${{COMPREPLY[*]}}")
+    assert subprocess.check_output(["bash", "-c", script], text=True) == offered + "\n"
+
+
+def test_help_of_up_fits_a_terminal():
+    assert max(map(len, stead("up", "--help").stdout.splitlines())) <= 80
+
+
 def test_help_and_version():
     assert stead("--help").returncode == 0 and "stead up" in stead("--help").stdout
     assert stead("--version").stdout.startswith("stead ")

@@ -155,6 +155,11 @@ def test_mistakes_are_told_in_upstreams_words(rkt, args, err, status):
     assert rkt(*args, status=status).err == err
 
 
+@pytest.mark.parametrize("theirs, ours", [("ps", "list"), ("pull", "fetch"), ("images", "image list"), ("exec", "enter")])
+def test_words_of_podman_get_a_hint(rkt, theirs, ours):
+    assert f"Did you mean this?\n\t{ours}\n" in rkt(theirs, status=254).err
+
+
 def test_the_shell_completes_commands_flags_and_pods(rkt):
     uuid = rkt.pod(hello=HELLO)
     offered = {words: rkt("__complete", "--", *words.split(" ")).out.split() for words in

@@ -285,3 +285,9 @@ def test_help_and_version():
     assert subprocess.run([vault_binary(), "version"], capture_output=True,
                           text=True).stdout.startswith("Vault v1.14.")
     assert os.access(vault_binary(), os.X_OK)
+
+
+def test_who_speaks_tls_to_a_plain_server_is_told_what_to_do(vault):
+    said = subprocess.run([vault_binary(), "status"], capture_output=True, text=True,
+                          env={"VAULT_ADDR": f"https://127.0.0.1:{vault.port}", "VAULT_MAX_RETRIES": "0"})
+    assert f"export VAULT_ADDR=http://127.0.0.1:{vault.port}\n" in said.stderr

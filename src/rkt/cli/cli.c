@@ -122,10 +122,26 @@ static int failed(const struct command *c, int r, const struct err *e)
     return EXIT_RKT;
 }
 
+/* Our command for a word of docker's and podman's, or NULL. */
+static const char *ours_for(const char *word)
+{
+    static const char *const words[][2] = {
+        {"ps", "list"},        {"pull", "fetch"},        {"images", "image list"},
+        {"exec", "enter"},     {"rmi", "image rm"},      {"build", "image build"},
+        {"create", "prepare"}, {"kill", "stop --force"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (strcmp(word, words[i][0]) == 0)
+            return words[i][1];
+    return NULL;
+}
+
 static int unknown_command(const struct call *c, struct slice family)
 {
     const char *word = c->argv[c->word + (family.n ? 1 : 0)];
-    cleanup_free char *near = command_nearest(c->groups, family, word);
+    const char *ours = family.n ? NULL : ours_for(word);
+    cleanup_free char *near = ours ? xstrdup(ours) : command_nearest(c->groups, family, word);
 
     fprintf(stderr, "Error: unknown command \"%s\" for \"rkt%s%.*s\"\n", word, family.n ? " " : "",
             (int)family.n, (const char *)family.p);

@@ -200,6 +200,21 @@ static int take_reply(struct cli *c, const struct api_call *call, struct http_re
     return API_ERROR;
 }
 
+/* What OpenSSL says of an answer in plain HTTP depends on its version. */
+static const char *advice(struct cli *c, const char *error)
+{
+    const char *base = http_base(c->http);
+    bool plain = strstr(error, "wrong version number") || strstr(error, "packet length too long") ||
+                 strstr(error, "record layer failure");
+
+    if (!plain || !slice_starts(slice_str(base), SLICE_LIT("https:")))
+        return "";
+    return cli_fmt(c,
+                   "\nThe server does not seem to speak TLS. If that is as it should be: export "
+                   "VAULT_ADDR=http%s",
+                   base + strlen("https"));
+}
+
 int api_call(struct cli *c, const struct api_call *call, struct api_answer *ret)
 {
     struct headers headers = {0};
@@ -218,7 +233,7 @@ int api_call(struct cli *c, const struct api_call *call, struct api_answer *ret)
     }
     int r = http_send(c->http, &rq, &reply, &e);
     if (r < 0)
-        c->error = cli_fmt(c, "%s", e.msg);
+        c->error = cli_fmt(c, "%s%s", e.msg, advice(c, e.msg));
     r = r < 0 ? API_ERROR : take_reply(c, call, &reply, ret);
     buf_deinit(&reply.body);
     free(reply.url);
