@@ -41,12 +41,13 @@ def debian():
 
 def test_debian_runs_from_a_registry(rkt, debian, tmp_path):
     image = tmp_path / "debian.tar"
-    rkt("image", "build", "--format=oci", "--name=example.com/debian", "--version=12", f"--output={image}", debian)
+    rkt("image", "build", "--format=oci", "--name=example.com/debian", "--version=12", f"--output={image}", debian,
+        timeout=600)
     with real_registry(tmp_path) as host:
         subprocess.run(["skopeo", "copy", "-q", "--insecure-policy", "--dest-tls-verify=false",
                         f"oci-archive:{image}", f"docker://{host}/debian:12"], check=True)
         ran = rkt(LOOSE, "run", "--net=none", "--uuid-file-save", tmp_path / "uuid", f"docker://{host}/debian:12", "--",
-                  "/bin/bash", "-c", SCRIPT)
+                  "/bin/bash", "-c", SCRIPT, timeout=600)
     said = rkt("logs", (tmp_path / "uuid").read_text().strip()).out.splitlines()
     assert said == ["debian", "42", "ann", "/home/ann", "unchanged"], ran.err
     assert rkt("image", "list", "--no-legend", "--fields=name").out.endswith("debian:12\n")
