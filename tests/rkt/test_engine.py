@@ -551,7 +551,8 @@ def test_a_command_that_enters_has_a_terminal_of_its_own(pods):
     pid = f"--pid={(pod.dir / 'pid').read_text()}"
     entered = pod.call("enter", pid, "--appname=app", "--", "sh", "-c",
                        "tty; ps -o pid,pgid; grep SigBlk /proc/self/status; exec cat",
-                       stdin=theirs, stdout=theirs, stderr=theirs)
+                       stdin=theirs, stdout=theirs, stderr=theirs,
+                       preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_IGN))  # as a shell does for `command &`
     os.close(theirs)
     shown = b""
 

@@ -139,16 +139,6 @@ static int connect_stdio(const struct inside *p, uint32_t index, uid_t uid, stru
     return 0;
 }
 
-static void reset_signals(void)
-{
-    sigset_t none;
-
-    for (int i = 1; i < NSIG; i++)
-        signal(i, SIG_DFL);
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 static int prepare_app(const struct inside *p, uint32_t index, struct confine *c, struct err *e)
 {
     const struct plan_app *app = &p->plan.apps[index];
@@ -203,7 +193,7 @@ noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2
         inside_fail(p, index, &e);
     }
     failpoint();
-    reset_signals();
+    program_reset_signals();
     if (p->fly) /* no namespace of its own that would end with the supervisor */
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     int kept[KEPT_MAX] = {ready[0], ready[1], p->up};

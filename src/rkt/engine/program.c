@@ -24,6 +24,16 @@ static noreturn void fail(struct err *e, int code)
     _exit(code);
 }
 
+void program_reset_signals(void)
+{
+    sigset_t none;
+
+    for (int i = 1; i < NSIG; i++)
+        signal(i, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 /* A name without '/' is looked for in the app's PATH; anything else is as it stands, seen from the
  * working directory. */
 static void find_program(const struct plan_app *app, const char *name, char out[PATH_MAX])

@@ -7,6 +7,9 @@
 #include "rkt/engine/confine.h"
 #include "rkt/engine/plan.h"
 
+/* What rkt's caller ignores or blocks, a program in a pod does not. */
+void program_reset_signals(void);
+
 /* Runs the app in this process, which is in its root and has its standard input and output: the
  * pre-start handler to its success, the program, and the post-stop handler after it. Handlers are
  * root's, with the app's capabilities and filter, whoever the app runs as. ready: as for

@@ -54,12 +54,9 @@ static volatile pid_t *command;
 /* A process never changes its own PID namespace, only that of its children. */
 static int prepare_maker(const struct visit *v, struct err *e)
 {
-    sigset_t none;
-
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
         return err_set(e, -errno, "follow rkt");
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    program_reset_signals();
     if (setns(v->target, CLONE_NEWPID) < 0 ||
         madvise((void *)(uintptr_t)command, sizeof(*command), MADV_DONTFORK) < 0)
         return err_set(e, -errno, "enter the pod");
