@@ -143,7 +143,7 @@ static void small_histories_are_judged_as_by_trying_everything(void **state)
         right += expected;
         assert_int_equal(linear_check(ops, n, &wrong), expected ? LINEAR_RIGHT : LINEAR_WRONG);
     }
-    assert_in_range(right, rounds / 10, rounds * 9 / 10);
+    assert_uint_in_range(right, rounds / 10, rounds * 9 / 10);
 }
 
 /* --- size --- */

@@ -109,11 +109,11 @@ static void deleted_keys_are_passed_over(void **state)
     struct mvcc_range_result res = range(s, q);
     assert_int_equal(res.count, 10);
     assert_true(slice_eq(res.kvs[0].key, folder_key(FOLDER - 10, last)));
-    assert_in_range(walked(s) - before, 2, 4 * BLOCK_RECORDS_MAX);
+    assert_uint_in_range(walked(s) - before, 2, 4 * BLOCK_RECORDS_MAX);
     store_delete(s, S("f/"), S("f0"));
     before = walked(s);
     assert_int_equal(range(s, q).n, 0);
-    assert_in_range(walked(s) - before, 0, 2 * BLOCK_RECORDS_MAX);
+    assert_uint_in_range(walked(s) - before, 0, 2 * BLOCK_RECORDS_MAX);
 }
 
 /* What an older program leaves, which knows nothing of the table: none, or one of an earlier index.

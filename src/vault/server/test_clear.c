@@ -91,7 +91,7 @@ static const char *found_in(struct world *w, int fd)
     ssize_t n = read(fd, piece, sizeof piece - 1);
     struct json *v;
 
-    assert_in_range(n, 0, sizeof piece - 2);
+    assert_uint_in_range(n, 0, sizeof piece - 2);
     piece[n] = 0;
     for (char *line = piece, *end; (end = strchr(line, '\n')); line = end + 1) {
         *end = 0;
