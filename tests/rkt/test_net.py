@@ -199,15 +199,14 @@ def test_a_pod_cannot_reach_what_listens_on_the_hosts_loopback(host):
     pod = host.up("default", "tcp:8080:80")
     host.shell("ip route del local 127.0.0.0/8 dev lo table local; ip route del local 127.0.0.1 dev lo table local; "
                "ip route add 127.0.0.1 via 172.16.28.1", netns=pod.netns)
-    receive = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.settimeout(1); " \
-              "s.bind(('', 9000)); print('ready', flush=True); print(s.recv(9), flush=True)"
-    send = "import socket, sys; socket.socket(type=socket.SOCK_DGRAM).sendto(b'x', (sys.argv[1], 9000))"
-    for address, arrives in (("172.16.28.1", True), ("127.0.0.1", False)):
-        service = subprocess.Popen(host.argv(sys.executable, "-c", receive), stdout=subprocess.PIPE,
-                                   stderr=subprocess.DEVNULL, text=True)
-        assert service.stdout.readline() == "ready\n"
+    receive = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.settimeout(120); " \
+              "s.bind(('', 9000)); print('ready', flush=True); print(s.recv(99), flush=True)"
+    send = "import socket, sys; socket.socket(type=socket.SOCK_DGRAM).sendto(sys.argv[1].encode(), (sys.argv[1], 9000))"
+    service = subprocess.Popen(host.argv(sys.executable, "-c", receive), stdout=subprocess.PIPE, text=True)
+    assert service.stdout.readline() == "ready\n"
+    for address in ("127.0.0.1", "172.16.28.1"):
         host.run(sys.executable, "-c", send, address, netns=pod.netns)
-        assert (service.communicate()[0] == "b'x'\n") == arrives
+    assert service.communicate()[0] == "b'172.16.28.1'\n", "the first that arrives"
 
 
 @pytest.mark.parametrize("by_plugin", [False, True])
