@@ -1,5 +1,6 @@
 """Everything at once: long work, its cancellation and the end of the server while writes go on."""
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import random
@@ -82,7 +83,10 @@ def test_canceled_snapshots_and_compactions_under_writes(fresh):
 
 
 def copies_on_disk(server):
-    files = [os.readlink(f) for f in pathlib.Path(f"/proc/{server.pid}/fd").iterdir()]
+    files = []
+    for link in pathlib.Path(f"/proc/{server.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            files.append(os.readlink(link))
     return sum("copy.tmp" in f for f in files)
 
 
@@ -100,7 +104,10 @@ def test_slow_clients_keep_a_bounded_number_of_copies(fresh):
         next(fresh.api.snapshot())
     time.sleep(10.2)
     assert sum(len(r.blob) for r in fresh.api.snapshot()) % 512 == 32
-    assert copies_on_disk(fresh) == 3
+    deadline = time.monotonic() + 60
+    while copies_on_disk(fresh) != 3:  # another thread closes them
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
     ends = []
     for call in calls:
         try:

@@ -72,7 +72,7 @@ static void snapshot_free(struct snapshot *sn)
         list_del(&sn->ticker.link);
     list_del(&sn->link);
     if (sn->fd >= 0)
-        close(sn->fd);
+        server_close_copy(sn->server, sn->fd);
     EVP_MD_CTX_free(sn->sum);
     free(sn);
 }

@@ -234,8 +234,10 @@ void server_hand_over(struct server *s, void (*done)(void *ctx), void *ctx);
 /* The leader hands over to that voter. 0, ERR_NOT_LEADER, ERR_BAD_TRANSFEREE. */
 int server_move_leader(struct server *s, uint64_t to);
 
-/* Runs fn(arg) in a worker thread, then after(arg, result) on the loop: hashing, copies, checks. A
- * few at a time, the others wait for their turn. */
+/* Closes a large file without a name in a worker thread: its pages and blocks go with it. */
+void server_close_copy(struct server *s, int fd);
+/* Runs fn(arg) in a worker thread, then after(arg, result) on the loop, if set: hashing, copies,
+ * checks. A few at a time, the others wait for their turn. */
 void server_offload(struct server *s, int (*fn)(void *arg), void (*after)(void *arg, int result),
                     void *arg);
 

@@ -123,16 +123,12 @@ static int trim(void *arg)
     return 0;
 }
 
-static void trimmed(void *arg, int result)
-{
-}
-
 void server_shrink_maybe(struct server *s)
 {
     if (!s->wrote_much || s->aside || !db_forget_pages(s->db))
         return;
     s->wrote_much = false;
-    server_offload_short(s, trim, trimmed, s);
+    server_offload_short(s, trim, NULL, s);
 }
 
 /* --- before and after --- */

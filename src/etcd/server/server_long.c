@@ -34,10 +34,6 @@ static int free_spare(void *bytes)
     return 0;
 }
 
-static void spare_freed(void *bytes, int result)
-{
-}
-
 /* --- one read --- */
 
 static int run(void *arg)
@@ -143,7 +139,7 @@ void server_long_tick(struct server *s, uint64_t now_ns)
 
     server_long_step(s);
     while (l->nspare && now_ns > l->spare_at_ns + SPARE_KEPT_NS && !s->stopping)
-        server_offload_short(s, free_spare, spare_freed, l->spare[--l->nspare].p);
+        server_offload_short(s, free_spare, NULL, l->spare[--l->nspare].p);
 }
 
 void server_read_long(struct server *s, struct long_read *r)

@@ -47,7 +47,8 @@ static void offload_after(struct work *work)
     o->server->offloads--;
     o->server->long_jobs -= o->is_long;
     start_waiting(o->server);
-    o->after(o->arg, o->result);
+    if (o->after)
+        o->after(o->arg, o->result);
     free(o);
 }
 
@@ -79,6 +80,19 @@ void server_offload_short(struct server *s, int (*fn)(void *arg),
                           void (*after)(void *arg, int result), void *arg)
 {
     offload_start(offload_new(s, fn, after, arg));
+}
+
+static int close_file(void *fd)
+{
+    return close((int)(intptr_t)fd);
+}
+
+void server_close_copy(struct server *s, int fd)
+{
+    if (s->stopping)
+        close(fd);
+    else
+        server_offload_short(s, close_file, NULL, (void *)(intptr_t)fd);
 }
 
 /* --- checkpoints --- */
