@@ -171,7 +171,11 @@ static void unit(struct sim *s)
         if (!sim_runs(s, n) || (s->now + i) % n->tick_every)
             continue;
         raft_set_thrifty(n->raft, rng_below(&s->rng, 4) == 0);
+        bool believed = election_leased(n->raft);
         raft_tick(n->raft, rng_u64(&s->rng));
+        /* It would refuse its vote for the sake of a leader that is gone (dissertation 4.2.3). */
+        if (!believed && n->raft->state != RAFT_LEADER && election_leased(n->raft))
+            sim_fail(s, "%" PRIu64 " believes in its leader again without a word from it", n->id);
         node_turn(s, n);
     }
     while ((e = event_next(s))) {
