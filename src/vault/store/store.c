@@ -54,6 +54,7 @@ int store_begin(struct store *s, struct arena *a, struct store_txn **ret)
     t->reads = t->reads_here;
     /* The stamp first: the snapshot may be newer than it says, never older. */
     t->stamp = atomic_load_explicit(&s->seq, memory_order_acquire);
+    t->nseen = atomic_load_explicit(&s->ncommitted, memory_order_acquire);
     int r = take_reader(s, &t->reader);
     if (r < 0)
         return r;
@@ -95,10 +96,10 @@ bool store_key_valid(struct slice key)
 
 /* What was read */
 
-static int add_read(struct store_txn *t, uint32_t slot)
+static int add_read(struct store_txn *t, uint64_t read)
 {
     if (t->nreads == t->reads_cap) {
-        uint32_t *more = arena_alloc(t->a, t->reads_cap * 2 * sizeof *more);
+        uint64_t *more = arena_alloc(t->a, t->reads_cap * 2 * sizeof *more);
 
         if (!more)
             return -ENOMEM;
@@ -106,18 +107,18 @@ static int add_read(struct store_txn *t, uint32_t slot)
         t->reads = more;
         t->reads_cap *= 2;
     }
-    t->reads[t->nreads++] = slot;
+    t->reads[t->nreads++] = read;
     return 0;
 }
 
 int store_touch(struct store_txn *t, uint64_t hash)
 {
-    return add_read(t, slot_of(hash));
+    return add_read(t, hash & ~READ_OF_DIR);
 }
 
 int store_touch_dir(struct store_txn *t, struct slice dir)
 {
-    return add_read(t, STORE_SLOTS + slot_of(store_hash(t->s, dir)));
+    return add_read(t, store_hash(t->s, dir) | READ_OF_DIR);
 }
 
 uint64_t store_hash(const struct store *s, struct slice key)

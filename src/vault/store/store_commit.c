@@ -8,17 +8,35 @@
 
 #define NO_SPACE_BYTES (1u << 20) /* a disk with less free has no space, whatever errno said */
 
+static int read_order(const void *x, const void *y)
+{
+    const uint64_t *a = x, *b = y;
+
+    return *a < *b ? -1 : *a > *b;
+}
+
+/* Whether a key that t has read was written since it began. Its reads are sorted. */
+static bool meets_recent(const struct store *s, const struct store_txn *t)
+{
+    for (uint64_t i = t->nseen; i < s->nwritten; i++)
+        if (bsearch(&s->recent[i % STORE_RECENT], t->reads, t->nreads, sizeof *t->reads,
+                    read_order))
+            return true;
+    return false;
+}
+
 static bool in_conflict(const struct store *s, const struct store_txn *t)
 {
-    for (size_t i = 0; i < t->nreads; i++) {
-        uint32_t slot = t->reads[i];
-        const _Atomic uint64_t *v =
-            slot < STORE_SLOTS ? &s->key_slots[slot] : &s->dir_slots[slot - STORE_SLOTS];
+    bool by_hash = t->nreads >= STORE_READS_MANY && s->nwritten - t->nseen <= STORE_RECENT;
 
-        if (atomic_load_explicit(v, memory_order_relaxed) > t->stamp)
+    for (size_t i = 0; i < t->nreads; i++) {
+        bool dir = t->reads[i] & READ_OF_DIR;
+        const _Atomic uint64_t *slot = (dir ? s->dir_slots : s->key_slots) + slot_of(t->reads[i]);
+
+        if ((dir || !by_hash) && atomic_load_explicit(slot, memory_order_relaxed) > t->stamp)
             return true;
     }
-    return false;
+    return by_hash && meets_recent(s, t);
 }
 
 /* A key came or went: the listings of all directories above it may be different. */
@@ -39,6 +57,7 @@ static int apply_write(struct store *s, MDB_txn *txn, const struct write *w, uin
     if (w->del && rc == MDB_NOTFOUND)
         return 0; /* nothing changes */
     atomic_store_explicit(&s->key_slots[slot_of(w->hash)], seq, memory_order_release);
+    s->recent[s->nwritten++ % STORE_RECENT] = w->hash & ~READ_OF_DIR;
     if (rc == 0)
         bump_dirs(s, w->key, seq);
     if (rc != MDB_KEYEXIST || w->del)
@@ -163,6 +182,7 @@ static void commit_batch(struct store *s, struct store_txn *first)
         commit_each(s, first, seq);
     /* After a failure too: slots stand at seq, and nobody could ever be newer than they. */
     atomic_store_explicit(&s->seq, seq, memory_order_release);
+    atomic_store_explicit(&s->ncommitted, s->nwritten, memory_order_release);
     count(s, first);
 }
 
@@ -255,6 +275,8 @@ int store_commit_queued(struct store_txn *t)
 {
     struct store *s = t->s;
 
+    if (t->nreads >= STORE_READS_MANY)
+        qsort(t->reads, t->nreads, sizeof *t->reads, read_order);
     sem_init(&t->wake, 0, 0);
     if (s->on_wait)
         s->on_wait(s->wait_ctx, true);

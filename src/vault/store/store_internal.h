@@ -6,6 +6,9 @@
  * before it takes its snapshot, so the snapshot is at least as new as the stamp, and a slot above
  * the stamp means: perhaps written after the snapshot. Keys and directories have tables of their
  * own, or a busy directory would be in the way of the keys that share its slot.
+ *
+ * Who has read thousands of keys shares a slot with some writer every time and would never commit.
+ * Such a transaction is judged by whole hashes: `recent` has those of the keys written last.
  */
 #ifndef VAULT_STORE_STORE_INTERNAL_H
 #define VAULT_STORE_STORE_INTERNAL_H
@@ -21,6 +24,9 @@
 #define STORE_SLOTS      65536u /* with tens of writers at a time, one chance in a thousand or less */
 #define STORE_READS_HERE 48     /* read slots kept in the transaction itself; most need no more */
 #define STORE_BATCH_MAX  (64u << 20) /* bytes in a batch past which the rest waits for the next */
+#define STORE_READS_MANY 256    /* from here on a few hundred writes meet a slot that was read */
+#define STORE_RECENT     65536u /* keys: a second of writing at full speed */
+#define READ_OF_DIR      (1ull << 63)
 
 struct store {
     MDB_env *env;
@@ -38,6 +44,9 @@ struct store {
     _Atomic uint64_t seq;
     _Atomic uint64_t key_slots[STORE_SLOTS];
     _Atomic uint64_t dir_slots[STORE_SLOTS];
+    uint64_t recent[STORE_RECENT],
+        nwritten;                /* the committer's: a ring, and all that came into it */
+    _Atomic uint64_t ncommitted; /* nwritten as of the last batch that has ended */
 
     pthread_mutex_t queue_mu;
     struct store_txn *queue; /* oldest first; the first is the next committer */
@@ -50,11 +59,11 @@ struct store_txn {
     struct store *s;
     struct arena *a;
     MDB_txn *reader;
-    uint64_t stamp;
+    uint64_t stamp, nseen; /* the store's seq and ncommitted from before the snapshot */
     struct writes writes;
-    uint32_t *reads; /* slots; directories' are STORE_SLOTS and up */
+    uint64_t *reads; /* hashes, with READ_OF_DIR for their highest bit */
     size_t nreads, reads_cap;
-    uint32_t reads_here[STORE_READS_HERE];
+    uint64_t reads_here[STORE_READS_HERE];
 
     /* while in the queue */
     struct store_txn *next;

@@ -7,6 +7,7 @@
 
 static void bump_all(struct store *s, uint64_t seq)
 {
+    s->nwritten += STORE_RECENT + 1; /* more than the ring can tell: the slots decide */
     for (size_t i = 0; i < STORE_SLOTS; i++) {
         atomic_store_explicit(&s->key_slots[i], seq, memory_order_release);
         atomic_store_explicit(&s->dir_slots[i], seq, memory_order_release);

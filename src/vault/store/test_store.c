@@ -402,6 +402,49 @@ static void too_many_readers_are_refused(void **state)
 
 #define ON_STORE(f) cmocka_unit_test_setup_teardown(f, setup_store, teardown_store)
 
+static void touch_many(struct test_txn *x, const char *dir, int n, bool write)
+{
+    struct slice value;
+    char key[24];
+
+    for (int i = 0; i < n; i++) {
+        snprintf(key, sizeof key, "%s/%d", dir, i);
+        int r = write ? store_put(x->t, S(key), S("x")) : store_get(x->t, S(key), &value);
+        assert_true(r == 0 || r == -ENOENT);
+    }
+}
+
+static void who_reads_much_meets_only_those_who_wrote_it(void **state)
+{
+    static const struct {
+        const char *written;
+        int others, want;
+        bool replaced;
+    } cases[] = {{"elsewhere", 2000, 0},
+                 {"read/7777", 2000, -EAGAIN},
+                 {"listed/new", 0, -EAGAIN},
+                 {"read/7777", 70000, -EAGAIN}, /* more than are remembered */
+                 {"elsewhere", 0, -EAGAIN, true}};
+    struct test_txn x, other;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct store *s = open_volatile(64u << 20);
+        begin(s, &x);
+        touch_many(&x, "read", 10000, false);
+        touch_many(&x, "own", 1, true);
+        if (!cases[i].others && !cases[i].replaced)
+            assert_int_equal(store_delete_prefix(x.t, S("listed/")), 0);
+        assert_int_equal(put_now(s, cases[i].written, "1"), 0);
+        begin(s, &other);
+        touch_many(&other, "other", cases[i].others, true);
+        assert_int_equal(commit(&other), 0);
+        if (cases[i].replaced)
+            assert_int_equal(store_replace(s, SLICE_EMPTY), 0);
+        assert_int_equal(commit(&x), cases[i].want);
+        store_close(s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -420,6 +463,7 @@ int main(void)
         ON_STORE(write_skew_is_refused),
         ON_STORE(stamps_tell_of_changes),
         ON_STORE(too_many_readers_are_refused),
+        ON_STORE(who_reads_much_meets_only_those_who_wrote_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
