@@ -36,7 +36,16 @@ static void destroy(void *crl)
     X509_CRL_free(crl);
 }
 
-static const struct memo_kind crl_kind = {"crl", decode, destroy};
+#define REVOKED_BYTES 256 /* what OpenSSL makes of an entry, about */
+
+static size_t bytes(const void *crl)
+{
+    int n = sk_X509_REVOKED_num(X509_CRL_get_REVOKED((X509_CRL *)(uintptr_t)crl));
+
+    return (size_t)MAX(n, 0) * REVOKED_BYTES;
+}
+
+static const struct memo_kind crl_kind = {"crl", decode, destroy, bytes};
 
 static struct slice key_of(struct request *rq, struct slice name)
 {

@@ -85,7 +85,12 @@ static int decode(void *ctx, struct slice plain, void **ret_object)
     return 0;
 }
 
-static const struct memo_kind mounts_kind = {"mounts", decode, destroy};
+static size_t bytes(const void *object)
+{
+    return ((const struct mounts *)object)->arena.used;
+}
+
+static const struct memo_kind mounts_kind = {"mounts", decode, destroy, bytes};
 
 int mounts_get(const struct view *root, const struct mounts **ret)
 {

@@ -1,6 +1,5 @@
 /* vault server: reads its settings, opens the store, listens, and runs until it is told to end. */
 #include <fcntl.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -19,6 +18,7 @@
 #include "vault/server/conf.h"
 #include "vault/server/dev.h"
 #include "vault/server/front.h"
+#include "vault/server/heap.h"
 #include "vault/server/server_main.h"
 #include "vault/sys/snapshot.h"
 
@@ -26,9 +26,7 @@
 #define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
 #define TICK_MS       60000        /* periodic work of mounts */
 #define LOG_TICK_MS   5000         /* a log_file may grow so long past its bound */
-#define WORKERS       128       /* as many writes can gather in one commit; started when needed */
-#define MALLOC_ARENAS 4         /* more cost memory and win nothing on few processors */
-#define TRIM_BYTES    (1 << 20) /* free memory kept at the heap's end */
+#define WORKERS       128 /* as many writes can gather in one commit; started when needed */
 
 struct flags {
     char **config;
@@ -62,6 +60,15 @@ struct served {
     uint16_t port;
 };
 
+/* Work that comes round by the clock, on a thread of the pool and never twice at a time. */
+struct chore {
+    struct daemon *daemon;
+    void (*work)(struct daemon *d);
+    uv_timer_t timer;
+    struct pool_job job;
+    bool busy;
+};
+
 struct daemon {
     struct flags flags;
     struct server_conf conf;
@@ -73,41 +80,58 @@ struct daemon {
     struct io_server *io;
     struct served served[CONF_LISTENERS_MAX];
     uv_signal_t signals[3];
-    uv_timer_t tick, log_tick;
+    uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
-    struct pool_job tick_job;
-    bool ticking, ending;
+    struct chore tick, sweep;
+    bool ending;
 };
 
 /*
  * While it runs.
  */
 
-static enum pool_next tick_run(struct pool_job *j)
+static enum pool_next chore_run(struct pool_job *j)
 {
-    struct daemon *d = container_of(j, struct daemon, tick_job);
+    struct chore *c = container_of(j, struct chore, job);
 
-    vault_tick(d->vault);
+    c->work(c->daemon);
     return POOL_DONE;
 }
 
-static void tick_done(struct pool_job *j)
+static void chore_done(struct pool_job *j)
 {
-    struct daemon *d = container_of(j, struct daemon, tick_job);
-
-    d->ticking = false;
+    container_of(j, struct chore, job)->busy = false;
 }
 
-static void on_tick(uv_timer_t *t)
+static void on_chore(uv_timer_t *t)
 {
-    struct daemon *d = t->data;
+    struct chore *c = container_of(t, struct chore, timer);
 
-    if (d->ticking || d->ending)
+    if (c->busy || c->daemon->ending)
         return;
-    d->ticking = true;
-    d->tick_job = (struct pool_job){.run = tick_run, .done = tick_done, .lane = POOL_LONG};
-    pool_submit(d->pool, &d->tick_job);
-    pool_kick(d->pool);
+    c->busy = true;
+    c->job = (struct pool_job){.run = chore_run, .done = chore_done, .lane = POOL_LONG};
+    pool_submit(c->daemon->pool, &c->job);
+    pool_kick(c->daemon->pool);
+}
+
+static void chore_start(struct daemon *d, struct chore *c, void (*work)(struct daemon *d),
+                        uint64_t every_ms)
+{
+    *c = (struct chore){.daemon = d, .work = work};
+    uv_timer_init(&d->loop, &c->timer);
+    uv_timer_start(&c->timer, on_chore, every_ms, every_ms);
+}
+
+static void tick(struct daemon *d)
+{
+    vault_tick(d->vault);
+}
+
+static void sweep(struct daemon *d)
+{
+    memo_sweep(d->vault->memo, d->store);
+    heap_give_back();
 }
 
 static void on_log_tick(uv_timer_t *t)
@@ -142,7 +166,8 @@ static void on_io_stopped(void *ctx)
     pool_stop(d->pool, on_pool_closed, d);
     for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
-    uv_close((uv_handle_t *)&d->tick, NULL);
+    uv_close((uv_handle_t *)&d->tick.timer, NULL);
+    uv_close((uv_handle_t *)&d->sweep.timer, NULL);
     uv_close((uv_handle_t *)&d->log_tick, NULL);
 }
 
@@ -404,9 +429,8 @@ static void catch_signals(struct daemon *d)
         d->signals[i].data = d;
         uv_signal_start(&d->signals[i], on_signal, numbers[i]);
     }
-    uv_timer_init(&d->loop, &d->tick);
-    d->tick.data = d;
-    uv_timer_start(&d->tick, on_tick, TICK_MS, TICK_MS);
+    chore_start(d, &d->tick, tick, TICK_MS);
+    chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
     uv_timer_init(&d->loop, &d->log_tick);
     d->log_tick.data = d;
     if (d->log_file)
@@ -522,8 +546,7 @@ int vault_server_main(int argc, char **argv)
     struct opt_set opts;
     struct err e = {0};
 
-    mallopt(M_ARENA_MAX, MALLOC_ARENAS);
-    mallopt(M_TRIM_THRESHOLD, TRIM_BYTES);
+    heap_setup();
     log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     map_fault_install();
     server_conf_init(&d.conf);

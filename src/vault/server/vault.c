@@ -215,7 +215,6 @@ void vault_tick(struct vault *v)
 
     if (barrier_sealed(v->barrier))
         return;
-    memo_sweep(v->memo, v->store);
     (void)vault_internal(v, tick_seal, NULL);
     if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST))
         mounts_finish(v);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/util.h"
+#include "vault/server/heap.h"
 
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 
@@ -39,6 +40,8 @@ void *realloc(void *p, size_t n)
         free(p);
         return NULL;
     }
+    if (n > had && heap_is_mapped(p)) /* the kernel moves the pages: nothing is left or copied */
+        return __libc_realloc(p, n);
     void *fresh = __libc_malloc(n);
     if (!fresh)
         return NULL;

@@ -6,12 +6,12 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "crypto/aead.h"
 #include "vault/store/metrics.h"
 
-#define SHARDS          16 /* more than the threads that are likely to meet */
-#define SHARD_BYTES     (MEMO_BYTES_MAX / SHARDS)
-#define ENTRY_BYTES_MAX (SHARD_BYTES / 2) /* one that is larger would drive out too many others */
-#define NEVER_STALE     UINT64_MAX        /* stamp of what memo_make makes */
+#define SHARDS      16         /* more than the threads that are likely to meet */
+#define LARGE       SHARDS     /* one more, for all that are large */
+#define NEVER_STALE UINT64_MAX /* stamp of what memo_make makes */
 /* What an object takes beside its content: a chunk of an arena, of which it fills a part. */
 #define OBJECT_BYTES 4096
 
@@ -25,6 +25,9 @@ struct entry {
     _Atomic uint32_t refs;
     _Atomic bool used; /* since the clock hand last passed */
     struct list age;   /* in shard.ages */
+    unsigned idle;     /* sweeps since it was used */
+    bool large;
+    uint8_t tag[AEAD_TAG_BYTES]; /* of the stored value: no two writes have the same */
     size_t nname;
     uint8_t name[]; /* address of the kind, path: one path may be decoded in two ways */
 };
@@ -33,11 +36,11 @@ struct shard {
     pthread_mutex_t mu;
     struct map entries;
     struct list ages; /* the hand is before the first */
-    size_t max, bytes;
+    size_t max, bytes, bytes_max;
 } __attribute__((aligned(64))); /* no two in one cache line */
 
 struct memo {
-    struct shard shards[SHARDS];
+    struct shard shards[SHARDS + 1];
     _Atomic uint64_t epoch; /* counts memo_clear */
 };
 
@@ -85,13 +88,14 @@ struct memo *memo_new(size_t entries_max)
     if (!m || getrandom(seed, sizeof seed, 0) != sizeof seed)
         abort();
     memset(m, 0, sizeof *m);
-    for (size_t i = 0; i < SHARDS; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(m->shards); i++) {
         struct shard *sh = &m->shards[i];
 
         init_mutex(&sh->mu);
         map_init(&sh->entries, seed);
         list_init(&sh->ages);
         sh->max = MAX(entries_max / SHARDS, (size_t)1);
+        sh->bytes_max = i == LARGE ? MEMO_LARGE_BYTES_MAX : MEMO_BYTES_MAX / SHARDS;
     }
     return m;
 }
@@ -124,7 +128,7 @@ void memo_clear(struct memo *m)
 {
     /* First, so that what is being decoded now is not put into a shard already cleared. */
     atomic_fetch_add(&m->epoch, 1);
-    for (size_t i = 0; i < SHARDS; i++)
+    for (size_t i = 0; i < ARRAY_LEN(m->shards); i++)
         clear_shard(&m->shards[i]);
 }
 
@@ -138,7 +142,8 @@ static void sweep_shard(struct shard *sh, struct store *s)
     while (!list_empty(&sh->ages)) {
         struct entry *e = list_first(&sh->ages, struct entry, age);
 
-        if (store_changed_at(s, e->hash) > e->stamp) {
+        if (store_changed_at(s, e->hash) > e->stamp ||
+            e->idle++ >= (e->large ? MEMO_LARGE_IDLE_SWEEPS : MEMO_IDLE_SWEEPS)) {
             take_out(sh, e, &gone);
         } else {
             list_del(&e->age);
@@ -152,7 +157,7 @@ static void sweep_shard(struct shard *sh, struct store *s)
 
 void memo_sweep(struct memo *m, struct store *s)
 {
-    for (size_t i = 0; i < SHARDS; i++)
+    for (size_t i = 0; i < ARRAY_LEN(m->shards); i++)
         sweep_shard(&m->shards[i], s);
 }
 
@@ -160,7 +165,7 @@ size_t memo_count(struct memo *m)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < SHARDS; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(m->shards); i++) {
         pthread_mutex_lock(&m->shards[i].mu);
         n += map_count(&m->shards[i].entries);
         pthread_mutex_unlock(&m->shards[i].mu);
@@ -173,7 +178,7 @@ void memo_free(struct memo *m)
     if (!m)
         return;
     memo_clear(m);
-    for (size_t i = 0; i < SHARDS; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(m->shards); i++) {
         map_deinit(&m->shards[i].entries);
         pthread_mutex_destroy(&m->shards[i].mu);
     }
@@ -210,15 +215,32 @@ static bool is_current(const struct view *v, const struct entry *e, uint64_t has
     return changed <= e->stamp && changed <= store_stamp(v->txn);
 }
 
-/* A reference to the entry under name, or NULL. v NULL: what is kept there is good at any time. */
-static struct entry *find(struct shard *sh, const struct view *v, const struct name *name,
-                          uint64_t hash)
+static struct shard *shard_of(struct memo *m, uint64_t hash, bool large)
+{
+    return &m->shards[large ? LARGE : hash >> 60];
+}
+
+/* What shows that a kept object is the one that is wanted. */
+struct proof {
+    const struct view *v; /* NULL: it is good at any time */
+    const uint8_t *tag;   /* of the value in v's snapshot; NULL: not looked up, the stamps decide */
+};
+
+static bool is_proven(const struct entry *e, struct proof by)
+{
+    return by.tag ? !memcmp(by.tag, e->tag, sizeof e->tag) : !by.v || is_current(by.v, e, e->hash);
+}
+
+static struct entry *find_in(struct shard *sh, const struct name *name, struct proof by)
 {
     pthread_mutex_lock(&sh->mu);
     struct entry *e = map_get(&sh->entries, slice_of(name->p, name->n));
-    if (e && v && !is_current(v, e, hash))
+    if (e && !is_proven(e, by))
         e = NULL;
     if (e) {
+        if (by.tag)
+            e->stamp = MAX(e->stamp, store_stamp(by.v->txn));
+        e->idle = 0;
         atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
         atomic_store_explicit(&e->used, true, memory_order_relaxed);
     }
@@ -226,12 +248,20 @@ static struct entry *find(struct shard *sh, const struct view *v, const struct n
     return e;
 }
 
+/* A reference to the entry under name, or NULL. */
+static struct entry *find(struct memo *m, const struct name *name, uint64_t hash, struct proof by)
+{
+    struct entry *e = find_in(shard_of(m, hash, false), name, by);
+
+    return e ? e : find_in(shard_of(m, hash, true), name, by);
+}
+
 /* Makes room for an entry. The clock: who was used since the hand last came by is passed over once.
  */
 static void evict(struct shard *sh, size_t bytes, struct list *gone)
 {
     while (!list_empty(&sh->ages) &&
-           (map_count(&sh->entries) >= sh->max || sh->bytes + bytes > SHARD_BYTES)) {
+           (map_count(&sh->entries) >= sh->max || sh->bytes + bytes > sh->bytes_max)) {
         struct entry *e = list_first(&sh->ages, struct entry, age);
 
         if (atomic_exchange_explicit(&e->used, false, memory_order_relaxed)) {
@@ -244,11 +274,14 @@ static void evict(struct shard *sh, size_t bytes, struct list *gone)
 }
 
 /* Puts a new entry in the place of an older one, or of some long unused. */
-static void keep(struct memo *m, struct shard *sh, struct entry *e, uint64_t epoch)
+static void keep(struct memo *m, struct entry *e, uint64_t epoch)
 {
+    struct shard *sh = shard_of(m, e->hash, e->large);
     struct slice name = slice_of(e->name, e->nname);
     struct list gone;
 
+    if (e->bytes > sh->bytes_max / 2) /* it would drive out too many others */
+        return;
     list_init(&gone);
     pthread_mutex_lock(&sh->mu);
     struct entry *old = map_get(&sh->entries, name);
@@ -278,41 +311,43 @@ static struct entry *entry_new(const struct memo_kind *kind, const struct name *
                         .bytes =
                             OBJECT_BYTES + (kind->bytes ? kind->bytes(object) : 2 * value_bytes),
                         .nname = name->n};
+    e->large = MAX(e->bytes, value_bytes) > MEMO_LARGE_BYTES;
     atomic_store_explicit(&e->refs, 1, memory_order_relaxed);
     list_init(&e->age);
     memcpy(e->name, name->p, name->n);
     return e;
 }
 
-/* Reads and decodes. */
+/* Reads, decodes and keeps. */
 static int load(const struct view *v, const struct memo_kind *kind, const struct name *name,
                 uint64_t hash, void *ctx, struct entry **ret)
 {
+    uint64_t epoch = atomic_load(&v->memo->epoch);
     struct slice path = name_path(name), sealed, plain;
     void *object;
     int r = store_peek(v->txn, path, &sealed);
 
-    if (r == 0)
-        r = barrier_decrypt(v->barrier, v->arena, path, sealed, &plain);
+    if (r < 0)
+        return r;
+    if (sealed.n < BARRIER_OVERHEAD)
+        return ERR_DATA_DAMAGED;
+    /* Paths share their stamps with others: in a busy store each seems written every few seconds.
+     */
+    const uint8_t *tag = sealed.p + sealed.n - AEAD_TAG_BYTES;
+    *ret = find(v->memo, name, hash, (struct proof){v, tag});
+    if (*ret)
+        return 0;
+    r = barrier_decrypt(v->barrier, v->arena, path, sealed, &plain);
     if (r == 0)
         r = kind->decode(ctx, plain, &object);
     if (r < 0)
         return r;
     *ret = entry_new(kind, name, object, store_stamp(v->txn), hash, plain.n);
-    return 0;
-}
-
-static int load_and_keep(const struct view *v, struct shard *sh, const struct memo_kind *kind,
-                         const struct name *name, uint64_t hash, void *ctx, struct entry **ret)
-{
-    uint64_t epoch = atomic_load(&v->memo->epoch);
-    int r = load(v, kind, name, hash, ctx, ret);
-
+    memcpy((*ret)->tag, tag, AEAD_TAG_BYTES);
     /* What is out of date already, or seen by this transaction only, is of no use to others. */
-    if (r == 0 && (*ret)->bytes <= ENTRY_BYTES_MAX && !store_wrote(v->txn, name_path(name)) &&
-        is_current(v, *ret, hash))
-        keep(v->memo, sh, *ret, epoch);
-    return r;
+    if (!store_wrote(v->txn, path) && is_current(v, *ret, hash))
+        keep(v->memo, *ret, epoch);
+    return 0;
 }
 
 int memo_get(const struct view *v, const struct memo_kind *kind, struct slice key, void *ctx,
@@ -327,16 +362,15 @@ int memo_get(const struct view *v, const struct memo_kind *kind, struct slice ke
     if (!name_of(v, kind, key, &name))
         return -ENOENT;
     uint64_t hash = store_hash(store_of(v->txn), name_path(&name));
-    struct shard *sh = &v->memo->shards[hash >> 60];
     struct memo_ref *ref = arena_alloc(v->arena, sizeof *ref);
     if (!ref)
         return -ENOMEM;
     if ((r = store_touch(v->txn, hash)) < 0)
         return r;
     if (!store_wrote(v->txn, name_path(&name)))
-        e = find(sh, v, &name, hash);
+        e = find(v->memo, &name, hash, (struct proof){v});
     metric_add(e ? COUNT_CACHE_HIT : COUNT_CACHE_MISS);
-    if (!e && (r = load_and_keep(v, sh, kind, &name, hash, ctx, &e)) < 0)
+    if (!e && (r = load(v, kind, &name, hash, ctx, &e)) < 0)
         return r;
     *ref = (struct memo_ref){e, *v->held};
     *v->held = ref;
@@ -358,16 +392,15 @@ int memo_make(const struct view *v, const struct memo_kind *kind, struct slice k
     if (!name_of(&whole, kind, key, &name))
         return -EINVAL;
     uint64_t hash = store_hash(store_of(v->txn), name_path(&name));
-    struct shard *sh = &v->memo->shards[hash >> 60];
     struct memo_ref *ref = arena_alloc(v->arena, sizeof *ref);
     if (!ref)
         return -ENOMEM;
-    struct entry *e = find(sh, NULL, &name, hash);
+    struct entry *e = find(v->memo, &name, hash, (struct proof){0});
     if (!e) {
         if ((r = kind->decode(ctx, key, &object)) < 0)
             return r;
         e = entry_new(kind, &name, object, NEVER_STALE, hash, key.n);
-        keep(v->memo, sh, e, epoch);
+        keep(v->memo, e, epoch);
     }
     *ref = (struct memo_ref){e, *v->held};
     *v->held = ref;

@@ -17,6 +17,14 @@
 
 #define MEMO_ENTRIES_MAX 20000       /* tokens in use at one time, keys and roles beside them */
 #define MEMO_BYTES_MAX   (32u << 20) /* of objects: some 5000 tokens, or all mounts and policies */
+/* Large objects have a budget of their own, so that they and the many small ones do not drive each
+ * other out. One of them may take half of it. */
+#define MEMO_LARGE_BYTES     (128u << 10) /* of the object or of its value */
+#define MEMO_LARGE_BYTES_MAX (64u << 20)  /* a dozen of the largest policies, with their acls */
+
+#define MEMO_SWEEP_MS          10000
+#define MEMO_IDLE_SWEEPS       3  /* that an unused object outlives */
+#define MEMO_LARGE_IDLE_SWEEPS 60 /* the same of one that takes milliseconds to make again */
 
 struct memo;
 struct memo_ref;
@@ -35,8 +43,7 @@ struct memo *memo_new(size_t entries_max);
 void memo_free(struct memo *m);
 /* Forgets everything; objects still held die when let go. */
 void memo_clear(struct memo *m);
-/* Forgets what no transaction can get any more: its path was written or deleted since. Now and
- * then, for nobody asks for a dead token again. */
+/* Forgets what was written or deleted since, and what nobody uses any more. Every MEMO_SWEEP_MS. */
 void memo_sweep(struct memo *m, struct store *s);
 size_t memo_count(struct memo *m);
 

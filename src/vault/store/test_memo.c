@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "vault/store/store_internal.h"
 #include "vault/store/view_testing.h"
 
 /* Objects are copies of the text; counted as they come and go. */
@@ -230,7 +231,7 @@ static void entries_are_bounded_and_busy_ones_stay(void **state)
 static void large_values_are_bounded_too(void **state)
 {
     struct test_vault *tv = *state;
-    static char large[100000];
+    static char large[60000];
     char key[24];
 
     memset(large, 'l', sizeof large - 1);
@@ -246,7 +247,7 @@ static void large_values_are_bounded_too(void **state)
 
 static void too_large_a_value_is_not_kept(void **state)
 {
-    static char huge[MEMO_BYTES_MAX / 32];
+    static char huge[MEMO_LARGE_BYTES_MAX / 4];
 
     memset(huge, 'h', sizeof huge - 1);
     assert_int_equal(view_put_now(*state, "huge", huge), 0);
@@ -439,6 +440,69 @@ static void what_is_made_of_its_key_is_made_once(void **state)
 
 #define ON_MEMO(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static size_t a_tenth(const void *object)
+{
+    return MEMO_LARGE_BYTES_MAX / 10;
+}
+
+static void make_large(struct test_vault *tv, char name)
+{
+    static const struct memo_kind large = {"large", decode_text, destroy_text, a_tenth};
+    struct test_request rq;
+    const void *made;
+
+    begin_request(tv, &rq, "");
+    assert_int_equal(memo_make(&rq.view, &large, slice_of(&name, 1), NULL, &made), 0);
+    drop_request(&rq);
+}
+
+static void large_objects_have_a_budget_of_their_own(void **state)
+{
+    struct test_vault *tv = *state;
+
+    assert_int_equal(view_put_now(tv, "small", "1"), 0);
+    assert_gets(tv, "small", "1", 1);
+    for (char name = 'a'; name <= 'z'; name++) {
+        make_large(tv, name);
+        make_large(tv, name);
+    }
+    assert_gets(tv, "small", "1", 1 + 26);
+    assert_in_range(memo_count(tv->memo), 2, 1 + 9);
+}
+
+static void what_nobody_uses_is_swept_out(void **state)
+{
+    struct test_vault *tv = *state;
+
+    assert_int_equal(view_put_now(tv, "idle", "1"), 0);
+    assert_int_equal(view_put_now(tv, "busy", "1"), 0);
+    assert_gets(tv, "idle", "1", 1);
+    make_large(tv, 'l');
+    for (int i = 0; i <= MEMO_LARGE_IDLE_SWEEPS; i++) {
+        assert_gets(tv, "busy", "1", 3);
+        memo_sweep(tv->memo, tv->store);
+        assert_int_equal(memo_count(tv->memo),
+                         1 + (i < MEMO_IDLE_SWEEPS) + (i < MEMO_LARGE_IDLE_SWEEPS));
+    }
+}
+
+static void a_write_that_shares_the_stamp_decodes_nothing(void **state)
+{
+    struct test_vault *tv = *state;
+    char key[24];
+    int i = 0;
+
+    do
+        snprintf(key, sizeof key, "other/%d", i++);
+    while (slot_of(store_hash(tv->store, S(key))) != slot_of(store_hash(tv->store, S("a"))));
+    assert_int_equal(view_put_now(tv, "a", "1"), 0);
+    assert_gets(tv, "a", "1", 1);
+    assert_int_equal(view_put_now(tv, key, "2"), 0);
+    assert_gets(tv, "a", "1", 1);
+    memo_sweep(tv->memo, tv->store);
+    assert_gets(tv, "a", "1", 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +524,9 @@ int main(void)
         ON_MEMO(json_of_the_densest_kind_fits),
         ON_MEMO(what_is_made_of_its_key_is_made_once),
         ON_MEMO(threads_see_whole_snapshots),
+        ON_MEMO(large_objects_have_a_budget_of_their_own),
+        ON_MEMO(what_nobody_uses_is_swept_out),
+        ON_MEMO(a_write_that_shares_the_stamp_decodes_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
