@@ -37,7 +37,7 @@ static int set_password(struct request *rq, struct json *user)
     if (hash.n && !bcrypt_is_hash(hash))
         return req_fail(rq, 400, "password_hash: expected a bcrypt hash");
     if (!hash.n) {
-        int r = place_long(rq);
+        int r = place_slow(rq);
         if (r == 0)
             r = bcrypt_hash(rq->arena, password, &hash);
         if (r == -EINVAL)
@@ -141,7 +141,7 @@ static int login(struct request *rq)
         r = memo_get_json(&rq->view, user_key(rq), &user);
     if (r < 0 && r != -ENOENT)
         return r;
-    r = place_long(rq);
+    r = place_slow(rq);
     if (r < 0)
         return r;
     bool good = bcrypt_check(password, json_get_str(user, "password_hash"));

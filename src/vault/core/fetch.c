@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "vault/core/outside.h"
+#include "vault/core/place.h"
 #include "vault/core/vault.h"
 
 static void cleanup_curl_p(CURL **c)
@@ -94,11 +95,9 @@ static CURLcode perform(struct vault *v, CURL *c)
     curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(c, CURLOPT_XFERINFODATA, v);
     curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-    if (v->conf.on_wait)
-        v->conf.on_wait(v->conf.wait_ctx, true);
+    place_wait(v, true);
     CURLcode code = curl_easy_perform(c);
-    if (v->conf.on_wait)
-        v->conf.on_wait(v->conf.wait_ctx, false);
+    place_wait(v, false);
     return code;
 }
 

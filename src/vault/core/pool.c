@@ -144,8 +144,8 @@ static void enter(struct pool *p, struct pool_job *j)
 /* j has run: whose it is now. One put aside may be running again, or be gone. */
 static void settle(struct pool *p, struct pool_job *j, enum pool_next next)
 {
-    if (next == POOL_RUN_LONG) {
-        j->lane = POOL_LONG;
+    if (next == POOL_RUN_LONG || next == POOL_RUN_SLOW) {
+        j->lane = next == POOL_RUN_LONG ? POOL_LONG : POOL_SLOW;
         enter(p, j);
     } else if (next == POOL_DONE) {
         finish(p, j);
@@ -170,7 +170,7 @@ static void *work(void *arg)
     struct pool *p = w->pool;
     struct lane *l = w->lane;
 
-    if (l == &p->lanes[POOL_LONG]) /* on Linux a thread's own */
+    if (l != &p->lanes[POOL_QUICK]) /* on Linux a thread's own */
         (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + LONG_NICE);
     pthread_mutex_lock(&p->lock);
     for (;;) {

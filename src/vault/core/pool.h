@@ -7,7 +7,7 @@
  * all others wait; it then stays.
  *
  * Work that takes the processor for long has threads of its own, at a lower priority: it gets what
- * the others leave, and these hardly notice it. A job finds out on its way which of the two it is:
+ * the others leave, and these hardly notice it. A job finds out on its way of which kind it is:
  * its run then says that it wants to be run again there. A job may also be put aside and given back
  * later, and holds no thread meanwhile.
  *
@@ -23,13 +23,15 @@
 
 enum pool_lane {
     POOL_QUICK,
-    POOL_LONG, /* work of more than some milliseconds */
+    POOL_LONG, /* work of half a millisecond and more */
+    POOL_SLOW, /* slow by design, as passwords are: a crowd of these waits for seconds */
     POOL_LANES
 };
 
 enum pool_next {
     POOL_DONE,
     POOL_RUN_LONG, /* run it again, in POOL_LONG */
+    POOL_RUN_SLOW, /* in POOL_SLOW */
     POOL_ASIDE,    /* somebody else has it, and gives it back with pool_resume */
 };
 

@@ -133,7 +133,8 @@ struct response {
     bool renewable;
     bool bare;          /* data is the whole body, no envelope */
     bool top_level_too; /* data's members again beside it (old clients of sys) */
-    /* Not JSON: the body as it is. Content type NULL: JSON. */
+    /* Not JSON: the body as it is, in the arena or in an object of memo. Content type NULL: JSON.
+     */
     const char *raw_type;
     struct slice raw;
     const char *location; /* redirect */
@@ -214,6 +215,7 @@ struct request {
     struct pool_job *job; /* of the pool that runs it; NULL: of our own making */
     struct outside_state outside;
     bool moves;   /* this attempt does not count: it has to run elsewhere */
+    bool slow;    /* namely among those that are slow by design */
     bool counted; /* the rate limits know it */
     struct quota_headers quota;
     unsigned attempt; /* 0: the first; later ones follow conflicts */

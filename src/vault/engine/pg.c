@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "vault/core/place.h"
 #include "vault/engine/pg_link.h"
 
 struct idle {
@@ -164,12 +165,6 @@ static int run_all(struct pg_link *l, const struct slice *texts, size_t n, struc
     return r;
 }
 
-static void waits(struct vault *v, bool begin)
-{
-    if (v->conf.on_wait)
-        v->conf.on_wait(v->conf.wait_ctx, begin);
-}
-
 typedef int (*link_fn)(struct pg_link *l, void *ctx, struct err *e);
 
 /* A kept connection may have died meanwhile: then once more with a fresh one, unless it is the
@@ -199,9 +194,9 @@ static int with_link(struct request *rq, const char *conninfo, link_fn fn, void 
     if (r < 0)
         return r;
     struct pg_link l = {.conn = take(pg_pool_of(v), conninfo), .end = v->outside};
-    waits(v, true);
+    place_wait(v, true);
     r = ask(&l, conninfo, fn, ctx, e);
-    waits(v, false);
+    place_wait(v, false);
     if (l.silent) {
         outside_silent(rq, conninfo);
         pg_link_close(&l);

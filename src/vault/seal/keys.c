@@ -172,7 +172,7 @@ int seal_encrypt_to(struct request *rq, const struct pgp_list *pgp, struct slice
 {
     cleanup_pgp struct pgp *p = NULL;
     struct err e = {0};
-    int r = place_long(rq); /* GnuPG takes its time */
+    int r = place_slow(rq); /* GnuPG takes its time */
 
     if (r < 0)
         return r;
@@ -233,7 +233,7 @@ int seal_answer_shares(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
     cleanup_pgp struct pgp *p = NULL;
     struct err e = {0};
 
-    int r = pgp->n ? place_long(rq) : 0;
+    int r = pgp->n ? place_slow(rq) : 0;
 
     *ret_backup = pgp->n ? json_obj(rq->arena) : NULL;
     if (r < 0)
@@ -282,7 +282,7 @@ int pgp_list_read(struct request *rq, const struct slice *keys, size_t n, const 
     *ret = (struct pgp_list){0};
     if (n == 0)
         return 0;
-    int r = place_long(rq);
+    int r = place_slow(rq);
     if (r < 0)
         return r;
     r = pgp_open(&p, &e);

@@ -12,10 +12,11 @@
 #include "vault/sys/snapshot.h"
 
 #define CALLS_KEPT 256 /* with one small arena chunk each: what a busy moment uses again */
-/* Past these a request is long work: some milliseconds to parse, to hash for the audit devices and
- * to encrypt. Hashing costs by the value, whatever its length. */
-#define LONG_BODY_BYTES  (256 * 1024)
+/* Past it a request is long work: hashing for the audit devices costs by the value, whatever its
+ * length. */
 #define LONG_BODY_VALUES 1000
+#define LONG_WIPE_BYTES  (1 << 20) /* of a request's memory: more is not zeroed by the loop */
+#define WIPING_MAX       2 /* of such that wait for it: memory must not pile up behind long work */
 
 struct call {
     struct pool_job job;
@@ -35,7 +36,8 @@ struct front {
     struct pool *pool;
     struct streams *streams;
     struct call *spare;
-    size_t nspare, open;
+    size_t nspare, open, wiping;
+    bool stopping;
 };
 
 struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop)
@@ -50,6 +52,7 @@ struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop)
 
 void front_stop(struct front *f)
 {
+    f->stopping = true;
     streams_stop(f->streams);
 }
 
@@ -224,7 +227,8 @@ static enum pool_next run(struct pool_job *j)
         rq->resp = (struct response){.status = 500, .raw_type = "application/json"};
         c->body = SLICE_LIT("{\"errors\":[\"the answer needs more memory than one may use\"]}\n");
     }
-    memo_release(c->front->vault->memo, &rq->held);
+    if (!rq->resp.raw_type) /* else the body may be a part of what is held */
+        memo_release(c->front->vault->memo, &rq->held);
     return POOL_DONE;
 }
 
@@ -259,14 +263,37 @@ static void reply(struct call *c)
         c->x->ops->reply(c->x, a->status, h, n, c->body);
 }
 
+static enum pool_next wipe(struct pool_job *j)
+{
+    arena_reset_wipe(&container_of(j, struct call, job)->arena);
+    return POOL_DONE;
+}
+
+static void wiped(struct pool_job *j)
+{
+    struct call *c = container_of(j, struct call, job);
+
+    c->front->wiping--;
+    call_give(c);
+}
+
 static void done(struct pool_job *j)
 {
     struct call *c = container_of(j, struct call, job);
+    struct front *f = c->front;
 
     if (c->x)
         reply(c);
     request_stream_drop(&c->rq);
-    call_give(c);
+    memo_release(f->vault->memo, &c->rq.held);
+    if (c->arena.used <= LONG_WIPE_BYTES || f->stopping || f->wiping == WIPING_MAX) {
+        call_give(c);
+        return;
+    }
+    f->wiping++;
+    *j = (struct pool_job){.run = wipe, .done = wiped, .lane = POOL_LONG};
+    pool_submit(f->pool, j);
+    pool_kick(f->pool);
 }
 
 /* What is not below /v1/. */
@@ -304,7 +331,7 @@ void front_http(void *ctx, struct http_exchange *x)
         c->rq.body_file = upload_file(x->req->sink);
     c->job.run = run;
     c->job.done = done;
-    c->job.lane = x->req->body.n > LONG_BODY_BYTES ? POOL_LONG : POOL_QUICK;
+    c->job.lane = x->req->body.n > PLACE_LONG_BYTES ? POOL_LONG : POOL_QUICK;
     pool_submit(f->pool, &c->job);
 }
 

@@ -4,17 +4,12 @@
 #include "base/log.h"
 #include "crypto/locked.h"
 #include "vault/audit/audit.h"
+#include "vault/core/place.h"
 #include "vault/core/stream.h"
 #include "vault/core/vault.h"
 #include "vault/seal/seal.h"
 #include "vault/store/record.h"
 #include "vault/sys/tables.h"
-
-static void waits(const struct vault *v, bool begin)
-{
-    if (v->conf.on_wait)
-        v->conf.on_wait(v->conf.wait_ctx, begin);
-}
 
 /*
  * Taking one: it is made in a file first, so that no client, however slow, holds the store's old
@@ -57,9 +52,9 @@ static int take(struct request *rq)
 
     if (fd < 0)
         return req_fail(rq, 500, "%s", e.msg);
-    waits(rq->vault, true);
+    place_wait(rq->vault, true);
     int r = snapshot_write(rq, fd, &e);
-    waits(rq->vault, false);
+    place_wait(rq->vault, false);
     struct file_source *f = xcalloc(1, sizeof *f);
     *f = (struct file_source){.source = {read_file, free_file}, .fd = fd};
     request_stream(rq, &f->source);
