@@ -32,14 +32,20 @@ int rule_order(const struct rule *a, const struct rule *b)
 }
 
 /* Exact rules by path, then prefixes by path, then the wildcards, the best first. */
+static int place_order(const void *x, const void *y)
+{
+    const struct rule *a = x, *b = y;
+
+    if (a->kind != b->kind)
+        return a->kind < b->kind ? -1 : 1;
+    return a->kind == RULE_WILD ? rule_order(a, b) : slice_cmp(a->path, b->path);
+}
+
 static int source_order(const void *x, const void *y)
 {
     const struct source *a = x, *b = y;
+    int c = place_order(&a->rule, &b->rule);
 
-    if (a->rule.kind != b->rule.kind)
-        return a->rule.kind < b->rule.kind ? -1 : 1;
-    int c = a->rule.kind == RULE_WILD ? rule_order(&a->rule, &b->rule)
-                                      : slice_cmp(a->rule.path, b->rule.path);
     return c ? c : compare(a->order, b->order);
 }
 
@@ -78,14 +84,22 @@ static int source_make(struct acl *acl, const struct policy *p, const struct pol
     return rule_parse(text, &ret->rule) < 0 ? 1 : 0;
 }
 
+/* How many of a policy's paths the acl is made of: over a base only those with templates. */
+static size_t paths_taken(const struct acl *acl, const struct policy *p)
+{
+    return acl->base ? p->ntemplated : p->npaths;
+}
+
 static int gather(struct acl *acl, const struct policy *const *policies, size_t n,
                   const struct policy_subject *subject, struct source *out, size_t *ret_n)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        for (size_t k = 0; policies[i] && k < policies[i]->npaths; k++) {
-            int r = source_make(acl, policies[i], &policies[i]->paths[k], subject, &out[count]);
+        const struct policy *p = policies[i];
+        for (size_t k = 0; p && k < paths_taken(acl, p); k++) {
+            const struct policy_path *path = &p->paths[acl->base ? p->templated[k] : k];
+            int r = source_make(acl, p, path, subject, &out[count]);
             if (r < 0)
                 return r;
             out[count].order = count;
@@ -149,27 +163,17 @@ static void link_parents(struct rule *rules, size_t n)
     }
 }
 
-static bool has_capital(struct slice s)
+static bool has_capital(const struct rule *rule)
 {
-    for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] >= 'A' && s.p[i] <= 'Z')
+    for (size_t i = 0; i < rule->path.n; i++)
+        if (lower_byte(rule->path.p[i]) != rule->path.p[i])
             return true;
     return false;
 }
 
-static int gather_cased(struct acl *acl, const struct rule *rules, size_t n)
+static bool is_wild(const struct rule *rule)
 {
-    size_t count = 0;
-
-    for (size_t i = 0; i < n; i++)
-        count += has_capital(rules[i].path);
-    acl->cased = arena_alloc(&acl->arena, (count + 1) * sizeof *acl->cased);
-    if (!acl->cased)
-        return -ENOMEM;
-    for (size_t i = 0; i < n; i++)
-        if (has_capital(rules[i].path))
-            acl->cased[acl->ncased++] = &rules[i];
-    return 0;
+    return rule->kind == RULE_WILD;
 }
 
 static int build(struct acl *acl, struct source *s, size_t n)
@@ -195,7 +199,18 @@ static int build(struct acl *acl, struct source *s, size_t n)
     acl->wild = acl->prefix + acl->nprefix;
     acl->nwild = count[RULE_WILD];
     link_parents(acl->prefix, acl->nprefix);
-    return gather_cased(acl, rules, total);
+    int r = index_make(&acl->arena, rules, total, is_wild, &acl->wilds);
+    return r < 0 ? r : index_make(&acl->arena, rules, total, has_capital, &acl->cased);
+}
+
+static bool meets_base(const struct acl *base, const struct source *s, size_t n)
+{
+    size_t nrules = base->nexact + base->nprefix + base->nwild;
+
+    for (size_t i = 0; i < n; i++)
+        if (bsearch(&s[i].rule, base->exact, nrules, sizeof *base->exact, place_order))
+            return true;
+    return false;
 }
 
 static int fill(struct acl *acl, const struct policy *const *policies, size_t n,
@@ -206,7 +221,7 @@ static int fill(struct acl *acl, const struct policy *const *policies, size_t n,
     for (size_t i = 0; i < n; i++) {
         if (!policies[i])
             continue;
-        max += policies[i]->npaths;
+        max += paths_taken(acl, policies[i]);
         acl->root |= slice_eq_str(policies[i]->name, "root");
     }
     if (acl->root)
@@ -215,14 +230,25 @@ static int fill(struct acl *acl, const struct policy *const *policies, size_t n,
     if (!s)
         return -ENOMEM;
     int r = gather(acl, policies, n, subject, s, &count);
+    if (r == 0 && acl->base && meets_base(acl->base, s, count)) {
+        acl->base = NULL; /* rules of one path have to be merged: all anew */
+        return fill(acl, policies, n, subject);
+    }
     return r < 0 ? r : build(acl, s, count);
 }
 
 int acl_new(const struct policy *const *policies, size_t n, const struct policy_subject *subject,
             struct acl **ret)
 {
+    return acl_new_over(NULL, policies, n, subject, ret);
+}
+
+int acl_new_over(const struct acl *base, const struct policy *const *policies, size_t n,
+                 const struct policy_subject *subject, struct acl **ret)
+{
     struct acl *acl = xcalloc(1, sizeof *acl);
 
+    acl->base = base;
     arena_init(&acl->arena, ACL_BYTES_MAX);
     int r = fill(acl, policies, n, subject);
     if (r < 0)
@@ -243,4 +269,9 @@ void acl_free(struct acl *a)
 bool acl_is_root(const struct acl *a)
 {
     return a->root;
+}
+
+size_t acl_bytes(const struct acl *a)
+{
+    return a->arena.used;
 }

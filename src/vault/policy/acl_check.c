@@ -38,19 +38,22 @@ static void ask_rule(const struct rule *rule, const struct acl_query *q, struct 
     ret->allowed = ret->reason == ACL_ALLOWED;
 }
 
+struct asking {
+    const struct acl_query *query;
+    struct acl_verdict *verdict;
+};
+
 /* The same path in other letters is the same rule: a deny stands alone, else what either allows. */
-static void ask_twins(const struct acl *a, const struct rule *rule, const struct acl_query *q,
-                      struct acl_verdict *ret)
+static void ask_twin(void *ctx, const struct rule *rule)
 {
+    const struct asking *a = ctx;
     struct acl_verdict twin;
 
-    for (size_t i = 0; q->path.nnames && i < a->ncased && ret->reason != ACL_DENIED; i++) {
-        if (!rule_is_twin(a->cased[i], rule, &q->path))
-            continue;
-        ask_rule(a->cased[i], q, &twin);
-        if (twin.reason == ACL_DENIED || (twin.allowed && !ret->allowed))
-            *ret = twin;
-    }
+    if (a->verdict->reason == ACL_DENIED)
+        return;
+    ask_rule(rule, a->query, &twin);
+    if (twin.reason == ACL_DENIED || (twin.allowed && !a->verdict->allowed))
+        *a->verdict = twin;
 }
 
 void acl_check(const struct acl *a, const struct acl_query *q, struct acl_verdict *ret)
@@ -73,7 +76,12 @@ void acl_check(const struct acl *a, const struct acl_query *q, struct acl_verdic
         return;
     }
     ask_rule(rule, q, ret);
-    ask_twins(a, rule, q, ret);
+    twins_visit(a, rule, &q->path, ask_twin, &(struct asking){q, ret});
+}
+
+static void add_capabilities(void *bits, const struct rule *rule)
+{
+    *(uint8_t *)bits |= rule->terms.capabilities;
 }
 
 uint8_t acl_capabilities(const struct acl *a, const struct acl_path *path)
@@ -83,8 +91,7 @@ uint8_t acl_capabilities(const struct acl *a, const struct acl_path *path)
     /* As a list, so that a path and its folder answer alike: upstream's way. */
     const struct rule *rule = acl_find(a, path, true);
     uint8_t bits = rule ? rule->terms.capabilities : 0;
-    for (size_t i = 0; rule && path->nnames && i < a->ncased; i++)
-        if (rule_is_twin(a->cased[i], rule, path))
-            bits |= a->cased[i]->terms.capabilities;
+    if (rule)
+        twins_visit(a, rule, path, add_capabilities, &bits);
     return !bits || bits & CAP_DENY ? CAP_DENY : bits;
 }

@@ -48,9 +48,12 @@ struct json *acl_describe(const struct acl *acl, struct arena *a)
     if (!acl->root) {
         exact = json_obj(a);
         glob = json_obj(a);
-        add_rules(exact, acl->exact, acl->nexact, a);
-        add_rules(glob, acl->prefix, acl->nprefix, a);
-        add_rules(glob, acl->wild, acl->nwild, a);
+        for (const struct acl *part = acl; part; part = part->base) {
+            add_rules(exact, part->exact, part->nexact, a);
+            add_rules(glob, part->prefix, part->nprefix, a);
+            add_rules(glob, part->wild, part->nwild, a);
+        }
+        json_sort(exact);
         json_sort(glob);
         json_set_cstr(obj, "exact_paths", exact);
         json_set_cstr(obj, "glob_paths", glob);

@@ -114,11 +114,16 @@ static size_t rank(const struct rule *rules, size_t n, struct slice path)
 static const struct rule *find_exact(const struct acl *a, const struct acl_path *path,
                                      struct slice text)
 {
-    size_t i = rank(a->exact, a->nexact, text);
+    const struct rule *cased = NULL;
 
-    if (i && slice_eq(a->exact[i - 1].path, text))
-        return &a->exact[i - 1];
-    return cased_better(a, path, text, true, NULL);
+    for (; a; a = a->base) {
+        size_t i = rank(a->exact, a->nexact, text);
+        if (i && slice_eq(a->exact[i - 1].path, text))
+            return &a->exact[i - 1];
+        if (path->nnames)
+            cased = index_better(a->cased, path, text, true, cased);
+    }
+    return cased;
 }
 
 /* Between a path and what it begins with nothing else stands in sorted order but what also begins
@@ -136,18 +141,17 @@ static const struct rule *find_prefix(const struct acl *a, struct slice path)
 static const struct rule *find_best(const struct acl *a, const struct acl_path *path,
                                     struct slice text)
 {
-    const struct rule *best = find_prefix(a, text);
+    const struct rule *best = NULL;
 
-    for (size_t i = 0; i < a->nwild; i++) {
-        const struct rule *wild = &a->wild[i];
-        if (best && rule_order(best, wild) < 0)
-            break;
-        if (rule_matches(wild, path, text)) {
-            best = wild;
-            break;
-        }
+    for (; a; a = a->base) {
+        const struct rule *prefix = find_prefix(a, text);
+        if (prefix && (!best || rule_order(prefix, best) < 0))
+            best = prefix;
+        best = index_better(a->wilds, path, text, false, best);
+        if (path->nnames)
+            best = index_better(a->cased, path, text, false, best);
     }
-    return cased_better(a, path, text, false, best);
+    return best;
 }
 
 const struct rule *acl_find(const struct acl *a, const struct acl_path *path, bool list)
@@ -209,11 +213,13 @@ bool acl_any_below(const struct acl *a, struct slice path)
     const struct rule *direct = acl_find(a, &(struct acl_path){.text = path}, true);
     if (direct && grants(direct))
         return true;
-    if (any_granting_below(a->exact, a->nexact, path) ||
-        any_granting_below(a->prefix, a->nprefix, path))
-        return true;
-    for (size_t i = 0; i < a->nwild; i++)
-        if (grants(&a->wild[i]) && may_match_below(&a->wild[i], path))
+    for (; a; a = a->base) {
+        if (any_granting_below(a->exact, a->nexact, path) ||
+            any_granting_below(a->prefix, a->nprefix, path))
             return true;
+        for (size_t i = 0; i < a->nwild; i++)
+            if (grants(&a->wild[i]) && may_match_below(&a->wild[i], path))
+                return true;
+    }
     return false;
 }

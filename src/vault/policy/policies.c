@@ -16,9 +16,10 @@ struct parsed {
     struct policy *policy;
 };
 
+static _Atomic uint64_t serials;
+
 static int parse(struct slice name, struct slice text, void **ret)
 {
-    static _Atomic uint64_t serials;
     struct policy *p;
     struct err e = {0};
 
@@ -48,7 +49,12 @@ static void destroy_parsed(void *object)
     free(p);
 }
 
-static const struct memo_kind stored_kind = {"policy", decode_stored, destroy_parsed};
+static size_t parsed_bytes(const void *object)
+{
+    return policy_bytes(((const struct parsed *)object)->policy);
+}
+
+static const struct memo_kind stored_kind = {"policy", decode_stored, destroy_parsed, parsed_bytes};
 
 static const char *builtin_text(struct slice name)
 {
@@ -72,7 +78,8 @@ static int decode_builtin(void *ctx, struct slice name, void **ret)
     return parse(name, slice_str(ctx), ret);
 }
 
-static const struct memo_kind builtin_kind = {"policy", decode_builtin, destroy_parsed};
+static const struct memo_kind builtin_kind = {"policy", decode_builtin, destroy_parsed,
+                                              parsed_bytes};
 
 /* Not with arena_fmt: this is on every request's way. */
 static struct slice key_of(struct request *rq, struct slice name)
@@ -109,10 +116,18 @@ static int find(struct request *rq, struct slice name, const struct parsed **ret
     return r == -EINVAL ? -ENOENT : r;
 }
 
+/* An acl as it is kept. Its serial is of the same count as those of policies. */
+struct merged {
+    uint64_t serial;
+    struct acl *acl;
+};
+
 /* What an acl is made of. */
 struct recipe {
     const struct policy **policies;
     size_t n;
+    bool templated;
+    const struct acl *base; /* both NULL, or neither */
     const struct policy_subject *subject;
 };
 
@@ -120,66 +135,96 @@ static int decode_acl(void *ctx, struct slice key, void **ret)
 {
     const struct recipe *of = ctx;
     struct acl *acl;
-    int r = acl_new(of->policies, of->n, of->subject, &acl);
+    int r = acl_new_over(of->base, of->policies, of->n, of->subject, &acl);
 
-    if (r == 0)
-        *ret = acl;
-    return r;
+    if (r < 0)
+        return r;
+    struct merged *m = *ret = xmalloc(sizeof *m);
+    *m = (struct merged){atomic_fetch_add(&serials, 1) + 1, acl};
+    return 0;
 }
 
 static void destroy_acl(void *object)
 {
-    acl_free(object);
+    acl_free(((struct merged *)object)->acl);
+    free(object);
 }
 
-static const struct memo_kind acl_kind = {"acl", decode_acl, destroy_acl};
-
-/* The policies, and the key that names their state: each one's serial and what its templates make
- * of the subject. */
-static int gather(struct request *rq, const struct slice *names, size_t n, struct recipe *of,
-                  struct buf *key)
+static size_t merged_bytes(const void *object)
 {
+    return acl_bytes(((const struct merged *)object)->acl);
+}
+
+/* key names the state of everything in the recipe. */
+static int merge(struct request *rq, struct recipe *of, struct slice key, const struct merged **ret)
+{
+    static const struct memo_kind kind = {"acl", decode_acl, destroy_acl, merged_bytes};
+    uint8_t digest[SHA256_BYTES];
+    const void *object;
+
+    if (key.n > STORE_KEY_MAX) {
+        sha256(key, digest);
+        key = slice_of(digest, sizeof digest);
+    }
+    int r = memo_make(&rq->root, &kind, key, of, &object);
+    if (r == 0)
+        *ret = object;
+    return r;
+}
+
+/* The rules without templates, which all who have these policies share. */
+static int merge_shared(struct request *rq, const struct slice *names, size_t n, struct recipe *of,
+                        const struct merged **ret)
+{
+    uint64_t *key = arena_alloc(rq->arena, n * sizeof *key);
+
+    of->policies = arena_alloc(rq->arena, n * sizeof *of->policies);
+    if (!key || !of->policies)
+        return -ENOMEM;
     for (size_t i = 0; i < n; i++) {
         const struct parsed *p = NULL;
         int r = find(rq, names[i], &p);
         if (r == -ENOENT)
             continue;
-        if (r == 0)
-            r = buf_append(key, &p->serial, sizeof p->serial);
-        if (r == 0)
-            r = policy_templates(p->policy, of->subject, key);
         if (r < 0)
             return r;
+        key[of->n] = p->serial;
         of->policies[of->n++] = p->policy;
+        of->templated |= policy_has_templates(p->policy);
     }
-    return 0;
+    return merge(rq, of, slice_of(key, of->n * sizeof *key), ret);
 }
 
 #define KEY_BYTES_MAX (16u * 1024 * 1024) /* templates of the largest policies */
 
+/* The subject's own rules over them. They are found only by the serial of shared, so whoever finds
+ * them holds that too. */
+static int merge_own(struct request *rq, const struct merged *shared,
+                     const struct policy_subject *subject, struct recipe *of,
+                     const struct merged **ret)
+{
+    cleanup_buf struct buf key;
+
+    of->base = shared->acl;
+    of->subject = subject;
+    buf_init(&key, KEY_BYTES_MAX);
+    int r = buf_append(&key, &shared->serial, sizeof shared->serial);
+    for (size_t i = 0; r == 0 && i < of->n; i++)
+        r = policy_templates(of->policies[i], subject, &key);
+    return r < 0 ? r : merge(rq, of, buf_slice(&key), ret);
+}
+
 int policies_acl(struct request *rq, const struct slice *names, size_t n,
                  const struct policy_subject *subject, const struct acl **ret)
 {
-    struct recipe of = {.subject = subject};
-    cleanup_buf struct buf key;
-    uint8_t digest[SHA256_BYTES];
-    const void *object;
+    struct recipe of = {0};
+    const struct merged *m = NULL;
+    int r = merge_shared(rq, names, n, &of, &m);
 
-    buf_init(&key, KEY_BYTES_MAX);
-    of.policies = arena_alloc(rq->arena, n * sizeof *of.policies);
-    if (!of.policies)
-        return -ENOMEM;
-    int r = gather(rq, names, n, &of, &key);
-    if (r < 0)
-        return r == -ENOBUFS ? -ENOMEM : r;
-    struct slice name = buf_slice(&key);
-    if (name.n > STORE_KEY_MAX) {
-        sha256(name, digest);
-        name = slice_of(digest, sizeof digest);
-    }
-    r = memo_make(&rq->root, &acl_kind, name, &of, &object);
+    if (r == 0 && subject && of.templated)
+        r = merge_own(rq, m, subject, &of, &m);
     if (r == 0)
-        *ret = object;
+        *ret = m->acl;
     return r;
 }
 

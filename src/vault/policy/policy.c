@@ -367,7 +367,7 @@ static int read_path(struct parser *ps, struct slice path, const struct json *bo
     out->text = slice_of(arena_dup(&ps->p->arena, path.p, path.n), path.n);
     if (!out->text.p)
         return no_memory(ps);
-    ps->p->templated |= out->templated;
+    ps->p->ntemplated += out->templated;
     ps->p->npaths++;
     return 0;
 }
@@ -431,7 +431,8 @@ static int parse(struct parser *ps, struct slice name, struct slice text)
     p->name = slice_of(arena_dup(&p->arena, name.p, name.n), name.n);
     if (!p->paths || !p->name.p)
         return no_memory(ps);
-    return read_paths(ps, root);
+    r = read_paths(ps, root);
+    return r == 0 && templates_gather(p) < 0 ? no_memory(ps) : r;
 }
 
 static int parse_as(bool stored, struct slice name, struct slice text, struct policy **ret,
@@ -472,5 +473,10 @@ void policy_free(struct policy *p)
 
 bool policy_has_templates(const struct policy *p)
 {
-    return p->templated;
+    return p->ntemplated;
+}
+
+size_t policy_bytes(const struct policy *p)
+{
+    return p->arena.used;
 }

@@ -32,6 +32,7 @@ int policy_parse(struct slice name, struct slice text, struct policy **ret, stru
  * less of a deny. What policy_parse takes means the same here. */
 int policy_parse_stored(struct slice name, struct slice text, struct policy **ret, struct err *e);
 void policy_free(struct policy *p);
+size_t policy_bytes(const struct policy *p); /* of memory */
 bool policy_has_templates(const struct policy *p);
 
 /* Who templates speak of; NULL members: not resolvable, the rule is dropped. */
@@ -52,7 +53,12 @@ struct acl; /* immutable, own memory */
  * makes an acl that allows all. */
 int acl_new(const struct policy *const *policies, size_t n, const struct policy_subject *subject,
             struct acl **ret);
+/* The same, with memory only for the rules that have templates. The others are those of base, the
+ * acl of the same policies for no subject, which must be alive whenever this one is asked. */
+int acl_new_over(const struct acl *base, const struct policy *const *policies, size_t n,
+                 const struct policy_subject *subject, struct acl **ret);
 void acl_free(struct acl *a);
+size_t acl_bytes(const struct acl *a); /* of memory, without its base */
 bool acl_is_root(const struct acl *a);
 
 /* A path that is asked for. Parts of it may be names that are kept whatever their case, as a user's

@@ -36,7 +36,10 @@ struct policy {
     struct slice name;
     struct policy_path *paths;
     size_t npaths;
-    bool templated;
+    size_t *templated; /* the places in paths of those with templates */
+    size_t ntemplated;
+    struct slice *expressions; /* what stands between their braces, each once */
+    size_t nexpressions;
 };
 
 enum rule_kind {
@@ -56,15 +59,41 @@ struct rule {
     struct slice *policies; /* names of those it stands in */
     size_t npolicies;
 };
+/* Rules by path, whatever its case. */
+struct rule_index {
+    const struct rule **v;
+    size_t n;
+};
 struct acl {
     struct arena arena; /* holds everything, this struct aside */
     bool root;
     struct rule *exact, *prefix, *wild; /* by path; by path; the best first */
     size_t nexact, nprefix, nwild;
-    const struct rule **cased; /* those of all kinds that have a capital letter */
-    size_t ncased;
+    struct rule_index wilds, cased; /* cased: those of all kinds that have a capital letter */
+    const struct acl *base;         /* further rules, none of them for a path of these; or NULL */
 };
 
+/* Of those among n rules that are wanted. 0 or -ENOMEM. */
+int index_make(struct arena *a, const struct rule *rules, size_t n,
+               bool (*wanted)(const struct rule *rule), struct rule_index *ret);
+/* Calls visit for every rule that matches text in some case of its letters, and for a few others.
+ */
+void index_visit(struct rule_index x, struct slice text,
+                 void (*visit)(void *ctx, const struct rule *rule), void *ctx);
+/* Of the rules that are exact, or of those that are not, the best that matches text, if it goes
+ * before best (NULL: any does); else best. */
+const struct rule *index_better(struct rule_index x, const struct acl_path *path, struct slice text,
+                                bool exact, const struct rule *best);
+/* The part of it whose path is this one but for case. */
+struct rule_index index_alike(struct rule_index x, struct slice path);
+
+static inline uint8_t lower_byte(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+}
+
+/* Fills templated and expressions, once the paths are read. 0 or -ENOMEM. */
+int templates_gather(struct policy *p);
 /* Whether the text has templates; -EINVAL when braces do not balance. */
 int template_check(struct slice text, bool *ret);
 /* Appends the text with its templates filled in: 0; -ENOENT: one has no value, or one that would
@@ -93,11 +122,9 @@ const struct rule *acl_find(const struct acl *a, const struct acl_path *path, bo
 /* Whether a rule holds for text, which is path's or a part of it. */
 bool rule_matches(const struct rule *rule, const struct acl_path *path, struct slice text);
 
-/* Rules that write a name of the path in capitals: the best of that kind that matches text, if it
- * goes before best (NULL: any does); else best. */
-const struct rule *cased_better(const struct acl *a, const struct acl_path *path, struct slice text,
-                                bool exact, const struct rule *best);
-/* Whether two rules are one for this path: they differ only in the letters of its names. */
-bool rule_is_twin(const struct rule *a, const struct rule *b, const struct acl_path *path);
+/* Calls visit for the other rules that are one with this for the path: they differ only in the
+ * letters of its names. */
+void twins_visit(const struct acl *a, const struct rule *rule, const struct acl_path *path,
+                 void (*visit)(void *ctx, const struct rule *twin), void *ctx);
 
 #endif

@@ -1,5 +1,6 @@
 /* template: {{identity...}} in the paths of policies. */
 #include "vault/policy/policy_internal.h"
+#include "vault/token/names.h"
 
 static bool at(struct slice s, size_t i, char c)
 {
@@ -115,6 +116,12 @@ static bool makes_wildcard(struct slice v)
     return false;
 }
 
+/* Between the "{{" at open and the "}}" at end. */
+static struct slice expression(struct slice text, size_t open, size_t end)
+{
+    return slice_trim(slice_of(text.p + open + 2, end - open - 2), " \t");
+}
+
 /* The text with its templates filled in, behind what to holds. */
 static int fill(struct slice text, const struct policy_subject *s, struct buf *to)
 {
@@ -123,7 +130,7 @@ static int fill(struct slice text, const struct policy_subject *s, struct buf *t
 
     for (size_t i = next_brace(text, 0); i < text.n && r == 0; i = next_brace(text, done)) {
         size_t end = next_brace(text, i + 2);
-        struct slice v = value_of(slice_trim(slice_of(text.p + i + 2, end - i - 2), " \t"), s);
+        struct slice v = value_of(expression(text, i, end), s);
         if (!v.n || makes_wildcard(v))
             return -ENOENT;
         r = buf_append(to, text.p + done, i - done);
@@ -144,22 +151,46 @@ int template_resolve(struct slice text, const struct policy_subject *s, struct b
     return r == -ENOBUFS ? -ENOMEM : r;
 }
 
-#define DROPPED UINT32_MAX /* in place of a length: the path cannot be resolved */
+/* How many the policy has; they go to out unless that is NULL. */
+static size_t list_expressions(const struct policy *p, struct slice *out)
+{
+    size_t n = 0, end;
+
+    for (size_t k = 0; k < p->ntemplated; k++) {
+        struct slice text = p->paths[p->templated[k]].text;
+        for (size_t i = next_brace(text, 0); i < text.n; i = next_brace(text, end + 2), n++) {
+            end = next_brace(text, i + 2);
+            if (out)
+                out[n] = expression(text, i, end);
+        }
+    }
+    return n;
+}
+
+int templates_gather(struct policy *p)
+{
+    p->templated = arena_alloc(&p->arena, p->ntemplated * sizeof *p->templated);
+    if (!p->templated)
+        return -ENOMEM;
+    for (size_t i = 0, n = 0; i < p->npaths; i++)
+        if (p->paths[i].templated)
+            p->templated[n++] = i;
+    p->expressions = arena_alloc(&p->arena, list_expressions(p, NULL) * sizeof *p->expressions);
+    if (!p->expressions)
+        return -ENOMEM;
+    p->nexpressions = names_sort(p->expressions, list_expressions(p, p->expressions));
+    return 0;
+}
 
 int policy_templates(const struct policy *p, const struct policy_subject *s, struct buf *to)
 {
-    for (size_t i = 0; p->templated && i < p->npaths; i++) {
-        size_t at = to->n;
-        uint8_t length[4] = {0};
-        if (!p->paths[i].templated)
-            continue;
-        if (buf_append(to, length, sizeof length) < 0)
+    for (size_t i = 0; i < p->nexpressions; i++) {
+        struct slice v = s ? value_of(p->expressions[i], s) : SLICE_EMPTY;
+        uint8_t length[4];
+
+        put_le32(length, (uint32_t)v.n);
+        if (buf_append(to, length, sizeof length) < 0 || buf_append_slice(to, v) < 0)
             return -ENOMEM;
-        int r = template_resolve(p->paths[i].text, s, to);
-        if (r == -ENOMEM)
-            return r;
-        size_t n = to->n - at - sizeof length;
-        put_le32(to->p + at, r < 0 ? DROPPED : (uint32_t)n);
     }
     return 0;
 }

@@ -8,16 +8,16 @@ static int by_bytes(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-static void sort_once(struct names *l)
+size_t names_sort(struct slice *v, size_t n)
 {
-    size_t n = 0;
+    size_t kept = 0;
 
-    if (l->n)
-        qsort(l->v, l->n, sizeof *l->v, by_bytes);
-    for (size_t i = 0; i < l->n; i++)
-        if (!n || !slice_eq(l->v[n - 1], l->v[i]))
-            l->v[n++] = l->v[i];
-    l->n = n;
+    if (n)
+        qsort(v, n, sizeof *v, by_bytes);
+    for (size_t i = 0; i < n; i++)
+        if (!kept || !slice_eq(v[i], v[kept - 1]))
+            v[kept++] = v[i];
+    return kept;
 }
 
 int names_clean(struct arena *a, struct names in, bool add_default, struct names *ret)
@@ -39,7 +39,7 @@ int names_clean(struct arena *a, struct names in, bool add_default, struct names
     }
     if (add_default)
         ret->v[ret->n++] = slice_str("default");
-    sort_once(ret);
+    ret->n = names_sort(ret->v, ret->n);
     return 0;
 }
 
@@ -52,7 +52,7 @@ int names_union(struct arena *a, struct names x, struct names y, struct names *r
         memcpy(ret->v, x.v, x.n * sizeof *x.v);
     if (y.n)
         memcpy(ret->v + x.n, y.v, y.n * sizeof *y.v);
-    sort_once(ret);
+    ret->n = names_sort(ret->v, ret->n);
     return 0;
 }
 

@@ -18,6 +18,8 @@ struct names {
 /* Trimmed, lower case, without empty ones, sorted, each once. With "root" among them it is the only
  * one left, and nothing is added; else "default" joins when add_default. -ENOMEM, ERR_LIMIT. */
 int names_clean(struct arena *a, struct names in, bool add_default, struct names *ret);
+/* Sorts n of any slices by their bytes and leaves each once: how many these are. */
+size_t names_sort(struct slice *v, size_t n);
 /* Sorted, each once, of two lists that are sorted already. -ENOMEM. */
 int names_union(struct arena *a, struct names x, struct names y, struct names *ret);
 bool names_has(struct names l, struct slice name);
