@@ -3,6 +3,7 @@
  * On the way of every request of a token that has an entity, so everything comes from memo.
  */
 #include "vault/identity/internal.h"
+#include "vault/token/names.h"
 
 #define MERGED "identity/merged/"
 #define GROUPS_MAX                                                                                 \
@@ -12,29 +13,12 @@
 /* An entity or a group, read and ready. */
 struct decoded {
     struct arena arena;
-    const struct json *record;
-    struct slice *policies; /* sorted, each once */
+    const struct json *record; /* of a group: without its members */
+    struct slice *policies;    /* sorted, each once */
     size_t npolicies;
     const struct json *groups; /* the ids above it, or NULL */
     bool disabled;
 };
-
-static int compare(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-static size_t sort_unique(struct slice *s, size_t n)
-{
-    size_t kept = 0;
-
-    if (n)
-        qsort(s, n, sizeof *s, compare);
-    for (size_t i = 0; i < n; i++)
-        if (!kept || !slice_eq(s[i], s[kept - 1]))
-            s[kept++] = s[i];
-    return kept;
-}
 
 static void destroy(void *object)
 {
@@ -55,23 +39,35 @@ static int read_policies(struct decoded *d)
     json_each (it, list)
         if (it->kind == JSON_STR)
             d->policies[d->npolicies++] = it->text;
-    d->npolicies = sort_unique(d->policies, d->npolicies);
+    d->npolicies = names_sort(d->policies, d->npolicies);
     return 0;
+}
+
+/* No request descends to a group's members, and they may be a hundred thousand. */
+static int read_record(struct decoded *d, struct slice plain)
+{
+    struct arena whole;
+    struct json *record;
+
+    arena_init(&whole, REQUEST_ARENA_BYTES);
+    int r = json_parse(&whole, plain, &record, NULL);
+    if (r == 0) {
+        json_remove(record, SLICE_LIT("member_entity_ids"));
+        json_remove(record, SLICE_LIT("member_group_ids"));
+        d->record = json_clone(&d->arena, record);
+    }
+    arena_deinit(&whole);
+    return arena_failed(&d->arena) ? -ENOMEM : r;
 }
 
 static int decode(void *ctx, struct slice plain, void **ret)
 {
     struct decoded *d = xcalloc(1, sizeof *d);
-    struct json *record;
-    int r = -ENOMEM;
 
-    /* A tree may take a node for every other byte. */
-    arena_init(&d->arena, 4096 + plain.n * (sizeof *record + 32));
-    const uint8_t *copy = arena_dup(&d->arena, plain.p, plain.n);
-    if (copy)
-        r = json_parse(&d->arena, slice_of(copy, plain.n), &record, NULL);
+    arena_init(&d->arena, REQUEST_ARENA_BYTES);
+    int r = read_record(d, plain);
     if (r == 0) {
-        d->record = record;
+        const struct json *record = d->record;
         d->disabled = json_get_bool(record, "disabled", false);
         d->groups = json_get(record, "group_ids");
         if (!d->groups)
@@ -86,7 +82,12 @@ static int decode(void *ctx, struct slice plain, void **ret)
     return 0;
 }
 
-static const struct memo_kind kind = {"identity", decode, destroy};
+static size_t bytes(const void *object)
+{
+    return ((const struct decoded *)object)->arena.used;
+}
+
+static const struct memo_kind kind = {"identity", decode, destroy, bytes};
 
 static struct slice key_of(struct request *rq, const char *dir, struct slice id)
 {
@@ -139,6 +140,16 @@ int entity_peek(struct request *rq, struct slice id, const struct json **ret)
 {
     const struct decoded *d;
     int r = get_entity(rq, id, &d);
+
+    if (r == 0)
+        *ret = d->record;
+    return r;
+}
+
+int group_peek(struct request *rq, struct slice id, const struct json **ret)
+{
+    const struct decoded *d;
+    int r = get(rq, "identity/group/", id, &d);
 
     if (r == 0)
         *ret = d->record;
@@ -256,7 +267,7 @@ static int join_policies(struct request *rq, const struct decoded *d, const stru
         n += g->npolicies;
     }
     *ret = all;
-    *ret_n = sort_unique(all, n);
+    *ret_n = names_sort(all, n);
     return 0;
 }
 
@@ -280,8 +291,7 @@ int identity_policies(struct request *rq, struct slice entity_id, struct slice *
     return r < 0 ? r : join_policies(rq, d, &c, ret, ret_n);
 }
 
-/* A node for a list of this request's, over the members of the one that is kept: a group of
- * thousands is not copied for each request. */
+/* A node for a list of this request's, over the content of the one that is kept. */
 static struct json *node_over(struct request *rq, const struct json *record)
 {
     struct json *node = arena_alloc(rq->arena, sizeof *node);

@@ -1,4 +1,5 @@
 /* group: identity/group, by id and by name. */
+#include "base/map.h"
 #include "vault/identity/internal.h"
 
 static int nothing_if_absent(int r)
@@ -57,7 +58,7 @@ static int read_by_name(struct request *rq)
 static int is_above(struct request *rq, const struct json *group, struct slice id, bool *ret)
 {
     struct json *seen = json_arr(rq->arena);
-    struct json *record;
+    const struct json *record;
 
     json_add(seen, json_str(rq->arena, json_get_str(group, "id")));
     json_each (parent, json_get(group, "parent_group_ids"))
@@ -65,7 +66,7 @@ static int is_above(struct request *rq, const struct json *group, struct slice i
     *ret = list_has(seen, id);
     for (struct json *it = seen && seen->first ? seen->first->next : NULL; it && !*ret;
          it = it->next) {
-        int r = record_load(rq, GROUP, it->text, &record);
+        int r = group_peek(rq, it->text, &record);
         if (r == -ENOENT)
             continue;
         if (r < 0)
@@ -81,9 +82,8 @@ static int is_above(struct request *rq, const struct json *group, struct slice i
 static int check_member(struct request *rq, enum owner kind, const struct json *group,
                         struct slice id)
 {
-    struct json *record;
     bool above = false;
-    int r = record_load(rq, kind, id, &record);
+    int r = record_exists(rq, kind, id);
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "invalid %s ID \"%.*s\"",
@@ -104,25 +104,35 @@ static const struct {
     [GROUP] = {"member_group_ids", "parent_group_ids"},
 };
 
+/* Only the records of those who come or go are touched. */
 static int set_members(struct request *rq, enum owner kind, struct json *group)
 {
     struct slice group_id = json_get_str(group, "id");
     struct json *wanted = json_arr(rq->arena);
     size_t n;
     struct slice *sent = req_list(rq, members[kind].list, &n);
+    struct map before, after; /* they come to hold only ids of our own making */
     int r = 0;
 
+    map_init(&before, (uint64_t[2]){0});
+    map_init(&after, (uint64_t[2]){0});
+    json_each (old, json_get(group, members[kind].list))
+        map_put(&before, old->text, old);
     for (size_t i = 0; i < n && r == 0; i++) {
-        if (list_has(wanted, sent[i]))
+        if (map_put(&after, sent[i], &sent[i]))
             continue;
         json_add(wanted, json_str(rq->arena, sent[i]));
+        if (map_get(&before, sent[i]))
+            continue;
         r = check_member(rq, kind, group, sent[i]);
         if (r == 0)
             r = tie(rq, kind, sent[i], members[kind].back, group_id);
     }
     json_each (old, json_get(group, members[kind].list))
-        if (r == 0 && !list_has(wanted, old->text))
+        if (r == 0 && !map_get(&after, old->text))
             r = untie(rq, kind, old->text, members[kind].back, group_id);
+    map_deinit(&before);
+    map_deinit(&after);
     json_set_cstr(group, members[kind].list, wanted);
     return r;
 }

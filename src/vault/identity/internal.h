@@ -22,13 +22,15 @@
 
 enum owner { ENTITY, GROUP };
 
-/* Records. 0, -ENOENT, or what the store says. An id no key can hold is unknown. */
+/* Records. 0, -ENOENT, or what the store says. An id no key can hold is unknown. Of a large one
+ * also as place_long. */
 int record_load(struct request *rq, enum owner kind, struct slice id, struct json **ret);
 int record_by_name(struct request *rq, enum owner kind, struct slice name, struct json **ret);
 int record_by_alias(struct request *rq, enum owner kind, struct slice accessor, struct slice name,
                     struct json **ret);
 int record_by_alias_id(struct request *rq, enum owner kind, struct slice alias_id,
                        struct json **ret);
+int record_exists(struct request *rq, enum owner kind, struct slice id);
 /* Writes it with last_update_time. Indexes are separate: the names and aliases below. */
 int record_save(struct request *rq, enum owner kind, struct json *record);
 int record_delete(struct request *rq, enum owner kind, struct slice id);
@@ -89,6 +91,8 @@ int groups_of(struct request *rq, struct slice entity_id, const struct json ***r
               size_t *ret_direct);
 /* The entity that stands for an id, itself or what it was merged into, from memo. */
 int entity_peek(struct request *rq, struct slice id, const struct json **ret);
+/* A group without its members, from memo. 0, -ENOENT, or what the store says. */
+int group_peek(struct request *rq, struct slice id, const struct json **ret);
 /* Takes the entity away with its aliases and out of its groups. */
 int entity_remove(struct request *rq, const struct json *entity);
 /* From now on the id stands for another. */

@@ -41,10 +41,13 @@ static int find_or_make(struct request *rq, struct slice accessor, const struct 
 static int wanted_groups(struct request *rq, struct slice accessor, const struct auth *auth,
                          struct json *ret)
 {
-    struct json *group;
+    const struct json *index, *group;
 
     for (size_t i = 0; i < auth->ngroup_aliases; i++) {
-        int r = record_by_alias(rq, GROUP, accessor, auth->group_aliases[i], &group);
+        int r = memo_get_json(&rq->root, alias_key(rq, GROUP, accessor, auth->group_aliases[i]),
+                              &index);
+        if (r == 0)
+            r = group_peek(rq, json_get_str(index, "id"), &group);
         if (r == -ENOENT)
             continue;
         if (r < 0)
@@ -84,12 +87,12 @@ static int leave_groups(struct request *rq, struct json *entity, struct slice ac
 {
     struct slice entity_id = json_get_str(entity, "id");
     struct json *had = json_clone(rq->arena, json_get(entity, "group_ids"));
-    struct json *group;
+    const struct json *group;
 
     json_each (id, had) {
         if (list_has(wanted, id->text))
             continue;
-        int r = record_load(rq, GROUP, id->text, &group);
+        int r = group_peek(rq, id->text, &group);
         if (r < 0 && r != -ENOENT)
             return r;
         if (r == 0 && !is_of(group, accessor))

@@ -2,6 +2,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "vault/core/ident.h"
+#include "vault/core/place.h"
 #include "vault/identity/internal.h"
 
 #define ID_MAX 100 /* ours are UUIDs of 36 */
@@ -64,9 +65,20 @@ struct slice alias_key(struct request *rq, enum owner kind, struct slice accesso
  * Records.
  */
 
+int record_exists(struct request *rq, enum owner kind, struct slice id)
+{
+    struct slice sealed;
+    int r =
+        is_id(id) ? store_get(rq->root.txn, id_key(rq, keys[kind].record, id), &sealed) : -ENOENT;
+
+    return r < 0 ? r : place_for_bytes(rq, sealed.n);
+}
+
 int record_load(struct request *rq, enum owner kind, struct slice id, struct json **ret)
 {
-    return is_id(id) ? view_get_json(&rq->root, id_key(rq, keys[kind].record, id), ret) : -ENOENT;
+    int r = record_exists(rq, kind, id);
+
+    return r < 0 ? r : view_get_json(&rq->root, id_key(rq, keys[kind].record, id), ret);
 }
 
 /* The record an index names; an index that leads nowhere is none. */
@@ -187,7 +199,10 @@ int record_each(struct request *rq, enum owner kind,
                 int (*fn)(struct request *rq, void *ctx, struct json *record), void *ctx)
 {
     struct each each = {rq, fn, ctx};
+    int r = place_long(rq);
 
+    if (r < 0)
+        return r;
     return view_scan(&rq->root, id_key(rq, keys[kind].record, slice_str("")), SLICE_EMPTY, 0,
                      each_one, &each);
 }
@@ -326,24 +341,45 @@ void alias_unlink(struct json *entity, struct json *alias)
     filter(json_get(entity, "aliases"), is_item, alias);
 }
 
-int tie(struct request *rq, enum owner kind, struct slice id, const char *name, struct slice member)
+static int change_tie(struct request *rq, enum owner kind, struct slice id, const char *name,
+                      struct slice member, bool tied)
 {
     struct json *record;
     int r = record_load(rq, kind, id, &record);
 
-    if (r < 0 || list_has(json_get(record, name), member))
+    if (r < 0 || list_has(json_get(record, name), member) == tied)
         return r == -ENOENT ? 0 : r;
-    list_add(rq, record, name, member);
+    if (tied)
+        list_add(rq, record, name, member);
+    else
+        list_remove(record, name, member);
     return record_save(rq, kind, record);
+}
+
+/* In memory of its own, for one request may change all members of a large group. The transaction
+ * copies what is written. */
+static int set_tie(struct request *rq, enum owner kind, struct slice id, const char *name,
+                   struct slice member, bool tied)
+{
+    struct arena *own = rq->arena, scratch;
+
+    arena_init(&scratch, REQUEST_ARENA_BYTES);
+    rq->arena = rq->root.arena = &scratch;
+    int r = change_tie(rq, kind, id, name, member, tied);
+    rq->arena = rq->root.arena = own;
+    if (arena_failed(&scratch))
+        r = -ENOMEM;
+    arena_deinit(&scratch);
+    return r;
+}
+
+int tie(struct request *rq, enum owner kind, struct slice id, const char *name, struct slice member)
+{
+    return set_tie(rq, kind, id, name, member, true);
 }
 
 int untie(struct request *rq, enum owner kind, struct slice id, const char *name,
           struct slice member)
 {
-    struct json *record;
-    int r = record_load(rq, kind, id, &record);
-
-    if (r < 0 || !list_remove(record, name, member))
-        return r == -ENOENT ? 0 : r;
-    return record_save(rq, kind, record);
+    return set_tie(rq, kind, id, name, member, false);
 }

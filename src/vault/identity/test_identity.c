@@ -500,9 +500,7 @@ static void subject_for_templates_has_aliases_and_groups(void **state)
     assert_slice(s.entity_id, id);
     assert_int_equal(s.aliases->n, 1);
     assert_slice(json_get_str(s.groups->first, "name"), "g");
-    const struct json *members = json_get(s.groups->first, "member_entity_ids");
-    assert_int_equal(identity_subject(rq, slice_str(id), &s), 0);
-    assert_ptr_equal(json_get(s.groups->first, "member_entity_ids"), members); /* not copied */
+    assert_null(json_get(s.groups->first, "member_entity_ids"));
     assert_int_equal(identity_subject(rq, slice_str("gone"), &s), 0);
     assert_int_equal(s.entity_id.n, 0);
     vault_internal_end(rq, 0);
