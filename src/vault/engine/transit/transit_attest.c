@@ -199,6 +199,8 @@ static int verify_signatures(struct request *rq, struct batch *b)
         r = transit_get_or_fail(rq, "signature verification key not found", &k);
     if (r == 0)
         r = check_opts(rq, k, &o, "verification");
+    if (r == 0)
+        r = batch_place(rq, k, b->n);
     for (size_t i = 0; r == 0 && i < b->n; i++) {
         struct batch_item *it = &b->items[i];
         struct slice input, context;

@@ -3,7 +3,7 @@
 #include "vault/core/place.h"
 #include "vault/engine/transit/transit_text.h"
 
-#define RSA_QUICK_MAX 4 /* of 2048 bits: 0.7 ms each */
+#define PAIR_QUICK_MAX 4 /* items by a curve of 256 bits: up to 0.1 ms each */
 
 static const char *const names[BATCH_FIELDS] = {
     [BATCH_PLAINTEXT] = "plaintext", [BATCH_CIPHERTEXT] = "ciphertext",
@@ -262,7 +262,7 @@ int batch_answer(struct request *rq, struct batch *b, bool statuses)
 
 int batch_place(struct request *rq, const struct transit_key *k, size_t n)
 {
-    bool quick = k->type->family != FAMILY_RSA || (k->type->bits <= 2048 && n <= RSA_QUICK_MAX);
+    bool quick = !transit_type_asymmetric(k->type) || (k->type->bits <= 256 && n <= PAIR_QUICK_MAX);
 
     return quick ? 0 : place_long(rq);
 }

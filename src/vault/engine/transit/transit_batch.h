@@ -63,7 +63,8 @@ void batch_item_refuse(struct request *rq, struct batch_item *it, const char *fm
  * partial_failure_response_code may override. */
 int batch_answer(struct request *rq, struct batch *b, bool statuses);
 
-/* Before a private key of k works on n items: RSA takes 1 to 5 ms for each. As place_long. */
+/* Before k works on n items or versions: RSA and large curves take 1 to 5 ms for each. As
+ * place_long. */
 int batch_place(struct request *rq, const struct transit_key *k, size_t n);
 
 #endif

@@ -143,7 +143,7 @@ int transit_text_version(const struct transit_key *k, struct slice text, const c
     if (number < k->min_decryption)
         return err_set(e, ERR_USAGE, "%s", TRANSIT_TOO_OLD);
     *ret = transit_key_version(k, number);
-    return 0;
+    return *ret ? 0 : err_set(e, ERR_INTERNAL, "the key version cannot be read");
 }
 
 static int open_aead(const struct transit_key *k, const struct transit_version *v, struct arena *a,

@@ -3,6 +3,8 @@
 
 #include <openssl/crypto.h>
 
+#include "vault/core/place.h"
+#include "vault/engine/transit/transit_batch.h"
 #include "vault/engine/transit/transit_handlers.h"
 #include "vault/engine/transit/transit_store.h"
 
@@ -95,8 +97,8 @@ static struct slice export_text(struct arena *a, const struct transit_key *k,
     return private_text(a, k, v, form);
 }
 
-int transit_versions_asked(struct request *rq, const struct transit_key *k, int64_t *ret_first,
-                           int64_t *ret_last)
+static int versions_named(struct request *rq, const struct transit_key *k, int64_t *ret_first,
+                          int64_t *ret_last)
 {
     struct slice s = req_str(rq, "version");
     int64_t v;
@@ -119,6 +121,18 @@ int transit_versions_asked(struct request *rq, const struct transit_key *k, int6
     return 0;
 }
 
+int transit_versions_asked(struct request *rq, const struct transit_key *k, int64_t *ret_first,
+                           int64_t *ret_last)
+{
+    int r = versions_named(rq, k, ret_first, ret_last);
+
+    if (r == 0)
+        r = batch_place(rq, k, (size_t)(*ret_last - *ret_first + 1));
+    if (r < 0)
+        return r;
+    return transit_key_ready(k, *ret_first, *ret_last) ? 0 : ERR_DATA_DAMAGED;
+}
+
 static int export_versions(struct request *rq, const struct transit_key *k, enum what what,
                            enum form form)
 {
@@ -132,7 +146,7 @@ static int export_versions(struct request *rq, const struct transit_key *k, enum
         struct slice text = export_text(rq->arena, k, transit_key_version(k, n), what, form);
         if (!text.p)
             return -EIO;
-        json_set(keys, arena_fmt(rq->arena, "%" PRId64, n), json_str(rq->arena, text));
+        transit_versions_add(rq->arena, keys, n, json_str(rq->arena, text));
     }
     out_cstr(rq, "name", k->name);
     out_cstr(rq, "type", k->type->name);
@@ -211,7 +225,9 @@ static bool decodes(struct request *rq, const struct json *tree)
     struct slice text = json_text(rq->arena, tree);
     void *key = NULL;
     bool good = text.p && transit_key_decode(NULL, text, &key) == 0;
+    const struct transit_key *k = key;
 
+    good = good && transit_key_ready(k, k->min_decryption, k->latest);
     transit_key_free(key);
     if (text.p)
         OPENSSL_cleanse((void *)(uintptr_t)text.p, text.n);
@@ -240,8 +256,10 @@ int transit_restore_write(struct request *rq)
     struct slice name = req_str(rq, "name");
     const struct transit_key *k;
     struct json *tree = NULL;
-    int r = read_backup(rq, &tree);
+    int r = place_long(rq); /* every version is read */
 
+    if (r == 0)
+        r = read_backup(rq, &tree);
     if (r < 0)
         return r;
     if (!name.n)

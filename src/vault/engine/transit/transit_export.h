@@ -9,7 +9,8 @@
 
 #define TRANSIT_NAME_MAX 256 /* bytes of a key's name: the store's keys have 500 in all */
 
-/* Which versions the field "version" asks for: none given is all usable ones. 0 or REQ_FAILED. */
+/* Which versions the field "version" asks for: none given is all usable ones. They are made ready.
+ * 0, REQ_FAILED, ERR_DATA_DAMAGED, or as place_long. */
 int transit_versions_asked(struct request *rq, const struct transit_key *k, int64_t *ret_first,
                            int64_t *ret_last);
 

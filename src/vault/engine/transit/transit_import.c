@@ -56,7 +56,7 @@ static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
 {
     struct json *stored = json_obj(rq->arena);
     struct slice der;
-    int r = place_long(rq);
+    int r = place_slow(rq);
 
     if (r < 0)
         return r;
@@ -92,6 +92,8 @@ static int unwrap(struct request *rq, struct slice blob, const EVP_MD *md, struc
     r = load_wrapping_key(rq, &pkey);
     if (r == -ENOENT)
         return req_fail(rq, 400, "there is no wrapping key yet: read wrapping_key first");
+    if (r == 0)
+        r = place_long(rq);
     if (r < 0)
         return r;
     r = transit_oaep_open(pkey, md, rq->arena, slice_of(blob.p, WRAPPED_AES), &aes);
@@ -268,7 +270,7 @@ static int import_into(struct request *rq, const struct transit_key *k, struct j
         return r;
     if (req_given(rq, "version"))
         return complete_version(rq, tree, req_int(rq, "version"), &m);
-    if (!m.public_only && transit_key_version(k, k->latest)->public_only)
+    if (!m.public_only && k->versions[k->nversions - 1].public_only)
         return complete_version(rq, tree, k->latest, &m);
     return add_material(rq, tree, k->type, &m);
 }
@@ -356,6 +358,8 @@ int transit_byok_read(struct request *rq)
         r = read_hash(rq, "hash", &md);
     if (r == 0)
         r = transit_versions_asked(rq, src, &first, &last);
+    if (r == 0)
+        r = place_long(rq);
     if (r < 0)
         return r;
     for (int64_t n = first; n <= last; n++) {
@@ -363,7 +367,7 @@ int transit_byok_read(struct request *rq)
                          transit_key_version(src, n), md, &text);
         if (r < 0)
             return r;
-        json_set(keys, arena_fmt(rq->arena, "%" PRId64, n), json_str(rq->arena, text));
+        transit_versions_add(rq->arena, keys, n, json_str(rq->arena, text));
     }
     out_cstr(rq, "name", src->name);
     out_cstr(rq, "type", src->type->name);

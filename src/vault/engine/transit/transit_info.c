@@ -1,5 +1,6 @@
 /* What reading a key tells. */
 #include "base/clock.h"
+#include "vault/engine/transit/transit_batch.h"
 #include "vault/engine/transit/transit_sign.h"
 #include "vault/engine/transit/transit_store.h"
 
@@ -54,25 +55,70 @@ static void out_where_it_applies(struct request *rq, const struct transit_key *k
         out_i64(rq, "convergent_encryption_version", CONVERGENT_VERSION);
 }
 
+struct pair {
+    struct arena *arena;
+    const struct transit_key *key;
+    int64_t number;
+};
+
+static int write_public(void *ctx, struct slice name, void **ret)
+{
+    const struct pair *of = ctx;
+    const struct transit_version *v = transit_key_version(of->key, of->number);
+    uint8_t raw[ED25519_BYTES];
+    struct slice text;
+
+    if (!v)
+        return ERR_DATA_DAMAGED;
+    if (of->key->type->family != FAMILY_ED25519)
+        text = pkey_pem(of->arena, v->pkey, PEM_PUBLIC);
+    else if (transit_pkey_ed25519_public(v->pkey, raw) == 0)
+        text = text_to_base64(of->arena, slice_of(raw, sizeof(raw)));
+    else
+        return -EIO;
+    if (!text.n)
+        return -ENOMEM;
+    *ret = xasprintf("%.*s", (int)text.n, (const char *)text.p);
+    return 0;
+}
+
+/* Each rotation answers with the public keys of all versions, so these are kept by what they are
+ * made of and outlive the decoded key. */
+static int kept_public(struct request *rq, const struct transit_key *k,
+                       const struct transit_version *v, struct slice *ret)
+{
+    static const struct memo_kind kind = {"transit public key", write_public, free};
+    struct {
+        const struct transit_type *type;
+        size_t public_only;
+        uint8_t sum[SHA256_BYTES];
+    } name = {k->type, v->public_only};
+    struct pair of = {rq->arena, k, v->number};
+    const void *text;
+
+    sha256(slice_of(v->der, v->nder), name.sum);
+    int r = memo_make(&rq->root, &kind, slice_of(&name, sizeof name), &of, &text);
+    if (r == 0)
+        *ret = slice_str(text);
+    return r;
+}
+
 /* PEM, or for ed25519 its 32 bytes; of a derived key only for a context. */
 static int public_key(struct request *rq, const struct transit_key *k,
                       const struct transit_version *v, struct slice context, struct slice *ret)
 {
     uint8_t raw[ED25519_BYTES];
     struct err e = {0};
-    int r = 0;
+    int r = kept_public(rq, k, v, ret); /* which also finds a damaged version */
 
+    if (r < 0 || !k->derived)
+        return r;
     *ret = slice_str("");
-    if (k->type->family != FAMILY_ED25519) {
-        *ret = pkey_pem(rq->arena, v->pkey, PEM_PUBLIC);
-        return ret->n ? 0 : -ENOMEM;
-    }
-    if (k->derived && !context.n)
+    if (!context.n)
         return 0;
-    if (k->derived)
-        r = transit_derived_public(v, context, raw, &e);
-    else if (transit_pkey_ed25519_public(v->pkey, raw) < 0)
-        r = -EIO;
+    if (!transit_key_version(k, v->number))
+        return ERR_DATA_DAMAGED;
+    r = transit_derived_public(v, context, raw, &e);
     if (r < 0)
         return transit_fail(rq, r, &e);
     *ret = text_to_base64(rq->arena, slice_of(raw, sizeof(raw)));
@@ -104,13 +150,16 @@ static int version_info(struct request *rq, const struct transit_key *k,
 int transit_info(struct request *rq, const struct transit_key *k, struct slice context)
 {
     struct json *keys = json_obj(rq->arena), *one;
+    int r = batch_place(rq, k, k->nversions);
 
+    if (r < 0)
+        return r;
     for (size_t i = 0; i < k->nversions; i++) {
         const struct transit_version *v = &k->versions[i];
-        int r = version_info(rq, k, v, context, &one);
+        r = version_info(rq, k, v, context, &one);
         if (r < 0)
             return r;
-        json_set(keys, arena_fmt(rq->arena, "%" PRId64, v->number), one);
+        transit_versions_add(rq->arena, keys, v->number, one);
     }
     out_settings(rq, k);
     out_where_it_applies(rq, k);

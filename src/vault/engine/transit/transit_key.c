@@ -4,6 +4,8 @@
 
 #include "base/base64.h"
 
+#define READY_BYTES 2560 /* what OpenSSL makes of a key, beside the numbers of a pair */
+
 /* A member in base64 as bytes of the decoder's own arena. */
 static struct slice member_bytes(struct arena *a, const struct json *v, const char *name)
 {
@@ -26,16 +28,21 @@ static int load_symmetric(const struct transit_key *k, struct slice raw, struct 
     if (!symmetric_size_fits(k->type, raw.n))
         return ERR_DATA_DAMAGED;
     secret_set(&v->key, raw);
-    if (k->type->family == FAMILY_AEAD && !k->derived) {
-        v->aead = aead_new(k->type->aead, raw);
-        if (!v->aead)
-            return ERR_DATA_DAMAGED;
-    }
     return 0;
 }
 
-static int load_pair(const struct transit_key *k, struct slice der, struct transit_version *v)
+static int load_pair(struct slice der, struct transit_version *v)
 {
+    if (!der.n)
+        return ERR_DATA_DAMAGED;
+    v->der = memcpy(xmalloc(der.n), der.p, der.n);
+    v->nder = der.n;
+    return 0;
+}
+
+static int ready_pair(const struct transit_key *k, struct transit_version *v)
+{
+    struct slice der = slice_of(v->der, v->nder);
     uint8_t raw[ED25519_PRIVATE_BYTES];
     int r = v->public_only ? pkey_read_public(der, &v->pkey) : pkey_read_private(der, &v->pkey);
 
@@ -61,7 +68,7 @@ static int load_version(const struct transit_key *k, struct arena *a, const stru
     v->public_only = json_get(stored, "public") != NULL;
     key = member_bytes(a, stored, v->public_only ? "public" : "key");
     if (transit_type_asymmetric(k->type))
-        r = load_pair(k, key, v);
+        r = load_pair(key, v);
     else
         r = load_symmetric(k, key, v);
     if (r == 0)
@@ -157,7 +164,8 @@ static int decode_tree(struct arena *a, const struct json *tree, struct transit_
     load_settings(k, tree);
     if (!settings_hold(k))
         return ERR_DATA_DAMAGED;
-    return load_versions(k, a, json_get(tree, "versions"));
+    int r = load_versions(k, a, json_get(tree, "versions"));
+    return r == 0 && !transit_key_version(k, k->latest) ? ERR_DATA_DAMAGED : r;
 }
 
 int transit_key_decode(void *ctx, struct slice plain, void **ret)
@@ -168,6 +176,8 @@ int transit_key_decode(void *ctx, struct slice plain, void **ret)
     int r;
 
     (void)ctx;
+    k->readying = xmalloc(sizeof *k->readying);
+    pthread_mutex_init(k->readying, NULL);
     arena_init(&a, TRANSIT_KEY_ARENA_MAX);
     r = json_parse_object(&a, plain, &tree, NULL);
     if (r == 0)
@@ -192,19 +202,58 @@ void transit_key_free(void *key)
     for (size_t i = 0; i < k->nversions; i++) {
         secret_clear(&k->versions[i].key);
         secret_clear(&k->versions[i].hmac);
+        if (k->versions[i].der)
+            OPENSSL_cleanse(k->versions[i].der, k->versions[i].nder);
+        free(k->versions[i].der);
         aead_free(k->versions[i].aead);
         EVP_PKEY_free(k->versions[i].pkey); /* OpenSSL zeroes private parts */
     }
+    pthread_mutex_destroy(k->readying);
+    free(k->readying);
     free(k->versions);
     free(k->name);
     free(k);
+}
+
+size_t transit_key_bytes(const void *key)
+{
+    const struct transit_key *k = key;
+
+    return k->nversions * (READY_BYTES + 3 * k->versions[0].nder);
+}
+
+static bool make_ready(const struct transit_key *k, struct transit_version *v)
+{
+    if (transit_type_asymmetric(k->type)) {
+        if (ready_pair(k, v) < 0)
+            EVP_PKEY_free(take_ptr(&v->pkey));
+        return v->pkey;
+    }
+    if (k->type->family != FAMILY_AEAD || k->derived)
+        return true;
+    v->aead = aead_new(k->type->aead, secret_slice(&v->key));
+    return v->aead;
 }
 
 const struct transit_version *transit_key_version(const struct transit_key *k, int64_t number)
 {
     if (number < k->min_decryption || number > k->latest)
         return NULL;
-    return &k->versions[number - k->min_decryption];
+    struct transit_version *v = &k->versions[number - k->min_decryption];
+    if (!v->ready) {
+        pthread_mutex_lock(k->readying);
+        v->ready = v->ready || make_ready(k, v);
+        pthread_mutex_unlock(k->readying);
+    }
+    return v->ready ? v : NULL;
+}
+
+bool transit_key_ready(const struct transit_key *k, int64_t first, int64_t last)
+{
+    for (int64_t n = first; n <= last; n++)
+        if (!transit_key_version(k, n))
+            return false;
+    return true;
 }
 
 int transit_key_choose(const struct transit_key *k, int64_t asked, const char *what,

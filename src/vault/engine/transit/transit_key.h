@@ -3,13 +3,16 @@
  *
  * It has two shapes. Stored it is JSON (docs/formats/transit.md): handlers that change a key change
  * that tree and put it back. Decoded it is struct transit_key, immutable, kept by memo and shared
- * by all threads: every usable version parsed once, ready for work.
+ * by all threads: a version is made ready for work once, by the first who asks for it, for OpenSSL
+ * takes half a millisecond to read a pair.
  *
  * Versions count from 1. Those below min_decryption_version are stored but not decoded: nothing may
  * use them, unless the minimum is lowered again. Those below min_available_version are gone.
  */
 #ifndef VAULT_ENGINE_TRANSIT_TRANSIT_KEY_H
 #define VAULT_ENGINE_TRANSIT_TRANSIT_KEY_H
+
+#include <pthread.h>
 
 #include "vault/engine/transit/secret_bytes.h"
 #include "vault/engine/transit/transit_pkey.h"
@@ -26,9 +29,13 @@ struct transit_version {
     uint64_t created_ns;      /* wall clock */
     struct secret_bytes key;  /* AEAD, HMAC: the key; ed25519: seed and public key */
     struct secret_bytes hmac; /* for the hmac endpoint; type hmac: the key itself */
-    struct aead *aead;        /* AEAD, not derived */
-    EVP_PKEY *pkey;           /* asymmetric */
-    bool public_only;         /* imported without its private part */
+    uint8_t *der;             /* asymmetric: as stored */
+    size_t nder;
+    bool public_only; /* imported without its private part */
+    /* Only of a version that transit_key_version has given: */
+    struct aead *aead; /* AEAD, not derived */
+    EVP_PKEY *pkey;    /* asymmetric */
+    _Atomic bool ready;
 };
 
 struct transit_key {
@@ -42,12 +49,17 @@ struct transit_key {
     int64_t backup_version, restore_version;
     struct transit_version *versions; /* min_decryption..latest */
     size_t nversions;
+    pthread_mutex_t *readying; /* held while a version is made ready */
 };
 
 /* The decoder memo wants (struct memo_kind): ctx is not used. 0, ERR_DATA_DAMAGED, ERR_LIMIT. */
 int transit_key_decode(void *ctx, struct slice plain, void **ret);
 void transit_key_free(void *key);
-/* NULL: no such version, or it is below min_decryption. */
+/* What it takes once all its versions are ready, about. */
+size_t transit_key_bytes(const void *key);
+/* Makes the versions first..last ready; whether all are there and whole. */
+bool transit_key_ready(const struct transit_key *k, int64_t first, int64_t last);
+/* Ready for work. NULL: no such version, it is below min_decryption, or it is damaged. */
 const struct transit_version *transit_key_version(const struct transit_key *k, int64_t number);
 /* What encrypting, signing and wrapping take: 0 is the latest. what: "encryption", "signing"...
  * 0, or ERR_USAGE. */
@@ -79,6 +91,8 @@ void transit_tree_add(struct arena *a, struct json *tree, const struct transit_t
                       const struct transit_material *m, uint64_t now_ns);
 /* Drops the versions below min_available_version. */
 void transit_tree_trim(struct json *tree);
+/* Appends {"number": value} to an answer's list of versions, which lacks that number. */
+void transit_versions_add(struct arena *a, struct json *keys, int64_t number, struct json *value);
 /* The stored entry of a version, or NULL. */
 struct json *transit_tree_version(const struct json *tree, int64_t number);
 

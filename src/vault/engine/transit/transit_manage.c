@@ -238,7 +238,7 @@ int transit_key_trim(struct request *rq)
 
 static bool is_due(const struct request *rq, const struct transit_key *k)
 {
-    const struct transit_version *latest = transit_key_version(k, k->latest);
+    const struct transit_version *latest = &k->versions[k->nversions - 1];
 
     return k->auto_rotate_s > 0 && (!k->imported || k->allow_rotation) &&
            rq->now_ns >= latest->created_ns &&

@@ -377,7 +377,7 @@ static int hmac_version(const struct transit_key *k, struct slice text,
         return err_set(e, ERR_USAGE,
                        "cannot verify HMAC: version is too old (disallowed by policy)");
     *ret = transit_key_version(k, number);
-    return 0;
+    return *ret ? 0 : err_set(e, ERR_INTERNAL, "the key version cannot be read");
 }
 
 int transit_hmac_verify(const struct transit_key *k, struct arena *a, enum digest d,

@@ -6,6 +6,7 @@ static const struct memo_kind kind = {
     .name = "transit key",
     .decode = transit_key_decode,
     .destroy = transit_key_free,
+    .bytes = transit_key_bytes,
 };
 
 static struct slice key_of(struct request *rq, const char *dir, struct slice name)
@@ -61,7 +62,7 @@ int transit_delete(struct request *rq, struct slice name)
 static int make_material(struct request *rq, const struct transit_type *t, int64_t key_size,
                          struct transit_material *ret)
 {
-    int r = t->family == FAMILY_RSA ? place_long(rq) : 0;
+    int r = t->family == FAMILY_RSA ? place_slow(rq) : 0;
 
     return r < 0 ? r : transit_material_make(rq->arena, t, key_size, ret);
 }

@@ -117,3 +117,13 @@ struct json *transit_tree_version(const struct json *tree, int64_t number)
             return v;
     return NULL;
 }
+
+void transit_versions_add(struct arena *a, struct json *keys, int64_t number, struct json *value)
+{
+    const struct json *name = json_fmt(a, "%" PRId64, number);
+
+    if (!name || !value)
+        return;
+    value->key = name->text;
+    json_add(keys, value);
+}
