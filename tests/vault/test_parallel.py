@@ -2,6 +2,7 @@
 ThreadSanitizer this is what finds races; elsewhere it shows that nothing is lost or mixed up."""
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -90,6 +91,31 @@ def test_many_clients_of_many_kinds_do_not_disturb_each_other(furnished):
     crowd.run(SECONDS)
     crowd.check()
     assert furnished.alive()
+
+
+def test_every_list_has_the_revocations_answered_before_it(fresh):
+    """Lists are built when they are asked for, while others revoke and ask too; and after a crash."""
+    fresh.mount("pki", "pki")
+    ok(fresh.client.write("pki/root/generate/internal", common_name="ca", key_type="ec"))
+    ok(fresh.client.write("pki/roles/r", allow_any_name=True, key_type="ec", ttl="1h"))
+
+    def revoke(c):
+        serial = ok(c.write("pki/issue/r", common_name="a")).data["serial_number"]
+        ok(c.write("pki/revoke", serial_number=serial))
+        return bytes.fromhex(serial.replace(":", ""))
+
+    def revoke_and_look(_):
+        with fresh.new_client() as c:
+            serial = revoke(c)
+            assert serial in ok(c.read("pki/crl", by="")).body
+            return serial
+
+    with ThreadPoolExecutor(12) as pool:
+        serials = [*pool.map(revoke_and_look, range(120)), revoke(fresh.client)]
+    fresh.kill()
+    fresh.start().unseal()
+    crl = ok(fresh.client.read("pki/crl")).body
+    assert all(serial in crl for serial in serials)
 
 
 def test_logins_by_password_hold_nobody_up(furnished):

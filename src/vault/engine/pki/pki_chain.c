@@ -1,6 +1,5 @@
 /* Who signed whom: chains, and what signs. */
 #include "base/util.h"
-#include "vault/core/place.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_issuer.h"
 
@@ -109,7 +108,7 @@ int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_
                         "issuer for signing",
                         (int)i->id.n, i->id.p);
     ret->issuer = i;
-    if (r == 0 && ret->key->pub.kind == PKI_RSA && ret->key->pub.bits > 2048)
-        r = place_long(rq); /* it is going to sign: 2 ms with 3072 bits, 5 with 4096 */
+    if (r == 0)
+        r = pki_key_place(rq, ret->key);
     return r < 0 ? r : pki_urls_get(rq, i, &ret->urls);
 }

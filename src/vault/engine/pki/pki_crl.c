@@ -4,9 +4,13 @@
 #include "base/hex.h"
 #include "base/util.h"
 #include "vault/core/place.h"
+#include "vault/core/vault.h"
 #include "vault/engine/pki/pki_config.h"
 
 #define EXT_CRL_NUMBER "2.5.29.20"
+#define WAITING        "crl/waiting/"
+#define TURNS          64 /* locks for building: two mounts seldom share one */
+#define PEM_LABEL      "X509 CRL"
 
 struct building {
     const struct pki_crl *crl;
@@ -198,6 +202,38 @@ static int64_t left_out_before(const struct json *state, int64_t now_s, int64_t 
     return MIN(json_get_i64(state, "this_update", 0), now_s - expiry_s);
 }
 
+/*
+ * Revocations that wait.
+ */
+
+int pki_crl_outdate(const struct view *v, struct slice key)
+{
+    return view_put(v, view_keyf(v, WAITING "%.*s", (int)key.n, key.p), SLICE_LIT("true"));
+}
+
+static int each_mark(const struct view *v,
+                     int (*cb)(void *txn, struct slice path, struct slice value))
+{
+    return store_scan(v->txn, view_sub(v, WAITING).prefix, SLICE_EMPTY, 0, cb, v->txn);
+}
+
+static int stop_at_mark(void *txn, struct slice path, struct slice value)
+{
+    return 1;
+}
+
+static int delete_mark(void *txn, struct slice path, struct slice value)
+{
+    return store_delete(txn, path);
+}
+
+int pki_crl_catch_up(struct request *rq)
+{
+    int r = each_mark(&rq->view, stop_at_mark);
+
+    return r > 0 ? pki_crl_rebuild_all(rq) : r;
+}
+
 int pki_crl_rebuild_all(struct request *rq)
 {
     struct gathering g = {.rq = rq};
@@ -210,6 +246,8 @@ int pki_crl_rebuild_all(struct request *rq)
 
     if (r == 0)
         r = state_get(rq, &state);
+    if (r == 0)
+        r = each_mark(&rq->view, delete_mark);
     if (r == 0)
         r = pki_crl_config_get(&rq->view, &config);
     if (r == 0)
@@ -237,6 +275,8 @@ int pki_crl_tick(struct request *rq)
     struct json *state;
     int r = pki_crl_config_get(&rq->view, &config);
 
+    if (r == 0)
+        r = pki_crl_catch_up(rq);
     if (r < 0 || !config.auto_rebuild)
         return r;
     r = state_get(rq, &state);
@@ -245,9 +285,112 @@ int pki_crl_tick(struct request *rq)
     return pki_crl_rebuild_all(rq);
 }
 
-int pki_crl_get(const struct view *v, struct slice issuer_id, struct slice *ret)
+/*
+ * Handing out.
+ */
+
+struct kept {
+    struct arena arena;
+    struct slice text;
+};
+
+static void kept_free(void *object)
 {
-    return view_get(v, crl_key(v, issuer_id), ret);
+    arena_deinit(&((struct kept *)object)->arena);
+    free(object);
+}
+
+static int kept_make(void *pem, struct slice der, void **ret)
+{
+    struct kept *k = xmalloc(sizeof *k);
+
+    arena_init(&k->arena, REQUEST_ARENA_BYTES);
+    k->text = *(bool *)pem ? pki_pem(&k->arena, PEM_LABEL, der)
+                           : slice_of(arena_dup(&k->arena, der.p, der.n), der.n);
+    if (!k->text.p) {
+        kept_free(k);
+        return -ENOMEM;
+    }
+    *ret = k;
+    return 0;
+}
+
+static size_t kept_bytes(const void *object)
+{
+    return ((const struct kept *)object)->text.n;
+}
+
+static int get_kept(const struct view *v, struct slice issuer_id, bool pem, struct slice *ret)
+{
+    static const struct memo_kind kinds[] = {{"crl as DER", kept_make, kept_free, kept_bytes},
+                                             {"crl as PEM", kept_make, kept_free, kept_bytes}};
+    const void *object;
+    int r = memo_get(v, &kinds[pem], crl_key(v, issuer_id), &pem, &object);
+
+    if (r == 0)
+        *ret = ((const struct kept *)object)->text;
+    return r;
+}
+
+struct fetch {
+    struct request *asker;
+    struct slice issuer_id;
+    bool pem;
+    int64_t number; /* of the list that the asker has found behind */
+    struct slice text;
+};
+
+static int build_and_fetch(struct request *rq, void *ctx)
+{
+    struct fetch *f = ctx;
+    struct json *state;
+
+    rq->view = view_sub_slice(&rq->root, f->asker->view.prefix);
+    int r = state_get(rq, &state);
+    /* The next list may have been begun before the asker came; the one after it was not. */
+    if (r == 0 && json_get_i64(state, "number", 0) < f->number + 2)
+        r = pki_crl_catch_up(rq);
+    if (r < 0)
+        return r;
+    struct view for_asker = rq->view; /* who holds the text beyond this transaction */
+    for_asker.arena = f->asker->arena;
+    for_asker.held = f->asker->view.held;
+    f->text = SLICE_EMPTY;
+    r = get_kept(&for_asker, f->issuer_id, f->pem, &f->text);
+    return r == -ENOENT ? 0 : r;
+}
+
+/* One after the other, so that those who ask at one time find the work done. */
+static int get_fresh(struct request *rq, struct slice issuer_id, bool pem, struct slice *ret)
+{
+    static pthread_mutex_t turns[] = {[0 ... TURNS - 1] = PTHREAD_MUTEX_INITIALIZER};
+    pthread_mutex_t *turn = &turns[store_hash(rq->vault->store, rq->view.prefix) % TURNS];
+    struct json *state;
+    int r = place_long(rq);
+
+    if (r == 0)
+        r = state_get(rq, &state);
+    if (r < 0)
+        return r;
+    struct fetch f = {rq, issuer_id, pem, json_get_i64(state, "number", 0)};
+    place_wait(rq->vault, true);
+    pthread_mutex_lock(turn);
+    place_wait(rq->vault, false);
+    r = vault_internal(rq->vault, build_and_fetch, &f);
+    pthread_mutex_unlock(turn);
+    *ret = f.text;
+    return r == 0 && !f.text.n ? -ENOENT : r;
+}
+
+int pki_crl_get(struct request *rq, struct slice issuer_id, bool pem, struct slice *ret)
+{
+    int r = each_mark(&rq->view, stop_at_mark);
+
+    if (r > 0)
+        return get_fresh(rq, issuer_id, pem, ret);
+    if (r == 0)
+        r = get_kept(&rq->view, issuer_id, pem, ret);
+    return r < 0 ? r : place_for_bytes(rq, ret->n);
 }
 
 static int rotate(struct request *rq)

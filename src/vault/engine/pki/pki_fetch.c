@@ -27,11 +27,9 @@ static int raw_cert(struct request *rq, struct slice der, bool pem)
     return raw(rq, TYPE_CERT, der);
 }
 
-static int raw_crl(struct request *rq, struct slice der, bool pem)
+static int raw_crl(struct request *rq, struct slice text, bool pem)
 {
-    if (pem && der.n)
-        return raw(rq, TYPE_FILE, pki_pem(rq->arena, "X509 CRL", der));
-    return raw(rq, TYPE_CRL, der);
+    return raw(rq, pem ? TYPE_FILE : TYPE_CRL, text);
 }
 
 /* The default issuer; *ret NULL when there is none. */
@@ -68,9 +66,9 @@ struct found {
     bool crl;
 };
 
-static int find_crl(struct request *rq, const struct pki_issuer *i, struct found *f)
+static int find_crl(struct request *rq, const struct pki_issuer *i, bool pem, struct found *f)
 {
-    int r = i ? pki_crl_get(&rq->view, i->id, &f->der) : -ENOENT;
+    int r = i ? pki_crl_get(rq, i->id, pem, pem ? &f->pem : &f->der) : -ENOENT;
 
     f->crl = true;
     return r == -ENOENT ? 0 : r;
@@ -92,7 +90,7 @@ static int find_serial(struct request *rq, struct slice serial, struct found *f)
     return r == 0 && !f->der.n ? -ENOENT : r;
 }
 
-static int find(struct request *rq, struct slice what, struct found *f)
+static int find(struct request *rq, struct slice what, bool pem, struct found *f)
 {
     int r;
 
@@ -101,7 +99,7 @@ static int find(struct request *rq, struct slice what, struct found *f)
     if (r < 0)
         return r;
     if (slice_eq_str(what, "crl"))
-        return find_crl(rq, f->issuer, f);
+        return find_crl(rq, f->issuer, pem, f);
     if (slice_eq_str(what, "ca") || slice_eq_str(what, "ca_chain")) {
         if (!f->issuer)
             return 0;
@@ -130,12 +128,12 @@ static int out_revocation(struct request *rq, struct slice serial)
 static int cert_json(struct request *rq, struct slice what)
 {
     struct found f;
-    int r = find(rq, what, &f);
+    int r = find(rq, what, true, &f);
 
     if (r < 0 || (f.der.n == 0 && f.pem.n == 0))
         return r == -ENOENT || r == 0 ? REQ_NOTHING : r;
     if (!f.pem.n)
-        f.pem = pki_pem(rq->arena, f.crl ? "X509 CRL" : "CERTIFICATE", f.der);
+        f.pem = pki_pem(rq->arena, "CERTIFICATE", f.der);
     out_str(rq, "certificate", f.pem);
     if (slice_eq_str(what, "ca_chain"))
         out_str(rq, "ca_chain", f.pem);
@@ -145,13 +143,15 @@ static int cert_json(struct request *rq, struct slice what)
 static int cert_raw(struct request *rq, struct slice what, bool pem)
 {
     struct found f;
-    int r = find(rq, what, &f);
+    int r = find(rq, what, pem, &f);
 
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
+    if (f.crl)
+        return raw_crl(rq, pem ? f.pem : f.der, pem);
     if (f.pem.n)
         return raw(rq, TYPE_PEM, f.pem);
-    return f.crl ? raw_crl(rq, f.der, pem) : raw_cert(rq, f.der, pem);
+    return raw_cert(rq, f.der, pem);
 }
 
 /* Takes suffix off s. */
@@ -204,22 +204,14 @@ static int ca_chain(struct request *rq)
     return r < 0 ? r : raw(rq, TYPE_CERT, text);
 }
 
-static int crl_as(struct request *rq, bool pem)
-{
-    struct found f;
-    int r = find(rq, SLICE_LIT("crl"), &f);
-
-    return r < 0 ? r : raw_crl(rq, f.der, pem);
-}
-
 static int crl_der(struct request *rq)
 {
-    return crl_as(rq, false);
+    return cert_raw(rq, SLICE_LIT("crl"), false);
 }
 
 static int crl_pem(struct request *rq)
 {
-    return crl_as(rq, true);
+    return cert_raw(rq, SLICE_LIT("crl"), true);
 }
 
 /* There are no deltas: every CRL is whole. */
@@ -263,41 +255,41 @@ static int issuer_pem(struct request *rq)
     return issuer_as(rq, true);
 }
 
-static int issuer_crl(struct request *rq, struct slice *ret)
+static int issuer_crl(struct request *rq, bool pem, struct slice *ret)
 {
     const struct pki_issuer *i;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
     *ret = SLICE_EMPTY;
     if (r == 0)
-        r = pki_crl_get(&rq->view, i->id, ret);
+        r = pki_crl_get(rq, i->id, pem, ret);
     return r == -ENOENT ? 0 : r;
 }
 
 static int issuer_crl_json(struct request *rq)
 {
-    struct slice der;
-    int r = issuer_crl(rq, &der);
+    struct slice pem;
+    int r = issuer_crl(rq, true, &pem);
 
-    if (r == 0 && der.n)
-        out_str(rq, "crl", pki_pem(rq->arena, "X509 CRL", der));
+    if (r == 0 && pem.n)
+        out_str(rq, "crl", pem);
     return r;
 }
 
 static int issuer_crl_der(struct request *rq)
 {
     struct slice der;
-    int r = issuer_crl(rq, &der);
+    int r = issuer_crl(rq, false, &der);
 
     return r != 0 ? r : raw_crl(rq, der, false);
 }
 
 static int issuer_crl_pem(struct request *rq)
 {
-    struct slice der;
-    int r = issuer_crl(rq, &der);
+    struct slice pem;
+    int r = issuer_crl(rq, true, &pem);
 
-    return r != 0 ? r : raw_crl(rq, der, true);
+    return r != 0 ? r : raw_crl(rq, pem, true);
 }
 
 /* Serial numbers are kept with '-' and shown with ':'. */

@@ -103,7 +103,7 @@ static int role_find(struct request *rq, struct slice name, const struct pki_rol
     return r;
 }
 
-static void lease(struct request *rq, const struct pki_cert *cert)
+static void lease(struct request *rq, const struct pki_issuer *issuer, const struct pki_cert *cert)
 {
     struct secret *s = arena_alloc(rq->arena, sizeof(*s));
     struct json *internal = json_obj(rq->arena);
@@ -112,6 +112,8 @@ static void lease(struct request *rq, const struct pki_cert *cert)
     if (!s)
         return;
     json_set_cstr(internal, "serial_number", json_str(rq->arena, serial));
+    json_set_cstr(internal, "issuer_id", json_str(rq->arena, issuer->id));
+    json_set_cstr(internal, "not_after", json_i64(rq->arena, cert->not_after_s));
     *s = (struct secret){.ttl_s = cert->not_after_s - (int64_t)(rq->now_ns / NS_PER_S),
                          .internal = internal};
     s->max_ttl_s = s->ttl_s;
@@ -136,7 +138,7 @@ static int issue(struct request *rq, const struct pki_role *role, const struct p
     if (r == 0)
         r = pki_answer(rq, cert, der, ca, key);
     if (r == 0 && role->generate_lease)
-        lease(rq, cert);
+        lease(rq, ca->issuer, cert);
     return r;
 }
 

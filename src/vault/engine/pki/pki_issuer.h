@@ -89,7 +89,9 @@ bool pki_ref_name_ok(struct slice s);
 /* Checks a new name: REQ_FAILED when it is taken, reserved or malformed; 0 for an empty one. */
 int pki_issuer_name_check(struct request *rq, struct slice name);
 int pki_key_name_check(struct request *rq, struct slice name);
-/* A new pair for the request, the caller's to free. 0, -EIO, or as place_long: RSA takes its time.
+/* Before the key signs. As place_long: only the curves of 256 bits are quick. */
+int pki_key_place(struct request *rq, const struct pki_key *k);
+/* A new pair for the request, the caller's to free. 0, -EIO, or as place_slow: RSA takes its time.
  */
 int pki_key_make(struct request *rq, enum pki_kind kind, int64_t bits, EVP_PKEY **ret);
 

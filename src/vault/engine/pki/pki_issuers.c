@@ -224,6 +224,8 @@ static int issuer_change(struct request *rq, bool given_only)
         if (!given_only || req_given(rq, setters[k].name))
             r = setters[k].set(rq, i, o);
     if (r == 0)
+        r = pki_crl_catch_up(rq);
+    if (r == 0)
         r = pki_issuer_put(&rq->view, o, i->name);
     if (r == 0)
         r = pki_chains_rebuild(rq);
@@ -261,6 +263,8 @@ static int issuer_delete(struct request *rq)
                  (int)id.n, id.p, (int)ref.n, ref.p);
         r = pki_default_issuer_set(rq, SLICE_EMPTY);
     }
+    if (r == 0)
+        r = pki_crl_catch_up(rq);
     if (r == 0)
         r = pki_issuer_remove(&rq->view, i);
     return r < 0 ? r : pki_chains_rebuild(rq);

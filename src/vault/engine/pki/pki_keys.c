@@ -6,6 +6,7 @@
 #include "vault/core/ident.h"
 #include "vault/core/place.h"
 #include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issuer.h"
 
 #define KEY_ARENA (256 * 1024) /* RSA of 8192 bits, as text and bytes */
@@ -110,9 +111,14 @@ int pki_key_resolve(struct request *rq, struct slice ref, const struct pki_key *
     return req_fail(rq, 400, "unable to find PKI key for reference: %.*s", (int)ref.n, ref.p);
 }
 
+int pki_key_place(struct request *rq, const struct pki_key *k)
+{
+    return k->pub.bits > 256 ? place_long(rq) : 0;
+}
+
 int pki_key_make(struct request *rq, enum pki_kind kind, int64_t bits, EVP_PKEY **ret)
 {
-    int r = kind == PKI_RSA ? place_long(rq) : 0;
+    int r = kind == PKI_RSA ? place_slow(rq) : 0;
 
     if (r < 0)
         return r;
@@ -309,6 +315,8 @@ static int key_delete(struct request *rq)
                  (int)id.n, id.p, req_cstr(rq, "key_ref"));
         r = pki_default_key_set(rq, SLICE_EMPTY);
     }
+    if (r == 0)
+        r = pki_crl_catch_up(rq);
     if (r == 0 && k->name.n)
         r = view_delete(&rq->view, name_key(&rq->view, k->name));
     return r < 0 ? r : view_delete(&rq->view, stored_key(&rq->view, id));

@@ -123,6 +123,8 @@ static int respond(struct request *rq, OCSP_REQUEST *asked, OCSP_CERTID *id,
     if (r == -ENOENT)
         return answer_failure(rq, 401, OCSP_RESPONSE_STATUS_UNAUTHORIZED);
     if (r == 0)
+        r = pki_key_place(rq, key);
+    if (r == 0)
         r = revoked_at(rq, id, &revoked);
     if (r < 0)
         return r;

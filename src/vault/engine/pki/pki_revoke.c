@@ -66,22 +66,27 @@ static int keep_cert(struct request *rq, struct slice key, struct slice der)
     return view_put(&rq->view, view_keyf(&rq->view, "certs/%.*s", (int)key.n, key.p), der);
 }
 
-static int record(struct request *rq, struct slice key, X509 *cert, const struct pki_issuer *issuer,
-                  struct json **ret)
+static int record(struct request *rq, struct slice key, int64_t end_s,
+                  const struct pki_issuer *issuer, struct json **ret)
 {
     struct json *o = *ret = json_obj(rq->arena);
+    struct pki_crl_config config;
+    int r = pki_crl_config_get(&rq->view, &config);
 
+    if (r == 0 && !config.auto_rebuild)
+        r = pki_crl_outdate(&rq->view, key);
+    if (r < 0)
+        return r;
     json_set_cstr(o, "revocation_time", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
     json_set_cstr(o, "revocation_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
     json_set_cstr(o, "issuer_id", json_str(rq->arena, issuer->id));
-    json_set_cstr(o, "not_after", json_i64(rq->arena, pki_asn1_time(X509_get0_notAfter(cert))));
+    json_set_cstr(o, "not_after", json_i64(rq->arena, end_s));
     return view_put_json(&rq->view, revoked_key(&rq->view, key), o);
 }
 
 static int revoke_new(struct request *rq, struct slice key, struct slice der, X509 *cert)
 {
     const struct pki_issuer *issuer;
-    struct pki_crl_config config;
     struct json *o;
     int r = pki_issuer_of(rq, cert, &issuer);
 
@@ -91,14 +96,15 @@ static int revoke_new(struct request *rq, struct slice key, struct slice der, X5
         return req_fail(rq, 400,
                         "refusing to revoke a certificate that none of this mount's "
                         "issuers has signed");
-    r = record(rq, key, cert, issuer, &o);
+    r = record(rq, key, pki_asn1_time(X509_get0_notAfter(cert)), issuer, &o);
     if (r == 0)
         r = keep_cert(rq, key, der);
-    if (r == 0)
-        r = pki_crl_config_get(&rq->view, &config);
-    if (r == 0 && !config.auto_rebuild)
-        r = pki_crl_rebuild_all(rq);
     return r < 0 ? r : out_revoked(rq, o);
+}
+
+static bool has_ended(const struct request *rq, int64_t end_s)
+{
+    return end_s < (int64_t)(rq->now_ns / NS_PER_S) + EXPIRY_SLACK_S;
 }
 
 static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
@@ -112,7 +118,7 @@ static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
         return out_revoked(rq, old);
     if (r != -ENOENT)
         return r;
-    if (end < (int64_t)(rq->now_ns / NS_PER_S) + EXPIRY_SLACK_S) {
+    if (has_ended(rq, end)) {
         struct slice serial = pki_x509_serial(rq->arena, cert, ':');
 
         req_warn(rq, "certificate with serial %.*s already expired; refusing to add to CRL",
@@ -261,6 +267,23 @@ static int issuer_revoke(struct request *rq)
     return r != 0 ? r : pki_issuer_answer(rq, o);
 }
 
+/* To read a certificate and check its signature is nearly all of a revocation's work, and the lease
+ * knows the results. -ENOENT: it is of an earlier version and does not, or the issuer is gone. */
+static int revoke_as_leased(struct request *rq, const struct json *internal)
+{
+    struct slice key = pki_serial_key(rq->arena, json_get_str(internal, "serial_number"));
+    struct slice id = json_get_str(internal, "issuer_id");
+    int64_t end_s = json_get_i64(internal, "not_after", 0);
+    const struct pki_issuer *issuer;
+    struct json *o;
+    int r = id.n ? pki_issuer_get(&rq->view, id, &issuer) : -ENOENT;
+
+    if (r < 0 || has_ended(rq, end_s))
+        return r;
+    r = pki_revoked_get(&rq->view, key, &o);
+    return r == -ENOENT ? record(rq, key, end_s, issuer, &o) : r;
+}
+
 int pki_lease_revoke(struct request *rq, const struct json *internal, struct err *e)
 {
     cleanup_x509 X509 *cert = NULL;
@@ -269,10 +292,11 @@ int pki_lease_revoke(struct request *rq, const struct json *internal, struct err
 
     if (r < 0)
         return r == -ENOENT ? 0 : r; /* tidied away since */
-    cert = from_der(der);
-    if (!cert)
-        return ERR_DATA_DAMAGED;
-    r = revoke_cert(rq, der, cert);
+    r = revoke_as_leased(rq, internal);
+    if (r == -ENOENT) {
+        cert = from_der(der);
+        r = cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
+    }
     if (r == REQ_FAILED) /* its issuer is gone: nothing could sign the revocation */
         return 0;
     return r < 0 ? err_set(e, r, "revoke the certificate") : 0;

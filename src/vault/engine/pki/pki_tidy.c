@@ -155,6 +155,8 @@ static int tidy_issuers(struct request *rq, const struct json *s)
     size_t n;
     int r = pki_issuers_all(&rq->view, &all, &n);
 
+    if (r == 0)
+        r = pki_crl_catch_up(rq);
     pki_default_issuer(&rq->view, &def);
     for (size_t i = 0; r == 0 && i < n; i++)
         if (all[i]->not_after_s < before && !slice_eq(all[i]->id, def))
