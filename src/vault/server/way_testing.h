@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "vault/core/parse.h"
+#include "vault/core/place.h"
 #include "vault/core/stream.h"
 #include "vault/core/vault.h"
 #include "vault/server/answer.h"
@@ -16,9 +17,12 @@ struct world {
     char *key, *root;
     struct arena arena;
     int status;
-    struct json *body; /* NULL: none */
-    size_t memory;     /* of the next requests; 0: as always */
-    bool scarce;       /* the last one wanted more */
+    struct json *body;   /* NULL: none */
+    size_t memory;       /* of the next requests; 0: as always */
+    bool scarce;         /* the last one wanted more */
+    size_t used;         /* bytes that it took */
+    bool pooled;         /* requests move as they do in a pool */
+    enum pool_lane lane; /* where the last one has ended */
 };
 
 static int set_up(void **state)
@@ -60,7 +64,8 @@ static int send_from(struct world *w, const char *addr, const char *token, const
                                 .nheaders = 2};
     struct peer peer = {0};
     struct arena a;
-    struct request rq = {.arena = &a, .http = &http, .peer = &peer};
+    struct pool_job job = {0};
+    struct request rq = {.arena = &a, .http = &http, .peer = &peer, .job = w->pooled ? &job : NULL};
 
     http.headers[0] = (struct http_header){SLICE_LIT("X-Vault-Token"), slice_str(token)};
     http.headers[1] =
@@ -69,7 +74,10 @@ static int send_from(struct world *w, const char *addr, const char *token, const
     arena_init(&a, w->memory ? w->memory : REQUEST_ARENA_BYTES);
     arena_set_spare(&a, REQUEST_SPARE_BYTES);
     if (parse_request(&rq) == 0)
-        vault_handle(w->v, &rq);
+        while (!vault_handle(w->v, &rq))
+            job.lane = place_move(&rq) == POOL_RUN_SLOW ? POOL_SLOW : POOL_LONG;
+    w->lane = job.lane;
+    w->used = a.used;
     w->scarce = arena_failed(&a);
     struct slice text = answer_body(&rq);
     w->status = rq.resp.status;
