@@ -1,5 +1,7 @@
 """Everything at once: many clients on many parts of one server, with seals in between. In the build with
 ThreadSanitizer this is what finds races; elsewhere it shows that nothing is lost or mixed up."""
+import socket
+import struct
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -116,6 +118,27 @@ def test_every_list_has_the_revocations_answered_before_it(fresh):
     fresh.start().unseal()
     crl = ok(fresh.client.read("pki/crl")).body
     assert all(serial in crl for serial in serials)
+
+
+def test_a_large_body_outlives_its_connection(furnished):
+    """Senders reset their connections while their requests wait for a worker."""
+    value = "x" * 1_000_000
+    body = f'{{"v":"{value}"}}'
+
+    def send_and_go(n):
+        with socket.create_connection(("127.0.0.1", furnished.port)) as s:
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            s.sendall(f"PUT /v1/kv/large/{n} HTTP/1.1\r\nHost: x\r\nX-Vault-Token: {furnished.root_token}\r\n"
+                      f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+            if n:
+                time.sleep(n / 200)
+            else:
+                assert b" 204 " in s.recv(100)
+
+    with ThreadPoolExecutor(24) as pool:
+        list(pool.map(send_and_go, range(24)))
+    for name in ok(furnished.client.list("kv/large")).data["keys"]:
+        assert ok(furnished.client.read(f"kv/large/{name}")).data == {"v": value}
 
 
 def test_logins_by_password_hold_nobody_up(furnished):

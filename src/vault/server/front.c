@@ -29,6 +29,9 @@ struct call {
     struct peer peer;
     struct slice body;
     bool parsed;
+    bool large; /* the request's body, so that the loop has not copied it */
+    bool lent;  /* it is still the exchange's; under lending */
+    pthread_mutex_t lending;
 };
 
 struct front {
@@ -58,6 +61,7 @@ void front_stop(struct front *f)
 
 static void call_free(struct call *c)
 {
+    pthread_mutex_destroy(&c->lending);
     arena_deinit(&c->arena);
     free(c);
 }
@@ -89,6 +93,7 @@ static struct call *call_take(struct front *f)
     }
     c = xcalloc(1, sizeof *c);
     c->front = f;
+    pthread_mutex_init(&c->lending, NULL);
     arena_init(&c->arena, REQUEST_ARENA_BYTES);
     arena_set_spare(&c->arena, REQUEST_SPARE_BYTES);
     return c;
@@ -139,12 +144,13 @@ static void keep_request(struct call *c, const struct http_exchange *x)
     struct http_request *to = &c->http;
     struct arena *a = &c->arena;
 
+    c->large = c->lent = from->body.n > PLACE_LONG_BYTES;
     *to = (struct http_request){
         .method = keep(a, from->method),
         .path = keep(a, without_double_slash(from->path)),
         .query = keep(a, from->query),
         .authority = keep(a, from->authority),
-        .body = keep(a, from->body),
+        .body = c->lent ? from->body : keep(a, from->body),
         .version = from->version,
     };
     for (size_t i = 0; i < from->nheaders; i++)
@@ -158,6 +164,18 @@ static void keep_request(struct call *c, const struct http_exchange *x)
     c->peer.listener = x->peer->listener;
     c->peer.cert_der = keep(a, x->peer->cert_der);
     c->peer.cert_chain = keep(a, x->peer->cert_chain);
+}
+
+/* A large body is copied by the worker, unless the connection ends before that begins. */
+static void keep_body(struct call *c)
+{
+    if (!c->large)
+        return;
+    pthread_mutex_lock(&c->lending);
+    if (c->lent)
+        c->http.body = keep(&c->arena, c->http.body);
+    c->lent = false;
+    pthread_mutex_unlock(&c->lending);
 }
 
 static const struct listener_conf *listener_of(const struct front *f, size_t index)
@@ -218,6 +236,7 @@ static enum pool_next run(struct pool_job *j)
     struct call *c = container_of(j, struct call, job);
     struct request *rq = &c->rq;
 
+    keep_body(c);
     if (!handle(c)) {
         memo_release(c->front->vault->memo, &rq->held);
         return place_move(rq);
@@ -236,6 +255,7 @@ static void on_abort(struct http_exchange *x)
 {
     struct call *c = x->user;
 
+    keep_body(c);
     c->x = NULL;
 }
 
@@ -331,7 +351,7 @@ void front_http(void *ctx, struct http_exchange *x)
         c->rq.body_file = upload_file(x->req->sink);
     c->job.run = run;
     c->job.done = done;
-    c->job.lane = x->req->body.n > PLACE_LONG_BYTES ? POOL_LONG : POOL_QUICK;
+    c->job.lane = c->large ? POOL_LONG : POOL_QUICK;
     pool_submit(f->pool, &c->job);
 }
 
