@@ -16,7 +16,6 @@
  * length. */
 #define LONG_BODY_VALUES 1000
 #define LONG_WIPE_BYTES  (1 << 20) /* of a request's memory: more is not zeroed by the loop */
-#define WIPING_MAX       2 /* of such that wait for it: memory must not pile up behind long work */
 
 struct call {
     struct pool_job job;
@@ -39,8 +38,7 @@ struct front {
     struct pool *pool;
     struct streams *streams;
     struct call *spare;
-    size_t nspare, open, wiping;
-    bool stopping;
+    size_t nspare, open;
 };
 
 struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop)
@@ -55,7 +53,6 @@ struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop)
 
 void front_stop(struct front *f)
 {
-    f->stopping = true;
     streams_stop(f->streams);
 }
 
@@ -231,6 +228,39 @@ static bool handle(struct call *c)
     return true;
 }
 
+static const char *keep_text(struct arena *a, const char *s)
+{
+    return s ? arena_dup(a, s, strlen(s)) : NULL;
+}
+
+/* Leaves the loop only what it has to send: to zero and free the rest would hold everybody up. */
+static void keep_only_answer(struct call *c)
+{
+    const struct response *from = &c->rq.resp;
+    struct arena a;
+
+    arena_init(&a, c->arena.max);
+    arena_set_spare(&a, c->arena.spare);
+    struct slice body = keep(&a, c->body);
+    struct response to = {.status = from->status,
+                          .raw_type = keep_text(&a, from->raw_type),
+                          .location = keep_text(&a, from->location),
+                          .nheaders = from->nheaders};
+    for (size_t i = 0; i < to.nheaders; i++)
+        to.headers[i] =
+            (struct http_header){keep(&a, from->headers[i].name), keep(&a, from->headers[i].value)};
+    if (arena_failed(&a)) {
+        arena_deinit(&a);
+        return;
+    }
+    memo_release(c->front->vault->memo, &c->rq.held);
+    arena_reset_wipe(&c->arena);
+    arena_deinit(&c->arena);
+    c->arena = a;
+    c->rq.resp = to;
+    c->body = body;
+}
+
 static enum pool_next run(struct pool_job *j)
 {
     struct call *c = container_of(j, struct call, job);
@@ -246,6 +276,8 @@ static enum pool_next run(struct pool_job *j)
         rq->resp = (struct response){.status = 500, .raw_type = "application/json"};
         c->body = SLICE_LIT("{\"errors\":[\"the answer needs more memory than one may use\"]}\n");
     }
+    if (!rq->stream && c->arena.used > 2 * c->body.n + LONG_WIPE_BYTES)
+        keep_only_answer(c);
     if (!rq->resp.raw_type) /* else the body may be a part of what is held */
         memo_release(c->front->vault->memo, &rq->held);
     return POOL_DONE;
@@ -283,37 +315,15 @@ static void reply(struct call *c)
         c->x->ops->reply(c->x, a->status, h, n, c->body);
 }
 
-static enum pool_next wipe(struct pool_job *j)
-{
-    arena_reset_wipe(&container_of(j, struct call, job)->arena);
-    return POOL_DONE;
-}
-
-static void wiped(struct pool_job *j)
-{
-    struct call *c = container_of(j, struct call, job);
-
-    c->front->wiping--;
-    call_give(c);
-}
-
 static void done(struct pool_job *j)
 {
     struct call *c = container_of(j, struct call, job);
-    struct front *f = c->front;
 
     if (c->x)
         reply(c);
     request_stream_drop(&c->rq);
-    memo_release(f->vault->memo, &c->rq.held);
-    if (c->arena.used <= LONG_WIPE_BYTES || f->stopping || f->wiping == WIPING_MAX) {
-        call_give(c);
-        return;
-    }
-    f->wiping++;
-    *j = (struct pool_job){.run = wipe, .done = wiped, .lane = POOL_LONG};
-    pool_submit(f->pool, j);
-    pool_kick(f->pool);
+    memo_release(c->front->vault->memo, &c->rq.held);
+    call_give(c);
 }
 
 /* What is not below /v1/. */
