@@ -55,7 +55,6 @@ def test_a_member_that_has_lost_its_data_is_told_how_to_come_back(state):
         c.start()
         eventually(lambda: all(m.clientURLs for m in c[0].api.MemberList().members))
         c[1].kill()
-        eventually(lambda: not c[0].api.Status().leader)  # idle from now on, so it answers in time
         shutil.rmtree(c[1].data_dir)
         c[1].state = state
         assert c[1].spawn().wait_exit() == 3

@@ -214,7 +214,7 @@ int server_ask_dns(const struct etcd_conf *c, char **ret_list, char **ret_own, s
 bool server_urls_alike(char *const *a, char *const *b);
 /* network.members of the real machine. */
 int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       uint32_t timeout_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                       uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
                        struct err *e);
 
 /* server_propose.c */

@@ -6,9 +6,10 @@
 #include "etcd/peer/peer_check.h"
 #include "io/http_client.h"
 
-#define JOIN_MS  5000 /* a member has so long to say who belongs to the cluster */
-#define BEGIN_MS 1000 /* the same where none is expected to run yet: upstream's bootstrap timeout  \
-                       */
+#define JOIN_MS 5000 /* a member has so long to say who belongs to the cluster */
+#define BEGIN_MS                                                                                   \
+    1000 /* to connect where none is expected to run yet: upstream's bootstrap timeout             \
+          */
 
 /* One question: who belongs to the cluster? */
 struct question {
@@ -57,7 +58,7 @@ static void on_stopped(void *ctx)
 }
 
 int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       uint32_t timeout_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                       uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
                        struct err *e)
 {
     struct http_client *client =
@@ -66,9 +67,9 @@ int server_ask_members(struct machine *m, struct tls_context *tls, const char *u
     struct question q = {.r = ERR_UNAVAILABLE};
     struct http_ask ask = {.method = "GET",
                            .url = page,
-                           .connect_ms = timeout_ms,
-                           .head_ms = timeout_ms,
-                           .silence_ms = timeout_ms,
+                           .connect_ms = connect_ms,
+                           .head_ms = JOIN_MS,
+                           .silence_ms = JOIN_MS,
                            .on_head = on_head,
                            .on_piece = on_piece,
                            .on_done = on_done,
