@@ -10,6 +10,7 @@ struct machine_uv {
     uv_loop_t *loop;
     uv_timer_t timers[WAKE_SOON]; /* of the kinds before it */
     uv_check_t soon;
+    uv_idle_t awake; /* while soon is on: asked for late in a round, it comes in the next */
     uv_idle_t feed;
     size_t handles; /* not yet closed */
 
@@ -53,8 +54,18 @@ static void on_soon(uv_check_t *check)
 {
     struct machine_uv *u = check->data;
 
-    uv_check_stop(check);
+    u->m.wake(&u->m, WAKE_SOON, 0);
     u->m.woken(u->m.ctx, WAKE_SOON);
+}
+
+static void stay_awake(uv_idle_t *idle)
+{
+}
+
+static void set_soon(struct machine_uv *u, bool on)
+{
+    on ? uv_check_start(&u->soon, on_soon) : uv_check_stop(&u->soon);
+    on ? uv_idle_start(&u->awake, stay_awake) : uv_idle_stop(&u->awake);
 }
 
 static void on_feed(uv_idle_t *idle)
@@ -69,7 +80,7 @@ static void wake(struct machine *m, enum wake what, uint64_t every_ms)
     struct machine_uv *u = uv_of(m);
 
     if (what == WAKE_SOON)
-        every_ms ? uv_check_start(&u->soon, on_soon) : uv_check_stop(&u->soon);
+        set_soon(u, every_ms);
     else if (what == WAKE_FEED)
         every_ms ? uv_idle_start(&u->feed, on_feed) : uv_idle_stop(&u->feed);
     else if (every_ms)
@@ -165,8 +176,8 @@ static void on_closed(uv_handle_t *h)
 
 static void close_handles(struct machine_uv *u)
 {
-    uv_handle_t *const all[] = {(uv_handle_t *)&u->soon, (uv_handle_t *)&u->feed,
-                                (uv_handle_t *)&u->has_finished};
+    uv_handle_t *const all[] = {(uv_handle_t *)&u->soon, (uv_handle_t *)&u->awake,
+                                (uv_handle_t *)&u->feed, (uv_handle_t *)&u->has_finished};
 
     u->handles = ARRAY_LEN(all) + ARRAY_LEN(u->timers);
     for (size_t i = 0; i < ARRAY_LEN(u->timers); i++)
@@ -228,6 +239,7 @@ int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
         u->timers[i].data = u;
     }
     uv_check_init(loop, &u->soon);
+    uv_idle_init(loop, &u->awake);
     uv_idle_init(loop, &u->feed);
     uv_async_init(loop, &u->has_finished, on_finished);
     u->soon.data = u->feed.data = u->has_finished.data = u;
