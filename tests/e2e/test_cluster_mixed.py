@@ -1,6 +1,7 @@
 """Members of ours beside upstream's, of every version there is: joining, leading, leaving, while clients write."""
 import threading
 
+import grpc
 import pytest
 
 from harness.api import Api
@@ -93,3 +94,12 @@ def test_one_of_ours_begins_a_cluster_with_upstreams(peer):
         c.ctl()("compaction", "4")
         c.ctl()("del", "n1")
         c.wait_equal()
+
+
+def test_an_entry_that_our_log_cannot_hold_is_refused_and_named():
+    with Cluster(1).start() as c:
+        theirs = c.join(binary=PEERS[max(PEERS)], args=["--max-request-bytes=20000000"])
+        with pytest.raises(grpc.RpcError):
+            theirs.api.Put(key=b"huge", value=b"v" * 12_000_000, timeout=30)
+        c[0].wait_log("too large for the log")
+        assert c[0].api.Range(key=b"huge", serializable=True).count == 0

@@ -64,8 +64,23 @@ static void fetch(struct server *s, const struct raft_fetch *f)
 
 /* --- from the others to the core --- */
 
+/* Upstream's members can be told to take requests of any size. */
+static bool fits_the_log(const struct raft_message *m)
+{
+    for (size_t i = 0; i < m->nentries; i++)
+        if (WAL_ENTRY_BYTES(m->entries[i].data.n) + WAL_FRAME_OVERHEAD > WAL_FRAME_BYTES_MAX)
+            return false;
+    return true;
+}
+
 void server_hear(struct server *s, const struct raft_message *m)
 {
+    if (!fits_the_log(m)) {
+        log_error("raft", "dropped a message with an entry that is too large for the log",
+                  LOG_HEX("from", m->from),
+                  LOG_STR("advice", "give no member a --max-request-bytes above 10485760"));
+        return;
+    }
     int r = raft_step(s->raft, m);
 
     if (r == ERR_DATA_DAMAGED)
