@@ -21,6 +21,8 @@ static bool next_compaction(struct hash_round *r, int64_t below)
 
     if (!mvcc_hash_before(s->mvcc, below, &h) || h.rev <= s->hashes_compared)
         return false;
+    if (h.twofold) /* a member that is merely behind would seem to differ */
+        return next_compaction(r, h.rev);
     r->hash = h;
     return true;
 }
@@ -48,6 +50,10 @@ static void judge(struct read_wait *w, int code)
 
     r->running = false;
     if (code < 0 || s->stopping || !server_leads(s))
+        return;
+    /* Compacted just there meanwhile: some may have answered with a hash that is twofold. */
+    if (!r->compaction && r->hash.compact_rev < r->hash.rev &&
+        mvcc_compact_revision(s->mvcc) >= r->hash.rev)
         return;
     size_t n = hash_vote(r->answers, r->n, mvcc_revision(s->mvcc), wrong, &complete);
     for (size_t i = 0; i < n; i++)

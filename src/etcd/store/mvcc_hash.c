@@ -219,7 +219,7 @@ int mvcc_hash_kv(struct db *db, MDB_txn *view, int64_t rev, uint32_t *ret_hash,
 }
 
 /* A compaction at rev keeps a tombstone of that very revision. */
-static int keeps_any(const struct hashing *h, int64_t rev)
+static int keeps_tombstone(const struct hashing *h, int64_t rev)
 {
     cleanup_history_iter struct history_iter it = {0};
     struct history_record rec;
@@ -230,7 +230,7 @@ static int keeps_any(const struct hashing *h, int64_t rev)
     for (; rc > 0 && rec.rev.main == rev; rc = history_iter_next(&it, &rec))
         if (rec.tombstone)
             return 1;
-    return rc < 0 ? rc : any_live(&h->r, rev);
+    return MIN(rc, 0);
 }
 
 int mvcc_hash_compaction(struct db *db, MDB_txn *view, struct mvcc_hash *io)
@@ -246,8 +246,10 @@ int mvcc_hash_compaction(struct db *db, MDB_txn *view, struct mvcc_hash *io)
     h.upto = io->rev;
     if (h.raised.main > io->rev)
         h.raised = REV_NONE;
-    return hash_upto(&h, h.raised.main || io->compact_rev <= 0 ? 1 : keeps_any(&h, io->rev),
-                     &io->hash);
+    int live = h.raised.main || io->compact_rev <= 0 ? 1 : any_live(&h.r, io->rev);
+    int keeps = live ? live : keeps_tombstone(&h, io->rev);
+    io->twofold = keeps != live;
+    return hash_upto(&h, keeps, &io->hash);
 }
 
 /* --- hashes of compactions --- */
