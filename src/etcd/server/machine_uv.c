@@ -242,7 +242,7 @@ int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
     uv_idle_init(loop, &u->awake);
     uv_idle_init(loop, &u->feed);
     uv_async_init(loop, &u->has_finished, on_finished);
-    u->soon.data = u->feed.data = u->has_finished.data = u;
+    u->soon.data = u->awake.data = u->feed.data = u->has_finished.data = u;
     uv_mutex_init(&u->lock);
     uv_cond_init(&u->has_work);
     int r = uv_thread_create(&u->thread, log_thread, u);
