@@ -61,7 +61,7 @@ const struct opt etcd_options[] = {
     OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .unit = "bytes",
             .help = "Size of one request; at most 10 MiB."),
     OPT_U64("max-concurrent-streams", C, max_streams, .def = "4294967295",
-            .help = "Streams on one connection; at most 1000 are granted."),
+            .help = "Streams on one connection; at most 50,000 are granted."),
     OPT_DURATION("grpc-keepalive-min-time", C, keepalive_min_ns, .def = "5s",
                  .help = "Clients that ping more often are told to go away."),
     OPT_DURATION("grpc-keepalive-interval", C, keepalive_interval_ns, .def = "2h",
