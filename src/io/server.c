@@ -5,10 +5,9 @@
 
 #include "io/server_internal.h"
 
-#define BACKLOG   1024
-#define POOL_KEEP (1024u * 1024) /* what about a thousand calls at a time take for their streams   \
-                                  */
-#define SWEEP_MS    250          /* all timers of connections; deadlines are kept this exactly */
+#define BACKLOG     1024
+#define POOL_KEEP   (1024u * 1024) /* the streams of some thousand calls at a time */
+#define SWEEP_MS    250            /* all timers of connections; deadlines are kept this exactly */
 #define REQUEST_MAX (LIMIT_REQUEST_BYTES + LIMIT_GRPC_OVERHEAD)
 
 struct listener {
