@@ -127,7 +127,7 @@ def test_a_leader_whose_disk_has_stalled_is_replaced():
 
 def test_a_member_whose_disk_has_stalled_still_speaks():
     """More than may wait for the store's disk comes at once, and is durable in the log."""
-    with Cluster(1) as c:
+    with Cluster(1, args=["--election-timeout=30000"]) as c:  # requests time out after two of these
         c[0].may_stall()
         api = c.start()[0].api
         api.Put(key=b"a", value=b"1")
@@ -141,6 +141,21 @@ def test_a_member_whose_disk_has_stalled_still_speaks():
             assert not all(p.done() for p in puts)
             assert api.Range(key=b"a", serializable=True, timeout=5).kvs[0].value == b"1"
         assert {p.result().header.revision for p in puts} == set(range(3, 43))
+
+
+def test_a_follower_whose_log_has_stalled_still_answers_heartbeats():
+    """Of two members, a linearizable read needs the other's answer."""
+    with Cluster(2, args=["--election-timeout=2000"]) as c:
+        for m in c.members:
+            m.may_stall()
+        leader = c.start().wait_leader()
+        leader.api.Put(key=b"a", value=b"1")
+        with c.followers()[0].stalled():
+            put = leader.api.future("Put", timeout=60, key=b"a", value=b"2")
+            for _ in range(20):
+                assert leader.api.Range(key=b"a").kvs[0].value == b"1"
+            assert not put.done()
+        put.result()
 
 
 def test_without_a_majority_nothing_is_written():

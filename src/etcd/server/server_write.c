@@ -204,7 +204,7 @@ static bool prefer_inline(const struct server *s)
 {
     if (!s->started) /* a start, which waits for the log to be applied */
         return true;
-    if (server_leads(s) && !s->leads_alone) /* the others work at the same time */
+    if (s->cluster.n != 1) /* heartbeats and their answers never wait for a disk */
         return false;
     struct log_load l = {.calls = s->io ? io_server_unary_open(s->io) : s->proposals.n,
                          .writes = s->proposals.n,
