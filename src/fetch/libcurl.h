@@ -13,8 +13,8 @@
 #define LIBCURL_FUNCTIONS(X)                                                                       \
     X(easy_init)                                                                                   \
     X(easy_cleanup)                                                                                \
-    X(easy_setopt) X(easy_getinfo) X(easy_perform) X(easy_strerror) X(slist_append)                \
-        X(slist_free_all)
+    X(easy_setopt)                                                                                 \
+    X(easy_getinfo) X(easy_perform) X(easy_strerror) X(slist_append) X(slist_free_all)
 
 /* curl_easy_init is libcurl.easy_init, once libcurl_load has succeeded. */
 extern struct libcurl {

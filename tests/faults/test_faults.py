@@ -10,7 +10,7 @@ import pytest
 from harness.marks import needs_ours
 
 LIFE_S = 40
-SECONDS = int(os.environ.get("FAULTS_SECONDS", "80"))
+SECONDS = int(os.environ.get("FAULTS_SECONDS", "120"))
 SEED = int(os.environ.get("FAULTS_SEED") or random.SystemRandom().randrange(1 << 20))
 SEEDS = range(SEED, SEED + max(1, round(SECONDS / LIFE_S)))
 
