@@ -1,7 +1,10 @@
 """Who may be a member, and what clients get from one that does not lead."""
 import http.client
 import shutil
+import signal
 import socket
+import time
+import urllib.request
 
 import grpc
 import pytest
@@ -114,6 +117,21 @@ def test_who_waits_at_a_member_learns_what_a_snapshot_has_brought():
         far.wait_log("applied snapshot")
 
 
+def test_heartbeats_that_come_late_are_counted(pair):
+    def late():
+        page = urllib.request.urlopen(pair[0].url + "/metrics").read().decode()
+        return page.split("\netcd_server_heartbeat_send_failures_total ")[1].split()[0]
+
+    before = late()
+    for _ in range(20):
+        pair[0].process.send_signal(signal.SIGSTOP)
+        time.sleep(0.3)
+        pair[0].process.send_signal(signal.SIGCONT)
+        if late() != before:
+            break
+    assert late() != before
+
+
 def test_bad_input_on_the_peer_port_changes_nothing(pair):
     leader, learner = pair[0], pair[1].api.Status().header
     good = {"X-Server-Version": "3.5.0", "X-Min-Cluster-Version": "3.0.0", "X-Etcd-Cluster-ID": f"{learner.cluster_id:x}"}
@@ -134,6 +152,7 @@ def test_bad_input_on_the_peer_port_changes_nothing(pair):
     with socket.create_connection((leader.host, leader.peer_port), timeout=30) as s:
         s.sendall(bytes(range(256)) + b"\r\n\r\n")
         assert s.recv(12) == b"HTTP/1.1 400"
-    assert "cluster ID mismatch" in leader.log and "incompatible version" in leader.log
+    for line in "cluster ID mismatch", "incompatible version", "error unmarshalling request":
+        leader.wait_log(line)
     assert sum(m.isLearner for m in leader.api.MemberList().members) == 1
     assert pair[1].api.Put(key=b"k").header.revision == 2

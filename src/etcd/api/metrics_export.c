@@ -17,7 +17,7 @@ struct values {
     struct watch_hub_stats watch;
     struct raft_status raft;
     bool has_leader, is_leader, is_learner;
-    uint64_t zero, quota, db_size, db_in_use, rss_bytes, open_fds, fd_limit;
+    uint64_t quota, db_size, db_in_use, rss_bytes, open_fds, fd_limit;
     uint64_t health_successes, health_failures, received, sent, leases;
     int64_t revision, compact_revision;
     double cpu_seconds, start_seconds;
@@ -116,7 +116,7 @@ static int render_member(struct server *s, const struct values *v, struct buf *o
         COUNT("etcd_server_proposals_failed_total", "The total number of failed proposals seen.",
               server.proposals_failed),
         COUNT("etcd_server_heartbeat_send_failures_total",
-              "The total number of leader heartbeat send failures.", zero),
+              "The total number of leader heartbeat send failures.", server.heartbeats_late),
         COUNT("etcd_server_slow_apply_total", "The total number of slow apply requests.",
               server.slow_applies),
         COUNT("etcd_server_slow_read_indexes_total",

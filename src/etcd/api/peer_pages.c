@@ -30,6 +30,13 @@ static void say(struct server *s, struct http_exchange *x, int status, const cha
     answer(s, x, status, "text/plain; charset=utf-8", slice_str(line));
 }
 
+/* What no member of this cluster asks. */
+static void refuse(struct server *s, struct http_exchange *x, int status, const char *why)
+{
+    peers_log_refusal(x, why, server_now_ns(s));
+    say(s, x, status, why);
+}
+
 /* --- who belongs --- */
 
 static void answer_members(struct server *s, struct http_exchange *x)
@@ -228,7 +235,7 @@ static void read_renewal(struct server *s, struct http_exchange *x)
         etcdserverpb__lease_keep_alive_request__unpack(NULL, x->req->body.n, x->req->body.p);
 
     if (!q) {
-        say(s, x, 400, "error unmarshalling request");
+        refuse(s, x, 400, "error unmarshalling request");
         return;
     }
     int64_t id = q->id;
@@ -273,7 +280,7 @@ static void read_time_to_live(struct server *s, struct http_exchange *x)
     if (q && q->time_to_live)
         answer_time_to_live(s, x, q->time_to_live);
     else
-        say(s, x, 400, "error unmarshalling request");
+        refuse(s, x, 400, "error unmarshalling request");
     if (q)
         steadpb__lease_internal_request__free_unpacked(q, NULL);
 }
@@ -322,7 +329,7 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
 
     arena_init(&a, 64u * 1024);
     if (json_parse(&a, x->req->body, &q, NULL) < 0) {
-        say(s, x, 400, "error unmarshalling request");
+        refuse(s, x, 400, "error unmarshalling request");
     } else {
         struct waiting *w = wait_for(s, x);
         w->hashing = server_hash(s, json_get_i64(q, "revision", 0), on_hash, w);
@@ -337,7 +344,7 @@ static void page_snapshot_base(struct server *s, struct http_exchange *x, struct
     char text[SNAPSHOT_BASE_CHARS];
 
     if (other_cluster(s, x)) {
-        say(s, x, 412, "cluster ID mismatch");
+        refuse(s, x, 412, "cluster ID mismatch");
         return;
     }
     int status = server_snapshot_base(s, text);
@@ -396,11 +403,11 @@ void peer_pages_handle(void *server, struct http_exchange *x)
         if (!here)
             continue;
         if (other_cluster(s, x))
-            say(s, x, 412, "cluster ID mismatch");
+            refuse(s, x, 412, "cluster ID mismatch");
         else if (slice_eq_str(x->req->method, p->method))
             p->reply(s, x, slice_skip(x->req->path, strlen(p->path)));
         else
-            say(s, x, 405, "Method Not Allowed");
+            refuse(s, x, 405, "Method Not Allowed");
         return;
     }
     say(s, x, 404, "404 page not found");

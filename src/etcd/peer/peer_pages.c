@@ -6,6 +6,19 @@
 #include "wire/etcd_version.h"
 
 /* As Go's http.Error has it. */
+void peers_log_refusal(const struct http_exchange *x, const char *why, uint64_t now_ns)
+{
+    static struct rate lines; /* like the log, one for the process */
+    struct slice from = http_header_get(x->req, "x-server-from");
+    char who[PEER_ID_CHARS];
+
+    snprintf(who, sizeof who, "%.*s", (int)MIN(from.n, sizeof who - 1),
+             from.n ? (const char *)from.p : "");
+    if (rate_take(&lines, 1, 10, now_ns))
+        log_warn(COMPONENT, "refused what another member asked", LOG_STR("remote-peer-id", who),
+                 LOG_STR("remote-addr", x->peer ? x->peer->addr : ""), LOG_STR("error", why));
+}
+
 void peer_refuse(const struct peers *p, struct http_exchange *x, int status, const char *why)
 {
     char text[PEER_WHY_MAX];
@@ -17,22 +30,9 @@ void peer_refuse(const struct peers *p, struct http_exchange *x, int status, con
          slice_eq_str(x->req->method, "GET") ? SLICE_LIT("POST") : SLICE_LIT("GET")},
     };
 
+    peers_log_refusal(x, why, peers_now_ns(p));
     snprintf(text, sizeof text, "%s\n", why);
     x->ops->reply(x, status, h, status == 405 ? 4 : 3, slice_str(text));
-}
-
-/* One line for whoever has to find out, and not thousands. */
-static void refuse_and_log(struct peers *p, struct http_exchange *x, int status, const char *why)
-{
-    struct slice from = http_header_get(x->req, "x-server-from");
-    char who[PEER_ID_CHARS];
-
-    snprintf(who, sizeof who, "%.*s", (int)MIN(from.n, sizeof who - 1),
-             from.n ? (const char *)from.p : "");
-    if (rate_take(&p->refusals_log, 1, 5, peers_now_ns(p)))
-        log_warn(COMPONENT, "refused what another member asked", LOG_STR("remote-peer-id", who),
-                 LOG_STR("remote-addr", x->peer ? x->peer->addr : ""), LOG_STR("error", why));
-    peer_refuse(p, x, status, why);
 }
 
 /* Method, versions and cluster; answers if something is wrong. */
@@ -43,7 +43,7 @@ bool peer_may_speak(struct peers *p, struct http_exchange *x, const char *method
     if (!slice_eq_str(x->req->method, method))
         peer_refuse(p, x, 405, "Method Not Allowed");
     else if (peer_check_cluster(x->req->headers, x->req->nheaders, p->conf.cluster_id, &no) < 0)
-        refuse_and_log(p, x, no.status, no.why);
+        peer_refuse(p, x, no.status, no.why);
     else
         return true;
     return false;
@@ -60,21 +60,21 @@ static void serve_stream(struct peers *p, struct http_exchange *x, enum frames_k
     uint64_t from;
 
     if (peer_id_parse(id, &from) < 0) {
-        refuse_and_log(p, x, 404, "invalid from");
+        peer_refuse(p, x, 404, "invalid from");
         return;
     }
     if (p->conf.is_removed(p->conf.ctx, from)) {
-        refuse_and_log(p, x, 410, "removed member");
+        peer_refuse(p, x, 410, "removed member");
         return;
     }
     struct member *m = peers_find(p, from);
     if (!m || !m->joined) {
         peers_remember(p, from, urls);
-        refuse_and_log(p, x, 404, "error sender not found");
+        peer_refuse(p, x, 404, "error sender not found");
         return;
     }
     if (!slice_eq_str(http_header_get(x->req, "x-raft-to"), p->id)) {
-        refuse_and_log(p, x, 412, "to field mismatch");
+        peer_refuse(p, x, 412, "to field mismatch");
         return;
     }
     x->ops->begin(x, 200, h, ARRAY_LEN(h));
@@ -135,7 +135,7 @@ static void message_page(struct peers *p, struct http_exchange *x)
     remember_sender(p, x->req);
     arena_reset(&p->arena);
     if (raft_message_decode(x->req->body, &p->arena, &m, &v2) < 0 || m.type == RAFT_MSG_SNAP) {
-        refuse_and_log(p, x, 400, "error unmarshalling raft message");
+        peer_refuse(p, x, 400, "error unmarshalling raft message");
         return;
     }
     struct member *from = peers_find(p, m.from);

@@ -85,6 +85,8 @@ void peers_ask_cancel(struct peers_question *q);
 
 /* The peer port's handler: answers /raft and all below it. false: another page, not answered. */
 bool peers_handle(struct peers *p, struct http_exchange *x);
+/* Before x is refused: a line for whoever has to find out, and not thousands. */
+void peers_log_refusal(const struct http_exchange *x, const char *why, uint64_t now_ns);
 /* The same port's http_sinks: the bodies of snapshots go to files. */
 struct http_sink *peers_sink(struct peers *p, const struct http_request *head,
                              struct http_refusal *ret_no);

@@ -197,6 +197,7 @@ int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS]);
 struct server_stats {
     uint64_t proposals_committed, proposals_applied, proposals_pending, proposals_failed;
     uint64_t slow_applies, leader_changes;
+    uint64_t heartbeats_late;          /* by more than their interval */
     uint64_t reads_slow, reads_failed; /* rounds that were asked for again, and in vain */
     uint64_t lease_granted, lease_revoked, lease_expired;
     uint64_t wal_bytes;

@@ -161,8 +161,9 @@ struct server {
     int checkpoint_result;
     struct err checkpoint_err;
 
-    bool timing_raft; /* WAKE_RAFT is on */
-    bool feeding;     /* WAKE_FEED is on: there is something for watchers */
+    uint64_t raft_tick_ns; /* the last one; 0: none since WAKE_RAFT is on */
+    bool timing_raft;      /* WAKE_RAFT is on */
+    bool feeding;          /* WAKE_FEED is on: there is something for watchers */
     uint64_t lease_scan_at_ns, lease_checkpoint_at_ns, check_at_ns;
     struct autocompact autocompact;
     struct list compact_waits;

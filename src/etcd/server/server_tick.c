@@ -200,6 +200,11 @@ void server_time_leases(struct server *s)
 
 static void on_raft_tick(struct server *s)
 {
+    uint64_t now = server_now_ns(s);
+
+    s->stats.heartbeats_late += server_leads(s) && s->raft_tick_ns &&
+                                now - s->raft_tick_ns > 2 * s->conf->heartbeat_ms * NS_PER_MS;
+    s->raft_tick_ns = now;
     raft_tick(s->raft, rng_u64(&s->rng));
     server_turn(s);
 }
@@ -213,6 +218,7 @@ static void set_raft_timer(struct server *s)
     if (!s->started || s->timing_raft == needed)
         return;
     s->timing_raft = needed;
+    s->raft_tick_ns = 0;
     s->machine->wake(s->machine, WAKE_RAFT, s->timing_raft ? s->conf->heartbeat_ms : 0);
 }
 
