@@ -35,14 +35,14 @@ static const struct {
     struct mvcc_event ev;
     struct mvcc_kv prev; /* key empty: none */
 } events[] = {
-    {{false, {S("k"), S("v"), 5, 5, 1, 0}}, {{NULL, 0}}},
-    {{false, {S("k"), S(""), 5, 700, 128, 0}}, {S("k"), S("old"), 5, 6, 2, 0}},
-    {{false, {S("key"), S("v"), INT64_MAX, INT64_MAX, INT64_MAX, 0x7fffffffffffffff}},
+    {{false, 0, {S("k"), S("v"), 5, 5, 1, 0}}, {{NULL, 0}}},
+    {{false, 0, {S("k"), S(""), 5, 700, 128, 0}}, {S("k"), S("old"), 5, 6, 2, 0}},
+    {{false, 0, {S("key"), S("v"), INT64_MAX, INT64_MAX, INT64_MAX, 0x7fffffffffffffff}},
      {S("key"), S(""), 1, 2, 3, 127}},
-    {{true, {S("k"), S(""), 0, 9, 0, 0}}, {{NULL, 0}}},
-    {{true, {S("k"), S(""), 0, 1 << 14, 0, 0}}, {S("k"), S("v"), 5, 6, 2, -1}},
+    {{true, 0, {S("k"), S(""), 0, 9, 0, 0}}, {{NULL, 0}}},
+    {{true, 0, {S("k"), S(""), 0, 1 << 14, 0, 0}}, {S("k"), S("v"), 5, 6, 2, -1}},
     /* What a store may leave in a tombstone's record does not show. */
-    {{true, {S("k"), S("x"), 3, 9, 4, 8}}, {{NULL, 0}}},
+    {{true, 0, {S("k"), S("x"), 3, 9, 4, 8}}, {{NULL, 0}}},
 };
 
 static void events_are_encoded_as_protobuf_does(void **state)
