@@ -107,7 +107,7 @@ static void index_and_layers_change_no_verdict(void **state)
         arena_deinit(&a);
         rules_free(&r);
     }
-    assert_in_range(layered, 50, 350); /* both with and without rules that have to be merged */
+    assert_uint_in_range(layered, 50, 350); /* both with and without rules that have to be merged */
 }
 
 static void count(void *n, const struct rule *rule)
@@ -137,8 +137,8 @@ static void of_ten_thousand_rules_few_are_tried_and_none_copied(void **state)
 
         index_visit(r.base->wilds, SLICE_LIT("kv/data/app4711/x"), count, &tried);
         index_visit(r.base->cased, SLICE_LIT("kv/data/app4711/x"), count, &tried);
-        assert_in_range(tried, 1, 8);
-        assert_in_range(acl_bytes(r.over), 1, 1024);
+        assert_uint_in_range(tried, 1, 8);
+        assert_uint_in_range(acl_bytes(r.over), 1, 1024);
         rules_free(&r);
     }
 }

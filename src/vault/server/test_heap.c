@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -54,6 +55,7 @@ static void locked_free_pages_of_every_arena_go_back(void **state)
 
     if (!can_discard())
         skip();
+    mallopt(M_PERTURB, 0); /* meson has free() write to all it gets */
     heap_setup();
     pthread_barrier_init(&all_have_an_arena, NULL, THREADS);
     for (int t = 0; t < THREADS; t++)
@@ -69,7 +71,7 @@ static void locked_free_pages_of_every_arena_go_back(void **state)
         int resident = 0;
         for (int i = 0; i < BLOCKS; i++)
             resident += is_resident(blocks[t][i]);
-        assert_in_range(resident, 0, BLOCKS / 4);
+        assert_uint_in_range(resident, 0, BLOCKS / 4);
         for (int i = 0; i < BLOCKS; i += KEPT_EACH)
             assert_null(memchr(blocks[t][i], 0, BYTES));
     }

@@ -54,17 +54,17 @@ static void a_large_group_costs_its_members_nothing(void **state)
     const char *body =
         FMT("{\"policies\":\"staff\",\"member_entity_ids\":[%.*s\"%s\"]}", (int)ids.n, ids.p, ann);
     must(w, "PUT", "identity/group/name/staff", body);
-    assert_in_range(w->used, 0, MEMBERS * 1500);
+    assert_uint_in_range(w->used, 0, MEMBERS * 1500);
     uint64_t reads = metric_time_read(TIME_BARRIER_GET).count;
     must(w, "PUT", "identity/group/name/staff", body);
-    assert_in_range(metric_time_read(TIME_BARRIER_GET).count - reads, 0, 20);
+    assert_uint_in_range(metric_time_read(TIME_BARRIER_GET).count - reads, 0, 20);
 
     for (int i = 0; i < 2; i++)
         assert_int_equal(call(w, token, "GET", "auth/token/lookup-self", ""), 200);
     assert_int_equal(json_get(data(w), "identity_policies")->n, 1);
-    assert_in_range(w->used, 0, SMALL);
+    assert_uint_in_range(w->used, 0, SMALL);
     assert_int_equal(call(w, "", "PUT", "auth/userpass/login/ann", "{\"password\":\"x\"}"), 200);
-    assert_in_range(w->used, 0, 2 * SMALL);
+    assert_uint_in_range(w->used, 0, 2 * SMALL);
 
     w->pooled = true;
     must(w, "DELETE", FMT("identity/entity/id/%s", ann), "");
@@ -84,7 +84,7 @@ static void a_large_policy_is_read_once(void **state)
     const char *token = token_with(w, FMT("%.*s", (int)rules.n, rules.p), "");
     assert_int_equal(call(w, token, "GET", "secret/a/application-x/b", ""), 403);
     assert_int_equal(call(w, token, "GET", "secret/a/application-7/b", ""), 404);
-    assert_in_range(w->used, 0, SMALL);
+    assert_uint_in_range(w->used, 0, SMALL);
 }
 
 static void only_the_version_in_use_is_read(void **state)
@@ -102,8 +102,8 @@ static void only_the_version_in_use_is_read(void **state)
         signing[i > 1] = allocations;
         first = first ? first : got(w, "signature");
     }
-    assert_in_range(rotating[1], 1, 2 * rotating[0]);
-    assert_in_range(signing[1], 1, 2 * signing[0]);
+    assert_uint_in_range(rotating[1], 1, 2 * rotating[0]);
+    assert_uint_in_range(signing[1], 1, 2 * signing[0]);
     must(w, "PUT", "transit/verify/k", FMT("{\"input\":\"aGk=\",\"signature\":\"%s\"}", first));
     assert_true(json_get_bool(data(w), "valid", false));
 }
@@ -163,11 +163,11 @@ static void revocations_that_wait_go_into_one_list(void **state)
 
     issue(w, 400);
     must(w, "PUT", "sys/leases/revoke-prefix/pki", "{\"sync\":true}");
-    assert_in_range(allocations, 0, 400 * 20); /* reading one certificate takes hundreds */
+    assert_uint_in_range(allocations, 0, 400 * 20); /* reading one certificate takes hundreds */
     assert_crl(w, 400, 2);
     assert_crl(w, 400, 2);
     must(w, "GET", "pki/crl/pem", "");
-    assert_in_range(w->used, 0, 400 * 20); /* half of the list */
+    assert_uint_in_range(w->used, 0, 400 * 20); /* half of the list */
 }
 
 static void no_revocation_waits_for_ever(void **state)

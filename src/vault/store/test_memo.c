@@ -467,7 +467,7 @@ static void large_objects_have_a_budget_of_their_own(void **state)
         make_large(tv, name);
     }
     assert_gets(tv, "small", "1", 1 + 26);
-    assert_in_range(memo_count(tv->memo), 2, 1 + 9);
+    assert_uint_in_range(memo_count(tv->memo), 2, 1 + 9);
 }
 
 static void what_nobody_uses_is_swept_out(void **state)
