@@ -14,8 +14,10 @@
 #define NODE_BIG    0x01 /* its data lie in overflow pages */
 #define NODE_TABLE  0x02 /* its data are a table's struct MDB_db */
 #define TABLE_BYTES 48
+#define TABLE_FLAGS 4
 #define TABLE_ROOT  40
-#define FREE_TABLE  24 /* in a root record */
+#define DUPLICATES  0x74 /* MDB_DUPSORT and its kin: such a table's nodes have another form */
+#define FREE_TABLE  24   /* in a root record */
 #define MAIN_TABLE  (FREE_TABLE + TABLE_BYTES)
 #define MAGIC       0xBEEFC0DEu
 #define VERSION     1
@@ -33,7 +35,10 @@ struct walk {
     const uint8_t *file;
     uint64_t pages;
     uint32_t page_bytes;
-    uint64_t seen, looked_at, wrong; /* wrong: the first such page */
+    uint8_t *taken;            /* a bit for each page: a tree or a list of free pages names it */
+    uint8_t *covered;          /* a bit for each two bytes of one page */
+    bool in_free_table;        /* whose records list pages */
+    uint64_t looked_at, wrong; /* wrong: the first such page */
 };
 
 static bool is_wrong(struct walk *w, uint64_t page)
@@ -50,7 +55,47 @@ static const uint8_t *look_at(struct walk *w, uint64_t page)
     return w->file + page * w->page_bytes;
 }
 
+/* Sets n bits; false if one of them was set. */
+static bool claim(uint8_t *bits, uint64_t at, uint64_t n)
+{
+    while (n) {
+        uint64_t some = MIN(n, 8 - at % 8);
+        uint8_t mask = (uint8_t)(((1u << some) - 1) << at % 8);
+        if (bits[at / 8] & mask)
+            return false;
+        bits[at / 8] |= mask;
+        at += some;
+        n -= some;
+    }
+    return true;
+}
+
+/* A page that two own, or that is in use and free, would be written twice and freed twice. */
+static bool take_pages(struct walk *w, uint64_t page, uint64_t n)
+{
+    return (page >= 2 && page < w->pages && n <= w->pages - page && claim(w->taken, page, n)) ||
+           is_wrong(w, page);
+}
+
+/* How many pages, then their numbers. */
+static bool check_free_list(struct walk *w, uint64_t page, const uint8_t *list, uint64_t bytes)
+{
+    if (bytes < 8 || get_le64(list) > bytes / 8 - 1)
+        return is_wrong(w, page);
+    for (uint64_t i = get_le64(list); i > 0; i--)
+        if (!take_pages(w, get_le64(list + 8 * i), 1))
+            return is_wrong(w, page);
+    return true;
+}
+
 static bool check_tree(struct walk *w, uint64_t page, int depth);
+
+static bool check_table(struct walk *w, const uint8_t *table, int depth)
+{
+    uint64_t root = get_le64(table + TABLE_ROOT);
+
+    return root == NO_PAGE || check_tree(w, root, depth);
+}
 
 /* n: what a node says its data has. */
 static bool check_overflow(struct walk *w, uint64_t page, uint64_t n)
@@ -59,53 +104,76 @@ static bool check_overflow(struct walk *w, uint64_t page, uint64_t n)
         return is_wrong(w, page);
     const uint8_t *p = look_at(w, page);
     uint64_t pages = get_le32(p + PAGE_LOWER);
-    bool good = get_le64(p) == page && word(p + PAGE_FLAGS) & OVERFLOWS && pages &&
-                pages <= w->pages - page && n + PAGE_HEADER <= pages * w->page_bytes;
 
-    w->seen += good ? pages : 0;
-    return good || is_wrong(w, page);
+    if (get_le64(p) != page || word(p + PAGE_FLAGS) != OVERFLOWS ||
+        n + PAGE_HEADER > pages * w->page_bytes)
+        return is_wrong(w, page);
+    return take_pages(w, page, pages) &&
+           (!w->in_free_table || check_free_list(w, page, p + PAGE_HEADER, n));
 }
 
-/* room: bytes from the node to the page's end. */
-static bool check_node(struct walk *w, const uint8_t *node, size_t room, bool is_leaf, int depth,
-                       bool *ret_inside)
+/* What the node takes of its page; SIZE_MAX if it is of no kind that we make. */
+static size_t node_bytes(const uint8_t *node, bool is_leaf)
+{
+    size_t low = word(node) | (size_t)word(node + 2) << 16, head = NODE_HEADER + word(node + 6);
+    uint16_t flags = word(node + 4);
+
+    if (!is_leaf)
+        return head;
+    if (flags == NODE_BIG)
+        return head + 8;
+    return flags == 0 || (flags == NODE_TABLE && low == TABLE_BYTES) ? head + low : SIZE_MAX;
+}
+
+/* What the node, which lies within its page, leads to. */
+static bool check_node(struct walk *w, uint64_t page, const uint8_t *node, bool is_leaf, int depth)
 {
     uint64_t low = word(node) | (uint64_t)word(node + 2) << 16;
-    uint16_t flags = word(node + 4), key = word(node + 6);
-    const uint8_t *data = node + NODE_HEADER + key;
-    size_t here = !is_leaf ? 0 : flags & NODE_BIG ? 8 : low;
+    uint16_t flags = word(node + 4);
+    const uint8_t *data = node + NODE_HEADER + word(node + 6);
 
-    *ret_inside = here <= room && NODE_HEADER + key + here <= room &&
-                  (!is_leaf || !(flags & ~(NODE_BIG | NODE_TABLE))) &&
-                  (!is_leaf || !(flags & NODE_TABLE) || low == TABLE_BYTES);
-    if (!*ret_inside)
-        return false;
     if (!is_leaf)
         return check_tree(w, low | (uint64_t)flags << 32, depth + 1);
-    if (flags & NODE_BIG)
+    if (flags == NODE_BIG)
         return check_overflow(w, get_le64(data), low);
-    uint64_t root = flags & NODE_TABLE ? get_le64(data + TABLE_ROOT) : NO_PAGE;
-    return root == NO_PAGE || check_tree(w, root, 0);
+    if (flags == NODE_TABLE)
+        return word(data + TABLE_FLAGS) & DUPLICATES ? is_wrong(w, page)
+                                                     : check_table(w, data, depth + 1);
+    return !w->in_free_table || check_free_list(w, page, data, low);
+}
+
+/* Nodes lie between a page's upper bound and its end, and share no byte: LMDB moves them by the
+ * lengths that they state. */
+static bool nodes_fit(struct walk *w, const uint8_t *p, bool is_leaf)
+{
+    size_t upper = word(p + PAGE_UPPER);
+
+    memset(w->covered, 0, w->page_bytes / 16);
+    for (size_t at = PAGE_HEADER; at < word(p + PAGE_LOWER); at += 2) {
+        size_t node = word(p + at);
+        if (node < upper || node % 2 || node + NODE_HEADER > w->page_bytes)
+            return false;
+        size_t n = node_bytes(p + node, is_leaf);
+        if (n > w->page_bytes - node || !claim(w->covered, node / 2, (n + 1) / 2))
+            return false;
+    }
+    return true;
 }
 
 static bool check_tree(struct walk *w, uint64_t page, int depth)
 {
-    if (page < 2 || page >= w->pages || depth > DEPTH_MAX || ++w->seen > w->pages)
+    if (depth > DEPTH_MAX || !take_pages(w, page, 1))
         return is_wrong(w, page);
     const uint8_t *p = look_at(w, page);
     uint16_t flags = word(p + PAGE_FLAGS), lower = word(p + PAGE_LOWER);
     uint16_t upper = word(p + PAGE_UPPER);
 
     if (get_le64(p) != page || (flags != BRANCH && flags != LEAF) || lower < PAGE_HEADER ||
-        lower % 2 || lower > upper || upper > w->page_bytes)
+        lower % 2 || lower > upper || upper > w->page_bytes || !nodes_fit(w, p, flags == LEAF))
         return is_wrong(w, page);
-    for (size_t at = PAGE_HEADER; at < lower; at += 2) {
-        size_t node = word(p + at);
-        bool inside = false;
-        if (node < upper || node % 2 || node + NODE_HEADER > w->page_bytes ||
-            !check_node(w, p + node, w->page_bytes - node, flags == LEAF, depth, &inside))
-            return inside ? false : is_wrong(w, page);
-    }
+    for (size_t at = PAGE_HEADER; at < lower; at += 2)
+        if (!check_node(w, page, p + word(p + at), flags == LEAF, depth))
+            return false;
     return true;
 }
 
@@ -118,13 +186,13 @@ bool lmdb_pages_known(const uint8_t *root, uint64_t txnid)
 bool lmdb_pages_valid(const uint8_t *file, uint64_t pages, uint32_t page_bytes, const uint8_t *root,
                       uint64_t *ret_wrong)
 {
-    struct walk w = {.file = file, .pages = pages, .page_bytes = page_bytes};
-    bool good = true;
+    cleanup_free uint8_t *taken = xcalloc(pages / 8 + 1, 1);
+    cleanup_free uint8_t *covered = xmalloc(page_bytes / 16);
+    struct walk w = {file, pages, page_bytes, taken, covered};
+    bool good = check_table(&w, root + MAIN_TABLE, 0);
 
-    for (size_t at = FREE_TABLE; good && at <= MAIN_TABLE; at += TABLE_BYTES) {
-        uint64_t top = get_le64(root + at + TABLE_ROOT);
-        good = top == NO_PAGE || check_tree(&w, top, 0);
-    }
+    w.in_free_table = true;
+    good = good && check_table(&w, root + FREE_TABLE, 0);
     *ret_wrong = w.wrong;
     return good;
 }

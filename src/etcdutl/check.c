@@ -9,6 +9,7 @@
 #include "etcd/server/data_dir.h"
 #include "etcd/store/mvcc.h"
 #include "etcd/wal/wal.h"
+#include "etcdutl/snapshot_file.h"
 
 #define MAP_BYTES (64ULL << 30) /* address space; any file smaller than this can be read */
 
@@ -26,10 +27,7 @@ static int open_store(const char *data_dir, struct db **ret_db, struct mvcc **re
     *ret_m = NULL;
     if (access(path, F_OK) < 0)
         return err_set(e, -errno, "no store at '%s'", path);
-    int r = db_open(&dc, ret_db, e);
-    if (r == 0)
-        r = db_check_pages(*ret_db, e);
-    return r < 0 ? r : mvcc_open(*ret_db, ret_m, e);
+    return snapshot_store_open(&dc, ret_db, ret_m, e);
 }
 
 static int check_store(const struct util_conf *c, struct err *e)

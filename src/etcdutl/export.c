@@ -143,10 +143,8 @@ static int export_store(const char *db_path, const char *path, struct err *e)
 {
     struct db_conf dc = {.path = db_path, .map_bytes = SNAPSHOT_MAP_BYTES, .unsafe_no_fsync = true};
     struct export x = {.e = e};
-    int r = db_open(&dc, &x.db, e);
+    int r = snapshot_store_open(&dc, &x.db, &x.m, e);
 
-    if (r == 0)
-        r = mvcc_open(x.db, &x.m, e);
     if (r == 0)
         r = finish_compaction(&x);
     if (r == 0 && (r = db_view_begin(x.db, &x.view)) < 0)

@@ -13,10 +13,8 @@ static int hash_store(const char *db_path, int64_t rev, struct mvcc_hash *ret, s
     struct db *db = NULL;
     struct mvcc *m = NULL;
     MDB_txn *view;
-    int r = db_open(&dc, &db, e);
+    int r = snapshot_store_open(&dc, &db, &m, e);
 
-    if (r == 0)
-        r = mvcc_open(db, &m, e);
     if (r == 0)
         r = db_view_begin(db, &view);
     if (r == 0) {

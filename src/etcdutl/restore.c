@@ -82,12 +82,8 @@ static int settle_store(const char *db_path, const struct util_conf *c,
     struct db_conf dc = {.path = db_path, .map_bytes = SNAPSHOT_MAP_BYTES};
     struct db *db = NULL;
     struct mvcc *m = NULL;
-    int r = db_open(&dc, &db, e);
+    int r = snapshot_store_open(&dc, &db, &m, e);
 
-    if (r == 0)
-        r = db_check_pages(db, e);
-    if (r == 0)
-        r = mvcc_open(db, &m, e);
     if (r == 0 && c->bump_revision)
         r = bump(db, m, c, e);
     if (r == 0)

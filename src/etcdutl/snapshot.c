@@ -21,10 +21,8 @@ static int read_status(const char *db_path, struct status *ret, struct err *e)
     struct db *db = NULL;
     struct mvcc *m = NULL;
     MDB_txn *view;
-    int r = db_open(&dc, &db, e);
+    int r = snapshot_store_open(&dc, &db, &m, e);
 
-    if (r == 0)
-        r = mvcc_open(db, &m, e);
     if (r == 0)
         r = db_view_begin(db, &view);
     if (r == 0) {

@@ -115,6 +115,16 @@ int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, s
     return r < 0 ? r : mark_newest(out, db_path, e);
 }
 
+int snapshot_store_open(const struct db_conf *conf, struct db **ret_db, struct mvcc **ret_m,
+                        struct err *e)
+{
+    int r = db_open(conf, ret_db, e);
+
+    if (r == 0)
+        r = db_check_pages(*ret_db, e);
+    return r < 0 ? r : mvcc_open(*ret_db, ret_m, e);
+}
+
 int snapshot_copy_make(struct snapshot_copy *copy, const char *snapshot, const char *beside,
                        bool skip_sum, struct err *e)
 {

@@ -6,6 +6,7 @@
 #define ETCDUTL_SNAPSHOT_FILE_H
 
 #include "base/err.h"
+#include "etcd/store/mvcc.h"
 
 /* Address space; any file smaller than this can be read. */
 #define SNAPSHOT_MAP_BYTES (64ULL << 30)
@@ -16,6 +17,11 @@ int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, s
 
 /* Only the checks of that: whether it is a snapshot of ours, with the right sum. */
 int snapshot_check(const char *snapshot, bool skip_sum, struct err *e);
+
+/* Opens a store that nobody vouches for: its pages are looked at before anything is written. The
+ * caller frees what is set of *ret_m and *ret_db, also after a failure. */
+int snapshot_store_open(const struct db_conf *conf, struct db **ret_db, struct mvcc **ret_m,
+                        struct err *e);
 
 /* A snapshot, also of upstream's, made into a store for a moment, in a folder of its own beside
  * some file. */
