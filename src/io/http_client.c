@@ -3,6 +3,8 @@
  */
 #include "io/http_client_internal.h"
 
+#include <signal.h>
+
 #define SWEEP_MS   100
 #define IDLE_MS    30000
 #define CONNECT_MS 5000
@@ -24,6 +26,7 @@ struct http_client *http_client_new(const struct http_client_conf *conf)
 {
     struct http_client *c = xcalloc(1, sizeof *c);
 
+    signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL */
     c->conf = *conf;
     if (!c->conf.idle_max)
         c->conf.idle_max = HTTP_CLIENT_IDLE;

@@ -51,6 +51,7 @@ struct http_ask {
     void *user;
 };
 
+/* From here on the process ignores SIGPIPE, as after io_server_new. */
 struct http_client *http_client_new(const struct http_client_conf *conf);
 /* Cancels all calls, closes all connections; done is called once nothing is left. Then free. */
 void http_client_stop(struct http_client *c, void (*done)(void *ctx), void *ctx);

@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 #include <netdb.h>
+#include <signal.h>
 
 #include "io/server_internal.h"
 
@@ -110,6 +111,7 @@ int io_server_new(const struct io_server_conf *conf, struct io_server **ret, str
     struct io_server *s = xcalloc(1, sizeof *s);
 
     assert(conf->loop);
+    signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL */
     s->conf = *conf;
     if (!s->conf.body_max)
         s->conf.body_max = LIMIT_HTTP1_BODY;

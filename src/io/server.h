@@ -51,6 +51,7 @@ struct io_server_conf {
     bool wipe;            /* requests are secret: no memory given back keeps their bytes */
 };
 
+/* From here on the process ignores SIGPIPE: a peer that has gone is an error of one connection. */
 int io_server_new(const struct io_server_conf *conf, struct io_server **ret, struct err *e);
 /* host: "127.0.0.1", "::1", "localhost", "0.0.0.0", "" (all). tls NULL: cleartext; borrowed. The
  * port really bound (for port 0) goes to ret_port. May be called several times: http_peer.listener
