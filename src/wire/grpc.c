@@ -74,6 +74,11 @@ void grpc_methods_condition(struct grpc_methods *m, const struct grpc_condition 
     m->condition = condition;
 }
 
+void grpc_methods_gate(struct grpc_methods *m, grpc_gate *gate)
+{
+    m->gate = gate;
+}
+
 void grpc_methods_condition_lost(struct grpc_methods *m)
 {
     while (!list_empty(&m->insisting))
@@ -128,6 +133,11 @@ void *grpc_call_state(struct grpc_call *c)
 struct arena *grpc_call_arena(struct grpc_call *c)
 {
     return &c->arena;
+}
+
+const struct http_peer *grpc_call_peer(const struct grpc_call *call)
+{
+    return call->conn->peer;
 }
 
 const struct grpc_method *grpc_call_method(const struct grpc_call *c)

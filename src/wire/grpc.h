@@ -20,6 +20,7 @@
 #include "base/slice.h"
 
 struct grpc_call;
+struct http_peer; /* http.h */
 
 struct grpc_method {
     const char *path; /* "/etcdserverpb.KV/Range" */
@@ -56,6 +57,8 @@ void *grpc_call_app(const struct grpc_call *c); /* what grpc_methods_new was giv
 void *grpc_call_state(struct grpc_call *c);     /* the method's state_size bytes, zeroed at start */
 struct arena *grpc_call_arena(struct grpc_call *c);
 const struct grpc_method *grpc_call_method(const struct grpc_call *c);
+/* Who calls, as far as the transport knows; NULL: unknown. Valid until the call ends. */
+const struct http_peer *grpc_call_peer(const struct grpc_call *c);
 /* Request metadata by lower-case name; the first value, or p == NULL. "-bin" values stay encoded.
  */
 struct slice grpc_call_metadata(const struct grpc_call *c, const char *name);
@@ -104,6 +107,11 @@ struct grpc_condition {
 void grpc_methods_condition(struct grpc_methods *m, const struct grpc_condition *condition);
 /* It holds no more: streams that insist on it end with its code, their methods hear on_cancel. */
 void grpc_methods_condition_lost(struct grpc_methods *m);
+
+/* Sees every message before its method does. A negative code of err_table.h ends the call with it.
+ */
+typedef int grpc_gate(struct grpc_call *c, const ProtobufCMessage *msg);
+void grpc_methods_gate(struct grpc_methods *m, grpc_gate *gate);
 
 /* Counters of one method for /metrics, since start. */
 struct grpc_method_stats {

@@ -432,6 +432,12 @@ static void deliver(struct grpc_call *call, struct arena *a, struct slice raw)
         call_abort(call, GRPC_INTERNAL, "grpc: error unmarshalling request");
         return;
     }
+    grpc_gate *gate = call->conn->conf->methods->gate;
+    int r = gate ? gate(call, msg) : 0;
+    if (r < 0) {
+        call_abort(call, err_grpc(r), err_text(r));
+        return;
+    }
     call->started = true;
     call->m->on_message(call, msg, raw);
 }

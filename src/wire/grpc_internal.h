@@ -23,6 +23,7 @@ struct grpc_methods {
     size_t unary_open;
     const struct grpc_condition *condition; /* NULL: none */
     struct list insisting;                  /* streams */
+    grpc_gate *gate;                        /* NULL: none */
     struct arena scratch;                   /* the message a client-streaming call is being given */
     uint64_t bytes_received, bytes_sent;
     uint64_t (*now_ns)(const void *app); /* NULL: calls are not timed */
