@@ -9,7 +9,7 @@ import grpc
 import pytest
 
 from harness.api import refused
-from harness.cluster import Cluster
+from harness.cluster import Cluster, eventually
 from harness.ctl import our_etcdctl
 
 
@@ -168,6 +168,20 @@ def test_without_a_majority_nothing_is_written():
         c[1].start()
         c.ctl(c[1])("put", "a", "2")
         assert c.ctl(c[0]).lines("get", "a") == ["a", "2"]
+
+
+def test_a_write_that_waits_for_a_leader_goes_with_its_client():
+    with Cluster(3) as c:
+        c.start().wait_leader()
+        left, *others = c.followers() + [c.wait_leader()]
+        for m in others:
+            m.kill()
+        eventually(lambda: left.api.Status().leader == 0)
+        with pytest.raises(grpc.RpcError):
+            left.api.Put(key=b"late", value=b"1", timeout=0.3)
+        others[0].start()
+        c.ctl(left)("put", "a", "2")
+        assert left.api.Range(key=b"late").count == 0
 
 
 def test_streams_that_need_a_leader_end_without_one():

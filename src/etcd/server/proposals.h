@@ -18,8 +18,9 @@ struct proposal {
     struct list link;      /* in proposals.waiting or spare */
     struct proposal *next; /* in the same slot */
     uint64_t id, began_ns;
-    void (*done)(void *ctx, int code, const ProtobufCMessage *response); /* NULL: abandoned */
+    void (*done)(void *ctx, int code, const ProtobufCMessage *response); /* or NULL */
     void *ctx;
+    bool abandoned; /* who asked has gone */
 };
 
 struct proposals {

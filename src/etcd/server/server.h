@@ -80,7 +80,8 @@ int server_propose_change(struct server *s, const struct member_change *x, propo
  */
 int server_propose_downgrade(struct server *s, struct version to, proposal_done *done, void *ctx,
                              struct proposal **ret);
-/* The asker went away: the write takes its course, done is not called. */
+/* The asker went away: done is not called. The write is dropped if it still waits here for a
+ * leader, and else takes its course. */
 void server_proposal_abandon(struct proposal *p);
 
 /* Fills a header as of now. */

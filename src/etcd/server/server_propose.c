@@ -154,6 +154,20 @@ static void fail_one(struct server *s, uint64_t id, int code)
         proposals_end(&s->proposals, p, code, NULL);
 }
 
+/* A write that has not left this member goes with its asker, as with upstream. Else it could take
+ * effect seconds later, over what the same client has written since through another member. */
+static void drop_abandoned(struct server *s)
+{
+    list_for_each (it, &s->held) {
+        struct held *h = container_of(it, struct held, link);
+        struct proposal *p = proposals_find(&s->proposals, h->id);
+        if (p && p->abandoned) {
+            fail_one(s, h->id, ERR_CANCELED);
+            held_free(s, h);
+        }
+    }
+}
+
 /* We lead now, or the change of members before it is done. */
 static void append_held(struct server *s)
 {
@@ -206,6 +220,8 @@ void server_pass_held(struct server *s)
     if (list_empty(&s->held))
         return;
     raft_status(s->raft, &st);
+    if (st.leader)
+        drop_abandoned(s);
     if (st.leader == s->member_id)
         append_held(s);
     else if (st.leader)
@@ -344,8 +360,10 @@ int server_propose_change(struct server *s, const struct member_change *x, propo
 
 void server_proposal_abandon(struct proposal *p)
 {
-    if (p)
-        p->done = NULL;
+    if (!p)
+        return;
+    p->done = NULL;
+    p->abandoned = true;
 }
 
 /* --- the end of waiting --- */
