@@ -18,12 +18,20 @@ extern void __libc_free(void *p);
 extern void *__libc_malloc(size_t n);
 extern void *__libc_realloc(void *p, size_t n);
 
+/* The same pointer, but the compiler forgets how much was asked for. Where it sees both ends, as
+ * with -flto, _FORTIFY_SOURCE takes the use of a block's slack for an overflow. */
+static void *whole_block(void *p)
+{
+    __asm__("" : "+r"(p));
+    return p;
+}
+
 void free(void *p)
 {
     int keep = errno; /* free never changes it, and callers rely on that */
 
     if (p)
-        explicit_bzero(p, malloc_usable_size(p));
+        explicit_bzero(whole_block(p), malloc_usable_size(p));
     __libc_free(p);
     errno = keep;
 }
@@ -33,6 +41,7 @@ void *realloc(void *p, size_t n)
 {
     if (!p)
         return __libc_malloc(n);
+    p = whole_block(p);
     size_t had = malloc_usable_size(p);
     if (n && n <= had && n >= had / 2)
         return p;
