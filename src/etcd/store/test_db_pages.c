@@ -54,6 +54,59 @@ static void bounds_that_a_write_would_follow_are_looked_at(void **state)
     store_free(&s);
 }
 
+static uint16_t word_at(int fd, off_t at)
+{
+    uint16_t word = 0;
+
+    assert_int_equal(pread(fd, &word, 2, at), 2);
+    return word;
+}
+
+static void put_word(int fd, off_t at, uint16_t word)
+{
+    assert_int_equal(pwrite(fd, &word, 2, at), 2);
+}
+
+/* What the check says while the word at `at` is another. */
+static int check_with(struct store *s, int fd, off_t at, uint16_t word)
+{
+    uint16_t before = word_at(fd, at);
+
+    put_word(fd, at, word);
+    int r = db_check_pages(s->db, &s->e);
+    put_word(fd, at, before);
+    return r;
+}
+
+/* Each of these keeps all bounds, and makes LMDB free or move memory that is not its own. */
+static void what_has_two_owners_is_found(void **state)
+{
+    enum { BRANCH = 1, LEAF = 2, OVERFLOWS = 4, DIRTY = 0x10 };
+    const off_t page_bytes = sysconf(_SC_PAGESIZE);
+    size_t tried[OVERFLOWS + 1] = {0};
+    struct store s;
+
+    store_new(&s);
+    fill(&s);
+    int fd = open(s.path, O_RDWR);
+    for (off_t page = 2 * page_bytes; page < (off_t)db_size(s.db); page += page_bytes) {
+        uint16_t kind = word_at(fd, page + 10), first = word_at(fd, page + HEADER_BYTES);
+        uint16_t second = word_at(fd, page + HEADER_BYTES + 2);
+        bool in_use = kind <= OVERFLOWS && kind && check_with(&s, fd, page, 0) < 0;
+        if (!in_use || (kind != OVERFLOWS && word_at(fd, page + 12) < HEADER_BYTES + 4))
+            continue;
+        int r = kind == BRANCH ? check_with(&s, fd, page + second, word_at(fd, page + first))
+                : kind == LEAF ? check_with(&s, fd, page + HEADER_BYTES + 2, first)
+                               : check_with(&s, fd, page + 10, kind | DIRTY);
+        assert_int_equal(r, ERR_DATA_DAMAGED);
+        tried[kind]++;
+    }
+    assert_true(tried[BRANCH] && tried[LEAF] && tried[OVERFLOWS]);
+    assert_int_equal(db_check_pages(s.db, &s.e), 0);
+    close(fd);
+    store_free(&s);
+}
+
 /* Of the mapping of this file; -1: nobody says. */
 static long resident_kb(const char *path)
 {
@@ -96,6 +149,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bounds_that_a_write_would_follow_are_looked_at),
+        cmocka_unit_test(what_has_two_owners_is_found),
         cmocka_unit_test(history_that_nobody_reads_does_not_stay_resident),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
