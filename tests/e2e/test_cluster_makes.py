@@ -85,6 +85,7 @@ def test_a_cluster_goes_down_for_an_older_member_and_up_with_it():
         ctl = c.ctl(c[0])
         assert "invalid downgrade target version" in ctl.run("downgrade", "enable", "3.3").stderr
         assert "no inflight downgrade job" in ctl.run("downgrade", "cancel").stderr
+        eventually(lambda: ctl.run("downgrade", "validate", "3.4").returncode == 0)  # the other has said what it is
         assert ctl("downgrade", "validate", "3.4") == "Downgrade validate success, cluster version 3.5\n"
         ctl("downgrade", "enable", "3.4")
         for m in c.members:
@@ -96,3 +97,32 @@ def test_a_cluster_goes_down_for_an_older_member_and_up_with_it():
         old.restart()
         for m in c.members:
             stands_at(m, "3.5.0")
+
+
+@pytest.mark.skipif("3.5" not in PEERS, reason="needs upstream's etcd 3.5")
+def test_no_downgrade_stops_upstreams_member():
+    """Ours refuse to begin one. One that upstream's has begun waits until it is cancelled, or until that member has gone."""
+    with Cluster(binaries=[None], args=["--strict-reconfig-check=false"]) as c:
+        theirs = c.start().join(binary=PEERS["3.5"])
+        ours, ctl = c[0], c.ctl(c[0])
+
+        def enable_through_theirs():
+            call = theirs.api.future("Downgrade", action="ENABLE", version="3.4")
+            eventually(lambda: ours.api.Status().downgradeInfo.enabled)
+            call.cancel()  # 3.5 does it, but never answers
+
+        stands_at(theirs, "3.5.0")
+        for action in "validate", "enable":
+            assert "would stop the members that run upstream's etcd 3.5" in ctl.run("downgrade", action, "3.4").stderr
+        enable_through_theirs()
+        assert "downgrade job in progress" in ctl.run("downgrade", "enable", "3.4").stderr
+        assert ctl("downgrade", "cancel") == "Downgrade cancel success, cluster version 3.5\n"
+        assert not ours.api.Status().downgradeInfo.enabled
+        enable_through_theirs()
+        c.join(learner=True)  # a change of members: all are asked for their versions at once
+        theirs.api.Put(key=b"alive")
+        assert ours.api.Status().downgradeInfo.enabled
+        stands_at(ours, "3.5.0")
+        c.leave(theirs).remove()
+        stands_at(ours, "3.4.0")
+        eventually(lambda: not ours.api.Status().downgradeInfo.enabled)

@@ -50,6 +50,10 @@ def test_a_promotion_is_passed_on_to_the_leader(pair):
     assert "can only promote a learner member\n" in ctl.run("member", "promote", pair.id_of(pair[0])).stderr
     eventually(lambda: "in sync" not in ctl.run("member", "promote", pair.id_of(pair[1])).stderr)
     eventually(lambda: "etcd_server_is_learner 0" in pair[1].page("/metrics"))
+    counted = pair[0].page("/metrics").splitlines()
+    assert "etcd_server_learner_promote_successes 1" in counted
+    assert 'etcd_server_learner_promote_failures{Reason="etcdserver: member not found"} 1' in counted
+    assert "etcd_server_learner_promote_successes 0" in pair[1].page("/metrics").splitlines()
 
 
 @pytest.mark.parametrize("state", ["new", "existing"])

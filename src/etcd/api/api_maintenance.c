@@ -117,6 +117,9 @@ static void judge_downgrade(struct grpc_call *c, const ProtobufCMessage *msg)
                                           : NULL;
     const char *never = cancel ? NULL : version_why_not_down(version_of(cl->version), to);
 
+    if (!not_now && !never && !cancel && !server_may_go_down(s, to))
+        not_now = "etcdserver: a downgrade would stop the members that run upstream's etcd 3.5; "
+                  "replace them first, and see that all members are up";
     if (not_now || never) {
         grpc_call_finish(c, not_now ? GRPC_FAILED_PRECONDITION : GRPC_INVALID_ARGUMENT,
                          not_now ? not_now : never);

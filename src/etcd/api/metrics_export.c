@@ -151,6 +151,25 @@ static int render_member(struct server *s, const struct values *v, struct buf *o
     return metrics_render(rows, ARRAY_LEN(rows), out);
 }
 
+static int render_changes(const struct values *v, struct buf *out)
+{
+    struct metric rows[2 + PROMOTION_REFUSALS] = {
+        FLAG("etcd_server_snapshot_apply_in_progress_total",
+             "1 while a snapshot from the leader is applied.", server.applying_snapshot),
+        COUNT("etcd_server_learner_promote_successes",
+              "Learners that were promoted while this member led.", server.promotions),
+    };
+
+    for (size_t i = 0; i < PROMOTION_REFUSALS; i++) {
+        rows[2 + i] = (struct metric)COUNT("etcd_server_learner_promote_failures",
+                                           "Promotions that were refused while this member led.",
+                                           server.promotions_refused[i]);
+        rows[2 + i].labels[0] =
+            (struct metric_label){"Reason", err_text(server_promotion_refusals[i])};
+    }
+    return metrics_render(rows, ARRAY_LEN(rows), out);
+}
+
 static int render_store(const struct values *v, struct buf *out)
 {
     const struct metric rows[] = {
@@ -225,6 +244,7 @@ void metrics_export(struct server *s, const struct grpc_methods *methods,
 
     take_values(s, methods, &v);
     render_member(s, &v, out);
+    render_changes(&v, out);
     render_store(&v, out);
     render_process(&v, out);
     server_peer_metrics(s, out);

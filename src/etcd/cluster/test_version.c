@@ -65,6 +65,14 @@ static void a_cluster_goes_down_one_step(void **state)
         assert_non_null(version_why_not_down(version_of(bad[i][0]), version_of(bad[i][1])));
 }
 
+static void members_of_3_5_do_not_survive_a_downgrade(void **state)
+{
+    assert_false(version_survives_going_down(version_of("3.5.16"), version_of("3.4")));
+    assert_false(version_survives_going_down(version_of(NULL), version_of("3.4")));
+    assert_true(version_survives_going_down(version_of("3.4.23"), version_of("3.4")));
+    assert_true(version_survives_going_down(version_of("3.6.1"), version_of("3.5")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -72,6 +80,7 @@ int main(void)
         cmocka_unit_test(the_oldest_member_decides),
         cmocka_unit_test(we_are_what_the_cluster_is),
         cmocka_unit_test(a_cluster_goes_down_one_step),
+        cmocka_unit_test(members_of_3_5_do_not_survive_a_downgrade),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,6 +59,12 @@ const char *version_why_not_down(struct version now, struct version to)
     return NULL;
 }
 
+bool version_survives_going_down(struct version member, struct version to)
+{
+    return member.major &&
+           (version_cmp(member, (struct version){3, 6}) >= 0 || version_cmp(member, to) <= 0);
+}
+
 struct version version_decide(struct version now, const struct version *servers, size_t n)
 {
     static const struct version none, oldest = {OLDEST_MAJOR, 0};

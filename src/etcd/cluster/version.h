@@ -29,6 +29,9 @@ struct version version_of(const char *text);
 struct version version_for_peers(struct version now, struct version others);
 /* NULL if a cluster may go from `now` down to `to`; else why not, in upstream's words. */
 const char *version_why_not_down(struct version now, struct version to);
+/* Whether a member of upstream's, of that version (0.0: not known), lives on when the cluster goes
+ * down to `to`. Those of 3.5 end with a fatal error. */
+bool version_survives_going_down(struct version member, struct version to);
 /* What the cluster is to stand at, now that it stands at `now` (0.0: not decided yet) and its
  * members have said what they are (0.0: no answer). 0.0: no change. */
 struct version version_decide(struct version now, const struct version *servers, size_t n);

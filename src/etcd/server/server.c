@@ -243,6 +243,7 @@ void server_stats(const struct server *s, struct server_stats *ret)
     *ret = s->stats;
     ret->views = s->views;
     ret->proposals_pending = s->proposals.n;
+    ret->applying_snapshot = s->receiving || s->installing;
 }
 
 const struct etcd_conf *server_conf(const struct server *s)

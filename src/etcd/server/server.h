@@ -195,6 +195,10 @@ void server_hash_cancel(struct hash_ask *a); /* done is not called any more */
 #define SNAPSHOT_BASE_CHARS 40
 int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS]);
 
+/* The codes with which a leader refuses to promote a learner, in the order of their counters. */
+#define PROMOTION_REFUSALS 3
+extern const int server_promotion_refusals[PROMOTION_REFUSALS];
+
 struct server_stats {
     uint64_t proposals_committed, proposals_applied, proposals_pending, proposals_failed;
     uint64_t slow_applies, leader_changes;
@@ -204,6 +208,9 @@ struct server_stats {
     uint64_t wal_bytes;
     uint64_t views;
     uint64_t long_reads, long_writes; /* beside the loop */
+    uint64_t promotions;              /* of learners, while we led */
+    uint64_t promotions_refused[PROMOTION_REFUSALS];
+    bool applying_snapshot;
 };
 void server_stats(const struct server *s, struct server_stats *ret);
 struct histogram;
@@ -214,12 +221,14 @@ double server_start_seconds(const struct server *s); /* since 1970 */
 
 const struct cluster *server_cluster(const struct server *s);
 struct version server_version(const struct server *s); /* what we are to other members */
+/* Whether each member is known to live on when the cluster goes down to that version. */
+bool server_may_go_down(const struct server *s, struct version to);
 struct peers *server_peers(const struct server *s);
 const struct network *server_network(const struct server *s);      /* by which they are asked */
 void server_peer_metrics(const struct server *s, struct buf *out); /* as peers_metrics */
 /* Whether a change of members may be asked for now: 0 or the code for who asks. ERR_NOT_LEADER:
  * only the leader knows. */
-int server_may_change(const struct server *s, const struct member_change *x);
+int server_may_change(struct server *s, const struct member_change *x);
 /* Called once when this member is removed from its cluster: it has to end. */
 void server_when_left(struct server *s, void (*left)(void *ctx), void *ctx);
 bool server_leads(const struct server *s);

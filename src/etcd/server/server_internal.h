@@ -184,6 +184,7 @@ struct server {
     struct version_round *version_round; /* under way; NULL: none */
     uint64_t ask_versions_at_ns;
     struct version others_version; /* of the oldest of upstream's members; 0.0: none is known */
+    bool all_ours;                 /* so said each member when last asked, and none came since */
     bool publishing, ready_told;
     void (*on_ready)(void *ctx);
     void *on_ready_ctx;
@@ -231,6 +232,7 @@ void server_expire_proposals(struct server *s, uint64_t now_ns);
 /* Why what began then has had no answer for so long. */
 int server_timeout_code(const struct server *s, uint64_t began_ns);
 /* server_versions.c */
+void server_forget_versions(struct server *s); /* the members have changed */
 void server_ask_versions(struct server *s, uint64_t now_ns);
 /* server_read.c */
 void server_read_init(struct server *s);

@@ -48,6 +48,8 @@ void server_member_changed(struct server *s, const struct member_change *x)
              LOG_HEX("cluster-id", s->cluster_id), LOG_HEX("local-member-id", s->member_id),
              LOG_HEX("member-id", id),
              LOG_STR("peer-url", x->member.peer_urls ? x->member.peer_urls[0] : ""));
+    server_forget_versions(s);
+    s->stats.promotions += x->promote && s->leader == s->member_id;
     if (id == s->member_id && x->type == RAFT_REMOVE)
         server_left(s);
     if (id == s->member_id)
@@ -155,10 +157,20 @@ static int may_promote(const struct server *s, uint64_t id)
                                                                          : 0;
 }
 
-int server_may_change(const struct server *s, const struct member_change *x)
+const int server_promotion_refusals[] = {ERR_MEMBER_NOT_FOUND, ERR_LEARNER_NOT_READY,
+                                         ERR_NOT_ENOUGH_STARTED};
+
+static int count_refusal(struct server *s, int code)
+{
+    for (size_t i = 0; i < PROMOTION_REFUSALS; i++)
+        s->stats.promotions_refused[i] += code == server_promotion_refusals[i];
+    return code;
+}
+
+int server_may_change(struct server *s, const struct member_change *x)
 {
     if (x->promote)
-        return may_promote(s, x->member.id);
+        return count_refusal(s, may_promote(s, x->member.id));
     if (!s->conf->strict_reconfig || x->type == RAFT_UPDATE)
         return 0;
     return x->type == RAFT_REMOVE ? may_remove(s, x->member.id)

@@ -13,6 +13,7 @@
 struct version_round {
     struct server *server;
     size_t n, answered;
+    bool stale; /* the members have changed meanwhile */
     struct version_answer {
         struct version_round *round;
         struct version version;
@@ -20,10 +21,17 @@ struct version_round {
     } answers[RAFT_MEMBERS_MAX];
 };
 
+bool server_may_go_down(const struct server *s, struct version to)
+{
+    return s->cluster.n < 2 || s->all_ours || version_survives_going_down(s->others_version, to);
+}
+
 struct version server_version(const struct server *s)
 {
-    return s->cluster.downgrade
-               ? version_of(s->cluster.downgrade)
+    struct version down = version_of(s->cluster.downgrade);
+
+    return down.major && server_may_go_down(s, down)
+               ? down
                : version_for_peers(version_of(s->cluster.version), s->others_version);
 }
 
@@ -60,7 +68,9 @@ static void propose_version(struct server *s, struct version next)
 static void decide(struct server *s, const struct version *servers, size_t n)
 {
     struct version now = version_of(s->cluster.version), down = version_of(s->cluster.downgrade);
-    struct version next = down.major ? down : version_decide(now, servers, n);
+    struct version next = !down.major                   ? version_decide(now, servers, n)
+                          : server_may_go_down(s, down) ? down
+                                                        : now;
     size_t arrived = 0;
 
     for (size_t i = 0; i < n; i++)
@@ -89,7 +99,14 @@ static void end_round(struct version_round *round)
     struct version servers[RAFT_MEMBERS_MAX];
 
     s->version_round = NULL;
+    if (round->stale) {
+        free(round);
+        return;
+    }
     s->others_version = oldest_of_others(round);
+    s->all_ours = true;
+    for (size_t i = 0; i < round->n; i++)
+        s->all_ours &= round->answers[i].ours;
     for (size_t i = 0; i < round->n; i++) /* those of our make will come to the same as we */
         servers[i] = round->answers[i].ours ? server_version(s) : round->answers[i].version;
     if (!s->stopping && server_leads(s))
@@ -112,6 +129,14 @@ static void on_answer(void *ctx, int status, struct slice body)
     arena_deinit(&a);
     if (++round->answered == round->n)
         end_round(round);
+}
+
+void server_forget_versions(struct server *s)
+{
+    s->all_ours = false;
+    s->ask_versions_at_ns = 0;
+    if (s->version_round)
+        s->version_round->stale = true;
 }
 
 void server_ask_versions(struct server *s, uint64_t now_ns)
