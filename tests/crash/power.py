@@ -59,7 +59,7 @@ class Power:
         self._open = {}     # inode: a descriptor, so that no other file gets its number
         self._names = {}    # inode of a folder: {name: inode}, as synced
         self._content = {}  # inode of a file: Content, as synced
-        self._seen, self._lock = set(), threading.Lock()
+        self._seen, self._lock, self._over = set(), threading.Lock(), False
         self._path = self.folder.with_name(self.folder.name + ".syncs")
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.env = {**os.environ, "LD_PRELOAD": str(library), "SYNCS_SOCKET": str(self._path),
@@ -75,7 +75,9 @@ class Power:
         return self
 
     def __exit__(self, *exc):
-        self.cut()
+        with self._lock:
+            self._cut()
+            self._over = True  # word from a program that was killed may still come
         self._socket.close()
         for fd in self._open.values():
             os.close(fd)
@@ -100,6 +102,8 @@ class Power:
         with s:
             path = pathlib.Path(os.fsdecode(s.recv(4096)))
             with self._lock:
+                if self._over:
+                    return
                 self._cut()
                 inside = path.exists() and (path == self.folder or self.folder in path.parents)
                 if inside:
@@ -138,6 +142,8 @@ class Power:
             self._cut()
 
     def _cut(self):
+        if self._over:
+            return
         try:
             live = self._walk(self.folder)
             killed = {str(p.relative_to(self.folder)): None if p.is_dir() else Content(p)

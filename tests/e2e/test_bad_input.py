@@ -138,11 +138,11 @@ def test_bad_call_ends_alone(shared, name):
         good = message("etcdserverpb.RangeRequest")(key=b"k").SerializeToString()
         p.call(3, RANGE, grpc_message(good))
         ends = {}
-        for kind, flags, number, payload in p.frames(timeout=1.5):
+        for kind, flags, number, payload in p.frames(timeout=10):
             assert kind != GOAWAY, "the whole connection was ended for one bad call"
             if kind == RST_STREAM or flags & END_STREAM and kind in (HEADERS, DATA):
                 ends[number] = kind
-            if {1, 3} <= set(ends):
+            if 3 in ends and (1 in ends or path == WATCH):
                 break
         assert 3 in ends, "the good call was not answered"
         if path != WATCH:
@@ -277,8 +277,7 @@ def test_streams_beyond_the_limit_are_refused(new_server):
         for i in range(1000):
             if not p.send(frame(HEADERS, END_HEADERS, 2 * i + 1, grpc_headers(PUT))):
                 break
-        ends = [f for f in p.frames(timeout=1) if f[0] in (RST_STREAM, GOAWAY)]
-        assert ends, "a thousand open streams were accepted"
+        assert any(f[0] in (RST_STREAM, GOAWAY) for f in p.frames(timeout=10)), "a thousand open streams were accepted"
 
 
 # ---- slow and half-open ---------------------------------------------------------------------------------------

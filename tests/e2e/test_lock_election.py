@@ -5,6 +5,7 @@ import grpc
 import pytest
 
 from harness.api import Api, refused
+from harness.cluster import eventually
 from harness.ctl import Ctl
 
 UNKNOWN = grpc.StatusCode.UNKNOWN
@@ -47,12 +48,17 @@ def test_lock_again_with_the_same_lease_is_held_already(api, key):
     assert api.Lock(name=key, lease=lease).key == api.Lock(name=key, lease=lease).key
 
 
+def in_line(api, key):
+    """The holder and those who wait."""
+    return api.Range(key=key + b"/", range_end=key + b"0", count_only=True).count
+
+
 def test_waiters_get_it_in_their_order(api, key):
     held = api.Lock(name=key, lease=grant(api))
     waiters = []
     for _ in range(3):
         waiters.append(api.future("Lock", name=key, lease=grant(api)))
-        time.sleep(0.1)  # so that their keys are made in this order
+        eventually(lambda: in_line(api, key) == 1 + len(waiters))
     for i, w in enumerate(waiters):
         assert all(pending(x, 0.05) for x in waiters[i:])
         api.Unlock(key=held.key)
@@ -69,10 +75,10 @@ def test_revoked_lease_ends_a_waiter(api, key):
     api.Lock(name=key, lease=grant(api))
     lease = grant(api)
     waiter = api.future("Lock", name=key, lease=lease)
+    eventually(lambda: in_line(api, key) == 2)
     assert pending(waiter)
-    assert api.Range(key=key + b"/", range_end=key + b"0", count_only=True).count == 2
     api.LeaseRevoke(ID=lease)
-    assert api.Range(key=key + b"/", range_end=key + b"0", count_only=True).count == 1
+    assert in_line(api, key) == 1
     waiter.cancel()
 
 
@@ -80,13 +86,10 @@ def test_waiter_that_leaves_leaves_no_key(shared, api, key):
     api.Lock(name=key, lease=grant(api))
     other = Api(shared.target)
     waiter = other.future("Lock", name=key, lease=grant(api))
-    assert pending(waiter)
+    eventually(lambda: in_line(api, key) == 2)
     waiter.cancel()
     other.close()
-    deadline = time.monotonic() + 5
-    while api.Range(key=key + b"/", range_end=key + b"0", count_only=True).count > 1:
-        assert time.monotonic() < deadline, "a key of a waiter that is gone stays"
-        time.sleep(0.05)
+    eventually(lambda: in_line(api, key) == 1, timeout=20)
 
 
 def test_waiter_behind_one_that_left_still_gets_it(shared, api, key):

@@ -10,6 +10,7 @@ import grpc
 import pytest
 
 from harness.api import Api, refused
+from harness.cluster import eventually
 from harness.ctl import Ctl, our_etcdctl
 from harness.marks import OURS, needs_36, needs_ours
 from harness.pki import Pki, openssl
@@ -195,11 +196,14 @@ def test_broken_new_certificate_leaves_the_old_one(new_server, pki, tmp_path):
         shutil.copy(source, target)
     s = new_server(scheme="https", args=["--cert-file", str(live[0]), "--key-file", str(live[1])])
     s.start()
+    before = len(s.log)
     live[0].write_text("not a certificate")
-    time.sleep(1.5)
-    with secure_api(s, pki) as api:
-        api.Put(key=b"k", value=b"v")
-    assert "live.pem" in s.log
+
+    def still_served():
+        with secure_api(s, pki) as api:
+            return api.Put(key=b"k", value=b"v")
+    eventually(lambda: still_served() and "live.pem" in s.log[before:], timeout=20)
+    assert still_served()
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
