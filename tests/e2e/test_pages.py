@@ -1,5 +1,5 @@
-"""README and the guides of the store: each command works as it stands there, and says what the page says. Those of vault
-and rkt are in test_guide.py of each; README's pods, too."""
+"""The tour and the guides of the store: each command works as it stands there, and says what the page says. Those of vault
+and rkt are in test_guide.py of each; the tour's pods, too."""
 import shutil
 
 import pytest
@@ -17,7 +17,8 @@ def home():
 
 
 @pytest.mark.parametrize("page,section", [
-    ("README.md", "A tour of the store"), ("README.md", "A tour of the secrets server"), ("docs/guides/store.md", None),
+    ("docs/guides/tour.md", "A tour of the store"), ("docs/guides/tour.md", "A tour of the secrets server"),
+    ("docs/guides/store.md", None),
     ("docs/guides/cluster.md", None), ("docs/guides/store-backups.md", None),
     ("docs/guides/confd.md", None), ("docs/guides/consul-template.md", None), ("docs/guides/locksmith.md", None),
     ("docs/guides/vault-agent.md", None)])

@@ -1,4 +1,4 @@
-"""README and the guide for operators: each command works as it stands there, and says what the page says."""
+"""The tour and the guide for operators: each command works as it stands there, and says what the page says."""
 import shutil
 
 import pytest
@@ -58,7 +58,7 @@ def type_yes(question, seen):
 @pytest.mark.skipif(why_no_pods() is not None, reason=str(why_no_pods()))
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @pytest.mark.skipif(not REGISTRY or not shutil.which("skopeo"), reason="docker-registry or skopeo is not there")
-@pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("README.md", "A tour of pods")])
+@pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("docs/guides/tour.md", "A tour of pods")])
 def test_commands_work_as_typed(page, section):
     home = scratch_dir("page")
     try:
