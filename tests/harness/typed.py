@@ -120,11 +120,8 @@ class Terminal:
         return True
 
     def answer(self, text):
-        """At a hidden question once it is hidden: before, the program throws away what was typed."""
-        deadline = time.monotonic() + ANSWER_S
-        while "(will be hidden)" in self.output[-100:] and termios.tcgetattr(self.master)[3] & termios.ECHO:
-            assert time.monotonic() < deadline, f"it would show the answer to: {self.output}"
-            time.sleep(0.01)
+        if self.output.rstrip().endswith("(will be hidden):"):
+            assert not termios.tcgetattr(self.master)[3] & termios.ECHO, f"it would show the answer to: {self.output}"
         self.answered = self.output.strip()
         os.write(self.master, text.encode() + (b"" if text.endswith("\x04") else b"\n"))
 

@@ -11,7 +11,7 @@ import pathlib
 import pty
 import stat
 import subprocess
-import time
+import termios
 
 import pytest
 
@@ -569,7 +569,7 @@ def test_the_unseal_key_is_asked_for_without_echo(cli):
     seen = b""
     while b"hidden): " not in seen:
         seen += os.read(master, 1000)
-    time.sleep(0.2)
+    assert not termios.tcgetattr(master)[3] & termios.ECHO, "who answers at once is shown"
     os.write(master, b"secretkey\n")
     assert child.wait(timeout=10) == 0
     os.close(slave)

@@ -39,10 +39,9 @@ int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e
     struct termios was, quiet;
     char line[LINE_MAX_BYTES];
 
-    fputs(question, c->out);
-    fflush(c->out);
     if (tcgetattr(STDIN_FILENO, &was) < 0) {
-        fputc('\n', c->out);
+        fprintf(c->out, "%s\n", question);
+        fflush(c->out);
         return err_set(e, -ENOTTY, "file descriptor 0 is not a terminal");
     }
     quiet = was;
@@ -50,6 +49,9 @@ int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e
     quiet.c_cc[VMIN] = 1;
     quiet.c_cc[VTIME] = 0;
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &quiet);
+    /* Not before: what is typed on seeing it would be shown, and thrown away. */
+    fputs(question, c->out);
+    fflush(c->out);
     int r = read_line(line);
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &was);
     fputc('\n', c->out);
