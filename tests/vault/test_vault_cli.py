@@ -248,6 +248,8 @@ TABLE = [
      "lease_duration     1h\nlease_renewable    true\n",
      [("PUT /v1/sys/leases/renew", {"lease_id": "db/1", "increment": 3600})]),
     # tokens
+    (["token-renew", "hvs.t", "600"], {"POST /v1/auth/token/renew": (200, envelope(None, auth=AUTH))}, 0, None,
+     [("POST /v1/auth/token/renew", {"token": "hvs.t", "increment": 600})]),
     (["token", "create", "-policy=dev", "-ttl=1h"],
      {"POST /v1/auth/token/create": (200, envelope(None, auth=AUTH))}, 0, TOKEN_TABLE,
      [("POST /v1/auth/token/create",

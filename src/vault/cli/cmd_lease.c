@@ -26,14 +26,14 @@ static int cmd_lookup(struct cli *c, int argc, char **argv)
 static int cmd_renew(struct cli *c, int argc, char **argv)
 {
     struct json *body = id_body(c, argv[0]);
+    const char *increment = argc > 1 ? argv[1] : c->f.increment;
     struct api_secret *s;
     uint64_t ns = 0;
 
-    if (c->f.increment && *c->f.increment &&
-        opt_parse_duration(cli_duration(c, c->f.increment), &ns) < 0)
+    if (increment && *increment && opt_parse_duration(cli_duration(c, increment), &ns) < 0)
         return cli_fail(c, 1,
                         "-increment: expected seconds or a duration such as 30m, found \"%s\"",
-                        c->f.increment);
+                        increment);
     json_set_cstr(body, "increment", json_i64(&c->a, (int64_t)(ns / 1000000000)));
     int r = api_write(c, "sys/leases/renew", body, &s);
     return r < 0 ? api_fail(c, r, "Error renewing %s", argv[0]) : print_secret(c, s);
@@ -101,8 +101,8 @@ const struct cli_command lease_commands[] = {
     {"lease", NULL, "Interact with leases", NULL, 0, 0, 0, group_rows, NULL},
     {"lease lookup", "[options] ID", "Lookup the details of a lease", NULL, 1, 1, 0, output_rows,
      cmd_lookup},
-    {"lease renew", "[options] ID", "Renews the lease of a secret", NULL, 1, 1, 0, renew_rows,
-     cmd_renew},
+    {"lease renew", "[options] ID [INCREMENT]", "Renews the lease of a secret", NULL, 1, 2, 0,
+     renew_rows, cmd_renew},
     {"lease revoke", "[options] ID", "Revokes leases and secrets",
      "      $ vault lease revoke database/creds/readonly/2f6a614c\n"
      "      $ vault lease revoke -prefix database/creds\n",

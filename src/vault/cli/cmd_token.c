@@ -91,16 +91,16 @@ static int cmd_lookup(struct cli *c, int argc, char **argv)
     return r < 0 ? api_fail(c, r, "Error looking up token") : print_secret(c, s);
 }
 
-/* Seconds of -increment; a negative answer after telling. */
-static int64_t increment(struct cli *c)
+/* Seconds of an increment; a negative answer after telling. */
+static int64_t increment(struct cli *c, const char *text)
 {
     uint64_t ns = 0;
 
-    if (!c->f.increment || !*c->f.increment)
+    if (!text || !*text)
         return 0;
-    if (opt_parse_duration(cli_duration(c, c->f.increment), &ns) < 0) {
+    if (opt_parse_duration(cli_duration(c, text), &ns) < 0) {
         cli_fail(c, 1, "-increment: expected seconds or a duration such as 30m, found \"%s\"",
-                 c->f.increment);
+                 text);
         return -1;
     }
     return (int64_t)(ns / 1000000000);
@@ -110,7 +110,7 @@ static int cmd_renew(struct cli *c, int argc, char **argv)
 {
     struct json *body = json_obj(&c->a);
     struct api_secret *s;
-    int64_t seconds = increment(c);
+    int64_t seconds = increment(c, argc > 1 ? argv[1] : c->f.increment);
 
     if (seconds < 0)
         return 1;
@@ -250,8 +250,8 @@ const struct cli_command token_commands[] = {
      "      $ vault token create -policy=my-policy -ttl=1h\n", 0, 0, 0, create_rows, cmd_create},
     {"token lookup", "[options] [TOKEN | ACCESSOR]", "Display information about a token", NULL, 0,
      1, 0, lookup_rows, cmd_lookup},
-    {"token renew", "[options] [TOKEN]", "Renew a token lease", NULL, 0, 1, 0, renew_rows,
-     cmd_renew},
+    {"token renew", "[options] [TOKEN [INCREMENT]]", "Renew a token lease", NULL, 0, 2, 0,
+     renew_rows, cmd_renew},
     {"token revoke", "[options] [TOKEN | ACCESSOR]", "Revoke a token and its children", NULL, 0, 1,
      0, revoke_rows, cmd_revoke},
     {"token capabilities", "[options] [TOKEN] PATH", "Print capabilities of a token on a path",
