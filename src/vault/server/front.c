@@ -28,8 +28,9 @@ struct call {
     struct peer peer;
     struct slice body;
     bool parsed;
-    bool large; /* the request's body, so that the loop has not copied it */
-    bool lent;  /* it is still the exchange's; under lending */
+    bool large;   /* the request's body, so that the loop has not copied it */
+    bool lent;    /* it is still the exchange's; under lending */
+    bool dropped; /* it went with the exchange; under lending */
     pthread_mutex_t lending;
 };
 
@@ -113,7 +114,7 @@ static void call_give(struct call *c)
     explicit_bzero(&c->http, sizeof c->http);
     c->peer = (struct peer){0};
     c->body = SLICE_EMPTY;
-    c->parsed = false;
+    c->parsed = c->dropped = false;
     c->x = NULL;
     c->next_spare = f->spare;
     f->spare = c;
@@ -163,16 +164,18 @@ static void keep_request(struct call *c, const struct http_exchange *x)
     c->peer.cert_chain = keep(a, x->peer->cert_chain);
 }
 
-/* A large body is copied by the worker, unless the connection ends before that begins. */
-static void keep_body(struct call *c)
+/* A large body is copied by the worker. False: the connection ended before that began. */
+static bool keep_body(struct call *c)
 {
     if (!c->large)
-        return;
+        return true;
     pthread_mutex_lock(&c->lending);
     if (c->lent)
         c->http.body = keep(&c->arena, c->http.body);
     c->lent = false;
+    bool kept = !c->dropped;
     pthread_mutex_unlock(&c->lending);
+    return kept;
 }
 
 static const struct listener_conf *listener_of(const struct front *f, size_t index)
@@ -266,7 +269,8 @@ static enum pool_next run(struct pool_job *j)
     struct call *c = container_of(j, struct call, job);
     struct request *rq = &c->rq;
 
-    keep_body(c);
+    if (!keep_body(c))
+        return POOL_DONE;
     if (!handle(c)) {
         memo_release(c->front->vault->memo, &rq->held);
         return place_move(rq);
@@ -283,11 +287,15 @@ static enum pool_next run(struct pool_job *j)
     return POOL_DONE;
 }
 
+/* Copies of large bodies would wait for a worker without counting against any bound. */
 static void on_abort(struct http_exchange *x)
 {
     struct call *c = x->user;
 
-    keep_body(c);
+    pthread_mutex_lock(&c->lending);
+    c->dropped = c->lent;
+    c->lent = false;
+    pthread_mutex_unlock(&c->lending);
     c->x = NULL;
 }
 
