@@ -160,3 +160,29 @@ def test_what_nothing_would_work_without_makes_no_new_store(new_vault, settings,
     v.start().init_and_unseal().stop()
     v.settings, v.listener = settings, listener
     assert said in v.start().log.replace('\\"', '"')
+
+
+def test_variables_count_more_than_files_and_flags_more_than_both(new_vault):
+    v = new_vault(settings='api_addr = "https://file"\nlog_format = "standard"', args=["-log-level=warn", "-recovery"],
+                  env={"VAULT_API_ADDR": "https://variable", "VAULT_LOG_FORMAT": "json", "VAULT_LOG_LEVEL": "debug",
+                       "VAULT_DISABLE_MLOCK": "1", "VAULT_CLUSTER_ADDR": "", "VAULT_RAFT_PATH": "/elsewhere"})
+    v.args.append(f"-log-file={v.dir}/own.log")
+    state = v.start().init_and_unseal().client.read("sys/config/state/sanitized").data
+    assert [state[key] for key in ("api_addr", "log_level", "disable_mlock")] == ["https://variable", "warn", True]
+    said = {json.loads(line)["msg"] for line in (v.dir / "own.log").read_text().splitlines()}
+    assert {"-recovery has no effect here", "VAULT_RAFT_PATH has no effect here"} <= said
+
+
+@pytest.mark.parametrize("env, args, said", [
+    ({"VAULT_SEAL_TYPE": "awskms"}, [], "VAULT_SEAL_TYPE=awskms: key services are not served here"),
+    ({"VAULT_UI": "maybe"}, [], "VAULT_UI: expected"), ({}, ["-log-rotate-duration=soon"], "-log-rotate-duration: expected")])
+def test_variables_and_flags_that_cannot_be_followed_are_refused(new_vault, env, args, said):
+    v = new_vault(env=env, args=args).spawn()
+    assert v.process.wait(60) == 1 and said in v.log
+
+
+def test_a_variable_says_where_dev_mode_listens(new_vault):
+    v = new_vault(dev=True)
+    words = [word for word in v.command() if "listen" not in word]
+    v.command, v.env = lambda: words, {"VAULT_DEV_LISTEN_ADDRESS": v.target}
+    v.start()

@@ -386,6 +386,21 @@ def test_headers_carry_token_namespace_and_wrapping(cli):
     assert headers["x-vault-wrap-ttl"] == "60s"
 
 
+def test_what_has_no_effect_is_named(cli, tmp_path):
+    stub = cli.stub({"GET /v1/secret/x": (200, envelope({"a": 1}))})
+
+    def warning(**env):
+        done = cli.run(stub, "read", "-field=a", "secret/x", **env)
+        assert (done.returncode, done.stdout) == (0, "1")
+        return done.stderr
+    for name in ("VAULT_HEADERS", "VAULT_RATE_LIMIT", "VAULT_SRV_LOOKUP"):
+        assert warning(**{name: "1"}) == f"WARNING! {name} has no effect here\n"
+    (tmp_path / "other").write_text('# token_helper = "/bin/helper"')
+    (tmp_path / ".vault").write_text('token_helper = "/bin/helper"')
+    assert "token_helper in" in warning()
+    assert warning(VAULT_CONFIG_PATH=str(tmp_path / "other")) == ""
+
+
 def test_a_redirect_is_followed_once_with_body_and_token(cli):
     active = cli.stub({"PUT /v1/secret/x": NONE})
     standby = cli.stub({"PUT /v1/secret/x": (307, None, {"Location": f"{active.url}/v1/secret/x"})})

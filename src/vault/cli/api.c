@@ -175,6 +175,7 @@ static int connect_up(struct cli *c)
 
     if (c->http)
         return 0;
+    env_warn_unused(c);
     if (env_http_conf(c, &conf, &e) < 0 || http_new(&conf, &c->http, &e) < 0) {
         c->error = cli_fmt(c, "%s", e.msg);
         return API_ERROR;

@@ -1,9 +1,14 @@
 #include "vault/cli/env.h"
 
+#include <fcntl.h>
+
+#include "base/file.h"
 #include "fetch/http.h"
+#include "wire/hcl.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
 #define RETRIES_MAX        100
+#define CONFIG_MAX         65536 /* bytes of ~/.vault, which has one key */
 
 static const struct {
     size_t field; /* of struct cli_flags */
@@ -56,6 +61,32 @@ bool env_bool(const char *name)
         if (strcmp(v, yes[i]) == 0)
             return true;
     return false;
+}
+
+static void warn_of_token_helper(struct cli *c)
+{
+    const char *path = variable("VAULT_CONFIG_PATH"), *home = variable("HOME");
+    cleanup_buf struct buf text;
+    struct json *config;
+
+    buf_init(&text, CONFIG_MAX);
+    if (!path && home)
+        path = cli_fmt(c, "%s/.vault", home);
+    if (path && file_read(AT_FDCWD, path, &text) == 0 &&
+        hcl_parse(&c->a, buf_slice(&text), &config, NULL) == 0 &&
+        json_get_str(config, "token_helper").n)
+        cli_warn(c, "WARNING! token_helper in %s has no effect here: tokens are in ~/.vault-token",
+                 path);
+}
+
+void env_warn_unused(struct cli *c)
+{
+    static const char *const unused[] = {"VAULT_HEADERS", "VAULT_RATE_LIMIT", "VAULT_SRV_LOOKUP"};
+
+    for (size_t i = 0; i < ARRAY_LEN(unused); i++)
+        if (variable(unused[i]))
+            cli_warn(c, "WARNING! %s has no effect here", unused[i]);
+    warn_of_token_helper(c);
 }
 
 /* VAULT_CLIENT_TIMEOUT: seconds, or a Go duration. */

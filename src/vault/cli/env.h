@@ -22,6 +22,9 @@ const char *env_setting(struct cli *c, enum env_setting which);
 /* Whether a variable holds what Go's ParseBool takes for true. */
 bool env_bool(const char *name);
 
+/* Names what upstream's command would follow and this one does not. */
+void env_warn_unused(struct cli *c);
+
 struct http_conf;
 /* Everything http_new wants. 0, or ERR_USAGE: a variable holds what cannot be. */
 int env_http_conf(struct cli *c, struct http_conf *ret, struct err *e);

@@ -32,6 +32,8 @@ void server_conf_deinit(struct server_conf *c)
 
 int conf_bad(struct err *e, const char *file, const struct json *v, const char *expected)
 {
+    if (!v->line) /* of a flag or a variable */
+        return err_set(e, ERR_CONFIG, "%s: expected %s", file, expected);
     return err_set(e, ERR_CONFIG, "%s: line %u: %.*s: expected %s", file, v->line, (int)v->key.n,
                    (const char *)v->key.p, expected);
 }
@@ -134,6 +136,10 @@ static int take_storage(struct server_conf *c, const char *file, const struct js
         json_add(c->warnings,
                  json_cstr(&c->arena, "storage \"raft\": one node, kept in the embedded engine as "
                                       "\"file\" is; there is no cluster yet"));
+    else
+        json_each (v, kind)
+            if (v != path)
+                conf_warn(c, file, v, "has no effect here");
     return 0;
 }
 
@@ -281,6 +287,18 @@ static const struct conf_key top_keys[] = {
     {NULL, V_SKIP, 0},
 };
 
+/* Metrics are always kept for Prometheus, without the host's name, and are sent nowhere. */
+static void take_telemetry(struct server_conf *c, const char *file, const struct json *stanza)
+{
+    json_each (v, stanza) {
+        if (stanza->kind == JSON_ARR)
+            take_telemetry(c, file, v);
+        else if (!slice_eq_str(v->key, "prometheus_retention_time") &&
+                 !slice_eq_str(v->key, "disable_hostname"))
+            conf_warn(c, file, v, "has no effect here");
+    }
+}
+
 int server_conf_parse(struct server_conf *c, const char *name, struct slice text, struct err *e)
 {
     struct json *tree;
@@ -299,10 +317,60 @@ int server_conf_parse(struct server_conf *c, const char *name, struct slice text
             r = each_kind(c, name, v, take_lockout, e);
         else if (r == 0 && slice_eq_str(v->key, "seal"))
             r = each_kind(c, name, v, take_seal, e);
+        else if (r == 0 && slice_eq_str(v->key, "telemetry"))
+            take_telemetry(c, name, v);
     }
     return r;
 }
 
+/*
+ * Flags and variables.
+ */
+
+int server_conf_set(struct server_conf *c, const char *source, const char *key, const char *value,
+                    struct err *e)
+{
+    const struct conf_key *k = key_named(top_keys, slice_str(key));
+    const struct json *v = json_fmt(&c->arena, "%s", value);
+
+    assert(k && k->value < V_SKIP);
+    return v ? take_value(c, source, k, v, c, e) : err_set(e, ERR_LIMIT, "%s is too large", source);
+}
+
+int server_conf_environment(struct server_conf *c, struct err *e)
+{
+    static const struct {
+        const char *name, *key; /* key NULL: it has no effect */
+    } variables[] = {
+        {"VAULT_REDIRECT_ADDR", "api_addr"}, /* the older name of the next */
+        {"VAULT_API_ADDR", "api_addr"},
+        {"VAULT_CLUSTER_ADDR", "cluster_addr"},
+        {"VAULT_LOG_LEVEL", "log_level"},
+        {"VAULT_LOG_FORMAT", "log_format"},
+        {"VAULT_DISABLE_MLOCK", "disable_mlock"},
+        {"VAULT_UI", "ui"},
+        {"VAULT_RAFT_PATH"},
+        {"VAULT_RAFT_NODE_ID"},
+        {"VAULT_LEASE_REVOCATION_WORKERS"},
+        {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
+    };
+    const char *seal = getenv("VAULT_SEAL_TYPE");
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(variables); i++) {
+        const char *name = variables[i].name, *value = getenv(name);
+        if (value && *value && variables[i].key)
+            r = server_conf_set(c, name, variables[i].key, value, e);
+        else if (value && *value)
+            json_add(c->warnings, json_fmt(&c->arena, "%s has no effect here", name));
+    }
+    if (seal && *seal && strcmp(seal, "shamir") != 0)
+        unserved(c, json_fmt(&c->arena,
+                             "VAULT_SEAL_TYPE=%s: key services are not served here. The store is "
+                             "sealed by key shares, as without this variable",
+                             seal));
+    return r;
+}
 /*
  * Files.
  */

@@ -1,5 +1,6 @@
 /*
- * conf: the server's settings, from files in HCL or JSON. Pure but for reading the files.
+ * conf: the server's settings, from files in HCL or JSON. Pure but for reading the files and
+ * the environment.
  */
 #ifndef VAULT_SERVER_CONF_H
 #define VAULT_SERVER_CONF_H
@@ -41,6 +42,11 @@ void server_conf_deinit(struct server_conf *c);
 int server_conf_read(struct server_conf *c, const char *path, struct err *e);
 /* The same from text; name is for errors. */
 int server_conf_parse(struct server_conf *c, const char *name, struct slice text, struct err *e);
+/* Over what the files say: upstream's variables of a server, from the environment. */
+int server_conf_environment(struct server_conf *c, struct err *e);
+/* Sets a key of a file's top level that has a value. source: the flag or variable, for errors. */
+int server_conf_set(struct server_conf *c, const char *source, const char *key, const char *value,
+                    struct err *e);
 /* After all files: defaults, and what must be there. */
 int server_conf_check(struct server_conf *c, struct err *e);
 

@@ -31,7 +31,8 @@
 struct flags {
     char **config;
     bool dev, dev_no_store_token, dev_kv_v1, help;
-    char *dev_root_token_id, *dev_listen_address, *log_level, *log_format, *restore;
+    char *dev_root_token_id, *dev_listen_address, *restore;
+    char *log_level, *log_format, *log_file, *rotate_bytes, *rotate_duration, *rotate_files;
 };
 
 #define F(field) struct flags, field
@@ -50,6 +51,10 @@ static const struct opt rows[] = {
     OPT_STR("restore", F(restore), .arg = "FILE",
             .help = "Put a snapshot (- for stdin) in the place of all that is stored, and end"),
     OPT_STR("log-format", F(log_format), .help = "standard or json"),
+    OPT_STR("log-file", F(log_file), .arg = "FILE", .help = "Write the log there too"),
+    OPT_STR("log-rotate-bytes", F(rotate_bytes), .help = "Begin a new log file at this size"),
+    OPT_STR("log-rotate-duration", F(rotate_duration), .help = "Begin a new log file at this age"),
+    OPT_STR("log-rotate-max-files", F(rotate_files), .help = "How many older log files are kept"),
     OPT_IGNORED("exit-on-core-shutdown", .arg = "", .help = "Accepted; has no effect"),
     OPT_IGNORED("recovery", .arg = "", .help = "Accepted; has no effect"),
     OPT_IGNORED("experiment", .help = "Accepted; has no effect"),
@@ -193,6 +198,28 @@ static void on_signal(uv_signal_t *s, int number)
  * Start.
  */
 
+/* Flags that stand for a key of the files, and count more than these and the variables. */
+static int take_flags(struct daemon *d, struct err *e)
+{
+    const struct flags *f = &d->flags;
+    const struct {
+        const char *flag, *key, *value;
+    } same[] = {
+        {"-log-level", "log_level", f->log_level},
+        {"-log-format", "log_format", f->log_format},
+        {"-log-file", "log_file", f->log_file},
+        {"-log-rotate-bytes", "log_rotate_bytes", f->rotate_bytes},
+        {"-log-rotate-duration", "log_rotate_duration", f->rotate_duration},
+        {"-log-rotate-max-files", "log_rotate_max_files", f->rotate_files},
+    };
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(same); i++)
+        if (same[i].value)
+            r = server_conf_set(&d->conf, same[i].flag, same[i].key, same[i].value, e);
+    return r;
+}
+
 static int read_settings(struct daemon *d, struct err *e)
 {
     int r = 0;
@@ -208,13 +235,16 @@ static int read_settings(struct daemon *d, struct err *e)
     }
     for (char **path = d->flags.config; r == 0 && path && *path; path++)
         r = server_conf_read(&d->conf, *path, e);
+    if (r == 0)
+        r = server_conf_environment(&d->conf, e);
+    if (r == 0)
+        r = take_flags(d, e);
     return r == 0 ? server_conf_check(&d->conf, e) : r;
 }
 
 static int set_up_log(struct daemon *d, struct err *e)
 {
-    const char *name = d->flags.log_level ? d->flags.log_level : d->conf.log_level;
-    const char *format = d->flags.log_format ? d->flags.log_format : d->conf.log_format;
+    const char *name = d->conf.log_level, *format = d->conf.log_format;
     enum log_level level = LOG_INFO;
 
     if (name && !strcmp(name, "trace"))
@@ -523,8 +553,14 @@ static int parse_flags(struct daemon *d, struct opt_set *opts, int argc, char **
     if (r == 0 && nwords && !d->flags.help)
         r = err_set(e, ERR_USAGE, "unexpected argument '%s': vault server takes flags only",
                     words[0]);
-    if (!d->flags.log_level && getenv("VAULT_LOG_LEVEL"))
-        d->flags.log_level = xstrdup(getenv("VAULT_LOG_LEVEL"));
+    for (const struct opt *o = rows; o->type != OPT_TYPE_END; o++)
+        if (o->type == OPT_TYPE_IGNORED && opt_given(opts, o->name))
+            json_add(d->conf.warnings, json_fmt(&d->conf.arena, "-%s has no effect here", o->name));
+    const char *address = getenv("VAULT_DEV_LISTEN_ADDRESS");
+    if (address && *address && !opt_given(opts, "dev-listen-address")) {
+        free(d->flags.dev_listen_address);
+        d->flags.dev_listen_address = xstrdup(address);
+    }
     if (!d->flags.dev_root_token_id && getenv("VAULT_DEV_ROOT_TOKEN_ID"))
         d->flags.dev_root_token_id = xstrdup(getenv("VAULT_DEV_ROOT_TOKEN_ID"));
     return r;
