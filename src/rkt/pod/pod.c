@@ -6,10 +6,13 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 
-#define DIR_MODE   0750
-#define PROBES_MAX 200 /* times a lock is tried while others only look */
+#define DIR_MODE 0750
+/* For those who only look at a lock: one may lose the processor just then, on a busy machine for
+ * long. */
+#define LOOKERS_NS (2 * NS_PER_S)
 
 static const struct {
     const char *name;
@@ -168,15 +171,16 @@ int pod_new(const struct rkt *r, struct pod **ret, struct err *e)
 
 int pod_lock(struct pod *p)
 {
-    const struct timespec pause = {.tv_nsec = 50000};
+    const struct timespec pause = {.tv_nsec = 200000};
+    uint64_t end_ns = clock_mono_ns(&clock_system) + LOOKERS_NS;
 
-    for (int i = 0; !p->locked; i++) {
+    while (!p->locked) {
         p->locked = flock(p->fd, LOCK_EX | LOCK_NB) == 0;
         if (p->locked)
             break;
         if (errno != EWOULDBLOCK)
             return -errno;
-        if (i == PROBES_MAX || is_held(p->fd))
+        if (is_held(p->fd) || clock_mono_ns(&clock_system) > end_ns)
             return -EBUSY;
         nanosleep(&pause, NULL); /* only shared locks: somebody looks at the state */
     }

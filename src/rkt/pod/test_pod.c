@@ -129,6 +129,23 @@ static void who_only_looks_does_not_keep_the_lock_from_others(void **state)
     assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
+static void who_loses_the_processor_while_looking_is_waited_for(void **state)
+{
+    struct fixture *f = *state;
+    cleanup_pod struct pod *p = new_pod(f);
+    int fd = open(p->path, O_RDONLY);
+
+    assert_int_equal(flock(p->fd, LOCK_UN), 0);
+    p->locked = false;
+    assert_int_equal(flock(fd, LOCK_SH), 0);
+    pid_t child = fork();
+    if (child == 0)
+        _exit(usleep(100000));
+    close(fd); /* the lock is the child's now */
+    assert_int_equal(pod_lock(p), 0);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+}
+
 static void a_pod_is_found_by_the_beginning_of_its_uuid(void **state)
 {
     struct fixture *f = *state;
@@ -197,6 +214,7 @@ int main(void)
         T(there_is_a_place_for_garbage_before_the_disk_is_full),
         T(a_lock_is_for_one),
         T(who_only_looks_does_not_keep_the_lock_from_others),
+        T(who_loses_the_processor_while_looking_is_waited_for),
         T(a_pod_is_found_by_the_beginning_of_its_uuid),
         T(a_pod_seen_in_two_places_is_listed_once),
         T(exit_codes_and_times_are_read_from_its_files),
