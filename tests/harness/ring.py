@@ -4,15 +4,13 @@ import pathlib
 import re
 import signal
 import subprocess
-import time
 
 import pytest
 
 from harness.api import ROOT
 from harness.server import etcd_binary, inherited_environment
 from harness.vault import inherited_environment as without_vault
-
-PATIENCE_S = 20
+from harness.wait import PATIENCE_S, until  # noqa: F401
 
 
 def program(name):
@@ -24,15 +22,6 @@ def program(name):
 
 def needs(name):
     return pytest.mark.skipif(not os.access(program(name), os.X_OK), reason=f"no {program(name)}")
-
-
-def until(what, patience=PATIENCE_S):
-    """Waits until what() is true, and returns it."""
-    end = time.monotonic() + patience
-    while not (found := what()):
-        assert time.monotonic() < end, "in vain"
-        time.sleep(0.01)
-    return found
 
 
 class Confd:

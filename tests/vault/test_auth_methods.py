@@ -7,6 +7,7 @@ import pytest
 
 from auth_stubs import ACME, OTHER, GitHub, Issuer, SigningKey, Stub
 from harness.vault import Client, VaultServer
+from harness.wait import lasts
 
 
 @pytest.fixture
@@ -552,17 +553,15 @@ def test_a_mount_tunes_its_lockout(vault, root, mount, name):
     path = mount("userpass")
     root.must(root.write(f"{path}/users/ann", password="secret"), 204)
     root.must(root.write(f"sys/auth/{name}/tune", user_lockout_config={
-        "lockout_threshold": "2", "lockout_duration": "5s"}), 204)
+        "lockout_threshold": "2", "lockout_duration": "2s"}), 204)
     refused(root.write(f"sys/auth/{name}/tune", user_lockout_config={"lockout_duration": "soon"}),
             "lockout_duration cannot be read")
     with anonymous(vault) as c:
         for _ in range(2):
+            began = time.time()
             refused(c.write(f"{path}/login/ann", password="wrong"), "invalid username or password")
-        refused(c.write(f"{path}/login/ann", password="secret"), "permission denied", 403)
-        until = time.monotonic() + 30
-        while (status := c.write(f"{path}/login/ann", password="secret").status) == 403 and time.monotonic() < until:
-            time.sleep(0.2)
-        assert status == 200
+        lasts(lambda: c.write(f"{path}/login/ann", password="secret").status == 403, 2, began)
+        c.must(c.write(f"{path}/login/ann", password="secret"), 200)
 
 
 def test_lockout_can_be_turned_off(new_vault):

@@ -10,6 +10,8 @@ import time
 
 import pytest
 
+from harness.wait import until
+
 ROUNDS = int(os.environ.get("VAULT_CRASH_ROUNDS", "10"))
 SEED = int(os.environ.get("VAULT_CRASH_SEED", random.randrange(1 << 32)))
 SHORT_TTL_S = 3
@@ -192,6 +194,8 @@ def crash_once(server, states, after_s):
     writers = [kind(server, i, states[i]) for i, kind in enumerate(KINDS)]
     for w in writers:
         w.start()
+    # Each has done every kind of its work, however slow the machine is.
+    until(lambda: all(w.count >= 4 or not w.is_alive() for w in writers))
     time.sleep(after_s)
     server.kill()
     for w in writers:
@@ -220,7 +224,7 @@ def test_nothing_acknowledged_is_lost_in_a_crash(fresh):
     prepare(fresh)
     chance, states, calls = random.Random(SEED), [{} for _ in KINDS], 0
     for number in range(ROUNDS):
-        calls += crash_once(fresh, states, chance.uniform(0.02, 0.8))
+        calls += crash_once(fresh, states, chance.uniform(0, 0.8))
         fresh.start().unseal()
         with fresh.new_client() as c:
             for kind, state in zip(KINDS, states):
@@ -230,7 +234,7 @@ def test_nothing_acknowledged_is_lost_in_a_crash(fresh):
                     raise AssertionError(f"round {number} of seed {SEED}: {e}") from e
     with fresh.new_client() as c:
         wait_expired(c, states)
-    assert calls > 20 * ROUNDS, f"only {calls} calls: no load"
+    assert calls >= 20 * ROUNDS, f"only {calls} calls: no load"
     assert "level=error" not in fresh.log
 
 

@@ -44,8 +44,6 @@ def test_no_wrong_byte_ends_the_server_by_a_signal(fresh, seed):
             serve(fresh)
         except (AssertionError, OSError, http.client.HTTPException, json.JSONDecodeError):
             pass
-        if fresh.process.poll() is None:
-            fresh.stop()
-        else:
+        if fresh.stop() != 0:  # it has ended by itself, or was about to
             assert fresh.process.returncode > 0, fresh.fresh_log()[-2000:]
             assert str(path) in fresh.fresh_log(), fresh.fresh_log()[-2000:]

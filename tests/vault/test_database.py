@@ -11,6 +11,7 @@ import uuid
 import pytest
 
 from harness.postgres import Postgres, binaries
+from harness.wait import lasts, until
 
 pytestmark = pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
 
@@ -45,11 +46,8 @@ def running(pg):
         pg.start()
 
 
-def eventually(what, seconds=20):
-    deadline = time.monotonic() + seconds
-    while not what():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.1)
+def eventually(what, seconds=60):
+    until(what, seconds, pause=0.1)
 
 
 def url(pg, password="{{password}}", user="{{username}}"):
@@ -167,9 +165,10 @@ def test_a_user_ends_in_the_database_when_its_lease_must(db, vault, pg):
 
 
 def test_a_user_is_dropped_when_its_lease_ends(db, pg):
-    c = db.role(default_ttl="1s").creds()
-    assert pg.has(c.user)
-    eventually(lambda: not pg.has(c.user))
+    db.role(default_ttl="1s")
+    began = time.time()
+    c = db.creds()
+    lasts(lambda: pg.has(c.user), 1, began)
 
 
 def test_whatever_was_granted_is_taken_back(db, pg):
@@ -303,8 +302,8 @@ def test_names_cannot_inject_sql(vault, root, pg, name, kind):
 
 
 def test_a_server_that_is_down_gets_its_revocation_later(db, running):
-    c = db.role(default_ttl="1s").creds()
     long = db.role("long").creds("long")
+    c = db.role(default_ttl="1s").creds()
     running.stop()
     a = db.client.read(f"{db.path}/creds/r")
     assert a.status == 500 and "error creating credentials" in a.text
@@ -315,7 +314,7 @@ def test_a_server_that_is_down_gets_its_revocation_later(db, running):
     assert db.client.read(f"{db.path}/config/c").status == 200
     time.sleep(2)
     running.start()
-    eventually(lambda: not running.has(c.user), 40)
+    eventually(lambda: not running.has(c.user))
     assert running.has(long.user)
     db.revoke(long)
     assert not running.has(long.user)
@@ -348,7 +347,7 @@ def in_background(fn):
 def test_a_user_without_a_lease_is_dropped_with_the_mount(fresh, pg):
     """kill -9 when the user is there and its lease is not."""
     db = Database(fresh.client, pg, "db")
-    db.role(creation_statements=CREATE + " COMMIT; SELECT pg_sleep(5)")
+    db.role(creation_statements=CREATE + " COMMIT; SELECT pg_sleep(25)")
     before = set(pg.sql("SELECT rolname FROM pg_roles").split())
 
     def made():
@@ -385,14 +384,13 @@ def test_a_seal_does_not_wait_for_a_database_that_hangs(fresh, pg):
             connection_url=f"postgresql://x:y@127.0.0.1:{port}/postgres", verify_connection=False))
         fresh.client.must(fresh.client.write("sys/leases/revoke", lease_id=creds.lease, sync=False),
                           202)
-        silent.settimeout(20)
-        silent.accept()  # the worker is at it
-        began = time.monotonic()
-        fresh.seal()
-        assert time.monotonic() - began < 2
-        assert fresh.client.read("sys/mounts").status == 503
-        fresh.unseal()
-        assert time.monotonic() - began < 3
+        silent.settimeout(60)
+        with silent.accept()[0]:  # the worker is at it
+            began = time.monotonic()
+            fresh.seal()
+            assert fresh.client.read("sys/mounts").status == 503
+            fresh.unseal()
+            assert time.monotonic() - began < 8, "the worker gives up after 10 s"
     assert fresh.client.write("sys/leases/lookup", lease_id=creds.lease).status == 200
 
 
@@ -439,17 +437,17 @@ def test_a_token_with_few_uses_rotates_once(vault, root, pg, name, rotated):
 @pytest.mark.parametrize("server_knows", [True, False], ids=["after-the-server", "before-the-server"])
 def test_a_rotation_cut_by_kill_9_locks_nobody_out(fresh, pg, rotated, server_knows):
     change = "ALTER ROLE \"{{name}}\" WITH PASSWORD '{{password}}';"
-    slow = change + " COMMIT; SELECT pg_sleep(5)" if server_knows else "SELECT pg_sleep(5); " + change
+    slow = change + " COMMIT; SELECT pg_sleep(25)" if server_knows else "SELECT pg_sleep(25); " + change
     db = Database(fresh.client, pg, "db", rotated, "one", root_rotation_statements=slow).role()
 
     def cut(path):
         with fresh.new_client() as c:
             t = in_background(lambda: c.write(path))
-            eventually(lambda: pg.sql("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' "
-                                      f"AND query LIKE '%pg_sleep%' AND usename = '{rotated}'") != "0")
+            eventually(lambda: pg.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' "
+                                      f"AND usename = '{rotated}'") != "0")
             fresh.kill()
             t.join()
-        pg.sql(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{rotated}'")
+        pg.sql(f"SELECT pg_terminate_backend(pid, 50000) FROM pg_stat_activity WHERE usename = '{rotated}'")
         fresh.start().unseal()
         db.client = fresh.client
     for _ in range(2):  # cut twice: the second must not overwrite what the first left

@@ -10,6 +10,7 @@ import requests  # noqa: E402 (hvac brings it)
 from hvac import exceptions  # noqa: E402
 
 from harness.vault import b64  # noqa: E402
+from harness.wait import lasts  # noqa: E402
 
 POLICY = 'path "secret/*" { capabilities = ["read", "list"] }'
 
@@ -547,13 +548,9 @@ def test_each_status_has_its_exception(client, vault):
 
 
 def test_a_short_token_expires(client, vault):
+    began = time.time()
     token = client.auth.token.create(policies=["default"], ttl="1s")["auth"]["client_token"]
-    own = client_of(vault, token)
-    assert own.is_authenticated()
-    deadline = time.monotonic() + 10
-    while own.is_authenticated():
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
+    lasts(client_of(vault, token).is_authenticated, 1, began)
 
 
 def test_snapshots(new_vault):

@@ -4,6 +4,8 @@ import time
 
 import pytest
 
+from harness.wait import lasts
+
 
 @pytest.fixture(scope="module")
 def served(vault):
@@ -46,11 +48,11 @@ def test_a_deleted_version_is_404_with_its_metadata(served, root):
 
 def test_versions_end_by_time(served, root):
     root.must(root.write("kv2/metadata/timed", delete_version_after="1s"))
+    began = time.time()
     put(root, "timed", a=1)
     meta = root.read("kv2/metadata/timed").data
     assert meta["delete_version_after"] == "1s" and meta["versions"]["1"]["deletion_time"]
-    assert root.read("kv2/data/timed").status == 200
-    time.sleep(1.2)
+    lasts(lambda: root.read("kv2/data/timed").status == 200, 1, began)
     assert root.read("kv2/data/timed").status == 404
 
 

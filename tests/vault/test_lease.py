@@ -3,6 +3,8 @@ import time
 
 import pytest
 
+from harness.wait import until
+
 
 @pytest.fixture(scope="module")
 def leased(vault):
@@ -27,11 +29,8 @@ def there(client, lease):
     return a.status == 200
 
 
-def wait_gone(client, lease, timeout_s=10):
-    deadline = time.monotonic() + timeout_s
-    while there(client, lease):
-        assert time.monotonic() < deadline, "still there"
-        time.sleep(0.05)
+def wait_gone(client, lease):
+    until(lambda: not there(client, lease), pause=0.05)
 
 
 def test_the_texts_of_unknown_and_ended_leases(leased, root):
@@ -80,8 +79,9 @@ def test_revoking_a_token_revokes_its_leases_and_its_childrens(leased, root):
 
 
 def test_an_ended_token_takes_its_leases_with_it(leased, root):
-    t = leased.token("issue", ttl="2s")["client_token"]
+    t = leased.token("issue", ttl="1h")["client_token"]
     lease = issue(root, by=t, ttl="1h")["lease_id"]
+    root.must(root.write("auth/token/renew", token=t, increment="1s"))
     wait_gone(root, lease)
 
 

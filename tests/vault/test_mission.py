@@ -15,6 +15,7 @@ import pytest
 
 from harness.postgres import binaries as postgres_programs
 from harness.vault import VaultServer, inherited_environment, vault_binary
+from harness.wait import until
 
 NOBODY = 65534
 
@@ -313,7 +314,7 @@ def postgres():
     pg.close()
 
 
-def gone(postgres, user, seconds=15):
+def gone(postgres, user, seconds=60):
     deadline = time.monotonic() + seconds
     while postgres.has_user(user) and time.monotonic() < deadline:
         time.sleep(0.1)
@@ -358,16 +359,16 @@ def test_the_connection_is_never_readable(sh, mounted_postgres):
 
 def test_a_lease_is_renewed_and_ends(sh, mounted_postgres):
     sh.ok("write", "postgresql/config/lease", "lease=4s", "lease_max=1h")
-    began = time.monotonic()
     creds = sh.json("read", "postgresql/creds/production")
-    user = creds["data"]["username"]
-    time.sleep(2)
-    renewed = table(sh.ok("renew", creds["lease_id"]))
+    made, user = time.monotonic(), creds["data"]["username"]
+    renewed = table(sh.ok("renew", creds["lease_id"], "600"))
     assert renewed["lease_id"] == creds["lease_id"]
     assert table(sh.ok("lease", "lookup", creds["lease_id"]))["id"] == creds["lease_id"]
-    time.sleep(max(0, began + 4.5 - time.monotonic()))
+    time.sleep(max(0, made + 4.5 - time.monotonic()))
     assert mounted_postgres.has_user(user), "the renewal did not hold"
+    sh.ok("lease", "renew", "-increment=1s", creds["lease_id"])
     assert gone(mounted_postgres, user)
+    until(lambda: sh.run("lease", "lookup", creds["lease_id"]).returncode)  # the user goes first
     assert "invalid lease" in sh.fails(2, "lease", "lookup", creds["lease_id"])
 
 

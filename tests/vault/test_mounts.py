@@ -4,6 +4,8 @@ import time
 
 import pytest
 
+from harness.wait import until
+
 
 def test_mounts_nest_but_do_not_overlap(vault, root):
     for path in ("n/a", "n/b", "n/c/d"):
@@ -81,12 +83,12 @@ def test_a_move_leaves_no_lease_behind(vault, root):
     root.must(root.write("sys/auth/moves", type="userpass"))
     root.must(root.write("auth/moves/users/u", password="pw"))
     stop = threading.Event()
-    seen = set()
+    seen = []
 
     def log_in():
         with vault.new_client("") as c:
             while not stop.is_set():
-                seen.add(c.write("auth/moves/login/u", password="pw").status)
+                seen.append(c.write("auth/moves/login/u", password="pw").status)
     threads = [threading.Thread(target=log_in) for _ in range(4)]
     for t in threads:
         t.start()
@@ -96,11 +98,12 @@ def test_a_move_leaves_no_lease_behind(vault, root):
             assert root.list("sys/leases/lookup/auth/moves").status == 404
             root.must(root.write("sys/remount", {"from": "auth/moved", "to": "auth/moves"}))
             time.sleep(0.05)
+        until(lambda: 200 in seen)
     finally:
         stop.set()
         for t in threads:
             t.join()
-    assert 200 in seen and seen <= {200, 403, 404}, seen
+    assert set(seen) <= {200, 403, 404}
 
 
 def test_tuning_to_versions_keeps_secrets(vault, root):

@@ -11,6 +11,7 @@ import time
 import pytest
 
 from harness.vault import Client, vault_binary
+from harness.wait import until
 
 
 def run_with(server, config):
@@ -207,20 +208,17 @@ def test_sighup_loads_a_new_certificate(new_vault):
     server.tls.issue(server.tls.cert, server.tls.key, "renewed",
                      "subjectAltName=IP:127.0.0.1,DNS:localhost")
     server.process.send_signal(signal.SIGHUP)
-    deadline = time.monotonic() + 5
-    while subject() != "renewed":
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    until(lambda: subject() == "renewed", pause=0.05)
     assert server.client.read("sys/mounts").status == 200
 
 
 def test_a_broken_new_certificate_keeps_the_old(new_vault):
     server = new_vault(tls=True).start().init_and_unseal()
     server.tls.cert.write_text("garbage")
+    before = len(server.log)
     server.process.send_signal(signal.SIGHUP)
-    time.sleep(0.3)
+    until(lambda: "level=error" in server.log[before:] or "level=warn" in server.log[before:])
     assert server.new_client().read("sys/mounts").status == 200
-    assert "level=error" in server.log or "level=warn" in server.log
 
 
 def test_the_log_names_no_token(fresh):

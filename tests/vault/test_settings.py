@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.ports import free_ports
+from harness.wait import lasts, until
 
 
 def logins(server, path, n, **fields):
@@ -39,9 +40,9 @@ def test_a_lock_ends_when_the_settings_say(new_vault):
     c.must(c.write("auth/approle/role/r"))
     ids = {"role_id": c.read("auth/approle/role/r/role-id").data["role_id"],
            "secret_id": c.write("auth/approle/role/r/secret-id").data["secret_id"]}
+    began = time.time()
     assert logins(v, "auth/approle/login", 1, **{**ids, "secret_id": "wrong"}) == [400]
-    assert logins(v, "auth/approle/login", 1, **ids) == [403]
-    time.sleep(1.1)
+    lasts(lambda: logins(v, "auth/approle/login", 1, **ids) == [403], 1, began)
     assert logins(v, "auth/approle/login", 1, **ids) == [200]
 
 
@@ -101,11 +102,7 @@ def test_the_log_is_in_a_file_too(new_vault):
     assert log.read_text() and log.read_text() in v.log
     log.rename(v.dir / "logs" / "away")
     os.kill(v.pid, signal.SIGHUP)
-    for _ in range(100):
-        if log.exists() and "reloaded" in log.read_text():
-            break
-        time.sleep(0.05)
-    assert "reloaded" in log.read_text()
+    until(lambda: log.exists() and "reloaded" in log.read_text())
 
 
 LINE = b"PROXY TCP4 192.0.2.7 192.0.2.1 51234 8200\r\n"

@@ -13,7 +13,7 @@ import types
 import pytest
 
 from harness.ports import free_port
-from harness.vault import Client, vault_binary
+from harness.vault import Client, VaultServer, vault_binary
 
 PLACES = 16      # of one service: OUTSIDE_EACH
 CONNECT_S = 10   # PG_CONNECT_MS
@@ -136,21 +136,6 @@ def test_a_silent_database_holds_few_threads_and_nobody_up(server):
         assert time.monotonic() - began < 5
 
 
-def test_each_step_has_its_time_limit(server):
-    steps = {"SET": PROMPT_S, "BEGIN": PROMPT_S, "ROLLBACK": PROMPT_S, "MAKE": STATEMENT_S,
-             "COMMIT": STATEMENT_S}
-    with contextlib.ExitStack() as stack:
-        callers = {}
-        for step in steps:
-            statement = "BAD" if step == "ROLLBACK" else "MAKE"
-            add_database(server, step, stack.enter_context(Postgres(step)), statement)
-            callers[step] = Caller(server, "read", f"db/creds/{step}")
-        for step, caller in callers.items():
-            caller.join()
-            assert caller.answer.status == (400 if step == "ROLLBACK" else 500), caller.answer
-            assert steps[step] - 1 < caller.took < steps[step] + SLACK_S, (step, caller.took)
-
-
 def test_a_silent_issuer_of_keys_has_its_time_limit(server):
     with Postgres("") as silent:
         server.client.must(server.client.write("sys/auth/jwt", type="jwt"))
@@ -226,3 +211,24 @@ def test_output_nobody_reads_stops_no_server(tmp_path):
         server.kill()
         server.wait()
         os.close(reader)
+
+
+STEPS = {"SET": PROMPT_S, "BEGIN": PROMPT_S, "ROLLBACK": PROMPT_S, "MAKE": STATEMENT_S, "COMMIT": STATEMENT_S}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def stuck():
+    """A caller at each step. They wait while the tests above run."""
+    with contextlib.ExitStack() as stack:
+        server = stack.enter_context(VaultServer()).start().init_and_unseal()
+        server.mount("db", "database")
+        for step in STEPS:
+            add_database(server, step, stack.enter_context(Postgres(step)), "BAD" if step == "ROLLBACK" else "MAKE")
+        yield {step: Caller(server, "read", f"db/creds/{step}") for step in STEPS}
+
+
+def test_each_step_has_its_time_limit(stuck):
+    for step, caller in stuck.items():
+        caller.join()
+        assert caller.answer.status == (400 if step == "ROLLBACK" else 500), caller.answer
+        assert STEPS[step] - 1 < caller.took < STEPS[step] + SLACK_S, (step, caller.took)

@@ -12,6 +12,7 @@ import pytest
 
 from harness.ports import free_ports
 from harness.vault import b64, inherited_environment, vault_binary
+from harness.wait import lasts
 
 
 def names(rows):
@@ -165,10 +166,9 @@ def test_it_can_be_asked_and_told_while_it_works(fresh):
     def repeat(work):
         with fresh.new_client() as c:
             n = 0
-            while time.monotonic() < end:
+            while not n or time.monotonic() < end:
                 work(c, n)
                 n += 1
-            return n
 
     def store(c, n):
         c.must(c.write(f"kv/{n % 7}", n=n))
@@ -185,7 +185,8 @@ def test_it_can_be_asked_and_told_while_it_works(fresh):
         c.must(c.delete("sys/quotas/rate-limit/all"))
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         done = [pool.submit(repeat, w) for w in (store, store, store, look, look, tell, tell)]
-        assert all(d.result() > 0 for d in done)
+        for d in done:
+            d.result()
 
 
 # ---- rate limits -----------------------------------------------------------------------------------
@@ -241,10 +242,15 @@ def test_a_refused_request_spends_no_use_of_the_token(fresh):
     t = fresh.token("root", num_uses=2)["client_token"]
     c.must(c.write("sys/quotas/rate-limit/one", rate=1, interval="1s", block_interval="1s",
                    path="sys/experiments"))
+    began = time.time()
     assert c.read("sys/experiments", by=t).status == 200
-    assert c.read("sys/experiments", by=t).status == 429
-    time.sleep(1.1)
-    assert c.read("sys/experiments", by=t).status == 200
+    statuses = []
+
+    def is_refused():
+        statuses.append(c.read("sys/experiments", by=t).status)
+        return statuses[-1] == 429
+    lasts(is_refused, 1, began)
+    assert statuses[-1] == 200
     assert c.read("sys/mounts", by=t).status == 403
 
 

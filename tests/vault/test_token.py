@@ -1,8 +1,9 @@
 """Tokens: their tree, times, uses, roles; and what logins give."""
 import threading
-import time
 
 import pytest
+
+from harness.wait import until
 
 DEFAULT_TTL_S = 2764800
 
@@ -26,11 +27,8 @@ def lookup(client, token):
     return client.write("auth/token/lookup", token=token)
 
 
-def wait_gone(client, token, timeout_s=10):
-    deadline = time.monotonic() + timeout_s
-    while lookup(client, token).status == 200:
-        assert time.monotonic() < deadline, "still alive"
-        time.sleep(0.05)
+def wait_gone(client, token):
+    until(lambda: lookup(client, token).status != 200, pause=0.05)
 
 
 # ---- tree -----------------------------------------------------------------------------------------
@@ -91,8 +89,9 @@ def test_chosen_ids(vault, root):
 # ---- time -----------------------------------------------------------------------------------------
 
 def test_a_token_ends_and_so_do_its_children(vault, root):
-    parent = vault.token("root", ttl="2s")["client_token"]
+    parent = vault.token("root", ttl="1h")["client_token"]
     child = root.must(root.write("auth/token/create", policies=["default"], by=parent)).auth
+    root.must(root.write("auth/token/renew", token=parent, increment="1s"))
     wait_gone(root, parent)
     wait_gone(root, child["client_token"])
 
