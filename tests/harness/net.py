@@ -174,7 +174,7 @@ class Host:
         self.servers.append(server)
         assert server.stdout.readline() == "ready\n"
 
-    def ask(self, address, port, netns=None, timeout=5):
+    def ask(self, address, port, netns=None, timeout=30):
         """What the server there says, or None."""
         done = self.run(sys.executable, "-c", CLIENT, address, port, timeout, netns=netns, check=False)
         return done.stdout.strip() if done.returncode == 0 else None
@@ -199,12 +199,13 @@ class Host:
                 *self.run("nft", "list", "tables").splitlines(),
                 *(f"lease {path}" for path in leases if path.rsplit("/", 1)[1][0].isdigit())]
 
-    def settles(self, timeout=5):
-        """Whether nothing is left; the kernel takes a moment to remove a namespace's interfaces."""
-        end = time.monotonic() + timeout
-        while self.left() and time.monotonic() < end:
+    def settles(self, stays=()):
+        """What is left, once that is only what begins as in `stays`: the kernel removes the interfaces of all
+        namespaces of the machine one after the other."""
+        end = time.monotonic() + TIMEOUT_S
+        while (left := self.left()) and not all(what.startswith(stays) for what in left) and time.monotonic() < end:
             time.sleep(0.02)
-        return self.left()
+        return left
 
 
 def lan(host, **more):

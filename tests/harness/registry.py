@@ -3,12 +3,12 @@ import contextlib
 import os
 import socket
 import subprocess
-import time
 
 import pytest
 
 from .ports import free_ports
 from .rkt import ROOT
+from .wait import until
 
 REGISTRY = next((p for p in (os.environ.get("PEER_REGISTRY"), "/usr/bin/docker-registry",
                              ROOT / ".cache/peer/usr/bin/docker-registry") if p and os.access(p, os.X_OK)), None)
@@ -26,12 +26,12 @@ def real_registry(folder):
         f"http: {{addr: '{host}'}}\n")
     process = subprocess.Popen([REGISTRY, "serve", folder / "config.yml"], stdout=subprocess.DEVNULL,
                                stderr=subprocess.DEVNULL)
+
+    def listens():
+        with socket.socket() as s:
+            return s.connect_ex(("127.0.0.1", port)) == 0
     try:
-        for _ in range(200):
-            with socket.socket() as s:
-                if s.connect_ex(("127.0.0.1", port)) == 0:
-                    break
-            time.sleep(0.05)
+        until(listens)
         yield host
     finally:
         process.kill()

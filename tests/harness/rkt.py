@@ -155,7 +155,7 @@ class Rkt:
         """Where the pod lies now, or None."""
         return next(iter(self.data.glob(f"pods/*/{uuid}")), None)
 
-    def wait(self, uuid, state, timeout=10):
+    def wait(self, uuid, state, timeout=TIMEOUT_S):
         """Until `rkt status` says so."""
         end = time.monotonic() + timeout
         while (line := self("status", uuid).out.split("\n")[0]) != f"state={state}":

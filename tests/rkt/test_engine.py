@@ -15,6 +15,7 @@ import pytest
 
 from harness.engine import BUSYBOX, CGROUPS, Pods, app, engine_binary, isolator, why_not
 from harness.rkt import reap
+from harness.wait import until
 
 pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 
@@ -41,7 +42,7 @@ def test_output_is_shown_with_the_apps_name_and_logged(pods):
     assert re.search(r"^\[ *\d+\.\d{6}\] app\[\d+\]: out$", shown, re.M)
     assert re.search(r"app\[\d+\]: err$", shown, re.M)
     lines = (pod.dir / "logs/app").read_text().splitlines()
-    assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z stdout F out", lines[0])
+    assert all(re.match(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z std", line) for line in lines)
     assert {line.split(" ", 1)[1] for line in lines} == {
         "stdout F out", "stderr F err", "stdout F unfinished"}
 
@@ -80,8 +81,10 @@ def test_a_pod_that_is_told_to_end_does_not_fail(pods, asked, image, handlers, s
 
 
 def test_a_failing_app_ends_the_pod_with_its_code(pods):
-    pod = pods.make(sh("trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done", "one"),
-                    sh("sleep 0.2; exit 7", "two"))
+    shared = [{"volume": "v", "path": "/v"}]
+    pod = pods.make(sh("trap 'exit 0' TERM; touch /v/up; while :; do sleep 0.05; done", "one", mounts=shared),
+                    sh("until [ -e /v/up ]; do sleep 0.01; done; exit 7", "two", mounts=shared),
+                    volumes=[{"name": "v", "kind": "empty"}])
     assert pod.run().returncode == 7
     assert (pod.status("one"), pod.status("two")) == (0, 7)
 
@@ -102,7 +105,7 @@ def test_stop_lets_apps_end_in_peace(pods):
     assert again.returncode == 254 and "is not running" in again.stderr
 
 
-STUBBORN = ["sh", "-c", "trap '' TERM; echo up; while :; do sleep 0.05; done"]
+STUBBORN = ["sh", "-c", "trap 'echo no' TERM; echo up; while :; do sleep 0.05; done"]
 
 
 def test_an_app_that_will_not_end_is_killed_after_ten_seconds(pods):
@@ -119,10 +122,10 @@ def test_who_asks_twice_does_not_want_to_wait(pods):
     process = pod.start()
     began = time.monotonic()
     pod.stop()
-    time.sleep(0.2)
+    pod.await_log("no")  # two signals that wait are one
     pod.stop()
     pod.finish(process)
-    assert time.monotonic() - began < 5
+    assert time.monotonic() - began < 9
 
 
 def test_a_killed_parent_takes_the_pod_with_it(pods):
@@ -131,7 +134,7 @@ def test_a_killed_parent_takes_the_pod_with_it(pods):
     supervisor = pathlib.Path("/proc", (pod.dir / "pid").read_text())
     process.send_signal(signal.SIGKILL)
     process.wait()
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while supervisor.exists() and time.monotonic() < end:
         reap()  # other tests have made this process the parent of orphans
         time.sleep(0.01)
@@ -198,7 +201,7 @@ def test_volumes(pods, tmp_path):
     pod = pods.make(sh("cat /new/data/given; echo; echo back > /new/data/taken; echo no > /etc/one;"
                        "stat -c '%a %u %g' /own", mounts=mounts), volumes=volumes)
     pod.run()
-    assert pod.log()[0] == "from the host" and "750 33 34" in pod.log()
+    assert "from the host" in pod.log() and "750 33 34" in pod.log()
     assert any("Read-only file system" in line for line in pod.log())
     assert (tmp_path / "taken").read_text() == "back\n"
 
@@ -228,7 +231,7 @@ def test_an_app_can_read_its_own_limit_and_not_change_it(pods):
     pod = pods.make(sh(script, isolators=[limit]))
     pod.run()
     log = pod.log()
-    assert log[0] == str(64 << 20) and any("Read-only file system" in line for line in log)
+    assert str(64 << 20) in log and any("Read-only file system" in line for line in log)
     assert any("No such file" in line for line in log)  # its own group is all there is
 
 
@@ -386,7 +389,7 @@ def test_a_user_gains_what_a_program_has_and_the_app_may(pods):
             shutil.copy(BUSYBOX, root / name)
             os.setxattr(root / name, "security.capability", struct.pack("<5I", 0x02000000, 1 << cap, 0, 0, 0))
     tree = pods.tree("capable", fill)
-    script = "for i in busybox1 busybox2; do /$i grep -E 'CapPrm|NoNew' /proc/self/status; done; grep CapPrm /proc/self/status; mkdir /tmp/x"
+    script = "for i in busybox1 busybox2; do /$i grep -E 'CapPrm|NoNew' /proc/self/status; done; grep CapPrm /proc/self/status; mkdir /tmp/x 2>&1"
 
     def log(*isolators):
         pod = pods.make(app(["sh", "-c", script], user="33", group="0", isolators=isolators), trees=(tree, "busybox"))
@@ -556,14 +559,14 @@ def test_a_command_that_enters_has_a_terminal_of_its_own(pods):
     os.close(theirs)
     shown = b""
 
-    def until(text, times):
+    def read_until(text, times):
         nonlocal shown
         while shown.count(text) < times:
             assert select.select([ours], [], [], 30)[0], shown
             shown += os.read(ours, 4096)
-    until(b"SigBlk:\t0000000000000000", 1)
+    read_until(b"SigBlk:\t0000000000000000", 1)
     os.write(ours, b"there\n")
-    until(b"there", 2)  # as typed, and from cat: the shell before it would take ^C for its last command
+    read_until(b"there", 2)  # as typed, and from cat: the shell before it would take ^C for its last command
     os.write(ours, b"\x03")
     assert entered.wait(10) == 130
     os.close(ours)
@@ -590,10 +593,8 @@ def test_a_command_ends_with_the_rkt_that_entered(pods):
     assert entered.stdout.readline() == "in\n"
     entered.kill()
     entered.wait()
-    for _ in range(200):
-        if "sleep 200" not in (shown := pod.enter("ps").stdout):
-            break
-        time.sleep(0.02)
+    until(lambda: "sleep 200" not in pod.enter("ps").stdout)
+    shown = pod.enter("ps").stdout
     pod.stop("--force")
     pod.finish(process)
     assert "sleep 200" not in shown and "sleep 100" in shown

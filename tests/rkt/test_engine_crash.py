@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.engine import CGROUPS, Pods, app, engine_binary, isolator, why_not
+from harness.wait import until
 
 FAILING = os.environ.get("RKT_STAGE1_FAILING", engine_binary() + "-failing")
 pytestmark = [pytest.mark.skipif(why_not() is not None, reason=str(why_not())),
@@ -51,10 +52,7 @@ def is_locked(pod):
 
 def await_end(pod):
     """The pod's processes follow their parent, which takes the kernel a moment."""
-    end = time.monotonic() + 10
-    while is_locked(pod) and time.monotonic() < end:
-        time.sleep(0.002)
-    assert not is_locked(pod)
+    until(lambda: not is_locked(pod), pause=0.002)
 
 
 def make(pods):

@@ -146,7 +146,8 @@ def test_a_fork_bomb_has_an_end(pods):
     limits = [(g / "pids.max").read_text().strip() for g in pod.cgroups() if (g / "pids.max").exists()]
     pod.stop()
     pod.finish(process)
-    assert limits == ["16384"]
+    threads = int(pathlib.Path("/proc/sys/kernel/threads-max").read_text())
+    assert limits == [str(min(16384, threads // 2))]
 
 
 def test_our_program_runs_from_a_read_only_mount(pods):
@@ -181,7 +182,9 @@ def test_an_app_cannot_command_the_terminal_that_shows_its_output(pods):
     pod = pods.make(["printf", "\\033[31mred\\033[m \\033]0;title\\007\\n"])
     process = pod.call("run", pod.uuid, stdout=theirs)
     process.wait()
-    shown = os.read(ours, 4096)
+    shown = b""
+    while b"\n" not in shown:
+        shown += os.read(ours, 4096)
     os.close(ours)
     os.close(theirs)
     pod.finish(process)
@@ -241,7 +244,7 @@ def test_no_member_of_an_image_reaches_the_host(pods, tmp_path):
             pod = pods.make(app(**{"command": ["sh", "-c", script], **settings(f"{begin}/{'../' * 12}{str(tmp_path)[1:]}")}), **volume)
             said = pod.run()
             shown = said.stdout + said.stderr + "\n".join(pod.log() if (pod.dir / "logs").exists() else [])
-            assert "of-the-host" not in shown and "4242" not in shown, (name, begin, shown)
+            assert "of-the-host" not in shown and "id=4242" not in shown, (name, begin, shown)
             assert sorted(p.name for p in tmp_path.iterdir()) == ["program", "secret"]
 
 

@@ -15,6 +15,7 @@ from harness.reach import need_others_reach
 from harness.images import DOCKER_TYPES, Layered, digest, docker_save, index, layout_files, tar, write_layout
 from harness.rkt import BUSYBOX, Rkt, rkt_binary
 from harness.registry import real_registry
+from harness.wait import until
 from harness.web import Answer, Registry
 
 LOOSE = "--insecure-options=image,http"
@@ -187,15 +188,17 @@ def test_token_that_runs_out_is_renewed(rkt, registry):
     image = Layered(*({f"f{i}": os.urandom(100)} for i in range(12)))
     ref = registry.put("a/b", "1", image)
     with_tokens(registry, answer=b'{"token":"good"}')
-    inner, uses = registry.change, []
+    inner, uses = registry.change, {}
 
     def change(request, honest):
-        if request.path == "/token":
-            uses.clear()
-        elif request.headers.get("authorization"):
-            uses.append(request)
-        if len(uses) > 5:
-            request.headers["authorization"] = "Bearer old"
+        """Each token is good five times. What was given up with one may arrive when the next is out."""
+        with registry.lock:
+            if request.path == "/token":
+                uses[f"Bearer t{len(uses)}"] = 0
+                return Answer(body=b'{"token":"t%d"}' % (len(uses) - 1))
+            if token := request.headers.get("authorization"):
+                uses[token] += 1
+                request.headers["authorization"] = "Bearer good" if uses[token] <= 5 else "Bearer old"
         return inner(request, honest)
     registry.change = change
     rkt(LOOSE, "fetch", ref)
@@ -336,10 +339,7 @@ def test_killed_downloads_go_on_where_they_were(rkt, registry):
     registry.change = on_layer(image, lambda honest: slow)
     process = rkt.start(LOOSE, "fetch", ref)
     part = rkt.data / "cas/tmp" / ("sha256-" + image.layers[0][7:])
-    for _ in range(500):
-        if part.exists() and part.stat().st_size == 1_000_000:
-            break
-        time.sleep(0.01)
+    until(lambda: part.exists() and part.stat().st_size == 1_000_000)
     process.send_signal(signal.SIGKILL)
     process.wait()
     registry.change = lambda request, honest: honest
@@ -363,10 +363,7 @@ def test_who_waits_sees_that_a_server_sends_all_again(rkt, registry):
         return Answer(body=layer[:500_000], headers={"Content-Length": str(len(layer))})
     registry.change = on_layer(image, begin_again)
     process = rkt.start(LOOSE, "fetch", ref)
-    for _ in range(500):
-        if begun.is_set() and part.stat().st_mtime > 0:
-            break
-        time.sleep(0.01)
+    until(lambda: begun.is_set() and part.stat().st_mtime > 0)
     moved, size = part.stat().st_mtime, part.stat().st_size
     process.kill()
     process.wait()
@@ -562,17 +559,15 @@ def test_images_fetched_by_digest_before_documents_were_kept(rkt, registry):
 
 
 def test_progress_is_for_terminals(rkt, registry):
-    ref = registry.put("a/b", "1", Layered({"a": os.urandom(2_000_000)}, pack=""))
-    honest = registry.change
-
-    def slowly(request, answer):
-        if "/blobs/" in request.path:
-            time.sleep(0.4)
-        return honest(request, answer)
-    registry.change = slowly
+    image = Layered({"a": os.urandom(2_000_000)}, pack="")
+    ref, seen = registry.put("a/b", "1", image), threading.Event()
+    registry.change = on_layer(image, lambda honest: seen.wait(60) and honest)
     ours, theirs = pty.openpty()
     process = rkt.start(LOOSE, "fetch", ref, stderr=theirs)
-    process.communicate(timeout=30)
     os.close(theirs)
-    assert b"0 of 1: " in os.read(ours, 65536)
+    shown = b""
+    while b"0 of 1: " not in shown:
+        shown += os.read(ours, 65536)  # an error once it has ended
+    seen.set()
+    assert process.wait(60) == 0
     os.close(ours)

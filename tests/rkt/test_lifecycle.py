@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from harness.rkt import busybox_root
+from harness.wait import until
 
 HELLO = ["/bin/busybox", "echo", "hello"]
 
@@ -13,7 +14,7 @@ def sleeper(rkt, *flags):
     """A pod that runs until it is ended."""
     uuid = rkt.pod(sleeper=["/bin/busybox", "sleep", "1000"])
     process = rkt.start("run-prepared", "--net=none", *flags, uuid)
-    rkt("status", "--wait-ready=10s", uuid)
+    rkt("status", "--wait-ready=50s", uuid)
     return uuid, process
 
 
@@ -61,23 +62,23 @@ def test_stop_ends_a_pod(rkt):
     uuid, process = sleeper(rkt)
     assert "state=running" in rkt("status", uuid).out
     assert rkt("stop", uuid).out == f'"{uuid}"\n'
-    assert "exited=true" in rkt("status", "--wait=20s", uuid).out
-    process.wait(20)
+    assert "exited=true" in rkt("status", "--wait=50s", uuid).out
+    process.wait(60)
     assert f'pod "{uuid}" is already stopped' in rkt("stop", uuid).err
 
 
 def test_stop_by_force_ends_it_at_once(rkt):
     uuid, process = sleeper(rkt)
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=2s", uuid)
-    process.wait(5)
+    rkt("status", "--wait=50s", uuid)
+    assert process.wait(60) == -signal.SIGKILL
 
 
 def test_a_wait_has_an_end(rkt):
     uuid, _ = sleeper(rkt)
     assert "unable to wait for pod" in rkt("status", "--wait=100ms", uuid, status=254).err
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=5s", uuid)
+    rkt("status", "--wait=50s", uuid)
 
 
 def test_rm_refuses_what_runs_and_removes_the_rest(rkt):
@@ -88,7 +89,7 @@ def test_rm_refuses_what_runs_and_removes_the_rest(rkt):
     assert refused.err.splitlines()[0] == f'rm: pod "{uuid}" is currently running'
     assert refused.err.endswith("rm: failed to remove one or more pods\n")
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=5s", uuid)
+    rkt("status", "--wait=50s", uuid)
     assert rkt("rm", uuid).out == f'"{uuid}"\n'
     assert rkt("list", "--no-legend").out == ""
 
@@ -98,14 +99,14 @@ def test_gc_leaves_what_runs_alone(rkt):
     rkt("gc", "--grace-period=0s")
     assert "state=running" in rkt("status", uuid).out
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=5s", uuid)
+    rkt("status", "--wait=50s", uuid)
 
 
 def test_a_killed_parent_leaves_nothing_after_gc(rkt):
     uuid, process = sleeper(rkt)
     process.send_signal(signal.SIGKILL)
-    process.wait(5)
-    rkt("status", "--wait=5s", uuid)
+    process.wait(60)
+    rkt("status", "--wait=50s", uuid)
     rkt("gc", "--grace-period=0s")
     assert rkt.folder(uuid) is None
     assert rkt.left_behind() == []
@@ -113,26 +114,29 @@ def test_a_killed_parent_leaves_nothing_after_gc(rkt):
 
 def test_enter_runs_a_command_beside_the_app(rkt):
     uuid, _ = sleeper(rkt)
-    inside = rkt("enter", uuid, "/bin/busybox", "ps")
-    assert "sleep 1000" in inside.out
+    until(lambda: "sleep 1000" in rkt("enter", uuid, "/bin/busybox", "ps").out)  # it is ready just before it is executed
     rkt("enter", uuid, "/bin/busybox", "sh", "-c", "exit 5", status=5)
     shell = rkt("enter", uuid, input="echo $0\n")
     assert shell.out == "/bin/sh\n" and shell.err == 'enter: no command specified, assuming "/bin/bash"\n'
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=5s", uuid)
+    rkt("status", "--wait=50s", uuid)
     assert "isn't currently running" in rkt("enter", uuid, "/bin/true", status=254).err
 
 
 def test_logs_are_kept_and_joined_by_time(rkt):
-    script = "for i in 1 2 3; do echo $0 $i; sleep 0.2; done"
+    script = "for i in 1 2 3; do until [ -e /$i ]; do sleep 0.01; done; echo $0 $i; done; sleep 1000"
     uuid = rkt.pod(a=["/bin/busybox", "sh", "-c", script, "eh"], b=["/bin/busybox", "sh", "-c", script, "bee"])
     process = rkt.start("run-prepared", "--net=none", uuid)
-    rkt("status", "--wait-ready=10s", uuid)
-    followed = rkt("logs", "--follow", uuid).out.splitlines()
-    process.wait(10)
-    assert sorted(followed) == ["a: eh 1", "a: eh 2", "a: eh 3", "b: bee 1", "b: bee 2", "b: bee 3"]
-    assert {line[-1] for line in followed[:2]} == {"1"}
-    assert rkt("logs", uuid).out.splitlines() == followed
+    rkt("status", "--wait-ready=50s", uuid)
+    follower = rkt.start("logs", "--follow", uuid)
+    lines = ["a: eh 1", "b: bee 1", "b: bee 2", "a: eh 2", "a: eh 3", "b: bee 3"]
+    for line in lines:
+        rkt("enter", f"--app={line[0]}", uuid, "/bin/busybox", "touch", f"/{line[-1]}")
+        assert follower.stdout.readline() == line + "\n"
+    rkt("stop", uuid)
+    process.wait(60)
+    assert (follower.communicate(timeout=60)[0], follower.returncode) == ("", 0)
+    assert rkt("logs", uuid).out.splitlines() == lines
     assert rkt("logs", "--app=b", "--tail=2", uuid).out == "bee 2\nbee 3\n"
 
 

@@ -32,10 +32,10 @@ def test_a_running_pod_is_served_by_its_token(rkt):
     assert ask(f"http://127.0.0.1:{port}/{'0' * 32}/acMetadata/v1/pod/uuid")[0] == 401
     assert ask(f"http://127.0.0.1:{port}/")[0] == 404
     rkt("stop", "--force", uuid)
-    rkt("status", "--wait=5s", uuid)
+    rkt("status", "--wait=50s", uuid)
     assert ask(f"{base}/pod/uuid")[0] == 401
     service.terminate()
-    assert service.wait(5) == 0
+    assert service.wait(60) == 0
 
 
 def test_pods_of_other_data_folders_are_served(rkt):
@@ -46,12 +46,12 @@ def test_pods_of_other_data_folders_are_served(rkt):
         url = f"http://127.0.0.1:{port}/{(other.folder(uuid) / 'mds-token').read_text()}/acMetadata/v1/pod/uuid"
         assert ask(url) == (200, uuid)
         other("stop", "--force", uuid)
-        other("status", "--wait=5s", uuid)
+        other("status", "--wait=50s", uuid)
         assert ask(url)[0] == 401
     assert ask(url)[0] == 401
     assert not any(str(other.data) == os.readlink(link) for link in pathlib.Path("/run/rkt/data").iterdir())
     service.terminate()
-    assert service.wait(5) == 0
+    assert service.wait(60) == 0
 
 
 def test_it_starts_before_the_first_pod(rkt):
@@ -59,7 +59,7 @@ def test_it_starts_before_the_first_pod(rkt):
     service = rkt.start("metadata-service", "--listen-port=0")
     assert "running on port" in service.stderr.readline()
     service.terminate()
-    assert service.wait(5) == 0
+    assert service.wait(60) == 0
 
 
 def test_apps_get_the_url(rkt):

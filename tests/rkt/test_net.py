@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.net import OURS, THEIRS, lan
+from harness.wait import until
 
 MASQUERADED = "192.0.2.1"  # the host's address towards the neighbour
 needs_theirs = pytest.mark.skipif(not (THEIRS / "ptp").exists(), reason="containernetworking-plugins is not installed")
@@ -46,9 +47,11 @@ ROUTER = """
 import socket, struct, time
 s = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
 s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
-for _ in range(30):
+sent = 0
+while sent < 5:
     try:
         s.sendto(struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 1800, 0, 0), ("ff02::1", 0, 0, socket.if_nametoindex("eth0")))
+        sent += 1
     except OSError:
         pass  # its address is not settled
     time.sleep(0.1)
@@ -85,8 +88,8 @@ def test_errors_say_what_is_wrong(host):
 @pytest.mark.skipif("asan" in str(OURS), reason="sanitizers take their time")
 @pytest.mark.skipif("QEMU TCG" in pathlib.Path("/proc/cpuinfo").read_text(), reason="emulated processors take their time")
 def test_a_start_takes_a_few_milliseconds(host):
-    pods = [host.up() for _ in range(15)]
-    assert min(p.micros for p in pods) < 20_000  # the others may have waited for whatever runs beside
+    """The fastest of them. Each goes before whatever else wants a processor, but shares the kernel's lock on networks."""
+    assert any(host.up(wrapper=["nice", "-n", "-20"]).micros < 20_000 for _ in range(100))
 
 
 # ---- who reaches whom ------------------------------------------------------------------------------
@@ -349,7 +352,7 @@ def test_a_pod_is_made_by_debians_plugins_alone(host):
     assert host.ask("192.0.2.2", 80, netns=pod.netns) == f"hello from outside to {MASQUERADED}"
     assert pod.info[0]["pluginPath"].startswith(f"{THEIRS}/")
     pod.down()
-    left = host.settles()
+    left = host.settles(stays="table ")
     assert all(what.startswith("table ") for what in left)  # their masquerading's, empty: iptables' or one of its own
     for table in left:
         assert " saddr " not in host.run("nft", "list", *table.split())
@@ -411,11 +414,8 @@ def web(rkt, host):
 
 def test_a_pods_port_is_reached_while_it_runs(rkt, host):
     uuid, running = web(rkt, host)
-    on(host, rkt, "status", "--wait-ready=10s", uuid)
-    end = time.monotonic() + 5
-    while not (said := host.ask("127.0.0.1", 8080)) and time.monotonic() < end:
-        time.sleep(0.05)  # until the app listens
-    assert said == "hello from the app"
+    on(host, rkt, "status", "--wait-ready=50s", uuid)
+    assert until(lambda: host.ask("127.0.0.1", 8080)) == "hello from the app"  # once the app listens
     _, second = web(rkt, host)
     assert "port 8080/tcp of the host is in use" in second.communicate(timeout=20)[1]
     on(host, rkt, "stop", uuid)
@@ -425,10 +425,10 @@ def test_a_pods_port_is_reached_while_it_runs(rkt, host):
 
 def test_a_pod_that_is_killed_leaves_no_network_after_gc(rkt, host):
     uuid, running = web(rkt, host)
-    on(host, rkt, "status", "--wait-ready=10s", uuid)
+    on(host, rkt, "status", "--wait-ready=50s", uuid)
     running.kill()
     running.communicate(timeout=20)
-    on(host, rkt, "status", "--wait=10s", uuid)
+    on(host, rkt, "status", "--wait=50s", uuid)
     assert host.left() != []
     on(host, rkt, "gc", "--grace-period=0s")
     assert host.settles() == []

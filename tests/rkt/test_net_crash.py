@@ -104,7 +104,8 @@ def test_a_namespace_that_is_gone_gives_its_address_back(host):
 
 def test_a_pod_whose_engine_was_killed_can_be_started_anew_at_once(rkt, host):
     """As Restart=always does: with its address, and the host's port leads to the new one."""
-    serve = "echo up; while :; do echo $0 | /bin/busybox nc -l -p 80; done"
+    serve = ("while :; do echo $0 | nc -l -p 80; done & "
+             "until netstat -ltn | grep -q ':80 '; do sleep 0.01; done; echo up; wait")
 
     def begin(name):
         web = {"exec": ["/bin/busybox", "sh", "-c", serve, name], "ports": [{"name": "web", "protocol": "tcp", "port": 80}]}

@@ -5,13 +5,13 @@ import json
 import os
 import re
 import subprocess
-import time
 
 import pytest
 
 from harness.images import aci, Layered, write_layout
 from harness.rkt import Rkt
 from harness.vault import Tls
+from harness.wait import until
 from harness.web import Answer, Web
 
 SITE = "127.0.0.19"  # as a name: appc names have no port, so the site listens where https does
@@ -367,10 +367,7 @@ def test_killed_download_goes_on_if_the_image_is_the_same(rkt, tls, changed):
     with Web({"/a.aci": half}, tls=tls) as web:
         words = ["--insecure-options=image", "fetch", f"{web.url}/a.aci"]
         process = rkt.start(*words, env={**os.environ, **tls.env})
-        for _ in range(500):
-            if any(p.stat().st_size == 1_500_000 for p in rkt.data.glob("cas/tmp/fetch-*")):
-                break
-            time.sleep(0.01)
+        until(lambda: any(p.stat().st_size == 1_500_000 for p in rkt.data.glob("cas/tmp/fetch-*")))
         process.kill()
         process.wait()
         if changed:

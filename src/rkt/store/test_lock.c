@@ -7,6 +7,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -16,9 +17,10 @@
 static FILE *file;
 static char path[64];
 
+/* In memory: on a busy disk one step of work can take longer than all the patience. */
 static int set_up(void **state)
 {
-    file = tmpfile();
+    file = fdopen(memfd_create("lock", MFD_CLOEXEC), "r+");
     snprintf(path, sizeof(path), "/proc/%d/fd/%d", getpid(), file ? fileno(file) : -1);
     return !file;
 }
