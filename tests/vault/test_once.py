@@ -4,6 +4,8 @@ import threading
 
 import pytest
 
+from routes import SOURCE, all_routes, sources
+
 CALLERS = 8
 
 
@@ -57,14 +59,30 @@ def new_shares(server, root):
     return lambda c, i: "keys" in c.write("sys/rekey/update", key=server.keys[1 + i % 2], nonce=nonce).json
 
 
+def verified_shares(server, root):
+    nonce = ok(root.write("sys/rekey/init", secret_shares=3, secret_threshold=2, require_verification=True)).json["nonce"]
+    new = [ok(root.write("sys/rekey/update", key=key, nonce=nonce)).json for key in server.keys[:2]][-1]
+    ok(root.write("sys/rekey/verify", key=new["keys"][0], nonce=new["verification_nonce"]))
+    return lambda c, i: c.write("sys/rekey/verify", key=new["keys"][1 + i % 2], nonce=new["verification_nonce"]
+                                ).json.get("complete", False)
+
+
 @pytest.mark.parametrize("thing", [wrapping_token, wrapping_token_as_the_callers_own, token_of_one_use, secret_id_of_one_use,
-                                   first_version, name_of_a_mount, root_token_of_a_quorum, new_shares],
+                                   first_version, name_of_a_mount, root_token_of_a_quorum, new_shares, verified_shares],
                          ids=lambda thing: thing.__name__)
 def test_once_is_once(new_vault, thing):
     server = new_vault().start()
     server.init_and_unseal(shares=3, threshold=2)
     with server.new_client() as root:
         use = thing(server, root)
+    only_one_succeeds(server, use)
+
+
+def test_a_vault_is_initialised_once(new_vault):
+    only_one_succeeds(new_vault().start(), lambda c, i: c.write("sys/init", secret_shares=1, secret_threshold=1).status == 200)
+
+
+def only_one_succeeds(server, use):
     together, done, wrong = threading.Barrier(CALLERS), [], []
 
     def call(i):
@@ -82,3 +100,32 @@ def test_once_is_once(new_vault, thing):
         t.join(60)
     assert not wrong and len(done) == CALLERS, wrong
     assert sum(done) == 1
+
+
+# State beside the store needs a lock, so these are all the places that have some. Of each: what it decides.
+BESIDE_THE_STORE = {
+    "seal/seal_internal.h": "the shares given so far: see ROUTES_OF_THE_SEAL",
+    "core/vault.h": "sealed or open",
+    "identity/lockout.c": "counts of failed logins", "sys/quota.c": "counts of requests",
+    **dict.fromkeys(["store/store_internal.h", "store/memo.c", "store/metrics.c"], "the store itself"),
+    **dict.fromkeys(["engine/pki/pki_crl.c", "engine/transit/transit_key.h", "sys/cors.c", "token/lease_manager.c"],
+                    "nothing: a copy of what is stored, or whose turn it is to make one"),
+    **dict.fromkeys(["server/front.c", "core/pool.c", "core/inflight.c", "core/outside.c", "core/lookup.c", "engine/pg.c",
+                     "audit/device.h", "sys/monitor.c"], "nothing: requests, connections or lines on their way"),
+}
+# What writes by the seal's state, and the race above that tries it. None: it gives nothing out.
+ROUTES_OF_THE_SEAL = {
+    "sys/init": test_a_vault_is_initialised_once, "sys/generate-root/update": root_token_of_a_quorum,
+    "sys/rekey/update": new_shares, "sys/rekey/verify": verified_shares,
+    **dict.fromkeys(["sys/unseal", "sys/rekey/init", "sys/generate-root", "sys/generate-root/attempt", "sys/storage/raft/join",
+                     "sys/rekey-recovery-key/init", "sys/rekey-recovery-key/update", "sys/rekey-recovery-key/verify"]),
+}
+
+
+def test_all_state_beside_the_store_is_known():
+    files = [*sources(), *SOURCE.rglob("*.h")]
+    assert {str(f.relative_to(SOURCE)) for f in files if "pthread_mutex_t" in f.read_text()} == set(BESIDE_THE_STORE), \
+        "can something that may happen once happen twice by the new state?"
+    by_the_seal = {r.shown for r in all_routes() if "write" in r.ops
+                   and (r.sealed_ok or r.anon and r.shown.startswith(("sys/rekey", "sys/generate-root")))}
+    assert by_the_seal == set(ROUTES_OF_THE_SEAL), "does the new route give out something that may be had once?"
