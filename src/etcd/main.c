@@ -357,7 +357,6 @@ static int open_http(struct daemon *d, char **urls, http_handler *http, const ch
         return 0;
     ic.http = http;
     ic.methods = NULL;
-    ic.on_turn = NULL;
     int r = io_server_new(&ic, ret, e);
     return r < 0 ? r : listen_all(d, *ret, urls, traffic, e);
 }

@@ -1,5 +1,8 @@
 """Several members: they agree, go on without one, and change while clients write."""
+import http.client
 import pathlib
+import select
+import socket
 import subprocess
 import threading
 import time
@@ -327,3 +330,27 @@ def test_a_snapshot_becomes_a_cluster(tmp_path):
         assert c.ctl(c[2]).lines("get", "", "--prefix", "--keys-only") == ["a", "", "b", "", "leased", ""]
         assert "attached keys([leased])" in c.ctl(c.followers()[0])("lease", "timetolive", lease, "--keys")
         c.wait_equal()
+
+
+def test_health_waits_for_a_majority():
+    """A leader takes an election timeout to notice that it is alone. Its pages must not be good meanwhile."""
+    with Cluster(2) as c:
+        for m in c.start().members:
+            eventually(lambda: "true" in m.page("/health") and m.page("/readyz") == "ok\n")
+        leader = c.wait_leader()
+        other = c.followers()[0]
+        other.kill()
+        asked = {path: http.client.HTTPConnection(leader.target, timeout=60) for path in ("/health", "/readyz", "/readyz?gone")}
+        for path, connection in asked.items():
+            connection.request("GET", path)
+        asked.pop("/readyz?gone").close()
+        assert "true" in leader.page("/health?serializable=true")
+        assert leader.page("/livez") == leader.page("/readyz?exclude=linearizable_read") == "ok\n"
+        # Had they not waited, they would be answered by now.
+        for connection in asked.values():
+            if select.select([connection.sock], [], [], 0)[0]:
+                assert connection.sock.recv(12, socket.MSG_PEEK) == b"HTTP/1.1 503"
+        other.start()
+        for connection in asked.values():
+            assert connection.getresponse().status in (200, 503)
+            connection.close()

@@ -33,6 +33,16 @@ void endpoints_free(struct endpoints *x)
     free(x);
 }
 
+/* A request for a page. */
+struct asking {
+    struct endpoints *ep;
+    struct http_exchange *x;
+    struct slice sub; /* NAME of PATH/NAME, or empty */
+    int read_code;    /* of its linearizable read, if it made one */
+    struct read_wait read;
+    void (*answer)(const struct asking *a); /* once the read is over */
+};
+
 /* --- queries --- */
 
 /* True when the query has name=value, or the name at all for a value of NULL; any number of other
@@ -56,27 +66,26 @@ static bool query_has(struct slice query, const char *name, const char *value)
 
 /* --- checks: each NULL when good, else why not --- */
 
-static const char *check_data_corruption(struct server *s)
+static const char *check_data_corruption(const struct asking *a)
 {
-    return alarm_stands(server_alarms(s), ETCDSERVERPB__ALARM_TYPE__CORRUPT)
+    return alarm_stands(server_alarms(a->ep->server), ETCDSERVERPB__ALARM_TYPE__CORRUPT)
                ? "alarm activated: CORRUPT"
                : NULL;
 }
 
-static const char *check_serializable_read(struct server *s)
+static const char *check_serializable_read(const struct asking *a)
 {
-    return server_read_check(s, true) < 0 ? "range error" : NULL;
+    return server_read_check(a->ep->server, true) < 0 ? "range error" : NULL;
 }
 
-static const char *check_linearizable_read(struct server *s)
+static const char *check_linearizable_read(const struct asking *a)
 {
-    int r = server_read_check(s, false);
-
-    return r < 0 ? err_text(r) : NULL;
+    return a->read_code < 0 ? err_text(a->read_code) : NULL;
 }
 
-static const char *check_non_learner(struct server *s)
+static const char *check_non_learner(const struct asking *a)
 {
+    const struct server *s = a->ep->server;
     const struct member *self = cluster_member(server_cluster(s), server_member_id(s));
 
     return self && self->is_learner ? "the local etcd server is a learner" : NULL;
@@ -84,7 +93,7 @@ static const char *check_non_learner(struct server *s)
 
 struct check {
     const char *name;
-    const char *(*run)(struct server *s);
+    const char *(*run)(const struct asking *a);
     bool live; /* part of /livez too */
 };
 static const struct check checks[] = {
@@ -93,6 +102,42 @@ static const struct check checks[] = {
     {"linearizable_read", check_linearizable_read, false},
     {"non_learner", check_non_learner, false},
 };
+
+/* --- a linearizable read: to know of a leader is not enough, it may be cut off --- */
+
+static void on_read(struct read_wait *w, int code)
+{
+    cleanup_free struct asking *a = container_of(w, struct asking, read);
+
+    a->read_code = code;
+    a->answer(a);
+}
+
+static void on_asker_gone(struct http_exchange *x)
+{
+    cleanup_free struct asking *a = x->user;
+
+    server_read_cancel(&a->read);
+}
+
+/* Without a leader there is nothing to wait for. */
+static void read_then(const struct asking *asked, void (*answer)(const struct asking *a))
+{
+    struct asking *a = xmalloc(sizeof *a);
+
+    *a = *asked;
+    a->answer = answer;
+    a->read.done = on_read;
+    int r = server_read_check(a->ep->server, false);
+    if (r == 0)
+        r = server_read(a->ep->server, &a->read);
+    if (r != 1) {
+        on_read(&a->read, r);
+        return;
+    }
+    a->x->user = a;
+    a->x->on_abort = on_asker_gone;
+}
 
 /* --- what web pages of others may do --- */
 
@@ -157,46 +202,61 @@ static bool refuse_other_methods(const struct endpoints *ep, struct http_exchang
     return true;
 }
 
-static void page_version(struct endpoints *ep, struct http_exchange *x, const char *sub)
+static void page_version(const struct asking *a)
 {
-    const char *version = server_cluster(ep->server)->version;
+    const char *version = server_cluster(a->ep->server)->version;
     cleanup_free char *text =
         xasprintf("{\"etcdserver\":\"" ETCD_VERSION
                   "\",\"etcdcluster\":\"%s\",\"storage\":\"" ETCD_CLUSTER_VERSION "\"}",
                   version ? version : ETCD_CLUSTER_VERSION);
 
-    reply(ep, x, 200, "application/json", slice_str(text));
+    reply(a->ep, a->x, 200, "application/json", slice_str(text));
 }
 
-static const char *health_reason(struct endpoints *ep, struct slice query)
+static const char *alarm_reason(const struct asking *a)
 {
-    const struct alarm_set *alarms = server_alarms(ep->server);
-    bool serializable = query_has(query, "serializable", "true");
+    const struct alarm_set *alarms = server_alarms(a->ep->server);
 
     if (alarm_stands(alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE) &&
-        !query_has(query, "exclude", "NOSPACE"))
+        !query_has(a->x->req->query, "exclude", "NOSPACE"))
         return "ALARM NOSPACE";
     if (alarm_stands(alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT) &&
-        !query_has(query, "exclude", "CORRUPT"))
+        !query_has(a->x->req->query, "exclude", "CORRUPT"))
         return "ALARM CORRUPT";
-    if (server_read_check(ep->server, serializable) < 0)
-        return "RAFT NO LEADER";
     return NULL;
 }
 
-static void page_health(struct endpoints *ep, struct http_exchange *x, const char *sub)
+static void answer_health(const struct asking *a)
 {
-    const char *reason = health_reason(ep, x->req->query);
-    cleanup_free char *body = xasprintf("{\"health\":\"%s\",\"reason\":\"%s\"}",
-                                        reason ? "false" : "true", reason ? reason : "");
+    const char *reason = alarm_reason(a), *detail = "";
 
-    ep->health[reason != NULL]++;
-    reply(ep, x, reason ? 503 : 200, "application/json", slice_str(body));
+    if (!reason && a->read_code == ERR_NO_LEADER) {
+        reason = "RAFT NO LEADER";
+    } else if (!reason && a->read_code < 0) {
+        reason = "RANGE ERROR:";
+        detail = err_text(a->read_code);
+    }
+    cleanup_free char *body = xasprintf("{\"health\":\"%s\",\"reason\":\"%s%s\"}",
+                                        reason ? "false" : "true", reason ? reason : "", detail);
+    a->ep->health[reason != NULL]++;
+    reply(a->ep, a->x, reason ? 503 : 200, "application/json", slice_str(body));
+}
+
+static void page_health(const struct asking *a)
+{
+    if (alarm_reason(a) || query_has(a->x->req->query, "serializable", "true"))
+        answer_health(a);
+    else
+        read_then(a, answer_health);
+}
+
+static bool is_named(const struct asking *a, const char *check)
+{
+    return !a->sub.n || slice_eq_str(a->sub, check);
 }
 
 /* One check by its path, or all of a kind: "ok", or the list of what failed and what did not. */
-static void reply_checks(struct endpoints *ep, struct http_exchange *x, const char *page,
-                         const char *sub, bool live)
+static void reply_checks(const struct asking *a, const char *page, bool live)
 {
     cleanup_buf struct buf lines;
     bool failed = false, found = false;
@@ -204,12 +264,12 @@ static void reply_checks(struct endpoints *ep, struct http_exchange *x, const ch
     buf_init(&lines, PAGE_MAX);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
         const struct check *c = &checks[i];
-        if ((live && !c->live) || (*sub && strcmp(sub, c->name) != 0))
+        if ((live && !c->live) || !is_named(a, c->name))
             continue;
         found = true;
-        if (query_has(x->req->query, "exclude", c->name))
+        if (query_has(a->x->req->query, "exclude", c->name))
             continue;
-        const char *why = c->run(ep->server);
+        const char *why = c->run(a);
         failed |= why != NULL;
         if (why)
             buf_printf(&lines, "[-]%s failed: %s\n", c->name, why);
@@ -217,41 +277,51 @@ static void reply_checks(struct endpoints *ep, struct http_exchange *x, const ch
             buf_printf(&lines, "[+]%s ok\n", c->name);
     }
     if (!found) {
-        reply_text(ep, x, 404, "404 page not found\n");
+        reply_text(a->ep, a->x, 404, "404 page not found\n");
         return;
     }
-    if (!failed && !query_has(x->req->query, "verbose", NULL))
+    if (!failed && !query_has(a->x->req->query, "verbose", NULL))
         buf_clear(&lines);
     if (failed)
         buf_printf(&lines, "%s check failed\n", page);
     else
         buf_append_str(&lines, "ok\n");
-    reply_text(ep, x, failed ? 503 : 200, buf_cstr(&lines));
+    reply_text(a->ep, a->x, failed ? 503 : 200, buf_cstr(&lines));
 }
 
-static void page_livez(struct endpoints *ep, struct http_exchange *x, const char *sub)
+static void page_livez(const struct asking *a)
 {
-    reply_checks(ep, x, "livez", sub, true);
+    reply_checks(a, "livez", true);
 }
 
-static void page_readyz(struct endpoints *ep, struct http_exchange *x, const char *sub)
+static void answer_readyz(const struct asking *a)
 {
-    reply_checks(ep, x, "readyz", sub, false);
+    reply_checks(a, "readyz", false);
 }
 
-static void page_metrics(struct endpoints *ep, struct http_exchange *x, const char *sub)
+static void page_readyz(const struct asking *a)
 {
+    if (is_named(a, "linearizable_read") &&
+        !query_has(a->x->req->query, "exclude", "linearizable_read"))
+        read_then(a, answer_readyz);
+    else
+        answer_readyz(a);
+}
+
+static void page_metrics(const struct asking *a)
+{
+    struct endpoints *ep = a->ep;
     struct buf out;
 
     buf_init(&out, PAGE_MAX);
     metrics_export(ep->server, ep->methods, ep->times, ep->health, &out);
-    reply(ep, x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
+    reply(ep, a->x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
     buf_deinit(&out);
 }
 
 struct page {
     const char *path;
-    void (*reply)(struct endpoints *ep, struct http_exchange *x, const char *sub);
+    void (*reply)(const struct asking *a);
     bool has_sub; /* PATH/NAME is a page too */
 };
 static const struct page pages[] = {
@@ -263,24 +333,20 @@ static const struct page pages[] = {
 void endpoints_handle_metrics(void *ctx, struct http_exchange *x)
 {
     struct endpoints *ep = ctx;
-    char path[64]; /* longer than any page's */
 
     if (slice_eq_str(x->req->method, "OPTIONS")) { /* of any page: proxies ask so if we live */
         reply_text(ep, x, 200, "");
         return;
     }
-    if (x->req->path.n < sizeof path) {
-        memcpy(path, x->req->path.p, x->req->path.n);
-        path[x->req->path.n] = 0;
-        for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
-            size_t n = strlen(pages[i].path);
-            bool sub = pages[i].has_sub && strlen(path) > n && path[n] == '/';
-            if (strncmp(path, pages[i].path, n) != 0 || (strlen(path) > n && !sub))
-                continue;
-            if (!refuse_other_methods(ep, x))
-                pages[i].reply(ep, x, sub ? path + n + 1 : "");
-            return;
-        }
+    for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
+        if (!slice_starts(x->req->path, slice_str(pages[i].path)))
+            continue;
+        struct slice rest = slice_skip(x->req->path, strlen(pages[i].path));
+        if (rest.n && !(pages[i].has_sub && rest.p[0] == '/'))
+            continue;
+        if (!refuse_other_methods(ep, x))
+            pages[i].reply(&(struct asking){.ep = ep, .x = x, .sub = slice_skip(rest, rest.n > 0)});
+        return;
     }
     reply_text(ep, x, 404, "404 page not found\n");
 }
