@@ -52,6 +52,9 @@ int json_parse_object(struct arena *a, struct slice text, struct json **ret, str
  * place of bytes that are not UTF-8 and of halves of surrogate pairs, as Go does; this one refuses
  * them (RFC 8259, 8.1 and 8.2). */
 int json_parse_exact(struct arena *a, struct slice text, struct json **ret, struct err *e);
+/* As json_parse_exact, of the first of several objects: *text is then what follows it and its
+ * blanks. */
+int json_parse_front(struct arena *a, struct slice *text, struct json **ret, struct err *e);
 
 /* Makers. Slices and strings are not copied and must live as long as the tree. */
 struct json *json_null(struct arena *a);
@@ -88,6 +91,7 @@ int64_t json_get_i64(const struct json *obj, const char *key, int64_t def);
 bool json_get_bool(const struct json *obj, const char *key, bool def);
 /* The whole number of a JSON_NUM (1e3 and 5.0 too): 0, or -EINVAL, -ERANGE. */
 int json_to_i64(const struct json *v, int64_t *ret);
+int json_to_u64(const struct json *v, uint64_t *ret);
 /* Members of an object ordered by key (bytes), relinked in place: what Go's maps print as. */
 void json_sort(struct json *obj);
 /* Deep equality; numbers by text, members in any order. */

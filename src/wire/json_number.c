@@ -93,3 +93,19 @@ int json_to_i64(const struct json *v, int64_t *ret)
     *ret = d.negative ? (int64_t)(0 - n) : (int64_t)n;
     return 0;
 }
+
+int json_to_u64(const struct json *v, uint64_t *ret)
+{
+    uint64_t n;
+
+    if (!v || v->kind != JSON_NUM)
+        return -EINVAL;
+    struct decimal d = split(v->text);
+    int r = magnitude(&d, &n);
+    if (r < 0)
+        return r;
+    if (d.negative && n)
+        return -ERANGE;
+    *ret = n;
+    return 0;
+}

@@ -449,3 +449,17 @@ int json_parse_exact(struct arena *a, struct slice text, struct json **ret, stru
     r.exact = true;
     return read_object(&r, ret);
 }
+
+int json_parse_front(struct arena *a, struct slice *text, struct json **ret, struct err *e)
+{
+    struct reader r = reader_of(a, *text, e);
+
+    r.exact = true;
+    skip_blanks(&r);
+    int rc = at(&r, '{') ? read_value(&r, ret) : read_object(&r, ret);
+    if (rc < 0)
+        return rc;
+    skip_blanks(&r);
+    *text = slice_of(r.p, (size_t)(r.end - r.p));
+    return 0;
+}

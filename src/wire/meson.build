@@ -18,7 +18,7 @@ dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_b
 lib_wire = static_library('wire',
   'grpc.c', 'grpc_call.c', 'grpc_client.c', 'grpc_conn.c', 'grpc_gzip.c', 'grpc_text.c', 'http.c', 'http_budget.c', 'http_url.c', 'http1.c',
   'http1_answer.c', 'http1_grammar.c', 'http1_line.c', 'http1_parse.c', 'http2.c', 'http2_fields.c', 'http2_frames.c', 'http2_in.c', 'http2_out.c', 'hpack.c', 'http2_exchange.c', 'http2_stream.c', 'http2_unread.c',
-  'pb.c', 'proxy_header.c',
+  'pb.c', 'pb_json_read.c', 'pb_json_write.c', 'proxy_header.c',
   include_directories: inc, dependencies: [dep_json, dep_pb, dep_nghttp2, dep_zlib])
 dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_etcd_file, dep_hcl, dep_json, dep_pb, dep_nghttp2, dep_zlib])
 
@@ -42,6 +42,7 @@ unit_tests += [
   ['wire', 'json', files('test_json.c'), dep_wire],
   ['wire', 'json_indent', files('test_json_indent.c'), dep_json],
   ['wire', 'pb', files('test_pb.c'), dep_wire],
+  ['wire', 'pb_json', files('test_pb_json.c'), dep_wire],
   ['wire', 'toml', files('test_toml.c'), dep_toml],
   ['wire', 'proxy_header', files('test_proxy_header.c'), dep_wire],
 ]
@@ -54,6 +55,7 @@ fuzz_targets += [
   ['wire', 'http2', files('fuzz_http2.c'), dep_wire],
   ['wire', 'json', files('fuzz_json.c'), dep_wire],
   ['wire', 'pb', files('fuzz_pb.c'), dep_wire],
+  ['wire', 'pb_json', files('fuzz_pb_json.c'), dep_wire],
   ['wire', 'toml', files('fuzz_toml.c'), dep_toml],
   ['wire', 'proxy_header', files('fuzz_proxy_header.c'), dep_wire],
 ]

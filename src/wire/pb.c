@@ -1,9 +1,6 @@
 #include "wire/pb.h"
 
-#define WIRE_VARINT 0
-#define WIRE_64BIT  1
-#define WIRE_BYTES  2
-#define WIRE_32BIT  5
+#include "wire/pb_wire.h"
 
 static void *alloc_from_arena(void *arena, size_t n)
 {
@@ -12,45 +9,6 @@ static void *alloc_from_arena(void *arena, size_t n)
 
 static void free_to_arena(void *arena, void *p)
 {
-}
-
-/* Reads a varint of at most max bytes, the same bound protobuf-c sets; NULL when it does not end.
- */
-static const uint8_t *read_varint(const uint8_t *p, const uint8_t *end, int max, uint64_t *ret)
-{
-    uint64_t v = 0;
-
-    for (int i = 0; i < max && p < end; i++) {
-        v |= (uint64_t)(*p & 0x7f) << (7 * i);
-        if (!(*p++ & 0x80)) {
-            *ret = v;
-            return p;
-        }
-    }
-    return NULL;
-}
-
-/* Steps over a value that is no message. */
-static const uint8_t *skip_value(const uint8_t *p, const uint8_t *end, unsigned wire)
-{
-    uint64_t n = 0;
-
-    switch (wire) {
-    case WIRE_VARINT:
-        return read_varint(p, end, 10, &n);
-    case WIRE_64BIT:
-        n = 8;
-        break;
-    case WIRE_32BIT:
-        n = 4;
-        break;
-    case WIRE_BYTES:
-        p = read_varint(p, end, 5, &n);
-        break;
-    default: /* groups: proto2's past */
-        return NULL;
-    }
-    return p && n <= (size_t)(end - p) ? p + n : NULL;
 }
 
 static const ProtobufCMessageDescriptor *child_of(const ProtobufCMessageDescriptor *d,
@@ -79,18 +37,18 @@ static bool depth_allowed(const ProtobufCMessageDescriptor *d, struct slice in)
             if (top-- == 0)
                 return true;
         uint64_t tag, n;
-        p = read_varint(p, stack[top].end, 5, &tag);
+        p = pb_read_varint(p, stack[top].end, 5, &tag);
         if (!p)
             return false;
         const ProtobufCMessageDescriptor *child =
-            (tag & 7) == WIRE_BYTES ? child_of(stack[top].d, (unsigned)(tag >> 3)) : NULL;
+            (tag & 7) == PB_WIRE_BYTES ? child_of(stack[top].d, (unsigned)(tag >> 3)) : NULL;
         if (!child) {
-            p = skip_value(p, stack[top].end, tag & 7);
+            p = pb_skip_value(p, stack[top].end, tag & 7);
             if (!p)
                 return false;
             continue;
         }
-        p = read_varint(p, stack[top].end, 5, &n);
+        p = pb_read_varint(p, stack[top].end, 5, &n);
         if (!p || n > (size_t)(stack[top].end - p) || ++top == PB_DEPTH_MAX)
             return false;
         stack[top].d = child;
