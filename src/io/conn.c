@@ -101,6 +101,13 @@ static bool wants_close(const struct conn *c)
  * Bytes out.
  */
 
+/* An exchange has more to say, now that there is room. */
+static bool wants_resume(const struct conn *c)
+{
+    return c->state == CONN_HTTP1 ? http1_wants_resume(c->h1)
+                                  : c->state == CONN_HTTP2 && grpc_conn_wants_resume(c->h2);
+}
+
 static void on_written(uv_write_t *req, int status)
 {
     struct conn *c = req->handle->data;
@@ -166,7 +173,7 @@ static struct buf *collect_output(struct conn *c)
         return NULL;
     if (plain)
         buf_wipe(plain);
-    if (!c->more && wants_close(c))
+    if (!c->more && wants_close(c) && !wants_resume(c))
         tls_conn_shutdown(c->tls);
     return tls_conn_output(c->tls);
 }
@@ -175,7 +182,7 @@ static void finish_flush(struct conn *c)
 {
     if (c->state == CONN_CLOSED || c->writing.n > 0)
         return;
-    if (c->more)
+    if (c->more || wants_resume(c))
         server_conn_dirty(c);
     else if (c->state != CONN_LINGER && wants_close(c))
         begin_linger(c);
@@ -534,7 +541,7 @@ static bool may_read(const struct conn *c)
     if (c->eof || c->source)
         return false;
     if (c->state == CONN_HTTP1)
-        return http1_wants_read(c->h1) && queued < LIMIT_STREAM_QUEUE;
+        return (http1_wants_read(c->h1) && queued < LIMIT_STREAM_QUEUE) || http1_awaits_end(c->h1);
     if (c->state == CONN_HTTP2 && queued > 0)
         return queued + http2_queued(grpc_conn_http2(c->h2)) < LIMIT_CONN_QUEUE;
     return true;
@@ -600,6 +607,10 @@ void conn_resume(struct conn *c)
 {
     if (c->state == CONN_HTTP2 && grpc_conn_resume(c->h2))
         c->server->received = true;
+    if (c->state == CONN_HTTP1 && c->writing.n == 0 && http1_wants_resume(c->h1)) {
+        http1_resume(c->h1);
+        c->server->received = true;
+    }
     if (http1_held(c) && c->writing.n == 0)
         feed(c, SLICE_EMPTY);
 }

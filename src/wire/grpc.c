@@ -122,7 +122,7 @@ int grpc_unknown_path(const struct grpc_methods *m, struct slice path, char *ret
 
 void *grpc_call_app(const struct grpc_call *c)
 {
-    return c->conn->conf->methods->app;
+    return c->methods->app;
 }
 
 void *grpc_call_state(struct grpc_call *c)
@@ -137,7 +137,9 @@ struct arena *grpc_call_arena(struct grpc_call *c)
 
 const struct http_peer *grpc_call_peer(const struct grpc_call *call)
 {
-    return call->conn->peer;
+    if (call->conn)
+        return call->conn->peer;
+    return call->carrier ? &call->carrier->peer : NULL;
 }
 
 const struct grpc_method *grpc_call_method(const struct grpc_call *c)
@@ -155,11 +157,15 @@ struct slice grpc_call_metadata(const struct grpc_call *c, const char *name)
 
 bool grpc_call_crowded(const struct grpc_call *c)
 {
-    return grpc_call_queued(c) > GRPC_LOW_WATER &&
-           http2_queued_paced(c->conn->h2) > LIMIT_CONN_QUEUE;
+    if (grpc_call_queued(c) <= GRPC_LOW_WATER)
+        return false;
+    return c->carrier ? c->carrier->ops->crowded(c->carrier)
+                      : http2_queued_paced(c->conn->h2) > LIMIT_CONN_QUEUE;
 }
 
 size_t grpc_call_queued(const struct grpc_call *c)
 {
-    return c->stream ? http2_stream_queued(c->stream) : 0;
+    if (c->stream)
+        return http2_stream_queued(c->stream);
+    return c->carrier ? c->carrier->ops->queued(c->carrier) : 0;
 }

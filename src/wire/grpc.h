@@ -1,10 +1,11 @@
 /*
  * grpc: remote calls on the server's side (gRPC over HTTP/2, PROTOCOL-HTTP2.md), without a socket.
  *
- * A program lists its methods in a table. For each call the connection makes a struct grpc_call
- * with an arena and state_size zeroed bytes for the method. Messages arrive decoded. The handler
- * answers with grpc_call_reply, or grpc_call_send any number of times and grpc_call_finish once; at
- * once or later. After finish, or after on_cancel returned, the call must not be touched.
+ * A program lists its methods in a table. For each call the connection (or another transport:
+ * grpc_carrier.h) makes a struct grpc_call with an arena and state_size zeroed bytes for the
+ * method. Messages arrive decoded. The handler answers with grpc_call_reply, or grpc_call_send any
+ * number of times and grpc_call_finish once; at once or later. After finish, or after on_cancel
+ * returned, the call must not be touched.
  *
  * All calls into and out of here happen on the loop's thread. Nothing is written to the socket
  * inside these functions: the connection flushes once per turn of the loop.

@@ -17,7 +17,7 @@ static const struct http_header ok_trailers[] = {HEADER("grpc-status", "0")};
  * The pool.
  */
 
-struct grpc_call *call_take(struct grpc_methods *m)
+static struct grpc_call *call_take(struct grpc_methods *m)
 {
     struct grpc_call *call;
 
@@ -37,13 +37,15 @@ struct grpc_call *call_take(struct grpc_methods *m)
 static void call_release(struct grpc_call *call)
 {
     struct grpc_conn *c = call->conn;
-    struct grpc_methods *m = c->conf->methods;
+    struct grpc_methods *m = call->methods;
 
     list_del(&call->node);
     if (call->insisting.next)
         list_del(&call->insisting);
-    c->open--;
-    c->request_bytes -= call->held;
+    if (c) {
+        c->open--;
+        c->request_bytes -= call->held;
+    }
     http_share_end(&call->share);
     grpc_reader_deinit(&call->reader);
     arena_reset(&call->arena);
@@ -116,25 +118,31 @@ static void answer_trailers(struct http2_stream *s, int status, const char *text
 static void count_end(struct grpc_call *call, int status)
 {
     struct grpc_method_stats *st = &call->entry->stats;
-    const struct grpc_methods *m = call->conn->conf->methods;
+    const struct grpc_methods *m = call->methods;
 
     if (call->began_ns)
         m->ended(m->ended_ctx, call->m, m->now_ns(m->app) - call->began_ns);
     st->handled[status >= 0 && status < (int)ARRAY_LEN(st->handled) ? status : GRPC_UNKNOWN]++;
     if (call->counted)
-        call->conn->conf->methods->unary_open--;
+        call->methods->unary_open--;
     call->counted = false;
 }
 
-/* Lets go of stream and call; the call's memory only when no callback runs in it. */
-static void call_end(struct grpc_call *call, int status)
+/* Lets go of transport and call; the call's memory only when no callback runs in it. */
+static void call_end(struct grpc_call *call, int status, const char *text)
 {
+    struct grpc_carrier *carrier = take_ptr(&call->carrier);
+
     assert(!call->finished);
     call->finished = true;
     count_end(call, status);
     if (call->stream)
         http2_stream_set_user(call->stream, NULL);
     call->stream = NULL;
+    if (carrier) {
+        carrier->call = NULL;
+        carrier->ops->finish(carrier, status, text);
+    }
     if (!call->busy)
         call_release(call);
 }
@@ -147,7 +155,7 @@ void grpc_call_finish(struct grpc_call *call, int status, const char *text)
         answer_trailers(call->stream, status, text);
     else if (call->stream)
         answer_only(call->stream, status, text);
-    call_end(call, status);
+    call_end(call, status, text);
 }
 
 void grpc_call_fail(struct grpc_call *call, int code)
@@ -176,19 +184,34 @@ static void answer_begin(struct grpc_call *call)
 static void count_sent(struct grpc_call *call, size_t messages, size_t bytes)
 {
     call->entry->stats.msg_sent += messages;
-    call->conn->conf->methods->bytes_sent += bytes;
+    call->methods->bytes_sent += bytes;
+}
+
+/* For n bytes of framed messages; NULL: too much waits. */
+static uint8_t *answer_room(struct grpc_call *call, size_t n)
+{
+    if (call->carrier)
+        return call->carrier->ops->room(call->carrier, n);
+    answer_begin(call);
+    return http2_send_reserve(call->stream, n);
+}
+
+static void join_parts(uint8_t *room, const struct slice *parts, size_t nparts)
+{
+    for (size_t i = 0; i < nparts; i++)
+        if (parts[i].n)
+            room = mempcpy(room, parts[i].p, parts[i].n);
 }
 
 int grpc_call_send_room(struct grpc_call *call, size_t n, uint8_t **ret)
 {
-    if (!call->stream || call->finished)
+    if (!call->stream && !call->carrier)
         return ERR_CANCELED;
     if (n > LIMIT_RESPONSE_BYTES)
         return fail_too_large(call, n);
-    answer_begin(call);
-    uint8_t *p = http2_send_reserve(call->stream, GRPC_FRAME_HEAD + n);
+    uint8_t *p = answer_room(call, GRPC_FRAME_HEAD + n);
     if (!p)
-        return fail_too_large(call, n + http2_stream_queued(call->stream));
+        return fail_too_large(call, n + grpc_call_queued(call));
     grpc_frame_head(p, n);
     count_sent(call, 1, n);
     *ret = p + GRPC_FRAME_HEAD;
@@ -203,6 +226,8 @@ int grpc_call_send(struct grpc_call *call, const ProtobufCMessage *msg)
 
     if (r < 0)
         return r;
+    if (call->carrier)
+        call->carrier->response = msg->descriptor;
     size_t packed = protobuf_c_message_pack(msg, room);
     assert(packed == n);
     return 0;
@@ -218,11 +243,21 @@ int grpc_call_send_parts(struct grpc_call *call, const struct slice *parts, size
     int r = grpc_call_send_room(call, n, &room);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < nparts; i++) {
-        if (parts[i].n)
-            memcpy(room, parts[i].p, parts[i].n);
-        room += parts[i].n;
+    join_parts(room, parts, nparts);
+    return 0;
+}
+
+/* n: the bytes of all parts. */
+static int queue_parts(struct grpc_call *call, const struct slice *parts, size_t nparts, size_t n)
+{
+    if (call->stream) {
+        answer_begin(call);
+        return http2_send_parts(call->stream, parts, nparts);
     }
+    uint8_t *room = answer_room(call, n);
+    if (!room)
+        return -ENOBUFS;
+    join_parts(room, parts, nparts);
     return 0;
 }
 
@@ -231,13 +266,12 @@ int grpc_call_send_framed(struct grpc_call *call, const struct slice *parts, siz
 {
     size_t n = 0;
 
-    if (!call->stream || call->finished)
+    if (!call->stream && !call->carrier)
         return ERR_CANCELED;
     for (size_t i = 0; i < nparts; i++)
         n += parts[i].n;
-    answer_begin(call);
-    if (http2_send_parts(call->stream, parts, nparts) < 0)
-        return fail_too_large(call, n + http2_stream_queued(call->stream));
+    if (queue_parts(call, parts, nparts, n) < 0)
+        return fail_too_large(call, n + grpc_call_queued(call));
     count_sent(call, nmessages, n - nmessages * GRPC_FRAME_HEAD);
     return 0;
 }
@@ -257,6 +291,9 @@ void grpc_call_reply_with(struct grpc_call *call, struct buf *framed,
         answer_begin(call);
         if (http2_send_buf(call->stream, framed, give_back, ctx) == 0)
             count_sent(call, 1, n);
+    } else if (call->carrier) {
+        call->carrier->ops->take(call->carrier, framed, give_back, ctx);
+        count_sent(call, 1, n);
     }
     grpc_call_finish(call, GRPC_OK, NULL);
 }
@@ -337,27 +374,33 @@ static uint64_t later(uint64_t now_ns, uint64_t timeout_ns)
     return __builtin_add_overflow(now_ns, timeout_ns, &at) ? UINT64_MAX : at;
 }
 
-static struct grpc_call *call_new(struct grpc_conn *c, struct http2_stream *s,
-                                  struct method_entry *entry)
+struct grpc_call *call_new(struct grpc_methods *m, struct method_entry *entry, size_t request_max)
 {
-    struct grpc_call *call = call_take(c->conf->methods);
+    struct grpc_call *call = call_take(m);
 
     call->kind = STREAM_CALL;
-    call->conn = c;
-    call->stream = s;
+    list_init(&call->node);
+    call->methods = m;
     call->entry = entry;
     call->m = entry->stats.method;
     call->deadline_ns = UINT64_MAX;
-    grpc_reader_init(&call->reader, c->conf->request_max);
-    http_share_init(&call->share, c->conf->budget, give_way);
+    grpc_reader_init(&call->reader, request_max);
+    http_share_init(&call->share, NULL, give_way);
+    entry->stats.started++;
+    call->began_ns = m->now_ns ? m->now_ns(m->app) : 0;
+    return call;
+}
+
+static void attach(struct grpc_call *call, struct grpc_conn *c, struct http2_stream *s)
+{
+    call->conn = c;
+    call->stream = s;
+    call->share.of = c->conf->budget;
     list_add_tail(&c->calls, &call->node);
     c->open++;
     http2_stream_set_user(s, call);
     if (call->m->client_streaming || call->m->server_streaming)
         http2_stream_set_paced(s);
-    entry->stats.started++;
-    call->began_ns = c->conf->methods->now_ns ? c->conf->methods->now_ns(c->conf->methods->app) : 0;
-    return call;
 }
 
 static void refuse_unknown(struct grpc_conn *c, struct http2_stream *s, struct slice path)
@@ -372,7 +415,7 @@ static void refuse_unknown(struct grpc_conn *c, struct http2_stream *s, struct s
 
 static void check_condition(struct grpc_call *call)
 {
-    struct grpc_methods *m = call->conn->conf->methods;
+    struct grpc_methods *m = call->methods;
     const struct grpc_condition *need = m->condition;
 
     if (!need || !slice_eq_str(grpc_call_metadata(call, need->name), need->value))
@@ -381,6 +424,17 @@ static void check_condition(struct grpc_call *call)
         call_abort(call, err_grpc(need->code), err_text(need->code));
     else if (call->m->client_streaming || call->m->server_streaming)
         list_add_tail(&m->insisting, &call->insisting);
+}
+
+void call_open(struct grpc_call *call, const struct http_header *metadata, size_t n)
+{
+    keep_metadata(call, metadata, n);
+    if (call->m->state_size) {
+        call->state = arena_alloc(&call->arena, call->m->state_size);
+        assert(call->state);
+        memset(call->state, 0, call->m->state_size);
+    }
+    check_condition(call);
 }
 
 void call_begin(struct grpc_conn *c, struct http2_stream *s, const struct request_head *head,
@@ -398,18 +452,13 @@ void call_begin(struct grpc_conn *c, struct http2_stream *s, const struct reques
         answer_only(s, GRPC_INTERNAL, "malformed grpc-timeout");
         return;
     }
-    struct grpc_call *call = call_new(c, s, entry);
+    struct grpc_call *call = call_new(c->conf->methods, entry, c->conf->request_max);
+    attach(call, c, s);
     if (head->timeout.p) {
         call->deadline_ns = later(c->now_ns, timeout_ns);
         c->deadline_ns = MIN(c->deadline_ns, call->deadline_ns);
     }
-    keep_metadata(call, h, n);
-    if (call->m->state_size) {
-        call->state = arena_alloc(&call->arena, call->m->state_size);
-        assert(call->state);
-        memset(call->state, 0, call->m->state_size);
-    }
-    check_condition(call);
+    call_open(call, h, n);
 }
 
 /* The memory a call's request takes, known to the connection. */
@@ -417,6 +466,8 @@ static int hold(struct grpc_call *call, size_t held)
 {
     struct grpc_conn *c = call->conn;
 
+    if (!c) /* a carrier's requests are counted by its own transport */
+        return 0;
     c->request_bytes += held - call->held;
     call->held = held;
     return c->request_bytes > LIMIT_CONN_REQUESTS ? ERR_LIMIT : 0;
@@ -427,12 +478,12 @@ static void deliver(struct grpc_call *call, struct arena *a, struct slice raw)
     const ProtobufCMessage *msg = pb_unpack(call->m->request, a, raw);
 
     call->entry->stats.msg_received++;
-    call->conn->conf->methods->bytes_received += raw.n;
+    call->methods->bytes_received += raw.n;
     if (!msg) {
         call_abort(call, GRPC_INTERNAL, "grpc: error unmarshalling request");
         return;
     }
-    grpc_gate *gate = call->conn->conf->methods->gate;
+    grpc_gate *gate = call->methods->gate;
     int r = gate ? gate(call, msg) : 0;
     if (r < 0) {
         call_abort(call, err_grpc(r), err_text(r));
@@ -480,14 +531,14 @@ static void abort_too_large(struct grpc_call *call)
 
 static void got_message(struct grpc_call *call, struct slice msg)
 {
-    struct arena *scratch = &call->conn->conf->methods->scratch;
+    struct arena *scratch = &call->methods->scratch;
 
     if (!call->m->client_streaming) {
         keep_message(call, msg);
         return;
     }
     /* Calls that send by themselves stop long before this; answers to messages are the sender's. */
-    if (http2_stream_queued(call->stream) > LIMIT_CONN_QUEUE) {
+    if (grpc_call_queued(call) > LIMIT_CONN_QUEUE) {
         call_abort(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many answers of this call are unread");
         return;
     }
@@ -579,7 +630,7 @@ static bool may_run(struct grpc_call *call)
 {
     struct grpc_conn *c = call->conn;
 
-    if (conn_unread(c) <= LIMIT_CONN_QUEUE)
+    if (!c || conn_unread(c) <= LIMIT_CONN_QUEUE) /* a carrier waits before it begins a call */
         return true;
     if (c->nextra == EXTRA_MAX || (!call->parked && !list_empty(&c->parked)))
         return false;
@@ -589,6 +640,8 @@ static bool may_run(struct grpc_call *call)
 
 bool grpc_call_may_answer(struct grpc_call *call)
 {
+    if (call->carrier)
+        return call->carrier->ops->may_answer(call->carrier);
     for (size_t i = 0; i < call->conn->nextra; i++)
         if (call->conn->extra[i] == http2_stream_id(call->stream))
             return true;
@@ -609,7 +662,7 @@ static void run_single(struct grpc_call *call)
     }
     if (!call->m->server_streaming) {
         call->counted = true;
-        call->conn->conf->methods->unary_open++;
+        call->methods->unary_open++;
     }
     deliver(call, &call->arena, call->raw);
 }

@@ -86,6 +86,8 @@ static void on_writable(struct http2_stream *s)
 
     if (kind && *kind == STREAM_CALL)
         call_writable((struct grpc_call *)kind);
+    else if (kind)
+        exchange_drained((struct exchange *)kind);
 }
 
 static void forget_extra(struct grpc_conn *c, int32_t stream)
@@ -140,6 +142,8 @@ struct grpc_conn *grpc_conn_new(const struct grpc_conn_conf *conf, uint64_t now_
     list_init(&c->calls);
     list_init(&c->parked);
     list_init(&c->exchanges);
+    list_init(&c->held_back);
+    list_init(&c->woken);
     c->h2 = http2_new(&h2, now_ns);
     return c;
 }
@@ -169,7 +173,16 @@ bool grpc_conn_resume(struct grpc_conn *c)
         call_unpark(list_first(&c->parked, struct grpc_call, node));
         ran = true;
     }
+    if (grpc_conn_wants_resume(c)) {
+        exchanges_resume(c);
+        ran = true;
+    }
     return ran;
+}
+
+bool grpc_conn_wants_resume(const struct grpc_conn *c)
+{
+    return !list_empty(&c->woken) || (!list_empty(&c->held_back) && exchanges_may_answer(c));
 }
 
 struct http2 *grpc_conn_http2(struct grpc_conn *c)

@@ -43,6 +43,8 @@ struct http2 *grpc_conn_http2(struct grpc_conn *c);
  * still read. Runs those whose turn it is; true when it ran any. To be called after each hook of
  * the output. */
 bool grpc_conn_resume(struct grpc_conn *c);
+/* Whether that would tell an exchange on_writable. To be asked after a flush. */
+bool grpc_conn_wants_resume(const struct grpc_conn *c);
 /* As http2_feed. */
 int grpc_conn_feed(struct grpc_conn *c, struct slice in, uint64_t now_ns);
 /* Call grpc_conn_tick at or after wake_ns, then flush: deadlines of calls, and keepalive.

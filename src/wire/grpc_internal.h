@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "wire/grpc.h"
+#include "wire/grpc_carrier.h"
 #include "wire/grpc_conn.h"
 #include "wire/grpc_text.h"
 
@@ -44,6 +45,9 @@ struct grpc_conn {
     struct list parked; /* calls whose request is complete, see grpc_conn_resume */
     struct list exchanges;
     size_t open;              /* in both lists */
+    struct list held_back;    /* exchanges that wait for may_answer */
+    struct list woken;        /* and those that have begun, and have room for more */
+    size_t in_pieces;         /* exchanges that have begun an answer which has an end */
     size_t request_bytes;     /* held for them, see LIMIT_CONN_REQUESTS */
     int32_t extra[EXTRA_MAX]; /* streams of calls that ran though too much waits */
     size_t nextra;
@@ -64,8 +68,10 @@ struct grpc_call {
     enum stream_kind kind;
     struct list node;      /* in grpc_conn.calls or .parked, or idle_calls */
     struct list insisting; /* in grpc_methods', or next is NULL */
-    struct grpc_conn *conn;
-    struct http2_stream *stream; /* NULL once the transport has let go */
+    struct grpc_methods *methods;
+    struct grpc_conn *conn;       /* NULL: it has a carrier instead, and no stream */
+    struct http2_stream *stream;  /* NULL once the transport has let go */
+    struct grpc_carrier *carrier; /* likewise */
     struct method_entry *entry;
     const struct grpc_method *m;
     void *state;
@@ -106,11 +112,13 @@ static inline bool is_grpc(struct slice content_type)
 int grpc_unknown_path(const struct grpc_methods *m, struct slice path, char *ret_text, size_t size);
 
 /* grpc_call.c */
-struct grpc_call *call_take(struct grpc_methods *m);
 void call_pool_free(struct grpc_methods *m);
 /* A request with a gRPC content type came in: makes the call or answers why not. */
 void call_begin(struct grpc_conn *c, struct http2_stream *s, const struct request_head *head,
                 const struct http_header *h, size_t n);
+/* A call without a transport yet; and, once it has one, its beginning, which may be its end. */
+struct grpc_call *call_new(struct grpc_methods *m, struct method_entry *entry, size_t request_max);
+void call_open(struct grpc_call *call, const struct http_header *metadata, size_t n);
 void call_data(struct grpc_call *call, struct slice data);
 void call_half_close(struct grpc_call *call);
 void call_unpark(struct grpc_call *call);
@@ -127,6 +135,11 @@ struct exchange;
 void exchange_data(struct exchange *x, struct slice data);
 void exchange_end(struct exchange *x);
 void exchange_lost(struct exchange *x);
+/* Little waits on its stream. */
+void exchange_drained(struct exchange *x);
+bool exchanges_may_answer(const struct grpc_conn *c);
+/* Tells on_writable to those whose turn it is. */
+void exchanges_resume(struct grpc_conn *c);
 /* An answer without a handler; the text is the status's own. */
 void respond_status(struct http2_stream *s, int status);
 

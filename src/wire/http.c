@@ -133,6 +133,7 @@ static const struct {
 } status_texts[] = {
     /* RFC 9110, section 15; 429 and 431 are RFC 6585's; 499 is what gRPC gateways send */
     {100, "Continue"},
+    {101, "Switching Protocols"},
     {200, "OK"},
     {201, "Created"},
     {202, "Accepted"},

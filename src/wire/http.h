@@ -100,7 +100,8 @@ struct http_peer {
     char cert_serial[80];    /* its serial number as text, or "" */
 };
 
-#define HTTP_REPLY_HEADERS_MAX 48 /* fields that may be given to reply and begin */
+#define HTTP_REPLY_HEADERS_MAX 48           /* fields that may be given to reply and begin */
+#define HTTP_LOW_WATER         (32u * 1024) /* bytes that keep a socket busy until more are made */
 
 struct http_exchange;
 struct http_exchange_ops {
@@ -114,13 +115,28 @@ struct http_exchange_ops {
     /* Bytes the peer has not taken yet. Who sends waits while they are many. */
     size_t (*waiting)(struct http_exchange *x);
     void (*end)(struct http_exchange *x);
+    /* Whether an answer made now would not just lie in memory: false behind earlier requests of
+     * HTTP/1, and while much is unread on the connection. */
+    bool (*may_answer)(struct http_exchange *x);
+    /* Has on_writable called once, never from within: before begin when may_answer holds, after it
+     * when less than HTTP_LOW_WATER waits. */
+    void (*wake)(struct http_exchange *x);
+    /* Instead of begin, from within the handler and if may_answer holds: answers 101 with these
+     * fields. From then on send's bytes go out as they are, all that comes goes to on_data, and end
+     * closes the connection. NULL in HTTP/2. */
+    void (*upgrade)(struct http_exchange *x, const struct http_header *headers, size_t n);
 };
 struct http_exchange {
     const struct http_exchange_ops *ops;
     const struct http_request *req;            /* valid until the reply */
     const struct http_peer *peer;              /* valid until the reply; NULL: unknown */
     void (*on_abort)(struct http_exchange *x); /* the peer is gone; set by a handler that waits */
-    void *user;                                /* the handler's own */
+    void (*on_writable)(struct http_exchange *x);                /* see wake */
+    void (*on_data)(struct http_exchange *x, struct slice data); /* see upgrade */
+    /* Set by a handler that may wait for ever. HTTP/1 then looks for the peer's end even where it
+     * expects no more requests. */
+    bool endless;
+    void *user; /* the handler's own */
 };
 
 /* Answers the exchange; Content-Length and Date-free minimal headers are added. Body is copied.

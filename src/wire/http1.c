@@ -19,6 +19,7 @@ struct exchange {
     struct buf answer; /* while earlier ones are not answered */
     /* Of an answer in pieces. */
     bool begun, chunked, head_only;
+    bool woken; /* on_writable is owed */
 };
 
 struct http1 {
@@ -30,6 +31,7 @@ struct http1 {
     void *ask_ctx;
     struct http1_parser parser;
     struct exchange *receiving; /* what the parser fills; NULL: nothing arrived yet */
+    struct exchange *upgraded;  /* gets all input instead; NULL: none */
     struct list queue;          /* exchanges in the order of their requests */
     size_t nqueue;
     size_t answer_bytes; /* in the answers that wait in the queue */
@@ -100,7 +102,7 @@ static struct exchange *exchange_new(struct http1 *h)
     http1_message_init(&x->msg, h->body_max);
     http_share_init(&x->share, h->budget, give_way);
     x->too_large = (struct http_refusal){0};
-    x->answered = x->begun = x->chunked = x->head_only = false;
+    x->answered = x->begun = x->chunked = x->head_only = x->woken = false;
     buf_init(&x->answer, h->out.max);
     return x;
 }
@@ -355,14 +357,80 @@ static void end(struct http_exchange *base)
     if (to == &x->answer)
         h->answer_bytes += to->n - before;
     bool last = !x->chunked;
+    if (h->upgraded == x)
+        h->upgraded = NULL;
     flush(h);
     if (last)
         lose(h); /* whatever came after it would be read as its body */
     tell(h);
 }
 
-static const struct http_exchange_ops exchange_ops = {
-    .reply = reply, .begin = begin, .send = send_piece, .waiting = waiting, .end = end};
+static bool is_next(const struct exchange *x)
+{
+    return x->conn->queue.next == &x->link && x->conn->out.n < LIMIT_STREAM_QUEUE;
+}
+
+static bool may_answer(struct http_exchange *base)
+{
+    return is_next(container_of(base, struct exchange, base));
+}
+
+static void wake(struct http_exchange *base)
+{
+    struct exchange *x = container_of(base, struct exchange, base);
+
+    assert(base->on_writable);
+    x->woken = true;
+    tell(x->conn);
+}
+
+/* RFC 9110 section 7.8. */
+static void upgrade(struct http_exchange *base, const struct http_header *headers, size_t n)
+{
+    struct exchange *x = container_of(base, struct exchange, base);
+    struct http1 *h = x->conn;
+
+    assert(h->feeding && is_next(x) && !x->begun && base->on_data);
+    x->begun = true;
+    h->upgraded = x;
+    h->ended = false;
+    if (render_head(&h->out, 101, headers, n, 0) == 0)
+        buf_append_str(&h->out, "Connection: Upgrade\r\n\r\n");
+    else
+        lose(h);
+    drop_request(x);
+}
+
+static const struct http_exchange_ops exchange_ops = {.reply = reply,
+                                                      .begin = begin,
+                                                      .send = send_piece,
+                                                      .waiting = waiting,
+                                                      .end = end,
+                                                      .may_answer = may_answer,
+                                                      .wake = wake,
+                                                      .upgrade = upgrade};
+
+static struct exchange *first_exchange(const struct http1 *h)
+{
+    return list_empty(&h->queue) ? NULL : list_first(&h->queue, struct exchange, link);
+}
+
+bool http1_wants_resume(const struct http1 *h)
+{
+    const struct exchange *x = first_exchange(h);
+
+    return x && x->woken && (x->begun ? h->out.n < HTTP_LOW_WATER : is_next(x));
+}
+
+void http1_resume(struct http1 *h)
+{
+    /* Bounded, so that one that wakes itself again and again leaves time for other connections. */
+    for (size_t i = 0; i < LIMIT_HTTP1_PIPELINE && http1_wants_resume(h); i++) {
+        struct exchange *x = first_exchange(h);
+        x->woken = false;
+        x->base.on_writable(&x->base);
+    }
+}
 
 /* --- requests --- */
 
@@ -431,6 +499,12 @@ static const struct http_refusal *refusal_of(const struct http1 *h)
 static void parse(struct http1 *h, struct slice *in)
 {
     while (in->n && !h->ended && has_room(h)) {
+        if (h->upgraded) {
+            struct slice all = *in;
+            *in = slice_skip(*in, in->n);
+            h->upgraded->base.on_data(&h->upgraded->base, all);
+            return;
+        }
         if (!h->receiving) {
             h->receiving = exchange_new(h);
             http1_parser_next(&h->parser, &h->receiving->msg);
@@ -495,6 +569,13 @@ int http1_feed(struct http1 *h, struct slice in)
 bool http1_wants_read(const struct http1 *h)
 {
     return !h->ended && h->held.n == 0 && has_room(h);
+}
+
+bool http1_awaits_end(const struct http1 *h)
+{
+    const struct exchange *x = first_exchange(h);
+
+    return x && x->base.endless && !h->upgraded;
 }
 
 struct buf *http1_output(struct http1 *h)

@@ -9,7 +9,8 @@
  * before the colon, control bytes, missing or double Host in 1.1, CONNECT, anything past
  * wire/limits.h. The refusal's body says what was wrong; http1_parse.h has the fine print.
  *
- * Within the handler only http_reply may be called, within an on_abort nothing of this.
+ * Within the handler only an exchange's operations may be called, within an on_abort nothing of
+ * this.
  */
 #ifndef WIRE_HTTP1_H
 #define WIRE_HTTP1_H
@@ -41,6 +42,12 @@ void http1_free(struct http1 *h);
  * empty slice if nothing new has arrived, after bytes were consumed from the output. */
 int http1_feed(struct http1 *h, struct slice in);
 bool http1_wants_read(const struct http1 *h);
+/* Whether to read even so, only to notice the end of a peer whose answer is endless. */
+bool http1_awaits_end(const struct http1 *h);
+/* Whether an exchange is to hear on_writable now, and telling it. To be asked whenever output was
+ * sent or the hook called. */
+bool http1_wants_resume(const struct http1 *h);
+void http1_resume(struct http1 *h);
 /* Bytes to send; consume what was sent with buf_consume, then call http1_feed. */
 struct buf *http1_output(struct http1 *h);
 /* True once everything is answered and the connection is to be closed (after the output is sent).

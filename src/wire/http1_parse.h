@@ -20,7 +20,7 @@
  *   - chunk extensions must be well formed (without blanks around ';' and '='), are bounded and
  *     dropped; trailer fields must be well formed, must not be of the framing kind (Content-Length,
  *     Host...), count as header fields, and are dropped
- *   - Upgrade is ignored, h2c too
+ *   - Upgrade is left to the handler; h2c is not spoken
  */
 #ifndef WIRE_HTTP1_PARSE_H
 #define WIRE_HTTP1_PARSE_H

@@ -6,6 +6,7 @@
 struct exchange {
     enum stream_kind kind;
     struct list node; /* in grpc_conn.exchanges */
+    struct list turn; /* in .held_back or .woken, or in none */
     struct grpc_conn *conn;
     struct http2_stream *stream;
     struct http_exchange x;
@@ -17,11 +18,16 @@ struct exchange {
     struct http_refusal too_large; /* when there is no sink */
     bool waiting;                  /* the handler has been called */
     bool head_only;                /* of an answer in pieces: none goes out */
+    bool begun;
+    bool counted;  /* in grpc_conn.in_pieces */
+    bool draining; /* to be woken when its stream has room */
 };
 
 static void exchange_free(struct exchange *x)
 {
     list_del(&x->node);
+    list_del(&x->turn);
+    x->conn->in_pieces -= x->counted;
     x->conn->open--;
     x->conn->request_bytes -= x->body.n;
     http_share_end(&x->share);
@@ -122,6 +128,11 @@ static void begin(struct http_exchange *hx, int status, const struct http_header
 {
     struct exchange *x = container_of(hx, struct exchange, x);
 
+    x->begun = true;
+    x->counted = !hx->endless;
+    x->conn->in_pieces += x->counted;
+    if (hx->endless)
+        http2_stream_set_paced(x->stream);
     x->head_only = slice_eq_str(x->req.method, "HEAD");
     respond(x, status, headers, n, NULL, x->head_only);
 }
@@ -147,8 +158,63 @@ static void end(struct http_exchange *hx)
     exchange_free(x);
 }
 
-static const struct http_exchange_ops exchange_ops = {
-    .reply = reply, .begin = begin, .send = send_piece, .waiting = waiting, .end = end};
+/* What is behind an answer in pieces cannot be seen from here, so these are counted. */
+bool exchanges_may_answer(const struct grpc_conn *c)
+{
+    return c->in_pieces < EXTRA_MAX && conn_unread(c) <= LIMIT_CONN_QUEUE;
+}
+
+static bool may_answer(struct http_exchange *hx)
+{
+    return exchanges_may_answer(container_of(hx, struct exchange, x)->conn);
+}
+
+static void wake(struct http_exchange *hx)
+{
+    struct exchange *x = container_of(hx, struct exchange, x);
+
+    static_assert(HTTP_LOW_WATER == HTTP2_LOW_WATER, "the stream tells when it is passed");
+    assert(hx->on_writable);
+    list_del(&x->turn);
+    x->draining = waiting(hx) >= HTTP_LOW_WATER;
+    if (x->draining)
+        return;
+    list_add_tail(x->begun ? &x->conn->woken : &x->conn->held_back, &x->turn);
+    http2_touch(x->conn->h2);
+}
+
+void exchange_drained(struct exchange *x)
+{
+    if (x->draining)
+        wake(&x->x);
+}
+
+static void tell_first(struct list *turns)
+{
+    struct exchange *x = list_first(turns, struct exchange, turn);
+
+    list_del(&x->turn);
+    x->x.on_writable(&x->x);
+}
+
+void exchanges_resume(struct grpc_conn *c)
+{
+    struct list now = LIST_INIT(now);
+
+    list_splice_tail(&now, &c->woken); /* who wakes itself again is in the next turn */
+    while (!list_empty(&now))
+        tell_first(&now);
+    while (!list_empty(&c->held_back) && exchanges_may_answer(c))
+        tell_first(&c->held_back);
+}
+
+static const struct http_exchange_ops exchange_ops = {.reply = reply,
+                                                      .begin = begin,
+                                                      .send = send_piece,
+                                                      .waiting = waiting,
+                                                      .end = end,
+                                                      .may_answer = may_answer,
+                                                      .wake = wake};
 
 /* Each field is copied once; what the request says about its way lies in the copies. */
 static void keep_request(struct exchange *x, const struct http_header *h, size_t n)
@@ -193,6 +259,7 @@ void exchange_begin(struct grpc_conn *c, struct http2_stream *s, const struct ht
     }
     struct exchange *x = xcalloc(1, sizeof *x);
     x->kind = STREAM_EXCHANGE;
+    list_init(&x->turn);
     x->conn = c;
     x->stream = s;
     http_share_init(&x->share, c->conf->budget, give_way);

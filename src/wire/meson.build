@@ -16,7 +16,7 @@ lib_etcd_file = static_library('etcd_file', 'etcd_file.c', include_directories: 
 dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_base)
 
 lib_wire = static_library('wire',
-  'grpc.c', 'grpc_call.c', 'grpc_client.c', 'grpc_conn.c', 'grpc_gzip.c', 'grpc_text.c', 'http.c', 'http_budget.c', 'http_url.c', 'http1.c',
+  'grpc.c', 'grpc_call.c', 'grpc_carrier.c', 'grpc_client.c', 'grpc_conn.c', 'grpc_gzip.c', 'grpc_text.c', 'http.c', 'http_budget.c', 'http_url.c', 'http1.c',
   'http1_answer.c', 'http1_grammar.c', 'http1_line.c', 'http1_parse.c', 'http2.c', 'http2_fields.c', 'http2_frames.c', 'http2_in.c', 'http2_out.c', 'hpack.c', 'http2_exchange.c', 'http2_stream.c', 'http2_unread.c',
   'pb.c', 'pb_json_read.c', 'pb_json_write.c', 'proxy_header.c',
   include_directories: inc, dependencies: [dep_json, dep_pb, dep_nghttp2, dep_zlib])
