@@ -20,6 +20,7 @@
 #include "etcd/server/server.h"
 #include "io/server.h"
 #include "io/tls.h"
+#include "wire/gateway.h"
 #include "wire/limits.h"
 
 #define STOP_GRACE_MS 1000 /* answers on their way out when we are told to end */
@@ -336,6 +337,7 @@ static struct io_server_conf io_conf(struct daemon *d)
         .http = endpoints_handle,
         .http_ctx = d->endpoints,
         .request_max = c->max_request_bytes + LIMIT_GRPC_OVERHEAD,
+        .body_max = gateway_body_max(c->max_request_bytes + LIMIT_GRPC_OVERHEAD),
         .bodies_max = ARRIVING_MAX,
         .streams_max = (uint32_t)MIN(c->max_streams, (uint64_t)LIMIT_CALLS),
         .connections_max = LIMIT_CONNECTIONS,
@@ -421,6 +423,7 @@ static void stop_io(struct daemon *d, uint64_t grace_ms)
     struct io_server *const all[] = {d->io, d->http_io, d->metrics_io, d->peer_io};
 
     d->ending = true;
+    endpoints_stop(d->endpoints);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         d->io_stopping += all[i] != NULL;
     for (size_t i = 0; i < ARRAY_LEN(all); i++)

@@ -22,8 +22,14 @@ lib_wire = static_library('wire',
   include_directories: inc, dependencies: [dep_json, dep_pb, dep_nghttp2, dep_zlib])
 dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_etcd_file, dep_hcl, dep_json, dep_pb, dep_nghttp2, dep_zlib])
 
+# Apart, since a WebSocket's handshake needs a hash.
+lib_gateway = static_library('gateway', 'gateway.c', 'gateway_answer.c', 'gateway_socket.c', 'websocket.c',
+  include_directories: inc, dependencies: [dep_wire, dep_crypto])
+dep_gateway = declare_dependency(link_with: lib_gateway, dependencies: [dep_wire, dep_crypto])
+
 unit_tests += [
   ['wire', 'etcd_file', files('test_etcd_file.c'), dep_etcd_file],
+  ['wire', 'gateway', files('test_gateway.c'), dep_gateway],
   ['wire', 'grpc', files('test_grpc.c'), dep_wire],
   ['wire', 'grpc_gzip', files('test_grpc_gzip.c'), dep_wire],
   ['wire', 'grpc_text', files('test_grpc_text.c'), dep_wire],
@@ -44,10 +50,12 @@ unit_tests += [
   ['wire', 'pb', files('test_pb.c'), dep_wire],
   ['wire', 'pb_json', files('test_pb_json.c'), dep_wire],
   ['wire', 'toml', files('test_toml.c'), dep_toml],
+  ['wire', 'websocket', files('test_websocket.c'), dep_gateway],
   ['wire', 'proxy_header', files('test_proxy_header.c'), dep_wire],
 ]
 
 fuzz_targets += [
+  ['wire', 'gateway', files('fuzz_gateway.c'), dep_gateway],
   ['wire', 'grpc_client', files('fuzz_grpc_client.c'), dep_wire],
   ['wire', 'hcl', files('fuzz_hcl.c'), dep_wire],
   ['wire', 'http1', files('fuzz_http1.c'), dep_wire],
@@ -57,6 +65,7 @@ fuzz_targets += [
   ['wire', 'pb', files('fuzz_pb.c'), dep_wire],
   ['wire', 'pb_json', files('fuzz_pb_json.c'), dep_wire],
   ['wire', 'toml', files('fuzz_toml.c'), dep_toml],
+  ['wire', 'websocket', files('fuzz_websocket.c'), dep_gateway],
   ['wire', 'proxy_header', files('fuzz_proxy_header.c'), dep_wire],
 ]
 

@@ -4,6 +4,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/api/metrics_export.h"
 #include "etcd/api/metrics_methods.h"
+#include "etcd/api/routes.h"
 #include "etcd/server/server.h"
 
 #define PAGE_MAX (1024u * 1024) /* bytes of an answer; /metrics takes about 150 KiB */
@@ -11,6 +12,7 @@
 struct endpoints {
     struct server *server;
     struct grpc_methods *methods;
+    struct gateway *gateway;    /* NULL: turned off */
     struct method_times *times; /* NULL but with --metrics=extensive */
     uint64_t health[2];         /* answers that were good, and bad */
 };
@@ -23,13 +25,24 @@ struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
     x->methods = methods;
     if (methods && server_conf(s)->metrics == ETCD_METRICS_EXTENSIVE)
         x->times = method_times_new(methods);
+    if (methods && server_conf(s)->grpc_gateway)
+        x->gateway = gateway_new(methods, api_routes,
+                                 server_conf(s)->max_request_bytes + LIMIT_GRPC_OVERHEAD);
     return x;
+}
+
+void endpoints_stop(struct endpoints *x)
+{
+    if (x && x->gateway)
+        gateway_stop(x->gateway);
 }
 
 void endpoints_free(struct endpoints *x)
 {
-    if (x)
-        method_times_free(x->times);
+    if (!x)
+        return;
+    gateway_free(x->gateway);
+    method_times_free(x->times);
     free(x);
 }
 
@@ -169,19 +182,30 @@ static bool host_allowed(const struct endpoints *ep, const struct http_exchange 
            listed(hosts, host_of(x->req->authority));
 }
 
-static void reply(const struct endpoints *ep, struct http_exchange *x, int status, const char *type,
-                  struct slice body)
+#define CORS_HEADERS 3
+
+/* Returns how many there are: none for an origin that is not listed. */
+static size_t cors_headers(const struct endpoints *ep, const struct http_exchange *x,
+                           struct http_header ret[CORS_HEADERS])
 {
     char *const *cors = server_conf(ep->server)->cors;
     struct slice any = SLICE_LIT("*"), origin = http_header_get(x->req, "Origin");
-    struct http_header h[] = {
-        {SLICE_LIT("Content-Type"), slice_str(type)},
+    const struct http_header h[CORS_HEADERS] = {
         {SLICE_LIT("Access-Control-Allow-Methods"), SLICE_LIT("POST, GET, OPTIONS, PUT, DELETE")},
         {SLICE_LIT("Access-Control-Allow-Origin"), listed(cors, any) ? any : origin},
         {SLICE_LIT("Access-Control-Allow-Headers"),
          SLICE_LIT("accept, content-type, authorization")}};
 
-    x->ops->reply(x, status, h, listed(cors, origin) ? ARRAY_LEN(h) : 1, body);
+    memcpy(ret, h, sizeof h);
+    return listed(cors, origin) ? CORS_HEADERS : 0;
+}
+
+static void reply(const struct endpoints *ep, struct http_exchange *x, int status, const char *type,
+                  struct slice body)
+{
+    struct http_header h[1 + CORS_HEADERS] = {{SLICE_LIT("Content-Type"), slice_str(type)}};
+
+    x->ops->reply(x, status, h, 1 + cors_headers(ep, x, h + 1), body);
 }
 
 /* --- pages --- */
@@ -351,11 +375,29 @@ void endpoints_handle_metrics(void *ctx, struct http_exchange *x)
     reply_text(ep, x, 404, "404 page not found\n");
 }
 
+/* A browser sends a POST, and opens a WebSocket, without asking first. To keep the answer from a
+ * page that is not listed would not keep it from writing. */
+static void call_method(struct endpoints *ep, struct http_exchange *x, struct slice route)
+{
+    struct http_header h[CORS_HEADERS];
+    size_t n = cors_headers(ep, x, h);
+
+    if (n == 0 && http_header_get(x->req, "Origin").p)
+        reply_text(ep, x, 403, "pages of that origin may not call this server: see --cors\n");
+    else
+        gateway_handle(ep->gateway, x, route, h, n);
+}
+
 void endpoints_handle(void *ctx, struct http_exchange *x)
 {
-    if (host_allowed(ctx, x))
-        endpoints_handle_metrics(ctx, x);
-    else
-        reply_text(ctx, x, 421,
+    struct endpoints *ep = ctx;
+    struct slice route = api_route_path(x->req->path);
+
+    if (!host_allowed(ep, x))
+        reply_text(ep, x, 421,
                    "this server is not to be asked by that host name: see --host-whitelist\n");
+    else if (ep->gateway && route.n && !slice_eq_str(x->req->method, "OPTIONS"))
+        call_method(ep, x, route);
+    else
+        endpoints_handle_metrics(ep, x);
 }

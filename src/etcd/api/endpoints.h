@@ -1,6 +1,6 @@
 /*
  * endpoints: what the client port answers to plain HTTP: /version, /health, /livez, /readyz,
- * /metrics.
+ * /metrics, and the API as JSON (routes.h).
  */
 #ifndef ETCD_ENDPOINTS_H
 #define ETCD_ENDPOINTS_H
@@ -13,10 +13,13 @@ struct server;
 
 /* Both are borrowed. */
 struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods);
+/* Ends the calls of the API that came this way. NULL is fine. */
+void endpoints_stop(struct endpoints *x);
 void endpoints_free(struct endpoints *x);
 /* An http_handler; ctx: struct endpoints. */
 void endpoints_handle(void *ctx, struct http_exchange *x);
-/* The same for --listen-metrics-urls, where any host name may be asked for, as upstream has it. */
+/* The same without the API, for --listen-metrics-urls, where any host name may be asked for, as
+ * upstream has it. */
 void endpoints_handle_metrics(void *ctx, struct http_exchange *x);
 
 #endif

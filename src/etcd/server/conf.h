@@ -48,6 +48,7 @@ struct etcd_conf {
         *peer_trusted_ca_file, *peer_crl_file, *peer_cert_allowed_cn, *peer_cert_allowed_hostname;
     int tls_min, tls_max; /* enum etcd_tls_version */
     char **cipher_suites;
+    bool grpc_gateway;
     char **cors, **host_whitelist;
     uint64_t self_signed_years;
     int log_level, log_format;
