@@ -35,7 +35,7 @@ lib_etcd = static_library('etcd', etcd_watch_sources,
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_compact.c',
   'server/server_compare.c', 'server/server_hash.c', 'server/server_install.c', 'server/server_join.c', 'server/server_members.c',
   'server/server_long.c', 'server/server_open.c', 'server/server_peers.c', 'server/server_propose.c', 'server/server_read.c', 'server/server_srv.c',
-  'server/server_snap_in.c', 'server/server_snap_out.c',
+  'server/server_quota.c', 'server/server_snap_in.c', 'server/server_snap_out.c',
   'server/server_store.c', 'server/server_tick.c', 'server/server_versions.c', 'server/server_write.c',
   include_directories: inc,
   dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads])

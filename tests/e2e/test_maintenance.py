@@ -187,6 +187,25 @@ def test_quota_raises_the_alarm_and_what_frees_space_still_works(new_server):
     api.Put(key=b"again", value=b"")
 
 
+@needs_ours
+def test_a_warning_comes_before_the_quota_and_the_alarm_may_end_by_itself(new_server):
+    s = new_server(args=["--quota-backend-bytes", str(8 << 20), "--auto-disarm-nospace"]).start()
+    api = s.api
+    own = api.Status().header.member_id
+    while api.Status().dbSize < 0.85 * (8 << 20):
+        api.Put(key=b"k", value=b"x" * 100_000)
+    s.wait_log("near its quota")
+    assert not api.Alarm(action="GET").alarms
+    with refused(grpc.StatusCode.RESOURCE_EXHAUSTED, NO_SPACE):
+        for _ in range(100):
+            api.Put(key=b"k", value=b"x" * 100_000)
+    api.Alarm(action="ACTIVATE", memberID=own + 1, alarm="NOSPACE")  # not this member's to judge
+    api.Compact(revision=api.DeleteRange(key=b"k").header.revision, physical=True)
+    api.Defragment()
+    s.wait_log("alarm disarmed")
+    assert [a.memberID for a in api.Alarm(action="GET").alarms] == [own + 1]
+
+
 def test_corrupt_alarm_stops_writes(fresh):
     api = fresh.api
     api.Put(key=b"k", value=b"v")

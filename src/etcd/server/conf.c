@@ -57,6 +57,8 @@ const struct opt etcd_options[] = {
             .help = "Entries kept in the log for members that are behind."),
     OPT_I64("quota-backend-bytes", C, quota_bytes, .def = "0", .unit = "bytes",
             .help = "Size at which the NOSPACE alarm is raised; 0: 2 GiB, negative: none."),
+    OPT_BOOL("auto-disarm-nospace", C, auto_disarm,
+             .help = "Disarm this member's NOSPACE alarm once a quarter of the quota is free."),
     OPT_U64("max-txn-ops", C, max_txn_ops, .def = "128", .help = "Operations in one transaction."),
     OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .unit = "bytes",
             .help = "Size of one request; at most 10 MiB."),

@@ -34,6 +34,7 @@ struct etcd_conf {
     bool strict_reconfig, pre_vote, force_new_cluster;
     uint64_t snapshot_count, catchup_entries;
     int64_t quota_bytes;
+    bool auto_disarm;
     uint64_t max_txn_ops, max_request_bytes, max_streams;
     uint64_t keepalive_min_ns, keepalive_interval_ns, keepalive_timeout_ns;
     int compaction_mode;

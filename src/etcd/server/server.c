@@ -187,46 +187,6 @@ int server_read_check(const struct server *s, bool serializable)
     return st.leader == 0 ? ERR_NO_LEADER : 0;
 }
 
-uint64_t server_quota_bytes(const struct server *s)
-{
-    if (s->conf->quota_bytes < 0)
-        return 0;
-    return s->conf->quota_bytes == 0 ? ETCD_QUOTA_DEFAULT : (uint64_t)s->conf->quota_bytes;
-}
-
-static void quota_alarm_done(void *ctx, int code, const ProtobufCMessage *response)
-{
-    struct server *s = ctx;
-
-    s->quota_alarm_proposed = false;
-    if (code == 0)
-        log_warn("etcdserver", "alarm raised", LOG_STR("alarm", "NOSPACE"),
-                 LOG_HEX("member-id", s->member_id));
-}
-
-static void raise_quota_alarm(struct server *s)
-{
-    Etcdserverpb__AlarmRequest r = ETCDSERVERPB__ALARM_REQUEST__INIT;
-
-    if (s->quota_alarm_proposed || alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
-        return;
-    r.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    r.memberid = s->member_id;
-    r.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    s->quota_alarm_proposed = server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_ALARM, &r.base,
-                                                 quota_alarm_done, s, NULL) == 0;
-}
-
-int server_quota_check(struct server *s, uint64_t cost)
-{
-    uint64_t quota = server_quota_bytes(s);
-
-    if (quota == 0 || server_store_bytes(s) + cost < quota)
-        return 0;
-    raise_quota_alarm(s);
-    return ERR_NO_SPACE;
-}
-
 void server_raft_status(const struct server *s, struct raft_status *ret)
 {
     raft_status(s->raft, ret);

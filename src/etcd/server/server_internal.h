@@ -171,7 +171,7 @@ struct server {
     bool compact_hurries;
     uint64_t compact_puts; /* of the store's statistics, at the last step */
     bool hashing;          /* what a compaction has found */
-    bool quota_alarm_proposed;
+    bool quota_alarm_proposed, quota_warned;
     bool disk_full_logged;
     bool checking;
     size_t views;
@@ -281,6 +281,10 @@ void server_aside_step(struct server *s);
 void server_shrink_maybe(struct server *s);
 /* s->mvcc, or what that was before it was frozen: for what only the loop changes. */
 struct mvcc *server_written_mvcc(struct server *s);
+
+/* server_quota.c */
+/* Warns of a store that is near its quota; disarms the alarm if that is wanted and right. */
+void server_quota_tick(struct server *s);
 
 /* server_peers.c */
 int server_peers_open(struct server *s, struct tls_context *tls, struct err *e);

@@ -282,6 +282,7 @@ static void on_tick(struct server *s)
     server_checkpoint_maybe(s, now);
     server_check_maybe(s, now);
     server_shrink_maybe(s);
+    server_quota_tick(s);
     server_wake_committed(s);
     server_long_tick(s, now);
     server_compare_maybe(s, now);
