@@ -17,6 +17,7 @@
 #include "etcd/api/need_leader.h"
 #include "etcd/api/peer_pages.h"
 #include "etcd/server/machine.h"
+#include "etcd/server/proxy_command.h"
 #include "etcd/server/server.h"
 #include "io/server.h"
 #include "io/tls.h"
@@ -537,11 +538,24 @@ static int run(struct daemon *d, struct err *e)
     return 0;
 }
 
+static int run_proxy(int argc, char **argv)
+{
+    struct err e = {0};
+
+    raise_file_limit();
+    int r = proxy_command(argc, argv, &e);
+    if (r < 0)
+        fprintf(stderr, "etcd gateway: %s\n", e.msg);
+    return r == ERR_USAGE ? 2 : r < 0;
+}
+
 int main(int argc, char **argv)
 {
     static struct daemon d;
     struct err e = {0};
 
+    if (argc > 1 && strcmp(argv[1], "gateway") == 0)
+        return run_proxy(argc - 1, argv + 1);
     int r = etcd_conf_parse(&d.conf, &d.opts, argc, argv, environ, &e);
     if (r > 0)
         return 0;

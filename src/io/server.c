@@ -232,36 +232,38 @@ static uint16_t bound_port(const uv_tcp_t *tcp)
                                          : ((struct sockaddr_in *)&a)->sin_port);
 }
 
-static int bind_and_listen(struct listener *l, struct sockaddr_storage *addr, bool any,
-                           uint16_t port)
-{
-    int r = uv_tcp_bind(&l->tcp, (struct sockaddr *)addr, 0);
-
-    if (r == UV_EAFNOSUPPORT && any) { /* a kernel without IPv6 */
-        uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)addr);
-        r = uv_tcp_bind(&l->tcp, (struct sockaddr *)addr, 0);
-    }
-    return r < 0 ? r : uv_listen((uv_stream_t *)&l->tcp, BACKLOG, on_connection);
-}
-
-int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
-                     uint16_t *ret_port, struct err *e)
+int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connection_cb cb,
+                     struct err *e)
 {
     struct sockaddr_storage addr;
     int r = resolve(host, port, &addr, e);
 
     if (r < 0)
         return r;
+    r = uv_tcp_bind(tcp, (struct sockaddr *)&addr, 0);
+    if (r == UV_EAFNOSUPPORT && !host[0]) { /* a kernel without IPv6 */
+        uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&addr);
+        r = uv_tcp_bind(tcp, (struct sockaddr *)&addr, 0);
+    }
+    if (r == 0)
+        r = uv_listen((uv_stream_t *)tcp, BACKLOG, cb);
+    return r < 0 ? err_set(e, r, "listen on '%s:%u'", host, (unsigned)port) : 0;
+}
+
+int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
+                     uint16_t *ret_port, struct err *e)
+{
     struct listener *l = xcalloc(1, sizeof *l);
+
     l->server = s;
     l->tls = tls;
     l->tcp.data = l;
     uv_tcp_init(s->conf.loop, &l->tcp);
     s->nhandles++;
-    r = bind_and_listen(l, &addr, host[0] == 0, port);
+    int r = server_listen_on(&l->tcp, host, port, on_connection, e);
     if (r < 0) {
         uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
-        return err_set(e, r, "listen on '%s:%u'", host, (unsigned)port);
+        return r;
     }
     list_add_tail(&s->listeners, &l->node);
     l->index = s->nlisteners++;

@@ -122,6 +122,9 @@ bool crowd_make_room(struct io_server *s);
 bool crowd_has_gone(size_t *most, size_t now);
 
 /* server.c */
+/* Binds an initialised handle, host as for io_server_listen, and listens. */
+int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connection_cb cb,
+                     struct err *e);
 void server_conn_dirty(struct conn *c);
 /* A handle of the server or its last connection is gone. */
 void server_check_stopped(struct io_server *s);

@@ -260,7 +260,7 @@ static void print_version(void)
 
 static void print_help(void)
 {
-    printf("Usage: etcd [flags]\n\n"
+    printf("Usage: etcd [flags]\n       etcd gateway start [flags]\n\n"
            "A key-value store that speaks etcd's v3 API (gRPC). Each flag --a-b may also be given "
            "as the\n"
            "environment variable ETCD_A_B, or as the key a-b of a YAML file named by "

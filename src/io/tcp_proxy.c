@@ -1,0 +1,332 @@
+#include "io/tcp_proxy.h"
+
+#include <signal.h>
+
+#include "base/log.h"
+#include "io/server_internal.h"
+
+#define DIAL_MS     5000 /* for one address: three lost SYNs */
+#define KEEPALIVE_S 60   /* for peers that vanish without a word */
+
+struct tcp_proxy {
+    const struct tcp_proxy_conf *conf;
+    uv_loop_t *loop;
+    uv_tcp_t listener;
+    struct list pairs;
+    size_t npairs, pairs_max;
+    size_t next;                                       /* endpoint whose turn it is */
+    uint64_t passed_until_ns[TCP_PROXY_ENDPOINTS_MAX]; /* 0: it was reached last time */
+    uint8_t in[READ_BYTES];
+};
+
+/* One socket of a pair. */
+struct side {
+    uv_tcp_t tcp;
+    struct pair *pair;
+    struct side *other;
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    uint8_t *unsent; /* of the write under way */
+    bool shut;       /* the other's end was passed on to it */
+};
+
+struct pair {
+    struct tcp_proxy *proxy;
+    struct list link;
+    struct side client, server;
+    unsigned holds; /* handles not yet closed, and a lookup under way */
+    bool closing, server_open;
+    /* Until it is connected. */
+    uint64_t tried; /* a bit for each endpoint */
+    size_t endpoint;
+    uv_getaddrinfo_t lookup;
+    struct addrinfo *addresses, *address; /* of the endpoint; the next to try */
+    int failure;                          /* of the last one */
+    uv_connect_t connect;
+    uv_timer_t timer;
+};
+
+static uv_stream_t *stream_of(struct side *s)
+{
+    return (uv_stream_t *)&s->tcp;
+}
+
+/* --- the end --- */
+
+static void release(struct pair *c)
+{
+    if (--c->holds)
+        return;
+    c->proxy->npairs--;
+    uv_freeaddrinfo(c->addresses);
+    free(c);
+}
+
+static void on_side_closed(uv_handle_t *h)
+{
+    release(((struct side *)h->data)->pair);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+    release(h->data);
+}
+
+static void pair_close(struct pair *c)
+{
+    if (c->closing)
+        return;
+    c->closing = true;
+    list_del(&c->link);
+    uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+    uv_close((uv_handle_t *)&c->client.tcp, on_side_closed);
+    if (c->server_open)
+        uv_close((uv_handle_t *)&c->server.tcp, on_side_closed);
+    c->server_open = false;
+}
+
+/* --- bytes --- */
+
+static void start_reading(struct side *s);
+
+static void on_written(uv_write_t *req, int status)
+{
+    struct side *to = req->handle->data;
+
+    free(take_ptr(&to->unsent));
+    if (status < 0)
+        pair_close(to->pair);
+    else if (!to->pair->closing)
+        start_reading(to->other);
+}
+
+static int pass_on(struct side *to, uv_buf_t b)
+{
+    int n = uv_try_write(stream_of(to), &b, 1);
+
+    if (n == (int)b.len || (n < 0 && n != UV_EAGAIN))
+        return MIN(n, 0);
+    size_t left = b.len - (size_t)MAX(n, 0);
+    to->unsent = memcpy(xmalloc(left), b.base + b.len - left, left);
+    b = uv_buf_init((char *)to->unsent, (unsigned)left);
+    uv_read_stop(stream_of(to->other));
+    int r = uv_write(&to->write, stream_of(to), &b, 1, on_written);
+    if (r < 0)
+        free(take_ptr(&to->unsent));
+    return r;
+}
+
+static void on_shut(uv_shutdown_t *req, int status)
+{
+    struct side *s = req->handle->data;
+
+    s->shut = true;
+    if (status < 0 || s->other->shut)
+        pair_close(s->pair);
+}
+
+static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *ret)
+{
+    struct side *s = h->data;
+
+    *ret = uv_buf_init((char *)s->pair->proxy->in, READ_BYTES);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
+{
+    struct side *from = stream->data, *to = from->other;
+    int r = (int)n;
+
+    if (n == UV_EOF)
+        r = uv_shutdown(&to->shutdown, stream_of(to), on_shut);
+    else if (n > 0)
+        r = pass_on(to, uv_buf_init(b->base, (unsigned)n));
+    if (r < 0)
+        pair_close(from->pair);
+}
+
+static void start_reading(struct side *s)
+{
+    if (uv_read_start(stream_of(s), on_alloc, on_read) < 0)
+        pair_close(s->pair);
+}
+
+/* --- finding an endpoint --- */
+
+static void try_endpoint(struct pair *c);
+static void try_address(struct pair *c);
+
+static void side_init(struct pair *c, struct side *s, struct side *other)
+{
+    *s = (struct side){.pair = c, .other = other};
+    uv_tcp_init(c->proxy->loop, &s->tcp);
+    s->tcp.data = s;
+    uv_tcp_nodelay(&s->tcp, 1);
+    uv_tcp_keepalive(&s->tcp, 1, KEEPALIVE_S);
+    c->holds++;
+}
+
+static void on_attempt_closed(uv_handle_t *h)
+{
+    struct pair *c = ((struct side *)h->data)->pair;
+
+    if (!c->closing)
+        try_address(c);
+    release(c);
+}
+
+static void attempt_failed(struct pair *c, int code)
+{
+    c->failure = code;
+    c->server_open = false;
+    uv_timer_stop(&c->timer);
+    uv_close((uv_handle_t *)&c->server.tcp, on_attempt_closed);
+}
+
+static void on_dial_timeout(uv_timer_t *t)
+{
+    attempt_failed(t->data, UV_ETIMEDOUT);
+}
+
+static void on_connected(uv_connect_t *req, int status)
+{
+    struct pair *c = container_of(req, struct pair, connect);
+
+    if (!c->server_open)
+        return;
+    if (status < 0) {
+        attempt_failed(c, status);
+        return;
+    }
+    uv_timer_stop(&c->timer);
+    c->proxy->passed_until_ns[c->endpoint] = 0;
+    start_reading(&c->client);
+    start_reading(&c->server);
+}
+
+static void endpoint_failed(struct pair *c)
+{
+    struct tcp_proxy *p = c->proxy;
+    const struct tcp_address *a = &p->conf->endpoints[c->endpoint];
+
+    if (!p->passed_until_ns[c->endpoint])
+        log_warn("tcpproxy", "an endpoint cannot be reached", LOG_STR("host", a->host),
+                 LOG_U64("port", a->port), LOG_STR("error", uv_strerror(c->failure)));
+    p->passed_until_ns[c->endpoint] = uv_now(p->loop) * NS_PER_MS + p->conf->retry_ns;
+    try_endpoint(c);
+}
+
+static void try_address(struct pair *c)
+{
+    const struct addrinfo *a = c->address;
+
+    if (!a) {
+        endpoint_failed(c);
+        return;
+    }
+    c->address = a->ai_next;
+    side_init(c, &c->server, &c->client);
+    c->server_open = true;
+    uv_timer_start(&c->timer, on_dial_timeout, DIAL_MS, 0);
+    int r = uv_tcp_connect(&c->connect, &c->server.tcp, a->ai_addr, on_connected);
+    if (r < 0)
+        attempt_failed(c, r);
+}
+
+static void on_looked_up(uv_getaddrinfo_t *req, int status, struct addrinfo *addresses)
+{
+    struct pair *c = container_of(req, struct pair, lookup);
+
+    uv_freeaddrinfo(c->addresses);
+    c->addresses = c->address = addresses;
+    c->failure = status;
+    if (!c->closing)
+        try_address(c);
+    release(c);
+}
+
+/* The next in turn that c has not tried, if possible one that is not passed over. */
+static bool choose_endpoint(struct pair *c)
+{
+    struct tcp_proxy *p = c->proxy;
+    size_t n = p->conf->nendpoints;
+
+    for (size_t i = 0; i < 2 * n; i++) {
+        size_t at = (p->next + i) % n;
+        if (c->tried >> at & 1 || (i < n && p->passed_until_ns[at] > uv_now(p->loop) * NS_PER_MS))
+            continue;
+        c->tried |= 1ULL << at;
+        c->endpoint = at;
+        p->next = at + 1;
+        return true;
+    }
+    return false;
+}
+
+static void try_endpoint(struct pair *c)
+{
+    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    char port[8];
+
+    if (!choose_endpoint(c)) {
+        pair_close(c);
+        return;
+    }
+    const struct tcp_address *a = &c->proxy->conf->endpoints[c->endpoint];
+    snprintf(port, sizeof port, "%u", a->port);
+    if (uv_getaddrinfo(c->proxy->loop, &c->lookup, on_looked_up, a->host, port, &hints) == 0)
+        c->holds++;
+    else
+        pair_close(c);
+}
+
+/* --- listening --- */
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct tcp_proxy *p = listener->data;
+
+    if (status < 0)
+        return;
+    struct pair *c = xcalloc(1, sizeof *c);
+    c->proxy = p;
+    list_add_tail(&p->pairs, &c->link);
+    uv_timer_init(p->loop, &c->timer);
+    c->timer.data = c;
+    c->holds = 1;
+    side_init(c, &c->client, &c->server);
+    p->npairs++;
+    if (uv_accept(listener, stream_of(&c->client)) < 0 || p->npairs > p->pairs_max)
+        pair_close(c);
+    else
+        try_endpoint(c);
+}
+
+int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct tcp_proxy **ret,
+                    struct err *e)
+{
+    struct tcp_proxy *p = *ret = xcalloc(1, sizeof *p);
+
+    assert(conf->nendpoints > 0 && conf->nendpoints <= TCP_PROXY_ENDPOINTS_MAX);
+    signal(SIGPIPE, SIG_IGN);
+    p->conf = conf;
+    p->loop = loop;
+    p->pairs_max = crowd_limit(2 * LIMIT_CONNECTIONS) / 2;
+    list_init(&p->pairs);
+    uv_tcp_init(loop, &p->listener);
+    p->listener.data = p;
+    return server_listen_on(&p->listener, conf->listen.host, conf->listen.port, on_connection, e);
+}
+
+void tcp_proxy_stop(struct tcp_proxy *p)
+{
+    uv_close((uv_handle_t *)&p->listener, NULL);
+    while (!list_empty(&p->pairs))
+        pair_close(list_first(&p->pairs, struct pair, link));
+}
+
+void tcp_proxy_free(struct tcp_proxy *p)
+{
+    assert(!p || p->npairs == 0);
+    free(p);
+}

@@ -1,0 +1,38 @@
+/*
+ * tcp_proxy: passes each connection on to one of several endpoints, in turn, and its bytes both
+ * ways without looking at them.
+ *
+ * An endpoint that cannot be reached is passed over for a while, unless no other can be reached
+ * either. Neither side is read while the other has not taken the last read.
+ */
+#ifndef IO_TCP_PROXY_H
+#define IO_TCP_PROXY_H
+
+#include <uv.h>
+
+#include "base/err.h"
+
+#define TCP_PROXY_ENDPOINTS_MAX 64 /* a connection notes those it has tried in one word */
+
+struct tcp_address {
+    char host[256]; /* names are looked up for each connection */
+    uint16_t port;
+};
+
+struct tcp_proxy_conf {
+    struct tcp_address listen; /* host "": all addresses */
+    struct tcp_address endpoints[TCP_PROXY_ENDPOINTS_MAX];
+    size_t nendpoints;
+    uint64_t retry_ns; /* for how long an endpoint is passed over */
+};
+
+struct tcp_proxy;
+
+/* conf is borrowed. From here on the process ignores SIGPIPE. *ret is set also after a failure. */
+int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct tcp_proxy **ret,
+                    struct err *e);
+/* Closes the listener and all connections; free it once the loop has run dry. */
+void tcp_proxy_stop(struct tcp_proxy *p);
+void tcp_proxy_free(struct tcp_proxy *p);
+
+#endif
