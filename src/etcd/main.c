@@ -17,9 +17,11 @@
 #include "etcd/api/need_leader.h"
 #include "etcd/api/peer_pages.h"
 #include "etcd/server/machine.h"
+#include "etcd/server/proxy_command.h"
 #include "etcd/server/server.h"
 #include "io/server.h"
 #include "io/tls.h"
+#include "wire/gateway.h"
 #include "wire/limits.h"
 
 #define STOP_GRACE_MS 1000 /* answers on their way out when we are told to end */
@@ -336,6 +338,7 @@ static struct io_server_conf io_conf(struct daemon *d)
         .http = endpoints_handle,
         .http_ctx = d->endpoints,
         .request_max = c->max_request_bytes + LIMIT_GRPC_OVERHEAD,
+        .body_max = gateway_body_max(c->max_request_bytes + LIMIT_GRPC_OVERHEAD),
         .bodies_max = ARRIVING_MAX,
         .streams_max = (uint32_t)MIN(c->max_streams, (uint64_t)LIMIT_CALLS),
         .connections_max = LIMIT_CONNECTIONS,
@@ -357,7 +360,6 @@ static int open_http(struct daemon *d, char **urls, http_handler *http, const ch
         return 0;
     ic.http = http;
     ic.methods = NULL;
-    ic.on_turn = NULL;
     int r = io_server_new(&ic, ret, e);
     return r < 0 ? r : listen_all(d, *ret, urls, traffic, e);
 }
@@ -422,6 +424,7 @@ static void stop_io(struct daemon *d, uint64_t grace_ms)
     struct io_server *const all[] = {d->io, d->http_io, d->metrics_io, d->peer_io};
 
     d->ending = true;
+    endpoints_stop(d->endpoints);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         d->io_stopping += all[i] != NULL;
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
@@ -535,11 +538,24 @@ static int run(struct daemon *d, struct err *e)
     return 0;
 }
 
+static int run_proxy(int argc, char **argv)
+{
+    struct err e = {0};
+
+    raise_file_limit();
+    int r = proxy_command(argc, argv, &e);
+    if (r < 0)
+        fprintf(stderr, "etcd gateway: %s\n", e.msg);
+    return r == ERR_USAGE ? 2 : r < 0;
+}
+
 int main(int argc, char **argv)
 {
     static struct daemon d;
     struct err e = {0};
 
+    if (argc > 1 && strcmp(argv[1], "gateway") == 0)
+        return run_proxy(argc - 1, argv + 1);
     int r = etcd_conf_parse(&d.conf, &d.opts, argc, argv, environ, &e);
     if (r > 0)
         return 0;

@@ -57,6 +57,8 @@ const struct opt etcd_options[] = {
             .help = "Entries kept in the log for members that are behind."),
     OPT_I64("quota-backend-bytes", C, quota_bytes, .def = "0", .unit = "bytes",
             .help = "Size at which the NOSPACE alarm is raised; 0: 2 GiB, negative: none."),
+    OPT_BOOL("auto-disarm-nospace", C, auto_disarm,
+             .help = "Disarm this member's NOSPACE alarm once a quarter of the quota is free."),
     OPT_U64("max-txn-ops", C, max_txn_ops, .def = "128", .help = "Operations in one transaction."),
     OPT_U64("max-request-bytes", C, max_request_bytes, .def = "1572864", .unit = "bytes",
             .help = "Size of one request; at most 10 MiB."),
@@ -119,8 +121,10 @@ const struct opt etcd_options[] = {
              .help = "Take members' certificates from other addresses than those they name."),
     OPT_BOOL("peer-auto-tls", C, peer_auto_tls,
              .help = "TLS between members with certificates made at the first start."),
+    OPT_BOOL("enable-grpc-gateway", C, grpc_gateway, .def = "true",
+             .help = "Serve the API as JSON over HTTP too, under /v3."),
     OPT_LIST("cors", C, cors, .replace = true, .def = "*",
-             .help = "Origins whose web pages may read /health, /metrics and the like; *: all."),
+             .help = "Origins whose web pages may call /v3 and read /health and the like; *: all."),
     OPT_LIST("host-whitelist", C, host_whitelist, .replace = true, .def = "*",
              .help = "Host names that HTTP requests without TLS may come by; *: all."),
     OPT_ENUM("metrics", C, metrics, .def = "basic", .choices = metrics_kinds, .lenient = true,
@@ -169,7 +173,6 @@ const struct opt etcd_options[] = {
     IGNORED("bcrypt-cost"),
     IGNORED("client-cert-file"),
     IGNORED("client-key-file"),
-    IGNORED("enable-grpc-gateway"),
     IGNORED("enable-pprof"),
     IGNORED("enable-v2"),
     IGNORED("logger"),
@@ -257,7 +260,7 @@ static void print_version(void)
 
 static void print_help(void)
 {
-    printf("Usage: etcd [flags]\n\n"
+    printf("Usage: etcd [flags]\n       etcd gateway start [flags]\n\n"
            "A key-value store that speaks etcd's v3 API (gRPC). Each flag --a-b may also be given "
            "as the\n"
            "environment variable ETCD_A_B, or as the key a-b of a YAML file named by "

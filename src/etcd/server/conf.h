@@ -34,6 +34,7 @@ struct etcd_conf {
     bool strict_reconfig, pre_vote, force_new_cluster;
     uint64_t snapshot_count, catchup_entries;
     int64_t quota_bytes;
+    bool auto_disarm;
     uint64_t max_txn_ops, max_request_bytes, max_streams;
     uint64_t keepalive_min_ns, keepalive_interval_ns, keepalive_timeout_ns;
     int compaction_mode;
@@ -48,6 +49,7 @@ struct etcd_conf {
         *peer_trusted_ca_file, *peer_crl_file, *peer_cert_allowed_cn, *peer_cert_allowed_hostname;
     int tls_min, tls_max; /* enum etcd_tls_version */
     char **cipher_suites;
+    bool grpc_gateway;
     char **cors, **host_whitelist;
     uint64_t self_signed_years;
     int log_level, log_format;
