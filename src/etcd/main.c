@@ -571,6 +571,7 @@ int main(int argc, char **argv)
     map_fault_install();
     warn_ignored(&d.opts);
     warn_of_name(&d.conf);
+    d.conf.cors_given = opt_given(&d.opts, "cors");
     fit_numbers(&d.opts, &d.conf);
     log_info("etcdmain", "starting etcd", LOG_STR("version", ETCD_VERSION),
              LOG_STR("stead-version", STEAD_VERSION), LOG_STR("data-dir", d.conf.data_dir));

@@ -338,3 +338,11 @@ def test_who_may_call(new_server):
 
 def test_it_can_be_turned_off(new_server):
     assert post(new_server(args=["--enable-grpc-gateway=false"]).start(), "/v3/kv/range", {"key": A})[0] == 404
+
+
+@pytest.mark.parametrize("args,env,foreign", [([], {}, 403), ([], {"ETCD_CORS": ""}, 403), (["--cors="], {}, 403), (["--cors=*"], {}, 200)])
+def test_web_pages_call_only_where_somebody_has_asked_for_it(new_server, args, env, foreign):
+    s = new_server(args=args, env=env).start()
+    for origin, status in [("http://other.example", foreign), ("null", foreign), (s.url + ".example", foreign)]:
+        assert post(s, "/v3/kv/put", {"key": A}, headers={"Origin": origin})[0] == status, origin
+    assert args or post(s, "/v3/kv/put", {"key": A}, headers={"Origin": s.url})[0] == 200

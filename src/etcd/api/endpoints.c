@@ -376,13 +376,27 @@ void endpoints_handle_metrics(void *ctx, struct http_exchange *x)
 }
 
 /* A browser sends a POST, and opens a WebSocket, without asking first. To keep the answer from a
- * page that is not listed would not keep it from writing. */
+ * page that is not listed would not keep it from writing. The default of --cors is upstream's "*",
+ * which would give the keys to any page: it counts here only if somebody has asked for it. Without
+ * that, our own address passes, which libraries for WebSockets send as their origin. */
+static bool origin_may_call(const struct endpoints *ep, const struct http_request *req)
+{
+    const struct etcd_conf *conf = server_conf(ep->server);
+    struct slice origin = http_header_get(req, "Origin");
+
+    if (!origin.p || conf->cors_given)
+        return !origin.p || listed(conf->cors, origin);
+    const uint8_t *slashes = memmem(origin.p, origin.n, "://", 3);
+    return slashes &&
+           slice_eq(slice_skip(origin, (size_t)(slashes - origin.p) + 3), req->authority);
+}
+
 static void call_method(struct endpoints *ep, struct http_exchange *x, struct slice route)
 {
     struct http_header h[CORS_HEADERS];
     size_t n = cors_headers(ep, x, h);
 
-    if (n == 0 && http_header_get(x->req, "Origin").p)
+    if (!origin_may_call(ep, x->req))
         reply_text(ep, x, 403, "pages of that origin may not call this server: see --cors\n");
     else
         gateway_handle(ep->gateway, x, route, h, n);

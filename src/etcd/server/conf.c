@@ -124,7 +124,8 @@ const struct opt etcd_options[] = {
     OPT_BOOL("enable-grpc-gateway", C, grpc_gateway, .def = "true",
              .help = "Serve the API as JSON over HTTP too, under /v3."),
     OPT_LIST("cors", C, cors, .replace = true, .def = "*",
-             .help = "Origins whose web pages may call /v3 and read /health and the like; *: all."),
+             .help = "Origins whose web pages may read /health and the like; *: all. "
+                     "They may call /v3 only if this is given."),
     OPT_LIST("host-whitelist", C, host_whitelist, .replace = true, .def = "*",
              .help = "Host names that HTTP requests without TLS may come by; *: all."),
     OPT_ENUM("metrics", C, metrics, .def = "basic", .choices = metrics_kinds, .lenient = true,

@@ -51,6 +51,7 @@ struct etcd_conf {
     char **cipher_suites;
     bool grpc_gateway;
     char **cors, **host_whitelist;
+    bool cors_given; /* it is not the default */
     uint64_t self_signed_years;
     int log_level, log_format;
     char **log_outputs;
