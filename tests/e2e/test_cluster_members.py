@@ -43,6 +43,11 @@ def test_a_renewal_waits_while_there_is_no_leader():
             assert stream.silent()
 
 
+@pytest.mark.parametrize("words", [["remove"], ["update", "--peer-urls=http://127.0.0.1:1"]])
+def test_no_member_has_the_id_0(ctl, words):
+    assert "member not found" in ctl.run("member", words[0], "0", *words[1:]).stderr
+
+
 def test_a_promotion_is_passed_on_to_the_leader(pair):
     ctl = pair.ctl(pair[1])
     assert "etcd_server_is_learner 1" in pair[1].page("/metrics")

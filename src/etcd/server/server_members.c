@@ -171,6 +171,8 @@ int server_may_change(struct server *s, const struct member_change *x)
 {
     if (x->promote)
         return count_refusal(s, may_promote(s, x->member.id));
+    if (!x->member.id) /* in the log that is a change which was refused */
+        return ERR_MEMBER_NOT_FOUND;
     if (!s->conf->strict_reconfig || x->type == RAFT_UPDATE)
         return 0;
     return x->type == RAFT_REMOVE ? may_remove(s, x->member.id)
