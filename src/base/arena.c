@@ -63,6 +63,19 @@ void arena_reset_wipe(struct arena *a)
     arena_reset(a);
 }
 
+void arena_rewind(struct arena *a, const struct arena *mark)
+{
+    while (a->first != mark->first) {
+        struct arena_chunk *c = a->first;
+        a->first = c->next;
+        explicit_bzero(c->data, c->size);
+        free(c);
+    }
+    if (mark->pos)
+        explicit_bzero(mark->pos, (size_t)(mark->end - mark->pos));
+    *a = *mark;
+}
+
 static struct arena_chunk *add_chunk(struct arena *a, size_t size)
 {
     struct arena_chunk *c = malloc(sizeof *c + size);

@@ -38,6 +38,10 @@ void arena_reset(struct arena *a);
  * back are zeroed too. For secrets. */
 void arena_reset_wipe(struct arena *a);
 
+/* Back to an earlier state: mark is a copy of *a from since the last reset. What was allocated
+ * after it is zeroed and freed. */
+void arena_rewind(struct arena *a, const struct arena *mark);
+
 /* n bytes, not zeroed; NULL when max is passed or memory is gone. n may be 0: a pointer of its own,
  * with nothing behind it. */
 void *arena_alloc(struct arena *a, size_t n);

@@ -152,6 +152,30 @@ static void a_spare_is_for_small_allocations(void **state)
     arena_deinit(&a);
 }
 
+static void rewinding_frees_what_came_after_the_mark(void **state)
+{
+    struct arena a;
+
+    arena_init(&a, 200000);
+    const struct arena empty = a;
+    const char *kept = arena_dup(&a, "kept", 4);
+    const struct arena mark = a;
+    const char *secret = arena_dup(&a, "secret", 6);
+    for (int i = 0; i < 5; i++) {
+        assert_non_null(arena_alloc(&a, 100000));
+        while (arena_alloc(&a, 1000))
+            ;
+        arena_rewind(&a, &mark);
+        assert_false(arena_failed(&a));
+    }
+    assert_string_equal(kept, "kept");
+    assert_ptr_equal(arena_alloc(&a, 7), secret);
+    assert_memory_equal(secret, "\0\0\0\0\0\0", 7);
+    arena_rewind(&a, &empty);
+    assert_non_null(arena_alloc(&a, 200000));
+    arena_deinit(&a);
+}
+
 static void dup_ends_in_nul(void **state)
 {
     struct arena a;
@@ -174,6 +198,7 @@ int main(void)
         cmocka_unit_test(content_survives_later_allocations_of_any_size),
         cmocka_unit_test(reset_keeps_one_small_chunk),
         cmocka_unit_test(a_spare_is_for_small_allocations),
+        cmocka_unit_test(rewinding_frees_what_came_after_the_mark),
         cmocka_unit_test(dup_ends_in_nul),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,8 @@
  * A worker thread owns it. Everything in it lies in its arena and ends with it. All its writes are
  * one transaction, committed by the core after the handler returns 0 and thrown away otherwise, so
  * a request is done whole or not at all; after a conflict the handler runs again from the start (it
- * must not have side effects outside the store, or undo them with request_on_undo).
+ * must not have side effects outside the store, or undo them with request_on_undo). The
+ * memory of an attempt goes with it, so a handler leaves rq->data as it is.
  *
  * Handlers read as prose:
  *

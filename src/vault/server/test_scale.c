@@ -11,6 +11,7 @@
 #include "vault/core/go_text.h"
 #include "vault/server/way_testing.h"
 #include "vault/store/metrics.h"
+#include "vault/store/store_internal.h"
 #include "vault/token/lease_store.h"
 
 #define SMALL    (32 * 1024) /* bytes of a request that has decrypted nothing large */
@@ -249,6 +250,71 @@ static void what_computes_long_leaves_the_quick_lane(void **state)
     }
 }
 
+/* Another client, who writes each time that a request is about to commit. */
+struct rival {
+    struct world w;
+    const char *path, *body;
+    unsigned writes; /* still to come */
+    bool writing;
+};
+
+static void get_ahead(void *ctx, bool begin)
+{
+    struct rival *r = ctx;
+
+    if (!begin || r->writing || !r->writes)
+        return;
+    r->writes--;
+    r->writing = true;
+    must(&r->w, "PUT", r->path, r->body);
+    r->writing = false;
+}
+
+/* Bytes that the request holds at its end. */
+static size_t put_against(struct world *w, const char *path, const char *body, struct rival rival)
+{
+    rival.w = *w;
+    arena_init(&rival.w.arena, 1 << 20);
+    w->store->on_wait = get_ahead;
+    w->store->wait_ctx = &rival;
+    must(w, "PUT", path, body);
+    w->store->on_wait = NULL;
+    arena_deinit(&rival.w.arena);
+    assert_int_equal(rival.writes, 0);
+    return w->used;
+}
+
+static void conflicts_cost_no_memory(void **state)
+{
+    struct world *w = *state;
+    const char *body = FMT("{\"data\":{\"v\":\"%060000d\"}}", 7);
+    struct rival rival = {.path = "kv/data/a", .body = "{\"data\":{}}"};
+
+    must(w, "PUT", "sys/mounts/kv", "{\"type\":\"kv-v2\"}");
+    size_t alone = put_against(w, rival.path, body, rival);
+    rival.writes = 50;
+    assert_uint_in_range(put_against(w, rival.path, body, rival), alone, 2 * alone + SMALL);
+    must(w, "GET", rival.path, "");
+    assert_int_equal(json_get_str(json_get(data(w), "data"), "v").n, 60000);
+    assert_int_equal(json_get_i64(json_get(data(w), "metadata"), "version", 0), 52);
+}
+
+/* Unwrapping is the one thing that changes a request's body. */
+static void a_wrapping_token_outlasts_conflicts(void **state)
+{
+    struct world *w = *state;
+    struct rival rival = {
+        .path = "sys/mounts/secret/tune", .body = "{\"description\":\"x\"}", .writes = 5};
+
+    w->wrapped = true;
+    must(w, "PUT", "sys/wrapping/wrap", "{\"v\":\"inside\"}");
+    w->wrapped = false;
+    struct slice jwt = json_get_str(json_get(w->body, "wrap_info"), "token");
+    put_against(w, "sys/wrapping/unwrap", FMT("{\"token\":\"%.*s\"}", (int)jwt.n, text(jwt)),
+                rival);
+    assert_string_equal(got(w, "v"), "inside");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +328,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(what_computes_long_leaves_the_quick_lane, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(conflicts_cost_no_memory, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_wrapping_token_outlasts_conflicts, set_up, tear_down),
     };
 
     if (!CRYPTO_set_mem_functions(counted_malloc, NULL, NULL))

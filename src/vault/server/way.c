@@ -384,6 +384,7 @@ static void forget_attempt(struct request *rq)
     memo_release(rq->vault->memo, &rq->held);
     rq->resp = (struct response){0};
     rq->route = NULL;
+    rq->values = NULL;
     rq->token = NULL;
     rq->acl = NULL;
     rq->verdict = NULL;
@@ -460,13 +461,21 @@ static void tell_response(struct request *rq)
     answer_failure(rq, ERR_INTERNAL);
 }
 
+/* The attempt that tells the audit devices leaves things that later ones use: the caller's identity
+ * policies, the token inside a wrapping JWT. The memory of each one after it goes with it. */
 static int try_all(struct request *rq)
 {
+    struct arena mark;
+    bool marked = false;
     int r = -EAGAIN;
 
     for (; r == -EAGAIN && rq->attempt < ATTEMPTS_MAX; rq->attempt++) {
         if (rq->attempt)
             forget_attempt(rq);
+        if (marked)
+            arena_rewind(rq->arena, &mark);
+        mark = *rq->arena;
+        marked = rq->audited;
         r = attempt(rq);
     }
     return r;

@@ -21,6 +21,7 @@ struct world {
     size_t memory;       /* of the next requests; 0: as always */
     bool scarce;         /* the last one wanted more */
     size_t used;         /* bytes that it took */
+    bool wrapped;        /* their answers come in a wrapping token, as a JWT */
     bool pooled;         /* requests move as they do in a pool */
     enum pool_lane lane; /* where the last one has ended */
 };
@@ -70,6 +71,12 @@ static int send_from(struct world *w, const char *addr, const char *token, const
     http.headers[0] = (struct http_header){SLICE_LIT("X-Vault-Token"), slice_str(token)};
     http.headers[1] =
         (struct http_header){SLICE_LIT("Content-Type"), SLICE_LIT("application/merge-patch+json")};
+    if (w->wrapped) {
+        http.headers[http.nheaders++] =
+            (struct http_header){SLICE_LIT("X-Vault-Wrap-TTL"), SLICE_LIT("1h")};
+        http.headers[http.nheaders++] =
+            (struct http_header){SLICE_LIT("X-Vault-Wrap-Format"), SLICE_LIT("jwt")};
+    }
     snprintf(peer.addr, sizeof peer.addr, "%s", addr);
     arena_init(&a, w->memory ? w->memory : REQUEST_ARENA_BYTES);
     arena_set_spare(&a, REQUEST_SPARE_BYTES);

@@ -66,7 +66,7 @@ int token_wrap(struct request *rq, struct slice body, int64_t ttl_s, struct slic
 /* --- the token these paths are about ------------------------------------------------------- */
 
 /* A JWT gives place to the token in it, which is what everything else here and the audit devices
- * know. */
+ * know. Later attempts find that token and must leave it: their memory does not last. */
 static int asked(struct request *rq, struct slice *ret)
 {
     struct slice given = json_get_str(rq->data, "token"), id;
@@ -74,10 +74,10 @@ static int asked(struct request *rq, struct slice *ret)
 
     if (r < 0)
         return r;
-    if (given.n)
-        json_set_cstr(rq->data, "token", json_str(rq->arena, id));
-    else
+    if (!given.n)
         rq->token_id = id;
+    else if (id.p != given.p)
+        json_set_cstr(rq->data, "token", json_str(rq->arena, id));
     *ret = id;
     return 0;
 }
