@@ -19,6 +19,7 @@ static void become(const char *command, int out)
     setpgid(0, 0);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGPIPE, SIG_DFL); /* our programs ignore it, and a pipeline needs it */
     if (nothing >= 0)
         dup2(nothing, STDIN_FILENO);
     dup2(out, STDOUT_FILENO);

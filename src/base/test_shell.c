@@ -1,4 +1,5 @@
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,6 +17,7 @@ static void a_command_is_known_by_its_end(void **state)
         {"cat", "", ""},
         {"echo why; exit 3", "why\n", "exit status 3"},
         {"kill -9 $$", "", "signal: Killed"},
+        {"kill -PIPE $$", "", "signal: Broken pipe"},
         {"no-such-program 2>/dev/null", "", "exit status 127"},
         {"echo x; sleep 100 & ", "x\n", ""}, /* what goes on behind it is not waited for */
         {"sleep 100", "", "took longer than 3s"},
@@ -67,5 +69,6 @@ int main(void)
         cmocka_unit_test(a_signal_is_not_kept_waiting),
     };
 
+    signal(SIGPIPE, SIG_IGN); /* as the programs do */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
