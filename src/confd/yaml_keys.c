@@ -3,10 +3,13 @@
 #include <yaml.h>
 
 #include "base/buf.h"
+#include "base/utf8.h"
+#include "wire/json.h"
 
 #define KEY_MAX    65536 /* bytes of a name with all it stands in */
 #define KEYS_MAX   1000000
 #define NUMBER_MAX 400
+#define PAIR_TEXT  12 /* "\ud83d\ude00" */
 
 struct walk {
     yaml_document_t doc;
@@ -152,7 +155,43 @@ static int walk(struct walk *w, int id, int deep)
     return 0;
 }
 
-int yaml_keys_read(struct slice text, struct keys *ret, struct err *e)
+static bool is_json(struct slice text)
+{
+    struct arena a;
+    struct json *tree;
+
+    arena_init(&a, text.n + 2 * KEYS_MAX * sizeof *tree);
+    int r = json_parse_exact(&a, utf8_skip_mark(text), &tree, NULL);
+    arena_deinit(&a);
+    return r == 0;
+}
+
+static unsigned escaped(const uint8_t *p)
+{
+    const char digits[] = {(char)p[2], (char)p[3], (char)p[4], (char)p[5], 0};
+
+    return (unsigned)strtoul(digits, NULL, 16);
+}
+
+/* JSON is YAML but for characters beyond U+FFFF, which it escapes in two halves and YAML as one. In
+ * good JSON each backslash begins a whole escape, and no half stands alone. */
+static void join_surrogates(struct slice json, struct buf *ret)
+{
+    for (size_t i = 0; i < json.n;) {
+        const uint8_t *p = json.p + i;
+        const bool pair = p[0] == '\\' && p[1] == 'u' && (escaped(p) & 0xfc00) == 0xd800;
+        const size_t n = pair ? PAIR_TEXT : p[0] == '\\' ? 2 : 1;
+        if (pair)
+            buf_printf(ret, "\\U%08x",
+                       0x10000 +
+                           ((escaped(p) & 0x3ff) << 10 | (escaped(p + PAIR_TEXT / 2) & 0x3ff)));
+        else
+            buf_append(ret, p, n);
+        i += n;
+    }
+}
+
+static int read_yaml(struct slice text, struct keys *ret, struct err *e)
 {
     struct walk w = {.ret = ret, .left = KEYS_MAX, .e = e};
     yaml_parser_t p;
@@ -176,4 +215,14 @@ int yaml_keys_read(struct slice text, struct keys *ret, struct err *e)
     buf_deinit(&w.key);
     yaml_parser_delete(&p);
     return r;
+}
+
+int yaml_keys_read(struct slice text, struct keys *ret, struct err *e)
+{
+    cleanup_buf struct buf joined = {.max = text.n + 1};
+
+    if (!text.n || !memmem(text.p, text.n, "\\u", 2) || !is_json(text))
+        return read_yaml(text, ret, e);
+    join_surrogates(text, &joined);
+    return read_yaml(buf_slice(&joined), ret, e);
 }

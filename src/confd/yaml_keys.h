@@ -1,5 +1,5 @@
 /*
- * yaml_keys: a YAML file as keys: {a: {b: [x]}} is /a/b/0 with the value x. Pure.
+ * yaml_keys: a YAML or JSON file as keys: {a: {b: [x]}} is /a/b/0 with the value x. Pure.
  */
 #ifndef CONFD_YAML_KEYS_H
 #define CONFD_YAML_KEYS_H

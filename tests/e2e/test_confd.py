@@ -1,6 +1,7 @@
 """confd makes files of templates and keys, and keeps them current.
 
 CONFD_BIN: another confd, such as the original: what both promise holds for it too."""
+import json
 import os
 import pwd
 import signal
@@ -142,9 +143,29 @@ def test_yaml_files_as_a_store(confd, tmp_path):
     c.add("a", '{{range gets "/app/*"}}{{.Key}}={{.Value}} {{end}}{{range gets "/app/*/*"}}{{.Key}}={{.Value}} {{end}}{{getv "/app/list/1/b"}}')
     c.once()
     assert c.read("a") == "/app/f=1.5 /app/more=m /app/db/name=x /app/db/port=16 /app/list/0=a true"
+    (c.dir / "out/a").unlink()
     c.start("-watch")
-    until(lambda: "Starting confd" in c.log)
-    until(lambda: (tmp_path / "y/two.yml").write_text("app: {more: changed}\n") and "more=changed" in c.read("a"))
+    until(lambda: c.read("a"))
+    (tmp_path / "y/two.yml").write_text("app: {more: changed}\n")
+    until(lambda: "more=changed" in c.read("a"))
+
+
+@needs_ours
+def test_json_files_as_a_store(confd, tmp_path):
+    values = {"\U0001f600": "a\U0001f680\U0010ffff\u00e9", "text": "\\ud83d\\ude00", "after": "\\\U00010000"}
+    keys = tmp_path / "keys.json"
+    c = confd("-backend", "file", "-file", str(keys))
+    c.add("a", "".join('{{getv "/app/%s"}} ' % key for key in values))
+    for encoding in "utf-8", "utf-8-sig":
+        keys.write_text(json.dumps({"app": values}, indent="\t"), encoding)
+        c.once()
+        assert c.read("a").split() == list(values.values())
+    keys.write_text('{"app":\n"\\ud83d"}')
+    assert "keys.json: line 2" in c.once(status=1).stderr
+    keys.write_text("app: '\\ud83d\\ude00'")  # no escapes in YAML's single quotes
+    c.add("a", '{{getv "/app"}}')
+    c.once()
+    assert c.read("a") == "\\ud83d\\ude00"
 
 
 @pytest.fixture(params=["ours", "upstream"])
