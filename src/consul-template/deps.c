@@ -20,12 +20,12 @@ struct deps {
     const char *password;
 };
 
-struct deps *deps_new(const struct conf *c)
+struct deps *deps_new(const struct conf *c, struct asker *asker)
 {
     struct deps *d = xcalloc(1, sizeof *d);
 
     d->conf = c;
-    d->secrets = secrets_new(c);
+    d->secrets = secrets_new(c, asker);
     d->user = xstrdup(c->etcd_user);
     char *colon = strchr(d->user, ':');
     d->password = colon ? colon + 1 : "";
@@ -205,7 +205,7 @@ static void set_ready(struct deps *d)
 
 bool deps_want(const struct deps *d)
 {
-    return d->stale || (d->follow && !follow_is_read(d->follow));
+    return d->stale || (d->follow && !follow_is_read(d->follow)) || secrets_want(d->secrets);
 }
 
 static int sleep_until(uint64_t ns, int wake_fd)
@@ -216,19 +216,16 @@ static int sleep_until(uint64_t ns, int wake_fd)
     return poll(&p, 1, ms) > 0 ? -EINTR : ERR_DEADLINE;
 }
 
-/* What there is to do besides keys. Whether a file or a secret may have changed; and until when to
- * wait for the next look. */
+/* Whether a file has changed; and how long to wait for the next look. */
 static bool look(struct deps *d, uint64_t *ret_ns)
 {
-    uint64_t next_ns;
-    bool any = secrets_tick(d->secrets, &next_ns);
-    const uint64_t now = clock_mono_ns(&clock_system);
+    bool any = false;
 
-    *ret_ns = next_ns == UINT64_MAX ? UINT64_MAX : next_ns > now ? next_ns - now : 0;
+    *ret_ns = UINT64_MAX;
     for (struct dep *dep = d->all; dep; dep = dep->next)
         if (dep->kind == DEP_FILE) {
             any |= look_at_file(dep);
-            *ret_ns = MIN(*ret_ns, FILES_NS);
+            *ret_ns = FILES_NS;
         }
     return any;
 }

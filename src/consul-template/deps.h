@@ -24,7 +24,7 @@ struct dep {
 };
 
 struct deps;
-struct deps *deps_new(const struct conf *c);
+struct deps *deps_new(const struct conf *c, struct asker *asker);
 void deps_free(struct deps *d);
 /* What is asked for, from now on kept current. Stays where it is. */
 const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name);
@@ -33,8 +33,8 @@ struct secrets *deps_secrets(struct deps *d);
 
 /* Whether something was asked for that is not read yet, and can be had by waiting. */
 bool deps_want(const struct deps *d);
-/* Waits until something may have changed, for timeout_ns at most: 0. -EINTR: wake_fd is readable.
- */
+/* Waits until a key or a file may have changed, for timeout_ns at most: 0. -EINTR: wake_fd is
+ * readable. Touches no secret, so the asker may run meanwhile. */
 int deps_wait(struct deps *d, uint64_t timeout_ns, int wake_fd);
 
 #endif

@@ -12,6 +12,7 @@
 
 struct login {
     const struct conf *conf;
+    struct asker *asker;
     struct vault *vault;
     struct arena arena; /* of one step */
     struct rng rng;
@@ -37,12 +38,13 @@ static uint64_t now_ns(void)
     return clock_mono_ns(&clock_system);
 }
 
-struct login *login_new(const struct conf *c)
+struct login *login_new(const struct conf *c, struct asker *asker)
 {
     struct login *l = xcalloc(1, sizeof *l);
     struct buf *const all[] = CREDENTIALS(l);
 
-    *l = (struct login){.conf = c, .next_ns = c->agent ? 0 : UINT64_MAX, .files_ns = UINT64_MAX};
+    *l = (struct login){
+        .conf = c, .asker = asker, .next_ns = c->agent ? 0 : UINT64_MAX, .files_ns = UINT64_MAX};
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_init(all[i], CREDENTIAL_MAX);
     buf_append_str(&l->given, *c->token_file ? "" : c->vault_token);
@@ -86,6 +88,9 @@ static int reach_vault(struct login *l, struct err *e)
         .client_key = c->key,
         .server_name = c->server_name,
         .insecure = !c->vault_verify,
+        .on_wait = asker_on_wait,
+        .gives_up = asker_is_ending,
+        .ctx = l->asker,
     };
 
     return l->vault ? 0 : vault_new(&conf, &l->vault, e);
@@ -259,7 +264,8 @@ static void step(struct login *l)
     }
     const uint64_t pause_ns = conf_pause_ns(l->conf, l->failures++);
     plan_within(l, now_ns() < l->end_ns ? MIN(pause_ns, l->lease_ns / 6) : pause_ns);
-    say(SAY_WARN, "(vault) %s (tried again later)", e.msg);
+    if (!asker_is_ending(l->asker))
+        say(SAY_WARN, "(vault) %s (tried again later)", e.msg);
 }
 
 static void tend_files(struct login *l)

@@ -6,12 +6,14 @@
 #ifndef CONSUL_TEMPLATE_LOGIN_H
 #define CONSUL_TEMPLATE_LOGIN_H
 
+#include "consul-template/asker.h"
 #include "consul-template/conf.h"
 #include "ring/vault.h"
 
 struct login;
-/* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed. */
-struct login *login_new(const struct conf *c);
+/* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed.
+ * login_get, login_doubt and login_tick are for the asker's thread. */
+struct login *login_new(const struct conf *c, struct asker *asker);
 void login_free(struct login *l);
 
 /* Vault with a token, good as long as l. 0, or why there is no token. */

@@ -25,13 +25,15 @@ struct quiet {
 };
 struct runner {
     const struct conf *conf;
+    struct asker *asker;
     struct deps *deps;
     struct target *targets;
     struct quiet *quiets; /* of each target, and behind them the common one */
     size_t n;
     struct child child;
     int signals;
-    int wake; /* readable with a signal, or when the child has ended */
+    int wake;    /* readable with a signal, when the child has ended, or when Vault was asked */
+    bool untidy; /* there may be secrets that no template uses any more */
     bool told_ready;
     bool news_for_child;
     uint64_t pause_ns; /* after the last failure; 0: all is well */
@@ -97,7 +99,7 @@ static bool is_used(void *ctx, const uint64_t *version)
 static int make_due(struct runner *r, struct err *e)
 {
     const struct conf *c = r->conf;
-    bool any = false, whole = true;
+    bool whole = true;
     struct err one;
     int failure = 0;
 
@@ -107,7 +109,7 @@ static int make_due(struct runner *r, struct err *e)
         const bool waits = t->made && quiet_of(r, i)->until_ns;
         const bool now = !waits && (t->due || target_news(t));
         int made = now ? target_make(t, r->deps, c->dry, &one) : 0;
-        any |= now;
+        r->untidy |= now;
         whole &= !t->due;
         if (made > 0) {
             t->command = *t->item->command ? COMMAND_OWED : COMMAND_DONE;
@@ -118,8 +120,8 @@ static int make_due(struct runner *r, struct err *e)
                 failure = err_say(e, made, "%s", one.msg);
         }
     }
-    if (any && whole)
-        secrets_keep_only(deps_secrets(r->deps), is_used, r);
+    if (r->untidy && whole)
+        r->untidy = !secrets_keep_only(deps_secrets(r->deps), is_used, r);
     return failure;
 }
 
@@ -220,6 +222,9 @@ static int catch_signals(void)
     for (size_t i = 0; i < ARRAY_LEN(caught); i++)
         sigaddset(&set, caught[i]);
     sigprocmask(SIG_BLOCK, &set, NULL);
+    /* A script's "&" has SIGINT ignored, and nohup SIGHUP: the child must not inherit that. */
+    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
+        signal(caught[i], SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
     return signalfd(-1, &set, SFD_CLOEXEC);
 }
@@ -324,17 +329,23 @@ static int wait_for_work(struct runner *r)
     const uint64_t left = until == UINT64_MAX ? until : until > now ? until - now : 0;
     if (r->conf->once && r->child.pid) /* nothing but its end is awaited */
         return poll(&p, 1, (int)MIN(left / NS_PER_MS + 1, (uint64_t)INT32_MAX)) > 0 ? -EINTR : 0;
-    return deps_wait(r->deps, left, r->wake);
+    asker_let_run(r->asker);
+    int waited = deps_wait(r->deps, left, r->wake);
+    asker_hold(r->asker);
+    return waited;
 }
 
 static int loop(struct runner *r, struct err *e)
 {
+    if (asker_start(r->asker, secrets_tick, deps_secrets(r->deps), e) < 0)
+        return RUNNER_FAILED;
+    watch(r, asker_fd(r->asker));
     for (;;) {
         int done = work(r, e);
         if (done == 0 && r->told_ready && r->conf->once && !r->child.pid)
             return 0;
         if (done == 0)
-            done = secrets_failure(deps_secrets(r->deps), e);
+            done = secrets_failure(deps_secrets(r->deps), is_used, r, e);
         if (done == 0 && now_ns() >= r->child.deadline_ns)
             done = err_say(e, ERR_DEADLINE, "the command of exec has not ended within its timeout");
         if (done < 0 && done != -EINTR)
@@ -350,7 +361,8 @@ static int run(const struct conf *c, int signals, struct err *e)
     struct runner r = {.conf = c, .signals = signals, .retry_ns = UINT64_MAX};
     int code = 0;
 
-    r.deps = deps_new(c);
+    r.asker = asker_new();
+    r.deps = deps_new(c, r.asker);
     r.targets = xcalloc(c->nitems + 1, sizeof *r.targets);
     r.quiets = xcalloc(c->nitems + 1, sizeof *r.quiets);
     r.wake = epoll_create1(EPOLL_CLOEXEC);
@@ -363,6 +375,7 @@ static int run(const struct conf *c, int signals, struct err *e)
     if (code == 0 && !c->parse_only)
         code = loop(&r, e);
     child_stop(&r.child);
+    asker_free(r.asker);
     for (size_t i = 0; i < r.n; i++)
         target_close(&r.targets[i]);
     free(r.child.variables);

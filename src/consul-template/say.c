@@ -1,6 +1,7 @@
 #include "consul-template/say.h"
 
 #include <glob.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
@@ -14,6 +15,7 @@ static const char *const names[] = {"TRACE", "DEBUG", "INFO", "WARN", "ERR"};
 static const char *const long_names[] = {"TRACE", "DEBUG", "INFO", "WARNING", "ERROR"};
 static const int priorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING, LOG_ERR};
 static enum say_level lowest = SAY_WARN;
+static pthread_mutex_t saying = PTHREAD_MUTEX_INITIALIZER;
 static struct {
     const struct say_conf *conf;
     int fd;
@@ -133,9 +135,11 @@ void say(enum say_level level, const char *fmt, ...)
     va_end(args);
     cleanup_free char *line = xasprintf("%s.%03uZ [%s] %s\n", when,
                                         (unsigned)(now / NS_PER_MS % 1000), names[level], text);
+    pthread_mutex_lock(&saying);
     fputs(line, stderr);
     if (also.fd >= 0)
         write_to_file(line, now);
     if (also.conf && also.conf->syslog)
         syslog(priorities[level], "%s", text);
+    pthread_mutex_unlock(&saying);
 }

@@ -10,10 +10,12 @@
 
 struct secrets {
     const struct conf *conf;
+    struct asker *asker;
     struct login *login;
-    struct vault *vault; /* the login's; NULL: not asked for yet */
-    uint64_t tokens;     /* of the login, as last seen */
-    struct secret *all;
+    struct vault *vault;        /* the login's; NULL: not asked for yet */
+    uint64_t tokens;            /* of the login, as last seen */
+    struct secret *all;         /* the oldest first */
+    const struct secret *asked; /* whose request is under way */
     double default_s, threshold;
     struct rng rng;
 };
@@ -28,14 +30,15 @@ static double chance(struct secrets *s)
     return (double)rng_below(&s->rng, 1000000) / 1e6;
 }
 
-struct secrets *secrets_new(const struct conf *c)
+struct secrets *secrets_new(const struct conf *c, struct asker *asker)
 {
     struct secrets *s = xcalloc(1, sizeof *s);
 
     s->conf = c;
     s->default_s = (double)c->vault_lease_ns / (double)NS_PER_S;
     s->threshold = strtod(c->vault_threshold, NULL);
-    s->login = login_new(c);
+    s->asker = asker;
+    s->login = login_new(c, asker);
     rng_seed_os(&s->rng);
     return s;
 }
@@ -71,16 +74,21 @@ const struct login *secrets_login(const struct secrets *s)
     return s->login;
 }
 
-void secrets_keep_only(struct secrets *s, bool (*is_used)(void *ctx, const uint64_t *version),
-                       void *ctx)
+bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx)
 {
+    bool done = true;
+
     for (struct secret **at = &s->all, *one; (one = *at);)
         if (is_used(ctx, &one->version)) {
             at = &one->next;
+        } else if (one == s->asked) {
+            at = &one->next;
+            done = false;
         } else {
             *at = one->next;
             free_secret(one);
         }
+    return done;
 }
 
 /*
@@ -210,13 +218,17 @@ static bool keeps_another(const struct secrets *s, const char *keeper)
     return false;
 }
 
-static bool is_kept(struct secrets *s, struct secret *one, struct arena *a)
+static bool is_kept(struct secrets *s, struct secret *one)
 {
     cleanup_buf struct buf text = {.max = ANSWER_MAX};
+    struct arena a;
+
+    arena_init(&a, 2 * ANSWER_MAX);
     bool good = !one->answer.n && one->keeper && !keeps_another(s, one->keeper) &&
                 file_read(AT_FDCWD, one->keeper, &text) == 0 &&
-                take_pems(s, one, a, buf_slice(&text), false);
-
+                take_pems(s, one, &a, buf_slice(&text), false);
+    arena_reset_wipe(&a);
+    arena_deinit(&a);
     buf_wipe(&text);
     return good;
 }
@@ -230,7 +242,7 @@ static int ask(struct secrets *s, struct secret *one, struct arena *a, struct er
     struct json *answer, *body = NULL;
     int r = 0;
 
-    if (is_kept(s, one, a))
+    if (is_kept(s, one))
         return 0;
     r = login_get(s->login, &s->vault, e);
     one->token = login_count(s->login);
@@ -267,10 +279,12 @@ static void refresh(struct secrets *s, struct secret *one)
     struct err e = {0};
 
     arena_init(&a, 4 * ANSWER_MAX);
+    s->asked = one;
     int r = ask(s, one, &a, &e);
     if (r == ERR_NOT_TRUSTED)
         login_doubt(s->login);
-    if (r < 0) {
+    s->asked = NULL;
+    if (r < 0 && !asker_is_ending(s->asker)) {
         const uint64_t pause = conf_pause_ns(s->conf, one->failures);
         free(take_ptr(&one->real_path)); /* the mount may come, or be shown to the next token */
         one->next_ns = now_ns() + pause / 2 + rng_below(&s->rng, pause / 2 + 1);
@@ -294,11 +308,12 @@ static char *copy(const char *s)
 
 const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask)
 {
-    struct secret *one = s->all;
+    struct secret **at = &s->all, *one;
 
-    while (one && !(same_text(one->method, ask->method) && same_text(one->path, ask->path) &&
-                    same_text(one->body, ask->body) && same_text(one->keeper, ask->keeper)))
-        one = one->next;
+    while ((one = *at) &&
+           !(same_text(one->method, ask->method) && same_text(one->path, ask->path) &&
+             same_text(one->body, ask->body) && same_text(one->keeper, ask->keeper)))
+        at = &one->next;
     if (one)
         return one;
     one = xcalloc(1, sizeof *one);
@@ -307,10 +322,18 @@ const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask
     one->body = copy(ask->body);
     one->keeper = copy(ask->keeper);
     buf_init(&one->answer, ANSWER_MAX);
-    one->next = s->all;
-    s->all = one;
-    refresh(s, one);
+    *at = one;
+    if (!is_kept(s, one))
+        asker_poke(s->asker);
     return one;
+}
+
+bool secrets_want(const struct secrets *s)
+{
+    for (const struct secret *one = s->all; one; one = one->next)
+        if (!one->answer.n && !one->failures)
+            return true;
+    return false;
 }
 
 /* Another token: leases end with the old one, and what was refused may be allowed now. */
@@ -326,13 +349,14 @@ static void follow_token(struct secrets *s)
         }
 }
 
-bool secrets_tick(struct secrets *s, uint64_t *ret_next_ns)
+bool secrets_tick(void *secrets, uint64_t *ret_next_ns)
 {
+    struct secrets *s = secrets;
     bool any = login_tick(s->login);
     uint64_t next_ns = UINT64_MAX;
 
     follow_token(s);
-    for (struct secret *one = s->all; one; one = one->next) {
+    for (struct secret *one = s->all; one && !asker_is_ending(s->asker); one = one->next) {
         if (one->next_ns <= now_ns()) {
             refresh(s, one);
             any = true;
@@ -343,14 +367,15 @@ bool secrets_tick(struct secrets *s, uint64_t *ret_next_ns)
     return any;
 }
 
-int secrets_failure(const struct secrets *s, struct err *e)
+int secrets_failure(const struct secrets *s, secret_is_used *is_used, void *ctx, struct err *e)
 {
     const struct conf *c = s->conf;
     const uint64_t most = c->vault_retry ? c->vault_attempts : 1;
 
     for (const struct secret *one = s->all; one; one = one->next)
-        if (most && one->failures >= most && (c->lookup_fatal || (c->once && !one->answer.n)))
-            return err_set(e, ERR_UNAVAILABLE, "vault: %s: asked %u times in vain", one->path,
-                           one->failures);
+        if (most && one->failures >= most && (c->lookup_fatal || (c->once && !one->answer.n)) &&
+            is_used(ctx, &one->version))
+            return err_set(e, ERR_UNAVAILABLE, "vault: %s: asked %" PRIu64 " times in vain",
+                           one->path, most);
     return c->login_fatal ? login_failure(s->login, e) : 0;
 }

@@ -1,7 +1,7 @@
 /*
  * secrets: answers of Vault that templates have asked for. Each is kept until it can be had anew:
  * leases are renewed, what cannot be renewed is read again before it ends, and while Vault is away
- * the last answer stays.
+ * the last answer stays. Only secrets_tick talks to Vault, in the asker's thread.
  */
 #ifndef CONSUL_TEMPLATE_SECRETS_H
 #define CONSUL_TEMPLATE_SECRETS_H
@@ -32,19 +32,23 @@ struct secret {
 };
 
 struct secrets;
-struct secrets *secrets_new(const struct conf *c);
+struct secrets *secrets_new(const struct conf *c, struct asker *asker);
+/* After the asker has ended. */
 void secrets_free(struct secrets *s);
 const struct login *secrets_login(const struct secrets *s);
-/* Frees those that no template uses any more, known by the address of their version. */
-void secrets_keep_only(struct secrets *s, bool (*is_used)(void *ctx, const uint64_t *version),
-                       void *ctx);
-/* The one that is asked so; asked at once when it is new. */
+/* Whether a template uses the secret, which is known by the address of its version. */
+typedef bool secret_is_used(void *ctx, const uint64_t *version);
+/* Frees the others. False: one of them is being asked for, and has to stay until a later call. */
+bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx);
+/* The one that is asked so; a new one has no answer yet, unless its file keeps it. */
 const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask);
-/* Asks for all whose time has come; whether there was any. *ret_next_ns: the time of the next,
- * UINT64_MAX: none. */
-bool secrets_tick(struct secrets *s, uint64_t *ret_next_ns);
-/* 0, or the failure of Vault that the settings want the program to end with. */
-int secrets_failure(const struct secrets *s, struct err *e);
+/* Whether there is one that has neither an answer nor a failure yet. */
+bool secrets_want(const struct secrets *s);
+/* Asks for all whose time has come. An asker_work, of a struct secrets. */
+bool secrets_tick(void *secrets, uint64_t *ret_next_ns);
+/* 0, or the failure of Vault that the settings want the program to end with. A secret that is no
+ * longer used ends nothing: its path may have been made of what was missing then. */
+int secrets_failure(const struct secrets *s, secret_is_used *is_used, void *ctx, struct err *e);
 
 /* After how many seconds to ask again for such an answer; chance between 0 and 1. Sets *ret_renew:
  * its lease can be renewed. Pure. */

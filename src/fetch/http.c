@@ -47,6 +47,17 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
+static bool gives_up(const struct http *h)
+{
+    return h->conf.gives_up && h->conf.gives_up(h->conf.ctx);
+}
+
+static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    return gives_up(ctx);
+}
+
 static bool is_https(const char *url)
 {
     return strncasecmp(url, "https://", 8) == 0;
@@ -121,6 +132,11 @@ static void set_up(struct http *h)
     libcurl.easy_setopt(h->curl, CURLOPT_HEADERDATA, h);
     if (h->conf.proxy)
         libcurl.easy_setopt(h->curl, CURLOPT_PROXY, h->conf.proxy);
+    if (h->conf.gives_up) {
+        libcurl.easy_setopt(h->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+        libcurl.easy_setopt(h->curl, CURLOPT_XFERINFODATA, h);
+        libcurl.easy_setopt(h->curl, CURLOPT_NOPROGRESS, 0L);
+    }
     set_tls(h);
 }
 
@@ -258,7 +274,7 @@ static int attempt(struct http *h, const struct http_request *rq, struct http_re
         buf_clear(&ret->body);
         free(take_ptr(&h->location));
         int r = perform(h, rq, ret, e);
-        if (tries >= h->conf.retries || !worth_retrying(r, ret->status))
+        if (tries >= h->conf.retries || !worth_retrying(r, ret->status) || gives_up(h))
             return r;
         usleep(RETRY_WAIT_US);
     }

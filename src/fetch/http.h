@@ -17,6 +17,9 @@ struct http_conf {
     const char *ca_cert, *ca_path, *ca_bytes, *client_cert, *client_key, *tls_server_name, *proxy;
     bool skip_verify, follow;
     unsigned timeout_ms, retries;
+    /* Asked at least once a second while a request is under way; true makes it fail. Or NULL. */
+    bool (*gives_up)(void *ctx);
+    void *ctx;
 };
 struct http;
 /* conf's strings are borrowed for the life of the http. */

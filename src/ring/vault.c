@@ -53,7 +53,11 @@ static int ask(struct vault *v, struct arena *a, const char *method, const char 
     for (size_t i = 0; i < ARRAY_LEN(more); i++)
         if (more[i])
             headers[n++] = more[i];
+    if (v->conf.on_wait)
+        v->conf.on_wait(v->conf.ctx, true);
     int r = http_send(v->http, &rq, &reply, e);
+    if (v->conf.on_wait)
+        v->conf.on_wait(v->conf.ctx, false);
     *ret = NULL;
     *ret_status = reply.status;
     if (r == 0 && reply.body.n)
@@ -233,6 +237,8 @@ static int make(const struct vault_conf *c, unsigned retries, struct vault **ret
         .follow = true,
         .timeout_ms = TIMEOUT_MS,
         .retries = retries,
+        .gives_up = c->gives_up,
+        .ctx = c->ctx,
     };
     struct vault *v = xcalloc(1, sizeof *v);
 

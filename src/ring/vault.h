@@ -19,6 +19,10 @@ struct vault_conf {
     const char *type, *mount;
     const char *token, *username, *password, *role_id, *secret_id, *app_id, *user_id;
     const char *jwt; /* of jwt; of kubernetes in place of the pod's own */
+    /* Each may be NULL. */
+    void (*on_wait)(void *ctx, bool begin); /* around each request */
+    bool (*gives_up)(void *ctx);            /* once it says so, requests fail within a second */
+    void *ctx;
 };
 
 struct vault;

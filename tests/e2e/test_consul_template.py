@@ -9,11 +9,10 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 
 import pytest
 
-from harness.ring import needs, program, tool, until  # noqa: F401
+from harness.ring import needs, program, silent, tool, until  # noqa: F401
 from harness.server import Server
 from harness.vault import VaultServer, vault_binary
 
@@ -292,8 +291,9 @@ def test_certificates_are_renewed(tool, vault):
 
 @needs_ours
 def test_secrets_are_read_again_and_stay_while_vault_is_away(tool, vault):
-    tool.start("-vault-default-lease-duration", "300ms", *tool.template("x", '{{ with secret "two/live" }}{{ .Data.data.v }}{{ end }}'), **to(vault))
-    time.sleep(0.3)
+    tool.start("-vault-default-lease-duration", "100ms", "-vault-retry-max-backoff", "250ms",
+               *tool.template("x", '{{ with secret "two/live" }}{{ .Data.data.v }}{{ end }}'), **to(vault))
+    until(lambda: "asked again later" in tool.read("log"))
     assert tool.read("x") is None
     write = lambda v: vault.client.must(vault.client.write("two/data/live", {"data": {"v": v}}))  # noqa: E731
     write("1")
@@ -337,6 +337,82 @@ def test_vault_that_refuses(tool, vault):
     assert "no token for Vault" in tool.once(*x, "-vault-retry=false", status=14, VAULT_ADDR=vault.url, HOME="/nonexistent").stderr
 
 
+@needs_ours
+def test_a_vault_that_does_not_answer_holds_up_nothing_else(tool, vault, etcd, silent):
+    """A request takes 30 s to fail, longer than anything here is waited for."""
+    pem = tool.template("pem", '{{ with pkiCert "pki/issue/web" "common_name=a.example" "ttl=1h" }}{{ .Cert }}{{ .Key }}{{ end }}{{ env "ONE" }}')
+    tool.once(*pem, **to(vault))
+    tool.start("-etcd-endpoints", etcd.url, *tool.template("secret", '{{ secret "one/app" }}{{ secret "two/app" }}'), *pem,
+               *tool.template("x", '{{ key "silent" }}', f"cat {tool.path('x')} >> {tool.path('ran')}"), VAULT_ADDR=silent.url, VAULT_TOKEN="t", ONE="2")
+    silent.accept()
+    for value, ran in (b"a", "a"), (b"b", "ab"):
+        etcd.api.Put(key=b"silent", value=value)
+        until(lambda: tool.read("ran") == ran)
+    assert tool.read("pem").endswith("2"), "the certificate in its file is good still"
+    tool.process.send_signal(signal.SIGHUP)
+    silent.accept()
+    assert tool.stop() == 12 and tool.read("secret") is None and "[WARN]" not in tool.read("log")
+
+
+@needs_ours
+def test_the_agent_ends_though_its_login_gets_no_answer(tool, silent):
+    tool.command = [program("vault-agent")]
+    tool.path("token").write_text("t")
+    tool.start(*tool.config('auto_auth { method "token_file" { config { token_file_path = "DIR/token" } } sink "file" { config { path = "DIR/sink" } } }'),
+               VAULT_ADDR=silent.url)
+    silent.accept()
+    assert tool.stop(signal.SIGTERM) == 0
+
+
+@needs_ours
+def test_a_secret_may_be_dropped_while_it_is_asked_for(tool, silent):
+    tool.path("in").write_text("secret")
+    tool.start("-vault-renew-token=false", *block(tool, '{{ if eq (file "DIR/in") "secret" }}{{ secret "one/app" }}{{ end }}plain'),
+               VAULT_ADDR=silent.url, VAULT_TOKEN="t")
+    asking = silent.accept()
+    tool.replace("in", "none")
+    until(lambda: tool.read("x") == "plain")
+    asking.close()
+    until(lambda: "asked again later" in tool.read("log"))
+    assert tool.stop() == 12
+
+
+@needs_ours
+def test_one_secret_names_another(tool, vault):
+    tool.once("-vault-retry=false", *tool.template("x", '{{ $n := "" }}{{ with secret "two/app" }}{{ $n = .Data.data.user | replaceAll "u2" "app" }}{{ end }}'
+                                                        '{{ with secret (print "one/" $n) }}{{ .Data.port }}{{ end }}'), **to(vault))
+    assert tool.read("x") == "5432"
+
+
+@needs_ours
+def test_a_lease_is_renewed_and_replaced_near_its_end(tool):
+    """A stand-in whose first lease can be renewed twice."""
+    asked = []
+
+    class Leases(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            answer = {}
+            if self.path == "/v1/db/creds":
+                asked.append("read")
+                n = asked.count("read")
+                answer = {"lease_id": f"db/{n}", "lease_duration": 1 if n == 1 else 3600, "renewable": True, "data": {"user": n}}
+            elif self.path == "/v1/sys/leases/renew":
+                asked.append(json.loads(body)["lease_id"])
+                answer = {"lease_id": asked[-1], "lease_duration": int(len(asked) < 4), "renewable": True}
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(answer).encode())
+        do_PUT = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Leases) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        tool.start(*block(tool, '{{ with secret "db/creds" }}{{ .Data.user }}{{ end }}'), VAULT_ADDR=f"http://127.0.0.1:{server.server_port}", VAULT_TOKEN="t")
+        until(lambda: tool.read("x") == "2")
+        server.shutdown()
+    assert asked == ["read", "db/1", "db/1", "db/1", "read"]
+
+
 # ---- a program of its own ----------------------------------------------------------------------------
 
 CHILD = "trap 'echo hup >> DIR/ran' HUP; trap 'echo int >> DIR/ran; exit 4' INT; trap 'echo term >> DIR/ran; exit 5' TERM; echo start $(cat DIR/x) >> DIR/ran; while :; do sleep 0.05; done"
@@ -362,7 +438,7 @@ def test_the_child_is_started_again_after_a_change(tool):
     tool.path("in").write_text("1")
     tool.start(*tool.template("x", f'{{{{ file "{tool.path("in")}" }}}}'), *child(tool))
     until(lambda: tool.read("ran") == "start 1\n")
-    tool.path("in").write_text("22")
+    tool.replace("in", "22")
     until(lambda: tool.read("ran") == "start 1\nint\nstart 22\n")
     assert tool.stop() == 12
 
@@ -371,9 +447,17 @@ def test_the_child_is_told_of_a_change(tool):
     tool.path("in").write_text("1")
     tool.start(*tool.template("x", f'{{{{ file "{tool.path("in")}" }}}}'), *child(tool), "-exec-reload-signal", "SIGHUP")
     until(lambda: tool.read("ran") == "start 1\n")
-    tool.path("in").write_text("22")
+    tool.replace("in", "22")
     until(lambda: tool.read("ran") == "start 1\nhup\n")
     tool.stop()
+
+
+def test_the_child_gets_signals_that_were_ignored_at_our_start(tool):
+    """As after "&" in a script, and under nohup."""
+    tool.command[:0] = ["sh", "-c", "trap '' INT HUP; exec \"$@\"", "sh"]
+    tool.start(*tool.template("x", "1"), *child(tool))
+    until(lambda: tool.read("ran") == "start 1\n")
+    assert tool.stop() == 12 and tool.read("ran") == "start 1\nint\n"
 
 
 def test_the_childs_environment(tool):

@@ -1,9 +1,12 @@
 """The tools that live on etcd: where they are, and folders to run them in."""
+import contextlib
 import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
+import types
 
 import pytest
 
@@ -22,6 +25,14 @@ def program(name):
 
 def needs(name):
     return pytest.mark.skipif(not os.access(program(name), os.X_OK), reason=f"no {program(name)}")
+
+
+@pytest.fixture
+def silent():
+    """A server that takes connections and never answers. accept() waits until somebody has come."""
+    with socket.create_server(("127.0.0.1", 0)) as listener, contextlib.ExitStack() as taken:
+        listener.settimeout(PATIENCE_S)
+        yield types.SimpleNamespace(url="http://127.0.0.1:%d" % listener.getsockname()[1], accept=lambda: taken.enter_context(listener.accept()[0]))
 
 
 class Confd:
@@ -94,6 +105,11 @@ class Tool:
 
     def read(self, name):
         return self.path(name).read_text() if self.path(name).exists() else None
+
+    def replace(self, name, text):
+        """In one step: who watches the file never sees it empty."""
+        self.path(f"{name}.new").write_text(text)
+        self.path(f"{name}.new").replace(self.path(name))
 
     def template(self, name, text, command=""):
         """The flag of a template that makes the file NAME."""
