@@ -113,6 +113,8 @@ static int run_interval(struct confd *c, struct err *e)
             return r;
         if (r < 0)
             say(SAY_ERROR, "%s", e->msg);
+        if (pause_until(c, 0) < 0) /* a look may take longer than the interval */
+            return -EINTR;
         while ((now = clock_mono_ns(&clock_system)) < next_ns) {
             const bool known = source_is_read(c->source);
             if (pause_until(

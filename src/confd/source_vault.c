@@ -2,6 +2,8 @@
  * text; any other is its JSON, and each field a key below it. */
 #include "confd/source_internal.h"
 
+#include <signal.h>
+
 #include "confd/paths.h"
 #include "confd/say.h"
 #include "ring/vault.h"
@@ -15,6 +17,14 @@ struct round {
     struct keys *fresh;
     struct err *e;
 };
+
+/* The signals that end confd are blocked until its loop takes them. */
+static bool is_signalled(void *ctx)
+{
+    sigset_t set;
+
+    return sigpending(&set) == 0 && (sigismember(&set, SIGINT) || sigismember(&set, SIGTERM));
+}
 
 static int open_vault(struct source *s, void **ret, struct err *e)
 {
@@ -33,7 +43,8 @@ static int open_vault(struct source *s, void **ret, struct err *e)
                                     .role_id = c->role_id,
                                     .secret_id = c->secret_id,
                                     .app_id = c->app_id,
-                                    .user_id = c->user_id};
+                                    .user_id = c->user_id,
+                                    .gives_up = is_signalled};
     struct vault *v;
 
     say(SAY_INFO, "Vault authentication backend set to %s", c->auth_type);

@@ -9,7 +9,8 @@ import subprocess
 
 import pytest
 
-from harness.ring import confd, needs, program, until  # noqa: F401
+from harness.ports import free_port
+from harness.ring import confd, needs, program, silent, until  # noqa: F401
 from harness.server import peer_binary
 from harness.vault import VaultServer, vault_binary
 
@@ -257,6 +258,15 @@ def test_owners_by_name(confd, store):
 
 
 @needs_ours
+def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
+    c = confd("-backend", "etcdv3", "-node", f"127.0.0.1:{free_port()}", "-interval", "1")
+    c.add("a", "x")
+    c.start()
+    until(lambda: "Starting confd" in c.log)
+    assert c.stop() == 0
+
+
+@needs_ours
 def test_a_dry_run_shows_the_difference(confd, store):
     c = confd("-node", store.target)
     c.add("a", 'name = {{getv "/app/db/name"}}\n').write_text("name = old\n")
@@ -352,6 +362,16 @@ def test_vault_logins(confd, vault):
     c.add("one", "x")
     said = c.once(status=1).stderr
     assert "Vault answers 4" in said and "wrong" not in said
+
+
+@needs_ours
+@pytest.mark.parametrize("login", [["token", "-auth-token", "t"], ["app-role", "-role-id", "r"]])
+def test_a_vault_that_does_not_answer_holds_up_no_signal(confd, silent, login):
+    c = confd("-backend", "vault", "-node", silent.url, "-auth-type", *login)
+    c.add("a", "x")
+    c.start("-watch")
+    silent.accept()
+    assert c.stop() == 0 and c.read("a") is None
 
 
 # ---- upstream's users --------------------------------------------------------------------------------
