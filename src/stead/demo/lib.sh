@@ -67,9 +67,10 @@ free_port() {
     local port
     while :; do
         port=$((20000 + RANDOM % 12000)) # below those that the kernel gives to clients
+        grep -qsx "$port" "$DIR/ports" && continue # given out, but its server may not listen yet
         (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null || break
     done
-    echo "$port"
+    echo "$port" | tee -a "$DIR/ports"
 }
 
 milliseconds_since() { echo $(((${EPOCHREALTIME/[.,]/} - ${1/[.,]/}) / 1000)); }
