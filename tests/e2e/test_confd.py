@@ -6,6 +6,7 @@ import os
 import pwd
 import signal
 import subprocess
+import urllib.request
 
 import pytest
 
@@ -112,6 +113,23 @@ def test_commands_check_and_reload(confd, store):
     assert c.read("b") == "x"
 
 
+def test_a_file_that_cannot_be_written_is_named(confd, store):
+    c = confd("-backend", "etcdv3", "-node", store.target)
+    c.add("a", "x").mkdir()
+    c.add("b", "x")
+    assert f"{c.dir}/out/a" in c.once(status=1).stderr
+    assert sorted(p.name for p in (c.dir / "out").iterdir()) == ["a", "b"]
+
+
+def test_who_reads_a_file_meanwhile_gets_the_old_one_whole(confd, store):
+    c = confd("-backend", "etcdv3", "-node", store.target)
+    path = c.add("a", "new")
+    path.write_text("old")
+    with open(path) as reader:
+        c.once()
+        assert (reader.read(), c.read("a")) == ("old", "new")
+
+
 def test_noop_changes_nothing(confd, store):
     c = confd("-backend", "etcdv3", "-node", store.target)
     c.add("a", "x", reload_cmd="touch %s/reloaded" % c.dir)
@@ -216,6 +234,19 @@ def test_a_watch_begins_when_the_store_comes(confd, new_server):
     until(lambda: c.read("a") == "none")
 
 
+@needs_ours
+def test_all_templates_share_one_watch(confd, fresh):
+    c = confd("-node", fresh.url)
+    for i in range(20):
+        c.add(str(i), '{{getvs "/app/*/*"}}', keys=[f"/app/{i}"])
+    c.start("-watch")
+    until(lambda: c.read("7") == "[]")
+    fresh.api.Put(key=b"/app/7/a", value=b"1")
+    until(lambda: c.read("7") == "[1]")
+    with urllib.request.urlopen(fresh.url + "/metrics") as page:
+        assert b"\netcd_debugging_mvcc_watch_stream_total 1\n" in page.read()
+
+
 def test_intervals(confd, store):
     c = confd("-backend", "etcdv3", "-node", store.target, "-interval", "1")
     c.add("a", '{{getv "/interval" "none"}}', keys=["/interval"])
@@ -228,12 +259,21 @@ def test_intervals(confd, store):
 
 
 @needs_ours
+def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
+    c = confd("-backend", "etcdv3", "-node", f"127.0.0.1:{free_port()}", "-interval", "1")
+    c.add("a", "x")
+    c.start()
+    until(lambda: "Starting confd" in c.log)
+    assert c.stop() == 0
+
+
+@needs_ours
 def test_what_has_failed_is_tried_again(confd, store):
     c = confd("-node", store.target)
     c.add("a", "x", reload_cmd="test -e %s/service" % c.dir)
     c.add("b", "x", check_cmd="test -e %s/service" % c.dir)
     c.start("-watch")
-    until(lambda: "exit status 1" in c.log and c.read("a") == "x")
+    until(lambda: c.log.count("exit status 1") >= 2 and c.read("a") == "x")
     (c.dir / "service").touch()
     until(lambda: f"Target config {c.dir}/out/a has been updated" in c.log and c.read("b") == "x")
 
@@ -255,15 +295,6 @@ def test_owners_by_name(confd, store):
     c.add("b", "x", owner="nobody-has-this-name")
     assert "this machine has no user 'nobody-has-this-name'" in c.once(status=1).stderr
     assert c.read("a") == "x" and c.read("b") is None
-
-
-@needs_ours
-def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
-    c = confd("-backend", "etcdv3", "-node", f"127.0.0.1:{free_port()}", "-interval", "1")
-    c.add("a", "x")
-    c.start()
-    until(lambda: "Starting confd" in c.log)
-    assert c.stop() == 0
 
 
 @needs_ours
@@ -384,7 +415,7 @@ def test_users_of_upstreams_etcd(confd, new_server):
     ctl = os.environ.get("ETCDCTL_REF", "/usr/bin/etcdctl")
     if not os.access(ctl, os.X_OK):
         pytest.skip(f"no {ctl}")
-    server = new_server(binary=peer_binary(), args=["--auth-token-ttl", "1"]).start()
+    server = new_server(binary=peer_binary(), args=["--bcrypt-cost", "4"]).start()
     server.api.Put(key=b"/app/a", value=b"1")
     run = lambda *args: subprocess.run([ctl, "--endpoints", server.target, *args], check=True, env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True)  # noqa: E731
     run("user", "add", "root:pw")

@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from harness.ports import free_port
 from harness.server import etcd_binary, peer_binary
 
 PROGRAM = os.path.join(os.path.dirname(etcd_binary()), "follow-keys")
@@ -52,11 +53,11 @@ def server(request, new_server):
 
 
 def test_it_reads_and_sees_each_change(server, follow):
-    for i in range(2100):  # more than a page
-        server.api.Put(key=b"/a/%04d" % i, value=b"v")
+    for first in range(0, 2100, 100):  # more than a page
+        server.api.Txn(success=[{"request_put": {"key": b"/a/%04d" % i, "value": b"v"}} for i in range(first, first + 100)])
     server.api.Put(key=b"/b/x", value=b"not followed")
     f = follow(server.target, "/a/", "/c/")
-    assert len(f.until("read 2100")) == 2101
+    assert [line for line in f.until("read 2100") if not line.startswith("error ")] == [*("put /a/%04d=v" % i for i in range(2100)), "read 2100"]
     server.api.Put(key=b"/a/0001", value=b"new")
     f.until("put /a/0001=new", "changed 2100")
     server.api.Put(key=b"/b/x", value=b"still not")
@@ -100,6 +101,8 @@ def test_another_store_in_its_place_is_noticed(server, follow):
         server.api.Put(key=b"/a/1", value=b"%d" % i)
     f = follow(server.target, "/a/")
     f.until("read 1")
+    server.api.Put(key=b"/a/1", value=b"watched")
+    f.until("put /a/1=watched")
     server.kill()
     shutil.rmtree(server.data_dir)
     server.start()
@@ -109,5 +112,5 @@ def test_another_store_in_its_place_is_noticed(server, follow):
 
 def test_it_moves_to_the_endpoint_that_answers(server, follow, new_server):
     server.api.Put(key=b"/a/1", value=b"one")
-    f = follow("127.0.0.1:1," + server.target, "/a/")
+    f = follow(f"127.0.0.1:{free_port()},{server.target}", "/a/")
     f.until("read 1")

@@ -3,7 +3,10 @@ mock of logind, or there is none."""
 import http.client
 import json
 import os
+import re
+import select
 import shutil
+import struct
 import subprocess
 import time
 
@@ -85,11 +88,16 @@ def test_a_machine_that_never_comes_back_blocks_only_for_a_while(ctl):
     ctl.run("lock", "third", status=1)
 
 
+def test_variables_stand_in_for_flags(ctl):
+    env = {**inherited_environment(), "LOCKSMITHCTL_ENDPOINT": ctl.store.url, "LOCKSMITHCTL_GROUP": ctl.group}
+    subprocess.run([program("locksmithctl"), "lock", "a"], env=env, check=True, timeout=60)
+    subprocess.run([program("locksmithctl"), "-group", ctl.group + "-flag", "lock", "b"], env=env, check=True, timeout=60)
+    assert ctl.holders() == ["a\n"]
+
+
 def test_ages(ctl):
     ctl.run("lock", "a")
-    time.sleep(1.1)
-    assert ctl.run("status", "--ages").splitlines()[-1].split("\t")[0] == "a"
-    assert ctl.run("status", "--ages").splitlines()[-1].split("\t")[1] != "0s"
+    until(lambda: re.search("\na\t[1-9][0-9]*s\n", ctl.run("status", "--ages")))
 
 
 def test_many_at_once_never_hold_more_than_there_are(ctl):
@@ -113,11 +121,11 @@ def test_what_cannot_be_is_refused(ctl, args, status, words):
 class Daemon:
     """One with short times, whose reboot is a line in a file."""
 
-    def __init__(self, folder, ctl, *args, strategy="etcd-lock", bus=NO_BUS, **env):
+    def __init__(self, folder, ctl, *args, strategy="etcd-lock", bus=NO_BUS, endpoint=None, **env):
         self.dir = folder
         (folder / "utmp").touch()
         self.log_file = open(folder / "log", "ab")
-        command = [program("locksmithd"), "-endpoint", ctl.store.url, "-group", ctl.group, "-state-file", folder / "state", "-utmp-file", folder / "utmp",
+        command = [program("locksmithd"), "-endpoint", endpoint or ctl.store.url, "-group", ctl.group, "-state-file", folder / "state", "-utmp-file", folder / "utmp",
                    "-retry-interval", "100ms", "-sentinel-interval", "50ms", *args]
         self.process = subprocess.Popen(command, stdout=self.log_file, stderr=self.log_file,
                                         env={**inherited_environment(), "DBUS_SYSTEM_BUS_ADDRESS": bus, "REBOOT_STRATEGY": strategy, **env})
@@ -212,6 +220,37 @@ def test_a_window_is_waited_for(daemon, by_files, tmp_path):
 
 
 @needs_machine_id
+@pytest.mark.parametrize("store_answers", [True, False])
+def test_best_effort_takes_a_ticket_where_there_is_a_store(daemon, ctl, by_files, tmp_path, store_answers):
+    (tmp_path / "needed").touch()
+    if store_answers:
+        d = daemon(*by_files, strategy="best-effort")
+    else:  # v3 would dial for 10 s
+        d = daemon(*by_files, "-etcd-api", "v2", strategy="best-effort", endpoint=f"http://127.0.0.1:{free_ports(1)[0]}")
+    until(lambda: d.state.get("STATE") == "rebooting")
+    assert ctl.holders() == [MACHINE + "\n" if store_answers else ""]
+
+
+@needs_machine_id
+def test_who_is_logged_in_is_told_and_given_time(daemon, by_files, tmp_path):
+    (tmp_path / "needed").touch()
+    screen, terminal = os.openpty()
+    try:
+        user_process, line = 7, os.ttyname(terminal).removeprefix("/dev/")
+        (tmp_path / "utmp").write_bytes(struct.pack("hi32s", user_process, 1, line.encode()).ljust(400, b"\0"))  # the largest a record is
+        d = daemon(*by_files, strategy="reboot")
+        until(lambda: "delaying reboot" in d.log)
+        shown = b""
+        while b"System reboot in 5m0s!" not in shown:
+            assert select.select([screen], [], [], PATIENCE_S)[0], shown
+            shown += os.read(screen, 4096)
+        assert d.state["STATE"] == "reboot-planned" and not (tmp_path / "reboots").exists()
+    finally:
+        os.close(screen)
+        os.close(terminal)
+
+
+@needs_machine_id
 def test_only_one_coordinates(daemon, by_files):
     first = daemon(*by_files, strategy="reboot")
     until(lambda: first.state.get("STATE") == "running")
@@ -277,8 +316,9 @@ def test_reboot_by_hand(ctl, machine, tmp_path):
 
 
 def test_tickets_in_the_store_can_be_read_by_others(ctl, store):
+    ctl.group = "read"
     ctl.run("lock", "a")
-    value = json.loads(store.api.Range(key=KEY.replace(b"semaphore", b"groups/"), range_end=KEY.replace(b"semaphore", b"groups0")).kvs[-1].value)
+    value = json.loads(store.api.Range(key=KEY.replace(b"semaphore", b"groups/read/semaphore")).kvs[0].value)
     assert set(value) == {"semaphore", "max", "holders", "tickets"}
 
 

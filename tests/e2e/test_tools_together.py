@@ -50,15 +50,19 @@ def visit(fresh, vault, confd, tool):
             c.close()
 
     fresh.api.Put(key=b"/app/greeting", value=b"one")
-    tool.start("-vault-retry-max-backoff", "500ms", *tool.template("pem", PEM, reload), VAULT_ADDR=vault.url, VAULT_TOKEN=vault.root_token)
-    until(pem.exists)
+    tool.env |= {"VAULT_ADDR": vault.url, "VAULT_TOKEN": vault.root_token}
+    tool.once(*tool.template("pem", PEM))
     get.confd = confd("-node", fresh.url)
     conf = get.confd.add("nginx.conf", SITE % (port, pem, pem), check_cmd=" ".join(nginx) + " -t -c {{.src}}", reload_cmd=reload)
     get.confd.start("-watch")
     until(conf.exists)
     with subprocess.Popen([*nginx, "-c", conf]) as process:
-        yield get
-        process.terminate()
+        try:
+            until(get)  # nginx reads certificate and key one after the other, and does not start with those of two renewals
+            tool.start("-vault-retry-max-backoff", "500ms", *tool.template("pem", PEM, reload))
+            yield get
+        finally:
+            process.terminate()
 
 
 def test_nginx_follows_both_through_their_crashes(visit, fresh, vault, tool):
