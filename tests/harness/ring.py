@@ -78,7 +78,10 @@ class Confd:
     def stop(self):
         if self.process:
             self.process.terminate()
-            return self.process.wait(PATIENCE_S)
+            try:
+                return self.process.wait(PATIENCE_S)
+            finally:
+                self.process.kill()
 
 
 @pytest.fixture
@@ -91,6 +94,7 @@ def confd(tmp_path):
     yield make
     for c in made:
         c.stop()
+        assert not c.process or not re.search("Sanitizer|runtime error:", c.log), c.log
 
 
 class Tool:
