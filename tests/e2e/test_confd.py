@@ -1,14 +1,17 @@
 """confd makes files of templates and keys, and keeps them current.
 
 CONFD_BIN: another confd, such as the original: what both promise holds for it too."""
+import json
 import os
 import pwd
 import signal
 import subprocess
+import urllib.request
 
 import pytest
 
-from harness.ring import confd, needs, program, until  # noqa: F401
+from harness.ports import free_port
+from harness.ring import confd, needs, program, silent, until  # noqa: F401
 from harness.server import peer_binary
 from harness.vault import VaultServer, vault_binary
 
@@ -110,6 +113,23 @@ def test_commands_check_and_reload(confd, store):
     assert c.read("b") == "x"
 
 
+def test_a_file_that_cannot_be_written_is_named(confd, store):
+    c = confd("-backend", "etcdv3", "-node", store.target)
+    c.add("a", "x").mkdir()
+    c.add("b", "x")
+    assert f"{c.dir}/out/a" in c.once(status=1).stderr
+    assert sorted(p.name for p in (c.dir / "out").iterdir()) == ["a", "b"]
+
+
+def test_who_reads_a_file_meanwhile_gets_the_old_one_whole(confd, store):
+    c = confd("-backend", "etcdv3", "-node", store.target)
+    path = c.add("a", "new")
+    path.write_text("old")
+    with open(path) as reader:
+        c.once()
+        assert (reader.read(), c.read("a")) == ("old", "new")
+
+
 def test_noop_changes_nothing(confd, store):
     c = confd("-backend", "etcdv3", "-node", store.target)
     c.add("a", "x", reload_cmd="touch %s/reloaded" % c.dir)
@@ -142,9 +162,29 @@ def test_yaml_files_as_a_store(confd, tmp_path):
     c.add("a", '{{range gets "/app/*"}}{{.Key}}={{.Value}} {{end}}{{range gets "/app/*/*"}}{{.Key}}={{.Value}} {{end}}{{getv "/app/list/1/b"}}')
     c.once()
     assert c.read("a") == "/app/f=1.5 /app/more=m /app/db/name=x /app/db/port=16 /app/list/0=a true"
+    (c.dir / "out/a").unlink()
     c.start("-watch")
-    until(lambda: "Starting confd" in c.log)
-    until(lambda: (tmp_path / "y/two.yml").write_text("app: {more: changed}\n") and "more=changed" in c.read("a"))
+    until(lambda: c.read("a"))
+    (tmp_path / "y/two.yml").write_text("app: {more: changed}\n")
+    until(lambda: "more=changed" in c.read("a"))
+
+
+@needs_ours
+def test_json_files_as_a_store(confd, tmp_path):
+    values = {"\U0001f600": "a\U0001f680\U0010ffff\u00e9", "text": "\\ud83d\\ude00", "after": "\\\U00010000"}
+    keys = tmp_path / "keys.json"
+    c = confd("-backend", "file", "-file", str(keys))
+    c.add("a", "".join('{{getv "/app/%s"}} ' % key for key in values))
+    for encoding in "utf-8", "utf-8-sig":
+        keys.write_text(json.dumps({"app": values}, indent="\t"), encoding)
+        c.once()
+        assert c.read("a").split() == list(values.values())
+    keys.write_text('{"app":\n"\\ud83d"}')
+    assert "keys.json: line 2" in c.once(status=1).stderr
+    keys.write_text("app: '\\ud83d\\ude00'")  # no escapes in YAML's single quotes
+    c.add("a", '{{getv "/app"}}')
+    c.once()
+    assert c.read("a") == "\\ud83d\\ude00"
 
 
 @pytest.fixture(params=["ours", "upstream"])
@@ -194,6 +234,19 @@ def test_a_watch_begins_when_the_store_comes(confd, new_server):
     until(lambda: c.read("a") == "none")
 
 
+@needs_ours
+def test_all_templates_share_one_watch(confd, fresh):
+    c = confd("-node", fresh.url)
+    for i in range(20):
+        c.add(str(i), '{{getvs "/app/*/*"}}', keys=[f"/app/{i}"])
+    c.start("-watch")
+    until(lambda: c.read("7") == "[]")
+    fresh.api.Put(key=b"/app/7/a", value=b"1")
+    until(lambda: c.read("7") == "[1]")
+    with urllib.request.urlopen(fresh.url + "/metrics") as page:
+        assert b"\netcd_debugging_mvcc_watch_stream_total 1\n" in page.read()
+
+
 def test_intervals(confd, store):
     c = confd("-backend", "etcdv3", "-node", store.target, "-interval", "1")
     c.add("a", '{{getv "/interval" "none"}}', keys=["/interval"])
@@ -206,12 +259,21 @@ def test_intervals(confd, store):
 
 
 @needs_ours
+def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
+    c = confd("-backend", "etcdv3", "-node", f"127.0.0.1:{free_port()}", "-interval", "1")
+    c.add("a", "x")
+    c.start()
+    until(lambda: "Starting confd" in c.log)
+    assert c.stop() == 0
+
+
+@needs_ours
 def test_what_has_failed_is_tried_again(confd, store):
     c = confd("-node", store.target)
     c.add("a", "x", reload_cmd="test -e %s/service" % c.dir)
     c.add("b", "x", check_cmd="test -e %s/service" % c.dir)
     c.start("-watch")
-    until(lambda: "exit status 1" in c.log and c.read("a") == "x")
+    until(lambda: c.log.count("exit status 1") >= 2 and c.read("a") == "x")
     (c.dir / "service").touch()
     until(lambda: f"Target config {c.dir}/out/a has been updated" in c.log and c.read("b") == "x")
 
@@ -333,6 +395,16 @@ def test_vault_logins(confd, vault):
     assert "Vault answers 4" in said and "wrong" not in said
 
 
+@needs_ours
+@pytest.mark.parametrize("login", [["token", "-auth-token", "t"], ["app-role", "-role-id", "r"]])
+def test_a_vault_that_does_not_answer_holds_up_no_signal(confd, silent, login):
+    c = confd("-backend", "vault", "-node", silent.url, "-auth-type", *login)
+    c.add("a", "x")
+    c.start("-watch")
+    silent.accept()
+    assert c.stop() == 0 and c.read("a") is None
+
+
 # ---- upstream's users --------------------------------------------------------------------------------
 
 
@@ -343,7 +415,7 @@ def test_users_of_upstreams_etcd(confd, new_server):
     ctl = os.environ.get("ETCDCTL_REF", "/usr/bin/etcdctl")
     if not os.access(ctl, os.X_OK):
         pytest.skip(f"no {ctl}")
-    server = new_server(binary=peer_binary(), args=["--auth-token-ttl", "1"]).start()
+    server = new_server(binary=peer_binary(), args=["--bcrypt-cost", "4"]).start()
     server.api.Put(key=b"/app/a", value=b"1")
     run = lambda *args: subprocess.run([ctl, "--endpoints", server.target, *args], check=True, env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True)  # noqa: E731
     run("user", "add", "root:pw")
