@@ -68,7 +68,7 @@ def exchange(cluster, binary):
 
 
 def test_a_cluster_of_upstreams_becomes_ours_and_goes_back(peer):
-    with Cluster(3, binaries=[peer] * 3) as c:
+    with Cluster(3, binaries=[peer] * 3, args=()) as c:  # with short timeouts a busy machine makes elections
         c.start()
         with Writer(c) as w:
             exchange(c, None)

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harness.api import ROOT, Api
-from harness.ports import free_ports
+from harness.ports import free_ports, free_row
 from harness.server import etcd_binary, inherited_environment, scratch_dir
 
 STEAD = os.environ.get("STEAD_BIN", str(pathlib.Path(etcd_binary()).parent / "stead"))
@@ -110,6 +110,8 @@ def test_up_restarts_what_dies_with_its_data(up):
 
 def test_up_brings_a_cluster_up(up):
     up.more = ["--members=3"]
+    up.port = free_row(6)
+    up.peer_port = up.port + 1
     up.start()
     said = [up.wait_serving() for _ in range(3)]
     assert {port for port in (up.port, up.port + 2, up.port + 4) for s in said if f":{port}\n" in s} == \

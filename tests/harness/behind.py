@@ -36,8 +36,9 @@ class Line:
                     near.close()
                     continue
                 self._sockets += near, far
+                for s in near, far:  # before a thread can close them
+                    s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 for ends in (near, far), (far, near):
-                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     threading.Thread(target=self._carry, args=ends, daemon=True).start()
 
     def _carry(self, source, sink):

@@ -138,7 +138,7 @@ class Cluster:
         """etcdctl member ARGS, which is refused until the members have heard from each other for 5 s."""
         deadline = time.monotonic() + START_TIMEOUT_S
         while True:
-            p = ctl.run("member", *args)
+            p = ctl.run("member", *args, "--command-timeout=15s")
             if p.returncode == 0:
                 return p.stdout
             assert "unhealthy cluster" in p.stderr and time.monotonic() < deadline, p.stderr
@@ -153,6 +153,7 @@ class Cluster:
         self.named += 1
         m = Member(name=f"n{self.named - 1}", binary=binary, args=self.args if args is None else args)
         m.state = "existing"
+        self.wait_leader()  # what is passed on to one who has just left is lost
         said = self.change(self.ctl(), "add", m.name, f"--peer-urls={m.peer_url}", *["--learner"] * learner)
         m.cluster = next(line.split('"')[1] for line in said.splitlines() if "INITIAL_CLUSTER=" in line)
         self.members.append(m)
@@ -164,6 +165,7 @@ class Cluster:
 
     def leave(self, member):
         """Removes it; it ends by itself."""
+        self.wait_leader()
         others = self.ctl(*[m for m in self.living() if m is not member])
         self.change(others, "remove", self.id_of(member))
         self.members.remove(member)
