@@ -1,6 +1,6 @@
 #include "vault/auth/userpass.h"
 
-#include "vault/auth/bcrypt.h"
+#include "crypto/bcrypt.h"
 #include "vault/auth/params.h"
 #include "vault/core/place.h"
 #include "vault/identity/lockout.h"
@@ -39,7 +39,7 @@ static int set_password(struct request *rq, struct json *user)
     if (!hash.n) {
         int r = place_slow(rq);
         if (r == 0)
-            r = bcrypt_hash(rq->arena, password, &hash);
+            r = bcrypt_hash(rq->arena, password, BCRYPT_COST, &hash);
         if (r == -EINVAL)
             return req_fail(rq, 400, "password: at most %d bytes, none of them NUL",
                             BCRYPT_PASS_MAX);

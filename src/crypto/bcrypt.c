@@ -1,4 +1,4 @@
-#include "vault/auth/bcrypt.h"
+#include "crypto/bcrypt.h"
 
 #include <crypt.h>
 
@@ -28,7 +28,7 @@ static bool compute(struct slice password, const char *setting, char ret[CRYPT_O
     return ok;
 }
 
-int bcrypt_hash(struct arena *a, struct slice password, struct slice *ret)
+int bcrypt_hash(struct arena *a, struct slice password, unsigned cost, struct slice *ret)
 {
     char setting[CRYPT_GENSALT_OUTPUT_SIZE], hash[CRYPT_OUTPUT_SIZE];
     uint8_t random[16];
@@ -36,8 +36,7 @@ int bcrypt_hash(struct arena *a, struct slice password, struct slice *ret)
     if (!usable(password))
         return -EINVAL;
     crypto_random(random, sizeof random);
-    if (!crypt_gensalt_rn("$2b$", BCRYPT_COST, (char *)random, sizeof random, setting,
-                          sizeof setting) ||
+    if (!crypt_gensalt_rn("$2b$", cost, (char *)random, sizeof random, setting, sizeof setting) ||
         !compute(password, setting, hash))
         return -EIO;
     *ret = slice_of(arena_dup(a, hash, strlen(hash)), strlen(hash));
