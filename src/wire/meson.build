@@ -31,6 +31,7 @@ unit_tests += [
   ['wire', 'etcd_file', files('test_etcd_file.c'), dep_etcd_file],
   ['wire', 'gateway', files('test_gateway.c'), dep_gateway],
   ['wire', 'grpc', files('test_grpc.c'), dep_wire],
+  ['wire', 'grpc_gate', files('test_gate.c'), dep_wire],
   ['wire', 'grpc_gzip', files('test_grpc_gzip.c'), dep_wire],
   ['wire', 'grpc_text', files('test_grpc_text.c'), dep_wire],
   ['wire', 'http2_exchange', files('test_http2_exchange.c'), dep_wire],
