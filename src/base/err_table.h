@@ -33,6 +33,27 @@
     X(ERR_BAD_TRANSFEREE,       9, 400, 4, "etcdserver: bad leader transferee")                                \
     X(ERR_NOT_ENOUGH_STARTED,   2, 500, 4, "etcdserver: re-configuration failed due to not enough started members") \
     X(ERR_AUTH_NOT_ENABLED,     9, 400, 4, "etcdserver: authentication is not enabled")                        \
+    X(ERR_USER_EMPTY,           3, 400, 4, "etcdserver: user name is empty")                                   \
+    X(ERR_ROLE_EMPTY,           3, 400, 4, "etcdserver: role name is empty")                                   \
+    X(ERR_AUTH_FAILED,          3, 400, 4, "etcdserver: authentication failed, invalid user ID or password")   \
+    X(ERR_PERM_NOT_GIVEN,       3, 400, 4, "etcdserver: permission not given")                                 \
+    X(ERR_AUTH_MANAGEMENT,      3, 400, 4, "etcdserver: invalid auth management")                              \
+    X(ERR_AUTH_OLD_REVISION,    3, 400, 4, "etcdserver: revision of auth store is old")                        \
+    X(ERR_NO_ROOT_USER,         9, 400, 4, "etcdserver: root user does not exist")                             \
+    X(ERR_NO_ROOT_ROLE,         9, 400, 4, "etcdserver: root user does not have root role")                    \
+    X(ERR_USER_EXISTS,          9, 400, 4, "etcdserver: user name already exists")                             \
+    X(ERR_USER_NOT_FOUND,       9, 400, 4, "etcdserver: user name not found")                                  \
+    X(ERR_ROLE_EXISTS,          9, 400, 4, "etcdserver: role name already exists")                             \
+    X(ERR_ROLE_NOT_FOUND,       9, 400, 4, "etcdserver: role name not found")                                  \
+    X(ERR_ROLE_NOT_GRANTED,     9, 400, 4, "etcdserver: role is not granted to the user")                      \
+    X(ERR_PERM_NOT_GRANTED,     9, 400, 4, "etcdserver: permission is not granted to the role")                \
+    X(ERR_PERMISSION_DENIED,    7, 403, 4, "etcdserver: permission denied")                                    \
+    X(ERR_INVALID_TOKEN,       16, 401, 4, "etcdserver: invalid auth token")                                   \
+    X(ERR_AUTH_TOO_LARGE,       8, 413, 4, "etcdserver: too many users, roles or permissions, or too long a name") \
+    X(ERR_PASSWORD_UNUSABLE,    3, 400, 4, "etcdserver: a password may have up to 72 bytes, and no NUL")       \
+    X(ERR_PASSWORD_FOR_3_4,     9, 400, 4, "etcdserver: at cluster version 3.4, passwords are set through a member of etcd 3.4") \
+    X(ERR_NO_PASSWORD_USER,     2, 500, 4, "auth: authentication failed, password was given for no password user") \
+    X(ERR_VERIFY_ONLY,          2, 500, 4, "auth: token signing attempted with verify-only key")               \
     X(ERR_NOT_CAPABLE,          9, 400, 4, "etcdserver: not capable")                                          \
     /* the store's state */                                                                                    \
     X(ERR_NO_SPACE,             8, 429, 4, "etcdserver: mvcc: database space exceeded")                        \

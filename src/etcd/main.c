@@ -11,6 +11,8 @@
 #include "base/log.h"
 #include "base/map_fault.h"
 #include "base/notify.h"
+#include "crypto/bcrypt.h"
+#include "etcd/api/access.h"
 #include "etcd/api/api.h"
 #include "etcd/server/conf.h"
 #include "etcd/api/endpoints.h"
@@ -57,10 +59,6 @@ struct daemon {
     unsigned io_stopping; /* io servers not yet done with it */
 };
 
-static const struct grpc_method *const services[] = {
-    kv_methods,       watch_methods,       lease_methods,    cluster_methods, lock_methods,
-    election_methods, maintenance_methods, snapshot_methods, health_methods,  auth_methods};
-
 static void warn_ignored(const struct opt_set *opts)
 {
     size_t at = 0;
@@ -89,6 +87,7 @@ static void fit_numbers(const struct opt_set *opts, struct etcd_conf *c)
         {"max-request-bytes", &c->max_request_bytes, 1024, ETCD_REQUEST_BYTES_MAX},
         {"compaction-batch-limit", &c->compaction_batch, 1, 1000000},
         {"self-signed-cert-validity", &c->self_signed_years, 1, 50},
+        {"auth-token-ttl", &c->auth_token_ttl_s, 1, 1000000000},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -103,6 +102,16 @@ static void fit_numbers(const struct opt_set *opts, struct etcd_conf *c)
         log_warn("etcdmain", text, LOG_U64("given", given), LOG_U64("used", used));
         *rows[i].value = used;
     }
+}
+
+/* As upstream. The nearest possible one would be very weak, or take days. */
+static void fit_bcrypt_cost(struct etcd_conf *c)
+{
+    if (c->bcrypt_cost >= BCRYPT_COST_MIN && c->bcrypt_cost <= BCRYPT_COST_MAX)
+        return;
+    log_warn("etcdmain", "--bcrypt-cost is not within 4 and 31; the default is used",
+             LOG_U64("given", c->bcrypt_cost), LOG_U64("used", BCRYPT_COST));
+    c->bcrypt_cost = BCRYPT_COST;
 }
 
 static void warn_of_name(const struct etcd_conf *c)
@@ -392,8 +401,9 @@ static int open_peer_io(struct daemon *d, struct err *e)
 static int open_io(struct daemon *d, struct err *e)
 {
     d->methods = grpc_methods_new(d->server);
-    for (size_t i = 0; i < ARRAY_LEN(services); i++)
-        grpc_methods_add(d->methods, services[i]);
+    for (size_t i = 0; api_services[i]; i++)
+        grpc_methods_add(d->methods, api_services[i]);
+    grpc_methods_gate(d->methods, access_gate);
     d->need_leader = need_leader_new(d->server, d->methods);
     d->endpoints = endpoints_new(d->server, d->methods);
     struct io_server_conf ic = io_conf(d);
@@ -573,6 +583,7 @@ int main(int argc, char **argv)
     warn_of_name(&d.conf);
     d.conf.cors_given = opt_given(&d.opts, "cors");
     fit_numbers(&d.opts, &d.conf);
+    fit_bcrypt_cost(&d.conf);
     log_info("etcdmain", "starting etcd", LOG_STR("version", ETCD_VERSION),
              LOG_STR("stead-version", STEAD_VERSION), LOG_STR("data-dir", d.conf.data_dir));
     uv_loop_init(&d.loop);

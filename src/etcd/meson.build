@@ -3,6 +3,7 @@ subdir('wal')
 subdir('store')
 subdir('bbolt')
 subdir('cluster')
+subdir('auth')
 
 # What is pure in the rooms of leases, requests, watches and the member.
 lib_etcd_core = static_library('etcd_core',
@@ -13,8 +14,10 @@ dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_
 
 lib_etcd_apply = static_library('etcd_apply',
   'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
-  include_directories: inc, dependencies: [dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
-dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply, dependencies: [dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
+  'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c',
+  include_directories: inc, dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
+dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply,
+  dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
 
 subdir('snapshot')
 subdir('peer')
@@ -35,6 +38,7 @@ lib_etcd = static_library('etcd', etcd_watch_sources,
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_compact.c',
   'server/server_compare.c', 'server/server_hash.c', 'server/server_install.c', 'server/server_join.c', 'server/server_members.c',
   'server/server_long.c', 'server/server_open.c', 'server/server_peers.c', 'server/server_propose.c', 'server/server_read.c', 'server/server_srv.c',
+  'api/access.c', 'api/api_login.c', 'api/services.c', 'server/passwords.c', 'server/server_auth.c',
   'server/server_quota.c', 'server/server_snap_in.c', 'server/server_snap_out.c',
   'server/server_store.c', 'server/server_tick.c', 'server/server_versions.c', 'server/server_write.c',
   include_directories: inc,
@@ -45,6 +49,7 @@ dep_etcd = declare_dependency(link_with: lib_etcd,
 etcd_fakes = files('api/fake_grpc.c', 'api/fake_mvcc.c', 'api/fake_server.c') + etcd_watch_sources
 dep_etcd_fakes = declare_dependency(dependencies: [dep_etcd_core, dep_uv, dep_lmdb])
 unit_tests += [
+  ['etcd', 'access', files('api/test_access.c'), dep_etcd],
   ['etcd', 'alarm', files('apply/test_alarm.c'), dep_etcd_core],
   ['etcd', 'api_election', [files('api/test_api_election.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'api_lease', [files('api/test_api_lease.c'), etcd_fakes], dep_etcd_fakes],
@@ -56,6 +61,7 @@ unit_tests += [
   ['etcd', 'hash_vote', files('server/test_hash_vote.c'), dep_etcd],
   ['etcd', 'lease', files('lease/test_lease.c'), dep_etcd_core],
   ['etcd', 'log_writer', files('server/test_log_writer.c'), dep_etcd],
+  ['etcd', 'passwords', files('server/test_passwords.c'), dep_etcd],
   ['etcd', 'proposals', files('server/test_proposals.c'), dep_etcd_core],
   ['etcd', 'txn', files('apply/test_txn.c'), dep_etcd_core],
   ['etcd', 'txn_keys', files('apply/test_txn_keys.c'), dep_etcd_core],

@@ -15,10 +15,9 @@
 #include "raft_request.pb-c.h"
 #include "wire/pb.h"
 
-#define CHUNK_BYTES     (256u * 1024)
-#define FACTS_BYTES_MAX (1u << 20)
-#define SUM_BYTES       32u
-#define RECORDS_A_STEP  10000u /* of a compaction, between two commits */
+#define CHUNK_BYTES    (256u * 1024)
+#define SUM_BYTES      32u
+#define RECORDS_A_STEP 10000u /* of a compaction, between two commits */
 
 struct export
 {

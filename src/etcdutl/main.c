@@ -32,8 +32,7 @@ static const struct opt options[] = {
     OPT_BOOL("skip-hash-check", C, skip_hash_check,
              .help = "Take a snapshot whose sum does not match (a copied data file)."),
     OPT_BOOL("drop-auth", C, drop_auth,
-             .help = "import, restore: take the keys of a cluster with authentication, without "
-                     "users and roles."),
+             .help = "import, restore: leave out users and roles, and turn authentication off."),
     OPT_ENUM("write-out", C, format, .letter = 'w', .def = "simple", .choices = formats,
              .help = "Form of what is printed."),
     OPT_END,

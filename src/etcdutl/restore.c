@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "etcd/server/data_dir.h"
+#include "etcd/snapshot/users.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/store/mvcc.h"
 #include "etcd/wal/wal.h"
@@ -74,6 +75,16 @@ static int store_members(struct db *db, struct mvcc *m, const struct cluster *me
     return r < 0 ? err_set(e, r, "write the members") : db_checkpoint(db, e);
 }
 
+static int drop_users(struct mvcc *m, struct err *e)
+{
+    size_t users, roles;
+    int r = users_drop(m, &users, &roles, e);
+
+    if (r == 0 && (users || roles))
+        fprintf(stderr, "Warning: %zu users and %zu roles are not carried over\n", users, roles);
+    return r;
+}
+
 /* Opening it also makes the names of the store's files durable. */
 static int settle_store(const char *db_path, const struct util_conf *c,
                         const struct cluster *members, uint64_t *ret_index, uint64_t *ret_term,
@@ -86,6 +97,8 @@ static int settle_store(const char *db_path, const struct util_conf *c,
 
     if (r == 0 && c->bump_revision)
         r = bump(db, m, c, e);
+    if (r == 0 && c->drop_auth)
+        r = drop_users(m, e);
     if (r == 0)
         r = store_members(db, m, members, e);
     if (r == 0)
@@ -108,7 +121,6 @@ static int make_store(const struct source *source, const struct util_conf *c, co
 {
     /* A database that lies beside its log has no sum. */
     struct upstream_choice choice = {.skip_sum = c->skip_hash_check || source->wal_dir,
-                                     .drop_auth = c->drop_auth,
                                      .wal_dir = source->wal_dir};
 
     if (source->n_chain > 1)

@@ -137,8 +137,7 @@ int snapshot_copy_make(struct snapshot_copy *copy, const char *snapshot, const c
     copy->db_path = xasprintf("%s/db", copy->dir);
     if (upstream_is(snapshot))
         return upstream_extract(snapshot, copy->db_path,
-                                &(struct upstream_choice){.skip_sum = skip_sum, .drop_auth = true},
-                                e);
+                                &(struct upstream_choice){.skip_sum = skip_sum}, e);
     return snapshot_extract(snapshot, copy->db_path, skip_sum, e);
 }
 

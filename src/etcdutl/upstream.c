@@ -134,29 +134,11 @@ struct conversion {
     struct err *e;
 };
 
-/* Users and roles are not known here yet: nobody may lose what they guarded without saying so. */
-static int check_auth(const struct conversion *x, bool drop_auth)
-{
-    const struct facts *f = &x->u.facts;
-
-    if (f->auth_enabled && !drop_auth)
-        return err_set(x->e, ERR_FORMAT,
-                       "'%s' has authentication on, with %zu users, which this etcd cannot check: "
-                       "whoever reaches it could read and write every key. --drop-auth takes the "
-                       "keys without users and roles",
-                       x->u.path, f->n_users);
-    if (f->n_users || f->n_roles)
-        fprintf(stderr, "Warning: %zu users and %zu roles are not carried over\n", f->n_users,
-                f->n_roles);
-    return 0;
-}
-
 static int convert_log(struct conversion *x, const struct upstream_choice *choice)
 {
     cleanup_free char *path = xstrdup(x->u.path);
     bool v2_keys = false;
-    int r = upstream_replay(choice->wal_dir, &x->u.facts, choice->drop_auth, x->s.db, x->s.m,
-                            &v2_keys, x->e);
+    int r = upstream_replay(choice->wal_dir, &x->u.facts, x->s.db, x->s.m, &v2_keys, x->e);
 
     if (r == 0 && (v2_keys || upstream_v2_keys(dirname(path))))
         fprintf(stderr, "Warning: keys of the v2 API are not carried over: where they still count, "
@@ -168,8 +150,6 @@ static int convert(struct conversion *x, const char *db_path, const struct upstr
 {
     int r = upstream_read_facts(&x->u);
 
-    if (r == 0)
-        r = check_auth(x, choice->drop_auth);
     if (r == 0)
         r = upstream_store_make(&x->s, db_path, &(struct chain_link){x->u.path, &x->u}, 1, NULL,
                                 x->e);

@@ -22,7 +22,6 @@ int upstream_status(const char *path, bool skip_sum, struct upstream_status *ret
 
 struct upstream_choice {
     bool skip_sum;
-    bool drop_auth;      /* take also what had authentication on */
     const char *wal_dir; /* the log that goes with it, or NULL for a snapshot */
 };
 /* Makes db_path, which must not exist, with its mark beside it; both are durable then, their names

@@ -6,7 +6,9 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "crypto/bcrypt.h"
 #include "etcd/apply/apply.h"
+#include "etcd/apply/records.h"
 #include "etcd/bbolt/log.h"
 #include "etcdutl/upstream_v2.h"
 #include "wire/pb.h"
@@ -15,9 +17,6 @@
 #define COMMIT_BYTES      (4u << 20) /* changes gathered in memory between two commits */
 #define FORGET_BYTES      (8u << 20) /* read between two times of giving a segment's pages back */
 #define LEASE_TTL_MIN_S   2          /* upstream's: 1.5 election timeouts of a second */
-/* Requests about users and roles, by their field numbers in InternalRaftRequest. */
-#define AUTH_FIELD_FIRST 1000u
-#define AUTH_FIELD_LAST  1299u
 #define OTHER_WAY                                                                                  \
     "start that etcd once more and stop it, or take a snapshot of it with 'etcdctl snapshot save'"
 
@@ -36,8 +35,7 @@ struct replay {
     struct db *db;
     struct mvcc *m;
     bool v2_keys; /* were written */
-    bool auth;    /* is or was on: requests count only if their user may */
-    bool drop_auth;
+    struct auth *auth;
     struct lease_set *leases;
     struct alarm_set alarms;
     struct arena arena;
@@ -132,15 +130,6 @@ static int read_log(struct replay *x, const char *dir)
 
 /* --- applying it --- */
 
-static bool is_about_users(const Steadpb__RaftRequest *req)
-{
-    for (unsigned i = 0; i < req->base.n_unknown_fields; i++)
-        if (req->base.unknown_fields[i].tag >= AUTH_FIELD_FIRST &&
-            req->base.unknown_fields[i].tag <= AUTH_FIELD_LAST)
-            return true;
-    return false;
-}
-
 static bool changes_keys(const Steadpb__RaftRequest *req)
 {
     return req->request_case != STEADPB__RAFT_REQUEST__REQUEST__NOT_SET &&
@@ -149,8 +138,12 @@ static bool changes_keys(const Steadpb__RaftRequest *req)
 
 static int apply_entry(struct replay *x, const struct log_entry *entry)
 {
-    struct apply_ctx ctx = {
-        .mvcc = x->m, .leases = x->leases, .alarms = &x->alarms, .arena = &x->arena};
+    struct apply_ctx ctx = {.mvcc = x->m,
+                            .leases = x->leases,
+                            .alarms = &x->alarms,
+                            .auth = x->auth,
+                            .bcrypt_cost = BCRYPT_COST,
+                            .arena = &x->arena};
     ProtobufCMessage *answer;
     bool unused;
 
@@ -160,14 +153,15 @@ static int apply_entry(struct replay *x, const struct log_entry *entry)
     arena_reset(&x->arena);
     const Steadpb__RaftRequest *req = (const Steadpb__RaftRequest *)pb_unpack(
         &steadpb__raft_request__descriptor, &x->arena, entry->data);
-    bool users = req && is_about_users(req);
-    x->auth |= users;
-    if (!req || (users && !x->drop_auth) || (changes_keys(req) && (x->auth || x->alarms.n)))
+    bool unsure = !req || (changes_keys(req) && x->alarms.n);
+    int r = unsure ? 0 : apply_request(&ctx, req, &answer);
+    /* Older releases check less of a transaction, and may have applied it. */
+    if (unsure ||
+        (r == ERR_PERMISSION_DENIED && req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN))
         return err_set(x->e, ERR_FORMAT,
                        "entry %llu of the log is not in the database yet, and users or an alarm "
                        "decide what becomes of it: " OTHER_WAY,
                        (unsigned long long)entry->index);
-    int r = apply_request(&ctx, req, &answer);
     if (apply_is_fatal(r))
         return err_set(x->e, MIN(r, -1), "apply entry %llu of the log",
                        (unsigned long long)entry->index);
@@ -192,22 +186,21 @@ static int apply_log(struct replay *x, const struct facts *facts)
         alarm_raise(&x->alarms, facts->alarms[i].member_id,
                     (Etcdserverpb__AlarmType)facts->alarms[i].type);
     x->leases = lease_set_new(LEASE_TTL_MIN_S, seed);
+    x->auth = auth_new(seed);
     int r = mvcc_lease_each(x->m, add_lease, x);
+    if (r == 0)
+        r = records_load(x->m, x->auth);
     for (size_t i = 0; i < x->n && r == 0; i++)
         r = apply_entry(x, &x->entries[i]);
+    auth_free(x->auth);
     lease_set_free(x->leases);
     return r;
 }
 
-int upstream_replay(const char *wal_dir, const struct facts *facts, bool drop_auth, struct db *db,
-                    struct mvcc *m, bool *ret_v2_keys, struct err *e)
+int upstream_replay(const char *wal_dir, const struct facts *facts, struct db *db, struct mvcc *m,
+                    bool *ret_v2_keys, struct err *e)
 {
-    struct replay x = {.applied = facts->consistent_index,
-                       .auth = facts->auth_enabled,
-                       .drop_auth = drop_auth,
-                       .db = db,
-                       .m = m,
-                       .e = e};
+    struct replay x = {.applied = facts->consistent_index, .db = db, .m = m, .e = e};
 
     arena_init(&x.arena, REQUEST_BYTES_MAX);
     int r = read_log(&x, wal_dir);

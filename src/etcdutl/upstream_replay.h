@@ -9,11 +9,10 @@
 #include "etcd/bbolt/facts.h"
 #include "etcd/store/mvcc.h"
 
-/* facts: of the database. 0 also when there is nothing to do. Requests whose outcome depends on
- * users or on a full disk are not tried: ERR_FORMAT with what to do. drop_auth: what makes users is
- * passed over. ret_v2_keys: the log has writes of the v2 API, which are passed over too. What comes
- * last is not committed yet. */
-int upstream_replay(const char *wal_dir, const struct facts *facts, bool drop_auth, struct db *db,
-                    struct mvcc *m, bool *ret_v2_keys, struct err *e);
+/* facts: of the database. 0 also when there is nothing to do. Requests whose outcome depends on a
+ * full disk or on upstream's release are not tried: ERR_FORMAT with what to do. ret_v2_keys: the
+ * log has writes of the v2 API, which are passed over. What comes last is not committed yet. */
+int upstream_replay(const char *wal_dir, const struct facts *facts, struct db *db, struct mvcc *m,
+                    bool *ret_v2_keys, struct err *e);
 
 #endif

@@ -10,8 +10,6 @@ from harness.cluster import Cluster, eventually
 from harness.pki import Pki
 from test_cluster_mixed import PEERS, peer, pytestmark  # noqa: F401
 
-NAMED_U = b"\x0a\x01u"  # a request whose first field is that name
-
 
 def stands_at(member, version):
     eventually(lambda: json.loads(member.page("/version"))["etcdcluster"] == version)
@@ -48,32 +46,26 @@ def test_what_would_stop_upstreams_members_stays_out_of_the_log(peer):
         assert c[1].api.Range(key=b"k").kvs[0].version == 2
 
 
-def role(member, delete=False):
-    member.api.raw("/etcdserverpb.Auth/Role" + ("Delete" if delete else "Add"), NAMED_U)
-    return "users or roles"
-
-
 def v2_key(member, delete=False):
     method = "DELETE" if delete else "PUT"
     urllib.request.urlopen(urllib.request.Request(member.url + "/v2/keys/k?value=v", method=method), timeout=30).close()
     return "keys of the version 2 API"
 
 
-@pytest.mark.parametrize("write", [role, v2_key])
-def test_ours_stops_at_what_it_cannot_keep(peer, write):
+def test_ours_stops_at_what_it_cannot_keep(peer):
     """In the log, and in a snapshot. Questions about users pass through the log too, and do no harm."""
     with Cluster(binaries=[peer], args=["--enable-v2", "--snapshot-count=1"]) as c:
         ours = c.start().join(learner=True, args=())
-        c[0].api.raw("/etcdserverpb.Auth/UserList", b"")
+        c[0].api.UserList()
         ours.api.Put(key=b"k", value=b"v")
-        said = f"the cluster has {write(c[0])}, which this member cannot keep"
+        said = f"the cluster has {v2_key(c[0])}, which this member cannot keep"
         assert ours.wait_exit() == 6 and said in ours.log
         c.leave(ours).remove()
         c[0].api.Put(key=b"k", value=b"v")
         c[0].restart()  # its log begins at its last snapshot now
         ours = c.add(learner=True, args=()).spawn()
         assert ours.wait_exit(60) == 6 and said in ours.log and "added member" not in ours.log
-        write(c[0], delete=True)
+        v2_key(c[0], delete=True)
         assert ours.start(60).api.Range(key=b"k").count == 1
 
 

@@ -151,23 +151,6 @@ def test_a_running_etcd_is_left_alone(new_server):
     assert not ours.data_dir.exists()
 
 
-def test_keys_behind_passwords_are_not_laid_open_unasked(new_server):
-    theirs = new_server(binary=peer_binary()).start()
-    theirs.api.Put(key=b"secret", value=b"1")
-    ctl = Ctl(theirs)
-    ctl("user", "add", "root:pw")
-    ctl("user", "grant-role", "root", "root")
-    ctl("auth", "enable")
-    theirs.stop()
-    ours = new_server()
-    done = run("import", theirs.data_dir, "--data-dir", ours.data_dir)
-    assert done.returncode == 6 and "authentication on" in done.stderr and "--drop-auth" in done.stderr
-    assert not ours.data_dir.exists()
-    done = run("import", theirs.data_dir, "--data-dir", ours.data_dir, "--drop-auth")
-    assert done.returncode == 0 and "users and 0 roles are not carried over" in done.stderr
-    assert ours.start().api.Range(key=b"secret").kvs[0].value == b"1"
-
-
 @pytest.mark.skipif(peer_binary() is not None and version_of(peer_binary()) >= (3, 6), reason="3.6 has no v2 API")
 @pytest.mark.parametrize("snapshots", ["in the log", "in a file"])
 def test_keys_of_the_v2_api_are_missed(new_server, snapshots):

@@ -22,7 +22,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROTO_DIR = ROOT / "src/wire/pb"
-PROTOS = ["kv.proto", "rpc.proto", "lock.proto", "election.proto", "health.proto"]
+PROTOS = ["auth.proto", "kv.proto", "rpc.proto", "lock.proto", "election.proto", "health.proto"]
 CALL_TIMEOUT_S = 10
 STREAM_TIMEOUT_S = 5
 
@@ -49,7 +49,10 @@ _service("etcdserverpb", "etcdserverpb.Cluster", _same("MemberList"))
 _service("etcdserverpb", "etcdserverpb.Maintenance",
          _same("Alarm", "Status", "Hash", "HashKV", "Snapshot", "MoveLeader", "Downgrade") +
          [("Defragment", "DefragmentRequest", "DefragmentResponse")])
-_service("etcdserverpb", "etcdserverpb.Auth", [("AuthStatus", "AuthStatusRequest", "AuthStatusResponse")])
+_service("etcdserverpb", "etcdserverpb.Auth", _same("AuthEnable", "AuthDisable", "AuthStatus", "Authenticate") +
+         [(n, f"Auth{n}Request", f"Auth{n}Response") for n in (
+             "UserAdd", "UserGet", "UserList", "UserDelete", "UserChangePassword", "UserGrantRole", "UserRevokeRole",
+             "RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission")])
 _service("v3lockpb", "v3lockpb.Lock", _same("Lock", "Unlock"))
 _service("v3electionpb", "v3electionpb.Election",
          _same("Campaign", "Proclaim", "Leader", "Resign") +

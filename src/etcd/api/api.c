@@ -1,5 +1,7 @@
 #include "etcd/api/api.h"
 
+#include "etcd/api/access.h"
+
 /* --- calls that wait --- */
 
 static void proposal_answer(void *ctx, int code, const ProtobufCMessage *response)
@@ -18,7 +20,8 @@ static void proposal_answer(void *ctx, int code, const ProtobufCMessage *respons
 void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what, struct slice raw)
 {
     struct api_state *p = grpc_call_state(c);
-    int r = server_propose(grpc_call_app(c), what, raw, proposal_answer, c, &p->pending);
+    const struct auth_who who = access_who(c);
+    int r = server_propose(grpc_call_app(c), &who, what, raw, proposal_answer, c, &p->pending);
 
     if (r < 0)
         grpc_call_fail(c, r);
@@ -28,7 +31,8 @@ void api_propose_msg(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what
                      const ProtobufCMessage *msg)
 {
     struct api_state *p = grpc_call_state(c);
-    int r = server_propose_msg(grpc_call_app(c), what, msg, proposal_answer, c, &p->pending);
+    const struct auth_who who = access_who(c);
+    int r = server_propose_as(grpc_call_app(c), &who, what, msg, proposal_answer, c, &p->pending);
 
     if (r < 0)
         grpc_call_fail(c, r);
@@ -39,6 +43,9 @@ static void on_current(struct read_wait *w, int code)
     struct api_state *st = container_of(w, struct api_state, read);
     struct grpc_call *c = take_ptr(&st->call);
 
+    /* What was applied meanwhile may have taken his rights, and then written what he asks for. */
+    if (code == 0 && st->msg && st->msg->descriptor == grpc_call_method(c)->request)
+        code = access_check(c, st->msg);
     if (code < 0)
         grpc_call_fail(c, code);
     else

@@ -19,6 +19,8 @@ extern const struct grpc_method election_methods[];
 extern const struct grpc_method health_methods[];
 extern const struct grpc_method auth_methods[];
 /* watch_methods stands in watch_hub.h. */
+/* All of them; NULL ends it. Each method needs a row in access.c. */
+extern const struct grpc_method *const api_services[];
 
 /* --- calls that wait: for their proposal, or until this member is up to date --- */
 
@@ -38,7 +40,8 @@ void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what, st
 void api_propose_msg(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
                      const ProtobufCMessage *msg);
 /* Calls answer once the store holds everything that was acknowledged before, at once if that is so
- * already; or fails the call. serializable: whatever it holds will do. */
+ * already; or fails the call. serializable: whatever it holds will do. If msg is the call's
+ * request, the caller's rights are judged again after a wait. */
 void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializable,
               void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg));
 /* on_cancel of such methods: a write takes its course. */

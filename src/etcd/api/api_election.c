@@ -1,4 +1,5 @@
 #include "etcd/api/api.h"
+#include "etcd/api/access.h"
 #include "election.pb-c.h"
 #include "etcd/api/key_txn.h"
 #include "etcd/api/observe.h"
@@ -40,6 +41,7 @@ static void campaign(struct grpc_call *c, const ProtobufCMessage *msg, struct sl
     const V3electionpb__CampaignRequest *q = (const void *)msg;
     struct campaign_state *state = grpc_call_state(c);
     struct turn_request turn = {
+        .user = access_who(c).name,
         .name = pb_slice(q->name),
         .value = pb_slice(q->value),
         .lease = q->lease,
@@ -115,6 +117,7 @@ static void propose_as_leader(struct grpc_call *c, const V3electionpb__LeaderKey
         r = ERR_EMPTY_KEY;
     if (r == 0) {
         struct key_txn txn = {
+            .user = access_who(c).name,
             .key = pb_slice(leader->key),
             .if_create_rev = leader->rev,
             .is_delete = !value,

@@ -2,6 +2,7 @@
 #include "etcd/api/api.h"
 
 #include "base/log.h"
+#include "etcd/api/access.h"
 #include "etcd/apply/alarm.h"
 #include "etcd/apply/apply.h"
 #include "etcd/server/conf.h"
@@ -184,7 +185,8 @@ static void kv_compact(struct grpc_call *c, const ProtobufCMessage *msg, struct 
         api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, raw);
         return;
     }
-    int r = server_propose(grpc_call_app(c), STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, raw,
+    const struct auth_who who = access_who(c);
+    int r = server_propose(grpc_call_app(c), &who, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, raw,
                            compact_wait_done, c, &st->proposal.pending);
     if (r < 0)
         grpc_call_fail(c, r);

@@ -1,5 +1,6 @@
 #include "etcd/api/api.h"
 
+#include "etcd/api/access.h"
 #include "etcd/api/ask_leader.h"
 
 #define GRANT_COST 64 /* bytes a lease counts for against the quota, as upstream */
@@ -265,9 +266,18 @@ static int answer_with_keys(struct api_reading *x, const ProtobufCMessage *times
     return r;
 }
 
+/* Keys and rights may be others by now than when he asked. */
 static void read_keys(struct grpc_call *c, const ProtobufCMessage *times)
 {
-    api_read_store(c, times, answer_with_keys);
+    const struct time_to_live_state *st = grpc_call_state(c);
+    Etcdserverpb__LeaseTimeToLiveRequest q = st->times;
+
+    q.keys = true;
+    int r = access_check(c, &q.base);
+    if (r < 0)
+        grpc_call_fail(c, r);
+    else
+        api_read_store(c, times, answer_with_keys);
 }
 
 /* The times are known. current: the store is known to be up to date as well. */

@@ -1,4 +1,5 @@
 #include "etcd/api/api.h"
+#include "etcd/api/access.h"
 #include "etcd/api/turn.h"
 #include "lock.pb-c.h"
 #include "wire/pb.h"
@@ -34,6 +35,7 @@ static void lock(struct grpc_call *c, const ProtobufCMessage *msg, struct slice 
     const V3lockpb__LockRequest *q = (const void *)msg;
     struct lock_state *state = grpc_call_state(c);
     struct turn_request turn = {
+        .user = access_who(c).name,
         .name = pb_slice(q->name),
         .lease = q->lease,
         .lost = ERR_SESSION_EXPIRED,
@@ -77,12 +79,13 @@ static void unlock(struct grpc_call *c, const ProtobufCMessage *msg, struct slic
     const V3lockpb__UnlockRequest *q = (const void *)msg;
     struct api_state *p = grpc_call_state(c);
     Etcdserverpb__DeleteRangeRequest del = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    const struct auth_who who = access_who(c);
 
     del.key = q->key;
-    int r = q->key.len
-                ? server_propose_msg(grpc_call_app(c), STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE,
-                                     &del.base, unlocked, c, &p->pending)
-                : ERR_EMPTY_KEY;
+    int r = q->key.len ? server_propose_as(grpc_call_app(c), &who,
+                                           STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &del.base,
+                                           unlocked, c, &p->pending)
+                       : ERR_EMPTY_KEY;
     if (r < 0)
         api_fail_inside(c, r);
 }

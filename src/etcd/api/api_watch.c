@@ -1,3 +1,4 @@
+#include "etcd/api/access.h"
 #include "etcd/server/server.h"
 #include "etcd/watch/watch_stream.h"
 
@@ -19,14 +20,28 @@ static unsigned create_flags(const Etcdserverpb__WatchCreateRequest *q)
     return flags;
 }
 
-static void watch_create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *q)
+/* As Go prints an error of gRPC: clients know by these words when to log in again. */
+static char *reason_of(int code)
 {
+    const char *status = err_grpc(code) == GRPC_UNAUTHENTICATED    ? "Unauthenticated"
+                         : err_grpc(code) == GRPC_INVALID_ARGUMENT ? "InvalidArgument"
+                                                                   : "PermissionDenied";
+
+    return xasprintf("rpc error: code = %s desc = %s", status, err_text(code));
+}
+
+/* verdict: of access_check. */
+static void watch_create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *q,
+                         int verdict)
+{
+    cleanup_free char *refusal = verdict < 0 ? reason_of(verdict) : NULL;
     struct watch_create create = {
         .key = slice_of(q->key.data, q->key.len),
         .end = slice_of(q->range_end.data, q->range_end.len),
         .start_rev = q->start_revision,
         .id = q->watch_id,
         .flags = create_flags(q),
+        .refusal = refusal,
     };
 
     watch_stream_create(s, &create);
@@ -51,7 +66,7 @@ static void watch_message(struct grpc_call *c, const ProtobufCMessage *msg, stru
 
     switch (q->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
-        watch_create(s, q->create_request);
+        watch_create(s, q->create_request, access_check(c, msg));
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         watch_stream_cancel(s, q->cancel_request->watch_id);

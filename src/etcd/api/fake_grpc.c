@@ -156,6 +156,16 @@ struct arena *grpc_call_arena(struct grpc_call *c)
     return &c->arena;
 }
 
+const struct grpc_method *grpc_call_method(const struct grpc_call *c)
+{
+    return c->method;
+}
+
+const struct http_peer *grpc_call_peer(const struct grpc_call *c)
+{
+    return NULL;
+}
+
 struct slice grpc_call_metadata(const struct grpc_call *c, const char *name)
 {
     if (c->meta_name && !strcmp(name, c->meta_name))

@@ -1,5 +1,6 @@
 #include "base/list.h"
 #include "etcd/api/api.h"
+#include "etcd/api/access.h"
 #include "etcd/api/ask_leader.h"
 #include "etcd/api/fake_etcd.h"
 
@@ -290,8 +291,25 @@ static const ProtobufCMessageDescriptor *descriptor(Steadpb__RaftRequest__Reques
     }
 }
 
-int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, struct slice raw,
-                   proposal_done *done, void *ctx, struct proposal **ret)
+/* Authentication is off. */
+int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    return 0;
+}
+
+struct auth_who access_who(struct grpc_call *c)
+{
+    return (struct auth_who){0};
+}
+
+struct auth_who server_user(const struct server *s, struct slice name)
+{
+    return (struct auth_who){0};
+}
+
+int server_propose(struct server *s, const struct auth_who *who,
+                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
+                   void *ctx, struct proposal **ret)
 {
     if (s->refuse)
         return s->refuse;
@@ -307,15 +325,15 @@ int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, str
     return 0;
 }
 
-int server_propose_msg(struct server *s, Steadpb__RaftRequest__RequestCase what,
-                       const ProtobufCMessage *msg, proposal_done *done, void *ctx,
-                       struct proposal **ret)
+int server_propose_as(struct server *s, const struct auth_who *who,
+                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
+                      proposal_done *done, void *ctx, struct proposal **ret)
 {
     size_t n = protobuf_c_message_get_packed_size(msg);
     cleanup_free uint8_t *raw = xmalloc(n + 1);
 
     protobuf_c_message_pack(msg, raw);
-    return server_propose(s, what, slice_of(raw, n), done, ctx, ret);
+    return server_propose(s, who, what, slice_of(raw, n), done, ctx, ret);
 }
 
 void server_proposal_abandon(struct proposal *p)

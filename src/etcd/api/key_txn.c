@@ -12,6 +12,7 @@ int key_txn_propose(struct server *s, const struct key_txn *t, proposal_done *do
     Etcdserverpb__RequestOp then = ETCDSERVERPB__REQUEST_OP__INIT, *thens[] = {&then};
     Etcdserverpb__RequestOp other = ETCDSERVERPB__REQUEST_OP__INIT, *others[] = {&other};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    const struct auth_who who = server_user(s, t->user);
 
     compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
     compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
@@ -35,7 +36,8 @@ int key_txn_propose(struct server *s, const struct key_txn *t, proposal_done *do
     txn.success = thens;
     txn.n_failure = t->else_get;
     txn.failure = others;
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_TXN, &txn.base, done, ctx, ret);
+    return server_propose_as(s, &who, STEADPB__RAFT_REQUEST__REQUEST_TXN, &txn.base, done, ctx,
+                             ret);
 }
 
 static void ignore(void *ctx, int code, const ProtobufCMessage *response)

@@ -8,6 +8,7 @@
 #include "etcd/server/server.h"
 
 struct key_txn {
+    struct slice user; /* in whose name, with the rights that he has now */
     struct slice key;
     int64_t if_create_rev; /* 0: the key does not exist */
     bool is_delete;

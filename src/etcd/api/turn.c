@@ -22,7 +22,7 @@ static const unsigned allowed[] = {
 
 struct turn {
     struct server *server;
-    struct turn_request q; /* name is not kept */
+    struct turn_request q; /* name is not kept, user lies behind */
     enum turn_state state;
     struct proposal *pending;
     struct key_queue queue;
@@ -31,6 +31,7 @@ struct turn {
     bool own_lease;
     struct turn_result res;
     struct watch_local own, older; /* in WAIT; older.key.key is owned */
+    uint8_t user[];
 };
 
 static void turn_move(struct turn *t, enum turn_state to)
@@ -72,15 +73,19 @@ static void ignore(void *ctx, int code, const ProtobufCMessage *response)
 static void leave_queue(struct turn *t)
 {
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    struct key_txn del = {.key = t->res.key, .if_create_rev = t->res.create_rev, .is_delete = true};
+    struct key_txn del = {.user = t->q.user,
+                          .key = t->res.key,
+                          .if_create_rev = t->res.create_rev,
+                          .is_delete = true};
+    const struct auth_who who = server_user(t->server, t->q.user);
 
     if (!t->own_lease) {
         key_txn_cast(t->server, &del);
         return;
     }
     revoke.id = t->res.lease;
-    (void)server_propose_msg(t->server, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE, &revoke.base,
-                             ignore, NULL, NULL);
+    (void)server_propose_as(t->server, &who, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE,
+                            &revoke.base, ignore, NULL, NULL);
 }
 
 /* --- WAIT --- */
@@ -198,7 +203,8 @@ static void on_updated(void *ctx, int code, const ProtobufCMessage *response)
 
 static void update_start(struct turn *t)
 {
-    struct key_txn put = {.key = t->res.key,
+    struct key_txn put = {.user = t->q.user,
+                          .key = t->res.key,
                           .if_create_rev = t->res.create_rev,
                           .value = t->q.value,
                           .lease = t->res.lease};
@@ -265,8 +271,11 @@ static int enter_start(struct turn *t)
 {
     turn_move(t, TURN_ENTER);
     set_key(t);
-    struct key_txn put = {
-        .key = t->res.key, .value = t->q.value, .lease = t->res.lease, .else_get = true};
+    struct key_txn put = {.user = t->q.user,
+                          .key = t->res.key,
+                          .value = t->q.value,
+                          .lease = t->res.lease,
+                          .else_get = true};
     return key_txn_propose(t->server, &put, on_entered, t, &t->pending);
 }
 
@@ -298,11 +307,13 @@ static int grant_start(struct turn *t)
 
 int turn_start(struct server *s, const struct turn_request *q, struct turn **ret)
 {
-    struct turn *t = xcalloc(1, sizeof *t);
+    struct turn *t = xcalloc(1, sizeof *t + q->user.n);
 
     t->server = s;
     t->q = *q;
     t->q.name = SLICE_EMPTY;
+    if (q->user.n)
+        t->q.user.p = memcpy(t->user, q->user.p, q->user.n);
     t->res.lease = q->lease;
     key_queue_init(&t->queue, q->name);
     *ret = t; /* before done can be called */

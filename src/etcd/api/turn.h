@@ -31,6 +31,7 @@ struct turn_result {
     Etcdserverpb__ResponseHeader entered; /* of the write that entered the queue */
 };
 struct turn_request {
+    struct slice user; /* in whose name all is written; empty: in nobody's */
     struct slice name;
     struct slice value; /* lives until done or turn_cancel */
     int64_t lease;      /* 0: make one */

@@ -358,6 +358,18 @@ static const struct apply_row rows[] = {
     {STEADPB__RAFT_REQUEST__REQUEST_MEMBER_ATTRIBUTES, said_of_members, true},
     {STEADPB__RAFT_REQUEST__REQUEST_CLUSTER_VERSION, said_of_members, true},
     {STEADPB__RAFT_REQUEST__REQUEST_DOWNGRADE, said_of_members, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_LOGIN, apply_login, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_AUTH_ENABLE, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_AUTH_DISABLE, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_USER_ADD, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_USER_DELETE, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_USER_PASSWORD, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_USER_GRANT, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_USER_REVOKE, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_ROLE_ADD, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_ROLE_DELETE, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_ROLE_GRANT, apply_about_users, true},
+    {STEADPB__RAFT_REQUEST__REQUEST_ROLE_REVOKE, apply_about_users, true},
 };
 
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret)
@@ -367,7 +379,8 @@ int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
             continue;
         if (!rows[i].when_corrupt && alarm_stands(x->alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
             return ERR_CORRUPT;
-        return rows[i].apply(x, req, ret);
+        int r = auth_enabled(x->auth) ? apply_permitted(x, req) : 0;
+        return r < 0 ? r : rows[i].apply(x, req, ret);
     }
     return ERR_UNIMPLEMENTED;
 }

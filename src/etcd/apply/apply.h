@@ -1,12 +1,14 @@
 /*
  * apply: what a committed request does to the store. Deterministic in the requests: the same log
- * gives the same store on every member. Time enters only where a lease's clock starts, which is
- * each member's own affair.
+ * gives the same store on every member. Time enters only where a lease's clock or a token's starts,
+ * which is each member's own affair. So is the salt of a password that a member of etcd 3.4 has
+ * proposed.
  */
 #ifndef ETCD_APPLY_H
 #define ETCD_APPLY_H
 
 #include "etcd/apply/alarm.h"
+#include "etcd/auth/tokens.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/lease/lease.h"
 #include "etcd/store/mvcc.h"
@@ -17,6 +19,10 @@ struct apply_ctx {
     struct lease_set *leases;
     struct alarm_set *alarms;
     struct cluster *cluster; /* NULL: what is said about members does not matter */
+    struct auth *auth;
+    struct tokens *tokens; /* simple ones; NULL: logins do not matter */
+    unsigned bcrypt_cost;  /* for passwords that come in clear */
+    uint64_t index;        /* of the entry: part of a token */
     uint64_t now_ns;
     struct arena *arena; /* of this request: response and events */
     size_t answer_max;  /* bytes of the arena for pairs that only the answer needs: what ranges find
@@ -33,9 +39,9 @@ struct apply_ctx {
     size_t answer_used; /* apply's own */
 };
 
-/* Applies one request. 0 and a response in the arena (header: revision only), or the code the
- * client gets; a refused request leaves the store as it was. ERR_DATA_DAMAGED: the store cannot go
- * on. */
+/* Applies one request, if the user in its header may. 0 and a response in the arena (header:
+ * revision only), or the code the client gets; a refused request leaves the store as it was.
+ * ERR_DATA_DAMAGED: the store cannot go on. */
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and
  * changes nothing. */
@@ -46,6 +52,8 @@ int apply_store_cluster(struct apply_ctx *x);
  * entry was such a request and is applied, 0 when it is a RaftRequest, or a failure of the store.
  * What users write there is left out: *ret_lost. ret_id: of the request, for who asked. */
 int apply_v2(struct apply_ctx *x, struct slice entry, uint64_t *ret_id, bool *ret_lost);
+/* Whether members of etcd 3.4 may be there, whose passwords and tokens differ. */
+bool apply_speaks_3_4(const struct cluster *c);
 /* Codes with which the store itself has failed, as opposed to a request that was refused. */
 static inline bool apply_is_fatal(int code)
 {

@@ -24,4 +24,9 @@ void apply_write_end(struct apply_ctx *x);
 /* apply_cluster.c: what members say about themselves and their versions. */
 int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req);
 
+/* apply_auth.c */
+int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req);
+int apply_login(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
+int apply_about_users(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
+
 #endif

@@ -18,6 +18,7 @@ struct fixture {
     struct mvcc *mvcc;
     struct lease_set *leases;
     struct alarm_set alarms;
+    struct auth *auth;
     struct arena arena;
     struct apply_ctx x;
 };
@@ -34,6 +35,7 @@ static int setup(void **state)
     assert_int_equal(db_open(&dc, &f->db, &e), 0);
     assert_int_equal(mvcc_open(f->db, &f->mvcc, &e), 0);
     f->leases = lease_set_new(2, (const uint64_t[2]){1, 2});
+    f->auth = auth_new((const uint64_t[2]){1, 2});
     arena_init(&f->arena, 1 << 26);
     *state = f;
     return 0;
@@ -47,6 +49,7 @@ static int teardown(void **state)
     mvcc_free(f->mvcc);
     db_close(f->db);
     lease_set_free(f->leases);
+    auth_free(f->auth);
     arena_deinit(&f->arena);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *p = xasprintf("%s/%s", f->dir, names[i]);
@@ -64,6 +67,7 @@ static int apply(struct fixture *f, Steadpb__RaftRequest *req, ProtobufCMessage 
     f->x = (struct apply_ctx){.mvcc = f->mvcc,
                               .leases = f->leases,
                               .alarms = &f->alarms,
+                              .auth = f->auth,
                               .now_ns = 1,
                               .arena = &f->arena};
     return apply_request(&f->x, req, ret);
@@ -346,6 +350,7 @@ static void a_transaction_writes_however_much_it_reads(void **state)
     f->x = (struct apply_ctx){.mvcc = f->mvcc,
                               .leases = f->leases,
                               .alarms = &f->alarms,
+                              .auth = f->auth,
                               .arena = &f->arena,
                               .answer_max = 300000};
     assert_int_equal(apply_request(&f->x, &r, &resp), 0);
@@ -371,6 +376,7 @@ static ProtobufCMessage *delete_all(struct fixture *f, size_t answer_max)
     f->x = (struct apply_ctx){.mvcc = f->mvcc,
                               .leases = f->leases,
                               .alarms = &f->alarms,
+                              .auth = f->auth,
                               .arena = &f->arena,
                               .answer_max = answer_max};
     assert_int_equal(apply_request(&f->x, &r, &resp), 0);

@@ -12,6 +12,10 @@
 #include "etcd/bbolt/reader.h"
 #include "etcd/bbolt/writer.h"
 
+/* Of their arena. The most users and roles that a member takes (8 MiB) may need 20 times as much.
+ */
+#define FACTS_BYTES_MAX (256u << 20)
+
 struct facts_ids {
     uint64_t *v;
     size_t n, cap;

@@ -5,7 +5,7 @@
 #include "wire/json.h"
 #include "wire/pb.h"
 
-#define VALUE_BYTES_MAX (1u << 20) /* of one user, role or member */
+#define VALUE_BYTES_MAX FACTS_BYTES_MAX /* of one user, role or member */
 
 /* The pairs of one bucket, gathered so that they can be put in order. */
 struct rows {

@@ -80,7 +80,8 @@ static void facts_are_read(void **state)
     assert_true(f.auth_enabled);
     assert_int_equal(f.auth_revision, 6);
     assert_int_equal(f.n_users, 2);
-    assert_string_equal(f.users[1]->roles[0], "r1");
+    assert_int_equal(f.users[1]->roles[0].len, 2);
+    assert_memory_equal(f.users[1]->roles[0].data, "r1", 2);
     assert_true(f.users[1]->options->no_password);
     assert_int_equal(f.roles[0]->keypermission[0]->permtype, AUTHPB__PERMISSION__TYPE__READWRITE);
     arena_deinit(&a);

@@ -41,6 +41,8 @@ struct etcd_conf {
     char *compaction_retention;
     uint64_t compaction_batch, compaction_sleep_ns;
     uint64_t watch_progress_ns, slow_apply_ns;
+    char *auth_token;
+    uint64_t auth_token_ttl_s, bcrypt_cost;
     bool client_cert_auth, auto_tls;
     char *cert_file, *key_file, *trusted_ca_file, *ca_file, *client_crl_file,
         *client_cert_allowed_hostname;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "etcd/server/passwords.h"
 
 _Noreturn void server_die(const char *what, const char *detail)
 {
@@ -46,6 +47,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     server_read_init(s);
     server_long_init(s);
     server_propose_init(s);
+    server_auth_init(s);
     init_histograms(s);
     return s;
 }
@@ -83,8 +85,10 @@ int server_open(const struct etcd_conf *conf, struct machine *m, struct tls_cont
                 struct server **ret, struct err *e)
 {
     struct server *s = new_server(conf, m, peer_tls);
-    int r = server_open_member(s, e);
+    int r = server_auth_open(s, e);
 
+    if (r == 0)
+        r = server_open_member(s, e);
     if (r == 0)
         r = server_catch_up(s, e);
     if (r < 0) {
@@ -129,6 +133,7 @@ void server_stop(struct server *s)
     server_turn(s);
     s->stopping = true;
     db_views_stop(s->db); /* checks, hashes and copies of a large store would take minutes */
+    passwords_close(take_ptr(&s->passwords));
     server_wake_committed(s);
     while (s->offloads || log_writer_busy(s->writer))
         s->machine->turn(s->machine);
@@ -157,6 +162,7 @@ void server_free(struct server *s)
     server_close_store(s);
     server_write_free(s);
     server_propose_free(s);
+    server_auth_free(s);
     cluster_deinit(&s->met);
     free(s->version_round);
     free(s->snap_dir);

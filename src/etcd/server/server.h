@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
+#include "etcd/auth/auth.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/cluster/version.h"
 #include "etcd/lease/lease.h"
@@ -31,6 +32,7 @@ struct alarm_set;
 struct io_server;
 struct machine;
 struct network;
+struct passwords;
 struct peers;
 struct tls_context;
 
@@ -61,17 +63,25 @@ void server_free(struct server *s);
  * memory valid only during the call; NULL when code < 0 (a code of err_table.h). */
 typedef void proposal_done(void *ctx, int code, const ProtobufCMessage *response);
 
-/* Proposes a request: `what` tells which member of RaftRequest, raw is its encoding (as it arrived,
- * or packed by pb_pack). Returns 0: done will be called once, later or before this returns; ret
- * (may be NULL; written before done can be
- * called) can then be abandoned until it was. Negative: refused, done is not called
- * (ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE, ERR_NO_LEADER, ERR_NO_SPACE, ERR_STOPPED). */
-int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, struct slice raw,
-                   proposal_done *done, void *ctx, struct proposal **ret);
+/* Proposes a request in who's name: `what` tells which member of RaftRequest, raw is its encoding
+ * (as it arrived, or packed by pb_pack). Returns 0: done will be called once, later or before this
+ * returns; ret (may be NULL; written before done can be called) can then be abandoned until it was.
+ * Negative: refused, done is not called (ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE,
+ * ERR_NO_LEADER, ERR_NO_SPACE, ERR_STOPPED). */
+int server_propose(struct server *s, const struct auth_who *who,
+                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
+                   void *ctx, struct proposal **ret);
 /* Packs msg and proposes it. */
-int server_propose_msg(struct server *s, Steadpb__RaftRequest__RequestCase what,
-                       const ProtobufCMessage *msg, proposal_done *done, void *ctx,
-                       struct proposal **ret);
+int server_propose_as(struct server *s, const struct auth_who *who,
+                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
+                      proposal_done *done, void *ctx, struct proposal **ret);
+/* The same in nobody's name, for what needs no rights. */
+static inline int server_propose_msg(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                                     const ProtobufCMessage *msg, proposal_done *done, void *ctx,
+                                     struct proposal **ret)
+{
+    return server_propose_as(s, &(struct auth_who){0}, what, msg, done, ctx, ret);
+}
 /* Proposes a change of members, which server_may_change found possible. The response has a header
  * only. */
 int server_propose_change(struct server *s, const struct member_change *x, proposal_done *done,
@@ -141,6 +151,22 @@ void server_raft_status(const struct server *s, struct raft_status *ret);
 uint64_t server_quota_bytes(const struct server *s); /* 0: none */
 /* The store's file, and what has changed since it was last committed. */
 uint64_t server_store_bytes(const struct server *s);
+
+/* --- users --- */
+
+const struct auth *server_auth(const struct server *s); /* do not keep: a snapshot replaces it */
+/* Whose the token is, or without one (empty) the certificate. The name is valid until the next such
+ * call or applied entry. 0, ERR_INVALID_TOKEN, or ERR_USER_EMPTY: there is neither. */
+int server_identify(struct server *s, struct slice token, struct slice cert_der,
+                    struct auth_who *ret);
+/* A user as of now; nobody while authentication is off, or without a name. */
+struct auth_who server_user(const struct server *s, struct slice name);
+/* Whether tokens are JWTs; then, as jwt_sign, one for that user. */
+bool server_signs_tokens(const struct server *s);
+int server_sign_token(struct server *s, struct slice name, struct buf *out);
+struct passwords *server_passwords(struct server *s); /* on a machine_uv only */
+
+/* --- upkeep --- */
 
 /* Quota: whether cost more bytes fit. When not, raises the NOSPACE alarm. */
 int server_quota_check(struct server *s, uint64_t cost);

@@ -4,11 +4,6 @@
 #include "base/log.h"
 #include "wire/pb.h"
 
-/* Upstream's numbers of requests in InternalRaftRequest. Its others about users change nothing as
- * long as there are none: questions, logins, and what is refused for want of one. */
-#define AUTH_USER_ADD 1100u
-#define AUTH_ROLE_ADD 1200u
-
 static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *resp)
 {
     struct proposal *p = id ? proposals_find(&s->proposals, id) : NULL;
@@ -54,15 +49,6 @@ void server_cannot_keep(const char *what)
                "remove it from the cluster; docs/guides/cluster.md says how to move without them");
 }
 
-/* Other members apply it: who goes on without is not equal to them any more. */
-static void check_known(const Steadpb__RaftRequest *req)
-{
-    for (unsigned i = 0; i < req->base.n_unknown_fields; i++)
-        if (req->base.unknown_fields[i].tag == AUTH_USER_ADD ||
-            req->base.unknown_fields[i].tag == AUTH_ROLE_ADD)
-            server_cannot_keep(USERS_AND_ROLES);
-}
-
 /* True when the entry has the form of old members, and is done with. */
 static bool apply_old_form(struct server *s, struct apply_ctx *x, const struct raft_entry *e)
 {
@@ -91,6 +77,9 @@ struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena)
                               .leases = s->leases,
                               .alarms = &s->alarms,
                               .cluster = &s->cluster,
+                              .auth = s->auth,
+                              .tokens = s->callers.keys ? NULL : &s->callers.simple,
+                              .bcrypt_cost = (unsigned)s->conf->bcrypt_cost,
                               .now_ns = server_now_ns(s),
                               .arena = arena,
                               .answer_max = ANSWER_ARENA_BYTES};
@@ -127,7 +116,6 @@ static const Steadpb__RaftRequest *unpack(struct server *s, const struct raft_en
     if (!req)
         server_die("a log entry cannot be read",
                    "its checksum is right but it is no request of ours");
-    check_known(req);
     return req;
 }
 
@@ -137,6 +125,7 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
     struct apply_ctx x = server_apply_ctx(s, &s->apply_arena);
     ProtobufCMessage *resp = NULL;
 
+    x.index = e->index;
     arena_reset(&s->apply_arena);
     if (apply_old_form(s, &x, e))
         return true;

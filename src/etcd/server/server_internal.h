@@ -2,8 +2,10 @@
 #ifndef ETCD_SERVER_INTERNAL_H
 #define ETCD_SERVER_INTERNAL_H
 
+#include "crypto/digest.h"
 #include "etcd/apply/alarm.h"
 #include "etcd/apply/apply.h"
+#include "etcd/auth/jwt.h"
 #include "etcd/peer/peers.h"
 #include "etcd/server/autocompact.h"
 #include "etcd/server/conf.h"
@@ -77,6 +79,16 @@ struct long_reads {
     struct arena scratch;
 };
 
+/* server_auth.c */
+struct callers {
+    struct tokens simple, certs; /* by the monotonic clock */
+    struct tokens verified;      /* signed ones, by the wall's */
+    struct jwt_conf jwt;
+    struct jwt_keys *keys;              /* NULL: tokens are simple */
+    uint8_t key_sums[2 * SHA256_BYTES]; /* of the two files, when last read */
+    uint64_t keys_read_ns;
+};
+
 struct server {
     const struct etcd_conf *conf;
     struct machine *machine;
@@ -134,6 +146,9 @@ struct server {
     struct mvcc *mvcc;
     struct lease_set *leases;
     struct alarm_set alarms;
+    struct auth *auth;
+    struct callers callers;
+    struct passwords *passwords; /* NULL until one is needed */
     struct watch_hub *watches;
     struct arena apply_arena;
     struct list later;   /* committed, behind an entry that takes long, or waits for the disk */
@@ -261,16 +276,21 @@ struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena);
 void server_applied_aside(struct server *s, const struct raft_entry *e, struct apply_ctx *x,
                           const Steadpb__RaftRequest *req, int code, ProtobufCMessage *resp);
 
+/* server_auth.c */
+void server_auth_init(struct server *s);
+int server_auth_open(struct server *s, struct err *e);
+void server_auth_free(struct server *s);
+void server_auth_tick(struct server *s, uint64_t now_ns);
+
 /* server_long.c */
 void server_long_init(struct server *s);
 void server_long_free(struct server *s);
 void server_long_step(struct server *s); /* begins what can begin */
 void server_long_tick(struct server *s, uint64_t now_ns);
 
-/* Ends the process: the cluster holds what this member would lose or leave unguarded. */
+/* Ends the process: the cluster holds what this member would lose. */
 _Noreturn void server_cannot_keep(const char *what);
-#define USERS_AND_ROLES "users or roles"
-#define KEYS_OF_V2      "keys of the version 2 API"
+#define KEYS_OF_V2 "keys of the version 2 API"
 
 /* server_aside.c */
 void server_apply_later(struct server *s, const struct raft_entry *e); /* copied */

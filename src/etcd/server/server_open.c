@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "etcd/apply/records.h"
 #include "etcd/cluster/member_id.h"
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/install.h"
@@ -303,8 +304,10 @@ static int restore_facts(struct server *s, struct err *e)
         r = alarm_decode(&s->alarms, v);
     if (r == 0 && mvcc_meta_get(s->mvcc, "cluster", &a, &v) == 0)
         r = cluster_decode(v, &s->cluster);
+    if (r == 0)
+        r = records_load(s->mvcc, s->auth);
     arena_deinit(&a);
-    return r < 0 ? err_set(e, r, "read leases, alarms and members from the store") : 0;
+    return r < 0 ? err_set(e, r, "read leases, alarms, users and members from the store") : 0;
 }
 
 static int64_t min_lease_ttl_s(const struct etcd_conf *c)
@@ -346,6 +349,7 @@ int server_open_store(struct server *s, struct err *e)
     if (r < 0)
         return r;
     s->leases = lease_set_new(min_lease_ttl_s(s->conf), seed);
+    s->auth = auth_new(seed);
     if (!s->watches)
         make_watches(s);
     return restore_facts(s, e);
@@ -356,6 +360,8 @@ void server_close_store(struct server *s)
     mvcc_free(take_ptr(&s->mvcc));
     db_close(take_ptr(&s->db));
     lease_set_free(take_ptr(&s->leases));
+    auth_free(take_ptr(&s->auth));
+    tokens_clear(&s->callers.simple); /* the next store may know of passwords that were changed */
     cluster_deinit(&s->cluster);
     s->alarms = (struct alarm_set){0};
 }

@@ -63,21 +63,29 @@ static size_t put_varint(uint8_t *p, uint64_t v)
     return n;
 }
 
-/* A RaftRequest whose one member is the encoding that arrived: nothing is encoded a second time. */
-static int encode_request(struct buf *out, Steadpb__RaftRequest__RequestCase what, struct slice raw,
-                          uint64_t id)
+static int begin_field(struct buf *out, uint64_t tag, size_t bytes)
 {
-    uint8_t head[40], header[12] = {1 << 3};
-    size_t header_n = 1 + put_varint(header + 1, id);
-    size_t n = put_varint(head, HEADER_TAG);
+    uint8_t head[20];
+    size_t n = put_varint(head, tag);
 
-    n += put_varint(head + n, header_n);
-    memcpy(head + n, header, header_n);
-    n += header_n;
-    n += put_varint(head + n, PB_TAG_BYTES(what));
-    n += put_varint(head + n, raw.n);
+    return buf_append(out, head, n + put_varint(head + n, bytes));
+}
+
+/* A RaftRequest whose one member is the encoding that arrived: nothing is encoded a second time. */
+static int encode_request(struct buf *out, const struct auth_who *who,
+                          Steadpb__RaftRequest__RequestCase what, struct slice raw, uint64_t id)
+{
+    Steadpb__RaftHeader header = STEADPB__RAFT_HEADER__INIT;
+
+    header.id = id;
+    header.username = PB_BYTES(who->name);
+    header.auth_revision = who->revision;
     buf_clear(out);
-    int r = buf_append(out, head, n);
+    int r = begin_field(out, HEADER_TAG, steadpb__raft_header__get_packed_size(&header));
+    if (r == 0)
+        r = pb_pack(&header.base, out);
+    if (r == 0)
+        r = begin_field(out, PB_TAG_BYTES(what), raw.n);
     return r < 0 ? r : buf_append_slice(out, raw);
 }
 
@@ -230,8 +238,9 @@ void server_pass_held(struct server *s)
 
 /* --- asking --- */
 
-int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, struct slice raw,
-                   proposal_done *done, void *ctx, struct proposal **ret)
+int server_propose(struct server *s, const struct auth_who *who,
+                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
+                   void *ctx, struct proposal **ret)
 {
     uint64_t id = proposals_next_id(&s->proposals);
     int r = s->stopping ? ERR_STOPPED : 0;
@@ -239,8 +248,8 @@ int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, str
     if (r == 0 && raw.n > s->conf->max_request_bytes)
         r = ERR_REQUEST_TOO_LARGE;
     if (r == 0)
-        r = space_check(s, raw.n);
-    if (r == 0 && encode_request(&s->propose_buf, what, raw, id) < 0)
+        r = space_check(s, who->name.n + raw.n);
+    if (r == 0 && encode_request(&s->propose_buf, who, what, raw, id) < 0)
         r = ERR_REQUEST_TOO_LARGE;
     if (r == 0)
         r = submit(s, id, RAFT_ENTRY_NORMAL, buf_slice(&s->propose_buf));
@@ -256,16 +265,16 @@ int server_propose(struct server *s, Steadpb__RaftRequest__RequestCase what, str
     return 0;
 }
 
-int server_propose_msg(struct server *s, Steadpb__RaftRequest__RequestCase what,
-                       const ProtobufCMessage *msg, proposal_done *done, void *ctx,
-                       struct proposal **ret)
+int server_propose_as(struct server *s, const struct auth_who *who,
+                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
+                      proposal_done *done, void *ctx, struct proposal **ret)
 {
     cleanup_buf struct buf raw;
 
     buf_init(&raw, UNCOMMITTED_BYTES_MAX);
     if (pb_pack(msg, &raw) < 0)
         return ERR_REQUEST_TOO_LARGE;
-    return server_propose(s, what, buf_slice(&raw), done, ctx, ret);
+    return server_propose(s, who, what, buf_slice(&raw), done, ctx, ret);
 }
 
 /* --- what members say of themselves and the cluster --- */

@@ -59,8 +59,6 @@ static void receive_after(void *arg, int result)
         log_error("snapshot", "cannot use the snapshot that was received",
                   LOG_HEX("from", x->m.from),
                   LOG_STR("error", x->err.msg[0] ? x->err.msg : err_text(result)));
-    if (result == ERR_NOT_CAPABLE)
-        server_cannot_keep(USERS_AND_ROLES);
     if (result == 0 && !s->stopping)
         server_hear(s, &x->m);
     free(x->path);

@@ -25,12 +25,13 @@ static void revoke_done(void *ctx, int code, const ProtobufCMessage *response)
 static void expire_lease(struct server *s, int64_t id, uint64_t now_ns)
 {
     Etcdserverpb__LeaseRevokeRequest r = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    const struct auth_who root = server_user(s, AUTH_ROOT);
     struct expiry *x = xmalloc(sizeof *x);
 
     *x = (struct expiry){s, id};
     r.id = id;
-    if (server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE, &r.base, revoke_done, x,
-                           NULL) < 0) {
+    if (server_propose_as(s, &root, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE, &r.base,
+                          revoke_done, x, NULL) < 0) {
         lease_retry(s->leases, id, now_ns);
         free(x);
     }
@@ -286,6 +287,7 @@ static void on_tick(struct server *s)
     server_wake_committed(s);
     server_long_tick(s, now);
     server_compare_maybe(s, now);
+    server_auth_tick(s, now);
     feed(s, now);
     tick_others(s);
     server_turn(s);

@@ -7,8 +7,6 @@
 #include "etcd/snapshot/upstream_store.h"
 #include "etcd/snapshot/upstream_write.h"
 
-#define FACTS_BYTES_MAX (32u << 20) /* members and alarms, with what is built of them */
-
 static int mark_increment(struct db *db, MDB_txn *view, int64_t since, struct facts *f,
                           struct err *e)
 {
@@ -41,21 +39,6 @@ int snapshot_write(struct db *db, MDB_txn *view, int64_t since, int fd, const at
     return r < 0 && !e->msg[0] ? err_set(e, r, "write the snapshot") : r;
 }
 
-/* Users and roles are not known here yet. Without them whoever reaches this member could read and
- * write every key, and those whom it sends a snapshot would lose them. */
-static int check_auth(const struct upstream *u, struct err *e)
-{
-    const struct facts *f = &u->facts;
-
-    if (!f->auth_enabled && !f->n_users && !f->n_roles)
-        return 0;
-    return err_set(e, ERR_NOT_CAPABLE,
-                   "the cluster has authentication %s, with %zu users and %zu roles, which this "
-                   "etcd cannot keep: remove them (etcdctl auth disable, user delete, role delete) "
-                   "before it joins",
-                   f->auth_enabled ? "on" : "off", f->n_users, f->n_roles);
-}
-
 static int fill(struct upstream *u, const struct chain_link *base, struct upstream_store *s,
                 const char *db_path, const atomic_bool *gone, struct err *e)
 {
@@ -66,8 +49,6 @@ static int fill(struct upstream *u, const struct chain_link *base, struct upstre
     if (base && u->facts.since)
         links[n++] = *base;
     links[n++] = (struct chain_link){u->path, u};
-    if (r == 0)
-        r = check_auth(u, e);
     if (r == 0)
         r = upstream_store_make(s, db_path, links, n, gone, e);
     if (r == 0)

@@ -23,9 +23,8 @@ int snapshot_write(struct db *db, MDB_txn *view, int64_t since, int fd, const at
                    uint64_t *ret_bytes, struct err *e);
 
 /* Makes a whole, durable store out of such a file, without a sum behind it: `db` and what stands
- * beside it, in the directory dir, which is made and must not exist. A database with users or roles
- * is refused with ERR_NOT_CAPABLE: nobody here could check them. What a failure leaves in dir is of
- * no use. base: what an increment continues, or NULL; ERR_FORMAT if it does not (chain.h). */
+ * beside it, in the directory dir, which is made and must not exist. What a failure leaves in dir
+ * is of no use. base: what an increment continues, or NULL; ERR_FORMAT if it does not (chain.h). */
 int snapshot_read(int fd, const struct chain_link *base, const char *dir, const atomic_bool *gone,
                   struct err *e);
 

@@ -6,14 +6,13 @@
 #include "base/file.h"
 #include "base/rng.h"
 #include "etcd/apply/alarm.h"
+#include "etcd/apply/records.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/snapshot/snapshot.h"
 #include "etcd/snapshot/upstream_file.h"
 #include "etcd/snapshot/upstream_write.h"
 #include "etcd/store/store_fixture.h"
 #include "wire/pb.h"
-
-#define FACTS_BYTES (1u << 20)
 
 /* --- a life to send --- */
 
@@ -305,45 +304,50 @@ static void an_increment_that_does_not_fit_is_refused(void **state)
     store_free(&from);
 }
 
-/* --- what is refused --- */
+/* --- users and roles --- */
 
-static void write_with_users(struct store *s, int fd, bool enabled)
+static void users_and_roles_arrive_also_in_an_increment(void **state)
 {
-    Authpb__User user = AUTHPB__USER__INIT, *users[] = {&user};
-    struct facts facts;
-    struct arena a;
-    MDB_txn *view;
-    uint64_t bytes;
+    Authpb__Permission perm = AUTHPB__PERMISSION__INIT;
+    const struct auth_who ann = {SLICE_LIT("ann"), 100};
+    struct auth *sent = auth_new((const uint64_t[2]){0});
+    struct store from, base;
 
-    user.name = PB_BYTES(slice_str("root"));
-    store_checkpoint(s);
-    assert_int_equal(db_view_begin(s->db, &view), 0);
-    arena_init(&a, FACTS_BYTES);
-    assert_int_equal(upstream_gather(s->db, view, &a, &facts, &s->e), 0);
-    facts.auth_enabled = enabled;
-    facts.users = users;
-    facts.n_users = 1;
-    assert_int_equal(upstream_write(s->db, view, &facts, &a, fd, NULL, &bytes, &s->e), 0);
-    arena_deinit(&a);
-    db_view_end(s->db, view);
-}
-
-/* Nobody here could check them, and they would be missing in the next snapshot. */
-static void users_are_refused(void **state)
-{
-    for (int enabled = 0; enabled < 2; enabled++) {
-        struct store from, to;
-        cleanup_close int fd = new_file();
-        new_life(&from, 1, 10);
-        write_with_users(&from, fd, enabled);
-        begin_receive(&to);
-        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_NOT_CAPABLE);
-        assert_non_null(strstr(to.e.msg, enabled ? "authentication on, with 1 users"
-                                                 : "authentication off, with 1 users"));
+    perm.key = PB_BYTES(SLICE_LIT("k"));
+    new_life(&from, 1, 10);
+    new_life(&base, 1, 10);
+    const struct auth_edit x = {sent, records_keep, from.m};
+    assert_int_equal(auth_user_add(&x, AUTH_ROOT, SLICE_LIT("hash"), NULL), 0);
+    assert_int_equal(auth_user_grant(&x, AUTH_ROOT, AUTH_ROOT), 0);
+    assert_int_equal(auth_user_add(&x, ann.name, SLICE_EMPTY, NULL), 0);
+    assert_int_equal(auth_user_add(&x, SLICE_LIT("gone"), SLICE_EMPTY, NULL), 0);
+    assert_int_equal(auth_user_delete(&x, SLICE_LIT("gone")), 0);
+    assert_int_equal(auth_role_add(&x, SLICE_LIT("r")), 0);
+    assert_int_equal(auth_role_grant(&x, SLICE_LIT("r"), &perm), 0);
+    assert_int_equal(auth_user_grant(&x, ann.name, SLICE_LIT("r")), 0);
+    assert_int_equal(auth_enable(&x), 0);
+    for (int increment = 0; increment < 2; increment++) {
+        struct auth *got = auth_new((const uint64_t[2]){0});
+        struct store to;
+        assert_int_equal(pass_increment(&from, increment ? mvcc_revision(base.m) : 0, &base, &to),
+                         0);
+        store_open(&to);
+        assert_int_equal(store_check(&to), 0);
+        assert_int_equal(store_hash_all(&from), store_hash_all(&to));
+        assert_int_equal(records_load(to.m, got), 0);
+        assert_true(auth_enabled(got));
+        assert_int_equal(auth_revision(got), auth_revision(sent));
+        assert_int_equal(auth_bytes(got), auth_bytes(sent));
+        assert_int_equal(auth_may(got, &ann, AUTH_READ, SLICE_LIT("k"), SLICE_EMPTY), 0);
+        auth_free(got);
         end_receive(&to);
-        store_free(&from);
     }
+    auth_free(sent);
+    store_free(&base);
+    store_free(&from);
 }
+
+/* --- what is refused --- */
 
 static void what_is_no_database_is_refused(void **state)
 {
@@ -368,7 +372,7 @@ int main(void)
         cmocka_unit_test(who_is_gone_gets_nothing),
         cmocka_unit_test(an_increment_gives_what_a_whole_snapshot_would),
         cmocka_unit_test(an_increment_that_does_not_fit_is_refused),
-        cmocka_unit_test(users_are_refused),
+        cmocka_unit_test(users_and_roles_arrive_also_in_an_increment),
         cmocka_unit_test(what_is_no_database_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

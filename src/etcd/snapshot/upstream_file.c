@@ -6,10 +6,9 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#define SUM_BYTES       32u
-#define SECTOR          512u        /* every page is a multiple */
-#define FACTS_BYTES_MAX (32u << 20) /* members, users, roles */
-#define FORGET_BYTES    (8u << 20)  /* read between two times of giving the file's pages back */
+#define SUM_BYTES    32u
+#define SECTOR       512u       /* every page is a multiple */
+#define FORGET_BYTES (8u << 20) /* read between two times of giving the file's pages back */
 
 /* --- the file --- */
 

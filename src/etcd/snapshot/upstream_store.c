@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "etcd/apply/alarm.h"
+#include "etcd/snapshot/users.h"
 #include "etcd/store/mvcc_import.h"
 
 #define ROW_BYTES_MAX   (1u << 30) /* far above the largest request */
@@ -109,6 +110,8 @@ int upstream_store_make(struct upstream_store *s, const char *db_path,
         r = upstream_walk(u, "lease", convert_lease, &x);
     if (r == 0)
         r = convert_alarms(&x);
+    if (r == 0)
+        r = users_keep(s->m, &u->facts, e);
     chain_free(x.versions);
     arena_deinit(&x.row);
     if (r == 0)

@@ -17,8 +17,8 @@ struct upstream_store {
     struct mvcc *m;
 };
 
-/* Makes the store and takes over keys, leases, alarms, compaction and how far the log is applied
- * from a chain whose last link is a file; users and members are for the caller. Nothing is synced,
+/* Makes the store and takes over keys, leases, alarms, users, compaction and how far the log is
+ * applied from a chain whose last link is a file; members are for the caller. Nothing is synced,
  * and what came last is not committed. gone: once true, nobody wants it any more; may be NULL. 0,
  * ERR_STOPPED, or a failure told in e. upstream_store_close follows always. */
 int upstream_store_make(struct upstream_store *s, const char *db_path,

@@ -4,6 +4,7 @@
 
 #include "etcd/apply/alarm.h"
 #include "etcd/bbolt/kept.h"
+#include "etcd/snapshot/users.h"
 
 #define CHUNK_BYTES   (256u * 1024)
 #define ROW_BYTES_MAX (1u << 30) /* far above the largest request */
@@ -135,7 +136,9 @@ int upstream_gather(struct db *db, MDB_txn *view, struct arena *a, struct facts 
     ret->scheduled_compact = MAX(s.compact_rev, (int64_t)0);
     ret->finished_compact = MAX(s.compact_done, (int64_t)0);
     r = gather_alarms(db, view, a, ret, e);
-    return r < 0 && !e->msg[0] ? err_set(e, r, "read the alarms") : r;
+    if (r < 0)
+        return e->msg[0] ? r : err_set(e, r, "read the alarms");
+    return users_gather(db, view, a, ret, e);
 }
 
 int upstream_write(struct db *db, MDB_txn *view, const struct facts *facts, struct arena *a, int fd,

@@ -14,7 +14,7 @@
 /* The same version; key and value are not copied. */
 struct row_key upstream_row(const struct mvcc_version *v);
 /* Fills in what the store itself knows beside keys and leases: how far the log is applied, what is
- * compacted, alarms. Members are for the caller to add. */
+ * compacted, alarms, users and roles. Members are for the caller to add. */
 int upstream_gather(struct db *db, MDB_txn *view, struct arena *a, struct facts *ret,
                     struct err *e);
 /* Writes the database to fd, from its beginning, as an increment if facts->since is set; nothing is

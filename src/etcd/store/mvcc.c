@@ -224,6 +224,48 @@ int mvcc_meta_get(struct mvcc *m, const char *name, struct arena *a, struct slic
     return mvcc_meta_read(&r, name, a, ret);
 }
 
+int mvcc_meta_delete(struct mvcc *m, const char *name)
+{
+    char raw[NAME_MAX_BYTES];
+    struct slice key = value_key(name, raw), old;
+    struct table_reader r = mvcc_reader(m);
+    uint32_t old_crc;
+    int rc = table_get(&r, DB_META, key, &old, &old_crc);
+
+    if (rc < 0)
+        return rc;
+    m->dirty = true;
+    return table_del(m->db, &m->s.sums[DB_META], DB_META, key, old_crc);
+}
+
+struct meta_walk {
+    struct slice prefix;
+    mvcc_meta_fn *each;
+    void *ctx;
+};
+
+static int give_meta(void *ctx, struct slice key, struct slice payload)
+{
+    const struct meta_walk *w = ctx;
+
+    return slice_starts(key, w->prefix) ? w->each(w->ctx, payload) : 0;
+}
+
+int mvcc_metas_read(const struct table_reader *r, const char *prefix, mvcc_meta_fn *each, void *ctx)
+{
+    char raw[NAME_MAX_BYTES];
+    struct meta_walk w = {value_key(prefix, raw), each, ctx};
+
+    return table_each(r, DB_META, give_meta, &w, NULL);
+}
+
+int mvcc_meta_each(struct mvcc *m, const char *prefix, mvcc_meta_fn *each, void *ctx)
+{
+    struct table_reader r = mvcc_reader(m);
+
+    return mvcc_metas_read(&r, prefix, each, ctx);
+}
+
 int mvcc_flush(struct mvcc *m)
 {
     uint8_t raw[STATE_BYTES];

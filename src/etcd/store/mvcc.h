@@ -175,6 +175,10 @@ void mvcc_applied(const struct mvcc *m, uint64_t *ret_index, uint64_t *ret_term)
 /* Small values by name: alarms, members, ids. Value copied into the arena on reading. */
 int mvcc_meta_put(struct mvcc *m, const char *name, struct slice value);
 int mvcc_meta_get(struct mvcc *m, const char *name, struct arena *a, struct slice *ret);
+int mvcc_meta_delete(struct mvcc *m, const char *name); /* 0, ERR_KEY_NOT_FOUND, or a failure */
+/* The values whose names begin so, each valid during its call, which returns 0 to go on. */
+typedef int mvcc_meta_fn(void *ctx, struct slice value);
+int mvcc_meta_each(struct mvcc *m, const char *prefix, mvcc_meta_fn *each, void *ctx);
 /* Writes what is kept in memory (revision, applied index, sums) into the tables: call right before
  * db_checkpoint_begin. */
 int mvcc_flush(struct mvcc *m);

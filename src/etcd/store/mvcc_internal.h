@@ -76,9 +76,11 @@ static inline bool mvcc_holds(struct slice key, struct slice end, struct slice k
 }
 /* The state a transaction holds. 0, ERR_KEY_NOT_FOUND, ERR_DATA_DAMAGED. */
 int mvcc_state_read(const struct table_reader *r, struct mvcc_state *ret);
-/* As mvcc_meta_get and mvcc_lease_each, through any transaction. */
+/* As mvcc_meta_get, mvcc_meta_each and mvcc_lease_each, through any transaction. */
 int mvcc_meta_read(const struct table_reader *r, const char *name, struct arena *a,
                    struct slice *ret);
+int mvcc_metas_read(const struct table_reader *r, const char *prefix, mvcc_meta_fn *each,
+                    void *ctx);
 int mvcc_leases_read(const struct table_reader *r,
                      int (*each)(void *ctx, const struct mvcc_lease *l), void *ctx);
 /* The last revision that was raised (mvcc_skip, or by upstream's restore). Upstream keeps a record

@@ -28,6 +28,14 @@ int mvcc_view_meta(struct db *db, MDB_txn *view, const char *name, struct arena 
     return mvcc_meta_read(&r, name, a, ret);
 }
 
+int mvcc_view_metas(struct db *db, MDB_txn *view, const char *prefix, mvcc_meta_fn *each, void *ctx,
+                    struct err *e)
+{
+    struct table_reader r = mvcc_view_reader(db, view, e);
+
+    return mvcc_metas_read(&r, prefix, each, ctx);
+}
+
 int mvcc_view_leases(struct db *db, MDB_txn *view,
                      int (*each)(void *ctx, const struct mvcc_lease *l), void *ctx, struct err *e)
 {

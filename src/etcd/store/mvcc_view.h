@@ -19,6 +19,9 @@ int mvcc_view_state(struct db *db, MDB_txn *view, struct mvcc_view_state *ret, s
 /* A value of mvcc_meta_put, copied into the arena; or ERR_KEY_NOT_FOUND. */
 int mvcc_view_meta(struct db *db, MDB_txn *view, const char *name, struct arena *a,
                    struct slice *ret, struct err *e);
+/* As mvcc_meta_each. */
+int mvcc_view_metas(struct db *db, MDB_txn *view, const char *prefix, mvcc_meta_fn *each, void *ctx,
+                    struct err *e);
 
 struct mvcc_version {
     int64_t main;

@@ -83,6 +83,8 @@ static const char *check(const struct watch_stream *s, const struct watch_create
 
     if (q->start_rev < 0)
         return err_text(ERR_COMPACTED);
+    if (q->refusal)
+        return q->refusal;
     if (q->end.n && !to_the_end && slice_cmp(q->key, q->end) >= 0)
         return REASON_EMPTY_RANGE;
     if (q->id && find(s, q->id))

@@ -30,6 +30,7 @@ struct watch_create {
     int64_t start_rev;     /* 0: from the next write on */
     int64_t id;            /* 0: the stream numbers */
     unsigned flags;        /* enum watch_flag */
+    const char *refusal;   /* why it must not be made; NULL: it may */
 };
 /* All answer by themselves; the stream may be gone afterwards. */
 void watch_stream_create(struct watch_stream *s, const struct watch_create *q);

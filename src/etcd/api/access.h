@@ -1,0 +1,25 @@
+/*
+ * access: who may call what. One table has a row for each method; while authentication is on, a
+ * method without a row is refused to everybody.
+ *
+ * The verdict is by what this member has applied. What has to be right in spite of that is judged
+ * again: a write when it is applied (apply.h), a read when the member is up to date (api_read).
+ */
+#ifndef ETCD_ACCESS_H
+#define ETCD_ACCESS_H
+
+#include "etcd/auth/auth.h"
+#include "wire/grpc.h"
+
+/* For grpc_methods_gate: as access_check, but leaves it to Watch to ask, whose refusal is a message
+ * on a stream that goes on. */
+int access_gate(struct grpc_call *c, const ProtobufCMessage *msg);
+/* Whether the caller may send this message of the call's method now: 0, or the client's error. */
+int access_check(struct grpc_call *c, const ProtobufCMessage *msg);
+/* Who calls, for the header of a proposal; nobody while authentication is off, or if he is not
+ * known. The name is valid until the server is asked anything else about users, or applies. */
+struct auth_who access_who(struct grpc_call *c);
+
+bool access_has_row(const char *path);
+
+#endif

@@ -1,0 +1,29 @@
+/*
+ * rights: what a request about keys needs, by the rules of upstream 3.5.30 and 3.6. Both branches
+ * of a transaction count, whichever is taken. Nothing is changed.
+ *
+ * All return 0, always while authentication is off; a refusal of auth_may; or a failure of the
+ * store.
+ */
+#ifndef ETCD_RIGHTS_H
+#define ETCD_RIGHTS_H
+
+#include "etcd/auth/auth.h"
+#include "etcd/store/mvcc.h"
+#include "rpc.pb-c.h"
+
+struct rights {
+    const struct auth *auth;
+    struct mvcc *mvcc;
+    struct auth_who who;
+};
+
+int rights_range(const struct rights *x, const Etcdserverpb__RangeRequest *q);
+int rights_put(const struct rights *x, const Etcdserverpb__PutRequest *q);
+int rights_delete(const struct rights *x, const Etcdserverpb__DeleteRangeRequest *q);
+int rights_txn(const struct rights *x, const Etcdserverpb__TxnRequest *q);
+/* That right to every key that is attached to the lease: all of them are read, unless he is root.
+ */
+int rights_lease(const struct rights *x, int64_t id, enum auth_right right);
+
+#endif

@@ -1,0 +1,37 @@
+/*
+ * spans: a set of keys as intervals, in order and merged, so that one search tells how far it
+ * reaches from a key on. Pure.
+ */
+#ifndef ETCD_AUTH_SPANS_H
+#define ETCD_AUTH_SPANS_H
+
+#include "base/slice.h"
+
+/* Where an interval ends: before `key`, right behind it, or never. */
+struct edge {
+    struct slice key;
+    bool behind; /* stands for key + "\0", the next key there can be */
+    bool never;
+};
+struct span {
+    struct slice first;
+    struct edge end;
+};
+struct spans {
+    struct span *v;
+    size_t n, cap;
+};
+
+/* The end of a range as requests have it: empty is the one key, "\0" all from the key on. */
+struct edge edge_of(struct slice key, struct slice range_end);
+int edge_cmp(struct edge a, struct edge b);
+
+/* s begins zeroed. The bytes are borrowed. A range without keys adds nothing. */
+void spans_add(struct spans *s, struct slice key, struct slice range_end);
+/* After the last spans_add. */
+void spans_merge(struct spans *s);
+void spans_deinit(struct spans *s);
+/* If the key at *io_at is in the set: true, and *io_at is the first one from there that is not. */
+bool spans_pass(const struct spans *s, struct edge *io_at);
+
+#endif

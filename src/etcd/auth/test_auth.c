@@ -1,0 +1,188 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "etcd/auth/auth.h"
+#include "wire/pb.h"
+
+#define S(text) slice_str(text)
+#define READ    AUTHPB__PERMISSION__TYPE__READ
+#define WRITE   AUTHPB__PERMISSION__TYPE__WRITE
+#define BOTH    AUTHPB__PERMISSION__TYPE__READWRITE
+
+static int keep(void *ctx, enum auth_kind kind, struct slice name, struct slice record)
+{
+    return 0;
+}
+
+/* "*" stands for the open end. */
+static struct slice end_of(const char *end)
+{
+    return strcmp(end, "*") == 0 ? SLICE_LIT("\0") : S(end);
+}
+
+static int grant(const struct auth_edit *x, const char *role, Authpb__Permission__Type type,
+                 const char *key, const char *end)
+{
+    Authpb__Permission p = AUTHPB__PERMISSION__INIT;
+
+    p.permtype = type;
+    p.key = PB_BYTES(S(key));
+    p.range_end = PB_BYTES(end_of(end));
+    return auth_role_grant(x, S(role), &p);
+}
+
+/* On, with root, and ann who has the roles one and two. */
+static int setup(void **state)
+{
+    struct auth_edit *x = xmalloc(sizeof *x);
+
+    *x = (struct auth_edit){auth_new((const uint64_t[2]){1, 2}), keep};
+    assert_int_equal(auth_enable(x), ERR_NO_ROOT_USER);
+    assert_int_equal(auth_user_add(x, AUTH_ROOT, S("hash"), NULL), 0);
+    assert_int_equal(auth_enable(x), ERR_NO_ROOT_ROLE);
+    assert_int_equal(auth_user_grant(x, AUTH_ROOT, AUTH_ROOT), 0);
+    assert_int_equal(auth_user_add(x, S("ann"), S("hash"), NULL), 0);
+    assert_int_equal(auth_role_add(x, S("two")), 0);
+    assert_int_equal(auth_role_add(x, S("one")), 0);
+    assert_int_equal(auth_user_grant(x, S("ann"), S("two")), 0);
+    assert_int_equal(auth_user_grant(x, S("ann"), S("one")), 0);
+    assert_int_equal(auth_enable(x), 0);
+    assert_int_equal(auth_revision(x->auth), 8);
+    *state = x;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct auth_edit *x = *state;
+
+    auth_free(x->auth);
+    free(x);
+    return 0;
+}
+
+static int ann_may(const struct auth_edit *x, enum auth_right right, const char *key,
+                   const char *end)
+{
+    return auth_may(x->auth, &(struct auth_who){S("ann"), auth_revision(x->auth)}, right, S(key),
+                    end_of(end));
+}
+
+static void a_range_must_lie_within_the_union_of_all_roles(void **state)
+{
+    static const struct {
+        const char *key, *end;
+        bool read, write;
+    } cases[] = {
+        {"a", "", false, false},   {"b", "", true, false},    {"b", "h", true, false},
+        {"b", "h0", false, false}, {"a", "c", false, false},  {"d", "f", true, true},
+        {"f", "", true, false},    {"h", "", false, false},   {"m", "", false, true},
+        {"m0", "", false, false},  {"m", "m0", false, false}, {"x", "*", true, true},
+        {"w", "*", false, false},  {"b", "*", false, false},  {"c", "a", true, false},
+    };
+    const struct auth_edit *x = *state;
+
+    assert_int_equal(grant(x, "two", READ, "b", "d"), 0);
+    assert_int_equal(grant(x, "one", BOTH, "d", "f"), 0);
+    assert_int_equal(grant(x, "two", READ, "f", "h"), 0);
+    assert_int_equal(grant(x, "one", WRITE, "m", ""), 0);
+    assert_int_equal(grant(x, "one", BOTH, "x", "*"), 0);
+    assert_int_equal(grant(x, "one", 9, "a", "*"), 0);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(ann_may(x, AUTH_READ, cases[i].key, cases[i].end),
+                         cases[i].read ? 0 : ERR_PERMISSION_DENIED);
+        assert_int_equal(ann_may(x, AUTH_WRITE, cases[i].key, cases[i].end),
+                         cases[i].write ? 0 : ERR_PERMISSION_DENIED);
+    }
+    assert_int_equal(auth_role_delete(x, S("one")), 0);
+    assert_int_equal(ann_may(x, AUTH_READ, "b", "h"), ERR_PERMISSION_DENIED);
+    assert_int_equal(auth_role_add(x, S("one")), 0);
+    assert_false(auth_has_role(x->auth, S("ann"), S("one")));
+}
+
+static void who_was_recognized_before_a_change_is_refused(void **state)
+{
+    static const struct {
+        const char *name;
+        uint64_t revision;
+        int write, manage;
+    } cases[] = {
+        {"root", 8, 0, 0},
+        {"root", 9, 0, 0},
+        {"root", 7, ERR_AUTH_OLD_REVISION, 0},
+        {"", 0, ERR_USER_EMPTY, ERR_USER_EMPTY},
+        {"ann", 8, ERR_PERMISSION_DENIED, ERR_PERMISSION_DENIED},
+        {"nobody", 8, ERR_PERMISSION_DENIED, ERR_USER_NOT_FOUND},
+    };
+    const struct auth_edit *x = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct auth_who who = {S(cases[i].name), cases[i].revision};
+        assert_int_equal(auth_may(x->auth, &who, AUTH_WRITE, S("k"), SLICE_EMPTY), cases[i].write);
+        assert_int_equal(auth_may_manage(x->auth, &who), cases[i].manage);
+    }
+}
+
+static void what_changes_nothing_leaves_the_revision(void **state)
+{
+    const struct auth_edit *x = *state;
+
+    assert_int_equal(auth_enable(x), 0);
+    assert_int_equal(auth_user_grant(x, S("ann"), S("one")), 0);
+    assert_int_equal(auth_user_add(x, S("ann"), SLICE_EMPTY, NULL), ERR_USER_EXISTS);
+    assert_int_equal(auth_user_grant(x, S("ann"), S("none")), ERR_ROLE_NOT_FOUND);
+    assert_int_equal(auth_user_revoke(x, S("ann"), AUTH_ROOT), ERR_ROLE_NOT_GRANTED);
+    assert_int_equal(auth_role_revoke(x, S("one"), S("k"), SLICE_EMPTY), ERR_PERM_NOT_GRANTED);
+    assert_int_equal(grant(x, "one", READ, "b", "b"), ERR_AUTH_MANAGEMENT);
+    assert_int_equal(grant(x, "one", READ, "", "*"), ERR_AUTH_MANAGEMENT);
+    assert_int_equal(auth_user_delete(x, AUTH_ROOT), ERR_AUTH_MANAGEMENT);
+    assert_int_equal(auth_role_delete(x, AUTH_ROOT), ERR_AUTH_MANAGEMENT);
+    assert_int_equal(auth_user_revoke(x, AUTH_ROOT, AUTH_ROOT), ERR_AUTH_MANAGEMENT);
+    assert_int_equal(auth_revision(x->auth), 8);
+    assert_int_equal(auth_disable(x), 0);
+    assert_int_equal(auth_disable(x), 0);
+    assert_int_equal(auth_revision(x->auth), 9);
+    assert_int_equal(auth_user_delete(x, AUTH_ROOT), 0);
+}
+
+static void only_the_first_permission_of_a_key_is_replaced(void **state)
+{
+    const struct auth_edit *x = *state;
+
+    assert_int_equal(grant(x, "one", BOTH, "k", ""), 0);
+    assert_int_equal(grant(x, "one", BOTH, "a", ""), 0);
+    assert_int_equal(grant(x, "one", BOTH, "k", "l"), 0);
+    assert_int_equal(grant(x, "one", READ, "k", ""), 0);
+    assert_int_equal(grant(x, "one", READ, "k", "l"), 0);
+    assert_int_equal(auth_role(x->auth, S("one"))->n_keypermission, 4);
+    assert_int_equal(ann_may(x, AUTH_WRITE, "k", "l"), 0);
+    assert_int_equal(auth_role_revoke(x, S("one"), S("k"), S("l")), 0);
+    assert_int_equal(auth_role(x->auth, S("one"))->n_keypermission, 2);
+    assert_int_equal(ann_may(x, AUTH_WRITE, "k", ""), ERR_PERMISSION_DENIED);
+}
+
+static void a_record_without_sense_is_damage(void **state)
+{
+    const struct auth_edit *x = *state;
+
+    for (enum auth_kind kind = 0; kind < AUTH_KINDS; kind++)
+        assert_int_equal(auth_load(x->auth, kind, S("\n\7b")), ERR_DATA_DAMAGED);
+    assert_true(auth_enabled(x->auth));
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_range_must_lie_within_the_union_of_all_roles),
+        TEST(who_was_recognized_before_a_change_is_refused),
+        TEST(what_changes_nothing_leaves_the_revision),
+        TEST(only_the_first_permission_of_a_key_is_replaced),
+        TEST(a_record_without_sense_is_damage),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
