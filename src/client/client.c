@@ -7,6 +7,10 @@
     (5 * NS_PER_S) /* the least a login gets: passwords are slow to check, by design               \
                     */
 
+/* For one call. A signed token is refused after each change of users or roles, and these come in
+ * rows. */
+#define LOGINS_MAX 5
+
 /* An answer that has not been asked for yet. */
 struct message {
     struct list node;
@@ -20,6 +24,7 @@ struct client_stream {
     struct list messages;
     bool malformed; /* a message that was none of its type came */
     bool ended;
+    bool token_refused; /* for a watch, on a stream that goes on */
     int status;
     char text[ERR_MSG_MAX];
     struct list node;  /* in client.streams */
@@ -154,6 +159,18 @@ static void set_ready(struct client_stream *s)
         list_add_tail(&s->c->ready, &s->ready);
 }
 
+/* Refusals before anything was done, which a new token cures: the old one has run out, is older
+ * than the roles, or there was no need of one. */
+static bool asks_for_login(const struct client *c, const char *text)
+{
+    static const int codes[] = {ERR_INVALID_TOKEN, ERR_AUTH_OLD_REVISION, ERR_USER_EMPTY};
+
+    for (size_t i = 0; c->conf.user && i < ARRAY_LEN(codes); i++)
+        if (strstr(text, err_text(codes[i])))
+            return true;
+    return false;
+}
+
 static void on_message(struct grpc_client_call *call, struct slice raw)
 {
     struct client_stream *s = grpc_client_call_user(call);
@@ -162,6 +179,13 @@ static void on_message(struct grpc_client_call *call, struct slice raw)
     set_ready(s);
     if (!m) {
         s->malformed = true;
+        return;
+    }
+    if (s->type == &etcdserverpb__watch_response__descriptor &&
+        asks_for_login(s->c, ((Etcdserverpb__WatchResponse *)m)->cancel_reason)) {
+        s->token_refused = true;
+        client_forget_token(s->c);
+        client_response_free(m);
         return;
     }
     struct message *held = xcalloc(1, sizeof *held);
@@ -177,10 +201,10 @@ static void on_status(struct grpc_client_call *call, int status, struct slice te
     s->call = NULL;
     s->ended = true;
     s->status = status;
-    if (status == GRPC_UNAUTHENTICATED) /* it has run out: the next call gets another */
-        client_forget_token(s->c);
     snprintf(s->text, sizeof s->text, "%.*s", (int)MIN(text.n, sizeof s->text - 1),
              text.n ? (const char *)text.p : "");
+    if (asks_for_login(s->c, s->text))
+        client_forget_token(s->c);
     set_ready(s);
 }
 
@@ -300,6 +324,8 @@ int client_stream_recv(struct client_stream *s, uint64_t timeout_ns, int wake_fd
         if (*ret)
             return 0;
         list_del(&s->ready);
+        if (s->token_refused)
+            return err_set(e, ERR_UNAVAILABLE, "the watch needs a new login");
         if (s->malformed || (s->ended && s->status != 0))
             return failure(s, e);
         if (s->ended)
@@ -444,7 +470,7 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
                             c->conf.command_timeout_ns ? deadline_after(c->conf.command_timeout_ns)
                                                        : UINT64_MAX};
     uint64_t dial_ns = client_now_ns() + c->conf.dial_timeout_ns;
-    bool logged_in = c->token != NULL;
+    unsigned logins = 1;
     int status = 0;
     int r;
 
@@ -455,11 +481,8 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
             r = unary_once(c, &u, ret_response, &status, e);
         else
             status = CLIENT_NOT_CONNECTED;
-        /* A token that has run out was refused before anything was done. */
-        if (status == GRPC_UNAUTHENTICATED && logged_in) {
-            logged_in = false;
+        if (r < 0 && status > 0 && asks_for_login(c, err_text(r)) && logins++ < LOGINS_MAX)
             continue;
-        }
         if (r != ERR_UNAVAILABLE || status == CLIENT_NOT_CONNECTED || !idempotent ||
             attempt >= c->nendpoints)
             break;

@@ -24,7 +24,7 @@ struct client_conf {
     uint64_t dial_timeout_ns;                         /* 0: CLIENT_DIAL_TIMEOUT_NS */
     uint64_t command_timeout_ns;                      /* of unary calls; 0: none */
     uint64_t keepalive_time_ns, keepalive_timeout_ns; /* HTTP/2 pings while streams wait; 0: none */
-    const char *user, *password;     /* NULL: nobody. Asked for a token at each connection */
+    const char *user, *password; /* NULL: nobody. Traded for a token, and again when that ends */
     const char *cacert, *cert, *key; /* NULL: none; any of them, or https://, means TLS */
     bool insecure_skip_tls_verify;
     const char *server_name; /* that certificates must have; NULL: the endpoint's host */
@@ -62,7 +62,8 @@ int client_stream_send(struct client_stream *s, const ProtobufCMessage *m, struc
 int client_stream_half_close(struct client_stream *s, struct err *e);
 /* The next message. 0 and a response to free; 1 when the stream ended well; ERR_DEADLINE after
  * timeout_ns (UINT64_MAX: never) with the stream still good; other negatives: the stream has
- * failed. wake_fd (or -1): returns -EINTR when it gets readable (signals, stdin). */
+ * failed. ERR_UNAVAILABLE also when a watch was refused for its token: the next stream has a new
+ * one. wake_fd (or -1): returns -EINTR when it gets readable (signals, stdin). */
 int client_stream_recv(struct client_stream *s, uint64_t timeout_ns, int wake_fd,
                        ProtobufCMessage **ret, struct err *e);
 /* Ends the stream (with a reset, if it has not ended yet) and frees it; NULL is fine. */
