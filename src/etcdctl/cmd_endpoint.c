@@ -148,7 +148,10 @@ static int read_health_key(struct ctl *ctl, const char *endpoint, struct err *e)
     cleanup_response ProtobufCMessage *m = NULL;
 
     request.key = CTL_BYTES("health");
-    return call_one(ctl, endpoint, &call, &m, e);
+    int r = call_one(ctl, endpoint, &call, &m, e);
+    if (r == ERR_PERMISSION_DENIED) /* it has answered, and the user need not have that key */
+        *e = (struct err){0};
+    return r == ERR_PERMISSION_DENIED ? 0 : r;
 }
 
 static int check_alarms(struct ctl *ctl, const char *endpoint, struct err *e)

@@ -1,4 +1,5 @@
 #include "etcdctl/kv_request.h"
+#include "etcdctl/password.h"
 
 #include "base/clock.h"
 
@@ -19,7 +20,7 @@ struct mirror_flags {
     bool no_dest_prefix;
     int64_t rev;
     uint64_t max_txn_ops;
-    char *dest_cacert, *dest_cert, *dest_key;
+    char *dest_cacert, *dest_cert, *dest_key, *dest_user, *dest_password;
     bool dest_insecure_transport;
 };
 static const struct opt mirror_rows[] = {
@@ -37,6 +38,9 @@ static const struct opt mirror_rows[] = {
     OPT_STR("dest-cert", struct mirror_flags, dest_cert, .arg = "FILE",
             .help = "TLS certificate to show to the destination"),
     OPT_STR("dest-key", struct mirror_flags, dest_key, .arg = "FILE", .help = "its key"),
+    OPT_STR("dest-user", struct mirror_flags, dest_user, .def = "", .arg = "NAME[:PASSWORD]",
+            .help = "user to log in as at the destination"),
+    OPT_STR("dest-password", struct mirror_flags, dest_password, .def = "", .help = "its password"),
     OPT_BOOL("dest-insecure-transport", struct mirror_flags, dest_insecure_transport, .def = "true",
              .help = "disable transport security for the destination"),
     OPT_END};
@@ -296,6 +300,10 @@ static int run_mirror(struct ctl *ctl, const struct ctl_flags *flags, int argc, 
     if (f->no_dest_prefix && *f->dest_prefix)
         return ctl_error(CTL_BAD_ARGS, "`--dest-prefix` and `--no-dest-prefix` cannot be set at "
                                        "the same time, choose one");
+    cleanup_free char *user = xstrdup(f->dest_user), *password = xstrdup(f->dest_password);
+    password_settle(&user, &password);
+    to.user = user;
+    to.password = password;
     to.cacert = f->dest_cacert;
     to.cert = f->dest_cert;
     to.key = f->dest_key;

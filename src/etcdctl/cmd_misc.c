@@ -1,16 +1,11 @@
 #include "etcdctl/ctl.h"
 
-/* version, completion, and the commands that are known but not there yet. */
+/* version and completion. */
 
 static int run_version(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
 {
     fputs("etcdctl version: " ETCD_VERSION "\nAPI version: " ETCD_API_VERSION "\n", stdout);
     return CTL_OK;
-}
-
-static int run_unsupported(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
-{
-    return ctl_error(CTL_BAD_FEATURE, "auth, user and role are not supported yet");
 }
 
 static void print_flags(const struct opt *rows)
@@ -72,25 +67,8 @@ static int run_completion_bash(struct ctl *ctl, const struct ctl_flags *flags, i
     return CTL_OK;
 }
 
-#define UNSUPPORTED(name) {name, "", "(not supported yet)", NULL, NULL, 0, run_unsupported}
 const struct command commands_misc[] = {
     {"version", "", "Prints the version of etcdctl", NULL, NULL, 0, run_version, true},
     {"completion bash", "", "Generate the autocompletion script for bash",
      "$ source <(etcdctl completion bash)\n", NULL, 0, run_completion_bash, true},
-    UNSUPPORTED("auth enable"),
-    UNSUPPORTED("auth disable"),
-    UNSUPPORTED("auth status"),
-    UNSUPPORTED("user add"),
-    UNSUPPORTED("user delete"),
-    UNSUPPORTED("user get"),
-    UNSUPPORTED("user list"),
-    UNSUPPORTED("user passwd"),
-    UNSUPPORTED("user grant-role"),
-    UNSUPPORTED("user revoke-role"),
-    UNSUPPORTED("role add"),
-    UNSUPPORTED("role delete"),
-    UNSUPPORTED("role get"),
-    UNSUPPORTED("role list"),
-    UNSUPPORTED("role grant-permission"),
-    UNSUPPORTED("role revoke-permission"),
     {.name = NULL}};

@@ -36,6 +36,8 @@ static struct client_conf conf_of(const struct ctl_flags *f, const char *const *
         .command_timeout_ns = f->command_timeout_ns,
         .keepalive_time_ns = f->keepalive_time_ns,
         .keepalive_timeout_ns = f->keepalive_timeout_ns,
+        .user = f->user,
+        .password = f->password,
         .cacert = f->cacert && *f->cacert ? f->cacert : NULL,
         .cert = f->cert && *f->cert ? f->cert : NULL,
         .key = f->key && *f->key ? f->key : NULL,
@@ -147,6 +149,8 @@ int ctl_call(struct ctl *ctl, const struct ctl_call *call, ProtobufCMessage **re
     if (r == 0)
         return CTL_OK;
     ctl_call_text(&e, r, status);
+    if (r == ERR_AUTH_FAILED && status == CLIENT_NOT_CONNECTED)
+        return ctl_error(CTL_BAD_CONNECTION, "%s", e.msg);
     if (call->failed)
         return ctl_error(CTL_ERROR, "%s (%s)", call->failed, e.msg);
     return ctl_error(CTL_ERROR, "%s", e.msg);

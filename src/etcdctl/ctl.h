@@ -35,7 +35,7 @@ struct ctl_flags {
     uint64_t keepalive_timeout_ns;
     char *cacert, *cert, *key;
     bool insecure_transport, insecure_skip_tls_verify;
-    char *user, *password;
+    char *user, *password; /* as password_settle leaves them */
     char *discovery_srv, *discovery_srv_name;
     bool insecure_discovery; /* else endpoints have TLS, with a certificate for the domain */
     char *write_out;
@@ -66,7 +66,8 @@ struct command {
 /* Tables of the command groups, each ending with name NULL. */
 extern const struct command commands_kv[], commands_txn[], commands_watch[], commands_lease[],
     commands_lock[], commands_endpoint[], commands_maintenance[], commands_snapshot[],
-    commands_files[], commands_member[], commands_check[], commands_mirror[], commands_misc[];
+    commands_files[], commands_member[], commands_check[], commands_mirror[], commands_auth[],
+    commands_misc[];
 /* The commands after command *at (start with NULL), group by group; NULL at the end. */
 const struct command *command_next(const struct command *at);
 extern const struct opt ctl_global_rows[];

@@ -1,5 +1,6 @@
 #include "etcdctl/commands.h"
 #include "etcdctl/discover.h"
+#include "etcdctl/password.h"
 
 /* The program: finds the command, reads its flags and the environment, runs it. */
 
@@ -27,9 +28,9 @@ const struct opt ctl_global_rows[] = {
     OPT_BOOL("insecure-skip-tls-verify", struct ctl_flags, insecure_skip_tls_verify,
              .help = "skip server certificate verification (for testing only)"),
     OPT_STR("user", struct ctl_flags, user, .arg = "NAME[:PASSWORD]",
-            .help = "username for authentication (not supported yet)"),
+            .help = "user to log in as; without a password, it is asked for"),
     OPT_STR("password", struct ctl_flags, password,
-            .help = "password for authentication (not supported yet)"),
+            .help = "password of --user, which is then the name alone"),
     OPT_STR("discovery-srv", struct ctl_flags, discovery_srv, .letter = 'd', .arg = "DOMAIN",
             .help = "domain name to query for SRV records describing cluster endpoints"),
     OPT_STR("discovery-srv-name", struct ctl_flags, discovery_srv_name, .arg = "SUFFIX",
@@ -133,14 +134,12 @@ static void warn_unknown_variables(const struct opt_set *set)
     }
 }
 
-static int not_supported(const struct ctl_flags *f)
+static int not_supported(void)
 {
     const char *api = getenv("ETCDCTL_API");
 
     if (api && strcmp(api, "3") != 0)
         return ctl_error(CTL_BAD_FEATURE, "ETCDCTL_API=%s: only 3 is supported", api);
-    if (f->user || f->password)
-        return ctl_error(CTL_BAD_FEATURE, "authentication (--user) is not supported yet");
     return CTL_OK;
 }
 
@@ -191,7 +190,9 @@ static int invoke(const struct command *c, int argc, char **argv)
         code = CTL_OK;
     } else {
         warn_unknown_variables(&v.set);
-        code = not_supported(v.flags);
+        code = not_supported();
+        if (code == CTL_OK && !c->local)
+            password_settle(&v.flags->user, &v.flags->password);
         if (code == CTL_OK && !c->local)
             code = ctl_discover(v.flags);
         if (code == CTL_OK)

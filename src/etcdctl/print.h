@@ -30,6 +30,12 @@ enum out_kind {
     OUT_MEMBER_PROMOTE,
     OUT_MOVE_LEADER, /* arg.id: from, arg.id2: to */
     OUT_DOWNGRADE,   /* arg.id: the action */
+    OUT_AUTH_CHANGE, /* arg.text: what was done, in words */
+    OUT_AUTH_STATUS,
+    OUT_USER, /* arg.text: the name */
+    OUT_USERS,
+    OUT_ROLE, /* arg.text: the name */
+    OUT_ROLES,
     OUT_KINDS,
 };
 enum out_list { OUT_HEALTH, OUT_STATUS, OUT_HASHKV, OUT_LISTS };
@@ -37,6 +43,7 @@ enum out_list { OUT_HEALTH, OUT_STATUS, OUT_HASHKV, OUT_LISTS };
 struct out_arg {
     uint64_t id, id2;
     bool flag;
+    const char *text;
 };
 /* What one endpoint answered. */
 struct out_endpoint {

@@ -252,6 +252,38 @@ static void hashkv_list(struct out *o, const struct out_endpoint *rows, size_t n
     }
 }
 
+/* All such answers are a header alone. */
+static void auth_change(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    header(o->f, ((const Etcdserverpb__AuthEnableResponse *)(const void *)m)->header);
+}
+
+static void role(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthRoleGetResponse *r = (const void *)m;
+
+    header(o->f, r->header);
+    for (size_t i = 0; i < r->n_perm; i++) {
+        const ProtobufCEnumValue *type = protobuf_c_enum_descriptor_get_value(
+            &authpb__permission__type__descriptor, (int)r->perm[i]->permtype);
+        fprintf(o->f, "\"PermType\" :  %s\n", type ? type->name : "?");
+        quoted(o->f, "", "Key", bytes(r->perm[i]->key));
+        quoted(o->f, "", "RangeEnd", bytes(r->perm[i]->range_end));
+    }
+}
+
+static void roles(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthRoleListResponse *r = (const void *)m;
+    cleanup_buf struct buf text = {.max = QUOTED_MAX};
+
+    header(o->f, r->header);
+    for (size_t i = 0; i < r->n_roles; i++)
+        if (buf_append_byte(&text, ' ') < 0 || go_quote(&text, slice_str(r->roles[i])) < 0)
+            return;
+    fprintf(o->f, "\"Roles\" :%s\n", text.n ? buf_cstr(&text) : "");
+}
+
 const struct out_format out_fields = {
     .name = "fields",
     .message =
@@ -268,6 +300,9 @@ const struct out_format out_fields = {
             [OUT_LEASES] = leases,
             [OUT_ALARM] = alarm_list,
             [OUT_MEMBER_LIST] = member_list,
+            [OUT_AUTH_CHANGE] = auth_change,
+            [OUT_ROLE] = role,
+            [OUT_ROLES] = roles,
         },
     .list = {[OUT_HEALTH] = health_list, [OUT_STATUS] = status_list, [OUT_HASHKV] = hashkv_list},
 };

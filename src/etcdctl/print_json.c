@@ -380,6 +380,12 @@ const struct out_format out_json = {
             [OUT_MEMBER_PROMOTE] = member,
             [OUT_MOVE_LEADER] = plain,
             [OUT_DOWNGRADE] = plain,
+            [OUT_AUTH_CHANGE] = plain,
+            [OUT_AUTH_STATUS] = plain,
+            [OUT_USER] = plain,
+            [OUT_USERS] = plain,
+            [OUT_ROLE] = plain,
+            [OUT_ROLES] = plain,
         },
     .list = {[OUT_HEALTH] = health_list, [OUT_STATUS] = status_list, [OUT_HASHKV] = hashkv_list},
 };

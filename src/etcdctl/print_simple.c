@@ -2,7 +2,9 @@
 
 #include "base/hex.h"
 #include "base/gotext.h"
+#include "etcdctl/kv_request.h"
 #include "rpc.pb-c.h"
+#include "wire/pb.h"
 
 static void hex_line(FILE *f, ProtobufCBinaryData b)
 {
@@ -249,6 +251,91 @@ static void hashkv_list(struct out *o, const struct out_endpoint *rows, size_t n
     }
 }
 
+/* --- users and roles --- */
+
+static void auth_change(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    fprintf(o->f, "%s\n", arg->text);
+}
+
+static void auth_status(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthStatusResponse *r = (const void *)m;
+
+    fprintf(o->f, "Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
+            r->enabled ? "true" : "false", r->authrevision);
+}
+
+static void user(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthUserGetResponse *r = (const void *)m;
+
+    fprintf(o->f, "User: %s\nRoles:", arg->text);
+    for (size_t i = 0; i < r->n_roles; i++)
+        fprintf(o->f, " %s", r->roles[i]);
+    fputc('\n', o->f);
+}
+
+static void users(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthUserListResponse *r = (const void *)m;
+
+    for (size_t i = 0; i < r->n_users; i++)
+        fprintf(o->f, "%s\n", r->users[i]);
+}
+
+static void roles(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    const Etcdserverpb__AuthRoleListResponse *r = (const void *)m;
+
+    for (size_t i = 0; i < r->n_roles; i++)
+        fprintf(o->f, "%s\n", r->roles[i]);
+}
+
+static void between(FILE *f, const char *before, ProtobufCBinaryData b, const char *after)
+{
+    fputs(before, f);
+    if (b.len)
+        fwrite(b.data, 1, b.len, f);
+    fputs(after, f);
+}
+
+static void permission_line(FILE *f, const Authpb__Permission *p)
+{
+    struct slice end = pb_slice(p->range_end);
+    struct arena a;
+
+    between(f, end.n ? "\t[" : "\t", p->key, end.n ? ", " : "");
+    if (slice_eq(end, SLICE_LIT("\0")))
+        fputs("<open ended>", f);
+    else if (end.n)
+        between(f, "", p->range_end, ")");
+    arena_init(&a, SIZE_MAX);
+    if (p->key.len && slice_eq(end, pb_slice(kv_prefix_end(&a, pb_slice(p->key)))))
+        between(f, " (prefix ", p->key, ")");
+    arena_deinit(&a);
+    fputc('\n', f);
+}
+
+static void permission_lines(FILE *f, const Etcdserverpb__AuthRoleGetResponse *r, const char *role,
+                             Authpb__Permission__Type type)
+{
+    if (r->n_perm == 0 && strcmp(role, "root") == 0) /* servers before 3.6 do not say it */
+        fputs("\t[, <open ended>\n", f);
+    for (size_t i = 0; i < r->n_perm; i++)
+        if (r->perm[i]->permtype == type ||
+            r->perm[i]->permtype == AUTHPB__PERMISSION__TYPE__READWRITE)
+            permission_line(f, r->perm[i]);
+}
+
+static void role(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
+{
+    fprintf(o->f, "Role %s\nKV Read:\n", arg->text);
+    permission_lines(o->f, (const void *)m, arg->text, AUTHPB__PERMISSION__TYPE__READ);
+    fputs("KV Write:\n", o->f);
+    permission_lines(o->f, (const void *)m, arg->text, AUTHPB__PERMISSION__TYPE__WRITE);
+}
+
 const struct out_format out_simple = {
     .name = "simple",
     .message =
@@ -271,6 +358,12 @@ const struct out_format out_simple = {
             [OUT_MEMBER_PROMOTE] = member_promote,
             [OUT_MOVE_LEADER] = move_leader,
             [OUT_DOWNGRADE] = downgrade,
+            [OUT_AUTH_CHANGE] = auth_change,
+            [OUT_AUTH_STATUS] = auth_status,
+            [OUT_USER] = user,
+            [OUT_USERS] = users,
+            [OUT_ROLE] = role,
+            [OUT_ROLES] = roles,
         },
     .list = {[OUT_HEALTH] = health_list, [OUT_STATUS] = status_list, [OUT_HASHKV] = hashkv_list},
 };

@@ -1,0 +1,16 @@
+/*
+ * password: asked of whoever stands at stdin, in upstream's words, and without echo at a terminal.
+ * An int is an exit code; what went wrong has been said. Passwords are the caller's to free.
+ */
+#ifndef ETCDCTL_PASSWORD_H
+#define ETCDCTL_PASSWORD_H
+
+/* Of --user NAME[:PASSWORD] and --password, both of malloc or NULL, makes the name and the
+ * password; asks for the latter if there is none. Without a name both are NULL afterwards. */
+void password_settle(char **io_user, char **io_password);
+/* A new one, asked twice. */
+int password_ask_new(const char *user, char **ret);
+/* The first word of a line, without a question: for scripts. */
+int password_read(char **ret);
+
+#endif
