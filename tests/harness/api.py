@@ -192,12 +192,12 @@ class Api:
         setattr(self, name, unary)
         return unary
 
-    def future(self, method, /, timeout=CALL_TIMEOUT_S, **fields):
+    def future(self, method, /, timeout=CALL_TIMEOUT_S, metadata=None, **fields):
         """The same call in the background: a grpc future."""
         path, request, response = METHODS[method]
         return self._channel.unary_unary(
             path, message(request).SerializeToString,
-            message(response).FromString).future(message(request)(**fields), timeout=timeout)
+            message(response).FromString).future(message(request)(**fields), timeout=timeout, metadata=metadata)
 
     def raw(self, path, body, timeout=CALL_TIMEOUT_S):
         """Any path, bytes in and out."""
