@@ -21,7 +21,7 @@ def home():
     ("docs/guides/store.md", None),
     ("docs/guides/cluster.md", None), ("docs/guides/store-backups.md", None), ("docs/guides/store-http.md", None),
     ("docs/guides/confd.md", None), ("docs/guides/consul-template.md", None), ("docs/guides/locksmith.md", None),
-    ("docs/guides/vault-agent.md", None)])
+    ("docs/guides/users.md", None), ("docs/guides/vault-agent.md", None)])
 def test_commands_work_as_typed(page, section, home):
     type_page(page, home, section=section)
 
