@@ -56,7 +56,7 @@ def test_a_promotion_is_passed_on_to_the_leader(pair):
     eventually(lambda: "in sync" not in ctl.run("member", "promote", pair.id_of(pair[1])).stderr)
     eventually(lambda: "etcd_server_is_learner 0" in pair[1].page("/metrics"))
     counted = pair[0].page("/metrics").splitlines()
-    assert "etcd_server_learner_promote_successes 1" in counted
+    assert "etcd_server_learner_promote_successes 1" in counted and "etcd_debugging_auth_revision 1" in counted
     assert 'etcd_server_learner_promote_failures{Reason="etcdserver: member not found"} 1' in counted
     assert "etcd_server_learner_promote_successes 0" in pair[1].page("/metrics").splitlines()
 

@@ -346,3 +346,22 @@ def test_web_pages_call_only_where_somebody_has_asked_for_it(new_server, args, e
     for origin, status in [("http://other.example", foreign), ("null", foreign), (s.url + ".example", foreign)]:
         assert post(s, "/v3/kv/put", {"key": A}, headers={"Origin": origin})[0] == status, origin
     assert args or post(s, "/v3/kv/put", {"key": A}, headers={"Origin": s.url})[0] == 200
+
+
+def test_users_and_roles(new_server):
+    s = new_server(args=["--bcrypt-cost=4"]).start()
+    for name in ("root", "reader"):
+        call(s, "/auth/user/add", name=name, password="secret")
+        call(s, "/auth/role/add", name=name)
+        call(s, "/auth/user/grant", user=name, role=name)
+    call(s, "/auth/role/grant", name="reader", perm={"permType": "READ", "key": A})
+    assert call(s, "/auth/role/get", role="reader")["perm"] == [{"key": A}]
+    assert call(s, "/auth/user/list")["users"] == ["reader", "root"]
+    call(s, "/auth/enable")
+    reader = {"Authorization": call(s, "/auth/authenticate", name="reader", password="secret")["token"]}
+    for path, headers, status in (("range", reader, 200), ("put", reader, 403), ("range", {}, 400),
+                                  ("range", {"Authorization": "wrong.1"}, 401)):
+        assert post(s, "/v3/kv/" + path, {"key": A}, headers=headers)[0] == status
+    for key, allowed in ((A, True), (B, False)):
+        with Call(s, "/v3/watch", {"create_request": {"key": key}}, reader) as w:
+            assert ("canceled" not in w.line()["result"]) == allowed

@@ -18,7 +18,7 @@ struct values {
     struct raft_status raft;
     bool has_leader, is_leader, is_learner;
     uint64_t quota, db_size, db_in_use, rss_bytes, open_fds, fd_limit;
-    uint64_t health_successes, health_failures, received, sent, leases;
+    uint64_t health_successes, health_failures, received, sent, leases, auth_revision;
     int64_t revision, compact_revision;
     double cpu_seconds, start_seconds;
     char server_id[24], cluster_version[16];
@@ -77,6 +77,7 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     v->revision = mvcc_revision(server_mvcc(s));
     v->compact_revision = mvcc_compact_revision(server_mvcc(s));
     v->leases = lease_count(server_leases(s));
+    v->auth_revision = auth_revision(server_auth(s));
     v->rss_bytes = read_rss();
     v->open_fds = count_fds();
     getrlimit(RLIMIT_NOFILE, &fds);
@@ -210,6 +211,7 @@ static int render_store(const struct values *v, struct buf *out)
               server.lease_revoked),
         COUNT("etcd_debugging_server_lease_expired_total", "The total number of expired leases.",
               server.lease_expired),
+        GAUGE("etcd_debugging_auth_revision", "The revision of users and roles.", auth_revision),
         GAUGE("stead_leases", "Leases that live.", leases),
     };
 
