@@ -12,6 +12,7 @@
 #define ARENAS       4            /* more cost memory and win nothing on few processors */
 #define MAPPED_BYTES (128 * 1024) /* from here on a block is mapped by itself: glibc's default */
 #define WORTH_BYTES  (1 << 20)    /* less is not worth the threads and system calls */
+#define IS_MMAPPED   2            /* a bit of a block's size: glibc's malloc.c */
 #define PIECE_MAX    (32u << 20)  /* half of an arena's largest heap */
 
 extern void __libc_free(void *p); /* ours would zero the pages, and so bring them back */
@@ -25,10 +26,10 @@ void heap_setup(void)
     mallopt(M_TRIM_THRESHOLD, -1);
 }
 
-/* A block inside a heap ends one word past a multiple of two words. */
+/* glibc says so in the word before the block. Where a block ends does not tell since 2.43. */
 bool heap_is_mapped(void *p)
 {
-    return ((uintptr_t)p + malloc_usable_size(p)) % (size_t)getpagesize() == 0;
+    return *(const size_t *)((uintptr_t)p - sizeof(size_t)) & IS_MMAPPED;
 }
 
 struct piece {
