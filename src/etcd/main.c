@@ -19,7 +19,7 @@
 #include "etcd/api/need_leader.h"
 #include "etcd/api/peer_pages.h"
 #include "etcd/server/machine.h"
-#include "etcd/server/proxy_command.h"
+#include "etcd/proxy/proxy_command.h"
 #include "etcd/server/server.h"
 #include "io/server.h"
 #include "io/tls.h"

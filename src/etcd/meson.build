@@ -33,7 +33,7 @@ etcd_watch_sources = files(
 lib_etcd = static_library('etcd', etcd_watch_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
   'api/api_reading.c', 'api/metrics_export.c', 'api/metrics_methods.c', 'api/need_leader.c', 'api/peer_pages.c',
-  'api/routes.c', 'server/proxy_command.c',
+  'api/routes.c',
   'server/conf.c', 'server/conf_cluster.c', 'server/data_dir.c', 'server/log_writer.c', 'server/machine_uv.c', 'server/server.c',
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_compact.c',
   'server/server_compare.c', 'server/server_hash.c', 'server/server_install.c', 'server/server_join.c', 'server/server_members.c',
@@ -45,6 +45,8 @@ lib_etcd = static_library('etcd', etcd_watch_sources,
   dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads])
 dep_etcd = declare_dependency(link_with: lib_etcd,
   dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads])
+
+subdir('proxy')
 
 etcd_fakes = files('api/fake_grpc.c', 'api/fake_mvcc.c', 'api/fake_server.c') + etcd_watch_sources
 dep_etcd_fakes = declare_dependency(dependencies: [dep_etcd_core, dep_uv, dep_lmdb])

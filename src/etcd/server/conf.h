@@ -30,6 +30,9 @@ struct etcd_conf {
     char *initial_cluster, *initial_cluster_token, *initial_cluster_state;
     char *proxy, *discovery, *discovery_srv, *discovery_srv_name, *discovery_token,
         *discovery_endpoints;
+    char *discovery_cacert, *discovery_cert, *discovery_key, *discovery_user, *discovery_password;
+    uint64_t discovery_dial_ns, discovery_request_ns;
+    bool discovery_clear, discovery_skip_verify;
     uint64_t heartbeat_ms, election_ms;
     bool strict_reconfig, pre_vote, force_new_cluster;
     uint64_t snapshot_count, catchup_entries;
@@ -51,7 +54,7 @@ struct etcd_conf {
         *peer_trusted_ca_file, *peer_crl_file, *peer_cert_allowed_cn, *peer_cert_allowed_hostname;
     int tls_min, tls_max; /* enum etcd_tls_version */
     char **cipher_suites;
-    bool grpc_gateway;
+    bool grpc_gateway, enable_v2;
     char **cors, **host_whitelist;
     bool cors_given; /* it is not the default */
     uint64_t self_signed_years;

@@ -1,4 +1,4 @@
-#include "etcd/server/proxy_command.h"
+#include "etcd/proxy/proxy_command.h"
 
 #include <signal.h>
 
