@@ -50,10 +50,10 @@ JSON = ("--h1", "-H", "content-type: application/json")
 
 
 def h2load(target, path, body, connections, streams, seconds, how=GRPC):
-    """Answers per second; every one of them an HTTP 200."""
+    """Answers per second; every one of them an HTTP 200. body: a file, or None for a GET."""
     out = subprocess.run(
         ["h2load", f"-c{connections}", f"-m{streams}", "-t1", "-D", str(seconds),
-         "--warm-up-time", str(WARM_UP_S), "-d", str(body), *how, f"http://{target}{path}"], check=True, text=True, capture_output=True).stdout
+         "--warm-up-time", str(WARM_UP_S), *(["-d", str(body)] if body else []), *how, f"http://{target}{path}"], check=True, text=True, capture_output=True).stdout
     rate = float(re.search(r"finished in [\d.]+\w+, ([\d.]+) req/s", out)[1])
     bad = re.search(r"(\d+) failed, (\d+) errored, (\d+) timeout", out)
     codes = re.search(r"status codes: (\d+) 2xx, (\d+) 3xx, (\d+) 4xx, (\d+) 5xx", out)

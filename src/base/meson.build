@@ -1,6 +1,6 @@
 lib_base = static_library('base',
   'arena.c', 'base64.c', 'beside.c', 'buf.c', 'clock.c', 'crc32c.c', 'err.c', 'file.c', 'goquote.c', 'gotext.c', 'hex.c', 'json_write.c', 'lmdb_pages.c', 'log.c',
-  'log_route.c', 'map.c', 'map_fault.c', 'mempool.c', 'metrics.c', 'notify.c', 'opt.c', 'opt_duration.c', 'opt_help.c', 'opt_nearest.c', 'opt_value.c', 'rng.c', 'shell.c',
+  'log_route.c', 'map.c', 'map_fault.c', 'mempool.c', 'metrics.c', 'notify.c', 'opt.c', 'opt_duration.c', 'opt_help.c', 'opt_nearest.c', 'opt_value.c', 'rfc3339.c', 'rng.c', 'shell.c',
   'utf8.c',
   'util.c',
   include_directories: inc)

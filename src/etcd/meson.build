@@ -4,20 +4,22 @@ subdir('store')
 subdir('bbolt')
 subdir('cluster')
 subdir('auth')
+subdir('v2')
+subdir('api/v2')
 
 # What is pure in the rooms of leases, requests, watches and the member.
 lib_etcd_core = static_library('etcd_core',
-  'lease/lease.c', 'apply/alarm.c', 'apply/txn.c', 'apply/txn_keys.c', 'apply/v2_request.c', 'watch/watch.c',
+  'lease/lease.c', 'apply/alarm.c', 'apply/txn.c', 'apply/txn_keys.c', 'watch/watch.c',
   'server/autocompact.c', 'server/proposals.c',
   include_directories: inc, dependencies: [dep_base, dep_pb, dep_ssl])
 dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_base, dep_wire, dep_ssl])
 
 lib_etcd_apply = static_library('etcd_apply',
   'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
-  'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c',
-  include_directories: inc, dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
+  'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c', 'apply/apply_v2.c',
+  include_directories: inc, dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
 dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply,
-  dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store])
+  dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
 
 subdir('snapshot')
 subdir('peer')
@@ -30,7 +32,7 @@ etcd_watch_sources = files(
   'watch/kv_wire.c', 'watch/watch_feed.c', 'watch/watch_herd.c', 'watch/watch_hub.c', 'watch/watch_publish.c', 'watch/watch_stream.c',
   'watch/watch_wire.c')
 
-lib_etcd = static_library('etcd', etcd_watch_sources,
+lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
   'api/api_reading.c', 'api/metrics_export.c', 'api/metrics_methods.c', 'api/need_leader.c', 'api/peer_pages.c',
   'api/routes.c',
@@ -40,11 +42,11 @@ lib_etcd = static_library('etcd', etcd_watch_sources,
   'server/server_long.c', 'server/server_open.c', 'server/server_peers.c', 'server/server_propose.c', 'server/server_read.c', 'server/server_srv.c',
   'api/access.c', 'api/api_login.c', 'api/services.c', 'server/passwords.c', 'server/server_auth.c',
   'server/server_quota.c', 'server/server_snap_in.c', 'server/server_snap_out.c',
-  'server/server_store.c', 'server/server_tick.c', 'server/server_versions.c', 'server/server_write.c',
+  'server/server_store.c', 'server/server_tick.c', 'server/server_v2.c', 'server/server_versions.c', 'server/server_write.c',
   include_directories: inc,
-  dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads])
+  dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads, dep_math])
 dep_etcd = declare_dependency(link_with: lib_etcd,
-  dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads])
+  dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads, dep_math])
 
 subdir('proxy')
 

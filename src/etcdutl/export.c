@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "etcd/snapshot/members.h"
 #include "etcd/snapshot/upstream_write.h"
+#include "etcd/v2/tree.h"
 #include "etcdutl/commands.h"
 #include "etcdutl/snapshot_file.h"
 #include "raft_request.pb-c.h"
@@ -138,6 +139,16 @@ static int finish_compaction(struct export *x)
     return 0;
 }
 
+static void warn_of_v2(struct mvcc *m)
+{
+    struct table_reader r = rows_reader(m);
+    struct v2_state state;
+
+    if (v2_state_read(&r, &state) == 0 && state.used)
+        fprintf(stderr, "Warning: upstream's snapshots have no place for keys of the v2 API; a "
+                        "member of upstream's gets them by joining the cluster\n");
+}
+
 static int export_store(const char *db_path, const char *path, struct err *e)
 {
     struct db_conf dc = {.path = db_path, .map_bytes = SNAPSHOT_MAP_BYTES, .unsafe_no_fsync = true};
@@ -149,6 +160,7 @@ static int export_store(const char *db_path, const char *path, struct err *e)
     if (r == 0 && (r = db_view_begin(x.db, &x.view)) < 0)
         r = err_set(e, r, "read '%s'", db_path);
     if (r == 0) {
+        warn_of_v2(x.m);
         r = write_file(&x, path);
         db_view_end(x.db, x.view);
     }

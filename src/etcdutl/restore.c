@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "etcd/apply/apply_v2.h"
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/users.h"
 #include "etcd/cluster/cluster.h"
@@ -71,6 +72,8 @@ static int store_members(struct db *db, struct mvcc *m, const struct cluster *me
     cluster_encode(members, &text);
     int r = mvcc_meta_put(m, "cluster", buf_slice(&text));
     if (r == 0)
+        r = apply_v2_agree(m);
+    if (r == 0)
         r = mvcc_flush(m);
     return r < 0 ? err_set(e, r, "write the members") : db_checkpoint(db, e);
 }
@@ -121,7 +124,9 @@ static int make_store(const struct source *source, const struct util_conf *c, co
 {
     /* A database that lies beside its log has no sum. */
     struct upstream_choice choice = {.skip_sum = c->skip_hash_check || source->wal_dir,
-                                     .wal_dir = source->wal_dir};
+                                     .wal_dir = source->wal_dir,
+                                     .v2_only = source->wal_dir && access(source->db, F_OK) < 0 &&
+                                                errno == ENOENT};
 
     if (source->n_chain > 1)
         return snapshot_chain_extract(source->chain, source->n_chain, db_path, c->skip_hash_check,

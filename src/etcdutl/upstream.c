@@ -134,39 +134,48 @@ struct conversion {
     struct err *e;
 };
 
-static int convert_log(struct conversion *x, const struct upstream_choice *choice)
+static int convert_log(struct conversion *x, const char *db_path, const char *wal_dir)
 {
-    cleanup_free char *path = xstrdup(x->u.path);
-    bool v2_keys = false;
-    int r = upstream_replay(choice->wal_dir, &x->u.facts, x->s.db, x->s.m, &v2_keys, x->e);
+    cleanup_free char *path = xstrdup(db_path);
+    struct facts *f = &x->u.facts;
+    struct upstream_v2 v2;
+    int r = upstream_v2_load(dirname(path), x->s.db, x->s.m, &v2, x->e);
 
-    if (r == 0 && (v2_keys || upstream_v2_keys(dirname(path))))
-        fprintf(stderr, "Warning: keys of the v2 API are not carried over: where they still count, "
-                        "copy them while that etcd runs\n");
+    if (!x->u.path) { /* no database waits for the entries up to there */
+        f->consistent_index = v2.index;
+        mvcc_set_applied(x->s.m, MAX(v2.index, 1u), MAX(v2.term, 1u));
+    }
+    if (r == 0)
+        r = upstream_replay(wal_dir, f, x->s.db, x->s.m, &v2, x->e);
+    cluster_deinit(&v2.cluster);
     return r;
 }
 
-static int convert(struct conversion *x, const char *db_path, const struct upstream_choice *choice)
+static int convert_database(struct conversion *x, const char *path, const char *db_path,
+                            bool skip_sum)
 {
-    int r = upstream_read_facts(&x->u);
+    int r = upstream_open(&x->u, path, skip_sum, x->e);
 
     if (r == 0)
-        r = upstream_store_make(&x->s, db_path, &(struct chain_link){x->u.path, &x->u}, 1, NULL,
-                                x->e);
-    if (r == 0 && choice->wal_dir)
-        r = convert_log(x, choice);
-    return r < 0 ? r : upstream_store_commit(&x->s, x->e);
+        r = upstream_read_facts(&x->u);
+    return r < 0 ? r
+                 : upstream_store_make(&x->s, db_path, &(struct chain_link){path, &x->u}, 1, NULL,
+                                       x->e);
 }
 
 int upstream_extract(const char *path, const char *db_path, const struct upstream_choice *choice,
                      struct err *e)
 {
     struct conversion x = {.e = e};
-    int r = upstream_open(&x.u, path, choice->skip_sum, e);
+    int r = choice->v2_only ? upstream_store_begin(&x.s, db_path, e)
+                            : convert_database(&x, path, db_path, choice->skip_sum);
 
+    if (r == 0 && choice->wal_dir)
+        r = convert_log(&x, path, choice->wal_dir);
     if (r == 0)
-        r = convert(&x, db_path, choice);
+        r = upstream_store_commit(&x.s, e);
     upstream_store_close(&x.s);
-    upstream_close(&x.u);
+    if (!choice->v2_only)
+        upstream_close(&x.u);
     return r < 0 ? r : upstream_store_sync(db_path, e);
 }

@@ -23,9 +23,10 @@ int upstream_status(const char *path, bool skip_sum, struct upstream_status *ret
 struct upstream_choice {
     bool skip_sum;
     const char *wal_dir; /* the log that goes with it, or NULL for a snapshot */
+    bool v2_only;        /* there is no such file, as up to 2.3, but a log */
 };
 /* Makes db_path, which must not exist, with its mark beside it; both are durable then, their names
- * not yet. What is not carried over is named on stderr. */
+ * not yet. */
 int upstream_extract(const char *path, const char *db_path, const struct upstream_choice *choice,
                      struct err *e);
 

@@ -3,14 +3,15 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "crypto/bcrypt.h"
-#include "etcd/apply/apply.h"
+#include "etcd/apply/apply_v2.h"
 #include "etcd/apply/records.h"
 #include "etcd/bbolt/log.h"
-#include "etcdutl/upstream_v2.h"
+#include "raft/message.h"
 #include "wire/pb.h"
 
 #define REQUEST_BYTES_MAX (1u << 30) /* far above the largest */
@@ -25,16 +26,17 @@ struct segment {
     size_t bytes;
 };
 struct replay {
-    uint64_t applied; /* index of the last entry in the store */
+    uint64_t applied; /* index of the last entry in the database */
+    uint64_t skipped; /* and of the last one that the keys of the v2 API have as well */
+    struct upstream_v2 *v2;
     struct segment *segments;
     size_t n_segments;
     size_t read;               /* of the last one, since its pages were given back */
-    struct log_entry *entries; /* those behind it, without a gap */
+    struct log_entry *entries; /* those behind that, without a gap */
     size_t n, cap;
 
     struct db *db;
     struct mvcc *m;
-    bool v2_keys; /* were written */
     struct auth *auth;
     struct lease_set *leases;
     struct alarm_set alarms;
@@ -59,18 +61,15 @@ static void note_read(struct replay *x, size_t bytes)
 static int keep_entry(void *ctx, const struct log_entry *entry)
 {
     struct replay *x = ctx;
-    bool writes_key;
 
     note_read(x, entry->data.n);
-    if (entry->type == 0 && upstream_v2_request(entry->data, &writes_key))
-        x->v2_keys |= writes_key;
-    if (entry->index <= x->applied)
+    if (entry->index <= x->skipped)
         return 0;
-    uint64_t at = entry->index - x->applied - 1;
+    uint64_t at = entry->index - x->skipped - 1;
     if (at > x->n)
         return err_set(x->e, ERR_DATA_DAMAGED,
                        "entry %llu follows %llu: those between are missing; " OTHER_WAY,
-                       (unsigned long long)entry->index, (unsigned long long)(x->applied + x->n));
+                       (unsigned long long)entry->index, (unsigned long long)(x->skipped + x->n));
     if (at == x->cap) {
         x->cap = MAX(x->cap * 2, (size_t)1024);
         x->entries = xrealloc(x->entries, x->cap * sizeof *x->entries);
@@ -78,6 +77,15 @@ static int keep_entry(void *ctx, const struct log_entry *entry)
     x->entries[at] = *entry;
     x->n = at + 1; /* what stood behind it was given up */
     return 0;
+}
+
+/* Releases differ in the kind of lock. */
+static bool is_locked(int fd)
+{
+    struct flock lock = {.l_type = F_RDLCK};
+
+    return (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK) ||
+           (flock(fd, LOCK_SH | LOCK_NB) < 0 && errno == EWOULDBLOCK);
 }
 
 static int read_segment(struct replay *x, const char *path, bool is_last, uint32_t *io_crc)
@@ -88,6 +96,8 @@ static int read_segment(struct replay *x, const char *path, bool is_last, uint32
 
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(x->e, -errno, "open '%s'", path);
+    if (is_locked(fd))
+        return err_set(x->e, ERR_IN_USE, "'%s' is in use by a running etcd: stop it", path);
     if (st.st_size == 0)
         return 0;
     s->bytes = (size_t)st.st_size;
@@ -136,7 +146,32 @@ static bool changes_keys(const Steadpb__RaftRequest *req)
            req->request_case != STEADPB__RAFT_REQUEST__REQUEST_MEMBER_ATTRIBUTES;
 }
 
-static int apply_entry(struct replay *x, const struct log_entry *entry)
+static int change_members(struct apply_ctx *ctx, const struct log_entry *entry)
+{
+    struct member_change change;
+    struct raft_change c;
+
+    if (raft_change_decode(entry->data, entry->type == RAFT_ENTRY_CONF_CHANGE, &c) < 0 ||
+        member_change_read(&c, &change) < 0)
+        return 0;
+    int r = cluster_judge(ctx->cluster, &change) == 0 ? apply_member_change(ctx, &change) : 0;
+    member_change_deinit(&change);
+    return r;
+}
+
+/* old NULL: a change of members. */
+static int apply_to_v2(struct replay *x, const struct log_entry *entry,
+                       const struct v2_request *old)
+{
+    struct apply_ctx ctx = {.mvcc = x->m, .cluster = &x->v2->cluster, .arena = &x->arena};
+    int r = old ? apply_v2(&ctx, old, &(struct v2_change){0}) : change_members(&ctx, entry);
+
+    if (r < 0)
+        return err_set(x->e, r, "apply entry %llu of the log", (unsigned long long)entry->index);
+    return 0;
+}
+
+static int apply_to_v3(struct replay *x, const struct log_entry *entry)
 {
     struct apply_ctx ctx = {.mvcc = x->m,
                             .leases = x->leases,
@@ -145,12 +180,6 @@ static int apply_entry(struct replay *x, const struct log_entry *entry)
                             .bcrypt_cost = BCRYPT_COST,
                             .arena = &x->arena};
     ProtobufCMessage *answer;
-    bool unused;
-
-    mvcc_set_applied(x->m, entry->index, entry->term);
-    if (entry->type != 0 || entry->data.n == 0 || upstream_v2_request(entry->data, &unused))
-        return 0;
-    arena_reset(&x->arena);
     const Steadpb__RaftRequest *req = (const Steadpb__RaftRequest *)pb_unpack(
         &steadpb__raft_request__descriptor, &x->arena, entry->data);
     bool unsure = !req || (changes_keys(req) && x->alarms.n);
@@ -165,8 +194,24 @@ static int apply_entry(struct replay *x, const struct log_entry *entry)
     if (apply_is_fatal(r))
         return err_set(x->e, MIN(r, -1), "apply entry %llu of the log",
                        (unsigned long long)entry->index);
-    if (db_change_bytes(x->db) < COMMIT_BYTES)
-        return 0;
+    return 0;
+}
+
+static int apply_entry(struct replay *x, const struct log_entry *entry)
+{
+    struct v2_request old;
+    bool is_old = entry->type == RAFT_ENTRY_NORMAL && v2_request_read(entry->data, &old);
+    int r = 0;
+
+    arena_reset(&x->arena);
+    if (entry->index > x->applied)
+        mvcc_set_applied(x->m, entry->index, entry->term);
+    if (is_old || entry->type != RAFT_ENTRY_NORMAL)
+        r = entry->index > x->v2->index ? apply_to_v2(x, entry, is_old ? &old : NULL) : 0;
+    else if (entry->index > x->applied && entry->data.n)
+        r = apply_to_v3(x, entry);
+    if (r < 0 || db_change_bytes(x->db) < COMMIT_BYTES)
+        return r;
     r = mvcc_flush(x->m);
     return r < 0 ? err_set(x->e, r, "write the store") : db_checkpoint(x->db, x->e);
 }
@@ -198,15 +243,19 @@ static int apply_log(struct replay *x, const struct facts *facts)
 }
 
 int upstream_replay(const char *wal_dir, const struct facts *facts, struct db *db, struct mvcc *m,
-                    bool *ret_v2_keys, struct err *e)
+                    struct upstream_v2 *v2, struct err *e)
 {
-    struct replay x = {.applied = facts->consistent_index, .db = db, .m = m, .e = e};
+    struct replay x = {.applied = facts->consistent_index,
+                       .skipped = MIN(facts->consistent_index, v2->index),
+                       .v2 = v2,
+                       .db = db,
+                       .m = m,
+                       .e = e};
 
     arena_init(&x.arena, REQUEST_BYTES_MAX);
     int r = read_log(&x, wal_dir);
     if (r == 0 && x.n)
         r = apply_log(&x, facts);
-    *ret_v2_keys = x.v2_keys;
     for (size_t i = 0; i < x.n_segments; i++)
         munmap(x.segments[i].map, x.segments[i].bytes);
     free(x.segments);

@@ -8,11 +8,12 @@
 
 #include "etcd/bbolt/facts.h"
 #include "etcd/store/mvcc.h"
+#include "etcdutl/upstream_v2.h"
 
 /* facts: of the database. 0 also when there is nothing to do. Requests whose outcome depends on a
- * full disk or on upstream's release are not tried: ERR_FORMAT with what to do. ret_v2_keys: the
- * log has writes of the v2 API, which are passed over. What comes last is not committed yet. */
+ * full disk or on upstream's release are not tried: ERR_FORMAT with what to do. v2: what
+ * upstream_v2_load has given; those keys go on from there. What comes last is not committed yet. */
 int upstream_replay(const char *wal_dir, const struct facts *facts, struct db *db, struct mvcc *m,
-                    bool *ret_v2_keys, struct err *e);
+                    struct upstream_v2 *v2, struct err *e);
 
 #endif

@@ -2,52 +2,86 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "base/util.h"
+#include "etcd/apply/apply_v2.h"
+#include "etcd/bbolt/log.h"
+#include "etcd/v2/dump.h"
 
-/* Users' keys stand below /1, members below /0; in the file as JSON. */
-#define KEY_PREFIX    "/1/"
-#define KEY_IN_A_FILE "\"Path\":\"" KEY_PREFIX
+/* --- the members, out of the values below /0 --- */
 
-/* A field of bytes with this tag, of at most 127 bytes or cut there. */
-static bool take_text(struct slice *in, uint8_t tag, struct slice *ret)
+static bool id_in(const char *path, const char *dir, const char *behind, uint64_t *ret)
 {
-    if (in->n < 2 || in->p[0] != tag)
+    char *end;
+
+    if (strncmp(path, dir, strlen(dir)) != 0)
         return false;
-    size_t n = in->p[1] & 0x7f, head = in->p[1] & 0x80 ? 3 : 2;
-    if (n + head > in->n)
-        return false;
-    *ret = slice_of(in->p + head, n);
-    *in = slice_skip(*in, n + head);
-    return true;
+    *ret = strtoull(path + strlen(dir), &end, 16);
+    return *ret && strcmp(end, behind) == 0;
 }
 
-bool upstream_v2_request(struct slice data, bool *ret_writes_key)
+/* attributes: what a change of members says of one, but for its id. */
+static void add_member(struct cluster *c, uint64_t id, struct slice attributes)
 {
-    static const char *const methods[] = {"PUT", "POST", "DELETE", "QGET", "SYNC"};
-    struct slice method, path;
-    size_t at = 1;
+    cleanup_free char *text = xasprintf("{\"id\":%" PRIu64 ",%.*s", id, (int)attributes.n - 1,
+                                        (const char *)attributes.p + 1);
+    struct raft_change step = {
+        .steps = {{.type = RAFT_ADD_VOTER, .id = id}}, .nsteps = 1, .context = slice_str(text)};
+    struct member_change x;
 
-    *ret_writes_key = false;
-    if (data.n == 0 || data.p[0] != 0x08)
-        return false;
-    while (at < data.n && data.p[at] & 0x80)
-        at++;
-    if (at >= data.n)
-        return false;
-    data = slice_skip(data, at + 1);
-    if (!take_text(&data, 0x12, &method))
-        return false;
-    for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
-        if (!slice_eq_str(method, methods[i]))
-            continue;
-        *ret_writes_key =
-            i < 3 && take_text(&data, 0x1a, &path) && slice_starts(path, slice_str(KEY_PREFIX));
-        return true;
+    if (member_change_read(&step, &x) < 0)
+        return;
+    x.type = strstr(text, "\"isLearner\":true") ? RAFT_ADD_LEARNER : RAFT_ADD_VOTER;
+    x.member.is_learner = x.type == RAFT_ADD_LEARNER;
+    if (c->n < RAFT_MEMBERS_MAX && !cluster_member(c, id))
+        cluster_apply(c, &x);
+    member_change_deinit(&x);
+}
+
+static void note_cluster(void *ctx, struct slice key, struct slice value)
+{
+    cleanup_free char *path = xasprintf("%.*s", (int)MIN(key.n, (size_t)256), (const char *)key.p);
+    struct cluster *c = ctx;
+    uint64_t id;
+
+    if (value.n > CLUSTER_JSON_MAX)
+        return;
+    if (value.n && id_in(path, "/0/members/", "/raftAttributes", &id)) {
+        add_member(c, id, value);
+    } else if (id_in(path, "/0/removed_members/", "", &id)) {
+        c->removed = xrealloc(c->removed, (c->nremoved + 1) * sizeof *c->removed);
+        c->removed[c->nremoved++] = id;
+    } else if (value.n && !c->version && strcmp(path, "/0/version") == 0) {
+        c->version = xasprintf("%.*s", (int)value.n, (const char *)value.p);
     }
-    return false;
+}
+
+/* --- the file --- */
+
+static int load_file(const char *path, struct db *db, struct mvcc *m, struct upstream_v2 *ret,
+                     struct err *e)
+{
+    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct log_entry snap;
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return err_set(e, -errno, "open '%s'", path);
+    size_t n = (size_t)st.st_size;
+    void *map = n ? mmap(NULL, n, PROT_READ, MAP_SHARED, fd, 0) : NULL;
+    if (map == MAP_FAILED)
+        return err_set(e, -errno, "map '%s'", path);
+    int r = log_read_snap(slice_of(map, n), &snap, e);
+    if (r == 0) {
+        ret->index = snap.index;
+        ret->term = snap.term;
+        r = v2_dump_read(snap.data, db, m, note_cluster, &ret->cluster, e);
+    }
+    if (map)
+        munmap(map, n);
+    return r < 0 ? err_wrap(e, r, "'%s'", path) : 0;
 }
 
 static int is_snap(const struct dirent *d)
@@ -57,33 +91,19 @@ static int is_snap(const struct dirent *d)
     return n > 5 && strcmp(d->d_name + n - 5, ".snap") == 0;
 }
 
-static bool holds_keys(const char *path)
-{
-    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct stat st;
-
-    if (fd < 0 || fstat(fd, &st) < 0 || st.st_size == 0)
-        return false;
-    void *map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
-    if (map == MAP_FAILED)
-        return false;
-    bool found = memmem(map, (size_t)st.st_size, KEY_IN_A_FILE, strlen(KEY_IN_A_FILE)) != NULL;
-    munmap(map, (size_t)st.st_size);
-    return found;
-}
-
-bool upstream_v2_keys(const char *snap_dir)
+int upstream_v2_load(const char *snap_dir, struct db *db, struct mvcc *m, struct upstream_v2 *ret,
+                     struct err *e)
 {
     struct dirent **names = NULL;
     int n = scandir(snap_dir, &names, is_snap, alphasort);
-    bool found = false;
+    cleanup_free char *path = n > 0 ? xasprintf("%s/%s", snap_dir, names[n - 1]->d_name) : NULL;
+    int r = n < 0 ? -errno : apply_v2_agree(m);
 
-    for (int i = 0; i < n; i++) {
-        cleanup_free char *path = xasprintf("%s/%s", snap_dir, names[i]->d_name);
-        if (i == n - 1)
-            found = holds_keys(path);
+    *ret = (struct upstream_v2){0};
+    for (int i = 0; i < n; i++)
         free(names[i]);
-    }
     free(names);
-    return found;
+    if (r < 0)
+        return err_set(e, r, "read '%s'", snap_dir);
+    return path ? load_file(path, db, m, ret, e) : 0;
 }

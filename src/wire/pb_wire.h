@@ -31,6 +31,15 @@ static inline const uint8_t *pb_read_varint(const uint8_t *p, const uint8_t *end
     return NULL;
 }
 
+/* Writes one, of at most PB_VARINT_MAX bytes; where the message goes on. */
+static inline uint8_t *pb_write_varint(uint8_t *p, uint64_t v)
+{
+    for (; v >= 0x80; v >>= 7)
+        *p++ = (uint8_t)(v | 0x80);
+    *p++ = (uint8_t)v;
+    return p;
+}
+
 /* Steps over a value; NULL when it does not end. */
 static inline const uint8_t *pb_skip_value(const uint8_t *p, const uint8_t *end, unsigned wire)
 {

@@ -1,6 +1,5 @@
-"""Where members of ours and upstream's differ: versions, certificates, and what only one of them can keep."""
+"""Where members of ours and upstream's differ: versions and certificates."""
 import json
-import urllib.request
 
 import grpc
 import pytest
@@ -44,29 +43,6 @@ def test_what_would_stop_upstreams_members_stays_out_of_the_log(peer):
             api.Alarm(action="ACTIVATE", alarm=9)
         api.txn(then=[op_del(b"l", range_end=b"\0"), keep], other=[clear])
         assert c[1].api.Range(key=b"k").kvs[0].version == 2
-
-
-def v2_key(member, delete=False):
-    method = "DELETE" if delete else "PUT"
-    urllib.request.urlopen(urllib.request.Request(member.url + "/v2/keys/k?value=v", method=method), timeout=30).close()
-    return "keys of the version 2 API"
-
-
-def test_ours_stops_at_what_it_cannot_keep(peer):
-    """In the log, and in a snapshot. Questions about users pass through the log too, and do no harm."""
-    with Cluster(binaries=[peer], args=["--enable-v2", "--snapshot-count=1"]) as c:
-        ours = c.start().join(learner=True, args=())
-        c[0].api.UserList()
-        ours.api.Put(key=b"k", value=b"v")
-        said = f"the cluster has {v2_key(c[0])}, which this member cannot keep"
-        assert ours.wait_exit() == 6 and said in ours.log
-        c.leave(ours).remove()
-        c[0].api.Put(key=b"k", value=b"v")
-        c[0].restart()  # its log begins at its last snapshot now
-        ours = c.add(learner=True, args=()).spawn()
-        assert ours.wait_exit(60) == 6 and said in ours.log and "added member" not in ours.log
-        v2_key(c[0], delete=True)
-        assert ours.start(60).api.Range(key=b"k").count == 1
 
 
 @pytest.mark.skipif(not {"3.4", "3.5"} <= set(PEERS), reason="needs upstream's etcd 3.4 and 3.5")

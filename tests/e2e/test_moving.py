@@ -12,7 +12,7 @@ from test_differential import Requests, ask, history
 from harness.api import METHODS, message, op_put
 from harness.ctl import DEBIAN_ETCDCTL, Ctl
 from harness.marks import needs_ours, needs_peer
-from harness.server import etcd_binary, peer_binary, version_of
+from harness.server import etcd_binary, peer_binary
 
 pytestmark = [needs_ours, needs_peer]
 
@@ -149,24 +149,6 @@ def test_a_running_etcd_is_left_alone(new_server):
     done = run("import", theirs.data_dir, "--data-dir", ours.data_dir)
     assert done.returncode != 0 and "in use by a running etcd" in done.stderr and "snapshot save" in done.stderr
     assert not ours.data_dir.exists()
-
-
-@pytest.mark.skipif(peer_binary() is not None and version_of(peer_binary()) >= (3, 6), reason="3.6 has no v2 API")
-@pytest.mark.parametrize("snapshots", ["in the log", "in a file"])
-def test_keys_of_the_v2_api_are_missed(new_server, snapshots):
-    """3.4 keeps them in its log, and from time to time writes them all to a file."""
-    count = [] if snapshots == "in the log" else ["--snapshot-count=20"]
-    theirs = new_server(binary=peer_binary(), args=["--enable-v2", *count]).start()
-    curl = ["curl", "-sS", "-X", "PUT", f"{theirs.url}/v2/keys/services/web", "-d", "value=10.0.0.1"]
-    assert "createdIndex" in subprocess.run(curl, check=True, text=True, capture_output=True).stdout
-    for i in range(50):
-        theirs.api.Put(key=b"k", value=b"%d" % i)
-    theirs.stop()
-    assert bool(list((theirs.data_dir / "member/snap").glob("*.snap"))) == bool(count)
-    ours = new_server()
-    done = run("import", theirs.data_dir, "--data-dir", ours.data_dir)
-    assert done.returncode == 0 and "keys of the v2 API are not carried over" in done.stderr
-    assert ours.start().api.Range(key=b"k").kvs[0].value == b"49"
 
 
 def test_an_import_of_v3_keys_has_nothing_to_warn_of(new_server):

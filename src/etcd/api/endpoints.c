@@ -5,6 +5,7 @@
 #include "etcd/api/metrics_export.h"
 #include "etcd/api/metrics_methods.h"
 #include "etcd/api/routes.h"
+#include "etcd/api/v2/v2_api.h"
 #include "etcd/server/server.h"
 
 #define PAGE_MAX (1024u * 1024) /* bytes of an answer; /metrics takes about 150 KiB */
@@ -13,6 +14,7 @@ struct endpoints {
     struct server *server;
     struct grpc_methods *methods;
     struct gateway *gateway;    /* NULL: turned off */
+    struct v2_api *v2;          /* likewise */
     struct method_times *times; /* NULL but with --metrics=extensive */
     uint64_t health[2];         /* answers that were good, and bad */
 };
@@ -28,6 +30,8 @@ struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
     if (methods && server_conf(s)->grpc_gateway)
         x->gateway = gateway_new(methods, api_routes,
                                  server_conf(s)->max_request_bytes + LIMIT_GRPC_OVERHEAD);
+    if (server_conf(s)->enable_v2)
+        x->v2 = v2_api_new(s);
     return x;
 }
 
@@ -35,6 +39,8 @@ void endpoints_stop(struct endpoints *x)
 {
     if (x && x->gateway)
         gateway_stop(x->gateway);
+    if (x)
+        v2_api_stop(x->v2);
 }
 
 void endpoints_free(struct endpoints *x)
@@ -42,6 +48,7 @@ void endpoints_free(struct endpoints *x)
     if (!x)
         return;
     gateway_free(x->gateway);
+    v2_api_free(x->v2);
     method_times_free(x->times);
     free(x);
 }
@@ -391,27 +398,31 @@ static bool origin_may_call(const struct endpoints *ep, const struct http_reques
            slice_eq(slice_skip(origin, (size_t)(slashes - origin.p) + 3), req->authority);
 }
 
-static void call_method(struct endpoints *ep, struct http_exchange *x, struct slice route)
+/* route: empty for the v2 API. */
+static void call_api(struct endpoints *ep, struct http_exchange *x, struct slice route)
 {
     struct http_header h[CORS_HEADERS];
     size_t n = cors_headers(ep, x, h);
 
     if (!origin_may_call(ep, x->req))
         reply_text(ep, x, 403, "pages of that origin may not call this server: see --cors\n");
-    else
+    else if (route.n)
         gateway_handle(ep->gateway, x, route, h, n);
+    else
+        v2_api_handle(ep->v2, x, h, n);
 }
 
 void endpoints_handle(void *ctx, struct http_exchange *x)
 {
     struct endpoints *ep = ctx;
     struct slice route = api_route_path(x->req->path);
+    bool is_api = route.n ? ep->gateway != NULL : ep->v2 && v2_api_has(x->req->path);
 
     if (!host_allowed(ep, x))
         reply_text(ep, x, 421,
                    "this server is not to be asked by that host name: see --host-whitelist\n");
-    else if (ep->gateway && route.n && !slice_eq_str(x->req->method, "OPTIONS"))
-        call_method(ep, x, route);
+    else if (is_api && !slice_eq_str(x->req->method, "OPTIONS"))
+        call_api(ep, x, route);
     else
         endpoints_handle_metrics(ep, x);
 }

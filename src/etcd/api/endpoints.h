@@ -1,6 +1,6 @@
 /*
  * endpoints: what the client port answers to plain HTTP: /version, /health, /livez, /readyz,
- * /metrics, and the API as JSON (routes.h).
+ * /metrics, the API as JSON (routes.h), and the v2 API (v2/v2_api.h).
  */
 #ifndef ETCD_ENDPOINTS_H
 #define ETCD_ENDPOINTS_H

@@ -48,10 +48,6 @@ int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
 bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);
 /* The members as they stand in x->cluster, into the store: after each change of them. */
 int apply_store_cluster(struct apply_ctx *x);
-/* Members up to 3.5 say what concerns the cluster as writes to their version 2 store: 1 when the
- * entry was such a request and is applied, 0 when it is a RaftRequest, or a failure of the store.
- * What users write there is left out: *ret_lost. ret_id: of the request, for who asked. */
-int apply_v2(struct apply_ctx *x, struct slice entry, uint64_t *ret_id, bool *ret_lost);
 /* Whether members of etcd 3.4 may be there, whose passwords and tokens differ. */
 bool apply_speaks_3_4(const struct cluster *c);
 /* Codes with which the store itself has failed, as opposed to a request that was refused. */

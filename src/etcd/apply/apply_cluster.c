@@ -2,7 +2,6 @@
  * stead, and those that upstream's members up to 3.5 write in the form of the version 2 API. */
 #include "etcd/apply/apply_internal.h"
 
-#include "etcd/apply/v2_request.h"
 #include "wire/json.h"
 #include "wire/pb.h"
 
@@ -18,29 +17,28 @@ int apply_store_cluster(struct apply_ctx *x)
     return mvcc_meta_put(x->mvcc, "cluster", buf_slice(&text));
 }
 
-/* urls: n of them, without a NULL behind the last. */
-static void set_attributes(struct apply_ctx *x, uint64_t id, const char *name, char **urls,
-                           size_t n)
+/* urls: n of them, without a NULL behind the last. 0 or a failure of the store. */
+static int set_attributes(struct apply_ctx *x, uint64_t id, const char *name, char **urls, size_t n)
 {
     cleanup_free char **ended = xcalloc(n + 1, sizeof *ended);
 
     if (n)
         memcpy(ended, urls, n * sizeof *urls);
     cluster_set_attributes(x->cluster, id, name, ended);
+    return cluster_member(x->cluster, id) ? apply_v2_count(x) : 0;
 }
 
-static void member_attributes(struct apply_ctx *x, struct slice said)
+static int member_attributes(struct apply_ctx *x, struct slice said)
 {
     const Steadpb__MemberAttributes *old = (const Steadpb__MemberAttributes *)pb_unpack(
         &steadpb__member_attributes__descriptor, x->arena, said);
     const Steadpb__MemberAttributesSet *set = (const Steadpb__MemberAttributesSet *)pb_unpack(
         &steadpb__member_attributes_set__descriptor, x->arena, said);
+    const Steadpb__Attributes *a = set ? set->member_attributes : NULL;
 
     if (old && old->n_client_urls) /* which today's has in another place */
-        set_attributes(x, old->member_id, old->name, old->client_urls, old->n_client_urls);
-    else if (set && set->member_attributes)
-        set_attributes(x, set->member_id, set->member_attributes->name,
-                       set->member_attributes->client_urls, set->member_attributes->n_client_urls);
+        return set_attributes(x, old->member_id, old->name, old->client_urls, old->n_client_urls);
+    return a ? set_attributes(x, set->member_id, a->name, a->client_urls, a->n_client_urls) : 0;
 }
 
 static void replace(char **io, const char *text)
@@ -49,6 +47,12 @@ static void replace(char **io, const char *text)
 
     free(*io);
     *io = copy;
+}
+
+static int set_version(struct apply_ctx *x, const char *version)
+{
+    replace(&x->cluster->version, version);
+    return apply_v2_count(x);
 }
 
 /* An older member stops at an entry that names a newer version: it is to get a snapshot. */
@@ -63,15 +67,17 @@ static void set_downgrade(struct apply_ctx *x, const Steadpb__DowngradeInfoSet *
 
 int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req)
 {
+    int r = 0;
+
     if (!x->cluster)
         return 0;
     if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_MEMBER_ATTRIBUTES)
-        member_attributes(x, pb_slice(req->member_attributes));
+        r = member_attributes(x, pb_slice(req->member_attributes));
     else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_CLUSTER_VERSION)
-        replace(&x->cluster->version, req->cluster_version->ver);
+        r = set_version(x, req->cluster_version->ver);
     else
         set_downgrade(x, req->downgrade);
-    return apply_store_cluster(x);
+    return r < 0 ? r : apply_store_cluster(x);
 }
 
 /* --- the version 2 API --- */
@@ -95,10 +101,11 @@ static bool member_of(struct slice path, uint64_t *ret)
     return true;
 }
 
-static void v2_attributes(struct apply_ctx *x, uint64_t id, struct slice json)
+static int v2_attributes(struct apply_ctx *x, uint64_t id, struct slice json)
 {
     struct json *v;
     struct arena a;
+    int r = 0;
 
     arena_init(&a, (json.n + 64) * JSON_GROWTH);
     if (json_parse(&a, json, &v, NULL) == 0) {
@@ -111,31 +118,22 @@ static void v2_attributes(struct apply_ctx *x, uint64_t id, struct slice json)
                 n++;
         char *text = arena_dup(&a, name.p, name.n);
         if (text)
-            set_attributes(x, id, text, urls, n);
+            r = set_attributes(x, id, text, urls, n);
     }
     arena_deinit(&a);
+    return r;
 }
 
-int apply_v2(struct apply_ctx *x, struct slice entry, uint64_t *ret_id, bool *ret_lost)
+int apply_about_cluster_v2(struct apply_ctx *x, struct slice path, struct slice value)
 {
-    struct v2_request r;
     uint64_t id;
+    int r = 0;
 
-    *ret_lost = false;
-    if (!v2_request_read(entry, &r))
-        return 0;
-    *ret_id = r.id;
-    *ret_lost = v2_request_is_users(&r);
-    if (!x->cluster || !slice_eq_str(r.method, "PUT"))
-        return 1;
-    if (slice_eq_str(r.path, "/0/version")) {
-        cleanup_free char *version = xasprintf("%.*s", (int)r.value.n, (const char *)r.value.p);
-        replace(&x->cluster->version, version);
-    } else if (member_of(r.path, &id)) {
-        v2_attributes(x, id, r.value);
-    } else {
-        return 1;
+    if (slice_eq_str(path, "/0/version")) {
+        cleanup_free char *version = xasprintf("%.*s", (int)value.n, (const char *)value.p);
+        r = set_version(x, version);
+    } else if (member_of(path, &id)) {
+        r = v2_attributes(x, id, value);
     }
-    int e = apply_store_cluster(x);
-    return e < 0 ? e : 1;
+    return r < 0 ? r : apply_store_cluster(x);
 }

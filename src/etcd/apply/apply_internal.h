@@ -23,6 +23,11 @@ void apply_write_end(struct apply_ctx *x);
 
 /* apply_cluster.c: what members say about themselves and their versions. */
 int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req);
+/* The same from members up to 3.5: a PUT of the v2 API. */
+int apply_about_cluster_v2(struct apply_ctx *x, struct slice path, struct slice value);
+
+/* apply_v2.c: one change that upstream makes in the tree of the v2 API, and we elsewhere. */
+int apply_v2_count(struct apply_ctx *x);
 
 /* apply_auth.c */
 int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req);

@@ -44,6 +44,7 @@ struct facts {
     bool auto_leave;
     struct slice storage_version; /* "3.6.0": only from there on */
     int64_t since, revision;      /* ours, of an increment: it holds what changed between the two */
+    bool with_v2;                 /* ours, for writing: the keys of the v2 API are to follow */
 
     struct slice cluster_version; /* "3.5.0" */
     struct slice downgrade_target;

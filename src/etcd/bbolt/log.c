@@ -6,11 +6,12 @@
 
 enum record_type { RECORD_META = 1, RECORD_ENTRY, RECORD_STATE, RECORD_CRC, RECORD_SNAPSHOT };
 
-/* A message of numbers and at most one field of bytes, which all messages of the log are. */
+/* A message of numbers and bytes, which all messages of the log are. */
 #define FIELD_MAX 4
 struct flat {
     uint64_t number[FIELD_MAX + 1]; /* by field; 0: absent */
-    struct slice bytes;
+    struct slice field[FIELD_MAX + 1];
+    struct slice bytes; /* the last field of bytes: most have only one */
 };
 
 static bool take_varint(struct slice *in, uint64_t *ret)
@@ -41,7 +42,7 @@ static bool read_flat(struct slice in, struct flat *ret)
         }
         if ((tag & 7) != 2 || v > in.n)
             return false;
-        ret->bytes = slice_of(in.p, v);
+        ret->bytes = ret->field[tag >> 3] = slice_of(in.p, v);
         in = slice_skip(in, v);
     }
     return true;
@@ -115,5 +116,20 @@ int log_read(struct slice segment, bool is_last, uint32_t *io_crc,
                                                                          : damaged(e, at, wrong);
         at += 8 + n + pad;
     }
+    return 0;
+}
+
+int log_read_snap(struct slice file, struct log_entry *ret, struct err *e)
+{
+    struct flat outer, snapshot, meta;
+
+    if (!read_flat(file, &outer) || !outer.bytes.n)
+        return damaged(e, file.n, "the file is cut short, or no snapshot of etcd");
+    if (crc32c(0, outer.bytes.p, outer.bytes.n) != outer.number[1])
+        return damaged(e, (size_t)(outer.bytes.p - file.p), "checksum of what follows is wrong");
+    if (!read_flat(outer.bytes, &snapshot) || !read_flat(snapshot.field[2], &meta))
+        return damaged(e, (size_t)(outer.bytes.p - file.p), "a record that makes no sense");
+    *ret = (struct log_entry){
+        .index = meta.number[2], .term = meta.number[3], .data = snapshot.field[1]};
     return 0;
 }

@@ -25,4 +25,8 @@ struct log_entry {
 int log_read(struct slice segment, bool is_last, uint32_t *io_crc,
              int (*each)(void *ctx, const struct log_entry *entry), void *ctx, struct err *e);
 
+/* A file member/snap/TERM-INDEX.snap, which stands for the entries up to ret->index; ret->data is
+ * the tree of the v2 API as of then. 0, or ERR_DATA_DAMAGED with the reason in e. */
+int log_read_snap(struct slice file, struct log_entry *ret, struct err *e);
+
 #endif

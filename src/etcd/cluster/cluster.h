@@ -93,12 +93,9 @@ int cluster_members_read(struct slice json, struct cluster *c);
 /* Everything, for the store. */
 void cluster_encode(const struct cluster *c, struct buf *out);
 int cluster_decode(struct slice json, struct cluster *c); /* as cluster_members_read */
-/* Everything as members up to 3.5 want it beside a snapshot: as their version 2 store, in which
- * members, versions and removed ids are keys. index: of the snapshot. */
-void cluster_v2_store(const struct cluster *c, uint64_t index, struct buf *out);
-/* Whether such a store holds anything of its users: keys, or accounts. One that is too large or
- * deep to be read does. */
-bool cluster_v2_is_used(struct slice json);
+/* Everything as members up to 3.5 want it beside a snapshot: as the node /0 of the v2 API's tree
+ * (etcd/v2/dump.h), in which members, version and removed ids are keys. index: of them all. */
+void cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out);
 
 /* --- at the first start (cluster_start.c) --- */
 

@@ -202,15 +202,12 @@ static void member_dir(struct json_writer *w, const struct member *m, uint64_t i
     close_dir(w);
 }
 
-void cluster_v2_store(const struct cluster *c, uint64_t index, struct buf *out)
+void cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out)
 {
     struct json_writer w;
 
     json_write_init(&w, out, 0);
-    json_write_object(&w);
-    json_write_key(&w, SLICE_LIT("Root"));
-    open_dir(&w, "", "/", index);
-    open_dir(&w, "0", "/0", index);
+    open_dir(&w, "", "/0", index);
     open_dir(&w, "members", "/0/members", index);
     for (size_t i = 0; i < c->n; i++)
         member_dir(&w, &c->members[i], index);
@@ -225,14 +222,6 @@ void cluster_v2_store(const struct cluster *c, uint64_t index, struct buf *out)
     if (c->version)
         value_node(&w, "/0", "version", slice_str(c->version), index);
     close_dir(&w);
-    open_dir(&w, "1", "/1", index); /* users' keys of old: none */
-    close_dir(&w);
-    close_dir(&w);
-    json_write_key(&w, SLICE_LIT("CurrentIndex"));
-    json_write_u64(&w, index);
-    json_write_key(&w, SLICE_LIT("CurrentVersion"));
-    json_write_u64(&w, 2);
-    json_write_object_end(&w);
     (void)json_write_finish(&w);
 }
 
@@ -372,21 +361,4 @@ int member_change_read(const struct raft_change *c, struct member_change *ret)
         return 0;
     member_change_deinit(ret);
     return ERR_MALFORMED;
-}
-
-bool cluster_v2_is_used(struct slice json)
-{
-    struct json *v;
-    struct arena a;
-
-    arena_init(&a, TREE_MAX);
-    int r = json_parse(&a, json, &v, NULL);
-    bool used = r == ERR_LIMIT;
-    const struct json *folders = r == 0 ? json_get(json_get(v, "Root"), "Children") : NULL;
-    json_each (it, folders) {
-        const struct json *within = json_get(it, "Children");
-        used |= !slice_eq_str(it->key, "0") && within && within->n;
-    }
-    arena_deinit(&a);
-    return used;
 }

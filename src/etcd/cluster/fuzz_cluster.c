@@ -19,7 +19,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         cluster_encode(&list, &out);
         cluster_deinit(&list);
     }
-    cluster_v2_is_used(text);
     c.steps[0].id = size ? data[0] : 1;
     if (member_change_read(&c, &x) == 0)
         member_change_deinit(&x);

@@ -132,14 +132,13 @@ static void a_snapshot_tells_old_members_who_belongs(void **state)
     struct cluster c = two();
 
     c.version = xstrdup("3.5.0");
-    cluster_v2_store(&c, 9, &text);
+    cluster_v2_node(&c, 9, &text);
     const char *s = buf_cstr(&text);
-    assert_non_null(strstr(s, "{\"Root\":{\"Path\":\"/\",\"CreatedIndex\":9,"));
+    assert_non_null(strstr(s, "{\"Path\":\"/0\",\"CreatedIndex\":9,"));
     assert_non_null(strstr(s, "\"attributes\":{\"Path\":\"/0/members/8211f1d0f64f3269/attributes\","
                               "\"CreatedIndex\":9,\"ModifiedIndex\":9,\"Value\":\"{\\\"name\\\":"
                               "\\\"n1\\\",\\\"clientURLs\\\":[\\\"http://10.0.0.1:2379\\\"]}\"}"));
     assert_non_null(strstr(s, "\"version\":{\"Path\":\"/0/version\","));
-    assert_non_null(strstr(s, "\"CurrentIndex\":9,\"CurrentVersion\":2}"));
     cluster_deinit(&c);
 }
 

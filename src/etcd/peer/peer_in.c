@@ -78,6 +78,7 @@ static void on_piece(struct http_call *c, struct slice piece)
     }
     s->member->counts.received += piece.n;
     while ((r = frames_read(&s->frames, &piece, &m)) > 0) {
+        s->member->counts.traffic.appends_received += m.type == RAFT_MSG_APP;
         peers_hear(s->member->peers, &m);
         if (s->call != c) /* the member was dropped */
             return;

@@ -60,3 +60,12 @@ void peers_metrics(const struct peers *p, struct buf *out)
         }
     }
 }
+
+struct peer_traffic peers_traffic(const struct peers *p, uint64_t id)
+{
+    const struct member *m = peers_find(p, id);
+    struct peer_traffic t = m ? m->counts.traffic : (struct peer_traffic){0};
+
+    t.lost = m ? m->counts.lost : 0;
+    return t;
+}

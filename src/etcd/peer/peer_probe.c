@@ -3,6 +3,8 @@
  */
 #include "etcd/peer/peers_internal.h"
 
+#include "base/rfc3339.h"
+
 #define PROBE_MS  4000 /* upstream's */
 #define APART_MAX NS_PER_S
 
@@ -10,26 +12,26 @@
 static int64_t time_in(struct slice body)
 {
     static const char key[] = "\"Now\":\"";
-    char text[64] = "";
-    struct tm tm = {0};
+    const uint8_t *at = body.n ? memmem(body.p, body.n, key, sizeof key - 1) : NULL;
+    struct slice rest = at ? slice_skip(body, (size_t)(at - body.p) + sizeof key - 1) : SLICE_EMPTY;
+    const uint8_t *end = rest.n ? memchr(rest.p, '"', rest.n) : NULL;
+    uint64_t ns;
 
-    const char *at = body.n ? memmem(body.p, body.n, key, sizeof key - 1) : NULL;
-    if (!at)
+    if (!end || rfc3339_read(slice_of(rest.p, (size_t)(end - rest.p)), &ns) < 0)
         return 0;
-    at += sizeof key - 1;
-    memcpy(text, at, MIN((size_t)((const char *)body.p + body.n - at), sizeof text - 1));
-    char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    if (!rest)
-        return 0;
-    int64_t ns = (int64_t)timegm(&tm) * (int64_t)NS_PER_S;
-    if (*rest == '.')
-        ns += (int64_t)(strtod(rest, &rest) * 1e9);
-    if (*rest == 'Z')
-        return ns;
-    if ((*rest != '+' && *rest != '-') || strlen(rest) < 6)
-        return 0;
-    long minutes = strtol(rest + 1, NULL, 10) * 60 + strtol(rest + 4, NULL, 10);
-    return ns - (*rest == '-' ? -minutes : minutes) * 60 * (int64_t)NS_PER_S;
+    return (int64_t)MIN(ns, (uint64_t)INT64_MAX / 2);
+}
+
+static void note_trip(struct peer_counts *c, double seconds)
+{
+    struct peer_traffic *t = &c->traffic;
+
+    histogram_observe(&c->trips, seconds);
+    t->min_trip_s = t->trips++ ? MIN(t->min_trip_s, seconds) : seconds;
+    t->max_trip_s = MAX(t->max_trip_s, seconds);
+    t->last_trip_s = seconds;
+    t->trips_s += seconds;
+    t->trips_s2 += seconds * seconds;
 }
 
 static void on_answer(void *ctx, int status, struct slice body)
@@ -41,7 +43,7 @@ static void on_answer(void *ctx, int status, struct slice body)
     m->probe = NULL;
     if (!theirs)
         return;
-    histogram_observe_ns(&m->counts.trips, uv_hrtime() - m->probed_at_ns);
+    note_trip(&m->counts, (double)(uv_hrtime() - m->probed_at_ns) / NS_PER_S);
     int64_t apart = theirs + (int64_t)trip / 2 - (int64_t)clock_wall_ns(&clock_system);
     bool far = (uint64_t)llabs(apart) > APART_MAX + trip;
     if (far && !m->clock_told)

@@ -13,8 +13,7 @@
 
 #define RECEIVING_MAX 4            /* at a time: one leader sends one, others are former leaders' */
 #define BODY_MAX      (1ULL << 40) /* upstream's: 1 TiB; the disk is full before */
-#define MESSAGE_MAX                                                                                \
-    (64u * 1024 * 1024) /* the members as JSON are some kilobytes; keys of the old API follow */
+#define MESSAGE_MAX   PEERS_SNAPSHOT_MESSAGE_MAX
 #define WRITEBACK_BYTES                                                                            \
     (8u * 1024 * 1024)    /* then the disk begins to write, so that the last sync finds little */
 #define PART  "received-" /* names of files that are not whole */

@@ -74,8 +74,10 @@ void peers_send(struct peers *p, const struct raft_message *msgs, size_t n)
     for (size_t i = 0; i < n; i++) {
         struct member *m = msgs[i].to ? peers_find(p, msgs[i].to) : NULL;
         assert(msgs[i].type != RAFT_MSG_SNAP);
-        if (m)
-            send_one(m, &msgs[i]);
+        if (!m)
+            continue;
+        m->counts.traffic.appends_sent += msgs[i].type == RAFT_MSG_APP;
+        send_one(m, &msgs[i]);
     }
     list_for_each (it, &p->members) {
         struct member *m = container_of(it, struct member, node);

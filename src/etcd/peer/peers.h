@@ -60,6 +60,17 @@ void peers_drop(struct peers *p, uint64_t id);
 /* Sends in order to each receiver; encodes at once, nothing is kept of m. For all types but
  * snapshots; messages to 0 and to strangers are dropped. */
 void peers_send(struct peers *p, const struct raft_message *m, size_t n);
+/* What has gone to and come from a member, and how long probes took there and back. */
+struct peer_traffic {
+    uint64_t appends_sent, appends_received, lost; /* messages */
+    uint64_t trips;
+    double trips_s, trips_s2; /* their sum, and that of their squares */
+    double last_trip_s, min_trip_s, max_trip_s;
+};
+struct peer_traffic peers_traffic(const struct peers *p, uint64_t id); /* zeros for a stranger */
+
+/* Upstream's bound. Its members send all keys of the v2 API within the message. */
+#define PEERS_SNAPSHOT_MESSAGE_MAX (512u * 1024 * 1024)
 /* A snapshot's message with v2 inside, and behind it the file, of so many bytes. The descriptor is
  * peers' from now on, and the file is emptied at the end. sum: of peers_snapshot_sum for a member
  * of ours, which checks it, and with which a broken connection goes on where it ended; 0 for one of

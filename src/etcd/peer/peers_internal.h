@@ -64,6 +64,7 @@ struct peer_counts {
     uint64_t lost, unread;                 /* messages, and streams that broke off */
     uint64_t snapshots, snapshots_lost;    /* that went there */
     struct histogram trips;
+    struct peer_traffic traffic; /* but for lost */
 };
 extern const struct histogram_bounds peer_trip_bounds;
 

@@ -2,6 +2,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
+#include "etcd/apply/apply_v2.h"
 #include "wire/pb.h"
 
 static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *resp)
@@ -37,38 +38,10 @@ static void note_duration(struct server *s, uint64_t index, uint64_t took_ns)
              LOG_U64("expected-ms", s->conf->slow_apply_ns / NS_PER_MS));
 }
 
-static void die_of_store(struct server *s, int code)
+void server_die_of_store(struct server *s, int code)
 {
     server_die("the store cannot go on",
                mvcc_damage(s->mvcc)[0] ? mvcc_damage(s->mvcc) : err_text(code));
-}
-
-void server_cannot_keep(const char *what)
-{
-    server_die(xasprintf("the cluster has %s, which this member cannot keep", what),
-               "remove it from the cluster; docs/guides/cluster.md says how to move without them");
-}
-
-/* True when the entry has the form of old members, and is done with. */
-static bool apply_old_form(struct server *s, struct apply_ctx *x, const struct raft_entry *e)
-{
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Etcdserverpb__MemberListResponse resp = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
-    uint64_t id;
-    bool lost;
-    int r = apply_v2(x, e->data, &id, &lost);
-
-    if (r < 0)
-        die_of_store(s, r);
-    if (r == 0)
-        return false;
-    if (lost)
-        server_cannot_keep(KEYS_OF_V2);
-    mvcc_set_applied(s->mvcc, e->index, e->term);
-    server_header(s, &header);
-    resp.header = &header;
-    answer(s, id, 0, &resp.base);
-    return true;
 }
 
 struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena)
@@ -124,17 +97,20 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
 {
     struct apply_ctx x = server_apply_ctx(s, &s->apply_arena);
     ProtobufCMessage *resp = NULL;
+    struct v2_request old;
 
     x.index = e->index;
     arena_reset(&s->apply_arena);
-    if (apply_old_form(s, &x, e))
+    if (v2_request_read(e->data, &old)) {
+        server_v2_apply(s, &x, e, &old);
         return true;
+    }
     const Steadpb__RaftRequest *req = unpack(s, e);
     if (!also_large && s->started && apply_takes_long(s->mvcc, req, s->machine->large_keys))
         return false;
     int code = apply_request(&x, req, &resp);
     if (apply_is_fatal(code))
-        die_of_store(s, code);
+        server_die_of_store(s, code);
     mvcc_set_applied(s->mvcc, e->index, e->term);
     tell(s, e, &x, req, code, resp);
     return true;
@@ -155,13 +131,13 @@ static int judge_change(struct server *s, struct raft_change *c, struct member_c
     return code;
 }
 
-static void store_cluster(struct server *s)
+static void change_cluster(struct server *s, const struct member_change *change)
 {
     struct apply_ctx x = {.mvcc = s->mvcc, .cluster = &s->cluster, .arena = &s->apply_arena};
-    int r = apply_store_cluster(&x);
+    int r = apply_member_change(&x, change);
 
     if (r < 0)
-        die_of_store(s, r);
+        server_die_of_store(s, r);
 }
 
 static void apply_change(struct server *s, const struct raft_entry *e)
@@ -178,8 +154,7 @@ static void apply_change(struct server *s, const struct raft_entry *e)
     if (r < 0)
         server_die("a change of members is not possible", err_text(r));
     if (code == 0) {
-        cluster_apply(&s->cluster, &x);
-        store_cluster(s);
+        change_cluster(s, &x);
         server_member_changed(s, &x);
     }
     mvcc_set_applied(s->mvcc, e->index, e->term);

@@ -34,6 +34,7 @@ static int mark_log(struct server *s)
 static void replace_store(struct server *s)
 {
     int64_t last_rev = mvcc_revision(s->mvcc);
+    uint64_t last_v2 = server_v2_index(s);
     struct err e = {0};
 
     server_close_store(s);
@@ -45,6 +46,7 @@ static void replace_store(struct server *s)
     if (r < 0)
         server_die("the snapshot that was received cannot take the store's place", e.msg);
     watch_hub_replace_store(s->watches, s->mvcc, last_rev);
+    server_v2_replaced(s, last_v2);
     server_know_members(s);
     log_info("snapshot", "applied snapshot", LOG_U64("index", s->install.index),
              LOG_I64("revision", mvcc_revision(s->mvcc)));

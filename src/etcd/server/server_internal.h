@@ -15,6 +15,7 @@
 #include "base/metrics.h"
 #include "etcd/server/proposals.h"
 #include "etcd/server/server.h"
+#include "etcd/server/server_v2.h"
 #include "io/server.h"
 
 #define CHECKPOINT_CHANGES                                                                         \
@@ -89,6 +90,17 @@ struct callers {
     uint64_t keys_read_ns;
 };
 
+/* server_v2.c */
+struct v2_member {
+    struct v2_stats stats;
+    struct v2_listener *listener;
+    const struct v2_outcome *outcome; /* while its asker is told */
+    bool expiring;                    /* an entry for that is on its way */
+    bool asked;                       /* the other members, what they are */
+    bool only_ours;                   /* so said all members, and none has come since */
+    bool lacking;                     /* one of them would stop at a write of the v2 API */
+};
+
 struct server {
     const struct etcd_conf *conf;
     struct machine *machine;
@@ -150,6 +162,7 @@ struct server {
     struct callers callers;
     struct passwords *passwords; /* NULL until one is needed */
     struct watch_hub *watches;
+    struct v2_member v2;
     struct arena apply_arena;
     struct list later;   /* committed, behind an entry that takes long, or waits for the disk */
     bool wrote_much;     /* the store keeps the memory of it */
@@ -241,6 +254,9 @@ int server_propose_version(struct server *s, const char *version, proposal_done 
 /* Name and client URLs of a member. */
 int server_propose_attributes(struct server *s, const struct member *m, proposal_done *done,
                               void *ctx);
+/* As server_propose, in the form of the v2 API; the id is given here. */
+int server_propose_old_form(struct server *s, const struct v2_request *r, proposal_done *done,
+                            void *ctx, struct proposal **ret);
 void server_pass_held(struct server *s);
 void server_fail_pending(struct server *s); /* their askers hear ERR_STOPPED */
 void server_expire_proposals(struct server *s, uint64_t now_ns);
@@ -271,6 +287,7 @@ void server_apply(struct server *s, const struct raft_entry *entries, size_t n);
 size_t server_apply_some(struct server *s, const struct raft_entry *entries, size_t n,
                          bool also_large);
 void server_note_applied(struct server *s, const struct raft_entry *e);
+_Noreturn void server_die_of_store(struct server *s, int code);
 struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena);
 /* What is left to do on the loop once a request was applied in another thread. */
 void server_applied_aside(struct server *s, const struct raft_entry *e, struct apply_ctx *x,
@@ -288,9 +305,12 @@ void server_long_free(struct server *s);
 void server_long_step(struct server *s); /* begins what can begin */
 void server_long_tick(struct server *s, uint64_t now_ns);
 
-/* Ends the process: the cluster holds what this member would lose. */
-_Noreturn void server_cannot_keep(const char *what);
-#define KEYS_OF_V2 "keys of the version 2 API"
+/* server_v2.c */
+void server_v2_apply(struct server *s, struct apply_ctx *x, const struct raft_entry *e,
+                     const struct v2_request *r);
+uint64_t server_v2_index(struct server *s);
+void server_v2_replaced(struct server *s, uint64_t index); /* as v2_listener.replaced */
+void server_v2_tick(struct server *s);
 
 /* server_aside.c */
 void server_apply_later(struct server *s, const struct raft_entry *e); /* copied */

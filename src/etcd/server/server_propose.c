@@ -11,9 +11,9 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "etcd/apply/v2_request.h"
 #include "etcd/cluster/version.h"
 #include "wire/pb.h"
+#include "wire/pb_wire.h"
 
 #define REQUEST_TIMEOUT_NS (5 * NS_PER_S)              /* and two elections more: upstream's */
 #define PB_TAG_BYTES(what) ((uint64_t)(what) << 3 | 2) /* length-delimited field */
@@ -53,22 +53,12 @@ void server_propose_free(struct server *s)
 
 /* --- the entry --- */
 
-static size_t put_varint(uint8_t *p, uint64_t v)
-{
-    size_t n = 0;
-
-    for (; v >= 0x80; v >>= 7)
-        p[n++] = (uint8_t)(v | 0x80);
-    p[n++] = (uint8_t)v;
-    return n;
-}
-
 static int begin_field(struct buf *out, uint64_t tag, size_t bytes)
 {
-    uint8_t head[20];
-    size_t n = put_varint(head, tag);
+    uint8_t head[2 * PB_VARINT_MAX];
 
-    return buf_append(out, head, n + put_varint(head + n, bytes));
+    return buf_append(out, head,
+                      (size_t)(pb_write_varint(pb_write_varint(head, tag), bytes) - head));
 }
 
 /* A RaftRequest whose one member is the encoding that arrived: nothing is encoded a second time. */
@@ -238,6 +228,24 @@ void server_pass_held(struct server *s)
 
 /* --- asking --- */
 
+/* What stands in propose_buf, unless code says that it could not be put there. */
+static int propose_entry(struct server *s, int code, uint64_t id, proposal_done *done, void *ctx,
+                         struct proposal **ret)
+{
+    int r = code < 0 ? code : submit(s, id, RAFT_ENTRY_NORMAL, buf_slice(&s->propose_buf));
+
+    if (r < 0) {
+        s->stats.proposals_failed++;
+        return r;
+    }
+    struct proposal *p = proposals_add(&s->proposals, id, server_now_ns(s));
+    p->done = done;
+    p->ctx = ctx;
+    if (ret)
+        *ret = p;
+    return 0;
+}
+
 int server_propose(struct server *s, const struct auth_who *who,
                    Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
                    void *ctx, struct proposal **ret)
@@ -251,18 +259,23 @@ int server_propose(struct server *s, const struct auth_who *who,
         r = space_check(s, who->name.n + raw.n);
     if (r == 0 && encode_request(&s->propose_buf, who, what, raw, id) < 0)
         r = ERR_REQUEST_TOO_LARGE;
-    if (r == 0)
-        r = submit(s, id, RAFT_ENTRY_NORMAL, buf_slice(&s->propose_buf));
-    if (r < 0) {
-        s->stats.proposals_failed++;
-        return r;
-    }
-    struct proposal *p = proposals_add(&s->proposals, id, server_now_ns(s));
-    p->done = done;
-    p->ctx = ctx;
-    if (ret)
-        *ret = p;
-    return 0;
+    return propose_entry(s, r, id, done, ctx, ret);
+}
+
+int server_propose_old_form(struct server *s, const struct v2_request *request, proposal_done *done,
+                            void *ctx, struct proposal **ret)
+{
+    struct v2_request named = *request;
+    bool of_cluster = v2_path_within(request->path, SLICE_LIT(V2_CLUSTER));
+    int r = s->stopping ? ERR_STOPPED : 0;
+
+    named.id = proposals_next_id(&s->proposals);
+    buf_clear(&s->propose_buf);
+    if (r == 0 && v2_request_write(&named, &s->propose_buf) < 0)
+        r = ERR_REQUEST_TOO_LARGE;
+    if (r == 0 && !of_cluster)
+        r = space_check(s, s->propose_buf.n);
+    return propose_entry(s, r, named.id, done, ctx, ret);
 }
 
 int server_propose_as(struct server *s, const struct auth_who *who,
@@ -279,28 +292,13 @@ int server_propose_as(struct server *s, const struct auth_who *who,
 
 /* --- what members say of themselves and the cluster --- */
 
-static int propose_entry(struct server *s, uint64_t id, proposal_done *done, void *ctx)
-{
-    int r =
-        s->stopping ? ERR_STOPPED : submit(s, id, RAFT_ENTRY_NORMAL, buf_slice(&s->propose_buf));
-
-    if (r < 0)
-        return r;
-    struct proposal *p = proposals_add(&s->proposals, id, server_now_ns(s));
-    p->done = done;
-    p->ctx = ctx;
-    return 0;
-}
-
 /* Members up to 3.5 know only this form, and 3.6 still takes it. */
 static int propose_v2(struct server *s, const char *path, struct slice value, proposal_done *done,
                       void *ctx)
 {
-    uint64_t id = proposals_next_id(&s->proposals);
+    const struct v2_request put = {.method = V2_PUT, .path = slice_str(path), .value = value};
 
-    buf_clear(&s->propose_buf);
-    int r = v2_request_put(slice_str(path), value, id, &s->propose_buf);
-    return r < 0 ? r : propose_entry(s, id, done, ctx);
+    return server_propose_old_form(s, &put, done, ctx, NULL);
 }
 
 static bool speaks_v2(const struct server *s)

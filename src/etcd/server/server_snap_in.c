@@ -14,6 +14,7 @@ struct received {
     struct raft_message m;
     struct raft_snapshot meta;
     char *path;
+    struct slice v2; /* behind this struct */
     struct commit_wait wait;
     struct chain_link own; /* without a view if there was none to be had */
     struct err err;
@@ -42,7 +43,7 @@ static int receive_run(void *arg)
     unlink(x->path);
     int r = install_begin(s->snap_dir, &dir, &x->err);
     if (r == 0)
-        r = snapshot_read(fd, x->own.view ? &x->own : NULL, dir, NULL, &x->err);
+        r = snapshot_read(fd, x->v2, x->own.view ? &x->own : NULL, dir, NULL, &x->err);
     return r == 0 ? install_stage(s->snap_dir, x->meta.index, x->meta.term, &x->err) : r;
 }
 
@@ -96,9 +97,8 @@ void server_receive_snapshot(void *server, const struct raft_message *m, struct 
         server_turn_soon(s);
         return;
     }
-    if (cluster_v2_is_used(v2))
-        server_cannot_keep(KEYS_OF_V2);
-    struct received *x = xcalloc(1, sizeof *x);
+    struct received *x = xcalloc(1, sizeof *x + v2.n);
+    x->v2 = slice_of(v2.n ? memcpy(x + 1, v2.p, v2.n) : NULL, v2.n);
     x->server = s;
     x->m = *m;
     x->meta = *m->snapshot;

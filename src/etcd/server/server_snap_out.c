@@ -36,7 +36,7 @@ struct transfer {
     struct commit_wait wait;
     MDB_txn *view;
     struct raft_snapshot meta;
-    struct buf v2; /* members, for those up to 3.5 */
+    struct buf v2; /* for upstream's members: the tree of the v2 API, with the members in it */
     int fd;
     uint64_t bytes, sum;
     struct err err;
@@ -54,7 +54,7 @@ static struct transfer *transfer_to(struct server *s, uint64_t id)
     }
     struct transfer *t = xmalloc(sizeof *t);
     *t = (struct transfer){.server = s, .to = id, .fd = -1};
-    buf_init(&t->v2, 8 * CLUSTER_JSON_MAX);
+    buf_init(&t->v2, PEERS_SNAPSHOT_MESSAGE_MAX - MESSAGE_BYTES_MAX);
     list_add_tail(&s->transfers, &t->link);
     return t;
 }
@@ -81,6 +81,7 @@ static void end(struct transfer *t, bool ok)
         close(take_fd(&t->fd));
     if (ok)
         linger(t);
+    buf_shrink(&t->v2, 0);
     t->running = t->under_way = false;
     raft_snapshot_sent(t->server->raft, t->to, ok);
 }
@@ -109,8 +110,10 @@ static int copy_run(void *arg)
     t->fd = open(s->snap_dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (t->fd < 0)
         return err_set(&t->err, -errno, "make a file in '%s'", s->snap_dir);
+    if (!t->of_ours)
+        return snapshot_write_upstream(s->db, t->view, t->fd, &t->bytes, &t->v2, &t->err);
     int r = snapshot_write(s->db, t->view, t->since, t->fd, NULL, &t->bytes, &t->err);
-    return r == 0 && t->of_ours ? peers_snapshot_sum(t->fd, &t->sum) : r;
+    return r == 0 ? peers_snapshot_sum(t->fd, &t->sum) : r;
 }
 
 static void copy_after(void *arg, int result)
@@ -136,6 +139,7 @@ static void copy_after(void *arg, int result)
              LOG_U64("index", t->meta.index), LOG_U64("bytes", t->bytes),
              LOG_I64("since-revision", t->since));
     s->network->send_snapshot(s->peers, &m, buf_slice(&t->v2), take_fd(&t->fd), t->bytes, t->sum);
+    buf_shrink(&t->v2, 0);
 }
 
 /* The core names the moment it asks at; what is sent is the store as it stands now, which is no
@@ -153,8 +157,6 @@ static void copy_begin(struct commit_wait *w)
         t->since = 0;
     mvcc_applied(s->mvcc, &t->meta.index, &t->meta.term);
     cluster_config(&s->cluster, &t->meta.config);
-    buf_clear(&t->v2);
-    cluster_v2_store(&s->cluster, t->meta.index, &t->v2);
     t->log_bytes = s->stats.wal_bytes;
     t->under_way = true;
     s->copies++;

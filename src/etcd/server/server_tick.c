@@ -288,6 +288,7 @@ static void on_tick(struct server *s)
     server_long_tick(s, now);
     server_compare_maybe(s, now);
     server_auth_tick(s, now);
+    server_v2_tick(s);
     feed(s, now);
     tick_others(s);
     server_turn(s);

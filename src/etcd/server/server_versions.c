@@ -17,7 +17,8 @@ struct version_round {
     struct version_answer {
         struct version_round *round;
         struct version version;
-        bool ours; /* of this make */
+        bool ours;   /* of this make */
+        bool has_v2; /* it applies writes of the v2 API */
     } answers[RAFT_MEMBERS_MAX];
 };
 
@@ -93,6 +94,22 @@ static struct version oldest_of_others(const struct version_round *round)
     return oldest ? *oldest : (struct version){0};
 }
 
+/* Who has not answered is taken to be what he was. */
+static void note_v2(struct server *s, const struct version_round *round)
+{
+    bool lacking = false, theirs = false, all = true;
+
+    for (const struct version_answer *a = round->answers; a < round->answers + round->n; a++) {
+        bool answered = a->ours || a->version.major;
+        lacking |= answered && !a->has_v2;
+        theirs |= answered && !a->ours;
+        all &= answered;
+    }
+    s->v2.lacking = lacking || (s->v2.lacking && !all);
+    s->v2.only_ours = !theirs && (s->v2.only_ours || all);
+    s->v2.asked = true;
+}
+
 static void end_round(struct version_round *round)
 {
     struct server *s = round->server;
@@ -103,6 +120,7 @@ static void end_round(struct version_round *round)
         free(round);
         return;
     }
+    note_v2(s, round);
     s->others_version = oldest_of_others(round);
     s->all_ours = true;
     for (size_t i = 0; i < round->n; i++)
@@ -125,6 +143,8 @@ static void on_answer(void *ctx, int status, struct slice body)
     if (status == 200 && json_parse(&a, body, &v, NULL) == 0) {
         (void)version_parse(json_get_str(v, "etcdserver"), &answer->version);
         answer->ours = json_get(v, "stead") != NULL;
+        answer->has_v2 = answer->ours ? json_get_bool(v, "v2", false)
+                                      : version_cmp(answer->version, (struct version){3, 6}) < 0;
     }
     arena_deinit(&a);
     if (++round->answered == round->n)
@@ -133,7 +153,7 @@ static void on_answer(void *ctx, int status, struct slice body)
 
 void server_forget_versions(struct server *s)
 {
-    s->all_ours = false;
+    s->all_ours = s->v2.only_ours = s->v2.asked = false;
     s->ask_versions_at_ns = 0;
     if (s->version_round)
         s->version_round->stale = true;
@@ -157,7 +177,7 @@ void server_ask_versions(struct server *s, uint64_t now_ns)
         struct version_answer *answer = &round->answers[i];
         uint64_t id = s->cluster.members[i].id;
         answer->round = round;
-        answer->ours = id == s->member_id;
+        answer->ours = answer->has_v2 = id == s->member_id;
         if (id == s->member_id || !s->network->ask(s->peers, id, "GET", "/version", SLICE_EMPTY,
                                                    ASK_MS, on_answer, answer))
             round->answered++;

@@ -85,7 +85,7 @@ static void read_file(const struct bench *b)
     cleanup_close int fd = open(b->file, O_RDONLY | O_CLOEXEC);
     struct err e = {0};
 
-    must(snapshot_read(fd, NULL, b->received, NULL, &e), &e);
+    must(snapshot_read(fd, SLICE_EMPTY, NULL, b->received, NULL, &e), &e);
 }
 
 /* In a process of its own, whose memory the kernel then tells. */

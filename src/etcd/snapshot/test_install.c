@@ -104,7 +104,7 @@ static int receive(const struct member *m, struct err *e)
     int r = install_begin(m->store.dir, &dir, e);
 
     if (r == 0)
-        r = snapshot_read(m->fd, NULL, dir, NULL, e);
+        r = snapshot_read(m->fd, SLICE_EMPTY, NULL, dir, NULL, e);
     return r < 0 ? r : install_stage(m->store.dir, NEW_INDEX, 2, e);
 }
 

@@ -125,7 +125,7 @@ static void begin_receive(struct store *s)
 static void receive(struct store *s, int fd)
 {
     begin_receive(s);
-    if (snapshot_read(fd, NULL, s->dir, NULL, &s->e) < 0)
+    if (snapshot_read(fd, SLICE_EMPTY, NULL, s->dir, NULL, &s->e) < 0)
         fail_msg("%s", s->e.msg);
     store_open(s);
 }
@@ -193,7 +193,7 @@ static void who_is_gone_gets_nothing(void **state)
     from.e = (struct err){0};
     assert_int_equal(send_store(&from, whole, NULL), 0);
     begin_receive(&to);
-    assert_int_equal(snapshot_read(whole, NULL, to.dir, &gone, &to.e), ERR_STOPPED);
+    assert_int_equal(snapshot_read(whole, SLICE_EMPTY, NULL, to.dir, &gone, &to.e), ERR_STOPPED);
     end_receive(&to);
     store_free(&from);
 }
@@ -210,7 +210,7 @@ static int pass_increment(struct store *from, int64_t since, struct store *base,
     store_checkpoint(base);
     assert_int_equal(db_view_begin(base->db, &link.view), 0);
     begin_receive(to);
-    int r = snapshot_read(fd, &link, to->dir, NULL, &to->e);
+    int r = snapshot_read(fd, SLICE_EMPTY, &link, to->dir, NULL, &to->e);
     db_view_end(base->db, link.view);
     return r;
 }
@@ -358,7 +358,7 @@ static void what_is_no_database_is_refused(void **state)
         cleanup_close int fd = new_file();
         assert_int_equal(file_write_fd(fd, slice_str(contents[i])), 0);
         begin_receive(&to);
-        assert_int_equal(snapshot_read(fd, NULL, to.dir, NULL, &to.e), ERR_FORMAT);
+        assert_int_equal(snapshot_read(fd, SLICE_EMPTY, NULL, to.dir, NULL, &to.e), ERR_FORMAT);
         assert_true(to.e.msg[0]);
         end_receive(&to);
     }

@@ -5,6 +5,7 @@
 
 #include "etcd/apply/alarm.h"
 #include "etcd/snapshot/users.h"
+#include "etcd/snapshot/v2_rows.h"
 #include "etcd/store/mvcc_import.h"
 
 #define ROW_BYTES_MAX   (1u << 30) /* far above the largest request */
@@ -88,12 +89,20 @@ static int convert_alarms(struct conversion *x)
     return r < 0 ? err_set(x->e, r, "write the alarms") : 0;
 }
 
+int upstream_store_begin(struct upstream_store *s, const char *db_path, struct err *e)
+{
+    /* Synced once, at the end. */
+    struct db_conf dc = {.path = db_path, .map_bytes = MAP_BYTES, .unsafe_no_fsync = true};
+
+    *s = (struct upstream_store){.db_path = db_path};
+    int r = db_open(&dc, &s->db, e);
+    return r < 0 ? r : mvcc_open(s->db, &s->m, e);
+}
+
 int upstream_store_make(struct upstream_store *s, const char *db_path,
                         const struct chain_link *links, size_t n, const atomic_bool *gone,
                         struct err *e)
 {
-    /* Synced once, at the end. */
-    struct db_conf dc = {.path = db_path, .map_bytes = MAP_BYTES, .unsafe_no_fsync = true};
     struct upstream *u = links[n - 1].file;
     struct conversion x = {.u = u, .s = s, .gone = gone, .e = e};
 
@@ -101,9 +110,7 @@ int upstream_store_make(struct upstream_store *s, const char *db_path,
     arena_init(&x.row, ROW_BYTES_MAX);
     int r = chain_new(links, n, &x.versions, e);
     if (r == 0)
-        r = db_open(&dc, &s->db, e);
-    if (r == 0)
-        r = mvcc_open(s->db, &s->m, e);
+        r = upstream_store_begin(s, db_path, e);
     if (r == 0)
         r = convert_keys(&x);
     if (r == 0)
@@ -112,6 +119,8 @@ int upstream_store_make(struct upstream_store *s, const char *db_path,
         r = convert_alarms(&x);
     if (r == 0)
         r = users_keep(s->m, &u->facts, e);
+    if (r == 0)
+        r = v2_rows_keep(u, s, e);
     chain_free(x.versions);
     arena_deinit(&x.row);
     if (r == 0)

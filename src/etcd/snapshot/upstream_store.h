@@ -17,13 +17,15 @@ struct upstream_store {
     struct mvcc *m;
 };
 
-/* Makes the store and takes over keys, leases, alarms, users, compaction and how far the log is
- * applied from a chain whose last link is a file; members are for the caller. Nothing is synced,
- * and what came last is not committed. gone: once true, nobody wants it any more; may be NULL. 0,
- * ERR_STOPPED, or a failure told in e. upstream_store_close follows always. */
+/* Makes the store and takes over keys, leases, alarms, users, v2 keys, compaction and how far the
+ * log is applied from a chain whose last link is a file; members are for the caller. Nothing is
+ * synced, and what came last is not committed. gone: once true, nobody wants it any more; may be
+ * NULL. 0, ERR_STOPPED, or a failure told in e. upstream_store_close follows always. */
 int upstream_store_make(struct upstream_store *s, const char *db_path,
                         const struct chain_link *links, size_t n, const atomic_bool *gone,
                         struct err *e);
+/* The same with nothing in it. */
+int upstream_store_begin(struct upstream_store *s, const char *db_path, struct err *e);
 /* Commits the rest. */
 int upstream_store_commit(struct upstream_store *s, struct err *e);
 void upstream_store_close(struct upstream_store *s);

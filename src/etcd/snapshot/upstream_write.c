@@ -5,6 +5,7 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/bbolt/kept.h"
 #include "etcd/snapshot/users.h"
+#include "etcd/snapshot/v2_rows.h"
 
 #define CHUNK_BYTES   (256u * 1024)
 #define ROW_BYTES_MAX (1u << 30) /* far above the largest request */
@@ -159,6 +160,8 @@ int upstream_write(struct db *db, MDB_txn *view, const struct facts *facts, stru
     if (r == 0)
         r = mvcc_view_leases(db, view, write_lease, &x, e);
     facts_write_last(&x.w, a, facts);
+    if (r == 0 && facts->with_v2)
+        r = v2_rows_write(db, view, &x.w, e);
     int written = bbolt_writer_finish(&x.w, ret_bytes);
     if (r == 0)
         r = written;

@@ -2,6 +2,7 @@
 
 #include "etcd/apply/records.h"
 #include "etcd/store/mvcc_view.h"
+#include "etcd/v2/tree.h"
 #include "wire/pb.h"
 
 /* --- out of the store --- */
@@ -96,6 +97,17 @@ static int drop_kind(struct mvcc *m, const struct auth *a, enum auth_kind kind, 
     return r;
 }
 
+static int drop_v2_accounts(struct mvcc *m)
+{
+    struct v2_tree t;
+    struct v2_found all;
+    int r = v2_begin(&t, m);
+
+    if (r >= 0)
+        r = v2_find(&t.r, SLICE_LIT(V2_ACCOUNTS), &all);
+    return r ? MIN(r, 0) : v2_remove(&t, &all);
+}
+
 /* The revision goes on, so that no signed token of before holds for a new user of the same name. */
 int users_drop(struct mvcc *m, size_t *ret_users, size_t *ret_roles, struct err *e)
 {
@@ -108,6 +120,8 @@ int users_drop(struct mvcc *m, size_t *ret_users, size_t *ret_roles, struct err 
         r = drop_kind(m, a, AUTH_ROLE, ret_roles);
     if (r == 0)
         r = auth_disable(&(struct auth_edit){a, records_keep, m});
+    if (r == 0)
+        r = drop_v2_accounts(m);
     auth_free(a);
     return r < 0 ? err_set(e, r, "remove the users and roles") : 0;
 }

@@ -9,9 +9,10 @@
 #include "base/map_fault.h"
 
 static const char *const table_names[DB_TABLES_ALL] = {
-    [DB_META] = "meta",   [DB_INDEX] = "index",         [DB_HISTORY] = "history",
-    [DB_LEASE] = "lease", [DB_LEASE_KEY] = "lease_key", [DB_COUNT] = "count",
-    [DB_LONG] = "long",
+    [DB_META] = "meta",           [DB_INDEX] = "index",
+    [DB_HISTORY] = "history",     [DB_LEASE] = "lease",
+    [DB_LEASE_KEY] = "lease_key", [DB_COUNT] = "count",
+    [DB_LONG] = "long",           [DB_V2] = "v2",
 };
 
 const char *db_table_name(enum db_table t)

@@ -38,6 +38,7 @@ enum db_table {               /* names in the file: as in docs/formats/store.md 
                 DB_TABLES,    /* so many hold what the store keeps */
                 DB_COUNT = DB_TABLES, /* "count": made of the index */
                 DB_LONG,              /* "long": what does not fit into a key of "index" */
+                DB_V2,                /* "v2": rows.h */
                 DB_TABLES_ALL
 };
 

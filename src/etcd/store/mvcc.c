@@ -96,6 +96,8 @@ static int settle_tables(struct mvcc *m, const struct table_reader *r, struct er
         rc = db_make_table(m->db, DB_COUNT);
     if (rc >= 0)
         rc = blocks_settle(&m->blocks, r, &m->s.sums[DB_INDEX], m->s.keys);
+    if (rc >= 0)
+        rc = mvcc_rows_open(m, r);
     if (rc < 0 || db_changes(m->db) == 0)
         return rc;
     m->dirty = true;
@@ -273,16 +275,17 @@ int mvcc_flush(struct mvcc *m)
     struct slice key = slice_str(MVCC_STATE_NAME);
 
     assert(!m->writing);
+    int rc = mvcc_rows_flush(m);
     buf_shrink(&m->scratch, SCRATCH_KEEP);
-    if (!m->dirty)
-        return 0;
+    if (rc < 0 || !m->dirty)
+        return rc;
     encode_state(&m->s, raw);
     if (buf_append(&m->scratch, head, sizeof head) < 0 ||
         buf_append(&m->scratch, raw, sizeof raw) < 0)
         return -ENOMEM;
     table_seal(key, &m->scratch);
     struct table_reader r = mvcc_reader(m);
-    int rc = db_put(m->db, DB_META, key, buf_slice(&m->scratch));
+    rc = db_put(m->db, DB_META, key, buf_slice(&m->scratch));
     if (rc == 0)
         rc = blocks_stamp(&m->blocks, &r, &m->s.sums[DB_INDEX]);
     if (rc == 0)

@@ -249,7 +249,7 @@ int mvcc_check(struct db *db, MDB_txn *view,
     for (int t = 0; t < DB_TABLES; t++)
         c.all += c.s.sums[t].count;
     if ((rc = check_meta(&c)) < 0 || (rc = check_index(&c)) < 0 || (rc = check_history(&c)) < 0 ||
-        (rc = check_leases(&c)) < 0)
+        (rc = check_leases(&c)) < 0 || (rc = mvcc_rows_check(&c.r)) < 0)
         return rc;
     if (progress)
         progress(ctx, c.all, c.all);

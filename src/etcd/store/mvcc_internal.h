@@ -40,6 +40,9 @@ struct mvcc {
     size_t events_cap;
     uint64_t ops; /* of this write, for the statistics */
 
+    struct table_sum rows; /* of rows.h; a value in meta keeps it */
+    bool rows_changed;
+
     struct blocks blocks;
     struct counts counts;
     struct mvcc_hash hashes[MVCC_HASHES_KEPT]; /* of compactions, in their order */
@@ -93,6 +96,11 @@ int mvcc_set_raised(struct mvcc *m, struct rev rev);
 /* The engine counts records too; a difference shows loss without reading anything. have_state: the
  * state's own record is there. 0 or ERR_DATA_DAMAGED. */
 int mvcc_compare_counts(const struct table_reader *r, const struct mvcc_state *s, bool have_state);
+
+/* The table of rows.h: at the opening, in mvcc_flush, and in mvcc_check. */
+int mvcc_rows_open(struct mvcc *m, const struct table_reader *r);
+int mvcc_rows_flush(struct mvcc *m);
+int mvcc_rows_check(const struct table_reader *r);
 
 /* key's version at rev (> 0), given its index entry: 0 with *ret filled (value only if asked for;
  * key as given unless the record was read), ERR_KEY_NOT_FOUND if it did not stand then. */

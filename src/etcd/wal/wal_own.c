@@ -57,6 +57,9 @@ int wal_look(const char *dir, struct err *e)
         return look_at_spares(fd, dir, e);
     return err_set(e, ERR_FORMAT,
                    "'%s' holds %s and was not changed; leave it to the program it belongs to and "
-                   "give another --data-dir or --wal-dir",
-                   dir, kind == ETCD_FILE_OTHER_LOG ? "the log of another etcd" : "no log of ours");
+                   "give another --data-dir or --wal-dir%s",
+                   dir, kind == ETCD_FILE_OTHER_LOG ? "the log of another etcd" : "no log of ours",
+                   kind == ETCD_FILE_OTHER_LOG
+                       ? ", or take its data over: etcdutl import ITS-DATA-DIR --data-dir NEW"
+                       : "");
 }

@@ -1,0 +1,158 @@
+#include "etcd/server/server_v2.h"
+
+#include "etcd/apply/apply_v2.h"
+#include "etcd/server/server_internal.h"
+
+/* In one entry of the log: a few milliseconds, and half of the history. */
+#define EXPIRIES_AN_ENTRY (V2_HISTORY_INDEXES / 2)
+#define SWEEP_ROWS_A_TICK 1000 /* about 2 ms */
+
+static struct v2_state state_of(struct server *s)
+{
+    struct table_reader r = rows_reader(s->mvcc);
+    struct v2_state state;
+    int rc = v2_state_read(&r, &state);
+
+    if (rc < 0)
+        server_die_of_store(s, rc);
+    return state;
+}
+
+/* --- asking --- */
+
+static bool among_ours(const struct server *s)
+{
+    return s->cluster.n == 1 || s->v2.only_ours;
+}
+
+int server_v2_may_write(struct server *s, const char **ret_why)
+{
+    if (s->cluster.n > 1 && !s->v2.asked)
+        return 1;
+    if (s->cluster.n > 1 && s->v2.lacking)
+        *ret_why = "a member of this cluster has no v2 API (etcd 3.6, or an older stead), and "
+                   "would stop: upgrade or replace it";
+    else if (!among_ours(s) && !state_of(s).counted)
+        *ret_why =
+            "this member's data are older than its v2 API: the first write needs all members "
+            "running, and none of upstream's";
+    else
+        return 0;
+    return ERR_NOT_CAPABLE;
+}
+
+int server_v2_propose(struct server *s, const struct v2_request *r, proposal_done *done, void *ctx,
+                      struct proposal **ret)
+{
+    struct v2_request dated = *r;
+
+    dated.time_ns = server_wall_ns(s);
+    dated.since = among_ours(s) ? MAX(state_of(s).index, (uint64_t)V2_FIRST_INDEX) : 0;
+    if (r->method != V2_DELETE && (alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ||
+                                   server_quota_check(s, r->path.n + r->value.n) < 0))
+        return ERR_NO_SPACE;
+    return server_propose_old_form(s, &dated, done, ctx, ret);
+}
+
+/* --- applying --- */
+
+void server_v2_apply(struct server *s, struct apply_ctx *x, const struct raft_entry *e,
+                     const struct v2_request *r)
+{
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    struct v2_change change = {.stats = &s->v2.stats};
+    int rc = apply_v2(x, r, &change);
+
+    if (rc > 0)
+        server_die("the cluster has keys of the v2 API, and this member's data are older than that "
+                   "API",
+                   "remove it from the cluster, clear its data directory, and add it anew");
+    if (rc < 0)
+        server_die_of_store(s, rc);
+    mvcc_set_applied(s->mvcc, e->index, e->term);
+    for (const struct v2_news *n = change.news; n && s->v2.listener; n = n->next)
+        s->v2.listener->event(s->v2.listener, &n->event);
+    struct proposal *p = proposals_find(&s->proposals, r->id);
+    s->v2.outcome = &change.outcome;
+    if (p)
+        proposals_end(&s->proposals, p, 0, &header.base);
+    s->v2.outcome = NULL;
+}
+
+const struct v2_outcome *server_v2_outcome(const struct server *s)
+{
+    assert(s->v2.outcome);
+    return s->v2.outcome;
+}
+
+uint64_t server_v2_index(struct server *s)
+{
+    return state_of(s).index;
+}
+
+void server_v2_replaced(struct server *s, uint64_t index)
+{
+    if (s->v2.listener)
+        s->v2.listener->replaced(s->v2.listener, index);
+}
+
+/* --- by the clock --- */
+
+static void expire(struct server *s);
+
+static void on_expired(void *ctx, int code, const ProtobufCMessage *response)
+{
+    struct server *s = ctx;
+
+    s->v2.expiring = false;
+    if (code == 0)
+        expire(s);
+}
+
+/* The leader's clock decides. Its entry names a time up to which only so many keys expire. */
+static void expire(struct server *s)
+{
+    struct v2_request sync = {.method = V2_SYNC};
+
+    if (s->v2.expiring || !s->times_leases || s->stopping)
+        return;
+    struct table_reader r = rows_reader(s->mvcc);
+    int rc = v2_expiry(&r, EXPIRIES_AN_ENTRY, server_wall_ns(s), &sync.time_ns);
+    if (rc < 0)
+        server_die_of_store(s, rc);
+    s->v2.expiring = rc > 0 && server_propose_old_form(s, &sync, on_expired, s, NULL) == 0;
+    if (s->v2.expiring)
+        server_turn_soon(s);
+}
+
+void server_v2_tick(struct server *s)
+{
+    bool may_write = !s->aside && !s->installing && !server_store_fills(s);
+    int rc = may_write ? v2_sweep(s->mvcc, SWEEP_ROWS_A_TICK) : 0;
+
+    if (rc < 0)
+        server_die_of_store(s, rc);
+    expire(s);
+}
+
+/* --- small things --- */
+
+void server_v2_listen(struct server *s, struct v2_listener *l)
+{
+    s->v2.listener = l;
+}
+
+struct v2_stats *server_v2_stats(struct server *s)
+{
+    return &s->v2.stats;
+}
+
+int64_t server_wall_ns(const struct server *s)
+{
+    return (int64_t)clock_wall_ns(&s->clock);
+}
+
+uint64_t server_leader_since_ns(const struct server *s)
+{
+    return s->leader_since_ns;
+}
