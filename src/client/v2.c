@@ -90,25 +90,49 @@ static int failed(struct v2 *c, int code, struct err *e)
     return code;
 }
 
-static int send_request(struct v2 *c, const struct request *rq, struct err *e)
+static int send_to(struct v2 *c, const struct endpoint *ep, const struct v2_request *rq,
+                   uint64_t deadline_ns, struct err *e)
 {
-    const struct endpoint *ep = &c->endpoints[c->at];
     cleanup_buf struct buf text = {.max = SIZE_MAX};
 
-    buf_printf(&text, "%s /v2/keys", rq->method);
-    http_url_escape(&text, rq->key, HTTP_URL_PATH);
-    buf_printf(&text, "?%s HTTP/1.0\r\nHost: %s\r\n%s", rq->query, ep->authority, c->login ?: "");
-    if (rq->form.n)
-        buf_printf(&text,
-                   "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %zu\r\n",
-                   rq->form.n);
+    buf_printf(&text, "%s %s HTTP/1.0\r\nHost: %s\r\n%s", rq->method, rq->target, ep->authority,
+               c->login ?: "");
+    if (rq->type)
+        buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n", rq->type, rq->body.n);
     buf_append_str(&text, "\r\n");
-    buf_append_slice(&text, rq->form);
+    buf_append_slice(&text, rq->body);
     page_close(&c->page);
     buf_shrink(&c->answer, KEPT_BYTES);
     arena_reset(&c->arena);
-    int r = page_open(&c->page, ep, c->tls, buf_slice(&text), client_now_ns() + c->dial_ns, e);
+    int r = page_open(&c->page, ep, c->tls, buf_slice(&text),
+                      MIN(deadline_ns, client_now_ns() + c->dial_ns), e);
     c->sent_ns = client_now_ns();
+    return r;
+}
+
+int v2_exchange(struct v2 *c, const struct v2_request *rq, uint64_t deadline_ns, struct arena *a,
+                struct v2_reply *ret, struct err *e)
+{
+    if (send_to(c, c->endpoints, rq, deadline_ns, e) < 0)
+        return -ENOTCONN;
+    const uint64_t begun_ns = rq->waits || !c->command_ns ? UINT64_MAX : c->sent_ns + c->command_ns;
+    int r = page_wait(&c->page, MIN(begun_ns, deadline_ns), -1, e);
+    if (r == ERR_DEADLINE && c->answer.n)
+        r = page_wait(&c->page, deadline_ns, -1, e);
+    page_close(&c->page);
+    return r < 0 ? r : v2_reply_read(a, buf_slice(&c->answer), ret, e);
+}
+
+static int send_request(struct v2 *c, const struct request *rq, struct err *e)
+{
+    cleanup_buf struct buf target = {.max = SIZE_MAX};
+
+    buf_append_str(&target, "/v2/keys");
+    http_url_escape(&target, rq->key, HTTP_URL_PATH);
+    buf_printf(&target, "?%s", rq->query);
+    const struct v2_request whole = {rq->method, buf_cstr(&target), rq->form.n ? V2_FORM : NULL,
+                                     rq->form};
+    int r = send_to(c, &c->endpoints[c->at], &whole, UINT64_MAX, e);
     return r < 0 ? failed(c, ERR_UNAVAILABLE, e) : 0;
 }
 

@@ -11,6 +11,7 @@
 #include "client/v2_answer.h"
 
 #define V2_ANSWER_MAX ((size_t)256 << 20) /* a folder comes whole: the API has no pages */
+#define V2_FORM       "application/x-www-form-urlencoded"
 
 struct v2;
 /* Takes endpoints, TLS, user and timeouts of conf, which is not needed afterwards. Sends nothing.
@@ -33,5 +34,19 @@ int v2_swap(struct v2 *c, struct slice key, struct slice value, int64_t modified
  * goes on with it. */
 int v2_watch(struct v2 *c, struct slice key, int64_t from, uint64_t deadline_ns, int wake_fd,
              struct v2_answer *ret, struct err *e);
+
+/* Any request of the API, for those who choose endpoints and read answers themselves. */
+struct v2_request {
+    const char *method;
+    const char *target; /* path and query, escaped */
+    const char *type;   /* of the body; NULL: there is none */
+    struct slice body;
+    bool waits; /* the answer need not begin within the command timeout */
+};
+/* Asks the first endpoint only; the whole answer has come by deadline_ns (monotonic) and lies in
+ * the arena. 0, whatever its status; -ENOTCONN: nothing was sent; ERR_DEADLINE; else what the
+ * connection or v2_reply_read failed with. */
+int v2_exchange(struct v2 *c, const struct v2_request *rq, uint64_t deadline_ns, struct arena *a,
+                struct v2_reply *ret, struct err *e);
 
 #endif

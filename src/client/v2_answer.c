@@ -57,36 +57,20 @@ static int refusal(int status, const struct json *body, struct err *e)
                    why.n ? ": " : "", (int)why.n, why.n ? (const char *)why.p : "");
 }
 
-static int read_body(struct arena *a, int status, struct slice text, struct v2_answer *ret,
-                     struct err *e)
+static int read_body(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e)
 {
     const void *kept = arena_dup(a, text.p, text.n);
-    struct json *body = NULL;
-    int r = kept ? json_parse(a, slice_of(kept, text.n), &body, NULL) : ERR_LIMIT;
+    struct json *json = NULL;
+    int r = kept ? json_parse(a, slice_of(kept, text.n), &json, NULL) : ERR_LIMIT;
 
     if (r == ERR_LIMIT)
         return err_say(e, r, "the answer is too large, or its folders too deep");
-    if (r < 0)
-        return status >= 300 ? refusal(status, NULL, e)
-                             : err_say(e, ERR_UNAVAILABLE, "the answer has broken off");
-    if (status >= 300) {
-        const int64_t code = json_get_i64(body, "errorCode", 0);
-        if (!is_outcome(code))
-            return refusal(status, body, e);
-        ret->outcome = (enum v2_outcome)code;
-    } else {
-        ret->node = json_get(body, "node");
-        ret->key = json_get_str(ret->node, "key");
-        ret->value = json_get_str(ret->node, "value");
-        ret->modified = json_get_i64(ret->node, "modifiedIndex", 0);
-    }
-    if ((ret->outcome == V2_DONE && !ret->node) || !is_index(ret->index) ||
-        !is_index(ret->modified))
-        return err_say(e, ERR_MALFORMED, "the answer is none of etcd's v2 API");
+    ret->body = slice_of(kept, text.n);
+    ret->json = r == 0 ? json : NULL;
     return 0;
 }
 
-int v2_answer_read(struct arena *a, struct slice text, struct v2_answer *ret, struct err *e)
+int v2_reply_read(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e)
 {
     cleanup_buf struct buf body = {.max = text.n + 1};
     struct http1_answer h;
@@ -96,11 +80,38 @@ int v2_answer_read(struct arena *a, struct slice text, struct v2_answer *ret, st
     if (r < 0) {
         r = err_say(e, ERR_UNAVAILABLE, "no whole answer in HTTP");
     } else {
-        *ret = (struct v2_answer){.index = store_index(&h, a)};
-        r = read_body(a, h.status, buf_slice(&body), ret, e);
+        *ret = (struct v2_reply){.status = h.status, .index = store_index(&h, a)};
+        r = read_body(a, buf_slice(&body), ret, e);
     }
     http1_answer_deinit(&h);
     return r;
+}
+
+int v2_answer_read(struct arena *a, struct slice text, struct v2_answer *ret, struct err *e)
+{
+    struct v2_reply reply = {0};
+    int r = v2_reply_read(a, text, &reply, e);
+
+    if (r < 0)
+        return r;
+    *ret = (struct v2_answer){.index = reply.index};
+    if (reply.status >= 300) {
+        const int64_t code = json_get_i64(reply.json, "errorCode", 0);
+        if (!is_outcome(code))
+            return refusal(reply.status, reply.json, e);
+        ret->outcome = (enum v2_outcome)code;
+    } else if (!reply.json) {
+        return err_say(e, ERR_UNAVAILABLE, "the answer has broken off");
+    } else {
+        ret->node = json_get(reply.json, "node");
+        ret->key = json_get_str(ret->node, "key");
+        ret->value = json_get_str(ret->node, "value");
+        ret->modified = json_get_i64(ret->node, "modifiedIndex", 0);
+    }
+    if ((ret->outcome == V2_DONE && !ret->node) || !is_index(ret->index) ||
+        !is_index(ret->modified))
+        return err_say(e, ERR_MALFORMED, "the answer is none of etcd's v2 API");
+    return 0;
 }
 
 /* No deeper than JSON is read. */

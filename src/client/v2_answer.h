@@ -7,6 +7,17 @@
 #include "client/keys.h"
 #include "wire/json.h"
 
+/* Any answer, as it is. */
+struct v2_reply {
+    int status;
+    int64_t index; /* of the store as a whole; -1: it is not told */
+    struct slice body;
+    const struct json *json; /* of the body; NULL: it is none */
+};
+/* text: a whole answer in HTTP; *ret lies in the arena. 0; ERR_UNAVAILABLE: it is none, or has
+ * broken off; ERR_LIMIT. */
+int v2_reply_read(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e);
+
 /* Those of the API's error codes that tell of the keys, and of no failure. */
 enum v2_outcome {
     V2_DONE = 0,

@@ -1,6 +1,7 @@
 #include "etcdctl/commands.h"
 
 #include "cli/commands.h"
+#include "etcdctl/v2/ctl2.h"
 
 #define COMMAND_WORD_MAX 32 /* of our own names */
 
@@ -51,6 +52,11 @@ bool command_is_group(const char *word)
     return false;
 }
 
+bool command_begins(const char *word)
+{
+    return slice_eq_str(commands_complete(COMMANDS(groups), SLICE_EMPTY, word), word);
+}
+
 /* Says what might have been meant. */
 int command_unknown(const char *group, const char *word)
 {
@@ -58,7 +64,9 @@ int command_unknown(const char *group, const char *word)
 
     fprintf(stderr, "Error: unknown command \"%s\" for \"etcdctl%s%s\"\n", word, group ? " " : "",
             group ? group : "");
-    if (near)
+    if (!group && ctl2_has(word))
+        fprintf(stderr, "\nIt is a command of the v2 API: ETCDCTL_API=2 etcdctl %s\n\n", word);
+    else if (near)
         fprintf(stderr, "\nDid you mean this?\n\t%s\n\n", near);
     fprintf(stderr, "Run 'etcdctl%s%s --help' for usage.\n", group ? " " : "", group ? group : "");
     return CTL_ERROR;

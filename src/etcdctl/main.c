@@ -1,6 +1,7 @@
 #include "etcdctl/commands.h"
 #include "etcdctl/discover.h"
 #include "etcdctl/password.h"
+#include "etcdctl/v2/ctl2.h"
 
 /* The program: finds the command, reads its flags and the environment, runs it. */
 
@@ -134,15 +135,6 @@ static void warn_unknown_variables(const struct opt_set *set)
     }
 }
 
-static int not_supported(void)
-{
-    const char *api = getenv("ETCDCTL_API");
-
-    if (api && strcmp(api, "3") != 0)
-        return ctl_error(CTL_BAD_FEATURE, "ETCDCTL_API=%s: only 3 is supported", api);
-    return CTL_OK;
-}
-
 static int run(struct invocation *v, char **exec)
 {
     struct ctl ctl = {.flags = v->flags, .set = &v->set, .exec = exec};
@@ -190,11 +182,9 @@ static int invoke(const struct command *c, int argc, char **argv)
         code = CTL_OK;
     } else {
         warn_unknown_variables(&v.set);
-        code = not_supported();
-        if (code == CTL_OK && !c->local)
+        if (!c->local)
             password_settle(&v.flags->user, &v.flags->password);
-        if (code == CTL_OK && !c->local)
-            code = ctl_discover(v.flags);
+        code = c->local ? CTL_OK : ctl_discover(v.flags);
         if (code == CTL_OK)
             code = run(&v, exec);
     }
@@ -204,7 +194,7 @@ static int invoke(const struct command *c, int argc, char **argv)
     return code;
 }
 
-int main(int argc, char **argv)
+static int main_v3(int argc, char **argv)
 {
     struct ctl_flags scratch = {0};
     struct opt_set globals;
@@ -230,4 +220,15 @@ int main(int argc, char **argv)
     memmove(argv + at, argv + at + used, (size_t)(argc - at - used) * sizeof *argv);
     argv[argc - used] = NULL;
     return invoke(c, argc - used, argv);
+}
+
+int main(int argc, char **argv)
+{
+    const char *api = getenv("ETCDCTL_API") ?: "";
+
+    if (strcmp(api, "2") == 0 || (!*api && ctl2_is_meant(argc, argv)))
+        return ctl2_main(argc, argv, *api);
+    if (*api && strcmp(api, "3") != 0)
+        return ctl_error(CTL_BAD_FEATURE, "ETCDCTL_API=%s: only 2 and 3 are supported", api);
+    return main_v3(argc, argv);
 }

@@ -34,7 +34,7 @@ static char *read_line(void)
 }
 
 /* The echo is off before the question shows, and on again also after Ctrl-C. */
-static char *ask(const char *question)
+char *password_ask(const char *question)
 {
     static const int endings[] = {SIGINT, SIGQUIT, SIGTERM};
     struct sigaction before[ARRAY_LEN(endings)];
@@ -68,7 +68,7 @@ void password_settle(char **io_user, char **io_password)
         return;
     char *colon = strchr(*io_user, ':');
     free(*io_password);
-    *io_password = colon ? xstrdup(colon + 1) : ask("Password: ");
+    *io_password = colon ? xstrdup(colon + 1) : password_ask("Password: ");
     if (colon)
         *colon = 0;
 }
@@ -77,11 +77,11 @@ int password_ask_new(const char *user, char **ret)
 {
     cleanup_free char *first = xasprintf("Password of %s: ", user);
     cleanup_free char *second = xasprintf("Type password of %s again for confirmation: ", user);
-    cleanup_free char *password = ask(first);
+    cleanup_free char *password = password_ask(first);
 
     if (!*password)
         return ctl_error(CTL_BAD_ARGS, "empty password");
-    cleanup_free char *again = ask(second);
+    cleanup_free char *again = password_ask(second);
     if (strcmp(password, again) != 0)
         return ctl_error(CTL_BAD_ARGS, "given passwords are different");
     *ret = take_ptr(&password);
