@@ -214,14 +214,13 @@ static int run_datascale(struct ctl *ctl, const struct ctl_flags *flags, int arg
 const struct command commands_check[] = {
     {"check perf", "", "Check the performance of the etcd cluster",
      "$ etcdctl check perf --load m\n"
-     "Writes at a steady rate for a minute, with many puts in flight over one connection, and\n"
+     "Writes at a steady rate for a minute, with many puts in flight over one connection, and "
      "deletes the keys afterwards.\n",
      perf_rows, sizeof(struct check_flags), run_perf},
     {"check datascale", "",
      "Check the memory usage of holding data for different workloads on a given server endpoint.",
      "$ etcdctl check datascale --load m\n"
      "Writes many pairs to the first endpoint, reads its memory from /metrics before and after, "
-     "and\n"
-     "deletes the keys afterwards.\n",
+     "and deletes the keys afterwards.\n",
      datascale_rows, sizeof(struct check_flags), run_datascale},
     {.name = NULL}};

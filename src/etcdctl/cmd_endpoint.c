@@ -211,8 +211,9 @@ const struct command commands_endpoint[] = {
      NULL, endpoint_rows, sizeof(struct endpoint_flags), run_health},
     {"endpoint status", "", "Prints out the status of endpoints specified in `--endpoints` flag",
      "With the simple format the items are endpoint, ID, version, storage version, db size, in "
-     "use,\npercentage not in use, quota, is leader, is learner, raft term, raft index, raft "
-     "applied index,\nerrors, downgrade target version, downgrade enabled.\n\n"
+     "use, percentage not in use, quota, is leader, is learner, raft term, raft index, raft "
+     "applied index, errors, downgrade target version, downgrade enabled.\n"
+     "\n"
      "$ etcdctl endpoint status --cluster -w table\n",
      endpoint_rows, sizeof(struct endpoint_flags), run_status},
     {"endpoint hashkv", "", "Prints the KV history hash for each endpoint in --endpoints", NULL,

@@ -30,7 +30,8 @@ static const struct opt restore_rows[] = {
     OPT_STR("initial-advertise-peer-urls", R, initial_advertise_peer_urls,
             .help = "peer URLs of the member"),
     OPT_STR("bump-revision", R, bump_revision, .arg = "N",
-            .help = "how much to increase the latest revision after restore"),
+            .help = "how much to raise the revision (without flags: by 1000000000); 0: the exact "
+                    "store with its history"),
     OPT_BOOL("mark-compacted", R, mark_compacted,
              .help = "the revisions before count as compacted; with --bump-revision"),
     OPT_BOOL("skip-hash-check", R, skip_hash_check,
@@ -45,11 +46,9 @@ static int cannot_run(const char *path, int error)
                      path ? path : "etcdutl", strerror(error));
 }
 
-int ctl_last_revision(char *file, struct buf *out)
+int ctl_ask_etcdutl(const char *const *words, struct buf *out)
 {
     cleanup_free char *path = beside_program("etcdutl");
-    char *line[] = {path, (char[]){"snapshot"}, (char[]){"last-revision"}, (char[]){"--"}, file,
-                    NULL};
     posix_spawn_file_actions_t actions;
     int ends[2];
     pid_t pid;
@@ -58,7 +57,7 @@ int ctl_last_revision(char *file, struct buf *out)
         return cannot_run(path, errno);
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    int error = posix_spawn(&pid, path, &actions, NULL, line, environ);
+    int error = posix_spawn(&pid, path, &actions, NULL, (char *const *)(uintptr_t)words, environ);
     posix_spawn_file_actions_destroy(&actions);
     close(ends[1]);
     int r = file_read_fd(ends[0], out);

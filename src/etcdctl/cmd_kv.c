@@ -117,15 +117,18 @@ static int run_del(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
 
 const struct command commands_kv[] = {
     {"put", "<key> <value>", "Puts the given key into the store",
-     "When <value> begins with '-', it is taken for a flag; '--' ends the flags:\n\n"
+     "When <value> begins with '-', it is taken for a flag; '--' ends the flags:\n"
+     "\n"
      "$ etcdctl put <key> -- <value>\n"
-     "$ etcdctl put -- <key> <value>\n\n"
-     "If <value> isn't given and '--ignore-value' is not set, it is read from standard input:\n\n"
+     "$ etcdctl put -- <key> <value>\n"
+     "\n"
+     "If <value> isn't given and '--ignore-value' is not set, it is read from standard input:\n"
+     "\n"
      "$ cat file | etcdctl put <key>\n",
      put_rows, sizeof(struct put_flags), run_put},
     {"get", "<key> [range_end]", "Gets the key or a range of keys",
      "$ etcdctl get foo\n"
-     "$ etcdctl get foo fop                      # keys from foo up to, not including, fop\n"
+     "$ etcdctl get foo fop                      # from foo to just before fop\n"
      "$ etcdctl get --prefix foo --keys-only\n"
      "$ etcdctl get --from-key \"\" --limit 10     # the first ten keys\n",
      get_rows, sizeof(struct get_flags), run_get},

@@ -312,12 +312,13 @@ static int run_elect(struct ctl *ctl, const struct ctl_flags *flags, int argc, c
 
 const struct command commands_lock[] = {
     {"lock", "<lockname> [--] [exec-command arg1 arg2 ...]", "Acquires a named lock",
-     "Without a command the lock is held until the program is interrupted. The command gets\n"
-     "ETCD_LOCK_KEY and ETCD_LOCK_REV; its exit code becomes that of etcdctl.\n\n"
+     "Without a command the lock is held until the program is interrupted. The command gets "
+     "ETCD_LOCK_KEY and ETCD_LOCK_REV; its exit code becomes that of etcdctl.\n"
+     "\n"
      "$ etcdctl lock backup -- ./backup.sh\n",
      lock_rows, sizeof(struct lock_flags), run_lock},
     {"elect", "<election-name> [proposal]", "Observes and participates in leader election",
-     "$ etcdctl elect primary $(hostname)    # waits to be elected, leads until interrupted\n"
-     "$ etcdctl elect -l primary             # prints each leader\n",
+     "$ etcdctl elect primary $(hostname)  # once elected, leads until Ctrl-C\n"
+     "$ etcdctl elect -l primary           # prints each leader\n",
      elect_rows, sizeof(struct lock_flags), run_elect},
     {.name = NULL}};

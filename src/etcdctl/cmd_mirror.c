@@ -318,9 +318,10 @@ static int run_mirror(struct ctl *ctl, const struct ctl_flags *flags, int argc, 
 
 const struct command commands_mirror[] = {
     {"make-mirror", "<destination>", "Makes a mirror at the destination etcd cluster",
-     "Copies all keys, or those below --prefix, then follows their changes until interrupted. The\n"
-     "number of keys written so far is printed every 30 seconds. Keys that only the destination\n"
-     "has are left alone.\n\n"
-     "$ etcdctl make-mirror --prefix /app/ --dest-prefix /copy/app/ backup.example:2379\n",
+     "Copies all keys, or those below --prefix, then follows their changes until interrupted. The "
+     "number of keys written so far is printed every 30 seconds. Keys that only the destination "
+     "has are left alone.\n"
+     "\n"
+     "$ etcdctl make-mirror --prefix /app/ --dest-prefix /copy/ far:2379\n",
      mirror_rows, sizeof(struct mirror_flags), run_mirror},
     {.name = NULL}};

@@ -4,6 +4,7 @@
  * and FILE never by an increment.
  */
 #include <fcntl.h>
+#include <limits.h>
 #include <openssl/evp.h>
 #include <sys/stat.h>
 
@@ -15,19 +16,27 @@
 #define SUM_BYTES 32u /* SHA-256 of all before it, the end of every snapshot */
 
 #define REVISION_CHARS_MAX 64u
+#define EXPORT_CHARS_MAX   (4u * PATH_MAX) /* its line names three files */
+
+enum { FORMAT_NATIVE, FORMAT_BBOLT };
+static const char *const formats[] = {"native", "bbolt", NULL};
 
 struct save_flags {
     struct ctl_flags g;
     char *since;
+    int format;
 };
 static const struct opt save_rows[] = {
     OPT_STR("since", struct save_flags, since, .arg = "FILE|REVISION",
             .help = "save only what changed since an earlier backup, or since its revision"),
+    OPT_ENUM("format", struct save_flags, format, .def = "native", .choices = formats,
+             .help = "as the member sends it, or as upstream's etcd restores it"),
     OPT_END};
 
 /* What has come: the last SUM_BYTES are held back until more comes, for they may be the sum. */
 struct received {
     int64_t since; /* of an increment; 0: a whole snapshot */
+    bool wants_bbolt, is_bbolt;
     int fd;
     uint64_t bytes, remaining;
     EVP_MD_CTX *sum;
@@ -82,6 +91,7 @@ static int check_whole(struct received *in, struct err *e)
                        "sha256 checksum not found [bytes: %" PRIu64
                        "]: what the server sent is no whole snapshot; nothing was saved",
                        in->bytes);
+    in->is_bbolt = kind == ETCD_FILE_BBOLT;
     EVP_DigestFinal_ex(in->sum, sum, NULL);
     if (memcmp(sum, in->tail, SUM_BYTES) != 0)
         return err_set(e, ERR_DATA_DAMAGED,
@@ -161,6 +171,21 @@ static int may_replace(const char *path, bool part, struct err *e)
                    path);
 }
 
+/* Puts upstream's format in the place of ours. */
+static int convert(const char *part, struct err *e)
+{
+    cleanup_free char *made = xasprintf("%s.bbolt", part);
+    cleanup_buf struct buf said = {.max = EXPORT_CHARS_MAX};
+    int r = may_replace(made, true, e);
+
+    if (r < 0)
+        return r;
+    unlink(made);
+    if (ctl_ask_etcdutl((const char *const[]){"etcdutl", "export", "--", part, made, NULL}, &said))
+        return err_say(e, ERR_FORMAT, "the snapshot could not be converted; nothing was saved");
+    return rename(made, part) < 0 ? err_set(e, -errno, "could not rename %s to %s", made, part) : 0;
+}
+
 static int save(struct client *c, const char *path, struct received *in, struct err *e)
 {
     cleanup_free char *part = xasprintf("%s.part", path);
@@ -184,6 +209,8 @@ static int save(struct client *c, const char *path, struct received *in, struct 
     r = fetch(c, in, e);
     if (r == 0 && fsync(fd) < 0)
         r = err_set(e, -errno, "sync %s", part);
+    if (r == 0 && in->wants_bbolt && !in->is_bbolt)
+        r = convert(part, e);
     if (r == 0 && rename(part, path) < 0)
         r = err_set(e, -errno, "could not rename %s to %s", part, path);
     if (r < 0) {
@@ -199,7 +226,8 @@ static int find_since(char *given, int64_t *ret)
 {
     cleanup_buf struct buf said = {.max = REVISION_CHARS_MAX};
     bool is_file = given[strspn(given, "0123456789")] != 0;
-    int code = is_file ? ctl_last_revision(given, &said) : CTL_OK;
+    const char *const words[] = {"etcdutl", "snapshot", "last-revision", "--", given, NULL};
+    int code = is_file ? ctl_ask_etcdutl(words, &said) : CTL_OK;
 
     if (code != CTL_OK)
         return code;
@@ -215,8 +243,9 @@ static int find_since(char *given, int64_t *ret)
 
 static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
 {
-    char *since = ((const struct save_flags *)flags)->since;
-    struct received in = {.fd = -1};
+    const struct save_flags *own = (const void *)flags;
+    char *since = own->since;
+    struct received in = {.fd = -1, .wants_bbolt = own->format == FORMAT_BBOLT};
     struct err e = {0};
     int code;
 
@@ -225,6 +254,10 @@ static int run_save(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
     if (ctl->flags->endpoints && ctl->flags->endpoints[0] && ctl->flags->endpoints[1])
         return ctl_error(CTL_BAD_ARGS,
                          "snapshot must be requested to one selected node, not multiple");
+    if (since && in.wants_bbolt)
+        return ctl_error(
+            CTL_BAD_ARGS,
+            "upstream's format has no increments: leave out --since or --format=bbolt");
     if (since && (code = find_since(since, &in.since)) != CTL_OK)
         return code;
     struct client *c = ctl_client(ctl, &code);

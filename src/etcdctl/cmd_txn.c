@@ -78,17 +78,21 @@ static int run_txn(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
 
 const struct command commands_txn[] = {
     {"txn", "", "Txn processes all the requests in one transaction",
-     "Reads a transaction from standard input and applies it as one atomic step: conditions,\n"
-     "requests to apply if all of them hold, requests to apply otherwise, each block ended by an\n"
-     "empty line.\n\n"
+     "Reads a transaction from standard input and applies it as one atomic step: conditions, "
+     "requests to apply if all of them hold, requests to apply otherwise, each block ended by an "
+     "empty line.\n"
+     "\n"
      "$ etcdctl txn -i\n"
      "compares:\n"
-     "mod(\"key1\") > \"0\"\n\n"
+     "mod(\"key1\") > \"0\"\n"
+     "\n"
      "success requests (get, put, del):\n"
-     "put key1 \"overwrote-key1\"\n\n"
+     "put key1 \"overwrote-key1\"\n"
+     "\n"
      "failure requests (get, put, del):\n"
      "put key1 \"created-key1\"\n"
-     "put key2 \"some extra key\"\n\n"
+     "put key2 \"some extra key\"\n"
+     "\n"
      "Targets are ver, create, mod, value and lease; operators = != < >.\n",
      txn_rows, sizeof(struct txn_flags), run_txn},
     {.name = NULL}};

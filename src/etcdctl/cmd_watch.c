@@ -350,10 +350,11 @@ const struct command commands_watch[] = {
      "Watches events stream on keys or prefixes",
      "$ etcdctl watch foo\n"
      "$ etcdctl watch --prefix foo --rev 1\n"
-     "$ etcdctl watch foo -- sh -c 'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY'\n\n"
-     "The command gets ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and\n"
-     "ETCD_WATCH_VALUE, all but the revision quoted. The key may come from ETCDCTL_WATCH_KEY and\n"
-     "ETCDCTL_WATCH_RANGE_END. With -i, lines like 'watch foo --prefix' and 'progress' are read\n"
+     "$ etcdctl watch foo -- sh -c 'echo $ETCD_WATCH_KEY'\n"
+     "\n"
+     "The command gets ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and "
+     "ETCD_WATCH_VALUE, all but the revision quoted. The key may come from ETCDCTL_WATCH_KEY and "
+     "ETCDCTL_WATCH_RANGE_END. With -i, lines like 'watch foo --prefix' and 'progress' are read "
      "from standard input.\n",
      watch_rows, sizeof(struct watch_flags), run_watch},
     {.name = NULL}};

@@ -1,6 +1,5 @@
 #include "etcdctl/commands.h"
 
-#include "cli/commands.h"
 #include "etcdctl/v2/ctl2.h"
 
 #define COMMAND_WORD_MAX 32 /* of our own names */
@@ -9,17 +8,18 @@ static const struct command *const groups[] = {
     commands_kv,       commands_txn,         commands_watch,    commands_lease, commands_lock,
     commands_endpoint, commands_maintenance, commands_snapshot, commands_files, commands_member,
     commands_check,    commands_mirror,      commands_auth,     commands_misc,  NULL};
+const struct commands command_tables = {groups, sizeof **groups};
 
 const struct command *command_next(const struct command *at)
 {
-    return commands_next(COMMANDS(groups), at);
+    return commands_next(&command_tables, at);
 }
 
 /* The one word that begins so, into out; a whole word, an unknown one and one that may mean several
  * stay. */
 static void complete(const char *group, char **io_word, char out[COMMAND_WORD_MAX])
 {
-    const struct slice found = commands_complete(COMMANDS(groups), slice_str(group), *io_word);
+    const struct slice found = commands_complete(&command_tables, slice_str(group), *io_word);
 
     if (!found.n)
         return;
@@ -39,7 +39,7 @@ void command_complete(int argc, char **argv)
 
 const struct command *command_find(int argc, char **argv, int *ret_words)
 {
-    return commands_find(COMMANDS(groups), argc, argv, ret_words);
+    return commands_find(&command_tables, argc, argv, ret_words);
 }
 
 bool command_is_group(const char *word)
@@ -54,13 +54,13 @@ bool command_is_group(const char *word)
 
 bool command_begins(const char *word)
 {
-    return slice_eq_str(commands_complete(COMMANDS(groups), SLICE_EMPTY, word), word);
+    return slice_eq_str(commands_complete(&command_tables, SLICE_EMPTY, word), word);
 }
 
 /* Says what might have been meant. */
 int command_unknown(const char *group, const char *word)
 {
-    cleanup_free char *near = commands_nearest(COMMANDS(groups), slice_str(group), word);
+    cleanup_free char *near = commands_nearest(&command_tables, slice_str(group), word);
 
     fprintf(stderr, "Error: unknown command \"%s\" for \"etcdctl%s%s\"\n", word, group ? " " : "",
             group ? group : "");

@@ -4,7 +4,10 @@
 #ifndef ETCDCTL_COMMANDS_H
 #define ETCDCTL_COMMANDS_H
 
+#include "cli/commands.h"
 #include "etcdctl/ctl.h"
+
+extern const struct commands command_tables; /* of struct command */
 
 /* Puts whole names in the place of the first two words where these are their unambiguous
  * beginnings: "compact", "member li". They live as long as the program. */

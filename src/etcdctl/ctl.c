@@ -2,16 +2,26 @@
 
 #include <stdarg.h>
 
-int ctl_error(int code, const char *fmt, ...)
+#include "etcdctl/advice.h"
+
+static void tell(const char *kind, const char *text)
 {
-    va_list args;
+    const char *advice = advice_for_tls(text, false);
 
     fflush(stdout);
-    fputs("Error: ", stderr);
+    fprintf(stderr, "%s: %s%s%s\n", kind, text, advice ? ". " : "", advice ?: "");
+}
+
+int ctl_error(int code, const char *fmt, ...)
+{
+    cleanup_free char *text = NULL;
+    va_list args;
+
     va_start(args, fmt);
-    vfprintf(stderr, fmt, args);
+    if (vasprintf(&text, fmt, args) < 0)
+        text = NULL;
     va_end(args);
-    fputc('\n', stderr);
+    tell("Error", text ?: fmt);
     return code;
 }
 
@@ -118,7 +128,7 @@ void ctl_call_text(struct err *e, int code, int grpc_status)
 
     if (grpc_status == CLIENT_NOT_CONNECTED && code == ERR_UNAVAILABLE) {
         /* The reason on a line of its own; the last line is the one scripts know. */
-        fprintf(stderr, "warning: no connection: %s\n", e->msg);
+        tell("warning: no connection", e->msg);
         err_set(e, code, "%s", err_text(ERR_DEADLINE));
         return;
     }

@@ -114,9 +114,9 @@ void ctl_call_text(struct err *e, int code, int grpc_status);
  * Returns only when that failed: the exit code. */
 int ctl_run_etcdutl(const struct ctl *ctl, const char *const *words, const struct opt *rows,
                     int argc, char **argv);
-/* Appends to out the line in which etcdutl says at which revision a snapshot's file ends. An exit
- * code; what went wrong has been said. */
-int ctl_last_revision(char *file, struct buf *out);
+/* Runs that etcdutl with these words (its name first, NULL last) and appends what it prints to out.
+ * An exit code; what went wrong has been said. */
+int ctl_ask_etcdutl(const char *const *words, struct buf *out);
 
 /* The endpoints to work on: the flag's, or with cluster those the member list names. Owned by the
  * caller (ctl_endpoints_free). NULL: told, *ret_exit set. */

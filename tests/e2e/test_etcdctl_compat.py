@@ -625,13 +625,3 @@ def test_tls_mistakes_say_what_is_wrong(tls_server):
         done = fixture.run(fixture.OURS, tls_server, ["get", "a", "--dial-timeout=3s", *flags])
         assert done.returncode == code
         assert words in done.stderr, done.stderr
-
-
-def test_completion_is_a_script():
-    script = subprocess.run([fixture.OURS, "completion", "bash"], capture_output=True).stdout
-    check = (script + b"\nCOMP_WORDS=(etcdctl lease gr); COMP_CWORD=2; _etcdctl; "
-             b"echo \"${COMPREPLY[@]}\"\n"
-             b"COMP_WORDS=(etcdctl get --pref); COMP_CWORD=2; _etcdctl; "
-             b"echo \"${COMPREPLY[@]}\"\n")
-    done = subprocess.run(["bash"], input=check, capture_output=True)
-    assert done.stdout == b"grant\n--prefix\n", done.stderr

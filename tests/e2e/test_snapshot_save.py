@@ -7,7 +7,8 @@ import pytest
 
 from harness.api import METHODS, message
 from harness.ctl import Ctl, our_etcdctl
-from harness.marks import needs_ours
+from harness.marks import needs_ours, needs_peer
+from harness.server import peer_binary
 
 pytestmark = needs_ours
 
@@ -89,3 +90,27 @@ def test_a_file_that_is_no_snapshot_stays(tmp_path, shared, name, content):
     assert done.returncode == 5 and f"{name} is there and is no snapshot" in done.stderr, done
     assert [p.name for p in tmp_path.iterdir()] == [name]
     assert (tmp_path / name).read_bytes() == content
+
+
+@needs_peer
+def test_bbolt_is_what_upstream_restores(fresh, new_server, tmp_path):
+    revision = [fresh.api.Put(key=b"k", value=v) for v in (b"old", b"new")][-1].header.revision
+    path, theirs = tmp_path / "s.db", new_server(binary=peer_binary())
+    ctl = Ctl(fresh, binary=our_etcdctl())
+    ctl("snapshot", "save", str(path))
+    assert ctl("snapshot", "save", str(path), "--format=bbolt").startswith(f"Snapshot saved at {path}\n")
+    assert ctl.run("snapshot", "save", str(tmp_path / "i"), "--format=bbolt", "--since=1").returncode == 128
+    Ctl(fresh)("snapshot", "restore", str(path), "--data-dir", str(theirs.data_dir))
+    assert theirs.start().api.Range(key=b"k", revision=revision - 1).kvs[0].value == b"old"
+    Ctl(theirs, binary=our_etcdctl())("snapshot", "save", str(path), "--format=bbolt")  # it is that already
+    assert Ctl(theirs).json("snapshot", "status", str(path))["revision"] == revision
+    assert [p.name for p in tmp_path.iterdir()] == ["s.db"]
+
+
+def test_what_cannot_be_converted_replaces_nothing(tmp_path):
+    path = tmp_path / "s.db"
+    path.write_bytes(PAGES + SUM)
+    with Sender([PAGES, SUM]) as server:
+        done = Ctl(server, binary=our_etcdctl()).run("snapshot", "save", str(path), "--format=bbolt")
+    assert done.returncode == 5 and "nothing was saved" in done.stderr
+    assert list(tmp_path.iterdir()) == [path] and path.read_bytes() == PAGES + SUM

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/goquote.h"
+#include "etcdctl/advice.h"
 #include "etcdctl/ctl.h"
 #include "etcdctl/v2/print.h"
 #include "wire/http_url.h"
@@ -169,6 +170,8 @@ static int exchange(struct ctl2 *c, const char *url, struct v2_request rq, uint6
         return err_say(e, r, "client: endpoint %s exceeded header timeout", url);
     if ((r == ERR_UNAVAILABLE || r == -ECONNRESET) && strncmp(url, "http:", 5) == 0 && !rq.waits)
         c->hint = HINT_TLS;
+    else if (r < 0)
+        c->hint = advice_for_tls(e->msg, true) ?: c->hint;
     return r;
 }
 
