@@ -7,6 +7,10 @@
 
 #include "base/err.h"
 
+/* What a restore adds to the revision unless it is told otherwise: more than a week of 1,500 writes
+ * a second. Every member of a cluster has to add the same, so it never changes. */
+#define UTIL_BUMP_DEFAULT 1000000000
+
 enum util_format { UTIL_SIMPLE, UTIL_JSON, UTIL_FIELDS, UTIL_TABLE };
 
 struct util_conf {
@@ -17,6 +21,9 @@ struct util_conf {
     bool drop_auth;
     uint64_t bump_revision, rev;
     bool mark_compacted;
+    bool bump_is_told; /* one of the two flags for it was given */
+    char *target_version;
+    bool force;
     int format; /* enum util_format */
 };
 
@@ -37,6 +44,8 @@ int util_snapshot_restore(const struct util_conf *c, int nargs, char **args, str
 int util_import(const struct util_conf *c, int nargs, char **args, struct err *e);
 /* args: a snapshot of ours, and the file to make of it for upstream's etcdutl. */
 int util_export(const struct util_conf *c, int nargs, char **args, struct err *e);
+/* Changes nothing: says whether the data directory serves the target version. */
+int util_migrate(const struct util_conf *c, int nargs, char **args, struct err *e);
 int util_version(const struct util_conf *c, int nargs, char **args, struct err *e);
 
 #endif

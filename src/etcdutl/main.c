@@ -3,7 +3,7 @@
 
 #include "base/map_fault.h"
 #include "base/opt.h"
-#include "cli/commands.h"
+#include "cli/completion.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/data_dir.h"
 #include "etcdutl/commands.h"
@@ -21,9 +21,10 @@ static const struct opt options[] = {
              .def = "http://localhost:2380", .help = "restore: peer URLs of the member."),
     OPT_STR("initial-cluster", C, initial_cluster,
             .help = "restore: all members, as A=URL,B=URL; restore each of them."),
-    OPT_U64("bump-revision", C, bump_revision, .def = "0", .max = INT64_MAX,
+    OPT_U64("bump-revision", C, bump_revision, .max = INT64_MAX,
             .help = "restore: go on this many revisions later, so that nobody takes new ones for "
-                    "old ones."),
+                    "old ones; 0: the exact store with its history. Without this flag, snapshot "
+                    "restore adds 1000000000 and marks compacted."),
     OPT_U64("rev", C, rev, .def = "0", .max = INT64_MAX,
             .help = "hashkv: up to this revision; 0: all."),
     OPT_BOOL("mark-compacted", C, mark_compacted,
@@ -33,6 +34,9 @@ static const struct opt options[] = {
              .help = "Take a snapshot whose sum does not match (a copied data file)."),
     OPT_BOOL("drop-auth", C, drop_auth,
              .help = "import, restore: leave out users and roles, and turn authentication off."),
+    OPT_STR("target-version", C, target_version, .arg = "X.Y",
+            .help = "migrate: the version of etcd that is to run on the directory."),
+    OPT_BOOL("force", C, force, .hidden = true),
     OPT_ENUM("write-out", C, format, .letter = 'w', .def = "simple", .choices = formats,
              .help = "Form of what is printed."),
     OPT_END,
@@ -48,6 +52,7 @@ struct command {
     const char *help;
     bool takes_more; /* arguments than nargs */
 };
+static int util_completion(const struct util_conf *c, int nargs, char **args, struct err *e);
 static const struct command commands[] = {
     {"check", util_check, 0, true, "check --data-dir DIR",
      "Reads and verifies everything a member has stored."},
@@ -68,9 +73,22 @@ static const struct command commands[] = {
      "Makes a data directory from that of upstream's etcd."},
     {"export", util_export, 2, false, "export SNAPSHOT FILE",
      "Makes a snapshot that upstream's etcdutl restores."},
+    {"migrate", util_migrate, 0, true, "migrate --data-dir DIR --target-version X.Y",
+     "Says whether that version runs on the directory; changes nothing."},
+    {"completion", util_completion, 1, false, "completion SHELL",
+     "Prints the completion script for " COMPLETION_SHELLS "."},
     {"version", util_version, 0, false, "version", "Prints the version."},
     {NULL},
 };
+static const struct command *const groups[] = {commands, NULL};
+
+static int util_completion(const struct util_conf *c, int nargs, char **args, struct err *e)
+{
+    return completion_print(&(struct completion){"etcdutl", COMMANDS(groups), options}, args[0],
+                            stdout)
+               ? 0
+               : err_say(e, ERR_USAGE, "usage: etcdutl completion " COMPLETION_SHELLS);
+}
 
 int util_version(const struct util_conf *c, int nargs, char **args, struct err *e)
 {
@@ -82,14 +100,13 @@ static void print_help(void)
 {
     printf("Usage: etcdutl COMMAND [flags]\n\nCommands on the files of a stopped member:\n");
     for (size_t i = 0; commands[i].name; i++)
-        printf("  %-52s %s\n", commands[i].usage, commands[i].help);
+        printf("  %s\n      %s\n", commands[i].usage, commands[i].help);
     printf("\nFlags:\n");
     opt_print_help(options, stdout);
 }
 
 static int run(struct util_conf *c, struct opt_set *set, int n, char **words, struct err *e)
 {
-    static const struct command *const groups[] = {commands, NULL};
     struct slice parent;
     int taken;
     const struct command *cmd = commands_find_short(COMMANDS(groups), n, words, &taken, &parent);
@@ -105,6 +122,7 @@ static int run(struct util_conf *c, struct opt_set *set, int n, char **words, st
         return err_set(e, ERR_USAGE, "usage: etcdutl %s", cmd->usage);
     if (cmd->needs_data_dir && !c->data_dir)
         return err_set(e, ERR_USAGE, "--data-dir is missing; usage: etcdutl %s", cmd->usage);
+    c->bump_is_told = opt_given(set, "bump-revision") || opt_given(set, "mark-compacted");
     enum data_dir_state state;
     int r = cmd->needs_data_dir ? data_dir_look(c->data_dir, c->wal_dir, &state, e) : 0;
     return r < 0 ? r : cmd->run(c, n - taken, words + taken, e);

@@ -10,6 +10,7 @@
 #include "etcd/store/mvcc.h"
 #include "etcd/wal/wal.h"
 #include "etcdutl/commands.h"
+#include "etcdutl/damage.h"
 #include "etcdutl/restore_dir.h"
 #include "etcdutl/snapshot_chain.h"
 #include "etcdutl/snapshot_file.h"
@@ -151,6 +152,8 @@ static int make_member(const struct restore_dir *d, const struct util_conf *c,
     if (r < 0)
         return r;
     r = make_store(source, c, db_path, e);
+    if (r == ERR_DATA_DAMAGED && source->n_chain == 1 && !c->skip_hash_check)
+        damage_add_place(source->db, db_path, e);
     if (r == 0)
         r = settle_store(db_path, c, &members, &index, &term, e);
     if (r == 0)
@@ -188,8 +191,18 @@ int util_snapshot_restore(const struct util_conf *c, int nargs, char **args, str
 {
     struct source source = {
         .name = args[nargs - 1], .db = args[0], .chain = args, .n_chain = (size_t)nargs};
+    struct util_conf raised = *c;
 
-    return restore(c, &source, e);
+    if (c->bump_is_told)
+        return restore(c, &source, e);
+    raised.bump_revision = UTIL_BUMP_DEFAULT;
+    raised.mark_compacted = true;
+    int r = restore(&raised, &source, e);
+    if (r == 0)
+        printf("the revision is raised by %d and the history compacted, so that clients notice; "
+               "--bump-revision=0 keeps both\n",
+               UTIL_BUMP_DEFAULT);
+    return r;
 }
 
 int util_import(const struct util_conf *c, int nargs, char **args, struct err *e)
@@ -201,7 +214,7 @@ int util_import(const struct util_conf *c, int nargs, char **args, struct err *e
     if (stat(args[0], &st) < 0)
         return err_set(e, -errno, "open '%s'", args[0]);
     if (!S_ISDIR(st.st_mode))
-        return util_snapshot_restore(c, nargs, args, e);
+        return restore(c, &(struct source){args[0], args[0], NULL, args, 1}, e);
     if (access(db, F_OK) == 0 && !upstream_is(db))
         return err_set(e, ERR_FORMAT,
                        "'%s' is no data directory of upstream's etcd; one of ours needs no import: "

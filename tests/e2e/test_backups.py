@@ -79,7 +79,7 @@ def test_a_chain_restores_the_store_of_its_last_file(week, new_server, files):
     folder, held = week
     names, s = files.split(), new_server()
     assert f"revision {held[names[-1]][0]}:" in etcdutl(folder, "snapshot", "verify", *names).stdout
-    p = etcdutl(folder, "snapshot", "restore", *names, "--data-dir", s.data_dir)
+    p = etcdutl(folder, "snapshot", "restore", *names, "--data-dir", s.data_dir, "--bump-revision=0")
     assert p.returncode == 0, p.stderr
     assert etcdutl(folder, "check", "--data-dir", s.data_dir).returncode == 0
     assert content(s.start()) == held[names[-1]]

@@ -76,11 +76,12 @@ def test_restored_snapshot_serves_what_was_saved(fresh, new_server, tmp_path):
 
     other = new_server()
     other.data_dir.rmdir() if other.data_dir.exists() else None
-    done = run("snapshot", "restore", snapshot, "--data-dir", other.data_dir)
-    assert done.returncode == 0, done.stderr
+    done = run("snapshot", "restore", snapshot, "--data-dir", other.data_dir, "--bump-revision=0")
+    assert done.returncode == 0 and "raised" not in done.stdout, done.stderr
     other.start()
     r = other.api.Range(key=b"\0", range_end=b"\0", count_only=True)
     assert r.count == 299 and r.header.revision == rev
+    assert other.api.Range(key=b"k/0000", revision=rev - 1).count == 1
     assert other.api.Put(key=b"on", value=b"").header.revision == rev + 1
     other.kill()
     other.start()
@@ -187,6 +188,43 @@ def test_a_bumped_restore_gives_no_revision_twice(new_server, snapshot):
     assert "good" in run("check", "--data-dir", server.data_dir).stdout
 
 
+def test_a_restore_raises_the_revision_unasked_and_an_import_does_not(new_server, snapshot):
+    server, before = new_server(), 302
+    done = run("snapshot", "restore", snapshot, "--data-dir", server.data_dir)
+    assert "raised by 1000000000" in done.stdout and "--bump-revision=0" in done.stdout
+    r = server.start().api.Range(key=b"k/", range_end=b"k0", count_only=True)
+    assert (r.count, r.header.revision) == (299, before + 1000000000)
+    with server.api.watch() as w:
+        w.create(b"k/", start_revision=before + 5)  # of a client that saw more than the snapshot holds
+        assert w.recv().compact_revision == before + 1000000000
+    imported = new_server()
+    assert run("import", snapshot, "--data-dir", imported.data_dir).returncode == 0
+    assert imported.start().api.Range(key=b"k/0000", revision=before - 1).header.revision == before
+
+
+def test_a_restore_names_the_place_of_the_damage(snapshot, tmp_path):
+    run("export", snapshot, tmp_path / "upstream.db")
+    for path, old, new, place in [(snapshot, b"k/0123", b"k/0l23", r"table \w+|page \d+"),
+                                  (tmp_path / "upstream.db", b"\x0a\x06k/0123", b"\x0f\x06k/0123", r"page \d+|revision \d+")]:
+        path.write_bytes(path.read_bytes().replace(old, new))
+        done = run("snapshot", "restore", path, "--data-dir", tmp_path / "data")
+        assert done.returncode == 6 and re.search(f"SHA-256.*\nThe first damage in it: .*({place})", done.stderr), done.stderr
+        assert not (tmp_path / "data").exists()
+
+
+def test_migrate_changes_nothing_and_names_the_way_to_upstream(fresh, tmp_path):
+    fresh.stop()
+    before = (fresh.data_dir / "member/snap/db").read_bytes()
+    for flags, code, said in [(["--target-version=3.6"], 0, "needs no migration"),
+                              (["--target-version=3.5"], 6, "etcdutl export"),
+                              (["--target-version=3.5", "--force"], 6, "even with --force"),
+                              (["--target-version=3.6.1"], 3, "X.Y"), ([], 3, "--target-version"),
+                              (["--target-version=3.6", "--data-dir", tmp_path], 3, "holds no member")]:
+        done = run("migrate", "--data-dir", fresh.data_dir, *flags)
+        assert done.returncode == code and said in done.stdout + done.stderr, done
+    assert (fresh.data_dir / "member/snap/db").read_bytes() == before
+
+
 def test_a_snapshot_is_not_restored_for_a_cluster_that_lacks_the_member(snapshot, tmp_path):
     done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "d", "--initial-cluster",
                "a=http://h1:2380,b=http://h2:2380")
@@ -268,13 +306,13 @@ READS_DAMAGE = {"check": lambda data, db, out: ["check", "--data-dir", data],
                 "snapshot verify": lambda data, db, out: ["snapshot", "verify", db, "--skip-hash-check"],
                 "snapshot last-revision": lambda data, db, out: ["snapshot", "last-revision", db, "--skip-hash-check"],
                 "export": lambda data, db, out: ["export", "--skip-hash-check", db, out],
-                "import": None, "version": None}
+                "import": None, "migrate": None, "completion": None, "version": None}
 DAMAGES = 12  # of each command; a wrong byte in each of these many pages
 
 
 def test_no_command_dies_of_damage(fresh, tmp_path):
     """A wrong byte in a page is named, or does no harm; what is to find damage does not end by it."""
-    commands = re.findall(r"^  ([a-z]+(?: [a-z][a-z-]+)?) (?:--|[A-Z]|  )", run("--help").stdout, re.M)
+    commands = re.findall(r"^  ([a-z]+(?: [a-z][a-z-]+)?)", run("--help").stdout, re.M)
     assert sorted(commands) == sorted(READS_DAMAGE), "what does the new one do with a damaged file?"
     fill(fresh)
     fresh.stop()

@@ -76,7 +76,7 @@ def test_a_snapshot_of_upstream_goes_on_as_ours(new_server, tmp_path, seed):
     live(theirs.api, seed)
     snapshot = save_snapshot(theirs.api, tmp_path / "s.db")
     ours = new_server()
-    assert "restored" in good("snapshot", "restore", snapshot, "--data-dir", ours.data_dir)
+    assert "restored" in good("snapshot", "restore", snapshot, "--data-dir", ours.data_dir, "--bump-revision=0")
     good("check", "--data-dir", ours.data_dir)
     ours.start()
     assert content_of(ours.api) == content_of(theirs.api)
