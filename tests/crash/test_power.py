@@ -83,7 +83,7 @@ def test_power_fails_during_a_restore(fresh, folder, there):
     if there == "empty":
         data.mkdir()
     with Power(folder / "disk", LIBRARY) as power:
-        subprocess.run([ETCDUTL, "snapshot", "restore", folder / "s.db", "--data-dir", data],
+        subprocess.run([ETCDUTL, "snapshot", "restore", folder / "s.db", "--data-dir", data, "--bump-revision=0"],
                        env=power.env, check=True)
         power.note = "restored"
     before = {"data"} if there == "empty" else set()
