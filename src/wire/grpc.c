@@ -79,6 +79,11 @@ void grpc_methods_gate(struct grpc_methods *m, grpc_gate *gate)
     m->gate = gate;
 }
 
+void grpc_methods_witness(struct grpc_methods *m, const struct grpc_witness *w)
+{
+    m->witness = w;
+}
+
 void grpc_methods_condition_lost(struct grpc_methods *m)
 {
     while (!list_empty(&m->insisting))
@@ -142,6 +147,16 @@ const struct http_peer *grpc_call_peer(const struct grpc_call *call)
     return call->carrier ? &call->carrier->peer : NULL;
 }
 
+bool grpc_call_is_carried(const struct grpc_call *c)
+{
+    return !c->conn;
+}
+
+void **grpc_call_note(struct grpc_call *c)
+{
+    return &c->note;
+}
+
 const struct grpc_method *grpc_call_method(const struct grpc_call *c)
 {
     return c->m;
@@ -149,8 +164,10 @@ const struct grpc_method *grpc_call_method(const struct grpc_call *c)
 
 struct slice grpc_call_metadata(const struct grpc_call *c, const char *name)
 {
+    struct slice wanted = slice_str(name);
+
     for (size_t i = 0; i < c->nmetadata; i++)
-        if (slice_eq_str(c->metadata[i].name, name))
+        if (slice_eq(c->metadata[i].name, wanted))
             return c->metadata[i].value;
     return SLICE_EMPTY;
 }

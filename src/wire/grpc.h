@@ -60,6 +60,10 @@ struct arena *grpc_call_arena(struct grpc_call *c);
 const struct grpc_method *grpc_call_method(const struct grpc_call *c);
 /* Who calls, as far as the transport knows; NULL: unknown. Valid until the call ends. */
 const struct http_peer *grpc_call_peer(const struct grpc_call *c);
+/* Whether it came by another transport than gRPC's own. */
+bool grpc_call_is_carried(const struct grpc_call *c);
+/* A place for gate and witness to keep something of the call; NULL at first. */
+void **grpc_call_note(struct grpc_call *c);
 /* Request metadata by lower-case name; the first value, or p == NULL. "-bin" values stay encoded.
  */
 struct slice grpc_call_metadata(const struct grpc_call *c, const char *name);
@@ -113,6 +117,23 @@ void grpc_methods_condition_lost(struct grpc_methods *m);
  */
 typedef int grpc_gate(struct grpc_call *c, const ProtobufCMessage *msg);
 void grpc_methods_gate(struct grpc_methods *m, grpc_gate *gate);
+/* For a gate that cannot decide yet, which returns the result: GRPC_HELD. The message waits, and
+ * those behind it; past GRPC_HELD_MAX bytes of these the call ends with RESOURCE_EXHAUSTED. gone is
+ * called if the call ends, for whatever reason, before grpc_call_resume. */
+#define GRPC_HELD     1
+#define GRPC_HELD_MAX (2u << 20) /* a client renews all its leases at once: 15 bytes for each */
+int grpc_call_hold(struct grpc_call *c, void (*gone)(struct grpc_call *c));
+/* The gate sees the message again. Not from within a callback of this call. */
+void grpc_call_resume(struct grpc_call *c);
+
+/* Hears of the end of each call, also of one that no gate has seen. The call can still be queried
+ * then. text may be NULL. */
+struct grpc_witness {
+    uint64_t (*now_ns)(const void *app);
+    void (*ended)(struct grpc_call *c, int grpc_status, const char *text, uint64_t took_ns);
+};
+/* Before the first call; borrowed. */
+void grpc_methods_witness(struct grpc_methods *m, const struct grpc_witness *w);
 
 /* Counters of one method for /metrics, since start. */
 struct grpc_method_stats {

@@ -48,6 +48,8 @@ static void call_release(struct grpc_call *call)
     }
     http_share_end(&call->share);
     grpc_reader_deinit(&call->reader);
+    if (call->at_gate.p)
+        buf_deinit(&call->at_gate);
     arena_reset(&call->arena);
     if (m->idle == CALL_POOL_MAX) {
         arena_deinit(&call->arena);
@@ -131,10 +133,15 @@ static void count_end(struct grpc_call *call, int status)
 /* Lets go of transport and call; the call's memory only when no callback runs in it. */
 static void call_end(struct grpc_call *call, int status, const char *text)
 {
-    struct grpc_carrier *carrier = take_ptr(&call->carrier);
+    const struct grpc_witness *w = call->methods->witness;
 
     assert(!call->finished);
     call->finished = true;
+    if (call->gone)
+        call->gone(call);
+    if (w)
+        w->ended(call, status, text, w->now_ns(call->methods->app) - call->seen_ns);
+    struct grpc_carrier *carrier = take_ptr(&call->carrier);
     count_end(call, status);
     if (call->stream)
         http2_stream_set_user(call->stream, NULL);
@@ -388,6 +395,7 @@ struct grpc_call *call_new(struct grpc_methods *m, struct method_entry *entry, s
     http_share_init(&call->share, NULL, give_way);
     entry->stats.started++;
     call->began_ns = m->now_ns ? m->now_ns(m->app) : 0;
+    call->seen_ns = m->witness ? m->witness->now_ns(m->app) : 0;
     return call;
 }
 
@@ -473,24 +481,47 @@ static int hold(struct grpc_call *call, size_t held)
     return c->request_bytes > LIMIT_CONN_REQUESTS ? ERR_LIMIT : 0;
 }
 
-static void deliver(struct grpc_call *call, struct arena *a, struct slice raw)
+static void count_received(struct grpc_call *call, struct slice raw)
 {
-    const ProtobufCMessage *msg = pb_unpack(call->m->request, a, raw);
-
     call->entry->stats.msg_received++;
     call->methods->bytes_received += raw.n;
+}
+
+/* msg: NULL if raw is none. False: the gate holds it. */
+static bool deliver(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw)
+{
+    grpc_gate *gate = call->methods->gate;
+    int r = gate && msg ? gate(call, msg) : 0;
+
     if (!msg) {
         call_abort(call, GRPC_INTERNAL, "grpc: error unmarshalling request");
-        return;
-    }
-    grpc_gate *gate = call->methods->gate;
-    int r = gate ? gate(call, msg) : 0;
-    if (r < 0) {
+    } else if (r < 0) {
         call_abort(call, err_grpc(r), err_text(r));
-        return;
+    } else if (r != GRPC_HELD) {
+        call->started = true;
+        call->m->on_message(call, msg, raw);
     }
-    call->started = true;
-    call->m->on_message(call, msg, raw);
+    return r != GRPC_HELD;
+}
+
+/* The same for one of a stream. */
+static bool deliver_next(struct grpc_call *call, struct slice raw)
+{
+    struct arena *scratch = &call->methods->scratch;
+    bool taken = deliver(call, pb_unpack(call->m->request, scratch, raw), raw);
+
+    arena_reset(scratch);
+    return taken;
+}
+
+static void keep_at_gate(struct grpc_call *call, struct slice raw)
+{
+    struct buf *b = &call->at_gate;
+
+    if (!b->n)
+        buf_init(b, sizeof raw.n + raw.n + GRPC_HELD_MAX);
+    if (buf_append(b, &raw.n, sizeof raw.n) < 0 || buf_append_slice(b, raw) < 0)
+        call_abort(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many requests of this call wait");
 }
 
 /* A call that takes one message keeps it until the client has ended: what follows it decides
@@ -531,8 +562,6 @@ static void abort_too_large(struct grpc_call *call)
 
 static void got_message(struct grpc_call *call, struct slice msg)
 {
-    struct arena *scratch = &call->methods->scratch;
-
     if (!call->m->client_streaming) {
         keep_message(call, msg);
         return;
@@ -543,8 +572,9 @@ static void got_message(struct grpc_call *call, struct slice msg)
         return;
     }
     http_share_end(&call->share);
-    deliver(call, scratch, msg);
-    arena_reset(scratch);
+    count_received(call, msg);
+    if (call->gone || !deliver_next(call, msg))
+        keep_at_gate(call, msg);
     buf_shrink(&call->reader.body, 0);
 }
 
@@ -616,7 +646,7 @@ void call_data(struct grpc_call *call, struct slice data)
     call->busy = true;
     while (next_message(call, &data) && !call->finished)
         ;
-    if (!call->finished && hold(call, call->reader.body.n + call->arena.used) < 0)
+    if (!call->finished && hold(call, call->reader.body.n + call->arena.used + call->at_gate.n) < 0)
         call_abort(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many request bytes on one connection");
     if (!call->finished)
         count_arriving(call);
@@ -664,7 +694,21 @@ static void run_single(struct grpc_call *call)
         call->counted = true;
         call->methods->unary_open++;
     }
-    deliver(call, &call->arena, call->raw);
+    count_received(call, call->raw);
+    call->msg = pb_unpack(call->m->request, &call->arena, call->raw);
+    deliver(call, call->msg, call->raw);
+}
+
+static void end_stream(struct grpc_call *call)
+{
+    if (call->gone) {
+        call->closed_at_gate = true;
+    } else if (call->m->on_half_close) {
+        call->started = true;
+        call->m->on_half_close(call);
+    } else {
+        grpc_call_finish(call, GRPC_OK, NULL);
+    }
 }
 
 void call_half_close(struct grpc_call *call)
@@ -675,12 +719,45 @@ void call_half_close(struct grpc_call *call)
         call_abort(call, GRPC_INTERNAL, "unexpected EOF");
     } else if (!call->m->client_streaming) {
         run_single(call);
-    } else if (call->m->on_half_close) {
-        call->started = true;
-        call->m->on_half_close(call);
     } else {
-        grpc_call_finish(call, GRPC_OK, NULL);
+        end_stream(call);
     }
+    leave(call);
+}
+
+int grpc_call_hold(struct grpc_call *call, void (*gone)(struct grpc_call *c))
+{
+    call->gone = gone;
+    return GRPC_HELD;
+}
+
+static void resume_stream(struct grpc_call *call)
+{
+    struct buf *b = &call->at_gate;
+    size_t at = 0, n;
+
+    for (; at < b->n && !call->finished; at += sizeof n + n) {
+        memcpy(&n, b->p + at, sizeof n);
+        if (!deliver_next(call, slice_of(b->p + at + sizeof n, n)))
+            break;
+    }
+    buf_consume(b, at);
+    if (!b->n)
+        buf_shrink(b, 0);
+    (void)hold(call, call->held - MIN(at, call->held));
+    if (call->closed_at_gate && !call->finished)
+        end_stream(call);
+}
+
+void grpc_call_resume(struct grpc_call *call)
+{
+    assert(call->gone && !call->busy);
+    call->gone = NULL;
+    call->busy = true;
+    if (call->m->client_streaming)
+        resume_stream(call);
+    else
+        deliver(call, call->msg, call->raw);
     leave(call);
 }
 

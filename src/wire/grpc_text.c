@@ -149,3 +149,14 @@ size_t grpc_timeout_format(uint64_t ns, char out[16])
     }
     return (size_t)snprintf(out, 16, "99999999H");
 }
+
+const char *grpc_status_name(int status)
+{
+    static const char *const codes[] = {
+        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+        "DataLoss", "Unauthenticated"};
+
+    return status >= 0 && status < (int)ARRAY_LEN(codes) ? codes[status] : "Unknown";
+}

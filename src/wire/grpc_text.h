@@ -52,6 +52,8 @@ static inline bool grpc_reader_midway(const struct grpc_reader *r)
 int grpc_text_encode(struct slice text, struct buf *out);
 /* The reverse; what is no valid escape stays as it is. */
 int grpc_text_decode(struct slice text, struct buf *out);
+/* "OK", "PermissionDenied" ...; "Unknown" for a number that is no status. */
+const char *grpc_status_name(int grpc_status);
 /* "5S", "100m" ... to nanoseconds (saturated): 0 or -EINVAL. */
 int grpc_timeout_parse(struct slice s, uint64_t *ret_ns);
 /* Writes the timeout with at most 8 digits, rounded up; the number of bytes. */

@@ -19,7 +19,7 @@ from harness.api import METHODS, Api, cmp, message, op_del, op_get, op_put, op_t
 from harness.behind import SHORT_LOG, leader_and_learner, snapshots_sent
 from harness.cluster import QUICK, Cluster, eventually
 from harness.ctl import DEBIAN_ETCDCTL, Ctl, our_etcdctl
-from harness.gateway import b64, post
+from harness.gateway import Call, b64, post
 from harness.marks import OURS, VERSION, needs_ours, needs_peer
 from harness.pki import Pki, openssl
 from harness.server import Server, etcd_binary, peer_binaries, peer_binary
@@ -511,6 +511,60 @@ def test_a_member_that_lags_serves_nothing_on_revoked_rights():
             far.api.Check()  # on the same connection: they have arrived
         assert all(call.exception() for call in calls)
         assert root.Range(key=b"in/k").kvs[0].value == b"not for her"
+
+
+@needs_ours
+def test_a_member_that_lags_waits_for_a_token_and_a_grant():
+    with leader_and_learner(args=SYNCING) as (c, leader, far):
+        far.may_stall()
+        root, ann = guard(leader), login(far.start(), "ann")
+        root.LeaseGrant(ID=1, TTL=600)
+        with far.stalled():
+            fresh = login(leader, "ann")
+            root.RoleGrantPermission(name="ann", perm=dict(permType="READ", key=b"granted"))
+            good = [far.api.future("Range", timeout=60, metadata=ann.metadata, key=b"granted", serializable=True),
+                    far.api.future("Put", timeout=60, metadata=fresh.metadata, key=b"in/k")]
+            bad = far.api.future("Range", timeout=60, metadata=fresh.metadata, key=b"out")
+            far.api.future("Range", metadata=fresh.metadata, key=b"in/given-up").cancel()
+            watch, renewals = far.api.watch(fresh.metadata), far.api.keep_alive(fresh.metadata)
+            for key in b"out", b"granted":
+                watch.send(create_request=dict(key=key))
+            renewals.send(ID=1)
+            renewals.half_close()
+            as_json = Call(far, "/v3/kv/range", {"key": b64("in/k")}, {"Authorization": fresh.token})
+            far.api.Check()  # on the same connection: they have arrived
+        with watch, renewals, as_json:
+            assert all(call.result().header for call in good) and bad.exception().details() == DENIED[1]
+            assert [watch.recv(60).canceled for _ in range(2)] == [True, False]
+            assert renewals.recv(60).TTL == 600 and as_json.answer.status == 200
+        with refused(*BAD_TOKEN):
+            As(far.api, "a" * 16 + ".1000000").Range(key=b"in/k")
+
+
+@needs_ours
+def test_long_reads_take_turns_and_are_bounded_for_each_user(tmp_path):
+    with Cluster(1, args=[*SYNCING, "--max-long-reads-per-user=20", "--max-txn-ops=12000", f"--access-log={tmp_path}/log"]) as c:
+        c[0].may_stall()
+        s = c.start()[0]
+        s.api.txn(then=[op_put(b"in/%d" % i) for i in range(12000)])
+        root, ann = guard(s), login(s, "ann")
+        root.Hash()  # waits until the store is synced
+
+        def long_read(who):
+            return s.api.future("Range", timeout=60, metadata=who.metadata, **ALL_IN)
+        with s.stalled("db"):
+            ann.Put(key=b"in/new")
+            first = long_read(ann)  # commits the store; those behind the next write wait until that is synced
+            ann.Put(key=b"in/newer")
+            calls = [first, *(long_read(ann) for _ in range(30)), long_read(root)]
+            assert ann.Range(key=b"in/new").count == 1
+        errors = [(e.code(), e.details()) for call in calls if (e := call.exception())]
+        assert errors in ([(Code.RESOURCE_EXHAUSTED, "etcdserver: too many requests")] * n for n in (10, 11))
+        assert f"stead_long_reads_refused_total {len(errors)}\n" in s.page("/metrics")
+        assert long_read(ann).result().count == 12002 and s.stop() == 0
+    lines = map(json.loads, (tmp_path / "log").read_text().splitlines())
+    served = [line["user"] for line in lines if line.get("end") == "in0" and line["call"] == "KV/Range" and line["code"] == "OK"]
+    assert served.index("root") < len(served) - 2  # asked last, but for the one at the end
 
 
 @needs_ours

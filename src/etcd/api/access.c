@@ -195,7 +195,6 @@ static int own_role(const struct asking *x, const void *msg)
 struct row {
     struct slice path;
     rule *allows;
-    bool asks_itself; /* by access_check */
 };
 #define PATH(text) {(const uint8_t *)(text), sizeof(text) - 1}
 /* Searched from the top: what is called most stands first. */
@@ -205,7 +204,7 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.KV/Txn"), txn},
     {PATH("/etcdserverpb.KV/DeleteRange"), delete_range},
     {PATH("/etcdserverpb.KV/Compact"), root},
-    {PATH("/etcdserverpb.Watch/Watch"), watch, .asks_itself = true},
+    {PATH("/etcdserverpb.Watch/Watch"), watch},
 
     {PATH("/etcdserverpb.Lease/LeaseKeepAlive"), keep_alive},
     {PATH("/etcdserverpb.Lease/LeaseGrant"), any_user},
@@ -295,7 +294,7 @@ static int identify(struct grpc_call *c, struct auth_who *ret)
     return server_identify(grpc_call_app(c), token, token.n ? SLICE_EMPTY : certificate_of(c), ret);
 }
 
-static int judge(struct grpc_call *c, const ProtobufCMessage *msg, bool at_gate)
+int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     struct server *s = grpc_call_app(c);
 
@@ -304,21 +303,11 @@ static int judge(struct grpc_call *c, const ProtobufCMessage *msg, bool at_gate)
     const struct row *row = row_of(grpc_call_method(c)->path);
     if (!row)
         return ERR_PERMISSION_DENIED;
-    if (row->allows == EVERYBODY || (at_gate && row->asks_itself))
+    if (row->allows == EVERYBODY)
         return 0;
     struct asking x = {{server_auth(s), server_mvcc(s)}, s};
     int r = identify(c, &x.rights.who);
     return r < 0 ? r : row->allows(&x, msg);
-}
-
-int access_gate(struct grpc_call *c, const ProtobufCMessage *msg)
-{
-    return judge(c, msg, true);
-}
-
-int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
-{
-    return judge(c, msg, false);
 }
 
 struct auth_who access_who(struct grpc_call *c)

@@ -4,6 +4,7 @@
  *
  * The verdict is by what this member has applied. What has to be right in spite of that is judged
  * again: a write when it is applied (apply.h), a read when the member is up to date (api_read).
+ * A refusal is final only once the member is up to date (gate.h).
  */
 #ifndef ETCD_ACCESS_H
 #define ETCD_ACCESS_H
@@ -11,9 +12,6 @@
 #include "etcd/auth/auth.h"
 #include "wire/grpc.h"
 
-/* For grpc_methods_gate: as access_check, but leaves it to Watch to ask, whose refusal is a message
- * on a stream that goes on. */
-int access_gate(struct grpc_call *c, const ProtobufCMessage *msg);
 /* Whether the caller may send this message of the call's method now: 0, or the client's error. */
 int access_check(struct grpc_call *c, const ProtobufCMessage *msg);
 /* Who calls, for the header of a proposal; nobody while authentication is off, or if he is not

@@ -2,6 +2,7 @@
  * anew in another thread, which also encodes its answer. */
 #include "etcd/api/api.h"
 
+#include "etcd/api/access.h"
 #include "wire/grpc_text.h"
 #include "wire/limits.h"
 #include "wire/pb.h"
@@ -91,13 +92,17 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg
     struct long_call *l = xmalloc(sizeof *l + protobuf_c_message_get_packed_size(msg));
 
     *l = (struct long_call){
-        .read = {.may_begin = may_begin, .run = run, .done = done, .key = x->key, .end = x->end},
+        .read = {.may_begin = may_begin, .run = run, .done = done, .key = x->key, .end = x->end, .user = access_who(c).name},
         .call = c,
         .reader = reader,
         .kind = msg->descriptor};
     l->request_bytes = protobuf_c_message_pack(msg, l->request);
     st->long_read = &l->read;
-    server_read_long(grpc_call_app(c), &l->read);
+    int r = server_read_long(grpc_call_app(c), &l->read);
+    if (r < 0) { /* the status that upstream's clients have for this text; as JSON, 429 */
+        st->long_read = NULL;
+        grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED, err_text(r));
+    }
 }
 
 /* --- on the loop --- */

@@ -2,6 +2,7 @@
 
 #include "base/metrics.h"
 #include "etcd/server/server.h"
+#include "wire/grpc_text.h"
 
 #define METHODS_MAX 96
 
@@ -53,11 +54,6 @@ static void print_methods(const struct method_counts *m, const char *name, const
 
 static void print_handled(const struct method_counts *m, struct buf *out)
 {
-    static const char *const codes[] = {
-        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-        "DataLoss", "Unauthenticated"};
     const char *name = "grpc_server_handled_total";
 
     buf_printf(out, "# HELP %s Total number of RPCs completed on the server.\n# TYPE %s counter\n",
@@ -66,12 +62,12 @@ static void print_handled(const struct method_counts *m, struct buf *out)
         char service[128];
         const char *method;
         split_path(m->list[i].method->path, service, sizeof service, &method);
-        for (size_t c = 0; c < ARRAY_LEN(codes); c++)
+        for (size_t c = 0; c < ARRAY_LEN(m->list[i].handled); c++)
             buf_printf(
                 out,
                 "%s{grpc_code=\"%s\",grpc_method=\"%s\",grpc_service=\"%s\",grpc_type=\"%s\"} "
                 "%" PRIu64 "\n",
-                name, codes[c], method, service, call_kind(m->list[i].method),
+                name, grpc_status_name((int)c), method, service, call_kind(m->list[i].method),
                 m->list[i].handled[c]);
     }
 }

@@ -44,6 +44,8 @@ struct etcd_conf {
     char *compaction_retention;
     uint64_t compaction_batch, compaction_sleep_ns;
     uint64_t watch_progress_ns, slow_apply_ns;
+    uint64_t slow_call_ns, user_long_reads; /* 0: no warning, no bound */
+    char *access_log;
     char *auth_token;
     uint64_t auth_token_ttl_s, bcrypt_cost;
     bool client_cert_auth, auto_tls;

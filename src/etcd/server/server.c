@@ -87,6 +87,8 @@ int server_open(const struct etcd_conf *conf, struct machine *m, struct tls_cont
     struct server *s = new_server(conf, m, peer_tls);
     int r = server_auth_open(s, e);
 
+    if (r == 0 && conf->access_log)
+        r = access_log_open(conf->access_log, &s->access_log, e);
     if (r == 0)
         r = server_open_member(s, e);
     if (r == 0)
@@ -163,6 +165,7 @@ void server_free(struct server *s)
     server_write_free(s);
     server_propose_free(s);
     server_auth_free(s);
+    access_log_close(s->access_log);
     cluster_deinit(&s->met);
     free(s->version_round);
     free(s->snap_dir);
@@ -208,6 +211,7 @@ void server_stats(const struct server *s, struct server_stats *ret)
 {
     *ret = s->stats;
     ret->views = s->views;
+    ret->access_lines_lost = s->access_log ? access_log_lost(s->access_log) : 0;
     ret->proposals_pending = s->proposals.n;
     ret->applying_snapshot = s->receiving || s->installing;
 }

@@ -19,6 +19,7 @@
 #include "etcd/cluster/cluster.h"
 #include "etcd/cluster/version.h"
 #include "etcd/lease/lease.h"
+#include "etcd/server/access_log.h"
 #include "etcd/store/mvcc.h"
 #include "etcd/watch/watch_hub.h"
 #include "raft/raft.h"
@@ -109,7 +110,7 @@ struct read_wait {
 int server_read(struct server *s, struct read_wait *w);
 void server_read_cancel(struct read_wait *w);
 
-/* A read that takes too long for the loop. The caller sets the first five fields and zeroes the
+/* A read that takes too long for the loop. The caller sets the first six fields and zeroes the
  * rest.
  */
 struct long_read {
@@ -118,17 +119,21 @@ struct long_read {
     void (*done)(struct long_read *r, int code); /* on the loop, with what run has returned */
     /* The one range that run reads, if that is known; borrowed until done or the cancel. */
     struct slice key, end;
+    struct slice user; /* who asks; empty: nobody. Borrowed only while server_read_long runs */
 
     struct mvcc *store; /* for run: a snapshot with all that was applied before the read came */
     Etcdserverpb__ResponseHeader header; /* as of the snapshot */
     struct buf answer;                   /* empty, for run to fill; done may take its memory */
 
-    struct server *server; /* the server's own, like the next two */
+    struct server *server; /* the server's own, like the next three */
+    struct long_queue *queue;
     struct list link;
     bool canceled;
 };
-/* r begins a block of malloc, which the server frees. done is never called from within. */
-void server_read_long(struct server *s, struct long_read *r);
+/* r begins a block of malloc, which the server frees. Users take turns. 0: done will be called,
+ * never from within; or ERR_TOO_MANY_REQUESTS: the user has all that --max-long-reads-per-user
+ * allows, and r is freed. Without a user it is never refused. */
+int server_read_long(struct server *s, struct long_read *r);
 /* Neither may_begin nor done is called any more. Needed for all that are open at a stop. */
 void server_read_long_cancel(struct long_read *r);
 /* Takes back the memory of an answer, for the next one. */
@@ -165,6 +170,11 @@ struct auth_who server_user(const struct server *s, struct slice name);
 bool server_signs_tokens(const struct server *s);
 int server_sign_token(struct server *s, struct slice name, struct buf *out);
 struct passwords *server_passwords(struct server *s); /* on a machine_uv only */
+
+/* A client's call has ended: for --access-log and --warning-unary-request-duration. Nothing of x is
+ * kept. Without either, which server_notes_calls tells, it does nothing. */
+void server_note_call(struct server *s, const struct access_entry *x);
+bool server_notes_calls(const struct server *s);
 
 /* --- upkeep --- */
 
@@ -234,6 +244,8 @@ struct server_stats {
     uint64_t wal_bytes;
     uint64_t views;
     uint64_t long_reads, long_writes; /* beside the loop */
+    uint64_t long_reads_refused;
+    uint64_t slow_calls, access_lines_lost;
     uint64_t promotions;              /* of learners, while we led */
     uint64_t promotions_refused[PROMOTION_REFUSALS];
     bool applying_snapshot;

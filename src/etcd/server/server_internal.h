@@ -70,7 +70,8 @@ struct hash_round {
 
 /* server_long.c */
 struct long_reads {
-    struct list waiting, quiet_waits;
+    struct list queues; /* of the users who have any, in the order of their turns */
+    struct list quiet_waits;
     size_t running;
     bool look_again;                  /* at the next turn: one may be able to begin */
     struct buf spare[LONG_READS_MAX]; /* of answers that are sent */
@@ -149,6 +150,8 @@ struct server {
     struct auth *auth;
     struct callers callers;
     struct passwords *passwords; /* NULL until one is needed */
+    struct access_log *access_log; /* NULL: none */
+    uint64_t slow_call_told_ns;
     struct watch_hub *watches;
     struct arena apply_arena;
     struct list later;   /* committed, behind an entry that takes long, or waits for the disk */

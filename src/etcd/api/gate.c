@@ -1,0 +1,169 @@
+#include "etcd/api/gate.h"
+
+#include "etcd/api/access.h"
+#include "etcd/api/call_subject.h"
+#include "etcd/server/server.h"
+#include "wire/grpc_text.h"
+
+#define FIXED_TEXTS "etcdserver: " /* other texts of errors may quote the request */
+
+/* What the gate keeps of a call, in its arena: only of one that waits or is noted. */
+struct passage {
+    struct grpc_call *call;
+    struct read_wait read;
+    bool has_waited;             /* the message that is judged next */
+    bool seen;                   /* the next two are set */
+    struct slice user;           /* as of the first message */
+    const ProtobufCMessage *msg; /* NULL: of a stream, and gone */
+};
+
+/* NULL: the arena is used up. */
+static struct passage *passage_of(struct grpc_call *c)
+{
+    void **note = grpc_call_note(c);
+
+    if (!*note && (*note = arena_alloc(grpc_call_arena(c), sizeof(struct passage))))
+        *(struct passage *)*note = (struct passage){.call = c};
+    return *note;
+}
+
+/* --- notes --- */
+
+static bool is(const ProtobufCMessage *msg, const ProtobufCMessageDescriptor *kind)
+{
+    return msg && msg->descriptor == kind;
+}
+
+/* Who logs in is the user of that call; but a name that is no user's may be a password in the wrong
+ * place. */
+static void name_login(struct server *s, struct access_entry *x)
+{
+    x->user = auth_user(server_auth(s), x->name) ? x->name : SLICE_EMPTY;
+    x->name = SLICE_EMPTY;
+}
+
+/* x: with user and time. */
+static void note(struct grpc_call *c, struct access_entry x, const ProtobufCMessage *msg,
+                 int status, const char *text)
+{
+    const struct grpc_method *m = grpc_call_method(c);
+    const char *package_end = strrchr(m->path, '.');
+    struct access_range more[ACCESS_MORE_MAX];
+
+    x.call = package_end ? package_end + 1 : m->path;
+    x.via = grpc_call_is_carried(c) ? "json" : "grpc";
+    x.from = grpc_call_peer(c);
+    x.code = grpc_status_name(status);
+    x.error = slice_starts(slice_str(text), SLICE_LIT(FIXED_TEXTS)) ? text : NULL;
+    x.waits = m->client_streaming || m->server_streaming || strcmp(x.call, "Lock/Lock") == 0 ||
+              strcmp(x.call, "Election/Campaign") == 0;
+    if (msg)
+        call_subject(msg, &x, more);
+    if (is(msg, &etcdserverpb__authenticate_request__descriptor))
+        name_login(grpc_call_app(c), &x);
+    server_note_call(grpc_call_app(c), &x);
+}
+
+static void on_ended(struct grpc_call *c, int status, const char *text, uint64_t took_ns)
+{
+    const struct passage *p = *grpc_call_note(c);
+    bool seen = p && p->seen;
+
+    note(c, (struct access_entry){.user = seen ? p->user : access_who(c).name, .took_ns = took_ns},
+         seen ? p->msg : NULL, status, text);
+}
+
+/* The user is kept, for the call itself may end his token. Each watch has a line of its own: its
+ * stream may have thousands, and last for months. */
+static void see(struct grpc_call *c, const ProtobufCMessage *msg, int verdict)
+{
+    struct passage *p = passage_of(c);
+
+    if (p && !p->seen) {
+        struct slice name = access_who(c).name;
+        p->user.p = name.n ? arena_dup(grpc_call_arena(c), name.p, name.n) : NULL;
+        p->user.n = p->user.p ? name.n : 0;
+        p->msg = grpc_call_method(c)->client_streaming ? NULL : msg;
+        p->seen = true;
+    }
+    if (verdict != GRPC_HELD && is(msg, &etcdserverpb__watch_request__descriptor) &&
+        ((const Etcdserverpb__WatchRequest *)msg)->request_union_case ==
+            ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST)
+        note(c, (struct access_entry){.user = access_who(c).name}, msg,
+             verdict ? err_grpc(verdict) : GRPC_OK, verdict ? err_text(verdict) : NULL);
+}
+
+/* --- waiting --- */
+
+/* Also if the leader has not answered: then what we know has to do. */
+static void on_current(struct read_wait *w, int code)
+{
+    struct passage *p = container_of(w, struct passage, read);
+
+    p->has_waited = true;
+    grpc_call_resume(p->call);
+}
+
+static void on_gone(struct grpc_call *c)
+{
+    server_read_cancel(&passage_of(c)->read);
+}
+
+/* False: there is nothing to wait for, or nobody to ask. */
+static bool catch_up(struct grpc_call *c)
+{
+    struct server *s = grpc_call_app(c);
+    struct passage *p = passage_of(c);
+
+    if (!p || server_read_check(s, false) < 0)
+        return false;
+    p->read.done = on_current;
+    return server_read(s, &p->read) == 1;
+}
+
+/* --- the gate --- */
+
+/* 0, a refusal, or GRPC_HELD. */
+static int judge(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    struct passage *p = *grpc_call_note(c);
+    bool has_waited = p && p->has_waited;
+    int r = access_check(c, msg);
+
+    if (has_waited)
+        p->has_waited = false;
+    return r < 0 && !has_waited && catch_up(c) ? grpc_call_hold(c, on_gone) : r;
+}
+
+/* Watch asks again by itself: its refusal is a message on a stream that goes on. */
+static int pass(const ProtobufCMessage *msg, int verdict)
+{
+    return verdict < 0 && is(msg, &etcdserverpb__watch_request__descriptor) ? 0 : verdict;
+}
+
+static int plain_gate(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    return pass(msg, judge(c, msg));
+}
+
+static int noting_gate(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    int r = judge(c, msg);
+
+    see(c, msg, r);
+    return pass(msg, r);
+}
+
+static uint64_t now_ns(const void *app)
+{
+    return server_now_ns(app);
+}
+
+void gate_install(struct server *s, struct grpc_methods *m)
+{
+    static const struct grpc_witness witness = {now_ns, on_ended};
+
+    grpc_methods_gate(m, server_notes_calls(s) ? noting_gate : plain_gate);
+    if (server_notes_calls(s))
+        grpc_methods_witness(m, &witness);
+}
