@@ -12,7 +12,7 @@
 #include "base/map_fault.h"
 #include "base/notify.h"
 #include "crypto/bcrypt.h"
-#include "etcd/api/access.h"
+#include "etcd/api/gate.h"
 #include "etcd/api/api.h"
 #include "etcd/server/conf.h"
 #include "etcd/api/endpoints.h"
@@ -403,7 +403,7 @@ static int open_io(struct daemon *d, struct err *e)
     d->methods = grpc_methods_new(d->server);
     for (size_t i = 0; api_services[i]; i++)
         grpc_methods_add(d->methods, api_services[i]);
-    grpc_methods_gate(d->methods, access_gate);
+    gate_install(d->server, d->methods);
     d->need_leader = need_leader_new(d->server, d->methods);
     d->endpoints = endpoints_new(d->server, d->methods);
     struct io_server_conf ic = io_conf(d);
