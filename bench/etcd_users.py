@@ -8,6 +8,7 @@ from harness.api import Api, message
 
 KEY, VALUE = b"bench/one", b"x" * 256
 PERMISSIONS = 100  # of the user's role
+UNREAD_TOKEN = "abcdefghijklmnop.1000"  # while authentication is off
 LOGGING_IN = 16  # clients at a time
 
 
@@ -52,7 +53,8 @@ def part_users(server, args, folder):
         return h2load(server.target, "/etcdserverpb.KV/" + call, bodies[call], 16, 16, args.seconds, GRPC + header)
     add_users(api)
     api.Put(key=KEY, value=VALUE)
-    unchecked = {call: rate(call) for call in bodies}
+    # h2load needs more processor time for a read than the server, and a header more slows it: so both runs send one.
+    unchecked = {call: rate(call, f"--header=token: {UNREAD_TOKEN}") for call in bodies}
     api.AuthEnable()
     token = log_in(api)
     before = api.Range(key=KEY, metadata=[("token", token)]).header.revision

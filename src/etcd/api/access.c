@@ -34,7 +34,9 @@ static int root(const struct asking *x, const void *msg)
 
 static int range(const struct asking *x, const void *msg)
 {
-    return rights_range(&x->rights, msg);
+    const Etcdserverpb__RangeRequest *q = msg;
+
+    return auth_may_read(x->rights.auth, &x->rights.who, pb_slice(q->key), pb_slice(q->range_end));
 }
 
 /* The keys of its lease may be many, and are looked at when it is applied. */

@@ -34,6 +34,7 @@ static void record_free(struct auth *a, struct record *r)
     if (!r)
         return;
     a->bytes -= r->bytes;
+    a->last_read->span = NULL;
     for (size_t i = 0; i < AUTH_RIGHTS; i++)
         spans_deinit(&r->rights[i]);
     protobuf_c_message_free_unpacked(r->message, NULL);
@@ -45,6 +46,7 @@ struct auth *auth_new(const uint64_t seed[2])
     struct auth *a = xcalloc(1, sizeof *a);
 
     a->revision = 1;
+    a->last_read = xcalloc(1, sizeof *a->last_read);
     for (size_t i = 0; i < ARRAY_LEN(a->records); i++)
         map_init(&a->records[i], seed);
     return a;
@@ -52,11 +54,14 @@ struct auth *auth_new(const uint64_t seed[2])
 
 void auth_free(struct auth *a)
 {
-    for (size_t i = 0; a && i < ARRAY_LEN(a->records); i++) {
+    if (!a)
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(a->records); i++) {
         map_for_each (it, &a->records[i])
             record_free(a, it->value);
         map_deinit(&a->records[i]);
     }
+    free(a->last_read);
     free(a);
 }
 
@@ -172,16 +177,19 @@ struct slice *auth_names(const struct auth *a, enum auth_kind kind, size_t *ret_
 
 /* Several roles may cover a range together: each takes it as far as it can, until none does. */
 static bool covers(const struct auth *a, const Authpb__User *user, enum auth_right right,
-                   struct slice key, struct edge end)
+                   struct slice key, struct edge end, struct last_read *note)
 {
     struct edge at = {key};
+    const struct span *last;
 
     for (bool moved = true; moved;) {
         moved = false;
         for (size_t i = 0; i < user->n_roles; i++) {
             const struct record *role = map_get(&a->records[AUTH_ROLE], pb_slice(user->roles[i]));
-            if (!role || !spans_pass(&role->rights[right], &at))
+            if (!role || !(last = spans_pass(&role->rights[right], &at)))
                 continue;
+            if (note)
+                *note = (struct last_read){pb_slice(user->name), last};
             if (edge_cmp(at, end) >= 0)
                 return true;
             moved = true;
@@ -190,8 +198,8 @@ static bool covers(const struct auth *a, const Authpb__User *user, enum auth_rig
     return false;
 }
 
-int auth_may(const struct auth *a, const struct auth_who *who, enum auth_right right,
-             struct slice key, struct slice range_end)
+static int may(const struct auth *a, const struct auth_who *who, enum auth_right right,
+             struct slice key, struct slice range_end, struct last_read *note)
 {
     if (!a->enabled)
         return 0;
@@ -200,9 +208,26 @@ int auth_may(const struct auth *a, const struct auth_who *who, enum auth_right r
     if (who->revision < a->revision)
         return ERR_AUTH_OLD_REVISION;
     const struct record *user = map_get(&a->records[AUTH_USER], who->name);
-    bool may = user && (user->is_root || covers(a, (const void *)user->message, right, key,
-                                                edge_of(key, range_end)));
-    return may ? 0 : ERR_PERMISSION_DENIED;
+    bool has = user && (user->is_root || covers(a, (const void *)user->message, right, key,
+                                                edge_of(key, range_end), note));
+    return has ? 0 : ERR_PERMISSION_DENIED;
+}
+
+int auth_may(const struct auth *a, const struct auth_who *who, enum auth_right right,
+             struct slice key, struct slice range_end)
+{
+    return may(a, who, right, key, range_end, NULL);
+}
+
+int auth_may_read(const struct auth *a, const struct auth_who *who, struct slice key,
+                  struct slice range_end)
+{
+    struct last_read *last = a->last_read;
+
+    if (last->span && who->revision >= a->revision && slice_eq(last->user, who->name) &&
+        span_holds(last->span, key, range_end))
+        return 0;
+    return may(a, who, AUTH_READ, key, range_end, last);
 }
 
 int auth_may_manage(const struct auth *a, const struct auth_who *who)

@@ -53,6 +53,10 @@ enum auth_right { AUTH_READ, AUTH_WRITE, AUTH_RIGHTS };
  * ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED. */
 int auth_may(const struct auth *a, const struct auth_who *who, enum auth_right right,
              struct slice key, struct slice range_end);
+/* The same for AUTH_READ, and quicker when a user reads within one permission again and again. It
+ * remembers the last one, so only the thread that makes the changes may ask this way. */
+int auth_may_read(const struct auth *a, const struct auth_who *who, struct slice key,
+                  struct slice range_end);
 /* Whether he has the role root, at whatever revision he was recognized; always while authentication
  * is off. 0, ERR_USER_EMPTY, ERR_USER_NOT_FOUND, ERR_PERMISSION_DENIED. */
 int auth_may_manage(const struct auth *a, const struct auth_who *who);

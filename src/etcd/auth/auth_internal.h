@@ -5,11 +5,18 @@
 #include "base/map.h"
 #include "etcd/auth/auth.h"
 
+/* By which span a user could last read; it points into the records. */
+struct last_read {
+    struct slice user;
+    const struct span *span; /* NULL: nothing is remembered */
+};
+
 struct auth {
     bool enabled;
     uint64_t revision;
     struct map records[AUTH_STATE]; /* users and roles, by name */
     size_t bytes;
+    struct last_read *last_read;
 };
 
 /* A user or role that is there. */

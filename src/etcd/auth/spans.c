@@ -64,7 +64,13 @@ void spans_deinit(struct spans *s)
     *s = (struct spans){0};
 }
 
-bool spans_pass(const struct spans *s, struct edge *io_at)
+bool span_holds(const struct span *s, struct slice key, struct slice range_end)
+{
+    return slice_cmp(s->first, key) <= 0 && edge_cmp((struct edge){key}, s->end) < 0 &&
+           (range_end.n == 0 || edge_cmp(edge_of(key, range_end), s->end) <= 0);
+}
+
+const struct span *spans_pass(const struct spans *s, struct edge *io_at)
 {
     size_t low = 0, high = s->n; /* those before low begin at the key or before it */
 
@@ -76,7 +82,7 @@ bool spans_pass(const struct spans *s, struct edge *io_at)
             high = mid;
     }
     if (low == 0 || edge_cmp(s->v[low - 1].end, *io_at) <= 0)
-        return false;
+        return NULL;
     *io_at = s->v[low - 1].end;
-    return true;
+    return &s->v[low - 1];
 }

@@ -97,7 +97,21 @@ static void a_range_must_lie_within_the_union_of_all_roles(void **state)
         assert_int_equal(ann_may(x, AUTH_WRITE, cases[i].key, cases[i].end),
                          cases[i].write ? 0 : ERR_PERMISSION_DENIED);
     }
+    /* Whatever was read before, and by whom. */
+    struct auth_who ann = {S("ann"), auth_revision(x->auth)}, bob = {S("bob"), ann.revision};
+    for (size_t i = 0; i < ARRAY_LEN(cases) * ARRAY_LEN(cases); i++) {
+        size_t a = i / ARRAY_LEN(cases), b = i % ARRAY_LEN(cases);
+        (void)auth_may_read(x->auth, &ann, S(cases[a].key), end_of(cases[a].end));
+        assert_int_not_equal(auth_may_read(x->auth, &bob, S(cases[b].key), SLICE_EMPTY), 0);
+        assert_int_equal(auth_may_read(x->auth, &ann, S(cases[b].key), end_of(cases[b].end)),
+                         cases[b].read ? 0 : ERR_PERMISSION_DENIED);
+    }
+    assert_int_equal(auth_may_read(x->auth, &ann, S("d"), SLICE_EMPTY), 0);
+    assert_int_equal(auth_may_read(x->auth, &(struct auth_who){ann.name, 1}, S("d"), SLICE_EMPTY),
+                     ERR_AUTH_OLD_REVISION);
     assert_int_equal(auth_role_delete(x, S("one")), 0);
+    ann.revision = auth_revision(x->auth);
+    assert_int_equal(auth_may_read(x->auth, &ann, S("d"), SLICE_EMPTY), ERR_PERMISSION_DENIED);
     assert_int_equal(ann_may(x, AUTH_READ, "b", "h"), ERR_PERMISSION_DENIED);
     assert_int_equal(auth_role_add(x, S("one")), 0);
     assert_false(auth_has_role(x->auth, S("ann"), S("one")));

@@ -69,10 +69,29 @@ static bool is_over(const struct tokens *t, const struct token *k, uint64_t now_
     return now_ns >= k->end_ns || (now_ns > k->used_ns && now_ns - k->used_ns >= t->idle_ns);
 }
 
+/* In a time that does not tell where they differ. */
+static bool same_secret(struct slice a, struct slice b)
+{
+    uint64_t difference = 0;
+    size_t i = 0;
+
+    if (a.n != b.n)
+        return false;
+    for (; i + 8 <= a.n; i += 8)
+        difference |= get_le64(a.p + i) ^ get_le64(b.p + i);
+    for (; i < a.n; i++)
+        difference |= a.p[i] ^ b.p[i];
+    return difference == 0;
+}
+
+/* The calls of a connection come together, so the last one used is tried before the hash. */
 const struct auth_who *tokens_find(struct tokens *t, struct slice text, uint64_t now_ns)
 {
-    struct token *k = map_get(&t->by_text, text);
+    struct token *k =
+        list_empty(&t->by_use) ? NULL : container_of(t->by_use.prev, struct token, link);
 
+    if (!k || !same_secret(k->text, text))
+        k = map_get(&t->by_text, text);
     if (!k || is_over(t, k, now_ns))
         return NULL;
     k->used_ns = now_ns;

@@ -1,7 +1,10 @@
 #include "etcd/server/passwords.h"
 
+#include <pthread.h>
 #include <sys/resource.h>
+#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/list.h"
 #include "crypto/bcrypt.h"
@@ -9,6 +12,15 @@
 #define THREADS_MAX 8  /* one for each processor, up to this: 150 logins a second at cost 10 */
 #define NICENESS    10 /* a tenth of a processor that others want: logins go on, slowly */
 #define HASH_MAX    64 /* one has 60 characters */
+
+/* A low priority is not enough where processors are few: the scheduler sees none that is free, and
+ * lets the loop share one with whoever calls it. So while logins queue up and the loop is busy, the
+ * threads that would take the last processors rest between two hashes. SCHED_IDLE would need no
+ * such rule, but under it one login takes 15 seconds on a machine that others keep busy. */
+#define PROCESSORS_KEPT 2 /* for the loop, and the log's thread or the kernel's network code */
+#define REST_TIMES      9 /* as long as the hash has computed */
+#define BUSY_PART       3 /* the loop is busy when it computes for a third of the time */
+#define LOOK_NS         (20 * NS_PER_MS) /* over which that is measured */
 
 struct password_job {
     struct list link; /* in waiting or finished; in neither while it is computed */
@@ -25,9 +37,12 @@ struct passwords {
     uv_async_t has_finished;
     uv_thread_t threads[THREADS_MAX];
     size_t n_threads;
+    clockid_t loop_clock; /* its processor time */
+    bool knows_loop;
 
     uv_mutex_t lock; /* guards the rest, and is_waiting */
-    uv_cond_t has_work;
+    uv_cond_t has_work, stops;
+    size_t n_begun; /* threads */
     struct list waiting, finished;
     size_t n_waiting;
     bool stop;
@@ -64,13 +79,51 @@ static int compute(struct password_job *j, unsigned cost)
     return j->is_check ? ERR_AUTH_FAILED : made ? 0 : ERR_INTERNAL;
 }
 
+static uint64_t computed_ns(clockid_t clock)
+{
+    struct timespec t = {0};
+
+    clock_gettime(clock, &t);
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+/* Of the loop. */
+struct look {
+    uint64_t at_ns, computed_ns;
+    bool busy; /* between the last two */
+};
+
+static bool loop_is_busy(const struct passwords *p, struct look *last)
+{
+    struct look now = {uv_hrtime()};
+
+    if (now.at_ns - last->at_ns < LOOK_NS)
+        return last->busy;
+    now.computed_ns = computed_ns(p->loop_clock);
+    now.busy = (now.computed_ns - last->computed_ns) * BUSY_PART > now.at_ns - last->at_ns;
+    *last = now;
+    return now.busy;
+}
+
+/* With the lock. */
+static void give_way(struct passwords *p, struct look *last, uint64_t hashed_ns)
+{
+    uint64_t now_ns, until_ns = uv_hrtime() + REST_TIMES * hashed_ns;
+
+    while (!p->stop && p->n_waiting && (now_ns = uv_hrtime()) < until_ns && loop_is_busy(p, last))
+        (void)uv_cond_timedwait(&p->stops, &p->lock, MIN(until_ns - now_ns, (uint64_t)LOOK_NS));
+}
+
 static void work(void *arg)
 {
     struct passwords *p = arg;
+    size_t processors = uv_available_parallelism();
+    struct look look = {0};
 
     setpriority(PRIO_PROCESS, 0,
                 getpriority(PRIO_PROCESS, 0) + NICENESS); /* Linux: of the thread */
     uv_mutex_lock(&p->lock);
+    bool gives_way = p->knows_loop && ++p->n_begun + PROCESSORS_KEPT > processors;
     while (!p->stop) {
         if (list_empty(&p->waiting)) {
             uv_cond_wait(&p->has_work, &p->lock);
@@ -79,12 +132,16 @@ static void work(void *arg)
         struct password_job *j = list_first(&p->waiting, struct password_job, link);
         end_waiting(p, j);
         uv_mutex_unlock(&p->lock);
+        uint64_t began_ns = computed_ns(CLOCK_THREAD_CPUTIME_ID);
         j->code = compute(j, p->cost);
+        uint64_t hashed_ns = computed_ns(CLOCK_THREAD_CPUTIME_ID) - began_ns;
         uv_mutex_lock(&p->lock);
         list_add_tail(&p->finished, &j->link);
         uv_mutex_unlock(&p->lock);
         uv_async_send(&p->has_finished); /* the loop that it wakes must not find the lock taken */
         uv_mutex_lock(&p->lock);
+        if (gives_way)
+            give_way(p, &look, hashed_ns);
     }
     uv_mutex_unlock(&p->lock);
 }
@@ -116,6 +173,8 @@ struct passwords *passwords_new(uv_loop_t *loop, unsigned cost)
     p->has_finished.data = p;
     uv_mutex_init(&p->lock);
     uv_cond_init(&p->has_work);
+    uv_cond_init(&p->stops);
+    p->knows_loop = pthread_getcpuclockid(pthread_self(), &p->loop_clock) == 0;
     list_init(&p->waiting);
     list_init(&p->finished);
     return p;
@@ -133,6 +192,7 @@ void passwords_close(struct passwords *p)
     uv_mutex_lock(&p->lock);
     p->stop = true;
     uv_cond_broadcast(&p->has_work);
+    uv_cond_broadcast(&p->stops);
     uv_mutex_unlock(&p->lock);
     for (size_t i = 0; i < p->n_threads; i++)
         uv_thread_join(&p->threads[i]);
@@ -141,6 +201,7 @@ void passwords_close(struct passwords *p)
         job_free(container_of(it, struct password_job, link));
     uv_mutex_destroy(&p->lock);
     uv_cond_destroy(&p->has_work);
+    uv_cond_destroy(&p->stops);
     uv_close((uv_handle_t *)&p->has_finished, on_closed);
 }
 
