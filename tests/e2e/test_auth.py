@@ -290,6 +290,39 @@ def test_a_large_write_is_judged_like_a_small_one(server):
     assert ann.Range(**ALL_IN).count == 0
 
 
+@needs_ours
+@pytest.mark.parametrize("how", ["put", "other branch", "large transaction", "while off"])
+def test_a_foreign_key_on_a_lease_with_many_is_noticed(new_server, how):
+    """The member remembers a prefix of such a lease's keys, and reads them no more."""
+    s = new_server(args=[*CHEAP, "--max-txn-ops=6000"]).start()
+    root, ann = guard(s), login(s, "ann")
+    ann.LeaseGrant(ID=1, TTL=600)
+    for i in range(12):
+        ann.Put(key=b"in/%d" % i, lease=1)
+    foreign = op_put(b"in", lease=1)
+    if how == "put":
+        root.Put(**foreign["request_put"])
+    elif how == "other branch":
+        root.Txn(compare=[cmp(b"in/0", "VERSION", "EQUAL", 0)], failure=[op_txn(then=[foreign])])
+    elif how == "large transaction":
+        root.Txn(success=[foreign, *(op_put(b"%d" % i) for i in range(5500))])
+    else:
+        root.AuthDisable()
+        s.api.txn(then=[foreign])
+        s.api.AuthEnable()
+        root, ann = login(s, "root"), login(s, "ann")
+    for call in (lambda: ann.Put(key=b"in/k", lease=1), lambda: ann.LeaseRevoke(ID=1),
+                 lambda: ann.LeaseTimeToLive(ID=1, keys=True)):
+        with refused(*DENIED):
+            call()
+    root.DeleteRange(key=b"in")
+    ann.Put(key=b"in/k", lease=1)
+    root.RoleRevokePermission(role="ann", **ALL_IN)
+    root.RoleGrantPermission(name="ann", perm=dict(permType="WRITE", key=b"in/1", range_end=b"in0"))
+    with refused(*DENIED):
+        ann.LeaseRevoke(ID=1)
+
+
 def test_leases_and_abandoned_locks_end_under_authentication(server):
     root, ann = guard(server), login(server, "ann")
     eventually(lambda: succeeds(lambda: ann.Put(key=b"in/brief", lease=ann.LeaseGrant(TTL=1).ID)))

@@ -307,7 +307,7 @@ int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
         return ERR_PERMISSION_DENIED;
     if (row->allows == EVERYBODY)
         return 0;
-    struct asking x = {{server_auth(s), server_mvcc(s)}, s};
+    struct asking x = {{server_auth(s), server_mvcc(s), .learns = !server_writes_aside(s)}, s};
     int r = identify(c, &x.rights.who);
     return r < 0 ? r : row->allows(&x, msg);
 }

@@ -18,15 +18,22 @@ static struct auth_who who_of(const Steadpb__RaftRequest *req)
 
 int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req)
 {
-    const struct rights rights = {x->auth, x->mvcc, who_of(req)};
+    const struct rights rights = {x->auth, x->mvcc, who_of(req), .learns = true};
+    int r;
 
     switch (req->request_case) {
     case CASE(PUT):
-        return rights_put(&rights, req->put);
+        r = rights_put(&rights, req->put);
+        if (r == 0)
+            rights_note_put(x->auth, req->put);
+        return r;
     case CASE(DELETE_RANGE):
         return rights_delete(&rights, req->delete_range);
     case CASE(TXN):
-        return rights_txn(&rights, req->txn);
+        r = rights_txn(&rights, req->txn);
+        if (r == 0)
+            rights_note_txn(x->auth, req->txn);
+        return r;
     case CASE(LEASE_REVOKE):
         return rights_lease(&rights, req->lease_revoke->id, AUTH_WRITE);
     default: /* judged by the member that was asked; users and roles: below */

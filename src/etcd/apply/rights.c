@@ -3,10 +3,25 @@
 #include "base/map.h"
 #include "wire/pb.h"
 
+#define FEW_KEYS 8 /* of a lease: they are read in a few microseconds, and take no prefix's place */
+
 static int may(const struct rights *x, enum auth_right right, ProtobufCBinaryData key,
                ProtobufCBinaryData range_end)
 {
     return auth_may(x->auth, &x->who, right, pb_slice(key), pb_slice(range_end));
+}
+
+static bool has_prefix(const struct rights *x, int64_t id, enum auth_right right)
+{
+    const struct slice zero = SLICE_LIT("\0"); /* as a key the first, as an end behind all */
+    struct lease_prefix first, end;
+
+    if (!lease_prefixes_get(auth_lease_prefixes(x->auth), id, &first))
+        return false;
+    for (end = first; end.n && ++end.bytes[end.n - 1] == 0;)
+        end.n--;
+    return auth_may(x->auth, &x->who, right, first.n ? slice_of(first.bytes, first.n) : zero,
+                    end.n ? slice_of(end.bytes, end.n) : zero) == 0;
 }
 
 /* As rights_lease; 1 in the place of 0 if keys were read. */
@@ -16,10 +31,12 @@ static int walk_lease(const struct rights *x, int64_t id, enum auth_right right)
     struct arena a;
     size_t n = 0;
 
-    if (id == 0 || auth_may_manage(x->auth, &x->who) == 0)
+    if (id == 0 || auth_may_manage(x->auth, &x->who) == 0 || has_prefix(x, id, right))
         return 0;
     arena_init(&a, SIZE_MAX); /* a bound would be a verdict that other members do not share */
     int r = mvcc_lease_keys(x->mvcc, id, &a, &keys, &n);
+    if (r == 0 && n > FEW_KEYS && x->learns)
+        lease_prefixes_learn(auth_lease_prefixes(x->auth), id, keys, n);
     for (size_t i = 0; i < n && r == 0; i++)
         r = auth_may(x->auth, &x->who, right, keys[i], SLICE_EMPTY);
     arena_deinit(&a);
@@ -112,4 +129,27 @@ int rights_txn(const struct rights *x, const Etcdserverpb__TxnRequest *q)
     int r = may_txn(x, q, &walked);
     map_deinit(&walked);
     return r;
+}
+
+/* --- what is attached: by both branches, since a prefix may be too short but not too long --- */
+
+void rights_note_put(const struct auth *a, const Etcdserverpb__PutRequest *q)
+{
+    if (q->lease)
+        lease_prefixes_attach(auth_lease_prefixes(a), q->lease, pb_slice(q->key));
+}
+
+static void note_ops(const struct auth *a, Etcdserverpb__RequestOp *const *ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            rights_note_put(a, ops[i]->request_put);
+        else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+            rights_note_txn(a, ops[i]->request_txn);
+}
+
+void rights_note_txn(const struct auth *a, const Etcdserverpb__TxnRequest *q)
+{
+    note_ops(a, q->success, q->n_success);
+    note_ops(a, q->failure, q->n_failure);
 }

@@ -46,6 +46,7 @@ struct auth *auth_new(const uint64_t seed[2])
     struct auth *a = xcalloc(1, sizeof *a);
 
     a->revision = 1;
+    a->leases = lease_prefixes_new();
     a->last_read = xcalloc(1, sizeof *a->last_read);
     for (size_t i = 0; i < ARRAY_LEN(a->records); i++)
         map_init(&a->records[i], seed);
@@ -61,6 +62,7 @@ void auth_free(struct auth *a)
             record_free(a, it->value);
         map_deinit(&a->records[i]);
     }
+    lease_prefixes_free(a->leases);
     free(a->last_read);
     free(a);
 }
@@ -136,6 +138,11 @@ uint64_t auth_revision(const struct auth *a)
 size_t auth_bytes(const struct auth *a)
 {
     return a->bytes;
+}
+
+struct lease_prefixes *auth_lease_prefixes(const struct auth *a)
+{
+    return a->leases;
 }
 
 const Authpb__User *auth_user(const struct auth *a, struct slice name)

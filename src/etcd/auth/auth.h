@@ -13,6 +13,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "etcd/auth/lease_prefixes.h"
 
 #define AUTH_ROOT SLICE_LIT("root") /* the user who must be there, and the role that may do all */
 
@@ -47,6 +48,8 @@ const Authpb__Role *auth_role(const struct auth *a, struct slice name);
 bool auth_has_role(const struct auth *a, struct slice user, struct slice role);
 /* Those of all users or roles, in order; the caller frees the array. */
 struct slice *auth_names(const struct auth *a, enum auth_kind kind, size_t *ret_n);
+/* Of the store that these users belong to; empty while authentication is off. */
+struct lease_prefixes *auth_lease_prefixes(const struct auth *a);
 
 enum auth_right { AUTH_READ, AUTH_WRITE, AUTH_RIGHTS };
 /* Whether he has the right to every key of a range; always while authentication is off. 0,

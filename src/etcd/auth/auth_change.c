@@ -71,6 +71,7 @@ int auth_disable(const struct auth_edit *x)
     if (!x->auth->enabled)
         return 0;
     x->auth->enabled = false;
+    lease_prefixes_clear(x->auth->leases); /* puts are no longer told */
     return next_revision(x, 0);
 }
 

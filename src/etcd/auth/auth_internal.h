@@ -17,6 +17,7 @@ struct auth {
     struct map records[AUTH_STATE]; /* users and roles, by name */
     size_t bytes;
     struct last_read *last_read;
+    struct lease_prefixes *leases;
 };
 
 /* A user or role that is there. */

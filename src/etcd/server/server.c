@@ -228,6 +228,10 @@ struct mvcc *server_mvcc(struct server *s)
 {
     return s->mvcc;
 }
+bool server_writes_aside(const struct server *s)
+{
+    return s->aside != NULL;
+}
 struct db *server_db(struct server *s)
 {
     return s->db;

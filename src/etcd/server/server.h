@@ -142,6 +142,8 @@ void server_answer_sent(void *server, struct buf *answer);
 struct arena *server_scratch(struct server *s);
 
 struct mvcc *server_mvcc(struct server *s);
+/* Another thread applies a large write, and server_mvcc shows what was before it. */
+bool server_writes_aside(const struct server *s);
 struct db *server_db(struct server *s);
 struct lease_set *server_leases(struct server *s);
 struct watch_hub *server_watches(struct server *s);
