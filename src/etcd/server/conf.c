@@ -178,6 +178,10 @@ const struct opt etcd_options[] = {
                  .help = "How often the leader compares the newest data of all members; 0: never."),
     OPT_DURATION("compact-hash-check-time", C, compact_check_ns, .def = "1m",
                  .help = "And what compactions have left; 0: never."),
+    OPT_LIST("feature-gates", C, feature_gates, .arg = "NAME=BOOL,...",
+             .help = "CompactHashCheck=false ends that comparison; the others are fixed."),
+    OPT_BOOL("memory-mlock", C, memory_mlock,
+             .help = "Keep all memory that was used, the store's pages too, from being swapped or dropped."),
     OPT_STR("config-file", C, config_file,
             .help = "YAML file; other flags and environment are then ignored."),
     OPT_BOOL("version", C, version, .help = "Print the version and exit."),
@@ -192,6 +196,7 @@ const struct opt etcd_options[] = {
     OPT_BOOL("experimental-peer-skip-client-san-verification", C, peer_skip_source, .hidden = true),
     OPT_DURATION("experimental-warning-apply-duration", C, slow_apply_ns, .hidden = true),
     OPT_DURATION("experimental-warning-unary-request-duration", C, slow_call_ns, .hidden = true),
+    OPT_BOOL("experimental-memory-mlock", C, memory_mlock, .hidden = true),
     OPT_DURATION("experimental-corrupt-check-time", C, corrupt_check_ns, .hidden = true),
     OPT_DURATION("experimental-compact-hash-check-time", C, compact_check_ns, .hidden = true),
     OPT_BOOL("experimental-compact-hash-check-enabled", C, compact_check, .def = "true",
@@ -212,19 +217,16 @@ const struct opt etcd_options[] = {
     IGNORED("max-learners"),
     IGNORED("downgrade-check-time"),
     IGNORED("bootstrap-defrag-threshold-megabytes"),
-    IGNORED("feature-gates"),
     IGNORED("socket-reuse-port"),
     IGNORED("socket-reuse-address"),
     IGNORED("raft-read-timeout"),
     IGNORED("raft-write-timeout"),
-    IGNORED("memory-mlock"),
     OPT_STR("proxy", C, proxy, .hidden = true), /* refused: conf_cluster.c */
     IGNORED("discovery-fallback"),
     IGNORED("discovery-proxy"),
     IGNORED("experimental-initial-corrupt-check"),
     IGNORED("experimental-enable-lease-checkpoint"),
     IGNORED("experimental-enable-lease-checkpoint-persist"),
-    IGNORED("experimental-memory-mlock"),
     IGNORED("experimental-txn-mode-write-with-shared-buffer"),
     IGNORED("experimental-bootstrap-defrag-threshold-megabytes"),
     IGNORED("experimental-max-learners"),
@@ -277,13 +279,14 @@ static void print_version(void)
 
 static void print_help(void)
 {
-    printf("Usage: etcd [flags]\n       etcd gateway start [flags]\n\n"
-           "A key-value store that speaks etcd's v3 API (gRPC). Each flag --a-b may also be given "
-           "as the\n"
-           "environment variable ETCD_A_B, or as the key a-b of a YAML file named by "
-           "--config-file.\n\n"
-           "Example: etcd --name one --data-dir /var/lib/etcd --listen-client-urls "
-           "http://127.0.0.1:2379 \\\n"
+    printf("Usage: etcd [flags]\n"
+           "       etcd gateway start [flags]\n"
+           "       etcd grpc-proxy start [flags]\n\n"
+           "A key-value store that speaks etcd's v3 API, as gRPC and as JSON, and its v2\n"
+           "API. Each flag --a-b may also be given as the environment variable ETCD_A_B,\n"
+           "or as the key a-b of a YAML file named by --config-file.\n\n"
+           "Example: etcd --name one --data-dir /var/lib/etcd \\\n"
+           "              --listen-client-urls http://127.0.0.1:2379 \\\n"
            "              --advertise-client-urls http://127.0.0.1:2379\n\n");
     opt_print_help(etcd_options, stdout);
 }
@@ -411,6 +414,7 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
         return r;
     drop_empty(c);
     tidy_urls(c);
+    etcd_conf_set_gates(c);
     if (!c->data_dir)
         c->data_dir = xasprintf("%s.etcd", c->name);
     return check(c, set, e);

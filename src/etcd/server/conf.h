@@ -46,6 +46,8 @@ struct etcd_conf {
     uint64_t watch_progress_ns, slow_apply_ns;
     uint64_t slow_call_ns, user_long_reads; /* 0: no warning, no bound */
     char *access_log;
+    char **feature_gates;
+    bool memory_mlock;
     char *auth_token;
     uint64_t auth_token_ttl_s, bcrypt_cost;
     bool client_cert_auth, auto_tls;
@@ -84,6 +86,11 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
 int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e);
 /* Whether --initial-cluster, when it names one member, has this one's name. */
 bool etcd_conf_names_itself(const struct etcd_conf *c);
+
+/* Gives --feature-gates their effect; etcd_conf_parse does. */
+void etcd_conf_set_gates(struct etcd_conf *c);
+/* Why one of them ("NAME=true") does not hold here; NULL: it does. */
+const char *etcd_gate_unmet(const char *gate);
 
 /* A client or peer URL taken apart. */
 struct etcd_url {

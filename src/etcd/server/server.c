@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "crypto/locked.h"
 #include "etcd/server/passwords.h"
 
 _Noreturn void server_die(const char *what, const char *detail)
@@ -81,12 +82,27 @@ static void advise_to_rejoin(const struct server *s)
                               "--initial-cluster-state existing"));
 }
 
+/* What is asked for and cannot be had is no reason not to serve. */
+static void meet_wishes(const struct etcd_conf *c)
+{
+    int r = c->memory_mlock ? locked_process(true) : 0;
+
+    if (r < 0)
+        log_warn("etcdserver", "--memory-mlock has no effect", LOG_STR("error", err_text(r)),
+                 LOG_STR("advice", "it needs LimitMEMLOCK=infinity in the unit, or CAP_IPC_LOCK"));
+    for (char **gate = c->feature_gates; gate && *gate; gate++)
+        if (etcd_gate_unmet(*gate))
+            log_warn("etcdserver", "this one of --feature-gates has no effect here",
+                     LOG_STR("gate", *gate), LOG_STR("reason", etcd_gate_unmet(*gate)));
+}
+
 int server_open(const struct etcd_conf *conf, struct machine *m, struct tls_context *peer_tls,
                 struct server **ret, struct err *e)
 {
     struct server *s = new_server(conf, m, peer_tls);
     int r = server_auth_open(s, e);
 
+    meet_wishes(conf);
     if (r == 0 && conf->access_log)
         r = access_log_open(conf->access_log, &s->access_log, e);
     if (r == 0)

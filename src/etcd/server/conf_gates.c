@@ -1,0 +1,62 @@
+/* --feature-gates: NAME=true or NAME=false, with commas between them. */
+#include "etcd/server/conf.h"
+
+#include <strings.h>
+
+#include "base/slice.h"
+
+/* What holds here, whatever is asked. */
+static const struct {
+    const char *name;
+    bool on;
+} fixed[] = {
+    {"InitialCorruptCheck", false},     {"LeaseCheckpoint", true},
+    {"LeaseCheckpointPersist", true},   {"SetMemberLocalAddr", false},
+    {"StopGRPCServiceOnDefrag", false}, {"TxnModeWriteWithSharedBuffer", true},
+};
+
+/* The words of Go's ParseBool. 1, 0, or -1: neither. */
+static int truth_of(struct slice word)
+{
+    static const char *const words[] = {"false", "true", "f", "t", "0", "1"};
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (word.n == strlen(words[i]) && strncasecmp((const char *)word.p, words[i], word.n) == 0)
+            return (int)(i % 2);
+    return -1;
+}
+
+/* As truth_of, of what stands behind the name. */
+static int take_apart(const char *gate, struct slice *ret_name)
+{
+    size_t n = strcspn(gate, "=");
+
+    *ret_name = slice_trim(slice_of(gate, n), " ");
+    return gate[n] ? truth_of(slice_trim(slice_str(gate + n + 1), " ")) : -1;
+}
+
+#define SETTABLE "CompactHashCheck"
+
+void etcd_conf_set_gates(struct etcd_conf *c)
+{
+    struct slice name;
+
+    for (char **gate = c->feature_gates; gate && *gate; gate++) {
+        int on = take_apart(*gate, &name);
+        if (on >= 0 && slice_eq_str(name, SETTABLE))
+            c->compact_check = on;
+    }
+}
+
+const char *etcd_gate_unmet(const char *gate)
+{
+    struct slice name;
+    int on = take_apart(gate, &name);
+
+    if (on < 0)
+        return *gate ? "it is not NAME=true or NAME=false" : NULL;
+    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
+        if (slice_eq_str(name, fixed[i].name))
+            return fixed[i].on == on ? NULL : on ? "it is always off" : "it is always on";
+    return slice_eq_str(name, SETTABLE) ? NULL : "it is unknown";
+}
