@@ -14,6 +14,7 @@ from harness.gateway import TIMEOUT_S, Call, WebSocket, b64, call, post
 from harness.h2raw import DATA, END_HEADERS, END_STREAM, HEADERS, PING, Peer, frame, hpack
 from harness.marks import needs_ours, needs_peer
 from harness.server import Server, peer_binary
+from test_auth import guard, password_of
 
 pytestmark = needs_ours
 A, B, ALL = b64("a"), b64("b"), b64("\0")
@@ -365,3 +366,20 @@ def test_users_and_roles(new_server):
     for key, allowed in ((A, True), (B, False)):
         with Call(s, "/v3/watch", {"create_request": {"key": key}}, reader) as w:
             assert ("canceled" not in w.line()["result"]) == allowed
+
+
+def test_as_patroni_and_apisix_begin_with_users(new_server):
+    """Patroni asks for the members before it logs in, also after an outage, and adds a field of its own to each request.
+    APISIX looks for the word "error" in the answers to its first puts, which have no Content-Type."""
+    s = new_server(args=["--bcrypt-cost=4"]).start()
+    guard(s)
+    versions = post(s, "/version", method="GET")[1]
+    assert all(re.fullmatch(r"3\.\d+\.\d+", versions[which]) for which in ("etcdserver", "etcdcluster"))
+    for headers in {}, {"authorization": "ended.1"}:
+        assert post(s, "/v3/cluster/member/list", {}, headers=headers)[1]["members"] == [{"clientURLs": [s.url]}]
+    token = {"authorization": call(s, "/auth/authenticate", name="ann", password=password_of("ann"), retry=None)["token"]}
+    assert post(s, "/v3/cluster/member/list", {}, headers=token)[1]["members"][0]["name"] == s.name
+    status, answer = post(s, "/v3/kv/put", {"key": b64("in/"), "value": b64("init_dir"), "retry": None}, headers=token)
+    assert status == 200 and "error" not in json.dumps(answer)
+    status, answer = post(s, "/v3/kv/range", {"key": b64("in/")}, headers={"authorization": "ended.1"})
+    assert (answer["code"], answer["error"]) == (16, "etcdserver: invalid auth token")  # by which Patroni logs in again

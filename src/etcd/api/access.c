@@ -197,6 +197,7 @@ static int own_role(const struct asking *x, const void *msg)
 struct row {
     struct slice path;
     rule *allows;
+    bool json_without_user; /* the method tells such a caller less */
 };
 #define PATH(text) {(const uint8_t *)(text), sizeof(text) - 1}
 /* Searched from the top: what is called most stands first. */
@@ -222,7 +223,7 @@ static const struct row rows[] = {
     {PATH("/v3electionpb.Election/Leader"), leader},
     {PATH("/v3electionpb.Election/Observe"), leader},
 
-    {PATH("/etcdserverpb.Cluster/MemberList"), any_user},
+    {PATH("/etcdserverpb.Cluster/MemberList"), any_user, .json_without_user = true},
     {PATH("/etcdserverpb.Cluster/MemberAdd"), root},
     {PATH("/etcdserverpb.Cluster/MemberRemove"), root},
     {PATH("/etcdserverpb.Cluster/MemberUpdate"), root},
@@ -309,6 +310,8 @@ int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
         return 0;
     struct asking x = {{server_auth(s), server_mvcc(s), .learns = !server_writes_aside(s)}, s};
     int r = identify(c, &x.rights.who);
+    if (r < 0 && row->json_without_user && grpc_call_is_carried(c))
+        return 0;
     return r < 0 ? r : row->allows(&x, msg);
 }
 

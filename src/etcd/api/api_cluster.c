@@ -2,6 +2,7 @@
 #include "etcd/api/api.h"
 
 #include "base/clock.h"
+#include "etcd/api/access.h"
 #include "etcd/api/ask_leader.h"
 #include "etcd/cluster/member_id.h"
 #include "etcd/peer/peers.h"
@@ -47,6 +48,17 @@ static void fill_header(struct grpc_call *c, Etcdserverpb__ResponseHeader *ret)
     ret->revision = 0; /* Cluster answers carry no revision, as upstream */
 }
 
+/* For who is not known. Patroni asks where the members are before it logs in, and after an outage
+ * with a token that has ended; without an answer it never gets as far as a login. */
+static void keep_client_urls_only(Etcdserverpb__Member *m)
+{
+    Etcdserverpb__Member bare = ETCDSERVERPB__MEMBER__INIT;
+
+    bare.clienturls = m->clienturls;
+    bare.n_clienturls = m->n_clienturls;
+    *m = bare;
+}
+
 static void answer_list(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     Etcdserverpb__ResponseHeader header;
@@ -55,6 +67,9 @@ static void answer_list(struct grpc_call *c, const ProtobufCMessage *msg)
     fill_header(c, &header);
     out.header = &header;
     out.n_members = members_of(c, &out.members);
+    if (auth_enabled(server_auth(grpc_call_app(c))) && !access_who(c).revision)
+        for (size_t i = 0; i < out.n_members; i++)
+            keep_client_urls_only(out.members[i]);
     grpc_call_reply(c, &out.base);
 }
 

@@ -166,6 +166,11 @@ const struct http_peer *grpc_call_peer(const struct grpc_call *c)
     return NULL;
 }
 
+bool grpc_call_is_carried(const struct grpc_call *c)
+{
+    return false;
+}
+
 struct slice grpc_call_metadata(const struct grpc_call *c, const char *name)
 {
     if (c->meta_name && !strcmp(name, c->meta_name))
