@@ -25,7 +25,7 @@ struct grpc_methods {
     const struct grpc_condition *condition; /* NULL: none */
     struct list insisting;                  /* streams */
     grpc_gate *gate;                        /* NULL: none */
-    const struct grpc_witness *witness; /* likewise */
+    const struct grpc_witness *witness;     /* likewise */
     struct arena scratch;                   /* the message a client-streaming call is being given */
     uint64_t bytes_received, bytes_sent;
     uint64_t (*now_ns)(const void *app); /* NULL: calls are not timed */
@@ -86,14 +86,14 @@ struct grpc_call {
         share; /* of a request that is still arriving, in the budget of all connections */
     uint64_t deadline_ns;
     uint64_t began_ns; /* by the methods' clock; 0: not timed */
-    uint64_t seen_ns; /* the same by the witness's */
+    uint64_t seen_ns;  /* the same by the witness's */
     void *note;
     void (*gone)(struct grpc_call *c); /* not NULL: the gate holds it */
-    const ProtobufCMessage *msg; /* raw, decoded */
-    struct buf at_gate; /* messages of a stream that wait, each behind its length (size_t) */
+    const ProtobufCMessage *msg;       /* raw, decoded */
+    struct buf at_gate;  /* messages of a stream that wait, each behind its length (size_t) */
     bool closed_at_gate; /* and behind them its client's end */
-    bool got_message;  /* raw is set */
-    bool started;      /* the method has been called */
+    bool got_message;    /* raw is set */
+    bool started;        /* the method has been called */
     bool parked;
     bool answered; /* headers were sent */
     bool finished;

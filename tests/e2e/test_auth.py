@@ -585,7 +585,7 @@ def test_long_reads_take_turns_and_are_bounded_for_each_user(tmp_path):
 
         def long_read(who):
             return s.api.future("Range", timeout=60, metadata=who.metadata, **ALL_IN)
-        with s.stalled("db"):
+        with s.stalled("snap/db"):
             ann.Put(key=b"in/new")
             first = long_read(ann)  # commits the store; those behind the next write wait until that is synced
             ann.Put(key=b"in/newer")

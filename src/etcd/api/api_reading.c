@@ -91,11 +91,15 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg
     struct api_state *st = grpc_call_state(c);
     struct long_call *l = xmalloc(sizeof *l + protobuf_c_message_get_packed_size(msg));
 
-    *l = (struct long_call){
-        .read = {.may_begin = may_begin, .run = run, .done = done, .key = x->key, .end = x->end, .user = access_who(c).name},
-        .call = c,
-        .reader = reader,
-        .kind = msg->descriptor};
+    *l = (struct long_call){.read = {.may_begin = may_begin,
+                                     .run = run,
+                                     .done = done,
+                                     .key = x->key,
+                                     .end = x->end,
+                                     .user = access_who(c).name},
+                            .call = c,
+                            .reader = reader,
+                            .kind = msg->descriptor};
     l->request_bytes = protobuf_c_message_pack(msg, l->request);
     st->long_read = &l->read;
     int r = server_read_long(grpc_call_app(c), &l->read);

@@ -9,13 +9,10 @@ static const struct {
     const char *field;
     enum meaning meaning;
 } rows[] = {
-    {PROTOBUF_C_TYPE_BYTES, "key", KEY},
-    {PROTOBUF_C_TYPE_BYTES, "range_end", END},
+    {PROTOBUF_C_TYPE_BYTES, "key", KEY},    {PROTOBUF_C_TYPE_BYTES, "range_end", END},
     {PROTOBUF_C_TYPE_BYTES, "name", KEY}, /* of a lock or an election */
-    {PROTOBUF_C_TYPE_STRING, "name", NAME},
-    {PROTOBUF_C_TYPE_STRING, "user", NAME},
-    {PROTOBUF_C_TYPE_STRING, "role", ROLE},
-    {PROTOBUF_C_TYPE_INT64, "ID", ID},
+    {PROTOBUF_C_TYPE_STRING, "name", NAME}, {PROTOBUF_C_TYPE_STRING, "user", NAME},
+    {PROTOBUF_C_TYPE_STRING, "role", ROLE}, {PROTOBUF_C_TYPE_INT64, "ID", ID},
     {PROTOBUF_C_TYPE_UINT64, "ID", ID},
 };
 

@@ -3,7 +3,9 @@
 #include "base/map.h"
 #include "wire/pb.h"
 
-#define FEW_KEYS 8 /* of a lease: they are read in a few microseconds, and take no prefix's place */
+#define FEW_KEYS                                                                                   \
+    8 /* of a lease: they are read in a few microseconds, and take no prefix's place               \
+       */
 
 static int may(const struct rights *x, enum auth_right right, ProtobufCBinaryData key,
                ProtobufCBinaryData range_end)

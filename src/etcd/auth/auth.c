@@ -206,7 +206,7 @@ static bool covers(const struct auth *a, const Authpb__User *user, enum auth_rig
 }
 
 static int may(const struct auth *a, const struct auth_who *who, enum auth_right right,
-             struct slice key, struct slice range_end, struct last_read *note)
+               struct slice key, struct slice range_end, struct last_read *note)
 {
     if (!a->enabled)
         return 0;

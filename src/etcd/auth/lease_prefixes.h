@@ -1,6 +1,6 @@
 /*
- * lease_prefixes: for leases with many keys, a prefix with which all of these begin. Who has a right
- * to the prefix has it to each key, and they need not be read.
+ * lease_prefixes: for leases with many keys, a prefix with which all of these begin. Who has a
+ * right to the prefix has it to each key, and they need not be read.
  *
  * It only spares work and never changes a verdict, so members need not agree on it: a prefix may be
  * shorter than it could be, or unknown. For that, every key that is attached must be told before.

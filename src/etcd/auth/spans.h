@@ -31,7 +31,8 @@ void spans_add(struct spans *s, struct slice key, struct slice range_end);
 /* After the last spans_add. */
 void spans_merge(struct spans *s);
 void spans_deinit(struct spans *s);
-/* If the key at *io_at is in the set: its span, and *io_at is the first key from there that is not. Else NULL. */
+/* If the key at *io_at is in the set: its span, and *io_at is the first key from there that is not.
+ * Else NULL. */
 const struct span *spans_pass(const struct spans *s, struct edge *io_at);
 /* Whether the key lies in it, and all up to range_end. */
 bool span_holds(const struct span *s, struct slice key, struct slice range_end);

@@ -69,7 +69,7 @@ static void merged_spans_hold_the_same_keys(void **state)
         spans_merge(&s);
         for (size_t i = 0; i < KEYS; i++) {
             struct edge at = {keys[i]};
-            assert_int_equal(spans_pass(&s, &at), in[i]);
+            assert_int_equal(spans_pass(&s, &at) != NULL, in[i]);
             for (size_t k = i; k < KEYS && edge_cmp((struct edge){keys[k]}, at) < 0; k++)
                 assert_true(in[k]);
             assert_false(spans_pass(&s, &at));

@@ -11,9 +11,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#define ACCESS_TEXT_MAX  256 /* bytes of a key or name that are shown: a key may have megabytes */
-#define ACCESS_MORE_MAX  31  /* keys of a transaction beside its first */
-#define ACCESS_WAIT_MAX  (4u << 20) /* bytes of lines that wait for the file: some 25,000 */
+#define ACCESS_TEXT_MAX 256 /* bytes of a key or name that are shown: a key may have megabytes */
+#define ACCESS_MORE_MAX 31  /* keys of a transaction beside its first */
+#define ACCESS_WAIT_MAX (4u << 20) /* bytes of lines that wait for the file: some 25,000 */
 
 struct http_peer;
 

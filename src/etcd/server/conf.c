@@ -110,7 +110,8 @@ const struct opt etcd_options[] = {
     OPT_U64("max-long-reads-per-user", C, user_long_reads, .def = "256",
             .help = "Large reads that one user may have waiting or running; 0: any number."),
     OPT_STR("auth-token", C, auth_token, .def = "simple",
-            .help = "Or jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=5m."),
+            .help = "Or jwt, and behind it with commas sign-method=RS256, pub-key=FILE, "
+                    "priv-key=FILE and ttl=5m."),
     OPT_U64("auth-token-ttl", C, auth_token_ttl_s, .def = "300", .unit = "seconds",
             .help = "A simple token ends when it is not used for so long."),
     OPT_U64("bcrypt-cost", C, bcrypt_cost, .def = "10",
@@ -180,8 +181,10 @@ const struct opt etcd_options[] = {
                  .help = "And what compactions have left; 0: never."),
     OPT_LIST("feature-gates", C, feature_gates, .arg = "NAME=BOOL,...",
              .help = "CompactHashCheck=false ends that comparison; the others are fixed."),
-    OPT_BOOL("memory-mlock", C, memory_mlock,
-             .help = "Keep all memory that was used, the store's pages too, from being swapped or dropped."),
+    OPT_BOOL(
+        "memory-mlock", C, memory_mlock,
+        .help =
+            "Keep all memory that was used, the store's pages too, from being swapped or dropped."),
     OPT_STR("config-file", C, config_file,
             .help = "YAML file; other flags and environment are then ignored."),
     OPT_BOOL("version", C, version, .help = "Print the version and exit."),

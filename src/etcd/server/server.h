@@ -248,7 +248,7 @@ struct server_stats {
     uint64_t long_reads, long_writes; /* beside the loop */
     uint64_t long_reads_refused;
     uint64_t slow_calls, access_lines_lost;
-    uint64_t promotions;              /* of learners, while we led */
+    uint64_t promotions; /* of learners, while we led */
     uint64_t promotions_refused[PROMOTION_REFUSALS];
     bool applying_snapshot;
 };

@@ -149,7 +149,7 @@ struct server {
     struct alarm_set alarms;
     struct auth *auth;
     struct callers callers;
-    struct passwords *passwords; /* NULL until one is needed */
+    struct passwords *passwords;   /* NULL until one is needed */
     struct access_log *access_log; /* NULL: none */
     uint64_t slow_call_told_ns;
     struct watch_hub *watches;
