@@ -34,7 +34,9 @@ static int root(const struct asking *x, const void *msg)
 
 static int range(const struct asking *x, const void *msg)
 {
-    return rights_range(&x->rights, msg);
+    const Etcdserverpb__RangeRequest *q = msg;
+
+    return auth_may_read(x->rights.auth, &x->rights.who, pb_slice(q->key), pb_slice(q->range_end));
 }
 
 /* The keys of its lease may be many, and are looked at when it is applied. */
@@ -195,7 +197,7 @@ static int own_role(const struct asking *x, const void *msg)
 struct row {
     struct slice path;
     rule *allows;
-    bool asks_itself; /* by access_check */
+    bool json_without_user; /* the method tells such a caller less */
 };
 #define PATH(text) {(const uint8_t *)(text), sizeof(text) - 1}
 /* Searched from the top: what is called most stands first. */
@@ -205,7 +207,7 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.KV/Txn"), txn},
     {PATH("/etcdserverpb.KV/DeleteRange"), delete_range},
     {PATH("/etcdserverpb.KV/Compact"), root},
-    {PATH("/etcdserverpb.Watch/Watch"), watch, .asks_itself = true},
+    {PATH("/etcdserverpb.Watch/Watch"), watch},
 
     {PATH("/etcdserverpb.Lease/LeaseKeepAlive"), keep_alive},
     {PATH("/etcdserverpb.Lease/LeaseGrant"), any_user},
@@ -221,7 +223,7 @@ static const struct row rows[] = {
     {PATH("/v3electionpb.Election/Leader"), leader},
     {PATH("/v3electionpb.Election/Observe"), leader},
 
-    {PATH("/etcdserverpb.Cluster/MemberList"), any_user},
+    {PATH("/etcdserverpb.Cluster/MemberList"), any_user, .json_without_user = true},
     {PATH("/etcdserverpb.Cluster/MemberAdd"), root},
     {PATH("/etcdserverpb.Cluster/MemberRemove"), root},
     {PATH("/etcdserverpb.Cluster/MemberUpdate"), root},
@@ -295,7 +297,7 @@ static int identify(struct grpc_call *c, struct auth_who *ret)
     return server_identify(grpc_call_app(c), token, token.n ? SLICE_EMPTY : certificate_of(c), ret);
 }
 
-static int judge(struct grpc_call *c, const ProtobufCMessage *msg, bool at_gate)
+int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     struct server *s = grpc_call_app(c);
 
@@ -304,21 +306,13 @@ static int judge(struct grpc_call *c, const ProtobufCMessage *msg, bool at_gate)
     const struct row *row = row_of(grpc_call_method(c)->path);
     if (!row)
         return ERR_PERMISSION_DENIED;
-    if (row->allows == EVERYBODY || (at_gate && row->asks_itself))
+    if (row->allows == EVERYBODY)
         return 0;
-    struct asking x = {{server_auth(s), server_mvcc(s)}, s};
+    struct asking x = {{server_auth(s), server_mvcc(s), .learns = !server_writes_aside(s)}, s};
     int r = identify(c, &x.rights.who);
+    if (r < 0 && row->json_without_user && grpc_call_is_carried(c))
+        return 0;
     return r < 0 ? r : row->allows(&x, msg);
-}
-
-int access_gate(struct grpc_call *c, const ProtobufCMessage *msg)
-{
-    return judge(c, msg, true);
-}
-
-int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
-{
-    return judge(c, msg, false);
 }
 
 struct auth_who access_who(struct grpc_call *c)

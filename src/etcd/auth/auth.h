@@ -13,6 +13,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "etcd/auth/lease_prefixes.h"
 
 #define AUTH_ROOT SLICE_LIT("root") /* the user who must be there, and the role that may do all */
 
@@ -47,12 +48,18 @@ const Authpb__Role *auth_role(const struct auth *a, struct slice name);
 bool auth_has_role(const struct auth *a, struct slice user, struct slice role);
 /* Those of all users or roles, in order; the caller frees the array. */
 struct slice *auth_names(const struct auth *a, enum auth_kind kind, size_t *ret_n);
+/* Of the store that these users belong to; empty while authentication is off. */
+struct lease_prefixes *auth_lease_prefixes(const struct auth *a);
 
 enum auth_right { AUTH_READ, AUTH_WRITE, AUTH_RIGHTS };
 /* Whether he has the right to every key of a range; always while authentication is off. 0,
  * ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED. */
 int auth_may(const struct auth *a, const struct auth_who *who, enum auth_right right,
              struct slice key, struct slice range_end);
+/* The same for AUTH_READ, and quicker when a user reads within one permission again and again. It
+ * remembers the last one, so only the thread that makes the changes may ask this way. */
+int auth_may_read(const struct auth *a, const struct auth_who *who, struct slice key,
+                  struct slice range_end);
 /* Whether he has the role root, at whatever revision he was recognized; always while authentication
  * is off. 0, ERR_USER_EMPTY, ERR_USER_NOT_FOUND, ERR_PERMISSION_DENIED. */
 int auth_may_manage(const struct auth *a, const struct auth_who *who);
