@@ -121,18 +121,18 @@ void client_call_free(struct http_call *call)
 
 void http_call_cancel(struct http_call *call)
 {
-    struct client_conn *conn = call->conn;
+    struct http_conn *conn = call->conn;
 
     client_call_free(call);
     if (conn) {
         conn->call = NULL;
-        client_conn_close(conn);
+        http_conn_close(conn);
     }
 }
 
 /* --- connections that are kept --- */
 
-static void keep(struct client_conn *c)
+static void keep(struct http_conn *c)
 {
     struct http_client *client = c->client;
 
@@ -140,21 +140,21 @@ static void keep(struct client_conn *c)
     list_add_head(&client->idle, &c->idle);
     if (client->nidle++ < client->conf.idle_max)
         return;
-    client_conn_close(container_of(client->idle.prev, struct client_conn, idle));
+    http_conn_close(container_of(client->idle.prev, struct http_conn, idle));
 }
 
 static void begin(struct http_call *call)
 {
     list_del(&call->node);
     list_for_each (it, &call->client->idle) {
-        struct client_conn *c = container_of(it, struct client_conn, idle);
+        struct http_conn *c = container_of(it, struct http_conn, idle);
         if (call->again || c->port != call->to.port || c->is_tls != call->to.tls ||
             strcmp(c->host, call->to.host) != 0)
             continue;
-        client_conn_use(c, call);
+        http_conn_use(c, call);
         return;
     }
-    client_conn_open(call);
+    http_conn_open(call);
 }
 
 static void refuse(struct http_call *call, const char *why)
@@ -189,7 +189,7 @@ static void on_soon(uv_timer_t *timer)
 
 /* A kept connection may end in the moment we take it. What changes nothing is then asked again, on
  * a new one (RFC 9110, 9.2.2). */
-static bool may_repeat(const struct client_conn *c)
+static bool may_repeat(const struct http_conn *c)
 {
     static const char *const safe[] = {"GET", "HEAD", "OPTIONS"};
     const struct http_call *call = c->call;
@@ -200,21 +200,21 @@ static bool may_repeat(const struct client_conn *c)
     return false;
 }
 
-void client_call_done(struct client_conn *c, int r, const char *why, bool spent)
+void client_call_done(struct http_conn *c, int r, const char *why, bool spent)
 {
     struct http_call *call = c->call;
 
     if (r < 0 && may_repeat(c)) {
         c->call = NULL;
-        client_conn_close(c);
+        http_conn_close(c);
         call->again = true;
-        client_conn_open(call);
+        http_conn_open(call);
         return;
     }
     c->call = NULL;
     call->conn = NULL;
     if (r < 0 || spent)
-        client_conn_close(c);
+        http_conn_close(c);
     else
         keep(c);
     if (call->ask.on_done)
@@ -224,7 +224,7 @@ void client_call_done(struct client_conn *c, int r, const char *why, bool spent)
 
 /* --- time --- */
 
-static void tick(struct client_conn *c)
+static void tick(struct http_conn *c)
 {
     uint64_t ms = (client_time_ns(c->client) - c->since_ns) / NS_PER_MS;
     const struct http_call *call = c->call;
@@ -232,7 +232,7 @@ static void tick(struct client_conn *c)
 
     if (!call) {
         if (ms > c->client->conf.idle_ms)
-            client_conn_close(c);
+            http_conn_close(c);
         return;
     }
     bool open = c->state == CLIENT_OPEN && (!c->tls || tls_conn_ready(c->tls));
@@ -253,7 +253,7 @@ static void tick(struct client_conn *c)
 }
 
 /* While the socket takes bytes, we do not wait for an answer. */
-static void note_progress(struct client_conn *c)
+static void note_progress(struct http_conn *c)
 {
     size_t left = c->writing.n ? uv_stream_get_write_queue_size((uv_stream_t *)&c->tcp) : 0;
 
@@ -270,7 +270,7 @@ static void on_sweep(uv_timer_t *timer)
     list_for_each (it, &c->conns)
         n++;
     for (; n; n--) { /* those that a callback closes stay in the list until later */
-        struct client_conn *conn = list_first(&c->conns, struct client_conn, node);
+        struct http_conn *conn = list_first(&c->conns, struct http_conn, node);
         list_del(&conn->node);
         list_add_tail(&c->conns, &conn->node);
         if (conn->state == CLIENT_CLOSED)
@@ -310,11 +310,11 @@ void http_client_stop(struct http_client *c, void (*done)(void *ctx), void *ctx)
     list_for_each (it, &c->starting)
         client_call_free(container_of(it, struct http_call, node));
     list_for_each (it, &c->conns) {
-        struct client_conn *conn = container_of(it, struct client_conn, node);
+        struct http_conn *conn = container_of(it, struct http_conn, node);
         if (conn->call)
             http_call_cancel(conn->call);
         else
-            client_conn_close(conn);
+            http_conn_close(conn);
     }
     uv_close((uv_handle_t *)&c->soon, on_own_closed);
     uv_close((uv_handle_t *)&c->sweep, on_own_closed);

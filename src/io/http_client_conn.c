@@ -7,11 +7,11 @@
 #define PIECE_BYTES (256u * 1024) /* of a file, read and written at a time */
 #define OUTPUT_KEEP (16u * 1024)
 
-static void push(struct client_conn *c);
+static void push(struct http_conn *c);
 
 /* --- the end --- */
 
-void client_conn_release(struct client_conn *c)
+void http_conn_release(struct http_conn *c)
 {
     if (c->pending || c->state != CLIENT_CLOSED)
         return;
@@ -27,48 +27,48 @@ void client_conn_release(struct client_conn *c)
     client_check_stopped(client);
 }
 
-void client_conn_on_closed(uv_handle_t *h)
+void http_conn_on_closed(uv_handle_t *h)
 {
-    struct client_conn *c = h->data;
+    struct http_conn *c = h->data;
 
     c->pending--;
-    client_conn_release(c);
+    http_conn_release(c);
 }
 
-void client_conn_close(struct client_conn *c)
+void http_conn_close(struct http_conn *c)
 {
     if (c->state == CLIENT_CLOSED)
         return;
     c->state = CLIENT_CLOSED;
-    client_conn_unkeep(c);
+    http_conn_unkeep(c);
     tls_conn_free(take_ptr(&c->tls));
     if (c->addrs)
         uv_freeaddrinfo(take_ptr(&c->addrs));
     if (!uv_is_closing((uv_handle_t *)&c->tcp))
-        uv_close((uv_handle_t *)&c->tcp, client_conn_on_closed);
+        uv_close((uv_handle_t *)&c->tcp, http_conn_on_closed);
 }
 
-void client_conn_fail(struct client_conn *c, int r, const char *what, const char *why)
+void http_conn_fail(struct http_conn *c, int r, const char *what, const char *why)
 {
     struct err e = {0};
 
     if (!c->call) {
-        client_conn_close(c);
+        http_conn_close(c);
         return;
     }
     err_say(&e, r, "%s%s%s", what, *what ? ": " : "", why);
     client_call_done(c, r, e.msg, true);
 }
 
-void client_conn_fail_uv(struct client_conn *c, const char *what, int uv)
+void http_conn_fail_uv(struct http_conn *c, const char *what, int uv)
 {
-    client_conn_fail(c, ERR_UNAVAILABLE, what, uv_strerror(uv));
+    http_conn_fail(c, ERR_UNAVAILABLE, what, uv_strerror(uv));
 }
 
 /* --- bytes out --- */
 
 /* The server takes no more. It may have answered before: that is read, or the end is. */
-static void write_failed(struct client_conn *c)
+static void write_failed(struct http_conn *c)
 {
     c->refused = true;
     c->file_left = 0;
@@ -77,19 +77,19 @@ static void write_failed(struct client_conn *c)
 
 static void on_read_file(uv_fs_t *req)
 {
-    struct client_conn *c = container_of(req, struct client_conn, read);
+    struct http_conn *c = container_of(req, struct http_conn, read);
     ssize_t n = req->result;
 
     uv_fs_req_cleanup(req);
     c->pending--;
     c->reading_file = false;
     if (c->state == CLIENT_CLOSED) {
-        client_conn_release(c);
+        http_conn_release(c);
         return;
     }
     if (n <= 0) {
-        client_conn_fail(c, ERR_UNAVAILABLE, "read the file to be sent",
-                         n ? uv_strerror((int)n) : "it is shorter than it was");
+        http_conn_fail(c, ERR_UNAVAILABLE, "read the file to be sent",
+                       n ? uv_strerror((int)n) : "it is shorter than it was");
         return;
     }
     if (c->refused)
@@ -97,12 +97,12 @@ static void on_read_file(uv_fs_t *req)
     c->file_left -= (uint64_t)n;
     c->since_ns = client_time_ns(c->client);
     if (buf_append(&c->out, c->piece, (size_t)n) < 0)
-        client_conn_fail(c, ERR_UNAVAILABLE, "", "out of memory");
+        http_conn_fail(c, ERR_UNAVAILABLE, "", "out of memory");
     else
         push(c);
 }
 
-static void read_file(struct client_conn *c)
+static void read_file(struct http_conn *c)
 {
     if (!c->file_left || c->reading_file)
         return;
@@ -114,13 +114,13 @@ static void read_file(struct client_conn *c)
     int r = uv_fs_read(c->client->conf.loop, &c->read, c->file, &b, 1, -1, on_read_file);
     if (r < 0) {
         c->pending--;
-        client_conn_fail_uv(c, "read the file to be sent", r);
+        http_conn_fail_uv(c, "read the file to be sent", r);
     }
 }
 
 static void on_written(uv_write_t *req, int status)
 {
-    struct client_conn *c = req->handle->data;
+    struct http_conn *c = req->handle->data;
 
     buf_shrink(&c->writing, OUTPUT_KEEP);
     if (c->state == CLIENT_CLOSED)
@@ -133,7 +133,7 @@ static void on_written(uv_write_t *req, int status)
 }
 
 /* What can go to the socket now. */
-static struct buf *collect(struct client_conn *c)
+static struct buf *collect(struct http_conn *c)
 {
     if (!c->tls)
         return &c->out;
@@ -142,7 +142,7 @@ static struct buf *collect(struct client_conn *c)
     return tls_conn_output(c->tls);
 }
 
-static void write_rest(struct client_conn *c, struct buf *out, size_t written)
+static void write_rest(struct http_conn *c, struct buf *out, size_t written)
 {
     struct buf spare = c->writing;
     size_t max = out->max;
@@ -159,7 +159,7 @@ static void write_rest(struct client_conn *c, struct buf *out, size_t written)
 }
 
 /* Writes what there is, and then goes on with the file. */
-static void push(struct client_conn *c)
+static void push(struct http_conn *c)
 {
     if (c->state != CLIENT_OPEN || c->writing.n || c->refused)
         return;
@@ -181,12 +181,12 @@ static void push(struct client_conn *c)
         read_file(c);
 }
 
-void client_conn_send(struct client_conn *c)
+void http_conn_send(struct http_conn *c)
 {
     http1_answer_next(&c->answer, c->call->method);
     c->since_ns = client_time_ns(c->client);
     if (buf_append_slice(&c->out, buf_slice(&c->call->request)) < 0)
-        client_conn_fail(c, ERR_UNAVAILABLE, "", "out of memory");
+        http_conn_fail(c, ERR_UNAVAILABLE, "", "out of memory");
     else
         push(c);
 }
@@ -194,7 +194,7 @@ void client_conn_send(struct client_conn *c)
 /* --- bytes in --- */
 
 /* The answer is whole. The connection goes on if both sides have said all they had to. */
-static void end_answer(struct client_conn *c, struct slice rest)
+static void end_answer(struct http_conn *c, struct slice rest)
 {
     bool sent = !c->refused && !c->file_left && !c->out.n && !c->writing.n;
 
@@ -202,14 +202,14 @@ static void end_answer(struct client_conn *c, struct slice rest)
     client_call_done(c, 0, "", !c->answer.keep_alive || !sent || rest.n);
 }
 
-static void got_plain(struct client_conn *c, struct slice in)
+static void got_plain(struct http_conn *c, struct slice in)
 {
     struct http_call *call = c->call;
     struct slice piece;
     int r;
 
     if (!call) { /* nobody has asked for anything */
-        client_conn_close(c);
+        http_conn_close(c);
         return;
     }
     c->since_ns = client_time_ns(c->client);
@@ -226,7 +226,7 @@ static void got_plain(struct client_conn *c, struct slice in)
             end_answer(c, in);
             return;
         } else {
-            client_conn_fail(c, ERR_MALFORMED, "answer not understood", c->answer.why);
+            http_conn_fail(c, ERR_MALFORMED, "answer not understood", c->answer.why);
             return;
         }
         if (c->state == CLIENT_CLOSED) /* cancelled */
@@ -234,18 +234,18 @@ static void got_plain(struct client_conn *c, struct slice in)
     }
 }
 
-static void got_end(struct client_conn *c)
+static void got_end(struct http_conn *c)
 {
     if (!c->call) {
-        client_conn_close(c);
+        http_conn_close(c);
     } else if (http1_answer_eof(&c->answer) < 0) {
-        client_conn_fail(c, ERR_UNAVAILABLE, "", c->answer.why);
+        http_conn_fail(c, ERR_UNAVAILABLE, "", c->answer.why);
     } else {
         client_call_done(c, 0, "", true);
     }
 }
 
-static void got_encrypted(struct client_conn *c, struct slice in)
+static void got_encrypted(struct http_conn *c, struct slice in)
 {
     struct buf *plain = &c->client->plain;
     bool was_ready = tls_conn_ready(c->tls);
@@ -260,7 +260,7 @@ static void got_encrypted(struct client_conn *c, struct slice in)
     if (c->state == CLIENT_CLOSED)
         return;
     if (r < 0)
-        client_conn_fail(c, r, "", e.msg);
+        http_conn_fail(c, r, "", e.msg);
     else if (r > 0)
         got_end(c);
     else
@@ -269,28 +269,28 @@ static void got_encrypted(struct client_conn *c, struct slice in)
 
 static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *ret)
 {
-    struct client_conn *c = h->data;
+    struct http_conn *c = h->data;
 
     *ret = uv_buf_init((char *)c->client->in, CLIENT_READ_BYTES);
 }
 
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
-    struct client_conn *c = s->data;
+    struct http_conn *c = s->data;
 
     if (n == 0 || c->state == CLIENT_CLOSED)
         return;
     if (n == UV_EOF)
         got_end(c);
     else if (n < 0)
-        client_conn_fail_uv(c, "read", (int)n);
+        http_conn_fail_uv(c, "read", (int)n);
     else if (c->tls)
         got_encrypted(c, slice_of(b->base, (size_t)n));
     else
         got_plain(c, slice_of(b->base, (size_t)n));
 }
 
-void client_conn_begin(struct client_conn *c)
+void http_conn_begin(struct http_conn *c)
 {
     c->state = CLIENT_OPEN;
     uv_tcp_nodelay(&c->tcp, 1);
@@ -299,19 +299,19 @@ void client_conn_begin(struct client_conn *c)
         c->tls = tls_conn_new(c->client->conf.tls, c->host);
     int r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
     if (r < 0)
-        client_conn_fail_uv(c, "read", r);
+        http_conn_fail_uv(c, "read", r);
     else
-        client_conn_send(c);
+        http_conn_send(c);
 }
 
-void client_conn_use(struct client_conn *c, struct http_call *call)
+void http_conn_use(struct http_conn *c, struct http_call *call)
 {
-    client_conn_unkeep(c);
+    http_conn_unkeep(c);
     c->call = call;
     call->conn = c;
     if (c->file >= 0)
         close(c->file);
     c->file = take_fd(&call->file);
     c->file_left = call->file_bytes;
-    client_conn_send(c);
+    http_conn_send(c);
 }

@@ -7,14 +7,14 @@
 
 #define OUTPUT_MAX (1024u * 1024 * 1024) /* what callers give as one body */
 
-static void try_address(struct client_conn *c);
+static void try_address(struct http_conn *c);
 
 static void on_retry(uv_handle_t *h)
 {
-    struct client_conn *c = h->data;
+    struct http_conn *c = h->data;
 
     if (c->state == CLIENT_CLOSED) {
-        client_conn_on_closed(h);
+        http_conn_on_closed(h);
         return;
     }
     uv_tcp_init(c->client->conf.loop, &c->tcp);
@@ -22,11 +22,11 @@ static void on_retry(uv_handle_t *h)
 }
 
 /* The next address, if there is one. */
-static void connect_failed(struct client_conn *c, int r)
+static void connect_failed(struct http_conn *c, int r)
 {
     if (!c->addr || !c->addr->ai_next) {
         cleanup_free char *what = xasprintf("connect to %s:%u", c->host, c->port);
-        client_conn_fail_uv(c, what, r);
+        http_conn_fail_uv(c, what, r);
         return;
     }
     c->addr = c->addr->ai_next;
@@ -35,7 +35,7 @@ static void connect_failed(struct client_conn *c, int r)
 
 static void on_connect(uv_connect_t *req, int status)
 {
-    struct client_conn *c = req->handle->data;
+    struct http_conn *c = req->handle->data;
 
     if (c->state == CLIENT_CLOSED || uv_is_closing((uv_handle_t *)&c->tcp))
         return;
@@ -43,10 +43,10 @@ static void on_connect(uv_connect_t *req, int status)
         connect_failed(c, status);
         return;
     }
-    client_conn_begin(c);
+    http_conn_begin(c);
 }
 
-static void try_address(struct client_conn *c)
+static void try_address(struct http_conn *c)
 {
     struct sockaddr *to = c->addr ? c->addr->ai_addr : (struct sockaddr *)&c->numeric;
     int r = uv_tcp_connect(&c->connect, &c->tcp, to, on_connect);
@@ -58,24 +58,24 @@ static void try_address(struct client_conn *c)
 
 static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
-    struct client_conn *c = container_of(req, struct client_conn, lookup);
+    struct http_conn *c = container_of(req, struct http_conn, lookup);
 
     c->pending--;
     if (c->state == CLIENT_CLOSED) {
         uv_freeaddrinfo(list);
-        client_conn_release(c);
+        http_conn_release(c);
         return;
     }
     if (status < 0) {
         cleanup_free char *what = xasprintf("look up '%s'", c->host);
-        client_conn_fail_uv(c, what, status);
+        http_conn_fail_uv(c, what, status);
         return;
     }
     c->addrs = c->addr = list;
     try_address(c);
 }
 
-static void look_up(struct client_conn *c)
+static void look_up(struct http_conn *c)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char port[8];
@@ -85,13 +85,13 @@ static void look_up(struct client_conn *c)
     int r = uv_getaddrinfo(c->client->conf.loop, &c->lookup, on_lookup, c->host, port, &hints);
     if (r < 0) {
         c->pending--;
-        client_conn_fail_uv(c, "look up a name", r);
+        http_conn_fail_uv(c, "look up a name", r);
     }
 }
 
-void client_conn_open(struct http_call *call)
+void http_conn_open(struct http_call *call)
 {
-    struct client_conn *c = xcalloc(1, sizeof *c);
+    struct http_conn *c = xcalloc(1, sizeof *c);
 
     c->client = call->client;
     c->call = call;

@@ -30,9 +30,9 @@ struct http_client {
 
 struct http_call {
     struct http_client *client;
-    struct list node;         /* in client->starting */
-    struct client_conn *conn; /* NULL: not begun */
-    struct http_ask ask;      /* its callbacks, user, and limits, never 0 */
+    struct list node;       /* in client->starting */
+    struct http_conn *conn; /* NULL: not begun */
+    struct http_ask ask;    /* its callbacks, user, and limits, never 0 */
     char *method, *url;
     struct http_url to;
     struct buf request; /* head and body; until the answer's head comes */
@@ -46,12 +46,12 @@ struct http_call {
  *   LOOKUP -> CONNECT -> OPEN -> CLOSED     CONNECT may go through several addresses, and OPEN
  *                                           begins with TLS's handshake
  */
-enum client_conn_state { CLIENT_LOOKUP, CLIENT_CONNECT, CLIENT_OPEN, CLIENT_CLOSED };
+enum http_conn_state { CLIENT_LOOKUP, CLIENT_CONNECT, CLIENT_OPEN, CLIENT_CLOSED };
 
-struct client_conn {
+struct http_conn {
     struct http_client *client;
     struct list node, idle;
-    enum client_conn_state state;
+    enum http_conn_state state;
     struct http_call *call; /* NULL: it waits for one */
     /* Where it leads. */
     char host[HTTP_HOST_MAX];
@@ -87,7 +87,7 @@ static inline uint64_t client_time_ns(const struct http_client *c)
 }
 
 /* It is not among those that wait for a call any more. */
-static inline void client_conn_unkeep(struct client_conn *c)
+static inline void http_conn_unkeep(struct http_conn *c)
 {
     if (!list_empty(&c->idle))
         c->client->nidle--;
@@ -96,25 +96,25 @@ static inline void client_conn_unkeep(struct client_conn *c)
 
 /* http_client_dial.c */
 /* A connection of its own for the call. */
-void client_conn_open(struct http_call *call);
+void http_conn_open(struct http_call *call);
 
 /* http_client_conn.c */
 /* The socket is connected. */
-void client_conn_begin(struct client_conn *c);
+void http_conn_begin(struct http_conn *c);
 /* It ends with its call, if it has one: "WHAT: WHY". */
-void client_conn_fail(struct client_conn *c, int r, const char *what, const char *why);
-void client_conn_fail_uv(struct client_conn *c, const char *what, int uv);
+void http_conn_fail(struct http_conn *c, int r, const char *what, const char *why);
+void http_conn_fail_uv(struct http_conn *c, const char *what, int uv);
 /* Frees it once it is closed and nothing is pending. */
-void client_conn_release(struct client_conn *c);
-void client_conn_on_closed(uv_handle_t *h);
-void client_conn_send(struct client_conn *c); /* the request */
+void http_conn_release(struct http_conn *c);
+void http_conn_on_closed(uv_handle_t *h);
+void http_conn_send(struct http_conn *c); /* the request */
 /* The next call on a connection that is idle. */
-void client_conn_use(struct client_conn *c, struct http_call *call);
-void client_conn_close(struct client_conn *c);
+void http_conn_use(struct http_conn *c, struct http_call *call);
+void http_conn_close(struct http_conn *c);
 
 /* http_client.c */
 /* The call of the connection ends; r as in on_done. spent: the connection cannot go on. */
-void client_call_done(struct client_conn *c, int r, const char *why, bool spent);
+void client_call_done(struct http_conn *c, int r, const char *why, bool spent);
 void client_call_free(struct http_call *call);
 void client_check_stopped(struct http_client *c);
 
