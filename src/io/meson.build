@@ -1,4 +1,4 @@
-lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_fetch.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
+lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_fetch.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
                         include_directories: inc,
                         dependencies: [dep_wire, dep_uv, dep_ssl])
 dep_io = declare_dependency(link_with: lib_io, dependencies: [dep_wire, dep_uv, dep_ssl])
