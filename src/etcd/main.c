@@ -18,6 +18,7 @@
 #include "etcd/api/endpoints.h"
 #include "etcd/api/need_leader.h"
 #include "etcd/api/peer_pages.h"
+#include "etcd/discovery/discovery.h"
 #include "etcd/server/machine.h"
 #include "etcd/proxy/proxy_command.h"
 #include "etcd/server/server.h"
@@ -122,6 +123,24 @@ static void warn_of_name(const struct etcd_conf *c)
     if (c->discovery_srv_name && !c->discovery_srv)
         log_warn("etcdmain", "--discovery-srv-name has no effect without --discovery-srv",
                  LOG_STR("discovery-srv-name", c->discovery_srv_name));
+}
+
+static void warn_of_discovery(const struct opt_set *opts, const struct etcd_conf *c)
+{
+    static const char *const flags[] = {"discovery-dial-timeout",
+                                        "discovery-request-timeout",
+                                        "discovery-insecure-transport",
+                                        "discovery-insecure-skip-tls-verify",
+                                        "discovery-cacert",
+                                        "discovery-cert",
+                                        "discovery-key",
+                                        "discovery-user",
+                                        "discovery-password"};
+
+    for (size_t i = 0; i < ARRAY_LEN(flags) && !c->discovery && !c->discovery_token; i++)
+        if (opt_given(opts, flags[i]))
+            log_warn("etcdmain", "this flag has no effect without --discovery or --discovery-token",
+                     LOG_STR("flag", flags[i]));
 }
 
 /* A descriptor for the life of the process, or a negated errno. Under systemd, stderr is the
@@ -324,10 +343,11 @@ static int listen_all(struct daemon *d, struct io_server *io, char **urls, const
         if (!**s)
             continue;
         int r = etcd_url_parse(*s, &u, e);
-        if (r == 0)
-            r = io_server_listen(io, u.host, u.port, u.tls ? tls : NULL, &port, e);
         if (r < 0)
             return err_wrap(e, r, "listen on '%s'", *s);
+        r = io_server_listen(io, u.host, u.port, u.tls ? tls : NULL, &port, e);
+        if (r < 0)
+            return r;
         if (traffic)
             log_serving(&u, port, traffic);
         else
@@ -532,6 +552,8 @@ static int run(struct daemon *d, struct err *e)
     int r = open_peer_tls(d, e);
 
     if (r == 0)
+        r = discovery_settle(&d->conf, e);
+    if (r == 0)
         r = machine_uv_new(&d->loop, &machine, e);
     if (r == 0)
         r = server_open(&d->conf, machine, d->peer_client_tls, &d->server, e);
@@ -548,14 +570,14 @@ static int run(struct daemon *d, struct err *e)
     return 0;
 }
 
-static int run_proxy(int argc, char **argv)
+static int run_proxy(int (*command)(int, char **, struct err *), int argc, char **argv)
 {
     struct err e = {0};
 
     raise_file_limit();
-    int r = proxy_command(argc, argv, &e);
+    int r = command(argc, argv, &e);
     if (r < 0)
-        fprintf(stderr, "etcd gateway: %s\n", e.msg);
+        fprintf(stderr, "etcd %s: %s\n", argv[0], e.msg);
     return r == ERR_USAGE ? 2 : r < 0;
 }
 
@@ -565,7 +587,9 @@ int main(int argc, char **argv)
     struct err e = {0};
 
     if (argc > 1 && strcmp(argv[1], "gateway") == 0)
-        return run_proxy(argc - 1, argv + 1);
+        return run_proxy(gateway_command, argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0)
+        return run_proxy(grpc_proxy_command, argc - 1, argv + 1);
     int r = etcd_conf_parse(&d.conf, &d.opts, argc, argv, environ, &e);
     if (r > 0)
         return 0;
@@ -581,6 +605,7 @@ int main(int argc, char **argv)
     map_fault_install();
     warn_ignored(&d.opts);
     warn_of_name(&d.conf);
+    warn_of_discovery(&d.opts, &d.conf);
     d.conf.cors_given = opt_given(&d.opts, "cors");
     fit_numbers(&d.opts, &d.conf);
     fit_bcrypt_cost(&d.conf);

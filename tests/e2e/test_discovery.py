@@ -120,9 +120,41 @@ def clients():
         assert "etcdctl version" in ctl("version")
 
 
+def proxies():
+    """The gateway and the gRPC proxy find members as etcdctl does, but insist on certificates unless they are told not to."""
+    host, plain, secure = "h1." + DOMAIN, f"_etcd-client._tcp.{DOMAIN}", f"_etcd-client-ssl-blue._tcp.{DOMAIN}"
+
+    class Proxy(Server):
+        def command(self):
+            return [self.binary, self.name, "start", "--listen-addr", self.target, "--discovery-srv", DOMAIN, *self.args]
+
+        def wait_ready(self, timeout):
+            self.wait_log("ready to proxy" if self.name == "gateway" else "started gRPC proxy", timeout)
+
+    with Server() as open_, Server(scheme="https") as closed, Server(scheme="https") as stranger, Dns(dict(HOSTS), {}) as dns:
+        pki = Pki(closed.dir)
+        for server, name in ((closed, DOMAIN), (stranger, host)):
+            cert, key = pki.issue(name, "server", san=f"DNS:{name},IP:127.0.0.1")
+            server.args = ["--cert-file", str(cert), "--key-file", str(key)]
+        dns.services = {plain: [(host, open_.start().port)], secure: [(host, s.start().port) for s in (stranger, closed)]}
+        open_.api.Put(key=b"k", value=b"open")
+        Ctl(closed, flags=[f"--cacert={pki.ca}"])("put", "k", "closed")
+        for name, authority, scheme in (("gateway", "--trusted-ca-file", "https"), ("grpc-proxy", "--cacert", "http")):
+            with Proxy(name=name) as p:
+                assert p.spawn().wait_exit() == 1 and "taken with --insecure-discovery" in p.log
+                p.args = ["--insecure-discovery"]
+                assert p.start().api.Range(key=b"k").kvs[0].value == b"open"
+            with Proxy(name=name, scheme=scheme, args=["--discovery-srv-name=blue", f"{authority}={pki.ca}"]) as p:
+                ctl = Ctl(p.start(), flags=[f"--cacert={pki.ca}"] * (scheme == "https"))
+                assert [ctl.lines("get", "k") for _ in range(2)] == [["k", "closed"]] * 2
+                assert f"{host}:{stranger.port}" in p.log
+        with Proxy(name="gateway", args=["--discovery-srv-name=blue"]) as p:
+            assert p.spawn().wait_exit() == 1 and "no member has shown a certificate" in p.log
+
+
 @needs_ours
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
-@pytest.mark.parametrize("scene", [["three_members"], ["a_suffix"], ["with_tls"], ["refused"], ["clients"],
+@pytest.mark.parametrize("scene", [["three_members"], ["a_suffix"], ["with_tls"], ["refused"], ["clients"], ["proxies"],
                                    *(["with_upstream", version] for version in PEERS)], ids=" ".join)
 def test_discovery_by_dns(scene):
     done = run_apart([sys.executable, __file__, *scene])

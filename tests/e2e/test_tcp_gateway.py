@@ -57,7 +57,7 @@ def test_much_data_passes_both_ways(fresh):
 
 @pytest.mark.parametrize("args,words", [
     ([], "expected 'etcd gateway start"), (["start", "--endpoints=nowhere"], "expected HOST:PORT"),
-    (["start", "--endpoints=127.0.0.1:1", "--listen-addr=127.0.0.1:1"], "is the gateway itself")])
+    (["start", "--endpoints=127.0.0.1:1", "--listen-addr=127.0.0.1:1"], "is --listen-addr itself")])
 def test_wrong_words_are_refused(args, words):
     p = subprocess.run([etcd_binary(), "gateway", *args], capture_output=True, text=True, timeout=TIMEOUT_S)
     assert p.returncode == 2 and words in p.stderr

@@ -7,19 +7,11 @@ static bool is_set(const char *text)
     return text && *text;
 }
 
-/* The option that looks for other members somewhere, or NULL. */
-static const char *discovery_of(const struct etcd_conf *c)
-{
-    return is_set(c->discovery)             ? "discovery"
-           : is_set(c->discovery_token)     ? "discovery-token"
-           : is_set(c->discovery_endpoints) ? "discovery-endpoints"
-                                            : NULL;
-}
-
 int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e)
 {
     const char *state = is_set(c->initial_cluster_state) ? c->initial_cluster_state : "new";
-    const char *discovery = discovery_of(c);
+    int ways = is_set(c->initial_cluster) + is_set(c->discovery) + is_set(c->discovery_token) +
+               is_set(c->discovery_srv);
 
     if (is_set(c->proxy) && strcmp(c->proxy, "off") != 0)
         return err_set(e, ERR_CONFIG,
@@ -27,15 +19,14 @@ int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e)
                        "this one would keep a store of its own. Let clients ask the members, or "
                        "remove it to run one",
                        c->proxy);
-    if (discovery)
+    if (is_set(c->discovery_token) != is_set(c->discovery_endpoints))
         return err_set(e, ERR_CONFIG,
-                       "--%s looks for other members, which is not possible here: this one would "
-                       "keep a store of its own. List them with --initial-cluster instead",
-                       discovery);
-    if (is_set(c->discovery_srv) && is_set(c->initial_cluster))
+                       "both --discovery-token and --discovery-endpoints must be set");
+    if (ways > 1)
         return err_set(e, ERR_CONFIG,
                        "multiple discovery or bootstrap flags are set. Choose one of "
-                       "\"initial-cluster\", \"discovery\" or \"discovery-srv\"");
+                       "\"initial-cluster\", \"discovery\", \"discovery-token\" or "
+                       "\"discovery-srv\"");
     if (strcmp(state, "new") != 0 && strcmp(state, "existing") != 0)
         return err_set(e, ERR_CONFIG, "--initial-cluster-state '%s': expected new or existing",
                        state);

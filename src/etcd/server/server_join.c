@@ -211,6 +211,13 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
                                 c->initial_cluster_token, s->network->urls_alike};
     cleanup_free char *found = NULL, *own = NULL;
     struct member *self;
+
+    /* Discovery takes these away once it has the list. Without that we would begin alone. */
+    if ((c->discovery && *c->discovery) || (c->discovery_token && *c->discovery_token))
+        return err_set(e, ERR_CONFIG,
+                       "the first start in '%s' was cut off before the members were written down: "
+                       "empty that directory, and they are discovered again",
+                       c->data_dir);
     int r = c->discovery_srv ? server_ask_dns(c, &found, &own, e) : 0;
     char *urls[] = {own, NULL};
 

@@ -18,13 +18,13 @@ static const struct {
     {"--initial-cluster-state=", NULL},
     {"--initial-cluster-state=existing", NULL},
     {"--initial-cluster-state=exsiting", "expected new or existing"},
-    {"--discovery=https://discovery.etcd.io/1", "--discovery looks"},
+    {"--discovery=https://example.com/1", NULL},
     {"--proxy=off", NULL},
     {"--proxy=on", "--proxy on serves"},
     {"--discovery=", NULL},
     {"--discovery-srv=example.com", NULL},
-    {"--discovery-token=x", "--discovery-token looks"},
-    {"--discovery-endpoints=http://h:2379", "--discovery-endpoints looks"},
+    {"--discovery-token=x", "must be set"},
+    {"--discovery-endpoints=http://h:2379", "must be set"},
 };
 
 static void expect(const struct etcd_conf *c, const char *says, const char *what)

@@ -1,0 +1,154 @@
+/* A folder of the v2 API. Its URL need not lie below /v2/keys, which client/v2.h takes for granted:
+ * services made for discovery have tokens at the top. */
+#include "base/base64.h"
+#include "client/client_http.h"
+#include "client/v2_answer.h"
+#include "etcd/discovery/service.h"
+#include "wire/http_url.h"
+
+struct folder {
+    struct service service;
+    struct endpoint endpoint;
+    struct tls_context *tls;
+    char *path;   /* without a slash at its end */
+    char *fields; /* of each request's head */
+    uint64_t dial_ns, request_ns;
+    int64_t index; /* of the last read */
+    struct arena arena;
+};
+
+/* rest: path and query behind the folder's. A form makes it a PUT. Also ERR_DEADLINE. */
+static int ask(struct folder *f, const char *rest, struct slice form, uint64_t timeout_ns,
+               struct v2_answer *ret, struct err *e)
+{
+    cleanup_buf struct buf text = {.max = SIZE_MAX}, answer = {.max = SERVICE_ANSWER_MAX};
+    struct page page = {.fd = -1, .answer = &answer};
+
+    buf_printf(&text, "%s %s%s HTTP/1.0\r\n%s", form.n ? "PUT" : "GET", f->path, rest, f->fields);
+    if (form.n)
+        buf_printf(&text,
+                   "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %zu\r\n",
+                   form.n);
+    buf_append_str(&text, "\r\n");
+    buf_append_slice(&text, form);
+    int r = page_open(&page, &f->endpoint, f->tls, buf_slice(&text), client_now_ns() + f->dial_ns,
+                      e) < 0
+                ? ERR_UNAVAILABLE
+                : page_wait(&page, client_now_ns() + timeout_ns, -1, e);
+    page_close(&page);
+    if (r < 0)
+        return r == ERR_DEADLINE ? r : ERR_UNAVAILABLE;
+    arena_reset(&f->arena);
+    r = v2_answer_read(&f->arena, buf_slice(&answer), ret, e);
+    if (r == ERR_UNIMPLEMENTED || r == ERR_MALFORMED)
+        return err_set(e, ERR_CONFIG,
+                       "bad discovery endpoint: no v2 API answers there. The URL has the form "
+                       "http://HOST:2379/v2/keys/FOLDER, of an etcd with --enable-v2");
+    return r;
+}
+
+static int ask_briefly(struct folder *f, const char *rest, struct slice form, struct v2_answer *ret,
+                       struct err *e)
+{
+    int r = ask(f, rest, form, f->request_ns, ret, e);
+
+    return r == ERR_DEADLINE ? err_set(e, ERR_UNAVAILABLE, "no answer in time") : r;
+}
+
+static int read_roll(struct service *s, struct roll *ret, struct err *e)
+{
+    struct folder *f = container_of(s, struct folder, service);
+    struct v2_answer a;
+    int r = ask_briefly(f, "/_config/size?quorum=true", SLICE_EMPTY, &a, e);
+
+    if (r == 0 && a.outcome != V2_DONE)
+        return err_set(e, ERR_CONFIG,
+                       "size key not found: check the URL, or say how many members found the "
+                       "cluster with 'curl -X PUT URL/_config/size -d value=3'");
+    if (r == 0)
+        r = roll_set_size(ret, a.value, e);
+    if (r == 0)
+        r = ask_briefly(f, *f->path ? "?quorum=true" : "/?quorum=true", SLICE_EMPTY, &a, e);
+    if (r < 0)
+        return r;
+    f->index = a.index;
+    json_each (it, json_get(a.node, "nodes"))
+        roll_add(ret, json_get_str(it, "key"), json_get_str(it, "value"),
+                 json_get_i64(it, "createdIndex", 0));
+    return 0;
+}
+
+static int enrol(struct service *s, const struct roll_entry *self, struct err *e)
+{
+    cleanup_free char *rest =
+        xasprintf("/%.*s?prevExist=false", (int)self->id.n, (const char *)self->id.p);
+    cleanup_buf struct buf form = {.max = SIZE_MAX};
+    struct v2_answer a;
+
+    buf_append_str(&form, "value=");
+    http_url_escape(&form, self->value, HTTP_URL_QUERY);
+    return ask_briefly(container_of(s, struct folder, service), rest, buf_slice(&form), &a, e);
+}
+
+static int await(struct service *s, struct err *e)
+{
+    struct folder *f = container_of(s, struct folder, service);
+    cleanup_free char *rest = xasprintf("%s?wait=true&recursive=true&waitIndex=%" PRId64,
+                                        *f->path ? "" : "/", f->index + 1);
+    struct v2_answer a;
+    int r = ask(f, rest, SLICE_EMPTY, SERVICE_SILENCE_NS, &a, e);
+
+    return r == ERR_DEADLINE ? 0 : r;
+}
+
+static void folder_free(struct service *s)
+{
+    struct folder *f = container_of(s, struct folder, service);
+
+    endpoint_deinit(&f->endpoint);
+    tls_context_free(f->tls);
+    arena_deinit(&f->arena);
+    free(f->path);
+    free(f->fields);
+    free(f);
+}
+
+static char *head_fields(struct slice host, const struct client_conf *conf)
+{
+    if (!conf->user)
+        return xasprintf("Host: %.*s\r\n", (int)host.n, (const char *)host.p);
+    cleanup_free char *pair = xasprintf("%s:%s", conf->user, conf->password ?: "");
+    cleanup_free char *text = xcalloc(base64_encoded_len(strlen(pair)) + 1, 1);
+
+    base64_encode(pair, strlen(pair), text);
+    return xasprintf("Host: %.*s\r\nAuthorization: Basic %s\r\n", (int)host.n, (const char *)host.p,
+                     text);
+}
+
+int service_v2_new(const char *url, const struct client_conf *conf, struct service **ret,
+                   struct err *e)
+{
+    struct folder *f = xcalloc(1, sizeof *f);
+    struct http_url u;
+
+    f->service = (struct service){read_roll, enrol, await, folder_free};
+    f->dial_ns = conf->dial_timeout_ns ?: CLIENT_DIAL_TIMEOUT_NS;
+    f->request_ns = conf->command_timeout_ns ?: SERVICE_SILENCE_NS;
+    arena_init(&f->arena, 8 * SERVICE_ANSWER_MAX); /* as a tree */
+    *ret = &f->service;
+    if (http_url_parse(url, &u) < 0 || strchr(url, '?'))
+        return err_set(e, ERR_CONFIG,
+                       "expected a URL such as http://HOST:2379/v2/keys/FOLDER, without a user or "
+                       "a query");
+    if (!u.tls && (conf->cacert || conf->cert))
+        return err_set(e, ERR_CONFIG,
+                       "certificates are given, so the URL must begin with https://");
+    while (u.target.n && u.target.p[u.target.n - 1] == '/')
+        u.target.n--;
+    f->path = xasprintf("%.*s", (int)u.target.n, (const char *)u.target.p);
+    f->fields = head_fields(u.authority, conf);
+    cleanup_free char *address =
+        xasprintf(strchr(u.host, ':') ? "[%s]:%u" : "%s:%u", u.host, u.port);
+    int r = endpoint_parse(&f->endpoint, address, u.tls, e);
+    return r == 0 && u.tls ? page_tls(conf, &f->tls, e) : r;
+}

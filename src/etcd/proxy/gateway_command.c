@@ -1,0 +1,103 @@
+/* etcd gateway start. */
+#include <signal.h>
+
+#include "base/log.h"
+#include "base/notify.h"
+#include "etcd/proxy/places.h"
+#include "etcd/proxy/proxy_command.h"
+
+struct flags {
+    struct place_flags places;
+    char *trusted_ca;
+    uint64_t retry_ns;
+};
+
+static const struct opt options[] = {
+    PLACE_OPTIONS(struct flags),
+    OPT_STR("trusted-ca-file", struct flags, trusted_ca,
+            .help = "PEM authority of the certificates of members that DNS names."),
+    OPT_DURATION("retry-delay", struct flags, retry_ns, .def = "1m",
+                 .help = "For how long a member that was not reached is passed over."),
+    OPT_END};
+
+struct running {
+    struct tcp_proxy *proxy;
+    uv_signal_t signals[2];
+};
+
+/* A scheme says nothing here: TLS passes through. */
+static struct tcp_address address_of(const struct grpc_endpoint *place)
+{
+    struct tcp_address a = {.port = place->port};
+
+    snprintf(a.host, sizeof a.host, "%s", place->host);
+    return a;
+}
+
+static int make_conf(const struct opt_set *set, const struct flags *f, struct tcp_proxy_conf *c,
+                     struct err *e)
+{
+    struct places p = {0};
+    int r = places_find(set, &f->places, false, &p, e);
+
+    if (r == 0 && p.domain)
+        r = places_verify(&p, f->trusted_ca, e);
+    else if (r == 0 && f->trusted_ca)
+        log_warn("etcdmain", "--trusted-ca-file has an effect only with --discovery-srv, and "
+                             "without --insecure-discovery");
+    c->listen = address_of(&p.listen);
+    c->retry_ns = f->retry_ns;
+    for (; c->nendpoints < p.n; c->nendpoints++)
+        c->endpoints[c->nendpoints] = address_of(&p.members[c->nendpoints]);
+    return r;
+}
+
+static void on_signal(uv_signal_t *sig, int number)
+{
+    struct running *run = sig->data;
+
+    notify_tell(NOTIFY_STOPPING);
+    for (size_t i = 0; i < ARRAY_LEN(run->signals); i++)
+        uv_close((uv_handle_t *)&run->signals[i], NULL);
+    tcp_proxy_stop(run->proxy);
+}
+
+static int serve(const struct tcp_proxy_conf *conf, struct err *e)
+{
+    struct running run;
+    uv_loop_t loop;
+
+    uv_loop_init(&loop);
+    int r = tcp_proxy_start(&loop, conf, &run.proxy, e);
+    if (r < 0) {
+        tcp_proxy_stop(run.proxy);
+    } else {
+        for (size_t i = 0; i < ARRAY_LEN(run.signals); i++) {
+            uv_signal_init(&loop, &run.signals[i]);
+            run.signals[i].data = &run;
+            uv_signal_start(&run.signals[i], on_signal, i ? SIGTERM : SIGINT);
+        }
+        log_info("tcpproxy", "ready to proxy client requests", LOG_STR("host", conf->listen.host),
+                 LOG_U64("port", conf->listen.port));
+        notify_tell(NOTIFY_READY);
+    }
+    uv_run(&loop, UV_RUN_DEFAULT);
+    tcp_proxy_free(run.proxy);
+    uv_loop_close(&loop);
+    return r;
+}
+
+int gateway_command(int argc, char **argv, struct err *e)
+{
+    struct tcp_proxy_conf conf = {0};
+    struct flags flags = {0};
+    struct opt_set set;
+
+    opt_init(&set, options, &flags, NULL);
+    int r = proxy_command_parse(&set, argc, argv,
+                                "Passes each TCP connection on to one of the members, in turn.", e);
+    if (r == 0)
+        r = make_conf(&set, &flags, &conf, e);
+    opt_free(&set);
+    return r == 0 ? serve(&conf, e) : MIN(r, 0);
+}

@@ -1,0 +1,163 @@
+#include "etcd/proxy/places.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "client/client_internal.h"
+#include "etcd/server/conf.h"
+#include "io/srv.h"
+
+#define TARGETS_BYTES_MAX (1u << 16) /* names of 255 bytes in all records of an answer */
+#define HANDSHAKE_NS      (5 * NS_PER_S)
+
+int place_parse(const char *text, bool tls, struct grpc_endpoint *ret, struct err *e)
+{
+    const char *scheme = strstr(text, "://") ? "" : tls ? "https://" : "http://";
+    cleanup_free char *url = xasprintf("%s%s%s", scheme, *text == ':' ? "any" : "", text);
+    struct etcd_url u;
+
+    if (etcd_url_parse(url, &u, NULL) < 0 || u.port == 0)
+        return err_set(e, ERR_USAGE, "'%s': expected HOST:PORT", text);
+    *ret = (struct grpc_endpoint){.port = u.port, .tls = u.tls};
+    snprintf(ret->host, sizeof ret->host, "%s", *text == ':' ? "" : u.host);
+    return 0;
+}
+
+static int add(struct places *p, const char *text, bool tls, struct err *e)
+{
+    if (p->n == PLACES_MAX)
+        return err_set(e, ERR_USAGE, "more than %d endpoints", PLACES_MAX);
+    struct grpc_endpoint *m = &p->members[p->n++];
+    int r = place_parse(text, tls, m, e);
+
+    if (r == 0 && !m->host[0])
+        return err_set(e, ERR_USAGE, "'%s': expected HOST:PORT", text);
+    if (r == 0 && m->port == p->listen.port && strcmp(m->host, p->listen.host) == 0)
+        return err_set(e, ERR_USAGE, "the endpoint '%s' is --listen-addr itself", text);
+    return r;
+}
+
+/* That a service has no records is no failure: the other one may have them. */
+static int ask_dns(const struct place_flags *f, bool tls, struct places *p, struct err *ret_none,
+                   struct err *e)
+{
+    const char *suffix = f->suffix ?: "";
+    cleanup_free char *name = xasprintf("_etcd-client%s%s%s._tcp.%s", tls ? "-ssl" : "",
+                                        *suffix ? "-" : "", suffix, f->domain);
+    struct srv found[SRV_MAX];
+    struct arena a;
+    size_t n;
+    int r = 0;
+
+    arena_init(&a, TARGETS_BYTES_MAX);
+    srv_lookup(&a, name, found, &n, ret_none);
+    for (size_t i = 0; i < n && r == 0; i++) {
+        int length = (int)strlen(found[i].target) - 1; /* 0: "no such service here" (RFC 2782) */
+        cleanup_free char *address = xasprintf("%.*s:%u", length, found[i].target, found[i].port);
+        if (length > 0)
+            r = add(p, address, tls, e);
+    }
+    arena_deinit(&a);
+    return r;
+}
+
+static int discover(const struct place_flags *f, struct places *p, struct err *e)
+{
+    struct err none = {0};
+    int r = ask_dns(f, true, p, &none, e);
+
+    if (r == 0 && f->insecure)
+        r = ask_dns(f, false, p, &none, e);
+    p->domain = f->insecure ? NULL : f->domain;
+    if (r < 0 || p->n)
+        return r;
+    return err_set(e, ERR_UNAVAILABLE, "--discovery-srv %s: no members found: %s%s", f->domain,
+                   none.msg[0] ? none.msg : "the records name no host",
+                   f->insecure ? "" : "; those without TLS are taken with --insecure-discovery");
+}
+
+int places_find(const struct opt_set *set, const struct place_flags *f, bool tls,
+                struct places *ret, struct err *e)
+{
+    bool by_dns = f->domain && *f->domain;
+    int r = place_parse(f->listen, false, &ret->listen, e);
+
+    if (r == 0 && by_dns && opt_given(set, "endpoints"))
+        return err_set(e, ERR_USAGE, "give --endpoints or --discovery-srv, not both");
+    if (r == 0 && by_dns)
+        return discover(f, ret, e);
+    if (f->suffix || f->insecure)
+        log_warn("etcdmain", "this flag has no effect without --discovery-srv",
+                 LOG_STR("flag", f->suffix ? "discovery-srv-name" : "insecure-discovery"));
+    for (char **s = f->endpoints; r == 0 && s && *s; s++)
+        r = add(ret, *s, tls, e);
+    return r == 0 && ret->n == 0 ? err_set(e, ERR_USAGE, "--endpoints is empty") : r;
+}
+
+/* No request follows: members may want a client's certificate, which the gateway has not. */
+static int shake_hands(int fd, struct tls_conn *t, uint64_t deadline_ns, struct err *e)
+{
+    cleanup_buf struct buf plain = {.max = SIZE_MAX};
+    uint8_t in[4096];
+    int r = tls_conn_feed(t, SLICE_EMPTY, &plain, e);
+
+    while (r == 0 && !tls_conn_ready(t)) {
+        int unsent = client_send(fd, tls_conn_output(t));
+        struct pollfd p = {.fd = fd, .events = unsent > 0 ? POLLIN | POLLOUT : POLLIN};
+        if (unsent < 0 || poll(&p, 1, client_wait_ms(deadline_ns)) <= 0 ||
+            client_now_ns() >= deadline_ns)
+            return err_set(e, ERR_UNAVAILABLE, "no answer in TLS");
+        ssize_t n = recv(fd, in, sizeof in, MSG_DONTWAIT);
+        if (n > 0)
+            r = tls_conn_feed(t, slice_of(in, (size_t)n), &plain, e);
+        else if (n == 0 || errno != EAGAIN)
+            r = 1;
+    }
+    return r > 0 ? err_set(e, ERR_UNAVAILABLE, "it has closed the connection") : r;
+}
+
+static int verify(const char *address, struct tls_context *tls, const char *domain, struct err *e)
+{
+    uint64_t deadline_ns = client_now_ns() + HANDSHAKE_NS;
+    cleanup_close int fd = -1;
+    struct endpoint ep;
+    int r = endpoint_parse(&ep, address, true, e);
+
+    if (r == 0)
+        r = client_dial(&ep, deadline_ns, &fd, e);
+    endpoint_deinit(&ep);
+    if (r < 0)
+        return r;
+    struct tls_conn *t = tls_conn_new(tls, domain);
+    r = shake_hands(fd, t, deadline_ns, e);
+    tls_conn_free(t);
+    return r;
+}
+
+int places_verify(struct places *p, const char *trusted_ca, struct err *e)
+{
+    struct tls_context *tls;
+    size_t kept = 0;
+    int r = tls_client_context(&(struct tls_files){.trusted_ca = trusted_ca}, &tls, e);
+
+    if (r < 0)
+        return r;
+    for (const struct grpc_endpoint *m = p->members; m < p->members + p->n; m++) {
+        cleanup_free char *address = xasprintf("%s:%u", m->host, m->port);
+        struct err why = {0};
+        if (verify(address, tls, p->domain, &why) == 0)
+            p->members[kept++] = *m;
+        else
+            log_warn("etcdmain", "a member that DNS names cannot be verified, and is left out",
+                     LOG_STR("endpoint", address), LOG_STR("error", why.msg));
+    }
+    tls_context_free(tls);
+    p->n = kept;
+    return kept ? 0
+                : err_set(e, ERR_UNAVAILABLE,
+                          "no member has shown a certificate for %s: start them, and give their "
+                          "authority with --trusted-ca-file",
+                          p->domain);
+}

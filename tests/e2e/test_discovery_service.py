@@ -1,0 +1,135 @@
+"""Members that meet at another store: --discovery (v2) and --discovery-token (v3). The service is always one on loopback."""
+import urllib.request
+
+import pytest
+
+from harness.cluster import QUICK, Cluster, Member
+from harness.ctl import Ctl, our_etcdctl
+from harness.marks import needs_ours
+from harness.pki import Pki
+from harness.server import Server, peer_binaries, peer_binary
+
+pytestmark = needs_ours
+WAITING = "waiting for more"
+# Who serves the v2 API: binaries by name; None is ours.
+V2_SERVERS = {"upstream": peer_binary()} if peer_binary() else {}
+
+
+class V2(Server):
+    def __init__(self, binary):
+        super().__init__(binary=binary, args=["--enable-v2=true"])
+
+    def tell(self, member, token):
+        member.flag, member.cluster = "--discovery", f"{self.url}/v2/keys/{token}"
+
+    def set_size(self, token, size):
+        put = urllib.request.Request(f"{self.url}/v2/keys/{token}/_config/size", f"value={size}".encode(), method="PUT")
+        urllib.request.urlopen(put, timeout=20).close()
+
+
+class V3(Server):
+    def tell(self, member, token):
+        member.flag, member.cluster = "--discovery-token", token
+        member.args = [*member.args, "--discovery-endpoints", self.target]
+
+    def set_size(self, token, size):
+        self.api.Put(key=f"/_etcd/registry/{token}/_config/size".encode(), value=str(size).encode())
+
+
+@pytest.fixture(scope="module", params=["v3", *(f"v2-{name}" for name in V2_SERVERS)])
+def service(request):
+    with V3() if request.param == "v3" else V2(V2_SERVERS[request.param[3:]]) as s:
+        yield s.start()
+
+
+def meeting(service, token, size, binaries):
+    c = Cluster(binaries=binaries)
+    service.set_size(token, size)
+    for m in c.members:
+        service.tell(m, token)
+    return c
+
+
+def refusal(service, token, name="late", peer_port=None, state="new"):
+    with Member(name=name, args=QUICK) as m:
+        m.peer_port, m.state = peer_port or m.peer_port, state
+        service.tell(m, token)
+        assert m.spawn().wait_exit() != 0 and not m.data_dir.exists()
+        return m.log
+
+
+def agree(c):
+    c.wait_leader()
+    c.ctl(c[0])("put", "greeting", "hello")
+    assert c.ctl(c[2]).lines("get", "greeting") == ["greeting", "hello"]
+
+
+def test_three_members_meet_and_no_others(service):
+    with meeting(service, "three", 3, [None] * 3) as c:
+        c[0].spawn().wait_log(WAITING)
+        assert "found duplicate name" in refusal(service, "three", name="n0")
+        assert "found duplicate id" in refusal(service, "three", peer_port=c[0].peer_port)
+        assert c[0].stop() == 0  # and its registration is good for the next start
+        agree(c.start())
+        assert "cluster is full" in refusal(service, "three")
+        assert "member add" in refusal(service, "three", state="existing")
+        service.set_size("three", "spoiled")
+        assert "is not asked" in c[0].restart().fresh_log()
+        service.set_size("three", 3)
+        c[1].kill()
+        c[1].data_dir = c[1].dir / "empty"
+        assert c[1].spawn().wait_exit() != 0 and "has already been bootstrapped" in c[1].fresh_log()
+
+
+def test_the_size_must_be_said(service):
+    assert "size key not found" in refusal(service, "unknown")
+    service.set_size("bad", "three")
+    assert "size key is bad" in refusal(service, "bad")
+
+
+def test_the_service_may_come_and_go(service):
+    with meeting(service, "patient", 2, [None] * 2) as c:
+        c[0].spawn().wait_log(WAITING)
+        service.kill()
+        try:
+            c[1].spawn().wait_log("cannot be reached")
+        finally:
+            service.start()
+        for m in c.members:
+            m.wait_ready(60)
+
+
+@pytest.mark.parametrize("server", V2_SERVERS)
+def test_upstreams_members_and_ours_found_one_cluster(server):
+    theirs = list(peer_binaries().values())
+    if not theirs:
+        pytest.skip("no other etcd here")
+    with V2(V2_SERVERS[server]) as service, meeting(service.start(), "mixed", 3, [theirs[-1], None, theirs[-1]]) as c:
+        agree(c.start())
+        assert len({s["header"]["cluster_id"] for s in c.statuses()}) == 1
+
+
+def test_a_url_without_the_v2_api_is_refused():
+    with V3(args=["--enable-v2=false"]) as service:
+        service.tell = lambda member, token: V2.tell(service, member, token)
+        assert "no v2 API answers there" in refusal(service.start(), "x")
+
+
+def test_a_service_with_tls_and_users(tmp_path):
+    pki = Pki(tmp_path)
+    cert, key = pki.issue("server", "server")
+    tls = [f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={pki.ca}", "--client-cert-auth", "--bcrypt-cost=4"]
+    with V3(scheme="https", args=tls) as service, Member() as m:
+        ctl = Ctl(service.start(), binary=our_etcdctl(), flags=[f"--cacert={pki.ca}", f"--cert={cert}", f"--key={key}"])
+        for words in ("put /_etcd/registry/t/_config/size 1", "user add root:secret", "auth enable"):
+            ctl(*words.split())
+        service.tell(m, "t")
+        m.args += [f"--discovery-cert={cert}", f"--discovery-key={key}", "--discovery-insecure-transport=false", "--discovery-dial-timeout=200ms"]
+        m.spawn().wait_log("certificate")
+        assert m.stop() == 0
+        m.args += [f"--discovery-cacert={pki.ca}", "--discovery-dial-timeout=20s", "--discovery-user=root:wrong"]
+        assert m.spawn().wait_exit() != 0 and "authentication failed" in m.fresh_log()
+        m.args += ["--discovery-user=root", "--discovery-password=secret"]
+        assert "secret" not in m.start().log
+        stored = ctl.lines("--user=root:secret", "get", "--prefix", "/_etcd/registry/t/members/")
+        assert stored == [f"/_etcd/registry/t/members/{m.api.Status().header.member_id:x}", f"default={m.peer_url}"]
