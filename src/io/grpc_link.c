@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "io/tls.h"
 
-#define DIAL_NS     (2 * NS_PER_S) /* from the look-up to the server's first frame: etcdctl's */
+#define DIAL_NS     (2 * NS_PER_S) /* from connecting to the server's first frame: etcdctl's */
 #define DRAIN_NS    (2 * NS_PER_S) /* for the calls of a connection that takes no new ones */
 #define PAUSE_MS    200            /* after each round, so that nothing spins */
 #define TICK_MS     500
@@ -247,6 +247,7 @@ static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
     if (status == 0 && !c->closed) {
         for (size_t i = 0; i < c->link->address && a->ai_next; i++)
             a = a->ai_next;
+        c->until_ns = now_ns(c->link) + DIAL_NS;
         c->more_addresses = a->ai_next != NULL;
         status = uv_tcp_connect(&c->connect, &c->tcp, a->ai_addr, on_connect);
     }
@@ -265,7 +266,7 @@ static void on_dial(uv_timer_t *t)
 
     c->link = l;
     c->to = &l->conf.endpoints[l->at];
-    c->until_ns = now_ns(l) + DIAL_NS;
+    c->until_ns = UINT64_MAX;        /* the resolver has its own patience */
     c->pending = 2;                  /* the look-up and the socket's end */
     buf_init(&c->writing, SIZE_MAX); /* one flush, which http2 bounds */
     uv_tcp_init(l->conf.loop, &c->tcp);

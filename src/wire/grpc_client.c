@@ -32,6 +32,7 @@ struct grpc_client_call {
     bool busy;       /* inside a callback: free later */
     bool over;
     bool half_closed;
+    bool refused;
 };
 
 /*
@@ -281,6 +282,7 @@ static void on_close(struct http2_stream *s, uint32_t error)
     if (!call)
         return;
     call->stream = NULL;
+    call->refused = error == HTTP2_REFUSED_STREAM;
     if (call->c->lost_text)
         end_with(call, GRPC_UNAVAILABLE, slice_str(call->c->lost_text), NULL, 0);
     else
@@ -545,6 +547,11 @@ void grpc_client_call_set_user(struct grpc_client_call *call, void *user)
 struct grpc_client *grpc_client_call_conn(const struct grpc_client_call *call)
 {
     return call->c;
+}
+
+bool grpc_client_refused(const struct grpc_client_call *call)
+{
+    return call->refused;
 }
 
 size_t grpc_client_queued(const struct grpc_client_call *call)

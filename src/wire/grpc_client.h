@@ -85,6 +85,9 @@ struct grpc_client_call *grpc_client_unary(struct grpc_client *c, const char *pa
 void *grpc_client_call_user(const struct grpc_client_call *c);
 void grpc_client_call_set_user(struct grpc_client_call *c, void *user);
 struct grpc_client *grpc_client_call_conn(const struct grpc_client_call *c);
+/* Within on_status: the server has said that it did nothing of the call, which may thus be made
+ * again (RFC 9113, 8.7). */
+bool grpc_client_refused(const struct grpc_client_call *c);
 size_t grpc_client_queued(const struct grpc_client_call *c); /* bytes not yet taken */
 
 #endif

@@ -1,8 +1,10 @@
 """etcd grpc-proxy start: calls are passed on to a member, in a namespace, and watches are shared."""
+import contextlib
 import hashlib
 import json
 import re
 import signal
+import socket
 import subprocess
 import urllib.error
 import urllib.request
@@ -229,6 +231,38 @@ def test_a_member_without_a_leader_is_left(fresh):
             assert p.api.Put(key=b"k").header.member_id == fresh.api.Status().header.member_id
 
 
+def test_proxies_list_each_other(fresh):
+    flags = ["--resolver-prefix=proxies", "--resolver-ttl=2", "--namespace=app/"]
+
+    def listed(p):
+        return sorted((m.name, *m.clientURLs) for m in p.api.MemberList().members)
+
+    def leases():
+        return [kv.lease for kv in fresh.api.Range(key=b"app/proxies/" + a.target.encode()).kvs]
+    fresh.api.Put(key=b"app/proxies/litter", value=b"[")
+    with Proxy(fresh, args=flags) as a, Proxy(fresh, args=flags, binary=UPSTREAM) as b:
+        both = sorted((socket.gethostname(), p.target) for p in (a, b))
+        until(lambda: listed(a) == both)
+        fresh.api.DeleteRange(key=b"app/proxies/litter")
+        until(lambda: listed(b) == both)
+        first, = until(leases)
+        fresh.api.LeaseRevoke(ID=first)
+        until(leases)
+        b.stop()
+        until(lambda: listed(a) == [(socket.gethostname(), a.target)] and leases())
+
+
+def test_what_many_clients_send_at_once_is_not_too_much_for_one_connection(fresh):
+    with Proxy(fresh) as p, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Api(p.target)) for _ in range(5)]
+        p.api.Status()
+        fresh.process.send_signal(signal.SIGSTOP)
+        puts = [api.future("Put", key=b"k", value=bytes(MB), timeout=60) for api in clients for _ in range(16)]
+        until(lambda: p.metric("calls") == len(puts))
+        fresh.process.send_signal(signal.SIGCONT)
+        assert len({put.result().header.revision for put in puts}) == len(puts)
+
+
 def test_health_follows_the_member(new_server):
     member, elsewhere = new_server(), "http://127.0.0.1:%d" % free_ports(1)[0]
     with Proxy(member, args=["--metrics-addr", elsewhere, "--debug"]) as p:
@@ -265,7 +299,7 @@ def test_tls_on_both_sides(new_server, tmp_path):
 
 
 @pytest.mark.parametrize("flag,words", [
-    ("--resolver-prefix=x", "do not register"), ("--experimental-leasing-prefix=x", "no reads are cached"),
+    ("--resolver-prefix=x", "belong together"), ("--experimental-leasing-prefix=x", "no reads are cached"),
     ("--cert=x", "belong together"), ("--trusted-ca-file=x", "need --cert-file"), ("--metrics-addr=x", "expected HOST:PORT"),
     ("--discovery-srv=example.test", "not both")])
 def test_what_cannot_be_done_is_refused(flag, words):

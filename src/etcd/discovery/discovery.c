@@ -9,7 +9,9 @@
 #include "etcd/discovery/service.h"
 #include "etcd/server/data_dir.h"
 
-#define PAUSE_MAX_S   16 /* between attempts; it doubles from 1 */
+#define PAUSE_MAX_S 16 /* between attempts; it doubles from 1 */
+#define BREATH_US                                                                                  \
+    50000 /* before each wait, so that a service that ends waits at once is not flooded */
 #define ENDPOINTS_MAX 64
 
 struct meeting {
@@ -98,6 +100,7 @@ static int step(struct meeting *m, struct err *e)
         log_info("discovery", "found peers from discovery server; waiting for more",
                  LOG_U64("found-peers", roll.n), LOG_U64("needed-peers", roll.size - roll.n));
     m->seen = roll.n;
+    usleep(BREATH_US);
     return s->wait(s, e);
 }
 

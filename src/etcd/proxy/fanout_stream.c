@@ -163,7 +163,7 @@ void watcher_progressed(struct fanout_watcher *w, const Etcdserverpb__ResponseHe
     Etcdserverpb__WatchResponse m = ETCDSERVERPB__WATCH_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header = *h;
 
-    if (!s->owed || !w->owes_progress)
+    if (!s->owed || !w->owes_progress || h->revision + 1 < w->next) /* or it begins later */
         return;
     w->owes_progress = false;
     s->reached = MIN(s->reached, h->revision);

@@ -27,7 +27,7 @@ struct flags {
     char **ciphers;
     bool skip_verify, auto_tls, ping_idle;
     int tls_min, tls_max;
-    uint64_t years, send_max, receive_max, streams_max;
+    uint64_t resolver_ttl_s, years, send_max, receive_max, streams_max;
     uint64_t ping_ns, ping_timeout_ns, client_ping_min_ns, client_ping_ns, client_ping_timeout_ns;
     char *resolver_prefix, *leasing_prefix;
     bool ordering;
@@ -80,10 +80,12 @@ static const struct opt options[] = {
                  .help = "A client that is silent for so long is pinged; 0: never."),
     OPT_DURATION("grpc-keepalive-timeout", F, client_ping_timeout_ns, .def = "20s",
                  .help = "It is sent away if it does not answer within this."),
-    OPT_STR("resolver-prefix", F, resolver_prefix, .hidden = true),
+    OPT_STR("resolver-prefix", F, resolver_prefix, .arg = "KEY",
+            .help = "Register below it; clients are told of all proxies there."),
+    OPT_U64("resolver-ttl", F, resolver_ttl_s, .max = 86400, .unit = "seconds",
+            .help = "For how long a registration outlasts its proxy."),
     OPT_STR("experimental-leasing-prefix", F, leasing_prefix, .hidden = true),
     OPT_BOOL("experimental-serializable-ordering", F, ordering, .hidden = true),
-    OPT_IGNORED("resolver-ttl", .arg = "N", .hidden = true),
     OPT_IGNORED("endpoints-auto-sync-interval", .arg = "DURATION", .hidden = true),
     OPT_IGNORED("debug", .arg = "", .hidden = true),
     OPT_IGNORED("enable-pprof", .arg = "", .hidden = true),
@@ -122,8 +124,10 @@ static int check(const struct flags *f, const struct opt_set *set, struct err *e
         bool wrong;
         const char *text;
     } rules[] = {
-        {f->resolver_prefix, "--resolver-prefix: proxies do not register themselves here; give "
-                             "clients the addresses of all of them"},
+        {!f->resolver_prefix != !f->resolver_ttl_s,
+         "--resolver-prefix and --resolver-ttl belong together: give both or none"},
+        {f->resolver_prefix && f->advertise && !*f->advertise,
+         "--resolver-prefix needs an --advertise-client-url to register"},
         {f->leasing_prefix, "--experimental-leasing-prefix: no reads are cached here; remove it"},
         {f->ordering, "--experimental-serializable-ordering is not supported: remove it, and "
                       "read linearizably where the order matters"},
@@ -262,6 +266,8 @@ static struct proxy *make_proxy(struct running *run)
                             .keepalive_without_streams = f->ping_idle}},
         .prefix = slice_str(f->namespace),
         .advertised = *advertised ? advertised : NULL,
+        .roster = f->resolver_prefix,
+        .roster_ttl_s = f->resolver_ttl_s,
         .request_max = MIN(f->send_max, (uint64_t)ETCD_REQUEST_BYTES_MAX + LIMIT_GRPC_OVERHEAD)});
 }
 

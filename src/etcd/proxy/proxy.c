@@ -187,6 +187,7 @@ struct proxy *proxy_new(const struct proxy_conf *conf)
     p->methods = grpc_methods_new(p);
     proxy_relay_add(p);
     proxy_watch_add(p);
+    proxy_roster_add(p);
     return p;
 }
 
@@ -195,6 +196,7 @@ void proxy_stop(struct proxy *p)
     assert(list_empty(&p->errands));
     if (p->scout)
         grpc_client_cancel(take_ptr(&p->scout));
+    proxy_roster_stop(p);
     grpc_link_close(take_ptr(&p->link));
     uv_close((uv_handle_t *)&p->retry, NULL);
     uv_close((uv_handle_t *)&p->scout_timer, NULL);

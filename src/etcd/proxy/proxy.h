@@ -2,7 +2,8 @@
  * proxy: `etcd grpc-proxy` while it runs. Its clients' calls go over one connection to one member.
  *
  * proxy.c has that connection and the calls that wait for it, proxy_relay.c passes calls on as they
- * are, proxy_watch.c those of Watch through fanout.h, and proxy_pages.c answers HTTP.
+ * are, proxy_watch.c those of Watch through fanout.h, proxy_roster.c answers MemberList, and
+ * proxy_pages.c HTTP.
  */
 #ifndef ETCD_PROXY_PROXY_H
 #define ETCD_PROXY_PROXY_H
@@ -13,11 +14,15 @@
 
 #define PROXY_NAME       "etcd grpc-proxy: " /* before the texts of errors that are not a member's */
 #define PROXY_WATCH_PATH "/etcdserverpb.Watch/Watch"
+#define PROXY_LIST_PATH  "/etcdserverpb.Cluster/MemberList"
+#define PROXY_CALLS_MAX  20000 /* with the feeds, below what a member takes from a connection */
 
 struct proxy_conf {
     struct grpc_link_conf link; /* on_change and ctx are set here */
     struct slice prefix;        /* of the namespace; empty: none */
     const char *advertised;     /* what MemberList tells; NULL: a member answers it */
+    const char *roster;         /* where proxies register, or NULL; needs advertised */
+    uint64_t roster_ttl_s;
     size_t request_max;
 };
 
@@ -36,6 +41,7 @@ struct proxy {
     struct grpc_methods *methods;
     struct grpc_method *rows; /* of the relayed ones */
     struct fanout *fanout;
+    struct roster *roster;
     struct arena scratch; /* for one message */
     struct list errands;
     uv_timer_t retry, scout_timer;
@@ -43,7 +49,8 @@ struct proxy {
     unsigned leaderless;            /* times in a row that it has */
     bool *complained;               /* by endpoint: the log has said that it fails */
     char why[600];                  /* no member is reached */
-    uint64_t calls, call_bytes, bulk_calls, connections;
+    uint64_t calls, bulk_calls, connections;
+    uint64_t call_bytes, sent_bytes; /* of requests: all, and those that the member works on */
     char host_name[256];
 };
 
@@ -74,6 +81,8 @@ bool proxy_lost(int status, struct slice text);
 
 void proxy_relay_add(struct proxy *p);
 void proxy_watch_add(struct proxy *p);
+void proxy_roster_add(struct proxy *p);
+void proxy_roster_stop(struct proxy *p);
 http_handler proxy_pages; /* ctx: the proxy */
 
 #endif

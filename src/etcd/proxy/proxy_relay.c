@@ -4,10 +4,13 @@
 #include "etcd/proxy/namespace.h"
 #include "etcd/proxy/proxy.h"
 
-#define CALLS_MAX      20000 /* with the feeds, below what a member takes from a connection */
-#define CALL_BYTES_MAX (256u << 20) /* of their requests together */
-#define BULK_CALLS_MAX 16           /* each has a connection, and a member reads its whole store */
-#define LOSSES_MAX     3            /* of its member, before a read is not repeated any more */
+#define CALL_BYTES_MAX (256u << 20) /* of all calls' requests together */
+/* Of large requests at the member; more wait here. Ours refuses calls beyond LIMIT_CONN_REQUESTS,
+ * and counts a request both as it came and decoded. */
+#define SENT_BYTES_MAX (LIMIT_CONN_REQUESTS / 4)
+#define SMALL_BYTES    1024 /* a request that never waits for that */
+#define BULK_CALLS_MAX 16   /* each has a connection, and a member reads its whole store */
+#define LOSSES_MAX     3    /* of its member, before a read is not repeated any more */
 
 /* Streams of any length. The member's pace is set by not reading, so each has its own link. */
 static const char *const bulk_paths[] = {"/etcdserverpb.Maintenance/Snapshot",
@@ -20,19 +23,22 @@ struct relay {
     struct grpc_link *own;
     const ProtobufCMessageDescriptor *answer; /* where keys have to be taken out of the namespace */
     struct errand errand;
-    struct buf requests; /* each behind its length; a read's stays until it is answered */
-    size_t counted;      /* of them, in the proxy's call_bytes */
-    bool is_read, half_closed, answered;
+    struct buf requests;  /* each behind its length; a single one stays until it is answered */
+    size_t counted, sent; /* of them, in the proxy's call_bytes and sent_bytes */
+    bool is_read, is_stream, half_closed, answered;
     bool crowded; /* its answer was dropped, and is fetched again when the client has read others */
     unsigned losses;
 };
 
 static void recount(struct relay *r)
 {
-    size_t n = r->requests.n + (r->upstream ? grpc_client_queued(r->upstream) : 0);
+    size_t n = r->requests.n + (r->is_stream && r->upstream ? grpc_client_queued(r->upstream) : 0);
+    size_t sent = r->upstream && r->requests.n > SMALL_BYTES ? r->requests.n : 0;
 
     r->proxy->call_bytes += n - r->counted;
+    r->proxy->sent_bytes += sent - r->sent;
     r->counted = n;
+    r->sent = sent;
 }
 
 static void release(struct relay *r)
@@ -48,6 +54,7 @@ static void release(struct relay *r)
     buf_deinit(&r->requests);
     p->bulk_calls -= r->own != NULL;
     p->call_bytes -= r->counted;
+    p->sent_bytes -= r->sent;
     p->calls--;
 }
 
@@ -67,6 +74,7 @@ static void on_answer(struct grpc_client_call *upstream, struct slice raw)
     if (r->is_read && raw.n > GRPC_LOW_WATER && !grpc_call_may_answer(r->call)) {
         grpc_client_cancel(take_ptr(&r->upstream));
         r->crowded = true;
+        recount(r);
         proxy_errand_later(p, &r->errand);
         return;
     }
@@ -97,7 +105,9 @@ static void on_status(struct grpc_client_call *upstream, int status, struct slic
     struct relay *r = grpc_client_call_user(upstream);
 
     r->upstream = NULL;
-    if (r->is_read && !r->answered && proxy_lost(status, text) && ++r->losses <= LOSSES_MAX) {
+    recount(r);
+    if ((!r->is_stream && !r->answered && grpc_client_refused(upstream)) ||
+        (r->is_read && !r->answered && proxy_lost(status, text) && ++r->losses <= LOSSES_MAX)) {
         proxy_errand_later(r->proxy, &r->errand);
         return;
     }
@@ -114,7 +124,7 @@ static void send_requests(struct relay *r)
         grpc_client_send_raw(r->upstream, slice_of(rest.p + 4, n)); /* or its status follows */
         rest = slice_skip(rest, 4 + n);
     }
-    if (!r->is_read)
+    if (r->is_stream)
         buf_shrink(&r->requests, 0);
     if (r->half_closed)
         grpc_client_half_close(r->upstream);
@@ -129,6 +139,8 @@ static bool go(struct errand *x)
     cleanup_buf struct buf credentials = {.max = SIZE_MAX};
 
     if (r->crowded && !grpc_call_may_answer(r->call))
+        return false;
+    if (r->requests.n > SMALL_BYTES && r->proxy->sent_bytes > SENT_BYTES_MAX)
         return false;
     proxy_credentials(r->call, &credentials);
     r->upstream = proxy_open(r->own ?: r->proxy->link, grpc_call_method(r->call)->path,
@@ -181,7 +193,7 @@ static struct relay *relay_of(struct grpc_call *c)
 
     if (r->proxy)
         return r;
-    if (p->calls == CALLS_MAX || (is_bulk(m) && p->bulk_calls == BULK_CALLS_MAX)) {
+    if (p->calls >= PROXY_CALLS_MAX || (is_bulk(m) && p->bulk_calls == BULK_CALLS_MAX)) {
         grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED, PROXY_NAME "too many calls at once");
         return NULL;
     }
@@ -191,6 +203,7 @@ static struct relay *relay_of(struct grpc_call *c)
                         .errand = {.go = go, .give_up = give_up},
                         .requests = {.max = SIZE_MAX},
                         .is_read = m->request == &etcdserverpb__range_request__descriptor,
+                        .is_stream = m->client_streaming,
                         .half_closed = !m->client_streaming};
     list_init(&r->errand.node);
     r->own = is_bulk(m) ? own_link(r) : NULL;
@@ -257,40 +270,22 @@ static void on_writable(struct grpc_call *c)
         grpc_link_read(r->own, true);
 }
 
-/* Clients that follow the list of members are to stay with the proxy. */
-static void list_self(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
-{
-    struct proxy *p = grpc_call_app(c);
-    Etcdserverpb__MemberListResponse out = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Etcdserverpb__Member self = ETCDSERVERPB__MEMBER__INIT, *members = &self;
-    char *url = (char *)(uintptr_t)p->conf.advertised;
-
-    self.name = p->host_name;
-    self.n_clienturls = out.n_members = 1;
-    self.clienturls = &url;
-    out.header = &header;
-    out.members = &members;
-    grpc_call_reply(c, &out.base);
-}
-
 void proxy_relay_add(struct proxy *p)
 {
     size_t n = 0;
 
     for (size_t i = 0; api_services[i]; i++)
         for (const struct grpc_method *m = api_services[i]; m->path; m++) {
-            if (strcmp(m->path, PROXY_WATCH_PATH) == 0)
+            if (strcmp(m->path, PROXY_WATCH_PATH) == 0 ||
+                (p->conf.advertised && strcmp(m->path, PROXY_LIST_PATH) == 0))
                 continue;
-            bool own =
-                p->conf.advertised && m->request == &etcdserverpb__member_list_request__descriptor;
             p->rows = xrealloc(p->rows, (n + 2) * sizeof *p->rows);
             p->rows[n++] = (struct grpc_method){.path = m->path,
                                                 .request = m->request,
                                                 .client_streaming = m->client_streaming,
                                                 .server_streaming = m->server_streaming,
                                                 .state_size = sizeof(struct relay),
-                                                .on_message = own ? list_self : on_request,
+                                                .on_message = on_request,
                                                 .on_half_close = on_half_close,
                                                 .on_cancel = on_cancel,
                                                 .on_writable = on_writable};
