@@ -2,7 +2,9 @@
 #include "etcd/server/server_internal.h"
 
 #include <fcntl.h>
+#include <libgen.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -17,6 +19,9 @@
 #define DB_MAP_FACTOR                                                                              \
     4 /* address space for the store: compaction and copy-on-write need room beyond the quota */
 #define DB_MAP_MIN (16ULL << 30)
+/* Of an empty member: two segments of the log, the store's headroom in pages that may end half
+ * full, and some for what is rounded up. */
+#define ROOM_WANTED (2 * WAL_SEGMENT_BYTES + 2 * SPACE_HEADROOM + (8u << 20))
 
 /* --- directories --- */
 
@@ -383,6 +388,21 @@ static int finish_install(struct server *s, const char *wal_dir, struct err *e)
     return MIN(r, 0);
 }
 
+static int say_room_wanted(int r, const char *data_dir, struct err *e)
+{
+    cleanup_free char *parent = xstrdup(data_dir);
+    struct statvfs st;
+
+    if (r != -ENOSPC && r != -EDQUOT && r != ERR_NO_SPACE)
+        return r;
+    if (statvfs(data_dir, &st) < 0 && statvfs(dirname(parent), &st) < 0)
+        return r;
+    return err_say(e, r,
+                   "%s; the disk of '%s' has %" PRIu64 " MiB free, and a member wants at least "
+                   "%llu MiB beside its data: make room, or give another --data-dir",
+                   e->msg, data_dir, (uint64_t)st.f_bavail * st.f_frsize >> 20, ROOM_WANTED >> 20);
+}
+
 int server_open_member(struct server *s, struct err *e)
 {
     const struct etcd_conf *c = s->conf;
@@ -410,5 +430,5 @@ int server_open_member(struct server *s, struct err *e)
     if (r == 0)
         r = autocompact_init(&s->autocompact, c->compaction_mode == COMPACT_PERIODIC,
                              c->compaction_retention, server_now_ns(s), e);
-    return r;
+    return say_room_wanted(r, c->data_dir, e);
 }
