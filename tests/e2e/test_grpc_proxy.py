@@ -204,10 +204,10 @@ def test_a_client_that_does_not_read_holds_up_nobody_and_loses_nothing(fresh):
 
 
 def test_calls_and_watches_go_on_at_another_member():
-    with Cluster() as c:
+    with Cluster(args=["--grpc-keepalive-min-time=100ms"]) as c:
         leader = c.start().wait_leader()
         first, second = (m for m in c.members if m is not leader)
-        with Proxy(first, second, leader, args=["--dial-keepalive-time=1s", "--dial-keepalive-timeout=1s"]) as p, p.api.watch() as w:
+        with Proxy(first, second, leader, args=["--dial-keepalive-time=1s", "--dial-keepalive-timeout=3s"]) as p, p.api.watch() as w:
             w.create(b"k")
             p.api.Put(key=b"k", value=b"1")
             first.process.send_signal(signal.SIGSTOP)
@@ -216,8 +216,9 @@ def test_calls_and_watches_go_on_at_another_member():
             p.api.Put(key=b"k", value=b"3")
             assert [event.kv.value for event in w.events(3)] == [b"1", b"2", b"3"]
             first.process.send_signal(signal.SIGCONT)
+            before = p.metric("connections_total")
             second.kill()
-            until(lambda: p.metric("connections_total") >= 3)
+            until(lambda: p.metric("connections_total") > before)
             p.api.Put(key=b"k", value=b"4")
             assert w.events(1)[0].kv.value == b"4"
 

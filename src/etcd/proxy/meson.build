@@ -14,3 +14,4 @@ lib_etcd_proxy = static_library('etcd_proxy',
 dep_etcd_proxy = declare_dependency(link_with: lib_etcd_proxy, dependencies: dep_etcd_discovery)
 unit_tests += [['etcd', 'fanout', files('test_fanout.c'), dep_etcd_proxy],
                ['etcd', 'namespace', files('test_namespace.c'), dep_etcd_proxy]]
+fuzz_targets += [['etcd', 'proxy_fanout', files('fuzz_fanout.c'), dep_etcd_proxy]]

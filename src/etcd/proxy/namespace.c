@@ -121,7 +121,8 @@ static int walk(const struct walk *w, ProtobufCMessage *m)
     for (const struct place *p = places; p < places + ARRAY_LEN(places) && r == 0; p++)
         if (p->type == d)
             r = visit(w, m, p);
-    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+    for (unsigned k = 0; k < d->n_fields; k++) {
+        const ProtobufCFieldDescriptor *f = &d->fields[k];
         ProtobufCMessage **inner = field_at(m, f->offset);
         size_t n = 1;
         if (f->type != PROTOBUF_C_TYPE_MESSAGE)

@@ -6,9 +6,9 @@
 #include "wire/json.h"
 #include "wire/pb.h"
 
-#define TICK_MS     300 /* a third of the shortest lease */
+#define TICK_MS     300             /* a third of the shortest lease */
 #define PATIENCE_NS (10 * NS_PER_S) /* with one step */
-#define PROXIES_MAX 1000 /* in one list */
+#define PROXIES_MAX 1000            /* in one list */
 #define VALUE_BYTES (1u << 16)
 
 struct roster {
@@ -39,8 +39,8 @@ static bool read_member(struct arena *a, struct slice value, Etcdserverpb__Membe
     if (value.n > VALUE_BYTES || json_parse(a, value, &entry, NULL) < 0)
         return false;
     struct slice address = json_get_str(entry, "Addr"), text = json_get_str(entry, "Metadata");
-    struct slice name = text.n && json_parse(a, text, &meta, NULL) == 0 ? json_get_str(meta, "name")
-                                                                        : SLICE_EMPTY;
+    struct slice name =
+        text.n && json_parse(a, text, &meta, NULL) == 0 ? json_get_str(meta, "name") : SLICE_EMPTY;
     etcdserverpb__member__init(ret);
     ret->name = arena_dup(a, name.p, name.n);
     ret->clienturls = arena_alloc(a, sizeof *ret->clienturls);
@@ -188,9 +188,9 @@ static void on_tick(uv_timer_t *t)
     put.key = PB_BYTES(slice_str(r->key));
     put.value = PB_BYTES(r->value);
     put.lease = renew.id = r->lease;
-    r->call = grpc_client_unary(client, steps[r->step].path, PATIENCE_NS,
-                                uv_now(t->loop) * NS_PER_MS, NULL, 0, steps[r->step].request,
-                                &handler, r);
+    r->call =
+        grpc_client_unary(client, steps[r->step].path, PATIENCE_NS, uv_now(t->loop) * NS_PER_MS,
+                          NULL, 0, steps[r->step].request, &handler, r);
 }
 
 static struct roster *roster_new(struct proxy *p)
