@@ -23,7 +23,7 @@ BASES = {
     "auth/jwt": "auth/jwt/",
 }
 # Two mounts' tables in one file.
-TABLES = {"tools_routes": "sys/", "mfa_sys_routes": "sys/", "tools_transit_routes": "transit/"}
+TABLES = {"tools_routes": "sys/", "tools_transit_routes": "transit/"}
 MACRO = re.compile(r"^#define (\w+)(?:\((\w+)\))?((?:[^\n]*\\\n)*[^\n]*)", re.M)
 TABLE = re.compile(r"const struct route (\w+)\[\] = \{(.*?)\n?\};", re.S)
 ROW = re.compile(r'\{\s*"([^"]*)",((?:[^{}"]|"(?:[^"\\]|\\.)*")*)\}')

@@ -1,7 +1,7 @@
 #include "vault/auth/params.h"
 
 #include "vault/token/cidr.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 
 static const struct {
     const char *name, *old; /* old: the name before 1.2, or NULL */

@@ -3,7 +3,7 @@
  * On the way of every request of a token that has an entity, so everything comes from memo.
  */
 #include "vault/identity/internal.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 
 #define MERGED "identity/merged/"
 #define GROUPS_MAX                                                                                 \

@@ -1,7 +1,6 @@
 #include "vault/identity/mfa.h"
 
 #include "vault/identity/mfa_internal.h"
-#include "vault/token/token.h"
 
 /*
  * What was brought along: {method's id or name: [codes]}.
@@ -175,37 +174,23 @@ int mfa_login(struct request *rq, struct auth *auth)
  * sys/mfa/validate.
  */
 
-static int validate(struct request *rq)
+int mfa_validate(struct request *rq, struct mfa_passed *ret)
 {
-    struct slice id = req_str(rq, "mfa_request_id"), path;
-    const struct mount *mount;
-    struct auth *auth;
+    struct slice id = req_str(rq, "mfa_request_id");
     struct json *enforced;
 
     if (!id.n)
         return req_fail(rq, 400, "missing request ID");
     if (!req_json(rq, "mfa_payload"))
         return req_fail(rq, 400, "missing mfa payload");
-    int r = mfa_pending_load(rq, id, &auth, &mount, &path);
+    int r = mfa_pending_load(rq, id, &ret->auth, &ret->mount, &ret->path);
     if (r == -ENOENT)
         return req_fail(rq, 400, "invalid request ID");
-    if (r == 0 && auth->entity_id.n && identity_disabled(rq, auth->entity_id))
+    if (r == 0 && ret->auth->entity_id.n && identity_disabled(rq, ret->auth->entity_id))
         return req_fail(rq, 403, "permission denied");
     if (r == 0)
-        r = mfa_enforced(rq, mount, auth->entity_id, &enforced);
+        r = mfa_enforced(rq, ret->mount, ret->auth->entity_id, &enforced);
     if (r == 0)
-        r = satisfy_all(rq, enforced, auth->entity_id, codes_of_payload(rq));
-    if (r == 0)
-        r = mfa_pending_forget(rq, id);
-    return r < 0 ? r : token_create(rq, auth, NULL, mount, path);
+        r = satisfy_all(rq, enforced, ret->auth->entity_id, codes_of_payload(rq));
+    return r == 0 ? mfa_pending_forget(rq, id) : r;
 }
-
-static const struct field validate_fields[] = {
-    {"mfa_request_id", F_STR, NULL, "As the login gave it"},
-    {"mfa_payload", F_MAP, NULL, "{METHOD ID: [CODE]}"},
-    {NULL, F_END}};
-
-const struct route mfa_sys_routes[] = {{"mfa/validate", .write = validate,
-                                        .fields = validate_fields, .anon = true,
-                                        .help = "The second factor of a login: answers its token"},
-                                       {NULL}};

@@ -19,7 +19,16 @@
  * token; 403 through req_fail: the codes were wrong. auth gets its entity. */
 int mfa_login(struct request *rq, struct auth *auth);
 
-extern const struct route mfa_sys_routes[]; /* sys/mfa/validate */
+/* A login that waited for its second factor, in the request's arena. */
+struct mfa_passed {
+    struct auth *auth;
+    const struct mount *mount;
+    struct slice path;
+};
+/* Checks the codes of a request to sys/mfa/validate. 0: the login waits no longer, and is to get
+ * its token; 400 or 403 through req_fail. */
+int mfa_validate(struct request *rq, struct mfa_passed *ret);
+
 /* Once a minute: forgets logins that were not finished. */
 int mfa_tick(struct request *rq);
 

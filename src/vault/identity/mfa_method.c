@@ -1,8 +1,8 @@
 /* mfa_method: which second factors there are: identity/mfa/method. */
 #include "crypto/totp_code.h"
 #include "vault/core/ident.h"
+#include "vault/core/token_data.h"
 #include "vault/identity/mfa_internal.h"
-#include "vault/token/token.h"
 
 int mfa_load_all(struct request *rq, const char *key, struct json **ret)
 {

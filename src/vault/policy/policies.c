@@ -6,8 +6,6 @@
 #include "base/log.h"
 #include "base/utf8.h"
 #include "crypto/digest.h"
-#include "vault/identity/identity.h"
-#include "vault/policy/policies_internal.h"
 
 /* A policy as parsed from what is stored. No two of them, of different texts or times, have the
  * same serial. */
@@ -226,19 +224,6 @@ int policies_acl(struct request *rq, const struct slice *names, size_t n,
     if (r == 0)
         *ret = m->acl;
     return r;
-}
-
-int policies_acl_of(struct request *rq, const struct token *t, const struct acl **ret)
-{
-    struct policy_subject subject = {0};
-    bool has_entity = t->entity_id.n;
-    struct slice *names;
-    size_t n;
-    int r = token_effective_policies(rq, t, &names, &n);
-
-    if (r == 0 && has_entity)
-        r = identity_subject(rq, t->entity_id, &subject);
-    return r == 0 ? policies_acl(rq, names, n, has_entity ? &subject : NULL, ret) : r;
 }
 
 int policies_text(struct request *rq, struct slice name, struct slice *ret)

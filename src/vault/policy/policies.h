@@ -12,21 +12,20 @@
 
 #define POLICY_NAME_MAX 400 /* a name is part of a store key */
 
-struct token;
 /* The acl of these policies for that entity; held until the request ends. Unknown names give
  * nothing. */
 int policies_acl(struct request *rq, const struct slice *names, size_t n,
                  const struct policy_subject *subject, const struct acl **ret);
-/* The same for all a token has, its entity's included. */
-int policies_acl_of(struct request *rq, const struct token *t, const struct acl **ret);
 /* The stored text in the arena, or -ENOENT; "root" has none, "default" its built-in text until
  * edited. */
 int policies_text(struct request *rq, struct slice name, struct slice *ret);
 /* Writes the built-in default policy, at init. */
 int policies_init(struct request *rq);
 
-/* sys/policy, sys/policies/acl, sys/capabilities..., sys/internal/ui/resultant-acl,
- * sys/policies/explain. */
-extern const struct route policy_routes[];
+/* The handlers of sys/policy and sys/policies/acl. */
+int policies_list(struct request *rq);
+int policies_read(struct request *rq);
+int policies_write(struct request *rq);
+int policies_delete(struct request *rq);
 
 #endif

@@ -1,6 +1,6 @@
 /* template: {{identity...}} in the paths of policies. */
 #include "vault/policy/policy_internal.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 
 static bool at(struct slice s, size_t i, char c)
 {

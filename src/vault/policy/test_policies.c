@@ -6,6 +6,7 @@
 
 #include "vault/policy/policies.h"
 #include "vault/store/view_testing.h"
+#include "vault/sys/tables.h"
 
 #define TEXT_MAX ((size_t)8192)
 

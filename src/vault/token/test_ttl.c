@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "vault/token/cidr.h"
 #include "vault/token/lease_store.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 #include "vault/token/token_record.h"
 #include "vault/token/ttl.h"
 

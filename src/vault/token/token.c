@@ -5,7 +5,7 @@
 #include "vault/identity/identity.h"
 #include "vault/token/cidr.h"
 #include "vault/token/lease.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 

@@ -9,31 +9,9 @@
 #define VAULT_TOKEN_TOKEN_H
 
 #include "vault/core/engine.h"
+#include "vault/core/token_data.h"
 
 #define TOKEN_RANDOM_CHARS 24 /* base62: 142 bits */
-
-struct token {
-    struct slice id_hash;  /* hex HMAC; of a batch token: of its text */
-    struct slice accessor; /* empty: batch */
-    struct slice parent;   /* id_hash; empty: orphan */
-    struct slice *policies;
-    size_t npolicies;
-    struct slice path;         /* "auth/userpass/login/ann": what made it */
-    struct slice mount_path;   /* "auth/userpass/" */
-    struct slice display_name; /* "userpass-ann" */
-    struct json *meta;
-    struct slice entity_id, role;
-    uint64_t created_ns;
-    uint64_t expires_ns; /* 0: never; as last renewed */
-    int64_t ttl_s;       /* given at creation */
-    int64_t explicit_max_ttl_s, period_s, max_ttl_s;
-    int64_t num_uses; /* left; 0: unlimited; negative: to be revoked */
-    uint64_t last_renewal_ns;
-    struct slice *bound_cidrs;
-    size_t nbound_cidrs;
-    bool renewable, batch;      /* an orphan is one without parent */
-    struct json *auth_internal; /* what the method left for its renewals */
-};
 
 /* The token behind an id. 0; -ENOENT: unknown, expired, or used up. Held until the request ends. */
 int token_lookup(struct request *rq, struct slice id, const struct token **ret);
@@ -70,9 +48,6 @@ int token_wrapping_check(struct request *rq);
  * dead at once and the lease manager does the rest in transactions of its own. Leases of secrets
  * are due at once; the manager ends them. */
 int token_revoke(struct request *rq, const struct token *t);
-/* The token's own policies and those of its entity, sorted, each once. */
-int token_effective_policies(struct request *rq, const struct token *t, struct slice **ret,
-                             size_t *ret_n);
 /* Seconds left, 0: never expires. */
 int64_t token_ttl_left(const struct token *t, uint64_t now_ns);
 /* Whether the peer may use it. */

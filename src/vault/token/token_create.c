@@ -5,7 +5,7 @@
 #include "vault/core/mount.h"
 #include "vault/identity/identity.h"
 #include "vault/policy/policies.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 

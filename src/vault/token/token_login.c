@@ -1,7 +1,7 @@
 /* token_login: the token a login asks for. */
 #include "vault/core/mount.h"
 #include "vault/identity/identity.h"
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 

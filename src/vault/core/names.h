@@ -2,8 +2,8 @@
  * names: lists of policy names as tokens carry them: lower case, sorted, each once. Pure but for
  * the arena.
  */
-#ifndef VAULT_TOKEN_NAMES_H
-#define VAULT_TOKEN_NAMES_H
+#ifndef VAULT_CORE_NAMES_H
+#define VAULT_CORE_NAMES_H
 
 #include "base/arena.h"
 #include "base/slice.h"

@@ -1,4 +1,4 @@
-#include "vault/token/names.h"
+#include "vault/core/names.h"
 
 #include "base/err.h"
 #include "vault/core/request.h"

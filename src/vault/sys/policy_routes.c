@@ -1,5 +1,7 @@
-/* routes: the table of what this room serves below sys/. */
-#include "vault/policy/policies_internal.h"
+/* policy_routes: policies, and what they let a token do. */
+#include "vault/policy/policies.h"
+#include "vault/sys/capabilities.h"
+#include "vault/sys/tables.h"
 
 static const struct field policy_fields[] = {
     {"name", F_LOWER, NULL, "name of the policy"},

@@ -1,9 +1,26 @@
-/* capabilities: what a token may do on a path, and why. */
+#include "vault/sys/capabilities.h"
+
 #include "vault/core/mount.h"
 #include "vault/core/parse.h"
-#include "vault/policy/policies_internal.h"
+#include "vault/identity/identity.h"
+#include "vault/policy/policies.h"
+#include "vault/token/token.h"
 
 #define PATHS_MAX 5000 /* in one question: each answer is looked for among the others */
+
+/* Of all policies that a token has, its entity's included. */
+static int acl_of(struct request *rq, const struct token *t, const struct acl **ret)
+{
+    struct policy_subject subject = {0};
+    bool has_entity = t->entity_id.n;
+    struct slice *names;
+    size_t n;
+    int r = token_effective_policies(rq, t, &names, &n);
+
+    if (r == 0 && has_entity)
+        r = identity_subject(rq, t->entity_id, &subject);
+    return r == 0 ? policies_acl(rq, names, n, has_entity ? &subject : NULL, ret) : r;
+}
 
 static struct slice clean(struct slice path)
 {
@@ -58,7 +75,7 @@ static int acl_by_id(struct request *rq, struct slice id, const struct acl **ret
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "invalid token");
-    return r == 0 ? policies_acl_of(rq, t, ret) : r;
+    return r == 0 ? acl_of(rq, t, ret) : r;
 }
 
 static int acl_by_accessor(struct request *rq, struct slice accessor, const struct acl **ret)
@@ -68,7 +85,7 @@ static int acl_by_accessor(struct request *rq, struct slice accessor, const stru
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "invalid accessor");
-    return r == 0 ? policies_acl_of(rq, t, ret) : r;
+    return r == 0 ? acl_of(rq, t, ret) : r;
 }
 
 int capabilities_of_token(struct request *rq)
