@@ -4,24 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "wire/hcl.h"
-
-#define ARENA_MAX ((size_t)1 << 20)
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, ARENA_MAX);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 static void texts_become_the_tree_their_json_form_gives(void **state)
 {
@@ -161,7 +145,7 @@ static void a_used_up_arena_is_an_error_and_no_crash(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
+#define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup_arena, teardown_arena)
     const struct CMUnitTest tests[] = {
         TEST(texts_become_the_tree_their_json_form_gives),
         TEST(what_is_no_hcl_is_refused_with_its_place),

@@ -4,24 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "wire/json.h"
-
-#define ARENA_MAX ((size_t)1 << 20)
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, ARENA_MAX);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 static struct json *parse(void **state, const char *text)
 {
@@ -336,7 +320,7 @@ static void a_clone_needs_nothing_of_the_original(void **state)
 
 int main(void)
 {
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
+#define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup_arena, teardown_arena)
     const struct CMUnitTest tests[] = {
         TEST(texts_come_back_as_go_would_write_them),
         TEST(an_exact_reader_replaces_nothing),

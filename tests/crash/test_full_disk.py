@@ -8,8 +8,9 @@ import time
 import grpc
 import pytest
 
+from harness.disk import disk_of, fill_up
 from harness.marks import needs_ours, needs_root
-from harness.server import etcd_binary, scratch_dir
+from harness.server import etcd_binary
 
 pytestmark = [needs_ours, needs_root]
 
@@ -19,29 +20,8 @@ RECOVERY_S = 15
 
 @pytest.fixture
 def small_disk(request):
-    size = getattr(request, "param", SIZE_MB)
-    path = scratch_dir("small-disk")
-    made = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}m", "tmpfs", path],
-                          capture_output=True, text=True)
-    if made.returncode != 0:
-        path.rmdir()
-        pytest.skip(f"cannot mount a tmpfs here: {made.stderr.strip()}")
-    yield path
-    subprocess.run(["umount", "-l", path], check=True)
-    path.rmdir()
-
-
-def fill_up(path):
-    """Takes all the space there is."""
-    ballast = path / "ballast"
-    with open(ballast, "ab", buffering=0) as f:
-        for size in (1 << 20, 4096, 1):
-            try:
-                while True:
-                    f.write(b"x" * size)
-            except OSError:
-                pass
-    return ballast
+    with disk_of(getattr(request, "param", SIZE_MB)) as path:
+        yield path
 
 
 def write_until_refused(api, limit=4000):

@@ -12,13 +12,12 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 import uuid
 
+from harness.process import scratch_dir
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Real disk: overlayfs does not keep an app's own layer on every kind of memory file system.
-SCRATCH = os.environ.get("STEAD_SCRATCH", "/var/tmp")
 BUSYBOX = "/bin/busybox"
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 TIMEOUT_S = 60
@@ -125,7 +124,7 @@ class Pod:
 class Pods(contextlib.ExitStack):
     def __enter__(self):
         super().__enter__()
-        self.data = pathlib.Path(tempfile.mkdtemp(prefix="stead-engine-", dir=SCRATCH))
+        self.data = scratch_dir("engine")
         self.callback(shutil.rmtree, self.data, ignore_errors=True)
         self.tree("busybox", self.busybox)
         return self

@@ -16,13 +16,12 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 import uuid as uuids
 
+from harness.process import scratch_dir
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Real disk: overlayfs cannot use every file system /tmp may be.
-SCRATCH = os.environ.get("STEAD_SCRATCH", "/var/tmp")
 BUSYBOX = "/bin/busybox"
 TIMEOUT_S = 60
 PR_SET_CHILD_SUBREAPER = 36
@@ -80,7 +79,7 @@ class Rkt:
 
     def __init__(self, binary=None):
         self.binary = binary or rkt_binary()
-        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="stead-rkt-", dir=SCRATCH))
+        self.dir = scratch_dir("rkt")
         self.data = self.dir / "data"
         self.config = self.dir / "etc"
         self.uuids = set()

@@ -2,20 +2,14 @@
 import os
 import pathlib
 import re
-import shutil
-import signal
 import subprocess
-import tempfile
 import time
 
 from harness.api import ROOT, Api
 from harness.ports import free_ports
+from harness.process import SCRATCH, START_TIMEOUT_S, STOP_TIMEOUT_S, Process, scratch_dir  # noqa: F401
 
 READY = "ready to serve client requests"
-START_TIMEOUT_S = 20
-STOP_TIMEOUT_S = 20
-# Real disk: /tmp may be memory, where an fdatasync means nothing.
-SCRATCH = os.environ.get("STEAD_SCRATCH", "/var/tmp")
 
 
 def etcd_binary():
@@ -41,18 +35,12 @@ def peer_binaries():
     return {".".join(map(str, version_of(b)[:2])): str(b) for b in [*filter(None, [peer_binary()]), *others]}
 
 
-def scratch_dir(name):
-    return pathlib.Path(tempfile.mkdtemp(prefix=f"stead-{name}-", dir=SCRATCH))
-
-
 def inherited_environment():
     """ETCD_x is configuration to a server: only a test may set it."""
     return {k: v for k, v in os.environ.items() if not k.startswith("ETCD_")}
 
 
-class Server:
-    """start() waits until it serves; kill() is kill -9; data stays until remove()."""
-
+class Server(Process):
     host = "127.0.0.1"
 
     def __init__(self, binary=None, args=(), env=None, scheme="http", directory=None, name="default"):
@@ -65,7 +53,6 @@ class Server:
         self.data_dir = self.dir / "data"
         self.log_path = self.dir / "log"
         self.port, self.peer_port = free_ports(2)
-        self.process = None
         self._api = None
 
     # ---- where it is ----------------------------------------------------------------------------
@@ -83,14 +70,6 @@ class Server:
         if not self._api:
             self._api = Api(self.target)
         return self._api
-
-    @property
-    def log(self):
-        return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
-
-    @property
-    def pid(self):
-        return self.process.pid
 
     def command(self):
         peer = f"http://{self.host}:{self.peer_port}"
@@ -110,17 +89,6 @@ class Server:
                                             env={**inherited_environment(), **self.env})
         return self
 
-    def start(self, timeout=START_TIMEOUT_S):
-        self.spawn()
-        self.wait_ready(timeout)
-        return self
-
-    def fresh_log(self):
-        """What was logged since the last start."""
-        with open(self.log_path, "rb") as f:
-            f.seek(self._log_start)
-            return f.read().decode(errors="replace")
-
     def wait_ready(self, timeout=START_TIMEOUT_S):
         self.wait_log(READY, timeout)
 
@@ -138,45 +106,11 @@ class Server:
         """The exit status of a process that ends by itself."""
         return self.process.wait(timeout)
 
-    def _end(self, sig):
+    def close_clients(self):
         if self._api:
             self._api.close()
             self._api = None
-        if not self.process or self.process.poll() is not None:
-            return self.process and self.process.returncode
-        self.process.send_signal(sig)
-        try:
-            return self.process.wait(STOP_TIMEOUT_S)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-            raise AssertionError(f"etcd did not end {STOP_TIMEOUT_S} s after {sig}")
-
-    def stop(self):
-        """SIGTERM; the exit status."""
-        return self._end(signal.SIGTERM)
-
-    def kill(self):
-        """kill -9."""
-        return self._end(signal.SIGKILL)
 
     def restart(self):
         self.stop()
         return self.start()
-
-    def alive(self):
-        return self.process is not None and self.process.poll() is None
-
-    def remove(self):
-        """Ends it and its data. What a sanitizer said in its life is raised here."""
-        self.kill()
-        found = re.search(r"^.*(Sanitizer|runtime error:).*$", self.log, re.M)
-        said = self.log[found.start():][:4000] if found else None
-        shutil.rmtree(self.dir, ignore_errors=True)
-        assert not said, said
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *exc):
-        self.remove()

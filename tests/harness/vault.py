@@ -12,31 +12,20 @@ import http.client
 import json
 import os
 import pathlib
-import re
-import shutil
-import signal
 import ssl
 import subprocess
-import tempfile
 import time
 import urllib.parse
 
 from harness.ports import free_ports
+from harness.process import SCRATCH, START_TIMEOUT_S, Process, scratch_dir  # noqa: F401
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Real disk: /tmp may be memory, where an fdatasync means nothing.
-SCRATCH = os.environ.get("STEAD_SCRATCH", "/var/tmp")
-START_TIMEOUT_S = 20
-STOP_TIMEOUT_S = 20
 CALL_TIMEOUT_S = 180  # some calls look for the primes of an RSA key of 4096 bits, which takes a random time
 
 
 def vault_binary():
     return os.environ.get("VAULT_BIN", str(ROOT / "build/bin/vault"))
-
-
-def scratch_dir(name):
-    return pathlib.Path(tempfile.mkdtemp(prefix=f"stead-{name}-", dir=SCRATCH))
 
 
 def inherited_environment():
@@ -195,10 +184,8 @@ class Tls:
         return c
 
 
-class VaultServer:
-    """start() waits until it answers; kill() is kill -9; data stays until remove().
-
-    settings: further text of the configuration file. dev: `server -dev`, in memory and unsealed."""
+class VaultServer(Process):
+    """settings: further text of the configuration file. dev: `server -dev`, in memory and unsealed."""
 
     def __init__(self, tls=False, settings="", listener="", dev=False, args=(), env=None,
                  storage=None, log_level="info"):
@@ -213,10 +200,8 @@ class VaultServer:
         self.tls = Tls(self.dir / "tls") if tls else None
         (self.port,) = free_ports(1)
         self.as_user = None  # a number; needs root
-        self.process = None
         self.keys, self.root_token, self.threshold = [], None, 0
         self._client = None
-        self._log_start = 0
 
     # ---- where it is ----------------------------------------------------------------------------
 
@@ -227,20 +212,6 @@ class VaultServer:
     @property
     def url(self):
         return f"{'https' if self.tls else 'http'}://{self.target}"
-
-    @property
-    def pid(self):
-        return self.process.pid
-
-    @property
-    def log(self):
-        return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
-
-    def fresh_log(self):
-        """What was logged since the last start."""
-        with open(self.log_path, "rb") as f:
-            f.seek(self._log_start)
-            return f.read().decode(errors="replace")
 
     @property
     def client(self):
@@ -280,11 +251,6 @@ class VaultServer:
                                             env={**inherited_environment(), **self.env})
         return self
 
-    def start(self, timeout=START_TIMEOUT_S):
-        self.spawn()
-        self.wait_ready(timeout)
-        return self
-
     def wait_ready(self, timeout=START_TIMEOUT_S):
         deadline = time.monotonic() + timeout
         while True:
@@ -298,47 +264,16 @@ class VaultServer:
                 raise AssertionError(f"no answer in {timeout} s:\n" + self.fresh_log()[-4000:])
             time.sleep(0.01)
 
-    def _end(self, sig):
-        self.close_clients()
-        if not self.process or self.process.poll() is not None:
-            return self.process and self.process.returncode
-        self.process.send_signal(sig)
-        try:
-            return self.process.wait(STOP_TIMEOUT_S)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-            raise AssertionError(f"vault did not end {STOP_TIMEOUT_S} s after {sig}") from None
-
-    def stop(self):
-        """SIGTERM; the exit status."""
-        return self._end(signal.SIGTERM)
-
-    def kill(self):
-        """kill -9."""
-        return self._end(signal.SIGKILL)
-
     def restart(self):
         """Started again, and unsealed when the keys are known."""
         self.stop()
         self.start()
         return self.unseal() if self.keys else self
 
-    def alive(self):
-        return self.process is not None and self.process.poll() is None
-
     def close_clients(self):
         if self._client:
             self._client.close()
             self._client = None
-
-    def remove(self):
-        """Ends it and its data. What a sanitizer said in its life is raised here."""
-        self.kill()
-        found = re.search(r"^.*(Sanitizer|runtime error:).*$", self.log, re.M)
-        said = self.log[found.start():][:4000] if found else None
-        shutil.rmtree(self.dir, ignore_errors=True)
-        assert not said, said
 
     # ---- seal -----------------------------------------------------------------------------------
 
@@ -381,12 +316,6 @@ class VaultServer:
         """A new token's auth block."""
         c = self.client
         return c.must(c.write("auth/token/create", policies=list(policies), **fields), 200).auth
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *exc):
-        self.remove()
 
 
 def b64(data):

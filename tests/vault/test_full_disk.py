@@ -2,12 +2,11 @@
 on where they can, and all recovers when there is room again."""
 import json
 import os
-import subprocess
 import time
 
 import pytest
 
-from harness.vault import scratch_dir
+from harness.disk import disk_of, fill_up
 
 SIZE_MB = 24
 RECOVERY_S = 10
@@ -19,28 +18,8 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting needs root")
 
 @pytest.fixture
 def small_disk():
-    path = scratch_dir("small-disk")
-    made = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SIZE_MB}m", "tmpfs", path],
-                          capture_output=True, text=True)
-    if made.returncode != 0:
-        path.rmdir()
-        pytest.skip(f"cannot mount a tmpfs here: {made.stderr.strip()}")
-    yield path
-    subprocess.run(["umount", "-l", path], check=True)
-    path.rmdir()
-
-
-def fill_up(path):
-    """Takes all the space there is."""
-    ballast = path / "ballast"
-    with open(ballast, "ab", buffering=0) as f:
-        for size in (1 << 20, 4096, 1):
-            try:
-                while True:
-                    f.write(b"x" * size)
-            except OSError:
-                pass
-    return ballast
+    with disk_of(SIZE_MB) as path:
+        yield path
 
 
 def write_until_refused(client, limit=2000):

@@ -4,22 +4,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (4 << 20)
+#include "base/arena_testing.h"
 #include "rkt/appc/docker.h"
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 4 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 static const struct docker_source source = {.original = "x:1",
                                             .registry = "registry-1.docker.io",
@@ -142,11 +129,15 @@ static void what_is_wrong_is_said(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_configuration_becomes_a_manifest, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_empty_configuration_runs_as_root, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_users_arguments_take_the_place_of_cmd, setup, teardown),
-        cmocka_unit_test_setup_teardown(arguments_follow_the_command_of_an_aci, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_wrong_is_said, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_configuration_becomes_a_manifest, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(an_empty_configuration_runs_as_root, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(the_users_arguments_take_the_place_of_cmd, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(arguments_follow_the_command_of_an_aci, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(what_is_wrong_is_said, setup_arena, teardown_arena),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

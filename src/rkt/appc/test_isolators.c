@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "rkt/appc/isolators.h"
 
 /* Isolators given as {"name": value}. */
@@ -18,21 +19,6 @@ static int decode(struct arena *a, const char *text, bool lenient, struct app_li
     json_each (it, obj)
         v[n++] = (struct ac_isolator){arena_dup(a, it->key.p, it->key.n), it};
     return isolators_decode(a, v, n, lenient, ret, e);
-}
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 1 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
 }
 
 static void limits_become_numbers(void **state)
@@ -127,11 +113,13 @@ static void unknown_ones_pass_when_lenient(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(limits_become_numbers, setup, teardown),
-        cmocka_unit_test_setup_teardown(capabilities_are_a_set, setup, teardown),
-        cmocka_unit_test_setup_teardown(seccomp_has_names_and_an_errno, setup, teardown),
-        cmocka_unit_test_setup_teardown(wrong_isolators_say_why, setup, teardown),
-        cmocka_unit_test_setup_teardown(unknown_ones_pass_when_lenient, setup, teardown),
+        cmocka_unit_test_setup_teardown(limits_become_numbers, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(capabilities_are_a_set, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(seccomp_has_names_and_an_errno, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(wrong_isolators_say_why, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(unknown_ones_pass_when_lenient, setup_arena,
+                                        teardown_arena),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,22 +5,9 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (16 << 20)
+#include "base/arena_testing.h"
 #include "rkt/appc/manifest.h"
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 16 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 #define IMAGE_TEXT                                                                                 \
     "{\n\t\"acKind\": \"ImageManifest\",\n\t\"acVersion\": \"0.8.11\",\n\t\"name\": "              \
@@ -174,12 +161,17 @@ static void endless_lists_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(an_image_is_written_as_it_was_read, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_has_its_members_in_upstreams_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_empty_pod_has_nulls_where_upstream_has, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_wrong_is_named_with_its_place, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_appc_lets_through_is_read, setup, teardown),
-        cmocka_unit_test_setup_teardown(endless_lists_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_image_is_written_as_it_was_read, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(a_pod_has_its_members_in_upstreams_order, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(an_empty_pod_has_nulls_where_upstream_has, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(what_is_wrong_is_named_with_its_place, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(what_appc_lets_through_is_read, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(endless_lists_are_refused, setup_arena, teardown_arena),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

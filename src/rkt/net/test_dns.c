@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "rkt/net/dns.h"
 
 #define LIST(...)                                                                                  \
@@ -12,20 +13,6 @@
     {                                                                                              \
         __VA_ARGS__, NULL                                                                          \
     }
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    arena_init(&arena, 1 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
 
 static void flags_that_do_not_go_together_are_refused_in_upstreams_words(void **state)
 {
@@ -182,5 +169,5 @@ int main(void)
         cmocka_unit_test(a_pod_is_called_by_its_uuid_unless_it_has_a_name),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

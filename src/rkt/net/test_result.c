@@ -5,21 +5,8 @@
 
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "rkt/net/result.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    arena_init(&arena, 1 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
 
 static int decode(const char *text, struct cni_result *ret, struct err *e)
 {
@@ -125,5 +112,5 @@ int main(void)
         cmocka_unit_test(versions_are_known_by_their_text),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

@@ -4,27 +4,14 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (32 << 20)
+#include "base/arena_testing.h"
 #include "rkt/appc/docker.h"
 #include "rkt/appc/types.h"
 #include "rkt/prepare/compose.h"
 #include "rkt/prepare/env.h"
 
 #define LIST(...) ((const char *[]){__VA_ARGS__, NULL})
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 32 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 /* An ACI for this machine; app: the members behind exec, user and group, each with a comma before.
  */
@@ -338,18 +325,24 @@ static void a_pod_has_a_most_of_apps(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(flags_replace_what_the_image_says, setup, teardown),
-        cmocka_unit_test_setup_teardown(exec_is_one_word_and_arguments_follow, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_environment_has_an_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(mount_points_get_their_volumes, setup, teardown),
-        cmocka_unit_test_setup_teardown(new_volumes_are_nobody_elses, setup, teardown),
-        cmocka_unit_test_setup_teardown(volumes_of_docker_images_begin_with_their_content, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_does_not_go_together_is_said, setup, teardown),
-        cmocka_unit_test_setup_teardown(names_and_host_ports_are_unique, setup, teardown),
-        cmocka_unit_test_setup_teardown(images_for_other_machines_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_file_has_a_variable_a_line, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_has_a_most_of_apps, setup, teardown),
+        cmocka_unit_test_setup_teardown(flags_replace_what_the_image_says, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(exec_is_one_word_and_arguments_follow, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(the_environment_has_an_order, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(mount_points_get_their_volumes, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(new_volumes_are_nobody_elses, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(volumes_of_docker_images_begin_with_their_content,
+                                        setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(what_does_not_go_together_is_said, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(names_and_host_ports_are_unique, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(images_for_other_machines_are_refused, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(a_file_has_a_variable_a_line, setup_arena, teardown_arena),
+        cmocka_unit_test_setup_teardown(a_pod_has_a_most_of_apps, setup_arena, teardown_arena),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

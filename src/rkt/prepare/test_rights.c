@@ -4,26 +4,13 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (64 << 20)
+#include "base/arena_testing.h"
 #include "rkt/appc/types.h"
 #include "rkt/prepare/compose.h"
 #include "rkt/store/content.h"
 
 #define LIST(...) ((const char *[]){__VA_ARGS__, NULL})
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 64 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 #define SET(items) "{\"set\":[" items "]}"
 
@@ -173,7 +160,8 @@ static void every_isolator_has_a_row(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(only_roots_images_decide_about_rights, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_roots_images_decide_about_rights, setup_arena,
+                                        teardown_arena),
         cmocka_unit_test(every_isolator_has_a_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

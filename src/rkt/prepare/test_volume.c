@@ -4,22 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "rkt/prepare/volume.h"
-
-static int setup(void **state)
-{
-    static struct arena a;
-
-    arena_init(&a, 1 << 20);
-    *state = &a;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(*state);
-    return 0;
-}
 
 static void volumes_are_host_folders_or_empty(void **state)
 {
@@ -113,10 +99,11 @@ static void mistakes_are_explained(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(volumes_are_host_folders_or_empty, setup, teardown),
-        cmocka_unit_test_setup_teardown(ports_have_a_host_port_and_perhaps_an_address, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(mistakes_are_explained, setup, teardown),
+        cmocka_unit_test_setup_teardown(volumes_are_host_folders_or_empty, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(ports_have_a_host_port_and_perhaps_an_address, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(mistakes_are_explained, setup_arena, teardown_arena),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "vault/audit/internal.h"
 #include "vault/core/vault.h"
+#include "vault/store/barrier_testing.h"
 #include "vault/token/token.h"
 
 #define CALLS_MAX 100
@@ -28,23 +29,6 @@ struct world {
     size_t n;
 };
 
-static void open_barrier(struct world *w)
-{
-    static const uint8_t key[BARRIER_KEY_BYTES] = "a root key for the audit's test";
-    struct store_txn *t;
-    struct arena a;
-
-    w->v.barrier = barrier_new();
-    arena_init(&a, 1 << 20);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_init(w->v.barrier, t, slice_of(key, sizeof key), 1, NULL), 0);
-    assert_int_equal(store_commit(t), 0);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_open(w->v.barrier, t, slice_of(key, sizeof key), NULL), 0);
-    store_abort(t);
-    arena_deinit(&a);
-}
-
 static int setup(void **state)
 {
     struct store_conf c = {.volatile_ = true, .map_bytes = 1u << 28};
@@ -55,7 +39,7 @@ static int setup(void **state)
     w->v.clock = &clock_system;
     w->v.memo = memo_new(1000);
     assert_int_equal(store_open(&c, &w->v.store, NULL), 0);
-    open_barrier(w);
+    w->v.barrier = open_test_barrier(w->v.store, 1);
     w->v.audit = audit_new(&w->v);
     *state = w;
     return 0;

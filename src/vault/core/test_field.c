@@ -5,21 +5,8 @@
 
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "vault/core/field.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    arena_init(&arena, 1 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
 
 static struct json *value(const char *text)
 {
@@ -261,5 +248,5 @@ int main(void)
         cmocka_unit_test(a_list_too_large_for_the_arena_has_no_dangling_items),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

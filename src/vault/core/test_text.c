@@ -5,10 +5,9 @@
 
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "base/clock.h"
 #include "vault/core/request.h"
-
-static struct arena arena;
 
 static const char *shown(struct slice s)
 {
@@ -126,18 +125,6 @@ static void texts_in_the_arena_are_whole_or_empty(void **state)
     arena_deinit(&small);
 }
 
-static int setup(void **state)
-{
-    arena_init(&arena, 1 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,5 +134,5 @@ int main(void)
         cmocka_unit_test(texts_in_the_arena_are_whole_or_empty),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

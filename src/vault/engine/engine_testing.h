@@ -7,6 +7,7 @@
 
 #include "crypto/digest.h"
 #include "vault/core/vault.h"
+#include "vault/store/barrier_testing.h"
 
 #define RIG_START_S 1690000000 /* 2023-07-22 */
 
@@ -33,25 +34,15 @@ UNUSED static struct rig *rig_new(const struct engine *engine)
 {
     struct store_conf conf = {.dir = "", .volatile_ = true};
     struct rig *g = xcalloc(1, sizeof(*g));
-    uint8_t root[BARRIER_KEY_BYTES];
-    struct store_txn *t;
 
     g->engine = engine;
     g->time.wall_ns = RIG_START_S * NS_PER_S;
     g->clock = clock_manual_use(&g->time);
     arena_init(&g->arena, REQUEST_ARENA_BYTES);
-    crypto_random(root, sizeof(root));
     g->vault.clock = &g->clock;
     assert_int_equal(store_open(&conf, &g->vault.store, NULL), 0);
-    g->vault.barrier = barrier_new();
+    g->vault.barrier = open_test_barrier(g->vault.store, g->time.wall_ns);
     g->vault.memo = memo_new(MEMO_ENTRIES_MAX);
-    assert_int_equal(store_begin(g->vault.store, &g->arena, &t), 0);
-    assert_int_equal(
-        barrier_init(g->vault.barrier, t, slice_of(root, sizeof(root)), g->time.wall_ns, NULL), 0);
-    assert_int_equal(store_commit(t), 0);
-    assert_int_equal(store_begin(g->vault.store, &g->arena, &t), 0);
-    assert_int_equal(barrier_open(g->vault.barrier, t, slice_of(root, sizeof(root)), NULL), 0);
-    store_abort(t);
     return g;
 }
 

@@ -5,10 +5,10 @@
 
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (64 << 20)
+#include "base/arena_testing.h"
 #include "base/clock.h"
 #include "vault/engine/db_text.h"
-
-static struct arena arena;
 
 static const char *shown(struct slice s)
 {
@@ -206,18 +206,6 @@ static void the_servers_time_is_utc(void **state)
                         "2023-07-22 04:26:40+0000");
 }
 
-static int setup(void **state)
-{
-    arena_init(&arena, 64 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,5 +220,5 @@ int main(void)
         cmocka_unit_test(the_servers_time_is_utc),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

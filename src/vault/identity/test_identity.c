@@ -6,6 +6,7 @@
 
 #include "vault/core/vault.h"
 #include "vault/identity/internal.h"
+#include "vault/store/barrier_testing.h"
 
 #define CALLS_MAX 200
 
@@ -42,23 +43,6 @@ static int first_mounts(struct request *rq, void *ctx)
     return mounts_save(rq, table);
 }
 
-static void open_barrier(struct world *w)
-{
-    static const uint8_t key[BARRIER_KEY_BYTES] = "the key of the identities' test";
-    struct store_txn *t;
-    struct arena a;
-
-    w->v.barrier = barrier_new();
-    arena_init(&a, 1 << 20);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_init(w->v.barrier, t, slice_of(key, sizeof key), 1, NULL), 0);
-    assert_int_equal(store_commit(t), 0);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_open(w->v.barrier, t, slice_of(key, sizeof key), NULL), 0);
-    store_abort(t);
-    arena_deinit(&a);
-}
-
 static int setup(void **state)
 {
     struct store_conf c = {.volatile_ = true, .map_bytes = 1u << 28};
@@ -67,7 +51,7 @@ static int setup(void **state)
     w->v.clock = &clock_system;
     w->v.memo = memo_new(1000);
     assert_int_equal(store_open(&c, &w->v.store, NULL), 0);
-    open_barrier(w);
+    w->v.barrier = open_test_barrier(w->v.store, 1);
     assert_int_equal(vault_internal(&w->v, first_mounts, NULL), 0);
     *state = w;
     return 0;

@@ -5,9 +5,8 @@
 
 #include <cmocka.h>
 
+#include "base/arena_testing.h"
 #include "vault/server/listener.h"
-
-static struct arena arena;
 
 /* Who it is when a request with these headers comes from 10.0.0.1: an address, or an error. */
 static const char *client(struct listener_conf l, const char *first, const char *second)
@@ -103,18 +102,6 @@ static void the_closest_status_says_which_headers_are_sent(void **state)
     assert_true(slice_eq_str(h[1].value, "3") && slice_eq_str(h[3].name, "C"));
 }
 
-static int setup(void **state)
-{
-    arena_init(&arena, 1 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -125,5 +112,5 @@ int main(void)
         cmocka_unit_test(the_closest_status_says_which_headers_are_sent),
     };
 
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
 }

@@ -5,6 +5,7 @@
 #ifndef VAULT_STORE_VIEW_TESTING_H
 #define VAULT_STORE_VIEW_TESTING_H
 
+#include "vault/store/barrier_testing.h"
 #include "vault/store/memo.h"
 #include "vault/store/store_testing.h"
 #include "vault/store/view.h"
@@ -24,20 +25,11 @@ struct test_request {
 
 UNUSED static int setup_vault(void **state)
 {
-    static const uint8_t root_key[BARRIER_KEY_BYTES] = {1, 2, 3};
-    struct slice key = slice_of(root_key, sizeof root_key);
     struct test_vault *tv = xcalloc(1, sizeof *tv);
-    struct test_txn x;
 
     tv->store = open_volatile(TEST_MAP_BYTES);
-    tv->barrier = barrier_new();
+    tv->barrier = open_test_barrier(tv->store, 1);
     tv->memo = memo_new(TEST_MEMO_ENTRIES);
-    begin(tv->store, &x);
-    assert_int_equal(barrier_init(tv->barrier, x.t, key, 1, NULL), 0);
-    assert_int_equal(commit(&x), 0);
-    begin(tv->store, &x);
-    assert_int_equal(barrier_open(tv->barrier, x.t, key, NULL), 0);
-    drop(&x);
     *state = tv;
     return 0;
 }

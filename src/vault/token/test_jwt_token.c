@@ -5,10 +5,10 @@
 
 #include <cmocka.h>
 
+#define ARENA_OF_TEST_BYTES (64 << 20)
+#include "base/arena_testing.h"
 #include "vault/token/jwt_testing.h"
 #include "vault/token/jwt_text.h"
-
-static struct arena arena;
 
 static struct jwt parse(const char *text)
 {
@@ -343,21 +343,9 @@ static void claims_are_found_by_name_and_by_pointer(void **state)
     }
 }
 
-static int setup(void **state)
-{
-    arena_init(&arena, 64 << 20);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    arena_deinit(&arena);
-    return 0;
-}
-
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) cmocka_unit_test_setup_teardown(name, setup_arena, teardown_arena)
     const struct CMUnitTest tests[] = {
         T(examples_of_the_rfcs_verify),
         T(every_algorithm_verifies_and_only_with_its_own_key),

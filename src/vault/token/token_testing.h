@@ -10,6 +10,7 @@
 #include "vault/core/vault.h"
 #include "vault/identity/identity.h"
 #include "vault/policy/policies.h"
+#include "vault/store/barrier_testing.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
 
@@ -183,24 +184,6 @@ static int first_steps(struct request *rq, void *ctx)
     return 0;
 }
 
-static void open_barrier(struct world *w)
-{
-    static const uint8_t key[BARRIER_KEY_BYTES] = {1, 2, 3};
-    struct slice k = slice_of(key, sizeof key);
-    struct store_txn *t;
-    struct arena a;
-
-    w->v.barrier = barrier_new();
-    arena_init(&a, 1 << 20);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_init(w->v.barrier, t, k, TEST_START_NS, NULL), 0);
-    assert_int_equal(store_commit(t), 0);
-    assert_int_equal(store_begin(w->v.store, &a, &t), 0);
-    assert_int_equal(barrier_open(w->v.barrier, t, k, NULL), 0);
-    store_abort(t);
-    arena_deinit(&a);
-}
-
 static uint64_t read_clock(void *ctx)
 {
     return ((struct world *)ctx)->wall_ns;
@@ -217,7 +200,7 @@ UNUSED static int setup_world(void **state)
     w->v.conf.default_ttl_s = w->v.conf.max_ttl_s = SYSTEM_TTL_S;
     w->v.memo = memo_new(1000);
     assert_int_equal(store_open(&c, &w->v.store, NULL), 0);
-    open_barrier(w);
+    w->v.barrier = open_test_barrier(w->v.store, TEST_START_NS);
     assert_int_equal(vault_internal(&w->v, first_steps, w), 0);
     test_entity_disabled = false;
     test_engine_down = false;

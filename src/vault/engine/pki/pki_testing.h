@@ -15,6 +15,7 @@
 #include "vault/core/vault.h"
 #include "vault/engine/pki/pki.h"
 #include "vault/engine/pki/pki_issuer.h"
+#include "vault/store/barrier_testing.h"
 
 #define TEST_NOW_S 1700000000 /* 2023-11-14 */
 
@@ -29,28 +30,17 @@ struct pki_fixture {
 
 UNUSED static int pki_setup(void **state)
 {
-    static const uint8_t root_key[BARRIER_KEY_BYTES] = {7};
     const struct store_conf conf = {.volatile_ = true};
     struct pki_fixture *f = xcalloc(1, sizeof(*f));
-    struct store_txn *t;
-    struct arena a;
 
-    arena_init(&a, 1 << 20);
     f->manual.wall_ns = (uint64_t)TEST_NOW_S * NS_PER_S;
     f->clock = clock_manual_use(&f->manual);
     f->vault.clock = &f->clock;
     f->vault.conf.default_ttl_s = f->vault.conf.max_ttl_s = SYSTEM_TTL_S;
     f->mount = (struct mount){.path = SLICE_LIT("pki/"), .engine = &pki_engine};
     assert_int_equal(store_open(&conf, &f->vault.store, NULL), 0);
-    f->vault.barrier = barrier_new();
+    f->vault.barrier = open_test_barrier(f->vault.store, 1);
     f->vault.memo = memo_new(1000);
-    assert_int_equal(store_begin(f->vault.store, &a, &t), 0);
-    assert_int_equal(barrier_init(f->vault.barrier, t, slice_of(root_key, 32), 1, NULL), 0);
-    assert_int_equal(store_commit(t), 0);
-    assert_int_equal(store_begin(f->vault.store, &a, &t), 0);
-    assert_int_equal(barrier_open(f->vault.barrier, t, slice_of(root_key, 32), NULL), 0);
-    store_abort(t);
-    arena_deinit(&a);
     arena_init(&f->arena, REQUEST_ARENA_BYTES);
     *state = f;
     return 0;
