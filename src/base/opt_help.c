@@ -2,8 +2,9 @@
 
 #include <stdio.h>
 
-#define LEFT_MAX 38 /* a longer left side pushes its help to a line of its own */
-#define COLUMNS  80
+#include "base/help.h"
+
+#define LEFT_MAX 38  /* a longer left side pushes its help to a line of its own */
 #define SIDE_MAX 256 /* memory for a left side */
 
 static const char *placeholder(const struct opt *row)
@@ -45,6 +46,9 @@ static int left_side(const struct opt *row, char out[SIDE_MAX])
     if (is_true_by_default(row)) /* the only useful form */
         return snprintf(out, SIDE_MAX, "  %s--%s[=false]", row->letter ? letter : "    ",
                         row->name);
+    if (row->bare) /* its value has to be attached */
+        return snprintf(out, SIDE_MAX, "  %s--%s[=%s]", row->letter ? letter : "    ", row->name,
+                        arg);
     return snprintf(out, SIDE_MAX, "  %s--%s%s%s", row->letter ? letter : "    ", row->name,
                     *arg ? " " : "", arg);
 }
@@ -72,21 +76,31 @@ static void print_bounds(const struct opt *row, FILE *out)
         fprintf(out, "%" PRId64 " to %" PRId64, row->min, row->max);
 }
 
+static const char *unit_of(const struct opt *row)
+{
+    return row->unit ? row->unit : row->type == OPT_TYPE_MS ? "ms" : NULL;
+}
+
+/* "1 to 9 bytes", or the part of it that the row has. */
+static void print_range(const struct opt *row, FILE *out)
+{
+    if (has_bounds(row))
+        print_bounds(row, out);
+    if (unit_of(row))
+        fprintf(out, "%s%s", has_bounds(row) ? " " : "", unit_of(row));
+}
+
 /* "(1 to 9 bytes; default 3)": what stands in the row, nothing when it has none of it. */
 static void print_facts(const struct opt *row, FILE *out)
 {
-    const char *unit = row->unit ? row->unit : row->type == OPT_TYPE_MS ? "ms" : NULL;
-    bool def = has_default(row);
+    bool def = has_default(row), range = has_bounds(row) || unit_of(row);
 
-    if (!def && !unit && !has_bounds(row))
+    if (!def && !range)
         return;
     fputs(" (", out);
-    if (has_bounds(row))
-        print_bounds(row, out);
-    if (unit)
-        fprintf(out, "%s%s", has_bounds(row) ? " " : "", unit);
+    print_range(row, out);
     if (def)
-        fprintf(out, "%sdefault %s", has_bounds(row) || unit ? "; " : "", row->def);
+        fprintf(out, "%sdefault %s", range ? "; " : "", row->def);
     fputc(')', out);
 }
 
@@ -103,13 +117,14 @@ static int widest_left(const struct opt *rows)
     return widest ? widest : LEFT_MAX;
 }
 
-/* Begins at that column, and goes on there when a word does not fit into the line. */
+/* Begins at that column, and goes on there when a word does not fit into the line. A word that is
+ * wider than what is left of any line begins further left. */
 static void print_folded(const char *text, int column, FILE *out)
 {
     for (int at = column; *text;) {
         int n = (int)strcspn(text, " ");
-        if (at > column && at + 1 + n > COLUMNS) {
-            fprintf(out, "\n%*s", column, "");
+        if (at > column && at + 1 + n > HELP_COLUMNS) {
+            fprintf(out, "\n%*s", MAX(MIN(column, HELP_COLUMNS - n), 0), "");
             at = column;
         }
         at += fprintf(out, "%s%.*s", at > column ? " " : "", n, text);
@@ -131,13 +146,42 @@ static void print_right(const struct opt *row, int column, FILE *out)
     print_folded(text ? text : row->help, column, out);
 }
 
+/* The listed row that a hidden one is another name of, or NULL. */
+static const struct opt *original_of(const struct opt *rows, const struct opt *row)
+{
+    for (; row->hidden && rows->type != OPT_TYPE_END; rows++)
+        if (!rows->hidden && rows->type == row->type && rows->offset == row->offset)
+            return rows;
+    return NULL;
+}
+
+/* For scripts/manual: kind, flag, default, range and help, with tabs between them. An alias has the
+ * name of its original in the place of help. */
+static void print_fields(const struct opt *rows, const struct opt *row, FILE *out)
+{
+    bool ignored = row->type == OPT_TYPE_IGNORED;
+    const struct opt *original = ignored ? NULL : original_of(rows, row);
+    const char *kind = !row->hidden ? "listed"
+                       : ignored    ? "ignored"
+                       : original   ? "alias"
+                                    : "hidden";
+    char left[SIDE_MAX];
+
+    left_side(row, left);
+    fprintf(out, "@%s\t%s\t%s\t", kind, left + strspn(left, " "), has_default(row) ? row->def : "");
+    print_range(row, out);
+    fprintf(out, "\t%s\n", original ? original->name : row->help ? row->help : "");
+}
+
 void opt_print_help(const struct opt *rows, FILE *out)
 {
     int column = widest_left(rows) + 2;
     char left[SIDE_MAX];
 
     for (const struct opt *row = rows; row->type != OPT_TYPE_END; row++) {
-        if (row->hidden)
+        if (help_is_for_manual())
+            print_fields(rows, row, out);
+        if (help_is_for_manual() || row->hidden)
             continue;
         int n = left_side(row, left);
         fputs(left, out);

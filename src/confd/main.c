@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/signalfd.h>
 
+#include "base/help.h"
 #include "base/clock.h"
 #include "confd/round.h"
 #include "confd/view.h"
@@ -226,11 +227,13 @@ static int run(struct confd *c, struct err *e)
 
 static void print_help(void)
 {
-    printf(
+    help_printf(
+        stdout,
         "usage: confd [OPTION]...\n"
-        "       confd validate [OPTION]...    parses everything, asks and changes nothing\n\n"
+        "       confd validate [OPTION]...\n\n"
         "Makes configuration files from templates and the keys of etcd, Vault, YAML files or the "
-        "environment.\n\n");
+        "environment. With validate it parses everything, asks no backend and changes "
+        "nothing.\n\n");
     opt_print_help(conf_rows, stdout);
 }
 

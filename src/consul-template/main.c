@@ -2,6 +2,7 @@
  * consul-template: keeps files current with secrets of Vault and keys of etcd. It takes the command
  * line, configuration, templates and exit codes of upstream's consul-template 0.42.
  */
+#include "base/help.h"
 #include "consul-template/runner.h"
 #include "consul-template/say.h"
 
@@ -9,7 +10,8 @@
 
 static void print_help(void)
 {
-    printf(
+    help_printf(
+        stdout,
         "usage: consul-template [OPTION]...\n\n"
         "Makes files from templates, secrets of Vault and keys of etcd, and makes them anew with "
         "each change.\n\n");

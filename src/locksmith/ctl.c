@@ -5,6 +5,7 @@
  */
 #include <stdarg.h>
 
+#include "base/help.h"
 #include "base/clock.h"
 #include "base/gotext.h"
 #include "locksmith/bus.h"
@@ -225,7 +226,7 @@ static void print_commands(void)
            "USAGE:\n\tlocksmithctl [global options] <command> [command options] [arguments...]\n\n"
            "VERSION:\n\t" UPSTREAM " (stead " STEAD_VERSION ")\n\nCOMMANDS:\n");
     for (const struct command *c = commands; c->name; c++)
-        printf("\t%-20s%s\n", c->name, c->summary);
+        help_printf(stdout, "\t%-18s  %s\n", c->name, c->summary);
     printf("\nGLOBAL OPTIONS:\n");
     opt_print_help(ctl_rows, stdout);
     printf("\nRun \"locksmithctl help <command>\" for more details on a specific command.\n");
@@ -243,9 +244,10 @@ static int run_help(const struct conf *c, int argc, char **argv)
         printf("Unrecognized command: %s\n", argv[0]);
         return 1;
     }
-    printf("NAME:\n\t%s - %s\n\nUSAGE:\n\tlocksmithctl %s %s\n\nDESCRIPTION:\n\t%s\n\n"
-           "For help on global options run \"locksmithctl help\"\n",
-           of->name, of->summary, of->name, of->arguments, of->description);
+    help_printf(stdout,
+                "NAME:\n\t%s - %s\n\nUSAGE:\n\tlocksmithctl %s %s\n\nDESCRIPTION:\n\t%s\n\n"
+                "For help on global options run \"locksmithctl help\"\n",
+                of->name, of->summary, of->name, of->arguments, of->description);
     return 0;
 }
 
@@ -331,7 +333,8 @@ int main(int argc, char **argv)
         printf("%s version %s (stead %s)\n", name, UPSTREAM, STEAD_VERSION);
         code = 0;
     } else if (daemon && help) {
-        printf("usage: locksmithd [OPTION]...\n\n");
+        printf("usage: locksmithd [OPTION]...\n\n"
+               "Reboots this machine when an update needs it and it is its turn.\n\n");
         opt_print_help(daemon_rows, stdout);
         code = 0;
     } else {

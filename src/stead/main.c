@@ -2,26 +2,26 @@
  * stead: the front door. `stead up` brings a node's services up, `stead demo` shows what they
  * do, `stead TOOL ...` becomes the tool of that name.
  */
+#include "base/help.h"
 #include "stead/tool.h"
 #include "stead/up.h"
 
 static void usage(FILE *out)
 {
-    fputs("usage: stead COMMAND [ARGUMENT]...\n\n"
-          "  up [--dir DIR]  bring this node's services up, in the foreground\n"
-          "  demo [PART]     watch etcd, vault, rkt and the tools do their jobs: a minute, "
-          "leaves nothing behind\n\n"
-          "tools:\n",
-          out);
+    help_printf(out, "usage: stead COMMAND [ARGUMENT]...\n\n"
+                     "commands:\n"
+                     "  up               bring this node's services up, in the foreground\n"
+                     "  demo             watch etcd, vault, rkt and the tools do their jobs\n\n"
+                     "tools:\n");
     for (const struct tool *t = tools; t->name; t++)
-        fprintf(out, "  %-14s  %s\n", t->name, t->help);
-    fputs("\nEach command and tool has its own --help.\n\n"
-          "examples:\n"
-          "  stead up --dir /srv/stead\n"
-          "  stead etcdctl put greeting hello\n"
-          "  stead etcdctl get --prefix \"\"\n\n"
-          "exit status: 0 good; 1 a service failed; 3 wrong arguments; else the tool's own\n",
-          out);
+        help_printf(out, "  %-15s  %s\n", t->name, t->help);
+    help_printf(
+        out, "\nEach command and tool has its own --help.\n\n"
+             "examples:\n"
+             "  $ stead up --dir /srv/stead\n"
+             "  $ stead etcdctl put greeting hello\n"
+             "  $ stead etcdctl get --prefix \"\"\n\n"
+             "exit status: 0 good; 1 a service failed; 3 wrong arguments; else the tool's own\n");
 }
 
 static int dispatch(int argc, char **argv, struct err *e)

@@ -42,8 +42,22 @@ static void etcd_command(const struct up_conf *c, const char *data_dir,
     memcpy(args, words, sizeof(words));
 }
 
+static bool is_set(const char *variable)
+{
+    const char *value = getenv(variable);
+
+    return value && *value;
+}
+
 static int etcd_url(const struct up_conf *c, const char *data_dir, char **ret, struct err *e)
 {
+    bool has_tls =
+        is_set("ETCD_CERT_FILE") || is_set("ETCD_AUTO_TLS") || is_set("ETCD_CONFIG_FILE");
+
+    if (strncmp(c->client_url, "https:", 6) == 0 && !has_tls)
+        return err_set(e, ERR_USAGE,
+                       "--client-url with https:// needs a certificate: set "
+                       "ETCD_CERT_FILE and ETCD_KEY_FILE, or ETCD_AUTO_TLS=true");
     *ret = xstrdup(c->client_url);
     return 0;
 }

@@ -1,49 +1,40 @@
-# bash completion for stead
-_stead() {
-    local current=${COMP_WORDS[COMP_CWORD]} words=
-    if [ "$COMP_CWORD" = 1 ]; then
-        words='up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd --help --version'
-    else
-        case ${COMP_WORDS[1]}:${COMP_WORDS[COMP_CWORD - 1]} in
-        up:--dir)
-            mapfile -t COMPREPLY < <(compgen -d -- "$current")
-            return
-            ;;
-        up:--log-level) words='debug info warn error' ;;
-        up:--services) words='etcd vault etcd,vault' ;;
-        up:*) words='--dir --client-url --peer-url --vault-addr --members --services --log-level --help' ;;
-        demo:*) words='etcd vault rkt tools --keep' ;;
-        etcdctl:*) words='put get del txn watch compaction lease lock elect endpoint alarm defrag
-            snapshot member check version --endpoints --help' ;;
-        locksmithctl:*) words='status lock unlock set-max serve reboot send-need-reboot help -endpoint -group -lock-ttl' ;;
-        confd:-backend) words='etcd vault file env' ;;
-        confd:-confdir | confd:-config-file | confd:-client-* | confd:-file)
-            mapfile -t COMPREPLY < <(compgen -f -- "$current")
-            return
-            ;;
-        confd:*) words='validate -onetime -watch -interval -noop -diff -backend -node -confdir -config-file -prefix
-            -log-level -sync-only -help' ;;
-        consul-template:-config | consul-template:-template | consul-template:-pid-file)
-            mapfile -t COMPREPLY < <(compgen -f -- "$current")
-            return
-            ;;
-        consul-template:*) words='-config -template -once -dry -exec -wait -log-level -vault-addr -etcd-endpoints -help' ;;
-        rkt:*)
-            mapfile -t COMPREPLY < <(stead rkt __complete -- "${COMP_WORDS[@]:2:COMP_CWORD-1}" 2>/dev/null)
-            return
-            ;;
-        etcdutl:etcdutl) words='check defrag hashkv snapshot import export version --help' ;;
-        etcdutl:snapshot) words='status restore' ;;
-        etcdutl:*)
-            mapfile -t COMPREPLY < <(compgen -f -W "$(stead etcdutl --help | grep -o -- '--[a-z-]*')" -- "$current")
-            return
-            ;;
-        vault:*)
-            local line=${COMP_WORDS[*]:1:COMP_CWORD}
-            words=$(env COMP_LINE="$line" COMP_POINT=${#line} stead vault 2>/dev/null)
-            ;;
-        esac
-    fi
-    mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
+# bash completion for stead. vault and rkt complete themselves; what the others know is read from their --help.
+
+# The flags of a command, with as many dashes as were typed.
+_stead_flags() {
+    local dashes=--
+    [[ $1 == -[a-z]* ]] && dashes=-
+    stead "${@:2}" --help 2>/dev/null | sed -nE "s/^  (-., |    )--([a-z0-9-]+).*/$dashes\2/p"
 }
-complete -F _stead stead
+
+# The words that may follow those typed, in the list of a tool's commands.
+_stead_commands() {
+    local typed=${*:2}
+    stead "$1" --help 2>/dev/null | sed -nE '/^(COMMANDS|Commands).*:$/,/^$/p' |
+        sed -nE "s/^(\t|  )${typed:+$typed }([a-z][a-z-]*)( .*)?$/\2/p"
+}
+
+_stead() {
+    local current=${COMP_WORDS[COMP_CWORD]} tool=${COMP_WORDS[1]} words= word command=()
+    for word in "${COMP_WORDS[@]:2:COMP_CWORD > 2 ? COMP_CWORD - 2 : 0}"; do
+        [[ $word =~ ^[a-z][a-z-]*$ ]] && command+=("$word")
+    done
+    case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
+    1:*) words='up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd --help --version' ;;
+    *:up:--log-level:*) words='debug info warn error' ;;
+    *:up:--services:*) words='etcd vault etcd,vault' ;;
+    *:demo:*) words='etcd vault rkt tools --keep' ;;
+    *:confd:-backend:*) words='etcd etcdv2 vault file env' ;;
+    2:confd:*:[a-z]*) words=validate ;;
+    *:rkt:*) words=$(stead rkt __complete -- "${COMP_WORDS[@]:2:COMP_CWORD-1}" 2>/dev/null) ;;
+    *:vault:*)
+        local line=${COMP_WORDS[*]:1:COMP_CWORD}
+        words=$(env COMP_LINE="$line" COMP_POINT=${#line} stead vault 2>/dev/null)
+        ;;
+    *:etcdctl:*:-*) words=$(_stead_flags "$current" etcdctl "${command[@]:0:2}") ;;
+    *:-*) words=$(_stead_flags "$current" "$tool") ;;
+    *) words=$(_stead_commands "$tool" "${command[@]}") ;;
+    esac
+    mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current" | sort -u)
+}
+complete -o default -F _stead stead

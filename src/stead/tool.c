@@ -4,13 +4,13 @@
 #include "base/opt.h"
 
 const struct tool tools[] = {
-    {"etcd", "the key-value store (etcd v3)"},
+    {"etcd", "the key-value store"},
     {"etcdctl", "its command-line client"},
     {"etcdutl", "offline work on its files"},
     {"vault", "the secrets server and its command line"},
     {"rkt", "pods of verified images, without a daemon"},
     {"confd", "configuration files from their keys and secrets"},
-    {"consul-template", "files from secrets and keys, and a program that lives on them"},
+    {"consul-template", "files from secrets and keys, and the program that reads them"},
     {"locksmithctl", "the lock that lets machines reboot one after another"},
     {"locksmithd", "reboots this machine when it is its turn"},
     {NULL, NULL},

@@ -28,10 +28,11 @@ static const struct opt up_opts[] = {
     OPT_STR("vault-addr", struct up_conf, vault_addr, .arg = "URL",
             .help = "where vault serves (default http://127.0.0.1:8200); written into its settings "
                     "at the first start"),
-    OPT_U64("members", struct up_conf, members, .def = "1", .min = 1, .max = MEMBERS_MAX,
-            .arg = "N",
-            .help = "of etcd, as a cluster on this machine: the second serves two ports above the "
-                    "first, and so on"),
+    OPT_U64(
+        "members", struct up_conf, members, .def = "1", .min = 1, .max = MEMBERS_MAX, .arg = "N",
+        .help =
+            "members of etcd, as a cluster on this machine: the second serves two ports above the "
+            "first, and so on"),
     OPT_LIST("services", struct up_conf, services, .arg = "NAME,...",
              .help = "which services to bring up (default: all)"),
     OPT_ENUM("log-level", struct up_conf, log_level, .def = "warn", .choices = service_log_levels,
@@ -245,11 +246,10 @@ static int prepare(struct up *u, struct err *e)
 
     if (r < 0)
         return err_wrap(e, r, "--peer-url");
-    if (!u->conf.dir || !*u->conf.dir) {
-        free(u->conf.dir);
-        u->conf.dir = NULL;
+    if (u->conf.dir && !*u->conf.dir) /* a script's variable that was not set */
+        return err_set(e, ERR_USAGE, "--dir is empty: name a directory, or leave the flag out");
+    if (!u->conf.dir)
         r = default_dir(&u->conf.dir, e);
-    }
     if (r < 0 || (r = instances_choose(&u->conf, now_ms(), &u->chosen, e)) < 0 ||
         (r = instances_prepare(&u->chosen, e)) < 0 ||
         (r = readiness_open(&u->ready_fd, &u->ready_name, e)) < 0)
@@ -270,8 +270,12 @@ static void usage(void)
          "restarts what dies, and stops cleanly on Ctrl-C.\n");
     opt_print_help(up_opts, stdout);
     puts("\nData is in DIR/etcd and DIR/vault. Logs go to standard error.\n"
+         "vault comes up sealed after every start: type 'stead vault operator unseal'.\n\n"
+         "By default nothing uses TLS, and only this machine can connect.\n"
          "TLS for vault: set tls_cert_file and tls_key_file in DIR/vault/vault.hcl, and\n"
-         "remove tls_disable. For etcd: run 'stead etcd' with --cert-file and --key-file.\n"
+         "remove tls_disable. For etcd: give an https:// --client-url, and set\n"
+         "ETCD_CERT_FILE and ETCD_KEY_FILE (or ETCD_AUTO_TLS=true) in the environment.\n"
+         "Other settings of etcd come the same way.\n\n"
          "As a service, once installed: systemctl enable --now stead");
 }
 

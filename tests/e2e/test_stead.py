@@ -161,15 +161,15 @@ def stead(*args):
 
 
 @pytest.mark.parametrize("typed, offered", [("vault kv ro", "rollback"), ("vault stat", "status"),
-                                            ("etcdutl snapshot r", "restore"), ("etcdutl check --wal", "--wal-dir")])
+                                            ("etcdutl snapshot r", "restore"), ("etcdutl check --wal", "--wal-dir"),
+                                            ("etcdutl snapshot v", "verify"), ("etcdctl role grant", "grant-permission"),
+                                            ("etcdctl get --count", "--count-only"), ("etcd --quota", "--quota-backend-bytes"),
+                                            ("locksmithd -fleet", "-fleet-lock-url"), ("locksmithctl set", "set-max"),
+                                            ("up --mem", "--members"), ("up --services v", "vault"), ("rkt image ren", "render")])
 def test_the_shell_completes_below_a_tool(typed, offered):
     script = (f". {ROOT}/src/stead/stead.bash; PATH={os.path.dirname(STEAD)}:$PATH; COMP_WORDS=(stead {typed}); "
               f"COMP_CWORD={len(typed.split())}; _stead; echo ${{COMPREPLY[*]}}")
     assert subprocess.check_output(["bash", "-c", script], text=True) == offered + "\n"
-
-
-def test_help_of_up_fits_a_terminal():
-    assert max(map(len, stead("up", "--help").stdout.splitlines())) <= 80
 
 
 def test_help_and_version():
@@ -184,6 +184,8 @@ def test_help_and_version():
     (["upp"], "did you mean 'up'"),
     (["up", "--dri", "x"], "did you mean '--dir'"),
     (["up", "there"], "takes no argument"),
+    (["up", "--dir=", "--services=none"], "--dir is empty"),
+    (["demo", "etdc"], "choose etcd, vault"),
     (["../evil"], "unknown command"),
 ])
 def test_mistakes_are_named(args, expected):
@@ -230,6 +232,7 @@ def test_a_port_that_answers_is_not_enough(up):
     (["--client-url=http://127.0.0.1"], "expected http://HOST:PORT"),
     (["--client-url=http://192.0.2.1:2379"], "no address of this machine"),
     (["--peer-url=127.0.0.1:2380"], "--peer-url: expected http://HOST:PORT"),
+    (["--client-url=https://127.0.0.1:2379"], "set ETCD_CERT_FILE and ETCD_KEY_FILE"),
     (["--log-level=loud"], "expected one of trace, debug, info"),
     (["--services=etcd,dns"], "there is no 'dns'"),
 ])

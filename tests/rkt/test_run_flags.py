@@ -285,9 +285,10 @@ def test_where_overlayfs_refuses_each_app_gets_a_copy(rkt, image):
 
 def test_others_than_root_are_told(rkt):
     need_others_reach(rkt_binary())
-    result = subprocess.run(["setpriv", "--reuid=65534", "--clear-groups", *rkt.argv("run", "x")], capture_output=True,
-                            text=True)
-    assert (result.returncode, result.stderr) == (254, "run: cannot run as unprivileged user\n")
+    run, listing = (subprocess.run(["setpriv", "--reuid=65534", "--clear-groups", *rkt.argv(*words)], capture_output=True, text=True)
+                    for words in (["run", "x"], ["list"]))
+    assert (run.returncode, run.stderr) == (254, "run: cannot run as unprivileged user: run it as root, or with sudo\n")
+    assert listing.returncode == 254 and "sudo" in listing.stderr
 
 
 def test_no_two_pods_have_the_same_private_users(rkt, image):

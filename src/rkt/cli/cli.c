@@ -188,7 +188,7 @@ static int call_command(const struct call *c, const struct command *cmd, int use
 
     note_name = space ? space + 1 : cmd->name;
     if (cmd->needs_root && geteuid() != 0) {
-        cli_note("cannot run as unprivileged user");
+        cli_note("cannot run as unprivileged user: run it as root, or with sudo");
         return EXIT_RKT;
     }
     memcpy(argv, c->argv, (size_t)n * sizeof(*argv));

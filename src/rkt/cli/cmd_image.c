@@ -90,9 +90,9 @@ const struct command commands_image[] = {
          "The same content makes the same image, byte for byte: names are sorted, and all times "
          "are\nSOURCE_DATE_EPOCH or 0. What root's files own stays; files of other users who "
          "build become\nroot's. Write -- before arguments that begin with a dash.\n\n"
-         "    rkt image build --name=example.com/hello --output=hello.aci ./root /bin/hello -v\n"
-         "    rkt image build --name=example.com/web --format=oci --output=web.tar \\\n"
-         "        --exec=/bin/httpd --port=http:tcp:80 root.tar -f -p 80",
+         "$ rkt image build --name=example.com/hello --output=hello.aci ./root /bin/hello -v\n"
+         "$ rkt image build --name=example.com/web --format=oci --output=web.tar "
+         "--exec=/bin/httpd --port=http:tcp:80 root.tar -f -p 80",
      .opts = build_rows,
      .size = sizeof(struct image_build_flags),
      .flags_first = true,
@@ -108,7 +108,7 @@ const struct command commands_image[] = {
      .arguments = "IMAGE OUTPUT_ACI_FILE",
      .help = "Export a stored image to an ACI file",
      .text = IMAGE_TEXT
-     "\nAn image of layers (from a Docker or OCI registry) needs root, whose the files are.",
+     "\nAn image of layers (from a Docker or OCI registry) needs root, who owns its files.",
      .opts = export_image_rows,
      .size = sizeof(struct image_write_flags),
      .run = image_export_run},

@@ -143,9 +143,9 @@ static int run_run(const struct rkt *r, void *flags, int argc, char **argv, stru
     "place\n"                                                                                      \
     "of Cmd of an image from Docker, whose Entrypoint stays.\n"                                    \
     "\n"                                                                                           \
-    "    rkt run --volume=logs,kind=host,source=/var/log example.com/app --memory=64M -- "         \
+    "$ rkt run --volume=logs,kind=host,source=/var/log example.com/app --memory=64M -- "           \
     "--verbose\n"                                                                                  \
-    "    rkt run --insecure-options=image docker://busybox -- /bin/ls -l"
+    "$ rkt run --insecure-options=image docker://busybox -- /bin/ls -l"
 
 const struct command commands_run[] = {
     {.name = "run",

@@ -1,5 +1,5 @@
 /*
- * help: the help pages, laid out as upstream's.
+ * help: the help pages, with upstream's sections.
  */
 #ifndef RKT_CLI_HELP_H
 #define RKT_CLI_HELP_H

@@ -60,7 +60,8 @@ static const char *const policies[] = {"new", "update", "never", NULL};
              .help = "inherit all environment variables not set by apps"),                         \
         OPT_BOOL("no-overlay", struct run_flags, no_overlay,                                       \
                  .help = "disable overlay filesystem: each app gets a copy of its image"),         \
-        OPT_BOOL("no-store", struct run_flags, no_store, .hidden = true),                          \
+        OPT_BOOL("no-store", struct run_flags, no_store, .hidden = true,                           \
+                 .help = "an older form of --pull-policy=update"),                                 \
         OPT_STR("pod-manifest", struct run_flags, pod_manifest,                                    \
                 .help = "the path to the pod manifest. If it's non-empty, then only '--net', "     \
                         "'--no-overlay' and '--interactive' will have effect"),                    \
@@ -79,14 +80,17 @@ static const char *const policies[] = {"new", "update", "never", NULL};
         OPT_STR("stage1-from-dir", struct run_flags, stage1_from_dir,                              \
                 .help = "engine by the file name upstream gave it: stage1-coreos.aci, "            \
                         "stage1-fly.aci"),                                                         \
-        OPT_STR("stage1-hash", struct run_flags, stage1_hash, .hidden = true),                     \
+        OPT_STR("stage1-hash", struct run_flags, stage1_hash, .hidden = true,                      \
+                .help = "refused: use --stage1-path"),                                             \
         OPT_STR("stage1-name", struct run_flags, stage1_name,                                      \
                 .help = "engine by the name upstream gave it: coreos.com/rkt/stage1-coreos, "      \
                         "coreos.com/rkt/stage1-fly"),                                              \
         OPT_STR("stage1-path", struct run_flags, stage1_path,                                      \
                 .help = "program to use as the engine of this pod"),                               \
-        OPT_STR("stage1-url", struct run_flags, stage1_url, .hidden = true),                       \
-        OPT_BOOL("store-only", struct run_flags, store_only, .hidden = true),                      \
+        OPT_STR("stage1-url", struct run_flags, stage1_url, .hidden = true,                        \
+                .help = "refused: use --stage1-path"),                                             \
+        OPT_BOOL("store-only", struct run_flags, store_only, .hidden = true,                       \
+                 .help = "an older form of --pull-policy=never"),                                  \
         OPT_LIST("volume", struct run_flags, pod.volumes, .whole = true,                           \
                  .arg = "NAME,kind=KIND,...",                                                      \
                  .help = "volumes to make available in the pod. Syntax: "                          \

@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "base/help.h"
 #include "base/opt.h"
 #include "rkt/engine/guard.h"
 
@@ -72,7 +73,8 @@ static int usage(FILE *out, int code)
           "Runs a pod that rkt has prepared; rkt calls it in the pod's folder.\n\n",
           out);
     for (const struct verb *v = verbs; v->name; v++)
-        fprintf(out, "  %-6s %-13s %s\n", v->name, v->arguments, v->help);
+        help_printf(out, "  %s %-*s  %s\n", v->name, 19 - (int)strlen(v->name), v->arguments,
+                    v->help);
     fputs("\nflags:\n", out);
     opt_print_help(options, out);
     return code;

@@ -39,6 +39,9 @@ static int list_place(const struct rkt *r, enum pod_place place, struct ids *ids
     DIR *d = opendir(path);
     struct dirent *entry;
 
+    if (!d && errno == EACCES)
+        return err_set(e, -EACCES,
+                       "only root (try sudo) and the group 'rkt' may look for pods in %s", path);
     if (!d)
         return errno == ENOENT ? 0 : err_set(e, -errno, "look for pods in %s", path);
     while ((entry = readdir(d)))

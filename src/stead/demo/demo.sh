@@ -10,8 +10,18 @@ HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 case ${1:-} in
 etcd | vault | rkt | tools) exec "$HERE/stead-demo-$1" "${@:2}" ;;
 '' | --keep) ;;
+-h | -help | --help)
+    cat <<'TEXT'
+usage: stead demo [etcd|vault|rkt|tools] [--keep]
+
+Shows each part, or the one that is named, on real input in a temporary
+directory. It checks every answer, and removes what it made unless --keep is
+given. The part rkt needs root.
+TEXT
+    exit 0
+    ;;
 *)
-    echo "usage: stead demo [etcd|vault|rkt|tools] [--keep]" >&2
+    echo "stead demo: there is no part '$1'; choose etcd, vault, rkt or tools" >&2
     exit 3
     ;;
 esac

@@ -44,6 +44,7 @@ enum cli_command_flag {
     CLI_RAW_OK = 4,    /* knows -format=raw */
     CLI_ALL_ARGS = 8,  /* takes its words unparsed */
     CLI_PATH_ARG = 16, /* the first argument is a path on the server: completed by asking it */
+    CLI_MISSING = 32,  /* upstream's, and refused here: not in the manual */
 };
 
 #define CLI_ARGS_ANY (-1)

@@ -36,7 +36,16 @@ static int cmd_missing(struct cli *c, int argc, char **argv)
 }
 
 #define MISSING(name)                                                                              \
-    {name, "", "Not supported", NULL, 0, CLI_ARGS_ANY, CLI_OLD | CLI_ALL_ARGS, NULL, cmd_missing}
+    {                                                                                              \
+        name,                                                                                      \
+        "",                                                                                        \
+        "Not supported",                                                                           \
+        NULL,                                                                                      \
+        0,                                                                                         \
+        CLI_ARGS_ANY,                                                                              \
+        CLI_OLD | CLI_MISSING | CLI_ALL_ARGS,                                                      \
+        NULL,                                                                                      \
+        cmd_missing}
 
 const struct cli_command misc_commands[] = {
     {"server", "[options]", "Start a Vault server", NULL, 0, CLI_ARGS_ANY,

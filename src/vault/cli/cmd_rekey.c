@@ -301,7 +301,7 @@ static const struct opt rows[] = {
 const struct cli_command rekey_commands[] = {
     {"operator rekey", "[options] [KEY]", "Generates new unseal keys",
      "      $ vault operator rekey -init -key-shares=15 -key-threshold=9\n"
-     "      $ vault operator rekey            (each key holder; the key is asked for)\n",
+     "      $ vault operator rekey    # each holder; asks for the key\n",
      0, 1, 0, rows, cmd_rekey},
     {"rekey", "[options] [KEY]", "Generates new unseal keys", NULL, 0, 1, CLI_OLD, rows, cmd_rekey},
     {0},

@@ -196,7 +196,7 @@ static const struct opt rows[] = {
 const struct cli_command root_commands[] = {
     {"operator generate-root", "[options] [KEY]", "Generates a new root token",
      "      $ vault operator generate-root -init\n"
-     "      $ vault operator generate-root          (each key holder; the key is asked for)\n"
+     "      $ vault operator generate-root    # each holder; asks for the key\n"
      "      $ vault operator generate-root -decode=TOKEN -otp=OTP\n",
      0, 1, 0, rows, cmd_generate_root},
     {"generate-root", "[options] [KEY]", "Generates a new root token", NULL, 0, 1, CLI_OLD, rows,
