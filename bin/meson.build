@@ -37,6 +37,7 @@ rkt_programs += executable('rkt-full', '../src/rkt/cli/main_full.c', dependencie
 rkt_programs += executable('rkt-stage1', rkt_stage1_sources, dependencies: dep_rkt_engine, include_directories: inc,
   link_args: engine_static ? ['-static-pie'] : [], install: true, install_dir: libexec)
 subdir('rkt-plugins')
+subdir('man')
 if get_option('tests')
   shared_module('syncs', '../tests/crash/syncs.c', name_prefix: '', include_directories: inc,
     override_options: ['b_sanitize=none'], dependencies: cc.find_library('dl')) # tests/crash/power.py

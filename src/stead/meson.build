@@ -12,7 +12,6 @@ foreach name : ['port', 'service']
     declare_dependency(link_with: lib_stead_service, dependencies: dep_base)]]
 endforeach
 
-install_man('stead.1')
 install_data('stead.bash', rename: 'stead',
              install_dir: get_option('datadir') / 'bash-completion/completions')
 configure_file(input: 'stead.service.in', output: 'stead.service',

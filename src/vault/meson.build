@@ -28,4 +28,3 @@ foreach f : vault_fuzz
   fuzz_targets += [['vault', 'vault_' + f[0], f[1], dep_vault]]
 endforeach
 subdir('cli')
-install_man('vault.1')

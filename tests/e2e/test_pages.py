@@ -1,12 +1,15 @@
-"""The tour and the guides of the store: each command works as it stands there, and says what the page says. Those of vault
-and rkt are in test_guide.py of each; the tour's pods, too."""
+"""README, the tour and the guides: each command works as it stands there, and says what the page says. A guide that needs
+more than an empty home folder is typed by a test of its own, as those of vault and rkt are in test_guide.py of each."""
+import re
 import shutil
+import subprocess
 
 import pytest
 
+from harness.api import ROOT
 from harness.marks import needs_peer
 from harness.server import peer_binary, scratch_dir
-from harness.typed import type_page
+from harness.typed import steps_of, type_page
 
 
 @pytest.fixture
@@ -16,14 +19,32 @@ def home():
     shutil.rmtree(folder, ignore_errors=True)
 
 
+def guides_without_a_test():
+    """So that a new guide is typed without anybody thinking of it."""
+    tests = [path.read_text() for path in ROOT.glob("tests/*/test_*.py")]
+    guides = [str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("docs/guides/*.md"))]
+    return [page for page in guides if not any(f'"{page}"' in text for text in tests)]
+
+
 @pytest.mark.parametrize("page,section", [
     ("docs/guides/tour.md", "A tour of the store"), ("docs/guides/tour.md", "A tour of the secrets server"),
-    ("docs/guides/store.md", None),
-    ("docs/guides/cluster.md", None), ("docs/guides/store-backups.md", None), ("docs/guides/store-http.md", None),
-    ("docs/guides/confd.md", None), ("docs/guides/consul-template.md", None), ("docs/guides/locksmith.md", None),
-    ("docs/guides/users.md", None), ("docs/guides/vault-agent.md", None)])
+    *((page, None) for page in guides_without_a_test())])
 def test_commands_work_as_typed(page, section, home):
     type_page(page, home, section=section)
+
+
+def test_readme_works_as_typed(home):
+    """Its store is the service of the package; here stead up stands in for that."""
+    type_page("README.md", home, before="stead up --dir ~/node --services etcd >log 2>&1 & until stead etcdctl endpoint health; do :; done")
+
+
+def test_readme_names_commands_that_other_tests_type():
+    """Those that take many minutes: they stand in the guide to installing, which the tests of the packages type, or are verbs of ./dev."""
+    typed = [step.command for step in steps_of(ROOT / "docs" / "guides" / "install.md")]
+    verbs = re.findall(r"^  (\w+) ", subprocess.check_output([ROOT / "dev", "--help"], text=True), re.M)
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
+    commands = [line.partition("  #")[0].strip() for kind, text in blocks if not kind for line in text.splitlines()]
+    assert commands and [c for c in commands if c not in typed and c.removeprefix("./dev ") not in verbs] == []
 
 
 @needs_peer
