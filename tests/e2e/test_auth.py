@@ -22,7 +22,7 @@ from harness.ctl import DEBIAN_ETCDCTL, Ctl, our_etcdctl
 from harness.gateway import Call, b64, post
 from harness.marks import OURS, VERSION, needs_ours, needs_peer
 from harness.pki import Pki, openssl
-from harness.server import Server, etcd_binary, peer_binaries, peer_binary
+from harness.server import Server, etcd_binary, peer_binaries, peer_binary, version_of
 from test_moving import good, restore_with_theirs
 
 SYNCING = ("--bcrypt-cost=4", *QUICK)
@@ -627,6 +627,22 @@ def test_members_judge_alike(version):
         assert len({login(m, "root").HashKV(revision=revision).hash for m in c.members}) == 1
         if version != "3.4":
             assert len({login(m, "root").AuthStatus().authRevision for m in c.members}) == 1
+
+
+@needs_ours
+def test_a_promotion_takes_the_token_to_a_leader_of_upstreams():
+    found = pathlib.Path(os.environ.get("PEER_ETCDS", pathlib.Path(__file__).parents[2] / ".cache/peers")).glob("*/usr/bin/etcd")
+    newest = max(map(str, found), key=version_of, default=None)
+    if not newest or version_of(newest) < (3, 5, 30):
+        pytest.skip("older releases of upstream ignore the token")
+    with Cluster(binaries=[newest], args=CHEAP) as c:
+        first = c.start()[0]
+        ours = c.join(learner=True)
+        member = c.id_of(ours)
+        guard(first)
+        ctl = Ctl(ours, our_etcdctl(), [f"--user=root:{password_of('root')}", "--command-timeout=30s"])
+        eventually(lambda: "in sync" not in ctl.run("member", "promote", member).stderr)
+        assert not any(m.isLearner for m in login(ours, "root").MemberList().members)
 
 
 # ---- clients -------------------------------------------------------------------------------------------------------------

@@ -286,14 +286,19 @@ static struct slice certificate_of(const struct grpc_call *c)
     return peer && !grpc_call_metadata(c, "grpcgateway-accept").p ? peer->cert_der : SLICE_EMPTY;
 }
 
-static int identify(struct grpc_call *c, struct auth_who *ret)
+struct slice access_token(const struct grpc_call *c)
 {
     struct slice token = grpc_call_metadata(c, "token"), scheme = SLICE_LIT("Bearer ");
 
     if (!token.p)
         token = grpc_call_metadata(c, "authorization");
-    if (slice_starts(token, scheme))
-        token = slice_skip(token, scheme.n);
+    return slice_starts(token, scheme) ? slice_skip(token, scheme.n) : token;
+}
+
+static int identify(struct grpc_call *c, struct auth_who *ret)
+{
+    struct slice token = access_token(c);
+
     return server_identify(grpc_call_app(c), token, token.n ? SLICE_EMPTY : certificate_of(c), ret);
 }
 

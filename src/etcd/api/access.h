@@ -17,6 +17,8 @@ int access_check(struct grpc_call *c, const ProtobufCMessage *msg);
 /* Who calls, for the header of a proposal; nobody while authentication is off, or if he is not
  * known. The name is valid until the server is asked anything else about users, or applies. */
 struct auth_who access_who(struct grpc_call *c);
+/* As the caller has sent it, unchecked; or empty. */
+struct slice access_token(const struct grpc_call *c);
 
 bool access_has_row(const char *path);
 

@@ -205,6 +205,17 @@ static void on_promoted(void *ctx, int status, struct slice body)
         grpc_call_fail(c, status < 0 ? status : ERR_MEMBER_NOT_FOUND);
 }
 
+/* For a leader of upstream's, which judges the caller once more. NULL: there is none. */
+static const char *token_of(struct grpc_call *c)
+{
+    struct slice token = access_who(c).revision ? access_token(c) : SLICE_EMPTY;
+
+    for (size_t i = 0; i < token.n; i++) /* only the letters of a simple one were checked */
+        if (token.p[i] <= ' ' || token.p[i] > '~')
+            return NULL;
+    return token.n ? arena_dup(grpc_call_arena(c), token.p, token.n) : NULL;
+}
+
 /* Only the leader knows how far a learner is. */
 static void member_promote(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
@@ -217,7 +228,8 @@ static void member_promote(struct grpc_call *c, const ProtobufCMessage *msg, str
     if (server_leads(s))
         promote_here(c, q->id);
     else
-        st->asked = ask_leader_start(s, "POST", st->path, SLICE_EMPTY, PROMOTE_MS, on_promoted, c);
+        st->asked = ask_leader_start_as(s, token_of(c), "POST", st->path, SLICE_EMPTY, PROMOTE_MS,
+                                        on_promoted, c);
 }
 
 static void change_cancel(struct grpc_call *c)

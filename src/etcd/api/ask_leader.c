@@ -4,7 +4,7 @@
 
 struct ask_leader {
     struct server *server;
-    const char *method, *path;
+    const char *method, *path, *token;
     struct peers_question *question; /* NULL: the next tick tries again */
     struct ticker ticker;
     uint64_t began_ns;
@@ -53,14 +53,18 @@ static void try_again(struct ticker *t)
         end(a, 0, SLICE_EMPTY);
     else if (server_now_ns(s) - a->began_ns > server_request_timeout_ns(s))
         end(a, st.leader ? ERR_TIMEOUT : ERR_NO_LEADER, SLICE_EMPTY);
+    else if (st.leader && a->token)
+        a->question =
+            server_network(s)->ask_as(server_peers(s), a->token, st.leader, a->method, a->path,
+                                      slice_of(a->body, a->n), a->try_ms, on_answer, a);
     else if (st.leader)
         a->question = server_network(s)->ask(server_peers(s), st.leader, a->method, a->path,
                                              slice_of(a->body, a->n), a->try_ms, on_answer, a);
 }
 
-struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
-                                    struct slice body, uint32_t try_ms, ask_leader_done *done,
-                                    void *ctx)
+struct ask_leader *ask_leader_start_as(struct server *s, const char *token, const char *method,
+                                       const char *path, struct slice body, uint32_t try_ms,
+                                       ask_leader_done *done, void *ctx)
 {
     struct ask_leader *a = xcalloc(1, sizeof *a + body.n);
     struct raft_status st;
@@ -68,6 +72,7 @@ struct ask_leader *ask_leader_start(struct server *s, const char *method, const 
     a->server = s;
     a->method = method;
     a->path = path;
+    a->token = token;
     a->try_ms = try_ms;
     a->done = done;
     a->ctx = ctx;
@@ -81,6 +86,13 @@ struct ask_leader *ask_leader_start(struct server *s, const char *method, const 
     if (st.leader && st.leader != server_member_id(s))
         try_again(&a->ticker);
     return a;
+}
+
+struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
+                                    struct slice body, uint32_t try_ms, ask_leader_done *done,
+                                    void *ctx)
+{
+    return ask_leader_start_as(s, NULL, method, path, body, try_ms, done, ctx);
 }
 
 void ask_leader_cancel(struct ask_leader *a)

@@ -17,6 +17,10 @@ typedef void ask_leader_done(void *ctx, int status, struct slice body);
 struct ask_leader *ask_leader_start(struct server *s, const char *method, const char *path,
                                     struct slice body, uint32_t try_ms, ask_leader_done *done,
                                     void *ctx);
+/* The same with a client's token, which must stay too; NULL: none. */
+struct ask_leader *ask_leader_start_as(struct server *s, const char *token, const char *method,
+                                       const char *path, struct slice body, uint32_t try_ms,
+                                       ask_leader_done *done, void *ctx);
 /* done is not called any more. Not after it. */
 void ask_leader_cancel(struct ask_leader *a);
 

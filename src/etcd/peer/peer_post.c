@@ -166,9 +166,11 @@ static void on_answer(void *ctx, int status, struct slice body)
     question_free(q);
 }
 
-struct peers_question *peers_ask(struct peers *p, uint64_t id, const char *method, const char *path,
-                                 struct slice body, uint32_t timeout_ms,
-                                 void (*done)(void *ctx, int status, struct slice body), void *ctx)
+struct peers_question *peers_ask_as(struct peers *p, const char *token, uint64_t id,
+                                    const char *method, const char *path, struct slice body,
+                                    uint32_t timeout_ms,
+                                    void (*done)(void *ctx, int status, struct slice body),
+                                    void *ctx)
 {
     struct http_header headers[PEER_HEADERS_MAX];
     struct member *m = peers_find(p, id);
@@ -179,16 +181,24 @@ struct peers_question *peers_ask(struct peers *p, uint64_t id, const char *metho
     *q = (struct peers_question){.done = done, .ctx = ctx};
     list_add_tail(&p->questions, &q->node);
     q->fetch = http_fetch(
-        p->client, &(struct http_fetch_conf){.method = method,
-                                             .urls = m->urls,
-                                             .path = path,
-                                             .headers = headers,
-                                             .nheaders = peers_headers(p, NULL, NULL, headers),
-                                             .body = body,
-                                             .timeout_ms = timeout_ms,
-                                             .done = on_answer,
-                                             .ctx = q});
+        p->client, &(struct http_fetch_conf){
+                       .method = method,
+                       .urls = m->urls,
+                       .path = path,
+                       .headers = headers,
+                       .nheaders = peers_headers(p, token ? "Authorization" : NULL, token, headers),
+                       .body = body,
+                       .timeout_ms = timeout_ms,
+                       .done = on_answer,
+                       .ctx = q});
     return q;
+}
+
+struct peers_question *peers_ask(struct peers *p, uint64_t id, const char *method, const char *path,
+                                 struct slice body, uint32_t timeout_ms,
+                                 void (*done)(void *ctx, int status, struct slice body), void *ctx)
+{
+    return peers_ask_as(p, NULL, id, method, path, body, timeout_ms, done, ctx);
 }
 
 void peers_ask_cancel(struct peers_question *q)

@@ -92,6 +92,12 @@ struct peers_question;
 struct peers_question *peers_ask(struct peers *p, uint64_t id, const char *method, const char *path,
                                  struct slice body, uint32_t timeout_ms,
                                  void (*done)(void *ctx, int status, struct slice body), void *ctx);
+/* The same with a client's token (NULL: none), which upstream wants for a promotion. */
+struct peers_question *peers_ask_as(struct peers *p, const char *token, uint64_t id,
+                                    const char *method, const char *path, struct slice body,
+                                    uint32_t timeout_ms,
+                                    void (*done)(void *ctx, int status, struct slice body),
+                                    void *ctx);
 void peers_ask_cancel(struct peers_question *q);
 
 /* The peer port's handler: answers /raft and all below it. false: another page, not answered. */

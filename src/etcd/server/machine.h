@@ -54,6 +54,12 @@ struct network {
                                   const char *path, struct slice body, uint32_t timeout_ms,
                                   void (*done)(void *ctx, int status, struct slice body),
                                   void *ctx);
+    /* Needed only where there are users. */
+    struct peers_question *(*ask_as)(struct peers *p, const char *token, uint64_t id,
+                                     const char *method, const char *path, struct slice body,
+                                     uint32_t timeout_ms,
+                                     void (*done)(void *ctx, int status, struct slice body),
+                                     void *ctx);
     void (*ask_cancel)(struct peers_question *q);
     void (*metrics)(const struct peers *p, struct buf *out); /* NULL: none */
     /* Asks the member at a peer URL who belongs to its cluster; blocks. */

@@ -214,6 +214,7 @@ static const struct network network = {.open = open_peers,
                                        .active_since_ns = peers_active_since_ns,
                                        .metrics = peers_metrics,
                                        .ask = peers_ask,
+                                       .ask_as = peers_ask_as,
                                        .ask_cancel = peers_ask_cancel,
                                        .urls_alike = server_urls_alike,
                                        .members = server_ask_members};
