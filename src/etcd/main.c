@@ -376,6 +376,7 @@ static struct io_server_conf io_conf(struct daemon *d)
         .keepalive_timeout_ns = c->keepalive_timeout_ns,
         .on_turn = server_turn,
         .turn_ctx = d->server,
+        .reuse_port = c->reuse_port,
     };
 }
 
@@ -403,6 +404,7 @@ static int open_peer_io(struct daemon *d, struct err *e)
                                 .sinks = peer_pages_sink,
                                 .http_ctx = d->server,
                                 .body_max = PEER_BODY_MAX,
+                                .reuse_port = d->conf.reuse_port,
                                 .on_turn = server_turn,
                                 .turn_ctx = d->server};
     struct err why = {0};

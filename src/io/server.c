@@ -232,22 +232,43 @@ static uint16_t bound_port(const uv_tcp_t *tcp)
                                          : ((struct sockaddr_in *)&a)->sin_port);
 }
 
-int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connection_cb cb,
-                     struct err *e)
+/* The option counts from the moment a socket is bound, and libuv makes its own only then. */
+static int bind_to(uv_tcp_t *tcp, const struct sockaddr_storage *addr, bool reuse_port)
+{
+    if (reuse_port) {
+        cleanup_close int fd = socket(addr->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int)) < 0)
+            return -errno;
+        int r = uv_tcp_open(tcp, fd);
+        if (r < 0)
+            return r;
+        (void)take_fd(&fd);
+    }
+    return uv_tcp_bind(tcp, (const struct sockaddr *)addr, 0);
+}
+
+static int listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, bool reuse_port,
+                     uv_connection_cb cb, struct err *e)
 {
     struct sockaddr_storage addr;
     int r = resolve(host, port, &addr, e);
 
     if (r < 0)
         return r;
-    r = uv_tcp_bind(tcp, (struct sockaddr *)&addr, 0);
+    r = bind_to(tcp, &addr, reuse_port);
     if (r == UV_EAFNOSUPPORT && !host[0]) { /* a kernel without IPv6 */
         uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&addr);
-        r = uv_tcp_bind(tcp, (struct sockaddr *)&addr, 0);
+        r = bind_to(tcp, &addr, reuse_port);
     }
     if (r == 0)
         r = uv_listen((uv_stream_t *)tcp, BACKLOG, cb);
     return r < 0 ? err_set(e, r, "listen on '%s:%u'", host, (unsigned)port) : 0;
+}
+
+int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connection_cb cb,
+                     struct err *e)
+{
+    return listen_on(tcp, host, port, false, cb, e);
 }
 
 int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
@@ -260,7 +281,7 @@ int io_server_listen(struct io_server *s, const char *host, uint16_t port, struc
     l->tcp.data = l;
     uv_tcp_init(s->conf.loop, &l->tcp);
     s->nhandles++;
-    int r = server_listen_on(&l->tcp, host, port, on_connection, e);
+    int r = listen_on(&l->tcp, host, port, s->conf.reuse_port, on_connection, e);
     if (r < 0) {
         uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
         return r;

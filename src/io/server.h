@@ -48,7 +48,8 @@ struct io_server_conf {
     void (*on_turn)(void *ctx);
     void *turn_ctx;
     const char *endpoint; /* what the log calls it; NULL: "client" */
-    bool wipe;            /* requests are secret: no memory given back keeps their bytes */
+    bool reuse_port; /* other processes of this user may listen on the same ports (SO_REUSEPORT) */
+    bool wipe;       /* requests are secret: no memory given back keeps their bytes */
 };
 
 /* From here on the process ignores SIGPIPE: a peer that has gone is an error of one connection. */

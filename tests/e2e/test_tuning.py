@@ -1,6 +1,9 @@
 """Flags that upstream 3.6 added, and the form of --help."""
 import pathlib
 import re
+import socket
+
+import pytest
 
 from harness.marks import needs_ours
 from test_flags import etcd
@@ -25,3 +28,12 @@ def test_memory_is_locked_or_the_log_says_why_not(new_server):
     locked = not re.search(r"VmLck:\s+0 kB", pathlib.Path(f"/proc/{s.pid}/status").read_text())
     sanitized = b"__asan_init" in pathlib.Path(s.binary).read_bytes()  # its mlockall does nothing
     assert locked != ("--memory-mlock has no effect" in s.log) or sanitized
+
+
+def test_ports_are_shared_only_on_request(new_server):
+    s = new_server(args=["--socket-reuse-port"]).start()
+    for port in s.port, s.peer_port:
+        socket.create_server((s.host, port), reuse_port=True).close()
+    s.args = []
+    with pytest.raises(OSError):
+        socket.create_server((s.host, s.restart().port), reuse_port=True).close()

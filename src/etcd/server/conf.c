@@ -179,6 +179,8 @@ const struct opt etcd_options[] = {
                  .help = "How often the leader compares the newest data of all members; 0: never."),
     OPT_DURATION("compact-hash-check-time", C, compact_check_ns, .def = "1m",
                  .help = "And what compactions have left; 0: never."),
+    OPT_BOOL("socket-reuse-port", C, reuse_port,
+             .help = "Let other processes of this user listen on the same ports."),
     OPT_LIST("feature-gates", C, feature_gates, .arg = "NAME=BOOL,...",
              .help = "CompactHashCheck=false ends that comparison; the others are fixed."),
     OPT_BOOL(
@@ -220,7 +222,6 @@ const struct opt etcd_options[] = {
     IGNORED("max-learners"),
     IGNORED("downgrade-check-time"),
     IGNORED("bootstrap-defrag-threshold-megabytes"),
-    IGNORED("socket-reuse-port"),
     IGNORED("socket-reuse-address"),
     IGNORED("raft-read-timeout"),
     IGNORED("raft-write-timeout"),

@@ -47,7 +47,7 @@ struct etcd_conf {
     uint64_t slow_call_ns, user_long_reads; /* 0: no warning, no bound */
     char *access_log;
     char **feature_gates;
-    bool memory_mlock;
+    bool memory_mlock, reuse_port;
     char *auth_token;
     uint64_t auth_token_ttl_s, bcrypt_cost;
     bool client_cert_auth, auto_tls;
