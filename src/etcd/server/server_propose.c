@@ -95,11 +95,15 @@ static bool disk_full(struct server *s, size_t bytes)
 static int space_check(struct server *s, size_t bytes)
 {
     bool full = disk_full(s, bytes);
+    /* About what disk_full asks for: a segment, and the store's room in pages that are half full.
+     */
+    uint64_t wanted = WAL_SEGMENT_BYTES + 2 * (SPACE_HEADROOM + 4 * (uint64_t)bytes);
 
-    if (full != s->disk_full_logged)
-        log_warn("etcdserver",
-                 full ? "no space left on the disk; refusing writes until there is"
-                      : "there is space on the disk again; taking writes",
+    if (full && !s->disk_full_logged)
+        log_warn("etcdserver", "no space left on the disk; refusing writes until there is",
+                 LOG_STR("data-dir", s->conf->data_dir), LOG_U64("wants-free-mib", wanted >> 20));
+    else if (!full && s->disk_full_logged)
+        log_warn("etcdserver", "there is space on the disk again; taking writes",
                  LOG_STR("data-dir", s->conf->data_dir));
     s->disk_full_logged = full;
     return full ? ERR_NO_SPACE : 0;
