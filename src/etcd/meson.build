@@ -50,6 +50,7 @@ lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
 dep_etcd = declare_dependency(link_with: lib_etcd,
   dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads, dep_math])
 
+subdir('discovery')
 subdir('proxy')
 
 etcd_fakes = files('api/fake_grpc.c', 'api/fake_mvcc.c', 'api/fake_server.c') + etcd_watch_sources

@@ -165,3 +165,14 @@ def test_bad_input_on_the_peer_port_changes_nothing(pair):
         leader.wait_log(line)
     assert sum(m.isLearner for m in leader.api.MemberList().members) == 1
     assert pair[1].api.Put(key=b"k").header.revision == 2
+
+
+def test_max_learners_is_judged_alike_by_members_that_were_not_told():
+    with Cluster(1, args=["--max-learners=2"]) as c:
+        first = c.start().join(learner=True, args=())
+
+        def add(port):
+            return c.ctl(c[0]).run("member", "add", "more", "--learner", f"--peer-urls=http://127.0.0.1:{port}")
+        eventually(lambda: add(1).returncode == 0)  # once the first has said what it is
+        assert "too many learner members" in add(2).stderr
+        eventually(lambda: first.page("/v2/members").count("peerURLs") == 3)

@@ -12,7 +12,7 @@ from harness.server import Server, peer_binaries, peer_binary
 pytestmark = needs_ours
 WAITING = "waiting for more"
 # Who serves the v2 API: binaries by name; None is ours.
-V2_SERVERS = {"upstream": peer_binary()} if peer_binary() else {}
+V2_SERVERS = {"ours": None, **({"upstream": peer_binary()} if peer_binary() else {})}
 
 
 class V2(Server):

@@ -13,12 +13,13 @@ from harness.cluster import Cluster
 from harness.ctl import DEBIAN_ETCDCTL, our_etcdctl
 from harness.pki import Pki
 from harness.ports import free_ports
-from harness.server import Server, peer_binary
+from harness.server import Server, etcd_binary, peer_binary
 from harness.wait import PATIENCE_S, until
 
 # The servers that the clients talk to.
 SERVERS = {
     "upstream": peer_binary,
+    "ours": etcd_binary,
 }
 V2 = ["--enable-v2=true"]
 QUICK_HASH = ["--bcrypt-cost=4"]

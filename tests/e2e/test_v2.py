@@ -260,3 +260,16 @@ def test_a_stop_ends_the_watches(v2):
     with v2.watch("/k") as waiting:
         assert v2.server.stop() == 0
         assert waiting.line() is None
+
+
+def test_the_access_log_has_who_and_which_key_but_no_value(new_server, tmp_path):
+    log = tmp_path / "access.log"
+    v2 = V2(new_server(args=[*QUICK, f"--access-log={log}"]).start())
+    lock(v2).set("/k", "hush", prevExist=False)
+    v2.key("GET", "/k")
+    v2.server.stop()
+    lines = [json.loads(line) for line in log.read_text().splitlines()]
+    assert [(x.get("user"), x["call"], x.get("key") or x.get("name"), x["code"]) for x in lines if x["via"] == "v2"] == [
+        (None, "auth/users PUT", "root", "201"), (None, "auth/roles PUT", "guest", "201"), (None, "auth/enable PUT", None, "200"),
+        ("root", "keys PUT", "/k", "201"), ("guest", "keys GET", "/k", "401")]
+    assert "hush" not in log.read_text() and "pw" not in log.read_text()

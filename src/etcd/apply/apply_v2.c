@@ -39,12 +39,12 @@ int apply_member_change(struct apply_ctx *x, const struct member_change *change)
     uint64_t before, term;
     int r = begin(x, &t);
 
-    /* A new member might not come to our tree and index by the log: it is to get a snapshot. */
+    /* A new member might not come to our tree, index and learners by the log: it is to get a
+     * snapshot. */
     mvcc_applied(x->mvcc, &before, &term);
-    if (is_new && (t.s.used || (x->cluster->n == 1 && !t.s.counted))) {
+    if (is_new && (t.s.used || change->learners_max || (x->cluster->n == 1 && !t.s.counted)))
         x->cluster->begun = before + 1;
-        t.s.counted = true;
-    }
+    t.s.counted |= is_new && x->cluster->n == 1;
     cluster_apply(x->cluster, change);
     if (r == 0)
         r = count(&t, change->type == RAFT_REMOVE ? 2 : 1);

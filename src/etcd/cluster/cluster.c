@@ -187,7 +187,8 @@ int cluster_judge(const struct cluster *c, const struct member_change *x)
         return ERR_MEMBER_EXISTS;
     if (x->type != RAFT_REMOVE && urls_taken(c, &x->member))
         return ERR_PEER_URL_EXISTS;
-    if (x->type == RAFT_ADD_LEARNER && count_learners(c) >= LEARNERS_MAX)
+    if (x->type == RAFT_ADD_LEARNER &&
+        count_learners(c) >= MAX(x->learners_max, (uint64_t)LEARNERS_MAX))
         return ERR_TOO_MANY_LEARNERS;
     return 0;
 }

@@ -59,6 +59,9 @@ struct member_change {
     enum raft_step_type type;
     bool promote;         /* RAFT_ADD_VOTER: of a learner, who is known already */
     struct member member; /* of one that is removed only the id */
+    /* Ours, of RAFT_ADD_LEARNER: how many there may be; 0: one. It travels with the change, so that
+     * all members judge it alike. */
+    uint64_t learners_max;
 };
 void member_change_deinit(struct member_change *x);
 /* Takes it out of a change of one step. 0, or ERR_MALFORMED. */

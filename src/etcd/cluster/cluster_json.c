@@ -113,6 +113,10 @@ void member_change_write(const struct member_change *x, uint64_t request_id, str
     buf_clear(text);
     json_write_init(&w, text, JSON_HTML);
     write_member(&w, &x->member);
+    if (x->learners_max) {
+        json_write_key(&w, SLICE_LIT("maxLearners"));
+        json_write_u64(&w, x->learners_max);
+    }
     if (x->promote) {
         json_write_key(&w, SLICE_LIT("isPromote"));
         json_write_bool(&w, true);
@@ -354,8 +358,10 @@ int member_change_read(const struct raft_change *c, struct member_change *ret)
     int r = json_parse(&a, c->context, &v, NULL);
     if (r == 0)
         r = read_member(v, &ret->member);
-    if (r == 0)
+    if (r == 0) {
         ret->promote = ret->type == RAFT_ADD_VOTER && json_get_bool(v, "isPromote", false);
+        ret->learners_max = (uint64_t)MAX(json_get_i64(v, "maxLearners", 0), (int64_t)0);
+    }
     arena_deinit(&a);
     if (r == 0 && ret->member.id == c->steps[0].id)
         return 0;

@@ -35,7 +35,7 @@ struct etcd_conf {
     bool discovery_clear, discovery_skip_verify;
     uint64_t heartbeat_ms, election_ms;
     bool strict_reconfig, pre_vote, force_new_cluster;
-    uint64_t snapshot_count, catchup_entries;
+    uint64_t snapshot_count, catchup_entries, max_learners;
     int64_t quota_bytes;
     bool auto_disarm;
     uint64_t max_txn_ops, max_request_bytes, max_streams;

@@ -267,6 +267,8 @@ void server_expire_proposals(struct server *s, uint64_t now_ns);
 int server_timeout_code(const struct server *s, uint64_t began_ns);
 /* server_versions.c */
 void server_forget_versions(struct server *s); /* the members have changed */
+/* Whether all members are known to be ours, and to know all that this release puts in the log. */
+bool server_among_equals(const struct server *s);
 void server_ask_versions(struct server *s, uint64_t now_ns);
 /* server_read.c */
 void server_read_init(struct server *s);

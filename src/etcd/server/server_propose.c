@@ -351,10 +351,13 @@ int server_propose_change(struct server *s, const struct member_change *x, propo
 {
     uint64_t id = proposals_next_id(&s->proposals);
     cleanup_buf struct buf text;
+    struct member_change told = *x;
     struct raft_change c;
 
+    if (x->type == RAFT_ADD_LEARNER && s->conf->max_learners > 1 && server_among_equals(s))
+        told.learners_max = s->conf->max_learners;
     buf_init(&text, CLUSTER_JSON_MAX);
-    member_change_write(x, id, &text, &c);
+    member_change_write(&told, id, &text, &c);
     buf_clear(&s->propose_buf);
     int r = s->stopping ? ERR_STOPPED : raft_change_encode(&c, true, &s->propose_buf);
     if (r == 0)

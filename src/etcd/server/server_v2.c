@@ -20,11 +20,6 @@ static struct v2_state state_of(struct server *s)
 
 /* --- asking --- */
 
-static bool among_ours(const struct server *s)
-{
-    return s->cluster.n == 1 || s->v2.only_ours;
-}
-
 int server_v2_may_write(struct server *s, const char **ret_why)
 {
     if (s->cluster.n > 1 && !s->v2.asked)
@@ -32,7 +27,7 @@ int server_v2_may_write(struct server *s, const char **ret_why)
     if (s->cluster.n > 1 && s->v2.lacking)
         *ret_why = "a member of this cluster has no v2 API (etcd 3.6, or an older stead), and "
                    "would stop: upgrade or replace it";
-    else if (!among_ours(s) && !state_of(s).counted)
+    else if (!server_among_equals(s) && !state_of(s).counted)
         *ret_why =
             "this member's data are older than its v2 API: the first write needs all members "
             "running, and none of upstream's";
@@ -47,7 +42,7 @@ int server_v2_propose(struct server *s, const struct v2_request *r, proposal_don
     struct v2_request dated = *r;
 
     dated.time_ns = server_wall_ns(s);
-    dated.since = among_ours(s) ? MAX(state_of(s).index, (uint64_t)V2_FIRST_INDEX) : 0;
+    dated.since = server_among_equals(s) ? MAX(state_of(s).index, (uint64_t)V2_FIRST_INDEX) : 0;
     if (r->method != V2_DELETE && (alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ||
                                    server_quota_check(s, r->path.n + r->value.n) < 0))
         return ERR_NO_SPACE;

@@ -27,6 +27,11 @@ bool server_may_go_down(const struct server *s, struct version to)
     return s->cluster.n < 2 || s->all_ours || version_survives_going_down(s->others_version, to);
 }
 
+bool server_among_equals(const struct server *s)
+{
+    return s->cluster.n == 1 || (s->v2.only_ours && !s->v2.lacking);
+}
+
 struct version server_version(const struct server *s)
 {
     struct version down = version_of(s->cluster.downgrade);

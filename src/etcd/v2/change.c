@@ -3,8 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define YEAR_2000_NS 946684800000000000LL /* upstream makes a node that expires before it lasting  \
-                                           */
+#define YEAR_2000_NS                                                                               \
+    946684800000000000LL /* upstream makes a node that expires before it lasting                   \
+                          */
 #define IN_ORDER_CHARS (sizeof "/00000000000000000004")
 #define PATH_BYTES_MAX (64u << 20) /* no entry of the log holds more */
 

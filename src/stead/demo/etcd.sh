@@ -122,6 +122,53 @@ scene_txn() {
     check "bob has it once" answer_is $'bob\n30'
 }
 
+# http PATH CURL-ARGUMENT...: as show.
+http() {
+    printf '  %s$ curl%s%s\n' "$bold" "$(quoted "http://127.0.0.1:$etcd_port$1" "${@:2}")" "$plain"
+    ANSWER=$(curl -sS "http://127.0.0.1:$etcd_port$1" "${@:2}" 2>&1)
+    indent <<<"$ANSWER"
+}
+
+scene_http() {
+    title "Plain HTTP: the same keys as JSON, and the v2 API with keys of its own"
+    show OURS set /message hello
+    ETCDCTL_API=2 show DEBIAN get /message
+    check "what one client sets by v2, the other gets" answer_is hello
+    command -v curl >/dev/null || { note "curl is not installed: its calls are left out" && return; }
+    http '/v3/kv/range?encoding=text' -d '{"key": "greeting"}'
+    check "a v3 key as plain text" answer_has '"value":"hello, world"'
+    http '/v2/keys/message?prevValue=hi' -X PUT -d value=bye
+    check "a compare-and-swap on the wrong value fails" answer_has '"errorCode":101'
+}
+
+scene_users() {
+    title "Users and roles"
+    show OURS user add root:secret
+    show OURS user grant-role root root
+    show OURS user add web:secret
+    show OURS role add machines
+    show OURS role grant-permission machines --prefix read machines/
+    show OURS user grant-role web machines
+    show OURS auth enable
+    show DEBIAN --user web:secret get machines/web1
+    check "web reads what the role allows" answer_is $'machines/web1\nup'
+    show OURS --user web:secret get greeting
+    check "and nothing else" answer_has 'permission denied'
+    show OURS --user root:secret auth disable
+}
+
+scene_backup() {
+    title "A backup, an increment, and a store made of both"
+    show OURS snapshot save "$DIR/full"
+    show OURS put after 'the backup'
+    show OURS snapshot save --since "$DIR/full" "$DIR/more"
+    local restore=(snapshot restore "$DIR/full" "$DIR/more" --data-dir "$DIR/restored")
+    printf '  %s$ stead etcdutl%s%s\n' "$bold" "$(quoted "${restore[@]}")" "$plain"
+    ANSWER=$("$(dirname "$OURS")/etcdutl" "${restore[@]}" 2>&1)
+    indent <<<"$ANSWER"
+    check "they are put together" answer_has "start with etcd --data-dir"
+}
+
 scene_watch() {
     title "A watch sees changes as they happen"
     background "$DIR/watch" DEBIAN watch --prefix --rev=$(($(revision) + 1)) sensors/
@@ -343,6 +390,9 @@ main() {
     scene_lease
     scene_lock
     scene_compaction
+    scene_http
+    scene_users
+    scene_backup
     scene_kill
     scene_cluster
     summary "$DIR/log" "'stead up' runs the store here; any etcd v3 client can use it."

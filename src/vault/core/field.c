@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/opt.h"
+#include "base/rfc3339.h"
 
 #define NUMBER_TEXT_MAX 64 /* digits of what can be a number of 64 bits, or a duration */
 
@@ -155,7 +156,7 @@ static int to_time(struct arena *a, struct json *v, struct field_value *ret)
     uint64_t ns;
     int64_t s;
 
-    if (v->kind == JSON_STR && time_parse_rfc3339(v->text, &ns) == 0)
+    if (v->kind == JSON_STR && rfc3339_read(v->text, &ns) == 0)
         return ret->num = (int64_t)ns, ns > INT64_MAX ? -EINVAL : 0;
     int r = v->kind == JSON_NUM   ? json_to_i64(v, &s)
             : v->kind == JSON_STR ? field_i64(v->text, &s)

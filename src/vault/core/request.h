@@ -293,8 +293,6 @@ int out_keys(struct request *rq, struct json *keys);
 /* RFC 3339 with nanoseconds, UTC: "2023-07-22T05:20:00.123456789Z", trailing zeros of the fraction
  * dropped as Go does; "" for 0. */
 struct slice time_rfc3339(struct arena *a, uint64_t ns);
-/* The other way: 0 or -EINVAL. */
-int time_parse_rfc3339(struct slice s, uint64_t *ret_ns);
 /* Go's time.Duration text: "1h30m0s", "72h0m0s", "0s". */
 struct slice duration_text(struct arena *a, int64_t seconds);
 

@@ -7,6 +7,7 @@
 
 #include "base/arena_testing.h"
 #include "base/clock.h"
+#include "base/rfc3339.h"
 #include "vault/core/request.h"
 
 static const char *shown(struct slice s)
@@ -34,7 +35,7 @@ static void times_are_shown_as_go_shows_them(void **state)
         struct slice s = time_rfc3339(&arena, cases[i].ns);
         assert_string_equal(shown(s), cases[i].text);
         if (cases[i].ns && cases[i].ns < INT64_MAX) {
-            assert_int_equal(time_parse_rfc3339(s, &back), 0);
+            assert_int_equal(rfc3339_read(s, &back), 0);
             assert_true(back == cases[i].ns);
         }
     }
@@ -79,13 +80,13 @@ static void times_are_read_as_rfc_3339_says(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         uint64_t ns = 0;
-        int r = time_parse_rfc3339(slice_str(cases[i].text), &ns);
+        int r = rfc3339_read(slice_str(cases[i].text), &ns);
         bool good = cases[i].s >= 0;
         if (r != (good ? 0 : -EINVAL) ||
             (good && ns != (uint64_t)cases[i].s * NS_PER_S + cases[i].ns))
             fail_msg("%s: %d, %" PRIu64, cases[i].text, r, ns);
     }
-    assert_int_equal(time_parse_rfc3339(SLICE_EMPTY, &(uint64_t){0}), -EINVAL);
+    assert_int_equal(rfc3339_read(SLICE_EMPTY, &(uint64_t){0}), -EINVAL);
 }
 
 static void durations_are_shown_as_go_shows_them(void **state)

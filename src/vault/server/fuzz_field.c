@@ -1,5 +1,6 @@
 /* Values of fields, as a login takes them from anybody, and X-Forwarded-For. */
 #include "vault/core/field.h"
+#include "base/rfc3339.h"
 #include "vault/server/listener.h"
 #include "vault/token/cidr.h"
 
@@ -24,7 +25,7 @@ static void read_texts(struct slice in, const char *text)
     (void)field_seconds(in, &n);
     (void)field_i64(in, &n);
     (void)field_bool(in, &b);
-    (void)time_parse_rfc3339(in, &ns);
+    (void)rfc3339_read(in, &ns);
     (void)cidr_valid(in);
     (void)cidr_contains(in, "10.1.2.3");
     (void)cidr_contains(SLICE_LIT("2001:db8::/32"), text);

@@ -3,11 +3,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "etcd/server/conf.h"
+#include "etcd/server/access_log.h"
 #include "etcd/v2/answer.h"
 
-#define TEXT_KEEP   (64u * 1024)
-#define HEADERS_MAX (V2_API_HEADERS_MAX + 5)
+#define TEXT_KEEP          (64u * 1024)
+#define STATUS_CLIENT_GONE 499 /* as nginx logs it */
+#define HEADERS_MAX        (V2_API_HEADERS_MAX + 5)
 
 static const struct v2_page pages[] = {
     {"/v2/keys", true, "HEAD,GET,PUT,POST,DELETE", V2_BY_KEY, v2_read_keys, v2_serve_keys},
@@ -23,8 +24,46 @@ static const struct v2_page pages[] = {
 
 /* --- the end of a call --- */
 
+/* For the access log, which is written when the request may be gone. */
+struct noted {
+    struct http_peer from;
+    char call[sizeof "stats/leader DELETE"];
+};
+
+static void prepare_note(struct v2_call *c)
+{
+    struct slice method = c->x->req->method;
+    struct noted *n = c->noted = xmalloc(sizeof *n);
+
+    n->from = c->x->peer ? *c->x->peer : (struct http_peer){0};
+    n->from.cert_der = n->from.cert_chain = SLICE_EMPTY;
+    snprintf(n->call, sizeof n->call, "%s %.*s", c->page->path + strlen("/v2/"), (int)method.n,
+             (const char *)method.p);
+}
+
+static void note(const struct v2_call *c)
+{
+    struct slice path = c->form.request.path;
+    char code[12];
+
+    snprintf(code, sizeof code, "%d", c->status ? c->status : STATUS_CLIENT_GONE);
+    server_note_call(
+        c->server, &(struct access_entry){.user = c->user,
+                                          .call = c->noted->call,
+                                          .via = "v2",
+                                          .key = path.n ? slice_skip(path, strlen(V2_KEYS)) : path,
+                                          .name = c->name,
+                                          .from = &c->noted->from,
+                                          .code = code,
+                                          .took_ns = server_now_ns(c->server) - c->began_ns,
+                                          .waits = c->form.wait});
+}
+
 static void call_free(struct v2_call *c)
 {
+    if (c->noted)
+        note(c);
+    free(c->noted);
     if (c->on_end)
         c->on_end(c);
     if (c->read.done)
@@ -36,7 +75,7 @@ static void call_free(struct v2_call *c)
     server_proposal_abandon(c->proposal);
     list_del(&c->ticker.link);
     list_del(&c->link);
-    if (c->user.p || c->page->read == v2_read_accounts) /* there are passwords in it */
+    if (c->has_password)
         arena_reset_wipe(&c->arena);
     arena_deinit(&c->arena);
     free(c);
@@ -63,10 +102,11 @@ static void add_number(struct head_text *t, const char *name, uint64_t v, unsign
     t->h[t->n++] = (struct http_header){slice_str(name), slice_of(p, (size_t)(end - p))};
 }
 
-static void make_head(const struct v2_call *c, const struct v2_head *head, struct head_text *t)
+static void make_head(struct v2_call *c, const struct v2_head *head, struct head_text *t)
 {
     struct raft_status st;
 
+    c->status = head->status;
     memcpy(t->h, c->headers, sizeof c->headers);
     t->n = c->n_headers;
     t->h[t->n++] = (struct http_header){SLICE_LIT("Content-Type"),
@@ -172,7 +212,7 @@ void v2_refuse_method(struct v2_call *c, const char *allowed)
         {SLICE_LIT("Allow"), slice_str(allowed)},
         {SLICE_LIT("Content-Type"), SLICE_LIT("text/plain; charset=utf-8")}};
 
-    c->x->ops->reply(c->x, 405, h, ARRAY_LEN(h), SLICE_LIT("Method Not Allowed\n"));
+    c->x->ops->reply(c->x, c->status = 405, h, ARRAY_LEN(h), SLICE_LIT("Method Not Allowed\n"));
     call_free(c);
 }
 
@@ -229,7 +269,7 @@ struct slice v2_rest_name(struct v2_call *c)
         http_percent_decode(c->rest, false, &name) < 0)
         return SLICE_EMPTY;
     name.n = v2_path_clean(name.p, name.n);
-    return slice_skip(buf_slice(&name), name.n > 0);
+    return c->name = slice_skip(buf_slice(&name), name.n > 0);
 }
 
 static const struct v2_page *page_of(struct slice path)
@@ -284,6 +324,8 @@ void v2_api_handle(struct v2_api *api, struct http_exchange *x, const struct htt
     list_add_tail(&api->calls, &c->link);
     x->user = c;
     x->on_abort = on_abort;
+    if (server_notes_calls(c->server))
+        prepare_note(c);
     if (!is_listed(page->methods, x->req->method)) {
         v2_refuse_method(c, page->methods);
     } else if (!page->read || page->read(c)) {

@@ -61,8 +61,12 @@ struct v2_call {
     size_t n_headers;
     struct arena arena;
     bool linearizable;
-    struct slice user; /* who has proved to be the caller; empty: nobody */
+    struct slice user; /* who has proved to be the caller, or the guest; empty: nobody asks */
     struct v2_form form;
+    struct slice name;   /* v2_rest_name's */
+    bool has_password;   /* in the arena, which is then wiped */
+    struct noted *noted; /* NULL: there is no access log */
+    int status;          /* of the answer; 0: none yet */
 
     /* What it waits for. */
     struct read_wait read;

@@ -62,7 +62,7 @@ static void decide(struct v2_call *c, const struct v2_accounts *x, const struct 
         may = v2_accounts_may(x, account->record,
                               &(struct v2_wish){slice_skip(q->path, strlen(V2_KEYS)),
                                                 q->method != V2_QGET, q->recursive});
-    c->user = name;
+    c->user = name.n || account->realm == REALM_V3 ? name : SLICE_LIT("guest");
     if (may > 0)
         c->page->serve(c);
     else if (may == 0)
@@ -85,7 +85,7 @@ static bool read_basic(struct v2_call *c, struct slice header, struct basic *ret
     uint8_t *text = arena_alloc(&c->arena, base64_decoded_max(header.n) + 1);
     size_t n;
 
-    c->user = slice_of(text, 0); /* so that it is wiped */
+    c->has_password = true;
     if (!text || header.n < word || !http_token_is(slice_of(header.p, word), "basic ") ||
         base64_decode_any(slice_skip(header, word), text, &n) < 0)
         return false;

@@ -136,12 +136,16 @@ static void get_beside(struct v2_call *c, const struct get *g)
 {
     struct long_get *l = xcalloc(1, sizeof *l + g->path.n);
 
-    l->read = (struct long_read){.may_begin = may_begin, .run = run, .done = on_got};
+    l->read =
+        (struct long_read){.may_begin = may_begin, .run = run, .done = on_got, .user = c->user};
     l->call = c;
     l->get = *g;
     l->get.path.p = memcpy(l->path, g->path.p, g->path.n);
-    c->long_read = &l->read;
-    server_read_long(c->server, &l->read);
+    int r = server_read_long(c->server, &l->read);
+    if (r < 0)
+        v2_fail(c, r);
+    else
+        c->long_read = &l->read;
 }
 
 /* Rights may have changed while it waited. */

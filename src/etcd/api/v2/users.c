@@ -64,6 +64,7 @@ static void begin(struct v2_call *c, struct change *x)
         x->asked.body = NULL;
     struct slice password = json_get_str(x->asked.body, "password");
     c->state = x;
+    c->has_password |= password.n > 0;
     if (x->asked.page != V2_USERS || !password.n) {
         plan(c);
         return;
