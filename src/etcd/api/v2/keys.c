@@ -55,7 +55,7 @@ static int get(struct mvcc *m, struct get *g, struct buf *out)
     g->head = (struct v2_head){rc ? v2_error_status(rc) : 200, NULL, true, !rc, state.index};
     rc = rc ? v2_answer_error(rc, slice_of(g->path.p, f.end), state.index, out)
             : v2_answer_get(&r, g->path, &f.node, g->recursive, g->now_ns, out);
-    return rc == -ENOBUFS ? ERR_ANSWER_TOO_LARGE : rc;
+    return rc == -ENOBUFS ? ERR_LIMIT : rc;
 }
 
 static void count(struct v2_call *c, const struct get *g)
