@@ -55,8 +55,14 @@ endif
 fuzz_replay = files('tests/fuzz/replay.c')
 fuzz_corpus = meson.current_source_dir() / 'tests/fuzz/corpus'
 
+# As they lie in the source, so that their links hold, and so do the pages that error texts name.
+docdir = get_option('datadir') / 'doc/stead'
+install_data('README.md', 'NEWS.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md', install_dir: docdir)
+install_subdir('docs', install_dir: docdir)
+
 subdir('src')
 subdir('bin')
+subdir('dist')
 subdir('bench')
 if get_option('tests')
   subdir('tests/sim')

@@ -1,0 +1,24 @@
+# Settings of stead-etcd.service. Each flag of `stead etcd --help` is a key here.
+# After a change: systemctl restart stead-etcd
+
+# The service may write only below /var/lib/stead-etcd and /var/log/stead-etcd.
+data-dir: /var/lib/stead-etcd/data
+
+# Every user of this machine may read and write all keys, until the store has TLS with client
+# certificates, or users and roles. Set one of them up before you listen on other addresses.
+listen-client-urls: http://127.0.0.1:2379
+advertise-client-urls: http://127.0.0.1:2379
+listen-peer-urls: http://127.0.0.1:2380
+
+# With https:// above. The group stead-etcd has to be able to read the files.
+#client-transport-security:
+#  cert-file: /etc/stead/etcd-cert.pem
+#  key-file: /etc/stead/etcd-key.pem
+#  trusted-ca-file: /etc/stead/etcd-ca.pem
+#  client-cert-auth: true
+
+# Without this all history is kept, until the store reaches its quota.
+#auto-compaction-retention: 24h
+
+# A file beside the journal.
+#log-outputs: [stderr, /var/log/stead-etcd/etcd.log]
