@@ -1,0 +1,293 @@
+"""The life of the packages that test_build.py made last, on a machine with systemd: the guide from installing to
+purging, section by section, and between the sections what it promises."""
+import itertools
+import json
+import re
+import shutil
+
+import pytest
+from machine import GUIDE, ROOT, Machine, Shell, debs_of, typed, until
+
+HOME = "/root/stead"
+PACKAGES = re.findall(r"^Package: (.*)", (ROOT / "debian/control").read_text(), re.M)
+SERVERS = ["stead-etcd", "stead-vault"]
+TOOLS = ["stead-confd", "stead-consul-template", "stead-locksmithd"]
+APT = "DEBIAN_FRONTEND=noninteractive apt-get -qy -o Dpkg::Use-Pty=0"
+VAULT = "env VAULT_ADDR=http://127.0.0.1:8200 HOME=/root stead vault"
+EXPOSURE_MAX = 3  # of systemd-analyze security, from 0 to 10
+step = pytest.mark.step
+
+
+@pytest.fixture(scope="module")
+def m(suite):
+    if not debs_of(suite).exists():
+        pytest.skip("test_build.py has made no packages")
+    machine = Machine("machine", suite, ["systemd", "systemd-sysv", "dbus", "logrotate", "busybox-static", "iproute2",
+                                         "procps", "man-db"])
+    try:
+        shutil.copytree(debs_of(suite), f"{machine.path}{HOME}/build-deb")
+        # What apt will want later, when there is no network.
+        machine.sh(f"{APT} update && {APT} -d install {HOME}/build-deb/*.deb && {APT} -d install etcd-server etcd-client")
+        if refusal := machine.boot():
+            pytest.skip(f"no machine boots here: {refusal}")
+        turns = itertools.count()
+
+        def answer(question, seen):
+            if question.startswith("Unseal Key (will"):
+                return re.findall(r"Unseal Key \d: (\S+)", seen)[next(turns) % 5]
+            return re.search(r"Root Token: (\S+)", seen)[1] if question.startswith("Token (will") else None
+        machine.shell = Shell(machine.enter, HOME, answer)
+        yield machine
+        machine.shell.end()
+    finally:
+        machine.halt()
+        machine.remove()
+
+
+def install(m, *packages):
+    return m.sh(f"{APT} install " + " ".join(f"{HOME}/build-deb/{p}_*.deb" for p in packages))
+
+
+def state(m, unit):
+    return m.show(unit, "UnitFileState"), m.show(unit, "ActiveState")
+
+
+def test_every_section_of_the_guide_is_typed(suite):
+    tests = "".join(path.read_text() for path in (ROOT / "tests/package").glob("test_*.py"))
+    for heading in re.findall(r"^## (.*)", GUIDE.read_text(), re.M):
+        assert not typed.steps_of(GUIDE, heading) or f'.section("{heading}")' in tests
+
+
+@step
+def test_debians_etcd_keeps_its_port_and_its_files(m):
+    m.sh(f"{APT} install etcd-server etcd-client && etcdctl put whose theirs")
+    assert "stead-etcd is not started: this machine has etcd.service" in install(m, "stead", "stead-etcd")
+    assert state(m, "stead-etcd") == ("disabled", "inactive")
+    m.sh("sed -i 's/:23/:33/' /etc/stead/etcd.yaml && systemctl enable --now stead-etcd")
+    assert m.sh("etcdctl --endpoints 127.0.0.1:3379 put whose ours && stead etcdctl get whose --print-value-only") == "OK\ntheirs"
+    assert "Remv etcd-client" in m.sh(f"apt-get -s install {HOME}/build-deb/stead-commands_*.deb")
+    assert "Inst " not in m.sh(f"apt-get -s install --only-upgrade {HOME}/build-deb/*.deb")
+    m.sh(f"{APT} purge stead stead-etcd && etcdctl endpoint health")
+    m.sh(f"{APT} purge etcd-server etcd-client && rm -r /var/lib/stead-etcd && userdel stead-etcd")
+
+
+@step
+def test_a_port_in_use_is_left_alone(m):
+    m.sh("systemd-run --unit other busybox httpd -f -p 127.0.0.1:8200")
+    m.wait_for("ss -Hltn | grep :8200")
+    assert "stead-vault is not started: port 8200 is in use" in install(m, "stead", "stead-vault")
+    assert state(m, "stead-vault") == ("disabled", "inactive")
+    m.sh(f"systemctl stop other && {APT} purge stead stead-vault && userdel stead-vault")
+
+
+@step
+def test_installing(m):
+    m.shell.section("Installing")
+    for unit in SERVERS:
+        assert state(m, unit) == ("enabled", "active")
+        assert m.sh(f"ps -o user:32= {m.show(unit, 'MainPID')}") == unit
+        assert m.sh(f"stat -c '%U %a' /var/lib/{unit}") == f"{unit} 700"
+    for unit in "stead", "rkt-metadata", "rkt-gc.timer":
+        assert state(m, unit) == ("disabled", "inactive")
+    assert m.sh("ss -Hltn | awk '{print $4}' | sort").split() == [f"127.0.0.1:{port}" for port in (2379, 2380, 8200)]
+
+
+def test_units_are_tight(m):
+    for unit in SERVERS:
+        assert float(re.search(r"exposure level for \S+ ([\d.]+)", m.sh(f"systemd-analyze security {unit}"))[1]) <= EXPOSURE_MAX
+    assert int(m.sh(f"awk '/^VmLck/ {{print $2}}' /proc/{m.show('stead-vault', 'MainPID')}/status")) > 0
+
+
+def test_the_manual_is_there(m):
+    version = m.sh("dpkg-query -W -f '${Version}' stead").partition("+")[0]
+    assert version in m.sh("stead --version").split()
+    m.sh("man -w stead && test -f /usr/share/bash-completion/completions/stead")
+    named = {page for path in ROOT.glob("src/**/*.c") for page in re.findall(r'"[^"\n]*(docs/[\w/-]+\.md)', path.read_text())}
+    assert named, "error texts name pages"
+    m.sh("cd /usr/share/doc/stead && ls README.md " + " ".join(named))
+
+
+@step
+def test_the_store(m):
+    m.shell.section("The store")
+
+
+def test_the_store_with_tls_and_a_log_file(m):
+    """What its settings suggest works within the bounds of its unit."""
+    m.sh("""cd /etc/stead && cp etcd.yaml /tmp/
+            openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout etcd-key.pem -out etcd-cert.pem \\
+                -subj /CN=test -addext subjectAltName=IP:127.0.0.1
+            cp etcd-cert.pem etcd-ca.pem && chgrp stead-etcd *.pem && chmod 640 *.pem
+            sed -i -E '/client-urls/s/http:/https:/; s/^#(client-|  |log-)/\\1/' etcd.yaml""")
+    try:
+        m.sh("systemctl restart stead-etcd && cd /etc/stead && stead etcdctl --endpoints https://127.0.0.1:2379 "
+             "--cacert etcd-ca.pem --cert etcd-cert.pem --key etcd-key.pem put over tls")
+        m.sh("logrotate -f /etc/logrotate.d/stead-etcd && zgrep 'ready to serve' /var/log/stead-etcd/etcd.log.1.gz")
+    finally:
+        m.sh("cd /etc/stead && mv /tmp/etcd.yaml . && rm *.pem && systemctl restart stead-etcd")
+
+
+@step
+def test_the_secrets_server(m):
+    m.shell.section("The secrets server")
+
+
+def test_its_unit_lets_vault_do_what_needs_the_machine(m):
+    """Another program (gpg), the system's log, a temporary file, /proc."""
+    m.sh("""cd /tmp && gpg --batch --passphrase '' --quick-gen-key holder@example.com future-default default
+            gpg --armor --export holder@example.com >holder.asc
+            gpgconf --kill all""")
+    m.sh(f"{VAULT} operator rekey -init -key-shares=1 -key-threshold=1 -pgp-keys=/tmp/holder.asc")
+    m.sh(f"{VAULT} operator rekey -cancel")
+    m.sh(f"{VAULT} audit enable syslog tag=audited && {VAULT} kv get secret/db && {VAULT} audit disable syslog")
+    m.wait_for("journalctl -t audited | grep secret/db")
+    m.sh(f"{VAULT} operator raft snapshot save /tmp/vault.snap")
+    assert json.loads(m.sh(f"{VAULT} read -format=json sys/host-info"))["data"]["memory"]["total"] > 0
+
+
+def test_the_audit_log_is_rotated_without_a_seal(m):
+    m.sh("logrotate -f /etc/logrotate.d/stead-vault")
+    m.wait_for(f"{VAULT} kv get secret/db && grep secret/db /var/log/stead-vault/audit.log")
+    m.sh(f"cd /var/log/stead-vault && {VAULT} audit verify audit.log.1 audit.log")
+
+
+@step
+def test_pods(m):
+    m.shell.section("Pods")
+    assert state(m, "rkt-gc.timer") == ("enabled", "active")
+    m.sh("systemctl start rkt-gc")
+
+
+def test_a_member_of_the_group_fetches_images(m):
+    m.sh(f"useradd -m -G rkt member && cd {HOME} && "
+         "stead rkt image build --name=example.com/theirs --exec=/bin/busybox --output=/tmp/theirs.aci root && chmod 644 /tmp/theirs.aci")
+    m.sh("runuser -u member -- stead rkt --insecure-options=image fetch /tmp/theirs.aci")
+    assert "example.com/theirs" in m.sh("stead rkt image list")
+
+
+@step
+def test_the_tools(m):
+    m.shell.section("The tools")
+    assert [state(m, unit) for unit in TOOLS[1:]] == [("disabled", "inactive")] * 2
+    m.sh("""echo 'template { contents = "{{ key `/greeting` }}"  destination = "/etc/other.conf" }' >>/etc/stead/consul-template.hcl
+            echo 'LOCKSMITHD_REBOOT_COMMAND="touch /run/rebooted"' >>/etc/stead/locksmithd.env
+            touch /run/reboot-required
+            systemctl enable --now stead-consul-template stead-locksmithd""")
+    m.wait_for("grep hello /etc/other.conf && test -e /run/rebooted")
+    assert m.sh("cat /etc/machine-id") in m.sh("stead locksmithctl status")
+    m.sh("rm /run/reboot-required && systemctl restart stead-locksmithd")
+    m.wait_for("stead locksmithctl status | grep 'Available: 1'")
+
+
+@step
+def test_the_usual_names(m):
+    m.shell.section("The usual names")
+    assert m.sh("dpkg -L stead-commands | xargs -I{} find {} -maxdepth 0 -xtype l") == ""
+    assert m.sh("VAULT_ADDR=http://127.0.0.1:8200 vault kv get -field=password secret/db") == "first"
+    m.sh("rkt list && man -w vault")
+
+
+class Writer:
+    """Writes numbers without a pause, and notes those that were acknowledged."""
+
+    def __init__(self, m, name, put, keys):
+        self.m, self.name, self.keys = m, name, keys
+        script = f"for ((n = 1; ; n++)); do {put} && echo $n >>/run/{name}; done"
+        m.sh(f"touch /run/{name} && echo {typed.quote(script)} >/run/{name}.sh && systemd-run --unit {name} bash /run/{name}.sh")
+        self.goes_on()
+
+    def acknowledged(self):
+        return set(self.m.sh(f"cat /run/{self.name}").split())
+
+    def goes_on(self):
+        before = len(self.acknowledged())
+        until(f"{self.name} writes", lambda: len(self.acknowledged()) > before + 10)
+
+    def lost(self):
+        self.m.sh(f"systemctl stop {self.name}")
+        return self.acknowledged() - set(re.findall(r"\d+", self.m.sh(self.keys)))
+
+
+def make_next_version(m):
+    """The same files under a later version."""
+    m.sh(f"""cd {HOME}/build-deb
+        for deb in *.deb; do
+            old=$(dpkg-deb -f $deb Version)
+            dpkg-deb -R $deb tree && rm $deb
+            sed -i "s/$old/$old.1/" tree/DEBIAN/control
+            dpkg-deb -Znone -b tree . && rm -r tree
+        done""")
+
+
+def runs_a_replaced_program(m, unit):
+    return "(deleted)" in m.sh(f"readlink /proc/{m.show(unit, 'MainPID')}/exe")
+
+
+@step
+def test_upgrading_loses_no_write_and_no_pod(m):
+    make_next_version(m)
+    m.sh("systemctl start rkt-metadata && systemd-run --unit web -p Type=notify -p KillMode=mixed stead rkt run "
+         "--uuid-file-save=/run/web example.com/busybox -- httpd -f -p 8080 -h /bin")
+    address = re.search(r"ip4=([\d.]+)", m.sh("stead rkt status $(cat /run/web)"))[1]
+    serves = f"busybox wget -qO- http://{address}:8080/busybox | cmp - /bin/busybox"
+    m.wait_for(serves)
+    pod = m.show("web", "MainPID")
+    writers = [Writer(m, "keys", "stead etcdctl put n/$n $n", "stead etcdctl get --prefix n/ --keys-only"),
+               Writer(m, "secrets", f"{VAULT} kv put secret/n/$n n=$n", f"{VAULT} kv list secret/n")]
+
+    upgrade, *restart = typed.steps_of(GUIDE, "Upgrading")  # .section("Upgrading"), with a look in between
+    m.shell.type(upgrade)
+    assert all(m.sh(f"dpkg-query -W -f '${{Version}}' {p}").endswith(".1") for p in PACKAGES)
+    for unit in "stead-etcd", "rkt-metadata", *TOOLS:
+        assert m.show(unit, "ActiveState") == "active" and not runs_a_replaced_program(m, unit), unit
+    assert runs_a_replaced_program(m, "stead-vault")
+    assert state(m, "stead") == ("disabled", "inactive")
+    for writer in writers:
+        writer.goes_on()
+    for command in restart:
+        m.shell.type(command)
+    assert not runs_a_replaced_program(m, "stead-vault")
+    for writer in writers:
+        writer.goes_on()
+        assert writer.lost() == set()
+
+    m.sh("grep -x 'auto-compaction-retention: 24h' /etc/stead/etcd.yaml && stead etcdctl put /greeting again")
+    m.wait_for("grep again /etc/app.conf && grep again /etc/other.conf")
+    assert m.show("web", "MainPID") == pod
+    m.sh(serves)
+    assert m.sh("stead rkt enter $(cat /run/web) /bin/busybox echo inside") == "inside"
+    m.sh("stead rkt stop $(cat /run/web)")
+    m.wait_for("! systemctl is-active web")
+
+
+@step
+def test_removed_and_installed_again_it_goes_on_with_its_data(m):
+    m.sh(f"{APT} remove stead")
+    assert m.sh("pgrep -af '^/usr/.*libexec/stead'", status=1) == ""
+    m.sh("test ! -e /usr/libexec/stead && logrotate -f /etc/logrotate.d/stead-*")
+    install(m, *PACKAGES)
+    assert m.sh("etcdctl get greeting --print-value-only") == "hello"
+    assert re.search(r"Initialized +true\nSealed +true", m.sh(f"{VAULT} status", status=2))
+
+
+@step
+def test_after_a_boot_the_services_are_back(m):
+    m.shell.end()
+    m.halt()
+    assert m.boot() is None
+    m.shell = Shell(m.enter, HOME)
+    assert {m.show(unit, "ActiveState") for unit in SERVERS + TOOLS} == {"active"}
+    assert m.sh("etcdctl get greeting --print-value-only") == "hello"
+
+
+def test_a_purge_leaves_the_data_and_nothing_else(m):
+    *purge, destroy, users = typed.steps_of(GUIDE, "Removing")  # .section("Removing"), with a look in between
+    for command in purge:
+        m.shell.type(command)
+    ours = "find /etc /usr /var/lib /var/log -xdev \\( -name '*stead*' -o -name 'rkt*' \\) -prune -print | sort"
+    assert m.sh(ours).split() == ["/var/lib/rkt", "/var/lib/stead-etcd", "/var/lib/stead-vault", "/var/log/stead-etcd",
+                                  "/var/log/stead-vault"]
+    m.sh("test -s /var/lib/stead-etcd/data/member/snap/db && test -s /var/lib/stead-vault/data/store.db")
+    m.shell.type(destroy)
+    m.shell.type(users)
+    assert m.sh(ours) == ""
