@@ -30,7 +30,10 @@ int tool_find(const char *name, char **ret_path, struct err *e)
             return 0;
         }
     }
-    return err_set(e, ERR_CONFIG, "'%s' is neither in %s nor in %s%s", name, dir, dir, places[1]);
+    return err_set(e, ERR_CONFIG,
+                   "'%s' is neither in %s nor in %s%s: install the package that has it "
+                   "(docs/guides/install.md)",
+                   name, dir, dir, places[1]);
 }
 
 static int check_name(const char *name, struct err *e)

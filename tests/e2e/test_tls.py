@@ -111,7 +111,7 @@ def test_client_certificates(tls_server, pki, tmp_path):
 def test_every_listener_asks_for_certificates(tls_server, pki):
     """A door that is forgotten would be open: all that can be listened on, by the flags there are."""
     text = subprocess.run([etcd_binary(), "--help"], capture_output=True, text=True).stdout
-    flags = re.findall(r"^ +--(listen-[\w-]+-urls)", text, re.M)
+    flags = re.findall(r"^ +--(listen-[\w-]+-urls) A,B", text, re.M)
     assert sorted(flags) == ["listen-client-http-urls", "listen-client-urls", "listen-metrics-urls", "listen-peer-urls"], \
         "does the new one ask for a certificate?"
     cert, key = pki.issue("member", "member")

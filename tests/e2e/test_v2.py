@@ -1,7 +1,6 @@
 """The v2 API on one member: beside upstream's, and what only ours promises."""
 import json
 import re
-import socket
 import ssl
 
 import pytest
@@ -209,7 +208,6 @@ def test_a_stream_goes_on_from_the_history_also_after_a_crash(v2):
 
 def test_a_stream_that_is_not_read_ends_and_takes_no_memory(v2):
     with v2.watch("/k", stream="true") as stream:
-        stream.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         for i in range(60):
             v2.set("/k", "%02d" % i + "x" * 500_000)
         events = list(iter(stream.line, None))

@@ -102,8 +102,12 @@ static int open_tables(struct db *db, unsigned txn_flags)
 
     if (rc)
         return rc;
+    /* Only the first transaction makes them. Later, one that is missing means damage, and to write
+     * to damaged pages may end the process. */
+    unsigned create = !txn_flags && mdb_txn_id(txn) == 1 ? MDB_CREATE : 0;
     for (int t = 0; t < DB_TABLES && !rc; t++)
-        rc = mdb_dbi_open(txn, table_names[t], MDB_CREATE, &db->dbi[t]);
+        rc = mdb_dbi_open(txn, table_names[t], create, &db->dbi[t]);
+    rc = rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc;
     /* Not made here: what this commits is neither synced nor marked. */
     for (int t = DB_TABLES; t < DB_TABLES_ALL && !rc; t++) {
         db->dbi[t] = 0;
