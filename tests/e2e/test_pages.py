@@ -21,7 +21,7 @@ def home():
 
 def guides_without_a_test():
     """So that a new guide is typed without anybody thinking of it."""
-    tests = [path.read_text() for path in ROOT.glob("tests/*/test_*.py")]
+    tests = [path.read_text() for path in (*ROOT.glob("tests/*/test_*.py"), ROOT / "tests/package/machine.py")]
     guides = [str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("docs/guides/*.md"))]
     return [page for page in guides if not any(f'"{page}"' in text for text in tests)]
 

@@ -8,7 +8,7 @@ import pytest
 from harness.gateway import Call
 from harness.marks import needs_ours, needs_peer
 from harness.pki import Pki
-from harness.server import peer_binaries, peer_binary
+from harness.server import peer_binary, version_of
 from harness.v2 import FORM, V2, by_chance
 from harness.wait import until
 
@@ -37,11 +37,11 @@ def timeless(answer):
 @pytest.mark.parametrize("seed", [1, 2])
 def test_answers_are_upstreams_byte_for_byte(both, seed):
     """But that 3.5 fails to update a directory."""
-    seen, index = set(), 0
+    seen, index, updates_dirs = set(), 0, version_of(peer_binary()) < (3, 5)
     for v2 in both:
         assert v2.set("/first")["createdIndex"] == 4
     for method, key, form in by_chance(seed, 2500, lambda: index):
-        if form.get("prevExist") and peer_binary() != peer_binaries().get("3.4") and both[0].key("GET", key).json.get("node", {}).get("dir"):
+        if form.get("prevExist") and not updates_dirs and both[0].key("GET", key).json.get("node", {}).get("dir"):
             continue
         ours, theirs = (v2.key(method, key, **form) for v2 in both)
         assert timeless(ours) == timeless(theirs), (method, key, form)
