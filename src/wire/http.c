@@ -90,8 +90,12 @@ int http_percent_decode(struct slice in, bool plus, struct buf *out)
     size_t before = out->n;
 
     while (in.n) {
-        int c = decode_byte(&in, plus);
-        int r = c < 0 ? c : buf_append_byte(out, (uint8_t)c);
+        size_t run = 0; /* of bytes that stand for themselves */
+        while (run < in.n && in.p[run] != '%' && in.p[run] != '+')
+            run++;
+        int c = run ? 0 : decode_byte(&in, plus);
+        int r = run ? buf_append(out, in.p, run) : c < 0 ? c : buf_append_byte(out, (uint8_t)c);
+        in = slice_skip(in, run);
         if (r < 0) {
             out->n = before;
             return r;

@@ -38,7 +38,12 @@ int rows_put(struct mvcc *m, struct slice key, const struct slice *parts, size_t
 
     if (found < 0 && found != ERR_KEY_NOT_FOUND)
         return found;
-    int rc = buf_append(&value, head, sizeof head);
+    size_t bytes = sizeof head;
+    for (size_t i = 0; i < n; i++)
+        bytes += parts[i].n;
+    int rc = buf_reserve(&value, bytes);
+    if (rc == 0)
+        rc = buf_append(&value, head, sizeof head);
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = buf_append_slice(&value, parts[i]);
     m->dirty = m->rows_changed = true;
