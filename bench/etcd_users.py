@@ -50,7 +50,7 @@ def part_users(server, args, folder):
     api = server.api
     bodies = {"Range": payload(folder, "range", message("etcdserverpb.RangeRequest")(key=KEY)),
               "Put": payload(folder, "put", message("etcdserverpb.PutRequest")(key=KEY, value=VALUE))}
-    seconds = args.seconds / 2
+    seconds = max(1, args.seconds // 2)
 
     # h2load needs more processor time for a read than the server, and a header more slows it: so all runs send one.
     def rate(call, token):
