@@ -62,6 +62,7 @@ unit_tests += [
   ['etcd', 'api_lease', [files('api/test_api_lease.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'api_lock', [files('api/test_api_lock.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'apply', files('apply/test_apply.c'), dep_etcd_apply],
+  ['etcd', 'apply_v2', files('apply/test_apply_v2.c'), dep_etcd_apply],
   ['etcd', 'autocompact', files('server/test_autocompact.c'), dep_etcd_core],
   ['etcd', 'conf', files('server/test_conf.c'), dep_etcd],
   ['etcd', 'endpoints', files('api/test_endpoints.c'), dep_etcd],

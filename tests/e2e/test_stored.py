@@ -2,15 +2,20 @@
 import pathlib
 import tarfile
 
+from harness.v2 import V2
+
 STORED = pathlib.Path(__file__).parent / "stored"
 
 
-def test_a_member_of_format_1_opens_whole(new_server):
-    server = new_server()
-    with tarfile.open(STORED / "member-1.tar.xz") as t:
+def start_on(server, name):
+    with tarfile.open(STORED / name) as t:
         t.extraction_filter = lambda member, _: member
         t.extractall(server.data_dir)
-    server.start()
+    return server.start()
+
+
+def test_a_member_of_format_1_opens_whole(new_server):
+    server = start_on(new_server(), "member-1.tar.xz")
     api = server.api
     for _ in range(2):
         now = api.Range(key=b"\0", range_end=b"\0")
@@ -26,3 +31,13 @@ def test_a_member_of_format_1_opens_whole(new_server):
         server.start()
         api = server.api
     assert api.Put(key=b"a", value=b"3").header.revision == 10
+    assert V2(server).set("/first")["createdIndex"] == 4
+
+
+def test_the_table_of_the_v2_api_opens_whole(new_server):
+    v2 = V2(start_on(new_server(), "member-1-v2.tar.xz"), "root:pw")
+    assert v2.ask("GET", "/auth/enable").json == {"enabled": True}
+    assert [(n["key"], n["value"], n["modifiedIndex"], n.get("expiration", "")[:4]) for n in v2.get("/dir")["nodes"]] == [
+        ("/dir/k", "2", 5, ""), ("/dir/" + "l" * 450, "long", 6, "2262")]
+    assert v2.key("GET", "/gone").status == 404
+    assert v2.key("GET", "/dir/k", wait=True, waitIndex=5).json["prevNode"]["value"] == "1"

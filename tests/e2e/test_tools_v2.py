@@ -1,4 +1,4 @@
-"""confd and locksmith on the v2 API, which upstream's etcd has with --enable-v2."""
+"""confd and locksmith on the v2 API, of upstream's etcd and of ours."""
 import http.client
 import json
 import shutil
@@ -20,8 +20,8 @@ LOCKS = "/coreos.com/updateengine/rebootlock"
 
 
 class Old(Server):
-    def __init__(self, *args, context=None):
-        super().__init__(peer_binary(), ["--enable-v2", *args], scheme="https" if context else "http")
+    def __init__(self, *args, context=None, ours=False):
+        super().__init__(None if ours else peer_binary(), ["--enable-v2", *args], scheme="https" if context else "http")
         self.context = context
 
     def ask(self, method, path, body=None, kind="application/x-www-form-urlencoded"):
@@ -40,9 +40,9 @@ class Old(Server):
         return self.ask("GET", "/keys" + key)["node"]["value"]
 
 
-@pytest.fixture(scope="module")
-def old():
-    with Old("--unsafe-no-fsync") as s:
+@pytest.fixture(scope="module", params=["upstream", "ours"])
+def old(request):
+    with Old("--unsafe-no-fsync", ours=request.param == "ours") as s:
         yield s.start()
 
 

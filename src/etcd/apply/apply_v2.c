@@ -62,13 +62,12 @@ int apply_v2_agree(struct mvcc *m)
 
 static int change_tree(struct apply_ctx *x, const struct v2_request *r, struct v2_change *io)
 {
-    bool among_ours = r->time_ns && r->since;
     struct v2_tree t;
     int rc = begin(x, &t);
 
-    if (rc < 0 || !(t.s.counted || among_ours))
+    if (rc < 0 || !(t.s.counted || r->since))
         return rc < 0 ? rc : 1;
-    if (!t.s.used && among_ours) {
+    if (!t.s.used && r->since && (r->among_ours || !t.s.counted)) {
         t.s.index = r->since;
         t.s.history_first = r->since - MIN(r->since - 1, (uint64_t)V2_HISTORY_INDEXES - 1);
     }
@@ -76,7 +75,7 @@ static int change_tree(struct apply_ctx *x, const struct v2_request *r, struct v
     io->tree = &t;
     io->arena = x->arena;
     io->like_3_5 =
-        !among_ours && version_cmp(version_of(x->cluster->version), (struct version){3, 5}) == 0;
+        !r->among_ours && version_cmp(version_of(x->cluster->version), (struct version){3, 5}) == 0;
     rc = v2_change(io, r);
     io->tree = NULL;
     if (rc == 0 && io->outcome.event.prev.dir)

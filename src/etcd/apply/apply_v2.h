@@ -5,9 +5,10 @@
  * one of its indexes. We keep them elsewhere and count all the same: a compare-and-swap by index
  * has to come out alike on every member, of whichever make.
  *
- * A request says when its asker knew that no member is upstream's (v2_request.since). Two things
- * hold only then: the first one sets the index, for stores that have not counted from the
- * beginning; and a directory is updated, which upstream's 3.5 fails to do.
+ * A store that has not counted from the beginning takes the index from the first write that one of
+ * ours asks for (v2_request.since). If the asker knew all members to be ours, all take it, so it
+ * need not have counted itself. Only then, too, is a directory updated in a cluster at version 3.5,
+ * for upstream's 3.5 fails to do that.
  */
 #ifndef ETCD_APPLY_V2_H
 #define ETCD_APPLY_V2_H

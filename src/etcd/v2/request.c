@@ -92,7 +92,8 @@ bool v2_request_read(struct slice entry, struct v2_request *ret)
                                .prev_exist = f.number[F_PREV_EXIST],
                                .expires_ns = (int64_t)f.number[F_EXPIRATION],
                                .time_ns = (int64_t)f.number[F_TIME],
-                               .since = f.number[F_SINCE]};
+                               .since = f.number[F_TIME] ? f.number[F_SINCE] : 0,
+                               .among_ours = f.number[F_TIME] && f.number[F_STREAM]};
     return true;
 }
 
@@ -106,6 +107,7 @@ int v2_request_write(const struct v2_request *r, struct buf *out)
                                         [F_SINCE] = r->since,
                                         [F_RECURSIVE] = r->recursive,
                                         [F_TIME] = (uint64_t)r->time_ns,
+                                        [F_STREAM] = r->among_ours,
                                         [F_REFRESH] = r->refresh},
                              .text = {[F_METHOD] = slice_str(methods[r->method]),
                                       [F_PATH] = r->path,

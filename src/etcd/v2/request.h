@@ -26,8 +26,10 @@ struct v2_request {
     int64_t expires_ns; /* since 1970; 0: never */
     /* SYNC: what expires up to then is due. Else when it was asked; only our members say it. */
     int64_t time_ns;
-    /* Beside time_ns: all members are ours, and the asker's tree stood at this index. */
+    /* Ours too, in fields that upstream's writes do not use: the index at which the asker's tree
+     * stood, and whether it knew all members to be ours. */
     uint64_t since;
+    bool among_ours;
 };
 
 /* Whether the entry is such a request, bare or within a RaftRequest; ret then points into it. */
