@@ -25,7 +25,7 @@ member_ports=() member_pids=()
 client() {
     local program=${!1}
     shift
-    "$program" --endpoints="127.0.0.1:$etcd_port" "$@"
+    "$program" --endpoints="http://127.0.0.1:$etcd_port" "$@"
 }
 
 # say_command DEBIAN|OURS ARGUMENT...: as one would type it.
@@ -131,7 +131,7 @@ http() {
 
 scene_http() {
     title "Plain HTTP: the same keys as JSON, and the v2 API with keys of its own"
-    show OURS set /message hello
+    ETCDCTL_API=2 show OURS set /message hello
     ETCDCTL_API=2 show DEBIAN get /message
     check "what one client sets by v2, the other gets" answer_is hello
     command -v curl >/dev/null || { note "curl is not installed: its calls are left out" && return; }
