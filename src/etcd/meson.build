@@ -17,6 +17,7 @@ dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_
 lib_etcd_apply = static_library('etcd_apply',
   'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
   'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c', 'apply/apply_v2.c',
+  'apply/admit.c', 'apply/cost.c', 'apply/entry.c',
   include_directories: inc, dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
 dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply,
   dependencies: [dep_bcrypt, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
@@ -44,6 +45,7 @@ lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
   'api/call_subject.c', 'api/gate.c', 'server/access_line.c', 'server/access_log.c', 'server/server_calls.c',
   'api/access.c', 'api/api_login.c', 'api/services.c', 'server/passwords.c', 'server/server_auth.c',
   'server/server_quota.c', 'server/server_snap_in.c', 'server/server_snap_out.c',
+  'server/server_stored_members.c',
   'server/server_store.c', 'server/server_tick.c', 'server/server_v2.c', 'server/server_versions.c', 'server/server_write.c',
   include_directories: inc,
   dependencies: [dep_io, dep_gateway, dep_opt_yaml, dep_srv, dep_raft, dep_etcd_peer, dep_etcd_snapshot, dep_etcd_apply, dep_wal, dep_threads, dep_math])
@@ -57,6 +59,7 @@ etcd_fakes = files('api/fake_grpc.c', 'api/fake_mvcc.c', 'api/fake_server.c') + 
 dep_etcd_fakes = declare_dependency(dependencies: [dep_etcd_core, dep_uv, dep_lmdb])
 unit_tests += [
   ['etcd', 'access', files('api/test_access.c'), dep_etcd],
+  ['etcd', 'admit', files('apply/test_admit.c'), dep_etcd_apply],
   ['etcd', 'alarm', files('apply/test_alarm.c'), dep_etcd_core],
   ['etcd', 'api_election', [files('api/test_api_election.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'api_lease', [files('api/test_api_lease.c'), etcd_fakes], dep_etcd_fakes],
@@ -78,6 +81,7 @@ unit_tests += [
   ['etcd', 'watch_hub', [files('watch/test_watch_hub.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'watch_wire', files('watch/test_watch_wire.c', 'watch/kv_wire.c', 'watch/watch_wire.c'), dep_etcd_fakes],
 ]
+fuzz_targets += [['etcd', 'admit', files('apply/fuzz_admit.c'), dep_etcd_apply]]
 fuzz_targets += [['etcd', 'etcd_url', files('server/fuzz_url.c'), dep_etcd]]
 executable('bench_watch_hub', 'watch/bench_watch_hub.c', etcd_fakes, dependencies: dep_etcd_fakes,
            include_directories: inc, build_by_default: false)

@@ -70,8 +70,9 @@ static int store_members(struct db *db, struct mvcc *m, const struct cluster *me
     cleanup_buf struct buf text;
 
     buf_init(&text, CLUSTER_JSON_MAX);
-    cluster_encode(members, &text);
-    int r = mvcc_meta_put(m, "cluster", buf_slice(&text));
+    int r = cluster_encode(members, &text);
+    if (r == 0)
+        r = mvcc_meta_put(m, "cluster", buf_slice(&text));
     if (r == 0)
         r = apply_v2_agree(m);
     if (r == 0)

@@ -9,6 +9,7 @@
 
 #include "crypto/bcrypt.h"
 #include "etcd/apply/apply_v2.h"
+#include "etcd/apply/entry.h"
 #include "etcd/apply/records.h"
 #include "etcd/bbolt/log.h"
 #include "raft/message.h"
@@ -180,8 +181,7 @@ static int apply_to_v3(struct replay *x, const struct log_entry *entry)
                             .bcrypt_cost = BCRYPT_COST,
                             .arena = &x->arena};
     ProtobufCMessage *answer;
-    const Steadpb__RaftRequest *req = (const Steadpb__RaftRequest *)pb_unpack(
-        &steadpb__raft_request__descriptor, &x->arena, entry->data);
+    const Steadpb__RaftRequest *req = entry_unpack(&x->arena, entry->data);
     bool unsure = !req || (changes_keys(req) && x->alarms.n);
     int r = unsure ? 0 : apply_request(&ctx, req, &answer);
     /* Older releases check less of a transaction, and may have applied it. */

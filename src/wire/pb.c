@@ -21,12 +21,12 @@ static const ProtobufCMessageDescriptor *child_of(const ProtobufCMessageDescript
 
 /* protobuf-c calls itself for each message within a message and has no limit of its own. This walks
  * the same tree beforehand, with a stack of fixed size. */
-static bool depth_allowed(const ProtobufCMessageDescriptor *d, struct slice in)
+static bool depth_allowed(const ProtobufCMessageDescriptor *d, struct slice in, int depth_max)
 {
     struct {
         const ProtobufCMessageDescriptor *d;
         const uint8_t *end;
-    } stack[PB_DEPTH_MAX] __attribute__((uninitialized)); /* zeroing costs more than the walk */
+    } stack[PB_DEEP_MAX] __attribute__((uninitialized)); /* zeroing costs more than the walk */
     int top = 0;
     const uint8_t *p = in.p;
 
@@ -49,22 +49,53 @@ static bool depth_allowed(const ProtobufCMessageDescriptor *d, struct slice in)
             continue;
         }
         p = pb_read_varint(p, stack[top].end, 5, &n);
-        if (!p || n > (size_t)(stack[top].end - p) || ++top == PB_DEPTH_MAX)
+        if (!p || n > (size_t)(stack[top].end - p) || ++top == depth_max)
             return false;
         stack[top].d = child;
         stack[top].end = p + n;
     }
 }
 
-ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *d, struct arena *a, struct slice in)
+static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *d, struct arena *a,
+                                struct slice in, int depth_max)
 {
     ProtobufCAllocator arena = {alloc_from_arena, free_to_arena, a};
 
     assert(d);
     /* A level of nesting takes two bytes, so short messages need no look. */
-    if (in.n >= 2 * PB_DEPTH_MAX && !depth_allowed(d, in))
+    if (in.n >= 2 * (size_t)depth_max && !depth_allowed(d, in, depth_max))
         return NULL;
     return protobuf_c_message_unpack(d, &arena, in.n, in.n ? in.p : (const uint8_t *)"");
+}
+
+ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *d, struct arena *a, struct slice in)
+{
+    return unpack(d, a, in, PB_DEPTH_MAX);
+}
+
+ProtobufCMessage *pb_unpack_deep(const ProtobufCMessageDescriptor *d, struct arena *a,
+                                 struct slice in)
+{
+    return unpack(d, a, in, PB_DEEP_MAX);
+}
+
+void pb_drop_unknown(ProtobufCMessage *m)
+{
+    const ProtobufCMessageDescriptor *d = m->descriptor;
+
+    if (m->n_unknown_fields) /* a message without any may lie in memory that is only for reading */
+        m->n_unknown_fields = 0;
+    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+        void *field = (char *)m + f->offset, *quantifier = (char *)m + f->quantifier_offset;
+        if (f->type != PROTOBUF_C_TYPE_MESSAGE ||
+            (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && *(uint32_t *)quantifier != f->id))
+            continue;
+        bool repeated = f->label == PROTOBUF_C_LABEL_REPEATED;
+        ProtobufCMessage **list = repeated ? *(ProtobufCMessage ***)field : field;
+        for (size_t i = 0, n = repeated ? *(size_t *)quantifier : 1; i < n; i++)
+            if (list[i])
+                pb_drop_unknown(list[i]);
+    }
 }
 
 int pb_pack(const ProtobufCMessage *m, struct buf *out)

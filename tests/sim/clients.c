@@ -146,10 +146,7 @@ static int put(struct server *s, const struct linear_op *op, struct asking *a)
     snprintf(value, sizeof value, "%u", op->value);
     m.key = bytes_of(key);
     m.value = bytes_of(value);
-    int r = server_quota_check(s, 100);
-    return r < 0 ? r
-                 : server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_PUT, &m.base, on_written, a,
-                                      NULL);
+    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_PUT, &m.base, on_written, a, NULL);
 }
 
 static int delete(struct server *s, const struct linear_op *op, struct asking *a)

@@ -9,7 +9,8 @@ size_t io_server_unary_open(const struct io_server *io)
 }
 
 /* These write into the buffers of a connection. No client here asks for the keys of a lease. */
-void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
+                    const ProtobufCMessage *msg, api_reader *reader)
 {
     abort();
 }

@@ -198,6 +198,7 @@ struct row {
     struct slice path;
     rule *allows;
     bool json_without_user; /* the method tells such a caller less */
+    bool final;             /* it writes, and is not judged again when it is applied */
 };
 #define PATH(text) {(const uint8_t *)(text), sizeof(text) - 1}
 /* Searched from the top: what is called most stands first. */
@@ -206,7 +207,7 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.KV/Put"), put},
     {PATH("/etcdserverpb.KV/Txn"), txn},
     {PATH("/etcdserverpb.KV/DeleteRange"), delete_range},
-    {PATH("/etcdserverpb.KV/Compact"), root},
+    {PATH("/etcdserverpb.KV/Compact"), root, .final = true},
     {PATH("/etcdserverpb.Watch/Watch"), watch},
 
     {PATH("/etcdserverpb.Lease/LeaseKeepAlive"), keep_alive},
@@ -224,13 +225,13 @@ static const struct row rows[] = {
     {PATH("/v3electionpb.Election/Observe"), leader},
 
     {PATH("/etcdserverpb.Cluster/MemberList"), any_user, .json_without_user = true},
-    {PATH("/etcdserverpb.Cluster/MemberAdd"), root},
-    {PATH("/etcdserverpb.Cluster/MemberRemove"), root},
-    {PATH("/etcdserverpb.Cluster/MemberUpdate"), root},
-    {PATH("/etcdserverpb.Cluster/MemberPromote"), root},
+    {PATH("/etcdserverpb.Cluster/MemberAdd"), root, .final = true},
+    {PATH("/etcdserverpb.Cluster/MemberRemove"), root, .final = true},
+    {PATH("/etcdserverpb.Cluster/MemberUpdate"), root, .final = true},
+    {PATH("/etcdserverpb.Cluster/MemberPromote"), root, .final = true},
 
     {PATH("/etcdserverpb.Maintenance/Status"), any_user},
-    {PATH("/etcdserverpb.Maintenance/Alarm"), alarms},
+    {PATH("/etcdserverpb.Maintenance/Alarm"), alarms, .final = true},
     {PATH("/etcdserverpb.Maintenance/Defragment"), root},
     {PATH("/etcdserverpb.Maintenance/Hash"), root},
     {PATH("/etcdserverpb.Maintenance/HashKV"), root},
@@ -318,6 +319,14 @@ int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
     if (r < 0 && row->json_without_user && grpc_call_is_carried(c))
         return 0;
     return r < 0 ? r : row->allows(&x, msg);
+}
+
+bool access_is_final(struct grpc_call *c)
+{
+    const struct row *row =
+        auth_enabled(server_auth(grpc_call_app(c))) ? row_of(grpc_call_method(c)->path) : NULL;
+
+    return row && row->final;
 }
 
 struct auth_who access_who(struct grpc_call *c)

@@ -14,6 +14,9 @@
 
 /* Whether the caller may send this message of the call's method now: 0, or the client's error. */
 int access_check(struct grpc_call *c, const ProtobufCMessage *msg);
+/* Whether a yes of access_check would be the last word on a write, such as a compaction or a change
+ * of members. It then counts only once the member is up to date. */
+bool access_is_final(struct grpc_call *c);
 /* Who calls, for the header of a proposal; nobody while authentication is off, or if he is not
  * known. The name is valid until the server is asked anything else about users, or applies. */
 struct auth_who access_who(struct grpc_call *c);

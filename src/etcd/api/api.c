@@ -17,18 +17,8 @@ static void proposal_answer(void *ctx, int code, const ProtobufCMessage *respons
 }
 
 /* The call may be finished on return, so the pending proposal is noted by the server itself. */
-void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what, struct slice raw)
-{
-    struct api_state *p = grpc_call_state(c);
-    const struct auth_who who = access_who(c);
-    int r = server_propose(grpc_call_app(c), &who, what, raw, proposal_answer, c, &p->pending);
-
-    if (r < 0)
-        grpc_call_fail(c, r);
-}
-
-void api_propose_msg(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
-                     const ProtobufCMessage *msg)
+void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
+                 const ProtobufCMessage *msg)
 {
     struct api_state *p = grpc_call_state(c);
     const struct auth_who who = access_who(c);

@@ -1,7 +1,7 @@
 /*
  * api: the gRPC services of the store, each a method table for grpc_methods_add (path NULL ends
- * it). Their app is struct server. Handlers check what upstream checks before the log, propose, and
- * answer with the outcome.
+ * it). Their app is struct server. Handlers propose, and answer with the outcome;
+ * what may go into the log is judged by admit().
  */
 #ifndef ETCD_API_H
 #define ETCD_API_H
@@ -34,11 +34,9 @@ struct api_state {
     const ProtobufCMessage *msg;
     void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg);
 };
-/* Proposes and answers: the response as it comes, or the error. raw: the request as it arrived. */
-void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what, struct slice raw);
-/* The same for a message made here. */
-void api_propose_msg(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
-                     const ProtobufCMessage *msg);
+/* Proposes msg in the caller's name, and answers: the response as it comes, or the error. */
+void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
+                 const ProtobufCMessage *msg);
 /* Calls answer once the store holds everything that was acknowledged before, at once if that is so
  * already; or fails the call. serializable: whatever it holds will do. If msg is the call's
  * request, the caller's rights are judged again after a wait. */
@@ -64,8 +62,10 @@ void api_answer(struct api_reading *x, const ProtobufCMessage *response);
 /* Room for an answer of n bytes that the reader encodes itself; NULL: it cannot be sent. */
 uint8_t *api_answer_room(struct api_reading *x, size_t n);
 /* Ends a call, whose state begins with api_state, with what reader makes of msg: at once if that is
- * quick, else later from a snapshot. msg is copied then. */
-void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader);
+ * quick, else later from a snapshot. Then msg is copied, and the caller's right to `request`, which
+ * the call keeps, is judged again as of that snapshot. */
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
+                    const ProtobufCMessage *msg, api_reader *reader);
 
 /* --- errors --- */
 

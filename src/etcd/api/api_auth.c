@@ -1,5 +1,5 @@
-/* The Auth service, but for what takes a password (api_login.c): changes go through the log as they
- * came, questions are reads. */
+/* The Auth service, but for what takes a password (api_login.c): changes go through the log,
+ * questions are reads. */
 #include "etcd/api/api_auth.h"
 
 #include "wire/pb.h"
@@ -20,13 +20,19 @@ int api_auth_room(struct grpc_call *c, size_t name_bytes, size_t bytes)
                : 0;
 }
 
+/* The request is decoded once more, as the log has it: with bytes for its strings, so that a name
+ * does not end at a NUL. */
 static void propose_unless(struct grpc_call *c, int refusal, Steadpb__RaftRequest__RequestCase what,
                            struct slice raw)
 {
-    if (refusal < 0)
-        grpc_call_fail(c, refusal);
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field(&steadpb__raft_request__descriptor, what);
+    const ProtobufCMessage *msg = pb_unpack(field->descriptor, grpc_call_arena(c), raw);
+
+    if (refusal < 0 || !msg)
+        grpc_call_fail(c, refusal < 0 ? refusal : ERR_MALFORMED);
     else
-        api_propose(c, what, raw);
+        api_propose(c, what, msg);
 }
 
 #define CHANGE(function, what, refusal)                                                            \
@@ -35,15 +41,6 @@ static void propose_unless(struct grpc_call *c, int refusal, Steadpb__RaftReques
         propose_unless(c, refusal, STEADPB__RAFT_REQUEST__REQUEST_##what, raw);                    \
     }
 
-/* Older releases of upstream would take a range without keys. */
-static int check_grant(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
-{
-    const Etcdserverpb__AuthRoleGrantPermissionRequest *q = (const void *)msg;
-    int r = auth_check_permission(q->perm);
-
-    return r < 0 ? r : api_auth_room(c, 0, raw.n);
-}
-
 CHANGE(enable, AUTH_ENABLE, 0)
 CHANGE(disable, AUTH_DISABLE, 0)
 CHANGE(user_delete, USER_DELETE, 0)
@@ -51,7 +48,7 @@ CHANGE(user_grant, USER_GRANT, api_auth_room(c, 0, raw.n))
 CHANGE(user_revoke, USER_REVOKE, 0)
 CHANGE(role_add, ROLE_ADD, api_auth_room(c, raw.n, raw.n))
 CHANGE(role_delete, ROLE_DELETE, 0)
-CHANGE(role_grant, ROLE_GRANT, check_grant(c, msg, raw))
+CHANGE(role_grant, ROLE_GRANT, api_auth_room(c, 0, raw.n))
 CHANGE(role_revoke, ROLE_REVOKE, 0)
 
 /* --- questions --- */

@@ -1,4 +1,4 @@
-/* The KV service: checks what can be told from the request, answers reads, proposes writes. */
+/* The KV service: answers reads, proposes writes. */
 #include "etcd/api/api.h"
 
 #include "base/log.h"
@@ -47,7 +47,7 @@ static int answer_range(struct api_reading *x, const ProtobufCMessage *msg)
 
 static void read_range(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    api_read_store(c, msg, answer_range);
+    api_read_store(c, msg, msg, answer_range);
 }
 
 static void kv_range(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
@@ -63,33 +63,14 @@ static void kv_range(struct grpc_call *c, const ProtobufCMessage *msg, struct sl
 
 /* --- writes --- */
 
-/* Writes that add data are refused while the store is at its quota. */
-static int check_space(struct server *s, uint64_t cost)
-{
-    return cost ? server_quota_check(s, cost) : 0;
-}
-
 static void kv_put(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    const Etcdserverpb__PutRequest *q = (const Etcdserverpb__PutRequest *)msg;
-    int r = check_put(q);
-
-    if (r == 0)
-        r = check_space(grpc_call_app(c), put_cost(q));
-    if (r < 0)
-        grpc_call_fail(c, r);
-    else
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_PUT, raw);
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_PUT, msg);
 }
 
 static void kv_delete_range(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    int r = check_delete_range((const Etcdserverpb__DeleteRangeRequest *)msg);
-
-    if (r < 0)
-        grpc_call_fail(c, r);
-    else
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, raw);
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, msg);
 }
 
 static int answer_txn(struct api_reading *x, const ProtobufCMessage *msg)
@@ -107,27 +88,22 @@ static int answer_txn(struct api_reading *x, const ProtobufCMessage *msg)
 
 static void read_txn(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    api_read_store(c, msg, answer_txn);
+    api_read_store(c, msg, msg, answer_txn);
 }
 
 static void kv_txn(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     const Etcdserverpb__TxnRequest *q = (const Etcdserverpb__TxnRequest *)msg;
-    struct server *s = grpc_call_app(c);
-    int r = check_txn(q, server_conf(s)->max_txn_ops);
 
-    if (r == 0 && txn_is_read_only(q)) {
-        api_read(c, msg, txn_is_serializable(q), read_txn);
+    if (!txn_is_read_only(q)) {
+        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_TXN, msg);
         return;
     }
-    if (r == 0 && server_cluster(s)->n > 1 && txn_may_fail_midway(q))
-        r = ERR_KEY_NOT_FOUND;
-    if (r == 0)
-        r = check_space(s, txn_cost(q));
+    int r = check_txn(q, server_conf(grpc_call_app(c))->max_txn_ops);
     if (r < 0)
         grpc_call_fail(c, r);
     else
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_TXN, raw);
+        api_read(c, msg, txn_is_serializable(q), read_txn);
 }
 
 /* --- compaction --- */
@@ -182,12 +158,12 @@ static void kv_compact(struct grpc_call *c, const ProtobufCMessage *msg, struct 
     struct compact_state *st = grpc_call_state(c);
 
     if (!q->physical) {
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, raw);
+        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, msg);
         return;
     }
     const struct auth_who who = access_who(c);
-    int r = server_propose(grpc_call_app(c), &who, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, raw,
-                           compact_wait_done, c, &st->proposal.pending);
+    int r = server_propose_as(grpc_call_app(c), &who, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION,
+                              msg, compact_wait_done, c, &st->proposal.pending);
     if (r < 0)
         grpc_call_fail(c, r);
 }

@@ -3,7 +3,6 @@
 #include "etcd/api/access.h"
 #include "etcd/api/ask_leader.h"
 
-#define GRANT_COST 64 /* bytes a lease counts for against the quota, as upstream */
 /* That wait on one stream: a client renews all its leases at once, and each takes some 200 bytes.
  */
 #define RENEWALS_MAX 65536
@@ -20,19 +19,17 @@ static void lease_grant(struct grpc_call *c, const ProtobufCMessage *msg, struct
     int r = lease_ttl_effective(server_leases(s), q->ttl, &out.ttl);
     if (r == 0 && q->id != 0 && lease_exists(server_leases(s), q->id))
         r = ERR_LEASE_EXISTS;
-    if (r == 0)
-        r = server_quota_check(s, GRANT_COST);
     if (r < 0) {
         grpc_call_fail(c, r);
         return;
     }
     out.id = q->id ? q->id : api_lease_pick_id(s);
-    api_propose_msg(c, STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT, &out.base);
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT, &out.base);
 }
 
 static void lease_revoke(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE, raw);
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE, msg);
 }
 
 /* --- renewals: no proposal, for time to live is the leader's memory --- */
@@ -248,7 +245,7 @@ struct time_to_live_state {
     struct ask_leader *asked;
     /* The leader is asked for the times only. Keys may be many, and every member has them. */
     Etcdserverpb__LeaseTimeToLiveRequest times;
-    bool keys;
+    Etcdserverpb__LeaseTimeToLiveRequest request; /* as the client has asked */
     Etcdserverpb__LeaseTimeToLiveResponse out;
 };
 
@@ -270,14 +267,12 @@ static int answer_with_keys(struct api_reading *x, const ProtobufCMessage *times
 static void read_keys(struct grpc_call *c, const ProtobufCMessage *times)
 {
     const struct time_to_live_state *st = grpc_call_state(c);
-    Etcdserverpb__LeaseTimeToLiveRequest q = st->times;
+    int r = access_check(c, &st->request.base);
 
-    q.keys = true;
-    int r = access_check(c, &q.base);
     if (r < 0)
         grpc_call_fail(c, r);
     else
-        api_read_store(c, times, answer_with_keys);
+        api_read_store(c, &st->request.base, times, answer_with_keys);
 }
 
 /* The times are known. current: the store is known to be up to date as well. */
@@ -287,7 +282,7 @@ static void tell_time_to_live(struct grpc_call *c, bool current)
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Etcdserverpb__LeaseTimeToLiveResponse out = st->out;
 
-    if (st->keys && out.grantedttl > 0) {
+    if (st->request.keys && out.grantedttl > 0) {
         api_read(c, &st->out.base, current, read_keys);
         return;
     }
@@ -352,7 +347,8 @@ static void time_to_live(struct grpc_call *c, const ProtobufCMessage *msg, struc
     etcdserverpb__lease_time_to_live_response__init(&st->out);
     st->times.id = st->out.id = q->id;
     st->out.ttl = -1;
-    st->keys = q->keys;
+    st->request = st->times;
+    st->request.keys = q->keys;
     if (server_leads(grpc_call_app(c)))
         api_read(c, &st->times.base, false, time_to_live_here);
     else

@@ -177,13 +177,13 @@ static void propose_password(struct grpc_call *c, ProtobufCBinaryData hashed)
         add.options = q->options;
         add.password = decoy;
         add.hashed_password = hashed;
-        api_propose_msg(c, STEADPB__RAFT_REQUEST__REQUEST_USER_ADD, &add.base);
+        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_USER_ADD, &add.base);
     } else {
         Steadpb__AuthNewPassword set = STEADPB__AUTH_NEW_PASSWORD__INIT;
         set.name = ((const Steadpb__AuthNewPassword *)(const void *)st->request)->name;
         set.password = decoy;
         set.hashed_password = hashed;
-        api_propose_msg(c, STEADPB__RAFT_REQUEST__REQUEST_USER_PASSWORD, &set.base);
+        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_USER_PASSWORD, &set.base);
     }
 }
 

@@ -72,14 +72,7 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
 
 static void maintenance_alarm(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    const Etcdserverpb__AlarmRequest *q = (const void *)msg;
-
-    /* Upstream's members stop at such an entry, at each start again. */
-    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
-        (unsigned)q->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT)
-        grpc_call_finish(c, GRPC_INVALID_ARGUMENT, "etcdserver: unknown alarm type");
-    else
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_ALARM, raw);
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_ALARM, msg);
 }
 
 /* --- Downgrade: says where to; the leader does the rest (server_versions.c) --- */
@@ -153,6 +146,7 @@ static void defragment(struct quiet_wait *w)
 
     server_checkpoint_now(s);
     int r = db_compact_file(server_db(s), &e);
+    server_reserve_space(s);
     if (r < 0) {
         log_error("backend", "defragmentation failed", LOG_STR("error", e.msg));
         grpc_call_finish(c, err_grpc(r), e.msg);

@@ -15,6 +15,8 @@
 struct long_call {
     struct long_read read; /* first: the server frees it */
     struct grpc_call *call;
+    const ProtobufCMessage *asked; /* the call's own request, by which rights are judged */
+    int refusal;                   /* 0, or why the caller may not read the snapshot */
     api_reader *reader;
     size_t answer_bytes;
     const ProtobufCMessageDescriptor *kind;
@@ -52,9 +54,15 @@ void api_answer(struct api_reading *x, const ProtobufCMessage *response)
 
 /* --- beside the loop --- */
 
+/* The snapshot is taken right after a yes, so these are the rights that go with it. */
 static bool may_begin(struct long_read *r)
 {
-    return grpc_call_may_answer(container_of(r, struct long_call, read)->call);
+    struct long_call *l = container_of(r, struct long_call, read);
+
+    if (!grpc_call_may_answer(l->call))
+        return false;
+    l->refusal = access_check(l->call, l->asked);
+    return true;
 }
 
 static int run(struct long_read *r)
@@ -63,6 +71,8 @@ static int run(struct long_read *r)
     struct arena a;
     struct api_reading x = {.store = r->store, .header = r->header, .arena = &a, .beside = l};
 
+    if (l->refusal < 0)
+        return l->refusal;
     arena_init(&a, ARENA_BYTES);
     const ProtobufCMessage *msg = pb_unpack(l->kind, &a, slice_of(l->request, l->request_bytes));
     int code = msg ? l->reader(&x, msg) : ERR_LIMIT;
@@ -84,8 +94,8 @@ static void done(struct long_read *r, int code)
         grpc_call_reply_with(l->call, &r->answer, server_answer_sent, grpc_call_app(l->call));
 }
 
-static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg,
-                        api_reader *reader)
+static void read_beside(const struct api_reading *x, const ProtobufCMessage *request,
+                        const ProtobufCMessage *msg, api_reader *reader)
 {
     struct grpc_call *c = x->call;
     struct api_state *st = grpc_call_state(c);
@@ -98,6 +108,7 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg
                                      .end = x->end,
                                      .user = access_who(c).name},
                             .call = c,
+                            .asked = request,
                             .reader = reader,
                             .kind = msg->descriptor};
     l->request_bytes = protobuf_c_message_pack(msg, l->request);
@@ -111,7 +122,8 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *msg
 
 /* --- on the loop --- */
 
-void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
+                    const ProtobufCMessage *msg, api_reader *reader)
 {
     struct server *s = grpc_call_app(c);
     struct api_reading x = {.store = server_mvcc(s),
@@ -125,7 +137,7 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader
     mvcc_allow_all(x.store, r != -EWOULDBLOCK);
     arena_reset(x.arena);
     if (r == -EWOULDBLOCK)
-        read_beside(&x, msg, reader);
+        read_beside(&x, request, msg, reader);
     else if (r < 0)
         api_fail_read(c, r);
     else if (x.call)

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "etcd/api/access.h"
 #include "etcd/server/conf.h"
 #include "etcd/store/db_root.h"
 #include "etcd/server/server.h"
@@ -249,6 +250,8 @@ static void on_committed(struct commit_wait *w)
     }
     server_reserve_space(s); /* before the copy takes it */
     int r = sn->sum && EVP_DigestInit_ex(sn->sum, EVP_sha256(), NULL) == 1 ? 0 : ERR_INTERNAL;
+    if (r == 0) /* the view may show what was written since the call came */
+        r = access_check(sn->call, NULL);
     if (r == 0)
         r = server_view_begin(s, &sn->view);
     if (r == 0)

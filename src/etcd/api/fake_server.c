@@ -14,7 +14,6 @@ struct server {
     bool deposed, follows;
     ask_leader_done *asked;
     void *asked_ctx;
-    uint64_t quota_left;
     uint64_t now_ns;
 };
 
@@ -45,7 +44,6 @@ struct server *fake_server_new(void)
     s->hub = watch_hub_new(&c);
     list_init(&s->pending);
     rng_seed(&s->rng, 7);
-    s->quota_left = UINT64_MAX;
     return s;
 }
 
@@ -77,11 +75,6 @@ void fake_set_read_check(struct server *s, int code)
 void fake_set_refuse(struct server *s, int code)
 {
     s->refuse = code;
-}
-
-void fake_set_quota_left(struct server *s, uint64_t bytes)
-{
-    s->quota_left = bytes;
 }
 
 void fake_set_now(struct server *s, uint64_t now_ns)
@@ -307,15 +300,18 @@ struct auth_who server_user(const struct server *s, struct slice name)
     return (struct auth_who){0};
 }
 
-int server_propose(struct server *s, const struct auth_who *who,
-                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
-                   void *ctx, struct proposal **ret)
+int server_propose_as(struct server *s, const struct auth_who *who,
+                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
+                      proposal_done *done, void *ctx, struct proposal **ret)
 {
     if (s->refuse)
         return s->refuse;
+    size_t n = protobuf_c_message_get_packed_size(msg);
+    cleanup_free uint8_t *raw = xmalloc(n + 1);
     struct proposal *p = xcalloc(1, sizeof *p);
+    protobuf_c_message_pack(msg, raw);
     p->what = what;
-    p->msg = protobuf_c_message_unpack(descriptor(what), NULL, raw.n, raw.p);
+    p->msg = protobuf_c_message_unpack(descriptor(what), NULL, n, raw);
     p->done = done;
     p->ctx = ctx;
     assert(p->msg);
@@ -323,17 +319,6 @@ int server_propose(struct server *s, const struct auth_who *who,
     if (ret)
         *ret = p;
     return 0;
-}
-
-int server_propose_as(struct server *s, const struct auth_who *who,
-                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
-                      proposal_done *done, void *ctx, struct proposal **ret)
-{
-    size_t n = protobuf_c_message_get_packed_size(msg);
-    cleanup_free uint8_t *raw = xmalloc(n + 1);
-
-    protobuf_c_message_pack(msg, raw);
-    return server_propose(s, who, what, slice_of(raw, n), done, ctx, ret);
 }
 
 void server_proposal_abandon(struct proposal *p)
@@ -406,7 +391,8 @@ void server_read_cancel(struct read_wait *w)
 }
 
 /* No read is long here. */
-void api_read_store(struct grpc_call *c, const ProtobufCMessage *msg, api_reader *reader)
+void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
+                    const ProtobufCMessage *msg, api_reader *reader)
 {
     struct server *s = grpc_call_app(c);
     struct api_reading x = {s->mvcc, ETCDSERVERPB__RESPONSE_HEADER__INIT, grpc_call_arena(c),
@@ -454,9 +440,4 @@ bool fake_leader_answers(struct server *s, int status, struct slice body)
 
 void ask_leader_cancel(struct ask_leader *a)
 {
-}
-
-int server_quota_check(struct server *s, uint64_t cost)
-{
-    return s->quota_left < cost ? ERR_NO_SPACE : 0;
 }

@@ -12,6 +12,7 @@ struct passage {
     struct grpc_call *call;
     struct read_wait read;
     bool has_waited;             /* the message that is judged next */
+    int wait_result;             /* 0: the member has caught up */
     bool seen;                   /* the next two are set */
     struct slice user;           /* as of the first message */
     const ProtobufCMessage *msg; /* NULL: of a stream, and gone */
@@ -95,12 +96,12 @@ static void see(struct grpc_call *c, const ProtobufCMessage *msg, int verdict)
 
 /* --- waiting --- */
 
-/* Also if the leader has not answered: then what we know has to do. */
 static void on_current(struct read_wait *w, int code)
 {
     struct passage *p = container_of(w, struct passage, read);
 
     p->has_waited = true;
+    p->wait_result = code;
     grpc_call_resume(p->call);
 }
 
@@ -109,30 +110,35 @@ static void on_gone(struct grpc_call *c)
     server_read_cancel(&passage_of(c)->read);
 }
 
-/* False: there is nothing to wait for, or nobody to ask. */
-static bool catch_up(struct grpc_call *c)
+/* GRPC_HELD; 0: there is nothing to wait for; or why the member cannot catch up. */
+static int catch_up(struct grpc_call *c)
 {
-    struct server *s = grpc_call_app(c);
     struct passage *p = passage_of(c);
 
-    if (!p || server_read_check(s, false) < 0)
-        return false;
+    if (!p)
+        return ERR_LIMIT;
     p->read.done = on_current;
-    return server_read(s, &p->read) == 1;
+    int r = server_read(grpc_call_app(c), &p->read);
+    return r == 1 ? grpc_call_hold(c, on_gone) : r;
 }
 
 /* --- the gate --- */
 
-/* 0, a refusal, or GRPC_HELD. */
+/* 0, a refusal, or GRPC_HELD. Without a leader a refusal goes by what the member knows, but a yes
+ * that is final does not. */
 static int judge(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     struct passage *p = *grpc_call_note(c);
-    bool has_waited = p && p->has_waited;
     int r = access_check(c, msg);
 
-    if (has_waited)
+    if (p && p->has_waited) {
         p->has_waited = false;
-    return r < 0 && !has_waited && catch_up(c) ? grpc_call_hold(c, on_gone) : r;
+        return r == 0 && access_is_final(c) ? p->wait_result : r;
+    }
+    if (r == 0)
+        return access_is_final(c) ? catch_up(c) : 0;
+    return server_read_check(grpc_call_app(c), false) == 0 && catch_up(c) == GRPC_HELD ? GRPC_HELD
+                                                                                       : r;
 }
 
 /* Watch asks again by itself: its refusal is a message on a stream that goes on. */

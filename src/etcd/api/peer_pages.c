@@ -43,10 +43,10 @@ static void answer_members(struct server *s, struct http_exchange *x)
 {
     cleanup_buf struct buf out;
 
-    buf_init(&out, CLUSTER_JSON_MAX);
-    cluster_members_write(server_cluster(s), &out);
-    buf_append_str(&out, "\n");
-    answer(s, x, 200, "application/json", buf_slice(&out));
+    buf_init(&out, CLUSTER_STORED_MAX);
+    bool whole =
+        cluster_members_write(server_cluster(s), &out) == 0 && buf_append_str(&out, "\n") == 0;
+    answer(s, x, whole ? 200 : 500, "application/json", whole ? buf_slice(&out) : SLICE_EMPTY);
 }
 
 static void page_members(struct server *s, struct http_exchange *x, struct slice sub)

@@ -209,6 +209,8 @@ static int do_lease_grant(struct apply_ctx *x, const Steadpb__RaftRequest *req,
 
     if (e == 0 && alarm_stands(x->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
         e = ERR_NO_SPACE;
+    if (e == 0 && id == 0) /* as upstream; the member that is asked chooses one before the log */
+        e = ERR_LEASE_NOT_FOUND;
     if (e == 0 && lease_exists(x->leases, id))
         e = ERR_LEASE_EXISTS;
     if (e == 0)
@@ -372,15 +374,29 @@ static const struct apply_row rows[] = {
     {STEADPB__RAFT_REQUEST__REQUEST_ROLE_REVOKE, apply_about_users, true},
 };
 
+static const struct apply_row *row_of(Steadpb__RaftRequest__RequestCase what)
+{
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].what == what)
+            return &rows[i];
+    return NULL;
+}
+
+bool apply_runs_when_corrupt(Steadpb__RaftRequest__RequestCase what)
+{
+    const struct apply_row *row = row_of(what);
+
+    return row && row->when_corrupt;
+}
+
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret)
 {
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        if (rows[i].what != req->request_case)
-            continue;
-        if (!rows[i].when_corrupt && alarm_stands(x->alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
-            return ERR_CORRUPT;
-        int r = auth_enabled(x->auth) ? apply_permitted(x, req) : 0;
-        return r < 0 ? r : rows[i].apply(x, req, ret);
-    }
-    return ERR_UNIMPLEMENTED;
+    const struct apply_row *row = row_of(req->request_case);
+
+    if (!row)
+        return ERR_UNIMPLEMENTED;
+    if (!row->when_corrupt && alarm_stands(x->alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
+        return ERR_CORRUPT;
+    int r = auth_enabled(x->auth) ? apply_permitted(x, req) : 0;
+    return r < 0 ? r : row->apply(x, req, ret);
 }

@@ -43,6 +43,8 @@ struct apply_ctx {
  * revision only), or the code the client gets; a refused request leaves the store as it was.
  * ERR_DATA_DAMAGED: the store cannot go on. */
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
+/* Whether that kind of request is applied while a CORRUPT alarm stands. */
+bool apply_runs_when_corrupt(Steadpb__RaftRequest__RequestCase what);
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and
  * changes nothing. */
 bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);

@@ -12,9 +12,9 @@ int apply_store_cluster(struct apply_ctx *x)
 {
     cleanup_buf struct buf text;
 
-    buf_init(&text, CLUSTER_JSON_MAX);
-    cluster_encode(x->cluster, &text);
-    return mvcc_meta_put(x->mvcc, "cluster", buf_slice(&text));
+    buf_init(&text, CLUSTER_STORED_MAX);
+    int r = cluster_encode(x->cluster, &text);
+    return r < 0 ? r : mvcc_meta_put(x->mvcc, "cluster", buf_slice(&text));
 }
 
 /* urls: n of them, without a NULL behind the last. 0 or a failure of the store. */

@@ -39,10 +39,11 @@ int apply_member_change(struct apply_ctx *x, const struct member_change *change)
     uint64_t before, term;
     int r = begin(x, &t);
 
-    /* A new member might not come to our tree, index and learners by the log: it is to get a
-     * snapshot. */
+    /* Who joins after the first election gets a snapshot: older entries may be in a form that stops
+     * its release. Nor might the log bring it to our tree, index and learners. */
     mvcc_applied(x->mvcc, &before, &term);
-    if (is_new && (t.s.used || change->learners_max || (x->cluster->n == 1 && !t.s.counted)))
+    if (is_new &&
+        (term > 1 || t.s.used || change->learners_max || (x->cluster->n == 1 && !t.s.counted)))
         x->cluster->begun = before + 1;
     t.s.counted |= is_new && x->cluster->n == 1;
     cluster_apply(x->cluster, change);

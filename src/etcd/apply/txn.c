@@ -113,6 +113,39 @@ bool delete_has_no_end(const Etcdserverpb__DeleteRangeRequest *d)
     return d->range_end.len == 1 && d->range_end.data[0] == 0;
 }
 
+bool range_is_backward(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    struct slice end = pb_slice(range_end);
+
+    return end.n && !slice_eq(end, SLICE_LIT("\0")) && slice_cmp(end, pb_slice(key)) < 0;
+}
+
+static bool op_has_backward_range(const Etcdserverpb__RequestOp *op)
+{
+    switch (op->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return range_is_backward(op->request_range->key, op->request_range->range_end);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return range_is_backward(op->request_delete_range->key,
+                                 op->request_delete_range->range_end);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return txn_has_backward_range(op->request_txn);
+    default:
+        return false;
+    }
+}
+
+bool txn_has_backward_range(const Etcdserverpb__TxnRequest *r)
+{
+    for (size_t i = 0; i < r->n_compare; i++)
+        if (range_is_backward(r->compare[i]->key, r->compare[i]->range_end))
+            return true;
+    for (size_t i = 0; i < r->n_success + r->n_failure; i++)
+        if (op_has_backward_range(txn_op(r, i)))
+            return true;
+    return false;
+}
+
 uint64_t put_cost(const Etcdserverpb__PutRequest *r)
 {
     return PUT_OVERHEAD + r->key.len + r->value.len;

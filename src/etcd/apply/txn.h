@@ -30,6 +30,16 @@ bool delete_has_no_end(const Etcdserverpb__DeleteRangeRequest *d);
  * transaction whole when it comes to it; upstream's members stop at it, at each start again. */
 bool txn_may_fail_midway(const Etcdserverpb__TxnRequest *r);
 
+/* Whether a range ends before it begins, and whether the transaction has such a one anywhere. */
+bool range_is_backward(ProtobufCBinaryData key, ProtobufCBinaryData range_end);
+bool txn_has_backward_range(const Etcdserverpb__TxnRequest *r);
+
+/* The operations of both branches in one row: i is below n_success + n_failure. */
+static inline const Etcdserverpb__RequestOp *txn_op(const Etcdserverpb__TxnRequest *r, size_t i)
+{
+    return i < r->n_success ? r->success[i] : r->failure[i - r->n_success];
+}
+
 /* Only ranges, all of them at the top: answered without a log entry. */
 bool txn_is_read_only(const Etcdserverpb__TxnRequest *r);
 /* Read-only, and each range asks for a serializable read. True for an empty transaction. */

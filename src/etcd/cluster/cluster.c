@@ -237,6 +237,20 @@ void cluster_apply(struct cluster *c, const struct member_change *x)
     }
 }
 
+void cluster_follow(struct cluster *c, const struct raft_entry *entry)
+{
+    struct member_change change;
+    struct raft_change steps;
+
+    if (entry->type == RAFT_ENTRY_NORMAL ||
+        raft_change_decode(entry->data, entry->type == RAFT_ENTRY_CONF_CHANGE, &steps) < 0 ||
+        member_change_read(&steps, &change) < 0)
+        return;
+    if (cluster_judge(c, &change) == 0)
+        cluster_apply(c, &change);
+    member_change_deinit(&change);
+}
+
 void cluster_set_attributes(struct cluster *c, uint64_t id, const char *name,
                             char *const *client_urls)
 {

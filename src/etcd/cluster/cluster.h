@@ -14,10 +14,13 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "raft/config.h"
+#include "raft/message.h"
 
-#define CLUSTER_JSON_MAX                                                                           \
-    (1u << 20) /* bytes of all members as text: far above 32 with their URLs                       \
-                */
+/* Bytes of all members as text that we take from others: far above 32 with their URLs. */
+#define CLUSTER_JSON_MAX (1u << 20)
+/* The same in the store, which has to hold whatever other members have put into the log: 32 members
+ * with two entries of the largest size each. */
+#define CLUSTER_STORED_MAX (1u << 30)
 
 struct member {
     uint64_t id;
@@ -66,14 +69,16 @@ struct member_change {
 void member_change_deinit(struct member_change *x);
 /* Takes it out of a change of one step. 0, or ERR_MALFORMED. */
 int member_change_read(const struct raft_change *c, struct member_change *ret);
-/* The other way: fills ret, whose context points into text. */
-void member_change_write(const struct member_change *x, uint64_t request_id, struct buf *text,
-                         struct raft_change *ret);
+/* The other way: fills ret, whose context points into text. 0, or -ENOBUFS: text is too small. */
+int member_change_write(const struct member_change *x, uint64_t request_id, struct buf *text,
+                        struct raft_change *ret);
 /* Whether the change is possible: 0, or the code that its asker gets: ERR_MEMBER_NOT_FOUND,
  * ERR_MEMBER_EXISTS, ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. */
 int cluster_judge(const struct cluster *c, const struct member_change *x);
 /* Does it; what is new is copied. Only what was judged good. */
 void cluster_apply(struct cluster *c, const struct member_change *x);
+/* Judges and applies the change of members that an entry of the log holds, if it holds one. */
+void cluster_follow(struct cluster *c, const struct raft_entry *entry);
 /* What a member tells of itself once it runs. Nothing for one that is unknown. */
 void cluster_set_attributes(struct cluster *c, uint64_t id, const char *name,
                             char *const *client_urls);
@@ -85,20 +90,20 @@ void urls_free(char **urls);
 size_t urls_count(char *const *urls);
 bool urls_equal(char *const *a, char *const *b); /* in any order */
 
-/* --- as text (cluster_json.c) --- */
+/* --- as text (cluster_json.c). Who writes returns 0, or -ENOBUFS: out is too small --- */
 
 /* The members as a JSON array, as GET /members of a peer port answers. */
-void cluster_members_write(const struct cluster *c, struct buf *out);
+int cluster_members_write(const struct cluster *c, struct buf *out);
 /* What a member tells of itself, as members up to 3.5 want it. */
-void member_attributes_write(const struct member *m, struct buf *out);
+int member_attributes_write(const struct member *m, struct buf *out);
 /* Reads such an array into c, which begins zeroed. 0 or ERR_MALFORMED; then c is empty. */
 int cluster_members_read(struct slice json, struct cluster *c);
 /* Everything, for the store. */
-void cluster_encode(const struct cluster *c, struct buf *out);
+int cluster_encode(const struct cluster *c, struct buf *out);
 int cluster_decode(struct slice json, struct cluster *c); /* as cluster_members_read */
 /* Everything as members up to 3.5 want it beside a snapshot: as the node /0 of the v2 API's tree
  * (etcd/v2/dump.h), in which members, version and removed ids are keys. index: of them all. */
-void cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out);
+int cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out);
 
 /* --- at the first start (cluster_start.c) --- */
 

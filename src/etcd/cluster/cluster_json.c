@@ -5,7 +5,8 @@
 #include "etcd/cluster/cluster.h"
 #include "wire/json.h"
 
-#define TREE_MAX (16u * CLUSTER_JSON_MAX) /* memory of a text that was read */
+/* Memory for reading a text: a value of one byte and its comma take 64 times that, and less. */
+#define TREE_BYTES(text) (((text).n + 1024) * 64)
 
 /* --- writing --- */
 
@@ -66,16 +67,16 @@ static void write_members(struct json_writer *w, const struct cluster *c)
     json_write_array_end(w);
 }
 
-void cluster_members_write(const struct cluster *c, struct buf *out)
+int cluster_members_write(const struct cluster *c, struct buf *out)
 {
     struct json_writer w;
 
     json_write_init(&w, out, JSON_HTML);
     write_members(&w, c);
-    (void)json_write_finish(&w);
+    return json_write_finish(&w);
 }
 
-void cluster_encode(const struct cluster *c, struct buf *out)
+int cluster_encode(const struct cluster *c, struct buf *out)
 {
     struct json_writer w;
 
@@ -97,11 +98,11 @@ void cluster_encode(const struct cluster *c, struct buf *out)
         json_write_u64(&w, c->begun);
     }
     json_write_object_end(&w);
-    (void)json_write_finish(&w);
+    return json_write_finish(&w);
 }
 
-void member_change_write(const struct member_change *x, uint64_t request_id, struct buf *text,
-                         struct raft_change *ret)
+int member_change_write(const struct member_change *x, uint64_t request_id, struct buf *text,
+                        struct raft_change *ret)
 {
     struct json_writer w;
 
@@ -109,7 +110,7 @@ void member_change_write(const struct member_change *x, uint64_t request_id, str
     ret->steps[0].type = x->type;
     ret->steps[0].id = x->member.id;
     if (x->type == RAFT_REMOVE)
-        return;
+        return 0;
     buf_clear(text);
     json_write_init(&w, text, JSON_HTML);
     write_member(&w, &x->member);
@@ -122,8 +123,10 @@ void member_change_write(const struct member_change *x, uint64_t request_id, str
         json_write_bool(&w, true);
     }
     json_write_object_end(&w);
-    if (json_write_finish(&w) == 0)
+    int r = json_write_finish(&w);
+    if (r == 0)
         ret->context = buf_slice(text);
+    return r;
 }
 
 /* --- the version 2 store: directories and values, each with the index that made it --- */
@@ -164,8 +167,8 @@ static void value_node(struct json_writer *w, const char *dir, const char *name,
     json_write_object_end(w);
 }
 
-static void object(struct buf *out, const struct member *m,
-                   void (*write)(struct json_writer *w, const struct member *m))
+static int object(struct buf *out, const struct member *m,
+                  void (*write)(struct json_writer *w, const struct member *m))
 {
     struct json_writer w;
 
@@ -173,12 +176,12 @@ static void object(struct buf *out, const struct member *m,
     json_write_object(&w);
     write(&w, m);
     json_write_object_end(&w);
-    (void)json_write_finish(&w);
+    return json_write_finish(&w);
 }
 
-void member_attributes_write(const struct member *m, struct buf *out)
+int member_attributes_write(const struct member *m, struct buf *out)
 {
-    object(out, m, write_attributes);
+    return object(out, m, write_attributes);
 }
 
 static void member_part(struct json_writer *w, const char *dir, const char *name,
@@ -188,8 +191,8 @@ static void member_part(struct json_writer *w, const char *dir, const char *name
 {
     cleanup_buf struct buf text;
 
-    buf_init(&text, CLUSTER_JSON_MAX);
-    object(&text, m, write);
+    buf_init(&text, SIZE_MAX / 2); /* the bound is that of the whole */
+    (void)object(&text, m, write);
     value_node(w, dir, name, buf_slice(&text), index);
 }
 
@@ -206,7 +209,7 @@ static void member_dir(struct json_writer *w, const struct member *m, uint64_t i
     close_dir(w);
 }
 
-void cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out)
+int cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out)
 {
     struct json_writer w;
 
@@ -226,7 +229,7 @@ void cluster_v2_node(const struct cluster *c, uint64_t index, struct buf *out)
     if (c->version)
         value_node(&w, "/0", "version", slice_str(c->version), index);
     close_dir(&w);
-    (void)json_write_finish(&w);
+    return json_write_finish(&w);
 }
 
 /* --- reading --- */
@@ -320,8 +323,10 @@ static int decode(struct slice json, bool whole, struct cluster *c)
     struct arena a;
 
     *c = (struct cluster){0};
-    arena_init(&a, TREE_MAX);
-    int r = json.n <= CLUSTER_JSON_MAX ? json_parse(&a, json, &v, NULL) : ERR_MALFORMED;
+    arena_init(&a, TREE_BYTES(json));
+    int r = json.n <= (whole ? CLUSTER_STORED_MAX : CLUSTER_JSON_MAX)
+                ? json_parse(&a, json, &v, NULL)
+                : ERR_MALFORMED;
     if (r == 0)
         r = read_members(whole ? json_get(v, "members") : v, c);
     if (r == 0 && whole)
@@ -354,7 +359,7 @@ int member_change_read(const struct raft_change *c, struct member_change *ret)
     ret->member.id = c->steps[0].id;
     if (ret->type == RAFT_REMOVE)
         return 0;
-    arena_init(&a, TREE_MAX);
+    arena_init(&a, TREE_BYTES(c->context));
     int r = json_parse(&a, c->context, &v, NULL);
     if (r == 0)
         r = read_member(v, &ret->member);

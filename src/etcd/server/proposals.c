@@ -6,6 +6,7 @@ void proposals_init(struct proposals *p, uint64_t member_id, uint64_t wall_ms)
     list_init(&p->waiting);
     list_init(&p->spare);
     p->n = 0;
+    p->cost = (struct cost){0};
     p->last_id = member_id << 48 | (wall_ms & ((1ULL << 40) - 1)) << 8;
 }
 
@@ -22,7 +23,8 @@ void proposals_deinit(struct proposals *p)
     free_list(&p->spare);
 }
 
-struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns)
+struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns,
+                               const struct cost *cost)
 {
     struct proposal **slot = &p->slots[id % PROPOSAL_SLOTS], *x;
 
@@ -32,11 +34,22 @@ struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns
         x = list_first(&p->spare, struct proposal, link);
         list_del(&x->link);
     }
-    *x = (struct proposal){.id = id, .began_ns = now_ns, .next = *slot};
+    *x = (struct proposal){.id = id, .began_ns = now_ns, .next = *slot, .cost = *cost};
     *slot = x;
     list_add_tail(&p->waiting, &x->link);
     p->n++;
+    p->cost.data_bytes += cost->data_bytes;
+    p->cost.scratch_bytes += cost->scratch_bytes;
+    p->cost.value_bytes = MAX(p->cost.value_bytes, cost->value_bytes);
     return x;
+}
+
+void proposals_recount(struct proposals *p)
+{
+    p->cost.value_bytes = 0;
+    list_for_each (it, &p->waiting)
+        p->cost.value_bytes =
+            MAX(p->cost.value_bytes, container_of(it, struct proposal, link)->cost.value_bytes);
 }
 
 struct proposal *proposals_find(const struct proposals *p, uint64_t id)
@@ -61,6 +74,10 @@ void proposals_end(struct proposals *p, struct proposal *x, int code,
     list_del(&x->link);
     list_add_head(&p->spare, &x->link);
     p->n--;
+    p->cost.data_bytes -= x->cost.data_bytes;
+    p->cost.scratch_bytes -= x->cost.scratch_bytes;
+    if (p->n == 0)
+        p->cost.value_bytes = 0;
     if (done)
         done(ctx, code, response);
 }

@@ -9,6 +9,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/list.h"
+#include "etcd/apply/cost.h"
 
 #define PROPOSAL_SLOTS                                                                             \
     8192 /* above what may wait (UNAPPLIED_MAX): ids that follow on never meet                     \
@@ -20,6 +21,7 @@ struct proposal {
     uint64_t id, began_ns;
     void (*done)(void *ctx, int code, const ProtobufCMessage *response); /* or NULL */
     void *ctx;
+    struct cost cost;
     bool abandoned; /* who asked has gone */
 };
 
@@ -29,6 +31,7 @@ struct proposals {
     struct proposal *slots[PROPOSAL_SLOTS];
     size_t n;
     uint64_t last_id;
+    struct cost cost; /* of all that wait; value_bytes may be that of one which has ended */
 };
 
 /* Upstream's ids: 16 bits of the member, 40 of the time of its start, the rest counts. */
@@ -39,7 +42,10 @@ static inline uint64_t proposals_next_id(struct proposals *p)
 {
     return ++p->last_id;
 }
-struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns);
+struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns,
+                               const struct cost *cost);
+/* Makes p->cost.value_bytes exact. Takes a step for each that waits. */
+void proposals_recount(struct proposals *p);
 /* NULL: not ours, or nobody waits any more. */
 struct proposal *proposals_find(const struct proposals *p, uint64_t id);
 static inline struct proposal *proposals_oldest(const struct proposals *p)

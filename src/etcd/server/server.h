@@ -64,15 +64,10 @@ void server_free(struct server *s);
  * memory valid only during the call; NULL when code < 0 (a code of err_table.h). */
 typedef void proposal_done(void *ctx, int code, const ProtobufCMessage *response);
 
-/* Proposes a request in who's name: `what` tells which member of RaftRequest, raw is its encoding
- * (as it arrived, or packed by pb_pack). Returns 0: done will be called once, later or before this
- * returns; ret (may be NULL; written before done can be called) can then be abandoned until it was.
- * Negative: refused, done is not called (ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE,
- * ERR_NO_LEADER, ERR_NO_SPACE, ERR_STOPPED). */
-int server_propose(struct server *s, const struct auth_who *who,
-                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
-                   void *ctx, struct proposal **ret);
-/* Packs msg and proposes it. */
+/* Proposes a request in who's name, if admit() lets it into the log. `what` tells which member of
+ * RaftRequest msg is; msg loses its unknown fields and is not kept. Returns 0: done will be called
+ * once, later or before this returns; ret (may be NULL; written before done can be called) can then
+ * be abandoned until it was. Negative: refused, done is not called (as admit(), or ERR_STOPPED). */
 int server_propose_as(struct server *s, const struct auth_who *who,
                       Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
                       proposal_done *done, void *ctx, struct proposal **ret);
@@ -87,7 +82,8 @@ static inline int server_propose_msg(struct server *s, Steadpb__RaftRequest__Req
  * only. */
 int server_propose_change(struct server *s, const struct member_change *x, proposal_done *done,
                           void *ctx, struct proposal **ret);
-/* Proposes that the cluster goes down to that version; 0.0: that this is over. As server_propose.
+/* Proposes that the cluster goes down to that version; 0.0: that this is over. As
+ * server_propose_as.
  */
 int server_propose_downgrade(struct server *s, struct version to, proposal_done *done, void *ctx,
                              struct proposal **ret);
@@ -180,8 +176,6 @@ bool server_notes_calls(const struct server *s);
 
 /* --- upkeep --- */
 
-/* Quota: whether cost more bytes fit. When not, raises the NOSPACE alarm. */
-int server_quota_check(struct server *s, uint64_t cost);
 /* For api_snapshot.c: the copies of the store that clients are being sent. */
 struct list *server_snapshots(struct server *s);
 /* Called ten times a second until it is taken out of its list. */
@@ -273,7 +267,7 @@ int server_may_change(struct server *s, const struct member_change *x);
 void server_when_left(struct server *s, void (*left)(void *ctx), void *ctx);
 bool server_leads(const struct server *s);
 /* As leader: gives a lease its full time again. 0; 1: that counts once done is called, as by
- * server_propose, if the term is still the same: another leader does not time it anew.
+ * server_propose_as, if the term is still the same: another leader does not time it anew.
  * ERR_LEASE_NOT_FOUND, also when it has expired; or refused. */
 int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposal_done *done,
                        void *ctx, struct proposal **ret);

@@ -16,16 +16,8 @@ struct removal {
 static int follow_change(void *ctx, const struct raft_entry *entry)
 {
     struct removal *x = ctx;
-    struct member_change change;
-    struct raft_change c;
 
-    if (entry->type == RAFT_ENTRY_NORMAL ||
-        raft_change_decode(entry->data, entry->type == RAFT_ENTRY_CONF_CHANGE, &c) < 0 ||
-        member_change_read(&c, &change) < 0)
-        return 0;
-    if (cluster_judge(&x->cluster, &change) == 0)
-        cluster_apply(&x->cluster, &change);
-    member_change_deinit(&change);
+    cluster_follow(&x->cluster, entry);
     return 0;
 }
 
@@ -35,8 +27,9 @@ static int add_change(struct removal *x, const struct member_change *change)
 
     buf_clear(&x->text);
     buf_clear(&x->data);
-    member_change_write(change, 0, &x->text, &c);
-    int r = raft_change_encode(&c, true, &x->data);
+    int r = member_change_write(change, 0, &x->text, &c);
+    if (r == 0)
+        r = raft_change_encode(&c, true, &x->data);
     struct raft_entry entry = {.term = x->hard_state.term,
                                .index = x->last + 1,
                                .type = RAFT_ENTRY_CONF_CHANGE,
@@ -89,13 +82,14 @@ int server_stand_alone(struct server *s, const char *wal_dir, struct err *e)
     uint64_t applied, term;
     cleanup_buf struct buf known;
 
-    buf_init(&known, CLUSTER_JSON_MAX);
+    buf_init(&known, CLUSTER_STORED_MAX);
     buf_init(&x.frame, WAL_FRAME_BYTES_MAX);
     buf_init(&x.text, CLUSTER_JSON_MAX);
     buf_init(&x.data, 2 * CLUSTER_JSON_MAX);
-    cluster_encode(&s->cluster, &known);
     mvcc_applied(s->mvcc, &applied, &term);
-    int r = cluster_decode(buf_slice(&known), &x.cluster);
+    int r = cluster_encode(&s->cluster, &known);
+    if (r == 0)
+        r = cluster_decode(buf_slice(&known), &x.cluster);
     if (r == 0)
         r = wal_open_conf(wal_dir, applied, follow_change, &x, s->machine->wal, &rec, &w, e);
     x.hard_state = rec.hard_state;

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "etcd/apply/apply_v2.h"
-#include "wire/pb.h"
+#include "etcd/apply/entry.h"
 
 static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *resp)
 {
@@ -40,8 +40,14 @@ static void note_duration(struct server *s, uint64_t index, uint64_t took_ns)
 
 void server_die_of_store(struct server *s, int code)
 {
-    server_die("the store cannot go on",
-               mvcc_damage(s->mvcc)[0] ? mvcc_damage(s->mvcc) : err_text(code));
+    const char *damage = mvcc_damage(server_written_mvcc(s));
+
+    /* LMDB reports a write that a full disk has cut short as EIO. */
+    if (!damage[0] && (code == -EIO || code == ERR_NO_SPACE) &&
+        db_has_free(s->db, 1u << 20) == -ENOSPC)
+        server_die("no space left on the disk for writes that the cluster has accepted",
+                   "nothing is lost: make room on the disk of the data directory, and start again");
+    server_die("the store cannot go on", damage[0] ? damage : err_text(code));
 }
 
 struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena)
@@ -83,8 +89,7 @@ void server_applied_aside(struct server *s, const struct raft_entry *e, struct a
 
 static const Steadpb__RaftRequest *unpack(struct server *s, const struct raft_entry *e)
 {
-    const Steadpb__RaftRequest *req = (const Steadpb__RaftRequest *)pb_unpack(
-        &steadpb__raft_request__descriptor, &s->apply_arena, e->data);
+    const Steadpb__RaftRequest *req = entry_unpack(&s->apply_arena, e->data);
 
     if (!req)
         server_die("a log entry cannot be read",

@@ -14,7 +14,7 @@
 #include <malloc.h>
 
 #include "base/log.h"
-#include "wire/pb.h"
+#include "etcd/apply/entry.h"
 
 /* An entry that was committed, with its data behind. */
 struct later {
@@ -89,8 +89,7 @@ static int run(void *arg)
     struct aside *a = arg;
     int r;
 
-    a->req = (const Steadpb__RaftRequest *)pb_unpack(&steadpb__raft_request__descriptor, &a->arena,
-                                                     a->later->entry.data);
+    a->req = entry_unpack(&a->arena, a->later->entry.data);
     a->code = a->req ? apply_request(&a->x, a->req, &a->resp) : -ENOMEM;
     if (apply_is_fatal(a->code))
         return a->code;
@@ -140,8 +139,7 @@ static void done(void *arg, int result)
     const struct raft_entry *e = &a->later->entry;
 
     if (result != 0)
-        server_die("the store cannot go on",
-                   mvcc_damage(a->mvcc)[0] ? mvcc_damage(a->mvcc) : err_text(result));
+        server_die_of_store(s, result);
     mvcc_unfreeze(a->mvcc, s->mvcc);
     s->views--;
     s->mvcc = a->mvcc;

@@ -11,6 +11,9 @@
 #define HURRIED_MS 1
 #define RECORDS    100             /* removed between two looks at the clock */
 #define STEP_NS    (2 * NS_PER_MS) /* nobody waits longer, whatever the batch */
+#define STEP_BYTES                                                                                 \
+    (256u << 10) /* room for one step, which a full disk still has in its reserve                  \
+                  */
 
 void server_when_compacted(struct server *s, struct compact_wait *w)
 {
@@ -105,12 +108,11 @@ static bool step(struct server *s, uint64_t now_ns)
     if (!list_empty(&s->later)) /* and wait for the store to be quiet */
         return true;
     /* Writes that wait for the disk go first, and deletes need room as well. */
-    if (!hash_first(s, now_ns) || server_store_fills(s) || db_reserve(s->db, SPACE_HEADROOM) < 0)
+    if (!hash_first(s, now_ns) || server_store_fills(s) || db_reserve(s->db, STEP_BYTES) < 0)
         return true;
     int r = remove_batch(s, now_ns);
     if (r < 0)
-        server_die("compaction cannot go on",
-                   mvcc_damage(s->mvcc)[0] ? mvcc_damage(s->mvcc) : err_text(r));
+        server_die_of_store(s, r);
     server_checkpoint_maybe(s, now_ns);
     if (r == 0)
         log_info("mvcc", "finished scheduled compaction",

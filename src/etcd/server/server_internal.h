@@ -186,7 +186,9 @@ struct server {
     struct log_place cut;         /* the log may be cut here at the next snapshot mark */
     struct log_place cut_next;
     uint64_t cut_log_bytes; /* stats.wal_bytes when that was chosen */
-    uint64_t marked_index;  /* snapshot mark last put in the log */
+    uint64_t
+        cut_for_room; /* the disk is full: a cut from here on frees a segment; 0: none is due */
+    uint64_t marked_index; /* snapshot mark last put in the log */
     uint64_t checkpoint_term;
     uv_sem_t checkpoint_synced; /* posted when a sync has finished, taken by who ends it */
     int checkpoint_result;
@@ -235,6 +237,8 @@ int server_open_store(struct server *s, struct err *e);
 /* Before the log is opened for good: it will say that all others were removed. */
 int server_stand_alone(struct server *s, const char *wal_dir, struct err *e);
 void server_close_store(struct server *s);
+/* server_stored_members.c: fills s->cluster, which stays empty if the store is new. */
+int server_load_members(struct server *s, struct err *e);
 /* server_join.c: sets member_id and cluster_id. ret: the first members of a new cluster, or empty:
  * we join a running one, whose members are in s->met. */
 int server_find_cluster(struct server *s, struct cluster *ret, struct err *e);
@@ -257,7 +261,7 @@ int server_propose_version(struct server *s, const char *version, proposal_done 
 /* Name and client URLs of a member. */
 int server_propose_attributes(struct server *s, const struct member *m, proposal_done *done,
                               void *ctx);
-/* As server_propose, in the form of the v2 API; the id is given here. */
+/* As server_propose_as, in the form of the v2 API; the id is given here. */
 int server_propose_old_form(struct server *s, const struct v2_request *r, proposal_done *done,
                             void *ctx, struct proposal **ret);
 void server_pass_held(struct server *s);
@@ -269,6 +273,10 @@ int server_timeout_code(const struct server *s, uint64_t began_ns);
 void server_forget_versions(struct server *s); /* the members have changed */
 /* Whether all members are known to be ours, and to know all that this release puts in the log. */
 bool server_among_equals(const struct server *s);
+/* Whether a member of etcd 3.4 is in the cluster, or one that has not said what it is may be. */
+bool server_may_have_3_4(const struct server *s);
+/* False until the members of a new cluster have been asked once what they are. */
+bool server_versions_asked(const struct server *s);
 void server_ask_versions(struct server *s, uint64_t now_ns);
 /* server_read.c */
 void server_read_init(struct server *s);
@@ -328,6 +336,9 @@ void server_shrink_maybe(struct server *s);
 struct mvcc *server_written_mvcc(struct server *s);
 
 /* server_quota.c */
+/* As admit_ctx.has_room. It holds that room, and logs when the disk becomes full and free again. */
+bool server_has_room(void *server, uint64_t entry_bytes, uint64_t store_bytes, bool use_reserve);
+void server_raise_no_space(struct server *s); /* unless that alarm stands */
 /* Warns of a store that is near its quota; disarms the alarm if that is wanted and right. */
 void server_quota_tick(struct server *s);
 

@@ -87,7 +87,8 @@ bool server_publish(struct server *s)
 
     if (is_known(s))
         return true;
-    if (s->publishing || !s->leader || !cluster_member(&s->cluster, s->member_id))
+    if (s->publishing || !s->leader || !server_versions_asked(s) ||
+        !cluster_member(&s->cluster, s->member_id))
         return false;
     s->publishing = true;
     int r = server_propose_attributes(s, &self, published, s);

@@ -155,9 +155,10 @@ static int write_first_entries(struct server *s, const struct cluster *first,
     for (size_t i = 0; i < first->n; i++) {
         struct member_change change = {.type = RAFT_ADD_VOTER, .member = first->members[i]};
         struct raft_change c;
-        member_change_write(&change, 0, &text, &c);
+        int r = member_change_write(&change, 0, &text, &c);
         buf_clear(&data);
-        int r = raft_change_encode(&c, true, &data);
+        if (r == 0)
+            r = raft_change_encode(&c, true, &data);
         struct raft_entry entry = {
             .term = 1, .index = i + 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = buf_slice(&data)};
         if (r == 0)
@@ -305,14 +306,13 @@ static int restore_facts(struct server *s, struct err *e)
     int r = mvcc_lease_each(s->mvcc, restore_lease, s);
 
     arena_init(&a, LIMIT_REQUEST_BYTES);
-    if (r == 0 && mvcc_meta_get(s->mvcc, "alarms", &a, &v) == 0)
+    if (r == 0 && (r = mvcc_meta_get(s->mvcc, "alarms", &a, &v)) == 0)
         r = alarm_decode(&s->alarms, v);
-    if (r == 0 && mvcc_meta_get(s->mvcc, "cluster", &a, &v) == 0)
-        r = cluster_decode(v, &s->cluster);
-    if (r == 0)
+    if (r == 0 || r == ERR_KEY_NOT_FOUND)
         r = records_load(s->mvcc, s->auth);
     arena_deinit(&a);
-    return r < 0 ? err_set(e, r, "read leases, alarms, users and members from the store") : 0;
+    return r < 0 ? err_set(e, r, "read leases, alarms and users from the store")
+                 : server_load_members(s, e);
 }
 
 static int64_t min_lease_ttl_s(const struct etcd_conf *c)

@@ -1,4 +1,4 @@
-/* The way of a write, first part: from who asks to the leader's log.
+/* The way of a write, first part: from who asks, through admit(), to the leader's log.
  *
  *                     we lead            another leads          nobody leads
  *     server_propose ---------> raft    -------------> held    ------------> held
@@ -10,15 +10,10 @@
 
 #include <inttypes.h>
 
-#include "base/log.h"
-#include "etcd/cluster/version.h"
-#include "wire/pb.h"
-#include "wire/pb_wire.h"
+#include "etcd/apply/admit.h"
 
-#define REQUEST_TIMEOUT_NS (5 * NS_PER_S)              /* and two elections more: upstream's */
-#define PB_TAG_BYTES(what) ((uint64_t)(what) << 3 | 2) /* length-delimited field */
-#define HEADER_TAG         PB_TAG_BYTES(100)           /* RaftRequest.header */
-#define HELD_BATCH         1024                        /* entries in one message to the leader */
+#define REQUEST_TIMEOUT_NS (5 * NS_PER_S) /* and two elections more: upstream's */
+#define HELD_BATCH         1024           /* entries in one message to the leader */
 
 /* A request on its way to the leader. */
 struct held {
@@ -49,69 +44,6 @@ void server_propose_free(struct server *s)
         held_free(s, container_of(it, struct held, link));
     buf_deinit(&s->propose_buf);
     proposals_deinit(&s->proposals);
-}
-
-/* --- the entry --- */
-
-static int begin_field(struct buf *out, uint64_t tag, size_t bytes)
-{
-    uint8_t head[2 * PB_VARINT_MAX];
-
-    return buf_append(out, head,
-                      (size_t)(pb_write_varint(pb_write_varint(head, tag), bytes) - head));
-}
-
-/* A RaftRequest whose one member is the encoding that arrived: nothing is encoded a second time. */
-static int encode_request(struct buf *out, const struct auth_who *who,
-                          Steadpb__RaftRequest__RequestCase what, struct slice raw, uint64_t id)
-{
-    Steadpb__RaftHeader header = STEADPB__RAFT_HEADER__INIT;
-
-    header.id = id;
-    header.username = PB_BYTES(who->name);
-    header.auth_revision = who->revision;
-    buf_clear(out);
-    int r = begin_field(out, HEADER_TAG, steadpb__raft_header__get_packed_size(&header));
-    if (r == 0)
-        r = pb_pack(&header.base, out);
-    if (r == 0)
-        r = begin_field(out, PB_TAG_BYTES(what), raw.n);
-    return r < 0 ? r : buf_append_slice(out, raw);
-}
-
-/* --- room --- */
-
-/* Whether the disk has no room: for the log behind what is prepared, or for the store. Asked before
- * a write is accepted, so that an accepted one never fails for a full disk. A spare segment that is
- * only late is no reason to refuse: its batch waits. */
-static bool disk_full(struct server *s, size_t bytes)
-{
-    uint64_t need = s->unwritten_bytes + bytes + PROPOSE_OVERHEAD;
-
-    return (s->spare_failed && wal_room(s->wal) < need) ||
-           db_reserve(s->db, SPACE_HEADROOM + 4 * need) < 0;
-}
-
-static int space_check(struct server *s, size_t bytes)
-{
-    bool full = disk_full(s, bytes);
-    /* About what disk_full asks for: a segment, and the store's room in pages that are half full.
-     */
-    uint64_t wanted = WAL_SEGMENT_BYTES + 2 * (SPACE_HEADROOM + 4 * (uint64_t)bytes);
-
-    if (full && !s->disk_full_logged)
-        log_warn("etcdserver", "no space left on the disk; refusing writes until there is",
-                 LOG_STR("data-dir", s->conf->data_dir), LOG_U64("wants-free-mib", wanted >> 20));
-    else if (!full && s->disk_full_logged)
-        log_warn("etcdserver", "there is space on the disk again; taking writes",
-                 LOG_STR("data-dir", s->conf->data_dir));
-    s->disk_full_logged = full;
-    return full ? ERR_NO_SPACE : 0;
-}
-
-bool server_disk_full(const struct server *s)
-{
-    return s->disk_full_logged;
 }
 
 /* --- to the leader --- */
@@ -232,17 +164,47 @@ void server_pass_held(struct server *s)
 
 /* --- asking --- */
 
-/* What stands in propose_buf, unless code says that it could not be put there. */
-static int propose_entry(struct server *s, int code, uint64_t id, proposal_done *done, void *ctx,
-                         struct proposal **ret)
+static int ask_admission(struct server *s, const struct admit_request *q, struct cost *ret_cost)
 {
-    int r = code < 0 ? code : submit(s, id, RAFT_ENTRY_NORMAL, buf_slice(&s->propose_buf));
+    const struct admit_ctx x = {.mvcc = s->mvcc,
+                                .auth = s->auth,
+                                .alarms = &s->alarms,
+                                .leads = server_leads(s),
+                                .alone = s->cluster.n == 1,
+                                .only_ours = server_among_equals(s),
+                                .max_request_bytes = s->conf->max_request_bytes,
+                                .max_txn_ops = s->conf->max_txn_ops,
+                                .quota_bytes = server_quota_bytes(s),
+                                .store_bytes = server_store_bytes(s),
+                                .pending = s->proposals.cost,
+                                .has_room = server_has_room,
+                                .ctx = s};
+    struct admit_result result;
+    int r = admit(&x, q, &s->propose_buf, &result);
 
+    if (result.over_quota)
+        server_raise_no_space(s);
+    *ret_cost = result.cost;
+    return r;
+}
+
+/* Everything that this member proposes comes through here. The id is given here. */
+static int propose(struct server *s, struct admit_request q, proposal_done *done, void *ctx,
+                   struct proposal **ret)
+{
+    enum raft_entry_type type = q.change ? RAFT_ENTRY_CONF_CHANGE : RAFT_ENTRY_NORMAL;
+    struct cost cost;
+
+    q.id = proposals_next_id(&s->proposals);
+    int r = s->stopping ? ERR_STOPPED : ask_admission(s, &q, &cost);
+    if (r < 0)
+        return r;
+    r = submit(s, q.id, type, buf_slice(&s->propose_buf));
     if (r < 0) {
         s->stats.proposals_failed++;
-        return r;
+        return r == -EINVAL ? ERR_NOT_ENOUGH_STARTED : r;
     }
-    struct proposal *p = proposals_add(&s->proposals, id, server_now_ns(s));
+    struct proposal *p = proposals_add(&s->proposals, q.id, server_now_ns(s), &cost);
     p->done = done;
     p->ctx = ctx;
     if (ret)
@@ -250,78 +212,53 @@ static int propose_entry(struct server *s, int code, uint64_t id, proposal_done 
     return 0;
 }
 
-int server_propose(struct server *s, const struct auth_who *who,
-                   Steadpb__RaftRequest__RequestCase what, struct slice raw, proposal_done *done,
-                   void *ctx, struct proposal **ret)
+int server_propose_as(struct server *s, const struct auth_who *who,
+                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
+                      proposal_done *done, void *ctx, struct proposal **ret)
 {
-    uint64_t id = proposals_next_id(&s->proposals);
-    int r = s->stopping ? ERR_STOPPED : 0;
-
-    if (r == 0 && raw.n > s->conf->max_request_bytes)
-        r = ERR_REQUEST_TOO_LARGE;
-    if (r == 0)
-        r = space_check(s, who->name.n + raw.n);
-    if (r == 0 && encode_request(&s->propose_buf, who, what, raw, id) < 0)
-        r = ERR_REQUEST_TOO_LARGE;
-    return propose_entry(s, r, id, done, ctx, ret);
+    return propose(s, (struct admit_request){.who = *who, .what = what, .msg = msg}, done, ctx,
+                   ret);
 }
 
 int server_propose_old_form(struct server *s, const struct v2_request *request, proposal_done *done,
                             void *ctx, struct proposal **ret)
 {
-    struct v2_request named = *request;
-    bool of_cluster = v2_path_within(request->path, SLICE_LIT(V2_CLUSTER));
-    int r = s->stopping ? ERR_STOPPED : 0;
-
-    named.id = proposals_next_id(&s->proposals);
-    buf_clear(&s->propose_buf);
-    if (r == 0 && v2_request_write(&named, &s->propose_buf) < 0)
-        r = ERR_REQUEST_TOO_LARGE;
-    if (r == 0 && !of_cluster)
-        r = space_check(s, s->propose_buf.n);
-    return propose_entry(s, r, named.id, done, ctx, ret);
+    return propose(s, (struct admit_request){.v2 = request}, done, ctx, ret);
 }
 
-int server_propose_as(struct server *s, const struct auth_who *who,
-                      Steadpb__RaftRequest__RequestCase what, const ProtobufCMessage *msg,
-                      proposal_done *done, void *ctx, struct proposal **ret)
+int server_propose_change(struct server *s, const struct member_change *x, proposal_done *done,
+                          void *ctx, struct proposal **ret)
 {
-    cleanup_buf struct buf raw;
+    struct member_change told = *x;
 
-    buf_init(&raw, UNCOMMITTED_BYTES_MAX);
-    if (pb_pack(msg, &raw) < 0)
-        return ERR_REQUEST_TOO_LARGE;
-    return server_propose(s, who, what, buf_slice(&raw), done, ctx, ret);
+    if (x->type == RAFT_ADD_LEARNER && s->conf->max_learners > 1 && server_among_equals(s))
+        told.learners_max = s->conf->max_learners;
+    return propose(s, (struct admit_request){.change = &told}, done, ctx, ret);
 }
 
 /* --- what members say of themselves and the cluster --- */
 
-/* Members up to 3.5 know only this form, and 3.6 still takes it. */
-static int propose_v2(struct server *s, const char *path, struct slice value, proposal_done *done,
-                      void *ctx)
+/* etcd 3.4 knows these only as a put of the v2 API, which is added while such a member may be
+ * there.
+ */
+static int propose_about_cluster(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                                 const ProtobufCMessage *msg, const char *path, struct slice value,
+                                 proposal_done *done, void *ctx)
 {
     const struct v2_request put = {.method = V2_PUT, .path = slice_str(path), .value = value};
+    const struct admit_request q = {
+        .what = what, .msg = msg, .v2 = server_may_have_3_4(s) ? &put : NULL};
 
-    return server_propose_old_form(s, &put, done, ctx, NULL);
-}
-
-static bool speaks_v2(const struct server *s)
-{
-    struct version v;
-
-    return !s->cluster.version || !version_parse(slice_str(s->cluster.version), &v) ||
-           version_cmp(v, (struct version){3, 6}) < 0;
+    return propose(s, q, done, ctx, NULL);
 }
 
 int server_propose_version(struct server *s, const char *version, proposal_done *done, void *ctx)
 {
     Steadpb__ClusterVersionSet m = STEADPB__CLUSTER_VERSION_SET__INIT;
 
-    if (speaks_v2(s))
-        return propose_v2(s, "/0/version", slice_str(version), done, ctx);
     m.ver = (char *)(uintptr_t)version;
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_CLUSTER_VERSION, &m.base, done, ctx,
-                              NULL);
+    return propose_about_cluster(s, STEADPB__RAFT_REQUEST__REQUEST_CLUSTER_VERSION, &m.base,
+                                 "/0/version", slice_str(version), done, ctx);
 }
 
 int server_propose_attributes(struct server *s, const struct member *m, proposal_done *done,
@@ -329,47 +266,18 @@ int server_propose_attributes(struct server *s, const struct member *m, proposal
 {
     Steadpb__Attributes a = STEADPB__ATTRIBUTES__INIT;
     Steadpb__MemberAttributesSet set = STEADPB__MEMBER_ATTRIBUTES_SET__INIT;
+    cleanup_free char *path = xasprintf("/0/members/%" PRIx64 "/attributes", m->id);
+    cleanup_buf struct buf json = {.max = CLUSTER_JSON_MAX};
 
-    if (speaks_v2(s)) {
-        cleanup_free char *path = xasprintf("/0/members/%" PRIx64 "/attributes", m->id);
-        cleanup_buf struct buf json;
-        buf_init(&json, CLUSTER_JSON_MAX);
-        member_attributes_write(m, &json);
-        return propose_v2(s, path, buf_slice(&json), done, ctx);
-    }
+    if (member_attributes_write(m, &json) < 0)
+        return ERR_REQUEST_TOO_LARGE;
     a.name = m->name;
     a.client_urls = m->client_urls;
     a.n_client_urls = urls_count(m->client_urls);
     set.member_id = m->id;
     set.member_attributes = &a;
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_MEMBER_ATTRIBUTES, &set.base, done,
-                              ctx, NULL);
-}
-
-int server_propose_change(struct server *s, const struct member_change *x, proposal_done *done,
-                          void *ctx, struct proposal **ret)
-{
-    uint64_t id = proposals_next_id(&s->proposals);
-    cleanup_buf struct buf text;
-    struct member_change told = *x;
-    struct raft_change c;
-
-    if (x->type == RAFT_ADD_LEARNER && s->conf->max_learners > 1 && server_among_equals(s))
-        told.learners_max = s->conf->max_learners;
-    buf_init(&text, CLUSTER_JSON_MAX);
-    member_change_write(&told, id, &text, &c);
-    buf_clear(&s->propose_buf);
-    int r = s->stopping ? ERR_STOPPED : raft_change_encode(&c, true, &s->propose_buf);
-    if (r == 0)
-        r = submit(s, id, RAFT_ENTRY_CONF_CHANGE, buf_slice(&s->propose_buf));
-    if (r < 0)
-        return r == -EINVAL ? ERR_NOT_ENOUGH_STARTED : r;
-    struct proposal *p = proposals_add(&s->proposals, id, server_now_ns(s));
-    p->done = done;
-    p->ctx = ctx;
-    if (ret)
-        *ret = p;
-    return 0;
+    return propose_about_cluster(s, STEADPB__RAFT_REQUEST__REQUEST_MEMBER_ATTRIBUTES, &set.base,
+                                 path, buf_slice(&json), done, ctx);
 }
 
 void server_proposal_abandon(struct proposal *p)
@@ -415,6 +323,7 @@ void server_expire_proposals(struct server *s, uint64_t now_ns)
     struct proposal *p;
     bool some = false;
 
+    proposals_recount(&s->proposals);
     /* A large delete will be answered, and so will what waits for it. */
     while (!s->aside && (p = proposals_oldest(&s->proposals)) && now_ns - p->began_ns > limit) {
         s->stats.proposals_failed++;

@@ -1,4 +1,5 @@
-/* The quota: a warning before it is reached, the alarm when it is, and the alarm's end. */
+/* Room for writes. The quota: a warning before it is reached, the alarm when it is, and the alarm's
+ * end. The disk: room is held before a write is admitted, so that it cannot fail for want of it. */
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
@@ -7,6 +8,55 @@
 /* Below this there is room again. Apart from the other marks, so that a store whose size wavers
  * around one does not warn, or raise its alarm, again and again. */
 #define ROOM_PERCENT 75
+#define MARK_BYTES   4096 /* stay free in the log, for the mark that lets an old segment go */
+
+/* --- the disk --- */
+
+/* Once the disk has no room for a spare segment, the current one is the log's reserve. A spare that
+ * is only late is no reason to refuse: its batch waits. */
+static bool log_has_room(const struct server *s, uint64_t entry_bytes, bool use_reserve)
+{
+    uint64_t need = s->unwritten_bytes + PROPOSE_OVERHEAD + entry_bytes + MARK_BYTES;
+
+    if (s->spare_failed)
+        return use_reserve && wal_room(s->wal) >= need;
+    return wal_room(s->wal) >= need || db_has_free(s->db, need + WAL_SEGMENT_BYTES) != -ENOSPC;
+}
+
+static void note_disk(struct server *s, bool full, uint64_t store_bytes)
+{
+    /* About what is asked for: a segment, and the store's room in pages that are half full. */
+    uint64_t wanted = WAL_SEGMENT_BYTES + 2 * store_bytes;
+
+    if (full && !s->disk_full_logged)
+        log_warn("etcdserver", "no space left on the disk; refusing writes until there is",
+                 LOG_STR("data-dir", s->conf->data_dir), LOG_U64("wants-free-mib", wanted >> 20));
+    else if (!full && s->disk_full_logged)
+        log_warn("etcdserver", "there is space on the disk again; taking writes",
+                 LOG_STR("data-dir", s->conf->data_dir));
+    s->disk_full_logged = full;
+}
+
+bool server_has_room(void *server, uint64_t entry_bytes, uint64_t store_bytes, bool use_reserve)
+{
+    struct server *s = server;
+
+    if (use_reserve)
+        return log_has_room(s, entry_bytes, true) &&
+               (!store_bytes || db_reserve(s->db, store_bytes) == 0);
+    /* A key stands in the index and in the history. */
+    uint64_t bytes = SPACE_HEADROOM + 2 * store_bytes;
+    bool room = log_has_room(s, entry_bytes, false) && db_reserve(s->db, bytes) == 0;
+    note_disk(s, !room, bytes);
+    return room;
+}
+
+bool server_disk_full(const struct server *s)
+{
+    return s->disk_full_logged;
+}
+
+/* --- the quota --- */
 
 uint64_t server_quota_bytes(const struct server *s)
 {
@@ -50,15 +100,10 @@ static void propose_alarm(struct server *s, Etcdserverpb__AlarmRequest__AlarmAct
         s->quota_alarm_proposed = false;
 }
 
-int server_quota_check(struct server *s, uint64_t cost)
+void server_raise_no_space(struct server *s)
 {
-    uint64_t quota = server_quota_bytes(s);
-
-    if (quota == 0 || server_store_bytes(s) + cost < quota)
-        return 0;
     if (!alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
         propose_alarm(s, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE, alarm_raised);
-    return ERR_NO_SPACE;
 }
 
 /* Of other members' stores we know nothing. */
@@ -75,6 +120,9 @@ void server_quota_tick(struct server *s)
 {
     uint64_t quota = server_quota_bytes(s), bytes = server_store_bytes(s);
 
+    /* Under the alarm no write gets as far as the disk, to find that it has room again. */
+    if (server_disk_full(s) && own_alarm_stands(s))
+        (void)server_has_room(s, 0, 0, false);
     if (quota == 0 || bytes < quota / 100 * ROOM_PERCENT) {
         s->quota_warned = false;
         if (s->conf->auto_disarm && s->leader && own_alarm_stands(s) && !server_disk_full(s))

@@ -106,23 +106,34 @@ static int checkpoint_sync(void *arg)
     return 0;
 }
 
-/* What the store holds durably need not stay in the log: it is cut here once enough entries or
- * bytes stand behind the last cut. Others may be behind: for them it is cut one step later, and
- * some entries more are kept. */
+/* Whether enough entries or bytes stand behind the last cut, once the store holds that index. */
+static bool cut_is_due(const struct server *s, uint64_t index)
+{
+    return (index >= s->cut_next.index + s->conf->snapshot_count ||
+            s->stats.wal_bytes >= s->cut_log_bytes + LOG_BYTES_KEPT) &&
+           (s->cluster.n == 1 || index >= s->cut_next.index + s->conf->catchup_entries);
+}
+
+static bool cut_makes_room(const struct server *s, uint64_t index)
+{
+    return s->cut_for_room && index >= s->cut_for_room;
+}
+
+/* What the store holds durably need not stay in the log: it is cut here when that is due. Others
+ * may be behind: for them it is cut one step later, and some entries more are kept, unless the disk
+ * needs the room. */
 static void choose_cut(struct server *s)
 {
     struct log_place now = {s->checkpoint_applied, s->checkpoint_term};
-    bool alone = s->cluster.n == 1;
 
     s->durable_applied = now.index;
-    if ((now.index < s->cut_next.index + s->conf->snapshot_count &&
-         s->stats.wal_bytes < s->cut_log_bytes + LOG_BYTES_KEPT) ||
-        (!alone && now.index < s->cut_next.index + s->conf->catchup_entries) ||
-        server_log_is_needed(s, s->cut_next.index))
+    bool for_room = cut_makes_room(s, now.index);
+    if (!for_room && (!cut_is_due(s, now.index) || server_log_is_needed(s, s->cut_next.index)))
         return;
-    s->cut = alone ? now : s->cut_next;
+    s->cut = for_room || s->cluster.n == 1 ? now : s->cut_next;
     s->cut_next = now;
     s->cut_log_bytes = s->stats.wal_bytes;
+    s->cut_for_room = for_room ? 0 : s->cut_for_room;
 }
 
 /* Ends the checkpoint whose sync has finished. The semaphore tells: whoever takes it ends it, the
@@ -163,7 +174,7 @@ static void checkpoint_begin(struct server *s, uint64_t now_ns)
     if (r == 0)
         r = db_checkpoint_begin(s->db);
     if (r != 0)
-        server_die("the store cannot be written", err_text(r));
+        server_die_of_store(s, r);
     note_begun(s, now_ns);
 }
 
@@ -206,11 +217,26 @@ void server_wake_committed(struct server *s)
     }
 }
 
+/* Entries that change nothing, such as logins, fill the log too. To cut it, the store has to hold
+ * their index. */
+static void store_applied_index(struct server *s)
+{
+    uint64_t index, term;
+
+    mvcc_applied(s->mvcc, &index, &term);
+    int r = cut_is_due(s, index) || cut_makes_room(s, index) ? mvcc_flush(s->mvcc) : 0;
+    if (r < 0)
+        server_die_of_store(s, r);
+}
+
 void server_checkpoint_maybe(struct server *s, uint64_t now_ns)
 {
+    if (s->aside || db_checkpoint_pending(s->db))
+        return;
+    if (db_changes(s->db) == 0)
+        store_applied_index(s);
     uint64_t changes = db_changes(s->db);
-
-    if (s->aside || changes == 0 || db_checkpoint_pending(s->db))
+    if (changes == 0)
         return;
     if (changes < CHECKPOINT_CHANGES && db_change_bytes(s->db) < CHECKPOINT_BYTES &&
         now_ns - s->checkpoint_at_ns < CHECKPOINT_IDLE_NS)
@@ -302,6 +328,8 @@ static void spare_done(void *arg, int result)
     struct server *s = arg;
 
     s->spare_running = false;
+    if (result == 0 || !s->spare_failed)
+        s->cut_for_room = result < 0 ? s->log_last : 0;
     s->spare_failed = result < 0; /* a full disk: the tick tries again */
     s->waits_for_spare = s->waits_for_spare && result < 0;
     if (!s->stopping)

@@ -44,9 +44,6 @@ int server_v2_propose(struct server *s, const struct v2_request *r, proposal_don
     dated.time_ns = server_wall_ns(s);
     dated.among_ours = server_among_equals(s);
     dated.since = MAX(state_of(s).index, dated.among_ours ? (uint64_t)V2_FIRST_INDEX : 0);
-    if (r->method != V2_DELETE && (alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ||
-                                   server_quota_check(s, r->path.n + r->value.n) < 0))
-        return ERR_NO_SPACE;
     return server_propose_old_form(s, &dated, done, ctx, ret);
 }
 

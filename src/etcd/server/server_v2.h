@@ -11,7 +11,7 @@
 /* Whether all members can apply such a write. 0; 1: that is not known yet; or negative, and
  * *ret_why says what to do. */
 int server_v2_may_write(struct server *s, const char **ret_why);
-/* As server_propose; id and time are filled in here. With code 0, done finds what came of it in
+/* As server_propose_as; id and time are filled in here. With code 0, done finds what came of it in
  * server_v2_outcome, during the call. */
 int server_v2_propose(struct server *s, const struct v2_request *r, proposal_done *done, void *ctx,
                       struct proposal **ret);

@@ -32,6 +32,20 @@ bool server_among_equals(const struct server *s)
     return s->cluster.n == 1 || (s->v2.only_ours && !s->v2.lacking);
 }
 
+bool server_may_have_3_4(const struct server *s)
+{
+    const struct version first_without = {3, 5};
+
+    if (s->cluster.n == 1 || version_cmp(version_of(s->cluster.version), first_without) >= 0)
+        return false;
+    return !s->v2.asked || (!s->all_ours && version_cmp(s->others_version, first_without) < 0);
+}
+
+bool server_versions_asked(const struct server *s)
+{
+    return s->cluster.n == 1 || s->cluster.version || s->v2.asked;
+}
+
 struct version server_version(const struct server *s)
 {
     struct version down = version_of(s->cluster.downgrade);

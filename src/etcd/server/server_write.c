@@ -156,6 +156,12 @@ static void drain_ready(struct server *s)
         server_answer_reads(s, rd.reads, rd.nreads);
         server_note_leader(s);
     }
+    if (s->spare_failed &&
+        s->cut.index > s->marked_index) { /* no entry may come to take it along */
+        if (s->hard_state_dirty)
+            gather_hard_state(s);
+        gather_snapshot_mark(s);
+    }
 }
 
 /* Nothing of the batch was written because no new segment was to be had yet: it waits for one. */

@@ -35,7 +35,7 @@ static void each_asker_hears_once(void **state)
     proposals_init(&p, 1, 0);
     answers = 0;
     for (uint64_t id = 1; id <= 3; id++)
-        proposals_add(&p, id * PROPOSAL_SLOTS, id)->done = done;
+        proposals_add(&p, id * PROPOSAL_SLOTS, id, &(struct cost){0})->done = done;
     assert_null(proposals_find(&p, 4 * PROPOSAL_SLOTS));
     proposals_end(&p, proposals_find(&p, 2 * PROPOSAL_SLOTS), 5, NULL);
     assert_int_equal(answers, 1);
@@ -51,11 +51,28 @@ static void each_asker_hears_once(void **state)
     proposals_deinit(&p);
 }
 
+static void costs_count_while_they_wait(void **state)
+{
+    static struct proposals p;
+
+    proposals_init(&p, 1, 0);
+    struct proposal *large = proposals_add(&p, 1, 0, &(struct cost){1000, 10, 900});
+    struct proposal *small = proposals_add(&p, 2, 0, &(struct cost){300, 1, 40});
+    assert_memory_equal(&p.cost, (&(struct cost){1300, 11, 900}), sizeof p.cost);
+    proposals_end(&p, large, 0, NULL);
+    proposals_recount(&p);
+    assert_memory_equal(&p.cost, (&(struct cost){300, 1, 40}), sizeof p.cost);
+    proposals_end(&p, small, ERR_TIMEOUT, NULL);
+    assert_memory_equal(&p.cost, &(struct cost){0}, sizeof p.cost);
+    proposals_deinit(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ids_tell_member_and_time_apart),
         cmocka_unit_test(each_asker_hears_once),
+        cmocka_unit_test(costs_count_while_they_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

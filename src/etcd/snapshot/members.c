@@ -105,7 +105,7 @@ static int encode(struct arena *a, const struct facts *f, struct buf *out)
         whole.nremoved = f->removed.n;
         whole.version = f->cluster_version.n ? text(a, f->cluster_version) : NULL;
         whole.downgrade = f->downgrade_enabled ? text(a, f->downgrade_target) : NULL;
-        cluster_encode(&whole, out);
+        r = cluster_encode(&whole, out);
     }
     cluster_deinit(&c);
     return r == 0 && arena_failed(a) ? ERR_LIMIT : r;
@@ -113,7 +113,7 @@ static int encode(struct arena *a, const struct facts *f, struct buf *out)
 
 int members_keep(struct mvcc *m, const struct facts *facts, struct err *e)
 {
-    cleanup_buf struct buf out = {.max = CLUSTER_JSON_MAX};
+    cleanup_buf struct buf out = {.max = CLUSTER_STORED_MAX};
     struct arena a;
 
     arena_init(&a, SCRATCH_BYTES_MAX);

@@ -26,8 +26,10 @@ static int write_dump(struct db *db, MDB_txn *view, const struct cluster *member
     struct table_reader r = rows_view_reader(db, view, e);
     cleanup_buf struct buf node = {.max = 8 * CLUSTER_JSON_MAX};
 
-    cluster_v2_node(members, 1, &node);
-    int rc = v2_dump_write(&r, buf_slice(&node), out);
+    int rc = cluster_v2_node(members, 1, &node);
+    if (rc < 0)
+        return err_set(e, ERR_LIMIT, "the members' URLs are too many for a snapshot");
+    rc = v2_dump_write(&r, buf_slice(&node), out);
     return rc == -ENOBUFS ? err_set(e, ERR_LIMIT,
                                     "the keys of the v2 API are too many for "
                                     "upstream's etcd to take in a snapshot")

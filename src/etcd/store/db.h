@@ -103,9 +103,11 @@ uint64_t db_changes(const struct db *db);
 uint64_t db_change_bytes(const struct db *db);
 
 /* Reserves room in the file for about bytes more, on top of what has changed since the last commit;
- * 0 or ERR_NO_SPACE. Cheap when there is room already. To be called before each change that adds:
- * some room is kept for deletes and compaction, which need not ask. */
+ * 0 or ERR_NO_SPACE. Cheap when there is room already. To be called before each change. */
 int db_reserve(struct db *db, uint64_t bytes);
+/* 0 if the disk of the file has so many bytes free, -ENOSPC, or another negated errno. Any thread.
+ */
+int db_has_free(const struct db *db, uint64_t bytes);
 
 /* A frozen view of the last commit, for hashing and copies while writes go on. Others' thread may
  * use it. */
@@ -138,7 +140,7 @@ uint64_t db_size_in_use(struct db *db); /* without free pages; counted once a co
  * true. False: not now, for something is read, changed or synced. */
 bool db_forget_pages(struct db *db);
 /* Rewrites the file without free pages; needs a checkpoint first and no open view. Blocks. The db
- * stays valid. */
+ * stays valid. The copy may use the room that db_reserve held, which has to be asked for again. */
 int db_compact_file(struct db *db, struct err *e);
 
 #endif

@@ -71,6 +71,7 @@ int db_compact_file(struct db *db, struct err *e)
         return err_set(e, -EBUSY, "rewrite '%s'", db->path);
     if (db->txn)
         mdb_txn_abort(take_ptr(&db->txn));
+    db_unreserve(db);
     int r = write_copy(db, &new_root, e);
     if (r == 0)
         r = swap_files(db, new_root, e);

@@ -84,8 +84,8 @@ int db_note_commit(struct db *db);
 /* Once the file is open, and after each commit: what it has grown by does not stay mapped. */
 void db_pages_begin(struct db *db);
 void db_pages_release(struct db *db);
-/* Whether the file system has that many bytes left: 0 or -ENOSPC. */
-int db_has_free(const struct db *db, uint64_t bytes);
+/* Gives the room that db_reserve holds behind the end of the file back to the file system. */
+void db_unreserve(struct db *db);
 int db_sync_dir(const char *path, struct err *e); /* of the file's directory */
 
 #endif

@@ -1,6 +1,7 @@
 #include "etcd/store/db_internal.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #define RESERVE_STEP (2u * 1024 * 1024) /* room asked for at a time */
@@ -90,6 +91,14 @@ int db_has_free(const struct db *db, uint64_t bytes)
     if (fstatvfs(db->fd, &st) < 0)
         return -errno;
     return (uint64_t)st.f_bavail * st.f_frsize >= bytes ? 0 : -ENOSPC;
+}
+
+void db_unreserve(struct db *db)
+{
+    struct stat st;
+
+    if (fstat(db->fd, &st) == 0 && ftruncate(db->fd, st.st_size) == 0)
+        db->reserved_end = 0;
 }
 
 /* Makes the file system hold [from, to) for us without changing the file's length. */

@@ -80,6 +80,9 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
 /* The one key at a revision (<= 0: now). 0, ERR_KEY_NOT_FOUND, or as mvcc_range. No arena for short
  * keys. */
 int mvcc_get(struct mvcc *m, struct slice key, int64_t rev, struct mvcc_kv *ret);
+/* The size in bytes of the key's newest record, which is its key, its value and a little more; 0 if
+ * none is found. The record is not read, so this is quick for any size, and only an estimate. */
+size_t mvcc_record_bytes(struct mvcc *m, struct slice key);
 
 /* --- reads that may take long ---
  * From now on all reads together may take so many steps of about 0.1 us: one for a key that is

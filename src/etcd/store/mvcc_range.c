@@ -80,6 +80,20 @@ int mvcc_get(struct mvcc *m, struct slice key, int64_t rev, struct mvcc_kv *ret)
     return mvcc_version_at(&r, key, &entry, rev, true, ret);
 }
 
+size_t mvcc_record_bytes(struct mvcc *m, struct slice key)
+{
+    struct table_reader r = mvcc_reader(m);
+    struct index_entry entry;
+    uint8_t rev[REV_BYTES];
+    struct slice record;
+
+    if (key.n == 0 || index_get(&r, key, &entry) < 0)
+        return 0;
+    rev_encode(entry.mod, rev);
+    return db_get_in(r.db, r.txn, DB_HISTORY, slice_of(rev, sizeof rev), &record) < 0 ? 0
+                                                                                      : record.n;
+}
+
 int mvcc_prev(struct mvcc *m, const struct mvcc_kv *kv, struct mvcc_kv *ret)
 {
     assert(kv->mod_rev > 1);

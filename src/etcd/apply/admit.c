@@ -1,0 +1,266 @@
+#include "etcd/apply/admit.h"
+
+#include "base/utf8.h"
+#include "etcd/apply/apply.h"
+#include "etcd/apply/entry.h"
+#include "etcd/apply/txn.h"
+#include "etcd/v2/history.h"
+#include "wire/pb.h"
+
+#define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
+
+/* What a request is held against. */
+enum class {
+    CLASS_DATA,      /* the quota, the NOSPACE alarm and the disk; essential if it adds no data */
+    CLASS_ACCOUNTS,  /* the disk; users and roles have a limit of their own */
+    CLASS_ESSENTIAL, /* the disk with its reserve */
+};
+
+/* --- the form of each kind of request, and its cost --- */
+
+/* Whether upstream's members let a user at a range that ends before it begins depends on the shape
+ * of their tree of permissions. Members would apply different things. */
+static int check_order(const struct admit_ctx *x, const struct admit_request *q, bool backward)
+{
+    return backward && auth_may_manage(x->auth, &q->who) < 0 ? ERR_PERMISSION_DENIED : 0;
+}
+
+static int put(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    const Etcdserverpb__PutRequest *r = (const void *)q->msg;
+
+    cost_put(x->mvcc, r, io);
+    return check_put(r);
+}
+
+static int delete_range(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    const Etcdserverpb__DeleteRangeRequest *r = (const void *)q->msg;
+    int e = check_delete_range(r);
+
+    if (e < 0)
+        return e;
+    cost_delete(x->mvcc, r, io);
+    return check_order(x, q, range_is_backward(r->key, r->range_end));
+}
+
+static int txn(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    const Etcdserverpb__TxnRequest *r = (const void *)q->msg;
+    int e = check_txn(r, x->max_txn_ops);
+
+    if (e < 0)
+        return e;
+    if (!x->alone && txn_may_fail_midway(r))
+        return ERR_KEY_NOT_FOUND;
+    cost_txn(x->mvcc, r, io);
+    return check_order(x, q, auth_enabled(x->auth) && txn_has_backward_range(r));
+}
+
+static int lease_grant(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    io->data_bytes = LEASE_GRANT_COST;
+    return 0;
+}
+
+/* Upstream's members stop at an alarm that they do not know, at each start again. */
+static int alarm_request(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    const Etcdserverpb__AlarmRequest *r = (const void *)q->msg;
+
+    return r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+                   (unsigned)r->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT
+               ? ERR_ALARM_TYPE
+               : 0;
+}
+
+static int attributes(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    return protobuf_c_message_get_packed_size(q->msg) > ADMIT_MEMBER_BYTES_MAX
+               ? ERR_REQUEST_TOO_LARGE
+               : 0;
+}
+
+/* etcd 3.7 stops at a string that is not UTF-8. In requests about users and roles, all our fields
+ * of bytes but those for keys are strings there. */
+static int account(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    const ProtobufCMessageDescriptor *d = q->msg->descriptor;
+
+    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+        const ProtobufCBinaryData *text = (const void *)((const char *)q->msg + f->offset);
+        if (!x->only_ours && f->type == PROTOBUF_C_TYPE_BYTES && strcmp(f->name, "key") != 0 &&
+            strcmp(f->name, "range_end") != 0 && !utf8_valid(pb_slice(*text)))
+            return ERR_NAME_NOT_UTF8;
+    }
+    return 0;
+}
+
+/* Older releases of upstream would take a range without keys. */
+static int role_grant(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
+{
+    int e = auth_check_permission(((const Steadpb__AuthGrant *)(const void *)q->msg)->perm);
+
+    return e < 0 ? e : account(x, q, io);
+}
+
+struct row {
+    Steadpb__RaftRequest__RequestCase what;
+    enum class class;
+    int (*check)(const struct admit_ctx *x, const struct admit_request *q, struct cost *io);
+    bool by_members; /* never a client's, so --max-request-bytes is not meant for it */
+};
+static const struct row rows[] = {
+    {CASE(PUT), CLASS_DATA, put},
+    {CASE(TXN), CLASS_DATA, txn},
+    {CASE(DELETE_RANGE), CLASS_ESSENTIAL, delete_range},
+    {CASE(LEASE_GRANT), CLASS_DATA, lease_grant},
+    {CASE(LEASE_REVOKE), CLASS_ESSENTIAL},
+    {CASE(LEASE_CHECKPOINT), CLASS_ESSENTIAL, .by_members = true},
+    {CASE(COMPACTION), CLASS_ESSENTIAL},
+    {CASE(ALARM), CLASS_ESSENTIAL, alarm_request},
+    {CASE(MEMBER_ATTRIBUTES), CLASS_ESSENTIAL, attributes, .by_members = true},
+    {CASE(CLUSTER_VERSION), CLASS_ESSENTIAL, .by_members = true},
+    {CASE(DOWNGRADE), CLASS_ESSENTIAL, .by_members = true},
+    {CASE(LOGIN), CLASS_ESSENTIAL, account},
+    {CASE(AUTH_ENABLE), CLASS_ESSENTIAL},
+    {CASE(AUTH_DISABLE), CLASS_ESSENTIAL},
+    {CASE(USER_ADD), CLASS_ACCOUNTS, account},
+    {CASE(USER_DELETE), CLASS_ESSENTIAL, account},
+    {CASE(USER_PASSWORD), CLASS_ESSENTIAL, account},
+    {CASE(USER_GRANT), CLASS_ACCOUNTS, account},
+    {CASE(USER_REVOKE), CLASS_ESSENTIAL, account},
+    {CASE(ROLE_ADD), CLASS_ACCOUNTS, account},
+    {CASE(ROLE_DELETE), CLASS_ESSENTIAL, account},
+    {CASE(ROLE_GRANT), CLASS_ACCOUNTS, role_grant},
+    {CASE(ROLE_REVOKE), CLASS_ESSENTIAL, account},
+};
+
+static const struct row *row_of(Steadpb__RaftRequest__RequestCase what)
+{
+    const struct row *row = rows;
+
+    while (row < rows + ARRAY_LEN(rows) && row->what != what)
+        row++;
+    assert(row < rows + ARRAY_LEN(rows));
+    return row;
+}
+
+/* --- from the request to its entry --- */
+
+struct admission {
+    struct buf *entry;
+    struct cost cost;
+    enum class class;
+    bool alarms_count; /* else they are left to the members that apply the entry */
+    bool runs_when_corrupt;
+};
+
+static int prepare_v3(const struct admit_ctx *x, const struct admit_request *q, struct admission *a)
+{
+    const struct row *row = row_of(q->what);
+
+    a->class = row->class;
+    a->alarms_count = x->leads;
+    a->runs_when_corrupt = apply_runs_when_corrupt(q->what);
+    pb_drop_unknown((ProtobufCMessage *)(uintptr_t)q->msg);
+    int r = row->check ? row->check(x, q, &a->cost) : 0;
+    if (r < 0)
+        return r;
+    if (!x->only_ours && !utf8_valid(q->who.name))
+        return ERR_NAME_NOT_UTF8;
+    if ((!row->by_members && protobuf_c_message_get_packed_size(q->msg) > x->max_request_bytes) ||
+        entry_pack(q->id, &q->who, q->what, q->msg, a->entry) < 0)
+        return ERR_REQUEST_TOO_LARGE;
+    if (!q->v2)
+        return 0;
+    struct v2_request old = *q->v2;
+    old.id = q->id;
+    return entry_add_v2_form(&old, a->entry) < 0 ? ERR_REQUEST_TOO_LARGE : 0;
+}
+
+/* Members apply these whatever alarm stands, as upstream's do, so it has to count here. */
+static int prepare_v2(const struct admit_ctx *x, const struct admit_request *q, struct admission *a)
+{
+    struct v2_request r = *q->v2;
+
+    r.id = q->id;
+    a->class = CLASS_DATA;
+    a->alarms_count = true;
+    if (r.path.n + r.value.n + r.prev_value.n > x->max_request_bytes ||
+        v2_request_write(&r, a->entry) < 0)
+        return ERR_REQUEST_TOO_LARGE;
+    cost_v2(x->mvcc, &r, &a->cost);
+    return 0;
+}
+
+static int prepare_change(const struct admit_request *q, struct admission *a)
+{
+    cleanup_buf struct buf text = {.max = ADMIT_MEMBER_BYTES_MAX};
+    struct raft_change c;
+
+    a->class = CLASS_ESSENTIAL;
+    if (member_change_write(q->change, q->id, &text, &c) < 0)
+        return ERR_REQUEST_TOO_LARGE;
+    return raft_change_encode(&c, true, a->entry);
+}
+
+/* --- alarms, quota and disk --- */
+
+static bool stands(const struct admit_ctx *x, const struct admission *a, Etcdserverpb__AlarmType t)
+{
+    return a->alarms_count && alarm_stands(x->alarms, t);
+}
+
+/* The alarm is raised only by what is certain. The rest is known once the pending writes are. */
+static int check_quota(const struct admit_ctx *x, struct admission *a, bool *ret_over)
+{
+    uint64_t quota = x->quota_bytes ? x->quota_bytes : UINT64_MAX;
+
+    if (a->cost.data_bytes > ADMIT_WRITE_BYTES_MAX)
+        return ERR_REQUEST_TOO_LARGE;
+    *ret_over = x->store_bytes + a->cost.data_bytes >= quota;
+    if (*ret_over || stands(x, a, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
+        return ERR_NO_SPACE;
+    a->cost.data_bytes += a->cost.kept_values * x->pending.value_bytes;
+    uint64_t all = x->pending.data_bytes + a->cost.data_bytes;
+    return x->pending.data_bytes && (x->store_bytes + all >= quota || all > ADMIT_PENDING_BYTES_MAX)
+               ? ERR_TOO_MANY_REQUESTS
+               : 0;
+}
+
+/* However many deletes are on their way, no key is deleted twice; and the v2 API's history uses its
+ * pages again after a few checkpoints. */
+static uint64_t bytes_to_store(const struct admit_ctx *x, const struct admission *a)
+{
+    uint64_t scratch_max = MAX(x->store_bytes, (uint64_t)4 * V2_HISTORY_BYTES);
+    uint64_t scratch = MIN(x->pending.scratch_bytes + a->cost.scratch_bytes, scratch_max);
+
+    return a->class == CLASS_ESSENTIAL ? scratch
+                                       : scratch + x->pending.data_bytes + a->cost.data_bytes;
+}
+
+int admit(const struct admit_ctx *x, const struct admit_request *q, struct buf *entry,
+          struct admit_result *ret)
+{
+    struct admission a = {.entry = entry};
+
+    assert(q->change ? !q->msg && !q->v2 : q->msg || q->v2);
+    *ret = (struct admit_result){0};
+    buf_clear(entry);
+    int r = q->change ? prepare_change(q, &a)
+            : q->msg  ? prepare_v3(x, q, &a)
+                      : prepare_v2(x, q, &a);
+    if (r < 0)
+        return r;
+    if (!a.runs_when_corrupt && stands(x, &a, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
+        return ERR_CORRUPT;
+    if (a.class == CLASS_DATA && a.cost.data_bytes == 0)
+        a.class = CLASS_ESSENTIAL;
+    if (a.class == CLASS_DATA && (r = check_quota(x, &a, &ret->over_quota)) < 0)
+        return r;
+    if (!x->has_room(x->ctx, entry->n, bytes_to_store(x, &a), a.class == CLASS_ESSENTIAL))
+        return ERR_NO_SPACE;
+    ret->cost = a.cost;
+    return 0;
+}

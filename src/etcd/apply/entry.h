@@ -1,0 +1,25 @@
+/*
+ * entry: a request of the v3 API as it stands in the log (upstream's InternalRaftRequest). Pure.
+ */
+#ifndef ETCD_ENTRY_H
+#define ETCD_ENTRY_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "etcd/auth/auth.h"
+#include "etcd/v2/request.h"
+#include "raft_request.pb-c.h"
+
+/* Appends a RaftRequest with msg as its member `what`, and a header with id and who. 0 or -ENOBUFS.
+ */
+int entry_pack(uint64_t id, const struct auth_who *who, Steadpb__RaftRequest__RequestCase what,
+               const ProtobufCMessage *msg, struct buf *out);
+/* Appends the same request once more, in the form of the v2 API, to such an entry. etcd 3.4 to 3.6
+ * then apply this form, and 3.7, which would stop at it alone, skips it. 0 or -ENOBUFS. */
+int entry_add_v2_form(const struct v2_request *r, struct buf *out);
+
+/* Decodes an entry into the arena. It may nest far deeper than our clients' requests, since other
+ * members have other limits. NULL: it is malformed, or the arena is full. */
+const Steadpb__RaftRequest *entry_unpack(struct arena *a, struct slice entry);
+
+#endif
