@@ -9,6 +9,7 @@
 #define DEPTH_MAX    64 /* folders in folders that are open at once while they are emptied */
 #define TMP_NAME_MAX 4096
 #define LOCK_STEP_MS 10
+#define FDINFO_MAX   (1 << 20) /* a few lines, and one for each lock on the file */
 
 int file_read_fd(int fd, struct buf *out)
 {
@@ -133,15 +134,75 @@ int file_make_dirs(int dirfd, const char *path, mode_t mode)
     return mkdirat(dirfd, copy, mode) < 0 && errno != EEXIST ? -errno : 0;
 }
 
+/* Linux tells the mount of a descriptor in /proc since 3.15, and by statx since 5.8. */
+static int read_mount_id(int fd, uint64_t *ret)
+{
+    static const char label[] = "\nmnt_id:";
+    cleanup_free char *path = xasprintf("/proc/self/fdinfo/%d", fd);
+    cleanup_buf struct buf text;
+
+    buf_init(&text, FDINFO_MAX);
+    int r = file_read(AT_FDCWD, path, &text);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    const char *line = strstr(buf_cstr(&text), label);
+    if (!line)
+        return -ENOSYS;
+    *ret = strtoull(line + strlen(label), NULL, 10);
+    return 0;
+}
+
+static int mount_id(int fd, uint64_t *ret)
+{
+    struct statx st;
+
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &st) < 0 || !(st.stx_mask & STATX_MNT_ID))
+        return read_mount_id(fd, ret);
+    *ret = st.stx_mnt_id;
+    return 0;
+}
+
+/* Mounts are compared, not devices: a bind mount has the device of the file system it shows. */
+int file_open_subdir(int dirfd, const char *name)
+{
+    cleanup_close int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    uint64_t outer = 0, inner = 0;
+
+    if (fd < 0)
+        return -errno;
+    int r = mount_id(dirfd, &outer);
+    if (r == 0)
+        r = mount_id(fd, &inner);
+    return r < 0 ? r : inner != outer ? -EXDEV : take_fd(&fd);
+}
+
 /* Removing a folder. */
 struct removal {
     dev_t dev;      /* its file system, which is not left */
     int top;        /* the folder itself */
     bool moved;     /* folders that were too deep are now in top */
     unsigned names; /* given to them */
+    int failure;    /* the first one, which e describes */
+    struct err *e;
 };
 
-static int remove_entry(struct removal *r, int dirfd, const char *name, unsigned depth);
+/* Keeps the first failure. dir is the path of the folder that holds name: empty, or with a slash at
+ * its end. The kernel refuses to unlink a mount point with EBUSY. */
+static void fail(struct removal *r, int code, const char *dir, const char *name)
+{
+    const char *why = code == -EXDEV    ? "it is a mount point"
+                      : code == -EBUSY  ? "it is a mount point, or in use"
+                      : code == -ENOSYS ? "without statx or /proc, mount points cannot be detected"
+                                        : NULL;
+
+    if (r->failure < 0 || code == -ENOENT)
+        return;
+    r->failure = why ? err_say(r->e, code, "remove '%s%s': %s", dir, name, why)
+                     : err_set(r->e, code, "remove '%s%s'", dir, name);
+}
+
+static void remove_entry(struct removal *r, int dirfd, const char *dir, const char *name,
+                         unsigned depth);
 
 /* Who is not root can only empty his folders when their mode says so. */
 static void open_up(int fd)
@@ -152,27 +213,30 @@ static void open_up(int fd)
         (void)fchmod(fd, (st.st_mode | 0700) & 07777);
 }
 
-/* Empties the folder behind fd, which is taken. */
-static int remove_content(struct removal *r, int fd, unsigned depth)
+/* Empties the folder behind fd, which is taken. dir and name are its path. */
+static void remove_content(struct removal *r, int fd, const char *dir, const char *name,
+                           unsigned depth)
 {
+    cleanup_free char *path = xasprintf("%s%s%s", dir, name, strchr(name, '/') ? "" : "/");
+    struct dirent *entry;
+
     open_up(fd);
     DIR *d = fdopendir(fd);
-    struct dirent *entry;
-    int failure = 0;
-
     if (!d) {
-        failure = -errno;
+        fail(r, -errno, dir, name);
         close(fd);
-        return failure;
+        return;
     }
-    while ((entry = readdir(d))) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        int result = remove_entry(r, dirfd(d), entry->d_name, depth + 1);
-        failure = failure ? failure : result;
-    }
+    do {
+        if (depth == 0) {
+            r->moved = false;
+            rewinddir(d);
+        }
+        while ((entry = readdir(d)))
+            if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+                remove_entry(r, fd, path, entry->d_name, depth + 1);
+    } while (depth == 0 && r->moved && r->failure == 0);
     closedir(d);
-    return failure;
 }
 
 /* However deep somebody has nested his folders: below DEPTH_MAX they are brought up, and found
@@ -191,50 +255,59 @@ static int bring_up(struct removal *r, int dirfd, const char *name)
     return -errno;
 }
 
-static int remove_entry(struct removal *r, int dirfd, const char *name, unsigned depth)
+static int remove_folder(struct removal *r, int dirfd, const char *dir, const char *name,
+                         unsigned depth)
 {
+    cleanup_close int fd = file_open_subdir(dirfd, name);
     struct stat st;
 
-    if (unlinkat(dirfd, name, 0) == 0 || errno == ENOENT)
-        return 0;
-    if (errno != EISDIR && errno != EPERM)
-        return -errno;
-    cleanup_close int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0)
-        return -errno;
-    if (st.st_dev != r->dev)
+        return fd < 0 ? fd : -errno;
+    if (depth == 0) {
+        r->dev = st.st_dev;
+        r->top = fd;
+    }
+    if (st.st_dev != r->dev) /* a subvolume of btrfs, which needs no mount */
         return -EXDEV;
     if (depth > DEPTH_MAX)
         return bring_up(r, dirfd, name);
-    int result = remove_content(r, take_fd(&fd), depth);
-    if (unlinkat(dirfd, name, AT_REMOVEDIR) < 0 && errno != ENOENT)
-        return result ? result : -errno;
-    return result;
+    remove_content(r, take_fd(&fd), dir, name, depth);
+    return unlinkat(dirfd, name, AT_REMOVEDIR) < 0 ? -errno : 0;
 }
 
-static int remove_folder(int dirfd, const char *path)
+static void remove_entry(struct removal *r, int dirfd, const char *dir, const char *name,
+                         unsigned depth)
 {
-    cleanup_close int top = openat(dirfd, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    struct removal r = {.top = top};
-    struct stat st;
-    int result;
+    int result = unlinkat(dirfd, name, 0) < 0 ? -errno : 0;
 
-    if (top < 0 || fstat(top, &st) < 0)
-        return -errno;
-    r.dev = st.st_dev;
-    do {
-        r.moved = false;
-        int fd = openat(top, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        result = fd < 0 ? -errno : remove_content(&r, fd, 0);
-    } while (result == 0 && r.moved);
-    if (unlinkat(dirfd, path, AT_REMOVEDIR) < 0 && errno != ENOENT)
-        return result ? result : -errno;
-    return result;
+    if (result == -EISDIR || result == -EPERM)
+        result = remove_folder(r, dirfd, dir, name, depth);
+    if (result < 0)
+        fail(r, result, dir, name);
+}
+
+int file_remove_tree(int dirfd, const char *path, struct err *e)
+{
+    struct removal r = {.e = e};
+    size_t end = strlen(path), start;
+
+    while (end && path[end - 1] == '/')
+        end--;
+    for (start = end; start && path[start - 1] != '/';)
+        start--;
+    /* "/", "." and ".." could be emptied, but never removed. */
+    if (*path && end - start <= 2 && strspn(path + start, ".") == end - start)
+        return err_say(e, -EINVAL, "remove '%s': the path does not end with a name", path);
+    cleanup_free char *dir = xasprintf("%.*s", (int)start, path);
+    cleanup_close int parent = openat(dirfd, start ? dir : ".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0)
+        fail(&r, -errno, "", path);
+    else
+        remove_entry(&r, parent, dir, path + start, 0);
+    return r.failure;
 }
 
 int file_remove_all(int dirfd, const char *path)
 {
-    if (unlinkat(dirfd, path, 0) == 0 || errno == ENOENT)
-        return 0;
-    return errno == EISDIR || errno == EPERM ? remove_folder(dirfd, path) : -errno;
+    return file_remove_tree(dirfd, path, NULL);
 }

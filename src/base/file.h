@@ -3,7 +3,7 @@
  *
  * Paths are relative to dirfd (AT_FDCWD: to the working directory). What is written appears at once
  * and whole: a temporary name, fsync, rename, fsync of the folder. Folders are removed by
- * descriptors, never through symbolic links.
+ * descriptors, never through symbolic links or into mounts.
  */
 #ifndef BASE_FILE_H
 #define BASE_FILE_H
@@ -31,9 +31,16 @@ int file_write_fd(int fd, struct slice content);
 /* Makes the folder and its missing parents, each with this mode less the umask. One that is there
  * is good. */
 int file_make_dirs(int dirfd, const char *path, mode_t mode);
+/* Opens the folder of that name in the open folder dirfd (not AT_FDCWD), for a walk that must not
+ * leave its mount. The descriptor, or a negated errno: -EXDEV for a mount point, bind mounts
+ * included; -ENOSYS where neither statx nor /proc can tell. Follows no link. */
+int file_open_subdir(int dirfd, const char *name);
 /* Removes a file or a folder with all it holds, also from folders that are read-only for their
- * owner, staying on its file system and following no link. What is not there is good. The first
- * failure is returned, after removing what could be. */
+ * owner. Follows no link. A mount point, at path itself or below it, is a failure and keeps all its
+ * content: -EXDEV for a folder, -EBUSY for a file. What is not there is good. The first failure is
+ * returned, with its path in e, after removing what could be. */
+int file_remove_tree(int dirfd, const char *path, struct err *e);
+/* The same without a message, for what the program itself has just made. */
 int file_remove_all(int dirfd, const char *path);
 /* Takes the lock (flock) of an open file or folder for its descriptor alone. Waits that long for
  * somebody else to let it go: a process that was killed has its locks until the kernel has taken

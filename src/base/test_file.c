@@ -4,7 +4,13 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
@@ -123,6 +129,88 @@ static void folders_of_any_depth_are_removed(void **state)
     assert_int_equal(faccessat(top, ".removed-0", F_OK, 0), -1);
 }
 
+static void a_path_without_a_name_is_not_emptied(void **state)
+{
+    static const char *const paths[] = {"dots/.", "dots/./", "dots/in/..", "dots/in/..//"};
+
+    assert_int_equal(file_make_dirs(dir, "dots/in", 0755), 0);
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        assert_int_equal(file_remove_all(dir, paths[i]), -EINVAL);
+        assert_int_equal(faccessat(dir, "dots/in", F_OK, 0), 0);
+    }
+    assert_int_equal(file_remove_all(dir, "none/at/all"), 0);
+    assert_int_equal(file_remove_all(dir, "dots//"), 0);
+    assert_int_equal(faccessat(dir, "dots", F_OK, 0), -1);
+}
+
+#define NO_NAMESPACE 77
+
+static const struct mount_case {
+    const char *source, *target, *path;
+    bool no_statx, no_proc;
+    const char *message;
+} mount_cases[] = {
+    {"keep", "go/in", "go", .message = "remove 'go/in': it is a mount point"},
+    {"keep", "go/in", "go/in", .message = "remove 'go/in': it is a mount point"},
+    {"keep", "go", "go/", .message = "remove 'go/': it is a mount point"},
+    {"keep/me", "go/in/file", "go/",
+     .message = "remove 'go/in/file': it is a mount point, or in use"},
+    {"keep", "go/in", "go", .no_statx = true, .message = "remove 'go/in': it is a mount point"},
+    {"keep", "go", "go", .no_statx = true, .message = "remove 'go': it is a mount point"},
+    {"keep", "go/in", "go", .no_statx = true, .no_proc = true,
+     .message = "remove 'go': without statx or /proc, mount points cannot be detected"},
+};
+
+static bool refuse_statx(void)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_statx, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog filter = {ARRAY_LEN(code), code};
+
+    return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
+}
+
+/* Runs in a child, whose mounts end with it. Returns its exit status. */
+static int remove_with_a_mount(const struct mount_case *c)
+{
+    struct err e = {0};
+
+    if (unshare(CLONE_NEWNS | (geteuid() ? CLONE_NEWUSER : 0)) < 0 ||
+        mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 || (c->no_statx && !refuse_statx()))
+        return NO_NAMESPACE;
+    if (chdir(dir_name) < 0 || mount(c->source, c->target, NULL, MS_BIND, NULL) < 0 ||
+        (c->no_proc && mount("keep", "/proc", NULL, MS_BIND, NULL) < 0))
+        return 2;
+    if (file_remove_tree(AT_FDCWD, c->path, &e) < 0 && strcmp(e.msg, c->message) == 0)
+        return 0;
+    fprintf(stderr, "expected \"%s\", got \"%s\"\n", c->message, e.msg);
+    return 1;
+}
+
+static void removal_enters_no_mount(void **state)
+{
+    for (size_t i = 0; i < ARRAY_LEN(mount_cases); i++) {
+        int status;
+
+        assert_int_equal(file_make_dirs(dir, "keep", 0755), 0);
+        assert_int_equal(file_write(dir, "keep/me", SLICE_LIT("x"), 0600), 0);
+        assert_int_equal(file_make_dirs(dir, "go/in", 0755), 0);
+        assert_int_equal(file_write(dir, "go/in/file", SLICE_LIT("x"), 0600), 0);
+        pid_t child = fork();
+        if (child == 0)
+            _exit(remove_with_a_mount(&mount_cases[i]));
+        assert_int_equal(waitpid(child, &status, 0), child);
+        if (WEXITSTATUS(status) == NO_NAMESPACE)
+            skip();
+        assert_int_equal(faccessat(dir, "keep/me", F_OK, 0), 0);
+        assert_int_equal(status, 0);
+    }
+}
+
 static void a_lock_is_waited_for(void **state)
 {
     cleanup_close int mine = open(dir_name, O_RDONLY | O_DIRECTORY);
@@ -151,6 +239,8 @@ int main(void)
         cmocka_unit_test(a_replaced_file_leaves_nothing),
         cmocka_unit_test(removal_stays_inside),
         cmocka_unit_test(folders_of_any_depth_are_removed),
+        cmocka_unit_test(a_path_without_a_name_is_not_emptied),
+        cmocka_unit_test(removal_enters_no_mount),
         cmocka_unit_test(a_lock_is_waited_for),
     };
     return cmocka_run_group_tests_name("file", tests, make_dir, remove_dir);

@@ -108,9 +108,9 @@ static int begin_data(struct restore_dir *d, struct err *e)
     r = put_sign(sign);
     if (r == 0)
         r = take_sign(beside);
-    if (r == 0)
-        r = file_remove_all(AT_FDCWD, member); /* what an interrupted one has left */
-    return r < 0 ? err_set(e, r, "clear directory '%s'", d->data) : 0;
+    if (r < 0)
+        return err_set(e, r, "clear directory '%s'", d->data);
+    return file_remove_tree(AT_FDCWD, member, e); /* what an interrupted one has left */
 }
 
 int restore_dir_begin(struct restore_dir *d, const char *data, const char *wal_dir, struct err *e)

@@ -19,10 +19,11 @@ static char *received_dir(const char *snap_dir, uint64_t index)
 
 static int remove_dir(const char *path, struct err *e)
 {
-    int r = file_remove_all(AT_FDCWD, path);
+    int r = file_remove_tree(AT_FDCWD, path, e);
 
-    if (r == 0)
-        r = file_sync_parent(AT_FDCWD, path);
+    if (r < 0)
+        return r;
+    r = file_sync_parent(AT_FDCWD, path);
     return r < 0 ? err_set(e, r, "remove '%s'", path) : 0;
 }
 
