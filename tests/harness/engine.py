@@ -15,6 +15,7 @@ import subprocess
 import time
 import uuid
 
+from harness.mounts import remove_folder
 from harness.process import scratch_dir
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -125,7 +126,7 @@ class Pods(contextlib.ExitStack):
     def __enter__(self):
         super().__enter__()
         self.data = scratch_dir("engine")
-        self.callback(shutil.rmtree, self.data, ignore_errors=True)
+        self.callback(remove_folder, self.data)
         self.tree("busybox", self.busybox)
         return self
 

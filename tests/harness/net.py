@@ -19,6 +19,8 @@ import tempfile
 import time
 import uuid as uuids
 
+from harness.mounts import OWN_MOUNTS
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("RKT_BIN", ROOT / "build/bin/rkt")).resolve().parents[1]
 TRY = BUILD / "src/rkt/net/net_try"
@@ -87,7 +89,7 @@ class Host:
         self.servers = []
         # /run and /var/lib are private: names of namespaces, and leases of addresses.
         script = "mount -t tmpfs x /run && mount -t tmpfs x /var/lib && ip link set lo up && echo ready && exec cat"
-        self.anchor = subprocess.Popen(["unshare", "-n", "-m", "--propagation", "private", "sh", "-c", script],
+        self.anchor = subprocess.Popen(["unshare", "-n", *OWN_MOUNTS, "sh", "-c", script],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert self.anchor.stdout.readline() == "ready\n"
 

@@ -19,6 +19,7 @@ import subprocess
 import time
 import uuid as uuids
 
+from harness.mounts import mount_points, remove_folder
 from harness.process import scratch_dir
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -167,8 +168,7 @@ class Rkt:
         return self.uuids | {p.name for p in self.data.glob("pods/*/*")}
 
     def left_mounts(self):
-        lines = pathlib.Path("/proc/self/mountinfo").read_text().splitlines()
-        return [f"mount {line.split()[4]}" for line in lines if str(self.dir) in line]
+        return [f"mount {point}" for point in mount_points(self.dir)]
 
     def left_cgroups(self):
         """Control groups named after a pod of ours; a '-' may be written as systemd does."""
@@ -213,10 +213,7 @@ class Rkt:
                 os.kill(int((pod / "pid").read_text()), signal.SIGKILL)
         reap()
         self("gc", "--grace-period=0s", "--expire-prepared=0s", status=None)
-        left = self.left_mounts()
-        for mount in reversed(left):
-            subprocess.run(["umount", "-l", mount.split(" ", 1)[1]], check=False)
-        shutil.rmtree(self.dir, ignore_errors=True)
+        remove_folder(self.dir)
 
 
 def children(pid):

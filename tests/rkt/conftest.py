@@ -1,5 +1,5 @@
 """Fixtures of rkt's end-to-end tests. RKT_BIN names the program under test (default build/bin/rkt). They run as
-root, and skip where the kernel refuses what pods need."""
+root, and skip where the kernel refuses what pods need. Their mounts are shared, as under systemd."""
 import os
 import pathlib
 import sys
@@ -8,11 +8,18 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
 
 import pytest  # noqa: E402
 
+from harness.mounts import enter_shared_namespace  # noqa: E402
 from harness.net import Host, why_not  # noqa: E402
 from harness.rkt import Rkt, rkt_binary, why_no_pods  # noqa: E402
 
 if not os.access(rkt_binary(), os.X_OK):
     pytest.exit(f"no rkt at {rkt_binary()}: ./dev build makes it, RKT_BIN names another", 2)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def shared_mounts():
+    if not why_no_pods():
+        enter_shared_namespace()
 
 
 @pytest.fixture

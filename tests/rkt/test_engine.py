@@ -5,6 +5,7 @@ import pathlib
 import pty
 import re
 import select
+import shlex
 import shutil
 import signal
 import struct
@@ -14,6 +15,7 @@ import time
 import pytest
 
 from harness.engine import BUSYBOX, CGROUPS, Pods, app, engine_binary, isolator, why_not
+from harness.mounts import OWN_MOUNTS
 from harness.rkt import reap
 from harness.wait import until
 
@@ -275,7 +277,7 @@ def test_what_is_mounted_in_a_volume_comes_along(pods, tmp_path, flags, early, l
         {engine_binary()} run --net=none {pod.uuid} &
         until grep -q up logs/app; do sleep 0.02; done
         mount -t tmpfs none {tmp_path}/late && touch {tmp_path}/late/seen {tmp_path}/go; wait"""
-    subprocess.run(["unshare", "-m", "sh", "-c", script], capture_output=True, text=True, timeout=30)
+    subprocess.run([*OWN_MOUNTS, "sh", "-c", script], capture_output=True, text=True, timeout=30)
     said = [line for line in pod.log() if line in ("writable", "read-only", "missing", "there")]
     assert said == [early, late]
 
@@ -440,7 +442,7 @@ def test_devices_are_limited_by_version_2_of_control_groups_too(pods):
         pytest.skip("this host has version 2 only, or not at all: the other tests see to it")
     pod = pods.make(["sh", "-c", "mknod /dev/kmsg c 1 11; cat /dev/kmsg; echo x > /dev/null && echo null"])
     script = f"mount --bind {unified} {CGROUPS} && exec {engine_binary()} run --net=none {pod.uuid}"
-    result = subprocess.run(["unshare", "-m", "sh", "-c", script], cwd=pod.dir, capture_output=True, text=True)
+    result = subprocess.run([*OWN_MOUNTS, "sh", "-c", script], cwd=pod.dir, capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
     assert sorted(pod.log()) == ["cat: can't open '/dev/kmsg': Operation not permitted", "null"]
     assert not list(unified.glob(f"rkt/{pod.uuid}.*"))
@@ -450,7 +452,7 @@ def test_a_limit_that_cannot_be_enforced_is_an_error_unless_told_otherwise(pods)
     def run(*flags):
         pod = pods.make(sh("true", isolators=[isolator("resource/memory", limit="50M")]))
         script = f"mount -t tmpfs none {CGROUPS}/memory && exec {engine_binary()} run --net=none {' '.join(flags)} {pod.uuid}"
-        return subprocess.run(["unshare", "-m", "sh", "-c", script], cwd=pod.dir, capture_output=True, text=True)
+        return subprocess.run([*OWN_MOUNTS, "sh", "-c", script], cwd=pod.dir, capture_output=True, text=True)
     if not (CGROUPS / "memory").exists():
         pytest.skip("needs version 1 of control groups")
     refused = run()
@@ -469,7 +471,7 @@ def test_a_group_with_processes_cannot_limit_pods_and_says_so(pods):
         group = CGROUPS / f"test-{pod.uuid}"
         group.mkdir()
         inner = f"mount --bind {group} {CGROUPS} && exec {engine_binary()} run --net=none {pod.uuid}"
-        script = f"echo $$ > {group}/cgroup.procs && exec unshare -m sh -c '{inner}'"
+        script = f"echo $$ > {group}/cgroup.procs && exec {shlex.join(OWN_MOUNTS)} sh -c '{inner}'"
         result = subprocess.run(["sh", "-c", script], cwd=pod.dir, capture_output=True, text=True)
         subprocess.run(["rmdir", group / "rkt", group], check=True)
         return result
@@ -622,7 +624,7 @@ def test_private_users_are_others_on_the_host(pods):
 
 IN_CHROOT = """#!/bin/sh
 # Runs the engine where / is a folder of another root.
-mkdir -p {root} && mount --rbind / {root}
+mount --make-rshared / && mkdir -p {root} && mount --rbind / {root}
 exec chroot {root} /bin/sh -c 'cd "$0" && exec {engine} "$@"' "$PWD" "$@"
 """
 
@@ -654,6 +656,18 @@ def test_fly_has_a_root_of_its_own_and_nothing_else(pods):
     mine = [os.readlink(f"/proc/self/ns/{kind}") for kind in ("pid", "net")]
     assert pod.log()[-3:] == [*mine, os.uname().nodename]
     assert "busybox" not in pod.log() and "bin" in pod.log()
+
+
+@pytest.mark.parametrize("place", ["/proc", "/sys", "/dev", "/"])
+def test_fly_mounts_nothing_on_the_host_wherever_a_link_leads_a_volume(pods, tmp_path, place):
+    tree = pods.tree("link" + place.replace("/", "-"), lambda root: ((root / "proc").mkdir(), (root / "v").symlink_to(place)))
+    pod = pods.make(app(["true"], mounts=[{"volume": "v", "path": "/v"}]), trees=(tree, "busybox"),
+                    volumes=[{"name": "v", "kind": "host", "source": str(tmp_path)}])
+    script = 'cat /proc/self/mounts; echo; "$@" >&2; cat /proc/self/mounts'
+    done = subprocess.run([*OWN_MOUNTS, "sh", "-c", script, "sh", engine_binary(), "fly", pod.uuid], cwd=pod.dir,
+                          capture_output=True, text=True, timeout=60)
+    before, after = done.stdout.split("\n\n")
+    assert after.splitlines() == before.splitlines(), done.stderr
 
 
 def test_a_pod_with_a_token_is_told_of_the_metadata_service(pods):

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.engine import CGROUPS, Pods, app, engine_binary, isolator, why_not
+from harness.mounts import mount_points
 from harness.wait import until
 
 FAILING = os.environ.get("RKT_STAGE1_FAILING", engine_binary() + "-failing")
@@ -78,6 +79,28 @@ def test_killed_at_every_step(pods, role):
         steps += 1
     assert steps >= {"parent": 25, "supervisor": 30, "app": 3}[role]  # version 2 has fewer control groups to make
     assert step < STEPS_MAX - 1
+
+
+@pytest.mark.parametrize("role", ["parent", "supervisor", "app"])
+@pytest.mark.parametrize("words", [["run"], ["run", "--private-users=200000:65536"], ["fly"]], ids=["default", "users", "fly"])
+def test_killed_at_every_step_with_a_copied_root_and_nested_volumes(pods, words, role):
+    source = pods.data / "volume"
+    (source / "inner").mkdir(parents=True, exist_ok=True)
+    volumes = [{"name": "v", "kind": "host", "source": str(source)}]
+    mounts = [{"volume": "v", "path": path} for path in ("/v", "/v/inner")]
+    before = mount_points()
+    for step in range(1, STEPS_MAX):
+        pod = pods.make(app(["/bin/true"], mounts=mounts), volumes=volumes)
+        programs = pod.dir / "stage1/rootfs/opt/stage2/app/rootfs/bin"
+        programs.mkdir(parents=True)
+        os.link(pods.data / "cas/tree/busybox/rootfs/bin/busybox", programs / "true")
+        result = pod.finish(pod.call(*words, pod.uuid, env=os.environ | {"RKT_FAIL_AT": f"{role}:{step}"}, program=FAILING))
+        await_end(pod)
+        assert mount_points() == before, f"{role} killed at step {step}"
+        assert pod.gc().returncode == 0 and pod.cgroups() == []
+        if result.returncode == 0:
+            break
+    assert 3 < step < STEPS_MAX - 1, result.stderr
 
 
 def test_killed_at_any_moment(pods):

@@ -11,6 +11,7 @@ import pytest
 
 from harness.reach import need_others_reach
 from harness.images import Layered, aci, write_layout
+from harness.mounts import OWN_MOUNTS
 from harness.rkt import BUSYBOX, rkt_binary
 
 LOOSE = "--insecure-options=image"
@@ -88,7 +89,7 @@ def test_names_are_resolved_as_the_host_does_it(rkt, flags, own, seen):
     image = rkt.dir / "it.aci"
     image.write_bytes(aci("example.com/it", files, pack="", app=app(exec=["/bin/busybox", "cat", "/etc/resolv.conf"])))
     script = f"mount --bind {rkt.dir}/resolv.conf /etc/resolv.conf && exec \"$@\""
-    done = subprocess.run(["unshare", "-m", "sh", "-c", script, "sh", *rkt.argv("run", LOOSE, *flags, image)],
+    done = subprocess.run([*OWN_MOUNTS, "sh", "-c", script, "sh", *rkt.argv("run", LOOSE, *flags, image)],
                           capture_output=True, text=True, timeout=60)
     said = re.sub(r"(?m)^\[ *[\d.]+\] it\[\d+\]: ", "", done.stdout)
     assert (said if done.returncode == 0 else "") == seen, done
@@ -276,7 +277,7 @@ def test_where_overlayfs_refuses_each_app_gets_a_copy(rkt, image):
         (rkt.dir / name).mkdir()
     run = [rkt.binary, f"--dir={rkt.dir}/over/data", f"--local-config={rkt.config}", f"--system-config={rkt.dir}/usr",
            "run", LOOSE, "--net=none", busybox, "--", "cat", "/data/file"]
-    done = subprocess.run(["unshare", "-m", "sh", "-c", 'cd "$0" && mount -t overlay o -o '
+    done = subprocess.run([*OWN_MOUNTS, "sh", "-c", 'cd "$0" && mount -t overlay o -o '
                            'lowerdir=lower,upperdir=upper,workdir=work over && exec "$@"', rkt.dir, *run],
                           capture_output=True, text=True)
     assert done.stdout.endswith(": of the image\n"), done.stderr

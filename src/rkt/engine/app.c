@@ -52,25 +52,29 @@ static int set_oom_score(const struct inside *p, const struct app_limits *l, str
 static int move_top(int root, const char *name, const char *from, struct err *e)
 {
     cleanup_close int at = target_open_top(root, name, 0755);
-    int r = at < 0 ? at : mnt_move(from, at, "");
 
+    /* A link in the image may have led a volume here, from which this must not propagate. Where
+     * nothing is mounted the call fails. */
+    (void)mnt_setattr(at, "", &(struct mount_attr){.propagation = MS_PRIVATE}, false);
+    int r = at < 0 ? at : mnt_move(from, at, "");
     return r < 0 ? err_set(e, r, "mount /%s: it has to be a folder in the image", name) : 0;
 }
 
-static int mount_one(int root, const struct plan_mount *m, struct err *e)
+/* With fly the target may lie in a volume, /dev or /sys, whose mounts propagate to the host. */
+static int mount_one(int root, const struct plan_mount *m, bool fly, struct err *e)
 {
     struct stat st;
 
     if (fstat(m->fd, &st) < 0)
         return err_set(e, -errno, "look at what belongs on \"%s\"", m->target);
     cleanup_close int at = target_open(root, m->target, S_ISDIR(st.st_mode));
-    int r = at < 0 ? at : mnt_attach(m->fd, at, "");
+    int r = at < 0 ? at : fly ? mnt_attach_locally(m->fd, at) : mnt_attach(m->fd, at, "");
     return r < 0 ? err_set(e, r, "mount on \"%s\"", m->target) : 0;
 }
 
 /* Volumes may go below /dev and over /sys, so they come after these; nothing may cover /proc, so
  * this comes last, whatever links the image has. */
-static int mount_all(const struct plan_app *app, struct err *e)
+static int mount_all(const struct plan_app *app, bool fly, struct err *e)
 {
     cleanup_close int tmp = target_open_top(app->root, "tmp", 01777);
     int r = move_top(app->root, "dev", "/dev", e);
@@ -78,7 +82,7 @@ static int mount_all(const struct plan_app *app, struct err *e)
     if (r == 0)
         r = move_top(app->root, "sys", "/sys", e);
     for (size_t i = 0; i < app->nmounts && r == 0; i++)
-        r = mount_one(app->root, &app->mounts[i], e);
+        r = mount_one(app->root, &app->mounts[i], fly, e);
     return r < 0 ? r : move_top(app->root, "proc", "/proc", e);
 }
 
@@ -103,7 +107,7 @@ static void add_dockers_files(int root)
     (void)mknodat(root, ".dockerenv", S_IFREG | 0644, 0);
 }
 
-static int enter_root(const struct plan_app *app, struct err *e)
+static int enter_root(const struct plan_app *app, bool fly, struct err *e)
 {
     int r = mnt_attach(app->root, AT_FDCWD, "/root");
 
@@ -111,7 +115,7 @@ static int enter_root(const struct plan_app *app, struct err *e)
         return err_set(e, r, "mount the app's root");
     if (app->of_docker)
         add_dockers_files(app->root);
-    r = mount_all(app, e);
+    r = mount_all(app, fly, e);
     if (r < 0)
         return r;
     make_working_dir(app);
@@ -149,7 +153,7 @@ static int prepare_app(const struct inside *p, uint32_t index, struct confine *c
     if (r == 0 && setsid() < 0)
         r = err_set(e, -errno, "begin a session");
     if (r == 0)
-        r = enter_root(app, e);
+        r = enter_root(app, p->fly, e);
     if (r == 0)
         r = account_resolve(app->app->user, app->app->group, &c->uid, &c->gid, e);
     if (r == 0)

@@ -87,7 +87,7 @@ int host_trees(int ret[HOST_TREES], struct err *e)
 
     for (size_t i = 0; i < HOST_TREES; i++) {
         snprintf(path, sizeof(path), "/%s", host_tree_names[i]);
-        ret[i] = mnt_copy(AT_FDCWD, path, true);
+        ret[i] = mnt_copy_as(AT_FDCWD, path, true, MNT_PEER);
         if (ret[i] < 0)
             return err_set(e, ret[i], "copy the host's %s", path);
     }

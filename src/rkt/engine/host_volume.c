@@ -24,20 +24,22 @@ static int make_empty(const struct ac_volume *v, char path[VOLUME_PATH_MAX], str
     return 0;
 }
 
-/* What is mounted below a volume on the host later appears in the pod too, and never the other way
- * round. But it comes with the host's own attributes, so nothing comes into what is read-only, nor
- * where nothing below was asked for. Only a volume that is a device may be one: the control group
- * allows it by number. */
-static int set_volume(int fd, const struct plan_mount *m, bool recursive, bool device, bool fly)
+/* What is mounted below a volume on the host later appears in the pod too. But it comes with the
+ * host's own attributes, so nothing comes into what is read-only, nor where nothing below was asked
+ * for. Only an app of fly, which is there to manage the host, mounts for the host as well. */
+static uint64_t propagation_of(const struct plan_mount *m, bool recursive, bool fly)
 {
-    struct mount_attr attr = {
-        .attr_set = (m->read_only ? MOUNT_ATTR_RDONLY : 0) | (device ? 0 : MOUNT_ATTR_NODEV),
-        .propagation = fly                          ? 0
-                       : recursive && !m->read_only ? MS_SLAVE
-                                                    : MS_PRIVATE,
-    };
+    if (fly && !m->volume->empty)
+        return MNT_PEER;
+    return recursive && !m->read_only ? MS_SLAVE : MS_PRIVATE;
+}
 
-    return mnt_setattr(fd, "", &attr, true);
+/* Only a volume that is a device may be one: the control group allows it by number. */
+static int set_volume(int fd, const struct plan_mount *m, bool device)
+{
+    uint64_t attrs = (m->read_only ? MOUNT_ATTR_RDONLY : 0) | (device ? 0 : MOUNT_ATTR_NODEV);
+
+    return mnt_set(fd, "", attrs, true);
 }
 
 static int open_volume(const struct plan_mount *m, int ns, bool fly, struct err *e)
@@ -55,10 +57,11 @@ static int open_volume(const struct plan_mount *m, int ns, bool fly, struct err 
     }
     if (r < 0)
         return r;
-    cleanup_close int fd = mnt_copy(AT_FDCWD, path, recursive);
+    cleanup_close int fd =
+        mnt_copy_as(AT_FDCWD, path, recursive, propagation_of(m, recursive, fly));
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(e, fd < 0 ? fd : -errno, "volume \"%s\": open \"%s\"", v->name, path);
-    r = set_volume(fd, m, recursive, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode), fly);
+    r = set_volume(fd, m, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode));
     if (r == 0 && ns >= 0)
         r = users_map_mount(ns, fd, e);
     return r < 0 ? err_set(e, r, "volume \"%s\": attributes of \"%s\"", v->name, path)

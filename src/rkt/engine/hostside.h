@@ -24,8 +24,9 @@ int host_root(const struct plan_app *app, uid_t root, struct err *e);
 /* The same where prepare has made a copy of the image for the app (--no-overlay, or no overlayfs).
  * ns: as below. -ENOENT, and e is not set: it has none. */
 int host_copy(const struct plan_app *app, int ns, struct err *e);
-/* Opens every mount of the app. ns: user namespace of the pod's own users, or -1. fly: mounts made
- * in a volume appear on the host, and what is mounted below it comes along only when asked for. */
+/* Opens every mount of the app. ns: user namespace of the pod's own users, or -1. fly: mounts that
+ * the app makes in a host volume appear on the host, and what is mounted below it comes along only
+ * when asked for. */
 int host_volumes(struct plan_app *app, int ns, bool fly, struct err *e);
 /* Puts the mounts into the order in which they are made: what lies below another comes after it,
  * whatever links the image has, and else who was named last. Needs app->root. */

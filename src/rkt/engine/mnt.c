@@ -1,6 +1,9 @@
 #include "rkt/engine/mnt.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/utsname.h>
 
@@ -54,13 +57,21 @@ int mnt_new(const char *type, const struct mnt_opt *opts, unsigned attrs, struct
     return mount < 0 ? fail_new(fs, type, e) : mount;
 }
 
-int mnt_copy(int dirfd, const char *path, bool recursive)
+int mnt_copy_as(int dirfd, const char *path, bool recursive, uint64_t propagation)
 {
     unsigned flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH;
-    int fd = open_tree(dirfd, path, flags | (recursive ? AT_RECURSIVE : 0));
+    cleanup_close int fd = open_tree(dirfd, path, flags | (recursive ? AT_RECURSIVE : 0));
 
     failpoint();
-    return fd < 0 ? -errno : fd;
+    if (fd < 0)
+        return -errno;
+    int r = mnt_setattr(fd, "", &(struct mount_attr){.propagation = propagation}, recursive);
+    return r < 0 ? r : take_fd(&fd);
+}
+
+int mnt_copy(int dirfd, const char *path, bool recursive)
+{
+    return mnt_copy_as(dirfd, path, recursive, MS_PRIVATE);
 }
 
 int mnt_setattr(int dirfd, const char *path, const struct mount_attr *attr, bool recursive)
@@ -88,6 +99,45 @@ int mnt_move(const char *from, int dirfd, const char *path)
 {
     return move_mount(AT_FDCWD, from, dirfd, path, *path ? 0 : MOVE_MOUNT_T_EMPTY_PATH) < 0 ? -errno
                                                                                             : 0;
+}
+
+/* Opens the root of the mount in which an open file or folder lies. */
+static int open_mount_root(int fd)
+{
+    char link[32], path[PATH_MAX];
+    struct statx st;
+
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    ssize_t n = readlink(link, path, sizeof(path));
+    if (n < 0 || n == sizeof(path))
+        return n < 0 ? -errno : -ENAMETOOLONG;
+    for (char *end = path + n; end && end > path; end = strrchr(path, '/')) {
+        *end = 0;
+        cleanup_close int at = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (at < 0 || statx(at, "", AT_EMPTY_PATH, 0, &st) < 0)
+            return -errno;
+        if (st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+            return take_fd(&at);
+    }
+    return -EINVAL;
+}
+
+/* The mount below leaves its peer group for a moment, and joins it again by a copy that stayed. */
+int mnt_attach_locally(int mount, int at)
+{
+    cleanup_close int below = open_mount_root(at);
+    cleanup_close int peer = below < 0 ? below : mnt_copy_as(below, "", false, MNT_PEER);
+
+    if (peer < 0)
+        return peer;
+    int r = mnt_setattr(below, "", &(struct mount_attr){.propagation = MS_PRIVATE}, false);
+    if (r == 0)
+        r = mnt_attach(mount, at, "");
+    if (r < 0)
+        return r;
+    unsigned flags = MOVE_MOUNT_SET_GROUP | MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH;
+    /* EINVAL: it was private already, or the kernel does not know the flag. */
+    return move_mount(peer, "", below, "", flags) < 0 && errno != EINVAL ? -errno : 0;
 }
 
 /* The old root ends up on top of the new one, and is taken off it (pivot_root(2), "."). */

@@ -24,9 +24,13 @@ int mnt_check_kernel(struct err *e);
 /* A new file system, detached. attrs: of MOUNT_ATTR_*. Its descriptor, or a negated errno with
  * the kernel's own words in e. */
 int mnt_new(const char *type, const struct mnt_opt *opts, unsigned attrs, struct err *e);
-/* A detached copy of what is mounted there, with what is mounted below it when recursive. Its
- * descriptor or a negated errno. */
+/* A detached copy of what is mounted there, with what is mounted below it when recursive. It is
+ * private: no mount or unmount propagates to it or from it. Its descriptor or a negated errno. */
 int mnt_copy(int dirfd, const char *path, bool recursive);
+/* The same with a choice. propagation: MS_PRIVATE; MS_SLAVE: it receives the original's mounts and
+ * unmounts; MNT_PEER: where the original is shared, they propagate in both directions. */
+#define MNT_PEER 0
+int mnt_copy_as(int dirfd, const char *path, bool recursive, uint64_t propagation);
 /* Sets attributes of a mount (path "": of dirfd itself), and of all below it when recursive. */
 int mnt_set(int dirfd, const char *path, uint64_t attrs, bool recursive);
 /* The same with every field: propagation, id maps. */
@@ -34,6 +38,10 @@ int mnt_setattr(int dirfd, const char *path, const struct mount_attr *attr, bool
 /* Attaches a detached mount, or moves an attached one given by a path. */
 int mnt_attach(int mount, int dirfd, const char *path);
 int mnt_move(const char *from, int dirfd, const char *path);
+/* Attaches a detached mount on the open file or folder `at` in this namespace only, even where `at`
+ * lies in a shared mount. Later mounts there propagate as before; with Linux before 5.15 they do
+ * not. Needs /proc. */
+int mnt_attach_locally(int mount, int at);
 /* Makes the mount the root of this process' mount namespace, and lets go of all others. */
 int mnt_pivot(int mount);
 

@@ -4,10 +4,12 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
+#include "rkt/engine/failpoint.h"
 #include "rkt/engine/mnt.h"
 
 #define FIRST_MIN 1000 /* below are the host's own daemons and root */
@@ -58,16 +60,21 @@ int users_map(pid_t pid, const struct users *u, struct err *e)
                  : 0;
 }
 
-/* The namespace needs a process only until it is open. */
+/* The namespace needs a process only until it is open. That process has the pod's lock too, so it
+ * must end when we are killed. */
 int users_namespace(const struct users *u, struct err *e)
 {
     char path[64];
     int fd = -1;
+    pid_t parent = getpid();
     pid_t pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0);
 
-    if (pid == 0)
-        for (;;)
+    if (pid == 0) {
+        while (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent)
             pause();
+        _exit(0);
+    }
+    failpoint();
     if (pid < 0)
         return err_set(e, -errno, "make a user namespace");
     int r = users_map(pid, u, e);
