@@ -4,6 +4,7 @@ A build of the engine counts its steps and dies at the one asked for (src/rkt/en
 import fcntl
 import os
 import pathlib
+import select
 import signal
 import time
 
@@ -113,6 +114,25 @@ def test_killed_at_any_moment(pods):
         await_end(pod)
         assert pod.gc().returncode == 0
         assert left_over(pod) == []
+
+
+@pytest.mark.parametrize("user", ["0", "33"])
+@pytest.mark.parametrize("handler", [None, "pre-start", "post-stop"])
+def test_an_app_of_fly_ends_with_its_killed_engine(pods, user, handler):
+    """It has no PID namespace that would end it."""
+    waits = ["sh", "-c", "echo $$; echo up; exec sleep 100"]
+    handlers = [{"name": handler, "exec": waits}] if handler else []
+    pod = pods.make(app(waits, user=user, eventHandlers=handlers))
+    process = pod.call("fly", pod.uuid)
+    pod.await_log("up")
+    pidfd = os.pidfd_open(int(pod.log()[0]))
+    process.kill()
+    ended = select.select([pidfd], [], [], 10)[0]
+    if not ended:
+        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+    os.close(pidfd)
+    pod.finish(process)
+    assert ended
 
 
 def test_no_command_begins_when_who_enters_was_killed(pods):

@@ -189,6 +189,7 @@ noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2
         .no_new_privs = app->limits.no_new_privs,
         .may_gain = app->limits.may_gain_privs,
         .seccomp = app->seccomp,
+        .parent = p->fly ? p->supervisor : 0,
     };
 
     failpoint_role("app");
@@ -198,8 +199,6 @@ noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2
     }
     failpoint();
     program_reset_signals();
-    if (p->fly) /* no namespace of its own that would end with the supervisor */
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     int kept[KEPT_MAX] = {ready[0], ready[1], p->up};
     keep_only(kept, p->up < 0 ? 2 : 3);
     program_run(app, &c, kept, kept[2]);

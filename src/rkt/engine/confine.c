@@ -48,6 +48,12 @@ int confine_caps(uint64_t bounding, uint64_t permitted)
     return r < 0 ? r : set_caps(permitted);
 }
 
+void confine_end_with(pid_t parent)
+{
+    if (parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent))
+        raise(SIGKILL);
+}
+
 static int set_user(const struct confine *c)
 {
     /* A filter may still have to be loaded with root's rights. */
@@ -107,6 +113,7 @@ static int give_up(const struct confine *c, struct err *e)
     r = set_user(c);
     if (r < 0)
         return err_set(e, r, "become user %u, group %u", c->uid, c->gid);
+    confine_end_with(c->parent);
     bool no_gain = c->no_new_privs || (c->uid != 0 && c->seccomp.n && !c->may_gain);
     r = set_caps((c->uid != 0 ? 0 : c->caps) | (c->seccomp.n && !no_gain ? CAP_BIT_SYS_ADMIN : 0));
     if (r < 0)

@@ -24,7 +24,12 @@ struct confine {
     bool may_gain; /* a user other than root too, by what he executes; never with the former */
     struct slice seccomp; /* struct sock_filter[]; empty: none */
     bool may_clone;       /* confine_clone will be called, whatever the filter says */
+    pid_t parent;         /* whose end kills this process; 0 where a PID namespace does that */
 };
+
+/* Has this process killed when its parent, of that PID, ends or has ended. A change of the user
+ * undoes that, and children do not inherit it. Does nothing for 0. */
+void confine_end_with(pid_t parent);
 
 /* Reduces the bounding set to bounding, and this process' sets to permitted. */
 int confine_caps(uint64_t bounding, uint64_t permitted);

@@ -22,6 +22,7 @@ struct inside {
     int world, dev;    /* detached mounts */
     int host_trees[3]; /* fly: the host's /proc, /sys and /dev */
     int netns;         /* to begin in, or -1 */
+    pid_t supervisor;  /* as its apps see it */
     bool loopback;     /* the network namespace is new and empty: bring lo up */
     bool own_net, own_users;
     bool fly; /* the host's namespaces, but for a root of its own; nothing is restricted */

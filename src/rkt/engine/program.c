@@ -116,11 +116,13 @@ static int wait_for(pid_t pid)
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-static int run_app(const struct plan_app *app)
+static int run_app(const struct plan_app *app, const struct confine *c)
 {
+    pid_t self = c->parent ? getpid() : 0;
     pid_t pid = fork();
 
     if (pid == 0) {
+        confine_end_with(self);
         signal(SIGTERM, SIG_DFL);
         signal(app->stop_signal, SIG_DFL);
         find_and_execute(app, app->app->exec);
@@ -194,8 +196,11 @@ static int run_handler(const struct handler *h)
 static noreturn void run_handled(const struct plan_app *app, const struct confine *c,
                                  const int ready[2])
 {
-    const struct handler before = make_handler(app, c, app->app->pre_start, ready),
-                         after = make_handler(app, c, app->app->post_stop, ready);
+    struct confine child = *c;
+
+    child.parent = c->parent ? getpid() : 0;
+    const struct handler before = make_handler(app, &child, app->app->pre_start, ready),
+                         after = make_handler(app, &child, app->app->post_stop, ready);
     struct err e = {0};
 
     if (confine_self(c, ready, &e) < 0)
@@ -213,7 +218,7 @@ static noreturn void run_handled(const struct plan_app *app, const struct confin
         signal(app->stop_signal, SIG_DFL);
         find_and_execute(app, app->app->exec);
     }
-    code = run_app(app);
+    code = run_app(app, c);
     (void)run_handler(&after);
     _exit(code);
 }

@@ -245,6 +245,7 @@ noreturn void supervisor_main(const struct inside *shared)
     struct crew c = {.n = p.plan.n, .pids = xcalloc(p.plan.n, sizeof(pid_t))};
     sigset_t signals;
 
+    p.supervisor = getpid();
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
     sigaddset(&signals, SIGTERM);

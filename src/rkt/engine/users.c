@@ -4,11 +4,11 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
+#include "rkt/engine/confine.h"
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/mnt.h"
 
@@ -70,9 +70,9 @@ int users_namespace(const struct users *u, struct err *e)
     pid_t pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0);
 
     if (pid == 0) {
-        while (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent)
+        confine_end_with(parent);
+        for (;;)
             pause();
-        _exit(0);
     }
     failpoint();
     if (pid < 0)
