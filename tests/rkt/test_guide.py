@@ -62,7 +62,7 @@ def type_yes(question, seen):
 def test_commands_work_as_typed(page, section):
     home = scratch_dir("page")
     try:
-        type_page(page, home, section=section, own_folders=True, before=REGISTRIES.format(registry=REGISTRY), after=PODS_END,
-                  answer=type_yes)
+        type_page(page, home, section=section, own_folders=True, after=PODS_END, answer=type_yes,
+                  before="mount --make-rshared /" + REGISTRIES.format(registry=REGISTRY))
     finally:
         shutil.rmtree(home, ignore_errors=True)

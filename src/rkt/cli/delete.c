@@ -3,10 +3,10 @@
 #include <dirent.h>
 #include <fcntl.h>
 
-#include "base/file.h"
 #include "rkt/cli/cli.h"
 #include "rkt/cli/engine_call.h"
 #include "rkt/net/netns.h"
+#include "rkt/pod/remove.h"
 
 int pod_discard(const struct rkt *r, struct pod *p, enum pod_state to)
 {
@@ -43,14 +43,15 @@ static int engine_gc(const struct rkt *r, const struct pod *p)
 
 int pod_delete(const struct rkt *r, struct pod *p)
 {
+    struct err e = {0};
     /* Only what ran has left anything elsewhere. */
     int rc = p->state == POD_GARBAGE || p->state == POD_DELETING ? 0 : engine_gc(r, p);
 
     if (rc < 0)
         return rc;
-    rc = file_remove_all(AT_FDCWD, p->path);
+    rc = pod_remove_folder(p, &e);
     if (rc < 0)
-        cli_note("unable to remove pod \"%s\": %s", p->uuid, strerror(-rc));
+        cli_note("unable to remove pod \"%s\": %s", p->uuid, e.msg);
     return rc;
 }
 

@@ -40,10 +40,12 @@ int output_folder(struct output *o, const char *path, const char *what, bool ove
 
     if (r < 0)
         return r;
-    r = file_remove_all(AT_FDCWD, o->tmp); /* of one that was killed */
-    if (r == 0 && mkdir(o->tmp, 0755) == 0)
+    r = file_remove_tree(AT_FDCWD, o->tmp, e); /* of one that was killed */
+    if (r < 0)
+        return r;
+    if (mkdir(o->tmp, 0755) == 0)
         o->fd = open(o->tmp, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return o->fd < 0 ? err_set(e, r ? r : -errno, "unable to create %s '%s'", what, path) : 0;
+    return o->fd < 0 ? err_set(e, -errno, "unable to create %s '%s'", what, path) : 0;
 }
 
 int output_finish(struct output *o, const char *part, struct err *e)
@@ -55,8 +57,9 @@ int output_finish(struct output *o, const char *part, struct err *e)
 
     if (r == 0 && !is_folder && fsync(o->fd) < 0) /* a folder's would not sync what it holds */
         r = -errno;
-    if (is_folder && o->overwrite) /* rename replaces files by itself */
-        r = file_remove_all(AT_FDCWD, o->path);
+    /* rename replaces files by itself. */
+    if (is_folder && o->overwrite && (r = file_remove_tree(AT_FDCWD, o->path, e)) < 0)
+        return err_wrap(e, r, "overwrite %s", o->what);
     if (r == 0 &&
         renameat2(AT_FDCWD, from, AT_FDCWD, o->path, o->overwrite ? 0 : RENAME_NOREPLACE) < 0)
         r = -errno;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 
 #define PATH_LEN 512
 #define EMPTY_MS 5000 /* how long killed processes may take to be gone */
@@ -57,9 +58,9 @@ static int remove_leaf(int parent, const char *group)
 
     snprintf(name, sizeof(name), "%s", group);
     for (;;) {
-        cleanup_close int dir = openat(up, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        cleanup_close int dir = file_open_subdir(up, name);
         if (dir < 0)
-            return -errno;
+            return dir;
         if (!find_child(dir, child))
             break;
         close(up);

@@ -164,6 +164,8 @@ int record_read(struct store *s, struct arena *a, const char *key, struct image 
     ret->used_ns = (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec;
     const void *text = arena_dup(a, b.p, b.n);
     r = text ? record_parse(a, slice_of(text, b.n), ret, e) : err_set(e, -ENOMEM, "too large");
+    if (r == -ENOMEM || r == ERR_LIMIT) /* others may have filled the arena: no proof of damage */
+        return err_wrap(e, -EBADMSG, "read the record of image %s", key);
     if (r < 0)
         return err_wrap(e, -EBADMSG, "the record of image %s is damaged (remove it by this ID)",
                         key);

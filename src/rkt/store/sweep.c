@@ -28,11 +28,11 @@ static bool is_hidden(const struct dirent *entry)
     return entry->d_name[0] == '.';
 }
 
-/* Calls see for every entry of the folder. */
-static void each_entry(int dirfd, const char *path,
-                       void (*see)(void *ctx, int dir, const char *name), void *ctx)
+typedef void see_fn(void *ctx, int dir, const char *name);
+
+/* Calls see for every entry of the folder behind fd, which is taken, and may be negative. */
+static void each_entry_of(int fd, see_fn *see, void *ctx)
 {
-    int fd = openat(dirfd, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *d = fd < 0 ? NULL : fdopendir(fd);
     struct dirent *entry;
 
@@ -43,6 +43,12 @@ static void each_entry(int dirfd, const char *path,
         closedir(d);
 }
 
+/* The store's own folders may be disks of their own. */
+static void each_entry(int dirfd, const char *path, see_fn *see, void *ctx)
+{
+    each_entry_of(openat(dirfd, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), see, ctx);
+}
+
 static void sweep_blob(void *ctx, int dir, const char *name)
 {
     if (!map_get(ctx, slice_str(name)))
@@ -51,7 +57,7 @@ static void sweep_blob(void *ctx, int dir, const char *name)
 
 static void sweep_part(void *ctx, int dir, const char *name)
 {
-    each_entry(dir, name, sweep_blob, ctx);
+    each_entry_of(file_open_subdir(dir, name), sweep_blob, ctx);
 }
 
 static void sweep_tmp(void *ctx, int dir, const char *name)

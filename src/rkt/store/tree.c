@@ -93,7 +93,9 @@ int tree_open(struct store *s, struct err *e)
     if (fd < 0 || flock(fd, LOCK_SH) < 0)
         return err_set(e, -errno, "open the folder of trees");
     if (!is_roots_own(fd))
-        return err_say(e, -EPERM, "somebody else than root has made '%s/cas/tree': remove it",
+        return err_say(e, -EPERM,
+                       "somebody else than root has made '%s/cas/tree', or may write to it: "
+                       "when 'rkt list' shows no pod, move it aside and images are rendered again",
                        s->dir);
     s->tree = take_fd(&fd);
     return 0;

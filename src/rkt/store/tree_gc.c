@@ -77,11 +77,15 @@ void tree_free_used(struct map *used)
 struct sweep {
     const struct map *used;
     void (*removed)(const char *id);
+    int failure; /* the first one, which e describes */
+    struct err *e;
 };
 
+/* A tree that cannot be removed does not keep the others. */
 static int remove_tree(void *ctx, int dirfd, const char *id)
 {
-    const struct sweep *w = ctx;
+    struct sweep *w = ctx;
+    struct err *e = w->failure < 0 ? NULL : w->e;
 
     assert(id); /* for a compiler that looks for NULL on the way to printf (gcc with sanitizers) */
     bool left = strncmp(id, TREE_NEW, strlen(TREE_NEW)) == 0; /* of who was killed */
@@ -89,17 +93,19 @@ static int remove_tree(void *ctx, int dirfd, const char *id)
 
     if (map_get(w->used, slice_str(id)))
         return 0;
-    if (!left && renameat(dirfd, id, dirfd, tmp) < 0) /* half a tree must not keep its name */
-        return -errno;
-    int r = file_remove_all(dirfd, tmp);
+    /* Half a tree must not keep its name. */
+    int r = !left && renameat(dirfd, id, dirfd, tmp) < 0 ? err_set(e, -errno, "rename '%s'", id)
+                                                         : file_remove_tree(dirfd, tmp, e);
     if (r == 0 && !left && w->removed)
         w->removed(id);
-    return r;
+    w->failure = w->failure < 0 ? w->failure : r;
+    return 0;
 }
 
 int tree_gc(struct store *s, void (*removed)(const char *id), struct err *e)
 {
     struct map used;
+    struct sweep w = {.used = &used, .removed = removed, .e = e};
     int r = tree_open(s, e);
 
     if (r < 0)
@@ -108,8 +114,10 @@ int tree_gc(struct store *s, void (*removed)(const char *id), struct err *e)
         return err_set(e, -errno, "wait for others to render");
     r = tree_find_used(s, &used);
     if (r == 0)
-        r = each(s->tree, ".", remove_tree, &(struct sweep){&used, removed});
+        r = each(s->tree, ".", remove_tree, &w);
     tree_free_used(&used);
     flock(s->tree, LOCK_SH);
+    if (w.failure < 0)
+        return err_wrap(e, w.failure, "remove unreferenced trees in '%s/cas/tree'", s->dir);
     return r < 0 ? err_set(e, r, "remove unreferenced trees") : 0;
 }

@@ -70,17 +70,19 @@ static int drop(struct store *s, const struct tree *t, struct err *e)
     struct map used;
     int r = tree_find_used(s, &used);
 
-    if (r == 0 && map_get(&used, slice_str(t->id)))
-        r = -EBUSY;
+    bool in_use = map_get(&used, slice_str(t->id));
     tree_free_used(&used);
     if (r < 0)
-        return err_say(e, r, "pods use what was rendered: remove them with 'rkt rm' or 'rkt gc'");
+        return err_set(e, r, "find out which trees the pods use");
+    if (in_use)
+        return err_say(e, -EBUSY,
+                       "pods use what was rendered: remove them with 'rkt rm' or 'rkt gc'");
     snprintf(tmp, sizeof(tmp), TREE_NEW "drop-%s", t->id);
-    r = file_remove_all(s->tree, tmp);
+    r = file_remove_tree(s->tree, tmp, e);
     if (r == 0 && renameat(s->tree, t->id, s->tree, tmp) < 0)
         return errno == ENOENT ? 0 : err_set(e, -errno, "remove tree %s", t->id);
-    r = r < 0 ? r : file_remove_all(s->tree, tmp);
-    return r < 0 ? err_set(e, r, "remove tree %s", t->id) : 0;
+    r = r < 0 ? r : file_remove_tree(s->tree, tmp, e);
+    return r < 0 ? err_wrap(e, r, "in '%s/cas/tree'", s->dir) : 0;
 }
 
 int tree_drop(struct store *s, struct arena *a, const struct image *image, struct err *e)
