@@ -87,6 +87,8 @@ clean_up() {
     declare -F clean_up_more >/dev/null && clean_up_more
     if $keep; then
         echo "data kept in $DIR"
+    elif grep -qF "/${DIR##*/}/" /proc/self/mounts; then
+        echo "$DIR is kept, because something is mounted in it"
     else
         rm -rf "$DIR"
     fi
