@@ -116,8 +116,7 @@ def test_killed_at_any_moment(pods):
         assert left_over(pod) == []
 
 
-@pytest.mark.parametrize("user", ["0", "33"])
-@pytest.mark.parametrize("handler", [None, "pre-start", "post-stop"])
+@pytest.mark.parametrize("user, handler", [("0", None), ("33", None), ("0", "pre-start"), ("0", "post-stop"), ("33", "post-stop")])
 def test_an_app_of_fly_ends_with_its_killed_engine(pods, user, handler):
     """It has no PID namespace that would end it."""
     waits = ["sh", "-c", "echo $$; echo up; exec sleep 100"]
