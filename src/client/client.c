@@ -118,6 +118,7 @@ void client_free(struct client *c)
     for (size_t i = 0; i < c->nendpoints; i++)
         endpoint_deinit(&c->endpoints[i]);
     free(c->endpoints);
+    free(c->received);
     buf_deinit(&c->plain);
     client_forget_token(c);
     free(c);

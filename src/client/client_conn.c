@@ -315,8 +315,8 @@ static int deliver(struct client *c, struct slice in, struct err *e)
 
 static int receive(struct client *c, struct err *e)
 {
-    static uint8_t bytes[READ_BYTES];
-    ssize_t n = recv(c->fd, bytes, sizeof bytes, 0);
+    uint8_t *bytes = c->received = c->received ?: xmalloc(READ_BYTES);
+    ssize_t n = recv(c->fd, bytes, READ_BYTES, 0);
 
     if (n < 0)
         return errno == EAGAIN || errno == EINTR

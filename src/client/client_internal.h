@@ -30,8 +30,9 @@ struct client {
     struct grpc_client *grpc;
     struct tls_context *tls_context;
     struct tls_conn *tls;
-    struct buf plain; /* decrypted */
-    char *token;      /* of the user who has logged in; "": the server has no users */
+    uint8_t *received; /* for one read; each client has its own, as they run in several threads */
+    struct buf plain;  /* decrypted */
+    char *token;       /* of the user who has logged in; "": the server has no users */
 
     struct list streams;
     struct list ready;
