@@ -99,14 +99,31 @@ int bus_take(struct bus *b, struct err *e)
     return r < 0 ? err_set(e, r, "the system's message bus") : 0;
 }
 
+/* After any other error, such as a timeout or "operation in progress", the machine may go down. */
+static bool is_refusal(const sd_bus_error *why)
+{
+    static const char *const names[] = {
+        SD_BUS_ERROR_ACCESS_DENIED,   SD_BUS_ERROR_INTERACTIVE_AUTHORIZATION_REQUIRED,
+        SD_BUS_ERROR_SERVICE_UNKNOWN, SD_BUS_ERROR_NAME_HAS_NO_OWNER,
+        SD_BUS_ERROR_UNKNOWN_METHOD,  "org.freedesktop.login1.BlockedByInhibitorLock"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (sd_bus_error_has_name(why, names[i]))
+            return true;
+    return false;
+}
+
 int bus_reboot(struct bus *b, struct err *e)
 {
     sd_bus_error why = SD_BUS_ERROR_NULL;
     int r = sd_bus_call_method(b->bus, "org.freedesktop.login1", "/org/freedesktop/login1",
                                "org.freedesktop.login1.Manager", "Reboot", &why, NULL, "b", false);
+    const char *text = why.message ? why.message : "no answer";
 
-    if (r < 0)
-        err_set(e, r, "logind does not reboot: %s", why.message ? why.message : "no answer");
+    if (r < 0 && is_refusal(&why))
+        r = err_say(e, -EPERM, "logind does not reboot: %s", text);
+    else if (r < 0)
+        r = err_say(e, -EIO, "logind has not confirmed the reboot: %s", text);
     sd_bus_error_free(&why);
     return MIN(r, 0);
 }

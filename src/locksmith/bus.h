@@ -21,7 +21,8 @@ bool bus_needs_reboot(const struct bus *b);
 int bus_fd(const struct bus *b);
 int bus_take(struct bus *b, struct err *e);
 
-/* Asks logind to reboot the machine. */
+/* Asks logind to reboot the machine; only reboot_now calls it. 0; -EPERM: it has refused, and the
+ * machine stays up; -EIO: it is not known whether the machine goes down. */
 int bus_reboot(struct bus *b, struct err *e);
 /* Says on the bus what update_engine says when a reboot is needed. */
 int bus_say_need_reboot(struct bus *b, struct err *e);

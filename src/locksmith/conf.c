@@ -43,7 +43,8 @@ const struct opt daemon_rows[] = {
     OPT_STR("before-command", struct conf, before_command, .def = "", .arg = "COMMAND",
             .help = "runs right before the reboot, with the lock held"),
     OPT_STR("after-command", struct conf, after_command, .def = "", .arg = "COMMAND",
-            .help = "has to succeed after a reboot, before the lock is given back"),
+            .help = "has to succeed after a reboot, or one that was called off, before the lock is "
+                    "given back"),
     OPT_STR("reboot-command", struct conf, reboot_command, .def = "", .arg = "COMMAND",
             .help = "reboots instead of logind"),
     OPT_DURATION("login-delay", struct conf, login_delay_ns, .def = "5m",
@@ -57,6 +58,12 @@ const struct opt daemon_rows[] = {
     OPT_STR("utmp-file", struct conf, utmp, .def = _PATH_UTMP, .hidden = true,
             .help = "where to look who is logged in"),
     OPT_END};
+
+bool conf_names_store(const struct conf *c)
+{
+    return c->endpoints || c->api != API_V3 || *c->group || *c->username || *c->ca_file ||
+           *c->cert_file || c->ttl_ns;
+}
 
 struct client_conf conf_client(const struct conf *c)
 {

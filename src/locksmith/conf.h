@@ -29,6 +29,8 @@ struct conf {
 };
 extern const struct opt ctl_rows[], daemon_rows[];
 
+/* Whether any setting of etcd differs from its default. */
+bool conf_names_store(const struct conf *c);
 /* How to reach the store. Views into c, and into endpoints where c has none. */
 struct client_conf conf_client(const struct conf *c);
 

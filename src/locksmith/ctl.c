@@ -11,7 +11,9 @@
 #include "locksmith/bus.h"
 #include "locksmith/conf.h"
 #include "locksmith/daemon.h"
+#include "locksmith/local.h"
 #include "locksmith/lock.h"
+#include "locksmith/reboot.h"
 #include "locksmith/serve.h"
 
 #define UPSTREAM "0.6.2"
@@ -46,10 +48,18 @@ static int open_lock(const struct conf *c, struct lock **ret)
 }
 
 /* The machine that is meant: the one that is named, or this. */
-static int which_machine(int argc, char **argv, char own[64], const char **ret)
+static int which_machine(int argc, char **argv, struct local_names *own, struct machine *ret)
 {
-    *ret = argc ? argv[0] : own;
-    return argc || lock_machine_id(own) == 0 ? 0 : complain("Cannot read machine-id");
+    struct err e;
+
+    if (argc) {
+        *ret = (struct machine){.id = argv[0]};
+        return 0;
+    }
+    if (local_machine(own, ret, &e) < 0)
+        return complain("%s", e.msg);
+    ret->just_booted = true; /* a command cannot know that it has not */
+    return 0;
 }
 
 /*
@@ -100,28 +110,28 @@ static int run_status(const struct conf *c, int argc, char **argv)
 
 static int run_lock(const struct conf *c, int argc, char **argv)
 {
-    const char *machine;
+    struct local_names own;
+    struct machine machine;
     struct err e = {0};
     struct lock *l;
-    char own[64];
 
-    if (which_machine(argc, argv, own, &machine) || open_lock(c, &l))
+    if (which_machine(argc, argv, &own, &machine) || open_lock(c, &l))
         return 1;
-    int r = lock_take(l, machine, &e);
+    int r = lock_take(l, &machine, &e);
     lock_close(l);
     return r < 0 ? complain("Error locking: %s", e.msg) : 0;
 }
 
 static int run_unlock(const struct conf *c, int argc, char **argv)
 {
-    const char *machine;
+    struct local_names own;
+    struct machine machine;
     struct err e = {0};
     struct lock *l;
-    char own[64];
 
-    if (which_machine(argc, argv, own, &machine) || open_lock(c, &l))
+    if (which_machine(argc, argv, &own, &machine) || open_lock(c, &l))
         return 1;
-    int r = lock_give(l, machine, &e);
+    int r = lock_give(l, &machine, &e);
     lock_close(l);
     return r < 0 ? complain("Error unlocking: %s", e.msg) : 0;
 }
@@ -152,35 +162,29 @@ static int run_set_max(const struct conf *c, int argc, char **argv)
 
 static int run_reboot(const struct conf *c, int argc, char **argv)
 {
+    struct reboot rb = {.conf = c, .lock = LOCK_ETCD, .signals = -1};
+    struct local_names own;
     struct err e = {0};
     struct lock *l = NULL;
-    struct bus *b = NULL;
-    char own[64];
 
     if (geteuid() != 0)
         return complain("Must be root to initiate reboot.");
-    if (lock_machine_id(own) < 0)
-        return complain("Cannot read machine-id");
-    if (open_lock(c, &l))
+    if (which_machine(0, NULL, &own, &rb.machine) || open_lock(c, &l))
         return 1;
-    int r = bus_open(&b, &e);
-    if (r < 0) {
+    if (bus_open(&rb.bus, &e) < 0) {
         lock_close(l);
         return complain("Error initializing login connection: %s", e.msg);
     }
-    r = lock_take(l, own, &e);
-    if (r < 0) {
-        complain("Error locking: %s", e.msg);
-    } else if (bus_reboot(b, &e) < 0) {
-        complain("Error rebooting: %s", e.msg);
-        /* A lock that was there before stays. */
-        if (r == 0)
-            lock_give(l, own, &e);
-        r = -1;
-    }
-    bus_close(b);
+    const int taken = lock_take(l, &rb.machine, &e);
+    const int r = taken < 0 ? REBOOT_NOT_ALLOWED : reboot_now(&rb, &e);
+    if (r != 0)
+        complain("Error %s: %s", r == REBOOT_NOT_ALLOWED ? "locking" : "rebooting", e.msg);
+    /* A ticket that was there before stays, and so does that of a machine that may go down. */
+    if (taken == 0 && r > 0 && lock_give(l, &rb.machine, &e) < 0 && e.code != ERR_KEY_NOT_FOUND)
+        complain("Error unlocking: %s", e.msg);
+    bus_close(rb.bus);
     lock_close(l);
-    return r < 0;
+    return r != 0;
 }
 
 static int run_send_need_reboot(const struct conf *c, int argc, char **argv)

@@ -7,35 +7,37 @@
 #include "base/clock.h"
 #include "base/gotext.h"
 #include "base/log.h"
-#include "base/shell.h"
-#include "locksmith/bus.h"
 #include "locksmith/coordinator.h"
-#include "locksmith/fleet.h"
-#include "locksmith/lock.h"
+#include "locksmith/local.h"
+#include "locksmith/reboot.h"
 #include "locksmith/users.h"
-#include "locksmith/window.h"
 
 #define NAME         "locksmithd"
 #define RETRY_MAX_NS (300 * NS_PER_S)
 #define REBOOT_NS    (7 * 86400 * NS_PER_S) /* what a machine may take to go down */
-#define OUTPUT_MAX   4096                   /* of a command, in the log */
-#define COMMAND_NS   (3600 * NS_PER_S)      /* no command keeps a reboot waiting for longer */
 
 enum strategy { REBOOT, ETCD_LOCK, FLEET_LOCK, BEST_EFFORT, OFF };
 static const char *const strategies[] = {"reboot", "etcd-lock", "fleet-lock", "best-effort", "off"};
+static const enum lock_kind locks[] = {LOCK_NONE, LOCK_ETCD, LOCK_FLEET, LOCK_IF_STORE, LOCK_NONE};
+
+/* What has to be undone while the machine stays up. */
+enum pending {
+    NOTHING,
+    OLD_TICKET, /* it may hold a ticket from before this program started */
+    NEW_TICKET, /* it has asked for a ticket, and is still in service */
+    DRAINED,    /* before-command has been started */
+};
 
 struct daemon {
     const struct conf *conf;
     enum strategy strategy;
     struct window window;
-    bool has_window;
     struct coordinator coordinator;
-    struct bus *bus;
-    int signals;
-    char machine[64];
-    bool owes;         /* the lock may be held from before the reboot */
-    uint64_t give_ns;  /* when to give it back */
-    uint64_t pause_ns; /* the last pause after a failure */
+    struct local_names names;
+    struct reboot reboot;
+    enum pending pending;
+    uint64_t give_ns;       /* when to undo what is pending */
+    uint64_t give_pause_ns; /* the last pause after that has failed */
 };
 
 /*
@@ -53,15 +55,15 @@ static int pause_for(struct daemon *d, uint64_t ns)
     uint64_t end = now_ns() + ns, now;
 
     while ((now = now_ns()) < end) {
-        struct pollfd p[] = {{.fd = d->signals, .events = POLLIN},
-                             {.fd = d->bus ? bus_fd(d->bus) : -1, .events = POLLIN}};
+        struct pollfd p[] = {{.fd = d->reboot.signals, .events = POLLIN},
+                             {.fd = d->reboot.bus ? bus_fd(d->reboot.bus) : -1, .events = POLLIN}};
         uint64_t ms = (end - now) / NS_PER_MS + 1;
         int n = poll(p, ARRAY_LEN(p), (int)MIN(ms, (uint64_t)INT32_MAX));
         struct err e;
         if (n > 0 && p[0].revents)
             return -EINTR;
         if (n > 0 && p[1].revents) {
-            if (bus_take(d->bus, &e) < 0)
+            if (bus_take(d->reboot.bus, &e) < 0)
                 return err_set(&e, -EPIPE, "bus");
             return 0;
         }
@@ -69,20 +71,20 @@ static int pause_for(struct daemon *d, uint64_t ns)
     return 0;
 }
 
-/* The next pause after a failure: doubled up to five minutes. */
-static uint64_t back_off(struct daemon *d)
+/* As pause_for, but a message on the bus does not end it. */
+static int sleep_for(struct daemon *d, uint64_t ns)
 {
-    d->pause_ns = MIN(d->pause_ns ? 2 * d->pause_ns : d->conf->retry_ns, RETRY_MAX_NS);
-    return d->pause_ns;
+    int r = 0;
+
+    for (uint64_t end = now_ns() + ns, now; r == 0 && (now = now_ns()) < end;)
+        r = pause_for(d, end - now);
+    return r;
 }
 
-static int failed(struct daemon *d, const char *what, const char *why)
+/* The next pause after a failure: doubled up to five minutes. */
+static uint64_t back_off(const struct daemon *d, uint64_t last_ns)
 {
-    char text[GOTEXT_MAX];
-    uint64_t ns = back_off(d);
-
-    log_warn(NAME, what, LOG_STR("error", why), LOG_STR("retry-in", go_duration(ns, text)));
-    return pause_for(d, ns);
+    return MIN(last_ns ? 2 * last_ns : d->conf->retry_ns, RETRY_MAX_NS);
 }
 
 static void set_state(struct daemon *d, const char *state)
@@ -94,129 +96,107 @@ static void set_state(struct daemon *d, const char *state)
                   LOG_STR("error", e.msg));
 }
 
-/* An empty command is good. */
-static int run_command(struct daemon *d, const char *command, struct err *e)
-{
-    cleanup_buf struct buf out = {.max = OUTPUT_MAX};
-
-    if (!*command)
-        return 0;
-    int r = shell_run(command, COMMAND_NS, d->signals, &out, e);
-    if (r < 0 && r != -EINTR && out.n)
-        err_wrap(e, r, "%.*s", (int)out.n, (const char *)out.p);
-    return r;
-}
-
 /*
- * The ticket: in etcd, or with a server that speaks FleetLock.
+ * Giving the ticket back.
  */
 
-static bool needs_ticket(const struct daemon *d)
+/* The only place where the daemon gives a ticket back. A machine that has rebooted or was drained
+ * has to be healthy first, as after-command tells. 1: it was given back; 0: there was none. */
+static int release(struct daemon *d, struct err *e)
 {
-    return d->strategy == ETCD_LOCK || d->strategy == FLEET_LOCK;
-}
+    int r = 0;
 
-enum ticket_wish { HELD, TAKE, GIVE };
-
-static int ask_store(struct daemon *d, enum ticket_wish wish, struct err *e)
-{
-    struct semaphore s;
-    struct lock *l;
-    int r = lock_open(d->conf, d->conf->group, &l, e);
-
-    if (r < 0)
+    /* The host name may be set some time after the boot. */
+    local_read_host(&d->names);
+    if (d->pending == OLD_TICKET && (r = reboot_holds_ticket(&d->reboot, e)) <= 0)
         return r;
-    if (wish == TAKE)
-        r = lock_take(l, d->machine, e);
-    else if (wish == GIVE)
-        r = lock_give(l, d->machine, e);
-    else if ((r = lock_read(l, &s, e)) == 0)
-        r = semaphore_find(&s, slice_str(d->machine)) != NULL;
-    lock_close(l);
-    return r;
+    if (d->pending != NEW_TICKET && (r = reboot_run(&d->reboot, d->conf->after_command, e)) < 0)
+        return r;
+    return reboot_give_ticket(&d->reboot, e);
 }
 
-/* HELD: 1 or 0. A server of FleetLock does not tell, and is told anew that all is well. */
-static int ticket(struct daemon *d, enum ticket_wish wish, struct err *e)
-{
-    if (d->strategy != FLEET_LOCK)
-        return ask_store(d, wish, e);
-    if (wish == HELD)
-        return 1;
-    return fleet_ask(d->conf->fleet_url, wish == TAKE ? FLEET_PRE_REBOOT : FLEET_STEADY_STATE,
-                     d->conf->group, d->machine, e);
-}
-
-/*
- * After a reboot: the ticket is given back.
- */
-
-/* Once the machine is well again, as after-command tells. */
+/* Undoes what is pending, or plans another try. 0, or -EINTR. */
 static int give_back(struct daemon *d)
 {
     char text[GOTEXT_MAX];
     struct err e = {0};
-    int r = ticket(d, HELD, &e);
+    int r = release(d, &e);
 
-    if (r == 1)
-        r = run_command(d, d->conf->after_command, &e);
-    else if (r == 0)
-        d->owes = false;
-    if (r == 0 && d->owes)
-        r = ticket(d, GIVE, &e);
     if (r == -EINTR)
         return r;
-    if (r < 0) {
-        d->give_ns = now_ns() + back_off(d);
-        log_error(NAME, "Unlocking old locks failed", LOG_STR("error", e.msg),
-                  LOG_STR("retry-in", go_duration(d->pause_ns, text)));
-        return 0;
-    }
-    if (d->owes)
+    if (r == 1)
         log_info(NAME, "Unlocked existing lock for this machine");
-    d->owes = false;
-    d->pause_ns = 0;
+    d->give_pause_ns = back_off(d, d->give_pause_ns);
+    d->give_ns = now_ns() + d->give_pause_ns;
+    if (r < 0) {
+        log_error(NAME, "Unlocking old locks failed", LOG_STR("error", e.msg),
+                  LOG_STR("retry-in", go_duration(d->give_pause_ns, text)));
+    } else if (d->reboot.lock != LOCK_IF_STORE) {
+        d->pending = NOTHING;
+        d->reboot.machine.just_booted = false;
+        d->give_ns = d->give_pause_ns = 0;
+    } else {
+        d->pending = OLD_TICKET; /* a store that starts late may have one */
+    }
     return 0;
+}
+
+/* Waits until end_ns at the latest, and gives the ticket back if that is due. */
+static int wait_a_while(struct daemon *d, uint64_t end_ns)
+{
+    const uint64_t now = now_ns();
+
+    if (d->pending != NOTHING && now >= d->give_ns)
+        return give_back(d);
+    if (d->pending != NOTHING)
+        end_ns = MIN(end_ns, d->give_ns);
+    return end_ns > now ? pause_for(d, MIN(end_ns - now, REBOOT_NS)) : 0;
+}
+
+static int wait_for(struct daemon *d, uint64_t ns)
+{
+    const uint64_t end_ns = now_ns() + ns;
+    int r;
+
+    do
+        r = wait_a_while(d, end_ns);
+    while (r == 0 && now_ns() < end_ns);
+    return r;
 }
 
 /*
  * Until a reboot is needed.
  */
 
-static bool sentinel_says_so(struct daemon *d)
+/* 1, 0, or -EINTR. */
+static int sentinel_says_so(struct daemon *d)
 {
     const struct conf *c = d->conf;
     struct err e;
 
     if (*c->sentinel && access(c->sentinel, F_OK) == 0)
-        return true;
-    return *c->sentinel_command && run_command(d, c->sentinel_command, &e) == 0;
+        return 1;
+    if (!*c->sentinel_command)
+        return 0;
+    int r = reboot_run(&d->reboot, c->sentinel_command, &e);
+    return r == -EINTR ? r : r == 0;
 }
 
 static int wait_for_need(struct daemon *d)
 {
     const struct conf *c = d->conf;
-    bool looks = *c->sentinel || *c->sentinel_command;
-    uint64_t look_ns = 0;
+    uint64_t look_ns = *c->sentinel || *c->sentinel_command ? 0 : UINT64_MAX;
     int r = 0;
 
-    while (r == 0) {
-        uint64_t now = now_ns();
-        if (d->bus && bus_needs_reboot(d->bus))
-            return 0;
-        if (looks && now >= look_ns) {
-            if (sentinel_says_so(d))
-                return 0;
+    while (r == 0 && !(d->reboot.bus && bus_needs_reboot(d->reboot.bus))) {
+        if (now_ns() >= look_ns) {
+            r = sentinel_says_so(d);
             look_ns = now_ns() + c->sentinel_ns;
         }
-        if (d->owes && now >= d->give_ns)
-            r = give_back(d);
-        uint64_t next = MIN(looks ? look_ns : UINT64_MAX, d->owes ? d->give_ns : UINT64_MAX);
-        now = now_ns();
-        if (r == 0 && next > now)
-            r = pause_for(d, MIN(next - now, REBOOT_NS));
+        if (r == 0)
+            r = wait_a_while(d, look_ns);
     }
-    return r;
+    return MIN(r, 0);
 }
 
 /*
@@ -227,99 +207,121 @@ static int wait_for_window(struct daemon *d)
 {
     char text[GOTEXT_MAX];
     int64_t s;
+    int r = 0;
 
-    while (d->has_window && (s = window_wait_s(&d->window, time(NULL))) > 0) {
+    while (r == 0 && d->reboot.window && (s = window_wait_s(d->reboot.window, time(NULL))) > 0) {
         log_info(NAME, "Waiting for the reboot window",
                  LOG_STR("for", go_duration((uint64_t)s * NS_PER_S, text)));
-        uint64_t end = now_ns() + (uint64_t)s * NS_PER_S;
-        for (uint64_t now; (now = now_ns()) < end;) {
-            int r = pause_for(d, end - now);
-            if (r < 0)
-                return r;
-        }
+        r = wait_for(d, (uint64_t)s * NS_PER_S);
     }
-    return 0;
-}
-
-/* Everything that has to be so before the machine may go. 0; -EINTR; other negatives: not yet. */
-static int get_ready(struct daemon *d, const char **ret_what, struct err *e)
-{
-    int r;
-
-    *ret_what = "The machine is not ready for a reboot";
-    r = run_command(d, d->conf->check_command, e);
-    if (r < 0)
-        return r;
-    if (needs_ticket(d)) {
-        *ret_what = "Failed to acquire lock";
-        r = ticket(d, TAKE, e);
-        if (r < 0)
-            return r;
-    }
-    *ret_what = "The command before a reboot has failed";
-    r = run_command(d, d->conf->before_command, e);
-    if (r < 0 && r != -EINTR && needs_ticket(d))
-        ticket(d, GIVE, &(struct err){0});
     return r;
 }
 
-static int tell_users(struct daemon *d)
+static int check(struct daemon *d, struct err *e)
+{
+    return reboot_run(&d->reboot, d->conf->check_command, e);
+}
+
+static int take_ticket(struct daemon *d, struct err *e)
+{
+    /* A request that fails may have been carried out all the same. */
+    if (d->pending == NOTHING)
+        d->pending = NEW_TICKET;
+    local_read_host(&d->names);
+    return reboot_take_ticket(&d->reboot, e);
+}
+
+static int check_window(struct daemon *d, struct err *e)
+{
+    return reboot_check_window(&d->reboot, e);
+}
+
+static int drain(struct daemon *d, struct err *e)
+{
+    d->pending = DRAINED;
+    d->give_ns = d->give_pause_ns = 0;
+    return reboot_run(&d->reboot, d->conf->before_command, e);
+}
+
+static int tell_users(struct daemon *d, struct err *e)
 {
     char text[GOTEXT_MAX], message[GOTEXT_MAX + 32];
-    uint64_t end = now_ns() + d->conf->login_delay_ns;
 
     go_duration(d->conf->login_delay_ns, text);
     snprintf(message, sizeof message, "System reboot in %s!", text);
     if (users_tell(d->conf->utmp, message) == 0)
         return 0;
     log_info(NAME, "Logins detected, delaying reboot", LOG_STR("for", text));
-    for (uint64_t now; (now = now_ns()) < end;) {
-        int r = pause_for(d, end - now);
-        if (r < 0)
-            return r;
-    }
-    return 0;
+    int r = sleep_for(d, d->conf->login_delay_ns);
+    return r < 0 ? err_set(e, r, "wait for the users") : 0;
 }
 
-static int reboot_now(struct daemon *d, struct err *e)
-{
-    int r = 0;
+#define CALLED_OFF "The reboot is called off"
 
-    if (*d->conf->reboot_command)
-        return run_command(d, d->conf->reboot_command, e);
-    if (!d->bus)
-        r = bus_open(&d->bus, e);
-    if (r == 0)
-        r = bus_reboot(d->bus, e);
-    if (r < 0 && needs_ticket(d)) /* nobody is to wait for a machine that stays up */
-        ticket(d, GIVE, &(struct err){0});
-    return r;
+/* What comes before a reboot, in this order. Each returns 0, -EINTR, or why it has failed. */
+static const struct step {
+    int (*run)(struct daemon *d, struct err *e);
+    const char *failure;
+} steps[] = {
+    {check, "The machine is not ready for a reboot"},
+    {take_ticket, "Failed to acquire lock"},
+    {check_window, CALLED_OFF},
+    {drain, "The command before a reboot has failed"},
+    {tell_users, CALLED_OFF},
+};
+
+/* Returns what reboot_now does. With REBOOT_NOT_ALLOWED, *ret_failed is the step that has failed,
+ * or NULL if all have passed. */
+static int try_reboot(struct daemon *d, const struct step **ret_failed, struct err *e)
+{
+    for (const struct step *s = steps; s < steps + ARRAY_LEN(steps); s++) {
+        int r = reboot_check_signals(&d->reboot, e);
+        if (r == 0)
+            r = s->run(d, e);
+        *ret_failed = s;
+        if (r < 0)
+            return r == -EINTR ? r : REBOOT_NOT_ALLOWED;
+    }
+    *ret_failed = NULL;
+    return reboot_now(&d->reboot, e);
+}
+
+static int wait_to_retry(struct daemon *d, const struct step *failed, uint64_t ns, struct err *e)
+{
+    char text[GOTEXT_MAX];
+
+    log_warn(NAME, failed ? failed->failure : CALLED_OFF, LOG_STR("error", e->msg),
+             LOG_STR("retry-in", go_duration(ns, text)));
+    *e = (struct err){0};
+    /* A machine that only waits for its turn has nothing to give back between two tries. */
+    if (failed && failed->run == take_ticket && d->pending == NEW_TICKET)
+        return sleep_for(d, ns);
+    return wait_for(d, ns);
 }
 
 static int conduct(struct daemon *d, struct err *e)
 {
-    const char *what;
+    const struct step *failed;
+    uint64_t pause_ns = 0;
     int r;
 
     set_state(d, "reboot-planned");
-    d->pause_ns = 0;
     /* After each failure the window may have passed. */
-    while ((r = wait_for_window(d)) == 0 && (r = get_ready(d, &what, e)) < 0 && r != -EINTR) {
-        r = failed(d, what, e->msg);
+    while ((r = wait_for_window(d)) == 0 && (r = try_reboot(d, &failed, e)) == REBOOT_NOT_ALLOWED) {
+        pause_ns = back_off(d, pause_ns);
+        r = wait_to_retry(d, failed, pause_ns, e);
         if (r < 0)
             break;
     }
-    if (r >= 0)
-        r = tell_users(d);
-    if (r < 0)
-        return r;
-    r = reboot_now(d, e);
+    if (r == REBOOT_REFUSED) /* nobody is to wait for a machine that stays up */
+        return give_back(d) ?: ERR_UNAVAILABLE;
+    /* After a signal or a reboot that is not confirmed, the machine may be on its way down. It
+     * keeps its ticket, and the next start gives it back. */
     if (r < 0)
         return r;
     log_info(NAME, "Reboot sent. Going to sleep.");
     set_state(d, "rebooting");
-    for (uint64_t end = now_ns() + REBOOT_NS, now; (now = now_ns()) < end && r == 0;)
-        r = pause_for(d, end - now);
+    r = sleep_for(d, REBOOT_NS);
     return r < 0 ? r : err_say(e, ERR_UNAVAILABLE, "Tried to reboot but did not!");
 }
 
@@ -376,7 +378,7 @@ static int read_window(struct daemon *d, struct err *e)
     int r = window_parse(start, length, &d->window, e);
     if (r < 0)
         return err_wrap(e, r, "Error parsing reboot window");
-    d->has_window = true;
+    d->reboot.window = &d->window;
     now = window_next(&d->window, now);
     localtime_r(&now, &tm);
     strftime(next, sizeof next, "%Y-%m-%d %H:%M:%S %z", &tm);
@@ -385,14 +387,16 @@ static int read_window(struct daemon *d, struct err *e)
     return 0;
 }
 
-/* best-effort: with the lock if there is a store to ask. */
-static void settle_strategy(struct daemon *d)
+static void warn_of_settings(const struct daemon *d)
 {
-    struct err e;
+    const struct conf *c = d->conf;
 
-    if (d->strategy != BEST_EFFORT)
-        return;
-    d->strategy = ask_store(d, HELD, &e) < 0 ? REBOOT : ETCD_LOCK;
+    if (d->strategy == REBOOT && (conf_names_store(c) || *c->fleet_url))
+        log_warn(NAME, "The strategy reboot takes no lock. To use one, set REBOOT_STRATEGY to "
+                       "etcd-lock or fleet-lock.");
+    if (d->reboot.window && (uint64_t)d->window.length_s * NS_PER_S <= c->login_delay_ns)
+        log_warn(NAME, "The reboot window is no longer than -login-delay, so this machine does not "
+                       "reboot while somebody is logged in.");
 }
 
 /* The bus is asked unless something else tells when a reboot is needed. */
@@ -402,9 +406,9 @@ static int listen(struct daemon *d, struct err *e)
     int r = 0;
 
     if (!*d->conf->sentinel && !*d->conf->sentinel_command) {
-        r = bus_open(&d->bus, e);
+        r = bus_open(&d->reboot.bus, e);
         if (r == 0)
-            r = bus_listen(d->bus, &operation, e);
+            r = bus_listen(d->reboot.bus, &operation, e);
     }
     if (r == 0)
         log_info(NAME, "locksmithd starting",
@@ -428,17 +432,19 @@ static int live(struct daemon *d, struct err *e)
 {
     int r = read_window(d, e);
 
-    if (r == 0 && lock_machine_id(d->machine) < 0)
-        r = err_say(e, ERR_CONFIG, "Cannot read machine-id");
+    if (r == 0)
+        r = local_machine(&d->names, &d->reboot.machine, e);
     if (r == 0)
         r = coordinator_open(&d->coordinator, d->conf->state_file, strategies[d->strategy], e);
     if (r < 0)
         return err_wrap(e, r, "unable to become 'update coordinator'");
-    settle_strategy(d);
+    warn_of_settings(d);
     r = listen(d, e);
     if (r < 0)
         return r;
-    d->owes = needs_ticket(d);
+    d->reboot.lock = locks[d->strategy];
+    d->reboot.machine.just_booted = true;
+    d->pending = d->reboot.lock == LOCK_NONE ? NOTHING : OLD_TICKET;
     d->give_ns = now_ns() + d->conf->retry_ns;
     set_state(d, "running");
     r = wait_for_need(d);
@@ -447,7 +453,7 @@ static int live(struct daemon *d, struct err *e)
 
 int daemon_run(const struct conf *c)
 {
-    struct daemon d = {.conf = c, .coordinator = {.fd = -1}};
+    struct daemon d = {.conf = c, .coordinator = {.fd = -1}, .reboot = {.conf = c}};
     struct err e = {0};
 
     log_setup(c->debug ? LOG_DEBUG : LOG_INFO, LOG_KV, STDERR_FILENO);
@@ -459,14 +465,14 @@ int daemon_run(const struct conf *c)
         log_info(NAME, "Reboot strategy is \"off\" - locksmithd is exiting.");
         return 0;
     }
-    d.signals = catch_signals();
+    d.reboot.signals = catch_signals();
     if (r == 0)
         r = live(&d, &e);
     if (r == -EINTR)
         log_info(NAME, "Received interrupt/termination signal - locksmithd is exiting.");
     else
         log_error(NAME, *e.msg ? e.msg : err_text(r));
-    bus_close(d.bus);
+    bus_close(d.reboot.bus);
     coordinator_close(&d.coordinator);
     return r == -EINTR ? 0 : 1;
 }

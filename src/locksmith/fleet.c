@@ -6,24 +6,46 @@
 #define TIMEOUT_MS 30000
 #define MEMORY_MAX ((size_t)1 << 20) /* of a request and its answer */
 
-static int refused(struct arena *a, const struct http_reply *reply, struct err *e)
+int fleet_check_response(struct arena *a, unsigned status, struct slice body, struct err *e)
 {
+    const struct slice text = slice_trim(body, " \t\r\n\xef\xbb\xbf"); /* and a byte order mark */
     struct json *j = NULL;
 
-    if (reply->body.n)
-        json_parse(a, buf_slice(&reply->body), &j, NULL);
+    if (status == 200 && slice_starts(text, SLICE_LIT("<")))
+        return err_say(e, ERR_CONFIG, "answers with a web page, so it is no FleetLock server");
+    if (status == 200)
+        return 0;
+    if (status >= 300 && status < 400)
+        return err_say(e, ERR_CONFIG,
+                       "answers %u: redirects are not followed, so -fleet-lock-url has to name the "
+                       "server itself",
+                       status);
+    if (text.n && json_parse(a, text, &j, NULL) < 0)
+        j = NULL;
     struct slice kind = json_get_str(j, "kind"), value = json_get_str(j, "value");
-    return err_say(e, ERR_CONFIG, "%s answers %u%s%.*s%s%.*s", reply->url, reply->status,
-                   kind.n ? ": " : "", (int)kind.n, kind.n ? (const char *)kind.p : "",
-                   value.n ? ": " : "", (int)value.n, value.n ? (const char *)value.p : "");
+    return err_say(e, ERR_CONFIG, "answers %u%s%.*s%s%.*s", status, kind.n ? ": " : "", (int)kind.n,
+                   kind.n ? (const char *)kind.p : "", value.n ? ": " : "", (int)value.n,
+                   value.n ? (const char *)value.p : "");
 }
 
-int fleet_ask(const char *url, const char *path, const char *group, const char *machine,
-              struct err *e)
+/* Removes the "user:password@" of url from a message that quotes it. */
+static void hide_login(const char *url, struct err *e)
+{
+    const char *scheme_end = strstr(url, "://"), *login = scheme_end ? scheme_end + 3 : url;
+    const char *at = memrchr(login, '@', strcspn(login, "/"));
+    const size_t n = at ? (size_t)(at + 1 - login) : 0;
+    char *found = n ? memmem(e->msg, strlen(e->msg), login, n) : NULL;
+
+    if (found)
+        memmove(found, found + n, strlen(found + n) + 1);
+}
+
+static int post(const char *url, const char *path, const char *group, const char *machine,
+                struct err *e)
 {
     static const char *const headers[] = {"fleet-lock-protocol: true",
                                           "Content-Type: application/json", NULL};
-    const struct http_conf conf = {.address = url, .follow = true, .timeout_ms = TIMEOUT_MS};
+    const struct http_conf conf = {.address = url, .timeout_ms = TIMEOUT_MS};
     struct http_reply reply;
     struct http *http;
     struct arena a;
@@ -41,12 +63,22 @@ int fleet_ask(const char *url, const char *path, const char *group, const char *
         &(struct http_request){
             .method = "POST", .target = path, .headers = headers, .body = json_text(&a, body)},
         &reply, e);
-    if (r == 0 && reply.status != 200)
-        r = refused(&a, &reply, e);
+    if (r == 0 && (r = fleet_check_response(&a, reply.status, buf_slice(&reply.body), e)) < 0)
+        err_say(e, r, "%s %s", reply.url, e->msg);
     buf_deinit(&reply.body);
     free(reply.url);
     http_free(http);
     arena_deinit(&a);
+    return r;
+}
+
+int fleet_ask(const char *url, const char *path, const char *group, const char *machine,
+              struct err *e)
+{
+    int r = post(url, path, group, machine, e);
+
+    if (r < 0)
+        hide_login(url, e);
     return r;
 }
 
@@ -71,7 +103,7 @@ int fleet_read(struct arena *a, struct slice body, struct fleet_client *ret, str
     struct slice group = json_get_str(params, "group"), id = json_get_str(params, "id");
     if (!is_group(group))
         return err_say(e, ERR_MALFORMED, "group: expected letters, digits, '.' and '-'");
-    if (!id.n)
+    if (!id.n || memchr(id.p, 0, id.n))
         return err_say(e, ERR_MALFORMED, "id: expected the machine's id");
     /* The default group of the one is that of the other. */
     ret->group = slice_eq_str(group, FLEET_DEFAULT_GROUP) ? "" : arena_dup(a, group.p, group.n);

@@ -21,6 +21,10 @@
 int fleet_ask(const char *url, const char *path, const char *group, const char *machine,
               struct err *e);
 
+/* Only status 200 grants a request, and not with a web page as its body, which is how a proxy asks
+ * for a login. 0, or ERR_CONFIG. */
+int fleet_check_response(struct arena *a, unsigned status, struct slice body, struct err *e);
+
 /* What a client sends. Strings lie in the arena. 0, or ERR_MALFORMED. */
 struct fleet_client {
     const char *group, *id;

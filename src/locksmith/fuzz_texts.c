@@ -1,7 +1,8 @@
 #include "locksmith/fleet.h"
 #include "locksmith/window.h"
 
-/* The input as a request of FleetLock, and its first two lines as start and length of a window. */
+/* The input as a request and a response of FleetLock, and its first two lines as start and length
+ * of a window. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -15,6 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&a, (size_t)1 << 20);
     if (fleet_read(&a, slice_of(data, size), &client, &e) == 0)
         assert(client.group && *client.id);
+    fleet_check_response(&a, 200, slice_of(data, size), &e);
+    assert(fleet_check_response(&a, 500, slice_of(data, size), &e) < 0);
     arena_deinit(&a);
     strsep(&length, "\n");
     if (window_parse(start, strsep(&length, "\n"), &window, &e) == 0)

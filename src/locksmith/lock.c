@@ -3,7 +3,6 @@
 #include <poll.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/rng.h"
 #include "wire/http_url.h"
 
@@ -24,17 +23,6 @@ char *lock_key(const char *group)
     char *key = xstrdup(buf_cstr(&out));
     buf_deinit(&out);
     return key;
-}
-
-int lock_machine_id(char ret[64])
-{
-    cleanup_buf struct buf text = {.max = 4096};
-
-    if (file_read(AT_FDCWD, "/etc/machine-id", &text) < 0)
-        return -ENOENT;
-    struct slice id = slice_trim(buf_slice(&text), " \t\r\n");
-    snprintf(ret, 64, "%.*s", (int)MIN(id.n, 63u), id.n ? (const char *)id.p : "");
-    return *ret ? 0 : -ENOENT;
 }
 
 /*
@@ -119,6 +107,20 @@ int lock_read(struct lock *l, struct semaphore *ret, struct err *e)
     return r;
 }
 
+int lock_is_held(struct lock *l, const struct machine *m, struct err *e)
+{
+    struct semaphore s;
+    int r = lock_read(l, &s, e);
+
+    if (r < 0)
+        return r;
+    const struct ticket *t = semaphore_find(&s, slice_str(m->id));
+    if (!t)
+        return 0;
+    r = ticket_check_owner(t, m, e);
+    return r < 0 ? r : 1;
+}
+
 /*
  * Changes.
  */
@@ -155,36 +157,84 @@ static int change(struct lock *l, change_fn *f, void *ctx, struct err *e)
     return err_say(e, ERR_UNAVAILABLE, "others change the lock all the time");
 }
 
+struct request {
+    const struct machine *machine;
+    bool renews;   /* the ticket has to be in the semaphore already */
+    bool was_held; /* set by take */
+    int64_t lease; /* granted once, however often the swap is tried */
+};
+
 static int take(struct lock *l, struct semaphore *s, void *ctx, struct err *e)
 {
-    struct ticket *t = ctx;
+    struct request *rq = ctx;
+    const struct machine *m = rq->machine;
+    const struct slice id = slice_str(m->id);
+    const int64_t now = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
 
+    /* A ticket that has ended stays listed until somebody takes another. While it is listed, no
+     * other machine has had its turn, so it may be taken again if there is room. */
+    if (rq->renews && !semaphore_find(s, id))
+        return err_say(e, ERR_KEY_NOT_FOUND, "the ticket was removed, or its -lock-ttl has ended");
     drop_ended(l, s);
-    if (l->ttl_s && !t->lease && s->free > 0 && !semaphore_find(s, t->holder)) {
-        int r = l->api->grant(l->store, l->ttl_s, &t->lease, e);
-        if (r < 0)
-            return r;
+    int r = semaphore_lock(&l->arena, s, &(struct ticket){.holder = id, .since = now}, e);
+    if (r < 0)
+        return r;
+    rq->was_held = r == 1;
+    struct ticket *t = semaphore_find(s, id);
+    r = ticket_check_owner(t, m, e);
+    if (r == 0 && l->ttl_s && !rq->lease)
+        r = l->api->grant(l->store, l->ttl_s, &rq->lease, e);
+    if (r < 0)
+        return r;
+    if (rq->was_held && t->lease == rq->lease && (!m->boot || slice_eq_str(t->boot, m->boot)))
+        return 1;
+    t->since = t->since ?: now;
+    t->lease = rq->lease;
+    if (m->boot) {
+        t->host = slice_str(m->host);
+        t->boot = slice_str(m->boot);
     }
-    return semaphore_lock(&l->arena, s, t, e);
+    return 0;
 }
 
-int lock_take(struct lock *l, const char *holder, struct err *e)
+static int take_in_time(struct lock *l, struct request *rq, struct err *e)
 {
-    int64_t now = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
+    const uint64_t start_ns = clock_mono_ns(&clock_system);
+    int r = change(l, take, rq, e);
 
-    return change(l, take, &(struct ticket){slice_str(holder), now, 0}, e);
+    if (r < 0)
+        return r;
+    if (l->ttl_s && (clock_mono_ns(&clock_system) - start_ns) / NS_PER_S >= (uint64_t)l->ttl_s)
+        return err_say(e, ERR_DEADLINE, "the store took longer than -lock-ttl to respond");
+    return 0;
+}
+
+int lock_take(struct lock *l, const struct machine *m, struct err *e)
+{
+    struct request rq = {.machine = m};
+    int r = take_in_time(l, &rq, e);
+
+    return r < 0 ? r : rq.was_held;
+}
+
+int lock_renew(struct lock *l, const struct machine *m, struct err *e)
+{
+    return take_in_time(l, &(struct request){.machine = m, .renews = true}, e);
 }
 
 static int give(struct lock *l, struct semaphore *s, void *ctx, struct err *e)
 {
-    return semaphore_unlock(s, slice_str(ctx), e);
+    const struct request *rq = ctx;
+    const struct slice id = slice_str(rq->machine->id);
+    const struct ticket *t = semaphore_find(s, id);
+    int r = t ? ticket_check_owner(t, rq->machine, e) : 0;
+
+    return r < 0 ? r : semaphore_unlock(s, id, e);
 }
 
-int lock_give(struct lock *l, const char *holder, struct err *e)
+int lock_give(struct lock *l, const struct machine *m, struct err *e)
 {
-    cleanup_free char *name = xstrdup(holder);
-
-    return change(l, give, name, e);
+    return change(l, give, &(struct request){.machine = m}, e);
 }
 
 struct new_max {

@@ -22,14 +22,18 @@ void lock_close(struct lock *l);
 
 /* Without the tickets that have ended; good until the next call. */
 int lock_read(struct lock *l, struct semaphore *ret, struct err *e);
-/* 0; 1: held already; else as semaphore_lock. */
-int lock_take(struct lock *l, const char *holder, struct err *e);
-int lock_give(struct lock *l, const char *holder, struct err *e);
+/* 1: m holds a ticket; 0: it holds none; else as ticket_check_owner. */
+int lock_is_held(struct lock *l, const struct machine *m, struct err *e);
+/* 0; 1: it was held already, and is renewed; else as semaphore_lock and ticket_check_owner. */
+int lock_take(struct lock *l, const struct machine *m, struct err *e);
+/* As lock_take, but takes no new ticket. 0: m holds its ticket at this moment, and its time to live
+ * has begun anew; ERR_KEY_NOT_FOUND: somebody has removed it. */
+int lock_renew(struct lock *l, const struct machine *m, struct err *e);
+/* 0, or as semaphore_unlock and ticket_check_owner. */
+int lock_give(struct lock *l, const struct machine *m, struct err *e);
 int lock_set_max(struct lock *l, int64_t max, int64_t *ret_old, struct err *e);
 
 /* The key of a group's semaphore, "" being the default; free(). */
 char *lock_key(const char *group);
-/* /etc/machine-id, or -ENOENT. */
-int lock_machine_id(char ret[64]);
 
 #endif

@@ -55,15 +55,16 @@ static void answer(struct http_exchange *x, int status, const char *kind, const 
 static void ask_store(uv_work_t *work)
 {
     struct job *j = container_of(work, struct job, work);
+    const struct machine m = {.id = j->client.id};
     struct lock *l;
 
     j->result = lock_open(j->conf, j->client.group, &l, &j->e);
     if (j->result < 0)
         return;
     if (j->takes)
-        j->result = lock_take(l, j->client.id, &j->e);
+        j->result = lock_take(l, &m, &j->e);
     else
-        j->result = lock_give(l, j->client.id, &j->e);
+        j->result = lock_give(l, &m, &j->e);
     /* Who is well and holds nothing is well all the same. */
     if (!j->takes && j->result == ERR_KEY_NOT_FOUND)
         j->result = 0;

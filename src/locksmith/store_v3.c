@@ -96,7 +96,8 @@ static bool has_ended(void *store, int64_t lease)
                     &etcdserverpb__lease_time_to_live_response__descriptor, true, &m, NULL, NULL);
     if (r < 0)
         return r == ERR_LEASE_NOT_FOUND;
-    bool ended = ((const Etcdserverpb__LeaseTimeToLiveResponse *)(const void *)m)->ttl <= 0;
+    /* The time is rounded down, so a lease has 0 during its last second and -1 after it. */
+    bool ended = ((const Etcdserverpb__LeaseTimeToLiveResponse *)(const void *)m)->ttl < 0;
     client_response_free(m);
     return ended;
 }

@@ -62,6 +62,36 @@ static void what_the_original_wrote_is_read(void **state)
     arena_deinit(&a);
 }
 
+static void machines_with_one_id_are_told_apart(void **state)
+{
+    static const char text[] =
+        "{\"semaphore\":0,\"max\":2,\"holders\":[\"new\",\"old\"],\"tickets\":"
+        "{\"new\":{\"since\":5,\"host\":\"a\",\"boot\":\"1\"},"
+        "\"old\":{\"since\":6,\"lease\":7}}}";
+    static const struct {
+        struct machine machine;
+        int want;
+    } cases[] = {
+        {{"new", "a", "1", false}, 0},         {{"new", "renamed", "1", false}, 0},
+        {{"new", "a", "2", true}, 0},          {{"new", "a", "2", false}, ERR_IN_USE},
+        {{"new", "b", "2", true}, ERR_IN_USE}, {{"new"}, 0},
+        {{"old", "b", "2", false}, 0},
+    };
+    struct semaphore s;
+    struct arena a;
+    struct err e;
+
+    arena_init(&a, 100000);
+    assert_int_equal(semaphore_read(&a, slice_str(text), &s, &e), 0);
+    expect(&s, text);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct machine *m = &cases[i].machine;
+        assert_int_equal(ticket_check_owner(semaphore_find(&s, slice_str(m->id)), m, &e),
+                         cases[i].want);
+    }
+    arena_deinit(&a);
+}
+
 static void groups_have_keys_of_their_own(void **state)
 {
     static const struct {
@@ -81,6 +111,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tickets_are_taken_and_given_back),
         cmocka_unit_test(what_the_original_wrote_is_read),
+        cmocka_unit_test(machines_with_one_id_are_told_apart),
         cmocka_unit_test(groups_have_keys_of_their_own),
     };
 

@@ -33,7 +33,8 @@ int semaphore_read(struct arena *a, struct slice text, struct semaphore *ret, st
     json_each (it, ret->touched ? holders : NULL) {
         const struct json *t = json_get_slice(tickets, it->text);
         ret->tickets[ret->n++] =
-            (struct ticket){it->text, json_get_i64(t, "since", 0), json_get_i64(t, "lease", 0)};
+            (struct ticket){it->text, json_get_i64(t, "since", 0), json_get_i64(t, "lease", 0),
+                            json_get_str(t, "host"), json_get_str(t, "boot")};
     }
     if (ret->n)
         qsort(ret->tickets, ret->n, sizeof *ret->tickets, by_holder);
@@ -54,6 +55,12 @@ static void write_tickets(const struct semaphore *s, struct json_writer *w)
         if (s->tickets[i].lease) {
             json_write_key(w, SLICE_LIT("lease"));
             json_write_i64(w, s->tickets[i].lease);
+        }
+        if (s->tickets[i].boot.n) {
+            json_write_key(w, SLICE_LIT("host"));
+            json_write_str(w, s->tickets[i].host);
+            json_write_key(w, SLICE_LIT("boot"));
+            json_write_str(w, s->tickets[i].boot);
         }
         json_write_object_end(w);
     }
@@ -88,12 +95,24 @@ int semaphore_write(const struct semaphore *s, struct buf *out)
     return json_write_finish(&w);
 }
 
-const struct ticket *semaphore_find(const struct semaphore *s, struct slice holder)
+struct ticket *semaphore_find(const struct semaphore *s, struct slice holder)
 {
     for (size_t i = 0; i < s->n; i++)
         if (slice_eq(s->tickets[i].holder, holder))
             return &s->tickets[i];
     return NULL;
+}
+
+int ticket_check_owner(const struct ticket *t, const struct machine *m, struct err *e)
+{
+    if (!t->boot.n || !m->boot || slice_eq_str(t->boot, m->boot))
+        return 0;
+    if (m->just_booted && slice_eq_str(t->host, m->host))
+        return 0;
+    return err_say(e, ERR_IN_USE,
+                   "the ticket of %s was taken on the host '%.*s': two machines have the same "
+                   "/etc/machine-id, or this one was renamed during its reboot",
+                   m->id, (int)t->host.n, t->host.n ? (const char *)t->host.p : "");
 }
 
 int semaphore_lock(struct arena *a, struct semaphore *s, const struct ticket *t, struct err *e)

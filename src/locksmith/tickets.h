@@ -5,7 +5,8 @@
  *     {"semaphore":0,"max":1,"holders":["69d2..."],"tickets":{"69d2...":{"since":1766500000}}}
  *
  * The first three members are the original's. tickets is ours, and others pass over it: since when
- * a machine holds its own (seconds since 1970), and a lease when the ticket ends with it.
+ * a machine holds its own (seconds since 1970), a lease when the ticket ends with it, and the host
+ * name and boot id of the machine that took it, which tell cloned machines with one id apart.
  */
 #ifndef LOCKSMITH_TICKETS_H
 #define LOCKSMITH_TICKETS_H
@@ -20,6 +21,14 @@ struct ticket {
     struct slice holder;
     int64_t since; /* 0: not known: taken by the original */
     int64_t lease; /* 0: it ends with unlock only */
+    /* Both are empty if the ticket was taken by name, or an older program has rewritten it. */
+    struct slice host, boot;
+};
+/* Who asks for a ticket. */
+struct machine {
+    const char *id;
+    const char *host, *boot; /* NULL: the machine is known by its id alone */
+    bool just_booted;        /* it may still hold a ticket from an earlier boot */
 };
 struct semaphore {
     int64_t free, max;
@@ -34,7 +43,10 @@ struct semaphore semaphore_new(void);
 int semaphore_read(struct arena *a, struct slice text, struct semaphore *ret, struct err *e);
 int semaphore_write(const struct semaphore *s, struct buf *out);
 
-const struct ticket *semaphore_find(const struct semaphore *s, struct slice holder);
+struct ticket *semaphore_find(const struct semaphore *s, struct slice holder);
+/* Checks that a ticket under m's id is m's own, as far as the ticket tells. 0, or ERR_IN_USE:
+ * another machine with the same id has taken it. */
+int ticket_check_owner(const struct ticket *t, const struct machine *m, struct err *e);
 /* Takes a ticket. 0; 1: this machine holds one already, which it keeps; ERR_CONFIG: "semaphore is
  * at N". */
 int semaphore_lock(struct arena *a, struct semaphore *s, const struct ticket *t, struct err *e);

@@ -1,6 +1,8 @@
 """Machines reboot one after another. Nothing here reboots or asks the system's bus: the bus is a private one, with a
 mock of logind, or there is none."""
+import concurrent.futures
 import http.client
+import http.server
 import json
 import os
 import re
@@ -8,13 +10,20 @@ import select
 import shutil
 import struct
 import subprocess
+import sys
+import threading
 import time
+import urllib.parse
+import uuid
 
 import pytest
 
+from harness.ctl import Ctl as Etcdctl, our_etcdctl
+from harness.marks import needs_root
 from harness.ports import free_ports
 from harness.ring import PATIENCE_S, needs, program, until
 from harness.server import Server, inherited_environment, peer_binary
+from harness.v2 import V2
 
 pytestmark = needs("locksmithctl")
 KEY = b"/coreos.com/updateengine/rebootlock/semaphore"
@@ -28,8 +37,11 @@ BUS_CONFIG = """<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Config
 def store(request):
     if request.param == "upstream" and not peer_binary():
         pytest.skip("Debian's etcd-server is not installed")
-    with Server(**({"binary": peer_binary()} if request.param == "upstream" else {})) as s:
+    with Server(peer_binary() if request.param == "upstream" else None, ["--enable-v2"]) as s:
         yield s.start()
+
+
+one_store = pytest.mark.parametrize("store", ["ours"], indirect=True)  # for tests in which its make does not matter
 
 
 @pytest.fixture
@@ -40,10 +52,10 @@ def group(request):
 
 class Ctl:
     def __init__(self, store, group, bus=NO_BUS):
-        self.store, self.group, self.bus = store, group, bus
+        self.store, self.group, self.bus, self.api = store, group, bus, "v3"
 
     def run(self, *args, status=0, flags=()):
-        done = subprocess.run([program("locksmithctl"), "-endpoint", self.store.url, "-group", self.group, *flags, *args], capture_output=True,
+        done = subprocess.run([program("locksmithctl"), "-endpoint", self.store.url, "-group", self.group, "-etcd-api", self.api, *flags, *args], capture_output=True,
                               text=True, timeout=60, env={**inherited_environment(), "DBUS_SYSTEM_BUS_ADDRESS": self.bus})
         assert done.returncode == status, done
         return done.stdout or done.stderr
@@ -119,13 +131,15 @@ def test_what_cannot_be_is_refused(ctl, args, status, words):
 
 
 class Daemon:
-    """One with short times, whose reboot is a line in a file."""
+    """One with short times, whose reboot is a line in a file. Without a ctl, no store is named."""
 
-    def __init__(self, folder, ctl, *args, strategy="etcd-lock", bus=NO_BUS, endpoint=None, **env):
+    def __init__(self, folder, ctl, *args, strategy="etcd-lock", bus=NO_BUS, endpoint=None, wrapper=(), **env):
         self.dir = folder
+        folder.mkdir(exist_ok=True)
         (folder / "utmp").touch()
         self.log_file = open(folder / "log", "ab")
-        command = [program("locksmithd"), "-endpoint", endpoint or ctl.store.url, "-group", ctl.group, "-state-file", folder / "state", "-utmp-file", folder / "utmp",
+        store = ["-endpoint", endpoint or ctl.store.url, "-group", ctl.group, "-etcd-api", ctl.api] if ctl else []
+        command = [*wrapper, program("locksmithd"), *store, "-state-file", folder / "state", "-utmp-file", folder / "utmp",
                    "-retry-interval", "100ms", "-sentinel-interval", "50ms", *args]
         self.process = subprocess.Popen(command, stdout=self.log_file, stderr=self.log_file,
                                         env={**inherited_environment(), "DBUS_SYSTEM_BUS_ADDRESS": bus, "REBOOT_STRATEGY": strategy, **env})
@@ -144,8 +158,8 @@ class Daemon:
 def daemon(tmp_path, ctl):
     made = []
 
-    def start(*args, **kw):
-        made.append(Daemon(tmp_path, ctl, *args, **kw))
+    def start(*args, folder=tmp_path, ctl=ctl, **kw):
+        made.append(Daemon(folder, ctl, *args, **kw))
         return made[-1]
     yield start
     for d in made:
@@ -161,6 +175,12 @@ def by_files(tmp_path):
 
 MACHINE = open("/etc/machine-id").read().strip() if os.path.exists("/etc/machine-id") else ""
 needs_machine_id = pytest.mark.skipif(not MACHINE, reason="this machine has no id")
+
+
+def stays_up(d, words):
+    """The daemon logs these words instead of rebooting."""
+    until(lambda: words in d.log or "Reboot sent" in d.log or d.process.poll() is not None)
+    assert words in d.log and "Reboot sent" not in d.log and not (d.dir / "reboots").exists()
 
 
 @needs_machine_id
@@ -220,15 +240,54 @@ def test_a_window_is_waited_for(daemon, by_files, tmp_path):
 
 
 @needs_machine_id
-@pytest.mark.parametrize("store_answers", [True, False])
-def test_best_effort_takes_a_ticket_where_there_is_a_store(daemon, ctl, by_files, tmp_path, store_answers):
-    (tmp_path / "needed").touch()
-    if store_answers:
+def test_best_effort_waits_for_a_store_that_is_named(daemon, ctl, store, by_files, tmp_path):
+    ctl.api = "v2"  # v3 would dial for 10 s
+    ctl.run("lock", MACHINE)
+    store.kill()
+    try:
         d = daemon(*by_files, strategy="best-effort")
-    else:  # v3 would dial for 10 s
-        d = daemon(*by_files, "-etcd-api", "v2", strategy="best-effort", endpoint=f"http://127.0.0.1:{free_ports(1)[0]}")
-    until(lambda: d.state.get("STATE") == "rebooting")
-    assert ctl.holders() == [MACHINE + "\n" if store_answers else ""]
+        until(lambda: "Unlocking old locks failed" in d.log)
+    finally:
+        store.start()
+    until(lambda: ctl.holders() == [""])
+    store.kill()
+    try:
+        (tmp_path / "needed").touch()
+        stays_up(d, "Failed to acquire lock")
+    finally:
+        store.start()
+    until(lambda: d.state["STATE"] == "rebooting")
+    assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@needs_root
+@pytest.mark.parametrize("sign", ["none", "unit", "port"])
+@one_store
+def test_best_effort_takes_no_lock_only_without_a_sign_of_a_store(daemon, by_files, tmp_path, sign):
+    """In a network and with systemd directories of its own. The port is one that the daemon inherits, and that never answers."""
+    unit = "mkdir -p /run/systemd/system/multi-user.target.wants && touch /run/systemd/system/multi-user.target.wants/stead-etcd.service"
+    listen = ("import os, socket, sys; s = socket.create_server(('127.0.0.1', 4001)); s.set_inheritable(True); "
+              "os.execv(sys.argv[1], sys.argv[1:])")
+    script = f"""ip link set lo up; mount -t tmpfs x /run; [ ! -d /etc/systemd ] || mount -t tmpfs x /etc/systemd
+                 {unit if sign == "unit" else ""}
+                 exec "$@" """
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files, ctl=None, strategy="best-effort",
+               wrapper=["unshare", "-nm", "sh", "-ec", script, "sh", *([sys.executable, "-c", listen] if sign == "port" else [])])
+    if sign == "none":
+        until(lambda: d.state.get("STATE") == "rebooting")
+        assert "best-effort takes no lock" in d.log
+    else:
+        stays_up(d, "Failed to acquire lock")
+
+
+@needs_machine_id
+@one_store
+def test_a_store_without_a_strategy_is_warned_of(daemon, by_files):
+    d = daemon(*by_files, strategy="")
+    until(lambda: d.state.get("STATE") == "running")
+    assert "takes no lock" in d.log
 
 
 @needs_machine_id
@@ -315,11 +374,266 @@ def test_reboot_by_hand(ctl, machine, tmp_path):
     assert (tmp_path / "asked").read_text() == "Reboot(false)\n" and ctl.holders() == [MACHINE + "\n"]
 
 
+@needs_machine_id
+@pytest.mark.parametrize("who", ["daemon", pytest.param("by hand", marks=needs_root)])
+@one_store
+def test_a_machine_that_may_be_going_down_keeps_its_ticket(daemon, ctl, machine, tmp_path, who):
+    (tmp_path / "asked.busy").touch()
+    if who == "daemon":
+        assert daemon("-reboot-sentinel-command", "true", bus=machine).process.wait(PATIENCE_S) == 1
+    else:
+        Ctl(ctl.store, ctl.group, machine).run("reboot", status=1)
+    assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@pytest.mark.parametrize("failure", ["logind refuses", "no bus", "reboot-command"])
+@one_store
+def test_an_unhealthy_machine_keeps_its_ticket_when_its_reboot_fails(daemon, ctl, machine, tmp_path, failure):
+    ctl.run("lock", MACHINE)
+    (tmp_path / "asked.no").touch()
+    d = daemon("-reboot-sentinel-command", "true", "-after-command", "false", *(["-reboot-command", "false"] if failure == "reboot-command" else []),
+               bus=NO_BUS if failure == "no bus" else machine)
+    assert d.process.wait(PATIENCE_S) == 1
+    assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@needs_root
+def test_reboot_by_hand_needs_a_ticket(ctl, machine, tmp_path):
+    by_hand = Ctl(ctl.store, ctl.group, machine)
+    ctl.run("lock", "other")
+    assert by_hand.run("reboot", status=1) == "Error locking: semaphore is at 0\n"
+    store_semaphore(ctl, {"semaphore": 0, "max": 1, "holders": [MACHINE], "tickets": {MACHINE: {"since": 1, "host": "a clone", "boot": "1"}}})
+    assert "two machines have the same /etc/machine-id" in by_hand.run("reboot", status=1)
+    assert not (tmp_path / "asked").exists() and ctl.holders() == [MACHINE + "\n"]
+
+
 def test_tickets_in_the_store_can_be_read_by_others(ctl, store):
     ctl.group = "read"
     ctl.run("lock", "a")
     value = json.loads(store.api.Range(key=KEY.replace(b"semaphore", b"groups/read/semaphore")).kvs[0].value)
     assert set(value) == {"semaphore", "max", "holders", "tickets"}
+
+
+# ---- What changes between taking a ticket and the reboot -------------------------------------------------
+
+
+class Drain:
+    """A before-command that lasts until the test ends it, and an after-command that leaves a file."""
+
+    def __init__(self, folder):
+        self.begun, self.ended, self.undone = folder / "begun", folder / "ended", folder / "undone"
+        self.flags = ["-before-command", f"touch {self.begun}; timeout {PATIENCE_S} sh -c 'until [ -e {self.ended} ]; do sleep 0.05; done'",
+                      "-after-command", f"touch {self.undone}"]
+
+
+@pytest.fixture
+def drain(tmp_path):
+    made = Drain(tmp_path)
+    yield made
+    made.ended.touch()
+
+
+@pytest.fixture
+def draining(daemon, drain, by_files, tmp_path):
+    """Starts a daemon, and waits until it has its ticket and runs its before-command."""
+    def start(*args, **kw):
+        (tmp_path / "needed").touch()
+        d = daemon(*by_files, *drain.flags, *args, **kw)
+        until(drain.begun.exists)
+        return d
+    return start
+
+
+@pytest.fixture(params=["v3", "v2"])
+def api(request, ctl):
+    ctl.api = request.param
+
+
+def key_of(ctl):
+    return KEY.decode().replace("semaphore", f"groups/{urllib.parse.quote_plus(ctl.group)}/semaphore")
+
+
+def store_semaphore(ctl, value):
+    if ctl.api == "v2":
+        V2(ctl.store).set(key_of(ctl), json.dumps(value))
+    else:
+        ctl.store.api.Put(key=key_of(ctl).encode(), value=json.dumps(value).encode())
+
+
+def stored_ticket(ctl):
+    text = V2(ctl.store).get(key_of(ctl))["value"] if ctl.api == "v2" else ctl.store.api.Range(key=key_of(ctl).encode()).kvs[0].value
+    return json.loads(text)["tickets"][MACHINE]
+
+
+@needs_machine_id
+@pytest.mark.parametrize("loss", ["unlock", "ttl"])
+def test_a_ticket_that_is_lost_during_the_drain_allows_no_reboot(api, draining, drain, ctl, loss):
+    d = draining(*(["-lock-ttl", "2s"] if loss == "ttl" else []))
+    if loss == "unlock":
+        ctl.run("unlock", MACHINE)
+    until(lambda: ctl.holders() == [""])
+    ctl.run("lock", "other")
+    drain.ended.touch()
+    stays_up(d, "semaphore is at 0")
+    assert "the ticket was removed" in d.log and drain.undone.exists() and ctl.holders() == ["other\n"]
+    ctl.run("unlock", "other")
+    until(lambda: d.state["STATE"] == "rebooting")
+
+
+@needs_machine_id
+def test_the_ticket_is_renewed_right_before_the_reboot(api, draining, drain, ctl):
+    d = draining("-lock-ttl", "1h")
+    before = stored_ticket(ctl)
+    drain.ended.touch()
+    until(lambda: d.state["STATE"] == "rebooting")
+    after = stored_ticket(ctl)
+    assert after["lease"] != before["lease"] and after["since"] == before["since"] and ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@pytest.mark.parametrize("most", [1, 0])
+def test_a_ticket_that_has_ended_is_taken_again_if_there_is_room(draining, drain, ctl, most):
+    d = draining("-lock-ttl", "2s")
+    before = stored_ticket(ctl)
+    until(lambda: ctl.holders() == [""])
+    ctl.run("set-max", str(most))
+    drain.ended.touch()
+    if most:
+        until(lambda: d.state["STATE"] == "rebooting")
+        assert stored_ticket(ctl)["lease"] != before["lease"]
+    else:
+        stays_up(d, "semaphore is at 0")
+
+
+@needs_machine_id
+@pytest.mark.parametrize("change", ["lower max", "release 0.2", "the original"])
+def test_a_holder_keeps_its_turn_when_others_write_the_semaphore(api, draining, drain, ctl, change):
+    d = draining()
+    if change == "lower max":
+        ctl.run("set-max", "0")
+    else:  # they drop what they do not know
+        store_semaphore(ctl, {"semaphore": 0, "max": 1, "holders": [MACHINE], **({"tickets": {MACHINE: {"since": 1}}} if change == "release 0.2" else {})})
+    drain.ended.touch()
+    until(lambda: d.state["STATE"] == "rebooting")
+    assert ctl.holders() == [MACHINE + "\n"] and not drain.undone.exists()
+
+
+@needs_machine_id
+@pytest.mark.parametrize("value", [{"semaphore": 1, "max": 1, "holders": None}, "no semaphore"], ids=["reset", "damaged"])
+def test_a_semaphore_that_is_replaced_during_the_drain_allows_no_reboot(api, draining, drain, ctl, tmp_path, value):
+    d = draining("-check-command", f"test ! -e {drain.ended}")
+    store_semaphore(ctl, value)
+    drain.ended.touch()
+    stays_up(d, "The reboot is called off")
+
+
+@needs_machine_id
+def test_a_store_that_is_away_after_the_drain_allows_no_reboot(draining, drain, ctl, store):
+    ctl.api = "v2"  # v3 would dial for 10 s
+    d = draining()
+    store.kill()
+    try:
+        drain.ended.touch()
+        stays_up(d, "The reboot is called off")
+    finally:
+        store.start()
+    until(lambda: d.state["STATE"] == "rebooting")
+    assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@one_store
+def test_a_store_that_refuses_allows_no_reboot(daemon, drain, by_files, tmp_path):
+    with Server(args=["--bcrypt-cost", "4"]) as s:
+        root = Etcdctl(s.start(), our_etcdctl(), ["--user", "root:secret"])
+        for line in "user add root:secret", "user grant-role root root", "user add smith:right", "user grant-role smith root", "auth enable":
+            root(*line.split())
+        (tmp_path / "needed").touch()
+        flags = [*by_files, *drain.flags, "-etcd-username", "smith", "-etcd-password"]
+        stays_up(daemon(*flags, "wrong", ctl=Ctl(s, ""), strategy="best-effort", folder=tmp_path / "wrong"), "authentication failed")
+        assert not drain.begun.exists()
+        d = daemon(*flags, "right", ctl=Ctl(s, ""))
+        until(drain.begun.exists)
+        root("user", "revoke-role", "smith", "root")
+        drain.ended.touch()
+        stays_up(d, "permission denied")
+
+
+@needs_machine_id
+@one_store
+def test_a_window_that_closes_during_the_drain_allows_no_reboot(daemon, drain, by_files, ctl, tmp_path):
+    (tmp_path / "needed").touch()
+    now = int(time.time())
+    d = daemon(*by_files, *drain.flags, TZ="UTC", REBOOT_WINDOW_START=time.strftime("%H:%M", time.gmtime(now)), REBOOT_WINDOW_LENGTH=f"{now % 60 + 3}s")
+    until(lambda: drain.begun.exists() or "Waiting for the reboot window" in d.log)
+    if not drain.begun.exists():
+        pytest.skip("this machine stood still until the window had closed")
+    until(lambda: time.time() > now + 4.1)
+    drain.ended.touch()
+    stays_up(d, "Waiting for the reboot window")
+    assert "the reboot window has closed" in d.log and drain.undone.exists() and ctl.holders() == [""]
+
+
+@needs_machine_id
+@one_store
+def test_an_old_ticket_is_given_back_while_the_next_window_is_waited_for(daemon, ctl, by_files, tmp_path):
+    ctl.run("lock", MACHINE)
+    (tmp_path / "needed").touch()
+    daemon(*by_files, REBOOT_WINDOW_START=time.strftime("%H:%M", time.localtime(time.time() + 10800)), REBOOT_WINDOW_LENGTH="1h")
+    until(lambda: ctl.holders() == [""])
+
+
+@needs_machine_id
+@pytest.mark.parametrize("rebooted", [True, False])
+@one_store
+def test_after_a_failed_drain_the_ticket_is_kept_until_the_machine_is_healthy(daemon, ctl, by_files, tmp_path, rebooted):
+    if rebooted:
+        ctl.run("lock", MACHINE)
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files, "-check-command", f"test ! -e {tmp_path}/drained", "-before-command", f"touch {tmp_path}/drained; false",
+               "-after-command", f"test -e {tmp_path}/well")
+    stays_up(d, "not ready for a reboot")
+    assert ctl.holders() == [MACHINE + "\n"]
+    (tmp_path / "well").touch()
+    until(lambda: ctl.holders() == [""])
+
+
+@needs_machine_id
+@one_store
+def test_a_signal_during_the_drain_keeps_the_ticket(draining, ctl, tmp_path):
+    d = draining()
+    d.process.terminate()
+    assert d.process.wait(PATIENCE_S) == 0
+    assert ctl.holders() == [MACHINE + "\n"] and not (tmp_path / "reboots").exists()
+
+
+@needs_machine_id
+@needs_root
+@pytest.mark.parametrize("host", ["a", "b"], ids=["same host name", "other host name"])
+@one_store
+def test_clones_with_one_machine_id_take_turns(daemon, ctl, tmp_path, host):
+    def boot(name, host):
+        folder = tmp_path / name
+        folder.mkdir()
+        (folder / "boot_id").write_text(f"{uuid.uuid4()}\n")
+        script = f'echo {host} >/proc/sys/kernel/hostname && mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
+        return daemon("-reboot-sentinel", folder / "needed", "-reboot-command", f"touch {folder}/reboots", folder=folder,
+                      wrapper=["unshare", "-mu", "sh", "-c", script, folder / "boot_id"])
+    ctl.run("lock", MACHINE)
+    clone = boot("clone", host)
+    until(lambda: "Unlocked existing lock" in clone.log)
+    first = boot("first", "a")
+    (first.dir / "needed").touch()
+    until(lambda: first.state.get("STATE") == "rebooting")
+    (clone.dir / "needed").touch()
+    stays_up(clone, "two machines have the same /etc/machine-id")
+    if host != "a":
+        stays_up(boot("late", "c"), "two machines have the same /etc/machine-id")
+        assert ctl.holders() == [MACHINE + "\n"], "a clone that starts does not give back the ticket of another"
+    boot("first again", "a")
+    until(lambda: clone.state["STATE"] == "rebooting")
 
 
 # ---- FleetLock ----------------------------------------------------------------------------------------
@@ -358,7 +672,7 @@ def test_others_ask_by_fleetlock(fleet, ctl):
 
 
 @pytest.mark.parametrize("args,status", [
-    (dict(protocol="no"), 400), (dict(group="a b"), 400), (dict(group=""), 400), (dict(id=""), 400), (dict(body="{"), 400), (dict(body="x" * 5000), 413), (dict(path="/v2"), 404)])
+    (dict(protocol="no"), 400), (dict(group="a b"), 400), (dict(group=""), 400), (dict(id=""), 400), (dict(id="a\0b"), 400), (dict(body="{"), 400), (dict(body="x" * 5000), 413), (dict(path="/v2"), 404)])
 def test_what_is_no_fleetlock_is_refused(fleet, args, status):
     assert fleet(**{"path": "/v1/pre-reboot", "group": "a", **args})[0] == status
 
@@ -378,3 +692,101 @@ def test_the_daemon_asks_by_fleetlock(daemon, fleet, ctl, by_files, tmp_path):
     d.process.wait()
     daemon(*by_files, "-fleet-lock-url", fleet.url, strategy="fleet-lock")
     until(lambda: ctl.holders() == [""])
+
+
+@needs_machine_id
+def test_a_fleetlock_lock_is_confirmed_before_the_reboot(draining, drain, fleet, ctl):
+    ctl.group = "fleet.c"
+    d = draining("-fleet-lock-url", fleet.url, strategy="fleet-lock")
+    ctl.run("unlock", MACHINE)
+    ctl.run("lock", "other")
+    drain.ended.touch()
+    stays_up(d, "semaphore is at 0")
+
+
+@one_store
+def test_requests_at_the_same_time_get_their_own_responses(fleet, ctl):
+    assert fleet("/v1/pre-reboot", "fleet.full", "other")[0] == 200
+    groups = ["fleet.full", "fleet.free"] * 500
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        answers = list(pool.map(lambda group: fleet("/v1/pre-reboot", group), groups))
+    assert answers == [(500, {"kind": "failed_lock", "value": "semaphore is at 0"}), (200, None)] * 500
+
+
+@pytest.fixture
+def front():
+    """Starts a web server whose answer(path) gives the status and body. Every response names /login as its location."""
+    servers = []
+
+    def start(answer):
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                status, body = answer(self.path)
+                if status:
+                    self.send_response(status)
+                    self.send_header("Location", "/login")
+                    self.send_header("Content-Length", str(len(body) + (body == b"cut")))
+                    self.end_headers()
+                    self.wfile.write(body)
+
+            def log_message(self, *args):
+                pass
+        servers.append(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=servers[-1].serve_forever, args=[0.01], daemon=True).start()
+        return f"http://smith:hush@127.0.0.1:{servers[-1].server_port}"
+    yield start
+    for server in servers:
+        server.shutdown()
+        server.server_close()
+
+
+@needs_machine_id
+@one_store
+@pytest.mark.parametrize("status,body,words", [
+    *((status, b"", "redirects are not followed") for status in (301, 302, 303, 307, 308)),
+    *((status, b"", f"answers {status}") for status in (202, 204, 401, 404, 423, 503)), (500, b"{", "answers 500"),
+    (200, b"\xef\xbb\xbf\r\n<!DOCTYPE html><title>Log in</title>", "a web page"), (200, b"cut", "Failed to acquire"), (None, b"", "Failed to acquire"),
+    (200, b"", None), (200, b"obtained reboot lease", None), (200, b'{"kind":"success","value":"reserved"}', None)])
+def test_only_a_fleetlock_servers_200_is_a_lock(daemon, front, by_files, tmp_path, status, body, words):
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files, "-fleet-lock-url", front(lambda path: (200, b"") if path == "/login" else (status, body)), strategy="fleet-lock")
+    if words:
+        stays_up(d, words)
+    else:
+        until(lambda: d.state.get("STATE") == "rebooting")
+    assert "hush" not in d.log
+
+
+@needs_machine_id
+@pytest.mark.parametrize("request_number", [1, 2], ids=["taken", "confirmed"])
+@one_store
+def test_a_signal_while_the_lock_is_asked_for_allows_no_reboot(daemon, front, machine, tmp_path, request_number):
+    paths = []
+
+    def answer(path):
+        paths.append(path)
+        if len(paths) == request_number:
+            d.process.terminate()
+        return 200, b""
+    d = daemon("-reboot-sentinel", tmp_path / "needed", "-retry-interval", "1h", "-fleet-lock-url", front(answer), strategy="fleet-lock", bus=machine)
+    (tmp_path / "needed").touch()
+    until(lambda: d.process.poll() is not None or "Reboot sent" in d.log)
+    assert not (tmp_path / "asked").exists() and d.process.poll() == 0 and paths == ["/v1/pre-reboot"] * request_number
+
+
+@needs_machine_id
+@one_store
+def test_a_lock_whose_response_was_lost_is_given_back_while_the_machine_is_not_ready(daemon, front, by_files, tmp_path):
+    paths = []
+
+    def answer(path):
+        paths.append(path)
+        if path == "/v1/steady-state":
+            return 200, b""
+        (tmp_path / "busy").touch()
+        return 504, b""
+    d = daemon(*by_files, "-check-command", f"test ! -e {tmp_path}/busy", "-fleet-lock-url", front(answer), strategy="fleet-lock")
+    until(lambda: "Unlocked existing lock" in d.log)
+    (tmp_path / "needed").touch()
+    until(lambda: paths == ["/v1/steady-state", "/v1/pre-reboot", "/v1/steady-state"])

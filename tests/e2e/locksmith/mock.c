@@ -1,5 +1,6 @@
 /* mock-machine FILE: update_engine and logind on a private bus, for tests/e2e/test_locksmith.py.
- * What is asked of logind is written to FILE; a name "FILE.no" makes it refuse. Nothing reboots. */
+ * What is asked of logind is written to FILE; a name "FILE.no" makes it refuse, and
+ * "FILE.busy" makes it say that a shutdown is under way. Nothing reboots. */
 #include <systemd/sd-bus.h>
 
 #include "base/util.h"
@@ -15,10 +16,13 @@ static int get_status(sd_bus_message *m, void *ctx, sd_bus_error *e)
 static int reboot(sd_bus_message *m, void *ctx, sd_bus_error *e)
 {
     cleanup_free char *no = xasprintf("%s.no", path);
+    cleanup_free char *busy = xasprintf("%s.busy", path);
     int interactive;
 
     if (access(no, F_OK) == 0)
         return sd_bus_error_set(e, "org.freedesktop.DBus.Error.AccessDenied", "not today");
+    if (access(busy, F_OK) == 0)
+        return sd_bus_error_set(e, "org.freedesktop.login1.OperationInProgress", "going down");
     sd_bus_message_read(m, "b", &interactive);
     FILE *f = fopen(path, "a");
     fprintf(f, "Reboot(%s)\n", interactive ? "true" : "false");
