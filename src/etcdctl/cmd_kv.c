@@ -2,6 +2,9 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
+#include "etcdctl/get_v2.h"
+
 #define KV_ARENA_MAX (4u * 1024 * 1024)  /* the end of a prefix */
 #define STDIN_MAX    (64u * 1024 * 1024) /* a value from stdin; servers take 1.5 MiB */
 
@@ -53,6 +56,27 @@ static int run_put(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
     return put_call(ctl, &request);
 }
 
+static int get_call(struct ctl *ctl, const Etcdserverpb__RangeRequest *request, int argc,
+                    char **argv)
+{
+    const struct ctl_call call = {
+        .path = "/etcdserverpb.KV/Range",
+        .request = &request->base,
+        .response = &etcdserverpb__range_response__descriptor,
+        .idempotent = true,
+    };
+    cleanup_response ProtobufCMessage *response = NULL;
+    const uint64_t start_ns = clock_mono_ns(&clock_system);
+    int code = ctl_call(ctl, &call, &response);
+
+    if (code != CTL_OK)
+        return code;
+    if (((const Etcdserverpb__RangeResponse *)(const void *)response)->n_kvs == 0 &&
+        get_v2_applies(ctl, argc))
+        get_v2_print(ctl, argv[0], clock_mono_ns(&clock_system) - start_ns);
+    return ctl_print(ctl, OUT_GET, response, NULL);
+}
+
 static int run_get(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
 {
     const struct get_flags *f = (const void *)flags;
@@ -68,14 +92,8 @@ static int run_get(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
     if (code == CTL_OK && f->print_value_only && ctl->out.format != &out_simple)
         code = ctl_error(CTL_BAD_ARGS, "print-value-only is only for `--write-out=simple`");
     if (code == CTL_OK) {
-        const struct ctl_call call = {
-            .path = "/etcdserverpb.KV/Range",
-            .request = &request.base,
-            .response = &etcdserverpb__range_response__descriptor,
-            .idempotent = true,
-        };
         ctl->out.value_only = f->print_value_only;
-        code = ctl_call_print(ctl, &call, OUT_GET, NULL);
+        code = get_call(ctl, &request, argc, argv);
     }
     arena_deinit(&arena);
     return code;
@@ -130,7 +148,10 @@ const struct command commands_kv[] = {
      "$ etcdctl get foo\n"
      "$ etcdctl get foo fop                      # from foo to just before fop\n"
      "$ etcdctl get --prefix foo --keys-only\n"
-     "$ etcdctl get --from-key \"\" --limit 10     # the first ten keys\n",
+     "$ etcdctl get --from-key \"\" --limit 10     # the first ten keys\n"
+     "\n"
+     "If ETCDCTL_API is not set, a get of one key without options prints the value that the v2 API "
+     "has for a key that v3 lacks.\n",
      get_rows, sizeof(struct get_flags), run_get},
     {"del", "<key> [range_end]", "Removes the specified key or range of keys [key, range_end)",
      "$ etcdctl del foo\n"

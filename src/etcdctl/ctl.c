@@ -38,7 +38,7 @@ static char *endpoint_text(const struct ctl_flags *f, const char *endpoint)
     return xasprintf("https://%s", endpoint);
 }
 
-static struct client_conf conf_of(const struct ctl_flags *f, const char *const *endpoints)
+struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const *endpoints)
 {
     return (struct client_conf){
         .endpoints = endpoints,
@@ -63,7 +63,7 @@ static struct client_conf conf_of(const struct ctl_flags *f, const char *const *
 static struct client *make_client(const struct ctl_flags *f, const char *const *endpoints,
                                   int *ret_exit)
 {
-    const struct client_conf conf = conf_of(f, endpoints);
+    const struct client_conf conf = ctl_client_conf(f, endpoints);
     struct client *c;
     struct err e;
 
@@ -90,7 +90,7 @@ int ctl_http_get(const struct ctl *ctl, const char *path, struct buf *ret_body, 
         return err_set(e, ERR_USAGE, "no endpoint given");
     cleanup_free char *text = endpoint_text(ctl->flags, *given);
     const char *const endpoints[] = {text, NULL};
-    const struct client_conf conf = conf_of(ctl->flags, endpoints);
+    const struct client_conf conf = ctl_client_conf(ctl->flags, endpoints);
     return client_http_get(&conf, path, ret_body, e);
 }
 

@@ -81,6 +81,8 @@ int ctl_error(int code, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* The exit code a failure of reading arguments has: 4 for ERR_UNIMPLEMENTED, else 128. */
 int ctl_bad_args(const struct err *e);
 
+/* The flags' TLS, user and timeouts, for these endpoints. It borrows the strings of both. */
+struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const *endpoints);
 /* The client of --endpoints; errors are printed, the return is NULL and *ret_exit set. */
 struct client *ctl_client(struct ctl *ctl, int *ret_exit);
 /* One for a single endpoint, not kept: the caller frees it. */

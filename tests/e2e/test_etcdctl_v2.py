@@ -378,7 +378,7 @@ def test_words_that_only_v2_has_need_no_variable(server):
 
     def bare(*args, **env):
         return subprocess.run([our_etcdctl(), *args], text=True, capture_output=True, env={**ctl.env, **env})
-    v3 = bare("get", "/message")
+    v3 = bare("get", "/message", ETCDCTL_API="3")
     assert (v3.returncode, v3.stdout) == (0, "")
     assert "ETCDCTL_API=2 etcdctl set" in bare("set", "a", "b", ETCDCTL_API="3").stderr
     assert "ETCDCTL_API=3 etcdctl put" in bare("put", "a", "b", ETCDCTL_API="2").stderr

@@ -186,9 +186,9 @@ static int write_value(struct ctl2 *c, int argc, char **argv, struct ask a)
     a.key = argv[0];
     a.value = &value;
     const int code = change(c, a);
-    /* The next thing that this person types is "etcdctl get", which is v3's and finds nothing. */
+    /* Without the variable, "etcdctl watch" is v3's and would wait for this key in vain. */
     if (code == CTL2_OK && !c->chosen && isatty(STDOUT_FILENO) && isatty(STDERR_FILENO))
-        ctl2_complain("(This is a key of the v2 API: get and watch see it with ETCDCTL_API=2.)");
+        ctl2_complain("(This is a key of the v2 API: watch sees it with ETCDCTL_API=2.)");
     return code;
 }
 
