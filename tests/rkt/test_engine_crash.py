@@ -4,12 +4,14 @@ A build of the engine counts its steps and dies at the one asked for (src/rkt/en
 import fcntl
 import os
 import pathlib
+import select
 import signal
 import time
 
 import pytest
 
 from harness.engine import CGROUPS, Pods, app, engine_binary, isolator, why_not
+from harness.mounts import mount_points
 from harness.wait import until
 
 FAILING = os.environ.get("RKT_STAGE1_FAILING", engine_binary() + "-failing")
@@ -80,6 +82,28 @@ def test_killed_at_every_step(pods, role):
     assert step < STEPS_MAX - 1
 
 
+@pytest.mark.parametrize("role", ["parent", "supervisor", "app"])
+@pytest.mark.parametrize("words", [["run"], ["run", "--private-users=200000:65536"], ["fly"]], ids=["default", "users", "fly"])
+def test_killed_at_every_step_with_a_copied_root_and_nested_volumes(pods, words, role):
+    source = pods.data / "volume"
+    (source / "inner").mkdir(parents=True, exist_ok=True)
+    volumes = [{"name": "v", "kind": "host", "source": str(source)}]
+    mounts = [{"volume": "v", "path": path} for path in ("/v", "/v/inner")]
+    before = mount_points()
+    for step in range(1, STEPS_MAX):
+        pod = pods.make(app(["/bin/true"], mounts=mounts), volumes=volumes)
+        programs = pod.dir / "stage1/rootfs/opt/stage2/app/rootfs/bin"
+        programs.mkdir(parents=True)
+        os.link(pods.data / "cas/tree/busybox/rootfs/bin/busybox", programs / "true")
+        result = pod.finish(pod.call(*words, pod.uuid, env=os.environ | {"RKT_FAIL_AT": f"{role}:{step}"}, program=FAILING))
+        await_end(pod)
+        assert mount_points() == before, f"{role} killed at step {step}"
+        assert pod.gc().returncode == 0 and pod.cgroups() == []
+        if result.returncode == 0:
+            break
+    assert 3 < step < STEPS_MAX - 1, result.stderr
+
+
 def test_killed_at_any_moment(pods):
     for ms in range(0, 20):
         pod = make(pods)
@@ -90,6 +114,24 @@ def test_killed_at_any_moment(pods):
         await_end(pod)
         assert pod.gc().returncode == 0
         assert left_over(pod) == []
+
+
+@pytest.mark.parametrize("user, handler", [("0", None), ("33", None), ("0", "pre-start"), ("0", "post-stop"), ("33", "post-stop")])
+def test_an_app_of_fly_ends_with_its_killed_engine(pods, user, handler):
+    """It has no PID namespace that would end it."""
+    waits = ["sh", "-c", "echo $$; echo up; exec sleep 100"]
+    handlers = [{"name": handler, "exec": waits}] if handler else []
+    pod = pods.make(app(waits, user=user, eventHandlers=handlers))
+    process = pod.call("fly", pod.uuid)
+    pod.await_log("up")
+    pidfd = os.pidfd_open(int(pod.log()[0]))
+    process.kill()
+    ended = select.select([pidfd], [], [], 10)[0]
+    if not ended:
+        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+    os.close(pidfd)
+    pod.finish(process)
+    assert ended
 
 
 def test_no_command_begins_when_who_enters_was_killed(pods):
