@@ -25,6 +25,10 @@ int seal_config_load(struct request *rq, struct seal_config *ret)
     struct json *v;
     int r = store_get(rq->root.txn, SLICE_LIT(SEAL_CONFIG_PATH), &text);
 
+    if (r == -ENOENT) { /* which callers take for "not initialized" */
+        r = seal_initialized(rq);
+        return r == 0 ? -ENOENT : r == 1 ? ERR_DATA_DAMAGED : r;
+    }
     if (r < 0)
         return r;
     r = json_parse_object(rq->arena, text, &v, NULL);
@@ -51,10 +55,19 @@ int seal_config_store(struct request *rq, const struct seal_config *c)
     return text.p ? store_put(rq->root.txn, SLICE_LIT(SEAL_CONFIG_PATH), text) : -ENOMEM;
 }
 
+static int stop_at_first(void *ctx, struct slice key, struct slice value)
+{
+    return 1;
+}
+
 int seal_initialized(struct request *rq)
 {
     struct slice ring;
     int r = store_get(rq->root.txn, SLICE_LIT(BARRIER_KEYRING_PATH), &ring);
 
-    return r == 0 ? 1 : r == -ENOENT ? 0 : r;
+    if (r != -ENOENT)
+        return r < 0 ? r : 1;
+    /* Initialization is the first commit, so any record without a key ring is a sign of damage. */
+    r = store_scan(rq->root.txn, SLICE_EMPTY, SLICE_EMPTY, 1, stop_at_first, NULL);
+    return r == 1 ? ERR_DATA_DAMAGED : r;
 }

@@ -335,8 +335,13 @@ static int is_initialized(struct request *rq, void *ctx)
 static int check_served(struct daemon *d, struct err *e)
 {
     int initialized = 0;
-    int r = d->conf.unserved ? vault_internal(d->vault, is_initialized, &initialized) : 0;
+    int r = vault_internal(d->vault, is_initialized, &initialized);
 
+    if (r == ERR_DATA_DAMAGED)
+        return err_set(
+            e, r,
+            "storage '%s/store.db' is damaged: it holds data but no key ring; " STORE_REPAIR_ADVICE,
+            d->conf.storage_path);
     if (r < 0)
         return err_set(e, r, "look whether the store was initialized");
     return d->conf.unserved && !initialized ? err_set(e, ERR_CONFIG, "%s", d->conf.unserved) : 0;
@@ -520,7 +525,6 @@ static void finish(struct daemon *d)
 /* Instead of serving: of any size, and without anybody's leave but that of the files. */
 static int restore(struct daemon *d, struct err *e)
 {
-    struct store_conf sc = {0};
     uint64_t n;
     int r = read_settings(d, e);
 
@@ -528,17 +532,13 @@ static int restore(struct daemon *d, struct err *e)
         r = set_up_log(d, e);
     if (r == 0 && !d->conf.storage_path)
         r = err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");
-    sc.dir = d->conf.storage_path;
     if (r == 0)
-        r = store_open(&sc, &d->store, e);
-    if (r == 0)
-        r = snapshot_restore_file(d->store, sc.dir, d->flags.restore, &n, e);
+        r = snapshot_restore_file(d->conf.storage_path, d->flags.restore, &n, e);
     if (r == 0)
         printf("Restored %" PRIu64
                " records. Start the server without -restore, and unseal it with "
                "the keys of the snapshot.\n",
                n);
-    store_close(d->store);
     server_conf_deinit(&d->conf);
     return r;
 }

@@ -27,6 +27,11 @@
 #define STORE_MAP_DEFAULT (64ull << 30) /* address space, not disk: far past what secrets need */
 #define STORE_READERS_MAX 1024          /* transactions at one time: threads, and some to spare */
 
+/* The end of every message about a damaged store. The file may be the only copy, so it is kept. */
+#define STORE_REPAIR_ADVICE                                                                        \
+    "move it away and keep it, then put a backup of the file in its place or restore a snapshot "  \
+    "with vault server -restore"
+
 struct store;
 struct store_txn;
 
@@ -34,15 +39,21 @@ struct store_conf {
     const char *dir;    /* made if missing, 0700 */
     bool volatile_;     /* in memory only, gone at close: dir is ignored */
     uint64_t map_bytes; /* upper bound of the file; 0: STORE_MAP_DEFAULT */
+    /* Records (record.h) that take the place of all that dir holds, or NULL. Where there was no
+     * store, a failure leaves none. */
+    const struct slice *restore;
     /* Called when a thread begins and ends to wait for a commit, so that a pool may let another
      * one run. May be NULL. */
     void (*on_wait)(void *ctx, bool begin);
     void *wait_ctx;
 };
 
-/* Refuses a directory another process has open (ERR_IN_USE), and a file that is not ours or of a
- * later format (ERR_FORMAT, ERR_DATA_DAMAGED). All transactions end before store_close; NULL is
- * fine there. */
+/* Makes a storage directory and its parents, where they are missing. 0, or a negated errno. */
+int store_make_dir(const char *dir, struct err *e);
+/* Refuses a directory that another process has open (ERR_IN_USE), one with the data of HashiCorp
+ * Vault and none of ours (ERR_FORMAT), and a file that is not ours, of a later format, empty, or
+ * gone after it was used (ERR_FORMAT, ERR_DATA_DAMAGED). All transactions end before store_close;
+ * NULL is fine there. */
 int store_open(const struct store_conf *c, struct store **ret, struct err *e);
 void store_close(struct store *s);
 

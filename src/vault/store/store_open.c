@@ -12,8 +12,9 @@
 #include "vault/store/store_internal.h"
 #include "vault/store/store_tail.h"
 
-#define DB_NAME      "store.db"     /* LMDB puts its reader table beside it: store.db-lock */
-#define NEW_NAME     "store.db.new" /* until it is whole */
+#define DB_NAME      "store.db"
+#define READERS_NAME DB_NAME "-lock" /* LMDB's reader table */
+#define NEW_NAME     "store.db.new"  /* until it is whole */
 #define LOCK_NAME    "store.lock"
 #define FORMAT_KEY   "format"
 #define FORMAT       1u
@@ -24,8 +25,7 @@
 #define RESERVE_PART 8                       /* ... but no more than this part of a small map */
 #define DAMAGED                                                                                    \
     "vault: storage '%s' is damaged: a page leads nowhere; stopped before anything was made "      \
-    "worse; restore the file from a backup, or move it away and restore a snapshot with "          \
-    "vault server -restore"
+    "worse; " STORE_REPAIR_ADVICE
 
 int store_code(int rc)
 {
@@ -50,22 +50,11 @@ int store_code(int rc)
     }
 }
 
-/* Makes dir and what is missing above it. */
-static int make_dir(const char *dir, struct err *e)
+int store_make_dir(const char *dir, struct err *e)
 {
-    cleanup_free char *path = xstrdup(dir);
+    int r = file_make_dirs(AT_FDCWD, dir, 0700);
 
-    for (char *p = path + 1; *p; p++) {
-        if (*p != '/')
-            continue;
-        *p = '\0';
-        if (mkdir(path, 0700) < 0 && errno != EEXIST)
-            return err_set(e, -errno, "make directory '%s'", path);
-        *p = '/';
-    }
-    if (mkdir(path, 0700) < 0 && errno != EEXIST)
-        return err_set(e, -errno, "make directory '%s'", path);
-    return 0;
+    return r < 0 ? err_set(e, r, "make directory '%s'", dir) : 0;
 }
 
 static int sync_dir(const char *dir, struct err *e)
@@ -135,10 +124,9 @@ static int check_length(struct store *s, const char *path, struct err *e)
         return 0;
     if (r != ERR_DATA_DAMAGED || fstat(fd, &file) < 0)
         return err_set(e, r, "read '%s'", path);
-    return err_set(e, r,
-                   "storage '%s' is cut short: %" PRIu64 " bytes of %" PRIu64
-                   "; restore it from a backup",
-                   path, (uint64_t)file.st_size, t.pages * t.page_bytes);
+    return err_set(
+        e, r, "storage '%s' is cut short: %" PRIu64 " bytes of %" PRIu64 "; " STORE_REPAIR_ADVICE,
+        path, (uint64_t)file.st_size, t.pages * t.page_bytes);
 }
 
 /* Looks at the form of each page in use, not at what is in it. */
@@ -168,21 +156,27 @@ static int check_pages(struct store *s, const char *path, struct err *e)
 
 static int check_format(MDB_txn *txn, MDB_dbi meta)
 {
-    uint8_t mark[4];
     MDB_val key = val_of(SLICE_LIT(FORMAT_KEY)), value;
     int rc = mdb_get(txn, meta, &key, &value);
 
-    if (rc == 0)
-        return value.mv_size == sizeof mark && get_le32(value.mv_data) == FORMAT ? 0 : MDB_INVALID;
-    if (rc != MDB_NOTFOUND)
+    if (rc)
         return rc;
+    return value.mv_size == sizeof(uint32_t) && get_le32(value.mv_data) == FORMAT ? 0 : MDB_INVALID;
+}
+
+static int put_format(MDB_txn *txn, MDB_dbi meta)
+{
+    uint8_t mark[sizeof(uint32_t)];
+    MDB_val key = val_of(SLICE_LIT(FORMAT_KEY)), value = {sizeof mark, mark};
+
     put_le32(mark, FORMAT);
-    value = (MDB_val){sizeof mark, mark};
     return mdb_put(txn, meta, &key, &value, 0);
 }
 
-static int open_tables(struct store *s, const char *path, struct err *e)
+/* Only a new file gets its tables here. In any other their absence means that data is missing. */
+static int open_tables(struct store *s, const char *path, bool is_new, struct err *e)
 {
+    unsigned flags = is_new ? MDB_CREATE : 0;
     MDB_txn *txn;
     MDB_dbi meta;
     int rc = free_list_check(s->env);
@@ -190,9 +184,15 @@ static int open_tables(struct store *s, const char *path, struct err *e)
     rc = rc ? rc : mdb_txn_begin(s->env, NULL, 0, &txn);
     if (rc)
         return err_set(e, store_code(rc), "open storage '%s': %s", path, mdb_strerror(rc));
-    if ((rc = mdb_dbi_open(txn, "meta", MDB_CREATE, &meta)) || (rc = check_format(txn, meta)) ||
-        (rc = mdb_dbi_open(txn, "keys", MDB_CREATE, &s->keys))) {
+    if ((rc = mdb_dbi_open(txn, "meta", flags, &meta)) ||
+        (rc = is_new ? put_format(txn, meta) : check_format(txn, meta)) ||
+        (rc = mdb_dbi_open(txn, "keys", flags, &s->keys))) {
         mdb_txn_abort(txn);
+        if (rc == MDB_NOTFOUND)
+            return err_set(e, ERR_DATA_DAMAGED,
+                           "storage '%s' is damaged, or another program's: it lacks the tables of "
+                           "a store; " STORE_REPAIR_ADVICE,
+                           path);
         return err_set(e, store_code(rc), "open storage '%s': %s", path, mdb_strerror(rc));
     }
     if ((rc = mdb_txn_commit(txn)))
@@ -221,7 +221,8 @@ static void watch_map(struct store *s, const char *path)
     map_fault_watch(fd, "liblmdb", said);
 }
 
-static int open_file(struct store *s, const struct store_conf *c, const char *path, struct err *e)
+static int open_file(struct store *s, const struct store_conf *c, const char *path, bool is_new,
+                     struct err *e)
 {
     int r = open_env(s, c, path, e);
 
@@ -231,7 +232,14 @@ static int open_file(struct store *s, const struct store_conf *c, const char *pa
         return r;
     watch_map(s, path);
     r = check_pages(s, path, e);
-    return r < 0 ? r : open_tables(s, path, e);
+    return r < 0 ? r : open_tables(s, path, is_new, e);
+}
+
+static int restore(struct store *s, const struct store_conf *c, struct err *e)
+{
+    int r = c->restore ? store_replace(s, *c->restore) : 0;
+
+    return r < 0 ? err_set(e, r, "restore into '%s'", c->dir) : 0;
 }
 
 /* Under another name first, so that a power loss does not leave half a file under the right one.
@@ -242,27 +250,117 @@ static int make_file(struct store *s, const struct store_conf *c, const char *pa
     cleanup_free char *readers = xasprintf("%s/" NEW_NAME "-lock", c->dir);
 
     unlink(new);
-    int r = open_file(s, c, new, e);
+    int r = open_file(s, c, new, true, e);
+    if (r == 0)
+        r = restore(s, c, e);
     if (s->env)
         mdb_env_close(take_ptr(&s->env));
     unlink(readers);
-    if (r < 0)
+    if (r < 0) {
+        unlink(new);
         return r;
+    }
     if (rename(new, path) < 0)
         return err_set(e, -errno, "rename '%s' to '%s'", new, path);
     return sync_dir(c->dir, e);
 }
 
+/* 1: dir has an entry of that name, even a link that leads nowhere; 0: it has none; or negative. */
+static int has_entry(const char *dir, const char *name, struct err *e)
+{
+    cleanup_free char *path = xasprintf("%s/%s", dir, name);
+    struct stat st;
+
+    if (lstat(path, &st) == 0)
+        return 1;
+    return errno == ENOENT || errno == ENOTDIR ? 0 : err_set(e, -errno, "look for '%s'", path);
+}
+
+/* An empty store beside the data of HashiCorp Vault would report "not initialized", and a script
+ * that then initializes it would overwrite the key shares that it had saved for that data. */
+static int refuse_foreign(const char *dir, struct err *e)
+{
+    static const struct {
+        const char *name, *storage;
+    } signs[] = {{"core/_keyring", "file"},
+                 {"core/_seal-config", "file"},
+                 {"vault.db", "raft"},
+                 {"raft/raft.db", "raft"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        int r = has_entry(dir, signs[i].name, e);
+        if (r < 0)
+            return r;
+        if (r == 1)
+            return err_set(
+                e, ERR_FORMAT,
+                "storage directory '%s' holds the %s storage of HashiCorp Vault (%s), which this "
+                "server cannot read; keep it and its key shares, and give this server another path",
+                dir, signs[i].storage, signs[i].name);
+    }
+    return 0;
+}
+
+/* The reader table is made when a store is opened, so it shows that there was one. */
+static int refuse_lost(const char *dir, struct err *e)
+{
+    int r = has_entry(dir, READERS_NAME, e);
+
+    if (r <= 0)
+        return r;
+    return err_set(e, ERR_DATA_DAMAGED,
+                   "storage '%s/" DB_NAME
+                   "' is missing, though a server has used it; put it back, or restore a snapshot "
+                   "with vault server -restore; to begin without any data, remove " READERS_NAME
+                   ", which holds none",
+                   dir);
+}
+
+static int open_new(struct store *s, const struct store_conf *c, const char *path, struct err *e)
+{
+    int r = c->restore ? 0 : refuse_lost(c->dir, e);
+
+    if (r == 0)
+        r = make_file(s, c, path, e);
+    return r < 0 ? r : open_file(s, c, path, false, e);
+}
+
+static int open_existing(struct store *s, const struct store_conf *c, const char *path,
+                         struct err *e)
+{
+    struct stat file;
+    struct store_stats stats;
+
+    /* LMDB would make a new database out of an empty file, and behind a link that leads nowhere. */
+    if (stat(path, &file) < 0)
+        return err_set(e, -errno, "open '%s'", path);
+    if (file.st_size == 0)
+        return err_set(e, ERR_DATA_DAMAGED, "storage '%s' is an empty file; " STORE_REPAIR_ADVICE,
+                       path);
+    int r = open_file(s, c, path, false, e);
+    if (r < 0)
+        return r;
+    store_stats(s, &stats);
+    r = stats.keys ? 0 : refuse_foreign(c->dir, e);
+    return r < 0 ? r : restore(s, c, e);
+}
+
 static int open_durable(struct store *s, const struct store_conf *c, struct err *e)
 {
     cleanup_free char *path = xasprintf("%s/" DB_NAME, c->dir);
-    int r = make_dir(c->dir, e);
+    int r = store_make_dir(c->dir, e);
 
     if (r == 0)
+        r = has_entry(c->dir, DB_NAME, e);
+    if (r == 0) /* before the lock, whose file would stay behind */
+        r = refuse_foreign(c->dir, e);
+    if (r >= 0)
         r = lock_dir(s, c->dir, e);
-    if (r == 0 && access(path, F_OK) < 0)
-        r = errno == ENOENT ? make_file(s, c, path, e) : err_set(e, -errno, "open '%s'", path);
-    return r < 0 ? r : open_file(s, c, path, e);
+    if (r == 0) /* again: whoever held the lock may have made it */
+        r = has_entry(c->dir, DB_NAME, e);
+    if (r < 0)
+        return r;
+    return r == 1 ? open_existing(s, c, path, e) : open_new(s, c, path, e);
 }
 
 /* Nothing of it is left when the process ends, however it ends: the names go as soon as the files
@@ -275,8 +373,8 @@ static int open_volatile(struct store *s, const struct store_conf *c, struct err
     if (!dir && !(dir = mkdtemp(tmp)))
         return err_set(e, -errno, "make a temporary directory in /dev/shm or /tmp");
     cleanup_free char *db = xasprintf("%s/" DB_NAME, dir);
-    cleanup_free char *readers = xasprintf("%s/" DB_NAME "-lock", dir);
-    int r = open_file(s, c, db, e);
+    cleanup_free char *readers = xasprintf("%s/" READERS_NAME, dir);
+    int r = open_file(s, c, db, true, e);
     unlink(db);
     unlink(readers);
     rmdir(dir);

@@ -252,6 +252,8 @@ static void foreign_and_cut_files_are_refused(void **state)
     write_file(*state, junk, sizeof junk);
     assert_int_equal(store_open(&c, &s, &e), ERR_FORMAT);
     assert_int_equal(unlink(path), 0);
+    cleanup_free char *readers = xasprintf("%s-lock", path);
+    assert_int_equal(unlink(readers), 0);
 
     s = open_dir(*state);
     assert_int_equal(put_now(s, "a", "1"), 0);

@@ -39,8 +39,8 @@ static inline void cleanup_snapshot_p(struct snapshot *s)
 /* An unnamed file in dir; dir NULL: in memory. A descriptor, or negative, e set. */
 int snapshot_scratch(const char *dir, struct err *e);
 
-/* For a server that is not running: puts the snapshot at path in the place of what s holds. */
-int snapshot_restore_file(struct store *s, const char *dir, const char *path, uint64_t *ret_n,
-                          struct err *e);
+/* For a server that is not running: puts the snapshot at path in the place of what the storage
+ * directory holds. The store is not opened or made before the snapshot has passed its checks. */
+int snapshot_restore_file(const char *dir, const char *path, uint64_t *ret_n, struct err *e);
 
 #endif

@@ -196,8 +196,7 @@ void snapshot_close(struct snapshot *s)
 
 /* --- without a server ---------------------------------------------------------------------- */
 
-int snapshot_restore_file(struct store *s, const char *dir, const char *path, uint64_t *ret_n,
-                          struct err *e)
+int snapshot_restore_file(const char *dir, const char *path, uint64_t *ret_n, struct err *e)
 {
     cleanup_snapshot struct snapshot shot = {0};
     bool from_stdin = !strcmp(path, "-"); /* who runs the server may not open what root saved */
@@ -206,11 +205,15 @@ int snapshot_restore_file(struct store *s, const char *dir, const char *path, ui
 
     if (fd < 0)
         return err_set(e, -errno, "read '%s'", path);
-    cleanup_close int scratch = snapshot_scratch(dir, e);
-    int r = scratch < 0 ? scratch : snapshot_open_file(fd, scratch, &shot, e);
+    int r = store_make_dir(dir, e);
+    cleanup_close int scratch = r < 0 ? r : snapshot_scratch(dir, e);
+    r = scratch < 0 ? scratch : snapshot_open_file(fd, scratch, &shot, e);
     if (r < 0)
         return r;
-    r = store_replace(s, shot.records);
+    struct store_conf conf = {.dir = dir, .restore = &shot.records};
+    struct store *s = NULL;
+    r = store_open(&conf, &s, e);
+    store_close(s);
     *ret_n = shot.nrecords;
-    return r < 0 ? err_set(e, r, "restore '%s'", path) : 0;
+    return r;
 }
