@@ -240,3 +240,16 @@ def test_the_command_line_sends_the_code_or_says_what_is_missing(served, name):
     assert "subject to MFA validation" in r.stderr.replace("\n", " ")
     r = login("-token-only", "-mfa", f"{name}:{code(p.secret)}")
     assert r.returncode == 0 and r.stdout.startswith("hvs."), r
+
+
+def test_a_merge_takes_the_secret_along_and_drops_none_unasked(served, name):
+    p, c = Person(served, name, enforce=False), served.client
+    plain, enrolled = (c.write("identity/entity").data["id"] for _ in range(2))
+    c.must(c.write("identity/mfa/method/totp/admin-generate", method_id=p.method, entity_id=enrolled))
+    c.must(c.write("identity/entity/merge", from_entity_ids=[p.entity], to_entity_id=plain))
+    both = {"from_entity_ids": [enrolled], "to_entity_id": plain}
+    clash = c.write("identity/entity/merge", both)
+    assert clash.status == 400 and "conflicting MFA" in clash.errors[0], clash
+    c.must(c.write("identity/entity/merge", both, force=True))
+    c.must(c.write(f"identity/mfa/login-enforcement/{name}", mfa_method_ids=[p.method], identity_entity_ids=[plain]))
+    assert c.must(p.validate(asked(p.log_in())[0], code(p.secret)), 200).auth["entity_id"] == plain

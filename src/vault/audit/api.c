@@ -58,6 +58,24 @@ static bool in_use(const struct json *table, struct slice path)
     return false;
 }
 
+/* The file that a device's options name; empty for none. "path" is the option's older name. */
+static struct slice file_of(const struct json *options)
+{
+    struct slice file =
+        json_get_str(options, json_get(options, "file_path") ? "file_path" : "path");
+
+    return slice_eq_str(file, "stdout") || slice_eq_str(file, "discard") ? SLICE_EMPTY : file;
+}
+
+/* Two devices that write to one file would mix their entries and break each other's chains. */
+static bool file_in_use(const struct json *table, struct slice file)
+{
+    json_each (record, table)
+        if (file.n && slice_eq(file_of(json_get(record, "options")), file))
+            return true;
+    return false;
+}
+
 /* Secrets of a device, the same in every attempt of its request: a file that has the first
  * attempt's test entry is then still its own. */
 static struct json *derived(struct request *rq, const char *label, size_t n)
@@ -186,6 +204,8 @@ static int enable_device(struct request *rq)
         return req_fail(rq, 400, "backend path must be specified");
     if (in_use(table, path))
         return req_fail(rq, 400, "path already in use");
+    if (file_in_use(table, file_of(req_json(rq, "options"))))
+        return req_fail(rq, 400, "file_path already in use");
     struct json *record = new_record(rq, path);
     struct change *c = new_change(rq, NULL, path);
     if (!c || arena_failed(rq->arena))

@@ -108,9 +108,12 @@ static int check_cas(struct request *rq, const struct kv_meta *m, const struct k
     return 0;
 }
 
-/* The sooner of the secret's and the mount's, where both say something. */
+/* The sooner of the secret's and the mount's, where both say something; 0: never. A negative time
+ * of the mount turns deletion off for all its secrets. */
 static int64_t delete_after(const struct kv_meta *m, const struct kv_config *c)
 {
+    if (c->delete_after_s < 0)
+        return 0;
     if (m->delete_after_s && c->delete_after_s)
         return MIN(m->delete_after_s, c->delete_after_s);
     return m->delete_after_s ? m->delete_after_s : c->delete_after_s;

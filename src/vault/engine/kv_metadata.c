@@ -195,7 +195,7 @@ static int write_config(struct request *rq)
     if (req_given(rq, "cas_required"))
         c.cas_required = req_bool(rq, "cas_required");
     if (req_given(rq, "delete_version_after"))
-        c.delete_after_s = MAX(req_seconds(rq, "delete_version_after"), (int64_t)0);
+        c.delete_after_s = MAX(req_seconds(rq, "delete_version_after"), (int64_t)-1);
     json_set_cstr(o, "max_versions", json_i64(rq->arena, c.max_versions));
     json_set_cstr(o, "cas_required", json_bool(rq->arena, c.cas_required));
     json_set_cstr(o, "delete_version_after", json_i64(rq->arena, c.delete_after_s));

@@ -117,6 +117,10 @@ static int write_alias(struct request *rq)
         return create(rq);
     if (r < 0)
         return r;
+    /* Only a request that names the alias by its id may take it away from its group. */
+    struct slice target = req_str(rq, "canonical_id");
+    if (!req_str(rq, "id").n && target.n && !slice_eq(target, json_get_str(holder, "id")))
+        return req_fail(rq, 400, "combination of mount and group alias name is already in use");
     return alias_of(holder) ? update(rq, holder) : ERR_DATA_DAMAGED;
 }
 

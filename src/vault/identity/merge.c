@@ -1,5 +1,5 @@
 /* merge: identity/entity/merge: several entities become one. */
-#include "vault/identity/internal.h"
+#include "vault/identity/mfa_internal.h"
 
 static bool is_kept(struct request *rq, struct slice alias_id)
 {
@@ -81,6 +81,9 @@ static int merge_one(struct request *rq, struct json *to, struct slice from_id)
     int r = record_load(rq, ENTITY, from_id, &from);
     if (r == -ENOENT)
         return req_fail(rq, 400, "entity id to merge from is invalid");
+    if (r == 0)
+        r = mfa_totp_merge(rq, json_get_str(from, "id"), json_get_str(to, "id"),
+                           req_bool(rq, "force"));
     /* Its indexes go first: those of the aliases taken over are written anew. */
     if (r == 0)
         r = entity_remove(rq, from);
@@ -113,7 +116,8 @@ static const struct field fields[] = {
     {"to_entity_id", F_STR, NULL,
      "Entity ID into which all the other entities need to get merged."},
     {"conflicting_alias_ids_to_keep", F_LIST, NULL, "Which of two aliases of one mount stay."},
-    {"force", F_BOOL, NULL, "Accepted; there are no MFA secrets to decide about."},
+    {"force", F_BOOL, NULL,
+     "Where both have a secret for an MFA method, keep that of to_entity_id."},
     {0},
 };
 

@@ -22,6 +22,9 @@ extern const struct route mfa_method_routes[];
  * has one. */
 int mfa_totp_generate(struct request *rq, const struct json *method, struct slice entity_id);
 int mfa_totp_destroy(struct request *rq, struct slice method_id, struct slice entity_id);
+/* Moves the secrets of an entity to the one it is merged into. Where both have one for a method:
+ * REQ_FAILED, or with force the second one's stays. 0, or as the store has them. */
+int mfa_totp_merge(struct request *rq, struct slice from_id, struct slice to_id, bool force);
 /* Whether the code is the entity's, and spends it. 0; ERR_USAGE: no, e says why; others as the
  * store has them. */
 int mfa_totp_check(struct request *rq, const struct json *method, struct slice entity_id,

@@ -73,6 +73,36 @@ int mfa_totp_destroy(struct request *rq, struct slice method_id, struct slice en
     return view_delete(&rq->root, key_of(rq, method_id, entity_id));
 }
 
+static int move_secret(struct request *rq, struct slice method_id, struct slice from_id,
+                       struct slice to_id, bool force)
+{
+    struct slice from = key_of(rq, method_id, from_id), to = key_of(rq, method_id, to_id);
+    struct slice secret, existing;
+    int r = view_get(&rq->root, from, &secret);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    r = view_get(&rq->root, to, &existing);
+    if (r == 0 && !force)
+        return req_fail(rq, 400, "conflicting MFA config ID \"%.*s\" in entity ID \"%.*s\"",
+                        (int)method_id.n, (const char *)method_id.p, (int)from_id.n,
+                        (const char *)from_id.p);
+    if (r == -ENOENT)
+        r = view_put(&rq->root, to, secret);
+    return r < 0 ? r : view_delete(&rq->root, from);
+}
+
+int mfa_totp_merge(struct request *rq, struct slice from_id, struct slice to_id, bool force)
+{
+    struct json *methods;
+    int r = mfa_load_all(rq, MFA_METHODS, &methods);
+
+    json_each (method, r == 0 ? methods : NULL)
+        if (r == 0)
+            r = move_secret(rq, method->key, from_id, to_id, force);
+    return r;
+}
+
 /*
  * Codes.
  */

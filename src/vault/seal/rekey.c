@@ -119,10 +119,19 @@ int rekey_start(struct request *rq)
     return r;
 }
 
+#define CANCEL_BODY_MAX 1024 /* bytes: it holds one nonce, and anybody may send it */
+
 int rekey_cancel(struct request *rq)
 {
+    struct json *body; /* which the core does not read for a DELETE */
+    bool has_body = rq->http && rq->http->body.n <= CANCEL_BODY_MAX &&
+                    json_parse_object(rq->arena, rq->http->body, &body, NULL) == 0;
+    struct slice nonce = has_body ? json_get_str(body, "nonce") : SLICE_EMPTY;
     struct seal *s SEAL_LOCKED = seal_locked(rq);
 
+    /* Older clients send none. One that is sent says which attempt is meant. */
+    if (s->rekey.started && nonce.n && !slice_eq_str(nonce, s->rekey.nonce))
+        return req_fail(rq, 400, "failed to cancel rekey: the nonce is that of another attempt");
     rekey_forget(&s->rekey);
     return 0;
 }

@@ -128,7 +128,9 @@ static int tune_options(struct request *rq, const struct mount *m, struct json *
     if (version.n && !slice_eq_str(m->type, "kv"))
         return req_fail(rq, 400, "secrets engine \"%.*s\" does not allow setting a version",
                         (int)m->type.n, (const char *)m->type.p);
-    if (version.n && !slice_eq_str(version, "1") && !slice_eq_str(version, "2"))
+    /* An empty version would turn version 2 into version 1 as well, and hide its secrets. */
+    if ((version.n || (was_two && json_get(given, "version"))) && !slice_eq_str(version, "1") &&
+        !slice_eq_str(version, "2"))
         return req_fail(rq, 400, "options.version: expected \"1\" or \"2\"");
     if (slice_eq_str(version, "1") && was_two)
         return req_fail(rq, 400, "cannot downgrade mount from version 2");

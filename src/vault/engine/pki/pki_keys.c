@@ -6,7 +6,6 @@
 #include "vault/core/ident.h"
 #include "vault/core/place.h"
 #include "vault/engine/pki/pki_config.h"
-#include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issuer.h"
 
 #define KEY_ARENA (256 * 1024) /* RSA of 8192 bits, as text and bytes */
@@ -296,6 +295,19 @@ static int key_write(struct request *rq)
     return r != 0 ? r : key_answer(rq, k, name);
 }
 
+static int check_unused(struct request *rq, struct slice key_id)
+{
+    const struct pki_issuer **all;
+    size_t n;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+
+    for (size_t i = 0; r == 0 && i < n; i++)
+        if (slice_eq(all[i]->key_id, key_id))
+            r = req_fail(rq, 400, "Failed to Delete Key.  Key in Use by Issuer: %.*s",
+                         (int)all[i]->id.n, all[i]->id.p);
+    return r;
+}
+
 static int key_delete(struct request *rq)
 {
     struct slice id, def = SLICE_EMPTY;
@@ -306,6 +318,9 @@ static int key_delete(struct request *rq)
         r = pki_key_get(&rq->view, id, &k);
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
+    r = check_unused(rq, id);
+    if (r < 0)
+        return r;
     pki_default_key(&rq->view, &def);
     if (slice_eq(def, id)) {
         req_warn(rq,
@@ -315,8 +330,6 @@ static int key_delete(struct request *rq)
                  (int)id.n, id.p, req_cstr(rq, "key_ref"));
         r = pki_default_key_set(rq, SLICE_EMPTY);
     }
-    if (r == 0)
-        r = pki_crl_catch_up(rq);
     if (r == 0 && k->name.n)
         r = view_delete(&rq->view, name_key(&rq->view, k->name));
     return r < 0 ? r : view_delete(&rq->view, stored_key(&rq->view, id));

@@ -149,7 +149,8 @@ static int phase_step(struct request *rq, struct json *s, const struct phase *p,
 
 static int tidy_issuers(struct request *rq, const struct json *s)
 {
-    int64_t before = now_s(rq) - json_get_i64(s, "issuer_safety_buffer", 0);
+    /* A stored buffer may be negative, which would reach issuers that are still valid. */
+    int64_t before = now_s(rq) - MAX(json_get_i64(s, "issuer_safety_buffer", 0), (int64_t)0);
     struct slice def = SLICE_EMPTY;
     const struct pki_issuer **all;
     size_t n;
@@ -157,7 +158,10 @@ static int tidy_issuers(struct request *rq, const struct json *s)
 
     if (r == 0)
         r = pki_crl_catch_up(rq);
-    pki_default_issuer(&rq->view, &def);
+    if (r == 0)
+        r = pki_default_issuer(&rq->view, &def);
+    if (r == -ENOENT)
+        r = 0;
     for (size_t i = 0; r == 0 && i < n; i++)
         if (all[i]->not_after_s < before && !slice_eq(all[i]->id, def))
             r = pki_issuer_remove(&rq->view, all[i]);
@@ -311,6 +315,8 @@ static int auto_write(struct request *rq)
         return req_fail(rq, 400, "given interval_duration must be at least one second");
     if (req_given(rq, "safety_buffer") && req_seconds(rq, "safety_buffer") < 1)
         return req_fail(rq, 400, "given safety_buffer must be at least one second");
+    if (req_given(rq, "issuer_safety_buffer") && req_seconds(rq, "issuer_safety_buffer") < 1)
+        return req_fail(rq, 400, "given issuer_safety_buffer must be at least one second");
     return pki_config_write(rq, "config/auto-tidy", auto_fields);
 }
 

@@ -446,16 +446,17 @@ static void secrets_of_the_ca_never_show(void **state)
     }
 }
 
-static void deleted_key_signs_no_more(void **state)
+static void key_in_use_is_not_deleted(void **state)
 {
     struct pki_fixture *f = *state;
 
     free(make_root(f));
     make_role(f);
+    pki_refused(f, OP_DELETE, "key/default", NULL, "Key in Use by Issuer");
     pki_ok(f, OP_UPDATE, "issue/web", "{\"common_name\":\"a.example.com\"}");
+    assert_int_equal(pki_call(f, OP_DELETE, "issuer/default", NULL), 0);
     assert_int_equal(pki_call(f, OP_DELETE, "key/default", NULL), 0);
-    pki_refused(f, OP_UPDATE, "issue/web", "{\"common_name\":\"a.example.com\"}",
-                "unable to use this issuer for signing");
+    assert_int_equal(pki_call(f, OP_LIST, "keys/", NULL), REQ_NOTHING);
 }
 
 static void bundle_brought_along_signs(void **state)
@@ -539,7 +540,7 @@ int main(void)
         ON_PKI(tidy_takes_out_what_expired_long_ago),
         ON_PKI(certificates_are_fetched_by_everyone),
         ON_PKI(secrets_of_the_ca_never_show),
-        ON_PKI(deleted_key_signs_no_more),
+        ON_PKI(key_in_use_is_not_deleted),
         ON_PKI(bundle_brought_along_signs),
         ON_PKI(role_is_patched_field_by_field),
     };
