@@ -1,5 +1,6 @@
 vault_sources += files('pki.c', 'pki_answer.c', 'pki_ca.c', 'pki_cert.c', 'pki_chain.c', 'pki_config.c',
-  'pki_crl.c', 'pki_csr.c', 'pki_decide.c', 'pki_decide_rest.c', 'pki_der.c', 'pki_fetch.c', 'pki_import.c',
+  'pki_constraints.c', 'pki_crl.c', 'pki_csr.c', 'pki_decide.c',
+  'pki_decide_rest.c', 'pki_der.c', 'pki_fetch.c', 'pki_import.c',
   'pki_issue.c', 'pki_issuer.c', 'pki_issuers.c', 'pki_key.c', 'pki_key_der.c', 'pki_keys.c', 'pki_name.c',
   'pki_names.c', 'pki_ocsp.c', 'pki_revoke.c', 'pki_role.c', 'pki_self_issued.c', 'pki_template.c',
   'pki_tidy.c')

@@ -120,16 +120,72 @@ static int signature_check(struct request *rq)
     return 0;
 }
 
-static void make_ca(struct request *rq, struct pki_cert *cert, int path_len)
+static int read_subtrees(struct request *rq, const char *field, enum pki_subtree type,
+                         struct pki_strs *ret)
+{
+    *ret = list_field(rq, field);
+    for (size_t i = 0; i < ret->n; i++) {
+        const char *expected = pki_constraint_check(type, ret->v[i]);
+        if (expected)
+            return req_fail(rq, 400, "invalid %s value \"%.*s\": expected %s", field,
+                            (int)ret->v[i].n, ret->v[i].p, expected);
+    }
+    return 0;
+}
+
+static int read_constraints(struct request *rq, struct pki_cert *cert)
+{
+    static const struct {
+        const char *permitted, *excluded;
+    } fields[PKI_SUBTREES] = {
+        [PKI_SUBTREE_DNS] = {"permitted_dns_domains", "excluded_dns_domains"},
+        [PKI_SUBTREE_IP] = {"permitted_ip_ranges", "excluded_ip_ranges"},
+        [PKI_SUBTREE_EMAIL] = {"permitted_email_addresses", "excluded_email_addresses"},
+        [PKI_SUBTREE_URI] = {"permitted_uri_domains", "excluded_uri_domains"},
+    };
+    struct pki_constraints *c = &cert->constraints;
+    int r = 0;
+
+    for (enum pki_subtree type = 0; r == 0 && type < PKI_SUBTREES; type++) {
+        r = read_subtrees(rq, fields[type].permitted, type, &c->permitted[type]);
+        if (r == 0)
+            r = read_subtrees(rq, fields[type].excluded, type, &c->excluded[type]);
+    }
+    if (r == 0 && !pki_constraints_empty(c) && pki_cert_extra_constraints(cert))
+        return req_fail(rq, 400,
+                        "the CSR has name constraints, which use_csr_values would put in the place "
+                        "of those given here");
+    return r;
+}
+
+/* The CA/Browser Forum allows a CA these three usages and no others. */
+static uint32_t ca_key_usage(struct request *rq)
+{
+    uint32_t usage = PKI_USAGE_CERT_SIGN | PKI_USAGE_CRL_SIGN;
+    struct pki_strs names = list_field(rq, "key_usage");
+    bool ignored = false;
+
+    for (size_t i = 0; i < names.n; i++) {
+        uint32_t bit = pki_key_usage(&(struct pki_strs){&names.v[i], 1});
+        usage |= bit & PKI_USAGE_SIGNATURE;
+        ignored |= !(usage & bit);
+    }
+    if (ignored)
+        req_warn(rq, "Invalid key usage will be ignored: a CA may have CertSign, CRLSign and "
+                     "DigitalSignature");
+    return usage;
+}
+
+static int make_ca(struct request *rq, struct pki_cert *cert, int path_len)
 {
     cert->ca = true;
     cert->max_path_len = path_len;
-    cert->key_usage = PKI_USAGE_CERT_SIGN | PKI_USAGE_CRL_SIGN;
-    cert->permitted_dns = list_field(rq, "permitted_dns_domains");
+    cert->key_usage = ca_key_usage(rq);
     if (path_len == 0)
         req_warn(rq,
                  "Max path length of the generated certificate is zero. This certificate cannot "
                  "be used to issue intermediate CA certificates.");
+    return read_constraints(rq, cert);
 }
 
 static int path_len_asked(struct request *rq)
@@ -173,8 +229,9 @@ static int root_with(struct request *rq, const char *how, struct slice issuer_na
     r = pki_decide(rq, &role, &ask, NULL, &cert);
     if (r != 0)
         return r;
-    make_ca(rq, &cert, path_len_asked(rq));
-    r = root_build(rq, &role, &k, &cert, &der);
+    r = make_ca(rq, &cert, path_len_asked(rq));
+    if (r == 0)
+        r = root_build(rq, &role, &k, &cert, &der);
     if (r == 0)
         r = pki_store(rq, &cert, der);
     if (r == 0)
@@ -229,9 +286,11 @@ static int intermediate_with(struct request *rq, const char *how)
     r = pki_decide(rq, &role, &ask, NULL, &names);
     if (r != 0)
         return r;
+    struct pki_strs usages = list_field(rq, "key_usage");
     csr = (struct pki_csr){.subject = names.subject,
                            .sans = names.sans,
                            .spki = k.pub.spki,
+                           .key_usage = pki_key_usage(&usages),
                            .basic_constraints = req_bool(rq, "add_basic_constraints")};
     signer = pki_signer(k.pkey, k.pub.kind, k.pub.bits, role.signature_bits, role.use_pss);
     r = pki_csr_build(rq->arena, &csr, &signer, &der);
@@ -301,12 +360,14 @@ static int sign_intermediate_by(struct request *rq, struct slice ref)
     }
     /* Upstream lets an intermediate outlive its issuer, whatever that says of leaves. */
     permissive = *ca.issuer;
-    permissive.leaf = PKI_LEAF_PERMIT;
+    if (!req_bool(rq, "enforce_leaf_not_after_behavior"))
+        permissive.leaf = PKI_LEAF_PERMIT;
     r = pki_decide(rq, &role, &ask, &permissive, &cert);
     if (r != 0)
         return r;
-    make_ca(rq, &cert, path_len);
-    r = pki_make(rq, &ca, &csr.pub, &role, &cert, &der);
+    r = make_ca(rq, &cert, path_len);
+    if (r == 0)
+        r = pki_make(rq, &ca, &csr.pub, &role, &cert, &der);
     if (r == 0)
         r = pki_store(rq, &cert, der);
     return r == 0 ? pki_answer(rq, &cert, der, &ca, NULL) : r;
@@ -345,7 +406,8 @@ static int root_delete(struct request *rq)
         {"postal_code", F_LIST, NULL, "Postal codes"},                                             \
         {"not_before_duration", F_SECONDS, "30s", "How far validity begins before now"},           \
         {"signature_bits", F_INT, NULL, "256, 384 or 512: the digest of RSA signatures"},          \
-        {"use_pss", F_BOOL, NULL, "RSA-PSS"}
+        {"use_pss", F_BOOL, NULL, "RSA-PSS"},                                                      \
+        {"key_usage", F_LIST, NULL, "Key usages, such as DigitalSignature"}
 #define KEY_FIELDS                                                                                 \
     {"key_type", F_STR, "rsa", "rsa, ec or ed25519"},                                              \
         {"key_bits", F_INT, NULL, "Key size; 0: 2048 for rsa, 256 for ec"},                        \
@@ -353,7 +415,14 @@ static int root_delete(struct request *rq)
         {"key_ref", F_STR, "default", "The key of \"existing\""}
 #define SIGNED_FIELDS                                                                              \
     {"max_path_length", F_INT, "-1", "How many CAs may follow; -1: any number"},                   \
-        {"permitted_dns_domains", F_LIST, NULL, "Domains this CA may sign for"}
+        {"permitted_dns_domains", F_LIST, NULL, "Domains this CA may sign for"},                   \
+        {"excluded_dns_domains", F_LIST, NULL, "Domains it may not sign for"},                     \
+        {"permitted_ip_ranges", F_LIST, NULL, "IP ranges it may sign for"},                        \
+        {"excluded_ip_ranges", F_LIST, NULL, "IP ranges it may not sign for"},                     \
+        {"permitted_email_addresses", F_LIST, NULL, "Email addresses it may sign for"},            \
+        {"excluded_email_addresses", F_LIST, NULL, "Email addresses it may not sign for"},         \
+        {"permitted_uri_domains", F_LIST, NULL, "Domains of URIs it may sign for"},                \
+        {"excluded_uri_domains", F_LIST, NULL, "Domains of URIs it may not sign for"}
 
 static const struct field root_fields[] = {
     CA_FIELDS, KEY_FIELDS, SIGNED_FIELDS, {"issuer_name", F_STR, NULL, "Name of the issuer"}, {0}};
@@ -368,6 +437,7 @@ static const struct field sign_fields[] = {
     SIGNED_FIELDS,
     {"csr", F_STR, NULL, "PKCS#10 request as PEM"},
     {"use_csr_values", F_BOOL, NULL, "Subject and extensions as the request has them"},
+    {"enforce_leaf_not_after_behavior", F_BOOL, NULL, "Apply the issuer's leaf_not_after_behavior"},
     {"issuer_name", F_STR, NULL, "Accepted and of no meaning"},
     {0},
 };

@@ -7,21 +7,20 @@
 #include "base/util.h"
 #include "vault/engine/pki/pki_name.h"
 
-#define EXT_SKI          "2.5.29.14"
-#define EXT_KEY_USAGE    "2.5.29.15"
-#define EXT_SAN          "2.5.29.17"
-#define EXT_BASIC        "2.5.29.19"
-#define EXT_NAME_LIMITS  "2.5.29.30"
-#define EXT_CRL_POINTS   "2.5.29.31"
-#define EXT_POLICIES     "2.5.29.32"
-#define EXT_AKI          "2.5.29.35"
-#define EXT_EKU          "2.5.29.37"
-#define EXT_AIA          "1.3.6.1.5.5.7.1.1"
-#define OID_OCSP         "1.3.6.1.5.5.7.48.1"
-#define OID_CA_ISSUERS   "1.3.6.1.5.5.7.48.2"
-#define OID_EXTENSIONS   "1.2.840.113549.1.9.14"
-#define GENERAL_URI      6
-#define GENERAL_DNS_NAME 2
+#define EXT_SKI         "2.5.29.14"
+#define EXT_KEY_USAGE   "2.5.29.15"
+#define EXT_SAN         "2.5.29.17"
+#define EXT_BASIC       "2.5.29.19"
+#define EXT_NAME_LIMITS "2.5.29.30"
+#define EXT_CRL_POINTS  "2.5.29.31"
+#define EXT_POLICIES    "2.5.29.32"
+#define EXT_AKI         "2.5.29.35"
+#define EXT_EKU         "2.5.29.37"
+#define EXT_AIA         "1.3.6.1.5.5.7.1.1"
+#define OID_OCSP        "1.3.6.1.5.5.7.48.1"
+#define OID_CA_ISSUERS  "1.3.6.1.5.5.7.48.2"
+#define OID_EXTENSIONS  "1.2.840.113549.1.9.14"
+#define GENERAL_URI     6
 
 static void oid(struct der *d, const char *dotted)
 {
@@ -172,21 +171,21 @@ static void ext_crl_points(struct der *d, const struct pki_cert *c)
     pki_extension(d, EXT_CRL_POINTS, false, all);
 }
 
-static void ext_name_limits(struct der *d, const struct pki_cert *c)
+bool pki_cert_extra_constraints(const struct pki_cert *c)
 {
-    size_t all = der_mark(d);
+    return given(c, EXT_NAME_LIMITS);
+}
 
-    if (c->permitted_dns.n == 0 || given(c, EXT_NAME_LIMITS))
-        return;
-    for (size_t i = c->permitted_dns.n; i-- > 0;) {
-        size_t mark = der_mark(d);
+static int ext_name_limits(struct der *d, const struct pki_cert *c)
+{
+    size_t mark = der_mark(d);
 
-        der_tlv(d, DER_CTX(GENERAL_DNS_NAME), c->permitted_dns.v[i]);
-        der_wrap(d, DER_SEQ, mark);
-    }
-    der_wrap(d, DER_CTX_MADE(0), all); /* permittedSubtrees */
-    der_wrap(d, DER_SEQ, all);
-    pki_extension(d, EXT_NAME_LIMITS, true, all);
+    if (pki_constraints_empty(&c->constraints) || given(c, EXT_NAME_LIMITS))
+        return 0;
+    if (pki_constraints_write(d, &c->constraints) < 0)
+        return -EINVAL;
+    pki_extension(d, EXT_NAME_LIMITS, true, mark);
+    return 0;
 }
 
 static int ext_sans(struct der *d, const struct pki_cert *c)
@@ -209,8 +208,8 @@ static int extensions(struct der *d, const struct pki_cert *c)
     for (size_t i = c->nextra; i-- > 0;)
         der_raw(d, c->extra[i]);
     ext_crl_points(d, c);
-    ext_name_limits(d, c);
-    if (ext_oids(d, c, &c->policies, EXT_POLICIES, true) < 0 || ext_sans(d, c) < 0)
+    if (ext_name_limits(d, c) < 0 || ext_oids(d, c, &c->policies, EXT_POLICIES, true) < 0 ||
+        ext_sans(d, c) < 0)
         return -EINVAL;
     ext_aia(d, c);
     ext_key_ids(d, c);
@@ -271,10 +270,14 @@ int pki_cert_build(struct arena *a, const struct pki_cert *c, const struct pki_s
 /* The attribute extensionRequest, RFC 2985 5.4.2. */
 static int requested_extensions(struct der *d, const struct pki_csr *c)
 {
-    const struct pki_cert like = {
-        .sans = c->sans, .subject = c->subject, .ca = c->basic_constraints, .max_path_len = -1};
+    const struct pki_cert like = {.sans = c->sans,
+                                  .subject = c->subject,
+                                  .ca = c->basic_constraints,
+                                  .max_path_len = -1,
+                                  .key_usage = c->key_usage};
     size_t mark = der_mark(d);
 
+    ext_key_usage(d, &like);
     if (ext_sans(d, &like) < 0)
         return -EINVAL;
     ext_basic(d, &like);

@@ -5,6 +5,7 @@
 #ifndef VAULT_ENGINE_PKI_PKI_CERT_H
 #define VAULT_ENGINE_PKI_PKI_CERT_H
 
+#include "vault/engine/pki/pki_constraints.h"
 #include "vault/engine/pki/pki_key.h"
 #include "vault/engine/pki/pki_names.h"
 
@@ -45,7 +46,8 @@ struct pki_cert {
     struct pki_strs eku; /* OIDs */
     bool ca, basic_constraints;
     int max_path_len; /* below 0: unbounded */
-    struct pki_strs policies, permitted_dns;
+    struct pki_strs policies;
+    struct pki_constraints constraints;
     struct pki_urls urls;
     struct slice *extra; /* whole Extensions as DER; they win over ours of the same kind */
     size_t nextra;
@@ -58,11 +60,15 @@ struct pki_cert {
 int pki_cert_build(struct arena *a, const struct pki_cert *c, const struct pki_signer *s,
                    struct slice *ret);
 
+/* Whether c->extra has name constraints, which would take the place of c->constraints. */
+bool pki_cert_extra_constraints(const struct pki_cert *c);
+
 struct pki_csr {
     struct pki_subject subject;
     struct pki_sans sans;
     struct slice spki;
     bool basic_constraints; /* asks for CA:TRUE */
+    uint32_t key_usage;     /* 0: asks for none */
 };
 /* PKCS#10, the same codes. */
 int pki_csr_build(struct arena *a, const struct pki_csr *c, const struct pki_signer *s,

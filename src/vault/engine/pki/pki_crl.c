@@ -156,6 +156,12 @@ static struct slice crl_key(const struct view *v, struct slice id)
     return view_keyf(v, "crl/of/%.*s", (int)id.n, id.p);
 }
 
+/* Of an algorithm's name, such as "SHA384WithRSA". */
+static int digest_bits(struct slice algorithm)
+{
+    return pki_contains(algorithm, "512") ? 512 : pki_contains(algorithm, "384") ? 384 : 256;
+}
+
 static int build_for(struct request *rq, const struct pki_issuer *i, const struct gathering *g,
                      struct pki_crl *crl)
 {
@@ -176,8 +182,9 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
     for (const struct row *row = g->rows; row; row = row->next)
         if (same_signer(rq, row->issuer_id, i))
             list[crl->n++] = row->entry;
-    signer = pki_signer(key->pkey, key->pub.kind, key->pub.bits, 0,
-                        pki_contains(i->revocation_algorithm, "PSS"));
+    signer =
+        pki_signer(key->pkey, key->pub.kind, key->pub.bits, digest_bits(i->revocation_algorithm),
+                   pki_contains(i->revocation_algorithm, "PSS"));
     r = pki_crl_build(rq->arena, crl, &signer, &der);
     return r < 0 ? r : view_put(&rq->view, crl_key(&rq->view, i->id), der);
 }

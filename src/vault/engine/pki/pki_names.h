@@ -33,6 +33,7 @@ enum pki_other_verdict pki_other_san_allowed(const struct pki_role *r,
 
 /* Bits of KeyUsage, as der_named_bits takes them; names in any case, with or without "KeyUsage"
  * before; unknown ones count for nothing, as upstream has it. */
+#define PKI_USAGE_SIGNATURE (1u << 0)
 #define PKI_USAGE_CERT_SIGN (1u << 5)
 #define PKI_USAGE_CRL_SIGN  (1u << 6)
 uint32_t pki_key_usage(const struct pki_strs *names);

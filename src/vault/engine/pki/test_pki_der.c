@@ -270,7 +270,7 @@ static void certificate_survives_a_round_trip(void **state)
         .ca = true,
         .max_path_len = 3,
         .policies = {oids, 1},
-        .permitted_dns = {dns, 1},
+        .constraints.permitted[PKI_SUBTREE_DNS] = {dns, 1},
         .urls = {{urls, 1}, {urls, 1}, {urls, 1}},
     };
     const unsigned char *p;

@@ -1,0 +1,125 @@
+#include "vault/engine/pki/pki_constraints.h"
+
+#include "vault/core/field.h"
+#include "vault/engine/pki/pki_cert.h"
+
+#define RANGE_BYTES_MAX 32 /* an IPv6 address and its mask */
+
+/* "10.1.2.3/8" as the address of its network, then its mask. Returns their length, or -EINVAL. */
+static int parse_range(struct slice text, uint8_t out[RANGE_BYTES_MAX])
+{
+    const uint8_t *slash = text.n ? memchr(text.p, '/', text.n) : NULL;
+    size_t len = slash ? (size_t)(slash - text.p) : 0;
+    struct pki_ip ip;
+    int64_t bits;
+
+    if (!slash || memchr(text.p, 0, text.n) || pki_ip_parse(slice_of(text.p, len), &ip) < 0 ||
+        field_i64(slice_skip(text, len + 1), &bits) < 0 || bits < 0 || bits > 8 * ip.n)
+        return -EINVAL;
+    for (int i = 0; i < ip.n; i++, bits -= 8) {
+        out[ip.n + i] = bits >= 8 ? 0xff : bits > 0 ? (uint8_t)(0xff00 >> bits) : 0;
+        out[i] = ip.bytes[i] & out[ip.n + i];
+    }
+    return 2 * ip.n;
+}
+
+static bool is_printable(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (s.p[i] <= ' ' || s.p[i] > '~')
+            return false;
+    return true;
+}
+
+/* A leading dot stands for the subdomains alone, and the empty text for every name. Go's clients
+ * cannot read a certificate with an empty label in a constraint. */
+static bool is_domain(struct slice s)
+{
+    return is_printable(s) &&
+           (!s.n || (!memmem(s.p, s.n, "..", 2) && (s.n == 1 || s.p[s.n - 1] != '.')));
+}
+
+static bool is_range(struct slice s)
+{
+    uint8_t bytes[RANGE_BYTES_MAX];
+
+    return parse_range(s, bytes) > 0;
+}
+
+static bool is_email(struct slice s)
+{
+    const uint8_t *at = s.n ? memrchr(s.p, '@', s.n) : NULL;
+
+    return is_domain(s) && (!at || (at != s.p && at != s.p + s.n - 1));
+}
+
+static bool is_uri_domain(struct slice s)
+{
+    struct pki_ip ip;
+
+    return is_domain(s) && pki_ip_parse(s, &ip) < 0;
+}
+
+static const struct {
+    uint8_t tag; /* of GeneralName */
+    bool (*valid)(struct slice s);
+    const char *expected;
+} types[PKI_SUBTREES] = {
+    [PKI_SUBTREE_DNS] = {2, is_domain, "a domain in ASCII, such as example.com"},
+    [PKI_SUBTREE_IP] = {7, is_range, "a range such as 10.0.0.0/8"},
+    [PKI_SUBTREE_EMAIL] = {1, is_email, "an address or a domain in ASCII"},
+    [PKI_SUBTREE_URI] = {6, is_uri_domain, "a domain in ASCII, such as .example.com"},
+};
+
+const char *pki_constraint_check(enum pki_subtree type, struct slice text)
+{
+    return types[type].valid(text) ? NULL : types[type].expected;
+}
+
+bool pki_constraints_empty(const struct pki_constraints *c)
+{
+    for (size_t type = 0; type < PKI_SUBTREES; type++)
+        if (c->permitted[type].n || c->excluded[type].n)
+            return false;
+    return true;
+}
+
+static int write_subtree(struct der *d, size_t type, struct slice name)
+{
+    uint8_t range[RANGE_BYTES_MAX];
+    size_t mark = der_mark(d);
+
+    if (type == PKI_SUBTREE_IP) {
+        int n = parse_range(name, range);
+        if (n < 0)
+            return n;
+        name = slice_of(range, (size_t)n);
+    }
+    der_tlv(d, DER_CTX(types[type].tag), name);
+    der_wrap(d, DER_SEQ, mark);
+    return 0;
+}
+
+static int write_subtrees(struct der *d, const struct pki_strs lists[PKI_SUBTREES], uint8_t tag)
+{
+    size_t mark = der_mark(d);
+
+    for (size_t type = PKI_SUBTREES; type-- > 0;)
+        for (size_t i = lists[type].n; i-- > 0;)
+            if (write_subtree(d, type, lists[type].v[i]) < 0)
+                return -EINVAL;
+    if (der_mark(d) != mark)
+        der_wrap(d, tag, mark);
+    return 0;
+}
+
+int pki_constraints_write(struct der *d, const struct pki_constraints *c)
+{
+    size_t mark = der_mark(d);
+
+    if (write_subtrees(d, c->excluded, DER_CTX_MADE(1)) < 0 ||
+        write_subtrees(d, c->permitted, DER_CTX_MADE(0)) < 0)
+        return -EINVAL;
+    der_wrap(d, DER_SEQ, mark);
+    return 0;
+}
