@@ -29,6 +29,18 @@ def refused(answer, text, status=400):
     return answer
 
 
+def test_approle_gives_its_alias_metadata_for_policies(vault, root, mount, name):
+    path = mount("approle")
+    metadata = f"identity.entity.aliases.{root.read(f'sys/{path}').data['accessor']}.metadata"
+    vault.policy(name, 'path "x/{{%s.role_name}}/{{%s.team}}" { capabilities = ["read"] }' % (metadata, metadata))
+    root.must(root.write(f"{path}/role/shop", role_id="id", token_policies=name))
+    for team, other in (("blue", "red"), ("red", "blue")):
+        secret = root.write(f"{path}/role/shop/secret-id", metadata='{"team": "%s", "role_name": "forged"}' % team)
+        token = root.write(f"{path}/login", role_id="id", secret_id=secret.data["secret_id"]).auth["client_token"]
+        for asked, right in ((f"x/shop/{team}", "read"), (f"x/shop/{other}", "deny"), (f"x/forged/{team}", "deny")):
+            assert root.write("sys/capabilities", token=token, path=asked).data["capabilities"] == [right]
+
+
 # ---- github ---------------------------------------------------------------------------------------
 
 @pytest.fixture
@@ -148,6 +160,7 @@ def test_jwt_with_configured_keys(vault, root, mount, keys):
         auth = c.must(c.write(f"{path}/login", jwt=keys[0].token(good)), 200).auth
         assert auth["token_policies"] == ["default", "dev"]
         assert auth["metadata"] == {"role": "r", "email": "a@x"}
+        assert root.read(f"identity/entity/id/{auth['entity_id']}").data["aliases"][0]["metadata"] == auth["metadata"]
         for change, text in [
                 ({"iss": "you"}, "invalid issuer (iss) claim"),
                 ({"aud": "other"}, "invalid audience (aud) claim"),
@@ -402,17 +415,19 @@ def test_cert_constraints(tls_vault, entry, client_cert, field, good, bad):
                 "no chain matching all constraints could be found for this login certificate")
 
 
-def test_cert_organizational_units(tls_vault, entry, name):
+@pytest.mark.parametrize("attribute,other,field", [("OU", "O", "allowed_organizational_units"),
+                                                   ("O", "OU", "allowed_organizations")])
+def test_cert_organizations_and_their_units(tls_vault, entry, name, attribute, other, field):
     tls, d = tls_vault.tls, tls_vault.dir
     cert, key, request = d / "ou.pem", d / "ou.key", d / "ou.csr"
-    tls._openssl("req", *tls._new_key(key), "-subj", f"/OU=Blue team/OU=Ops/CN={name}",
-                 "-out", str(request))
+    tls._openssl("req", *tls._new_key(key), "-subj",
+                 f"/{other}=Red/{attribute}=Blue team/{attribute}=Ops/CN={attribute}", "-out", str(request))
     tls._openssl("x509", "-req", "-in", str(request), "-CA", str(tls.ca), "-CAkey",
                  str(tls.ca_key), "-CAcreateserial", "-days", "1", "-out", str(cert))
     with WithCertificate(tls_vault, cert, key) as c:
-        entry(allowed_organizational_units=["Red*", "Op?", "Ops"])
+        entry(**{field: ["Red*", "Op?", "Ops"]})
         c.must(c.write("auth/cert/login"), 200)
-        entry(allowed_organizational_units=["Red*"])
+        entry(**{field: ["Red*"]})
         refused(c.write("auth/cert/login"), "no chain matching all constraints")
 
 

@@ -107,6 +107,7 @@ static int login(struct request *rq)
                         rq->peer ? rq->peer->addr : "");
     lockout_passed(rq, role_id);
     json_set_cstr(a->metadata, "role_name", json_str(rq->arena, name));
+    a->alias_metadata = json_clone(rq->arena, a->metadata);
     a->internal = json_obj(rq->arena);
     json_set_cstr(a->internal, "role_name", json_str(rq->arena, name));
     rq->resp.auth = a;

@@ -7,7 +7,7 @@
 #include "vault/auth/cert.h"
 #include "vault/auth/params.h"
 
-#define NOWN 15 /* the first rows are the entry's own; then its name, then those of all methods */
+#define NOWN 16 /* the first rows are the entry's own; then its name, then those of all methods */
 
 static const struct field entry_fields[] = {
     {"certificate", F_STR, NULL, "The certificates trusted, in PEM"},
@@ -18,6 +18,7 @@ static const struct field entry_fields[] = {
     {"allowed_email_sans", F_LIST, NULL, "Patterns for mail addresses"},
     {"allowed_uri_sans", F_LIST, NULL, "Patterns for URIs"},
     {"allowed_organizational_units", F_LIST, NULL, "Patterns for organizational units"},
+    {"allowed_organizations", F_LIST, NULL, "Patterns for organizations"},
     {"required_extensions", F_LIST, NULL, "OID:pattern or hex:OID:pattern, all of them"},
     {"allowed_metadata_extensions", F_LIST, NULL, "OIDs whose values become metadata"},
     {"ocsp_enabled", F_BOOL, NULL, "Not served: must be false"},
@@ -140,8 +141,11 @@ static int read_entry(struct request *rq)
 
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
-    for (size_t i = 0; i < NOWN; i++)
-        out_json(rq, entry_fields[i].name, json_get(entry, entry_fields[i].name));
+    for (size_t i = 0; i < NOWN; i++) {
+        const struct json *v = json_get(entry, entry_fields[i].name);
+        /* Older entries lack allowed_organizations. */
+        out_json(rq, entry_fields[i].name, v ? v : json_arr(rq->arena));
+    }
     auth_params_show(rq, entry);
     return 0;
 }

@@ -156,12 +156,13 @@ static bool any_san(const struct json *patterns, X509 *leaf, int type)
     return found;
 }
 
-static bool any_unit(struct arena *a, const struct json *patterns, X509 *leaf)
+/* Attributes of the subject of one type. */
+static bool any_attribute(struct arena *a, const struct json *patterns, X509 *leaf, int nid)
 {
     const X509_NAME *name = X509_get_subject_name(leaf);
     int at = -1;
 
-    while ((at = X509_NAME_get_index_by_NID(name, NID_organizationalUnitName, at)) >= 0)
+    while ((at = X509_NAME_get_index_by_NID(name, nid, at)) >= 0)
         if (any_glob(patterns,
                      of_string(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)))))
             return true;
@@ -188,6 +189,14 @@ static bool meets_email(struct arena *a, const struct json *p, X509 *leaf)
 static bool meets_uri(struct arena *a, const struct json *p, X509 *leaf)
 {
     return any_san(p, leaf, GEN_URI);
+}
+static bool meets_unit(struct arena *a, const struct json *p, X509 *leaf)
+{
+    return any_attribute(a, p, leaf, NID_organizationalUnitName);
+}
+static bool meets_organization(struct arena *a, const struct json *p, X509 *leaf)
+{
+    return any_attribute(a, p, leaf, NID_organizationName);
 }
 
 /* "OID:pattern" or "hex:OID:pattern": all of them. */
@@ -220,7 +229,8 @@ bool cert_meets(struct arena *a, const struct json *entry, X509 *leaf)
         {"allowed_dns_sans", meets_dns},
         {"allowed_email_sans", meets_email},
         {"allowed_uri_sans", meets_uri},
-        {"allowed_organizational_units", any_unit},
+        {"allowed_organizational_units", meets_unit},
+        {"allowed_organizations", meets_organization},
         {"required_extensions", meets_extensions},
     };
 

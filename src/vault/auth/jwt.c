@@ -98,6 +98,7 @@ static int login(struct request *rq)
     if (r < 0)
         return r;
     json_set_cstr(a->metadata, "role", json_str(rq->arena, name));
+    a->alias_metadata = json_clone(rq->arena, a->metadata);
     a->internal = json_obj(rq->arena);
     json_set_cstr(a->internal, "role", json_str(rq->arena, name));
     rq->resp.auth = a;

@@ -121,7 +121,6 @@ static int fill_metadata(struct request *rq, const struct json *role, const stru
                          struct auth *a)
 {
     a->metadata = json_obj(rq->arena);
-    a->alias_metadata = json_obj(rq->arena);
     json_each (m, json_get(role, "claim_mappings")) {
         const struct json *v = claim_of(claims, m->key);
         if (!v)
@@ -130,7 +129,6 @@ static int fill_metadata(struct request *rq, const struct json *role, const stru
             return req_fail(rq, 400, "error converting claim '%.*s' to string", (int)m->key.n,
                             (const char *)m->key.p);
         json_set(a->metadata, m->text, json_str(rq->arena, v->text));
-        json_set(a->alias_metadata, m->text, json_str(rq->arena, v->text));
     }
     return 0;
 }
