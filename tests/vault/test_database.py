@@ -491,6 +491,40 @@ def test_a_static_roles_password_is_vaults(db, pg, person):
     assert pg.works(person, b["password"])
 
 
+def test_a_password_that_the_connection_would_not_use_is_not_rotated(root, pg, name):
+    pg.sql("CREATE ROLE literal LOGIN PASSWORD 'first'")
+    Database(root, pg, name, "literal", "first", connection_url=url(pg, "first"))
+    a = root.write(f"{name}/rotate-root/c")
+    assert a.status == 400 and "{{password}}" in a.errors[0], a
+    assert pg.works("literal", "first")
+
+
+def test_a_static_role_keeps_its_user_and_its_kind_of_credential(db, pg, person):
+    c, role = db.client, f"{db.path}/static-roles/s"
+    for _ in range(2):
+        c.must(c.write(role, db_name="c", username=person, rotation_period="1h"))
+    assert c.write(role, username="other").errors == ["cannot update static account username"]
+    assert c.write(role, credential_type="rsa_private_key").status == 400
+    kept = c.read(f"{db.path}/static-creds/s").data
+    assert pg.works(kept["username"], kept["password"])
+
+
+def test_with_scram_no_statement_holds_a_password(root, pg, name, person):
+    pg.sql("CREATE ROLE hashing LOGIN SUPERUSER PASSWORD 'first'; ALTER ROLE hashing SET log_statement = 'all'")
+    db = Database(root, pg, name, "hashing", "first", password_authentication="scram-sha-256").role()
+    log = pg.socket / "server.log"
+    start = log.stat().st_size
+    root.must(root.write(f"{name}/rotate-root/c"))
+    creds = db.creds()
+    root.must(root.write(f"{name}/static-roles/s", db_name="c", username=person, rotation_period="1h"))
+    static = root.read(f"{name}/static-creds/s").data["password"]
+    assert pg.works(creds.user, creds.password) and pg.works(person, static) and not pg.works("hashing", "first")
+    logged = log.read_bytes()[start:]
+    assert logged.count(b"PASSWORD 'SCRAM-SHA-256$") == 3 and b"A1a-" not in logged
+    assert root.write(f"{name}/config/c", password_authentication="md5").status == 400
+    db.revoke(creds)
+
+
 def test_a_static_role_of_somebody_elses_says_what_is_missing(db, pg, person):
     if int(pg.sql("SHOW server_version_num")) < 160000:
         pytest.skip("before PostgreSQL 16 nothing was missing")

@@ -178,6 +178,7 @@ static int read_creds(struct request *rq)
     struct db_user u = {
         .conninfo = db_config_conninfo(rq, config),
         .password = db_new_password(rq, config),
+        .hashed = db_hashes_passwords(config),
         .expires_ns = expiry(rq, lease_ttl(rq, json_get_i64(role, "default_ttl", 0),
                                            json_get_i64(role, "max_ttl", 0))),
     };

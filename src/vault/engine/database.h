@@ -38,7 +38,10 @@ struct db_user {
     struct slice name, password;
     uint64_t expires_ns;
     bool templated; /* the name is by an operator's template: somebody may have it already */
+    bool hashed;    /* statements get the password's SCRAM verifier, and never the password */
 };
+/* What a connection's config says of db_user.hashed. */
+bool db_hashes_passwords(const struct json *config);
 int db_user_make(struct request *rq, const struct db_user *u, const struct json *statements,
                  struct err *e);
 /* statements NULL or empty: everything the user was granted is revoked, then the user dropped. */

@@ -177,6 +177,15 @@ static int check_template(struct request *rq)
                            : r;
 }
 
+static int check_authentication(struct request *rq)
+{
+    struct slice how = req_str(rq, "password_authentication");
+
+    if (how.n && !slice_eq_str(how, "password") && !slice_eq_str(how, "scram-sha-256"))
+        return req_fail(rq, 400, "password_authentication: expected password or scram-sha-256");
+    return 0;
+}
+
 static int write_config(struct request *rq)
 {
     struct json *c;
@@ -190,6 +199,8 @@ static int write_config(struct request *rq)
     r = check_plugin(rq, json_get_str(c, "plugin_name"));
     if (r == 0)
         r = check_template(rq);
+    if (r == 0)
+        r = check_authentication(rq);
     if (r < 0)
         return r;
     take_details(rq, c);
@@ -347,7 +358,8 @@ static int rotate(struct request *rq, struct err *e)
     next.password = db_new_password(rq, c);
     struct db_user u = {.conninfo = db_config_conninfo(rq, c),
                         .name = json_get_str(c, "username"),
-                        .password = next.password};
+                        .password = next.password,
+                        .hashed = db_hashes_passwords(c)};
     r = vault_internal(rq->vault, keep_next, &next);
     if (r < 0)
         return r;
@@ -357,6 +369,16 @@ static int rotate(struct request *rq, struct err *e)
     if (r == ERR_INTERNAL) /* refused, so the server never learned it */
         (void)vault_internal(rq->vault, forget_next, &next);
     return r;
+}
+
+/* Whether the connection text has a place for the password, however the placeholder is spelt. */
+static bool uses_password(struct request *rq, const struct json *config)
+{
+    struct slice url = json_get_str(config, "connection_url"),
+                 user = json_get_str(config, "username");
+
+    return !slice_eq(db_conninfo(rq->arena, url, user, SLICE_LIT("a"), true),
+                     db_conninfo(rq->arena, url, user, SLICE_LIT("b"), true));
 }
 
 static int rotate_root(struct request *rq)
@@ -372,6 +394,10 @@ static int rotate_root(struct request *rq)
         return r;
     if (!json_get_str(c, "username").n)
         return req_fail(rq, 400, "unable to rotate root credentials: no username in configuration");
+    if (!uses_password(rq, c))
+        return req_fail(rq, 400,
+                        "unable to rotate root credentials: connection_url has no {{password}}, so "
+                        "nobody could log in with the new one");
     r = rotate(rq, &e);
     return r < 0 ? db_failed(rq, "unable to rotate root credentials", r, &e) : 0;
 }
@@ -391,7 +417,7 @@ static const struct field config_fields[] = {
     {"max_connection_lifetime", F_ANY, NULL, "Kept and shown"},
     {"username_template", F_STR, NULL, "Names the users; empty: v-TOKEN-ROLE-RANDOM-TIME"},
     {"disable_escaping", F_BOOL, NULL, "Put user and password in as they are"},
-    {"password_authentication", F_STR, NULL, "Kept and shown"},
+    {"password_authentication", F_STR, NULL, "password, or scram-sha-256: only hashes are sent"},
     {NULL, F_END, NULL, NULL}};
 
 const struct route db_config_routes[] = {

@@ -76,6 +76,7 @@ static int rotate(struct request *rq, struct slice name, const struct json *role
     struct slice kept = json_get_str(role, "next_password");
     struct rotation t = {rq->view.prefix, name, kept.n ? kept : db_new_password(rq, config)};
     struct db_user u = {.conninfo = db_config_conninfo(rq, config),
+                        .hashed = db_hashes_passwords(config),
                         .name = json_get_str(role, "username"),
                         .password = t.next};
     if (!kept.n)
@@ -88,7 +89,14 @@ static int rotate(struct request *rq, struct slice name, const struct json *role
 static int take(struct request *rq, struct json *role)
 {
     static const char *const texts[] = {"db_name", "username"};
+    struct slice user = json_get_str(role, "username"), asked = req_str(rq, "username");
 
+    /* The role holds the only copy of its user's password. */
+    if (user.n && asked.n && !slice_eq(user, asked))
+        return req_fail(rq, 400, "cannot update static account username");
+    if (req_str(rq, "credential_type").n &&
+        !slice_eq_str(req_str(rq, "credential_type"), "password"))
+        return req_fail(rq, 400, "credential_type: expected password, the only one there is");
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (req_given(rq, texts[i]))
             json_set_cstr(role, texts[i], json_str(rq->arena, req_str(rq, texts[i])));

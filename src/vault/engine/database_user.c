@@ -1,6 +1,10 @@
 /* database_user: users of the database server: made, extended, given passwords, dropped. */
+#include <openssl/evp.h>
+
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "crypto/digest.h"
 #include "vault/core/ident.h"
 #include "vault/core/vault.h"
 #include "vault/engine/database.h"
@@ -8,7 +12,9 @@
 #include "vault/engine/pg.h"
 #include "vault/policy/password.h"
 
-#define PASSWORD_CHARS 32 /* base62: 190 bits */
+#define PASSWORD_CHARS   32   /* base62: 190 bits */
+#define SCRAM_ROUNDS     4096 /* as PostgreSQL itself has them */
+#define SCRAM_SALT_BYTES 16
 
 struct slice db_new_password(struct request *rq, const struct json *config)
 {
@@ -27,15 +33,48 @@ struct slice db_new_password(struct request *rq, const struct json *config)
     return arena_fmt(rq->arena, "A1a-%.*s", (int)s.n, (const char *)s.p);
 }
 
+bool db_hashes_passwords(const struct json *config)
+{
+    return slice_eq_str(json_get_str(config, "password_authentication"), "scram-sha-256");
+}
+
+/* The password in the form in which PostgreSQL stores it (RFC 5803), so that no log of statements
+ * shows it. Clients normalize other characters than ASCII first, which is not done here. */
+static int scram_verifier(struct arena *a, struct slice password, struct slice *ret, struct err *e)
+{
+    uint8_t salt[SCRAM_SALT_BYTES], salted[SHA256_BYTES], client[SHA256_BYTES], key[SHA256_BYTES];
+    char text[3][2 * SHA256_BYTES] = {0};
+
+    for (size_t i = 0; i < password.n; i++)
+        if (password.p[i] > 0x7f)
+            return err_set(e, ERR_INTERNAL,
+                           "scram-sha-256 needs a password policy of ASCII characters");
+    crypto_random(salt, sizeof salt);
+    if (PKCS5_PBKDF2_HMAC((const char *)password.p, (int)password.n, salt, sizeof salt,
+                          SCRAM_ROUNDS, EVP_sha256(), sizeof salted, salted) != 1)
+        return -EIO;
+    base64_encode(salt, sizeof salt, text[0]);
+    hmac_sha256(slice_of(salted, sizeof salted), SLICE_LIT("Client Key"), client);
+    sha256(slice_of(client, sizeof client), key);
+    base64_encode(key, sizeof key, text[1]);
+    hmac_sha256(slice_of(salted, sizeof salted), SLICE_LIT("Server Key"), key);
+    base64_encode(key, sizeof key, text[2]);
+    explicit_bzero(salted, sizeof salted);
+    explicit_bzero(client, sizeof client);
+    *ret = arena_fmt(a, "SCRAM-SHA-256$%d:%s$%s:%s", SCRAM_ROUNDS, text[0], text[1], text[2]);
+    return ret->n ? 0 : -ENOMEM;
+}
+
 static int run(struct request *rq, const struct db_user *u, const struct slice *texts, size_t n,
                struct err *e)
 {
     struct db_fill f = {
         .name = u->name, .password = u->password, .expiration = db_time(rq->arena, u->expires_ns)};
     struct slice *filled = arena_alloc(rq->arena, (n + 1) * sizeof *filled);
+    int r = u->hashed ? scram_verifier(rq->arena, u->password, &f.password, e) : 0;
 
-    if (!filled)
-        return -ENOMEM;
+    if (r < 0 || !filled)
+        return r < 0 ? r : -ENOMEM;
     for (size_t i = 0; i < n; i++) {
         filled[i] = db_fill_sql(rq->arena, texts[i], &f);
         if (!filled[i].n && texts[i].n)
