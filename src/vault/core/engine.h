@@ -113,7 +113,8 @@ extern const struct engine *const engines[];
 const struct engine *engine_find(const char *type, bool auth, int version);
 
 /* Runs the route that matches rq->rest: finds it, converts the fields, calls the handler. 0,
- * REQ_NOTHING, REQ_FAILED (404 unsupported path, 405 unsupported operation, 400 field validation),
+ * REQ_NOTHING, REQ_FAILED (404 unsupported path, 405 unsupported operation, 400 field validation or
+ * a parameter of unsupported.h),
  * or the handler's. route_resolve alone does the first half and turns OP_UPDATE into OP_CREATE by
  * the existence check. */
 const struct route *route_find(struct request *rq, const struct engine *e);

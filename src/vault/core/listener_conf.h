@@ -13,6 +13,8 @@ struct listener_conf {
     char **ciphers; /* of TLS 1.2, by their registered names; NULL: the good ones */
     const char *cert, *key, *client_ca;
     int64_t body_max;
+    int64_t token_max;                        /* bytes of a token in a header; 0 or less: any */
+    bool redact_version, redact_cluster_name; /* in the status for callers without a token */
     struct json_limits json;
     bool metrics_anon;
     /* Networks of proxies whose X-Forwarded-For is believed, an array; NULL: nobody's. */

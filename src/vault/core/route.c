@@ -1,6 +1,7 @@
 /* route: which row of an engine's tables a path belongs to, and the call of its handler. */
 #include "base/utf8.h"
 #include "vault/core/field.h"
+#include "vault/core/unsupported.h"
 
 const char *vault_op_name(enum vault_op op)
 {
@@ -342,6 +343,8 @@ int route_resolve(struct request *rq, const struct engine *e)
     if (!has_op(rq->route, rq->op))
         return fail_one(rq, 405, "unsupported operation");
     int r = convert(rq);
+    if (r == 0 && rq->op & (OP_CREATE | OP_UPDATE | OP_PATCH))
+        r = unsupported_check(rq, e);
     if (r == 0)
         r = tell_create(rq);
     return r == 0 ? check_name(rq) : r;

@@ -334,6 +334,21 @@ static int check_path(struct parser *ps, struct slice path, bool *ret_templated)
     return 0;
 }
 
+/* These keys make a rule depend on a second factor or on approvals, which nothing here asks for. A
+ * policy that was stored with them is still loaded. */
+static int check_supported(struct parser *ps, const struct json *body, const char *prefix)
+{
+    static const char *const keys[] = {"mfa_methods", "control_group", NULL};
+
+    json_each (it, ps->stored ? NULL : body)
+        if (is_one_of(it->key, keys) && (it->n || (it->kind == JSON_STR && it->text.n)))
+            return err_set(ps->e, ERR_USAGE,
+                           "failed to parse policy: %s%.*s on line %u is not supported by this "
+                           "server: the rule would grant access without it",
+                           prefix, SHOWN(it->key), it->line);
+    return 0;
+}
+
 static int read_path(struct parser *ps, struct slice path, const struct json *body)
 {
     static const char *const keys[] = {"comment",
@@ -360,6 +375,8 @@ static int read_path(struct parser *ps, struct slice path, const struct json *bo
     int r = check_path(ps, path, &out->templated);
     if (r == 0)
         r = check_keys(ps, body, keys, prefix);
+    if (r == 0)
+        r = check_supported(ps, body, prefix);
     if (r == 0)
         r = read_terms(ps, path, body, &out->terms);
     if (r < 0)

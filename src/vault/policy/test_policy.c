@@ -94,7 +94,7 @@ static void every_form_of_a_rule_is_understood(void **state)
         "{\"path\": {\"a/b\": {\"capabilities\": [\"read\"]}}}",
         "{\"path\": [{\"a/b\": [{\"capabilities\": [\"read\"]}]}]}",
         "{\"name\": \"x\", \"path\": {\"a/b\": {\"capabilities\": \"read\"}}}",
-        "path \"a/b\" { capabilities = [\"read\"] mfa_methods = [\"x\"] control_group = {} }",
+        "path \"a/b\" { capabilities = [\"read\"] mfa_methods = [] control_group = {} }",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(forms); i++)

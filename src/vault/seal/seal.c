@@ -91,7 +91,7 @@ static const struct field rotate_config_fields[] = {
 const struct route seal_routes[] = {
     {"init", .read = init_read, .write = init_write, .fields = init_fields, .anon = true,
      .sealed_ok = true, .help = "Whether the server is initialized; initializes it."},
-    {"seal-status", .read = status_read, .anon = true, .sealed_ok = true,
+    {"seal-status", .read = status_read, .anon = true, .token_helps = true, .sealed_ok = true,
      .help = "How far the unsealing is."},
     {"unseal", .write = unseal_write, .fields = unseal_fields, .anon = true, .sealed_ok = true,
      .help = "Takes one share of the key."},

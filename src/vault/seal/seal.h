@@ -19,12 +19,15 @@ struct seal;
 
 struct seal *seal_new(struct barrier *b);
 void seal_free(struct seal *s);
-int seal_initialized(struct request *rq); /* 1, 0, or negative */
+/* 1; 0: the store is empty; ERR_DATA_DAMAGED: it has records but no key ring; or as store_get. */
+int seal_initialized(struct request *rq);
 /* Also while an unseal is still loading audit devices and leases, though the barrier is open then:
  * what asks whether requests may pass asks this. */
 bool seal_sealed(const struct seal *s);
 /* The members of seal-status. */
 int seal_status(struct request *rq, struct json *obj);
+/* Takes out of such an object what the listener hides from callers without a valid token. */
+void seal_status_redact(struct request *rq, struct json *obj);
 /* Name and id given at init, in the arena; empty while sealed. */
 int seal_cluster(struct request *rq, struct slice *ret_name, struct slice *ret_id);
 /* Forgets every attempt under way and seals the barrier. */

@@ -1,6 +1,7 @@
 /* unseal: shares given one by one, until they open the barrier. */
 #include "base/log.h"
 #include "crypto/locked.h"
+#include "vault/core/listener_conf.h"
 #include "vault/seal/seal_internal.h"
 
 bool seal_sealed(const struct seal *s)
@@ -68,10 +69,28 @@ int seal_status(struct request *rq, struct json *obj)
     return 0;
 }
 
+void seal_status_redact(struct request *rq, struct json *obj)
+{
+    const struct listener_conf *all = rq->vault->conf.listeners;
+
+    if (!all || !rq->peer || rq->acl)
+        return;
+    if (all[rq->peer->listener].redact_cluster_name)
+        json_remove(obj, SLICE_LIT("cluster_name"));
+    if (!all[rq->peer->listener].redact_version)
+        return;
+    set_str(rq, obj, "version", SLICE_LIT(""));
+    if (json_get(obj, "build_date"))
+        set_str(rq, obj, "build_date", SLICE_LIT(""));
+}
+
 int status_read(struct request *rq)
 {
+    int r = seal_status(rq, out(rq));
+
     rq->resp.bare = true;
-    return seal_status(rq, out(rq));
+    seal_status_redact(rq, out(rq));
+    return r;
 }
 
 /* Takes the share. 1: they are enough, and it is for this request to open; 0: not yet; negative:

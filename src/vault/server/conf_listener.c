@@ -17,6 +17,11 @@ static const struct conf_key keys[] = {
     {"tls_require_and_verify_client_cert", V_BOOL, L(tls_require_client_cert)},
     {"tls_disable_client_certs", V_BOOL, L(tls_no_client_certs)},
     {"max_request_size", V_SIZE, L(body_max)},
+    {"max_token_header_size", V_SIZE, L(token_max)},
+    {"redact_version", V_BOOL, L(redact_version)},
+    {"redact_cluster_name", V_BOOL, L(redact_cluster_name)},
+    {"redact_addresses", V_SKIP, 0}, /* sys/leader shows none anyway */
+    {"chroot_namespace", V_SKIP, 0},
     {"max_json_depth", V_SIZE, L(json.depth)},
     {"max_json_string_value_length", V_SIZE, L(json.string_bytes)},
     {"max_json_object_entry_count", V_SIZE, L(json.entries)},
@@ -267,6 +272,9 @@ static int take_rest(struct server_conf *c, const char *file, const struct json 
     struct json *ciphers = json_get(kind, "tls_cipher_suites");
     int r = address ? take_address(c, file, address, l, e) : 0;
 
+    if (r == 0 && json_get_str(kind, "chroot_namespace").n)
+        r = conf_bad(e, file, json_get(kind, "chroot_namespace"),
+                     "none: there are no namespaces, so the listener would serve everything");
     if (r == 0 && proxies)
         r = take_networks(c, file, proxies, &l->proxies, e);
     if (r == 0)

@@ -208,7 +208,8 @@ static bool parse(struct call *c)
     if (begin(c) < 0 || cors_answers(c->front->vault, rq))
         return false;
     rq->job = &c->job;
-    c->parsed = parse_request(rq) == 0;
+    c->parsed = parse_request(rq) == 0 &&
+                listener_check_sizes(listener_of(c->front, c->peer.listener), rq) == 0;
     if (!c->parsed)
         cors_headers(c->front->vault, rq);
     return c->parsed;

@@ -69,6 +69,19 @@ enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr
     return l->proxied_or_close ? IO_REFUSED : IO_DIRECT;
 }
 
+int listener_check_sizes(const struct listener_conf *l, struct request *rq)
+{
+    if (l->body_max > 0 && rq->http->body.n > (uint64_t)l->body_max)
+        return req_fail(rq, 413, "request body is larger than max_request_size, %" PRId64 " bytes",
+                        l->body_max);
+    if (l->token_max > 0 && rq->token_id.n > (uint64_t)l->token_max)
+        return req_fail(rq, 400,
+                        "authentication token exceeds maximum allowed header size of %" PRId64
+                        " bytes",
+                        l->token_max);
+    return 0;
+}
+
 int listener_client(const struct listener_conf *l, struct request *rq, struct peer *peer)
 {
     struct slice hop = SLICE_EMPTY;

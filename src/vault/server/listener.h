@@ -13,6 +13,10 @@
  * it names. 0, or REQ_FAILED: the settings refuse it, or the header makes no sense. */
 int listener_client(const struct listener_conf *l, struct request *rq, struct peer *peer);
 
+/* Whether the body and the token of a parsed request are within the listener's limits. 0, or
+ * REQ_FAILED (413, 400). */
+int listener_check_sizes(const struct listener_conf *l, struct request *rq);
+
 /* Whether a connection from that address may begin with a line of the PROXY protocol. */
 enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr);
 

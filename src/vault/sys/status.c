@@ -64,6 +64,7 @@ static int health(struct request *rq)
     health_body(rq, initialized, sealed);
     if (!sealed)
         cluster_names(rq);
+    seal_status_redact(rq, out(rq));
     rq->resp.status = !initialized ? uninit : sealed ? sealed_code : active;
     return 0;
 }
@@ -146,8 +147,8 @@ static const struct field health_fields[] = {
     {"sealedcode", F_INT},  {"uninitcode", F_INT},      {NULL, F_END}};
 
 const struct route status_routes[] = {
-    {"health", .read = health, .fields = health_fields, .anon = true, .sealed_ok = true,
-     .help = "Whether it is initialised and open, as a status code too"},
+    {"health", .read = health, .fields = health_fields, .anon = true, .token_helps = true,
+     .sealed_ok = true, .help = "Whether it is initialised and open, as a status code too"},
     {"leader", .read = leader, .anon = true, .sealed_ok = true, .help = "Who leads"},
     {"seal", .write = seal_vault, .sudo = true, .help = "Seals: forgets every key"},
     {"step-down", .write = step_down, .sudo = true, .help = "Gives up leadership"},

@@ -1,0 +1,134 @@
+#include "vault/core/unsupported.h"
+
+#include "vault/core/field.h"
+
+struct parameter {
+    const char *name;
+    const char *advice; /* what holds instead, or what to use */
+    const char *also;   /* a value that asks for what is done anyway, beside zero and empty */
+    const char *route;  /* the one pattern that it is about; NULL: all */
+    const char *within; /* a field whose object, or list of objects, may hold it too */
+};
+
+#define NO_ALIAS_METADATA {"alias_metadata", "set custom_metadata on the entity's alias"}
+
+static const struct parameter login[] = {NO_ALIAS_METADATA, {NULL}};
+
+static const struct parameter cert[] = {NO_ALIAS_METADATA, {"lease", "use token_ttl"}, {NULL}};
+
+static const struct parameter jwt[] = {
+    NO_ALIAS_METADATA,
+    {"num_uses", "use token_num_uses"},
+    {"jwks_pairs", "use jwks_url and jwks_ca_pem"},
+    {NULL},
+};
+
+#define BY_ISSUER "name the issuer in the path, below issuer/"
+
+static const struct parameter pki[] = {
+    {"issuer_ref", BY_ISSUER, "default", "root/sign-intermediate"},
+    {"issuer_ref", BY_ISSUER, "default", "root/sign-self-issued"},
+    {"issuer_ref", BY_ISSUER, "default", "sign-verbatim"},
+    {"skid", "the key identifier is derived from the key"},
+    {"serial_number_source", "limit them with allowed_serial_numbers", "json-csr"},
+    {"max_crl_entries", "a CRL lists all revoked certificates", "100000"},
+    {"delta_crl_distribution_points", "there are no delta CRLs"},
+    {NULL},
+};
+
+#define OAEP_ONLY "RSA keys use OAEP", "oaep", .within = "batch_input"
+
+static const struct parameter transit[] = {
+    {"padding_scheme", OAEP_ONLY},
+    {"encrypt_padding_scheme", OAEP_ONLY},
+    {"decrypt_padding_scheme", OAEP_ONLY},
+    {"signature_context", "Ed25519 signs without a context", .within = "batch_input"},
+    {"iv", "there are no AES-CBC keys", .within = "batch_input"},
+    {"cmac", "there are no CMAC keys", .within = "batch_input"},
+    {"drbg", "random bytes come from the system", "auto"},
+    {NULL},
+};
+
+#define ROOT_BY_HAND "call rotate-root when it is due"
+#define BY_PERIOD    "static roles rotate by rotation_period, and connections by rotate-root"
+#define BY_PASSWORD  "the connection logs in with its username and password"
+
+static const struct parameter database[] = {
+    {"rotation_period", ROOT_BY_HAND, .route = "config/:name"},
+    {"rotation_policy", ROOT_BY_HAND},
+    {"rotation_schedule", BY_PERIOD},
+    {"rotation_window", BY_PERIOD},
+    {"skip_import_rotation", "a new static role gets a new password at once"},
+    {"skip_static_role_import_rotation", "a new static role gets a new password at once"},
+    {"password", "a new static role gets a new password at once", .route = "static-roles/:name"},
+    {"password_policy", "set it on the connection", .within = "credential_config"},
+    {"self_managed", BY_PASSWORD},
+    {"self_managed_password", BY_PASSWORD},
+    {"auth_type", BY_PASSWORD},
+    {"tls_ca", "use sslrootcert in connection_url"},
+    {"tls_certificate", "use sslcert in connection_url"},
+    {"private_key", "use sslkey in connection_url"},
+    {NULL},
+};
+
+static const struct parameter sys[] = {
+    {"group_by", "requests are counted by the client's address", "ip"},
+    {"secondary_rate", "requests are counted by the client's address"},
+    {"entropy_source", "random bytes come from the system", "platform"},
+    {"drbg", "random bytes come from the system", "auto"},
+    {"filter", "a device logs every request", .route = "audit/*path", .within = "options"},
+    {"fallback", "a device logs every request", .route = "audit/*path", .within = "options"},
+    {"exclude", "a device logs every field", .route = "audit/*path", .within = "options"},
+    {NULL},
+};
+
+static const struct {
+    const char *type;
+    const struct parameter *parameters;
+} by_engine[] = {{"approle", login}, {"userpass", login},  {"github", login},
+                 {"cert", cert},     {"jwt", jwt},         {"oidc", jwt},
+                 {"pki", pki},       {"transit", transit}, {"database", database},
+                 {"system", sys}};
+
+/* The command line sends every value as a string: "false", "0s". */
+static bool is_default(const struct parameter *p, const struct json *v)
+{
+    int64_t seconds;
+    bool truth;
+
+    if (!v || v->kind == JSON_NULL)
+        return true;
+    if (v->kind == JSON_BOOL)
+        return !v->truth;
+    if (v->kind == JSON_ARR || v->kind == JSON_OBJ)
+        return !v->n;
+    return !v->text.n || (p->also && slice_eq_str(v->text, p->also)) ||
+           (field_bool(v->text, &truth) == 0 && !truth) ||
+           (field_seconds(v->text, &seconds) == 0 && !seconds);
+}
+
+static bool is_asked_for(const struct request *rq, const struct parameter *p)
+{
+    if (p->route && strcmp(p->route, rq->route->pattern) != 0)
+        return false;
+    if (!is_default(p, json_get(rq->data, p->name)) && !route_field(rq->route, slice_str(p->name)))
+        return true;
+    const struct json *inner = p->within ? json_get(rq->data, p->within) : NULL;
+    json_each (item, inner && inner->kind == JSON_ARR ? inner : NULL)
+        if (!is_default(p, json_get(item, p->name)))
+            return true;
+    return !is_default(p, json_get(inner, p->name));
+}
+
+int unsupported_check(struct request *rq, const struct engine *e)
+{
+    for (size_t i = 0; i < ARRAY_LEN(by_engine); i++) {
+        if (strcmp(by_engine[i].type, e->type) != 0)
+            continue;
+        for (const struct parameter *p = by_engine[i].parameters; p->name; p++)
+            if (is_asked_for(rq, p))
+                return req_fail(rq, 400, "%s is not supported by this server: %s", p->name,
+                                p->advice);
+    }
+    return 0;
+}

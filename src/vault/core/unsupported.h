@@ -1,0 +1,15 @@
+/*
+ * unsupported: parameters of HashiCorp Vault that restrict or protect something and are not
+ * implemented here. Other unknown parameters only earn a warning, which programs do not show, so
+ * these are refused. Their default values pass, because clients such as Terraform always send them.
+ */
+#ifndef VAULT_CORE_UNSUPPORTED_H
+#define VAULT_CORE_UNSUPPORTED_H
+
+#include "vault/core/engine.h"
+
+/* Checks rq->data for rq->route, a route of e. 0, or REQ_FAILED (400) with the parameter's name and
+ * never its value. */
+int unsupported_check(struct request *rq, const struct engine *e);
+
+#endif
