@@ -159,3 +159,11 @@ def test_the_nonce_of_one_rekey_does_not_cancel_another(root):
     assert root.read("sys/rekey/init").json["started"]
     root.must(root.call("DELETE", "sys/rekey/init", {"nonce": nonce}))
     assert not root.read("sys/rekey/init").json["started"]
+
+
+def test_raw_access_does_not_change_the_clusters_identity(new_vault):
+    c = new_vault(settings="raw_storage_endpoint = true").start().init_and_unseal().client
+    path = "sys/raw/core/cluster/local/info"
+    refused(c.write(path, value="x"), "cannot write")
+    refused(c.delete(path), "cannot delete")
+    assert c.read("sys/seal-status").json["cluster_id"] in c.read(path).data["value"]

@@ -23,6 +23,12 @@ static bool is_barrier_own(struct slice path)
     return false;
 }
 
+/* The cluster's name and id are written once, and a wrong byte in them fails every status. */
+static bool is_read_only(struct slice path)
+{
+    return is_barrier_own(path) || slice_eq_str(path, "core/cluster/local/info");
+}
+
 static int forbidden(struct request *rq, const char *verb)
 {
     return req_fail(rq, 400, "cannot %s '%s'", verb, req_cstr(rq, "path"));
@@ -82,7 +88,7 @@ static int write_raw(struct request *rq)
 
     if (r < 0)
         return r;
-    if (is_barrier_own(req_str(rq, "path")))
+    if (is_read_only(req_str(rq, "path")))
         return forbidden(rq, "write");
     if (from_base64) {
         uint8_t *bytes = arena_alloc(rq->arena, base64_decoded_max(value.n));
@@ -99,7 +105,7 @@ static int write_raw(struct request *rq)
 
 static int delete_raw(struct request *rq)
 {
-    if (is_barrier_own(req_str(rq, "path")))
+    if (is_read_only(req_str(rq, "path")))
         return forbidden(rq, "delete");
     return view_delete(&rq->root, req_str(rq, "path"));
 }
