@@ -1,6 +1,7 @@
 #include "confd/funcs.h"
 
 #include "base/gotext.h"
+#include "template/text.h"
 #include "wire/json.h"
 
 #define SEQ_MAX 10000000 /* numbers of one seq: a template that wants more has them wrong */
@@ -33,7 +34,7 @@ static int divide(struct template_call *c, int64_t *ret_quotient, int64_t *ret_r
     int64_t a = c->args[0].i, b = c->args[1].i;
 
     if (b == 0)
-        return err_say(c->e, ERR_CONFIG, "runtime error: integer divide by zero");
+        return template_fail(c, ERR_CONFIG, "runtime error: integer divide by zero");
     *ret_quotient = b == -1 ? (int64_t)(0 - (uint64_t)a) : a / b;
     *ret_rest = b == -1 ? 0 : a % b;
     return 0;
@@ -63,7 +64,7 @@ static int call_seq(struct template_call *c)
     uint64_t n = first <= last ? (uint64_t)last - (uint64_t)first + 1 : 0;
 
     if (n > SEQ_MAX || (n == 0 && first <= last))
-        return err_say(c->e, ERR_LIMIT, "more than %d numbers", SEQ_MAX);
+        return template_fail(c, ERR_LIMIT, "more than %v numbers", template_count(SEQ_MAX));
     struct value_list *l = value_list_new(c->arena, "int", n);
     if (!l)
         return -ENOBUFS;
@@ -76,7 +77,7 @@ static int call_seq(struct template_call *c)
 static int call_atoi(struct template_call *c)
 {
     struct slice s = c->args[0].s;
-    const char *text = arena_dup(c->arena, s.p, s.n), *words;
+    const char *text = arena_dup(c->arena, s.p, s.n);
     struct err e = {0};
     int64_t v;
 
@@ -87,8 +88,7 @@ static int call_atoi(struct template_call *c)
         c->ret = value_int(v);
         return 0;
     }
-    words = strchr(e.msg, ':'); /* of strconv.ParseInt, which it is in Go too, but for its name */
-    return err_say(c->e, ERR_CONFIG, "strconv.Atoi%s", words ? words : ": invalid syntax");
+    return text_fail_to_parse(c, "strconv.Atoi", &e);
 }
 
 static int call_parse_bool(struct template_call *c)
@@ -102,8 +102,7 @@ static int call_parse_bool(struct template_call *c)
             c->ret = value_bool(slice_eq_str(s, yes[i]));
             return 0;
         }
-    return err_say(c->e, ERR_CONFIG, "strconv.ParseBool: parsing \"%.*s\": invalid syntax",
-                   (int)s.n, (const char *)s.p);
+    return text_fail_to_parse(c, "strconv.ParseBool", NULL);
 }
 
 /*
@@ -116,10 +115,10 @@ static int call_map(struct template_call *c)
     int r = m ? 0 : -ENOBUFS;
 
     if (c->n % 2)
-        return err_say(c->e, ERR_CONFIG, "invalid map call");
+        return template_fail(c, ERR_CONFIG, "invalid map call");
     for (size_t i = 0; i < c->n && r == 0; i += 2) {
         if (c->args[i].kind != VALUE_STR)
-            return err_say(c->e, ERR_CONFIG, "map keys must be strings");
+            return template_fail(c, ERR_CONFIG, "map keys must be strings");
         r = value_map_set(c->arena, m, c->args[i].s, value_boxed(c->args[i + 1]));
     }
     c->ret = value_of_map(m);
@@ -184,13 +183,13 @@ static int call_sort_by_length(struct template_call *c)
 
 static int parse(struct template_call *c, enum json_kind want, const char *what)
 {
-    struct err e = {0};
     struct json *j;
+    int r = text_parse_json(c, c->args[0].s, &j);
 
-    if (json_parse(c->arena, c->args[0].s, &j, &e) < 0)
-        return err_say(c->e, ERR_CONFIG, "%s", e.msg);
+    if (r < 0)
+        return r;
     if (j->kind != want && j->kind != JSON_NULL)
-        return err_say(c->e, ERR_CONFIG, "json: expected %s", what);
+        return template_fail(c, ERR_CONFIG, "json: expected %v", template_words(what));
     if (j->kind == JSON_NULL)
         j->kind = want; /* nothing in it */
     return value_from_json(c->arena, j, &c->ret);

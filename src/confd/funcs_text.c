@@ -16,11 +16,13 @@ static int returned(struct template_call *c, struct slice s)
 
 static int call_base(struct template_call *c)
 {
+    c->ret_from_args = true;
     return returned(c, path_base(arg(c, 0)));
 }
 
 static int call_dir(struct template_call *c)
 {
+    c->ret_from_args = true;
     return returned(c, path_dir(c->arena, arg(c, 0)));
 }
 

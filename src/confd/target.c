@@ -117,13 +117,18 @@ static bool holds(const char *path, const struct stat *st, struct slice content)
            slice_eq(buf_slice(&there), content);
 }
 
-static bool same_content(const char *path, const struct stat *st, struct slice content)
+/* The sum of a file that holds little but a secret would let a reader of the log guess it. */
+static bool same_content(const char *path, const struct stat *st, struct slice content, bool secret)
 {
     cleanup_buf struct buf there = {.max = SIZE_MAX};
     char is[2 * MD5_BYTES + 1] = "", should[2 * MD5_BYTES + 1];
 
     if (holds(path, st, content))
         return true;
+    if (secret) {
+        say(SAY_INFO, "%s has md5sum [redacted] should be [redacted]", path);
+        return false;
+    }
     if (file_read(AT_FDCWD, path, &there) == 0)
         sum_of(buf_slice(&there), is);
     sum_of(content, should);
@@ -132,7 +137,7 @@ static bool same_content(const char *path, const struct stat *st, struct slice c
 }
 
 /* Whether the target is what the staged file is, owner and mode included; the log tells how not. */
-static bool is_in_sync(const char *dest, int stage, struct slice content)
+static bool is_in_sync(const char *dest, int stage, struct slice content, bool secret)
 {
     struct stat is, should;
     char is_mode[11], should_mode[11];
@@ -147,7 +152,7 @@ static bool is_in_sync(const char *dest, int stage, struct slice content)
     mode_text(should.st_mode, should_mode);
     if (is.st_mode != should.st_mode)
         say(SAY_INFO, "%s has mode %s should be %s", dest, is_mode, should_mode);
-    return same_content(dest, &is, content) && is.st_uid == should.st_uid &&
+    return same_content(dest, &is, content, secret) && is.st_uid == should.st_uid &&
            is.st_gid == should.st_gid && is.st_mode == should.st_mode;
 }
 
@@ -217,7 +222,7 @@ static int compare(const struct resource *r, const struct conf *c, int fd, const
                    struct slice content, int wake_fd, struct err *e)
 {
     say(SAY_DEBUG, "Comparing candidate config to %s", r->dest);
-    bool same = is_in_sync(r->dest, fd, content);
+    bool same = is_in_sync(r->dest, fd, content, strcmp(c->backend, "vault") == 0);
 
     if (c->noop) {
         if (c->diff && !same)

@@ -13,7 +13,7 @@ static struct value pair_value(struct arena *a, const struct view_pair *p)
 
     if (!s || !fields)
         return value_none();
-    fields[0] = value_str(p->key);
+    fields[0] = value_public(value_str(p->key));
     fields[1] = value_str(p->value);
     *s = (struct value_struct){&pair_type, fields};
     return value_of_struct(s);
@@ -21,8 +21,7 @@ static struct value pair_value(struct arena *a, const struct view_pair *p)
 
 static int missing(struct template_call *c)
 {
-    return err_say(c->e, ERR_KEY_NOT_FOUND, "key does not exist: %.*s", (int)c->args[0].s.n,
-                   (const char *)c->args[0].s.p);
+    return template_fail(c, ERR_KEY_NOT_FOUND, "key does not exist: %v", c->args[0]);
 }
 
 static int call_exists(struct template_call *c)
@@ -60,7 +59,7 @@ static int gather(struct template_call *c, const struct view_pair ***ret, size_t
 
     *ret_n = 0;
     if (path_match(pattern, SLICE_EMPTY) < 0)
-        return err_say(c->e, ERR_CONFIG, "syntax error in pattern");
+        return template_fail(c, ERR_CONFIG, "syntax error in pattern");
     while (end < v->n && slice_starts(v->pairs[end].key, literal))
         end++;
     *ret = arena_alloc(c->arena, (end - from) * sizeof **ret);
@@ -69,7 +68,7 @@ static int gather(struct template_call *c, const struct view_pair ***ret, size_t
     for (; from < end; from++) {
         int r = path_match(pattern, v->pairs[from].key);
         if (r < 0)
-            return err_say(c->e, ERR_CONFIG, "syntax error in pattern");
+            return template_fail(c, ERR_CONFIG, "syntax error in pattern");
         if (r > 0)
             (*ret)[(*ret_n)++] = &v->pairs[from];
     }
@@ -127,7 +126,7 @@ static int return_names(struct template_call *c, const struct value_map *set)
     if (!l)
         return -ENOBUFS;
     for (size_t i = 0; i < set->n; i++)
-        l->items[i] = value_str(set->members[i].key);
+        l->items[i] = value_public(value_str(set->members[i].key));
     c->ret = value_of_list(l);
     return 0;
 }

@@ -37,6 +37,7 @@ struct sink {
 /* One file to be made. Strings lie in the conf's arena. */
 struct item {
     const char *source, *contents, *dest, *command, *left, *right, *user, *group;
+    const char *label;   /* what the log calls a dest that may be made of a secret, or NULL */
     uint64_t timeout_ns; /* of the command */
     int64_t mode;        /* -1: that of the file that is there, or 0644 */
     int64_t uid, gid;    /* -1: whose it is */

@@ -42,6 +42,7 @@ void deps_free(struct deps *d)
         struct dep *dep = d->all;
         d->all = dep->next;
         free(dep->name);
+        free(dep->label);
         free(dep);
     }
     follow_free(d->follow);
@@ -76,7 +77,7 @@ static bool look_at_file(struct dep *dep)
                    st.st_mtim.tv_nsec != dep->seen.st_mtim.tv_nsec;
 
     if (!there && !dep->version)
-        say(SAY_WARN, "(file) %s is not there yet", dep->name);
+        say(SAY_WARN, "(file) %s is not there yet", dep->label);
     dep->ready = there;
     dep->seen = st;
     dep->version += changed || !dep->version;
@@ -106,7 +107,7 @@ static void changed(void *ctx, struct slice key)
         dep->version += covers(dep, key);
 }
 
-const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name)
+static struct dep *find_or_add(struct deps *d, enum dep_kind kind, struct slice name)
 {
     struct dep *dep = d->all;
 
@@ -119,10 +120,24 @@ const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name
     dep->name = xasprintf("%.*s", (int)name.n, name.n ? (const char *)name.p : "");
     dep->next = d->all;
     d->all = dep;
-    if (kind == DEP_FILE)
+    d->stale |= kind != DEP_FILE;
+    return dep;
+}
+
+const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name)
+{
+    assert(kind != DEP_FILE);
+    return find_or_add(d, kind, name);
+}
+
+const struct dep *deps_get_file(struct deps *d, struct slice name, const char *label)
+{
+    struct dep *dep = find_or_add(d, DEP_FILE, name);
+
+    if (!dep->label) {
+        dep->label = xstrdup(label);
         look_at_file(dep);
-    else
-        d->stale = true;
+    }
     return dep;
 }
 

@@ -18,6 +18,7 @@ struct dep {
     struct dep *next;
     enum dep_kind kind;
     char *name;
+    char *label;      /* what the log calls a file, whose name may be made of a secret */
     uint64_t version; /* grows with each change */
     bool ready;       /* it has been read */
     struct stat seen; /* of a file */
@@ -28,6 +29,8 @@ struct deps *deps_new(const struct conf *c, struct asker *asker);
 void deps_free(struct deps *d);
 /* What is asked for, from now on kept current. Stays where it is. */
 const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name);
+/* The same of a DEP_FILE. The label is copied. */
+const struct dep *deps_get_file(struct deps *d, struct slice name, const char *label);
 const struct keys *deps_keys(const struct deps *d);
 struct secrets *deps_secrets(struct deps *d);
 

@@ -69,6 +69,6 @@ int dest_put(const struct item *it, struct slice content, struct err *e)
     int r = replace(it, content, old ? &st : NULL, e);
     if (r == 0)
         say(SAY_INFO, "(runner) rendered \"%s\" => \"%s\"", it->source ? it->source : "(dynamic)",
-            it->dest);
+            it->label ?: it->dest);
     return r < 0 ? r : !same;
 }

@@ -39,6 +39,11 @@ struct slice run_print(struct template_call *c, struct value v)
     return r < 0 ? SLICE_EMPTY : text;
 }
 
+int run_fail_on_file(struct template_call *c, int code, struct value path)
+{
+    return template_fail(c, code, "%v: %v", path, template_words(err_text(code)));
+}
+
 int run_return_list(struct template_call *c, const char *of, const struct value *items, size_t n)
 {
     struct value_list *l = value_list_new(c->arena, of, n);
@@ -137,7 +142,8 @@ int value_json(struct template_call *c, struct value v, bool html, bool pretty)
     if (r == 0 && pretty)
         r = json_indent(buf_slice(&out), "  ", &lines);
     if (r == ERR_LIMIT)
-        err_say(c->e, r, "more than %d lists and maps in each other", JSON_DEPTH_MAX);
+        template_fail(c, r, "more than %v lists and maps in each other",
+                      template_count(JSON_DEPTH_MAX));
     if (pretty)
         buf_deinit(&out);
     int copied = template_return(c, pretty ? &lines : &out);

@@ -40,6 +40,8 @@ void run_use(struct run *run, const uint64_t *version);
 const char *run_text(struct template_call *c, size_t i);
 /* Any value as text: a string as it is, others as they print. p NULL when the arena is full. */
 struct slice run_print(struct template_call *c, struct value v);
+/* Fails with the path and the text of code, a negated errno. */
+int run_fail_on_file(struct template_call *c, int code, struct value path);
 /* A list that holds these, or -ENOBUFS. */
 int run_return_list(struct template_call *c, const char *of, const struct value *items, size_t n);
 

@@ -109,8 +109,8 @@ static int put_deep(struct template_call *c, struct value_map *m, struct slice k
         if (!inner && arena_failed(c->arena))
             return -ENOBUFS;
         if (!inner)
-            return err_say(c->e, ERR_CONFIG, "not a map: \"%.*s\" already has a value", (int)top.n,
-                           (const char *)top.p);
+            return template_fail(c, ERR_CONFIG, "not a map: %q already has a value",
+                                 value_str(top));
         m = inner;
         key = slice_skip(key, top.n + 1);
     }
@@ -254,10 +254,18 @@ static int call_to_plain_json_pretty(struct template_call *c)
  * YAML.
  */
 
+static int yaml_outcome(struct template_call *c, int r, const struct err *e)
+{
+    return r == ERR_CONFIG || r == ERR_LIMIT ? template_fail(c, r, "%v", template_words(e->msg))
+                                             : r;
+}
+
 static int call_parse_yaml(struct template_call *c)
 {
+    struct err e;
+
     if (c->args[0].s.n)
-        return yaml_to_value(c->arena, c->args[0].s, &c->ret, c->e);
+        return yaml_outcome(c, yaml_to_value(c->arena, c->args[0].s, &c->ret, &e), &e);
     c->ret = value_of_map(value_map_new(c->arena, VALUE_ANY));
     return no_room(c->ret.map);
 }
@@ -265,9 +273,10 @@ static int call_parse_yaml(struct template_call *c)
 static int call_to_yaml(struct template_call *c)
 {
     struct buf out;
+    struct err e;
 
     buf_init(&out, c->arena->max);
-    int r = yaml_from_value(c->args[0], &out, c->e);
+    int r = yaml_outcome(c, yaml_from_value(c->args[0], &out, &e), &e);
     int copied = template_return(c, &out);
     c->ret.s = slice_trim(c->ret.s, " \t\r\n");
     return r < 0 ? r : copied;
@@ -280,7 +289,6 @@ static int call_to_yaml(struct template_call *c)
 static int bound(struct template_call *c, size_t i, int64_t *ret)
 {
     const struct value v = c->args[i];
-    char type[VALUE_TYPE_MAX];
 
     if (value_basic(v) == BASIC_INT || value_basic(v) == BASIC_UINT) {
         *ret = v.i;
@@ -293,8 +301,7 @@ static int bound(struct template_call *c, size_t i, int64_t *ret)
         if (text && !*end)
             return 0;
     }
-    return err_say(c->e, ERR_CONFIG, "loop: bad argument type: %s",
-                   value_type(value_unboxed(v), type));
+    return template_fail(c, ERR_CONFIG, "loop: bad argument type: %T", v);
 }
 
 static int call_loop(struct template_call *c)
@@ -303,8 +310,9 @@ static int call_loop(struct template_call *c)
     int r = 0;
 
     if (c->n < 1 || c->n > 2)
-        return err_say(c->e, ERR_CONFIG,
-                       "loop: wrong number of arguments, expected 1 or 2, but got %zu", c->n);
+        return template_fail(c, ERR_CONFIG,
+                             "loop: wrong number of arguments, expected 1 or 2, but got %v",
+                             template_count(c->n));
     if (c->n == 2)
         r = bound(c, 0, &from);
     if (r == 0)
@@ -313,7 +321,7 @@ static int call_loop(struct template_call *c)
         return r;
     const uint64_t n = from < to ? (uint64_t)to - (uint64_t)from : 0;
     if (n > LOOP_MAX)
-        return err_say(c->e, ERR_LIMIT, "more than %d numbers", LOOP_MAX);
+        return template_fail(c, ERR_LIMIT, "more than %v numbers", template_count(LOOP_MAX));
     struct value_list *l = value_list_new(c->arena, "int64", n);
     for (size_t i = 0; l && i < n; i++)
         l->items[i] = (struct value){.kind = VALUE_INT64, .i = from + (int64_t)i};
@@ -370,8 +378,7 @@ static int map_set(struct template_call *c, bool only_new)
 
     if (!m)
         return arena_failed(c->arena) ? -ENOBUFS
-                                      : err_say(c->e, ERR_CONFIG, "\"%.*s\" is not a map",
-                                                (int)c->args[0].s.n, (const char *)c->args[0].s.p);
+                                      : template_fail(c, ERR_CONFIG, "%q is not a map", c->args[0]);
     return keep(c, m, 1, only_new);
 }
 

@@ -11,14 +11,15 @@ static int call_execute(struct template_call *c)
 {
     struct run *run = c->ctx;
     struct buf out;
+    struct err e;
 
     if (!c->args[0].s.n) {
         c->ret = value_cstr("");
         return 0;
     }
     if (run->depth == EXECUTE_DEEP_MAX)
-        return err_say(c->e, ERR_LIMIT, "more than %d in each other; use {{template}}",
-                       EXECUTE_DEEP_MAX);
+        return template_fail(c, ERR_LIMIT, "more than %v in each other; use {{template}}",
+                             template_count(EXECUTE_DEEP_MAX));
     buf_init(&out, c->arena->max);
     run->depth++;
     int r = template_execute(run->template,
@@ -27,17 +28,17 @@ static int call_execute(struct template_call *c)
                                                     .arena = c->arena,
                                                     .out = &out,
                                                     .part = c->args[0].s},
-                             c->e);
+                             &e);
     run->depth--;
     int copied = template_return(c, &out);
-    return r < 0 ? r : copied;
+    return r < 0 ? template_fail(c, r, "%v", template_words(e.msg)) : copied;
 }
 
 /*
  * writeToFile PATH USER GROUP PERMS ["append,newline"] CONTENT
  */
 
-static int write_in_place(const struct item *it, struct slice content, int flags, struct err *e)
+static int write_in_place(const struct item *it, struct slice content, int flags)
 {
     cleanup_close int fd = open(it->dest, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | flags,
                                 (mode_t)it->mode & 0700);
@@ -49,21 +50,22 @@ static int write_in_place(const struct item *it, struct slice content, int flags
         r = -errno;
     if (r == 0)
         r = file_write_fd(fd, content);
-    return r < 0 ? err_set(e, r, "writeToFile: %s", it->dest) : 0;
+    return r;
 }
 
-static int write_out(const struct item *it, struct slice content, bool append, struct err *e)
+/* 0 or a negated errno. */
+static int write_out(const struct item *it, struct slice content, bool append)
 {
     struct stat st;
-    int r = dest_make_folder(it, e);
+    int r = dest_make_folder(it, NULL);
 
     if (r < 0)
         return r;
     if (append || (lstat(it->dest, &st) == 0 && !S_ISREG(st.st_mode)))
-        return write_in_place(it, content, append ? O_APPEND : O_TRUNC, e);
-    r = dest_put(it, content, e);
+        return write_in_place(it, content, append ? O_APPEND : O_TRUNC);
+    r = dest_put(it, content, NULL);
     /* A file that is mounted, or whose folder is not ours, cannot be replaced. */
-    return r == -EBUSY || r == -EACCES || r == -EROFS ? write_in_place(it, content, O_TRUNC, e)
+    return r == -EBUSY || r == -EACCES || r == -EROFS ? write_in_place(it, content, O_TRUNC)
                                                       : MIN(r, 0);
 }
 
@@ -72,6 +74,7 @@ static int call_write(struct template_call *c)
     const struct run *run = c->ctx;
     const char *perms = run_text(c, 3), *flags = c->n == 6 ? run_text(c, 4) : "";
     struct item it = {.dest = run_text(c, 0),
+                      .label = template_label(c, 0),
                       .user = run_text(c, 1),
                       .group = run_text(c, 2),
                       .uid = -1,
@@ -80,24 +83,28 @@ static int call_write(struct template_call *c)
     cleanup_buf struct buf text = {.max = c->arena->max};
     char *end = NULL;
 
-    if (!it.dest || !it.user || !it.group || !perms || !flags)
+    if (!it.dest || !it.label || !it.user || !it.group || !perms || !flags)
         return -ENOBUFS;
     if (c->n < 5)
-        return err_say(c->e, ERR_CONFIG, "writeToFile: expected a text to write");
+        return template_fail(c, ERR_CONFIG, "writeToFile: expected a text to write");
     it.mode = strtol(perms, &end, 8);
     if (!*perms || *end || it.mode < 0 || it.mode > 07777)
-        return err_say(c->e, ERR_CONFIG, "writeToFile: '%s': expected a mode, as 0644", perms);
-    int r = conf_item_owner(&it, c->e);
+        return template_fail(c, ERR_CONFIG, "writeToFile: '%v': expected a mode, as 0644",
+                             c->args[3]);
+    if (conf_item_owner(&it, NULL) < 0)
+        return *it.user && it.uid < 0
+                   ? template_fail(c, ERR_CONFIG, "there is no user '%v'", c->args[1])
+                   : template_fail(c, ERR_CONFIG, "there is no group '%v'", c->args[2]);
     c->ret = value_cstr("");
-    if (r < 0 || run->dry || run->missing) /* the text may lack something yet */
-        return r;
-    r = buf_append_slice(&text, c->args[c->n - 1].s);
+    if (run->dry || run->missing) /* the text may lack something yet */
+        return 0;
+    int r = buf_append_slice(&text, c->args[c->n - 1].s);
     if (r == 0 && strstr(flags, "newline"))
         r = buf_append_byte(&text, '\n');
     if (r == 0)
-        r = write_out(&it, buf_slice(&text), strstr(flags, "append") != NULL, c->e);
+        r = write_out(&it, buf_slice(&text), strstr(flags, "append") != NULL);
     buf_wipe(&text);
-    return r;
+    return r < 0 && r != -ENOBUFS ? run_fail_on_file(c, r, c->args[0]) : r;
 }
 
 const struct template_func file_funcs[] = {

@@ -3,18 +3,19 @@
 
 static int call_consul(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG,
-                   "it asks Consul, which is not spoken here; key, ls and tree read etcd");
+    return template_fail(c, ERR_CONFIG,
+                         "it asks Consul, which is not spoken here; key, ls and tree read etcd");
 }
 
 static int call_nomad(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "it asks Nomad, which is not spoken here");
+    return template_fail(c, ERR_CONFIG, "it asks Nomad, which is not spoken here");
 }
 
 static int call_missing(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "upstream has this function, stead's consul-template not yet");
+    return template_fail(c, ERR_CONFIG,
+                         "upstream has this function, stead's consul-template not yet");
 }
 
 #define CONSUL(name) {name, "..." VALUE_ANY, call_consul}

@@ -23,7 +23,7 @@ static int with_ints(struct template_call *c, enum operation op, bool is_signed,
                      uint64_t b, uint64_t *ret)
 {
     if (op >= DIVIDE && !b)
-        return err_say(c->e, ERR_CONFIG, "runtime error: integer divide by zero");
+        return template_fail(c, ERR_CONFIG, "runtime error: integer divide by zero");
     if (op == DIVIDE)
         *ret = !is_signed ? a / b : (int64_t)b == -1 ? 0 - a : (uint64_t)((int64_t)a / (int64_t)b);
     else if (op == MODULO)
@@ -47,17 +47,13 @@ static int compute(struct template_call *c, enum operation op)
     const enum value_basic x = value_basic(a), y = value_basic(b);
     const bool floats = x == BASIC_FLOAT || y == BASIC_FLOAT;
     const bool is_signed = x == BASIC_INT || y == BASIC_INT;
-    char type[VALUE_TYPE_MAX];
 
     for (size_t i = 2; i-- > 0;) {
         const enum value_basic one = value_basic(c->args[i]);
         if (one == BASIC_NONE || one == BASIC_BOOL || one == BASIC_STR ||
-            (one == BASIC_FLOAT && op == MODULO)) {
-            const struct slice text = run_print(c, c->args[i]);
-            return err_say(c->e, ERR_CONFIG, "%s: unknown type for \"%.*s\" (%s)", names[op],
-                           (int)text.n, text.n ? (const char *)text.p : "",
-                           value_type(value_unboxed(c->args[i]), type));
-        }
+            (one == BASIC_FLOAT && op == MODULO))
+            return template_fail(c, ERR_CONFIG, "%v: unknown type for %q (%T)",
+                                 template_words(names[op]), c->args[i], c->args[i]);
     }
     if (op == MINIMUM || op == MAXIMUM) {
         const bool less = floats ? as_float(a) < as_float(b) : is_signed ? a.i < b.i : a.u < b.u;

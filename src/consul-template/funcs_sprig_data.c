@@ -88,7 +88,7 @@ static int divide(struct template_call *c, bool rest)
     const int64_t a = whole(c, c->args[0]), b = whole(c, c->args[1]);
 
     if (!b)
-        return err_say(c->e, ERR_CONFIG, "runtime error: integer divide by zero");
+        return template_fail(c, ERR_CONFIG, "runtime error: integer divide by zero");
     if (b == -1)
         return return_whole(c, rest ? 0 : 0 - (uint64_t)a);
     return return_whole(c, (uint64_t)(rest ? a % b : a / b));
@@ -131,7 +131,7 @@ static int call_until(struct template_call *c)
     const size_t n = (size_t)(to < 0 ? 0 - (uint64_t)to : (uint64_t)to);
 
     if (n > UNTIL_MAX)
-        return err_say(c->e, ERR_LIMIT, "more than %d numbers", UNTIL_MAX);
+        return template_fail(c, ERR_LIMIT, "more than %v numbers", template_count(UNTIL_MAX));
     struct value_list *l = value_list_new(c->arena, "int", n);
     for (size_t i = 0; l && i < n; i++)
         l->items[i] = value_int(to < 0 ? -(int64_t)i : (int64_t)i);
@@ -184,12 +184,8 @@ static int call_ternary(struct template_call *c)
 
 static int as_list(struct template_call *c, struct value v, const struct value_list **ret)
 {
-    char type[VALUE_TYPE_MAX];
-
     *ret = v.list;
-    return v.kind == VALUE_LIST ? 0
-                                : err_say(c->e, ERR_CONFIG, "Cannot work on type %s",
-                                          value_type(value_unboxed(v), type));
+    return v.kind == VALUE_LIST ? 0 : template_fail(c, ERR_CONFIG, "Cannot work on type %T", v);
 }
 
 static int call_list(struct template_call *c)

@@ -95,7 +95,7 @@ static int call_repeat(struct template_call *c)
     int r = 0;
 
     if (n < 0 || (s.n && (uint64_t)n > REPEAT_MAX / s.n))
-        return err_say(c->e, ERR_LIMIT, "repeat: %" PRId64 " times is out of range", n);
+        return template_fail(c, ERR_LIMIT, "repeat: %v times is out of range", c->args[0]);
     buf_init(&out, REPEAT_MAX + 1);
     for (int64_t i = 0; i < n && r == 0; i++)
         r = buf_append_slice(&out, s);
@@ -122,9 +122,8 @@ static int call_substr(struct template_call *c)
         c->args[0].i >= 0 && (c->args[1].i < 0 || c->args[1].i > len) ? len : c->args[1].i;
 
     if (from > to || to > len)
-        return err_say(c->e, ERR_CONFIG,
-                       "runtime error: slice bounds out of range [%" PRId64 ":%" PRId64 "]", from,
-                       to);
+        return template_fail(c, ERR_CONFIG, "runtime error: slice bounds out of range [%v:%v]",
+                             c->args[0], c->args[1]);
     return returned(c, slice_of(s.p + from, (size_t)(to - from)));
 }
 
@@ -244,7 +243,7 @@ static int sum(struct template_call *c, const EVP_MD *md)
     if (!out)
         return -ENOBUFS;
     if (!EVP_Digest(arg(c, 0).p, arg(c, 0).n, bytes, &n, md, NULL))
-        return err_say(c->e, ERR_CONFIG, "this machine refuses to make this sum");
+        return template_fail(c, ERR_CONFIG, "this machine refuses to make this sum");
     hex_encode(bytes, n, out);
     return returned(c, slice_of(out, 2 * (size_t)n));
 }
@@ -291,7 +290,7 @@ static int call_env(struct template_call *c)
 
 static int call_fail(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "%.*s", (int)arg(c, 0).n, (const char *)arg(c, 0).p);
+    return template_fail(c, ERR_CONFIG, "%v", c->args[0]);
 }
 
 const struct template_func sprig_text_funcs[] = {

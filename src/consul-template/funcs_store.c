@@ -27,8 +27,8 @@ static struct value pair_value(struct arena *a, const struct keys_item *it, stru
 
     if (!s || !f || !kept)
         return value_none();
-    f[0] = value_str(slice_of(kept, path.n));
-    f[1] = value_str(slice_of(kept + (key.p - path.p), key.n));
+    f[0] = value_public(value_str(slice_of(kept, path.n)));
+    f[1] = value_public(value_str(slice_of(kept + (key.p - path.p), key.n)));
     f[2] = value_str(slice_of(kept + path.n, value.n));
     f[3] = whole(it->create_revision);
     f[4] = whole(it->mod_revision);
@@ -156,18 +156,19 @@ static int call_safe_tree(struct template_call *c)
  */
 
 /* By where links lead. */
-static int read_in_sandbox(const char *sandbox, const char *path, struct buf *out, struct err *e)
+static int read_in_sandbox(struct template_call *c, const char *sandbox, const char *path,
+                           struct buf *out)
 {
     cleanup_free char *folder = realpath(sandbox, NULL);
     cleanup_free char *real = folder ? realpath(path, NULL) : NULL;
 
     if (!real)
-        return err_set(e, -errno, "file: %s", folder ? path : sandbox);
+        return run_fail_on_file(c, -errno, folder ? c->args[0] : template_words(sandbox));
     const size_t n = folder[1] ? strlen(folder) : 0;
     if (strncmp(real, folder, n) != 0 || real[n] != '/')
-        return err_say(e, ERR_CONFIG, "'%s' is outside of sandbox", path);
+        return template_fail(c, ERR_CONFIG, "'%v' is outside of sandbox", c->args[0]);
     int r = file_read(AT_FDCWD, real, out);
-    return r < 0 ? err_set(e, r, "file: %s", path) : 0;
+    return r < 0 ? run_fail_on_file(c, r, c->args[0]) : 0;
 }
 
 static int call_file(struct template_call *c)
@@ -179,14 +180,17 @@ static int call_file(struct template_call *c)
     c->ret = value_cstr("");
     if (!path.n)
         return 0;
-    const struct dep *dep = deps_get(run->deps, DEP_FILE, path);
+    const char *label = template_label(c, 0);
+    if (!label)
+        return -ENOBUFS;
+    const struct dep *dep = deps_get_file(run->deps, path, label);
     run_use(run, &dep->version);
     run->missing += !dep->ready;
     if (!dep->ready)
         return 0;
     buf_init(&text, c->arena->max);
     const char *sandbox = run->item->sandbox;
-    int r = read_in_sandbox(sandbox && *sandbox ? sandbox : "/", dep->name, &text, c->e);
+    int r = read_in_sandbox(c, sandbox && *sandbox ? sandbox : "/", dep->name, &text);
     int copied = template_return(c, &text);
     return r < 0 ? r : copied;
 }
@@ -210,8 +214,8 @@ static int call_must_env(struct template_call *c)
 
     if (r == 0 && !c->ret.s.n)
         r = 1;
-    return r == 1 ? err_say(c->e, ERR_CONFIG, "required environment variable %.*s is empty",
-                            (int)c->args[0].s.n, (const char *)c->args[0].s.p)
+    return r == 1 ? template_fail(c, ERR_CONFIG, "required environment variable %v is empty",
+                                  c->args[0])
                   : r;
 }
 
@@ -234,8 +238,9 @@ static int call_timestamp(struct template_call *c)
     struct buf text;
 
     if (c->n > 1)
-        return err_say(c->e, ERR_CONFIG,
-                       "timestamp: wrong number of arguments, expected 0 or 1, but got %zu", c->n);
+        return template_fail(c, ERR_CONFIG,
+                             "timestamp: wrong number of arguments, expected 0 or 1, but got %v",
+                             template_count(c->n));
     if (moment.kind == VALUE_NONE)
         return -ENOBUFS;
     if (slice_eq_str(layout.s, "unix")) {

@@ -102,7 +102,7 @@ static int call_indent(struct template_call *c)
     int r = 0;
 
     if (spaces < 0)
-        return err_say(c->e, ERR_CONFIG, "indent value must be a positive integer");
+        return template_fail(c, ERR_CONFIG, "indent value must be a positive integer");
     buf_init(&out, c->arena->max);
     for (size_t i = 0; i < s.n && r == 0; i++) {
         if ((i == 0 || s.p[i - 1] == '\n') && s.p[i] != '\n')
@@ -174,7 +174,7 @@ static int digest(struct template_call *c, const EVP_MD *md)
     unsigned n;
 
     if (!EVP_Digest(arg(c, 0).p, arg(c, 0).n, sum, &n, md, NULL))
-        return err_say(c->e, ERR_CONFIG, "this machine refuses to make this sum");
+        return template_fail(c, ERR_CONFIG, "this machine refuses to make this sum");
     return return_hex(c, sum, n);
 }
 
@@ -197,7 +197,7 @@ static int call_hmac(struct template_call *c)
 
     if (!HMAC(EVP_sha256(), key.n ? (const void *)key.p : "", (int)key.n, message.p, message.n, sum,
               &n))
-        return err_say(c->e, ERR_CONFIG, "this machine refuses to make this sum");
+        return template_fail(c, ERR_CONFIG, "this machine refuses to make this sum");
     return return_hex(c, sum, n);
 }
 
@@ -220,29 +220,27 @@ static int call_parse_bool(struct template_call *c)
     for (size_t i = 0; i < ARRAY_LEN(no); i++)
         if (slice_eq_str(s, no[i]))
             return 0;
-    return err_say(c->e, ERR_CONFIG,
-                   "parseBool: strconv.ParseBool: parsing \"%.*s\": invalid syntax", (int)s.n,
-                   (const char *)s.p);
+    return text_fail_to_parse(c, "parseBool: strconv.ParseBool", NULL);
 }
 
 static int call_parse_int(struct template_call *c)
 {
     const char *text = run_text(c, 0);
     int64_t v = 0;
-
-    int r = !text ? -ENOBUFS : *text ? go_parse_int(text, 10, &v, c->e) : 0;
+    struct err e;
+    int r = !text ? -ENOBUFS : *text ? go_parse_int(text, 10, &v, &e) : 0;
     c->ret = (struct value){.kind = VALUE_INT64, .i = v};
-    return r == ERR_USAGE ? err_wrap(c->e, ERR_CONFIG, "parseInt") : r;
+    return r == ERR_USAGE ? text_fail_to_parse(c, "parseInt: strconv.ParseInt", &e) : r;
 }
 
 static int call_parse_uint(struct template_call *c)
 {
     const char *text = run_text(c, 0);
     uint64_t v = 0;
-
-    int r = !text ? -ENOBUFS : *text ? go_parse_uint(text, 10, &v, c->e) : 0;
+    struct err e;
+    int r = !text ? -ENOBUFS : *text ? go_parse_uint(text, 10, &v, &e) : 0;
     c->ret = (struct value){.kind = VALUE_UINT64, .u = v};
-    return r == ERR_USAGE ? err_wrap(c->e, ERR_CONFIG, "parseUint") : r;
+    return r == ERR_USAGE ? text_fail_to_parse(c, "parseUint: strconv.ParseUint", &e) : r;
 }
 
 static int call_parse_float(struct template_call *c)
@@ -255,8 +253,7 @@ static int call_parse_float(struct template_call *c)
     c->ret = value_float(*text ? strtod(text, &end) : 0);
     return !*text || (end && !*end && !isspace((unsigned char)*text))
                ? 0
-               : err_say(c->e, ERR_CONFIG,
-                         "parseFloat: strconv.ParseFloat: parsing \"%s\": invalid syntax", text);
+               : text_fail_to_parse(c, "parseFloat: strconv.ParseFloat", NULL);
 }
 
 static int call_parse_json(struct template_call *c)
@@ -267,7 +264,7 @@ static int call_parse_json(struct template_call *c)
         c->ret = value_of_map(value_map_new(c->arena, VALUE_ANY));
         return c->ret.map ? 0 : -ENOBUFS;
     }
-    int r = json_parse(c->arena, arg(c, 0), &j, c->e);
+    int r = text_parse_json(c, arg(c, 0), &j);
     return r == 0 ? value_from_json(c->arena, j, &c->ret) : r;
 }
 
@@ -275,6 +272,7 @@ static int call_parse_json(struct template_call *c)
 static int call_plugin(struct template_call *c)
 {
     struct buf line, out;
+    struct err e = {0};
 
     buf_init(&line, PLUGIN_MAX);
     buf_append_str(&line, "exec 2>/dev/null");
@@ -290,11 +288,12 @@ static int call_plugin(struct template_call *c)
     }
     buf_init(&out, PLUGIN_MAX);
     const char *command = buf_cstr(&line);
-    int r = command ? shell_run(command, PLUGIN_NS, -1, &out, c->e) : -ENOBUFS;
+    int r = command ? shell_run(command, PLUGIN_NS, -1, &out, &e) : -ENOBUFS;
     buf_deinit(&line);
     int copied = template_return(c, &out);
     c->ret.s = slice_trim(c->ret.s, SPACES);
-    return r < 0 ? err_wrap(c->e, r, "exec \"%.*s\"", (int)arg(c, 0).n, (const char *)arg(c, 0).p)
+    return r < 0 ? template_fail(c, r, "exec %q: %v", c->args[0],
+                                 template_words(*e.msg ? e.msg : err_text(r)))
                  : copied;
 }
 

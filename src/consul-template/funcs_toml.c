@@ -7,7 +7,7 @@
 struct writer {
     struct buf out;
     int failure; /* the first */
-    struct err *e;
+    struct template_call *call;
 };
 /* The name of a table: its own, behind those that it lies in. */
 struct name {
@@ -23,8 +23,8 @@ static void put(struct writer *w, struct slice text)
 static bool may_go_on(struct writer *w, int depth)
 {
     if (depth > FORMAT_DEPTH_MAX && !w->failure)
-        w->failure =
-            err_say(w->e, ERR_LIMIT, "more than %d lists and maps in each other", FORMAT_DEPTH_MAX);
+        w->failure = template_fail(w->call, ERR_LIMIT, "more than %v lists and maps in each other",
+                                   template_count(FORMAT_DEPTH_MAX));
     return !w->failure;
 }
 
@@ -125,7 +125,8 @@ static void put_value(struct writer *w, struct value v, int depth)
     else if (v.kind == VALUE_FLOAT)
         put_float(w, v.f);
     else if (value_basic(v) == BASIC_NONE)
-        w->failure = err_say(w->e, ERR_CONFIG, "expected maps, lists, texts, numbers and truths");
+        w->failure =
+            template_fail(w->call, ERR_CONFIG, "expected maps, lists, texts, numbers and truths");
     else
         w->failure = format_value(&w->out, v);
 }
@@ -163,7 +164,7 @@ static void put_members(struct writer *w, const struct name *of, const struct va
 
 static int call_to_toml(struct template_call *c)
 {
-    struct writer w = {.out = {.max = c->arena->max}, .e = c->e};
+    struct writer w = {.out = {.max = c->arena->max}, .call = c};
 
     if (c->args[0].kind == VALUE_MAP)
         put_members(&w, NULL, c->args[0].map, 0);

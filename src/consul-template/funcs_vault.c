@@ -14,7 +14,7 @@ static int body_of(struct template_call *c, const char **ret)
         if (!s.n)
             continue;
         if (!equals)
-            return err_say(c->e, ERR_CONFIG, "not k=v pair \"%.*s\"", (int)s.n, (const char *)s.p);
+            return template_fail(c, ERR_CONFIG, "not k=v pair %q", c->args[i]);
         const size_t n = (size_t)(equals - s.p);
         json_set(body, slice_trim(slice_of(s.p, n), " \t\n"),
                  json_str(c->arena, slice_trim(slice_skip(s, n + 1), " \t\n")));
@@ -146,7 +146,7 @@ static int call_secrets(struct template_call *c)
     if (!l)
         return -ENOBUFS;
     json_each (it, names)
-        l->items[n++] = value_str(it->text);
+        l->items[n++] = value_public(value_str(it->text));
     c->ret = value_of_list(l);
     return 0;
 }

@@ -20,7 +20,7 @@ static const char *pick(const char *own, const char *all)
 
 static int call_denied(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "function is disabled");
+    return template_fail(c, ERR_CONFIG, "function is disabled");
 }
 
 static bool is_denied(const struct item *item, const char *name)

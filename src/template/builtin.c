@@ -20,6 +20,7 @@ static int call_print(struct template_call *c)
     struct buf text;
 
     buf_init(&text, c->arena->max);
+    c->ret_from_args = true;
     int r = format_print(&text, c->args, c->n), copied = template_return(c, &text);
     return r < 0 ? r : copied;
 }
@@ -38,6 +39,7 @@ static int call_printf(struct template_call *c)
     struct buf text;
 
     buf_init(&text, c->arena->max);
+    c->ret_from_args = true;
     int r = format_printf(&text, c->args[0].s, c->args + 1, c->n - 1);
     int copied = template_return(c, &text);
     return r < 0 ? r : copied;
@@ -58,12 +60,9 @@ static int call_logic(struct template_call *c)
 
 static int call_call(struct template_call *c)
 {
-    char type[VALUE_TYPE_MAX];
-
     if (c->args[0].kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "call of nil");
-    return err_say(c->e, ERR_CONFIG, "a value of type %s is no function",
-                   value_type(value_unboxed(c->args[0]), type));
+        return template_fail(c, ERR_CONFIG, "call of nil");
+    return template_fail(c, ERR_CONFIG, "a value of type %T is no function", c->args[0]);
 }
 
 /*
@@ -73,7 +72,6 @@ static int call_call(struct template_call *c)
 static int call_len(struct template_call *c)
 {
     struct value v = value_unboxed(c->args[0]);
-    char type[VALUE_TYPE_MAX];
 
     if (v.kind == VALUE_STR)
         c->ret = value_int((int64_t)v.s.n);
@@ -81,9 +79,10 @@ static int call_len(struct template_call *c)
         c->ret = value_int((int64_t)v.list->n);
     else if (v.kind == VALUE_MAP)
         c->ret = value_int((int64_t)v.map->n);
+    else if (v.kind == VALUE_NONE)
+        return template_fail(c, ERR_CONFIG, "len of nil pointer");
     else
-        return err_say(c->e, ERR_CONFIG, "len of %s%s",
-                       v.kind == VALUE_NONE ? "nil pointer" : "type ", value_type(v, type));
+        return template_fail(c, ERR_CONFIG, "len of type %T", v);
     return 0;
 }
 
@@ -91,15 +90,13 @@ static int call_len(struct template_call *c)
 static int index_of(struct template_call *c, struct value v, size_t max, size_t *ret)
 {
     enum value_basic basic = value_basic(v);
-    char type[VALUE_TYPE_MAX];
 
     if (v.kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "cannot index slice/array with nil");
+        return template_fail(c, ERR_CONFIG, "cannot index slice/array with nil");
     if (basic != BASIC_INT && basic != BASIC_UINT)
-        return err_say(c->e, ERR_CONFIG, "cannot index slice/array with type %s",
-                       value_type(value_unboxed(v), type));
+        return template_fail(c, ERR_CONFIG, "cannot index slice/array with type %T", v);
     if (v.i < 0 || (uint64_t)v.i > max)
-        return err_say(c->e, ERR_CONFIG, "index out of range: %" PRIi64, v.i);
+        return template_fail(c, ERR_CONFIG, "index out of range: %v", v);
     *ret = (size_t)v.i;
     return 0;
 }
@@ -107,13 +104,10 @@ static int index_of(struct template_call *c, struct value v, size_t max, size_t 
 static int index_map(struct template_call *c, const struct value_map *m, struct value key,
                      struct value *ret)
 {
-    char type[VALUE_TYPE_MAX];
-
     if (key.kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "value is nil; should be of type string");
+        return template_fail(c, ERR_CONFIG, "value is nil; should be of type string");
     if (key.kind != VALUE_STR)
-        return err_say(c->e, ERR_CONFIG, "value has type %s; should be string",
-                       value_type(value_unboxed(key), type));
+        return template_fail(c, ERR_CONFIG, "value has type %T; should be string", key);
     const struct value *v = value_map_get(m, key.s);
     *ret = v ? *v : value_zero(m->of);
     return 0;
@@ -122,21 +116,19 @@ static int index_map(struct template_call *c, const struct value_map *m, struct 
 static int index_one(struct template_call *c, struct value key, struct value *item)
 {
     size_t n = item->kind == VALUE_LIST ? item->list->n : item->kind == VALUE_STR ? item->s.n : 0;
-    char type[VALUE_TYPE_MAX];
     size_t at;
 
     if (item->kind == VALUE_MAP)
         return index_map(c, item->map, key, item);
     if (item->kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "index of nil pointer");
+        return template_fail(c, ERR_CONFIG, "index of nil pointer");
     if (item->kind != VALUE_LIST && item->kind != VALUE_STR)
-        return err_say(c->e, ERR_CONFIG, "can't index item of type %s",
-                       value_type(value_unboxed(*item), type));
+        return template_fail(c, ERR_CONFIG, "can't index item of type %T", *item);
     int r = index_of(c, key, n, &at);
     if (r < 0)
         return r;
     if (at == n)
-        return err_say(c->e, ERR_CONFIG, "index out of range: %zu", at);
+        return template_fail(c, ERR_CONFIG, "index out of range: %v", key);
     *item = item->kind == VALUE_LIST ? item->list->items[at]
                                      : (struct value){.kind = VALUE_UINT8, .u = item->s.p[at]};
     return 0;
@@ -148,7 +140,7 @@ static int call_index(struct template_call *c)
 
     c->ret = c->args[0];
     if (c->ret.kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "index of untyped nil");
+        return template_fail(c, ERR_CONFIG, "index of untyped nil");
     for (size_t i = 1; i < c->n && r == 0; i++)
         r = index_one(c, c->args[i], &c->ret);
     return r;
@@ -174,16 +166,15 @@ static int slice_value(struct template_call *c, struct value v, size_t from, siz
 static int call_slice(struct template_call *c)
 {
     struct value v = value_unboxed(c->args[0]);
-    char type[VALUE_TYPE_MAX];
 
     if (v.kind == VALUE_NONE)
-        return err_say(c->e, ERR_CONFIG, "slice of untyped nil");
+        return template_fail(c, ERR_CONFIG, "slice of untyped nil");
     if (c->n > 4)
-        return err_say(c->e, ERR_CONFIG, "too many slice indexes: %zu", c->n - 1);
+        return template_fail(c, ERR_CONFIG, "too many slice indexes: %v", template_count(c->n - 1));
     if (v.kind != VALUE_STR && v.kind != VALUE_LIST)
-        return err_say(c->e, ERR_CONFIG, "can't slice item of type %s", value_type(v, type));
+        return template_fail(c, ERR_CONFIG, "can't slice item of type %T", v);
     if (v.kind == VALUE_STR && c->n == 4)
-        return err_say(c->e, ERR_CONFIG, "cannot 3-index slice a string");
+        return template_fail(c, ERR_CONFIG, "cannot 3-index slice a string");
     size_t n = v.kind == VALUE_STR ? v.s.n : v.list->n, at[3] = {0, n, n};
     for (size_t i = 1; i < c->n; i++) {
         int r = index_of(c, c->args[i], n, &at[i - 1]);
@@ -191,8 +182,9 @@ static int call_slice(struct template_call *c)
             return r;
     }
     for (size_t i = 0; i < 2; i++)
-        if (at[i] > at[i + 1])
-            return err_say(c->e, ERR_CONFIG, "invalid slice index: %zu > %zu", at[i], at[i + 1]);
+        if (at[i] > at[i + 1]) /* then both are given */
+            return template_fail(c, ERR_CONFIG, "invalid slice index: %v > %v", c->args[i + 1],
+                                 c->args[i + 2]);
     return slice_value(c, v, at[0], at[1]);
 }
 

@@ -125,7 +125,7 @@ static int constant(struct exec *x, struct slice type, const struct node *n, str
     enum value_basic basic = value_basic(zero);
     const char *want = NULL;
 
-    *ret = zero;
+    *ret = value_public(zero);
     if (basic == BASIC_INT && is_number && number->is_int)
         ret->i = number->i;
     else if (basic == BASIC_UINT && is_number && number->is_uint)
@@ -202,22 +202,26 @@ __attribute__((noinline)) static int call_it(struct exec *x, const struct templa
                                              const struct node *node, size_t from,
                                              struct value *ret)
 {
-    struct err e = {0};
+    struct template_site site = {.t = x->t, .node = node};
+    const struct err *e = &site.e;
     struct template_call c = {.args = x->args ? x->args + from : NULL,
                               .n = x->nargs - from,
                               .self = self,
                               .arena = x->run->arena,
                               .ctx = x->run->ctx,
-                              .e = &e};
+                              .site = &site};
     int r = f->call(&c);
 
+    if (r == 0 && arena_failed(c.arena)) /* its result may lack a part */
+        r = -ENOBUFS;
     if (r < 0)
         x->at = node;
-    if (r == -ENOBUFS && !e.msg[0])
+    if (r == -ENOBUFS && !e->msg[0])
         return exec_full(x, r);
     if (r < 0)
-        return exec_fail(x, r, "error calling %s: %s", f->name, e.msg[0] ? e.msg : err_text(r));
+        return exec_fail(x, r, "error calling %s: %s", f->name, e->msg[0] ? e->msg : err_text(r));
     *ret = c.ret;
+    ret->is_public = c.ret_from_args && template_args_are_public(&c);
     return 0;
 }
 

@@ -2,10 +2,8 @@
 
 static int incompatible(struct template_call *c, struct value a, struct value b)
 {
-    char is[VALUE_TYPE_MAX], other[VALUE_TYPE_MAX];
 
-    return err_say(c->e, ERR_CONFIG, "incompatible types for comparison: %s and %s",
-                   value_type(value_unboxed(a), is), value_type(value_unboxed(b), other));
+    return template_fail(c, ERR_CONFIG, "incompatible types for comparison: %T and %T", a, b);
 }
 
 /* <0, 0, >0 of numbers that are int or uint. */
@@ -30,7 +28,6 @@ static bool is_whole(enum value_basic b)
 static int equal(struct template_call *c, struct value a, struct value b, bool *ret)
 {
     enum value_basic is = value_basic(a), other = value_basic(b);
-    char type[VALUE_TYPE_MAX];
 
     if (is_whole(is) && is_whole(other)) {
         *ret = compare_whole(a, b) == 0;
@@ -45,8 +42,7 @@ static int equal(struct template_call *c, struct value a, struct value b, bool *
     } else if (is == BASIC_STR) {
         *ret = slice_eq(a.s, b.s);
     } else {
-        return err_say(c->e, ERR_CONFIG, "non-comparable type %s",
-                       value_type(value_unboxed(b), type));
+        return template_fail(c, ERR_CONFIG, "non-comparable type %T", b);
     }
     return 0;
 }
@@ -59,7 +55,7 @@ static int order(struct template_call *c, int *ret, bool *ret_ordered)
 
     *ret_ordered = true;
     if (is == BASIC_NONE || other == BASIC_NONE || (is == BASIC_BOOL && other == BASIC_BOOL))
-        return err_say(c->e, ERR_CONFIG, "invalid type for comparison");
+        return template_fail(c, ERR_CONFIG, "invalid type for comparison");
     if (is_whole(is) && is_whole(other)) {
         *ret = compare_whole(a, b);
     } else if (is != other) {
@@ -79,7 +75,7 @@ int compare_eq(struct template_call *c)
     int r = 0;
 
     if (c->n < 2)
-        return err_say(c->e, ERR_CONFIG, "missing argument for comparison");
+        return template_fail(c, ERR_CONFIG, "missing argument for comparison");
     for (size_t i = 1; i < c->n && r == 0 && !found; i++)
         r = equal(c, c->args[0], c->args[i], &found);
     c->ret = value_bool(found);

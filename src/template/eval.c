@@ -132,9 +132,9 @@ static int eval_callable(struct exec *x, struct value dot, const struct node *n,
 static int eval_number(struct exec *x, const struct node *n, struct value *ret)
 {
     if (n->number.ideal_float)
-        *ret = value_float(n->number.f);
+        *ret = value_public(value_float(n->number.f));
     else if (n->number.is_int)
-        *ret = value_int(n->number.i);
+        *ret = value_public(value_int(n->number.i));
     else
         return exec_fail(x, ERR_CONFIG, "%.*s overflows int", (int)n->written.n,
                          (const char *)n->written.p);
@@ -154,12 +154,12 @@ int exec_operand(struct exec *x, struct value dot, const struct node *n, struct 
         *ret = value_nil();
         return 0;
     case NODE_BOOL:
-        *ret = value_bool(n->flag);
+        *ret = value_public(value_bool(n->flag));
         return 0;
     case NODE_NUMBER:
         return eval_number(x, n, ret);
     case NODE_STRING:
-        *ret = value_str(n->text);
+        *ret = value_public(value_str(n->text));
         return 0;
     default:
         return eval_callable(x, dot, n, n, (struct exec_args){0}, ret);

@@ -133,21 +133,18 @@ static int64_t range_count(struct value v)
 static int can_range(struct exec *x, const struct node *n, struct value v)
 {
     enum value_basic basic = value_basic(v);
-    struct buf text;
+    struct err why;
 
     if (v.kind == VALUE_NONE || v.kind == VALUE_LIST || v.kind == VALUE_MAP)
         return 0;
     bool number = basic == BASIC_INT || basic == BASIC_UINT;
     if (number && n->pipe->nnames < 2)
         return 0;
-    buf_init(&text, ERR_MSG_MAX / 2);
-    format_value(&text, v);
-    exec_fail(x, ERR_CONFIG,
-              number ? "can't use %.*s to iterate over more than one variable"
-                     : "range can't iterate over %.*s",
-              (int)text.n, (const char *)text.p);
-    buf_deinit(&text);
-    return ERR_CONFIG;
+    redact_message(&why, ERR_CONFIG,
+                   number ? "can't use %v to iterate over more than one variable"
+                          : "range can't iterate over %v",
+                   &v);
+    return exec_fail(x, ERR_CONFIG, "%s", why.msg);
 }
 
 static int walk_range(struct exec *x, struct value dot, const struct node *n)
@@ -241,9 +238,8 @@ int template_execute(const struct template *t, const struct template_run *run, s
 {
     const struct part *part = run->part.n ? template_part(t, run->part) : t->parts;
 
-    if (!part)
-        return err_say(e, ERR_CONFIG, "template \"%.*s\" not defined", (int)run->part.n,
-                       (const char *)run->part.p);
+    if (!part) /* the name may be a secret */
+        return err_say(e, ERR_CONFIG, "no template of that name is defined");
     struct exec x = {.t = t, .run = run, .part = part, .at = part->root, .e = e};
     exec_push(&x, SLICE_LIT("$"), run->data);
     int r = walk_list(&x, run->data, part->root);

@@ -25,7 +25,18 @@ struct exec {
     struct err *e;
 };
 
-/* Both fill e with the place and the words, and return code. */
+/* Where a function is called, and why it has failed. */
+struct template_site {
+    const struct template *t;
+    const struct node *node;
+    struct err e;
+};
+
+/* Fills e with the text and its values, as template_fail describes it. */
+void redact_message(struct err *e, int code, const char *text, const struct value *values);
+
+/* Both fill e with the place and the words, and return code. Their arguments come from the
+ * template's text; a value goes through redact_message first. */
 int exec_fail(struct exec *x, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* The arena or the output is full, as r (-ENOBUFS) says. */
 int exec_full(struct exec *x, int r);

@@ -23,16 +23,15 @@ int regex_new(struct slice pattern, struct regex **ret, struct err *e)
     int code;
 
     if (pattern.n > REGEX_PATTERN_MAX)
-        return err_say(e, ERR_LIMIT, "the regular expression has %zu bytes, more than %d",
-                       pattern.n, REGEX_PATTERN_MAX);
+        return err_say(e, ERR_LIMIT, "it has %zu bytes, more than %d", pattern.n,
+                       REGEX_PATTERN_MAX);
     struct regex *r = xcalloc(1, sizeof *r);
     r->code = pcre2_compile(pattern.n ? pattern.p : (const uint8_t *)"", pattern.n, options, &code,
                             &at, NULL);
     if (!r->code) {
         pcre2_get_error_message(code, words, sizeof words);
         regex_free(r);
-        return err_say(e, ERR_CONFIG, "regular expression `%.*s`, character %zu: %s",
-                       (int)pattern.n, (const char *)pattern.p, at + 1, (const char *)words);
+        return err_say(e, ERR_CONFIG, "character %zu: %s", at + 1, (const char *)words);
     }
     r->limits = pcre2_match_context_create(NULL);
     r->found = pcre2_match_data_create_from_pattern(r->code, NULL);
@@ -62,9 +61,7 @@ static int find(struct regex *r, struct slice text, size_t from, uint32_t option
     if (n == PCRE2_ERROR_NOMATCH)
         return 0;
     if (n < 0)
-        return err_say(e, ERR_LIMIT,
-                       "the regular expression takes too long on this text: it tries "
-                       "more than %d ways",
+        return err_say(e, ERR_LIMIT, "it takes too long on this text: it tries more than %d ways",
                        REGEX_STEPS_MAX);
     return 1;
 }
@@ -166,32 +163,42 @@ int regex_replace(struct regex *r, struct slice text, struct slice with, struct 
     return failure < 0 ? failure : buf_append(out, text.p ? text.p + done : NULL, text.n - done);
 }
 
+static int fail(struct template_call *c, int code, const struct err *e)
+{
+    if (code == -ENOBUFS)
+        return code;
+    return template_fail(c, code, "regular expression `%v`: %v", c->args[0],
+                         template_words(e->msg));
+}
+
 static int call_match(struct template_call *c)
 {
     struct regex *r;
-    int found = regex_new(c->args[0].s, &r, c->e);
+    struct err e;
+    int found = regex_new(c->args[0].s, &r, &e);
 
     if (found < 0)
-        return found;
-    found = regex_match(r, c->args[1].s, c->e);
+        return fail(c, found, &e);
+    found = regex_match(r, c->args[1].s, &e);
     regex_free(r);
     c->ret = value_bool(found > 0);
-    return MIN(found, 0);
+    return found < 0 ? fail(c, found, &e) : 0;
 }
 
 static int call_replace(struct template_call *c)
 {
     struct regex *r;
     struct buf out;
-    int failure = regex_new(c->args[0].s, &r, c->e);
+    struct err e;
+    int failure = regex_new(c->args[0].s, &r, &e);
 
     if (failure < 0)
-        return failure;
+        return fail(c, failure, &e);
     buf_init(&out, c->arena->max);
-    failure = regex_replace(r, c->args[2].s, c->args[1].s, &out, c->e);
+    failure = regex_replace(r, c->args[2].s, c->args[1].s, &out, &e);
     regex_free(r);
     int copied = template_return(c, &out);
-    return failure < 0 ? failure : copied;
+    return failure < 0 ? fail(c, failure, &e) : copied;
 }
 
 const struct template_func regex_funcs[] = {

@@ -13,7 +13,8 @@
 #define REGEX_PATTERN_MAX 10000   /* bytes: people write tens */
 
 struct regex;
-/* 0, ERR_CONFIG with the place in the pattern, or ERR_LIMIT. */
+/* 0, ERR_CONFIG with the place in the pattern, or ERR_LIMIT. No error here quotes a pattern or a
+ * text. */
 int regex_new(struct slice pattern, struct regex **ret, struct err *e);
 void regex_free(struct regex *r);
 /* Whether it is found in text: 1 or 0; ERR_LIMIT when it takes too long. */

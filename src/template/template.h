@@ -17,6 +17,10 @@
  * the line from 1, and how many bytes of it stand before (Go tells the second only of the second
  * kind).
  *
+ * Errors are logged, so they quote public values only (value.h). Of others they give the type:
+ *
+ *     ... error calling atoi: strconv.Atoi: parsing [redacted string]: invalid syntax
+ *
  * Left out, because templates have no way to come by them: complex numbers, channels, functions as
  * values (`call` says so).
  */
@@ -36,6 +40,7 @@
                     */
 
 /* A call of a function. */
+struct template_site;
 struct template_call {
     const struct value *args;
     size_t n;
@@ -43,17 +48,43 @@ struct template_call {
     struct value ret;                /* no value at first */
     struct arena *arena;             /* for what it returns */
     void *ctx;                       /* of the execution */
-    struct err *e;
+    /* Set by a function whose result is made of its arguments alone: it is public if they all are.
+     * No other result is. */
+    bool ret_from_args;
+    struct template_site *site; /* the execution's own */
 };
 /* takes: the Go types of its arguments, each behind a comma: "string,int". The last may be repeated
  * or left out: "string,...string". "interface {}" takes all, a missing value as nil;
  * "reflect.Value" takes that as no value. Arguments have these types when call is called, which
- * returns 0, or negative with the words alone in e (err_say). */
+ * returns 0, or negative: what template_fail returns, or a code that says all. */
 struct template_func {
     const char *name;
     const char *takes;
     int (*call)(struct template_call *c);
 };
+
+/* Gives the reason why a function fails, and returns code. The text is a literal and what follows
+ * it are values, so that no other bytes can reach a log. In the text, %v stands for the next value
+ * and %q for the same in quotes, both redacted unless it is public; %T stands for its type. */
+#define template_fail(c, code, text, ...)                                                          \
+    template_fail_with(c, code, "" text, (const struct value[]){value_none(), ##__VA_ARGS__} + 1)
+int template_fail_with(struct template_call *c, int code, const char *text,
+                       const struct value *values);
+/* For template_fail: a limit, a count or a position; and a text that holds no part of a value. */
+static inline struct value template_count(size_t n)
+{
+    return value_public(value_int((int64_t)n));
+}
+
+static inline struct value template_words(const char *s)
+{
+    return value_public(value_cstr(s));
+}
+
+bool template_args_are_public(const struct template_call *c);
+/* What a log may call an argument later on: its text if it is public, else "[redacted string at
+ * NAME:LINE:COLUMN]". In the arena; NULL when that is used up. */
+const char *template_label(struct template_call *c, size_t i);
 
 /* Returns text as a string, copied into the arena, and frees it. 0 or -ENOBUFS. */
 int template_return(struct template_call *c, struct buf *text);

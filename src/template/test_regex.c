@@ -44,7 +44,7 @@ static void a_wrong_pattern_is_refused_with_its_place(void **state)
     struct err e;
 
     assert_int_equal(regex_new(SLICE_LIT("ab(c"), &r, &e), ERR_CONFIG);
-    assert_non_null(strstr(e.msg, "`ab(c`, character 5: missing closing parenthesis"));
+    assert_non_null(strstr(e.msg, "character 5: missing closing parenthesis"));
 }
 
 static void a_pattern_without_end_is_stopped(void **state)

@@ -61,7 +61,7 @@ static int call_ctx(struct template_call *c)
 
 static int call_fail(struct template_call *c)
 {
-    return err_say(c->e, -ENOENT, "no such thing");
+    return template_fail(c, -ENOENT, "no such thing");
 }
 
 static const struct template_func funcs[] = {{"pair", "string,string", call_pair},
@@ -169,7 +169,8 @@ static void errors_name_their_place(void **state)
          "string",
          ERR_CONFIG},
         {"{{range .name}}{{end}}",
-         "template: t:1:8: executing \"t\" at <.name>: range can't iterate over web", ERR_CONFIG},
+         "template: t:1:8: executing \"t\" at <.name>: range can't iterate over [redacted string]",
+         ERR_CONFIG},
         {"{{define \"d\"}}{{template \"no\"}}{{end}}{{template \"d\"}}",
          "template: t:1:25: executing \"d\" at <{{template \"no\"}}>: template \"no\" not defined",
          ERR_CONFIG},

@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/utf8.h"
+#include "wire/json.h"
 
 /* Where sep comes next; without sep behind the first character. s.n: nowhere. */
 static size_t next_part(struct slice s, struct slice sep)
@@ -133,7 +134,29 @@ int text_base64_decode(struct template_call *c, struct slice s)
     if (!out)
         return -ENOBUFS;
     if (base64_decode(s, out, &n) < 0)
-        return err_say(c->e, ERR_CONFIG, "illegal base64 data");
+        return template_fail(c, ERR_CONFIG, "illegal base64 data");
     c->ret = value_str(slice_of(out, n));
     return 0;
+}
+
+int text_parse_json(struct template_call *c, struct slice s, struct json **ret)
+{
+    struct err e;
+    int r = json_parse(c->arena, s, ret, &e);
+
+    if (r == 0)
+        return 0;
+    char *quoted = strstr(e.msg, ", found "); /* a character of the text follows */
+    if (quoted)
+        *quoted = 0;
+    return template_fail(c, r, "%v", template_words(e.msg));
+}
+
+int text_fail_to_parse(struct template_call *c, const char *func, const struct err *why)
+{
+    static const char range[] = "value out of range";
+    const char *last = why ? strrchr(why->msg, ':') : NULL;
+
+    return template_fail(c, ERR_CONFIG, "%v: parsing %q: %v", template_words(func), c->args[0],
+                         template_words(last && strstr(last, range) ? range : "invalid syntax"));
 }

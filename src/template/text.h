@@ -19,4 +19,11 @@ int text_replace(struct template_call *c, struct slice s, struct slice old, stru
 int text_base64_encode(struct template_call *c, struct slice s);
 int text_base64_decode(struct template_call *c, struct slice s);
 
+/* The tree of a JSON text, in the arena. */
+struct json;
+int text_parse_json(struct template_call *c, struct slice s, struct json **ret);
+/* Fails as Go's strconv.FUNC does on the first argument. why: of go_parse_int or go_parse_uint, or
+ * NULL for wrong syntax. */
+int text_fail_to_parse(struct template_call *c, const char *func, const struct err *why);
+
 #endif

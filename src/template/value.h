@@ -41,6 +41,9 @@ struct value_struct;
 struct value {
     enum value_kind kind;
     bool boxed; /* held by something of type interface{}: an item of a JSON array, say */
+    /* Errors may quote it: it stands in the template, or is the name of a key. Any other value may
+     * be a secret or made of one. Lists, maps and structs are never public, their items may be. */
+    bool is_public;
     union {
         bool truth;
         int64_t i;
@@ -132,6 +135,12 @@ static inline struct value value_boxed(struct value v)
     v.boxed = true;
     return v;
 }
+static inline struct value value_public(struct value v)
+{
+    v.is_public = v.kind < VALUE_LIST;
+    return v;
+}
+
 static inline struct value value_unboxed(struct value v)
 {
     v.boxed = false;

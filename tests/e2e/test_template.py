@@ -55,12 +55,18 @@ def plain(error):
     return error
 
 
+def same_error(ours, theirs):
+    """Go quotes the values that are redacted here."""
+    parts = re.split(r"\[redacted (?:\[\]|\[string\]|[^]])*\]", plain(ours))
+    return re.fullmatch(".*".join(map(re.escape, parts)), plain(theirs), flags=re.S)
+
+
 def compare(go, texts, **more):
     jobs = [{"text": text, "data": cases.DATA, **more} for text in texts]
     ours, theirs = render(OURS, jobs), render(go[0], jobs)
     assert len(ours) == len(theirs) == len(jobs) > 0
     different = [(job["text"], our, their) for job, our, their in zip(jobs, ours, theirs)
-                 if (our["out"], plain(our["err"])) != (their["out"], plain(their["err"]))
+                 if not (our["out"] == their["out"] and same_error(our["err"], their["err"]))
                  and not (go[1] < (1, 22) and RANGE_OVER_NUMBER.search(their["err"]))]  # a later Go can
     assert not different, "\n".join(map(str, different[:10]))
 

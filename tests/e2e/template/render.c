@@ -44,7 +44,7 @@ static int call_int64(struct template_call *c)
 
 static int call_fail(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "%.*s", (int)c->args[0].s.n, (const char *)c->args[0].s.p);
+    return template_fail(c, ERR_CONFIG, "%v", c->args[0]);
 }
 
 static int call_echo(struct template_call *c)
