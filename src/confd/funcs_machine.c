@@ -73,7 +73,7 @@ static struct slice address_text(struct arena *a, const struct sockaddr *sa)
     return slice_of(arena_dup(a, out, strlen(out)), strlen(out));
 }
 
-/* The addresses of a name in order, or none, whatever the reason. */
+/* The addresses of a name in order, or none if it has none. A lookup that fails is an error. */
 static int lookup(struct template_call *c, int family)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = family};
@@ -84,11 +84,14 @@ static int lookup(struct template_call *c, int family)
     if (!l || !name)
         return -ENOBUFS;
     l->n = 0;
-    if (getaddrinfo(name, NULL, &hints, &found) == 0)
-        for (const struct addrinfo *at = found; at && l->n < ADDRESSES_MAX; at = at->ai_next) {
-            l->items[l->n] = value_str(address_text(c->arena, at->ai_addr));
-            l->n += l->items[l->n].s.p != NULL;
-        }
+    const int code = getaddrinfo(name, NULL, &hints, &found);
+    if (code && code != EAI_NONAME && code != EAI_NODATA && code != EAI_ADDRFAMILY)
+        return template_fail(c, ERR_UNAVAILABLE, "lookup %v: %v", c->args[0],
+                             template_words(gai_strerror(code)));
+    for (const struct addrinfo *at = found; at && l->n < ADDRESSES_MAX; at = at->ai_next) {
+        l->items[l->n] = value_str(address_text(c->arena, at->ai_addr));
+        l->n += l->items[l->n].s.p != NULL;
+    }
     if (found)
         freeaddrinfo(found);
     qsort(l->items, l->n, sizeof *l->items, by_text);
@@ -154,7 +157,11 @@ static int call_lookup_srv(struct template_call *c)
         return -ENOBUFS;
     cleanup_free char *full =
         *service || *proto ? xasprintf("_%s._%s.%s", service, proto, name) : xstrdup(name);
-    srv_lookup(c->arena, full, found, &n, NULL);
+    h_errno = 0; /* the resolver sets it, and tells a missing name from a failure */
+    if (srv_lookup(c->arena, full, found, &n, NULL) < 0 && h_errno != HOST_NOT_FOUND &&
+        h_errno != NO_DATA)
+        return template_fail(c, ERR_UNAVAILABLE, "lookup %v: no name server gives a valid response",
+                             c->args[2]);
     qsort(found, n, sizeof *found, by_parts);
     struct value_list *l = value_list_new(c->arena, "*net.SRV", n);
     if (!l)

@@ -231,8 +231,10 @@ static int load_folder(struct arena *a, const char *folder, const struct conf *c
         cleanup_free char *path = xasprintf("%s/%s", folder, names[i]->d_name);
         size_t len = strlen(names[i]->d_name);
         struct stat st;
-        if (r < 0 || stat(path, &st) < 0)
+        if (r < 0)
             ;
+        else if (stat(path, &st) < 0)
+            r = errno == ENOENT || errno == ELOOP ? 0 : err_set(e, -errno, "%s", path);
         else if (S_ISDIR(st.st_mode) && deep < FOLDERS_DEEP_MAX)
             r = load_folder(a, path, c, deep + 1, tail, ret_bad, e);
         else if (S_ISREG(st.st_mode) && len >= 4 && strcmp(names[i]->d_name + len - 4, "toml") == 0)
@@ -251,7 +253,7 @@ int resource_load_all(struct arena *a, const struct conf *c, struct resource **r
 
     *ret = NULL;
     *ret_bad = 0;
-    if (access(c->confdir, F_OK) < 0) {
+    if (access(c->confdir, F_OK) < 0 && errno == ENOENT) {
         say(SAY_WARNING, "Cannot load template resources: confdir '%s' does not exist", c->confdir);
         return 0;
     }

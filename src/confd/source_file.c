@@ -75,6 +75,19 @@ static int read_folder(struct source *s, const char *path, int deep, struct keys
     return r;
 }
 
+/* Whether an entry of a folder that stat fails on with this code may have held keys. */
+static bool may_hold_keys(const struct source *s, const char *path, int code)
+{
+    const struct slice name = path_base(slice_str(path));
+    struct stat st;
+
+    if (code != -ENOENT)
+        return code != -ELOOP; /* that is a link which leads back */
+    /* It has just been removed, or is a link to nothing. Emacs locks a file with such a link. */
+    return lstat(path, &st) == 0 && !slice_starts(name, SLICE_LIT(".#")) &&
+           path_match(slice_str(s->conf->filter), name) > 0;
+}
+
 /* named: by the settings, so that the filter does not hold. */
 static int read_path(struct source *s, const char *path, bool named, int deep, struct keys *fresh,
                      struct err *e)
@@ -82,8 +95,10 @@ static int read_path(struct source *s, const char *path, bool named, int deep, s
     const struct files *f = s->state;
     struct stat st;
 
-    if (stat(path, &st) < 0)
-        return named ? err_set(e, -errno, "%s", path) : 0;
+    if (stat(path, &st) < 0) {
+        const int code = -errno;
+        return named || may_hold_keys(s, path, code) ? err_set(e, code, "%s", path) : 0;
+    }
     if (S_ISDIR(st.st_mode))
         return read_folder(s, path, deep, fresh, e);
     if (!named && path_match(slice_str(s->conf->filter), path_base(slice_str(path))) <= 0)

@@ -308,13 +308,15 @@ void target_flush(const struct staged *s, size_t n)
 /* A file that is mounted cannot get another's place: it is written anew, which is not at once. */
 static int write_in_place(const struct staged *s, struct err *e)
 {
-    cleanup_close int fd = open(s->r->dest, O_WRONLY | O_TRUNC | O_CLOEXEC);
+
     cleanup_buf struct buf content = {.max = SIZE_MAX};
 
     say(SAY_DEBUG, "Rename failed - target is likely a mount. Trying to write instead");
-    int failure = fd < 0 ? -errno : file_read(AT_FDCWD, s->path, &content);
-    if (failure == 0)
-        failure = file_write_fd(fd, buf_slice(&content));
+    int failure = file_read(AT_FDCWD, s->path, &content);
+    if (failure < 0)
+        return err_set(e, failure, "read %s", s->path);
+    cleanup_close int fd = open(s->r->dest, O_WRONLY | O_TRUNC | O_CLOEXEC);
+    failure = fd < 0 ? -errno : file_write_fd(fd, buf_slice(&content));
     if (failure < 0)
         return err_set(e, failure, "write %s", s->r->dest);
     if (fchown(fd, s->r->uid, s->r->gid) < 0)

@@ -289,6 +289,8 @@ static int call_plugin(struct template_call *c)
     buf_init(&out, PLUGIN_MAX);
     const char *command = buf_cstr(&line);
     int r = command ? shell_run(command, PLUGIN_NS, -1, &out, &e) : -ENOBUFS;
+    if (r == 0 && out.n == out.max) /* the rest was dropped */
+        r = err_say(&e, ERR_LIMIT, "its output has %u MiB or more", PLUGIN_MAX >> 20);
     buf_deinit(&line);
     int copied = template_return(c, &out);
     c->ret.s = slice_trim(c->ret.s, SPACES);
