@@ -16,6 +16,9 @@ struct round {
     struct arena a;
     struct keys *fresh;
     struct err *e;
+    /* Of the key of the settings that is being read: */
+    struct vault_mount mount;
+    const char *endpoint; /* of kv version 2, if the key names one */
 };
 
 /* The signals that end confd are blocked until its loop takes them. */
@@ -67,65 +70,132 @@ static void put(struct round *rd, struct slice key, struct slice value)
     keys_put(rd->fresh, key, value, 0, 0);
 }
 
-static void flatten(struct round *rd, struct slice key, struct json *v, int deep)
+static void flatten(struct round *rd, struct slice key, struct json *v, int deep,
+                    enum say_level level)
 {
     if (v->kind == JSON_STR) {
         put(rd, key, v->text);
         return;
     }
     if (v->kind != JSON_OBJ || deep > DEEP_MAX) {
-        say(SAY_WARNING, "%.*s is neither text nor a map and is left out", (int)key.n,
+        say(level, "%.*s is neither text nor a map and is left out", (int)key.n,
             (const char *)key.p);
         return;
     }
     json_each (it, v)
-        flatten(rd, path_join(&rd->a, key, it->key), it, deep + 1);
+        flatten(rd, path_join(&rd->a, key, it->key), it, deep + 1, level);
+}
+
+static bool is_one_value(const struct json *data)
+{
+    const struct json *value = json_get(data, "value");
+
+    return data->n == 1 && value && value->kind == JSON_STR;
 }
 
 static void take_secret(struct round *rd, struct slice key, struct json *data)
 {
-    struct json *value = json_get(data, "value");
-
-    if (data->n == 1 && value && value->kind == JSON_STR) {
-        put(rd, key, value->text);
+    if (is_one_value(data)) {
+        put(rd, key, json_get_str(data, "value"));
         return;
     }
     json_sort(data);
     put(rd, key, json_text(&rd->a, data));
-    json_each (it, data)
-        flatten(rd, path_join(&rd->a, key, it->key), it, 1);
+    flatten(rd, key, data, 0, SAY_WARNING);
 }
 
-static int read_one(struct round *rd, const struct vault_mount *m, struct slice key)
+/* Upstream's confd knows no versions. Templates for it name the endpoint "data" in their keys, and
+ * find the members "data" and "metadata" of the response below the key and in its JSON. */
+static void take_envelope(struct round *rd, struct slice key, struct json *envelope,
+                          const struct json *fields)
 {
-    struct json *data;
-    int r = vault_get(rd->v, &rd->a, "GET", vault_path(&rd->a, m, "data", key), &data, rd->e);
+    flatten(rd, key, envelope, 0, SAY_DEBUG);
+    if (is_one_value(fields))
+        return;
+    json_each (it, fields)
+        if (!json_get_slice(envelope, it->key))
+            json_set(envelope, it->key, json_clone(&rd->a, it));
+    json_sort(envelope);
+    put(rd, key, json_text(&rd->a, envelope));
+}
 
-    if (r < 0 || !data)
-        return r;
-    struct json *inner = json_get(data, "data");
-    if (m->versioned && json_get(data, "metadata"))
-        data = inner;
-    if (data && data->kind == JSON_OBJ)
-        take_secret(rd, key, data);
+/* name: below the mount and the endpoint. 1; 0: Vault says that there is no such secret. */
+static int read_secret(struct round *rd, struct slice key, struct slice name)
+{
+    const char *endpoint = rd->endpoint ?: "data";
+    const char *path = vault_path_join(&rd->a, &rd->mount, endpoint, name);
+    const bool enveloped = rd->mount.versioned && strcmp(endpoint, "data") == 0;
+    struct json *response;
+    int r = vault_ask(rd->v, &rd->a, "GET", path, NULL, &response, rd->e);
+
+    if (r < 0)
+        return r == ERR_NOT_FOUND ? 0 : r;
+    struct json *data = json_get(response, "data");
+    struct json *fields = enveloped ? json_get(data, "data") : data;
+    if (!fields || fields->kind != JSON_OBJ)
+        return err_say(rd->e, ERR_MALFORMED, "the response to %s holds no secret", path);
+    take_secret(rd, key, fields);
+    if (enveloped && rd->endpoint)
+        take_envelope(rd, key, data, fields);
+    return 1;
+}
+
+static int list_folder(struct round *rd, struct slice name, struct json **ret)
+{
+    return vault_list(rd->v, &rd->a, vault_path_join(&rd->a, &rd->mount, "metadata", name), NULL,
+                      ret, rd->e);
+}
+
+/* Reads all that a list names. The name of a folder ends with a slash. */
+static int walk(struct round *rd, struct slice key, struct slice name, const struct json *list,
+                int deep)
+{
+    if (deep > DEEP_MAX)
+        return err_say(rd->e, ERR_LIMIT, "Vault has more than %d folders in each other at %.*s",
+                       DEEP_MAX, (int)key.n, (const char *)key.p);
+    json_each (it, list) {
+        const struct slice its_key = path_join(&rd->a, key, it->text);
+        const struct slice its_name = path_join(&rd->a, name, it->text);
+        const bool folder = it->text.n && it->text.p[it->text.n - 1] == '/';
+        struct json *below = NULL;
+        int r = folder ? list_folder(rd, its_name, &below) : read_secret(rd, its_key, its_name);
+        if (r == 0 && below)
+            r = walk(rd, its_key, its_name, below, deep + 1);
+        if (r < 0)
+            return r;
+    }
     return 0;
 }
 
-/* The key, and all below it. */
-static int walk(struct round *rd, const struct vault_mount *m, struct slice key, int deep)
+/* A key of the settings may be a secret, a folder, both or neither. */
+static int read_key(struct round *rd, struct slice key)
 {
-    struct json *listed;
-    int r = read_one(rd, m, key);
+    const char *path = vault_path_clean(&rd->a, key);
+    struct json *list;
+    int r = vault_find_mount(rd->v, &rd->a, path, NULL, &rd->mount, rd->e);
 
-    if (r < 0 || deep > DEEP_MAX)
+    if (r < 0)
         return r;
-    r = vault_get(rd->v, &rd->a, "LIST", vault_path(&rd->a, m, "metadata", key), &listed, rd->e);
-    if (r < 0) /* what may be read but not listed ends here */
-        return r == ERR_UNAVAILABLE ? r : 0;
-    json_each (it, json_get(listed, "keys"))
-        if (r == 0 && it->kind == JSON_STR)
-            r = walk(rd, m, path_join(&rd->a, key, it->text), deep + 1);
-    return r;
+    const struct vault_kv_path p = vault_path_split(&rd->mount, slice_str(path), true);
+    rd->endpoint = p.endpoint;
+    const int found = p.name.n ? read_secret(rd, key, p.name) : 0;
+    if (found < 0)
+        return found;
+    r = list_folder(rd, p.name, &list);
+    if (r == 0)
+        return walk(rd, key, p.name, list, 0);
+    if (r == ERR_UNIMPLEMENTED || (found && r == ERR_CONFIG))
+        return 0; /* the engine has no folder there */
+    if (r != ERR_NOT_TRUSTED)
+        return r;
+    /* Many policies allow reading a secret and no listing. But the token may have ended, too. */
+    if (found && vault_token_is_valid(rd->v, &rd->a, path))
+        return 0;
+    return err_wrap(
+        rd->e, r,
+        found ? "cannot list %s"
+              : "%s is no secret, and cannot be listed (the token needs the capability \"list\")",
+        path);
 }
 
 static int read_vault(struct source *s, void *state, struct keys *fresh, struct err *e)
@@ -134,12 +204,8 @@ static int read_vault(struct source *s, void *state, struct keys *fresh, struct 
     int r = 0;
 
     arena_init(&rd.a, MEMORY_MAX);
-    for (size_t i = 0; i < s->n && r == 0; i++) {
-        struct vault_mount m;
-        r = vault_find_mount(state, &rd.a, s->wishes[i], &m, e);
-        if (r == 0)
-            r = walk(&rd, &m, s->wishes[i], 0);
-    }
+    for (size_t i = 0; i < s->n && r == 0; i++)
+        r = read_key(&rd, s->wishes[i]);
     if (r == 0 && arena_failed(&rd.a))
         r = err_set(e, ERR_LIMIT, "Vault has more below these keys than fits in %zu MiB",
                     MEMORY_MAX >> 20);

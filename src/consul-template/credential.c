@@ -74,7 +74,10 @@ int credential_write(struct vault *v, struct arena *a, const struct sink *s, str
         int r = vault_ask_with(v, a, header, "sys/wrapping/wrap", body_with(a, text), &answer, e);
         if (r < 0)
             return r;
-        text = json_text(a, json_get(answer, "wrap_info"));
+        const struct json *wrapped = json_get(answer, "wrap_info");
+        if (!json_get_str(wrapped, "token").n)
+            return err_say(e, ERR_MALFORMED, "Vault has not wrapped the token for %s", s->path);
+        text = json_text(a, wrapped);
     }
     int r = file_write(AT_FDCWD, s->path, text, (mode_t)s->mode);
     return r < 0 ? err_set(e, r, "write the token to %s", s->path) : 0;

@@ -7,18 +7,19 @@
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: up to there every double is what was written */
 
-void run_use(struct run *run, const uint64_t *version)
+struct use *run_use(struct run *run, const uint64_t *version)
 {
     struct uses *u = run->uses;
 
     for (size_t i = 0; i < u->n; i++)
         if (u->all[i].version == version)
-            return;
+            return &u->all[i];
     if (u->n == u->cap) {
         u->cap = MAX(2 * u->cap, 8u);
         u->all = xrealloc(u->all, u->cap * sizeof *u->all);
     }
-    u->all[u->n++] = (struct use){version, *version};
+    u->all[u->n] = (struct use){version, *version};
+    return &u->all[u->n++];
 }
 
 const char *run_text(struct template_call *c, size_t i)

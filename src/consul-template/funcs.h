@@ -12,6 +12,7 @@
 struct use {
     const uint64_t *version;
     uint64_t seen;
+    bool has_key; /* it is a secret with a private key */
 };
 struct uses {
     struct use *all;
@@ -35,7 +36,8 @@ extern const struct template_func store_funcs[], vault_funcs[], text_funcs[], da
     maths_funcs[], file_funcs[], toml_funcs[], foreign_funcs[], sprig_text_funcs[],
     sprig_data_funcs[];
 
-void run_use(struct run *run, const uint64_t *version);
+/* Notes that the template depends on it. The result is valid until the next call. */
+struct use *run_use(struct run *run, const uint64_t *version);
 /* An argument as a C string in the arena, or NULL. */
 const char *run_text(struct template_call *c, size_t i);
 /* Any value as text: a string as it is, others as they print. p NULL when the arena is full. */

@@ -1,6 +1,7 @@
 /* Secrets and certificates of Vault. */
 #include "consul-template/funcs.h"
 #include "consul-template/pems.h"
+#include "wire/http.h"
 
 /* path "k=v" ... as the body of a request; NULL when there are no pairs. */
 static int body_of(struct template_call *c, const char **ret)
@@ -19,27 +20,53 @@ static int body_of(struct template_call *c, const char **ret)
         json_set(body, slice_trim(slice_of(s.p, n), " \t\n"),
                  json_str(c->arena, slice_trim(slice_skip(s, n + 1), " \t\n")));
     }
+    if (body)
+        json_sort(body); /* the order of arguments makes no other request */
     struct slice text = json_text(c->arena, body);
     *ret = c->n > 1 ? arena_dup(c->arena, text.p, text.n) : NULL;
     return c->n > 1 && !*ret ? -ENOBUFS : 0;
+}
+
+/* The first argument is the path of a URL, with a query unless it is listed. A '%' that begins no
+ * escape stands for itself. */
+static void take_path(struct template_call *c, struct secret_ask *ask)
+{
+    struct slice path = slice_trim(c->args[0].s, "/ \t\r\n");
+    const uint8_t *mark = path.n ? memchr(path.p, '?', path.n) : NULL;
+    cleanup_buf struct buf plain = {.max = path.n + 1};
+
+    if (mark && strcmp(ask->method, "LIST") != 0) {
+        const size_t n = (size_t)(mark - path.p);
+        ask->query = arena_dup(c->arena, mark + 1, path.n - n - 1);
+        path.n = n;
+    }
+    const bool decoded = http_percent_decode(path, false, &plain) == 0;
+    ask->path = vault_path_clean(c->arena, decoded ? buf_slice(&plain) : path);
 }
 
 /* What Vault said, or NULL while there is nothing. */
 static const struct secret *get(struct template_call *c, const char *method, const char *body,
                                 const char *keeper)
 {
-    const struct slice path = slice_trim(c->args[0].s, "/ \t\n");
     struct run *run = c->ctx;
-    const struct secret_ask ask = {method, arena_dup(c->arena, path.p, path.n), body, keeper};
+    struct secrets *all = deps_secrets(run->deps);
+    struct secret_ask ask = {.method = method,
+                             .body = body,
+                             .label = template_label(c, 0),
+                             .redact = !template_args_are_public(c),
+                             .keeper = keeper};
+
+    take_path(c, &ask);
+    if (arena_failed(c->arena))
+        return NULL;
     /* What is missing may be one of its arguments, and a write cannot be taken back. */
     const bool early = body && run->missing;
-    const struct secret *s = ask.path && !early ? secrets_get(deps_secrets(run->deps), &ask) : NULL;
-
+    const struct secret *s = early ? secrets_find(all, &ask) : secrets_get(all, &ask);
     if (!s)
         return NULL;
-    run_use(run, &s->version);
+    run_use(run, &s->version)->has_key = s->has_key;
     run->missing += !s->answer.n;
-    return s->answer.n ? s : NULL;
+    return s->answer.n && !early ? s : NULL;
 }
 
 static struct json *answer_of(struct template_call *c, const struct secret *s)

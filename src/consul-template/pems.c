@@ -1,5 +1,6 @@
 #include "consul-template/pems.h"
 
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
@@ -21,12 +22,32 @@ static void add_authority(struct pems *p, struct slice part)
         p->chain[p->nchain++] = part;
 }
 
-static int take_certificate(struct pems *p, struct slice part)
+static X509 *read_certificate(struct slice part)
 {
     BIO *bio = BIO_new_mem_buf(part.p, (int)part.n);
     X509 *x = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
 
     BIO_free(bio);
+    return x;
+}
+
+static struct slice common_name(struct arena *a, const X509 *x)
+{
+    const X509_NAME *subject = X509_get_subject_name(x);
+    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+
+    if (at < 0)
+        return SLICE_EMPTY;
+    const ASN1_STRING *name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    const size_t n = (size_t)ASN1_STRING_length(name);
+    const void *kept = arena_dup(a, ASN1_STRING_get0_data(name), n);
+    return slice_of(kept, kept ? n : 0);
+}
+
+static int take_certificate(struct arena *a, struct pems *p, struct slice part)
+{
+    X509 *x = read_certificate(part);
+
     if (!x)
         return ERR_MALFORMED;
     if (X509_check_ca(x)) {
@@ -34,11 +55,27 @@ static int take_certificate(struct pems *p, struct slice part)
     } else {
         p->several |= p->cert.n && !slice_eq(p->cert, part);
         p->cert = part;
+        p->common_name = common_name(a, x);
         p->from_s = seconds(X509_get0_notBefore(x));
         p->until_s = seconds(X509_get0_notAfter(x));
     }
     X509_free(x);
     return 0;
+}
+
+static bool is_key_of(struct slice key, struct slice cert)
+{
+    char passphrase[] = ""; /* without one, OpenSSL would ask at the terminal */
+    BIO *bio = BIO_new_mem_buf(key.p, (int)key.n);
+    EVP_PKEY *k = bio ? PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase) : NULL;
+    X509 *x = read_certificate(cert);
+    const bool matches = k && x && X509_check_private_key(x, k) == 1;
+
+    X509_free(x);
+    EVP_PKEY_free(k);
+    BIO_free(bio);
+    ERR_clear_error(); /* the next TLS connection of this thread would find the reason */
+    return matches;
 }
 
 /* The next "-----BEGIN X----- ... -----END X-----" of *s, which goes on behind it; empty: none. */
@@ -58,24 +95,34 @@ static struct slice next_part(struct slice *s)
     return slice_of(from, (size_t)(to - from));
 }
 
+/* A copy with a line end; p NULL when the arena is used up. */
+static struct slice with_line_end(struct arena *a, struct slice part)
+{
+    uint8_t *line = arena_alloc(a, part.n + 1);
+
+    if (!line)
+        return SLICE_EMPTY;
+    memcpy(line, part.p, part.n);
+    line[part.n] = '\n';
+    return slice_of(line, part.n + 1);
+}
+
 int pems_read(struct arena *a, struct slice text, struct pems *ret)
 {
     static const struct slice certificate = SLICE_LIT("-----BEGIN CERTIFICATE-----");
-    struct slice part;
+    struct slice part, rest = text;
     int r = 0;
 
     *ret = (struct pems){0};
-    while (r == 0 && (part = next_part(&text)).n) {
-        uint8_t *line = arena_alloc(a, part.n + 1);
-        if (!line)
-            return -ENOBUFS;
-        memcpy(line, part.p, part.n);
-        line[part.n] = '\n';
-        const struct slice whole = slice_of(line, part.n + 1);
-        if (slice_starts(part, certificate))
-            r = take_certificate(ret, whole);
-        else if (memmem(part.p, part.n, "PRIVATE KEY-----", 16))
-            ret->key = whole;
-    }
+    while (r == 0 && (part = next_part(&rest)).n)
+        if (slice_starts(part, certificate)) {
+            part = with_line_end(a, part);
+            r = part.p ? take_certificate(a, ret, part) : -ENOBUFS;
+        }
+    while (r == 0 && ret->cert.n && !ret->key.n && (part = next_part(&text)).n)
+        if (memmem(part.p, part.n, "PRIVATE KEY-----", 16) && is_key_of(part, ret->cert)) {
+            ret->key = with_line_end(a, part);
+            r = ret->key.p ? 0 : -ENOBUFS;
+        }
     return r;
 }

@@ -10,11 +10,12 @@
 
 /* Each with a line end behind it; empty where there is none. */
 struct pems {
-    struct slice cert, key;
-    bool several; /* different certificates that are no authority's; cert is the last */
+    struct slice cert, key; /* the key is that of the certificate */
+    bool several;           /* different certificates that are no authority's; cert is the last */
     struct slice chain[PEMS_CHAIN_MAX]; /* each authority once, in their order */
     size_t nchain;
-    int64_t from_s, until_s; /* when the certificate is valid, since 1970 */
+    struct slice common_name; /* of cert, without a line end */
+    int64_t from_s, until_s;  /* when the certificate is valid, since 1970 */
 };
 /* What is between the parts is passed over. 0; ERR_MALFORMED: a certificate cannot be read;
  * -ENOBUFS. */

@@ -98,6 +98,18 @@ uint64_t target_news(const struct target *t)
     return sum;
 }
 
+bool target_awaits(const struct target *t, const struct target *other)
+{
+    for (size_t i = 0; i < t->uses.n; i++)
+        for (size_t k = 0; t->uses.all[i].has_key && k < other->uses.n; k++) {
+            const struct use *ours = &t->uses.all[i], *theirs = &other->uses.all[k];
+            if (ours->version == theirs->version &&
+                (other->due || other->failed || ours->seen != theirs->seen))
+                return true;
+        }
+    return false;
+}
+
 /* 1: it was another. */
 static int set_variable(struct target *t, struct slice value, struct err *e)
 {

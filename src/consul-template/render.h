@@ -24,6 +24,10 @@ int target_open(struct target *t, const struct item *item, const struct conf *c,
 void target_close(struct target *t);
 /* How often what it uses has changed since it was made. */
 uint64_t target_news(const struct target *t);
+/* Whether both take parts of one certificate and its key, and the other's file lacks the parts
+ * that go with those in t's. */
+bool target_awaits(const struct target *t, const struct target *other);
+
 /* Makes the file, unless something is missing: then it stays due. 0; 1: the file is another than
  * before; negative: it is as it was. */
 int target_make(struct target *t, struct deps *d, bool dry, struct err *e);

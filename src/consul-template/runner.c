@@ -129,11 +129,30 @@ static int make_due(struct runner *r, struct err *e)
  * Commands.
  */
 
+/* Whether the file has a certificate whose key another file lacks yet, or the other way round. A
+ * program that is told to read them now would fail. */
+static bool is_unpaired(const struct runner *r, const struct target *t)
+{
+    for (const struct target *other = r->targets; other < r->targets + r->n; other++)
+        if (other != t && target_awaits(t, other))
+            return true;
+    return false;
+}
+
+static bool all_paired(const struct runner *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        if (is_unpaired(r, &r->targets[i]))
+            return false;
+    return true;
+}
+
 /* Whether all files with this command are there, and none is about to change. */
 static bool may_run(const struct runner *r, const char *command)
 {
     for (const struct target *t = r->targets; t < r->targets + r->n; t++)
-        if (strcmp(t->item->command, command) == 0 && (!t->made || (t->due && deps_want(r->deps))))
+        if (strcmp(t->item->command, command) == 0 &&
+            (!t->made || (t->due && deps_want(r->deps)) || is_unpaired(r, t)))
             return false;
     return true;
 }
@@ -307,7 +326,7 @@ static int work(struct runner *r, struct err *e)
     if (failure == 0 && (!c->once || all_made(r)))
         failure = run_commands(r, e);
     plan_retry(r);
-    if (failure < 0 || !all_made(r) || !all_have_run(r) || deps_want(r->deps))
+    if (failure < 0 || !all_made(r) || !all_paired(r) || !all_have_run(r) || deps_want(r->deps))
         return failure;
     failure = tend_child(r, e);
     if (failure == 0 && !r->told_ready && (!c->agent || login_is_settled(login))) {

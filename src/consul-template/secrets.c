@@ -1,5 +1,7 @@
 #include "consul-template/secrets.h"
 
+#include <strings.h>
+
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rng.h"
@@ -50,7 +52,11 @@ static void free_secret(struct secret *one)
     free(one->method);
     free(one->path);
     free(one->body);
-    free(one->keeper);
+    free(one->query);
+    free(one->label);
+    for (size_t i = 0; i < one->nkeepers; i++)
+        free(one->keepers[i]);
+    free(one->keepers);
     free(one->real_path);
     free(one->lease);
     free(one);
@@ -134,6 +140,7 @@ static void take_answer(struct secrets *s, struct secret *one, struct arena *a, 
     if (renew)
         one->lease = xasprintf("%.*s", (int)lease.n, (const char *)lease.p);
     one->lease_s = json_get_i64(answer, "lease_duration", 0);
+    one->has_key = json_get(json_get(answer, "data"), "private_key") != NULL;
 }
 
 /* Whether its lease has got at least half of its length again. */
@@ -147,9 +154,19 @@ static bool renew_lease(struct secrets *s, struct secret *one, struct arena *a)
     if (vault_ask(s->vault, a, "PUT", "sys/leases/renew", body, &answer, &e) < 0 ||
         json_get_i64(answer, "lease_duration", 0) * 2 < one->lease_s)
         return false;
-    say(SAY_DEBUG, "(vault) renewed %s", one->path);
+    say(SAY_DEBUG, "(vault) renewed %s", one->label);
     set_next(one, secret_wait_s(answer, s->default_s, s->threshold, 0, chance(s), &renew));
     return true;
+}
+
+static const char *label_if_redacted(const struct secret *one)
+{
+    return one->redact ? one->label : NULL;
+}
+
+static bool is_list(const struct secret *one)
+{
+    return strcmp(one->method, "LIST") == 0;
 }
 
 /* The real path, with what a mount with versions puts into it. */
@@ -160,10 +177,10 @@ static int find_path(struct secrets *s, struct secret *one, struct arena *a, str
 
     if (one->real_path)
         return 0;
-    int r = vault_find_mount(s->vault, a, path, &m, e);
-    const char *what = strcmp(one->method, "LIST") == 0 ? "metadata" : "data";
+    int r = vault_find_mount(s->vault, a, one->path, label_if_redacted(one), &m, e);
     if (r == 0)
-        one->real_path = xstrdup(vault_path(a, &m, what, path));
+        one->real_path = xstrdup(is_list(one) ? vault_path_of_folder(a, &m, path)
+                                              : vault_path_of_secret(a, &m, path));
     one->versioned = m.versioned;
     return r;
 }
@@ -171,6 +188,19 @@ static int find_path(struct secrets *s, struct secret *one, struct arena *a, str
 /*
  * Certificates.
  */
+
+/* Whether the certificate has the common name that the request asks for, if it asks for one. */
+static bool has_asked_name(const struct secret *one, struct arena *a, const struct pems *p)
+{
+    struct json *body;
+
+    if (json_parse(a, slice_str(one->body), &body, NULL) < 0)
+        return false;
+    const struct slice name = json_get_str(body, "common_name");
+    return !name.n ||
+           (name.n == p->common_name.n &&
+            strncasecmp((const char *)name.p, (const char *)p->common_name.p, name.n) == 0);
+}
 
 /* Keeps the text when its certificate is good for a while. Of several in a file nobody knows whose
  * each is. */
@@ -180,7 +210,9 @@ static bool take_pems(struct secrets *s, struct secret *one, struct arena *a, st
     int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
     struct pems p;
 
-    if (pems_read(a, text, &p) < 0 || !p.cert.n || !p.key.n || (p.several && !issued))
+    if (pems_read(a, text, &p) < 0 || !p.cert.n || !p.key.n)
+        return false;
+    if (!issued && (p.several || !has_asked_name(one, a, &p)))
         return false;
     double part = s->threshold + (chance(s) - 0.5) * 0.06;
     double left = (double)(p.from_s - now_s) + (double)(p.until_s - p.from_s) * MIN(part, 0.99);
@@ -189,6 +221,8 @@ static bool take_pems(struct secrets *s, struct secret *one, struct arena *a, st
     if (left <= 0)
         return false;
     keep(one, text);
+    one->restored = !issued;
+    one->has_key = true;
     set_next(one, left);
     return true;
 }
@@ -206,36 +240,80 @@ static int take_issued(struct secrets *s, struct secret *one, struct arena *a,
     }
     bool good = take_pems(s, one, a, buf_slice(&text), true);
     buf_wipe(&text);
-    return good ? 0 : err_set(e, ERR_CONFIG, "%s gives no certificate with a key", one->path);
+    return good ? 0 : err_set(e, ERR_CONFIG, "%s gives no certificate with a key", one->label);
+}
+
+static bool has_keeper(const struct secret *one, const char *keeper)
+{
+    for (size_t i = 0; i < one->nkeepers; i++)
+        if (strcmp(one->keepers[i], keeper) == 0)
+            return true;
+    return false;
 }
 
 /* Whether the file holds what was asked for otherwise, as with another name. */
 static bool keeps_another(const struct secrets *s, const char *keeper)
 {
     for (const struct secret *one = s->all; one; one = one->next)
-        if (one->answer.n && one->keeper && strcmp(one->keeper, keeper) == 0)
+        if (one->answer.n && has_keeper(one, keeper))
             return true;
     return false;
 }
 
+/* Takes the certificate, its key and the authorities from its files. All have to be there: the one
+ * that is missing may need a part that the others lack. */
 static bool is_kept(struct secrets *s, struct secret *one)
 {
     cleanup_buf struct buf text = {.max = ANSWER_MAX};
+    bool good = !one->answer.n && one->nkeepers;
     struct arena a;
 
+    for (size_t i = 0; good && i < one->nkeepers; i++) {
+        const size_t before = text.n;
+        good = !keeps_another(s, one->keepers[i]) &&
+               file_read(AT_FDCWD, one->keepers[i], &text) == 0 && text.n > before;
+    }
     arena_init(&a, 2 * ANSWER_MAX);
-    bool good = !one->answer.n && one->keeper && !keeps_another(s, one->keeper) &&
-                file_read(AT_FDCWD, one->keeper, &text) == 0 &&
-                take_pems(s, one, &a, buf_slice(&text), false);
+    good = good && take_pems(s, one, &a, buf_slice(&text), false);
     arena_reset_wipe(&a);
     arena_deinit(&a);
     buf_wipe(&text);
     return good;
 }
 
+/* One more file takes parts of the certificate. */
+static void add_keeper(struct secrets *s, struct secret *one, const char *keeper)
+{
+    one->keepers = xrealloc(one->keepers, (one->nkeepers + 1) * sizeof *one->keepers);
+    one->keepers[one->nkeepers++] = xstrdup(keeper);
+    if (one->restored) { /* it has to agree with this file too */
+        buf_wipe(&one->answer);
+        one->restored = false;
+        one->next_ns = 0;
+        one->version++;
+    }
+    /* Several files are read by the asker, which wakes the templates that have run before. */
+    if (one->nkeepers == 1)
+        is_kept(s, one);
+}
+
 /*
  * All of them.
  */
+
+/* A response with the names in the folder, which may be none. */
+static int list(struct secrets *s, const struct secret *one, struct arena *a, struct json **ret,
+                struct err *e)
+{
+    struct json *keys, *data = json_obj(a);
+    int r = vault_list(s->vault, a, one->real_path, label_if_redacted(one), &keys, e);
+
+    *ret = json_obj(a);
+    json_set_cstr(data, "keys", keys ? json_clone(a, keys) : json_arr(a));
+    json_set_cstr(*ret, "data", data);
+    return r == 0 && arena_failed(a) ? err_say(e, ERR_LIMIT, "%s lists too many names", one->label)
+                                     : r;
+}
 
 static int ask(struct secrets *s, struct secret *one, struct arena *a, struct err *e)
 {
@@ -257,17 +335,15 @@ static int ask(struct secrets *s, struct secret *one, struct arena *a, struct er
         body = json_obj(a);
         json_set_cstr(body, "data", data);
     }
+    const struct vault_request rq = {one->method, one->real_path, one->query, body,
+                                     .label = label_if_redacted(one)};
     if (r == 0)
-        r = vault_ask(s->vault, a, one->method, one->real_path, body, &answer, e);
-    if (r == ERR_NOT_FOUND && one->real_path && strcmp(one->method, "LIST") == 0) {
-        answer = json_obj(a); /* an empty folder */
-        r = 0;
-    }
+        r = is_list(one) ? list(s, one, a, &answer, e) : vault_send(s->vault, a, &rq, &answer, e);
     if (r == 0 && !answer)
-        r = err_set(e, ERR_NOT_FOUND, "no secret exists at %s", one->path);
+        r = err_set(e, ERR_NOT_FOUND, "no secret exists at %s", one->label);
     if (r < 0)
         return r;
-    if (one->keeper)
+    if (one->nkeepers)
         return take_issued(s, one, a, answer, e);
     take_answer(s, one, a, answer);
     return 0;
@@ -306,24 +382,40 @@ static char *copy(const char *s)
     return s ? xstrdup(s) : NULL;
 }
 
-const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask)
+/* Where it stands in the list, or the end of that. */
+static struct secret **place_of(struct secrets *s, const struct secret_ask *ask)
 {
     struct secret **at = &s->all, *one;
 
-    while ((one = *at) &&
-           !(same_text(one->method, ask->method) && same_text(one->path, ask->path) &&
-             same_text(one->body, ask->body) && same_text(one->keeper, ask->keeper)))
+    while ((one = *at) && !(same_text(one->method, ask->method) &&
+                            same_text(one->path, ask->path) && same_text(one->query, ask->query) &&
+                            same_text(one->body, ask->body) && !one->nkeepers == !ask->keeper))
         at = &one->next;
-    if (one)
-        return one;
-    one = xcalloc(1, sizeof *one);
-    one->method = copy(ask->method);
-    one->path = copy(ask->path);
-    one->body = copy(ask->body);
-    one->keeper = copy(ask->keeper);
-    buf_init(&one->answer, ANSWER_MAX);
-    *at = one;
-    if (!is_kept(s, one))
+    return at;
+}
+
+const struct secret *secrets_find(struct secrets *s, const struct secret_ask *ask)
+{
+    return *place_of(s, ask);
+}
+
+const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask)
+{
+    struct secret **at = place_of(s, ask), *one = *at;
+
+    if (!one) {
+        one = *at = xcalloc(1, sizeof *one);
+        one->method = copy(ask->method);
+        one->path = copy(ask->path);
+        one->query = copy(ask->query);
+        one->body = copy(ask->body);
+        one->label = copy(ask->label);
+        one->redact = ask->redact;
+        buf_init(&one->answer, ANSWER_MAX);
+    }
+    if (ask->keeper && !has_keeper(one, ask->keeper))
+        add_keeper(s, one, ask->keeper);
+    if (!one->next_ns)
         asker_poke(s->asker);
     return one;
 }
@@ -376,6 +468,6 @@ int secrets_failure(const struct secrets *s, secret_is_used *is_used, void *ctx,
         if (most && one->failures >= most && (c->lookup_fatal || (c->once && !one->answer.n)) &&
             is_used(ctx, &one->version))
             return err_set(e, ERR_UNAVAILABLE, "vault: %s: asked %" PRIu64 " times in vain",
-                           one->path, most);
+                           one->label, most);
     return c->login_fatal ? login_failure(s->login, e) : 0;
 }

@@ -9,16 +9,26 @@
 #include "consul-template/login.h"
 #include "wire/json.h"
 
-/* What is asked. Strings are copied. */
+/* What is asked. Strings are copied. Two that have the same method, path, query and body, and are
+ * both of a certificate or both not, share one request: so a key goes with its certificate. */
 struct secret_ask {
-    const char *method, *path; /* "GET", "LIST", "PUT"; path as templates have it, without /v1/ */
-    const char *body;          /* of PUT: a JSON object; NULL: none */
-    const char *keeper;        /* a certificate that is there in this file is good until it ends;
-                                  NULL: no certificate is asked for */
+    const char *method; /* "GET", "LIST", "PUT" */
+    const char *path;   /* clean (vault_path.h); it may lack the endpoint of kv version 2 */
+    const char *query;  /* NULL: none */
+    const char *body;   /* of PUT: a JSON object, sorted by its keys; NULL: none */
+    const char *label;  /* what the log calls it */
+    bool redact;        /* the path or the body may be made of a secret */
+    const char *keeper; /* the file that a certificate is asked for; NULL: no certificate */
 };
+
 struct secret {
     struct secret *next;
-    char *method, *path, *body, *keeper; /* as it was asked */
+    char *method, *path, *query, *body, *label; /* as it was asked first */
+    bool redact;
+    char **keepers; /* the files of a certificate, which is taken from them while it is good */
+    size_t nkeepers;
+    bool restored;     /* the answer comes from those files */
+    bool has_key;      /* the answer holds a private key */
     struct buf answer; /* Vault's, or the certificate and its key; empty: nothing yet */
     uint64_t version;  /* grows with each change */
     char *real_path;   /* with what its mount needs; NULL: not asked yet */
@@ -40,8 +50,10 @@ const struct login *secrets_login(const struct secrets *s);
 typedef bool secret_is_used(void *ctx, const uint64_t *version);
 /* Frees the others. False: one of them is being asked for, and has to stay until a later call. */
 bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx);
-/* The one that is asked so; a new one has no answer yet, unless its file keeps it. */
+/* The one that is asked so; a new one has no answer yet, unless its files keep it. */
 const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask);
+/* The same, but NULL where nobody has asked so before. */
+const struct secret *secrets_find(struct secrets *s, const struct secret_ask *ask);
 /* Whether there is one that has neither an answer nor a failure yet. */
 bool secrets_want(const struct secrets *s);
 /* Asks for all whose time has come. An asker_work, of a struct secrets. */

@@ -3,20 +3,22 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "fetch/http.h"
+#include "wire/http_url.h"
 
 #define TIMEOUT_MS   30000
 #define RETRIES      2
 #define LOGIN_MAX    ((size_t)4 << 20) /* memory of a login and its answer */
 #define JWT_PATH     "/var/run/secrets/kubernetes.io/serviceaccount/token"
+#define MOUNTS_PATH  "sys/internal/ui/mounts/"
 #define JWT_MAX      (64u * 1024)
 #define LOGIN_AGE_NS (60 * NS_PER_S) /* a younger token that is refused lacks a right, not time */
 
 struct vault {
     struct vault_conf conf;
     struct http *http;
-    char *header;      /* with the token */
-    const char *extra; /* one more line for the request at hand, or NULL */
-    bool logs_in;      /* by itself, when its token is refused */
+    char *header; /* with the token */
+
+    bool logs_in; /* by itself, when its token is refused */
     uint64_t login_ns;
 };
 
@@ -32,22 +34,60 @@ static bool is_set(const char *s)
     return s && *s;
 }
 
-/* One request. *ret: the answer's JSON, or NULL. 0 for any status. */
-static int ask(struct vault *v, struct arena *a, const char *method, const char *path,
-               const struct json *body, unsigned *ret_status, struct json **ret, struct err *e)
+/* free(). A list is asked for with GET, because many proxies refuse the method LIST. */
+static char *target_of(const struct vault_request *rq, bool list)
 {
-    cleanup_free char *target = xasprintf("/v1/%s", path);
+    cleanup_buf struct buf target = {.max = SIZE_MAX};
+
+    buf_append_str(&target, "/v1/");
+    http_url_escape(&target, slice_str(rq->path), HTTP_URL_PATH);
+    if (is_set(rq->query))
+        buf_printf(&target, "?%s", rq->query);
+    if (list)
+        buf_append_str(&target, is_set(rq->query) ? "&list=true" : "?list=true");
+    return xstrdup(buf_cstr(&target));
+}
+
+/* The message of http_send is METHOD "URL": REASON. Only the reason is kept. */
+static int redact_url(const char *label, int code, struct err *e)
+{
+    const char *end = e ? strstr(e->msg, "\": ") : NULL;
+
+    return err_say(e, code, "no response to %s%s", label, end ? end + 1 : "");
+}
+
+/* A few endpoints send their data alone. This gives it its place in a usual response. */
+static struct json *add_envelope(struct arena *a, const char *path, struct json *body)
+{
+    static const char *const bare[] = {"sys/health", "sys/init", "sys/leader", "sys/seal-status"};
+    bool is_bare = strstr(path, "/.well-known/") != NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(bare); i++)
+        is_bare |= strcmp(path, bare[i]) == 0;
+    if (!is_bare || !body || body->kind != JSON_OBJ || json_get(body, "data"))
+        return body;
+    struct json *response = json_obj(a);
+    json_set_cstr(response, "data", body);
+    return response;
+}
+
+/* One request and its response. *ret_status is 0 when none came. */
+static int exchange(struct vault *v, struct arena *a, const struct vault_request *rq,
+                    unsigned *ret_status, struct json **ret, struct err *e)
+{
+    const bool list = strcmp(rq->method, "LIST") == 0;
+    cleanup_free char *target = target_of(rq, list);
     cleanup_free char *name_space =
         is_set(v->conf.name_space) ? xasprintf("X-Vault-Namespace: %s", v->conf.name_space) : NULL;
     cleanup_free char *agent =
         is_set(v->conf.user_agent) ? xasprintf("User-Agent: %s", v->conf.user_agent) : NULL;
-    const bool own = !slice_starts(slice_str(v->extra), SLICE_LIT(VAULT_TOKEN_HEADER));
-    const char *const more[] = {own ? v->header : NULL, v->extra, name_space, agent};
+    const bool own = !slice_starts(slice_str(rq->header), SLICE_LIT(VAULT_TOKEN_HEADER));
+    const char *const more[] = {own ? v->header : NULL, rq->header, name_space, agent};
     const char *headers[ARRAY_LEN(more) + 2] = {"X-Vault-Request: true"};
     size_t n = 1;
-    struct slice text = body ? json_text(a, body) : SLICE_EMPTY;
-    const struct http_request rq = {
-        .method = method, .target = target, .headers = headers, .body = text};
+    struct slice text = rq->body ? json_text(a, rq->body) : SLICE_EMPTY;
+    const struct http_request http = {
+        .method = list ? "GET" : rq->method, .target = target, .headers = headers, .body = text};
     struct http_reply reply;
 
     for (size_t i = 0; i < ARRAY_LEN(more); i++)
@@ -55,31 +95,24 @@ static int ask(struct vault *v, struct arena *a, const char *method, const char 
             headers[n++] = more[i];
     if (v->conf.on_wait)
         v->conf.on_wait(v->conf.ctx, true);
-    int r = http_send(v->http, &rq, &reply, e);
+    int r = http_send(v->http, &http, &reply, e);
     if (v->conf.on_wait)
         v->conf.on_wait(v->conf.ctx, false);
     *ret = NULL;
-    *ret_status = reply.status;
-    if (r == 0 && reply.body.n)
-        json_parse(a, slice_of(arena_dup(a, reply.body.p, reply.body.n), reply.body.n), ret, NULL);
+    *ret_status = r == 0 ? reply.status : 0;
+    const void *kept = r == 0 ? arena_dup(a, reply.body.p, reply.body.n) : NULL;
+    if (kept && json_parse(a, slice_of(kept, reply.body.n), ret, NULL) < 0)
+        *ret = NULL;
     buf_wipe(&reply.body);
     buf_deinit(&reply.body);
     free(reply.url);
-    return r;
-}
-
-static int refused(const char *path, unsigned status, const struct json *answer, struct err *e)
-{
-    struct json *errors = json_get(answer, "errors");
-    struct slice why = errors && errors->first ? errors->first->text : SLICE_EMPTY;
-
-    return err_say(e,
-                   status == 403                    ? ERR_NOT_TRUSTED
-                   : status == 404                  ? ERR_NOT_FOUND
-                   : status >= 500 || status == 429 ? ERR_UNAVAILABLE
-                                                    : ERR_CONFIG,
-                   "Vault answers %u to %s%s%.*s", status, path, why.n ? ": " : "", (int)why.n,
-                   why.n ? (const char *)why.p : "");
+    if (r < 0)
+        return rq->label ? redact_url(rq->label, r, e) : r;
+    if (*ret_status == 200)
+        *ret = add_envelope(a, rq->path, *ret);
+    if (arena_failed(a))
+        return err_say(e, ERR_LIMIT, "the responses of Vault take more than %zu MiB", a->max >> 20);
+    return vault_response_check(*ret_status, *ret, rq->label ?: rq->path, rq->label != NULL, e);
 }
 
 /*
@@ -172,8 +205,10 @@ static int log_in_by(struct vault *v, const struct vault_conf *c, struct arena *
     if (r < 0)
         return r;
     bool user = strcmp(m->type, "userpass") == 0;
-    cleanup_free char *path = xasprintf("auth/%s/login%s%s", is_set(c->mount) ? c->mount : m->mount,
-                                        user ? "/" : "", user ? c->username : "");
+    cleanup_free char *typed =
+        xasprintf("auth/%s/login%s%s", is_set(c->mount) ? c->mount : m->mount, user ? "/" : "",
+                  user ? c->username : "");
+    const char *path = vault_path_clean(a, slice_str(typed));
     r = vault_ask_with(v, a, VAULT_TOKEN_HEADER, path, body, &answer, e); /* with none */
     if (r < 0)
         return r;
@@ -280,75 +315,91 @@ void vault_close(struct vault *v)
     free(v);
 }
 
-int vault_ask(struct vault *v, struct arena *a, const char *method, const char *path,
-              const struct json *body, struct json **ret, struct err *e)
+/* Sends the request, and once more after a new login if an old token was refused. */
+static int send_or_log_in(struct vault *v, struct arena *a, const struct vault_request *rq,
+                          unsigned *ret_status, struct json **ret, struct err *e)
 {
-    unsigned status;
-    int r = ask(v, a, method, path, body, &status, ret, e);
+    int r = exchange(v, a, rq, ret_status, ret, e);
 
     /* The token may have run out. */
     bool old = clock_mono_ns(&clock_system) - v->login_ns > LOGIN_AGE_NS;
-    if (r == 0 && status == 403 && old && v->logs_in &&
+    if (r == ERR_NOT_TRUSTED && old && v->logs_in && !rq->header &&
         vault_log_in(v, &v->conf, &(int64_t){0}, e) == 0)
-        r = ask(v, a, method, path, body, &status, ret, e);
-    return r == 0 && status >= 400 ? refused(path, status, *ret, e) : r;
+        r = exchange(v, a, rq, ret_status, ret, e);
+    return r;
+}
+
+int vault_send(struct vault *v, struct arena *a, const struct vault_request *rq, struct json **ret,
+               struct err *e)
+{
+    return send_or_log_in(v, a, rq, &(unsigned){0}, ret, e);
+}
+
+int vault_ask(struct vault *v, struct arena *a, const char *method, const char *path,
+              const struct json *body, struct json **ret, struct err *e)
+{
+    return vault_send(v, a, &(struct vault_request){method, path, .body = body}, ret, e);
 }
 
 int vault_ask_with(struct vault *v, struct arena *a, const char *header, const char *path,
                    const struct json *body, struct json **ret, struct err *e)
 {
-    unsigned status;
-
-    v->extra = header;
-    int r = ask(v, a, "PUT", path, body, &status, ret, e);
-    v->extra = NULL;
-    return r == 0 && status >= 400 ? refused(path, status, *ret, e) : r;
+    return vault_send(v, a, &(struct vault_request){"PUT", path, .body = body, .header = header},
+                      ret, e);
 }
 
-int vault_get(struct vault *v, struct arena *a, const char *method, const char *path,
-              struct json **ret, struct err *e)
+int vault_list(struct vault *v, struct arena *a, const char *path, const char *label,
+               struct json **ret, struct err *e)
 {
-    struct json *answer;
-    int r = vault_ask(v, a, method, path, NULL, &answer, e);
+    struct json *response;
+    int r = vault_send(v, a, &(struct vault_request){"LIST", path, .label = label}, &response, e);
 
-    *ret = r == 0 ? json_get(answer, "data") : NULL;
-    return r == ERR_NOT_FOUND ? 0 : r;
+    *ret = NULL;
+    if (r < 0)
+        return r == ERR_NOT_FOUND ? 0 : r;
+    struct json *keys = json_get(json_get(response, "data"), "keys");
+    bool good = keys && (keys->kind == JSON_ARR || keys->kind == JSON_NULL);
+    json_each (it, keys)
+        good &= it->kind == JSON_STR;
+    if (!good)
+        return err_say(e, ERR_MALFORMED, "the response to %s is no list of names", label ?: path);
+    *ret = keys;
+    return 0;
 }
 
 /*
  * Mounts.
  */
 
-int vault_find_mount(struct vault *v, struct arena *a, struct slice path, struct vault_mount *ret,
-                     struct err *e)
+int vault_find_mount(struct vault *v, struct arena *a, const char *path, const char *label,
+                     struct vault_mount *ret, struct err *e)
 {
-    struct json *asked, *data = NULL;
+    cleanup_free char *asked = xasprintf(MOUNTS_PATH "%s", path);
+    struct json *response;
+    unsigned status;
+    int r = send_or_log_in(v, a, &(struct vault_request){"GET", asked, .label = label}, &status,
+                           &response, e);
 
-    path = slice_trim(path, "/");
-    asked =
-        json_fmt(a, "sys/internal/ui/mounts/%.*s", (int)path.n, path.n ? (const char *)path.p : "");
     *ret = (struct vault_mount){0};
-    if (!asked)
-        return err_say(e, ERR_LIMIT, "the answers of Vault take too much memory");
-    int r = vault_get(v, a, "GET", arena_dup(a, asked->text.p, asked->text.n), &data, e);
-    if (r < 0 || !data)
-        return r == ERR_UNAVAILABLE ? r : 0;
-    ret->path = json_get_str(data, "path");
-    ret->versioned = slice_eq_str(json_get_str(json_get(data, "options"), "version"), "2");
+    if (r < 0)
+        return status == 0 || status == 429 || status >= 500 ? r : 0;
+    const struct json *data = json_get(response, "data");
+    *ret = vault_mount_of(slice_str(path), json_get_str(data, "path"),
+                          slice_eq_str(json_get_str(json_get(data, "options"), "version"), "2"));
     return 0;
 }
 
-const char *vault_path(struct arena *a, const struct vault_mount *m, const char *what,
-                       struct slice path)
+bool vault_token_is_valid(struct vault *v, struct arena *a, const char *path)
 {
-    path = slice_trim(path, "/");
-    struct slice rest = slice_skip(path, MIN(m->path.n, path.n));
-    bool said =
-        slice_starts(rest, SLICE_LIT("data/")) || slice_starts(rest, SLICE_LIT("metadata/"));
-    struct json *text = m->versioned && !said
-                            ? json_fmt(a, "%.*s%s/%.*s", (int)m->path.n, (const char *)m->path.p,
-                                       what, (int)rest.n, rest.n ? (const char *)rest.p : "")
-                            : json_fmt(a, "%.*s", (int)path.n, (const char *)path.p);
+    cleanup_free char *asked = xasprintf(MOUNTS_PATH "%s", path);
+    /* The first needs no right of its own, but a proxy may block it. Neither leads to a new login,
+     * which would answer for another token. */
+    const char *const paths[] = {asked, "auth/token/lookup-self"};
+    struct json *response;
 
-    return text ? arena_dup(a, text->text.p, text->text.n) : "";
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        if (exchange(v, a, &(struct vault_request){"GET", paths[i]}, &(unsigned){0}, &response,
+                     NULL) == 0)
+            return true;
+    return false;
 }

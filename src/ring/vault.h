@@ -5,7 +5,8 @@
 #ifndef RING_VAULT_H
 #define RING_VAULT_H
 
-#include "wire/json.h"
+#include "ring/vault_path.h"
+#include "ring/vault_response.h"
 
 /* Texts may be NULL or "" where nothing is set. Borrowed as long as the vault is open. */
 struct vault_conf {
@@ -43,31 +44,41 @@ struct slice vault_token(const struct vault *v);
 /* Another token from now on; copied. */
 void vault_set_token(struct vault *v, struct slice token);
 
-/* One request; path without /v1/. *ret is the answer as it came, or NULL when it has no body. 0;
- * with the server's own words ERR_UNAVAILABLE, ERR_NOT_TRUSTED (403), ERR_NOT_FOUND (404),
- * ERR_CONFIG. */
+struct vault_request {
+    const char *method; /* "GET", "LIST", "PUT" */
+    const char *path;   /* without /v1/, and not escaped */
+    /* Each of the others may be NULL. */
+    const char *query; /* as it stands in a URL, without the '?' */
+    const struct json *body;
+    const char *header; /* one more line; one with a token takes the place of ours */
+    /* Set where the path or the body may be made of a secret. Errors call the request so, and quote
+     * nothing that could repeat a part of it. */
+    const char *label;
+};
+/* *ret is the response as it came, or NULL when it has no body. 0, a code of vault_response_check,
+ * or ERR_UNAVAILABLE when no response came. */
+int vault_send(struct vault *v, struct arena *a, const struct vault_request *rq, struct json **ret,
+               struct err *e);
+/* The same, of a request without query, header and label. */
 int vault_ask(struct vault *v, struct arena *a, const char *method, const char *path,
               const struct json *body, struct json **ret, struct err *e);
-/* The same, a PUT with one more line in the head. One with a token takes the place of ours. */
+/* The same, of a PUT with a header. */
 #define VAULT_TOKEN_HEADER "X-Vault-Token: "
 int vault_ask_with(struct vault *v, struct arena *a, const char *header, const char *path,
                    const struct json *body, struct json **ret, struct err *e);
-/* As vault_ask, of an answer's data alone; *ret NULL when there is nothing. */
-int vault_get(struct vault *v, struct arena *a, const char *method, const char *path,
-              struct json **ret, struct err *e);
 
-/* Where a mount keeps what, as its version has it. */
-struct vault_mount {
-    struct slice path; /* "secret/" */
-    bool versioned;
-};
-/* Of a path. Who may not ask is told of a mount without versions, as all were once. 0,
- * ERR_UNAVAILABLE, ERR_LIMIT. */
-int vault_find_mount(struct vault *v, struct arena *a, struct slice path, struct vault_mount *ret,
-                     struct err *e);
-/* "secret/app" of a mount that keeps versions is read at "secret/data/app"; what: "data" or
- * "metadata". In the arena. */
-const char *vault_path(struct arena *a, const struct vault_mount *m, const char *what,
-                       struct slice path);
+/* The names in a folder, as an array; NULL where Vault says that it is empty. The label is as in a
+ * request. 0, or as vault_send. */
+int vault_list(struct vault *v, struct arena *a, const char *path, const char *label,
+               struct json **ret, struct err *e);
+
+/* The mount of a clean path. It stays unknown where the question is refused; Vault then refuses a
+ * path that does not fit the mount's version. The label is as in a request. 0 or ERR_UNAVAILABLE.
+ */
+int vault_find_mount(struct vault *v, struct arena *a, const char *path, const char *label,
+                     struct vault_mount *ret, struct err *e);
+
+/* Whether Vault confirms that the token is valid. path: one that it has some right to. */
+bool vault_token_is_valid(struct vault *v, struct arena *a, const char *path);
 
 #endif
