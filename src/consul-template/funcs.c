@@ -7,18 +7,19 @@
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: up to there every double is what was written */
 
-void run_use(struct run *run, const uint64_t *version)
+struct use *run_use(struct run *run, const uint64_t *version)
 {
     struct uses *u = run->uses;
 
     for (size_t i = 0; i < u->n; i++)
         if (u->all[i].version == version)
-            return;
+            return &u->all[i];
     if (u->n == u->cap) {
         u->cap = MAX(2 * u->cap, 8u);
         u->all = xrealloc(u->all, u->cap * sizeof *u->all);
     }
-    u->all[u->n++] = (struct use){version, *version};
+    u->all[u->n] = (struct use){version, *version};
+    return &u->all[u->n++];
 }
 
 const char *run_text(struct template_call *c, size_t i)
@@ -37,6 +38,11 @@ struct slice run_print(struct template_call *c, struct value v)
     struct slice text = slice_of(arena_dup(c->arena, out.p, out.n), out.n);
     buf_deinit(&out);
     return r < 0 ? SLICE_EMPTY : text;
+}
+
+int run_fail_on_file(struct template_call *c, int code, struct value path)
+{
+    return template_fail(c, code, "%v: %v", path, template_words(err_text(code)));
 }
 
 int run_return_list(struct template_call *c, const char *of, const struct value *items, size_t n)
@@ -137,7 +143,8 @@ int value_json(struct template_call *c, struct value v, bool html, bool pretty)
     if (r == 0 && pretty)
         r = json_indent(buf_slice(&out), "  ", &lines);
     if (r == ERR_LIMIT)
-        err_say(c->e, r, "more than %d lists and maps in each other", JSON_DEPTH_MAX);
+        template_fail(c, r, "more than %v lists and maps in each other",
+                      template_count(JSON_DEPTH_MAX));
     if (pretty)
         buf_deinit(&out);
     int copied = template_return(c, pretty ? &lines : &out);

@@ -12,6 +12,7 @@
 struct use {
     const uint64_t *version;
     uint64_t seen;
+    bool has_key; /* it is a secret with a private key */
 };
 struct uses {
     struct use *all;
@@ -35,11 +36,14 @@ extern const struct template_func store_funcs[], vault_funcs[], text_funcs[], da
     maths_funcs[], file_funcs[], toml_funcs[], foreign_funcs[], sprig_text_funcs[],
     sprig_data_funcs[];
 
-void run_use(struct run *run, const uint64_t *version);
+/* Notes that the template depends on it. The result is valid until the next call. */
+struct use *run_use(struct run *run, const uint64_t *version);
 /* An argument as a C string in the arena, or NULL. */
 const char *run_text(struct template_call *c, size_t i);
 /* Any value as text: a string as it is, others as they print. p NULL when the arena is full. */
 struct slice run_print(struct template_call *c, struct value v);
+/* Fails with the path and the text of code, a negated errno. */
+int run_fail_on_file(struct template_call *c, int code, struct value path);
 /* A list that holds these, or -ENOBUFS. */
 int run_return_list(struct template_call *c, const char *of, const struct value *items, size_t n);
 

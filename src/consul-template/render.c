@@ -20,7 +20,7 @@ static const char *pick(const char *own, const char *all)
 
 static int call_denied(struct template_call *c)
 {
-    return err_say(c->e, ERR_CONFIG, "function is disabled");
+    return template_fail(c, ERR_CONFIG, "function is disabled");
 }
 
 static bool is_denied(const struct item *item, const char *name)
@@ -96,6 +96,18 @@ uint64_t target_news(const struct target *t)
     for (size_t i = 0; i < t->uses.n; i++)
         sum += *t->uses.all[i].version - t->uses.all[i].seen;
     return sum;
+}
+
+bool target_awaits(const struct target *t, const struct target *other)
+{
+    for (size_t i = 0; i < t->uses.n; i++)
+        for (size_t k = 0; t->uses.all[i].has_key && k < other->uses.n; k++) {
+            const struct use *ours = &t->uses.all[i], *theirs = &other->uses.all[k];
+            if (ours->version == theirs->version &&
+                (other->due || other->failed || ours->seen != theirs->seen))
+                return true;
+        }
+    return false;
 }
 
 /* 1: it was another. */
