@@ -2,7 +2,8 @@
 # with the distribution's own.
 libexec = get_option('libexecdir') / 'stead/bin'
 
-executable('etcd', '../src/etcd/main.c', dependencies: dep_etcd_proxy, include_directories: inc,
+executable('etcd', '../src/etcd/main.c', '../src/etcd/ports.c', '../src/etcd/unit_status.c',
+  dependencies: dep_etcd_proxy, include_directories: inc,
   install: true, install_dir: libexec)
 executable('etcdctl', etcdctl_sources, dependencies: dep_etcdctl, include_directories: inc,
   install: true, install_dir: libexec)

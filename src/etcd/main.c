@@ -10,7 +10,6 @@
 
 #include "base/log.h"
 #include "base/map_fault.h"
-#include "base/notify.h"
 #include "crypto/bcrypt.h"
 #include "etcd/api/gate.h"
 #include "etcd/api/api.h"
@@ -19,9 +18,12 @@
 #include "etcd/api/need_leader.h"
 #include "etcd/api/peer_pages.h"
 #include "etcd/discovery/discovery.h"
+#include "etcd/ports.h"
+#include "etcd/server/data_dir.h"
 #include "etcd/server/machine.h"
 #include "etcd/proxy/proxy_command.h"
 #include "etcd/server/server.h"
+#include "etcd/unit_status.h"
 #include "io/server.h"
 #include "io/tls.h"
 #include "wire/gateway.h"
@@ -54,6 +56,7 @@ struct daemon {
     struct tls_context *tls;
     struct tls_context *peer_tls, *peer_client_tls; /* between members: as server, as client */
     struct endpoints *endpoints;
+    struct unit_status status;
     uv_signal_t signals[2];
     uv_timer_t tls_timer;
     bool told_to_end, ending;
@@ -202,6 +205,19 @@ static bool wants_tls(const struct etcd_conf *c)
     return false;
 }
 
+/* kind: "client" or "peer". */
+static int open_auto_tls(const struct etcd_conf *c, const char *kind, struct tls_files f,
+                         struct tls_context **ret, struct err *e)
+{
+    cleanup_free char *parent = xasprintf("%s/fixtures", c->data_dir);
+    cleanup_free char *dir = xasprintf("%s/%s", parent, kind);
+
+    if ((mkdir(c->data_dir, 0700) < 0 && errno != EEXIST) ||
+        (mkdir(parent, 0700) < 0 && errno != EEXIST))
+        return err_set(e, -errno, "make directory '%s'", parent);
+    return tls_server_context_auto(dir, (unsigned)c->self_signed_years, f, ret, e);
+}
+
 static int open_tls(struct daemon *d, struct err *e)
 {
     const struct etcd_conf *c = &d->conf;
@@ -223,11 +239,7 @@ static int open_tls(struct daemon *d, struct err *e)
         return err_set(
             e, ERR_CONFIG,
             "an https:// URL is listened on: give --cert-file and --key-file, or --auto-tls");
-    cleanup_free char *parent = xasprintf("%s/fixtures", c->data_dir);
-    cleanup_free char *fixtures = xasprintf("%s/client", parent);
-    if (mkdir(parent, 0700) < 0 && errno != EEXIST)
-        return err_set(e, -errno, "make directory '%s'", parent);
-    return tls_server_context_auto(fixtures, (unsigned)c->self_signed_years, f, &d->tls, e);
+    return open_auto_tls(c, "client", f, &d->tls, e);
 }
 
 static bool peers_want_tls(const struct etcd_conf *c)
@@ -277,7 +289,6 @@ static int open_peer_tls(struct daemon *d, struct err *e)
         .allowed_hostname = f.allowed_hostname,
         .http1_only = true,
         .skip_verify = c->peer_auto_tls && !c->peer_cert_file};
-    int r = 0;
 
     if (!peers_want_tls(c)) /* others may, in a cluster that changes over member by member */
         return call_with_tls_only(d, &out);
@@ -285,16 +296,8 @@ static int open_peer_tls(struct daemon *d, struct err *e)
         return err_set(e, ERR_CONFIG,
                        "an https:// URL is listened on for members: give --peer-cert-file and "
                        "--peer-key-file, or --peer-auto-tls");
-    if (c->peer_cert_file) {
-        r = tls_server_context(&f, &d->peer_tls, e);
-    } else {
-        cleanup_free char *parent = xasprintf("%s/fixtures", c->data_dir);
-        cleanup_free char *dir = xasprintf("%s/peer", parent);
-        if ((mkdir(c->data_dir, 0700) < 0 && errno != EEXIST) ||
-            (mkdir(parent, 0700) < 0 && errno != EEXIST))
-            return err_set(e, -errno, "make directory '%s'", parent);
-        r = tls_server_context_auto(dir, (unsigned)c->self_signed_years, f, &d->peer_tls, e);
-    }
+    int r = c->peer_cert_file ? tls_server_context(&f, &d->peer_tls, e)
+                              : open_auto_tls(c, "peer", f, &d->peer_tls, e);
     return r < 0 ? r : tls_client_context(&out, &d->peer_client_tls, e);
 }
 
@@ -412,8 +415,8 @@ static int open_peer_io(struct daemon *d, struct err *e)
 
     if (r == 0)
         r = listen_all(d, d->peer_io, d->conf.listen_peer_urls, NULL, &why);
-    if (r < 0 && d->peer_io && server_cluster(d->server)->n == 1) {
-        log_warn("embed", "no port for other members: none can be added to this one",
+    if (r < 0 && d->peer_io && server_is_alone(d->server)) {
+        log_warn("embed", "no port for other members: one that is added could not reach this one",
                  LOG_STR("error", why.msg));
         return 0;
     }
@@ -481,7 +484,7 @@ static void on_signal(uv_signal_t *sig, int number)
     d->told_to_end = true;
     log_info("osutil", "received signal; shutting down",
              LOG_STR("signal", number == SIGINT ? "interrupt" : "terminated"));
-    notify_tell(NOTIFY_STOPPING);
+    unit_status_stopping(&d->status);
     server_hand_over(d->server, end_with_grace, d);
 }
 
@@ -522,6 +525,7 @@ static void daemon_close(struct daemon *d)
     io_server_free(d->io);
     uv_walk(&d->loop, close_handle, NULL);
     uv_run(&d->loop, UV_RUN_DEFAULT);
+    unit_status_deinit(&d->status);
     endpoints_free(d->endpoints);
     need_leader_free(d->need_leader);
     grpc_methods_free(d->methods);
@@ -533,39 +537,57 @@ static void daemon_close(struct daemon *d)
     opt_free(&d->opts);
 }
 
-/* The lines that tests, units and scripts of all upstream generations wait for. */
+/* Tests, units and scripts of all upstream generations wait for this line. */
 static void say_ready(void *ctx)
 {
     struct daemon *d = ctx;
-    const struct etcd_conf *c = &d->conf;
 
-    log_info("etcdserver", "set initial cluster version", LOG_STR("cluster-version", "3.6"));
-    log_info("api", "enabled capabilities for version", LOG_STR("cluster-version", "3.6"));
-    log_info("etcdserver", "published local member to cluster through raft",
-             LOG_HEX("local-member-id", server_member_id(d->server)), LOG_STR("name", c->name),
-             LOG_HEX("cluster-id", server_cluster_id(d->server)));
+    if (d->told_to_end || d->ending)
+        return;
     log_info("embed", "ready to serve client requests");
-    notify_tell(NOTIFY_READY);
+    unit_status_ready(&d->status);
 }
 
-static int run(struct daemon *d, struct err *e)
+/* The first start fixes the member's ids and URLs for good, so everything that can fail because of
+ * the settings comes before discovery and server_open. */
+static int open_member(struct daemon *d, struct err *e)
 {
+    struct reserved_ports ports = {0};
+    enum data_dir_state state;
     struct machine *machine;
-    int r = open_peer_tls(d, e);
+    int r = data_dir_look(d->conf.data_dir, d->conf.wal_dir, &state, e);
 
+    if (r == 0 && state == DATA_DIR_NEW)
+        r = ports_reserve(&d->loop, &d->conf, &ports, e);
+    if (r == 0)
+        r = open_peer_tls(d, e);
+    if (r == 0)
+        r = open_tls(d, e);
     if (r == 0)
         r = discovery_settle(&d->conf, e);
     if (r == 0)
         r = machine_uv_new(&d->loop, &machine, e);
     if (r == 0)
         r = server_open(&d->conf, machine, d->peer_client_tls, &d->server, e);
-    if (r == 0)
-        r = open_tls(d, e);
+    ports_release(&ports);
+    return r;
+}
+
+static int run(struct daemon *d, struct err *e)
+{
+    bool alone = !etcd_conf_flag_of_others(&d->conf); /* discovery will rewrite these settings */
+    int r = open_member(d, e);
+
     if (r == 0)
         r = open_io(d, e);
     if (r < 0)
         return r;
+    r = data_dir_set_configured_alone(d->conf.data_dir, alone);
+    if (r < 0)
+        log_warn("etcdmain", "cannot record whether the settings name other members",
+                 LOG_STR("error", err_text(r)));
     watch_signals(d);
+    unit_status_start(&d->status, &d->loop, d->server);
     server_when_left(d->server, end_with_grace, d);
     server_start(d->server, d->io, say_ready, d);
     uv_run(&d->loop, UV_RUN_DEFAULT);

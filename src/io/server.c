@@ -1,5 +1,6 @@
 #include "io/server.h"
 
+#include <fcntl.h>
 #include <malloc.h>
 #include <netdb.h>
 #include <signal.h>
@@ -291,6 +292,32 @@ int io_server_listen(struct io_server *s, const char *host, uint16_t port, struc
     if (ret_port)
         *ret_port = bound_port(&l->tcp);
     return 0;
+}
+
+static void free_handle(uv_handle_t *h)
+{
+    free(h);
+}
+
+/* Linux reports some conflicts only at listen(2). After shutdown(2) the socket is still bound, and
+ * without SO_REUSEADDR it shares its port with nobody. */
+int io_port_reserve(uv_loop_t *loop, const char *host, uint16_t port, bool reuse_port,
+                    struct err *e)
+{
+    uv_tcp_t *tcp = xmalloc(sizeof *tcp);
+    int fd = -1;
+
+    uv_tcp_init(loop, tcp);
+    int r = listen_on(tcp, host, port, reuse_port, NULL, e);
+    if (r == 0 && uv_fileno((uv_handle_t *)tcp, &fd) == 0 &&
+        (fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)) < 0)
+        r = err_set(e, -errno, "listen on '%s:%u'", host, (unsigned)port);
+    uv_close((uv_handle_t *)tcp, free_handle);
+    if (r < 0)
+        return r;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){0}, sizeof(int));
+    (void)shutdown(fd, SHUT_RD);
+    return fd;
 }
 
 /*

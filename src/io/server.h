@@ -59,6 +59,11 @@ int io_server_new(const struct io_server_conf *conf, struct io_server **ret, str
  * counts these calls. */
 int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
                      uint16_t *ret_port, struct err *e);
+/* Fails as io_server_listen would, for a program that must know this long before it can serve.
+ * Returns a descriptor that keeps others from listening there and refuses connections; close it
+ * just before io_server_listen. Or negative, with e. */
+int io_port_reserve(uv_loop_t *loop, const char *host, uint16_t port, bool reuse_port,
+                    struct err *e);
 /* Stops accepting, sends GOAWAY, ends open calls with UNAVAILABLE "etcdserver: server stopped";
  * connections end when flushed or after grace_ms. done is called once nothing is left; then free.
  * Needed before free in any case, as handles close only while the loop runs. */

@@ -52,6 +52,7 @@ def meeting(service, token, size, binaries):
 
 def refusal(service, token, name="late", peer_port=None, state="new"):
     with Member(name=name, args=QUICK) as m:
+        m.args = [*m.args, f"--listen-peer-urls={m.peer_url}"]  # peer_port may be in use
         m.peer_port, m.state = peer_port or m.peer_port, state
         service.tell(m, token)
         assert m.spawn().wait_exit() != 0 and not m.data_dir.exists()

@@ -92,9 +92,6 @@ def test_a_member_that_has_begun_may_be_called_existing(new_server):
     s.start().api.Put(key=b"k", value=b"v")
     s.args = ["--initial-cluster-state", "existing"]
     assert s.restart().api.Range(key=b"k").count == 1
-    s.args = THREE  # the others do not know of it
-    assert s.restart().api.Range(key=b"k").count == 1
-    assert "this member is alone in its cluster" in s.fresh_log()
 
 
 def test_listen_without_advertise_is_refused(tmp_path):
@@ -285,6 +282,7 @@ def test_the_service_manager_is_told(new_server, tmp_path):
         manager.settimeout(20)
         s = new_server(env={"NOTIFY_SOCKET": str(tmp_path / "notify")}).spawn()
         assert manager.recv(999) == b"READY=1"
+        assert manager.recv(999) == b"STATUS=serving clients"
         assert s.api.Put(key=b"k", value=b"v", timeout=2)
         s.process.send_signal(signal.SIGTERM)
         assert manager.recv(999) == b"STOPPING=1"

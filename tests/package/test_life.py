@@ -112,6 +112,25 @@ def test_the_store(m):
     m.shell.section("The store")
 
 
+def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_for_a_leader(m):
+    settings, commands = (re.search(f"```{kind}\n(.*?)```", GUIDE.read_text(), re.S)[1] for kind in ("yaml", "sh"))
+    limit = "/run/systemd/system/stead-etcd.service.d"
+    m.sh(f"""cp /etc/stead/etcd.yaml /tmp/ && echo {typed.quote(settings.replace('10.0.0.', '127.0.1.'))} >/etc/stead/etcd.yaml
+             mkdir -p {limit} && printf '[Service]\\nTimeoutStartSec=5\\n' >{limit}/short.conf && systemctl daemon-reload""")
+    try:
+        m.sh("systemctl restart stead-etcd", status=1)
+        m.wait_for("journalctl -u stead-etcd | grep 'would serve a separate store'")
+        m.sh(commands)
+        m.wait_for("systemctl status stead-etcd | grep 'waiting for a leader; no connection to http://127.0.1.[23]:2380'")
+        pid = m.show("stead-etcd", "MainPID")
+        m.wait_for(f"journalctl _PID={pid} | grep 'not ready yet'")  # after twice the time-out
+        assert (m.show("stead-etcd", "ActiveState"), m.show("stead-etcd", "MainPID")) == ("activating", pid)
+    finally:
+        m.sh(f"""systemctl stop stead-etcd && rm -r {limit} && systemctl daemon-reload && mv /tmp/etcd.yaml /etc/stead/
+                 cd /var/lib/stead-etcd && if [ -d data.alone ]; then rm -rf data && mv data.alone data; fi
+                 systemctl start stead-etcd""")
+
+
 def test_the_store_with_tls_and_a_log_file(m):
     """What its settings suggest works within the bounds of its unit."""
     m.sh("""cd /etc/stead && cp etcd.yaml /tmp/

@@ -129,7 +129,8 @@ static void lose_machine(struct life *l, struct node *n)
     if (l->replacing || cluster_voters(server_cluster(n->server)) < 3)
         return;
     for (size_t i = 0; i < NODES_MAX; i++)
-        if (l->nodes[i].member && !(l->nodes[i].up && l->nodes[i].server->ready_told))
+        if (l->nodes[i].member &&
+            !(l->nodes[i].up && l->nodes[i].server->readiness.state == READINESS_READY))
             return;
     life_trace(l, "%s is lost for good", n->name);
     node_crash(n);

@@ -121,8 +121,13 @@ static void change(struct grpc_call *c, const struct member_change *x)
 {
     struct change_state *st = grpc_call_state(c);
     struct server *s = grpc_call_app(c);
-    int r = server_may_change(s, x);
+    struct err e;
 
+    if (server_check_reachable(s, x, &e) < 0) {
+        grpc_call_finish(c, GRPC_FAILED_PRECONDITION, e.msg);
+        return;
+    }
+    int r = server_may_change(s, x);
     st->id = x->member.id;
     if (r == 0)
         r = server_propose_change(s, x, on_changed, c, &st->api.pending);

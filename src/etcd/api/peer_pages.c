@@ -378,14 +378,15 @@ struct page {
     const char *method, *path;
     bool has_sub; /* what stands behind path is given to the page */
     void (*reply)(struct server *s, struct http_exchange *x, struct slice sub);
+    bool members_only; /* it reads or changes the store, whatever the users' rights are */
 };
 static const struct page pages[] = {
     {"GET", "/members", false, page_members},
-    {"GET", "/members/hashkv", false, page_hash},
-    {"POST", "/members/promote/", true, page_promote},
-    {"POST", "/leases", false, page_renew},
-    {"POST", "/leases/internal", false, page_time_to_live},
-    {"GET", SNAPSHOT_BASE_PATH, false, page_snapshot_base},
+    {"GET", "/members/hashkv", false, page_hash, true},
+    {"POST", "/members/promote/", true, page_promote, true},
+    {"POST", "/leases", false, page_renew, true},
+    {"POST", "/leases/internal", false, page_time_to_live, true},
+    {"GET", SNAPSHOT_BASE_PATH, false, page_snapshot_base, true},
     {"GET", "/version", false, page_version},
     {"GET", "/downgrade/enabled", false, page_downgrade},
 };
@@ -404,6 +405,8 @@ void peer_pages_handle(void *server, struct http_exchange *x)
             continue;
         if (other_cluster(s, x))
             refuse(s, x, 412, "cluster ID mismatch");
+        else if (p->members_only && server_is_alone(s))
+            refuse(s, x, 412, "this cluster has no other member");
         else if (slice_eq_str(x->req->method, p->method))
             p->reply(s, x, slice_skip(x->req->path, strlen(p->path)));
         else
@@ -416,5 +419,5 @@ void peer_pages_handle(void *server, struct http_exchange *x)
 struct http_sink *peer_pages_sink(void *server, const struct http_request *head,
                                   const struct http_peer *peer, struct http_refusal *ret_no)
 {
-    return peers_sink(server_peers(server), head, ret_no);
+    return server_is_alone(server) ? NULL : peers_sink(server_peers(server), head, ret_no);
 }

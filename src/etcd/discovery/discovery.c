@@ -4,10 +4,12 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/notify.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/cluster/member_id.h"
 #include "etcd/discovery/service.h"
 #include "etcd/server/data_dir.h"
+#include "etcd/server/server.h"
 
 #define PAUSE_MAX_S 16 /* between attempts; it doubles from 1 */
 #define BREATH_US                                                                                  \
@@ -183,6 +185,10 @@ int discovery_settle(struct etcd_conf *c, struct err *e)
                        "%s founds a new cluster. To join a running one, remove it and give the "
                        "--initial-cluster that 'etcdctl member add' printed",
                        flag);
+    r = server_check_conf(c, e); /* the registration lasts, and takes a place in the cluster */
+    if (r < 0)
+        return r;
+    notify_tell("STATUS=waiting for the other members at the discovery service");
     r = discover(c, *token, e);
     if (r < 0)
         return err_wrap(e, r, "%s", flag);

@@ -41,6 +41,9 @@ const struct opt etcd_options[] = {
     OPT_STR("initial-cluster", C, initial_cluster, .help = "Members at the first start: NAME=URL."),
     OPT_STR("initial-cluster-token", C, initial_cluster_token, .def = "etcd-cluster",
             .help = "Makes the cluster's id differ from others with the same URLs."),
+    OPT_BOOL("random-cluster-token", C, random_token,
+             .help = "A member that starts alone, and is given no token, draws one, so that its "
+                     "ids differ from those of other machines."),
     OPT_STR("initial-cluster-state", C, initial_cluster_state, .def = "new",
             .help = "new, or existing to join a running cluster."),
     OPT_STR("discovery-srv", C, discovery_srv, .arg = "DOMAIN",
@@ -420,6 +423,8 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
     drop_empty(c);
     tidy_urls(c);
     etcd_conf_set_gates(c);
+    if (opt_given(set, "initial-cluster-token") || etcd_conf_flag_of_others(c))
+        c->random_token = false;
     if (!c->data_dir)
         c->data_dir = xasprintf("%s.etcd", c->name);
     return check(c, set, e);

@@ -34,6 +34,7 @@ struct etcd_conf {
     uint64_t discovery_dial_ns, discovery_request_ns;
     bool discovery_clear, discovery_skip_verify;
     uint64_t heartbeat_ms, election_ms;
+    bool random_token; /* false where a token is given, or the settings speak of other members */
     bool strict_reconfig, pre_vote, force_new_cluster;
     uint64_t snapshot_count, catchup_entries, max_learners;
     int64_t quota_bytes;
@@ -84,6 +85,11 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
 /* Whether what is said of the cluster is possible and can be done here: 0, or ERR_CONFIG with what
  * to do. */
 int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e);
+/* How many members --initial-cluster names; 0 when it is missing or malformed. */
+size_t etcd_conf_listed_members(const struct etcd_conf *c);
+/* The flag by which a first start would find other members, such as "--initial-cluster"; NULL when
+ * the settings speak of none. */
+const char *etcd_conf_flag_of_others(const struct etcd_conf *c);
 /* Whether --initial-cluster, when it names one member, has this one's name. */
 bool etcd_conf_names_itself(const struct etcd_conf *c);
 

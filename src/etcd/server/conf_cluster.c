@@ -33,6 +33,26 @@ int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e)
     return 0;
 }
 
+size_t etcd_conf_listed_members(const struct etcd_conf *c)
+{
+    struct cluster list;
+
+    if (!is_set(c->initial_cluster) || cluster_from_list(c->initial_cluster, "", &list, NULL) < 0)
+        return 0;
+    size_t n = list.n;
+    cluster_deinit(&list);
+    return n;
+}
+
+const char *etcd_conf_flag_of_others(const struct etcd_conf *c)
+{
+    return is_set(c->discovery)              ? "--discovery"
+           : is_set(c->discovery_token)      ? "--discovery-token"
+           : is_set(c->discovery_srv)        ? "--discovery-srv"
+           : etcd_conf_listed_members(c) > 1 ? "--initial-cluster"
+                                             : NULL;
+}
+
 bool etcd_conf_names_itself(const struct etcd_conf *c)
 {
     struct cluster list;

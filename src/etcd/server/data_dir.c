@@ -20,6 +20,29 @@ char *data_dir_sign_beside(const char *data_dir)
     return xasprintf("%.*s.restoring", (int)n, data_dir);
 }
 
+static char *alone_path(const char *data_dir)
+{
+    return xasprintf("%s/member/alone", data_dir);
+}
+
+bool data_dir_configured_alone(const char *data_dir)
+{
+    cleanup_free char *path = alone_path(data_dir);
+
+    return access(path, F_OK) == 0;
+}
+
+/* Not synced, because every start does it again. */
+int data_dir_set_configured_alone(const char *data_dir, bool alone)
+{
+    cleanup_free char *path = alone_path(data_dir);
+
+    if (!alone)
+        return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
+    cleanup_close int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    return fd < 0 ? -errno : 0;
+}
+
 /* Without this an interrupted restore would begin as an empty member. */
 static int look_for_unfinished(const char *data_dir, struct err *e)
 {

@@ -22,6 +22,12 @@ enum data_dir_state {
 int data_dir_look(const char *data_dir, const char *wal_dir, enum data_dir_state *ret,
                   struct err *e);
 
+/* Whether the settings of the last start spoke of no other members. False also where that is not
+ * recorded: after a restore, and in directories of release 0.2 and older. */
+bool data_dir_configured_alone(const char *data_dir);
+/* Records it, as the empty file member/alone. 0 or a negated errno. */
+int data_dir_set_configured_alone(const char *data_dir, bool alone);
+
 /* Where the log lies: wal_dir, or in the data directory when that is NULL or "". Yours to free. */
 char *data_dir_log(const char *data_dir, const char *wal_dir);
 

@@ -100,15 +100,15 @@ int server_open(const struct etcd_conf *conf, struct machine *m, struct tls_cont
                 struct server **ret, struct err *e)
 {
     struct server *s = new_server(conf, m, peer_tls);
-    int r = server_auth_open(s, e);
+    int r = server_open_conf(s, e);
 
     meet_wishes(conf);
-    if (r == 0 && conf->access_log)
-        r = access_log_open(conf->access_log, &s->access_log, e);
     if (r == 0)
         r = server_open_member(s, e);
     if (r == 0)
         r = server_catch_up(s, e);
+    if (r == 0)
+        r = server_check_data(s, e);
     if (r < 0) {
         if (r == ERR_DATA_DAMAGED)
             advise_to_rejoin(s);

@@ -43,14 +43,19 @@ struct tls_context;
  * and copies, for long reads, and for what writes wait for. */
 #define SERVER_POOL_THREADS "6"
 
+/* Fails where server_open would fail because of the settings alone; touches no data. */
+int server_check_conf(const struct etcd_conf *conf, struct err *e);
 /* Opens (or makes) the data directory, or finds the cluster to join, and brings the store up to
  * date from the log. Blocks. The machine is the server's from now on, also after a failure. conf,
  * and peer_tls, with which other members are called (NULL: in clear text), are borrowed. */
 int server_open(const struct etcd_conf *conf, struct machine *m, struct tls_context *peer_tls,
                 struct server **ret, struct err *e);
 /* Starts timers. io: asked how many calls wait, to choose how the log is written; borrowed; may be
- * NULL. on_ready: the cluster has a leader and knows our name and client URLs. */
+ * NULL. on_ready is called once: a leader has confirmed that this member is up to date, and the
+ * cluster knows its name and client URLs. */
 void server_start(struct server *s, struct io_server *io, void (*on_ready)(void *ctx), void *ctx);
+/* One line for an operator: that the member serves, or what it waits for. Yours to free. */
+char *server_status_text(const struct server *s);
 /* The end of a loop turn: starts the next log batch. Given to io_server as on_turn. */
 void server_turn(void *server);
 /* Fails what is pending, makes everything durable, closes handles on the loop; server_free after
@@ -269,6 +274,11 @@ void server_peer_metrics(const struct server *s, struct buf *out); /* as peers_m
 /* Whether a change of members may be asked for now: 0 or the code for who asks. ERR_NOT_LEADER:
  * only the leader knows. */
 int server_may_change(struct server *s, const struct member_change *x);
+/* 0, or ERR_BAD_URLS with advice for the client: x adds a member on another machine, while this
+ * one has only loopback peer URLs. */
+int server_check_reachable(const struct server *s, const struct member_change *x, struct err *e);
+/* Whether this is the only member of its cluster, so that no request of a peer is legitimate. */
+bool server_is_alone(const struct server *s);
 /* Called once when this member is removed from its cluster: it has to end. */
 void server_when_left(struct server *s, void (*left)(void *ctx), void *ctx);
 bool server_leads(const struct server *s);

@@ -91,6 +91,14 @@ struct callers {
     uint64_t keys_read_ns;
 };
 
+/* server_ready.c */
+struct readiness {
+    enum { READINESS_WAITING, READINESS_READING, READINESS_READY } state;
+    struct read_wait read;         /* while READINESS_READING */
+    uint64_t logged_ns;            /* when the wait began, or was last logged */
+    struct version agreed, usable; /* cluster versions, as last logged */
+};
+
 /* server_v2.c */
 struct v2_member {
     struct v2_stats stats;
@@ -216,7 +224,8 @@ struct server {
     uint64_t ask_versions_at_ns;
     struct version others_version; /* of the oldest of upstream's members; 0.0: none is known */
     bool all_ours;                 /* so said each member when last asked, and none came since */
-    bool publishing, ready_told;
+    bool publishing;
+    struct readiness readiness;
     void (*on_ready)(void *ctx);
     void *on_ready_ctx;
     size_t offloads; /* in worker threads or waiting for one */
@@ -229,7 +238,11 @@ struct server {
 };
 
 /* server_open.c */
+/* Checks the settings and opens the files that they name, outside the data directory. */
+int server_open_conf(struct server *s, struct err *e);
 int server_open_member(struct server *s, struct err *e);
+/* Once the log is applied: 0, or ERR_CONFIG when the settings contradict the data. */
+int server_check_data(const struct server *s, struct err *e);
 /* The store in snap_dir with what is kept of it in memory; also in the place of another one. */
 int server_open_store(struct server *s, struct err *e);
 /* Before the log is opened for good: it will say that all others were removed. */
@@ -354,6 +367,11 @@ void server_member_changed(struct server *s, const struct member_change *x);
 void server_left(struct server *s); /* we were removed */
 /* Tells the cluster our name and client URLs; whether it knows them. */
 bool server_publish(struct server *s);
+bool server_is_published(const struct server *s); /* the same answer, without telling */
+/* Whether a Raft message may be processed; logs a refusal. */
+bool server_may_hear(const struct server *s, const struct raft_message *m);
+/* server_ready.c: at the start and at each tick. */
+void server_ready_maybe(struct server *s);
 
 /* server_store.c */
 /* A slow disk: too much has changed while a checkpoint is being synced. */
@@ -387,7 +405,6 @@ void server_compact_maybe(struct server *s); /* goes on with one, at the latest 
 void server_tick_start(struct server *s);
 void server_tick_stop(struct server *s);
 void server_woken(void *server, enum wake what);
-void server_ready_maybe(struct server *s);
 void server_note_leader(struct server *s);
 void server_time_leases(struct server *s); /* brings times_leases up to date */
 /* Once all that has arrived in this turn of the loop is read. */

@@ -204,12 +204,25 @@ static int check_not_begun(struct server *s, const struct cluster *list, struct 
     return 0;
 }
 
+/* Once the list is in the log, a URL that leads nowhere could not be corrected without a quorum. */
+static int check_urls(const struct cluster *list, struct err *e)
+{
+    struct etcd_url url;
+
+    for (size_t i = 0; i < list->n && list->n > 1; i++)
+        for (char **u = list->members[i].peer_urls; *u; u++)
+            if (etcd_url_parse(*u, &url, e) < 0)
+                return err_wrap(e, ERR_CONFIG, "--initial-cluster");
+    return 0;
+}
+
 int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
 {
     const struct etcd_conf *c = s->conf;
     struct cluster_told told = {c->name, c->initial_advertise_peer_urls, c->initial_cluster,
                                 c->initial_cluster_token, s->network->urls_alike};
-    cleanup_free char *found = NULL, *own = NULL;
+    bool joins = c->initial_cluster_state && strcmp(c->initial_cluster_state, "existing") == 0;
+    cleanup_free char *found = NULL, *own = NULL, *token = NULL;
     struct member *self;
 
     /* Discovery takes these away once it has the list. Without that we would begin alone. */
@@ -225,14 +238,16 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
         told.list = found;
         told.peer_urls = urls;
     }
+    if (c->random_token)
+        told.token = token = xasprintf("%" PRIx64, s->machine->random(s->machine));
     if (r == 0)
         r = cluster_begin(&told, ret, &self, e);
     if (r < 0)
         return r;
     s->member_id = self->id;
     s->cluster_id = cluster_first_id(ret);
-    if (!c->initial_cluster_state || strcmp(c->initial_cluster_state, "existing") != 0)
-        return check_not_begun(s, ret, e);
+    if (!joins)
+        return check_urls(ret, e) ?: check_not_begun(s, ret, e);
     r = join(s, ret, self, e);
     cluster_deinit(ret);
     return r;

@@ -3,6 +3,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
+#include "wire/http2_guard.h"
 
 #define HEALTHY_NS    (5 * NS_PER_S) /* heard from for so long: upstream's HealthInterval */
 #define READY_PERCENT 90             /* of the leader's log that a learner must hold to vote */
@@ -62,7 +63,7 @@ void server_member_changed(struct server *s, const struct member_change *x)
 
 /* --- what we tell of ourselves, through the log --- */
 
-static bool is_known(const struct server *s)
+bool server_is_published(const struct server *s)
 {
     const struct member *m = cluster_member(&s->cluster, s->member_id);
 
@@ -85,7 +86,7 @@ bool server_publish(struct server *s)
     const struct member self = {
         .id = s->member_id, .name = s->conf->name, .client_urls = s->conf->advertise_client_urls};
 
-    if (is_known(s))
+    if (server_is_published(s))
         return true;
     if (s->publishing || !s->leader || !cluster_member(&s->cluster, s->member_id))
         return false;
@@ -93,6 +94,26 @@ bool server_publish(struct server *s)
     int r = server_propose_attributes(s, &self, published, s);
     if (r < 0)
         published(s, r, NULL);
+    return false;
+}
+
+/* --- whom we listen to --- */
+
+bool server_is_alone(const struct server *s)
+{
+    return s->cluster.n == 1 && s->cluster.members[0].id == s->member_id;
+}
+
+/* In a larger cluster an unknown sender may be a member whose addition has not arrived here yet. */
+bool server_may_hear(const struct server *s, const struct raft_message *m)
+{
+    static struct rate lines; /* like the log, one for the process */
+
+    if (!server_is_alone(s))
+        return true;
+    if (rate_take(&lines, 1, 5, server_now_ns(s)))
+        log_warn("raft", "dropped a message, because this cluster has no other member",
+                 LOG_HEX("from", m->from));
     return false;
 }
 

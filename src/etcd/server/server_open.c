@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "etcd/apply/records.h"
 #include "etcd/cluster/member_id.h"
+#include "etcd/server/conf_data.h"
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/install.h"
 #include "etcd/wal/wal_internal.h"
@@ -22,6 +23,65 @@
 /* Of an empty member: two segments of the log, the store's headroom in pages that may end half
  * full, and some for what is rounded up. */
 #define ROOM_WANTED (2 * WAL_SEGMENT_BYTES + 2 * SPACE_HEADROOM + (8u << 20))
+
+/* --- the settings --- */
+
+int server_open_conf(struct server *s, struct err *e)
+{
+    const struct etcd_conf *c = s->conf;
+    int r = etcd_conf_check_cluster(c, e);
+
+    if (r == 0)
+        r = autocompact_init(&s->autocompact, c->compaction_mode == COMPACT_PERIODIC,
+                             c->compaction_retention, server_now_ns(s), e);
+    if (r == 0)
+        r = server_auth_open(s, e);
+    if (r == 0 && c->access_log)
+        r = access_log_open(c->access_log, &s->access_log, e);
+    return r;
+}
+
+int server_check_conf(const struct etcd_conf *conf, struct err *e)
+{
+    cleanup_free struct server *s = xcalloc(1, sizeof *s);
+
+    s->conf = conf;
+    s->clock = clock_system;
+    server_auth_init(s);
+    int r = server_open_conf(s, e);
+    server_auth_free(s);
+    access_log_close(s->access_log);
+    return r;
+}
+
+/* These settings count at the first start only, which surprises who changes them later. */
+static void warn_of_stale_settings(const struct server *s)
+{
+    const struct etcd_conf *c = s->conf;
+    char *const *urls = s->cluster.members[0].peer_urls;
+
+    if (etcd_conf_listed_members(c) > 1)
+        log_warn("etcdserver",
+                 "this member is alone in its cluster, though --initial-cluster names others: they "
+                 "are added with 'etcdctl member add'",
+                 LOG_STR("initial-cluster", c->initial_cluster));
+    if (urls[0] && !urls_equal(urls, c->initial_advertise_peer_urls))
+        log_warn("etcdserver",
+                 "this member keeps its peer URL, though --initial-advertise-peer-urls differs: it "
+                 "is changed with 'etcdctl member update'",
+                 LOG_HEX("local-member-id", s->member_id), LOG_STR("peer-url", urls[0]));
+}
+
+int server_check_data(const struct server *s, struct err *e)
+{
+    const struct member_data data = {&s->cluster, s->member_id,
+                                     data_dir_configured_alone(s->conf->data_dir)};
+    int r = etcd_conf_check_data(s->conf, &data, e);
+
+    if (r == 0 && server_is_alone(s))
+        warn_of_stale_settings(s);
+    return r;
+}
 
 /* --- directories --- */
 
@@ -224,67 +284,62 @@ static int create_log(struct server *s, const char *dir, uint64_t applied, struc
                        "no log in '%s' although the store holds index %" PRIu64
                        ": put the log's files back, or restore from a snapshot",
                        dir, applied);
-    int r = server_find_cluster(s, first, e);
+    int r = s->member_id ? 0 : server_find_cluster(s, first, e);
     struct wal_meta meta = {s->cluster_id, s->member_id};
     return r < 0 ? r : wal_create_conf(dir, &meta, s->machine->wal, e);
 }
 
-/* The list counts at the first start only. Who turns a member alone into one of several by it would
- * have two stores. */
-static void warn_of_list(const struct server *s)
+/* The log has ids but no entries: the first start was cut off, or has not heard from the cluster
+ * that it joins. A cluster of one can go on with those ids, because nobody else computes them. */
+static int match_empty_log(struct server *s, const char *dir, const struct wal_meta *meta,
+                           struct cluster *first, struct err *e)
 {
-    const char *list = s->conf->initial_cluster;
-    struct cluster told;
+    int r = s->member_id ? 0 : server_find_cluster(s, first, e);
 
-    if (s->cluster.n != 1 || !list || cluster_from_list(list, "", &told, NULL) < 0)
-        return;
-    if (told.n > 1)
-        log_warn("etcdserver",
-                 "this member is alone in its cluster, though --initial-cluster names others: they "
-                 "are added with 'etcdctl member add'",
-                 LOG_STR("initial-cluster", list));
-    cluster_deinit(&told);
+    if (r < 0)
+        return r;
+    if (first->n == 1 && meta->cluster_id == cluster_id_make(&meta->member_id, 1))
+        first->members[0].id = meta->member_id;
+    else if (s->member_id != meta->member_id || s->cluster_id != meta->cluster_id)
+        return err_set(e, ERR_CONFIG,
+                       "'%s' was begun for member %" PRIx64 " of cluster %" PRIx64
+                       ", but by the settings this is member %" PRIx64 " of cluster %" PRIx64
+                       ": that log holds no entries; move it aside and start again",
+                       dir, meta->member_id, meta->cluster_id, s->member_id, s->cluster_id);
+    return 0;
 }
 
-static int open_log(struct server *s, const char *dir, struct err *e)
+/* first: as of server_find_cluster, which has run already if s->member_id is set. */
+static int open_log(struct server *s, const char *dir, struct cluster *first, struct err *e)
 {
     struct wal_recovered rec = {0};
     struct restored x = {0};
-    struct cluster first = {0};
     uint64_t term;
 
     mvcc_applied(s->mvcc, &x.applied, &term);
-    int r = wal_exists(dir) ? 0 : create_log(s, dir, x.applied, &first, e);
+    int r = wal_exists(dir) ? 0 : create_log(s, dir, x.applied, first, e);
     if (r == 0)
         r = wal_open_conf(dir, 0, keep_entry, &x, s->machine->wal, &rec, &s->wal, e);
     if (r == 0) {
         report_torn(&rec);
-        s->cluster_id = rec.meta.cluster_id;
-        s->member_id = rec.meta.member_id;
         s->marked_index = rec.snap_index;
         s->cut = s->cut_next = (struct log_place){rec.snap_index, rec.snap_term};
         r = check_log_fits(&rec, x.applied, e);
     }
-    /* Also when the first start was cut off behind the making of the log. */
-    if (r == 0 && rec.last_index == 0 && !first.n && !s->met.n)
-        r = server_find_cluster(s, &first, e);
-    if (r == 0 && s->met.n && s->member_id != rec.meta.member_id)
-        r = err_set(e, ERR_CONFIG,
-                    "'%s' was begun for member %" PRIx64
-                    ", but the cluster knows this one as %" PRIx64 ": empty the data directory",
-                    dir, rec.meta.member_id, s->member_id);
-    if (r == 0 && rec.last_index == 0 && first.n)
-        r = write_first_entries(s, &first, &rec, &x, e);
+    if (r == 0 && rec.last_index == 0)
+        r = match_empty_log(s, dir, &rec.meta, first, e);
+    s->cluster_id = rec.meta.cluster_id;
+    s->member_id = rec.meta.member_id;
+    if (r == 0 && rec.last_index == 0 && first->n)
+        r = write_first_entries(s, first, &rec, &x, e);
     if (r == 0 && !s->cluster.n && (x.applied || (x.n && x.first_type == RAFT_ENTRY_NORMAL)))
         r = know_lone_member(s, &x);
     if (r == 0)
         r = start_raft(s, &rec, &x, e);
-    warn_of_list(s);
     s->hard_state = rec.hard_state;
     s->log_last = rec.last_index;
     s->log_commit = rec.hard_state.commit;
     proposals_init(&s->proposals, s->member_id, clock_wall_ns(&s->clock) / NS_PER_MS);
-    cluster_deinit(&first);
     free_restored(&x);
     return r;
 }
@@ -408,27 +463,29 @@ int server_open_member(struct server *s, struct err *e)
     const struct etcd_conf *c = s->conf;
     cleanup_free char *member = xasprintf("%s/member", c->data_dir);
     cleanup_free char *wal = data_dir_log(c->data_dir, c->wal_dir);
+    cleanup_free char *db = xasprintf("%s/snap/db", member);
+    struct cluster first = {0};
     enum data_dir_state state;
     int r = data_dir_look(c->data_dir, c->wal_dir, &state, e);
 
     s->snap_dir = xasprintf("%s/snap", member);
-    if (r == 0)
-        r = etcd_conf_check_cluster(c, e);
+    /* Before anything is made. A store without a log is looked into first: it may hold data. */
+    if (r == 0 && state == DATA_DIR_NEW && access(db, F_OK) < 0)
+        r = server_find_cluster(s, &first, e);
     if (r == 0)
         r = make_dirs(c, (char *const[]){member, s->snap_dir, wal}, e);
     if (r == 0)
         r = finish_install(s, wal, e);
     if (r == 0)
         r = server_open_store(s, e);
+    s->readiness.agreed = version_of(s->cluster.version);
     if (r == 0 && c->force_new_cluster && wal_exists(wal))
         r = server_stand_alone(s, wal, e);
     if (r == 0)
-        r = open_log(s, wal, e);
+        r = open_log(s, wal, &first, e);
     if (r == 0)
         r = server_peers_open(s, s->peer_tls, e);
     s->writer = log_writer_new(s->machine, s->wal, server_log_done, s);
-    if (r == 0)
-        r = autocompact_init(&s->autocompact, c->compaction_mode == COMPACT_PERIODIC,
-                             c->compaction_retention, server_now_ns(s), e);
+    cluster_deinit(&first);
     return say_room_wanted(r, c->data_dir, e);
 }

@@ -75,6 +75,8 @@ static bool fits_the_log(const struct raft_message *m)
 
 void server_hear(struct server *s, const struct raft_message *m)
 {
+    if (!server_may_hear(s, m))
+        return;
     if (!fits_the_log(m)) {
         log_error("raft", "dropped a message with an entry that is too large for the log",
                   LOG_HEX("from", m->from),

@@ -295,14 +295,6 @@ static void on_tick(struct server *s)
     server_ready_maybe(s);
 }
 
-void server_ready_maybe(struct server *s)
-{
-    if (s->ready_told || !server_publish(s))
-        return;
-    s->ready_told = true;
-    s->on_ready(s->on_ready_ctx);
-}
-
 void server_woken(void *server, enum wake what)
 {
     struct server *s = server;

@@ -157,6 +157,11 @@ static void change(struct v2_call *c, struct slice name, struct member_change *x
     if (x->type == RAFT_ADD_VOTER)
         x->member.id = member_id_make_joining(x->member.peer_urls,
                                               (uint64_t)server_wall_ns(c->server) / NS_PER_S);
+    struct err e;
+    if (server_check_reachable(c->server, x, &e) < 0) {
+        v2_reply_message(c, 400, "%s", e.msg);
+        return;
+    }
     c->state = x;
     int r = server_may_change(c->server, x);
     if (r == 0)

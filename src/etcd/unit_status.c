@@ -1,0 +1,49 @@
+#include "etcd/unit_status.h"
+
+#include "base/notify.h"
+
+#define UPDATE_MS 1000
+/* A member whose loop stands still for this minute does run into the time-out. */
+#define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=60000000"
+
+/* A failure is not logged, because it would be every second; READY=1 reports it once. */
+static void update(uv_timer_t *timer)
+{
+    struct unit_status *u = timer->data;
+    cleanup_free char *text = server_status_text(u->server);
+
+    if (u->ready && u->sent && strcmp(text, u->sent) == 0)
+        return;
+    cleanup_free char *message =
+        xasprintf("STATUS=%s%s", text, u->ready ? "" : "\n" EXTEND_TIMEOUT);
+    if (notify_send(message) < 0)
+        return;
+    free(u->sent);
+    u->sent = take_ptr(&text);
+}
+
+void unit_status_start(struct unit_status *u, uv_loop_t *loop, const struct server *s)
+{
+    u->server = s;
+    u->timer.data = u;
+    uv_timer_init(loop, &u->timer);
+    uv_timer_start(&u->timer, update, 0, UPDATE_MS);
+}
+
+void unit_status_ready(struct unit_status *u)
+{
+    u->ready = true;
+    notify_tell(NOTIFY_READY);
+    update(&u->timer);
+}
+
+void unit_status_stopping(struct unit_status *u)
+{
+    uv_timer_stop(&u->timer);
+    notify_tell(NOTIFY_STOPPING);
+}
+
+void unit_status_deinit(struct unit_status *u)
+{
+    free(take_ptr(&u->sent));
+}

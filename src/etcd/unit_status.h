@@ -1,0 +1,24 @@
+/*
+ * unit_status: tells the service manager, by sd_notify(3), when the member is ready and what it
+ * waits for. Until it is ready the start's time-out is extended again and again, because the other
+ * members may be down for any time, and a restart of this one would not help.
+ */
+#ifndef ETCD_UNIT_STATUS_H
+#define ETCD_UNIT_STATUS_H
+
+#include "etcd/server/server.h"
+
+struct unit_status {
+    uv_timer_t timer; /* closed by the loop's owner */
+    const struct server *server;
+    char *sent; /* the last status */
+    bool ready;
+};
+
+/* u begins zeroed. The server is borrowed. */
+void unit_status_start(struct unit_status *u, uv_loop_t *loop, const struct server *s);
+void unit_status_ready(struct unit_status *u);
+void unit_status_stopping(struct unit_status *u);
+void unit_status_deinit(struct unit_status *u);
+
+#endif
