@@ -81,22 +81,41 @@ static char *member_dir(uint64_t i)
     return i == 0 ? xstrdup("etcd") : xasprintf("etcd-%" PRIu64, i + 1);
 }
 
-/* Data that was begun by fewer or more members goes on only as it began. */
+/* Data that was begun by fewer or more members goes on only as it began. All get their directories
+ * before the first one starts, and a member whose first start failed has left its own empty. */
 static int check_members(const struct up_conf *c, struct err *e)
 {
-    uint64_t there = 0;
+    uint64_t there = 0, dirs = 0;
 
     for (uint64_t i = 0; i < MEMBERS_MAX; i++) {
         cleanup_free char *name = member_dir(i);
-        cleanup_free char *path = xasprintf("%s/%s/member", c->dir, name);
+        cleanup_free char *dir = xasprintf("%s/%s", c->dir, name);
+        cleanup_free char *path = xasprintf("%s/member", dir);
         there += access(path, F_OK) == 0;
+        dirs += access(dir, F_OK) == 0;
     }
-    if (there == 0 || there == c->members)
+    for (uint64_t i = c->members; there == 0 && i < MEMBERS_MAX; i++) {
+        cleanup_free char *name = member_dir(i);
+        cleanup_free char *dir = xasprintf("%s/%s", c->dir, name);
+        (void)rmdir(dir); /* only if empty: left by a start with more members that failed */
+    }
+    if (there == 0 || there == c->members || dirs == c->members)
         return 0;
     return err_set(e, ERR_USAGE,
                    "'%s' holds an etcd of %" PRIu64 " member%s: give --members %" PRIu64
                    ", or another --dir",
                    c->dir, there, there == 1 ? "" : "s", there);
+}
+
+/* A member alone does without its peer port; one of several does not. */
+static int check_peer_port(const char *url, struct err *e)
+{
+    struct place at;
+    int r = place_parse(url, &at, e);
+
+    if (r == 0)
+        r = port_check(&at, e);
+    return r < 0 ? err_wrap(e, r, "etcd cannot listen at %s (give another --peer-url)", url) : 0;
 }
 
 static int add_members(struct instances *u, const struct service_row *row,
@@ -122,6 +141,8 @@ static int add_members(struct instances *u, const struct service_row *row,
         each.client_url = u->client_urls[i];
         each.peer_url = u->peer_urls[i];
         r = add_instance(u, row, &each, dir, now_ms, e);
+        if (r == 0 && conf->members > 1)
+            r = check_peer_port(each.peer_url, e);
     }
     return r;
 }

@@ -19,23 +19,15 @@ enum { LEVEL_DEBUG = 1, LEVEL_ERROR = 4 };
 static void etcd_command(const struct up_conf *c, const char *data_dir,
                          const char *args[SERVICE_ARGS_MAX])
 {
-    const char *const words[] = {"etcd",
-                                 "--name",
-                                 c->name,
-                                 "--data-dir",
-                                 data_dir,
-                                 "--listen-client-urls",
-                                 c->client_url,
-                                 "--advertise-client-urls",
-                                 c->client_url,
-                                 "--listen-peer-urls",
-                                 c->peer_url,
-                                 "--initial-advertise-peer-urls",
-                                 c->peer_url,
-                                 "--initial-cluster",
-                                 c->cluster,
-                                 "--log-level",
-                                 service_log_levels[MAX(c->log_level, LEVEL_DEBUG)],
+    const char *const words[] = {"etcd",        "--name",
+                                 c->name,       "--data-dir",
+                                 data_dir,      "--listen-client-urls",
+                                 c->client_url, "--advertise-client-urls",
+                                 c->client_url, "--listen-peer-urls",
+                                 c->peer_url,   "--initial-advertise-peer-urls",
+                                 c->peer_url,   "--initial-cluster",
+                                 c->cluster,    "--random-cluster-token",
+                                 "--log-level", service_log_levels[MAX(c->log_level, LEVEL_DEBUG)],
                                  NULL};
 
     static_assert(ARRAY_LEN(words) <= SERVICE_ARGS_MAX, "room for every word");

@@ -126,6 +126,25 @@ def test_up_brings_a_cluster_up(up):
     assert up.process.wait(20) == 3 and "give --members 3" in (up.dir / "log").read_text()
 
 
+def test_each_node_has_ids_of_its_own(up):
+    ids = set()
+    for _ in range(2):
+        up.start().wait_serving()
+        with Api(f"127.0.0.1:{up.port}") as api:
+            ids.add(api.Status().header.cluster_id)
+        up.process.terminate()
+        up.process.wait(20)
+        shutil.rmtree(up.dir / "data")
+    assert len(ids) == 2
+
+
+def test_a_cluster_whose_peer_port_is_taken_is_not_begun(up):
+    up.port, up.peer_port, up.more = free_row(3), free_row(3), ["--members=2"]
+    with socket.create_server(("127.0.0.1", up.peer_port + 2)):
+        assert up.start().process.wait(20) != 0
+    assert "give another --peer-url" in (up.dir / "log").read_text() and not (up.dir / "data").exists()
+
+
 def test_services_do_not_outlive_a_killed_up(up):
     up.start().wait_serving()
     etcd, = up.children()
