@@ -4,18 +4,18 @@
 # The service may write only below /var/lib/stead-etcd and /var/log/stead-etcd.
 data-dir: /var/lib/stead-etcd/data
 
+# This installation's store gets ids of its own. A cluster takes its ids from initial-cluster.
+# How machines become a cluster: /usr/share/doc/stead/docs/guides/install.md
+random-cluster-token: true
+
 # Every user of this machine may read and write all keys, until the store has TLS with client
 # certificates, or users and roles. Set one of them up before you listen on other addresses.
 listen-client-urls: http://127.0.0.1:2379
 advertise-client-urls: http://127.0.0.1:2379
 
-# A member that is alone takes no orders at its peer port. In a cluster, whoever can connect to that
-# port can read and write all keys, whatever users and roles say: use peer-transport-security.
+# A member that is alone accepts no Raft messages. In a cluster, whoever can connect to the peer port
+# can read and write all keys, whatever users and roles say: use peer-transport-security.
 listen-peer-urls: http://127.0.0.1:2380
-
-# This installation's store gets ids of its own. A cluster takes its ids from initial-cluster.
-# How machines become a cluster: /usr/share/doc/stead/docs/guides/install.md
-random-cluster-token: true
 
 # With https:// above. The group stead-etcd has to be able to read the files.
 #client-transport-security:

@@ -1,11 +1,14 @@
 """The start of a member: a first one that fails, its ids, data that contradict the settings, and what "ready" means."""
+import hashlib
 import http.client
+import http.server
 import json
 import pathlib
 import re
 import shutil
 import socket
 import subprocess
+import threading
 
 import pytest
 
@@ -119,6 +122,42 @@ def test_a_first_start_on_a_full_disk_makes_no_member():
         subprocess.run(["mount", "-o", "remount,size=200m", disk], check=True)
         s.peer_port, = free_ports(1)
         assert s.start().api.MemberList().members[0].peerURLs == [f"http://127.0.0.1:{s.peer_port}"]
+
+
+def leave_an_empty_log(m, cluster_id, member_id):
+    """It joins at a mock that tells it these ids, and sends it nothing."""
+    class Members(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = json.dumps([{"id": 1, "peerURLs": [url]}, {"id": member_id, "peerURLs": [m.peer_url]}]).encode()
+            self.send_response(200 if self.path == "/members" else 503)
+            self.send_header("X-Etcd-Cluster-ID", f"{cluster_id:x}")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Members) as mock:
+        threading.Thread(target=mock.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{mock.server_port}"
+        m.cluster, m.state = f"other={url},{m.name}={m.peer_url}", "existing"
+        m.spawn().wait_log("serving peer traffic")
+        m.kill()
+        mock.shutdown()
+    m.cluster, m.state = f"{m.name}={m.peer_url}", "new"
+
+
+def test_an_empty_log_of_another_cluster_is_not_taken():
+    with Member() as m:
+        leave_an_empty_log(m, 5, 7)
+        assert "holds no entries" in refusal(m)
+        (m.data_dir / "member/wal").rename(m.dir / "wal")
+        m.start().api.Put(key=b"k")
+
+
+def test_a_first_start_alone_that_was_cut_off_keeps_the_ids_that_it_drew():
+    cluster_id = int.from_bytes(hashlib.sha1((7).to_bytes(8, "big")).digest()[:8], "big")  # of member 7 alone
+    with Member(args=["--random-cluster-token"]) as m:
+        leave_an_empty_log(m, cluster_id, 7)
+        assert ids(m.start()) == ids(m.restart()) == (cluster_id, 7)
 
 
 # ---- machines with the package ---------------------------------------------------------------------
@@ -273,7 +312,7 @@ def varint(n):
     return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
 
 
-def test_a_member_alone_takes_no_orders_at_its_peer_port(fresh):
+def test_a_member_alone_accepts_no_raft_messages(fresh):
     cluster_id, member_id = ids(fresh)
 
     def ask(method, path, body=b""):
