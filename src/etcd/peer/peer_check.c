@@ -66,3 +66,32 @@ bool peer_has_streams(const struct http_header *h, size_t n)
 {
     return release_of(h, n, "x-server-version") > release(SLICE_LIT("2.0.0"));
 }
+
+static uint64_t id_in(const struct http_header *h, size_t n, const char *name)
+{
+    uint64_t id;
+
+    return peer_id_parse(http_headers_get(h, n, name), &id) == 0 ? id : 0;
+}
+
+struct peer_sender peer_sender_of(const struct http_header *h, size_t n)
+{
+    return (struct peer_sender){.cluster_id = id_in(h, n, "x-etcd-cluster-id"),
+                                .member_id = id_in(h, n, "x-server-from"),
+                                .instance = id_in(h, n, "x-server-instance")};
+}
+
+bool peer_is_another(const struct peer_sender *from, int status, struct slice body,
+                     uint64_t member_id)
+{
+    if (from->member_id)
+        return from->member_id != member_id;
+    return status == 412 && slice_eq_str(slice_trim(body, "\n"), PEER_MISMATCH_TEXT);
+}
+
+bool peer_says_removed(const struct peer_sender *from, int status, struct slice body,
+                       uint64_t cluster_id, uint64_t member_id)
+{
+    return status == 410 && slice_eq_str(slice_trim(body, "\n"), PEER_REMOVED_TEXT) &&
+           from->cluster_id == cluster_id && !peer_is_another(from, status, body, member_id);
+}

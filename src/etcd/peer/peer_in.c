@@ -3,7 +3,8 @@
  */
 #include "etcd/peer/peers_internal.h"
 
-#define SETTLED_MS 1000
+#define SETTLED_MS      1000
+#define WARN_ADDRESS_NS (30 * NS_PER_S) /* between two lines about one member's address */
 
 static const char *const pages[] = {[FRAMES_MESSAGE] = "message", [FRAMES_MSGAPP] = "msgapp"};
 
@@ -47,6 +48,7 @@ static void on_head(struct http_call *c, const struct http1_answer *a)
     struct stream_in *s = http_call_user(c);
 
     s->status = a->status;
+    s->sender = peer_sender_of(a->headers, a->nheaders);
     if (a->status == 200 && !peer_has_streams(a->headers, a->nheaders))
         s->status = 0; /* a server that does not know what it answers */
     if (s->status != 200)
@@ -90,14 +92,38 @@ static void on_piece(struct http_call *c, struct slice piece)
     }
 }
 
+static void warn_of_address(struct stream_in *s)
+{
+    struct member *m = s->member;
+    uint64_t now = peers_now_ns(m->peers);
+    char found[PEER_ID_CHARS] = "unknown";
+
+    if (now < m->warn_address_at_ns || s->url >= m->nurls)
+        return;
+    m->warn_address_at_ns = now + WARN_ADDRESS_NS;
+    if (s->sender.member_id)
+        peer_id_text(s->sender.member_id, found);
+    log_warn(COMPONENT, "another member answers at a member's address",
+             LOG_STR("address", m->urls[s->url]), LOG_HEX("expected-member-id", m->id),
+             LOG_STR("answering-member-id", found),
+             LOG_STR("advice", "compare --listen-peer-urls and the data directory there with "
+                               "'etcdctl member list'"));
+}
+
+/* Only here do we learn of our removal from others. A 403 for a single message is no such sign:
+ * release 0.2 also sends it for a message that is misdirected, or passed on for a removed member.
+ */
 static void refused(struct stream_in *s)
 {
     struct peers *p = s->member->peers;
+    struct slice body = slice_of(s->answer, s->answer_n);
     char why[PEER_WHY_MAX];
 
-    peer_refusal_text(s->status, slice_of(s->answer, s->answer_n), why);
+    peer_refusal_text(s->status, body, why);
     ended(s, s->status ? why : "the server there has no streams");
-    if (s->status == 410)
+    if (peer_is_another(&s->sender, s->status, body, s->member->id))
+        warn_of_address(s);
+    if (peer_says_removed(&s->sender, s->status, body, p->conf.cluster_id, s->member->id))
         p->conf.we_are_removed(p->conf.ctx);
 }
 
@@ -118,16 +144,13 @@ static void dial(struct stream_in *s)
     struct http_header headers[PEER_HEADERS_MAX];
     struct member *m = s->member;
     struct peers *p = m->peers;
-    char to[PEER_ID_CHARS];
-
-    peer_id_text(m->id, to);
     cleanup_free char *url =
         xasprintf("%s/raft/stream/%s/%s", m->urls[m->url], pages[s->kind], p->id);
     struct http_ask ask = {
         .method = "GET",
         .url = url,
         .headers = headers,
-        .nheaders = peers_headers(p, "X-Raft-To", to, headers),
+        .nheaders = peers_headers(m, NULL, NULL, headers),
         .connect_ms = peers_connect_ms(p),
         .head_ms = PEER_SILENCE_MS,
         .silence_ms = PEER_SILENCE_MS,

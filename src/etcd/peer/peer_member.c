@@ -35,6 +35,7 @@ static struct member *member_new(struct peers *p, uint64_t id)
 
     m->peers = p;
     m->id = id;
+    peer_id_text(id, m->id_text);
     list_init(&m->posts);
     histogram_init(&m->counts.trips, &peer_trip_bounds);
     for (enum frames_kind kind = FRAMES_MESSAGE; kind <= FRAMES_MSGAPP; kind++) {

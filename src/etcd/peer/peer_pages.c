@@ -19,20 +19,77 @@ void peers_log_refusal(const struct http_exchange *x, const char *why, uint64_t 
                  LOG_STR("remote-addr", x->peer ? x->peer->addr : ""), LOG_STR("error", why));
 }
 
-void peer_refuse(const struct peers *p, struct http_exchange *x, int status, const char *why)
+static void reply_refusal(const struct peers *p, struct http_exchange *x, int status,
+                          const char *why)
 {
     char text[PEER_WHY_MAX];
     const struct http_header h[] = {
         {SLICE_LIT("X-Etcd-Cluster-ID"), slice_str(p->cluster)},
         {SLICE_LIT("X-Server-Version"), SLICE_LIT(ETCD_VERSION)},
+        {SLICE_LIT("X-Server-From"), slice_str(p->id)},
         {SLICE_LIT("Content-Type"), SLICE_LIT("text/plain; charset=utf-8")},
         {SLICE_LIT("Allow"),
          slice_eq_str(x->req->method, "GET") ? SLICE_LIT("POST") : SLICE_LIT("GET")},
     };
 
-    peers_log_refusal(x, why, peers_now_ns(p));
     snprintf(text, sizeof text, "%s\n", why);
-    x->ops->reply(x, status, h, status == 405 ? 4 : 3, slice_str(text));
+    x->ops->reply(x, status, h, ARRAY_LEN(h) - (status != 405), slice_str(text));
+}
+
+void peer_refuse(const struct peers *p, struct http_exchange *x, int status, const char *why)
+{
+    peers_log_refusal(x, why, peers_now_ns(p));
+    reply_refusal(p, x, status, why);
+}
+
+static struct peer_sender sender_of(const struct http_exchange *x)
+{
+    return peer_sender_of(x->req->headers, x->req->nheaders);
+}
+
+/* The status must not be 403 or 410, at which upstream's members and release 0.2 stop. */
+static void refuse_misdirected(struct peers *p, struct http_exchange *x, uint64_t to, int status,
+                               const char *why)
+{
+    if (rate_take(&p->refusals_log, 1, 5, peers_now_ns(p))) {
+        struct slice host = http_header_get(x->req, "host");
+        cleanup_free char *address =
+            xasprintf("%.*s", (int)host.n, host.n ? (const char *)host.p : "");
+        log_warn(COMPONENT, "refused a request that is meant for another member",
+                 LOG_STR("address", address), LOG_HEX("expected-member-id", to),
+                 LOG_HEX("answering-member-id", p->conf.member_id),
+                 LOG_HEX("remote-peer-id", sender_of(x).member_id),
+                 LOG_STR("remote-addr", x->peer ? x->peer->addr : ""));
+    }
+    reply_refusal(p, x, status, why);
+}
+
+/* Whether another process answers at the sender's address under the same id. The sender then runs
+ * on a copy of that member's data, and must neither take its streams nor acknowledge for it. */
+static bool is_duplicate(const struct peers *p, const struct peer_sender *from)
+{
+    const struct member *m = peers_find(p, from->member_id);
+    const struct stream_in *s = m ? &m->in[FRAMES_MESSAGE] : NULL;
+
+    return s && s->up && s->sender.instance && from->instance &&
+           s->sender.instance != from->instance;
+}
+
+/* Refuses a request of our cluster that is for another member or from a duplicate of one. */
+static bool refuse_wrong_member(struct peers *p, struct http_exchange *x)
+{
+    struct peer_sender from = sender_of(x);
+    uint64_t to;
+
+    if (from.cluster_id != p->conf.cluster_id)
+        return false;
+    if (peer_id_parse(http_header_get(x->req, "x-raft-to"), &to) == 0 && to != p->conf.member_id)
+        refuse_misdirected(p, x, to, 412, PEER_MISMATCH_TEXT);
+    else if (is_duplicate(p, &from))
+        peer_refuse(p, x, 412, "another process with this member ID answers at its address");
+    else
+        return false;
+    return true;
 }
 
 /* Method, versions and cluster; answers if something is wrong. */
@@ -56,7 +113,8 @@ static void serve_stream(struct peers *p, struct http_exchange *x, enum frames_k
 {
     struct slice urls = http_header_get(x->req, "x-peerurls");
     const struct http_header h[] = {{SLICE_LIT("X-Etcd-Cluster-ID"), slice_str(p->cluster)},
-                                    {SLICE_LIT("X-Server-Version"), SLICE_LIT(ETCD_VERSION)}};
+                                    {SLICE_LIT("X-Server-Version"), SLICE_LIT(ETCD_VERSION)},
+                                    {SLICE_LIT("X-Server-Instance"), slice_str(p->instance)}};
     uint64_t from;
 
     if (peer_id_parse(id, &from) < 0) {
@@ -64,7 +122,7 @@ static void serve_stream(struct peers *p, struct http_exchange *x, enum frames_k
         return;
     }
     if (p->conf.is_removed(p->conf.ctx, from)) {
-        peer_refuse(p, x, 410, "removed member");
+        peer_refuse(p, x, 410, PEER_REMOVED_TEXT);
         return;
     }
     struct member *m = peers_find(p, from);
@@ -74,7 +132,7 @@ static void serve_stream(struct peers *p, struct http_exchange *x, enum frames_k
         return;
     }
     if (!slice_eq_str(http_header_get(x->req, "x-raft-to"), p->id)) {
-        peer_refuse(p, x, 412, "to field mismatch");
+        peer_refuse(p, x, 412, PEER_MISMATCH_TEXT);
         return;
     }
     x->ops->begin(x, 200, h, ARRAY_LEN(h));
@@ -100,7 +158,7 @@ static void stream_page(struct peers *p, struct http_exchange *x)
 /* --- single messages --- */
 
 /* In the form of upstream's HTTPError, by which members learn that they were removed. */
-void peer_forbid(const struct peers *p, struct http_exchange *x, const char *why)
+static void forbid(const struct peers *p, struct http_exchange *x, const char *why)
 {
     const struct http_header h[] = {{SLICE_LIT("X-Etcd-Cluster-ID"), slice_str(p->cluster)},
                                     {SLICE_LIT("Content-Type"), SLICE_LIT("application/json")}};
@@ -108,6 +166,24 @@ void peer_forbid(const struct peers *p, struct http_exchange *x, const char *why
 
     snprintf(text, sizeof text, "{\"message\":\"%s\"}", why);
     x->ops->reply(x, 403, h, ARRAY_LEN(h), slice_str(text));
+}
+
+bool peer_may_post(struct peers *p, struct http_exchange *x, const struct raft_message *m)
+{
+    static const char removed[] = "cannot process message from removed member";
+
+    if (m->to != p->conf.member_id) {
+        refuse_misdirected(p, x, m->to, 500, "cannot process message to mismatch member");
+        return false;
+    }
+    if (!p->conf.is_removed(p->conf.ctx, m->from))
+        return true;
+    peers_log_refusal(x, removed, peers_now_ns(p));
+    if (sender_of(x).member_id == m->from)
+        forbid(p, x, removed);
+    else /* The sender has only passed the message on, and is not removed itself. */
+        reply_refusal(p, x, 500, removed);
+    return false;
 }
 
 void peer_answer_heard(struct peers *p, struct http_exchange *x)
@@ -141,12 +217,10 @@ static void message_page(struct peers *p, struct http_exchange *x)
     struct member *from = peers_find(p, m.from);
     if (from)
         from->counts.received += x->req->body.n;
-    const char *no = peers_may_hear(p, &m);
-    if (no)
-        peer_forbid(p, x, no);
-    peers_hear(p, &m); /* which logs it in that case */
-    if (!no)
-        peer_answer_heard(p, x);
+    if (!peer_may_post(p, x, &m))
+        return;
+    p->conf.message(p->conf.ctx, &m);
+    peer_answer_heard(p, x);
 }
 
 /* --- */
@@ -178,6 +252,8 @@ bool peers_handle(struct peers *p, struct http_exchange *x)
         {SLICE_LIT("/raft/stream/"), true, stream_page},
     };
 
+    if (refuse_wrong_member(p, x))
+        return true;
     for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
         struct slice path = x->req->path;
         if (pages[i].below ? slice_starts(path, pages[i].path) : slice_eq(path, pages[i].path)) {

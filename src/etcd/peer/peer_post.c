@@ -55,7 +55,6 @@ static void on_done(struct http_call *c, int r, const char *why)
 {
     struct post *o = http_call_user(c);
     struct member *m = o->member;
-    struct peers *p = m->peers;
     int status = r < 0 ? 0 : o->status;
     char no[PEER_WHY_MAX];
 
@@ -68,8 +67,6 @@ static void on_done(struct http_call *c, int r, const char *why)
     }
     post_free(o);
     begin_some(m);
-    if (status == 403)
-        p->conf.we_are_removed(p->conf.ctx);
 }
 
 static void begin(struct post *o)
@@ -81,7 +78,7 @@ static void begin(struct post *o)
         .method = "POST",
         .url = url,
         .headers = headers,
-        .nheaders = peers_headers(m->peers, "Content-Type", "application/protobuf", headers),
+        .nheaders = peers_headers(m, "Content-Type", "application/protobuf", headers),
         .body = buf_slice(&o->body),
         .connect_ms = peers_connect_ms(m->peers),
         .head_ms = POST_MS,
@@ -186,7 +183,7 @@ struct peers_question *peers_ask_as(struct peers *p, const char *token, uint64_t
                        .urls = m->urls,
                        .path = path,
                        .headers = headers,
-                       .nheaders = peers_headers(p, token ? "Authorization" : NULL, token, headers),
+                       .nheaders = peers_headers(m, token ? "Authorization" : NULL, token, headers),
                        .body = body,
                        .timeout_ms = timeout_ms,
                        .done = on_answer,

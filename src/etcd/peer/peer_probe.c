@@ -61,14 +61,14 @@ void peer_probe_tick(struct member *m, uint64_t now_ns)
         return;
     m->probed_ns = now_ns;
     m->probed_at_ns = uv_hrtime();
-    m->probe = http_fetch(
-        m->peers->client,
-        &(struct http_fetch_conf){.method = "GET",
-                                  .urls = m->urls,
-                                  .path = "/raft/probing",
-                                  .headers = headers,
-                                  .nheaders = peers_headers(m->peers, NULL, NULL, headers),
-                                  .timeout_ms = PROBE_MS,
-                                  .done = on_answer,
-                                  .ctx = m});
+    m->probe =
+        http_fetch(m->peers->client,
+                   &(struct http_fetch_conf){.method = "GET",
+                                             .urls = m->urls,
+                                             .path = "/raft/probing",
+                                             .headers = headers,
+                                             .nheaders = peers_headers(m, NULL, NULL, headers),
+                                             .timeout_ms = PROBE_MS,
+                                             .done = on_answer,
+                                             .ctx = m});
 }

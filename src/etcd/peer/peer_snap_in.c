@@ -301,10 +301,7 @@ void peer_snapshot_page(struct peers *p, struct http_exchange *x)
         peer_refuse(p, x, 400, "wrong raft message type");
         return;
     }
-    const char *no = peers_may_hear(p, &s->m);
-    if (no)
-        peer_forbid(p, x, no);
-    else
+    if (peer_may_post(p, x, &s->m))
         begin_saving(s, x);
 }
 

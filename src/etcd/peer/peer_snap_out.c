@@ -104,8 +104,6 @@ static void end(struct snap_out *s, int status, const char *why)
         m->counts.snapshots_lost++;
     snap_free(s);
     p->conf.snapshot_sent(p->conf.ctx, id, status == 204);
-    if (status == 403)
-        p->conf.we_are_removed(p->conf.ctx);
 }
 
 static void on_done(struct http_call *c, int r, const char *why)
@@ -141,7 +139,7 @@ static void post(struct snap_out *s)
     struct peers *p = s->peers;
     const struct member *to = peers_find(p, s->id);
     struct http_header headers[PEER_HEADERS_MAX + 2];
-    size_t n = peers_headers(p, "Content-Type", "application/octet-stream", headers);
+    size_t n = to ? peers_headers(to, "Content-Type", "application/octet-stream", headers) : 0;
     char sum[PEER_ID_CHARS], offset[PEER_ID_CHARS];
     uint64_t left = s->bytes - s->offset;
 

@@ -7,20 +7,23 @@
 #define TICK_MS   100
 #define ARENA_MAX (FRAME_ENTRIES_MAX * sizeof(struct raft_entry))
 
-size_t peers_headers(const struct peers *p, const char *name, const char *value,
+size_t peers_headers(const struct member *to, const char *name, const char *value,
                      struct http_header ret[PEER_HEADERS_MAX])
 {
+    const struct peers *p = to->peers;
     const struct http_header all[PEER_HEADERS_MAX] = {
         {SLICE_LIT("X-Server-From"), slice_str(p->id)},
         {SLICE_LIT("X-Server-Version"), SLICE_LIT(ETCD_VERSION)},
         {SLICE_LIT("X-Min-Cluster-Version"), SLICE_LIT(PEER_MIN_CLUSTER)},
         {SLICE_LIT("X-Etcd-Cluster-ID"), slice_str(p->cluster)},
         {SLICE_LIT("X-PeerURLs"), slice_str(p->urls)},
+        {SLICE_LIT("X-Server-Instance"), slice_str(p->instance)},
+        {SLICE_LIT("X-Raft-To"), slice_str(to->id_text)},
         {slice_str(name), slice_str(value)},
     };
 
     memcpy(ret, all, sizeof all);
-    return name ? 6 : 5;
+    return PEER_HEADERS_MAX - !name;
 }
 
 uint32_t peers_connect_ms(const struct peers *p)
@@ -30,7 +33,8 @@ uint32_t peers_connect_ms(const struct peers *p)
 
 /* --- in and out --- */
 
-const char *peers_may_hear(const struct peers *p, const struct raft_message *m)
+/* NULL: it is for us, from somebody who may speak. */
+static const char *why_not_heard(const struct peers *p, const struct raft_message *m)
 {
     if (p->conf.is_removed(p->conf.ctx, m->from))
         return "cannot process message from removed member";
@@ -41,7 +45,7 @@ const char *peers_may_hear(const struct peers *p, const struct raft_message *m)
 
 void peers_hear(struct peers *p, const struct raft_message *m)
 {
-    const char *no = peers_may_hear(p, m);
+    const char *no = why_not_heard(p, m);
 
     if (!no)
         p->conf.message(p->conf.ctx, m);
@@ -144,12 +148,17 @@ int peers_new(const struct peers_conf *conf, struct peers **ret, struct err *e)
 
     if (access(conf->snap_dir, W_OK) < 0)
         return err_set(e, -errno, "write received snapshots to '%s'", conf->snap_dir);
+    uint64_t instance;
+    int r = uv_random(NULL, NULL, &instance, sizeof instance, 0, NULL);
+    if (r < 0)
+        return err_set(e, r, "get a random number");
     struct peers *p = xcalloc(1, sizeof *p);
     p->conf = *conf;
     p->snap_dir = xstrdup(conf->snap_dir);
     p->urls = join(conf->peer_urls);
     peer_id_text(conf->member_id, p->id);
     peer_id_text(conf->cluster_id, p->cluster);
+    peer_id_text(instance, p->instance);
     list_init(&p->members);
     list_init(&p->gone);
     list_init(&p->questions);

@@ -40,7 +40,9 @@ struct peers_conf {
     void (*snapshot)(void *ctx, const struct raft_message *m, struct slice v2, const char *path);
     void (*unreachable)(void *ctx, uint64_t id); /* something for this member is lost */
     void (*snapshot_sent)(void *ctx, uint64_t id, bool ok);
-    void (*we_are_removed)(void *ctx); /* a member says so; may come several times */
+    /* A member of our cluster that we dialled says so (peer_says_removed); may come several
+     * times. */
+    void (*we_are_removed)(void *ctx);
     void *ctx;
 };
 
@@ -100,7 +102,8 @@ struct peers_question *peers_ask_as(struct peers *p, const char *token, uint64_t
                                     void *ctx);
 void peers_ask_cancel(struct peers_question *q);
 
-/* The peer port's handler: answers /raft and all below it. false: another page, not answered. */
+/* The peer port's handler: answers /raft and all below it, and refuses any request that is meant
+ * for another member. false: another page, not answered. */
 bool peers_handle(struct peers *p, struct http_exchange *x);
 /* Before x is refused: a line for whoever has to find out, and not thousands. */
 void peers_log_refusal(const struct http_exchange *x, const char *why, uint64_t now_ns);

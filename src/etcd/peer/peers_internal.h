@@ -38,6 +38,7 @@ struct stream_in {
     size_t url;             /* which it went to */
     bool up;
     int status;
+    struct peer_sender sender; /* of the response */
     uint64_t dialled_ns;
     struct frames_reader frames;
     char answer[PEER_ANSWER_MAX]; /* the body of a refusal */
@@ -73,6 +74,7 @@ struct member {
     struct peers *peers;
     struct list node;
     uint64_t id;
+    char id_text[PEER_ID_CHARS];
     char **urls;
     size_t nurls, url; /* the one in use */
     bool joined;       /* a member, with streams */
@@ -87,6 +89,7 @@ struct member {
     uint64_t probed_ns;
     uint64_t probed_at_ns; /* uv_hrtime: a round trip is shorter than a turn of the loop */
     bool clock_told;
+    uint64_t warn_address_at_ns; /* the log says again from then on that another member answers */
     struct peer_counts counts;
 };
 
@@ -107,7 +110,7 @@ struct peers {
     void *stopped_ctx;
     struct rate refusals_log;
     /* What we say of ourselves. */
-    char id[PEER_ID_CHARS], cluster[PEER_ID_CHARS];
+    char id[PEER_ID_CHARS], cluster[PEER_ID_CHARS], instance[PEER_ID_CHARS];
     char *urls;
 };
 
@@ -116,9 +119,9 @@ static inline uint64_t peers_now_ns(const struct peers *p)
     return uv_now(p->conf.loop) * NS_PER_MS;
 }
 
-#define PEER_HEADERS_MAX 6
-/* What every request says of us, and one field more. Their number. */
-size_t peers_headers(const struct peers *p, const char *name, const char *value,
+#define PEER_HEADERS_MAX 8
+/* What every request says of us and of whom it is for, and one field more. Their number. */
+size_t peers_headers(const struct member *to, const char *name, const char *value,
                      struct http_header ret[PEER_HEADERS_MAX]);
 
 /* peer_member.c */
@@ -133,8 +136,6 @@ void peer_close(struct member *m);
 void peer_free(struct member *m);
 
 /* peers.c */
-/* Whether it is for us, from somebody who may speak; else NULL-terminated words why not. */
-const char *peers_may_hear(const struct peers *p, const struct raft_message *m);
 /* Hands it on, or logs why not. */
 void peers_hear(struct peers *p, const struct raft_message *m);
 /* Something for the member is lost: told from the loop. */
@@ -183,8 +184,8 @@ void peer_snapshots_cancel(struct peers *p);
 /* Method, versions and cluster; answers if something is wrong. */
 bool peer_may_speak(struct peers *p, struct http_exchange *x, const char *method);
 void peer_refuse(const struct peers *p, struct http_exchange *x, int status, const char *why);
-/* In the form of upstream's HTTPError, by which members learn that they were removed. */
-void peer_forbid(const struct peers *p, struct http_exchange *x, const char *why);
+/* Whether the message that x carries is for us, from somebody who may speak; answers if not. */
+bool peer_may_post(struct peers *p, struct http_exchange *x, const struct raft_message *m);
 void peer_answer_heard(struct peers *p, struct http_exchange *x);
 
 #endif

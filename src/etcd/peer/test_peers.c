@@ -148,6 +148,7 @@ static const struct refusal {
     const char *method, *path, *cluster, *version, *least, *to, *body;
     int status;
     const char *text;
+    const char *from; /* NULL: the request does not say */
 } refusals[] = {
     {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", VOTE, 204, ""},
     {"GET", "/raft", "c1", "3.5.16", "3.0.0", "", "", 405, "Method Not Allowed\n"},
@@ -159,9 +160,13 @@ static const struct refusal {
     {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", "garbage", 400,
      "error unmarshalling raft message\n"},
     {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", VOTE_OF_C, 403,
-     "{\"message\":\"cannot process message from removed member\"}"},
-    {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", VOTE_FOR_D, 403,
-     "{\"message\":\"cannot process message to mismatch member\"}"},
+     "{\"message\":\"cannot process message from removed member\"}", "c"},
+    {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", VOTE_OF_C, 500,
+     "cannot process message from removed member\n", "b"}, /* only passed on by b */
+    {"POST", "/raft", "c1", "3.5.16", "3.0.0", "", VOTE_FOR_D, 500,
+     "cannot process message to mismatch member\n"},
+    {"GET", "/members/hashkv", "c1", "3.5.16", "3.0.0", "d", "", 412, "to field mismatch\n"},
+    {"GET", "/raft/stream/message/c", "c1", "3.5.16", "3.0.0", "d", "", 412, "to field mismatch\n"},
     {"POST", "/raft/stream/message/b", "c1", "3.5.16", "3.0.0", "a", "", 405,
      "Method Not Allowed\n"},
     {"GET", "/raft/stream/message/b", "c2", "3.5.16", "3.0.0", "a", "", 412,
@@ -186,14 +191,17 @@ static void ask(struct rig *r, struct http_client *c, const struct node *n,
     const struct http_header h[] = {{SLICE_LIT("X-Etcd-Cluster-ID"), slice_str(row->cluster)},
                                     {SLICE_LIT("X-Raft-To"), slice_str(row->to)},
                                     {SLICE_LIT("X-Server-Version"), slice_str(row->version)},
-                                    {SLICE_LIT("X-Min-Cluster-Version"), slice_str(row->least)}};
+                                    {SLICE_LIT("X-Min-Cluster-Version"), slice_str(row->least)},
+                                    {SLICE_LIT("X-Server-From"), slice_str(row->from)}};
 
     *ret = (struct answer){0};
     http_fetch(c, &(struct http_fetch_conf){.method = row->method,
                                             .urls = urls,
                                             .path = row->path,
                                             .headers = h,
-                                            .nheaders = row->version ? 4 : 2,
+                                            .nheaders = row->from      ? 5
+                                                        : row->version ? 4
+                                                                       : 2,
                                             .body = slice_str(row->body),
                                             .timeout_ms = WAIT_MS,
                                             .done = on_answer,
@@ -308,6 +316,77 @@ static void we_learn_that_we_are_removed(void **state)
     assert_int_equal(p.b.heard, 0);
     peers_drop(p.b.peers, 0xa); /* which ends the streams; a comes again and is told */
     run_until(&p.rig, &p.a.told_removed, 1);
+    pair_stop(&p);
+}
+
+static void only_the_member_that_was_dialled_can_say_so(void **state)
+{
+#define GONE(fields) "HTTP/1.1 410 Gone\r\n" fields "Content-Length: 15\r\n\r\nremoved member\n"
+#define OURS         "X-Etcd-Cluster-ID: c1\r\n"
+    static const struct {
+        const char *answer;
+        bool removed;
+    } rows[] = {
+        {GONE(OURS), true}, /* as upstream's members and release 0.2 say it */
+        {GONE(OURS "X-Server-From: b\r\n"), true},
+        {GONE(OURS "X-Server-From: c\r\n"), false},
+        {GONE("X-Etcd-Cluster-ID: c2\r\n"), false},
+        {GONE(""), false},
+        {"HTTP/1.1 410 Gone\r\n" OURS "Content-Length: 4\r\n\r\nGone", false},
+        {"HTTP/1.1 403 Forbidden\r\n" OURS "Content-Length: 0\r\n\r\n", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig r;
+        struct node a = {0}, b = {.id = 0xb};
+        rig_init(&r);
+        node_start(&r, &a, 0xa, 0);
+        int fd = listen_raw(&b);
+        know(&a, &b);
+        say(&a, 0xb, RAFT_MSG_HEARTBEAT, 0);
+        assert_true(answer_raw(&r, fd, slice_str(rows[i].answer)) > 2);
+        if ((a.told_removed > 0) != rows[i].removed)
+            fail_msg("row %zu", i);
+        close(fd);
+        node_stop(&r, &a);
+        rig_deinit(&r);
+    }
+}
+
+static void another_member_at_an_address_is_named_once(void **state)
+{
+    struct pair p;
+
+    pair_start(&p);
+    struct node c = {.id = 0xc};
+    memcpy(c.url, p.b.url, sizeof c.url);
+    watched = "expected-member-id=c answering-member-id=b advice";
+    know(&p.a, &c);
+    say(&p.a, 0xc, RAFT_MSG_HEARTBEAT, 0);
+    run_until(&p.rig, &watched_seen, 1);
+    run_for(&p.rig, 400);
+    assert_int_equal(watched_seen, 1);
+    assert_int_equal(p.a.told_removed + p.b.heard, 0);
+    watched = NULL;
+    pair_stop(&p);
+}
+
+static void a_copy_of_a_member_is_not_heard_beside_it(void **state)
+{
+    struct node copy = {0};
+    struct pair p;
+
+    pair_start(&p);
+    node_start(&p.rig, &copy, 0xb, 0);
+    know(&copy, &p.a);
+    say(&copy, 0xa, RAFT_MSG_HEARTBEAT, 0);
+    run_until(&p.rig, &copy.unreachable, 1);
+    run_for(&p.rig, 300);
+    say(&p.a, 0xb, RAFT_MSG_HEARTBEAT, 0);
+    run_until(&p.rig, &p.b.heard, 1);
+    assert_int_equal(p.a.heard + copy.heard, 0);
+    assert_int_equal(peers_active_since_ns(copy.peers, 0xa), 0);
+    node_stop(&p.rig, &copy);
     pair_stop(&p);
 }
 
@@ -498,7 +577,7 @@ static void a_snapshot_that_fails_leaves_nothing(void **state)
     p.b.removed = 0xc;
     send_snapshot(&p.a, 0xc, 0xb);
     run_until(&p.rig, &p.a.sent_badly, 1);
-    assert_int_equal(p.a.told_removed, 1);
+    assert_int_equal(p.a.told_removed, 0); /* c is removed, not a */
     send_snapshot(&p.a, 0xa, 0xf);
     run_until(&p.rig, &p.a.sent_badly, 2);
     send_snapshot(&p.a, 0xa, 0xb);
@@ -523,6 +602,9 @@ int main(void)
         cmocka_unit_test(strangers_are_refused_as_upstream_does),
         cmocka_unit_test(garbage_changes_nothing_and_is_logged_once),
         cmocka_unit_test(we_learn_that_we_are_removed),
+        cmocka_unit_test(only_the_member_that_was_dialled_can_say_so),
+        cmocka_unit_test(another_member_at_an_address_is_named_once),
+        cmocka_unit_test(a_copy_of_a_member_is_not_heard_beside_it),
         cmocka_unit_test(a_member_that_takes_nothing_holds_up_nobody),
         cmocka_unit_test(single_messages_wait_in_a_short_queue),
         cmocka_unit_test(a_member_is_found_at_any_of_its_urls),

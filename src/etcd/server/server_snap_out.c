@@ -181,7 +181,7 @@ static void on_base(void *ctx, int status, struct slice body)
 
     if (status == SNAPSHOT_BASE_BUSY)
         linger(t);
-    if (status < 0 || status == SNAPSHOT_BASE_BUSY) {
+    if (status < 0 || status == SNAPSHOT_BASE_BUSY || status == 412) { /* 412: not that member */
         end(t, false);
         return;
     }
