@@ -167,7 +167,7 @@ static int may_replace(const char *path, bool part, struct err *e)
         return 0;
     return err_set(e, ERR_USAGE,
                    "%s is there and is no snapshot, so it was not replaced; give another name, or "
-                   "remove it first",
+                   "move it aside first",
                    path);
 }
 

@@ -34,7 +34,7 @@ static int look_for_unfinished(const char *data_dir, struct err *e)
         return 0;
     return err_set(e, ERR_DATA_DAMAGED,
                    "'%s' says that a restore into '%s' was interrupted: run 'etcdutl snapshot "
-                   "restore' again, or remove both to begin with nothing",
+                   "restore' again, or move both aside to begin with nothing",
                    sign, data_dir);
 }
 

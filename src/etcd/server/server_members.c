@@ -23,9 +23,12 @@ void server_left(struct server *s)
     if (s->left || !s->started) /* server_start looks again */
         return;
     s->left = true;
-    log_warn("etcdserver", "this member was removed from its cluster and stops",
-             LOG_HEX("local-member-id", s->member_id),
-             LOG_STR("advice", "to come back it must be added anew, with an empty data directory"));
+    log_warn(
+        "etcdserver", "this member was removed from its cluster and stops",
+        LOG_HEX("local-member-id", s->member_id),
+        LOG_STR(
+            "advice",
+            "to bring it back, move its data directory aside and 'etcdctl member add' it again"));
     if (s->on_left)
         s->on_left(s->on_left_ctx);
 }

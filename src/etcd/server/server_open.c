@@ -271,7 +271,8 @@ static int open_log(struct server *s, const char *dir, struct err *e)
     if (r == 0 && s->met.n && s->member_id != rec.meta.member_id)
         r = err_set(e, ERR_CONFIG,
                     "'%s' was begun for member %" PRIx64
-                    ", but the cluster knows this one as %" PRIx64 ": empty the data directory",
+                    ", but the cluster knows this one as %" PRIx64
+                    ": move the data directory aside",
                     dir, rec.meta.member_id, s->member_id);
     if (r == 0 && rec.last_index == 0 && first.n)
         r = write_first_entries(s, &first, &rec, &x, e);

@@ -357,9 +357,15 @@ static void check_done(void *arg, int result)
     server_view_end(s, j->view);
     s->checking = false;
     if (result == ERR_DATA_DAMAGED) {
-        log_error("etcdserver", "stored data is damaged; raising the CORRUPT alarm",
-                  LOG_STR("place", j->err.msg),
-                  LOG_STR("advice", "stop the member and restore its data from a snapshot"));
+        log_error(
+            "etcdserver", "stored data is damaged; raising the CORRUPT alarm",
+            LOG_STR("place", j->err.msg),
+            LOG_STR(
+                "advice",
+                s->cluster.n > 1
+                    ? "'etcdctl member remove' this member, move its data directory aside, and add "
+                      "it again"
+                    : "stop the member, move its data directory aside, and restore a snapshot"));
         server_raise_corrupt(s, s->member_id);
     } else if (result == 0) {
         log_info("etcdserver", "all stored data verified",

@@ -62,7 +62,7 @@ void server_v2_apply(struct server *s, struct apply_ctx *x, const struct raft_en
     if (rc > 0)
         server_die("the cluster has keys of the v2 API, and this member's data are older than that "
                    "API",
-                   "remove it from the cluster, clear its data directory, and add it anew");
+                   "remove it from the cluster, move its data directory aside, and add it anew");
     if (rc < 0)
         server_die_of_store(s, rc);
     mvcc_set_applied(s->mvcc, e->index, e->term);

@@ -149,7 +149,7 @@ int db_is_fresh(struct db *db, bool marked, struct err *e)
     if (marked && st.st_size == 0)
         return err_set(e, ERR_DATA_DAMAGED,
                        "'%s' is missing although '%s' knows it; bring it back from a backup, or "
-                       "remove both to begin with nothing",
+                       "move the data directory aside to begin with nothing",
                        db->path, db->mark_path);
     if (marked || fd < 0)
         return !marked;
