@@ -185,6 +185,11 @@ void raft_set_context(struct raft_message *m, const void *p, size_t n)
     m->context_n = n;
 }
 
+uint64_t raft_term_at(const struct raft *r, uint64_t index)
+{
+    return log_terms_at(&r->log.terms, index);
+}
+
 void raft_status(const struct raft *r, struct raft_status *ret)
 {
     *ret = (struct raft_status){

@@ -182,6 +182,8 @@ struct raft_status {
     uint64_t transferee;  /* who is to lead next; 0: no transfer */
 };
 void raft_status(const struct raft *r, struct raft_status *ret);
+/* The term of the entry at index; 0: the log does not have it, or no longer knows. */
+uint64_t raft_term_at(const struct raft *r, uint64_t index);
 const struct raft_config *raft_members(const struct raft *r);
 /* As leader: up to where a member holds our log, and whether it was heard from within an election
  * timeout. False: unknown. */

@@ -1,24 +1,27 @@
 """Members compare what they have stored, and say so when one has something else."""
+import json
 import pathlib
+import shutil
+import signal
 import subprocess
 import time
+import urllib.request
 
 import pytest
 
 from harness.cluster import QUICK, Cluster
+from harness.mock_peer import mock_peer
 from harness.server import etcd_binary
 from test_cluster_mixed import PEERS
 
 STORE_PUT = pathlib.Path(etcd_binary()).with_name("store-put")
 PATIENCE_S = 60
 CORRUPT = "CORRUPT"
-
-
-def change(member):
-    """Its store gets a write that no other member knows."""
-    member.stop()
-    subprocess.run([STORE_PUT, member.data_dir / "member/snap/db", "a", "another"], check=True)
-    member.start()
+ETCDUTL = STORE_PUT.with_name("etcdutl")
+OTHER_BACKUP = "restored from another backup than the others"
+OTHER_HISTORY = "another history than the others"
+DIFFERS = "a member has another history"
+SAME = "a member has the same history"
 
 
 def wait(what):
@@ -45,12 +48,24 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
         wait(lambda: "compared the data of all members" in c.wait_leader().log)
         assert ctl("alarm", "list") == ""
         wrong = c.followers()[0]
-        change(wrong)
-        for i in range(5):
-            ctl.run("put", "a", str(i))  # refused from the alarm on, which may come at once
-        ctl.run("compaction", "8")
-        wait(lambda: CORRUPT in ctl("alarm", "list"))
-        assert ctl.lines("alarm", "list") == [f"memberID:{int(c.id_of(wrong), 16)} alarm:CORRUPT "]
+        wrong_id = c.id_of(wrong)
+        wrong.stop()  # with other data it would not start again, so a mock gives its hashes
+        leader = c.wait_leader()
+
+        def another_hash(path, body):
+            if path != "/members/hashkv":
+                return 404, ""
+            with urllib.request.urlopen(urllib.request.Request(leader.peer_url + path, body, method="GET")) as answer:
+                said = json.load(answer)
+            return 200, json.dumps({**said, "hash": said["hash"] ^ 1})
+
+        ctl = c.ctl()
+        with mock_peer(wrong, another_hash):
+            for i in range(5):
+                ctl.run("put", "a", str(i))  # refused from the alarm on, which may come at once
+            ctl.run("compaction", "8")
+            wait(lambda: CORRUPT in ctl("alarm", "list"))
+        assert ctl.lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
         assert "corrupt cluster" in ctl.run("put", "a", "b").stderr
         assert "etcdctl member remove" in c.wait_leader().log
 
@@ -87,6 +102,165 @@ def test_members_of_upstream_compare_with_ours(version):
                 ctl("move-leader", c.id_of(m))
             compared(m, text)
             assert c.ctl()("alarm", "list") == ""
-        change(c[0])
-        c.ctl().run("put", "a", "b")
-        wait(lambda: CORRUPT in c.ctl()("alarm", "list"))
+        c[0].restart()
+        wait(lambda: c[0].fresh_log().count(SAME) == 2)
+
+
+@pytest.mark.parametrize("other", [None, *PEERS.values()], ids=["ours", *PEERS])
+def test_a_member_whose_store_was_changed_does_not_come_back(other):
+    with Cluster(binaries=[None, other, other]) as c:
+        c.start().ctl()("put", "a", "1")
+        c.wait_equal()
+        c[0].stop()
+        c.wait_leader()
+        c.ctl()("put", "a", "2")
+        c.wait_equal()
+        subprocess.run([STORE_PUT, c[0].data_dir / "member/snap/db", "a", "another"], check=True)
+        refuses(c, c[0].spawn(), OTHER_HISTORY, "a")
+        serve(c, c[1:], "a", "2")
+
+
+# ---- members with equal ids and different histories ----------------------------------------------
+
+
+def backups(directory, *commands):
+    """Of one store, after each of these commands of etcdctl."""
+    directory.mkdir(exist_ok=True)
+    with Cluster(1) as c:
+        ctl = c.start().ctl()
+        for i, command in enumerate(commands):
+            ctl(*command.split())
+            ctl("snapshot", "save", str(directory / f"{i}.db"))
+    return [directory / f"{i}.db" for i in range(len(commands))]
+
+
+def restore(member, backup, *flags):
+    shutil.rmtree(member.data_dir, ignore_errors=True)
+    subprocess.run([ETCDUTL, "snapshot", "restore", backup, "--name", member.name, "--data-dir", member.data_dir,
+                    "--initial-cluster", member.cluster, "--initial-advertise-peer-urls", member.peer_url, *flags],
+                   check=True, capture_output=True)
+    return member
+
+
+def refuses(c, member, why, key):
+    """It answers no linearizable read, says why, and ends."""
+    def ended():
+        assert c.ctl(member).run("get", key, "--command-timeout=300ms", "--dial-timeout=300ms").returncode != 0
+        return not member.alive()
+
+    wait(ended)
+    assert member.wait_exit() == 6 and why in member.fresh_log() and "keep this data directory" in member.fresh_log()
+
+
+def serve(c, members, key, value):
+    c.wait_leader(members=members)
+    for m in members:
+        assert c.ctl(m).lines("get", key) == [key, value]
+        c.ctl(m)("put", "later", "write")
+
+
+@pytest.mark.parametrize("flags", [(), ("--bump-revision=1000", "--mark-compacted")], ids=["plain", "bumped"])
+def test_another_backup_of_the_same_revision_is_refused(tmp_path, flags):
+    (right,), (wrong,) = backups(tmp_path / "a", "put k a"), backups(tmp_path / "b", "put k b")
+    with Cluster(3) as c:
+        for m in c[:2]:
+            restore(m, right, *flags).spawn()
+        c.wait_leader()
+        refuses(c, restore(c[2], wrong, *flags).spawn(), OTHER_BACKUP, "k")
+        serve(c, c[:2], "k", "a")
+        restore(c[2], right, *flags).spawn()
+        serve(c, c.members, "k", "a")
+
+
+def test_one_against_one_serves_nothing_until_the_third_decides(tmp_path):
+    (right,), (wrong,) = backups(tmp_path / "a", "put k a"), backups(tmp_path / "b", "put k b")
+    with Cluster(3) as c:
+        restore(c[0], wrong).spawn()
+        wait(lambda: c.ctl(c[0]).run("get", "k", "--consistency=s").returncode == 0)
+        restore(c[1], right).spawn()
+        for m in c[:2]:
+            m.wait_log(DIFFERS)
+        for m in c[:2]:
+            assert "corrupt cluster" in c.ctl(m).run("get", "k", "--consistency=s").stderr
+            assert c.ctl(m).run("endpoint", "hashkv").returncode == 0
+            assert "elected leader" not in m.log
+        restore(c[2], right).spawn()
+        refuses(c, c[0], OTHER_BACKUP, "k")
+        serve(c, c[1:], "k", "a")
+
+
+def test_a_member_that_alone_is_restored_with_a_raised_revision_is_refused(tmp_path):
+    with Cluster(3) as c:
+        c.start().ctl()("put", "k", "a")
+        c.wait_equal()
+        c.ctl(c[2])("snapshot", "save", str(tmp_path / "db"))
+        c[2].stop()
+        restore(c[2], tmp_path / "db", "--bump-revision=1000000000", "--mark-compacted")
+        refuses(c, c[2].spawn(), OTHER_BACKUP, "k")
+        serve(c, c[:2], "k", "a")
+
+
+@pytest.mark.parametrize("newest", ["put k c", "lease grant 600"])
+def test_each_member_restored_from_its_own_backup(tmp_path, newest):
+    files = backups(tmp_path, "put k a", "put k b", newest)
+    with Cluster(3) as c:
+        for m, file in zip(c[:2], files):
+            restore(m, file).spawn()
+        serve(c, c[:2], "k", "b")
+        refuses(c, restore(c[2], files[2]).spawn(), OTHER_BACKUP, "k")
+        serve(c, c[:2], "k", "b")
+
+
+@pytest.mark.parametrize("old_writes, compacted", [(3, False), (40, True)])
+def test_an_old_member_does_not_mix_with_a_cluster_that_was_bootstrapped_again(old_writes, compacted):
+    with Cluster(3, args=(*QUICK, "--snapshot-count=5", "--snapshot-catchup-entries=1")) as c:
+        c.start()
+        for i in range(old_writes):
+            c[0].api.Put(key=b"k", value=b"old", timeout=PATIENCE_S)
+        if compacted:
+            c.ctl()("compaction", str(old_writes))
+        c.wait_equal()
+        for m in c.members:
+            m.kill()
+        for m in c[:2]:
+            shutil.rmtree(m.data_dir)
+            m.spawn()
+        c.wait_leader()
+        for i in range(3):
+            c.ctl()("put", "k", "new")
+        refuses(c, c[2].spawn(), OTHER_HISTORY, "k")
+        serve(c, c[:2], "k", "new")
+
+
+def test_a_running_member_finds_out_when_it_is_reached_again():
+    with Cluster(3) as c:
+        c.start().ctl()("put", "k", "old")
+        c.wait_equal()
+        c[2].process.send_signal(signal.SIGSTOP)
+        try:
+            for m in c[:2]:
+                m.kill()
+            for m in c[:2]:
+                shutil.rmtree(m.data_dir)
+                m.spawn()
+            c.wait_leader(members=c[:2], timeout=PATIENCE_S)
+            c.ctl(*c[:2])("put", "k", "new")
+        finally:
+            c[2].process.send_signal(signal.SIGCONT)
+        refuses(c, c[2], OTHER_HISTORY, "k")
+        serve(c, c[:2], "k", "new")
+
+
+def test_a_member_that_lags_behind_a_compaction_comes_back():
+    with Cluster(3) as c:
+        c.start().ctl()("put", "k", "a")
+        c.wait_equal()
+        c[2].stop()
+        c.wait_leader()
+        for value in "bcd":
+            c.ctl()("put", "k", value)
+        c.ctl()("compaction", "4")
+        c[2].spawn()
+        serve(c, c.members, "k", "d")
+        wait(lambda: c[2].fresh_log().count(SAME) == 2)
+        assert not any(DIFFERS in m.log for m in c.members)

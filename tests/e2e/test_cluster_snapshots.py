@@ -1,5 +1,7 @@
 """A member that is far behind: it gets only what changed, also over a line that breaks."""
+import pathlib
 import shutil
+import subprocess
 import threading
 
 import pytest
@@ -7,7 +9,7 @@ import pytest
 from harness.behind import SHORT_LOG, Line, leader_and_learner, outrun_log, snapshots_sent
 from harness.cluster import Cluster
 from harness.marks import needs_ours, needs_peer
-from harness.server import peer_binary
+from harness.server import etcd_binary, peer_binary
 
 pytestmark = needs_ours
 
@@ -52,7 +54,7 @@ def test_who_was_away_gets_only_what_changed(pair, compacted):
     c.wait_equal()
 
 
-def test_a_store_that_an_increment_does_not_fit_gets_a_whole_snapshot(pair):
+def test_a_store_that_an_increment_does_not_fit_gets_a_whole_snapshot(pair, new_server):
     """Its files are those of the same member in a cluster that has taken another way."""
     c, leader, far = pair
     far.start()
@@ -67,12 +69,18 @@ def test_a_store_that_an_increment_does_not_fit_gets_a_whole_snapshot(pair):
     leader.stop()
     shutil.rmtree(leader.data_dir)
     (leader.dir / "before").rename(leader.data_dir)
-    leader.start().api.Put(key=b"way", value=b"another")
+    revision = leader.start().api.Put(key=b"way", value=b"another").header.revision
+    leader.api.Compact(revision=revision)  # so that their hashes cannot be compared
     outrun_log(leader)
     far.start()
     c.wait_equal()
     assert "does not continue" in far.fresh_log()
     assert far.api.Range(key=b"way", serializable=True).kvs[0].value == b"another"
+    kept, = far.data_dir.glob("member/snap/db.replaced-*")
+    old = new_server()
+    subprocess.run([pathlib.Path(etcd_binary()).with_name("etcdutl"), "snapshot", "restore", kept, "--skip-hash-check",
+                    "--data-dir", old.data_dir], check=True, capture_output=True)
+    assert old.start().api.Range(key=b"way").kvs[0].value == b"one"
 
 
 @pytest.mark.parametrize("receiver_notices", [True, False])

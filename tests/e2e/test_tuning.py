@@ -17,8 +17,8 @@ def test_help_fits_a_terminal():
 
 
 def test_feature_gates_that_do_not_hold_are_named(new_server):
-    s = new_server(args=["--feature-gates=CompactHashCheck=false,LeaseCheckpoint=true,InitialCorruptCheck=true,Other=1,Bare"])
-    assert re.findall(r'"gate":"(.*?)"', s.start().log) == ["InitialCorruptCheck=true", "Other=1", "Bare"]
+    s = new_server(args=["--feature-gates=CompactHashCheck=false,LeaseCheckpoint=true,InitialCorruptCheck=true,InitialCorruptCheck=false,Other=1,Bare"])
+    assert re.findall(r'"gate":"(.*?)"', s.start().log) == ["InitialCorruptCheck=false", "Other=1", "Bare"]
 
 
 def test_memory_is_locked_or_the_log_says_why_not(new_server):

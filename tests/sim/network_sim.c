@@ -217,7 +217,7 @@ static uint64_t active_since_ns(const struct peers *p, uint64_t id)
     const struct node *from = network_node(l, id);
     const struct clock *clock = &p->server->clock;
 
-    if (!from)
+    if (!from || (from->up && cluster_removed(&from->server->cluster, p->conf.member_id)))
         return 0;
     uint64_t changed = l->cut_at[from->place][p->node->place];
     if (!network_connected(l, from, p->node) && l->now - changed > NOTICE_NS)

@@ -123,9 +123,19 @@ static bool catch_up(struct grpc_call *c)
 
 /* --- the gate --- */
 
+/* Whether a member can answer it with keys without asking a leader. */
+static bool reads_locally(const ProtobufCMessage *msg)
+{
+    return is(msg, &etcdserverpb__range_request__descriptor) ||
+           is(msg, &etcdserverpb__txn_request__descriptor) ||
+           is(msg, &etcdserverpb__watch_request__descriptor);
+}
+
 /* 0, a refusal, or GRPC_HELD. */
 static int judge(struct grpc_call *c, const ProtobufCMessage *msg)
 {
+    if (reads_locally(msg) && server_read_check(grpc_call_app(c), true) == ERR_CORRUPT)
+        return ERR_CORRUPT;
     struct passage *p = *grpc_call_note(c);
     bool has_waited = p && p->has_waited;
     int r = access_check(c, msg);
@@ -138,7 +148,10 @@ static int judge(struct grpc_call *c, const ProtobufCMessage *msg)
 /* Watch asks again by itself: its refusal is a message on a stream that goes on. */
 static int pass(const ProtobufCMessage *msg, int verdict)
 {
-    return verdict < 0 && is(msg, &etcdserverpb__watch_request__descriptor) ? 0 : verdict;
+    return verdict < 0 && verdict != ERR_CORRUPT &&
+                   is(msg, &etcdserverpb__watch_request__descriptor)
+               ? 0
+               : verdict;
 }
 
 static int plain_gate(struct grpc_call *c, const ProtobufCMessage *msg)

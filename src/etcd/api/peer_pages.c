@@ -7,6 +7,7 @@
 #include "etcd/cluster/version.h"
 #include "etcd/peer/peers.h"
 #include "etcd/server/conf.h"
+#include "etcd/server/position.h"
 #include "wire/json.h"
 
 #define ANSWER_MAX (4u * 1024 * 1024) /* bytes; a lease with very many keys is cut off there */
@@ -293,7 +294,7 @@ static void page_time_to_live(struct server *s, struct http_exchange *x, struct 
         say(s, x, 500, "not a primary lessor");
 }
 
-/* --- hashes, which the leader compares --- */
+/* --- hashes and positions, which members compare --- */
 
 static void on_hash(void *ctx, int code, const struct mvcc_hash *hash)
 {
@@ -333,6 +334,23 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
     } else {
         struct waiting *w = wait_for(s, x);
         w->hashing = server_hash(s, json_get_i64(q, "revision", 0), on_hash, w);
+    }
+    arena_deinit(&a);
+}
+
+static void page_position(struct server *s, struct http_exchange *x, struct slice sub)
+{
+    cleanup_buf struct buf out;
+    struct json *q;
+    struct arena a;
+
+    buf_init(&out, POSITION_JSON_MAX);
+    arena_init(&a, 64u * 1024);
+    if (json_parse(&a, x->req->body, &q, NULL) < 0) {
+        refuse(s, x, 400, "error unmarshalling request");
+    } else {
+        server_position(s, (uint64_t)json_get_i64(q, "entry_index", 0), &out);
+        answer(s, x, 200, "application/json", buf_slice(&out));
     }
     arena_deinit(&a);
 }
@@ -381,7 +399,8 @@ struct page {
 };
 static const struct page pages[] = {
     {"GET", "/members", false, page_members},
-    {"GET", "/members/hashkv", false, page_hash},
+    {"GET", HASH_PATH, false, page_hash},
+    {"GET", POSITION_PATH, false, page_position},
     {"POST", "/members/promote/", true, page_promote},
     {"POST", "/leases", false, page_renew},
     {"POST", "/leases/internal", false, page_time_to_live},

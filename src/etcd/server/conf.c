@@ -209,6 +209,8 @@ const struct opt etcd_options[] = {
     OPT_DURATION("experimental-compact-hash-check-time", C, compact_check_ns, .hidden = true),
     OPT_BOOL("experimental-compact-hash-check-enabled", C, compact_check, .def = "true",
              .hidden = true),
+    OPT_BOOL("experimental-initial-corrupt-check", C, initial_check, .def = "true", .hidden = true,
+             .help = "Members always compare their data when they connect; false has no effect."),
 #define IGNORED(n) OPT_IGNORED(n, .hidden = true)
     IGNORED("initial-election-tick-advance"),
     IGNORED("max-snapshots"),
@@ -230,7 +232,6 @@ const struct opt etcd_options[] = {
     OPT_STR("proxy", C, proxy, .hidden = true), /* refused: conf_cluster.c */
     IGNORED("discovery-fallback"),
     IGNORED("discovery-proxy"),
-    IGNORED("experimental-initial-corrupt-check"),
     IGNORED("experimental-enable-lease-checkpoint"),
     IGNORED("experimental-enable-lease-checkpoint-persist"),
     IGNORED("experimental-txn-mode-write-with-shared-buffer"),

@@ -68,6 +68,7 @@ struct etcd_conf {
     bool unsafe_no_fsync;
     uint64_t corrupt_check_ns, compact_check_ns; /* comparisons with other members; 0: none */
     bool compact_check;
+    bool initial_check;         /* as asked for; the comparison at the start is always on */
     uint64_t check_interval_ns; /* ours: how often the stored data is verified in the background; 0:
                                    never */
     char *config_file;

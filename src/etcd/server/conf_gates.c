@@ -10,7 +10,7 @@ static const struct {
     const char *name;
     bool on;
 } fixed[] = {
-    {"InitialCorruptCheck", false},     {"LeaseCheckpoint", true},
+    {"InitialCorruptCheck", true},      {"LeaseCheckpoint", true},
     {"LeaseCheckpointPersist", true},   {"SetMemberLocalAddr", false},
     {"StopGRPCServiceOnDefrag", false}, {"TxnModeWriteWithSharedBuffer", true},
 };

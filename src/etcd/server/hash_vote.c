@@ -1,5 +1,24 @@
 #include "etcd/server/hash_vote.h"
 
+#include "wire/json.h"
+
+#define DECODED_MAX (64u * 1024) /* bytes: an answer is a few numbers */
+
+void hash_answer_read(int status, struct slice body, struct hash_answer *io)
+{
+    struct json *v;
+    struct arena a;
+
+    arena_init(&a, DECODED_MAX);
+    io->known = status == 200 && json_parse(&a, body, &v, NULL) == 0 && json_get(v, "header");
+    if (io->known) {
+        io->revision = json_get_i64(json_get(v, "header"), "revision", 0);
+        io->hash = (uint32_t)json_get_i64(v, "hash", 0);
+        io->compact_rev = json_get_i64(v, "compact_revision", 0);
+    }
+    arena_deinit(&a);
+}
+
 static bool comparable(const struct hash_answer *all, size_t i)
 {
     return all[i].known && all[i].compact_rev == all[0].compact_rev;

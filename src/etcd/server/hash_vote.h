@@ -4,6 +4,7 @@
 #ifndef ETCD_HASH_VOTE_H
 #define ETCD_HASH_VOTE_H
 
+#include "base/slice.h"
 #include "base/util.h"
 
 /* What a member says of its data at the revision that all were asked for. */
@@ -15,6 +16,9 @@ struct hash_answer {
     int64_t revision;    /* the member's newest */
     void *round;         /* the asker's */
 };
+
+/* Fills in what a response of the hash page says; known is false for any other response. */
+void hash_answer_read(int status, struct slice body, struct hash_answer *io);
 
 /* all[0] is the leader, which knows that revision `newest` was committed when all had answered.
  * Only hashes after the leader's compaction can be compared with its own. Fills ret_wrong, which

@@ -69,17 +69,19 @@ static void stop_peers(struct server *s)
         s->machine->turn(s->machine);
 }
 
-/* Other members have all that this one had. */
+/* Nobody here knows whether the other members still have their data. */
 static void advise_to_rejoin(const struct server *s)
 {
     const char *list = s->conf->initial_cluster;
 
     if (s->cluster.n > 1 || (list && strchr(list, ',')))
         log_error(
-            "etcdserver", "this member's data are damaged; it can rejoin its cluster without them",
-            LOG_STR("advice", "at another member: 'etcdctl member remove' it and 'etcdctl member "
-                              "add' it again; here: empty the data directory and start with "
-                              "--initial-cluster-state existing"));
+            "etcdserver", "this member's data are damaged",
+            LOG_STR(
+                "advice",
+                "if the other members are healthy, 'etcdctl member remove' it there and "
+                "'etcdctl member add' it again; here: move the data directory aside and start with "
+                "--initial-cluster-state existing"));
 }
 
 /* What is asked for and cannot be had is no reason not to serve. */
@@ -90,6 +92,9 @@ static void meet_wishes(const struct etcd_conf *c)
     if (r < 0)
         log_warn("etcdserver", "--memory-mlock has no effect", LOG_STR("error", err_text(r)),
                  LOG_STR("advice", "it needs LimitMEMLOCK=infinity in the unit, or CAP_IPC_LOCK"));
+    if (!c->initial_check)
+        log_warn("etcdserver", "--experimental-initial-corrupt-check=false has no effect here",
+                 LOG_STR("reason", "it is always on"));
     for (char **gate = c->feature_gates; gate && *gate; gate++)
         if (etcd_gate_unmet(*gate))
             log_warn("etcdserver", "this one of --feature-gates has no effect here",
@@ -207,7 +212,7 @@ int server_read_check(const struct server *s, bool serializable)
     struct raft_status st;
 
     if (serializable)
-        return 0;
+        return server_history_disputed(s) ? ERR_CORRUPT : 0;
     raft_status(s->raft, &st);
     return st.leader == 0 ? ERR_NO_LEADER : 0;
 }

@@ -97,7 +97,8 @@ void server_proposal_abandon(struct proposal *p);
 
 /* Fills a header as of now. */
 void server_header(const struct server *s, Etcdserverpb__ResponseHeader *h);
-/* Whether there is a leader: 0 or ERR_NO_LEADER. serializable: need not be. */
+/* Whether there is a leader: 0 or ERR_NO_LEADER. serializable: need not be; ERR_CORRUPT while the
+ * members that this one reaches at its start have another history. */
 int server_read_check(const struct server *s, bool serializable);
 /* A read that is to see everything that was acknowledged before it. 0: the store is up to date,
  * now; 1: it will be when done is called, with 0 or a failure, unless server_read_cancel comes
@@ -225,6 +226,13 @@ struct hash_ask;
 typedef void hash_done(void *ctx, int code, const struct mvcc_hash *hash);
 struct hash_ask *server_hash(struct server *s, int64_t rev, hash_done *done, void *ctx);
 void server_hash_cancel(struct hash_ask *a); /* done is not called any more */
+
+/* The pages of the peer port by which members compare their data. */
+#define HASH_PATH     "/members/hashkv"
+#define POSITION_PATH "/members/position"
+/* Appends this member's position (position.h) as JSON, with the term of the entry at entry_index,
+ * or of the last applied one if that is earlier. */
+void server_position(const struct server *s, uint64_t entry_index, struct buf *out);
 
 /* The page of the peer port at which a leader asks, before it makes a snapshot for us, since which
  * revision we need one (0: a whole one). Gives the answer's JSON, and returns its HTTP status. */

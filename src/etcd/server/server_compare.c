@@ -6,10 +6,8 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "wire/json.h"
 
-#define ASK_MS       30000 /* a member may have to read all its data for an answer */
-#define ANSWER_BYTES 4096
+#define ASK_MS 30000 /* a member may have to read all its data for an answer */
 
 static void ask_others(struct hash_round *r);
 
@@ -33,11 +31,13 @@ static void report(struct server *s, const struct hash_round *r, uint64_t id)
         "etcdserver", "members have different data; raising the CORRUPT alarm",
         LOG_HEX("member-id", id), LOG_I64("revision", r->hash.rev),
         LOG_I64("compact-revision", r->hash.compact_rev),
-        LOG_STR("advice", id ? "remove this member with 'etcdctl member remove', empty its data "
-                               "directory, add it again, and clear the alarm with 'etcdctl "
-                               "alarm disarm'"
-                             : "no majority agrees: compare 'etcdctl endpoint hashkv "
-                               "--cluster' and restore all members from one snapshot"));
+        LOG_STR(
+            "advice",
+            id ? "remove this member with 'etcdctl member remove', move its data "
+                 "directory aside, add it again, and clear the alarm with 'etcdctl "
+                 "alarm disarm'"
+               : "no majority agrees: compare 'etcdctl endpoint hashkv "
+                 "--cluster', save a snapshot of each member, and restore all from the right one"));
     server_raise_corrupt(s, id);
 }
 
@@ -85,18 +85,8 @@ static void on_answer(void *ctx, int status, struct slice body)
 {
     struct hash_answer *answer = ctx;
     struct hash_round *r = answer->round;
-    struct json *v;
-    struct arena a;
 
-    arena_init(&a, 64u * 1024);
-    if (status == 200 && json_parse(&a, body, &v, NULL) == 0) {
-        const struct json *header = json_get(v, "header");
-        answer->known = header != NULL;
-        answer->revision = header ? json_get_i64(header, "revision", 0) : 0;
-        answer->hash = (uint32_t)json_get_i64(v, "hash", 0);
-        answer->compact_rev = json_get_i64(v, "compact_revision", 0);
-    }
-    arena_deinit(&a);
+    hash_answer_read(status, body, answer);
     if (++r->answered == r->n)
         end_round(r);
 }
@@ -119,8 +109,8 @@ static void ask_others(struct hash_round *r)
             continue;
         struct hash_answer *answer = &r->answers[r->n++];
         *answer = (struct hash_answer){.id = id, .round = r};
-        if (!s->network->ask(s->peers, id, "GET", "/members/hashkv", slice_str(body), ASK_MS,
-                             on_answer, answer))
+        if (!s->network->ask(s->peers, id, "GET", HASH_PATH, slice_str(body), ASK_MS, on_answer,
+                             answer))
             r->answered++;
     }
     if (r->answered == r->n)

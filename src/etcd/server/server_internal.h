@@ -13,6 +13,7 @@
 #include "etcd/server/log_writer.h"
 #include "etcd/server/machine.h"
 #include "base/metrics.h"
+#include "etcd/server/position.h"
 #include "etcd/server/proposals.h"
 #include "etcd/server/server.h"
 #include "etcd/server/server_v2.h"
@@ -67,6 +68,39 @@ struct hash_round {
     struct read_wait read;
     size_t n, answered;
     struct hash_answer answers[RAFT_MEMBERS_MAX];
+};
+
+/* server_history.c: what is known of another member's history. */
+enum history_state {
+    HISTORY_UNCHECKED, /* since our start; no raft messages pass yet */
+    HISTORY_OPEN,      /* nothing speaks against it so far */
+    HISTORY_SAME,
+    HISTORY_DIFFERENT, /* no raft messages pass */
+};
+struct history_check {
+    struct server *server;
+    uint64_t id;
+    enum history_state state;
+    uint64_t contact_ns;    /* when it connected, or first sent a message; 0: neither yet */
+    uint64_t connected_ns;  /* 0: it is not. The next six are of this connection */
+    struct position target; /* ours at that time: what is to be confirmed */
+    unsigned differences;   /* rounds in a row that found one */
+    bool lacks_entries;     /* that we had applied at our start, although it follows a leader */
+    bool deferred;          /* the hashes are yet to be compared, should we lose the leader */
+    uint64_t next_round_ns, pause_ns;
+    /* Of the round under way, or the last one. */
+    struct peers_question *question;
+    struct hash_ask *hashing;
+    bool has_position; /* else theirs has only the two revisions */
+    struct position theirs;
+    struct hash_answer answer;
+    struct mvcc_hash ours; /* rev 0: it could not be made */
+};
+struct history_checks {
+    uint64_t start; /* the applied index at our start */
+    bool restored;  /* the log then had no entry behind a snapshot */
+    uint64_t leader_seen_ns;
+    struct history_check checks[RAFT_MEMBERS_MAX];
 };
 
 /* server_long.c */
@@ -208,6 +242,7 @@ struct server {
     size_t views;
     struct long_reads long_reads;
     struct list snapshots, tickers, commit_waits;
+    struct history_checks history;
     struct hash_round hash_round;
     int64_t hashes_compared; /* of compactions up to here, by all members */
     uint64_t compare_at_ns, compare_compacted_at_ns;
@@ -335,6 +370,14 @@ void server_quota_tick(struct server *s);
 int server_peers_open(struct server *s, struct tls_context *tls, struct err *e);
 void server_send(struct server *s, const struct raft_ready *rd);
 void server_hear(struct server *s, const struct raft_message *m);
+/* server_history.c */
+void server_history_start(struct server *s);
+void server_history_tick(struct server *s, uint64_t now_ns);
+/* Whether raft messages may go to and come from that member. */
+bool server_history_admits(struct server *s, uint64_t id);
+void server_history_heard(struct server *s, uint64_t id); /* a message of it was not admitted */
+/* Whether this member has had no leader yet, differs from another and is confirmed by none. */
+bool server_history_disputed(const struct server *s);
 /* server_snap_out.c */
 void server_send_snapshot(struct server *s, const struct raft_message *m); /* m: the core's wish */
 void server_snapshot_sent(void *server, uint64_t id, bool ok);

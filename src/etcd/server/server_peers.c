@@ -12,10 +12,15 @@ void server_send(struct server *s, const struct raft_ready *rd)
     size_t sent = 0;
 
     for (size_t i = 0; i < rd->nmessages; i++) {
-        if (rd->messages[i].type != RAFT_MSG_SNAP)
+        const struct raft_message *m = &rd->messages[i];
+        bool admitted = server_history_admits(s, m->to);
+        if (admitted && m->type != RAFT_MSG_SNAP)
             continue;
         s->network->send(s->peers, rd->messages + sent, i - sent);
-        server_send_snapshot(s, &rd->messages[i]);
+        if (admitted)
+            server_send_snapshot(s, m);
+        else if (m->type == RAFT_MSG_SNAP)
+            raft_snapshot_sent(s->raft, m->to, false);
         sent = i + 1;
     }
     if (rd->nmessages > sent)
@@ -45,7 +50,8 @@ static void fetch_after(void *arg, int result)
     struct server *s = j->server;
     struct raft_message m;
 
-    if (raft_fetched(s->raft, j->f.to, j->found.list, result == 0 ? j->found.n : 0, &m))
+    if (raft_fetched(s->raft, j->f.to, j->found.list, result == 0 ? j->found.n : 0, &m) &&
+        server_history_admits(s, m.to))
         s->network->send(s->peers, &m, 1);
     wal_entries_deinit(&j->found);
     free(j);
@@ -75,6 +81,10 @@ static bool fits_the_log(const struct raft_message *m)
 
 void server_hear(struct server *s, const struct raft_message *m)
 {
+    if (!server_history_admits(s, m->from)) {
+        server_history_heard(s, m->from);
+        return;
+    }
     if (!fits_the_log(m)) {
         log_error("raft", "dropped a message with an entry that is too large for the log",
                   LOG_HEX("from", m->from),
@@ -85,7 +95,10 @@ void server_hear(struct server *s, const struct raft_message *m)
 
     if (r == ERR_DATA_DAMAGED)
         server_die("this member has lost entries that it had promised to hold",
-                   "remove it from the cluster, clear its data directory, and add it anew");
+                   "its data directory is an older copy, or another process runs on a copy of it. "
+                   "If there "
+                   "is no such process: 'etcdctl member remove' this member, move the directory "
+                   "aside, and 'etcdctl member add' it again");
     if (r == ERR_MALFORMED)
         log_warn("raft", "dropped a message that makes no sense", LOG_HEX("from", m->from),
                  LOG_U64("type", m->type));
@@ -102,6 +115,14 @@ static void on_message(void *ctx, const struct raft_message *m)
     server_turn_soon(s);
 }
 
+static void on_snapshot(void *ctx, const struct raft_message *m, struct slice v2, const char *path)
+{
+    if (server_history_admits(ctx, m->from))
+        server_receive_snapshot(ctx, m, v2, path);
+    else
+        unlink(path);
+}
+
 static void on_unreachable(void *ctx, uint64_t id)
 {
     struct server *s = ctx;
@@ -116,9 +137,21 @@ static bool is_removed(void *ctx, uint64_t id)
     return cluster_removed(&s->cluster, id);
 }
 
+/* Members that have applied our removal end their streams to us. While a majority keeps them, the
+ * one that says so has left the cluster itself, by --force-new-cluster, or the others will follow.
+ */
 static void on_we_are_removed(void *ctx)
 {
-    server_left(ctx);
+    struct server *s = ctx;
+    size_t with_us = 0;
+
+    for (size_t i = 0; i < s->cluster.n; i++) {
+        const struct member *m = &s->cluster.members[i];
+        with_us += !m->is_learner &&
+                   (m->id == s->member_id || s->network->active_since_ns(s->peers, m->id));
+    }
+    if (with_us <= cluster_voters(&s->cluster) / 2)
+        server_left(s);
 }
 
 int server_peers_open(struct server *s, struct tls_context *tls, struct err *e)
@@ -131,7 +164,7 @@ int server_peers_open(struct server *s, struct tls_context *tls, struct err *e)
                            .snap_dir = s->snap_dir,
                            .is_removed = is_removed,
                            .message = on_message,
-                           .snapshot = server_receive_snapshot,
+                           .snapshot = on_snapshot,
                            .unreachable = on_unreachable,
                            .snapshot_sent = server_snapshot_sent,
                            .we_are_removed = on_we_are_removed,

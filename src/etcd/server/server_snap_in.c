@@ -47,6 +47,22 @@ static int receive_run(void *arg)
     return r == 0 ? install_stage(s->snap_dir, x->meta.index, x->meta.term, &x->err) : r;
 }
 
+/* A store that the leader's increment does not continue may hold the only copy of another history.
+ * With a second name its file outlives the whole snapshot that comes next. */
+static void keep_own_store(const struct server *s)
+{
+    cleanup_free char *db = xasprintf("%s/db", s->snap_dir);
+    cleanup_free char *kept = xasprintf("%s.replaced-%" PRId64, db, mvcc_revision(s->mvcc));
+
+    if (link(db, kept) == 0)
+        log_warn("snapshot", "this member's store differs from the leader's; its file is kept",
+                 LOG_STR("path", kept),
+                 LOG_STR("advice", "'etcdutl snapshot restore --skip-hash-check' reads it"));
+    else if (errno != EEXIST)
+        log_error("snapshot", "this member's store differs from the leader's and cannot be kept",
+                  LOG_STR("path", kept), LOG_STR("error", strerror(errno)));
+}
+
 static void receive_after(void *arg, int result)
 {
     struct received *x = arg;
@@ -60,6 +76,8 @@ static void receive_after(void *arg, int result)
         log_error("snapshot", "cannot use the snapshot that was received",
                   LOG_HEX("from", x->m.from),
                   LOG_STR("error", x->err.msg[0] ? x->err.msg : err_text(result)));
+    if (result == ERR_FORMAT && x->own.view)
+        keep_own_store(s);
     if (result == 0 && !s->stopping)
         server_hear(s, &x->m);
     free(x->path);

@@ -286,6 +286,7 @@ static void on_tick(struct server *s)
     server_quota_tick(s);
     server_wake_committed(s);
     server_long_tick(s, now);
+    server_history_tick(s, now);
     server_compare_maybe(s, now);
     server_auth_tick(s, now);
     server_v2_tick(s);
@@ -335,6 +336,7 @@ void server_tick_start(struct server *s)
     uint64_t now = server_now_ns(s);
 
     s->check_at_ns = now + s->conf->check_interval_ns;
+    server_history_start(s);
     s->machine->wake(s->machine, WAKE_TICK, TICK_MS);
     set_raft_timer(s);
 }

@@ -330,7 +330,8 @@ void v2_api_handle(struct v2_api *api, struct http_exchange *x, const struct htt
         v2_refuse_method(c, page->methods);
     } else if (!page->read || page->read(c)) {
         c->read.done = on_current;
-        int r = c->linearizable ? server_read(c->server, &c->read) : 0;
+        int r =
+            c->linearizable ? server_read(c->server, &c->read) : server_read_check(c->server, true);
         if (r <= 0)
             on_current(&c->read, r);
     }

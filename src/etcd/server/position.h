@@ -1,0 +1,31 @@
+/*
+ * position: how far a member has come in its log and store, and what the positions of two members
+ * say about their histories. Equal cluster and member IDs do not imply an equal history: a restore,
+ * or a second bootstrap with the same settings, gives the same IDs to other data. Pure.
+ */
+#ifndef ETCD_POSITION_H
+#define ETCD_POSITION_H
+
+#include "base/buf.h"
+#include "base/util.h"
+
+struct position {
+    uint64_t applied; /* index of the last applied entry */
+    int64_t revision; /* of the store after that entry */
+    int64_t compact_revision;
+    uint64_t last;   /* index of the last entry in the log */
+    uint64_t leader; /* 0: none */
+    /* The term of one applied entry, which the asking member chooses; 0: the log lacks it. */
+    uint64_t entry_index, entry_term;
+};
+
+#define POSITION_JSON_MAX 256 /* bytes: seven numbers and their names */
+void position_write(const struct position *p, struct buf *out);
+/* 0, or ERR_MALFORMED: the text is not what position_write makes. */
+int position_read(struct slice json, struct position *ret);
+
+/* Why two members cannot have applied the same log, as a constant text; NULL: they can. To lag or
+ * to have compacted is no such reason. */
+const char *position_conflict(const struct position *a, const struct position *b);
+
+#endif
