@@ -34,8 +34,7 @@ static int refuse_alone(const struct etcd_conf *c, const char *flag, const char 
         "keys, remove %s from the settings; other members are added with 'etcdctl member add'. To "
         "become a member of the described cluster without these keys, stop the service, move %s "
         "aside as a backup, and start again. To restore a snapshot into that cluster, give "
-        "'etcdutl "
-        "snapshot restore' each member's --name, --initial-advertise-peer-urls and "
+        "'etcdutl snapshot restore' each member's --name, --initial-advertise-peer-urls and "
         "--initial-cluster",
         flag, c->data_dir, flag, dirs);
 }

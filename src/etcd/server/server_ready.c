@@ -81,7 +81,7 @@ static void on_caught_up(struct read_wait *w, int code)
     struct server *s = container_of(w, struct server, readiness.read);
 
     s->readiness.state = READINESS_WAITING;
-    if (code < 0 || s->left || !server_is_published(s))
+    if (code < 0 || s->left || !server_is_published(s) || server_history_disputed(s))
         return;
     s->readiness.state = READINESS_READY;
     log_version(s);
