@@ -280,8 +280,10 @@ static void remove_entry(struct removal *r, int dirfd, const char *dir, const ch
 {
     int result = unlinkat(dirfd, name, 0) < 0 ? -errno : 0;
 
-    if (result == -EISDIR || result == -EPERM)
-        result = remove_folder(r, dirfd, dir, name, depth);
+    if (result == -EISDIR || result == -EPERM) {
+        int as_folder = remove_folder(r, dirfd, dir, name, depth);
+        result = as_folder == -ENOTDIR ? result : as_folder;
+    }
     if (result < 0)
         fail(r, result, dir, name);
 }

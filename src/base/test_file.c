@@ -143,6 +143,21 @@ static void a_path_without_a_name_is_not_emptied(void **state)
     assert_int_equal(faccessat(dir, "dots", F_OK, 0), -1);
 }
 
+/* In a sticky directory, only a file's owner may remove it. */
+static void a_refused_file_is_reported_as_refused(void **state)
+{
+    if (geteuid() != 0)
+        skip();
+    assert_int_equal(file_make_dirs(dir, "sticky", 0755), 0);
+    assert_int_equal(fchmodat(dir, "sticky", 01777, 0), 0);
+    cleanup_close int sticky = openat(dir, "sticky", O_RDONLY | O_DIRECTORY);
+    assert_int_equal(file_write(sticky, "roots", SLICE_LIT("x"), 0644), 0);
+    assert_int_equal(seteuid(65534), 0);
+    int r = file_remove_all(sticky, "roots");
+    assert_int_equal(seteuid(0), 0);
+    assert_int_equal(r, -EPERM);
+}
+
 #define NO_NAMESPACE 77
 
 static const struct mount_case {
@@ -240,6 +255,7 @@ int main(void)
         cmocka_unit_test(removal_stays_inside),
         cmocka_unit_test(folders_of_any_depth_are_removed),
         cmocka_unit_test(a_path_without_a_name_is_not_emptied),
+        cmocka_unit_test(a_refused_file_is_reported_as_refused),
         cmocka_unit_test(removal_enters_no_mount),
         cmocka_unit_test(a_lock_is_waited_for),
     };
