@@ -1,4 +1,5 @@
 """The host's mounts and their files are safe from pods and from all that removes. Mounts are shared (conftest.py)."""
+import os
 import pathlib
 import subprocess
 
@@ -7,7 +8,7 @@ import pytest
 from harness.images import aci
 from harness.mounts import mount, mount_points, remove_folder
 from harness.process import scratch_dir
-from harness.rkt import BUSYBOX
+from harness.rkt import BUSYBOX, ROOT
 
 FLY = "--stage1-name=coreos.com/rkt/stage1-fly"
 MAY_MOUNT = "--insecure-options=image,capabilities,seccomp,paths"
@@ -124,6 +125,20 @@ def test_a_pod_stays_when_its_mounts_cannot_be_unmounted(rkt, image, volume):
     done = subprocess.run(["setpriv", "--bounding-set=-sys_admin", *rkt.argv("rm", pod.name)], capture_output=True, text=True)
     assert done.returncode == 254 and f"unmount what is mounted in '{rkt.folder(pod.name)}'" in done.stderr
     assert (rkt.folder(pod.name) / "pod").exists()
+
+
+@pytest.mark.skipif(not (ROOT / "debian").exists(), reason="the tests run apart from the sources")
+@pytest.mark.parametrize("linked", [False, True], ids=["folder", "link"])
+def test_a_purge_does_not_advise_removing_a_folder_with_mounts(rkt, volume, linked):
+    folder = volume.parent / "var/lib/rkt"
+    folder.parent.mkdir(parents=True)
+    if linked:
+        (volume.parent / "disk").mkdir()
+        folder.symlink_to(volume.parent / "disk")
+    bind(volume, folder / "pods/left")
+    said = subprocess.check_output(["sh", ROOT / "debian/stead-rkt.postrm", "purge"], text=True,
+                                   env={**os.environ, "DPKG_ROOT": str(volume.parent)})
+    assert "Do not remove it" in said
 
 
 def test_image_gc_leaves_a_mount_in_a_tree_and_removes_the_other_trees(rkt, image, volume):
