@@ -252,6 +252,7 @@ static int tell_users(struct daemon *d, struct err *e)
     if (users_tell(d->conf->utmp, message) == 0)
         return 0;
     log_info(NAME, "Logins detected, delaying reboot", LOG_STR("for", text));
+    d->reboot.delayed_s = (time_t)(d->conf->login_delay_ns / NS_PER_S);
     int r = sleep_for(d, d->conf->login_delay_ns);
     return r < 0 ? err_set(e, r, "wait for the users") : 0;
 }
@@ -267,6 +268,7 @@ static const struct step {
     {take_ticket, "Failed to acquire lock"},
     {check_window, CALLED_OFF},
     {drain, "The command before a reboot has failed"},
+    {check_window, CALLED_OFF},
     {tell_users, CALLED_OFF},
 };
 
@@ -274,6 +276,7 @@ static const struct step {
  * or NULL if all have passed. */
 static int try_reboot(struct daemon *d, const struct step **ret_failed, struct err *e)
 {
+    d->reboot.delayed_s = 0;
     for (const struct step *s = steps; s < steps + ARRAY_LEN(steps); s++) {
         int r = reboot_check_signals(&d->reboot, e);
         if (r == 0)
@@ -283,6 +286,7 @@ static int try_reboot(struct daemon *d, const struct step **ret_failed, struct e
             return r == -EINTR ? r : REBOOT_NOT_ALLOWED;
     }
     *ret_failed = NULL;
+    local_read_host(&d->names);
     return reboot_now(&d->reboot, e);
 }
 
@@ -394,9 +398,6 @@ static void warn_of_settings(const struct daemon *d)
     if (d->strategy == REBOOT && (conf_names_store(c) || *c->fleet_url))
         log_warn(NAME, "The strategy reboot takes no lock. To use one, set REBOOT_STRATEGY to "
                        "etcd-lock or fleet-lock.");
-    if (d->reboot.window && (uint64_t)d->window.length_s * NS_PER_S <= c->login_delay_ns)
-        log_warn(NAME, "The reboot window is no longer than -login-delay, so this machine does not "
-                       "reboot while somebody is logged in.");
 }
 
 /* The bus is asked unless something else tells when a reboot is needed. */

@@ -186,7 +186,8 @@ static int take(struct lock *l, struct semaphore *s, void *ctx, struct err *e)
         r = l->api->grant(l->store, l->ttl_s, &rq->lease, e);
     if (r < 0)
         return r;
-    if (rq->was_held && t->lease == rq->lease && (!m->boot || slice_eq_str(t->boot, m->boot)))
+    if (rq->was_held && t->lease == rq->lease &&
+        (!m->boot || (slice_eq_str(t->boot, m->boot) && slice_eq_str(t->host, m->host))))
         return 1;
     t->since = t->since ?: now;
     t->lease = rq->lease;

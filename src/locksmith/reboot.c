@@ -101,7 +101,7 @@ int reboot_run(const struct reboot *rb, const char *command, struct err *e)
 
 int reboot_check_window(const struct reboot *rb, struct err *e)
 {
-    if (rb->window && window_wait_s(rb->window, time(NULL)) > 0)
+    if (rb->window && window_wait_s(rb->window, time(NULL) - rb->delayed_s) > 0)
         return err_say(e, ERR_DEADLINE, "the reboot window has closed");
     return 0;
 }

@@ -23,8 +23,9 @@ struct reboot {
     enum lock_kind lock;
     struct machine machine;
     const struct window *window; /* NULL: at any time */
-    int signals;                 /* readable once the program is asked to end, or -1 */
-    struct bus *bus;             /* opened when it is needed; the caller closes it */
+    time_t delayed_s; /* the time that users were given, by which the window may be overrun */
+    int signals;      /* readable once the program is asked to end, or -1 */
+    struct bus *bus;  /* opened when it is needed; the caller closes it */
 };
 
 /* Without a lock these three return 0. Failures are negative, and e must not be NULL. */

@@ -72,10 +72,11 @@ static void machines_with_one_id_are_told_apart(void **state)
         struct machine machine;
         int want;
     } cases[] = {
-        {{"new", "a", "1", false}, 0},         {{"new", "renamed", "1", false}, 0},
-        {{"new", "a", "2", true}, 0},          {{"new", "a", "2", false}, ERR_IN_USE},
-        {{"new", "b", "2", true}, ERR_IN_USE}, {{"new"}, 0},
-        {{"old", "b", "2", false}, 0},
+        {{"new", "a", "1", false}, 0},          {{"new", "renamed", "1", false}, 0},
+        {{"new", "a", "2", true}, 0},           {{"new", "a", "2", false}, ERR_IN_USE},
+        {{"new", "b", "2", true}, ERR_IN_USE},  {{"new"}, 0},
+        {{"old", "b", "2", false}, 0},          {{"new", "A.example.com", "2", true}, 0},
+        {{"new", "ab", "2", true}, ERR_IN_USE}, {{"new", "", "2", true}, ERR_IN_USE},
     };
     struct semaphore s;
     struct arena a;

@@ -1,5 +1,7 @@
 #include "locksmith/tickets.h"
 
+#include <strings.h>
+
 #include "wire/json.h"
 
 struct semaphore semaphore_new(void)
@@ -103,16 +105,30 @@ struct ticket *semaphore_find(const struct semaphore *s, struct slice holder)
     return NULL;
 }
 
+/* DHCP and cloud-init may add a domain to a host name, or take it away. */
+static bool is_same_host(struct slice a, struct slice b)
+{
+    if (a.n > b.n)
+        return is_same_host(b, a);
+    return (a.n == b.n || b.p[a.n] == '.') &&
+           (a.n == 0 || strncasecmp((const char *)a.p, (const char *)b.p, a.n) == 0);
+}
+
 int ticket_check_owner(const struct ticket *t, const struct machine *m, struct err *e)
 {
     if (!t->boot.n || !m->boot || slice_eq_str(t->boot, m->boot))
         return 0;
-    if (m->just_booted && slice_eq_str(t->host, m->host))
+    if (m->just_booted && is_same_host(t->host, slice_str(m->host)))
         return 0;
+    cleanup_free char *advice = xasprintf(
+        ", or this one was renamed during its reboot. If no other machine has this id, release the "
+        "ticket with 'locksmithctl unlock %s'",
+        m->id);
     return err_say(e, ERR_IN_USE,
                    "the ticket of %s was taken on the host '%.*s': two machines have the same "
-                   "/etc/machine-id, or this one was renamed during its reboot",
-                   m->id, (int)t->host.n, t->host.n ? (const char *)t->host.p : "");
+                   "/etc/machine-id%s",
+                   m->id, (int)t->host.n, t->host.n ? (const char *)t->host.p : "",
+                   m->just_booted ? advice : "");
 }
 
 int semaphore_lock(struct arena *a, struct semaphore *s, const struct ticket *t, struct err *e)

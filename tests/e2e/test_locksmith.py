@@ -290,23 +290,45 @@ def test_a_store_without_a_strategy_is_warned_of(daemon, by_files):
     assert "takes no lock" in d.log
 
 
-@needs_machine_id
-def test_who_is_logged_in_is_told_and_given_time(daemon, by_files, tmp_path):
-    (tmp_path / "needed").touch()
+@pytest.fixture
+def screen(tmp_path):
+    """Logs a user in, and gives the descriptor from which that user's screen is read."""
     screen, terminal = os.openpty()
-    try:
-        user_process, line = 7, os.ttyname(terminal).removeprefix("/dev/")
-        (tmp_path / "utmp").write_bytes(struct.pack("hi32s", user_process, 1, line.encode()).ljust(400, b"\0"))  # the largest a record is
-        d = daemon(*by_files, strategy="reboot")
-        until(lambda: "delaying reboot" in d.log)
-        shown = b""
-        while b"System reboot in 5m0s!" not in shown:
-            assert select.select([screen], [], [], PATIENCE_S)[0], shown
-            shown += os.read(screen, 4096)
-        assert d.state["STATE"] == "reboot-planned" and not (tmp_path / "reboots").exists()
-    finally:
-        os.close(screen)
-        os.close(terminal)
+    user_process, line = 7, os.ttyname(terminal).removeprefix("/dev/")
+    (tmp_path / "utmp").write_bytes(struct.pack("hi32s", user_process, 1, line.encode()).ljust(400, b"\0"))  # the largest a record is
+    yield screen
+    os.close(screen)
+    os.close(terminal)
+
+
+def window_until(end):
+    """The variables of a window that is open, and closes at that time."""
+    start = int(time.time()) // 60 * 60
+    return dict(TZ="UTC", REBOOT_WINDOW_START=time.strftime("%H:%M", time.gmtime(start)), REBOOT_WINDOW_LENGTH=f"{end - start}s")
+
+
+@needs_machine_id
+def test_who_is_logged_in_is_told_and_given_time(daemon, by_files, screen, tmp_path):
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files, strategy="reboot")
+    until(lambda: "delaying reboot" in d.log)
+    shown = b""
+    while b"System reboot in 5m0s!" not in shown:
+        assert select.select([screen], [], [], PATIENCE_S)[0], shown
+        shown += os.read(screen, 4096)
+    assert d.state["STATE"] == "reboot-planned" and not (tmp_path / "reboots").exists()
+
+
+@needs_machine_id
+@one_store
+def test_the_time_for_users_may_outlast_the_window(daemon, by_files, screen, tmp_path):
+    (tmp_path / "needed").touch()
+    started = time.time()
+    d = daemon(*by_files, "-login-delay", "5s", **window_until(int(started) + 4))
+    until(lambda: "Reboot sent" in d.log or "Waiting for the reboot window" in d.log)
+    if "Reboot sent" not in d.log and time.time() > started + 7 or "delaying reboot" not in d.log:
+        pytest.skip("this machine stood still until the window had closed")
+    assert (tmp_path / "reboots").exists()
 
 
 @needs_machine_id
@@ -563,10 +585,10 @@ def test_a_store_that_refuses_allows_no_reboot(daemon, drain, by_files, tmp_path
 
 @needs_machine_id
 @one_store
-def test_a_window_that_closes_during_the_drain_allows_no_reboot(daemon, drain, by_files, ctl, tmp_path):
+def test_a_window_that_closes_during_the_drain_allows_no_reboot(daemon, drain, by_files, ctl, screen, tmp_path):
     (tmp_path / "needed").touch()
     now = int(time.time())
-    d = daemon(*by_files, *drain.flags, TZ="UTC", REBOOT_WINDOW_START=time.strftime("%H:%M", time.gmtime(now)), REBOOT_WINDOW_LENGTH=f"{now % 60 + 3}s")
+    d = daemon(*by_files, *drain.flags, "-login-delay", "1s", **window_until(now + 3))
     until(lambda: drain.begun.exists() or "Waiting for the reboot window" in d.log)
     if not drain.begun.exists():
         pytest.skip("this machine stood still until the window had closed")
@@ -574,6 +596,7 @@ def test_a_window_that_closes_during_the_drain_allows_no_reboot(daemon, drain, b
     drain.ended.touch()
     stays_up(d, "Waiting for the reboot window")
     assert "the reboot window has closed" in d.log and drain.undone.exists() and ctl.holders() == [""]
+    assert not select.select([screen], [], [], 0)[0], "a reboot was announced after the window had closed"
 
 
 @needs_machine_id
@@ -609,26 +632,58 @@ def test_a_signal_during_the_drain_keeps_the_ticket(draining, ctl, tmp_path):
     assert ctl.holders() == [MACHINE + "\n"] and not (tmp_path / "reboots").exists()
 
 
-@needs_machine_id
-@needs_root
-@pytest.mark.parametrize("host", ["a", "b"], ids=["same host name", "other host name"])
-@one_store
-def test_clones_with_one_machine_id_take_turns(daemon, ctl, tmp_path, host):
-    def boot(name, host):
+@pytest.fixture
+def boot(daemon, tmp_path):
+    """Starts a daemon with that host name and a new boot id, in a folder of that name."""
+    def start(name, host, *args):
         folder = tmp_path / name
         folder.mkdir()
         (folder / "boot_id").write_text(f"{uuid.uuid4()}\n")
         script = f'echo {host} >/proc/sys/kernel/hostname && mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
-        return daemon("-reboot-sentinel", folder / "needed", "-reboot-command", f"touch {folder}/reboots", folder=folder,
+        return daemon("-reboot-sentinel", folder / "needed", "-reboot-command", f"touch {folder}/reboots", *args, folder=folder,
                       wrapper=["unshare", "-mu", "sh", "-c", script, folder / "boot_id"])
+    return start
+
+
+def reboot(d):
+    (d.dir / "needed").touch()
+    until(lambda: d.state.get("STATE") == "rebooting")
+
+
+@needs_machine_id
+@needs_root
+@one_store
+def test_a_machine_that_is_renamed_before_its_reboot_knows_its_ticket(boot, ctl):
+    reboot(boot("first", "a", "-before-command", "echo b >/proc/sys/kernel/hostname"))
+    d = boot("second", "b")
+    until(lambda: "Unlock" in d.log)
+    assert ctl.holders() == [""]
+
+
+@needs_machine_id
+@needs_root
+@one_store
+def test_a_machine_that_comes_back_renamed_says_how_to_release_its_ticket(boot, ctl):
+    reboot(boot("first", "a"))
+    d = boot("second", "b")
+    until(lambda: "Unlocking old locks failed" in d.log)
+    ctl.run(*re.search("'locksmithctl (.*?)'", d.log)[1].split())
+    assert ctl.holders() == [""]
+    reboot(d)
+
+
+@needs_machine_id
+@needs_root
+@pytest.mark.parametrize("host", ["a", "b"], ids=["same host name", "other host name"])
+@one_store
+def test_clones_with_one_machine_id_take_turns(boot, ctl, host):
     ctl.run("lock", MACHINE)
     clone = boot("clone", host)
     until(lambda: "Unlocked existing lock" in clone.log)
-    first = boot("first", "a")
-    (first.dir / "needed").touch()
-    until(lambda: first.state.get("STATE") == "rebooting")
+    reboot(boot("first", "a"))
     (clone.dir / "needed").touch()
     stays_up(clone, "two machines have the same /etc/machine-id")
+    assert "locksmithctl unlock" not in clone.log, "the ticket is known to be another machine's"
     if host != "a":
         stays_up(boot("late", "c"), "two machines have the same /etc/machine-id")
         assert ctl.holders() == [MACHINE + "\n"], "a clone that starts does not give back the ticket of another"
