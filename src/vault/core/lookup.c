@@ -1,88 +1,124 @@
 #include "vault/core/lookup.h"
 
 #include <pthread.h>
+#include <signal.h>
 
 #include "base/clock.h"
 #include "base/util.h"
 
-/* One question. What has run out of time goes on in glibc's threads, of which there are 20 at most,
- * and needs its memory until it ends. */
-struct question {
-    struct gaicb cb;
-    struct addrinfo hints;
+/* One call of getaddrinfo. The caller and the thread hold a reference each, and whoever is last
+ * frees it, so that the caller may leave at any time. */
+struct query {
     char *host, *port;
-    struct question *next;
+    int type;
+    unsigned refs;
+    bool done;
+    struct addrinfo *found;
+    struct query *next;
 };
 
+/* The lock guards the list, and all members of a query that change. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct question *given_up;
+static pthread_cond_t one_done = PTHREAD_COND_INITIALIZER;
+static struct query *running;
 
-static void question_free(struct question *q)
+static struct addrinfo *resolve(const char *host, const char *port, int type, int flags)
 {
-    if (q->cb.ar_result)
-        freeaddrinfo(q->cb.ar_result);
+    struct addrinfo hints = {.ai_socktype = type, .ai_flags = flags}, *found;
+
+    return getaddrinfo(host, port, &hints, &found) == 0 ? found : NULL;
+}
+
+static void query_unref(struct query *q)
+{
+    if (--q->refs)
+        return;
+    if (q->found)
+        freeaddrinfo(q->found);
     free(q->host);
     free(q->port);
     free(q);
 }
 
-/* Those given up that have ended meanwhile; q, which may be NULL, joins the others. */
-static void give_up(struct question *q)
+static void *run(void *arg)
 {
-    pthread_mutex_lock(&lock);
-    for (struct question **at = &given_up; *at;) {
-        struct question *old = *at;
+    struct query *q = arg, **at = &running;
+    struct addrinfo *found = resolve(q->host, q->port, q->type, 0);
 
-        if (gai_error(&old->cb) == EAI_INPROGRESS) {
-            at = &old->next;
-            continue;
-        }
-        *at = old->next;
-        question_free(old);
-    }
-    if (q) {
-        q->next = given_up;
-        given_up = q;
-    }
+    pthread_mutex_lock(&lock);
+    q->found = found;
+    q->done = true;
+    while (*at != q)
+        at = &(*at)->next;
+    *at = q->next;
+    query_unref(q);
+    pthread_cond_broadcast(&one_done);
     pthread_mutex_unlock(&lock);
+    return NULL;
 }
 
-static int wait_for(struct question *q, uint64_t deadline_ns)
+static bool may_start(const char *host)
 {
-    const struct gaicb *list[] = {&q->cb};
-    int r;
+    unsigned all = 0, same = 0;
 
-    while ((r = gai_error(&q->cb)) == EAI_INPROGRESS) {
-        uint64_t now = clock_mono_ns(&clock_system);
-        uint64_t left = deadline_ns > now ? deadline_ns - now : 0;
-        struct timespec t = {(time_t)(left / NS_PER_S), (long)(left % NS_PER_S)};
-
-        if (!left)
-            return -ETIMEDOUT;
-        gai_suspend(list, 1, &t);
+    for (const struct query *q = running; q; q = q->next) {
+        all++;
+        same += !strcmp(q->host, host);
     }
-    return r == 0 ? 0 : -EHOSTUNREACH;
+    return all < LOOKUP_THREADS_MAX && same < LOOKUP_THREADS_EACH;
+}
+
+/* Called with the lock held. The thread takes no signals, which are for the event loop. */
+static int start(struct query *q)
+{
+    sigset_t all, before;
+    pthread_t thread;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    int r = -pthread_create(&thread, NULL, run, q);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (r < 0)
+        return r;
+    pthread_detach(thread);
+    q->refs++;
+    q->next = running;
+    running = q;
+    return 0;
+}
+
+/* Called with the lock held. Waits until any query is done. */
+static int wait_for_one(uint64_t deadline_ns)
+{
+    struct timespec t = {(time_t)(deadline_ns / NS_PER_S), (long)(deadline_ns % NS_PER_S)};
+
+    return -pthread_cond_clockwait(&one_done, &lock, CLOCK_MONOTONIC, &t);
 }
 
 int lookup(const char *host, const char *port, int type, uint64_t deadline_ns,
            struct addrinfo **ret)
 {
-    struct question *q = xcalloc(1, sizeof *q);
-    struct gaicb *list[] = {&q->cb};
+    /* An address needs no name server, so it does not wait for a thread. */
+    *ret = resolve(host, port, type, AI_NUMERICHOST);
+    if (*ret || !host)
+        return *ret ? 0 : -EHOSTUNREACH;
 
-    q->host = host ? xstrdup(host) : NULL;
-    q->port = xstrdup(port);
-    q->hints.ai_socktype = type;
-    q->cb = (struct gaicb){
-        .ar_name = q->host, .ar_service = q->port, .ar_request = &q->hints, .ar_result = NULL};
-    int r =
-        getaddrinfo_a(GAI_NOWAIT, list, 1, NULL) == 0 ? wait_for(q, deadline_ns) : -EHOSTUNREACH;
-    if (r == -ETIMEDOUT && gai_cancel(&q->cb) == EAI_NOTCANCELED) {
-        give_up(q);
-        return r;
+    struct query *q = xcalloc(1, sizeof *q);
+    int r = 0;
+
+    *q = (struct query){.host = xstrdup(host), .port = xstrdup(port), .type = type, .refs = 1};
+    pthread_mutex_lock(&lock);
+    while (r == 0 && !may_start(host))
+        r = wait_for_one(deadline_ns);
+    if (r == 0)
+        r = start(q);
+    while (r == 0 && !q->done)
+        r = wait_for_one(deadline_ns);
+    if (q->done) {
+        *ret = take_ptr(&q->found);
+        r = *ret ? 0 : -EHOSTUNREACH;
     }
-    *ret = r == 0 ? take_ptr(&q->cb.ar_result) : NULL;
-    question_free(q);
-    give_up(NULL);
+    query_unref(q);
+    pthread_mutex_unlock(&lock);
     return r;
 }

@@ -4,11 +4,39 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <dlfcn.h>
 #include <netinet/in.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/util.h"
 #include "vault/core/lookup.h"
+
+#define PATIENCE_NS (60 * NS_PER_S)
+
+static atomic_bool silent;
+static atomic_uint held;
+
+/* This takes the place of the C library's function, so that no name server is asked. Names that
+ * begin with "slow" get no answer while `silent` is set. All but "unknown" are 127.0.0.9. */
+int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
+                struct addrinfo **ret)
+{
+    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+
+    if (hints->ai_flags & AI_NUMERICHOST)
+        return real(host, port, hints, ret);
+    if (!strncmp(host, "slow", 4)) {
+        held++;
+        while (silent)
+            usleep(1000);
+        held--;
+    }
+    return strcmp(host, "unknown") ? real("127.0.0.9", port, hints, ret) : EAI_NONAME;
+}
 
 static uint64_t in(uint64_t ns)
 {
@@ -30,23 +58,86 @@ static void addresses_are_their_own_names(void **state)
                      -EHOSTUNREACH);
 }
 
-/* However long the name servers take: what is given up may end at any time. */
-static void the_limit_holds(void **state)
+/* The result of lookup, or 1 for a wrong list. It asserts nothing, since other threads call it. */
+static int ask(const char *host, uint64_t ns)
 {
-    struct addrinfo *found = NULL;
+    struct addrinfo *found;
+    int r = lookup(host, "80", SOCK_STREAM, in(ns), &found);
 
-    for (int i = 0; i < 50; i++) {
-        int r = lookup("stead-test.invalid", "80", SOCK_STREAM, in(i % 2 ? 0 : NS_PER_MS), &found);
-        assert_true(r == -ETIMEDOUT || r == -EHOSTUNREACH);
-        assert_null(found);
+    if (r < 0)
+        return found ? 1 : r;
+    const struct sockaddr_in *a = (const struct sockaddr_in *)(const void *)found->ai_addr;
+    r = a->sin_addr.s_addr != htonl(0x7f000009) || a->sin_port != htons(80);
+    freeaddrinfo(found);
+    return r;
+}
+
+static void expect_held(unsigned n)
+{
+    for (uint64_t end = in(PATIENCE_NS); held < n && in(0) < end;)
+        usleep(1000);
+    assert_int_equal(held, n);
+}
+
+static void names_are_found_or_not(void **state)
+{
+    assert_int_equal(ask("known", PATIENCE_NS), 0);
+    assert_int_equal(ask("unknown", PATIENCE_NS), -EHOSTUNREACH);
+}
+
+static void silent_names_hold_a_bounded_number_of_threads(void **state)
+{
+    char name[32];
+
+    silent = true;
+    for (int i = 0; i < 2 * LOOKUP_THREADS_MAX; i++)
+        assert_int_equal(ask("slow", NS_PER_MS), -ETIMEDOUT);
+    expect_held(LOOKUP_THREADS_EACH);
+    assert_int_equal(ask("known", PATIENCE_NS), 0);
+
+    for (int i = 0; i < 2 * LOOKUP_THREADS_MAX; i++) {
+        snprintf(name, sizeof name, "slow%d", i);
+        assert_int_equal(ask(name, NS_PER_MS), -ETIMEDOUT);
     }
+    expect_held(LOOKUP_THREADS_MAX);
+    assert_int_equal(ask("known", NS_PER_MS), -ETIMEDOUT);
+    assert_int_equal(ask("127.0.0.9", 0), 0);
+
+    silent = false;
+    assert_int_equal(ask("slow", PATIENCE_NS), 0);
+}
+
+static void *ask_in_haste(void *wrong)
+{
+    for (uint64_t i = 0; i < 300; i++) {
+        int r = ask("known", i * 1000);
+
+        *(atomic_uint *)wrong += r != 0 && r != -ETIMEDOUT;
+    }
+    return NULL;
+}
+
+/* The limits are about as long as an answer takes, so that either side may be the last. */
+static void an_answer_may_come_as_the_caller_leaves(void **state)
+{
+    pthread_t threads[2 * LOOKUP_THREADS_EACH];
+    atomic_uint wrong = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(threads); i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, ask_in_haste, &wrong), 0);
+    for (size_t i = 0; i < ARRAY_LEN(threads); i++)
+        pthread_join(threads[i], NULL);
+    assert_int_equal(wrong, 0);
+    assert_int_equal(ask("known", PATIENCE_NS), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(addresses_are_their_own_names),
-        cmocka_unit_test(the_limit_holds),
+        cmocka_unit_test(names_are_found_or_not),
+        cmocka_unit_test(silent_names_hold_a_bounded_number_of_threads),
+        cmocka_unit_test(an_answer_may_come_as_the_caller_leaves),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -66,7 +66,7 @@ static int find_one(struct pg_hosts *h, struct slice host, struct slice port, ui
     if (!host.n || host.p[0] == '/' || host.p[0] == '@')
         return add(h, host, "", port);
     int r = lookup(name, "0", SOCK_STREAM, deadline_ns, &found);
-    if (r == -ETIMEDOUT)
+    if (r < 0 && r != -EHOSTUNREACH)
         return r;
     r = add_found(h, host, found, port);
     if (found)

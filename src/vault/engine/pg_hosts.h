@@ -20,7 +20,8 @@ struct pg_hosts {
     bool has_ports; /* else libpq's own */
 };
 
-/* all: as PQconninfoParse gives it. 0, -ETIMEDOUT, -ENOBUFS. ret: pg_hosts_free in any case. */
+/* all: as PQconninfoParse gives it. 0, -ETIMEDOUT, -EAGAIN, -ENOBUFS. ret: pg_hosts_free in any
+ * case. */
 int pg_hosts_find(const PQconninfoOption *all, uint64_t deadline_ns, struct pg_hosts *ret);
 void pg_hosts_free(struct pg_hosts *h);
 
