@@ -193,7 +193,7 @@ void crypto_random(void *p, size_t n)
     static _Thread_local uint8_t kept[RANDOM_KEPT];
     static _Thread_local size_t left;
 
-    if (n > RANDOM_SMALL) {
+    if (n == 0 || n > RANDOM_SMALL) {
         random_from_kernel(p, n);
         return;
     }

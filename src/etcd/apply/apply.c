@@ -156,7 +156,7 @@ static int do_put(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
     mvcc_write_begin(x->mvcc, x->arena);
     e = apply_put(x, req->put, mvcc_revision(x->mvcc) + 1, &out);
     apply_write_end(x);
-    *ret = &out->base;
+    *ret = out ? &out->base : NULL;
     return e;
 }
 
@@ -173,7 +173,7 @@ static int do_delete_range(struct apply_ctx *x, const Steadpb__RaftRequest *req,
     apply_write_end(x);
     if (e == 0)
         out->header->revision = x->events_rev;
-    *ret = &out->base;
+    *ret = out ? &out->base : NULL;
     return e;
 }
 
