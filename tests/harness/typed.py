@@ -13,7 +13,6 @@ test: answer(question, all that was said) -> text.
 All of it happens in a network, a process space and a home folder of its own, so that a page may use the usual ports. A
 page for root (own_folders) also has its own /etc, /usr/local, and folders below /var, with the programs where
 `meson install` puts them."""
-import fcntl
 import os
 import pathlib
 import pty
@@ -100,9 +99,10 @@ class Terminal:
         settings[1] &= ~termios.OPOST  # "\n" stays one character
         termios.tcsetattr(slave, termios.TCSANOW, settings)
         # What is typed comes by a pipe, so that the terminal shows only what the commands ask for.
-        self.process = subprocess.Popen([*enter, "bash", "--norc", "--noprofile"], stdin=subprocess.PIPE, stdout=slave,
-                                        stderr=slave, env=env, cwd=folder, start_new_session=True,
-                                        preexec_fn=lambda: fcntl.ioctl(1, termios.TIOCSCTTY, 0))
+        # The first terminal that the leader of a session opens by its name becomes the controlling one.
+        control = ["sh", "-c", 'exec "$@" 1<>"$0" 2>&1', os.ttyname(slave)]
+        self.process = subprocess.Popen([*control, *enter, "bash", "--norc", "--noprofile"], stdin=subprocess.PIPE,
+                                        stdout=slave, stderr=slave, env=env, cwd=folder, start_new_session=True)
         os.close(slave)
         self.raw = ""
 

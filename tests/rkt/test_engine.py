@@ -1,5 +1,4 @@
 """What rkt-stage1 does with a prepared pod."""
-import ctypes
 import os
 import pathlib
 import pty
@@ -9,6 +8,7 @@ import shutil
 import signal
 import struct
 import subprocess
+import sys
 import time
 
 import pytest
@@ -401,16 +401,26 @@ def test_a_user_gains_what_a_program_has_and_the_app_may(pods):
     assert log({"name": "os/linux/no-new-privileges", "value": True}) == log() == [0, 1, 0, 1, 0]
 
 
-def before_linux_5_12():
-    """For the child that becomes the engine: mount_setattr is not there (38: ENOSYS)."""
-    instructions = ctypes.create_string_buffer(refuse_calls(442, 38))
-    program = struct.pack("@HP", len(instructions) // 8, ctypes.addressof(instructions))
-    if ctypes.CDLL(None).prctl(22, 2, program, 0, 0):  # PR_SET_SECCOMP, SECCOMP_MODE_FILTER
-        os._exit(99)
+def engine_after(pods, code):
+    """A program that runs this Python code and then becomes the engine."""
+    program = pods.data / "engine"
+    program.write_text(f"#!{sys.executable}\nimport ctypes, os, signal, struct, sys\n"
+                       f"for s in signal.SIGPIPE, signal.SIGXFSZ: signal.signal(s, signal.SIG_DFL)\n{code}\n"
+                       f"os.execv({engine_binary()!r}, [{engine_binary()!r}, *sys.argv[1:]])\n")
+    program.chmod(0o755)
+    return program
+
+
+# mount_setattr is not there (38: ENOSYS).
+BEFORE_LINUX_5_12 = f"""
+instructions = ctypes.create_string_buffer({refuse_calls(442, 38)!r})
+program = struct.pack("@HP", len(instructions) // 8, ctypes.addressof(instructions))
+assert ctypes.CDLL(None).prctl(22, 2, program, 0, 0) == 0  # PR_SET_SECCOMP, SECCOMP_MODE_FILTER
+"""
 
 
 def test_an_old_kernel_is_named(pods):
-    result = pods.make(["true"]).run(preexec_fn=before_linux_5_12)
+    result = pods.make(["true"]).run(program=engine_after(pods, BEFORE_LINUX_5_12))
     assert result.returncode == 254
     assert f"pods need Linux 5.12 or later, with its call mount_setattr; this is {os.uname().release}" in result.stderr
 
@@ -555,7 +565,7 @@ def test_a_command_that_enters_has_a_terminal_of_its_own(pods):
     entered = pod.call("enter", pid, "--appname=app", "--", "sh", "-c",
                        "tty; ps -o pid,pgid; grep SigBlk /proc/self/status; exec cat",
                        stdin=theirs, stdout=theirs, stderr=theirs,
-                       preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_IGN))  # as a shell does for `command &`
+                       program=engine_after(pods, "signal.signal(signal.SIGINT, signal.SIG_IGN)"))  # as a shell does for `command &`
     os.close(theirs)
     shown = b""
 

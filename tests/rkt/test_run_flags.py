@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import re
-import resource
 import subprocess
 
 import pytest
@@ -113,10 +112,10 @@ def test_too_few_open_files_are_an_error_and_no_reason_to_copy_the_image(rkt, im
     rkt("prepare", LOOSE, busybox)
     said = ""
     for limit in range(8, 32):
-        result = rkt("prepare", LOOSE, busybox, status=None,
-                     preexec_fn=lambda n=limit: resource.setrlimit(resource.RLIMIT_NOFILE, (n, n)))
-        said += result.err
-        assert result.status == 0 or "Too many open files" in result.err, result
+        result = subprocess.run(["prlimit", f"--nofile={limit}", *rkt.argv("prepare", LOOSE, busybox)],
+                                stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+        said += result.stderr
+        assert result.returncode == 0 or "Too many open files" in result.stderr, result
     assert "each app gets a copy" not in said and "mount an overlay of the image: Too many open files" in said
 
 

@@ -8,7 +8,6 @@ import argparse
 import json
 import pathlib
 import re
-import resource
 import shlex
 import subprocess
 import sys
@@ -34,8 +33,8 @@ def break_it(build, target, folder, source, text):
 
 def live(program, first, count):
     """A seed of these that fails, with its complaint; or None."""
-    run = subprocess.run([program, "--seed", str(first), "--seeds", str(count)], capture_output=True, text=True,
-                         check=False, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, (CPU_SECONDS,) * 2))
+    run = subprocess.run(["prlimit", f"--cpu={CPU_SECONDS}", program, "--seed", str(first), "--seeds", str(count)],
+                         capture_output=True, text=True, check=False)
     if run.returncode == 0:
         return None
     if count > 1:  # alone, so that the complaint is its own
