@@ -5,6 +5,8 @@ import pathlib
 import sys
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+# subprocess forks to start a program as another user. gRPC would stop its threads for that, and start them in the child too.
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
 
 import pytest  # noqa: E402
@@ -12,11 +14,17 @@ import pytest  # noqa: E402
 from harness.api import Api  # noqa: E402
 from harness.ctl import Ctl  # noqa: E402
 from harness.server import Server, etcd_binary  # noqa: E402
+from harness.time_limit import TimeLimit  # noqa: E402
 
 # They have a conftest, and programs, of their own.
 OTHERS = [pathlib.Path(__file__).parent / name for name in ("vault", "rkt")]
 # ./dev test gives whole files to workers: what takes longest comes first, so that nobody waits for it at the end.
 LONGEST = ["test_database", "test_net_crash", "test_engine", "test_etcdctl_compat", "test_bad_input"]
+TEST_SECONDS = 900  # several times what the longest test takes with sanitizers on a busy machine
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(TimeLimit(TEST_SECONDS))
 
 
 def pytest_collect_file(file_path):

@@ -16,10 +16,12 @@ history against what the writers know:
 The seed fixes the choices, not the timing: a failure keeps the data directory for inspection.
 """
 import argparse
+import faulthandler
 import json
 import os
 import pathlib
 import random
+import signal
 import sys
 import threading
 import time
@@ -35,6 +37,7 @@ from harness.server import Server  # noqa: E402
 KEYS_PER_WRITER = 20
 LOAD_SECONDS = (0.1, 1.2)
 KILL_IN_RECOVERY = 0.2  # share of rounds that are killed again while starting
+ROUND_S = 300  # the time limit of one round, which takes a second or two
 EVERYTHING = dict(key=b"\0", range_end=b"\0")
 
 
@@ -231,18 +234,26 @@ def one_round(server, model, rng, writer_count):
     return sum(len(w.acknowledged) for w in writers)
 
 
+def time_is_up(*_):
+    faulthandler.dump_traceback()
+    raise Failure(f"it took more than {ROUND_S} s")
+
+
 def run(args):
+    signal.signal(signal.SIGALRM, time_is_up)
     rng = random.Random(args.seed)
     server, model = Server(), Model()
     passed = writes = 0
     try:
         server.start()
         for number in range(1, args.rounds + 1):
+            signal.alarm(ROUND_S)
             writes += one_round(server, model, rng, args.writers)
             passed += 1
             if number % 10 == 0:
                 print(f"round {number}: revision {model.revision}, {writes} writes acknowledged",
                       flush=True)
+        signal.alarm(ROUND_S + args.rounds)
         history = read_history(server.api, 2)
         check(history == model.history, "the history read at the end differs from the one read on "
                                         "the way")
@@ -251,6 +262,8 @@ def run(args):
               flush=True)
         server.kill()
         return passed, 1
+    finally:
+        signal.alarm(0)
     print(f"{passed} rounds, {writes} acknowledged writes, none lost; revision {model.revision}, "
           f"seed {args.seed}")
     if args.keep:

@@ -3,7 +3,14 @@ import os
 
 import pytest
 
+from harness.time_limit import TimeLimit
+
 SUITES = (os.environ.get("PACKAGE_DEBIAN") or "bookworm trixie").split()
+TEST_SECONDS = 2 * 3600  # a test may make a root and compile everything in it
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(TimeLimit(TEST_SECONDS))
 
 
 @pytest.fixture(scope="module", params=SUITES)

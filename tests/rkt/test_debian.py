@@ -1,6 +1,4 @@
 """A whole Debian as an image: pushed by skopeo to a real registry, pulled and run as docker://."""
-import os
-import shutil
 import subprocess
 
 import pytest
@@ -25,17 +23,8 @@ def debian():
     """A root file system by mmdebstrap, from the distribution's mirror."""
     if why_no_pods():
         pytest.skip(why_no_pods())
-    if not shutil.which("mmdebstrap"):
-        pytest.skip("mmdebstrap is not installed")
     if not DEBIAN.exists():
-        DEBIAN.parent.mkdir(exist_ok=True)
-        new = DEBIAN.with_suffix(f".{os.getpid()}.tar")
-        made = subprocess.run(["mmdebstrap", "--quiet", "--variant=essential", "--include=passwd", "bookworm", new],
-                              capture_output=True, text=True, stdin=subprocess.DEVNULL)
-        if made.returncode != 0:
-            new.unlink(missing_ok=True)
-            pytest.skip(f"no Debian to be had: {made.stderr.strip()[-200:]}")
-        new.rename(DEBIAN)
+        pytest.skip("no .cache/debian.tar: ./dev test rkt fetches it")
     return DEBIAN
 
 
