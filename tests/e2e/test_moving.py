@@ -168,18 +168,18 @@ sys.exit(status != 0)"""
 
 
 def test_memory_does_not_grow_with_the_data(new_server, tmp_path):
-    """The bound is for a million keys; here the file is three times as large as the bound."""
+    """The largest bound is for a million keys; here the file is three times as large."""
     if b"__asan_init" in ETCDUTL.read_bytes():
         pytest.skip("AddressSanitizer takes memory of its own")
     ours = new_server().start()
     for i in range(160):
         ours.api.txn(then=[op_put(b"%d/%d" % (j, i), os.urandom(10000)) for j in range(128)])
     snapshot = save_snapshot(ours.api, tmp_path / "s.db")
-    for command in (["export", snapshot, tmp_path / "out.db"], ["snapshot", "status", tmp_path / "out.db"],
-                    ["snapshot", "restore", tmp_path / "out.db", "--data-dir", tmp_path / "data"]):
+    for mib, *command in ([52, "export", snapshot, tmp_path / "out.db"], [52, "snapshot", "status", tmp_path / "out.db"],
+                          [64, "snapshot", "restore", tmp_path / "out.db", "--data-dir", tmp_path / "data"]):
         done = subprocess.run([sys.executable, "-c", MEASURE, ETCDUTL, *map(str, command)], text=True, check=True,
                               capture_output=True, timeout=60)
-        assert int(done.stdout.splitlines()[-1]) < 64 * 1024, f"{command[:2]}: {done.stdout}"
+        assert int(done.stdout.splitlines()[-1]) < mib * 1024, f"{command[:2]}: {done.stdout}"
 
 
 def test_damage_is_refused_with_its_place(new_server, tmp_path):

@@ -46,7 +46,8 @@ int mvcc_view_leases(struct db *db, MDB_txn *view,
 
 /* The engine's file is mapped, and what was read of it counts as our memory until it is given back.
  * The kernel maps a window of pages at each first touch of one, and neighbours in the table may lie
- * anywhere in the file. */
+ * anywhere in the file. It may also map pages again that were given back, so the range of all that
+ * was ever read is given back each time. */
 struct read_pages {
     uintptr_t first, last, window;
     size_t bytes;
@@ -56,11 +57,11 @@ static void note_read(struct read_pages *p, struct slice s)
 {
     uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE), at = (uintptr_t)s.p, end = at + s.n;
 
-    p->first = p->bytes ? MIN(p->first, at) : at;
-    p->last = p->bytes ? MAX(p->last, end) : end;
+    p->first = p->last ? MIN(p->first, at) : at;
+    p->last = MAX(p->last, end);
     if (at / WINDOW_BYTES != p->window)
         p->bytes += WINDOW_BYTES;
-    p->bytes += s.n / WINDOW_BYTES * WINDOW_BYTES;
+    p->bytes += (end / WINDOW_BYTES - at / WINDOW_BYTES) * WINDOW_BYTES;
     p->window = end / WINDOW_BYTES;
     if (p->bytes < FORGET_BYTES)
         return;
