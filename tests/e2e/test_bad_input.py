@@ -231,7 +231,7 @@ def test_rapid_reset_is_refused(shared):
         with urllib.request.urlopen(f"{shared.url}/metrics") as answer:
             return int(re.search(rb'^grpc_server_started_total\{.*"Range".*\} (\d+)', answer.read(), re.M)[1])
     good = grpc_message(message("etcdserverpb.RangeRequest")(key=b"k").SerializeToString())
-    before = begun()
+    before, since = begun(), time.monotonic()
     with Peer(shared) as p:
         for i in range(20000):
             stream = 2 * i + 1
@@ -239,7 +239,8 @@ def test_rapid_reset_is_refused(shared):
                           frame(DATA, END_STREAM, stream, good) +
                           frame(RST_STREAM, 0, stream, b"\0\0\0\x08"))
         assert not p.ended(1)
-    assert 0 < begun() - before < 15000
+    # The server allows 5000 at once and 1000 a second, and a busy machine sends slowly.
+    assert 0 < begun() - before < max(15000, 6000 + 1000 * (time.monotonic() - since))
 
 
 def test_answers_nobody_reads_do_not_pile_up(shared):

@@ -13,7 +13,7 @@ from harness.cluster import Cluster
 from harness.ctl import DEBIAN_ETCDCTL, our_etcdctl
 from harness.pki import Pki
 from harness.ports import free_ports
-from harness.server import Server, etcd_binary, peer_binary
+from harness.server import Server, etcd_binary, peer_binary, version_of
 from harness.wait import PATIENCE_S, until
 
 # The servers that the clients talk to.
@@ -94,9 +94,15 @@ def server(binary):
 
 
 def assert_same(twins, script):
-    """Each line of the script is an exit code and a command; ID in it is that of the server."""
+    """Each line of the script is an exit code and a command; ID in it is that of the server. "1|128" allows
+    Debian's client the second code, which it has since 3.5 for missing arguments. Ours has those of 3.4."""
+    server = twins[0][0].binary
+    updates_dirs = server != peer_binary() or version_of(server) < (3, 5)
     for line in script.strip().splitlines():
         code, command = line.split(None, 1)
+        code, _, newer = code.partition("|")
+        if code == "0" and "updatedir" in command and not updates_dirs:
+            code = "4"  # upstream's server fails at it since 3.5
         command, _, stdin = command.partition(" <<< ")
         said = []
         for s, client in twins:
@@ -106,7 +112,7 @@ def assert_same(twins, script):
             out = re.sub(r"\b[0-9a-f]{13,16}\b", "ID", out)
             out = re.sub(r'"expiration":"[-0-9]{10}T[0-9:.]+Z"', "EXPIRATION", out)
             said.append(re.sub(r'(TTL: |"ttl":)9\d\d\b', r"\g<1>1000", out))
-        assert said[0] == said[1], command
+        assert said[0] == said[1].replace(f"({newer},", f"({code},", 1), command
         assert said[0].startswith(f"({code},"), command
 
 
@@ -166,13 +172,13 @@ def test_keys(twins, form):
 
 def test_mistakes_and_debug(twins):
     assert_same(twins, """
-        1 set
-        1 set /no-value
-        1 get
-        1 rm
-        1 mkdir
-        1 watch
-        1 exec-watch /key
+        1|128 set
+        1|128 set /no-value
+        1|128 get
+        1|128 rm
+        1|128 mkdir
+        1|128 watch
+        1|128 exec-watch /key
         3 nonsense
         3 member nonsense
         0 -o xml set /d/a 1
