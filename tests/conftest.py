@@ -28,7 +28,8 @@ def pytest_configure(config):
 
 
 def pytest_collect_file(file_path):
-    if not set(OTHERS) & set(file_path.parents) and not os.access(etcd_binary(), os.X_OK):
+    is_test = file_path.match("test_*.py")  # pytest 8 also asks about the files beside this one
+    if is_test and not set(OTHERS) & set(file_path.parents) and not os.access(etcd_binary(), os.X_OK):
         pytest.exit(f"no etcd at {etcd_binary()}: ./dev build makes it, ETCD_BIN names another", 2)
 
 

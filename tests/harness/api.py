@@ -225,7 +225,7 @@ class Api:
         path, request, response = METHODS[method]
         call = self._channel.unary_stream(path, message(request).SerializeToString,
                                           message(response).FromString)
-        return call(message(request)(**fields), timeout=60)
+        return call(message(request)(**fields), timeout=300)  # a snapshot may have hundreds of MiB
 
     # ---- txn, in short ------------------------------------------------------------------------
 
