@@ -65,7 +65,7 @@ def test_a_test_that_waits_forever_fails_alone(tmp_path):
 def isolated(seconds, script):
     done = subprocess.run([ROOT / "scripts/isolate", str(seconds), "sh", "-c", script], capture_output=True, text=True,
                           timeout=2 * PATIENCE_S)
-    if "no namespaces here" in done.stderr:
+    if "no namespaces here" in done.stderr and subprocess.run(["unshare", "--net", "--pid", "--fork", "--mount-proc", "true"]).returncode:
         pytest.skip("namespaces need root or sudo")
     return done
 
