@@ -114,7 +114,8 @@ def test_a_password_is_never_readable_back(root, pg, name, text):
 
 def test_a_connection_that_does_not_work_is_refused_without_its_password(root, pg, name):
     root.must(root.write(f"sys/mounts/{name}", type="database"))
-    for text in (url(pg, "Hidden1", "admin"), "postgresql://u:Hid/den1@h:x/d", "Hidden1",
+    # Because of the slash in the password, libpq takes the name of that user for the host.
+    for text in (url(pg, "Hidden1", "admin"), "postgresql://localhost:Hid/den1@h:x/d", "Hidden1",
                  f"host={pg.socket} user=u password='Hidden1"):
         a = root.write(f"{name}/config/c", plugin_name="postgresql-database-plugin",
                        connection_url=text)

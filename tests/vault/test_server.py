@@ -39,8 +39,8 @@ def test_a_second_server_on_the_same_storage_is_refused(fresh, new_vault):
     ("", "storage"), ('storage "file" {}', "path"), ('storage "nothing" { path = "x" }', "nothing"),
     ('storage "file" { path = "DIR/s" }', "listener"),
     ('storage "file" { path = "DIR/s" }\nlistener "tcp" { address = "127.0.0.1:0" }', "tls"),
-    ('storage "file" { path = "DIR/s" }\nlistener "tcp" { address = "nonsense"\ntls_disable=1 }',
-     "nonsense"),
+    ('storage "file" { path = "DIR/s" }\nlistener "tcp" { address = "203.0.113.7:0"\ntls_disable=1 }',
+     "203.0.113.7"),
     ('storage "file" { path = "DIR/s" }\nlistener "tcp" { address = "127.0.0.1:0"\n'
      'tls_cert_file = "/none"\ntls_key_file = "/none" }', "/none"),
     ('storage "file" {', ""), ('max_lease_ttl = "x"', "max_lease_ttl")])
