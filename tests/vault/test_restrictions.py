@@ -98,6 +98,19 @@ def test_an_intermediate_can_be_held_to_its_issuers_end(pki):
     refused(pki("root/sign-intermediate", asked, enforce_leaf_not_after_behavior=True), "beyond the expiration")
 
 
+@pytest.mark.parametrize("route,obeys", [
+    ("root/sign-intermediate", True), ("root/sign-self-issued", True), ("sign-verbatim", True),
+    ("sign-verbatim/r", False), ("issuer/default/sign-intermediate", False), ("issuer/default/sign-verbatim", False)])
+def test_the_body_names_the_issuer_unless_the_path_decides(root, pki, route, obeys):
+    default = root.read(f"{pki.path}/cert/ca").data["certificate"].strip()
+    other = pki("root/generate/internal", CA, common_name="Other CA", ttl="2h", issuer_name="other").data["certificate"].strip()
+    pki("roles/r", ttl="10m")
+    body = {"certificate": default} if "self" in route else {"csr": pki("intermediate/generate/internal", CA).data["csr"], "ttl": "10m"}
+    for ref, signer in ("other", other if obeys else default), ("", default):
+        assert root.must(pki(route, body, issuer_ref=ref)).data["issuing_ca"].strip() == signer
+    assert pki(route, body, issuer_ref="missing").status == (400 if obeys else 200)
+
+
 def test_a_crl_is_signed_with_the_chosen_digest(root, pki):
     pki("root/generate/internal", CA, key_type="rsa", issuer_name="rsa")
     root.must(root.patch(f"{pki.path}/issuer/rsa", {"revocation_signature_algorithm": "SHA512WithRSA"}))
@@ -124,11 +137,10 @@ UNSUPPORTED = [
     ("auth/cert/certs/c", "lease", 60, 0),
     ("auth/jwt/role/r", "num_uses", 1, "0"),
     ("auth/jwt/config", "jwks_pairs", [{"jwks_url": "x"}], []),
-    *((f"pki/{path}", "issuer_ref", "other", "default") for path in (
-        "root/sign-intermediate", "root/sign-self-issued", "sign-verbatim")),
     ("pki/root/sign-intermediate", "skid", "0a:0b", ""),
     ("pki/roles/r", "serial_number_source", "json", "json-csr"),
     ("pki/config/crl", "max_crl_entries", 10, 100000),
+    ("pki/config/crl", "max_crl_entries", 10, -1),
     ("pki/config/urls", "delta_crl_distribution_points", "http://a.example", None),
     *((f"transit/{path}/k", "padding_scheme", "pkcs1v15", "oaep") for path in ("encrypt", "decrypt", "datakey/wrapped")),
     *(("transit/rewrap/k", f"{step}_padding_scheme", "pkcs1v15", "oaep") for step in ("encrypt", "decrypt")),

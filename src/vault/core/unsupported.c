@@ -4,10 +4,10 @@
 
 struct parameter {
     const char *name;
-    const char *advice; /* what holds instead, or what to use */
-    const char *also;   /* a value that asks for what is done anyway, beside zero and empty */
-    const char *route;  /* the one pattern that it is about; NULL: all */
-    const char *within; /* a field whose object, or list of objects, may hold it too */
+    const char *advice;  /* what holds instead, or what to use */
+    const char *also[2]; /* values that ask for what is done anyway, beside zero and empty */
+    const char *route;   /* the one pattern that it is about; NULL: all */
+    const char *within;  /* a field whose object, or list of objects, may hold it too */
 };
 
 #define NO_ALIAS_METADATA {"alias_metadata", "set custom_metadata on the entity's alias"}
@@ -23,20 +23,15 @@ static const struct parameter jwt[] = {
     {NULL},
 };
 
-#define BY_ISSUER "name the issuer in the path, below issuer/"
-
 static const struct parameter pki[] = {
-    {"issuer_ref", BY_ISSUER, "default", "root/sign-intermediate"},
-    {"issuer_ref", BY_ISSUER, "default", "root/sign-self-issued"},
-    {"issuer_ref", BY_ISSUER, "default", "sign-verbatim"},
     {"skid", "the key identifier is derived from the key"},
-    {"serial_number_source", "limit them with allowed_serial_numbers", "json-csr"},
-    {"max_crl_entries", "a CRL lists all revoked certificates", "100000"},
+    {"serial_number_source", "limit them with allowed_serial_numbers", {"json-csr"}},
+    {"max_crl_entries", "a CRL lists all revoked certificates", {"100000", "-1"}},
     {"delta_crl_distribution_points", "there are no delta CRLs"},
     {NULL},
 };
 
-#define OAEP_ONLY "RSA keys use OAEP", "oaep", .within = "batch_input"
+#define OAEP_ONLY "RSA keys use OAEP", {"oaep"}, .within = "batch_input"
 
 static const struct parameter transit[] = {
     {"padding_scheme", OAEP_ONLY},
@@ -45,7 +40,7 @@ static const struct parameter transit[] = {
     {"signature_context", "Ed25519 signs without a context", .within = "batch_input"},
     {"iv", "there are no AES-CBC keys", .within = "batch_input"},
     {"cmac", "there are no CMAC keys", .within = "batch_input"},
-    {"drbg", "random bytes come from the system", "auto"},
+    {"drbg", "random bytes come from the system", {"auto"}},
     {NULL},
 };
 
@@ -72,10 +67,10 @@ static const struct parameter database[] = {
 };
 
 static const struct parameter sys[] = {
-    {"group_by", "requests are counted by the client's address", "ip"},
+    {"group_by", "requests are counted by the client's address", {"ip"}},
     {"secondary_rate", "requests are counted by the client's address"},
-    {"entropy_source", "random bytes come from the system", "platform"},
-    {"drbg", "random bytes come from the system", "auto"},
+    {"entropy_source", "random bytes come from the system", {"platform"}},
+    {"drbg", "random bytes come from the system", {"auto"}},
     {"filter", "a device logs every request", .route = "audit/*path", .within = "options"},
     {"fallback", "a device logs every request", .route = "audit/*path", .within = "options"},
     {"exclude", "a device logs every field", .route = "audit/*path", .within = "options"},
@@ -102,8 +97,10 @@ static bool is_default(const struct parameter *p, const struct json *v)
         return !v->truth;
     if (v->kind == JSON_ARR || v->kind == JSON_OBJ)
         return !v->n;
-    return !v->text.n || (p->also && slice_eq_str(v->text, p->also)) ||
-           (field_bool(v->text, &truth) == 0 && !truth) ||
+    for (size_t i = 0; i < ARRAY_LEN(p->also); i++)
+        if (p->also[i] && slice_eq_str(v->text, p->also[i]))
+            return true;
+    return !v->text.n || (field_bool(v->text, &truth) == 0 && !truth) ||
            (field_seconds(v->text, &seconds) == 0 && !seconds);
 }
 

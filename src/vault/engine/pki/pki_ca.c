@@ -324,7 +324,7 @@ static int path_len_below(struct request *rq, const struct pki_issuer *issuer, i
     return 0;
 }
 
-static int sign_intermediate_by(struct request *rq, struct slice ref)
+static int sign_intermediate(struct request *rq)
 {
     struct pki_cert cert = {0};
     struct pki_request csr;
@@ -337,7 +337,7 @@ static int sign_intermediate_by(struct request *rq, struct slice ref)
     int path_len, r = signature_check(rq);
 
     if (r == 0)
-        r = pki_ca_get(rq, ref, PKI_USE_ISSUE, &ca);
+        r = pki_ca_get(rq, pki_ca_ref(rq), PKI_USE_ISSUE, &ca);
     if (r == 0)
         r = path_len_below(rq, ca.issuer, &path_len);
     if (r != 0)
@@ -371,16 +371,6 @@ static int sign_intermediate_by(struct request *rq, struct slice ref)
     if (r == 0)
         r = pki_store(rq, &cert, der);
     return r == 0 ? pki_answer(rq, &cert, der, &ca, NULL) : r;
-}
-
-static int sign_intermediate(struct request *rq)
-{
-    return sign_intermediate_by(rq, SLICE_LIT("default"));
-}
-
-static int sign_intermediate_ref(struct request *rq)
-{
-    return sign_intermediate_by(rq, req_str(rq, "issuer_ref"));
 }
 
 static int root_delete(struct request *rq)
@@ -436,6 +426,7 @@ static const struct field sign_fields[] = {
     CA_FIELDS,
     SIGNED_FIELDS,
     {"csr", F_STR, NULL, "PKCS#10 request as PEM"},
+    {"issuer_ref", F_STR, "default", "The issuer that signs"},
     {"use_csr_values", F_BOOL, NULL, "Subject and extensions as the request has them"},
     {"enforce_leaf_not_after_behavior", F_BOOL, NULL, "Apply the issuer's leaf_not_after_behavior"},
     {"issuer_name", F_STR, NULL, "Accepted and of no meaning"},
@@ -458,7 +449,7 @@ const struct route pki_ca_routes[] = {
      .help = "A request for another certificate of a key that is here."},
     {"root/sign-intermediate", .write = sign_intermediate, .fields = sign_fields,
      .help = "Signs a CA's request."},
-    {"issuer/:issuer_ref/sign-intermediate", .write = sign_intermediate_ref, .fields = sign_fields,
+    {"issuer/:issuer_ref/sign-intermediate", .write = sign_intermediate, .fields = sign_fields,
      .help = "The same by a chosen issuer."},
     {0},
 };

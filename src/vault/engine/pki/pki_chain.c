@@ -80,6 +80,13 @@ int pki_chain_pems(struct request *rq, const struct pki_issuer *i, bool without_
     return 0;
 }
 
+struct slice pki_ca_ref(struct request *rq)
+{
+    const struct slice ref = req_str(rq, "issuer_ref");
+
+    return ref.n ? ref : SLICE_LIT("default");
+}
+
 int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_ca *ret)
 {
     const struct pki_issuer *i;

@@ -263,11 +263,6 @@ static int sign_by_issuer(struct request *rq)
     return sign_for(rq, req_str(rq, "issuer_ref"));
 }
 
-static int verbatim_default(struct request *rq)
-{
-    return verbatim_for(rq, SLICE_EMPTY, SLICE_EMPTY);
-}
-
 static int verbatim_role(struct request *rq)
 {
     return verbatim_for(rq, SLICE_EMPTY, req_str(rq, "role"));
@@ -291,6 +286,7 @@ static const struct field verbatim_fields[] = {
     {"csr", F_STR, NULL, "PKCS#10 request as PEM"},
     {"key_usage", F_LIST, "DigitalSignature,KeyAgreement,KeyEncipherment", "Key usages"},
     {"ext_key_usage", F_LIST, NULL, "Extended key usages by name"},
+    {"issuer_ref", F_STR, "default", "The issuer that signs, unless the path names a role"},
     {"ext_key_usage_oids", F_LIST, NULL, "Extended key usages by OID"},
     {"signature_bits", F_INT, NULL, "The digest of an RSA signature"},
     {"use_pss", F_BOOL, NULL, "RSA-PSS"},
@@ -305,7 +301,7 @@ const struct route pki_issue_routes[] = {
     {"sign/:role", .write = sign_default, .fields = sign_fields, .help = "Signs a request."},
     {"issuer/:issuer_ref/sign/:role", .write = sign_by_issuer, .fields = sign_fields,
      .help = "The same by a chosen issuer."},
-    {"sign-verbatim", .write = verbatim_default, .fields = verbatim_fields,
+    {"sign-verbatim", .write = verbatim_by_issuer, .fields = verbatim_fields,
      .help = "Signs a request as it is."},
     {"sign-verbatim/:role", .write = verbatim_role, .fields = verbatim_fields,
      .help = "The same with a role's times."},

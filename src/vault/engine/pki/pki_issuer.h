@@ -103,6 +103,8 @@ struct pki_ca {
 };
 /* 0, or REQ_FAILED: unknown, without key, or not for that usage. */
 int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_ca *ret);
+/* The issuer that the path or the body names as issuer_ref, or "default". */
+struct slice pki_ca_ref(struct request *rq);
 /* The chain as PEM texts. without_root: no self-signed ones. */
 int pki_chain_pems(struct request *rq, const struct pki_issuer *i, bool without_root,
                    struct json **ret);

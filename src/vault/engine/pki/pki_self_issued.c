@@ -82,7 +82,7 @@ static int sign(struct request *rq, X509 *cert)
         return req_fail(rq, 400, "given certificate is not a CA certificate");
     if (X509_self_signed(cert, 1) != 1)
         return req_fail(rq, 400, "given certificate is not self-issued");
-    r = pki_ca_get(rq, SLICE_LIT("default"), PKI_USE_ISSUE, &ca);
+    r = pki_ca_get(rq, pki_ca_ref(rq), PKI_USE_ISSUE, &ca);
     if (r != 0)
         return r;
     if (req_bool(rq, "require_matching_certificate_algorithms") &&
@@ -124,6 +124,7 @@ static int sign_self_issued(struct request *rq)
 
 static const struct field fields[] = {
     {"certificate", F_STR, NULL, "A self-signed CA certificate as PEM"},
+    {"issuer_ref", F_STR, "default", "The issuer that signs"},
     {"require_matching_certificate_algorithms", F_BOOL, NULL,
      "Refuse when its key is of another kind than ours"},
     {0},
