@@ -70,7 +70,8 @@ def replacing(old, new):
     (replacing(b"keys", b"keyt"), "lacks the tables"),
     (replacing(b"format", b"formau"), "lacks the tables"),
     (replacing(b"core/keyring", b"core/keyrinf"), "no key ring"),
-], ids=["empty", "gone", "link", "table", "format", "keyring"])
+    (lambda db: db.write_bytes(bytes(8192) + db.read_bytes()[8192:]), "move it away and keep it"),
+], ids=["empty", "gone", "link", "table", "format", "keyring", "header"])
 def test_a_damaged_store_is_not_taken_for_a_new_one(fresh, damage, said):
     fresh.mount("kv", "kv")
     fresh.client.must(fresh.client.write("kv/a", v="kept"))

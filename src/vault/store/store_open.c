@@ -103,7 +103,8 @@ static int open_env(struct store *s, const struct store_conf *c, const char *pat
     if (rc || (rc = mdb_env_set_maxdbs(s->env, DBS)) ||
         (rc = mdb_env_set_maxreaders(s->env, READERS)) || (rc = mdb_env_set_mapsize(s->env, map)) ||
         (rc = mdb_env_open(s->env, path, flags, 0600)))
-        return err_set(e, store_code(rc), "open storage '%s': %s", path, mdb_strerror(rc));
+        return err_set(e, store_code(rc), "open storage '%s': %s%s", path, mdb_strerror(rc),
+                       rc == MDB_INVALID ? "; " STORE_REPAIR_ADVICE : "");
     return 0;
 }
 
