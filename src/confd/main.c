@@ -31,6 +31,11 @@ struct confd {
  * What is to be made.
  */
 
+static int by_text(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
 static int load(struct confd *c, struct err *e)
 {
     size_t n = 0;
@@ -51,6 +56,7 @@ static int load(struct confd *c, struct err *e)
         for (size_t i = 0; i < res->nwishes; i++)
             c->wishes[c->nwishes++] = res->wishes[i];
     }
+    qsort(c->wishes, c->nwishes, sizeof *c->wishes, by_text);
     return 0;
 }
 
@@ -102,6 +108,19 @@ static int pause_until(struct confd *c, uint64_t ns)
     return poll(&p, 1, (int)MIN(ms, (uint64_t)INT32_MAX)) > 0 ? -EINTR : 0;
 }
 
+/* What has failed, once more: first the reads, then the files. As rounds_run. */
+static int retry(struct confd *c, struct err *e)
+{
+    int r = source_has_failures(c->source) ? source_wait(c->source, 0, c->signals, e) : 0;
+
+    if (r == -EINTR)
+        return r;
+    if (r < 0)
+        say(SAY_ERROR, "%s", e->msg);
+    rounds_retry(&c->rounds, c->all);
+    return rounds_run(&c->rounds, c->all, c->source, e);
+}
+
 /* Every interval a look; in between, what has failed again. */
 static int run_interval(struct confd *c, struct err *e)
 {
@@ -121,9 +140,7 @@ static int run_interval(struct confd *c, struct err *e)
             if (pause_until(
                     c, MIN(next_ns - now, known ? rounds_wait_ns(&c->rounds) : UINT64_MAX)) < 0)
                 return -EINTR;
-            rounds_retry(&c->rounds, c->all);
-            if (rounds_wait_ns(&c->rounds) == 0 && known &&
-                rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)
+            if (rounds_wait_ns(&c->rounds) == 0 && known && retry(c, e) == -EINTR)
                 return -EINTR;
         }
     }
@@ -157,7 +174,9 @@ static int run_watch(struct confd *c, struct err *e)
             return r;
         if (r < 0 && r != ERR_DEADLINE) {
             say(SAY_ERROR, "%s", e->msg);
-            continue;
+            /* A retry that is due has to begin its next pause, or the read is repeated at once. */
+            if (rounds_wait_ns(&c->rounds) > 0)
+                continue;
         }
         rounds_retry(&c->rounds, c->all);
         if (source_is_read(c->source) && rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)

@@ -35,8 +35,11 @@ int render(const struct resource *r, const struct source *s, struct buf *out, st
     struct template *t;
     struct view v;
     struct arena a;
-    int failure = parse(r, &t, e);
+    int failure = source_check(s, r->wishes, r->nwishes, e);
 
+    if (failure < 0)
+        return err_wrap(e, failure, "cannot read the keys of %s", r->file);
+    failure = parse(r, &t, e);
     if (failure < 0)
         return failure;
     arena_init(&a, MEMORY_MAX);

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "confd/view.h"
 
 #define FIRST_READ_PAUSE_NS (2 * NS_PER_S) /* between tries, as upstream has it */
 
@@ -60,6 +61,7 @@ void source_close(struct source *s)
         return;
     s->ops->close(s->state);
     keys_deinit(&s->keys);
+    keys_deinit(&s->failures);
     free(s);
 }
 
@@ -71,6 +73,22 @@ bool source_can_watch(const struct source *s)
 bool source_is_read(const struct source *s)
 {
     return s && s->is_read;
+}
+
+bool source_has_failures(const struct source *s)
+{
+    return s->failures.n > 0;
+}
+
+int source_check(const struct source *s, const struct slice *wishes, size_t n, struct err *e)
+{
+    for (size_t i = 0; i < n; i++) {
+        const struct keys_item *failure = keys_get(&s->failures, wishes[i]);
+        if (failure)
+            return err_say(e, ERR_UNAVAILABLE, "%.*s", (int)failure->value_len,
+                           (const char *)keys_value(failure).p);
+    }
+    return 0;
 }
 
 const struct keys *source_keys(const struct source *s)
@@ -93,12 +111,64 @@ static int sleep_for(uint64_t timeout_ns, int wake_fd)
                : 0;
 }
 
+static bool has_keys_of(const struct keys *k, struct slice wish)
+{
+    for (size_t i = keys_seek(k, wish); i < k->n && slice_starts(keys_key(k->items[i]), wish); i++)
+        if (view_selects(wish, keys_key(k->items[i]), false))
+            return true;
+    return false;
+}
+
+/* Copies what is known of a wish, so that it need not be read again. */
+static void keep_keys_of(const struct keys *k, struct slice wish, struct keys *fresh)
+{
+    for (size_t i = keys_seek(k, wish); i < k->n && slice_starts(keys_key(k->items[i]), wish); i++)
+        if (view_selects(wish, keys_key(k->items[i]), false))
+            keys_put(fresh, keys_key(k->items[i]), keys_value(k->items[i]), 0, 0);
+}
+
+/* A wish that has found nothing may be a field of a secret that another wish has failed to read. */
+static void inherit_failure(struct keys *failures, struct slice wish, const struct keys *fresh)
+{
+    for (size_t i = 0; i < failures->n && !keys_get(failures, wish); i++)
+        if (view_selects(keys_key(failures->items[i]), wish, false) && !has_keys_of(fresh, wish))
+            keys_put(failures, wish, keys_value(failures->items[i]), 0, 0);
+}
+
+/* A retry leaves out the wishes that have worked: each read may make new credentials. */
+static int read_wishes(struct source *s, struct keys *fresh, struct err *e)
+{
+    const uint64_t now = clock_mono_ns(&clock_system);
+    const bool retry =
+        source_has_failures(s) && now - s->read_ns < (uint64_t)s->conf->interval_s * NS_PER_S;
+    struct keys failures = {0};
+    int r = 0;
+
+    for (size_t i = 0; i < s->n && r >= 0; i++) {
+        if (i && slice_eq(s->wishes[i], s->wishes[i - 1]))
+            continue;
+        if (retry && !keys_get(&s->failures, s->wishes[i]))
+            keep_keys_of(&s->keys, s->wishes[i], fresh);
+        else if ((r = s->ops->read_wish(s->state, s->wishes[i], fresh, e)) == WISH_FAILED)
+            keys_put(&failures, s->wishes[i], slice_str(e->msg), 0, 0);
+        else
+            inherit_failure(&failures, s->wishes[i], fresh);
+    }
+    if (r < 0) {
+        keys_deinit(&failures);
+        return r;
+    }
+    keys_replace(&s->failures, &failures, s->changed, s->ctx);
+    s->read_ns = retry ? s->read_ns : now;
+    return 0;
+}
+
 int source_wait(struct source *s, uint64_t timeout_ns, int wake_fd, struct err *e)
 {
     struct keys fresh = {0};
     int r = 0;
 
-    if (!s->ops->read)
+    if (!s->ops->read && !s->ops->read_wish)
         return s->ops->wait(s, s->state, timeout_ns, wake_fd, e);
     if (s->is_read)
         r = s->ops->wait ? s->ops->wait(s, s->state, timeout_ns, wake_fd, e)
@@ -108,7 +178,7 @@ int source_wait(struct source *s, uint64_t timeout_ns, int wake_fd, struct err *
     s->is_tried = true;
     if (r < 0)
         return r;
-    r = s->ops->read(s, s->state, &fresh, e);
+    r = s->ops->read ? s->ops->read(s, s->state, &fresh, e) : read_wishes(s, &fresh, e);
     if (r < 0) {
         keys_deinit(&fresh);
         return r;

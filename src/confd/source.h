@@ -9,8 +9,9 @@
 
 struct source;
 
-/* wishes: keys, each with all that lies below it; borrowed. changed is called for each key that has
- * come, changed or gone. 0, or ERR_CONFIG: no such backend, or it cannot be used so. */
+/* wishes: keys, each with all that lies below it; sorted and borrowed. changed is called for each
+ * key that has come, changed or gone, and for each wish that begins or ceases to fail. 0, or
+ * ERR_CONFIG: no such backend, or it cannot be used so. */
 int source_open(const struct conf *c, const struct slice *wishes, size_t n,
                 void (*changed)(void *ctx, struct slice key), void *ctx, struct source **ret,
                 struct err *e);
@@ -24,6 +25,12 @@ int source_wait(struct source *s, uint64_t timeout_ns, int wake_fd, struct err *
 bool source_can_watch(const struct source *s);
 /* Whether its keys have been read. Before that no file may be made of them. s may be NULL. */
 bool source_is_read(const struct source *s);
+
+/* Vault reads each wish by itself, and the failure of one is no failure of source_wait. While there
+ * are such failures, source_wait reads only those wishes until the interval is over. */
+bool source_has_failures(const struct source *s);
+/* Whether the keys of these wishes are known. 0, or ERR_UNAVAILABLE with the backend's reason. */
+int source_check(const struct source *s, const struct slice *wishes, size_t n, struct err *e);
 
 const struct keys *source_keys(const struct source *s);
 /* How wishes select keys: see view_selects. */

@@ -8,15 +8,15 @@
 #include "confd/say.h"
 #include "ring/vault.h"
 
-#define MEMORY_MAX ((size_t)256 << 20) /* of one round */
+#define MEMORY_MAX ((size_t)256 << 20) /* of one key and all below it */
 #define DEEP_MAX   64                  /* folders in folders */
 
+/* The reading of one key of the settings. */
 struct round {
     struct vault *v;
     struct arena a;
     struct keys *fresh;
     struct err *e;
-    /* Of the key of the settings that is being read: */
     struct vault_mount mount;
     const char *endpoint; /* of kv version 2, if the key names one */
 };
@@ -119,7 +119,8 @@ static void take_envelope(struct round *rd, struct slice key, struct json *envel
     put(rd, key, json_text(&rd->a, envelope));
 }
 
-/* name: below the mount and the endpoint. 1; 0: Vault says that there is no such secret. */
+/* name: below the mount and the endpoint. 1, also if its latest version is deleted; 0: Vault says
+ * that there is no such secret. */
 static int read_secret(struct round *rd, struct slice key, struct slice name)
 {
     const char *endpoint = rd->endpoint ?: "data";
@@ -129,7 +130,7 @@ static int read_secret(struct round *rd, struct slice key, struct slice name)
     int r = vault_ask(rd->v, &rd->a, "GET", path, NULL, &response, rd->e);
 
     if (r < 0)
-        return r == ERR_NOT_FOUND ? 0 : r;
+        return r == ERR_NOT_FOUND ? json_get(response, "data") != NULL : r;
     struct json *data = json_get(response, "data");
     struct json *fields = enveloped ? json_get(data, "data") : data;
     if (!fields || fields->kind != JSON_OBJ)
@@ -168,19 +169,16 @@ static int walk(struct round *rd, struct slice key, struct slice name, const str
 }
 
 /* A key of the settings may be a secret, a folder, both or neither. */
-static int read_key(struct round *rd, struct slice key)
+static int read_key(struct round *rd, struct slice key, const char *path)
 {
-    const char *path = vault_path_clean(&rd->a, key);
+    const struct vault_kv_path p = vault_path_split(&rd->mount, slice_str(path), true);
     struct json *list;
-    int r = vault_find_mount(rd->v, &rd->a, path, NULL, &rd->mount, rd->e);
 
+    rd->endpoint = p.endpoint;
+    int r = p.name.n ? read_secret(rd, key, p.name) : 0;
     if (r < 0)
         return r;
-    const struct vault_kv_path p = vault_path_split(&rd->mount, slice_str(path), true);
-    rd->endpoint = p.endpoint;
-    const int found = p.name.n ? read_secret(rd, key, p.name) : 0;
-    if (found < 0)
-        return found;
+    const bool found = r || keys_get(rd->fresh, key); /* or it is a field of an earlier secret */
     r = list_folder(rd, p.name, &list);
     if (r == 0)
         return walk(rd, key, p.name, list, 0);
@@ -198,21 +196,25 @@ static int read_key(struct round *rd, struct slice key)
         path);
 }
 
-static int read_vault(struct source *s, void *state, struct keys *fresh, struct err *e)
+static int read_wish(void *state, struct slice wish, struct keys *fresh, struct err *e)
 {
     struct round rd = {.v = state, .fresh = fresh, .e = e};
-    int r = 0;
 
     arena_init(&rd.a, MEMORY_MAX);
-    for (size_t i = 0; i < s->n && r == 0; i++)
-        r = read_key(&rd, s->wishes[i]);
-    if (r == 0 && arena_failed(&rd.a))
-        r = err_set(e, ERR_LIMIT, "Vault has more below these keys than fits in %zu MiB",
-                    MEMORY_MAX >> 20);
+    const char *path = vault_path_clean(&rd.a, wish);
+    /* This fails only when Vault cannot serve at all, and then the other wishes are not tried. */
+    int r = vault_find_mount(rd.v, &rd.a, path, NULL, &rd.mount, e);
+    if (r == 0 && read_key(&rd, wish, path) < 0)
+        r = WISH_FAILED;
+    if (r == 0 && arena_failed(&rd.a)) {
+        err_set(e, ERR_LIMIT, "Vault has more below %.*s than fits in %zu MiB", (int)wish.n,
+                (const char *)wish.p, MEMORY_MAX >> 20);
+        r = WISH_FAILED;
+    }
     arena_reset_wipe(&rd.a);
     arena_deinit(&rd.a);
     return r;
 }
 
 const struct source_ops source_vault = {
-    .name = "vault", .open = open_vault, .close = close_vault, .read = read_vault};
+    .name = "vault", .open = open_vault, .close = close_vault, .read_wish = read_wish};

@@ -4,6 +4,7 @@ import json
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -103,6 +104,64 @@ def test_a_token_that_may_not_list_reads_secrets_and_no_folders(confd, vault):
     assert c.read("a") == "shop"
     c.add("a", HOSTS.replace("M", "one"), keys=["/one/hosts"])
     assert 'needs the capability "list"' in c.once(status=1).stderr and c.read("a") == "shop"
+
+
+def test_a_token_that_may_not_list_reads_a_field_that_is_named_beside_its_secret(confd, vault):
+    c = confd_at(confd, vault.url, token(vault, "reads"))
+    c.add("a", '{{ getv "/one/db/user" }}', keys=["/one/db/user", "/one/db"])
+    c.once()
+    assert c.read("a") == "shop"
+
+
+def test_a_token_that_may_not_list_sees_that_a_secret_is_deleted(confd, vault):
+    c = confd_at(confd, vault.url, token(vault, vault.policy("gone", 'path "two/data/gone" { capabilities = ["read"] }')))
+    c.add("a", '{{ getv "/two/gone" "default" }}', keys=["/two/gone"])
+    c.once()
+    assert c.read("a") == "default"
+
+
+@pytest.mark.parametrize("key", ["/two/db", "/none", "/one/hosts", "/one"])
+def test_a_key_that_cannot_be_read_fails_only_its_resources(confd, vault, key):
+    c = confd_at(confd, vault.url, token(vault, "reads"))
+    for name, keys in ("a", ["/one/db"]), ("b", ["/one/db", key]), ("c", ["/one/hosts/a"]):
+        c.add(name, "new", keys=keys).write_text("old")
+    assert "b.toml" in c.once(status=1).stderr
+    assert list(map(c.read, "abc")) == ["new", "old", "new"]
+
+
+def test_a_field_fails_with_the_secret_that_another_resource_names(confd, vault, proxy):
+    proxy.fault = lambda target: "denied" if target == "/v1/one/db" else None
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/db/user" "default" }}', keys=["/one/db/user"]).write_text("old")
+    c.add("b", "", keys=["/one/db"])
+    c.once(status=1)
+    assert c.read("a") == "old"
+
+
+@pytest.mark.parametrize("flags", [[], ["-watch"]])
+def test_a_retry_reads_only_the_keys_that_have_failed(confd, vault, proxy, flags):
+    asked = []
+
+    def deny_once(target):
+        asked.append(target)
+        return "denied" if target == "/v1/one/db" and asked.count(target) == 1 else None
+    proxy.fault = deny_once
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/hosts/a" }}{{ getv "/one/db/user" }}', keys=["/one/hosts/a", "/one/db"])
+    c.start(*flags)
+    assert until(lambda: c.read("a")) == "1shop" and asked.count("/v1/one/hosts/a") == 1
+
+
+def test_a_retry_pauses_while_vault_cannot_serve(confd, vault, proxy):
+    """A request that is limited is not repeated by the HTTP client, so each one here is a retry of confd."""
+    asked = []
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/missing" }}', keys=["/one/db"])
+    c.start("-watch")
+    until(lambda: "key does not exist" in c.log)
+    proxy.fault = lambda target: asked.append(time.monotonic()) or "limited"
+    until(lambda: len(asked) >= 2)
+    assert asked[1] - asked[0] > 1
 
 
 def test_a_missing_mount_is_no_empty_folder(confd, tool, vault):
