@@ -12,8 +12,10 @@ struct use *run_use(struct run *run, const uint64_t *version)
     struct uses *u = run->uses;
 
     for (size_t i = 0; i < u->n; i++)
-        if (u->all[i].version == version)
+        if (u->all[i].version == version) {
+            u->all[i].earlier = false;
             return &u->all[i];
+        }
     if (u->n == u->cap) {
         u->cap = MAX(2 * u->cap, 8u);
         u->all = xrealloc(u->all, u->cap * sizeof *u->all);

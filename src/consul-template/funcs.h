@@ -12,7 +12,8 @@
 struct use {
     const uint64_t *version;
     uint64_t seen;
-    bool has_key; /* it is a secret with a private key */
+    bool has_key; /* it is a certificate with its private key */
+    bool earlier; /* it is from an earlier execution, and this one has not come to it */
 };
 struct uses {
     struct use *all;

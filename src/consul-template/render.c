@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "consul-template/dest.h"
+#include "consul-template/pems.h"
 #include "consul-template/say.h"
 #include "template/regex.h"
 
@@ -100,6 +101,8 @@ uint64_t target_news(const struct target *t)
 
 bool target_awaits(const struct target *t, const struct target *other)
 {
+    if (t->has_pair && other->has_pair)
+        return false;
     for (size_t i = 0; i < t->uses.n; i++)
         for (size_t k = 0; t->uses.all[i].has_key && k < other->uses.n; k++) {
             const struct use *ours = &t->uses.all[i], *theirs = &other->uses.all[k];
@@ -123,6 +126,34 @@ static int set_variable(struct target *t, struct slice value, struct err *e)
     return !same;
 }
 
+/* An execution may fail before it comes to its certificate. The file still has its part of that. */
+static void keep_only_keys(struct uses *u)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < u->n; i++)
+        if (u->all[i].has_key)
+            u->all[n++] = (struct use){u->all[i].version, *u->all[i].version, .has_key = true,
+                                       .earlier = true};
+    u->n = n;
+}
+
+/* After an execution that has come to its end. */
+static void note_keys(struct target *t, struct arena *a, struct slice text)
+{
+    bool has_key = false;
+    struct pems p;
+    size_t n = 0;
+
+    for (size_t i = 0; i < t->uses.n; i++)
+        if (!t->uses.all[i].earlier) {
+            has_key |= t->uses.all[i].has_key;
+            t->uses.all[n++] = t->uses.all[i];
+        }
+    t->uses.n = n;
+    t->has_pair = has_key && pems_read(a, text, &p) == 0 && p.key.n;
+}
+
 int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
 {
     struct run run = {
@@ -130,7 +161,7 @@ int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
     struct arena a;
     struct buf out;
 
-    t->uses.n = 0;
+    keep_only_keys(&t->uses);
     arena_init(&a, MEMORY_MAX);
     buf_init(&out, MEMORY_MAX);
     run.scratch = value_map_new(&a, VALUE_ANY);
@@ -138,6 +169,8 @@ int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
         t->template,
         &(struct template_run){.data = value_none(), .ctx = &run, .arena = &a, .out = &out}, e);
     t->due = run.missing > 0;
+    if (r == 0 && !run.missing)
+        note_keys(t, &a, buf_slice(&out));
     if (run.missing) {
         say(SAY_DEBUG, "(runner) %s waits for %zu things", t->item->dest, run.missing);
         r = 0; /* an error may come from what is missing */

@@ -95,31 +95,50 @@ static bool is_used(void *ctx, const uint64_t *version)
     return false;
 }
 
-/* Failures are told and marked. 0, or one that ends the program. */
-static int make_due(struct runner *r, struct err *e)
+/* Whether the file shares a certificate and its key with one that cannot be made at present. It
+ * stays as it is then, so that the two remain a pair. */
+static bool is_held(const struct runner *r, const struct target *t)
+{
+    for (const struct target *other = r->targets; other < r->targets + r->n; other++)
+        if (other->made && (other->due || other->failed) && target_awaits(t, other))
+            return !t->due && !t->failed;
+    return false;
+}
+
+/* A failure is told and marked. 0, or one that ends the program. */
+static int make(struct runner *r, struct target *t, struct err *e)
 {
     const struct conf *c = r->conf;
-    bool whole = true;
     struct err one;
+    int made = target_make(t, r->deps, c->dry, &one);
+
+    r->untidy = true;
+    if (made > 0) {
+        t->command = *t->item->command ? COMMAND_OWED : COMMAND_DONE;
+        r->news_for_child = !c->child_stays;
+    }
+    if (made >= 0)
+        return 0;
+    say(SAY_ERR, "(runner) %s", one.msg);
+    const bool fatal = c->once || (t->item->fatal < 0 ? c->template_fatal : t->item->fatal);
+    return fatal ? err_say(e, made, "%s", one.msg) : 0;
+}
+
+/* As make, of all that are due. The second pass is for files that a later one has held. */
+static int make_due(struct runner *r, struct err *e)
+{
+    bool whole = true;
     int failure = 0;
 
     count_news(r, now_ns());
-    for (size_t i = 0; i < r->n; i++) {
-        struct target *t = &r->targets[i];
-        const bool waits = t->made && quiet_of(r, i)->until_ns;
-        const bool now = !waits && (t->due || target_news(t));
-        int made = now ? target_make(t, r->deps, c->dry, &one) : 0;
-        r->untidy |= now;
-        whole &= !t->due;
-        if (made > 0) {
-            t->command = *t->item->command ? COMMAND_OWED : COMMAND_DONE;
-            r->news_for_child = !c->child_stays;
-        } else if (made < 0) {
-            say(SAY_ERR, "(runner) %s", one.msg);
-            if (c->once || (t->item->fatal < 0 ? c->template_fatal : t->item->fatal))
-                failure = err_say(e, made, "%s", one.msg);
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < r->n; i++) {
+            struct target *t = &r->targets[i];
+            const bool waits = t->made && quiet_of(r, i)->until_ns;
+            if (!waits && ((t->due && pass == 0) || target_news(t)) && !is_held(r, t))
+                failure = make(r, t, e) ?: failure;
+            whole &= !t->due;
         }
-    }
     if (r->untidy && whole)
         r->untidy = !secrets_keep_only(deps_secrets(r->deps), is_used, r);
     return failure;

@@ -140,7 +140,8 @@ static void take_answer(struct secrets *s, struct secret *one, struct arena *a, 
     if (renew)
         one->lease = xasprintf("%.*s", (int)lease.n, (const char *)lease.p);
     one->lease_s = json_get_i64(answer, "lease_duration", 0);
-    one->has_key = json_get(json_get(answer, "data"), "private_key") != NULL;
+    const struct json *data = json_get(answer, "data");
+    one->has_key = json_get(data, "certificate") && json_get(data, "private_key");
 }
 
 /* Whether its lease has got at least half of its length again. */

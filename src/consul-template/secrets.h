@@ -28,7 +28,7 @@ struct secret {
     char **keepers; /* the files of a certificate, which is taken from them while it is good */
     size_t nkeepers;
     bool restored;     /* the answer comes from those files */
-    bool has_key;      /* the answer holds a private key */
+    bool has_key;      /* the answer holds a certificate and a private key */
     struct buf answer; /* Vault's, or the certificate and its key; empty: nothing yet */
     uint64_t version;  /* grows with each change */
     char *real_path;   /* with what its mount needs; NULL: not asked yet */

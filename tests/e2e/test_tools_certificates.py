@@ -112,3 +112,44 @@ def test_a_command_waits_for_the_key(tool, function):
     until(lambda: tool.read("crt"))
     tool.path("later").touch()
     assert until(lambda: tool.read("ran")) == "0\n"
+
+
+def issued(vault):
+    return len(vault.client.list("pki/certs").data["keys"])
+
+
+@pytest.mark.parametrize("function,trouble,key_first", [("pkiCert", "fails", True), ("secret", "waits", True), ("pkiCert", "fails", False)])
+def test_a_pair_stays_while_the_template_of_the_key_cannot_be_made(tool, vault, function, trouble, key_first):
+    """That template ends before it comes to the key. If it begins to fail at a renewal, an earlier file has its new part already."""
+    cert, key = (part(function, field, ARGS.replace("1h", "2s")) for field in PARTS[function])
+    tool.replace("number", "1")
+    cert, key = tool.template("crt", cert, check_command(tool)), tool.template("key", '{{ divide (file "%s" | parseInt) 1 }}\n' % tool.path("number") + key)
+    tool.start(*(key + cert if key_first else cert + key))
+    until(lambda: tool.read("ran"))
+    tool.replace("number", "x") if trouble == "fails" else tool.path("number").unlink()
+    until(lambda: ("error calling" if trouble == "fails" else "key waits for") in tool.read("log").split("executing command", 1)[1])
+    before, old = issued(vault), tool.read("crt")
+    until(lambda: issued(vault) >= before + 2)
+    assert tool.read("crt") == old and (is_pair(tool) or not key_first)
+    runs = tool.read("ran")
+    tool.replace("number", "1")
+    until(lambda: tool.read("crt") != old and tool.read("ran") != runs)
+    assert set(tool.read("ran").split()) == {"0"}
+
+
+def test_a_file_with_the_whole_pair_does_not_wait_for_another_such_file(tool):
+    pem = part("pkiCert", "print .Cert .Key", ARGS.replace("1h", "2s"))
+    tool.replace("number", "1")
+    tool.start(*tool.template("a", pem, f"echo >>{tool.path('ran')}"), *tool.template("b", pem + '{{ file "%s" | parseInt }}' % tool.path("number")))
+    until(lambda: tool.read("b"))
+    tool.replace("number", "x")
+    until(lambda: "error calling" in tool.read("log"))
+    runs = len(tool.read("ran") or "")
+    until(lambda: len(tool.read("ran") or "") >= runs + 2)
+
+
+def test_a_private_key_without_a_certificate_holds_up_no_command(tool, vault):
+    vault.client.must(vault.client.write("one/account", private_key="k"))
+    text = '{{ (secret "one/account").Data.private_key }}'
+    tool.start(*tool.template("a", text, f"echo >{tool.path('ran')}"), *tool.template("b", text + '{{ secret "one/missing" }}'))
+    until(lambda: tool.read("ran"))
