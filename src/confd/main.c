@@ -108,6 +108,12 @@ static int pause_until(struct confd *c, uint64_t ns)
     return poll(&p, 1, (int)MIN(ms, (uint64_t)INT32_MAX)) > 0 ? -EINTR : 0;
 }
 
+/* No file is retried while the keys are not known. */
+static uint64_t retry_wait_ns(const struct confd *c)
+{
+    return source_is_read(c->source) ? rounds_wait_ns(&c->rounds) : UINT64_MAX;
+}
+
 /* What has failed, once more: first the reads, then the files. As rounds_run. */
 static int retry(struct confd *c, struct err *e)
 {
@@ -115,10 +121,10 @@ static int retry(struct confd *c, struct err *e)
 
     if (r == -EINTR)
         return r;
-    if (r < 0)
+    if (r < 0 && r != ERR_DEADLINE)
         say(SAY_ERROR, "%s", e->msg);
     rounds_retry(&c->rounds, c->all);
-    return rounds_run(&c->rounds, c->all, c->source, e);
+    return source_is_read(c->source) ? rounds_run(&c->rounds, c->all, c->source, e) : r;
 }
 
 /* Every interval a look; in between, what has failed again. */
@@ -136,11 +142,9 @@ static int run_interval(struct confd *c, struct err *e)
         if (pause_until(c, 0) < 0) /* a look may take longer than the interval */
             return -EINTR;
         while ((now = clock_mono_ns(&clock_system)) < next_ns) {
-            const bool known = source_is_read(c->source);
-            if (pause_until(
-                    c, MIN(next_ns - now, known ? rounds_wait_ns(&c->rounds) : UINT64_MAX)) < 0)
+            if (pause_until(c, MIN(next_ns - now, retry_wait_ns(c))) < 0)
                 return -EINTR;
-            if (rounds_wait_ns(&c->rounds) == 0 && known && retry(c, e) == -EINTR)
+            if (retry_wait_ns(c) == 0 && retry(c, e) == -EINTR)
                 return -EINTR;
         }
     }
@@ -168,14 +172,14 @@ static int run_watch(struct confd *c, struct err *e)
         say(SAY_INFO, "Backend %s cannot be watched: it is read every %" PRId64 " seconds",
             c->conf.backend, c->conf.interval_s);
     for (;;) {
-        uint64_t wait_ns = MIN(rounds_wait_ns(&c->rounds), watched ? UINT64_MAX : interval_ns);
+        uint64_t wait_ns = MIN(retry_wait_ns(c), watched ? UINT64_MAX : interval_ns);
         r = source_wait(c->source, wait_ns, c->signals, e);
         if (r == -EINTR)
             return r;
         if (r < 0 && r != ERR_DEADLINE) {
             say(SAY_ERROR, "%s", e->msg);
             /* A retry that is due has to begin its next pause, or the read is repeated at once. */
-            if (rounds_wait_ns(&c->rounds) > 0)
+            if (retry_wait_ns(c) > 0)
                 continue;
         }
         rounds_retry(&c->rounds, c->all);

@@ -26,8 +26,8 @@ bool source_can_watch(const struct source *s);
 /* Whether its keys have been read. Before that no file may be made of them. s may be NULL. */
 bool source_is_read(const struct source *s);
 
-/* Vault reads each wish by itself, and the failure of one is no failure of source_wait. While there
- * are such failures, source_wait reads only those wishes until the interval is over. */
+/* With Vault and etcd's v3 API, a wish that is refused is no failure of source_wait, whose later
+ * calls try it again. */
 bool source_has_failures(const struct source *s);
 /* Whether the keys of these wishes are known. 0, or ERR_UNAVAILABLE with the backend's reason. */
 int source_check(const struct source *s, const struct slice *wishes, size_t n, struct err *e);

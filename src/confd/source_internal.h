@@ -32,7 +32,7 @@ struct source {
     void *ctx;
     struct keys keys;
     struct keys failures; /* wishes that could not be read, each with the reason as its value */
-    uint64_t read_ns;     /* when all wishes were last read */
+    uint64_t read_ns;     /* when all wishes were last read, or their rights checked */
     bool is_read, is_tried;
 };
 

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from harness.ring import confd, needs, tool, until  # noqa: F401
+from harness.ring import confd, needs, program, tool, until  # noqa: F401
 from harness.ring_vault import CUTS, FAULTS, proxy, vault, without_network  # noqa: F401
 from harness.server import Server
 
@@ -216,6 +216,32 @@ def test_failures_of_the_v2_api(confd, proxy, fault):
     c.add("a", '{{ ls "/app" }}').write_text("old")
     c.once(status=1)
     assert c.read("a") == "old"
+
+
+@pytest.mark.parametrize("flags", [[], ["-watch"]])
+def test_a_key_that_etcd_denies_fails_only_its_resources(confd, new_server, flags):
+    etcd = new_server(args=["--bcrypt-cost", "4"]).start()
+
+    def ctl(line, *more):
+        subprocess.run([program("etcdctl"), "--endpoints", etcd.target, *more, *line.split()], check=True, capture_output=True, timeout=60)
+    for line in ("put /a/x 1", "put /b/x 2", "user add root:pw", "user grant-role root root", "user add u:pw", "role add r", "user grant-role u r",
+                 "role grant-permission r read /a --prefix", "auth enable"):
+        ctl(line)
+    c = confd("-node", etcd.target, "-username", "u", "-password", "pw")
+    for name in "ab":
+        c.add(name, '{{ getvs "/%s/*" }}' % name, keys=["/" + name]).write_text("old")
+    assert "/b: etcdserver: permission denied" in c.once(status=1).stderr and (c.read("a"), c.read("b")) == ("[1]", "old")
+    c.start(*flags)
+    until(lambda: "permission denied" in c.log)
+    ctl("role grant-permission r read /b --prefix", "--user", "root:pw")
+    until(lambda: c.read("b") == "[2]")
+    if flags:
+        ctl("role revoke-permission r /b --prefix", "--user", "root:pw")
+        etcd.kill()
+        etcd.start()
+        ctl("put /a/x 3", "--user", "root:pw")
+        until(lambda: c.read("a") == "[3]")
+        assert c.read("b") == "[2]"
 
 
 def pass_on(source, sink, most):
