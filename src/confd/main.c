@@ -31,6 +31,11 @@ struct confd {
  * What is to be made.
  */
 
+static int by_text(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
 static int load(struct confd *c, struct err *e)
 {
     size_t n = 0;
@@ -51,6 +56,7 @@ static int load(struct confd *c, struct err *e)
         for (size_t i = 0; i < res->nwishes; i++)
             c->wishes[c->nwishes++] = res->wishes[i];
     }
+    qsort(c->wishes, c->nwishes, sizeof *c->wishes, by_text);
     return 0;
 }
 
@@ -102,6 +108,25 @@ static int pause_until(struct confd *c, uint64_t ns)
     return poll(&p, 1, (int)MIN(ms, (uint64_t)INT32_MAX)) > 0 ? -EINTR : 0;
 }
 
+/* No file is retried while the keys are not known. */
+static uint64_t retry_wait_ns(const struct confd *c)
+{
+    return source_is_read(c->source) ? rounds_wait_ns(&c->rounds) : UINT64_MAX;
+}
+
+/* What has failed, once more: first the reads, then the files. As rounds_run. */
+static int retry(struct confd *c, struct err *e)
+{
+    int r = source_has_failures(c->source) ? source_wait(c->source, 0, c->signals, e) : 0;
+
+    if (r == -EINTR)
+        return r;
+    if (r < 0 && r != ERR_DEADLINE)
+        say(SAY_ERROR, "%s", e->msg);
+    rounds_retry(&c->rounds, c->all);
+    return source_is_read(c->source) ? rounds_run(&c->rounds, c->all, c->source, e) : r;
+}
+
 /* Every interval a look; in between, what has failed again. */
 static int run_interval(struct confd *c, struct err *e)
 {
@@ -117,13 +142,9 @@ static int run_interval(struct confd *c, struct err *e)
         if (pause_until(c, 0) < 0) /* a look may take longer than the interval */
             return -EINTR;
         while ((now = clock_mono_ns(&clock_system)) < next_ns) {
-            const bool known = source_is_read(c->source);
-            if (pause_until(
-                    c, MIN(next_ns - now, known ? rounds_wait_ns(&c->rounds) : UINT64_MAX)) < 0)
+            if (pause_until(c, MIN(next_ns - now, retry_wait_ns(c))) < 0)
                 return -EINTR;
-            rounds_retry(&c->rounds, c->all);
-            if (rounds_wait_ns(&c->rounds) == 0 && known &&
-                rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)
+            if (retry_wait_ns(c) == 0 && retry(c, e) == -EINTR)
                 return -EINTR;
         }
     }
@@ -151,13 +172,15 @@ static int run_watch(struct confd *c, struct err *e)
         say(SAY_INFO, "Backend %s cannot be watched: it is read every %" PRId64 " seconds",
             c->conf.backend, c->conf.interval_s);
     for (;;) {
-        uint64_t wait_ns = MIN(rounds_wait_ns(&c->rounds), watched ? UINT64_MAX : interval_ns);
+        uint64_t wait_ns = MIN(retry_wait_ns(c), watched ? UINT64_MAX : interval_ns);
         r = source_wait(c->source, wait_ns, c->signals, e);
         if (r == -EINTR)
             return r;
         if (r < 0 && r != ERR_DEADLINE) {
             say(SAY_ERROR, "%s", e->msg);
-            continue;
+            /* A retry that is due has to begin its next pause, or the read is repeated at once. */
+            if (retry_wait_ns(c) > 0)
+                continue;
         }
         rounds_retry(&c->rounds, c->all);
         if (source_is_read(c->source) && rounds_run(&c->rounds, c->all, c->source, e) == -EINTR)

@@ -4,10 +4,11 @@ import json
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
-from harness.ring import confd, needs, tool, until  # noqa: F401
+from harness.ring import confd, needs, program, tool, until  # noqa: F401
 from harness.ring_vault import CUTS, FAULTS, proxy, vault, without_network  # noqa: F401
 from harness.server import Server
 
@@ -105,6 +106,64 @@ def test_a_token_that_may_not_list_reads_secrets_and_no_folders(confd, vault):
     assert 'needs the capability "list"' in c.once(status=1).stderr and c.read("a") == "shop"
 
 
+def test_a_token_that_may_not_list_reads_a_field_that_is_named_beside_its_secret(confd, vault):
+    c = confd_at(confd, vault.url, token(vault, "reads"))
+    c.add("a", '{{ getv "/one/db/user" }}', keys=["/one/db/user", "/one/db"])
+    c.once()
+    assert c.read("a") == "shop"
+
+
+def test_a_token_that_may_not_list_sees_that_a_secret_is_deleted(confd, vault):
+    c = confd_at(confd, vault.url, token(vault, vault.policy("gone", 'path "two/data/gone" { capabilities = ["read"] }')))
+    c.add("a", '{{ getv "/two/gone" "default" }}', keys=["/two/gone"])
+    c.once()
+    assert c.read("a") == "default"
+
+
+@pytest.mark.parametrize("key", ["/two/db", "/none", "/one/hosts", "/one"])
+def test_a_key_that_cannot_be_read_fails_only_its_resources(confd, vault, key):
+    c = confd_at(confd, vault.url, token(vault, "reads"))
+    for name, keys in ("a", ["/one/db"]), ("b", ["/one/db", key]), ("c", ["/one/hosts/a"]):
+        c.add(name, "new", keys=keys).write_text("old")
+    assert "b.toml" in c.once(status=1).stderr
+    assert list(map(c.read, "abc")) == ["new", "old", "new"]
+
+
+def test_a_field_fails_with_the_secret_that_another_resource_names(confd, vault, proxy):
+    proxy.fault = lambda target: "denied" if target == "/v1/one/db" else None
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/db/user" "default" }}', keys=["/one/db/user"]).write_text("old")
+    c.add("b", "", keys=["/one/db"])
+    c.once(status=1)
+    assert c.read("a") == "old"
+
+
+@pytest.mark.parametrize("flags", [[], ["-watch"]])
+def test_a_retry_reads_only_the_keys_that_have_failed(confd, vault, proxy, flags):
+    asked = []
+
+    def deny_once(target):
+        asked.append(target)
+        return "denied" if target == "/v1/one/db" and asked.count(target) == 1 else None
+    proxy.fault = deny_once
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/hosts/a" }}{{ getv "/one/db/user" }}', keys=["/one/hosts/a", "/one/db"])
+    c.start(*flags)
+    assert until(lambda: c.read("a")) == "1shop" and asked.count("/v1/one/hosts/a") == 1
+
+
+def test_a_retry_pauses_while_vault_cannot_serve(confd, vault, proxy):
+    """A request that is limited is not repeated by the HTTP client, so each one here is a retry of confd."""
+    asked = []
+    c = confd_at(confd, proxy.url, vault.client.token)
+    c.add("a", '{{ getv "/one/missing" }}', keys=["/one/db"])
+    c.start("-watch")
+    until(lambda: "key does not exist" in c.log)
+    proxy.fault = lambda target: asked.append(time.monotonic()) or "limited"
+    until(lambda: len(asked) >= 2)
+    assert asked[1] - asked[0] > 1
+
+
 def test_a_missing_mount_is_no_empty_folder(confd, tool, vault):
     c = confd_at(confd, vault.url, vault.client.token)
     c.add("a", '{{ ls "/none" }}', keys=["/none"])
@@ -157,6 +216,32 @@ def test_failures_of_the_v2_api(confd, proxy, fault):
     c.add("a", '{{ ls "/app" }}').write_text("old")
     c.once(status=1)
     assert c.read("a") == "old"
+
+
+@pytest.mark.parametrize("flags", [[], ["-watch"]])
+def test_a_key_that_etcd_denies_fails_only_its_resources(confd, new_server, flags):
+    etcd = new_server(args=["--bcrypt-cost", "4"]).start()
+
+    def ctl(line, *more):
+        subprocess.run([program("etcdctl"), "--endpoints", etcd.target, *more, *line.split()], check=True, capture_output=True, timeout=60)
+    for line in ("put /a/x 1", "put /b/x 2", "user add root:pw", "user grant-role root root", "user add u:pw", "role add r", "user grant-role u r",
+                 "role grant-permission r read /a --prefix", "auth enable"):
+        ctl(line)
+    c = confd("-node", etcd.target, "-username", "u", "-password", "pw")
+    for name in "ab":
+        c.add(name, '{{ getvs "/%s/*" }}' % name, keys=["/" + name]).write_text("old")
+    assert "/b: etcdserver: permission denied" in c.once(status=1).stderr and (c.read("a"), c.read("b")) == ("[1]", "old")
+    c.start(*flags)
+    until(lambda: "permission denied" in c.log)
+    ctl("role grant-permission r read /b --prefix", "--user", "root:pw")
+    until(lambda: c.read("b") == "[2]")
+    if flags:
+        ctl("role revoke-permission r /b --prefix", "--user", "root:pw")
+        etcd.kill()
+        etcd.start()
+        ctl("put /a/x 3", "--user", "root:pw")
+        until(lambda: c.read("a") == "[3]")
+        assert c.read("b") == "[2]"
 
 
 def pass_on(source, sink, most):
