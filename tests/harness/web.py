@@ -4,6 +4,7 @@ import dataclasses
 import http.server
 import re
 import socket
+import socketserver
 import ssl
 import threading
 import urllib.parse
@@ -63,7 +64,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self.connection.shutdown(socket.SHUT_RDWR)
 
 
-class _Server(http.server.ThreadingHTTPServer):
+class _Server(socketserver.ThreadingTCPServer):
+    """Python's HTTPServer would ask a name server for the name of its address."""
+    allow_reuse_address = True
     daemon_threads = True
 
     def handle_error(self, request, client_address):
@@ -80,7 +83,7 @@ class Web:
         self.lock = threading.Lock()
         self.server = _Server((host, port), _Handler)
         self.server.web = self
-        self.host = f"{host}:{self.server.server_port}"
+        self.host = f"{host}:{self.server.server_address[1]}"
         self.url = f"{'https' if tls else 'http'}://{self.host}"
         if tls:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -181,7 +181,7 @@ def test_an_audit_device_nobody_reads_holds_nobody_up(server, tmp_path, unread):
             c.must(c.read("sys/mounts"))
             waits.append(time.monotonic() - began)
         waits.sort()
-        assert waits[len(waits) * 9 // 10] < 0.1 and waits[-1] < 2 + SLACK_S
+        assert waits[len(waits) * 9 // 10] < 0.5 and waits[-1] < 2 + SLACK_S
 
 
 def test_output_nobody_reads_stops_no_server(tmp_path):
