@@ -29,7 +29,7 @@ static int put(const struct admit_ctx *x, const struct admit_request *q, struct 
 {
     const Etcdserverpb__PutRequest *r = (const void *)q->msg;
 
-    cost_put(x->mvcc, r, io);
+    cost_put(x->mvcc, x->values, r, io);
     return check_put(r);
 }
 
@@ -53,7 +53,7 @@ static int txn(const struct admit_ctx *x, const struct admit_request *q, struct 
         return e;
     if (!x->alone && txn_may_fail_midway(r))
         return ERR_KEY_NOT_FOUND;
-    cost_txn(x->mvcc, r, io);
+    cost_txn(x->mvcc, x->values, r, io);
     return check_order(x, q, auth_enabled(x->auth) && txn_has_backward_range(r));
 }
 
@@ -190,7 +190,7 @@ static int prepare_v2(const struct admit_ctx *x, const struct admit_request *q, 
     if (r.path.n + r.value.n + r.prev_value.n > x->max_request_bytes ||
         v2_request_write(&r, a->entry) < 0)
         return ERR_REQUEST_TOO_LARGE;
-    cost_v2(x->mvcc, &r, &a->cost);
+    cost_v2(x->mvcc, x->values, &r, &a->cost);
     return 0;
 }
 
@@ -222,7 +222,7 @@ static int check_quota(const struct admit_ctx *x, struct admission *a, bool *ret
     *ret_over = x->store_bytes + a->cost.data_bytes >= quota;
     if (*ret_over || stands(x, a, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
         return ERR_NO_SPACE;
-    a->cost.data_bytes += a->cost.kept_values * x->pending.value_bytes;
+    a->cost.data_bytes += a->cost.growth_bytes;
     uint64_t all = x->pending.data_bytes + a->cost.data_bytes;
     return x->pending.data_bytes && (x->store_bytes + all >= quota || all > ADMIT_PENDING_BYTES_MAX)
                ? ERR_TOO_MANY_REQUESTS

@@ -52,7 +52,8 @@ struct admit_ctx {
     uint64_t max_request_bytes, max_txn_ops;
     uint64_t quota_bytes; /* 0: none */
     uint64_t store_bytes;
-    struct cost pending; /* of what was admitted and is not applied yet */
+    struct cost pending;           /* of what was admitted and is not applied yet */
+    struct pending_values *values; /* with its ids set; the request's values are noted in it */
     /* Whether the disk has room for an entry in the log and so many bytes in the store. With
      * use_reserve, the room that is kept for essential requests counts too. */
     bool (*has_room)(void *ctx, uint64_t entry_bytes, uint64_t store_bytes, bool use_reserve);
@@ -60,7 +61,7 @@ struct admit_ctx {
 };
 
 struct admit_result {
-    struct cost cost; /* to be counted as pending; kept values are included in data_bytes */
+    struct cost cost; /* to be counted as pending; data_bytes includes growth_bytes */
     bool over_quota;  /* it was refused for that: the NOSPACE alarm is due */
 };
 

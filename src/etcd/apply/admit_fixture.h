@@ -24,6 +24,7 @@ struct trial {
     struct auth *auth;
     struct alarm_set alarms;
     struct cluster cluster;
+    struct pending_values values;
     struct arena arena;
     struct buf entry;
     struct buf log; /* entries: type (1 byte), length (4), outcome (4), data */
@@ -82,6 +83,7 @@ static inline bool trial_has_room(void *ctx, uint64_t entry, uint64_t store, boo
 
 static inline struct admit_ctx trial_ctx(struct trial *t)
 {
+    t->values.oldest_id = ++t->values.id;
     return (struct admit_ctx){.mvcc = t->mvcc,
                               .auth = t->auth,
                               .alarms = &t->alarms,
@@ -90,6 +92,7 @@ static inline struct admit_ctx trial_ctx(struct trial *t)
                               .only_ours = true,
                               .max_request_bytes = 1536 << 10,
                               .max_txn_ops = 128,
+                              .values = &t->values,
                               .has_room = trial_has_room,
                               .ctx = t};
 }

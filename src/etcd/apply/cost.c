@@ -1,5 +1,6 @@
 #include "etcd/apply/cost.h"
 
+#include "base/crc32c.h"
 #include "etcd/apply/txn.h"
 #include "etcd/v2/tree.h"
 #include "wire/pb.h"
@@ -7,11 +8,27 @@
 #define RECORD_BYTES 64    /* a deletion or a row of the v2 API, beside key and value */
 #define COUNT_STEPS  10000 /* for counting the keys of all ranges of a request: about 1 ms */
 
-void cost_put(struct mvcc *m, const Etcdserverpb__PutRequest *r, struct cost *io)
+/* Notes a write of the key, and returns the longest value that is pending for it. */
+static uint64_t note_value(struct pending_values *p, struct slice key, uint64_t bytes)
 {
-    io->data_bytes += put_cost(r) + (r->ignore_value ? mvcc_record_bytes(m, pb_slice(r->key)) : 0);
-    io->value_bytes = MAX(io->value_bytes, (uint64_t)r->value.len);
-    io->kept_values += r->ignore_value != 0;
+    struct pending_value *slot = &p->slots[crc32c(0, key.p, key.n) % PENDING_VALUE_SLOTS];
+
+    if (slot->id < p->oldest_id)
+        slot->bytes = 0;
+    if (bytes)
+        *slot = (struct pending_value){p->id, MAX(slot->bytes, bytes)};
+    return slot->bytes;
+}
+
+void cost_put(struct mvcc *m, struct pending_values *p, const Etcdserverpb__PutRequest *r,
+              struct cost *io)
+{
+    uint64_t pending = note_value(p, pb_slice(r->key), r->value.len);
+    uint64_t kept = r->ignore_value ? mvcc_record_bytes(m, pb_slice(r->key)) : 0;
+
+    io->data_bytes += put_cost(r) + kept;
+    if (r->ignore_value && pending > kept)
+        io->growth_bytes += pending - kept;
 }
 
 /* --- deletes. Their keys are taken to be about as long as the start of their range --- */
@@ -54,7 +71,8 @@ static uint64_t txn_deletion_bytes(struct mvcc *m, const Etcdserverpb__TxnReques
     return bytes;
 }
 
-static void txn_puts(struct mvcc *m, const Etcdserverpb__TxnRequest *r, struct cost *io)
+static void txn_puts(struct mvcc *m, struct pending_values *p, const Etcdserverpb__TxnRequest *r,
+                     struct cost *io)
 {
     struct cost then = *io, other = *io;
 
@@ -62,36 +80,39 @@ static void txn_puts(struct mvcc *m, const Etcdserverpb__TxnRequest *r, struct c
         const Etcdserverpb__RequestOp *op = txn_op(r, i);
         struct cost *branch = i < r->n_success ? &then : &other;
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            cost_put(m, op->request_put, branch);
+            cost_put(m, p, op->request_put, branch);
         else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-            txn_puts(m, op->request_txn, branch);
+            txn_puts(m, p, op->request_txn, branch);
     }
     io->data_bytes = MAX(then.data_bytes, other.data_bytes);
-    io->value_bytes = MAX(then.value_bytes, other.value_bytes);
-    io->kept_values = MAX(then.kept_values, other.kept_values);
+    io->growth_bytes =
+        MAX(then.data_bytes + then.growth_bytes, other.data_bytes + other.growth_bytes) -
+        io->data_bytes;
 }
 
-void cost_txn(struct mvcc *m, const Etcdserverpb__TxnRequest *r, struct cost *io)
+void cost_txn(struct mvcc *m, struct pending_values *p, const Etcdserverpb__TxnRequest *r,
+              struct cost *io)
 {
     mvcc_allow(m, COUNT_STEPS);
     io->scratch_bytes += txn_deletion_bytes(m, r);
     mvcc_allow_all(m, false);
-    txn_puts(m, r, io);
+    txn_puts(m, p, r, io);
 }
 
 /* --- the v2 API: each change goes into its history, with the new value and the old one --- */
 
-void cost_v2(struct mvcc *m, const struct v2_request *r, struct cost *io)
+void cost_v2(struct mvcc *m, struct pending_values *p, const struct v2_request *r, struct cost *io)
 {
     const struct table_reader rows = rows_reader(m);
     struct v2_found old;
     bool replaces = r->method == V2_PUT || r->method == V2_DELETE;
     uint64_t old_bytes = replaces && v2_find(&rows, r->path, &old) == 0 ? old.node.value.n : 0;
     uint64_t new_bytes = r->refresh ? old_bytes : r->value.n;
+    uint64_t pending = note_value(p, r->path, r->value.n);
 
     if (r->method == V2_PUT || r->method == V2_POST)
         io->data_bytes += RECORD_BYTES + r->path.n + new_bytes;
     io->scratch_bytes += RECORD_BYTES + r->path.n + new_bytes + old_bytes;
-    io->value_bytes = MAX(io->value_bytes, (uint64_t)r->value.n);
-    io->kept_values += r->refresh;
+    if (r->refresh && pending > old_bytes)
+        io->growth_bytes += pending - old_bytes;
 }

@@ -267,7 +267,12 @@ static void writes_on_their_way_count_but_raise_no_alarm(void **state)
     struct admit_ctx x = trial_ctx(t);
     struct admit_result r;
 
-    x.pending = (struct cost){.data_bytes = MIB, .value_bytes = MIB}; /* may be the value of k */
+    Etcdserverpb__PutRequest large = ETCDSERVERPB__PUT_REQUEST__INIT;
+    large.key = PB_BYTES(SLICE_LIT("k"));
+    large.value = PB_BYTES(slice_of(zeros, MIB));
+    cost_put(t->mvcc, x.values, &large, &x.pending);
+    assert_int_equal(judge(t, &x, CASE(PUT), SLICE_LIT("\x0a\x01j\x28\x01"), &r), 0);
+    assert_true(r.cost.data_bytes < 1000); /* another key's value is kept */
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), 0);
     assert_true(r.cost.data_bytes > MIB);
     x.quota_bytes = 2 * MIB;
@@ -278,6 +283,9 @@ static void writes_on_their_way_count_but_raise_no_alarm(void **state)
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), ERR_NO_SPACE);
     x.pending.data_bytes = ADMIT_PENDING_BYTES_MAX;
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), ERR_TOO_MANY_REQUESTS);
+    x = trial_ctx(t); /* nothing is pending */
+    assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), 0);
+    assert_true(r.cost.data_bytes < 1000);
 }
 
 static void a_delete_costs_a_record_for_each_key(void **state)

@@ -40,16 +40,7 @@ struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns
     p->n++;
     p->cost.data_bytes += cost->data_bytes;
     p->cost.scratch_bytes += cost->scratch_bytes;
-    p->cost.value_bytes = MAX(p->cost.value_bytes, cost->value_bytes);
     return x;
-}
-
-void proposals_recount(struct proposals *p)
-{
-    p->cost.value_bytes = 0;
-    list_for_each (it, &p->waiting)
-        p->cost.value_bytes =
-            MAX(p->cost.value_bytes, container_of(it, struct proposal, link)->cost.value_bytes);
 }
 
 struct proposal *proposals_find(const struct proposals *p, uint64_t id)
@@ -76,8 +67,6 @@ void proposals_end(struct proposals *p, struct proposal *x, int code,
     p->n--;
     p->cost.data_bytes -= x->cost.data_bytes;
     p->cost.scratch_bytes -= x->cost.scratch_bytes;
-    if (p->n == 0)
-        p->cost.value_bytes = 0;
     if (done)
         done(ctx, code, response);
 }

@@ -31,7 +31,8 @@ struct proposals {
     struct proposal *slots[PROPOSAL_SLOTS];
     size_t n;
     uint64_t last_id;
-    struct cost cost; /* of all that wait; value_bytes may be that of one which has ended */
+    struct cost cost; /* of all that wait */
+    struct pending_values values;
 };
 
 /* Upstream's ids: 16 bits of the member, 40 of the time of its start, the rest counts. */
@@ -44,8 +45,6 @@ static inline uint64_t proposals_next_id(struct proposals *p)
 }
 struct proposal *proposals_add(struct proposals *p, uint64_t id, uint64_t now_ns,
                                const struct cost *cost);
-/* Makes p->cost.value_bytes exact. Takes a step for each that waits. */
-void proposals_recount(struct proposals *p);
 /* NULL: not ours, or nobody waits any more. */
 struct proposal *proposals_find(const struct proposals *p, uint64_t id);
 static inline struct proposal *proposals_oldest(const struct proposals *p)

@@ -177,11 +177,15 @@ static int ask_admission(struct server *s, const struct admit_request *q, struct
                                 .quota_bytes = server_quota_bytes(s),
                                 .store_bytes = server_store_bytes(s),
                                 .pending = s->proposals.cost,
+                                .values = &s->proposals.values,
                                 .has_room = server_has_room,
                                 .ctx = s};
+    const struct proposal *oldest = proposals_oldest(&s->proposals);
     struct admit_result result;
-    int r = admit(&x, q, &s->propose_buf, &result);
 
+    x.values->id = q->id;
+    x.values->oldest_id = oldest ? oldest->id : q->id;
+    int r = admit(&x, q, &s->propose_buf, &result);
     if (result.over_quota)
         server_raise_no_space(s);
     *ret_cost = result.cost;
@@ -323,7 +327,6 @@ void server_expire_proposals(struct server *s, uint64_t now_ns)
     struct proposal *p;
     bool some = false;
 
-    proposals_recount(&s->proposals);
     /* A large delete will be answered, and so will what waits for it. */
     while (!s->aside && (p = proposals_oldest(&s->proposals)) && now_ns - p->began_ns > limit) {
         s->stats.proposals_failed++;

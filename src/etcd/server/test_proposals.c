@@ -56,12 +56,11 @@ static void costs_count_while_they_wait(void **state)
     static struct proposals p;
 
     proposals_init(&p, 1, 0);
-    struct proposal *large = proposals_add(&p, 1, 0, &(struct cost){1000, 10, 900});
-    struct proposal *small = proposals_add(&p, 2, 0, &(struct cost){300, 1, 40});
-    assert_memory_equal(&p.cost, (&(struct cost){1300, 11, 900}), sizeof p.cost);
+    struct proposal *large = proposals_add(&p, 1, 0, &(struct cost){1000, 10});
+    struct proposal *small = proposals_add(&p, 2, 0, &(struct cost){300, 1});
+    assert_memory_equal(&p.cost, (&(struct cost){1300, 11}), sizeof p.cost);
     proposals_end(&p, large, 0, NULL);
-    proposals_recount(&p);
-    assert_memory_equal(&p.cost, (&(struct cost){300, 1, 40}), sizeof p.cost);
+    assert_memory_equal(&p.cost, (&(struct cost){300, 1}), sizeof p.cost);
     proposals_end(&p, small, ERR_TIMEOUT, NULL);
     assert_memory_equal(&p.cost, &(struct cost){0}, sizeof p.cost);
     proposals_deinit(&p);
