@@ -5,6 +5,7 @@
 
 #define FIELD_V2     2
 #define FIELD_HEADER 100
+#define HEADER_TAG   "\xa2\x06" /* how that field begins */
 
 static int begin_field(struct buf *out, uint64_t field, size_t bytes)
 {
@@ -43,7 +44,97 @@ int entry_add_v2_form(const struct v2_request *r, struct buf *out)
     return rc < 0 ? rc : buf_append_slice(out, buf_slice(&form));
 }
 
+/* --- reading. Upstream's members log the fields that they do not know as the client sent them,
+ * also in forms that protobuf-c refuses or takes for something else --- */
+
+#define WIRE_GROUP_BEGIN 3
+#define WIRE_GROUP_END   4
+#define LENGTH_BYTES     5 /* of a length that is filled in later: the most that protobuf-c reads */
+
+/* The wire type of a field. No message of the log has fixed-size or repeated numbers. */
+static unsigned wire_of(const ProtobufCFieldDescriptor *f)
+{
+    return f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES ||
+                   f->type == PROTOBUF_C_TYPE_MESSAGE
+               ? PB_WIRE_BYTES
+               : PB_WIRE_VARINT;
+}
+
+/* Reads one field as Go does, and returns where the next begins, or NULL if it is malformed. */
+static const uint8_t *read_field(const uint8_t *p, const uint8_t *end, uint64_t *ret_tag,
+                                 struct slice *ret_value)
+{
+    uint64_t n = 0;
+
+    if (!(p = pb_read_varint(p, end, PB_VARINT_MAX, ret_tag)))
+        return NULL;
+    unsigned wire = *ret_tag & 7;
+    const uint8_t *next = p;
+    if (wire == PB_WIRE_BYTES) {
+        p = pb_read_varint(p, end, PB_VARINT_MAX, &n);
+        next = p && n <= (size_t)(end - p) ? p + n : NULL;
+    } else if (wire != WIRE_GROUP_BEGIN && wire != WIRE_GROUP_END) {
+        next = pb_skip_value(p, end, wire);
+    }
+    if (next)
+        *ret_value = slice_of(p, (size_t)(next - p));
+    return next;
+}
+
+static int copy_known(const ProtobufCMessageDescriptor *d, struct slice in, unsigned depth,
+                      struct buf *out);
+
+static int copy_field(const ProtobufCFieldDescriptor *f, struct slice value, unsigned depth,
+                      struct buf *out)
+{
+    uint8_t head[PB_VARINT_MAX + LENGTH_BYTES] = {0};
+    size_t length_bytes = wire_of(f) == PB_WIRE_BYTES ? LENGTH_BYTES : 0;
+    const uint8_t *tag_end = pb_write_varint(head, (uint64_t)f->id << 3 | wire_of(f));
+    int r = buf_append(out, head, (size_t)(tag_end - head) + length_bytes);
+    size_t begin = out->n;
+
+    if (r == 0)
+        r = f->type == PROTOBUF_C_TYPE_MESSAGE ? copy_known(f->descriptor, value, depth + 1, out)
+                                               : buf_append_slice(out, value);
+    for (size_t i = 0; r == 0 && i < length_bytes; i++)
+        out->p[begin - LENGTH_BYTES + i] =
+            (uint8_t)(((out->n - begin) >> 7 * i & 0x7f) | (i + 1 < LENGTH_BYTES ? 0x80 : 0));
+    return r;
+}
+
+/* Appends the message without groups, unknown fields, and fields of the wrong wire type. */
+static int copy_known(const ProtobufCMessageDescriptor *d, struct slice in, unsigned depth,
+                      struct buf *out)
+{
+    const uint8_t *p = in.p, *end = in.n ? in.p + in.n : in.p;
+    int64_t groups = 0;
+    struct slice value;
+    uint64_t tag;
+    int r = depth < PB_DEEP_MAX ? 0 : ERR_MALFORMED;
+
+    while (r == 0 && p != end) {
+        if (groups < 0 || !(p = read_field(p, end, &tag, &value)))
+            return ERR_MALFORMED;
+        const ProtobufCFieldDescriptor *f =
+            tag <= UINT32_MAX ? protobuf_c_message_descriptor_get_field(d, (unsigned)tag >> 3)
+                              : NULL;
+        groups += ((tag & 7) == WIRE_GROUP_BEGIN) - ((tag & 7) == WIRE_GROUP_END);
+        if (f && groups == 0 && (tag & 7) == wire_of(f))
+            r = copy_field(f, value, depth, out);
+    }
+    return r == 0 && groups ? ERR_MALFORMED : r;
+}
+
 const Steadpb__RaftRequest *entry_unpack(struct arena *a, struct slice entry)
 {
-    return (const void *)pb_unpack_deep(&steadpb__raft_request__descriptor, a, entry);
+    const ProtobufCMessageDescriptor *d = &steadpb__raft_request__descriptor;
+    cleanup_buf struct buf known = {.max = (1 + LENGTH_BYTES) * entry.n};
+
+    /* Ours begin with the header, upstream's writes of keys with the request. Release 0.2 logged
+     * what its clients sent, which has to mean what protobuf-c makes of it. */
+    const void *req =
+        slice_starts(entry, SLICE_LIT(HEADER_TAG)) ? pb_unpack_deep(d, a, entry) : NULL;
+    if (!req && copy_known(d, entry, 0, &known) == 0)
+        req = pb_unpack_deep(d, a, buf_slice(&known));
+    return req;
 }

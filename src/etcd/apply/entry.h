@@ -19,7 +19,8 @@ int entry_pack(uint64_t id, const struct auth_who *who, Steadpb__RaftRequest__Re
 int entry_add_v2_form(const struct v2_request *r, struct buf *out);
 
 /* Decodes an entry into the arena. It may nest far deeper than our clients' requests, since other
- * members have other limits. NULL: it is malformed, or the arena is full. */
+ * members have other limits, and may hold whatever unknown fields upstream's members pass on. NULL:
+ * it is malformed, or the arena is full. */
 const Steadpb__RaftRequest *entry_unpack(struct arena *a, struct slice entry);
 
 #endif

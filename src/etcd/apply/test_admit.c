@@ -139,6 +139,33 @@ static void entries_of_other_members_may_nest_deeper(void **state)
     assert_int_equal(mvcc_key_count(t->mvcc), 1);
 }
 
+static void upstreams_entries_are_read_as_upstream_reads_them(void **state)
+{
+    static const struct slice unknown[] = {
+        BYTES("\x7b\x0a\x01j\x7b\x7c\x7c"),     /* a group with a key and a group in it */
+        BYTES("\xf8\x80\x80\x80\x80\x00\x01"),  /* a tag of six bytes */
+        BYTES("\x7a\x81\x80\x80\x80\x80\x00x"), /* a length of six bytes */
+        BYTES("\x08\x01"),                      /* the key as a number */
+        BYTES("\x2a\x01\x01"),                  /* ignore_value as bytes */
+    };
+    struct trial *t = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(unknown); i++) {
+        cleanup_buf struct buf b = {.max = MIB};
+        add_bytes(&b, 1, SLICE_LIT("k"));
+        assert_int_equal(buf_append_slice(&b, unknown[i]), 0);
+        add_bytes(&b, 2, slice_of(zeros, 20000));
+        wrap(&b, CASE(PUT));
+        add_bytes(&b, 100, SLICE_LIT("\x08\x07"));
+        const Steadpb__RaftRequest *req = entry_unpack(&t->arena, buf_slice(&b));
+        assert_non_null(req);
+        assert_true(slice_eq_str(pb_slice(req->put->key), "k") && !req->put->ignore_value);
+        assert_true(req->put->value.len == 20000 && req->header->id == 7);
+    }
+    assert_null(entry_unpack(&t->arena, SLICE_LIT("\x22\x01\x7b"))); /* a group without an end */
+    assert_null(entry_unpack(&t->arena, SLICE_LIT("\x22\x02\x0a\x05")));
+}
+
 static void an_entry_in_both_forms_is_read_as_either(void **state)
 {
     struct trial *t = *state;
@@ -449,6 +476,7 @@ int main(void)
         TEST(odd_spellings_are_encoded_anew),
         TEST(what_a_later_member_of_a_oneof_hides_is_not_logged),
         TEST(entries_of_other_members_may_nest_deeper),
+        TEST(upstreams_entries_are_read_as_upstream_reads_them),
         TEST(an_entry_in_both_forms_is_read_as_either),
         TEST(only_root_writes_with_a_range_that_ends_before_it_begins),
         TEST(what_would_stop_upstreams_members_is_refused),
