@@ -120,6 +120,10 @@ void server_quota_tick(struct server *s)
 {
     uint64_t quota = server_quota_bytes(s), bytes = server_store_bytes(s);
 
+    /* Also a member that no client writes through needs its reserve. The log's spare segment goes
+     * first, since the store would take the room that an older one has left for it. */
+    if (!s->aside && !s->installing && !s->spare_running && !wal_wants_spare(s->wal))
+        server_reserve_space(s);
     /* Under the alarm no write gets as far as the disk, to find that it has room again. */
     if (server_disk_full(s) && own_alarm_stands(s))
         (void)server_has_room(s, 0, 0, false);
