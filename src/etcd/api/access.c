@@ -120,6 +120,17 @@ static int join_queue(const struct asking *x, ProtobufCBinaryData name, int64_t 
     return r;
 }
 
+int access_may_queue(struct server *s, struct slice user, const struct key_queue *queue)
+{
+    const struct auth *auth = server_auth(s);
+    const struct auth_who who = server_user(s, user);
+
+    if (!auth_enabled(auth))
+        return 0;
+    int r = auth_may(auth, &who, AUTH_READ, queue->prefix, queue->end);
+    return r < 0 ? r : auth_may(auth, &who, AUTH_WRITE, queue->prefix, queue->end);
+}
+
 static int lock(const struct asking *x, const void *msg)
 {
     const V3lockpb__LockRequest *q = msg;

@@ -295,6 +295,11 @@ struct auth_who access_who(struct grpc_call *c)
     return (struct auth_who){0};
 }
 
+int access_may_queue(struct server *s, struct slice user, const struct key_queue *queue)
+{
+    return 0;
+}
+
 struct auth_who server_user(const struct server *s, struct slice name)
 {
     return (struct auth_who){0};

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "etcd/api/access.h"
 #include "etcd/api/api.h"
 #include "etcd/api/key_txn.h"
 #include "wire/limits.h"
@@ -169,6 +170,11 @@ static void wait_tick(struct turn *t)
     if (r == 1) {
         t->res.waited = true;
         return;
+    }
+    if (r == 0 && t->res.waited && (r = access_may_queue(t->server, t->q.user, &t->queue)) < 0) {
+        /* The user cannot take the key back, and it would hold up those behind it. */
+        t->q.user = AUTH_ROOT;
+        t->own_lease = false;
     }
     if (r < 0 && r != t->q.lost)
         leave_queue(t);
