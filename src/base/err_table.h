@@ -50,7 +50,8 @@
     X(ERR_PERMISSION_DENIED,    7, 403, 4, "etcdserver: permission denied")                                    \
     X(ERR_INVALID_TOKEN,       16, 401, 4, "etcdserver: invalid auth token")                                   \
     X(ERR_AUTH_TOO_LARGE,       8, 413, 4, "etcdserver: too many users, roles or permissions, or too long a name") \
-    X(ERR_NAME_NOT_UTF8,        3, 400, 4, "etcdserver: beside members of upstream's etcd, the names of users and roles must be UTF-8") \
+    X(ERR_NAME_NOT_UTF8,        3, 400, 4, "etcdserver: beside members of upstream's etcd, names and URLs must be UTF-8")               \
+    X(ERR_UNKNOWN_ENUM,         3, 400, 4, "etcdserver: the request has an unknown value in an enum field")    \
     X(ERR_ALARM_TYPE,           3, 400, 4, "etcdserver: unknown alarm type")                                   \
     X(ERR_PASSWORD_UNUSABLE,    3, 400, 4, "etcdserver: a password may have up to 72 bytes, and no NUL")       \
     X(ERR_PASSWORD_FOR_3_4,     9, 400, 4, "etcdserver: at cluster version 3.4, passwords are set through a member of etcd 3.4") \

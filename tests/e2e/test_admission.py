@@ -1,20 +1,22 @@
 """What gets into the log: nothing that stops a member, and nothing for which there is no room. The
 way out of a full store stays open, and rights count when the work is done."""
+import http.server
 import json
 import os
 import re
 import signal
+import threading
 
 import grpc
 import pytest
 
-from harness.api import message, op_put, op_txn, refused
+from harness.api import message, op_get, op_put, op_txn, refused
 from harness.behind import snapshots_sent
 from harness.cluster import Cluster, eventually
 from harness.disk import disk_of, fill_up
 from harness.marks import needs_ours, needs_root
 from harness.v2 import V2
-from test_auth import CHEAP, add_user, guard, login
+from test_auth import CHEAP, add_user, guard, login, succeeds
 from test_cluster_mixed import PEERS, peer  # noqa: F401
 from test_stored import start_on
 
@@ -78,6 +80,44 @@ def test_members_of_both_makes_read_each_others_entries(peer):  # noqa: F811
         assert c.living() == c.members
 
 
+@needs_peers
+def test_unknown_fields_that_upstream_logs_stop_nobody(peer):  # noqa: F811
+    with Cluster(binaries=[None, peer]) as c:
+        ours, theirs = c.start().members
+        # A group, a tag of six bytes, and a length of six bytes.
+        for odd in b"\x7b\x08\1\x7c", b"\xf8\x80\x80\x80\x80\0\1", b"\x7a\x81\x80\x80\x80\x80\0x":
+            theirs.api.raw("/etcdserverpb.KV/Put", field(1, b"odd") + odd)
+        assert ours.api.Range(key=b"odd").kvs[0].version == 3
+        assert c.wait_equal() == 4
+
+
+@needs_peers
+def test_a_peer_url_that_would_stop_upstream_is_refused(peer):  # noqa: F811
+    with Cluster(binaries=[None, peer]) as c:
+        ours = c.start()[0]
+        me, url = ours.api.Status().header.member_id, ours.peer_url + "/"
+        with refused(Code.INVALID_ARGUMENT, "etcdserver: given member URLs are invalid"):
+            ours.api.raw("/etcdserverpb.Cluster/MemberUpdate",
+                         message("etcdserverpb.MemberUpdateRequest")(ID=me, peerURLs=[url]).SerializeToString())
+        assert V2(ours).ask("PUT", f"/members/{me:x}", dict(peerURLs=[url])).status == 400
+        ours.api.Put(key=b"k")
+        assert c.wait_equal() == 2
+
+
+@needs_peers
+def test_a_write_that_reads_a_missing_revision_happens_nowhere(peer):  # noqa: F811
+    with Cluster(binaries=[None, peer]) as c:
+        ours, theirs = c.start().members
+        ours.api.Put(key=b"k")
+        ours.api.Compact(revision=2)
+        for revision in 1, 3:
+            with refused(Code.OUT_OF_RANGE):
+                ours.api.txn(then=[op_get(b"k", revision=revision), op_put(b"never")])
+        ours.api.txn(then=[op_get(b"k", revision=2), op_put(b"k")])
+        assert theirs.api.Range(key=b"never").count == 0
+        assert c.wait_equal() == 3
+
+
 def test_a_log_with_too_deep_a_transaction_opens(new_server):
     """Release 0.2 ended at this log's last entry."""
     api = start_on(new_server(), "member-1-deep-txn.tar.xz").api
@@ -133,6 +173,28 @@ def test_no_request_of_the_v2_api_is_logged_without_need():
         assert len(old) == len(within)
 
 
+def test_no_write_of_the_v2_api_is_logged_while_a_member_of_3_7_is_down():
+    class Version(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = b'{"etcdserver":"3.7.1","etcdcluster":"not_decided"}'
+            self.send_response(200 if self.path == "/version" else 503)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    with Cluster(1) as c:
+        ours = c.start()[0]
+        theirs = c.add(learner=True)
+        with http.server.ThreadingHTTPServer((theirs.host, theirs.peer_port), Version) as stand_in:
+            threading.Thread(target=stand_in.serve_forever, daemon=True).start()
+            try:
+                ours.wait_log('"to":"3.6.0"')
+            finally:
+                stand_in.shutdown()
+        ours.api.Put(key=b"k")
+        assert "needs all members running" in V2(ours.restart()).key("PUT", "/k", value="v").text
+
+
 def test_a_new_member_gets_a_snapshot_and_no_old_entries():
     with Cluster(2) as c:
         c.start()[0].api.Put(key=b"k", value=b"an old entry")
@@ -169,6 +231,14 @@ def test_kept_values_count_towards_the_quota(new_server):
             api.txn(then=keep)
     assert api.Status().dbSize < 18 * MB
     eventually(lambda: api.Alarm().alarms)
+
+
+def test_small_kept_values_pass_beside_a_large_put(fresh):
+    keys = [b"k%d" % i for i in range(100)]
+    fresh.api.txn(then=[op_put(key, b"v") for key in keys])
+    large = "Put", dict(key=b"large", value=bytes(1400000))
+    keep = "Txn", dict(success=[op_put(key, ignore_value=True) for key in keys])
+    assert outcomes([fresh.api.future(method, timeout=60, **fields) for method, fields in ([large] + [keep] * 10) * 10]) == {None}
 
 
 def test_elections_count_towards_the_quota(new_server):
@@ -234,7 +304,7 @@ def test_the_way_out_of_a_full_disk(new_server, restarts):
         revision = root.DeleteRange(key=b"k", range_end=b"l").header.revision
         root.Compact(revision=revision, physical=True)
         root.Defragment()
-        root.Put(key=b"again", value=os.urandom(MB))
+        eventually(lambda: succeeds(lambda: root.Put(key=b"again", value=os.urandom(MB))), 20)  # once the log has its spare segment
         server.kill()
 
 
@@ -253,6 +323,26 @@ def test_the_log_makes_room_for_deletes_on_a_full_disk(new_server):
         server.kill()
 
 
+@needs_root
+def test_the_way_out_when_all_disks_of_a_cluster_are_full():
+    with disk_of(130) as one, disk_of(130) as two, disk_of(130) as three, Cluster(3) as c:
+        for m, disk in zip(c.members, (one, two, three)):
+            m.data_dir = disk / "data"
+        api = c.start().wait_leader().api
+        api.txn(then=[op_put(b"k%d" % i, bytes(10000)) for i in range(100)])
+        for m in c.members:
+            eventually(lambda: (m.data_dir / "member/snap/db").stat().st_blocks * 512 > 32 * MB, 20)
+        for disk in one, two, three:
+            fill_up(disk)
+        with refused(*NO_SPACE):
+            for i in range(100):
+                api.Put(key=b"k-more%d" % i, value=bytes(100000))
+        api.Compact(revision=api.DeleteRange(key=b"k", range_end=b"l").header.revision, physical=True)
+        c.wait_equal()
+        for m in c.members:
+            m.api.Defragment()
+
+
 def test_entries_that_change_nothing_do_not_stay_in_the_log(fresh):
     for _ in range(100):
         fresh.api.DeleteRange(key=b"d" * MB)
@@ -261,20 +351,20 @@ def test_entries_that_change_nothing_do_not_stay_in_the_log(fresh):
 
 @needs_root
 def test_a_member_whose_disk_others_fill_says_so():
-    with disk_of(80) as disk, Cluster(3) as c:
+    with disk_of(250) as disk, Cluster(3) as c:
         c[2].data_dir = disk / "data"
         for m in c.members[:2]:
             m.spawn()
         c[0].wait_ready()
         c[2].start()
         ballast = fill_up(disk)
-        for i in range(4):
+        for i in range(60):  # more than its reserve
             c[0].api.Put(key=b"k%d" % i, value=os.urandom(MB))
         assert c[2].wait_exit() != 0
         assert "no space left on the disk" in c[2].log.splitlines()[-1]
         ballast.unlink()
         c[2].start()
-        assert c.wait_equal() == 5
+        assert c.wait_equal() == 61
 
 
 # ---- rights ---------------------------------------------------------------------------------------
@@ -295,6 +385,23 @@ def test_long_reads_show_nothing_written_after_the_right_has_gone(new_server, ho
     root.UserRevokeRole(name="ann", role="ann")
     root.Put(key=b"in/written-afterwards", lease=lease)
     assert not [c for c in calls if not c.exception() and b"afterwards" in c.result().SerializeToString()]
+
+
+@pytest.mark.parametrize("how", ["Lock", "Campaign"])
+def test_a_waiter_whose_right_has_gone_leaves_the_queue(new_server, how):
+    server = new_server(args=CHEAP).start()
+    root, ann = guard(server), login(server, "ann")
+    queue = dict(key=b"in/q/", range_end=b"in/q0")
+    leases = [root.LeaseGrant(TTL=600).ID for _ in range(3)]
+    getattr(root, how)(name=b"in/q", lease=leases[0])
+    waiters = []
+    for user, lease in zip((ann, root), leases[1:]):
+        waiters.append(server.api.future(how, metadata=user.metadata, timeout=20, name=b"in/q", lease=lease))
+        eventually(lambda: root.Range(**queue).count == 1 + len(waiters))
+    root.UserRevokeRole(name="ann", role="ann")
+    root.LeaseRevoke(ID=leases[0])
+    assert outcomes(waiters[:1]) == {(Code.UNKNOWN, "etcdserver: permission denied")}
+    waiters[1].result()
 
 
 def test_a_member_that_lags_writes_nothing_on_a_revoked_role():

@@ -91,12 +91,22 @@ static void read_txn(struct grpc_call *c, const ProtobufCMessage *msg)
     api_read_store(c, msg, msg, answer_txn);
 }
 
+static void write_txn(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_TXN, msg);
+}
+
 static void kv_txn(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     const Etcdserverpb__TxnRequest *q = (const Etcdserverpb__TxnRequest *)msg;
 
     if (!txn_is_read_only(q)) {
-        api_propose(c, STEADPB__RAFT_REQUEST__REQUEST_TXN, msg);
+        /* Admission may refuse a future revision, so a member that lags catches up first. */
+        int64_t newest = mvcc_revision(server_mvcc(grpc_call_app(c)));
+        if (txn_check_revisions(q, 0, newest) == ERR_FUTURE_REV)
+            api_read(c, msg, false, write_txn);
+        else
+            write_txn(c, msg);
         return;
     }
     int r = check_txn(q, server_conf(grpc_call_app(c))->max_txn_ops);

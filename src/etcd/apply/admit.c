@@ -1,5 +1,7 @@
 #include "etcd/apply/admit.h"
 
+#include <arpa/inet.h>
+
 #include "base/utf8.h"
 #include "etcd/apply/apply.h"
 #include "etcd/apply/entry.h"
@@ -53,6 +55,11 @@ static int txn(const struct admit_ctx *x, const struct admit_request *q, struct 
         return e;
     if (!x->alone && txn_may_fail_midway(r))
         return ERR_KEY_NOT_FOUND;
+    /* Members of etcd 3.4 and 3.5 that were not asked leave out a transaction's reads. They would
+     * write where the others fail at a revision that cannot be read. */
+    if (!x->only_ours &&
+        (e = txn_check_revisions(r, mvcc_compact_revision(x->mvcc), mvcc_revision(x->mvcc))) < 0)
+        return e;
     cost_txn(x->mvcc, x->values, r, io);
     return check_order(x, q, auth_enabled(x->auth) && txn_has_backward_range(r));
 }
@@ -63,15 +70,15 @@ static int lease_grant(const struct admit_ctx *x, const struct admit_request *q,
     return 0;
 }
 
-/* Upstream's members stop at an alarm that they do not know, at each start again. */
+/* Upstream's members stop at an alarm that they do not know, and those of 3.4 at NONE too. */
 static int alarm_request(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
 {
     const Etcdserverpb__AlarmRequest *r = (const void *)q->msg;
+    bool bad = (unsigned)r->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT ||
+               (r->alarm == ETCDSERVERPB__ALARM_TYPE__NONE && !x->only_ours);
 
-    return r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
-                   (unsigned)r->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT
-               ? ERR_ALARM_TYPE
-               : 0;
+    return bad && r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE ? ERR_ALARM_TYPE
+                                                                                   : 0;
 }
 
 static int attributes(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
@@ -156,6 +163,43 @@ struct admission {
     bool runs_when_corrupt;
 };
 
+static int check_fields(const ProtobufCMessage *m);
+
+static int check_value(const ProtobufCFieldDescriptor *f, const void *list, size_t i)
+{
+    if (f->type == PROTOBUF_C_TYPE_ENUM)
+        return protobuf_c_enum_descriptor_get_value(f->descriptor, ((const int *)list)[i])
+                   ? 0
+                   : ERR_UNKNOWN_ENUM;
+    if (f->type != PROTOBUF_C_TYPE_STRING && f->type != PROTOBUF_C_TYPE_MESSAGE)
+        return 0;
+    const void *value = ((const void *const *)list)[i];
+    if (!value)
+        return 0;
+    if (f->type == PROTOBUF_C_TYPE_STRING)
+        return utf8_valid(slice_str(value)) ? 0 : ERR_NAME_NOT_UTF8;
+    return check_fields(value);
+}
+
+/* etcd 3.7 stops at a string that is not UTF-8 when it applies the entry, and at an unknown value
+ * of an enum when it searches its log for the oldest version that can read it. */
+static int check_fields(const ProtobufCMessage *m)
+{
+    const ProtobufCMessageDescriptor *d = m->descriptor;
+    int r = 0;
+
+    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+        const void *field = (const char *)m + f->offset;
+        const void *quantifier = (const char *)m + f->quantifier_offset;
+        if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && *(const uint32_t *)quantifier != f->id)
+            continue;
+        bool repeated = f->label == PROTOBUF_C_LABEL_REPEATED;
+        for (size_t i = 0; r == 0 && i < (repeated ? *(const size_t *)quantifier : 1); i++)
+            r = check_value(f, repeated ? *(const void *const *)field : field, i);
+    }
+    return r;
+}
+
 static int prepare_v3(const struct admit_ctx *x, const struct admit_request *q, struct admission *a)
 {
     const struct row *row = row_of(q->what);
@@ -167,8 +211,9 @@ static int prepare_v3(const struct admit_ctx *x, const struct admit_request *q, 
     int r = row->check ? row->check(x, q, &a->cost) : 0;
     if (r < 0)
         return r;
-    if (!x->only_ours && !utf8_valid(q->who.name))
-        return ERR_NAME_NOT_UTF8;
+    if (!x->only_ours &&
+        (r = utf8_valid(q->who.name) ? check_fields(q->msg) : ERR_NAME_NOT_UTF8) < 0)
+        return r;
     if ((!row->by_members && protobuf_c_message_get_packed_size(q->msg) > x->max_request_bytes) ||
         entry_pack(q->id, &q->who, q->what, q->msg, a->entry) < 0)
         return ERR_REQUEST_TOO_LARGE;
@@ -194,12 +239,33 @@ static int prepare_v2(const struct admit_ctx *x, const struct admit_request *q, 
     return 0;
 }
 
-static int prepare_change(const struct admit_request *q, struct admission *a)
+/* Upstream's members stop at a peer URL that Go cannot parse, or that has a path, even "/". */
+static bool is_plain_url(const char *url)
+{
+    static const char name_letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
+    const char *scheme_end = strstr(url, "://"), *colon = strrchr(url, ':');
+    struct in6_addr address;
+
+    if (!scheme_end || colon == scheme_end || colon[1 + strspn(colon + 1, "0123456789")])
+        return false;
+    const char *host = scheme_end + strlen("://");
+    if (host[0] != '[' || colon[-1] != ']')
+        return host + strspn(host, name_letters) == colon;
+    cleanup_free char *text = xasprintf("%.*s", (int)(colon - host - 2), host + 1);
+    return inet_pton(AF_INET6, text, &address) == 1;
+}
+
+static int prepare_change(const struct admit_ctx *x, const struct admit_request *q,
+                          struct admission *a)
 {
     cleanup_buf struct buf text = {.max = ADMIT_MEMBER_BYTES_MAX};
     struct raft_change c;
 
     a->class = CLASS_ESSENTIAL;
+    for (char **url = q->change->member.peer_urls; url && *url; url++)
+        if (!x->only_ours && !is_plain_url(*url))
+            return ERR_BAD_URLS;
     if (member_change_write(q->change, q->id, &text, &c) < 0)
         return ERR_REQUEST_TOO_LARGE;
     return raft_change_encode(&c, true, a->entry);
@@ -248,7 +314,7 @@ int admit(const struct admit_ctx *x, const struct admit_request *q, struct buf *
     assert(q->change ? !q->msg && !q->v2 : q->msg || q->v2);
     *ret = (struct admit_result){0};
     buf_clear(entry);
-    int r = q->change ? prepare_change(q, &a)
+    int r = q->change ? prepare_change(x, q, &a)
             : q->msg  ? prepare_v3(x, q, &a)
                       : prepare_v2(x, q, &a);
     if (r < 0)

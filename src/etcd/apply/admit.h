@@ -67,8 +67,9 @@ struct admit_result {
 
 /* Judges a request and puts its entry into the buffer, which is emptied first. 0, or the code that
  * the client gets: what txn.h says of its form, ERR_REQUEST_TOO_LARGE, ERR_PERMISSION_DENIED,
- * ERR_CORRUPT, ERR_NO_SPACE, ERR_NAME_NOT_UTF8, ERR_ALARM_TYPE, or ERR_TOO_MANY_REQUESTS if it may
- * fit once the writes before it are applied. ret is always set. */
+ * ERR_CORRUPT, ERR_NO_SPACE, ERR_NAME_NOT_UTF8, ERR_UNKNOWN_ENUM, ERR_ALARM_TYPE, ERR_BAD_URLS,
+ * ERR_COMPACTED, ERR_FUTURE_REV, or ERR_TOO_MANY_REQUESTS if it may fit once the writes before it
+ * are applied. ret is always set. */
 int admit(const struct admit_ctx *x, const struct admit_request *q, struct buf *entry,
           struct admit_result *ret);
 

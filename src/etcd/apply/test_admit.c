@@ -235,6 +235,51 @@ static void what_would_stop_upstreams_members_is_refused(void **state)
     assert_int_equal(judge(t, &x, CASE(ROLE_ADD), SLICE_LIT("\x0a\x01\xe4"), &r),
                      ERR_NAME_NOT_UTF8);
     assert_int_equal(judge(t, &x, CASE(ROLE_REVOKE), SLICE_LIT("\x0a\x01r\x12\x01\xe4"), &r), 0);
+    assert_int_equal(judge(t, &x, CASE(ALARM), SLICE_LIT("\x08\x01"), &r), ERR_ALARM_TYPE);
+    assert_int_equal(judge(t, &x, CASE(ALARM), SLICE_LIT("\x08\x05"), &r), ERR_UNKNOWN_ENUM);
+    /* A nested transaction compares the targets 4 and 5 of the key k. */
+    assert_int_equal(
+        judge(t, &x, CASE(TXN), SLICE_LIT("\x12\x09\x22\x07\x0a\x05\x10\x04\x1a\x01k"), &r), 0);
+    assert_int_equal(
+        judge(t, &x, CASE(TXN), SLICE_LIT("\x12\x09\x22\x07\x0a\x05\x10\x05\x1a\x01k"), &r),
+        ERR_UNKNOWN_ENUM);
+
+    const ProtobufCMessage *latin1 = pb_unpack(&steadpb__member_attributes_set__descriptor,
+                                               &t->arena, SLICE_LIT("\x12\x03\x0a\x01\xe4"));
+    const struct admit_request name = {.what = CASE(MEMBER_ATTRIBUTES), .msg = latin1};
+    assert_int_equal(admit(&x, &name, &t->entry, &r), ERR_NAME_NOT_UTF8);
+}
+
+static void peer_urls_beside_upstream_are_plain(void **state)
+{
+    static const struct {
+        const char *url;
+        bool good;
+    } rows[] = {{"http://a-1.b_c:2380", true},
+                {"https://10.0.0.1:1", true},
+                {"http://[::1]:1", true},
+                {"http://a:1/"},
+                {"http://a :1"},
+                {"http://a:+1"},
+                {"http://%zz:1"},
+                {"http://::1:1"},
+                {"http://[::1:1"},
+                {"http://[a]:1"},
+                {"http://[]:1"},
+                {"http://a"},
+                {"a:1"}};
+    struct trial *t = *state;
+    struct admit_ctx x = trial_ctx(t);
+    struct admit_result r;
+
+    x.only_ours = false;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *urls[] = {(char[]){"http://first:1"}, (char *)(uintptr_t)rows[i].url, NULL};
+        const struct member_change c = {.type = RAFT_UPDATE,
+                                        .member = {.id = 1, .peer_urls = urls}};
+        assert_int_equal(admit(&x, &(struct admit_request){.change = &c}, &t->entry, &r),
+                         rows[i].good ? 0 : ERR_BAD_URLS);
+    }
 }
 
 static void the_longest_list_of_members_can_be_read_again(void **state)
@@ -480,6 +525,7 @@ int main(void)
         TEST(an_entry_in_both_forms_is_read_as_either),
         TEST(only_root_writes_with_a_range_that_ends_before_it_begins),
         TEST(what_would_stop_upstreams_members_is_refused),
+        TEST(peer_urls_beside_upstream_are_plain),
         TEST(the_longest_list_of_members_can_be_read_again),
         TEST(a_kept_value_costs_its_size),
         TEST(a_refresh_of_the_v2_api_costs_its_value),

@@ -146,6 +146,20 @@ bool txn_has_backward_range(const Etcdserverpb__TxnRequest *r)
     return false;
 }
 
+int txn_check_revisions(const Etcdserverpb__TxnRequest *r, int64_t compacted, int64_t newest)
+{
+    for (size_t i = 0; i < r->n_success + r->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op = txn_op(r, i);
+        if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+            continue;
+        if (op->request_range->revision > newest)
+            return ERR_FUTURE_REV;
+        if (op->request_range->revision && op->request_range->revision < compacted)
+            return ERR_COMPACTED;
+    }
+    return 0;
+}
+
 uint64_t put_cost(const Etcdserverpb__PutRequest *r)
 {
     return PUT_OVERHEAD + r->key.len + r->value.len;

@@ -33,6 +33,9 @@ bool txn_may_fail_midway(const Etcdserverpb__TxnRequest *r);
 /* Whether a range ends before it begins, and whether the transaction has such a one anywhere. */
 bool range_is_backward(ProtobufCBinaryData key, ProtobufCBinaryData range_end);
 bool txn_has_backward_range(const Etcdserverpb__TxnRequest *r);
+/* Whether the reads of both branches, without nested ones, ask for revisions that a store has: 0,
+ * ERR_FUTURE_REV or ERR_COMPACTED. */
+int txn_check_revisions(const Etcdserverpb__TxnRequest *r, int64_t compacted, int64_t newest);
 
 /* The operations of both branches in one row: i is below n_success + n_failure. */
 static inline const Etcdserverpb__RequestOp *txn_op(const Etcdserverpb__TxnRequest *r, size_t i)

@@ -1,6 +1,7 @@
 #include "etcd/server/server_v2.h"
 
 #include "etcd/apply/apply_v2.h"
+#include "etcd/cluster/version.h"
 #include "etcd/server/server_internal.h"
 
 /* In one entry of the log: a few milliseconds, and half of the history. */
@@ -31,6 +32,10 @@ int server_v2_may_write(struct server *s, const char **ret_why)
         *ret_why =
             "this member's data are older than its v2 API: the first write needs all members "
             "running, and none of upstream's";
+    else if (!server_among_equals(s) && !state_of(s).used &&
+             version_cmp(version_of(s->cluster.version), (struct version){3, 6}) >= 0)
+        *ret_why = "a member that does not answer may be of etcd 3.6 or later, and would stop: the "
+                   "first write needs all members running";
     else
         return 0;
     return ERR_NOT_CAPABLE;

@@ -95,6 +95,8 @@ static void on_changed(void *ctx, int code, const ProtobufCMessage *response)
         v2_reply_message(c, 410, "Member permanently removed: %" PRIx64, id);
     else if (code == ERR_MEMBER_NOT_FOUND)
         v2_reply_message(c, 404, "No such member: %" PRIx64, id);
+    else if (code == ERR_BAD_URLS)
+        v2_reply_message(c, 400, "%s", err_text(code));
     else
         v2_fail(c, code);
 }
