@@ -204,6 +204,20 @@ def test_a_new_member_gets_a_snapshot_and_no_old_entries():
         assert any(snapshots_sent(m) for m in c.members)
 
 
+def test_the_first_member_may_restart_before_the_second_has_started():
+    with Cluster(1, args=["--election-timeout=3000"]) as c:  # it leads on for so long
+        first = c.start()[0]
+        first.api.Put(key=b"k")
+        second = c.add()
+        put = first.api.future("Put", key=b"without-a-majority")
+        eventually(lambda: b"without-a-majority" in log_of(first), 20)
+        put.cancel()
+        first.stop()
+        first.spawn().wait_log("asks whether an election can be won")
+        second.start()
+        assert second.api.Range(key=b"k").count == 1
+
+
 @pytest.mark.skipif("3.4" not in PEERS, reason="needs upstream's etcd 3.4")
 def test_a_founder_of_3_4_may_come_late():
     with Cluster(binaries=[None, None, PEERS.get("3.4")]) as c:
