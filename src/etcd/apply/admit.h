@@ -52,7 +52,8 @@ struct admit_ctx {
     uint64_t max_request_bytes, max_txn_ops;
     uint64_t quota_bytes; /* 0: none */
     uint64_t store_bytes;
-    struct cost pending; /* of what was admitted and is not applied yet */
+    struct cost pending;           /* of what was admitted and is not applied yet */
+    struct pending_values *values; /* with its ids set; the request's values are noted in it */
     /* Whether the disk has room for an entry in the log and so many bytes in the store. With
      * use_reserve, the room that is kept for essential requests counts too. */
     bool (*has_room)(void *ctx, uint64_t entry_bytes, uint64_t store_bytes, bool use_reserve);
@@ -60,14 +61,15 @@ struct admit_ctx {
 };
 
 struct admit_result {
-    struct cost cost; /* to be counted as pending; kept values are included in data_bytes */
+    struct cost cost; /* to be counted as pending; data_bytes includes growth_bytes */
     bool over_quota;  /* it was refused for that: the NOSPACE alarm is due */
 };
 
 /* Judges a request and puts its entry into the buffer, which is emptied first. 0, or the code that
  * the client gets: what txn.h says of its form, ERR_REQUEST_TOO_LARGE, ERR_PERMISSION_DENIED,
- * ERR_CORRUPT, ERR_NO_SPACE, ERR_NAME_NOT_UTF8, ERR_ALARM_TYPE, or ERR_TOO_MANY_REQUESTS if it may
- * fit once the writes before it are applied. ret is always set. */
+ * ERR_CORRUPT, ERR_NO_SPACE, ERR_NAME_NOT_UTF8, ERR_UNKNOWN_ENUM, ERR_ALARM_TYPE, ERR_BAD_URLS,
+ * ERR_COMPACTED, ERR_FUTURE_REV, or ERR_TOO_MANY_REQUESTS if it may fit once the writes before it
+ * are applied. ret is always set. */
 int admit(const struct admit_ctx *x, const struct admit_request *q, struct buf *entry,
           struct admit_result *ret);
 

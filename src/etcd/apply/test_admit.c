@@ -139,6 +139,33 @@ static void entries_of_other_members_may_nest_deeper(void **state)
     assert_int_equal(mvcc_key_count(t->mvcc), 1);
 }
 
+static void upstreams_entries_are_read_as_upstream_reads_them(void **state)
+{
+    static const struct slice unknown[] = {
+        BYTES("\x7b\x0a\x01j\x7b\x7c\x7c"),     /* a group with a key and a group in it */
+        BYTES("\xf8\x80\x80\x80\x80\x00\x01"),  /* a tag of six bytes */
+        BYTES("\x7a\x81\x80\x80\x80\x80\x00x"), /* a length of six bytes */
+        BYTES("\x08\x01"),                      /* the key as a number */
+        BYTES("\x2a\x01\x01"),                  /* ignore_value as bytes */
+    };
+    struct trial *t = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(unknown); i++) {
+        cleanup_buf struct buf b = {.max = MIB};
+        add_bytes(&b, 1, SLICE_LIT("k"));
+        assert_int_equal(buf_append_slice(&b, unknown[i]), 0);
+        add_bytes(&b, 2, slice_of(zeros, 20000));
+        wrap(&b, CASE(PUT));
+        add_bytes(&b, 100, SLICE_LIT("\x08\x07"));
+        const Steadpb__RaftRequest *req = entry_unpack(&t->arena, buf_slice(&b));
+        assert_non_null(req);
+        assert_true(slice_eq_str(pb_slice(req->put->key), "k") && !req->put->ignore_value);
+        assert_true(req->put->value.len == 20000 && req->header->id == 7);
+    }
+    assert_null(entry_unpack(&t->arena, SLICE_LIT("\x22\x01\x7b"))); /* a group without an end */
+    assert_null(entry_unpack(&t->arena, SLICE_LIT("\x22\x02\x0a\x05")));
+}
+
 static void an_entry_in_both_forms_is_read_as_either(void **state)
 {
     struct trial *t = *state;
@@ -208,6 +235,51 @@ static void what_would_stop_upstreams_members_is_refused(void **state)
     assert_int_equal(judge(t, &x, CASE(ROLE_ADD), SLICE_LIT("\x0a\x01\xe4"), &r),
                      ERR_NAME_NOT_UTF8);
     assert_int_equal(judge(t, &x, CASE(ROLE_REVOKE), SLICE_LIT("\x0a\x01r\x12\x01\xe4"), &r), 0);
+    assert_int_equal(judge(t, &x, CASE(ALARM), SLICE_LIT("\x08\x01"), &r), ERR_ALARM_TYPE);
+    assert_int_equal(judge(t, &x, CASE(ALARM), SLICE_LIT("\x08\x05"), &r), ERR_UNKNOWN_ENUM);
+    /* A nested transaction compares the targets 4 and 5 of the key k. */
+    assert_int_equal(
+        judge(t, &x, CASE(TXN), SLICE_LIT("\x12\x09\x22\x07\x0a\x05\x10\x04\x1a\x01k"), &r), 0);
+    assert_int_equal(
+        judge(t, &x, CASE(TXN), SLICE_LIT("\x12\x09\x22\x07\x0a\x05\x10\x05\x1a\x01k"), &r),
+        ERR_UNKNOWN_ENUM);
+
+    const ProtobufCMessage *latin1 = pb_unpack(&steadpb__member_attributes_set__descriptor,
+                                               &t->arena, SLICE_LIT("\x12\x03\x0a\x01\xe4"));
+    const struct admit_request name = {.what = CASE(MEMBER_ATTRIBUTES), .msg = latin1};
+    assert_int_equal(admit(&x, &name, &t->entry, &r), ERR_NAME_NOT_UTF8);
+}
+
+static void peer_urls_beside_upstream_are_plain(void **state)
+{
+    static const struct {
+        const char *url;
+        bool good;
+    } rows[] = {{"http://a-1.b_c:2380", true},
+                {"https://10.0.0.1:1", true},
+                {"http://[::1]:1", true},
+                {"http://a:1/"},
+                {"http://a :1"},
+                {"http://a:+1"},
+                {"http://%zz:1"},
+                {"http://::1:1"},
+                {"http://[::1:1"},
+                {"http://[a]:1"},
+                {"http://[]:1"},
+                {"http://a"},
+                {"a:1"}};
+    struct trial *t = *state;
+    struct admit_ctx x = trial_ctx(t);
+    struct admit_result r;
+
+    x.only_ours = false;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *urls[] = {(char[]){"http://first:1"}, (char *)(uintptr_t)rows[i].url, NULL};
+        const struct member_change c = {.type = RAFT_UPDATE,
+                                        .member = {.id = 1, .peer_urls = urls}};
+        assert_int_equal(admit(&x, &(struct admit_request){.change = &c}, &t->entry, &r),
+                         rows[i].good ? 0 : ERR_BAD_URLS);
+    }
 }
 
 static void the_longest_list_of_members_can_be_read_again(void **state)
@@ -267,7 +339,12 @@ static void writes_on_their_way_count_but_raise_no_alarm(void **state)
     struct admit_ctx x = trial_ctx(t);
     struct admit_result r;
 
-    x.pending = (struct cost){.data_bytes = MIB, .value_bytes = MIB}; /* may be the value of k */
+    Etcdserverpb__PutRequest large = ETCDSERVERPB__PUT_REQUEST__INIT;
+    large.key = PB_BYTES(SLICE_LIT("k"));
+    large.value = PB_BYTES(slice_of(zeros, MIB));
+    cost_put(t->mvcc, x.values, &large, &x.pending);
+    assert_int_equal(judge(t, &x, CASE(PUT), SLICE_LIT("\x0a\x01j\x28\x01"), &r), 0);
+    assert_true(r.cost.data_bytes < 1000); /* another key's value is kept */
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), 0);
     assert_true(r.cost.data_bytes > MIB);
     x.quota_bytes = 2 * MIB;
@@ -278,6 +355,9 @@ static void writes_on_their_way_count_but_raise_no_alarm(void **state)
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), ERR_NO_SPACE);
     x.pending.data_bytes = ADMIT_PENDING_BYTES_MAX;
     assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), ERR_TOO_MANY_REQUESTS);
+    x = trial_ctx(t); /* nothing is pending */
+    assert_int_equal(judge(t, &x, CASE(PUT), KEEP_K, &r), 0);
+    assert_true(r.cost.data_bytes < 1000);
 }
 
 static void a_delete_costs_a_record_for_each_key(void **state)
@@ -441,9 +521,11 @@ int main(void)
         TEST(odd_spellings_are_encoded_anew),
         TEST(what_a_later_member_of_a_oneof_hides_is_not_logged),
         TEST(entries_of_other_members_may_nest_deeper),
+        TEST(upstreams_entries_are_read_as_upstream_reads_them),
         TEST(an_entry_in_both_forms_is_read_as_either),
         TEST(only_root_writes_with_a_range_that_ends_before_it_begins),
         TEST(what_would_stop_upstreams_members_is_refused),
+        TEST(peer_urls_beside_upstream_are_plain),
         TEST(the_longest_list_of_members_can_be_read_again),
         TEST(a_kept_value_costs_its_size),
         TEST(a_refresh_of_the_v2_api_costs_its_value),
