@@ -13,7 +13,7 @@ import threading
 import pytest
 
 from harness.api import ROOT
-from harness.cluster import QUICK, Cluster, Member
+from harness.cluster import QUICK, Cluster, Member, eventually
 from harness.ctl import Ctl, our_etcdctl
 from harness.disk import disk_of
 from harness.marks import needs_ours
@@ -268,6 +268,41 @@ def test_a_member_alone_that_has_run_with_a_list_of_several_goes_on():
         m.start().stop()
         m.args = []
         assert "this member is alone in its cluster" in m.start().fresh_log()
+
+
+@pytest.mark.parametrize("mistake", ["address", "token"])
+def test_a_member_that_was_founded_with_a_mistake_says_how_to_correct_it(mistake):
+    with Cluster(3) as c:
+        m, right = c[0], c[0].cluster
+        if mistake == "address":
+            m.cluster = right.replace(c[2].peer_url, "http://127.0.0.1:1")
+        else:
+            m.args = [*QUICK, "--initial-cluster-token=mistyped"]
+        for _ in range(2):  # the same settings are no contradiction
+            m.spawn()
+            eventually(lambda: "no stream from a member" in m.fresh_log())
+            m.stop()
+        m.cluster, m.args = right, QUICK
+        assert "has never had a leader" in refusal(m)
+        m.data_dir.rename(m.dir / "aside")
+        c.start()
+        m.args = [*QUICK, "--initial-cluster-token=stale"]
+        m.restart()
+
+
+def test_a_replaced_member_does_not_found_its_cluster_again():
+    with Cluster(3).start() as c:
+        m = c.leave(c[2])
+        c.members.append(m)
+        m.wait_exit()
+        m.data_dir.rename(m.dir / "aside")
+        c.wait_leader()
+        c.change(c.ctl(), "add", m.name, f"--peer-urls={m.peer_url}")
+        eventually(lambda: all(", unstarted," in c.ctl(x)("member", "list") for x in c[:2]))
+        assert "--initial-cluster-state existing" in refusal(m)
+        assert not m.data_dir.exists()
+        m.state = "existing"
+        m.start()
 
 
 def test_a_copy_of_another_members_data_is_refused():

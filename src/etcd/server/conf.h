@@ -86,6 +86,8 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
 /* Whether what is said of the cluster is possible and can be done here: 0, or ERR_CONFIG with what
  * to do. */
 int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e);
+/* Whether --initial-cluster-state is "existing". */
+bool etcd_conf_joins(const struct etcd_conf *c);
 /* How many members --initial-cluster names; 0 when it is missing or malformed. */
 size_t etcd_conf_listed_members(const struct etcd_conf *c);
 /* The flag by which a first start would find other members, such as "--initial-cluster"; NULL when

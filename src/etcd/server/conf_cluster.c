@@ -33,6 +33,11 @@ int etcd_conf_check_cluster(const struct etcd_conf *c, struct err *e)
     return 0;
 }
 
+bool etcd_conf_joins(const struct etcd_conf *c)
+{
+    return c->initial_cluster_state && strcmp(c->initial_cluster_state, "existing") == 0;
+}
+
 size_t etcd_conf_listed_members(const struct etcd_conf *c)
 {
     struct cluster list;

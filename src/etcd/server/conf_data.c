@@ -65,6 +65,28 @@ static int refuse_other(const struct etcd_conf *c, const struct member *self,
                    other->name, other->id, c->data_dir, self->name, self->id, dirs, other->id);
 }
 
+static bool founds_another_cluster(const struct etcd_conf *c, const struct cluster *founded)
+{
+    struct cluster list;
+
+    if (etcd_conf_listed_members(c) < 2 || etcd_conf_joins(c) ||
+        cluster_from_list(c->initial_cluster, c->initial_cluster_token, &list, NULL) < 0)
+        return false;
+    bool another = cluster_first_id(&list) != cluster_first_id(founded);
+    cluster_deinit(&list);
+    return another;
+}
+
+static int refuse_founded(const struct etcd_conf *c, const char *dirs, struct err *e)
+{
+    return err_set(e, ERR_CONFIG,
+                   "--initial-cluster or --initial-cluster-token has changed since the first start "
+                   "in '%s', and this member has never had a leader, so it holds no keys. If the "
+                   "present settings are those of the other members, stop the service, move %s "
+                   "aside, and start again. Otherwise put the first settings back",
+                   c->data_dir, dirs);
+}
+
 int etcd_conf_check_data(const struct etcd_conf *c, const struct member_data *data, struct err *e)
 {
     const struct member *self = cluster_member(data->cluster, data->member_id);
@@ -79,5 +101,7 @@ int etcd_conf_check_data(const struct etcd_conf *c, const struct member_data *da
         return refuse_other(c, self, other, dirs, e);
     if (flag && never_had_others(data->cluster) && alone_by_other_settings(c, data, self))
         return refuse_alone(c, flag, dirs, e);
+    if (data->only_founded && founds_another_cluster(c, data->cluster))
+        return refuse_founded(c, dirs, e);
     return 0;
 }

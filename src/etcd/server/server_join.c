@@ -188,6 +188,20 @@ static int join(struct server *s, const struct cluster *list, const struct membe
                            "--initial-cluster names no other member to ask");
 }
 
+/* A running cluster that does not list one of its first members has removed it. */
+static int check_founder(const struct cluster *running, uint64_t id, struct err *e)
+{
+    const struct member *m = cluster_member(running, id);
+
+    if (m || running->n == 0)
+        return check_new(m, e);
+    return err_set(e, ERR_CONFIG,
+                   "the cluster of --initial-cluster is running, and has removed member %" PRIx64
+                   ". To join it, 'etcdctl member add' this member unless that is done, and start "
+                   "it with the list that this prints and --initial-cluster-state existing",
+                   id);
+}
+
 /* The cluster that we are told to begin may run already, and know us. */
 static int check_not_begun(struct server *s, const struct cluster *list, struct err *e)
 {
@@ -197,9 +211,10 @@ static int check_not_begun(struct server *s, const struct cluster *list, struct 
         if (m->id == s->member_id || s->network->members(s->machine, s->peer_tls, m->peer_urls[0],
                                                          BEGIN_MS, &running, &id, NULL) < 0)
             continue;
-        int r = id == s->cluster_id ? check_new(cluster_member(&running, s->member_id), e) : 0;
+        int r = id == s->cluster_id ? check_founder(&running, s->member_id, e) : 0;
         cluster_deinit(&running);
-        return r;
+        if (id == s->cluster_id)
+            return r;
     }
     return 0;
 }
@@ -221,7 +236,6 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
     const struct etcd_conf *c = s->conf;
     struct cluster_told told = {c->name, c->initial_advertise_peer_urls, c->initial_cluster,
                                 c->initial_cluster_token, s->network->urls_alike};
-    bool joins = c->initial_cluster_state && strcmp(c->initial_cluster_state, "existing") == 0;
     cleanup_free char *found = NULL, *own = NULL, *token = NULL;
     struct member *self;
 
@@ -246,7 +260,7 @@ int server_find_cluster(struct server *s, struct cluster *ret, struct err *e)
         return r;
     s->member_id = self->id;
     s->cluster_id = cluster_first_id(ret);
-    if (!joins)
+    if (!etcd_conf_joins(c))
         return check_urls(ret, e) ?: check_not_begun(s, ret, e);
     r = join(s, ret, self, e);
     cluster_deinit(ret);

@@ -74,8 +74,13 @@ static void warn_of_stale_settings(const struct server *s)
 
 int server_check_data(const struct server *s, struct err *e)
 {
-    const struct member_data data = {&s->cluster, s->member_id,
-                                     data_dir_configured_alone(s->conf->data_dir)};
+    const struct member_data data = {
+        .cluster = &s->cluster,
+        .member_id = s->member_id,
+        .configured_alone = data_dir_configured_alone(s->conf->data_dir),
+        /* A leader's entries have a later term, and a restored log begins with a snapshot. */
+        .only_founded = s->cluster.n > 1 && s->log_last == s->cluster.n && !s->marked_index &&
+                        raft_term_at(s->raft, s->log_last) == 1};
     int r = etcd_conf_check_data(s->conf, &data, e);
 
     if (r == 0 && server_is_alone(s))
