@@ -125,6 +125,11 @@ def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_fo
         pid = m.show("stead-etcd", "MainPID")
         m.wait_for(f"journalctl _PID={pid} | grep 'not ready yet'")  # after twice the time-out
         assert (m.show("stead-etcd", "ActiveState"), m.show("stead-etcd", "MainPID")) == ("activating", pid)
+        assert "stead-etcd" not in m.show("multi-user.target", "After")
+        assert "stead-etcd is not ready after 60 seconds: waiting for a leader" in m.sh("dpkg-reconfigure stead-etcd")
+        install(m, "stead-confd", "stead-consul-template", "stead-locksmith")
+        m.sh(f"systemctl start {' '.join(TOOLS)} && {APT} purge stead-confd stead-consul-template stead-locksmith")
+        assert m.show("stead-etcd", "ActiveState") == "activating"
     finally:
         m.sh(f"""systemctl stop stead-etcd && rm -r {limit} && systemctl daemon-reload && mv /tmp/etcd.yaml /etc/stead/
                  cd /var/lib/stead-etcd && if [ -d data.alone ]; then rm -rf data && mv data.alone data; fi
