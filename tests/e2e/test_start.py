@@ -305,6 +305,25 @@ def test_a_replaced_member_does_not_found_its_cluster_again():
         m.start()
 
 
+def test_a_member_that_was_added_founds_no_cluster_of_its_own():
+    with Cluster(1).start() as c:
+        m = c.add()
+        m.state = "new"
+        assert "--initial-cluster-state existing" in refusal(m)
+        assert not m.data_dir.exists()
+        m.state = "existing"
+        m.start()
+
+
+def test_another_token_is_not_reported_as_a_wrong_address():
+    with Cluster(2) as c:
+        c[1].args = [*QUICK, "--initial-cluster-token=mistyped"]
+        for m in c.members:
+            m.spawn()
+        eventually(lambda: all(m.log.count("412: cluster ID mismatch") > 1 for m in c.members))
+        assert not any("another member answers" in m.log for m in c.members)
+
+
 def test_a_copy_of_another_members_data_is_refused():
     with Cluster(2).start() as c:
         for m in c.members:

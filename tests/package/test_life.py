@@ -129,6 +129,7 @@ def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_fo
         assert "stead-etcd is not ready after 60 seconds: waiting for a leader" in m.sh("dpkg-reconfigure stead-etcd")
         install(m, "stead-confd", "stead-consul-template", "stead-locksmith")
         m.sh(f"systemctl start {' '.join(TOOLS)} && {APT} purge stead-confd stead-consul-template stead-locksmith")
+        m.sh("systemctl reset-failed")
         assert m.show("stead-etcd", "ActiveState") == "activating"
     finally:
         m.sh(f"""systemctl stop stead-etcd && rm -r {limit} && systemctl daemon-reload && mv /tmp/etcd.yaml /etc/stead/

@@ -121,7 +121,8 @@ static void refused(struct stream_in *s)
 
     peer_refusal_text(s->status, body, why);
     ended(s, s->status ? why : "the server there has no streams");
-    if (peer_is_another(&s->sender, s->status, body, s->member->id))
+    if (s->sender.cluster_id == p->conf.cluster_id &&
+        peer_is_another(&s->sender, s->status, body, s->member->id))
         warn_of_address(s);
     if (peer_says_removed(&s->sender, s->status, body, p->conf.cluster_id, s->member->id))
         p->conf.we_are_removed(p->conf.ctx);

@@ -202,6 +202,20 @@ static int check_founder(const struct cluster *running, uint64_t id, struct err 
                    id);
 }
 
+/* A member that was added has no name until it has joined. */
+static int check_not_added(const struct server *s, const struct cluster *other, struct err *e)
+{
+    const struct member *m = member_at(s, other, s->conf->initial_advertise_peer_urls);
+
+    if (!m || *m->name)
+        return 0;
+    return err_set(e, ERR_CONFIG,
+                   "this member was added to a running cluster as %" PRIx64
+                   ", but its settings would found a new one: start it with the list that 'etcdctl "
+                   "member add' printed and --initial-cluster-state existing",
+                   m->id);
+}
+
 /* The cluster that we are told to begin may run already, and know us. */
 static int check_not_begun(struct server *s, const struct cluster *list, struct err *e)
 {
@@ -211,9 +225,10 @@ static int check_not_begun(struct server *s, const struct cluster *list, struct 
         if (m->id == s->member_id || s->network->members(s->machine, s->peer_tls, m->peer_urls[0],
                                                          BEGIN_MS, &running, &id, NULL) < 0)
             continue;
-        int r = id == s->cluster_id ? check_founder(&running, s->member_id, e) : 0;
+        int r = id == s->cluster_id ? check_founder(&running, s->member_id, e)
+                                    : check_not_added(s, &running, e);
         cluster_deinit(&running);
-        if (id == s->cluster_id)
+        if (r < 0 || id == s->cluster_id)
             return r;
     }
     return 0;
