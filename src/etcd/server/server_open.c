@@ -252,8 +252,9 @@ static int start_raft(struct server *s, const struct wal_recovered *rec, const s
                            .unapplied_max = MAX((size_t)UNAPPLIED_MAX, x->n + UNAPPLIED_MAX),
                            .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX};
 
-    /* Below the mark a segment may hold older entries, until it is removed whole. */
-    uint64_t begin = MAX(s->cluster.begun, rec->snap_index) + 1;
+    /* Below the mark a segment may hold older entries, until it is removed whole. The term at
+     * `begun` is needed for a snapshot while nothing later is applied. */
+    uint64_t begin = MAX(s->cluster.begun, rec->snap_index + 1);
 
     cluster_config(&s->cluster, &members);
     int r = raft_new(&rc, &rec->hard_state, rec->snap_index, rec->snap_term, rec->last_index,
