@@ -10,6 +10,9 @@
 #include "wire/pb.h"
 
 #define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
+/* The name and client URLs of a member that is alone. The list of members has room for one such,
+ * and a second one cannot be alone while the first is listed. */
+#define ALONE_ATTRIBUTES_BYTES_MAX (128u << 10)
 
 /* What a request is held against. */
 enum class {
@@ -83,9 +86,9 @@ static int alarm_request(const struct admit_ctx *x, const struct admit_request *
 
 static int attributes(const struct admit_ctx *x, const struct admit_request *q, struct cost *io)
 {
-    return protobuf_c_message_get_packed_size(q->msg) > ADMIT_MEMBER_BYTES_MAX
-               ? ERR_REQUEST_TOO_LARGE
-               : 0;
+    size_t max = x->alone ? ALONE_ATTRIBUTES_BYTES_MAX : ADMIT_MEMBER_BYTES_MAX;
+
+    return protobuf_c_message_get_packed_size(q->msg) > max ? ERR_REQUEST_TOO_LARGE : 0;
 }
 
 /* etcd 3.7 stops at a string that is not UTF-8. In requests about users and roles, all our fields
