@@ -273,7 +273,7 @@ def test_libraries_are_bound_before_there_are_secrets(new_vault):
 def test_without_proc_it_serves_and_says_what_is_missing(new_vault):
     server = new_vault()
     whole = server.command()
-    server.command = lambda: ["unshare", "-m", "sh", "-c", 'umount -l /proc && exec "$@"', "sh", *whole]
+    server.command = lambda: ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh", *whole]
     server.start().init_and_unseal()
     assert "stay on the stack" in server.log and "LD_BIND_NOW=1" in server.log
 

@@ -185,7 +185,7 @@ static void no_revocation_waits_for_ever(void **state)
     must(w, "PATCH", "pki/issuer/default", "{\"usage\":\"issuing-certificates,crl-signing\"}");
     must(w, "PUT", "pki/issue/r", "{\"common_name\":\"a\"}");
     must(w, "PUT", "sys/leases/revoke-prefix/pki", "{\"sync\":true}");
-    must(w, "DELETE", "pki/key/default", "");
+    assert_int_equal(call(w, w->root, "DELETE", "pki/key/default", ""), 400); /* it is in use */
     assert_crl(w, 3, 4);
 }
 
