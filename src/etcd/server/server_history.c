@@ -19,7 +19,8 @@
 #define HOLD_NS (3 * NS_PER_S)
 /* Up to this size a store is hashed in milliseconds, so messages wait for that too. */
 #define SMALL_STORE_BYTES (16u << 20)
-#define ASK_MS            (10 * 60 * 1000) /* for a hash of gigabytes; a lost stream ends it sooner */
+#define ASK_MS            (15 * 1000)      /* for a position, or the hash of a small store */
+#define ASK_LONG_MS       (10 * 60 * 1000) /* for a hash of gigabytes; a lost stream ends it sooner */
 #define PAUSE_MIN_NS      (200 * NS_PER_MS)
 #define PAUSE_MAX_NS      (600 * NS_PER_S) /* a round may make both members read all their data */
 /* Rounds in a row that must find a difference: a compaction during one can feign it. */
@@ -229,10 +230,12 @@ static void ask(struct history_check *c, const char *path, const char *field, in
                 void (*done)(void *ctx, int status, struct slice body))
 {
     struct server *s = c->server;
+    bool slow = strcmp(path, HASH_PATH) == 0 && server_store_bytes(s) > SMALL_STORE_BYTES;
     char body[64];
 
     snprintf(body, sizeof body, "{\"%s\":%" PRId64 "}", field, value);
-    c->question = s->network->ask(s->peers, c->id, "GET", path, slice_str(body), ASK_MS, done, c);
+    c->question = s->network->ask(s->peers, c->id, "GET", path, slice_str(body),
+                                  slow ? ASK_LONG_MS : ASK_MS, done, c);
     if (!c->question)
         done(c, ERR_UNAVAILABLE, SLICE_EMPTY);
 }
