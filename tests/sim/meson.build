@@ -13,6 +13,8 @@ sim = executable('sim', 'sim_main.c', 'life.c', 'nodes.c', 'machine_sim.c', 'net
 test('sim', sim, args: ['--seed', '1', '--seeds', '100'], suite: ['etcd', 'unit'], timeout: 600)
 # A member restarts right after its first snapshot, and its question about the leader's history is lost.
 test('sim_lost_question', sim, args: ['--seed', '978260830'], suite: ['etcd', 'unit'], timeout: 600)
+# A member whose log has a mark above its commit index gets a snapshot.
+test('sim_mark_above_commit', sim, args: ['--seed', '5902'], suite: ['etcd', 'unit'], timeout: 600)
 test('sim_replay', sim, args: ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], suite: ['etcd', 'unit'], timeout: 600)
 if get_option('b_sanitize') == 'none'
   test('sim_fresh', sim, args: ['--minutes', '2', '--jobs', '1'], priority: 1, suite: ['etcd', 'unit'], timeout: 600)

@@ -11,14 +11,16 @@
 static int mark_log(struct server *s)
 {
     struct raft_hard_state hs = s->hard_state;
-    struct raft_entry cut = {.index = s->log_commit + 1, .term = s->install.term};
+    /* After a crash the log's commit index may be older than its last mark. */
+    uint64_t commit = MAX(s->log_commit, s->marked_index);
+    struct raft_entry cut = {.index = commit + 1, .term = s->install.term};
     struct batch b = {.last_index = 0};
 
     hs.commit = s->install.index;
     buf_init(&b.frame, WAL_FRAME_BYTES_MAX);
     b.job.frame = &b.frame;
     wal_frame_begin(&b.frame);
-    if (s->log_last > s->log_commit && cut.index <= s->install.index) {
+    if (s->log_last > commit && cut.index <= s->install.index) {
         wal_frame_entry(&b.frame, &cut);
         b.job.last_index = cut.index;
     }
