@@ -172,14 +172,27 @@ void node_do(struct event *e, void (*run)(struct life *l, struct event *e))
         check_node(n);
 }
 
+/* A first member may be removed before it has ever started. If it was not, it does not come back,
+ * and the life fails at its end. */
+static bool refused_as_removed(struct node *n, const struct err *e)
+{
+    static const char words[] = "has removed member ";
+    const char *at = strstr(e->msg, words);
+
+    if (at)
+        n->id = strtoull(at + strlen(words), NULL, 16);
+    return at;
+}
+
 static void open_member(struct life *l, struct event *event)
 {
     struct node *n = event->node;
     struct err e = {0};
     int r = server_open(&n->conf, box_new(n), NULL, &n->server, &e);
     bool unanswered = n->joins && (r == ERR_UNAVAILABLE || r == ERR_CONFIG);
+    bool removed = r == ERR_CONFIG && refused_as_removed(n, &e);
 
-    if (r < 0 && r != ERR_DATA_DAMAGED && (unanswered || n->disk->full)) { /* tried again */
+    if (r < 0 && r != ERR_DATA_DAMAGED && (unanswered || removed || n->disk->full)) { /* tried again */
         life_trace(l, "%s does not start: %s", n->name, e.msg);
         return;
     }
