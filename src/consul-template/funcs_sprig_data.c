@@ -254,7 +254,7 @@ static int call_append(struct template_call *c)
 
 static int call_has(struct template_call *c)
 {
-    const struct value_list *l;
+    const struct value_list *l = NULL;
     int r = c->args[1].kind == VALUE_NONE ? 0 : as_list(c, c->args[1], &l);
     const struct slice wanted = run_print(c, c->args[0]);
 
