@@ -192,7 +192,8 @@ static void open_member(struct life *l, struct event *event)
     bool unanswered = n->joins && (r == ERR_UNAVAILABLE || r == ERR_CONFIG);
     bool removed = r == ERR_CONFIG && refused_as_removed(n, &e);
 
-    if (r < 0 && r != ERR_DATA_DAMAGED && (unanswered || removed || n->disk->full)) { /* tried again */
+    if (r < 0 && r != ERR_DATA_DAMAGED &&
+        (unanswered || removed || n->disk->full)) { /* tried again */
         life_trace(l, "%s does not start: %s", n->name, e.msg);
         return;
     }
