@@ -26,8 +26,8 @@ if get_option('fuzzers')
 endif
 add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
 
-# Includes are written from src/, so an arrow between rooms shows in the include line.
-inc = include_directories('src')
+# Includes are written from lib/ and src/, so a dependency between modules shows in the include line.
+inc = include_directories('lib', 'src')
 
 dep_threads = dependency('threads')
 dep_uv = dependency('libuv')
@@ -51,7 +51,9 @@ if dep_cmocka.found() and dep_cmocka.version().version_compare('<2') # which has
                                   compile_args: '-Dassert_uint_in_range=assert_in_range')
 endif
 
-# A unit test or a fuzz target is one row in its folder's meson.build.
+# A unit test or a fuzz target is one row in its directory's meson.build: [module, name, sources, dependencies].
+unit_tests = []
+fuzz_targets = []
 fuzz_replay = files('tests/fuzz/replay.c')
 fuzz_corpus = meson.current_source_dir() / 'tests/fuzz/corpus'
 
@@ -60,10 +62,9 @@ docdir = get_option('datadir') / 'doc/stead'
 install_data('README.md', 'NEWS.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md', install_dir: docdir)
 install_subdir('docs', install_dir: docdir)
 
+subdir('lib')
 subdir('src')
 subdir('bin')
 subdir('dist')
 subdir('bench')
-if get_option('tests')
-  subdir('tests/sim')
-endif
+subdir('tests')

@@ -6,7 +6,7 @@
 #include "base/utf8.h"
 #include "confd/say.h"
 #include "io/srv.h"
-#include "wire/toml.h"
+#include "wire/config/toml.h"
 
 #define MEMORY_MAX ((size_t)8 << 20)
 

@@ -2,7 +2,7 @@
 
 #include "base/gotext.h"
 #include "template/text.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define SEQ_MAX 10000000 /* numbers of one seq: a template that wants more has them wrong */
 

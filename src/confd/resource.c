@@ -10,7 +10,7 @@
 #include "base/utf8.h"
 #include "confd/paths.h"
 #include "confd/say.h"
-#include "wire/toml.h"
+#include "wire/config/toml.h"
 
 #define FOLDERS_DEEP_MAX 50 /* below conf.d: a link that leads back ends there */
 

@@ -8,7 +8,7 @@
 #include <sys/types.h>
 
 #include "confd/conf.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define MODE_KEEP ((mode_t) - 1) /* that of the file which is there, or 0644 */
 

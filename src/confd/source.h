@@ -4,7 +4,7 @@
 #ifndef CONFD_SOURCE_H
 #define CONFD_SOURCE_H
 
-#include "client/keys.h"
+#include "etcd-client/keys.h"
 #include "confd/conf.h"
 
 struct source;

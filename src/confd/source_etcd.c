@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
-#include "client/follow.h"
+#include "etcd-client/follow.h"
 #include "confd/say.h"
 
 #define DIAL_NS      (3 * NS_PER_S) /* upstream's confd waits as long for an answer */

@@ -6,7 +6,7 @@
 
 #include "confd/paths.h"
 #include "confd/say.h"
-#include "ring/vault.h"
+#include "vault-client/vault.h"
 
 #define MEMORY_MAX ((size_t)256 << 20) /* of one key and all below it */
 #define DEEP_MAX   64                  /* folders in folders */

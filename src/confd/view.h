@@ -4,7 +4,7 @@
 #ifndef CONFD_VIEW_H
 #define CONFD_VIEW_H
 
-#include "client/keys.h"
+#include "etcd-client/keys.h"
 #include "template/template.h"
 
 struct view_pair {

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/utf8.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define KEY_MAX    65536 /* bytes of a name with all it stands in */
 #define KEYS_MAX   1000000

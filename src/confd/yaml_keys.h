@@ -5,7 +5,7 @@
 #define CONFD_YAML_KEYS_H
 
 #include "base/err.h"
-#include "client/keys.h"
+#include "etcd-client/keys.h"
 
 #define YAML_KEYS_BYTES_MAX (16u << 20) /* of one file */
 #define YAML_KEYS_DEEP_MAX  64

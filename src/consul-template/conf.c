@@ -9,7 +9,7 @@
 #include "consul-template/conf_item.h"
 #include "consul-template/conf_value.h"
 #include "consul-template/say.h"
-#include "ring/vault.h"
+#include "vault-client/vault.h"
 
 #define MEMORY_MAX   ((size_t)64 << 20)
 #define PAUSE_MIN_NS NS_PER_MS /* also with a backoff of 0 */

@@ -9,7 +9,7 @@
 #include "base/arena.h"
 #include "base/opt.h"
 #include "consul-template/say.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* Exit codes of upstream. */
 enum {

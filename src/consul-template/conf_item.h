@@ -5,7 +5,7 @@
 #define CONSUL_TEMPLATE_CONF_ITEM_H
 
 #include "consul-template/conf.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* A template block of a file. variable: the one that it makes (kept), or NULL: it makes a file. 0
  * or ERR_CONFIG. */

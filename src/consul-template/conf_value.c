@@ -1,7 +1,7 @@
 #include "consul-template/conf_value.h"
 
 #include "base/utf8.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e)
 {

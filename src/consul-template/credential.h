@@ -6,7 +6,7 @@
 #define CONSUL_TEMPLATE_CREDENTIAL_H
 
 #include "consul-template/conf.h"
-#include "ring/vault.h"
+#include "vault-client/vault.h"
 
 #define CREDENTIAL_MAX 65536 /* signed tokens have a few kB */
 

@@ -3,7 +3,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
-#include "client/follow.h"
+#include "etcd-client/follow.h"
 #include "consul-template/say.h"
 
 #define DIAL_NS      (3 * NS_PER_S)

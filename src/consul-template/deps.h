@@ -6,7 +6,7 @@
 
 #include <sys/stat.h>
 
-#include "client/keys.h"
+#include "etcd-client/keys.h"
 #include "consul-template/secrets.h"
 
 enum dep_kind {

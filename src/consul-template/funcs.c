@@ -3,7 +3,7 @@
 
 #include "base/json_write.h"
 #include "template/format.h"
-#include "wire/json_indent.h"
+#include "wire/json/json_indent.h"
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: up to there every double is what was written */
 

@@ -2,7 +2,7 @@
 #include "consul-template/funcs.h"
 
 #include "template/text.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define UNTIL_MAX 10000000
 

@@ -1,7 +1,7 @@
 /* Secrets and certificates of Vault. */
 #include "consul-template/funcs.h"
 #include "consul-template/pems.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 /* path "k=v" ... as the body of a request; NULL when there are no pairs. */
 static int body_of(struct template_call *c, const char **ret)

@@ -8,7 +8,7 @@
 
 #include "consul-template/asker.h"
 #include "consul-template/conf.h"
-#include "ring/vault.h"
+#include "vault-client/vault.h"
 
 struct login;
 /* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed.

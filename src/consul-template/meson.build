@@ -5,9 +5,9 @@ lib_consul_template = static_library('consul_template_core',
   'agent_conf.c', 'conf_rows.c', 'conf_value.c', 'credential.c', 'dest.c', 'funcs_toml.c', 'login.c',
   'render.c', 'runner.c', 'say.c', 'secret_wait.c', 'secrets.c',
   include_directories: inc,
-  dependencies: [dep_client, dep_ring, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_threads])
+  dependencies: [dep_etcd_client, dep_vault_client, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_threads])
 dep_consul_template = declare_dependency(link_with: lib_consul_template,
-  dependencies: [dep_client, dep_ring, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_threads])
+  dependencies: [dep_etcd_client, dep_vault_client, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_threads])
 unit_tests += [
   ['consul-template', 'consul_template_conf', files('test_conf.c'), dep_consul_template],
   ['consul-template', 'consul_template_secret_wait', files('test_secret_wait.c'), dep_consul_template],

@@ -7,7 +7,7 @@
 #define CONSUL_TEMPLATE_SECRETS_H
 
 #include "consul-template/login.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* What is asked. Strings are copied. Two that have the same method, path, query and body, and are
  * both of a certificate or both not, share one request: so a key goes with its certificate. */

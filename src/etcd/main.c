@@ -26,7 +26,7 @@
 #include "etcd/unit_status.h"
 #include "io/server.h"
 #include "io/tls.h"
-#include "wire/gateway.h"
+#include "wire/grpc/gateway.h"
 #include "wire/limits.h"
 
 #define STOP_GRACE_MS 1000 /* answers on their way out when we are told to end */

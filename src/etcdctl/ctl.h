@@ -10,7 +10,7 @@
 #define ETCDCTL_CTL_H
 
 #include "base/opt.h"
-#include "client/client.h"
+#include "etcd-client/client.h"
 #include "etcdctl/print.h"
 #include "rpc.pb-c.h"
 #include "wire/etcd_version.h"

@@ -1,11 +1,11 @@
 #include "etcdctl/get_v2.h"
 
 #include "base/clock.h"
-#include "client/v2.h"
+#include "etcd-client/v2.h"
 #include "etcdctl/kv_request.h"
 #include "etcdctl/v2/path.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 /* A server that speaks only gRPC may never respond, and must not hold up each get of a missing key
  * for the whole command timeout. The response has to begin within WAIT_NS, which is enough to check

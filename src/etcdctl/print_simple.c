@@ -4,7 +4,7 @@
 #include "base/gotext.h"
 #include "etcdctl/kv_request.h"
 #include "rpc.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 static void hex_line(FILE *f, ProtobufCBinaryData b)
 {

@@ -14,7 +14,7 @@
 #include "etcdutl/commands.h"
 #include "etcdutl/snapshot_file.h"
 #include "raft_request.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define CHUNK_BYTES    (256u * 1024)
 #define SUM_BYTES      32u

@@ -13,7 +13,7 @@
 #include "etcd/apply/records.h"
 #include "etcd/bbolt/log.h"
 #include "raft/message.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define REQUEST_BYTES_MAX (1u << 30) /* far above the largest */
 #define COMMIT_BYTES      (4u << 20) /* changes gathered in memory between two commits */

@@ -6,7 +6,7 @@
 #define LOCKSMITH_CONF_H
 
 #include "base/opt.h"
-#include "client/client.h"
+#include "etcd-client/client.h"
 
 enum { API_V3, API_V2 };
 

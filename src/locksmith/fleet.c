@@ -1,7 +1,7 @@
 #include "locksmith/fleet.h"
 
-#include "fetch/http.h"
-#include "wire/json.h"
+#include "http-client/http.h"
+#include "wire/json/json.h"
 
 #define TIMEOUT_MS 30000
 #define MEMORY_MAX ((size_t)1 << 20) /* of a request and its answer */

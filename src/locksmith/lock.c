@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 #define SWAPS_MAX   100 /* lost races before giving up: each means that another has won */
 #define PAUSE_MS    20

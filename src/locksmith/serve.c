@@ -7,7 +7,7 @@
 #include "io/server.h"
 #include "locksmith/fleet.h"
 #include "locksmith/lock.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define NAME        "locksmith"
 #define BODY_MAX    4096 /* a group and an id */

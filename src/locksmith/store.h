@@ -6,7 +6,7 @@
 #define LOCKSMITH_STORE_H
 
 #include "base/arena.h"
-#include "client/client.h"
+#include "etcd-client/client.h"
 
 #define STORE_PREFIX "/coreos.com/updateengine/rebootlock/"
 

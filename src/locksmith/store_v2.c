@@ -1,7 +1,7 @@
 #include "locksmith/store.h"
 
 #include "base/rng.h"
-#include "client/v2.h"
+#include "etcd-client/v2.h"
 
 /* This API has no leases: a key that ends stands for one. */
 #define LEASE_KEY STORE_PREFIX "leases/%" PRId64

@@ -2,7 +2,7 @@
 
 #include <strings.h>
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 struct semaphore semaphore_new(void)
 {

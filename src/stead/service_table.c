@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/file.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 #define VAULT_ADDR   "http://127.0.0.1:8200"
 #define SETTINGS_MAX (1 << 20) /* bytes of vault.hcl, which people write by hand */

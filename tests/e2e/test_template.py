@@ -1,7 +1,7 @@
 """Templates give what Go's own text/template gives: outputs, and errors with their place.
 
 GO: the go command (default: the one on the PATH; Debian's package golang-go). Without it these tests are skipped;
-src/template has its own."""
+lib/template has its own."""
 import json
 import os
 import re

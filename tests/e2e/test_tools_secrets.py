@@ -30,8 +30,8 @@ ONE, OTHER = secrets("plum", 7391), secrets("QZXJ", 8462)
 def functions(*folders):
     """The name and the types of the arguments of every row in the tables of functions and methods."""
     found = set()
-    for folder in ("template", *folders):
-        for path in (ROOT / "src" / folder).glob("*.c"):
+    for folder in (ROOT / "lib/template", *(ROOT / "src" / f for f in folders)):
+        for path in folder.glob("*.c"):
             if path.name.startswith(("test_", "fuzz_")):
                 continue
             text = path.read_text()

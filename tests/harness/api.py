@@ -1,4 +1,4 @@
-"""The v3 API spoken raw: messages are built at run time from src/wire/pb/*.proto, calls go through
+"""The v3 API spoken raw: messages are built at run time from lib/wire/pb/*.proto, calls go through
 grpcio, so that status codes, texts and single fields can be asserted exactly.
 
     api = Api("127.0.0.1:2379")
@@ -21,7 +21,7 @@ import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROTO_DIR = ROOT / "src/wire/pb"
+PROTO_DIR = ROOT / "lib/wire/pb"
 PROTOS = ["auth.proto", "kv.proto", "rpc.proto", "lock.proto", "election.proto", "health.proto"]
 CALL_TIMEOUT_S = 10
 STREAM_TIMEOUT_S = 5

@@ -102,7 +102,7 @@ def test_the_manual_is_there(m):
     version = m.sh("dpkg-query -W -f '${Version}' stead").partition("+")[0]
     assert version in m.sh("stead --version").split()
     m.sh("man -w stead && test -f /usr/share/bash-completion/completions/stead")
-    named = {page for path in ROOT.glob("src/**/*.c") for page in re.findall(r'"[^"\n]*(docs/[\w/-]+\.md)', path.read_text())}
+    named = {page for path in [*ROOT.glob("lib/**/*.c"), *ROOT.glob("src/**/*.c")] for page in re.findall(r'"[^"\n]*(docs/[\w/-]+\.md)', path.read_text())}
     assert named, "error texts name pages"
     m.sh("cd /usr/share/doc/stead && ls README.md " + " ".join(named))
 

@@ -1,7 +1,7 @@
 /* What must hold of all that members say to each other, whether it arrives or not. */
 #include "life.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 static const uint64_t no_seed[2];
 

@@ -2,7 +2,7 @@
 #include "life.h"
 
 #include "etcd/apply/apply.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define PATIENCE_NS (12 * NS_PER_S) /* more than a member takes to say that it timed out */
 #define HURRY_NS    (2 * NS_PER_S)  /* most try another member sooner */

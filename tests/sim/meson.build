@@ -19,5 +19,5 @@ test('sim_replay', sim, args: ['--seed', '1', '--seeds', '8', '--seconds', '20',
 if get_option('b_sanitize') == 'none'
   test('sim_fresh', sim, args: ['--minutes', '2', '--jobs', '1'], priority: 1, suite: ['etcd', 'unit'], timeout: 600)
   test('sim_mutants_apply', find_program('mutants'), args: '--check', suite: ['etcd', 'unit'])
-  test('raft_mutants_apply', find_program('../../src/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit'])
+  test('raft_mutants_apply', find_program('../../lib/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit'])
 endif

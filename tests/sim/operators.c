@@ -2,7 +2,7 @@
 #include "life.h"
 
 #include "etcd/cluster/member_id.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define MENDING 150 /* the chance of what operators do in any weather */
 

@@ -4,8 +4,8 @@
 #include "etcd/api/key_txn.h"
 #include "etcd/apply/rights.h"
 #include "lock.pb-c.h"
-#include "wire/http.h"
-#include "wire/pb.h"
+#include "wire/http/http.h"
+#include "wire/pb/pb.h"
 
 /* What a rule judges by. */
 struct asking {

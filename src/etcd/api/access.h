@@ -10,7 +10,7 @@
 #define ETCD_ACCESS_H
 
 #include "etcd/auth/auth.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 struct key_queue;
 struct server;

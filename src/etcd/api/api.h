@@ -7,7 +7,7 @@
 #define ETCD_API_H
 
 #include "etcd/server/server.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 extern const struct grpc_method kv_methods[];
 extern const struct grpc_method maintenance_methods[];

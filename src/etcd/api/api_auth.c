@@ -2,7 +2,7 @@
  * questions are reads. */
 #include "etcd/api/api_auth.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define NAME_BYTES_MAX 1024 /* a directory's longest names fit, and any token in a header */
 /* Of all users and roles, as stored: they are held in memory, and sent whole in every snapshot.

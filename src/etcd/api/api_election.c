@@ -5,7 +5,7 @@
 #include "etcd/api/observe.h"
 #include "etcd/api/turn.h"
 #include "wire/limits.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- Campaign --- */
 

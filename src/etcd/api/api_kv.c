@@ -10,7 +10,7 @@
 #include "etcd/apply/respond.h"
 #include "etcd/server/server.h"
 #include "etcd/apply/txn.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- reads --- */
 

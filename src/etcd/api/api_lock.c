@@ -2,7 +2,7 @@
 #include "etcd/api/access.h"
 #include "etcd/api/turn.h"
 #include "lock.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- Lock --- */
 

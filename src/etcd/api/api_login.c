@@ -8,7 +8,7 @@
 #include "crypto/digest.h"
 #include "etcd/apply/apply.h"
 #include "etcd/auth/jwt.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define HASH_CHARS 80 /* of bcrypt's 60 in base64 */
 

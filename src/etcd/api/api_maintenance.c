@@ -5,7 +5,7 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/server.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- Status --- */
 

@@ -3,9 +3,9 @@
 #include "etcd/api/api.h"
 
 #include "etcd/api/access.h"
-#include "wire/grpc_text.h"
+#include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define LOOP_STEPS  10000                         /* about 1 ms: 1,400 pairs of 256 bytes */
 #define ARENA_BYTES (2ULL * LIMIT_RESPONSE_BYTES) /* the decoded form of the largest answer */

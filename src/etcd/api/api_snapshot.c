@@ -28,7 +28,7 @@
 #include "etcd/server/server.h"
 #include "etcd/snapshot/snapshot.h"
 #include "increment.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define SNAPSHOT_PIECE     (32u * 1024)  /* upstream's */
 #define SNAPSHOT_QUEUE_MAX (256u * 1024) /* pieces waiting on the stream */

@@ -1,6 +1,6 @@
 #include "etcd/api/call_subject.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 enum meaning { NOTHING, KEY, END, NAME, ROLE, ID };
 

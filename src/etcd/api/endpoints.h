@@ -5,8 +5,8 @@
 #ifndef ETCD_ENDPOINTS_H
 #define ETCD_ENDPOINTS_H
 
-#include "wire/grpc.h"
-#include "wire/http.h"
+#include "wire/grpc/grpc.h"
+#include "wire/http/http.h"
 
 struct endpoints;
 struct server;

@@ -1,5 +1,5 @@
 #include "etcd/api/fake_etcd.h"
-#include "wire/grpc_text.h"
+#include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 
 #define MESSAGES_MAX 4096 /* decoded or handed in, in one call */
@@ -139,7 +139,7 @@ const char *fake_text(const struct grpc_call *c)
     return c->text;
 }
 
-/* --- what wire/grpc.h promises --- */
+/* --- what wire/grpc/grpc.h promises --- */
 
 void *grpc_call_app(const struct grpc_call *c)
 {

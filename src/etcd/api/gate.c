@@ -3,7 +3,7 @@
 #include "etcd/api/access.h"
 #include "etcd/api/call_subject.h"
 #include "etcd/server/server.h"
-#include "wire/grpc_text.h"
+#include "wire/grpc/grpc_text.h"
 
 #define FIXED_TEXTS "etcdserver: " /* other texts of errors may quote the request */
 

@@ -8,7 +8,7 @@
 #ifndef ETCD_GATE_H
 #define ETCD_GATE_H
 
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 struct server;
 

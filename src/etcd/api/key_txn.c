@@ -1,6 +1,6 @@
 #include "etcd/api/key_txn.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 int key_txn_propose(struct server *s, const struct key_txn *t, proposal_done *done, void *ctx,
                     struct proposal **ret)

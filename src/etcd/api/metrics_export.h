@@ -5,7 +5,7 @@
 #define ETCD_METRICS_EXPORT_H
 
 #include "base/buf.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 struct server;
 struct method_times; /* metrics_methods.h */

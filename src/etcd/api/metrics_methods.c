@@ -2,7 +2,7 @@
 
 #include "base/metrics.h"
 #include "etcd/server/server.h"
-#include "wire/grpc_text.h"
+#include "wire/grpc/grpc_text.h"
 
 #define METHODS_MAX 96
 

@@ -5,7 +5,7 @@
 #define ETCD_METRICS_METHODS_H
 
 #include "base/buf.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 /* How long calls take: --metrics=extensive. The methods' app is the server; free it before them. */
 struct method_times *method_times_new(struct grpc_methods *methods);

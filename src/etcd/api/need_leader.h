@@ -7,7 +7,7 @@
 #define ETCD_NEED_LEADER_H
 
 #include "etcd/server/server.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 struct need_leader;
 struct need_leader *need_leader_new(struct server *s, struct grpc_methods *m);

@@ -15,7 +15,7 @@
 #define ETCD_OBSERVE_H
 
 #include "etcd/server/server.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 struct observe;
 

@@ -8,7 +8,7 @@
 #include "etcd/peer/peers.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/position.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define ANSWER_MAX (4u * 1024 * 1024) /* bytes; a lease with very many keys is cut off there */
 

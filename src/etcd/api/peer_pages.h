@@ -6,7 +6,7 @@
 #define ETCD_PEER_PAGES_H
 
 #include "etcd/server/server.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 /* An http_handler and its http_sinks; ctx: struct server. */
 void peer_pages_handle(void *server, struct http_exchange *x);

@@ -4,7 +4,7 @@
 #ifndef ETCD_ROUTES_H
 #define ETCD_ROUTES_H
 
-#include "wire/gateway.h"
+#include "wire/grpc/gateway.h"
 
 extern const struct gateway_route api_routes[];
 

@@ -6,7 +6,7 @@
 
 #include "election.pb-c.h"
 #include "etcd/api/fake_etcd.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define SERVICE "/v3electionpb.Election/"
 

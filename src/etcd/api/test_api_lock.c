@@ -9,7 +9,7 @@
 #include "etcd/api/fake_etcd.h"
 #include "etcd/api/turn.h"
 #include "lock.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 static int setup(void **state)
 {

@@ -7,7 +7,7 @@
 #include "etcd/apply/entry.h"
 #include "etcd/apply/txn.h"
 #include "etcd/v2/history.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
 /* The name and client URLs of a member that is alone. The list of members has room for one such,

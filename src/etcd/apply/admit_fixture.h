@@ -11,7 +11,7 @@
 #include "etcd/apply/apply_v2.h"
 #include "etcd/apply/entry.h"
 #include "etcd/apply/records.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* Bytes that the store's own bookkeeping may take with any entry. */
 #define TRIAL_SLACK_BYTES 1024

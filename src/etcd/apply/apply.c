@@ -2,7 +2,7 @@
 
 #include "etcd/apply/respond.h"
 #include "etcd/apply/txn.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* How every response message with a header begins, as protoc-c lays it out. */
 struct headed {

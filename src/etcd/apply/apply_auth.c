@@ -5,7 +5,7 @@
 #include "crypto/bcrypt.h"
 #include "etcd/apply/records.h"
 #include "etcd/apply/rights.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
 

@@ -2,8 +2,8 @@
  * stead, and those that upstream's members up to 3.5 write in the form of the version 2 API. */
 #include "etcd/apply/apply_internal.h"
 
-#include "wire/json.h"
-#include "wire/pb.h"
+#include "wire/json/json.h"
+#include "wire/pb/pb.h"
 
 #define JSON_GROWTH                                                                                \
     64u /* a value of two bytes and a comma takes so many times its text, and less */

@@ -2,7 +2,7 @@
 
 #include "etcd/apply/respond.h"
 #include "etcd/apply/txn.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /*
  * A transaction applies in three passes, as upstream: choose the branch of every level (all

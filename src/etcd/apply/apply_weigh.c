@@ -4,7 +4,7 @@
 #include "etcd/apply/apply_internal.h"
 
 #include "etcd/apply/respond.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define WRITE_STEPS 10 /* of one key, in the steps of mvcc_allow */
 #define GET_STEPS   3

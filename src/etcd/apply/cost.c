@@ -3,7 +3,7 @@
 #include "base/crc32c.h"
 #include "etcd/apply/txn.h"
 #include "etcd/v2/tree.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define RECORD_BYTES 64    /* a deletion or a row of the v2 API, beside key and value */
 #define COUNT_STEPS  10000 /* for counting the keys of all ranges of a request: about 1 ms */

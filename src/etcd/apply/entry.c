@@ -1,7 +1,7 @@
 #include "etcd/apply/entry.h"
 
-#include "wire/pb.h"
-#include "wire/pb_wire.h"
+#include "wire/pb/pb.h"
+#include "wire/pb/pb_wire.h"
 
 #define FIELD_V2     2
 #define FIELD_HEADER 100

@@ -1,6 +1,6 @@
 #include "etcd/apply/respond.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* protobuf-c spells "not set" for bytes as length 0, which is proto3's rule too. */
 static void fill_kv(Mvccpb__KeyValue *out, const struct mvcc_kv *kv)

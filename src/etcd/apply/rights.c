@@ -1,7 +1,7 @@
 #include "etcd/apply/rights.h"
 
 #include "base/map.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define FEW_KEYS                                                                                   \
     8 /* of a lease: they are read in a few microseconds, and take no prefix's place               \

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/rng.h"
 #include "etcd/apply/admit_fixture.h"
-#include "wire/pb_wire.h"
+#include "wire/pb/pb_wire.h"
 
 #define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
 #define MIB        (1u << 20)

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "etcd/apply/apply.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* A store in a temporary directory, and the requests of a test applied to it one by one. */
 struct fixture {

@@ -6,7 +6,7 @@
 
 #include "base/util.h"
 #include "etcd/apply/txn.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* Requests in a small notation, built in static memory: see op_put and friends. */
 static Etcdserverpb__RequestOp ops[256];

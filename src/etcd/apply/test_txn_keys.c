@@ -9,7 +9,7 @@
 #include "base/rng.h"
 #include "base/util.h"
 #include "etcd/apply/txn_keys.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 typedef Etcdserverpb__RequestOp Op;
 

@@ -2,7 +2,7 @@
 
 #include "base/util.h"
 #include "etcd/apply/txn_keys.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define PUT_OVERHEAD 256 /* upstream's estimate of a record beside key and value, bytes */
 

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/util.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /*
  * Every put and delete gets a number, in the order in which they count. Then the keys are walked

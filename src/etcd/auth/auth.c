@@ -1,7 +1,7 @@
 #include "etcd/auth/auth_internal.h"
 
 #include "etcd/auth/spans.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* A user or a role. Intervals are merged for each role, not for each user: memory does not grow
  * with users times permissions, and a change touches one record. */

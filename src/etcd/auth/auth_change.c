@@ -2,7 +2,7 @@
  * takes it in the same way as at a start. */
 #include "etcd/auth/auth_internal.h"
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 static int put(const struct auth_edit *x, enum auth_kind kind, ProtobufCBinaryData name,
                const ProtobufCMessage *m)

@@ -2,7 +2,7 @@
 
 #include "base/base64.h"
 #include "base/utf8.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define TREE_BYTES_MAX (4 * JWT_BYTES_MAX) /* of header and claims while they are written */
 

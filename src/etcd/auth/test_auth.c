@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "etcd/auth/auth.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define S(text) slice_str(text)
 #define READ    AUTHPB__PERMISSION__TYPE__READ

@@ -1,8 +1,8 @@
 #include "etcd/bbolt/facts.h"
 
 #include "rpc.pb-c.h"
-#include "wire/json.h"
-#include "wire/pb.h"
+#include "wire/json/json.h"
+#include "wire/pb/pb.h"
 
 #define NO_SENSE "a record that makes no sense"
 #define NO_ROOM  "more records than there is room for"

@@ -2,8 +2,8 @@
 
 #include "etcd/bbolt/facts.h"
 #include "rpc.pb-c.h"
-#include "wire/json.h"
-#include "wire/pb.h"
+#include "wire/json/json.h"
+#include "wire/pb/pb.h"
 
 #define VALUE_BYTES_MAX FACTS_BYTES_MAX /* of one user, role or member */
 

@@ -2,7 +2,7 @@
 
 #include "base/crc32c.h"
 #include "increment.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define ROW_BYTES_MAX (32u * KEPT_ROW_VERSIONS) /* three varints for each, and the checksum */
 #define NO_SENSE      "bucket " KEPT_BUCKET ": a record that makes no sense"

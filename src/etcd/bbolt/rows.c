@@ -2,7 +2,7 @@
 
 #include "kv.pb-c.h"
 #include "lease.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* A revision: main 8, '_', sub 8, big endian, and 't' behind it for a tombstone. */
 #define REVISION_BYTES  17

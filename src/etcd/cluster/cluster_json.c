@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "etcd/cluster/cluster.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* Memory for reading a text: a value of one byte and its comma take 64 times that, and less. */
 #define TREE_BYTES(text) (((text).n + 1024) * 64)

@@ -7,7 +7,7 @@
 #define ETCD_DISCOVERY_SERVICE_H
 
 #include "base/clock.h"
-#include "client/client.h"
+#include "etcd-client/client.h"
 #include "etcd/discovery/roll.h"
 
 #define SERVICE_ANSWER_MAX (4u << 20) /* a thousand times what the largest cluster registers */

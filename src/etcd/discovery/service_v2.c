@@ -1,10 +1,10 @@
-/* A folder of the v2 API. Its URL need not lie below /v2/keys, which client/v2.h takes for granted:
+/* A folder of the v2 API. Its URL need not lie below /v2/keys, which etcd-client/v2.h takes for granted:
  * services made for discovery have tokens at the top. */
 #include "base/base64.h"
-#include "client/client_http.h"
-#include "client/v2_answer.h"
+#include "etcd-client/client_http.h"
+#include "etcd-client/v2_answer.h"
 #include "etcd/discovery/service.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 struct folder {
     struct service service;

@@ -1,6 +1,6 @@
 /* The keys of etcd 3.6's discovery: /_etcd/registry/TOKEN/_config/size and .../members/ID. */
 #include "etcd/discovery/service.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #include "rpc.pb-c.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "wire/etcd_version.h"
-#include "wire/http1_grammar.h"
+#include "wire/http/http1_grammar.h"
 
 void peer_id_text(uint64_t id, char ret[PEER_ID_CHARS])
 {

@@ -5,7 +5,7 @@
 #ifndef ETCD_PEER_PEER_CHECK_H
 #define ETCD_PEER_PEER_CHECK_H
 
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 #define PEER_MIN_CLUSTER "3.0.0" /* the oldest cluster we can be a member of, as upstream's */
 

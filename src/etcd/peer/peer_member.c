@@ -2,7 +2,7 @@
  * Members, and others who made themselves known.
  */
 #include "etcd/peer/peers_internal.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 #define REMEMBERED_MAX 32 /* who is no member yet: as many as a cluster may have */
 

@@ -19,7 +19,7 @@
 
 #include "io/http_fetch.h"
 #include "raft/message.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 struct peers;
 struct tls_context; /* io/tls.h */

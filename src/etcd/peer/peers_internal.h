@@ -17,7 +17,7 @@
 #include "etcd/peer/frames.h"
 #include "etcd/peer/peer_check.h"
 #include "etcd/peer/peers.h"
-#include "wire/http2_guard.h"
+#include "wire/http/http2_guard.h"
 
 #define PEER_SILENCE_MS   5000 /* then a stream is dead, for either side: upstream's */
 #define PEER_HEARTBEAT_MS (PEER_SILENCE_MS / 3)

@@ -6,7 +6,7 @@
 #ifndef ETCD_PROXY_NAMESPACE_H
 #define ETCD_PROXY_NAMESPACE_H
 
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* The type of the answer to such a request; NULL: neither of them holds a key. */
 const ProtobufCMessageDescriptor *namespace_answer_type(const ProtobufCMessageDescriptor *request);

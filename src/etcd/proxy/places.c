@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "client/client_internal.h"
+#include "etcd-client/client_internal.h"
 #include "etcd/server/conf.h"
 #include "io/srv.h"
 

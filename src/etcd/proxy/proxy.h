@@ -10,7 +10,7 @@
 
 #include "etcd/proxy/fanout.h"
 #include "io/grpc_link.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 #define PROXY_NAME       "etcd grpc-proxy: " /* before the texts of errors that are not a member's */
 #define PROXY_WATCH_PATH "/etcdserverpb.Watch/Watch"

@@ -3,8 +3,8 @@
 #include "base/metrics.h"
 #include "etcd/api/metrics_methods.h"
 #include "etcd/proxy/proxy.h"
-#include "wire/json.h"
-#include "wire/pb.h"
+#include "wire/json/json.h"
+#include "wire/pb/pb.h"
 
 #define HEALTH_NS  (3 * NS_PER_S) /* for the member's answer */
 #define PAGE_BYTES (1u << 20)

@@ -3,8 +3,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "etcd/proxy/proxy.h"
-#include "wire/json.h"
-#include "wire/pb.h"
+#include "wire/json/json.h"
+#include "wire/pb/pb.h"
 
 #define TICK_MS     300             /* a third of the shortest lease */
 #define PATIENCE_NS (10 * NS_PER_S) /* with one step */

@@ -7,7 +7,7 @@
 
 #include "base/rng.h"
 #include "etcd/proxy/fanout.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 #include "base/err.h"
 
 #define FEEDS   64

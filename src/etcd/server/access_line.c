@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/json_write.h"
-#include "wire/grpc_text.h"
-#include "wire/http.h"
+#include "wire/grpc/grpc_text.h"
+#include "wire/http/http.h"
 
 #define CUT_MARK "%..." /* no key ends so, for its own % is written %25 */
 

@@ -1,6 +1,6 @@
 #include "etcd/server/hash_vote.h"
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define DECODED_MAX (64u * 1024) /* bytes: an answer is a few numbers */
 

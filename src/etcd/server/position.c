@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/err.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define DECODED_MAX (64u * 1024) /* bytes: a few numbers, and what later releases may add */
 

@@ -2,7 +2,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 #define SLOW_EVERY_NS NS_PER_S /* one warning: when calls are slow, most of them are */
 

@@ -3,7 +3,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
-#include "wire/http2_guard.h"
+#include "wire/http/http2_guard.h"
 
 #define HEALTHY_NS    (5 * NS_PER_S) /* heard from for so long: upstream's HealthInterval */
 #define READY_PERCENT 90             /* of the leader's log that a learner must hold to vote */

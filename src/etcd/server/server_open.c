@@ -15,7 +15,7 @@
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/install.h"
 #include "etcd/wal/wal_internal.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define DB_MAP_FACTOR                                                                              \
     4 /* address space for the store: compaction and copy-on-write need room beyond the quota */

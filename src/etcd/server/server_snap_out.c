@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "etcd/snapshot/snapshot.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* Snapshots being written for members: each takes as much disk as the store. */
 #define COPIES_MAX 4

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "etcd/cluster/version.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define ASK_NS (4 * NS_PER_S) /* upstream's monitorVersionInterval */
 #define ASK_MS 2000           /* for one answer */

@@ -12,7 +12,7 @@
 #include "etcd/snapshot/upstream_file.h"
 #include "etcd/snapshot/upstream_write.h"
 #include "etcd/store/store_fixture.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- a life to send --- */
 

@@ -3,7 +3,7 @@
 #include "etcd/apply/records.h"
 #include "etcd/store/mvcc_view.h"
 #include "etcd/v2/tree.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 /* --- out of the store --- */
 

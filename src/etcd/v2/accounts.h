@@ -10,7 +10,7 @@
 #define ETCD_V2_ACCOUNTS_H
 
 #include "etcd/v2/tree.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* Of one user or role as JSON: each request reads its caller's. Some 2,000 permissions. */
 #define V2_ACCOUNT_BYTES_MAX (64u * 1024)

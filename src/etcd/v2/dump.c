@@ -3,7 +3,7 @@
 #include "base/rfc3339.h"
 #include "etcd/v2/answer.h"
 #include "etcd/v2/history.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define NEVER          "0001-01-01T00:00:00Z"
 #define HUB            "\"WatcherHub\":"
@@ -93,7 +93,7 @@ int v2_dump_write(const struct table_reader *r, struct slice cluster, struct buf
 }
 
 /* --- reading ---
- * Directories may lie deeper, and be larger, than a tree of wire/json.h. So only strings and
+ * Directories may lie deeper, and be larger, than a tree of wire/json/json.h. So only strings and
  * numbers go to that reader, and the brackets are counted here. Each node names its whole path. */
 
 bool v2_dump_is(struct slice text)

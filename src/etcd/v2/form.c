@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 #define CAUSE_CHARS 64
 

@@ -1,6 +1,6 @@
 #include "etcd/v2/request.h"
 
-#include "wire/pb_wire.h"
+#include "wire/pb/pb_wire.h"
 
 enum field {
     F_ID = 1,

@@ -6,7 +6,7 @@
 
 #include "etcd/watch/watch_wire.h"
 #include "rpc.pb-c.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define S(lit) SLICE_LIT(lit)
 

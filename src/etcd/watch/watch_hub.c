@@ -1,6 +1,6 @@
 #include "etcd/watch/watch_hub_impl.h"
 
-#include "wire/grpc_text.h"
+#include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 
 /* --- life cycle --- */

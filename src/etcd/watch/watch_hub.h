@@ -22,7 +22,7 @@
 #include "etcd/store/mvcc.h"
 #include "etcd/watch/watch.h"
 #include "rpc.pb-c.h"
-#include "wire/grpc.h"
+#include "wire/grpc/grpc.h"
 
 #define WATCH_QUEUE_MAX                                                                            \
     (1024u * 1024)                /* answer bytes queued on a stream before it counts as slow */

@@ -16,7 +16,7 @@
 #include "base/buf.h"
 #include "etcd/api/fake_etcd.h"
 #include "etcd/watch/watch_stream.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 #define MANY 3000 /* more revisions than one catch-up message takes */
 

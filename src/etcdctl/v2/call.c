@@ -8,7 +8,7 @@
 #include "etcdctl/advice.h"
 #include "etcdctl/ctl.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 #define HINT_TLS "If the server has TLS, give an endpoint with https:// and its --ca-file."
 #define HINT_NO_V2                                                                                 \

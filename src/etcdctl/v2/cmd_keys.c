@@ -7,7 +7,7 @@
 #include "etcdctl/v2/call.h"
 #include "etcdctl/v2/path.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http_url.h"
+#include "wire/http/http_url.h"
 
 #define VALUE_MAX    ((size_t)64 << 20) /* from stdin; far above what a server takes */
 #define CHILDREN_MAX 64  /* commands of exec-watch at once; the next waits for one to end */

@@ -8,7 +8,7 @@
 #define ETCDCTL_V2_CTL2_H
 
 #include "base/opt.h"
-#include "client/v2.h"
+#include "etcd-client/v2.h"
 
 /* Whether a command's name begins with this word. */
 bool ctl2_has(const char *word);

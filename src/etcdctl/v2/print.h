@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "client/v2_answer.h"
+#include "etcd-client/v2_answer.h"
 
 /* A slice as the arguments of "%.*s". */
 #define PRINT2_TEXT(s) (int)(s).n, (s).n ? (const char *)(s).p : ""

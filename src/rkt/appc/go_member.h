@@ -5,7 +5,7 @@
 #ifndef RKT_APPC_GO_MEMBER_H
 #define RKT_APPC_GO_MEMBER_H
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* The last member with that key in any case. NULL when there is none, it is null, or obj is no
  * object. */

@@ -2,7 +2,7 @@
 
 #include "rkt/appc/expect.h"
 #include "rkt/appc/manifest_shapes.h"
-#include "wire/json_indent.h"
+#include "wire/json/json_indent.h"
 
 #define AT(type, field) .at = offsetof(struct type, field)
 

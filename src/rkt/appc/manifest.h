@@ -8,7 +8,7 @@
 #ifndef RKT_APPC_MANIFEST_H
 #define RKT_APPC_MANIFEST_H
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* An annotation. "true": the app says itself when it is ready, by sd_notify(3). */
 #define AC_NOTIFIES "appc.io/executor/supports-systemd-notify"

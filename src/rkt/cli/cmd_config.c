@@ -3,7 +3,7 @@
 
 #include "rkt/cli/cmd_fetch.h"
 #include "rkt/fetch/config.h"
-#include "wire/json_indent.h"
+#include "wire/json/json_indent.h"
 
 #define OUTPUT_MAX (256 << 20)
 

@@ -1,7 +1,7 @@
 #include "rkt/cli/view.h"
 
 #include "base/clock.h"
-#include "wire/json_indent.h"
+#include "wire/json/json_indent.h"
 
 /* Whether the folder is past its preparation. */
 static bool has_manifest(const struct pod *p)

@@ -11,7 +11,7 @@
 #define RKT_FETCH_CONFIG_H
 
 #include "rkt/conf.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define CONFIG_FILE_MAX  (1 << 20) /* bytes; upstream's examples have some 200 */
 #define CONFIG_FILES_MAX 1000      /* in one folder */

@@ -2,7 +2,7 @@
 
 #include "base/base64.h"
 #include "crypto/digest.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 #define SIGNATURE_BYTES 64 /* HMAC-SHA512 */
 #define CONTENT_MAX     (1 << 20)

@@ -9,7 +9,7 @@
 
 #include <limits.h>
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define CNI_ANSWER_MAX (256 << 10) /* bytes; real ones have less than one KiB */
 #define CNI_WAIT_MS    60000       /* for one plugin; dhcp, the slowest, gives up sooner */

@@ -7,7 +7,7 @@
 #ifndef RKT_NET_INFO_H
 #define RKT_NET_INFO_H
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define NET_INFO_FILE "net-info.json"
 #define NET_INFO_MAX  (256 << 10) /* bytes of the file: NETS_MAX entries with long paths */

@@ -7,7 +7,7 @@
 #ifndef RKT_NET_MEMBER_H
 #define RKT_NET_MEMBER_H
 
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 /* NULL when there is none, it is null, or obj is no object. */
 struct json *member(const struct json *obj, const char *key);

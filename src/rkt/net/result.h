@@ -9,7 +9,7 @@
 
 #include "rkt/net/dns.h"
 #include "rkt/net/ip.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define RESULT_LIST_MAX 64 /* interfaces, addresses, routes: real ones have a handful */
 

@@ -6,7 +6,7 @@
 
 #include "base/utf8.h"
 #include "vault/cli/env.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 #include "vault/cli/shown.h"
 #include "vault/cli/token_file.h"
 

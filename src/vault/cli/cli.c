@@ -4,7 +4,7 @@
 #include <stdarg.h>
 
 #include "vault/cli/env.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 
 void cli_init(struct cli *c, FILE *out, FILE *err)
 {

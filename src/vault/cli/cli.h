@@ -15,7 +15,7 @@
 #include "base/arena.h"
 #include "base/slice.h"
 #include "vault/cli/flags.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define CLI_MEMORY_MAX (512u * 1024 * 1024) /* the largest answer (HTTP_BODY_MAX), parsed */
 

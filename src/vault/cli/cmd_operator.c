@@ -6,7 +6,7 @@
 #include "vault/cli/output.h"
 #include "vault/cli/prompt.h"
 #include "vault/cli/table.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 static int cmd_step_down(struct cli *c, int argc, char **argv)
 {

@@ -3,8 +3,8 @@
 #include <fcntl.h>
 
 #include "base/file.h"
-#include "fetch/http.h"
-#include "wire/hcl.h"
+#include "http-client/http.h"
+#include "wire/config/hcl.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
 #define RETRIES_MAX        100

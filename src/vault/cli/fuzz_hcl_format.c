@@ -1,6 +1,6 @@
 /* A formatted policy still says the same. */
 #include "vault/cli/hcl_format.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 #define TEXT_MAX (1u << 20)
 

@@ -1,7 +1,7 @@
 #include "vault/cli/gotext.h"
 
 #include "base/buf.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 
 static void append_value(struct buf *b, struct json *v);
 

@@ -1,6 +1,6 @@
 #include "vault/cli/hcl_format.h"
 
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 struct format {
     struct buf *out;

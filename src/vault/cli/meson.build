@@ -7,9 +7,9 @@ lib_vault_cli = static_library('vault_cli',
   'gowrap.c', 'hcl_format.c', 'help.c', 'key_input.c', 'kv_path.c', 'kvargs.c',
   'login.c', 'login_mfa.c', 'mount_body.c', 'output.c', 'output_json.c', 'output_list.c', 'pgp_file.c',
   'prompt.c', 'secret.c', 'shown.c', 'table.c', 'token_file.c', 'yaml.c',
-  include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_fetch, dep_yaml])
+  include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_http_client, dep_yaml])
 dep_vault_cli = declare_dependency(link_with: lib_vault_cli,
-  dependencies: [dep_cli, dep_vault, dep_wire, dep_crypto, dep_fetch, dep_yaml])
+  dependencies: [dep_cli, dep_vault, dep_wire, dep_crypto, dep_http_client, dep_yaml])
 vault_cli_sources = files('main.c')
 unit_tests += [
   ['vault', 'vault_cli_commands', files('test_commands.c'), dep_vault_cli],

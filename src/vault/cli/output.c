@@ -1,7 +1,7 @@
 #include "vault/cli/output.h"
 
 #include "vault/cli/gotext.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 #include "vault/cli/table.h"
 
 void output_sort(struct json *v)

@@ -2,7 +2,7 @@
 #include <ctype.h>
 
 #include "vault/cli/api.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 
 /* A member that is neither absent nor null. */
 static struct json *member(const struct json *obj, const char *key)

@@ -5,7 +5,7 @@
 #define VAULT_CLI_SHOWN_H
 
 #include "vault/cli/api.h"
-#include "fetch/http.h"
+#include "http-client/http.h"
 
 /* The token is never printed: the curl command asks `vault print token` for it. */
 void shown_print(struct cli *c, const struct api_call *call, const struct http_request *rq,

@@ -4,7 +4,7 @@
  */
 #include <yaml.h>
 
-#include "fetch/http.h"
+#include "http-client/http.h"
 #include "vault/cli/output.h"
 
 static int take(void *ctx, unsigned char *p, size_t n)

@@ -37,8 +37,8 @@
 #include "base/list.h"
 #include "vault/store/memo.h"
 #include "vault/store/view.h"
-#include "wire/http.h"
-#include "wire/json.h"
+#include "wire/http/http.h"
+#include "wire/json/json.h"
 
 #define REQ_NOTHING 1        /* positive outcome of a handler */
 #define REQ_FAILED  (-10001) /* resp.errors says why; returned by req_fail */

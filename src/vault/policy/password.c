@@ -1,7 +1,7 @@
 #include "vault/policy/password.h"
 
 #include "base/utf8.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 #define TRIES_MAX 5000 /* passwords thrown away before a policy counts as unkeepable */
 

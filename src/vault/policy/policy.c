@@ -4,7 +4,7 @@
 
 #include "vault/core/field.h"
 #include "vault/policy/policy_internal.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 #define TREE_BYTES_MAX   (128u * 1024 * 1024) /* the largest text as a tree: a node per two bytes */
 #define POLICY_BYTES_MAX (64u * 1024 * 1024)  /* what is kept of it */

@@ -8,7 +8,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define POLICY_TEXT_MAX  (1024 * 1024)
 #define POLICY_PATHS_MAX 10000 /* rules in one policy */

@@ -7,7 +7,7 @@
 #include "vault/core/mount.h"
 #include "vault/identity/lockout.h"
 #include "vault/server/conf_internal.h"
-#include "wire/hcl.h"
+#include "wire/config/hcl.h"
 
 void server_conf_init(struct server_conf *c)
 {

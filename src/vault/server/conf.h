@@ -10,7 +10,7 @@
 #include "vault/core/listener_conf.h"
 #include "vault/identity/lockout.h"
 #include "vault/server/log_file.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define CONF_LISTENERS_MAX 16
 #define CONF_FILE_MAX      (1024 * 1024)

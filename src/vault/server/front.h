@@ -7,7 +7,7 @@
 #include "io/server.h"
 #include "vault/core/pool.h"
 #include "vault/core/vault.h"
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 struct front;
 

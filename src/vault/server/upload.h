@@ -4,7 +4,7 @@
 #ifndef VAULT_SERVER_UPLOAD_H
 #define VAULT_SERVER_UPLOAD_H
 
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 /* One for a body up to max bytes, in dir; NULL: in memory, or no file can be made there (which is
  * logged). */

@@ -10,7 +10,7 @@
 
 #include "vault/store/barrier.h"
 #include "vault/store/store.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 struct memo;
 

@@ -9,7 +9,7 @@
 #define VAULT_TOKEN_JWT_TOKEN_H
 
 #include "base/err.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define JWT_TEXT_MAX     (64u * 1024) /* groups of a large directory make tokens of some 20 KiB */
 #define JWT_MEMBERS_MAX  500          /* of the header, of the payload; real ones have about 20 */

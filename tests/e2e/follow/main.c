@@ -1,7 +1,7 @@
-/* follow-keys ENDPOINT[,ENDPOINT] PREFIX...: prints what client/follow.h tells, one line an event,
+/* follow-keys ENDPOINT[,ENDPOINT] PREFIX...: prints what etcd-client/follow.h tells, one line an event,
  * for tests/e2e/test_follow.py. */
 #include "base/clock.h"
-#include "client/follow.h"
+#include "etcd-client/follow.h"
 
 #define RANGES_MAX 16
 

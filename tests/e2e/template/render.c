@@ -3,7 +3,7 @@
 #include "base/file.h"
 #include "base/gotext.h"
 #include "template/gotime.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define INPUT_MAX  ((size_t)64 << 20)
 #define OUTPUT_MAX ((size_t)1 << 20)

@@ -8,7 +8,7 @@
 #include "etcd/api/v2/call.h"
 
 #include "base/base64.h"
-#include "wire/pb.h"
+#include "wire/pb/pb.h"
 
 enum realm { REALM_OPEN, REALM_V2, REALM_V3 };
 

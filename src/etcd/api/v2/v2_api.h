@@ -5,7 +5,7 @@
 #ifndef ETCD_API_V2_H
 #define ETCD_API_V2_H
 
-#include "wire/http.h"
+#include "wire/http/http.h"
 
 #define V2_API_HEADERS_MAX 3
 

@@ -8,7 +8,7 @@
 #define RKT_NET_PLUGINS_RANGE_H
 
 #include "rkt/net/ip.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define RANGES_MAX 16 /* in a set, and sets */
 

@@ -18,7 +18,7 @@
 #include "vault/engine/transit/transit_pkey.h"
 #include "vault/engine/transit/transit_text.h"
 #include "vault/engine/transit/transit_type.h"
-#include "wire/json.h"
+#include "wire/json/json.h"
 
 #define TRANSIT_HMAC_BYTES      32 /* of the HMAC key each version has beside its own */
 #define TRANSIT_KEY_ARENA_MAX   (64 * 1024 * 1024) /* a stored key as a tree: some 50000 versions */

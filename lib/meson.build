@@ -1,0 +1,11 @@
+# What programs share. Each module may use only those above it (scripts/lint-arrows).
+subdir('base')
+subdir('cli')
+subdir('crypto')
+subdir('wire')
+subdir('template')
+subdir('io')
+subdir('raft')
+subdir('http-client')
+subdir('etcd-client')
+subdir('vault-client')

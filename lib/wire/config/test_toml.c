@@ -1,0 +1,103 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "wire/config/toml.h"
+
+#define ARENA_MAX ((size_t)1 << 20)
+
+static void texts_become_the_tree_their_json_form_gives(void **state)
+{
+    static const struct {
+        const char *toml, *json;
+    } cases[] = {
+        {"", "{}"},
+        {"# only\n\n  # comments", "{}"},
+        {"[template]\nsrc = \"x.tmpl\"  # why\nkeys = [\n  \"/a\", # one\n  \"/b\",\n]\r\nuid = "
+         "0\n",
+         "{\"template\":{\"src\":\"x.tmpl\",\"keys\":[\"/a\",\"/b\"],\"uid\":0}}"},
+        {"a.b.c = 1\na.d = 2\n\"x y\".'z.z' = true",
+         "{\"a\":{\"b\":{\"c\":1},\"d\":2},\"x y\":{\"z.z\":true}}"},
+        {"[a.b]\nx = 1\n[a]\ny = 2\n[a.c]", "{\"a\":{\"b\":{\"x\":1},\"y\":2,\"c\":{}}}"},
+        {"[[a]]\nx = 1\n[[a]]\n[a.b]\ny = 2\n[[a.c]]\n[[a.c]]",
+         "{\"a\":[{\"x\":1},{\"b\":{\"y\":2},\"c\":[{},{}]}]}"},
+        {"a = {b = 1, c.d = [ {e = 'f'}, {} ]}",
+         "{\"a\":{\"b\":1,\"c\":{\"d\":[{\"e\":\"f\"},{}]}}}"},
+        {"a = \"q\\\"\\\\\\n\\t\\u00e9\\U0001F600\"\nb = 'C:\\x'",
+         "{\"a\":\"q\\\"\\\\\\n\\t\xc3\xa9\xf0\x9f\x98\x80\",\"b\":\"C:\\\\x\"}"},
+        {"a = \"\"\"\none\n  two \\\n     three\"\"\"\"\nb = '''\n\\n'''",
+         "{\"a\":\"one\\n  two three\\\"\",\"b\":\"\\\\n\"}"},
+        {"a = [0, -17, +99, 1_000, 0xff, 0o17, 0b101, 3.14, -1e3, 6.626e-34, 1_0.0_1]",
+         "{\"a\":[0,-17,99,1000,255,15,5,3.14,-1e3,6.626e-34,10.01]}"},
+        {"a = 1979-05-27T07:32:00Z\nb = 1979-05-27 07:32:00.5\nc = 07:32:00\nd = -inf",
+         "{\"a\":\"1979-05-27T07:32:00Z\",\"b\":\"1979-05-27 "
+         "07:32:00.5\",\"c\":\"07:32:00\",\"d\":\"-inf\"}"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct json *v;
+        struct err e = {0};
+        struct arena a;
+        arena_init(&a, ARENA_MAX);
+        toml_parse(&a, slice_str(cases[i].toml), &v, &e);
+        assert_string_equal(e.msg, "");
+        struct slice text = json_text(&a, v);
+        assert_string_equal(arena_dup(&a, text.p, text.n), cases[i].json);
+        arena_deinit(&a);
+    }
+}
+
+static void what_is_wrong_is_told_with_its_place(void **state)
+{
+    static const struct {
+        const char *toml, *want;
+    } cases[] = {
+        {"\na = ",
+         "line 2, column 5: expected a value: a string in quotes, a number, true, false, a date, a "
+         "list or a table"},
+        {"src x.tmpl", "line 1, column 5: expected '=' after 'src'"},
+        {"a = x.tmpl",
+         "line 1, column 5: expected a value: a string in quotes, a number, true, false, a date, a "
+         "list or a table"},
+        {"a = 1\na = 2", "line 2, column 3: 'a' is given twice"},
+        {"[a]\n[a]", "line 2, column 3: the table 'a' is there already"},
+        {"a = {}\n[a.b]", "line 2, column 4: 'a' is there already, and not a table that can grow"},
+        {"a = []\n[[a]]", "line 2, column 4: 'a' is there already, and no list of tables"},
+        {"a = 1 b = 2", "line 1, column 7: expected the end of the line"},
+        {"a = \"x\ny\"", "line 1, column 7: expected \" at the end of the string"},
+        {"a = \"\\q\"",
+         "line 1, column 8: expected one of \\b \\t \\n \\f \\r \\\" \\\\ \\uXXXX \\UXXXXXXXX"},
+        {"a = [1 2]", "line 1, column 8: expected ',' or ']'"},
+        {"a = 9999999999999999999999", NULL}, /* kept as text */
+        {"a = 0xfffffffffffffffff", "line 1, column 5: the number is past 64 bits"},
+        {"a = 012",
+         "line 1, column 5: expected a value: a string in quotes, a number, true, false, a date, a "
+         "list or a table"},
+        {"[a", "line 1, column 3: expected ']'"},
+        {"= 1", "line 1, column 1: expected a key"},
+        {"a = \"\xff\"", "not a text in UTF-8"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct json *v;
+        struct err e = {0};
+        struct arena a;
+        arena_init(&a, ARENA_MAX);
+        int r = toml_parse(&a, slice_str(cases[i].toml), &v, &e);
+        assert_string_equal(e.msg, cases[i].want ? cases[i].want : "");
+        assert_int_equal(r, cases[i].want ? ERR_MALFORMED : 0);
+        arena_deinit(&a);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(texts_become_the_tree_their_json_form_gives),
+        cmocka_unit_test(what_is_wrong_is_told_with_its_place),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

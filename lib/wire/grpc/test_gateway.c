@@ -1,0 +1,196 @@
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "wire/grpc/gateway_testing.h"
+
+static int setup(void **state)
+{
+    *state = xmalloc(sizeof(struct rig));
+    rig_init(*state);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    rig_deinit(*state);
+    free(*state);
+    return 0;
+}
+
+static void post(struct rig *t, const char *path, const char *headers, const char *body)
+{
+    cleanup_free char *text =
+        xasprintf("POST %s HTTP/1.1\r\nHost: x\r\n%sContent-Length: %zu\r\n\r\n%s", path, headers,
+                  strlen(body), body);
+
+    http1_feed(t->h, slice_str(text));
+}
+
+/* Takes the output, which must hold that. */
+static void assert_said(struct rig *t, const char *want)
+{
+    struct buf *out = http1_output(t->h);
+
+    if (!out->n || !memmem(out->p, out->n, want, strlen(want)))
+        fail_msg("no '%s' in '%s'", want, buf_cstr(out));
+    buf_clear(out);
+}
+
+static void requests_get_their_answers(void **state)
+{
+    static const struct {
+        const char *path, *headers, *body, *said;
+    } rows[] = {
+        {"/echo", "", "", "Content-Length: 2\r\n\r\n{}"},
+        {"/echo", "", "{\"lease\":1}\n", "\r\n\r\n{\"lease\":\"1\"}"},
+        {"/echo", "", "{}{}", "400 Bad"},
+        {"/echo?encoding=text", "", "{\"key\":\"!\"}", "{\"key\":\"!\"}"},
+        {"/echo?encoding=hex", "", "", "400 Bad"},
+        {"/echoes", "", "{}{\"lease\":1}",
+         "{\"result\":{}}\n\r\n19\r\n{\"result\":{\"lease\":\"1\"}}\n\r\n0\r\n\r\n"},
+        {"/echoes", "", "{}{", "400 Bad"},
+        {"/absent", "", "", "501 Not"},
+        {"/other", "", "", "404 Not"},
+        {"/echo", "Authorization: bad\r\n", "",
+         "{\"error\":\"etcdserver: no leader\",\"code\":14,\"message\":\"etcdserver: no leader\"}"},
+        {"/echoes", "Authorization: bad\r\n", "", "{\"error\":{\"grpc_code\":14,\"http_code\":503"},
+        {"/echo", "Upgrade: websocket\r\n", "", "400 Bad"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        post(*state, rows[i].path, rows[i].headers, rows[i].body);
+        assert_said(*state, rows[i].said);
+    }
+}
+
+static void a_request_is_bounded_as_in_grpc(void **state)
+{
+    cleanup_free char *body = xasprintf("{\"key\":\"%0*d\"}", RIG_REQUEST_MAX, 0);
+
+    post(*state, "/echo?encoding=text", "", body);
+    assert_said(*state, "received message larger than max (1003 vs. 1000)");
+}
+
+static void a_call_has_metadata_and_an_address_but_no_certificate(void **state)
+{
+    struct rig *t = *state;
+
+    post(t, "/wait", "AUTHORIZATION: t\r\nGrpc-Metadata-HasLeader: true\r\nToken: x\r\n", "");
+    assert_true(slice_eq_str(grpc_call_metadata(t->waiting, "authorization"), "t"));
+    assert_true(slice_eq_str(grpc_call_metadata(t->waiting, "hasleader"), "true"));
+    assert_null(grpc_call_metadata(t->waiting, "token").p);
+    const struct http_peer *peer = grpc_call_peer(t->waiting);
+    assert_string_equal(peer->addr, "192.0.2.1");
+    assert_int_equal(peer->cert_der.n, 0);
+    assert_string_equal(peer->cert_serial, "");
+    assert_int_equal(grpc_methods_unary_open(t->methods), 1);
+}
+
+static void a_call_begins_when_those_before_it_are_answered(void **state)
+{
+    struct rig *t = *state;
+
+    post(t, "/wait", "", "");
+    struct grpc_call *first = take_ptr(&t->waiting);
+    post(t, "/wait", "", "");
+    http1_resume(t->h);
+    assert_null(t->waiting);
+    grpc_call_fail(first, ERR_FUTURE_REV);
+    assert_said(t, "future revision");
+    http1_resume(t->h);
+    assert_non_null(t->waiting);
+}
+
+static void a_call_goes_with_its_peer(void **state)
+{
+    struct rig *t = *state;
+
+    post(t, "/wait", "Connection: close\r\n", "");
+    assert_true(http1_awaits_end(t->h));
+    http1_free(take_ptr(&t->h));
+    assert_int_equal(t->canceled, 1);
+}
+
+static void a_stop_ends_all_calls(void **state)
+{
+    struct rig *t = *state;
+
+    post(t, "/wait", "", "");
+    post(t, "/wait", "", "");
+    gateway_stop(t->gateway);
+    assert_int_equal(t->canceled, 1);
+    assert_int_equal(http1_phase(t->h), HTTP1_IDLE);
+    assert_said(t, "server stopped");
+    post(t, "/echo", "", "");
+    assert_said(t, "server stopped");
+}
+
+static void a_stream_goes_at_the_pace_of_its_reader(void **state)
+{
+    struct rig *t = *state;
+    struct buf *out = http1_output(t->h);
+    size_t bytes = 0;
+
+    post(t, "/flood", "", "{\"lease\":1000}");
+    for (int i = 0; i < 100; i++)
+        http1_resume(t->h);
+    assert_true(t->left > 900);
+    while (http1_phase(t->h) == HTTP1_ANSWERING) {
+        assert_uint_in_range(out->n, 1, 128 * 1024);
+        bytes += out->n;
+        buf_clear(out);
+        http1_resume(t->h);
+    }
+    assert_true(bytes + out->n > 1000 * RIG_VALUE_BYTES / 3 * 4);
+    assert_said(t, "has been compacted\"}}\n\r\n0\r\n\r\n");
+}
+
+static void a_websocket_may_send_behind_its_handshake(void **state)
+{
+    struct rig *t = *state;
+
+    http1_feed(t->h, SLICE_LIT("GET /echoes HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\n"
+                               "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+                               "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+                               "\x81\x82\0\0\0\0{}"));
+    assert_said(t, "Connection: Upgrade\r\n\r\n\x81\x0d{\"result\":{}}");
+    http1_feed(t->h, SLICE_LIT("\x88\x80\0\0\0\0GET / HTTP/1.1\r\nHost: x\r\n\r\n"));
+    assert_int_equal(http1_output(t->h)->n, 4);
+    assert_said(t, "\x88\x02\x03\xe8");
+    assert_true(http1_done(t->h));
+    assert_int_equal(t->canceled, 1);
+}
+
+static void a_browser_gives_its_token_as_a_protocol(void **state)
+{
+    struct rig *t = *state;
+
+    http1_feed(t->h, SLICE_LIT("GET /wait HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\n"
+                               "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+                               "Sec-WebSocket-Protocol: Bearer, abc.7\r\n"
+                               "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+                               "\x81\x82\0\0\0\0{}"));
+    assert_said(t, "Sec-WebSocket-Protocol: Bearer\r\n");
+    assert_true(slice_eq_str(grpc_call_metadata(t->waiting, "authorization"), "abc.7"));
+}
+
+int main(void)
+{
+#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        T(requests_get_their_answers),
+        T(a_request_is_bounded_as_in_grpc),
+        T(a_call_has_metadata_and_an_address_but_no_certificate),
+        T(a_call_begins_when_those_before_it_are_answered),
+        T(a_call_goes_with_its_peer),
+        T(a_stop_ends_all_calls),
+        T(a_stream_goes_at_the_pace_of_its_reader),
+        T(a_websocket_may_send_behind_its_handshake),
+        T(a_browser_gives_its_token_as_a_protocol),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

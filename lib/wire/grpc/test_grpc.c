@@ -1,0 +1,805 @@
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "base/clock.h"
+#include "health.pb-c.h"
+#include "rpc.pb-c.h"
+#include "wire/grpc/grpc_client.h"
+#include "wire/grpc/grpc_conn.h"
+#include "wire/grpc/grpc_text.h"
+#include "wire/pb/pb.h"
+
+#define REQUEST_MAX  (64u * 1024)
+#define LARGE_ANSWER (1024u * 1024)
+
+/*
+ * The server under test.
+ */
+
+struct app {
+    int started, canceled, writable, half_closed;
+    struct grpc_call *waiting;
+    char metadata[64];
+    bool state_was_zero;
+    const uint64_t *now_ns;
+};
+
+static void reply_serving(struct grpc_call *c)
+{
+    Grpc__Health__V1__HealthCheckResponse r = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+
+    r.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    grpc_call_reply(c, &r.base);
+}
+
+static void on_unary(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    struct app *app = grpc_call_app(c);
+    int *state = grpc_call_state(c);
+    struct slice v = grpc_call_metadata(c, "x-token");
+
+    app->started++;
+    app->state_was_zero = *state == 0;
+    *state = 7;
+    snprintf(app->metadata, sizeof app->metadata, "%.*s", (int)v.n, v.p ? (const char *)v.p : "");
+    reply_serving(c);
+}
+
+static void on_later(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    struct app *app = grpc_call_app(c);
+
+    app->started++;
+    app->waiting = c;
+}
+
+static void on_fail(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    grpc_call_fail(c, ERR_COMPACTED);
+}
+
+static void on_cancel(struct grpc_call *c)
+{
+    struct app *app = grpc_call_app(c);
+
+    app->canceled++;
+    app->waiting = NULL;
+}
+
+static void on_echo(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    const Grpc__Health__V1__HealthCheckRequest *r = (const void *)msg;
+    struct app *app = grpc_call_app(c);
+
+    app->started++;
+    if (strcmp(r->service, "stop") == 0) {
+        grpc_call_finish(c, GRPC_ABORTED, "stopped: 100%\n");
+        return;
+    }
+    if (strcmp(r->service, "large") == 0) {
+        static const uint8_t answer[LARGE_ANSWER];
+        grpc_call_send_parts(c, &(struct slice){answer, sizeof answer}, 1);
+        return;
+    }
+    grpc_call_send_parts(c, (struct slice[]){{raw.p, 1}, {raw.p + 1, raw.n - 1}}, 2);
+}
+
+static void on_half_close(struct grpc_call *c)
+{
+    struct app *app = grpc_call_app(c);
+
+    app->half_closed++;
+    grpc_call_finish(c, GRPC_OK, NULL);
+}
+
+static void on_writable(struct grpc_call *c)
+{
+    struct app *app = grpc_call_app(c);
+
+    app->writable++;
+}
+
+#define HEALTH .request = &grpc__health__v1__health_check_request__descriptor
+static const struct grpc_method methods[] = {
+    {.path = "/t.S/Unary", HEALTH, .state_size = sizeof(int), .on_message = on_unary},
+    {.path = "/t.S/Later", HEALTH, .on_message = on_later, .on_cancel = on_cancel},
+    {.path = "/t.S/Fail", HEALTH, .on_message = on_fail},
+    {.path = "/t.S/Watch",
+     HEALTH,
+     .server_streaming = true,
+     .on_message = on_later,
+     .on_cancel = on_cancel,
+     .on_writable = on_writable},
+    {.path = "/t.S/Echo",
+     HEALTH,
+     .client_streaming = true,
+     .server_streaming = true,
+     .on_message = on_echo,
+     .on_half_close = on_half_close,
+     .on_cancel = on_cancel},
+    {0},
+};
+
+/*
+ * The client.
+ */
+
+struct outcome {
+    int status; /* -1: none yet */
+    char text[256];
+    size_t messages, bytes;
+};
+struct rig {
+    struct app app;
+    struct grpc_methods *methods;
+    struct grpc_conn_conf conf;
+    struct grpc_conn *server;
+    struct grpc_client *client;
+    uint64_t now_ns;
+};
+
+static void client_message(struct grpc_client_call *c, struct slice raw)
+{
+    struct outcome *o = grpc_client_call_user(c);
+
+    o->messages++;
+    o->bytes += raw.n;
+}
+
+static void client_status(struct grpc_client_call *c, int status, struct slice text,
+                          const struct http_header *trailers, size_t n)
+{
+    struct outcome *o = grpc_client_call_user(c);
+
+    assert_int_equal(o->status, -1);
+    o->status = status;
+    snprintf(o->text, sizeof o->text, "%.*s", (int)text.n, text.p ? (const char *)text.p : "");
+}
+
+static const struct grpc_client_handler client_handler = {.on_message = client_message,
+                                                          .on_status = client_status};
+
+static int setup(void **state)
+{
+    struct rig *r = xcalloc(1, sizeof *r);
+    struct grpc_client_conf cc = {.authority = "here:1", .user_agent = "test/1"};
+
+    r->now_ns = NS_PER_S;
+    r->methods = grpc_methods_new(&r->app);
+    grpc_methods_add(r->methods, methods);
+    r->conf = (struct grpc_conn_conf){
+        .methods = r->methods, .request_max = REQUEST_MAX, .streams_max = 2000};
+    r->server = grpc_conn_new(&r->conf, r->now_ns);
+    r->client = grpc_client_new(&cc, r->now_ns);
+    *state = r;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct rig *r = *state;
+
+    grpc_conn_free(r->server);
+    grpc_client_free(r->client, NULL);
+    grpc_methods_free(r->methods);
+    free(r);
+    return 0;
+}
+
+static bool carry(struct rig *r, bool to_server)
+{
+    struct http2 *s = grpc_conn_http2(r->server);
+    struct buf *out = to_server ? grpc_client_output(r->client) : http2_output(s);
+
+    if (to_server)
+        grpc_client_flush(r->client);
+    else
+        http2_flush(s);
+    if (out->n == 0)
+        return false;
+    if (to_server)
+        grpc_conn_feed(r->server, buf_slice(out), r->now_ns);
+    else
+        grpc_client_feed(r->client, buf_slice(out), r->now_ns);
+    buf_clear(out);
+    return true;
+}
+
+static void run(struct rig *r)
+{
+    for (bool moved = true; moved;) {
+        moved = carry(r, true);
+        moved |= carry(r, false);
+    }
+}
+
+static struct grpc_client_call *open_call(struct rig *r, const char *path, struct outcome *o)
+{
+    *o = (struct outcome){.status = -1};
+    return grpc_client_open(r->client, path, 0, r->now_ns, NULL, 0, &client_handler, o);
+}
+
+/* "service" = name */
+static void send_name(struct grpc_client_call *c, const char *name)
+{
+    Grpc__Health__V1__HealthCheckRequest q;
+
+    grpc__health__v1__health_check_request__init(&q);
+    q.service = (char *)(uintptr_t)name;
+    assert_int_equal(grpc_client_send(c, &q.base), 0);
+}
+
+static struct outcome unary(struct rig *r, const char *path)
+{
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, path, &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    return o;
+}
+
+static void stats_of(void *ctx, const struct grpc_method_stats *s)
+{
+    struct grpc_method_stats *want = ctx;
+
+    if (strcmp(s->method->path, want->method->path) == 0)
+        *want = *s;
+}
+
+static struct grpc_method_stats stats(struct rig *r, size_t method)
+{
+    struct grpc_method_stats s = {.method = &methods[method]};
+
+    grpc_methods_stats(r->methods, stats_of, &s);
+    return s;
+}
+
+/*
+ * Calls.
+ */
+
+static void unary_call_is_answered(void **state)
+{
+    struct rig *r = *state;
+
+    for (int i = 0; i < 3; i++) {
+        struct outcome o = unary(r, "/t.S/Unary");
+        assert_int_equal(o.status, GRPC_OK);
+        assert_int_equal(o.messages, 1);
+        assert_int_equal(o.bytes, 2);
+        assert_true(r->app.state_was_zero);
+    }
+    assert_int_equal(stats(r, 0).started, 3);
+    assert_int_equal(stats(r, 0).handled[GRPC_OK], 3);
+    assert_int_equal(stats(r, 0).msg_sent, 3);
+    assert_int_equal(grpc_methods_bytes_received(r->methods), 9);
+    assert_int_equal(grpc_methods_bytes_sent(r->methods), 6);
+    assert_int_equal(grpc_conn_open(r->server), 0);
+    assert_int_equal(http2_open_streams(grpc_conn_http2(r->server)), 0);
+}
+
+static void metadata_reaches_the_method(void **state)
+{
+    struct rig *r = *state;
+    struct http_header md[] = {{SLICE_LIT("x-token"), SLICE_LIT("secret")}};
+    struct outcome o = {.status = -1};
+    Grpc__Health__V1__HealthCheckRequest q;
+
+    grpc__health__v1__health_check_request__init(&q);
+    grpc_client_unary(r->client, "/t.S/Unary", NS_PER_S, r->now_ns, md, 1, &q.base, &client_handler,
+                      &o);
+    run(r);
+    assert_int_equal(o.status, GRPC_OK);
+    assert_string_equal(r->app.metadata, "secret");
+}
+
+struct timed {
+    const struct grpc_method *method;
+    uint64_t took_ns;
+};
+
+static uint64_t app_clock(const void *app)
+{
+    return *((const struct app *)app)->now_ns;
+}
+
+static void note_time(void *ctx, const struct grpc_method *method, uint64_t took_ns)
+{
+    *(struct timed *)ctx = (struct timed){method, took_ns};
+}
+
+/* By the clock of whoever answers, not by that of the last bytes received. */
+static void a_call_is_timed_from_its_beginning_to_its_end(void **state)
+{
+    struct rig *r = *state;
+    struct timed timed = {0};
+    struct outcome o;
+
+    r->app.now_ns = &r->now_ns;
+    grpc_methods_time(r->methods, app_clock, note_time, &timed);
+    struct grpc_client_call *c = open_call(r, "/t.S/Later", &o);
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    assert_null(timed.method);
+    r->now_ns += 5 * NS_PER_S;
+    reply_serving(r->app.waiting);
+    assert_ptr_equal(timed.method, &methods[1]);
+    assert_int_equal(timed.took_ns, 5 * NS_PER_S);
+    run(r);
+}
+
+static void answer_may_come_later(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Later", &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    assert_int_equal(o.status, -1);
+    assert_int_equal(grpc_methods_unary_open(r->methods), 1);
+    reply_serving(r->app.waiting);
+    assert_int_equal(grpc_methods_unary_open(r->methods), 0);
+    run(r);
+    assert_int_equal(o.status, GRPC_OK);
+    assert_int_equal(r->app.canceled, 0);
+}
+
+static void errors_travel_with_code_and_text(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o = unary(r, "/t.S/Fail");
+
+    assert_int_equal(o.status, GRPC_OUT_OF_RANGE);
+    assert_string_equal(o.text, "etcdserver: mvcc: required revision has been compacted");
+}
+
+static void unknown_paths_are_unimplemented(void **state)
+{
+    static const struct {
+        const char *path, *text;
+    } cases[] = {{"/t.S/Nope", "unknown method Nope for service t.S"},
+                 {"/no.S/Unary", "unknown service no.S"},
+                 {"/x", "malformed method name: \"/x\""}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct outcome o = unary(*state, cases[i].path);
+        assert_int_equal(o.status, GRPC_UNIMPLEMENTED);
+        assert_string_equal(o.text, cases[i].text);
+    }
+}
+
+static void oversized_message_is_refused(void **state)
+{
+    struct rig *r = *state;
+    static const uint8_t big[REQUEST_MAX + 1];
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Unary", &o);
+
+    grpc_client_send_raw(c, slice_of(big, sizeof big));
+    run(r); /* not yet ended: the head is enough */
+    assert_int_equal(o.status, GRPC_RESOURCE_EXHAUSTED);
+    assert_string_equal(o.text, "grpc: received message larger than max (65537 vs. 65536)");
+    assert_int_equal(r->app.started, 0);
+}
+
+static void malformed_message_is_refused(void **state)
+{
+    struct rig *r = *state;
+    static const char *const paths[] = {"/t.S/Unary", "/t.S/Echo"};
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        struct outcome o;
+        struct grpc_client_call *c = open_call(r, paths[i], &o);
+        grpc_client_send_raw(c, SLICE_LIT("\x0a\x7fx"));
+        grpc_client_half_close(c);
+        run(r);
+        assert_int_equal(o.status, GRPC_INTERNAL);
+        assert_string_equal(o.text, "grpc: error unmarshalling request");
+        assert_int_equal(r->app.started, 0);
+    }
+}
+
+static void unary_call_takes_exactly_one_message(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+
+    for (int n = 0; n <= 2; n += 2) {
+        struct grpc_client_call *c = open_call(r, "/t.S/Unary", &o);
+        for (int i = 0; i < n; i++)
+            send_name(c, "x");
+        grpc_client_half_close(c);
+        run(r);
+        assert_int_equal(o.status, GRPC_INTERNAL);
+        assert_int_equal(r->app.started, 0);
+    }
+}
+
+static void streams_echo_until_half_close(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Echo", &o);
+
+    for (size_t i = 1; i <= 5; i++) {
+        send_name(c, "abc");
+        run(r);
+        assert_int_equal(o.messages, i);
+    }
+    assert_int_equal(grpc_methods_unary_open(r->methods), 0);
+    grpc_client_half_close(c);
+    run(r);
+    assert_int_equal(o.status, GRPC_OK);
+    assert_int_equal(r->app.half_closed, 1);
+    assert_int_equal(stats(r, 4).msg_received, 5);
+}
+
+static void finish_inside_a_message_ends_the_stream(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Echo", &o);
+
+    send_name(c, "one");
+    send_name(c, "stop");
+    send_name(c, "three");
+    run(r);
+    assert_int_equal(r->app.started, 2);
+    assert_int_equal(o.messages, 1);
+    assert_int_equal(o.status, GRPC_ABORTED);
+    assert_string_equal(o.text, "stopped: 100%\n");
+    assert_int_equal(http2_open_streams(grpc_conn_http2(r->server)), 0);
+    assert_int_equal(r->app.canceled, 0);
+}
+
+static void clients_cancel_is_told_once(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Later", &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    grpc_client_cancel(c);
+    run(r);
+    assert_int_equal(r->app.canceled, 1);
+    assert_int_equal(o.status, -1);
+    assert_int_equal(stats(r, 1).handled[GRPC_CANCELED], 1);
+    assert_int_equal(grpc_methods_unary_open(r->methods), 0);
+}
+
+static void cancel_before_the_message_does_not_reach_the_method(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Later", &o);
+
+    run(r);
+    grpc_client_cancel(c);
+    run(r);
+    assert_int_equal(r->app.canceled, 0);
+    assert_int_equal(grpc_conn_open(r->server), 0);
+}
+
+static void servers_deadline_cancels_and_answers(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o = {.status = -1}, o2 = {.status = -1};
+    Grpc__Health__V1__HealthCheckRequest q;
+
+    grpc__health__v1__health_check_request__init(&q);
+    grpc_client_unary(r->client, "/t.S/Later", 5 * NS_PER_S, r->now_ns, NULL, 0, &q.base,
+                      &client_handler, &o);
+    grpc_client_unary(r->client, "/t.S/Later", 9 * NS_PER_S, r->now_ns, NULL, 0, &q.base,
+                      &client_handler, &o2);
+    assert_int_equal(grpc_conn_wake_ns(r->server), UINT64_MAX);
+    run(r);
+    assert_int_equal(grpc_conn_wake_ns(r->server), 6 * NS_PER_S);
+    grpc_conn_tick(r->server, 6 * NS_PER_S - 1);
+    run(r);
+    assert_int_equal(o.status, -1);
+    grpc_conn_tick(r->server, 6 * NS_PER_S);
+    run(r);
+    assert_int_equal(o.status, GRPC_DEADLINE_EXCEEDED);
+    assert_string_equal(o.text, "context deadline exceeded");
+    assert_int_equal(r->app.canceled, 1);
+    assert_int_equal(o2.status, -1);
+    assert_int_equal(grpc_conn_wake_ns(r->server), 10 * NS_PER_S);
+    grpc_conn_tick(r->server, 10 * NS_PER_S);
+    run(r);
+    assert_int_equal(o2.status, GRPC_DEADLINE_EXCEEDED);
+}
+
+static bool condition_holds;
+
+static bool holds(const void *app)
+{
+    return condition_holds;
+}
+
+static void streams_end_with_the_condition_they_insist_on(void **state)
+{
+    static const struct grpc_condition leader = {"hasleader", "true", holds, ERR_NO_LEADER};
+    static const struct http_header insists[] = {{SLICE_LIT("hasleader"), SLICE_LIT("true")}};
+    struct rig *r = *state;
+    static struct outcome o[3]; /* the first call is open until the end */
+
+    for (size_t i = 0; i < ARRAY_LEN(o); i++)
+        o[i].status = -1;
+    grpc_methods_condition(r->methods, &leader);
+    condition_holds = true;
+    for (size_t i = 0; i < 2; i++) { /* the first does not insist */
+        struct grpc_client_call *c = grpc_client_open(r->client, "/t.S/Watch", 0, r->now_ns,
+                                                      insists, i, &client_handler, &o[i]);
+        send_name(c, "x");
+        grpc_client_half_close(c);
+    }
+    run(r);
+    condition_holds = false;
+    grpc_methods_condition_lost(r->methods);
+    grpc_client_open(r->client, "/t.S/Watch", 0, r->now_ns, insists, 1, &client_handler, &o[2]);
+    run(r);
+    assert_int_equal(o[0].status, -1);
+    for (size_t i = 1; i < 3; i++) {
+        assert_int_equal(o[i].status, GRPC_UNAVAILABLE);
+        assert_string_equal(o[i].text, "etcdserver: no leader");
+    }
+    assert_int_equal(r->app.canceled, 1);
+}
+
+static void clients_deadline_ends_the_call(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o = {.status = -1};
+    Grpc__Health__V1__HealthCheckRequest q;
+
+    grpc__health__v1__health_check_request__init(&q);
+    grpc_client_unary(r->client, "/t.S/Later", 5 * NS_PER_S, r->now_ns, NULL, 0, &q.base,
+                      &client_handler, &o);
+    run(r);
+    assert_int_equal(grpc_client_wake_ns(r->client), 6 * NS_PER_S);
+    grpc_client_tick(r->client, 6 * NS_PER_S);
+    assert_int_equal(o.status, GRPC_DEADLINE_EXCEEDED);
+    run(r);
+    assert_int_equal(r->app.canceled, 1);
+}
+
+static void large_answers_pass_and_writable_is_told(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    const size_t size = 20u << 20;
+    cleanup_free uint8_t *big = xcalloc(1, size);
+    struct grpc_client_call *c = open_call(r, "/t.S/Watch", &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    assert_int_equal(grpc_call_send_parts(r->app.waiting, &(struct slice){big, size}, 1), 0);
+    assert_int_equal(grpc_call_queued(r->app.waiting), size + 5);
+    run(r);
+    assert_int_equal(o.messages, 1);
+    assert_int_equal(o.bytes, size);
+    assert_int_equal(r->app.writable, 1);
+    assert_int_equal(grpc_call_queued(r->app.waiting), 0);
+    grpc_call_finish(r->app.waiting, GRPC_OK, NULL);
+    run(r);
+    assert_int_equal(o.status, GRPC_OK);
+}
+
+static void framed_messages_are_sent_in_one_go(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    static uint8_t body[3000];
+    uint8_t heads[2][GRPC_FRAME_HEAD];
+    struct grpc_client_call *c = open_call(r, "/t.S/Watch", &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    uint64_t before = grpc_methods_bytes_sent(r->methods);
+    grpc_frame_head(heads[0], 2000);
+    grpc_frame_head(heads[1], 3000);
+    const struct slice parts[] = {slice_of(heads[0], sizeof heads[0]), slice_of(body, 1000),
+                                  slice_of(body, 1000), slice_of(heads[1], sizeof heads[1]),
+                                  slice_of(body, 3000)};
+    for (int i = 0; i < 3; i++) { /* with the headers; without; when the transport is idle */
+        assert_int_equal(grpc_call_send_framed(r->app.waiting, parts, ARRAY_LEN(parts), 2), 0);
+        if (i > 0)
+            run(r);
+    }
+    assert_int_equal(o.messages, 6);
+    assert_int_equal(o.bytes, 3 * 5000);
+    assert_int_equal(grpc_methods_bytes_sent(r->methods), before + 3 * 5000);
+    grpc_client_cancel(c);
+    run(r);
+    assert_int_equal(r->app.canceled, 1);
+}
+
+/* A call of the method, whole; its answer will go to o. */
+static struct grpc_client_call *ask(struct rig *r, const char *path, struct outcome *o)
+{
+    struct grpc_client_call *c = open_call(r, path, o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    carry(r, true);
+    return c;
+}
+
+#define UNREAD (LIMIT_CONN_QUEUE + 1)
+
+/* Reads requests but no answers: some more calls run, the next when one of them is gone. */
+static void few_calls_run_while_the_peer_takes_no_answers(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o, many[40];
+    struct grpc_client_call *calls[40];
+    cleanup_free uint8_t *big = xcalloc(1, UNREAD);
+
+    ask(r, "/t.S/Later", &o);
+    struct grpc_call *first = r->app.waiting;
+    grpc_call_send_parts(first, &(struct slice){big, UNREAD}, 1);
+    grpc_call_finish(first, GRPC_OK, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(many); i++)
+        calls[i] = ask(r, "/t.S/Unary", &many[i]);
+    int ran = r->app.started;
+    assert_uint_in_range(ran, 2, 30);
+    assert_false(grpc_conn_resume(r->server));
+    grpc_client_cancel(calls[39]); /* has not run */
+    carry(r, true);
+    assert_false(grpc_conn_resume(r->server));
+    grpc_client_cancel(calls[0]); /* has */
+    carry(r, true);
+    assert_true(grpc_conn_resume(r->server));
+    assert_int_equal(r->app.started, ran + 1);
+    do
+        run(r);
+    while (grpc_conn_resume(r->server));
+    assert_int_equal(o.bytes, UNREAD);
+    for (size_t i = 1; i < 39; i++)
+        assert_int_equal(many[i].status, GRPC_OK);
+    assert_int_equal(grpc_conn_open(r->server), 0);
+}
+
+/* A call that asks on and on and reads nothing ends before it has filled our memory. */
+static void answers_to_a_stream_of_messages_are_read_or_it_ends(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Echo", &o);
+
+    for (int i = 0; i < 100; i++)
+        send_name(c, "large");
+    carry(r, true);
+    assert_uint_in_range(http2_queued(grpc_conn_http2(r->server)), LIMIT_CONN_QUEUE,
+                         LIMIT_CONN_QUEUE + 2 * LARGE_ANSWER);
+    run(r);
+    assert_int_equal(o.status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(grpc_conn_open(r->server), 0);
+}
+
+static void unread_events_hold_up_no_other_call(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o, o2, o3[40];
+    cleanup_free uint8_t *big = xcalloc(1, UNREAD);
+
+    struct grpc_client_call *c = ask(r, "/t.S/Watch", &o);
+    struct grpc_call *full = r->app.waiting;
+    struct grpc_client_call *c2 = ask(r, "/t.S/Watch", &o2);
+    struct grpc_call *other = r->app.waiting;
+    grpc_call_send_parts(full, &(struct slice){big, UNREAD}, 1);
+    for (size_t i = 0; i < ARRAY_LEN(o3); i++)
+        ask(r, "/t.S/Unary", &o3[i]);
+    assert_int_equal(r->app.started, 2 + ARRAY_LEN(o3));
+    /* The one that has something unread is to stop. */
+    assert_true(grpc_call_crowded(full));
+    assert_false(grpc_call_crowded(other));
+    grpc_call_send_parts(other, &(struct slice){big, GRPC_LOW_WATER + 1}, 1);
+    assert_true(grpc_call_crowded(other));
+    run(r);
+    assert_false(grpc_call_crowded(full) || grpc_call_crowded(other));
+    assert_int_equal(r->app.writable, 2);
+    grpc_client_cancel(c);
+    grpc_client_cancel(c2);
+    run(r);
+}
+
+static void stop_ends_open_calls(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o, o2;
+    struct grpc_client_call *c = open_call(r, "/t.S/Watch", &o);
+
+    send_name(c, "x");
+    open_call(r, "/t.S/Echo", &o2);
+    run(r);
+    grpc_client_half_close(c);
+    run(r);
+    grpc_conn_stop(r->server);
+    run(r);
+    assert_int_equal(o.status, GRPC_UNAVAILABLE);
+    assert_string_equal(o.text, "etcdserver: server stopped");
+    assert_int_equal(o2.status, GRPC_UNAVAILABLE);
+    assert_int_equal(r->app.canceled, 1);
+    assert_true(http2_done(grpc_conn_http2(r->server)));
+    assert_false(grpc_client_usable(r->client));
+}
+
+static void lost_connection_ends_calls_on_both_sides(void **state)
+{
+    struct rig *r = *state;
+    struct outcome o;
+    struct grpc_client_call *c = open_call(r, "/t.S/Watch", &o);
+
+    send_name(c, "x");
+    grpc_client_half_close(c);
+    run(r);
+    grpc_conn_free(r->server);
+    r->server = NULL;
+    assert_int_equal(r->app.canceled, 1);
+    grpc_client_free(r->client, "connection refused");
+    r->client = NULL;
+    assert_int_equal(o.status, GRPC_UNAVAILABLE);
+    assert_string_equal(o.text, "connection refused");
+}
+
+static void unfinished_requests_are_bounded_per_connection(void **state)
+{
+    struct rig *r = *state;
+    static const uint8_t half[REQUEST_MAX - 100];
+    static struct outcome o[1100];
+    size_t refused = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(o); i++) {
+        struct grpc_client_call *c = open_call(r, "/t.S/Unary", &o[i]);
+        grpc_client_send_raw(c, slice_of(half, sizeof half));
+        run(r);
+        refused += o[i].status == GRPC_RESOURCE_EXHAUSTED;
+    }
+    assert_uint_in_range(refused, 50, 100); /* 1024 of 64 KiB fit */
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(unary_call_is_answered),
+        T(a_call_is_timed_from_its_beginning_to_its_end),
+        T(metadata_reaches_the_method),
+        T(answer_may_come_later),
+        T(errors_travel_with_code_and_text),
+        T(unknown_paths_are_unimplemented),
+        T(oversized_message_is_refused),
+        T(malformed_message_is_refused),
+        T(unary_call_takes_exactly_one_message),
+        T(streams_echo_until_half_close),
+        T(finish_inside_a_message_ends_the_stream),
+        T(clients_cancel_is_told_once),
+        T(cancel_before_the_message_does_not_reach_the_method),
+        T(servers_deadline_cancels_and_answers),
+        T(streams_end_with_the_condition_they_insist_on),
+        T(clients_deadline_ends_the_call),
+        T(large_answers_pass_and_writable_is_told),
+        T(framed_messages_are_sent_in_one_go),
+        T(few_calls_run_while_the_peer_takes_no_answers),
+        T(answers_to_a_stream_of_messages_are_read_or_it_ends),
+        T(unread_events_hold_up_no_other_call),
+        T(stop_ends_open_calls),
+        T(lost_connection_ends_calls_on_both_sides),
+        T(unfinished_requests_are_bounded_per_connection),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,223 @@
+#include "wire/http/hpack.h"
+
+#include <nghttp2/nghttp2.h>
+
+#include "base/err.h"
+
+#define TABLE_BYTES    4096 /* RFC 9113, 6.5.2: where both sides begin */
+#define KNOWN_BYTES    128  /* of a block that is remembered: indexes, and a path spelled out */
+#define TEXT_FIRST     512  /* names and values of a usual request */
+#define WRITTEN_FIELDS 4    /* of a block whose bytes are remembered, one for each */
+
+/* Constant fields that all stand in the table. */
+struct written {
+    const struct http_header *fields;
+    size_t n;
+    uint8_t bytes[WRITTEN_FIELDS];
+};
+
+struct hpack {
+    nghttp2_mem mem;
+    bool secret;
+
+    nghttp2_hd_inflater *inflater;
+    bool midway; /* in a block */
+    struct hpack_block block;
+    uint8_t *text; /* its names and values, one behind the other */
+    size_t text_n, text_cap;
+    uint8_t known[KNOWN_BYTES]; /* the bytes that mean this block */
+    size_t known_n;
+
+    nghttp2_hd_deflater *deflater;
+    uint8_t *out;
+    struct written written[2]; /* an answer's headers and its trailers */
+};
+
+/* --- memory --- */
+
+static void *mem_resize(void *block, size_t n, void *pool)
+{
+    void *p = pool ? mempool_resize(pool, block, n) : realloc(block, n ? n : 1);
+
+    if (!p)
+        abort(); /* as xmalloc */
+    return p;
+}
+
+static void *mem_take(size_t n, void *pool)
+{
+    return mem_resize(NULL, n, pool);
+}
+
+static void *mem_take_zeroed(size_t count, size_t size, void *pool)
+{
+    return pool ? mempool_take_zeroed(pool, count, size) : calloc(count, size);
+}
+
+static void mem_give(void *block, void *pool)
+{
+    if (pool)
+        mempool_give(pool, block);
+    else
+        free(block);
+}
+
+struct hpack *hpack_new(struct mempool *pool)
+{
+    struct hpack *k = xcalloc(1, sizeof *k);
+
+    k->mem = (nghttp2_mem){pool, mem_take, mem_give, mem_take_zeroed, mem_resize};
+    k->secret = pool && mempool_wipes(pool);
+    if (nghttp2_hd_inflate_new2(&k->inflater, &k->mem) != 0 ||
+        nghttp2_hd_deflate_new2(&k->deflater, TABLE_BYTES, &k->mem) != 0)
+        abort();
+    return k;
+}
+
+void hpack_free(struct hpack *k)
+{
+    if (!k)
+        return;
+    nghttp2_hd_inflate_del(k->inflater);
+    nghttp2_hd_deflate_del(k->deflater);
+    mem_give(k->text, k->mem.mem_user_data);
+    mem_give(k->out, k->mem.mem_user_data);
+    free(k);
+}
+
+/* --- reading --- */
+
+/* Only the lengths are noted: the text may still move. */
+static void keep_field(struct hpack *k, struct slice name, struct slice value)
+{
+    struct hpack_block *b = &k->block;
+    size_t need = k->text_n + name.n + value.n;
+
+    b->too_large |= b->n == LIMIT_HEADER_COUNT || need > LIMIT_HEADER_BYTES;
+    if (b->too_large)
+        return;
+    if (need >= k->text_cap) {
+        k->text_cap = need < TEXT_FIRST ? TEXT_FIRST : 2 * need;
+        k->text = mem_resize(k->text, k->text_cap, k->mem.mem_user_data);
+    }
+    memcpy(mempcpy(k->text + k->text_n, name.p, name.n), value.p, value.n);
+    k->text_n = need;
+    b->fields[b->n++] = (struct http_header){{.n = name.n}, {.n = value.n}};
+}
+
+static void judge_fields(struct hpack *k)
+{
+    struct hpack_block *b = &k->block;
+    const uint8_t *p = k->text;
+    size_t kept = 0;
+
+    b->rules = http2_fields_begin();
+    for (size_t i = 0; i < b->n; i++) {
+        struct http_header f = b->fields[i];
+        f.name.p = p;
+        f.value.p = p + f.name.n;
+        p += f.name.n + f.value.n;
+        if (http2_fields_take(&b->rules, f.name, f.value))
+            b->fields[kept++] = f;
+    }
+    b->n = kept;
+}
+
+/* By its first byte: a field that goes into the table (6.2.1), or a new size (6.3). */
+static bool changes_table(uint8_t first)
+{
+    return first >= 0x20 && first < 0x80;
+}
+
+/* 1: the piece, if it was a whole block, has left the table as it was. */
+static int inflate(struct hpack *k, struct slice in, bool last)
+{
+    bool same = true;
+
+    for (;;) {
+        nghttp2_nv nv;
+        int flags = 0;
+        same &= !in.n || !changes_table(in.p[0]);
+        ssize_t n = nghttp2_hd_inflate_hd2(k->inflater, &nv, &flags, in.p, in.n, last);
+        if (n < 0)
+            return ERR_MALFORMED;
+        in = slice_skip(in, (size_t)n);
+        if (flags & NGHTTP2_HD_INFLATE_EMIT)
+            keep_field(k, slice_of(nv.name, nv.namelen), slice_of(nv.value, nv.valuelen));
+        else if (!in.n)
+            return same;
+    }
+}
+
+int hpack_read(struct hpack *k, struct slice piece, bool last, const struct hpack_block **ret)
+{
+    bool whole = last && !k->midway;
+
+    *ret = &k->block;
+    if (whole && k->known_n && slice_eq(piece, slice_of(k->known, k->known_n)))
+        return 0;
+    if (!k->midway) {
+        k->known_n = k->text_n = k->block.n = 0;
+        k->block.too_large = false;
+    }
+    k->midway = !last;
+    int same = inflate(k, piece, last);
+    if (same < 0 || !last)
+        return MIN(same, 0);
+    nghttp2_hd_inflate_end_headers(k->inflater);
+    judge_fields(k);
+    if (whole && same && !k->secret && piece.n <= KNOWN_BYTES) {
+        memcpy(k->known, piece.p, piece.n);
+        k->known_n = piece.n;
+    }
+    return 0;
+}
+
+void hpack_read_done(struct hpack *k)
+{
+    if (k->known_n)
+        return;
+    mem_give(take_ptr(&k->text), k->mem.mem_user_data);
+    k->text_cap = 0;
+}
+
+/* --- writing --- */
+
+static struct slice deflate(struct hpack *k, const struct http_header *fields, size_t n)
+{
+    nghttp2_nv nv[HPACK_FIELDS_MAX] __attribute__((uninitialized)); /* kilobytes, for each call */
+
+    assert(n > 0 && n <= HPACK_FIELDS_MAX);
+    for (size_t i = 0; i < n; i++)
+        nv[i] = (nghttp2_nv){(uint8_t *)(uintptr_t)fields[i].name.p,
+                             (uint8_t *)(uintptr_t)fields[i].value.p, fields[i].name.n,
+                             fields[i].value.n, NGHTTP2_NV_FLAG_NONE};
+    size_t room = nghttp2_hd_deflate_bound(k->deflater, nv, n);
+    mem_give(k->out, k->mem.mem_user_data);
+    k->out = mem_take(room, k->mem.mem_user_data);
+    ssize_t bytes = nghttp2_hd_deflate_hd(k->deflater, k->out, room, nv, n);
+    assert(bytes >= 0);
+    return slice_of(k->out, (size_t)bytes);
+}
+
+struct slice hpack_write(struct hpack *k, const struct http_header *fields, size_t n, bool constant)
+{
+    for (size_t i = 0; constant && i < ARRAY_LEN(k->written); i++)
+        if (k->written[i].fields == fields && k->written[i].n == n)
+            return slice_of(k->written[i].bytes, n);
+    struct slice out = deflate(k, fields, n);
+    if (out.n > n) { /* more than indexes: those that were written may have moved */
+        memset(k->written, 0, sizeof k->written);
+    } else if (constant && n <= WRITTEN_FIELDS) {
+        k->written[1] = k->written[0];
+        k->written[0] = (struct written){fields, n};
+        memcpy(k->written[0].bytes, out.p, n);
+    }
+    return out;
+}
+
+void hpack_set_table(struct hpack *k, uint32_t bytes)
+{
+    nghttp2_hd_deflate_change_table_size(k->deflater, bytes);
+    memset(k->written, 0, sizeof k->written);
+}

@@ -1,9 +1,0 @@
-lib_client = static_library('client', 'client.c', 'client_conn.c', 'client_http.c', 'follow.c', 'follow_view.c', 'keys.c',
-  'follow_v2.c', 'v2.c', 'v2_answer.c',
-  include_directories: inc, dependencies: dep_io)
-dep_client = declare_dependency(link_with: lib_client, dependencies: dep_io)
-unit_tests += [['client', 'endpoint', files('test_endpoint.c'), dep_client]]
-unit_tests += [['client', 'keys', files('test_keys.c'), dep_client]]
-unit_tests += [['client', 'follow_view', files('test_follow_view.c'), dep_client]]
-fuzz_targets += [['client', 'endpoint', files('fuzz_endpoint.c'), dep_client]]
-fuzz_targets += [['client', 'v2_answer', files('fuzz_v2_answer.c'), dep_client]]
