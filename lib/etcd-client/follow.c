@@ -2,7 +2,7 @@
 
 #include <poll.h>
 
-#include "base/rng.h"
+#include "base/backoff.h"
 #include "etcd-client/client_internal.h"
 #include "etcd-client/follow_v2.h"
 
@@ -230,14 +230,19 @@ static int take_message(struct follow *f, uint64_t timeout_ns, int wake_fd, bool
 /* After a failure: from the beginning of the watch, later. */
 static void fall_back(struct follow *f)
 {
+    /* With the jitter, many followers of one store do not come back at the same moment. */
+    static const struct backoff retry = {.first = FOLLOW_RETRY_MIN_NS,
+                                         .max = FOLLOW_RETRY_MAX_NS,
+                                         .factor = 2,
+                                         .jitter_percent = 50};
+
     client_stream_close(take_ptr(&f->stream));
     if (f->v2)
         f->state = READ;
     else if (f->state == WATCH)
         f->state = OPEN;
-    f->retry_ns = MIN(MAX(2 * f->retry_ns, FOLLOW_RETRY_MIN_NS), FOLLOW_RETRY_MAX_NS);
-    /* Many followers of one store do not come back at the same moment. */
-    f->next_ns = client_now_ns() + f->retry_ns / 2 + rng_below(&f->rng, f->retry_ns / 2);
+    f->retry_ns = backoff_next(&retry, f->retry_ns);
+    f->next_ns = client_now_ns() + backoff_jitter(&retry, f->retry_ns, &f->rng);
 }
 
 /* The pause after a failure. 0, ERR_DEADLINE, -EINTR. */

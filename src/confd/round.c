@@ -1,5 +1,6 @@
 #include "confd/round.h"
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "confd/say.h"
 
@@ -156,7 +157,9 @@ static int reload(struct rounds *r, bool *ret_bad, struct err *e)
 
 static void plan_retry(struct rounds *r, bool bad)
 {
-    r->pause_ns = bad ? MIN(MAX(2 * r->pause_ns, RETRY_MIN_NS), RETRY_MAX_NS) : 0;
+    static const struct backoff retry = {.first = RETRY_MIN_NS, .max = RETRY_MAX_NS, .factor = 2};
+
+    r->pause_ns = bad ? backoff_next(&retry, r->pause_ns) : 0;
     r->retry_ns = bad ? clock_mono_ns(&clock_system) + r->pause_ns : UINT64_MAX;
 }
 

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <strings.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "consul-template/conf_item.h"
@@ -202,12 +203,12 @@ int conf_read_path(struct conf *c, struct opt_set *set, const char *path, conf_t
 
 uint64_t conf_pause_ns(const struct conf *c, unsigned failures)
 {
-    const uint64_t most = c->vault_max_backoff_ns ?: UINT64_MAX / 4; /* 0: no bound, as upstream */
-    uint64_t pause = MAX(c->vault_backoff_ns, PAUSE_MIN_NS);
+    const struct backoff retry = {.first = MAX(c->vault_backoff_ns, PAUSE_MIN_NS),
+                                  .max = c->vault_max_backoff_ns
+                                             ?: UINT64_MAX / 4, /* 0: no bound, as upstream */
+                                  .factor = 2};
 
-    for (; failures && pause < most; failures--)
-        pause *= 2;
-    return MIN(pause, most);
+    return backoff_delay(&retry, failures);
 }
 
 /* It counts less than files; an agent's more. */

@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/notify.h"
@@ -13,10 +14,11 @@
 #include "consul-template/render.h"
 #include "consul-template/say.h"
 
-#define OUTPUT_MAX   (1u << 20) /* of a command */
-#define RETRY_MIN_NS NS_PER_S   /* after a failure, doubled each time ... */
-#define RETRY_MAX_NS (60 * NS_PER_S)
-#define GO_ON        INT32_MIN /* what came ends nothing */
+#define OUTPUT_MAX (1u << 20) /* of a command */
+#define GO_ON      INT32_MIN  /* what came ends nothing */
+
+/* The delays before a file or a command that failed is tried again. */
+static const struct backoff retry_backoff = {.first = NS_PER_S, .max = 60 * NS_PER_S, .factor = 2};
 
 /* The waiting of one file, or of all that have no wait of their own. */
 struct quiet {
@@ -318,7 +320,7 @@ static void plan_retry(struct runner *r)
         any |= r->targets[i].failed || r->targets[i].command == COMMAND_FAILED;
     if (any && r->retry_ns != UINT64_MAX)
         return;
-    r->pause_ns = any ? MIN(MAX(2 * r->pause_ns, RETRY_MIN_NS), RETRY_MAX_NS) : 0;
+    r->pause_ns = any ? backoff_next(&retry_backoff, r->pause_ns) : 0;
     r->retry_ns = any ? now_ns() + r->pause_ns : UINT64_MAX;
 }
 

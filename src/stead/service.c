@@ -1,5 +1,7 @@
 #include "stead/service.h"
 
+#include "base/backoff.h"
+
 void service_init(struct service *s, const char *name, uint64_t now_ms)
 {
     *s = (struct service){.name = name,
@@ -35,9 +37,12 @@ void service_on_listening(struct service *s, uint64_t now_ms)
 
 static void wait_for_next_try(struct service *s, uint64_t now_ms)
 {
+    static const struct backoff restart = {
+        .first = SERVICE_BACKOFF_MIN_MS, .max = SERVICE_BACKOFF_MAX_MS, .factor = 2};
+
     s->state = SERVICE_WAITING;
     s->due_ms = now_ms + s->backoff_ms;
-    s->backoff_ms = MIN(s->backoff_ms * 2, (uint64_t)SERVICE_BACKOFF_MAX_MS);
+    s->backoff_ms = backoff_next(&restart, s->backoff_ms);
 }
 
 void service_on_ended(struct service *s, uint64_t now_ms)

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/notify.h"
 #include "etcd/cluster/cluster.h"
@@ -11,7 +12,6 @@
 #include "etcd/server/data_dir.h"
 #include "etcd/server/server.h"
 
-#define PAUSE_MAX_S 16 /* between attempts; it doubles from 1 */
 #define BREATH_US                                                                                  \
     50000 /* before each wait, so that a service that ends waits at once is not flooded */
 #define ENDPOINTS_MAX 64
@@ -108,23 +108,25 @@ static int step(struct meeting *m, struct err *e)
 
 static int meet(struct meeting *m, struct err *e)
 {
-    for (unsigned pause_s = 1;;) {
+    static const struct backoff retry_s = {.first = 1, .max = 16, .factor = 2};
+
+    for (uint64_t pause_s = 0;;) {
         struct err why = {0};
         int r = step(m, &why);
         if (r > 0)
             return 0;
         if (r == 0) {
-            pause_s = m->enrolled ? pause_s : 1;
+            pause_s = m->enrolled ? pause_s : 0;
             continue;
         }
         if (r != ERR_UNAVAILABLE)
             return err_say(e, r, "%s", why.msg);
+        pause_s = backoff_next(&retry_s, pause_s);
         log_warn("discovery",
                  "the discovery service cannot be reached and is asked again: start it, check its "
                  "address, or list the members with --initial-cluster instead",
                  LOG_STR("error", why.msg), LOG_U64("pause-seconds", pause_s));
-        sleep(pause_s);
-        pause_s = MIN(2 * pause_s, (unsigned)PAUSE_MAX_S);
+        sleep((unsigned)pause_s);
     }
 }
 

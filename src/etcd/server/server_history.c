@@ -13,6 +13,7 @@
 
 #include <inttypes.h>
 
+#include "base/backoff.h"
 #include "base/log.h"
 
 /* So long messages wait for a first result: a member that cannot give one is not shut out. */
@@ -130,7 +131,9 @@ static void cancel_round(struct history_check *c)
 
 static void repeat_later(struct history_check *c)
 {
-    c->pause_ns = MIN(MAX(2 * c->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
+    static const struct backoff rounds = {.first = PAUSE_MIN_NS, .max = PAUSE_MAX_NS, .factor = 2};
+
+    c->pause_ns = backoff_next(&rounds, c->pause_ns);
     c->next_round_ns = server_now_ns(c->server) + c->pause_ns;
 }
 

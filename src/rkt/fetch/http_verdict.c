@@ -1,10 +1,10 @@
 /* What to make of a try that has ended: done, once more, or an error that helps. */
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "rkt/fetch/http_internal.h"
 
-#define PAUSE_NS   (NS_PER_S / 2) /* before the second try; doubles */
-#define PROGRESS   (1 << 20)      /* bytes that make up for a failed try */
-#define TRIES_DOWN 2u             /* where nobody answers at all */
+#define PROGRESS   (1 << 20) /* bytes that make up for a failed try */
+#define TRIES_DOWN 2u        /* where nobody answers at all */
 
 static bool is_passing(CURLcode code)
 {
@@ -31,6 +31,7 @@ static bool is_busy(long status)
 /* Whether another try is left, and when. */
 static bool may_again(struct flight *f, CURLcode code, uint64_t *ret_wait_ns)
 {
+    static const struct backoff retry = {.first = NS_PER_S / 2, .max = 32 * NS_PER_S, .factor = 2};
     unsigned max = f->t->tries ? f->t->tries : HTTP_TRIES;
     curl_off_t asked_s = 0;
 
@@ -40,7 +41,7 @@ static bool may_again(struct flight *f, CURLcode code, uint64_t *ret_wait_ns)
         f->mark = f->t->done;
         f->tries = 0;
     }
-    *ret_wait_ns = PAUSE_NS << MIN(f->tries, 6u);
+    *ret_wait_ns = backoff_delay(&retry, f->tries);
     if (code == CURLE_OK)
         curl_easy_getinfo(f->c, CURLINFO_RETRY_AFTER, &asked_s);
     if (asked_s > 0)

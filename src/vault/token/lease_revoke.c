@@ -1,4 +1,5 @@
 /* lease_revoke: ends of leases: asked for, of a whole prefix, of a token, and what did not work. */
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
@@ -78,7 +79,10 @@ int lease_revoke(struct request *rq, struct slice id, bool force)
 /* 10 s, doubled with each attempt that failed. */
 static uint64_t retry_at(uint64_t now_ns, uint32_t attempts)
 {
-    return token_time_after(now_ns, (int64_t)LEASE_RETRY_BASE_S << MIN(attempts - 1, 20u));
+    static const struct backoff retry_s = {
+        .first = LEASE_RETRY_BASE_S, .max = LEASE_RETRY_BASE_S << 20, .factor = 2};
+
+    return token_time_after(now_ns, (int64_t)backoff_delay(&retry_s, attempts - 1));
 }
 
 int lease_end_failed(struct request *rq, struct slice id, const char *why)
