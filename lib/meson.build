@@ -1,6 +1,7 @@
 # What programs share. Each module may use only those above it (scripts/lint-arrows).
 subdir('base')
 subdir('cli')
+subdir('net')
 subdir('crypto')
 subdir('wire')
 subdir('template')

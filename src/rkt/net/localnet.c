@@ -7,8 +7,8 @@
 #include <linux/rtnetlink.h>
 
 #include "base/file.h"
-#include "rkt/net/iface.h"
-#include "rkt/net/nft.h"
+#include "net/iface.h"
+#include "net/nft.h"
 
 #define PREFIX "to-"
 

@@ -9,7 +9,7 @@
 #ifndef RKT_NET_LOCALNET_H
 #define RKT_NET_LOCALNET_H
 
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 
 #define LOCALNET_MARK_MAX 32
 

@@ -1,13 +1,12 @@
-lib_rkt_net = static_library('rkt_net', 'chain.c', 'choices.c', 'conf.c', 'conf_load.c', 'dns.c', 'down.c', 'exec.c', 'files.c', 'iface.c', 'info.c', 'ip.c', 'localnet.c', 'member.c', 'nat.c', 'netns.c', 'nft.c', 'nl.c', 'ports.c', 'result.c', 'up.c',
-  include_directories: inc, dependencies: dep_rkt_appc)
-dep_rkt_net = declare_dependency(link_with: lib_rkt_net, dependencies: dep_rkt_appc)
+lib_rkt_net = static_library('rkt_net', 'chain.c', 'choices.c', 'conf.c', 'conf_load.c', 'dns.c', 'down.c', 'exec.c', 'files.c', 'info.c', 'localnet.c', 'member.c', 'nat.c', 'netns.c', 'ports.c', 'result.c', 'up.c',
+  include_directories: inc, dependencies: [dep_net, dep_rkt_appc])
+dep_rkt_net = declare_dependency(link_with: lib_rkt_net, dependencies: [dep_net, dep_rkt_appc])
 
 unit_tests += [
   ['rkt', 'rkt_dns', files('test_dns.c'), dep_rkt_net],
   ['rkt', 'rkt_net_conf', files('test_conf.c'), dep_rkt_net],
   ['rkt', 'rkt_net_exec', files('test_exec.c'), dep_rkt_net],
   ['rkt', 'rkt_net_info', files('test_info.c'), dep_rkt_net],
-  ['rkt', 'rkt_net_ip', files('test_ip.c'), dep_rkt_net],
   ['rkt', 'rkt_net_ports', files('test_ports.c'), dep_rkt_net],
   ['rkt', 'rkt_net_result', files('test_result.c'), dep_rkt_net],
 ]

@@ -6,7 +6,7 @@
 #include <linux/netfilter_ipv4.h> /* knows what libc's headers said before it, not the other way */
 
 #include "base/map.h"
-#include "rkt/net/nft.h"
+#include "net/nft.h"
 
 #define SMALL_MAX 4096 /* bytes of a table with a few rules */
 #define RULE_MAX  512  /* of a rule for a port or an address */

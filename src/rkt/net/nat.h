@@ -9,7 +9,7 @@
 #define RKT_NET_NAT_H
 
 #include "base/err.h"
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 
 #define NAT_PORTS_MAX 256 /* forwarded to one pod */
 #define NAT_NAME_MAX  64  /* a table's name, with the NUL */

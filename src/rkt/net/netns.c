@@ -7,7 +7,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "rkt/net/iface.h"
+#include "net/iface.h"
 
 #define SELF "/proc/thread-self/ns/net"
 

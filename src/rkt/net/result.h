@@ -8,7 +8,7 @@
 #define RKT_NET_RESULT_H
 
 #include "rkt/net/dns.h"
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 #include "wire/json/json.h"
 
 #define RESULT_LIST_MAX 64 /* interfaces, addresses, routes: real ones have a handful */

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
-#include "rkt/net/iface.h"
+#include "net/iface.h"
 #include "rkt/net/plugins/plugin.h"
 
 static int open_lo(struct plugin_call *c, struct iface *ret, struct err *e)

@@ -4,7 +4,7 @@
 #ifndef RKT_NET_PLUGINS_POD_END_H
 #define RKT_NET_PLUGINS_POD_END_H
 
-#include "rkt/net/iface.h"
+#include "net/iface.h"
 #include "rkt/net/plugins/plugin.h"
 
 struct cable {

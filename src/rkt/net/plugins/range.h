@@ -7,7 +7,7 @@
 #ifndef RKT_NET_PLUGINS_RANGE_H
 #define RKT_NET_PLUGINS_RANGE_H
 
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 #include "wire/json/json.h"
 
 #define RANGES_MAX 16 /* in a set, and sets */

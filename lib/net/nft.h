@@ -4,13 +4,13 @@
  * A rule is a row of expressions that work on registers; the helpers here are the few we need, each
  * what a word of nft's language stands for. Pure but for nft_commit.
  */
-#ifndef RKT_NET_NFT_H
-#define RKT_NET_NFT_H
+#ifndef NET_NFT_H
+#define NET_NFT_H
 
 #include <linux/netfilter/nf_tables.h>
 
-#include "rkt/net/ip.h"
-#include "rkt/net/nl.h"
+#include "net/ip.h"
+#include "net/nl.h"
 
 struct nft {
     struct nl_msg *m;

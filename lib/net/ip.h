@@ -1,8 +1,8 @@
 /*
  * ip: addresses and prefixes of both families as values. Pure.
  */
-#ifndef RKT_NET_IP_H
-#define RKT_NET_IP_H
+#ifndef NET_IP_H
+#define NET_IP_H
 
 #include "base/slice.h"
 

@@ -1,4 +1,4 @@
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

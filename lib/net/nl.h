@@ -5,8 +5,8 @@
  * what they need of netlink is this. A message is built in a buffer of fixed size; when it is full
  * the message is marked and nl_talk refuses it, so that a caller checks once.
  */
-#ifndef RKT_NET_NL_H
-#define RKT_NET_NL_H
+#ifndef NET_NL_H
+#define NET_NL_H
 
 #include <linux/netlink.h>
 

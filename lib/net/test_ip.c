@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/util.h"
-#include "rkt/net/ip.h"
+#include "net/ip.h"
 
 static struct cidr cidr(const char *text)
 {

@@ -4,13 +4,13 @@
  * fd is a socket of nl_open(NETLINK_ROUTE); what it does happens in the network namespace in which
  * it was opened, so that nobody has to enter one but to open it. All return 0 or a negated errno.
  */
-#ifndef RKT_NET_IFACE_H
-#define RKT_NET_IFACE_H
+#ifndef NET_IFACE_H
+#define NET_IFACE_H
 
 #include <net/if.h>
 
-#include "rkt/net/ip.h"
-#include "rkt/net/nl.h"
+#include "net/ip.h"
+#include "net/nl.h"
 
 #define MAC_TEXT 18 /* with the NUL */
 

@@ -1,4 +1,4 @@
-#include "rkt/net/iface.h"
+#include "net/iface.h"
 
 #include <fcntl.h>
 #include <linux/rtnetlink.h>

@@ -1,4 +1,4 @@
-#include "rkt/net/nft.h"
+#include "net/nft.h"
 
 #include <arpa/inet.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "rkt/net/nl.h"
+#include "net/nl.h"
 
 #include <sys/socket.h>
 
