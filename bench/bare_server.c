@@ -1,7 +1,6 @@
 /*
- * bare_server: the ceiling over every answer. nghttp2 and one epoll loop, no store: each request
- * gets the same 300-byte gRPC message. What it answers per second is what any server on nghttp2
- * could reach on this machine with this client.
+ * bare_server: a baseline for the latency of a call. It is nghttp2 and one epoll loop without any
+ * storage, and each request gets the same 300-byte gRPC message.
  *
  * usage: bench_bare_server [--dir DIR]
  * prints its port and serves until its standard input ends. Loopback only.

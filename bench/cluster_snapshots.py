@@ -16,7 +16,7 @@ PATIENCE_S = 300
 
 ROWS = [
     ("bytes", "bytes sent to the member", "MB"),
-    ("time", "from the member's start until it has the new store", "s"),
+    ("time", "from the member's start until it has applied the snapshot", "s"),
     ("cpu", "CPU time of the leader meanwhile, with the puts", "s"),
     ("median", "a put at the leader meanwhile, median", "ms"),
     ("p99", "the same, 99th percentile", "ms"),
@@ -26,7 +26,7 @@ ROWS = [
     ("backup_bytes", "bytes of a backup", "MB"),
     ("save", "`etcdctl snapshot save`; the increment with `--since FILE`", "s"),
     ("save_number", "the same with `--since REVISION`", "s"),
-    ("restore", "`etcdutl snapshot restore`; the increment behind the whole one", "s"),
+    ("restore", "`etcdutl snapshot restore`; for the increment, with the full snapshot", "s"),
 ]
 
 
@@ -103,8 +103,8 @@ def table(binary, build):
     """Measures once; Markdown."""
     say("snapshots")
     columns = measure(binary, build)
-    lines = ["", f"Snapshots of {KEYS:,} keys of {len(VALUE)} bytes, of which 1 % changed; ours alone, one run:", "",
-             "| | whole | increment | no snapshot |", "|---|--:|--:|--:|"]
+    lines = ["", f"Snapshots of {KEYS:,} keys of {len(VALUE)} bytes, of which 1 % changed; stead only, one run:", "",
+             "| | full | increment | no snapshot |", "|---|--:|--:|--:|"]
     for key, text, unit in ROWS:
         lines.append(f"| {text} | " + " | ".join(number(c[key], unit) if key in c else "" for c in columns) + " |")
     return "\n".join(lines) + "\n"

@@ -15,6 +15,7 @@ WARM_UP_S = 1  # h2load's, which costs CPU time too
 # h2load reads the request from its file for every call: from memory, or that is a tenth of its time.
 BODIES = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 PANEL_WIDTH, PANEL_HEIGHT, PANELS_IN_ROW = 480, 260, 2
+FIGURES_BEGIN, FIGURES_END = "<!-- From here on made by ./dev bench. -->\n", "<!-- Up to here made by ./dev bench. -->\n"
 
 
 def say(text):
@@ -82,6 +83,14 @@ def machine():
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     return (f"{cpu[1] if cpu else platform.machine()}, {os.cpu_count()} cores, Linux "
             f"{platform.release()}, {datetime.date.today()}")
+
+
+def write_figures(page, text):
+    """Replaces what is between the two markers of a page and keeps the rest. A file without them is written whole."""
+    page = pathlib.Path(page)
+    head, begin, rest = (page.read_text() if page.exists() else "").partition(FIGURES_BEGIN)
+    _, end, tail = rest.partition(FIGURES_END)
+    page.write_text(f"{head}{begin}\n{text}\n{end}{tail}" if begin else text)
 
 
 def panel(title, across, sizes, figures, version, log):

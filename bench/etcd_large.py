@@ -123,9 +123,9 @@ def scale_folder(server, n, args):
     expect("count", counted.count, n - 1)
     yield "a count", "ms", ms
     yield "a hash", "ms", cpu_ms(server, api.HashKV, timeout=PATIENCE_S)[0]
-    yield "the delete of the folder", "ms", cpu_ms(server, delete_first, api=api, n=n)[0]
+    yield "deleting all keys", "ms", cpu_ms(server, delete_first, api=api, n=n)[0]
     time.sleep(IDLE_S)
-    yield f"memory of its own {IDLE_S} s after that", "MiB", memory(server.pid, "Anonymous") / 2**20
+    yield f"anonymous memory {IDLE_S} s after the delete", "MiB", memory(server.pid, "Anonymous") / 2**20
 
 
 def scale_herd(server, n, args):
@@ -149,7 +149,7 @@ def scale_compaction(server, n, args):
 
 def scale_long_keys(server, n, args):
     keys = [b"%01000d" % i for i in range(n)]
-    yield "puts of keys of 1,000 bytes that begin alike", "ms", cpu_ms(server, put_all, api=server.api, keys=keys)[0]
+    yield "puts of keys of 1,000 bytes with a common prefix", "ms", cpu_ms(server, put_all, api=server.api, keys=keys)[0]
 
 
 def scale_leases(server, n, args):
@@ -246,8 +246,8 @@ def longest(wait):
 
 def busy(binaries, version, args):
     """The lines of its two tables."""
-    first = ["## Small calls while others list, count and delete", "", "To reach: a median of 1 ms and a 99th percentile of 20 ms.", "",
-             "| | keys | read: median | p99 | longest | put: median | p99 | longest | reached |", "|---|" + "--:|" * 7 + "---|"]
+    first = ["## Small calls while others list, count and delete", "",
+             "| | keys | read: median | p99 | longest | put: median | p99 | longest |", "|---|" + "--:|" * 7]
     second = ["", f"The longest wait while one request deletes {args.keys:,} keys:", "",
               "| | keys | serializable read | linearizable read | put |", "|---|" + "--:|" * 4]
     runs = [("ours", members, keys) for members in (1, 3) for keys in (args.keys, BUSY_LARGER * args.keys)]
@@ -256,7 +256,6 @@ def busy(binaries, version, args):
         say(f"{who}: busy, {keys:,} keys")
         mixed, deleting = busy_member(binaries[name], members, keys, args)
         cells = [cell for w in mixed.values() for cell in (number(w[0], "ms"), number(w[1], "ms"), longest(w))]
-        good = all(median <= 1 and p99 <= 20 and not failed for median, p99, _, failed in mixed.values())
-        first.append(f"| {who} | {keys:,} | {' | '.join(cells)} | {'yes' if good else 'no'} |")
+        first.append(f"| {who} | {keys:,} | {' | '.join(cells)} |")
         second.append(f"| {who} | {keys:,} | {' | '.join(longest(deleting[c]) for c in ('serializable', 'range', 'put'))} |")
     return first + second

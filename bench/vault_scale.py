@@ -1,6 +1,6 @@
 """The part `scale` of bench-vault: what large things cost, who waits for whom, and whether memory goes back.
 
-Each section gets a server of its own and yields (text, figure, unit, the most it should be or None)."""
+Each section gets a server of its own and yields (text, figure, unit)."""
 import base64
 import contextlib
 import json
@@ -81,12 +81,12 @@ def groups(s):
     s.policy("staff", 'path "kv/*" { capabilities = ["read"] }')
     ann = person(s, "ann", "default")
     put(s, "identity/group/name/staff", policies="staff", member_entity_ids=[ann["entity_id"]])
-    yield "kv read by the only member of a group", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms", None
+    yield "kv read by the only member of a group", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms"
     repeat(s, MEMBERS - 1, "identity/entity", {})
     ids = s.client.must(s.client.list("identity/entity/id"), 200).data["keys"]
-    yield f"putting {len(ids):,} members into it", cpu_ms(s, lambda: put(s, "identity/group/name/staff", member_entity_ids=ids)), "ms", None
-    yield "the first kv read by a member after that", cpu_ms(s, lambda: get(s, "kv/a/app7/x", ann["client_token"])), "ms", None
-    yield f"kv read by a member of a group of {MEMBERS:,}", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms", 0.1
+    yield f"putting {len(ids):,} members into it", cpu_ms(s, lambda: put(s, "identity/group/name/staff", member_entity_ids=ids)), "ms"
+    yield "the first kv read by a member after that", cpu_ms(s, lambda: get(s, "kv/a/app7/x", ann["client_token"])), "ms"
+    yield f"kv read by a member of a group of {MEMBERS:,}", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms"
 
 
 def keys(s):
@@ -95,8 +95,8 @@ def keys(s):
         put(s, f"transit/keys/{kind}", type=kind)
         repeat(s, VERSIONS - 1, f"transit/keys/{kind}/rotate", {}, streams=1)
         first = cpu_ms(s, lambda: put(s, f"transit/{verb}/{kind}", **body))
-        yield f"transit {verb}, {kind} of {VERSIONS:,} versions", each_ms(s, f"transit/{verb}/{kind}", body), "ms", 0.1
-        yield f"the first {verb} after a rotation", first, "ms", None
+        yield f"transit {verb}, {kind} of {VERSIONS:,} versions", each_ms(s, f"transit/{verb}/{kind}", body), "ms"
+        yield f"the first {verb} after a rotation", first, "ms"
 
 
 def policies(s):
@@ -105,11 +105,11 @@ def policies(s):
         ann = person(s, "ann", "large")
         put(s, f"identity/entity/id/{ann['entity_id']}", metadata={"team": "a"})
         first = cpu_ms(s, lambda: get(s, "kv/a/app7/x", ann["client_token"]))
-        yield f"kv read under {RULES:,} rules `{shape}`", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms", 0.1
-    yield "the first kv read after that policy was written", first, "ms", None
+        yield f"kv read under {RULES:,} rules `{shape}`", each_ms(s, "kv/a/app7/x", token=ann["client_token"]), "ms"
+    yield "the first kv read after that policy was written", first, "ms"
     tokens = [person(s, f"p{i}", "large")["client_token"] for i in range(PEOPLE)] * 10
-    for who, by in (f"under it by {PEOPLE} people in turn", tokens), ("by root", [s.root_token] * len(tokens)):
-        yield f"kv read {who}, one request at a time", cpu_ms(s, lambda: [get(s, "kv/a/app7/x", t) for t in by]) / len(by), "ms", None
+    for who, by in (f"under it by {PEOPLE} entities in turn", tokens), ("by root", [s.root_token] * len(tokens)):
+        yield f"kv read {who}, one request at a time", cpu_ms(s, lambda: [get(s, "kv/a/app7/x", t) for t in by]) / len(by), "ms"
 
 
 def authority(s, **role):
@@ -125,16 +125,16 @@ def revocations(s):
 
     authority(s, generate_lease=True)
     repeat(s, LEASES, "pki/issue/r", {"common_name": "a"})
-    yield f"`lease revoke -prefix` of {LEASES:,} certificates, and their CRL", cpu_ms(s, revoke_all), "ms", 300
+    yield f"`lease revoke -prefix` of {LEASES:,} certificates, and their CRL", cpu_ms(s, revoke_all), "ms"
     for _ in range(10):
         repeat(s, (REVOKED - LEASES) // 10, "pki/issue/r", {"common_name": "a"})
         revoke_all()
     serials = [put(s, "pki/issue/r", common_name="a").data["serial_number"] for _ in range(100)]
     yield (f"a revocation with {REVOKED:,} revoked",
-           cpu_ms(s, lambda: [put(s, "pki/revoke", serial_number=n) for n in serials]) / len(serials), "ms", 5)
-    yield "the first CRL after revocations, which builds it", cpu_ms(s, lambda: get(s, "pki/crl")), "ms", None
+           cpu_ms(s, lambda: [put(s, "pki/revoke", serial_number=n) for n in serials]) / len(serials), "ms")
+    yield "the first CRL after revocations, which builds it", cpu_ms(s, lambda: get(s, "pki/crl")), "ms"
     size = len(get(s, "pki/crl").body) / 1e6
-    yield f"that CRL again ({size:.1f} MB)", cpu_ms(s, lambda: [get(s, "pki/crl") for _ in range(20)]) / 20, "ms", None
+    yield f"that CRL again ({size:.1f} MB)", cpu_ms(s, lambda: [get(s, "pki/crl") for _ in range(20)]) / 20, "ms"
 
 
 def beside(what, clients, requests, path, body, want="2xx"):
@@ -152,7 +152,7 @@ def beside(what, clients, requests, path, body, want="2xx"):
             times.append((time.monotonic() - began) * 1000)
             time.sleep(0.002)
         finish(load, want)
-        yield f"a kv read's wait (p99) while {clients} clients {what}", sorted(times)[len(times) * 99 // 100], "ms", 10
+        yield f"kv read latency (p99) while {clients} clients {what}", sorted(times)[len(times) * 99 // 100], "ms"
     return section
 
 
@@ -215,17 +215,16 @@ def rows(soak_s):
     with ThreadPoolExecutor() as pool:
         soaked, burst_over = pool.submit(and_after, steady, soak_s), pool.submit(and_after, burst)
         yield from run([revocations, groups, keys, policies])
-        yield f"memory under {soak_s} s of steady load, at most", soaked.result()[0], "MB", 30
-        yield "a minute after that load", soaked.result()[1], "MB", 16
-        yield "memory after a burst of 24,000 tokens", burst_over.result()[0], "MB", None
-        yield "a minute after that burst", burst_over.result()[1], "MB", 16
+        yield f"memory under {soak_s} s of steady load, at most", soaked.result()[0], "MB"
+        yield "a minute after that load", soaked.result()[1], "MB"
+        yield "memory after a burst of 24,000 tokens", burst_over.result()[0], "MB"
+        yield "a minute after that burst", burst_over.result()[1], "MB"
 
 
 def table(soak_s):
-    lines = [f"Machine: {machine()}; over TLS. Times are CPU time of the server, except for the waits.", "",
-             "| | figure | to reach | reached |", "|---|--:|---|---|"]
-    for text, value, unit, most in rows(soak_s):
+    lines = [f"Machine: {machine()}; over TLS.", "",
+             "| | stead |", "|---|--:|"]
+    for text, value, unit in rows(soak_s):
         say(f"{text}: {number(value, unit)}")
-        goal = f"<= {most} {unit} | {'yes' if value <= most else 'no'}" if most else " | "
-        lines.append(f"| {text} | {number(value, unit)} | {goal} |")
+        lines.append(f"| {text} | {number(value, unit)} |")
     return "\n".join(lines) + "\n"
