@@ -1,4 +1,4 @@
-lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_fetch.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
+lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
                         include_directories: inc,
                         dependencies: [dep_wire, dep_uv, dep_ssl])
 dep_io = declare_dependency(link_with: lib_io, dependencies: [dep_wire, dep_uv, dep_ssl])
@@ -11,7 +11,6 @@ dep_opt_yaml = declare_dependency(link_with: lib_opt_yaml, dependencies: [dep_ba
 lib_srv = static_library('srv', 'srv.c', include_directories: inc, dependencies: dep_base)
 dep_srv = declare_dependency(link_with: lib_srv, dependencies: [dep_base, cc.find_library('resolv')])
 unit_tests += [['io', 'server', files('test_server.c'), dep_io]]
-unit_tests += [['io', 'http_client', files('test_http_client.c'), dep_io]]
 unit_tests += [['io', 'crowd', files('test_crowd.c'), dep_io]]
 unit_tests += [['io', 'tls', files('test_tls.c'), dep_io]]
 unit_tests += [['io', 'tls_peer', files('test_tls_peer.c'), dep_io]]

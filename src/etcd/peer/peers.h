@@ -17,7 +17,7 @@
 
 #include <uv.h>
 
-#include "io/http_fetch.h"
+#include "http-client/http_fetch.h"
 #include "raft/message.h"
 #include "wire/http/http.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "etcd/peer/peer_check.h"
-#include "io/http_client.h"
+#include "http-client/http_client.h"
 
 #define JOIN_MS 5000 /* a member has so long to say who belongs to the cluster */
 #define BEGIN_MS                                                                                   \

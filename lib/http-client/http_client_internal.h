@@ -2,12 +2,12 @@
  * http_client_internal: what http_client.c (calls, the connections that are kept, time),
  * http_client_dial.c (how a connection begins) and http_client_conn.c (the rest of its life) share.
  */
-#ifndef IO_HTTP_CLIENT_INTERNAL_H
-#define IO_HTTP_CLIENT_INTERNAL_H
+#ifndef HTTP_CLIENT_HTTP_CLIENT_INTERNAL_H
+#define HTTP_CLIENT_HTTP_CLIENT_INTERNAL_H
 
 #include "base/clock.h"
 #include "base/list.h"
-#include "io/http_client.h"
+#include "http-client/http_client.h"
 #include "io/tls.h"
 #include "wire/http/http_url.h"
 

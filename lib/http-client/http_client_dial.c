@@ -3,7 +3,7 @@
  */
 #include <netdb.h>
 
-#include "io/http_client_internal.h"
+#include "http-client/http_client_internal.h"
 
 #define OUTPUT_MAX (1024u * 1024 * 1024) /* what callers give as one body */
 

@@ -1,7 +1,7 @@
 /*
  * One connection that stands: bytes out, bytes in, end.
  */
-#include "io/http_client_internal.h"
+#include "http-client/http_client_internal.h"
 
 #define KEEPALIVE_S 60            /* TCP's own, for servers that vanish without a word */
 #define PIECE_BYTES (256u * 1024) /* of a file, read and written at a time */

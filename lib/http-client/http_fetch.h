@@ -2,10 +2,10 @@
  * http_fetch: one small request, tried at several servers in turn until one answers, and its whole
  * answer in memory. On the loop's thread; see http_client.h.
  */
-#ifndef IO_HTTP_FETCH_H
-#define IO_HTTP_FETCH_H
+#ifndef HTTP_CLIENT_HTTP_FETCH_H
+#define HTTP_CLIENT_HTTP_FETCH_H
 
-#include "io/http_client.h"
+#include "http-client/http_client.h"
 
 #define HTTP_FETCH_MAX (4u * 1024 * 1024) /* bytes of an answer: lists and single results */
 

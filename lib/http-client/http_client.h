@@ -8,8 +8,8 @@
  * All on the loop's thread. Callbacks come from the loop, never from within a function of this
  * file, and may call any of them but http_client_free.
  */
-#ifndef IO_HTTP_CLIENT_H
-#define IO_HTTP_CLIENT_H
+#ifndef HTTP_CLIENT_HTTP_CLIENT_H
+#define HTTP_CLIENT_HTTP_CLIENT_H
 
 #include <uv.h>
 

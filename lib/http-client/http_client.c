@@ -1,7 +1,7 @@
 /*
  * Calls, the connections that are kept for them, and time.
  */
-#include "io/http_client_internal.h"
+#include "http-client/http_client_internal.h"
 
 #include <signal.h>
 

@@ -1,4 +1,4 @@
-#include "io/http_fetch.h"
+#include "http-client/http_fetch.h"
 
 #include "base/clock.h"
 

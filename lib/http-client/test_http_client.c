@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
-#include "io/http_fetch.h"
+#include "http-client/http_fetch.h"
 #include "io/server.h"
 #include "io/tls.h"
 #include "io/tls_testing.h"
