@@ -1,6 +1,6 @@
 lib_base = static_library('base',
-  'arena.c', 'backoff.c', 'base64.c', 'beside.c', 'buf.c', 'clock.c', 'crc32c.c', 'err.c', 'file.c', 'goquote.c', 'gotext.c', 'hex.c', 'json_write.c', 'lmdb_pages.c', 'log.c',
-  'log_route.c', 'map.c', 'map_fault.c', 'mempool.c', 'metrics.c', 'notify.c', 'opt.c', 'opt_duration.c', 'opt_help.c', 'opt_nearest.c', 'opt_value.c', 'rfc3339.c', 'rng.c', 'shell.c',
+  'arena.c', 'backoff.c', 'base64.c', 'beside.c', 'buf.c', 'clock.c', 'crc32c.c', 'duration.c', 'err.c', 'file.c', 'goquote.c', 'gotext.c', 'hex.c', 'json_write.c', 'lmdb_pages.c', 'log.c',
+  'log_route.c', 'map.c', 'map_fault.c', 'mempool.c', 'metrics.c', 'notify.c', 'opt.c', 'opt_help.c', 'opt_nearest.c', 'opt_value.c', 'rfc3339.c', 'rng.c', 'shell.c',
   'utf8.c',
   'util.c', 'help.c',
   include_directories: inc)
@@ -11,6 +11,6 @@ foreach name : ['arena', 'backoff', 'base64', 'buf', 'clock', 'crc32c', 'err', '
                 'utf8']
   unit_tests += [['base', name, files('test_' + name + '.c'), dep_base]]
 endforeach
-foreach name : ['base64', 'json_write', 'lmdb_pages', 'opt_duration']
+foreach name : ['base64', 'duration', 'json_write', 'lmdb_pages']
   fuzz_targets += [['base', name, files('fuzz_' + name + '.c'), dep_base]]
 endforeach
