@@ -1,18 +1,20 @@
-#include "base/opt_internal.h"
-
-#include "base/clock.h"
+#include "base/duration.h"
 
 #include <stdio.h>
 
-/* Go's time.ParseDuration. Longer units before those they begin with. */
+#include "base/clock.h"
+#include "base/util.h"
+
+/* The units in ascending order. "ms" stands before "m", so that the first match is the right one.
+ */
 static const struct unit {
     const char *text;
     uint64_t ns;
 } units[] = {
     {"ns", 1},
-    {"us", NS_PER_US},
     {"\xc2\xb5s", NS_PER_US}, /* U+00B5, micro sign */
     {"\xce\xbcs", NS_PER_US}, /* U+03BC, Greek mu */
+    {"us", NS_PER_US},
     {"ms", NS_PER_MS},
     {"s", NS_PER_S},
     {"m", 60 * NS_PER_S},
@@ -82,13 +84,16 @@ static int take_term(const char **s, uint64_t *ret_ns)
     const struct unit *u = count ? take_unit(s) : NULL;
     if (!u || __builtin_mul_overflow(whole, u->ns, &ns))
         return -EINVAL;
+    if (ns > INT64_MAX) /* Adding the fraction could wrap around. */
+        return -EINVAL;
     ns += (uint64_t)((unsigned __int128)fraction * u->ns / scale);
     *ret_ns = ns;
     return ns > INT64_MAX ? -EINVAL : 0;
 }
 
-int opt_parse_duration(const char *s, uint64_t *ret_ns)
+int duration_parse(const char *text, uint64_t *ret_ns)
 {
+    const char *s = text;
     uint64_t sum = 0;
 
     if (*s == '+')
@@ -112,17 +117,77 @@ int opt_parse_duration(const char *s, uint64_t *ret_ns)
     return 0;
 }
 
-const char *opt_format_duration(uint64_t ns, char out[32])
+/* Writes v / unit, with as many decimal places as are not zero, and the suffix. */
+static void put_decimal(char *out, size_t size, uint64_t v, uint64_t unit, const char *suffix)
 {
-    static const char *const order[] = {"h", "m", "s", "ms", "us", "ns"};
-    static const uint64_t size[] = {3600 * NS_PER_S, 60 * NS_PER_S, NS_PER_S,
-                                    NS_PER_MS,       NS_PER_US,     1};
-    size_t i = 0;
+    char digits[sizeof "123456789"];
+    int n = 0;
 
-    while (ns && ns % size[i])
-        i++;
+    assert(unit <= NS_PER_S);
+    for (uint64_t u = unit, rest = v % unit; rest > 0; rest %= u) {
+        u /= 10;
+        digits[n++] = (char)('0' + rest / u);
+    }
+    snprintf(out, size, "%" PRIu64 "%s%.*s%s", v / unit, n ? "." : "", n, digits, suffix);
+}
+
+enum zeros { ZEROS_KEPT, ZEROS_OMITTED }; /* "1h0m5s" or "1h5s" */
+
+/* Writes hours, minutes and seconds. ns is the fraction of the last second. */
+static char *put_hms(char out[DURATION_CHARS], bool negative, uint64_t seconds, uint64_t ns,
+                     enum zeros zeros)
+{
+    const uint64_t hours = seconds / 3600, minutes = seconds / 60 % 60;
+    const uint64_t rest_ns = seconds % 60 * NS_PER_S + ns;
+    size_t n = 0;
+
+    if (negative)
+        out[n++] = '-';
+    if (hours)
+        n += (size_t)snprintf(out + n, DURATION_CHARS - n, "%" PRIu64 "h", hours);
+    if (minutes || (hours && zeros == ZEROS_KEPT))
+        n += (size_t)snprintf(out + n, DURATION_CHARS - n, "%" PRIu64 "m", minutes);
+    if (rest_ns || !seconds || zeros == ZEROS_KEPT)
+        put_decimal(out + n, DURATION_CHARS - n, rest_ns, NS_PER_S, "s");
+    return out;
+}
+
+char *duration_format(uint64_t ns, char out[DURATION_CHARS])
+{
+    if (ns == 0 || ns >= NS_PER_S)
+        return put_hms(out, false, ns / NS_PER_S, ns % NS_PER_S, ZEROS_KEPT);
+    if (ns >= NS_PER_MS)
+        put_decimal(out, DURATION_CHARS, ns, NS_PER_MS, "ms");
+    else if (ns >= NS_PER_US)
+        put_decimal(out, DURATION_CHARS, ns, NS_PER_US, "µs");
+    else
+        put_decimal(out, DURATION_CHARS, ns, 1, "ns");
+    return out;
+}
+
+static uint64_t magnitude(int64_t v)
+{
+    return v < 0 ? -(uint64_t)v : (uint64_t)v;
+}
+
+char *duration_format_seconds(int64_t seconds, char out[DURATION_CHARS])
+{
+    return put_hms(out, seconds < 0, magnitude(seconds), 0, ZEROS_KEPT);
+}
+
+char *duration_format_short(int64_t seconds, char out[DURATION_CHARS])
+{
+    return put_hms(out, seconds < 0, magnitude(seconds), 0, ZEROS_OMITTED);
+}
+
+char *duration_format_one_unit(uint64_t ns, char out[DURATION_CHARS])
+{
+    const struct unit *u = &units[ARRAY_LEN(units) - 1];
+
     if (ns == 0)
-        i = 2;
-    snprintf(out, 32, "%" PRIu64 "%s", ns / size[i], order[i]);
+        return duration_format(0, out);
+    while (ns % u->ns)
+        u--;
+    snprintf(out, DURATION_CHARS, "%" PRIu64 "%s", ns / u->ns, u->text);
     return out;
 }

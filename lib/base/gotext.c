@@ -1,44 +1,7 @@
 #include "base/gotext.h"
 
-#include "base/clock.h"
 #include "base/hex.h"
 #include "base/goquote.h"
-
-/* v / unit with as many of the unit's fraction digits as are not zero. */
-static int fraction(char *out, size_t n, uint64_t v, uint64_t unit, const char *suffix)
-{
-    char digits[24];
-    int len = 0;
-
-    for (uint64_t u = unit, rest = v % unit; rest > 0; rest %= u) {
-        u /= 10;
-        digits[len++] = (char)('0' + rest / u);
-    }
-    return snprintf(out, n, "%" PRIu64 "%s%.*s%s", v / unit, len ? "." : "", len, digits, suffix);
-}
-
-char *go_duration(uint64_t ns, char out[GOTEXT_MAX])
-{
-    uint64_t minutes = ns / (60 * NS_PER_S);
-    int at = 0;
-
-    if (ns == 0)
-        snprintf(out, GOTEXT_MAX, "0s");
-    else if (ns < NS_PER_US)
-        snprintf(out, GOTEXT_MAX, "%" PRIu64 "ns", ns);
-    else if (ns < NS_PER_MS)
-        fraction(out, GOTEXT_MAX, ns, NS_PER_US, "µs");
-    else if (ns < NS_PER_S)
-        fraction(out, GOTEXT_MAX, ns, NS_PER_MS, "ms");
-    else {
-        if (minutes >= 60)
-            at = snprintf(out, GOTEXT_MAX, "%" PRIu64 "h", minutes / 60);
-        if (minutes > 0)
-            at += snprintf(out + at, GOTEXT_MAX - (size_t)at, "%" PRIu64 "m", minutes % 60);
-        fraction(out + at, GOTEXT_MAX - (size_t)at, ns % (60 * NS_PER_S), NS_PER_S, "s");
-    }
-    return out;
-}
 
 static int parse_error(const char *func, const char *s, const char *why, struct err *e)
 {

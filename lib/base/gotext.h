@@ -1,15 +1,10 @@
 /*
- * gotext: small texts as the Go programs write them: durations, number errors.
+ * gotext: integers parsed as Go's strconv does it, with the same error messages.
  */
 #ifndef BASE_GOTEXT_H
 #define BASE_GOTEXT_H
 
 #include "base/err.h"
-
-#define GOTEXT_MAX 40
-
-/* time.Duration's String: "0s", "993.746µs", "5.001270252s", "1h2m3.5s". Returns out. */
-char *go_duration(uint64_t ns, char out[GOTEXT_MAX]);
 
 /* strconv.ParseInt / ParseUint of 64 bits in base 10 or 16 (no prefix). 0 or ERR_USAGE with Go's
  * text in e. */

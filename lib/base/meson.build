@@ -6,7 +6,7 @@ lib_base = static_library('base',
   include_directories: inc)
 dep_base = declare_dependency(link_with: lib_base, include_directories: inc)
 
-foreach name : ['arena', 'backoff', 'base64', 'buf', 'clock', 'crc32c', 'err', 'file', 'goquote', 'help', 'hex', 'json_write', 'list', 'log',
+foreach name : ['arena', 'backoff', 'base64', 'buf', 'clock', 'crc32c', 'duration', 'err', 'file', 'goquote', 'help', 'hex', 'json_write', 'list', 'log',
                 'map', 'map_fault', 'mempool', 'metrics', 'notify', 'opt', 'rng', 'shell', 'slice',
                 'utf8']
   unit_tests += [['base', name, files('test_' + name + '.c'), dep_base]]

@@ -122,7 +122,5 @@ void opt_print_help(const struct opt *rows, FILE *out);
 /* The name in the NULL-terminated list nearest to word (fewest typos: a letter more, less, other,
  * or two swapped), or NULL when none is near. */
 const char *opt_did_you_mean(const char *word, const char *const *names);
-/* "1h2m3.5s" to nanoseconds: 0 or -EINVAL. Negative durations are refused. */
-int opt_parse_duration(const char *s, uint64_t *ret_ns);
 
 #endif

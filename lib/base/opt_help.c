@@ -1,3 +1,4 @@
+#include "base/duration.h"
 #include "base/opt_internal.h"
 
 #include <stdio.h>
@@ -67,11 +68,11 @@ static bool has_bounds(const struct opt *row)
 
 static void print_bounds(const struct opt *row, FILE *out)
 {
-    char low[32], high[32];
+    char low[DURATION_CHARS], high[DURATION_CHARS];
 
     if (row->type == OPT_TYPE_DURATION)
-        fprintf(out, "%s to %s", opt_format_duration((uint64_t)row->min, low),
-                opt_format_duration((uint64_t)row->max, high));
+        fprintf(out, "%s to %s", duration_format_one_unit((uint64_t)row->min, low),
+                duration_format_one_unit((uint64_t)row->max, high));
     else
         fprintf(out, "%" PRId64 " to %" PRId64, row->min, row->max);
 }

@@ -18,8 +18,6 @@ int opt_value_store(const struct opt *row, void *target, const char *text, bool 
                     const struct opt_place *place, struct err *e);
 /* Frees what the row holds in target and sets it to NULL. */
 void opt_value_free(const struct opt *row, void *target);
-/* Nanoseconds as the shortest Go duration, for bounds: "5s", "1h", "1500ms". */
-const char *opt_format_duration(uint64_t ns, char out[32]);
 
 /* A search for the name nearest to word. */
 struct opt_nearest {

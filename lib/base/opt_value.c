@@ -1,3 +1,4 @@
+#include "base/duration.h"
 #include "base/opt_internal.h"
 
 #include "base/clock.h"
@@ -107,14 +108,14 @@ static int parse_choice(const struct opt *row, const char *s, int *ret_v)
 /* "from 1 to 50000", in the row's unit. */
 static void say_bounds(const struct opt *row, char *out, size_t size)
 {
-    char low[32], high[32];
+    char low[DURATION_CHARS], high[DURATION_CHARS];
 
     out[0] = 0;
     if (no_bounds(row))
         return;
     if (row->type == OPT_TYPE_DURATION) {
-        opt_format_duration((uint64_t)row->min, low);
-        opt_format_duration((uint64_t)row->max, high);
+        duration_format_one_unit((uint64_t)row->min, low);
+        duration_format_one_unit((uint64_t)row->max, high);
     } else {
         snprintf(low, sizeof low, "%" PRId64, row->min);
         snprintf(high, sizeof high, "%" PRId64, row->max);
@@ -244,7 +245,7 @@ static int store_number(const struct opt *row, uint64_t *field, const char *text
     else if (row->type == OPT_TYPE_MS || place->from == OPT_FROM_FILE)
         r = parse_decimal(text, &v); /* in upstream's files a duration is a bare number of ns */
     if (r < 0 && row->type == OPT_TYPE_DURATION)
-        r = opt_parse_duration(text, &v);
+        r = duration_parse(text, &v);
     if (r < 0 || !u64_in_bounds(row, v))
         return -EINVAL;
     *field = v;

@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
-#include "base/gotext.h"
+#include "base/duration.h"
 
 #define PIPE_READS 32 /* of 4096 bytes: more than a pipe holds */
 
@@ -75,7 +75,7 @@ static int watch(pid_t pid, int pid_fd, int fd, uint64_t timeout_ns, int wake_fd
     struct pollfd p[] = {{.fd = pid_fd, .events = POLLIN},
                          {.fd = wake_fd, .events = POLLIN},
                          {.fd = fd, .events = POLLIN}};
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
     int status;
 
     for (;;) {
@@ -90,7 +90,7 @@ static int watch(pid_t pid, int pid_fd, int fd, uint64_t timeout_ns, int wake_fd
             continue;
         kill(-pid, SIGKILL);
         waitpid(pid, &status, 0);
-        return err_say(e, ERR_CONFIG, "took longer than %s", go_duration(timeout_ns, took));
+        return err_say(e, ERR_CONFIG, "took longer than %s", duration_format(timeout_ns, took));
     }
     take_rest(fd, out);
     waitpid(pid, &status, 0);

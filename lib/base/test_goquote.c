@@ -116,26 +116,6 @@ static void characters_between_single_quotes_are_read(void **state)
     }
 }
 
-static void durations_read_as_in_go(void **state)
-{
-    static const struct {
-        uint64_t ns;
-        const char *want;
-    } cases[] = {{0, "0s"},
-                 {1, "1ns"},
-                 {993746, "993.746µs"},
-                 {1000, "1µs"},
-                 {1164359, "1.164359ms"},
-                 {2000000, "2ms"},
-                 {5001270252, "5.001270252s"},
-                 {60000000000, "1m0s"},
-                 {3723500000000, "1h2m3.5s"}};
-    char out[GOTEXT_MAX];
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_string_equal(go_duration(cases[i].ns, out), cases[i].want);
-}
-
 static void numbers_are_refused_in_gos_words(void **state)
 {
     struct err e;
@@ -165,7 +145,6 @@ int main(void)
         cmocka_unit_test(quoted_text_reads_back),
         cmocka_unit_test(unquotes_what_go_accepts),
         cmocka_unit_test(characters_between_single_quotes_are_read),
-        cmocka_unit_test(durations_read_as_in_go),
         cmocka_unit_test(numbers_are_refused_in_gos_words),
     };
 

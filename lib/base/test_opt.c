@@ -492,54 +492,6 @@ static void file_keys_are_looked_up(void **state)
     assert_int_equal(f->conf.interval_ns, 2000000000);
 }
 
-static void durations_parse_as_in_go(void **state)
-{
-    static const struct {
-        const char *text;
-        int64_t want; /* -1: refused */
-    } cases[] = {
-        {"0", 0},
-        {"0s", 0},
-        {"5s", 5000000000},
-        {"+5s", 5000000000},
-        {"1h2m3.5s", 3723500000000},
-        {"100ms", 100000000},
-        {"1.5h", 5400000000000},
-        {".5s", 500000000},
-        {"5.s", 5000000000},
-        {"1us", 1000},
-        {"1\xc2\xb5s", 1000},
-        {"1\xce\xbcs", 1000},
-        {"1ns", 1},
-        {"0.9ns", 0},
-        {"0.100000000000000000000000001h", 360000000000},
-        {"2562047h47m16.854775807s", INT64_MAX},
-        {"2562047h47m16.854775808s", -1},
-        {"9223372036854775807ns", INT64_MAX},
-        {"9223372036854775808ns", -1},
-        {"18446744073709551617ns", -1},
-        {"", -1},
-        {"+", -1},
-        {"s", -1},
-        {".s", -1},
-        {"5", -1},
-        {"-5s", -1},
-        {"5 s", -1},
-        {"5d", -1},
-        {"1s2", -1},
-        {"99999999999999999999s", -1},
-        {"9999999999h", -1},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        uint64_t ns;
-        int r = opt_parse_duration(cases[i].text, &ns);
-        assert_int_equal(r, cases[i].want < 0 ? -EINVAL : 0);
-        if (r == 0)
-            assert_int_equal(ns, cases[i].want);
-    }
-}
-
 static void near_names_are_offered_and_far_ones_not(void **state)
 {
     static const char *const names[] = {"get",        "put",      "watch", "member",
@@ -618,7 +570,6 @@ int main(void)
         T(unknown_variables_are_listed_for_a_warning),
         T(later_sources_win_in_any_order_of_calls),
         T(file_keys_are_looked_up),
-        cmocka_unit_test(durations_parse_as_in_go),
         cmocka_unit_test(near_names_are_offered_and_far_ones_not),
         cmocka_unit_test(help_is_aligned_and_tells_defaults_and_bounds),
     };

@@ -1,5 +1,6 @@
 #include "consul-template/conf_value.h"
 
+#include "base/duration.h"
 #include "base/utf8.h"
 #include "wire/config/hcl.h"
 
@@ -61,8 +62,8 @@ int conf_wait(const char *text, struct wait *ret, struct err *e)
 
     if (!*text)
         return 0;
-    if (opt_parse_duration(min, &ret->min_ns) < 0 ||
-        (colon && opt_parse_duration(colon + 1, &ret->max_ns) < 0))
+    if (duration_parse(min, &ret->min_ns) < 0 ||
+        (colon && duration_parse(colon + 1, &ret->max_ns) < 0))
         return err_set(e, ERR_USAGE, "-wait '%s': expected MIN or MIN:MAX, as 5s:20s", text);
     if (!colon)
         ret->max_ns = 4 * ret->min_ns;
@@ -131,7 +132,7 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
     case CONF_MODE:
         return store_mode(v, text, at) ? 0 : conf_wrong(v, "a mode, as 0600", e);
     case CONF_DURATION:
-        return opt_parse_duration(text, at) == 0 ? 0 : conf_wrong(v, "a duration, as 10s", e);
+        return duration_parse(text, at) == 0 ? 0 : conf_wrong(v, "a duration, as 10s", e);
     case CONF_WAIT:
         return conf_wait(text, at, e) == 0 ? 0
                                            : conf_wrong(v, "a min and a larger max, as 5s:20s", e);

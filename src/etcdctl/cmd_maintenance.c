@@ -1,6 +1,7 @@
 #include "etcdctl/ctl.h"
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/gotext.h"
 
 struct maintenance_flags {
@@ -96,7 +97,7 @@ static int defrag_one(struct ctl *ctl, const char *endpoint)
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
     cleanup_response ProtobufCMessage *response = NULL;
     uint64_t start = clock_mono_ns(&clock_system);
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
     struct err e = {0};
     int status = 0, code;
     cleanup_client struct client *c = ctl_client_for(ctl, endpoint, &code);
@@ -106,7 +107,7 @@ static int defrag_one(struct ctl *ctl, const char *endpoint)
     int r =
         client_call(c, "/etcdserverpb.Maintenance/Defragment", &request.base,
                     &etcdserverpb__defragment_response__descriptor, false, &response, &status, &e);
-    go_duration(clock_mono_ns(&clock_system) - start, took);
+    duration_format(clock_mono_ns(&clock_system) - start, took);
     if (r == 0) {
         printf("Finished defragmenting etcd member[%s]. took %s\n", endpoint, took);
         return CTL_OK;

@@ -1,7 +1,7 @@
 #include "etcdctl/print.h"
 
+#include "base/duration.h"
 #include "base/goquote.h"
-#include "base/gotext.h"
 #include "rpc.pb-c.h"
 
 /* A value quoted as Go does may be four times as long. */
@@ -198,12 +198,12 @@ static void member_list(struct out *o, const ProtobufCMessage *m, const struct o
 
 static void health_list(struct out *o, const struct out_endpoint *rows, size_t n)
 {
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
 
     for (size_t i = 0; i < n; i++) {
         quoted(o->f, "", "Endpoint", slice_str(rows[i].endpoint));
         boolean(o->f, "Health", !*rows[i].error);
-        fprintf(o->f, "\"Took\" : %s\n", go_duration(rows[i].took_ns, took));
+        fprintf(o->f, "\"Took\" : %s\n", duration_format(rows[i].took_ns, took));
         fprintf(o->f, "\"Error\" : %s\n\n", rows[i].error);
     }
 }

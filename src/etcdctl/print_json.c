@@ -1,8 +1,8 @@
 #include "etcdctl/print.h"
 
+#include "base/duration.h"
 #include "base/hex.h"
 #include "base/json_write.h"
-#include "base/gotext.h"
 #include "rpc.pb-c.h"
 
 /* What Go's encoding/json makes of the generated structs: fields in order of declaration, empty
@@ -335,7 +335,7 @@ static void hashkv_list(struct out *o, const struct out_endpoint *rows, size_t n
 
 static void health_list(struct out *o, const struct out_endpoint *rows, size_t n)
 {
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
     struct json j;
 
     begin(&j);
@@ -347,7 +347,7 @@ static void health_list(struct out *o, const struct out_endpoint *rows, size_t n
         json_write_key(&j.w, SLICE_LIT("health"));
         json_write_bool(&j.w, !*rows[i].error);
         json_write_key(&j.w, SLICE_LIT("took"));
-        json_write_str(&j.w, slice_str(go_duration(rows[i].took_ns, took)));
+        json_write_str(&j.w, slice_str(duration_format(rows[i].took_ns, took)));
         if (*rows[i].error) {
             json_write_key(&j.w, SLICE_LIT("error"));
             json_write_str(&j.w, slice_str(rows[i].error));

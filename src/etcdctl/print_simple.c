@@ -1,7 +1,7 @@
 #include "etcdctl/print.h"
 
+#include "base/duration.h"
 #include "base/hex.h"
-#include "base/gotext.h"
 #include "etcdctl/kv_request.h"
 #include "rpc.pb-c.h"
 #include "wire/pb/pb.h"
@@ -219,7 +219,7 @@ static void move_leader(struct out *o, const ProtobufCMessage *m, const struct o
 /* As since 3.5: who is healthy stands on standard output, who is not on standard error. */
 static void health_list(struct out *o, const struct out_endpoint *rows, size_t n)
 {
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
 
     for (size_t i = 0; i < n; i++) {
         if (*rows[i].error) {
@@ -228,7 +228,7 @@ static void health_list(struct out *o, const struct out_endpoint *rows, size_t n
                     rows[i].error);
         } else {
             fprintf(o->f, "%s is healthy: successfully committed proposal: took = %s\n",
-                    rows[i].endpoint, go_duration(rows[i].took_ns, took));
+                    rows[i].endpoint, duration_format(rows[i].took_ns, took));
         }
     }
 }

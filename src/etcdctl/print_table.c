@@ -1,7 +1,7 @@
 #include "etcdctl/print.h"
 
+#include "base/duration.h"
 #include "cli/text_table.h"
-#include "base/gotext.h"
 #include "rpc.pb-c.h"
 
 const char *const out_status_columns[] = {"ENDPOINT",
@@ -115,12 +115,12 @@ void out_hashkv_cells(const struct out_endpoint *row, struct out_cells *ret)
 
 void out_health_cells(const struct out_endpoint *row, struct out_cells *ret)
 {
-    char took[GOTEXT_MAX];
+    char took[DURATION_CHARS];
 
     *ret = (struct out_cells){0};
     add_str(ret, row->endpoint);
     add_bool(ret, !*row->error);
-    add_str(ret, go_duration(row->took_ns, took));
+    add_str(ret, duration_format(row->took_ns, took));
     add_str(ret, row->error);
 }
 

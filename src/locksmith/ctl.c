@@ -5,6 +5,7 @@
  */
 #include <stdarg.h>
 
+#include "base/duration.h"
 #include "base/help.h"
 #include "base/clock.h"
 #include "base/gotext.h"
@@ -69,9 +70,9 @@ static int which_machine(int argc, char **argv, struct local_names *own, struct 
 /* "3h12m", to the minute where there are any. */
 static void print_age(int64_t seconds)
 {
-    char out[GOTEXT_MAX];
+    char out[DURATION_CHARS];
     int64_t rounded = seconds >= 60 ? seconds / 60 * 60 : MAX(seconds, 0);
-    const char *text = go_duration((uint64_t)rounded * NS_PER_S, out);
+    const char *text = duration_format((uint64_t)rounded * NS_PER_S, out);
     int n = (int)strlen(text) - (seconds >= 60 ? 2 : 0); /* "0s" */
 
     printf("\t%.*s", n, text);

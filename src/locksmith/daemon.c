@@ -5,7 +5,7 @@
 #include <sys/signalfd.h>
 
 #include "base/clock.h"
-#include "base/gotext.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "locksmith/coordinator.h"
 #include "locksmith/local.h"
@@ -118,7 +118,7 @@ static int release(struct daemon *d, struct err *e)
 /* Undoes what is pending, or plans another try. 0, or -EINTR. */
 static int give_back(struct daemon *d)
 {
-    char text[GOTEXT_MAX];
+    char text[DURATION_CHARS];
     struct err e = {0};
     int r = release(d, &e);
 
@@ -130,7 +130,7 @@ static int give_back(struct daemon *d)
     d->give_ns = now_ns() + d->give_pause_ns;
     if (r < 0) {
         log_error(NAME, "Unlocking old locks failed", LOG_STR("error", e.msg),
-                  LOG_STR("retry-in", go_duration(d->give_pause_ns, text)));
+                  LOG_STR("retry-in", duration_format(d->give_pause_ns, text)));
     } else if (d->reboot.lock != LOCK_IF_STORE) {
         d->pending = NOTHING;
         d->reboot.machine.just_booted = false;
@@ -205,13 +205,13 @@ static int wait_for_need(struct daemon *d)
 
 static int wait_for_window(struct daemon *d)
 {
-    char text[GOTEXT_MAX];
+    char text[DURATION_CHARS];
     int64_t s;
     int r = 0;
 
     while (r == 0 && d->reboot.window && (s = window_wait_s(d->reboot.window, time(NULL))) > 0) {
         log_info(NAME, "Waiting for the reboot window",
-                 LOG_STR("for", go_duration((uint64_t)s * NS_PER_S, text)));
+                 LOG_STR("for", duration_format((uint64_t)s * NS_PER_S, text)));
         r = wait_for(d, (uint64_t)s * NS_PER_S);
     }
     return r;
@@ -245,9 +245,9 @@ static int drain(struct daemon *d, struct err *e)
 
 static int tell_users(struct daemon *d, struct err *e)
 {
-    char text[GOTEXT_MAX], message[GOTEXT_MAX + 32];
+    char text[DURATION_CHARS], message[DURATION_CHARS + 32];
 
-    go_duration(d->conf->login_delay_ns, text);
+    duration_format(d->conf->login_delay_ns, text);
     snprintf(message, sizeof message, "System reboot in %s!", text);
     if (users_tell(d->conf->utmp, message) == 0)
         return 0;
@@ -292,10 +292,10 @@ static int try_reboot(struct daemon *d, const struct step **ret_failed, struct e
 
 static int wait_to_retry(struct daemon *d, const struct step *failed, uint64_t ns, struct err *e)
 {
-    char text[GOTEXT_MAX];
+    char text[DURATION_CHARS];
 
     log_warn(NAME, failed ? failed->failure : CALLED_OFF, LOG_STR("error", e->msg),
-             LOG_STR("retry-in", go_duration(ns, text)));
+             LOG_STR("retry-in", duration_format(ns, text)));
     *e = (struct err){0};
     /* A machine that only waits for its turn has nothing to give back between two tries. */
     if (failed && failed->run == take_ticket && d->pending == NEW_TICKET)

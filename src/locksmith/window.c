@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "base/clock.h"
-#include "base/opt.h"
+#include "base/duration.h"
 
 #define DAY_S 86400
 
@@ -59,7 +59,7 @@ int window_parse(const char *start, const char *length, struct window *ret, stru
         r = parse_time(time, ret, e);
     if (r < 0)
         return r;
-    if (opt_parse_duration(length, &length_ns) < 0)
+    if (duration_parse(length, &length_ns) < 0)
         return err_say(e, ERR_CONFIG, "unable to parse duration: \"%s\"", length);
     ret->length_s = (int64_t)(length_ns / NS_PER_S);
     if (ret->length_s >= (ret->day < 0 ? DAY_S : 7 * DAY_S))

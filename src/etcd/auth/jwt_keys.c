@@ -6,7 +6,7 @@
 #include <openssl/rsa.h>
 
 #include "base/clock.h"
-#include "base/opt.h"
+#include "base/duration.h"
 #include "crypto/digest.h"
 #include "crypto/pkey.h"
 
@@ -53,7 +53,7 @@ static int take_option(struct jwt_conf *c, const char *name, const char *value, 
         free(*file);
         *file = *value ? xstrdup(value) : NULL;
     } else if (strcmp(name, "ttl") == 0) {
-        if (*value && opt_parse_duration(value, &c->ttl_ns) < 0)
+        if (*value && duration_parse(value, &c->ttl_ns) < 0)
             return err_set(e, ERR_CONFIG, "ttl '%s' is no duration, such as 10m", value);
     } else if (strcmp(name, "sign-method") == 0) {
         for (size_t i = 0; i < ARRAY_LEN(methods); i++)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/opt.h"
+#include "base/duration.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
@@ -18,7 +18,7 @@ static int parse(struct autocompact *a, const char *text, struct err *e)
         a->retention = a->periodic ? n * HOUR_NS : n;
         if (n <= INT64_MAX / (a->periodic ? HOUR_NS : 1))
             return 0;
-    } else if (a->periodic && opt_parse_duration(text, &a->retention) == 0) {
+    } else if (a->periodic && duration_parse(text, &a->retention) == 0) {
         return 0;
     }
     return err_set(e, ERR_CONFIG, "--auto-compaction-retention '%s': expected %s", text,

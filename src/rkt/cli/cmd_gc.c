@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "rkt/cli/delete.h"
 
 #define EMBRYO_NS (3600 * NS_PER_S) /* an embryo lives for microseconds */
@@ -25,20 +26,6 @@ static uint64_t age_ns(const struct collection *c, const struct pod *p)
         return 0;
     uint64_t then = (uint64_t)st.st_ctim.tv_sec * NS_PER_S + (uint64_t)st.st_ctim.tv_nsec;
     return c->now_ns > then ? c->now_ns - then : 0;
-}
-
-/* "30m0s", as Go prints durations of whole seconds. */
-static const char *go_duration(uint64_t ns, char out[static 48])
-{
-    uint64_t s = ns / NS_PER_S;
-
-    if (s >= 3600)
-        snprintf(out, 48, "%" PRIu64 "h%" PRIu64 "m%" PRIu64 "s", s / 3600, s / 60 % 60, s % 60);
-    else if (s >= 60)
-        snprintf(out, 48, "%" PRIu64 "m%" PRIu64 "s", s / 60, s % 60);
-    else
-        snprintf(out, 48, "%" PRIu64 "s", s);
-    return out;
 }
 
 /* ---- one pod of each place --------------------------------------------------------------------
@@ -86,13 +73,13 @@ static void remove_garbage(const struct collection *c, struct pod *p)
 
 static void remove_exited(const struct collection *c, struct pod *p)
 {
-    char text[48];
+    char text[DURATION_CHARS];
 
     if (age_ns(c, p) >= c->flags->grace_ns)
         remove_garbage(c, p);
     else
         cli_note("pod \"%s\" not removed: still within grace period (%s)", p->uuid,
-                 go_duration(c->flags->grace_ns, text));
+                 duration_format_seconds((int64_t)(c->flags->grace_ns / NS_PER_S), text));
 }
 
 /* ---- all of them ------------------------------------------------------------------------------

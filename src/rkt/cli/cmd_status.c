@@ -1,6 +1,7 @@
 #include "rkt/cli/cmd_pod.h"
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "rkt/cli/args.h"
 #include "rkt/cli/human.h"
 #include "rkt/cli/view.h"
@@ -49,7 +50,7 @@ static int parse_wait(const char *flag, const char *text, uint64_t *ret_ns, stru
     if (!text || strcmp(text, "false") == 0)
         return 0;
     *ret_ns = UINT64_MAX;
-    if (strcmp(text, "true") == 0 || opt_parse_duration(text, ret_ns) == 0)
+    if (strcmp(text, "true") == 0 || duration_parse(text, ret_ns) == 0)
         return 0;
     return err_set(
         e, ERR_USAGE,

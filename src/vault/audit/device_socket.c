@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/opt.h"
+#include "base/duration.h"
 #include "vault/audit/device.h"
 #include "vault/core/lookup.h"
 
@@ -46,7 +46,7 @@ static int parse_timeout(const char *text, uint64_t *ret, struct err *e)
     char *end;
 
     *ret = DEVICE_PATIENCE_NS;
-    if (!text || opt_parse_duration(text, ret) == 0)
+    if (!text || duration_parse(text, ret) == 0)
         return 0;
     errno = 0;
     unsigned long long s = strtoull(text, &end, 10);

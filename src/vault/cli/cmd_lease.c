@@ -1,3 +1,4 @@
+#include "base/duration.h"
 #include "vault/cli/api.h"
 #include "vault/cli/gotext.h"
 #include "vault/cli/output.h"
@@ -30,7 +31,7 @@ static int cmd_renew(struct cli *c, int argc, char **argv)
     struct api_secret *s;
     uint64_t ns = 0;
 
-    if (increment && *increment && opt_parse_duration(cli_duration(c, increment), &ns) < 0)
+    if (increment && *increment && duration_parse(cli_duration(c, increment), &ns) < 0)
         return cli_fail(c, 1,
                         "-increment: expected seconds or a duration such as 30m, found \"%s\"",
                         increment);

@@ -1,3 +1,4 @@
+#include "base/duration.h"
 #include "vault/cli/api.h"
 #include "vault/cli/output.h"
 
@@ -98,7 +99,7 @@ static int64_t increment(struct cli *c, const char *text)
 
     if (!text || !*text)
         return 0;
-    if (opt_parse_duration(cli_duration(c, text), &ns) < 0) {
+    if (duration_parse(cli_duration(c, text), &ns) < 0) {
         cli_fail(c, 1, "-increment: expected seconds or a duration such as 30m, found \"%s\"",
                  text);
         return -1;

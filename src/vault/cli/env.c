@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "http-client/http.h"
 #include "wire/config/hcl.h"
@@ -100,7 +101,7 @@ static int timeout_of(unsigned *ret_ms, struct err *e)
     if (!v)
         return 0;
     snprintf(text, sizeof text, "%s%s", v, v[strspn(v, "0123456789")] ? "" : "s");
-    if (opt_parse_duration(text, &ns) < 0 || ns / 1000000 > INT32_MAX)
+    if (duration_parse(text, &ns) < 0 || ns / 1000000 > INT32_MAX)
         return err_set(e, ERR_USAGE,
                        "VAULT_CLIENT_TIMEOUT: expected seconds or a duration such "
                        "as 30s, found '%.64s'",

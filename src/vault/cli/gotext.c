@@ -1,6 +1,7 @@
 #include "vault/cli/gotext.h"
 
 #include "base/buf.h"
+#include "base/duration.h"
 #include "http-client/http.h"
 
 static void append_value(struct buf *b, struct json *v);
@@ -72,23 +73,6 @@ char *go_quoted(struct cli *c, const struct json *list)
     return cli_str(c, buf_slice(&b));
 }
 
-char *go_duration(struct cli *c, int64_t seconds)
-{
-    uint64_t s = seconds < 0 ? -(uint64_t)seconds : (uint64_t)seconds;
-    uint64_t h = s / 3600, m = s / 60 % 60;
-    char text[64];
-    size_t n = 0;
-
-    text[0] = 0;
-    if (h)
-        n += (size_t)snprintf(text + n, sizeof text - n, "%" PRIu64 "h", h);
-    if (m)
-        n += (size_t)snprintf(text + n, sizeof text - n, "%" PRIu64 "m", m);
-    if (s % 60 || !s)
-        snprintf(text + n, sizeof text - n, "%" PRIu64 "s", s % 60);
-    return cli_fmt(c, "%s%s", seconds < 0 ? "-" : "", text);
-}
-
 static bool ends_with(struct slice s, const char *tail)
 {
     size_t n = strlen(tail);
@@ -112,10 +96,11 @@ bool go_is_duration(struct slice key)
 
 char *go_field(struct cli *c, struct slice key, const struct json *v)
 {
+    char text[DURATION_CHARS];
     int64_t seconds;
 
     if (v->kind == JSON_NUM && go_is_duration(key) && json_to_i64(v, &seconds) == 0)
-        return go_duration(c, seconds);
+        return cli_fmt(c, "%s", duration_format_short(seconds, text));
     return go_text(c, v);
 }
 

@@ -13,8 +13,6 @@
 char *go_text(struct cli *c, const struct json *v);
 /* %q of a list of strings: ["a" "b"]; NULL or null: []. */
 char *go_quoted(struct cli *c, const struct json *list);
-/* Seconds as "768h", "1h30m", "0s". */
-char *go_duration(struct cli *c, int64_t seconds);
 /* Whether upstream shows a field of that name as a duration. */
 bool go_is_duration(struct slice key);
 /* The value as go_text, or as a duration when the key says so and it is a whole number. */

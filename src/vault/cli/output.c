@@ -1,5 +1,6 @@
 #include "vault/cli/output.h"
 
+#include "base/duration.h"
 #include "vault/cli/gotext.h"
 #include "http-client/http.h"
 #include "vault/cli/table.h"
@@ -115,25 +116,28 @@ int output_map(struct cli *c, const struct json *map)
 
 static void lease_rows(struct table *t, struct cli *c, const struct api_secret *s)
 {
+    char text[DURATION_CHARS];
+
     if (s->lease_duration <= 0)
         return;
     if (s->lease_id.n) {
         table_pair(t, "lease_id", "%s", cli_str(c, s->lease_id));
-        table_pair(t, "lease_duration", "%s", go_duration(c, s->lease_duration));
+        table_pair(t, "lease_duration", "%s", duration_format_short(s->lease_duration, text));
         table_pair(t, "lease_renewable", "%s", s->renewable ? "true" : "false");
     } else {
-        table_pair(t, "refresh_interval", "%s", go_duration(c, s->lease_duration));
+        table_pair(t, "refresh_interval", "%s", duration_format_short(s->lease_duration, text));
     }
 }
 
 static void auth_rows(struct table *t, struct cli *c, const struct json *auth)
 {
+    char text[DURATION_CHARS];
     int64_t life = json_get_i64(auth, "lease_duration", 0);
     struct json *meta = json_get(auth, "metadata");
 
     table_pair(t, "token", "%s", cli_str(c, json_get_str(auth, "client_token")));
     table_pair(t, "token_accessor", "%s", cli_str(c, json_get_str(auth, "accessor")));
-    table_pair(t, "token_duration", "%s", life ? go_duration(c, life) : "∞");
+    table_pair(t, "token_duration", "%s", life ? duration_format_short(life, text) : "∞");
     table_pair(t, "token_renewable", "%s",
                json_get_bool(auth, "renewable", false) ? "true" : "false");
     table_pair(t, "token_policies", "%s", go_quoted(c, json_get(auth, "token_policies")));
@@ -146,11 +150,13 @@ static void auth_rows(struct table *t, struct cli *c, const struct json *auth)
 
 static void wrap_rows(struct table *t, struct cli *c, const struct json *w)
 {
+    char text[DURATION_CHARS];
     struct slice accessor = json_get_str(w, "wrapped_accessor");
 
     table_pair(t, "wrapping_token:", "%s", cli_str(c, json_get_str(w, "token")));
     table_pair(t, "wrapping_accessor:", "%s", cli_str(c, json_get_str(w, "accessor")));
-    table_pair(t, "wrapping_token_ttl:", "%s", go_duration(c, json_get_i64(w, "ttl", 0)));
+    table_pair(t, "wrapping_token_ttl:", "%s",
+               duration_format_short(json_get_i64(w, "ttl", 0), text));
     table_pair(t, "wrapping_token_creation_time:", "%s",
                go_time(c, json_get_str(w, "creation_time")));
     table_pair(t, "wrapping_token_creation_path:", "%s",

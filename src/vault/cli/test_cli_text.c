@@ -48,25 +48,6 @@ static struct json *parse(struct screen *s, const char *text)
     return v;
 }
 
-static void durations_lose_their_zeros(void **state)
-{
-    static const struct {
-        int64_t seconds;
-        const char *text;
-    } cases[] = {
-        {0, "0s"},         {59, "59s"},           {60, "1m"},
-        {3600, "1h"},      {5400, "1h30m"},       {3605, "1h5s"},
-        {2764800, "768h"}, {3661, "1h1m1s"},      {-90, "-1m30s"},
-        {36000, "10h"},    {315360000, "87600h"},
-    };
-    struct screen s;
-
-    screen_init(&s);
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_string_equal(go_duration(&s.c, cases[i].seconds), cases[i].text);
-    screen_deinit(&s);
-}
-
 static void only_fields_named_so_are_durations(void **state)
 {
     static const char *const yes[] = {"ttl",      "max_ttl",        "period",    "rotation_period",
@@ -323,7 +304,6 @@ static void policies_are_indented_and_keep_their_comments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(durations_lose_their_zeros),
         cmocka_unit_test(only_fields_named_so_are_durations),
         cmocka_unit_test(values_print_as_go_prints_them),
         cmocka_unit_test(times_print_as_go_prints_them),

@@ -1,7 +1,7 @@
 #include "vault/core/field.h"
 
 #include "base/clock.h"
-#include "base/opt.h"
+#include "base/duration.h"
 #include "base/rfc3339.h"
 
 #define NUMBER_TEXT_MAX 64 /* digits of what can be a number of 64 bits, or a duration */
@@ -57,7 +57,7 @@ static int days_or_go(struct slice s, int64_t *ret)
         return __builtin_mul_overflow(days, 86400, ret) ? -EINVAL : 0;
     memcpy(text, s.p, s.n);
     text[s.n] = 0;
-    if (opt_parse_duration(text, &ns) < 0)
+    if (duration_parse(text, &ns) < 0)
         return -EINVAL;
     *ret = (int64_t)(ns / NS_PER_S);
     return 0;

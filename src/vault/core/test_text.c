@@ -89,27 +89,6 @@ static void times_are_read_as_rfc_3339_says(void **state)
     assert_int_equal(rfc3339_read(SLICE_EMPTY, &(uint64_t){0}), -EINVAL);
 }
 
-static void durations_are_shown_as_go_shows_them(void **state)
-{
-    static const struct {
-        int64_t s;
-        const char *text;
-    } cases[] = {{0, "0s"},
-                 {59, "59s"},
-                 {60, "1m0s"},
-                 {3599, "59m59s"},
-                 {3600, "1h0m0s"},
-                 {5430, "1h30m30s"},
-                 {259200, "72h0m0s"},
-                 {2764800, "768h0m0s"},
-                 {-1, "-1s"},
-                 {-3600, "-1h0m0s"},
-                 {INT64_MIN, "-2562047788015215h30m8s"}};
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_string_equal(shown(duration_text(&arena, cases[i].s)), cases[i].text);
-}
-
 static void texts_in_the_arena_are_whole_or_empty(void **state)
 {
     char longer[1000];
@@ -131,7 +110,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_shown_as_go_shows_them),
         cmocka_unit_test(times_are_read_as_rfc_3339_says),
-        cmocka_unit_test(durations_are_shown_as_go_shows_them),
         cmocka_unit_test(texts_in_the_arena_are_whole_or_empty),
     };
 

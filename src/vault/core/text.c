@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/rfc3339.h"
 #include "vault/core/request.h"
 
@@ -54,13 +55,7 @@ struct slice time_rfc3339(struct arena *a, uint64_t ns)
 
 struct slice duration_text(struct arena *a, int64_t seconds)
 {
-    const char *sign = seconds < 0 ? "-" : "";
-    uint64_t s = seconds < 0 ? -(uint64_t)seconds : (uint64_t)seconds;
+    char *text = arena_alloc(a, DURATION_CHARS);
 
-    if (s < 60)
-        return arena_fmt(a, "%s%us", sign, (unsigned)s);
-    if (s < 3600)
-        return arena_fmt(a, "%s%um%us", sign, (unsigned)(s / 60), (unsigned)(s % 60));
-    return arena_fmt(a, "%s%" PRIu64 "h%um%us", sign, s / 3600, (unsigned)(s / 60 % 60),
-                     (unsigned)(s % 60));
+    return slice_str(text ? duration_format_seconds(seconds, text) : NULL);
 }
