@@ -7,10 +7,10 @@ lib_base = static_library('base',
 dep_base = declare_dependency(link_with: lib_base, include_directories: inc)
 
 foreach name : ['arena', 'backoff', 'base64', 'buf', 'clock', 'crc32c', 'duration', 'err', 'file', 'goquote', 'help', 'hex', 'json_write', 'list', 'log',
-                'map', 'map_fault', 'mempool', 'metrics', 'notify', 'opt', 'rng', 'shell', 'slice',
+                'map', 'map_fault', 'mempool', 'metrics', 'notify', 'opt', 'rfc3339', 'rng', 'shell', 'slice',
                 'utf8']
   unit_tests += [['base', name, files('test_' + name + '.c'), dep_base]]
 endforeach
-foreach name : ['base64', 'duration', 'json_write', 'lmdb_pages']
+foreach name : ['base64', 'duration', 'json_write', 'lmdb_pages', 'rfc3339']
   fuzz_targets += [['base', name, files('fuzz_' + name + '.c'), dep_base]]
 endforeach

@@ -2,6 +2,8 @@
  * What other members ask of us. Each page checks in the order and answers in the words that
  * upstream's members know (rafthttp, http.go).
  */
+#include "base/clock.h"
+#include "base/rfc3339.h"
 #include "etcd/peer/peers_internal.h"
 #include "wire/etcd_version.h"
 
@@ -227,14 +229,10 @@ static void message_page(struct peers *p, struct http_exchange *x)
 
 static void probing_page(struct peers *p, struct http_exchange *x)
 {
-    struct timespec now;
-    struct tm tm;
-    char day[32], text[80];
+    char now[RFC3339_CHARS], text[80];
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &tm);
-    strftime(day, sizeof day, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(text, sizeof text, "{\"OK\":true,\"Now\":\"%s.%09ldZ\"}\n", day, now.tv_nsec);
+    rfc3339_write_fixed(clock_wall_ns(&clock_system), 9, now);
+    snprintf(text, sizeof text, "{\"OK\":true,\"Now\":\"%s\"}\n", now);
     http_reply(x, 200, "text/plain; charset=utf-8", slice_str(text));
 }
 

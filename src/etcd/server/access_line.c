@@ -2,11 +2,11 @@
 #include "etcd/server/access_log.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/json_write.h"
+#include "base/rfc3339.h"
 #include "wire/grpc/grpc_text.h"
 #include "wire/http/http.h"
 
@@ -42,12 +42,9 @@ static void put_number(struct json_writer *w, const char *name, uint64_t n)
 
 static void put_time(struct json_writer *w, uint64_t wall_ns)
 {
-    time_t seconds = (time_t)(wall_ns / NS_PER_S);
-    struct tm t;
-    char text[64];
-    size_t n = strftime(text, sizeof text, "%FT%T", gmtime_r(&seconds, &t));
+    char text[RFC3339_CHARS];
 
-    snprintf(text + n, sizeof text - n, ".%06uZ", (unsigned)(wall_ns % NS_PER_S / NS_PER_US));
+    rfc3339_write_fixed(wall_ns, 6, text);
     put_text(w, "ts", text);
 }
 

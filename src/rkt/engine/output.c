@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/rfc3339.h"
 #include "base/utf8.h"
 
 #define BATCH_MAX (4 * OUTPUT_LINE_MAX) /* lines written at once; empty ones grow most */
@@ -25,14 +26,10 @@ void stream_deinit(struct stream *s)
 int output_log_line(struct buf *out, uint64_t wall_ns, const char *stream, bool whole,
                     struct slice text)
 {
-    time_t s = (time_t)(wall_ns / NS_PER_S);
-    char when[32];
-    struct tm tm;
+    char when[RFC3339_CHARS];
 
-    gmtime_r(&s, &tm);
-    strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &tm);
-    int r = buf_printf(out, "%s.%09uZ %s %c ", when, (unsigned)(wall_ns % NS_PER_S), stream,
-                       whole ? 'F' : 'P');
+    rfc3339_write_fixed(wall_ns, 9, when);
+    int r = buf_printf(out, "%s %s %c ", when, stream, whole ? 'F' : 'P');
     if (r == 0)
         r = buf_append_slice(out, text);
     return r < 0 ? r : buf_append_byte(out, '\n');

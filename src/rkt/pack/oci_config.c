@@ -1,4 +1,5 @@
 /* oci_config: an image manifest in OCI's words. Pure. */
+#include "base/rfc3339.h"
 #include "rkt/appc/types.h"
 #include "rkt/pack/build.h"
 
@@ -87,12 +88,9 @@ static struct json *settings(struct arena *a, const struct build *b)
 
 static struct json *created(struct arena *a, int64_t seconds)
 {
-    time_t t = seconds == TAR_KEEP_TIMES ? 0 : (time_t)seconds;
-    char text[32];
-    struct tm tm;
+    char text[RFC3339_CHARS];
 
-    gmtime_r(&t, &tm);
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+    rfc3339_write_seconds(seconds == TAR_KEEP_TIMES ? 0 : seconds, text);
     return json_fmt(a, "%s", text);
 }
 

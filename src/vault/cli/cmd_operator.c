@@ -1,6 +1,7 @@
 /* operator: keys of the barrier, members, usage, diagnose. */
 #include <time.h>
 
+#include "base/rfc3339.h"
 #include "vault/cli/api.h"
 #include "vault/cli/gotext.h"
 #include "vault/cli/output.h"
@@ -19,22 +20,16 @@ static int cmd_step_down(struct cli *c, int argc, char **argv)
     return 0;
 }
 
-/* RFC 822 as Go writes it, "22 Jul 23 05:20 UTC", of the date and time in front of an RFC 3339. */
+/* RFC 822 as Go writes it, "22 Jul 23 05:20 UTC", of an RFC 3339 time. Others are unchanged. */
 static char *rfc822(struct cli *c, struct slice s)
 {
-    struct tm tm = {0};
+    int64_t seconds;
+    struct tm tm;
     char text[64];
-    const char *rest = strptime(cli_str(c, s), "%Y-%m-%dT%H:%M:%S", &tm);
 
-    if (!rest)
+    if (rfc3339_read_seconds(s, &seconds) < 0)
         return cli_str(c, s);
-    const char *zone = rest + strspn(rest, ".0123456789");
-    time_t at = timegm(&tm);
-    if (*zone == '+' || *zone == '-') {
-        long hours = strtol(zone + 1, NULL, 10),
-             minutes = strlen(zone) == 6 ? strtol(zone + 4, NULL, 10) : 0;
-        at -= (*zone == '+' ? 1 : -1) * (hours * 3600 + minutes * 60);
-    }
+    const time_t at = seconds;
     gmtime_r(&at, &tm);
     strftime(text, sizeof text, "%d %b", &tm); /* the year has two digits there */
     return cli_fmt(c, "%s %02d %02d:%02d UTC", text, tm.tm_year % 100, tm.tm_hour, tm.tm_min);

@@ -38,9 +38,4 @@ int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_ce
 /* Whether the role takes a request's key. 0 or -EINVAL. */
 int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, struct err *e);
 
-/* "2023-08-24T13:19:12Z". */
-struct slice pki_time_text(struct arena *a, int64_t unix_s);
-/* RFC 3339, years up to 9999 (IEEE 802.1AR wants the last one). 0 or -EINVAL. */
-int pki_time_parse(struct slice s, int64_t *ret_unix_s);
-
 #endif

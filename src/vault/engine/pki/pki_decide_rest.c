@@ -1,59 +1,10 @@
 /* Times, usages and keys of the certificate to be made. */
-#include <time.h>
-
+#include "base/rfc3339.h"
 #include "base/util.h"
 #include "vault/core/request.h"
 #include "vault/engine/pki/pki_decide.h"
 
 #define YEAR_9999_END_S 253402300799 /* the last second X.509 can tell */
-
-struct slice pki_time_text(struct arena *a, int64_t unix_s)
-{
-    char text[32];
-    time_t t = unix_s;
-    struct tm tm;
-    size_t n;
-
-    if (!gmtime_r(&t, &tm))
-        return SLICE_EMPTY;
-    n = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-    return slice_of(arena_dup(a, text, n), n);
-}
-
-/* "Z", "+01:00": seconds east of Greenwich. */
-static int zone(const char *p, int64_t *ret)
-{
-    int h, m, used = 0;
-
-    *ret = 0;
-    if (strcmp(p, "Z") == 0 || strcmp(p, "z") == 0)
-        return 0;
-    if ((*p != '+' && *p != '-') || sscanf(p + 1, "%2d:%2d%n", &h, &m, &used) != 2 || used != 5 ||
-        p[6] || h > 23 || m > 59)
-        return -EINVAL;
-    *ret = (*p == '-' ? -1 : 1) * (h * 3600 + m * 60);
-    return 0;
-}
-
-int pki_time_parse(struct slice s, int64_t *ret)
-{
-    struct tm tm = {0};
-    char text[64];
-    int64_t east;
-    const char *p;
-
-    if (s.n == 0 || s.n >= sizeof(text))
-        return -EINVAL;
-    memcpy(text, s.p, s.n);
-    text[s.n] = '\0';
-    p = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    if (p && *p == '.')
-        p += 1 + strspn(p + 1, "0123456789");
-    if (!p || zone(p, &east) < 0)
-        return -EINVAL;
-    *ret = timegm(&tm) - east;
-    return *ret >= 0 && *ret <= YEAR_9999_END_S ? 0 : -EINVAL;
-}
 
 static int64_t max_ttl(const struct pki_role *role, const struct pki_bounds *b)
 {
@@ -84,20 +35,22 @@ static void cut_end(struct arena *a, const struct pki_role *role, const struct p
                     int64_t *end, struct slice *ret_warning)
 {
     int64_t last = MIN(max_ttl(role, b), YEAR_9999_END_S - b->now_s) + b->now_s;
+    char asked[RFC3339_CHARS], used[RFC3339_CHARS];
 
     if (*end <= last)
         return;
-    struct slice asked = pki_time_text(a, *end), used = pki_time_text(a, last);
+    rfc3339_write_seconds(*end, asked);
+    rfc3339_write_seconds(last, used);
     *ret_warning = arena_fmt(a,
-                             "not_after \"%.*s\" is later than the permitted maxTTL allows, so "
-                             "\"%.*s\" is being used",
-                             (int)asked.n, asked.p, (int)used.n, used.p);
+                             "not_after \"%s\" is later than the permitted maxTTL allows, so "
+                             "\"%s\" is being used",
+                             asked, used);
     *end = last;
 }
 
-static int within_ca(struct arena *a, const struct pki_bounds *b, int64_t *end, struct err *e)
+static int within_ca(const struct pki_bounds *b, int64_t *end, struct err *e)
 {
-    struct slice asked, ca;
+    char asked[RFC3339_CHARS], ca[RFC3339_CHARS];
 
     if (!b->has_ca || *end <= b->ca_not_after_s || b->leaf == PKI_LEAF_PERMIT)
         return 0;
@@ -105,12 +58,12 @@ static int within_ca(struct arena *a, const struct pki_bounds *b, int64_t *end, 
         *end = b->ca_not_after_s;
         return 0;
     }
-    asked = pki_time_text(a, *end);
-    ca = pki_time_text(a, b->ca_not_after_s);
+    rfc3339_write_seconds(*end, asked);
+    rfc3339_write_seconds(b->ca_not_after_s, ca);
     err_set(e, ERR_USAGE,
-            "cannot satisfy request, as TTL would result in notAfter of %.*s that is beyond the "
-            "expiration of the CA certificate at %.*s",
-            (int)asked.n, asked.p, (int)ca.n, ca.p);
+            "cannot satisfy request, as TTL would result in notAfter of %s that is beyond the "
+            "expiration of the CA certificate at %s",
+            asked, ca);
     return -EINVAL;
 }
 
@@ -134,7 +87,8 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
     }
     if (!fixed.n) {
         end_by_ttl(a, role, ask->ttl_s, b, &ret->not_after_s, ret_warning);
-    } else if (pki_time_parse(fixed, &ret->not_after_s) < 0) {
+    } else if (rfc3339_read_seconds(fixed, &ret->not_after_s) < 0 || ret->not_after_s < 0 ||
+               ret->not_after_s > YEAR_9999_END_S) {
         err_set(e, ERR_USAGE,
                 "not_after \"%.*s\" is no time of RFC 3339, such as "
                 "2030-01-02T15:04:05Z",
@@ -143,7 +97,7 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
     }
     if (fixed.n && !role->not_after.n) /* the role's own is the operator's word */
         cut_end(a, role, b, &ret->not_after_s, ret_warning);
-    return within_ca(a, b, &ret->not_after_s, e);
+    return within_ca(b, &ret->not_after_s, e);
 }
 
 static void add_eku(struct pki_strs *l, struct slice oid)

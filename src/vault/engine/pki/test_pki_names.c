@@ -179,6 +179,8 @@ static void validity_is_bounded_by_role_mount_and_issuer(void **state)
         {0, 0, 0, "1970-01-01T00:18:20Z", "1970-01-01T00:20:00Z", 0, 1100, false},
         {0, 0, 50, "", "1970-01-01T00:20:00Z", 0, -1, false},
         {0, 0, 0, "", "tomorrow", 0, -1, false},
+        {0, 0, 0, "", "1969-12-31T23:59:59Z", 0, -1, false},
+        {0, 0, 0, "9999-12-31T23:59:59-01:00", "", PKI_LEAF_PERMIT, -1, false},
         {0, 0, 0, "", "9999-12-31T23:59:59Z", PKI_LEAF_PERMIT, 1500, true},
         {0, 300, 0, "", "1970-01-01T00:21:40Z", PKI_LEAF_PERMIT, 1300, false},
         {0, 300, 0, "", "1970-01-01T00:21:41Z", PKI_LEAF_PERMIT, 1300, true},
@@ -209,29 +211,6 @@ static void validity_is_bounded_by_role_mount_and_issuer(void **state)
     arena_deinit(&a);
 }
 
-static void times_are_read_as_rfc_3339(void **state)
-{
-    static const struct {
-        const char *text;
-        int64_t s; /* -1: refused */
-    } cases[] = {
-        {"1970-01-01T00:00:01Z", 1},        {"1970-01-01T01:00:01+01:00", 1},
-        {"1970-01-01T00:00:01.5Z", 1},      {"2023-11-14T22:13:20Z", 1700000000},
-        {"1969-12-31T23:59:59Z", -1},       {"2023-11-14", -1},
-        {"2023-11-14T22:13:20", -1},        {"2023-11-14T22:13:20+1:00", -1},
-        {"2023-11-14T22:13:20Zjunk", -1},   {"", -1},
-        {"2023-11-14T22:13:20+01:00x", -1},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        int64_t s = 0;
-        int r = pki_time_parse(slice_str(cases[i].text), &s);
-
-        if (r != (cases[i].s < 0 ? -EINVAL : 0) || (r == 0 && s != cases[i].s))
-            fail_msg("%s: %d %" PRId64, cases[i].text, r, s);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,7 +221,6 @@ int main(void)
         cmocka_unit_test(other_names_go_by_oid_and_glob),
         cmocka_unit_test(usages_have_short_and_long_names),
         cmocka_unit_test(validity_is_bounded_by_role_mount_and_issuer),
-        cmocka_unit_test(times_are_read_as_rfc_3339),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
