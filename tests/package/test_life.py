@@ -126,7 +126,7 @@ def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_fo
         m.wait_for(f"journalctl _PID={pid} | grep 'not ready yet'")  # after twice the time-out
         assert (m.show("stead-etcd", "ActiveState"), m.show("stead-etcd", "MainPID")) == ("activating", pid)
         assert "stead-etcd" not in m.show("multi-user.target", "After")
-        assert "stead-etcd is not ready after 60 seconds: waiting for a leader" in m.sh("dpkg-reconfigure stead-etcd")
+        assert "stead-etcd is not ready after 10 seconds: waiting for a leader" in m.sh("STEAD_WAIT_S=10 dpkg-reconfigure stead-etcd")
         install(m, "stead-confd", "stead-consul-template", "stead-locksmith")
         m.sh(f"systemctl start {' '.join(TOOLS)} && {APT} purge stead-confd stead-consul-template stead-locksmith")
         m.sh("systemctl reset-failed")
@@ -135,6 +135,17 @@ def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_fo
         m.sh(f"""systemctl stop stead-etcd && rm -r {limit} && systemctl daemon-reload && mv /tmp/etcd.yaml /etc/stead/
                  cd /var/lib/stead-etcd && if [ -d data.alone ]; then rm -rf data && mv data.alone data; fi
                  systemctl start stead-etcd""")
+
+
+def test_an_upgrade_does_not_wait_for_ever_for_stead_up(m):
+    never_ready = "/run/systemd/system/stead.service.d"
+    m.sh(f"""mkdir -p {never_ready} && printf '[Service]\\nExecStart=\\nExecStart=sleep infinity\\n' >{never_ready}/sleep.conf
+             systemctl daemon-reload && systemctl enable --now --no-block stead""")
+    try:
+        assert "stead is not ready after 10 seconds" in m.sh("STEAD_WAIT_S=10 dpkg-reconfigure stead")
+        assert m.show("stead", "ActiveState") == "activating"
+    finally:
+        m.sh(f"systemctl disable --now stead && rm -r {never_ready} && systemctl daemon-reload && rmdir /var/lib/stead")
 
 
 def test_the_store_with_tls_and_a_log_file(m):
