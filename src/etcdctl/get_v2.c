@@ -65,7 +65,7 @@ void get_v2_print(const struct ctl *ctl, const char *key, uint64_t v3_ns)
 
     arena_init(&a, V2_ANSWER_MAX);
     if (request(ctl, key, v3_ns, &a, &reply) == 0 && has_value(&reply)) {
-        fputs("(v3 has no such key. This is its value in the v2 API.)\n", stderr);
+        (void)fputs("(v3 has no such key. This is its value in the v2 API.)\n", stderr);
         print2_answer(ctl->out.f, "simple", &reply);
     }
     arena_deinit(&a);
