@@ -48,8 +48,8 @@ if get_option('tests')
     link_args: engine_static ? ['-static-pie'] : []) # tests/rkt/test_engine_crash.py
   executable('rkt-probe', '../tests/rkt/probe.c', include_directories: inc, override_options: ['b_sanitize=none'],
     link_args: ['-static']) # tries to break out of a pod: tests/rkt/test_escape.py
-  executable('mock-machine', '../tests/e2e/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
+  executable('mock-machine', '../tests/tools/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
   executable('store-put', '../tests/e2e/store_put.c', dependencies: dep_etcd_store, include_directories: inc)
-  executable('follow-keys', '../tests/e2e/follow/main.c', dependencies: dep_etcd_client, include_directories: inc)
-  executable('template-render', '../tests/e2e/template/render.c', dependencies: dep_template, include_directories: inc)
+  executable('follow-keys', '../tests/tools/follow/main.c', dependencies: dep_etcd_client, include_directories: inc)
+  executable('template-render', '../tests/tools/template/render.c', dependencies: dep_template, include_directories: inc)
 endif

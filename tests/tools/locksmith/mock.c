@@ -1,4 +1,4 @@
-/* mock-machine FILE: update_engine and logind on a private bus, for tests/e2e/test_locksmith.py.
+/* mock-machine FILE: update_engine and logind on a private bus, for tests/tools/test_locksmith.py.
  * What is asked of logind is written to FILE; a name "FILE.no" makes it refuse, and
  * "FILE.busy" makes it say that a shutdown is under way. Nothing reboots. */
 #include <systemd/sd-bus.h>

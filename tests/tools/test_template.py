@@ -14,7 +14,7 @@ import pytest
 from harness.api import ROOT
 from harness.server import etcd_binary
 
-HERE = ROOT / "tests/e2e/template"
+HERE = ROOT / "tests/tools/template"
 sys.path.insert(0, str(HERE))
 
 import cases  # noqa: E402

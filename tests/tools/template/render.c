@@ -1,5 +1,5 @@
 /* Runs the templates of standard input, one JSON object a line, and writes what came of each: the
- * counterpart of render.go, with the same functions. tests/e2e/test_template.py compares them. */
+ * counterpart of render.go, with the same functions. tests/tools/test_template.py compares them. */
 #include "base/file.h"
 #include "base/gotext.h"
 #include "template/gotime.h"
