@@ -20,11 +20,24 @@ int ip_parse(struct slice text, struct ip *ret)
     return -EINVAL;
 }
 
+struct ip ip_from_sockaddr(const struct sockaddr *sa)
+{
+    const struct sockaddr_in *v4 = (const void *)sa;
+    const struct sockaddr_in6 *v6 = (const void *)sa;
+    struct ip a = {0};
+
+    if (!sa || (sa->sa_family != AF_INET && sa->sa_family != AF_INET6))
+        return a;
+    a.family = (uint8_t)sa->sa_family;
+    memcpy(a.b, a.family == AF_INET ? (const void *)&v4->sin_addr : &v6->sin6_addr, ip_len(&a));
+    return a;
+}
+
 static int parse_bits(struct slice digits, unsigned max, uint8_t *ret)
 {
     unsigned bits = 0;
 
-    if (digits.n == 0 || digits.n > 3 || (digits.n > 1 && digits.p[0] == '0'))
+    if (digits.n == 0 || digits.n > 3)
         return -EINVAL;
     for (size_t i = 0; i < digits.n; i++) {
         if (digits.p[i] < '0' || digits.p[i] > '9')
@@ -35,17 +48,26 @@ static int parse_bits(struct slice digits, unsigned max, uint8_t *ret)
     return bits > max ? -EINVAL : 0;
 }
 
+int cidr_parse_lenient(struct slice text, struct cidr *ret)
+{
+    const uint8_t *slash = text.n ? memchr(text.p, '/', text.n) : NULL;
+    size_t n = slash ? (size_t)(slash - text.p) : text.n;
+
+    *ret = (struct cidr){0};
+    if (ip_parse(slice_of(text.p, n), &ret->ip) < 0)
+        return -EINVAL;
+    ret->bits = (uint8_t)(ip_len(&ret->ip) * 8);
+    return slash ? parse_bits(slice_skip(text, n + 1), ret->bits, &ret->bits) : 0;
+}
+
 int cidr_parse(struct slice text, struct cidr *ret)
 {
     const uint8_t *slash = text.n ? memchr(text.p, '/', text.n) : NULL;
 
     *ret = (struct cidr){0};
-    if (!slash)
+    if (!slash || (text.p + text.n - slash > 2 && slash[1] == '0'))
         return -EINVAL;
-    size_t n = (size_t)(slash - text.p);
-    int r = ip_parse(slice_of(text.p, n), &ret->ip);
-    return r < 0 ? r
-                 : parse_bits(slice_skip(text, n + 1), (unsigned)ip_len(&ret->ip) * 8, &ret->bits);
+    return cidr_parse_lenient(text, ret);
 }
 
 const char *ip_text(const struct ip *a, char out[static IP_TEXT])
@@ -64,6 +86,25 @@ const char *cidr_text(const struct cidr *c, char out[static CIDR_TEXT])
     if (c->ip.family)
         snprintf(out, CIDR_TEXT, "%s/%u", ip_text(&c->ip, ip), c->bits);
     return out;
+}
+
+struct ip ip_to_v6(struct ip a)
+{
+    struct ip mapped = {.family = AF_INET6, .b = {[10] = 0xff, [11] = 0xff}};
+
+    if (a.family != AF_INET)
+        return a;
+    memcpy(mapped.b + 12, a.b, 4);
+    return mapped;
+}
+
+bool ip_is_loopback(const struct ip *a)
+{
+    static const struct cidr v4 = {{AF_INET6, {[10] = 0xff, [11] = 0xff, [12] = 127}}, 96 + 8};
+    static const struct ip v6 = {AF_INET6, {[15] = 1}};
+    struct ip mapped = ip_to_v6(*a);
+
+    return ip_eq(a, &v6) || cidr_contains(&v4, &mapped);
 }
 
 bool ip_eq(const struct ip *a, const struct ip *b)
@@ -127,4 +168,24 @@ bool cidr_contains(const struct cidr *c, const struct ip *a)
         return false;
     struct ip x = cidr_first(c), y = cidr_first(&other);
     return ip_eq(&x, &y);
+}
+
+bool cidr_valid(struct slice text)
+{
+    struct cidr c;
+
+    return cidr_parse_lenient(text, &c) == 0;
+}
+
+bool cidr_matches(struct slice network, const char *address)
+{
+    struct cidr c;
+    struct ip a;
+
+    if (cidr_parse_lenient(network, &c) < 0 || ip_parse(slice_str(address), &a) < 0)
+        return false;
+    if (c.ip.family == AF_INET)
+        c = (struct cidr){ip_to_v6(c.ip), (uint8_t)(96 + c.bits)};
+    a = ip_to_v6(a);
+    return cidr_contains(&c, &a);
 }

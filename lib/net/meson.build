@@ -2,4 +2,7 @@
 lib_net = static_library('net', 'iface.c', 'ip.c', 'nft.c', 'nl.c', include_directories: inc, dependencies: dep_base)
 dep_net = declare_dependency(link_with: lib_net, dependencies: dep_base)
 
-unit_tests += [['net', 'ip', files('test_ip.c'), dep_net]]
+foreach name : ['ip', 'nl']
+  unit_tests += [['net', name, files('test_' + name + '.c'), dep_net]]
+endforeach
+fuzz_targets += [['net', 'ip', files('fuzz_ip.c'), dep_net]]

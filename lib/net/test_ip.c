@@ -5,6 +5,8 @@
 
 #include <cmocka.h>
 
+#include <arpa/inet.h>
+
 #include "base/util.h"
 #include "net/ip.h"
 
@@ -81,6 +83,76 @@ static void families_do_not_mix(void **state)
     assert_false(cidr_contains(&all, &a));
 }
 
+static void networks_hold_addresses(void **state)
+{
+    const struct {
+        const char *net, *addr;
+        bool in;
+    } cases[] = {
+        {"127.0.0.1", "127.0.0.1", true},
+        {"127.0.0.1", "127.0.0.2", false},
+        {"10.0.0.0/9", "10.127.1.1", true},
+        {"10.0.0.0/9", "10.128.1.1", false},
+        {"0.0.0.0/0", "1.2.3.4", true},
+        {"0.0.0.0/0", "::1", false},
+        {"::/0", "::1", true},
+        {"2001:db8::/33", "2001:db8:7fff::1", true},
+        {"2001:db8::/33", "2001:db8:8000::1", false},
+        {"10.0.0.0/33", "10.0.0.1", false},
+        {"10.0.0.0/", "10.0.0.0", false},
+        {"10.0.0.0/-1", "10.0.0.0", false},
+        {"", "10.0.0.0", false},
+        {"10.0.0.0/8", "", false},
+        {"10.0.0.0/008", "10.1.2.3", true},
+        {"10.0.0.0/0008", "10.1.2.3", false},
+        {"10.0.0.0/264", "10.1.2.3", false},
+        {"10.0.0.0/8", "::ffff:10.1.2.3", true},
+        {"::ffff:10.0.0.0/104", "10.1.2.3", true},
+        {"::ffff:10.0.0.0/104", "11.1.2.3", false},
+        {"::/0", "10.1.2.3", true},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        if (cidr_matches(slice_str(cases[i].net), cases[i].addr) != cases[i].in)
+            fail_msg("%s in %s", cases[i].addr, cases[i].net);
+    assert_true(cidr_valid(slice_str("10.0.0.0/8")));
+    assert_false(cidr_valid(slice_str("10.0.0.0/8 ")));
+}
+
+static void loopback_is_known_in_both_families(void **state)
+{
+    static const struct {
+        const char *text;
+        bool loopback;
+    } cases[] = {
+        {"127.0.0.1", true},   {"127.255.0.9", true}, {"::1", true}, {"::ffff:127.0.0.2", true},
+        {"128.0.0.1", false},  {"0.0.0.1", false},    {"::", false}, {"7f00::1", false},
+        {"::127.0.0.1", false}};
+    struct ip a;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(ip_parse(slice_str(cases[i].text), &a), 0);
+        assert_int_equal(ip_is_loopback(&a), cases[i].loopback);
+    }
+}
+
+static void a_socket_address_gives_its_ip_address(void **state)
+{
+    const struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_addr = {htonl(0x0a010203)}};
+    const struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    const struct sockaddr other = {.sa_family = AF_UNIX};
+    const struct {
+        const void *sa;
+        const char *text;
+    } cases[] = {{&v4, "10.1.2.3"}, {&v6, "::1"}, {&other, ""}, {NULL, ""}};
+    char out[IP_TEXT];
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct ip a = ip_from_sockaddr(cases[i].sa);
+        assert_string_equal(ip_text(&a, out), cases[i].text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -89,6 +161,9 @@ int main(void)
         cmocka_unit_test(a_network_has_a_first_and_a_last_address),
         cmocka_unit_test(addresses_follow_each_other_over_every_byte),
         cmocka_unit_test(families_do_not_mix),
+        cmocka_unit_test(networks_hold_addresses),
+        cmocka_unit_test(loopback_is_known_in_both_families),
+        cmocka_unit_test(a_socket_address_gives_its_ip_address),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

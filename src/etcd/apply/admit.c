@@ -1,12 +1,11 @@
 #include "etcd/apply/admit.h"
 
-#include <arpa/inet.h>
-
 #include "base/utf8.h"
 #include "etcd/apply/apply.h"
 #include "etcd/apply/entry.h"
 #include "etcd/apply/txn.h"
 #include "etcd/v2/history.h"
+#include "net/ip.h"
 #include "wire/pb/pb.h"
 
 #define CASE(name) STEADPB__RAFT_REQUEST__REQUEST_##name
@@ -248,15 +247,15 @@ static bool is_plain_url(const char *url)
     static const char name_letters[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
     const char *scheme_end = strstr(url, "://"), *colon = strrchr(url, ':');
-    struct in6_addr address;
+    struct ip address;
 
     if (!scheme_end || colon == scheme_end || colon[1 + strspn(colon + 1, "0123456789")])
         return false;
     const char *host = scheme_end + strlen("://");
     if (host[0] != '[' || colon[-1] != ']')
         return host + strspn(host, name_letters) == colon;
-    cleanup_free char *text = xasprintf("%.*s", (int)(colon - host - 2), host + 1);
-    return inet_pton(AF_INET6, text, &address) == 1;
+    return ip_parse(slice_of(host + 1, (size_t)(colon - host - 2)), &address) == 0 &&
+           address.family == AF_INET6;
 }
 
 static int prepare_change(const struct admit_ctx *x, const struct admit_request *q,

@@ -2,38 +2,27 @@
  * address, and once it is added, the cluster may lack the quorum to correct anything. */
 #include "etcd/server/server_internal.h"
 
-#include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <limits.h>
 #include <strings.h>
 
-/* IPv4 addresses are mapped into IPv6. False: the host is a name. */
-static bool parse_address(const char *host, struct in6_addr *ret)
-{
-    *ret = (struct in6_addr){.s6_addr = {[10] = 0xff, [11] = 0xff}};
-    return inet_pton(AF_INET, host, &ret->s6_addr[12]) == 1 || inet_pton(AF_INET6, host, ret) == 1;
-}
+#include "net/ip.h"
 
 static bool is_loopback(const char *host)
 {
     const char *last_label = strrchr(host, '.');
-    struct in6_addr a;
+    struct ip a;
 
-    if (!parse_address(host, &a))
+    if (ip_parse(slice_str(host), &a) < 0)
         return strcasecmp(last_label ? last_label + 1 : host, "localhost") == 0;
-    return IN6_IS_ADDR_LOOPBACK(&a) ||
-           (IN6_IS_ADDR_V4MAPPED(&a) && a.s6_addr[12] == IN_LOOPBACKNET);
+    return ip_is_loopback(&a);
 }
 
-static bool has_address(const struct ifaddrs *i, const struct in6_addr *a)
+static bool has_address(const struct ifaddrs *i, struct ip a)
 {
-    const struct sockaddr_in *v4 = (const void *)i->ifa_addr;
-    const struct sockaddr_in6 *v6 = (const void *)i->ifa_addr;
+    struct ip own = ip_to_v6(ip_from_sockaddr(i->ifa_addr)), wanted = ip_to_v6(a);
 
-    if (i->ifa_addr && i->ifa_addr->sa_family == AF_INET)
-        return IN6_IS_ADDR_V4MAPPED(a) && memcmp(&v4->sin_addr, &a->s6_addr[12], 4) == 0;
-    return i->ifa_addr && i->ifa_addr->sa_family == AF_INET6 &&
-           IN6_ARE_ADDR_EQUAL(&v6->sin6_addr, a);
+    return ip_eq(&own, &wanted);
 }
 
 /* Names are not looked up, because a slow name server would hold up all clients. */
@@ -41,17 +30,17 @@ static bool is_this_machine(const char *host)
 {
     char name[HOST_NAME_MAX + 1] = "";
     struct ifaddrs *list;
-    struct in6_addr a;
+    struct ip a;
     bool found = false;
 
     if (is_loopback(host))
         return true;
-    if (!parse_address(host, &a))
+    if (ip_parse(slice_str(host), &a) < 0)
         return gethostname(name, sizeof name - 1) == 0 && strcasecmp(host, name) == 0;
     if (getifaddrs(&list) < 0)
         return false;
     for (const struct ifaddrs *i = list; i && !found; i = i->ifa_next)
-        found = has_address(i, &a);
+        found = has_address(i, a);
     freeifaddrs(list);
     return found;
 }

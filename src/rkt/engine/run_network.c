@@ -1,11 +1,11 @@
 #include "rkt/engine/run_internal.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 
 #include "base/file.h"
+#include "net/ip.h"
 #include "rkt/engine/guard.h"
 #include "rkt/net/dns.h"
 #include "rkt/net/files.h"
@@ -82,26 +82,28 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
 
 /* The host as the pod sees it: the first address of its first network, where our plugins and those
  * of CNI have the gateway. "" when there is no way. */
-static void find_host(struct run *run, enum net_kind kind, char out[static INET_ADDRSTRLEN])
+static void find_host(struct run *run, enum net_kind kind, char out[static IP_TEXT])
 {
-    struct in_addr ip, mask;
+    struct ip ip, mask;
     struct net_info *nets;
     size_t n = 0;
 
-    snprintf(out, INET_ADDRSTRLEN, "%s", kind == NET_HOST ? "127.0.0.1" : "");
+    snprintf(out, IP_TEXT, "%s", kind == NET_HOST ? "127.0.0.1" : "");
     if (kind != NET_OWN || net_info_read(run->parent.podfd, &run->arena, &nets, &n, NULL) < 0 ||
-        n == 0 || inet_pton(AF_INET, nets[0].ip, &ip) != 1 ||
-        inet_pton(AF_INET, nets[0].mask, &mask) != 1)
+        n == 0 || ip_parse(slice_str(nets[0].ip), &ip) < 0 || ip.family != AF_INET ||
+        ip_parse(slice_str(nets[0].mask), &mask) < 0 || mask.family != AF_INET)
         return;
-    ip.s_addr = htonl(ntohl(ip.s_addr & mask.s_addr) + 1);
-    inet_ntop(AF_INET, &ip, out, INET_ADDRSTRLEN);
+    for (size_t i = 0; i < ip_len(&ip); i++)
+        ip.b[i] &= mask.b[i];
+    ip = ip_next(ip);
+    ip_text(&ip, out);
 }
 
 /* Where the apps can ask who they are. */
 static void tell_metadata(struct run *run, enum net_kind kind)
 {
     const char *token = run->settings->mds_token;
-    char host[INET_ADDRSTRLEN];
+    char host[IP_TEXT];
 
     if (!token || !*token)
         return;

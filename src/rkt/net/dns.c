@@ -1,7 +1,8 @@
 #include "rkt/net/dns.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
+
+#include "net/ip.h"
 
 static const char *const mode_names[] = {
     [DNS_DEFAULT] = "default", [DNS_STAGE0] = "stage0", [DNS_HOST] = "host", [DNS_NONE] = "none"};
@@ -14,9 +15,9 @@ bool dns_empty(const struct dns *d)
 
 static bool is_ip(const char *s)
 {
-    uint8_t bytes[16];
+    struct ip ip;
 
-    return inet_pton(AF_INET, s, bytes) == 1 || inet_pton(AF_INET6, s, bytes) == 1;
+    return ip_parse(slice_str(s), &ip) == 0;
 }
 
 static size_t count(const char *const *list)

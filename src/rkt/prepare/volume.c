@@ -1,10 +1,10 @@
 #include "rkt/prepare/volume.h"
 
-#include <arpa/inet.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "net/ip.h"
 #include "rkt/appc/expect.h"
 #include "rkt/prepare/mounts.h"
 
@@ -170,13 +170,13 @@ int mount_parse(struct arena *a, const char *text, struct ac_mount *ret, struct 
 /* "IP" without its brackets. */
 static int read_ip(const struct words *w, const char *text, size_t n, const char **ret)
 {
-    uint8_t address[16];
+    struct ip address;
     bool brackets = n >= 2 && text[0] == '[' && text[n - 1] == ']';
     const char *ip = arena_dup(w->a, text + brackets, n - 2U * brackets);
 
     if (!ip)
         return full(w->e);
-    if (inet_pton(brackets ? AF_INET6 : AF_INET, ip, address) != 1)
+    if (ip_parse(slice_str(ip), &address) < 0 || address.family != (brackets ? AF_INET6 : AF_INET))
         return wrong(w, "\"%.64s\" is no address", ip);
     *ret = ip;
     return 0;

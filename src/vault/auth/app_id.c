@@ -1,9 +1,9 @@
 #include "vault/auth/app_id.h"
 
 #include "crypto/digest.h"
+#include "net/ip.h"
 #include "vault/auth/params.h"
 #include "vault/core/mount.h"
-#include "vault/token/cidr.h"
 
 /* Ids are secrets of a kind: they lie under their hashes, the name itself encrypted beside the
  * rest. */
@@ -187,7 +187,7 @@ static int check_pair(struct request *rq, const struct json *app, const struct j
 {
     struct slice block = json_get_str(user, "cidr_block");
 
-    if (block.n && (!rq->peer || !cidr_contains(block, rq->peer->addr)))
+    if (block.n && (!rq->peer || !cidr_matches(block, rq->peer->addr)))
         return req_fail(rq, 400, "unauthorized source address");
     return names(json_get_str(user, "value"), json_get_str(app, "id")) ? 0 : bad_ids(rq);
 }

@@ -1,10 +1,10 @@
 /* approle_secret: secret ids: made, looked up, destroyed. */
 #include "base/clock.h"
+#include "net/ip.h"
 #include "vault/auth/approle.h"
 #include "vault/auth/params.h"
 #include "vault/core/ident.h"
 #include "vault/core/mount.h"
-#include "vault/token/cidr.h"
 #include "vault/token/token_store.h"
 
 static struct slice name_of(struct request *rq)
@@ -43,28 +43,12 @@ static int take_cidrs(struct request *rq, struct json *entry, const char *name)
     return 0;
 }
 
-/* Bits of the network's part. */
-static int64_t prefix_bits(struct slice cidr)
+static bool lies_in(struct slice inner, struct slice outer)
 {
-    const uint8_t *slash = memchr(cidr.p, '/', cidr.n);
-    int64_t bits = 0;
+    struct cidr in, out;
 
-    if (!slash)
-        return 128; /* one address: longer than any */
-    for (const uint8_t *p = slash + 1; p < cidr.p + cidr.n; p++)
-        bits = bits * 10 + (*p - '0'); /* a CIDR block that was checked */
-    return bits;
-}
-
-static bool lies_in(struct request *rq, struct slice inner, struct slice outer)
-{
-    const uint8_t *slash = memchr(inner.p, '/', inner.n);
-    struct slice base = slice_of(inner.p, slash ? (size_t)(slash - inner.p) : inner.n);
-    const char *addr = arena_dup(rq->arena, base.p, base.n);
-    bool same_kind = !memchr(inner.p, ':', inner.n) == !memchr(outer.p, ':', outer.n);
-
-    return addr && same_kind && prefix_bits(inner) >= prefix_bits(outer) &&
-           cidr_contains(outer, addr);
+    return cidr_parse_lenient(inner, &in) == 0 && cidr_parse_lenient(outer, &out) == 0 &&
+           in.bits >= out.bits && cidr_contains(&out, &in.ip);
 }
 
 /* The secret id's networks must lie in the role's: they take the place of those. */
@@ -74,7 +58,7 @@ static int check_subset(struct request *rq, const struct json *entry, const char
     json_each (inner, roles && roles->n ? json_get(entry, name) : NULL) {
         bool inside = false;
         json_each (outer, roles)
-            inside = inside || lies_in(rq, inner->text, outer->text);
+            inside = inside || lies_in(inner->text, outer->text);
         if (!inside)
             return req_fail(rq, 400, "%s: \"%.*s\" is not within the role's networks", name,
                             (int)inner->text.n, (const char *)inner->text.p);

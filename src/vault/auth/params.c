@@ -1,6 +1,6 @@
 #include "vault/auth/params.h"
 
-#include "vault/token/cidr.h"
+#include "net/ip.h"
 #include "vault/core/names.h"
 
 static const struct {
@@ -162,7 +162,7 @@ bool auth_peer_in(const struct json *cidrs, const struct peer *peer)
     if (!cidrs || !cidrs->n)
         return true;
     json_each (c, cidrs)
-        if (peer && cidr_contains(c->text, peer->addr))
+        if (peer && cidr_matches(c->text, peer->addr))
             return true;
     return false;
 }

@@ -132,6 +132,12 @@ static void a_secret_id_gets_no_more_than_its_role_allows(void **state)
              "{\"num_uses\":10,\"cidr_list\":\"10.0.0.0/24,10.0.7.7\"}");
     rig_does(g, 200, OP_UPDATE, "role/web/secret-id", NULL);
     assert_int_equal(rig_i64(g, "secret_id_ttl"), 3600);
+
+    /* An address alone and the same address with /32 are one network. */
+    rig_does(g, 204, OP_UPDATE, "role/web", "{\"secret_id_bound_cidrs\":\"10.0.7.7\"}");
+    rig_does(g, 200, OP_UPDATE, "role/web/secret-id", "{\"cidr_list\":\"10.0.7.7/32\"}");
+    rig_refuses(g, 400, "cidr_list: \"10.0.7.7/31\" is not within the role's networks", OP_UPDATE,
+                "role/web/secret-id", "{\"cidr_list\":\"10.0.7.7/31\"}");
 }
 
 static void a_secret_id_is_looked_up_and_destroyed(void **state)

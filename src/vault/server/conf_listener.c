@@ -1,10 +1,10 @@
 /* conf_listener: the listener stanzas of the settings. */
 #include <ctype.h>
 
+#include "net/ip.h"
 #include "vault/core/field.h"
 #include "vault/core/parse.h"
 #include "vault/server/conf_internal.h"
-#include "vault/token/cidr.h"
 
 #define DEFAULT_PORT 8200
 

@@ -2,7 +2,6 @@
 #include "vault/core/field.h"
 #include "base/rfc3339.h"
 #include "vault/server/listener.h"
-#include "vault/token/cidr.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,7 +15,7 @@ static void convert(struct arena *a, struct json *sent)
     }
 }
 
-static void read_texts(struct slice in, const char *text)
+static void read_texts(struct slice in)
 {
     int64_t n;
     uint64_t ns;
@@ -26,9 +25,6 @@ static void read_texts(struct slice in, const char *text)
     (void)field_i64(in, &n);
     (void)field_bool(in, &b);
     (void)rfc3339_read(in, &ns);
-    (void)cidr_valid(in);
-    (void)cidr_contains(in, "10.1.2.3");
-    (void)cidr_contains(SLICE_LIT("2001:db8::/32"), text);
 }
 
 static void pass_on(struct arena *a, struct slice in, int64_t skip)
@@ -56,9 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena a;
 
     arena_init(&a, 16 << 20);
-    const char *text = arena_dup(&a, in.p, in.n);
-    if (text)
-        read_texts(in, text);
+    read_texts(in);
     convert(&a, json_str(&a, in));
     if (json_parse(&a, in, &sent, NULL) == 0)
         convert(&a, sent);

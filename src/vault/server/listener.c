@@ -1,9 +1,8 @@
 #include "vault/server/listener.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 
-#include "vault/token/cidr.h"
+#include "net/ip.h"
 
 /*
  * X-Forwarded-For: each proxy appends whom it got the request from.
@@ -33,7 +32,7 @@ static size_t hops(const struct http_request *http, size_t index, struct slice *
 /* "10.1.2.3", "2001:db8::1"; some proxies add a port: "10.1.2.3:80", "[2001:db8::1]:80". */
 static bool take_address(struct slice hop, char *to, size_t size)
 {
-    uint8_t bytes[16];
+    struct ip ip;
     char text[64];
 
     if (!hop.n || hop.n >= sizeof text || memchr(hop.p, 0, hop.n))
@@ -48,7 +47,7 @@ static bool take_address(struct slice hop, char *to, size_t size)
     const char *addr = text + bracket;
     if (bracket && !end)
         return false;
-    if (inet_pton(AF_INET, addr, bytes) != 1 && inet_pton(AF_INET6, addr, bytes) != 1)
+    if (ip_parse(slice_str(addr), &ip) < 0)
         return false;
     snprintf(to, size, "%s", addr);
     return true;
@@ -57,7 +56,7 @@ static bool take_address(struct slice hop, char *to, size_t size)
 static bool is_in(const struct json *nets, const char *addr)
 {
     json_each (net, nets)
-        if (cidr_contains(net->text, addr))
+        if (cidr_matches(net->text, addr))
             return true;
     return false;
 }

@@ -1,4 +1,4 @@
-vault_sources += files('cidr.c', 'cubbyhole.c', 'jwt_key.c', 'jwt_token.c', 'lease.c', 'lease_manager.c',
+vault_sources += files('cubbyhole.c', 'jwt_key.c', 'jwt_token.c', 'lease.c', 'lease_manager.c',
   'lease_record.c', 'lease_revoke.c', 'lease_routes.c', 'lease_store.c', 'token.c',
   'token_batch.c', 'token_create.c', 'token_engine.c', 'token_login.c', 'token_mint.c', 'token_record.c',
   'token_revoke.c', 'token_roles.c', 'token_store.c', 'ttl.c', 'wrapping.c', 'wrapping_jwt.c')

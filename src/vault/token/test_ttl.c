@@ -6,7 +6,6 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "vault/token/cidr.h"
 #include "vault/token/lease_store.h"
 #include "vault/core/names.h"
 #include "vault/token/token_record.h"
@@ -56,34 +55,6 @@ static void lives_are_what_was_asked_within_bounds(void **state)
             (r == 0 && (a.capped != cases[i].capped || a.period_capped != cases[i].period_capped)))
             fail_msg("%s: %d, %lld", cases[i].what, r, (long long)a.ttl_s);
     }
-}
-
-static void networks_hold_addresses(void **state)
-{
-    const struct {
-        const char *net, *addr;
-        bool in;
-    } cases[] = {
-        {"127.0.0.1", "127.0.0.1", true},
-        {"127.0.0.1", "127.0.0.2", false},
-        {"10.0.0.0/9", "10.127.1.1", true},
-        {"10.0.0.0/9", "10.128.1.1", false},
-        {"0.0.0.0/0", "1.2.3.4", true},
-        {"0.0.0.0/0", "::1", false},
-        {"::/0", "::1", true},
-        {"2001:db8::/33", "2001:db8:7fff::1", true},
-        {"2001:db8::/33", "2001:db8:8000::1", false},
-        {"10.0.0.0/33", "10.0.0.1", false},
-        {"10.0.0.0/", "10.0.0.0", false},
-        {"10.0.0.0/-1", "10.0.0.0", false},
-        {"", "10.0.0.0", false},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        if (cidr_contains(slice_str(cases[i].net), cases[i].addr) != cases[i].in)
-            fail_msg("%s in %s", cases[i].addr, cases[i].net);
-    assert_true(cidr_valid(slice_str("10.0.0.0/8")));
-    assert_false(cidr_valid(slice_str("10.0.0.0/8 ")));
 }
 
 static void names_are_lower_case_sorted_once(void **state)
@@ -179,7 +150,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lives_are_what_was_asked_within_bounds),
-        cmocka_unit_test(networks_hold_addresses),
         cmocka_unit_test(names_are_lower_case_sorted_once),
         cmocka_unit_test(globs_match_at_their_ends),
         cmocka_unit_test(records_come_back_as_they_were),

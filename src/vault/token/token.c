@@ -1,9 +1,9 @@
 #include "vault/token/token.h"
 
 #include "base/clock.h"
+#include "net/ip.h"
 #include "vault/core/vault.h"
 #include "vault/identity/identity.h"
-#include "vault/token/cidr.h"
 #include "vault/token/lease.h"
 #include "vault/core/names.h"
 #include "vault/token/token_store.h"
@@ -78,7 +78,7 @@ bool token_bound_ok(const struct token *t, const struct peer *p)
     if (!t->nbound_cidrs)
         return true;
     for (size_t i = 0; p && i < t->nbound_cidrs; i++)
-        if (cidr_contains(t->bound_cidrs[i], p->addr))
+        if (cidr_matches(t->bound_cidrs[i], p->addr))
             return true;
     return false;
 }

@@ -1,6 +1,6 @@
 /* token_roles: auth/token/roles: what tokens made through a role may be. Stored as it is shown. */
+#include "net/ip.h"
 #include "vault/core/engine.h"
-#include "vault/token/cidr.h"
 #include "vault/token/token_store.h"
 
 static struct slice role_key(struct request *rq, struct slice name)
