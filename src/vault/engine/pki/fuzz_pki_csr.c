@@ -1,7 +1,7 @@
 /* Foreign bytes of pki: a request to be signed, an OCSP request. Whatever is taken apart fits into
  * a certificate again. */
 #include "base/util.h"
-#include "vault/engine/pki/pki_csr.h"
+#include "crypto/x509/csr.h"
 #include "vault/engine/pki/pki_ocsp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

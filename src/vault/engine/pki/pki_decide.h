@@ -5,7 +5,7 @@
 #ifndef VAULT_ENGINE_PKI_PKI_DECIDE_H
 #define VAULT_ENGINE_PKI_PKI_DECIDE_H
 
-#include "vault/engine/pki/pki_csr.h"
+#include "crypto/x509/csr.h"
 #include "vault/engine/pki/pki_issuer.h"
 
 #define PKI_NAMES_MAX 10000 /* alternative names asked for in one certificate */

@@ -10,7 +10,7 @@
 
 #include <openssl/x509.h>
 
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 #define PKI_CHAIN_MAX   20         /* certificates from a leaf to its root */
 #define PKI_ISSUERS_MAX 1000       /* of one mount: chains are built by trying all pairs */

@@ -11,7 +11,7 @@
 #include <openssl/evp.h>
 
 #include "base/err.h"
-#include "vault/engine/pki/pki_der.h"
+#include "crypto/der.h"
 
 #define PKI_SKI_BYTES     20   /* SHA-1, RFC 5280 4.2.1.2 (1) */
 #define PKI_RSA_BITS_MIN  2048 /* less is not safe */

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "base/util.h"
-#include "vault/engine/pki/pki_der.h"
+#include "crypto/der.h"
 
 bool pki_contains(struct slice s, const char *part)
 {

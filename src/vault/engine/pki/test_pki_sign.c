@@ -2,7 +2,7 @@
 #include <openssl/ocsp.h>
 
 #include "base/base64.h"
-#include "vault/engine/pki/pki_csr.h"
+#include "crypto/x509/csr.h"
 #include "vault/engine/pki/pki_testing.h"
 
 static char *make_root(struct pki_fixture *f)

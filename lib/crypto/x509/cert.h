@@ -2,10 +2,10 @@
  * pki_cert: certificates and requests as bytes. Pure: a description and a signer in, DER out. The
  * serial number, times and names are the caller's.
  */
-#ifndef VAULT_ENGINE_PKI_PKI_CERT_H
-#define VAULT_ENGINE_PKI_PKI_CERT_H
+#ifndef CRYPTO_X509_CERT_H
+#define CRYPTO_X509_CERT_H
 
-#include "vault/engine/pki/pki_constraints.h"
+#include "crypto/x509/constraints.h"
 #include "vault/engine/pki/pki_key.h"
 #include "vault/engine/pki/pki_names.h"
 

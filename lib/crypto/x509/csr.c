@@ -1,4 +1,4 @@
-#include "vault/engine/pki/pki_csr.h"
+#include "crypto/x509/csr.h"
 
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>

@@ -1,4 +1,4 @@
-#include "vault/engine/pki/pki_der.h"
+#include "crypto/der.h"
 
 #include <time.h>
 

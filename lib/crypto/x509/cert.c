@@ -1,11 +1,11 @@
 /* Certificates and requests. Extensions stand in the order Go writes them. RFC 5280. */
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 #include <arpa/inet.h>
 
 #include "base/hex.h"
 #include "base/util.h"
-#include "vault/engine/pki/pki_name.h"
+#include "crypto/x509/name.h"
 
 #define EXT_SKI         "2.5.29.14"
 #define EXT_KEY_USAGE   "2.5.29.15"

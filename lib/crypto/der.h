@@ -11,8 +11,8 @@
  * Read the calls from the bottom up to see the structure. Past the room given, everything becomes
  * nothing and der_full() tells; der_build tries again with more. X.690.
  */
-#ifndef VAULT_ENGINE_PKI_PKI_DER_H
-#define VAULT_ENGINE_PKI_PKI_DER_H
+#ifndef CRYPTO_DER_H
+#define CRYPTO_DER_H
 
 #include "base/arena.h"
 

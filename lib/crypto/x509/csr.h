@@ -2,12 +2,12 @@
  * pki_csr: what a PKCS#10 request asks for. The reader of foreign bytes here is OpenSSL; this takes
  * its answer apart.
  */
-#ifndef VAULT_ENGINE_PKI_PKI_CSR_H
-#define VAULT_ENGINE_PKI_PKI_CSR_H
+#ifndef CRYPTO_X509_CSR_H
+#define CRYPTO_X509_CSR_H
 
 #include <openssl/x509.h>
 
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 #define PKI_CSR_NAMES_MAX 1000 /* alternative names in one request */
 

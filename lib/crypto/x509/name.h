@@ -1,10 +1,10 @@
 /*
  * pki_name: subjects and alternative names as DER.
  */
-#ifndef VAULT_ENGINE_PKI_PKI_NAME_H
-#define VAULT_ENGINE_PKI_PKI_NAME_H
+#ifndef CRYPTO_X509_NAME_H
+#define CRYPTO_X509_NAME_H
 
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 bool pki_subject_empty(const struct pki_subject *s);
 /* A Name: values of one kind are one set, in the order Go has. */

@@ -1,7 +1,7 @@
-#include "vault/engine/pki/pki_constraints.h"
+#include "crypto/x509/constraints.h"
 
 #include "vault/core/field.h"
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 #define RANGE_BYTES_MAX 32 /* an IPv6 address and its mask */
 

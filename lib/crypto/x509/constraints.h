@@ -1,10 +1,10 @@
 /*
  * pki_constraints: the names that a CA may and may not sign for (RFC 5280 4.2.1.10). Pure.
  */
-#ifndef VAULT_ENGINE_PKI_PKI_CONSTRAINTS_H
-#define VAULT_ENGINE_PKI_PKI_CONSTRAINTS_H
+#ifndef CRYPTO_X509_CONSTRAINTS_H
+#define CRYPTO_X509_CONSTRAINTS_H
 
-#include "vault/engine/pki/pki_der.h"
+#include "crypto/der.h"
 #include "vault/engine/pki/pki_role.h"
 
 /* In the order in which Go writes them. */

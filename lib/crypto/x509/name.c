@@ -1,4 +1,4 @@
-#include "vault/engine/pki/pki_name.h"
+#include "crypto/x509/name.h"
 
 #include "base/util.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/hex.h"
 #include "base/util.h"
-#include "vault/engine/pki/pki_cert.h"
+#include "crypto/x509/cert.h"
 
 static void expect(struct der *d, const char *hex)
 {
