@@ -60,6 +60,11 @@ void der_bool(struct der *d, bool v)
     der_tlv(d, DER_BOOL, slice_of(&c, 1));
 }
 
+void der_null(struct der *d)
+{
+    der_tlv(d, DER_NULL, SLICE_EMPTY);
+}
+
 void der_i64(struct der *d, int64_t v)
 {
     size_t mark = der_mark(d);
@@ -163,6 +168,13 @@ int der_oid(struct der *d, struct slice dotted)
     oid_arc(d, arc[0] * 40 + arc[1]);
     der_wrap(d, DER_OID, mark);
     return 0;
+}
+
+void der_oid_const(struct der *d, const char *dotted)
+{
+    int r = der_oid(d, slice_str(dotted));
+
+    assert(r == 0);
 }
 
 void der_time(struct der *d, int64_t unix_s)

@@ -1,5 +1,5 @@
 /*
- * pki_der: DER written from its end to its beginning, so that every length is known when it is
+ * der: DER written from its end to its beginning, so that every length is known when it is
  * written and nothing is measured or moved.
  *
  *     size_t all = der_mark(&d);
@@ -20,6 +20,7 @@
 #define DER_INT         0x02
 #define DER_BITS        0x03
 #define DER_OCTETS      0x04
+#define DER_NULL        0x05
 #define DER_OID         0x06
 #define DER_ENUM        0x0a
 #define DER_UTF8        0x0c
@@ -61,6 +62,7 @@ void der_wrap(struct der *d, uint8_t tag, size_t mark);
 void der_raw(struct der *d, struct slice s); /* DER that is ready */
 void der_tlv(struct der *d, uint8_t tag, struct slice content);
 void der_bool(struct der *d, bool v);
+void der_null(struct der *d);
 void der_i64(struct der *d, int64_t v);
 /* An unsigned number, big endian; leading zeros are dropped or added as DER wants them. */
 void der_uint(struct der *d, struct slice big_endian);
@@ -69,6 +71,8 @@ void der_bits(struct der *d, struct slice whole_bytes);
 void der_named_bits(struct der *d, uint32_t v);
 /* "1.2.840.10045.2.1". 0, or -EINVAL when it is no object identifier (nothing is written). */
 int der_oid(struct der *d, struct slice dotted);
+/* The same for a constant of the program, which is asserted to be well-formed. */
+void der_oid_const(struct der *d, const char *dotted);
 bool der_oid_ok(struct slice dotted);
 /* Seconds since 1970; UTCTime up to 2049, GeneralizedTime after, RFC 5280 4.1.2.5. */
 void der_time(struct der *d, int64_t unix_s);

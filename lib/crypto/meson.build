@@ -1,5 +1,7 @@
-lib_crypto_sources = files('aead.c', 'bind_now.c', 'digest.c', 'locked.c', 'pkey.c', 'shamir.c',
-                           'totp_code.c', 'totp_uri.c')
+lib_crypto_sources = files('aead.c', 'bind_now.c', 'der.c', 'digest.c', 'ecdsa.c', 'locked.c', 'pem.c', 'pkey.c',
+                           'pkey_der.c', 'shamir.c', 'totp_code.c', 'totp_uri.c',
+                           'x509/cert.c', 'x509/constraints.c', 'x509/csr.c', 'x509/issue.c', 'x509/name.c',
+                           'x509/read.c', 'x509/signer.c')
 lib_crypto = static_library('crypto', lib_crypto_sources, include_directories: inc,
                             dependencies: [dep_base, dep_ssl, dep_threads])
 dep_crypto = declare_dependency(link_with: lib_crypto,
@@ -9,6 +11,10 @@ dep_crypto = declare_dependency(link_with: lib_crypto,
 lib_bcrypt = static_library('bcrypt', 'bcrypt.c', include_directories: inc, dependencies: [dep_crypto, dep_crypt])
 dep_bcrypt = declare_dependency(link_with: lib_bcrypt, dependencies: [dep_crypto, dep_crypt])
 
-foreach name : ['aead', 'bind_now', 'digest', 'locked', 'shamir']
+foreach name : ['aead', 'bind_now', 'der', 'digest', 'ecdsa', 'locked', 'pem', 'pkey', 'shamir']
   unit_tests += [['crypto', name, files('test_' + name + '.c'), dep_crypto]]
 endforeach
+foreach name : ['cert', 'issue', 'read']
+  unit_tests += [['crypto', 'x509_' + name, files('x509/test_' + name + '.c'), dep_crypto]]
+endforeach
+fuzz_targets += [['crypto', 'x509_read', files('x509/fuzz_read.c'), dep_crypto]]

@@ -5,11 +5,64 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
-int pkey_make_ec(const char *curve, EVP_PKEY **ret)
+#include "crypto/pem.h"
+
+static const struct pkey_curve curves[] = {
+    {224, 256, "P-224", SN_secp224r1, "1.3.132.0.33"},
+    {256, 256, "P-256", SN_X9_62_prime256v1, "1.2.840.10045.3.1.7"},
+    {384, 384, "P-384", SN_secp384r1, "1.3.132.0.34"},
+    {521, 512, "P-521", SN_secp521r1, "1.3.132.0.35"},
+};
+
+int pkey_kind_of(const EVP_PKEY *key, enum pkey_kind *ret)
 {
-    *ret = EVP_PKEY_Q_keygen(NULL, NULL, "EC", curve);
+    static const int ids[] = {
+        [PKEY_RSA] = EVP_PKEY_RSA, [PKEY_EC] = EVP_PKEY_EC, [PKEY_ED25519] = EVP_PKEY_ED25519};
+    int id = EVP_PKEY_get_base_id(key);
+
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++)
+        if (ids[i] == id) {
+            *ret = (enum pkey_kind)i;
+            return 0;
+        }
+    return -EINVAL;
+}
+
+const struct pkey_curve *pkey_curve_of_bits(int64_t bits)
+{
+    for (size_t i = 0; i < ARRAY_LEN(curves); i++)
+        if (curves[i].bits == bits)
+            return &curves[i];
+    return NULL;
+}
+
+const struct pkey_curve *pkey_curve_of_key(const EVP_PKEY *key)
+{
+    char name[64];
+
+    if (EVP_PKEY_get_group_name(key, name, sizeof name, NULL) != 1) {
+        ERR_clear_error();
+        return NULL;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(curves); i++)
+        if (strcmp(curves[i].group, name) == 0 || strcmp(curves[i].nist, name) == 0)
+            return &curves[i];
+    return NULL;
+}
+
+EVP_PKEY *pkey_generate(enum pkey_kind kind, int64_t bits)
+{
+    const struct pkey_curve *curve = pkey_curve_of_bits(bits);
+    EVP_PKEY *key = NULL;
+
+    if (kind == PKEY_RSA && bits > 0 && bits <= (int64_t)8 * PKEY_SIGNATURE_MAX)
+        key = EVP_PKEY_Q_keygen(NULL, NULL, "RSA", (size_t)bits);
+    else if (kind == PKEY_EC && curve)
+        key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", curve->nist);
+    else if (kind == PKEY_ED25519)
+        key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
     ERR_clear_error();
-    return *ret ? 0 : -EIO;
+    return key;
 }
 
 int pkey_read_private(struct slice der, EVP_PKEY **ret)
@@ -46,71 +99,25 @@ int pkey_read_public(struct slice der, EVP_PKEY **ret)
     return 0;
 }
 
-int pkey_read_public_pem(struct slice pem, EVP_PKEY **ret)
+int pkey_read_private_any(struct slice der, EVP_PKEY **ret)
 {
-    BIO *bio;
-
-    *ret = NULL;
-    if (pem.n == 0 || pem.n > 2 * PKEY_DER_MAX)
-        return -EINVAL;
-    bio = BIO_new_mem_buf(pem.p, (int)pem.n);
-    if (bio)
-        *ret = PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL);
-    BIO_free(bio);
+    *ret = der.n ? d2i_AutoPrivateKey(NULL, &der.p, (long)der.n) : NULL;
     ERR_clear_error();
     return *ret ? 0 : -EINVAL;
 }
 
-/* OpenSSL's bytes into the arena; its own are zeroed, they may be a private key. */
-static struct slice into_arena(struct arena *a, uint8_t *p, int n)
+int pkey_read_private_pem(struct slice pem, EVP_PKEY **ret)
 {
-    void *copy = n > 0 ? arena_dup(a, p, (size_t)n) : NULL;
+    cleanup_pem BIO *bio = pem_open(pem);
 
-    if (n > 0)
-        OPENSSL_clear_free(p, (size_t)n);
-    ERR_clear_error();
-    return copy ? slice_of(copy, (size_t)n) : SLICE_EMPTY;
+    *ret = bio ? PEM_read_bio_PrivateKey(bio, NULL, pem_no_passphrase, NULL) : NULL;
+    return *ret ? 0 : -EINVAL;
 }
 
-struct slice pkey_private_der(struct arena *a, EVP_PKEY *pkey)
+int pkey_read_public_pem(struct slice pem, EVP_PKEY **ret)
 {
-    PKCS8_PRIV_KEY_INFO *info = EVP_PKEY2PKCS8(pkey);
-    uint8_t *p = NULL;
-    int n = info ? i2d_PKCS8_PRIV_KEY_INFO(info, &p) : 0;
+    cleanup_pem BIO *bio = pem.n <= PKEY_PEM_MAX ? pem_open(pem) : NULL;
 
-    PKCS8_PRIV_KEY_INFO_free(info);
-    return into_arena(a, p, n);
-}
-
-struct slice pkey_public_der(struct arena *a, EVP_PKEY *pkey)
-{
-    uint8_t *p = NULL;
-    int n = i2d_PUBKEY(pkey, &p);
-
-    return into_arena(a, p, n);
-}
-
-static int write_pem(BIO *bio, EVP_PKEY *pkey, enum pkey_pem what)
-{
-    if (what == PEM_PUBLIC)
-        return PEM_write_bio_PUBKEY(bio, pkey);
-    if (what == PEM_PKCS8)
-        return PEM_write_bio_PrivateKey(bio, pkey, NULL, NULL, 0, NULL, NULL);
-    return PEM_write_bio_PrivateKey_traditional(bio, pkey, NULL, NULL, 0, NULL, NULL);
-}
-
-struct slice pkey_pem(struct arena *a, EVP_PKEY *pkey, enum pkey_pem what)
-{
-    BIO *bio = BIO_new(BIO_s_secmem()); /* zeroed when freed */
-    char *p = NULL;
-    long n = 0;
-    void *copy = NULL;
-
-    if (bio && write_pem(bio, pkey, what) == 1)
-        n = BIO_get_mem_data(bio, &p);
-    if (n > 0)
-        copy = arena_dup(a, p, (size_t)n);
-    BIO_free(bio);
-    ERR_clear_error();
-    return copy ? slice_of(copy, (size_t)n) : SLICE_EMPTY;
+    *ret = bio ? PEM_read_bio_PUBKEY(bio, NULL, pem_no_passphrase, NULL) : NULL;
+    return *ret ? 0 : -EINVAL;
 }

@@ -1,125 +1,102 @@
-/* Keys as DER: SubjectPublicKeyInfo, private keys, signatures. */
-#include <openssl/core_names.h>
-#include <openssl/rsa.h>
-#include <openssl/sha.h>
-#include <openssl/x509.h>
+/* The half of pkey.h that writes keys. */
+#include "crypto/pkey.h"
 
-#include "base/util.h"
-#include "vault/engine/pki/pki_key_internal.h"
+#include <openssl/core_names.h>
+#include <openssl/err.h>
+#include <openssl/sha.h>
+
+#include "crypto/der.h"
+#include "crypto/pem.h"
 
 #define OID_EC      "1.2.840.10045.2.1"
 #define OID_RSA     "1.2.840.113549.1.1.1"
-#define OID_PSS     "1.2.840.113549.1.1.10"
-#define OID_MGF1    "1.2.840.113549.1.1.8"
 #define OID_ED25519 "1.3.101.112"
 
-#define POINT_MAX  133 /* of P-521: 1 + 2 * 66 */
-#define SCALAR_MAX 66
-
-static int kind_of(const EVP_PKEY *key, enum pki_kind *ret)
-{
-    switch (EVP_PKEY_get_base_id(key)) {
-    case EVP_PKEY_RSA:
-        *ret = PKI_RSA;
-        return 0;
-    case EVP_PKEY_EC:
-        *ret = PKI_EC;
-        return 0;
-    case EVP_PKEY_ED25519:
-        *ret = PKI_ED25519;
-        return 0;
-    }
-    return -EINVAL;
-}
-
-static void oid(struct der *d, const char *dotted)
-{
-    assert(der_oid(d, slice_str(dotted)) == 0);
-}
-
-static void null(struct der *d)
-{
-    der_raw(d, slice_of("\x05\x00", 2));
-}
+#define POINT_MAX   133 /* of P-521: 1 + 2 * 66 */
+#define SCALAR_MAX  66
+#define FRAMING_MAX 96 /* Headers, versions and OIDs around the numbers take under 60 bytes. */
 
 /* The AlgorithmIdentifier of a key. */
-static void key_algorithm(struct der *d, enum pki_kind k, const struct pki_curve *c)
+static void key_algorithm(struct der *d, enum pkey_kind k, const struct pkey_curve *c)
 {
     size_t mark = der_mark(d);
 
-    if (k == PKI_RSA)
-        null(d);
-    if (k == PKI_EC)
-        oid(d, c->oid);
-    oid(d, k == PKI_RSA ? OID_RSA : k == PKI_EC ? OID_EC : OID_ED25519);
+    if (k == PKEY_RSA)
+        der_null(d);
+    if (k == PKEY_EC)
+        der_oid_const(d, c->oid);
+    der_oid_const(d, k == PKEY_RSA ? OID_RSA : k == PKEY_EC ? OID_EC : OID_ED25519);
     der_wrap(d, DER_SEQ, mark);
 }
 
+/* A key taken apart, and its encoding. */
 struct key_parts {
-    enum pki_kind kind;
-    const struct pki_curve *curve;
+    enum pkey_kind kind;
+    const struct pkey_curve *curve;
     struct slice bits;   /* the public key as its bit string has it */
     struct slice secret; /* EC: the scalar; Ed25519: the seed; RSA: PKCS#1 */
     bool pkcs8;
+    struct slice der;
+
+    /* What the slices point into. */
+    uint8_t point[POINT_MAX], scalar[SCALAR_MAX];
+    uint8_t *rsa, *out;
+    size_t rsa_size, out_size;
 };
 
-static int write_spki(struct der *d, void *ctx)
+static void key_parts_deinit(struct key_parts *k)
 {
-    const struct key_parts *k = ctx;
+    OPENSSL_cleanse(k->scalar, sizeof k->scalar);
+    OPENSSL_clear_free(k->rsa, k->rsa_size);
+    OPENSSL_clear_free(k->out, k->out_size);
+    ERR_clear_error();
+}
+#define cleanup_key_parts __attribute__((cleanup(key_parts_deinit)))
 
+/* OpenSSL writes RSAPublicKey and RSAPrivateKey of PKCS#1. */
+static bool take_rsa(const EVP_PKEY *key, bool private, struct key_parts *k)
+{
+    int n = private ? i2d_PrivateKey(key, &k->rsa) : i2d_PublicKey(key, &k->rsa);
+
+    k->rsa_size = (size_t)MAX(n, 0);
+    *(private ? &k->secret : &k->bits) = slice_of(k->rsa, k->rsa_size);
+    return n > 0;
+}
+
+static bool take_ec(const EVP_PKEY *key, bool private, struct key_parts *k)
+{
+    BIGNUM *scalar = NULL;
+
+    k->curve = pkey_curve_of_key(key);
+    k->bits.p = k->point;
+    if (!k->curve || EVP_PKEY_get_octet_string_param(key, OSSL_PKEY_PARAM_ENCODED_PUBLIC_KEY,
+                                                     k->point, POINT_MAX, &k->bits.n) != 1)
+        return false;
+    if (!private)
+        return true;
+    int n = (k->curve->bits + 7) / 8;
+    bool ok = EVP_PKEY_get_bn_param(key, OSSL_PKEY_PARAM_PRIV_KEY, &scalar) == 1 &&
+              BN_bn2binpad(scalar, k->scalar, n) == n;
+    BN_clear_free(scalar);
+    k->secret = slice_of(k->scalar, (size_t)n);
+    return ok;
+}
+
+static bool take_ed25519(const EVP_PKEY *key, bool private, struct key_parts *k)
+{
+    if (private) {
+        k->secret = slice_of(k->scalar, sizeof k->scalar);
+        return EVP_PKEY_get_raw_private_key(key, k->scalar, &k->secret.n) == 1;
+    }
+    k->bits = slice_of(k->point, sizeof k->point);
+    return EVP_PKEY_get_raw_public_key(key, k->point, &k->bits.n) == 1;
+}
+
+static void write_spki(struct der *d, const struct key_parts *k)
+{
     der_bits(d, k->bits);
     key_algorithm(d, k->kind, k->curve);
     der_wrap(d, DER_SEQ, 0);
-    return 0;
-}
-
-/* RSAPublicKey { modulus, publicExponent } as the content of the bit string. */
-static int rsa_bits(struct arena *a, const EVP_PKEY *key, struct slice *ret)
-{
-    unsigned char *p = NULL;
-    int n = i2d_PublicKey(key, &p);
-
-    if (n <= 0)
-        return -EINVAL;
-    *ret = slice_of(arena_dup(a, p, (size_t)n), (size_t)n);
-    OPENSSL_free(p);
-    return ret->p ? 0 : -ENOMEM;
-}
-
-static int public_parts(struct arena *a, const EVP_PKEY *key, uint8_t room[POINT_MAX],
-                        struct key_parts *ret)
-{
-    size_t n = POINT_MAX;
-
-    if (kind_of(key, &ret->kind) < 0)
-        return -EINVAL;
-    if (ret->kind == PKI_RSA)
-        return rsa_bits(a, key, &ret->bits);
-    if (ret->kind == PKI_ED25519) {
-        if (EVP_PKEY_get_raw_public_key(key, room, &n) != 1)
-            return -EINVAL;
-    } else {
-        ret->curve = pki_curve_of_key(key);
-        if (!ret->curve || EVP_PKEY_get_octet_string_param(key, OSSL_PKEY_PARAM_ENCODED_PUBLIC_KEY,
-                                                           room, POINT_MAX, &n) != 1)
-            return -EINVAL;
-    }
-    ret->bits = slice_of(room, n);
-    return 0;
-}
-
-int pki_public(struct arena *a, const EVP_PKEY *key, struct pki_public *ret)
-{
-    uint8_t room[POINT_MAX];
-    struct key_parts k = {0};
-    int r = public_parts(a, key, room, &k);
-
-    if (r < 0)
-        return r;
-    ret->kind = k.kind;
-    ret->bits = EVP_PKEY_get_bits(key);
-    SHA1(k.bits.p, k.bits.n, ret->ski);
-    return der_build(a, write_spki, &k, &ret->spki);
 }
 
 /* SEC 1 C.4; inside PKCS#8 the curve is told outside, RFC 5915 3. */
@@ -131,7 +108,7 @@ static void ec_private(struct der *d, const struct key_parts *k)
     der_wrap(d, DER_CTX_MADE(1), mark);
     if (!k->pkcs8) {
         mark = der_mark(d);
-        oid(d, k->curve->oid);
+        der_oid_const(d, k->curve->oid);
         der_wrap(d, DER_CTX_MADE(0), mark);
     }
     der_tlv(d, DER_OCTETS, k->secret);
@@ -139,206 +116,101 @@ static void ec_private(struct der *d, const struct key_parts *k)
     der_wrap(d, DER_SEQ, all);
 }
 
-static int write_private(struct der *d, void *ctx)
+static void write_private(struct der *d, const struct key_parts *k)
 {
-    const struct key_parts *k = ctx;
-
-    if (k->kind == PKI_EC)
+    if (k->kind == PKEY_EC)
         ec_private(d, k);
-    else if (k->kind == PKI_RSA)
+    else if (k->kind == PKEY_RSA)
         der_raw(d, k->secret);
     else
         der_tlv(d, DER_OCTETS, k->secret);
     if (!k->pkcs8)
-        return 0;
+        return;
     der_wrap(d, DER_OCTETS, 0);
     key_algorithm(d, k->kind, k->curve);
     der_i64(d, 0);
     der_wrap(d, DER_SEQ, 0);
+}
+
+/* Fills k, which is zeroed. Returns 0, -EINVAL or -ENOMEM. */
+static int encode(const EVP_PKEY *key, enum pkey_format format, struct key_parts *k)
+{
+    static bool (*const take[])(const EVP_PKEY *, bool, struct key_parts *) = {
+        [PKEY_RSA] = take_rsa, [PKEY_EC] = take_ec, [PKEY_ED25519] = take_ed25519};
+    struct der d;
+
+    if (pkey_kind_of(key, &k->kind) < 0 || !take[k->kind](key, format != PKEY_SPKI, k))
+        return -EINVAL;
+    k->pkcs8 = format == PKEY_PKCS8 || k->kind == PKEY_ED25519;
+    k->out_size = k->bits.n + k->secret.n + FRAMING_MAX;
+    k->out = OPENSSL_malloc(k->out_size);
+    if (!k->out)
+        return -ENOMEM;
+    der_init(&d, k->out, k->out_size);
+    if (format == PKEY_SPKI)
+        write_spki(&d, k);
+    else
+        write_private(&d, k);
+    assert(!der_full(&d));
+    k->der = der_slice(&d);
     return 0;
 }
 
-static int ec_secret(const EVP_PKEY *key, const struct pki_curve *c, uint8_t room[SCALAR_MAX],
-                     struct slice *ret)
+static struct slice copy(struct arena *a, struct slice s)
 {
-    BIGNUM *bn = NULL;
-    int n = (c->bits + 7) / 8, ok;
+    const void *p = arena_dup(a, s.p, s.n);
 
-    if (EVP_PKEY_get_bn_param(key, OSSL_PKEY_PARAM_PRIV_KEY, &bn) != 1)
-        return -EINVAL;
-    ok = BN_bn2binpad(bn, room, n);
-    BN_clear_free(bn);
-    *ret = slice_of(room, (size_t)n);
-    return ok == n ? 0 : -EINVAL;
+    return p ? slice_of(p, s.n) : SLICE_EMPTY;
 }
 
-static int rsa_private(struct arena *a, const EVP_PKEY *key, struct key_parts *k, struct slice *ret)
+struct slice pkey_der(struct arena *a, const EVP_PKEY *key, enum pkey_format format)
 {
-    unsigned char *p = NULL;
-    int n = i2d_PrivateKey(key, &p), r;
+    cleanup_key_parts struct key_parts k = {0};
 
-    if (n <= 0)
-        return -EINVAL;
-    k->secret = slice_of(p, (size_t)n);
-    r = der_build(a, write_private, k, ret);
-    OPENSSL_clear_free(p, (size_t)n);
-    return r;
+    return encode(key, format, &k) == 0 ? copy(a, k.der) : SLICE_EMPTY;
 }
 
-int pki_private_der(struct arena *a, const EVP_PKEY *key, bool pkcs8, struct slice *ret)
+struct slice pkey_pem(struct arena *a, const EVP_PKEY *key, enum pkey_format format)
 {
-    uint8_t point[POINT_MAX], secret[SCALAR_MAX];
-    size_t n = sizeof(secret);
-    struct key_parts k = {0};
-    int r = public_parts(a, key, point, &k);
+    cleanup_key_parts struct key_parts k = {0};
 
-    if (r < 0)
-        return r;
-    k.pkcs8 = pkcs8 || k.kind == PKI_ED25519;
-    if (k.kind == PKI_RSA)
-        return rsa_private(a, key, &k, ret);
-    if (k.kind == PKI_EC)
-        r = ec_secret(key, k.curve, secret, &k.secret);
-    else if (EVP_PKEY_get_raw_private_key(key, secret, &n) == 1)
-        k.secret = slice_of(secret, n);
-    else
-        r = -EINVAL;
-    if (r == 0)
-        r = der_build(a, write_private, &k, ret);
-    OPENSSL_cleanse(secret, sizeof(secret));
-    return r;
+    if (encode(key, format, &k) < 0)
+        return SLICE_EMPTY;
+    return pem_encode(a, pkey_pem_label(key, format), k.der);
 }
 
-const char *pki_private_label(const EVP_PKEY *key, bool pkcs8)
+const char *pkey_pem_label(const EVP_PKEY *key, enum pkey_format format)
 {
     int id = EVP_PKEY_get_base_id(key);
 
-    if (pkcs8 || id == EVP_PKEY_ED25519)
+    if (format == PKEY_SPKI)
+        return "PUBLIC KEY";
+    if (format == PKEY_PKCS8 || id == EVP_PKEY_ED25519)
         return "PRIVATE KEY";
     return id == EVP_PKEY_EC ? "EC PRIVATE KEY" : "RSA PRIVATE KEY";
 }
 
-struct pki_signer pki_signer(EVP_PKEY *key, enum pki_kind kind, int key_bits,
-                             int64_t signature_bits, bool pss)
+void pkey_wipe(struct slice encoded)
 {
-    struct pki_signer s = {.key = key, .kind = kind, .hash_bits = 256};
-    const struct pki_curve *c = pki_curve_of_bits(key_bits);
+    union {
+        const uint8_t *view;
+        uint8_t *owned;
+    } p = {.view = encoded.p};
 
-    if (kind == PKI_EC && c)
-        s.hash_bits = c->hash_bits;
-    if (kind == PKI_RSA) {
-        s.hash_bits = signature_bits ? (int)signature_bits : 256;
-        s.pss = pss;
-    }
-    return s;
+    if (encoded.n)
+        OPENSSL_cleanse(p.owned, encoded.n);
 }
 
-struct hash {
-    int bits;
-    const char *name, *oid, *rsa_oid, *ec_oid;
-};
-static const struct hash *hash_of(int bits)
+int pkey_public(struct arena *a, const EVP_PKEY *key, struct pkey_public *ret)
 {
-    static const struct hash hashes[] = {
-        {256, "SHA256", "2.16.840.1.101.3.4.2.1", "1.2.840.113549.1.1.11", "1.2.840.10045.4.3.2"},
-        {384, "SHA384", "2.16.840.1.101.3.4.2.2", "1.2.840.113549.1.1.12", "1.2.840.10045.4.3.3"},
-        {512, "SHA512", "2.16.840.1.101.3.4.2.3", "1.2.840.113549.1.1.13", "1.2.840.10045.4.3.4"},
-    };
+    cleanup_key_parts struct key_parts k = {0};
+    int r = encode(key, PKEY_SPKI, &k);
 
-    for (size_t i = 0; i < ARRAY_LEN(hashes); i++)
-        if (hashes[i].bits == bits)
-            return &hashes[i];
-    return &hashes[0];
-}
-
-static void hash_algorithm(struct der *d, const struct hash *h)
-{
-    size_t mark = der_mark(d);
-
-    null(d);
-    oid(d, h->oid);
-    der_wrap(d, DER_SEQ, mark);
-}
-
-/* RSASSA-PSS-params, RFC 4055 3.1: hash, MGF1 with it, a salt as long as it. */
-static void pss_params(struct der *d, const struct hash *h)
-{
-    size_t all = der_mark(d), mark = all;
-
-    der_i64(d, h->bits / 8);
-    der_wrap(d, DER_CTX_MADE(2), mark);
-    mark = der_mark(d);
-    hash_algorithm(d, h);
-    oid(d, OID_MGF1);
-    der_wrap(d, DER_SEQ, mark);
-    der_wrap(d, DER_CTX_MADE(1), mark);
-    mark = der_mark(d);
-    hash_algorithm(d, h);
-    der_wrap(d, DER_CTX_MADE(0), mark);
-    der_wrap(d, DER_SEQ, all);
-}
-
-void pki_signer_algorithm(struct der *d, const struct pki_signer *s)
-{
-    const struct hash *h = hash_of(s->hash_bits);
-    size_t mark = der_mark(d);
-
-    if (s->kind == PKI_ED25519) {
-        oid(d, OID_ED25519);
-    } else if (s->kind == PKI_EC) {
-        oid(d, h->ec_oid);
-    } else if (s->pss) {
-        pss_params(d, h);
-        oid(d, OID_PSS);
-    } else {
-        null(d);
-        oid(d, h->rsa_oid);
-    }
-    der_wrap(d, DER_SEQ, mark);
-}
-
-static int use_pss(EVP_PKEY_CTX *c)
-{
-    return EVP_PKEY_CTX_set_rsa_padding(c, RSA_PKCS1_PSS_PADDING) == 1 &&
-           EVP_PKEY_CTX_set_rsa_pss_saltlen(c, RSA_PSS_SALTLEN_DIGEST) == 1;
-}
-
-static int sign(const struct pki_signer *s, struct slice tbs, uint8_t *out, size_t *n)
-{
-    EVP_MD_CTX *md = EVP_MD_CTX_new();
-    EVP_PKEY_CTX *c = NULL;
-    const char *hash = s->kind == PKI_ED25519 ? NULL : hash_of(s->hash_bits)->name;
-    int ok = md && EVP_DigestSignInit_ex(md, &c, hash, NULL, NULL, s->key, NULL) == 1 &&
-             (!s->pss || use_pss(c)) && EVP_DigestSign(md, out, n, tbs.p, tbs.n) == 1;
-
-    EVP_MD_CTX_free(md);
-    return ok ? 0 : -EIO;
-}
-
-struct signed_parts {
-    const struct pki_signer *signer;
-    struct slice tbs, signature;
-};
-
-static int write_signed(struct der *d, void *ctx)
-{
-    const struct signed_parts *p = ctx;
-
-    der_bits(d, p->signature);
-    pki_signer_algorithm(d, p->signer);
-    der_raw(d, p->tbs);
-    der_wrap(d, DER_SEQ, 0);
-    return 0;
-}
-
-int pki_signed(struct arena *a, const struct pki_signer *s, struct slice tbs, struct slice *ret)
-{
-    uint8_t signature[PKI_SIGNATURE_MAX];
-    size_t n = sizeof(signature);
-    struct signed_parts p = {.signer = s, .tbs = tbs};
-
-    if (sign(s, tbs, signature, &n) < 0)
-        return -EIO;
-    p.signature = slice_of(signature, n);
-    return der_build(a, write_signed, &p, ret);
+    if (r < 0)
+        return r;
+    ret->kind = k.kind;
+    ret->bits = EVP_PKEY_get_bits(key);
+    SHA1(k.bits.p, k.bits.n, ret->ski);
+    ret->spki = copy(a, k.der);
+    return ret->spki.n ? 0 : -ENOMEM;
 }

@@ -1,15 +1,13 @@
-/* DER, byte for byte; and OpenSSL reads back what was written. */
+/* DER, byte for byte. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <setjmp.h>
 #include <stdint.h>
 #include <cmocka.h>
 
-#include <openssl/x509.h>
-
 #include "base/hex.h"
 #include "base/util.h"
-#include "crypto/x509/cert.h"
+#include "crypto/der.h"
 
 static void expect(struct der *d, const char *hex)
 {
@@ -178,129 +176,6 @@ static void room_grows_until_it_fits(void **state)
     arena_deinit(&a);
 }
 
-static void serial_numbers_come_in_any_dress(void **state)
-{
-    static const struct {
-        const char *text, *key;
-    } cases[] = {
-        {"AA:0b:cC", "aa-0b-cc"},
-        {"aa-0b-cc", "aa-0b-cc"},
-        {"aa0bcc", "aa-0b-cc"},
-        {"", ""},
-        {"a", ""},
-        {"zz", ""},
-        {"../../x", ""},
-        {"aa/bb", ""},
-    };
-    struct arena a;
-
-    arena_init(&a, 1 << 16);
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_true(slice_eq_str(pki_serial_key(&a, slice_str(cases[i].text)), cases[i].key));
-    arena_deinit(&a);
-}
-
-/* What OpenSSL says of a key's own encodings is the judge of ours. */
-static void keys_are_written_as_openssl_writes_them(void **state)
-{
-    static const struct {
-        enum pki_kind kind;
-        int bits;
-    } cases[] = {{PKI_EC, 224}, {PKI_EC, 256},   {PKI_EC, 384},
-                 {PKI_EC, 521}, {PKI_RSA, 2048}, {PKI_ED25519, 0}};
-    struct arena a;
-
-    arena_init(&a, 1 << 20);
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        EVP_PKEY *key = pki_key_new(cases[i].kind, cases[i].bits);
-        struct pki_public pub;
-        struct slice der;
-        unsigned char *p = NULL;
-        int n;
-
-        assert_non_null(key);
-        assert_int_equal(pki_public(&a, key, &pub), 0);
-        n = i2d_PUBKEY(key, &p);
-        assert_true(slice_eq(pub.spki, slice_of(p, (size_t)n)));
-        OPENSSL_free(p);
-        for (int pkcs8 = 0; pkcs8 < 2; pkcs8++) {
-            PKCS8_PRIV_KEY_INFO *info = EVP_PKEY2PKCS8(key);
-
-            p = NULL;
-            n = pkcs8 || cases[i].kind == PKI_ED25519 ? i2d_PKCS8_PRIV_KEY_INFO(info, &p)
-                                                      : i2d_PrivateKey(key, &p);
-            assert_int_equal(pki_private_der(&a, key, pkcs8, &der), 0);
-            assert_true(slice_eq(der, slice_of(p, (size_t)n)));
-            OPENSSL_free(p);
-            PKCS8_PRIV_KEY_INFO_free(info);
-        }
-        EVP_PKEY_free(key);
-        arena_reset(&a);
-    }
-    arena_deinit(&a);
-}
-
-/* OpenSSL parses and writes back the very bytes: our DER is DER. */
-static void certificate_survives_a_round_trip(void **state)
-{
-    struct slice dns[] = {SLICE_LIT("a.example.com"), SLICE_LIT("*.example.com")};
-    struct slice orgs[] = {SLICE_LIT("Zed & Co"), SLICE_LIT("Ä"), SLICE_LIT("Acme")};
-    struct slice oids[] = {SLICE_LIT("1.3.6.1.5.5.7.3.1")};
-    struct slice urls[] = {SLICE_LIT("http://crl.example.com/x")};
-    struct pki_other_san other = {SLICE_LIT("1.3.6.1.4.1.311.20.2.3"), SLICE_LIT("ann@ad")};
-    struct pki_ip ip = {{127, 0, 0, 1}, 4};
-    EVP_PKEY *key = pki_key_new(PKI_EC, 256);
-    struct pki_signer signer = pki_signer(key, PKI_EC, 256, 0, false);
-    struct pki_public pub;
-    struct pki_cert c = {
-        .serial = {0x40, 1},
-        .not_before_s = 1700000000,
-        .not_after_s = 2600000000,
-        .subject = {.cn = SLICE_LIT("a.example.com"),
-                    .organization = {orgs, 3},
-                    .user_ids = {orgs, 1}},
-        .sans = {.dns = {dns, 2},
-                 .ips = &ip,
-                 .nips = 1,
-                 .others = &other,
-                 .nothers = 1,
-                 .uris = {urls, 1}},
-        .key_usage = PKI_USAGE_CERT_SIGN | PKI_USAGE_CRL_SIGN,
-        .eku = {oids, 1},
-        .ca = true,
-        .max_path_len = 3,
-        .policies = {oids, 1},
-        .constraints.permitted[PKI_SUBTREE_DNS] = {dns, 1},
-        .urls = {{urls, 1}, {urls, 1}, {urls, 1}},
-    };
-    const unsigned char *p;
-    unsigned char *again = NULL;
-    struct slice der;
-    struct arena a;
-    X509 *cert;
-    int n;
-
-    arena_init(&a, 1 << 20);
-    assert_int_equal(pki_public(&a, key, &pub), 0);
-    c.spki = pub.spki;
-    c.ski = c.aki = slice_of(pub.ski, sizeof(pub.ski));
-    assert_int_equal(pki_cert_build(&a, &c, &signer, &der), 0);
-    p = der.p;
-    cert = d2i_X509(NULL, &p, (long)der.n);
-    assert_non_null(cert);
-    assert_int_equal(X509_get_ext_count(cert), 10);
-    assert_int_equal(X509_verify(cert, key), 1);
-    assert_int_equal(X509_NAME_entry_count(X509_get_subject_name(cert)), 5);
-    /* From the parsed parts, not from a copy that was kept. */
-    assert_true(i2d_re_X509_tbs(cert, NULL) > 0);
-    n = i2d_X509(cert, &again);
-    assert_true(slice_eq(der, slice_of(again, (size_t)n)));
-    OPENSSL_free(again);
-    X509_free(cert);
-    EVP_PKEY_free(key);
-    arena_deinit(&a);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,9 +186,6 @@ int main(void)
         cmocka_unit_test(named_bits_lose_trailing_zeros),
         cmocka_unit_test(no_room_is_noticed_not_overrun),
         cmocka_unit_test(room_grows_until_it_fits),
-        cmocka_unit_test(serial_numbers_come_in_any_dress),
-        cmocka_unit_test(keys_are_written_as_openssl_writes_them),
-        cmocka_unit_test(certificate_survives_a_round_trip),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

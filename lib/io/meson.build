@@ -1,7 +1,7 @@
 lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
                         include_directories: inc,
-                        dependencies: [dep_wire, dep_uv, dep_ssl])
-dep_io = declare_dependency(link_with: lib_io, dependencies: [dep_wire, dep_uv, dep_ssl])
+                        dependencies: [dep_wire, dep_crypto, dep_uv, dep_ssl])
+dep_io = declare_dependency(link_with: lib_io, dependencies: [dep_wire, dep_crypto, dep_uv, dep_ssl])
 
 lib_opt_yaml = static_library('opt_yaml', 'opt_yaml.c', include_directories: inc,
                               dependencies: [dep_base, dep_yaml])

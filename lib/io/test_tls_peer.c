@@ -223,7 +223,9 @@ static void a_serial_number_is_text_of_bounded_length(void **state)
         BN_hex2bn(&n, cases[i].hex);
         BN_to_ASN1_INTEGER(n, X509_get_serialNumber(id.cert));
         X509_sign(id.cert, id.key, EVP_sha256());
-        save_cert(id.cert, "serial.crt");
+        FILE *file = fopen(path("serial.crt"), "w");
+        PEM_write_X509(file, id.cert);
+        fclose(file);
         SSL_CTX *client = client_ctx(TLS1_3_VERSION, "serial");
         SSL *ssl = client_new(client, NULL);
         struct tls_conn *t = tls_conn_new(server, NULL);

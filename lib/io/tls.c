@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "crypto/pem.h"
 
 #define CIPHER_LIST_MAX 4096 /* all there are take half of it */
 
@@ -64,12 +65,6 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *n
 /*
  * Making an SSL_CTX of files.
  */
-
-/* Keys with a passphrase are refused: nobody is there to type it. */
-static int no_passphrase(char *buf, int size, int writing, void *ctx)
-{
-    return -1;
-}
 
 static int load_own(SSL_CTX *ctx, const struct tls_context *c, struct err *e)
 {
@@ -180,7 +175,7 @@ static SSL_CTX *make_ctx(const struct tls_context *c)
     /* An idle connection gives back its 34 KiB of buffers. */
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                               SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
+    SSL_CTX_set_default_passwd_cb(ctx, pem_no_passphrase);
     if (c->server) {
         SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, NULL);
     } else if (c->http1_only) {

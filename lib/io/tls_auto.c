@@ -2,57 +2,40 @@
  * A certificate of our own for --auto-tls: self-signed, for every name and address this machine
  * answers to.
  */
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
-#include <openssl/evp.h>
-#include <openssl/pem.h>
-#include <openssl/rand.h>
-#include <openssl/x509v3.h>
+#include <netinet/in.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "crypto/pem.h"
+#include "crypto/x509/issue.h"
+#include "crypto/x509/read.h"
 #include "io/tls_internal.h"
 
 #define DAY_S           86400
-#define ALT_NAMES_MAX   8192 /* bytes of the list of names and addresses */
+#define ADDRESSES_MAX   512 /* Further ones are left out: each handshake sends the list. */
 #define VALID_YEARS_MAX 100
-
-static void cleanup_x509_p(X509 **x)
-{
-    X509_free(*x);
-}
-static void cleanup_pkey_p(EVP_PKEY **k)
-{
-    EVP_PKEY_free(*k);
-}
-static void cleanup_bio_p(BIO **b)
-{
-    BIO_free(*b);
-}
-#define cleanup_x509 __attribute__((cleanup(cleanup_x509_p)))
-#define cleanup_pkey __attribute__((cleanup(cleanup_pkey_p)))
-#define cleanup_bio  __attribute__((cleanup(cleanup_bio_p)))
+#define KEY_FILE_MAX    (1u << 20) /* The file may hold certificates as well. */
+#define ARENA_MAX       (1u << 20) /* The key and the certificate take some 100 KiB at most. */
 
 static bool still_good(const char *cert_path, const char *key_path)
 {
-    cleanup_bio BIO *b = BIO_new_file(cert_path, "r");
-    cleanup_x509 X509 *cert = b ? PEM_read_bio_X509(b, NULL, NULL, NULL) : NULL;
-    time_t tomorrow = time(NULL) + DAY_S;
+    cleanup_x509 X509 *cert = NULL;
 
-    return cert && access(key_path, R_OK) == 0 &&
-           X509_cmp_time(X509_get0_notAfter(cert), &tomorrow) > 0;
+    return x509_read_file(cert_path, &cert) == 0 && access(key_path, R_OK) == 0 &&
+           x509_time_s(X509_get0_notAfter(cert)) > time(NULL) + DAY_S;
 }
 
 /* What stands there was made by somebody for himself: those of --auto-tls, ours as upstream's, name
  * "etcd" as their organization. */
 static bool is_of_others(const char *cert_path)
 {
-    cleanup_bio BIO *b = BIO_new_file(cert_path, "r");
-    cleanup_x509 X509 *cert = b ? PEM_read_bio_X509(b, NULL, NULL, NULL) : NULL;
+    cleanup_x509 X509 *cert = NULL;
     char name[sizeof "etcd" + 1] = "";
+    int r = x509_read_file(cert_path, &cert);
 
-    if (!b)
+    if (r < 0 && r != -EBADMSG)
         return false;
     if (cert)
         X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_organizationName, name,
@@ -60,96 +43,94 @@ static bool is_of_others(const char *cert_path)
     return strcmp(name, "etcd") != 0;
 }
 
-/* "DNS:localhost,IP:127.0.0.1,..." */
-static void alt_names(struct buf *out)
+/* Returns how many addresses it wrote: those of the loopback, then those of all interfaces. */
+static size_t own_addresses(struct x509_ip ips[ADDRESSES_MAX])
 {
-    char host[256], text[INET6_ADDRSTRLEN];
     struct ifaddrs *list = NULL;
+    size_t n = 0;
 
-    buf_append_str(out, "DNS:localhost,IP:127.0.0.1,IP:::1");
-    if (gethostname(host, sizeof host) == 0 && host[0] && !strchr(host, ','))
-        buf_printf(out, ",DNS:%.255s", host);
+    ips[n++] = (struct x509_ip){{127, 0, 0, 1}, 4};
+    ips[n++] = (struct x509_ip){{[15] = 1}, 16};
     if (getifaddrs(&list) < 0)
-        return;
-    for (struct ifaddrs *i = list; i; i = i->ifa_next) {
+        return n;
+    for (struct ifaddrs *i = list; i && n < ADDRESSES_MAX; i = i->ifa_next) {
         int family = i->ifa_addr ? i->ifa_addr->sa_family : AF_UNSPEC;
-        const void *addr = family == AF_INET
-                               ? (void *)&((struct sockaddr_in *)(void *)i->ifa_addr)->sin_addr
-                               : (void *)&((struct sockaddr_in6 *)(void *)i->ifa_addr)->sin6_addr;
-        if ((family == AF_INET || family == AF_INET6) && inet_ntop(family, addr, text, sizeof text))
-            (void)buf_printf(out, ",IP:%s", text);
+        const void *addr = i->ifa_addr;
+
+        if (family != AF_INET && family != AF_INET6)
+            continue;
+        ips[n].n = family == AF_INET ? 4 : 16;
+        if (family == AF_INET)
+            memcpy(ips[n].bytes, &((const struct sockaddr_in *)addr)->sin_addr, ips[n].n);
+        else
+            memcpy(ips[n].bytes, &((const struct sockaddr_in6 *)addr)->sin6_addr, ips[n].n);
+        n++;
     }
     freeifaddrs(list);
+    return n;
 }
 
-static int add_extension(X509 *cert, int nid, const char *value)
+static int make_certificate(struct arena *a, EVP_PKEY *key, unsigned valid_years, struct slice *ret)
 {
-    X509V3_CTX ctx;
+    char host[256] = "";
+    struct x509_ip ips[ADDRESSES_MAX];
+    struct slice organization = SLICE_LIT("etcd"), names[2] = {SLICE_LIT("localhost")};
+    struct slice usages[] = {SLICE_LIT(X509_EKU_SERVER_AUTH), SLICE_LIT(X509_EKU_CLIENT_AUTH)};
+    int64_t now_s = time(NULL);
+    struct x509_cert cert = {
+        .not_before_s = now_s,
+        .not_after_s = now_s + (int64_t)valid_years * 365 * DAY_S,
+        .subject.organization = {&organization, 1},
+        .sans = {.dns = {names, 1}, .ips = ips, .nips = own_addresses(ips)},
+        .key_usage = X509_USAGE_SIGNATURE,
+        .eku = {usages, ARRAY_LEN(usages)},
+        .basic_constraints = true,
+    };
 
-    X509V3_set_ctx_nodb(&ctx);
-    X509V3_set_ctx(&ctx, cert, cert, NULL, NULL, 0);
-    X509_EXTENSION *ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
-    int ok = ext && X509_add_ext(cert, ext, -1);
-    X509_EXTENSION_free(ext);
-    return ok ? 0 : ERR_INTERNAL;
+    if (gethostname(host, sizeof host - 1) == 0 && host[0] && !strchr(host, ','))
+        names[cert.sans.dns.n++] = slice_str(host);
+    return x509_self_sign(a, &cert, key, ret);
 }
 
-static int fill_certificate(X509 *cert, EVP_PKEY *key, unsigned valid_years)
+static int write_file(const char *path, struct slice pem, mode_t mode, struct err *e)
 {
-    cleanup_buf struct buf names;
-    uint64_t serial = 0;
-    X509_NAME *name = X509_get_subject_name(cert);
-
-    buf_init(&names, ALT_NAMES_MAX);
-    alt_names(&names);
-    if (RAND_bytes((unsigned char *)&serial, sizeof serial) != 1 || !buf_cstr(&names))
-        return ERR_INTERNAL;
-    X509_set_version(cert, X509_VERSION_3);
-    ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1);
-    X509_gmtime_adj(X509_getm_notBefore(cert), 0);
-    X509_time_adj_ex(X509_getm_notAfter(cert), (int)(365 * valid_years), 0, NULL);
-    X509_set_pubkey(cert, key);
-    X509_NAME_add_entry_by_txt(name, "O", MBSTRING_ASC, (const unsigned char *)"etcd", -1, -1, 0);
-    X509_set_issuer_name(cert, name);
-    if (add_extension(cert, NID_basic_constraints, "critical,CA:FALSE") < 0 ||
-        add_extension(cert, NID_key_usage, "critical,digitalSignature") < 0 ||
-        add_extension(cert, NID_ext_key_usage, "serverAuth,clientAuth") < 0 ||
-        add_extension(cert, NID_subject_alt_name, buf_cstr(&names)) < 0)
-        return ERR_INTERNAL;
-    return X509_sign(cert, key, EVP_sha256()) > 0 ? 0 : ERR_INTERNAL;
-}
-
-static int write_file(const char *path, BIO *content, mode_t mode, struct err *e)
-{
-    char *p;
-    long n = BIO_get_mem_data(content, &p);
-    int r = file_write(AT_FDCWD, path, slice_of(p, (size_t)n), mode);
+    int r = pem.n ? file_write(AT_FDCWD, path, pem, mode) : -ENOMEM;
 
     return r < 0 ? err_set(e, r, "write '%s'", path) : 0;
 }
 
-/* A key without a certificate may be somebody's only one: it is kept, and gets its certificate. */
-static EVP_PKEY *take_key(const char *cert_path, const char *key_path, bool *ret_kept)
+/* Returns NULL unless the file holds a key that can sign a certificate. */
+static EVP_PKEY *read_key(struct arena *a, const char *path)
 {
-    *ret_kept = access(cert_path, F_OK) < 0 && access(key_path, F_OK) == 0;
-    if (!*ret_kept)
-        return EVP_EC_gen("P-256");
-    cleanup_bio BIO *b = BIO_new_file(key_path, "r");
-    return b ? PEM_read_bio_PrivateKey(b, NULL, NULL, NULL) : NULL;
+    cleanup_buf struct buf text = {.max = KEY_FILE_MAX};
+    cleanup_pkey EVP_PKEY *key = NULL;
+    struct pkey_public public;
+    bool ok = file_read(AT_FDCWD, path, &text) == 0 &&
+              pkey_read_private_pem(buf_slice(&text), &key) == 0 &&
+              pkey_public(a, key, &public) == 0;
+
+    buf_wipe(&text);
+    return ok ? take_ptr(&key) : NULL;
 }
 
-/* The key first: a certificate that is there has its key. */
-static int write_pair(X509 *cert, EVP_PKEY *key, bool key_kept, const char *cert_path,
-                      const char *key_path, struct err *e)
+/* A key without a certificate may be somebody's only one: it is kept, and gets its certificate. A
+ * new key is written first, so that a certificate that is there has its key. */
+static int make_pair(struct arena *a, unsigned valid_years, const char *cert_path,
+                     const char *key_path, struct err *e)
 {
-    cleanup_bio BIO *key_pem = BIO_new(BIO_s_mem());
-    cleanup_bio BIO *cert_pem = BIO_new(BIO_s_mem());
+    bool key_kept = access(cert_path, F_OK) < 0 && access(key_path, F_OK) == 0;
+    cleanup_pkey EVP_PKEY *key = key_kept ? read_key(a, key_path) : pkey_generate(PKEY_EC, 256);
+    struct slice der;
 
-    if (PEM_write_bio_PrivateKey(key_pem, key, NULL, NULL, 0, NULL, NULL) != 1 ||
-        PEM_write_bio_X509(cert_pem, cert) != 1)
-        return tls_error(e, ERR_INTERNAL, "encode");
-    int r = key_kept ? 0 : write_file(key_path, key_pem, 0600, e);
-    return r < 0 ? r : write_file(cert_path, cert_pem, 0644, e);
+    if (!key && key_kept)
+        return err_set(e, ERR_CONFIG,
+                       "'%s' holds no key that can be read and was not changed: move it away",
+                       key_path);
+    int r = key ? make_certificate(a, key, valid_years, &der) : -EIO;
+    if (r < 0)
+        return err_set(e, ERR_INTERNAL, "generate: %s", err_text(r));
+    r = key_kept ? 0 : write_file(key_path, pkey_pem(a, key, PKEY_PKCS8), 0600, e);
+    return r < 0 ? r : write_file(cert_path, pem_encode(a, PEM_LABEL_CERTIFICATE, der), 0644, e);
 }
 
 int tls_auto_make(const char *dir, unsigned valid_years, const char *cert_path,
@@ -167,14 +148,10 @@ int tls_auto_make(const char *dir, unsigned valid_years, const char *cert_path,
                        cert_path);
     if (mkdir(dir, 0700) < 0 && errno != EEXIST)
         return err_set(e, -errno, "create directory");
-    bool key_kept;
-    cleanup_pkey EVP_PKEY *key = take_key(cert_path, key_path, &key_kept);
-    cleanup_x509 X509 *cert = X509_new();
-    if (!key && key_kept)
-        return err_set(e, ERR_CONFIG,
-                       "'%s' holds no key that can be read and was not changed: move it away",
-                       key_path);
-    if (!key || !cert || fill_certificate(cert, key, valid_years) < 0)
-        return tls_error(e, ERR_INTERNAL, "generate");
-    return write_pair(cert, key, key_kept, cert_path, key_path, e);
+    struct arena a;
+    arena_init(&a, ARENA_MAX);
+    int r = make_pair(&a, valid_years, cert_path, key_path, e);
+    arena_reset_wipe(&a);
+    arena_deinit(&a);
+    return r;
 }

@@ -9,7 +9,10 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "base/util.h"
+#include "base/file.h"
+#include "crypto/pem.h"
+#include "crypto/x509/issue.h"
+#include "crypto/x509/read.h"
 
 static char dir[] = "/tmp/test_tls.XXXXXX";
 
@@ -40,57 +43,76 @@ struct identity {
     X509 *cert;
 };
 
-static inline void extend(X509 *cert, int nid, const char *value)
+static inline void save(const char *name, const char *suffix, struct slice pem)
 {
-    X509_EXTENSION *ext = X509V3_EXT_conf_nid(NULL, NULL, nid, value);
+    cleanup_free char *file = xasprintf("%s/%s%s", dir, name, suffix);
+    cleanup_close int fd = open(file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-    assert_non_null(ext);
-    X509_add_ext(cert, ext, -1);
-    X509_EXTENSION_free(ext);
+    assert_true(pem.n > 0);
+    assert_int_equal(file_write_fd(fd, pem), 0);
 }
 
-static inline void save_key(EVP_PKEY *key, const char *name)
+/* Splits a list at its commas. text may be NULL. */
+static inline struct slice_list split_list(struct arena *a, const char *text)
 {
-    FILE *f = fopen(path(name), "w");
+    struct slice_list list = {arena_alloc(a, (slice_str(text).n + 1) * sizeof(struct slice)), 0};
 
-    PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL);
-    fclose(f);
+    while (text && *text) {
+        size_t n = strcspn(text, ",");
+        list.v[list.n++] = slice_of(text, n);
+        text += n + (text[n] == ',');
+    }
+    return list;
 }
 
-static inline void save_cert(X509 *cert, const char *name)
+/* Parses "DNS:a.example,IP:127.0.0.1". */
+static inline struct x509_sans parse_sans(struct arena *a, const char *text)
 {
-    FILE *f = fopen(path(name), "w");
+    struct slice_list all = split_list(a, text);
+    struct x509_sans sans = {.dns.v = all.v, .ips = arena_alloc(a, all.n * sizeof *sans.ips)};
 
-    PEM_write_X509(f, cert);
-    fclose(f);
+    for (size_t i = 0; i < all.n; i++)
+        if (slice_starts(all.v[i], SLICE_LIT("DNS:")))
+            sans.dns.v[sans.dns.n++] = slice_skip(all.v[i], 4);
+        else
+            assert_int_equal(x509_ip_parse(slice_skip(all.v[i], 3), &sans.ips[sans.nips++]), 0);
+    return sans;
 }
 
 /* A certificate NAME.crt with NAME.key, signed by issuer, NULL: by itself. A CA when so or when the
- * serial number is 0. use: what it may be used for, "serverAuth"; NULL: anything. */
+ * serial number is 0. use: what it may be used for, "serverAuth,clientAuth" or one of them; NULL:
+ * anything. */
 static inline struct identity make_for(const char *name, const char *alt, const char *use,
                                        int serial, const struct identity *issuer)
 {
-    struct identity id = {EVP_EC_gen("P-256"), X509_new()};
-    X509_NAME *n = X509_get_subject_name(id.cert);
-    char file[64];
+    struct identity id = {.key = pkey_generate(PKEY_EC, 256)};
+    struct pkey_public public;
+    struct slice der;
+    struct arena a;
 
-    X509_set_version(id.cert, X509_VERSION_3);
-    ASN1_INTEGER_set(X509_get_serialNumber(id.cert), serial);
-    X509_gmtime_adj(X509_getm_notBefore(id.cert), -60);
-    X509_gmtime_adj(X509_getm_notAfter(id.cert), 3600);
-    X509_set_pubkey(id.cert, id.key);
-    X509_NAME_add_entry_by_txt(n, "CN", MBSTRING_ASC, (const void *)name, -1, -1, 0);
-    X509_set_issuer_name(id.cert, issuer ? X509_get_subject_name(issuer->cert) : n);
-    extend(id.cert, NID_basic_constraints, issuer && serial > 0 ? "CA:FALSE" : "critical,CA:TRUE");
-    if (alt)
-        extend(id.cert, NID_subject_alt_name, alt);
-    if (use)
-        extend(id.cert, NID_ext_key_usage, use);
-    X509_sign(id.cert, issuer ? issuer->key : id.key, EVP_sha256());
-    snprintf(file, sizeof file, "%s.crt", name);
-    save_cert(id.cert, file);
-    snprintf(file, sizeof file, "%s.key", name);
-    save_key(id.key, file);
+    arena_init(&a, 1 << 20);
+    struct x509_cert cert = {
+        .not_before_s = time(NULL) - 60,
+        .not_after_s = time(NULL) + 3600,
+        .subject.cn = slice_str(name),
+        .sans = parse_sans(&a, alt),
+        .eku = split_list(&a, use),
+        .ca = !issuer || serial == 0,
+        .basic_constraints = true,
+        .max_path_len = -1,
+    };
+    put_be32(cert.serial + sizeof cert.serial - 4, (uint32_t)serial);
+    for (size_t i = 0; i < cert.eku.n; i++)
+        cert.eku.v[i] = slice_str(slice_eq_str(cert.eku.v[i], "serverAuth") ? X509_EKU_SERVER_AUTH
+                                                                            : X509_EKU_CLIENT_AUTH);
+    assert_int_equal(pkey_public(&a, id.key, &public), 0);
+    assert_int_equal(issuer ? x509_issue(&a, &cert, &public, issuer->cert, issuer->key, &der)
+                            : x509_self_sign(&a, &cert, id.key, &der),
+                     0);
+    id.cert = x509_read_der(der);
+    save(name, ".crt", pem_encode(&a, PEM_LABEL_CERTIFICATE, der));
+    save(name, ".key", pkey_pem(&a, id.key, PKEY_PKCS8));
+    arena_deinit(&a);
     return id;
 }
 

@@ -1,17 +1,11 @@
 #include "consul-template/pems.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "base/err.h"
-
-static int64_t seconds(const ASN1_TIME *t)
-{
-    struct tm tm;
-
-    return ASN1_TIME_to_tm(t, &tm) ? timegm(&tm) : 0;
-}
+#include "crypto/pkey.h"
+#include "crypto/x509/read.h"
 
 static void add_authority(struct pems *p, struct slice part)
 {
@@ -22,15 +16,6 @@ static void add_authority(struct pems *p, struct slice part)
         p->chain[p->nchain++] = part;
 }
 
-static X509 *read_certificate(struct slice part)
-{
-    BIO *bio = BIO_new_mem_buf(part.p, (int)part.n);
-    X509 *x = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-
-    BIO_free(bio);
-    return x;
-}
-
 static struct slice common_name(struct arena *a, const X509 *x)
 {
     const X509_NAME *subject = X509_get_subject_name(x);
@@ -38,15 +23,12 @@ static struct slice common_name(struct arena *a, const X509 *x)
 
     if (at < 0)
         return SLICE_EMPTY;
-    const ASN1_STRING *name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-    const size_t n = (size_t)ASN1_STRING_length(name);
-    const void *kept = arena_dup(a, ASN1_STRING_get0_data(name), n);
-    return slice_of(kept, kept ? n : 0);
+    return x509_string_bytes(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
 }
 
 static int take_certificate(struct arena *a, struct pems *p, struct slice part)
 {
-    X509 *x = read_certificate(part);
+    cleanup_x509 X509 *x = x509_read_pem(part);
 
     if (!x)
         return ERR_MALFORMED;
@@ -56,24 +38,19 @@ static int take_certificate(struct arena *a, struct pems *p, struct slice part)
         p->several |= p->cert.n && !slice_eq(p->cert, part);
         p->cert = part;
         p->common_name = common_name(a, x);
-        p->from_s = seconds(X509_get0_notBefore(x));
-        p->until_s = seconds(X509_get0_notAfter(x));
+        p->from_s = x509_time_s(X509_get0_notBefore(x));
+        p->until_s = x509_time_s(X509_get0_notAfter(x));
     }
-    X509_free(x);
     return 0;
 }
 
 static bool is_key_of(struct slice key, struct slice cert)
 {
-    char passphrase[] = ""; /* without one, OpenSSL would ask at the terminal */
-    BIO *bio = BIO_new_mem_buf(key.p, (int)key.n);
-    EVP_PKEY *k = bio ? PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase) : NULL;
-    X509 *x = read_certificate(cert);
-    const bool matches = k && x && X509_check_private_key(x, k) == 1;
+    cleanup_pkey EVP_PKEY *k = NULL;
+    cleanup_x509 X509 *x = x509_read_pem(cert);
+    const bool matches =
+        x && pkey_read_private_pem(key, &k) == 0 && X509_check_private_key(x, k) == 1;
 
-    X509_free(x);
-    EVP_PKEY_free(k);
-    BIO_free(bio);
     ERR_clear_error(); /* the next TLS connection of this thread would find the reason */
     return matches;
 }

@@ -1,11 +1,9 @@
 /* Certificates and requests. Extensions stand in the order Go writes them. RFC 5280. */
 #include "crypto/x509/cert.h"
 
-#include <arpa/inet.h>
-
 #include "base/hex.h"
 #include "base/util.h"
-#include "crypto/x509/name.h"
+#include "crypto/digest.h"
 
 #define EXT_SKI         "2.5.29.14"
 #define EXT_KEY_USAGE   "2.5.29.15"
@@ -22,38 +20,33 @@
 #define OID_EXTENSIONS  "1.2.840.113549.1.9.14"
 #define GENERAL_URI     6
 
-static void oid(struct der *d, const char *dotted)
-{
-    assert(der_oid(d, slice_str(dotted)) == 0);
-}
-
-void pki_extension(struct der *d, const char *id, bool critical, size_t mark)
+void x509_extension(struct der *d, const char *id, bool critical, size_t mark)
 {
     der_wrap(d, DER_OCTETS, mark);
     if (critical)
         der_bool(d, true);
-    oid(d, id);
+    der_oid_const(d, id);
     der_wrap(d, DER_SEQ, mark);
 }
 
-void pki_extension_aki(struct der *d, struct slice key_id)
+void x509_extension_aki(struct der *d, struct slice key_id)
 {
     size_t mark = der_mark(d);
 
     der_tlv(d, DER_CTX(0), key_id);
     der_wrap(d, DER_SEQ, mark);
-    pki_extension(d, EXT_AKI, false, mark);
+    x509_extension(d, EXT_AKI, false, mark);
 }
 
 /* Whether one of the extra extensions is of that kind. */
-static bool given(const struct pki_cert *c, const char *id)
+static bool given(const struct x509_cert *c, const char *id)
 {
     uint8_t room[32];
     struct der d;
     struct slice want;
 
     der_init(&d, room, sizeof(room));
-    oid(&d, id);
+    der_oid_const(&d, id);
     want = der_slice(&d);
     for (size_t i = 0; i < c->nextra; i++) {
         struct slice e = c->extra[i];
@@ -65,18 +58,18 @@ static bool given(const struct pki_cert *c, const char *id)
     return false;
 }
 
-static void ext_key_usage(struct der *d, const struct pki_cert *c)
+static void ext_key_usage(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
     if (c->key_usage == 0 || given(c, EXT_KEY_USAGE))
         return;
     der_named_bits(d, c->key_usage);
-    pki_extension(d, EXT_KEY_USAGE, true, mark);
+    x509_extension(d, EXT_KEY_USAGE, true, mark);
 }
 
 /* SEQUENCE of OIDs, each perhaps in a SEQUENCE of its own. */
-static int oid_list(struct der *d, const struct pki_strs *l, bool wrapped)
+static int oid_list(struct der *d, const struct slice_list *l, bool wrapped)
 {
     for (size_t i = l->n; i-- > 0;) {
         size_t mark = der_mark(d);
@@ -89,7 +82,7 @@ static int oid_list(struct der *d, const struct pki_strs *l, bool wrapped)
     return 0;
 }
 
-static int ext_oids(struct der *d, const struct pki_cert *c, const struct pki_strs *l,
+static int ext_oids(struct der *d, const struct x509_cert *c, const struct slice_list *l,
                     const char *id, bool wrapped)
 {
     size_t mark = der_mark(d);
@@ -99,11 +92,11 @@ static int ext_oids(struct der *d, const struct pki_cert *c, const struct pki_st
     if (oid_list(d, l, wrapped) < 0)
         return -EINVAL;
     der_wrap(d, DER_SEQ, mark);
-    pki_extension(d, id, false, mark);
+    x509_extension(d, id, false, mark);
     return 0;
 }
 
-static void ext_basic(struct der *d, const struct pki_cert *c)
+static void ext_basic(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
@@ -114,34 +107,34 @@ static void ext_basic(struct der *d, const struct pki_cert *c)
     if (c->ca)
         der_bool(d, true);
     der_wrap(d, DER_SEQ, mark);
-    pki_extension(d, EXT_BASIC, true, mark);
+    x509_extension(d, EXT_BASIC, true, mark);
 }
 
-static void ext_key_ids(struct der *d, const struct pki_cert *c)
+static void ext_key_ids(struct der *d, const struct x509_cert *c)
 {
     size_t mark;
 
     if (c->aki.n && !given(c, EXT_AKI))
-        pki_extension_aki(d, c->aki);
+        x509_extension_aki(d, c->aki);
     if (!c->ski.n || given(c, EXT_SKI))
         return;
     mark = der_mark(d);
     der_tlv(d, DER_OCTETS, c->ski);
-    pki_extension(d, EXT_SKI, false, mark);
+    x509_extension(d, EXT_SKI, false, mark);
 }
 
-static void access_descriptions(struct der *d, const struct pki_strs *l, const char *method)
+static void access_descriptions(struct der *d, const struct slice_list *l, const char *method)
 {
     for (size_t i = l->n; i-- > 0;) {
         size_t mark = der_mark(d);
 
         der_tlv(d, DER_CTX(GENERAL_URI), l->v[i]);
-        oid(d, method);
+        der_oid_const(d, method);
         der_wrap(d, DER_SEQ, mark);
     }
 }
 
-static void ext_aia(struct der *d, const struct pki_cert *c)
+static void ext_aia(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
@@ -150,10 +143,10 @@ static void ext_aia(struct der *d, const struct pki_cert *c)
     access_descriptions(d, &c->urls.issuing, OID_CA_ISSUERS);
     access_descriptions(d, &c->urls.ocsp, OID_OCSP);
     der_wrap(d, DER_SEQ, mark);
-    pki_extension(d, EXT_AIA, false, mark);
+    x509_extension(d, EXT_AIA, false, mark);
 }
 
-static void ext_crl_points(struct der *d, const struct pki_cert *c)
+static void ext_crl_points(struct der *d, const struct x509_cert *c)
 {
     size_t all = der_mark(d);
 
@@ -168,40 +161,40 @@ static void ext_crl_points(struct der *d, const struct pki_cert *c)
         der_wrap(d, DER_SEQ, mark);
     }
     der_wrap(d, DER_SEQ, all);
-    pki_extension(d, EXT_CRL_POINTS, false, all);
+    x509_extension(d, EXT_CRL_POINTS, false, all);
 }
 
-bool pki_cert_extra_constraints(const struct pki_cert *c)
+bool x509_cert_extra_constraints(const struct x509_cert *c)
 {
     return given(c, EXT_NAME_LIMITS);
 }
 
-static int ext_name_limits(struct der *d, const struct pki_cert *c)
+static int ext_name_limits(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
-    if (pki_constraints_empty(&c->constraints) || given(c, EXT_NAME_LIMITS))
+    if (x509_constraints_empty(&c->constraints) || given(c, EXT_NAME_LIMITS))
         return 0;
-    if (pki_constraints_write(d, &c->constraints) < 0)
+    if (x509_constraints_write(d, &c->constraints) < 0)
         return -EINVAL;
-    pki_extension(d, EXT_NAME_LIMITS, true, mark);
+    x509_extension(d, EXT_NAME_LIMITS, true, mark);
     return 0;
 }
 
-static int ext_sans(struct der *d, const struct pki_cert *c)
+static int ext_sans(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
-    if (pki_sans_empty(&c->sans) || given(c, EXT_SAN))
+    if (x509_sans_empty(&c->sans) || given(c, EXT_SAN))
         return 0;
-    if (pki_sans_write(d, &c->sans) < 0)
+    if (x509_sans_write(d, &c->sans) < 0)
         return -EINVAL;
-    pki_extension(d, EXT_SAN, pki_subject_empty(&c->subject), mark);
+    x509_extension(d, EXT_SAN, x509_subject_empty(&c->subject), mark);
     return 0;
 }
 
 /* From the last to the first. */
-static int extensions(struct der *d, const struct pki_cert *c)
+static int extensions(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
@@ -225,21 +218,21 @@ static int extensions(struct der *d, const struct pki_cert *c)
 }
 
 struct building {
-    const struct pki_cert *cert;
-    const struct pki_csr *csr;
-    const struct pki_signer *signer;
+    const struct x509_cert *cert;
+    const struct x509_csr *csr;
+    const struct x509_signer *signer;
 };
 
 static int write_tbs(struct der *d, void *ctx)
 {
     const struct building *b = ctx;
-    const struct pki_cert *c = b->cert;
+    const struct x509_cert *c = b->cert;
     size_t mark;
 
     if (extensions(d, c) < 0)
         return -EINVAL;
     der_raw(d, c->spki);
-    pki_subject_write(d, &c->subject);
+    x509_subject_write(d, &c->subject);
     mark = der_mark(d);
     der_time(d, c->not_after_s);
     der_time(d, c->not_before_s);
@@ -247,8 +240,8 @@ static int write_tbs(struct der *d, void *ctx)
     if (c->issuer.p)
         der_raw(d, c->issuer);
     else
-        pki_subject_write(d, &c->subject);
-    pki_signer_algorithm(d, b->signer);
+        x509_subject_write(d, &c->subject);
+    x509_signer_algorithm(d, b->signer);
     der_uint(d, slice_of(c->serial, sizeof(c->serial)));
     mark = der_mark(d);
     der_i64(d, 2); /* version 3 */
@@ -257,24 +250,24 @@ static int write_tbs(struct der *d, void *ctx)
     return 0;
 }
 
-int pki_cert_build(struct arena *a, const struct pki_cert *c, const struct pki_signer *s,
-                   struct slice *ret)
+int x509_cert_build(struct arena *a, const struct x509_cert *c, const struct x509_signer *s,
+                    struct slice *ret)
 {
     struct building b = {.cert = c, .signer = s};
     struct slice tbs;
     int r = der_build(a, write_tbs, &b, &tbs);
 
-    return r < 0 ? r : pki_signed(a, s, tbs, ret);
+    return r < 0 ? r : x509_sign(a, s, tbs, ret);
 }
 
 /* The attribute extensionRequest, RFC 2985 5.4.2. */
-static int requested_extensions(struct der *d, const struct pki_csr *c)
+static int requested_extensions(struct der *d, const struct x509_csr *c)
 {
-    const struct pki_cert like = {.sans = c->sans,
-                                  .subject = c->subject,
-                                  .ca = c->basic_constraints,
-                                  .max_path_len = -1,
-                                  .key_usage = c->key_usage};
+    const struct x509_cert like = {.sans = c->sans,
+                                   .subject = c->subject,
+                                   .ca = c->basic_constraints,
+                                   .max_path_len = -1,
+                                   .key_usage = c->key_usage};
     size_t mark = der_mark(d);
 
     ext_key_usage(d, &like);
@@ -285,7 +278,7 @@ static int requested_extensions(struct der *d, const struct pki_csr *c)
         return 0;
     der_wrap(d, DER_SEQ, mark);
     der_wrap(d, DER_SET, mark);
-    oid(d, OID_EXTENSIONS);
+    der_oid_const(d, OID_EXTENSIONS);
     der_wrap(d, DER_SEQ, mark);
     return 0;
 }
@@ -298,23 +291,23 @@ static int write_csr(struct der *d, void *ctx)
         return -EINVAL;
     der_wrap(d, DER_CTX_MADE(0), 0);
     der_raw(d, b->csr->spki);
-    pki_subject_write(d, &b->csr->subject);
+    x509_subject_write(d, &b->csr->subject);
     der_i64(d, 0);
     der_wrap(d, DER_SEQ, 0);
     return 0;
 }
 
-int pki_csr_build(struct arena *a, const struct pki_csr *c, const struct pki_signer *s,
-                  struct slice *ret)
+int x509_csr_build(struct arena *a, const struct x509_csr *c, const struct x509_signer *s,
+                   struct slice *ret)
 {
     struct building b = {.csr = c, .signer = s};
     struct slice tbs;
     int r = der_build(a, write_csr, &b, &tbs);
 
-    return r < 0 ? r : pki_signed(a, s, tbs, ret);
+    return r < 0 ? r : x509_sign(a, s, tbs, ret);
 }
 
-struct slice pki_serial_text(struct arena *a, struct slice bytes, char separator)
+struct slice x509_serial_text(struct arena *a, struct slice bytes, char separator)
 {
     char *text = arena_alloc(a, 3 * bytes.n + 1), *p = text;
 
@@ -329,31 +322,8 @@ struct slice pki_serial_text(struct arena *a, struct slice bytes, char separator
     return slice_of(text, 3 * bytes.n - 1);
 }
 
-struct slice pki_serial_key(struct arena *a, struct slice text)
+void x509_serial_random(uint8_t serial[X509_SERIAL_BYTES])
 {
-    uint8_t digits[4 * PKI_SERIAL_BYTES], bytes[2 * PKI_SERIAL_BYTES];
-    size_t n = 0;
-
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == ':' || text.p[i] == '-')
-            continue;
-        if (n == sizeof(digits))
-            return SLICE_EMPTY;
-        digits[n++] = text.p[i];
-    }
-    if (n == 0 || hex_decode(slice_of(digits, n), bytes) < 0)
-        return SLICE_EMPTY;
-    return pki_serial_text(a, slice_of(bytes, n / 2), '-');
-}
-
-int pki_ip_parse(struct slice text, struct pki_ip *ret)
-{
-    char z[INET6_ADDRSTRLEN + 1];
-
-    if (text.n >= sizeof(z) || text.n == 0)
-        return -EINVAL;
-    memcpy(z, text.p, text.n);
-    z[text.n] = '\0';
-    ret->n = strchr(z, ':') ? 16 : 4;
-    return inet_pton(ret->n == 4 ? AF_INET : AF_INET6, z, ret->bytes) == 1 ? 0 : -EINVAL;
+    crypto_random(serial, X509_SERIAL_BYTES);
+    serial[0] = (serial[0] & 0x3f) | 0x40;
 }

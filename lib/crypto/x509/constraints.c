@@ -1,21 +1,36 @@
 #include "crypto/x509/constraints.h"
 
-#include "vault/core/field.h"
-#include "crypto/x509/cert.h"
+#include "crypto/x509/name.h"
 
 #define RANGE_BYTES_MAX 32 /* an IPv6 address and its mask */
+
+/* Returns the number after the slash of a range, or -EINVAL if it is none or above max. */
+static int parse_prefix_length(struct slice text, int max)
+{
+    int bits = 0;
+
+    if (slice_starts(text, SLICE_LIT("+")))
+        text = slice_skip(text, 1);
+    for (size_t i = 0; i < text.n && bits <= max; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9')
+            return -EINVAL;
+        bits = 10 * bits + (text.p[i] - '0');
+    }
+    return text.n && bits <= max ? bits : -EINVAL;
+}
 
 /* "10.1.2.3/8" as the address of its network, then its mask. Returns their length, or -EINVAL. */
 static int parse_range(struct slice text, uint8_t out[RANGE_BYTES_MAX])
 {
     const uint8_t *slash = text.n ? memchr(text.p, '/', text.n) : NULL;
     size_t len = slash ? (size_t)(slash - text.p) : 0;
-    struct pki_ip ip;
-    int64_t bits;
+    struct x509_ip ip;
 
-    if (!slash || memchr(text.p, 0, text.n) || pki_ip_parse(slice_of(text.p, len), &ip) < 0 ||
-        field_i64(slice_skip(text, len + 1), &bits) < 0 || bits < 0 || bits > 8 * ip.n)
+    if (!slash || memchr(text.p, 0, text.n) || x509_ip_parse(slice_of(text.p, len), &ip) < 0)
         return -EINVAL;
+    int bits = parse_prefix_length(slice_skip(text, len + 1), 8 * ip.n);
+    if (bits < 0)
+        return bits;
     for (int i = 0; i < ip.n; i++, bits -= 8) {
         out[ip.n + i] = bits >= 8 ? 0xff : bits > 0 ? (uint8_t)(0xff00 >> bits) : 0;
         out[i] = ip.bytes[i] & out[ip.n + i];
@@ -55,30 +70,30 @@ static bool is_email(struct slice s)
 
 static bool is_uri_domain(struct slice s)
 {
-    struct pki_ip ip;
+    struct x509_ip ip;
 
-    return is_domain(s) && pki_ip_parse(s, &ip) < 0;
+    return is_domain(s) && x509_ip_parse(s, &ip) < 0;
 }
 
 static const struct {
     uint8_t tag; /* of GeneralName */
     bool (*valid)(struct slice s);
     const char *expected;
-} types[PKI_SUBTREES] = {
-    [PKI_SUBTREE_DNS] = {2, is_domain, "a domain in ASCII, such as example.com"},
-    [PKI_SUBTREE_IP] = {7, is_range, "a range such as 10.0.0.0/8"},
-    [PKI_SUBTREE_EMAIL] = {1, is_email, "an address or a domain in ASCII"},
-    [PKI_SUBTREE_URI] = {6, is_uri_domain, "a domain in ASCII, such as .example.com"},
+} types[X509_SUBTREES] = {
+    [X509_SUBTREE_DNS] = {2, is_domain, "a domain in ASCII, such as example.com"},
+    [X509_SUBTREE_IP] = {7, is_range, "a range such as 10.0.0.0/8"},
+    [X509_SUBTREE_EMAIL] = {1, is_email, "an address or a domain in ASCII"},
+    [X509_SUBTREE_URI] = {6, is_uri_domain, "a domain in ASCII, such as .example.com"},
 };
 
-const char *pki_constraint_check(enum pki_subtree type, struct slice text)
+const char *x509_constraint_check(enum x509_subtree type, struct slice text)
 {
     return types[type].valid(text) ? NULL : types[type].expected;
 }
 
-bool pki_constraints_empty(const struct pki_constraints *c)
+bool x509_constraints_empty(const struct x509_constraints *c)
 {
-    for (size_t type = 0; type < PKI_SUBTREES; type++)
+    for (size_t type = 0; type < X509_SUBTREES; type++)
         if (c->permitted[type].n || c->excluded[type].n)
             return false;
     return true;
@@ -89,7 +104,7 @@ static int write_subtree(struct der *d, size_t type, struct slice name)
     uint8_t range[RANGE_BYTES_MAX];
     size_t mark = der_mark(d);
 
-    if (type == PKI_SUBTREE_IP) {
+    if (type == X509_SUBTREE_IP) {
         int n = parse_range(name, range);
         if (n < 0)
             return n;
@@ -100,11 +115,11 @@ static int write_subtree(struct der *d, size_t type, struct slice name)
     return 0;
 }
 
-static int write_subtrees(struct der *d, const struct pki_strs lists[PKI_SUBTREES], uint8_t tag)
+static int write_subtrees(struct der *d, const struct slice_list lists[X509_SUBTREES], uint8_t tag)
 {
     size_t mark = der_mark(d);
 
-    for (size_t type = PKI_SUBTREES; type-- > 0;)
+    for (size_t type = X509_SUBTREES; type-- > 0;)
         for (size_t i = lists[type].n; i-- > 0;)
             if (write_subtree(d, type, lists[type].v[i]) < 0)
                 return -EINVAL;
@@ -113,7 +128,7 @@ static int write_subtrees(struct der *d, const struct pki_strs lists[PKI_SUBTREE
     return 0;
 }
 
-int pki_constraints_write(struct der *d, const struct pki_constraints *c)
+int x509_constraints_write(struct der *d, const struct x509_constraints *c)
 {
     size_t mark = der_mark(d);
 

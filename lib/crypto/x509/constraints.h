@@ -1,30 +1,30 @@
 /*
- * pki_constraints: the names that a CA may and may not sign for (RFC 5280 4.2.1.10). Pure.
+ * x509/constraints: the names that a CA may and may not sign for (RFC 5280 4.2.1.10). Pure.
  */
 #ifndef CRYPTO_X509_CONSTRAINTS_H
 #define CRYPTO_X509_CONSTRAINTS_H
 
+#include "base/slice_list.h"
 #include "crypto/der.h"
-#include "vault/engine/pki/pki_role.h"
 
 /* In the order in which Go writes them. */
-enum pki_subtree {
-    PKI_SUBTREE_DNS,
-    PKI_SUBTREE_IP,
-    PKI_SUBTREE_EMAIL,
-    PKI_SUBTREE_URI,
-    PKI_SUBTREES
+enum x509_subtree {
+    X509_SUBTREE_DNS,
+    X509_SUBTREE_IP,
+    X509_SUBTREE_EMAIL,
+    X509_SUBTREE_URI,
+    X509_SUBTREES
 };
 
 /* Texts as the operator gave them: "example.com", "10.0.0.0/8". */
-struct pki_constraints {
-    struct pki_strs permitted[PKI_SUBTREES], excluded[PKI_SUBTREES];
+struct x509_constraints {
+    struct slice_list permitted[X509_SUBTREES], excluded[X509_SUBTREES];
 };
 
 /* NULL if the text is a constraint of that type; otherwise what is expected, in words. */
-const char *pki_constraint_check(enum pki_subtree type, struct slice text);
-bool pki_constraints_empty(const struct pki_constraints *c);
-/* Writes NameConstraints. 0, or -EINVAL for an IP range that fails pki_constraint_check. */
-int pki_constraints_write(struct der *d, const struct pki_constraints *c);
+const char *x509_constraint_check(enum x509_subtree type, struct slice text);
+bool x509_constraints_empty(const struct x509_constraints *c);
+/* Writes NameConstraints. 0, or -EINVAL for an IP range that fails x509_constraint_check. */
+int x509_constraints_write(struct der *d, const struct x509_constraints *c);
 
 #endif

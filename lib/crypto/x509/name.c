@@ -1,5 +1,7 @@
 #include "crypto/x509/name.h"
 
+#include <arpa/inet.h>
+
 #include "base/util.h"
 
 #define SET_VALUES_MAX 64 /* values of one kind in a subject; more are left out */
@@ -9,27 +11,27 @@ enum { GENERAL_OTHER = 0, GENERAL_EMAIL = 1, GENERAL_DNS = 2, GENERAL_URI = 6, G
 /* One kind of list in a subject. */
 struct attribute {
     const char *oid;
-    size_t offset; /* of a struct pki_strs */
+    size_t offset; /* of a struct slice_list */
 };
 static const struct attribute attributes[] = {
-    {"2.5.4.6", offsetof(struct pki_subject, country)},
-    {"2.5.4.10", offsetof(struct pki_subject, organization)},
-    {"2.5.4.11", offsetof(struct pki_subject, ou)},
-    {"2.5.4.7", offsetof(struct pki_subject, locality)},
-    {"2.5.4.8", offsetof(struct pki_subject, province)},
-    {"2.5.4.9", offsetof(struct pki_subject, street_address)},
-    {"2.5.4.17", offsetof(struct pki_subject, postal_code)},
+    {"2.5.4.6", offsetof(struct x509_subject, country)},
+    {"2.5.4.10", offsetof(struct x509_subject, organization)},
+    {"2.5.4.11", offsetof(struct x509_subject, ou)},
+    {"2.5.4.7", offsetof(struct x509_subject, locality)},
+    {"2.5.4.8", offsetof(struct x509_subject, province)},
+    {"2.5.4.9", offsetof(struct x509_subject, street_address)},
+    {"2.5.4.17", offsetof(struct x509_subject, postal_code)},
 };
 #define OID_CN      "2.5.4.3"
 #define OID_SERIAL  "2.5.4.5"
 #define OID_USER_ID "0.9.2342.19200300.100.1.1"
 
-static const struct pki_strs *values(const struct pki_subject *s, const struct attribute *at)
+static const struct slice_list *values(const struct x509_subject *s, const struct attribute *at)
 {
     return (const void *)((const char *)s + at->offset);
 }
 
-bool pki_subject_empty(const struct pki_subject *s)
+bool x509_subject_empty(const struct x509_subject *s)
 {
     if (s->raw.p)
         return s->raw.n <= 2; /* a SEQUENCE of nothing */
@@ -44,7 +46,7 @@ static void attribute_value(struct der *d, const char *oid, struct slice value)
     size_t mark = der_mark(d);
 
     der_text(d, value);
-    assert(der_oid(d, slice_str(oid)) == 0);
+    der_oid_const(d, oid);
     der_wrap(d, DER_SEQ, mark);
 }
 
@@ -61,7 +63,7 @@ static int by_encoding(const void *a, const void *b)
 
 /* A SET OF is in the order of its encodings, X.690 11.6; all have the same OID, so that the order
  * of lengths and then values is it. */
-static void set_of(struct der *d, const char *oid, const struct pki_strs *l)
+static void set_of(struct der *d, const char *oid, const struct slice_list *l)
 {
     struct slice sorted[SET_VALUES_MAX];
     size_t n = MIN(l->n, ARRAY_LEN(sorted)), mark = der_mark(d);
@@ -85,7 +87,7 @@ static void single(struct der *d, const char *oid, struct slice value)
     der_wrap(d, DER_SET, mark);
 }
 
-void pki_subject_write(struct der *d, const struct pki_subject *s)
+void x509_subject_write(struct der *d, const struct x509_subject *s)
 {
     size_t mark = der_mark(d);
 
@@ -102,19 +104,19 @@ void pki_subject_write(struct der *d, const struct pki_subject *s)
     der_wrap(d, DER_SEQ, mark);
 }
 
-bool pki_sans_empty(const struct pki_sans *s)
+bool x509_sans_empty(const struct x509_sans *s)
 {
     return !(s->dns.n || s->emails.n || s->uris.n || s->nips || s->nothers);
 }
 
-static void general_names(struct der *d, unsigned tag, const struct pki_strs *l)
+static void general_names(struct der *d, unsigned tag, const struct slice_list *l)
 {
     for (size_t i = l->n; i-- > 0;)
         der_tlv(d, (uint8_t)DER_CTX(tag), l->v[i]);
 }
 
 /* OtherName { type-id, [0] EXPLICIT value }. */
-static int other_name(struct der *d, const struct pki_other_san *o)
+static int other_name(struct der *d, const struct x509_other_san *o)
 {
     size_t mark = der_mark(d);
 
@@ -126,7 +128,7 @@ static int other_name(struct der *d, const struct pki_other_san *o)
     return 0;
 }
 
-int pki_sans_write(struct der *d, const struct pki_sans *s)
+int x509_sans_write(struct der *d, const struct x509_sans *s)
 {
     size_t mark = der_mark(d);
 
@@ -140,4 +142,16 @@ int pki_sans_write(struct der *d, const struct pki_sans *s)
     general_names(d, GENERAL_DNS, &s->dns);
     der_wrap(d, DER_SEQ, mark);
     return 0;
+}
+
+int x509_ip_parse(struct slice text, struct x509_ip *ret)
+{
+    char z[INET6_ADDRSTRLEN + 1];
+
+    if (text.n >= sizeof(z) || text.n == 0)
+        return -EINVAL;
+    memcpy(z, text.p, text.n);
+    z[text.n] = '\0';
+    ret->n = strchr(z, ':') ? 16 : 4;
+    return inet_pton(ret->n == 4 ? AF_INET : AF_INET6, z, ret->bytes) == 1 ? 0 : -EINVAL;
 }

@@ -10,13 +10,13 @@ static struct jwt_keys *shared, *curve;
 
 static void make_keys(struct arena *a)
 {
-    cleanup_pkey EVP_PKEY *key = NULL;
+    cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
     struct jwt_conf hs, es;
 
     if (jwt_conf_parse("jwt,sign-method=HS256", &hs, NULL) < 0 ||
-        jwt_conf_parse("jwt,sign-method=ES256", &es, NULL) < 0 || pkey_make_ec("P-256", &key) < 0 ||
+        jwt_conf_parse("jwt,sign-method=ES256", &es, NULL) < 0 || !key ||
         jwt_keys_new(hs.method, SLICE_EMPTY, SLICE_LIT("secret"), &shared, NULL) < 0 ||
-        jwt_keys_new(es.method, pkey_pem(a, key, PEM_PUBLIC), SLICE_EMPTY, &curve, NULL) < 0)
+        jwt_keys_new(es.method, pkey_pem(a, key, PKEY_SPKI), SLICE_EMPTY, &curve, NULL) < 0)
         abort();
 }
 

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <openssl/ec.h>
 #include <openssl/rsa.h>
 
 #include "base/clock.h"
@@ -40,8 +41,8 @@ static int verify(const struct jwt_keys *k, struct slice token, int64_t now_s)
 /* key NULL: a shared secret. */
 static void try_method(const char *method, EVP_PKEY *key)
 {
-    struct slice private = key ? pkey_pem(&arena, key, PEM_PKCS8) : SLICE_LIT("secret");
-    struct slice public = key ? pkey_pem(&arena, key, PEM_PUBLIC) : SLICE_EMPTY;
+    struct slice private = key ? pkey_pem(&arena, key, PKEY_PKCS8) : SLICE_LIT("secret");
+    struct slice public = key ? pkey_pem(&arena, key, PKEY_SPKI) : SLICE_EMPTY;
     cleanup_buf struct buf token = {.max = JWT_BYTES_MAX}, other = {.max = JWT_BYTES_MAX};
     struct jwt_keys *signer, *checker;
 
@@ -69,7 +70,7 @@ static void every_method_takes_its_own_tokens_unchanged_and_in_time(void **state
     try_method("EdDSA", ed);
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
         cleanup_pkey EVP_PKEY *ec = NULL;
-        assert_int_equal(pkey_make_ec(sizes[i][1], &ec), 0);
+        ec = EVP_EC_gen(sizes[i][1]);
         for (const char *family = "HRPE"; *family; family++) {
             cleanup_free char *method = xasprintf("%cS%s", *family, sizes[i][0]);
             try_method(method, *family == 'H' ? NULL : *family == 'E' ? ec : rsa);
@@ -82,10 +83,10 @@ static void keys_must_fit_the_method_and_each_other(void **state)
     cleanup_pkey EVP_PKEY *one = NULL, *two = NULL;
     struct jwt_keys *k;
 
-    assert_int_equal(pkey_make_ec("P-256", &one), 0);
-    assert_int_equal(pkey_make_ec("P-256", &two), 0);
-    struct slice public = pkey_pem(&arena, one, PEM_PUBLIC);
-    assert_int_equal(keys_for("ES256", public, pkey_pem(&arena, two, PEM_PKCS8), &k), ERR_CONFIG);
+    one = pkey_generate(PKEY_EC, 256);
+    two = pkey_generate(PKEY_EC, 256);
+    struct slice public = pkey_pem(&arena, one, PKEY_SPKI);
+    assert_int_equal(keys_for("ES256", public, pkey_pem(&arena, two, PKEY_PKCS8), &k), ERR_CONFIG);
     assert_int_equal(keys_for("ES256", SLICE_EMPTY, public, &k), ERR_CONFIG);
     assert_int_equal(keys_for("ES256", SLICE_EMPTY, SLICE_EMPTY, &k), ERR_CONFIG);
     assert_int_equal(keys_for("ES384", public, SLICE_EMPTY, &k), ERR_CONFIG);

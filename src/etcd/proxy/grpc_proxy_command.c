@@ -1,10 +1,10 @@
 /* etcd grpc-proxy start: its flags, its certificates and its listeners. */
-#include <openssl/pem.h>
 #include <signal.h>
 #include <sys/stat.h>
 
 #include "base/log.h"
 #include "base/notify.h"
+#include "crypto/x509/read.h"
 #include "etcd/proxy/places.h"
 #include "etcd/proxy/proxy.h"
 #include "etcd/proxy/proxy_command.h"
@@ -166,14 +166,10 @@ static int check(const struct flags *f, const struct opt_set *set, struct err *e
 /* A member takes the CN for the user of each call that has no token: for anybody's, here. */
 static int check_nameless(const char *path, struct err *e)
 {
-    FILE *file = path ? fopen(path, "re") : NULL;
-    X509 *cert = file ? PEM_read_X509(file, NULL, NULL, NULL) : NULL;
-    bool named =
-        cert && X509_NAME_get_index_by_NID(X509_get_subject_name(cert), NID_commonName, -1) >= 0;
+    cleanup_x509 X509 *cert = NULL;
+    bool named = path && x509_read_file(path, &cert) == 0 &&
+                 X509_NAME_get_index_by_NID(X509_get_subject_name(cert), NID_commonName, -1) >= 0;
 
-    X509_free(cert);
-    if (file)
-        fclose(file);
     return named ? err_set(e, ERR_CONFIG,
                            "--cert '%s' has a Common Name, so members would give every client of "
                            "the proxy that user's rights: issue one without a CN",

@@ -2,10 +2,9 @@
  * certificate. The last two are checked once and then remembered. */
 #include "etcd/server/server_internal.h"
 
-#include <openssl/x509.h>
-
 #include "base/file.h"
 #include "base/log.h"
+#include "crypto/x509/read.h"
 #include "etcd/server/passwords.h"
 
 #define TOKENS_BYTES_MAX (32u << 20)      /* some 300,000 simple tokens, or 60,000 signed ones */
@@ -153,23 +152,15 @@ static const struct auth_who *by_certificate(struct server *s, struct slice der)
 {
     uint64_t now_ns = server_now_ns(s);
     const struct auth_who *who = tokens_find(&s->callers.certs, der, now_ns);
-    const uint8_t *p = der.p;
-    uint8_t *name = NULL;
-    int n = 0;
+    struct arena a;
 
     if (who)
         return who;
-    X509 *cert = d2i_X509(NULL, &p, (long)der.n);
-    const X509_NAME *subject = cert ? X509_get_subject_name(cert) : NULL;
-    for (int i = -1;
-         subject && (i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) >= 0;) {
-        OPENSSL_free(take_ptr(&name));
-        n = ASN1_STRING_to_UTF8(&name, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, i)));
-    }
-    tokens_put(&s->callers.certs, der, &(struct auth_who){slice_of(name, (size_t)MAX(n, 0))},
-               now_ns, UINT64_MAX);
-    OPENSSL_free(name);
-    X509_free(cert);
+    cleanup_x509 X509 *cert = x509_read_der(der);
+    arena_init(&a, CERTS_BYTES_MAX);
+    const struct auth_who named = {cert ? x509_common_name(&a, cert) : SLICE_EMPTY};
+    tokens_put(&s->callers.certs, der, &named, now_ns, UINT64_MAX);
+    arena_deinit(&a);
     return tokens_find(&s->callers.certs, der, now_ns);
 }
 

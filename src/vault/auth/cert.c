@@ -21,32 +21,14 @@ static void shown_free(struct shown *s)
 }
 #define cleanup_shown __attribute__((cleanup(shown_free)))
 
-/* DER one after the other, as the connection hands it on; NULL: broken. */
-static STACK_OF(X509) * read_chain(struct slice der)
-{
-    cleanup_x509es STACK_OF(X509) *all = sk_X509_new_null();
-    const uint8_t *p = der.p, *end = der.p + der.n;
-
-    while (all && p < end && sk_X509_num(all) < CERT_CHAIN_MAX) {
-        X509 *x = d2i_X509(NULL, &p, end - p);
-        if (!x)
-            return NULL;
-        if (sk_X509_push(all, x) <= 0)
-            X509_free(x);
-    }
-    return take_ptr(&all);
-}
-
 static int take_shown(struct request *rq, struct shown *ret)
 {
     struct slice der = rq->peer ? rq->peer->cert_der : SLICE_EMPTY;
-    const uint8_t *p = der.p;
 
     if (!der.n)
         return req_fail(rq, 400, "client certificate must be supplied");
-    ret->leaf = d2i_X509(NULL, &p, (long)der.n);
-    ret->rest = read_chain(rq->peer->cert_chain);
-    ERR_clear_error();
+    ret->leaf = x509_read_der(der);
+    ret->rest = x509_read_chain_der(rq->peer->cert_chain, CERT_CHAIN_MAX);
     return ret->leaf && ret->rest
                ? 0
                : req_fail(rq, 400, "invalid certificate or no client certificate supplied");
@@ -57,7 +39,7 @@ static int take_shown(struct request *rq, struct shown *ret)
 static STACK_OF(X509) *
     build_chain(struct request *rq, const struct json *entry, const struct shown *s)
 {
-    cleanup_x509es STACK_OF(X509) *trusted = cert_read_pem(json_get_str(entry, "certificate"));
+    cleanup_x509_chain STACK_OF(X509) *trusted = cert_read_pem(json_get_str(entry, "certificate"));
     X509_STORE *store = trusted ? X509_STORE_new() : NULL;
     X509_STORE_CTX *c = store ? X509_STORE_CTX_new() : NULL;
     STACK_OF(X509) *chain = NULL;
@@ -97,7 +79,7 @@ static int try_entry(struct request *rq, struct slice name, const struct shown *
 
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    cleanup_x509es STACK_OF(X509) *chain = build_chain(rq, entry, s);
+    cleanup_x509_chain STACK_OF(X509) *chain = build_chain(rq, entry, s);
     r = chain ? cert_revoked(rq, chain) : 0;
     if (!chain || r)
         return r < 0 ? r : 0;
@@ -130,7 +112,7 @@ static int try_all(struct request *rq, const struct shown *s, struct match *m)
  * others may not log in under it through another entry. */
 static int check_name(struct request *rq, const struct shown *s, const struct match *m)
 {
-    struct slice cn = cert_common_name(rq->arena, s->leaf);
+    struct slice cn = x509_common_name(rq->arena, s->leaf);
     struct json *names;
     int r = cn.n && !m->own ? view_list(&rq->view, slice_str("certs/"), SLICE_EMPTY, 0, &names) : 0;
 
@@ -192,7 +174,7 @@ static struct json *metadata_of(struct request *rq, const struct match *m, X509 
 
     json_set_cstr(o, "authority_key_id", json_str(a, cert_authority_key_id(a, leaf)));
     json_set_cstr(o, "cert_name", json_str(a, m->name));
-    json_set_cstr(o, "common_name", json_str(a, cert_common_name(a, leaf)));
+    json_set_cstr(o, "common_name", json_str(a, x509_common_name(a, leaf)));
     json_set_cstr(o, "serial_number", json_str(a, cert_serial(a, leaf)));
     json_set_cstr(o, "subject_key_id", json_str(a, cert_subject_key_id(a, leaf)));
     add_extensions(rq, m, leaf, o);
@@ -220,7 +202,7 @@ static int login(struct request *rq)
         return r < 0 ? r : -ENOMEM;
     *a = (struct auth){
         .display_name = json_get_str(m.entry, "display_name"),
-        .alias_name = cert_common_name(rq->arena, s.leaf),
+        .alias_name = x509_common_name(rq->arena, s.leaf),
         .metadata = metadata_of(rq, &m, s.leaf),
         .internal = json_obj(rq->arena),
         .judged_by = view_keyf(&rq->view, "certs/%.*s", (int)m.name.n, (const char *)m.name.p)};

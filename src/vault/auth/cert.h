@@ -8,8 +8,7 @@
 #ifndef VAULT_AUTH_CERT_H
 #define VAULT_AUTH_CERT_H
 
-#include <openssl/x509.h>
-
+#include "crypto/x509/read.h"
 #include "vault/core/engine.h"
 
 #define CERT_CHAIN_MAX   10                  /* certificates a client may send */
@@ -20,19 +19,8 @@
 extern const struct engine cert_engine;
 extern const struct route cert_entry_routes[], cert_crl_routes[];
 
-static inline void cert_free_p(X509 **x)
-{
-    X509_free(*x);
-}
-static inline void cert_stack_free_p(STACK_OF(X509) * *s)
-{
-    sk_X509_pop_free(*s, X509_free);
-}
-#define cleanup_x509   __attribute__((cleanup(cert_free_p)))
-#define cleanup_x509es __attribute__((cleanup(cert_stack_free_p)))
-
-/* All certificates of a PEM text: an empty stack for none, NULL when one is broken. The caller
- * frees. */
+/* All certificates of a PEM text: an empty stack for none, NULL when one is broken or the text
+ * is longer than CERT_PEM_MAX. The caller frees. */
 STACK_OF(X509) * cert_read_pem(struct slice pem);
 
 /* Whether one of an entry's own certificates has that common name. */
@@ -41,7 +29,6 @@ bool cert_entry_has_name(struct arena *a, const struct json *entry, struct slice
 bool cert_meets(struct arena *a, const struct json *entry, X509 *leaf);
 /* The text of an extension: a string type's characters, else its DER in hex. Empty: none. */
 struct slice cert_extension(struct arena *a, X509 *leaf, struct slice oid, bool hex);
-struct slice cert_common_name(struct arena *a, X509 *leaf);
 /* "0a:1b:...": subjectKeyIdentifier and authorityKeyIdentifier; empty: none. */
 struct slice cert_subject_key_id(struct arena *a, X509 *leaf);
 struct slice cert_authority_key_id(struct arena *a, X509 *leaf);

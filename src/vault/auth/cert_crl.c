@@ -1,19 +1,11 @@
 /* cert_crl: crls/NAME: what has been taken back. */
-#include <openssl/bio.h>
 #include <openssl/bn.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include "vault/auth/cert.h"
 
 static X509_CRL *read_pem(struct slice pem)
 {
-    BIO *in = pem.n && pem.n <= CERT_CRL_MAX ? BIO_new_mem_buf(pem.p, (int)pem.n) : NULL;
-    X509_CRL *crl = in ? PEM_read_bio_X509_CRL(in, NULL, NULL, NULL) : NULL;
-
-    BIO_free(in);
-    ERR_clear_error();
-    return crl;
+    return pem.n <= CERT_CRL_MAX ? x509_read_crl_pem(pem) : NULL;
 }
 
 /*

@@ -1,7 +1,4 @@
 /* cert_entry: certs/NAME: whom a certificate lets in, and with what. */
-#include <openssl/bio.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "vault/auth/cert.h"
@@ -32,19 +29,7 @@ static const struct field entry_fields[] = {
 
 STACK_OF(X509) * cert_read_pem(struct slice pem)
 {
-    cleanup_x509es STACK_OF(X509) *all = sk_X509_new_null();
-    BIO *in = pem.n <= CERT_PEM_MAX ? BIO_new_mem_buf(pem.n ? pem.p : (const void *)"", (int)pem.n)
-                                    : NULL;
-    X509 *x;
-
-    while (in && all && (x = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL)
-        if (sk_X509_push(all, x) <= 0)
-            X509_free(x);
-    bool broken = !in || (ERR_peek_last_error() &&
-                          ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE);
-    BIO_free(in);
-    ERR_clear_error();
-    return broken ? NULL : take_ptr(&all);
+    return pem.n <= CERT_PEM_MAX ? x509_read_chain_pem(pem) : NULL;
 }
 
 static struct slice key_of(struct request *rq)
@@ -71,11 +56,11 @@ static bool for_clients(X509 *x)
 
 static struct json *common_names(struct arena *a, const struct json *entry)
 {
-    cleanup_x509es STACK_OF(X509) *all = cert_read_pem(json_get_str(entry, "certificate"));
+    cleanup_x509_chain STACK_OF(X509) *all = cert_read_pem(json_get_str(entry, "certificate"));
     struct json *names = json_arr(a);
 
     for (int i = 0; all && i < sk_X509_num(all); i++)
-        json_add(names, json_str(a, cert_common_name(a, sk_X509_value(all, i))));
+        json_add(names, json_str(a, x509_common_name(a, sk_X509_value(all, i))));
     return names;
 }
 
@@ -91,7 +76,7 @@ bool cert_entry_has_name(struct arena *a, const struct json *entry, struct slice
 
 static int check_certificates(struct request *rq, struct json *entry)
 {
-    cleanup_x509es STACK_OF(X509) *all = cert_read_pem(json_get_str(entry, "certificate"));
+    cleanup_x509_chain STACK_OF(X509) *all = cert_read_pem(json_get_str(entry, "certificate"));
 
     if (!all || !sk_X509_num(all))
         return req_fail(rq, 400, "failed to parse certificate");

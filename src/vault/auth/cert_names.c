@@ -10,16 +10,6 @@
 #include "vault/auth/cert.h"
 #include "vault/core/go_text.h"
 
-static struct slice of_string(struct arena *a, const ASN1_STRING *s)
-{
-    uint8_t *utf8 = NULL;
-    int n = s ? ASN1_STRING_to_UTF8(&utf8, s) : -1;
-    struct slice ret = n > 0 ? slice_of(arena_dup(a, utf8, (size_t)n), (size_t)n) : SLICE_EMPTY;
-
-    OPENSSL_free(utf8);
-    return ret.p ? ret : SLICE_EMPTY;
-}
-
 /* "0a:1b" */
 static struct slice hex_text(struct arena *a, const uint8_t *p, size_t n, const char *between)
 {
@@ -37,18 +27,6 @@ static struct slice hex_text(struct arena *a, const uint8_t *p, size_t n, const 
 /*
  * Single values.
  */
-
-struct slice cert_common_name(struct arena *a, X509 *leaf)
-{
-    const X509_NAME *name = X509_get_subject_name(leaf);
-    int at = -1, last = -1;
-
-    /* The last, as Go's pkix.Name keeps it. */
-    while ((at = X509_NAME_get_index_by_NID(name, NID_commonName, at)) >= 0)
-        last = at;
-    return last < 0 ? SLICE_EMPTY
-                    : of_string(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, last)));
-}
 
 static struct slice of_octets(struct arena *a, const ASN1_OCTET_STRING *s)
 {
@@ -121,7 +99,7 @@ struct slice cert_extension(struct arena *a, X509 *leaf, struct slice oid, bool 
     const uint8_t *end = p;
     ASN1_TYPE *t = d2i_ASN1_TYPE(NULL, &end, (long)n);
     if (t && end == p + n)
-        ret = of_string(a, t->value.asn1_string);
+        ret = x509_string_utf8(a, t->value.asn1_string);
     ASN1_TYPE_free(t);
     ERR_clear_error();
     return ret;
@@ -164,19 +142,19 @@ static bool any_attribute(struct arena *a, const struct json *patterns, X509 *le
 
     while ((at = X509_NAME_get_index_by_NID(name, nid, at)) >= 0)
         if (any_glob(patterns,
-                     of_string(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)))))
+                     x509_string_utf8(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)))))
             return true;
     return false;
 }
 
 static bool meets_name(struct arena *a, const struct json *p, X509 *leaf)
 {
-    return any_glob(p, cert_common_name(a, leaf)) || any_san(p, leaf, GEN_DNS) ||
+    return any_glob(p, x509_common_name(a, leaf)) || any_san(p, leaf, GEN_DNS) ||
            any_san(p, leaf, GEN_EMAIL);
 }
 static bool meets_common_name(struct arena *a, const struct json *p, X509 *leaf)
 {
-    return any_glob(p, cert_common_name(a, leaf));
+    return any_glob(p, x509_common_name(a, leaf));
 }
 static bool meets_dns(struct arena *a, const struct json *p, X509 *leaf)
 {

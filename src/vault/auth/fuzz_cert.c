@@ -12,7 +12,7 @@ static const char wanted[] =
 static void look(struct arena *a, X509 *x)
 {
     static struct slice (*const facts[])(struct arena *, X509 *) = {
-        cert_common_name, cert_subject_key_id, cert_authority_key_id, cert_public_key, cert_serial};
+        x509_common_name, cert_subject_key_id, cert_authority_key_id, cert_public_key, cert_serial};
     static const char *const oids[] = {"2.5.29.17", "2.5.29.14", "1.2.3.4", "2.5.29.37"};
     struct json *entry;
 
@@ -26,9 +26,8 @@ static void look(struct arena *a, X509 *x)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const unsigned char *p = data;
-    cleanup_x509 X509 *one = d2i_X509(NULL, &p, (long)size);
-    cleanup_x509es STACK_OF(X509) *all = cert_read_pem(slice_of(data, size));
+    cleanup_x509 X509 *one = x509_read_der(slice_of(data, size));
+    cleanup_x509_chain STACK_OF(X509) *all = cert_read_pem(slice_of(data, size));
     struct arena a;
 
     arena_init(&a, 32 << 20);

@@ -2,14 +2,13 @@
  * transit import: brings a key of one's own into the transit engine. It travels wrapped: the key
  * under a fresh AES-256 key (RFC 5649), that one under the engine's RSA key (OAEP, SHA-256).
  */
-#include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/rsa.h>
 
 #include "base/base64.h"
+#include "crypto/pkey.h"
 #include "vault/cli/api.h"
 #include "vault/cli/kvargs.h"
 #include "vault/cli/prompt.h"
@@ -35,15 +34,6 @@ static int wrap_key(const uint8_t aes[AES_BYTES], struct slice key, uint8_t out[
     return ok ? n + rest : -EIO;
 }
 
-static EVP_PKEY *read_public(struct slice pem)
-{
-    BIO *bio = BIO_new_mem_buf(pem.p, (int)pem.n);
-    EVP_PKEY *key = bio ? PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL) : NULL;
-
-    BIO_free(bio);
-    return key;
-}
-
 /* OAEP with SHA-256. The length of out, or -EIO. */
 static int encrypt_for(EVP_PKEY *to, const uint8_t aes[AES_BYTES], uint8_t out[RSA_BYTES_MAX])
 {
@@ -63,10 +53,10 @@ static int encrypt_for(EVP_PKEY *to, const uint8_t aes[AES_BYTES], uint8_t out[R
 static char *wrapped(struct cli *c, struct slice pem, struct slice key)
 {
     uint8_t aes[AES_BYTES], blob[RSA_BYTES_MAX + WRAP_MAX];
-    EVP_PKEY *to = read_public(pem);
+    EVP_PKEY *to = NULL;
     char *text = NULL;
 
-    if (to && RAND_bytes(aes, sizeof aes) == 1) {
+    if (pkey_read_public_pem(pem, &to) == 0 && RAND_bytes(aes, sizeof aes) == 1) {
         int first = encrypt_for(to, aes, blob);
         int second = first < 0 ? -EIO : wrap_key(aes, key, blob + first);
         if (second >= 0) {

@@ -6,8 +6,8 @@
 #include <stdint.h>
 
 #include <cmocka.h>
-#include <openssl/pem.h>
 
+#include "crypto/x509/read.h"
 #include "vault/core/go_text.h"
 #include "vault/server/way_testing.h"
 #include "vault/store/metrics.h"
@@ -146,8 +146,7 @@ static void issue(struct world *w, int n)
 static void assert_crl(struct world *w, int entries, int number)
 {
     must(w, "GET", "pki/cert/crl", "");
-    BIO *bio = BIO_new_mem_buf(got(w, "certificate"), -1);
-    X509_CRL *crl = PEM_read_bio_X509_CRL(bio, NULL, NULL, NULL);
+    X509_CRL *crl = x509_read_crl_pem(slice_str(got(w, "certificate")));
     assert_non_null(crl);
     ASN1_INTEGER *n = X509_CRL_get_ext_d2i(crl, NID_crl_number, NULL, NULL);
 
@@ -155,7 +154,6 @@ static void assert_crl(struct world *w, int entries, int number)
     assert_int_equal(ASN1_INTEGER_get(n), number);
     ASN1_INTEGER_free(n);
     X509_CRL_free(crl);
-    BIO_free(bio);
 }
 
 static void revocations_that_wait_go_into_one_list(void **state)

@@ -20,11 +20,10 @@
 
 static int make_key(struct request *rq, EVP_PKEY **ret)
 {
-    int r = pkey_make_ec("P-521", ret);
-
-    if (r < 0)
-        return r;
-    struct slice der = pkey_private_der(rq->arena, *ret);
+    *ret = pkey_generate(PKEY_EC, 521);
+    if (!*ret)
+        return -EIO;
+    struct slice der = pkey_der(rq->arena, *ret, PKEY_PKCS8);
     return der.n ? view_put(&rq->root, slice_str(KEY_PATH), der) : -ENOMEM;
 }
 
@@ -140,7 +139,7 @@ static int check_signature(struct request *rq, const struct jwt *t)
     if (r == 0)
         r = pkey_read_private(der, &key);
     if (r == 0)
-        r = jwt_verify_pem(t, pkey_pem(rq->arena, key, PEM_PUBLIC));
+        r = jwt_verify_pem(t, pkey_pem(rq->arena, key, PKEY_SPKI));
     if (r == -EBADMSG || r == -ENOENT)
         return req_fail(rq, 400, "wrapping token signature could not be validated");
     return r;

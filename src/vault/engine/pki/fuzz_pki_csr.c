@@ -11,36 +11,36 @@ static EVP_PKEY *signing_key(void)
     static EVP_PKEY *key;
 
     if (!key)
-        key = pki_key_new(PKI_ED25519, 0);
+        key = pkey_generate(PKEY_ED25519, 0);
     return key;
 }
 
-static void sign_it(struct arena *a, const struct pki_request *r)
+static void sign_it(struct arena *a, const struct x509_request *r)
 {
-    struct pki_signer s = pki_signer(signing_key(), PKI_ED25519, 0, 0, false);
-    struct pki_cert c = {.subject = r->subject,
-                         .sans = r->sans,
-                         .spki = r->pub.spki,
-                         .extra = r->extensions,
-                         .nextra = r->nextensions,
-                         .max_path_len = -1};
+    struct x509_signer s = x509_signer(signing_key(), PKEY_ED25519, 0, 0, false);
+    struct x509_cert c = {.subject = r->subject,
+                          .sans = r->sans,
+                          .spki = r->pub.spki,
+                          .extra = r->extensions,
+                          .nextra = r->nextensions,
+                          .max_path_len = -1};
     struct slice der;
 
-    (void)pki_cert_build(a, &c, &s, &der);
+    (void)x509_cert_build(a, &c, &s, &der);
     c.subject.raw = SLICE_EMPTY;
     c.nextra = 0;
-    assert(pki_cert_build(a, &c, &s, &der) == 0);
+    assert(x509_cert_build(a, &c, &s, &der) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     OCSP_REQUEST *asked = NULL;
-    struct pki_request r;
+    struct x509_request r;
     struct err e = {0};
     struct arena a;
 
     arena_init(&a, 16 << 20);
-    if (pki_csr_take_apart(&a, slice_of(data, size), &r, &e) == 0)
+    if (x509_csr_take_apart(&a, slice_of(data, size), &r, &e) == 0)
         sign_it(&a, &r);
     else
         assert(e.msg[0]);

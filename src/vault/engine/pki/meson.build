@@ -1,13 +1,10 @@
-vault_sources += files('pki.c', 'pki_answer.c', 'pki_ca.c', '../../../../lib/crypto/x509/cert.c', 'pki_chain.c', 'pki_config.c',
-  '../../../../lib/crypto/x509/constraints.c', 'pki_crl.c', '../../../../lib/crypto/x509/csr.c', 'pki_decide.c',
-  'pki_decide_rest.c', '../../../../lib/crypto/der.c', 'pki_fetch.c', 'pki_import.c',
-  'pki_issue.c', 'pki_issuer.c', 'pki_issuers.c', 'pki_key.c', '../../../../lib/crypto/pkey_der.c', 'pki_keys.c', '../../../../lib/crypto/x509/name.c',
-  'pki_names.c', 'pki_ocsp.c', 'pki_revoke.c', 'pki_role.c', 'pki_self_issued.c', 'pki_template.c',
-  'pki_tidy.c')
+vault_sources += files('pki.c', 'pki_answer.c', 'pki_ca.c', 'pki_chain.c', 'pki_config.c', 'pki_crl.c',
+  'pki_decide.c', 'pki_decide_rest.c', 'pki_fetch.c', 'pki_import.c', 'pki_issue.c', 'pki_issuer.c',
+  'pki_issuers.c', 'pki_key.c', 'pki_keys.c', 'pki_names.c', 'pki_ocsp.c', 'pki_revoke.c', 'pki_role.c',
+  'pki_self_issued.c', 'pki_template.c', 'pki_tidy.c')
 foreach name : ['pki', 'pki_names', 'pki_sign']
   vault_tests += [[name, files('test_' + name + '.c')]]
 endforeach
 foreach name : ['pki_csr']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
-vault_tests += [['pki_der', files('../../../../lib/crypto/test_der.c')]]

@@ -1,6 +1,7 @@
 /* What issuing and signing answer, in the three formats. */
 #include "base/base64.h"
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/engine/pki/pki_issue.h"
 
 int pki_format_get(struct request *rq, enum pki_format *ret)
@@ -29,28 +30,28 @@ static struct slice base64_text(struct arena *a, struct slice der)
 
 struct slice pki_formatted(struct arena *a, enum pki_format f, const char *label, struct slice der)
 {
-    return f == PKI_FORMAT_DER ? base64_text(a, der) : pki_pem(a, label, der);
+    return f == PKI_FORMAT_DER ? base64_text(a, der) : pem_encode_trimmed(a, label, der);
 }
 
 int pki_answer_key(struct request *rq, const EVP_PKEY *key, struct slice *ret)
 {
     bool pkcs8 = slice_eq_str(req_str(rq, "private_key_format"), "pkcs8");
     enum pki_format f;
-    struct slice der;
-    int id = EVP_PKEY_get_base_id(key);
+    enum pkey_kind kind;
     int r = pki_format_get(rq, &f);
 
     if (r == 0)
-        r = pki_private_der(rq->arena, key, pkcs8, &der);
+        r = pkey_kind_of(key, &kind);
     if (r != 0)
         return r;
-    *ret = pki_formatted(rq->arena, f, pki_private_label(key, pkcs8), der);
-    pki_zero(der);
+    enum pkey_format format = pkcs8 ? PKEY_PKCS8 : PKEY_TRADITIONAL;
+    struct slice der = pkey_der(rq->arena, key, format);
+    if (!der.n)
+        return -ENOMEM;
+    *ret = pki_formatted(rq->arena, f, pkey_pem_label(key, format), der);
+    pkey_wipe(der);
     out_str(rq, "private_key", *ret);
-    out_cstr(rq, "private_key_type",
-             pki_kind_name(id == EVP_PKEY_RSA  ? PKI_RSA
-                           : id == EVP_PKEY_EC ? PKI_EC
-                                               : PKI_ED25519));
+    out_cstr(rq, "private_key_type", pki_kind_name(kind));
     return 0;
 }
 
@@ -100,7 +101,7 @@ static int answer_chain(struct request *rq, const struct pki_ca *ca, enum pki_fo
     return 0;
 }
 
-int pki_answer(struct request *rq, const struct pki_cert *cert, struct slice der,
+int pki_answer(struct request *rq, const struct x509_cert *cert, struct slice der,
                const struct pki_ca *ca, const EVP_PKEY *key)
 {
     struct slice text, key_text = SLICE_EMPTY;
@@ -123,7 +124,7 @@ int pki_answer(struct request *rq, const struct pki_cert *cert, struct slice der
         text = bundle(rq->arena, key_text, text, chain);
     out_str(rq, "certificate", text);
     out_str(rq, "serial_number",
-            pki_serial_text(rq->arena, slice_of(cert->serial, PKI_SERIAL_BYTES), ':'));
+            x509_serial_text(rq->arena, slice_of(cert->serial, X509_SERIAL_BYTES), ':'));
     out_i64(rq, "expiration", cert->not_after_s);
     return 0;
 }

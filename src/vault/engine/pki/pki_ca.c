@@ -5,9 +5,9 @@
 #include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issue.h"
 
-static struct pki_strs list_field(struct request *rq, const char *name)
+static struct slice_list list_field(struct request *rq, const char *name)
 {
-    struct pki_strs l;
+    struct slice_list l;
 
     l.v = req_list(rq, name, &l.n);
     return l;
@@ -19,7 +19,7 @@ static void ca_role(struct request *rq, struct pki_role *role)
 {
     static struct slice all[] = {{(const uint8_t *)"*", 1}};
     static struct slice disabled[] = {{(const uint8_t *)"disabled", 8}};
-    const struct pki_strs everything = {all, 1};
+    const struct slice_list everything = {all, 1};
 
     *role = (struct pki_role){
         .allow_any_name = true,
@@ -52,7 +52,7 @@ struct ca_key {
     const struct pki_key *stored;
     EVP_PKEY *made; /* ours to free */
     EVP_PKEY *pkey; /* the one of the two */
-    struct pki_public pub;
+    struct pkey_public pub;
     struct slice id, name;
     bool exported;
 };
@@ -79,7 +79,7 @@ static int ca_key_existing(struct request *rq, struct ca_key *k)
 static int ca_key_new(struct request *rq, struct ca_key *k)
 {
     int64_t bits = req_int(rq, "key_bits");
-    enum pki_kind kind;
+    enum pkey_kind kind;
     struct err e = {0};
     int r;
 
@@ -94,7 +94,7 @@ static int ca_key_new(struct request *rq, struct ca_key *k)
     r = pki_key_make(rq, kind, bits, &k->made);
     k->pkey = k->made;
     if (r == 0)
-        r = pki_public(rq->arena, k->made, &k->pub);
+        r = pkey_public(rq->arena, k->made, &k->pub);
     return r < 0 ? r : pki_key_add(rq, k->made, k->name, &k->id);
 }
 
@@ -120,12 +120,12 @@ static int signature_check(struct request *rq)
     return 0;
 }
 
-static int read_subtrees(struct request *rq, const char *field, enum pki_subtree type,
-                         struct pki_strs *ret)
+static int read_subtrees(struct request *rq, const char *field, enum x509_subtree type,
+                         struct slice_list *ret)
 {
     *ret = list_field(rq, field);
     for (size_t i = 0; i < ret->n; i++) {
-        const char *expected = pki_constraint_check(type, ret->v[i]);
+        const char *expected = x509_constraint_check(type, ret->v[i]);
         if (expected)
             return req_fail(rq, 400, "invalid %s value \"%.*s\": expected %s", field,
                             (int)ret->v[i].n, ret->v[i].p, expected);
@@ -133,25 +133,25 @@ static int read_subtrees(struct request *rq, const char *field, enum pki_subtree
     return 0;
 }
 
-static int read_constraints(struct request *rq, struct pki_cert *cert)
+static int read_constraints(struct request *rq, struct x509_cert *cert)
 {
     static const struct {
         const char *permitted, *excluded;
-    } fields[PKI_SUBTREES] = {
-        [PKI_SUBTREE_DNS] = {"permitted_dns_domains", "excluded_dns_domains"},
-        [PKI_SUBTREE_IP] = {"permitted_ip_ranges", "excluded_ip_ranges"},
-        [PKI_SUBTREE_EMAIL] = {"permitted_email_addresses", "excluded_email_addresses"},
-        [PKI_SUBTREE_URI] = {"permitted_uri_domains", "excluded_uri_domains"},
+    } fields[X509_SUBTREES] = {
+        [X509_SUBTREE_DNS] = {"permitted_dns_domains", "excluded_dns_domains"},
+        [X509_SUBTREE_IP] = {"permitted_ip_ranges", "excluded_ip_ranges"},
+        [X509_SUBTREE_EMAIL] = {"permitted_email_addresses", "excluded_email_addresses"},
+        [X509_SUBTREE_URI] = {"permitted_uri_domains", "excluded_uri_domains"},
     };
-    struct pki_constraints *c = &cert->constraints;
+    struct x509_constraints *c = &cert->constraints;
     int r = 0;
 
-    for (enum pki_subtree type = 0; r == 0 && type < PKI_SUBTREES; type++) {
+    for (enum x509_subtree type = 0; r == 0 && type < X509_SUBTREES; type++) {
         r = read_subtrees(rq, fields[type].permitted, type, &c->permitted[type]);
         if (r == 0)
             r = read_subtrees(rq, fields[type].excluded, type, &c->excluded[type]);
     }
-    if (r == 0 && !pki_constraints_empty(c) && pki_cert_extra_constraints(cert))
+    if (r == 0 && !x509_constraints_empty(c) && x509_cert_extra_constraints(cert))
         return req_fail(rq, 400,
                         "the CSR has name constraints, which use_csr_values would put in the place "
                         "of those given here");
@@ -161,13 +161,13 @@ static int read_constraints(struct request *rq, struct pki_cert *cert)
 /* The CA/Browser Forum allows a CA these three usages and no others. */
 static uint32_t ca_key_usage(struct request *rq)
 {
-    uint32_t usage = PKI_USAGE_CERT_SIGN | PKI_USAGE_CRL_SIGN;
-    struct pki_strs names = list_field(rq, "key_usage");
+    uint32_t usage = X509_USAGE_CERT_SIGN | X509_USAGE_CRL_SIGN;
+    struct slice_list names = list_field(rq, "key_usage");
     bool ignored = false;
 
     for (size_t i = 0; i < names.n; i++) {
-        uint32_t bit = pki_key_usage(&(struct pki_strs){&names.v[i], 1});
-        usage |= bit & PKI_USAGE_SIGNATURE;
+        uint32_t bit = pki_key_usage(&(struct slice_list){&names.v[i], 1});
+        usage |= bit & X509_USAGE_SIGNATURE;
         ignored |= !(usage & bit);
     }
     if (ignored)
@@ -176,7 +176,7 @@ static uint32_t ca_key_usage(struct request *rq)
     return usage;
 }
 
-static int make_ca(struct request *rq, struct pki_cert *cert, int path_len)
+static int make_ca(struct request *rq, struct x509_cert *cert, int path_len)
 {
     cert->ca = true;
     cert->max_path_len = path_len;
@@ -194,23 +194,23 @@ static int path_len_asked(struct request *rq)
 }
 
 static int root_build(struct request *rq, const struct pki_role *role, const struct ca_key *k,
-                      struct pki_cert *cert, struct slice *ret_der)
+                      struct x509_cert *cert, struct slice *ret_der)
 {
-    struct pki_signer signer =
-        pki_signer(k->pkey, k->pub.kind, k->pub.bits, role->signature_bits, role->use_pss);
+    struct x509_signer signer =
+        x509_signer(k->pkey, k->pub.kind, k->pub.bits, role->signature_bits, role->use_pss);
     int r = pki_urls_get(rq, NULL, &cert->urls);
 
     if (r != 0)
         return r;
-    pki_serial_draw(cert->serial);
+    x509_serial_random(cert->serial);
     cert->spki = k->pub.spki;
-    cert->ski = cert->aki = slice_of(k->pub.ski, PKI_SKI_BYTES);
-    return pki_cert_build(rq->arena, cert, &signer, ret_der);
+    cert->ski = cert->aki = slice_of(k->pub.ski, PKEY_SKI_BYTES);
+    return x509_cert_build(rq->arena, cert, &signer, ret_der);
 }
 
 static int root_with(struct request *rq, const char *how, struct slice issuer_name)
 {
-    struct pki_cert cert = {0};
+    struct x509_cert cert = {0};
     cleanup_ca_key struct ca_key k = {0};
     struct slice der, issuer_id;
     struct pki_role role;
@@ -264,10 +264,10 @@ static int root_rotate(struct request *rq)
 static int intermediate_with(struct request *rq, const char *how)
 {
     cleanup_ca_key struct ca_key k = {0};
-    struct pki_cert names = {0};
-    struct pki_signer signer;
+    struct x509_cert names = {0};
+    struct x509_signer signer;
     struct slice der, key_text;
-    struct pki_csr csr;
+    struct x509_csr csr;
     enum pki_format f;
     struct pki_role role;
     struct pki_ask ask;
@@ -286,14 +286,14 @@ static int intermediate_with(struct request *rq, const char *how)
     r = pki_decide(rq, &role, &ask, NULL, &names);
     if (r != 0)
         return r;
-    struct pki_strs usages = list_field(rq, "key_usage");
-    csr = (struct pki_csr){.subject = names.subject,
-                           .sans = names.sans,
-                           .spki = k.pub.spki,
-                           .key_usage = pki_key_usage(&usages),
-                           .basic_constraints = req_bool(rq, "add_basic_constraints")};
-    signer = pki_signer(k.pkey, k.pub.kind, k.pub.bits, role.signature_bits, role.use_pss);
-    r = pki_csr_build(rq->arena, &csr, &signer, &der);
+    struct slice_list usages = list_field(rq, "key_usage");
+    csr = (struct x509_csr){.subject = names.subject,
+                            .sans = names.sans,
+                            .spki = k.pub.spki,
+                            .key_usage = pki_key_usage(&usages),
+                            .basic_constraints = req_bool(rq, "add_basic_constraints")};
+    signer = x509_signer(k.pkey, k.pub.kind, k.pub.bits, role.signature_bits, role.use_pss);
+    r = x509_csr_build(rq->arena, &csr, &signer, &der);
     if (r < 0)
         return r;
     out_str(rq, "csr", pki_formatted(rq->arena, f, "CERTIFICATE REQUEST", der));
@@ -326,8 +326,8 @@ static int path_len_below(struct request *rq, const struct pki_issuer *issuer, i
 
 static int sign_intermediate(struct request *rq)
 {
-    struct pki_cert cert = {0};
-    struct pki_request csr;
+    struct x509_cert cert = {0};
+    struct x509_request csr;
     struct pki_issuer permissive;
     struct pki_role role;
     struct pki_ask ask;
@@ -342,7 +342,7 @@ static int sign_intermediate(struct request *rq)
         r = path_len_below(rq, ca.issuer, &path_len);
     if (r != 0)
         return r;
-    if (pki_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0)
+    if (x509_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0)
         return req_fail(rq, 400, "%s", e.msg);
     ca_role(rq, &role);
     pki_ask_read(rq, &ask);

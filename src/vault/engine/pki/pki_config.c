@@ -112,7 +112,7 @@ static int fill_url(struct request *rq, const struct pki_issuer *i, struct slice
     return 0;
 }
 
-static int fill_urls(struct request *rq, const struct pki_issuer *i, struct pki_strs *l)
+static int fill_urls(struct request *rq, const struct pki_issuer *i, struct slice_list *l)
 {
     struct slice *copy = arena_alloc(rq->arena, (l->n + 1) * sizeof(*copy));
     int r = copy ? 0 : -ENOMEM;
@@ -125,13 +125,13 @@ static int fill_urls(struct request *rq, const struct pki_issuer *i, struct pki_
     return r;
 }
 
-int pki_urls_get(struct request *rq, const struct pki_issuer *i, struct pki_urls *ret)
+int pki_urls_get(struct request *rq, const struct pki_issuer *i, struct x509_urls *ret)
 {
     bool templating = i && i->templating;
     const struct json *o;
     int r;
 
-    *ret = i ? i->urls : (struct pki_urls){0};
+    *ret = i ? i->urls : (struct x509_urls){0};
     if (!i || !i->own_urls) {
         r = pki_config_get(&rq->view, "config/urls", &o);
         if (r < 0)

@@ -19,7 +19,7 @@ int pki_default_key_first(struct request *rq, struct slice id);
 
 /* The issuer's own URLs, or the mount's (i NULL: those), templates filled in. 0, or REQ_FAILED when
  * a template has nothing to be filled with. */
-int pki_urls_get(struct request *rq, const struct pki_issuer *i, struct pki_urls *ret);
+int pki_urls_get(struct request *rq, const struct pki_issuer *i, struct x509_urls *ret);
 
 struct pki_crl_config {
     bool disable, ocsp_disable, auto_rebuild, enable_delta;

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/engine/pki/pki_config.h"
@@ -14,7 +15,7 @@
 
 struct building {
     const struct pki_crl *crl;
-    const struct pki_signer *signer;
+    const struct x509_signer *signer;
 };
 
 static void entries(struct der *d, const struct pki_crl *c)
@@ -39,29 +40,29 @@ static int write_tbs(struct der *d, void *ctx)
     const struct pki_crl *c = b->crl;
 
     der_i64(d, c->number);
-    pki_extension(d, EXT_CRL_NUMBER, false, 0);
+    x509_extension(d, EXT_CRL_NUMBER, false, 0);
     if (c->aki.n)
-        pki_extension_aki(d, c->aki);
+        x509_extension_aki(d, c->aki);
     der_wrap(d, DER_SEQ, 0);
     der_wrap(d, DER_CTX_MADE(0), 0);
     entries(d, c);
     der_time(d, c->next_s);
     der_time(d, c->this_s);
     der_raw(d, c->issuer);
-    pki_signer_algorithm(d, b->signer);
+    x509_signer_algorithm(d, b->signer);
     der_i64(d, 1); /* version 2 */
     der_wrap(d, DER_SEQ, 0);
     return 0;
 }
 
-int pki_crl_build(struct arena *a, const struct pki_crl *c, const struct pki_signer *s,
+int pki_crl_build(struct arena *a, const struct pki_crl *c, const struct x509_signer *s,
                   struct slice *ret)
 {
     struct building b = {c, s};
     struct slice tbs;
     int r = der_build(a, write_tbs, &b, &tbs);
 
-    return r < 0 ? r : pki_signed(a, s, tbs, ret);
+    return r < 0 ? r : x509_sign(a, s, tbs, ret);
 }
 
 /* One revoked certificate as stored. */
@@ -167,7 +168,7 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
 {
     struct pki_revoked *list = arena_alloc(rq->arena, (g->n + 1) * sizeof(*list));
     const struct pki_key *key;
-    struct pki_signer signer;
+    struct x509_signer signer;
     struct slice der;
     int r = i->key_id.n ? pki_key_get(&rq->view, i->key_id, &key) : -ENOENT;
 
@@ -183,8 +184,8 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
         if (same_signer(rq, row->issuer_id, i))
             list[crl->n++] = row->entry;
     signer =
-        pki_signer(key->pkey, key->pub.kind, key->pub.bits, digest_bits(i->revocation_algorithm),
-                   pki_contains(i->revocation_algorithm, "PSS"));
+        x509_signer(key->pkey, key->pub.kind, key->pub.bits, digest_bits(i->revocation_algorithm),
+                    pki_contains(i->revocation_algorithm, "PSS"));
     r = pki_crl_build(rq->arena, crl, &signer, &der);
     return r < 0 ? r : view_put(&rq->view, crl_key(&rq->view, i->id), der);
 }
@@ -312,7 +313,7 @@ static int kept_make(void *pem, struct slice der, void **ret)
     struct kept *k = xmalloc(sizeof *k);
 
     arena_init(&k->arena, REQUEST_ARENA_BYTES);
-    k->text = *(bool *)pem ? pki_pem(&k->arena, PEM_LABEL, der)
+    k->text = *(bool *)pem ? pem_encode_trimmed(&k->arena, PEM_LABEL, der)
                            : slice_of(arena_dup(&k->arena, der.p, der.n), der.n);
     if (!k->text.p) {
         kept_free(k);

@@ -22,8 +22,8 @@ struct pki_crl {
     const struct pki_revoked *entries;
     size_t n;
 };
-/* DER in the arena; codes as pki_cert_build. Pure. */
-int pki_crl_build(struct arena *a, const struct pki_crl *c, const struct pki_signer *s,
+/* DER in the arena; codes as x509_cert_build. Pure. */
+int pki_crl_build(struct arena *a, const struct pki_crl *c, const struct x509_signer *s,
                   struct slice *ret);
 
 /* Builds the CRLs of all issuers that may sign them. */

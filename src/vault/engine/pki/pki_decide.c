@@ -8,7 +8,7 @@ struct deciding {
     struct arena *arena;
     const struct pki_role *role;
     const struct pki_ask *ask;
-    struct pki_cert *cert;
+    struct x509_cert *cert;
     struct err *e;
 };
 
@@ -28,7 +28,7 @@ static int by_bytes(const void *a, const void *b)
 }
 
 /* Sorted, each once, none empty. */
-static void tidy_list(struct pki_strs *l)
+static void tidy_list(struct slice_list *l)
 {
     size_t n = 0;
 
@@ -41,8 +41,8 @@ static void tidy_list(struct pki_strs *l)
 }
 
 /* A copy with room for one more. */
-static int list_copy(struct arena *a, const struct pki_strs *from, size_t more,
-                     struct pki_strs *ret)
+static int list_copy(struct arena *a, const struct slice_list *from, size_t more,
+                     struct slice_list *ret)
 {
     ret->v = arena_alloc(a, (from->n + more + 1) * sizeof(*ret->v));
     if (!ret->v)
@@ -56,7 +56,7 @@ static int list_copy(struct arena *a, const struct pki_strs *from, size_t more,
 /* A common name or alternative name: an address, or a DNS name if it can be one. */
 static int add_name(struct deciding *d, struct slice s)
 {
-    struct pki_sans *sans = &d->cert->sans;
+    struct x509_sans *sans = &d->cert->sans;
 
     if (has_at(s)) {
         sans->emails.v[sans->emails.n++] = s;
@@ -73,11 +73,11 @@ static int add_name(struct deciding *d, struct slice s)
 
 static int gather_names(struct deciding *d)
 {
-    static const struct pki_strs none;
+    static const struct slice_list none;
     const struct pki_ask *ask = d->ask;
-    const struct pki_sans *csr = from_csr(d) ? &ask->csr->sans : NULL;
+    const struct x509_sans *csr = from_csr(d) ? &ask->csr->sans : NULL;
     size_t more = csr ? 1 : 1 + ask->alt_names.n;
-    struct pki_sans *sans = &d->cert->sans;
+    struct x509_sans *sans = &d->cert->sans;
     int r = list_copy(d->arena, csr ? &csr->dns : &none, more, &sans->dns);
 
     if (r == 0)
@@ -93,7 +93,7 @@ static int gather_names(struct deciding *d)
 
 static int take_cn(struct deciding *d)
 {
-    const struct pki_request *csr = d->ask->csr;
+    const struct x509_request *csr = d->ask->csr;
     struct slice cn = SLICE_EMPTY;
 
     if (csr && d->role->use_csr_common_name)
@@ -110,7 +110,7 @@ static int take_cn(struct deciding *d)
     return 0;
 }
 
-static int check_list(struct deciding *d, const struct pki_strs *l, const char *what)
+static int check_list(struct deciding *d, const struct slice_list *l, const char *what)
 {
     for (size_t i = 0; i < l->n; i++)
         if (!pki_name_allowed(d->role, d->ask->display_name, l->v[i])) {
@@ -149,7 +149,7 @@ static int take_serial_number(struct deciding *d)
 
 static int take_user_ids(struct deciding *d)
 {
-    struct pki_strs ids = d->ask->user_ids;
+    struct slice_list ids = d->ask->user_ids;
 
     if (ids.n == 0 && d->ask->csr)
         ids = d->ask->csr->subject.user_ids;
@@ -163,7 +163,7 @@ static int take_user_ids(struct deciding *d)
 }
 
 static int other_refused(struct deciding *d, enum pki_other_verdict v,
-                         const struct pki_other_san *o)
+                         const struct x509_other_san *o)
 {
     if (v == PKI_OTHER_BAD_OID)
         err_set(d->e, ERR_USAGE, "other SAN OID %.*s not allowed by this role", SHOWN(o->oid));
@@ -175,10 +175,10 @@ static int other_refused(struct deciding *d, enum pki_other_verdict v,
 
 static int take_other_sans(struct deciding *d)
 {
-    const struct pki_strs *asked = &d->ask->other_sans;
-    const struct pki_sans *csr = from_csr(d) ? &d->ask->csr->sans : NULL;
+    const struct slice_list *asked = &d->ask->other_sans;
+    const struct x509_sans *csr = from_csr(d) ? &d->ask->csr->sans : NULL;
     size_t from = csr ? csr->nothers : 0, n = from + asked->n;
-    struct pki_other_san *o = arena_alloc(d->arena, (n + 1) * sizeof(*o));
+    struct x509_other_san *o = arena_alloc(d->arena, (n + 1) * sizeof(*o));
 
     if (!o)
         return -ENOMEM;
@@ -204,7 +204,7 @@ static int take_other_sans(struct deciding *d)
 }
 
 /* Go prints a list as "[a b]". */
-static struct slice joined(struct arena *a, const struct pki_strs *l)
+static struct slice joined(struct arena *a, const struct slice_list *l)
 {
     struct slice s = SLICE_LIT("[");
 
@@ -215,8 +215,8 @@ static struct slice joined(struct arena *a, const struct pki_strs *l)
 
 static int asked_ips(struct deciding *d)
 {
-    const struct pki_strs *l = &d->ask->ip_sans;
-    struct pki_sans *sans = &d->cert->sans;
+    const struct slice_list *l = &d->ask->ip_sans;
+    struct x509_sans *sans = &d->cert->sans;
 
     if (l->n && !d->role->allow_ip_sans) {
         err_set(d->e, ERR_USAGE,
@@ -228,7 +228,7 @@ static int asked_ips(struct deciding *d)
     if (!sans->ips)
         return -ENOMEM;
     for (size_t i = 0; i < l->n; i++)
-        if (pki_ip_parse(l->v[i], &sans->ips[sans->nips++]) < 0) {
+        if (x509_ip_parse(l->v[i], &sans->ips[sans->nips++]) < 0) {
             err_set(d->e, ERR_USAGE, "the value \"%.*s\" is not a valid IP address",
                     SHOWN(l->v[i]));
             return -EINVAL;
@@ -238,7 +238,7 @@ static int asked_ips(struct deciding *d)
 
 static int take_ips(struct deciding *d)
 {
-    const struct pki_sans *csr;
+    const struct x509_sans *csr;
 
     if (!from_csr(d))
         return asked_ips(d);
@@ -257,7 +257,7 @@ static int take_ips(struct deciding *d)
 static int take_uris(struct deciding *d)
 {
     bool csr = from_csr(d);
-    const struct pki_strs *l = csr ? &d->ask->csr->sans.uris : &d->ask->uri_sans;
+    const struct slice_list *l = csr ? &d->ask->csr->sans.uris : &d->ask->uri_sans;
 
     if (l->n && d->role->allowed_uri_sans.n == 0) {
         err_set(d->e, ERR_USAGE,
@@ -287,7 +287,7 @@ static int take_uris(struct deciding *d)
 
 static void take_rest(struct deciding *d)
 {
-    struct pki_subject *s = &d->cert->subject;
+    struct x509_subject *s = &d->cert->subject;
 
     s->country = d->role->country;
     s->organization = d->role->organization;
@@ -301,7 +301,7 @@ static void take_rest(struct deciding *d)
 }
 
 int pki_decide_names(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
-                     struct pki_cert *ret, struct err *e)
+                     struct x509_cert *ret, struct err *e)
 {
     static int (*const steps[])(struct deciding *) = {
         take_cn,         gather_names, check_names, take_serial_number,

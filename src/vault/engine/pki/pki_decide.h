@@ -7,13 +7,15 @@
 
 #include "crypto/x509/csr.h"
 #include "vault/engine/pki/pki_issuer.h"
+#include "vault/engine/pki/pki_key.h"
+#include "vault/engine/pki/pki_names.h"
 
 #define PKI_NAMES_MAX 10000 /* alternative names asked for in one certificate */
 
 struct pki_ask {
-    const struct pki_request *csr; /* NULL: the key is ours */
+    const struct x509_request *csr; /* NULL: the key is ours */
     struct slice cn, serial_number, not_after, display_name;
-    struct pki_strs alt_names, ip_sans, uri_sans, other_sans, user_ids;
+    struct slice_list alt_names, ip_sans, uri_sans, other_sans, user_ids;
     bool exclude_cn;
     bool for_ca;   /* whose common name may be any text: what is no DNS name is none */
     int64_t ttl_s; /* 0: the role's */
@@ -28,14 +30,14 @@ struct pki_bounds {
 
 /* Subject and alternative names. 0, -EINVAL (e), -ENOMEM. */
 int pki_decide_names(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
-                     struct pki_cert *ret, struct err *e);
+                     struct x509_cert *ret, struct err *e);
 /* Validity. ret_warning: empty when nothing was cut. */
 int pki_decide_times(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
-                     const struct pki_bounds *b, struct pki_cert *ret, struct slice *ret_warning,
+                     const struct pki_bounds *b, struct x509_cert *ret, struct slice *ret_warning,
                      struct err *e);
 /* Usages, policies. */
-int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_cert *ret);
+int pki_decide_usage(struct arena *a, const struct pki_role *role, struct x509_cert *ret);
 /* Whether the role takes a request's key. 0 or -EINVAL. */
-int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, struct err *e);
+int pki_decide_key(const struct pki_role *role, const struct pkey_public *pub, struct err *e);
 
 #endif

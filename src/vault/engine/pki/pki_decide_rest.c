@@ -68,7 +68,7 @@ static int within_ca(const struct pki_bounds *b, int64_t *end, struct err *e)
 }
 
 int pki_decide_times(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
-                     const struct pki_bounds *b, struct pki_cert *ret, struct slice *ret_warning,
+                     const struct pki_bounds *b, struct x509_cert *ret, struct slice *ret_warning,
                      struct err *e)
 {
     struct slice fixed = role->not_after.n ? role->not_after : ask->not_after;
@@ -100,7 +100,7 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
     return within_ca(b, &ret->not_after_s, e);
 }
 
-static void add_eku(struct pki_strs *l, struct slice oid)
+static void add_eku(struct slice_list *l, struct slice oid)
 {
     for (size_t i = 0; i < l->n; i++)
         if (slice_eq(l->v[i], oid))
@@ -108,7 +108,7 @@ static void add_eku(struct pki_strs *l, struct slice oid)
     l->v[l->n++] = oid;
 }
 
-int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_cert *ret)
+int pki_decide_usage(struct arena *a, const struct pki_role *role, struct x509_cert *ret)
 {
     const struct {
         bool set;
@@ -142,9 +142,9 @@ int pki_decide_usage(struct arena *a, const struct pki_role *role, struct pki_ce
     return 0;
 }
 
-int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, struct err *e)
+int pki_decide_key(const struct pki_role *role, const struct pkey_public *pub, struct err *e)
 {
-    if (pub->kind == PKI_RSA && pub->bits < PKI_RSA_BITS_MIN) {
+    if (pub->kind == PKEY_RSA && pub->bits < PKI_RSA_BITS_MIN) {
         err_set(e, ERR_USAGE, "RSA keys < %d bits are unsafe and not supported: got %d",
                 PKI_RSA_BITS_MIN, pub->bits);
         return -EINVAL;
@@ -156,7 +156,7 @@ int pki_decide_key(const struct pki_role *role, const struct pki_public *pub, st
                 role->key_type.p);
         return -EINVAL;
     }
-    if (pub->kind != PKI_ED25519 && pub->bits < role->key_bits) {
+    if (pub->kind != PKEY_ED25519 && pub->bits < role->key_bits) {
         err_set(e, ERR_USAGE,
                 "role requires a minimum of a %" PRId64 "-bit key, but CSR's key is %d bits",
                 role->key_bits, pub->bits);

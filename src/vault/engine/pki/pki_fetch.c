@@ -1,6 +1,7 @@
 #include "vault/engine/pki/pki_fetch.h"
 
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_revoke.h"
@@ -23,7 +24,7 @@ static int raw(struct request *rq, const char *type, struct slice body)
 static int raw_cert(struct request *rq, struct slice der, bool pem)
 {
     if (pem && der.n)
-        return raw(rq, TYPE_PEM, pki_pem(rq->arena, "CERTIFICATE", der));
+        return raw(rq, TYPE_PEM, pem_encode_trimmed(rq->arena, "CERTIFICATE", der));
     return raw(rq, TYPE_CERT, der);
 }
 
@@ -133,7 +134,7 @@ static int cert_json(struct request *rq, struct slice what)
     if (r < 0 || (f.der.n == 0 && f.pem.n == 0))
         return r == -ENOENT || r == 0 ? REQ_NOTHING : r;
     if (!f.pem.n)
-        f.pem = pki_pem(rq->arena, "CERTIFICATE", f.der);
+        f.pem = pem_encode_trimmed(rq->arena, "CERTIFICATE", f.der);
     out_str(rq, "certificate", f.pem);
     if (slice_eq_str(what, "ca_chain"))
         out_str(rq, "ca_chain", f.pem);

@@ -1,8 +1,8 @@
 /* Certificates and keys brought along: set-signed, config/ca, issuers/import. */
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/engine/pki/pki_ca.h"
 #include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issuer.h"
@@ -25,9 +25,9 @@ static void cleanup_bundle_p(struct bundle *b)
 #define cleanup_bundle __attribute__((cleanup(cleanup_bundle_p)))
 
 /* One block of PEM. 0, or -EINVAL: what it claims to be it is not. */
-static int take_block(struct bundle *b, const char *name, struct slice der)
+static int take_block(void *ctx, const char *name, struct slice der)
 {
-    const unsigned char *p = der.p;
+    struct bundle *b = ctx;
 
     if (b->ncerts == BUNDLE_BLOCKS_MAX || b->nkeys == BUNDLE_BLOCKS_MAX)
         return -EINVAL;
@@ -36,28 +36,10 @@ static int take_block(struct bundle *b, const char *name, struct slice der)
         return b->keys[b->nkeys] && ++b->nkeys ? 0 : -EINVAL;
     }
     if (strstr(name, "CERTIFICATE")) {
-        b->certs[b->ncerts] = d2i_X509(NULL, &p, (long)der.n);
+        b->certs[b->ncerts] = x509_read_der(der);
         return b->certs[b->ncerts] && ++b->ncerts ? 0 : -EINVAL;
     }
     return 0; /* EC PARAMETERS and the like */
-}
-
-static int read_bundle(struct slice pem, struct bundle *b)
-{
-    BIO *bio = BIO_new_mem_buf(pem.p, (int)pem.n);
-    char *name = NULL, *header = NULL;
-    unsigned char *der = NULL;
-    long n = 0;
-    int r = bio ? 0 : -ENOMEM;
-
-    while (r == 0 && PEM_read_bio(bio, &name, &header, &der, &n) == 1) {
-        r = take_block(b, name, slice_of(der, (size_t)n));
-        OPENSSL_clear_free(der, (size_t)n);
-        OPENSSL_free(name);
-        OPENSSL_free(header);
-    }
-    BIO_free(bio);
-    return r;
 }
 
 struct imported {
@@ -79,14 +61,9 @@ static int import_keys(struct request *rq, const struct bundle *b, struct import
 
 static int import_cert(struct request *rq, X509 *cert, struct slice key_id, struct imported *im)
 {
-    unsigned char *p = NULL;
-    int n = i2d_X509(cert, &p), r;
-    struct slice id;
+    struct slice id, der = x509_der(rq->arena, cert);
+    int r = der.n ? pki_issuer_add(rq, der, SLICE_EMPTY, key_id, &id) : -ENOMEM;
 
-    if (n <= 0)
-        return -EINVAL;
-    r = pki_issuer_add(rq, slice_of(p, (size_t)n), SLICE_EMPTY, key_id, &id);
-    OPENSSL_free(p);
     if (r < 0)
         return r;
     json_add(r == 1 ? im->old_issuers : im->issuers, json_str(rq->arena, id));
@@ -138,7 +115,7 @@ static int import(struct request *rq, struct slice pem, bool keys_allowed)
                           json_arr(rq->arena), json_obj(rq->arena)};
     int r;
 
-    if (pem.n > PKI_BUNDLE_MAX || read_bundle(pem, &b) < 0)
+    if (pem.n > PKI_BUNDLE_MAX || pem_each(pem, take_block, &b) < 0)
         return req_fail(rq, 400,
                         "unable to parse PEM bundle: a block is no certificate or private "
                         "key of a supported type");

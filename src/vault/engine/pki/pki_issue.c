@@ -2,14 +2,13 @@
 
 #include "base/clock.h"
 #include "base/util.h"
-#include "crypto/digest.h"
 #include "vault/core/mount.h"
 #include "vault/engine/pki/pki_template.h"
 #include "vault/token/token.h"
 
-static struct pki_strs list_field(struct request *rq, const char *name)
+static struct slice_list list_field(struct request *rq, const char *name)
 {
-    struct pki_strs l;
+    struct slice_list l;
 
     l.v = req_list(rq, name, &l.n);
     return l;
@@ -45,7 +44,7 @@ struct pki_bounds pki_bounds_of(const struct request *rq, const struct pki_issue
 }
 
 int pki_decide(struct request *rq, const struct pki_role *role, const struct pki_ask *ask,
-               const struct pki_issuer *issuer, struct pki_cert *ret)
+               const struct pki_issuer *issuer, struct x509_cert *ret)
 {
     struct pki_bounds bounds = pki_bounds_of(rq, issuer);
     struct slice warning;
@@ -63,31 +62,26 @@ int pki_decide(struct request *rq, const struct pki_role *role, const struct pki
     return pki_decide_usage(rq->arena, role, ret);
 }
 
-void pki_serial_draw(uint8_t serial[PKI_SERIAL_BYTES])
+int pki_make(struct request *rq, const struct pki_ca *ca, const struct pkey_public *pub,
+             const struct pki_role *role, struct x509_cert *cert, struct slice *ret_der)
 {
-    crypto_random(serial, PKI_SERIAL_BYTES);
-    serial[0] = (serial[0] & 0x3f) | 0x40; /* positive, and always of full length */
-}
+    struct x509_signer signer = x509_signer(ca->key->pkey, ca->key->pub.kind, ca->key->pub.bits,
+                                            role->signature_bits, role->use_pss);
 
-int pki_make(struct request *rq, const struct pki_ca *ca, const struct pki_public *pub,
-             const struct pki_role *role, struct pki_cert *cert, struct slice *ret_der)
-{
-    struct pki_signer signer = pki_signer(ca->key->pkey, ca->key->pub.kind, ca->key->pub.bits,
-                                          role->signature_bits, role->use_pss);
-
-    pki_serial_draw(cert->serial);
+    x509_serial_random(cert->serial);
     cert->spki = pub->spki;
     if (cert->ski.n == 0)
-        cert->ski = slice_of(pub->ski, PKI_SKI_BYTES);
+        cert->ski = slice_of(pub->ski, PKEY_SKI_BYTES);
     cert->issuer = ca->issuer->subject;
     cert->aki = ca->issuer->ski;
     cert->urls = ca->urls;
-    return pki_cert_build(rq->arena, cert, &signer, ret_der);
+    return x509_cert_build(rq->arena, cert, &signer, ret_der);
 }
 
-int pki_store(struct request *rq, const struct pki_cert *cert, struct slice der)
+int pki_store(struct request *rq, const struct x509_cert *cert, struct slice der)
 {
-    struct slice serial = pki_serial_text(rq->arena, slice_of(cert->serial, PKI_SERIAL_BYTES), '-');
+    struct slice serial =
+        x509_serial_text(rq->arena, slice_of(cert->serial, X509_SERIAL_BYTES), '-');
 
     return view_put(&rq->view, view_keyf(&rq->view, "certs/%.*s", (int)serial.n, serial.p), der);
 }
@@ -103,11 +97,12 @@ static int role_find(struct request *rq, struct slice name, const struct pki_rol
     return r;
 }
 
-static void lease(struct request *rq, const struct pki_issuer *issuer, const struct pki_cert *cert)
+static void lease(struct request *rq, const struct pki_issuer *issuer, const struct x509_cert *cert)
 {
     struct secret *s = arena_alloc(rq->arena, sizeof(*s));
     struct json *internal = json_obj(rq->arena);
-    struct slice serial = pki_serial_text(rq->arena, slice_of(cert->serial, PKI_SERIAL_BYTES), ':');
+    struct slice serial =
+        x509_serial_text(rq->arena, slice_of(cert->serial, X509_SERIAL_BYTES), ':');
 
     if (!s)
         return;
@@ -122,7 +117,7 @@ static void lease(struct request *rq, const struct pki_issuer *issuer, const str
 
 /* The one corridor: decide, make, keep, answer. */
 static int issue(struct request *rq, const struct pki_role *role, const struct pki_ca *ca,
-                 const struct pki_ask *ask, struct pki_cert *cert, const struct pki_public *pub,
+                 const struct pki_ask *ask, struct x509_cert *cert, const struct pkey_public *pub,
                  const EVP_PKEY *key)
 {
     struct pki_role own;
@@ -145,12 +140,12 @@ static int issue(struct request *rq, const struct pki_role *role, const struct p
 static int issue_for(struct request *rq, struct slice ref)
 {
     const struct pki_role *role;
-    struct pki_cert cert = {.max_path_len = -1};
+    struct x509_cert cert = {.max_path_len = -1};
     cleanup_pkey EVP_PKEY *key = NULL;
-    struct pki_public pub;
+    struct pkey_public pub;
     struct pki_ask ask;
     struct pki_ca ca;
-    enum pki_kind kind;
+    enum pkey_kind kind;
     int r = role_find(rq, req_str(rq, "role"), &role);
 
     if (r != 0)
@@ -164,7 +159,7 @@ static int issue_for(struct request *rq, struct slice ref)
         return r;
     r = pki_key_make(rq, kind, role->key_bits, &key);
     if (r == 0)
-        r = pki_public(rq->arena, key, &pub);
+        r = pkey_public(rq->arena, key, &pub);
     pki_ask_read(rq, &ask);
     return r < 0 ? r : issue(rq, role, &ca, &ask, &cert, &pub, key);
 }
@@ -172,8 +167,8 @@ static int issue_for(struct request *rq, struct slice ref)
 static int sign_with(struct request *rq, const struct pki_role *role, struct slice ref,
                      bool verbatim)
 {
-    struct pki_cert cert = {.max_path_len = -1};
-    struct pki_request csr;
+    struct x509_cert cert = {.max_path_len = -1};
+    struct x509_request csr;
     struct err e = {0};
     struct pki_ask ask;
     struct pki_ca ca;
@@ -183,7 +178,7 @@ static int sign_with(struct request *rq, const struct pki_role *role, struct sli
         return r;
     if (req_str(rq, "csr").n == 0)
         return req_fail(rq, 400, "\"csr\" is empty");
-    if (pki_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0 ||
+    if (x509_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0 ||
         pki_decide_key(role, &csr.pub, &e) < 0)
         return req_fail(rq, 400, "%s", e.msg);
     pki_ask_read(rq, &ask);
@@ -209,7 +204,7 @@ static int verbatim_for(struct request *rq, struct slice ref, struct slice name)
 {
     static struct slice all[] = {{(const uint8_t *)"*", 1}};
     static struct slice disabled[] = {{(const uint8_t *)"disabled", 8}};
-    const struct pki_strs everything = {all, 1};
+    const struct slice_list everything = {all, 1};
     const struct pki_role *named;
     struct pki_role role;
     int r;
@@ -234,7 +229,7 @@ static int verbatim_for(struct request *rq, struct slice ref, struct slice name)
     role.key_type = SLICE_LIT("any");
     role.allowed_uri_sans = role.allowed_other_sans = everything;
     role.allowed_serial_numbers = role.allowed_user_ids = everything;
-    role.cn_validations = (struct pki_strs){disabled, 1};
+    role.cn_validations = (struct slice_list){disabled, 1};
     role.key_usage = list_field(rq, "key_usage");
     role.ext_key_usage = list_field(rq, "ext_key_usage");
     role.ext_key_usage_oids = list_field(rq, "ext_key_usage_oids");

@@ -33,18 +33,17 @@ void pki_ask_read(struct request *rq, struct pki_ask *ret);
 struct pki_bounds pki_bounds_of(const struct request *rq, const struct pki_issuer *issuer);
 /* Names, times and usages at once. 0, REQ_FAILED. Warnings go to the answer. */
 int pki_decide(struct request *rq, const struct pki_role *role, const struct pki_ask *ask,
-               const struct pki_issuer *issuer, struct pki_cert *ret);
+               const struct pki_issuer *issuer, struct x509_cert *ret);
 
 /* Draws a serial number and fills in issuer, key ids and URLs, signs. 0 or negative. */
-int pki_make(struct request *rq, const struct pki_ca *ca, const struct pki_public *pub,
-             const struct pki_role *role, struct pki_cert *cert, struct slice *ret_der);
-void pki_serial_draw(uint8_t serial[PKI_SERIAL_BYTES]);
+int pki_make(struct request *rq, const struct pki_ca *ca, const struct pkey_public *pub,
+             const struct pki_role *role, struct x509_cert *cert, struct slice *ret_der);
 /* Keeps it under its serial number. */
-int pki_store(struct request *rq, const struct pki_cert *cert, struct slice der);
+int pki_store(struct request *rq, const struct x509_cert *cert, struct slice der);
 
 /* certificate, issuing_ca, ca_chain, serial_number, expiration, private_key. key NULL: none.
  * ca NULL: its own issuer. */
-int pki_answer(struct request *rq, const struct pki_cert *cert, struct slice der,
+int pki_answer(struct request *rq, const struct x509_cert *cert, struct slice der,
                const struct pki_ca *ca, const EVP_PKEY *key);
 /* A private key in the request's formats; and private_key_type. */
 int pki_answer_key(struct request *rq, const EVP_PKEY *key, struct slice *ret_text);

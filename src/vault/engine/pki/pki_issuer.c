@@ -2,10 +2,11 @@
 #include "vault/engine/pki/pki_issuer.h"
 
 #include <ctype.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/hex.h"
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/core/ident.h"
 #include "vault/engine/pki/pki_config.h"
 
@@ -21,9 +22,9 @@ static struct slice name_key(const struct view *v, struct slice name)
     return view_keyf(v, "issuer-name/%.*s", (int)name.n, name.p);
 }
 
-struct pki_strs pki_strs_of(struct arena *a, const struct json *arr)
+struct slice_list pki_strs_of(struct arena *a, const struct json *arr)
 {
-    struct pki_strs s = {0};
+    struct slice_list s = {0};
 
     if (!arr || arr->kind != JSON_ARR || arr->n == 0)
         return s;
@@ -45,64 +46,43 @@ static void issuer_free(void *object)
     free(i);
 }
 
-static struct slice name_der(struct arena *a, const X509_NAME *name)
+struct slice pki_serial_key(struct arena *a, struct slice text)
 {
-    const unsigned char *p;
-    size_t n;
+    uint8_t digits[4 * X509_SERIAL_BYTES], bytes[2 * X509_SERIAL_BYTES];
+    size_t n = 0;
 
-    if (X509_NAME_get0_der(name, &p, &n) != 1)
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == ':' || text.p[i] == '-')
+            continue;
+        if (n == sizeof(digits))
+            return SLICE_EMPTY;
+        digits[n++] = text.p[i];
+    }
+    if (n == 0 || hex_decode(slice_of(digits, n), bytes) < 0)
         return SLICE_EMPTY;
-    return slice_of(arena_dup(a, p, n), n);
-}
-
-static struct slice octets(struct arena *a, const ASN1_OCTET_STRING *s)
-{
-    size_t n = s ? (size_t)ASN1_STRING_length(s) : 0;
-
-    return n ? slice_of(arena_dup(a, ASN1_STRING_get0_data(s), n), n) : SLICE_EMPTY;
-}
-
-int64_t pki_asn1_time(const ASN1_TIME *t)
-{
-    struct tm tm = {0};
-
-    return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
-}
-
-struct slice pki_x509_serial(struct arena *a, const X509 *cert, char separator)
-{
-    const ASN1_INTEGER *n = X509_get0_serialNumber(cert);
-
-    return pki_serial_text(a, slice_of(ASN1_STRING_get0_data(n), (size_t)ASN1_STRING_length(n)),
-                           separator);
+    return x509_serial_text(a, slice_of(bytes, n / 2), '-');
 }
 
 /* What is read out of the certificate once. */
 static int issuer_certificate(struct pki_issuer *i)
 {
     struct arena *a = &i->arena;
-    BIO *bio = BIO_new_mem_buf(i->pem.p, (int)i->pem.n);
-    unsigned char *p = NULL;
-    int n;
 
-    i->cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-    BIO_free(bio);
-    n = i->cert ? i2d_X509(i->cert, &p) : 0;
-    if (n <= 0)
+    i->cert = x509_read_pem(i->pem);
+    if (!i->cert)
         return ERR_DATA_DAMAGED;
-    i->der = slice_of(arena_dup(a, p, (size_t)n), (size_t)n);
-    OPENSSL_free(p);
+    i->der = x509_der(a, i->cert);
     /* Fills OpenSSL's cache of extensions now, while nobody else sees the object. */
     i->self_signed = X509_self_signed(i->cert, 0) == 1;
-    i->serial = pki_x509_serial(a, i->cert, ':');
-    i->subject = name_der(a, X509_get_subject_name(i->cert));
-    i->issuer = name_der(a, X509_get_issuer_name(i->cert));
-    i->ski = octets(a, X509_get0_subject_key_id(i->cert));
-    i->aki = octets(a, X509_get0_authority_key_id(i->cert));
-    i->not_before_s = pki_asn1_time(X509_get0_notBefore(i->cert));
-    i->not_after_s = pki_asn1_time(X509_get0_notAfter(i->cert));
+    i->serial = x509_serial_of(a, i->cert, ':');
+    i->subject = x509_name_der(a, X509_get_subject_name(i->cert));
+    i->issuer = x509_name_der(a, X509_get_issuer_name(i->cert));
+    i->ski = x509_string_bytes(a, X509_get0_subject_key_id(i->cert));
+    i->aki = x509_string_bytes(a, X509_get0_authority_key_id(i->cert));
+    i->not_before_s = x509_time_s(X509_get0_notBefore(i->cert));
+    i->not_after_s = x509_time_s(X509_get0_notAfter(i->cert));
     i->max_path_len = (int)X509_get_pathlen(i->cert);
-    return 0;
+    return i->der.n && !arena_failed(a) ? 0 : -ENOMEM;
 }
 
 static enum pki_leaf leaf_of(struct slice s)
@@ -262,7 +242,7 @@ static int issuer_new(struct request *rq, struct slice der, struct slice name, s
     json_set_cstr(o, "id", json_str(a, id));
     json_set_cstr(o, "name", json_str(a, name));
     json_set_cstr(o, "key_id", json_str(a, key_id));
-    json_set_cstr(o, "certificate", json_str(a, pki_pem(a, "CERTIFICATE", der)));
+    json_set_cstr(o, "certificate", json_str(a, pem_encode_trimmed(a, "CERTIFICATE", der)));
     json_set_cstr(o, "leaf_not_after_behavior", json_cstr(a, "err"));
     json_set_cstr(o, "usage", json_i64(a, PKI_USE_ALL));
     return pki_issuer_put(&rq->view, o, SLICE_EMPTY);

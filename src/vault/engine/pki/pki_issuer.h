@@ -11,6 +11,9 @@
 #include <openssl/x509.h>
 
 #include "crypto/x509/cert.h"
+#include "crypto/x509/read.h"
+#include "vault/engine/pki/pki_key.h"
+#include "vault/engine/pki/pki_names.h"
 
 #define PKI_CHAIN_MAX   20         /* certificates from a leaf to its root */
 #define PKI_ISSUERS_MAX 1000       /* of one mount: chains are built by trying all pairs */
@@ -37,8 +40,8 @@ struct pki_issuer {
     bool self_signed;
     enum pki_leaf leaf;
     unsigned usage;
-    struct pki_strs chain, manual_chain; /* ids, itself first */
-    struct pki_urls urls;
+    struct slice_list chain, manual_chain; /* ids, itself first */
+    struct x509_urls urls;
     bool own_urls, templating;
     int64_t revoked_ns; /* 0: not */
     struct slice revocation_algorithm;
@@ -50,7 +53,7 @@ struct pki_key {
     struct arena arena;
     struct slice id, name;
     EVP_PKEY *pkey;
-    struct pki_public pub;
+    struct pkey_public pub;
 };
 
 /* By id. 0, -ENOENT, and as memo_get. */
@@ -93,13 +96,13 @@ int pki_key_name_check(struct request *rq, struct slice name);
 int pki_key_place(struct request *rq, const struct pki_key *k);
 /* A new pair for the request, the caller's to free. 0, -EIO, or as place_slow: RSA takes its time.
  */
-int pki_key_make(struct request *rq, enum pki_kind kind, int64_t bits, EVP_PKEY **ret);
+int pki_key_make(struct request *rq, enum pkey_kind kind, int64_t bits, EVP_PKEY **ret);
 
 /* What signs: an issuer with its key and the URLs its certificates name. */
 struct pki_ca {
     const struct pki_issuer *issuer;
     const struct pki_key *key;
-    struct pki_urls urls;
+    struct x509_urls urls;
 };
 /* 0, or REQ_FAILED: unknown, without key, or not for that usage. */
 int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_ca *ret);
@@ -114,11 +117,11 @@ struct slice pki_usage_text(struct arena *a, unsigned usage);
 int pki_usage_parse(const struct slice *words, size_t n, unsigned *ret);
 
 /* Strings of a JSON array; views into it. */
-struct pki_strs pki_strs_of(struct arena *a, const struct json *arr);
+struct slice_list pki_strs_of(struct arena *a, const struct json *arr);
 
-/* Seconds since 1970; 0 for what is no time. */
-int64_t pki_asn1_time(const ASN1_TIME *t);
-struct slice pki_x509_serial(struct arena *a, const X509 *cert, char separator);
+/* A text with ':', '-' or neither to the form with '-', lower case: the name under which a
+ * certificate is kept. An empty slice: no serial number. */
+struct slice pki_serial_key(struct arena *a, struct slice text);
 
 extern const struct route pki_issuer_routes[];
 extern const struct route pki_key_routes[];

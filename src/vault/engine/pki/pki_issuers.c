@@ -33,14 +33,14 @@ static int issuers_list(struct request *rq)
 
 static void out_list(struct request *rq, const struct json *o, const char *name)
 {
-    struct pki_strs l = pki_strs_of(rq->arena, json_get(o, name));
+    struct slice_list l = pki_strs_of(rq->arena, json_get(o, name));
 
     out_strs(rq, name, l.v, l.n);
 }
 
 static int out_chain(struct request *rq, const struct json *o)
 {
-    struct pki_strs ids = pki_strs_of(rq->arena, json_get(o, "chain"));
+    struct slice_list ids = pki_strs_of(rq->arena, json_get(o, "chain"));
     struct json *pems = json_arr(rq->arena);
 
     for (size_t i = 0; i < ids.n; i++) {

@@ -1,58 +1,22 @@
 #include "vault/engine/pki/pki_key.h"
 
-#include <openssl/bio.h>
-#include <openssl/ec.h>
-#include <openssl/pem.h>
-#include <openssl/rsa.h>
-#include <openssl/x509.h>
-
-#include "base/base64.h"
-#include "base/util.h"
-#include "vault/engine/pki/pki_key_internal.h"
+#include "crypto/pem.h"
 
 static const char *const kind_names[] = {"rsa", "ec", "ed25519"};
 
-const struct pki_curve pki_curves[] = {
-    {224, "P-224", SN_secp224r1, "1.3.132.0.33", 256},
-    {256, "P-256", SN_X9_62_prime256v1, "1.2.840.10045.3.1.7", 256},
-    {384, "P-384", SN_secp384r1, "1.3.132.0.34", 384},
-    {521, "P-521", SN_secp521r1, "1.3.132.0.35", 512},
-    {0},
-};
-
-int pki_kind_parse(struct slice s, enum pki_kind *ret)
+int pki_kind_parse(struct slice s, enum pkey_kind *ret)
 {
     for (size_t i = 0; i < ARRAY_LEN(kind_names); i++)
         if (slice_eq_str(s, kind_names[i])) {
-            *ret = (enum pki_kind)i;
+            *ret = (enum pkey_kind)i;
             return 0;
         }
     return -EINVAL;
 }
 
-const char *pki_kind_name(enum pki_kind k)
+const char *pki_kind_name(enum pkey_kind k)
 {
     return kind_names[k];
-}
-
-const struct pki_curve *pki_curve_of_bits(int64_t bits)
-{
-    for (const struct pki_curve *c = pki_curves; c->bits; c++)
-        if (c->bits == bits)
-            return c;
-    return NULL;
-}
-
-const struct pki_curve *pki_curve_of_key(const EVP_PKEY *key)
-{
-    char name[64];
-
-    if (EVP_PKEY_get_group_name(key, name, sizeof(name), NULL) != 1)
-        return NULL;
-    for (const struct pki_curve *c = pki_curves; c->bits; c++)
-        if (strcmp(c->group, name) == 0 || strcmp(c->nist, name) == 0)
-            return c;
-    return NULL;
 }
 
 static int rsa_bits_check(int64_t bits, struct err *e)
@@ -81,7 +45,7 @@ int pki_bits_check(struct slice kind, int64_t *bits, struct err *e)
     }
     if (slice_eq_str(kind, "ec")) {
         *bits = *bits ? *bits : 256;
-        if (pki_curve_of_bits(*bits))
+        if (pkey_curve_of_bits(*bits))
             return 0;
         err_set(e, ERR_USAGE, "unsupported bit length for EC key: %" PRId64, *bits);
         return -EINVAL;
@@ -98,83 +62,31 @@ int pki_signature_bits_check(int64_t bits, struct err *e)
     return -EINVAL;
 }
 
-EVP_PKEY *pki_key_new(enum pki_kind k, int64_t bits)
-{
-    const struct pki_curve *c;
-
-    switch (k) {
-    case PKI_RSA:
-        return EVP_RSA_gen((unsigned)bits);
-    case PKI_EC:
-        c = pki_curve_of_bits(bits);
-        return c ? EVP_EC_gen(c->nist) : NULL;
-    case PKI_ED25519:
-        return EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
-    }
-    return NULL;
-}
-
 EVP_PKEY *pki_key_parse_der(struct slice der)
 {
-    const unsigned char *p = der.p;
-    EVP_PKEY *key = d2i_AutoPrivateKey(NULL, &p, (long)der.n);
-    int id = key ? EVP_PKEY_get_base_id(key) : 0;
+    cleanup_pkey EVP_PKEY *key = NULL;
+    enum pkey_kind kind;
 
-    if (id == EVP_PKEY_ED25519 || (id == EVP_PKEY_EC && pki_curve_of_key(key)) ||
-        (id == EVP_PKEY_RSA && EVP_PKEY_get_bits(key) >= PKI_RSA_BITS_MIN))
-        return key;
-    EVP_PKEY_free(key);
-    return NULL;
+    if (pkey_read_private_any(der, &key) < 0 || pkey_kind_of(key, &kind) < 0 ||
+        (kind == PKEY_EC && !pkey_curve_of_key(key)) ||
+        (kind == PKEY_RSA && EVP_PKEY_get_bits(key) < PKI_RSA_BITS_MIN))
+        return NULL;
+    return take_ptr(&key);
+}
+
+/* Returns 1, which ends the search, once it has a key. */
+static int take_key(void *ctx, const char *label, struct slice der)
+{
+    EVP_PKEY **key = ctx;
+
+    if (strstr(label, "PRIVATE KEY"))
+        *key = pki_key_parse_der(der);
+    return *key != NULL;
 }
 
 EVP_PKEY *pki_key_parse_pem(struct slice pem)
 {
-    BIO *bio = BIO_new_mem_buf(pem.p, (int)MIN(pem.n, (size_t)INT32_MAX));
-    char *name = NULL, *header = NULL;
-    unsigned char *der = NULL;
-    long n = 0;
     EVP_PKEY *key = NULL;
 
-    while (!key && bio && PEM_read_bio(bio, &name, &header, &der, &n) == 1) {
-        if (strstr(name, "PRIVATE KEY"))
-            key = pki_key_parse_der(slice_of(der, (size_t)n));
-        OPENSSL_clear_free(der, (size_t)n);
-        OPENSSL_free(name);
-        OPENSSL_free(header);
-    }
-    BIO_free(bio);
-    return key;
-}
-
-void pki_zero(struct slice s)
-{
-    union {
-        const uint8_t *look;
-        uint8_t *own;
-    } p = {.look = s.p};
-
-    if (s.n)
-        OPENSSL_cleanse(p.own, s.n);
-}
-
-struct slice pki_pem(struct arena *a, const char *label, struct slice der)
-{
-    size_t nlabel = strlen(label), lines = (der.n + 47) / 48;
-    size_t n = sizeof("-----BEGIN -----\n-----END -----") - 1 + 2 * nlabel +
-               base64_encoded_len(der.n) + lines;
-    char *text = arena_alloc(a, n + 1), *p = text;
-
-    if (!text)
-        return SLICE_EMPTY;
-    p += snprintf(p, n + 1, "-----BEGIN %s-----\n", label);
-    while (der.n) {
-        size_t part = MIN(der.n, (size_t)48);
-
-        base64_encode(der.p, part, p);
-        p += base64_encoded_len(part);
-        *p++ = '\n';
-        der = slice_skip(der, part);
-    }
-    p += snprintf(p, n + 1 - (size_t)(p - text), "-----END %s-----", label);
-    return slice_of(text, (size_t)(p - text));
+    return pem_each(pem, take_key, &key) > 0 ? key : NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "base/base64.h"
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/core/ident.h"
 #include "vault/core/place.h"
 #include "vault/engine/pki/pki_config.h"
@@ -60,7 +61,7 @@ static int key_decode(void *ctx, struct slice plain, void **ret)
         k->id = keep(&k->arena, json_get_str(o, "id"));
         k->name = keep(&k->arena, json_get_str(o, "name"));
         k->pkey = private_of(&k->arena, json_get_str(o, "private_key"));
-        r = k->pkey ? pki_public(&k->arena, k->pkey, &k->pub) : ERR_DATA_DAMAGED;
+        r = k->pkey ? pkey_public(&k->arena, k->pkey, &k->pub) : ERR_DATA_DAMAGED;
     }
     if (r < 0)
         key_free(k);
@@ -115,13 +116,13 @@ int pki_key_place(struct request *rq, const struct pki_key *k)
     return k->pub.bits > 256 ? place_long(rq) : 0;
 }
 
-int pki_key_make(struct request *rq, enum pki_kind kind, int64_t bits, EVP_PKEY **ret)
+int pki_key_make(struct request *rq, enum pkey_kind kind, int64_t bits, EVP_PKEY **ret)
 {
-    int r = kind == PKI_RSA ? place_slow(rq) : 0;
+    int r = kind == PKEY_RSA ? place_slow(rq) : 0;
 
     if (r < 0)
         return r;
-    *ret = pki_key_new(kind, bits);
+    *ret = pkey_generate(kind, bits);
     return *ret ? 0 : -EIO;
 }
 
@@ -146,12 +147,12 @@ static int key_put(const struct view *v, const struct pki_key *k, struct slice n
 {
     struct arena *a = v->arena;
     struct json *o = json_obj(a);
-    struct slice der;
+    struct slice der = pkey_der(a, k->pkey, PKEY_PKCS8);
     char *text;
-    int r = pki_private_der(a, k->pkey, true, &der);
+    int r;
 
-    if (r < 0)
-        return r;
+    if (!der.n)
+        return -ENOMEM;
     text = arena_alloc(a, base64_encoded_len(der.n));
     if (!text)
         return -ENOMEM;
@@ -161,13 +162,14 @@ static int key_put(const struct view *v, const struct pki_key *k, struct slice n
     json_set_cstr(o, "private_key", json_str(a, slice_of(text, base64_encoded_len(der.n))));
     r = view_put_json(v, stored_key(v, k->id), o);
     OPENSSL_cleanse(text, base64_encoded_len(der.n));
-    pki_zero(der);
+    pkey_wipe(der);
     if (r == 0 && k->name.n && !slice_eq(k->name, name))
         r = view_delete(v, name_key(v, k->name));
     return r == 0 && name.n ? view_put(v, name_key(v, name), k->id) : r;
 }
 
-static int find_same(const struct view *v, const struct pki_public *pub, const struct pki_key **ret)
+static int find_same(const struct view *v, const struct pkey_public *pub,
+                     const struct pki_key **ret)
 {
     struct json *ids;
     int r = view_list(v, SLICE_LIT("key/"), SLICE_EMPTY, PKI_ISSUERS_MAX, &ids);
@@ -186,8 +188,8 @@ static int find_same(const struct view *v, const struct pki_public *pub, const s
 int pki_key_of(const struct view *v, const EVP_PKEY *pub, struct slice *ret_id)
 {
     const struct pki_key *same = NULL;
-    struct pki_public p;
-    int r = pki_public(v->arena, pub, &p);
+    struct pkey_public p;
+    int r = pkey_public(v->arena, pub, &p);
 
     if (r == 0)
         r = find_same(v, &p, &same);
@@ -219,7 +221,7 @@ int pki_key_add(struct request *rq, EVP_PKEY *pkey, struct slice name, struct sl
 {
     struct pki_key k = {.pkey = pkey};
     const struct pki_key *same;
-    int r = pki_public(rq->arena, pkey, &k.pub);
+    int r = pkey_public(rq->arena, pkey, &k.pub);
 
     if (r == 0)
         r = find_same(&rq->view, &k.pub, &same);
@@ -262,7 +264,7 @@ static int keys_list(struct request *rq)
 
 static int key_answer(struct request *rq, const struct pki_key *k, struct slice name)
 {
-    struct slice ski = pki_serial_text(rq->arena, slice_of(k->pub.ski, PKI_SKI_BYTES), ':');
+    struct slice ski = x509_serial_text(rq->arena, slice_of(k->pub.ski, PKEY_SKI_BYTES), ':');
 
     out_str(rq, "key_id", k->id);
     out_str(rq, "key_name", name);
@@ -341,7 +343,7 @@ static int key_generate(struct request *rq)
     struct slice how = req_str(rq, "exported"), name = req_str(rq, "key_name"), der, id;
     int64_t bits = req_int(rq, "key_bits");
     cleanup_pkey EVP_PKEY *key = NULL;
-    enum pki_kind kind;
+    enum pkey_kind kind;
     struct err e = {0};
     int r;
 
@@ -366,11 +368,12 @@ static int key_generate(struct request *rq)
     out_cstr(rq, "key_type", pki_kind_name(kind));
     if (slice_eq_str(how, "internal"))
         return 0;
-    r = pki_private_der(rq->arena, key, false, &der);
-    if (r < 0)
-        return r;
-    out_str(rq, "private_key", pki_pem(rq->arena, pki_private_label(key, false), der));
-    pki_zero(der);
+    der = pkey_der(rq->arena, key, PKEY_TRADITIONAL);
+    if (!der.n)
+        return -ENOMEM;
+    out_str(rq, "private_key",
+            pem_encode_trimmed(rq->arena, pkey_pem_label(key, PKEY_TRADITIONAL), der));
+    pkey_wipe(der);
     return 0;
 }
 

@@ -11,7 +11,7 @@ bool pki_contains(struct slice s, const char *part)
     return s.n && memmem(s.p, s.n, part, strlen(part));
 }
 
-bool pki_globs(const struct pki_strs *patterns, struct slice s)
+bool pki_globs(const struct slice_list *patterns, struct slice s)
 {
     for (size_t i = 0; i < patterns->n; i++)
         if (text_glob(patterns->v[i], s))
@@ -226,7 +226,7 @@ bool pki_name_allowed(const struct pki_role *r, struct slice display, struct sli
     return false;
 }
 
-static bool list_has(const struct pki_strs *l, const char *word)
+static bool list_has(const struct slice_list *l, const char *word)
 {
     for (size_t i = 0; i < l->n; i++)
         if (slice_eq_str(l->v[i], word))
@@ -245,7 +245,7 @@ bool pki_cn_allowed(const struct pki_role *r, struct slice display, struct slice
     return list_has(&r->cn_validations, has(cn, '@') ? "email" : "hostname");
 }
 
-int pki_other_san_parse(struct slice s, struct pki_other_san *ret)
+int pki_other_san_parse(struct slice s, struct x509_other_san *ret)
 {
     struct slice rest, type;
 
@@ -257,10 +257,10 @@ int pki_other_san_parse(struct slice s, struct pki_other_san *ret)
 }
 
 enum pki_other_verdict pki_other_san_allowed(const struct pki_role *r,
-                                             const struct pki_other_san *san)
+                                             const struct x509_other_san *san)
 {
     enum pki_other_verdict verdict = PKI_OTHER_BAD_OID;
-    struct pki_other_san rule;
+    struct x509_other_san rule;
 
     if (r->allowed_other_sans.n == 1 && slice_eq_str(r->allowed_other_sans.v[0], "*"))
         return PKI_OTHER_OK;
@@ -283,7 +283,7 @@ static struct slice without(struct slice s, const char *prefix)
     return s.n > n && eq_fold(slice_of(s.p, n), slice_str(prefix)) ? slice_skip(s, n) : s;
 }
 
-uint32_t pki_key_usage(const struct pki_strs *names)
+uint32_t pki_key_usage(const struct slice_list *names)
 {
     static const char *const bits[] = {
         "DigitalSignature", "ContentCommitment", "KeyEncipherment",
@@ -305,8 +305,8 @@ const char *pki_ext_key_usage(struct slice name)
         const char *name, *oid;
     } usages[] = {
         {"Any", "2.5.29.37.0"},
-        {"ServerAuth", "1.3.6.1.5.5.7.3.1"},
-        {"ClientAuth", "1.3.6.1.5.5.7.3.2"},
+        {"ServerAuth", X509_EKU_SERVER_AUTH},
+        {"ClientAuth", X509_EKU_CLIENT_AUTH},
         {"CodeSigning", "1.3.6.1.5.5.7.3.3"},
         {"EmailProtection", "1.3.6.1.5.5.7.3.4"},
         {"IPSECEndSystem", "1.3.6.1.5.5.7.3.5"},

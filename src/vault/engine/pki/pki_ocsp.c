@@ -72,7 +72,7 @@ static int revoked_at(struct request *rq, OCSP_CERTID *id, int64_t *ret)
     int r;
 
     OCSP_id_get0_info(NULL, NULL, NULL, &serial, id);
-    key = pki_serial_text(
+    key = x509_serial_text(
         rq->arena, slice_of(ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)),
         '-');
     r = key.n ? pki_revoked_get(&rq->view, key, &o) : -ENOENT;
@@ -98,11 +98,11 @@ static int add_status(OCSP_BASICRESP *b, OCSP_CERTID *id, int64_t revoked_s, int
 
 static int sign(OCSP_BASICRESP *b, const struct pki_issuer *i, const struct pki_key *k)
 {
-    struct pki_signer s = pki_signer(k->pkey, k->pub.kind, k->pub.bits, 0, false);
-    const EVP_MD *md = s.kind == PKI_ED25519 ? NULL
-                       : s.hash_bits == 256  ? EVP_sha256()
-                       : s.hash_bits == 384  ? EVP_sha384()
-                                             : EVP_sha512();
+    struct x509_signer s = x509_signer(k->pkey, k->pub.kind, k->pub.bits, 0, false);
+    const EVP_MD *md = s.kind == PKEY_ED25519 ? NULL
+                       : s.hash_bits == 256   ? EVP_sha256()
+                       : s.hash_bits == 384   ? EVP_sha384()
+                                              : EVP_sha512();
 
     return OCSP_basic_sign(b, i->cert, k->pkey, md, NULL, OCSP_NOCERTS) == 1 ? 0 : -EIO;
 }

@@ -1,19 +1,11 @@
 #include "vault/engine/pki/pki_revoke.h"
 
-#include <openssl/pem.h>
-
 #include "base/clock.h"
 #include "base/util.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_crl.h"
 
 #define EXPIRY_SLACK_S 2 /* as good as expired */
-
-static inline void cleanup_x509_p(X509 **x)
-{
-    X509_free(*x);
-}
-#define cleanup_x509 __attribute__((cleanup(cleanup_x509_p)))
 
 int pki_cert_get(const struct view *v, struct slice key, struct slice *ret)
 {
@@ -96,7 +88,7 @@ static int revoke_new(struct request *rq, struct slice key, struct slice der, X5
         return req_fail(rq, 400,
                         "refusing to revoke a certificate that none of this mount's "
                         "issuers has signed");
-    r = record(rq, key, pki_asn1_time(X509_get0_notAfter(cert)), issuer, &o);
+    r = record(rq, key, x509_time_s(X509_get0_notAfter(cert)), issuer, &o);
     if (r == 0)
         r = keep_cert(rq, key, der);
     return r < 0 ? r : out_revoked(rq, o);
@@ -109,8 +101,8 @@ static bool has_ended(const struct request *rq, int64_t end_s)
 
 static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
 {
-    struct slice key = pki_x509_serial(rq->arena, cert, '-');
-    int64_t end = pki_asn1_time(X509_get0_notAfter(cert));
+    struct slice key = x509_serial_of(rq->arena, cert, '-');
+    int64_t end = x509_time_s(X509_get0_notAfter(cert));
     struct json *old;
     int r = pki_revoked_get(&rq->view, key, &old);
 
@@ -119,7 +111,7 @@ static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
     if (r != -ENOENT)
         return r;
     if (has_ended(rq, end)) {
-        struct slice serial = pki_x509_serial(rq->arena, cert, ':');
+        struct slice serial = x509_serial_of(rq->arena, cert, ':');
 
         req_warn(rq, "certificate with serial %.*s already expired; refusing to add to CRL",
                  (int)serial.n, serial.p);
@@ -127,13 +119,6 @@ static int revoke_cert(struct request *rq, struct slice der, X509 *cert)
         return 0;
     }
     return revoke_new(rq, key, der, cert);
-}
-
-static X509 *from_der(struct slice der)
-{
-    const unsigned char *p = der.p;
-
-    return d2i_X509(NULL, &p, (long)der.n);
 }
 
 /* By serial number: of what was issued here, or is an issuer here. */
@@ -157,17 +142,11 @@ static int find_by_serial(struct request *rq, struct slice serial, struct slice 
 
 static int find_by_pem(struct request *rq, struct slice pem, struct slice *ret_der)
 {
-    BIO *bio = BIO_new_mem_buf(pem.p, (int)MIN(pem.n, (size_t)PKI_BUNDLE_MAX));
-    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-    unsigned char *p = NULL;
-    int n = cert ? i2d_X509(cert, &p) : 0;
+    cleanup_x509 X509 *cert = x509_read_pem(slice_of(pem.p, MIN(pem.n, (size_t)PKI_BUNDLE_MAX)));
 
-    BIO_free(bio);
-    X509_free(cert);
-    if (n <= 0)
+    if (!cert)
         return req_fail(rq, 400, "unable to parse the certificate: expected one in PEM");
-    *ret_der = slice_of(arena_dup(rq->arena, p, (size_t)n), (size_t)n);
-    OPENSSL_free(p);
+    *ret_der = x509_der(rq->arena, cert);
     return ret_der->p ? 0 : -ENOMEM;
 }
 
@@ -214,7 +193,7 @@ static int revoke_one(struct request *rq)
         r = refuse_issuers(rq, der);
     if (r != 0)
         return r;
-    cert = from_der(der);
+    cert = x509_read_der(der);
     return cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
 }
 
@@ -235,7 +214,7 @@ static int revoke_with_key(struct request *rq)
         return req_fail(rq, 400,
                         "failed to parse provided private_key: expected an unencrypted "
                         "private key in PEM");
-    cert = from_der(der);
+    cert = x509_read_der(der);
     if (!cert)
         return ERR_DATA_DAMAGED;
     if (EVP_PKEY_eq(X509_get0_pubkey(cert), key) != 1)
@@ -294,7 +273,7 @@ int pki_lease_revoke(struct request *rq, const struct json *internal, struct err
         return r == -ENOENT ? 0 : r; /* tidied away since */
     r = revoke_as_leased(rq, internal);
     if (r == -ENOENT) {
-        cert = from_der(der);
+        cert = x509_read_der(der);
         r = cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
     }
     if (r == REQ_FAILED) /* its issuer is gone: nothing could sign the revocation */

@@ -24,9 +24,9 @@ static void *member(struct pki_role *r, size_t i)
     return (char *)r + role_offsets[i];
 }
 
-static struct pki_strs strs_from_json(struct arena *a, const struct json *arr)
+static struct slice_list strs_from_json(struct arena *a, const struct json *arr)
 {
-    struct pki_strs s = {0};
+    struct slice_list s = {0};
 
     if (!arr || arr->kind != JSON_ARR || arr->n == 0)
         return s;
@@ -53,7 +53,7 @@ void pki_role_from_json(struct arena *a, const struct json *o, struct pki_role *
             *(struct slice *)member(ret, i) = json_get_str(o, name);
             break;
         case F_LIST:
-            *(struct pki_strs *)member(ret, i) = strs_from_json(a, json_get(o, name));
+            *(struct slice_list *)member(ret, i) = strs_from_json(a, json_get(o, name));
             break;
         default:
             *(int64_t *)member(ret, i) = json_get_i64(o, name, 0);
@@ -64,7 +64,7 @@ void pki_role_from_json(struct arena *a, const struct json *o, struct pki_role *
 static struct json *member_json(struct arena *a, const struct pki_role *r, size_t i)
 {
     const char *p = (const char *)r + role_offsets[i];
-    const struct pki_strs *l;
+    const struct slice_list *l;
 
     switch (pki_role_fields[i].type) {
     case F_BOOL:
@@ -89,9 +89,9 @@ struct json *pki_role_json(struct arena *a, const struct pki_role *r)
 }
 
 /* "a,b" of the table's defaults. */
-static struct pki_strs strs_from_text(struct arena *a, const char *text)
+static struct slice_list strs_from_text(struct arena *a, const char *text)
 {
-    struct pki_strs s = {0};
+    struct slice_list s = {0};
     struct slice rest = slice_str(text);
 
     s.v = arena_alloc(a, (rest.n / 2 + 1) * sizeof(*s.v));
@@ -121,7 +121,7 @@ void pki_role_defaults(struct arena *a, struct pki_role *ret)
             *(struct slice *)member(ret, i) = slice_str(def);
             break;
         case F_LIST:
-            *(struct pki_strs *)member(ret, i) = strs_from_text(a, def);
+            *(struct slice_list *)member(ret, i) = strs_from_text(a, def);
             break;
         default:
             *(int64_t *)member(ret, i) = strtol(def, NULL, 10);
@@ -134,7 +134,7 @@ static void from_request(struct request *rq, bool given_only, struct pki_role *r
 {
     for (size_t i = 0; i < ROLE_NFIELDS; i++) {
         const char *name = pki_role_fields[i].name;
-        struct pki_strs *l;
+        struct slice_list *l;
 
         if (given_only && !req_given(rq, name))
             continue;
@@ -164,7 +164,7 @@ static int refuse(struct err *e, const char *before, struct slice value, const c
     return -EINVAL;
 }
 
-static int check_oids(const struct pki_strs *oids, const char *before, const char *after,
+static int check_oids(const struct slice_list *oids, const char *before, const char *after,
                       struct err *e)
 {
     for (size_t i = 0; i < oids->n; i++)
@@ -173,7 +173,7 @@ static int check_oids(const struct pki_strs *oids, const char *before, const cha
     return 0;
 }
 
-static int check_cn_validations(const struct pki_strs *l, struct err *e)
+static int check_cn_validations(const struct slice_list *l, struct err *e)
 {
     for (size_t i = 0; i < l->n; i++)
         if (!slice_eq_str(l->v[i], "email") && !slice_eq_str(l->v[i], "hostname") &&
@@ -185,9 +185,9 @@ static int check_cn_validations(const struct pki_strs *l, struct err *e)
     return 0;
 }
 
-static int check_other_sans(const struct pki_strs *l, struct err *e)
+static int check_other_sans(const struct slice_list *l, struct err *e)
 {
-    struct pki_other_san san;
+    struct x509_other_san san;
 
     if (l->n == 1 && slice_eq_str(l->v[0], "*"))
         return 0;

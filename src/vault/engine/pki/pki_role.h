@@ -5,12 +5,8 @@
 #ifndef VAULT_ENGINE_PKI_PKI_ROLE_H
 #define VAULT_ENGINE_PKI_PKI_ROLE_H
 
+#include "base/slice_list.h"
 #include "vault/core/engine.h"
-
-struct pki_strs {
-    struct slice *v;
-    size_t n;
-};
 
 #define PKI_ROLE_FIELDS(X)                                                                         \
     X(issuer_ref, F_STR, "default", "Issuer that signs: id, name, or \"default\"")                 \
@@ -65,7 +61,7 @@ struct pki_strs {
 #define PKI_TYPE_F_INT     int64_t
 #define PKI_TYPE_F_SECONDS int64_t
 #define PKI_TYPE_F_STR     struct slice
-#define PKI_TYPE_F_LIST    struct pki_strs
+#define PKI_TYPE_F_LIST    struct slice_list
 
 struct pki_role {
 #define X(name, type, def, help) PKI_TYPE_##type name;

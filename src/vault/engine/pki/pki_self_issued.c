@@ -1,23 +1,14 @@
 /* root/sign-self-issued: another root's certificate under our signature, so that who trusts us
  * trusts it while they move. */
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "base/util.h"
+#include "crypto/pem.h"
 #include "vault/engine/pki/pki_ca.h"
 #include "vault/engine/pki/pki_config.h"
 
-static X509 *read_pem(struct slice pem)
-{
-    BIO *bio = BIO_new_mem_buf(pem.p, (int)MIN(pem.n, (size_t)PKI_BUNDLE_MAX));
-    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-
-    BIO_free(bio);
-    return cert;
-}
-
 /* All its extensions but the issuer's key id, which changes. */
-static int extensions(struct arena *a, const X509 *cert, struct pki_cert *ret)
+static int extensions(struct arena *a, const X509 *cert, struct x509_cert *ret)
 {
     int n = X509_get_ext_count(cert);
 
@@ -26,54 +17,50 @@ static int extensions(struct arena *a, const X509 *cert, struct pki_cert *ret)
         return -ENOMEM;
     for (int i = 0; i < n; i++) {
         X509_EXTENSION *x = X509_get_ext(cert, i);
-        unsigned char *p = NULL;
-        int len;
 
         if (OBJ_obj2nid(X509_EXTENSION_get_object(x)) == NID_authority_key_identifier)
             continue;
-        len = i2d_X509_EXTENSION(x, &p);
-        if (len > 0)
-            ret->extra[ret->nextra++] = slice_of(arena_dup(a, p, (size_t)len), (size_t)len);
-        OPENSSL_free(p);
+        struct slice der = x509_extension_der(a, x);
+        if (!der.n)
+            return -ENOMEM;
+        ret->extra[ret->nextra++] = der;
     }
     return 0;
 }
 
-static int serial_of(const X509 *cert, uint8_t out[PKI_SERIAL_BYTES])
+static int serial_of(const X509 *cert, uint8_t out[X509_SERIAL_BYTES])
 {
     const ASN1_INTEGER *s = X509_get0_serialNumber(cert);
     size_t n = (size_t)ASN1_STRING_length(s);
 
-    if (n > PKI_SERIAL_BYTES)
+    if (n > X509_SERIAL_BYTES)
         return -EINVAL;
-    memset(out, 0, PKI_SERIAL_BYTES);
-    memcpy(out + PKI_SERIAL_BYTES - n, ASN1_STRING_get0_data(s), n);
+    memset(out, 0, X509_SERIAL_BYTES);
+    memcpy(out + X509_SERIAL_BYTES - n, ASN1_STRING_get0_data(s), n);
     return 0;
 }
 
 /* The same certificate, described anew. */
-static int describe(struct arena *a, X509 *cert, struct pki_cert *ret)
+static int describe(struct arena *a, X509 *cert, struct x509_cert *ret)
 {
     EVP_PKEY *key = X509_get0_pubkey(cert);
-    struct pki_public pub;
-    const unsigned char *p;
-    size_t n;
+    struct pkey_public pub;
 
-    *ret = (struct pki_cert){.max_path_len = -1};
-    if (!key || pki_public(a, key, &pub) < 0 || serial_of(cert, ret->serial) < 0 ||
-        X509_NAME_get0_der(X509_get_subject_name(cert), &p, &n) != 1)
+    *ret = (struct x509_cert){.max_path_len = -1};
+    ret->subject.raw = x509_name_der(a, X509_get_subject_name(cert));
+    if (!key || pkey_public(a, key, &pub) < 0 || serial_of(cert, ret->serial) < 0 ||
+        !ret->subject.raw.n)
         return -EINVAL;
-    ret->subject.raw = slice_of(arena_dup(a, p, n), n);
     ret->spki = pub.spki;
-    ret->not_before_s = pki_asn1_time(X509_get0_notBefore(cert));
-    ret->not_after_s = pki_asn1_time(X509_get0_notAfter(cert));
+    ret->not_before_s = x509_time_s(X509_get0_notBefore(cert));
+    ret->not_after_s = x509_time_s(X509_get0_notAfter(cert));
     return extensions(a, cert, ret);
 }
 
 static int sign(struct request *rq, X509 *cert)
 {
-    struct pki_signer signer;
-    struct pki_cert c;
+    struct x509_signer signer;
+    struct x509_cert c;
     struct pki_ca ca;
     struct slice der;
     int r;
@@ -97,11 +84,11 @@ static int sign(struct request *rq, X509 *cert)
     c.issuer = ca.issuer->subject;
     c.aki = ca.issuer->ski;
     c.urls = ca.urls;
-    signer = pki_signer(ca.key->pkey, ca.key->pub.kind, ca.key->pub.bits, 0, false);
-    r = pki_cert_build(rq->arena, &c, &signer, &der);
+    signer = x509_signer(ca.key->pkey, ca.key->pub.kind, ca.key->pub.bits, 0, false);
+    r = x509_cert_build(rq->arena, &c, &signer, &der);
     if (r < 0)
         return r;
-    out_str(rq, "certificate", pki_pem(rq->arena, "CERTIFICATE", der));
+    out_str(rq, "certificate", pem_encode_trimmed(rq->arena, "CERTIFICATE", der));
     out_str(rq, "issuing_ca", ca.issuer->pem);
     return 0;
 }
@@ -114,7 +101,7 @@ static int sign_self_issued(struct request *rq)
 
     if (pem.n == 0)
         return req_fail(rq, 400, "missing \"certificate\" parameter");
-    cert = read_pem(pem);
+    cert = x509_read_pem(slice_of(pem.p, MIN(pem.n, (size_t)PKI_BUNDLE_MAX)));
     if (!cert)
         return req_fail(rq, 400, "certificate could not be PEM-decoded");
     r = sign(rq, cert);

@@ -21,7 +21,7 @@ static int fill_one(struct arena *a, struct slice text, const struct policy_subj
     return ret->p ? 0 : -ENOMEM;
 }
 
-static int fill(struct request *rq, const struct policy_subject *s, struct pki_strs *l)
+static int fill(struct request *rq, const struct policy_subject *s, struct slice_list *l)
 {
     struct slice *filled = arena_alloc(rq->arena, (l->n + 1) * sizeof(*filled));
     size_t n = 0;
@@ -30,7 +30,7 @@ static int fill(struct request *rq, const struct policy_subject *s, struct pki_s
         return -ENOMEM;
     for (size_t i = 0; i < l->n; i++)
         n += fill_one(rq->arena, l->v[i], s, &filled[n]) == 0;
-    *l = (struct pki_strs){filled, n};
+    *l = (struct slice_list){filled, n};
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/clock.h"
+#include "crypto/x509/read.h"
 #include "vault/core/vault.h"
 #include "vault/engine/pki/pki.h"
 #include "vault/engine/pki/pki_issuer.h"
@@ -129,10 +130,8 @@ UNUSED static char *pki_take(struct pki_fixture *f, const char *name)
 
 UNUSED static X509 *pki_x509(const char *pem)
 {
-    BIO *bio = BIO_new_mem_buf(pem, -1);
-    X509 *x = PEM_read_bio_X509(bio, NULL, NULL, NULL);
+    X509 *x = x509_read_pem(slice_str(pem));
 
-    BIO_free(bio);
     assert_non_null(x);
     return x;
 }

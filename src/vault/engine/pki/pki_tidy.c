@@ -68,12 +68,9 @@ struct step {
 
 static int64_t cert_end(struct step *st, struct slice der)
 {
-    const unsigned char *p = der.p;
-    X509 *cert = d2i_X509(NULL, &p, (long)der.n);
-    int64_t end = cert ? pki_asn1_time(X509_get0_notAfter(cert)) : INT64_MAX;
+    cleanup_x509 X509 *cert = x509_read_der(der);
 
-    X509_free(cert);
-    return end;
+    return cert ? x509_time_s(X509_get0_notAfter(cert)) : INT64_MAX;
 }
 
 static int64_t revoked_end(struct step *st, struct slice text)

@@ -47,7 +47,7 @@ static void root_is_a_self_signed_ca(void **state)
     assert_true(json_get_str(f->rq.resp.data, "issuer_id").n == 36);
     assert_null(json_get(f->rq.resp.data, "private_key"));
     assert_int_equal(json_get_i64(f->rq.resp.data, "expiration", 0),
-                     pki_asn1_time(X509_get0_notAfter(root)));
+                     x509_time_s(X509_get0_notAfter(root)));
     X509_free(root);
     free(pem);
 }
@@ -523,6 +523,41 @@ static void a_ca_may_have_any_name(void **state)
 
 #define ON_PKI(f) cmocka_unit_test_setup_teardown(f, pki_setup, pki_teardown)
 
+static void serial_numbers_come_in_any_dress(void **state)
+{
+    static const struct {
+        const char *text, *key;
+    } cases[] = {
+        {"AA:0b:cC", "aa-0b-cc"},
+        {"aa-0b-cc", "aa-0b-cc"},
+        {"aa0bcc", "aa-0b-cc"},
+        {"", ""},
+        {"a", ""},
+        {"zz", ""},
+        {"../../x", ""},
+        {"aa/bb", ""},
+    };
+    struct arena a;
+
+    arena_init(&a, 1 << 16);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_true(slice_eq_str(pki_serial_key(&a, slice_str(cases[i].text)), cases[i].key));
+    arena_deinit(&a);
+}
+
+static void bundle_with_a_damaged_block_is_refused_whole(void **state)
+{
+    struct pki_fixture *f = *state;
+
+    pki_ok(f, OP_UPDATE, "root/generate/internal", "{\"common_name\":\"R\",\"key_type\":\"ec\"}");
+    cleanup_free char *root = pki_take(f, "certificate"), *escaped = pki_escaped(root);
+    cleanup_free char *body =
+        xasprintf("{\"pem_bundle\":\"%s\\n-----BEGIN CERTIFICATE-----\\nMIIB\\n\"}", escaped);
+    assert_int_equal(pki_call(f, OP_DELETE, "root", NULL), 0);
+    pki_refused(f, OP_UPDATE, "issuers/import/cert", body, "unable to parse PEM bundle");
+    assert_int_equal(pki_call(f, OP_LIST, "issuers/", NULL), REQ_NOTHING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -542,6 +577,8 @@ int main(void)
         ON_PKI(secrets_of_the_ca_never_show),
         ON_PKI(key_in_use_is_not_deleted),
         ON_PKI(bundle_brought_along_signs),
+        ON_PKI(bundle_with_a_damaged_block_is_refused_whole),
+        cmocka_unit_test(serial_numbers_come_in_any_dress),
         ON_PKI(role_is_patched_field_by_field),
     };
 

@@ -127,7 +127,7 @@ static void other_names_go_by_oid_and_glob(void **state)
 {
     struct slice rules[] = {SLICE_LIT("1.3.6.1.4.1.311.20.2.3;utf8:*@example.com")};
     struct pki_role r = {.allowed_other_sans = {rules, 1}};
-    struct pki_other_san san;
+    struct x509_other_san san;
 
     assert_int_equal(
         pki_other_san_parse(SLICE_LIT("1.3.6.1.4.1.311.20.2.3;UTF-8:ann@example.com"), &san), 0);
@@ -146,7 +146,7 @@ static void usages_have_short_and_long_names(void **state)
     struct slice names[] = {SLICE_LIT("digitalsignature"), SLICE_LIT("KeyUsageCertSign"),
                             SLICE_LIT("Nonsense")};
 
-    assert_int_equal(pki_key_usage(&(struct pki_strs){names, 3}), 1 | PKI_USAGE_CERT_SIGN);
+    assert_int_equal(pki_key_usage(&(struct slice_list){names, 3}), 1 | X509_USAGE_CERT_SIGN);
     assert_string_equal(pki_ext_key_usage(SLICE_LIT("serverauth")), "1.3.6.1.5.5.7.3.1");
     assert_string_equal(pki_ext_key_usage(SLICE_LIT("ExtKeyUsageOCSPSigning")),
                         "1.3.6.1.5.5.7.3.9");
@@ -197,7 +197,7 @@ static void validity_is_bounded_by_role_mount_and_issuer(void **state)
                                 .not_before_duration = 30};
         struct pki_ask ask = {.ttl_s = c->ask, .not_after = slice_str(c->ask_end)};
         struct pki_bounds b = {1000, 100, 500, true, 1400, c->leaf};
-        struct pki_cert cert = {0};
+        struct x509_cert cert = {0};
         struct slice warning;
         struct err e = {0};
         int r = pki_decide_times(&a, &role, &ask, &b, &cert, &warning, &e);

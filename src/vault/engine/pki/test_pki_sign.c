@@ -2,7 +2,9 @@
 #include <openssl/ocsp.h>
 
 #include "base/base64.h"
+#include "crypto/pem.h"
 #include "crypto/x509/csr.h"
+#include "crypto/x509/issue.h"
 #include "vault/engine/pki/pki_testing.h"
 
 static char *make_root(struct pki_fixture *f)
@@ -14,26 +16,20 @@ static char *make_root(struct pki_fixture *f)
 }
 
 /* A request for cn and one DNS name and address, as a JSON body; the caller frees. */
-static char *csr_body(EVP_PKEY *key, enum pki_kind kind, const char *cn, const char *dns,
-                      const char *more)
+static char *csr_body(EVP_PKEY *key, const char *cn, const char *dns, const char *more)
 {
     struct slice name = slice_str(dns);
-    struct pki_ip ip = {{10, 0, 0, 1}, 4};
-    struct pki_csr csr = {.subject = {.cn = slice_str(cn)},
-                          .sans = {.dns = {&name, 1}, .ips = &ip, .nips = 1},
-                          .basic_constraints = true};
-    struct pki_signer signer;
-    struct pki_public pub;
+    struct x509_ip ip = {{10, 0, 0, 1}, 4};
+    struct x509_csr csr = {.subject = {.cn = slice_str(cn)},
+                           .sans = {.dns = {&name, 1}, .ips = &ip, .nips = 1},
+                           .basic_constraints = true};
     struct slice der, pem;
     struct arena a;
     char *text, *escaped, *body;
 
     arena_init(&a, 1 << 20);
-    assert_int_equal(pki_public(&a, key, &pub), 0);
-    csr.spki = pub.spki;
-    signer = pki_signer(key, kind, pub.bits, 0, false);
-    assert_int_equal(pki_csr_build(&a, &csr, &signer, &der), 0);
-    pem = pki_pem(&a, "CERTIFICATE REQUEST", der);
+    assert_int_equal(x509_make_csr(&a, &csr, key, &der), 0);
+    pem = pem_encode_trimmed(&a, "CERTIFICATE REQUEST", der);
     text = xasprintf("%.*s", (int)pem.n, pem.p);
     escaped = pki_escaped(text);
     body = xasprintf("{\"csr\":\"%s\"%s}", escaped, more);
@@ -52,10 +48,10 @@ static void request_is_signed_within_the_role(void **state)
 {
     struct pki_fixture *f = *state;
     char *root_pem = make_root(f), *pem, *subject, *body;
-    EVP_PKEY *key = pki_key_new(PKI_EC, 256);
+    EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
     X509 *root = pki_x509(root_pem), *cert;
 
-    body = csr_body(key, PKI_EC, "a.example.com", "b.example.com", ",\"ttl\":\"1h\"");
+    body = csr_body(key, "a.example.com", "b.example.com", ",\"ttl\":\"1h\"");
     pki_ok(f, OP_UPDATE, "roles/web",
            "{\"allowed_domains\":\"example.com\",\"allow_subdomains\":true,\"key_type\":\"ec\","
            "\"organization\":\"Acme\"}");
@@ -93,10 +89,10 @@ static void verbatim_takes_the_request_as_it_is_but_no_ca(void **state)
 {
     struct pki_fixture *f = *state;
     char *root_pem = make_root(f), *pem, *subject, *body;
-    EVP_PKEY *key = pki_key_new(PKI_ED25519, 0);
+    EVP_PKEY *key = pkey_generate(PKEY_ED25519, 0);
     X509 *cert;
 
-    body = csr_body(key, PKI_ED25519, "Anything & all", "weird_name.test", "");
+    body = csr_body(key, "Anything & all", "weird_name.test", "");
     pki_ok(f, OP_UPDATE, "sign-verbatim", body);
     pem = pki_take(f, "certificate");
     cert = pki_x509(pem);
@@ -120,14 +116,14 @@ static void no_way_to_ask_for_an_end_passes_the_roles(void **state)
                                         "sign/web",          "issuer/default/sign/web",
                                         "sign-verbatim/web", "issuer/default/sign-verbatim/web"};
     struct pki_fixture *f = *state;
-    EVP_PKEY *key = pki_key_new(PKI_EC, 256);
+    EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
 
     free(make_root(f));
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
         char *asked =
-            csr_body(key, PKI_EC, "a.test", "b.test",
+            csr_body(key, "a.test", "b.test",
                      ",\"common_name\":\"a.test\",\"not_after\":\"2030-01-01T00:00:00Z\"");
-        char *plain = csr_body(key, PKI_EC, "a.test", "b.test", ",\"common_name\":\"a.test\"");
+        char *plain = csr_body(key, "a.test", "b.test", ",\"common_name\":\"a.test\"");
         pki_ok(f, OP_UPDATE, "roles/web",
                "{\"allow_any_name\":true,\"key_type\":\"ec\",\"max_ttl\":\"1h\"}");
         pki_ok(f, OP_UPDATE, paths[i], asked);
@@ -146,8 +142,8 @@ static void no_way_to_ask_for_an_end_passes_the_roles(void **state)
 static void forged_request_is_refused(void **state)
 {
     struct pki_fixture *f = *state;
-    EVP_PKEY *key = pki_key_new(PKI_EC, 256);
-    char *body = csr_body(key, PKI_EC, "a.test", "b.test", ""), *at;
+    EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
+    char *body = csr_body(key, "a.test", "b.test", ""), *at;
 
     free(make_root(f));
     pki_ok(f, OP_UPDATE, "roles/any", "{\"allow_any_name\":true,\"key_type\":\"any\"}");
@@ -164,8 +160,8 @@ static void forged_request_is_refused(void **state)
 static void issuer_at_the_end_of_its_path_signs_no_ca(void **state)
 {
     struct pki_fixture *f = *state;
-    EVP_PKEY *key = pki_key_new(PKI_EC, 256);
-    char *body = csr_body(key, PKI_EC, "Sub CA", "b.test", "");
+    EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
+    char *body = csr_body(key, "Sub CA", "b.test", "");
 
     pki_ok(f, OP_UPDATE, "root/generate/internal",
            "{\"common_name\":\"R\",\"key_type\":\"ec\",\"max_path_length\":0}");

@@ -208,7 +208,7 @@ static void bad_imports_are_refused(void **state)
 /* The PEM of a public key as a JSON string's content. */
 static char *escaped_pem(struct fixture *f, EVP_PKEY *pkey)
 {
-    char *pem = text_of(pkey_pem(&f->arena, pkey, PEM_PUBLIC));
+    char *pem = text_of(pkey_pem(&f->arena, pkey, PKEY_SPKI));
     char *out = xcalloc(2, strlen(pem) + 1), *p = out;
 
     for (const char *c = pem; *c; c++) {
@@ -239,7 +239,7 @@ static void a_public_key_verifies_until_its_private_part_comes(void **state)
     other = wrap(f, EVP_sha256(), der_of(f, t));
     refuse_import(f, "cannot import key, key pair does not match", "keys/a/import_version", other,
                   ",\"version\":1");
-    blob = wrap(f, EVP_sha256(), pkey_private_der(&f->arena, pkey));
+    blob = wrap(f, EVP_sha256(), pkey_der(&f->arena, pkey, PKEY_PKCS8));
     import(f, 204, "keys/a/import_version", blob, "");
     rig_does(f->rig, 200, OP_UPDATE, "sign/a", "{\"input\":\"" HELLO "\"}");
     assert_int_equal(rig_i64(f->rig, "key_version"), 1);

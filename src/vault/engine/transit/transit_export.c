@@ -24,7 +24,7 @@ static int find_name(const char *const *names, size_t n, struct slice s)
 
 /* Upstream ends RSA keys with a line end and the others without. */
 static struct slice as_pem(struct arena *a, const struct transit_key *k, EVP_PKEY *pkey,
-                           enum pkey_pem what)
+                           enum pkey_format what)
 {
     struct slice s = pkey_pem(a, pkey, what);
 
@@ -43,8 +43,8 @@ static struct slice private_text(struct arena *a, const struct transit_key *k,
     if (ed && (form == FORM_DEFAULT || form == FORM_RAW))
         return text_to_base64(a, secret_slice(&v->key));
     if (form == FORM_DER)
-        return text_to_base64(a, pkey_private_der(a, v->pkey));
-    return as_pem(a, k, v->pkey, form == FORM_PEM || ed ? PEM_PKCS8 : PEM_TRADITIONAL);
+        return text_to_base64(a, pkey_der(a, v->pkey, PKEY_PKCS8));
+    return as_pem(a, k, v->pkey, form == FORM_PEM || ed ? PKEY_PKCS8 : PKEY_TRADITIONAL);
 }
 
 static struct slice public_text(struct arena *a, const struct transit_key *k,
@@ -53,11 +53,11 @@ static struct slice public_text(struct arena *a, const struct transit_key *k,
     uint8_t raw[ED25519_BYTES];
 
     if (form == FORM_DER)
-        return text_to_base64(a, pkey_public_der(a, v->pkey));
+        return text_to_base64(a, pkey_der(a, v->pkey, PKEY_SPKI));
     if (k->type->family == FAMILY_ED25519 && form != FORM_PEM &&
         transit_pkey_ed25519_public(v->pkey, raw) == 0)
         return text_to_base64(a, slice_of(raw, sizeof(raw)));
-    return as_pem(a, k, v->pkey, PEM_PUBLIC);
+    return as_pem(a, k, v->pkey, PKEY_SPKI);
 }
 
 /* What a type cannot be exported as. */

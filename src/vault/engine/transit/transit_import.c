@@ -60,9 +60,10 @@ static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
 
     if (r < 0)
         return r;
-    if (transit_pkey_make_rsa(WRAPPING_BITS, ret) < 0)
+    *ret = pkey_generate(PKEY_RSA, WRAPPING_BITS);
+    if (!*ret)
         return -EIO;
-    der = pkey_private_der(rq->arena, *ret);
+    der = pkey_der(rq->arena, *ret, PKEY_PKCS8);
     json_set_cstr(stored, "key", json_str(rq->arena, text_to_base64(rq->arena, der)));
     return view_put_json(&rq->view, SLICE_LIT(WRAPPING_KEY), stored);
 }
@@ -76,7 +77,7 @@ int transit_wrapping_read(struct request *rq)
         r = make_wrapping_key(rq, &pkey);
     if (r < 0)
         return r;
-    out_str(rq, "public_key", pkey_pem(rq->arena, pkey, PEM_PUBLIC));
+    out_str(rq, "public_key", pkey_pem(rq->arena, pkey, PKEY_SPKI));
     return 0;
 }
 
@@ -126,7 +127,7 @@ static int take_pair(struct request *rq, const struct transit_type *t, struct sl
         return transit_fail(rq, r, &e);
     if (!m->public_only && !transit_pkey_whole(pkey))
         return req_fail(rq, 400, "error parsing asymmetric key: its parts do not belong together");
-    m->key = m->public_only ? pkey_public_der(rq->arena, pkey) : pkey_private_der(rq->arena, pkey);
+    m->key = pkey_der(rq->arena, pkey, m->public_only ? PKEY_SPKI : PKEY_PKCS8);
     return m->key.n ? 0 : -ENOMEM;
 }
 
@@ -305,7 +306,7 @@ static int wrap_version(struct request *rq, const struct transit_version *dst,
     uint8_t *both;
     int r;
 
-    plain = transit_type_asymmetric(src->type) ? pkey_private_der(rq->arena, v->pkey)
+    plain = transit_type_asymmetric(src->type) ? pkey_der(rq->arena, v->pkey, PKEY_PKCS8)
                                                : secret_slice(&v->key);
     if (v->public_only || !plain.n)
         return req_fail(rq, 400, "key version does not have a private counterpart");

@@ -71,7 +71,7 @@ static int write_public(void *ctx, struct slice name, void **ret)
     if (!v)
         return ERR_DATA_DAMAGED;
     if (of->key->type->family != FAMILY_ED25519)
-        text = pkey_pem(of->arena, v->pkey, PEM_PUBLIC);
+        text = pkey_pem(of->arena, v->pkey, PKEY_SPKI);
     else if (transit_pkey_ed25519_public(v->pkey, raw) == 0)
         text = text_to_base64(of->arena, slice_of(raw, sizeof(raw)));
     else

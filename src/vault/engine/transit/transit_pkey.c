@@ -1,28 +1,18 @@
 #include "vault/engine/transit/transit_pkey.h"
 
-#include <openssl/core_names.h>
 #include <openssl/crypto.h>
-#include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/rsa.h>
-#include <openssl/x509.h>
 
-int transit_pkey_make_rsa(unsigned bits, EVP_PKEY **ret)
+static enum pkey_kind kind_of(const struct transit_type *t)
 {
-    *ret = EVP_PKEY_Q_keygen(NULL, NULL, "RSA", (size_t)bits);
-    ERR_clear_error();
-    return *ret ? 0 : -EIO;
+    return t->family == FAMILY_RSA ? PKEY_RSA : t->family == FAMILY_EC ? PKEY_EC : PKEY_ED25519;
 }
 
 int transit_pkey_make(const struct transit_type *t, EVP_PKEY **ret)
 {
     assert(transit_type_asymmetric(t));
-    if (t->family == FAMILY_RSA)
-        return transit_pkey_make_rsa(t->bits, ret);
-    if (t->family == FAMILY_EC)
-        return pkey_make_ec(t->group, ret);
-    *ret = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
-    ERR_clear_error();
+    *ret = pkey_generate(kind_of(t), t->bits);
     return *ret ? 0 : -EIO;
 }
 
@@ -33,31 +23,17 @@ int transit_pkey_from_seed(const uint8_t seed[ED25519_BYTES], EVP_PKEY **ret)
     return *ret ? 0 : -EIO;
 }
 
-static int family_id(enum transit_family f)
-{
-    return f == FAMILY_RSA ? EVP_PKEY_RSA : f == FAMILY_EC ? EVP_PKEY_EC : EVP_PKEY_ED25519;
-}
-
-/* OpenSSL answers with its own name of the curve ("prime256v1"): compared as numbers. */
-static bool on_curve(const struct transit_type *t, const EVP_PKEY *pkey)
-{
-    char group[64];
-
-    return EVP_PKEY_get_utf8_string_param(pkey, OSSL_PKEY_PARAM_GROUP_NAME, group, sizeof(group),
-                                          NULL) == 1 &&
-           OBJ_txt2nid(group) != NID_undef && OBJ_txt2nid(group) == EC_curve_nist2nid(t->group);
-}
-
 int transit_pkey_fits(const struct transit_type *t, const EVP_PKEY *pkey, struct err *e)
 {
+    enum pkey_kind kind;
     int r = 0;
 
-    if (EVP_PKEY_get_base_id(pkey) != family_id(t->family))
+    if (pkey_kind_of(pkey, &kind) < 0 || kind != kind_of(t))
         r = err_set(e, ERR_USAGE, "invalid key type: expected %s", t->name);
     else if (t->family == FAMILY_RSA && EVP_PKEY_get_bits(pkey) != (int)t->bits)
         r = err_set(e, ERR_USAGE, "invalid key size: expected %u bytes, got %d bytes", t->bits / 8,
                     EVP_PKEY_get_size(pkey));
-    else if (t->family == FAMILY_EC && !on_curve(t, pkey))
+    else if (t->family == FAMILY_EC && pkey_curve_of_key(pkey) != pkey_curve_of_bits(t->bits))
         r = err_set(e, ERR_USAGE, "invalid curve: expected %s", t->group);
     ERR_clear_error();
     return r;

@@ -17,8 +17,6 @@
 
 /* A new key of the type (asymmetric, asserted). 0 or -EIO. */
 int transit_pkey_make(const struct transit_type *t, EVP_PKEY **ret);
-/* Any RSA modulus: for the wrapping key. */
-int transit_pkey_make_rsa(unsigned bits, EVP_PKEY **ret);
 /* From a 32-byte seed. */
 int transit_pkey_from_seed(const uint8_t seed[ED25519_BYTES], EVP_PKEY **ret);
 

@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/rsa.h>
 
+#include "crypto/ecdsa.h"
 #include "vault/engine/transit/transit_crypto.h"
 
 #define SIGNATURE_MAX 512 /* RSA of 4096 bits; ECDSA of 521 takes 139 */
@@ -111,15 +112,10 @@ static int sign_ed25519(EVP_PKEY *pkey, struct slice msg, uint8_t *out, size_t *
 /* ECDSA's two numbers, each as long as the field, instead of DER. */
 static int ecdsa_to_jws(const struct transit_type *t, uint8_t *sig, size_t *n)
 {
-    const uint8_t *p = sig;
-    ECDSA_SIG *s = d2i_ECDSA_SIG(NULL, &p, (long)*n);
-    int half = (int)(t->bits + 7) / 8;
-    bool good = s && BN_bn2binpad(ECDSA_SIG_get0_r(s), sig, half) == half &&
-                BN_bn2binpad(ECDSA_SIG_get0_s(s), sig + half, half) == half;
+    int r = ecdsa_der_to_raw(slice_of(sig, *n), (int)t->bits, sig);
 
-    ECDSA_SIG_free(s);
-    *n = 2 * (size_t)half;
-    return good ? 0 : -EIO;
+    *n = ecdsa_raw_bytes((int)t->bits);
+    return r;
 }
 
 /* The pair a version signs with: its own, or the one derived for the context (to be freed). */
@@ -214,35 +210,6 @@ int transit_sign(const struct transit_key *k, struct arena *a, const struct tran
     return ret->text.p ? 0 : -ENOMEM;
 }
 
-/* The other way: r and s side by side as DER. Whatever is no pair of numbers gives -EINVAL. */
-static int ecdsa_from_jws(struct arena *a, struct slice jws, struct slice *ret)
-{
-    ECDSA_SIG *s = ECDSA_SIG_new();
-    int half = (int)(jws.n / 2), n = 0;
-    BIGNUM *rn, *sn;
-    uint8_t *p;
-
-    if (jws.n > SIGNATURE_MAX) {
-        ECDSA_SIG_free(s);
-        return -EINVAL;
-    }
-    rn = BN_bin2bn(jws.p, half, NULL);
-    sn = BN_bin2bn(jws.p + half, (int)jws.n - half, NULL);
-    if (!s || !rn || !sn || ECDSA_SIG_set0(s, rn, sn) != 1) {
-        BN_free(rn);
-        BN_free(sn);
-        ECDSA_SIG_free(s);
-        return -ENOMEM;
-    }
-    n = i2d_ECDSA_SIG(s, NULL);
-    p = n > 0 ? arena_alloc(a, (size_t)n) : NULL;
-    *ret = slice_of(p, p ? (size_t)n : 0);
-    if (p)
-        i2d_ECDSA_SIG(s, &p);
-    ECDSA_SIG_free(s);
-    return ret->n ? 0 : -ENOMEM;
-}
-
 /* Bad DER is the caller's mistake and said so, where a wrong signature is only not valid. */
 static int check_ecdsa_der(struct slice sig, struct err *e)
 {
@@ -285,11 +252,11 @@ static int verify_ed25519(EVP_PKEY *pkey, struct slice msg, struct slice sig, bo
     return 0;
 }
 
-static int verify_with(const struct transit_key *k, struct arena *a, EVP_PKEY *pkey,
+static int verify_with(const struct transit_key *k, EVP_PKEY *pkey,
                        const struct transit_sign_opts *o, struct slice input, struct slice sig,
                        bool *ret, struct err *e)
 {
-    uint8_t sum[DIGEST_MAX];
+    uint8_t sum[DIGEST_MAX], der[SIGNATURE_MAX + ECDSA_DER_OVERHEAD];
     struct slice msg = message(k, o, input, sum);
     int r = 0;
 
@@ -297,9 +264,9 @@ static int verify_with(const struct transit_key *k, struct arena *a, EVP_PKEY *p
     if (k->type->family == FAMILY_ED25519)
         return verify_ed25519(pkey, msg, sig, ret);
     if (k->type->family == FAMILY_EC && o->jws) {
-        r = ecdsa_from_jws(a, sig, &sig);
-        if (r == -EINVAL)
+        if (sig.n > SIGNATURE_MAX)
             return 0;
+        sig = ecdsa_raw_to_der(sig, der, sizeof der);
     } else if (k->type->family == FAMILY_EC) {
         r = check_ecdsa_der(sig, e);
     }
@@ -332,7 +299,7 @@ int transit_verify(const struct transit_key *k, struct arena *a, const struct tr
     if (r == 0)
         r = signer(k, v, context, &pkey, e);
     if (r == 0)
-        r = verify_with(k, a, pkey, o, input, sig, ret_valid, e);
+        r = verify_with(k, pkey, o, input, sig, ret_valid, e);
     ERR_clear_error();
     return r;
 }

@@ -74,7 +74,7 @@ int transit_material_make(struct arena *a, const struct transit_type *t, int64_t
         return make_symmetric(a, key_size ? (size_t)key_size : TRANSIT_HMAC_KEY_MIN, ret);
     if (transit_pkey_make(t, &pkey) < 0)
         return -EIO;
-    ret->key = pkey_private_der(a, pkey);
+    ret->key = pkey_der(a, pkey, PKEY_PKCS8);
     return ret->key.n ? 0 : -EIO;
 }
 
