@@ -141,7 +141,7 @@ static void the_calendar_agrees_with_libc(void **state)
     int64_t back;
 
     for (time_t t = (time_t)-400 * 366 * 86400; t < (time_t)400 * 366 * 86400; t += 86399) {
-        strftime(want, sizeof want, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&t, &tm));
+        assert_true(strftime(want, sizeof want, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&t, &tm)) > 0);
         rfc3339_write_seconds(t, text);
         assert_string_equal(text, want);
         assert_int_equal(rfc3339_read_seconds(slice_str(text), &back), 0);
