@@ -214,6 +214,9 @@ __attribute__((noinline)) static int call_it(struct exec *x, const struct templa
 
     if (r == 0 && arena_failed(c.arena)) /* its result may lack a part */
         r = -ENOBUFS;
+    if (r == 0 && x->run->result_max && c.ret.kind == VALUE_STR && c.ret.s.n > x->run->result_max)
+        r = template_fail(&c, ERR_LIMIT, "the result is longer than %v bytes",
+                          template_count(x->run->result_max));
     if (r < 0)
         x->at = node;
     if (r == -ENOBUFS && !e->msg[0])
@@ -234,6 +237,11 @@ int exec_call(struct exec *x, struct value dot, const struct template_func *f,
     int r = check_count(x, f, args);
 
     *ret = value_none();
+    /* The call and its arguments count as steps, or a long pipeline in a loop would cost nothing.
+     */
+    x->steps++;
+    for (const struct node *n = args.first; n; n = n->next)
+        x->steps++;
     if (r == 0 && (f == func_and || f == func_or))
         return call_logic(x, dot, f == func_or, args, ret);
     for (const struct node *n = args.first; n && r == 0; n = n->next) {

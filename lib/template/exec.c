@@ -43,10 +43,11 @@ int exec_full(struct exec *x, int r)
 int exec_enter(struct exec *x)
 {
     uint64_t max = x->run->steps_max ? x->run->steps_max : TEMPLATE_STEPS_MAX;
+    int depth_max = x->run->depth_max ? x->run->depth_max : TEMPLATE_DEPTH_MAX;
 
     x->depth++;
-    if (x->depth > TEMPLATE_DEPTH_MAX)
-        return exec_fail(x, ERR_LIMIT, "exceeded maximum template depth (%d)", TEMPLATE_DEPTH_MAX);
+    if (x->depth > depth_max)
+        return exec_fail(x, ERR_LIMIT, "exceeded maximum template depth (%d)", depth_max);
     if (++x->steps > max)
         return exec_fail(x, ERR_LIMIT, "still not done after %" PRIu64 " steps", max);
     return 0;

@@ -1,5 +1,7 @@
 #include "template/gotime.h"
 
+#include "base/clock.h"
+
 enum { AT_SECONDS, AT_NS, AT_OFFSET, AT_ZONE, FIELDS }; /* of a struct value without named fields */
 
 static const char *const months[] = {"January",   "February", "March",    "April",
@@ -243,14 +245,29 @@ static int print(const struct value_struct *s, struct buf *out)
     return format(out, &p, SLICE_LIT("2006-01-02 15:04:05.999999999 -0700 MST"));
 }
 
-static int call_format(struct template_call *c)
+static int return_formatted(struct template_call *c, const struct parts *p, struct slice layout)
 {
-    struct parts p = parts_of(c->self);
     struct buf out;
 
     buf_init(&out, c->arena->max);
-    int r = format(&out, &p, c->args[0].s), copied = template_return(c, &out);
+    int r = format(&out, p, layout), copied = template_return(c, &out);
     return r < 0 ? r : copied;
+}
+
+static int call_format(struct template_call *c)
+{
+    struct parts p = parts_of(c->self);
+
+    return return_formatted(c, &p, c->args[0].s);
+}
+
+int gotime_format_utc(struct template_call *c, uint64_t ns, struct slice layout)
+{
+    const time_t seconds = (time_t)(ns / NS_PER_S);
+    struct parts p = {.seconds = seconds, .ns = (int)(ns % NS_PER_S), .zone = SLICE_LIT("UTC")};
+
+    gmtime_r(&seconds, &p.tm);
+    return return_formatted(c, &p, layout);
 }
 
 static int call_string(struct template_call *c)

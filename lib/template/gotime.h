@@ -11,5 +11,8 @@
  * whose name is copied. No value when the arena is used up. */
 struct value value_time(struct arena *a, int64_t seconds, uint32_t ns, int32_t offset_s,
                         const char *zone);
+/* Sets c->ret to a time, in nanoseconds since 1970, as time.Time.Format writes it in UTC with that
+ * layout. Returns 0 or -ENOBUFS. */
+int gotime_format_utc(struct template_call *c, uint64_t ns, struct slice layout);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * template: Go's text/template, as configuration files are written with it: confd's,
- * consul-template's.
+ * consul-template's. vault makes the names of database users with it.
  *
  *     static const struct template_func funcs[] = {{"upper", "string", call_upper}, {NULL}};
  *     static const struct template_func *const tables[] = {funcs, NULL};
@@ -30,7 +30,8 @@
 #include "base/err.h"
 #include "template/value.h"
 
-/* Bounds. A template is the operator's own, so they stop mistakes and not enemies. */
+/* Bounds. A template is the operator's own, so they stop mistakes and not enemies. A program
+ * that runs the templates of others sets lower ones in struct template_run. */
 #define TEMPLATE_TEXT_MAX  ((size_t)16 << 20) /* the largest known are a few hundred kB */
 #define TEMPLATE_TREE_MAX  ((size_t)1 << 30)  /* memory of a parsed text: some 100 bytes an item */
 #define TEMPLATE_NEST_MAX  500  /* blocks and parentheses in each other, "else if" too */
@@ -116,7 +117,9 @@ struct template_run {
     struct arena *arena; /* for all that is made on the way; its maximum bounds the memory */
     struct buf *out;     /* appended to; its maximum bounds the output */
     uint64_t steps_max;  /* 0: TEMPLATE_STEPS_MAX */
-    struct slice part;   /* the one that {{define}} gives this name; empty: the whole */
+    int depth_max;       /* 0: TEMPLATE_DEPTH_MAX */
+    size_t result_max; /* bytes of a string that a function returns; 0: only the arena bounds it */
+    struct slice part; /* the one that {{define}} gives this name; empty: the whole */
 };
 /* 0; the code of the function that failed; ERR_CONFIG, ERR_LIMIT. Then out holds a part. Not for
  * two threads at once with the same run; the template may be used by many. */

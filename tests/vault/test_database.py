@@ -214,7 +214,7 @@ def test_the_connection_says_what_names_and_passwords_are_like(root, pg, name):
     root.must(root.write(f"sys/policies/password/{name}",
                          policy='length = 30 rule "charset" { charset = "0123456789" }'))
     db = Database(root, pg, name, password_policy=name.upper(),
-                  username_template="{{.RoleName | uppercase}} {{random 6}}").role()
+                  username_template='{{if eq .RoleName "r"}}{{.RoleName | uppercase}}{{else}}x{{end}} {{random 6}}').role()
     creds = db.creds()
     assert re.fullmatch(r"R [0-9A-Za-z]{6}", creds.user), creds.user
     assert re.fullmatch(r"[0-9]{30}", creds.password)

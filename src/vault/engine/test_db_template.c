@@ -44,6 +44,20 @@ static void names_are_made_as_upstream_makes_them(void **state)
         {"{{printf \"%d%%%v\" 7 unix_time}}", "7%1700000000"},
         {"{{\"a/b\\n\"}}}}", "a-b-}}"},
         {"{{printf \"%s%s\" (random 60) \"\xc3\xa9\xc3\xa9\"}}", "[0-9A-Za-z]{60}\xc3\xa9"},
+        {"{{print 1 2}}{{uppercase \"\xc3\xa9\"}}", "12\xc3\xa9"},
+        /* Go's blocks, variables, comparisons and verbs. */
+        {"{{if eq .RoleName \"read only\"}}ro{{else}}rw{{end}}", "ro"},
+        {"{{if and .DisplayName (gt (len .RoleName) 20)}}long{{else}}short{{end}}", "short"},
+        {"{{$r := truncate 4 .RoleName}}{{range 2}}{{$r}}{{end}}", "readread"},
+        {"{{with .DisplayName}}{{slice . 6}}{{end}}{{printf \"%03d%x\" 7 255}}", "Ann007ff"},
+        {"{{random 010}}", "[0-9A-Za-z]{8}"},
+        {"{{timestamp \"x_2006 Month 05.999\"}}", "x_2023 Month 20\\.123"},
+        /* Spacing that Go refuses. */
+        {"{{.RoleName-}} x", "read onlyx"},
+        {"{{/* a */ }}x{{/* b */-}} y {{-  /* c */}}", "xy"},
+        {"{{truncate 4.RoleName}}{{print\"a\"1`b`.RoleName.DisplayName}}",
+         "reada1bread onlytoken-Ann"},
+        {"{{\"a\nb}}\"}}", "a-b}}"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -67,34 +81,64 @@ static void mistakes_are_told_with_their_place(void **state)
     static const struct {
         const char *text, *error;
     } cases[] = {
-        {"a{{rand 6}}",
-         "column 4: function \"rand\" not defined: expected one of random, truncate, "
-         "truncate_sha256, uppercase, lowercase, replace, sha256, base64, unix_time, "
-         "unix_time_millis, timestamp, uuid, printf, print"},
-        {"{{.Role}}", "column 3: expected .DisplayName or .RoleName, the only fields"},
-        {"{{random}}", "column 3: random: expected more values"},
-        {"{{random 1 2}}", "column 3: random: expected fewer values"},
-        {"{{random \"6\"}}", "column 3: random: expected a whole number"},
-        {"{{random 5000}}", "column 3: random: expected a length from 0 to 4096"},
-        {"{{truncate 0 .RoleName}}", "column 3: truncate: expected a length above 0"},
-        {"{{.RoleName 5}}", "column 13: expected '|' or '}}'"},
-        {"{{.RoleName | .RoleName}}", "column 15: expected a function after '|'"},
-        {"{{(.RoleName}}", "column 13: expected ')'"},
-        {"{{.RoleName", "column 12: expected '}}'"},
-        {"{{\"a}}", "column 7: expected the end of the text in quotes"},
-        {"{{/* a }}", "column 3: expected '*/' at the end of the comment"},
-        {"{{}}", "column 3: expected a field, a function, a text in quotes or a number"},
-        {"{{printf \"%x\" 5}}", "column 3: printf: expected %s, %v, %d or %%, and a value for each "
-                                "but the last"},
-        {"{{print \"\"}}", "column 13: expected a template that makes a name"},
-        {"{{random 4096 | base64}}", "column 17: base64: expected a shorter result"},
+        {"a{{rand 6}}", "template: username_template:1:3: function \"rand\" not defined"},
+        {"{{.Role}}", "1:2: executing \"username_template\" at <.Role>: can't evaluate field Role"},
+        {"{{random}}", "wrong number of args for random: want 1 got 0"},
+        {"{{random 1 2}}", "wrong number of args for random: want 1 got 2"},
+        {"{{random \"6\"}}", "expected integer; found \"6\""},
+        {"{{random 5000}}", "error calling random: expected a length from 0 to 4096"},
+        {"{{truncate 0 .RoleName}}", "error calling truncate: expected a length above 0"},
+        {"{{truncate_sha256 8 .RoleName}}", "expected a length above 8"},
+        {"{{.RoleName 5}}", "RoleName has arguments but cannot be invoked as function"},
+        {"{{.RoleName | .RoleName}}", "RoleName has arguments but cannot be invoked as function"},
+        {"{{(.RoleName}}", "unclosed left paren"},
+        {"{{.RoleName", "unclosed action"},
+        {"{{\"a}}", "unterminated quoted string"},
+        {"{{/* a }}", "unclosed comment"},
+        {"{{}}", "missing value for command"},
+        {"{{print \"\"}}", "expected a template that makes a name"},
+        /* The limits. */
+        {"{{random 4096 | base64}}", "error calling base64: the result is longer than 4096 bytes"},
+        {"{{printf \"%5000d\" 1 | truncate 1}}", "the result is longer than 4096 bytes"},
+        {"{{random 4096}}x", "the output grows past 4096 bytes"},
+        {"x{{range 1000000000}}{{end}}", "still not done after 10000 steps"},
+        {"x{{range 2000}}{{if eq 0 1 1 1 1 1 1 1 1 1}}{{end}}{{end}}", "after 10000 steps"},
+        {"x{{range 2000}}{{$a := random 4096}}{{end}}", "needs more than 4 MiB of memory"},
+        {"{{define \"a\"}}{{template \"a\"}}{{end}}{{template \"a\"}}",
+         "maximum template depth (100)"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct slice s;
         struct err e = {0};
         assert_int_equal(make(cases[i].text, &s, &e), ERR_CONFIG);
-        assert_string_equal(e.msg, cases[i].error);
+        if (!strstr(e.msg, cases[i].error))
+            fail_msg("%s: %s", cases[i].text, e.msg);
+    }
+}
+
+static void templates_without_loops_may_use_all_their_bytes(void **state)
+{
+    static const char *const cases[][3] = {
+        {"", "{{1}}", ""},
+        {"{{print ", "1 ", "}}"},
+        {"{{print ", "(1)", "}}"},
+        {"{{random 4096", "|print", "}}"},
+    };
+    struct err e = {0};
+    struct slice s;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        cleanup_buf struct buf text = {.max = 2 * DB_TEMPLATE_MAX};
+        buf_append_str(&text, cases[i][0]);
+        while (text.n + strlen(cases[i][1]) + strlen(cases[i][2]) <= DB_TEMPLATE_MAX)
+            buf_append_str(&text, cases[i][1]);
+        buf_append_str(&text, cases[i][2]);
+        if (make(buf_cstr(&text), &s, &e) < 0)
+            fail_msg("%s: %s", cases[i][1], e.msg);
+        buf_append_str(&text, "too long");
+        assert_int_equal(make(buf_cstr(&text), &s, &e), ERR_CONFIG);
+        assert_string_equal(e.msg, "expected at most 4096 bytes");
     }
 }
 
@@ -103,6 +147,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_are_made_as_upstream_makes_them),
         cmocka_unit_test(mistakes_are_told_with_their_place),
+        cmocka_unit_test(templates_without_loops_may_use_all_their_bytes),
     };
 
     arena_init(&arena, 8 << 20);
