@@ -1,68 +1,45 @@
 #include "io/opt_yaml.h"
 
 #include <fcntl.h>
-#include <yaml.h>
 
 #include "base/buf.h"
+#include "wire/config/yaml.h"
 
 #define KEY_SHOWN 64 /* characters of a bad key an error repeats */
 
-/* One pass over a file. Events are pulled one at a time and no tree is built, so depth is bounded
- * by the shape that is accepted: section, key, list. */
 struct reader {
     struct opt_set *set;
     const struct opt_yaml_row *rows;
     const char *name;
-    yaml_parser_t parser;
-    yaml_event_t event; /* the event at hand; valid while has_event */
-    bool has_event;
     struct buf value;
     uint8_t seen[OPT_ROWS_MAX]; /* options the file has given, by index in the set's rows */
     struct err *e;
 };
 
-static size_t line_of(const struct reader *r)
-{
-    return r->event.start_mark.line + 1;
-}
-
-#define refuse(r, fmt, ...)                                                                        \
-    err_set((r)->e, ERR_CONFIG, "config file '%s' line %zu: " fmt, (r)->name, line_of(r),          \
+/* at is the node or document that the error is about. */
+#define refuse(r, at, fmt, ...)                                                                    \
+    err_set((r)->e, ERR_CONFIG, "config file '%s' line %u: " fmt, (r)->name, (at)->line,           \
             ##__VA_ARGS__)
 
-/* Moves to the next event: its type, or ERR_CONFIG where the file is no YAML. */
-static int next(struct reader *r)
+/* Aliases are refused, whatever they refer to. */
+static bool is_kind(const struct yaml_node *n, enum yaml_kind kind)
 {
-    if (r->has_event)
-        yaml_event_delete(&r->event);
-    r->has_event = yaml_parser_parse(&r->parser, &r->event);
-    if (!r->has_event)
-        return err_set(r->e, ERR_CONFIG, "config file '%s' line %zu: not valid YAML: %s", r->name,
-                       r->parser.problem_mark.line + 1,
-                       r->parser.problem ? r->parser.problem : "out of memory");
-    return (int)r->event.type;
+    return n->kind == kind && !n->is_alias;
 }
 
-static const char *text_of(const struct reader *r)
+static const char *text_of(const struct yaml_node *n)
 {
-    return (const char *)r->event.data.scalar.value;
+    return (const char *)n->text.p;
 }
 
-static bool has_nul(const struct reader *r)
+static bool has_nul(const struct yaml_node *n)
 {
-    return strlen(text_of(r)) != r->event.data.scalar.length;
+    return strlen(text_of(n)) != n->text.n;
 }
 
-static bool is_null(const struct reader *r)
+static bool is_null(const struct yaml_node *n)
 {
-    static const char *const nulls[] = {"", "~", "null", "Null", "NULL"};
-
-    if (r->event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
-        return false;
-    for (size_t i = 0; i < ARRAY_LEN(nulls); i++)
-        if (strcmp(text_of(r), nulls[i]) == 0)
-            return true;
-    return false;
+    return is_kind(n, YAML_SCALAR) && n->style == YAML_PLAIN && yaml_text_is_null(n->text);
 }
 
 static bool same(const char *a, const char *b)
@@ -108,196 +85,140 @@ static const char *nearest_key(const struct reader *r, const char *section, cons
     return opt_did_you_mean(key, names);
 }
 
-static int unknown_key(struct reader *r, const char *section, const char *key)
+static int unknown_key(struct reader *r, const char *section, const struct yaml_node *n)
 {
+    const char *key = text_of(n);
     const char *near = nearest_key(r, section, key);
 
-    return refuse(r, "unknown key '%.*s'%s%s%s%s%s%s", KEY_SHOWN, key,
+    return refuse(r, n, "unknown key '%.*s'%s%s%s%s%s%s", KEY_SHOWN, key,
                   section ? " in section '" : "", section ? section : "", section ? "'" : "",
                   near ? "; did you mean '" : "", near ? near : "", near ? "'?" : "");
 }
 
-/* The scalar at hand, appended to the value. */
-static int take_scalar(struct reader *r, const char *key)
+/* Appends a separator and a scalar to the value. */
+static int take_scalar(struct reader *r, const char *key, const char *separator,
+                       const struct yaml_node *n)
 {
-    if (has_nul(r))
-        return refuse(r, "'%.*s': expected text, found a NUL character", KEY_SHOWN, key);
-    if (buf_append(&r->value, text_of(r), r->event.data.scalar.length) < 0)
-        return refuse(r, "'%.*s': longer than %u bytes", KEY_SHOWN, key, OPT_YAML_VALUE_MAX);
+    if (has_nul(n))
+        return refuse(r, n, "'%.*s': expected text, found a NUL character", KEY_SHOWN, key);
+    if (buf_append_str(&r->value, separator) < 0 || buf_append_slice(&r->value, n->text) < 0)
+        return refuse(r, n, "'%.*s': longer than %u bytes", KEY_SHOWN, key, OPT_YAML_VALUE_MAX);
     return 0;
 }
 
-/* After the start of a list: its scalars with commas between, up to its end. */
-static int take_list(struct reader *r, const char *key)
+/* Appends the scalars of a list to the value, with commas between them. */
+static int take_list(struct reader *r, const char *key, const struct yaml_node *list)
 {
-    for (bool first = true;; first = false) {
-        int type = next(r);
-        if (type < 0 || type == YAML_SEQUENCE_END_EVENT)
-            return type < 0 ? type : 0;
-        if (type != YAML_SCALAR_EVENT)
-            return refuse(r, "'%.*s': expected a list of plain values", KEY_SHOWN, key);
-        int rc = first || buf_append_byte(&r->value, ',') == 0 ? take_scalar(r, key) : -ENOBUFS;
-        if (rc == -ENOBUFS)
-            return refuse(r, "'%.*s': longer than %u bytes", KEY_SHOWN, key, OPT_YAML_VALUE_MAX);
+    for (const struct yaml_node *n = list->first; n; n = n->next) {
+        if (!is_kind(n, YAML_SCALAR))
+            return refuse(r, n, "'%.*s': expected a list of plain values", KEY_SHOWN, key);
+        int rc = take_scalar(r, key, n == list->first ? "" : ",", n);
         if (rc < 0)
             return rc;
     }
-}
-
-static int set_option(struct reader *r, const char *option, size_t line)
-{
-    const char *text = buf_cstr(&r->value);
-
-    if (!text)
-        return refuse(r, "'%s': longer than %u bytes", option, OPT_YAML_VALUE_MAX);
-    if (opt_set_value(r->set, option, text, OPT_FROM_FILE, r->e) < 0)
-        return err_wrap(r->e, ERR_CONFIG, "config file '%s' line %zu", r->name, line);
     return 0;
 }
 
-/* The event at hand is what stands beside a key. */
-static int take_value(struct reader *r, const char *key, const char *option)
+/* Sets the option to n, which is an item of a mapping. */
+static int take_value(struct reader *r, const char *option, const struct yaml_node *n)
 {
-    size_t line = line_of(r);
-    int rc;
+    const char *key = text_of(n->key);
 
+    if (is_null(n))
+        return 0;
+    if (n->is_alias)
+        return refuse(r, n, "'%.*s': anchors and aliases are not taken; write the value", KEY_SHOWN,
+                      key);
+    if (n->kind == YAML_MAPPING)
+        return refuse(r, n, "'%.*s': expected a value or a list of values, found a section",
+                      KEY_SHOWN, key);
     buf_clear(&r->value);
-    switch (r->event.type) {
-    case YAML_SCALAR_EVENT:
-        if (is_null(r))
-            return 0;
-        rc = take_scalar(r, key);
-        break;
-    case YAML_SEQUENCE_START_EVENT:
-        rc = take_list(r, key);
-        break;
-    case YAML_ALIAS_EVENT:
-        return refuse(r, "'%.*s': anchors and aliases are not taken; write the value", KEY_SHOWN,
-                      key);
-    default:
-        return refuse(r, "'%.*s': expected a value or a list of values, found a section", KEY_SHOWN,
-                      key);
-    }
-    return rc < 0 ? rc : set_option(r, option, line);
+    int rc = n->kind == YAML_SCALAR ? take_scalar(r, key, "", n) : take_list(r, key, n);
+    if (rc < 0)
+        return rc;
+    const char *text = buf_cstr(&r->value);
+    if (!text)
+        return refuse(r, n, "'%s': longer than %u bytes", option, OPT_YAML_VALUE_MAX);
+    if (opt_set_value(r->set, option, text, OPT_FROM_FILE, r->e) < 0)
+        return err_wrap(r->e, ERR_CONFIG, "config file '%s' line %u", r->name, n->line);
+    return 0;
 }
 
-/* A key's text, copied, because the next event frees it. NULL, with the error set, where no usable
- * key stands. */
-static char *take_key(struct reader *r)
-{
-    if (r->event.type != YAML_SCALAR_EVENT) {
-        refuse(r, "expected 'key: value'");
-        return NULL;
-    }
-    if (has_nul(r)) {
-        refuse(r, "expected a key, found a NUL character");
-        return NULL;
-    }
-    return xstrdup(text_of(r));
-}
-
-static int mark_seen(struct reader *r, const char *key, const char *option)
+static int mark_seen(struct reader *r, const struct yaml_node *key, const char *option)
 {
     const struct opt *row = opt_find(r->set, option);
 
     assert(row); /* the caller's table names rows of the set */
     uint8_t *seen = &r->seen[row - r->set->rows];
     if (*seen)
-        return refuse(r, "'%.*s' is given twice; keep one of them", KEY_SHOWN, key);
+        return refuse(r, key, "'%.*s' is given twice; keep one of them", KEY_SHOWN, text_of(key));
     *seen = 1;
     return 0;
 }
 
-static int take_section(struct reader *r, const char *section);
+static int take_section(struct reader *r, const char *section, const struct yaml_node *n);
 
-/* One key and what stands beside it. section NULL: the top level. */
-static int take_pair(struct reader *r, const char *section)
+/* Takes one item of a mapping. section NULL: the top level. */
+static int take_item(struct reader *r, const char *section, const struct yaml_node *n)
 {
-    cleanup_free char *key = take_key(r);
-
-    if (!key)
-        return ERR_CONFIG;
-    const char *option = option_of(r, section, key);
-    bool opens = !section && !option && is_section(r, key);
-    if (!option && !opens)
-        return unknown_key(r, section, key);
-    int rc = option ? mark_seen(r, key, option) : 0;
-    if (rc < 0)
-        return rc;
-    int type = next(r);
-    if (type < 0)
-        return type;
-    return opens ? take_section(r, key) : take_value(r, key, option);
+    if (!is_kind(n->key, YAML_SCALAR))
+        return refuse(r, n->key, "expected 'key: value'");
+    if (has_nul(n->key))
+        return refuse(r, n->key, "expected a key, found a NUL character");
+    const char *key = text_of(n->key), *option = option_of(r, section, key);
+    if (!option)
+        return !section && is_section(r, key) ? take_section(r, key, n)
+                                              : unknown_key(r, section, n->key);
+    int rc = mark_seen(r, n->key, option);
+    return rc < 0 ? rc : take_value(r, option, n);
 }
 
-/* After the start of a mapping: its pairs, up to its end. */
-static int take_pairs(struct reader *r, const char *section)
+/* section NULL: the top level. */
+static int take_section(struct reader *r, const char *section, const struct yaml_node *n)
 {
-    for (;;) {
-        int type = next(r);
-        if (type < 0 || type == YAML_MAPPING_END_EVENT)
-            return type < 0 ? type : 0;
-        int rc = take_pair(r, section);
-        if (rc < 0)
-            return rc;
-    }
+    int rc = 0;
+
+    if (is_null(n))
+        return 0; /* All its keys are commented out. */
+    if (!is_kind(n, YAML_MAPPING))
+        return section ? refuse(r, n, "'%.*s' is a section: expected keys indented below it",
+                                KEY_SHOWN, section)
+                       : refuse(r, n, "expected lines of 'key: value'");
+    for (const struct yaml_node *item = n->first; item && rc == 0; item = item->next)
+        rc = take_item(r, section, item);
+    return rc;
 }
 
-static int take_section(struct reader *r, const char *section)
+static int take_text(struct reader *r, struct arena *tree, struct slice text)
 {
-    if (r->event.type == YAML_SCALAR_EVENT && is_null(r))
-        return 0; /* a section whose keys are all commented out */
-    if (r->event.type != YAML_MAPPING_START_EVENT)
-        return refuse(r, "'%.*s' is a section: expected keys indented below it", KEY_SHOWN,
-                      section);
-    return take_pairs(r, section);
-}
+    const struct yaml_document *doc;
+    struct err why;
 
-static int take_root(struct reader *r)
-{
-    if (r->event.type == YAML_MAPPING_START_EVENT)
-        return take_pairs(r, NULL);
-    if (r->event.type == YAML_SCALAR_EVENT && is_null(r))
+    if (yaml_parse_all(tree, text, &doc, &why) < 0)
+        return err_say(r->e, ERR_CONFIG, "config file '%s' %s", r->name, why.msg);
+    if (!doc)
         return 0;
-    return refuse(r, "expected lines of 'key: value'");
-}
-
-/* Stream start, at most one document, stream end. */
-static int take_stream(struct reader *r)
-{
-    int type = next(r);
-
-    for (int documents = 0; type >= 0 && type != YAML_STREAM_END_EVENT; type = next(r)) {
-        if (type != YAML_DOCUMENT_START_EVENT)
-            continue; /* stream start, document end */
-        if (documents++)
-            return refuse(r, "a second document begins; only one is read");
-        type = next(r);
-        int rc = type < 0 ? type : take_root(r);
-        if (rc < 0)
-            return rc;
-    }
-    return type < 0 ? type : 0;
+    int rc = take_section(r, NULL, doc->root);
+    if (rc == 0 && doc->next)
+        return refuse(r, doc->next, "a second document begins; only one is read");
+    return rc;
 }
 
 int opt_yaml_parse(struct opt_set *s, struct slice text, const char *name,
                    const struct opt_yaml_row *rows, struct err *e)
 {
     struct reader r = {.set = s, .rows = rows, .name = name, .e = e};
+    struct arena tree;
 
     if (text.n > OPT_YAML_BYTES_MAX)
         return err_set(e, ERR_CONFIG, "config file '%s': larger than %u bytes", name,
                        OPT_YAML_BYTES_MAX);
-    if (!yaml_parser_initialize(&r.parser))
-        return err_set(e, ERR_CONFIG, "config file '%s': out of memory", name);
+    arena_init(&tree, YAML_ARENA_MAX);
     buf_init(&r.value, OPT_YAML_VALUE_MAX);
-    yaml_parser_set_input_string(&r.parser, text.n ? text.p : (const uint8_t *)"", text.n);
-    int rc = take_stream(&r);
-    if (r.has_event)
-        yaml_event_delete(&r.event);
-    yaml_parser_delete(&r.parser);
+    int rc = take_text(&r, &tree, text);
     buf_deinit(&r.value);
-    return rc < 0 ? rc : 0;
+    arena_deinit(&tree);
+    return rc;
 }
 
 /* The whole file; one byte past the bound is enough to know that it is too large. */

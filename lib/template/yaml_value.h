@@ -8,11 +8,9 @@
 #include "base/err.h"
 #include "template/value.h"
 
-#define YAML_DEEP_MAX   64
-#define YAML_VALUES_MAX 1000000 /* of one text: aliases multiply */
-
-/* Moments stay texts. Keys are texts always. 0, or ERR_CONFIG with the line, ERR_LIMIT, -ENOBUFS.
- * No error here quotes the text or a value. */
+/* Reads the first document. Timestamps stay strings, and keys are always strings. Returns 0,
+ * ERR_CONFIG with the place, ERR_LIMIT (wire/config/yaml.h) or -ENOBUFS. No error quotes the text.
+ */
 int yaml_to_value(struct arena *a, struct slice text, struct value *ret, struct err *e);
 /* Appended to out, with a line end. 0, ERR_LIMIT, -ENOBUFS. */
 int yaml_from_value(struct value v, struct buf *out, struct err *e);

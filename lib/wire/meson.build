@@ -11,6 +11,9 @@ dep_hcl = declare_dependency(link_with: lib_hcl, dependencies: dep_json)
 lib_toml = static_library('toml', 'config/toml.c', 'config/toml_value.c', include_directories: inc, dependencies: dep_json)
 dep_toml = declare_dependency(link_with: lib_toml, dependencies: dep_json)
 
+lib_yaml = static_library('wire_yaml', 'config/yaml.c', 'config/yaml_write.c', include_directories: inc, dependencies: [dep_base, dep_libyaml])
+dep_yaml = declare_dependency(link_with: lib_yaml, dependencies: [dep_base, dep_libyaml])
+
 # Likewise: what the store and the command line ask of a file before they write to it.
 lib_etcd_file = static_library('etcd_file', 'etcd_file.c', include_directories: inc, dependencies: dep_base)
 dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_base)
@@ -51,6 +54,7 @@ unit_tests += [
   ['wire', 'pb', files('pb/test_pb.c'), dep_wire],
   ['wire', 'pb_json', files('pb/test_pb_json.c'), dep_wire],
   ['wire', 'toml', files('config/test_toml.c'), dep_toml],
+  ['wire', 'yaml', files('config/test_yaml.c'), dep_yaml],
   ['wire', 'websocket', files('http/test_websocket.c'), dep_gateway],
   ['wire', 'proxy_header', files('http/test_proxy_header.c'), dep_wire],
 ]
@@ -66,6 +70,7 @@ fuzz_targets += [
   ['wire', 'pb', files('pb/fuzz_pb.c'), dep_wire],
   ['wire', 'pb_json', files('pb/fuzz_pb_json.c'), dep_wire],
   ['wire', 'toml', files('config/fuzz_toml.c'), dep_toml],
+  ['wire', 'yaml', files('config/fuzz_yaml.c'), dep_yaml],
   ['wire', 'websocket', files('http/fuzz_websocket.c'), dep_gateway],
   ['wire', 'proxy_header', files('http/fuzz_proxy_header.c'), dep_wire],
 ]

@@ -1,37 +1,19 @@
 #include "confd/yaml_keys.h"
 
-#include <yaml.h>
-
 #include "base/buf.h"
 #include "base/utf8.h"
+#include "wire/config/yaml.h"
 #include "wire/json/json.h"
 
 #define KEY_MAX    65536 /* bytes of a name with all it stands in */
-#define KEYS_MAX   1000000
 #define NUMBER_MAX 400
 #define PAIR_TEXT  12 /* "\ud83d\ude00" */
 
 struct walk {
-    yaml_document_t doc;
     struct buf key;
     struct keys *ret;
-    size_t left; /* keys that may still come: aliases multiply */
     struct err *e;
 };
-
-/* What yaml.v2 takes for truth values. */
-static const char *truth_of(const char *s)
-{
-    static const char *const yes[] = {"y",    "Y",    "yes", "Yes", "YES", "true",
-                                      "True", "TRUE", "on",  "On",  "ON"};
-    static const char *const no[] = {"n",     "N",     "no",  "No",  "NO", "false",
-                                     "False", "FALSE", "off", "Off", "OFF"};
-
-    for (size_t i = 0; i < ARRAY_LEN(yes); i++)
-        if (strcmp(s, yes[i]) == 0 || strcmp(s, no[i]) == 0)
-            return strcmp(s, yes[i]) == 0 ? "true" : "false";
-    return NULL;
-}
 
 /* A whole number in decimal; false when it is none of 64 bits. */
 static bool whole_text(const char *s, char out[NUMBER_MAX])
@@ -75,27 +57,27 @@ static bool fraction_text(const char *s, char out[NUMBER_MAX])
     return false;
 }
 
-static void put_scalar(struct walk *w, const yaml_node_t *n)
+static void put_scalar(struct walk *w, const struct yaml_node *n)
 {
-    const char *text = (const char *)n->data.scalar.value;
+    const char *text = (const char *)n->text.p;
     char number[NUMBER_MAX];
-    struct slice value = slice_of(text, n->data.scalar.length);
+    struct slice value = n->text;
+    bool truth;
 
-    if (n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE) {
-        const char *truth = truth_of(text);
+    if (n->style == YAML_PLAIN) {
         if (!*text || strcmp(text, "~") == 0 || strcasecmp(text, "null") == 0)
             return; /* nothing is no value */
-        if (truth)
-            value = slice_str(truth);
+        if (yaml_text_to_bool(n->text, &truth))
+            value = slice_str(truth ? "true" : "false");
         else if (whole_text(text, number) || fraction_text(text, number))
             value = slice_str(number);
     }
     keys_put(w->ret, w->key.n ? buf_slice(&w->key) : SLICE_LIT("/"), value, 0, 0);
 }
 
-static int walk(struct walk *w, int id, int deep);
+static int walk(struct walk *w, const struct yaml_node *n);
 
-static int walk_below(struct walk *w, struct slice name, int id, int deep)
+static int walk_below(struct walk *w, struct slice name, const struct yaml_node *n)
 {
     size_t before = w->key.n;
     int r = buf_append_byte(&w->key, '/');
@@ -104,55 +86,27 @@ static int walk_below(struct walk *w, struct slice name, int id, int deep)
         r = buf_append_slice(&w->key, name);
     if (r < 0)
         return err_say(w->e, ERR_CONFIG, "a name longer than %d bytes", KEY_MAX);
-    r = walk(w, id, deep + 1);
+    r = walk(w, n);
     w->key.n = before;
     return r;
 }
 
-static int walk_map(struct walk *w, const yaml_node_t *n, int deep)
+static int walk(struct walk *w, const struct yaml_node *n)
 {
-    int r = 0;
-
-    for (const yaml_node_pair_t *p = n->data.mapping.pairs.start;
-         p < n->data.mapping.pairs.top && r == 0; p++) {
-        const yaml_node_t *name = yaml_document_get_node(&w->doc, p->key);
-        if (!name || name->type != YAML_SCALAR_NODE)
-            return err_say(w->e, ERR_CONFIG, "line %zu: expected a name before ':'",
-                           n->start_mark.line + 1);
-        r = walk_below(w, slice_of(name->data.scalar.value, name->data.scalar.length), p->value,
-                       deep);
-    }
-    return r;
-}
-
-static int walk_list(struct walk *w, const yaml_node_t *n, int deep)
-{
-    int r = 0;
     char index[24];
+    size_t i = 0;
+    int r = 0;
 
-    for (const yaml_node_item_t *i = n->data.sequence.items.start;
-         i < n->data.sequence.items.top && r == 0; i++) {
-        snprintf(index, sizeof index, "%td", i - n->data.sequence.items.start);
-        r = walk_below(w, slice_str(index), *i, deep);
+    if (n->kind == YAML_SCALAR)
+        put_scalar(w, n);
+    for (const struct yaml_node *item = n->first; item && r == 0; item = item->next) {
+        if (item->key && item->key->kind != YAML_SCALAR)
+            return err_say(w->e, ERR_CONFIG, "line %u: expected a name before ':'", n->line);
+        if (!item->key)
+            snprintf(index, sizeof index, "%zu", i++);
+        r = walk_below(w, item->key ? item->key->text : slice_str(index), item);
     }
     return r;
-}
-
-static int walk(struct walk *w, int id, int deep)
-{
-    const yaml_node_t *n = yaml_document_get_node(&w->doc, id);
-
-    if (!n)
-        return 0;
-    if (deep > YAML_KEYS_DEEP_MAX || w->left-- == 0)
-        return err_say(w->e, ERR_CONFIG, "line %zu: more than %d deep, or more than %d keys",
-                       n->start_mark.line + 1, YAML_KEYS_DEEP_MAX, KEYS_MAX);
-    if (n->type == YAML_MAPPING_NODE)
-        return walk_map(w, n, deep);
-    if (n->type == YAML_SEQUENCE_NODE)
-        return walk_list(w, n, deep);
-    put_scalar(w, n);
-    return 0;
 }
 
 static bool is_json(struct slice text)
@@ -160,7 +114,7 @@ static bool is_json(struct slice text)
     struct arena a;
     struct json *tree;
 
-    arena_init(&a, text.n + 2 * KEYS_MAX * sizeof *tree);
+    arena_init(&a, text.n + 2 * sizeof *tree * YAML_VALUES_MAX);
     int r = json_parse_exact(&a, utf8_skip_mark(text), &tree, NULL);
     arena_deinit(&a);
     return r == 0;
@@ -193,27 +147,21 @@ static void join_surrogates(struct slice json, struct buf *ret)
 
 static int read_yaml(struct slice text, struct keys *ret, struct err *e)
 {
-    struct walk w = {.ret = ret, .left = KEYS_MAX, .e = e};
-    yaml_parser_t p;
+    struct walk w = {.key.max = KEY_MAX, .ret = ret, .e = e};
+    const struct yaml_document *doc;
+    struct arena tree;
+    struct err why;
     int r = 0;
 
-    if (!yaml_parser_initialize(&p))
-        return err_set(e, -ENOMEM, "libyaml");
-    yaml_parser_set_input_string(&p, text.n ? text.p : (const uint8_t *)"", text.n);
-    buf_init(&w.key, KEY_MAX);
-    if (!yaml_parser_load(&p, &w.doc)) {
-        r = err_say(e, ERR_CONFIG, "line %zu: %s", p.problem_mark.line + 1,
-                    p.problem ? p.problem : "no YAML");
-    } else {
-        const yaml_node_t *root = yaml_document_get_root_node(&w.doc);
-        if (root && root->type != YAML_MAPPING_NODE)
-            r = err_say(e, ERR_CONFIG, "line 1: expected names with values");
-        else if (root)
-            r = walk(&w, 1, 0);
-        yaml_document_delete(&w.doc);
-    }
+    arena_init(&tree, YAML_ARENA_MAX);
+    if (yaml_parse_first(&tree, text, &doc, &why) < 0)
+        r = err_say(e, ERR_CONFIG, "%s", why.msg);
+    else if (doc && doc->root->kind != YAML_MAPPING)
+        r = err_say(e, ERR_CONFIG, "line 1: expected names with values");
+    else if (doc)
+        r = walk(&w, doc->root);
     buf_deinit(&w.key);
-    yaml_parser_delete(&p);
+    arena_deinit(&tree);
     return r;
 }
 

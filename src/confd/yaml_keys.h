@@ -8,7 +8,6 @@
 #include "etcd-client/keys.h"
 
 #define YAML_KEYS_BYTES_MAX (16u << 20) /* of one file */
-#define YAML_KEYS_DEEP_MAX  64
 
 /* Adds them to ret. Numbers and truth values are written as Go writes them: 0x10 is 16, yes is
  * true. 0, or ERR_CONFIG with the line. */

@@ -1,0 +1,226 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "wire/config/yaml.h"
+#include "wire/config/yaml_write.h"
+
+static struct arena arena;
+
+static const struct yaml_document *parse(const char *text)
+{
+    const struct yaml_document *d;
+    struct err e = {0};
+
+    if (yaml_parse_all(&arena, slice_str(text), &d, &e) < 0)
+        fail_msg("%.60s: %s", text, e.msg);
+    return d;
+}
+
+static void refuse(struct slice text, int code, const char *message)
+{
+    const struct yaml_document *d;
+    struct err e = {0};
+
+    assert_int_equal(yaml_parse_all(&arena, text, &d, &e), code);
+    assert_null(d);
+    if (!strstr(e.msg, message))
+        fail_msg("expected '%s', found '%s'", message, e.msg);
+}
+
+static void scalars_keep_text_style_tag_and_place(void **state)
+{
+    static const struct {
+        struct slice text;
+        enum yaml_style style;
+        uint32_t line;
+    } want[] = {
+        {SLICE_LIT("0x10"), YAML_PLAIN, 1},         {SLICE_LIT("yes"), YAML_SINGLE_QUOTED, 2},
+        {SLICE_LIT("a\0b"), YAML_DOUBLE_QUOTED, 3}, {SLICE_LIT("x\n"), YAML_LITERAL, 4},
+        {SLICE_LIT("x y\n"), YAML_FOLDED, 6},       {SLICE_LIT("1"), YAML_PLAIN, 9},
+    };
+    const struct yaml_node *root =
+        parse("- 0x10\n- 'yes'\n- \"a\\0b\"\n- |\n  x\n- >\n  x\n  y\n- !!str 1\n")->root;
+    const struct yaml_node *n = root->first;
+
+    assert_int_equal(root->kind, YAML_SEQUENCE);
+    assert_int_equal(root->count, ARRAY_LEN(want));
+    for (size_t i = 0; i < ARRAY_LEN(want); i++, n = n->next) {
+        assert_true(slice_eq(n->text, want[i].text));
+        assert_int_equal(n->style, want[i].style);
+        assert_int_equal(n->line, want[i].line);
+        assert_int_equal(n->column, 3);
+        assert_string_equal(n->tag ? n->tag : "", n->next ? "" : "tag:yaml.org,2002:str");
+    }
+    assert_null(n);
+}
+
+static void documents_follow_each_other(void **state)
+{
+    const struct yaml_document *d = parse("kind: Pod\n---\n# empty\n---\nkind: Service\n");
+
+    assert_true(slice_eq_str(d->root->first->key->text, "kind"));
+    assert_true(slice_eq_str(d->root->first->text, "Pod"));
+    d = d->next;
+    assert_int_equal(d->line, 2);
+    assert_true(d->root->kind == YAML_SCALAR && yaml_text_is_null(d->root->text));
+    d = d->next;
+    assert_int_equal(d->line, 4);
+    assert_true(slice_eq_str(d->root->first->text, "Service"));
+    assert_null(d->next);
+    assert_null(parse("# nothing\n"));
+    assert_int_equal(yaml_parse_first(&arena, SLICE_LIT("a: 1\n---\nb: ]"), &d, NULL), 0);
+    assert_int_equal(d->root->count, 1);
+    assert_null(d->next);
+}
+
+static void an_alias_shares_the_latest_anchor(void **state)
+{
+    const struct yaml_node *b = parse("a: &x 1\nb: &x [2, 3]\nc: *x\n")->root->first->next;
+    const struct yaml_node *c = b->next;
+
+    assert_true(c->is_alias && !b->is_alias);
+    assert_true(slice_eq_str(c->key->text, "c"));
+    assert_int_equal(c->kind, YAML_SEQUENCE);
+    assert_int_equal(c->count, 2);
+    assert_int_equal(c->line, 3);
+    assert_ptr_equal(c->first, b->first);
+    assert_null(c->next);
+}
+
+static void errors_have_line_and_column(void **state)
+{
+    refuse(SLICE_LIT("a: 1\nb: ]\n"), ERR_MALFORMED,
+           "line 2, column 4: not valid YAML: did not find");
+    refuse(SLICE_LIT("a: 1\n\xc3\xa9: \xff"), ERR_MALFORMED,
+           "line 2, column 4: not valid YAML: invalid");
+    refuse(SLICE_LIT("&x a\n---\n*x"), ERR_MALFORMED,
+           "line 3, column 1: not valid YAML: found undefined alias");
+    refuse(SLICE_LIT("&x [a, *x]"), ERR_LIMIT, "line 1, column 8: an alias stands within");
+}
+
+static void repeat(struct buf *b, const char *s, size_t times)
+{
+    while (times--)
+        assert_int_equal(buf_append_str(b, s), 0);
+}
+
+static void depth_is_limited_also_through_aliases(void **state)
+{
+    cleanup_buf struct buf b = {.max = 1 << 21};
+
+    buf_append_str(&b, "- &x ");
+    repeat(&b, "[", YAML_DEPTH_MAX - 1);
+    buf_append_str(&b, "a");
+    repeat(&b, "]", YAML_DEPTH_MAX - 1);
+    buf_append_str(&b, "\n- *x\n");
+    assert_int_equal(parse(buf_cstr(&b))->root->count, 2);
+    buf_append_str(&b, "- [*x]\n");
+    refuse(buf_slice(&b), ERR_LIMIT, "line 3, column 4: nested more than 64 deep");
+    buf_clear(&b);
+    repeat(&b, "[", 1 << 20);
+    refuse(buf_slice(&b), ERR_LIMIT, "line 1, column 66: nested more than 64 deep");
+}
+
+static void values_are_counted_with_aliases_expanded(void **state)
+{
+    cleanup_buf struct buf b = {.max = 1 << 20};
+
+    /* The root and 999 mappings of 1 + 1000 values make a million. */
+    buf_append_str(&b, "- &x {");
+    repeat(&b, "k: v,", 1000);
+    buf_append_str(&b, "}\n");
+    repeat(&b, "- *x\n", 998);
+    assert_int_equal(parse(buf_cstr(&b))->root->count, 999);
+    buf_append_str(&b, "---\na\n");
+    refuse(buf_slice(&b), ERR_LIMIT, "line 1001, column 1: more than 1000000 values");
+}
+
+static void bytes_are_limited(void **state)
+{
+    cleanup_buf struct buf b = {.max = 1 << 21};
+    cleanup_free void *large = xcalloc(1, YAML_BYTES_MAX + 1);
+    const struct yaml_document *d;
+    struct arena small;
+
+    refuse(slice_of(large, YAML_BYTES_MAX + 1), ERR_LIMIT, "larger than 67108864 bytes");
+    buf_append_str(&b, "- &x ");
+    repeat(&b, "a", 1 << 20);
+    repeat(&b, "\n- *x", 256);
+    assert_int_equal(parse(buf_cstr(&b))->root->count, 257);
+    arena_init(&small, 1000);
+    assert_int_equal(yaml_parse_all(&small, buf_slice(&b), &d, NULL), -ENOBUFS);
+    arena_deinit(&small);
+    buf_append_str(&b, "\n- *x");
+    refuse(buf_slice(&b), ERR_LIMIT, "line 258, column 3: aliases and tags repeat more than");
+}
+
+static void words_are_those_of_yaml_1_1(void **state)
+{
+    bool truth;
+
+    assert_true(yaml_text_is_null(SLICE_LIT("~")) && !yaml_text_is_null(SLICE_LIT("nULL")));
+    assert_true(yaml_text_to_bool(SLICE_LIT("On"), &truth) && truth);
+    assert_true(yaml_text_to_bool(SLICE_LIT("n"), &truth) && !truth);
+    assert_false(yaml_text_to_bool(SLICE_LIT("1"), &truth));
+}
+
+static void write_node(struct yaml_writer *w, const struct yaml_node *n)
+{
+    if (n->key)
+        write_node(w, n->key);
+    if (n->kind == YAML_SCALAR) {
+        yaml_write_scalar(w, n->text, n->style);
+        return;
+    }
+    yaml_write_begin(w, n->kind);
+    for (const struct yaml_node *item = n->first; item; item = item->next)
+        write_node(w, item);
+    yaml_write_end(w, n->kind);
+}
+
+static void the_writer_keeps_styles_and_folds_at_its_width(void **state)
+{
+    static const struct {
+        int width;
+        size_t room;
+        const char *in, *want; /* want NULL: it fails */
+    } cases[] = {
+        {YAML_WIDTH_DEFAULT, 100, "a: [1, 'b', \"c\", {}, []]\nd: |\n x\n",
+         "a:\n- 1\n- 'b'\n- \"c\"\n- {}\n- []\nd: |\n  x\n"},
+        {10, 100, "a: one two three four", "a: one two three\n  four\n"},
+        {YAML_WIDTH_UNLIMITED, 100, "a: one two three four", "a: one two three four\n"},
+        {YAML_WIDTH_DEFAULT, 4, "a: too long", NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        cleanup_buf struct buf out = {.max = cases[i].room};
+        struct yaml_writer *w = yaml_writer_new(&out, cases[i].width);
+        write_node(w, parse(cases[i].in)->root);
+        assert_int_equal(yaml_writer_finish(w), cases[i].want ? 0 : -ENOBUFS);
+        if (cases[i].want)
+            assert_string_equal(buf_cstr(&out), cases[i].want);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(scalars_keep_text_style_tag_and_place),
+        cmocka_unit_test(documents_follow_each_other),
+        cmocka_unit_test(an_alias_shares_the_latest_anchor),
+        cmocka_unit_test(errors_have_line_and_column),
+        cmocka_unit_test(depth_is_limited_also_through_aliases),
+        cmocka_unit_test(values_are_counted_with_aliases_expanded),
+        cmocka_unit_test(bytes_are_limited),
+        cmocka_unit_test(words_are_those_of_yaml_1_1),
+        cmocka_unit_test(the_writer_keeps_styles_and_folds_at_its_width),
+    };
+
+    arena_init(&arena, 64 << 20);
+    int r = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_deinit(&arena);
+    return r;
+}
