@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/signalfd.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -84,7 +85,9 @@ static int sleep_for(struct daemon *d, uint64_t ns)
 /* The next pause after a failure: doubled up to five minutes. */
 static uint64_t back_off(const struct daemon *d, uint64_t last_ns)
 {
-    return MIN(last_ns ? 2 * last_ns : d->conf->retry_ns, RETRY_MAX_NS);
+    const struct backoff retry = {.first = d->conf->retry_ns, .max = RETRY_MAX_NS, .factor = 2};
+
+    return backoff_next(&retry, last_ns);
 }
 
 static void set_state(struct daemon *d, const char *state)
