@@ -17,4 +17,7 @@
 int shell_run(const char *command, uint64_t timeout_ns, int wake_fd, struct buf *out,
               struct err *e);
 
+/* Appends the word in single quotes, so that the shell takes it literally. 0 or -ENOBUFS. */
+int shell_quote(struct buf *out, struct slice word);
+
 #endif

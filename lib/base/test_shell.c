@@ -61,12 +61,27 @@ static void a_signal_is_not_kept_waiting(void **state)
     close(ends[1]);
 }
 
+static void a_quoted_word_is_taken_literally(void **state)
+{
+    static const char *const words[] = {"", "a b", "it's", "''", "$HOME; `true` \\ \" *\n"};
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        cleanup_buf struct buf command = {.max = 100}, out = {.max = 100};
+
+        buf_append_str(&command, "printf %s ");
+        assert_int_equal(shell_quote(&command, slice_str(words[i])), 0);
+        assert_int_equal(shell_run(buf_cstr(&command), UINT64_MAX, -1, &out, NULL), 0);
+        assert_string_equal(buf_cstr(&out), words[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_command_is_known_by_its_end),
         cmocka_unit_test(long_outputs_are_cut_and_the_command_ends_well),
         cmocka_unit_test(a_signal_is_not_kept_waiting),
+        cmocka_unit_test(a_quoted_word_is_taken_literally),
     };
 
     signal(SIGPIPE, SIG_IGN); /* as the programs do */

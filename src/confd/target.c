@@ -184,34 +184,19 @@ static int check(const struct resource *r, const char *stage, int wake_fd, struc
     return failure < 0 && failure != -EINTR ? err_wrap(e, failure, "Config check failed") : failure;
 }
 
-static char *shell_word(const char *s)
-{
-    struct buf out;
-
-    buf_init(&out, SIZE_MAX);
-    buf_append_byte(&out, '\'');
-    for (; *s; s++)
-        if (*s == '\'')
-            buf_append_str(&out, "'\\''");
-        else
-            buf_append_byte(&out, (uint8_t)*s);
-    buf_append_byte(&out, '\'');
-    char *word = xstrdup(buf_cstr(&out));
-    buf_deinit(&out);
-    return word;
-}
-
 /* What would change, on standard output, as diff -u has it. */
 static void show_difference(const struct resource *r, const char *stage)
 {
-    cleanup_free char *to = shell_word(r->dest), *staged = shell_word(stage);
-    bool there = access(r->dest, F_OK) == 0;
-    cleanup_free char *command = xasprintf("exec diff -u --label %s --label %s -- %s %s", to, to,
-                                           there ? to : "/dev/null", staged);
-    cleanup_buf struct buf out = {.max = SIZE_MAX};
-    struct err e;
+    const char *old = access(r->dest, F_OK) == 0 ? r->dest : "/dev/null";
+    const char *words[] = {"--label", r->dest, "--label", r->dest, "--", old, stage};
+    cleanup_buf struct buf command = {.max = SIZE_MAX}, out = {.max = SIZE_MAX};
 
-    shell_run(command, UINT64_MAX, -1, &out, &e);
+    buf_append_str(&command, "exec diff -u");
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        buf_append_byte(&command, ' ');
+        shell_quote(&command, slice_str(words[i]));
+    }
+    shell_run(buf_cstr(&command), UINT64_MAX, -1, &out, NULL);
     if (out.n)
         fwrite(out.p, 1, out.n, stdout);
     fflush(stdout);

@@ -1,12 +1,11 @@
 #include "consul-template/child.h"
 
 #include <fnmatch.h>
-#include <poll.h>
 #include <signal.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "base/rng.h"
 #include "consul-template/say.h"
 
@@ -38,7 +37,7 @@ static bool keeps(const struct conf *c, const char *variable)
 }
 
 /* Strings stay whose they are. Of two with one name the shell takes the last. */
-static char **make_environment(const struct conf *c, char **more)
+static const char **make_environment(const struct conf *c, char **more)
 {
     size_t n = 0, k = 0;
 
@@ -48,7 +47,7 @@ static char **make_environment(const struct conf *c, char **more)
         n++;
     for (char **at = more; *at; at++)
         n++;
-    char **ret = xcalloc(n + 1, sizeof *ret);
+    const char **ret = xcalloc(n + 1, sizeof *ret);
     for (char **at = environ; *at; at++)
         if (keeps(c, *at))
             ret[k++] = *at;
@@ -65,28 +64,23 @@ static char **make_environment(const struct conf *c, char **more)
 
 int child_start(struct child *c, struct err *e)
 {
-    char **environment = make_environment(c->conf, c->variables);
-    sigset_t none;
-    pid_t pid = fork();
+    cleanup_free const char **environment = make_environment(c->conf, c->variables);
+    const struct process_conf conf = {.path = "/bin/sh",
+                                      .argv =
+                                          (const char *const[]){"sh", "-c", c->conf->exec, NULL},
+                                      .env = environment,
+                                      .inherit_stdin = true,
+                                      .inherit_fds = true,
+                                      .own_group = true};
+    int r = process_start(&conf, &c->pid, NULL);
 
-    if (pid == 0) {
-        setpgid(0, 0);
-        sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
-        signal(SIGPIPE, SIG_DFL);
-        execle("/bin/sh", "sh", "-c", c->conf->exec, (char *)NULL, environment);
-        _exit(CODE_UNKNOWN);
-    }
-    free(environment);
-    if (pid < 0)
-        return err_set(e, -errno, "start %s", c->conf->exec);
-    setpgid(pid, pid); /* whoever comes first */
-    c->pid = pid;
+    if (r < 0)
+        return err_set(e, r, "start %s", c->conf->exec);
     if (c->conf->exec_timeout_ns)
         c->deadline_ns = clock_mono_ns(&clock_system) + c->conf->exec_timeout_ns;
-    c->fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    c->fd = process_watch(c->pid);
     say(SAY_INFO, "(child) started: %s", c->conf->exec);
-    return c->fd < 0 ? err_set(e, -errno, "watch %s", c->conf->exec) : 0;
+    return c->fd < 0 ? err_set(e, c->fd, "watch %s", c->conf->exec) : 0;
 }
 
 void child_signal(const struct child *c, int signal)
@@ -97,30 +91,20 @@ void child_signal(const struct child *c, int signal)
 
 static int forget(struct child *c)
 {
-    int status = 0;
+    int status = process_wait(c->pid);
 
-    waitpid(c->pid, &status, 0);
     close(take_fd(&c->fd));
     c->pid = 0;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : CODE_UNKNOWN;
-}
-
-static bool ends_within(const struct child *c, uint64_t ns)
-{
-    struct pollfd p = {.fd = c->fd, .events = POLLIN};
-
-    return poll(&p, 1, (int)MIN(ns / NS_PER_MS, (uint64_t)INT32_MAX)) > 0;
+    return status >= 0 && WIFEXITED(status) ? WEXITSTATUS(status) : CODE_UNKNOWN;
 }
 
 void child_stop(struct child *c)
 {
     if (!c->pid)
         return;
-    child_signal(c, conf_signal(c->conf->exec_kill_signal));
-    if (!ends_within(c, c->conf->exec_kill_timeout_ns)) {
+    if (process_stop(c->pid, true, conf_signal(c->conf->exec_kill_signal),
+                     c->conf->exec_kill_timeout_ns))
         say(SAY_WARN, "(child) it did not end in time and is killed");
-        child_signal(c, SIGKILL);
-    }
     forget(c);
 }
 
@@ -130,7 +114,8 @@ int child_reload(struct child *c, struct err *e)
     struct rng rng;
 
     rng_seed_os(&rng);
-    if (c->conf->exec_splay_ns && ends_within(c, rng_below(&rng, c->conf->exec_splay_ns)))
+    if (c->conf->exec_splay_ns &&
+        process_ends_within(c->pid, rng_below(&rng, c->conf->exec_splay_ns)))
         return 0; /* nothing is left to tell */
     if (signal) {
         say(SAY_INFO, "(child) told of the change");
@@ -143,5 +128,5 @@ int child_reload(struct child *c, struct err *e)
 
 int child_ended(struct child *c)
 {
-    return c->pid && ends_within(c, 0) ? forget(c) : -1;
+    return c->pid && process_ends_within(c->pid, 0) ? forget(c) : -1;
 }

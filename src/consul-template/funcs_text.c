@@ -273,22 +273,17 @@ static int call_plugin(struct template_call *c)
 {
     struct buf line, out;
     struct err e = {0};
+    int r = 0;
 
     buf_init(&line, PLUGIN_MAX);
     buf_append_str(&line, "exec 2>/dev/null");
-    for (size_t i = 0; i < c->n; i++) {
-        const struct slice word = slice_trim(arg(c, i), SPACES);
-        buf_append_str(&line, i ? " '" : "; exec '");
-        for (size_t k = 0; k < word.n; k++)
-            if (word.p[k] == '\'')
-                buf_append_str(&line, "'\\''");
-            else
-                buf_append_byte(&line, word.p[k]);
-        buf_append_byte(&line, '\'');
+    for (size_t i = 0; r == 0 && i < c->n; i++) {
+        buf_append_str(&line, i ? " " : "; exec ");
+        r = shell_quote(&line, slice_trim(arg(c, i), SPACES));
     }
     buf_init(&out, PLUGIN_MAX);
-    const char *command = buf_cstr(&line);
-    int r = command ? shell_run(command, PLUGIN_NS, -1, &out, &e) : -ENOBUFS;
+    const char *command = r == 0 ? buf_cstr(&line) : NULL;
+    r = command ? shell_run(command, PLUGIN_NS, -1, &out, &e) : -ENOBUFS;
     if (r == 0 && out.n == out.max) /* the rest was dropped */
         r = err_say(&e, ERR_LIMIT, "its output has %u MiB or more", PLUGIN_MAX >> 20);
     buf_deinit(&line);

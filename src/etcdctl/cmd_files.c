@@ -4,11 +4,9 @@
  * work.
  */
 #include <limits.h>
-#include <spawn.h>
 
 #include "base/beside.h"
-#include "base/file.h"
-#include "etcdctl/child.h"
+#include "base/process.h"
 #include "etcdctl/ctl.h"
 
 struct restore_flags {
@@ -49,23 +47,20 @@ static int cannot_run(const char *path, int error)
 int ctl_ask_etcdutl(const char *const *words, struct buf *out)
 {
     cleanup_free char *path = beside_program("etcdutl");
-    posix_spawn_file_actions_t actions;
-    int ends[2];
-    pid_t pid;
+    const struct process_conf conf = {.path = path,
+                                      .argv = words,
+                                      .inherit_stdin = true,
+                                      .output = PROCESS_CAPTURE_STDOUT,
+                                      .inherit_fds = true};
+    const struct process_limits limits = {.timeout_ns = PROCESS_NO_TIMEOUT};
+    struct process_result result;
 
-    if (!path || pipe2(ends, O_CLOEXEC) < 0)
+    if (!path)
         return cannot_run(path, errno);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    int error = posix_spawn(&pid, path, &actions, NULL, (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    close(ends[1]);
-    int r = file_read_fd(ends[0], out);
-    close(ends[0]);
-    if (error)
-        return cannot_run(path, error);
-    int code = child_wait(pid);
-    return r < 0 ? cannot_run(path, -r) : code;
+    int r = process_run(&conf, &limits, out, &result, NULL);
+    if (r < 0)
+        return cannot_run(path, -r);
+    return result.truncated ? cannot_run(path, ENOBUFS) : process_exit_code(result.status);
 }
 
 static char *flag_text(const struct opt *row, const struct ctl_flags *flags)

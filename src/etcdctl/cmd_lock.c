@@ -1,5 +1,5 @@
-#include "etcdctl/child.h"
 #include "base/gotext.h"
+#include "base/process.h"
 #include "etcdctl/kv_request.h"
 #include "etcdctl/session.h"
 
@@ -116,17 +116,19 @@ static int run_locked(struct session *s, const struct place *p, int64_t rev, cha
     cleanup_free char *key = xasprintf("ETCD_LOCK_KEY=%s", p->key);
     cleanup_free char *revision = xasprintf("ETCD_LOCK_REV=%" PRId64, rev);
     const char *const extra[] = {key, revision, NULL};
+    const struct process_conf conf = {
+        .argv = (const char *const *)argv, .env_extra = extra, .inherit_fds = true};
     bool warned = false;
-    struct err e;
     pid_t pid;
 
     fflush(stdout);
-    if (child_start(argv, extra, &pid, &e) < 0)
-        return ctl_error(CTL_ERROR, "%s", e.msg);
+    int r = process_start(&conf, &pid, NULL);
+    if (r < 0)
+        return ctl_error(CTL_ERROR, "exec: \"%s\": %s", argv[0], strerror(-r));
     for (;;) {
         enum session_event event = warned ? SESSION_CHILD : session_wait(s, NULL);
         if (event == SESSION_CHILD)
-            break; /* child_wait waits for it if it only stopped, or if the lock is lost anyway */
+            break; /* process_wait waits for it if it only stopped, or if the lock is lost anyway */
         /* The terminal has told the child about Ctrl-C; a kill of ours it would not hear of. */
         if (event == SESSION_INTERRUPTED && s->signal == SIGTERM)
             kill(pid, SIGTERM);
@@ -135,7 +137,7 @@ static int run_locked(struct session *s, const struct place *p, int64_t rev, cha
             warned = true;
         }
     }
-    int code = child_wait(pid);
+    int code = process_exit_code(process_wait(pid));
     return code == 0 ? CTL_OK : ctl_error(code, "exit status %d", code);
 }
 

@@ -1,8 +1,8 @@
 #include "etcdctl/watch_args.h"
 
 #include "base/clock.h"
-#include "etcdctl/child.h"
 #include "base/goquote.h"
+#include "base/process.h"
 
 #include <poll.h>
 
@@ -112,15 +112,19 @@ static int run_for_event(char **exec, int64_t revision, const Mvccpb__Event *eve
     cleanup_free char *value =
         quoted_variable("ETCD_WATCH_VALUE", slice_of(event->kv->value.data, event->kv->value.len));
     const char *const extra[] = {rev, type, key, value, NULL};
-    struct err e;
+    /* Its standard input is empty, because ours may be the commands of watch -i. */
+    const struct process_conf conf = {
+        .argv = (const char *const *)exec, .env_extra = extra, .inherit_fds = true};
     pid_t pid;
 
     fflush(stdout);
-    if (child_start(exec, extra, &pid, &e) < 0) {
-        fprintf(stderr, "command \"%s\" error (%s)\n", exec[0], e.msg);
+    int r = process_start(&conf, &pid, NULL);
+    if (r < 0) {
+        fprintf(stderr, "command \"%s\" error (exec: \"%s\": %s)\n", exec[0], exec[0],
+                strerror(-r));
         return CTL_ERROR;
     }
-    int code = child_wait(pid);
+    int code = process_exit_code(process_wait(pid));
     if (code != 0) {
         fprintf(stderr, "command \"%s\" error (exit status %d)\n", exec[0], code);
         return CTL_ERROR;

@@ -64,9 +64,6 @@ static void vault_command(const struct up_conf *c, const char *data_dir,
                                  "-log-level", service_log_levels[MIN(c->log_level, LEVEL_ERROR)],
                                  NULL};
 
-    /* The settings name their data by its whole path; they themselves are found from here. */
-    if (chdir(data_dir) < 0)
-        fprintf(stderr, "stead: enter '%s': %s\n", data_dir, strerror(errno));
     memcpy(args, words, sizeof(words));
 }
 
@@ -168,5 +165,5 @@ const struct service_row service_table[SERVICES] = {
     {"vault", vault_command, vault_url,
      "give another --vault-addr, or change vault.hcl once it is there",
      "the secrets server, for any Vault client", "VAULT_ADDR=%s stead vault operator init",
-     vault_prepare},
+     vault_prepare, .runs_in_data_dir = true},
 };

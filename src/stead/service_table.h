@@ -34,6 +34,7 @@ struct service_row {
     const char *what, *try_this;
     /* Before the first start, once the data directory is there; may be NULL. */
     int (*prepare)(const struct up_conf *c, const char *data_dir, struct err *e);
+    bool runs_in_data_dir; /* Its command line names files relative to that directory. */
 };
 
 extern const struct service_row service_table[SERVICES];

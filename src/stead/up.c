@@ -1,15 +1,14 @@
 #include "stead/up.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 
 #include "base/clock.h"
 #include "base/notify.h"
 #include "base/opt.h"
+#include "base/process.h"
 #include "stead/instances.h"
 #include "stead/port.h"
 #include "stead/readiness.h"
@@ -42,7 +41,6 @@ static const struct opt up_opts[] = {
 struct up {
     struct up_conf conf;
     struct instances chosen;
-    sigset_t old_mask; /* what children get back */
     int signal_fd;
     int ready_fd;     /* services say there that they serve */
     char *ready_name; /* what they know it by */
@@ -69,40 +67,6 @@ static int default_dir(char **ret, struct err *e)
 }
 
 /* ---- one service ---- */
-
-/* In the child, between fork and exec. */
-static void become(struct up *u, size_t i)
-{
-    const char *args[SERVICE_ARGS_MAX];
-    int null = open("/dev/null", O_RDONLY);
-
-    prctl(PR_SET_PDEATHSIG, SIGTERM); /* nobody would restart it, nobody would know */
-    setpgid(0, 0);                    /* Ctrl-C is ours to pass on */
-    setenv("NOTIFY_SOCKET", u->ready_name, 1);
-    sigprocmask(SIG_SETMASK, &u->old_mask, NULL);
-    if (null >= 0)
-        dup2(null, STDIN_FILENO);
-    dup2(STDERR_FILENO, STDOUT_FILENO); /* what we say ourselves is on standard output */
-    const struct instance *x = &u->chosen.all[i];
-    x->row->command(&x->conf, x->data_dir, args);
-    execv(x->path, (char **)(uintptr_t)args);
-    fprintf(stderr, "stead: run %s: %s\n", x->path, strerror(errno));
-    _exit(127);
-}
-
-static void start_service(struct up *u, size_t i)
-{
-    pid_t pid = fork();
-
-    if (pid == 0)
-        become(u, i);
-    if (pid > 0) {
-        service_on_started(&u->chosen.all[i].service, pid);
-        return;
-    }
-    fprintf(stderr, "stead: cannot start %s: %s\n", u->chosen.all[i].row->program, strerror(errno));
-    service_on_ended(&u->chosen.all[i].service, now_ms());
-}
 
 static void tell_about(const struct up *u, size_t i)
 {
@@ -155,6 +119,33 @@ static void tell_end(const struct up *u, const struct service *s, int status)
                 SERVICE_TRIES_MAX);
     else
         fprintf(stderr, "; starting it again in %" PRIu64 " ms\n", service_wait_ms(s, now_ms()));
+}
+
+static void start_service(struct up *u, size_t i)
+{
+    struct instance *x = &u->chosen.all[i];
+    cleanup_free char *notify = xasprintf("NOTIFY_SOCKET=%s", u->ready_name);
+    const char *args[SERVICE_ARGS_MAX];
+    const struct process_conf conf = {
+        .path = x->path,
+        .argv = args,
+        .env_extra = (const char *const[]){notify, NULL},
+        .dir = x->row->runs_in_data_dir ? x->data_dir : NULL,
+        .output = PROCESS_OUTPUT_TO_STDERR, /* Standard output is for our own messages. */
+        .inherit_fds = true,
+        .own_group = true,               /* Ctrl-C is ours to pass on. */
+        .parent_death_signal = SIGTERM}; /* Without us, nobody would supervise it. */
+    struct err e;
+    pid_t pid;
+
+    x->row->command(&x->conf, x->data_dir, args);
+    if (process_start(&conf, &pid, &e) == 0) {
+        service_on_started(&x->service, pid);
+        return;
+    }
+    fprintf(stderr, "stead: %s\n", e.msg);
+    service_on_ended(&x->service, now_ms());
+    tell_end(u, &x->service, W_EXITCODE(127, 0));
 }
 
 static void reap(struct up *u)
@@ -210,6 +201,8 @@ static int wait_ms(const struct up *u)
 
     for (size_t i = 0; i < u->chosen.n; i++)
         wait = MIN(wait, service_wait_ms(&u->chosen.all[i].service, now));
+    if (!u->stopping && count_in(u, SERVICE_FAILED) > 0)
+        return 0; /* Its last try did not start, so no signal will come. */
     if (u->stopping)
         wait = MIN(wait, u->kill_at_ms > now ? u->kill_at_ms - now : KILL_EVERY_MS);
     return (int)wait;
@@ -258,7 +251,7 @@ static int prepare(struct up *u, struct err *e)
     sigaddset(&mask, SIGINT);
     sigaddset(&mask, SIGTERM);
     sigaddset(&mask, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &mask, &u->old_mask);
+    sigprocmask(SIG_BLOCK, &mask, NULL);
     u->signal_fd = signalfd(-1, &mask, SFD_NONBLOCK | SFD_CLOEXEC);
     return u->signal_fd < 0 ? err_set(e, -errno, "signalfd") : 0;
 }

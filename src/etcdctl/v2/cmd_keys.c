@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 
 #include "base/file.h"
-#include "etcdctl/child.h"
+#include "base/process.h"
 #include "etcdctl/v2/call.h"
 #include "etcdctl/v2/path.h"
 #include "etcdctl/v2/print.h"
@@ -293,9 +293,13 @@ static int start_for(const struct v2_reply *reply, char **command, struct err *e
     cleanup_free char *index = variable("MODIFIED_INDEX", node_of(reply), "modifiedIndex");
     cleanup_free char *key = variable("KEY", node_of(reply), "key");
     cleanup_free char *value = variable("VALUE", node_of(reply), "value");
+    const char *const extra[] = {action, index, key, value, NULL};
+    const struct process_conf conf = {
+        .argv = (const char *const *)command, .env_extra = extra, .inherit_fds = true};
     pid_t pid;
+    int r = process_start(&conf, &pid, NULL);
 
-    return child_start(command, (const char *const[]){action, index, key, value, NULL}, &pid, e);
+    return r < 0 ? err_set(e, r, "exec: \"%s\"", command[0]) : 0;
 }
 
 static int run_exec_watch(struct ctl2 *c, int argc, char **argv)

@@ -1,15 +1,11 @@
 #include "rkt/net/exec.h"
 
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "base/file.h"
+#include "base/clock.h"
+#include "base/process.h"
 #include "rkt/net/member.h"
 
 #define VARIABLES 8 /* of ours in the environment */
@@ -68,72 +64,26 @@ static void free_environment(char **env)
     free(env);
 }
 
-/* Files in memory instead of pipes: nobody has to write and read at once. */
-static int memory_file(struct slice content)
+static int run(const char *program, const struct cni_call *call, struct slice input,
+               unsigned wait_ms, struct buf *out, struct process_result *ret)
 {
-    cleanup_close int fd = memfd_create("cni", MFD_CLOEXEC);
-
-    if (fd < 0 || file_write_fd(fd, content) < 0 || lseek(fd, 0, SEEK_SET) < 0)
-        return -errno;
-    return take_fd(&fd);
-}
-
-static int spawn(const char *program, const struct cni_call *call, int in, int out, pid_t *ret)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attr;
-    sigset_t none;
-    char *argv[] = {(char *)(uintptr_t)program, NULL};
+    static_assert(CNI_LOCK_FD == 3, "the lock is passed as fd3");
     char **env = make_environment(call);
+    const struct process_conf conf = {.path = program,
+                                      .argv = (const char *const[]){program, NULL},
+                                      .env = (const char *const *)env,
+                                      .input = input,
+                                      .output = PROCESS_CAPTURE_STDOUT,
+                                      .fd3 = call->lock >= 0 ? &call->lock : NULL};
+    int r = process_run(&conf, &(struct process_limits){.timeout_ns = wait_ms * NS_PER_MS}, out,
+                        ret, NULL);
 
-    sigemptyset(&none);
-    posix_spawn_file_actions_init(&files);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &none);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
-    if (call->lock >= 0)
-        posix_spawn_file_actions_adddup2(&files, call->lock, CNI_LOCK_FD);
-    posix_spawn_file_actions_addclosefrom_np(&files, CNI_LOCK_FD + (call->lock >= 0));
-    int r = -posix_spawn(ret, program, &files, &attr, argv, env);
-    posix_spawnattr_destroy(&attr);
-    posix_spawn_file_actions_destroy(&files);
     free_environment(env);
     return r;
 }
 
-/* Kills what has not ended by then, and says whether it had to. */
-static bool kill_after(pid_t pid, unsigned wait_ms)
+static int read_answer(struct arena *a, struct slice text, struct json **ret, struct err *e)
 {
-    cleanup_close int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-    struct pollfd end = {.fd = fd, .events = POLLIN};
-
-    return fd >= 0 && TEMP_FAILURE_RETRY(poll(&end, 1, (int)wait_ms)) == 0 &&
-           kill(pid, SIGKILL) == 0;
-}
-
-static int wait_for(pid_t pid)
-{
-    int status;
-
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return -errno;
-    return status;
-}
-
-static int read_answer(struct arena *a, int fd, struct json **ret, struct err *e)
-{
-    cleanup_buf struct buf text;
-
-    *ret = NULL;
-    buf_init(&text, CNI_ANSWER_MAX);
-    if (lseek(fd, 0, SEEK_SET) < 0)
-        return err_set(e, -errno, "read the answer");
-    int r = file_read_fd(fd, &text);
-    if (r < 0)
-        return err_set(e, r, "read the answer");
     if (text.n == 0)
         return 0;
     void *copy = arena_dup(a, text.p, text.n);
@@ -159,27 +109,21 @@ static int plugin_failed(struct arena *a, const char *program, int status,
 int cni_exec(struct arena *a, const char *program, const struct cni_call *call, struct slice conf,
              struct json **ret, struct err *e)
 {
-    cleanup_close int in = memory_file(conf);
-    cleanup_close int out = memory_file(SLICE_EMPTY);
+    const unsigned wait_ms = call->wait_ms ? call->wait_ms : CNI_WAIT_MS;
+    cleanup_buf struct buf out = {.max = CNI_ANSWER_MAX};
+    struct process_result result;
     struct err unread = {0};
-    pid_t pid;
 
     *ret = NULL;
-    if (in < 0 || out < 0)
-        return err_set(e, in < 0 ? in : out, "make a file in memory");
-    int r = spawn(program, call, in, out, &pid);
+    int r = run(program, call, conf, wait_ms, &out, &result);
     if (r < 0)
         return err_set(e, r, "execute plugin %s", program);
-    unsigned wait_ms = call->wait_ms ? call->wait_ms : CNI_WAIT_MS;
-    bool late = kill_after(pid, wait_ms);
-    int status = wait_for(pid);
-    if (late)
+    if (result.timed_out)
         return err_set(e, ERR_UNAVAILABLE, "plugin %s did not end within %u s and was killed",
                        program, wait_ms / 1000);
-    if (status < 0)
-        return err_set(e, status, "wait for plugin %s", program);
-    r = read_answer(a, out, ret, &unread);
-    if (status != 0)
-        return plugin_failed(a, program, status, r < 0 ? NULL : *ret, e);
+    r = result.truncated ? err_set(&unread, -ENOBUFS, "read the answer")
+                         : read_answer(a, buf_slice(&out), ret, &unread);
+    if (result.status != 0)
+        return plugin_failed(a, program, result.status, r < 0 ? NULL : *ret, e);
     return r < 0 ? err_set(e, r, "answer of plugin %s: %s", program, unread.msg) : 0;
 }
