@@ -54,8 +54,6 @@ endif
 # A unit test or a fuzz target is one row in its directory's meson.build: [module, name, sources, dependencies].
 unit_tests = []
 fuzz_targets = []
-fuzz_replay = files('tests/fuzz/replay.c')
-fuzz_corpus = meson.current_source_dir() / 'tests/fuzz/corpus'
 
 # As they lie in the source, so that their links hold, and so do the pages that error texts name.
 docdir = get_option('datadir') / 'doc/stead'

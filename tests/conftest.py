@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parent))
 import pytest  # noqa: E402
 
 from harness.api import Api  # noqa: E402
+from harness.build import sanitized  # noqa: E402
 from harness.ctl import Ctl  # noqa: E402
 from harness.server import Server, etcd_binary  # noqa: E402
 from harness.time_limit import TimeLimit  # noqa: E402
@@ -19,7 +20,8 @@ from harness.time_limit import TimeLimit  # noqa: E402
 # They have a conftest, and programs, of their own.
 OTHERS = [pathlib.Path(__file__).parent / name for name in ("vault", "rkt")]
 # ./dev test gives whole files to workers: what takes longest comes first, so that nobody waits for it at the end.
-LONGEST = ["test_database", "test_net_crash", "test_engine", "test_etcdctl_compat", "test_bad_input"]
+LONGEST = ["test_database", "test_net_crash", "test_engine", "test_cluster_mixed", "test_cluster", "test_etcdctl_compat",
+           "test_locksmith", "test_bad_input"]
 TEST_SECONDS = 900  # several times what the longest test takes with sanitizers on a busy machine
 
 
@@ -35,6 +37,9 @@ def pytest_collect_file(file_path):
 
 def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
+    for item in items:
+        if (mark := item.get_closest_marker("no_sanitizer")) and sanitized():
+            item.add_marker(pytest.mark.skip(**mark.kwargs))
 
 
 @pytest.fixture

@@ -1,17 +1,46 @@
 # The programs of the unit tests and fuzz targets that lib/ and src/ have listed.
+#
+# `./dev test PART` builds the target unit-PART and runs the suite part-PART. A module that is not named here is in lib.
+part_of = {
+  'etcd': 'etcd', 'etcdctl': 'etcd', 'etcdutl': 'etcd', 'raft': 'etcd', 'wal': 'etcd',
+  'vault': 'vault',
+  'rkt': 'rkt',
+  'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools',
+  'stead': 'stead',
+}
+# These take several seconds, so `./dev test` leaves them to `./dev test full`.
+slow_tests = [
+  'db', 'install', 'peers', 'peers_upstream', 'server', 'sim', 'sim_fresh', 'sim_replay', 'snapshot', 'wal', 'wal_crash',
+  'vault_audit_device', 'vault_jwt_token', 'vault_store_files', 'vault_transit_crypto', 'vault_transit_import',
+  'vault_transit_sign', 'vault_userpass',
+]
+
 if get_option('tests')
+  unit_programs = {'etcd': [], 'vault': [], 'rkt': [], 'tools': [], 'stead': [], 'lib': []}
+  rows = []
   foreach t : unit_tests
-    test(t[1], executable('test_' + t[1], t[2], dependencies: [t[3], dep_cmocka],
-                          include_directories: inc),
-         suite: [t[0], 'unit'], timeout: 120)
+    rows += [[t[0], t[1], executable('test_' + t[1], t[2], dependencies: [t[3], dep_cmocka], include_directories: inc),
+              [], 'unit']]
   endforeach
   # Every fuzz corpus is replayed in the unit run, with any compiler.
+  replay_main = static_library('replay_main', 'fuzz/replay.c', include_directories: inc)
   foreach f : fuzz_targets
-    test('replay_' + f[1], executable('replay_' + f[1], f[2], fuzz_replay, dependencies: f[3],
-                                      include_directories: inc),
-         args: [fuzz_corpus / f[1]], suite: [f[0], 'replay'], timeout: 120)
+    rows += [[f[0], 'replay_' + f[1],
+              executable('replay_' + f[1], f[2], link_with: replay_main, dependencies: f[3], include_directories: inc),
+              [meson.current_source_dir() / 'fuzz/corpus' / f[1]], 'replay']]
   endforeach
   subdir('sim')
+  # A row is [module, name, program, arguments, suite].
+  foreach row : rows
+    part = part_of.get(row[0], 'lib')
+    slow = row[1] in slow_tests
+    unit_programs += {part: unit_programs[part] + [row[2]]}
+    test(row[1], row[2], args: row[3], suite: [row[0], row[4], 'part-' + part] + (slow ? ['slow'] : []),
+         priority: slow ? 1 : 0, timeout: slow ? 600 : 120)
+  endforeach
+  foreach part, programs : unit_programs
+    alias_target('unit-' + part, programs)
+  endforeach
 endif
 if get_option('fuzzers')
   foreach f : fuzz_targets

@@ -158,6 +158,7 @@ def test_refused_log_is_left_as_it_was(filled):
     assert path.read_bytes() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 def test_random_flips_in_the_log_never_change_an_answer(filled, seed):
     server, states = filled
@@ -220,6 +221,7 @@ def test_flipped_bit_in_a_stored_value_is_refused(settled):
     assert "damaged" in o.log, o.log[-2000:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 def test_random_flips_in_the_store_never_change_an_answer(settled, seed):
     server, states = settled
@@ -245,6 +247,7 @@ def test_store_file_that_is_not_whole_is_refused_or_rebuilt(settled, what):
     Outcome(server, states)
 
 
+@pytest.mark.slow
 def test_transactions_are_whole_after_any_torn_tail(fresh):
     """Cut the log at many places: each multi-key transaction is there whole or not at all."""
     for i in range(20):

@@ -109,6 +109,7 @@ def fill(api, megabytes):
 half_full = pytest.mark.parametrize("small_disk", [200], indirect=True)
 
 
+@pytest.mark.slow
 @half_full
 def test_a_backup_needs_no_room(small_disk, new_server, tmp_path):
     """When there is none for a copy; others write meanwhile."""
@@ -127,6 +128,7 @@ def test_a_backup_needs_no_room(small_disk, new_server, tmp_path):
     assert read_all(restored.start().api) == want
 
 
+@pytest.mark.slow
 @half_full
 def test_a_backup_that_nobody_takes_holds_no_room(small_disk, new_server):
     server = new_server()

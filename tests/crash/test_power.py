@@ -59,6 +59,7 @@ def put_keys(server, after=lambda i: None):
         after(i + 1)
 
 
+@pytest.mark.slow
 def test_power_fails_during_the_first_start(folder):
     with Power(folder / "disk", LIBRARY) as power:
         power.note = 0
@@ -94,6 +95,7 @@ def test_power_fails_during_a_restore(fresh, folder, there):
     assert any(image.note for image, _ in outcomes) and len(outcomes) > 10
 
 
+@pytest.mark.slow
 def test_power_fails_while_an_increment_is_installed(folder):
     """The member starts with the store that it had or with the leader's, never with anything between."""
     def store_of(server):

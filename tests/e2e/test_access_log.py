@@ -27,6 +27,7 @@ def bare(line):
     return line
 
 
+@pytest.mark.slow
 def test_each_call_has_its_line_and_no_secret(new_server, tmp_path):
     s = new_server(args=[*CHEAP, f"--access-log={tmp_path}/access"]).start()
     root, ann = guard(s), login(s, "ann")

@@ -195,6 +195,7 @@ def test_no_write_of_the_v2_api_is_logged_while_a_member_of_3_7_is_down():
         assert "needs all members running" in V2(ours.restart()).key("PUT", "/k", value="v").text
 
 
+@pytest.mark.slow
 def test_a_new_member_gets_a_snapshot_and_no_old_entries():
     with Cluster(2) as c:
         c.start()[0].api.Put(key=b"k", value=b"an old entry")
@@ -204,6 +205,7 @@ def test_a_new_member_gets_a_snapshot_and_no_old_entries():
         assert any(snapshots_sent(m) for m in c.members)
 
 
+@pytest.mark.slow
 def test_the_first_member_may_restart_before_the_second_has_started():
     with Cluster(1, args=["--election-timeout=3000"]) as c:  # it leads on for so long
         first = c.start()[0]
@@ -322,6 +324,7 @@ def test_the_way_out_of_a_full_disk(new_server, restarts):
         server.kill()
 
 
+@pytest.mark.slow
 @needs_root
 def test_the_log_makes_room_for_deletes_on_a_full_disk(new_server):
     """Three times as many bytes of them as its segments hold."""
@@ -337,6 +340,7 @@ def test_the_log_makes_room_for_deletes_on_a_full_disk(new_server):
         server.kill()
 
 
+@pytest.mark.slow
 @needs_root
 def test_the_way_out_when_all_disks_of_a_cluster_are_full():
     with disk_of(130) as one, disk_of(130) as two, disk_of(130) as three, Cluster(3) as c:
@@ -363,6 +367,7 @@ def test_entries_that_change_nothing_do_not_stay_in_the_log(fresh):
     eventually(lambda: fresh.api.DeleteRange(key=b"d") and len(list((fresh.data_dir / "member/wal").glob("*.wal"))) <= 3)
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_member_whose_disk_others_fill_says_so():
     with disk_of(250) as disk, Cluster(3) as c:
@@ -384,6 +389,7 @@ def test_a_member_whose_disk_others_fill_says_so():
 # ---- rights ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["Range", "Txn", "LeaseTimeToLive"])
 def test_long_reads_show_nothing_written_after_the_right_has_gone(new_server, how):
     server = new_server(args=CHEAP).start()

@@ -400,6 +400,7 @@ def signed(secret, alg="HS256", **claims):
     return text + "." + encode(hmac.new(secret, text.encode(), hashlib.sha256).digest())
 
 
+@pytest.mark.slow
 @needs_ours
 def test_signed_tokens_and_a_key_that_changes(new_server, tmp_path):
     (key := tmp_path / "key").write_bytes(b"first")
@@ -510,6 +511,7 @@ def test_users_move_out_and_in(server, new_server, tmp_path):
     assert login(back, "bob").Range(key=b"in/k").count == 1
 
 
+@pytest.mark.slow
 @needs_ours
 def test_a_member_that_is_far_behind_gets_the_users_by_snapshot():
     def catch_up():

@@ -321,6 +321,7 @@ def test_vanished_connections_are_forgotten(shared):
         time.sleep(0.1)
 
 
+@pytest.mark.slow
 @needs_ours
 def test_half_a_request_is_cut_off_in_the_end(shared):
     """LIMIT_HEADERS_MS: 20 seconds from a request's first byte to its last."""

@@ -3,6 +3,8 @@ import contextlib
 
 import grpc
 
+import pytest
+
 from harness.api import METHODS, message
 from harness.marks import needs_ours
 
@@ -27,6 +29,7 @@ def marked(kind, depth=0):
     return made
 
 
+@pytest.mark.slow
 @needs_ours
 def test_no_key_and_no_value_is_in_the_log(new_server):
     server = new_server(args=["--log-level", "debug", "--warning-apply-duration", "1ns"]).start()

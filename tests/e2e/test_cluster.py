@@ -98,6 +98,7 @@ def test_the_others_go_on_when_the_leader_dies():
         c.wait_equal()
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_told_to_end_hands_over():
     with Cluster(3, args=("--election-timeout=3000", "--pre-vote=false")) as c:  # no election comes early
         c.start()
@@ -109,6 +110,7 @@ def test_a_leader_that_is_told_to_end_hands_over():
         assert "a majority has voted" in c.wait_leader().log
 
 
+@pytest.mark.slow
 def test_a_leader_whose_disk_has_stalled_is_replaced():
     with Cluster(3) as c:
         for m in c.members:
@@ -146,6 +148,7 @@ def test_a_member_whose_disk_has_stalled_still_speaks():
         assert {p.result().header.revision for p in puts} == set(range(3, 43))
 
 
+@pytest.mark.slow
 def test_a_follower_whose_log_has_stalled_still_answers_heartbeats():
     """Of two members, a linearizable read needs the other's answer."""
     with Cluster(2, args=["--election-timeout=2000"]) as c:
@@ -161,6 +164,7 @@ def test_a_follower_whose_log_has_stalled_still_answers_heartbeats():
         put.result()
 
 
+@pytest.mark.slow
 def test_without_a_majority_nothing_is_written():
     with Cluster(3) as c:
         c.start()
@@ -173,6 +177,7 @@ def test_without_a_majority_nothing_is_written():
         assert c.ctl(c[0]).lines("get", "a") == ["a", "2"]
 
 
+@pytest.mark.slow
 def test_a_write_that_waits_for_a_leader_goes_with_its_client():
     with Cluster(3) as c:
         c.start().wait_leader()
@@ -187,6 +192,7 @@ def test_a_write_that_waits_for_a_leader_goes_with_its_client():
         assert left.api.Range(key=b"late").count == 0
 
 
+@pytest.mark.slow
 def test_streams_that_need_a_leader_end_without_one():
     with Cluster(3) as c:
         api = c.start()[0].api
@@ -207,6 +213,7 @@ def test_streams_that_need_a_leader_end_without_one():
         assert streams[()][0].events(1)[0].kv.value == b"1"
 
 
+@pytest.mark.slow
 def test_members_come_and_go():
     with Cluster(1) as c:
         c.start()
@@ -225,6 +232,7 @@ def test_members_come_and_go():
         gone.remove()
 
 
+@pytest.mark.slow
 def test_who_is_far_behind_gets_the_store_itself():
     """The log is cut every 50 entries, and 10 are kept: the rest comes as a snapshot, also for one who was away."""
     args = ("--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=50", "--snapshot-catchup-entries=10")
@@ -252,6 +260,7 @@ def test_who_is_far_behind_gets_the_store_itself():
         c.wait_equal()
 
 
+@pytest.mark.slow
 def test_who_joins_a_busy_cluster_catches_up():
     """More has been written than the leader keeps in memory, and clients go on writing."""
     with Cluster(1) as c:
@@ -289,6 +298,7 @@ def test_a_list_that_does_not_fit_is_refused_with_what_to_do():
             assert "etcdctl member add" in stranger[0].log
 
 
+@pytest.mark.slow
 def test_who_is_left_goes_on_alone_when_told():
     with Cluster(3) as c:
         c.start()

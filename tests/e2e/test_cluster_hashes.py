@@ -38,6 +38,7 @@ def compared(leader, text="compared the data of all members"):
     wait(lambda: leader.log.count(text) > before + 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--corrupt-check-time=300ms", "--experimental-compact-hash-check-time=300ms"])
 def test_a_member_with_other_data_is_named_by_an_alarm(how):
     with Cluster(3, args=(*QUICK, how)) as c:
@@ -70,6 +71,7 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
         assert "etcdctl member remove" in c.wait_leader().log
 
 
+@pytest.mark.slow
 def test_a_member_with_damaged_data_says_how_to_rejoin():
     with Cluster(3) as c:
         ctl = c.start().ctl()
@@ -87,6 +89,7 @@ def test_a_member_with_damaged_data_says_how_to_rejoin():
         damaged.remove()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not PEERS, reason="no etcd of upstream here: ./dev test fetches Debian's")
 @pytest.mark.parametrize("version", sorted(PEERS))
 def test_members_of_upstream_compare_with_ours(version):
@@ -106,6 +109,7 @@ def test_members_of_upstream_compare_with_ours(version):
         wait(lambda: c[0].fresh_log().count(SAME) == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("other", [None, *PEERS.values()], ids=["ours", *PEERS])
 def test_a_member_whose_store_was_changed_does_not_come_back(other):
     with Cluster(binaries=[None, other, other]) as c:
@@ -159,6 +163,7 @@ def serve(c, members, key, value):
         c.ctl(m)("put", "later", "write")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", [(), ("--bump-revision=1000", "--mark-compacted")], ids=["plain", "bumped"])
 def test_another_backup_of_the_same_revision_is_refused(tmp_path, flags):
     (right,), (wrong,) = backups(tmp_path / "a", "put k a"), backups(tmp_path / "b", "put k b")
@@ -172,6 +177,7 @@ def test_another_backup_of_the_same_revision_is_refused(tmp_path, flags):
         serve(c, c.members, "k", "a")
 
 
+@pytest.mark.slow
 def test_one_against_one_serves_nothing_until_the_third_decides(tmp_path):
     (right,), (wrong,) = backups(tmp_path / "a", "put k a"), backups(tmp_path / "b", "put k b")
     with Cluster(3) as c:
@@ -189,6 +195,7 @@ def test_one_against_one_serves_nothing_until_the_third_decides(tmp_path):
         serve(c, c[1:], "k", "a")
 
 
+@pytest.mark.slow
 def test_a_member_that_alone_is_restored_with_a_raised_revision_is_refused(tmp_path):
     with Cluster(3) as c:
         c.start().ctl()("put", "k", "a")
@@ -200,6 +207,7 @@ def test_a_member_that_alone_is_restored_with_a_raised_revision_is_refused(tmp_p
         serve(c, c[:2], "k", "a")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("newest", ["put k c", "lease grant 600"])
 def test_each_member_restored_from_its_own_backup(tmp_path, newest):
     files = backups(tmp_path, "put k a", "put k b", newest)
@@ -211,6 +219,7 @@ def test_each_member_restored_from_its_own_backup(tmp_path, newest):
         serve(c, c[:2], "k", "b")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("old_writes, compacted", [(3, False), (40, True)])
 def test_an_old_member_does_not_mix_with_a_cluster_that_was_bootstrapped_again(old_writes, compacted):
     with Cluster(3, args=(*QUICK, "--snapshot-count=5", "--snapshot-catchup-entries=1")) as c:
@@ -232,6 +241,7 @@ def test_an_old_member_does_not_mix_with_a_cluster_that_was_bootstrapped_again(o
         serve(c, c[:2], "k", "new")
 
 
+@pytest.mark.slow
 def test_a_running_member_finds_out_when_it_is_reached_again():
     with Cluster(3) as c:
         c.start().ctl()("put", "k", "old")
@@ -251,6 +261,7 @@ def test_a_running_member_finds_out_when_it_is_reached_again():
         serve(c, c[:2], "k", "new")
 
 
+@pytest.mark.slow
 def test_a_member_that_lags_behind_a_compaction_comes_back():
     with Cluster(3) as c:
         c.start().ctl()("put", "k", "a")

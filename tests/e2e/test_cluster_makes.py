@@ -45,6 +45,7 @@ def test_what_would_stop_upstreams_members_stays_out_of_the_log(peer):
         assert c[1].api.Range(key=b"k").kvs[0].version == 2
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not {"3.4", "3.5"} <= set(PEERS), reason="needs upstream's etcd 3.4 and 3.5")
 def test_a_cluster_goes_down_for_an_older_member_and_up_with_it():
     with Cluster(2, args=["--strict-reconfig-check=false"]) as c:

@@ -33,6 +33,7 @@ def test_renewals_are_answered_in_order_also_behind_the_clients_last_word(pair):
             stream.recv(30)
 
 
+@pytest.mark.slow
 def test_a_renewal_waits_while_there_is_no_leader():
     with Cluster(2, args=()) as c:
         lease = c.start()[0].api.LeaseGrant(TTL=600).ID
@@ -88,6 +89,7 @@ def test_who_joins_may_know_the_machines_by_other_names():
         assert c.wait_equal() == 2
 
 
+@pytest.mark.slow
 def test_who_waits_at_a_member_learns_what_a_snapshot_has_brought():
     """A compaction has taken all that would tell of it."""
     with leader_and_learner() as (c, leader, far):
@@ -167,6 +169,7 @@ def test_bad_input_on_the_peer_port_changes_nothing(pair):
     assert pair[1].api.Put(key=b"k").header.revision == 2
 
 
+@pytest.mark.slow
 def test_max_learners_is_judged_alike_by_members_that_were_not_told():
     with Cluster(1, args=["--max-learners=2"]) as c:
         first = c.start().join(learner=True, args=())

@@ -26,6 +26,7 @@ def run_on(c, *members):
         assert m.alive() and not lines(m, "was removed from") and not lines(m, "permanently removed")
 
 
+@pytest.mark.slow
 @MAKES
 def test_members_that_swap_addresses_stop_nobody(other):
     with Cluster(binaries=[other, None, None]) as c:
@@ -51,6 +52,7 @@ def without_first(command, flag):
     return command[:at] + command[at + 2:]
 
 
+@pytest.mark.slow
 def test_a_copy_of_a_members_disk_stops_neither_it_nor_the_leader():
     with Cluster(3) as c:
         leader = c.start().wait_leader()
@@ -67,6 +69,7 @@ def test_a_copy_of_a_members_disk_stops_neither_it_nor_the_leader():
             run_on(c, leader, original)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [403, 410])
 def test_a_proxys_refusal_is_no_removal(status):
     with Cluster(3) as c:
@@ -78,6 +81,7 @@ def test_a_proxys_refusal_is_no_removal(status):
             run_on(c, c[0], c[1])
 
 
+@pytest.mark.slow
 def test_a_member_that_is_forced_to_stand_alone_does_not_stop_the_majority():
     with Cluster(3) as c:
         c.start()[2].stop()

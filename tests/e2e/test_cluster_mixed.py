@@ -67,6 +67,7 @@ def exchange(cluster, binary):
         old.remove()
 
 
+@pytest.mark.slow
 def test_a_cluster_of_upstreams_becomes_ours_and_goes_back(peer):
     with Cluster(3, binaries=[peer] * 3, args=()) as c:  # with short timeouts a busy machine makes elections
         c.start()
@@ -96,6 +97,7 @@ def test_one_of_ours_begins_a_cluster_with_upstreams(peer):
         c.wait_equal()
 
 
+@pytest.mark.slow
 def test_an_entry_that_our_log_cannot_hold_is_refused_and_named():
     with Cluster(1).start() as c:
         theirs = c.join(binary=PEERS[max(PEERS)], args=["--max-request-bytes=20000000"])

@@ -25,6 +25,7 @@ def pair():
         yield c, leader, far
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compacted", [False, True])
 def test_who_was_away_gets_only_what_changed(pair, compacted):
     c, leader, far = pair
@@ -54,6 +55,7 @@ def test_who_was_away_gets_only_what_changed(pair, compacted):
     c.wait_equal()
 
 
+@pytest.mark.slow
 def test_a_store_that_an_increment_does_not_fit_gets_a_whole_snapshot(pair, new_server):
     """Its files are those of the same member in a cluster that has taken another way."""
     c, leader, far = pair
@@ -138,6 +140,7 @@ def test_who_is_killed_halfway_gets_a_new_snapshot(pair, halfway):
     assert "no part of it to go on with" in leader.log
 
 
+@pytest.mark.slow
 @needs_peer
 def test_a_member_of_upstreams_gets_a_whole_snapshot():
     with Cluster(binaries=[None, None, peer_binary()], args=()) as c:

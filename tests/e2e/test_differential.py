@@ -204,6 +204,7 @@ def history(api):
     return [e.SerializeToString(deterministic=True) for e in found]
 
 
+@pytest.mark.slow
 @needs_peer
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_requests_get_equal_answers(new_server, seed):

@@ -152,6 +152,7 @@ def proxies():
             assert p.spawn().wait_exit() == 1 and "no member has shown a certificate" in p.log
 
 
+@pytest.mark.slow
 @needs_ours
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @pytest.mark.parametrize("scene", [["three_members"], ["a_suffix"], ["with_tls"], ["refused"], ["clients"], ["proxies"],

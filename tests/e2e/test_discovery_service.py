@@ -65,6 +65,7 @@ def agree(c):
     assert c.ctl(c[2]).lines("get", "greeting") == ["greeting", "hello"]
 
 
+@pytest.mark.slow
 def test_three_members_meet_and_no_others(service):
     with meeting(service, "three", 3, [None] * 3) as c:
         c[0].spawn().wait_log(WAITING)
@@ -88,6 +89,7 @@ def test_the_size_must_be_said(service):
     assert "size key is bad" in refusal(service, "bad")
 
 
+@pytest.mark.slow
 def test_the_service_may_come_and_go(service):
     with meeting(service, "patient", 2, [None] * 2) as c:
         c[0].spawn().wait_log(WAITING)
@@ -100,6 +102,7 @@ def test_the_service_may_come_and_go(service):
             m.wait_ready(60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", V2_SERVERS)
 def test_upstreams_members_and_ours_found_one_cluster(server):
     theirs = list(peer_binaries().values())
@@ -116,6 +119,7 @@ def test_a_url_without_the_v2_api_is_refused():
         assert "no v2 API answers there" in refusal(service.start(), "x")
 
 
+@pytest.mark.slow
 def test_a_service_with_tls_and_users(tmp_path):
     pki = Pki(tmp_path)
     cert, key = pki.issue("server", "server")

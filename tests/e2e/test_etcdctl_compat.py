@@ -455,6 +455,7 @@ def test_watch_progress(even):
     assert outs[0][0] == outs[1][0]
 
 
+@pytest.mark.slow
 def test_watch_goes_on_after_the_server_was_away(even):
     side = even[0]
     watching = Watching(side, ["watch", "again"])
@@ -519,6 +520,7 @@ def test_interrupted_lock_leaves_no_lease(sides):
     assert before == after
 
 
+@pytest.mark.slow
 def test_lock_outlives_its_ttl(sides):
     side = sides[0]
     proc = fixture.start(side.ctl, side.server, ["lock", "m4", "--ttl", "2"])
@@ -549,6 +551,7 @@ def test_elect_and_observe(sides):
         assert proc.wait(10) == 0
 
 
+@pytest.mark.slow
 def test_keep_alive_until_revoked(sides):
     side = sides[0]
     out = side.run(["lease", "grant", "3"]).stdout.split()
@@ -561,6 +564,7 @@ def test_keep_alive_until_revoked(sides):
     assert proc.returncode == 0
 
 
+@pytest.mark.slow
 def test_check_perf_cleans_up(sides):
     side = sides[0]
     done = side.run(["check", "perf", "--duration=2s"])
@@ -575,6 +579,7 @@ def tls_server(tmp_path_factory):
     server.close()
 
 
+@pytest.mark.slow
 def test_tls_with_certificates(tls_server):
     flags = fixture.client_tls(tls_server.tls)
     assert fixture.run(fixture.OURS, tls_server, ["put", "a", "b", *flags]).stdout == b"OK\n"
@@ -586,6 +591,7 @@ def test_tls_with_certificates(tls_server):
     assert done.stdout == big + b"\n"
 
 
+@pytest.mark.slow
 def test_check_datascale_reads_the_servers_memory(sides, tls_server):
     for server, flags in ((sides[0].server, []), (tls_server, fixture.client_tls(tls_server.tls))):
         done = fixture.run(fixture.OURS, server, ["check", "datascale", *flags], timeout=60)
@@ -612,6 +618,7 @@ def test_a_check_ends_when_the_server_has_gone(what):
         proc.communicate()
 
 
+@pytest.mark.slow
 def test_tls_mistakes_say_what_is_wrong(tls_server):
     d = tls_server.tls
     cases = [

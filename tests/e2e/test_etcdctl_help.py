@@ -53,6 +53,7 @@ def test_completion(shell, tmp_path):
         assert subprocess.check_output(SHELLS[shell], text=True, env=env, cwd=tmp_path).split() == [offered]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("whose", ["ours", "upstream"])
 def test_a_server_with_tls_gets_advice(whose, new_server, tmp_path):
     pki = Pki(tmp_path)

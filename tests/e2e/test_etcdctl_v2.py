@@ -165,6 +165,7 @@ KEYS = r"""
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["simple", "extended", "json"])
 def test_keys(twins, form):
     assert_same(twins, re.sub(r"(?m)^(\d) ", rf"\1 -o {form} ", KEYS))
@@ -208,6 +209,7 @@ def test_members(twins):
     """)
 
 
+@pytest.mark.slow
 def test_users_and_roles(twins):
     assert_same(twins, """
         1 auth enable
@@ -325,6 +327,7 @@ def test_a_write_that_may_have_been_done_is_not_sent_again(server):
     assert "Key not found" in ours(server.url)("ls /once")[2]
 
 
+@pytest.mark.slow
 def test_a_cluster_that_loses_and_gains_members(binary, tmp_path):
     with Cluster(binaries=[binary] * 3, args=V2) as cluster:
         cluster.start()

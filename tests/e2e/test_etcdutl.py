@@ -44,6 +44,7 @@ def test_check_of_a_good_member(fresh):
     assert "log: good" in done.stdout and "store: good" in done.stdout
 
 
+@pytest.mark.slow
 def test_check_of_a_running_member_is_refused(fresh):
     done = run("check", "--data-dir", fresh.data_dir)
     assert done.returncode != 0
@@ -188,6 +189,7 @@ def test_a_bumped_restore_gives_no_revision_twice(new_server, snapshot):
     assert "good" in run("check", "--data-dir", server.data_dir).stdout
 
 
+@pytest.mark.slow
 def test_a_restore_raises_the_revision_unasked_and_an_import_does_not(new_server, snapshot):
     server, before = new_server(), 302
     done = run("snapshot", "restore", snapshot, "--data-dir", server.data_dir)
@@ -310,6 +312,7 @@ READS_DAMAGE = {"check": lambda data, db, out: ["check", "--data-dir", data],
 DAMAGES = 12  # of each command; a wrong byte in each of these many pages
 
 
+@pytest.mark.slow
 def test_no_command_dies_of_damage(fresh, tmp_path):
     """A wrong byte in a page is named, or does no harm; what is to find damage does not end by it."""
     commands = re.findall(r"^  ([a-z]+(?: [a-z][a-z-]+)?)", run("--help").stdout, re.M)

@@ -79,6 +79,7 @@ def test_a_directory_of_others_is_refused_and_stays(new_server, name):
     assert content_of(server.data_dir) == before
 
 
+@pytest.mark.slow
 @needs_peer
 def test_a_real_directory_of_another_etcd_stays_and_its_keys_can_be_copied(new_server):
     theirs = new_server(binary=peer_binary()).start()

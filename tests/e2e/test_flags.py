@@ -308,6 +308,7 @@ def test_data_is_private(fresh):
         assert path.stat().st_mode & 0o077 == 0, path
 
 
+@pytest.mark.slow
 def test_second_server_on_the_same_data_is_refused(fresh):
     second = Server(directory=fresh.dir)
     second.log_path = fresh.dir / "log2"

@@ -19,7 +19,7 @@ from harness.marks import needs_ours
 from harness.pki import Pki, openssl
 from harness.ports import free_ports
 from harness.server import Server, etcd_binary, peer_binaries
-from harness.typed import type_page
+from harness.typed import type_page, types_a_page
 from harness.wait import until
 
 pytestmark = needs_ours
@@ -178,6 +178,7 @@ def test_each_caller_keeps_his_own_rights(new_server):
         assert page(p.url + "/health")[0] == 200
 
 
+@pytest.mark.slow
 def test_a_client_that_does_not_read_holds_up_nobody_and_loses_nothing(fresh):
     with Proxy(fresh) as p, p.api.watch() as quick:
         quick.create(b"k")
@@ -203,6 +204,7 @@ def test_a_client_that_does_not_read_holds_up_nobody_and_loses_nothing(fresh):
         assert all(len(read.result().kvs[0].value) > MB for read in reads)
 
 
+@pytest.mark.slow
 def test_calls_and_watches_go_on_at_another_member():
     with Cluster(args=["--grpc-keepalive-min-time=100ms"]) as c:
         leader = c.start().wait_leader()
@@ -223,6 +225,7 @@ def test_calls_and_watches_go_on_at_another_member():
             assert w.events(1)[0].kv.value == b"4"
 
 
+@pytest.mark.slow
 def test_a_member_without_a_leader_is_left(fresh):
     with Cluster(2) as c:
         c.start().wait_leader()
@@ -232,6 +235,7 @@ def test_a_member_without_a_leader_is_left(fresh):
             assert p.api.Put(key=b"k").header.member_id == fresh.api.Status().header.member_id
 
 
+@pytest.mark.slow
 def test_proxies_list_each_other(fresh):
     flags = ["--resolver-prefix=proxies", "--resolver-ttl=2", "--namespace=app/"]
 
@@ -315,5 +319,7 @@ def test_help_fits_80_columns(command):
     assert "--discovery-srv" in text and max(map(len, text.splitlines())) <= 80
 
 
+@pytest.mark.slow
+@types_a_page
 def test_the_guide(tmp_path):
     type_page("docs/guides/store-proxy.md", tmp_path)

@@ -151,6 +151,7 @@ def test_the_start_is_a_change_of_leader(fresh):
     assert changes() == 1
 
 
+@pytest.mark.slow
 def test_slow_applies_are_counted(new_server):
     server = new_server(args=["--max-txn-ops", "100000"]).start()
 

@@ -9,6 +9,8 @@ import time
 
 import grpc
 
+import pytest
+
 from harness.api import Api, op_put, refused
 from harness.marks import needs_ours
 
@@ -90,6 +92,7 @@ def copies_on_disk(server):
     return sum("copy.tmp" in f for f in files)
 
 
+@pytest.mark.slow
 @needs_ours
 def test_slow_clients_keep_a_bounded_number_of_copies(fresh):
     """One that takes nothing more gives way, but not at once."""
@@ -136,6 +139,7 @@ def test_many_hashes_do_not_stop_writes(fresh):
     assert len(hashes) == 1 and writer.count > 0
 
 
+@pytest.mark.slow
 @needs_ours
 def test_the_end_comes_with_everything_in_flight(fresh):
     fill(fresh.api)
@@ -157,6 +161,7 @@ def test_the_end_comes_with_everything_in_flight(fresh):
     assert last < 0 or max(values) >= last, "what was acknowledged is there"
 
 
+@pytest.mark.slow
 @needs_ours
 def test_a_large_delete_is_seen_as_a_whole(new_server):
     """It is applied in a thread of its own, while others read what was there before and write what comes after."""

@@ -139,6 +139,7 @@ def test_a_long_write_leaves_the_loop_and_is_seen_whole(new_server, kind):
         server.start()
 
 
+@pytest.mark.slow
 def test_a_follower_does_the_same():
     with Cluster(3, args=ARGS).start() as cluster:
         leader, follower = fill(cluster.wait_leader()), cluster.followers()[0]
@@ -153,6 +154,7 @@ def test_a_follower_does_the_same():
         assert follower.api.LeaseTimeToLive(ID=LEASE, keys=True).TTL == -1
 
 
+@pytest.mark.slow
 def test_requests_of_upstreams_recommended_maximum():
     value = b"v" * (10 * 2**20 - 100)
     with Cluster(3, args=["--max-request-bytes=10485760"]).start() as cluster:

@@ -71,6 +71,7 @@ def test_expiry_deletes_attached_keys_in_one_revision(api, key):
     assert api.LeaseTimeToLive(ID=lease).TTL == -1
 
 
+@pytest.mark.slow
 def test_keep_alive_holds_a_lease(api, key):
     lease = api.LeaseGrant(TTL=2).ID
     api.Put(key=key, value=b"", lease=lease)
@@ -143,6 +144,7 @@ def test_deleted_key_leaves_its_lease(api, key):
     assert not api.LeaseTimeToLive(ID=lease, keys=True).keys
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["stop", "kill"])
 def test_lease_and_its_keys_survive_a_restart_and_still_expire(fresh, how):
     long, short = fresh.api.LeaseGrant(TTL=100).ID, fresh.api.LeaseGrant(TTL=3).ID
@@ -182,6 +184,7 @@ def test_python_etcd3_lease(shared):
         assert client.get("pl") == (None, None)
 
 
+@pytest.mark.slow
 def test_many_leases_expire_on_time(fresh):
     # All at once, so that a slow disk does not take longer than they live.
     grants = [fresh.api.future("LeaseGrant", TTL=2) for _ in range(200)]

@@ -65,6 +65,7 @@ def test_waiters_get_it_in_their_order(api, key):
         held = w.result(5)
 
 
+@pytest.mark.slow
 def test_expired_lease_frees_the_lock(api, key):
     api.Lock(name=key, lease=grant(api, 2))
     second = api.future("Lock", name=key, lease=grant(api))
@@ -186,6 +187,7 @@ def test_leader_field_must_be_given(api, method):
         getattr(api, method)()
 
 
+@pytest.mark.slow
 def test_expired_lease_ends_a_leadership(api, key):
     api.Campaign(name=key, lease=grant(api, 2), value=b"1")
     api.future("Campaign", name=key, lease=grant(api), value=b"2").result(8)

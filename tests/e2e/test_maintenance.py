@@ -222,6 +222,7 @@ def test_auto_compaction_by_revision(new_server):
     s.api.Put(key=b"k", value=b"")
 
 
+@pytest.mark.slow
 def test_auto_compaction_by_time(new_server):
     s = new_server(args=["--auto-compaction-mode=periodic", "--auto-compaction-retention=1s"]).start()
     for _ in range(10):

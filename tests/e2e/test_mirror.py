@@ -54,6 +54,7 @@ def test_what_stands_below_a_prefix_is_copied_and_followed(pair, binary, flags, 
         wait_for(target, expected)
 
 
+@pytest.mark.slow
 def test_a_mirror_goes_on_after_the_source_was_away(pair):
     source, target = pair
     source.api.Put(key=b"k", value=b"1")

@@ -70,6 +70,7 @@ def content_of(api):
             "compacted": now.compact_revision, "hashes": {r: api.HashKV(revision=r).hash for r in kept}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_snapshot_of_upstream_goes_on_as_ours(new_server, tmp_path, seed):
     theirs = new_server(binary=peer_binary()).start()
@@ -100,6 +101,7 @@ def test_status_is_what_upstreams_tool_says(new_server, tmp_path):
     assert {name: got[name] for name in want} == want
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [5, 6])
 def test_a_data_directory_is_taken_over_with_what_only_its_log_holds(new_server, seed):
     theirs = new_server(binary=peer_binary(), args=["--backend-batch-interval=1000s"]).start()
@@ -126,6 +128,7 @@ def test_an_export_goes_on_in_upstream(new_server, tmp_path, seed):
     assert sorted(p.name for p in tmp_path.iterdir()) == ["out.db", "s.db"]
 
 
+@pytest.mark.slow
 def test_a_raised_revision_stays_raised(new_server, tmp_path):
     """What clients have seen after the snapshot was taken is not given out again, wherever the data goes."""
     theirs = new_server(binary=peer_binary()).start()
@@ -167,10 +170,10 @@ print(usage.ru_maxrss)
 sys.exit(status != 0)"""
 
 
+@pytest.mark.slow
+@pytest.mark.no_sanitizer(reason="AddressSanitizer takes memory of its own")
 def test_memory_does_not_grow_with_the_data(new_server, tmp_path):
     """The largest bound is for a million keys; here the file is three times as large."""
-    if b"__asan_init" in ETCDUTL.read_bytes():
-        pytest.skip("AddressSanitizer takes memory of its own")
     ours = new_server().start()
     for i in range(160):
         ours.api.txn(then=[op_put(b"%d/%d" % (j, i), os.urandom(10000)) for j in range(128)])

@@ -47,6 +47,7 @@ def test_a_call_given_up_before_it_began(shared):
         assert answered(p, 5)
 
 
+@pytest.mark.slow
 def test_streams_are_cancelled_after_an_answer(shared):
     """clientv3's KeepAliveOnce: open a stream, take one answer, cancel; 5000 times at full speed."""
     with Peer(shared) as p:
@@ -111,6 +112,7 @@ def test_what_one_does_not_read_stops_nobody(shared, path, body, flags):
             assert any(f[0] == DATA and f[2] == i for f in frames)
 
 
+@pytest.mark.slow
 @needs_ours
 def test_requests_may_be_compressed(shared):
     """With gzip, as from 3.5 on; the limits are for what comes out."""

@@ -4,6 +4,8 @@ import functools
 
 import grpc
 
+import pytest
+
 from harness.api import Api
 from harness.crowd import Crowd
 from harness.marks import needs_ours
@@ -71,6 +73,7 @@ def careful(api, number, count):
         assert e.code() == grpc.StatusCode.OUT_OF_RANGE, e  # compacted by the other
 
 
+@pytest.mark.slow
 @needs_ours
 def test_many_clients_of_many_kinds_do_not_disturb_each_other(fresh):
     for key, value in {b"sum/a": b"500", b"sum/b": b"500", b"count": b"0"}.items():

@@ -90,6 +90,7 @@ def test_a_failed_founding_leaves_nothing(taken):
         c.start()
 
 
+@pytest.mark.slow
 def test_a_failed_joining_leaves_nothing(taken):
     with Cluster(1).start() as c:
         m = c.add(learner=True)
@@ -204,6 +205,7 @@ def assert_one_store(machines):
     assert [m.api.Range(key=b"all").count for m in machines] == [1, 1, 1]
 
 
+@pytest.mark.slow
 def test_installations_have_their_own_ids_and_become_one_cluster(machines):
     first = [ids(m.start()) for m in machines]
     assert len({x for pair in first for x in pair}) == 6
@@ -217,6 +219,7 @@ def test_installations_have_their_own_ids_and_become_one_cluster(machines):
     assert_one_store(machines)
 
 
+@pytest.mark.slow
 def test_a_restore_on_each_machine_gives_one_store_or_none(machines, fresh):
     backup = fresh.dir / "store.db"
     fresh.api.Put(key=b"k", value=b"v")
@@ -270,6 +273,7 @@ def test_a_member_alone_that_has_run_with_a_list_of_several_goes_on():
         assert "this member is alone in its cluster" in m.start().fresh_log()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", ["address", "token"])
 def test_a_member_that_was_founded_with_a_mistake_says_how_to_correct_it(mistake):
     with Cluster(3) as c:
@@ -290,6 +294,7 @@ def test_a_member_that_was_founded_with_a_mistake_says_how_to_correct_it(mistake
         m.restart()
 
 
+@pytest.mark.slow
 def test_a_replaced_member_does_not_found_its_cluster_again():
     with Cluster(3).start() as c:
         m = c.leave(c[2])
@@ -324,6 +329,7 @@ def test_another_token_is_not_reported_as_a_wrong_address():
         assert not any("another member answers" in m.log for m in c.members)
 
 
+@pytest.mark.slow
 def test_a_copy_of_another_members_data_is_refused():
     with Cluster(2).start() as c:
         for m in c.members:
@@ -385,6 +391,7 @@ def test_a_member_alone_accepts_no_raft_messages(fresh):
 
 # ---- ready -----------------------------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_a_member_is_ready_once_it_has_caught_up_with_a_leader(tmp_path):
     with Cluster(3).start() as c, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         def hear(text):

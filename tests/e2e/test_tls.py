@@ -320,6 +320,7 @@ def test_garbage_instead_of_a_handshake_disturbs_nobody(tls_server, pki):
         api.Put(key=b"k", value=b"v")
 
 
+@pytest.mark.slow
 def test_a_mirrors_destination_is_verified_whatever_is_skipped_for_the_source(new_server, tls_server, pki):
     source, target = tls_server(), tls_server()
     with secure_api(source, pki) as api:

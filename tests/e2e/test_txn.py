@@ -245,6 +245,7 @@ def test_duplicate_keys(api, key, n):
         api.txn(**txn)
 
 
+@pytest.mark.slow
 def test_deeply_nested_txn_is_answered_or_refused_but_never_hurts(api, key):
     m = message("etcdserverpb.TxnRequest")(success=[op_put(key, b"deep")])
     try:

@@ -33,6 +33,7 @@ def timeless(answer):
     return answer.status, re.sub(r'"ttl":(\d+)', lambda m: '"ttl":%d' % round(int(m[1]), -3), text)
 
 
+@pytest.mark.slow
 @needs_peer
 @pytest.mark.parametrize("seed", [1, 2])
 def test_answers_are_upstreams_byte_for_byte(both, seed):
@@ -105,6 +106,7 @@ ACCOUNTS = [
     (None, "DELETE", "/auth/enable"), (ROOT, "DELETE", "/auth/enable"), (None, "GET", "/keys/one")]
 
 
+@pytest.mark.slow
 @needs_peer
 def test_users_and_roles_are_upstreams(both):
     """Upstream counts some more indexes when it makes the first user."""

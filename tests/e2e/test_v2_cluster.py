@@ -30,6 +30,7 @@ def etcdutl(*args):
     return subprocess.run([pathlib.Path(etcd_binary()).with_name("etcdutl"), *map(str, args)], text=True, capture_output=True, timeout=60)
 
 
+@pytest.mark.slow
 def test_a_cluster_has_one_tree_through_failures_and_snapshots():
     with Cluster(args=[*QUICK, *SHORT_LOG]) as c:
         live([V2(m) for m in c.start().members], 1, 150)
@@ -66,6 +67,7 @@ def test_members_are_changed_by_the_v2_api():
         assert [v2.ask("DELETE", path).status for _ in range(2)] == [204, 410]
 
 
+@pytest.mark.slow
 @needs_peers
 def test_members_of_both_makes_agree_on_every_index(peer):
     """Ours gets the keys by upstream's log, and then upstream's by a snapshot of ours."""
@@ -85,6 +87,7 @@ def test_members_of_both_makes_agree_on_every_index(peer):
         alike(c.members)
 
 
+@pytest.mark.slow
 @needs_peers
 def test_keys_and_users_come_with_upstreams_snapshot(peer):
     with Cluster(binaries=[peer], args=["--enable-v2", "--snapshot-count=1"]) as c:

@@ -25,7 +25,7 @@ TIMEOUT_S = 60
 
 
 def engine_binary():
-    return os.environ.get("RKT_STAGE1", str(ROOT / "build/bin/rkt-stage1"))
+    return os.environ.get("RKT_STAGE1", os.environ.get("RKT_BIN", str(ROOT / "build/bin/rkt")) + "-stage1")
 
 
 def probe_binary():

@@ -27,6 +27,7 @@ import time
 import pytest
 
 from harness.api import ROOT
+from harness.build import sanitized
 
 ANSWER_S = 60  # until a command has said what the page shows
 STEP_S = 0.1   # a question is answered after that
@@ -280,11 +281,13 @@ class Typist:
             t.end()
 
 
+types_a_page = pytest.mark.no_sanitizer(reason="pages do not show what a sanitizer says, nor wait for it")
+
+
 def type_page(page, home, *, section=None, own_folders=False, before=None, after=None, answer=None):
     """Types all of it, or a section; fails at the first line that does not hold. before and after: a shell's text, for what
     the page takes for granted, and for what does not end with its processes."""
-    if os.environ.get("ASAN_OPTIONS"):
-        pytest.skip("typed with the plain build: pages do not show what a sanitizer says, nor wait for it")
+    assert not sanitized(), "a test that types a page needs the mark types_a_page"
     steps = steps_of(ROOT / page, section)
     assert steps, f"{page} has no block marked ```console"
     typist = Typist(home, programs_under_test(), own_folders, answer)

@@ -28,6 +28,7 @@ def debian():
     return DEBIAN
 
 
+@pytest.mark.slow
 def test_debian_runs_from_a_registry(rkt, debian, tmp_path):
     image = tmp_path / "debian.tar"
     rkt("image", "build", "--format=oci", "--name=example.com/debian", "--version=12", f"--output={image}", debian,

@@ -56,6 +56,7 @@ def test_a_log_is_bounded(pods):
     assert len(sizes) == 2 and max(sizes) <= 8 << 20
 
 
+@pytest.mark.slow
 def test_an_app_that_never_stops_printing_can_be_stopped(pods):
     pod = pods.make(["sh", "-c", "echo up; exec yes"])
     with open(os.devnull, "w") as null:
@@ -110,6 +111,7 @@ def test_stop_lets_apps_end_in_peace(pods):
 STUBBORN = ["sh", "-c", "trap 'echo no' TERM; echo up; while :; do sleep 0.05; done"]
 
 
+@pytest.mark.slow
 def test_an_app_that_will_not_end_is_killed_after_ten_seconds(pods):
     pod = pods.make(STUBBORN)
     process = pod.start()
@@ -490,6 +492,7 @@ def test_a_group_with_processes_cannot_limit_pods_and_says_so(pods):
     assert run().returncode == 0
 
 
+@pytest.mark.slow
 def test_thousands_of_apps_are_an_error_and_not_a_mess(pods):
     pod = pods.make(*[app(["true"], f"a{i}") for i in range(5000)])
     result = pod.run()
@@ -703,6 +706,7 @@ def test_hosts_files_are_the_pods(pods):
     assert pod.log() == ["my hosts", "my resolv.conf", "my hostname"]
 
 
+@pytest.mark.slow
 def test_nothing_is_left(pods):
     mounts = pathlib.Path("/proc/self/mountinfo")
     done = [pods.make(["true"]) for _ in range(5)]

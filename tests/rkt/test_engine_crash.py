@@ -150,6 +150,7 @@ def test_no_command_begins_when_who_enters_was_killed(pods):
     assert "sleep 1000" in shown and "sleep 2000" not in shown
 
 
+@pytest.mark.slow
 def test_a_killed_supervisor_is_told(pods):
     pod = pods.make(["sh", "-c", "echo up; sleep 1000"])
     process = pod.start()

@@ -304,6 +304,7 @@ def test_lies_about_documents_are_found(rkt, registry, lie):
     assert says in refused.err and "\x1b" not in refused.err
 
 
+@pytest.mark.slow
 def test_busy_registry_is_asked_again(rkt, registry):
     ref, busy = registry.put("a/b", "1", Layered({"a": b"1"})), [429, 503]
     registry.change = lambda request, honest: Answer(busy.pop(), headers={"Retry-After": "0"}) if busy else honest

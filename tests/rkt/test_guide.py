@@ -7,7 +7,7 @@ from harness.net import why_not
 from harness.registry import REGISTRY
 from harness.rkt import why_no_pods
 from harness.server import scratch_dir
-from harness.typed import type_page
+from harness.typed import type_page, types_a_page
 
 # Docker's registry and one of the page's own, by their names, with certificates that this machine trusts; and a key to
 # sign with.
@@ -55,6 +55,8 @@ def type_yes(question, seen):
     return "yes" if "(yes/no)" in question else None
 
 
+@pytest.mark.slow
+@types_a_page
 @pytest.mark.skipif(why_no_pods() is not None, reason=str(why_no_pods()))
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @pytest.mark.skipif(not REGISTRY or not shutil.which("skopeo"), reason="docker-registry or skopeo is not there")

@@ -53,6 +53,7 @@ def build(rkt, output, *args, **kw):
 
 # ---- build -----------------------------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_equal_roots_make_equal_images(rkt, root, tmp_path):
     copy = tmp_path / "copy"
     subprocess.run(["cp", "-r", "--no-preserve=timestamps", root, copy], check=True)

@@ -119,6 +119,7 @@ def ways(rkt, *images):
             ["prepare", f"--pod-manifest={manifest}"]]
 
 
+@pytest.mark.slow
 def test_only_roots_images_give_their_apps_more_rights(rkt, bring):
     root = bring("example.com/root", isolators=ADMIN)
     member = bring("example.com/member", member=True, isolators=ADMIN)
@@ -139,6 +140,7 @@ def test_a_user_may_gain_rights_by_programs_of_roots_images_only(rkt, bring):
         assert f"NoNewPrivs:\t{int(member)}" in rkt("run", "--net=none", key, *look).out
 
 
+@pytest.mark.slow
 def test_what_roots_image_is_built_on_has_to_be_roots_too(rkt, bring):
     base = "127.0.0.1/base"  # where nobody serves images
     bring(base, member=True)
@@ -152,6 +154,7 @@ def test_what_roots_image_is_built_on_has_to_be_roots_too(rkt, bring):
         assert "as root" in rkt(*way, status=254).err
 
 
+@pytest.mark.slow
 def test_a_name_means_for_root_what_root_has_fetched(rkt, bring):
     """A member lets in what he likes, under any name."""
     name = "127.0.0.1/app"
@@ -187,6 +190,7 @@ def change(rkt, path, old, new):
     assert as_member(rkt, f"rm -f {path} && cp {copy} {path}").returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rendered", [True, False])
 def test_an_id_is_of_what_runs(rkt, bring, rendered):
     """It is the digest of an ACI, whose manifest the record repeats."""
@@ -220,6 +224,7 @@ def test_a_record_is_of_one_image(rkt, image):
     assert "is damaged" in rkt("run", "--net=none", keys[1], "--", "-c", "true", status=254).err
 
 
+@pytest.mark.slow
 def test_whatever_a_member_changes_root_runs_what_it_asked_for(rkt, bring):
     """Every file that a fetch leaves for the group, changed, or with another image's in its place."""
     say = {"bin": None, "bin/busybox": pathlib.Path("/bin/busybox").read_bytes()}

@@ -58,6 +58,7 @@ while sent < 5:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("net", ["default", "lan"])
 def test_a_pod_cannot_become_the_hosts_router(host, net):
     if not os.path.exists("/proc/sys/net/ipv6"):
@@ -85,7 +86,7 @@ def test_errors_say_what_is_wrong(host):
     assert host.fails("default,b").endswith("too small to allocate from")  # what stood before is taken away
 
 
-@pytest.mark.skipif("asan" in str(OURS), reason="sanitizers take their time")
+@pytest.mark.no_sanitizer(reason="sanitizers take their time")
 @pytest.mark.skipif("QEMU TCG" in pathlib.Path("/proc/cpuinfo").read_text(), reason="emulated processors take their time")
 def test_a_start_takes_a_few_milliseconds(host):
     """The fastest of them. Each goes before whatever else wants a processor, but shares the kernel's lock on networks."""
@@ -141,6 +142,7 @@ def test_the_restricted_network_reaches_the_host_alone(host):
     assert host.ask("192.0.2.2", 80, netns=pod.netns, timeout=1) is None
 
 
+@pytest.mark.slow
 def test_nothing_of_the_restricted_network_is_passed_on(host):
     """Also when a pod has a route: one that may send raw packets needs none."""
     one, two, other = host.up("default-restricted"), host.up("default-restricted"), host.up("default")

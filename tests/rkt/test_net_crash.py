@@ -7,6 +7,7 @@ import pytest
 from harness.net import OURS, TRY, lan
 
 
+@pytest.mark.slow
 def test_fifty_pods_at_once_have_addresses_of_their_own(host):
     lan(host)
     pods = [host.begin("default,lan") for _ in range(50)]
@@ -46,6 +47,7 @@ def each_step(attempt):
     return killed
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not has_strace, reason="strace is not installed")
 @pytest.mark.parametrize("whom", ["engine", "plugins"])
 def test_killed_at_any_step_nothing_stays(host, whom):
@@ -62,6 +64,7 @@ def test_killed_at_any_step_nothing_stays(host, whom):
     assert each_step(attempt) > 30
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not has_strace, reason="strace is not installed")
 def test_removal_killed_at_any_step_can_be_repeated(host):
     def attempt(kill, step):

@@ -107,6 +107,7 @@ def test_the_environment_is_put_together_in_order(rkt, run, image):
     assert {"A=image", "B=flag", "C=file", "D=set", "E=parent", "AC_APP_NAME=busybox", "container=rkt"} <= set(env)
 
 
+@pytest.mark.slow
 def test_too_few_open_files_are_an_error_and_no_reason_to_copy_the_image(rkt, image):
     """Whatever step of `prepare` it is that gets no descriptor."""
     busybox = image()

@@ -272,6 +272,7 @@ def test_wrong_certificate_is_refused(rkt, signers, site, tmp_path):
     rkt("--insecure-options=image,tls", "fetch", f"{APP}:1.0")
 
 
+@pytest.mark.slow
 def test_site_without_tls_needs_a_word(rkt, signers, tmp_path):
     trust(rkt, signers[0], "--root")
     try:

@@ -2,22 +2,21 @@
 lib_linear = static_library('linear', 'linear.c', 'history.c', include_directories: inc, dependencies: dep_base)
 dep_linear = declare_dependency(link_with: lib_linear, dependencies: dep_base)
 executable('linear', 'linear_main.c', include_directories: inc, dependencies: dep_linear)
-test('linear', executable('test_linear', 'test_linear.c', include_directories: inc, dependencies: [dep_linear, dep_cmocka]),
-     suite: ['etcd', 'unit'], timeout: 120)
+rows += [['etcd', 'linear', executable('test_linear', 'test_linear.c', include_directories: inc, dependencies: [dep_linear, dep_cmocka]), [], 'unit']]
 
 # Lives of whole clusters: the server on simulated machines.
 sim = executable('sim', 'sim_main.c', 'life.c', 'nodes.c', 'machine_sim.c', 'network_sim.c', 'disk.c', 'clients.c', 'leases.c', 'watchers.c', 'no_io.c', 'operators.c', 'check.c',
   'check_messages.c', 'disk_names.c', 'questions.c', 'streams.c',
   '../../src/etcd/api/fake_grpc.c', include_directories: inc, c_args: '-DSOURCE_ROOT="' + meson.project_source_root() + '"',
   dependencies: [dep_etcd, dep_linear])
-test('sim', sim, args: ['--seed', '1', '--seeds', '100'], suite: ['etcd', 'unit'], timeout: 600)
+rows += [['etcd', 'sim', sim, ['--seed', '1', '--seeds', '100'], 'unit']]
 # A member restarts right after its first snapshot, and its question about the leader's history is lost.
-test('sim_lost_question', sim, args: ['--seed', '978260830'], suite: ['etcd', 'unit'], timeout: 600)
+rows += [['etcd', 'sim_lost_question', sim, ['--seed', '978260830'], 'unit']]
 # A member whose log has a mark above its commit index gets a snapshot.
-test('sim_mark_above_commit', sim, args: ['--seed', '5902'], suite: ['etcd', 'unit'], timeout: 600)
-test('sim_replay', sim, args: ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], suite: ['etcd', 'unit'], timeout: 600)
+rows += [['etcd', 'sim_mark_above_commit', sim, ['--seed', '5902'], 'unit']]
+rows += [['etcd', 'sim_replay', sim, ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], 'unit']]
 if get_option('b_sanitize') == 'none'
-  test('sim_fresh', sim, args: ['--minutes', '2', '--jobs', '1'], priority: 1, suite: ['etcd', 'unit'], timeout: 600)
-  test('sim_mutants_apply', find_program('mutants'), args: '--check', suite: ['etcd', 'unit'])
-  test('raft_mutants_apply', find_program('../../lib/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit'])
+  rows += [['etcd', 'sim_fresh', sim, ['--minutes', '2', '--jobs', '1'], 'fresh']]
+  test('sim_mutants_apply', find_program('mutants'), args: '--check', suite: ['etcd', 'unit', 'part-etcd'])
+  test('raft_mutants_apply', find_program('../../lib/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit', 'part-etcd'])
 endif

@@ -48,6 +48,7 @@ def running(word):
     return subprocess.run(["pgrep", "-f", word], capture_output=True, timeout=PATIENCE_S).stdout.split()
 
 
+@pytest.mark.slow
 def test_a_test_that_waits_forever_fails_alone(tmp_path):
     word = str(tmp_path / "word")
     (tmp_path / "conftest.py").write_text(CONFTEST)

@@ -14,9 +14,10 @@ manual = runpy.run_path(str(ROOT / "scripts/manual"))
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
 SETTINGS = sorted(ROOT.glob("docs/settings/*.md"))
 
-plain_build = pytest.mark.skipif(bool(os.environ.get("ASAN_OPTIONS")), reason="hundreds of starts: the plain build says the same")
+plain_build = pytest.mark.no_sanitizer(reason="hundreds of starts: the plain build says the same")
 
 
+@pytest.mark.slow
 @plain_build
 def test_the_pages_of_settings_are_up_to_date():
     done = subprocess.run([ROOT / "scripts/manual", "--check", programs_under_test()], capture_output=True, text=True)

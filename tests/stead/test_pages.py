@@ -9,7 +9,7 @@ import pytest
 from harness.api import ROOT
 from harness.marks import needs_peer
 from harness.server import peer_binary, scratch_dir
-from harness.typed import steps_of, type_page
+from harness.typed import steps_of, type_page, types_a_page
 
 
 @pytest.fixture
@@ -26,6 +26,8 @@ def guides_without_a_test():
     return [page for page in guides if not any(f'"{page}"' in text for text in tests)]
 
 
+@pytest.mark.slow
+@types_a_page
 @pytest.mark.parametrize("page,section", [
     ("docs/guides/tour.md", "A tour of the store"), ("docs/guides/tour.md", "A tour of the secrets server"),
     *((page, None) for page in guides_without_a_test())])
@@ -33,6 +35,7 @@ def test_commands_work_as_typed(page, section, home):
     type_page(page, home, section=section)
 
 
+@types_a_page
 def test_readme_works_as_typed(home):
     """Its store is the service of the package; here stead up stands in for that."""
     type_page("README.md", home, before="stead up --dir ~/node --services etcd >log 2>&1 & until stead etcdctl endpoint health; do :; done")
@@ -47,6 +50,8 @@ def test_readme_names_commands_that_other_tests_type():
     assert commands and [c for c in commands if c not in typed and c.removeprefix("./dev ") not in verbs] == []
 
 
+@pytest.mark.slow
+@types_a_page
 @needs_peer
 def test_moving_works_as_typed(home, new_server):
     """The page begins with a snapshot of upstream's etcd and the data directory it has left."""
@@ -60,6 +65,7 @@ def test_moving_works_as_typed(home, new_server):
     type_page("docs/guides/store-moving.md", home)
 
 
+@types_a_page
 @pytest.mark.parametrize("says,good", [
     ("$ echo one\none\n", True),
     ("$ echo one\ntwo\n", False),

@@ -223,6 +223,7 @@ def test_a_watch_outlives_the_store(confd, server):
     until(lambda: c.read("a") == "2")
 
 
+@pytest.mark.slow
 @needs_ours
 def test_a_watch_begins_when_the_store_comes(confd, new_server):
     server = new_server()
@@ -247,6 +248,7 @@ def test_all_templates_share_one_watch(confd, fresh):
         assert b"\netcd_debugging_mvcc_watch_stream_total 1\n" in page.read()
 
 
+@pytest.mark.slow
 def test_intervals(confd, store):
     c = confd("-backend", "etcdv3", "-node", store.target, "-interval", "1")
     c.add("a", '{{getv "/interval" "none"}}', keys=["/interval"])
@@ -258,6 +260,7 @@ def test_intervals(confd, store):
     until(lambda: c.read("later") == "x")
 
 
+@pytest.mark.slow
 @needs_ours
 def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
     c = confd("-backend", "etcdv3", "-node", f"127.0.0.1:{free_port()}", "-interval", "1")
@@ -267,6 +270,7 @@ def test_a_signal_ends_it_though_each_look_takes_the_whole_interval(confd):
     assert c.stop() == 0
 
 
+@pytest.mark.slow
 @needs_ours
 def test_what_has_failed_is_tried_again(confd, store):
     c = confd("-node", store.target)
@@ -408,6 +412,7 @@ def test_a_vault_that_does_not_answer_holds_up_no_signal(confd, silent, login):
 # ---- upstream's users --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @needs_ours
 def test_users_of_upstreams_etcd(confd, new_server):
     if not peer_binary():
@@ -436,6 +441,7 @@ def test_users_of_upstreams_etcd(confd, new_server):
     assert c.process.wait(10) == 0
 
 
+@pytest.mark.slow
 @needs_ours
 def test_no_file_is_made_of_keys_that_could_not_be_read(confd, fresh):
     """A reload that is tried again must not take a store that is away for an empty one."""

@@ -67,6 +67,7 @@ def test_it_reads_and_sees_each_change(server, follow):
     f.until("put /c/1=")
 
 
+@pytest.mark.slow
 def test_a_restart_loses_nothing(server, follow):
     server.api.Put(key=b"/a/1", value=b"one")
     f = follow(server.target, "/a/")

@@ -91,6 +91,7 @@ def test_the_key_is_the_originals(store):
     assert store.api.Range(key=KEY).kvs[0].value == b'{"semaphore":1,"max":1,"holders":[]}'
 
 
+@pytest.mark.slow
 def test_a_machine_that_never_comes_back_blocks_only_for_a_while(ctl):
     ctl.run("set-max", "2")
     ctl.run("lock", "slow", flags=["-lock-ttl", "1h"])
@@ -239,6 +240,7 @@ def test_a_window_is_waited_for(daemon, by_files, tmp_path):
     assert d.state["STATE"] == "reboot-planned" and not (tmp_path / "reboots").exists()
 
 
+@pytest.mark.slow
 @needs_machine_id
 def test_best_effort_waits_for_a_store_that_is_named(daemon, ctl, store, by_files, tmp_path):
     ctl.api = "v2"  # v3 would dial for 10 s
@@ -260,6 +262,7 @@ def test_best_effort_waits_for_a_store_that_is_named(daemon, ctl, store, by_file
     assert ctl.holders() == [MACHINE + "\n"]
 
 
+@pytest.mark.slow
 @needs_machine_id
 @needs_root
 @pytest.mark.parametrize("sign", ["none", "unit", "port"])
@@ -319,6 +322,7 @@ def test_who_is_logged_in_is_told_and_given_time(daemon, by_files, screen, tmp_p
     assert d.state["STATE"] == "reboot-planned" and not (tmp_path / "reboots").exists()
 
 
+@pytest.mark.slow
 @needs_machine_id
 @one_store
 def test_the_time_for_users_may_outlast_the_window(daemon, by_files, screen, tmp_path):
@@ -514,6 +518,7 @@ def test_the_ticket_is_renewed_right_before_the_reboot(api, draining, drain, ctl
     assert after["lease"] != before["lease"] and after["since"] == before["since"] and ctl.holders() == [MACHINE + "\n"]
 
 
+@pytest.mark.slow
 @needs_machine_id
 @pytest.mark.parametrize("most", [1, 0])
 def test_a_ticket_that_has_ended_is_taken_again_if_there_is_room(draining, drain, ctl, most):
@@ -583,6 +588,7 @@ def test_a_store_that_refuses_allows_no_reboot(daemon, drain, by_files, tmp_path
         stays_up(d, "permission denied")
 
 
+@pytest.mark.slow
 @needs_machine_id
 @one_store
 def test_a_window_that_closes_during_the_drain_allows_no_reboot(daemon, drain, by_files, ctl, screen, tmp_path):

@@ -94,6 +94,7 @@ def check_command(tool):
     return f"sh {tool.path('check')}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function,child", [("secret", False), ("pkiCert", False), ("secret", True)])
 def test_programs_see_a_pair_at_each_renewal(tool, function, child):
     """The key's file is written later than the certificate's."""
@@ -118,6 +119,7 @@ def issued(vault):
     return len(vault.client.list("pki/certs").data["keys"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function,trouble,key_first", [("pkiCert", "fails", True), ("secret", "waits", True), ("pkiCert", "fails", False)])
 def test_a_pair_stays_while_the_template_of_the_key_cannot_be_made(tool, vault, function, trouble, key_first):
     """That template ends before it comes to the key. If it begins to fail at a renewal, an earlier file has its new part already."""
@@ -137,6 +139,7 @@ def test_a_pair_stays_while_the_template_of_the_key_cannot_be_made(tool, vault, 
     assert set(tool.read("ran").split()) == {"0"}
 
 
+@pytest.mark.slow
 def test_a_file_with_the_whole_pair_does_not_wait_for_another_such_file(tool):
     pem = part("pkiCert", "print .Cert .Key", ARGS.replace("1h", "2s"))
     tool.replace("number", "1")

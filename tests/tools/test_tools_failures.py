@@ -138,6 +138,7 @@ def test_a_field_fails_with_the_secret_that_another_resource_names(confd, vault,
     assert c.read("a") == "old"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", [[], ["-watch"]])
 def test_a_retry_reads_only_the_keys_that_have_failed(confd, vault, proxy, flags):
     asked = []
@@ -152,6 +153,7 @@ def test_a_retry_reads_only_the_keys_that_have_failed(confd, vault, proxy, flags
     assert until(lambda: c.read("a")) == "1shop" and asked.count("/v1/one/hosts/a") == 1
 
 
+@pytest.mark.slow
 def test_a_retry_pauses_while_vault_cannot_serve(confd, vault, proxy):
     """A request that is limited is not repeated by the HTTP client, so each one here is a retry of confd."""
     asked = []
@@ -218,6 +220,7 @@ def test_failures_of_the_v2_api(confd, proxy, fault):
     assert c.read("a") == "old"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", [[], ["-watch"]])
 def test_a_key_that_etcd_denies_fails_only_its_resources(confd, new_server, flags):
     etcd = new_server(args=["--bcrypt-cost", "4"]).start()
@@ -254,6 +257,7 @@ def pass_on(source, sink, most):
             end.shutdown(socket.SHUT_RDWR)
 
 
+@pytest.mark.slow
 def test_a_read_of_etcd_that_fails_in_its_second_page(confd, tool):
     """A page has 2,000 keys. Each connection ends after the bytes of about 2,300."""
     def serve():

@@ -74,6 +74,7 @@ def assert_independent_of_secrets(run, least):
     assert sum("executing" in line for line in one) > least and "[redacted string]" in "".join(one)
 
 
+@pytest.mark.slow
 def test_no_function_of_consul_template_logs_a_secret(tool):
     rows = functions("consul-template")
     assert len(rows) > 200 and {("parseInt", "string"), ("MapSet", "string,string,any"), ("service", "...any")} <= set(rows)
@@ -94,6 +95,7 @@ def test_no_function_of_consul_template_logs_a_secret(tool):
     assert_independent_of_secrets(run, 1000)
 
 
+@pytest.mark.slow
 def test_no_function_of_confd_logs_a_secret(confd, without_network):
     rows = functions("confd")
     assert len(rows) > 70 and ("getv", "string,...string") in rows

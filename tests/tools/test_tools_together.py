@@ -89,6 +89,7 @@ def test_nginx_follows_both_through_their_crashes(visit, fresh, vault, tool):
     certificate_is_renewed()
 
 
+@pytest.mark.slow
 def test_the_demo_holds():
     done = subprocess.run([program("stead"), "demo", "tools"], capture_output=True, text=True, timeout=300)
     assert done.returncode == 0 and done.stdout.count("serial=") == 2, done.stdout + done.stderr

@@ -69,6 +69,7 @@ def test_confd_follows_what_comes_goes_and_ends(confd, old):
     assert c.stop() == 0
 
 
+@pytest.mark.slow
 def test_confd_misses_nothing_that_the_store_has_forgotten(confd, old):
     c = confd("-backend", "etcdv2", "-node", old.url)
     c.add("a", '{{getvs "/f/*/*"}}', keys=["/f/a", "/f/b"])

@@ -198,6 +198,7 @@ def test_jwt_groups_give_policies(vault, root, mount, name, keys):
         assert not c.write(f"{path}/login", role="r", jwt=jwt).auth.get("identity_policies")
 
 
+@pytest.mark.slow
 def test_jwt_keys_are_fetched_kept_and_fetched_again(vault, root, mount, keys):
     issuer = Issuer()
     issuer.keys = [keys[0]]
@@ -564,6 +565,7 @@ def test_names_that_fail_too_often_wait(vault, root, mount, name):
         assert c.read("sys/locked-users").status == 403
 
 
+@pytest.mark.slow
 def test_a_mount_tunes_its_lockout(vault, root, mount, name):
     path = mount("userpass")
     root.must(root.write(f"{path}/users/ann", password="secret"), 204)

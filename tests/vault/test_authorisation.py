@@ -223,6 +223,7 @@ def test_the_default_policy_lets_a_token_see_to_itself_and_nothing_else(mounted,
     assert root.write("auth/token/revoke-self", by=token).status == 204
 
 
+@pytest.mark.slow
 def test_everything_but_sudo(mounted, root):
     """A token with every capability but sudo is refused on exactly the paths that need it."""
     everything = '["create", "read", "update", "patch", "delete", "list"]'

@@ -220,6 +220,7 @@ def wait_expired(client, states):
         time.sleep(0.2)
 
 
+@pytest.mark.slow
 def test_nothing_acknowledged_is_lost_in_a_crash(fresh):
     prepare(fresh)
     chance, states, calls = random.Random(SEED), [{} for _ in KINDS], 0

@@ -302,6 +302,7 @@ def test_names_cannot_inject_sql(vault, root, pg, name, kind):
 # ---- the server is gone ---------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_server_that_is_down_gets_its_revocation_later(db, running):
     long = db.role("long").creds("long")
     c = db.role(default_ttl="1s").creds()
@@ -364,6 +365,7 @@ def test_a_user_without_a_lease_is_dropped_with_the_mount(fresh, pg):
     assert not made()
 
 
+@pytest.mark.slow
 def test_leases_outlive_kill_9(fresh, pg):
     c = Database(fresh.client, pg, "db").role(default_ttl="2s").creds()
     fresh.kill()
@@ -435,6 +437,7 @@ def test_a_token_with_few_uses_rotates_once(vault, root, pg, name, rotated):
     pg.sql("DELETE FROM orders WHERE note = 'rotation'")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server_knows", [True, False], ids=["after-the-server", "before-the-server"])
 def test_a_rotation_cut_by_kill_9_locks_nobody_out(fresh, pg, rotated, server_knows):
     change = "ALTER ROLE \"{{name}}\" WITH PASSWORD '{{password}}';"
@@ -565,6 +568,7 @@ def test_a_static_role_that_cannot_be_set_up_does_not_stay(db, pg, person):
     assert pg.works(person, "known")
 
 
+@pytest.mark.slow
 def test_a_static_role_is_rotated_when_its_time_has_come(db, pg, person):
     """Vault looks about once a minute."""
     c, path = db.client, db.path

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from harness.postgres import binaries
-from harness.typed import type_page
+from harness.typed import type_page, types_a_page
 from harness.vault import scratch_dir
 
 THRESHOLD = 3
@@ -43,6 +43,8 @@ class Holders:
         return "correct horse battery staple" if question.startswith("Password") else None
 
 
+@pytest.mark.slow
+@types_a_page
 @pytest.mark.skipif(os.geteuid() != 0, reason="the page makes a user, which needs root")
 @pytest.mark.skipif(not binaries(), reason="PostgreSQL is not installed, and PG_BIN names none")
 @pytest.mark.skipif(not shutil.which("jq"), reason="jq is not installed")

@@ -123,6 +123,7 @@ def test_unmounting_revokes_the_leases_below(leased, root):
     assert root.read("pki2/roles/r").status == 404
 
 
+@pytest.mark.slow
 def test_leases_are_there_after_a_restart_and_still_end(fresh):
     c = fresh.client
     fresh.mount("pki", "pki")
@@ -138,6 +139,7 @@ def test_leases_are_there_after_a_restart_and_still_end(fresh):
         assert there(c, long)
 
 
+@pytest.mark.slow
 def test_a_lease_that_ended_while_the_server_was_down_ends_at_unseal(fresh):
     c = fresh.client
     token = fresh.token("default", ttl="2s")["client_token"]

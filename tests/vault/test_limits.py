@@ -106,6 +106,7 @@ def resident_mib(server):
     return int(status.split("VmRSS:")[1].split()[0]) // 1024
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("piece", [b'"%x":1', b"[]"], ids=["names", "lists"])
 def test_who_has_no_token_cannot_use_up_the_memory(served, root, piece):
     """Small things of which each takes more room than its text, on a path open to anyone."""
@@ -120,6 +121,7 @@ def test_who_has_no_token_cannot_use_up_the_memory(served, root, piece):
     until(lambda: resident_mib(served) < before + 50)  # the answer may leave before the body is freed
 
 
+@pytest.mark.slow
 def test_a_hundred_large_bodies_do_not_exhaust_memory(served, root):
     """Each is freed: the process does not grow by what went through it."""
     body = body_of(4 * MIB)
@@ -131,6 +133,7 @@ def test_a_hundred_large_bodies_do_not_exhaust_memory(served, root):
     assert resident_mib(served) < before + 100
 
 
+@pytest.mark.slow
 def test_who_sends_slowly_keeps_nobody_out(served, root):
     """Bodies that fill all the memory for them, sent but for their last byte and without a token."""
     size = BODY_MAX - MIB

@@ -357,6 +357,7 @@ def test_the_connection_is_never_readable(sh, mounted_postgres):
     assert "owner" not in said.stdout + said.stderr
 
 
+@pytest.mark.slow
 def test_a_lease_is_renewed_and_ends(sh, mounted_postgres):
     sh.ok("write", "postgresql/config/lease", "lease=4s", "lease_max=1h")
     creds = sh.json("read", "postgresql/creds/production")

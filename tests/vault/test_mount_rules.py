@@ -168,6 +168,7 @@ def test_bad_moves_are_refused(root, name):
 # ---- the end ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_large_mount_is_wiped_in_steps(root, name):
     root.must(root.write(f"sys/mounts/{name}", type="kv"))
     for i in range(2500):

@@ -78,6 +78,7 @@ def test_moving_a_method_keeps_users(vault, root):
     assert root.write("auth/up/login/ann", password="pw", by="").status in (403, 404)
 
 
+@pytest.mark.slow
 def test_a_move_leaves_no_lease_behind(vault, root):
     """Logins go on while their method moves: whatever token they got ends, or knows its method."""
     root.must(root.write("sys/auth/moves", type="userpass"))

@@ -79,6 +79,7 @@ def furnished(fresh):
     return fresh
 
 
+@pytest.mark.slow
 def test_many_clients_of_many_kinds_do_not_disturb_each_other(furnished):
     crowd = Crowd(furnished.new_client)
     approle = furnished.approle
@@ -141,6 +142,7 @@ def test_a_large_body_outlives_its_connection(furnished):
         assert ok(furnished.client.read(f"kv/large/{name}")).data == {"v": value}
 
 
+@pytest.mark.slow
 def test_logins_by_password_hold_nobody_up(furnished):
     """A bcrypt takes 0.1 s of a processor; who reads something small must not wait for those before."""
     furnished.client.write("sys/auth/userpass", type="userpass")
@@ -193,6 +195,7 @@ def test_a_seal_under_load_ends_every_request_with_an_answer(furnished):
     assert furnished.alive()
 
 
+@pytest.mark.slow
 def test_the_server_ends_cleanly_after_all_that(furnished):
     """ThreadSanitizer and LeakSanitizer speak at the end, through the exit status."""
     test_many_clients_of_many_kinds_do_not_disturb_each_other(furnished)

@@ -11,12 +11,11 @@ import time
 import pytest
 
 from harness.reach import need_others_reach
-from harness.vault import b64, vault_binary
+from harness.vault import b64
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="reading another process's memory needs "
                                 "root")
-if b"__asan_init" in pathlib.Path(vault_binary()).read_bytes():
-    pytest.skip("a sanitizer keeps freed memory", allow_module_level=True)
+pytestmark = pytest.mark.no_sanitizer(reason="a sanitizer keeps freed memory")
 
 NOBODY = 65534
 CHUNK = 64 << 10

@@ -27,6 +27,7 @@ def test_files_are_the_owners_alone(fresh):
         assert mode & 0o077 == 0, f"{path}: {mode:o}"
 
 
+@pytest.mark.slow
 def test_a_second_server_on_the_same_storage_is_refused(fresh, new_vault):
     other = new_vault(storage=fresh.storage)
     other.spawn()

@@ -112,6 +112,7 @@ def small_reads(server, while_alive):
     return sorted(waits), threads
 
 
+@pytest.mark.slow
 def test_a_silent_database_holds_few_threads_and_nobody_up(server):
     with Postgres("") as silent, Postgres("no statement") as other:
         add_database(server, "silent", silent)
@@ -136,6 +137,7 @@ def test_a_silent_database_holds_few_threads_and_nobody_up(server):
         assert time.monotonic() - began < 5
 
 
+@pytest.mark.slow
 def test_a_silent_issuer_of_keys_has_its_time_limit(server):
     with Postgres("") as silent:
         server.client.must(server.client.write("sys/auth/jwt", type="jwt"))
@@ -162,6 +164,7 @@ def unread_fifo(path):
     os.close(reader)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unread", [unread_socket, unread_fifo])
 def test_an_audit_device_nobody_reads_holds_nobody_up(server, tmp_path, unread):
     """Its buffer fills, and from then on another device alone takes the entries."""
@@ -184,6 +187,7 @@ def test_an_audit_device_nobody_reads_holds_nobody_up(server, tmp_path, unread):
         assert waits[len(waits) * 9 // 10] < 0.5 and waits[-1] < 2 + SLACK_S
 
 
+@pytest.mark.slow
 def test_output_nobody_reads_stops_no_server(tmp_path):
     """Audit entries and log lines go into one pipe, as under 2>&1, and it is full."""
     port = free_port()
@@ -227,6 +231,7 @@ def stuck():
         yield {step: Caller(server, "read", f"db/creds/{step}") for step in STEPS}
 
 
+@pytest.mark.slow
 def test_each_step_has_its_time_limit(stuck):
     for step, caller in stuck.items():
         caller.join()

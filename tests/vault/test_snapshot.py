@@ -128,6 +128,7 @@ def large(tmp_path_factory):
         yield v, file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["command line", "--http2", "--http1.1", "chunked"])
 def test_one_larger_than_a_request(large, how):
     v, file = large

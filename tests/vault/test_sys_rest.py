@@ -414,6 +414,7 @@ def test_the_command_line_prints_the_log(fresh):
     assert "caller=policy" in line and "nowhere/cli" in line
 
 
+@pytest.mark.slow
 def test_who_listens_goes_with_the_server_and_its_keys(fresh):
     _, sealed = listen(fresh)
     fresh.seal()

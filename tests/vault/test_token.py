@@ -138,6 +138,7 @@ def test_periodic_tokens_live_as_long_as_they_are_renewed(vault, root):
     assert lookup(root, t["client_token"]).data["period"] == 3600
 
 
+@pytest.mark.slow
 def test_a_token_with_a_ttl_ends_after_a_restart_too(fresh):
     token = fresh.token("default", ttl="3s")["client_token"]
     long = fresh.token("default", ttl="1h")["client_token"]
