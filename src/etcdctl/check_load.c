@@ -5,11 +5,6 @@
 
 #define CLEANUP_ARENA_MAX (1024u * 1024)
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 static void note_error(struct check_load *l, const char *text)
 {
     if (l->errors++ == 0)
@@ -37,7 +32,7 @@ bool check_load_put(struct check_load *l)
     }
     /* A put under way carries when it began, and so nothing that a lost connection would leave. */
     static_assert(sizeof(uintptr_t) == sizeof(uint64_t), "a time fits a pointer");
-    client_stream_set_user(s, (void *)(uintptr_t)now_ns());
+    client_stream_set_user(s, (void *)(uintptr_t)clock_mono_ns(&clock_system));
     l->in_flight++;
     /* What goes wrong here is the stream's end, which is counted when it is taken. */
     if (client_stream_send(s, &request.base, &e) == 0)
@@ -58,7 +53,7 @@ static void take_put(struct check_load *l, struct client_stream *s)
     if (r == ERR_DEADLINE)
         return;
     uint64_t start_ns = (uintptr_t)client_stream_user(s);
-    perf_stats_add(&l->stats, (double)(now_ns() - start_ns) / (double)NS_PER_S);
+    perf_stats_add(&l->stats, (double)(clock_mono_ns(&clock_system) - start_ns) / (double)NS_PER_S);
     if (r < 0)
         note_error(l, e.msg);
     client_stream_close(s);

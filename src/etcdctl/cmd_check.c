@@ -36,11 +36,6 @@ static const struct load {
              {"l", "large", 8000, 500, 1000000},
              {"xl", "xLarge", 15000, 1000, 3000000}};
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 /* A line a second while it runs, when somebody looks on. */
 static void progress(uint64_t elapsed_ns, uint64_t duration_ns, uint64_t *shown_s)
 {
@@ -56,11 +51,13 @@ static void progress(uint64_t elapsed_ns, uint64_t duration_ns, uint64_t *shown_
  * soon as it can, but a backlog is not made up for, as with upstream's limiter. */
 static double run_puts(struct check_load *l, const struct load *load, uint64_t duration_ns)
 {
-    uint64_t start = now_ns(), end = start + duration_ns, step = NS_PER_S / load->rate;
+    uint64_t start = clock_mono_ns(&clock_system), end = start + duration_ns,
+             step = NS_PER_S / load->rate;
     uint64_t due = start, shown_s = 0;
     bool connected = true;
 
-    for (uint64_t now = start; connected && (now < end || l->in_flight > 0); now = now_ns()) {
+    for (uint64_t now = start; connected && (now < end || l->in_flight > 0);
+         now = clock_mono_ns(&clock_system)) {
         while (connected && now < end && now >= due && l->in_flight < load->in_flight) {
             connected = check_load_put(l);
             due = now > due + NS_PER_S ? now : due + step;
@@ -71,7 +68,7 @@ static double run_puts(struct check_load *l, const struct load *load, uint64_t d
     }
     if (isatty(STDERR_FILENO))
         fputc('\n', stderr);
-    return (double)(now_ns() - start) / (double)NS_PER_S;
+    return (double)(clock_mono_ns(&clock_system) - start) / (double)NS_PER_S;
 }
 
 static bool report(const struct check_load *l, const struct load *load, double seconds)

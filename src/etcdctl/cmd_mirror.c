@@ -58,16 +58,11 @@ struct mirror {
     size_t n, max, bytes;
 };
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 static void report(struct mirror *m)
 {
-    if (now_ns() < m->report_at_ns)
+    if (clock_mono_ns(&clock_system) < m->report_at_ns)
         return;
-    m->report_at_ns = now_ns() + REPORT_NS;
+    m->report_at_ns = clock_mono_ns(&clock_system) + REPORT_NS;
     printf("%" PRIu64 "\n", m->total);
     fflush(stdout);
 }
@@ -271,7 +266,7 @@ static int mirror(struct mirror *m, const struct mirror_flags *f)
     arena_init(&range, ARENA_MAX);
     m->ops = xcalloc(f->max_txn_ops, sizeof *m->ops);
     m->max = f->max_txn_ops;
-    m->report_at_ns = now_ns() + REPORT_NS;
+    m->report_at_ns = clock_mono_ns(&clock_system) + REPORT_NS;
     m->prefix = slice_str(f->prefix);
     m->dest_prefix =
         f->no_dest_prefix ? SLICE_EMPTY : slice_str(*f->dest_prefix ? f->dest_prefix : f->prefix);

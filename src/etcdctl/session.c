@@ -9,11 +9,6 @@
 
 #define KEY_ARENA_MAX (4u * 1024 * 1024) /* the end of a prefix */
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 int session_call(struct session *s, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *type, bool idempotent, ProtobufCMessage **ret,
                  struct err *e)
@@ -56,8 +51,8 @@ int session_open(struct session *s, struct client *c, int64_t ttl_s, struct err 
     const Etcdserverpb__LeaseGrantResponse *granted = (const void *)m;
     s->lease = granted->id;
     s->ttl_ns = (uint64_t)MAX(granted->ttl, (int64_t)1) * NS_PER_S;
-    s->next_ns = now_ns() + s->ttl_ns / 3;
-    s->expires_ns = now_ns() + s->ttl_ns;
+    s->next_ns = clock_mono_ns(&clock_system) + s->ttl_ns / 3;
+    s->expires_ns = clock_mono_ns(&clock_system) + s->ttl_ns;
     return 0;
 }
 
@@ -89,7 +84,7 @@ static int send_keepalive(struct session *s, struct err *e)
                                e);
     if (r == 0)
         r = client_stream_send(s->keepalive, &request.base, e);
-    s->next_ns = now_ns() + s->ttl_ns / 3;
+    s->next_ns = clock_mono_ns(&clock_system) + s->ttl_ns / 3;
     return r;
 }
 
@@ -109,7 +104,7 @@ static int take_keepalives(struct session *s)
         const Etcdserverpb__LeaseKeepAliveResponse *answer = (const void *)m;
         if (answer->ttl <= 0)
             return -ENOENT;
-        s->expires_ns = now_ns() + (uint64_t)answer->ttl * NS_PER_S;
+        s->expires_ns = clock_mono_ns(&clock_system) + (uint64_t)answer->ttl * NS_PER_S;
     }
 }
 
@@ -132,7 +127,7 @@ static enum session_event reconnect(struct session *s)
     struct err e;
 
     client_stream_close(take_ptr(&s->keepalive));
-    while (now_ns() < s->expires_ns) {
+    while (clock_mono_ns(&clock_system) < s->expires_ns) {
         if (send_keepalive(s, &e) == 0)
             return SESSION_RECONNECTED;
         client_stream_close(take_ptr(&s->keepalive));
@@ -145,7 +140,7 @@ enum session_event session_wait(struct session *s, struct client_stream *stream)
     struct err e;
 
     for (;;) {
-        uint64_t now = now_ns();
+        uint64_t now = clock_mono_ns(&clock_system);
         if (now >= s->expires_ns)
             return SESSION_EXPIRED;
         if (now >= s->next_ns && send_keepalive(s, &e) < 0)

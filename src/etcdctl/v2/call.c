@@ -111,11 +111,6 @@ void ctl2_end_well_on_interrupt(void)
  * Requests.
  */
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 /* The scheme alone says whether there is TLS. */
 static int client_for(const struct ctl2_flags *f, const char *url, struct v2 **ret, struct err *e)
 {
@@ -178,7 +173,7 @@ static int exchange(struct ctl2 *c, const char *url, struct v2_request rq, uint6
 int ctl2_call_at(struct ctl2 *c, const char *url, const struct v2_request *rq, struct v2_reply *ret,
                  struct err *e)
 {
-    return exchange(c, url, *rq, now_ns() + c->flags.total_timeout_ns, ret, e);
+    return exchange(c, url, *rq, clock_mono_ns(&clock_system) + c->flags.total_timeout_ns, ret, e);
 }
 
 static void print_curl(const char *url, const struct ctl2_request *rq)
@@ -212,7 +207,8 @@ static int try_member(struct ctl2 *c, const struct ctl2_request *rq, uint64_t de
 
 int ctl2_call(struct ctl2 *c, const struct ctl2_request *rq, struct v2_reply *ret)
 {
-    const uint64_t deadline_ns = rq->http.waits ? UINT64_MAX : now_ns() + c->flags.total_timeout_ns;
+    const uint64_t deadline_ns =
+        rq->http.waits ? UINT64_MAX : clock_mono_ns(&clock_system) + c->flags.total_timeout_ns;
     bool unreachable = true;
     struct err e = {0};
 
@@ -224,7 +220,7 @@ int ctl2_call(struct ctl2 *c, const struct ctl2_request *rq, struct v2_reply *re
             forget_failure(c);
             return 0;
         }
-        c->unreachable = now_ns() >= deadline_ns;
+        c->unreachable = clock_mono_ns(&clock_system) >= deadline_ns;
         if (c->unreachable)
             return ctl2_fail(c, "context deadline exceeded");
         if (r == ERR_LIMIT || (rq->once && r != -ENOTCONN))

@@ -54,14 +54,10 @@ bool outside_ending(const struct outside *o)
     return o && atomic_load(&o->ending);
 }
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 static bool is_idle(const struct service *s)
 {
-    return !s->busy && !s->coming && !s->first && s->silent_ns + OUTSIDE_REST_NS < now_ns();
+    return !s->busy && !s->coming && !s->first &&
+           s->silent_ns + OUTSIDE_REST_NS < clock_mono_ns(&clock_system);
 }
 
 /* Finds or makes it, and forgets those nobody has to know any more. */
@@ -129,8 +125,9 @@ static bool is_silent(const struct request *rq, const struct service *s)
 {
     bool own_work = !rq->job;
 
-    return s->silent_ns && (s->silent_ns >= rq->outside.since_ns ||
-                            (own_work && now_ns() - s->silent_ns < OUTSIDE_REST_NS));
+    return s->silent_ns &&
+           (s->silent_ns >= rq->outside.since_ns ||
+            (own_work && clock_mono_ns(&clock_system) - s->silent_ns < OUTSIDE_REST_NS));
 }
 
 static int begin(struct outside *o, struct service *s, struct request *rq)
@@ -162,7 +159,7 @@ int outside_begin(struct request *rq, const char *service, struct err *e)
         return err_set(e, ERR_UNAVAILABLE, "this server is about to end");
     pthread_mutex_lock(&o->lock);
     if (!rq->outside.since_ns)
-        rq->outside.since_ns = now_ns();
+        rq->outside.since_ns = clock_mono_ns(&clock_system);
     int r = begin(o, find(o, service), rq);
     pthread_mutex_unlock(&o->lock);
     return r == ERR_UNAVAILABLE ? err_set(e, r, "it has just failed to answer in time") : r;
@@ -176,7 +173,7 @@ void outside_silent(struct request *rq, const char *service)
         return;
     pthread_mutex_lock(&o->lock);
     struct service *s = find(o, service);
-    s->silent_ns = now_ns();
+    s->silent_ns = clock_mono_ns(&clock_system);
     move_up(o, s);
     pthread_mutex_unlock(&o->lock);
 }
