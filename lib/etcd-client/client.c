@@ -1,6 +1,7 @@
 #include "etcd-client/client_internal.h"
 
 #include "base/clock.h"
+#include "etcd-client/status.h"
 #include "rpc.pb-c.h"
 
 #define LOGIN_NS                                                                                   \
@@ -160,16 +161,9 @@ static void set_ready(struct client_stream *s)
         list_add_tail(&s->c->ready, &s->ready);
 }
 
-/* Refusals before anything was done, which a new token cures: the old one has run out, is older
- * than the roles, or there was no need of one. */
 static bool asks_for_login(const struct client *c, const char *text)
 {
-    static const int codes[] = {ERR_INVALID_TOKEN, ERR_AUTH_OLD_REVISION, ERR_USER_EMPTY};
-
-    for (size_t i = 0; c->conf.user && i < ARRAY_LEN(codes); i++)
-        if (strstr(text, err_text(codes[i])))
-            return true;
-    return false;
+    return c->conf.user && status_needs_login(text);
 }
 
 static void on_message(struct grpc_client_call *call, struct slice raw)
@@ -212,24 +206,11 @@ static void on_status(struct grpc_client_call *call, int status, struct slice te
 static const struct grpc_client_handler handler = {.on_message = on_message,
                                                    .on_status = on_status};
 
-/* The code of err_table.h that has this text; the status decides where none has. */
-static int code_of(int status, const char *text)
-{
-    for (int code = ERR_FIRST + 1; code < ERR_END; code++)
-        if (strcmp(err_text(code), text) == 0)
-            return code;
-    if (status == GRPC_UNAVAILABLE)
-        return ERR_UNAVAILABLE;
-    if (status == GRPC_DEADLINE_EXCEEDED)
-        return ERR_DEADLINE;
-    return ERR_INTERNAL;
-}
-
 static int failure(const struct client_stream *s, struct err *e)
 {
     if (s->malformed)
         return err_set(e, ERR_MALFORMED, "the server's answer cannot be decoded");
-    return err_set(e, code_of(s->status, s->text), "%s", s->text);
+    return err_set(e, status_to_err(s->status, s->text), "%s", s->text);
 }
 
 /*

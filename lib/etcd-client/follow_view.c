@@ -112,10 +112,9 @@ static void take_event(struct view *v, const Mvccpb__Event *event)
         tell(v, key);
 }
 
-enum view_outcome view_take_watch(struct view *v, const Etcdserverpb__WatchResponse *r)
+enum view_outcome view_advance(struct view *v, const Etcdserverpb__WatchResponse *r)
 {
     struct view_range *range = find_range(v, r);
-    uint64_t before = v->changes;
 
     if (!range)
         return VIEW_SAME;
@@ -126,7 +125,6 @@ enum view_outcome view_take_watch(struct view *v, const Etcdserverpb__WatchRespo
     for (size_t i = 0; i < r->n_events; i++) {
         if (!r->events[i]->kv)
             continue;
-        take_event(v, r->events[i]);
         v->revision = MAX(v->revision, r->events[i]->kv->mod_revision);
         /* The rest of a revision may follow in a message of its own. */
         range->next = r->events[i]->kv->mod_revision + !r->fragment;
@@ -136,5 +134,18 @@ enum view_outcome view_take_watch(struct view *v, const Etcdserverpb__WatchRespo
         range->next = MAX(range->next, r->header->revision + 1);
         v->revision = MAX(v->revision, r->header->revision);
     }
+    return r->n_events ? VIEW_CHANGED : VIEW_SAME;
+}
+
+enum view_outcome view_take_watch(struct view *v, const Etcdserverpb__WatchResponse *r)
+{
+    const uint64_t before = v->changes;
+    const enum view_outcome outcome = view_advance(v, r);
+
+    if (outcome != VIEW_CHANGED)
+        return outcome;
+    for (size_t i = 0; i < r->n_events; i++)
+        if (r->events[i]->kv)
+            take_event(v, r->events[i]);
     return v->changes > before ? VIEW_CHANGED : VIEW_SAME;
 }

@@ -43,6 +43,10 @@ enum view_outcome {
     VIEW_STALE,    /* events are missing: everything has to be read anew */
     VIEW_CANCELED, /* the server has ended the watch, for the reason it gives */
 };
+/* Moves the view's revisions past a response and leaves its keys alone, for a caller that stores
+ * the keys itself. VIEW_CHANGED means that the response has events for one of the ranges. */
+enum view_outcome view_advance(struct view *v, const Etcdserverpb__WatchResponse *r);
+/* Does the same and applies the events. VIEW_CHANGED means that they have changed a key. */
 enum view_outcome view_take_watch(struct view *v, const Etcdserverpb__WatchResponse *r);
 
 #endif
