@@ -56,6 +56,8 @@ static void link_release(struct grpc_link *l)
 {
     if (--l->pending)
         return;
+    if (l->conf.on_closed)
+        l->conf.on_closed(l->conf.ctx);
     buf_deinit(&l->plain);
     free(l);
 }

@@ -25,7 +25,7 @@ struct grpc_endpoint {
     bool tls;
 };
 
-/* What it points to is borrowed until the loop has run dry. */
+/* What it points to is borrowed until on_closed, or until the loop has run dry. */
 struct grpc_link_conf {
     uv_loop_t *loop;
     const struct grpc_endpoint *endpoints;
@@ -35,6 +35,8 @@ struct grpc_link_conf {
     struct grpc_client_conf client; /* authority, tls and user are set here */
     /* A server has answered (why is NULL), or was not reached or lost. */
     void (*on_change)(void *ctx, const struct grpc_endpoint *at, const char *why);
+    /* After grpc_link_close: the link is gone and borrows nothing any more. May be NULL. */
+    void (*on_closed)(void *ctx);
     void *ctx;
 };
 
