@@ -1,0 +1,73 @@
+/*
+ * prefix_cache: a copy of the keys below an etcd v3 prefix that a watch keeps current, on a libuv
+ * loop. docs/components/prefix-cache.md describes it; follow.h is its blocking relative.
+ *
+ * The copy always equals the prefix at one revision. No failure changes or empties it: the cache
+ * becomes stale, keeps serving, and tries again for ever.
+ *
+ * Everything runs on the loop's thread. Callbacks come from the loop, never from within a function
+ * of this file, and may call any of them.
+ */
+#ifndef CLIENT_PREFIX_CACHE_H
+#define CLIENT_PREFIX_CACHE_H
+
+#include "base/clock.h"
+#include "etcd-client/client.h"
+#include "etcd-client/key_tree.h"
+
+/* The defaults of the limits keep a wrong prefix from taking the machine's memory. */
+#define PREFIX_CACHE_KEYS_MAX  2000000
+#define PREFIX_CACHE_BYTES_MAX ((size_t)512 << 20)
+/* A server that has gone silent is noticed within the sum of these two. */
+#define PREFIX_CACHE_HEARTBEAT_NS (5 * NS_PER_S)
+#define PREFIX_CACHE_TIMEOUT_NS   (5 * NS_PER_S)
+
+struct prefix_cache;
+struct uv_loop_s;
+
+enum prefix_cache_state {
+    PREFIX_CACHE_LOADING, /* There is no copy yet. */
+    PREFIX_CACHE_CURRENT, /* A watch on a member that has a leader delivers the changes. */
+    PREFIX_CACHE_STALE,   /* The copy is complete but may be out of date. */
+};
+
+struct prefix_change {
+    const struct key_entry *before; /* NULL if the key is new */
+    const struct key_entry *after;  /* NULL if the key was deleted */
+};
+
+struct prefix_cache_conf {
+    struct slice prefix; /* It is copied. An empty prefix stands for all keys. */
+    /* For each of these, 0 selects the default above. */
+    size_t keys_max;
+    size_t bytes_max;      /* of keys and values together */
+    uint64_t heartbeat_ns; /* between two requests that test the member, token and permission */
+    uint64_t timeout_ns;   /* for the response to such a request */
+
+    /* Reports changes that the copy already has; they are valid during the call. One call brings
+     * all changes of one revision. The differences that a list has found may take several calls:
+     * `more` is true in all but the last, and the last comes even if n is 0. May be NULL. */
+    void (*on_changes)(void *ctx, const struct prefix_change *changes, size_t n, bool more);
+    /* Reports that the cache has become current (why is NULL), or why it is not. A lasting failure
+     * is not reported at each retry, so every call is worth a line in the log. May be NULL. */
+    void (*on_state)(void *ctx, enum prefix_cache_state state, const struct err *why);
+    void *ctx;
+};
+
+/* Starts to connect once the loop runs. Of `client` it uses the endpoints, the TLS settings, the
+ * user and the password, and copies them. Returns 0, ERR_USAGE for an invalid endpoint, or the
+ * error of loading a certificate. The process must ignore SIGPIPE. */
+int prefix_cache_new(struct uv_loop_s *loop, const struct client_conf *client,
+                     const struct prefix_cache_conf *conf, struct prefix_cache **ret,
+                     struct err *e);
+/* No callback comes after this. The cache frees itself as the loop runs on. NULL is accepted. */
+void prefix_cache_close(struct prefix_cache *c);
+
+/* Returns the copy, or NULL while there is none. Its entries are valid until the caller returns to
+ * the loop, or from the callback that it is in. */
+const struct key_tree *prefix_cache_keys(const struct prefix_cache *c);
+/* Returns the revision at which the copy equals the prefix, or 0 while there is no copy. */
+int64_t prefix_cache_revision(const struct prefix_cache *c);
+enum prefix_cache_state prefix_cache_state(const struct prefix_cache *c);
+
+#endif
