@@ -60,7 +60,9 @@ def type_yes(question, seen):
 @pytest.mark.skipif(why_no_pods() is not None, reason=str(why_no_pods()))
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @pytest.mark.skipif(not REGISTRY or not shutil.which("skopeo"), reason="docker-registry or skopeo is not there")
-@pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("docs/guides/tour.md", "A tour of pods")])
+@pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("docs/guides/tour.md", "A tour of pods"),
+                                          pytest.param("docs/guides/rkt-fetch.md", None, marks=pytest.mark.slow),
+                                          pytest.param("docs/guides/rkt-network.md", None, marks=pytest.mark.slow)])
 def test_commands_work_as_typed(page, section):
     home = scratch_dir("page")
     try:

@@ -1,5 +1,5 @@
 /*
- * reference: what a user may write for an image (docs/components/rkt-fetch.md). Pure.
+ * reference: what a user may write for an image (docs/guides/rkt-fetch.md). Pure.
  */
 #ifndef RKT_FETCH_REFERENCE_H
 #define RKT_FETCH_REFERENCE_H
