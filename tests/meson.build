@@ -16,7 +16,7 @@ slow_tests = [
 ]
 
 if get_option('tests')
-  unit_programs = {'etcd': [], 'vault': [], 'rkt': [], 'tools': [], 'stead': [], 'lib': []}
+  unit_programs = {}
   rows = []
   foreach t : unit_tests
     rows += [[t[0], t[1], executable('test_' + t[1], t[2], dependencies: [t[3], dep_cmocka], include_directories: inc),
@@ -34,7 +34,7 @@ if get_option('tests')
   foreach row : rows
     part = part_of.get(row[0], 'lib')
     slow = row[1] in slow_tests
-    unit_programs += {part: unit_programs[part] + [row[2]]}
+    unit_programs += {part: unit_programs.get(part, []) + [row[2]]}
     test(row[1], row[2], args: row[3], suite: [row[0], row[4], 'part-' + part] + (slow ? ['slow'] : []),
          priority: slow ? 1 : 0, timeout: slow ? 600 : 120)
   endforeach
