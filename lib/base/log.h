@@ -1,15 +1,14 @@
 /*
- * log: one line an event, on stderr, written by shells and never by cores. Lines that nobody reads
- * in time are lost.
+ * log: one line for each event, on standard error. Shells log, and pure cores never do.
  *
- * JSON (the default of our servers, the shape of upstream's zap lines) or key=value. Fields are
- * given in place:
+ * A program chooses the format of the program that it replaces, because log collectors are set up
+ * for it. An event is a fixed message with fields, or a formatted message:
  *
- *     log_info("embed", "ready to serve client requests", LOG_STR("address", addr), LOG_U64("n",
- * 3));
+ *     log_info("embed", "ready to serve client requests", LOG_STR("address", address));
+ *     log_printf(LOG_INFO, "Target config %s has been updated", path);
  *
- * Never give a secret to a field. Lines longer than LOG_LINE_MAX are cut. Safe from any thread: a
- * line is one write(2).
+ * Never log a secret. Long lines are cut. Any thread may log, because a line is one write(2).
+ * log_file.h and log_syslog.h add further outputs.
  */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
@@ -17,11 +16,19 @@
 #include "base/slice.h"
 #include "base/util.h"
 
-#define LOG_LINE_MAX       4096
-#define LOG_COMPONENTS_MAX 32 /* with a level of their own; a program has about ten */
+#define LOG_LINE_MAX       4096 /* in the formats LOG_JSON and LOG_KV */
+#define LOG_COMPONENTS_MAX 32   /* with a level of their own; a program has about ten */
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_FATAL };
-enum log_format { LOG_JSON, LOG_KV };
+/* The first two are for servers: a line that nobody reads within a second is dropped. With the
+ * others, the program waits for its reader. */
+enum log_format {
+    LOG_JSON,            /* {"level":"info","ts":"TIME","caller":"COMPONENT","msg":"MESSAGE"} */
+    LOG_KV,              /* level=info ts=TIME caller=COMPONENT msg="MESSAGE" */
+    LOG_CONFD,           /* 2026-12-23T17:00:00+01:00 HOST PROGRAM[PID]: INFO MESSAGE */
+    LOG_CONSUL_TEMPLATE, /* 2026-12-23T16:00:00.000Z [INFO] MESSAGE */
+    LOG_FORMATS
+};
 
 enum log_kind { LOG_END, LOG_KIND_STR, LOG_KIND_U64, LOG_KIND_I64, LOG_KIND_HEX, LOG_KIND_BOOL };
 struct log_field {
@@ -53,13 +60,15 @@ enum log_level log_get_component(const char *component);
 void log_reset_component(const char *component);
 /* "debug", "info"... */
 const char *log_level_name(enum log_level level);
-/* "debug", "info", "warn", "error", "panic", "fatal" (the last two: fatal); 0 or -EINVAL. */
-int log_level_parse(const char *s, enum log_level *ret_level);
+/* Reads a level's name as the programs of that format spell it. Returns 0 or -EINVAL. */
+int log_level_parse(enum log_format format, const char *name, enum log_level *ret_level);
 /* Whether anybody wants lines of the level. */
 bool log_enabled(enum log_level level);
 /* component: a short fixed word. fields ends with kind LOG_END. */
 void log_write(enum log_level level, const char *component, const char *msg,
                const struct log_field *fields);
+/* Logs a formatted message without a component or fields. */
+void log_printf(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* Somebody who hears the log beside its file, whatever that one's level is. line is called from any
  * thread, with the log's lock held: it must neither wait nor log. The tap is the caller's, and

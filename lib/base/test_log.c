@@ -273,7 +273,7 @@ static void level_names_parse(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         enum log_level level;
-        int r = log_level_parse(rows[i].text, &level);
+        int r = log_level_parse(LOG_JSON, rows[i].text, &level);
         assert_int_equal(r, rows[i].want < 0 ? -EINVAL : 0);
         if (r == 0)
             assert_int_equal(level, rows[i].want);

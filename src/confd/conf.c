@@ -3,8 +3,8 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "base/utf8.h"
-#include "confd/say.h"
 #include "io/srv.h"
 #include "wire/config/toml.h"
 
@@ -136,11 +136,11 @@ static int take_setting(struct opt_set *set, const struct json *v, struct arena 
     int r = 0;
 
     if (!option) {
-        say(SAY_WARNING, "confd.toml: '%s' is no setting and has no effect", key ? key : "");
+        log_printf(LOG_WARN, "confd.toml: '%s' is no setting and has no effect", key ? key : "");
         return 0;
     }
     if (opt_given(set, option))
-        say(SAY_WARNING, "-%s has no effect: confd.toml sets it too, and counts more", option);
+        log_printf(LOG_WARN, "-%s has no effect: confd.toml sets it too, and counts more", option);
     if (!is_list(set, option) || v->kind != JSON_ARR)
         return set_text(set, option, v, a, e);
     forget_list(set, option);
@@ -171,12 +171,12 @@ static int read_file(struct conf *c, struct opt_set *set, struct err *e)
     int r = file_read(AT_FDCWD, path, &text);
 
     if (r == -ENOENT) {
-        say(SAY_DEBUG, "Skipping confd config file.");
+        log_printf(LOG_DEBUG, "Skipping confd config file.");
         return 0;
     }
     if (r < 0)
         return err_set(e, r, "%s", path);
-    say(SAY_DEBUG, "Loading %s", path);
+    log_printf(LOG_DEBUG, "Loading %s", path);
     r = conf_take(set, utf8_unify_lines(text.p, text.n), e);
     return r < 0 ? err_wrap(e, ERR_CONFIG, "%s", path) : 0;
 }
@@ -224,10 +224,12 @@ int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct
         return r;
     read_environment(c, set);
     c->noop = c->noop || c->diff;
-    if (*c->log_level && say_set_level(c->log_level) < 0)
+    enum log_level level = log_get_level();
+    if (*c->log_level && log_level_parse(LOG_CONFD, c->log_level, &level) < 0)
         return err_set(e, ERR_CONFIG, "not a valid level: \"%s\"", c->log_level);
+    log_set_level(level);
     if (opt_given(set, "secret-keyring"))
-        say(SAY_WARNING, "-secret-keyring has no effect: keep secrets in Vault");
+        log_printf(LOG_WARN, "-secret-keyring has no effect: keep secrets in Vault");
     return 0;
 }
 
@@ -269,7 +271,7 @@ static int find_in_dns(struct conf *c, struct err *e)
     struct arena a;
     size_t n;
 
-    say(SAY_INFO, "SRV record set to %s", record);
+    log_printf(LOG_INFO, "SRV record set to %s", record);
     arena_init(&a, MEMORY_MAX);
     int r = srv_lookup(&a, record, found, &n, e);
     if (r == 0)

@@ -1,5 +1,5 @@
+#include "base/log.h"
 #include "confd/conf.h"
-#include "confd/say.h"
 
 /* Whatever stands in confd.toml is refused with words, or leaves settings that can be used. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct opt_set set;
     struct err e = {0};
 
-    say_set_level("fatal");
+    log_set_level(LOG_FATAL);
     opt_init(&set, conf_rows, &c, NULL);
     if (conf_take(&set, slice_of(data, size), &e) < 0)
         assert(e.msg[0]);

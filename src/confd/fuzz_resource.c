@@ -1,5 +1,5 @@
+#include "base/log.h"
 #include "confd/resource.h"
-#include "confd/say.h"
 
 /* Whatever stands in conf.d is refused with words, or names a template and a target. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct err e = {0};
     struct arena a;
 
-    say_set_level("fatal");
+    log_set_level(LOG_FATAL);
     arena_init(&a, (size_t)16 << 20);
     if (resource_parse(&a, "fuzz.toml", slice_of(data, size), &conf, &r, &e) < 0) {
         if (!e.msg[0])

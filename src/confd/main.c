@@ -8,9 +8,9 @@
 
 #include "base/help.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "confd/round.h"
 #include "confd/view.h"
-#include "confd/say.h"
 
 #define UPSTREAM   "0.16.0"
 #define MEMORY_MAX ((size_t)256 << 20) /* of conf.d as a whole */
@@ -122,7 +122,7 @@ static int retry(struct confd *c, struct err *e)
     if (r == -EINTR)
         return r;
     if (r < 0 && r != ERR_DEADLINE)
-        say(SAY_ERROR, "%s", e->msg);
+        log_printf(LOG_ERROR, "%s", e->msg);
     rounds_retry(&c->rounds, c->all);
     return source_is_read(c->source) ? rounds_run(&c->rounds, c->all, c->source, e) : r;
 }
@@ -138,7 +138,7 @@ static int run_interval(struct confd *c, struct err *e)
         if (r == -EINTR)
             return r;
         if (r < 0)
-            say(SAY_ERROR, "%s", e->msg);
+            log_printf(LOG_ERROR, "%s", e->msg);
         if (pause_until(c, 0) < 0) /* a look may take longer than the interval */
             return -EINTR;
         while ((now = clock_mono_ns(&clock_system)) < next_ns) {
@@ -160,7 +160,7 @@ static int run_watch(struct confd *c, struct err *e)
         r = source_open(&c->conf, c->wishes, c->nwishes, changed, c, &c->source, e);
         if (r == ERR_CONFIG || r == ERR_USAGE || r == 0)
             break;
-        say(SAY_ERROR, "%s", e->msg);
+        log_printf(LOG_ERROR, "%s", e->msg);
         r = pause_until(c, RETRY_MIN_NS);
     }
     if (r < 0)
@@ -169,15 +169,15 @@ static int run_watch(struct confd *c, struct err *e)
         return pause_until(c, UINT64_MAX / 2);
     bool watched = source_can_watch(c->source);
     if (!watched)
-        say(SAY_INFO, "Backend %s cannot be watched: it is read every %" PRId64 " seconds",
-            c->conf.backend, c->conf.interval_s);
+        log_printf(LOG_INFO, "Backend %s cannot be watched: it is read every %" PRId64 " seconds",
+                   c->conf.backend, c->conf.interval_s);
     for (;;) {
         uint64_t wait_ns = MIN(retry_wait_ns(c), watched ? UINT64_MAX : interval_ns);
         r = source_wait(c->source, wait_ns, c->signals, e);
         if (r == -EINTR)
             return r;
         if (r < 0 && r != ERR_DEADLINE) {
-            say(SAY_ERROR, "%s", e->msg);
+            log_printf(LOG_ERROR, "%s", e->msg);
             /* A retry that is due has to begin its next pause, or the read is repeated at once. */
             if (retry_wait_ns(c) > 0)
                 continue;
@@ -198,7 +198,7 @@ static int validate(struct confd *c, struct err *e)
         return r;
     for (const struct resource *res = c->all; res; res = res->next, n++)
         if (render_validate(res, e) < 0) {
-            say(SAY_ERROR, "%s", e->msg);
+            log_printf(LOG_ERROR, "%s", e->msg);
             c->nbad++;
         }
     if (c->nbad)
@@ -228,8 +228,8 @@ static void say_signal(int fd)
     struct signalfd_siginfo info = {0};
 
     if (read(fd, &info, sizeof info) == sizeof info)
-        say(SAY_INFO, "Captured %s. Exiting...",
-            info.ssi_signo == SIGINT ? "interrupt" : "terminated");
+        log_printf(LOG_INFO, "Captured %s. Exiting...",
+                   info.ssi_signo == SIGINT ? "interrupt" : "terminated");
 }
 
 static int run(struct confd *c, struct err *e)
@@ -239,8 +239,8 @@ static int run(struct confd *c, struct err *e)
     int r = conf_find_nodes(&c->conf, e);
     if (r < 0)
         return r;
-    say(SAY_INFO, "Backend set to %s", c->conf.backend);
-    say(SAY_INFO, "Starting confd");
+    log_printf(LOG_INFO, "Backend set to %s", c->conf.backend);
+    log_printf(LOG_INFO, "Starting confd");
     if (c->conf.onetime) {
         r = look(c, e);
         return r == 1 ? err_say(e, ERR_CONFIG, "not all files could be made") : r;
@@ -266,7 +266,7 @@ int main(int argc, char **argv)
     struct opt_set set;
     struct err e = {0};
 
-    say_start(argv[0]);
+    log_setup(LOG_INFO, LOG_CONFD, STDERR_FILENO);
     int r = conf_read(&c->conf, &set, argc, argv, &e);
     if (r == ERR_USAGE)
         fprintf(stderr, "confd: %s\n", e.msg);
@@ -287,7 +287,7 @@ int main(int argc, char **argv)
     if (r == -EINTR)
         say_signal(c->signals);
     else if (r < 0)
-        say(SAY_FATAL, "%s", e.msg);
+        log_printf(LOG_FATAL, "%s", e.msg);
     source_close(c->source);
     rounds_deinit(&c->rounds);
     arena_deinit(&c->arena);

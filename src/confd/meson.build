@@ -1,6 +1,6 @@
 # Sources of confd; the program itself is made in bin/.
 lib_confd = static_library('confd_core',
-  'conf.c', 'funcs_data.c', 'funcs_machine.c', 'funcs_text.c', 'paths.c', 'render.c', 'resource.c', 'round.c', 'say.c',
+  'conf.c', 'funcs_data.c', 'funcs_machine.c', 'funcs_text.c', 'paths.c', 'render.c', 'resource.c', 'round.c',
   'source.c', 'source_env.c', 'source_etcd.c', 'source_file.c', 'source_vault.c', 'target.c',
   'view.c', 'view_funcs.c', 'yaml_keys.c',
   include_directories: inc,

@@ -1,9 +1,9 @@
 #include "confd/round.h"
 
 #include "base/file.h"
+#include "base/log.h"
 #include "confd/funcs.h"
 #include "confd/paths.h"
-#include "confd/say.h"
 #include "confd/view.h"
 #include "template/regex.h"
 
@@ -19,7 +19,7 @@ static int parse(const struct resource *r, struct template **ret, struct err *e)
     cleanup_free char *name = xasprintf("%.*s", (int)base.n, (const char *)base.p);
     int failure;
 
-    say(SAY_DEBUG, "Compiling source template %s", r->src);
+    log_printf(LOG_DEBUG, "Compiling source template %s", r->src);
     failure = file_read(AT_FDCWD, r->src, &text);
     if (failure == -ENOENT)
         return err_say(e, failure, "Missing template: %s", r->src);

@@ -7,9 +7,9 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "base/utf8.h"
 #include "confd/paths.h"
-#include "confd/say.h"
 #include "wire/config/toml.h"
 
 #define FOLDERS_DEEP_MAX 50 /* below conf.d: a link that leads back ends there */
@@ -50,8 +50,8 @@ static int sort_out(const struct json *table, const char *file, struct arena *a,
         while (key && i < ARRAY_LEN(members) && strcasecmp(key, members[i].name) != 0)
             i++;
         if (!key || i == ARRAY_LEN(members)) {
-            say(SAY_WARNING, "%s, line %u: '%s' is no setting and has no effect", file, v->line,
-                key ? key : "");
+            log_printf(LOG_WARN, "%s, line %u: '%s' is no setting and has no effect", file, v->line,
+                       key ? key : "");
             continue;
         }
         if (v->kind != members[i].kind)
@@ -198,7 +198,7 @@ static void load_one(struct arena *a, const char *path, const struct conf *c,
         utf8_unify_lines(text.p, text.n).n; /* a shell takes no CR in commands of several lines */
     struct slice kept = slice_of(arena_dup(a, text.p, text.n), text.n);
 
-    say(SAY_DEBUG, "Loading template resource from %s", path);
+    log_printf(LOG_DEBUG, "Loading template resource from %s", path);
     if (r < 0)
         err_set(&e, r, "read");
     else if (!res || !kept.p)
@@ -206,7 +206,7 @@ static void load_one(struct arena *a, const char *path, const struct conf *c,
     else
         r = resource_parse(a, path, kept, c, res, &e);
     if (r < 0) {
-        say(SAY_ERROR, "Cannot process template resource %s - %s", path, e.msg);
+        log_printf(LOG_ERROR, "Cannot process template resource %s - %s", path, e.msg);
         ++*ret_bad;
         return;
     }
@@ -254,11 +254,12 @@ int resource_load_all(struct arena *a, const struct conf *c, struct resource **r
     *ret = NULL;
     *ret_bad = 0;
     if (access(c->confdir, F_OK) < 0 && errno == ENOENT) {
-        say(SAY_WARNING, "Cannot load template resources: confdir '%s' does not exist", c->confdir);
+        log_printf(LOG_WARN, "Cannot load template resources: confdir '%s' does not exist",
+                   c->confdir);
         return 0;
     }
     int r = load_folder(a, folder, c, 0, &tail, ret_bad, e);
     if (r == 0 && !*ret && *ret_bad == 0)
-        say(SAY_WARNING, "Found no templates");
+        log_printf(LOG_WARN, "Found no templates");
     return r;
 }

@@ -2,7 +2,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "confd/say.h"
+#include "base/log.h"
 
 #define OUTPUT_MAX ((size_t)256 << 20) /* of one template: no program reads larger settings */
 
@@ -58,7 +58,7 @@ static void add_staged(struct rounds *r, struct staged s)
 static void tell(struct resource *res, const struct err *e)
 {
     res->failed = true;
-    say(SAY_ERROR, "%s", e->msg);
+    log_printf(LOG_ERROR, "%s", e->msg);
 }
 
 /* Gives all staged files their places. */
@@ -73,7 +73,7 @@ static void put_in_place(struct rounds *r)
         else if (!r->conf->sync_only && *res->reload_cmd)
             owe(r, res);
         else
-            say(SAY_INFO, "Target config %s has been updated", res->dest);
+            log_printf(LOG_INFO, "Target config %s has been updated", res->dest);
     }
     r->nstaged = 0;
 }
@@ -118,7 +118,7 @@ static void settle(struct rounds *r, const char *command, bool good)
         bool same = strcmp((*at)->command, command) == 0;
         (*at)->tried |= same;
         if (same && good) {
-            say(SAY_INFO, "Target config %s has been updated", (*at)->dest);
+            log_printf(LOG_INFO, "Target config %s has been updated", (*at)->dest);
             drop(at);
         } else {
             at = &(*at)->next;
@@ -148,7 +148,7 @@ static int reload(struct rounds *r, bool *ret_bad, struct err *e)
         if (failure == -EINTR)
             return failure;
         if (failure < 0)
-            say(SAY_ERROR, "%s: %s", command, e->msg);
+            log_printf(LOG_ERROR, "%s: %s", command, e->msg);
         *ret_bad |= failure < 0;
         settle(r, command, failure == 0);
     }

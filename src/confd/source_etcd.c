@@ -2,8 +2,8 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "etcd-client/follow.h"
-#include "confd/say.h"
 
 #define DIAL_NS      (3 * NS_PER_S) /* upstream's confd waits as long for an answer */
 #define KEEPALIVE_NS (10 * NS_PER_S)
@@ -134,7 +134,8 @@ static int wait_follow(struct source *s, void *state, uint64_t timeout_ns, int w
 
     if (r == 0 && !s->is_read && s->n && !follow_keys(state)->n && !s->failures.n &&
         strcmp(s->conf->backend, "etcd") == 0)
-        say(SAY_WARNING,
+        log_printf(
+            LOG_WARN,
             "etcd has none of the keys in its v3 API; those of v2 are read with -backend etcdv2");
     s->is_read = follow_is_read(state);
     return r;

@@ -4,8 +4,8 @@
 
 #include <signal.h>
 
+#include "base/log.h"
 #include "confd/paths.h"
-#include "confd/say.h"
 #include "vault-client/vault.h"
 
 #define MEMORY_MAX ((size_t)256 << 20) /* of one key and all below it */
@@ -50,7 +50,7 @@ static int open_vault(struct source *s, void **ret, struct err *e)
                                     .gives_up = is_signalled};
     struct vault *v;
 
-    say(SAY_INFO, "Vault authentication backend set to %s", c->auth_type);
+    log_printf(LOG_INFO, "Vault authentication backend set to %s", c->auth_type);
     int r = vault_open(&conf, &v, e);
     *ret = r < 0 ? NULL : v;
     return r;
@@ -71,15 +71,15 @@ static void put(struct round *rd, struct slice key, struct slice value)
 }
 
 static void flatten(struct round *rd, struct slice key, struct json *v, int deep,
-                    enum say_level level)
+                    enum log_level level)
 {
     if (v->kind == JSON_STR) {
         put(rd, key, v->text);
         return;
     }
     if (v->kind != JSON_OBJ || deep > DEEP_MAX) {
-        say(level, "%.*s is neither text nor a map and is left out", (int)key.n,
-            (const char *)key.p);
+        log_printf(level, "%.*s is neither text nor a map and is left out", (int)key.n,
+                   (const char *)key.p);
         return;
     }
     json_each (it, v)
@@ -101,7 +101,7 @@ static void take_secret(struct round *rd, struct slice key, struct json *data)
     }
     json_sort(data);
     put(rd, key, json_text(&rd->a, data));
-    flatten(rd, key, data, 0, SAY_WARNING);
+    flatten(rd, key, data, 0, LOG_WARN);
 }
 
 /* Upstream's confd knows no versions. Templates for it name the endpoint "data" in their keys, and
@@ -109,7 +109,7 @@ static void take_secret(struct round *rd, struct slice key, struct json *data)
 static void take_envelope(struct round *rd, struct slice key, struct json *envelope,
                           const struct json *fields)
 {
-    flatten(rd, key, envelope, 0, SAY_DEBUG);
+    flatten(rd, key, envelope, 0, LOG_DEBUG);
     if (is_one_value(fields))
         return;
     json_each (it, fields)

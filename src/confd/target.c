@@ -7,10 +7,10 @@
 #include "base/file.h"
 #include "base/goquote.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/rng.h"
 #include "base/shell.h"
 #include "confd/paths.h"
-#include "confd/say.h"
 #include "template/template.h"
 
 #define OUTPUT_MAX  65536 /* of a command, in the log */
@@ -25,11 +25,11 @@ int target_run(const char *command, int wake_fd, struct err *e)
 {
     cleanup_buf struct buf out = {.max = OUTPUT_MAX}, quoted = {.max = 5 * OUTPUT_MAX};
 
-    say(SAY_DEBUG, "Running %s", command);
+    log_printf(LOG_DEBUG, "Running %s", command);
     int r = shell_run(command, UINT64_MAX, wake_fd, &out, e);
     go_quote(&quoted, buf_slice(&out));
     if (r != -EINTR)
-        say(r < 0 ? SAY_ERROR : SAY_DEBUG, "%.*s", (int)quoted.n, (const char *)quoted.p);
+        log_printf(r < 0 ? LOG_ERROR : LOG_DEBUG, "%.*s", (int)quoted.n, (const char *)quoted.p);
     return r;
 }
 
@@ -78,8 +78,8 @@ static int fill_stage(const struct resource *r, int fd, const char *path, struct
         return err_set(e, failure, "write %s", path);
     /* As upstream: who may not give files away keeps them. */
     if (fchown(fd, r->uid, r->gid) < 0)
-        say(SAY_WARNING, "%s cannot belong to %u:%u: %s", r->dest, r->uid, r->gid,
-            err_text(-errno));
+        log_printf(LOG_WARN, "%s cannot belong to %u:%u: %s", r->dest, r->uid, r->gid,
+                   err_text(-errno));
     if (fchmod(fd, mode_of(r)) < 0)
         return err_set(e, -errno, "chmod %s", path);
     return 0;
@@ -126,13 +126,13 @@ static bool same_content(const char *path, const struct stat *st, struct slice c
     if (holds(path, st, content))
         return true;
     if (secret) {
-        say(SAY_INFO, "%s has md5sum [redacted] should be [redacted]", path);
+        log_printf(LOG_INFO, "%s has md5sum [redacted] should be [redacted]", path);
         return false;
     }
     if (file_read(AT_FDCWD, path, &there) == 0)
         sum_of(buf_slice(&there), is);
     sum_of(content, should);
-    say(SAY_INFO, "%s has md5sum %s should be %s", path, is, should);
+    log_printf(LOG_INFO, "%s has md5sum %s should be %s", path, is, should);
     return false;
 }
 
@@ -145,13 +145,13 @@ static bool is_in_sync(const char *dest, int stage, struct slice content, bool s
     if (stat(dest, &is) < 0 || fstat(stage, &should) < 0)
         return false;
     if (is.st_uid != should.st_uid)
-        say(SAY_INFO, "%s has UID %u should be %u", dest, is.st_uid, should.st_uid);
+        log_printf(LOG_INFO, "%s has UID %u should be %u", dest, is.st_uid, should.st_uid);
     if (is.st_gid != should.st_gid)
-        say(SAY_INFO, "%s has GID %u should be %u", dest, is.st_gid, should.st_gid);
+        log_printf(LOG_INFO, "%s has GID %u should be %u", dest, is.st_gid, should.st_gid);
     mode_text(is.st_mode, is_mode);
     mode_text(should.st_mode, should_mode);
     if (is.st_mode != should.st_mode)
-        say(SAY_INFO, "%s has mode %s should be %s", dest, is_mode, should_mode);
+        log_printf(LOG_INFO, "%s has mode %s should be %s", dest, is_mode, should_mode);
     return same_content(dest, &is, content, secret) && is.st_uid == should.st_uid &&
            is.st_gid == should.st_gid && is.st_mode == should.st_mode;
 }
@@ -206,20 +206,20 @@ static void show_difference(const struct resource *r, const char *stage)
 static int compare(const struct resource *r, const struct conf *c, int fd, const char *stage,
                    struct slice content, int wake_fd, struct err *e)
 {
-    say(SAY_DEBUG, "Comparing candidate config to %s", r->dest);
+    log_printf(LOG_DEBUG, "Comparing candidate config to %s", r->dest);
     bool same = is_in_sync(r->dest, fd, content, strcmp(c->backend, "vault") == 0);
 
     if (c->noop) {
         if (c->diff && !same)
             show_difference(r, stage);
-        say(SAY_WARNING, "Noop mode enabled. %s will not be modified", r->dest);
+        log_printf(LOG_WARN, "Noop mode enabled. %s will not be modified", r->dest);
         return 0;
     }
     if (same) {
-        say(SAY_DEBUG, "Target config %s in sync", r->dest);
+        log_printf(LOG_DEBUG, "Target config %s in sync", r->dest);
         return 0;
     }
-    say(SAY_INFO, "Target config %s out of sync", r->dest);
+    log_printf(LOG_INFO, "Target config %s out of sync", r->dest);
     int failure = !c->sync_only && *r->check_cmd ? check(r, stage, wake_fd, e) : 0;
     return failure < 0 ? failure : 1;
 }
@@ -242,7 +242,7 @@ int target_stage(struct resource *r, const struct conf *c, struct slice content,
 
     *ret = (struct staged){.r = r};
     if (!c->noop && !c->keep_stage_file && is_right(r, content)) {
-        say(SAY_DEBUG, "Target config %s in sync", r->dest);
+        log_printf(LOG_DEBUG, "Target config %s in sync", r->dest);
         return 0;
     }
     int outcome = make_stage(r, &stage, &fd, e);
@@ -252,7 +252,7 @@ int target_stage(struct resource *r, const struct conf *c, struct slice content,
     if (outcome == 0)
         outcome = compare(r, c, fd, stage, content, wake_fd, e);
     if (c->keep_stage_file)
-        say(SAY_INFO, "Keeping staged file: %s", stage);
+        log_printf(LOG_INFO, "Keeping staged file: %s", stage);
     if (outcome == 1)
         ret->path = take_ptr(&stage);
     else if (!c->keep_stage_file)
@@ -296,7 +296,7 @@ static int write_in_place(const struct staged *s, struct err *e)
 
     cleanup_buf struct buf content = {.max = SIZE_MAX};
 
-    say(SAY_DEBUG, "Rename failed - target is likely a mount. Trying to write instead");
+    log_printf(LOG_DEBUG, "Rename failed - target is likely a mount. Trying to write instead");
     int failure = file_read(AT_FDCWD, s->path, &content);
     if (failure < 0)
         return err_set(e, failure, "read %s", s->path);
@@ -305,7 +305,7 @@ static int write_in_place(const struct staged *s, struct err *e)
     if (failure < 0)
         return err_set(e, failure, "write %s", s->r->dest);
     if (fchown(fd, s->r->uid, s->r->gid) < 0)
-        say(SAY_DEBUG, "%s keeps its owner: %s", s->r->dest, err_text(-errno));
+        log_printf(LOG_DEBUG, "%s keeps its owner: %s", s->r->dest, err_text(-errno));
     return 0;
 }
 
@@ -314,7 +314,7 @@ int target_replace(struct staged *s, struct err *e)
     cleanup_free char *path = s->path;
     int failure = 0;
 
-    say(SAY_DEBUG, "Overwriting target config %s", s->r->dest);
+    log_printf(LOG_DEBUG, "Overwriting target config %s", s->r->dest);
     if (rename(path, s->r->dest) < 0) {
         failure = errno == EBUSY ? write_in_place(s, e)
                                  : err_set(e, -errno, "rename %s to %s", path, s->r->dest);

@@ -1,5 +1,6 @@
 #include "consul-template/agent_conf.h"
 
+#include "base/log.h"
 #include "consul-template/conf_item.h"
 #include "consul-template/conf_value.h"
 
@@ -244,7 +245,7 @@ static int apply(struct reader *r, const struct setting *s, const struct json *v
         return err_say(r->e, ERR_CONFIG, "line %u: %s is not supported: %s", v->line, s->name,
                        s->refused);
     if (s->idle)
-        say(SAY_WARN, "line %u: %s has no effect: %s", v->line, s->name, s->idle);
+        log_printf(LOG_WARN, "line %u: %s has no effect: %s", v->line, s->name, s->idle);
     if (s->option)
         return conf_set(r->c, r->set, s->option, v, r->e);
     conf_each_block (one, v)

@@ -3,6 +3,7 @@
  * a program's environment of secrets. A program of its own, so that the secrets server carries
  * neither templates nor a client of etcd.
  */
+#include "base/log.h"
 #include "consul-template/agent_conf.h"
 #include "consul-template/runner.h"
 
@@ -55,7 +56,7 @@ static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv
         set->source[opt_find(set, flags[i].option) - set->rows] = own.source[i];
     c->vault_verify ^= opt_given(&own, "tls-skip-verify");
     if (opt_given(&own, "log-format"))
-        say(SAY_WARN, "-log-format has no effect: the log is plain text");
+        log_printf(LOG_WARN, "-log-format has no effect: the log is plain text");
     if (n)
         return err_say(e, ERR_USAGE, "'%s' is no option", words[0]);
     return c->configs
@@ -82,6 +83,7 @@ int main(int argc, char **argv)
     struct opt_set set;
     struct err e = {0};
 
+    log_setup(LOG_WARN, LOG_CONSUL_TEMPLATE, STDERR_FILENO);
     agent_conf_init(&c, &set);
     int code = run(&c, &set, argc, argv, &e);
     conf_free(&c, &set);

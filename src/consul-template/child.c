@@ -5,9 +5,9 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/process.h"
 #include "base/rng.h"
-#include "consul-template/say.h"
 
 #define CODE_UNKNOWN 127
 
@@ -79,7 +79,7 @@ int child_start(struct child *c, struct err *e)
     if (c->conf->exec_timeout_ns)
         c->deadline_ns = clock_mono_ns(&clock_system) + c->conf->exec_timeout_ns;
     c->fd = process_watch(c->pid);
-    say(SAY_INFO, "(child) started: %s", c->conf->exec);
+    log_printf(LOG_INFO, "(child) started: %s", c->conf->exec);
     return c->fd < 0 ? err_set(e, c->fd, "watch %s", c->conf->exec) : 0;
 }
 
@@ -104,7 +104,7 @@ void child_stop(struct child *c)
         return;
     if (process_stop(c->pid, true, conf_signal(c->conf->exec_kill_signal),
                      c->conf->exec_kill_timeout_ns))
-        say(SAY_WARN, "(child) it did not end in time and is killed");
+        log_printf(LOG_WARN, "(child) it did not end in time and is killed");
     forget(c);
 }
 
@@ -118,7 +118,7 @@ int child_reload(struct child *c, struct err *e)
         process_ends_within(c->pid, rng_below(&rng, c->conf->exec_splay_ns)))
         return 0; /* nothing is left to tell */
     if (signal) {
-        say(SAY_INFO, "(child) told of the change");
+        log_printf(LOG_INFO, "(child) told of the change");
         child_signal(c, signal);
         return 0;
     }

@@ -7,9 +7,9 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "consul-template/conf_item.h"
 #include "consul-template/conf_value.h"
-#include "consul-template/say.h"
 #include "vault-client/vault.h"
 
 #define MEMORY_MAX   ((size_t)64 << 20)
@@ -131,7 +131,7 @@ static int take(struct conf *c, struct opt_set *set, const char *block, const st
     if (!*block && slice_eq_str(v->key, "wait"))
         return take_wait(c, set, v, e);
     if (!*block && is_foreign(v->key)) {
-        say(SAY_WARN, "the block %s has no effect here", name);
+        log_printf(LOG_WARN, "the block %s has no effect here", name);
         return 0;
     }
     const char *option = option_of(name);
@@ -237,13 +237,15 @@ static int check(const struct conf *c, struct err *e)
     const char *const signals[] = {c->kill_signal, c->reload_signal, c->exec_kill_signal,
                                    c->exec_reload_signal};
     const double threshold = strtod(c->vault_threshold, NULL);
+    enum log_level level = log_get_level();
 
     for (size_t i = 0; i < ARRAY_LEN(signals); i++)
         if (conf_signal(signals[i]) < 0)
             return err_set(e, ERR_CONFIG, "there is no signal '%s'", signals[i]);
-    if (*c->log_level && say_set_level(c->log_level) < 0)
+    if (*c->log_level && log_level_parse(LOG_CONSUL_TEMPLATE, c->log_level, &level) < 0)
         return err_set(e, ERR_CONFIG, "log level '%s': expected trace, debug, info, warn or err",
                        c->log_level);
+    log_set_level(level);
     if (!(threshold > 0 && threshold <= 1))
         return err_set(e, ERR_CONFIG, "lease_renewal_threshold: expected a part of 1, as 0.9");
     return *c->auth_method ? vault_check_method(c->auth_method, e) : 0;
@@ -259,7 +261,7 @@ int conf_finish(struct conf *c, struct opt_set *set, struct err *e)
         return r;
     for (const struct opt *o = conf_rows; o->name; o++)
         if (o->type == OPT_TYPE_IGNORED && opt_given(set, o->name))
-            say(SAY_WARN, "%s has no effect here: %s", o->name, o->help);
+            log_printf(LOG_WARN, "%s has no effect here: %s", o->name, o->help);
     /* Who writes the file renews the token in it. */
     if (*c->token_file && !c->agent && !opt_given(set, "vault-renew-token"))
         c->vault_renew = false;

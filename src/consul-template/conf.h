@@ -7,8 +7,8 @@
 #include <sys/types.h>
 
 #include "base/arena.h"
+#include "base/err.h"
 #include "base/opt.h"
-#include "consul-template/say.h"
 #include "wire/json/json.h"
 
 /* Exit codes of upstream. */
@@ -53,7 +53,13 @@ struct conf {
     char **configs, **templates;
     bool once, dry, version, help, parse_only;
     bool template_fatal, lookup_fatal, login_fatal;
-    struct say_conf log;
+    struct {
+        char *file; /* "": none */
+        uint64_t rotate_bytes, rotate_ns;
+        int64_t old_files;
+        bool syslog;
+        char *facility, *name;
+    } log;
     char *left, *right, *wait, *log_level, *pid_file, *kill_signal, *reload_signal;
     char *exec, *exec_kill_signal, *exec_reload_signal;
     uint64_t exec_splay_ns, exec_kill_timeout_ns, exec_timeout_ns;

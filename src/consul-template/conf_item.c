@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/gotext.h"
+#include "base/log.h"
 #include "consul-template/conf_value.h"
 
 #define COMMAND_NS (30 * NS_PER_S)
@@ -94,7 +95,7 @@ static int read_field(struct conf *c, struct item *it, const char *prefix, const
         return read_fields(c, it, "exec.", v, e);
     if (!*prefix)
         return err_set(e, ERR_CONFIG, "line %u: template: there is no setting '%s'", v->line, key);
-    say(SAY_WARN, "line %u: template: %s has no effect here", v->line, key);
+    log_printf(LOG_WARN, "line %u: template: %s has no effect here", v->line, key);
     return 0;
 }
 

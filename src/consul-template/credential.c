@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/utf8.h"
-#include "consul-template/say.h"
 
 static int keep(const char *path, struct slice line, struct buf *kept, struct err *e)
 {
@@ -31,7 +31,7 @@ int credential_read(const char *path, bool remove, struct buf *kept, struct err 
     const struct slice line = slice_trim(utf8_skip_mark(buf_slice(&text)), " \t\r\n");
     r = keep(path, line, kept, e);
     if (r >= 0 && line.n && remove && unlink(path) < 0)
-        say(SAY_WARN, "(vault) %s cannot be removed: %s", path, err_text(-errno));
+        log_printf(LOG_WARN, "(vault) %s cannot be removed: %s", path, err_text(-errno));
     buf_wipe(&text);
     return r;
 }

@@ -3,8 +3,8 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "etcd-client/follow.h"
-#include "consul-template/say.h"
 
 #define DIAL_NS      (3 * NS_PER_S)
 #define KEEPALIVE_NS (10 * NS_PER_S)
@@ -77,7 +77,7 @@ static bool look_at_file(struct dep *dep)
                    st.st_mtim.tv_nsec != dep->seen.st_mtim.tv_nsec;
 
     if (!there && !dep->version)
-        say(SAY_WARN, "(file) %s is not there yet", dep->label);
+        log_printf(LOG_WARN, "(file) %s is not there yet", dep->label);
     dep->ready = there;
     dep->seen = st;
     dep->version += changed || !dep->version;
@@ -255,7 +255,7 @@ int deps_wait(struct deps *d, uint64_t timeout_ns, int wake_fd)
     wait_ns = MIN(wait_ns, timeout_ns);
     int r = d->stale ? follow(d, &e) : 0;
     if (r < 0)
-        say(SAY_ERR, "(etcd) %s", e.msg);
+        log_printf(LOG_ERROR, "(etcd) %s", e.msg);
     if (r < 0 || !d->follow) {
         r = sleep_until(r < 0 ? MIN(wait_ns, NS_PER_S) : wait_ns, wake_fd);
         return r == -EINTR ? r : 0;
@@ -264,6 +264,6 @@ int deps_wait(struct deps *d, uint64_t timeout_ns, int wake_fd)
     if (follow_is_read(d->follow))
         set_ready(d);
     if (r < 0 && r != -EINTR && r != ERR_DEADLINE)
-        say(SAY_WARN, "(etcd) %s", e.msg);
+        log_printf(LOG_WARN, "(etcd) %s", e.msg);
     return r == -EINTR ? r : 0;
 }

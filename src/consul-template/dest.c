@@ -1,6 +1,7 @@
 #include "consul-template/dest.h"
 
 #include "base/file.h"
+#include "base/log.h"
 
 int dest_make_folder(const struct item *it, struct err *e)
 {
@@ -68,7 +69,7 @@ int dest_put(const struct item *it, struct slice content, struct err *e)
         return 0;
     int r = replace(it, content, old ? &st : NULL, e);
     if (r == 0)
-        say(SAY_INFO, "(runner) rendered \"%s\" => \"%s\"", it->source ? it->source : "(dynamic)",
-            it->label ?: it->dest);
+        log_printf(LOG_INFO, "(runner) rendered \"%s\" => \"%s\"",
+                   it->source ? it->source : "(dynamic)", it->label ?: it->dest);
     return r < 0 ? r : !same;
 }

@@ -1,3 +1,4 @@
+#include "base/log.h"
 #include "consul-template/agent_conf.h"
 
 /* Whatever stands in an agent's file is refused with words, or names a file for each sink. */
@@ -9,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct conf c;
 
     agent_conf_init(&c, &set);
-    say_set_level("err");
+    log_set_level(LOG_ERROR);
     int r = agent_conf_take(&c, &set, slice_of(data, size), &e);
     if (r == 0)
         r = agent_conf_finish(&c, &set, &e);

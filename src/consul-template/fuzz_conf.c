@@ -1,5 +1,5 @@
+#include "base/log.h"
 #include "consul-template/conf.h"
-#include "consul-template/say.h"
 
 /* Whatever stands in a file is refused with words, or names a text and a target for each template.
  */
@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct opt_set set;
     struct err e = {0};
 
-    say_set_level("err");
+    log_set_level(LOG_ERROR);
     arena_init(&c.arena, (size_t)16 << 20);
     opt_init(&set, conf_rows, &c, NULL);
     if (conf_take(&c, &set, slice_of(data, size), &e) < 0) {

@@ -1,9 +1,9 @@
 #include "consul-template/login.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/rng.h"
 #include "consul-template/credential.h"
-#include "consul-template/say.h"
 
 #define MEMORY_MAX  ((size_t)16 << 20) /* of the answers of one step */
 #define FILES_NS    NS_PER_S /* how often the token's file is looked at, and a sink tried again */
@@ -219,7 +219,7 @@ static int enter(struct login *l, struct err *e)
     l->failure = r < 0 ? *e : (struct err){0};
     if (r < 0)
         return r;
-    say(SAY_INFO, "(vault) took the new token");
+    log_printf(LOG_INFO, "(vault) took the new token");
     l->count++;
     l->next = RENEW;
     l->lease_ns = 0;
@@ -240,8 +240,8 @@ static int renew(struct login *l, struct err *e)
     if (r == ERR_UNAVAILABLE)
         return r;
     l->next_ns = UINT64_MAX;
-    say(SAY_DEBUG, "(vault) the token is %s%s", r < 0 ? "not renewed: " : "renewed",
-        r < 0 ? e->msg : "");
+    log_printf(LOG_DEBUG, "(vault) the token is %s%s", r < 0 ? "not renewed: " : "renewed",
+               r < 0 ? e->msg : "");
     const uint64_t left_ns =
         r < 0 ? 0 : plan_renewal(l, json_get_i64(json_get(answer, "auth"), "lease_duration", 0));
     if (!*l->conf->auth_method || left_ns > l->lease_ns / 2)
@@ -265,7 +265,7 @@ static void step(struct login *l)
     const uint64_t pause_ns = conf_pause_ns(l->conf, l->failures++);
     plan_within(l, now_ns() < l->end_ns ? MIN(pause_ns, l->lease_ns / 6) : pause_ns);
     if (!asker_is_ending(l->asker))
-        say(SAY_WARN, "(vault) %s (tried again later)", e.msg);
+        log_printf(LOG_WARN, "(vault) %s (tried again later)", e.msg);
 }
 
 static void tend_files(struct login *l)
@@ -279,7 +279,7 @@ static void tend_files(struct login *l)
     while (l->unwritten && credential_write(l->vault, &l->arena, l->unwritten, &e) == 0)
         l->unwritten = l->unwritten->next;
     if (l->unwritten)
-        say(SAY_ERR, "(vault) %s", e.msg);
+        log_printf(LOG_ERROR, "(vault) %s", e.msg);
     l->files_ns = l->unwritten || *l->conf->token_file ? now_ns() + FILES_NS : UINT64_MAX;
 }
 

@@ -3,8 +3,8 @@
  * line, configuration, templates and exit codes of upstream's consul-template 0.42.
  */
 #include "base/help.h"
+#include "base/log.h"
 #include "consul-template/runner.h"
-#include "consul-template/say.h"
 
 #define UPSTREAM "v0.42.1"
 
@@ -22,9 +22,9 @@ static int run(const struct conf *c)
 {
     struct err e = {0};
 
-    say(SAY_INFO, "consul-template " UPSTREAM " (stead " STEAD_VERSION ")");
+    log_printf(LOG_INFO, "consul-template " UPSTREAM " (stead " STEAD_VERSION ")");
     if (!c->nitems && !*c->exec)
-        say(SAY_WARN, "no template is given, so there is nothing to do");
+        log_printf(LOG_WARN, "no template is given, so there is nothing to do");
     int code = runner_run(c, &e);
     if (code != RUNNER_FAILED)
         return code == RUNNER_INTERRUPTED ? EXIT_INTERRUPTED : code;
@@ -37,6 +37,8 @@ int main(int argc, char **argv)
     struct conf c;
     struct opt_set set;
     struct err e = {0};
+
+    log_setup(LOG_WARN, LOG_CONSUL_TEMPLATE, STDERR_FILENO);
     int r = conf_read(&c, &set, argc, argv, &e);
     int code = r == 0 ? 0 : r == ERR_USAGE ? EXIT_FLAGS : EXIT_CONFIG;
 

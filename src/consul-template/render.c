@@ -3,9 +3,9 @@
 #include <fnmatch.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "consul-template/dest.h"
 #include "consul-template/pems.h"
-#include "consul-template/say.h"
 #include "template/regex.h"
 
 #define MEMORY_MAX ((size_t)1 << 30) /* of one execution */
@@ -172,7 +172,7 @@ int target_make(struct target *t, struct deps *d, bool dry, struct err *e)
     if (r == 0 && !run.missing)
         note_keys(t, &a, buf_slice(&out));
     if (run.missing) {
-        say(SAY_DEBUG, "(runner) %s waits for %zu things", t->item->dest, run.missing);
+        log_printf(LOG_DEBUG, "(runner) %s waits for %zu things", t->item->dest, run.missing);
         r = 0; /* an error may come from what is missing */
     } else if (r == 0 && dry) {
         printf("> %s\n%.*s", t->item->dest, (int)out.n, out.n ? (const char *)out.p : "");

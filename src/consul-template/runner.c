@@ -8,11 +8,13 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/log.h"
+#include "base/log_file.h"
+#include "base/log_syslog.h"
 #include "base/notify.h"
 #include "base/shell.h"
 #include "consul-template/child.h"
 #include "consul-template/render.h"
-#include "consul-template/say.h"
 
 #define OUTPUT_MAX (1u << 20) /* of a command */
 #define GO_ON      INT32_MIN  /* what came ends nothing */
@@ -121,7 +123,7 @@ static int make(struct runner *r, struct target *t, struct err *e)
     }
     if (made >= 0)
         return 0;
-    say(SAY_ERR, "(runner) %s", one.msg);
+    log_printf(LOG_ERROR, "(runner) %s", one.msg);
     const bool fatal = c->once || (t->item->fatal < 0 ? c->template_fatal : t->item->fatal);
     return fatal ? err_say(e, made, "%s", one.msg) : 0;
 }
@@ -182,7 +184,7 @@ static int run_command(struct runner *r, const struct item *it, struct err *e)
 {
     cleanup_buf struct buf out = {.max = OUTPUT_MAX};
 
-    say(SAY_INFO, "(runner) executing command \"%s\" from \"%s\"", it->command, it->dest);
+    log_printf(LOG_INFO, "(runner) executing command \"%s\" from \"%s\"", it->command, it->dest);
     int failure = shell_run(it->command, it->timeout_ns ?: UINT64_MAX, r->signals, &out, e);
     if (out.n)
         fwrite(out.p, 1, out.n, stdout);
@@ -206,7 +208,7 @@ static int run_commands(struct runner *r, struct err *e)
         if (ran == -EINTR)
             return ran;
         if (ran < 0) {
-            say(SAY_ERR, "(runner) %s", e->msg);
+            log_printf(LOG_ERROR, "(runner) %s", e->msg);
             failure = ran;
         }
         for (struct target *same = r->targets; same < r->targets + r->n; same++)
@@ -303,7 +305,7 @@ static int woken(struct runner *r)
     code = child_ended(&r->child);
     if (code < 0)
         return GO_ON;
-    say(SAY_INFO, "(child) ended with %d", code);
+    log_printf(LOG_INFO, "(child) ended with %d", code);
     return code;
 }
 
@@ -434,16 +436,32 @@ static int write_pid(const struct conf *c, struct err *e)
     return r < 0 ? err_set(e, r, "%s", c->pid_file) : 0;
 }
 
+static int open_log_outputs(const struct conf *c, struct log_file **ret_file, struct err *e)
+{
+    const struct log_file_conf file = {.path = c->log.file,
+                                       .default_name = "consul-template",
+                                       .rotation = LOG_ROTATE_CREATE,
+                                       .max_bytes = c->log.rotate_bytes,
+                                       .max_age_ns = c->log.rotate_ns,
+                                       .max_files = c->log.old_files};
+
+    if (c->log.syslog && log_syslog_open(c->log.name, c->log.facility, e) < 0)
+        return ERR_CONFIG;
+    return *file.path ? log_file_open(&file, clock_wall_ns(&clock_system), ret_file, e) : 0;
+}
+
 int runner_run(const struct conf *c, struct err *e)
 {
     cleanup_close int signals = catch_signals();
+    struct log_file *log_file = NULL;
     int code = RUNNER_FAILED;
 
-    if (say_open(&c->log, e) == 0 && write_pid(c, e) == 0) {
+    if (open_log_outputs(c, &log_file, e) == 0 && write_pid(c, e) == 0) {
         code = run(c, signals, e);
         if (*c->pid_file && code != RUNNER_RELOAD)
             unlink(c->pid_file);
     }
-    say_close();
+    log_file_close(log_file);
+    log_syslog_close();
     return code;
 }

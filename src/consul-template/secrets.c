@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/rng.h"
 #include "consul-template/pems.h"
-#include "consul-template/say.h"
 
 #define ANSWER_MAX ((size_t)64 << 20)
 
@@ -155,7 +155,7 @@ static bool renew_lease(struct secrets *s, struct secret *one, struct arena *a)
     if (vault_ask(s->vault, a, "PUT", "sys/leases/renew", body, &answer, &e) < 0 ||
         json_get_i64(answer, "lease_duration", 0) * 2 < one->lease_s)
         return false;
-    say(SAY_DEBUG, "(vault) renewed %s", one->label);
+    log_printf(LOG_DEBUG, "(vault) renewed %s", one->label);
     set_next(one, secret_wait_s(answer, s->default_s, s->threshold, 0, chance(s), &renew));
     return true;
 }
@@ -366,8 +366,8 @@ static void refresh(struct secrets *s, struct secret *one)
         free(take_ptr(&one->real_path)); /* the mount may come, or be shown to the next token */
         one->next_ns = now_ns() + pause / 2 + rng_below(&s->rng, pause / 2 + 1);
         one->failures++;
-        say(SAY_WARN, "(vault) %s%s", e.msg,
-            one->answer.n ? " (the last answer stays)" : " (asked again later)");
+        log_printf(LOG_WARN, "(vault) %s%s", e.msg,
+                   one->answer.n ? " (the last answer stays)" : " (asked again later)");
     }
     arena_reset_wipe(&a);
     arena_deinit(&a);

@@ -9,9 +9,9 @@
 #include "base/err.h"
 #include "vault/core/listener_conf.h"
 #include "vault/identity/lockout.h"
-#include "vault/server/log_file.h"
 #include "wire/json/json.h"
 
+#define LOG_FILE_AGE_S     (24 * 3600) /* unless configured */
 #define CONF_LISTENERS_MAX 16
 #define CONF_FILE_MAX      (1024 * 1024)
 #define CONF_HEADERS_MAX   16 /* that a listener adds to answers */
@@ -25,7 +25,10 @@ struct server_conf {
     int64_t default_ttl_s, max_ttl_s;
     bool ui, disable_mlock, raw_endpoint, introspection;
     const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
-    struct log_file_conf log_file; /* its path NULL: none */
+    struct {
+        const char *path; /* NULL: none */
+        int64_t bytes, age_s, files;
+    } log_file;
     struct lockout_rules lockout[LOCKOUT_METHODS];
     unsigned lockout_said[LOCKOUT_METHODS]; /* a bit for each key said of the method, not of all */
     struct json *sanitized;                 /* for sys/config/state/sanitized */

@@ -1,6 +1,6 @@
 vault_sources += files('answer.c', 'conf.c', 'conf_listener.c', 'dev.c', 'engines.c', 'front.c', 'heap.c', 'listener.c',
-  'log_file.c', 'server_main.c', 'upload.c', 'vault.c', 'way.c')
-foreach name : ['answer', 'bounds', 'clear', 'conf', 'front', 'heap', 'judge', 'listener', 'log_file', 'scale', 'way', 'zero_free']
+  'server_main.c', 'upload.c', 'vault.c', 'way.c')
+foreach name : ['answer', 'bounds', 'clear', 'conf', 'front', 'heap', 'judge', 'listener', 'scale', 'way', 'zero_free']
   vault_tests += [[name, files('test_' + name + '.c')]]
 endforeach
 foreach name : ['answers', 'conf', 'field', 'given']

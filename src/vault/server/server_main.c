@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/log_file.h"
 #include "base/map_fault.h"
 #include "base/notify.h"
 #include "base/opt.h"
@@ -143,7 +144,7 @@ static void on_log_tick(uv_timer_t *t)
 {
     struct daemon *d = t->data;
 
-    log_file_turn(d->log_file, clock_wall_ns(&clock_system));
+    log_file_rotate(d->log_file, clock_wall_ns(&clock_system));
 }
 
 static void reload(struct daemon *d)
@@ -245,16 +246,21 @@ static int read_settings(struct daemon *d, struct err *e)
 static int set_up_log(struct daemon *d, struct err *e)
 {
     const char *name = d->conf.log_level, *format = d->conf.log_format;
+    const struct log_file_conf file = {.path = d->conf.log_file.path,
+                                       .default_name = "vault",
+                                       .rotation = LOG_ROTATE_RENAME,
+                                       .max_bytes = (uint64_t)d->conf.log_file.bytes,
+                                       .max_age_ns = (uint64_t)d->conf.log_file.age_s * NS_PER_S,
+                                       .max_files = d->conf.log_file.files};
     enum log_level level = LOG_INFO;
 
     if (name && !strcmp(name, "trace"))
         level = LOG_DEBUG;
-    else if (name && log_level_parse(name, &level) < 0)
+    else if (name && log_level_parse(LOG_KV, name, &level) < 0)
         return err_set(e, ERR_CONFIG, "log_level '%s': expected trace, debug, info, warn or error",
                        name);
     log_setup(level, format && !strcmp(format, "json") ? LOG_JSON : LOG_KV, STDERR_FILENO);
-    if (d->conf.log_file.path &&
-        log_file_open(&d->conf.log_file, clock_wall_ns(&clock_system), &d->log_file, e) < 0)
+    if (file.path && log_file_open(&file, clock_wall_ns(&clock_system), &d->log_file, e) < 0)
         return ERR_CONFIG;
     json_each (w, d->conf.warnings)
         log_warn("config", (const char *)w->text.p);

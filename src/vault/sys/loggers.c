@@ -20,7 +20,7 @@ static int level_of(const char *name, enum log_level *ret)
     for (size_t i = 0; i < ARRAY_LEN(more); i++)
         if (!strcmp(name, more[i].name))
             return *ret = more[i].level, 0;
-    return log_level_parse(name, ret) == 0 && *ret <= LOG_ERROR ? 0 : -EINVAL;
+    return log_level_parse(LOG_KV, name, ret) == 0 && *ret <= LOG_ERROR ? 0 : -EINVAL;
 }
 
 static int parse_level(struct request *rq, enum log_level *ret)

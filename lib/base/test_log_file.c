@@ -10,14 +10,15 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
-#include "vault/server/log_file.h"
+#include "base/log_file.h"
 
 static char dir[64];
 
 static int setup(void **state)
 {
-    snprintf(dir, sizeof dir, "/tmp/test_log_file_XXXXXX");
+    (void)snprintf(dir, sizeof dir, "/tmp/test_log_file_XXXXXX");
     log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     return mkdtemp(dir) ? 0 : -1;
 }
@@ -28,6 +29,7 @@ static int count(bool remove)
     DIR *d = opendir(dir);
     int n = 0;
 
+    assert(d);
     for (struct dirent *i = readdir(d); i; i = readdir(d)) {
         cleanup_free char *path = xasprintf("%s/%s", dir, i->d_name);
         if (i->d_name[0] == '.')
@@ -57,7 +59,8 @@ static off_t size_of(const char *name)
 static struct log_file *open_at(const char *name, int64_t bytes, int64_t files)
 {
     cleanup_free char *path = xasprintf("%s/%s", dir, name);
-    struct log_file_conf c = {path, bytes, 60, files};
+    struct log_file_conf c = {path,          "vault", LOG_ROTATE_RENAME, (uint64_t)bytes,
+                              60 * NS_PER_S, files};
     struct log_file *f;
     struct err e;
 
@@ -79,7 +82,7 @@ static void lines_go_to_the_file_until_it_is_closed(void **state)
         log_info("test", "another");
         assert_int_equal(size_of(names[i][1]), n);
     }
-    struct log_file_conf c = {"/nowhere/at/all", 0, 1, 0};
+    struct log_file_conf c = {.path = "/nowhere/at/all", .default_name = "vault"};
     struct log_file *f;
     struct err e;
     assert_int_equal(log_file_open(&c, 0, &f, &e), -ENOENT);
@@ -90,20 +93,20 @@ static void a_file_that_is_full_or_old_is_put_away(void **state)
 {
     struct log_file *f = open_at("v.log", 100, 0);
 
-    log_file_turn(f, 100 * NS_PER_S); /* old, but there is nothing in it */
+    log_file_rotate(f, 100 * NS_PER_S); /* old, but there is nothing in it */
     assert_int_equal(count(false), 1);
     log_info("test", "a");
-    log_file_turn(f, 2 * NS_PER_S);
+    log_file_rotate(f, 2 * NS_PER_S);
     assert_int_equal(count(false), 1);
     log_info("test", "a line that makes more than a hundred bytes, together with the other one");
-    log_file_turn(f, 3 * NS_PER_S);
+    log_file_rotate(f, 3 * NS_PER_S);
     assert_int_equal(size_of("v.log"), 0);
-    assert_true(size_of("v-3000000000.log") > 100);
+    assert_true(size_of("v-0000000003000000000.log") > 100);
     log_info("test", "b");
-    log_file_turn(f, 63 * NS_PER_S);
+    log_file_rotate(f, 63 * NS_PER_S);
     assert_int_equal(count(false), 2);
-    log_file_turn(f, 64 * NS_PER_S);
-    assert_true(size_of("v-64000000000.log") > 0);
+    log_file_rotate(f, 64 * NS_PER_S);
+    assert_true(size_of("v-0000000064000000000.log") > 0);
     log_file_close(f);
 }
 
@@ -113,14 +116,15 @@ static void the_newest_old_files_are_kept(void **state)
 
     for (uint64_t s = 8; s < 13; s++) {
         log_info("test", "a line");
-        log_file_turn(f, s * NS_PER_S);
+        log_file_rotate(f, s * NS_PER_S);
     }
     assert_int_equal(count(false), 3);
-    assert_true(size_of("v-11000000000.log") > 0 && size_of("v-12000000000.log") > 0);
+    assert_true(size_of("v-0000000011000000000.log") > 0 &&
+                size_of("v-0000000012000000000.log") > 0);
     log_file_close(f);
     f = open_at("v.log", 1, -1);
     log_info("test", "a line");
-    log_file_turn(f, 13 * NS_PER_S);
+    log_file_rotate(f, 13 * NS_PER_S);
     assert_int_equal(count(false), 1);
     log_file_close(f);
 }
@@ -128,15 +132,15 @@ static void the_newest_old_files_are_kept(void **state)
 static void a_file_that_cannot_be_put_away_is_left_for_an_hour(void **state)
 {
     struct log_file *f = open_at("v.log", 1, 0);
-    cleanup_free char *in_its_way = xasprintf("%s/v-2000000000.log", dir);
+    cleanup_free char *in_its_way = xasprintf("%s/v-0000000002000000000.log", dir);
 
     assert_int_equal(mkdir(in_its_way, 0700), 0);
     log_info("test", "a line");
-    log_file_turn(f, 2 * NS_PER_S);
-    log_file_turn(f, 3601 * NS_PER_S);
+    log_file_rotate(f, 2 * NS_PER_S);
+    log_file_rotate(f, 3601 * NS_PER_S);
     assert_int_equal(rmdir(in_its_way), 0);
     assert_int_equal(count(false), 1);
-    log_file_turn(f, 3602 * NS_PER_S);
+    log_file_rotate(f, 3602 * NS_PER_S);
     assert_int_equal(count(false), 2);
     log_file_close(f);
 }
@@ -155,6 +159,51 @@ static void somebody_else_may_move_the_file(void **state)
     log_file_close(f);
 }
 
+static void files_of_others_are_not_removed(void **state)
+{
+    static const char *const names[] = {"v-2024.log", "v-0000000001000000000.log.gz",
+                                        "w-0000000001000000000.log"};
+    struct log_file *f = open_at("v.log", 1, -1);
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        cleanup_free char *path = xasprintf("%s/%s", dir, names[i]);
+        assert_int_equal(file_write(AT_FDCWD, path, SLICE_EMPTY, 0600), 0);
+    }
+    log_info("test", "a line");
+    log_file_rotate(f, 2 * NS_PER_S);
+    assert_int_equal(size_of("v.log"), 0);
+    assert_int_equal(count(false), 1 + ARRAY_LEN(names));
+    log_file_close(f);
+}
+
+static void the_log_creates_the_next_file_before_a_line(void **state)
+{
+    static const struct {
+        uint64_t max_bytes, max_age_ns;
+        int64_t max_files;
+        int files;
+    } cases[] = {
+        {0, 0, 0, 1}, {1, 0, 0, 4}, {1, 0, 2, 3}, {1, 0, -1, 1}, {0, 3600 * NS_PER_S, 0, 2}};
+    cleanup_free char *path = xasprintf("%s/", dir);
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct log_file_conf c = {path,
+                                        "c",
+                                        LOG_ROTATE_CREATE,
+                                        cases[i].max_bytes,
+                                        cases[i].max_age_ns,
+                                        cases[i].max_files};
+        struct log_file *f;
+
+        assert_int_equal(log_file_open(&c, NS_PER_S, &f, NULL), 0);
+        assert_int_equal(size_of("c-0000000001000000000.log"), 0);
+        for (int n = 0; n < 4; n++)
+            log_info("test", "a line");
+        log_file_close(f);
+        assert_int_equal(count(true), cases[i].files);
+    }
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -164,6 +213,8 @@ int main(void)
         T(the_newest_old_files_are_kept),
         T(a_file_that_cannot_be_put_away_is_left_for_an_hour),
         T(somebody_else_may_move_the_file),
+        T(files_of_others_are_not_removed),
+        T(the_log_creates_the_next_file_before_a_line),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
