@@ -83,7 +83,7 @@ class Root:
         self.dir.mkdir()
         run("cp", "-a", "--reflink=auto", kept / "root", self.path)
         shutil.copy("/etc/resolv.conf", self.path / "etc/")
-        self.enter = ["bash", "-c", 'source scripts/clean-root && in_root "$0" "${*@Q}"', str(self.dir),
+        self.enter = ["bash", "-c", 'source scripts/clean-root && in_root "$0" "${*@Q}" online', str(self.dir),
                       "env", *(f"{name}={value}" for name, value in ENV.items())]
 
     def sh(self, script, **kw):
