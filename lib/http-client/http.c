@@ -2,61 +2,24 @@
 
 #include <strings.h>
 
-#include "http-client/libcurl.h"
+#include "http-client/http_session.h"
 
 /* Go's client waits one to one and a half seconds between attempts. */
 #define RETRY_WAIT_US 1000000
 
 struct http {
     struct http_conf conf;
-    CURL *curl;
+    struct http_session *session;
     char *base;
     char *connect_to; /* "name:port:host:port", when the certificate bears another name */
-    char error[CURL_ERROR_SIZE];
-    struct buf *body;
-    FILE *to;
-    char *location;
+    const char *unix_socket;
 };
 
-static size_t take_body(char *p, size_t size, size_t n, void *ctx)
-{
-    struct http *h = ctx;
-    long status = 0;
-
-    if (h->to)
-        libcurl.easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status >= 200 && status < 300)
-        return fwrite(p, size, n, h->to) == n && fflush(h->to) == 0 ? size * n : 0;
-    return buf_append(h->body, p, size * n) < 0 ? 0 : size * n;
-}
-
-static size_t take_header(char *p, size_t size, size_t n, void *ctx)
-{
-    static const char name[] = "location:";
-    struct http *h = ctx;
-    size_t len = size * n, at = sizeof name - 1;
-
-    if (len > at && strncasecmp(p, name, at) == 0) {
-        while (at < len && p[at] == ' ')
-            at++;
-        while (len > at && (p[len - 1] == '\r' || p[len - 1] == '\n'))
-            len--;
-        free(h->location);
-        h->location = xasprintf("%.*s", (int)(len - at), p + at);
-    }
-    return size * n;
-}
-
-static bool gives_up(const struct http *h)
-{
-    return h->conf.gives_up && h->conf.gives_up(h->conf.ctx);
-}
-
-static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
-                       curl_off_t sent)
-{
-    return gives_up(ctx);
-}
+/* Where the body of a response goes. */
+struct sink {
+    FILE *file; /* for a status 2xx, if it is not NULL */
+    struct buf *body;
+};
 
 static bool is_https(const char *url)
 {
@@ -83,69 +46,12 @@ static void use_server_name(struct http *h)
     h->base = base;
 }
 
-/* Whoever names an authority trusts no other: the system's are left out, which libcurl would add.
- */
-static void set_authorities(struct http *h)
-{
-    const struct http_conf *c = &h->conf;
-
-    if (!c->ca_bytes && !c->ca_cert && !c->ca_path)
-        return;
-    libcurl.easy_setopt(h->curl, CURLOPT_CAINFO, NULL);
-    libcurl.easy_setopt(h->curl, CURLOPT_CAPATH, c->ca_path);
-    if (c->ca_bytes) {
-        struct curl_blob blob = {(void *)(uintptr_t)c->ca_bytes, strlen(c->ca_bytes),
-                                 CURL_BLOB_COPY};
-        libcurl.easy_setopt(h->curl, CURLOPT_CAINFO_BLOB, &blob);
-    } else if (c->ca_cert) {
-        libcurl.easy_setopt(h->curl, CURLOPT_CAINFO, c->ca_cert);
-    }
-}
-
-static void set_tls(struct http *h)
-{
-    const struct http_conf *c = &h->conf;
-
-    libcurl.easy_setopt(h->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-    set_authorities(h);
-    if (c->client_cert)
-        libcurl.easy_setopt(h->curl, CURLOPT_SSLCERT, c->client_cert);
-    if (c->client_key)
-        libcurl.easy_setopt(h->curl, CURLOPT_SSLKEY, c->client_key);
-    if (c->skip_verify) {
-        libcurl.easy_setopt(h->curl, CURLOPT_SSL_VERIFYPEER, 0L);
-        libcurl.easy_setopt(h->curl, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
-}
-
-static void set_up(struct http *h)
-{
-    libcurl.easy_setopt(h->curl, CURLOPT_ERRORBUFFER, h->error);
-    libcurl.easy_setopt(h->curl, CURLOPT_NOSIGNAL, 1L);
-    libcurl.easy_setopt(h->curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    libcurl.easy_setopt(h->curl, CURLOPT_FOLLOWLOCATION, 0L);
-    libcurl.easy_setopt(h->curl, CURLOPT_PATH_AS_IS, 1L); /* the server refuses "..", not we */
-    libcurl.easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, (long)h->conf.timeout_ms);
-    libcurl.easy_setopt(h->curl, CURLOPT_WRITEFUNCTION, take_body);
-    libcurl.easy_setopt(h->curl, CURLOPT_WRITEDATA, h);
-    libcurl.easy_setopt(h->curl, CURLOPT_HEADERFUNCTION, take_header);
-    libcurl.easy_setopt(h->curl, CURLOPT_HEADERDATA, h);
-    if (h->conf.proxy)
-        libcurl.easy_setopt(h->curl, CURLOPT_PROXY, h->conf.proxy);
-    if (h->conf.gives_up) {
-        libcurl.easy_setopt(h->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-        libcurl.easy_setopt(h->curl, CURLOPT_XFERINFODATA, h);
-        libcurl.easy_setopt(h->curl, CURLOPT_NOPROGRESS, 0L);
-    }
-    set_tls(h);
-}
-
 static int set_address(struct http *h, struct err *e)
 {
     const char *a = h->conf.address;
 
     if (strncmp(a, "unix://", 7) == 0) {
-        libcurl.easy_setopt(h->curl, CURLOPT_UNIX_SOCKET_PATH, a + 7);
+        h->unix_socket = a + 7;
         h->base = xstrdup("http://localhost");
         return 0;
     }
@@ -162,24 +68,40 @@ static int set_address(struct http *h, struct err *e)
     return 0;
 }
 
+static int open_session(struct http *h, struct err *e)
+{
+    const struct http_conf *c = &h->conf;
+    const struct http_session_conf conf = {
+        .redirects = c->follow ? &http_redirects_vault : NULL,
+        .path_as_is = true,
+        .proxy = c->proxy,
+        .unix_socket = h->unix_socket,
+        .connect_to = h->connect_to,
+        .ca_pem = slice_str(c->ca_bytes),
+        .ca_file = c->ca_cert,
+        .ca_dir = c->ca_path,
+        .client_cert = c->client_cert,
+        .client_key = c->client_key,
+        .skip_verify = c->skip_verify,
+        .cancelled = c->gives_up,
+        .ctx = c->ctx,
+    };
+
+    return http_session_new(&conf, &h->session, e);
+}
+
 int http_new(const struct http_conf *conf, struct http **ret, struct err *e)
 {
-    if (libcurl_load(e) < 0)
-        return ERR_CONFIG;
     struct http *h = xcalloc(1, sizeof *h);
 
     h->conf = *conf;
-    h->curl = libcurl.easy_init();
-    if (!h->curl) {
-        free(h);
-        return err_set(e, -ENOMEM, "libcurl");
-    }
     int r = set_address(h, e);
+    if (r == 0)
+        r = open_session(h, e);
     if (r < 0) {
         http_free(h);
         return r;
     }
-    set_up(h);
     *ret = h;
     return 0;
 }
@@ -188,10 +110,9 @@ void http_free(struct http *h)
 {
     if (!h)
         return;
-    libcurl.easy_cleanup(h->curl);
+    http_session_free(h->session);
     free(h->base);
     free(h->connect_to);
-    free(h->location);
     free(h);
 }
 
@@ -200,28 +121,16 @@ const char *http_base(const struct http *h)
     return h->base;
 }
 
-/* PUT and POST without a body still say Content-Length: 0. */
-static void set_body(struct http *h, const struct http_request *rq)
+static int take_body(struct http_transfer *t, struct slice piece, struct err *e)
 {
-    if (rq->body.p || rq->method[0] == 'P') {
-        libcurl.easy_setopt(h->curl, CURLOPT_POSTFIELDS,
-                            rq->body.p ? (const char *)rq->body.p : "");
-        libcurl.easy_setopt(h->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)rq->body.n);
-    } else {
-        libcurl.easy_setopt(h->curl, CURLOPT_HTTPGET, 1L);
-    }
-    libcurl.easy_setopt(h->curl, CURLOPT_CUSTOMREQUEST, rq->method);
-}
+    const struct sink *sink = http_transfer_user(t);
+    const unsigned status = http_transfer_result(t)->status;
+    const bool taken =
+        sink->file && status >= 200 && status < 300
+            ? fwrite(piece.p, 1, piece.n, sink->file) == piece.n && fflush(sink->file) == 0
+            : buf_append_slice(sink->body, piece) == 0;
 
-static struct curl_slist *header_list(const struct http_request *rq)
-{
-    struct curl_slist *list = NULL;
-
-    for (const char *const *line = rq->headers; line && *line; line++)
-        list = libcurl.slist_append(list, *line);
-    /* libcurl would wait for a 100 before a larger body, and call every body a form. */
-    list = libcurl.slist_append(list, "Expect:");
-    return rq->body.p ? list : libcurl.slist_append(list, "Content-Type:");
+    return taken ? 0 : err_say(e, ERR_UNAVAILABLE, "Failure writing output to destination");
 }
 
 /* Upstream's words for a failed exchange begin with the verb as Go writes it: Get "URL": why. */
@@ -235,82 +144,57 @@ static int no_answer(const struct http_request *rq, const char *url, const char 
     return err_set(e, ERR_UNAVAILABLE, "%s \"%s\": %s", verb, url, why);
 }
 
-static int perform(struct http *h, const struct http_request *rq, struct http_reply *ret,
-                   struct err *e)
+static bool worth_retrying(int r, const struct http_result *result)
 {
-    struct curl_slist *headers = header_list(rq);
-    struct curl_slist *connect = h->connect_to ? libcurl.slist_append(NULL, h->connect_to) : NULL;
-    long status = 0;
-
-    libcurl.easy_setopt(h->curl, CURLOPT_CONNECT_TO, connect);
-    libcurl.easy_setopt(h->curl, CURLOPT_URL, ret->url);
-    libcurl.easy_setopt(h->curl, CURLOPT_HTTPHEADER, headers);
-    set_body(h, rq);
-    h->body = &ret->body;
-    h->to = rq->to;
-    libcurl.easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, rq->patient ? 0L : (long)h->conf.timeout_ms);
-    h->error[0] = 0;
-    CURLcode code = libcurl.easy_perform(h->curl);
-    libcurl.easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &status);
-    libcurl.easy_setopt(h->curl, CURLOPT_HTTPHEADER, NULL);
-    libcurl.slist_free_all(headers);
-    libcurl.slist_free_all(connect);
-    ret->status = (unsigned)status;
-    if (code == CURLE_OK)
-        return 0;
-    return no_answer(rq, ret->url, h->error[0] ? h->error : libcurl.easy_strerror(code), e);
+    if (r < 0)
+        return !result->refused;
+    return result->status == 412 || (result->status >= 500 && result->status != 501);
 }
 
-static bool worth_retrying(int r, unsigned status)
+/* Repeats the last request until it succeeds or the retries are used up. The server to which a
+ * redirect leads gets the full number of retries. */
+static int run(const struct http_conf *c, struct http_transfer *t, struct buf *body, struct err *e)
 {
-    return r < 0 || status == 412 || (status >= 500 && status != 501);
-}
+    const struct http_result *result = http_transfer_result(t);
 
-/* The same request until it is answered or the retries are used up. */
-static int attempt(struct http *h, const struct http_request *rq, struct http_reply *ret,
-                   struct err *e)
-{
-    for (unsigned tries = 0;; tries++) {
-        buf_clear(&ret->body);
-        free(take_ptr(&h->location));
-        int r = perform(h, rq, ret, e);
-        if (tries >= h->conf.retries || !worth_retrying(r, ret->status) || gives_up(h))
+    for (unsigned retries = 0;; retries++) {
+        const unsigned redirects = result->redirects;
+        buf_clear(body);
+        int r = http_transfer_run(t, e);
+        if (result->redirects > redirects)
+            retries = 0;
+        if (retries >= c->retries || !worth_retrying(r, result) ||
+            (c->gives_up && c->gives_up(c->ctx)))
             return r;
         usleep(RETRY_WAIT_US);
     }
 }
 
-static bool is_redirect(const struct http *h, unsigned status)
-{
-    return h->conf.follow && h->location && (status == 301 || status == 302 || status == 307);
-}
-
-static int follow(struct http *h, const struct http_request *rq, struct http_reply *ret,
-                  struct err *e)
-{
-    char *to = take_ptr(&h->location);
-
-    if (to[0] == '/') {
-        char *full = xasprintf("%s%s", h->base, to);
-        free(to);
-        to = full;
-    }
-    if (is_https(ret->url) && !is_https(to)) {
-        int r = err_set(e, ERR_USAGE, "redirect would cause protocol downgrade (%s)", to);
-        free(to);
-        return r;
-    }
-    free(ret->url);
-    ret->url = to;
-    return attempt(h, rq, ret, e);
-}
-
 int http_send(struct http *h, const struct http_request *rq, struct http_reply *ret, struct err *e)
 {
-    *ret = (struct http_reply){.url = xasprintf("%s%s", h->base, rq->target)};
+    cleanup_free char *url = xasprintf("%s%s", h->base, rq->target);
+    struct sink sink = {rq->to, &ret->body};
+    const struct http_transfer_conf conf = {
+        .method = rq->method,
+        .url = url,
+        .headers = rq->headers,
+        .body = rq->body,
+        .timeout_ms = rq->patient ? 0 : h->conf.timeout_ms,
+        .on_body = take_body,
+        .user = &sink,
+    };
+    struct http_transfer *t = http_transfer_new(h->session, &conf);
+    const struct http_result *result = http_transfer_result(t);
+    struct err why = {0};
+
     buf_init(&ret->body, HTTP_BODY_MAX);
-    int r = attempt(h, rq, ret, e);
-    if (r == 0 && is_redirect(h, ret->status))
-        r = follow(h, rq, ret, e);
+    int r = run(&h->conf, t, &ret->body, &why);
+    ret->status = result->status;
+    ret->url = xstrdup(result->url);
+    if (result->refused && is_https(result->url))
+        r = err_set(e, ERR_USAGE, "redirect would cause protocol downgrade (%s)", result->refused);
+    else if (r < 0)
+        r = no_answer(rq, ret->url, why.msg, e);
+    http_transfer_free(t);
     return r;
 }

@@ -1,9 +1,10 @@
 /*
- * http: one request, one answer, over libcurl. Follows one redirect with the body and all headers,
- * never from https down to http; waits and tries again on 412 and 5xx where asked to.
+ * http: requests to the API of one server, over the blocking client (http_session.h), with the
+ * whole response in memory. It can follow a redirect as Vault's clients do (http_redirects_vault),
+ * and try again after a failure, a status 412 or a status 5xx.
  */
-#ifndef FETCH_HTTP_H
-#define FETCH_HTTP_H
+#ifndef HTTP_CLIENT_HTTP_H
+#define HTTP_CLIENT_HTTP_H
 
 #include <stdio.h>
 

@@ -16,6 +16,8 @@ static void load(void)
 #undef X
     if (!good)
         err_say(&failure, ERR_CONFIG, "libcurl is needed for this: %s", dlerror());
+    else if (libcurl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+        err_say(&failure, ERR_CONFIG, "libcurl does not start");
 }
 
 int libcurl_load(struct err *e)

@@ -2,19 +2,23 @@
  * libcurl: loaded when it is first needed. It brings some thirty libraries along, which a confd or
  * locksmithd that asks only etcd would carry for nothing.
  */
-#ifndef FETCH_LIBCURL_H
-#define FETCH_LIBCURL_H
+#ifndef HTTP_CLIENT_LIBCURL_H
+#define HTTP_CLIENT_LIBCURL_H
 
 #define CURL_DISABLE_TYPECHECK /* its macros know the functions by their own names only */
 #include <curl/curl.h>
 
 #include "base/err.h"
 
-#define LIBCURL_FUNCTIONS(X)                                                                       \
-    X(easy_init)                                                                                   \
-    X(easy_cleanup)                                                                                \
-    X(easy_setopt)                                                                                 \
-    X(easy_getinfo) X(easy_perform) X(easy_strerror) X(slist_append) X(slist_free_all)
+/* clang-format off */
+#define LIBCURL_FUNCTIONS(X) \
+    X(global_init) X(free) X(easy_init) X(easy_reset) \
+    X(easy_cleanup) X(easy_setopt) X(easy_getinfo) X(easy_header) \
+    X(easy_strerror) X(multi_init) X(multi_cleanup) X(multi_add_handle) \
+    X(multi_remove_handle) X(multi_perform) X(multi_poll) X(multi_info_read) \
+    X(slist_append) X(slist_free_all) X(url) X(url_dup) \
+    X(url_cleanup) X(url_get) X(url_set)
+/* clang-format on */
 
 /* curl_easy_init is libcurl.easy_init, once libcurl_load has succeeded. */
 extern struct libcurl {
@@ -23,7 +27,8 @@ extern struct libcurl {
 #undef X
 } libcurl;
 
-/* From any thread, any number of times. 0, or ERR_CONFIG: it is not installed. */
+/* From any thread, any number of times. 0, or ERR_CONFIG: it is not installed, or does not start.
+ */
 int libcurl_load(struct err *e);
 
 #endif

@@ -52,12 +52,12 @@ static int add_keys(const struct rkt *r, const struct trust_flags *f, int argc, 
     const struct review how = {
         .prefix = f->root ? NULL : f->prefix, .skip = f->skip_review, .out = stdout};
     const char **keys = (const char **)(uintptr_t)argv;
-    cleanup_http struct http *h = NULL;
+    cleanup_http_session struct http_session *h = NULL;
     size_t n = (size_t)argc;
 
     /* What holds for images does not for keys. */
     mine.insecure = f->allow_http ? r->insecure | INSECURE_HTTP : r->insecure & ~INSECURE_HTTP;
-    int result = http_open(&mine, &h, e);
+    int result = download_open(&mine, &h, e);
     if (result == 0 && !n) {
         result = review_discover(&mine, h, a, f->prefix, &keys, e);
         while (result == 0 && keys[n])

@@ -75,15 +75,16 @@ int aci_fetch_file(struct fetcher *f, const char *path, char ret_key[static IMAG
 /* ---- URLs ---- */
 
 /* Credentials of a host, as auth.d has them. */
-static void identify(struct fetcher *f, struct transfer *t, char **to_free)
+static void identify(struct fetcher *f, struct http_download *t, char **to_free)
 {
-    const char *host = strstr(t->url, "://") + 3;
-    cleanup_free char *copy = xasprintf("%.*s", (int)strcspn(host, "/?#"), host);
+    const struct slice host = http_download_host(t);
+    cleanup_free char *copy = xasprintf("%.*s", (int)host.n, (const char *)host.p);
     const struct auth *auth = auth_find(&f->config.domains, copy);
 
     *to_free = auth ? auth_header(auth) : NULL;
     t->authorization = *to_free;
-    t->aws = auth && auth->type == AUTH_AWS ? auth : NULL;
+    if (auth && auth->type == AUTH_AWS)
+        t->aws = (struct http_aws_key){auth->user, auth->password, auth->region};
 }
 
 static void forget(char *authorization)
@@ -96,16 +97,16 @@ static void forget(char *authorization)
 static int get_signature(struct fetcher *f, const char *url, struct buf *out, bool *ret_later,
                          struct err *e)
 {
-    struct transfer t = {.url = url, .any_status = true, .arena = &f->arena};
+    struct http_download t = {.url = url, .any_status = true, .arena = &f->arena};
     char *authorization;
 
     fetcher_note(f, false, "downloading signature from %s", url);
     identify(f, &t, &authorization);
-    int r = http_get(f->http, &t, out, e);
+    int r = download_get(f->http, &t, out, e);
     forget(authorization);
     *ret_later = r == 0 && t.status == 202;
     if (r == 0 && !*ret_later && t.status != 200)
-        r = http_status(&t, e);
+        r = download_status_error(&t, e);
     if (r == 0 && !*ret_later && !out->n)
         r = err_set(e, ERR_MALFORMED, "it is empty");
     return r < 0 ? err_wrap(e, r,
@@ -136,31 +137,31 @@ static int take_signature(struct fetcher *f, const char *url, const char *given,
 }
 
 static int get_image(struct fetcher *f, const char *url, struct partial *part,
-                     const struct memory *known, struct transfer *t, struct err *e)
+                     const struct memory *known, struct http_download *t, struct err *e)
 {
     char *authorization;
 
     fetcher_note(f, false, "remote fetching from URL \"%s\"", url);
-    *t = (struct transfer){.url = url,
-                           .if_none_match = known->version,
-                           .if_range = part->validator,
-                           .may_change = true,
-                           .label = "ACI",
-                           .done = part->have,
-                           .max = ACI_MAX,
-                           .arena = &f->arena,
-                           .ctx = part,
-                           .write = partial_write};
+    *t = (struct http_download){.url = url,
+                                .if_none_match = known->version,
+                                .if_range = part->validator,
+                                .may_change = true,
+                                .label = "ACI",
+                                .done = part->have,
+                                .max = ACI_MAX,
+                                .arena = &f->arena,
+                                .ctx = part,
+                                .write = partial_write};
     identify(f, t, &authorization);
-    int r = http_run(f->http, t, 1, e);
+    int r = download_run(f->http, t, 1, e);
     forget(authorization);
     if (r == 0 && t->status != 304 && ftruncate(part->fd, (off_t)t->done) < 0)
         r = err_set(e, -errno, "end the download");
     return r;
 }
 
-static int remember(struct fetcher *f, const char *url, const struct transfer *t, const char *key,
-                    const char *version, struct err *e)
+static int remember(struct fetcher *f, const char *url, const struct http_download *t,
+                    const char *key, const char *version, struct err *e)
 {
     struct memory m = {.version = t->etag ? t->etag : version,
                        .fresh_until_s = clock_wall_ns(&clock_system) / NS_PER_S + t->max_age_s};
@@ -195,7 +196,7 @@ static int fetch_locked(struct fetcher *f, const char *url, const char *given,
 {
     cleanup_buf struct buf signature;
     struct memory known;
-    struct transfer t;
+    struct http_download t;
     bool enough, later;
 
     buf_init(&signature, PGP_SIGNATURE_MAX);
@@ -225,7 +226,7 @@ int aci_fetch_url(struct fetcher *f, const char *url, const char *signature,
     struct memory known;
     struct partial part;
     bool enough, keep = false;
-    int r = http_allowed(f->rkt, url, e);
+    int r = download_allowed(f->rkt, url, e);
 
     if (r < 0)
         return r;

@@ -15,7 +15,7 @@ static int offer_keys(struct fetcher *f, const char *name, struct err *e)
 {
     const struct rkt strict = review_rkt(f->rkt);
     const struct review how = {.prefix = name, .terminal_only = true, .out = stderr};
-    cleanup_http struct http *h = NULL;
+    cleanup_http_session struct http_session *h = NULL;
     struct trusted_keys keys;
     const char **urls;
     size_t n = 0;
@@ -23,7 +23,7 @@ static int offer_keys(struct fetcher *f, const char *name, struct err *e)
 
     if (r < 0 || keys.n)
         return r;
-    r = http_open(&strict, &h, e);
+    r = download_open(&strict, &h, e);
     if (r == 0)
         r = review_discover(&strict, h, &f->arena, name, &urls, e);
     while (r == 0 && urls[n])

@@ -1,14 +1,14 @@
 #include "rkt/fetch/discover.h"
 
 /* One page. The count of what it names; a page that is not there names nothing. */
-static int ask_page(struct http *h, struct arena *a, const char *url, const char *kind,
+static int ask_page(struct http_session *h, struct arena *a, const char *url, const char *kind,
                     const char *name, struct discovered *ret, struct err *e)
 {
-    struct transfer t = {.url = url, .accept = "text/html", .arena = a, .tries = 2};
+    struct http_download t = {.url = url, .accept = "text/html", .arena = a, .tries = 2};
     cleanup_buf struct buf page;
 
     buf_init(&page, DISCOVERY_PAGE_MAX);
-    int r = http_get(h, &t, &page, e);
+    int r = download_get(h, &t, &page, e);
     if (r < 0)
         return r;
     /* What is found are copies, so the page may go. */
@@ -18,8 +18,9 @@ static int ask_page(struct http *h, struct arena *a, const char *url, const char
                  : err_set(e, ERR_NOT_FOUND, "%s says nothing of %s", url, name);
 }
 
-static int ask_schemes(const struct rkt *r, struct http *h, struct arena *a, const char *kind,
-                       const char *name, int length, struct discovered *ret, struct err *e)
+static int ask_schemes(const struct rkt *r, struct http_session *h, struct arena *a,
+                       const char *kind, const char *name, int length, struct discovered *ret,
+                       struct err *e)
 {
     static const char *const schemes[] = {"https", "http"};
     int n = 0;
@@ -35,7 +36,7 @@ static int ask_schemes(const struct rkt *r, struct http *h, struct arena *a, con
     return n;
 }
 
-int discover(const struct rkt *r, struct http *h, struct arena *a, const char *kind,
+int discover(const struct rkt *r, struct http_session *h, struct arena *a, const char *kind,
              const char *name, struct discovered ret[static DISCOVERY_TAGS_MAX], size_t *ret_n,
              struct err *e)
 {

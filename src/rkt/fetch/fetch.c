@@ -155,7 +155,7 @@ int fetch_image(const struct rkt *r, struct store *s, const char *ref, const str
                      "somebody else than root has fetched \"%s\": fetch it as root, or name it by "
                      "its ID, %s",
                      f.foreign.name, f.foreign.key);
-    http_close(f.http);
+    http_session_free(f.http);
     config_free(&f.config);
     arena_deinit(&f.arena);
     return result;

@@ -14,7 +14,7 @@ int fetcher_connect(struct fetcher *f, struct err *e)
     if (!wants_signature(f))
         fetcher_note(f, false, "warning: image signature verification has been disabled");
     int r = config_load(f->rkt, CONFIG_AUTH, &f->config, e);
-    return r < 0 ? r : http_open(f->rkt, &f->http, e);
+    return r < 0 ? r : download_open(f->rkt, &f->http, e);
 }
 
 void fetcher_note(const struct fetcher *f, bool debug, const char *fmt, ...)

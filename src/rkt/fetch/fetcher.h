@@ -5,7 +5,7 @@
 #define RKT_FETCH_FETCHER_H
 
 #include "rkt/fetch/fetch.h"
-#include "rkt/fetch/http.h"
+#include "rkt/fetch/download.h"
 #include "rkt/fetch/layered.h"
 #include "rkt/fetch/reference.h"
 
@@ -15,8 +15,8 @@ struct fetcher {
     const struct rkt *rkt;
     struct store *store;
     const struct fetch_want *want;
-    struct http *http;    /* opened when something is asked for */
-    struct config config; /* credentials, read then too */
+    struct http_session *http; /* opened when something is asked for */
+    struct config config;      /* credentials, read then too */
     struct arena arena;
     struct { /* passed over, since only a member of the group has fetched it */
         const char *name;

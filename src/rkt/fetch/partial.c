@@ -83,7 +83,7 @@ void partial_close(struct partial *p, bool keep)
 }
 
 /* What makes sure that the rest is of the same file: a date or an ETag that is not weak. */
-static int note_validator(struct partial *p, const struct transfer *t)
+static int note_validator(struct partial *p, const struct http_download *t)
 {
     const char *v = t->etag && strncmp(t->etag, "W/", 2) != 0 ? t->etag : t->modified;
 
@@ -92,7 +92,7 @@ static int note_validator(struct partial *p, const struct transfer *t)
     return store_remote_put(p->f->store, p->note, slice_str(p->validator ? p->validator : ""));
 }
 
-int partial_write(struct transfer *t, uint64_t offset, const void *p, size_t n, struct err *e)
+int partial_write(struct http_download *t, uint64_t offset, const void *p, size_t n, struct err *e)
 {
     struct partial *part = t->ctx;
     int r = 0;

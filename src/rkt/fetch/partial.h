@@ -21,8 +21,8 @@ int partial_open(struct fetcher *f, const char *url, struct partial *ret, struct
 /* keep: for another try. */
 void partial_close(struct partial *p, bool keep);
 
-/* For struct transfer, whose ctx is the partial. */
-int partial_write(struct transfer *t, uint64_t offset, const void *p, size_t n, struct err *e);
+/* For struct http_download, whose ctx is the partial. */
+int partial_write(struct http_download *t, uint64_t offset, const void *p, size_t n, struct err *e);
 
 /* A private file without a name, in the store's folder. A descriptor or a negated errno. */
 int partial_anonymous(const struct rkt *r);

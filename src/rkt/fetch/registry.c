@@ -13,7 +13,7 @@ char *session_url(const struct session *s, const char *kind, const char *referen
 }
 
 /* The registry's own words, made fit for a terminal. */
-static int explain(struct session *s, const struct transfer *t, struct err *e)
+static int explain(struct session *s, const struct http_download *t, struct err *e)
 {
     struct json *v = NULL;
     char text[200] = "";
@@ -30,24 +30,25 @@ static int explain(struct session *s, const struct transfer *t, struct err *e)
 }
 
 static int ask(struct session *s, const char *kind, const char *reference, const char *accept,
-               struct buf *out, struct transfer *t, struct err *e)
+               struct buf *out, struct http_download *t, struct err *e)
 {
     cleanup_free char *url = session_url(s, kind, reference);
 
     for (int round = 0;; round++) {
         buf_clear(out);
-        *t = (struct transfer){.url = url,
-                               .accept = accept,
-                               .authorization = s->authorization,
-                               .any_status = true,
-                               .arena = &s->arena};
-        int r = http_get(s->http, t, out, e);
+        *t = (struct http_download){.url = url,
+                                    .accept = accept,
+                                    .authorization = s->authorization,
+                                    .any_status = true,
+                                    .arena = &s->arena};
+        int r = download_get(s->http, t, out, e);
         if (r < 0)
             return r;
         if (t->status == 200)
             return 0;
         if (t->status != 401 || round == 2)
-            return t->status == 429 || t->status >= 500 ? http_status(t, e) : explain(s, t, e);
+            return t->status == 429 || t->status >= 500 ? download_status_error(t, e)
+                                                        : explain(s, t, e);
         r = session_authorize(s, t->challenge, e);
         if (r < 0)
             return r;
@@ -57,12 +58,12 @@ static int ask(struct session *s, const char *kind, const char *reference, const
 /* The first request also finds out whether the registry speaks TLS, when the user lets it choose.
  */
 static int ask_manifest(struct session *s, const char *reference, struct buf *out,
-                        struct transfer *t, struct err *e)
+                        struct http_download *t, struct err *e)
 {
     s->scheme = "https";
     int r = ask(s, "manifests", reference, oci_accept, out, t, e);
 
-    if (r == 0 || !t->refused || !(s->rkt->insecure & INSECURE_HTTP))
+    if (r == 0 || !download_found_no_tls(t) || !(s->rkt->insecure & INSECURE_HTTP))
         return r;
     s->scheme = "http";
     return ask(s, "manifests", reference, oci_accept, out, t, e);
@@ -71,7 +72,7 @@ static int ask_manifest(struct session *s, const char *reference, struct buf *ou
 static int get_document(void *ctx, const struct oci_descriptor *d, bool is_manifest,
                         struct buf *out, struct err *e)
 {
-    struct transfer t;
+    struct http_download t;
 
     return ask(ctx, is_manifest ? "manifests" : "blobs", d->digest, is_manifest ? oci_accept : NULL,
                out, &t, e);
@@ -108,7 +109,7 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
     struct docker_source from = source_of(s->ref);
     cleanup_buf struct buf manifest;
     char digest[DIGEST_TEXT_MAX];
-    struct transfer t;
+    struct http_download t;
 
     buf_init(&manifest, OCI_DOCUMENT_MAX);
     int r = ask_manifest(s, reference, &manifest, &t, e);
@@ -124,9 +125,9 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
                        documents, ret_key, e);
 }
 
-int registry_fetch(const struct rkt *r, struct http *h, const struct config *c, struct store *store,
-                   const struct ref *ref, struct arena *a, struct documents *documents,
-                   char ret_key[static IMAGE_KEY_MAX], struct err *e)
+int registry_fetch(const struct rkt *r, struct http_session *h, const struct config *c,
+                   struct store *store, const struct ref *ref, struct arena *a,
+                   struct documents *documents, char ret_key[static IMAGE_KEY_MAX], struct err *e)
 {
     struct session s = {
         .rkt = r, .http = h, .ref = ref, .auth = session_find_auth(c, ref->registry)};

@@ -46,15 +46,15 @@ static int get_token(struct session *s, const struct challenge *c, struct err *e
 {
     cleanup_free char *scope = xasprintf("repository:%s:pull", s->ref->repository);
     cleanup_free char *basic = s->auth ? auth_header(s->auth) : NULL;
-    struct transfer t = {.url = challenge_url(&s->arena, c, scope), .authorization = basic};
+    struct http_download t = {.url = challenge_url(&s->arena, c, scope), .authorization = basic};
     cleanup_buf struct buf answer;
 
     if (!t.url)
         return err_set(e, -ENOMEM, "ask for a token");
     buf_init(&answer, TOKEN_ANSWER_MAX);
-    int r = http_allowed(s->rkt, t.url, e);
+    int r = download_allowed(s->rkt, t.url, e);
     if (r == 0)
-        r = http_get(s->http, &t, &answer, e);
+        r = download_get(s->http, &t, &answer, e);
     if (r == 0)
         r = read_token(s, buf_slice(&answer), e);
     if (basic)

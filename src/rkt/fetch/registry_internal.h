@@ -8,7 +8,7 @@
 
 struct session {
     const struct rkt *rkt;
-    struct http *http;
+    struct http_session *http;
     const struct auth *auth; /* credentials, or NULL */
     const struct ref *ref;
     struct arena arena;

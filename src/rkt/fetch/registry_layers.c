@@ -12,7 +12,7 @@ struct download {
     bool finished; /* here, by us or by another process */
 };
 
-static int begin_layer(struct transfer *t, struct err *e)
+static int begin_layer(struct http_download *t, struct err *e)
 {
     struct download *d = t->ctx;
     int r = d->writer || d->finished
@@ -30,7 +30,8 @@ static int begin_layer(struct transfer *t, struct err *e)
 }
 
 /* A server that begins again sends what is here already. */
-static int write_layer(struct transfer *t, uint64_t offset, const void *p, size_t n, struct err *e)
+static int write_layer(struct http_download *t, uint64_t offset, const void *p, size_t n,
+                       struct err *e)
 {
     struct download *d = t->ctx;
 
@@ -44,7 +45,7 @@ static int write_layer(struct transfer *t, uint64_t offset, const void *p, size_
     return blob_write(d->writer, (const uint8_t *)p + skip, n - skip, e);
 }
 
-static int end_layer(struct transfer *t, struct err *e)
+static int end_layer(struct http_download *t, struct err *e)
 {
     struct download *d = t->ctx;
     struct blob_writer *w = take_ptr(&d->writer);
@@ -69,7 +70,7 @@ static uint64_t written(const struct download *d, size_t n)
 static int run_layers(struct session *s, struct download *d, size_t n, bool *ret_renew,
                       struct err *e)
 {
-    cleanup_free struct transfer *t = xcalloc(n, sizeof(*t));
+    cleanup_free struct http_download *t = xcalloc(n, sizeof(*t));
     cleanup_free char(*labels)[32] = xcalloc(n, sizeof(*labels));
     size_t count = 0;
 
@@ -77,19 +78,19 @@ static int run_layers(struct session *s, struct download *d, size_t n, bool *ret
         if (d[i].finished)
             continue;
         snprintf(labels[count], sizeof(*labels), "layer %.19s", d[i].layer->digest);
-        t[count] = (struct transfer){.url = session_url(s, "blobs", d[i].layer->digest),
-                                     .authorization = s->authorization,
-                                     .label = labels[count],
-                                     .size = d[i].layer->size,
-                                     .max = d[i].layer->size,
-                                     .arena = &s->arena,
-                                     .ctx = &d[i],
-                                     .begin = begin_layer,
-                                     .write = write_layer,
-                                     .end = end_layer};
+        t[count] = (struct http_download){.url = session_url(s, "blobs", d[i].layer->digest),
+                                          .authorization = s->authorization,
+                                          .label = labels[count],
+                                          .size = d[i].layer->size,
+                                          .max = d[i].layer->size,
+                                          .arena = &s->arena,
+                                          .ctx = &d[i],
+                                          .begin = begin_layer,
+                                          .write = write_layer,
+                                          .end = end_layer};
         count++;
     }
-    int r = http_run(s->http, t, count, e);
+    int r = download_run(s->http, t, count, e);
     *ret_renew = false;
     for (size_t i = 0; i < count; i++) {
         free((char *)(uintptr_t)t[i].url);

@@ -20,10 +20,10 @@ struct rkt review_rkt(const struct rkt *r)
     return copy;
 }
 
-static int read_key(const struct rkt *r, struct http *h, const char *location, struct buf *out,
-                    struct err *e)
+static int read_key(const struct rkt *r, struct http_session *h, const char *location,
+                    struct buf *out, struct err *e)
 {
-    struct transfer t = {.url = location};
+    struct http_download t = {.url = location};
 
     if (!is_url(location)) {
         int result = file_read(AT_FDCWD, location, out);
@@ -33,7 +33,7 @@ static int read_key(const struct rkt *r, struct http *h, const char *location, s
         return err_set(e, ERR_CONFIG, "--insecure-allow-http required for http URLs");
     if (strncasecmp(location, "http://", 7) != 0 && strncasecmp(location, "https://", 8) != 0)
         return err_set(e, ERR_CONFIG, "only local files and http or https URLs supported");
-    return http_get(h, &t, out, e);
+    return download_get(h, &t, out, e);
 }
 
 /* "ABCD EF01 ...", with a wider gap in the middle, as gpg shows them. */
@@ -98,7 +98,7 @@ static int store_key(const struct rkt *r, const char *location, const struct pgp
     return 0;
 }
 
-static int add_one(const struct rkt *r, struct http *h, struct arena *a, struct pgp *p,
+static int add_one(const struct rkt *r, struct http_session *h, struct arena *a, struct pgp *p,
                    const char *location, const struct review *how, struct err *e)
 {
     cleanup_buf struct buf text;
@@ -127,7 +127,7 @@ static int add_one(const struct rkt *r, struct http *h, struct arena *a, struct 
     return store_key(r, location, &key, buf_slice(&text), skip, how, e);
 }
 
-int review_add(const struct rkt *r, struct http *h, const char *const *locations, size_t n,
+int review_add(const struct rkt *r, struct http_session *h, const char *const *locations, size_t n,
                const struct review *how, struct err *e)
 {
     cleanup_pgp struct pgp *p = NULL;
@@ -142,8 +142,8 @@ int review_add(const struct rkt *r, struct http *h, const char *const *locations
     return result;
 }
 
-int review_discover(const struct rkt *r, struct http *h, struct arena *a, const char *prefix,
-                    const char ***ret, struct err *e)
+int review_discover(const struct rkt *r, struct http_session *h, struct arena *a,
+                    const char *prefix, const char ***ret, struct err *e)
 {
     struct discovered found[DISCOVERY_TAGS_MAX];
     size_t n;

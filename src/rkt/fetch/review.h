@@ -4,7 +4,7 @@
 #ifndef RKT_FETCH_REVIEW_H
 #define RKT_FETCH_REVIEW_H
 
-#include "rkt/fetch/http.h"
+#include "rkt/fetch/download.h"
 
 struct review {
     const char *prefix; /* of names; NULL: for all images */
@@ -18,12 +18,12 @@ struct rkt review_rkt(const struct rkt *r);
 
 /* Shows each key (a file, or an https:// URL) and, unless that is skipped, asks on stdin. A key
  * that is declined is no error. ERR_UNAVAILABLE: there is no terminal to ask on. */
-int review_add(const struct rkt *r, struct http *h, const char *const *locations, size_t n,
+int review_add(const struct rkt *r, struct http_session *h, const char *const *locations, size_t n,
                const struct review *how, struct err *e);
 
 /* Where the keys of a prefix are, as its web page says; NULL-terminated, in the arena.
  * ERR_NOT_FOUND when none are named. */
-int review_discover(const struct rkt *r, struct http *h, struct arena *a, const char *prefix,
-                    const char ***ret, struct err *e);
+int review_discover(const struct rkt *r, struct http_session *h, struct arena *a,
+                    const char *prefix, const char ***ret, struct err *e);
 
 #endif

@@ -1,8 +1,7 @@
 /*
  * fetch: one HTTP GET to somebody outside, for methods that ask GitHub or read an issuer's keys.
  *
- * Bounded in bytes and time. TLS is always verified. Only http and https are spoken; redirects are
- * followed only within the scheme asked for, and not at all when a bearer token goes along. The
+ * Bounded in bytes and time. TLS is always verified. Redirects follow http_redirects_strict. The
  * worker that waits is given up for others meanwhile (vault_conf.on_wait). Any thread.
  */
 #ifndef VAULT_CORE_FETCH_H
@@ -12,10 +11,9 @@
 #include "base/err.h"
 #include "vault/core/request.h"
 
-#define FETCH_BODY_MAX      (1u << 20) /* a page of 100 teams is 150 KiB, a key set a few KiB */
-#define FETCH_CONNECT_MS    5000L
-#define FETCH_TOTAL_MS      15000L /* below the 30 s after which clients give up on us */
-#define FETCH_REDIRECTS_MAX 3L
+#define FETCH_BODY_MAX   (1u << 20) /* a page of 100 teams is 150 KiB, a key set a few KiB */
+#define FETCH_CONNECT_MS 5000
+#define FETCH_TOTAL_MS   15000 /* below the 30 s after which clients give up on us */
 
 struct fetch {
     const char *url;

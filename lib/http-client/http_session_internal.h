@@ -1,0 +1,62 @@
+/*
+ * http_session_internal: what http_session.c (the life of transfers), http_session_options.c (what
+ * libcurl is told) and http_session_url.c (URLs) share.
+ */
+#ifndef HTTP_CLIENT_HTTP_SESSION_INTERNAL_H
+#define HTTP_CLIENT_HTTP_SESSION_INTERNAL_H
+
+#include "http-client/http_session.h"
+#include "http-client/libcurl.h"
+
+struct http_session {
+    struct http_session_conf conf;
+    CURLM *multi;
+    CURL *spare; /* of the last transfer; it remembers TLS sessions for the next */
+    struct curl_slist *connect_to;
+    size_t running;
+};
+
+/* A URL as libcurl reads it. The rules thus judge the very host to which libcurl connects. */
+struct session_url {
+    char *text;
+    CURLU *parsed;             /* NULL: the text is no valid URL, and origin is empty */
+    struct http_origin origin; /* its strings are scheme and host */
+    char *scheme, *host;
+};
+void session_url_init(struct session_url *u, const char *text);
+/* The URL that a Location header means (RFC 3986, section 5). base is a valid URL. */
+void session_url_resolve(struct session_url *u, const struct session_url *base,
+                         const char *location, bool path_as_is);
+void session_url_deinit(struct session_url *u);
+
+/*
+ *   IDLE -> SENT -> RECEIVING -> IDLE         The response is the caller's.
+ *                -> REDIRECTED -> SENT        The redirect is followed,
+ *                              -> IDLE        or refused.
+ */
+enum transfer_state { TRANSFER_IDLE, TRANSFER_SENT, TRANSFER_RECEIVING, TRANSFER_REDIRECTED };
+
+struct http_transfer {
+    struct http_session *session;
+    struct http_transfer_conf conf; /* method is set; url and headers are NULL */
+    enum transfer_state state;
+    CURL *curl;
+    char detail[CURL_ERROR_SIZE];
+    uint64_t deadline_ns; /* 0: none */
+
+    struct session_url first, current, next;
+    enum http_redirect_action action; /* for the redirect to next */
+    size_t skipped;                   /* bytes of that redirect's body */
+
+    struct curl_slist *headers, *anonymous_headers; /* with and without credentials */
+    bool has_credentials;
+    bool anonymous; /* the current request goes without them */
+    struct http_result result;
+};
+
+/* Sets headers, anonymous_headers and has_credentials. */
+void transfer_copy_headers(struct http_transfer *t, const char *const *lines);
+/* Prepares t->curl for the current request, except for the callback that takes the body. */
+void transfer_set_options(struct http_transfer *t);
+
+#endif

@@ -1,0 +1,168 @@
+/*
+ * What libcurl is told about one request.
+ */
+#include "base/clock.h"
+#include "http-client/http_session_internal.h"
+
+/* S3 wants the hash of the body, which libcurl 7.88 does not send by itself. */
+#define AWS_EMPTY_BODY_HEADER                                                                      \
+    "x-amz-content-sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+/* PUT and POST without a body still say Content-Length: 0. */
+static bool sends_body(const struct http_transfer_conf *c)
+{
+    return c->body.p || c->method[0] == 'P';
+}
+
+static void append(struct curl_slist **list, const char *line)
+{
+    *list = libcurl.slist_append(*list, line);
+    if (!*list)
+        abort(); /* out of memory */
+}
+
+static void add_header(struct http_transfer *t, const char *line)
+{
+    append(&t->headers, line);
+    if (http_header_is_credential(line))
+        t->has_credentials = true;
+    else
+        append(&t->anonymous_headers, line);
+}
+
+void transfer_copy_headers(struct http_transfer *t, const char *const *lines)
+{
+    for (; lines && *lines; lines++)
+        add_header(t, *lines);
+    if (t->conf.aws.id) {
+        assert(!sends_body(&t->conf));
+        add_header(t, AWS_EMPTY_BODY_HEADER);
+        t->has_credentials = true;
+    }
+    if (!sends_body(&t->conf))
+        return;
+    /* libcurl would wait for a 100 before a larger body, and call an empty body a form. */
+    add_header(t, "Expect:");
+    if (!t->conf.body.p)
+        add_header(t, "Content-Type:");
+}
+
+/* Whoever names a CA trusts no other, so the system's file and directory are both replaced. */
+static void set_authorities(CURL *curl, const struct http_session_conf *c)
+{
+    struct curl_blob blob = {(void *)(uintptr_t)c->ca_pem.p, c->ca_pem.n, CURL_BLOB_COPY};
+
+    if (!c->ca_pem.p && !c->ca_file && !c->ca_dir)
+        return;
+    libcurl.easy_setopt(curl, CURLOPT_CAINFO, c->ca_pem.p ? NULL : c->ca_file);
+    libcurl.easy_setopt(curl, CURLOPT_CAPATH, c->ca_dir);
+    if (c->ca_pem.p)
+        libcurl.easy_setopt(curl, CURLOPT_CAINFO_BLOB, &blob);
+}
+
+static void set_tls(CURL *curl, const struct http_session_conf *c)
+{
+    libcurl.easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    set_authorities(curl, c);
+    libcurl.easy_setopt(curl, CURLOPT_SSLCERT, c->client_cert);
+    libcurl.easy_setopt(curl, CURLOPT_SSLKEY, c->client_key);
+    if (c->skip_verify) {
+        libcurl.easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
+        libcurl.easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+}
+
+static void set_route(const struct http_transfer *t)
+{
+    const struct http_session_conf *c = &t->session->conf;
+    const char *const *env = (const char *const *)environ;
+    const char *proxy = t->current.parsed && !c->unix_socket
+                            ? http_proxy_for(&t->current.origin, c->proxy, env)
+                            : NULL;
+
+    libcurl.easy_setopt(t->curl, CURLOPT_URL, t->current.text);
+    libcurl.easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, c->https_only ? "https" : "http,https");
+    libcurl.easy_setopt(t->curl, CURLOPT_PATH_AS_IS, (long)c->path_as_is);
+    libcurl.easy_setopt(t->curl, CURLOPT_UNIX_SOCKET_PATH, c->unix_socket);
+    libcurl.easy_setopt(t->curl, CURLOPT_CONNECT_TO, t->session->connect_to);
+    /* With empty strings libcurl does not look at the environment itself. */
+    libcurl.easy_setopt(t->curl, CURLOPT_PROXY, proxy ?: "");
+    libcurl.easy_setopt(t->curl, CURLOPT_NOPROXY, "");
+}
+
+static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    const struct http_session *s = ctx;
+
+    return s->conf.cancelled(s->conf.ctx);
+}
+
+/* 0 means no limit to libcurl, so at least one millisecond is left. */
+static long remaining_ms(uint64_t deadline_ns)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+
+    if (!deadline_ns)
+        return 0;
+    return deadline_ns > now_ns ? (long)((deadline_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS) : 1;
+}
+
+static void set_limits(const struct http_transfer *t)
+{
+    const struct http_session_conf *c = &t->session->conf;
+
+    libcurl.easy_setopt(t->curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(t->curl, CURLOPT_TIMEOUT_MS, remaining_ms(t->deadline_ns));
+    libcurl.easy_setopt(t->curl, CURLOPT_CONNECTTIMEOUT_MS, (long)c->connect_ms);
+    libcurl.easy_setopt(t->curl, CURLOPT_LOW_SPEED_LIMIT, (long)c->slow_bytes);
+    libcurl.easy_setopt(t->curl, CURLOPT_LOW_SPEED_TIME, (long)c->slow_s);
+    /* A name server that does not respond must not make these limits longer. */
+    libcurl.easy_setopt(t->curl, CURLOPT_QUICK_EXIT, 1L);
+    if (c->cancelled) {
+        libcurl.easy_setopt(t->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+        libcurl.easy_setopt(t->curl, CURLOPT_XFERINFODATA, t->session);
+        libcurl.easy_setopt(t->curl, CURLOPT_NOPROGRESS, 0L);
+    }
+}
+
+static void set_aws_key(CURL *curl, const struct http_aws_key *key)
+{
+    cleanup_free char *provider = xasprintf("aws:amz:%s:s3", key->region ?: "us-east-1");
+
+    libcurl.easy_setopt(curl, CURLOPT_AWS_SIGV4, provider);
+    libcurl.easy_setopt(curl, CURLOPT_USERNAME, key->id);
+    libcurl.easy_setopt(curl, CURLOPT_PASSWORD, key->secret);
+}
+
+static void set_message(const struct http_transfer *t)
+{
+    const struct http_transfer_conf *c = &t->conf;
+
+    if (sends_body(c)) {
+        libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDS, c->body.p ? (const char *)c->body.p : "");
+        libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
+    }
+    libcurl.easy_setopt(t->curl, CURLOPT_CUSTOMREQUEST, c->method);
+    libcurl.easy_setopt(t->curl, CURLOPT_USERAGENT, t->session->conf.user_agent);
+    libcurl.easy_setopt(t->curl, CURLOPT_HTTPHEADER,
+                        t->anonymous ? t->anonymous_headers : t->headers);
+    if (c->aws.id && !t->anonymous)
+        set_aws_key(t->curl, &c->aws);
+    if (c->range_from) {
+        cleanup_free char *range = xasprintf("%" PRIu64 "-", c->range_from);
+        libcurl.easy_setopt(t->curl, CURLOPT_RANGE, range);
+    }
+}
+
+void transfer_set_options(struct http_transfer *t)
+{
+    /* Nothing of an earlier request may remain, least of all its credentials. */
+    libcurl.easy_reset(t->curl);
+    libcurl.easy_setopt(t->curl, CURLOPT_ERRORBUFFER, t->detail);
+    libcurl.easy_setopt(t->curl, CURLOPT_PRIVATE, t);
+    set_route(t);
+    set_tls(t->curl, &t->session->conf);
+    set_limits(t);
+    set_message(t);
+}

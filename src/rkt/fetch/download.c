@@ -1,0 +1,136 @@
+#include "rkt/fetch/download.h"
+
+#include "base/clock.h"
+#include "rkt/fetch/progress.h"
+
+#define CONNECT_MS 15000
+/* A server that sends less than SLOW_BYTES a second for SLOW_S seconds counts as gone. */
+#define SLOW_BYTES 1000
+#define SLOW_S     30
+
+/* The variables are those that curl's and OpenSSL's own programs know. */
+static const char *ca_file(void)
+{
+    const char *file = getenv("CURL_CA_BUNDLE");
+
+    if (!file || !*file)
+        file = getenv("SSL_CERT_FILE");
+    return file && *file ? file : NULL;
+}
+
+int download_open(const struct rkt *r, struct http_session **ret, struct err *e)
+{
+    const bool plain = r->insecure & INSECURE_HTTP, unverified = r->insecure & INSECURE_TLS;
+    const struct http_session_conf conf = {
+        .redirects = plain ? &http_redirects_download_insecure : &http_redirects_download,
+        .https_only = !plain,
+        .user_agent = "rkt/" RKT_VERSION,
+        .ca_file = unverified ? NULL : ca_file(),
+        .skip_verify = unverified,
+        .connect_ms = CONNECT_MS,
+        .slow_bytes = SLOW_BYTES,
+        .slow_s = SLOW_S,
+    };
+
+    return http_session_new(&conf, ret, e);
+}
+
+int download_allowed(const struct rkt *r, const char *url, struct err *e)
+{
+    if (strncasecmp(url, "https://", 8) == 0)
+        return 0;
+    if (strncasecmp(url, "http://", 7) != 0)
+        return err_set(e, ERR_CONFIG, "expected a URL that begins with https://");
+    return r->insecure & INSECURE_HTTP
+               ? 0
+               : err_set(e, ERR_CONFIG,
+                         "http:// URLs need --insecure-options=http, since anybody on "
+                         "the way can read and change what they bring");
+}
+
+int download_status_error(const struct http_download *d, struct err *e)
+{
+    static const struct {
+        long status;
+        int code;
+        const char *text;
+    } known[] = {
+        {401, ERR_NOT_TRUSTED, "wants other credentials than it got (see auth.d)"},
+        {403, ERR_NOT_TRUSTED, "does not let us have it"},
+        {404, ERR_NOT_FOUND, "does not have it"},
+        {429, ERR_UNAVAILABLE, "has been asked too often: try again later, or with credentials"},
+    };
+    const struct slice host = http_download_host(d);
+
+    for (size_t i = 0; i < ARRAY_LEN(known); i++)
+        if (known[i].status == d->status)
+            return err_set(e, known[i].code, "%.*s %s (HTTP status %ld)", (int)host.n,
+                           (const char *)host.p, known[i].text, d->status);
+    return err_set(e, ERR_UNAVAILABLE, "%.*s answered with HTTP status %ld", (int)host.n,
+                   (const char *)host.p, d->status);
+}
+
+bool download_found_no_tls(const struct http_download *d)
+{
+    return d->failure == HTTP_FAILURE_CONNECT || d->failure == HTTP_FAILURE_TLS_HANDSHAKE ||
+           d->failure == HTTP_FAILURE_CA_FILE;
+}
+
+/* Adds what helps to the message of a run that has failed with r. */
+static int add_advice(const struct http_download *d, int r, struct err *e)
+{
+    static const struct {
+        enum http_failure failure;
+        const char *text;
+    } advice[] = {
+        {HTTP_FAILURE_TLS_VERIFY,
+         "SSL_CERT_FILE names other authorities; --insecure-options=tls goes without"},
+        {HTTP_FAILURE_TLS_HANDSHAKE, "if it speaks no TLS at all: --insecure-options=http"},
+        {HTTP_FAILURE_SCHEME,
+         "it leads to an address without TLS: --insecure-options=http allows that"},
+        {HTTP_FAILURE_CA_FILE,
+         "this machine has no list of authorities: install the package ca-certificates"},
+    };
+
+    if (d->bad_status)
+        return download_status_error(d, e);
+    for (size_t i = 0; e && i < ARRAY_LEN(advice); i++)
+        if (advice[i].failure == d->failure)
+            return err_say(e, r, "%s (%s)", e->msg, advice[i].text);
+    return r;
+}
+
+static void on_begun(void *ctx, const struct http_download *d)
+{
+    progress_begin(ctx, d->label, d->size, d->done);
+}
+
+static void on_advanced(void *ctx, uint64_t bytes)
+{
+    progress_add(ctx, bytes);
+    progress_tick(ctx, clock_mono_ns(&clock_system));
+}
+
+static void on_ended(void *ctx)
+{
+    progress_over(ctx);
+}
+
+int download_run(struct http_session *s, struct http_download *d, size_t n, struct err *e)
+{
+    struct progress progress;
+    const struct http_download_observer observer = {on_begun, on_advanced, on_ended, &progress};
+
+    progress_init(&progress);
+    int r = http_download_run(s, d, n, &observer, e);
+    progress_end(&progress);
+    for (size_t i = 0; r < 0 && i < n; i++)
+        r = add_advice(&d[i], r, e);
+    return r;
+}
+
+int download_get(struct http_session *s, struct http_download *d, struct buf *out, struct err *e)
+{
+    http_download_to_buf(d, out);
+    return download_run(s, d, 1, e);
+}
