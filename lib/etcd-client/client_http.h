@@ -1,28 +1,35 @@
 /*
- * client_http: one exchange in HTTP/1.0 with an endpoint of etcd, on a connection of its own. The
- * wait for its answer can be left and taken up again.
+ * client_http: requests in HTTP to an endpoint of etcd, each on a connection of its own. The
+ * connection is made as for gRPC, and http-client/http_pending.h does the rest.
  */
 #ifndef CLIENT_CLIENT_HTTP_H
 #define CLIENT_CLIENT_HTTP_H
 
 #include "etcd-client/client_internal.h"
-
-struct page {
-    int fd; /* -1: none is under way */
-    struct tls_conn *tls;
-    struct buf request; /* what is left of it; with TLS it waits in there */
-    struct buf *answer; /* the caller's: gets head and body as they come, up to its maximum */
-};
+#include "etcd-client/v2_answer.h"
+#include "http-client/http_pending.h"
 
 /* For endpoints with TLS; tls_context_free. 0, or what is wrong with conf's files. */
-int page_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e);
-/* Connects before deadline_ns (monotonic); request is the whole text, and is copied. 0, or
- * negative: nothing was sent. page_close in either case. */
-int page_open(struct page *p, const struct endpoint *ep, struct tls_context *tls,
-              struct slice request, uint64_t deadline_ns, struct err *e);
-/* Until the other side has ended the connection: 0. After ERR_DEADLINE, and -EINTR (wake_fd, or -1,
- * is readable), it may be called again. */
-int page_wait(struct page *p, uint64_t deadline_ns, int wake_fd, struct err *e);
-void page_close(struct page *p);
+int client_http_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e);
+/* The value of the header Authorization for conf's user, to be freed; NULL without a user. */
+char *client_http_authorization(const struct client_conf *conf);
+
+struct client_http_request {
+    const char *method;
+    const char *target;        /* path and query, escaped */
+    const char *authorization; /* or NULL */
+    const char *type;          /* of the body; NULL: there is none */
+    struct slice body;
+    size_t response_max; /* bytes of the response's body */
+    const char *host;    /* for the header Host; NULL: the endpoint's host and port */
+};
+/* Connects before deadline_ns (monotonic) and begins to send. 0, or negative: nothing was sent. */
+int client_http_start(const struct endpoint *ep, struct tls_context *tls,
+                      const struct client_http_request *rq, uint64_t deadline_ns,
+                      struct http_pending **ret, struct err *e);
+/* http_pending_wait, with the response in *ret, which is valid as long as p. What is not HTTP gives
+ * ERR_UNAVAILABLE, so that the caller goes on to another endpoint. */
+int client_http_wait(struct http_pending *p, uint64_t deadline_ns, int wake_fd,
+                     struct v2_response *ret, struct err *e);
 
 #endif

@@ -1,16 +1,38 @@
 #include "etcd-client/v2_answer.h"
 
+/* Takes the next line from the front of *in. */
+static struct slice take_line(struct slice *in)
+{
+    const uint8_t *end = in->n ? memchr(in->p, '\n', in->n) : NULL;
+    const struct slice line = slice_of(in->p, end ? (size_t)(end - in->p) : in->n);
+
+    *in = slice_skip(*in, line.n + (end != NULL));
+    return line;
+}
+
+/* The input is a line with the status, a line with the index, and the body. */
+static struct v2_response response_of(struct slice in)
+{
+    const struct slice status = take_line(&in), index = take_line(&in);
+    struct v2_response response = {.index = index, .body = in};
+
+    for (size_t i = 0; i < status.n && i < 3; i++)
+        response.status = response.status * 10 + (status.p[i] & 0xf);
+    return response;
+}
+
 /* An answer is refused with words, or has a node exactly when all went well. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    const struct v2_response response = response_of(slice_of(data, size));
     struct v2_answer answer;
     struct keys keys = {0};
     struct err e = {0};
     struct arena a;
 
     arena_init(&a, (size_t)1 << 20);
-    if (v2_answer_read(&a, slice_of(data, size), &answer, &e) < 0) {
+    if (v2_answer_read(&a, &response, &answer, &e) < 0) {
         assert(e.msg[0]);
     } else {
         assert((answer.outcome == V2_DONE) == (answer.node != NULL) && answer.index >= 0);

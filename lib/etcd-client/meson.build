@@ -1,8 +1,8 @@
 lib_etcd_client = static_library('etcd_client', 'client.c', 'client_conn.c', 'client_http.c', 'follow.c', 'follow_view.c', 'keys.c',
   'follow_v2.c', 'v2.c', 'v2_answer.c', 'status.c',
   'key_tree.c', 'prefix_cache.c', 'prefix_copy.c', 'prefix_core.c',
-  include_directories: inc, dependencies: dep_io)
-dep_etcd_client = declare_dependency(link_with: lib_etcd_client, dependencies: dep_io)
+  include_directories: inc, dependencies: dep_http_client)
+dep_etcd_client = declare_dependency(link_with: lib_etcd_client, dependencies: dep_http_client)
 unit_tests += [['etcd-client', 'endpoint', files('test_endpoint.c'), dep_etcd_client]]
 unit_tests += [['etcd-client', 'keys', files('test_keys.c'), dep_etcd_client]]
 unit_tests += [['etcd-client', 'follow_view', files('test_follow_view.c'), dep_etcd_client]]

@@ -1,6 +1,5 @@
 #include "etcd-client/v2.h"
 
-#include "base/base64.h"
 #include "base/clock.h"
 #include "etcd-client/client_http.h"
 #include "wire/http/http_url.h"
@@ -8,17 +7,15 @@
 /* A watch that has been silent so long is made anew, at the next endpoint: the API has no pings,
  * and a member that has lost the others is silent too. */
 #define SILENCE_NS (30 * NS_PER_S)
-#define KEPT_BYTES 65536 /* of the memory for answers, between them */
 
 struct v2 {
     struct endpoint *endpoints;
     size_t n, at;
     struct tls_context *tls;
-    char *login; /* a line of the head, or NULL */
+    char *authorization; /* or NULL */
     uint64_t dial_ns, command_ns;
-    struct page page;
+    struct http_pending *pending; /* NULL: no request is under way */
     uint64_t sent_ns;
-    struct buf answer;
     struct arena arena;
 };
 struct request {
@@ -28,25 +25,14 @@ struct request {
     struct slice form;
 };
 
-static char *login_line(const struct client_conf *conf)
-{
-    cleanup_free char *pair = xasprintf("%s:%s", conf->user, conf->password ?: "");
-    cleanup_free char *text = xcalloc(base64_encoded_len(strlen(pair)) + 1, 1);
-
-    base64_encode(pair, strlen(pair), text);
-    return xasprintf("Authorization: Basic %s\r\n", text);
-}
-
 int v2_new(const struct client_conf *conf, struct v2 **ret, struct err *e)
 {
     struct v2 *c = xcalloc(1, sizeof *c);
     int r = conf->endpoints[0] ? 0 : err_say(e, ERR_USAGE, "no endpoint is given");
 
-    c->page = (struct page){.fd = -1, .answer = &c->answer};
     c->dial_ns = conf->dial_timeout_ns ?: CLIENT_DIAL_TIMEOUT_NS;
     c->command_ns = conf->command_timeout_ns;
-    c->login = conf->user ? login_line(conf) : NULL;
-    buf_init(&c->answer, V2_ANSWER_MAX);
+    c->authorization = client_http_authorization(conf);
     arena_init(&c->arena, 8 * V2_ANSWER_MAX); /* as a tree */
     for (; r == 0 && conf->endpoints[c->n]; c->n++) {
         c->endpoints = xrealloc(c->endpoints, (c->n + 1) * sizeof *c->endpoints);
@@ -54,7 +40,7 @@ int v2_new(const struct client_conf *conf, struct v2 **ret, struct err *e)
         r = endpoint_parse(ep, conf->endpoints[c->n], conf->cacert || conf->cert || conf->key, e);
         ep->server_name = conf->server_name ? xstrdup(conf->server_name) : NULL;
         if (r == 0 && ep->tls && !c->tls)
-            r = page_tls(conf, &c->tls, e);
+            r = client_http_tls(conf, &c->tls, e);
     }
     if (r < 0)
         v2_free(take_ptr(&c));
@@ -66,20 +52,19 @@ void v2_free(struct v2 *c)
 {
     if (!c)
         return;
-    page_close(&c->page);
+    http_pending_free(take_ptr(&c->pending));
     for (size_t i = 0; i < c->n; i++)
         endpoint_deinit(&c->endpoints[i]);
     free(c->endpoints);
     tls_context_free(c->tls);
-    free(c->login);
-    buf_deinit(&c->answer);
+    free(c->authorization);
     arena_deinit(&c->arena);
     free(c);
 }
 
 static void next_endpoint(struct v2 *c)
 {
-    page_close(&c->page);
+    http_pending_free(take_ptr(&c->pending));
     c->at = (c->at + 1) % c->n;
 }
 
@@ -93,19 +78,13 @@ static int failed(struct v2 *c, int code, struct err *e)
 static int send_to(struct v2 *c, const struct endpoint *ep, const struct v2_request *rq,
                    uint64_t deadline_ns, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = SIZE_MAX};
+    const struct client_http_request request = {rq->method, rq->target, c->authorization,
+                                                rq->type,   rq->body,   V2_ANSWER_MAX};
 
-    buf_printf(&text, "%s %s HTTP/1.0\r\nHost: %s\r\n%s", rq->method, rq->target, ep->authority,
-               c->login ?: "");
-    if (rq->type)
-        buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n", rq->type, rq->body.n);
-    buf_append_str(&text, "\r\n");
-    buf_append_slice(&text, rq->body);
-    page_close(&c->page);
-    buf_shrink(&c->answer, KEPT_BYTES);
+    http_pending_free(take_ptr(&c->pending));
     arena_reset(&c->arena);
-    int r = page_open(&c->page, ep, c->tls, buf_slice(&text),
-                      MIN(deadline_ns, client_now_ns() + c->dial_ns), e);
+    int r = client_http_start(ep, c->tls, &request, MIN(deadline_ns, client_now_ns() + c->dial_ns),
+                              &c->pending, e);
     c->sent_ns = client_now_ns();
     return r;
 }
@@ -116,11 +95,12 @@ int v2_exchange(struct v2 *c, const struct v2_request *rq, uint64_t deadline_ns,
     if (send_to(c, c->endpoints, rq, deadline_ns, e) < 0)
         return -ENOTCONN;
     const uint64_t begun_ns = rq->waits || !c->command_ns ? UINT64_MAX : c->sent_ns + c->command_ns;
-    int r = page_wait(&c->page, MIN(begun_ns, deadline_ns), -1, e);
-    if (r == ERR_DEADLINE && c->answer.n)
-        r = page_wait(&c->page, deadline_ns, -1, e);
-    page_close(&c->page);
-    return r < 0 ? r : v2_reply_read(a, buf_slice(&c->answer), ret, e);
+    cleanup_http_pending struct http_pending *pending = take_ptr(&c->pending);
+    struct v2_response response;
+    int r = client_http_wait(pending, MIN(begun_ns, deadline_ns), -1, &response, e);
+    if (r == ERR_DEADLINE && response.status)
+        r = client_http_wait(pending, deadline_ns, -1, &response, e);
+    return r < 0 ? r : v2_reply_read(a, &response, ret, e);
 }
 
 static int send_request(struct v2 *c, const struct request *rq, struct err *e)
@@ -136,12 +116,13 @@ static int send_request(struct v2 *c, const struct request *rq, struct err *e)
     return r < 0 ? failed(c, ERR_UNAVAILABLE, e) : 0;
 }
 
-/* waited: what page_wait has ended with. */
-static int take_answer(struct v2 *c, int waited, struct v2_answer *ret, struct err *e)
+/* waited: what client_http_wait has ended with. */
+static int take_answer(struct v2 *c, int waited, const struct v2_response *response,
+                       struct v2_answer *ret, struct err *e)
 {
-    int r = waited < 0 ? ERR_UNAVAILABLE : v2_answer_read(&c->arena, buf_slice(&c->answer), ret, e);
+    int r = waited < 0 ? ERR_UNAVAILABLE : v2_answer_read(&c->arena, response, ret, e);
 
-    page_close(&c->page);
+    http_pending_free(take_ptr(&c->pending));
     return r < 0 ? failed(c, r, e) : 0;
 }
 
@@ -152,8 +133,10 @@ static int call(struct v2 *c, const struct request *rq, struct v2_answer *ret, s
     for (size_t i = 0; i < c->n && r == ERR_UNAVAILABLE; i++) {
         if (send_request(c, rq, e) < 0)
             continue;
-        r = page_wait(&c->page, c->command_ns ? c->sent_ns + c->command_ns : UINT64_MAX, -1, e);
-        r = take_answer(c, r, ret, e);
+        const uint64_t deadline_ns = c->command_ns ? c->sent_ns + c->command_ns : UINT64_MAX;
+        struct v2_response response;
+        r = client_http_wait(c->pending, deadline_ns, -1, &response, e);
+        r = take_answer(c, r, &response, ret, e);
         if (rq->form.n)
             break; /* it may have been done */
     }
@@ -185,16 +168,17 @@ int v2_watch(struct v2 *c, struct slice key, int64_t from, uint64_t deadline_ns,
     cleanup_free char *query = xasprintf("wait=true&recursive=true&waitIndex=%" PRId64, from);
 
     for (;;) {
-        for (size_t i = 0; i < c->n && c->page.fd < 0; i++)
+        for (size_t i = 0; i < c->n && !c->pending; i++)
             send_request(c, &(struct request){"GET", key, query}, e);
-        if (c->page.fd < 0)
+        if (!c->pending)
             return ERR_UNAVAILABLE;
         const uint64_t silent_ns = c->sent_ns + SILENCE_NS;
-        int r = page_wait(&c->page, MIN(deadline_ns, silent_ns), wake_fd, e);
+        struct v2_response response;
+        int r = client_http_wait(c->pending, MIN(deadline_ns, silent_ns), wake_fd, &response, e);
         if (r == -EINTR || (r == ERR_DEADLINE && deadline_ns < silent_ns))
             return r;
         if (r != ERR_DEADLINE)
-            return take_answer(c, r, ret, e);
+            return take_answer(c, r, &response, ret, e);
         next_endpoint(c);
     }
 }

@@ -1,38 +1,14 @@
 #include "etcd-client/v2_answer.h"
 
-#include <strings.h>
-
 #include "base/gotext.h"
-#include "wire/http/http1_answer.h"
-
-static int read_http(struct http1_answer *h, struct slice in, struct buf *body)
-{
-    http1_answer_next(h, "GET");
-    for (;;) {
-        struct slice piece;
-        int r = http1_answer_parse(h, &in, &piece);
-        if (r == HTTP1_GET_MORE)
-            return http1_answer_eof(h);
-        if (r == HTTP1_GOT_END || r < 0)
-            return MIN(r, 0);
-        if (r == HTTP1_GOT_PIECE)
-            buf_append_slice(body, piece);
-    }
-}
 
 /* -1: there is none. */
-static int64_t store_index(const struct http1_answer *h, struct arena *a)
+static int64_t store_index(struct slice header, struct arena *a)
 {
-    static const char name[] = "x-etcd-index";
+    const char *text = header.n ? arena_dup(a, header.p, header.n) : NULL;
     int64_t index;
 
-    for (const struct http_header *f = h->headers; f < h->headers + h->nheaders; f++) {
-        if (f->name.n != strlen(name) || strncasecmp((const char *)f->name.p, name, f->name.n) != 0)
-            continue;
-        const char *text = arena_dup(a, f->value.p, f->value.n);
-        return text && go_parse_int(text, 10, &index, NULL) == 0 ? index : -1;
-    }
-    return -1;
+    return text && go_parse_int(text, 10, &index, NULL) == 0 ? index : -1;
 }
 
 static bool is_index(int64_t n)
@@ -57,40 +33,26 @@ static int refusal(int status, const struct json *body, struct err *e)
                    why.n ? ": " : "", (int)why.n, why.n ? (const char *)why.p : "");
 }
 
-static int read_body(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e)
+int v2_reply_read(struct arena *a, const struct v2_response *response, struct v2_reply *ret,
+                  struct err *e)
 {
+    const struct slice text = response->body;
+    const int64_t index = store_index(response->index, a);
     const void *kept = arena_dup(a, text.p, text.n);
     struct json *json = NULL;
     int r = kept ? json_parse(a, slice_of(kept, text.n), &json, NULL) : ERR_LIMIT;
 
     if (r == ERR_LIMIT)
         return err_say(e, r, "the answer is too large, or its folders too deep");
-    ret->body = slice_of(kept, text.n);
-    ret->json = r == 0 ? json : NULL;
+    *ret = (struct v2_reply){response->status, index, slice_of(kept, text.n), r == 0 ? json : NULL};
     return 0;
 }
 
-int v2_reply_read(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e)
-{
-    cleanup_buf struct buf body = {.max = text.n + 1};
-    struct http1_answer h;
-
-    http1_answer_init(&h);
-    int r = read_http(&h, text, &body);
-    if (r < 0) {
-        r = err_say(e, ERR_UNAVAILABLE, "no whole answer in HTTP");
-    } else {
-        *ret = (struct v2_reply){.status = h.status, .index = store_index(&h, a)};
-        r = read_body(a, buf_slice(&body), ret, e);
-    }
-    http1_answer_deinit(&h);
-    return r;
-}
-
-int v2_answer_read(struct arena *a, struct slice text, struct v2_answer *ret, struct err *e)
+int v2_answer_read(struct arena *a, const struct v2_response *response, struct v2_answer *ret,
+                   struct err *e)
 {
     struct v2_reply reply = {0};
-    int r = v2_reply_read(a, text, &reply, e);
+    int r = v2_reply_read(a, response, &reply, e);
 
     if (r < 0)
         return r;

@@ -7,6 +7,13 @@
 #include "etcd-client/keys.h"
 #include "wire/json/json.h"
 
+/* What matters of a response in HTTP. */
+struct v2_response {
+    int status;
+    struct slice index; /* the header X-Etcd-Index */
+    struct slice body;
+};
+
 /* Any answer, as it is. */
 struct v2_reply {
     int status;
@@ -14,9 +21,9 @@ struct v2_reply {
     struct slice body;
     const struct json *json; /* of the body; NULL: it is none */
 };
-/* text: a whole answer in HTTP; *ret lies in the arena. 0; ERR_UNAVAILABLE: it is none, or has
- * broken off; ERR_LIMIT. */
-int v2_reply_read(struct arena *a, struct slice text, struct v2_reply *ret, struct err *e);
+/* *ret lies in the arena. 0 or ERR_LIMIT. */
+int v2_reply_read(struct arena *a, const struct v2_response *response, struct v2_reply *ret,
+                  struct err *e);
 
 /* Those of the API's error codes that tell of the keys, and of no failure. */
 enum v2_outcome {
@@ -35,10 +42,11 @@ struct v2_answer {
     int64_t modified; /* the index of the node's last change; in the same range */
 };
 
-/* text: a whole answer in HTTP; *ret lies in the arena. 0; ERR_UNIMPLEMENTED: the server has no
+/* *ret lies in the arena. 0; ERR_UNIMPLEMENTED: the server has no
  * such API; ERR_UNAVAILABLE: it cannot answer now, or has broken off; ERR_CONFIG: it refuses, in
  * its own words; ERR_MALFORMED; ERR_LIMIT. */
-int v2_answer_read(struct arena *a, struct slice text, struct v2_answer *ret, struct err *e);
+int v2_answer_read(struct arena *a, const struct v2_response *response, struct v2_answer *ret,
+                   struct err *e);
 /* Puts the node's key, or all keys in and below that folder, into k. NULL: none. */
 void v2_answer_keys(const struct json *node, struct keys *k);
 

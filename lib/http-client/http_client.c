@@ -22,11 +22,10 @@ static void adopt(struct http_client *c, uv_handle_t *h)
     c->nhandles++;
 }
 
-struct http_client *http_client_new(const struct http_client_conf *conf)
+struct http_client *client_alloc(const struct http_client_conf *conf)
 {
     struct http_client *c = xcalloc(1, sizeof *c);
 
-    signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL */
     c->conf = *conf;
     if (!c->conf.idle_max)
         c->conf.idle_max = HTTP_CLIENT_IDLE;
@@ -42,6 +41,12 @@ struct http_client *http_client_new(const struct http_client_conf *conf)
     adopt(c, (uv_handle_t *)&c->sweep);
     uv_ref((uv_handle_t *)&c->soon); /* runs only while somebody waits for it */
     return c;
+}
+
+struct http_client *http_client_new(const struct http_client_conf *conf)
+{
+    signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL */
+    return client_alloc(conf);
 }
 
 void http_client_free(struct http_client *c)
@@ -62,7 +67,7 @@ static bool render(struct http_call *call, const struct http_ask *ask)
     struct buf *b = &call->request;
     uint64_t length = ask->body.n + ask->file_bytes;
 
-    buf_init(b, ASK_MAX);
+    buf_init(b, ASK_MAX + target.n); /* How long a target may be is for the server to say. */
     int r = buf_printf(b, "%s %.*s HTTP/1.1\r\nHost: %.*s\r\n", ask->method, (int)target.n,
                        (const char *)target.p, (int)host.n, (const char *)host.p);
     for (size_t i = 0; r == 0 && i < ask->nheaders; i++) {
@@ -81,7 +86,7 @@ static bool render(struct http_call *call, const struct http_ask *ask)
     return r == 0 && buf_append_slice(b, ask->body) == 0;
 }
 
-struct http_call *http_client_ask(struct http_client *c, const struct http_ask *ask)
+static struct http_call *call_new(struct http_client *c, const struct http_ask *ask)
 {
     struct http_call *call = xcalloc(1, sizeof *call);
 
@@ -93,14 +98,46 @@ struct http_call *http_client_ask(struct http_client *c, const struct http_ask *
     call->ask.head_ms = ask->head_ms ? ask->head_ms : HEAD_MS;
     call->ask.silence_ms = ask->silence_ms ? ask->silence_ms : UINT32_MAX;
     call->method = xstrdup(ask->method);
-    call->url = xstrdup(ask->url);
     call->file = ask->file_bytes ? ask->file : -1;
     call->file_bytes = ask->file_bytes;
+    return call;
+}
+
+struct http_call *http_client_ask(struct http_client *c, const struct http_ask *ask)
+{
+    struct http_call *call = call_new(c, ask);
+
+    call->url = xstrdup(ask->url);
     if (http_url_parse(call->url, &call->to) < 0 || !render(call, ask))
         call->to.port = 0;
     list_add_tail(&c->starting, &call->node);
     uv_timer_start(&c->soon, on_soon, 0, 0);
     return call;
+}
+
+static bool has_blank_or_control(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (s.p[i] <= ' ')
+            return true;
+    return false;
+}
+
+int client_ask_on_socket(struct http_client *c, const struct http_ask *ask,
+                         const struct http_url *to, int fd)
+{
+    struct http_call *call = call_new(c, ask);
+
+    list_init(&call->node);
+    call->to = *to;
+    if (has_blank_or_control(to->authority) || has_blank_or_control(to->target) ||
+        !render(call, ask)) {
+        client_call_free(call);
+        return -EINVAL;
+    }
+    call->to.authority = call->to.target = SLICE_EMPTY; /* They were the caller's. */
+    http_conn_adopt(call, fd);
+    return 0;
 }
 
 void *http_call_user(const struct http_call *c)

@@ -89,7 +89,7 @@ static void look_up(struct http_conn *c)
     }
 }
 
-void http_conn_open(struct http_call *call)
+static struct http_conn *conn_new(struct http_call *call)
 {
     struct http_conn *c = xcalloc(1, sizeof *c);
 
@@ -109,6 +109,26 @@ void http_conn_open(struct http_call *call)
     uv_tcp_init(c->client->conf.loop, &c->tcp);
     c->tcp.data = c;
     c->pending++;
+    return c;
+}
+
+void http_conn_adopt(struct http_call *call, int fd)
+{
+    struct http_conn *c = conn_new(call);
+    int r = uv_tcp_open(&c->tcp, fd);
+
+    if (r < 0) {
+        close(fd);
+        http_conn_fail_uv(c, "use the socket", r);
+        return;
+    }
+    http_conn_begin(c);
+}
+
+void http_conn_open(struct http_call *call)
+{
+    struct http_conn *c = conn_new(call);
+
     if (uv_ip4_addr(c->host, c->port, (struct sockaddr_in *)&c->numeric) == 0 ||
         uv_ip6_addr(c->host, c->port, (struct sockaddr_in6 *)&c->numeric) == 0)
         try_address(c);

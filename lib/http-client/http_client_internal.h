@@ -1,6 +1,7 @@
 /*
  * http_client_internal: what http_client.c (calls, the connections that are kept, time),
- * http_client_dial.c (how a connection begins) and http_client_conn.c (the rest of its life) share.
+ * http_client_dial.c (how a connection begins) and http_client_conn.c (the rest of its life) share
+ * with each other and with http_pending.c.
  */
 #ifndef HTTP_CLIENT_HTTP_CLIENT_INTERNAL_H
 #define HTTP_CLIENT_HTTP_CLIENT_INTERNAL_H
@@ -97,6 +98,8 @@ static inline void http_conn_unkeep(struct http_conn *c)
 /* http_client_dial.c */
 /* A connection of its own for the call. */
 void http_conn_open(struct http_call *call);
+/* The same, over a socket that is connected already, which it takes. */
+void http_conn_adopt(struct http_call *call, int fd);
 
 /* http_client_conn.c */
 /* The socket is connected. */
@@ -113,6 +116,13 @@ void http_conn_use(struct http_conn *c, struct http_call *call);
 void http_conn_close(struct http_conn *c);
 
 /* http_client.c */
+/* http_client_new for a caller that deals with SIGPIPE itself. */
+struct http_client *client_alloc(const struct http_client_conf *conf);
+/* Sends a request over a connected socket, to the host and target in `to`. ask's URL and time
+ * limits are not used, and on_done may be called from within. 0, and the socket is taken; or
+ * -EINVAL. */
+int client_ask_on_socket(struct http_client *c, const struct http_ask *ask,
+                         const struct http_url *to, int fd);
 /* The call of the connection ends; r as in on_done. spent: the connection cannot go on. */
 void client_call_done(struct http_conn *c, int r, const char *why, bool spent);
 void client_call_free(struct http_call *call);

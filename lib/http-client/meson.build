@@ -1,7 +1,8 @@
 # libcurl is loaded at run time (libcurl.h), so only its headers are needed here.
 lib_http_client = static_library('http_client',
   'http.c', 'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_download.c', 'http_download_try.c',
-  'http_fetch.c', 'http_rules.c', 'http_session.c', 'http_session_options.c', 'http_session_url.c', 'libcurl.c',
+  'http_fetch.c', 'http_pending.c', 'http_rules.c', 'http_session.c', 'http_session_options.c', 'http_session_url.c',
+  'libcurl.c',
   include_directories: inc, dependencies: [dep_io, dep_curl.partial_dependency(compile_args: true, includes: true)])
 dep_http_client = declare_dependency(link_with: lib_http_client, dependencies: dep_io)
 # vault and rkt cannot do without libcurl. They link it, so that they do not start without it and their packages depend on it.
@@ -10,6 +11,7 @@ dep_http_client_linked = declare_dependency(dependencies: [dep_http_client, dep_
 
 unit_tests += [
   ['http-client', 'http_client', files('test_http_client.c'), dep_http_client],
+  ['http-client', 'http_pending', files('test_http_pending.c'), dep_http_client],
   ['http-client', 'http_rules', files('test_http_rules.c'), dep_http_client],
   ['http-client', 'http_session', files('test_http_session.c'), dep_http_client],
 ]

@@ -1,8 +1,7 @@
-/* A folder of the v2 API. Its URL need not lie below /v2/keys, which etcd-client/v2.h takes for granted:
- * services made for discovery have tokens at the top. */
-#include "base/base64.h"
+/* A folder of the v2 API. Its URL need not lie below /v2/keys, which etcd-client/v2.h takes for
+ * granted: services made for discovery have tokens at the top. */
 #include "etcd-client/client_http.h"
-#include "etcd-client/v2_answer.h"
+#include "etcd-client/v2.h"
 #include "etcd/discovery/service.h"
 #include "wire/http/http_url.h"
 
@@ -10,8 +9,9 @@ struct folder {
     struct service service;
     struct endpoint endpoint;
     struct tls_context *tls;
-    char *path;   /* without a slash at its end */
-    char *fields; /* of each request's head */
+    char *path;          /* without a slash at its end */
+    char *host;          /* with a port only if the URL has one */
+    char *authorization; /* or NULL */
     uint64_t dial_ns, request_ns;
     int64_t index; /* of the last read */
     struct arena arena;
@@ -21,25 +21,26 @@ struct folder {
 static int ask(struct folder *f, const char *rest, struct slice form, uint64_t timeout_ns,
                struct v2_answer *ret, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = SIZE_MAX}, answer = {.max = SERVICE_ANSWER_MAX};
-    struct page page = {.fd = -1, .answer = &answer};
+    cleanup_free char *target = xasprintf("%s%s", f->path, rest);
+    const struct client_http_request rq = {
+        .method = form.n ? "PUT" : "GET",
+        .target = target,
+        .host = f->host,
+        .authorization = f->authorization,
+        .type = form.n ? V2_FORM : NULL,
+        .body = form,
+        .response_max = SERVICE_ANSWER_MAX,
+    };
+    cleanup_http_pending struct http_pending *pending = NULL;
+    struct v2_response response;
 
-    buf_printf(&text, "%s %s%s HTTP/1.0\r\n%s", form.n ? "PUT" : "GET", f->path, rest, f->fields);
-    if (form.n)
-        buf_printf(&text,
-                   "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %zu\r\n",
-                   form.n);
-    buf_append_str(&text, "\r\n");
-    buf_append_slice(&text, form);
-    int r = page_open(&page, &f->endpoint, f->tls, buf_slice(&text), client_now_ns() + f->dial_ns,
-                      e) < 0
-                ? ERR_UNAVAILABLE
-                : page_wait(&page, client_now_ns() + timeout_ns, -1, e);
-    page_close(&page);
+    if (client_http_start(&f->endpoint, f->tls, &rq, client_now_ns() + f->dial_ns, &pending, e) < 0)
+        return ERR_UNAVAILABLE;
+    int r = client_http_wait(pending, client_now_ns() + timeout_ns, -1, &response, e);
     if (r < 0)
         return r == ERR_DEADLINE ? r : ERR_UNAVAILABLE;
     arena_reset(&f->arena);
-    r = v2_answer_read(&f->arena, buf_slice(&answer), ret, e);
+    r = v2_answer_read(&f->arena, &response, ret, e);
     if (r == ERR_UNIMPLEMENTED || r == ERR_MALFORMED)
         return err_set(e, ERR_CONFIG,
                        "bad discovery endpoint: no v2 API answers there. The URL has the form "
@@ -109,20 +110,9 @@ static void folder_free(struct service *s)
     tls_context_free(f->tls);
     arena_deinit(&f->arena);
     free(f->path);
-    free(f->fields);
+    free(f->host);
+    free(f->authorization);
     free(f);
-}
-
-static char *head_fields(struct slice host, const struct client_conf *conf)
-{
-    if (!conf->user)
-        return xasprintf("Host: %.*s\r\n", (int)host.n, (const char *)host.p);
-    cleanup_free char *pair = xasprintf("%s:%s", conf->user, conf->password ?: "");
-    cleanup_free char *text = xcalloc(base64_encoded_len(strlen(pair)) + 1, 1);
-
-    base64_encode(pair, strlen(pair), text);
-    return xasprintf("Host: %.*s\r\nAuthorization: Basic %s\r\n", (int)host.n, (const char *)host.p,
-                     text);
 }
 
 int service_v2_new(const char *url, const struct client_conf *conf, struct service **ret,
@@ -146,9 +136,10 @@ int service_v2_new(const char *url, const struct client_conf *conf, struct servi
     while (u.target.n && u.target.p[u.target.n - 1] == '/')
         u.target.n--;
     f->path = xasprintf("%.*s", (int)u.target.n, (const char *)u.target.p);
-    f->fields = head_fields(u.authority, conf);
+    f->host = xasprintf("%.*s", (int)u.authority.n, (const char *)u.authority.p);
+    f->authorization = client_http_authorization(conf);
     cleanup_free char *address =
         xasprintf(strchr(u.host, ':') ? "[%s]:%u" : "%s:%u", u.host, u.port);
     int r = endpoint_parse(&f->endpoint, address, u.tls, e);
-    return r == 0 && u.tls ? page_tls(conf, &f->tls, e) : r;
+    return r == 0 && u.tls ? client_http_tls(conf, &f->tls, e) : r;
 }
