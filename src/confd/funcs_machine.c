@@ -1,12 +1,12 @@
 /* What templates ask this machine and the network for. */
 #include "confd/funcs.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
 #include "io/srv.h"
+#include "net/ip.h"
 #include "template/gotime.h"
 
 #define ADDRESSES_MAX 256 /* of one name */
@@ -62,13 +62,10 @@ static int by_text(const void *a, const void *b)
 
 static struct slice address_text(struct arena *a, const struct sockaddr *sa)
 {
-    char out[INET6_ADDRSTRLEN];
-    const void *address =
-        sa->sa_family == AF_INET6
-            ? (const void *)&((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr
-            : (const void *)&((const struct sockaddr_in *)(const void *)sa)->sin_addr;
+    const struct ip ip = ip_from_sockaddr(sa);
+    char out[IP_TEXT];
 
-    if (!inet_ntop(sa->sa_family, address, out, sizeof out))
+    if (!*ip_text(&ip, out))
         return SLICE_EMPTY;
     return slice_of(arena_dup(a, out, strlen(out)), strlen(out));
 }
