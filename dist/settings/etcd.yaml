@@ -5,7 +5,7 @@
 data-dir: /var/lib/stead-etcd/data
 
 # This installation's store gets ids of its own. A cluster takes its ids from initial-cluster.
-# How machines become a cluster: /usr/share/doc/stead/docs/guides/install.md
+# How machines become a cluster: /usr/share/doc/stead/docs/guides/cluster.md
 random-cluster-token: true
 
 # Every user of this machine may read and write all keys, until the store has TLS with client

@@ -17,11 +17,12 @@ from harness.cluster import QUICK, Cluster, Member, eventually
 from harness.ctl import Ctl, our_etcdctl
 from harness.disk import disk_of
 from harness.marks import needs_ours
+from harness.packaged import blocks, without_tls
 from harness.ports import free_ports
 from harness.server import READY, Server, etcd_binary
 
 pytestmark = needs_ours
-GUIDE = (ROOT / "docs/guides/install.md").read_text()
+GUIDE = ROOT / "docs/guides/cluster.md"
 SEPARATE = "would serve a separate store"
 
 
@@ -183,7 +184,7 @@ class Machine(Server):
                       lambda x: f"{self.host}:{self.port if x[2] == '2379' else self.peer_port}", text)
 
     def follow_the_guide(self, machines):
-        self.settings = self.localized(re.search(r"```yaml\n(.*?)```", GUIDE, re.S)[1], machines)
+        self.settings = self.localized(without_tls(blocks(GUIDE, "yaml")[0]), machines)
 
     def command(self):
         (self.dir / "etcd.yaml").write_text(self.settings)
@@ -224,7 +225,7 @@ def test_a_restore_on_each_machine_gives_one_store_or_none(machines, fresh):
     backup = fresh.dir / "store.db"
     fresh.api.Put(key=b"k", value=b"v")
     Ctl(fresh, our_etcdctl())("snapshot", "save", backup)
-    flags = re.search(r"```sh\nrunuser .*?store\.db (.*?)```", GUIDE, re.S)[1].replace("\\", "")
+    flags = without_tls(blocks(GUIDE, "sh")[2]).partition("restore /var/lib/stead-etcd/store.db")[2].replace("\\", "")
     for m in machines:
         m.follow_the_guide(machines)
         etcdutl("snapshot", "restore", backup, "--data-dir", m.data_dir)

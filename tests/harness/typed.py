@@ -195,7 +195,8 @@ class Typist:
     def __init__(self, home, programs, own_folders=False, answer=None):
         self.home = pathlib.Path(home)
         self.answer = answer or (lambda question, seen: None)
-        self.env = {"HOME": str(home), "PATH": f"{INSTALLED if own_folders else programs}:/usr/sbin:/usr/bin:/sbin:/bin",
+        path = f"{INSTALLED}:/usr/local/bin" if own_folders else programs
+        self.env = {"HOME": str(home), "PATH": f"{path}:/usr/sbin:/usr/bin:/sbin:/bin",
                     "LC_ALL": "C.UTF-8", "TERM": "dumb", "NO_COLOR": "1", "USER": "root"}
         self.reader = Reader()
         self.seen = ""
@@ -284,12 +285,17 @@ class Typist:
 types_a_page = pytest.mark.no_sanitizer(reason="pages do not show what a sanitizer says, nor wait for it")
 
 
-def type_page(page, home, *, section=None, own_folders=False, before=None, after=None, answer=None):
-    """Types all of it, or a section; fails at the first line that does not hold. before and after: a shell's text, for what
-    the page takes for granted, and for what does not end with its processes."""
-    assert not sanitized(), "a test that types a page needs the mark types_a_page"
+def type_page(page, home, *, section=None, **options):
+    """Types all of it, or a section. The options are those of type_steps."""
     steps = steps_of(ROOT / page, section)
     assert steps, f"{page} has no block marked ```console"
+    type_steps(steps, home, **options)
+
+
+def type_steps(steps, home, *, own_folders=False, before=None, after=None, answer=None):
+    """Fails at the first line that does not hold. before and after: a shell's text, for what the page takes for granted, and
+    for what does not end with its processes."""
+    assert not sanitized(), "a test that types a page needs the mark types_a_page"
     typist = Typist(home, programs_under_test(), own_folders, answer)
     try:
         if before:

@@ -6,6 +6,7 @@ import re
 import shutil
 
 import pytest
+from harness.packaged import blocks, without_tls
 from machine import GUIDE, ROOT, Machine, Shell, debs_of, typed, until
 
 HOME = "/root/stead"
@@ -113,7 +114,8 @@ def test_the_store(m):
 
 
 def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_for_a_leader(m):
-    settings, commands = (re.search(f"```{kind}\n(.*?)```", GUIDE.read_text(), re.S)[1] for kind in ("yaml", "sh"))
+    guide = ROOT / "docs/guides/cluster.md"
+    settings, commands = without_tls(blocks(guide, "yaml")[0]), blocks(guide, "sh")[1]
     limit = "/run/systemd/system/stead-etcd.service.d"
     m.sh(f"""cp /etc/stead/etcd.yaml /tmp/ && echo {typed.quote(settings.replace('10.0.0.', '127.0.1.'))} >/etc/stead/etcd.yaml
              mkdir -p {limit} && printf '[Service]\\nTimeoutStartSec=5\\n' >{limit}/short.conf && systemctl daemon-reload""")

@@ -29,7 +29,8 @@ def guides_without_a_test():
 @pytest.mark.slow
 @types_a_page
 @pytest.mark.parametrize("page,section", [
-    ("docs/guides/tour.md", "A tour of the store"), ("docs/guides/tour.md", "A tour of the secrets server"),
+    ("docs/guides/tour.md", "A tour of etcd"), ("docs/guides/tour.md", "A tour of vault"),
+    ("docs/guides/cluster.md", "Trying a cluster on one machine"), ("docs/guides/cluster.md", "Adding, replacing and removing members"),
     *((page, None) for page in guides_without_a_test())])
 def test_commands_work_as_typed(page, section, home):
     type_page(page, home, section=section)
