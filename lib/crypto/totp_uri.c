@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/hex.h"
+#include "base/percent.h"
 
 #define URI_MAX 4096 /* a QR code holds less */
 
@@ -100,22 +101,8 @@ int totp_uri_parse(struct arena *a, struct slice text, struct totp_uri *ret)
     return 0;
 }
 
-/* What may stand in a path and in a query as it is; everything else is escaped. */
-static bool plain(uint8_t c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           memchr("-_.~@", c, 5);
-}
-
-static void put_escaped(struct buf *b, struct slice s)
-{
-    for (size_t i = 0; i < s.n; i++) {
-        if (plain(s.p[i]))
-            buf_append_byte(b, s.p[i]);
-        else
-            buf_printf(b, "%%%02X", s.p[i]);
-    }
-}
+/* The "@" of an account may stand in a path and in a query as it is. */
+#define KEPT "@"
 
 struct slice totp_uri_text(struct arena *a, const struct totp_uri *u)
 {
@@ -132,12 +119,12 @@ struct slice totp_uri_text(struct arena *a, const struct totp_uri *u)
 
     buf_init(&b, 4 * URI_MAX);
     buf_append_str(&b, "otpauth://totp/");
-    put_escaped(&b, u->issuer);
+    percent_encode(&b, u->issuer, KEPT);
     buf_append_byte(&b, ':');
-    put_escaped(&b, u->account);
+    percent_encode(&b, u->account, KEPT);
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         buf_append_str(&b, members[i].name);
-        put_escaped(&b, members[i].value);
+        percent_encode(&b, members[i].value, KEPT);
     }
     copy = arena_dup(a, b.p, b.n);
     return copy ? slice_of(copy, b.n) : SLICE_EMPTY;

@@ -1,8 +1,8 @@
 #include "etcd-client/v2.h"
 
 #include "base/clock.h"
+#include "base/percent.h"
 #include "etcd-client/client_http.h"
-#include "wire/http/http_url.h"
 
 /* A watch that has been silent so long is made anew, at the next endpoint: the API has no pings,
  * and a member that has lost the others is silent too. */
@@ -108,7 +108,7 @@ static int send_request(struct v2 *c, const struct request *rq, struct err *e)
     cleanup_buf struct buf target = {.max = SIZE_MAX};
 
     buf_append_str(&target, "/v2/keys");
-    http_url_escape(&target, rq->key, HTTP_URL_PATH);
+    percent_encode(&target, rq->key, "/");
     buf_printf(&target, "?%s", rq->query);
     const struct v2_request whole = {rq->method, buf_cstr(&target), rq->form.n ? V2_FORM : NULL,
                                      rq->form};
@@ -156,7 +156,7 @@ int v2_swap(struct v2 *c, struct slice key, struct slice value, int64_t modified
     cleanup_buf struct buf form = {.max = SIZE_MAX};
 
     buf_append_str(&form, "value=");
-    http_url_escape(&form, value, HTTP_URL_QUERY);
+    percent_encode_query(&form, value);
     if (ttl_s)
         buf_printf(&form, "&ttl=%" PRId64, ttl_s);
     return call(c, &(struct request){"PUT", key, query, buf_slice(&form)}, ret, e);

@@ -2,6 +2,7 @@
 #include "template/tree.h"
 
 #include "base/goquote.h"
+#include "base/percent.h"
 #include "base/utf8.h"
 #include "template/compare.h"
 #include "template/format.h"
@@ -225,14 +226,8 @@ static int escape_js(struct buf *out, struct slice s)
 
 static int escape_url(struct buf *out, struct slice s)
 {
-    uint8_t c = s.p[0];
-    bool plain = (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
-    int r;
+    int r = percent_encode_query(out, slice_of(s.p, 1));
 
-    if (plain || (c >= '0' && c <= '9') || (c && strchr("-_.~", c)))
-        r = buf_append_byte(out, c);
-    else
-        r = c == ' ' ? buf_append_byte(out, '+') : buf_printf(out, "%%%02X", c);
     return r < 0 ? r : 1;
 }
 

@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/percent.h"
 #include "http-client/http.h"
-#include "wire/http/http_url.h"
 
 #define TIMEOUT_MS   30000
 #define RETRIES      2
@@ -40,7 +40,7 @@ static char *target_of(const struct vault_request *rq, bool list)
     cleanup_buf struct buf target = {.max = SIZE_MAX};
 
     buf_append_str(&target, "/v1/");
-    http_url_escape(&target, slice_str(rq->path), HTTP_URL_PATH);
+    percent_encode(&target, slice_str(rq->path), "/");
     if (is_set(rq->query))
         buf_printf(&target, "?%s", rq->query);
     if (list)

@@ -1,11 +1,11 @@
 #include "etcdctl/get_v2.h"
 
 #include "base/clock.h"
+#include "base/percent.h"
 #include "etcd-client/v2.h"
 #include "etcdctl/kv_request.h"
 #include "etcdctl/v2/path.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http/http_url.h"
 
 /* A server that speaks only gRPC may never respond, and must not hold up each get of a missing key
  * for the whole command timeout. The response has to begin within WAIT_NS, which is enough to check
@@ -44,7 +44,7 @@ static int request(const struct ctl *ctl, const char *key, uint64_t v3_ns, struc
     if (r < 0)
         return r;
     buf_append_str(&target, "/v2/keys");
-    http_url_escape(&target, slice_str(path), HTTP_URL_PATH);
+    percent_encode(&target, slice_str(path), "/");
     r = v2_exchange(client, &(struct v2_request){"GET", buf_cstr(&target)}, deadline_ns, a, ret,
                     &e);
     v2_free(client);

@@ -3,8 +3,8 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "base/percent.h"
 #include "base/rng.h"
-#include "wire/http/http_url.h"
 
 #define SWAPS_MAX   100 /* lost races before giving up: each means that another has won */
 #define PAUSE_MS    20
@@ -18,7 +18,7 @@ char *lock_key(const char *group)
         return xstrdup(STORE_PREFIX "semaphore");
     buf_init(&out, SIZE_MAX);
     buf_append_str(&out, STORE_PREFIX "groups/");
-    http_url_escape(&out, slice_str(group), HTTP_URL_QUERY);
+    percent_encode_query(&out, slice_str(group));
     buf_append_str(&out, "/semaphore");
     char *key = xstrdup(buf_cstr(&out));
     buf_deinit(&out);

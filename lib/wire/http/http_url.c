@@ -79,20 +79,3 @@ int http_url_parse(const char *url, struct http_url *ret)
                ? 0
                : -EINVAL;
 }
-
-int http_url_escape(struct buf *out, struct slice text, enum http_url_part part)
-{
-    const char *kept = part == HTTP_URL_PATH ? "0123456789-_.~/" : "0123456789-_.~";
-    int r = 0;
-
-    for (size_t i = 0; i < text.n && r == 0; i++) {
-        const uint8_t c = text.p[i];
-        if (((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c && strchr(kept, c)))
-            r = buf_append_byte(out, c);
-        else if (c == ' ' && part == HTTP_URL_QUERY)
-            r = buf_append_byte(out, '+');
-        else
-            r = buf_printf(out, "%%%02X", c);
-    }
-    return r;
-}

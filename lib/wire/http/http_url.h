@@ -19,9 +19,4 @@ struct http_url {
 /* The slices are views of url. -EINVAL: no such URL, or one with a user name or a fragment. */
 int http_url_parse(const char *url, struct http_url *ret);
 
-/* Appends text as a value in a query or a form has it (Go's url.QueryEscape), or as a path, whose
- * slashes stay. 0 or -ENOBUFS. */
-enum http_url_part { HTTP_URL_QUERY, HTTP_URL_PATH };
-int http_url_escape(struct buf *out, struct slice text, enum http_url_part part);
-
 #endif

@@ -1,5 +1,6 @@
 /* A folder of the v2 API. Its URL need not lie below /v2/keys, which etcd-client/v2.h takes for
  * granted: services made for discovery have tokens at the top. */
+#include "base/percent.h"
 #include "etcd-client/client_http.h"
 #include "etcd-client/v2.h"
 #include "etcd/discovery/service.h"
@@ -87,7 +88,7 @@ static int enrol(struct service *s, const struct roll_entry *self, struct err *e
     struct v2_answer a;
 
     buf_append_str(&form, "value=");
-    http_url_escape(&form, self->value, HTTP_URL_QUERY);
+    percent_encode_query(&form, self->value);
     return ask_briefly(container_of(s, struct folder, service), rest, buf_slice(&form), &a, e);
 }
 

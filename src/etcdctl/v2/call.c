@@ -5,10 +5,10 @@
 
 #include "base/clock.h"
 #include "base/goquote.h"
+#include "base/percent.h"
 #include "etcdctl/advice.h"
 #include "etcdctl/ctl.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http/http_url.h"
 
 #define HINT_TLS "If the server has TLS, give an endpoint with https:// and its --ca-file."
 #define HINT_NO_V2                                                                                 \
@@ -145,7 +145,7 @@ static char *target_at(const char *url, const char *target)
     const struct slice base = slice_trim(slice_str(url + host_end(url)), "/");
 
     buf_append_str(&text, base.n ? "/" : "");
-    http_url_escape(&text, base, HTTP_URL_PATH);
+    percent_encode(&text, base, "/");
     buf_append_str(&text, target);
     return xstrdup(buf_cstr(&text));
 }
@@ -240,7 +240,7 @@ int ctl2_call_json(struct ctl2 *c, const char *method, const char *path, const c
     cleanup_buf struct buf target = {.max = SIZE_MAX};
 
     buf_printf(&target, "%s%s", path, name ? "/" : "");
-    http_url_escape(&target, slice_str(name), HTTP_URL_PATH);
+    percent_encode(&target, slice_str(name), "/");
     const struct ctl2_request rq = {
         .http = {method, buf_cstr(&target), body ? "application/json" : NULL,
                  body ? json_text(&c->arena, body) : SLICE_EMPTY},

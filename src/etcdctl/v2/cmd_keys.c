@@ -3,11 +3,11 @@
 #include <sys/wait.h>
 
 #include "base/file.h"
+#include "base/percent.h"
 #include "base/process.h"
 #include "etcdctl/v2/call.h"
 #include "etcdctl/v2/path.h"
 #include "etcdctl/v2/print.h"
-#include "wire/http/http_url.h"
 
 #define VALUE_MAX    ((size_t)64 << 20) /* from stdin; far above what a server takes */
 #define CHILDREN_MAX 64  /* commands of exec-watch at once; the next waits for one to end */
@@ -28,7 +28,7 @@ struct ask {
 static void add(struct buf *list, const char *name, struct slice value)
 {
     buf_printf(list, "%s%s=", list->n ? "&" : "", name);
-    http_url_escape(list, value, HTTP_URL_QUERY);
+    percent_encode_query(list, value);
 }
 
 static void add_number(struct buf *list, const char *name, int64_t n)
@@ -53,7 +53,7 @@ static char *target_of(const struct ask *a)
         add(&query, "prevValue", slice_str(a->previous));
     if (a->recursive)
         add(&query, "recursive", slice_str("true"));
-    http_url_escape(&target, slice_str(path), HTTP_URL_PATH);
+    percent_encode(&target, slice_str(path), "/");
     return xasprintf("/v2/keys%s%s%s", buf_cstr(&target), query.n ? "?" : "", buf_cstr(&query));
 }
 

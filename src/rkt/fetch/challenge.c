@@ -1,6 +1,7 @@
 #include "rkt/fetch/challenge.h"
 
 #include "base/buf.h"
+#include "base/percent.h"
 
 struct cursor {
     const char *p, *end;
@@ -119,17 +120,9 @@ int challenge_parse(struct arena *a, struct slice header, struct challenge *ret)
 
 static void append_escaped(struct buf *b, const char *name, const char *value)
 {
-    static const char plain[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
-
     (void)buf_append_str(b, memchr(b->p, '?', b->n) ? "&" : "?");
     (void)buf_append_str(b, name);
-    for (; *value; value++) {
-        if (strchr(plain, *value))
-            (void)buf_append_byte(b, (uint8_t)*value);
-        else
-            (void)buf_printf(b, "%%%02X", (unsigned char)*value);
-    }
+    (void)percent_encode(b, slice_str(value), "");
 }
 
 char *challenge_url(struct arena *a, const struct challenge *c, const char *default_scope)

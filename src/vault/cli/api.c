@@ -1,9 +1,9 @@
 #include "vault/cli/api.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <strings.h>
 
+#include "base/percent.h"
 #include "base/utf8.h"
 #include "vault/cli/env.h"
 #include "http-client/http.h"
@@ -33,17 +33,8 @@ const char *api_token(struct cli *c)
     return c->token;
 }
 
-/* As Go escapes a path: what may stand in one stays, '/' too. */
-static void append_path(struct buf *b, const char *path)
-{
-    for (; *path; path++) {
-        unsigned char ch = (unsigned char)*path;
-        if (isalnum(ch) || strchr("-_.~/:@!$&'()*+,;=", ch))
-            buf_append_byte(b, ch);
-        else
-            buf_printf(b, "%%%02X", ch);
-    }
-}
+/* What Go leaves unescaped in a path. */
+#define PATH_KEPT "/:@!$&'()*+,;="
 
 static char *target_of(struct cli *c, const struct api_call *call)
 {
@@ -51,7 +42,7 @@ static char *target_of(struct cli *c, const struct api_call *call)
 
     buf_init(&b, 1024 * 1024); /* arguments of execve are no longer */
     buf_append_str(&b, "/v1/");
-    append_path(&b, call->path);
+    percent_encode(&b, slice_str(call->path), PATH_KEPT);
     if (call->query && *call->query)
         buf_printf(&b, "?%s", call->query);
     return cli_str(c, buf_slice(&b));

@@ -1,6 +1,5 @@
 /* The envelope of an answer, and the four verbs that bring one. */
-#include <ctype.h>
-
+#include "base/percent.h"
 #include "vault/cli/api.h"
 #include "http-client/http.h"
 
@@ -33,25 +32,13 @@ struct api_secret *secret_of(struct cli *c, struct json *json)
     return s;
 }
 
-static void append_query(struct buf *b, struct slice s)
-{
-    for (size_t i = 0; i < s.n; i++) {
-        if (isalnum(s.p[i]) || strchr("-_.~", s.p[i]))
-            buf_append_byte(b, s.p[i]);
-        else if (s.p[i] == ' ')
-            buf_append_byte(b, '+');
-        else
-            buf_printf(b, "%%%02X", s.p[i]);
-    }
-}
-
 static void append_param(struct buf *b, struct slice key, const struct json *v)
 {
     if (b->n)
         buf_append_byte(b, '&');
-    append_query(b, key);
+    percent_encode_query(b, key);
     buf_append_byte(b, '=');
-    append_query(b, v->text);
+    percent_encode_query(b, v->text);
 }
 
 /* "a=1&a=2&b=3", the keys sorted. */

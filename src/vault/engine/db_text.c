@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/percent.h"
 #include "vault/core/request.h"
 
 #define TEXT_MAX (1024 * 1024) /* statements an operator writes */
@@ -180,18 +181,6 @@ struct slice db_user_name(struct arena *a, struct slice display, struct slice ro
     return slice_of(s.p, MIN(s.n, (size_t)DB_NAME_MAX));
 }
 
-static void percent_encode(struct buf *b, struct slice s)
-{
-    static const char safe[] = "-._~";
-
-    for (size_t i = 0; i < s.n; i++) {
-        uint8_t c = s.p[i];
-        bool ok = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                  (c && strchr(safe, c));
-        (void)(ok ? buf_append_byte(b, c) : buf_printf(b, "%%%02X", c));
-    }
-}
-
 /* libpq's rules for "key = 'value'". */
 static void quote_value(struct buf *b, struct slice s)
 {
@@ -212,7 +201,7 @@ static struct slice escaped(struct arena *a, struct slice s, bool url, bool raw)
     if (raw)
         (void)buf_append_slice(&b, s);
     else if (url)
-        percent_encode(&b, s);
+        (void)percent_encode(&b, s, "");
     else
         quote_value(&b, s);
     return keep(a, &b);
