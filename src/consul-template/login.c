@@ -33,11 +33,6 @@ struct login {
 };
 #define CREDENTIALS(l) {&(l)->given, &(l)->role_id, &(l)->secret_id, &(l)->wrapped, &(l)->jwt}
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 struct login *login_new(const struct conf *c, struct asker *asker)
 {
     struct login *l = xcalloc(1, sizeof *l);
@@ -192,7 +187,7 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
 /* In the second half of that time: not all machines come at once. */
 static void plan_within(struct login *l, uint64_t ns)
 {
-    l->next_ns = now_ns() + ns / 2 + rng_below(&l->rng, ns / 2 + 1);
+    l->next_ns = clock_mono_ns(&clock_system) + ns / 2 + rng_below(&l->rng, ns / 2 + 1);
 }
 
 /* Returns what is left of the token. */
@@ -201,7 +196,7 @@ static uint64_t plan_renewal(struct login *l, int64_t lease_s)
     const uint64_t left_ns = (uint64_t)MIN(MAX(lease_s, 0), LEASE_MAX_S) * NS_PER_S;
 
     l->lease_ns = l->lease_ns ?: left_ns;
-    l->end_ns = now_ns() + left_ns;
+    l->end_ns = clock_mono_ns(&clock_system) + left_ns;
     l->next_ns = UINT64_MAX;
     if (left_ns)
         plan_within(l, left_ns / 3);
@@ -223,7 +218,7 @@ static int enter(struct login *l, struct err *e)
     l->count++;
     l->next = RENEW;
     l->lease_ns = 0;
-    l->files_ns = l->since_ns = now_ns();
+    l->files_ns = l->since_ns = clock_mono_ns(&clock_system);
     l->unwritten = c->sinks;
     plan_renewal(l, lease_s);
     if (!*c->auth_method && c->vault_renew)
@@ -247,7 +242,7 @@ static int renew(struct login *l, struct err *e)
     if (!*l->conf->auth_method || left_ns > l->lease_ns / 2)
         return 0;
     /* It is gone, near its maximum, or of a kind that is not renewed. */
-    const uint64_t now = now_ns();
+    const uint64_t now = clock_mono_ns(&clock_system);
     const bool gone = (r == ERR_NOT_TRUSTED && l->sees_itself) || l->end_ns <= now;
     l->next = ENTER;
     plan_within(l, gone ? 0 : (l->end_ns - now) / 3 * 2);
@@ -263,7 +258,8 @@ static void step(struct login *l)
         return;
     }
     const uint64_t pause_ns = conf_pause_ns(l->conf, l->failures++);
-    plan_within(l, now_ns() < l->end_ns ? MIN(pause_ns, l->lease_ns / 6) : pause_ns);
+    plan_within(l, clock_mono_ns(&clock_system) < l->end_ns ? MIN(pause_ns, l->lease_ns / 6)
+                                                            : pause_ns);
     if (!asker_is_ending(l->asker))
         log_printf(LOG_WARN, "(vault) %s (tried again later)", e.msg);
 }
@@ -280,18 +276,19 @@ static void tend_files(struct login *l)
         l->unwritten = l->unwritten->next;
     if (l->unwritten)
         log_printf(LOG_ERROR, "(vault) %s", e.msg);
-    l->files_ns = l->unwritten || *l->conf->token_file ? now_ns() + FILES_NS : UINT64_MAX;
+    l->files_ns =
+        l->unwritten || *l->conf->token_file ? clock_mono_ns(&clock_system) + FILES_NS : UINT64_MAX;
 }
 
 bool login_tick(struct login *l)
 {
-    if (now_ns() < login_next_ns(l))
+    if (clock_mono_ns(&clock_system) < login_next_ns(l))
         return false;
-    if (now_ns() >= l->next_ns)
+    if (clock_mono_ns(&clock_system) >= l->next_ns)
         step(l);
     if (l->next_ns == 0) /* a given token is renewed at once, also with -once */
         step(l);
-    if (now_ns() >= l->files_ns)
+    if (clock_mono_ns(&clock_system) >= l->files_ns)
         tend_files(l);
     arena_reset_wipe(&l->arena);
     return true;
@@ -314,7 +311,7 @@ void login_doubt(struct login *l)
     if (!*l->conf->auth_method || !l->count || l->failure.code)
         return;
     if (l->sees_itself ? look_at_itself(l, &e) == ERR_NOT_TRUSTED
-                       : now_ns() - l->since_ns > YOUNG_NS) {
+                       : clock_mono_ns(&clock_system) - l->since_ns > YOUNG_NS) {
         l->next = ENTER;
         l->next_ns = l->since_ns + NS_PER_S; /* tokens of one use make no storm of logins */
     }

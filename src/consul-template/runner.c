@@ -44,11 +44,6 @@ struct runner {
     uint64_t retry_ns; /* when it is over; UINT64_MAX: none is under way */
 };
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 /*
  * Files.
  */
@@ -134,7 +129,7 @@ static int make_due(struct runner *r, struct err *e)
     bool whole = true;
     int failure = 0;
 
-    count_news(r, now_ns());
+    count_news(r, clock_mono_ns(&clock_system));
     for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < r->n; i++) {
             struct target *t = &r->targets[i];
@@ -323,7 +318,7 @@ static void plan_retry(struct runner *r)
     if (any && r->retry_ns != UINT64_MAX)
         return;
     r->pause_ns = any ? backoff_next(&retry_backoff, r->pause_ns) : 0;
-    r->retry_ns = any ? now_ns() + r->pause_ns : UINT64_MAX;
+    r->retry_ns = any ? clock_mono_ns(&clock_system) + r->pause_ns : UINT64_MAX;
 }
 
 static void retry(struct runner *r)
@@ -343,7 +338,7 @@ static int work(struct runner *r, struct err *e)
 
     if (c->agent && !login_count(login))
         return 0;
-    if (now_ns() >= r->retry_ns)
+    if (clock_mono_ns(&clock_system) >= r->retry_ns)
         retry(r);
     int failure = make_due(r, e);
     if (failure == 0 && (!c->once || all_made(r)))
@@ -362,7 +357,7 @@ static int work(struct runner *r, struct err *e)
 /* Until there may be something to do: 0, or -EINTR. */
 static int wait_for_work(struct runner *r)
 {
-    const uint64_t now = now_ns();
+    const uint64_t now = clock_mono_ns(&clock_system);
     uint64_t until = MIN(r->retry_ns, r->child.deadline_ns);
     struct pollfd p = {.fd = r->wake, .events = POLLIN};
 
@@ -388,7 +383,7 @@ static int loop(struct runner *r, struct err *e)
             return 0;
         if (done == 0)
             done = secrets_failure(deps_secrets(r->deps), is_used, r, e);
-        if (done == 0 && now_ns() >= r->child.deadline_ns)
+        if (done == 0 && clock_mono_ns(&clock_system) >= r->child.deadline_ns)
             done = err_say(e, ERR_DEADLINE, "the command of exec has not ended within its timeout");
         if (done < 0 && done != -EINTR)
             return RUNNER_FAILED;

@@ -22,11 +22,6 @@ struct secrets {
     struct rng rng;
 };
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 static double chance(struct secrets *s)
 {
     return (double)rng_below(&s->rng, 1000000) / 1e6;
@@ -119,7 +114,7 @@ static void keep(struct secret *one, struct slice text)
 
 static void set_next(struct secret *one, double seconds)
 {
-    one->next_ns = now_ns() + (uint64_t)(MAX(seconds, 0.1) * (double)NS_PER_S);
+    one->next_ns = clock_mono_ns(&clock_system) + (uint64_t)(MAX(seconds, 0.1) * (double)NS_PER_S);
     one->failures = 0;
 }
 
@@ -364,7 +359,7 @@ static void refresh(struct secrets *s, struct secret *one)
     if (r < 0 && !asker_is_ending(s->asker)) {
         const uint64_t pause = conf_pause_ns(s->conf, one->failures);
         free(take_ptr(&one->real_path)); /* the mount may come, or be shown to the next token */
-        one->next_ns = now_ns() + pause / 2 + rng_below(&s->rng, pause / 2 + 1);
+        one->next_ns = clock_mono_ns(&clock_system) + pause / 2 + rng_below(&s->rng, pause / 2 + 1);
         one->failures++;
         log_printf(LOG_WARN, "(vault) %s%s", e.msg,
                    one->answer.n ? " (the last answer stays)" : " (asked again later)");
@@ -450,7 +445,7 @@ bool secrets_tick(void *secrets, uint64_t *ret_next_ns)
 
     follow_token(s);
     for (struct secret *one = s->all; one && !asker_is_ending(s->asker); one = one->next) {
-        if (one->next_ns <= now_ns()) {
+        if (one->next_ns <= clock_mono_ns(&clock_system)) {
             refresh(s, one);
             any = true;
         }

@@ -45,17 +45,12 @@ struct daemon {
  * Small things.
  */
 
-static uint64_t now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 /* 0, or -EINTR: a signal asks to end. What comes over the bus meanwhile is taken in. */
 static int pause_for(struct daemon *d, uint64_t ns)
 {
-    uint64_t end = now_ns() + ns, now;
+    uint64_t end = clock_mono_ns(&clock_system) + ns, now;
 
-    while ((now = now_ns()) < end) {
+    while ((now = clock_mono_ns(&clock_system)) < end) {
         struct pollfd p[] = {{.fd = d->reboot.signals, .events = POLLIN},
                              {.fd = d->reboot.bus ? bus_fd(d->reboot.bus) : -1, .events = POLLIN}};
         uint64_t ms = (end - now) / NS_PER_MS + 1;
@@ -77,7 +72,8 @@ static int sleep_for(struct daemon *d, uint64_t ns)
 {
     int r = 0;
 
-    for (uint64_t end = now_ns() + ns, now; r == 0 && (now = now_ns()) < end;)
+    for (uint64_t end = clock_mono_ns(&clock_system) + ns, now;
+         r == 0 && (now = clock_mono_ns(&clock_system)) < end;)
         r = pause_for(d, end - now);
     return r;
 }
@@ -130,7 +126,7 @@ static int give_back(struct daemon *d)
     if (r == 1)
         log_info(NAME, "Unlocked existing lock for this machine");
     d->give_pause_ns = back_off(d, d->give_pause_ns);
-    d->give_ns = now_ns() + d->give_pause_ns;
+    d->give_ns = clock_mono_ns(&clock_system) + d->give_pause_ns;
     if (r < 0) {
         log_error(NAME, "Unlocking old locks failed", LOG_STR("error", e.msg),
                   LOG_STR("retry-in", duration_format(d->give_pause_ns, text)));
@@ -147,7 +143,7 @@ static int give_back(struct daemon *d)
 /* Waits until end_ns at the latest, and gives the ticket back if that is due. */
 static int wait_a_while(struct daemon *d, uint64_t end_ns)
 {
-    const uint64_t now = now_ns();
+    const uint64_t now = clock_mono_ns(&clock_system);
 
     if (d->pending != NOTHING && now >= d->give_ns)
         return give_back(d);
@@ -158,12 +154,12 @@ static int wait_a_while(struct daemon *d, uint64_t end_ns)
 
 static int wait_for(struct daemon *d, uint64_t ns)
 {
-    const uint64_t end_ns = now_ns() + ns;
+    const uint64_t end_ns = clock_mono_ns(&clock_system) + ns;
     int r;
 
     do
         r = wait_a_while(d, end_ns);
-    while (r == 0 && now_ns() < end_ns);
+    while (r == 0 && clock_mono_ns(&clock_system) < end_ns);
     return r;
 }
 
@@ -192,9 +188,9 @@ static int wait_for_need(struct daemon *d)
     int r = 0;
 
     while (r == 0 && !(d->reboot.bus && bus_needs_reboot(d->reboot.bus))) {
-        if (now_ns() >= look_ns) {
+        if (clock_mono_ns(&clock_system) >= look_ns) {
             r = sentinel_says_so(d);
-            look_ns = now_ns() + c->sentinel_ns;
+            look_ns = clock_mono_ns(&clock_system) + c->sentinel_ns;
         }
         if (r == 0)
             r = wait_a_while(d, look_ns);
@@ -449,7 +445,7 @@ static int live(struct daemon *d, struct err *e)
     d->reboot.lock = locks[d->strategy];
     d->reboot.machine.just_booted = true;
     d->pending = d->reboot.lock == LOCK_NONE ? NOTHING : OLD_TICKET;
-    d->give_ns = now_ns() + d->conf->retry_ns;
+    d->give_ns = clock_mono_ns(&clock_system) + d->conf->retry_ns;
     set_state(d, "running");
     r = wait_for_need(d);
     return r < 0 ? r : conduct(d, e);
