@@ -24,7 +24,19 @@ void base64_encode(const void *p, size_t n, char *out)
     out[3] = '=';
 }
 
-static int sextet(uint8_t c, bool url_too)
+size_t base64url_encode(const void *p, size_t n, char *out)
+{
+    size_t len = n / 3 * 4 + (n % 3 ? n % 3 + 1 : 0);
+
+    base64_encode(p, n, out);
+    for (size_t i = 0; i < len; i++)
+        out[i] = out[i] == '+' ? '-' : out[i] == '/' ? '_' : out[i];
+    return len;
+}
+
+enum { STANDARD = 1, URL_SAFE = 2 }; /* alphabets, as bits */
+
+static int sextet(uint8_t c, unsigned alphabets)
 {
     if (c >= 'A' && c <= 'Z')
         return c - 'A';
@@ -32,15 +44,15 @@ static int sextet(uint8_t c, bool url_too)
         return c - 'a' + 26;
     if (c >= '0' && c <= '9')
         return c - '0' + 52;
-    if (c == '+' || (url_too && c == '-'))
+    if ((c == '+' && (alphabets & STANDARD)) || (c == '-' && (alphabets & URL_SAFE)))
         return 62;
-    if (c == '/' || (url_too && c == '_'))
+    if ((c == '/' && (alphabets & STANDARD)) || (c == '_' && (alphabets & URL_SAFE)))
         return 63;
     return -1;
 }
 
 /* text without padding. *ret_rest: the bits of the last character that belong to no byte. */
-static int decode_body(struct slice text, bool url_too, uint8_t *out, size_t *ret_n,
+static int decode_body(struct slice text, unsigned alphabets, uint8_t *out, size_t *ret_n,
                        uint32_t *ret_rest)
 {
     uint32_t acc = 0;
@@ -48,7 +60,7 @@ static int decode_body(struct slice text, bool url_too, uint8_t *out, size_t *re
     size_t n = 0;
 
     for (size_t i = 0; i < text.n; i++) {
-        int v = sextet(text.p[i], url_too);
+        int v = sextet(text.p[i], alphabets);
         if (v < 0)
             return -EINVAL;
         acc = (acc << 6 | (uint32_t)v) & 0xffff;
@@ -77,7 +89,7 @@ int base64_decode(struct slice text, uint8_t *out, size_t *ret_n)
 
     if (text.n % 4)
         return -EINVAL;
-    int r = decode_body(without_padding(text), false, out, ret_n, &rest);
+    int r = decode_body(without_padding(text), STANDARD, out, ret_n, &rest);
     return r < 0 || rest ? -EINVAL : 0;
 }
 
@@ -88,5 +100,12 @@ int base64_decode_any(struct slice text, uint8_t *out, size_t *ret_n)
 
     if (body.n != text.n && text.n % 4)
         return -EINVAL;
-    return decode_body(body, true, out, ret_n, &rest);
+    return decode_body(body, STANDARD | URL_SAFE, out, ret_n, &rest);
+}
+
+int base64url_decode(struct slice text, uint8_t *out, size_t *ret_n)
+{
+    uint32_t rest;
+
+    return decode_body(text, URL_SAFE, out, ret_n, &rest);
 }

@@ -30,4 +30,10 @@ int base64_decode(struct slice text, uint8_t *out, size_t *ret_n);
  * padded or not; unused bits are ignored there, and so they are here. */
 int base64_decode_any(struct slice text, uint8_t *out, size_t *ret_n);
 
+/* base64url without padding, RFC 7515 section 2. The encoder needs room for base64_encoded_len(n)
+ * characters and returns how many of them count. The decoder is base64_decode_any, but refuses '+',
+ * '/' and '='. */
+size_t base64url_encode(const void *p, size_t n, char *out);
+int base64url_decode(struct slice text, uint8_t *out, size_t *ret_n);
+
 #endif

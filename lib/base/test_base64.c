@@ -97,12 +97,32 @@ static void random_bytes_round_trip_within_the_promised_room(void **state)
     }
 }
 
+static void base64url_has_its_own_alphabet_and_no_padding(void **state)
+{
+    static const char *const good[][2] = {
+        {"", ""}, {"f", "Zg"}, {"fo", "Zm8"}, {"foo", "Zm9v"}, {"\xfb\xff\xbf", "-_-_"}};
+    static const char *const bad[] = {"Zg==", "Zm8=", "+_-_", "-/-_", "Z", "Z g"};
+    uint8_t back[8];
+    char text[8];
+    size_t n;
+
+    for (size_t i = 0; i < ARRAY_LEN(good); i++) {
+        n = base64url_encode(good[i][0], strlen(good[i][0]), text);
+        assert_true(slice_eq_str(slice_of(text, n), good[i][1]));
+        assert_int_equal(base64url_decode(slice_of(text, n), back, &n), 0);
+        assert_true(slice_eq_str(slice_of(back, n), good[i][0]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+        assert_int_equal(base64url_decode(slice_str(bad[i]), back, &n), -EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(vectors_encode_and_decode),
         cmocka_unit_test(strict_decoding_refuses_every_second_spelling),
         cmocka_unit_test(any_decoding_takes_what_protobuf_json_does),
+        cmocka_unit_test(base64url_has_its_own_alphabet_and_no_padding),
         cmocka_unit_test(random_bytes_round_trip_within_the_promised_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -65,10 +65,7 @@ int text_base64_url(struct arena *a, struct slice text, struct slice *ret)
 
     if (!out)
         return -ENOMEM;
-    for (size_t i = 0; i < text.n; i++)
-        if (text.p[i] == '+' || text.p[i] == '/' || text.p[i] == '=')
-            return -EINVAL;
-    if (base64_decode_any(text, out, &n) < 0)
+    if (base64url_decode(text, out, &n) < 0)
         return -EINVAL;
     *ret = slice_of(out, n);
     return 0;

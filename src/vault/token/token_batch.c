@@ -9,12 +9,6 @@
 #define BATCH_AD       "sys/token/batch"
 #define BATCH_TEXT_MAX (64 * 1024) /* more than a request's headers may hold */
 
-static void to_url_alphabet(char *s, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        s[i] = s[i] == '+' ? '-' : s[i] == '/' ? '_' : s[i];
-}
-
 static int encode(struct arena *a, struct slice sealed, struct slice *ret)
 {
     size_t head = sizeof BATCH_PREFIX - 1, n = base64_encoded_len(sealed.n);
@@ -23,10 +17,7 @@ static int encode(struct arena *a, struct slice sealed, struct slice *ret)
     if (!text)
         return -ENOMEM;
     memcpy(text, BATCH_PREFIX, head);
-    base64_encode(sealed.p, sealed.n, text + head);
-    while (n && text[head + n - 1] == '=')
-        n--;
-    to_url_alphabet(text + head, n);
+    n = base64url_encode(sealed.p, sealed.n, text + head);
     *ret = slice_of(text, head + n);
     return 0;
 }
@@ -45,15 +36,6 @@ int token_batch_seal(struct request *rq, struct token *t, struct slice *ret_id)
     return r < 0 ? r : token_hash_new(rq, *ret_id, &t->id_hash);
 }
 
-/* Only the URL-safe alphabet: the same token must not have two texts. */
-static bool is_url_safe(struct slice s)
-{
-    for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] == '+' || s.p[i] == '/' || s.p[i] == '=')
-            return false;
-    return true;
-}
-
 bool token_batch_decode(struct arena *a, struct slice id, struct slice *ret_sealed)
 {
     size_t n;
@@ -61,8 +43,8 @@ bool token_batch_decode(struct arena *a, struct slice id, struct slice *ret_seal
     if (!slice_starts(id, SLICE_LIT(BATCH_PREFIX)) || id.n > BATCH_TEXT_MAX)
         return false;
     struct slice text = slice_skip(id, sizeof BATCH_PREFIX - 1);
-    uint8_t *raw = is_url_safe(text) ? arena_alloc(a, base64_decoded_max(text.n)) : NULL;
-    if (!raw || base64_decode_any(text, raw, &n) < 0)
+    uint8_t *raw = arena_alloc(a, base64_decoded_max(text.n));
+    if (!raw || base64url_decode(text, raw, &n) < 0)
         return false;
     *ret_sealed = slice_of(raw, n);
     return true;

@@ -5,20 +5,6 @@
 #define PREFIX     "vault:v"
 #define PREFIX_LEN (sizeof(PREFIX) - 1)
 
-/* The URL-safe alphabet without padding, over what base64_encode wrote. Returns the length. */
-static size_t to_raw_url(char *p, size_t n)
-{
-    while (n && p[n - 1] == '=')
-        n--;
-    for (size_t i = 0; i < n; i++) {
-        if (p[i] == '+')
-            p[i] = '-';
-        else if (p[i] == '/')
-            p[i] = '_';
-    }
-    return n;
-}
-
 struct slice transit_text(struct arena *a, int64_t version, struct slice bytes,
                           enum text_alphabet alphabet)
 {
@@ -30,9 +16,10 @@ struct slice transit_text(struct arena *a, int64_t version, struct slice bytes,
     if (!p)
         return SLICE_EMPTY;
     memcpy(p, head, (size_t)n);
-    base64_encode(bytes.p, bytes.n, p + n);
     if (alphabet == TEXT_RAW_URL)
-        body = to_raw_url(p + n, body);
+        body = base64url_encode(bytes.p, bytes.n, p + n);
+    else
+        base64_encode(bytes.p, bytes.n, p + n);
     return slice_of(p, (size_t)n + body);
 }
 
