@@ -11,7 +11,7 @@
 #define VAULT_AUTH_JWT_H
 
 #include "vault/core/engine.h"
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
 #define JWT_FETCH_PAUSE_S 10
 #define JWT_KEYS_AGE_S    3600 /* then fetched anew: what the issuer took back must go */

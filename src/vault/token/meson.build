@@ -1,10 +1,12 @@
-vault_sources += files('cubbyhole.c', 'jwt_key.c', 'jwt_token.c', 'lease.c', 'lease_manager.c',
+vault_sources += files('cubbyhole.c', 'lease.c', 'lease_manager.c',
   'lease_record.c', 'lease_revoke.c', 'lease_routes.c', 'lease_store.c', 'token.c',
   'token_batch.c', 'token_create.c', 'token_engine.c', 'token_login.c', 'token_mint.c', 'token_record.c',
   'token_revoke.c', 'token_roles.c', 'token_store.c', 'ttl.c', 'wrapping.c', 'wrapping_jwt.c')
-foreach name : ['jwt_token', 'lease', 'token', 'ttl']
+foreach name : ['lease', 'token', 'ttl']
   vault_tests += [[name, files('test_' + name + '.c')]]
 endforeach
-foreach name : ['jwt_token', 'token']
+foreach name : ['token']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
+vault_sources += files('../../../lib/jwt/jwt.c', '../../../lib/jwt/keys.c')
+vault_tests += [['jwt', files('../../../lib/jwt/test_jwt.c')]]

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "crypto/pkey.h"
 #include "vault/core/vault.h"
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
 #define KEY_PATH        "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
 #define HALF_BYTES      66                       /* of r, of s: the field of P-521 */

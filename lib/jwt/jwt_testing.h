@@ -14,7 +14,7 @@
 
 #include "base/base64.h"
 #include "base/util.h"
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
 /* RFC 7515 appendix A.2 and A.3: one payload, expired in 2011. */
 #define RFC7515_PAYLOAD                                                                            \

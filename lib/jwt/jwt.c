@@ -1,6 +1,6 @@
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
-#include "vault/token/jwt_text.h"
+#include "jwt/jwt_text.h"
 
 /*
  * header.payload.signature

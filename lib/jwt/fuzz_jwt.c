@@ -1,5 +1,5 @@
 /* A token, a line end, and a key set or one key in PEM: all of it as somebody else sends it. */
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

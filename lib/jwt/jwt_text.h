@@ -4,7 +4,7 @@
 #ifndef VAULT_TOKEN_JWT_TEXT_H
 #define VAULT_TOKEN_JWT_TEXT_H
 
-#include "vault/token/jwt_token.h"
+#include "jwt/jwt.h"
 
 /* base64url without padding, RFC 7515 section 2: 0 or -EINVAL, also for the other alphabet. */
 int jwt_base64url(struct arena *a, struct slice text, struct slice *ret);

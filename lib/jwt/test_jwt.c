@@ -7,8 +7,8 @@
 
 #define ARENA_OF_TEST_BYTES (64 << 20)
 #include "base/arena_testing.h"
-#include "vault/token/jwt_testing.h"
-#include "vault/token/jwt_text.h"
+#include "jwt/jwt_testing.h"
+#include "jwt/jwt_text.h"
 
 static struct jwt parse(const char *text)
 {

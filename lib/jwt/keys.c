@@ -12,7 +12,7 @@
 #include <openssl/x509.h>
 
 #include "base/base64.h"
-#include "vault/token/jwt_text.h"
+#include "jwt/jwt_text.h"
 
 #define KEY_BYTES_MAX (JWT_RSA_BITS_MAX / 8)
 
