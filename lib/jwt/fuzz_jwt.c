@@ -1,18 +1,7 @@
 /* A token, a line end, and a key set or one key in PEM: all of it as somebody else sends it. */
-#include "jwt/jwt.h"
+#include "jwt/keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void judge(const struct jwt *t)
-{
-    static const struct jwt_leeway l = {0};
-    const struct slice bound[] = {slice_str("a")};
-
-    (void)jwt_check_times(t->claims, 1690000000, &l, NULL);
-    (void)jwt_check_audience(t->claims, bound, 1, NULL);
-    (void)jwt_claim(t->claims, t->kid);
-    assert(t->signed_part.n && t->alg.n);
-}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -27,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&a, 16 << 20);
     (void)jwt_pem_check(keys, &e);
     if (jwt_parse(&a, token, &t, &e) == 0) {
-        judge(&t);
+        assert(t.signed_part.n && t.alg.n);
         (void)jwt_verify_pem(&t, keys);
         if (json_parse_object(&a, keys, &set, NULL) == 0)
             (void)jwt_verify_set(&t, set);

@@ -1,9 +1,9 @@
 /*
- * jwt_testing: keys and signed tokens for tests, and the examples of the RFCs. Included behind
- * cmocka.h.
+ * jwt_testing: keys and signed tokens for tests, and the examples of the RFCs. The tokens are
+ * signed by OpenSSL directly, so that they can judge jws.c. Included behind cmocka.h.
  */
-#ifndef VAULT_TOKEN_JWT_TESTING_H
-#define VAULT_TOKEN_JWT_TESTING_H
+#ifndef JWT_JWT_TESTING_H
+#define JWT_JWT_TESTING_H
 
 #include <openssl/bio.h>
 #include <openssl/ec.h>
@@ -14,7 +14,7 @@
 
 #include "base/base64.h"
 #include "base/util.h"
-#include "jwt/jwt.h"
+#include "jwt/keys.h"
 
 /* RFC 7515 appendix A.2 and A.3: one payload, expired in 2011. */
 #define RFC7515_PAYLOAD                                                                            \
@@ -55,10 +55,10 @@
 UNUSED static EVP_PKEY *jwt_test_key(const char *alg)
 {
     if (alg[0] == 'R' || alg[0] == 'P')
-        return EVP_RSA_gen(2048);
+        return pkey_generate(PKEY_RSA, 2048);
     if (!strcmp(alg, "EdDSA"))
-        return EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
-    return EVP_EC_gen(!strcmp(alg, "ES256") ? "P-256" : !strcmp(alg, "ES384") ? "P-384" : "P-521");
+        return pkey_generate(PKEY_ED25519, 0);
+    return pkey_generate(PKEY_EC, jws_alg_find(slice_str(alg))->curve_bits);
 }
 
 /* The caller frees. */

@@ -8,7 +8,6 @@
 #define ARENA_OF_TEST_BYTES (64 << 20)
 #include "base/arena_testing.h"
 #include "jwt/jwt_testing.h"
-#include "jwt/jwt_text.h"
 
 static struct jwt parse(const char *text)
 {
@@ -36,7 +35,9 @@ static void examples_of_the_rfcs_verify(void **state)
 
     assert_int_equal(jwt_verify_jwk(&rsa, json_of(RFC7515_RSA_JWK)), 0);
     assert_int_equal(jwt_verify_jwk(&ec, json_of(RFC7515_EC_JWK)), 0);
-    assert_int_equal(jwt_base64url(&arena, slice_str(RFC8037_SIGNATURE), &ed.signature), 0);
+    uint8_t signature[sizeof RFC8037_SIGNATURE];
+    ed.signature.p = signature;
+    assert_int_equal(base64url_decode(slice_str(RFC8037_SIGNATURE), signature, &ed.signature.n), 0);
     assert_int_equal(jwt_verify_jwk(&ed, json_of(RFC8037_JWK)), 0);
     assert_int_equal(jwt_verify_jwk(&rsa, json_of(RFC7515_EC_JWK)), -EBADMSG);
     assert_int_equal(jwt_verify_jwk(&ec, json_of(RFC7515_RSA_JWK)), -EBADMSG);
@@ -53,7 +54,7 @@ static void every_algorithm_verifies_and_only_with_its_own_key(void **state)
         cleanup_free char *pem = jwt_test_pem(k), *pem2 = jwt_test_pem(k2);
         cleanup_free char *text = jwt_test_token(k, algs[i], "", "{\"exp\":1}");
         struct jwt t = parse(text);
-        assert_true(jwt_alg_known(t.alg));
+        assert_non_null(jws_alg_find_public(t.alg));
         assert_int_equal(jwt_pem_check(slice_str(pem), NULL), 0);
         assert_int_equal(jwt_verify_pem(&t, slice_str(pem)), 0);
         assert_int_equal(jwt_verify_pem(&t, slice_str(pem2)), -EBADMSG);
@@ -135,7 +136,7 @@ static void shared_secrets_and_none_are_no_algorithms(void **state)
         struct jwt t = {.alg = slice_str(algs[i]),
                         .signed_part = slice_str("a.b"),
                         .signature = slice_str("x")};
-        assert_false(jwt_alg_known(t.alg));
+        assert_null(jws_alg_find_public(t.alg));
         assert_int_equal(jwt_verify_pem(&t, slice_str(pem)), -EBADMSG);
         assert_int_equal(jwt_verify_jwk(&t, json_of(RFC7515_RSA_JWK)), -EBADMSG);
     }
@@ -232,115 +233,70 @@ static void a_set_is_searched_by_kid(void **state)
     assert_int_equal(jwt_verify_jwk(&t, ec), -EBADMSG);
 }
 
-#define EXPIRED "invalid expiration time (exp) claim: token is expired"
-#define EARLY   "invalid not before (nbf) claim: token not yet valid"
-#define FUTURE  "invalid issued at (iat) claim: token issued in the future"
-
-static void times_are_judged(void **state)
+static void what_is_encoded_is_decoded_with_every_algorithm(void **state)
 {
-    static const struct {
-        const char *claims;
-        int64_t now;
-        struct jwt_leeway l;
-        const char *text; /* NULL: good */
-    } cases[] = {
-        {"{\"exp\":1000}", 1000, {0}, NULL},
-        {"{\"exp\":1000}", 1060, {0}, NULL},
-        {"{\"exp\":1000}", 1061, {0}, EXPIRED},
-        {"{\"exp\":1000}", 1001, {.skew = -1}, EXPIRED},
-        {"{\"exp\":1000.9}", 1000, {.skew = -1}, NULL},
-        {"{\"exp\":1000}", 789, {0}, EARLY}, /* nbf is exp - 150, and 60 of skew */
-        {"{\"exp\":1000}", 790, {0}, NULL},
-        {"{\"exp\":2000,\"nbf\":1000}", 939, {0}, EARLY},
-        {"{\"exp\":2000,\"nbf\":1000}", 940, {0}, NULL},
-        {"{\"exp\":2000,\"nbf\":0,\"iat\":1000}", 939, {0}, FUTURE},
-        {"{\"iat\":1000}", 1210, {0}, NULL},
-        {"{\"iat\":1000}", 1211, {0}, EXPIRED},
-        {"{\"iat\":1000}", 1061, {.expiration = -1}, EXPIRED},
-        {"{\"iat\":1000}", 1300, {.expiration = 300}, NULL},
-        {"{\"sub\":\"a\"}",
-         1,
-         {0},
-         "no issued at (iat), not before (nbf), or expiration time (exp) claims in token"},
-        {"{\"exp\":\"1000\"}", 1, {0}, "exp, nbf and iat must be numbers of seconds"},
-        {"{\"exp\":1e300}", 1, {0}, "exp, nbf and iat must be numbers of seconds"},
-        {"{\"exp\":-1}", 1, {0}, "exp, nbf and iat must be numbers of seconds"},
-        {"{\"exp\":1000,\"nbf\":true}", 1, {0}, "exp, nbf and iat must be numbers of seconds"},
-    };
+    cleanup_pkey EVP_PKEY *rsa = jwt_test_key("RS256");
+    cleanup_pkey EVP_PKEY *secret =
+        EVP_PKEY_new_raw_private_key(EVP_PKEY_HMAC, NULL, (const uint8_t *)"secret", 6);
+    const struct jws_alg *alg;
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct err e = {0};
-        int r = jwt_check_times(json_of(cases[i].claims), cases[i].now, &cases[i].l, &e);
-        if ((r == 0) != !cases[i].text)
-            print_error("%s at %d: %s\n", cases[i].claims, (int)cases[i].now, e.msg);
-        assert_string_equal(e.msg, cases[i].text ? cases[i].text : "");
-        assert_int_equal(r, cases[i].text ? ERR_MALFORMED : 0);
+    for (size_t i = 0; (alg = jws_alg_nth(i)); i++) {
+        cleanup_pkey EVP_PKEY *own = alg->name[0] == 'E' ? jwt_test_key(alg->name) : NULL;
+        EVP_PKEY *pkey = own ? own : alg->family == JWS_HMAC ? secret : rsa;
+        struct slice text;
+        struct jws_key k;
+        struct jwt t;
+
+        assert_int_equal(jws_key_init(&k, alg, pkey, JWS_STRICT), 0);
+        assert_int_equal(jwt_encode(&arena, json_of("{\"sub\":\"a\"}"), &k, &text), 0);
+        assert_int_equal(jwt_decode(&arena, text, &k, &t, NULL), 0);
+        assert_true(slice_eq_str(json_get_str(t.claims, "sub"), "a"));
+        assert_true(slice_eq_str(json_get_str(t.header, "typ"), "JWT"));
+        assert_int_equal(jwt_verify_key(&t, &k), 0);
+        t.alg = SLICE_LIT("none");
+        assert_int_equal(jwt_verify_key(&t, &k), -EBADMSG);
     }
 }
 
-static void the_rfc_example_was_good_in_2011(void **state)
-{
-    struct jwt t = parse(RFC7515_RS256);
-    struct jwt_leeway l = {0};
-
-    assert_int_equal(jwt_check_times(t.claims, RFC7515_EXP - 1, &l, NULL), 0);
-    assert_int_equal(jwt_check_times(t.claims, 1700000000, &l, NULL), ERR_MALFORMED);
-}
-
-static void an_audience_must_be_one_of_those_bound(void **state)
+static void a_right_signature_excuses_no_malformed_token(void **state)
 {
     static const struct {
-        const char *claims;
-        size_t bound;
-        bool good;
+        const char *more_header, *claims;
+        int result;
     } cases[] = {
-        {"{\"aud\":\"a\"}", 2, true},
-        {"{\"aud\":[\"x\",\"b\"]}", 2, true},
-        {"{\"aud\":\"x\"}", 2, false},
-        {"{\"aud\":[]}", 2, false},
-        {"{}", 2, false},
-        {"{}", 0, true},
-        {"{\"aud\":[]}", 0, true},
-        {"{\"aud\":\"a\"}", 0, false},
-        {"{\"aud\":[\"a\"]}", 0, false},
-        {"{\"aud\":1}", 2, false},
-        {"{\"aud\":[[\"a\"],1]}", 2, false},
+        {"", "{}", 0},
+        {",\"crit\":[\"exp\"]", "{}", ERR_MALFORMED},
+        {",\"alg\":\"ES256\"", "{}", ERR_MALFORMED},
+        {"", "{\"sub\":\"a\",\"sub\":\"b\"}", ERR_MALFORMED},
+        {"", "[]", ERR_MALFORMED},
     };
-    const struct slice bound[] = {slice_str("a"), slice_str("b")};
+    cleanup_pkey EVP_PKEY *pkey = jwt_test_key("ES256");
+    struct jws_key k;
+    struct jwt t;
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_int_equal(jwt_check_audience(json_of(cases[i].claims), bound, cases[i].bound, NULL),
-                         cases[i].good ? 0 : ERR_MALFORMED);
-}
-
-static void claims_are_found_by_name_and_by_pointer(void **state)
-{
-    static const struct {
-        const char *name, *want; /* NULL: none */
-    } cases[] = {
-        {"a", "1"},
-        {"/b/c", "2"},
-        {"/l/1", "y"},
-        {"/l/2", NULL},
-        {"/l/", NULL},
-        {"/x~1y", "3"},
-        {"/m~0n", "4"},
-        {"b/c", NULL},
-        {"/b/c/d", NULL},
-        {"/", "5"},
-        {"/l/99999999999", NULL},
-    };
-    struct json *o = json_of("{\"a\":\"1\",\"b\":{\"c\":\"2\"},\"l\":[\"x\",\"y\"],\"x/y\":\"3\","
-                             "\"m~n\":\"4\",\"\":\"5\"}");
-
+    assert_int_equal(jws_key_init(&k, jws_alg_find(SLICE_LIT("ES256")), pkey, JWS_LENIENT), 0);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        const struct json *v = jwt_claim(o, slice_str(cases[i].name));
-        if (!v != !cases[i].want)
-            print_error("%s\n", cases[i].name);
-        assert_true(!v == !cases[i].want);
-        if (v)
-            assert_true(slice_eq_str(v->text, cases[i].want));
+        cleanup_free char *text =
+            jwt_test_token(pkey, "ES256", cases[i].more_header, cases[i].claims);
+        cleanup_free char *padded = xasprintf("%s==", text);
+        assert_int_equal(jwt_decode(&arena, slice_str(text), &k, &t, NULL), cases[i].result);
+        assert_int_equal(jwt_decode(&arena, slice_str(padded), &k, &t, NULL), ERR_MALFORMED);
     }
+    assert_int_equal(jwt_decode(&arena, SLICE_LIT(RFC7515_ES256), &k, &t, NULL), -EBADMSG);
+    assert_null(t.header);
+}
+
+static void the_header_must_name_the_algorithm_of_the_key(void **state)
+{
+    cleanup_pkey EVP_PKEY *pkey = jwt_test_key("RS256");
+    cleanup_free char *text = jwt_test_token(pkey, "XS256", "", "{}"); /* signed as RS256 */
+    struct err e = {0};
+    struct jws_key k;
+    struct jwt t;
+
+    assert_int_equal(jws_key_init(&k, jws_alg_find(SLICE_LIT("RS256")), pkey, JWS_STRICT), 0);
+    assert_int_equal(jwt_decode(&arena, slice_str(text), &k, &t, &e), -EBADMSG);
+    assert_string_equal(e.msg, "header names another algorithm than RS256");
 }
 
 int main(void)
@@ -355,10 +311,9 @@ int main(void)
         T(keys_too_weak_or_private_are_refused),
         T(what_is_no_token_is_refused),
         T(a_set_is_searched_by_kid),
-        T(times_are_judged),
-        T(the_rfc_example_was_good_in_2011),
-        T(an_audience_must_be_one_of_those_bound),
-        T(claims_are_found_by_name_and_by_pointer),
+        T(what_is_encoded_is_decoded_with_every_algorithm),
+        T(a_right_signature_excuses_no_malformed_token),
+        T(the_header_must_name_the_algorithm_of_the_key),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

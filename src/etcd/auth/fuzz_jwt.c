@@ -2,7 +2,7 @@
  * nothing behind the check of that would be reached. */
 #include "base/base64.h"
 #include "crypto/pkey.h"
-#include "etcd/auth/jwt_internal.h"
+#include "etcd/auth/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -22,8 +22,8 @@ static void make_keys(struct arena *a)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint8_t signature[JWT_SIGNATURE_MAX];
-    cleanup_free char *text = xcalloc(1, size + 1 + 2 * JWT_SIGNATURE_MAX);
+    uint8_t signature[PKEY_SIGNATURE_MAX];
+    cleanup_free char *text = xcalloc(1, size + 1 + 2 * PKEY_SIGNATURE_MAX);
     struct jwt_claims claims;
     struct jwt_conf conf;
     struct arena a;
@@ -37,12 +37,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     jwt_conf_deinit(&conf);
     int r = jwt_verify(curve, slice_of(data, size), 0, &a, &claims);
     assert(r == ERR_INVALID_TOKEN);
-    int n = jwt_keys_sign(shared, slice_of(text, size), signature);
+    int n = jws_sign(&shared->key, slice_of(text, size), signature);
     assert(n > 0);
     text[size] = '.';
-    base64_encode(signature, (size_t)n, text + size + 1);
-    if (jwt_verify(shared, slice_of(text, size + 1 + base64_encoded_len((size_t)n)), 1000, &a,
-                   &claims) == 0)
+    size_t len = base64url_encode(signature, (size_t)n, text + size + 1);
+    if (jwt_verify(shared, slice_of(text, size + 1 + len), 1000, &a, &claims) == 0)
         assert(claims.who.name.n && claims.expires_s > 1000);
     arena_deinit(&a);
     return 0;

@@ -10,15 +10,19 @@
 
 #include "base/buf.h"
 #include "etcd/auth/auth.h"
+#include "jwt/jws.h"
 
 #define JWT_BYTES_MAX 16384 /* the longest name, escaped, and the signature of the largest key */
 
-struct jwt_method;
-struct jwt_keys;
+/* The key that the operator gave. */
+struct jwt_keys {
+    struct jws_key key; /* Its pkey is owned. */
+    bool signs;         /* false if only the public key was given */
+};
 
 /* What --auth-token says: "simple", or "jwt,sign-method=RS256,pub-key=F,priv-key=F,ttl=10m". */
 struct jwt_conf {
-    const struct jwt_method *method;  /* NULL: simple tokens */
+    const struct jws_alg *method;     /* NULL: simple tokens */
     char *public_file, *private_file; /* NULL: not given */
     uint64_t ttl_ns;
 };
@@ -28,7 +32,7 @@ void jwt_conf_deinit(struct jwt_conf *c);
 
 /* Out of the content of the two files, of which one may be empty: PEM, or for HS256 and its kin the
  * secret itself in the private one. 0 or ERR_CONFIG. */
-int jwt_keys_new(const struct jwt_method *m, struct slice public_text, struct slice private_text,
+int jwt_keys_new(const struct jws_alg *m, struct slice public_text, struct slice private_text,
                  struct jwt_keys **ret, struct err *e);
 void jwt_keys_free(struct jwt_keys *k);
 

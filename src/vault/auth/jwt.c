@@ -9,10 +9,10 @@ static bool supported(const struct json *config, struct slice alg)
     const struct json *algs = json_get(config, "jwt_supported_algs");
 
     if (!algs || !algs->n)
-        return jwt_alg_known(alg);
+        return jws_alg_find_public(alg) != NULL;
     json_each (s, algs)
         if (slice_eq(s->text, alg))
-            return jwt_alg_known(alg);
+            return jws_alg_find_public(alg) != NULL;
     return false;
 }
 

@@ -10,8 +10,9 @@
 #ifndef VAULT_AUTH_JWT_H
 #define VAULT_AUTH_JWT_H
 
+#include "jwt/keys.h"
+#include "vault/auth/jwt_checks.h"
 #include "vault/core/engine.h"
-#include "jwt/jwt.h"
 
 #define JWT_FETCH_PAUSE_S 10
 #define JWT_KEYS_AGE_S    3600 /* then fetched anew: what the issuer took back must go */

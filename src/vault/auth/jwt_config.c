@@ -52,7 +52,7 @@ static int check_words(struct request *rq)
     struct slice *algs = req_list(rq, "jwt_supported_algs", &n);
 
     for (size_t i = 0; i < n; i++)
-        if (!jwt_alg_known(algs[i]))
+        if (!jws_alg_find_public(algs[i]))
             return req_fail(rq, 400, "Invalid supported algorithm: %.*s", (int)algs[i].n,
                             (const char *)algs[i].p);
     if (req_str(rq, "oidc_client_secret").n)

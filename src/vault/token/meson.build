@@ -8,5 +8,3 @@ endforeach
 foreach name : ['token']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
-vault_sources += files('../../../lib/jwt/jwt.c', '../../../lib/jwt/keys.c')
-vault_tests += [['jwt', files('../../../lib/jwt/test_jwt.c')]]

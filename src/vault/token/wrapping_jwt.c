@@ -2,19 +2,14 @@
 
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
-#include <openssl/ecdsa.h>
 
-#include "base/base64.h"
 #include "base/clock.h"
 #include "crypto/pkey.h"
 #include "vault/core/vault.h"
 #include "jwt/jwt.h"
 
-#define KEY_PATH        "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
-#define HALF_BYTES      66                       /* of r, of s: the field of P-521 */
-#define SIGNATURE_MAX   160                      /* DER of both takes 139 */
-#define NOT_BEFORE_S    5                        /* clocks of others may be a little behind */
-#define JWT_HEADER_JSON "{\"alg\":\"ES512\",\"typ\":\"JWT\"}"
+#define KEY_PATH     "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
+#define NOT_BEFORE_S 5                        /* clocks of others may be a little behind */
 
 /* --- the key ------------------------------------------------------------------------------- */
 
@@ -37,25 +32,14 @@ static int get_key(struct request *rq, EVP_PKEY **ret)
     return r < 0 ? r : pkey_read_private(der, ret);
 }
 
-/* --- out ----------------------------------------------------------------------------------- */
-
-/* URL-safe and without padding: RFC 7515 section 2. */
-static struct slice base64url(struct arena *a, struct slice bytes)
+static int bind_key(EVP_PKEY *key, struct jws_key *ret)
 {
-    size_t n = base64_encoded_len(bytes.n);
-    char *text = arena_alloc(a, n);
-
-    if (!text)
-        return SLICE_EMPTY;
-    base64_encode(bytes.p, bytes.n, text);
-    while (n && text[n - 1] == '=')
-        n--;
-    for (size_t i = 0; i < n; i++)
-        text[i] = text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i];
-    return slice_of(text, n);
+    return jws_key_init(ret, jws_alg_find(SLICE_LIT("ES512")), key, JWS_STRICT);
 }
 
-static struct slice claims(struct request *rq, const struct wrap_info *w)
+/* --- out ----------------------------------------------------------------------------------- */
+
+static struct json *claims(struct request *rq, const struct wrap_info *w)
 {
     struct json *c = json_obj(rq->arena);
     int64_t made_s = (int64_t)(w->created_ns / NS_PER_S);
@@ -69,53 +53,18 @@ static struct slice claims(struct request *rq, const struct wrap_info *w)
     json_set_cstr(c, "jti", json_str(rq->arena, w->token));
     json_set_cstr(c, "nbf", json_i64(rq->arena, made_s - NOT_BEFORE_S));
     json_set_cstr(c, "type", json_cstr(rq->arena, "wrapping"));
-    return json_text(rq->arena, c);
-}
-
-/* r and s side by side instead of DER: RFC 7518 section 3.4. */
-static int both_halves(const uint8_t *der, size_t n, uint8_t out[2 * HALF_BYTES])
-{
-    ECDSA_SIG *s = d2i_ECDSA_SIG(NULL, &der, (long)n);
-    bool good = s && BN_bn2binpad(ECDSA_SIG_get0_r(s), out, HALF_BYTES) == HALF_BYTES &&
-                BN_bn2binpad(ECDSA_SIG_get0_s(s), out + HALF_BYTES, HALF_BYTES) == HALF_BYTES;
-
-    ECDSA_SIG_free(s);
-    return good ? 0 : -EIO;
-}
-
-static int sign(EVP_PKEY *key, struct slice text, uint8_t out[2 * HALF_BYTES])
-{
-    uint8_t der[SIGNATURE_MAX];
-    size_t n = sizeof der;
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    bool good = ctx && EVP_DigestSignInit(ctx, NULL, EVP_sha512(), NULL, key) == 1 &&
-                EVP_DigestSign(ctx, der, &n, text.p, text.n) == 1;
-
-    EVP_MD_CTX_free(ctx);
-    return good ? both_halves(der, n, out) : -EIO;
-}
-
-static struct slice joined(struct arena *a, struct slice x, struct slice y)
-{
-    if (!x.n || !y.n)
-        return SLICE_EMPTY;
-    return arena_fmt(a, "%.*s.%.*s", (int)x.n, (const char *)x.p, (int)y.n, (const char *)y.p);
+    return c;
 }
 
 int wrapping_jwt_make(struct request *rq, const struct wrap_info *w, struct slice *ret)
 {
     cleanup_pkey EVP_PKEY *key = NULL;
-    uint8_t signature[2 * HALF_BYTES];
-    struct slice text = joined(rq->arena, base64url(rq->arena, SLICE_LIT(JWT_HEADER_JSON)),
-                               base64url(rq->arena, claims(rq, w)));
-    int r = text.n ? get_key(rq, &key) : -ENOMEM;
+    struct jws_key signer;
+    int r = get_key(rq, &key);
 
     if (r == 0)
-        r = sign(key, text, signature);
-    if (r < 0)
-        return r;
-    *ret = joined(rq->arena, text, base64url(rq->arena, slice_of(signature, sizeof signature)));
-    return ret->n ? 0 : -ENOMEM;
+        r = bind_key(key, &signer);
+    return r < 0 ? r : jwt_encode(rq->arena, claims(rq, w), &signer, ret);
 }
 
 /* --- in ------------------------------------------------------------------------------------ */
@@ -133,13 +82,16 @@ static bool is_jwt(struct slice text)
 static int check_signature(struct request *rq, const struct jwt *t)
 {
     cleanup_pkey EVP_PKEY *key = NULL;
+    struct jws_key verifier;
     struct slice der;
     int r = view_get(&rq->root, slice_str(KEY_PATH), &der);
 
     if (r == 0)
         r = pkey_read_private(der, &key);
     if (r == 0)
-        r = jwt_verify_pem(t, pkey_pem(rq->arena, key, PKEY_SPKI));
+        r = bind_key(key, &verifier);
+    if (r == 0)
+        r = jwt_verify_key(t, &verifier);
     if (r == -EBADMSG || r == -ENOENT)
         return req_fail(rq, 400, "wrapping token signature could not be validated");
     return r;
