@@ -3,9 +3,9 @@ lib_crypto_sources = files('aead.c', 'bind_now.c', 'der.c', 'digest.c', 'ecdsa.c
                            'x509/cert.c', 'x509/constraints.c', 'x509/csr.c', 'x509/issue.c', 'x509/name.c',
                            'x509/read.c', 'x509/signer.c')
 lib_crypto = static_library('crypto', lib_crypto_sources, include_directories: inc,
-                            dependencies: [dep_base, dep_ssl, dep_threads])
+                            dependencies: [dep_base, dep_net, dep_ssl, dep_threads])
 dep_crypto = declare_dependency(link_with: lib_crypto,
-                                dependencies: [dep_base, dep_ssl, dep_threads])
+                                dependencies: [dep_base, dep_net, dep_ssl, dep_threads])
 
 # By itself: only those who keep passwords link libcrypt.
 lib_bcrypt = static_library('bcrypt', 'bcrypt.c', include_directories: inc, dependencies: [dep_crypto, dep_crypt])

@@ -1,10 +1,11 @@
 #include "crypto/x509/constraints.h"
 
-#include "crypto/x509/name.h"
+#include "net/ip.h"
 
 #define RANGE_BYTES_MAX 32 /* an IPv6 address and its mask */
 
-/* Returns the number after the slash of a range, or -EINVAL if it is none or above max. */
+/* Returns the number after the slash of a range, or -EINVAL if it is none or above max. Unlike
+ * cidr_parse, it accepts a plus sign and leading zeros. */
 static int parse_prefix_length(struct slice text, int max)
 {
     int bits = 0;
@@ -24,18 +25,19 @@ static int parse_range(struct slice text, uint8_t out[RANGE_BYTES_MAX])
 {
     const uint8_t *slash = text.n ? memchr(text.p, '/', text.n) : NULL;
     size_t len = slash ? (size_t)(slash - text.p) : 0;
-    struct x509_ip ip;
+    struct cidr range;
 
-    if (!slash || memchr(text.p, 0, text.n) || x509_ip_parse(slice_of(text.p, len), &ip) < 0)
+    if (!slash || ip_parse(slice_of(text.p, len), &range.ip) < 0)
         return -EINVAL;
-    int bits = parse_prefix_length(slice_skip(text, len + 1), 8 * ip.n);
+    const size_t n = ip_len(&range.ip);
+    const int bits = parse_prefix_length(slice_skip(text, len + 1), 8 * (int)n);
     if (bits < 0)
         return bits;
-    for (int i = 0; i < ip.n; i++, bits -= 8) {
-        out[ip.n + i] = bits >= 8 ? 0xff : bits > 0 ? (uint8_t)(0xff00 >> bits) : 0;
-        out[i] = ip.bytes[i] & out[ip.n + i];
-    }
-    return 2 * ip.n;
+    range.bits = (uint8_t)bits;
+    const struct ip first = cidr_first(&range), mask = cidr_mask(&range);
+    memcpy(out, first.b, n);
+    memcpy(out + n, mask.b, n);
+    return 2 * (int)n;
 }
 
 static bool is_printable(struct slice s)
@@ -70,9 +72,9 @@ static bool is_email(struct slice s)
 
 static bool is_uri_domain(struct slice s)
 {
-    struct x509_ip ip;
+    struct ip ip;
 
-    return is_domain(s) && x509_ip_parse(s, &ip) < 0;
+    return is_domain(s) && ip_parse(s, &ip) < 0;
 }
 
 static const struct {

@@ -1,8 +1,7 @@
 #include "crypto/x509/name.h"
 
-#include <arpa/inet.h>
-
 #include "base/util.h"
+#include "net/ip.h"
 
 #define SET_VALUES_MAX 64 /* values of one kind in a subject; more are left out */
 
@@ -146,12 +145,11 @@ int x509_sans_write(struct der *d, const struct x509_sans *s)
 
 int x509_ip_parse(struct slice text, struct x509_ip *ret)
 {
-    char z[INET6_ADDRSTRLEN + 1];
+    struct ip ip;
 
-    if (text.n >= sizeof(z) || text.n == 0)
+    if (ip_parse(text, &ip) < 0)
         return -EINVAL;
-    memcpy(z, text.p, text.n);
-    z[text.n] = '\0';
-    ret->n = strchr(z, ':') ? 16 : 4;
-    return inet_pton(ret->n == 4 ? AF_INET : AF_INET6, z, ret->bytes) == 1 ? 0 : -EINVAL;
+    ret->n = (uint8_t)ip_len(&ip);
+    memcpy(ret->bytes, ip.b, sizeof ip.b);
+    return 0;
 }

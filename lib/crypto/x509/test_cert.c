@@ -8,6 +8,7 @@
 #include <openssl/x509.h>
 
 #include "crypto/x509/cert.h"
+#include "crypto/x509/name.h"
 
 /* OpenSSL parses and writes back the very bytes: our DER is DER. */
 static void certificate_survives_a_round_trip(void **state)
@@ -83,9 +84,20 @@ static void ranges_in_constraints_are_checked(void **state)
         assert_non_null(x509_constraint_check(X509_SUBTREE_IP, slice_str(bad[i])));
 }
 
+static void an_address_with_a_nul_is_refused(void **state)
+{
+    struct x509_ip ip;
+
+    assert_int_equal(x509_ip_parse(SLICE_LIT("10.0.0.1"), &ip), 0);
+    assert_int_equal(ip.n, 4);
+    assert_memory_equal(ip.bytes, "\12\0\0\1", 4);
+    assert_int_equal(x509_ip_parse(SLICE_LIT("10.0.0.1\0x"), &ip), -EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_address_with_a_nul_is_refused),
         cmocka_unit_test(certificate_survives_a_round_trip),
         cmocka_unit_test(ranges_in_constraints_are_checked),
     };
