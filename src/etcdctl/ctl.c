@@ -235,5 +235,13 @@ char **ctl_endpoints(struct ctl *ctl, bool cluster, int *ret_exit)
         return copy_endpoints(ctl->flags->endpoints);
     request.linearizable = true;
     *ret_exit = ctl_call(ctl, &call, &response);
-    return *ret_exit == CTL_OK ? member_endpoints((const void *)response) : NULL;
+    if (*ret_exit != CTL_OK)
+        return NULL;
+    char **endpoints = member_endpoints((const void *)response);
+    if (endpoints[0])
+        return endpoints;
+    /* Otherwise a check of no endpoints would pass for a healthy cluster. */
+    ctl_endpoints_free(endpoints);
+    *ret_exit = ctl_error(CTL_ERROR, "no member has published a client URL yet; try again");
+    return NULL;
 }
