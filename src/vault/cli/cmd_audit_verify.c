@@ -59,7 +59,8 @@ static void print_summary(struct cli *c, const struct chain_report *report, bool
     hex_encode(report->head.hash, SHA256_BYTES, hash);
     cli_say(c, "Success! %" PRIu64 " entries, %" PRIu64 " to %" PRIu64 ", are %s.", report->chained,
             report->first_seq, report->head.seq,
-            macs ? "unchanged" : "consistent; without -key a forger of the whole is not found");
+            macs ? "unchanged"
+                 : "consistent; only -key detects a log that was rewritten as a whole");
     if (report->first_seq > 1)
         cli_say(c, "Entries before %" PRIu64 " are not in these files.", report->first_seq);
     if (report->unchained)

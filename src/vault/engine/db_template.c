@@ -76,6 +76,8 @@ static struct slice respace_action(struct slice s, struct buf *out)
         s = slice_skip(s, token_length(s));
     }
     while (s.n && !slice_starts(s, SLICE_LIT("}}"))) {
+        while (s.n > 1 && s.p[0] == '0' && isdigit(s.p[1])) /* Go has no number 08. */
+            s = slice_skip(s, 1);
         const size_t n = token_length(s);
         if (!memchr(BLANKS, s.p[0], strlen(BLANKS))) {
             buf_append_byte(out, ' ');

@@ -52,7 +52,8 @@ static void names_are_made_as_upstream_makes_them(void **state)
         {"{{with .DisplayName}}{{slice . 6}}{{end}}{{printf \"%03d%x\" 7 255}}", "Ann007ff"},
         {"{{random 010}}", "[0-9A-Za-z]{8}"},
         {"{{timestamp \"x_2006 Month 05.999\"}}", "x_2023 Month 20\\.123"},
-        /* Spacing that Go refuses. */
+        /* Numbers and spacing that Go refuses. */
+        {"{{random 09}}", "[0-9A-Za-z]{9}"},
         {"{{.RoleName-}} x", "read onlyx"},
         {"{{/* a */ }}x{{/* b */-}} y {{-  /* c */}}", "xy"},
         {"{{truncate 4.RoleName}}{{print\"a\"1`b`.RoleName.DisplayName}}",
