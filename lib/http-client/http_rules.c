@@ -1,9 +1,9 @@
 #include "http-client/http_rules.h"
 
-#include <arpa/inet.h>
 #include <strings.h>
 
 #include "base/slice.h"
+#include "net/ip.h"
 
 bool http_origin_equal(const struct http_origin *a, const struct http_origin *b)
 {
@@ -110,39 +110,14 @@ static const char *variable(const char *const *env, const char *name)
     return NULL;
 }
 
-/* The length of the address in bits, or 0 if the text is none. */
-static unsigned parse_address(struct slice text, uint8_t ret[static 16])
+static bool block_contains(struct slice block, const struct ip *address)
 {
-    char copy[INET6_ADDRSTRLEN] = "";
+    struct cidr network;
 
-    if (!text.n || text.n >= sizeof copy)
-        return 0;
-    memcpy(copy, text.p, text.n);
-    if (inet_pton(AF_INET, copy, ret) == 1)
-        return 32;
-    return inet_pton(AF_INET6, copy, ret) == 1 ? 128 : 0;
-}
-
-static bool block_contains(struct slice block, const uint8_t address[static 16], unsigned bits)
-{
-    const uint8_t *slash = memchr(block.p, '/', block.n);
-    const size_t n = slash ? (size_t)(slash - block.p) : block.n;
-    uint8_t network[16];
-    unsigned prefix = 0;
-
-    for (size_t i = n + 1; i < block.n; i++) {
-        if (block.p[i] < '0' || block.p[i] > '9' || prefix > bits)
-            return false;
-        prefix = prefix * 10 + block.p[i] - '0';
-    }
-    if (prefix == 0) /* curl reads "/0" as the address alone, too. */
-        prefix = bits;
-    if (parse_address(slice_of(block.p, n), network) != bits || prefix > bits)
+    if (cidr_parse_lenient(block, &network) < 0)
         return false;
-    for (unsigned i = 0; i < prefix; i++)
-        if ((address[i / 8] ^ network[i / 8]) & (0x80u >> (i % 8)))
-            return false;
-    return true;
+    /* curl reads "/0" as the address alone. */
+    return network.bits ? cidr_contains(&network, address) : ip_eq(&network.ip, address);
 }
 
 static bool domain_contains(struct slice domain, struct slice host)
@@ -159,14 +134,14 @@ static bool is_listed(const char *list, const char *host_name)
 {
     static const char separators[] = ", \t";
     const struct slice host = slice_trim(slice_str(host_name), "[].");
-    uint8_t address[16];
-    const unsigned bits = parse_address(host, address);
+    struct ip address;
+    const bool is_address = ip_parse(host, &address) == 0;
 
     if (strcmp(list, "*") == 0)
         return true;
     for (list += strspn(list, separators); *list; list += strspn(list, separators)) {
         const struct slice entry = slice_of(list, strcspn(list, separators));
-        if (bits ? block_contains(entry, address, bits) : domain_contains(entry, host))
+        if (is_address ? block_contains(entry, &address) : domain_contains(entry, host))
             return true;
         list += entry.n;
     }

@@ -15,3 +15,4 @@ unit_tests += [
   ['http-client', 'http_rules', files('test_http_rules.c'), dep_http_client],
   ['http-client', 'http_session', files('test_http_session.c'), dep_http_client],
 ]
+fuzz_targets += [['http-client', 'no_proxy', files('fuzz_no_proxy.c'), dep_http_client]]
