@@ -1,6 +1,6 @@
 /*
  * cache-prefix PREFIX [NAME=VALUE]...: prints what etcd-client/prefix_cache.h reports, one line
- * each, for tests/e2e/test_prefix_cache.py. SIGUSR1 prints the copy and SIGTERM closes the cache.
+ * each, for tests/tools/test_prefix_cache.py. SIGUSR1 prints the copy and SIGTERM closes the cache.
  *
  * The settings are endpoint (repeated), user, cacert, cert, key, keys_max, bytes_max, heartbeat_ms,
  * timeout_ms, quiet (print no keys) and close_at (close within the callback for this key). The

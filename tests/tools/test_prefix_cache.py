@@ -28,7 +28,7 @@ QUICK = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 
 
 class Cache:
-    """The driver program, tests/e2e/prefix_cache/main.c."""
+    """The driver program, tests/tools/prefix_cache/main.c."""
 
     def __init__(self, *endpoints, prefix="/p/", password="", **settings):
         settings = {"heartbeat_ms": 100, **settings}
