@@ -142,9 +142,10 @@ def watchers(server):
 class Side:
     """One etcdctl with its server, and what has to be made equal before comparing."""
 
-    def __init__(self, ctl):
+    def __init__(self, ctl, server=None):
+        """server: one that is running, with the attributes endpoint and client; by default a new Server."""
         self.ctl = ctl
-        self.server = Server()
+        self.server = server or Server()
         self.leases = []
 
     def run(self, args, stdin=b"", env=None):
@@ -159,7 +160,7 @@ class Side:
     def normal(self, text):
         """Output without what differs from server to server and from run to run."""
         for i, number in enumerate(self.leases):
-            for form in (str(number), f"{number:x}"):
+            for form in (str(number), f"{number:016x}", f"{number:x}"):
                 text = text.replace(form.encode(), f"LEASE{i}".encode())
         text = text.replace(str(self.server.client).encode(), b"PORT")
         text = re.sub(rb"[0-9.]+(ms|\xc2\xb5s|s)\b(?=\"|$| )", b"TIME", text, flags=re.M)
