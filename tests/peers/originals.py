@@ -1,0 +1,57 @@
+"""Finds the original programs, and starts the original Vault with nothing that reports to anybody."""
+import os
+import re
+import subprocess
+
+import pytest
+
+from harness.vault import VaultServer
+
+FROM_CONDA = ", or put micromamba on the PATH so that ./dev test peers installs it"
+PROGRAMS = {
+    "PEER_VAULT": "HashiCorp's vault" + FROM_CONDA,
+    "PEER_KUBE_APISERVER": "kube-apiserver" + FROM_CONDA,
+    "PEER_KUBECTL": "kubectl" + FROM_CONDA,
+    "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
+    "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",
+}
+START_TIMEOUT_S = 120  # The originals are large, and the machine may be busy.
+
+# These switch off Vault's update check, its usage reports, and its libraries' search for a cloud and a desktop keyring.
+VAULT_ENVIRONMENT = {"CHECKPOINT_DISABLE": "1", "OPTOUT_LICENSE_REPORTING": "true", "AWS_EC2_METADATA_DISABLED": "true",
+                     "DBUS_SESSION_BUS_ADDRESS": "disabled:"}
+VAULT_SETTINGS = """
+disable_mlock = true
+disable_clustering = true
+telemetry { prometheus_retention_time = "0s" }
+"""
+
+
+def original(variable):
+    """The path that the variable names. The test is skipped if there is none, or if the program could reach a network."""
+    path = os.environ.get(variable)
+    if not path:
+        pytest.skip(f"set {variable} to the path of {PROGRAMS[variable]}")
+    if not (os.path.isfile(path) and os.access(path, os.X_OK)):
+        pytest.fail(f"{variable} names {path}, which is not a program", pytrace=False)
+    links = subprocess.run(["ip", "-o", "link", "show", "up"], check=True, capture_output=True, text=True).stdout
+    if re.findall(r"^\d+: ([^:@]+)", links, re.M) != ["lo"]:
+        pytest.skip("the originals run only with loopback as their network: use scripts/isolate, as root or with sudo")
+    return os.path.abspath(path)
+
+
+def release(*command):
+    """The major and minor version that the command prints first, such as "3.5"."""
+    said = subprocess.run(command, check=True, capture_output=True, text=True, env={"ETCDCTL_API": "3", **VAULT_ENVIRONMENT})
+    return re.search(r"\d+\.\d+", said.stdout)[0]
+
+
+class OriginalVault(VaultServer):
+    def __init__(self):
+        binary = original("PEER_VAULT")
+        super().__init__(settings=VAULT_SETTINGS)
+        self.binary = binary
+        self.env = {**VAULT_ENVIRONMENT, "HOME": str(self.dir)}
+
+    def start(self, timeout=START_TIMEOUT_S):
+        return super().start(timeout)
