@@ -49,7 +49,7 @@ if get_option('tests')
   executable('rkt-probe', '../tests/rkt/probe.c', include_directories: inc, override_options: ['b_sanitize=none'],
     link_args: ['-static']) # tries to break out of a pod: tests/rkt/test_escape.py
   executable('mock-machine', '../tests/tools/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
-  executable('store-put', '../tests/e2e/store_put.c', dependencies: dep_etcd_store, include_directories: inc)
+  executable('store-put', '../tests/etcd/store_put.c', dependencies: dep_etcd_store, include_directories: inc)
   executable('follow-keys', '../tests/tools/follow/main.c', dependencies: dep_etcd_client, include_directories: inc)
   executable('cache-prefix', '../tests/tools/prefix_cache/main.c', dependencies: dep_etcd_client, include_directories: inc)
   executable('template-render', '../tests/tools/template/render.c', dependencies: dep_template, include_directories: inc)

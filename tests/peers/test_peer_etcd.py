@@ -1,5 +1,5 @@
 """Our etcd and etcdctl against upstream's, which PEER_ETCD and PEER_ETCDCTL name. The random requests and most of the commands
-are those of tests/e2e. What differs is listed in differences.py."""
+are those of tests/etcd. What differs is listed in differences.py."""
 import pathlib
 import re
 import subprocess
@@ -14,7 +14,7 @@ from harness.ctl import Ctl, our_etcdctl
 from harness.server import Server, etcd_binary
 from originals import START_TIMEOUT_S, original, release
 
-sys.path.append(str(pathlib.Path(__file__).parents[1] / "e2e"))
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "etcd"))
 from etcdctl_fixture import Side  # noqa: E402
 from test_differential import OPS, SEEDS, Requests, ask, history  # noqa: E402
 from test_etcdctl_compat import CASES  # noqa: E402

@@ -1,4 +1,4 @@
-/* What each row allows is tried on a running server: tests/e2e/test_auth.py. */
+/* What each row allows is tried on a running server: tests/etcd/test_auth.py. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

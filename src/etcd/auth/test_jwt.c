@@ -1,4 +1,4 @@
-/* That upstream reads our tokens, and we read its: tests/e2e/test_auth.py. */
+/* That upstream reads our tokens, and we read its: tests/etcd/test_auth.py. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

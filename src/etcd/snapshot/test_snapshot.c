@@ -1,5 +1,5 @@
 /* A store as the file that members send each other, and back. Upstream's own programs read and
- * write such files in tests/e2e/test_moving.py. */
+ * write such files in tests/etcd/test_moving.py. */
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,4 +1,4 @@
-/* What cannot be seen from outside. tests/e2e/test_v2.py holds the answers against upstream's. */
+/* What cannot be seen from outside. tests/etcd/test_v2.py holds the answers against upstream's. */
 #include "base/clock.h"
 #include "etcd/v2/dump.h"
 #include "etcd/v2/v2_fixture.h"
