@@ -11,7 +11,7 @@ part_of = {
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.
 slow_tests = [
   'db', 'install', 'jwt', 'peers', 'peers_upstream', 'server', 'sim', 'sim_fresh', 'sim_replay', 'snapshot', 'wal', 'wal_crash',
-  'vault_audit_device', 'vault_store_files', 'vault_transit_crypto', 'vault_transit_import',
+  'vault_audit_device', 'vault_scale', 'vault_store_files', 'vault_transit', 'vault_transit_crypto', 'vault_transit_import',
   'vault_transit_sign', 'vault_userpass',
 ]
 

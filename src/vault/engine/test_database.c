@@ -127,8 +127,9 @@ static void a_template_is_checked_when_it_is_written(void **state)
 {
     rig_refuses(
         g, 400,
-        "error creating database object: invalid username_template: column 3: expected "
-        ".DisplayName or .RoleName, the only fields",
+        "error creating database object: invalid username_template: template: "
+        "username_template:1:2: executing \"username_template\" at <.Name>: can't evaluate field "
+        "Name in type dbplugin.UsernameMetadata",
         OP_UPDATE, "config/c",
         "{\"plugin_name\":\"postgresql-database-plugin\",\"connection_url\":\"host=/nowhere\","
         "\"verify_connection\":false,\"username_template\":\"{{.Name}}\"}");
