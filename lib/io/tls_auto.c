@@ -4,7 +4,6 @@
  */
 #include <fcntl.h>
 #include <ifaddrs.h>
-#include <netinet/in.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -12,6 +11,7 @@
 #include "crypto/x509/issue.h"
 #include "crypto/x509/read.h"
 #include "io/tls_internal.h"
+#include "net/ip.h"
 
 #define DAY_S           86400
 #define ADDRESSES_MAX   512 /* Further ones are left out: each handshake sends the list. */
@@ -54,16 +54,12 @@ static size_t own_addresses(struct x509_ip ips[ADDRESSES_MAX])
     if (getifaddrs(&list) < 0)
         return n;
     for (struct ifaddrs *i = list; i && n < ADDRESSES_MAX; i = i->ifa_next) {
-        int family = i->ifa_addr ? i->ifa_addr->sa_family : AF_UNSPEC;
-        const void *addr = i->ifa_addr;
+        const struct ip address = ip_from_sockaddr(i->ifa_addr);
 
-        if (family != AF_INET && family != AF_INET6)
+        if (!address.family)
             continue;
-        ips[n].n = family == AF_INET ? 4 : 16;
-        if (family == AF_INET)
-            memcpy(ips[n].bytes, &((const struct sockaddr_in *)addr)->sin_addr, ips[n].n);
-        else
-            memcpy(ips[n].bytes, &((const struct sockaddr_in6 *)addr)->sin6_addr, ips[n].n);
+        ips[n].n = (uint8_t)ip_len(&address);
+        memcpy(ips[n].bytes, address.b, sizeof ips[n].bytes);
         n++;
     }
     freeifaddrs(list);

@@ -1,10 +1,10 @@
 #include "wire/http/proxy_header.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 
 #include "base/util.h"
+#include "net/ip.h"
 
 #define BEGIN     "PROXY "
 #define WORDS     6 /* PROXY FAMILY CLIENT SERVER CLIENT-PORT SERVER-PORT */
@@ -27,10 +27,16 @@ static bool read_port(const char *s, uint16_t *ret)
 }
 
 /* line: without its end; it is cut into words, which one blank separates. */
+static bool is_address(const char *text, int family)
+{
+    struct ip address;
+
+    return ip_parse(slice_str(text), &address) == 0 && address.family == family;
+}
+
 static bool read_line(char *line, struct proxy_header *ret)
 {
     char *word[WORDS] = {0}, *rest = line;
-    uint8_t bytes[16];
     uint16_t port;
     size_t n = 0;
 
@@ -43,8 +49,8 @@ static bool read_line(char *line, struct proxy_header *ret)
     int family = strcmp(word[1], "TCP4") == 0   ? AF_INET
                  : strcmp(word[1], "TCP6") == 0 ? AF_INET6
                                                 : 0;
-    if (!family || inet_pton(family, word[2], bytes) != 1 || !read_port(word[4], &ret->port) ||
-        inet_pton(family, word[3], bytes) != 1 || !read_port(word[5], &port))
+    if (!is_address(word[2], family) || !read_port(word[4], &ret->port) ||
+        !is_address(word[3], family) || !read_port(word[5], &port))
         return false;
     snprintf(ret->addr, sizeof ret->addr, "%s", word[2]);
     return true;
