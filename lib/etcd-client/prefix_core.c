@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "etcd-client/status.h"
+#include "wire/etcd_range.h"
 #include "wire/pb/pb.h"
 
 #define PAGE_KEYS_FIRST 500               /* Nothing is known yet about the size of the values. */
@@ -47,18 +48,13 @@ static void forget_token(struct prefix_core *c)
     free(take_ptr(&c->token));
 }
 
-/* An end of one NUL stands for no end, and no key is less than one NUL (rpc.proto). */
+/* A request may not have an empty key, and no key is less than one NUL. */
 static void init_range(struct view *v, struct slice prefix)
 {
-    cleanup_buf struct buf end = {.max = SIZE_MAX};
-    struct follow_range range = {prefix.n ? prefix : SLICE_LIT("\0"), SLICE_LIT("\0")};
+    cleanup_free uint8_t *end = xmalloc(prefix.n + 1);
+    const struct follow_range range = {prefix.n ? prefix : SLICE_LIT("\0"),
+                                       etcd_prefix_end(prefix, end)};
 
-    while (prefix.n && prefix.p[prefix.n - 1] == 0xff)
-        prefix.n--;
-    if (prefix.n && buf_append_slice(&end, prefix) == 0) {
-        end.p[end.n - 1]++;
-        range.end = buf_slice(&end);
-    }
     view_init(v, &range, 1);
 }
 

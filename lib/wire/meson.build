@@ -32,6 +32,7 @@ dep_gateway = declare_dependency(link_with: lib_gateway, dependencies: [dep_wire
 
 unit_tests += [
   ['wire', 'etcd_file', files('test_etcd_file.c'), dep_etcd_file],
+  ['wire', 'etcd_range', files('test_etcd_range.c'), dep_base],
   ['wire', 'gateway', files('grpc/test_gateway.c'), dep_gateway],
   ['wire', 'grpc', files('grpc/test_grpc.c'), dep_wire],
   ['wire', 'grpc_gate', files('grpc/test_gate.c'), dep_wire],

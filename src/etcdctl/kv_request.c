@@ -1,6 +1,8 @@
 #include "etcdctl/kv_request.h"
 
 #include "base/gotext.h"
+#include "wire/etcd_range.h"
+#include "wire/pb/pb.h"
 
 const struct opt put_rows[] = {
     OPT_STR("lease", struct put_flags, lease, .def = "0", .arg = "ID",
@@ -78,16 +80,10 @@ static const ProtobufCBinaryData from_here = {1, zero_byte};
 
 ProtobufCBinaryData kv_prefix_end(struct arena *a, struct slice prefix)
 {
-    uint8_t *end = arena_dup(a, prefix.p, prefix.n);
+    uint8_t *room = arena_alloc(a, prefix.n + 1);
+    const struct slice end = room ? etcd_prefix_end(prefix, room) : SLICE_EMPTY;
 
-    if (!end)
-        return (ProtobufCBinaryData){0, NULL};
-    for (size_t n = prefix.n; n > 0; n--)
-        if (end[n - 1] < 0xff) {
-            end[n - 1]++;
-            return (ProtobufCBinaryData){n, end};
-        }
-    return from_here;
+    return PB_BYTES(end);
 }
 
 /* Key and end of the range that the words name. */

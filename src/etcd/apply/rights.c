@@ -1,6 +1,7 @@
 #include "etcd/apply/rights.h"
 
 #include "base/map.h"
+#include "wire/etcd_range.h"
 #include "wire/pb/pb.h"
 
 #define FEW_KEYS                                                                                   \
@@ -15,15 +16,14 @@ static int may(const struct rights *x, enum auth_right right, ProtobufCBinaryDat
 
 static bool has_prefix(const struct rights *x, int64_t id, enum auth_right right)
 {
-    const struct slice zero = SLICE_LIT("\0"); /* as a key the first, as an end behind all */
-    struct lease_prefix first, end;
+    struct lease_prefix first;
+    uint8_t end[sizeof first.bytes];
 
     if (!lease_prefixes_get(auth_lease_prefixes(x->auth), id, &first))
         return false;
-    for (end = first; end.n && ++end.bytes[end.n - 1] == 0;)
-        end.n--;
-    return auth_may(x->auth, &x->who, right, first.n ? slice_of(first.bytes, first.n) : zero,
-                    end.n ? slice_of(end.bytes, end.n) : zero) == 0;
+    const struct slice prefix = slice_of(first.bytes, first.n);
+    return auth_may(x->auth, &x->who, right, prefix.n ? prefix : SLICE_LIT("\0"),
+                    etcd_prefix_end(prefix, end)) == 0;
 }
 
 /* As rights_lease; 1 in the place of 0 if keys were read. */

@@ -1,6 +1,8 @@
 #include "etcd/proxy/namespace.h"
 
 #include "base/err.h"
+#include "wire/etcd_range.h"
+#include "wire/pb/pb.h"
 
 #include "election.pb-c.h"
 #include "lock.pb-c.h"
@@ -77,19 +79,16 @@ static int put_before(const struct walk *w, ProtobufCBinaryData *key)
 /* "\0" is the end of all keys, and becomes the end of the namespace. */
 static int move_end(const struct walk *w, ProtobufCBinaryData *end)
 {
-    bool open = end->len == 1 && end->data[0] == 0;
-    size_t n = w->prefix.n;
-
-    while (n > 0 && w->prefix.p[n - 1] == 0xff)
-        n--;
-    if (end->len == 0 || (open && n == 0))
+    if (end->len == 0)
         return 0;
-    int r = put_before(w, end);
-    if (r == 0 && open) {
-        end->len = n;
-        end->data[n - 1]++;
-    }
-    return r;
+    if (end->len > 1 || end->data[0] != 0)
+        return put_before(w, end);
+    uint8_t *room = arena_alloc(w->arena, w->prefix.n + 1);
+    if (!room)
+        return ERR_LIMIT;
+    const struct slice moved = etcd_prefix_end(w->prefix, room);
+    *end = PB_BYTES(moved);
+    return 0;
 }
 
 static bool take_off(struct slice prefix, ProtobufCBinaryData *key)
