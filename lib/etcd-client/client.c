@@ -142,7 +142,7 @@ static int connect_before(struct client *c, uint64_t deadline_ns, struct err *e)
 
 int client_connect(struct client *c, struct err *e)
 {
-    return connect_before(c, client_now_ns() + c->conf.dial_timeout_ns, e);
+    return connect_before(c, clock_mono_ns(&clock_system) + c->conf.dial_timeout_ns, e);
 }
 
 void client_response_free(ProtobufCMessage *m)
@@ -235,8 +235,8 @@ static int open_stream(struct client *c, const char *path, uint64_t timeout_ns,
     list_init(&s->messages);
     list_init(&s->node);
     list_init(&s->ready);
-    s->call =
-        grpc_client_open(c->grpc, path, timeout_ns, client_now_ns(), metadata, n, &handler, s);
+    s->call = grpc_client_open(c->grpc, path, timeout_ns, clock_mono_ns(&clock_system), metadata, n,
+                               &handler, s);
     if (!s->call) {
         free(s);
         return err_set(e, ERR_UNAVAILABLE, "transport is closing");
@@ -291,7 +291,7 @@ static ProtobufCMessage *take_message(struct client_stream *s)
 
 static uint64_t deadline_after(uint64_t timeout_ns)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
 
     return timeout_ns > UINT64_MAX - now ? UINT64_MAX : now + timeout_ns;
 }
@@ -402,7 +402,7 @@ static int unary_answer(struct client_stream *s, const struct unary *u, Protobuf
 static int unary_once(struct client *c, const struct unary *u, ProtobufCMessage **ret,
                       int *ret_status, struct err *e)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
     struct client_stream *s;
 
     if (u->deadline_ns <= now)
@@ -427,7 +427,7 @@ static int log_in(struct client *c, uint64_t deadline_ns, struct err *e)
     Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
     const struct unary u = {"/etcdserverpb.Auth/Authenticate", &q.base,
                             &etcdserverpb__authenticate_response__descriptor,
-                            MAX(deadline_ns, client_now_ns() + LOGIN_NS)};
+                            MAX(deadline_ns, clock_mono_ns(&clock_system) + LOGIN_NS)};
     ProtobufCMessage *m = NULL;
     int status;
 
@@ -451,7 +451,7 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
     const struct unary u = {path, request, response_type,
                             c->conf.command_timeout_ns ? deadline_after(c->conf.command_timeout_ns)
                                                        : UINT64_MAX};
-    uint64_t dial_ns = client_now_ns() + c->conf.dial_timeout_ns;
+    uint64_t dial_ns = clock_mono_ns(&clock_system) + c->conf.dial_timeout_ns;
     unsigned logins = 1;
     int status = 0;
     int r;

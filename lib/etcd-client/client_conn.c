@@ -14,11 +14,6 @@
 
 static int feed_plain(struct client *c);
 
-uint64_t client_now_ns(void)
-{
-    return clock_mono_ns(&clock_system);
-}
-
 /*
  * Endpoints.
  */
@@ -77,7 +72,7 @@ int endpoint_parse(struct endpoint *ep, const char *text, bool tls, struct err *
 
 int client_wait_ms(uint64_t deadline_ns)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
     uint64_t ms = deadline_ns <= now ? 0 : (deadline_ns - now + NS_PER_MS - 1) / NS_PER_MS;
 
     if (deadline_ns == UINT64_MAX)
@@ -94,7 +89,7 @@ static int wait_connected(int fd, uint64_t deadline_ns)
 
     do
         r = poll(&p, 1, client_wait_ms(deadline_ns));
-    while (r < 0 && errno == EINTR && client_now_ns() < deadline_ns);
+    while (r < 0 && errno == EINTR && clock_mono_ns(&clock_system) < deadline_ns);
     if (r == 0)
         return -ETIMEDOUT;
     if (r < 0 || getsockopt(fd, SOL_SOCKET, SO_ERROR, &failure, &n) < 0)
@@ -149,7 +144,7 @@ static void start_grpc(struct client *c, const struct endpoint *ep)
         .user = c,
     };
 
-    c->grpc = grpc_client_new(&conf, client_now_ns());
+    c->grpc = grpc_client_new(&conf, clock_mono_ns(&clock_system));
 }
 
 /* Runs the handshake to its end, so that its errors are told as what they are. */
@@ -227,7 +222,7 @@ int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e)
             known = true;
             c->at = (c->at + 1) % c->nendpoints;
         }
-        uint64_t now = client_now_ns();
+        uint64_t now = clock_mono_ns(&clock_system);
         if (now + RETRY_WAIT_NS >= deadline_ns)
             return ERR_UNAVAILABLE;
         poll(NULL, 0, RETRY_WAIT_NS / NS_PER_MS);
@@ -297,7 +292,7 @@ static int feed_plain(struct client *c)
 {
     if (!c->grpc || c->plain.n == 0)
         return 0;
-    int r = grpc_client_feed(c->grpc, buf_slice(&c->plain), client_now_ns());
+    int r = grpc_client_feed(c->grpc, buf_slice(&c->plain), clock_mono_ns(&clock_system));
     buf_clear(&c->plain);
     c->heard = true;
     return r;
@@ -310,7 +305,7 @@ static int deliver(struct client *c, struct slice in, struct err *e)
         return r < 0 ? r : feed_plain(c);
     }
     c->heard = true;
-    return grpc_client_feed(c->grpc, in, client_now_ns());
+    return grpc_client_feed(c->grpc, in, clock_mono_ns(&clock_system));
 }
 
 static int receive(struct client *c, struct err *e)
@@ -334,7 +329,7 @@ static int receive(struct client *c, struct err *e)
 
 static void tick(struct client *c)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
 
     if (c->grpc && grpc_client_wake_ns(c->grpc) <= now)
         grpc_client_tick(c->grpc, now);
@@ -360,7 +355,7 @@ static int turn(struct client *c, uint64_t deadline_ns, int wake_fd, struct err 
         return r;
     if (n > 0 && p[1].revents)
         return -EINTR;
-    return n == 0 && client_now_ns() >= deadline_ns ? ERR_DEADLINE : 0;
+    return n == 0 && clock_mono_ns(&clock_system) >= deadline_ns ? ERR_DEADLINE : 0;
 }
 
 int client_conn_turn(struct client *c, uint64_t deadline_ns, int wake_fd, struct err *e)

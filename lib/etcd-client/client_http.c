@@ -1,6 +1,7 @@
 #include "etcd-client/client_http.h"
 
 #include "base/base64.h"
+#include "base/clock.h"
 
 int client_http_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e)
 {
@@ -66,7 +67,7 @@ static int get(const struct client_conf *conf, const struct endpoint *ep, struct
                const char *path, struct buf *ret_body, struct err *e)
 {
     const uint64_t deadline_ns =
-        client_now_ns() + (conf->dial_timeout_ns ?: CLIENT_DIAL_TIMEOUT_NS);
+        clock_mono_ns(&clock_system) + (conf->dial_timeout_ns ?: CLIENT_DIAL_TIMEOUT_NS);
     const struct client_http_request rq = {"GET", path, .response_max = ret_body->max};
     cleanup_http_pending struct http_pending *p = NULL;
     int r = client_http_start(ep, tls, &rq, deadline_ns, &p, e);

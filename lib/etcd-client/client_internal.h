@@ -57,7 +57,6 @@ int client_dial(const struct endpoint *ep, uint64_t deadline_ns, int *ret_fd, st
 /* 0 when all of out is sent, 1 when the socket takes no more now, or negated errno. */
 int client_send(int fd, struct buf *out);
 
-uint64_t client_now_ns(void);
 /* From now to the deadline, for poll. */
 int client_wait_ms(uint64_t deadline_ns);
 

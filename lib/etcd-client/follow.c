@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "base/backoff.h"
+#include "base/clock.h"
 #include "etcd-client/client_internal.h"
 #include "etcd-client/follow_v2.h"
 
@@ -242,7 +243,7 @@ static void fall_back(struct follow *f)
     else if (f->state == WATCH)
         f->state = OPEN;
     f->retry_ns = backoff_next(&retry, f->retry_ns);
-    f->next_ns = client_now_ns() + backoff_jitter(&retry, f->retry_ns, &f->rng);
+    f->next_ns = clock_mono_ns(&clock_system) + backoff_jitter(&retry, f->retry_ns, &f->rng);
 }
 
 /* The pause after a failure. 0, ERR_DEADLINE, -EINTR. */
@@ -250,8 +251,8 @@ static int wait_for_retry(const struct follow *f, uint64_t deadline_ns, int wake
 {
     struct pollfd p = {.fd = wake_fd, .events = POLLIN};
 
-    while (client_now_ns() < f->next_ns) {
-        if (client_now_ns() >= deadline_ns)
+    while (clock_mono_ns(&clock_system) < f->next_ns) {
+        if (clock_mono_ns(&clock_system) >= deadline_ns)
             return ERR_DEADLINE;
         if (poll(&p, 1, client_wait_ms(MIN(f->next_ns, deadline_ns))) > 0)
             return -EINTR;
@@ -286,7 +287,7 @@ static int watch_v2(struct follow *f, uint64_t deadline_ns, int wake_fd, struct 
 static int step(struct follow *f, uint64_t deadline_ns, int wake_fd, bool *ret_changed,
                 struct err *e)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
     int r = wait_for_retry(f, deadline_ns, wake_fd);
 
     if (r < 0)
@@ -307,7 +308,7 @@ static int step(struct follow *f, uint64_t deadline_ns, int wake_fd, bool *ret_c
 
 int follow_wait(struct follow *f, uint64_t timeout_ns, int wake_fd, struct err *e)
 {
-    uint64_t now = client_now_ns();
+    uint64_t now = clock_mono_ns(&clock_system);
     uint64_t deadline_ns = timeout_ns > UINT64_MAX - now ? UINT64_MAX : now + timeout_ns;
     uint64_t until_ns = 0; /* while changes are gathered */
     bool changed = false;
@@ -316,8 +317,8 @@ int follow_wait(struct follow *f, uint64_t timeout_ns, int wake_fd, struct err *
     do {
         r = step(f, deadline_ns, wake_fd, &changed, e);
         if (changed && until_ns == 0)
-            until_ns = client_now_ns() + FOLLOW_BATCH_NS;
-    } while (r == 0 && !(changed && (f->state == OPEN || client_now_ns() > until_ns)));
+            until_ns = clock_mono_ns(&clock_system) + FOLLOW_BATCH_NS;
+    } while (r == 0 && !(changed && (f->state == OPEN || clock_mono_ns(&clock_system) > until_ns)));
     if (r < 0 && r != ERR_DEADLINE && r != -EINTR)
         fall_back(f);
     return changed ? 0 : r;

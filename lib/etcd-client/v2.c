@@ -83,9 +83,10 @@ static int send_to(struct v2 *c, const struct endpoint *ep, const struct v2_requ
 
     http_pending_free(take_ptr(&c->pending));
     arena_reset(&c->arena);
-    int r = client_http_start(ep, c->tls, &request, MIN(deadline_ns, client_now_ns() + c->dial_ns),
+    int r = client_http_start(ep, c->tls, &request,
+                              MIN(deadline_ns, clock_mono_ns(&clock_system) + c->dial_ns),
                               &c->pending, e);
-    c->sent_ns = client_now_ns();
+    c->sent_ns = clock_mono_ns(&clock_system);
     return r;
 }
 

@@ -1,5 +1,6 @@
 /* A folder of the v2 API. Its URL need not lie below /v2/keys, which etcd-client/v2.h takes for
  * granted: services made for discovery have tokens at the top. */
+#include "base/clock.h"
 #include "base/percent.h"
 #include "etcd-client/client_http.h"
 #include "etcd-client/v2.h"
@@ -35,9 +36,10 @@ static int ask(struct folder *f, const char *rest, struct slice form, uint64_t t
     cleanup_http_pending struct http_pending *pending = NULL;
     struct v2_response response;
 
-    if (client_http_start(&f->endpoint, f->tls, &rq, client_now_ns() + f->dial_ns, &pending, e) < 0)
+    if (client_http_start(&f->endpoint, f->tls, &rq, clock_mono_ns(&clock_system) + f->dial_ns,
+                          &pending, e) < 0)
         return ERR_UNAVAILABLE;
-    int r = client_http_wait(pending, client_now_ns() + timeout_ns, -1, &response, e);
+    int r = client_http_wait(pending, clock_mono_ns(&clock_system) + timeout_ns, -1, &response, e);
     if (r < 0)
         return r == ERR_DEADLINE ? r : ERR_UNAVAILABLE;
     arena_reset(&f->arena);

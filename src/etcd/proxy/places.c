@@ -107,7 +107,7 @@ static int shake_hands(int fd, struct tls_conn *t, uint64_t deadline_ns, struct 
         int unsent = client_send(fd, tls_conn_output(t));
         struct pollfd p = {.fd = fd, .events = unsent > 0 ? POLLIN | POLLOUT : POLLIN};
         if (unsent < 0 || poll(&p, 1, client_wait_ms(deadline_ns)) <= 0 ||
-            client_now_ns() >= deadline_ns)
+            clock_mono_ns(&clock_system) >= deadline_ns)
             return err_set(e, ERR_UNAVAILABLE, "no answer in TLS");
         ssize_t n = recv(fd, in, sizeof in, MSG_DONTWAIT);
         if (n > 0)
@@ -120,7 +120,7 @@ static int shake_hands(int fd, struct tls_conn *t, uint64_t deadline_ns, struct 
 
 static int verify(const char *address, struct tls_context *tls, const char *domain, struct err *e)
 {
-    uint64_t deadline_ns = client_now_ns() + HANDSHAKE_NS;
+    uint64_t deadline_ns = clock_mono_ns(&clock_system) + HANDSHAKE_NS;
     cleanup_close int fd = -1;
     struct endpoint ep;
     int r = endpoint_parse(&ep, address, true, e);
