@@ -3,13 +3,15 @@
  */
 #include <strings.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "http-client/http_download_internal.h"
 
-#define HEADER_MAX     16384          /* A longer header is treated as absent. */
-#define FIRST_PAUSE_NS (NS_PER_S / 2) /* The pause doubles with each try. */
-#define PROGRESS_BYTES (1u << 20)     /* So many new bytes make up for the failed tries. */
-#define TRIES_REFUSED  2u             /* A server that accepts no connection is probably down. */
+#define HEADER_MAX     16384      /* A longer header is treated as absent. */
+#define PROGRESS_BYTES (1u << 20) /* So many new bytes make up for the failed tries. */
+#define TRIES_REFUSED  2u         /* A server that accepts no connection is probably down. */
+
+static const struct backoff retry = {.first = NS_PER_S / 2, .max = 32 * NS_PER_S, .factor = 2};
 
 /*
  * The response.
@@ -186,7 +188,7 @@ static bool schedule_retry(struct download_job *j, enum http_failure failure)
         j->mark = d->done;
         j->tries = 0;
     }
-    const uint64_t pause_ns = FIRST_PAUSE_NS << MIN(j->tries, 6u);
+    const uint64_t pause_ns = backoff_delay(&retry, j->tries);
     if (++j->tries >= max || asked_s > HTTP_DOWNLOAD_PAUSE_MAX_S)
         return false;
     j->not_before_ns = clock_mono_ns(&clock_system) + (asked_s ? asked_s * NS_PER_S : pause_ns);
