@@ -133,10 +133,11 @@ static void read_head(struct http_transfer *t)
     t->result.status = (unsigned)status;
     t->state = TRANSFER_RECEIVING;
     const struct slice header = http_transfer_header(t, "Location", 0);
-    if (!header.n || !t->current.parsed)
+    if (!header.p || !t->current.parsed)
         return;
     cleanup_free char *location = xasprintf("%.*s", (int)header.n, (const char *)header.p);
-    session_url_resolve(&t->next, &t->current, location, c->path_as_is);
+    if (*location) /* An empty one leaves next without a scheme, as every invalid URL does. */
+        session_url_resolve(&t->next, &t->current, location, c->path_as_is);
     const struct http_redirect redirect = {
         .method = t->conf.method,
         .status = t->result.status,

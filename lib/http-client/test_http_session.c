@@ -119,6 +119,16 @@ static void a_long_body_of_a_redirect_is_not_read(void **state)
     assert_int_equal(download(&(struct http_download){.url = a.url, .tries = 1}, "ok", NULL), 0);
 }
 
+static void a_redirect_with_an_empty_location_fails(void **state)
+{
+    struct http_download d = {.url = a.url, .any_status = true};
+    struct err e = {0};
+
+    add_redirect(&a, "", "");
+    assert_int_equal(download(&d, "", &e), ERR_UNAVAILABLE);
+    assert_non_null(strstr(e.msg, "redirect target URL could not be parsed"));
+}
+
 static void a_redirect_to_another_protocol_is_refused(void **state)
 {
     struct http_download d = {.url = a.url};
@@ -242,6 +252,7 @@ int main(void)
         cmocka_unit_test_setup(a_login_in_the_url_stays_with_its_origin, set_up),
         cmocka_unit_test_setup(a_location_is_resolved_and_escaped_once, set_up),
         cmocka_unit_test_setup(a_long_body_of_a_redirect_is_not_read, set_up),
+        cmocka_unit_test_setup(a_redirect_with_an_empty_location_fails, set_up),
         cmocka_unit_test_setup(a_redirect_to_another_protocol_is_refused, set_up),
         cmocka_unit_test_setup(a_download_resumes_where_it_was_cut, set_up),
         cmocka_unit_test_setup(a_body_has_a_limit, set_up),
