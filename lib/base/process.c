@@ -154,6 +154,16 @@ static pid_t fork_and_execute(struct launch *l)
     return pid < 0 ? -errno : pid;
 }
 
+/* Whoever started us may have left SIGCHLD ignored. The kernel then discards each child's status,
+ * and a command that succeeded could not be told from one that failed. */
+static void stop_ignoring_sigchld(void)
+{
+    struct sigaction now;
+
+    if (sigaction(SIGCHLD, NULL, &now) == 0 && now.sa_handler == SIG_IGN)
+        sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL}, NULL);
+}
+
 /* capture_fd receives the output that is captured. */
 static int start(const struct process_conf *c, int capture_fd, pid_t *ret_pid, struct err *e)
 {
@@ -170,6 +180,7 @@ static int start(const struct process_conf *c, int capture_fd, pid_t *ret_pid, s
 
     if (!c->inherit_stdin && input < 0)
         return err_set(e, input, "make the input of %s", name);
+    stop_ignoring_sigchld();
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pid_t pid = fork_and_execute(&l);

@@ -5,8 +5,8 @@
  * and a pipeline needs. With a configuration that names only the program, the child has our
  * environment, an empty standard input, our standard output and error, and no other descriptor.
  *
- * A child is known by its process id, which stays valid until process_wait. The caller must not
- * ignore SIGCHLD. All functions may be called from any thread.
+ * A child is known by its process id, which stays valid until process_wait. If SIGCHLD is ignored,
+ * starting a child restores its default. All functions may be called from any thread.
  */
 #ifndef BASE_PROCESS_H
 #define BASE_PROCESS_H

@@ -201,6 +201,16 @@ static void a_child_can_end_with_its_parent(void **state)
     assert_int_equal(process_exit_code(process_wait(pid)), 128 + SIGTERM);
 }
 
+static void the_status_is_known_in_a_program_that_inherited_an_ignored_sigchld(void **state)
+{
+    const struct process_conf conf = {.argv = SH("exit 3")};
+    struct process_result result;
+
+    assert_true(signal(SIGCHLD, SIG_IGN) != SIG_ERR);
+    assert_int_equal(process_run(&conf, &patient, NULL, &result, NULL), 0);
+    assert_int_equal(process_exit_code(result.status), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -213,6 +223,7 @@ int main(void)
         cmocka_unit_test(the_time_limit_stops_the_whole_group),
         cmocka_unit_test(a_child_that_ignores_the_signal_is_killed_after_the_grace),
         cmocka_unit_test(a_child_can_end_with_its_parent),
+        cmocka_unit_test(the_status_is_known_in_a_program_that_inherited_an_ignored_sigchld),
     };
 
     (void)signal(SIGPIPE, SIG_IGN); /* The programs do this too. */
