@@ -66,10 +66,14 @@ STACK_OF(X509) * x509_read_chain_pem(struct slice pem)
 
     if (!chain || !bio)
         return NULL;
-    do
+    for (;;) {
         ERR_clear_error();
-    while (push(chain, next_pem(bio)));
-    return pem_at_end() ? take_ptr(&chain) : NULL;
+        X509 *cert = next_pem(bio);
+        if (!cert && !ERR_peek_error())
+            continue; /* OpenSSL has read past an empty block. */
+        if (!push(chain, cert))
+            return pem_at_end() ? take_ptr(&chain) : NULL;
+    }
 }
 
 STACK_OF(X509) * x509_read_chain_der(struct slice der, int max)
@@ -95,9 +99,9 @@ X509_REQ *x509_read_csr(struct slice text)
 
     if (!bio || text.n == 0)
         return NULL;
-    if (text.p[0] == DER_SEQ)
-        return d2i_X509_REQ(NULL, &text.p, (long)text.n);
-    return PEM_read_bio_X509_REQ(bio, NULL, pem_no_passphrase, NULL);
+    /* The first byte of DER is also the digit 0, with which a text before the block may begin. */
+    X509_REQ *request = text.p[0] == DER_SEQ ? d2i_X509_REQ(NULL, &text.p, (long)text.n) : NULL;
+    return request ?: PEM_read_bio_X509_REQ(bio, NULL, pem_no_passphrase, NULL);
 }
 
 enum { FIRST_IS_CERTIFICATE = 1, FIRST_IS_OTHER };

@@ -31,7 +31,7 @@ X509 *x509_read_pem(struct slice pem);
  * -EBADMSG if no certificate can be read from it. */
 int x509_read_file(const char *path, X509 **ret);
 
-/* Reads all certificates. A text without any gives an empty stack. */
+/* Reads all certificates, and skips empty blocks. A text without any gives an empty stack. */
 STACK_OF(X509) * x509_read_chain_pem(struct slice pem);
 /* Reads concatenated certificates, and ignores what follows the first max of them. */
 STACK_OF(X509) * x509_read_chain_der(struct slice der, int max);

@@ -61,6 +61,32 @@ static void a_chain_with_a_damaged_certificate_is_an_error(void **state)
     assert_int_equal(count(x509_read_chain_der(join(der, cut), 1)), 1);
 }
 
+/* A template leaves such a block where a CA has no parent. */
+static void an_empty_block_in_a_chain_is_skipped(void **state)
+{
+    cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
+    struct slice pem = pem_encode(&arena, PEM_LABEL_CERTIFICATE, make_der(key));
+    struct slice empty = pem_encode(&arena, PEM_LABEL_CERTIFICATE, SLICE_EMPTY);
+
+    assert_int_equal(count(x509_read_chain_pem(empty)), 0);
+    assert_int_equal(count(x509_read_chain_pem(join(pem, empty))), 1);
+    assert_int_equal(count(x509_read_chain_pem(join(join(pem, empty), pem))), 2);
+}
+
+static void the_text_before_a_request_may_begin_like_der(void **state)
+{
+    cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
+    const struct x509_csr csr = {.subject.cn = SLICE_LIT("a")};
+    struct slice der;
+
+    assert_int_equal(x509_make_csr(&arena, &csr, key, &der), 0);
+    struct slice pem = pem_encode(&arena, "CERTIFICATE REQUEST", der);
+    X509_REQ *request = x509_read_csr(join(SLICE_LIT("01 web server\n"), pem));
+    assert_non_null(request);
+    assert_int_equal(ERR_peek_error(), 0);
+    X509_REQ_free(request);
+}
+
 static void one_kind_is_not_read_as_another(void **state)
 {
     cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
@@ -138,6 +164,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_with_a_damaged_certificate_is_an_error),
+        cmocka_unit_test(an_empty_block_in_a_chain_is_skipped),
+        cmocka_unit_test(the_text_before_a_request_may_begin_like_der),
         cmocka_unit_test(one_kind_is_not_read_as_another),
         cmocka_unit_test(a_public_key_is_found_alone_or_in_a_certificate),
         cmocka_unit_test(values_are_taken_from_a_certificate),
