@@ -270,7 +270,10 @@ static int end_request(struct http_transfer *t, CURLcode code, struct err *e)
     stop(t);
     if (t->result.failure)
         return 0;
-    if (code != CURLE_OK && t->skipped <= REDIRECT_BODY_MAX) {
+    /* Nobody needs the body of a redirect, so it may be too long or break off. */
+    const bool only_body_lost = redirected && (t->skipped > REDIRECT_BODY_MAX ||
+                                               failure_of(code) == HTTP_FAILURE_INTERRUPTED);
+    if (code != CURLE_OK && !only_body_lost) {
         t->result.failure = failure_of(code);
         err_say(&t->result.error, ERR_UNAVAILABLE, "%s",
                 t->detail[0] ? t->detail : libcurl.easy_strerror(code));

@@ -129,6 +129,14 @@ static void a_redirect_with_an_empty_location_fails(void **state)
     assert_non_null(strstr(e.msg, "redirect target URL could not be parsed"));
 }
 
+static void a_redirect_whose_body_breaks_off_is_followed(void **state)
+{
+    stub_add(&a, 302, "Location: /next\r\nContent-Length: 100\r\n", "Moved");
+    stub_add(&a, 200, "", "ok");
+    assert_int_equal(download(&(struct http_download){.url = a.url, .tries = 1}, "ok", NULL), 0);
+    assert_has(a.requests[1], "GET /next ");
+}
+
 static void a_redirect_to_another_protocol_is_refused(void **state)
 {
     struct http_download d = {.url = a.url};
@@ -253,6 +261,7 @@ int main(void)
         cmocka_unit_test_setup(a_location_is_resolved_and_escaped_once, set_up),
         cmocka_unit_test_setup(a_long_body_of_a_redirect_is_not_read, set_up),
         cmocka_unit_test_setup(a_redirect_with_an_empty_location_fails, set_up),
+        cmocka_unit_test_setup(a_redirect_whose_body_breaks_off_is_followed, set_up),
         cmocka_unit_test_setup(a_redirect_to_another_protocol_is_refused, set_up),
         cmocka_unit_test_setup(a_download_resumes_where_it_was_cut, set_up),
         cmocka_unit_test_setup(a_body_has_a_limit, set_up),
