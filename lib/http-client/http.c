@@ -170,6 +170,15 @@ static int run(const struct http_conf *c, struct http_transfer *t, struct buf *b
     }
 }
 
+/* A first redirect is the response only if it names no target. The request was not carried out, but
+ * vault's command line takes every status below 400 for success. */
+static bool lacks_location(const struct http_conf *c, const struct http_result *result)
+{
+    const unsigned status = result->status;
+
+    return c->follow && !result->redirects && (status == 301 || status == 302 || status == 307);
+}
+
 int http_send(struct http *h, const struct http_request *rq, struct http_reply *ret, struct err *e)
 {
     cleanup_free char *url = xasprintf("%s%s", h->base, rq->target);
@@ -195,6 +204,8 @@ int http_send(struct http *h, const struct http_request *rq, struct http_reply *
         r = err_set(e, ERR_USAGE, "redirect would cause protocol downgrade (%s)", result->refused);
     else if (r < 0)
         r = no_answer(rq, ret->url, why.msg, e);
+    else if (lacks_location(&h->conf, result))
+        r = err_say(e, ERR_UNAVAILABLE, "http: no Location header in response");
     http_transfer_free(t);
     return r;
 }

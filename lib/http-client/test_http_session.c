@@ -235,6 +235,19 @@ static void a_request_to_vault_is_repeated_where_its_one_redirect_led(void **sta
     assert_has(b.requests[1], "\r\n\r\n{}");
 }
 
+static void a_redirect_from_vault_without_a_location_fails(void **state)
+{
+    struct err e = {0};
+
+    stub_add(&a, 307, "", "");
+    stub_add(&a, 307, "", "");
+    start();
+    assert_int_equal(put(&(struct http_conf){a.url, .follow = true}, &e), ERR_UNAVAILABLE);
+    assert_has(e.msg, "no Location header");
+    assert_int_equal(put(&(struct http_conf){a.url}, NULL), 307);
+    stop();
+}
+
 static bool always(void *ctx)
 {
     return true;
@@ -268,6 +281,7 @@ int main(void)
         cmocka_unit_test_setup(the_headers_of_a_response_are_kept, set_up),
         cmocka_unit_test_setup(each_request_of_a_transfer_chooses_its_proxy, set_up),
         cmocka_unit_test_setup(a_request_to_vault_is_repeated_where_its_one_redirect_led, set_up),
+        cmocka_unit_test_setup(a_redirect_from_vault_without_a_location_fails, set_up),
         cmocka_unit_test_setup(a_silent_server_is_left_at_the_time_limit_or_on_cancellation,
                                set_up),
     };
