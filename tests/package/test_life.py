@@ -110,7 +110,7 @@ def test_the_manual_is_there(m):
 
 @step
 def test_the_store(m):
-    m.shell.section("The store")
+    m.shell.section("etcd")
 
 
 def test_a_member_of_a_cluster_refuses_the_data_of_the_installation_and_waits_for_a_leader(m):
@@ -167,7 +167,7 @@ def test_the_store_with_tls_and_a_log_file(m):
 
 @step
 def test_the_secrets_server(m):
-    m.shell.section("The secrets server")
+    m.shell.section("vault")
 
 
 def test_its_unit_lets_vault_do_what_needs_the_machine(m):
