@@ -20,7 +20,7 @@ static const struct {
     {"client-cert", "vault-ssl-cert"},
     {"client-key", "vault-ssl-key"},
     {"tls-server-name", "vault-ssl-server-name"},
-    {"tls-skip-verify", "vault-ssl-verify", "do not check who answers [VAULT_SKIP_VERIFY]"},
+    {"tls-skip-verify", "vault-ssl-verify", "do not verify the certificate [VAULT_SKIP_VERIFY]"},
     {"log-level", "log-level"},
     {"log-file", "log-file"},
     {"log-rotate-bytes", "log-rotate-bytes"},

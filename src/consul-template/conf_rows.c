@@ -7,7 +7,7 @@
 
 const struct opt conf_rows[] = {
     OPT_LIST("config", struct conf, configs, .whole = true, .arg = "PATH",
-             .help = "file in HCL or JSON, or a folder of them; may be repeated"),
+             .help = "file in HCL or JSON, or a directory of them; may be repeated"),
     OPT_LIST("template", struct conf, templates, .whole = true, .arg = "IN:OUT[:COMMAND]",
              .help = "a template, its file, and what to run after a change; may be repeated"),
     OPT_BOOL("once", struct conf, once, .help = "make all files once and end"),
@@ -29,7 +29,7 @@ const struct opt conf_rows[] = {
     OPT_DURATION("exec-timeout", struct conf, exec_timeout_ns, .def = "0s",
                  .help = "the command may run so long; 0s: for ever"),
     OPT_BOOL("exec-env-pristine", struct conf, env_pristine,
-             .help = "give the command none of our environment"),
+             .help = "do not pass the environment on to the command"),
     OPT_LIST("exec-env-custom", struct conf, env_custom, .whole = true, .arg = "NAME=VALUE",
              .help = "add this to the command's environment"),
     OPT_LIST("exec-env-allowlist", struct conf, env_allow, .arg = "GLOB",
@@ -123,7 +123,7 @@ const struct opt conf_rows[] = {
     OPT_STR("vault-ssl-ca-cert-bytes", struct conf, ca_bytes, .def = "", .hidden = true,
             .help = "that CA itself, in PEM [VAULT_CACERT_BYTES]"),
     OPT_STR("vault-ssl-ca-path", struct conf, ca_path, .def = "",
-            .help = "folder of CA certificates [VAULT_CAPATH]"),
+            .help = "directory of CA certificates [VAULT_CAPATH]"),
     OPT_STR("vault-ssl-cert", struct conf, cert, .def = "",
             .help = "certificate to show to Vault [VAULT_CLIENT_CERT]"),
     OPT_STR("vault-ssl-key", struct conf, key, .def = "",

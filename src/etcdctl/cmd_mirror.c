@@ -26,7 +26,7 @@ struct mirror_flags {
 static const struct opt mirror_rows[] = {
     OPT_STR("prefix", struct mirror_flags, prefix, .def = "", .help = "key-value prefix to mirror"),
     OPT_I64("rev", struct mirror_flags, rev,
-            .help = "follow changes from this revision on, without copying what stands before"),
+            .help = "follow changes from this revision on, without copying the existing keys"),
     OPT_U64("max-txn-ops", struct mirror_flags, max_txn_ops, .def = "128", .min = 1, .max = 100000,
             .help = "maximum number of operations in one transaction"),
     OPT_STR("dest-prefix", struct mirror_flags, dest_prefix, .def = "",

@@ -45,7 +45,7 @@ const struct opt ctl_global_rows[] = {
     OPT_BOOL("debug", struct ctl_flags, debug, .help = "print the settings in use"),
     OPT_IGNORED("max-request-bytes", .arg = "N", .help = "accepted; the server's limit holds"),
     OPT_U64("max-recv-bytes", struct ctl_flags, recv_max, .unit = "bytes",
-            .help = "largest answer accepted; 0: 2 GiB"),
+            .help = "largest response accepted; 0: 2 GiB"),
     OPT_END};
 
 static int help(int argc, char **argv)

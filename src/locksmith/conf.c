@@ -11,7 +11,7 @@ static const char *const apis[] = {[API_V3] = "v3", [API_V2] = "v2", NULL};
 /* clang-format off */
 #define COMMON_ROWS \
     OPT_LIST("endpoint", struct conf, endpoints, .arg = "URL", .help = "etcd endpoint for locksmith; may be repeated"), \
-    OPT_ENUM("etcd-api", struct conf, api, .def = "v3", .choices = apis, .help = "where the semaphore lies; the original keeps it in v2"), \
+    OPT_ENUM("etcd-api", struct conf, api, .def = "v3", .choices = apis, .help = "API that holds the semaphore; upstream uses v2"), \
     OPT_STR("etcd-keyfile", struct conf, key_file, .def = "", .arg = "FILE", .help = "etcd key file authentication"), \
     OPT_STR("etcd-certfile", struct conf, cert_file, .def = "", .arg = "FILE", .help = "etcd cert file authentication"), \
     OPT_STR("etcd-cafile", struct conf, ca_file, .def = "", .arg = "FILE", .help = "etcd CA file authentication"), \

@@ -22,7 +22,7 @@ const struct opt ctl2_global_rows[] = {
     OPT_BOOL("insecure-discovery", F, insecure_discovery,
              .help = "also those of them that have no TLS"),
     OPT_DURATION("timeout", F, timeout_ns, .def = "2s",
-                 .help = "time for one member to begin its answer"),
+                 .help = "time for one member to begin its response"),
     OPT_DURATION("total-timeout", F, total_timeout_ns, .def = "5s",
                  .help = "time for a request at all members together; a watch has none"),
     OPT_BOOL("debug", F, debug, .help = "print each request as a curl command"),

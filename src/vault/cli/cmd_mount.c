@@ -280,12 +280,12 @@ static const struct opt tune_rows[] = {MOUNT_SETTING_ROWS, OPT_END};
 static const struct opt auth_tune_rows[] = {
     MOUNT_SETTING_ROWS,
     OPT_I64("user-lockout-threshold", F(user_lockout_threshold),
-            .help = "Failed logins after which a name waits"),
+            .help = "Failed logins after which a user is locked out"),
     OPT_STR("user-lockout-duration", F(user_lockout_duration), .arg = "DURATION",
-            .help = "How long it waits"),
+            .help = "How long a user is locked out"),
     OPT_STR("user-lockout-counter-reset-duration", F(user_lockout_counter_reset_duration),
             .arg = "DURATION", .help = "How long a failure counts"),
-    OPT_BOOL("user-lockout-disable", F(user_lockout_disable), .help = "No name ever waits"),
+    OPT_BOOL("user-lockout-disable", F(user_lockout_disable), .help = "Lock nobody out"),
     OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 static const struct opt list_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, OPT_END};

@@ -217,7 +217,7 @@ static const struct opt create_rows[] = {
     CLI_FIELD_ROW,
     OPT_STR("id", F(id), .help = "Value of the token; default: made by the server"),
     OPT_STR("display-name", F(display_name), .help = "Name in logs"),
-    OPT_STR("ttl", F(ttl), .arg = "DURATION", .help = "Its first life"),
+    OPT_STR("ttl", F(ttl), .arg = "DURATION", .help = "Initial TTL"),
     OPT_STR("explicit-max-ttl", F(explicit_max_ttl), .arg = "DURATION",
             .help = "A limit no renewal passes"),
     OPT_STR("period", F(period), .arg = "DURATION", .help = "Every renewal gives this much"),

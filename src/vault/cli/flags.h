@@ -77,7 +77,7 @@ struct cli_flags {
         OPT_BOOL("tls-skip-verify", F(tls_skip_verify),                                            \
                  .help = "Do not verify the server's certificate (VAULT_SKIP_VERIFY)"),            \
         OPT_STR("wrap-ttl", F(wrap_ttl), .arg = "DURATION",                                        \
-                .help = "Wrap the answer in a single-use token of that life (VAULT_WRAP_TTL)"),    \
+                .help = "Wrap the response in a single-use token with that TTL (VAULT_WRAP_TTL)"), \
         OPT_LIST("mfa", F(mfa), .help = "MFA credentials, NAME[:VALUE] (VAULT_MFA)"),              \
         OPT_LIST("header", F(header), .arg = "K=V", .help = "A header to send; may be repeated"),  \
         OPT_IGNORED("unlock-key", .arg = "TEXT", .hidden = true, .help = "Without effect"),        \

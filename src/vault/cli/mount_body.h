@@ -17,9 +17,9 @@ void mount_add_lockout(struct cli *c, struct json *body);
 #define MOUNT_SETTING_ROWS                                                                         \
     CLI_HTTP_ROWS, OPT_STR("description", F(description), .help = "What it is for"),               \
         OPT_STR("default-lease-ttl", F(default_lease_ttl), .arg = "DURATION",                      \
-                .help = "Life of its leases unless asked otherwise; negative: the system's"),      \
+                .help = "Default TTL of its leases; negative: the system's"),                      \
         OPT_STR("max-lease-ttl", F(max_lease_ttl), .arg = "DURATION",                              \
-                .help = "Longest life of its leases; negative: the system's"),                     \
+                .help = "Maximum TTL of its leases; negative: the system's"),                      \
         OPT_LIST("options", F(options), .arg = "K=V",                                              \
                  .help = "Options of the engine; may be repeated"),                                \
         OPT_LIST("audit-non-hmac-request-keys", F(audit_non_hmac_request_keys),                    \
