@@ -17,8 +17,8 @@ from harness.ctl import Ctl  # noqa: E402
 from harness.server import Server, etcd_binary  # noqa: E402
 from harness.time_limit import TimeLimit  # noqa: E402
 
-# They have a conftest, and programs, of their own.
-OTHERS = [pathlib.Path(__file__).parent / name for name in ("vault", "rkt")]
+# These tests cannot run without etcd. Those of other parts check for their own programs.
+NEED_ETCD = [pathlib.Path(__file__).parent / name for name in ("etcd", "crash", "faults", "peers", "tools", "stead")]
 # ./dev test gives whole files to workers: what takes longest comes first, so that nobody waits for it at the end.
 LONGEST = ["test_database", "test_net_crash", "test_engine", "test_cluster_mixed", "test_cluster", "test_etcdctl_compat",
            "test_locksmith", "test_bad_input"]
@@ -31,7 +31,7 @@ def pytest_configure(config):
 
 def pytest_collect_file(file_path):
     is_test = file_path.match("test_*.py")  # pytest 8 also asks about the files beside this one
-    if is_test and not set(OTHERS) & set(file_path.parents) and not os.access(etcd_binary(), os.X_OK):
+    if is_test and set(NEED_ETCD) & set(file_path.parents) and not os.access(etcd_binary(), os.X_OK):
         pytest.exit(f"no etcd at {etcd_binary()}: ./dev build makes it, ETCD_BIN names another", 2)
 
 
