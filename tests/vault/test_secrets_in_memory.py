@@ -258,6 +258,7 @@ def test_no_core_dump_is_possible(fresh):
     assert core.groups() == ("0", "0")
 
 
+@needs_root
 def test_libraries_are_bound_before_there_are_secrets(new_vault):
     """Whoever starts it, with any environment: the same process, its words and name unchanged."""
     server = new_vault(env={"LD_BIND_NOW": ""}).start()
