@@ -237,6 +237,8 @@ static void on_weather(struct life *l, struct event *e)
         storm(l);
     if (!n->up && !n->lost && !n->left && (l->calm || chance(l, l->weather.restart)))
         node_start(n);
+    if (l->calm) /* Until then, removed members may go on disturbing the others. */
+        network_redial(l);
     operators_work(l);
     n = node_any(l);
     if (n && chance(l, 20))

@@ -231,6 +231,9 @@ void box_wait_for_disk(struct box *b); /* the thread that runs now, as long as a
 /* network_sim.c */
 extern const struct network network_sim;
 bool network_connected(const struct life *l, const struct node *from, const struct node *to);
+/* A real member dials its peers again and again, and so learns of its removal even if it sends no
+ * message. This tells every removed member that can reach a peer that knows of it. */
+void network_redial(struct life *l);
 
 struct node *network_node(struct life *l, uint64_t id); /* NULL: it has no machine */
 bool network_loses(struct life *l, const struct node *from, const struct node *to);

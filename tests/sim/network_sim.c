@@ -90,6 +90,17 @@ static void on_removed(struct life *l, struct event *e)
     p->conf.we_are_removed(p->conf.ctx);
 }
 
+void network_redial(struct life *l)
+{
+    for (struct node *n = l->nodes; n < l->nodes + NODES_MAX; n++)
+        for (struct node *to = l->nodes; to < l->nodes + NODES_MAX; to++)
+            if (node_runs(n) && !n->left && node_runs(to) && network_connected(l, n, to) &&
+                cluster_removed(&to->server->cluster, n->id)) {
+                event_add(l, l->now + NS_PER_MS, on_removed, n);
+                break;
+            }
+}
+
 static void on_lost(struct life *l, struct event *e)
 {
     struct peers *p = peers_of(e->node);
