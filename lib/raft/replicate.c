@@ -116,6 +116,13 @@ void raft_set_thrifty(struct raft *r, bool on)
     r->thrifty = on;
 }
 
+/* Whether the log still has the term of the entry before p->next, which an append has to name. */
+static bool can_append(const struct raft *r, const struct progress *p)
+{
+    return p->next - 1 >= log_terms_first(&r->log.terms) &&
+           (p->next == 1 || log_terms_at(&r->log.terms, p->next - 1));
+}
+
 /* One message, if there is something to say and it may be said. Whether more may follow. */
 static bool send_one(struct raft *r, size_t i)
 {
@@ -126,8 +133,7 @@ static bool send_one(struct raft *r, size_t i)
 
     if (progress_paused(p) || may_wait(r, i))
         return false;
-    if (p->next - 1 < log_terms_first(&r->log.terms) ||
-        (p->next > 1 && !log_terms_at(&r->log.terms, p->next - 1))) {
+    if (!can_append(r, p)) {
         send_snapshot(r, i);
         return false;
     }
@@ -169,6 +175,8 @@ bool raft_fetched(struct raft *r, uint64_t to, const struct raft_entry *entries,
     /* Read while we led in another term? The last entry tells for all before it. */
     if (n == 0 || entries[0].index != p->next || entries[n - 1].index != p->next + n - 1 ||
         log_terms_at(&r->log.terms, entries[n - 1].index) != entries[n - 1].term)
+        return false;
+    if (!can_append(r, p)) /* The log was compacted during the read. */
         return false;
     for (size_t k = 0; k < n; k++)
         bytes += entries[k].data.n;

@@ -131,6 +131,10 @@ static void who_lacks_what_is_gone_gets_a_snapshot(void **state)
     TALK(&b, {"compact 4", ""}, {"AppResp<3 t4 5/0 no 1/1", "Snap>3 t4 s5/3 (1v 2v 3l)"},
          {"sent 3 badly", ""}, {"BeatResp<3 t4", "Snap>3 t4 s5/3 (1v 2v 3l)"}, {"sent 3 well", ""},
          {"BeatResp<3 t4", "App>3 t4 5/3 +4 c5"});
+    /* The log is compacted while entries are read for it, so the term before them is unknown. */
+    TALK(&b, {"AppResp<2 t4 5/0 no 1/1", "App>2 t4 1/1 c5"}, {"AppResp<2 t4 1/0", "fetch>2 2..6"},
+         {"compact 2", ""}, {"fetched 1 2", "refused: No such file or directory"},
+         {"BeatResp<2 t4", "Snap>2 t4 s5/3 (1v 2v 3l)"});
 }
 
 static void what_cannot_be_is_refused(void **state)

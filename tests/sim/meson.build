@@ -16,6 +16,8 @@ rows += [['etcd', 'sim_lost_question', sim, ['--seed', '978260830'], 'unit']]
 rows += [['etcd', 'sim_mark_above_commit', sim, ['--seed', '5902'], 'unit']]
 # A member is removed right after it has joined, before it has sent any message.
 rows += [['etcd', 'sim_removed_at_once', sim, ['--seed', '1078'], 'unit']]
+# A leader compacts its log while it reads old entries for a follower.
+rows += [['etcd', 'sim_compacted_during_read', sim, ['--seed', '2071'], 'unit']]
 rows += [['etcd', 'sim_replay', sim, ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], 'unit']]
 if get_option('b_sanitize') == 'none'
   rows += [['etcd', 'sim_fresh', sim, ['--minutes', '2', '--jobs', '1'], 'fresh']]
