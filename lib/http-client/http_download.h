@@ -13,8 +13,7 @@
 
 #define HTTP_DOWNLOADS_PARALLEL   4    /* Registries slow down a client that asks for many more. */
 #define HTTP_DOWNLOAD_TRIES       5    /* Counted while a download brings nothing new. */
-#define HTTP_DOWNLOAD_PAUSE_MAX_S 60   /* If a server asks for a longer pause, the download fails. \
-                                        */
+#define HTTP_DOWNLOAD_PAUSE_MAX_S 60   /* A server that asks for a longer pause is given up. */
 #define HTTP_DOWNLOAD_PROBLEM_MAX 4096 /* Bytes that are kept of a response that is an error. */
 
 struct http_download {

@@ -21,8 +21,7 @@ struct tls_context; /* io/tls.h */
 /* What a connection may begin with. */
 enum io_proxied {
     IO_DIRECT,  /* its own first bytes */
-    IO_PROXIED, /* a line of a load balancer with the client's address (wire/http/proxy_header.h), or not
-                 */
+    IO_PROXIED, /* a line of a load balancer with the client's address (proxy_header.h), or not */
     IO_REFUSED, /* nothing: it is closed */
 };
 
@@ -35,9 +34,9 @@ struct io_server_conf {
     enum io_proxied (*proxied)(void *ctx, const struct http_peer *from);
     void *http_ctx;
     /* 0 in these four: the default of wire/limits.h. */
-    size_t request_max;   /* bytes of the largest gRPC message accepted */
-    size_t body_max;      /* bytes of the largest other request's body */
-    size_t bodies_max;    /* of all in memory at one time: see wire/http/http_budget.h; 0: no bound */
+    size_t request_max; /* bytes of the largest gRPC message accepted */
+    size_t body_max;    /* bytes of the largest other request's body */
+    size_t bodies_max;  /* of all in memory at one time: see wire/http/http_budget.h; 0: no bound */
     uint32_t streams_max; /* concurrent per connection */
     uint32_t connections_max;
     uint64_t keepalive_min_ns; /* pings closer than this: GOAWAY too_many_pings; 0: no policing */

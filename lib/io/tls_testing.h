@@ -23,9 +23,7 @@ static inline bool tls_test_dir_make(void)
 
 static inline int tls_test_dir_remove(void **state)
 {
-    cleanup_free char *command = xasprintf("rm -r %s", dir);
-
-    return system(command);
+    return file_remove_all(AT_FDCWD, dir);
 }
 
 static inline const char *path(const char *name)
@@ -146,8 +144,9 @@ static inline void make_crl(const struct identity *ca, const struct identity *re
     X509_CRL_add0_revoked(crl, r);
     X509_CRL_sign(crl, ca->key, EVP_sha256());
     FILE *f = fopen(path("crl.pem"), "w");
-    PEM_write_X509_CRL(f, crl);
-    fclose(f);
+    assert(f);
+    assert_int_equal(PEM_write_X509_CRL(f, crl), 1);
+    assert_int_equal(fclose(f), 0);
     ASN1_TIME_free(t);
     X509_CRL_free(crl);
 }

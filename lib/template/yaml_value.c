@@ -105,7 +105,7 @@ static int read_map(struct arena *a, const struct yaml_node *n, struct value *re
 
     for (const struct yaml_node *item = n->first; item && r == 0; item = item->next) {
         const struct slice name = item->key->text;
-        struct value v;
+        struct value v = value_nil();
         if (item->key->kind != YAML_SCALAR)
             return err_say(e, ERR_CONFIG, "line %u: expected a name before ':'", n->line);
         const uint8_t *key = arena_dup(a, name.p, name.n);
@@ -183,8 +183,8 @@ static int by_name(const void *a, const void *b)
                : is_letter(y.p[i])                    ? -1
                                                       : 1;
     if (x.p[i] == '0' || y.p[i] == '0')
-        for (size_t j = i; j-- > 0 && isdigit(x.p[j]);)
-            if (x.p[j] != '0') {
+        for (size_t j = i; j > 0 && isdigit(x.p[j - 1]); j--)
+            if (x.p[j - 1] != '0') {
                 xn = yn = 1;
                 break;
             }

@@ -1,5 +1,6 @@
 /*
- * toml: TOML 1.0, as people write it in configuration files, read into the tree of wire/json/json.h.
+ * toml: TOML 1.0, as people write it in configuration files, read into the tree of
+ * wire/json/json.h.
  *
  *     [template]                       {"template": {"src": "x.tmpl", "keys": ["/a"]}}
  *     src = "x.tmpl"

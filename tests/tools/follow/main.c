@@ -1,5 +1,5 @@
-/* follow-keys ENDPOINT[,ENDPOINT] PREFIX...: prints what etcd-client/follow.h tells, one line an event,
- * for tests/tools/test_follow.py. */
+/* follow-keys ENDPOINT[,ENDPOINT] PREFIX...: prints what etcd-client/follow.h tells, one line an
+ * event, for tests/tools/test_follow.py. */
 #include "base/clock.h"
 #include "etcd-client/follow.h"
 
