@@ -15,6 +15,7 @@ from harness.api import ROOT
 from harness.server import etcd_binary
 
 HERE = ROOT / "tests/tools/template"
+pytestmark = pytest.mark.slow  # Go first compiles its standard library.
 sys.path.insert(0, str(HERE))
 
 import cases  # noqa: E402
@@ -71,7 +72,6 @@ def compare(go, texts, **more):
     assert not different, "\n".join(map(str, different[:10]))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("group", ["OUTPUT", "TRIM", "BLOCKS", "TEMPLATES", "FIELDS", "FUNCTIONS", "COMPARE", "PRINTF", "BROKEN", "REAL", "TIMES"])
 def test_templates_give_what_go_gives(go, group):
     compare(go, getattr(cases, group))
@@ -95,7 +95,6 @@ def test_what_is_refused_is_refused(go):
         assert all(done["err"] for done in render(program, jobs)), program
 
 
-@pytest.mark.slow
 def test_random_templates_give_what_go_gives(go):
     seed = int(os.environ.get("SEED", "1"))
     compare(go, generate.templates(seed, GENERATED))
