@@ -68,12 +68,12 @@ class Pod:
                     "isolators": None, "annotations": None, "ports": []}
         (self.dir / "pod").write_text(json.dumps(manifest))
 
-    def call(self, verb, *words, net="none", program=None, **kw):
+    def call(self, verb, *words, net="none", program=None, wrapper=(), **kw):
         """An engine's process, not waited for."""
         flags = [f"--net={net}"] if verb in ("run", "fly") else []
         kw = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
               "text": True} | kw
-        return subprocess.Popen([program or engine_binary(), verb, *flags, *words], cwd=self.dir, **kw)
+        return subprocess.Popen([*wrapper, program or engine_binary(), verb, *flags, *words], cwd=self.dir, **kw)
 
     def finish(self, process, text=None):
         out, err = process.communicate(text, timeout=TIMEOUT_S)

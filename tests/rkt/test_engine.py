@@ -255,6 +255,19 @@ def test_who_enters_at_once_waits_for_the_apps_root(pods):
         pod.gc()
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
+def test_who_enters_at_once_waits_until_the_old_root_is_detached(pods):
+    pod = pods.make(app(["sleep", "100"]))
+    process = pod.call("run", pod.uuid, wrapper=["strace", "-f", "-o", "/dev/null", "-e", "inject=pivot_root:delay_exit=1000000"])
+    started = pod.dir / "stage1/rootfs/rkt/status/app-started"
+    until(lambda: started.exists() and started.read_text() and (pod.dir / "pid").exists())
+    result = pod.enter("/bin/busybox", "echo", "inside")
+    pod.stop("--force")
+    pod.finish(process)
+    assert result.stdout == "inside\n", result
+
+
 def test_a_file_of_the_users_own_stands_over_the_pods(pods, tmp_path):
     (tmp_path / "mine").write_text("mine\n")
     pod = pods.make(sh("cat /etc/hosts /etc/hostname", mounts=[{"volume": "v", "path": "/etc/hosts"}]),

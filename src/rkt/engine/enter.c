@@ -49,12 +49,33 @@ static bool same_root(pid_t a, pid_t b)
            st[0].st_dev == st[1].st_dev && st[0].st_ino == st[1].st_ino;
 }
 
+/* For a moment after pivot_root(2), the old root lies on top of the new one, and setns(2) would
+ * lead there. The fifth field of a line of mountinfo is the mount point. */
+static bool root_is_covered(pid_t app)
+{
+    cleanup_free char *path = xasprintf("/proc/%d/mountinfo", (int)app), *line = NULL;
+    FILE *mounts = fopen(path, "re");
+    size_t size = 0;
+    int roots = 0;
+    char point[3];
+
+    if (!mounts)
+        return false;
+    while (getline(&line, &size, mounts) > 0)
+        roots += sscanf(line, "%*s %*s %*s %*s %2s", point) == 1 && strcmp(point, "/") == 0;
+    fclose(mounts);
+    return roots > 1;
+}
+
 /* An app is known a moment before it is in its image, where the command is looked for: until then
  * it is where the pod's first process is, or we are. */
 static void await_root(pid_t pod, pid_t app)
 {
-    for (int ms = 0; ms < ENTER_WAIT_MS && (same_root(app, pod) || same_root(app, getpid())); ms++)
+    for (int ms = 0; ms < ENTER_WAIT_MS; ms++) {
+        if (!same_root(app, pod) && !same_root(app, getpid()) && !root_is_covered(app))
+            return;
         usleep(1000);
+    }
 }
 
 /* The number of an app that has ended may be another process' by now: it has to be in the pod. */

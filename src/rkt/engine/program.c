@@ -94,14 +94,27 @@ noreturn void program_visit(const struct plan_app *app, const struct confine *c,
 
 /* The child that is being waited for, and gets the signals that are meant for the app. */
 static volatile pid_t current;
+/* A signal that came between two children, or 0. The next child gets it. */
+static volatile sig_atomic_t pending;
 
 /* A handler of root's takes none from the app's user: then this is the end. */
 static void pass_on(int sig)
 {
-    if (current > 0 && kill(current, sig) < 0 && errno == EPERM) {
+    if (current == 0) {
+        pending = sig;
+    } else if (kill(current, sig) < 0 && errno == EPERM) {
         signal(sig, SIG_DFL);
         raise(sig);
     }
+}
+
+/* For the process that becomes the app. */
+static void stop_passing_on(const struct plan_app *app)
+{
+    signal(SIGTERM, SIG_DFL);
+    signal(app->stop_signal, SIG_DFL);
+    if (pending)
+        raise(pending);
 }
 
 static int wait_for(pid_t pid)
@@ -109,6 +122,9 @@ static int wait_for(pid_t pid)
     int status = 0;
 
     current = pid;
+    if (pending)
+        pass_on(pending);
+    pending = 0;
     while (waitpid(pid, &status, 0) < 0)
         if (errno != EINTR)
             return EXIT_ENGINE;
@@ -123,8 +139,7 @@ static int run_app(const struct plan_app *app, const struct confine *c)
 
     if (pid == 0) {
         confine_end_with(self);
-        signal(SIGTERM, SIG_DFL);
-        signal(app->stop_signal, SIG_DFL);
+        stop_passing_on(app);
         find_and_execute(app, app->app->exec);
     }
     if (up >= 0)
@@ -214,8 +229,7 @@ static noreturn void run_handled(const struct plan_app *app, const struct confin
         fail(&e, code);
     }
     if (!after.pid) {
-        signal(SIGTERM, SIG_DFL);
-        signal(app->stop_signal, SIG_DFL);
+        stop_passing_on(app);
         find_and_execute(app, app->app->exec);
     }
     code = run_app(app, c);
