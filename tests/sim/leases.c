@@ -120,9 +120,13 @@ static void hear(struct life *l, struct held_lease *h)
 
     while ((r = (const void *)fake_next(h->stream.call,
                                         &etcdserverpb__lease_keep_alive_response__descriptor))) {
-        if (!r->ttl)
+        if (l->now >= h->safe_until)
+            h->lapsed_at = l->now;
+        /* A lease may expire, and come back with a leader that crashed before revoking it. The
+         * response "not found" of that time can arrive after a renewal that succeeded later. */
+        if (!r->ttl && h->lapsed_at < h->asked_at[0])
             check_over(l, h->stream.node, h);
-        else
+        else if (r->ttl)
             h->safe_until = MAX(h->safe_until, h->asked_at[0] + (uint64_t)r->ttl * NS_PER_S);
         memmove(h->asked_at, h->asked_at + 1, --h->nasked * sizeof *h->asked_at);
         l->counts->renewals++;

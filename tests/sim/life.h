@@ -155,6 +155,7 @@ struct life {
         int64_t id, ttl_s;
         bool granted;
         uint64_t safe_until;
+        uint64_t lapsed_at;       /* when a response last found that no promise held any more */
         unsigned seen[NODES_MAX]; /* in which start of each member */
         struct stream stream;
         uint64_t asked_at[4]; /* renewals on it that wait for their answers */

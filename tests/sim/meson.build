@@ -18,6 +18,8 @@ rows += [['etcd', 'sim_mark_above_commit', sim, ['--seed', '5902'], 'unit']]
 rows += [['etcd', 'sim_removed_at_once', sim, ['--seed', '1078'], 'unit']]
 # A leader compacts its log while it reads old entries for a follower.
 rows += [['etcd', 'sim_compacted_during_read', sim, ['--seed', '2071'], 'unit']]
+# A lease expires while its leader is paused, and comes back because the leader crashes.
+rows += [['etcd', 'sim_lease_comes_back', sim, ['--seed', '673'], 'unit']]
 rows += [['etcd', 'sim_replay', sim, ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], 'unit']]
 if get_option('b_sanitize') == 'none'
   rows += [['etcd', 'sim_fresh', sim, ['--minutes', '2', '--jobs', '1'], 'fresh']]
