@@ -20,6 +20,8 @@ rows += [['etcd', 'sim_removed_at_once', sim, ['--seed', '1078'], 'unit']]
 rows += [['etcd', 'sim_compacted_during_read', sim, ['--seed', '2071'], 'unit']]
 # A lease expires while its leader is paused, and comes back because the leader crashes.
 rows += [['etcd', 'sim_lease_comes_back', sim, ['--seed', '673'], 'unit']]
+# A member writes its hard state while a snapshot waits for room on its disk.
+rows += [['etcd', 'sim_snapshot_waits_for_room', sim, ['--seed', '701190'], 'unit']]
 rows += [['etcd', 'sim_replay', sim, ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], 'unit']]
 if get_option('b_sanitize') == 'none'
   rows += [['etcd', 'sim_fresh', sim, ['--minutes', '2', '--jobs', '1'], 'fresh']]

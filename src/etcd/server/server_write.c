@@ -81,11 +81,15 @@ static struct batch *gather_entry(struct server *s, const struct raft_entry *e)
 static void gather_hard_state(struct server *s)
 {
     struct batch *b = gathering(s);
+    struct raft_hard_state hs = s->hard_state;
 
-    if (wal_frame_hard_state(&b->frame, &s->hard_state) < 0)
-        b = new_batch(s), (void)wal_frame_hard_state(&b->frame, &s->hard_state);
+    /* A snapshot's commit index is written only with its mark, which may be waiting for room. */
+    if (s->installing)
+        hs.commit = s->log_commit;
+    if (wal_frame_hard_state(&b->frame, &hs) < 0)
+        b = new_batch(s), (void)wal_frame_hard_state(&b->frame, &hs);
     s->hard_state_dirty = false;
-    s->log_commit = s->hard_state.commit;
+    s->log_commit = hs.commit;
 }
 
 /* The log is cut behind the snapshot mark: everything up to it is durable in the store. */
