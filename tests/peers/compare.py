@@ -1,4 +1,4 @@
-"""Describes how two results differ, and holds those findings against the list in differences.py.
+"""Describes how two results differ, and holds those findings against the list in differences/.
 
 A finding is one line of text that says what ours does:
 
@@ -74,4 +74,4 @@ class Comparison:
 
     def check(self):
         if problems := self.problems():
-            pytest.fail("\n".join([f"{self.title} does not agree with tests/peers/differences.py:", *problems]), pytrace=False)
+            pytest.fail("\n".join([f"{self.title} does not agree with tests/peers/differences:", *problems]), pytrace=False)

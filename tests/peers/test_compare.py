@@ -2,7 +2,7 @@
 import pytest
 
 from compare import Comparison, Text, findings
-from differences import Difference
+from differences.row import Difference
 
 
 @pytest.mark.parametrize("ours,theirs,expected", [

@@ -1,5 +1,5 @@
 """Our etcd and etcdctl against upstream's, which PEER_ETCD and PEER_ETCDCTL name. The random requests and most of the commands
-are those of tests/etcd. What differs is listed in differences.py."""
+are those of tests/etcd. What differs is listed in differences/."""
 import pathlib
 import re
 import subprocess

@@ -1,5 +1,5 @@
 """The same requests to our Vault server and to HashiCorp's. Status, content type, the shape of each response and its stable
-values are equal, except for what differences.py lists."""
+values are equal, except for what differences/ lists."""
 import functools
 import json
 import string

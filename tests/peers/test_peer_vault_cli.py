@@ -1,5 +1,5 @@
 """HashiCorp's command line against our server, and ours against HashiCorp's server. Each pair prints what HashiCorp's command
-line prints against its own server, and exits with the same code, except for what differences.py lists."""
+line prints against its own server, and exits with the same code, except for what differences/ lists."""
 import dataclasses
 import os
 import re

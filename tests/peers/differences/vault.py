@@ -1,21 +1,6 @@
-"""Every known difference between our programs and the originals, with its reason.
+"""How vault's server and command line differ from Vault 2.0."""
+from differences.row import Difference as D
 
-A difference that is not listed here fails its test, and so does a case or a finding of a row that is no longer seen. compare.py
-shows the forms of findings, which say what ours does. A star stands for any text.
-
-The rows describe Vault 2.0 and etcd 3.4 and 3.5. Ours implements the API of Vault 1.14 and of etcd 3.6.
-"""
-from typing import NamedTuple
-
-
-class Difference(NamedTuple):
-    reason: str
-    cases: list
-    findings: list
-    releases: tuple = ()  # The releases of the original that differ in this way. Empty means all.
-
-
-D = Difference
 JSON_WITHOUT_MOUNT_TYPE = ["stdout: adds ' \"warnings\": null'", "stdout: lacks ' \"warnings\": null,'",
                            "stdout: lacks ' \"mount_type\": \"kv\"'", "stdout: lacks 'mount_type: kv'"]
 
@@ -125,23 +110,5 @@ DIFFERENCES = {
           ["stdout: adds '== Secret Path =='", "stdout: adds 'kv2/data/a'", "stdout: adds ''", "stdout: adds '======= Metadata ======='"]),
         D("The author of a version is printed like any other map. Vault prints it as JSON.", ["kv metadata get kv2/a"],
           ["stdout: adds 'created_by map[*]'", "stdout: lacks 'created_by {*}'"]),
-    ],
-    "etcd server": [],
-    "their etcdctl, our server": [
-        D("The server reports version 3.6.", ["endpoint status json"],
-          ["stdout: adds '*\"version\":\"3.6.*'", "stdout: lacks '*\"version\":\"3.*'"], ("3.4", "3.5")),
-        D("The list of alarms has a header, as it has since 3.5.", ["alarm list json"],
-          ["stdout: adds '{\"header\":{*}}'", "stdout: lacks '{}'"], ("3.4",)),
-        D("The hash at the revision of an earlier compaction is refused. Upstream remembers the hashes of its compactions.",
-          ["endpoint hashkv compacted"], ["exit code: 1 instead of 0", 'error: "*required revision has been compacted" instead of ""',
-                                          "stdout: lacks '127.0.0.1:PORT, *'"], ("3.5",)),
-    ],
-    "our etcdctl, their server": [
-        D("A healthy endpoint is reported on standard output, as it is since 3.5.", ["endpoint health", "endpoint health cluster"],
-          ["stdout: adds '* is healthy: *'", 'error: "" instead of "* is healthy: *"'], ("3.4",)),
-        D("defrag also prints how long it took.", ["defrag"],
-          ["stdout: adds 'Finished defragmenting *]. took TIME'", "stdout: lacks 'Finished defragmenting *]'"], ("3.4", "3.5")),
-        D("hashkv prints a third column, for the revision of the hash.", ["endpoint hashkv compacted"],
-          ["stdout: adds '127.0.0.1:PORT, *, 0'", "stdout: lacks '127.0.0.1:PORT, *'"], ("3.5",)),
     ],
 }
