@@ -68,6 +68,24 @@ def test_members_are_changed_by_the_v2_api():
 
 
 @pytest.mark.slow
+def test_a_change_of_members_waits_at_a_leader_that_has_not_applied_the_last():
+    """The followers alone are a majority, so one of them can acknowledge a change before the leader's own disk has it."""
+    with Cluster(args=["--election-timeout=5000", "--strict-reconfig-check=false"]) as c:
+        for m in c.members:
+            m.may_stall()
+        leader = c.start().wait_leader()
+        follower = c.followers()[0]
+        v2 = V2(follower)
+        with leader.stalled():
+            added = v2.ask("POST", "/members", {"peerURLs": ["http://127.0.0.1:1"]})
+            assert added.status == 201
+            v2.connection.request("DELETE", "/v2/members/" + added.json["id"])
+            V2(follower).set("/behind")  # Once this is acknowledged, the leader has seen the removal too.
+        assert v2.connection.getresponse().status == 204
+        assert len(V2(follower).ask("GET", "/members").json["members"]) == 3
+
+
+@pytest.mark.slow
 @needs_peers
 def test_members_of_both_makes_agree_on_every_index(peer):
     """Ours gets the keys by upstream's log, and then upstream's by a snapshot of ours."""

@@ -313,6 +313,9 @@ int server_propose_attributes(struct server *s, const struct member *m, proposal
 int server_propose_old_form(struct server *s, const struct v2_request *r, proposal_done *done,
                             void *ctx, struct proposal **ret);
 void server_pass_held(struct server *s);
+/* Appends the entries that a follower has forwarded, with the results of raft_step. A follower may
+ * have applied a change of members before we have, so the next change waits until we have too. */
+int server_hear_proposals(struct server *s, const struct raft_message *m);
 void server_fail_pending(struct server *s); /* their askers hear ERR_STOPPED */
 void server_expire_proposals(struct server *s, uint64_t now_ns);
 /* Why what began then has had no answer for so long. */

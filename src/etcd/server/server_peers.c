@@ -93,7 +93,7 @@ void server_hear(struct server *s, const struct raft_message *m)
                   LOG_STR("advice", "give no member a --max-request-bytes above 10485760"));
         return;
     }
-    int r = raft_step(s->raft, m);
+    int r = m->type == RAFT_MSG_PROP ? server_hear_proposals(s, m) : raft_step(s->raft, m);
 
     if (r == ERR_DATA_DAMAGED)
         server_die("this member has lost entries that it had promised to hold",

@@ -14,6 +14,7 @@
 
 #define REQUEST_TIMEOUT_NS (5 * NS_PER_S) /* and two elections more: upstream's */
 #define HELD_BATCH         1024           /* entries in one message to the leader */
+#define FORWARDED          0              /* stands for the id of another member's request */
 
 /* A request on its way to the leader. */
 struct held {
@@ -102,6 +103,17 @@ static void drop_abandoned(struct server *s)
     }
 }
 
+/* We cannot tell whether the client of another member still waits, so its request does not outlast
+ * our leadership. */
+static void drop_forwarded(struct server *s)
+{
+    list_for_each (it, &s->held) {
+        struct held *h = container_of(it, struct held, link);
+        if (h->id == FORWARDED)
+            held_free(s, h);
+    }
+}
+
 /* We lead now, or the change of members before it is done. */
 static void append_held(struct server *s)
 {
@@ -154,12 +166,33 @@ void server_pass_held(struct server *s)
     if (list_empty(&s->held))
         return;
     raft_status(s->raft, &st);
+    if (st.leader != s->member_id)
+        drop_forwarded(s);
     if (st.leader)
         drop_abandoned(s);
     if (st.leader == s->member_id)
         append_held(s);
     else if (st.leader)
         pass_held(s, st.leader);
+}
+
+int server_hear_proposals(struct server *s, const struct raft_message *m)
+{
+    struct raft_message part = *m;
+    int r = 0;
+
+    /* Each part ends with a change of members, if it has one, so -EBUSY concerns its last entry. */
+    for (size_t i = 0; r == 0 && i < m->nentries; i++) {
+        const struct raft_entry *last = &m->entries[i];
+        if (last->type == RAFT_ENTRY_NORMAL && i + 1 < m->nentries)
+            continue;
+        part.nentries = (size_t)(last + 1 - part.entries);
+        r = raft_step(s->raft, &part);
+        if (r == -EBUSY)
+            r = hold(s, FORWARDED, last->type, last->data);
+        part.entries = last + 1;
+    }
+    return r;
 }
 
 /* --- asking --- */
@@ -335,7 +368,7 @@ void server_expire_proposals(struct server *s, uint64_t now_ns)
     }
     list_for_each (it, &s->held) {
         struct held *h = container_of(it, struct held, link);
-        if (some && !proposals_find(&s->proposals, h->id))
+        if (some && h->id != FORWARDED && !proposals_find(&s->proposals, h->id))
             held_free(s, h);
     }
 }
