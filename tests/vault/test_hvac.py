@@ -60,7 +60,7 @@ def test_health_and_leader(client):
     assert client.sys.read_health_status().status_code == 200
     health = client.sys.read_health_status(method="GET")
     assert health["initialized"] is True and health["sealed"] is False
-    assert health["version"].startswith("1.14.")
+    assert health["version"].startswith("2.0.")
     assert client.sys.read_leader_status()["ha_enabled"] is False
     assert client.ha_status["is_self"] is False
     done(client.sys.step_down())

@@ -282,7 +282,7 @@ def test_help_and_version():
     assert "-config" in subprocess.run([vault_binary(), "server", "-help"], capture_output=True,
                                        text=True).stdout
     assert subprocess.run([vault_binary(), "version"], capture_output=True,
-                          text=True).stdout.startswith("Vault v1.14.")
+                          text=True).stdout.startswith("Vault v2.0.")
     assert os.access(vault_binary(), os.X_OK)
 
 

@@ -183,3 +183,17 @@ def test_a_variable_says_where_dev_mode_listens(new_vault):
     words = [word for word in v.command() if "listen" not in word]
     v.command, v.env = lambda: words, {"VAULT_DEV_LISTEN_ADDRESS": v.target}
     v.start()
+
+
+@pytest.mark.parametrize("settings, version", [("", "2.0.1"), ('reported_version = "1.14.2"', "1.14.2")])
+def test_the_reported_version_can_be_chosen(new_vault, settings, version):
+    c = new_vault(settings=settings).start().init_and_unseal().client
+    assert c.read("sys/seal-status").json["version"] == c.read("sys/health").json["version"] == version
+    assert c.read("sys/ha-status").data["nodes"][0]["version"] == version
+
+
+@pytest.mark.parametrize("version", ["", "2", "2.0", "v2.0.1", "2.0.1.", "2..1", "2.0.1+ent"])
+def test_a_reported_version_is_three_numbers(new_vault, version):
+    server = new_vault(settings=f'reported_version = "{version}"').spawn()
+    assert server.process.wait() != 0
+    assert "reported_version must be a version" in server.log

@@ -111,8 +111,8 @@ def test_host_info_has_its_parts(root):
 
 def test_version_history_keeps_the_first_time(fresh):
     first = fresh.client.list("sys/version-history").data
-    assert first["keys"] == ["1.14.2"]
-    info = first["key_info"]["1.14.2"]
+    assert first["keys"] == ["2.0.1"]
+    info = first["key_info"]["2.0.1"]
     assert info["previous_version"] is None and info["build_date"]
     fresh.restart()
     assert fresh.client.list("sys/version-history").data == first

@@ -152,7 +152,7 @@ static void request_entry_is_this_line(void **state)
 "tity_id\":\"e-1\",\"token_type\":\"service\",\"token_ttl\":2764800,\"token_issue_time\":\"20"
 "23-07-22T05:20:00Z\"},\"request\":{\"id\":\"6f1f6f6e-0000-4000-8000-000000000001\",\"cli"
 "ent_id\":\"e-1\",\"operation\":\"update\",\"mount_point\":\"secret/\",\"mount_type\":\"kv\",\"mo"
-"unt_accessor\":\"kv_1a2b3c4d\",\"mount_running_version\":\"v1.14.2+builtin.vault\",\"mou"
+"unt_accessor\":\"kv_1a2b3c4d\",\"mount_running_version\":\"v2.0.1+builtin.vault\",\"mou"
 "nt_class\":\"secret\",\"client_token\":\"hmac-sha256:924b6295a30856aaeb316142f06cecf43"
 "9c62190d1f52db32440638305f5674c\",\"client_token_accessor\":\"hmac-sha256:1712ed6795"
 "a3545f40ba5dce6dfbd91fad3ce266ec319fc711ba5930474c21dc\",\"namespace\":{\"id\":\"root\""

@@ -14,8 +14,10 @@
 #include "vault/core/mount.h"
 #include "vault/core/request.h"
 
-#define VAULT_VERSION    "1.14.2" /* whose API we speak; clients choose by it */
-#define VAULT_BUILD_DATE "2023-08-24T13:19:12Z"
+/* The release of HashiCorp Vault whose API this server implements. Clients choose by it what they
+ * send: Terraform's provider silently leaves out every parameter that is newer. */
+#define VAULT_VERSION    "2.0.1"
+#define VAULT_BUILD_DATE "2026-05-19T00:00:00Z"
 
 struct audit;
 struct cors;
@@ -31,6 +33,7 @@ struct vault_conf {
     const char *storage_type;         /* as status tells: "file", "inmem", "raft" */
     const char *cluster_name;         /* NULL: made at init */
     const char *api_addr;
+    const char *reported_version; /* in sys/health and sys/seal-status; NULL: VAULT_VERSION */
     const char *storage_path; /* where files for a while may lie; NULL: everything is in memory */
     bool raw_endpoint, ui, introspection;
     bool no_lockout;                       /* names may fail to log in as often as they like */

@@ -54,7 +54,7 @@ int seal_status(struct request *rq, struct json *obj)
     set_i64(rq, obj, "t", c.threshold);
     set_i64(rq, obj, "n", c.shares);
     status_progress(rq, obj);
-    set_str(rq, obj, "version", SLICE_LIT(VAULT_VERSION));
+    set_str(rq, obj, "version", slice_str(conf->reported_version));
     set_str(rq, obj, "build_date", SLICE_LIT(VAULT_BUILD_DATE));
     set_bool(rq, obj, "migration", false);
     r = seal_cluster(rq, &name, &id);

@@ -264,6 +264,7 @@ static const struct conf_key top_keys[] = {
     {"api_addr", V_STR, C(api_addr)},
     {"cluster_addr", V_STR, C(cluster_addr)},
     {"cluster_name", V_STR, C(cluster_name)},
+    {"reported_version", V_STR, C(reported_version)},
     {"storage", V_SKIP, 0},
     {"backend", V_SKIP, 0},
     {"listener", V_SKIP, 0},
@@ -455,6 +456,18 @@ static void sanitize(struct server_conf *c)
     json_set_cstr(o, "storage", storage);
 }
 
+/* Whether text is three numbers with dots between them, which is what clients can parse. */
+static bool is_version(const char *text)
+{
+    for (int part = 1; part <= 3; part++) {
+        size_t digits = strspn(text, "0123456789");
+        if (!digits || text[digits] != (part < 3 ? '.' : '\0'))
+            return false;
+        text += digits + 1;
+    }
+    return true;
+}
+
 int server_conf_check(struct server_conf *c, struct err *e)
 {
     if (!c->storage_type)
@@ -473,6 +486,8 @@ int server_conf_check(struct server_conf *c, struct err *e)
     if (c->log_file.bytes < 0 || c->log_file.age_s < 0)
         return err_set(e, ERR_CONFIG,
                        "log_rotate_bytes and log_rotate_duration must not be below zero");
+    if (c->reported_version && !is_version(c->reported_version))
+        return err_set(e, ERR_CONFIG, "reported_version must be a version such as \"1.14.2\"");
     if (c->log_file.path && !*c->log_file.path)
         c->log_file.path = NULL;
     if (!c->log_file.age_s)

@@ -25,6 +25,7 @@ struct server_conf {
     int64_t default_ttl_s, max_ttl_s;
     bool ui, disable_mlock, raw_endpoint, introspection;
     const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
+    const char *reported_version;
     struct {
         const char *path; /* NULL: none */
         int64_t bytes, age_s, files;

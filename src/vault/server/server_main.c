@@ -310,6 +310,7 @@ static int open_vault(struct daemon *d, struct err *e)
         .storage_type = d->conf.storage_type,
         .cluster_name = d->conf.cluster_name,
         .api_addr = d->conf.api_addr,
+        .reported_version = d->conf.reported_version,
         .storage_path = d->conf.storage_path,
         .raw_endpoint = d->conf.raw_endpoint,
         .ui = d->conf.ui,

@@ -19,6 +19,8 @@ int vault_new(const struct vault_conf *c, struct store *s, const struct clock *c
     struct vault *v = xcalloc(1, sizeof *v);
 
     v->conf = *c;
+    if (!c->reported_version)
+        v->conf.reported_version = VAULT_VERSION;
     v->store = s;
     v->clock = clock;
     v->barrier = barrier_new();

@@ -31,7 +31,7 @@ static void health_body(struct request *rq, bool initialized, bool sealed)
     out_cstr(rq, "replication_performance_mode", mode);
     out_cstr(rq, "replication_dr_mode", mode);
     out_i64(rq, "server_time_utc", (int64_t)(rq->now_ns / NS_PER_S));
-    out_cstr(rq, "version", VAULT_VERSION);
+    out_cstr(rq, "version", rq->vault->conf.reported_version);
 }
 
 /* cluster_name and cluster_id, as seal-status has them. */
@@ -108,7 +108,7 @@ static int ha_status(struct request *rq)
     json_set_cstr(n, "cluster_address", json_cstr(rq->arena, ""));
     json_set_cstr(n, "active_node", json_bool(rq->arena, true));
     json_set_cstr(n, "last_echo", json_null(rq->arena));
-    json_set_cstr(n, "version", json_cstr(rq->arena, VAULT_VERSION));
+    json_set_cstr(n, "version", json_cstr(rq->arena, rq->vault->conf.reported_version));
     json_add(nodes, n);
     json_set_cstr(out(rq), "nodes", nodes);
     rq->resp.top_level_too = true;

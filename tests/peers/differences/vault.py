@@ -37,7 +37,7 @@ DIFFERENCES = {
           ["options: null instead of {}", "data.options: null instead of {}", "data.allowed_entity_aliases: [] instead of null",
            "data.secret_id_bound_cidrs: [] instead of null"]),
         D("Engines report the server's version, because they are not plugins with versions of their own.",
-          ["kv1/read mount", "kv2/find mount"], ['*running_plugin_version: "v1.14.*+builtin.vault" instead of "v*+builtin"']),
+          ["kv1/read mount", "kv2/find mount"], ['*running_plugin_version: "v2.0.*+builtin.vault" instead of "v*+builtin"']),
         D("A mount without TTLs of its own shows 0 here. Vault shows the server's defaults.",
           ["kv2/find mount"], ["data.config.default_lease_ttl: 0 instead of 2764800", "data.config.max_lease_ttl: 0 instead of 2764800"]),
         D("A PATCH of a missing secret has a body with an empty list of errors.",
