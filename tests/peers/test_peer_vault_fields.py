@@ -80,12 +80,12 @@ class Side:
         result = {key: body[key] for key in ("data", "auth") if body.get(key) is not None}
         if any("unrecognized parameters" in warning for warning in body.get("warnings") or ()):
             result["ignored"] = True
-        return stable(typed(result, resource.varies))
+        return stable(self.engine.describe(typed(result, resource.varies)))
 
     def run(self, resource, bodies, name):
         """Writes the bodies in turn, and gives the outcomes of the last write and of a read."""
         path = resource.write or re.sub(PARAMETER, "$name", resource.path)
-        if resource.new_mount or "$name" not in path + json.dumps(resource.body):
+        if resource.new_mount or not (resource.same_mount or "$name" in path + json.dumps(resource.body)):
             self.new_mount() if self.engine.enable else self.call("DELETE", path)
         words = {**self.words, "name": name, **((resource.setup and resource.setup(self.client, name)) or {})}
         for body in bodies:

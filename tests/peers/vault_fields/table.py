@@ -21,6 +21,7 @@ class Resource:
     varies: tuple = ()  # Fields, at any depth, of which only the type is compared.
     setup: Optional[Callable] = None  # setup(client, name) runs before each case, and may return words.
     new_mount: bool = False  # Each case gets a new mount, although it has a $name.
+    same_mount: bool = False  # All cases share one mount, although there is no $name.
 
 
 @dataclasses.dataclass
@@ -32,3 +33,4 @@ class Engine:
     resources: list
     setup: Optional[Callable] = None  # setup(client) runs in each new mount, and may return words.
     actions: tuple = ()  # Patterns of writable paths with parameters that are no Resource, since they store nothing to read back.
+    describe: Callable = lambda body: body  # Rewrites a response before it is compared, such as certificates into their contents.
