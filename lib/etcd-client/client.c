@@ -12,6 +12,9 @@
  * rows. */
 #define LOGINS_MAX 5
 
+/* The same for a user who is known by a certificate. Such a try costs no password check. */
+#define REPEATS_MAX 100
+
 /* An answer that has not been asked for yet. */
 struct message {
     struct list node;
@@ -44,12 +47,6 @@ static void client_forget_token(struct client *c)
  * The client.
  */
 
-/* Whether a TLS setting was made that holds for endpoints without a scheme. */
-static bool wants_tls(const struct client_conf *conf)
-{
-    return conf->cacert || conf->cert || conf->key;
-}
-
 static int add_endpoints(struct client *c, struct err *e)
 {
     size_t n = 0;
@@ -61,7 +58,8 @@ static int add_endpoints(struct client *c, struct err *e)
     c->endpoints = xcalloc(n, sizeof *c->endpoints);
     for (size_t i = 0; i < n; i++) {
         c->nendpoints = i + 1;
-        int r = endpoint_parse(&c->endpoints[i], c->conf.endpoints[i], wants_tls(&c->conf), e);
+        int r = endpoint_parse(&c->endpoints[i], c->conf.endpoints[i],
+                               client_conf_wants_tls(&c->conf), e);
         if (r < 0)
             return r;
         if (c->conf.server_name)
@@ -93,6 +91,7 @@ int client_new(const struct client_conf *conf, struct client **ret, struct err *
     if (c->conf.dial_timeout_ns == 0)
         c->conf.dial_timeout_ns = CLIENT_DIAL_TIMEOUT_NS;
     c->fd = -1;
+    c->token = conf->token ? xstrdup(conf->token) : NULL;
     list_init(&c->streams);
     list_init(&c->ready);
     buf_init(&c->plain, SIZE_MAX);
@@ -161,9 +160,14 @@ static void set_ready(struct client_stream *s)
         list_add_tail(&s->c->ready, &s->ready);
 }
 
+/* Whether the refusal can be overcome by logging in, or by just trying again: a certificate's user
+ * is refused when users or roles change between the request's arrival and its execution. */
 static bool asks_for_login(const struct client *c, const char *text)
 {
-    return c->conf.user && status_needs_login(text);
+    if (c->conf.token)
+        return false;
+    return c->conf.user ? status_needs_login(text)
+                        : strstr(text, err_text(ERR_AUTH_OLD_REVISION)) != NULL;
 }
 
 static void on_message(struct grpc_client_call *call, struct slice raw)
@@ -463,7 +467,8 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
             r = unary_once(c, &u, ret_response, &status, e);
         else
             status = CLIENT_NOT_CONNECTED;
-        if (r < 0 && status > 0 && asks_for_login(c, err_text(r)) && logins++ < LOGINS_MAX)
+        if (r < 0 && status > 0 && asks_for_login(c, err_text(r)) &&
+            logins++ < (c->conf.user ? LOGINS_MAX : REPEATS_MAX))
             continue;
         if (r != ERR_UNAVAILABLE || status == CLIENT_NOT_CONNECTED || !idempotent ||
             attempt >= c->nendpoints)

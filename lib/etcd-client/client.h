@@ -19,13 +19,16 @@
 
 struct client;
 struct client_conf {
-    const char *const
-        *endpoints; /* NULL-terminated: "host:port", "http://host:port", "https://host:port" */
+    /* NULL-terminated: "host:port", "http://host:port", "https://host:port", or a Unix socket as
+     * in io/unix_socket.h. http:// never has TLS; https:// and unixs:// always have it. */
+    const char *const *endpoints;
     uint64_t dial_timeout_ns;                         /* 0: CLIENT_DIAL_TIMEOUT_NS */
     uint64_t command_timeout_ns;                      /* of unary calls; 0: none */
     uint64_t keepalive_time_ns, keepalive_timeout_ns; /* HTTP/2 pings while streams wait; 0: none */
     const char *user, *password; /* NULL: nobody. Traded for a token, and again when that ends */
-    const char *cacert, *cert, *key; /* NULL: none; any of them, or https://, means TLS */
+    const char *token;           /* Sent as it is instead of a login; NULL: none. */
+    const char *cacert, *cert, *key; /* NULL: none; any of them implies tls */
+    bool tls;                        /* Endpoints whose scheme does not decide it have TLS. */
     bool insecure_skip_tls_verify;
     const char *server_name; /* that certificates must have; NULL: the endpoint's host */
     size_t receive_max;      /* bytes of one message; 0: 2 GiB - 1 */

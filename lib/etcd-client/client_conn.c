@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #define READ_BYTES    (256u * 1024)     /* one read: large answers take few system calls */
@@ -21,19 +22,39 @@ static int feed_plain(struct client *c);
 void endpoint_deinit(struct endpoint *ep)
 {
     free(ep->text);
+    free(ep->path);
     free(ep->host);
     free(ep->port);
     free(ep->authority);
     free(ep->server_name);
 }
 
+bool client_conf_wants_tls(const struct client_conf *conf)
+{
+    return conf->tls || conf->cacert || conf->cert || conf->key;
+}
+
 static const char *skip_scheme(const char *text, bool *tls)
 {
-    if (strncmp(text, "https://", 8) == 0) {
-        *tls = true;
-        return text + 8;
-    }
-    return strncmp(text, "http://", 7) == 0 ? text + 7 : text;
+    if (strncasecmp(text, "https://", 8) != 0 && strncasecmp(text, "http://", 7) != 0)
+        return text;
+    *tls = text[4] != ':';
+    return strchr(text, ':') + strlen("://");
+}
+
+static int parse_unix(struct endpoint *ep, struct err *e)
+{
+    struct unix_url url;
+
+    if (unix_url_parse(ep->text, &url, e) < 0)
+        return err_wrap(e, ERR_USAGE, "endpoint");
+    const char *slash = strrchr(url.path, '/');
+    ep->tls |= url.tls;
+    ep->path = xstrdup(url.path);
+    ep->host = xstrdup(url.host);
+    ep->port = xstrdup("0");
+    ep->authority = xstrdup(slash ? slash + 1 : url.path);
+    return 0;
 }
 
 /* Where the host of "host:port", "host" or "[v6 address]:port" begins and ends. False: nowhere. */
@@ -52,11 +73,14 @@ static bool find_host(const char *at, const char *end, const char **ret_begin, c
 int endpoint_parse(struct endpoint *ep, const char *text, bool tls, struct err *e)
 {
     *ep = (struct endpoint){.text = xstrdup(text), .tls = tls};
+    if (unix_url_is(text))
+        return parse_unix(ep, e);
     const char *at = skip_scheme(text, &ep->tls);
     const char *end = at + strcspn(at, "/"), *host, *host_end;
 
     if (!find_host(at, end, &host, &host_end) || strstr(at, "://"))
-        return err_set(e, ERR_USAGE, "endpoint '%s': expected host:port, http:// or https://",
+        return err_set(e, ERR_USAGE,
+                       "endpoint '%s': expected host:port, http://, https://, unix:// or unixs://",
                        text);
     const char *colon = memchr(host_end, ':', (size_t)(end - host_end));
     ep->host = xasprintf("%.*s", (int)(host_end - host), host);
@@ -114,12 +138,25 @@ static int connect_address(const struct addrinfo *a, uint64_t deadline_ns, int *
     return 0;
 }
 
+static int dial_unix(const char *path, int *ret_fd, struct err *e)
+{
+    int fd = unix_socket_connect(path);
+
+    if (fd < 0)
+        return err_set(e, ERR_UNAVAILABLE, "dial unix %s: connect: %s", path,
+                       fd == -ECONNREFUSED ? "connection refused" : err_text(fd));
+    *ret_fd = fd;
+    return 0;
+}
+
 int client_dial(const struct endpoint *ep, uint64_t deadline_ns, int *ret_fd, struct err *e)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *list;
-    int r = getaddrinfo(ep->host, ep->port, &hints, &list);
 
+    if (ep->path)
+        return dial_unix(ep->path, ret_fd, e);
+    int r = getaddrinfo(ep->host, ep->port, &hints, &list);
     if (r != 0)
         return err_set(e, ERR_UNAVAILABLE, "dial tcp: lookup %s: %s", ep->host, gai_strerror(r));
     r = -ENOENT;
@@ -184,7 +221,7 @@ static int greet(struct client *c, const struct endpoint *ep, uint64_t deadline_
             return err_set(e, r, "%s accepts connections but does not answer", ep->authority);
         if (r < 0)
             return err_set(e, ERR_UNAVAILABLE, "%s%s", why.msg,
-                           ep->tls ? "" : " (if it serves TLS, say https:// or give --cacert)");
+                           ep->tls ? "" : " (if it serves TLS, say https://)");
     }
     return 0;
 }

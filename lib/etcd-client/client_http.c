@@ -88,7 +88,7 @@ int client_http_get(const struct client_conf *conf, const char *path, struct buf
     struct endpoint ep = {0};
     struct tls_context *tls = NULL;
     struct err why = {0};
-    int r = endpoint_parse(&ep, conf->endpoints[0], conf->cacert || conf->cert || conf->key, &why);
+    int r = endpoint_parse(&ep, conf->endpoints[0], client_conf_wants_tls(conf), &why);
 
     ep.server_name = conf->server_name ? xstrdup(conf->server_name) : NULL;
     if (r == 0 && ep.tls)

@@ -9,10 +9,12 @@
 #include "base/list.h"
 #include "etcd-client/client.h"
 #include "io/tls.h"
+#include "io/unix_socket.h"
 #include "wire/grpc/grpc_client.h"
 
 struct endpoint {
     char *text; /* as given */
+    char *path; /* of a Unix socket, or NULL; with one, port is "0" */
     char *host, *port;
     char *authority;   /* host:port */
     char *server_name; /* that its certificate must have; NULL: host */
@@ -38,6 +40,9 @@ struct client {
     struct list ready;
 };
 
+/* Whether endpoints have TLS if their scheme does not decide it. */
+bool client_conf_wants_tls(const struct client_conf *conf);
+/* tls is that default. Returns 0 or ERR_USAGE; ep needs endpoint_deinit in both cases. */
 int endpoint_parse(struct endpoint *ep, const char *text, bool tls, struct err *e);
 void endpoint_deinit(struct endpoint *ep);
 

@@ -219,11 +219,13 @@ static int convert_endpoint(const struct endpoint *from, struct grpc_endpoint *t
     char *end;
     const unsigned long port = strtoul(from->port, &end, 10);
 
-    if (*end || port == 0 || port > UINT16_MAX || strlen(from->host) >= sizeof to->host)
+    if (*end || (port == 0 && !from->path) || port > UINT16_MAX ||
+        strlen(from->host) >= sizeof to->host)
         return err_say(e, ERR_USAGE,
                        "endpoint '%s': expected a host name and a port from 1 to 65535",
                        from->text);
     snprintf(to->host, sizeof to->host, "%s", from->host);
+    snprintf(to->path, sizeof to->path, "%s", from->path ?: "");
     to->port = (uint16_t)port;
     to->tls = from->tls;
     return 0;

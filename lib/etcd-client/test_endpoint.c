@@ -19,6 +19,11 @@ static void endpoints_name_host_port_and_tls(void **state)
         {"http://localhost:1/", false, "localhost", "1", "localhost:1", false},
         {"https://a.b:1", false, "a.b", "1", "a.b:1", true},
         {"a.b:1", true, "a.b", "1", "a.b:1", true},
+        {"http://a.b:1", true, "a.b", "1", "a.b:1", false},
+        {"HTTPS://a.b:1", false, "a.b", "1", "a.b:1", true},
+        {"unix:///run/etcd.sock", false, "etcd.sock", "0", "etcd.sock", false},
+        {"unix:localhost:1", true, "localhost", "0", "localhost:1", true},
+        {"unixs://localhost:1", false, "localhost", "0", "localhost:1", true},
         {"[::1]:23", false, "::1", "23", "[::1]:23", false},
         {"http://[fe80::1]", false, "fe80::1", "2379", "[fe80::1]:2379", false},
         {"host:", false, "host", "2379", "host:2379", false},
@@ -39,9 +44,8 @@ static void endpoints_name_host_port_and_tls(void **state)
 
 static void endpoints_without_a_host_are_refused(void **state)
 {
-    static const char *const texts[] = {"",          ":2379",        "http://",
-                                        "http://:1", "ftp://host:1", "[::1",
-                                        "[]:1",      "[::1]x:1",     "unix:///run/etcd.sock"};
+    static const char *const texts[] = {"",     ":2379", "http://",  "http://:1", "ftp://host:1",
+                                        "[::1", "[]:1",  "[::1]x:1", "unix://",   "unix:///run/"};
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         struct endpoint ep;

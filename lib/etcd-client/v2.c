@@ -37,7 +37,7 @@ int v2_new(const struct client_conf *conf, struct v2 **ret, struct err *e)
     for (; r == 0 && conf->endpoints[c->n]; c->n++) {
         c->endpoints = xrealloc(c->endpoints, (c->n + 1) * sizeof *c->endpoints);
         struct endpoint *ep = &c->endpoints[c->n];
-        r = endpoint_parse(ep, conf->endpoints[c->n], conf->cacert || conf->cert || conf->key, e);
+        r = endpoint_parse(ep, conf->endpoints[c->n], client_conf_wants_tls(conf), e);
         ep->server_name = conf->server_name ? xstrdup(conf->server_name) : NULL;
         if (r == 0 && ep->tls && !c->tls)
             r = client_http_tls(conf, &c->tls, e);

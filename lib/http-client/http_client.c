@@ -107,7 +107,8 @@ struct http_call *http_client_ask(struct http_client *c, const struct http_ask *
 {
     struct http_call *call = call_new(c, ask);
 
-    call->url = xstrdup(ask->url);
+    call->is_unix = unix_url_is(ask->url);
+    call->url = call->is_unix ? xasprintf("http%s", ask->url + strlen("unix")) : xstrdup(ask->url);
     if (http_url_parse(call->url, &call->to) < 0 || !render(call, ask))
         call->to.port = 0;
     list_add_tail(&c->starting, &call->node);
@@ -186,7 +187,7 @@ static void begin(struct http_call *call)
     list_for_each (it, &call->client->idle) {
         struct http_conn *c = container_of(it, struct http_conn, idle);
         if (call->again || c->port != call->to.port || c->is_tls != call->to.tls ||
-            strcmp(c->host, call->to.host) != 0)
+            c->is_unix != call->is_unix || strcmp(c->host, call->to.host) != 0)
             continue;
         http_conn_use(c, call);
         return;

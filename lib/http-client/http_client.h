@@ -31,6 +31,8 @@ struct http_client_conf {
 /* A request. Everything is copied, and the file's descriptor is the call's from now on. */
 struct http_ask {
     const char *method;
+    /* "unix://NAME:PORT/path" and unixs:// lead to the socket NAME:PORT in the working directory,
+     * as between members of etcd. */
     const char *url;
     const struct http_header *headers; /* Host and Content-Length are added */
     size_t nheaders;

@@ -99,6 +99,7 @@ static struct http_conn *conn_new(struct http_call *call)
     memcpy(c->host, call->to.host, sizeof c->host);
     c->port = call->to.port;
     c->is_tls = call->to.tls;
+    c->is_unix = call->is_unix;
     c->file = take_fd(&call->file);
     c->file_left = call->file_bytes;
     c->since_ns = client_time_ns(c->client);
@@ -112,9 +113,8 @@ static struct http_conn *conn_new(struct http_call *call)
     return c;
 }
 
-void http_conn_adopt(struct http_call *call, int fd)
+static void use_socket(struct http_conn *c, int fd)
 {
-    struct http_conn *c = conn_new(call);
     int r = uv_tcp_open(&c->tcp, fd);
 
     if (r < 0) {
@@ -125,12 +125,30 @@ void http_conn_adopt(struct http_call *call, int fd)
     http_conn_begin(c);
 }
 
+void http_conn_adopt(struct http_call *call, int fd)
+{
+    use_socket(conn_new(call), fd);
+}
+
+static void connect_to_path(struct http_conn *c, struct slice name)
+{
+    cleanup_free char *path = xasprintf("%.*s", (int)name.n, (const char *)name.p);
+    int fd = unix_socket_connect(path);
+
+    if (fd < 0)
+        connect_failed(c, fd);
+    else
+        use_socket(c, fd);
+}
+
 void http_conn_open(struct http_call *call)
 {
     struct http_conn *c = conn_new(call);
 
-    if (uv_ip4_addr(c->host, c->port, (struct sockaddr_in *)&c->numeric) == 0 ||
-        uv_ip6_addr(c->host, c->port, (struct sockaddr_in6 *)&c->numeric) == 0)
+    if (c->is_unix)
+        connect_to_path(c, call->to.authority);
+    else if (uv_ip4_addr(c->host, c->port, (struct sockaddr_in *)&c->numeric) == 0 ||
+             uv_ip6_addr(c->host, c->port, (struct sockaddr_in6 *)&c->numeric) == 0)
         try_address(c);
     else
         look_up(c);

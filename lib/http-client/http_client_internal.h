@@ -10,6 +10,7 @@
 #include "base/list.h"
 #include "http-client/http_client.h"
 #include "io/tls.h"
+#include "io/unix_socket.h"
 #include "wire/http/http_url.h"
 
 #define CLIENT_READ_BYTES (64u * 1024)
@@ -36,6 +37,7 @@ struct http_call {
     struct http_ask ask;    /* its callbacks, user, and limits, never 0 */
     char *method, *url;
     struct http_url to;
+    bool is_unix;       /* The authority of the URL is the file name of a Unix socket. */
     struct buf request; /* head and body; until the answer's head comes */
     int file;           /* until the connection takes it; -1: none */
     uint64_t file_bytes;
@@ -57,6 +59,7 @@ struct http_conn {
     /* Where it leads. */
     char host[HTTP_HOST_MAX];
     uint16_t port;
+    bool is_unix;
     bool is_tls, used; /* used: by an earlier call */
 
     uv_getaddrinfo_t lookup;

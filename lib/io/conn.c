@@ -9,6 +9,7 @@
 #define KEEPALIVE_S    60   /* TCP's own, for peers that vanish without a word */
 #define TLS_LOGS_PER_S 5
 #define OUTPUT_KEEP    (16u * 1024)
+#define TLS_HANDSHAKE  22  /* The first byte of a ClientHello (RFC 8446, section 5.1). */
 #define CROWD_MAX      100 /* connections beyond the limit that are told so; more are just closed */
 
 static const uint8_t preface[PREFACE_LEN + 1] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -196,6 +197,8 @@ static bool http1_held(const struct conn *c)
 
 void conn_flush(struct conn *c)
 {
+    c->asked |= c->state == CONN_HTTP1 ||
+                (c->state == CONN_HTTP2 && http2_open_streams(grpc_conn_http2(c->h2)) > 0);
     c->more = false;
     if (c->state == CONN_CLOSED || c->state == CONN_LINGER)
         return;
@@ -261,7 +264,7 @@ static void note_address(struct conn *c)
             const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&ss;
             uv_ip6_name(in6, c->peer.addr, sizeof c->peer.addr);
             c->peer.port = ntohs(in6->sin6_port);
-        } else {
+        } else if (ss.ss_family == AF_INET) {
             const struct sockaddr_in *in = (const struct sockaddr_in *)&ss;
             uv_ip4_name(in, c->peer.addr, sizeof c->peer.addr);
             c->peer.port = ntohs(in->sin_port);
@@ -393,17 +396,13 @@ static bool refuse_plain(struct conn *c, struct slice in)
     return true;
 }
 
-void conn_source_known(struct conn *c, bool good)
+void conn_source_known(struct conn *c, const struct err *refusal)
 {
-    struct err e = {0};
-
     c->known = true;
-    if (good) {
+    if (!refusal) {
         got_plain(c, buf_slice(&c->early));
     } else {
-        err_say(&e, ERR_UNAVAILABLE, "TLS: the certificate does not name %s, nor a name of it",
-                c->peer.addr);
-        log_tls_failure(c, &e);
+        log_tls_failure(c, refusal);
         c->over = true;
     }
     buf_wipe(&c->early);
@@ -445,6 +444,10 @@ static void got_encrypted(struct conn *c, struct slice in)
 
 static void got_bytes(struct conn *c, struct slice in)
 {
+    if (c->tls && c->cleartext_too && !c->heard && in.n && in.p[0] != TLS_HANDSHAKE) {
+        tls_conn_free(take_ptr(&c->tls));
+        c->known = true;
+    }
     if (c->tls)
         got_encrypted(c, in);
     else if (c->crowded)
@@ -571,29 +574,41 @@ static bool turned_away(const struct conn *c, bool tls)
     return c->crowded && (tls || c->server->nconns > c->server->conf.connections_max + CROWD_MAX);
 }
 
-void conn_accept(struct io_server *s, uv_stream_t *listener, uint16_t index,
-                 struct tls_context *tls)
+/* Whether the new connection would use a descriptor that is kept for files. */
+static bool lacks_descriptor(struct conn *c)
 {
+    int fd = -1;
+
+    uv_fileno((uv_handle_t *)&c->tcp, &fd);
+    return fd >= c->server->fd_limit && (c->crowded || !crowd_make_room(c->server));
+}
+
+void conn_accept(struct listener *l)
+{
+    struct io_server *s = l->server;
+    struct tls_context *tls = l->tls;
     struct conn *c = xcalloc(1, sizeof *c);
 
     c->server = s;
     c->tcp.data = c;
-    c->peer.listener = index;
+    c->peer.listener = l->index;
+    c->cleartext_too = l->cleartext_too;
     c->since_ns = c->heard_ns = server_now_ns(s);
     list_init(&c->dirty);
     c->crowded = s->nconns >= s->conf.connections_max && !crowd_make_room(s);
     list_add_tail(&s->conns, &c->node);
     s->nconns++;
     uv_tcp_init(s->conf.loop, &c->tcp);
-    if (uv_accept(listener, (uv_stream_t *)&c->tcp) < 0 || turned_away(c, tls) ||
-        !expect_proxied(c)) {
+    if (uv_accept((uv_stream_t *)&l->tcp, (uv_stream_t *)&c->tcp) < 0 || turned_away(c, tls) ||
+        lacks_descriptor(c) || !expect_proxied(c)) {
         conn_close(c);
         return;
     }
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, KEEPALIVE_S);
     buf_init(&c->early, PLAIN_MAX);
-    c->known = !tls || !tls_context_checks_source(tls);
+    /* A client of a Unix socket has no address that its certificate could name. */
+    c->known = !tls || !tls_context_checks_source(tls) || l->file.path[0];
     if (tls)
         c->tls = tls_conn_new(tls, NULL);
     conn_update_reading(c);

@@ -5,9 +5,12 @@
  */
 #include <netdb.h>
 
+#include "io/reverse.h"
 #include "io/server_internal.h"
 
-#define NAMES_MAX 16 /* looked up one after the other; a member has one or two */
+#define NAMES_MAX  16  /* looked up one after the other; a member has one or two */
+#define LIST_BYTES 160 /* Two lists of names fit into one error message. */
+#define REFUSAL    "TLS: the certificate does not name %s, nor a name of it"
 
 struct source_check {
     struct conn *conn; /* NULL: gone meanwhile */
@@ -15,7 +18,9 @@ struct source_check {
     char **names;
     size_t next;
     char addr[46];
-    uv_getnameinfo_t reverse;
+    struct reverse_names found; /* The names of addr. */
+    uv_getnameinfo_t first;
+    uv_work_t reverse;
     uv_getaddrinfo_t forward;
 };
 
@@ -29,18 +34,43 @@ static const char *plain_addr(const char *addr)
                : addr;
 }
 
+/* The list ends with NULL or after n names, and is cut where the text is full. */
+static void join_names(char *const *names, size_t n, char ret[LIST_BYTES])
+{
+    size_t length = 0;
+
+    snprintf(ret, LIST_BYTES, "none");
+    for (size_t i = 0; i < n && names[i] && length < LIST_BYTES; i++)
+        length +=
+            (size_t)snprintf(ret + length, LIST_BYTES - length, "%s%s", i ? " " : "", names[i]);
+}
+
+static void explain(const struct source_check *s, struct err *e)
+{
+    char named[LIST_BYTES], found[LIST_BYTES];
+
+    join_names(s->names, SIZE_MAX, named);
+    join_names(s->found.names, s->found.n, found);
+    err_say(e, ERR_UNAVAILABLE, REFUSAL " (the certificate's names: %s; the address's names: %s)",
+            s->addr, named, found);
+}
+
 static void end(struct source_check *s, bool good)
 {
     struct io_server *server = s->server;
     struct conn *c = s->conn;
+    struct err refusal = {0};
 
+    if (!good)
+        explain(s, &refusal);
     for (size_t i = 0; s->names[i]; i++)
         free(s->names[i]);
     free(s->names);
+    reverse_names_deinit(&s->found);
     free(s);
     if (c) {
         c->source = NULL;
-        conn_source_known(c, good);
+        conn_source_known(c, good ? NULL : &refusal);
     }
     server->nhandles--;
     server_check_stopped(server);
@@ -94,17 +124,47 @@ static void look_up_next(struct source_check *s)
     end(s, false);
 }
 
-static void on_reverse(uv_getnameinfo_t *req, int status, const char *host, const char *service)
+static void look_up_reverse(uv_work_t *req)
 {
     struct source_check *s = container_of(req, struct source_check, reverse);
 
-    for (size_t i = 0; status == 0 && s->names[i]; i++) {
-        if (fits(s->names[i], host)) {
-            end(s, true);
-            return;
-        }
+    reverse_lookup(s->addr, &s->found);
+}
+
+static bool any_name_fits(const struct source_check *s)
+{
+    for (size_t i = 0; s->names[i]; i++)
+        for (size_t k = 0; k < s->found.n; k++)
+            if (fits(s->names[i], s->found.names[k]))
+                return true;
+    return false;
+}
+
+static void on_reverse(uv_work_t *req, int status)
+{
+    struct source_check *s = container_of(req, struct source_check, reverse);
+
+    if (any_name_fits(s))
+        end(s, true);
+    else
+        look_up_next(s);
+}
+
+/* libuv gives its own lookups only half of its threads, so a dead name server holds up no other
+ * work. The further names are therefore looked up only when the first was found and does not fit.
+ */
+static void on_first_name(uv_getnameinfo_t *req, int status, const char *host, const char *service)
+{
+    struct source_check *s = container_of(req, struct source_check, first);
+
+    if (status < 0) {
+        look_up_next(s);
+        return;
     }
-    look_up_next(s);
+    reverse_names_add(&s->found, host);
+    if (any_name_fits(s) ||
+        uv_queue_work(s->server->conf.loop, &s->reverse, look_up_reverse, on_reverse) < 0)
+        on_reverse(&s->reverse, 0);
 }
 
 void conn_source_check(struct conn *c)
@@ -115,7 +175,9 @@ void conn_source_check(struct conn *c)
     enum tls_source r = tls_conn_source(c->tls, addr, &names);
 
     if (r != TLS_SOURCE_NAMES) {
-        conn_source_known(c, r == TLS_SOURCE_GOOD);
+        struct err refusal = {0};
+        err_say(&refusal, ERR_UNAVAILABLE, REFUSAL, addr);
+        conn_source_known(c, r == TLS_SOURCE_GOOD ? NULL : &refusal);
         return;
     }
     struct source_check *s = c->source = xcalloc(1, sizeof *s);
@@ -126,7 +188,7 @@ void conn_source_check(struct conn *c)
     s->server->nhandles++;
     if (uv_ip4_addr(addr, 0, (struct sockaddr_in *)&sa) < 0)
         uv_ip6_addr(addr, 0, (struct sockaddr_in6 *)&sa);
-    if (uv_getnameinfo(s->server->conf.loop, &s->reverse, on_reverse, (struct sockaddr *)&sa,
+    if (uv_getnameinfo(s->server->conf.loop, &s->first, on_first_name, (struct sockaddr *)&sa,
                        NI_NAMEREQD) < 0)
         look_up_next(s);
 }

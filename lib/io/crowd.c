@@ -20,6 +20,16 @@ uint32_t crowd_limit(uint32_t wanted)
     return (uint32_t)MAX(l.rlim_cur / 4, l.rlim_cur - MIN(l.rlim_cur, (rlim_t)FILES_KEPT));
 }
 
+int crowd_fd_limit(bool privileged)
+{
+    struct rlimit l;
+
+    if (getrlimit(RLIMIT_NOFILE, &l) < 0 || l.rlim_cur > INT32_MAX)
+        return INT32_MAX;
+    rlim_t kept = MIN(l.rlim_cur / 2, (rlim_t)FILES_KEPT);
+    return (int)(l.rlim_cur - kept / (privileged ? 4 : 2));
+}
+
 /* Nothing was asked of us that is not answered, and nothing waits to be sent. */
 static bool has_nothing_to_do(const struct conn *c)
 {
@@ -35,10 +45,17 @@ static bool has_nothing_to_do(const struct conn *c)
     }
 }
 
+/* Connections that never sent a request go first, so that a flood of them displaces no client. */
+static bool gives_way_to(const struct conn *a, const struct conn *b)
+{
+    return a->asked != b->asked ? !a->asked : a->heard_ns < b->heard_ns;
+}
+
 bool crowd_make_room(struct io_server *s)
 {
     uint64_t quiet_ns = server_now_ns(s) - QUIET_MIN_MS * NS_PER_MS;
     struct conn *quietest = NULL;
+    size_t unused = 0;
 
     /* Each look begins where the last one ended, so that it costs the same however many there are.
      */
@@ -46,11 +63,14 @@ bool crowd_make_room(struct io_server *s)
         struct conn *c = list_first(&s->conns, struct conn, node);
         list_del(&c->node);
         list_add_tail(&s->conns, &c->node);
-        if (c->heard_ns <= quiet_ns && has_nothing_to_do(c) &&
-            (!quietest || c->heard_ns < quietest->heard_ns))
+        if (!has_nothing_to_do(c))
+            continue;
+        unused += !c->asked;
+        if (c->heard_ns <= quiet_ns && (!quietest || gives_way_to(c, quietest)))
             quietest = c;
     }
-    if (!quietest)
+    /* A few may just not have sent their request yet, but if most have not, it is a flood. */
+    if (!quietest || (quietest->asked && unused > MIN(s->nconns, (size_t)LOOK_AT) / 2))
         return false;
     if (quietest->state == CONN_HTTP2) { /* its client is told to come again for its next call */
         grpc_conn_stop(quietest->h2);

@@ -216,9 +216,8 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *bytes)
 
 /* --- dialling --- */
 
-static void on_connect(uv_connect_t *req, int status)
+static void begin_grpc(struct link_conn *c, int status)
 {
-    struct link_conn *c = req->handle->data;
     struct grpc_link *l = c->link;
     struct grpc_client_conf conf = l->conf.client;
 
@@ -239,6 +238,23 @@ static void on_connect(uv_connect_t *req, int status)
     c->grpc = grpc_client_new(&conf, now_ns(l));
     grpc_client_set_output_hook(c->grpc, flush_soon, l);
     conn_flush(c);
+}
+
+static void on_connect(uv_connect_t *req, int status)
+{
+    begin_grpc(req->handle->data, status);
+}
+
+static void connect_to_path(struct link_conn *c)
+{
+    int fd = unix_socket_connect(c->to->path);
+    int r = fd < 0 ? fd : uv_tcp_open(&c->tcp, fd);
+
+    if (r < 0 && fd >= 0)
+        close(fd);
+    c->until_ns = now_ns(c->link) + DIAL_NS;
+    begin_grpc(c, r);
+    conn_release(c); /* There is no lookup to wait for. */
 }
 
 static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
@@ -276,6 +292,10 @@ static void on_dial(uv_timer_t *t)
     list_add_tail(&l->conns, &c->node);
     l->present = c;
     l->pending++;
+    if (c->to->path[0]) {
+        connect_to_path(c);
+        return;
+    }
     snprintf(port, sizeof port, "%u", c->to->port);
     int r = uv_getaddrinfo(l->conf.loop, &c->lookup, on_lookup, c->to->host, port, &hints);
     if (r < 0)

@@ -14,6 +14,7 @@
 
 #include <uv.h>
 
+#include "io/unix_socket.h"
 #include "wire/grpc/grpc_client.h"
 
 struct grpc_link;
@@ -23,6 +24,8 @@ struct grpc_endpoint {
     char host[256]; /* looked up for each connection */
     uint16_t port;
     bool tls;
+    /* Of a Unix socket, or "". With one, host is only the name that the certificate must have. */
+    char path[UNIX_PATH_BYTES];
 };
 
 /* What it points to is borrowed until on_closed, or until the loop has run dry. */

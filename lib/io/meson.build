@@ -1,4 +1,5 @@
-lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
+lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'grpc_link.c', 'reverse.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
+                        'unix_socket.c',
                         include_directories: inc,
                         dependencies: [dep_wire, dep_crypto, dep_uv, dep_ssl])
 dep_io = declare_dependency(link_with: lib_io, dependencies: [dep_wire, dep_crypto, dep_uv, dep_ssl])
@@ -12,9 +13,11 @@ lib_srv = static_library('srv', 'srv.c', include_directories: inc, dependencies:
 dep_srv = declare_dependency(link_with: lib_srv, dependencies: [dep_base, cc.find_library('resolv')])
 unit_tests += [['io', 'server', files('test_server.c'), dep_io]]
 unit_tests += [['io', 'crowd', files('test_crowd.c'), dep_io]]
+unit_tests += [['io', 'reverse', files('test_reverse.c'), dep_io]]
 unit_tests += [['io', 'tls', files('test_tls.c'), dep_io]]
 unit_tests += [['io', 'tls_peer', files('test_tls_peer.c'), dep_io]]
 unit_tests += [['io', 'opt_yaml', files('test_opt_yaml.c'), dep_opt_yaml]]
 unit_tests += [['io', 'srv', files('test_srv.c'), dep_srv]]
+fuzz_targets += [['io', 'reverse', files('fuzz_reverse.c'), dep_io]]
 fuzz_targets += [['io', 'srv', files('fuzz_srv.c'), dep_srv]]
 fuzz_targets += [['io', 'opt_yaml', files('fuzz_opt_yaml.c'), dep_opt_yaml]]

@@ -12,14 +12,6 @@
 #define SWEEP_MS    250            /* all timers of connections; deadlines are kept this exactly */
 #define REQUEST_MAX (LIMIT_REQUEST_BYTES + LIMIT_GRPC_OVERHEAD)
 
-struct listener {
-    struct io_server *server;
-    struct list node;
-    uv_tcp_t tcp;
-    uint16_t index; /* in the order they were made */
-    struct tls_context *tls;
-};
-
 /*
  * Turns of the loop. In the poll phase callbacks read, feed and mark connections dirty; after it,
  * the check phase calls on_turn once and then writes each dirty connection once. What timers dirty
@@ -119,6 +111,7 @@ int io_server_new(const struct io_server_conf *conf, struct io_server **ret, str
     if (!s->conf.connections_max)
         s->conf.connections_max = LIMIT_CONNECTIONS;
     s->conf.connections_max = crowd_limit(s->conf.connections_max);
+    s->fd_limit = crowd_fd_limit(conf->privileged);
     s->grpc = (struct grpc_conn_conf){
         .methods = conf->methods,
         .http = conf->http,
@@ -185,10 +178,8 @@ size_t io_server_connections(const struct io_server *s)
 
 static void on_connection(uv_stream_t *stream, int status)
 {
-    struct listener *l = stream->data;
-
     if (status == 0)
-        conn_accept(l->server, stream, l->index, l->tls);
+        conn_accept(stream->data);
 }
 
 static void on_listener_closed(uv_handle_t *h)
@@ -199,6 +190,12 @@ static void on_listener_closed(uv_handle_t *h)
     free(l);
     s->nhandles--;
     server_check_stopped(s);
+}
+
+static void listener_close(struct listener *l)
+{
+    unix_socket_remove(&l->file);
+    uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
 }
 
 /* The address to bind: IPv4 first where a name has both, as Go's net.Listen does. */
@@ -272,26 +269,50 @@ int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connecti
     return listen_on(tcp, host, port, false, cb, e);
 }
 
-int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
-                     uint16_t *ret_port, struct err *e)
+static int listen_on_path(struct listener *l, const char *path, struct err *e)
+{
+    int fd = unix_socket_listen(path, BACKLOG, &l->file, e);
+
+    if (fd < 0)
+        return fd;
+    int r = uv_tcp_open(&l->tcp, fd);
+    if (r < 0)
+        close(fd);
+    else
+        r = uv_listen((uv_stream_t *)&l->tcp, BACKLOG, on_connection);
+    return r < 0 ? err_set(e, r, "listen on '%s'", path) : 0;
+}
+
+int io_server_listen_at(struct io_server *s, const struct io_listen *at, uint16_t *ret_port,
+                        struct err *e)
 {
     struct listener *l = xcalloc(1, sizeof *l);
+    const bool is_unix = at->path && *at->path;
 
     l->server = s;
-    l->tls = tls;
+    l->tls = at->tls;
+    l->cleartext_too = at->cleartext_too;
     l->tcp.data = l;
     uv_tcp_init(s->conf.loop, &l->tcp);
     s->nhandles++;
-    int r = listen_on(&l->tcp, host, port, s->conf.reuse_port, on_connection, e);
+    int r = is_unix ? listen_on_path(l, at->path, e)
+                    : listen_on(&l->tcp, at->host, at->port, s->conf.reuse_port, on_connection, e);
     if (r < 0) {
-        uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
+        listener_close(l);
         return r;
     }
     list_add_tail(&s->listeners, &l->node);
     l->index = s->nlisteners++;
     if (ret_port)
-        *ret_port = bound_port(&l->tcp);
+        *ret_port = is_unix ? 0 : bound_port(&l->tcp);
     return 0;
+}
+
+int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
+                     uint16_t *ret_port, struct err *e)
+{
+    return io_server_listen_at(s, &(struct io_listen){.host = host, .port = port, .tls = tls},
+                               ret_port, e);
 }
 
 static void free_handle(uv_handle_t *h)
@@ -363,7 +384,7 @@ void io_server_stop(struct io_server *s, uint64_t grace_ms, void (*done)(void *c
     s->stopped_ctx = ctx;
     list_for_each (it, &s->listeners) {
         list_del(it);
-        uv_close((uv_handle_t *)&container_of(it, struct listener, node)->tcp, on_listener_closed);
+        listener_close(container_of(it, struct listener, node));
     }
     list_for_each (it, &s->conns)
         conn_stop(container_of(it, struct conn, node));

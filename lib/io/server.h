@@ -47,15 +47,27 @@ struct io_server_conf {
     void (*on_turn)(void *ctx);
     void *turn_ctx;
     const char *endpoint; /* what the log calls it; NULL: "client" */
+    bool privileged;      /* It may use some of the descriptors that other servers leave free. */
     bool reuse_port; /* other processes of this user may listen on the same ports (SO_REUSEPORT) */
     bool wipe;       /* requests are secret: no memory given back keeps their bytes */
 };
 
 /* From here on the process ignores SIGPIPE: a peer that has gone is an error of one connection. */
 int io_server_new(const struct io_server_conf *conf, struct io_server **ret, struct err *e);
-/* host: "127.0.0.1", "::1", "localhost", "0.0.0.0", "" (all). tls NULL: cleartext; borrowed. The
- * port really bound (for port 0) goes to ret_port. May be called several times: http_peer.listener
- * counts these calls. */
+
+/* Where a server listens. Everything is borrowed, and only tls is used after the call. */
+struct io_listen {
+    const char *path; /* Of a Unix socket (io/unix_socket.h). If it is NULL or "", TCP is used. */
+    const char *host; /* "127.0.0.1", "::1", "localhost", "0.0.0.0", or "" for all addresses. */
+    uint16_t port;
+    struct tls_context *tls; /* NULL means cleartext. */
+    bool cleartext_too;      /* With tls: clients that begin no handshake are served without one. */
+};
+/* The port really bound (for port 0) goes to ret_port, which may be NULL. May be called several
+ * times: http_peer.listener counts these calls. A Unix socket is removed when the server stops. */
+int io_server_listen_at(struct io_server *s, const struct io_listen *at, uint16_t *ret_port,
+                        struct err *e);
+/* The same for TCP. */
 int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
                      uint16_t *ret_port, struct err *e);
 /* Fails as io_server_listen would, for a program that must know this long before it can serve.

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "io/server.h"
 #include "io/tls.h"
+#include "io/unix_socket.h"
 #include "wire/grpc/grpc_conn.h"
 #include "wire/http/http1.h"
 #include "wire/http/http2_guard.h"
@@ -16,6 +17,16 @@
 #define READ_BYTES  (64u * 1024)   /* one read; shared, as input is taken at once */
 #define PLAIN_MAX   (1024u * 1024) /* what one read can decrypt to, and far more */
 #define PREFACE_LEN 24u
+
+struct listener {
+    struct io_server *server;
+    struct list node;
+    uv_tcp_t tcp;
+    uint16_t index; /* in the order they were made */
+    struct tls_context *tls;
+    bool cleartext_too;
+    struct unix_socket_file file;
+};
 
 struct io_server {
     struct io_server_conf conf;
@@ -26,6 +37,7 @@ struct io_server {
     struct list conns;
     struct list dirty; /* connections with something to flush */
     size_t nconns;
+    int fd_limit;    /* see crowd_fd_limit */
     size_t most;     /* see crowd_has_gone */
     size_t nhandles; /* the server's own, not yet closed */
     uv_prepare_t prepare;
@@ -75,12 +87,14 @@ struct conn {
     struct buf *proxied; /* what came while its proxy's line is awaited; NULL: it is not */
     bool addressed;      /* peer has its address */
     bool reading;
-    bool heard; /* the first bytes of TLS came */
-    bool eof;   /* the peer's FIN came */
-    bool over;  /* TLS has ended, well or not, or it was refused: nothing more is taken */
-    bool known; /* a certificate's source has been looked at, or need not be */
+    bool cleartext_too; /* as its listener */
+    bool heard;         /* the first bytes of TLS came */
+    bool eof;           /* the peer's FIN came */
+    bool over;          /* TLS has ended, well or not, or it was refused: nothing more is taken */
+    bool known;         /* a certificate's source has been looked at, or need not be */
     struct source_check *source; /* that is under way */
     struct buf early;            /* what came meanwhile */
+    bool asked;                  /* a request has begun on it */
     bool crowded;                /* one too many: its first request is refused */
     bool more;                   /* the output was full: flush again at once */
 };
@@ -91,9 +105,8 @@ static inline uint64_t server_now_ns(const struct io_server *s)
 }
 
 /* conn.c */
-/* Takes the connection that waits on the listener, the index-th, or turns it away. */
-void conn_accept(struct io_server *s, uv_stream_t *listener, uint16_t index,
-                 struct tls_context *tls);
+/* Takes the connection that waits on the listener, or turns it away. */
+void conn_accept(struct listener *l);
 /* Runs what waited for room in the output. */
 void conn_resume(struct conn *c);
 /* Writes what there is, closes when all is done. */
@@ -109,12 +122,16 @@ void conn_close(struct conn *c); /* at once */
 void conn_source_check(struct conn *c);
 /* Its connection is closed. */
 void conn_source_forget(struct conn *c);
-/* conn.c: whether the client's certificate may be used from where it comes. */
-void conn_source_known(struct conn *c, bool good);
+/* conn.c: refusal says why the client's certificate may not be used from where it comes, and is
+ * NULL if it may. */
+void conn_source_known(struct conn *c, const struct err *refusal);
 
 /* crowd.c */
 /* As many connections as wanted, or as the process may open. */
 uint32_t crowd_limit(uint32_t wanted);
+/* The lowest descriptor that a connection may not keep. The kernel hands out the lowest free one,
+ * so this leaves some for files, however many servers the process has. */
+int crowd_fd_limit(bool privileged);
 /* Closes a connection that has nothing to do; false: there is none to be found. */
 bool crowd_make_room(struct io_server *s);
 

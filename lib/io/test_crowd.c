@@ -84,6 +84,22 @@ static void who_has_just_asked_or_waits_for_an_answer_stays(void **state)
     finish(&r);
 }
 
+static void connections_without_a_request_give_way_first(void **state)
+{
+    struct rig r;
+    int fds[2];
+
+    start(&r, (struct io_server_conf){.connections_max = 2}, NULL);
+    fill(&r, fds, 1, GET("/"));
+    let_be_quiet(&r);
+    fill(&r, fds + 1, 1, SLICE_LIT(""));
+    let_be_quiet(&r);
+    cleanup_close int next = dial(&r);
+    assert_true(is_served(&r, next) && is_served(&r, fds[0]));
+    close_all(fds, 2);
+    finish(&r);
+}
+
 static void there_are_fewer_where_the_process_may_open_few_files(void **state)
 {
     static const struct {
@@ -123,6 +139,7 @@ int main(void)
         cmocka_unit_test(a_full_house_has_room_while_somebody_idles),
         cmocka_unit_test(who_has_just_asked_or_waits_for_an_answer_stays),
         cmocka_unit_test(it_is_seen_once_that_most_have_gone),
+        cmocka_unit_test(connections_without_a_request_give_way_first),
         cmocka_unit_test(there_are_fewer_where_the_process_may_open_few_files),
     };
 

@@ -112,9 +112,11 @@ static int load_trust(SSL_CTX *ctx, const struct tls_context *c, struct err *e)
     }
     if (!crl)
         return 0;
-    if (X509_load_crl_file(X509_STORE_add_lookup(store, X509_LOOKUP_file()), crl,
-                           X509_FILETYPE_PEM) < 1)
-        return tls_error(e, ERR_CONFIG, "read revocation list '%s'", crl);
+    X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
+    if (X509_load_crl_file(lookup, crl, X509_FILETYPE_PEM) < 1 &&
+        X509_load_crl_file(lookup, crl, X509_FILETYPE_ASN1) < 1)
+        return tls_error(e, ERR_CONFIG, "read revocation list '%s' as PEM or DER", crl);
+    ERR_clear_error();
     warn_of_late_lists(store, crl);
     X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
     return 0;
@@ -160,13 +162,26 @@ static int set_ciphers(struct tls_context *c, char *const *names, struct err *e)
     return 0;
 }
 
-static SSL_CTX *make_ctx(const struct tls_context *c)
+/* How our own certificate was signed, with SHA-1 for example, is for the other side to judge. The
+ * same question about the other side's certificate comes with the bit SSL_SECOP_PEER. */
+static int check_security(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid,
+                          void *other, void *data)
+{
+    const struct tls_context *c = data;
+
+    return op == SSL_SECOP_CA_MD || c->default_security(ssl, ctx, op, bits, nid, other, NULL);
+}
+
+static SSL_CTX *make_ctx(struct tls_context *c)
 {
     SSL_CTX *ctx = SSL_CTX_new(c->server ? TLS_server_method() : TLS_client_method());
 
     if (!ctx)
         abort(); /* out of memory */
-    SSL_CTX_set_app_data(ctx, (void *)(uintptr_t)c);
+    SSL_CTX_set_app_data(ctx, c);
+    c->default_security = SSL_CTX_get_security_callback(ctx);
+    SSL_CTX_set0_security_ex_data(ctx, c);
+    SSL_CTX_set_security_callback(ctx, check_security);
     SSL_CTX_set_min_proto_version(ctx, c->tls13_only ? TLS1_3_VERSION : TLS1_2_VERSION);
     if (c->tls12_only)
         SSL_CTX_set_max_proto_version(ctx, TLS1_2_VERSION);

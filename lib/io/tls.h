@@ -26,7 +26,7 @@ struct tls_files {
     const char *cert;          /* PEM chain; server: required */
     const char *key;           /* PEM */
     const char *trusted_ca;    /* PEM; server: clients need a certificate it has signed */
-    const char *crl;           /* PEM, optional; late ones hold, with a warning */
+    const char *crl;           /* PEM or DER, optional; late ones hold, with a warning */
     bool client_cert_required; /* server: --client-cert-auth */
     bool client_cert_asked;    /* server: clients may show a certificate; nothing is verified but
                                   that they hold its key */
@@ -78,7 +78,7 @@ void tls_conn_peer_serial(struct tls_conn *t, char ret[TLS_SERIAL_CHARS]);
 /* Server: what the peer sent beside it, DER one after the other. Valid for the connection's life.
  */
 struct slice tls_conn_peer_chain(struct tls_conn *t);
-/* CN of the peer's verified certificate, or "". Valid for the connection's life. */
+/* Last CN of the peer's verified certificate, or "". Valid for the connection's life. */
 const char *tls_conn_peer_cn(const struct tls_conn *t);
 void tls_conn_shutdown(struct tls_conn *t); /* queues close-notify */
 

@@ -169,15 +169,13 @@ static void note_peer(struct tls_conn *t)
     const unsigned char *alpn;
     unsigned n;
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
-    char cn[256] = "";
 
     t->ready = true;
     SSL_get0_alpn_selected(t->ssl, &alpn, &n);
     if (n < sizeof t->alpn && n > 0)
         memcpy(t->alpn, alpn, n);
-    if (cert && SSL_get_verify_result(t->ssl) == X509_V_OK)
-        X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, cn, sizeof cn);
-    t->peer_cn = xstrdup(cn);
+    const bool verified = cert && SSL_get_verify_result(t->ssl) == X509_V_OK;
+    t->peer_cn = verified ? tls_peer_common_name(cert) : xstrdup("");
 }
 
 static int encrypt(struct tls_conn *t, struct slice plain)

@@ -26,12 +26,17 @@ struct tls_context {
         skip_verify, http1_only, check_source;
     char *ciphers; /* as OpenSSL takes them; NULL: ours */
     char *allowed_cn, *allowed_hostname;
+    int (*default_security)(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid,
+                            void *other, void *data); /* OpenSSL's own callback */
 };
 
 /* Sets e to "what: REASON" with OpenSSL's first error as the reason. Clears OpenSSL's queue. */
 int tls_error(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* tls_peer.c: whom connections of ctx, which is made for c, let in. */
 void tls_peer_rules(SSL_CTX *ctx, const struct tls_context *c);
+/* The certificate's last common name in UTF-8, as Go reads it; "" if it has none or one with a NUL
+ * inside. The caller frees it. */
+char *tls_peer_common_name(X509 *cert);
 /* The same of one certificate: see tls_conn_source. */
 enum tls_source tls_peer_source(X509 *cert, const char *addr, char ***ret_names);
 /* Makes dir/cert.pem and dir/key.pem unless they are there and valid for a day more. */

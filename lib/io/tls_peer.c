@@ -3,19 +3,30 @@
  */
 #include <openssl/x509v3.h>
 
+#include "crypto/x509/read.h"
 #include "io/tls_internal.h"
 
 /* What a client may send us of certificates, strangers too, as each connection keeps them: five of
  * 6 KiB, which is an RSA key of 8192 bits or a hundred names in each. */
 #define CLIENT_CERTS_MAX (32 * 1024)
 
+char *tls_peer_common_name(X509 *cert)
+{
+    struct arena a;
+
+    arena_init(&a, 4 * CLIENT_CERTS_MAX); /* A name may double in UTF-8. */
+    const struct slice cn = x509_common_name(&a, cert);
+    const bool usable = cn.n && !memchr(cn.p, 0, cn.n);
+    char *text = usable ? xasprintf("%.*s", (int)cn.n, (const char *)cn.p) : xstrdup("");
+    arena_deinit(&a);
+    return text;
+}
+
 static bool cn_is(X509 *cert, const char *want)
 {
-    char cn[256];
-    int n = X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, cn, sizeof cn);
+    cleanup_free char *cn = tls_peer_common_name(cert);
 
-    /* The length too: a NUL inside the name must not cut it short. */
-    return n >= 0 && (size_t)n == strlen(want) && memcmp(cn, want, (size_t)n) == 0;
+    return strcmp(cn, want) == 0;
 }
 
 static bool is_for(X509 *cert, const char *name)

@@ -16,16 +16,6 @@ static void add_authority(struct pems *p, struct slice part)
         p->chain[p->nchain++] = part;
 }
 
-static struct slice common_name(struct arena *a, const X509 *x)
-{
-    const X509_NAME *subject = X509_get_subject_name(x);
-    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-
-    if (at < 0)
-        return SLICE_EMPTY;
-    return x509_string_bytes(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-}
-
 static int take_certificate(struct arena *a, struct pems *p, struct slice part)
 {
     cleanup_x509 X509 *x = x509_read_pem(part);
@@ -37,7 +27,7 @@ static int take_certificate(struct arena *a, struct pems *p, struct slice part)
     } else {
         p->several |= p->cert.n && !slice_eq(p->cert, part);
         p->cert = part;
-        p->common_name = common_name(a, x);
+        p->common_name = x509_common_name(a, x);
         p->from_s = x509_time_s(X509_get0_notBefore(x));
         p->until_s = x509_time_s(X509_get0_notAfter(x));
     }

@@ -323,14 +323,15 @@ static void on_tls_timer(uv_timer_t *t)
     reload(d->peer_client_tls);
 }
 
-static void log_serving(const struct etcd_url *u, uint16_t port, const char *traffic)
+static void log_serving(const struct port *at, uint16_t port, const char *traffic)
 {
-    cleanup_free char *address = xasprintf("%s:%u", u->host, port);
+    const struct etcd_url *u = &at->url;
+    cleanup_free char *address = u->path[0] ? xstrdup(u->path) : xasprintf("%s:%u", u->host, port);
 
-    if (!u->tls)
+    if (!u->tls || at->cleartext_too)
         log_info("embed", "serving client traffic insecurely; this is strongly discouraged!",
                  LOG_STR("traffic", traffic), LOG_STR("address", address));
-    else
+    if (u->tls)
         log_info("embed", "serving client traffic securely", LOG_STR("traffic", traffic),
                  LOG_STR("address", address));
 }
@@ -340,24 +341,24 @@ static int listen_all(struct daemon *d, struct io_server *io, char **urls, const
                       struct err *e)
 {
     struct tls_context *tls = io == d->peer_io ? d->peer_tls : d->tls;
-    for (char **s = urls; *s; s++) {
-        struct etcd_url u;
+    cleanup_free struct port *ports = NULL;
+    int n = ports_of(urls, &ports, e);
+
+    for (int i = 0; i < n; i++) {
+        const struct etcd_url *u = &ports[i].url;
+        const struct io_listen at = {u->path, u->host, u->port, u->tls ? tls : NULL,
+                                     ports[i].cleartext_too};
         uint16_t port;
-        if (!**s)
-            continue;
-        int r = etcd_url_parse(*s, &u, e);
-        if (r < 0)
-            return err_wrap(e, r, "listen on '%s'", *s);
-        r = io_server_listen(io, u.host, u.port, u.tls ? tls : NULL, &port, e);
+        int r = io_server_listen_at(io, &at, &port, e);
         if (r < 0)
             return r;
         if (traffic)
-            log_serving(&u, port, traffic);
+            log_serving(&ports[i], port, traffic);
         else
             log_info("embed", io == d->peer_io ? "serving peer traffic" : "serving metrics",
-                     LOG_STR("url", *s), LOG_U64("port", port));
+                     LOG_STR("url", ports[i].text), LOG_U64("port", port));
     }
-    return 0;
+    return MIN(n, 0);
 }
 
 static struct io_server_conf io_conf(struct daemon *d)
@@ -403,6 +404,7 @@ static int open_peer_io(struct daemon *d, struct err *e)
 {
     struct io_server_conf ic = {.loop = &d->loop,
                                 .endpoint = "peer",
+                                .privileged = true,
                                 .http = peer_pages_handle,
                                 .sinks = peer_pages_sink,
                                 .http_ctx = d->server,

@@ -1,6 +1,6 @@
 /*
- * ports: before a member's first start makes any data, finds out whether it can listen on all its
- * URLs, and keeps the ports until it does.
+ * ports: the sockets that a member's URLs name. Before its first start makes any data, it finds out
+ * whether it can listen on all of them, and keeps the TCP ports until it does.
  */
 #ifndef ETCD_PORTS_H
 #define ETCD_PORTS_H
@@ -8,6 +8,18 @@
 #include <uv.h>
 
 #include "etcd/server/conf.h"
+
+/* One socket to listen on. A list that has an address both with and without TLS gives one socket
+ * that serves both. */
+struct port {
+    const char *text; /* The first URL that names it; borrowed. */
+    struct etcd_url url;
+    bool cleartext_too; /* url.tls is set, but another URL names the socket without TLS. */
+};
+
+/* The sockets of a list of URLs, which may be NULL. Returns their number, or ERR_CONFIG. The caller
+ * frees *ret in both cases. */
+int ports_of(char *const *urls, struct port **ret, struct err *e);
 
 struct reserved_ports {
     int *fds;

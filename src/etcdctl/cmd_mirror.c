@@ -299,6 +299,7 @@ static int run_mirror(struct ctl *ctl, const struct ctl_flags *flags, int argc, 
     password_settle(&user, &password);
     to.user = user;
     to.password = password;
+    to.token = NULL; /* The destination must not learn it. */
     to.cacert = f->dest_cacert;
     to.cert = f->dest_cert;
     to.key = f->dest_key;

@@ -1,10 +1,17 @@
-/* version and completion. */
+/* version, options and completion. */
 #include "cli/completion.h"
 #include "etcdctl/commands.h"
 
 static int run_version(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
 {
     fputs("etcdctl version: " ETCD_VERSION "\nAPI version: " ETCD_API_VERSION "\n", stdout);
+    return CTL_OK;
+}
+
+static int run_options(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
+{
+    fputs("Every command takes these options:\n\n", stdout);
+    opt_print_help(ctl_global_rows, stdout);
     return CTL_OK;
 }
 
@@ -42,6 +49,7 @@ static int run_powershell(struct ctl *ctl, const struct ctl_flags *flags, int ar
 
 const struct command commands_misc[] = {
     {"version", "", "Prints the version of etcdctl", NULL, NULL, 0, run_version, true},
+    {"options", "", "Lists the options that every command takes", NULL, NULL, 0, run_options, true},
     {"completion bash", "", "Prints the completion script for bash",
      "$ source <(etcdctl completion bash)\n", NULL, 0, run_bash, true},
     {"completion zsh", "", "Prints the completion script for zsh",

@@ -30,24 +30,20 @@ int ctl_bad_args(const struct err *e)
     return ctl_error(e->code == ERR_UNIMPLEMENTED ? CTL_BAD_FEATURE : CTL_BAD_ARGS, "%s", e->msg);
 }
 
-/* Endpoints as the client wants them: without --insecure-transport a bare one means https. */
-static char *endpoint_text(const struct ctl_flags *f, const char *endpoint)
-{
-    if (f->insecure_transport || strstr(endpoint, "://"))
-        return xstrdup(endpoint);
-    return xasprintf("https://%s", endpoint);
-}
-
 struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const *endpoints)
 {
+    const char *token = f->token && *f->token ? f->token : NULL;
+
     return (struct client_conf){
         .endpoints = endpoints,
         .dial_timeout_ns = f->dial_timeout_ns,
         .command_timeout_ns = f->command_timeout_ns,
         .keepalive_time_ns = f->keepalive_time_ns,
         .keepalive_timeout_ns = f->keepalive_timeout_ns,
-        .user = f->user,
+        .user = token ? NULL : f->user,
         .password = f->password,
+        .token = token,
+        .tls = !f->insecure_transport || f->insecure_skip_tls_verify,
         .cacert = f->cacert && *f->cacert ? f->cacert : NULL,
         .cert = f->cert && *f->cert ? f->cert : NULL,
         .key = f->key && *f->key ? f->key : NULL,
@@ -76,8 +72,7 @@ static struct client *make_client(const struct ctl_flags *f, const char *const *
 
 struct client *ctl_client_for(const struct ctl *ctl, const char *endpoint, int *ret_exit)
 {
-    cleanup_free char *text = endpoint_text(ctl->flags, endpoint);
-    const char *const endpoints[] = {text, NULL};
+    const char *const endpoints[] = {endpoint, NULL};
 
     return make_client(ctl->flags, endpoints, ret_exit);
 }
@@ -88,26 +83,15 @@ int ctl_http_get(const struct ctl *ctl, const char *path, struct buf *ret_body, 
 
     if (!given || !*given)
         return err_set(e, ERR_USAGE, "no endpoint given");
-    cleanup_free char *text = endpoint_text(ctl->flags, *given);
-    const char *const endpoints[] = {text, NULL};
+    const char *const endpoints[] = {*given, NULL};
     const struct client_conf conf = ctl_client_conf(ctl->flags, endpoints);
     return client_http_get(&conf, path, ret_body, e);
 }
 
 struct client *ctl_client(struct ctl *ctl, int *ret_exit)
 {
-    char **given = ctl->flags->endpoints;
-    size_t n = 0;
-
-    if (ctl->client)
-        return ctl->client;
-    while (given && given[n])
-        n++;
-    char **texts = xcalloc(n + 1, sizeof *texts);
-    for (size_t i = 0; i < n; i++)
-        texts[i] = endpoint_text(ctl->flags, given[i]);
-    ctl->client = make_client(ctl->flags, (const char *const *)texts, ret_exit);
-    ctl_endpoints_free(texts);
+    if (!ctl->client)
+        ctl->client = make_client(ctl->flags, (const char *const *)ctl->flags->endpoints, ret_exit);
     return ctl->client;
 }
 

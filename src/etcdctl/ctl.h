@@ -36,6 +36,7 @@ struct ctl_flags {
     char *cacert, *cert, *key;
     bool insecure_transport, insecure_skip_tls_verify;
     char *user, *password; /* as password_settle leaves them */
+    char *token;
     char *discovery_srv, *discovery_srv_name;
     bool insecure_discovery; /* else endpoints have TLS, with a certificate for the domain */
     char *write_out;

@@ -32,6 +32,8 @@ const struct opt ctl_global_rows[] = {
             .help = "user to log in as; without a password, it is asked for"),
     OPT_STR("password", struct ctl_flags, password,
             .help = "password of --user, which is then the name alone"),
+    OPT_STR("auth-jwt-token", struct ctl_flags, token, .arg = "TOKEN",
+            .help = "token to send instead of logging in; it overrides --user"),
     OPT_STR("discovery-srv", struct ctl_flags, discovery_srv, .letter = 'd', .arg = "DOMAIN",
             .help = "domain name to query for SRV records describing cluster endpoints"),
     OPT_STR("discovery-srv-name", struct ctl_flags, discovery_srv_name, .arg = "SUFFIX",
@@ -182,7 +184,7 @@ static int invoke(const struct command *c, int argc, char **argv)
         code = CTL_OK;
     } else {
         warn_unknown_variables(&v.set);
-        if (!c->local)
+        if (!c->local && !(v.flags->token && *v.flags->token))
             password_settle(&v.flags->user, &v.flags->password);
         code = c->local ? CTL_OK : ctl_discover(v.flags);
         if (code == CTL_OK)
@@ -194,32 +196,81 @@ static int invoke(const struct command *c, int argc, char **argv)
     return code;
 }
 
-static int main_v3(int argc, char **argv)
+/* Whether a flag takes the next word as its value. The command is not known yet, so as in upstream
+ * its own flags count as taking one unless it is attached: --prefix=true, --rev 3. */
+static bool takes_next_word(const char *flag)
+{
+    const char *name = flag + 1 + (flag[1] == '-');
+
+    if (strchr(name, '=') || strcmp(name, "help") == 0 || strcmp(name, "h") == 0)
+        return false;
+    for (const struct opt *row = ctl_global_rows; row->type != OPT_TYPE_END; row++)
+        if (strcmp(row->name, name) == 0)
+            return row->type != OPT_TYPE_BOOL;
+    return flag[1] == '-' || !name[1];
+}
+
+/* The words that may name a command ("help", a group, a command), and where they stand in argv. */
+struct name_words {
+    char *words[3];
+    int at[3];
+    int n;
+};
+
+static struct name_words find_name_words(int argc, char **argv)
+{
+    struct name_words w = {0};
+    bool flags_ended = false;
+
+    for (int i = 1; i < argc && w.n < (int)ARRAY_LEN(w.words); i++) {
+        if (flags_ended || argv[i][0] != '-' || !argv[i][1]) {
+            w.words[w.n] = argv[i];
+            w.at[w.n++] = i;
+        } else if (strcmp(argv[i], "--") == 0) {
+            flags_ended = true;
+        } else {
+            i += takes_next_word(argv[i]);
+        }
+    }
+    return w;
+}
+
+/* A mistake in the flags may be why no command was found, so it is told first. */
+static int explain_no_command(int argc, char **argv, struct name_words *w)
 {
     struct ctl_flags scratch = {0};
     struct opt_set globals;
     struct err e;
     cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
-    int nwords = 0, used = 0;
+    int nwords = 0;
     bool asked = false;
 
-    /* Flags may stand in front of the command: skip them to find it, read them for good later. */
     opt_init(&globals, ctl_global_rows, &scratch, NULL);
     int r = opt_parse_args(&globals, argc, argv, true, words, &nwords, &asked, &e);
     opt_free(&globals);
     if (r < 0)
         return ctl_error(CTL_ERROR, "%s\nRun 'etcdctl --help' for usage.", e.msg);
-    bool help_asked = nwords > 0 && strcmp(words[0], "help") == 0;
-    command_complete(nwords - help_asked, words + help_asked);
+    return no_command(w->n, w->words, asked);
+}
+
+/* Flags may stand before, between and after the words of the command's name. */
+static int main_v3(int argc, char **argv)
+{
+    struct name_words w = find_name_words(argc, argv);
+    bool help_asked = w.n > 0 && strcmp(w.words[0], "help") == 0;
+    int used = 0;
+
+    command_complete(w.n - help_asked, w.words + help_asked);
     if (help_asked)
-        return help(nwords - 1, words + 1);
-    const struct command *c = command_find(nwords, words, &used);
+        return help(w.n - 1, w.words + 1);
+    const struct command *c = command_find(w.n, w.words, &used);
     if (!c)
-        return no_command(nwords, words, asked);
-    int at = argc - nwords;
-    memmove(argv + at, argv + at + used, (size_t)(argc - at - used) * sizeof *argv);
-    argv[argc - used] = NULL;
-    return invoke(c, argc - used, argv);
+        return explain_no_command(argc, argv, &w);
+    while (used--) {
+        const int at = w.at[used];
+        memmove(argv + at, argv + at + 1, (size_t)(argc-- - at) * sizeof *argv); /* with the NULL */
+    }
+    return invoke(c, argc, argv);
 }
 
 int main(int argc, char **argv)

@@ -144,7 +144,8 @@ def test_no_web_page_may_send_calls(tls_server, pki):
         assert good == allowed, (path, said)
 
 
-def test_revoked_client_certificate_is_refused(tls_server, pki, tmp_path):
+@pytest.mark.parametrize("form", ["PEM", "DER"])
+def test_revoked_client_certificate_is_refused(tls_server, pki, tmp_path, form):
     good, bad = pki.issue("good", "good"), pki.issue("bad", "bad")
     (tmp_path / "index.txt").write_text("")
     (tmp_path / "number").write_text("01\n")
@@ -154,12 +155,38 @@ def test_revoked_client_certificate_is_refused(tls_server, pki, tmp_path):
     flags = ["-config", conf, "-cert", pki.ca, "-keyfile", pki.ca_key]
     openssl("ca", *flags, "-revoke", bad[0])
     openssl("ca", *flags, "-gencrl", "-out", tmp_path / "crl.pem")
-    s = tls_server("--client-cert-auth", "--trusted-ca-file", pki.ca, "--client-crl-file",
-                   tmp_path / "crl.pem")
+    openssl("crl", "-in", tmp_path / "crl.pem", "-outform", form, "-out", tmp_path / "crl")
+    s = tls_server("--client-cert-auth", "--trusted-ca-file", pki.ca, "--client-crl-file", tmp_path / "crl")
     with secure_api(s, pki, good) as api:
         api.Put(key=b"k", value=b"v")
     with secure_api(s, pki, bad) as api, refused(grpc.StatusCode.UNAVAILABLE):
         api.Range(key=b"k")
+
+
+@needs_ours
+def test_sha1_is_served_but_not_accepted(tls_server, pki, tmp_path):
+    _, key = pki.issue("old", "old")
+    old = tmp_path / "old.pem"
+    openssl("x509", "-req", "-sha1", "-in", pki.dir / "old.csr", "-CA", pki.ca, "-CAkey", pki.ca_key, "-out", old)
+    s = tls_server("--cert-file", old, "--key-file", key, "--trusted-ca-file", pki.ca)
+
+    def put(cert, key):
+        return Ctl(s, our_etcdctl(), ["--insecure-skip-tls-verify", f"--cert={cert}", f"--key={key}"])
+    assert put(*pki.issue("new", "new"))("--dial-timeout=15s", "put", "k", "v") == "OK\n"
+    assert put(old, key).run("--dial-timeout=300ms", "put", "k", "v").returncode != 0
+
+
+@needs_ours
+def test_the_last_of_several_common_names_is_the_user(tls_server, pki):
+    s = tls_server("--client-cert-auth", "--trusted-ca-file", pki.ca)
+
+    def as_user(names):
+        cert, key = pki.issue(names.replace("/", "-"), names)
+        return Ctl(s, our_etcdctl(), [f"--cacert={pki.ca}", f"--cert={cert}", f"--key={key}", "--dial-timeout=15s"])
+    root = as_user("guest/CN=root")
+    for command in ("user add root --no-password", "user grant-role root root", "auth enable", "put k v"):
+        root(*command.split())
+    assert "permission denied" in as_user("root/CN=guest").run("put", "k", "v").stderr
 
 
 def test_certificates_are_reloaded_without_restart(new_server, pki, tmp_path):

@@ -28,10 +28,13 @@ static bool list_room(struct arena *a, struct slice_list *l, int n)
     return l->v;
 }
 
-static struct slice first_of(struct arena *a, const X509_NAME *name, int nid)
+/* Of several attributes of one type, Go's pkix.Name keeps the last. */
+static struct slice last_of(struct arena *a, const X509_NAME *name, int nid)
 {
-    int at = X509_NAME_get_index_by_NID(name, nid, -1);
+    int at = -1;
 
+    for (int next; (next = X509_NAME_get_index_by_NID(name, nid, at)) >= 0;)
+        at = next;
     if (at < 0)
         return SLICE_EMPTY;
     return x509_string_utf8(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
@@ -44,8 +47,8 @@ static int read_subject(struct arena *a, const X509_NAME *name, struct x509_subj
     ret->raw = x509_name_der(a, name);
     if (!ret->raw.n || !list_room(a, &ret->user_ids, X509_NAME_entry_count(name)))
         return -EINVAL;
-    ret->cn = first_of(a, name, NID_commonName);
-    ret->serial_number = first_of(a, name, NID_serialNumber);
+    ret->cn = last_of(a, name, NID_commonName);
+    ret->serial_number = last_of(a, name, NID_serialNumber);
     while ((at = X509_NAME_get_index_by_NID(name, NID_userId, at)) >= 0)
         list_add(&ret->user_ids,
                  x509_string_utf8(a, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at))));

@@ -2,6 +2,7 @@
  * Members, and others who made themselves known.
  */
 #include "etcd/peer/peers_internal.h"
+#include "io/unix_socket.h"
 #include "wire/http/http_url.h"
 
 #define REMEMBERED_MAX 32 /* who is no member yet: as many as a cluster may have */
@@ -132,7 +133,7 @@ void peers_remember(struct peers *p, uint64_t id, struct slice urls)
     memcpy(text, urls.p, urls.n);
     text[urls.n] = 0;
     for (char *one; n < ARRAY_LEN(list) - 1 && (one = strsep(&rest, ","));)
-        if (http_url_parse(one, &url) == 0)
+        if (http_url_parse(one, &url) == 0 || unix_url_is(one))
             list[n++] = one;
     if (!n)
         return;

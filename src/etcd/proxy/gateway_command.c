@@ -34,12 +34,23 @@ static struct tcp_address address_of(const struct grpc_endpoint *place)
     return a;
 }
 
+static bool has_unix_socket(const struct places *p)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (p->members[i].path[0])
+            return true;
+    return p->listen.path[0];
+}
+
 static int make_conf(const struct opt_set *set, const struct flags *f, struct tcp_proxy_conf *c,
                      struct err *e)
 {
     struct places p = {0};
     int r = places_find(set, &f->places, false, &p, e);
 
+    if (r == 0 && has_unix_socket(&p))
+        return err_set(e, ERR_USAGE,
+                       "the gateway passes on TCP only; for Unix sockets, use 'etcd grpc-proxy'");
     if (r == 0 && p.domain)
         r = places_verify(&p, f->trusted_ca, e);
     else if (r == 0 && f->trusted_ca)

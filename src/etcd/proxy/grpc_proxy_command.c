@@ -285,10 +285,10 @@ static int listen_at(struct running *run, const struct grpc_endpoint *at, struct
                                         .keepalive_min_ns = f->client_ping_min_ns,
                                         .keepalive_interval_ns = f->client_ping_ns,
                                         .keepalive_timeout_ns = f->client_ping_timeout_ns};
-    uint16_t port;
+    const struct io_listen where = {at->path, at->host, at->port, tls};
     int r = io_server_new(&conf, &run->io[run->io_open], e);
 
-    return r < 0 ? r : io_server_listen(run->io[run->io_open++], at->host, at->port, tls, &port, e);
+    return r < 0 ? r : io_server_listen_at(run->io[run->io_open++], &where, NULL, e);
 }
 
 static void on_io_stopped(void *ctx)

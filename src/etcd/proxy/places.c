@@ -12,8 +12,22 @@
 #define TARGETS_BYTES_MAX (1u << 16) /* names of 255 bytes in all records of an answer */
 #define HANDSHAKE_NS      (5 * NS_PER_S)
 
+static int parse_unix(const char *text, bool tls, struct grpc_endpoint *ret, struct err *e)
+{
+    struct unix_url url;
+
+    if (unix_url_parse(text, &url, e) < 0)
+        return ERR_USAGE;
+    *ret = (struct grpc_endpoint){.tls = tls || url.tls};
+    memcpy(ret->path, url.path, sizeof url.path);
+    memcpy(ret->host, url.host, sizeof url.host);
+    return 0;
+}
+
 int place_parse(const char *text, bool tls, struct grpc_endpoint *ret, struct err *e)
 {
+    if (unix_url_is(text))
+        return parse_unix(text, tls, ret, e);
     const char *scheme = strstr(text, "://") ? "" : tls ? "https://" : "http://";
     cleanup_free char *url = xasprintf("%s%s%s", scheme, *text == ':' ? "any" : "", text);
     struct etcd_url u;
@@ -34,7 +48,8 @@ static int add(struct places *p, const char *text, bool tls, struct err *e)
 
     if (r == 0 && !m->host[0])
         return err_set(e, ERR_USAGE, "'%s': expected HOST:PORT", text);
-    if (r == 0 && m->port == p->listen.port && strcmp(m->host, p->listen.host) == 0)
+    if (r == 0 && m->port == p->listen.port && strcmp(m->host, p->listen.host) == 0 &&
+        strcmp(m->path, p->listen.path) == 0)
         return err_set(e, ERR_USAGE, "the endpoint '%s' is --listen-addr itself", text);
     return r;
 }

@@ -146,7 +146,8 @@ static void on_scout_timer(uv_timer_t *t)
 static void on_change(void *ctx, const struct grpc_endpoint *at, const char *why)
 {
     struct proxy *p = ctx;
-    cleanup_free char *address = xasprintf("%s:%u", at->host, at->port);
+    cleanup_free char *address =
+        at->path[0] ? xstrdup(at->path) : xasprintf("%s:%u", at->host, at->port);
     bool *complained = &p->complained[at - p->conf.link.endpoints];
 
     if (why && !*complained)

@@ -126,7 +126,7 @@ const struct opt etcd_options[] = {
     OPT_BOOL("client-cert-auth", C, client_cert_auth, .help = "Require clients' certificates."),
     OPT_STR("trusted-ca-file", C, trusted_ca_file, .help = "PEM authority that signed them."),
     OPT_STR("ca-file", C, ca_file, .hidden = true), /* up to 3.3; refused below */
-    OPT_STR("client-crl-file", C, client_crl_file, .help = "PEM list of revoked ones."),
+    OPT_STR("client-crl-file", C, client_crl_file, .help = "PEM or DER list of revoked ones."),
     OPT_STR("client-cert-allowed-hostname", C, client_cert_allowed_hostname,
             .help = "Names and addresses, of which a client's certificate must carry one; commas "
                     "between them."),
@@ -150,7 +150,7 @@ const struct opt etcd_options[] = {
              .help = "Require members' certificates."),
     OPT_STR("peer-trusted-ca-file", C, peer_trusted_ca_file,
             .help = "PEM authority that signed them."),
-    OPT_STR("peer-crl-file", C, peer_crl_file, .help = "PEM list of revoked ones."),
+    OPT_STR("peer-crl-file", C, peer_crl_file, .help = "PEM or DER list of revoked ones."),
     OPT_STR("peer-cert-allowed-cn", C, peer_cert_allowed_cn,
             .help = "Common name that members' certificates must have."),
     OPT_STR("peer-cert-allowed-hostname", C, peer_cert_allowed_hostname,
@@ -391,12 +391,33 @@ static void tidy_url(char *url)
         *url = (char)tolower((unsigned char)*url);
 }
 
+/* A URL that is listed twice counts once. */
+static void tidy_list(char **urls)
+{
+    size_t kept = 0;
+
+    for (char **url = urls; *url; url++) {
+        size_t first = 0;
+        tidy_url(*url);
+        while (first < kept && strcmp(urls[first], *url) != 0)
+            first++;
+        if (first == kept)
+            urls[kept++] = *url;
+        else
+            free(*url);
+    }
+    urls[kept] = NULL;
+}
+
 static void tidy_urls(struct etcd_conf *c)
 {
-    for (const struct opt *o = etcd_options; o->type != OPT_TYPE_END; o++)
-        if (o->type == OPT_TYPE_LIST && strstr(o->name, "-urls"))
-            for (char **url = *(char ***)(void *)((char *)c + o->offset); url && *url; url++)
-                tidy_url(*url);
+    for (const struct opt *o = etcd_options; o->type != OPT_TYPE_END; o++) {
+        if (o->type != OPT_TYPE_LIST || !strstr(o->name, "-urls"))
+            continue;
+        char **urls = *(char ***)(void *)((char *)c + o->offset);
+        if (urls)
+            tidy_list(urls);
+    }
 }
 
 int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **argv, char **env,
@@ -431,14 +452,30 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
     return check(c, set, e);
 }
 
+static int parse_unix_url(const char *s, struct etcd_url *ret, struct err *e)
+{
+    struct unix_url url;
+    int r = unix_url_parse(s, &url, e);
+
+    if (r < 0)
+        return r;
+    *ret = (struct etcd_url){.tls = url.tls};
+    memcpy(ret->path, url.path, sizeof ret->path);
+    return 0;
+}
+
 int etcd_url_parse(const char *s, struct etcd_url *ret, struct err *e)
 {
+    if (unix_url_is(s))
+        return parse_unix_url(s, ret, e);
     const char *rest = strstr(s, "://");
     size_t scheme = rest ? (size_t)(rest - s) : 0;
 
     *ret = (struct etcd_url){.tls = scheme == 5 && strncmp(s, "https", 5) == 0};
     if (!rest || (!ret->tls && !(scheme == 4 && strncmp(s, "http", 4) == 0)))
-        return err_set(e, ERR_CONFIG, "URL '%s': expected http://HOST:PORT or https://HOST:PORT",
+        return err_set(e, ERR_CONFIG,
+                       "URL '%s': expected http://HOST:PORT or https://HOST:PORT, or unix://PATH "
+                       "or unixs://PATH",
                        s);
     rest += 3;
     size_t n = strcspn(rest, "/");

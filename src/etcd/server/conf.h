@@ -6,6 +6,7 @@
 #define ETCD_CONF_H
 
 #include "base/opt.h"
+#include "io/unix_socket.h"
 #include "wire/etcd_version.h"
 
 #define ETCD_CLUSTER_VERSION "3.6.0"
@@ -106,8 +107,9 @@ struct etcd_url {
     bool tls;
     char host[256];
     uint16_t port;
+    char path[UNIX_PATH_BYTES]; /* Of a Unix socket, which has no host and port; or "". */
 };
-/* "http://host:port" or "https://..."; unix:// and paths are refused by name. 0 or ERR_CONFIG. */
+/* "http://host:port" or "https://...", or a Unix socket as in io/unix_socket.h. 0 or ERR_CONFIG. */
 int etcd_url_parse(const char *s, struct etcd_url *ret, struct err *e);
 
 #endif

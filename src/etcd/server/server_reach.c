@@ -50,7 +50,7 @@ static bool all_hosts(char *const *urls, bool (*holds)(const char *host))
     struct etcd_url u;
 
     for (; *urls; urls++)
-        if (etcd_url_parse(*urls, &u, NULL) < 0 || !holds(u.host))
+        if (etcd_url_parse(*urls, &u, NULL) < 0 || !holds(u.path[0] ? "localhost" : u.host))
             return false;
     return true;
 }

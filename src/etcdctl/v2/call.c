@@ -114,7 +114,7 @@ void ctl2_end_well_on_interrupt(void)
 /* The scheme alone says whether there is TLS. */
 static int client_for(const struct ctl2_flags *f, const char *url, struct v2 **ret, struct err *e)
 {
-    const bool tls = strncmp(url, "https://", 8) == 0;
+    const bool tls = strncmp(url, "https://", 8) == 0 || strncmp(url, "unixs://", 8) == 0;
     const char *const endpoints[] = {url, NULL};
     const struct client_conf conf = {
         .endpoints = endpoints,
@@ -136,6 +136,8 @@ static size_t host_end(const char *url)
 {
     const char *scheme_end = strstr(url, "://"), *host = scheme_end ? scheme_end + 3 : url;
 
+    if (strncmp(url, "unix", 4) == 0) /* The whole rest is the path of the socket. */
+        return strlen(url);
     return (size_t)(host - url) + strcspn(host, "/");
 }
 

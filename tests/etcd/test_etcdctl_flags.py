@@ -1,0 +1,62 @@
+"""Where etcdctl's flags may stand, and how it proves who it is."""
+import json
+import urllib.request
+from concurrent import futures
+
+import grpc
+import pytest
+
+from harness.ctl import Ctl, our_etcdctl
+from harness.marks import needs_ours
+
+pytestmark = needs_ours
+PATIENCE = ["--dial-timeout=15s", "--command-timeout=15s"]
+
+
+@pytest.fixture
+def ours(shared):
+    return Ctl(shared, our_etcdctl(), PATIENCE)
+
+
+@pytest.mark.parametrize("line", ["--consistency=s get k", "--consistency s get k", "--prefix=true get k", "--hex=false --rev 0 get k",
+                                  "-w simple get k", "-wsimple get k", "--insecure-discovery get k", "get -- k"])
+def test_flags_may_stand_before_the_command(ours, line):
+    ours("put", "k", "v")
+    assert ours(*line.split()) == "k\nv\n"
+
+
+def test_flags_may_stand_between_the_words_of_a_command(ours):
+    assert json.loads(ours("member", "-w", "json", "list"))["members"]
+
+
+def test_options_lists_the_global_flags(ours):
+    assert "--endpoints" in ours("options")
+
+
+def test_a_given_token_is_used_instead_of_a_login(new_server):
+    s = new_server(args=["--bcrypt-cost=4"]).start()
+    ctl = Ctl(s, our_etcdctl(), PATIENCE)
+    for line in ("user add root:secret", "user grant-role root root", "auth enable"):
+        ctl(*line.split())
+    with urllib.request.urlopen(s.url + "/v3/auth/authenticate", b'{"name": "root", "password": "secret"}') as response:
+        token = json.load(response)["token"]
+    assert ctl(f"--auth-jwt-token={token}", "--user=nobody", "put", "k", "v") == "OK\n"
+    assert "invalid auth token" in ctl.run("--auth-jwt-token=wrong", "put", "k", "v").stderr
+
+
+def test_a_request_without_a_login_is_repeated_while_roles_change():
+    """A user who is known by a certificate has no password with which to log in again."""
+    refusals = iter(range(20))
+
+    def put(request, context):
+        if next(refusals, None) is not None:
+            context.abort(grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: revision of auth store is old")
+        return b""
+    server = grpc.server(futures.ThreadPoolExecutor(1), [
+        grpc.method_handlers_generic_handler("etcdserverpb.KV", {"Put": grpc.unary_unary_rpc_method_handler(put)})])
+    server.scheme, server.target = "http", f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+    server.start()
+    try:
+        assert Ctl(server, our_etcdctl(), PATIENCE)("put", "k", "v") == "OK\n"
+    finally:
+        server.stop(None).wait()
