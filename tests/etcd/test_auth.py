@@ -379,7 +379,7 @@ def test_no_password_reaches_a_file_and_bad_ones_are_refused(server):
 
 @needs_ours
 def test_others_are_served_while_logins_wait(new_server):
-    """An unknown name takes as long as the default cost: a minute of processor time for all, at low priority."""
+    """An unknown name takes as long as the default cost: a minute of processor time for all."""
     s = new_server(args=CHEAP).start()
     guard(s)
     s.args = []
@@ -388,6 +388,8 @@ def test_others_are_served_while_logins_wait(new_server):
     root.Put(key=b"k", value=b"v")
     assert root.Range(key=b"k").count == 1 and root.HashKV().hash
     assert not logins[-1].done()
+    threads = [int(t) for t in os.listdir(f"/proc/{s.process.pid}/task")]
+    assert {os.getpriority(os.PRIO_PROCESS, t) for t in threads} == {os.getpriority(os.PRIO_PROCESS, s.process.pid)}
     assert s.stop() == 0
 
 

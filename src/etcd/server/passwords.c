@@ -1,7 +1,6 @@
 #include "etcd/server/passwords.h"
 
 #include <pthread.h>
-#include <sys/resource.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -10,13 +9,11 @@
 #include "crypto/bcrypt.h"
 
 #define THREADS_MAX 8  /* one for each processor, up to this: 150 logins a second at cost 10 */
-#define NICENESS    10 /* a tenth of a processor that others want: logins go on, slowly */
 #define HASH_MAX    64 /* one has 60 characters */
 
-/* A low priority is not enough where processors are few: the scheduler sees none that is free, and
- * lets the loop share one with whoever calls it. So while logins queue up and the loop is busy, the
- * threads that would take the last processors rest between two hashes. SCHED_IDLE would need no
- * such rule, but under it one login takes 15 seconds on a machine that others keep busy. */
+/* The threads keep the normal priority, because a lower one would also make a client wait for every
+ * other program on the machine. They give way only to the loop: while logins queue up and the loop
+ * is busy, the threads that would take the last processors rest between two hashes. */
 #define PROCESSORS_KEPT 2 /* for the loop, and the log's thread or the kernel's network code */
 #define REST_TIMES      9 /* as long as the hash has computed */
 #define BUSY_PART       3 /* the loop is busy when it computes for a third of the time */
@@ -120,8 +117,6 @@ static void work(void *arg)
     size_t processors = uv_available_parallelism();
     struct look look = {0};
 
-    setpriority(PRIO_PROCESS, 0,
-                getpriority(PRIO_PROCESS, 0) + NICENESS); /* Linux: of the thread */
     uv_mutex_lock(&p->lock);
     bool gives_way = p->knows_loop && ++p->n_begun + PROCESSORS_KEPT > processors;
     while (!p->stop) {

@@ -1,7 +1,7 @@
 /*
  * passwords: bcrypt beside the loop. It is slow by design, and anybody may ask for it, so it has
- * threads of its own, of low priority: no read, write, hash or checkpoint waits for a thread or a
- * processor because of it. They are started when first needed.
+ * threads of its own: no read, write, hash or checkpoint waits for a thread because of it. They are
+ * started when first needed.
  *
  * All functions on the loop's thread.
  */

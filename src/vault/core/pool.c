@@ -2,13 +2,8 @@
 
 #include <pthread.h>
 #include <signal.h>
-#include <sys/resource.h>
 
 #include "base/util.h"
-
-/* A quarter of a processor that somebody else wants all of, and the turn at once to whoever wakes
- * up. Not less: who works long may hold a lock that others need. */
-#define LONG_NICE 5
 
 struct worker {
     struct pool *pool;
@@ -170,8 +165,6 @@ static void *work(void *arg)
     struct pool *p = w->pool;
     struct lane *l = w->lane;
 
-    if (l != &p->lanes[POOL_QUICK]) /* on Linux a thread's own */
-        (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + LONG_NICE);
     pthread_mutex_lock(&p->lock);
     for (;;) {
         struct pool_job *j = l->active <= l->active_max ? queue_pop(&l->waiting) : NULL;

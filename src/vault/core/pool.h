@@ -6,10 +6,10 @@
  * in one commit, and reads do not trip over each other. A thread is started when there is work and
  * all others wait; it then stays.
  *
- * Work that takes the processor for long has threads of its own, at a lower priority: it gets what
- * the others leave, and these hardly notice it. A job finds out on its way of which kind it is:
- * its run then says that it wants to be run again there. A job may also be put aside and given back
- * later, and holds no thread meanwhile.
+ * Work that takes the processor for long has threads of its own, so that it never stands in a queue
+ * before other work. They have the normal priority, because a client waits for them too. A job
+ * finds out on its way of which kind it is: its run then says that it wants to be run again there.
+ * A job may also be put aside and given back later, and holds no thread meanwhile.
  *
  * Jobs submitted in a turn of the loop are handed over together by pool_kick.
  */

@@ -102,7 +102,7 @@ static void quick_jobs_pass_long_ones(void **state)
     for (size_t i = 0; i < ARRAY_LEN(many); i++) {
         await(&many[i]);
         assert_int_equal(many[i].runs, 2);
-        assert_true(many[i].nice > small.nice || many[i].nice == PRIO_MAX - 1);
+        assert_int_equal(many[i].nice, small.nice);
     }
 }
 
