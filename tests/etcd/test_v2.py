@@ -179,6 +179,15 @@ def test_it_can_be_turned_off(new_server):
     assert V2(new_server(args=["--enable-v2=false"]).start()).key("PUT", "/k").text == "404 page not found\n"
 
 
+def test_a_removed_directory_wakes_only_the_watches_below_it(v2):
+    v2.set("/d/e/k")
+    with v2.watch("/d/e/not/there") as deep, v2.watch("/d/ex/k") as beside, v2.watch("/e/k") as elsewhere:
+        v2.key("DELETE", "/d/e", recursive=True)
+        v2.set("/d/ex/k")
+        v2.set("/e/k")
+        assert [w.line()["node"]["key"] for w in (deep, beside, elsewhere)] == ["/d/e", "/d/ex/k", "/e/k"]
+
+
 def test_watches_hear_what_concerns_them(v2):
     v2.set("/d/below/k")
     one, tree, below, hidden = v2.watch("/d/k"), v2.watch("/d", recursive="true", stream="true"), v2.watch("/d/below/k"), v2.watch("/d/_h")

@@ -9,11 +9,14 @@
 
 #define PROMPT_BYTES_MAX (16u * 1024) /* of an event that is copied for each watch at once */
 
-/* The watches of one key. */
+/* The watches of one key. There is also one for each directory above it, so that the removal of a
+ * directory finds the watches below without looking at others. api->watched has them by id. */
 struct watched {
     struct list watches;
-    size_t key_n;
-    uint8_t key[];
+    struct watched *parent; /* NULL: this is the root */
+    struct list children, sibling;
+    size_t id_n;
+    uint8_t id[]; /* the parent's address, and the name with its slash */
 };
 
 struct watch {
@@ -26,29 +29,65 @@ struct watch {
     bool behind;
 };
 
+/* The next name of a clean key, with the slash before it. */
+static struct slice take_name(struct slice *io_key)
+{
+    const uint8_t *slash = memchr(io_key->p + 1, '/', io_key->n - 1);
+    struct slice name = slice_of(io_key->p, slash ? (size_t)(slash - io_key->p) : io_key->n);
+
+    *io_key = slice_skip(*io_key, name.n);
+    return name;
+}
+
+/* The root has no parent and an empty name. NULL: there is none, and none was to be made. */
+static struct watched *child_of(struct v2_api *api, struct watched *parent, struct slice name,
+                                bool make)
+{
+    uintptr_t address = (uintptr_t)parent;
+    struct watched *of = xmalloc(sizeof *of + sizeof address + name.n);
+
+    *of = (struct watched){.parent = parent, .id_n = sizeof address + name.n};
+    memcpy(of->id, &address, sizeof address);
+    memcpy(of->id + sizeof address, name.p, name.n);
+    struct watched *found = map_get(&api->watched, slice_of(of->id, of->id_n));
+    if (found || !make) {
+        free(of);
+        return found;
+    }
+    list_init(&of->watches);
+    list_init(&of->children);
+    list_init(&of->sibling);
+    if (parent)
+        list_add_tail(&parent->children, &of->sibling);
+    map_put(&api->watched, slice_of(of->id, of->id_n), of);
+    return of;
+}
+
 static void forget(struct v2_call *c)
 {
     cleanup_free struct watch *w = c->state;
+    struct watched *of = w->of;
 
     c->api->watches--;
     list_del(&w->link);
     list_del(&w->due);
-    if (list_empty(&w->of->watches))
-        free(map_remove(&c->api->watched, slice_of(w->of->key, w->of->key_n)));
+    while (of && list_empty(&of->watches) && list_empty(&of->children)) {
+        struct watched *parent = of->parent;
+        list_del(&of->sibling);
+        free(map_remove(&c->api->watched, slice_of(of->id, of->id_n)));
+        of = parent;
+    }
 }
 
+/* The key lies in the call's arena. */
 static struct watch *remember(struct v2_call *c, struct slice key)
 {
-    struct watched *of = map_get(&c->api->watched, key);
+    struct watched *of = child_of(c->api, NULL, SLICE_LIT(""), true);
     struct watch *w = xmalloc(sizeof *w);
 
-    if (!of) {
-        of = xmalloc(sizeof *of + key.n);
-        list_init(&of->watches);
-        memcpy(of->key, key.p, of->key_n = key.n);
-        map_put(&c->api->watched, slice_of(of->key, key.n), of);
-    }
-    *w = (struct watch){.call = c, .of = of, .interest.key = slice_of(of->key, key.n)};
+    for (struct slice rest = key; rest.n;)
+        of = child_of(c->api, of, take_name(&rest), true);
+    *w = (struct watch){.call = c, .of = of, .interest.key = key};
     list_init(&w->due);
     list_add_tail(&of->watches, &w->link);
     c->api->watches++;
@@ -166,23 +205,29 @@ static void gather(struct watched *of, const struct v2_event *event, struct list
     }
 }
 
-/* The key itself and the directories above it; those below one that is removed may be any. */
+/* The depth is that of a request's path, which form.c limits. */
+static void gather_below(struct watched *of, const struct v2_event *event, struct list *due)
+{
+    list_for_each (it, &of->children) {
+        struct watched *child = container_of(it, struct watched, sibling);
+        gather(child, event, due);
+        gather_below(child, event, due);
+    }
+}
+
+/* The key itself, the directories above it, and all below a directory that is removed. */
 static void gather_all(struct v2_api *api, const struct v2_event *event, struct list *due)
 {
-    struct slice key = event->key;
+    struct watched *of = child_of(api, NULL, SLICE_LIT(""), false);
+    struct slice rest = event->key;
 
-    if (event->action >= V2_REMOVE && event->prev.dir) {
-        map_for_each (it, &api->watched)
-            if (v2_path_within(key, it->key) || v2_path_within(it->key, key))
-                gather(it->value, event, due);
-        return;
+    for (; of; of = child_of(api, of, take_name(&rest), false)) {
+        gather(of, event, due);
+        if (rest.n == 0)
+            break;
     }
-    for (size_t n = 0; n <= key.n; n++) {
-        struct watched *of =
-            n == key.n || key.p[n] == '/' ? map_get(&api->watched, slice_of(key.p, n)) : NULL;
-        if (of)
-            gather(of, event, due);
-    }
+    if (of && event->action >= V2_REMOVE && event->prev.dir)
+        gather_below(of, event, due);
 }
 
 static void on_event(struct v2_listener *l, const struct v2_event *event)
