@@ -1,5 +1,6 @@
 #include "etcd/auth/auth_internal.h"
 
+#include "base/list.h"
 #include "etcd/auth/spans.h"
 #include "wire/pb/pb.h"
 
@@ -10,7 +11,55 @@ struct record {
     size_t bytes;
     bool is_root;                     /* a user with that role */
     struct spans rights[AUTH_RIGHTS]; /* of a role; the keys lie in message */
+    struct holding *holdings;         /* of a user: one for each of its roles */
 };
+
+/* The users that have a role, so that its deletion need not look at the others. */
+struct holders {
+    struct list holdings;
+    size_t n;
+    uint8_t role[];
+};
+struct holding {
+    struct list link;
+    struct slice user;
+};
+
+/* --- who has which role --- */
+
+static void hold_roles(struct auth *a, struct record *r)
+{
+    const Authpb__User *user = (const void *)r->message;
+
+    r->holdings = xcalloc(user->n_roles + 1, sizeof *r->holdings);
+    for (size_t i = 0; i < user->n_roles; i++) {
+        struct slice role = pb_slice(user->roles[i]);
+        struct holders *h = map_get(&a->holders, role);
+        if (!h) {
+            h = xcalloc(1, sizeof *h + role.n);
+            list_init(&h->holdings);
+            if (role.n)
+                memcpy(h->role, role.p, role.n);
+            map_put(&a->holders, slice_of(h->role, role.n), h);
+        }
+        r->holdings[i].user = pb_slice(user->name);
+        list_add_tail(&h->holdings, &r->holdings[i].link);
+        h->n++;
+    }
+}
+
+static void release_roles(struct auth *a, struct record *r)
+{
+    const Authpb__User *user = (const void *)r->message;
+
+    for (size_t i = 0; i < user->n_roles; i++) {
+        struct holders *h = map_get(&a->holders, pb_slice(user->roles[i]));
+        list_del(&r->holdings[i].link);
+        if (--h->n == 0)
+            free(map_remove(&a->holders, pb_slice(user->roles[i])));
+    }
+    free(r->holdings);
+}
 
 /* --- records --- */
 
@@ -35,6 +84,8 @@ static void record_free(struct auth *a, struct record *r)
         return;
     a->bytes -= r->bytes;
     a->last_read->span = NULL;
+    if (r->holdings)
+        release_roles(a, r);
     for (size_t i = 0; i < AUTH_RIGHTS; i++)
         spans_deinit(&r->rights[i]);
     protobuf_c_message_free_unpacked(r->message, NULL);
@@ -50,6 +101,7 @@ struct auth *auth_new(const uint64_t seed[2])
     a->last_read = xcalloc(1, sizeof *a->last_read);
     for (size_t i = 0; i < ARRAY_LEN(a->records); i++)
         map_init(&a->records[i], seed);
+    map_init(&a->holders, seed);
     return a;
 }
 
@@ -62,6 +114,7 @@ void auth_free(struct auth *a)
             record_free(a, it->value);
         map_deinit(&a->records[i]);
     }
+    map_deinit(&a->holders);
     lease_prefixes_free(a->leases);
     free(a->last_read);
     free(a);
@@ -114,6 +167,8 @@ int auth_load(struct auth *a, enum auth_kind kind, struct slice record)
     *r = (struct record){m, record.n};
     a->bytes += record.n;
     struct slice name = kind == AUTH_USER ? settle_user(r) : settle_role(r);
+    if (kind == AUTH_USER)
+        hold_roles(a, r);
     record_free(a, map_put(&a->records[kind], name, r));
     return 0;
 }
@@ -182,27 +237,56 @@ struct slice *auth_names(const struct auth *a, enum auth_kind kind, size_t *ret_
     return names;
 }
 
-/* Several roles may cover a range together: each takes it as far as it can, until none does. */
+bool auth_some_holder(const struct auth *a, struct slice role, struct slice *ret_user)
+{
+    const struct holders *h = map_get(&a->holders, role);
+
+    if (h)
+        *ret_user = list_first(&h->holdings, struct holding, link)->user;
+    return h;
+}
+
+static const struct spans *spans_of(const struct auth *a, ProtobufCBinaryData name,
+                                    enum auth_right right)
+{
+    static const struct spans none;
+    const struct record *role = map_get(&a->records[AUTH_ROLE], pb_slice(name));
+
+    return role ? &role->rights[right] : &none;
+}
+
+/* The roles' spans are merged once, since a pass over the roles may advance by only one of them. */
+static bool cover_together(const struct auth *a, const Authpb__User *user, enum auth_right right,
+                           struct edge at, struct edge end)
+{
+    struct spans all = {0};
+
+    for (size_t i = 0; i < user->n_roles; i++)
+        spans_add_within(&all, spans_of(a, user->roles[i], right), at, end);
+    spans_merge(&all);
+    bool covered = spans_pass(&all, &at) && edge_cmp(at, end) >= 0;
+    spans_deinit(&all);
+    return covered;
+}
+
+/* Mostly one role covers the range. Else each takes it as far as it can, and all try the rest. */
 static bool covers(const struct auth *a, const Authpb__User *user, enum auth_right right,
                    struct slice key, struct edge end, struct last_read *note)
 {
     struct edge at = {key};
-    const struct span *last;
+    bool moved = false;
 
-    for (bool moved = true; moved;) {
-        moved = false;
-        for (size_t i = 0; i < user->n_roles; i++) {
-            const struct record *role = map_get(&a->records[AUTH_ROLE], pb_slice(user->roles[i]));
-            if (!role || !(last = spans_pass(&role->rights[right], &at)))
-                continue;
-            if (note)
-                *note = (struct last_read){pb_slice(user->name), last};
-            if (edge_cmp(at, end) >= 0)
-                return true;
-            moved = true;
-        }
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const struct span *last = spans_pass(spans_of(a, user->roles[i], right), &at);
+        if (!last)
+            continue;
+        if (note)
+            *note = (struct last_read){pb_slice(user->name), last};
+        if (edge_cmp(at, end) >= 0)
+            return true;
+        moved = true;
     }
-    return false;
+    return moved && cover_together(a, user, right, at, end);
 }
 
 static int may(const struct auth *a, const struct auth_who *who, enum auth_right right,

@@ -181,17 +181,15 @@ int auth_role_add(const struct auth_edit *x, struct slice name)
 
 int auth_role_delete(const struct auth_edit *x, struct slice name)
 {
-    size_t n;
+    struct slice user;
 
     if (guards_root(x, name))
         return ERR_AUTH_MANAGEMENT;
     if (!auth_role(x->auth, name))
         return ERR_ROLE_NOT_FOUND;
-    cleanup_free struct slice *users = auth_names(x->auth, AUTH_USER, &n);
     int r = drop(x, AUTH_ROLE, name);
-    for (size_t i = 0; i < n && r == 0; i++)
-        if (auth_has_role(x->auth, users[i], name))
-            r = take_role(x, auth_user(x->auth, users[i]), name);
+    while (r == 0 && auth_some_holder(x->auth, name, &user))
+        r = take_role(x, auth_user(x->auth, user), name);
     return next_revision(x, r);
 }
 

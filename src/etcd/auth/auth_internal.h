@@ -15,6 +15,7 @@ struct auth {
     bool enabled;
     uint64_t revision;
     struct map records[AUTH_STATE]; /* users and roles, by name */
+    struct map holders;             /* of each role that a user has, by its name */
     size_t bytes;
     struct last_read *last_read;
     struct lease_prefixes *leases;
@@ -22,5 +23,8 @@ struct auth {
 
 /* A user or role that is there. */
 void auth_forget(struct auth *a, enum auth_kind kind, struct slice name);
+
+/* Whether any user has the role. The name of one is valid until that user is changed. */
+bool auth_some_holder(const struct auth *a, struct slice role, struct slice *ret_user);
 
 #endif

@@ -23,6 +23,15 @@ int edge_cmp(struct edge a, struct edge b)
     return c;
 }
 
+static void append(struct spans *s, struct span span)
+{
+    if (s->n == s->cap) {
+        s->cap = s->cap ? 2 * s->cap : 2;
+        s->v = xrealloc(s->v, s->cap * sizeof *s->v);
+    }
+    s->v[s->n++] = span;
+}
+
 void spans_add(struct spans *s, struct slice key, struct slice range_end)
 {
     struct span span = {key, edge_of(key, range_end)};
@@ -30,11 +39,7 @@ void spans_add(struct spans *s, struct slice key, struct slice range_end)
     /* Upstream takes an empty key for one behind all others. */
     if (key.n == 0 || edge_cmp((struct edge){key}, span.end) >= 0)
         return;
-    if (s->n == s->cap) {
-        s->cap = s->cap ? 2 * s->cap : 2;
-        s->v = xrealloc(s->v, s->cap * sizeof *s->v);
-    }
-    s->v[s->n++] = span;
+    append(s, span);
 }
 
 static int by_first(const void *a, const void *b)
@@ -70,19 +75,37 @@ bool span_holds(const struct span *s, struct slice key, struct slice range_end)
            (range_end.n == 0 || edge_cmp(edge_of(key, range_end), s->end) <= 0);
 }
 
-const struct span *spans_pass(const struct spans *s, struct edge *io_at)
+/* How many spans begin at that place or before it. */
+static size_t begun(const struct spans *s, struct edge at)
 {
-    size_t low = 0, high = s->n; /* those before low begin at the key or before it */
+    size_t low = 0, high = s->n;
 
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        if (edge_cmp((struct edge){s->v[mid].first}, *io_at) <= 0)
+        if (edge_cmp((struct edge){s->v[mid].first}, at) <= 0)
             low = mid + 1;
         else
             high = mid;
     }
-    if (low == 0 || edge_cmp(s->v[low - 1].end, *io_at) <= 0)
+    return low;
+}
+
+const struct span *spans_pass(const struct spans *s, struct edge *io_at)
+{
+    size_t n = begun(s, *io_at);
+
+    if (n == 0 || edge_cmp(s->v[n - 1].end, *io_at) <= 0)
         return NULL;
-    *io_at = s->v[low - 1].end;
-    return &s->v[low - 1];
+    *io_at = s->v[n - 1].end;
+    return &s->v[n - 1];
+}
+
+void spans_add_within(struct spans *s, const struct spans *from, struct edge at, struct edge end)
+{
+    size_t i = begun(from, at);
+
+    if (i > 0 && edge_cmp(from->v[i - 1].end, at) > 0)
+        i--;
+    for (; i < from->n && edge_cmp((struct edge){from->v[i].first}, end) < 0; i++)
+        append(s, from->v[i]);
 }

@@ -28,6 +28,8 @@ int edge_cmp(struct edge a, struct edge b);
 
 /* s begins zeroed. The bytes are borrowed. A range without keys adds nothing. */
 void spans_add(struct spans *s, struct slice key, struct slice range_end);
+/* Adds the spans of `from`, which is merged, that have keys from `at` on and before `end`. */
+void spans_add_within(struct spans *s, const struct spans *from, struct edge at, struct edge end);
 /* After the last spans_add. */
 void spans_merge(struct spans *s);
 void spans_deinit(struct spans *s);

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <cmocka.h>
 
 #include "etcd/auth/auth.h"
@@ -117,6 +118,32 @@ static void a_range_must_lie_within_the_union_of_all_roles(void **state)
     assert_false(auth_has_role(x->auth, S("ann"), S("one")));
 }
 
+static void many_roles_cover_a_range_in_any_order_until_one_is_deleted(void **state)
+{
+    const struct auth_edit *x = *state;
+
+    assert_int_equal(auth_user_add(x, S("bob"), S("hash"), NULL), 0);
+    for (int i = 0; i < 50; i++) {
+        char role[16], key[16], end[16];
+        snprintf(role, sizeof role, "r%02d", i * 7 % 50);
+        snprintf(key, sizeof key, "k%02d", i);
+        snprintf(end, sizeof end, "k%02d", i + 1);
+        assert_int_equal(auth_role_add(x, S(role)), 0);
+        assert_int_equal(grant(x, role, READ, key, end), 0);
+        assert_int_equal(auth_user_grant(x, S("ann"), S(role)), 0);
+        assert_int_equal(auth_user_grant(x, S("bob"), S(role)), 0);
+    }
+    assert_int_equal(ann_may(x, AUTH_READ, "k00", "k50"), 0);
+    assert_int_equal(ann_may(x, AUTH_READ, "k00", "k500"), ERR_PERMISSION_DENIED);
+    assert_int_equal(auth_role_delete(x, S("r25")), 0); /* k25 */
+    assert_false(auth_has_role(x->auth, S("ann"), S("r25")));
+    assert_false(auth_has_role(x->auth, S("bob"), S("r25")));
+    assert_true(auth_has_role(x->auth, S("bob"), S("r24")));
+    assert_int_equal(ann_may(x, AUTH_READ, "k00", "k50"), ERR_PERMISSION_DENIED);
+    assert_int_equal(ann_may(x, AUTH_READ, "k005", "k25"), 0);
+    assert_int_equal(ann_may(x, AUTH_READ, "k26", "k50"), 0);
+}
+
 static void who_was_recognized_before_a_change_is_refused(void **state)
 {
     static const struct {
@@ -192,6 +219,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_range_must_lie_within_the_union_of_all_roles),
+        TEST(many_roles_cover_a_range_in_any_order_until_one_is_deleted),
         TEST(who_was_recognized_before_a_change_is_refused),
         TEST(what_changes_nothing_leaves_the_revision),
         TEST(only_the_first_permission_of_a_key_is_replaced),
