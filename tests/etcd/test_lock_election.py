@@ -1,12 +1,15 @@
 """Lock and Election: order of waiters, keys, ends by unlock, lease or departure."""
+import re
 import time
+import urllib.request
 
 import grpc
 import pytest
 
-from harness.api import Api, refused
+from harness.api import Api, op_put, refused
 from harness.cluster import eventually
 from harness.ctl import Ctl
+from harness.marks import needs_ours
 
 UNKNOWN = grpc.StatusCode.UNKNOWN
 
@@ -22,6 +25,39 @@ def pending(future, seconds=0.3):
         return False
     except grpc.FutureTimeoutError:
         return True
+
+
+def counted(server, name):
+    with urllib.request.urlopen(f"http://{server.target}/metrics") as page:
+        return int(re.search(rf"^{name} (\d+)$", page.read().decode(), re.M)[1])
+
+
+@needs_ours
+def test_waiters_share_the_reads_of_their_queue(new_server):
+    """Every other key stands for a waiter at another member."""
+    server = new_server(args=["--unsafe-no-fsync"]).start()
+    api, queue = server.api, []
+    for i in range(20):
+        api.Put(key=b"l/other%d" % i)
+        lease = grant(api)
+        with api.watch() as watch:
+            watch.create(b"l/%x" % lease)
+            queue.append((b"l/other%d" % i, api.future("Lock", name=b"l", lease=lease, timeout=600)))
+            watch.events(1)
+    for other, waiter in queue:
+        assert not waiter.done()
+        api.Unlock(key=other)
+        api.Unlock(key=waiter.result().key)
+    assert counted(server, "etcd_mvcc_range_total") < 10
+
+
+@needs_ours
+def test_the_leader_of_a_large_queue_is_read_beside_the_loop(new_server):
+    server = new_server(args=["--unsafe-no-fsync", "--max-txn-ops=20000"]).start()
+    server.api.Put(key=b"e/z", value=b"first")
+    server.api.txn(then=[op_put(b"e/%d" % i) for i in range(12000)])
+    assert server.api.Leader(name=b"e").kv.value == b"first"
+    assert counted(server, "stead_long_reads_total") == 1
 
 
 # ---- Lock ----------------------------------------------------------------------------------------

@@ -147,14 +147,9 @@ static void resign(struct grpc_call *c, const ProtobufCMessage *msg, struct slic
 
 /* --- Leader, Observe --- */
 
-/* The parts of a LeaderResponse; kv views what from views. */
-static void fill_leader(struct grpc_call *c, const struct mvcc_kv *from, int64_t header_rev,
-                        Etcdserverpb__ResponseHeader *header, Mvccpb__KeyValue *kv)
+/* kv views what from views. */
+static void fill_pair(const struct mvcc_kv *from, Mvccpb__KeyValue *kv)
 {
-    etcdserverpb__response_header__init(header);
-    server_header(grpc_call_app(c), header);
-    if (header_rev)
-        header->revision = header_rev;
     mvccpb__key_value__init(kv);
     kv->key = PB_BYTES(from->key);
     kv->value = PB_BYTES(from->value);
@@ -164,27 +159,30 @@ static void fill_leader(struct grpc_call *c, const struct mvcc_kv *from, int64_t
     kv->lease = from->lease;
 }
 
-static void find_leader(struct grpc_call *c, const ProtobufCMessage *msg)
+static int answer_leader(struct api_reading *x, const ProtobufCMessage *msg)
 {
     const V3electionpb__LeaderRequest *q = (const void *)msg;
-    struct server *s = grpc_call_app(c);
     V3electionpb__LeaderResponse out = V3ELECTIONPB__LEADER_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header;
     Mvccpb__KeyValue kv;
     struct key_queue queue;
     struct mvcc_kv found;
 
     key_queue_init(&queue, pb_slice(q->name));
-    int r = key_queue_find(&queue, server_mvcc(s), false, 0, grpc_call_arena(c), &found);
+    int r = key_queue_first(&queue, x->store, x->arena, &found);
     key_queue_deinit(&queue);
-    if (r < 0) {
-        api_fail_inside(c, r == ERR_KEY_NOT_FOUND ? ERR_ELECTION_NO_LEADER : r);
-        return;
-    }
-    fill_leader(c, &found, 0, &header, &kv);
-    out.header = &header;
+    if (r < 0)
+        return r == ERR_KEY_NOT_FOUND ? ERR_ELECTION_NO_LEADER : r;
+    fill_pair(&found, &kv);
+    out.header = &x->header;
     out.kv = &kv;
-    grpc_call_reply(c, &out.base);
+    api_answer(x, &out.base);
+    return 0;
+}
+
+/* The queue may have any size, so it is read like a range. */
+static void find_leader(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    api_read_store(c, msg, msg, answer_leader);
 }
 
 static void leader(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
@@ -200,10 +198,13 @@ struct observe_state {
 static void send_leader(struct grpc_call *c, const struct mvcc_kv *from, int64_t header_rev)
 {
     V3electionpb__LeaderResponse out = V3ELECTIONPB__LEADER_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header;
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Mvccpb__KeyValue kv;
 
-    fill_leader(c, from, header_rev, &header, &kv);
+    server_header(grpc_call_app(c), &header);
+    if (header_rev)
+        header.revision = header_rev;
+    fill_pair(from, &kv);
     out.header = &header;
     out.kv = &kv;
     grpc_call_send(c, &out.base);

@@ -161,36 +161,34 @@ int mvcc_get(struct mvcc *m, struct slice key, int64_t rev, struct mvcc_kv *ret)
 {
     const struct mvcc_event *ev = find(m, key, rev > 0 ? rev : m->rev);
 
+    if (m->fail)
+        return m->fail;
     if (!ev || ev->is_delete)
         return ERR_KEY_NOT_FOUND;
     *ret = ev->kv;
     return 0;
 }
 
-/* The one pair with the smallest or largest creation, as the queues ask for it. */
+/* The oldest pairs, as the queues ask for them. */
 int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
                struct mvcc_range_result *ret)
 {
-    const struct mvcc_kv *best = NULL;
-    bool newest = q->sort_order == MVCC_SORT_DESCEND;
-
-    assert(q->sort_target == MVCC_SORT_CREATE && q->limit == 1);
+    assert(q->sort_target == MVCC_SORT_CREATE && q->sort_order == MVCC_SORT_ASCEND);
     if (m->fail)
         return m->fail;
+    *ret = (struct mvcc_range_result){.kvs = arena_alloc(a, (m->n + 1) * sizeof *ret->kvs)};
     for (size_t i = 0; i < m->n; i++) {
         const struct mvcc_kv *kv = &m->events[i].kv;
         if (slice_cmp(kv->key, q->key) < 0 || slice_cmp(kv->key, q->end) >= 0)
             continue;
         if (m->events[i].is_delete || find(m, kv->key, m->rev) != &m->events[i])
             continue;
-        if (q->max_create_rev && kv->create_rev > q->max_create_rev)
-            continue;
-        if (!best || (kv->create_rev > best->create_rev) == newest)
-            best = kv;
+        size_t at = ret->n++;
+        for (; at && ret->kvs[at - 1].create_rev > kv->create_rev; at--)
+            ret->kvs[at] = ret->kvs[at - 1];
+        ret->kvs[at] = *kv;
     }
-    *ret = (struct mvcc_range_result){.kvs = arena_alloc(a, sizeof *best), .n = best != NULL};
-    if (best)
-        ret->kvs[0] = *best;
+    ret->n = MIN(ret->n, (size_t)q->limit);
     return 0;
 }
 

@@ -31,9 +31,29 @@ struct key_queue {
 };
 void key_queue_init(struct key_queue *q, struct slice name);
 void key_queue_deinit(struct key_queue *q);
-/* The pair with the smallest creation (newest: the largest one) below max_create_rev + 1; 0: no
- * bound. 0, ERR_KEY_NOT_FOUND, or mvcc_range's failure. Views as mvcc_range's, memory of a. */
-int key_queue_find(const struct key_queue *q, struct mvcc *m, bool newest, int64_t max_create_rev,
-                   struct arena *a, struct mvcc_kv *ret);
+/* Reads the whole queue for the pair that was created first. 0, ERR_KEY_NOT_FOUND, or mvcc_range's
+ * failure. Views as mvcc_range's, memory of a. */
+int key_queue_first(const struct key_queue *q, struct mvcc *m, struct arena *a,
+                    struct mvcc_kv *ret);
+
+/* What the waiters and observers of one queue share on this member, so that none of them has to
+ * read the whole queue for itself. */
+struct shared_queue {
+    struct key_queue keys;
+    struct list turns; /* turn.c keeps its waiters here, the oldest first. */
+    struct server *server;
+    size_t users;
+    /* The oldest keys as of the last read. New keys are younger, so the first of these that still
+     * exists is the first of the queue. */
+    struct list oldest;
+};
+/* Never fails. Each get is matched by a release, which accepts NULL. */
+struct shared_queue *shared_queue_get(struct server *s, struct slice name);
+void shared_queue_release(struct shared_queue *q);
+/* As key_queue_first, mostly with one lookup. The pair is valid until the store changes or this is
+ * called again. */
+int shared_queue_first(struct shared_queue *q, struct mvcc_kv *ret);
+/* As mvcc_get, but ERR_KEY_NOT_FOUND also for a key that was deleted and created again. */
+int key_get_created(struct mvcc *m, struct slice key, int64_t create_rev, struct mvcc_kv *ret);
 
 #endif

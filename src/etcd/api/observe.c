@@ -1,7 +1,6 @@
 #include "etcd/api/observe.h"
 
 #include "etcd/api/key_txn.h"
-#include "wire/limits.h"
 
 enum observe_state { OBSERVE_NONE, OBSERVE_LEADER, OBSERVE_SLOW };
 
@@ -10,7 +9,7 @@ struct observe {
     struct grpc_call *call;
     struct observe **owner;
     observe_send *send;
-    struct key_queue queue;
+    struct shared_queue *queue;
     enum observe_state state;
     struct watch_local watch; /* stands in the hub while on_event is set */
     uint8_t *leader;          /* its key, in LEADER */
@@ -31,7 +30,7 @@ void observe_free(struct observe *o)
     if (!o)
         return;
     unwatch(o);
-    key_queue_deinit(&o->queue);
+    shared_queue_release(o->queue);
     free(o);
 }
 
@@ -103,17 +102,14 @@ static void look(struct observe *o)
 {
     struct mvcc *m = server_mvcc(o->server);
     struct mvcc_kv kv;
-    struct arena a;
 
     unwatch(o);
-    arena_init(&a, LIMIT_ARENA_BYTES);
     o->seen_rev = mvcc_revision(m);
-    int r = key_queue_find(&o->queue, m, false, 0, &a, &kv);
+    int r = shared_queue_first(o->queue, &kv);
     if (r == ERR_KEY_NOT_FOUND)
-        watch(o, OBSERVE_NONE, o->queue.prefix, o->queue.end);
+        watch(o, OBSERVE_NONE, o->queue->keys.prefix, o->queue->keys.end);
     else if (r == 0 && send_leader(o, &kv, 0))
         watch_leader(o, kv.key);
-    arena_deinit(&a);
     if (r < 0 && r != ERR_KEY_NOT_FOUND)
         fail(o, r);
 }
@@ -127,7 +123,7 @@ void observe_start(struct server *s, struct grpc_call *c, struct slice name, obs
     o->call = c;
     o->owner = owner;
     o->send = send;
-    key_queue_init(&o->queue, name);
+    o->queue = shared_queue_get(s, name);
     *owner = o;
     look(o);
 }

@@ -238,6 +238,7 @@ static void failures_reach_the_asker(void **state)
     fake_mvcc_fail(server_mvcc(s), ERR_DATA_DAMAGED);
     fake_client_delete(s, "l/1");
     assert_int_equal(fake_status(b), GRPC_UNKNOWN);
+    fake_mvcc_fail(server_mvcc(s), 0);
     fake_apply_all(s);
     assert_false(key_exists(s, "l/2"));
     fake_set_refuse(s, ERR_TOO_MANY_REQUESTS);

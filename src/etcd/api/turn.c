@@ -6,7 +6,6 @@
 #include "etcd/api/access.h"
 #include "etcd/api/api.h"
 #include "etcd/api/key_txn.h"
-#include "wire/limits.h"
 
 enum turn_state { TURN_START, TURN_GRANT, TURN_ENTER, TURN_UPDATE, TURN_WAIT, TURN_LEAVE };
 #define BIT(state) (1u << (state))
@@ -26,8 +25,9 @@ struct turn {
     struct turn_request q; /* name is not kept, user lies behind */
     enum turn_state state;
     struct proposal *pending;
-    struct key_queue queue;
-    uint8_t *key; /* NULL before ENTER */
+    struct shared_queue *queue;
+    struct list link; /* in queue->turns, during WAIT */
+    uint8_t *key;     /* NULL before ENTER */
     size_t key_bytes;
     bool own_lease;
     struct turn_result res;
@@ -55,7 +55,8 @@ static void turn_free(struct turn *t)
     unwatch_older(t);
     if (t->own.on_event)
         watch_hub_remove_local(server_watches(t->server), &t->own);
-    key_queue_deinit(&t->queue);
+    list_del(&t->link);
+    shared_queue_release(t->queue);
     free(t->key);
     free(t);
 }
@@ -108,12 +109,12 @@ static void on_older(struct watch_local *w, const struct mvcc_event *ev)
 }
 
 /* 0 if the key still is the one we put. */
-static int check_own(struct turn *t)
+static int check_own(const struct turn *t)
 {
     struct mvcc_kv kv;
-    int r = mvcc_get(server_mvcc(t->server), t->res.key, 0, &kv);
+    int r = key_get_created(server_mvcc(t->server), t->res.key, t->res.create_rev, &kv);
 
-    return r == ERR_KEY_NOT_FOUND || (r == 0 && kv.create_rev != t->res.create_rev) ? t->q.lost : r;
+    return r == ERR_KEY_NOT_FOUND ? t->q.lost : r;
 }
 
 static void on_own_gap(struct watch_local *w)
@@ -144,23 +145,34 @@ static void watch_older(struct turn *t, struct slice key)
     watch_hub_add_local(server_watches(t->server), &t->older);
 }
 
+/* NULL: there is none. One whose key has just been deleted may not have been told yet. */
+static const struct turn *waiter_before(const struct turn *t)
+{
+    for (struct list *it = t->link.prev; it != &t->queue->turns; it = it->prev) {
+        const struct turn *other = container_of(it, struct turn, link);
+        if (other->res.create_rev < t->res.create_rev && check_own(other) == 0)
+            return other;
+    }
+    return NULL;
+}
+
 /* 1: an older key is watched now; 0: it is our turn; negative: failure. */
 static int wait_look(struct turn *t)
 {
-    struct mvcc *m = server_mvcc(t->server);
-    struct mvcc_kv kv;
-    struct arena a;
+    struct mvcc_kv first;
+    int r = check_own(t);
 
-    arena_init(&a, LIMIT_ARENA_BYTES);
-    int r = key_queue_find(&t->queue, m, true, t->res.create_rev - 1, &a, &kv);
-    if (r == 0) {
-        watch_older(t, kv.key);
-        r = 1;
-    } else if (r == ERR_KEY_NOT_FOUND) {
-        r = check_own(t);
+    if (r < 0)
+        return r;
+    const struct turn *before = waiter_before(t);
+    if (before) {
+        watch_older(t, before->res.key);
+        return 1;
     }
-    arena_deinit(&a);
-    return r;
+    if ((r = shared_queue_first(t->queue, &first)) < 0 || first.create_rev >= t->res.create_rev)
+        return r;
+    watch_older(t, first.key);
+    return 1;
 }
 
 static void wait_tick(struct turn *t)
@@ -171,7 +183,8 @@ static void wait_tick(struct turn *t)
         t->res.waited = true;
         return;
     }
-    if (r == 0 && t->res.waited && (r = access_may_queue(t->server, t->q.user, &t->queue)) < 0) {
+    if (r == 0 && t->res.waited &&
+        (r = access_may_queue(t->server, t->q.user, &t->queue->keys)) < 0) {
         /* The user cannot take the key back, and it would hold up those behind it. */
         t->q.user = AUTH_ROOT;
         t->own_lease = false;
@@ -183,6 +196,12 @@ static void wait_tick(struct turn *t)
 
 static void wait_start(struct turn *t)
 {
+    struct list *before = t->queue->turns.prev;
+
+    while (before != &t->queue->turns &&
+           container_of(before, struct turn, link)->res.create_rev > t->res.create_rev)
+        before = before->prev;
+    list_add_head(before, &t->link);
     turn_move(t, TURN_WAIT);
     t->own.key.key = t->res.key;
     t->own.on_event = on_own;
@@ -266,9 +285,9 @@ static void set_key(struct turn *t)
     /* As Go prints %x of a signed number. */
     int n = snprintf(hex, sizeof hex, "%s%" PRIx64, t->res.lease < 0 ? "-" : "", abs);
     assert(n > 0 && n <= LEASE_HEX_MAX);
-    size_t prefix = t->queue.prefix.n;
+    size_t prefix = t->queue->keys.prefix.n;
     t->key = xmalloc(prefix + (size_t)n);
-    memcpy(t->key, t->queue.prefix.p, prefix);
+    memcpy(t->key, t->queue->keys.prefix.p, prefix);
     memcpy(t->key + prefix, hex, (size_t)n);
     t->res.key = slice_of(t->key, prefix + (size_t)n);
 }
@@ -321,7 +340,8 @@ int turn_start(struct server *s, const struct turn_request *q, struct turn **ret
     if (q->user.n)
         t->q.user.p = memcpy(t->user, q->user.p, q->user.n);
     t->res.lease = q->lease;
-    key_queue_init(&t->queue, q->name);
+    t->queue = shared_queue_get(s, q->name);
+    list_init(&t->link);
     *ret = t; /* before done can be called */
     int r = q->lease ? enter_start(t) : grant_start(t);
     if (r < 0) {

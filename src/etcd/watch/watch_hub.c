@@ -16,6 +16,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     list_init(&h->locals);
     h->herd_index = watch_index_new(c->seed);
     map_init(&h->ids, c->seed);
+    map_init(&h->queues, c->seed);
     list_init(&h->feed);
     list_init(&h->blocked);
     list_init(&h->notify);
@@ -28,6 +29,11 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     return h;
 }
 
+struct map *watch_hub_queues(struct watch_hub *h)
+{
+    return &h->queues;
+}
+
 void watch_hub_free(struct watch_hub *h)
 {
     if (!h)
@@ -37,6 +43,7 @@ void watch_hub_free(struct watch_hub *h)
     watch_index_free(h->local_index);
     watch_index_free(h->herd_index);
     map_deinit(&h->ids);
+    map_deinit(&h->queues);
     buf_deinit(&h->plain);
     buf_deinit(&h->full);
     buf_deinit(&h->feed_buf);

@@ -91,6 +91,9 @@ struct watch_local {
 };
 void watch_hub_add_local(struct watch_hub *h, struct watch_local *w);
 void watch_hub_remove_local(struct watch_hub *h, struct watch_local *w);
+/* Where the local watchers of one lock or election find each other (api/key_txn.h). */
+struct map;
+struct map *watch_hub_queues(struct watch_hub *h);
 
 struct watch_hub_stats {
     uint64_t watchers, streams;

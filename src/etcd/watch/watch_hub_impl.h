@@ -159,13 +159,14 @@ struct watch_hub {
     struct watch_index *index;       /* synced watchers of streams */
     struct watch_index *local_index; /* watch_local */
     struct list locals;              /* the same */
-    struct watch_index *herd_index;  /* empty but during a pass of watch_herd.c */
-    struct map ids;                  /* (stream, id) -> watcher */
-    struct list feed, blocked;       /* streams with watchers behind */
-    struct list notify;              /* streams with progress_notify watchers */
-    uint64_t notify_next_ns;         /* no stream of notify is due before */
-    uint64_t now_ns;                 /* as of the last step */
-    struct rng rng;                  /* jitter */
+    struct map queues;
+    struct watch_index *herd_index; /* empty but during a pass of watch_herd.c */
+    struct map ids;                 /* (stream, id) -> watcher */
+    struct list feed, blocked;      /* streams with watchers behind */
+    struct list notify;             /* streams with progress_notify watchers */
+    uint64_t notify_next_ns;        /* no stream of notify is due before */
+    uint64_t now_ns;                /* as of the last step */
+    struct rng rng;                 /* jitter */
     bool publishing;
     struct watch_stream *asking; /* a flush runs for its request; NULL once it is gone */
 
