@@ -12,6 +12,9 @@
 #define READ_BYTES    (256u * 1024)     /* one read: large answers take few system calls */
 #define RETRY_WAIT_NS (100 * NS_PER_MS) /* between two rounds through the endpoints */
 #define DEFAULT_PORT  "2379"
+/* A member hangs up on a client that pings more often than every 5 seconds, unless it is set
+ * otherwise. gRPC's own clients raise a shorter interval to this one. */
+#define KEEPALIVE_MIN_NS (10 * NS_PER_S)
 
 static int feed_plain(struct client *c);
 
@@ -176,7 +179,8 @@ static void start_grpc(struct client *c, const struct endpoint *ep)
         .user_agent = "stead-client/" STEAD_VERSION,
         .tls = ep->tls,
         .response_max = c->conf.receive_max,
-        .keepalive_interval_ns = c->conf.keepalive_time_ns,
+        .keepalive_interval_ns =
+            c->conf.keepalive_time_ns ? MAX(c->conf.keepalive_time_ns, KEEPALIVE_MIN_NS) : 0,
         .keepalive_timeout_ns = c->conf.keepalive_timeout_ns,
         .user = c,
     };

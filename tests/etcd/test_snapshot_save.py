@@ -1,6 +1,7 @@
 """etcdctl snapshot save: what it believes of the server, and what it replaces."""
 import concurrent.futures
 import hashlib
+import time
 
 import grpc
 import pytest
@@ -20,11 +21,12 @@ class Sender:
     """A server that answers Snapshot with these parts, then ends the call well."""
     scheme = "http"
 
-    def __init__(self, parts):
+    def __init__(self, parts, silence_s=0):
         path, _, response = METHODS["Snapshot"]
         service, method = path.strip("/").split("/")
 
         def snapshot(request, context):
+            time.sleep(silence_s)
             for i, part in enumerate(parts):
                 yield message(response)(blob=part, remaining_bytes=sum(map(len, parts[i + 1:])))
         handler = grpc.unary_stream_rpc_method_handler(
@@ -114,3 +116,9 @@ def test_what_cannot_be_converted_replaces_nothing(tmp_path):
         done = Ctl(server, binary=our_etcdctl()).run("snapshot", "save", str(path), "--format=bbolt")
     assert done.returncode == 5 and "nothing was saved" in done.stderr
     assert list(tmp_path.iterdir()) == [path] and path.read_bytes() == PAGES + SUM
+
+
+def test_a_member_that_takes_long_is_not_pinged_until_it_hangs_up(tmp_path):
+    with Sender([PAGES, SUM], silence_s=0.5) as server:
+        Ctl(server, binary=our_etcdctl())("--keepalive-time=10ms", "snapshot", "save", str(tmp_path / "s.db"))
+    assert (tmp_path / "s.db").read_bytes() == PAGES + SUM
