@@ -8,13 +8,16 @@
 #include <openssl/evp.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/file.h"
+#include "cli/text_table.h"
 #include "etcdctl/ctl.h"
 #include "increment.pb-c.h"
 #include "wire/etcd_file.h"
 
 #define SUM_BYTES 32u /* SHA-256 of all before it, the end of every snapshot */
 
+#define PROGRESS_NS        NS_PER_S /* until the first line of progress, and between two */
 #define REVISION_CHARS_MAX 64u
 #define EXPORT_CHARS_MAX   (4u * PATH_MAX) /* its line names three files */
 
@@ -30,7 +33,7 @@ static const struct opt save_rows[] = {
     OPT_STR("since", struct save_flags, since, .arg = "FILE|REVISION",
             .help = "save only what changed since an earlier backup, or since its revision"),
     OPT_ENUM("format", struct save_flags, format, .def = "native", .choices = formats,
-             .help = "as the member sends it, or as upstream's etcd restores it"),
+             .help = "the member's own, or the one that upstream's tools restore"),
     OPT_END};
 
 /* What has come: the last SUM_BYTES are held back until more comes, for they may be the sum. */
@@ -39,6 +42,8 @@ struct received {
     bool wants_bbolt, is_bbolt;
     int fd;
     uint64_t bytes, remaining;
+    bool shows_progress;
+    uint64_t shown_ns;
     EVP_MD_CTX *sum;
     uint8_t tail[SUM_BYTES];
     size_t tail_n;
@@ -100,19 +105,36 @@ static int check_whole(struct received *in, struct err *e)
     return 0;
 }
 
+/* Rewrites one line of a terminal. A job's log gets none, as with upstream. */
+static void show_progress(struct received *in)
+{
+    char done[TEXT_BYTES_MAX], all[TEXT_BYTES_MAX];
+    uint64_t now = clock_mono_ns(&clock_system);
+
+    if (!in->shows_progress || now - in->shown_ns < PROGRESS_NS)
+        return;
+    in->shown_ns = now;
+    fprintf(stderr, "\r\033[K%s of %s received", text_bytes(in->bytes, done),
+            text_bytes(in->bytes + in->remaining, all));
+}
+
 /* Takes the stream to its end. */
 static int receive(struct client_stream *s, struct received *in, struct err *e)
 {
-    for (;;) {
+    int r = 0;
+
+    in->shows_progress = isatty(STDERR_FILENO);
+    in->shown_ns = clock_mono_ns(&clock_system);
+    while (r == 0) {
         cleanup_response ProtobufCMessage *m = NULL;
-        int r = client_stream_recv(s, UINT64_MAX, -1, &m, e);
-        if (r == 1)
-            return check_whole(in, e);
+        r = client_stream_recv(s, UINT64_MAX, -1, &m, e);
         if (r == 0)
             r = receive_part(in, (const void *)m, e);
-        if (r < 0)
-            return r;
+        show_progress(in);
     }
+    if (in->shows_progress)
+        fputs("\r\033[K", stderr);
+    return r == 1 ? check_whole(in, e) : r;
 }
 
 static void explain_no_increment(int status, int64_t since, struct err *e)
@@ -130,13 +152,14 @@ static void explain_no_increment(int status, int64_t since, struct err *e)
 
 static int fetch(struct client *c, struct received *in, struct err *e)
 {
-    Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+    Steadpb__SnapshotRequest request = STEADPB__SNAPSHOT_REQUEST__INIT;
     Steadpb__IncrementRequest increment = STEADPB__INCREMENT_REQUEST__INIT;
     const char *path =
         in->since ? "/steadpb.Backup/Increment" : "/etcdserverpb.Maintenance/Snapshot";
     struct client_stream *s = NULL;
     int r = client_stream_open(c, path, &etcdserverpb__snapshot_response__descriptor, &s, e);
 
+    request.native = !in->wants_bbolt;
     increment.since = in->since;
     if (r == 0)
         r = client_stream_send(s, in->since ? &increment.base : &request.base, e);
@@ -171,7 +194,7 @@ static int may_replace(const char *path, bool part, struct err *e)
                    path);
 }
 
-/* Puts upstream's format in the place of ours. */
+/* Puts upstream's format in the place of ours, which is all that a member of 0.2 sends. */
 static int convert(const char *part, struct err *e)
 {
     cleanup_free char *made = xasprintf("%s.bbolt", part);

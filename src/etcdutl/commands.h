@@ -24,6 +24,7 @@ struct util_conf {
     bool bump_is_told; /* one of the two flags for it was given */
     char *target_version;
     bool force;
+    uint64_t timeout_ns;
     int format; /* enum util_format */
 };
 

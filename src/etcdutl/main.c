@@ -1,12 +1,15 @@
 /* etcdutl: works on the files of a stopped member, and brings data in and out. */
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/map_fault.h"
 #include "base/opt.h"
 #include "cli/completion.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/data_dir.h"
 #include "etcdutl/commands.h"
+
+#define RETRY_US 100000 /* between two tries at files that are in use */
 
 static const char *const formats[] = {"simple", "json", "fields", "table", NULL};
 
@@ -37,6 +40,8 @@ static const struct opt options[] = {
     OPT_STR("target-version", C, target_version, .arg = "X.Y",
             .help = "migrate: the version of etcd that is to run on the directory."),
     OPT_BOOL("force", C, force, .hidden = true),
+    OPT_DURATION("timeout", C, timeout_ns,
+                 .help = "Wait this long for a running etcd to release the files; 0: for ever."),
     OPT_ENUM("write-out", C, format, .letter = 'w', .def = "simple", .choices = formats,
              .help = "Form of what is printed."),
     OPT_END,
@@ -105,6 +110,24 @@ static void print_help(void)
     opt_print_help(options, stdout);
 }
 
+/* A command that finds its files in use has changed nothing, so it can be run again. */
+static int run_when_free(const struct command *cmd, const struct util_conf *c, int nargs,
+                         char **args, struct err *e)
+{
+    uint64_t began_ns = clock_mono_ns(&clock_system);
+
+    for (bool told = false;; told = true) {
+        int r = cmd->run(c, nargs, args, e);
+        if (r != ERR_IN_USE ||
+            (c->timeout_ns && clock_mono_ns(&clock_system) - began_ns >= c->timeout_ns))
+            return r;
+        if (!told)
+            fprintf(stderr, "Waiting: %s\n", e->msg);
+        *e = (struct err){0};
+        usleep(RETRY_US);
+    }
+}
+
 static int run(struct util_conf *c, struct opt_set *set, int n, char **words, struct err *e)
 {
     struct slice parent;
@@ -125,7 +148,10 @@ static int run(struct util_conf *c, struct opt_set *set, int n, char **words, st
     c->bump_is_told = opt_given(set, "bump-revision") || opt_given(set, "mark-compacted");
     enum data_dir_state state;
     int r = cmd->needs_data_dir ? data_dir_look(c->data_dir, c->wal_dir, &state, e) : 0;
-    return r < 0 ? r : cmd->run(c, n - taken, words + taken, e);
+    if (r < 0)
+        return r;
+    return opt_given(set, "timeout") ? run_when_free(cmd, c, n - taken, words + taken, e)
+                                     : cmd->run(c, n - taken, words + taken, e);
 }
 
 int main(int argc, char **argv)

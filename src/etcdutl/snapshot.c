@@ -84,10 +84,11 @@ static void (*const formats[])(const struct status *) = {
 };
 
 /* What upstream's own etcdutl says of it. */
-static int status_of_upstream(const struct util_conf *c, const char *path, struct err *e)
+static int status_of_upstream(const struct util_conf *c, const char *path, bool skip_sum,
+                              struct err *e)
 {
     struct upstream_status st;
-    int r = upstream_status(path, c->skip_hash_check, &st, e);
+    int r = upstream_status(path, skip_sum, &st, e);
 
     if (r == 0)
         formats[c->format](&(struct status){st.hash, st.revision, st.keys, st.bytes, st.version});
@@ -98,10 +99,19 @@ int util_snapshot_status(const struct util_conf *c, int nargs, char **args, stru
 {
     struct snapshot_copy copy;
     struct status st;
+    int r = c->skip_hash_check ? 1 : snapshot_is_database(args[0], e);
+    bool skip_sum = r > 0;
 
+    if (r < 0)
+        return r;
+    if (skip_sum && !c->skip_hash_check)
+        fprintf(stderr,
+                "Warning: '%s' has no SHA-256 at its end, as a copy of member/snap/db has none; "
+                "a restore needs --skip-hash-check\n",
+                args[0]);
     if (upstream_is(args[0]))
-        return status_of_upstream(c, args[0], e);
-    int r = snapshot_copy_make(&copy, args[0], args[0], c->skip_hash_check, e);
+        return status_of_upstream(c, args[0], skip_sum, e);
+    r = snapshot_copy_make(&copy, args[0], args[0], skip_sum, e);
     if (r == 0)
         r = read_status(copy.db_path, &st, e);
     snapshot_copy_remove(&copy);

@@ -10,6 +10,7 @@
 #include "wire/etcd_file.h"
 
 #define SUM_BYTES  32u
+#define SECTOR     512u /* every page is a multiple */
 #define COPY_CHUNK (256u * 1024)
 
 /* *ret_pages: how many of the file's bytes are the store's. */
@@ -85,6 +86,24 @@ int snapshot_check(const char *snapshot, bool skip_sum, struct err *e)
     return copy_checked(snapshot, -1, skip_sum, e);
 }
 
+int snapshot_is_database(const char *path, struct err *e)
+{
+    cleanup_free char *mark_path = xasprintf("%s-mark", path);
+    cleanup_close int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    cleanup_close int mark_fd = open(mark_path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    enum etcd_file kind;
+    uint64_t size;
+
+    if (fd < 0 || etcd_file_look(fd, &kind, &size) < 0 || size % SECTOR != 0)
+        return 0;
+    if (mark_fd >= 0 && file_lock(mark_fd, 0) == -EWOULDBLOCK)
+        return err_say(e, ERR_IN_USE,
+                       "'%s' is in use by a running etcd: stop it, or ask it with 'etcdctl "
+                       "endpoint status'",
+                       path);
+    return kind == ETCD_FILE_LMDB || kind == ETCD_FILE_BBOLT;
+}
+
 /* The copied file has no mark beside it yet: its newest root is whole, the sum has just shown that.
  */
 static int mark_newest(int fd, const char *db_path, struct err *e)
@@ -125,15 +144,32 @@ int snapshot_store_open(const struct db_conf *conf, struct db **ret_db, struct m
     return r < 0 ? r : mvcc_open(*ret_db, ret_m, e);
 }
 
+static int make_copy_dir(const char *beside, char **ret, struct err *e)
+{
+    cleanup_free char *dir = xasprintf("%s.store.XXXXXX", beside);
+    const char *temp = getenv("TMPDIR");
+
+    if (!mkdtemp(dir)) {
+        if (errno != EACCES && errno != EPERM && errno != EROFS)
+            return err_set(e, -errno, "make a temporary directory beside '%s'", beside);
+        temp = temp && *temp ? temp : "/var/tmp";
+        free(dir);
+        dir = xasprintf("%s/etcdutl.store.XXXXXX", temp);
+        if (!mkdtemp(dir))
+            return err_set(e, -errno, "make a temporary directory beside '%s' or in '%s'", beside,
+                           temp);
+    }
+    *ret = take_ptr(&dir);
+    return 0;
+}
+
 int snapshot_copy_make(struct snapshot_copy *copy, const char *snapshot, const char *beside,
                        bool skip_sum, struct err *e)
 {
-    cleanup_free char *dir = xasprintf("%s.store.XXXXXX", beside);
-
     *copy = (struct snapshot_copy){0};
-    if (!mkdtemp(dir))
-        return err_set(e, -errno, "make a temporary directory beside '%s'", beside);
-    copy->dir = take_ptr(&dir);
+    int r = make_copy_dir(beside, &copy->dir, e);
+    if (r < 0)
+        return r;
     copy->db_path = xasprintf("%s/db", copy->dir);
     if (upstream_is(snapshot))
         return upstream_extract(snapshot, copy->db_path,

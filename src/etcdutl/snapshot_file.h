@@ -18,13 +18,18 @@ int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, s
 /* Only the checks of that: whether it is a snapshot of ours, with the right sum. */
 int snapshot_check(const char *snapshot, bool skip_sum, struct err *e);
 
+/* Returns 1 if the file is a member's database, ours or upstream's, rather than a snapshot: whole
+ * pages without a SHA-256. Returns 0 for anything else, also if it cannot be read, and ERR_IN_USE
+ * if a member of ours is running on it. */
+int snapshot_is_database(const char *path, struct err *e);
+
 /* Opens a store that nobody vouches for: its pages are looked at before anything is written. The
  * caller frees what is set of *ret_m and *ret_db, also after a failure. */
 int snapshot_store_open(const struct db_conf *conf, struct db **ret_db, struct mvcc **ret_m,
                         struct err *e);
 
 /* A snapshot, also of upstream's, made into a store for a moment, in a folder of its own beside
- * some file. */
+ * some file, or in TMPDIR or /var/tmp if nothing can be written there. */
 struct snapshot_copy {
     char *dir, *db_path;
 };

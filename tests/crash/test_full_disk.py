@@ -11,6 +11,7 @@ import pytest
 from harness.disk import disk_of, fill_up
 from harness.marks import needs_ours, needs_root
 from harness.server import etcd_binary
+from harness.snapshot import format_of, snapshot_parts
 
 pytestmark = [needs_ours, needs_root]
 
@@ -107,21 +108,23 @@ def fill(api, megabytes):
 
 # Half full, and what is left is less than a copy and its spare room need.
 half_full = pytest.mark.parametrize("small_disk", [200], indirect=True)
+each_format = pytest.mark.parametrize("form", ["native", "bbolt"])
 
 
 @pytest.mark.slow
 @half_full
-def test_a_backup_needs_no_room(small_disk, new_server, tmp_path):
+@each_format
+def test_a_backup_needs_no_room(small_disk, new_server, tmp_path, form):
     """When there is none for a copy; others write meanwhile."""
     server, restored = new_server(), new_server()
     server.data_dir = small_disk / "data"
     want = fill(server.start().api, 40)
     with open(tmp_path / "s.db", "wb") as f:
-        for i, part in enumerate(server.api.snapshot()):
-            f.write(part.blob)
+        for i, part in enumerate(snapshot_parts(server, form)):
+            f.write(part)
             if i % 50 == 0:
                 server.api.Put(key=b"k%02d" % (i // 50 % 40), value=b"later")
-    assert "sending the store's own file" in server.log
+    assert "no room on the disk for a copy" in server.log and format_of((tmp_path / "s.db").read_bytes()) == form
     done = subprocess.run([pathlib.Path(etcd_binary()).with_name("etcdutl"), "snapshot", "restore", tmp_path / "s.db",
                            "--data-dir", restored.data_dir], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
@@ -130,13 +133,30 @@ def test_a_backup_needs_no_room(small_disk, new_server, tmp_path):
 
 @pytest.mark.slow
 @half_full
-def test_a_backup_that_nobody_takes_holds_no_room(small_disk, new_server):
+@each_format
+def test_a_backup_that_nobody_takes_holds_no_room(small_disk, new_server, form):
     server = new_server()
     server.data_dir = small_disk / "data"
     fill(server.start().api, 40)
-    call = server.api.snapshot()
+    call = snapshot_parts(server, form)
     next(call)  # and no more: the client's window fills up
     server.wait_log("failed to send a snapshot", 30)
     server.api.Put(key=b"after", value=b"v")
     with pytest.raises(grpc.RpcError):
         list(call)
+
+
+@pytest.mark.slow
+@half_full
+def test_clients_that_leave_a_backup_without_room_hold_nothing(small_disk, new_server):
+    server = new_server()
+    server.data_dir = small_disk / "data"
+    fill(server.start().api, 40)
+    for parts in 1, 2, 33, 34, 100:  # at and around the end of a chunk
+        call = snapshot_parts(server, "bbolt")
+        for _ in range(parts):
+            next(call)
+        call.close()
+    assert "no room on the disk for a copy" in server.log
+    server.api.Defragment(timeout=120)  # It needs every view to have ended.
+    assert server.stop() == 0

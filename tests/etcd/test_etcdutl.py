@@ -14,6 +14,7 @@ import pytest
 from harness.api import Api, refused
 from harness.marks import needs_ours
 from harness.server import etcd_binary
+from harness.snapshot import snapshot_bytes
 
 pytestmark = needs_ours
 
@@ -31,7 +32,7 @@ def fill(server, count=300):
 
 
 def save_snapshot(server, path):
-    body = b"".join(r.blob for r in server.api.snapshot())
+    body = snapshot_bytes(server, "native")
     assert hashlib.sha256(body[:-32]).digest() == body[-32:]
     path.write_bytes(body)
 
@@ -337,3 +338,29 @@ def test_no_command_dies_of_damage(fresh, tmp_path):
             shutil.rmtree(data)
             shutil.rmtree(out, ignore_errors=True) if out.is_dir() else out.unlink(missing_ok=True)
     assert named > DAMAGES
+
+
+@pytest.mark.parametrize("form", ["native", "bbolt"])
+def test_status_of_a_copied_database(fresh, tmp_path, form):
+    revision, path = fill(fresh, 3), tmp_path / "db"
+    content = snapshot_bytes(fresh, form)[:-32]
+    path.write_bytes(content)
+    done = run("snapshot", "status", path, "-w", "json")
+    assert json.loads(done.stdout)["revision"] == revision and "no SHA-256" in done.stderr
+    for rest in content[:-4096], content[:-100]:
+        path.write_bytes(rest)
+        assert run("snapshot", "status", path).returncode == 6
+
+
+def test_timeout_waits_for_a_running_member(fresh):
+    revision, path = fill(fresh, 3), fresh.data_dir / "member/snap/db"
+    for flags in [], ["--timeout=1ms"]:
+        done = run("snapshot", "status", path, *flags)
+        assert done.returncode == 6 and "in use" in done.stderr
+    with subprocess.Popen([ETCDUTL, "--timeout=0", "snapshot", "status", path, "-w", "json"], text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as waiting:
+        try:
+            assert waiting.stderr.readline().startswith("Waiting: ")
+        finally:
+            fresh.stop()
+        assert json.loads(waiting.communicate(timeout=60)[0])["revision"] == revision

@@ -13,6 +13,7 @@ from harness.api import METHODS, message, op_put
 from harness.ctl import DEBIAN_ETCDCTL, Ctl
 from harness.marks import needs_ours, needs_peer
 from harness.server import etcd_binary, peer_binary
+from harness.snapshot import snapshot_bytes
 
 pytestmark = [needs_ours, needs_peer]
 
@@ -40,8 +41,9 @@ def live(api, seed, count=700):
                 requests.compacted = fields["revision"]
 
 
-def save_snapshot(api, path):
-    path.write_bytes(b"".join(r.blob for r in api.snapshot()))
+def save_snapshot(server, path):
+    """In the server's own format."""
+    path.write_bytes(snapshot_bytes(server, "native"))
     return path
 
 
@@ -75,7 +77,7 @@ def content_of(api):
 def test_a_snapshot_of_upstream_goes_on_as_ours(new_server, tmp_path, seed):
     theirs = new_server(binary=peer_binary()).start()
     live(theirs.api, seed)
-    snapshot = save_snapshot(theirs.api, tmp_path / "s.db")
+    snapshot = save_snapshot(theirs, tmp_path / "s.db")
     ours = new_server()
     assert "restored" in good("snapshot", "restore", snapshot, "--data-dir", ours.data_dir, "--bump-revision=0")
     good("check", "--data-dir", ours.data_dir)
@@ -92,7 +94,7 @@ def test_a_snapshot_of_upstream_goes_on_as_ours(new_server, tmp_path, seed):
 def test_status_is_what_upstreams_tool_says(new_server, tmp_path):
     theirs = new_server(binary=peer_binary()).start()
     live(theirs.api, 4, 200)
-    snapshot = save_snapshot(theirs.api, tmp_path / "s.db")
+    snapshot = save_snapshot(theirs, tmp_path / "s.db")
     ctl = Ctl(theirs, flags=["-w", "json"])
     want = json.loads(ctl("snapshot", "status", str(snapshot)))
     got = json.loads(good("snapshot", "status", snapshot, "-w", "json"))
@@ -118,7 +120,7 @@ def test_a_data_directory_is_taken_over_with_what_only_its_log_holds(new_server,
 def test_an_export_goes_on_in_upstream(new_server, tmp_path, seed):
     ours = new_server().start()
     live(ours.api, seed)
-    snapshot = save_snapshot(ours.api, tmp_path / "s.db")
+    snapshot = save_snapshot(ours, tmp_path / "s.db")
     out = tmp_path / "out.db"
     assert "exported" in good("export", snapshot, out)
     theirs = restore_with_theirs(new_server(binary=peer_binary()), out)
@@ -135,10 +137,10 @@ def test_a_raised_revision_stays_raised(new_server, tmp_path):
     live(theirs.api, 12, 100)
     revision = theirs.api.Range(key=b"x").header.revision
     ours = new_server()
-    good("snapshot", "restore", save_snapshot(theirs.api, tmp_path / "s.db"), "--data-dir", ours.data_dir,
+    good("snapshot", "restore", save_snapshot(theirs, tmp_path / "s.db"), "--data-dir", ours.data_dir,
          "--bump-revision", 1000, "--mark-compacted")
     assert ours.start().api.Range(key=b"x").header.revision == revision + 1000
-    good("export", save_snapshot(ours.api, tmp_path / "ours.db"), tmp_path / "out.db")
+    good("export", save_snapshot(ours, tmp_path / "ours.db"), tmp_path / "out.db")
     back = restore_with_theirs(new_server(binary=peer_binary()), tmp_path / "out.db").start()
     assert back.api.Range(key=b"x").header.revision == revision + 1000
     for server in ours, back:
@@ -177,7 +179,7 @@ def test_memory_does_not_grow_with_the_data(new_server, tmp_path):
     ours = new_server().start()
     for i in range(160):
         ours.api.txn(then=[op_put(b"%d/%d" % (j, i), os.urandom(10000)) for j in range(128)])
-    snapshot = save_snapshot(ours.api, tmp_path / "s.db")
+    snapshot = save_snapshot(ours, tmp_path / "s.db")
     for mib, *command in ([52, "export", snapshot, tmp_path / "out.db"], [52, "snapshot", "status", tmp_path / "out.db"],
                           [64, "snapshot", "restore", tmp_path / "out.db", "--data-dir", tmp_path / "data"]):
         done = subprocess.run([sys.executable, "-c", MEASURE, ETCDUTL, *map(str, command)], text=True, check=True,
@@ -188,7 +190,7 @@ def test_memory_does_not_grow_with_the_data(new_server, tmp_path):
 def test_damage_is_refused_with_its_place(new_server, tmp_path):
     theirs = new_server(binary=peer_binary()).start()
     live(theirs.api, 10, 200)
-    snapshot = save_snapshot(theirs.api, tmp_path / "s.db")
+    snapshot = save_snapshot(theirs, tmp_path / "s.db")
     whole = snapshot.read_bytes()
     root = whole[4096 + 16 + 16] if whole[4096 + 16 + 48] > whole[16 + 48] else whole[16 + 16]
     at = root * 4096 + 8  # what kind of page it is

@@ -1,16 +1,17 @@
 /*
- * Maintenance.Snapshot: the store's file as a stream, while writes go on.
+ * Maintenance.Snapshot: the store as a stream, while writes go on. A client gets upstream's bbolt
+ * file unless it asks for our own, so that upstream's tools can restore what they have saved.
  *
- *   COPYING (worker thread: a consistent copy into an unlinked temporary file)
- *     -> SENDING (pieces, as fast as the client takes them) -> SUM (SHA-256 of all before, as
- * upstream) -> done
+ *   working (another thread: a consistent copy into an unlinked temporary file)
+ *     -> sending (pieces, as fast as the client takes them) -> the SHA-256 of all before -> done
  *
  * The copy exists so that the engine's read transaction ends with it, however slowly the client
  * reads: an open one would keep the store from reusing pages.
  *
- * Where the disk has no room for a copy, and a backup is wanted most, the store's own file is sent
- * while that transaction stays open. Then the client has to keep taking, and gives way when writes
- * would be refused for it.
+ * Where the disk has no room for a copy, and a backup is wanted most, that transaction stays open:
+ * our own file is sent as it lies, and a bbolt file is made a chunk at a time, so that working and
+ * sending take turns. Then the client has to keep taking, and gives way when writes would be
+ * refused for it.
  *
  * Backup.Increment, which is ours, goes the same way with an increment in the place of the copy.
  */
@@ -18,7 +19,6 @@
 
 #include <fcntl.h>
 #include <openssl/evp.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -26,6 +26,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/store/db_root.h"
 #include "etcd/server/server.h"
+#include "etcd/snapshot/backup.h"
 #include "etcd/snapshot/snapshot.h"
 #include "increment.pb-c.h"
 #include "wire/pb/pb.h"
@@ -38,20 +39,34 @@
 #define STALLED_NS                                                                                 \
     (10 * NS_PER_S) /* a client that took nothing for so long gives way to a new one */
 
+enum format { FORMAT_BBOLT, FORMAT_NATIVE, FORMAT_INCREMENT };
+
+/* Where the bytes for the client come from. */
+enum source {
+    SOURCE_COPY,   /* fd */
+    SOURCE_STORE,  /* the store's own file, through the open view */
+    SOURCE_STREAM, /* chunk, which stream makes from the open view */
+};
+
 struct snapshot {
     struct list link;       /* in server_snapshots */
     struct grpc_call *call; /* NULL: gone */
     struct server *server;
+    enum format format;
+    int64_t since;            /* of an increment */
     struct commit_wait wait;  /* until a view shows what was acknowledged before the request */
     MDB_txn *view;            /* NULL: ended */
-    struct ticker ticker;     /* in its list while the store's own file is sent */
+    struct ticker ticker;     /* in its list while the view is open for sending */
     struct db_root_page root; /* what the view shows */
-    bool copying;             /* or waits to be; fd and size are the worker's */
-    bool direct;              /* from the store's own file; fd is not used */
-    atomic_bool gone;         /* the call, while copying */
-    int64_t since;            /* of an increment; 0: the whole store */
+    bool working;             /* or waits to; the fields from source to err are the worker's */
+    atomic_bool gone;         /* the call, while working */
+    enum source source;
     int fd;
-    uint64_t size, sent;
+    struct backup_stream *stream;
+    struct slice chunk; /* what is left of it to send */
+    uint64_t size;
+    struct err err;
+    uint64_t sent;
     EVP_MD_CTX *sum;
     uint64_t began_ns, moved_ns; /* moved: when the client last took something */
 };
@@ -61,6 +76,7 @@ struct snapshot_state {
 
 static void end_view(struct snapshot *sn)
 {
+    backup_stream_free(take_ptr(&sn->stream));
     if (sn->view)
         server_view_end(sn->server, sn->view);
     sn->view = NULL;
@@ -69,8 +85,7 @@ static void end_view(struct snapshot *sn)
 static void snapshot_free(struct snapshot *sn)
 {
     end_view(sn);
-    if (sn->direct)
-        list_del(&sn->ticker.link);
+    list_del(&sn->ticker.link);
     list_del(&sn->link);
     if (sn->fd >= 0)
         server_close_copy(sn->server, sn->fd);
@@ -78,36 +93,84 @@ static void snapshot_free(struct snapshot *sn)
     free(sn);
 }
 
+/* --- in another thread --- */
+
+static int write_bbolt(struct snapshot *sn)
+{
+    struct db *db = server_db(sn->server);
+    /* The size is known only at the end, and that of our own file is the best guess. */
+    int r = db_copy_fits(db, db_copy_bytes(&sn->root));
+
+    if (r == 0)
+        r = backup_write(db, sn->view, sn->fd, true, &sn->gone, &sn->size, &sn->err);
+    return r;
+}
+
+static int stream_bbolt(struct snapshot *sn)
+{
+    sn->source = SOURCE_STREAM;
+    return backup_stream_new(server_db(sn->server), sn->view, &sn->gone, &sn->stream, &sn->size,
+                             &sn->err);
+}
+
+static int write_native(struct snapshot *sn)
+{
+    sn->size = db_copy_bytes(&sn->root);
+    return db_copy(server_db(sn->server), &sn->root, sn->fd, &sn->gone);
+}
+
+static int stream_native(struct snapshot *sn)
+{
+    sn->source = SOURCE_STORE;
+    sn->size = db_copy_bytes(&sn->root);
+    return 0;
+}
+
 static int write_increment(struct snapshot *sn)
 {
-    struct err e = {0};
-    int r = snapshot_write(server_db(sn->server), sn->view, sn->since, sn->fd, &sn->gone, &sn->size,
-                           &e);
-
-    return r == -ENOSPC ? ERR_NO_SPACE : r; /* it cannot be sent without its file */
+    return snapshot_write(server_db(sn->server), sn->view, sn->since, sn->fd, &sn->gone, &sn->size,
+                          &sn->err);
 }
+
+static const struct {
+    const char *name;
+    int (*write)(struct snapshot *sn);  /* into fd */
+    int (*stream)(struct snapshot *sn); /* prepares to send without a copy; NULL: it cannot */
+} formats[] = {
+    [FORMAT_BBOLT] = {"bbolt", write_bbolt, stream_bbolt},
+    [FORMAT_NATIVE] = {"native", write_native, stream_native},
+    [FORMAT_INCREMENT] = {"increment", write_increment, NULL},
+};
 
 static int copy_run(void *arg)
 {
     struct snapshot *sn = arg;
-    struct stat st;
     cleanup_free char *path =
         xasprintf("%s/member/snap/copy.tmp.XXXXXX", server_conf(sn->server)->data_dir);
 
     if (atomic_load(&sn->gone))
         return ERR_STOPPED;
     sn->fd = mkostemp(path, O_CLOEXEC);
-    if (sn->fd < 0)
-        return -errno;
-    unlink(path);
-    if (sn->since)
-        return write_increment(sn);
-    int r = db_copy(server_db(sn->server), &sn->root, sn->fd, &sn->gone);
-    if (r == 0 && fstat(sn->fd, &st) < 0)
-        r = -errno;
-    sn->size = r == 0 ? (uint64_t)st.st_size : 0;
-    return r;
+    int r = sn->fd < 0 ? -errno : 0;
+    if (r == 0) {
+        unlink(path);
+        r = formats[sn->format].write(sn);
+    }
+    if (r != -ENOSPC && r != -EDQUOT)
+        return r;
+    if (sn->fd >= 0)
+        close(take_fd(&sn->fd));
+    return formats[sn->format].stream ? formats[sn->format].stream(sn) : ERR_NO_SPACE;
 }
+
+static int chunk_run(void *arg)
+{
+    struct snapshot *sn = arg;
+
+    return backup_stream_next(sn->stream, &sn->chunk);
+}
+
+/* --- on the loop --- */
 
 static int send_blob(struct snapshot *sn, const uint8_t *p, size_t n, uint64_t remaining)
 {
@@ -119,18 +182,29 @@ static int send_blob(struct snapshot *sn, const uint8_t *p, size_t n, uint64_t r
     return grpc_call_send(sn->call, &resp.base);
 }
 
-static int read_piece(const struct snapshot *sn, uint8_t *p, size_t n)
+static int read_piece(struct snapshot *sn, uint8_t *p, size_t n)
 {
-    if (sn->direct)
+    if (sn->source == SOURCE_STORE)
         return db_read_copy(server_db(sn->server), &sn->root, p, n, sn->sent);
+    if (sn->source == SOURCE_STREAM) {
+        memcpy(p, sn->chunk.p, n);
+        sn->chunk = slice_skip(sn->chunk, n);
+        return 0;
+    }
     ssize_t got = pread(sn->fd, p, n, (off_t)sn->sent);
     return got == (ssize_t)n ? 0 : got < 0 ? -errno : -EIO;
+}
+
+/* The bytes that can be sent without more work. */
+static uint64_t bytes_ready(const struct snapshot *sn)
+{
+    return sn->source == SOURCE_STREAM ? sn->chunk.n : sn->size - sn->sent;
 }
 
 static int send_piece(struct snapshot *sn)
 {
     uint8_t piece[SNAPSHOT_PIECE];
-    size_t n = MIN(sizeof piece, sn->size - sn->sent);
+    size_t n = MIN(sizeof piece, bytes_ready(sn));
     int r = read_piece(sn, piece, n);
 
     if (r < 0)
@@ -152,9 +226,12 @@ static void finish(struct snapshot *sn, int r)
         EVP_DigestFinal_ex(sn->sum, sum, NULL);
         r = send_blob(sn, sum, sizeof sum, 0);
     }
-    log_info("snapshot", r == 0 ? "sent database snapshot to client" : "failed to send a snapshot",
-             LOG_U64("total-bytes", sn->size),
-             LOG_U64("took-ms", (server_now_ns(sn->server) - sn->began_ns) / NS_PER_MS));
+    if (r == 0)
+        log_info("snapshot", "sent database snapshot to client", LOG_U64("total-bytes", sn->size),
+                 LOG_U64("took-ms", (server_now_ns(sn->server) - sn->began_ns) / NS_PER_MS));
+    else
+        log_info("snapshot", "failed to send a snapshot", LOG_U64("total-bytes", sn->size),
+                 LOG_STR("error", sn->err.msg[0] ? sn->err.msg : err_text(r)));
     snapshot_free(sn);
     if (r == ERR_NO_SPACE) /* the code's own text speaks of the quota */
         grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED,
@@ -166,14 +243,20 @@ static void finish(struct snapshot *sn, int r)
         grpc_call_finish(c, GRPC_OK, NULL);
 }
 
+static void work_after(void *arg, int result);
+
 static void snapshot_pump(struct snapshot *sn)
 {
     int r = 0;
 
-    while (r == 0 && sn->sent < sn->size && grpc_call_queued(sn->call) < SNAPSHOT_QUEUE_MAX)
+    while (r == 0 && bytes_ready(sn) > 0 && grpc_call_queued(sn->call) < SNAPSHOT_QUEUE_MAX)
         r = send_piece(sn);
-    if (r < 0 || sn->sent == sn->size)
+    if (r < 0 || sn->sent == sn->size) {
         finish(sn, r);
+    } else if (bytes_ready(sn) == 0) {
+        sn->working = true;
+        server_offload(sn->server, chunk_run, work_after, sn);
+    }
 }
 
 /* The open view costs others: it is not for a client that has stopped taking, nor while writes are
@@ -182,40 +265,45 @@ static void watch_direct(struct ticker *t)
 {
     struct snapshot *sn = container_of(t, struct snapshot, ticker);
 
+    if (sn->working)
+        return;
     if (server_disk_full(sn->server))
         finish(sn, ERR_NO_SPACE);
     else if (server_now_ns(sn->server) - sn->moved_ns >= STALLED_NS)
         finish(sn, ERR_TIMEOUT);
 }
 
-static void send_directly(struct snapshot *sn)
+static void work_after(void *arg, int result)
 {
-    log_info("snapshot", "no room on the disk for a copy; sending the store's own file",
-             LOG_U64("total-bytes", db_copy_bytes(&sn->root)));
-    sn->direct = true;
-    sn->size = db_copy_bytes(&sn->root);
-    sn->ticker.tick = watch_direct;
-    server_on_tick(sn->server, &sn->ticker);
-    snapshot_pump(sn);
+    struct snapshot *sn = arg;
+
+    sn->working = false;
+    sn->moved_ns = server_now_ns(sn->server);
+    if (result == 0 && sn->source != SOURCE_COPY && server_disk_full(sn->server))
+        result = ERR_NO_SPACE;
+    if (!sn->call)
+        snapshot_free(sn);
+    else if (result < 0)
+        finish(sn, result);
+    else
+        snapshot_pump(sn);
 }
 
 static void copy_after(void *arg, int result)
 {
     struct snapshot *sn = arg;
 
-    sn->copying = false;
-    sn->moved_ns = server_now_ns(sn->server);
-    if (result == -ENOSPC && sn->call && !server_disk_full(sn->server)) {
-        send_directly(sn);
-        return;
+    if (result == 0 && sn->call)
+        log_info("snapshot", "sending database snapshot to client",
+                 LOG_STR("format", formats[sn->format].name), LOG_U64("total-bytes", sn->size));
+    if (result < 0 || sn->source == SOURCE_COPY) {
+        end_view(sn);
+    } else {
+        log_info("snapshot", "no room on the disk for a copy; sending from the store's own file");
+        sn->ticker.tick = watch_direct;
+        server_on_tick(sn->server, &sn->ticker);
     }
-    end_view(sn);
-    if (!sn->call)
-        snapshot_free(sn);
-    else if (result < 0)
-        finish(sn, result == -ENOSPC ? ERR_NO_SPACE : result);
-    else
-        snapshot_pump(sn);
+    work_after(sn, result);
 }
 
 /* Room on the disk for one more copy: where there are too many, the one whose client has taken
@@ -228,7 +316,7 @@ static bool make_room(struct server *s)
     list_for_each (it, server_snapshots(s)) {
         struct snapshot *sn = container_of(it, struct snapshot, link);
         n++;
-        if (!sn->copying && (!idle || sn->moved_ns < idle->moved_ns))
+        if (!sn->working && (!idle || sn->moved_ns < idle->moved_ns))
             idle = sn;
     }
     if (n < COPIES_MAX)
@@ -262,7 +350,7 @@ static void on_committed(struct commit_wait *w)
         finish(sn, r);
 }
 
-static void begin(struct grpc_call *c, int64_t since)
+static void begin(struct grpc_call *c, enum format format, int64_t since)
 {
     struct server *s = grpc_call_app(c);
     struct snapshot_state *st = grpc_call_state(c);
@@ -275,19 +363,21 @@ static void begin(struct grpc_call *c, int64_t since)
     list_add_tail(server_snapshots(s), &sn->link);
     sn->call = c;
     sn->server = s;
+    sn->format = format;
     sn->since = since;
+    list_init(&sn->ticker.link);
     sn->fd = -1;
     sn->began_ns = server_now_ns(s);
     sn->sum = EVP_MD_CTX_new();
     sn->wait.done = on_committed;
-    sn->copying = true;
+    sn->working = true;
     st->snapshot = sn;
     server_when_committed(s, &sn->wait);
 }
 
 static void on_snapshot(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    begin(c, 0);
+    begin(c, ((const Steadpb__SnapshotRequest *)msg)->native ? FORMAT_NATIVE : FORMAT_BBOLT, 0);
 }
 
 static void on_increment(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
@@ -295,7 +385,7 @@ static void on_increment(struct grpc_call *c, const ProtobufCMessage *msg, struc
     int64_t since = ((const Steadpb__IncrementRequest *)msg)->since;
 
     if (since > 0)
-        begin(c, since);
+        begin(c, FORMAT_INCREMENT, since);
     else
         grpc_call_finish(c, GRPC_INVALID_ARGUMENT,
                          "etcdserver: since must be a revision from 1 on");
@@ -307,11 +397,11 @@ static void on_cancel(struct grpc_call *c)
 
     if (!st->snapshot)
         return;
-    if (!st->snapshot->copying) {
+    if (!st->snapshot->working) {
         snapshot_free(st->snapshot);
         return;
     }
-    st->snapshot->call = NULL; /* copy_after frees */
+    st->snapshot->call = NULL; /* work_after frees */
     atomic_store(&st->snapshot->gone, true);
 }
 
@@ -319,13 +409,13 @@ static void on_writable(struct grpc_call *c)
 {
     struct snapshot_state *st = grpc_call_state(c);
 
-    if (st->snapshot && !st->snapshot->copying)
+    if (st->snapshot && !st->snapshot->working)
         snapshot_pump(st->snapshot);
 }
 
 const struct grpc_method snapshot_methods[] = {
     {.path = "/etcdserverpb.Maintenance/Snapshot",
-     .request = &etcdserverpb__snapshot_request__descriptor,
+     .request = &steadpb__snapshot_request__descriptor,
      .server_streaming = true,
      .state_size = sizeof(struct snapshot_state),
      .on_message = on_snapshot,

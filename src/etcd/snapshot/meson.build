@@ -1,6 +1,6 @@
 # The store as upstream's database, both ways: what members send each other, and what etcdutl moves.
 lib_etcd_snapshot = static_library('etcd_snapshot',
-  'chain.c', 'install.c', 'members.c', 'snapshot.c', 'upstream_file.c', 'upstream_store.c', 'upstream_write.c', 'users.c', 'v2_rows.c',
+  'backup.c', 'chain.c', 'install.c', 'members.c', 'snapshot.c', 'upstream_file.c', 'upstream_store.c', 'upstream_write.c', 'users.c', 'v2_rows.c',
   include_directories: inc, dependencies: [dep_bbolt, dep_etcd_cluster, dep_etcd_apply])
 dep_etcd_snapshot = declare_dependency(link_with: lib_etcd_snapshot, dependencies: [dep_bbolt, dep_etcd_cluster, dep_etcd_apply])
 

@@ -8,6 +8,7 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/apply/records.h"
 #include "etcd/cluster/cluster.h"
+#include "etcd/snapshot/backup.h"
 #include "etcd/snapshot/snapshot.h"
 #include "etcd/snapshot/upstream_file.h"
 #include "etcd/snapshot/upstream_write.h"
@@ -347,6 +348,85 @@ static void users_and_roles_arrive_also_in_an_increment(void **state)
     store_free(&from);
 }
 
+/* --- backups --- */
+
+/* Fails unless the stream gives exactly the bytes of the file. */
+static void assert_stream_is_file(struct store *s, MDB_txn *view, int fd, uint64_t file_bytes)
+{
+    struct backup_stream *stream;
+    struct slice chunk;
+    uint64_t bytes;
+
+    assert_int_equal(backup_stream_new(s->db, view, NULL, &stream, &bytes, &s->e), 0);
+    assert_int_equal(bytes, file_bytes);
+    for (uint64_t at = 0; at < bytes; at += chunk.n) {
+        assert_int_equal(backup_stream_next(stream, &chunk), 0);
+        cleanup_free uint8_t *want = xmalloc(chunk.n);
+        assert_int_equal(pread(fd, want, chunk.n, (off_t)at), chunk.n);
+        assert_memory_equal(chunk.p, want, chunk.n);
+    }
+    backup_stream_free(stream);
+}
+
+static void a_backup_finishes_the_compaction_and_can_be_streamed(void **state)
+{
+    static const uint8_t large[400000];
+    struct store from, to;
+    cleanup_close int fd = new_file();
+    MDB_txn *view;
+    uint64_t bytes;
+    uint32_t hashes[2];
+    int64_t compacted, rev;
+
+    new_life(&from, 9, 2000);
+    for (int i = 0; i < 8; i++) /* several chunks */
+        store_put(&from, SLICE_LIT("large"), slice_of(large, sizeof large), 0);
+    assert_int_equal(mvcc_compact(from.m, 1200), 0);
+    assert_int_equal(mvcc_compact_step(from.m, 100), 1);
+    store_checkpoint(&from);
+    assert_int_equal(db_view_begin(from.db, &view), 0);
+    assert_int_equal(backup_write(from.db, view, fd, false, NULL, &bytes, &from.e), 0);
+    assert_stream_is_file(&from, view, fd, bytes);
+    assert_int_equal(mvcc_hash_kv(from.db, view, 0, &hashes[0], &compacted, &rev), 0);
+    db_view_end(from.db, view);
+
+    receive(&to, fd);
+    assert_int_equal(store_check(&to), 0);
+    assert_false(mvcc_compact_pending(to.m));
+    assert_int_equal(db_view_begin(to.db, &view), 0);
+    assert_int_equal(mvcc_hash_kv(to.db, view, 0, &hashes[1], &compacted, &rev), 0);
+    db_view_end(to.db, view);
+    assert_int_equal(hashes[1], hashes[0]);
+    assert_int_equal(compacted, 1200);
+    assert_int_equal(rev, mvcc_revision(from.m));
+    end_receive(&to);
+    store_free(&from);
+}
+
+static void a_stream_stops_when_its_client_is_gone(void **state)
+{
+    struct store from;
+    struct backup_stream *stream;
+    struct slice chunk;
+    atomic_bool gone = true;
+    MDB_txn *view;
+    uint64_t bytes;
+
+    new_life(&from, 1, 100);
+    store_checkpoint(&from);
+    assert_int_equal(db_view_begin(from.db, &view), 0);
+    assert_int_equal(backup_stream_new(from.db, view, &gone, &stream, &bytes, &from.e),
+                     ERR_STOPPED);
+    gone = false;
+    assert_int_equal(backup_stream_new(from.db, view, &gone, &stream, &bytes, &from.e), 0);
+    assert_int_equal(backup_stream_next(stream, &chunk), 0);
+    gone = true;
+    assert_int_equal(backup_stream_next(stream, &chunk), ERR_STOPPED);
+    backup_stream_free(stream);
+    db_view_end(from.db, view);
+    store_free(&from);
+}
+
 /* --- what is refused --- */
 
 static void what_is_no_database_is_refused(void **state)
@@ -373,6 +453,8 @@ int main(void)
         cmocka_unit_test(an_increment_gives_what_a_whole_snapshot_would),
         cmocka_unit_test(an_increment_that_does_not_fit_is_refused),
         cmocka_unit_test(users_and_roles_arrive_also_in_an_increment),
+        cmocka_unit_test(a_backup_finishes_the_compaction_and_can_be_streamed),
+        cmocka_unit_test(a_stream_stops_when_its_client_is_gone),
         cmocka_unit_test(what_is_no_database_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

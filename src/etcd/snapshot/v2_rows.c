@@ -2,22 +2,9 @@
 
 #include "etcd/store/rows.h"
 
-#define BUCKET         "v2"
 #define COMMIT_CHANGES 20000u     /* gathered in memory between two commits, */
 #define COMMIT_BYTES   (4u << 20) /* or so many bytes */
-
-int v2_rows_write(struct db *db, MDB_txn *view, struct bbolt_writer *w, struct err *e)
-{
-    struct table_reader r = rows_view_reader(db, view, e);
-    cleanup_rows_iter struct rows_iter it = {.r = &r};
-    int rc = rows_seek(&it, SLICE_EMPTY);
-
-    if (rc > 0)
-        bbolt_write_bucket(w, SLICE_LIT(BUCKET));
-    for (; rc > 0 && !w->failure; rc = rows_next(&it))
-        bbolt_write_pair(w, it.key, it.payload);
-    return rc < 0 ? rc : w->failure;
-}
+#define WRITER_TXID    1u         /* the transaction number of the files that we write */
 
 struct keeping {
     struct upstream *u;
@@ -43,5 +30,9 @@ static int keep_row(void *ctx, struct slice bucket, const struct bbolt_pair *pai
 
 int v2_rows_keep(struct upstream *u, struct upstream_store *s, struct err *e)
 {
-    return upstream_walk(u, BUCKET, keep_row, &(struct keeping){u, s, e});
+    /* Upstream's etcd carries the bucket of a restored backup along without using it, so the rows
+     * are obsolete in a file that bbolt has committed to. */
+    if (u->file.meta.txid > WRITER_TXID)
+        return 0;
+    return upstream_walk(u, V2_ROWS_BUCKET, keep_row, &(struct keeping){u, s, e});
 }

@@ -7,8 +7,8 @@
 
 #include "etcd/snapshot/upstream_store.h"
 
-/* Behind all other buckets. 0, ERR_STOPPED, or a failure of the view or the writer. */
-int v2_rows_write(struct db *db, MDB_txn *view, struct bbolt_writer *w, struct err *e);
+#define V2_ROWS_BUCKET "v2" /* It comes after all other buckets. */
+
 /* Into a store that has none, with commits on the way. 0, or a failure told in e. */
 int v2_rows_keep(struct upstream *u, struct upstream_store *s, struct err *e);
 

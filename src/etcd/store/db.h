@@ -125,10 +125,13 @@ int db_view_root(const struct db *db, MDB_txn *view, struct db_root_page *ret);
  * the copy any more. 0, ERR_STOPPED, ERR_NO_SPACE, or negated errno: -ENOSPC when writes would have
  * no room once all copies under way are written. */
 int db_copy(struct db *db, const struct db_root_page *root, int fd, const atomic_bool *gone);
+/* Whether another file of that many bytes leaves room for writes and for the copies under way: 0,
+ * -ENOSPC, or another negated errno. Any thread. */
+int db_copy_fits(struct db *db, uint64_t bytes);
 
-/* The same without a copy, while the view is open all the time: n bytes at offset `at`, a multiple
- * of DB_READ_STEP, of the file that db_copy would write. Asks the disk for what follows. 0, or a
- * negated errno. */
+/* The same as db_copy without a copy, while the view is open all the time: n bytes at offset `at`,
+ * a multiple of DB_READ_STEP, of the file that db_copy would write. Asks the disk for what follows.
+ * 0, or a negated errno. */
 #define DB_READ_STEP 4096u
 int db_read_copy(const struct db *db, const struct db_root_page *root, void *ret, size_t n,
                  uint64_t at);

@@ -54,6 +54,11 @@ static int copy_range(struct copy *c, uint64_t from, uint64_t to)
     return 0;
 }
 
+int db_copy_fits(struct db *db, uint64_t bytes)
+{
+    return db_has_free(db, atomic_load(&db->copying) + bytes + COPY_SPARE);
+}
+
 int db_copy(struct db *db, const struct db_root_page *root, int fd, const atomic_bool *gone)
 {
     uint64_t end = db_copy_bytes(root), first = 2ULL * root->page_bytes;
