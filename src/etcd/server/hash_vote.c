@@ -16,6 +16,11 @@ void hash_answer_read(int status, struct slice body, struct hash_answer *io)
         io->hash = (uint32_t)json_get_i64(v, "hash", 0);
         io->compact_rev = json_get_i64(v, "compact_revision", 0);
     }
+    const struct json *v2 = io->known ? json_get(v, "stead_v2") : NULL;
+    io->v2 = !v2 ? (struct v2_hash){0}
+                 : (struct v2_hash){.applied = (uint64_t)json_get_i64(v2, "applied", 0),
+                                    .index = (uint64_t)json_get_i64(v2, "index", 0),
+                                    .hash = (uint32_t)json_get_i64(v2, "hash", 0)};
     arena_deinit(&a);
 }
 
@@ -33,22 +38,52 @@ static size_t like(const struct hash_answer *all, size_t n, size_t i)
     return same;
 }
 
+static size_t v2_differences(const struct hash_answer *all, size_t n, size_t i)
+{
+    size_t others = 0;
+
+    for (size_t k = 0; k < n; k++)
+        others += v2_hash_compare(&all[i].v2, &all[k].v2) == V2_HASHES_DIFFERENT;
+    return others;
+}
+
+static bool v2_is_of_majority(const struct hash_answer *all, size_t n, size_t i)
+{
+    size_t same = 0;
+
+    for (size_t k = 0; k < n; k++)
+        same += v2_hash_compare(&all[i].v2, &all[k].v2) == V2_HASHES_SAME;
+    return same > n / 2;
+}
+
+/* Whether its tree differs from one that a majority has. */
+static bool v2_is_outvoted(const struct hash_answer *all, size_t n, size_t i)
+{
+    for (size_t k = 0; k < n; k++)
+        if (v2_hash_compare(&all[i].v2, &all[k].v2) == V2_HASHES_DIFFERENT &&
+            v2_is_of_majority(all, n, k))
+            return true;
+    return false;
+}
+
 size_t hash_vote(const struct hash_answer *all, size_t n, int64_t newest, uint64_t *ret_wrong,
                  bool *ret_complete)
 {
     size_t compared = 0, wrong = 0, first = like(all, n, 0);
-    bool majority = false;
+    bool majority = false, v2_differs = false, v2_decided = false;
 
     for (size_t i = 0; i < n; i++) {
         compared += comparable(all, i);
         majority |= comparable(all, i) && like(all, n, i) > n / 2;
+        v2_differs |= v2_differences(all, n, i) > 0;
+        v2_decided |= v2_is_outvoted(all, n, i);
     }
     *ret_complete = compared == n;
-    if (first < compared && !majority)
+    if ((first < compared && !majority) || (v2_differs && !v2_decided))
         ret_wrong[wrong++] = 0;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && wrong < n; i++)
         if ((majority && comparable(all, i) && like(all, n, i) <= n / 2) ||
-            (all[i].known && all[i].revision > newest))
+            (all[i].known && all[i].revision > newest) || v2_is_outvoted(all, n, i))
             ret_wrong[wrong++] = all[i].id;
-    return MIN(wrong, n);
+    return wrong;
 }

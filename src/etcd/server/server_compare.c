@@ -1,11 +1,12 @@
 /* The leader compares its data with the other members': at the revisions where compactions ended,
  * for which all keep a hash, and on request at the newest one. Who differs is told by the CORRUPT
- * alarm, which stops writes on all members. */
+ * alarm, which stops writes on all members. The v2 API's tree is compared as it is at that time. */
 #include "etcd/server/server_internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "etcd/server/server_hash.h"
 
 #define ASK_MS 30000 /* a member may have to read all its data for an answer */
 
@@ -101,8 +102,9 @@ static void ask_others(struct hash_round *r)
     r->answers[0] = (struct hash_answer){.id = s->member_id,
                                          .known = true,
                                          .hash = r->hash.hash,
-                                         .compact_rev = r->hash.compact_rev};
-    snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}", r->hash.rev);
+                                         .compact_rev = r->hash.compact_rev,
+                                         .v2 = r->answers[0].v2};
+    snprintf(body, sizeof body, "{\"revision\":%" PRId64 ",\"stead_v2\":true}", r->hash.rev);
     for (size_t i = 0; i < s->cluster.n; i++) {
         uint64_t id = s->cluster.members[i].id;
         if (id == s->member_id || r->n == ARRAY_LEN(r->answers))
@@ -117,15 +119,17 @@ static void ask_others(struct hash_round *r)
         end_round(r);
 }
 
-static void on_ours(void *ctx, int code, const struct mvcc_hash *hash)
+static void on_ours(void *ctx, int code, const struct mvcc_hash *hash, const struct v2_hash *v2)
 {
     struct hash_round *r = ctx;
     struct server *s = container_of(r, struct server, hash_round);
 
     r->running = false;
-    if (code < 0 || s->stopping || !server_leads(s))
+    if ((code < 0 && !r->compaction) || s->stopping || !server_leads(s))
         return;
-    r->hash = *hash;
+    if (!r->compaction) /* The hash of a compaction was kept. */
+        r->hash = *hash;
+    r->answers[0].v2 = *v2;
     ask_others(r);
 }
 
@@ -148,11 +152,11 @@ void server_compare_maybe(struct server *s, uint64_t now_ns)
     if (due(&s->compare_at_ns, s->conf->corrupt_check_ns, now_ns)) {
         r->compaction = false;
         r->running = true;
-        server_hash(s, 0, on_ours, r);
+        server_hash_with_v2(s, 0, on_ours, r);
     } else if (due(&s->compare_compacted_at_ns,
                    s->conf->compact_check ? s->conf->compact_check_ns : 0, now_ns) &&
                next_compaction(r, INT64_MAX)) {
-        r->compaction = true;
-        ask_others(r);
+        r->compaction = r->running = true;
+        server_hash_with_v2(s, r->hash.rev, on_ours, r);
     }
 }

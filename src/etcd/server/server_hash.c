@@ -1,23 +1,42 @@
 /* HashKV at a revision, for clients and other members: the one kept of a compaction, or made of a
- * view in another thread. */
+ * view in another thread. Members of ours also get a hash of the v2 API's tree. */
+#include "etcd/server/server_hash.h"
+
 #include "etcd/server/server_internal.h"
+#include "etcd/store/mvcc_view.h"
 
 struct hash_ask {
     struct server *server;
     struct commit_wait wait;
     MDB_txn *view; /* NULL: there is nothing to read */
+    bool reads_keys, reads_v2;
     int code;
     struct mvcc_hash hash;
-    hash_done *done; /* NULL: gone */
+    struct v2_hash v2;
+    hash_done *done; /* One of the two is set, or neither after a cancel. */
+    hashes_done *done_with_v2;
     void *ctx;
 };
+
+/* Damage leaves the hash unknown. The store's own check finds and reports it. */
+static void hash_v2(struct hash_ask *a)
+{
+    struct err e = {0};
+    struct table_reader rows = rows_view_reader(a->server->db, a->view, &e);
+    struct mvcc_view_state state;
+
+    if (mvcc_view_state(a->server->db, a->view, &state, &e) == 0)
+        (void)v2_hash_make(&rows, state.applied_index, &a->v2);
+}
 
 static int ask_run(void *arg)
 {
     struct hash_ask *a = arg;
     struct mvcc_hash *h = &a->hash;
 
-    return a->view
+    if (a->view && a->reads_v2)
+        hash_v2(a);
+    return a->view && a->reads_keys
                ? mvcc_hash_kv(a->server->db, a->view, h->rev, &h->hash, &h->compact_rev, &h->rev)
                : a->code;
 }
@@ -30,6 +49,8 @@ static void ask_after(void *arg, int result)
         server_view_end(a->server, a->view);
     if (a->done)
         a->done(a->ctx, result, &a->hash);
+    else if (a->done_with_v2)
+        a->done_with_v2(a->ctx, result, &a->hash, &a->v2);
     free(a);
 }
 
@@ -37,30 +58,46 @@ static void on_committed(struct commit_wait *w)
 {
     struct hash_ask *a = container_of(w, struct hash_ask, wait);
     struct server *s = a->server;
+    int r = s->stopping ? ERR_STOPPED : server_view_begin(s, &a->view);
 
-    a->code = s->stopping ? ERR_STOPPED : server_view_begin(s, &a->view);
+    if (a->reads_keys)
+        a->code = r;
     server_offload(s, ask_run, ask_after, a);
 }
 
-struct hash_ask *server_hash(struct server *s, int64_t rev, hash_done *done, void *ctx)
+static struct hash_ask *start(struct server *s, int64_t rev, struct hash_ask wish)
 {
-    struct hash_ask *a = xcalloc(1, sizeof *a);
+    struct hash_ask *a = xmalloc(sizeof *a);
 
-    *a = (struct hash_ask){
-        .server = s, .wait.done = on_committed, .hash.rev = rev, .done = done, .ctx = ctx};
+    *a = wish;
+    a->server = s;
+    a->wait.done = on_committed;
+    a->hash.rev = rev;
     if (rev > mvcc_revision(s->mvcc))
         a->code = ERR_FUTURE_REV;
     else if (rev > 0 && rev < mvcc_compact_revision(s->mvcc))
         a->code = ERR_COMPACTED;
-    else if (!mvcc_hash_kept(s->mvcc, rev, &a->hash)) {
+    else
+        a->reads_keys = !mvcc_hash_kept(s->mvcc, rev, &a->hash);
+    if (a->reads_keys || a->reads_v2)
         server_when_committed(s, &a->wait);
-        return a;
-    }
-    server_offload_short(s, ask_run, ask_after, a);
+    else
+        server_offload_short(s, ask_run, ask_after, a);
     return a;
+}
+
+struct hash_ask *server_hash(struct server *s, int64_t rev, hash_done *done, void *ctx)
+{
+    return start(s, rev, (struct hash_ask){.done = done, .ctx = ctx});
+}
+
+struct hash_ask *server_hash_with_v2(struct server *s, int64_t rev, hashes_done *done, void *ctx)
+{
+    return start(s, rev, (struct hash_ask){.reads_v2 = true, .done_with_v2 = done, .ctx = ctx});
 }
 
 void server_hash_cancel(struct hash_ask *a)
 {
     a->done = NULL;
+    a->done_with_v2 = NULL;
 }

@@ -15,6 +15,7 @@
 
 #include "base/backoff.h"
 #include "base/log.h"
+#include "etcd/server/server_hash.h"
 
 /* So long messages wait for a first result: a member that cannot give one is not shut out. */
 #define HOLD_NS (3 * NS_PER_S)
@@ -24,6 +25,9 @@
 #define ASK_LONG_MS       (10 * 60 * 1000) /* for a hash of gigabytes; a lost stream ends it sooner */
 #define PAUSE_MIN_NS      (200 * NS_PER_MS)
 #define PAUSE_MAX_NS      (600 * NS_PER_S) /* a round may make both members read all their data */
+/* The v2 API's trees can be compared only between two writes. Rounds are repeated for that alone
+ * until their pause has grown to this, since each of them hashes all other keys too. */
+#define V2_PAUSE_MAX_NS (10 * NS_PER_S)
 /* Rounds in a row that must find a difference: a compaction during one can feign it. */
 #define DIFFERENCES_NEEDED 2
 
@@ -203,20 +207,26 @@ static void compare_hashes(struct history_check *c)
 {
     if (c->question || c->hashing || c->server->stopping)
         return;
-    if (!c->ours.rev || !c->answer.known || c->answer.compact_rev != c->ours.compact_rev)
+    enum v2_comparison v2 = v2_hash_compare(&c->ours_v2, &c->answer.v2);
+    if (v2 == V2_HASHES_DIFFERENT)
+        end_different(c, "their keys of the v2 API differ");
+    else if (!c->ours.rev || !c->answer.known || c->answer.compact_rev != c->ours.compact_rev)
         end_without_evidence(c);
     else if (c->answer.hash != c->ours.hash)
         end_different(c, "their hashes of one revision differ");
+    else if (v2 == V2_HASHES_APART && (c->differences || c->pause_ns < V2_PAUSE_MAX_NS))
+        end_without_evidence(c);
     else
         end_equal(c);
 }
 
-static void on_our_hash(void *ctx, int code, const struct mvcc_hash *hash)
+static void on_our_hash(void *ctx, int code, const struct mvcc_hash *hash, const struct v2_hash *v2)
 {
     struct history_check *c = ctx;
 
     c->hashing = NULL;
     c->ours = code < 0 ? (struct mvcc_hash){0} : *hash;
+    c->ours_v2 = *v2;
     compare_hashes(c);
 }
 
@@ -233,10 +243,12 @@ static void ask(struct history_check *c, const char *path, const char *field, in
                 void (*done)(void *ctx, int status, struct slice body))
 {
     struct server *s = c->server;
-    bool slow = strcmp(path, HASH_PATH) == 0 && server_store_bytes(s) > SMALL_STORE_BYTES;
+    bool for_hash = strcmp(path, HASH_PATH) == 0;
+    bool slow = for_hash && server_store_bytes(s) > SMALL_STORE_BYTES;
     char body[64];
 
-    snprintf(body, sizeof body, "{\"%s\":%" PRId64 "}", field, value);
+    snprintf(body, sizeof body, "{\"%s\":%" PRId64 "%s}", field, value,
+             for_hash ? ",\"stead_v2\":true" : "");
     c->question = s->network->ask(s->peers, c->id, "GET", path, slice_str(body),
                                   slow ? ASK_LONG_MS : ASK_MS, done, c);
     if (!c->question)
@@ -252,7 +264,7 @@ static void ask_hashes(struct history_check *c)
         end_without_evidence(c);
         return;
     }
-    c->hashing = server_hash(s, rev, on_our_hash, c);
+    c->hashing = server_hash_with_v2(s, rev, on_our_hash, c);
     ask(c, HASH_PATH, "revision", rev, on_their_hash);
 }
 

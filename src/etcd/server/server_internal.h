@@ -95,6 +95,7 @@ struct history_check {
     struct position theirs;
     struct hash_answer answer;
     struct mvcc_hash ours; /* rev 0: it could not be made */
+    struct v2_hash ours_v2;
 };
 struct history_checks {
     uint64_t start; /* the applied index at our start */

@@ -47,10 +47,59 @@ static void the_majority_decides_whose_data_are_wrong(void **state)
     }
 }
 
+static void trees_of_v2_are_compared_only_at_one_point(void **state)
+{
+    static const struct {
+        struct v2_hash a, b;
+        enum v2_comparison result;
+    } rows[] = {
+        {{9, 5, 1}, {9, 5, 1}, V2_HASHES_SAME},       {{9, 5, 1}, {12, 5, 1}, V2_HASHES_SAME},
+        {{9, 0, 0}, {12, 0, 0}, V2_HASHES_SAME},      {{9, 5, 0}, {9, 0, 0}, V2_HASHES_SAME},
+        {{9, 5, 1}, {12, 6, 2}, V2_HASHES_APART},     {{9, 0, 0}, {12, 6, 2}, V2_HASHES_APART},
+        {{9, 5, 1}, {12, 5, 2}, V2_HASHES_DIFFERENT}, {{9, 5, 1}, {9, 6, 1}, V2_HASHES_DIFFERENT},
+        {{9, 6, 1}, {12, 5, 1}, V2_HASHES_DIFFERENT}, {{9, 5, 1}, {9, 0, 0}, V2_HASHES_DIFFERENT},
+        {{9, 5, 1}, {0}, V2_HASHES_MISSING},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (v2_hash_compare(&rows[i].a, &rows[i].b) != rows[i].result ||
+            v2_hash_compare(&rows[i].b, &rows[i].a) != rows[i].result)
+            fail_msg("row %zu", i);
+}
+
+/* A letter is the hash of a tree; '-' is a member without one, and '>' has applied a later write.
+ */
+static void members_without_a_hash_of_v2_are_never_judged_by_it(void **state)
+{
+    static const struct {
+        const char *trees;
+        size_t n;
+        uint64_t wrong;
+    } rows[] = {{"aaa", 0},    {"aa-", 0},    {"a--", 0},    {"-aa", 0},    {"aa>", 0},
+                {"aab", 1, 3}, {"baa", 1, 1}, {"ab-", 1, 0}, {"abc", 1, 0}, {"a-aab", 1, 5}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct hash_answer all[5];
+        uint64_t wrong[5] = {0};
+        size_t n = strlen(rows[i].trees);
+        bool complete;
+        read_members("aaaaa", all);
+        for (size_t k = 0; k < n; k++) {
+            uint8_t tree = (uint8_t)rows[i].trees[k];
+            if (tree != '-')
+                all[k].v2 = (struct v2_hash){9u + (tree == '>'), 5u + (tree == '>'), tree};
+        }
+        if (hash_vote(all, n, 10, wrong, &complete) != rows[i].n || wrong[0] != rows[i].wrong)
+            fail_msg("%s", rows[i].trees);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_majority_decides_whose_data_are_wrong),
+        cmocka_unit_test(trees_of_v2_are_compared_only_at_one_point),
+        cmocka_unit_test(members_without_a_hash_of_v2_are_never_judged_by_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

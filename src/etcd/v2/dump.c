@@ -7,9 +7,10 @@
 
 #define NEVER          "0001-01-01T00:00:00Z"
 #define HUB            "\"WatcherHub\":"
-#define NODE_BYTES_MAX (1u << 30) /* far above the largest request */
-#define COMMIT_CHANGES 4000u      /* gathered in memory between two commits, */
-#define COMMIT_BYTES   (4u << 20) /* or so many bytes */
+#define USED           "\"SteadUsed\"" /* Upstream ignores names that it does not know. */
+#define NODE_BYTES_MAX (1u << 30)      /* far above the largest request */
+#define COMMIT_CHANGES 4000u           /* gathered in memory between two commits, */
+#define COMMIT_BYTES   (4u << 20)      /* or so many bytes */
 
 /* --- writing --- */
 
@@ -88,6 +89,8 @@ int v2_dump_write(const struct table_reader *r, struct slice cluster, struct buf
         rc = dump_below(r, &d, SLICE_EMPTY);
     empty_history(&d.t, s.index);
     v2_text_number(&d.t, ",\"CurrentIndex\":", s.index);
+    if (s.used) /* An empty tree does not show it, and it decides how the next write counts. */
+        v2_text_raw(&d.t, "," USED ":1");
     v2_text_raw(&d.t, ",\"CurrentVersion\":2}");
     return rc < 0 ? rc : d.t.failure;
 }
@@ -210,6 +213,7 @@ static int take_member(struct loading *x, struct slice name)
 {
     if (x->depth == 1) {
         x->in_root = slice_eq_str(name, "\"Root\"");
+        x->tree.s.used |= slice_eq_str(name, USED);
         if (!slice_eq_str(name, "\"CurrentIndex\""))
             return 0;
         x->has_index = true;

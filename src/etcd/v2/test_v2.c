@@ -1,6 +1,7 @@
 /* What cannot be seen from outside. tests/etcd/test_v2.py holds the answers against upstream's. */
 #include "base/clock.h"
 #include "etcd/v2/dump.h"
+#include "etcd/v2/hash.h"
 #include "etcd/v2/v2_fixture.h"
 
 static struct store s;
@@ -163,6 +164,66 @@ static void a_dump_gives_the_same_tree(void **state)
     store_free(&to);
 }
 
+static void a_dump_of_an_empty_tree_says_whether_it_was_used(void **state)
+{
+    for (int used = 0; used <= 1; used++) {
+        cleanup_buf struct buf dump = {.max = 1u << 20};
+        struct store from, to;
+        struct v2_state after;
+        struct v2_tree t;
+        store_new(&from);
+        store_new(&to);
+        assert_true(v2_begin(&t, from.m) >= 0);
+        t.s.used = used;
+        assert_int_equal(v2_end(&t), 0);
+        assert_int_equal(v2_dump_write(&t.r, SLICE_LIT("{\"Path\":\"/0\",\"Children\":{}}"), &dump),
+                         0);
+        assert_int_equal(v2_dump_read(buf_slice(&dump), to.db, to.m, NULL, NULL, &to.e), 0);
+        struct table_reader r = rows_reader(to.m);
+        assert_int_equal(v2_state_read(&r, &after), 0);
+        assert_int_equal(after.used, used);
+        store_free(&from);
+        store_free(&to);
+    }
+}
+
+static uint32_t hash_of(struct store *x)
+{
+    struct table_reader r = rows_reader(x->m);
+    struct v2_hash h;
+
+    assert_int_equal(v2_hash_make(&r, 1, &h), 0);
+    return h.hash;
+}
+
+static void the_hash_follows_each_change_and_survives_a_dump(void **state)
+{
+    static const char *const changes[] = {
+        "PUT /a/b/k?value=1", "PUT /a/b/k?value=1", "PUT /a/_hidden?value=%ff%c3",
+        "PUT /a/b?dir=true&prevExist=true&ttl=9", "DELETE /a/b?recursive=true"};
+    cleanup_buf struct buf dump = {.max = 1u << 20};
+    struct store from, to;
+
+    store_new(&from);
+    store_new(&to);
+    for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+        uint32_t before = hash_of(&from);
+        v2_ask(&from, changes[i]);
+        assert_int_not_equal(hash_of(&from), before);
+    }
+    uint32_t without_users = hash_of(&from);
+    v2_do(&from, &(struct v2_request){.path = SLICE_LIT("/2/enabled"), .value = SLICE_LIT("true")});
+    assert_int_not_equal(hash_of(&from), without_users);
+    v2_ask(&from, "PUT /%fe?value=1");
+    v2_ask(&from, "PUT /%ff?value=2");
+    struct table_reader r = rows_reader(from.m);
+    assert_int_equal(v2_dump_write(&r, SLICE_LIT("{\"Path\":\"/0\",\"Children\":{}}"), &dump), 0);
+    assert_int_equal(v2_dump_read(buf_slice(&dump), to.db, to.m, NULL, NULL, &to.e), 0);
+    assert_int_equal(hash_of(&to), hash_of(&from));
+    store_free(&from);
+    store_free(&to);
+}
+
 static void a_lost_or_spoilt_row_is_found(void **state)
 {
     struct table_reader r;
@@ -195,6 +256,8 @@ int main(void)
         T(one_entry_expires_only_so_many),
         T(the_history_is_bounded_in_events_and_bytes),
         T(a_dump_gives_the_same_tree),
+        T(a_dump_of_an_empty_tree_says_whether_it_was_used),
+        T(the_hash_follows_each_change_and_survives_a_dump),
         T(a_lost_or_spoilt_row_is_found),
     };
 
