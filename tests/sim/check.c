@@ -19,15 +19,33 @@ static void check_leader(struct node *n, const struct raft_status *st)
     *t = (struct term){n->id, st->commit};
 }
 
+static void check_v2(struct node *n, uint64_t index, struct v2_hash *known)
+{
+    struct table_reader r = rows_reader(n->server->mvcc);
+    struct v2_hash now;
+
+    if (v2_hash_make(&r, index, &now) < 0)
+        life_fail(n->life, "%s cannot read its v2 tree", n->name);
+    if (known->applied && (known->hash != now.hash || known->index != now.index))
+        life_fail(n->life,
+                  "after entry %" PRIu64 ", %s has another v2 tree than was seen there before",
+                  index, n->name);
+    *known = now;
+    n->checked_start = n->start;
+    n->checked_index = index;
+}
+
 /* Equal logs make equal stores. */
 static void check_state(struct node *n)
 {
     struct life *l = n->life;
     const struct cluster *c = server_cluster(n->server);
+    const struct auth *auth = server_auth(n->server);
     struct state now = {.revision = mvcc_revision(n->server->mvcc)};
     uint64_t index;
 
     mvcc_applied(n->server->mvcc, &index, &now.term);
+    now.users = (auth_revision(auth) << 32) + 2 * auth_bytes(auth) + auth_enabled(auth);
     for (size_t i = 0; i < c->n; i++)
         now.members = 31 * now.members + c->members[i].id + c->members[i].is_learner;
     l->states = grown(l->states, &l->states_cap, index, sizeof *l->states);
@@ -39,10 +57,13 @@ static void check_state(struct node *n)
     const char *other = known->revision != now.revision ? "another revision"
                         : known->term != now.term       ? "another term"
                         : known->members != now.members ? "other members"
+                        : known->users != now.users     ? "other users or roles"
                                                         : NULL;
     if (other)
         life_fail(l, "after entry %" PRIu64 ", %s has %s than was seen there before", index,
                   n->name, other);
+    if (l->weather.v2 && (n->checked_start != n->start || n->checked_index != index))
+        check_v2(n, index, &known->v2);
 }
 
 void check_node(struct node *n)
@@ -114,7 +135,10 @@ static bool is_equal(struct node *n, uint64_t newest, bool must)
         life_fail(l, "%s has applied %" PRIu64 " of %" PRIu64 " entries", n->name, index, newest);
     if (must && lease_count(n->server->leases))
         life_fail(l, "%s keeps leases that nobody renews", n->name);
-    return node_runs(n) && index == newest && !lease_count(n->server->leases);
+    if (must && v2_tree_expiring(n))
+        life_fail(l, "%s keeps nodes of the v2 API that have expired", n->name);
+    return node_runs(n) && index == newest && !lease_count(n->server->leases) &&
+           !v2_tree_expiring(n);
 }
 
 bool check_equal(struct life *l, bool must)
@@ -136,6 +160,7 @@ bool check_equal(struct life *l, bool must)
         if (!must)
             continue;
         disk_use(n->disk);
+        full_disks_check(n);
         server_checkpoint_now(n->server);
         disk_use(NULL);
         check_hash(n);

@@ -29,6 +29,24 @@ static struct ProtobufCBinaryData bytes_of(const char *text)
     return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
 }
 
+static bool is_v2(const struct life *l, const struct linear_op *op)
+{
+    return op->key >= l->nkeys;
+}
+
+static struct slice v2_path(uint32_t key, char ret[32])
+{
+    snprintf(ret, 32, V2_KEYS "/keys/%u", key);
+    return slice_str(ret);
+}
+
+int propose_as_root(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                    const ProtobufCMessage *msg, proposal_done *done, void *ctx)
+{
+    return server_propose_as(s, &(struct auth_who){AUTH_ROOT, UINT64_MAX}, what, msg, done, ctx,
+                             NULL);
+}
+
 /* --- answers --- */
 
 /* What a member said, on its way to the client. */
@@ -56,7 +74,8 @@ static void on_reply(struct life *l, struct event *e)
             op->value = r->value;
         c->done_calm += l->calm && op->kind != LINEAR_GET;
         l->counts->operations++;
-        if (op->kind != LINEAR_GET && r->done) {
+        l->counts->v2_writes += op->kind != LINEAR_GET && is_v2(l, op);
+        if (op->kind != LINEAR_GET && r->done && !is_v2(l, op)) {
             l->acks = grown(l->acks, &l->acks_cap, l->nacks, sizeof *l->acks);
             l->acks[l->nacks++] = (struct ack){r->rev, op->key, op->value};
         }
@@ -117,15 +136,38 @@ static void on_written(void *ctx, int code, const ProtobufCMessage *response)
     answer(a, r);
 }
 
+static void on_written_v2(void *ctx, int code, const ProtobufCMessage *response)
+{
+    struct asking *a = ctx;
+
+    answer(a, (struct reply){.code = code,
+                             .done = code == 0 && !server_v2_outcome(a->node->server)->error});
+}
+
+static uint32_t read_v2(const struct asking *a, uint32_t key)
+{
+    struct table_reader rows = rows_reader(server_mvcc(a->node->server));
+    struct v2_found found;
+    char path[32];
+    int r = v2_find(&rows, v2_path(key, path), &found);
+
+    if (r < 0)
+        life_fail(a->life, "%s cannot read: %s", a->node->name, err_text(r));
+    return r ? LINEAR_NOTHING : read_value(found.node.value);
+}
+
 static void on_read(struct read_wait *w, int code)
 {
     struct asking *a = container_of(w, struct asking, wait);
+    const struct linear_op *op = &a->life->history[a->number - 1];
     struct reply r = {.code = code};
     struct mvcc_kv kv;
     char key[16];
 
-    if (code == 0) {
-        key_text(a->life->history[a->number - 1].key, key);
+    if (code == 0 && is_v2(a->life, op)) {
+        r.value = read_v2(a, op->key);
+    } else if (code == 0) {
+        key_text(op->key, key);
         int found = mvcc_get(server_mvcc(a->node->server), slice_str(key), 0, &kv);
         if (found == 0)
             r.value = read_value(kv.value);
@@ -146,7 +188,7 @@ static int put(struct server *s, const struct linear_op *op, struct asking *a)
     snprintf(value, sizeof value, "%u", op->value);
     m.key = bytes_of(key);
     m.value = bytes_of(value);
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_PUT, &m.base, on_written, a, NULL);
+    return propose_as_root(s, STEADPB__RAFT_REQUEST__REQUEST_PUT, &m.base, on_written, a);
 }
 
 static int delete(struct server *s, const struct linear_op *op, struct asking *a)
@@ -156,8 +198,7 @@ static int delete(struct server *s, const struct linear_op *op, struct asking *a
 
     key_text(op->key, key);
     m.key = bytes_of(key);
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &m.base, on_written,
-                              a, NULL);
+    return propose_as_root(s, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &m.base, on_written, a);
 }
 
 static int cas(struct server *s, const struct linear_op *op, struct asking *a)
@@ -187,7 +228,23 @@ static int cas(struct server *s, const struct linear_op *op, struct asking *a)
     m.n_compare = m.n_success = 1;
     m.compare = &compares;
     m.success = &thens;
-    return server_propose_msg(s, STEADPB__RAFT_REQUEST__REQUEST_TXN, &m.base, on_written, a, NULL);
+    return propose_as_root(s, STEADPB__RAFT_REQUEST__REQUEST_TXN, &m.base, on_written, a);
+}
+
+static int write_v2(struct server *s, const struct linear_op *op, struct asking *a)
+{
+    char path[32], value[16], old[16];
+    struct v2_request r = {.method = op->kind == LINEAR_DELETE ? V2_DELETE : V2_PUT,
+                           .path = v2_path(op->key, path)};
+
+    snprintf(value, sizeof value, "%u", op->value);
+    snprintf(old, sizeof old, "%u", op->old);
+    if (op->kind != LINEAR_DELETE)
+        r.value = slice_str(value);
+    r.has_prev_exist = op->kind == LINEAR_CAS && op->old == LINEAR_NOTHING;
+    if (op->kind == LINEAR_CAS && op->old != LINEAR_NOTHING)
+        r.prev_value = slice_str(old);
+    return v2_propose(s, &r, on_written_v2, a);
 }
 
 static int get(struct server *s, const struct linear_op *op, struct asking *a)
@@ -207,7 +264,8 @@ static void on_question(struct life *l, struct event *e)
     const struct linear_op op = l->history[e->b - 1];
 
     *a = (struct asking){.life = l, .client = e->a, .number = e->b, .node = e->node};
-    int r = ways[op.kind](e->node->server, &op, a);
+    int r = (is_v2(l, &op) && op.kind != LINEAR_GET ? write_v2 : ways[op.kind])(e->node->server,
+                                                                                &op, a);
     if (r < 0)
         answer(a, (struct reply){.code = r});
     server_turn(e->node->server);
@@ -258,8 +316,8 @@ void clients_sweep(struct life *l, struct node *n)
                                                        .id = l->nhistory};
     m.key = bytes_of("key");
     m.range_end = bytes_of("kez");
-    if (server_propose_msg(n->server, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &m.base,
-                           on_swept, s, NULL) < 0)
+    if (propose_as_root(n->server, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &m.base, on_swept,
+                        s) < 0)
         free(s);
 }
 
@@ -294,7 +352,7 @@ static void on_next(struct life *l, struct event *e)
     struct linear_op *op = &l->history[l->nhistory++];
     *op = (struct linear_op){.kind = kinds[rng_below(&l->rng, ARRAY_LEN(kinds))],
                              .client = c->name,
-                             .key = (uint32_t)rng_below(&l->rng, l->nkeys),
+                             .key = (uint32_t)rng_below(&l->rng, l->nkeys + l->nkeys_v2),
                              .begin = l->now,
                              .end = LINEAR_NEVER,
                              .id = l->nhistory};
@@ -321,6 +379,7 @@ void clients_start(struct life *l)
 {
     l->nclients = between(l, 2, CLIENTS_MAX);
     l->nkeys = between(l, 1, 6);
+    l->nkeys_v2 = l->weather.v2 ? between(l, 1, 3) : 0;
     for (size_t i = 0; i < l->nclients; i++) {
         l->clients[i].name = (uint32_t)++l->numbers;
         next_operation(l, i, between(l, 0, 1000) * NS_PER_MS);

@@ -30,6 +30,7 @@ struct image {
     ino_t file;
     size_t n;
     uint8_t *bytes;
+    uint64_t reserved_end; /* up to which the disk has promised room */
 };
 
 static struct disk *current;
@@ -155,11 +156,10 @@ static struct image *image_of(struct disk *d, ino_t file)
     return i;
 }
 
-static void keep_image(struct disk *d, int fd)
+static struct image *image_for(struct disk *d, int fd)
 {
     ino_t file = disk_file_of(fd);
     struct image *i = image_of(d, file);
-    struct stat st;
 
     if (!i) {
         i = xcalloc(1, sizeof *i);
@@ -167,6 +167,14 @@ static void keep_image(struct disk *d, int fd)
         i->next = d->images;
         d->images = i;
     }
+    return i;
+}
+
+static void keep_image(struct disk *d, int fd)
+{
+    struct image *i = image_for(d, fd);
+    struct stat st;
+
     fstat(fd, &st);
     i->n = (size_t)st.st_size;
     i->bytes = xrealloc(i->bytes, i->n + 1);
@@ -184,10 +192,27 @@ static int sync_file(int fd)
     return 0;
 }
 
-static int reserve(void)
+/* A full disk still confirms the room that it has promised before. */
+static int reserve(int fd, uint64_t end)
 {
+    struct image *i = current ? image_for(current, fd) : NULL;
+
+    if (!i || end <= i->reserved_end)
+        return 0;
     errno = ENOSPC;
-    return current && current->full ? -1 : 0;
+    if (current->full)
+        return -1;
+    i->reserved_end = end;
+    return 0;
+}
+
+uint64_t disk_store_room(struct disk *d)
+{
+    cleanup_free char *path = xasprintf("%s/member/snap/db", d->node->dir);
+    struct stat st;
+    const struct image *i = stat(path, &st) == 0 ? image_of(d, st.st_ino) : NULL;
+
+    return i ? i->reserved_end - MIN(i->reserved_end, (uint64_t)st.st_size) : 0;
 }
 
 int fdatasync(int fd)
@@ -207,7 +232,7 @@ int syncfs(int fd)
 
 int fallocate(int fd, int mode, off_t offset, off_t len)
 {
-    return reserve();
+    return reserve(fd, (uint64_t)(offset + len));
 }
 
 /* --- after a power cut --- */

@@ -150,6 +150,9 @@ static void draw_weather(struct life *l)
                           .copies_on_write = chance(l, 500)};
     /* Who removes members while another one is lost may be left without a majority. */
     w->replace = !w->change && chance(l, 400) ? between(l, 1, 20) : 0;
+    w->stays_full = chance(l, 300);
+    w->users = chance(l, 250);
+    w->v2 = chance(l, 400);
 }
 
 static void set_cut(struct life *l, size_t from, size_t to, bool cut)
@@ -221,7 +224,7 @@ static void storm(struct life *l)
         n->paused_until = l->now + between(l, 50, 8000) * NS_PER_MS;
         life_trace(l, "%s is paused", n->name);
     }
-    if (chance(l, n->disk->full ? w->heal : w->full)) {
+    if (chance(l, !n->disk->full ? w->full : w->stays_full ? 0 : w->heal)) {
         n->disk->full = !n->disk->full;
         life_trace(l, "the disk of %s is %s", n->name,
                    n->disk->full ? "full" : "not full any more");
@@ -313,6 +316,9 @@ void life_run(struct life *l, uint64_t seconds)
     clients_start(l);
     leases_start(l);
     watchers_start(l);
+    users_start(l);
+    v2_tree_start(l);
+    full_disks_start(l);
     run_until(l, seconds * NS_PER_S);
     clear_up(l);
     wait_for_progress(l);

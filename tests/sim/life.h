@@ -23,9 +23,10 @@
 #include "etcd/wal/wal_internal.h"
 #include "linear.h"
 
-#define NODES_MAX   7
-#define CLIENTS_MAX 8
-#define SIM_MS      NS_PER_MS
+#define NODES_MAX    7
+#define CLIENTS_MAX  8
+#define SIM_MS       NS_PER_MS
+#define SIM_EPOCH_NS (1700000000ULL * NS_PER_S) /* No wall clock starts before this. */
 
 struct life;
 struct node;
@@ -64,8 +65,10 @@ struct node {
     char *dir; /* of this start */
     char *name, *url;
     unsigned start;
-    bool member; /* of the cluster, so it has a machine */
-    bool joins;  /* it was added to a running cluster */
+    unsigned checked_start; /* check.c: in this start its state was compared */
+    uint64_t checked_index; /* after this entry */
+    bool member;            /* of the cluster, so it has a machine */
+    bool joins;             /* it was added to a running cluster */
     bool up, left;
     bool doomed; /* its removal was asked for, and may come about at any time */
     bool lost;   /* with its disk, for good */
@@ -102,13 +105,16 @@ struct weather {
     unsigned think_ms;     /* of clients between two operations, at most */
     unsigned segment_bytes;
     bool copies_on_write; /* a full disk refuses writes to room that was reserved */
+    bool stays_full;      /* a full disk stays so until the faults end */
+    bool users;           /* authentication is switched on */
+    bool v2;              /* clients use the v2 API too */
 };
 
 /* What has happened, in all processes together. */
 struct counts {
     atomic_uint_least64_t operations, unanswered, elections, crashes, torn, snapshots, changes,
-        applied, compactions, transfers, watched, names, renewals, replaced,
-        sum; /* sum: of what all lives drew */
+        applied, compactions, transfers, watched, names, renewals, replaced, revoked, v2_writes,
+        refused, sum; /* sum: of what all lives drew */
 };
 
 struct life {
@@ -141,7 +147,7 @@ struct life {
         uint32_t name;  /* a new one after each operation without an answer */
         size_t done_calm;
     } clients[CLIENTS_MAX];
-    size_t nclients, nkeys;
+    size_t nclients, nkeys, nkeys_v2; /* Keys of the v2 API have the numbers from nkeys on. */
     struct linear_op *history;
     size_t nhistory, history_cap;
     struct ack {
@@ -149,6 +155,13 @@ struct life {
         uint32_t key, value;
     } *acks;
     size_t nacks, acks_cap;
+
+    struct users *users; /* users.c */
+
+    /* full_disks.c: the numbers of its keys */
+    uint64_t filler; /* written last */
+    uint64_t *refused;
+    size_t nrefused, refused_cap;
 
     /* leases.c */
     struct held_lease {
@@ -179,7 +192,8 @@ struct life {
     size_t terms_cap;
     struct state {
         int64_t revision; /* 0: nobody was seen there */
-        uint64_t term, members;
+        uint64_t term, members, users;
+        struct v2_hash v2;
     } *states; /* by applied index */
     size_t nstates, states_cap;
     struct hash {
@@ -254,6 +268,8 @@ void disk_use(struct disk *d);
 /* What is left of the file behind fd after a power cut, to the new file `to` on the disk next. */
 void disk_copy_file(struct disk *d, struct disk *next, int fd, const char *to);
 ino_t disk_file_of(int fd);
+/* The bytes that the disk has reserved for the store beyond the end of its file. */
+uint64_t disk_store_room(struct disk *d);
 void disk_free(struct disk *d);
 
 /* disk_names.c */
@@ -271,7 +287,19 @@ void stream_close(struct stream *s);
 /* The member stops in order: connections end before it. */
 void streams_leave(const struct node *n);
 
+/* users.c, v2_tree.c and full_disks.c do nothing in a life whose weather lacks their subject. */
+void users_start(struct life *l);
+void v2_tree_start(struct life *l);
+/* As server_v2_propose, if the member takes writes of the v2 API. */
+int v2_propose(struct server *s, const struct v2_request *r, proposal_done *done, void *ctx);
+size_t v2_tree_expiring(struct node *n); /* the nodes that have a time to live */
+void full_disks_start(struct life *l);
+void full_disks_check(struct node *n); /* at the end */
+
 /* clients.c */
+/* As server_propose_as for root, whom no change of users makes log in again. */
+int propose_as_root(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                    const ProtobufCMessage *msg, proposal_done *done, void *ctx);
 void clients_start(struct life *l);
 /* Deletes all keys at once, as one of them. */
 void clients_sweep(struct life *l, struct node *n);

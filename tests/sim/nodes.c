@@ -70,7 +70,7 @@ void node_init(struct life *l, size_t place)
     n->name = xasprintf("m%u", ++l->addresses);
     n->url = xasprintf("http://%s:2380", n->name);
     n->dir = xasprintf("%s/%s.0", l->dir, n->name);
-    n->wall_ns = 1700000000ULL * NS_PER_S + between(l, 0, 1000 * NS_PER_S);
+    n->wall_ns = SIM_EPOCH_NS + between(l, 0, (l->weather.v2 ? 2 : 1000) * NS_PER_S);
     n->disk = disk_new(n);
 }
 

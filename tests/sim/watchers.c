@@ -98,7 +98,8 @@ static void on_look(struct life *l, struct event *e)
 
 void watchers_start(struct life *l)
 {
-    size_t n = rng_below(&l->rng, ARRAY_LEN(l->watchers) + 1);
+    /* These clients do not log in. */
+    size_t n = l->weather.users ? 0 : rng_below(&l->rng, ARRAY_LEN(l->watchers) + 1);
 
     for (size_t i = 0; i < n; i++) {
         l->watchers[i].seen = 1; /* a new store's revision, which nothing happened at */
