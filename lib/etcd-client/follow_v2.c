@@ -1,6 +1,11 @@
 #include "etcd-client/follow_v2.h"
 
+#include <poll.h>
+
+#include "base/clock.h"
 #include "etcd-client/v2.h"
+
+#define POLL_NS NS_PER_S /* between reads of trees that cannot be watched */
 
 struct tree {
     char *root;      /* "/a/b"; "" for everything */
@@ -146,12 +151,30 @@ static bool take_change(struct follow_v2 *f, const struct v2_answer *change)
     return any;
 }
 
+/* A user may have the right to each tree, but none to the directory that holds them all. Then the
+ * trees are read at intervals, and such a read also tells if a tree itself is denied. */
+static int wait_to_read_again(struct follow_v2 *f, uint64_t deadline_ns, int wake_fd)
+{
+    const uint64_t now = clock_mono_ns(&clock_system);
+    const uint64_t left_ns = deadline_ns > now ? deadline_ns - now : 0;
+    struct pollfd p = {.fd = wake_fd, .events = POLLIN};
+
+    if (poll(&p, 1, (int)(MIN(left_ns, POLL_NS) / NS_PER_MS + 1)) > 0)
+        return -EINTR;
+    if (left_ns < POLL_NS)
+        return ERR_DEADLINE;
+    start_over(f);
+    return 0;
+}
+
 int follow_v2_watch(struct follow_v2 *f, uint64_t deadline_ns, int wake_fd, struct err *e)
 {
     struct v2_answer change;
 
     do {
         int r = v2_watch(f->c, f->folder, f->next, deadline_ns, wake_fd, &change, e);
+        if (r == ERR_PERMISSION_DENIED)
+            return wait_to_read_again(f, deadline_ns, wake_fd);
         if (r == ERR_DEADLINE || r == -EINTR)
             return r;
         if (r < 0 || change.outcome != V2_DONE) {

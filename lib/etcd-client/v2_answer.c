@@ -29,8 +29,11 @@ static int refusal(int status, const struct json *body, struct err *e)
     if (status == 404 && !why.n)
         return err_say(e, ERR_UNIMPLEMENTED,
                        "this etcd has no v2 API (upstream's has it up to 3.5, with --enable-v2)");
-    return err_say(e, status >= 500 ? ERR_UNAVAILABLE : ERR_CONFIG, "status %d%s%.*s", status,
-                   why.n ? ": " : "", (int)why.n, why.n ? (const char *)why.p : "");
+    const int code = status >= 500   ? ERR_UNAVAILABLE
+                     : status == 401 ? ERR_PERMISSION_DENIED
+                                     : ERR_CONFIG;
+    return err_say(e, code, "status %d%s%.*s", status, why.n ? ": " : "", (int)why.n,
+                   why.n ? (const char *)why.p : "");
 }
 
 int v2_reply_read(struct arena *a, const struct v2_response *response, struct v2_reply *ret,

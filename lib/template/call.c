@@ -102,6 +102,8 @@ static int fit(struct exec *x, struct slice type, struct value *v)
         return 0;
     if (v->kind != VALUE_NONE)
         v->boxed = false;
+    if (v->is_number && slice_eq_str(type, "string")) /* Go refuses this, to nobody's benefit. */
+        v->is_number = false;
     if (slice_eq_str(type, VALUE_ANY) || slice_eq_str(type, value_type(*v, is)) ||
         is_list_of(type, *v))
         return 0;

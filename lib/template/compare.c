@@ -24,9 +24,19 @@ static bool is_whole(enum value_basic b)
     return b == BASIC_INT || b == BASIC_UINT;
 }
 
+/* A json.Number compares as a string, and with a number as a number, which Go would refuse. */
+static void align(struct value *a, struct value *b)
+{
+    if (a->kind != VALUE_STR || b->kind != VALUE_STR) {
+        *a = value_numeric(*a);
+        *b = value_numeric(*b);
+    }
+}
+
 /* Whether a == b, in *ret. */
 static int equal(struct template_call *c, struct value a, struct value b, bool *ret)
 {
+    align(&a, &b);
     enum value_basic is = value_basic(a), other = value_basic(b);
 
     if (is_whole(is) && is_whole(other)) {
@@ -51,6 +61,7 @@ static int equal(struct template_call *c, struct value a, struct value b, bool *
 static int order(struct template_call *c, int *ret, bool *ret_ordered)
 {
     struct value a = c->args[0], b = c->args[1];
+    align(&a, &b);
     enum value_basic is = value_basic(a), other = value_basic(b);
 
     *ret_ordered = true;

@@ -51,6 +51,24 @@ static const struct template_func *find_method(const struct value_type *type, st
     return NULL;
 }
 
+/* The methods of json.Number. 0: done; 1: it has no such method. */
+static int number_method(struct exec *x, struct value number, struct slice name, struct value *ret)
+{
+    const struct value v = value_numeric(value_unboxed(number));
+
+    if (slice_eq_str(name, "String"))
+        *ret = value_str(number.s);
+    else if (slice_eq_str(name, "Float64"))
+        *ret = value_float(v.kind == VALUE_FLOAT ? v.f : (double)v.i);
+    else if (!slice_eq_str(name, "Int64"))
+        return 1;
+    else if (v.kind == VALUE_FLOAT)
+        return exec_fail(x, ERR_CONFIG, "error calling Int64: the number is no int64");
+    else
+        *ret = v;
+    return 0;
+}
+
 /* receiver.name, called with args if it is a method. node: the whole chain. */
 static int eval_field(struct exec *x, struct value dot, struct value receiver, struct slice name,
                       const struct node *node, struct exec_args args, struct value *ret)
@@ -69,6 +87,11 @@ static int eval_field(struct exec *x, struct value dot, struct value receiver, s
     }
     if (receiver.kind == VALUE_MAP)
         return map_member(x, receiver.map, name, args, ret);
+    if (receiver.is_number && !has_args(args)) {
+        int r = number_method(x, receiver, name, ret);
+        if (r <= 0)
+            return r;
+    }
     if (receiver.kind == VALUE_STRUCT) {
         const struct template_func *f = find_method(receiver.st->type, name);
         const struct value *v = value_field(receiver.st, name);

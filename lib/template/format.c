@@ -222,6 +222,8 @@ static void print_holder(struct printer *p, struct value v)
 
 void printer_value(struct printer *p, struct value v)
 {
+    if (v.is_number && p->v.letter < 0x80 && strchr("bdeEfFgGo", (int)p->v.letter))
+        v = value_numeric(v); /* Go would print its complaint about the verb. */
     switch (value_basic(v)) {
     case BASIC_BOOL:
         if (p->v.letter == 't' || p->v.letter == 'v')

@@ -128,12 +128,18 @@ int text_base64_encode(struct template_call *c, struct slice s)
 
 int text_base64_decode(struct template_call *c, struct slice s)
 {
+    uint8_t *joined = arena_alloc(c->arena, s.n);
     uint8_t *out = arena_alloc(c->arena, base64_decoded_max(s.n));
-    size_t n;
+    size_t n = 0;
 
-    if (!out)
+    if (!joined || !out)
         return -ENOBUFS;
-    if (base64_decode(s, out, &n) < 0)
+    for (size_t i = 0; i < s.n; i++)
+        if (s.p[i] != '\r' && s.p[i] != '\n')
+            joined[n++] = s.p[i];
+    /* Go wants the padding and the standard alphabet, but ignores the unused bits. */
+    if (n % 4 || memchr(joined, '-', n) || memchr(joined, '_', n) ||
+        base64_decode_any(slice_of(joined, n), out, &n) < 0)
         return template_fail(c, ERR_CONFIG, "illegal base64 data");
     c->ret = value_str(slice_of(out, n));
     return 0;

@@ -17,6 +17,7 @@ int text_lower(struct template_call *c, struct slice s);
 int text_replace(struct template_call *c, struct slice s, struct slice old, struct slice new,
                  int64_t n);
 int text_base64_encode(struct template_call *c, struct slice s);
+/* Line ends are skipped. */
 int text_base64_decode(struct template_call *c, struct slice s);
 
 /* The tree of a JSON text, in the arena. */

@@ -1,5 +1,6 @@
 #include "template/value.h"
 
+#include "base/gotext.h"
 #include "wire/json/json.h"
 
 static const char *const kind_names[] = {
@@ -91,6 +92,15 @@ const struct value *value_map_get(const struct value_map *m, struct slice key)
     return found ? &m->members[at].value : NULL;
 }
 
+void value_map_remove(struct value_map *m, struct slice key)
+{
+    bool found;
+    size_t at = place_of(m, key, &found);
+
+    if (found)
+        memmove(m->members + at, m->members + at + 1, (--m->n - at) * sizeof *m->members);
+}
+
 const struct value *value_field(const struct value_struct *s, struct slice name)
 {
     for (size_t i = 0; s->type->fields && s->type->fields[i]; i++)
@@ -136,6 +146,8 @@ const char *value_type(struct value v, char out[VALUE_TYPE_MAX])
 {
     if (v.boxed)
         return VALUE_ANY;
+    if (v.is_number)
+        return "json.Number";
     if (v.kind == VALUE_LIST && v.list->name)
         return v.list->name;
     if (v.kind == VALUE_LIST)
@@ -155,7 +167,22 @@ struct value value_zero(const char *type)
     return value_nil();
 }
 
-static int list_from_json(struct arena *a, struct json *j, struct value *ret)
+struct value value_numeric(struct value v)
+{
+    if (!v.is_number)
+        return v;
+    cleanup_free char *text = xasprintf("%.*s", (int)v.s.n, (const char *)v.s.p);
+    struct value number = {.kind = VALUE_INT64, .boxed = v.boxed};
+    if (go_parse_int(text, 10, &number.i, NULL) < 0) {
+        number.kind = VALUE_FLOAT;
+        number.f = strtod(text, NULL);
+    }
+    return number;
+}
+
+static int from_json(struct arena *a, struct json *j, bool exact, struct value *ret);
+
+static int list_from_json(struct arena *a, struct json *j, bool exact, struct value *ret)
 {
     struct value_list *l = value_list_new(a, VALUE_ANY, j->n);
     size_t i = 0;
@@ -163,7 +190,7 @@ static int list_from_json(struct arena *a, struct json *j, struct value *ret)
     if (!l)
         return -ENOBUFS;
     json_each (it, j) {
-        int r = value_from_json(a, it, &l->items[i]);
+        int r = from_json(a, it, exact, &l->items[i]);
         if (r < 0)
             return r;
         l->items[i++].boxed = true;
@@ -172,7 +199,7 @@ static int list_from_json(struct arena *a, struct json *j, struct value *ret)
     return 0;
 }
 
-static int map_from_json(struct arena *a, struct json *j, struct value *ret)
+static int map_from_json(struct arena *a, struct json *j, bool exact, struct value *ret)
 {
     struct value_map *m = value_map_new(a, VALUE_ANY);
 
@@ -181,7 +208,7 @@ static int map_from_json(struct arena *a, struct json *j, struct value *ret)
     json_sort(j);
     json_each (it, j) {
         struct value v;
-        int r = value_from_json(a, it, &v);
+        int r = from_json(a, it, exact, &v);
         if (r == 0)
             r = value_map_set(a, m, it->key, value_boxed(v));
         if (r < 0)
@@ -191,7 +218,7 @@ static int map_from_json(struct arena *a, struct json *j, struct value *ret)
     return 0;
 }
 
-int value_from_json(struct arena *a, struct json *j, struct value *ret)
+static int from_json(struct arena *a, struct json *j, bool exact, struct value *ret)
 {
     switch (j->kind) {
     case JSON_BOOL:
@@ -201,20 +228,31 @@ int value_from_json(struct arena *a, struct json *j, struct value *ret)
         const char *text = arena_dup(a, j->text.p, j->text.n);
         if (!text)
             return -ENOBUFS;
-        *ret = value_float(strtod(text, NULL));
+        *ret = exact ? value_cstr(text) : value_float(strtod(text, NULL));
+        ret->is_number = exact;
         return 0;
     }
     case JSON_STR:
         *ret = value_str(j->text);
         return 0;
     case JSON_ARR:
-        return list_from_json(a, j, ret);
+        return list_from_json(a, j, exact, ret);
     case JSON_OBJ:
-        return map_from_json(a, j, ret);
+        return map_from_json(a, j, exact, ret);
     case JSON_NULL:
     case JSON_RAW:
         break;
     }
     *ret = value_nil();
     return 0;
+}
+
+int value_from_json(struct arena *a, struct json *j, struct value *ret)
+{
+    return from_json(a, j, false, ret);
+}
+
+int value_from_json_exact(struct arena *a, struct json *j, struct value *ret)
+{
+    return from_json(a, j, true, ret);
 }

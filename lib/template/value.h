@@ -44,6 +44,7 @@ struct value {
     /* Errors may quote it: it stands in the template, or is the name of a key. Any other value may
      * be a secret or made of one. Lists, maps and structs are never public, their items may be. */
     bool is_public;
+    bool is_number; /* A string of the type json.Number: the digits of a number in JSON. */
     union {
         bool truth;
         int64_t i;
@@ -173,5 +174,13 @@ struct value value_zero(const char *type);
  * The texts stay where they are. 0 or -ENOBUFS. */
 struct json;
 int value_from_json(struct arena *a, struct json *j, struct value *ret);
+/* The same with numbers as json.Number, which is how Vault's client reads a secret. */
+int value_from_json_exact(struct arena *a, struct json *j, struct value *ret);
+/* Returns a json.Number as an int64 if it is one, or else as a float64; any other value as it is.
+ * Go refuses a json.Number where it expects a number, and this is what is used there instead. */
+struct value value_numeric(struct value v);
+
+/* Removes the key, if it is there. */
+void value_map_remove(struct value_map *m, struct slice key);
 
 #endif

@@ -236,6 +236,7 @@ static int put(struct yaml_writer *w, struct value v, int deep)
         return ERR_LIMIT;
     if (yaml_writer_failed(w))
         return -ENOBUFS;
+    v = value_numeric(v);
     if (v.kind == VALUE_LIST)
         return put_list(w, v.list, deep);
     if (v.kind == VALUE_MAP)

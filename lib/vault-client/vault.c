@@ -11,6 +11,7 @@
 #define JWT_PATH     "/var/run/secrets/kubernetes.io/serviceaccount/token"
 #define MOUNTS_PATH  "sys/internal/ui/mounts/"
 #define JWT_MAX      (64u * 1024)
+#define LEASE_MAX_S  (100LL * 365 * 86400) /* so that nanoseconds fit */
 #define LOGIN_AGE_NS (60 * NS_PER_S) /* a younger token that is refused lacks a right, not time */
 
 struct vault {
@@ -20,6 +21,7 @@ struct vault {
 
     bool logs_in; /* by itself, when its token is refused */
     uint64_t login_ns;
+    uint64_t renew_ns, end_ns; /* when such a token is next renewed, and when it ends; 0: never */
 };
 
 static void forget_token(struct vault *v)
@@ -292,13 +294,62 @@ int vault_new(const struct vault_conf *c, struct vault **ret, struct err *e)
     return make(c, 0, ret, e);
 }
 
+static void plan_renewal(struct vault *v, int64_t lease_s)
+{
+    const uint64_t now = clock_mono_ns(&clock_system);
+    const uint64_t left_ns = (uint64_t)MIN(MAX(lease_s, 0), LEASE_MAX_S) * NS_PER_S;
+
+    v->renew_ns = left_ns ? now + left_ns / 3 : 0;
+    v->end_ns = left_ns ? now + left_ns : 0;
+}
+
+static int log_in_again(struct vault *v, struct err *e)
+{
+    int64_t lease_s;
+    int r = vault_log_in(v, &v->conf, &lease_s, e);
+
+    if (r == 0)
+        plan_renewal(v, lease_s);
+    return r;
+}
+
+/* A token that is not renewed is replaced when it is refused. */
+static void renew_if_due(struct vault *v, struct arena *a)
+{
+    const struct vault_request rq = {"PUT", "auth/token/renew-self", .body = json_obj(a)};
+    struct json *response;
+
+    if (!v->renew_ns || clock_mono_ns(&clock_system) < v->renew_ns)
+        return;
+    int r = exchange(v, a, &rq, &(unsigned){0}, &response, NULL);
+    const int64_t lease_s =
+        r == 0 ? json_get_i64(json_get(response, "auth"), "lease_duration", 0) : 0;
+    if (lease_s > 0)
+        plan_renewal(v, lease_s);
+    else if (r != ERR_UNAVAILABLE)
+        v->renew_ns = 0;
+}
+
+/* Whether a refusal may mean that the token has ended, and not that it lacks a right. */
+static bool may_have_ended(struct vault *v, struct arena *a)
+{
+    const struct vault_request rq = {"GET", "auth/token/lookup-self"};
+    const uint64_t now = clock_mono_ns(&clock_system);
+    struct json *response;
+
+    /* Vault rounds the time of a token to seconds. */
+    const bool is_due = v->end_ns && now + NS_PER_S >= v->end_ns;
+    return (is_due || now - v->login_ns > LOGIN_AGE_NS) &&
+           exchange(v, a, &rq, &(unsigned){0}, &response, NULL) == ERR_NOT_TRUSTED;
+}
+
 int vault_open(const struct vault_conf *c, struct vault **ret, struct err *e)
 {
     int r = make(c, RETRIES, ret, e);
 
     if (r < 0)
         return r;
-    r = vault_log_in(*ret, c, &(int64_t){0}, e);
+    r = log_in_again(*ret, e);
     if (r < 0)
         vault_close(take_ptr(ret));
     else
@@ -319,12 +370,11 @@ void vault_close(struct vault *v)
 static int send_or_log_in(struct vault *v, struct arena *a, const struct vault_request *rq,
                           unsigned *ret_status, struct json **ret, struct err *e)
 {
+    renew_if_due(v, a);
     int r = exchange(v, a, rq, ret_status, ret, e);
 
-    /* The token may have run out. */
-    bool old = clock_mono_ns(&clock_system) - v->login_ns > LOGIN_AGE_NS;
-    if (r == ERR_NOT_TRUSTED && old && v->logs_in && !rq->header &&
-        vault_log_in(v, &v->conf, &(int64_t){0}, e) == 0)
+    if (r == ERR_NOT_TRUSTED && v->logs_in && !rq->header && may_have_ended(v, a) &&
+        log_in_again(v, e) == 0)
         r = exchange(v, a, rq, ret_status, ret, e);
     return r;
 }
@@ -387,6 +437,21 @@ int vault_find_mount(struct vault *v, struct arena *a, const char *path, const c
     *ret = vault_mount_of(slice_str(path), json_get_str(data, "path"),
                           slice_eq_str(json_get_str(json_get(data, "options"), "version"), "2"));
     return 0;
+}
+
+void vault_check_login(struct vault *v)
+{
+    struct json *response;
+    struct arena a;
+    struct err e;
+
+    arena_init(&a, LOGIN_MAX);
+    renew_if_due(v, &a);
+    if (v->logs_in && exchange(v, &a, &(struct vault_request){"GET", "auth/token/lookup-self"},
+                               &(unsigned){0}, &response, NULL) == ERR_NOT_TRUSTED)
+        log_in_again(v, &e);
+    arena_reset_wipe(&a);
+    arena_deinit(&a);
 }
 
 bool vault_token_is_valid(struct vault *v, struct arena *a, const char *path)

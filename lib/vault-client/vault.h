@@ -27,8 +27,9 @@ struct vault_conf {
 };
 
 struct vault;
-/* Logs in, and does so again when a token is refused. Asks three times before it gives up. 0,
- * ERR_CONFIG, or what kept it from that. */
+/* Logs in, renews that token before a request once a third of its time has passed, and logs in
+ * again when it has ended. Asks three times before it gives up. 0, ERR_CONFIG, or what kept it from
+ * that. */
 int vault_open(const struct vault_conf *c, struct vault **ret, struct err *e);
 /* For who looks after the token and after failures without help: has no token yet, and asks
  * everything once. 0 or ERR_USAGE (the address). */
@@ -78,6 +79,9 @@ int vault_list(struct vault *v, struct arena *a, const char *path, const char *l
 int vault_find_mount(struct vault *v, struct arena *a, const char *path, const char *label,
                      struct vault_mount *ret, struct err *e);
 
+/* Logs in again unless Vault confirms the token of vault_open's login. If that fails, the old token
+ * stays, and the next request reports what is wrong. */
+void vault_check_login(struct vault *v);
 /* Whether Vault confirms that the token is valid. path: one that it has some right to. */
 bool vault_token_is_valid(struct vault *v, struct arena *a, const char *path);
 

@@ -40,7 +40,8 @@ static int load(struct confd *c, struct err *e)
 {
     size_t n = 0;
 
-    source_close(take_ptr(&c->source));
+    if (!source_reset(c->source))
+        source_close(take_ptr(&c->source));
     arena_reset(&c->arena);
     int r = resource_load_all(&c->arena, &c->conf, &c->all, &c->nbad, e);
     if (r < 0)
@@ -79,7 +80,9 @@ static int fetch(struct confd *c, struct err *e)
 
     if (c->nwishes == 0 && !c->all)
         return 0;
-    if (!c->source)
+    if (c->source)
+        source_set_wishes(c->source, c->wishes, c->nwishes);
+    else
         r = source_open(&c->conf, c->wishes, c->nwishes, changed, c, &c->source, e);
     return r < 0 ? r : source_wait(c->source, UINT64_MAX, c->signals, e);
 }

@@ -65,6 +65,25 @@ void source_close(struct source *s)
     free(s);
 }
 
+bool source_reset(struct source *s)
+{
+    if (!s || !s->ops->reset)
+        return false;
+    s->ops->reset(s->state);
+    keys_deinit(&s->keys);
+    keys_deinit(&s->failures);
+    *s = (struct source){
+        .ops = s->ops, .state = s->state, .conf = s->conf, .changed = s->changed, .ctx = s->ctx};
+    return true;
+}
+
+void source_set_wishes(struct source *s, const struct slice *wishes, size_t n)
+{
+    assert(!s->is_tried);
+    s->wishes = wishes;
+    s->n = n;
+}
+
 bool source_can_watch(const struct source *s)
 {
     return s->ops->wait != NULL;

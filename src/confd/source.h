@@ -16,6 +16,11 @@ int source_open(const struct conf *c, const struct slice *wishes, size_t n,
                 void (*changed)(void *ctx, struct slice key), void *ctx, struct source **ret,
                 struct err *e);
 void source_close(struct source *s);
+/* Forgets the keys and the wishes, but keeps the login to Vault: a secret id may work only once.
+ * Returns false for NULL and for the other backends, which have to be opened again. */
+bool source_reset(struct source *s);
+/* Gives a source that was reset its new wishes, as in source_open. */
+void source_set_wishes(struct source *s, const struct slice *wishes, size_t n);
 
 /* Waits for the next change; the first call for the first read. 0; ERR_DEADLINE after timeout_ns
  * (UINT64_MAX: never); -EINTR: wake_fd is readable; other failures are told once each, and the next
@@ -26,7 +31,7 @@ bool source_can_watch(const struct source *s);
 /* Whether its keys have been read. Before that no file may be made of them. s may be NULL. */
 bool source_is_read(const struct source *s);
 
-/* With Vault and etcd's v3 API, a wish that is refused is no failure of source_wait, whose later
+/* With Vault and etcd, a wish that is refused is no failure of source_wait, whose later
  * calls try it again. */
 bool source_has_failures(const struct source *s);
 /* Whether the keys of these wishes are known. 0, or ERR_UNAVAILABLE with the backend's reason. */

@@ -39,13 +39,20 @@ static struct client_conf client_of(const struct conf *c)
     };
 }
 
-static int open_v2(struct source *s, void **ret, struct err *e)
+static int follow_ranges(struct source *s, const struct slice *wishes, size_t n,
+                         struct follow **ret, struct err *e)
 {
     const struct client_conf conf = client_of(s->conf);
-    struct follow *follow = NULL;
-    int r = follow_new_v2(&conf, s->wishes, s->n, s->changed, s->ctx, &follow, e);
+    struct follow_range *ranges = xcalloc(n + 1, sizeof *ranges);
+    struct buf *ends = xcalloc(n + 1, sizeof *ends);
 
-    *ret = follow;
+    for (size_t i = 0; i < n; i++)
+        ranges[i] = range_of(wishes[i], &ends[i]);
+    int r = follow_new(&conf, ranges, n, s->changed, s->ctx, ret, e);
+    for (size_t i = 0; i < n; i++)
+        buf_deinit(&ends[i]);
+    free(ends);
+    free(ranges);
     return r;
 }
 
@@ -54,19 +61,15 @@ static int follow_wishes(struct source *s, const struct slice *wishes, size_t n,
                          const struct keys *denied, struct follow **ret, struct err *e)
 {
     const struct client_conf conf = client_of(s->conf);
-    struct follow_range *ranges = xcalloc(n + 1, sizeof *ranges);
-    struct buf *ends = xcalloc(n + 1, sizeof *ends);
+    cleanup_free struct slice *allowed = xcalloc(n + 1, sizeof *allowed);
     size_t used = 0;
 
     for (size_t i = 0; i < n; i++)
         if (!keys_get(denied, wishes[i]))
-            ranges[used++] = range_of(wishes[i], &ends[i]);
-    int r = follow_new(&conf, ranges, used, s->changed, s->ctx, ret, e);
-    for (size_t i = 0; i < n; i++)
-        buf_deinit(&ends[i]);
-    free(ends);
-    free(ranges);
-    return r;
+            allowed[used++] = wishes[i];
+    return s->ops == &source_etcd_v2
+               ? follow_new_v2(&conf, allowed, used, s->changed, s->ctx, ret, e)
+               : follow_ranges(s, allowed, used, ret, e);
 }
 
 static int open_etcd(struct source *s, void **ret, struct err *e)
@@ -163,4 +166,4 @@ static const struct keys *keys_etcd(const void *state)
 const struct source_ops source_etcd = {
     .name = "etcd", .open = open_etcd, .close = close_etcd, .wait = wait_etcd, .keys = keys_etcd};
 const struct source_ops source_etcd_v2 = {
-    .name = "etcdv2", .open = open_v2, .close = close_etcd, .wait = wait_follow, .keys = keys_etcd};
+    .name = "etcdv2", .open = open_etcd, .close = close_etcd, .wait = wait_etcd, .keys = keys_etcd};

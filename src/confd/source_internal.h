@@ -14,6 +14,8 @@ struct source_ops {
     /* What it keeps, in *ret. */
     int (*open)(struct source *s, void **ret, struct err *e);
     void (*close)(void *state);
+    /* Prepares what it keeps for another round. NULL: it is closed and opened instead. */
+    void (*reset)(void *state);
     /* All keys as they are now, into fresh. Without this and read_wish it keeps its own copy. */
     int (*read)(struct source *s, void *state, struct keys *fresh, struct err *e);
     /* The same of one wish. 0; WISH_FAILED, e set: others may work; negative: none would. */

@@ -56,6 +56,12 @@ static int open_vault(struct source *s, void **ret, struct err *e)
     return r;
 }
 
+/* The token may have been revoked, or have had only a few uses. */
+static void reset_vault(void *state)
+{
+    vault_check_login(state);
+}
+
 static void close_vault(void *state)
 {
     vault_close(state);
@@ -93,14 +99,29 @@ static bool is_one_value(const struct json *data)
     return data->n == 1 && value && value->kind == JSON_STR;
 }
 
+/* As Go's json.Marshal writes it, which escapes <, > and &. */
+static void put_json(struct round *rd, struct slice key, struct json *data)
+{
+    cleanup_buf struct buf text = {.max = MEMORY_MAX};
+    struct json_writer w;
+
+    json_sort(data);
+    json_write_init(&w, &text, JSON_HTML);
+    json_write_tree(&w, data);
+    if (json_write_finish(&w) < 0)
+        rd->a.failed = true;
+    else
+        put(rd, key, buf_slice(&text));
+    buf_wipe(&text);
+}
+
 static void take_secret(struct round *rd, struct slice key, struct json *data)
 {
     if (is_one_value(data)) {
         put(rd, key, json_get_str(data, "value"));
         return;
     }
-    json_sort(data);
-    put(rd, key, json_text(&rd->a, data));
+    put_json(rd, key, data);
     flatten(rd, key, data, 0, LOG_WARN);
 }
 
@@ -115,8 +136,7 @@ static void take_envelope(struct round *rd, struct slice key, struct json *envel
     json_each (it, fields)
         if (!json_get_slice(envelope, it->key))
             json_set(envelope, it->key, json_clone(&rd->a, it));
-    json_sort(envelope);
-    put(rd, key, json_text(&rd->a, envelope));
+    put_json(rd, key, envelope);
 }
 
 /* name: below the mount and the endpoint. 1, also if its latest version is deleted; 0: Vault says
@@ -216,5 +236,8 @@ static int read_wish(void *state, struct slice wish, struct keys *fresh, struct 
     return r;
 }
 
-const struct source_ops source_vault = {
-    .name = "vault", .open = open_vault, .close = close_vault, .read_wish = read_wish};
+const struct source_ops source_vault = {.name = "vault",
+                                        .open = open_vault,
+                                        .close = close_vault,
+                                        .reset = reset_vault,
+                                        .read_wish = read_wish};

@@ -301,12 +301,15 @@ static int write_in_place(const struct staged *s, struct err *e)
     if (failure < 0)
         return err_set(e, failure, "read %s", s->path);
     cleanup_close int fd = open(s->r->dest, O_WRONLY | O_TRUNC | O_CLOEXEC);
-    failure = fd < 0 ? -errno : file_write_fd(fd, buf_slice(&content));
-    if (failure < 0)
-        return err_set(e, failure, "write %s", s->r->dest);
+    if (fd < 0)
+        return err_set(e, -errno, "write %s", s->r->dest);
+    /* The owner and the mode come first, so that the new text is never open to others. */
     if (fchown(fd, s->r->uid, s->r->gid) < 0)
         log_printf(LOG_DEBUG, "%s keeps its owner: %s", s->r->dest, err_text(-errno));
-    return 0;
+    if (s->r->mode != MODE_KEEP && fchmod(fd, s->r->mode) < 0)
+        log_printf(LOG_WARN, "%s keeps its mode: %s", s->r->dest, err_text(-errno));
+    failure = file_write_fd(fd, buf_slice(&content));
+    return failure < 0 ? err_set(e, failure, "write %s", s->r->dest) : 0;
 }
 
 int target_replace(struct staged *s, struct err *e)

@@ -80,7 +80,7 @@ static int read_sink(struct reader *r, const struct json *v)
     r->sink = arena_alloc(&r->c->arena, sizeof *r->sink);
     if (!r->sink)
         return err_say(r->e, ERR_LIMIT, "too many sinks");
-    *r->sink = (struct sink){.next = r->c->sinks, .mode = 0640};
+    *r->sink = (struct sink){.next = r->c->sinks, .mode = 0640, .uid = -1, .gid = -1};
     r->c->sinks = r->sink;
     int failure = read_block(r, SINK, block);
     if (failure == 0 && !r->sink->path)
@@ -101,6 +101,21 @@ static int read_sink_path(struct reader *r, const struct json *v)
 static int read_sink_mode(struct reader *r, const struct json *v)
 {
     return conf_store(r->c, CONF_MODE, &r->sink->mode, v, r->e);
+}
+
+static int read_sink_owner(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_NUMBER, &r->sink->uid, v, r->e);
+}
+
+static int read_sink_group(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_NUMBER, &r->sink->gid, v, r->e);
+}
+
+static int read_reauth(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_TRUTH, &r->c->follow_jwt, v, r->e);
 }
 
 static int read_sink_wrap(struct reader *r, const struct json *v)
@@ -213,11 +228,14 @@ static const struct setting {
     {METHOD "config.client_key", "vault-ssl-key"},
     {METHOD "config.reload", .idle = "the files are read for each connection"},
     {METHOD "config.token_file_path", "vault-agent-token-file"},
+    {"auto_auth.enable_reauth_on_new_credentials", .read = read_reauth},
     {"auto_auth.sink", .read = read_sink},
     {"auto_auth.sinks", .read = read_sinks},
     {SINK "type"},
     {SINK "config.path", .read = read_sink_path},
     {SINK "config.mode", .read = read_sink_mode},
+    {SINK "config.owner", .read = read_sink_owner},
+    {SINK "config.group", .read = read_sink_group},
     {SINK "wrap_ttl", .read = read_sink_wrap},
     {SINK "dh_type", .refused = "tokens are not encrypted here"},
     {"template", .read = read_template},
@@ -268,7 +286,9 @@ static int read_member(struct reader *r, const char *prefix, const struct json *
         if (strncmp(settings[i].name, inner, strlen(inner)) == 0)
             return v->kind == JSON_NULL ? 0 : read_block(r, inner, v);
     }
-    return err_say(r->e, ERR_CONFIG, "line %u: there is no setting '%s'", v->line, name);
+    /* Upstream starts with these too, and many public examples have some. */
+    log_printf(LOG_WARN, "line %u: there is no setting '%s'; it is ignored", v->line, name);
+    return 0;
 }
 
 void agent_conf_init(struct conf *c, struct opt_set *set)
@@ -316,6 +336,7 @@ int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
     for (size_t i = 0; i < c->nitems; i++)
         if (c->items[i].is_variable && !*c->exec)
             return err_say(e, ERR_CONFIG, "env_template needs exec with a command");
+    c->follow_jwt &= strcmp(c->auth_method, "jwt") == 0;
     if (strcmp(c->auth_method, "token_file") == 0)
         *c->auth_method = 0; /* no login: the token is given */
     c->template_fatal = c->lookup_fatal;

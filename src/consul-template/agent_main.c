@@ -74,7 +74,10 @@ static int run(struct conf *c, struct opt_set *set, int argc, char **argv, struc
         r = conf_read_path(c, set, *at, agent_conf_take, e);
     if (r == 0)
         r = agent_conf_finish(c, set, e);
-    return r < 0 ? RUNNER_FAILED : runner_run(c, e);
+    struct runner_state state = {0};
+    r = r < 0 ? RUNNER_FAILED : runner_run(c, &state, e);
+    runner_state_deinit(&state);
+    return r;
 }
 
 int main(int argc, char **argv)

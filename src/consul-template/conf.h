@@ -26,17 +26,27 @@ struct wait {
     uint64_t min_ns, max_ns;
 };
 
+/* Which variables a command gets. Each list ends with NULL, or is NULL. */
+struct environment {
+    bool pristine;        /* It inherits nothing. */
+    char **custom;        /* These are added, as NAME=VALUE. */
+    char **allow, **deny; /* Patterns of the names that it inherits, and does not. */
+};
+
 /* A file that gets the token. */
 struct sink {
     const struct sink *next;
     const char *path;
     int64_t mode;
+    int64_t uid, gid; /* -1: ours */
     uint64_t wrap_ns; /* 0: the token itself */
 };
 
 /* One file to be made. Strings lie in the conf's arena. */
 struct item {
-    const char *source, *contents, *dest, *command, *left, *right, *user, *group;
+    struct slice contents;  /* p is NULL if there is a source instead */
+    struct environment env; /* of the command */
+    const char *source, *dest, *command, *left, *right, *user, *group;
     const char *label;   /* what the log calls a dest that may be made of a secret, or NULL */
     uint64_t timeout_ns; /* of the command */
     int64_t mode;        /* -1: that of the file that is there, or 0644 */
@@ -63,13 +73,14 @@ struct conf {
     char *left, *right, *wait, *log_level, *pid_file, *kill_signal, *reload_signal;
     char *exec, *exec_kill_signal, *exec_reload_signal;
     uint64_t exec_splay_ns, exec_kill_timeout_ns, exec_timeout_ns;
-    bool env_pristine;
-    char **env_custom, **env_allow, **env_deny;
+    bool exec_is_list; /* The command was given as a list of words. */
+    struct environment env;
     char *vault_addr, *vault_namespace, *vault_token, *token_file, *vault_threshold;
     char *ca_cert, *ca_path, *ca_bytes, *user_agent, *cert, *key, *server_name;
     char *auth_method, *auth_mount, *role_id, *secret_id, *username, *password;
     char *role_id_file, *secret_id_file, *wrapping_path, *jwt, *jwt_file;
     bool remove_secret_id, remove_jwt;
+    bool follow_jwt; /* A new token in jwt_file leads to a new login. */
     bool vault_verify, vault_renew, vault_unwrap, vault_retry;
     uint64_t vault_attempts, vault_backoff_ns, vault_max_backoff_ns, vault_lease_ns;
     char **etcd_endpoints;

@@ -57,7 +57,7 @@ static const struct {
     size_t at;
 } fields[] = {
     {"source", CONF_TEXT, FIELD(source)},
-    {"contents", CONF_TEXT, FIELD(contents)},
+    {"contents", CONF_BYTES, FIELD(contents)},
     {"destination", CONF_TEXT, FIELD(dest)},
     {"left_delimiter", CONF_TEXT, FIELD(left)},
     {"right_delimiter", CONF_TEXT, FIELD(right)},
@@ -73,6 +73,12 @@ static const struct {
     {"command_timeout", CONF_DURATION, FIELD(timeout_ns)},
     {"exec.command", CONF_COMMAND, FIELD(command)},
     {"exec.timeout", CONF_DURATION, FIELD(timeout_ns)},
+    {"exec.env.pristine", CONF_TRUTH, FIELD(env.pristine)},
+    {"exec.env.custom", CONF_WORDS, FIELD(env.custom)},
+    {"exec.env.allowlist", CONF_WORDS, FIELD(env.allow)},
+    {"exec.env.whitelist", CONF_WORDS, FIELD(env.allow)},
+    {"exec.env.denylist", CONF_WORDS, FIELD(env.deny)},
+    {"exec.env.blacklist", CONF_WORDS, FIELD(env.deny)},
     {"error_fatal", CONF_CHOICE, FIELD(fatal)},
     {"wait", CONF_WAIT, FIELD(wait)},
     {"function_denylist", CONF_TEXTS, FIELD(denied)},
@@ -93,7 +99,9 @@ static int read_field(struct conf *c, struct item *it, const char *prefix, const
             return conf_store(c, fields[i].type, (char *)it + fields[i].at, v, e);
     if (strcmp(key, "exec") == 0)
         return read_fields(c, it, "exec.", v, e);
-    if (!*prefix)
+    if (strcmp(key, "exec.env") == 0)
+        return read_fields(c, it, "exec.env.", v, e);
+    if (strcmp(prefix, "exec.") != 0)
         return err_set(e, ERR_CONFIG, "line %u: template: there is no setting '%s'", v->line, key);
     log_printf(LOG_WARN, "line %u: template: %s has no effect here", v->line, key);
     return 0;
@@ -146,9 +154,11 @@ static int read_item(struct conf *c, const struct json *v, const char *variable,
     int r = read_fields(c, item, "", v, e);
     if (r < 0)
         return r;
-    if (!item->source == !item->contents)
+    if (!item->source == !item->contents.p)
         return err_set(e, ERR_CONFIG, "line %u: template: expected either source or contents",
                        v->line);
+    if (item->mode == 0) /* As upstream has it, this asks for the default. */
+        item->mode = -1;
     if (!item->dest)
         return err_set(e, ERR_CONFIG, "line %u: template: destination is missing", v->line);
     if (variable && item->dest != variable)

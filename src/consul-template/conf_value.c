@@ -1,8 +1,12 @@
 #include "consul-template/conf_value.h"
 
 #include "base/duration.h"
+#include "base/gotext.h"
+#include "base/log.h"
 #include "base/utf8.h"
 #include "wire/config/hcl.h"
+
+#define DAY_DIGITS_MAX 6 /* More days do not fit into a duration. */
 
 int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e)
 {
@@ -33,23 +37,35 @@ int conf_wrong(const struct json *v, const char *expected, struct err *e)
 }
 
 /* NULL is "". free(). */
-static char *text_of(const struct json *v, const char *unit)
+static char *text_of(const struct json *v)
 {
     if (v && v->kind == JSON_BOOL)
         return xstrdup(v->truth ? "true" : "false");
     if (!v || !v->text.n)
         return xstrdup("");
-    const bool bare = !slice_trim(v->text, "0123456789").n;
-    return xasprintf("%.*s%s", (int)v->text.n, (const char *)v->text.p, bare ? unit : "");
+    return xasprintf("%.*s", (int)v->text.n, (const char *)v->text.p);
+}
+
+/* The agent also takes whole seconds without a unit, and whole days as "2d". free(). */
+static char *duration_text_of(const struct conf *c, const struct json *v)
+{
+    cleanup_free char *text = text_of(v);
+    const size_t digits = strspn(text, "0123456789");
+
+    if (c->agent && !text[digits])
+        return xasprintf("0%ss", text);
+    if (c->agent && digits && digits <= DAY_DIGITS_MAX && strcmp(text + digits, "d") == 0)
+        return xasprintf("%ldh", 24 * strtol(text, NULL, 10));
+    return take_ptr(&text);
 }
 
 char *conf_wait_text(const struct json *v)
 {
     if (!conf_is_block(v))
-        return text_of(v, "");
+        return text_of(v);
     const struct json *block = v->kind == JSON_ARR ? v->last : v;
-    cleanup_free char *min = text_of(json_get(block, "min"), "");
-    cleanup_free char *max = text_of(json_get(block, "max"), "");
+    cleanup_free char *min = text_of(json_get(block, "min"));
+    cleanup_free char *max = text_of(json_get(block, "max"));
     if (!*min || !json_get_bool(block, "enabled", true))
         return xstrdup("");
     return xasprintf("%s%s%s", min, *max ? ":" : "", max);
@@ -101,14 +117,37 @@ static bool store_mode(const struct json *v, const char *text, int64_t *ret)
 
     if (v->kind != JSON_NUM || json_to_i64(v, ret) < 0)
         *ret = strtol(text, &end, 8);
+    else if (*text != '0' && strlen(text) == 3 && *ret > 0777)
+        log_printf(LOG_WARN, "line %u: %s without a leading 0 is decimal, and means the mode 0%o",
+                   v->line, text, (unsigned)*ret);
     return *text && (!end || !*end) && *ret >= 0 && *ret <= 07777;
+}
+
+static int store_words(struct conf *c, const struct json *v, char ***words, struct err *e)
+{
+    size_t n = 0;
+
+    if (!is_list_of(v, JSON_STR))
+        return conf_wrong(v, "a list of texts", e);
+    while (*words && (*words)[n])
+        n++;
+    char **all = arena_alloc(&c->arena, (n + v->n + 1) * sizeof *all);
+    if (!all)
+        return err_set(e, ERR_LIMIT, "too much");
+    if (n)
+        memcpy(all, *words, n * sizeof *all);
+    json_each (it, v)
+        all[n++] = arena_dup(&c->arena, it->text.p, it->text.n);
+    all[n] = NULL;
+    *words = n ? all : NULL;
+    return arena_failed(&c->arena) ? err_set(e, ERR_LIMIT, "too much") : 0;
 }
 
 int conf_store(struct conf *c, enum conf_type type, void *at, const struct json *v, struct err *e)
 {
-    cleanup_free char *text = type == CONF_WAIT
-                                  ? conf_wait_text(v)
-                                  : text_of(v, type == CONF_DURATION && c->agent ? "s" : "");
+    cleanup_free char *text = type == CONF_WAIT       ? conf_wait_text(v)
+                              : type == CONF_DURATION ? duration_text_of(c, v)
+                                                      : text_of(v);
     const bool yes = strcmp(text, "true") == 0;
 
     switch (type) {
@@ -118,6 +157,11 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
             return conf_wrong(v, "a text", e);
         *(const char **)at = arena_dup(&c->arena, text, strlen(text));
         return *(const char **)at ? 0 : err_set(e, ERR_LIMIT, "too much");
+    case CONF_BYTES:
+        *(struct slice *)at = v->text.p ? v->text : SLICE_LIT("");
+        return v->kind == JSON_STR ? 0 : conf_wrong(v, "a text", e);
+    case CONF_WORDS:
+        return store_words(c, v, at, e);
     case CONF_COMMAND:
         return store_command(c, v, at, e);
     case CONF_TRUTH:
@@ -128,7 +172,9 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
             *(int *)at = yes;
         return yes || strcmp(text, "false") == 0 ? 0 : conf_wrong(v, "true or false", e);
     case CONF_NUMBER:
-        return json_to_i64(v, at) == 0 ? 0 : conf_wrong(v, "a number", e);
+        return json_to_i64(v, at) == 0 || go_parse_int(text, 10, at, NULL) == 0
+                   ? 0
+                   : conf_wrong(v, "a number", e);
     case CONF_MODE:
         return store_mode(v, text, at) ? 0 : conf_wrong(v, "a mode, as 0600", e);
     case CONF_DURATION:
@@ -146,7 +192,7 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
 int conf_set(struct conf *c, struct opt_set *set, const char *option, const struct json *v,
              struct err *e)
 {
-    const bool seconds = c->agent && opt_find(set, option)->type == OPT_TYPE_DURATION;
+    const bool is_duration = opt_find(set, option)->type == OPT_TYPE_DURATION;
     const char *command = NULL;
     int r = 0;
 
@@ -156,7 +202,11 @@ int conf_set(struct conf *c, struct opt_set *set, const char *option, const stru
         return conf_wrong(v, "a value, and no block", e);
     if (strcmp(option, "exec") == 0) {
         r = store_command(c, v, &command, e);
-        return r < 0 ? r : opt_set_value(set, option, command, OPT_FROM_FILE, e);
+        if (r == 0)
+            r = opt_set_value(set, option, command, OPT_FROM_FILE, e);
+        c->exec_is_list =
+            opt_source_of(set, option) == OPT_FROM_FILE && v->kind == JSON_ARR && v->n > 1;
+        return r;
     }
     if (v->kind == JSON_ARR) {
         json_each (it, v)
@@ -164,7 +214,9 @@ int conf_set(struct conf *c, struct opt_set *set, const char *option, const stru
                 r = conf_set(c, set, option, it, e);
         return r;
     }
-    cleanup_free char *text = text_of(v, seconds ? "s" : "");
+    cleanup_free char *text = is_duration ? duration_text_of(c, v) : text_of(v);
+    if (is_duration && duration_parse(text, &(uint64_t){0}) < 0)
+        return conf_wrong(v, "a duration, as 10s", e);
     r = opt_set_value(set, option, text, OPT_FROM_FILE, e);
     return r < 0 ? err_wrap(e, ERR_CONFIG, "line %u", v->line) : 0;
 }

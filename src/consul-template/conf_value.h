@@ -18,6 +18,7 @@ bool conf_is_block(const struct json *v);
 
 enum conf_type {
     CONF_TEXT,     /* const char * */
+    CONF_BYTES,    /* struct slice: a text that may hold a NUL */
     CONF_NAME,     /* the same, of a number too */
     CONF_COMMAND,  /* the same: a line for the shell, of that or of a list of words */
     CONF_TRUTH,    /* bool */
@@ -27,6 +28,7 @@ enum conf_type {
     CONF_DURATION, /* uint64_t nanoseconds; to an agent a bare number is seconds */
     CONF_WAIT,     /* struct wait */
     CONF_TEXTS,    /* const struct json *: a list */
+    CONF_WORDS,    /* char **: a list that ends with NULL, to which v is added */
 };
 /* Stores v, if it is of that type. */
 int conf_store(struct conf *c, enum conf_type type, void *at, const struct json *v, struct err *e);

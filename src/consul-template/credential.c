@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/utf8.h"
+#include "consul-template/dest.h"
 
 static int keep(const char *path, struct slice line, struct buf *kept, struct err *e)
 {
@@ -79,6 +80,7 @@ int credential_write(struct vault *v, struct arena *a, const struct sink *s, str
             return err_say(e, ERR_MALFORMED, "Vault has not wrapped the token for %s", s->path);
         text = json_text(a, wrapped);
     }
-    int r = file_write(AT_FDCWD, s->path, text, (mode_t)s->mode);
-    return r < 0 ? err_set(e, r, "write the token to %s", s->path) : 0;
+    const struct item file = {.dest = s->path, .mode = s->mode, .uid = s->uid, .gid = s->gid};
+    int r = dest_replace(&file, text, NULL, e);
+    return r < 0 ? err_wrap(e, r, "write the token to %s", s->path) : 0;
 }

@@ -20,12 +20,12 @@ struct deps {
     const char *password;
 };
 
-struct deps *deps_new(const struct conf *c, struct asker *asker)
+struct deps *deps_new(const struct conf *c, struct asker *asker, struct login *login)
 {
     struct deps *d = xcalloc(1, sizeof *d);
 
     d->conf = c;
-    d->secrets = secrets_new(c, asker);
+    d->secrets = secrets_new(c, asker, login);
     d->user = xstrdup(c->etcd_user);
     char *colon = strchr(d->user, ':');
     d->password = colon ? colon + 1 : "";

@@ -25,7 +25,7 @@ struct dep {
 };
 
 struct deps;
-struct deps *deps_new(const struct conf *c, struct asker *asker);
+struct deps *deps_new(const struct conf *c, struct asker *asker, struct login *login);
 void deps_free(struct deps *d);
 /* What is asked for, from now on kept current. Stays where it is. */
 const struct dep *deps_get(struct deps *d, enum dep_kind kind, struct slice name);

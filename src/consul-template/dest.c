@@ -24,14 +24,32 @@ static int keep_backup(const struct item *it, struct err *e)
     return errno == ENOENT ? 0 : err_set(e, -errno, "keep %s", backup);
 }
 
-/* Beside its place, flushed, with owner and mode; then there at once. */
-static int replace(const struct item *it, struct slice content, const struct stat *old,
-                   struct err *e)
+/* An owner that the settings name is a must. That of the old file is kept as far as we may. */
+static int set_owner(const struct item *it, const char *path, const struct stat *old, struct err *e)
+{
+    if ((it->uid >= 0 || it->gid >= 0) && chown(path, (uid_t)it->uid, (gid_t)it->gid) < 0)
+        return err_set(e, -errno, "give %s to %" PRId64 ":%" PRId64, it->dest, it->uid, it->gid);
+    const bool group = !old || it->gid >= 0 || chown(path, (uid_t)-1, old->st_gid) == 0;
+    const bool user = !old || it->uid >= 0 || chown(path, old->st_uid, (gid_t)-1) == 0;
+    if (!group || !user)
+        log_printf(LOG_WARN, "(runner) %s cannot keep its owner %u:%u: %s", it->label ?: it->dest,
+                   old->st_uid, old->st_gid, err_text(-errno));
+    return 0;
+}
+
+/* A destination such as /dev/null is written to. A file in its place would break the machine. */
+static int write_to_device(const struct item *it, struct slice content, struct err *e)
+{
+    cleanup_close int fd = open(it->dest, O_WRONLY | O_NOCTTY | O_NOFOLLOW | O_CLOEXEC);
+    int r = fd < 0 ? -errno : file_write_fd(fd, content);
+
+    return r < 0 ? err_set(e, r, "write %s", it->dest) : 1;
+}
+
+int dest_replace(const struct item *it, struct slice content, const struct stat *old, struct err *e)
 {
     cleanup_free char *stage = xasprintf("%s.new-%d", it->dest, (int)getpid());
     const mode_t mode = it->mode >= 0 ? (mode_t)it->mode : old ? old->st_mode & 07777 : 0644;
-    const uid_t uid = it->uid >= 0 ? (uid_t)it->uid : old ? old->st_uid : geteuid();
-    const gid_t gid = it->gid >= 0 ? (gid_t)it->gid : old ? old->st_gid : getegid();
     int r = dest_make_folder(it, e);
 
     if (r < 0)
@@ -39,8 +57,7 @@ static int replace(const struct item *it, struct slice content, const struct sta
     r = file_write(AT_FDCWD, stage, content, mode & 0700);
     if (r < 0)
         return err_set(e, r, "write %s", stage);
-    if ((uid != geteuid() || gid != getegid()) && chown(stage, uid, gid) < 0)
-        r = err_set(e, -errno, "give %s to %u:%u", it->dest, uid, gid);
+    r = set_owner(it, stage, old, e);
     if (r == 0 && chmod(stage, mode) < 0)
         r = err_set(e, -errno, "chmod %s", stage);
     if (r == 0 && it->backup)
@@ -58,7 +75,13 @@ int dest_put(const struct item *it, struct slice content, struct err *e)
 {
     cleanup_buf struct buf there = {.max = content.n + 1};
     struct stat st;
-    const bool old = stat(it->dest, &st) == 0;
+    const mode_t type = lstat(it->dest, &st) == 0 ? st.st_mode & S_IFMT : 0;
+
+    if (type == S_IFCHR)
+        return write_to_device(it, content, e);
+    if (type == S_IFBLK)
+        return err_say(e, -EINVAL, "%s is a block device", it->dest);
+    const bool old = stat(it->dest, &st) == 0 && S_ISREG(st.st_mode);
     const bool same = old && (size_t)st.st_size == content.n &&
                       file_read(AT_FDCWD, it->dest, &there) == 0 &&
                       slice_eq(buf_slice(&there), content);
@@ -67,7 +90,7 @@ int dest_put(const struct item *it, struct slice content, struct err *e)
         (it->uid < 0 || st.st_uid == (uid_t)it->uid) &&
         (it->gid < 0 || st.st_gid == (gid_t)it->gid))
         return 0;
-    int r = replace(it, content, old ? &st : NULL, e);
+    int r = dest_replace(it, content, old ? &st : NULL, e);
     if (r == 0)
         log_printf(LOG_INFO, "(runner) rendered \"%s\" => \"%s\"",
                    it->source ? it->source : "(dynamic)", it->label ?: it->dest);

@@ -117,7 +117,7 @@ void value_write_json(struct json_writer *w, struct value v)
         write_float(w, v.f);
         return;
     case BASIC_STR:
-        json_write_str(w, v.s);
+        (v.is_number ? json_write_raw : json_write_str)(w, v.s);
         return;
     case BASIC_NONE:
         break;
@@ -151,27 +151,4 @@ int value_json(struct template_call *c, struct value v, bool html, bool pretty)
         buf_deinit(&out);
     int copied = template_return(c, pretty ? &lines : &out);
     return r < 0 ? r : copied;
-}
-
-/* Numbers print as they were written, and not as 1e+06. */
-static void make_whole(struct value *v)
-{
-    if (v->kind == VALUE_FLOAT && v->f > -WHOLE_MAX && v->f < WHOLE_MAX &&
-        !(v->f < (double)(int64_t)v->f) && !(v->f > (double)(int64_t)v->f))
-        *v = value_boxed((struct value){.kind = VALUE_INT64, .i = (int64_t)v->f});
-    for (size_t i = 0; v->kind == VALUE_LIST && i < v->list->n; i++)
-        make_whole(&v->list->items[i]);
-    for (size_t i = 0; v->kind == VALUE_MAP && i < v->map->n; i++)
-        make_whole(&v->map->members[i].value);
-}
-
-int value_of_json(struct template_call *c, struct json *j, struct value *ret)
-{
-    int r = j ? value_from_json(c->arena, j, ret) : 0;
-
-    if (!j)
-        *ret = value_nil();
-    else if (r == 0)
-        make_whole(ret);
-    return r;
 }

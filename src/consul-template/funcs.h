@@ -52,7 +52,5 @@ int run_return_list(struct template_call *c, const char *of, const struct value 
 struct json_writer;
 void value_write_json(struct json_writer *w, struct value v);
 int value_json(struct template_call *c, struct value v, bool html, bool pretty);
-/* A JSON tree as a value, whole numbers as int64. */
-int value_of_json(struct template_call *c, struct json *j, struct value *ret);
 
 #endif

@@ -43,13 +43,13 @@ static struct value wide(struct value v)
 
 static int compute(struct template_call *c, enum operation op)
 {
-    const struct value b = c->args[0], a = c->args[1];
+    const struct value b = value_numeric(c->args[0]), a = value_numeric(c->args[1]);
     const enum value_basic x = value_basic(a), y = value_basic(b);
     const bool floats = x == BASIC_FLOAT || y == BASIC_FLOAT;
     const bool is_signed = x == BASIC_INT || y == BASIC_INT;
 
     for (size_t i = 2; i-- > 0;) {
-        const enum value_basic one = value_basic(c->args[i]);
+        const enum value_basic one = i ? x : y;
         if (one == BASIC_NONE || one == BASIC_BOOL || one == BASIC_STR ||
             (one == BASIC_FLOAT && op == MODULO))
             return template_fail(c, ERR_CONFIG, "%v: unknown type for %q (%T)",

@@ -118,6 +118,7 @@ static void put_value(struct writer *w, struct value v, int depth)
 {
     if (!may_go_on(w, depth))
         return;
+    v = value_numeric(v);
     if (v.kind == VALUE_STR)
         put_quoted(w, v.s);
     else if (v.kind == VALUE_LIST || v.kind == VALUE_MAP)

@@ -1,6 +1,7 @@
 /* Secrets and certificates of Vault. */
 #include "consul-template/funcs.h"
 #include "consul-template/pems.h"
+#include "template/gotime.h"
 #include "wire/http/http.h"
 
 /* path "k=v" ... as the body of a request; NULL when there are no pairs. */
@@ -96,6 +97,12 @@ struct field {
     X("Metadata", "metadata", "map[string]string")                                                 \
     X("LeaseDuration", "lease_duration", "int")                                                    \
     X("Renewable", "renewable", "bool")
+#define WRAP_TYPE "*dependency.SecretWrapInfo"
+#define WRAP_FIELDS(X)                                                                             \
+    X("Token", "token", "string")                                                                  \
+    X("TTL", "ttl", "int")                                                                         \
+    X("CreationTime", "creation_time", "time.Time")                                                \
+    X("WrappedAccessor", "wrapped_accessor", "string")
 #define SECRET_FIELDS(X)                                                                           \
     X("RequestID", "request_id", "string")                                                         \
     X("LeaseID", "lease_id", "string")                                                             \
@@ -104,19 +111,32 @@ struct field {
     X("Data", "data", "map[string]interface {}")                                                   \
     X("Warnings", "warnings", "[]string")                                                          \
     X("Auth", "auth", AUTH_TYPE)                                                                   \
-    X("WrapInfo", "wrap_info", "*dependency.SecretWrapInfo")
+    X("WrapInfo", "wrap_info", WRAP_TYPE)
 #define ROW(name, key, type)  {name, key, type},
 #define NAME(name, key, type) name,
-static const struct field auth_fields[] = {AUTH_FIELDS(ROW)},
+static const struct field auth_fields[] = {AUTH_FIELDS(ROW)}, wrap_fields[] = {WRAP_FIELDS(ROW)},
                           secret_fields[] = {SECRET_FIELDS(ROW)};
 static const char *const auth_names[] = {AUTH_FIELDS(NAME) NULL};
 static const char *const secret_names[] = {SECRET_FIELDS(NAME) NULL};
+static const char *const wrap_names[] = {WRAP_FIELDS(NAME) NULL};
+static const struct value_type wrap_type = {.name = WRAP_TYPE, .fields = wrap_names};
 static const struct value_type auth_type = {.name = AUTH_TYPE, .fields = auth_names};
 static const struct value_type secret_type = {.name = "*dependency.Secret", .fields = secret_names};
 
 static int make_struct(struct template_call *c, const struct value_type *type,
                        const struct field *fields, size_t n, const struct json *from,
                        struct value *ret);
+
+/* Makes a []string of a list from JSON, so that `join` takes it. */
+static int keep_strings(struct template_call *c, struct value *v)
+{
+    struct value_list *l = value_list_new(c->arena, "string", v->list->n);
+
+    for (size_t i = 0; l && i < l->n; i++)
+        l->items[i] = value_str(run_print(c, v->list->items[i]));
+    *v = value_of_list(l);
+    return l ? 0 : -ENOBUFS;
+}
 
 static int make_field(struct template_call *c, const struct field *f, struct json *v,
                       struct value *ret)
@@ -126,8 +146,25 @@ static int make_field(struct template_call *c, const struct field *f, struct jso
     *ret = value_zero(f->type);
     if (v && v->kind == JSON_OBJ && strcmp(f->type, AUTH_TYPE) == 0)
         return make_struct(c, &auth_type, auth_fields, ARRAY_LEN(auth_fields), v, ret);
-    if (v && v->kind != JSON_NULL)
-        r = value_of_json(c, v, ret);
+    if (v && v->kind == JSON_OBJ && strcmp(f->type, WRAP_TYPE) == 0)
+        return make_struct(c, &wrap_type, wrap_fields, ARRAY_LEN(wrap_fields), v, ret);
+    if (v && v->kind == JSON_STR && strcmp(f->type, "time.Time") == 0)
+        return gotime_parse(c->arena, SLICE_LIT("2006-01-02T15:04:05Z07:00"), v->text, ret) ==
+                       -ENOBUFS
+                   ? -ENOBUFS
+                   : 0;
+    if (v && v->kind == JSON_NUM && ret->kind == VALUE_INT)
+        json_to_i64(v, &ret->i);
+    else if (v && v->kind != JSON_NULL)
+        r = value_from_json_exact(c->arena, v, ret);
+    else if (strcmp(f->type, "[]string") == 0)
+        *ret = value_of_list(value_list_new(c->arena, "string", 0));
+    else if (strcmp(f->type, "map[string]string") == 0)
+        *ret = value_of_map(value_map_new(c->arena, "string"));
+    if (r == 0 && arena_failed(c->arena))
+        return -ENOBUFS;
+    if (r == 0 && ret->kind == VALUE_LIST && strcmp(f->type, "[]string") == 0)
+        r = keep_strings(c, ret);
     ret->boxed = false;
     return r;
 }

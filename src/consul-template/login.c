@@ -17,6 +17,8 @@ struct login {
     struct arena arena; /* of one step */
     struct rng rng;
     struct buf given, role_id, secret_id, wrapped, jwt; /* as their files last had them */
+    struct buf settings;                                /* those that decide whose token it is */
+    struct buf saved; /* the token, while the login is suspended */
 
     enum { ENTER, RENEW } next; /* what is done at next_ns */
     uint64_t next_ns;
@@ -31,9 +33,68 @@ struct login {
     uint64_t files_ns;
     const struct sink *unwritten; /* the first that lacks the token */
 };
-#define CREDENTIALS(l) {&(l)->given, &(l)->role_id, &(l)->secret_id, &(l)->wrapped, &(l)->jwt}
+#define CREDENTIALS(l)                                                                             \
+    {&(l)->given, &(l)->role_id,  &(l)->secret_id, &(l)->wrapped,                                  \
+     &(l)->jwt,   &(l)->settings, &(l)->saved}
 
-struct login *login_new(const struct conf *c, struct asker *asker)
+static void write_settings(const struct conf *c, struct buf *out)
+{
+    const char *const texts[] = {c->vault_addr,
+                                 c->vault_namespace,
+                                 c->vault_token,
+                                 c->token_file,
+                                 c->auth_method,
+                                 c->auth_mount,
+                                 c->role_id,
+                                 c->secret_id,
+                                 c->username,
+                                 c->password,
+                                 c->role_id_file,
+                                 c->secret_id_file,
+                                 c->wrapping_path,
+                                 c->jwt,
+                                 c->jwt_file,
+                                 c->cert,
+                                 c->key,
+                                 c->vault_unwrap ? "unwrap" : "",
+                                 c->vault_renew ? "renew" : ""};
+
+    out->max = SIZE_MAX;
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        buf_append(out, texts[i], strlen(texts[i]) + 1);
+}
+
+static int reach_vault(struct login *l, struct err *e);
+
+/* Returns whether the suspended login can go on with the settings of the fresh one. */
+static bool resume(struct login *l, const struct login *fresh)
+{
+    const struct conf *c = fresh->conf;
+    struct err e;
+
+    if (!slice_eq(buf_slice(&l->settings), buf_slice(&fresh->settings)) ||
+        (!*c->auth_method && !c->vault_unwrap)) /* A plain token is simply read again. */
+        return false;
+    l->conf = c;
+    l->asker = fresh->asker;
+    if (credential_read(c->role_id_file, false, &l->role_id, &e) == 1 || reach_vault(l, &e) < 0)
+        return false;
+    if (l->saved.n)
+        vault_set_token(l->vault, buf_slice(&l->saved));
+    buf_wipe(&l->saved);
+    return true;
+}
+
+void login_suspend(struct login *l)
+{
+    if (l->vault)
+        buf_append_slice(&l->saved, vault_token(l->vault));
+    vault_close(take_ptr(&l->vault));
+    l->conf = NULL;
+    l->asker = NULL;
+}
+
+struct login *login_new(const struct conf *c, struct asker *asker, struct login *before)
 {
     struct login *l = xcalloc(1, sizeof *l);
     struct buf *const all[] = CREDENTIALS(l);
@@ -48,7 +109,10 @@ struct login *login_new(const struct conf *c, struct asker *asker)
     buf_append_str(&l->jwt, c->jwt);
     arena_init(&l->arena, MEMORY_MAX);
     rng_seed_os(&l->rng);
-    return l;
+    write_settings(c, &l->settings);
+    const bool resumed = before && resume(before, l);
+    login_free(resumed ? l : before);
+    return resumed ? before : l;
 }
 
 void login_free(struct login *l)
@@ -266,9 +330,11 @@ static void step(struct login *l)
 
 static void tend_files(struct login *l)
 {
+    const struct conf *c = l->conf;
     struct err e;
 
-    if (credential_read(l->conf->token_file, false, &l->given, &e) == 1) {
+    if (credential_read(c->token_file, false, &l->given, &e) == 1 ||
+        (c->follow_jwt && credential_read(c->jwt_file, c->remove_jwt, &l->jwt, &e) == 1)) {
         l->next = ENTER;
         l->next_ns = 0;
     }
@@ -276,8 +342,9 @@ static void tend_files(struct login *l)
         l->unwritten = l->unwritten->next;
     if (l->unwritten)
         log_printf(LOG_ERROR, "(vault) %s", e.msg);
-    l->files_ns =
-        l->unwritten || *l->conf->token_file ? clock_mono_ns(&clock_system) + FILES_NS : UINT64_MAX;
+    l->files_ns = l->unwritten || *c->token_file || c->follow_jwt
+                      ? clock_mono_ns(&clock_system) + FILES_NS
+                      : UINT64_MAX;
 }
 
 bool login_tick(struct login *l)

@@ -12,8 +12,14 @@
 
 struct login;
 /* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed.
- * login_get, login_doubt and login_tick are for the asker's thread. */
-struct login *login_new(const struct conf *c, struct asker *asker);
+ * login_get, login_doubt and login_tick are for the asker's thread.
+ *
+ * before is NULL or a suspended login, which this call takes over. Its token stays in use if the
+ * settings for the login are the same, since a secret id or a wrapping token may work only once. */
+struct login *login_new(const struct conf *c, struct asker *asker, struct login *before);
+/* Lets go of the configuration and the asker, which must have ended. Only login_new and login_free
+ * may follow. */
+void login_suspend(struct login *l);
 void login_free(struct login *l);
 
 /* Vault with a token, good as long as l. 0, or why there is no token. */

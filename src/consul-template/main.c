@@ -18,21 +18,22 @@ static void print_help(void)
     opt_print_help(conf_rows, stdout);
 }
 
-static int run(const struct conf *c)
+static int run(const struct conf *c, struct runner_state *state)
 {
     struct err e = {0};
 
     log_printf(LOG_INFO, "consul-template " UPSTREAM " (stead " STEAD_VERSION ")");
     if (!c->nitems && !*c->exec)
         log_printf(LOG_WARN, "no template is given, so there is nothing to do");
-    int code = runner_run(c, &e);
+    int code = runner_run(c, state, &e);
     if (code != RUNNER_FAILED)
         return code == RUNNER_INTERRUPTED ? EXIT_INTERRUPTED : code;
     fprintf(stderr, "consul-template: %s\n", e.msg);
     return EXIT_RUNNER;
 }
 
-int main(int argc, char **argv)
+/* Returns the exit code, or RUNNER_RELOAD. */
+static int configure_and_run(int argc, char **argv, struct runner_state *state)
 {
     struct conf c;
     struct opt_set set;
@@ -47,13 +48,21 @@ int main(int argc, char **argv)
     else if (r == 0 && c.version)
         printf("consul-template " UPSTREAM " (stead %s)\n", STEAD_VERSION);
     else if (r == 0)
-        code = run(&c);
+        code = run(&c, state);
     else
         fprintf(stderr, "consul-template: %s\n", e.msg);
     conf_free(&c, &set);
-    if (code == RUNNER_RELOAD) {
-        execv("/proc/self/exe", argv);
-        code = EXIT_RUNNER;
-    }
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    struct runner_state state = {0};
+    int code;
+
+    do
+        code = configure_and_run(argc, argv, &state);
+    while (code == RUNNER_RELOAD);
+    runner_state_deinit(&state);
     return code;
 }

@@ -1,9 +1,12 @@
 #include "consul-template/pems.h"
 
+#include <ctype.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "base/base64.h"
 #include "base/err.h"
+#include "crypto/pem.h"
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
 
@@ -22,14 +25,18 @@ static int take_certificate(struct arena *a, struct pems *p, struct slice part)
 
     if (!x)
         return ERR_MALFORMED;
-    if (X509_check_ca(x)) {
+    const bool is_ca = X509_check_ca(x);
+    const int64_t until_s = x509_time_s(X509_get0_notAfter(x));
+    if (!is_ca || (!p->cert.n && (!p->nchain || until_s < p->until_s))) {
+        p->from_s = x509_time_s(X509_get0_notBefore(x));
+        p->until_s = until_s;
+    }
+    if (is_ca) {
         add_authority(p, part);
     } else {
         p->several |= p->cert.n && !slice_eq(p->cert, part);
         p->cert = part;
         p->common_name = x509_common_name(a, x);
-        p->from_s = x509_time_s(X509_get0_notBefore(x));
-        p->until_s = x509_time_s(X509_get0_notAfter(x));
     }
     return 0;
 }
@@ -62,16 +69,28 @@ static struct slice next_part(struct slice *s)
     return slice_of(from, (size_t)(to - from));
 }
 
-/* A copy with a line end; p NULL when the arena is used up. */
-static struct slice with_line_end(struct arena *a, struct slice part)
+static bool is_base64(uint8_t c)
 {
-    uint8_t *line = arena_alloc(a, part.n + 1);
+    return isalnum(c) || c == '+' || c == '/' || c == '=';
+}
 
-    if (!line)
+/* Writes the block as Vault does. A template may have indented it, or escaped its line ends as \n.
+ * The result is empty if the block is damaged or the arena is used up. */
+static struct slice normalize(struct arena *a, struct slice block)
+{
+    const struct slice rest = slice_skip(block, strlen("-----BEGIN "));
+    const uint8_t *label_end = memmem(rest.p, rest.n, "-----", 5), *end = rest.p + rest.n;
+    const char *label = arena_dup(a, rest.p, (size_t)(label_end - rest.p));
+    uint8_t *text = arena_alloc(a, rest.n), *der = arena_alloc(a, base64_decoded_max(rest.n));
+    size_t n = 0;
+
+    if (!label || !text || !der)
         return SLICE_EMPTY;
-    memcpy(line, part.p, part.n);
-    line[part.n] = '\n';
-    return slice_of(line, part.n + 1);
+    for (const uint8_t *p = label_end + 5; p < end && *p != '-'; p++)
+        if (is_base64(*p) && (p[-1] != '\\' || *p == '/'))
+            text[n++] = *p;
+    return base64_decode(slice_of(text, n), der, &n) < 0 ? SLICE_EMPTY
+                                                         : pem_encode(a, label, slice_of(der, n));
 }
 
 int pems_read(struct arena *a, struct slice text, struct pems *ret)
@@ -83,13 +102,26 @@ int pems_read(struct arena *a, struct slice text, struct pems *ret)
     *ret = (struct pems){0};
     while (r == 0 && (part = next_part(&rest)).n)
         if (slice_starts(part, certificate)) {
-            part = with_line_end(a, part);
-            r = part.p ? take_certificate(a, ret, part) : -ENOBUFS;
+            part = normalize(a, part);
+            r = part.n ? take_certificate(a, ret, part) : ERR_MALFORMED;
         }
     while (r == 0 && ret->cert.n && !ret->key.n && (part = next_part(&text)).n)
-        if (memmem(part.p, part.n, "PRIVATE KEY-----", 16) && is_key_of(part, ret->cert)) {
-            ret->key = with_line_end(a, part);
-            r = ret->key.p ? 0 : -ENOBUFS;
+        if (memmem(part.p, part.n, "PRIVATE KEY-----", 16)) {
+            part = normalize(a, part);
+            ret->key = part.n && is_key_of(part, ret->cert) ? part : SLICE_EMPTY;
         }
-    return r;
+    return arena_failed(a) ? -ENOBUFS : r;
+}
+
+bool pems_are_for_request(const struct pems *p, struct slice csr)
+{
+    cleanup_x509 X509 *x = x509_read_pem(p->cert);
+    X509_REQ *request = x509_read_csr(csr);
+    const EVP_PKEY *ours = x ? X509_get0_pubkey(x) : NULL;
+    const EVP_PKEY *asked = request ? X509_REQ_get0_pubkey(request) : NULL;
+    const bool matches = ours && asked && EVP_PKEY_eq(ours, asked) == 1;
+
+    X509_REQ_free(request);
+    ERR_clear_error();
+    return matches;
 }

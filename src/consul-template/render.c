@@ -69,8 +69,7 @@ int target_open(struct target *t, const struct item *item, const struct conf *c,
     if (r < 0)
         return err_set(e, r, "failed to read template: %s", item->source);
     r = template_parse(item->source ? item->source : item->dest,
-                       item->source ? buf_slice(&text) : slice_str(item->contents), &conf,
-                       &t->template, e);
+                       item->source ? buf_slice(&text) : item->contents, &conf, &t->template, e);
     return r;
 }
 

@@ -7,17 +7,16 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/log_file.h"
 #include "base/log_syslog.h"
 #include "base/notify.h"
-#include "base/shell.h"
 #include "consul-template/child.h"
 #include "consul-template/render.h"
 
-#define OUTPUT_MAX (1u << 20) /* of a command */
-#define GO_ON      INT32_MIN  /* what came ends nothing */
+#define GO_ON INT32_MIN /* what came ends nothing */
 
 /* The delays before a file or a command that failed is tried again. */
 static const struct backoff retry_backoff = {.first = NS_PER_S, .max = 60 * NS_PER_S, .factor = 2};
@@ -36,6 +35,7 @@ struct runner {
     size_t n;
     struct child child;
     int signals;
+    int ending;  /* what a signal during a command has asked for, or GO_ON */
     int wake;    /* readable with a signal, when the child has ended, or when Vault was asked */
     bool untidy; /* there may be secrets that no template uses any more */
     bool told_ready;
@@ -175,19 +175,30 @@ static bool may_run(const struct runner *r, const char *command)
     return true;
 }
 
+static int take_signal(struct runner *r);
+
+/* A reload waits for the command. A signal that ends the program leaves it running: -EINTR. */
 static int run_command(struct runner *r, const struct item *it, struct err *e)
 {
-    cleanup_buf struct buf out = {.max = OUTPUT_MAX};
+    char timeout[DURATION_CHARS];
+    struct child command;
 
     log_printf(LOG_INFO, "(runner) executing command \"%s\" from \"%s\"", it->command, it->dest);
-    int failure = shell_run(it->command, it->timeout_ns ?: UINT64_MAX, r->signals, &out, e);
-    if (out.n)
-        fwrite(out.p, 1, out.n, stdout);
-    fflush(stdout);
-    return failure < 0 && failure != -EINTR
-               ? err_wrap(e, ERR_CONFIG, "failed to execute command \"%s\" from \"%s\"",
-                          it->command, it->dest)
-               : failure;
+    child_init(&command, r->conf);
+    int failure = child_start_command(&command, it, e);
+    while (command.fd >= 0 && (failure = child_wait_command(&command, r->signals, e)) == -EINTR) {
+        const int code = take_signal(r);
+        r->ending = code == GO_ON ? r->ending : code;
+        if (code == RUNNER_INTERRUPTED) {
+            close(command.fd);
+            return -EINTR;
+        }
+    }
+    if (failure == ERR_DEADLINE)
+        err_say(e, failure, "took longer than %s", duration_format(it->timeout_ns, timeout));
+    return failure < 0 ? err_wrap(e, ERR_CONFIG, "failed to execute command \"%s\" from \"%s\"",
+                                  it->command, it->dest)
+                       : 0;
 }
 
 /* What has to run after changes, each once. Failures are told and marked. 0, -EINTR, or one that
@@ -250,18 +261,27 @@ static int tend_child(struct runner *r, struct err *e)
  * Signals.
  */
 
-static int catch_signals(void)
+static void catch_signal(sigset_t *set, int number)
 {
-    static const int caught[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
+    if (number <= 0)
+        return;
+    sigaddset(set, number);
+    sigprocmask(SIG_BLOCK, set, NULL);
+    /* A script's "&" has SIGINT ignored, and nohup SIGHUP: the child must not inherit that. */
+    signal(number, SIG_DFL);
+}
+
+static int catch_signals(const struct conf *c)
+{
+    static const int caught[] = {SIGINT,  SIGTERM,  SIGHUP,  SIGQUIT, SIGUSR1,
+                                 SIGUSR2, SIGWINCH, SIGALRM, SIGTTIN, SIGTTOU};
     sigset_t set;
 
     sigemptyset(&set);
     for (size_t i = 0; i < ARRAY_LEN(caught); i++)
-        sigaddset(&set, caught[i]);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    /* A script's "&" has SIGINT ignored, and nohup SIGHUP: the child must not inherit that. */
-    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
-        signal(caught[i], SIG_DFL);
+        catch_signal(&set, caught[i]);
+    catch_signal(&set, conf_signal(c->kill_signal));
+    catch_signal(&set, conf_signal(c->reload_signal));
     signal(SIGPIPE, SIG_IGN);
     return signalfd(-1, &set, SFD_CLOEXEC);
 }
@@ -344,7 +364,8 @@ static int work(struct runner *r, struct err *e)
     if (failure == 0 && (!c->once || all_made(r)))
         failure = run_commands(r, e);
     plan_retry(r);
-    if (failure < 0 || !all_made(r) || !all_paired(r) || !all_have_run(r) || deps_want(r->deps))
+    if (failure < 0 || r->ending != GO_ON || !all_made(r) || !all_paired(r) || !all_have_run(r) ||
+        deps_want(r->deps))
         return failure;
     failure = tend_child(r, e);
     if (failure == 0 && !r->told_ready && (!c->agent || login_is_settled(login))) {
@@ -379,27 +400,66 @@ static int loop(struct runner *r, struct err *e)
     watch(r, asker_fd(r->asker));
     for (;;) {
         int done = work(r, e);
+        if (r->ending != GO_ON && (done == 0 || done == -EINTR))
+            return r->ending;
         if (done == 0 && r->told_ready && r->conf->once && !r->child.pid)
             return 0;
         if (done == 0)
             done = secrets_failure(deps_secrets(r->deps), is_used, r, e);
         if (done == 0 && clock_mono_ns(&clock_system) >= r->child.deadline_ns)
             done = err_say(e, ERR_DEADLINE, "the command of exec has not ended within its timeout");
-        if (done < 0 && done != -EINTR)
+        if (done < 0)
             return RUNNER_FAILED;
-        int code = done == -EINTR || wait_for_work(r) == -EINTR ? woken(r) : GO_ON;
+        int code = wait_for_work(r) == -EINTR ? woken(r) : GO_ON;
         if (code != GO_ON)
             return code;
     }
 }
 
-static int run(const struct conf *c, int signals, struct err *e)
+/*
+ * Reloads.
+ */
+
+static void forget_owed(struct runner_state *s)
 {
-    struct runner r = {.conf = c, .signals = signals, .retry_ns = UINT64_MAX};
+    for (size_t i = 0; i < s->nowed; i++)
+        free(s->owed[i]);
+    free(take_ptr(&s->owed));
+    s->nowed = 0;
+}
+
+void runner_state_deinit(struct runner_state *s)
+{
+    forget_owed(s);
+    login_free(take_ptr(&s->login));
+}
+
+/* After a reload these files are right already, so nothing else would run their commands. */
+static void save_owed(const struct runner *r, struct runner_state *s)
+{
+    forget_owed(s);
+    s->owed = xcalloc(r->n + 1, sizeof *s->owed);
+    for (const struct target *t = r->targets; t < r->targets + r->n; t++)
+        if (t->command != COMMAND_DONE)
+            s->owed[s->nowed++] = xstrdup(t->item->dest);
+}
+
+static void restore_owed(struct runner *r, const struct runner_state *s)
+{
+    for (size_t i = 0; i < s->nowed; i++)
+        for (struct target *t = r->targets; t < r->targets + r->n; t++)
+            if (*t->item->command && strcmp(t->item->dest, s->owed[i]) == 0)
+                t->command = COMMAND_OWED;
+}
+
+static int run(const struct conf *c, struct runner_state *state, int signals, struct err *e)
+{
+    struct runner r = {.conf = c, .signals = signals, .ending = GO_ON, .retry_ns = UINT64_MAX};
     int code = 0;
 
     r.asker = asker_new();
-    r.deps = deps_new(c, r.asker);
+    state->login = login_new(c, r.asker, state->login);
+    r.deps = deps_new(c, r.asker, state->login);
     r.targets = xcalloc(c->nitems + 1, sizeof *r.targets);
     r.quiets = xcalloc(c->nitems + 1, sizeof *r.quiets);
     r.wake = epoll_create1(EPOLL_CLOEXEC);
@@ -409,10 +469,13 @@ static int run(const struct conf *c, int signals, struct err *e)
     for (; r.n < c->nitems && code == 0; r.n++)
         if (target_open(&r.targets[r.n], &c->items[r.n], c, e) < 0)
             code = RUNNER_FAILED;
+    restore_owed(&r, state);
     if (code == 0 && !c->parse_only)
         code = loop(&r, e);
+    save_owed(&r, state);
     child_stop(&r.child);
     asker_free(r.asker);
+    login_suspend(state->login);
     for (size_t i = 0; i < r.n; i++)
         target_close(&r.targets[i]);
     free(r.child.variables);
@@ -445,14 +508,14 @@ static int open_log_outputs(const struct conf *c, struct log_file **ret_file, st
     return *file.path ? log_file_open(&file, clock_wall_ns(&clock_system), ret_file, e) : 0;
 }
 
-int runner_run(const struct conf *c, struct err *e)
+int runner_run(const struct conf *c, struct runner_state *state, struct err *e)
 {
-    cleanup_close int signals = catch_signals();
+    cleanup_close int signals = catch_signals(c);
     struct log_file *log_file = NULL;
     int code = RUNNER_FAILED;
 
     if (open_log_outputs(c, &log_file, e) == 0 && write_pid(c, e) == 0) {
-        code = run(c, signals, e);
+        code = run(c, state, signals, e);
         if (*c->pid_file && code != RUNNER_RELOAD)
             unlink(c->pid_file);
     }

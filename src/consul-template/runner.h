@@ -12,8 +12,16 @@ enum {
     RUNNER_INTERRUPTED = -3, /* by a signal */
 };
 
+/* What lasts over a reload. It is zeroed before the first run. */
+struct runner_state {
+    struct login *login;
+    char **owed; /* the files whose commands have not yet run with success */
+    size_t nowed;
+};
+void runner_state_deinit(struct runner_state *s);
+
 /* Takes over the signals of the process, opens the log, keeps the pid file, and works until it has
  * ended: 0, the exit code of the child, or one of the above. */
-int runner_run(const struct conf *c, struct err *e);
+int runner_run(const struct conf *c, struct runner_state *state, struct err *e);
 
 #endif

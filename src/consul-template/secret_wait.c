@@ -24,7 +24,9 @@ double secret_wait_s(const struct json *answer, double default_s, double thresho
     double base = (double)(own > 0 ? own : json_get_i64(answer, "lease_duration", 0));
     bool leased = json_get_str(answer, "lease_id").n > 0, rotates = false;
 
-    *ret_renew = leased && json_get_bool(answer, "renewable", false);
+    *ret_renew = json_get_str(auth, "client_token").n
+                     ? json_get_bool(auth, "renewable", false)
+                     : leased && json_get_bool(answer, "renewable", false);
     if (!leased) {
         int64_t end = own_end_s(json_get(answer, "data"), now_s, &rotates);
         base = end > 0 ? (double)end : base;

@@ -9,6 +9,10 @@
 #include "consul-template/pems.h"
 
 #define ANSWER_MAX ((size_t)64 << 20)
+#define WRAP_HEADER                                                                                \
+    "X-Vault-Wrap-TTL: 5m" /* The default of Vault's own client for sys/wrapping/wrap. */
+#define RENEWAL_TRIES_MAX                                                                          \
+    2 /* Then a new secret is requested: an engine may fail to renew for good. */
 
 struct secrets {
     const struct conf *conf;
@@ -27,7 +31,7 @@ static double chance(struct secrets *s)
     return (double)rng_below(&s->rng, 1000000) / 1e6;
 }
 
-struct secrets *secrets_new(const struct conf *c, struct asker *asker)
+struct secrets *secrets_new(const struct conf *c, struct asker *asker, struct login *login)
 {
     struct secrets *s = xcalloc(1, sizeof *s);
 
@@ -35,7 +39,8 @@ struct secrets *secrets_new(const struct conf *c, struct asker *asker)
     s->default_s = (double)c->vault_lease_ns / (double)NS_PER_S;
     s->threshold = strtod(c->vault_threshold, NULL);
     s->asker = asker;
-    s->login = login_new(c, asker);
+    s->login = login;
+    s->tokens = login_count(login);
     rng_seed_os(&s->rng);
     return s;
 }
@@ -53,7 +58,6 @@ static void free_secret(struct secret *one)
         free(one->keepers[i]);
     free(one->keepers);
     free(one->real_path);
-    free(one->lease);
     free(one);
 }
 
@@ -66,7 +70,6 @@ void secrets_free(struct secrets *s)
         s->all = one->next;
         free_secret(one);
     }
-    login_free(s->login);
     free(s);
 }
 
@@ -101,6 +104,8 @@ static bool same_answer(const struct json *a, const struct json *b)
 {
     return json_equal(json_get(a, "data"), json_get(b, "data")) &&
            slice_eq(json_get_str(a, "lease_id"), json_get_str(b, "lease_id")) &&
+           slice_eq(json_get_str(json_get(a, "wrap_info"), "token"),
+                    json_get_str(json_get(b, "wrap_info"), "token")) &&
            slice_eq(json_get_str(json_get(a, "auth"), "client_token"),
                     json_get_str(json_get(b, "auth"), "client_token"));
 }
@@ -129,30 +134,54 @@ static void take_answer(struct secrets *s, struct secret *one, struct arena *a, 
     if (!before || !same_answer(before, answer))
         keep(one, json_text(a, answer));
     set_next(one, secret_wait_s(answer, s->default_s, s->threshold, now_s, chance(s), &renew));
-    free(take_ptr(&one->lease));
-    struct slice lease = json_get_str(answer, "lease_id");
-    one->leased = lease.n || json_get_str(json_get(answer, "auth"), "client_token").n;
-    if (renew)
-        one->lease = xasprintf("%.*s", (int)lease.n, (const char *)lease.p);
-    one->lease_s = json_get_i64(answer, "lease_duration", 0);
+    const struct json *auth = json_get(answer, "auth");
+    const bool is_token = json_get_str(auth, "client_token").n;
+    one->leased = is_token || json_get_str(answer, "lease_id").n;
+    one->renewable = renew;
+    one->lease_s = json_get_i64(is_token ? auth : answer, "lease_duration", 0);
     const struct json *data = json_get(answer, "data");
     one->has_key = json_get(data, "certificate") && json_get(data, "private_key");
 }
 
-/* Whether its lease has got at least half of its length again. */
-static bool renew_lease(struct secrets *s, struct secret *one, struct arena *a)
+/* Sends the renewal of a lease, or of a token, which renews itself. */
+static int send_renewal(struct secrets *s, const struct secret *one, struct arena *a,
+                        struct json **ret, struct err *e)
 {
-    struct json *body = json_obj(a), *answer;
-    struct err e;
-    bool renew;
+    struct json *body = json_obj(a), *kept;
+    const struct slice text = slice_of(arena_dup(a, one->answer.p, one->answer.n), one->answer.n);
+    int r = text.p ? json_parse(a, text, &kept, e) : -ENOBUFS;
 
-    json_set_cstr(body, "lease_id", json_cstr(a, one->lease));
-    if (vault_ask(s->vault, a, "PUT", "sys/leases/renew", body, &answer, &e) < 0 ||
-        json_get_i64(answer, "lease_duration", 0) * 2 < one->lease_s)
-        return false;
+    if (r < 0)
+        return r;
+    const struct slice token = json_get_str(json_get(kept, "auth"), "client_token");
+    if (!token.n) {
+        json_set_cstr(body, "lease_id", json_str(a, json_get_str(kept, "lease_id")));
+        return vault_ask(s->vault, a, "PUT", "sys/leases/renew", body, ret, e);
+    }
+    cleanup_free char *header =
+        xasprintf(VAULT_TOKEN_HEADER "%.*s", (int)token.n, (const char *)token.p);
+    r = vault_ask_with(s->vault, a, header, "auth/token/renew-self", body, ret, e);
+    explicit_bzero(header, strlen(header));
+    return r;
+}
+
+/* Returns 1 if its lease has got at least half of its length again, 0 if it has to be replaced, or
+ * ERR_UNAVAILABLE: then nothing is known of the lease, and the renewal is tried again. */
+static int renew_lease(struct secrets *s, struct secret *one, struct arena *a, struct err *e)
+{
+    struct json *answer;
+    bool renew;
+    int r = send_renewal(s, one, a, &answer, e);
+
+    if (r < 0)
+        return r == ERR_UNAVAILABLE && one->failures < RENEWAL_TRIES_MAX ? r : 0;
+    const struct json *auth = json_get(answer, "auth");
+    if (json_get_i64(auth && auth->kind == JSON_OBJ ? auth : answer, "lease_duration", 0) * 2 <
+        one->lease_s)
+        return 0;
     log_printf(LOG_DEBUG, "(vault) renewed %s", one->label);
     set_next(one, secret_wait_s(answer, s->default_s, s->threshold, 0, chance(s), &renew));
-    return true;
+    return 1;
 }
 
 static const char *label_if_redacted(const struct secret *one)
@@ -185,30 +214,33 @@ static int find_path(struct secrets *s, struct secret *one, struct arena *a, str
  * Certificates.
  */
 
-/* Whether the certificate has the common name that the request asks for, if it asks for one. */
-static bool has_asked_name(const struct secret *one, struct arena *a, const struct pems *p)
+/* Whether files hold what the request asks for: a certificate for its CSR or with a private key,
+ * and with its common name. Of several certificates in a file, nobody knows whose each is. */
+static bool is_as_asked(const struct secret *one, struct arena *a, const struct pems *p)
 {
     struct json *body;
 
-    if (json_parse(a, slice_str(one->body), &body, NULL) < 0)
+    if (!p->cert.n || p->several || json_parse(a, slice_str(one->body), &body, NULL) < 0)
         return false;
-    const struct slice name = json_get_str(body, "common_name");
-    return !name.n ||
-           (name.n == p->common_name.n &&
-            strncasecmp((const char *)name.p, (const char *)p->common_name.p, name.n) == 0);
+    const struct slice name = json_get_str(body, "common_name"), csr = json_get_str(body, "csr");
+    /* By default, pki/sign takes the common name from the CSR, whatever the request says. */
+    if (csr.n)
+        return pems_are_for_request(p, csr);
+    return p->key.n && (!name.n || (name.n == p->common_name.n &&
+                                    strncasecmp((const char *)name.p,
+                                                (const char *)p->common_name.p, name.n) == 0));
 }
 
-/* Keeps the text when its certificate is good for a while. Of several in a file nobody knows whose
- * each is. */
+/* Keeps the text when its certificate is good for a while. */
 static bool take_pems(struct secrets *s, struct secret *one, struct arena *a, struct slice text,
                       bool issued)
 {
     int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
     struct pems p;
 
-    if (pems_read(a, text, &p) < 0 || !p.cert.n || !p.key.n)
+    if (pems_read(a, text, &p) < 0 || (!p.cert.n && !p.nchain))
         return false;
-    if (!issued && (p.several || !has_asked_name(one, a, &p)))
+    if (!issued && !is_as_asked(one, a, &p))
         return false;
     double part = s->threshold + (chance(s) - 0.5) * 0.06;
     double left = (double)(p.from_s - now_s) + (double)(p.until_s - p.from_s) * MIN(part, 0.99);
@@ -218,7 +250,7 @@ static bool take_pems(struct secrets *s, struct secret *one, struct arena *a, st
         return false;
     keep(one, text);
     one->restored = !issued;
-    one->has_key = true;
+    one->has_key = p.key.n;
     set_next(one, left);
     return true;
 }
@@ -236,7 +268,7 @@ static int take_issued(struct secrets *s, struct secret *one, struct arena *a,
     }
     bool good = take_pems(s, one, a, buf_slice(&text), true);
     buf_wipe(&text);
-    return good ? 0 : err_set(e, ERR_CONFIG, "%s gives no certificate with a key", one->label);
+    return good ? 0 : err_set(e, ERR_CONFIG, "%s gives no certificate", one->label);
 }
 
 static bool has_keeper(const struct secret *one, const char *keeper)
@@ -320,7 +352,7 @@ static int ask(struct secrets *s, struct secret *one, struct arena *a, struct er
         return 0;
     r = login_get(s->login, &s->vault, e);
     one->token = login_count(s->login);
-    if (r == 0 && one->lease && renew_lease(s, one, a))
+    if (r == 0 && one->renewable && (r = renew_lease(s, one, a, e)) > 0)
         return 0;
     if (r == 0 && one->body)
         r = json_parse(a, slice_str(one->body), &body, e);
@@ -331,8 +363,13 @@ static int ask(struct secrets *s, struct secret *one, struct arena *a, struct er
         body = json_obj(a);
         json_set_cstr(body, "data", data);
     }
-    const struct vault_request rq = {one->method, one->real_path, one->query, body,
-                                     .label = label_if_redacted(one)};
+    const struct vault_request rq = {
+        one->method,
+        one->real_path,
+        one->query,
+        body,
+        .header = body && strcmp(one->path, "sys/wrapping/wrap") == 0 ? WRAP_HEADER : NULL,
+        .label = label_if_redacted(one)};
     if (r == 0)
         r = is_list(one) ? list(s, one, a, &answer, e) : vault_send(s->vault, a, &rq, &answer, e);
     if (r == 0 && !answer)
@@ -432,7 +469,7 @@ static void follow_token(struct secrets *s)
     s->tokens = login_count(s->login);
     for (struct secret *one = s->all; one; one = one->next)
         if (one->token != s->tokens && (one->leased || one->failures)) {
-            free(take_ptr(&one->lease));
+            one->renewable = false;
             one->next_ns = 0;
         }
 }

@@ -33,7 +33,7 @@ struct secret {
     uint64_t version;  /* grows with each change */
     char *real_path;   /* with what its mount needs; NULL: not asked yet */
     bool versioned;    /* the mount keeps versions */
-    char *lease;       /* that can be renewed, or NULL */
+    bool renewable;    /* the lease or the token in the answer can be renewed */
     bool leased;       /* it ends with the token ... */
     uint64_t token;    /* ... of this login_count */
     int64_t lease_s;   /* what it was at first */
@@ -42,7 +42,8 @@ struct secret {
 };
 
 struct secrets;
-struct secrets *secrets_new(const struct conf *c, struct asker *asker);
+/* The login is borrowed. */
+struct secrets *secrets_new(const struct conf *c, struct asker *asker, struct login *login);
 /* After the asker has ended. */
 void secrets_free(struct secrets *s);
 const struct login *secrets_login(const struct secrets *s);

@@ -19,6 +19,8 @@ static void answers_are_asked_for_again_before_they_end(void **state)
         {"{\"lease_duration\": 900, \"lease_id\": \"a\", \"renewable\": true}", 150, 300, true},
         {"{\"lease_duration\": 900, \"renewable\": true}", 765, 855, false},
         {"{\"auth\": {\"lease_duration\": 100}}", 85, 95, false},
+        {"{\"auth\": {\"client_token\": \"t\", \"lease_duration\": 90, \"renewable\": true}}", 15,
+         30, true},
         {"{\"data\": {\"certificate\": \"x\", \"expiration\": 1100}}", 85, 95, false},
         {"{\"data\": {\"secret_id\": \"x\", \"secret_id_ttl\": 99}}", 85, 95, false},
         {"{\"data\": {\"rotation_period\": 9, \"ttl\": 99}}", 100, 100, false},

@@ -119,6 +119,26 @@ def test_tls_and_users(confd, tmp_path):
         until(lambda: c.read("a") == "[1]", patience=60)
 
 
+@pytest.mark.slow
+def test_a_denied_key_fails_only_its_resources(confd):
+    with Old("--unsafe-no-fsync", "--bcrypt-cost=4", ours=True) as s:
+        s.start()
+        for name in "abc":
+            s.set(f"/{name}/x", name)
+        rights = {"read": ["/a", "/a/*", "/c", "/c/*"], "write": ["/*"]}
+        s.ask("PUT", "/auth/users/root", '{"user": "root", "password": "sesame"}', "application/json")
+        s.ask("PUT", "/auth/roles/guest", json.dumps({"role": "guest", "permissions": {"kv": rights}}), "application/json")
+        s.ask("PUT", "/auth/enable")
+        c = confd("-backend", "etcdv2", "-node", s.url)
+        for name in "abc":
+            c.add(name, '{{ getvs "/%s/*" }}' % name, keys=["/" + name]).write_text("old")
+        assert "/b: " in c.once(status=1).stderr and list(map(c.read, "abc")) == ["[a]", "old", "[c]"]
+        c.start("-watch")  # The directory that holds /a and /c may not be watched.
+        until(lambda: "/b: " in c.log)
+        s.set("/c/x", "new")
+        until(lambda: c.read("c") == "[new]")
+
+
 def test_the_wrong_api_is_named(confd, new_server):
     c = confd("-node", new_server(binary=peer_binary()).start().url)
     c.add("a", '{{getv "/app/a"}}')

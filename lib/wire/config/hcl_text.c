@@ -51,6 +51,15 @@ static int32_t escape(const uint8_t *p, const uint8_t *end, size_t *ret_len)
         *ret_len = 2 + n;
         return hex_digits(p + 2, end, n);
     }
+    /* Bytes in hexadecimal and octal are taken if they are ASCII, so that a string stays UTF-8. */
+    *ret_len = 4;
+    if (p[1] == 'x') {
+        const int32_t byte = hex_digits(p + 2, end, 2);
+        return byte < 0x80 ? byte : -1;
+    }
+    if (end - p >= 4 && (p[1] == '0' || p[1] == '1') && (p[2] & 0xf8) == '0' &&
+        (p[3] & 0xf8) == '0')
+        return (p[1] & 7) << 6 | (p[2] & 7) << 3 | (p[3] & 7);
     *ret_len = 2;
     const char *letter = memchr(letters, p[1], sizeof letters - 1);
     return letter ? bytes[letter - letters] : -1;

@@ -57,6 +57,26 @@ static void scalars_keep_text_style_tag_and_place(void **state)
     assert_null(n);
 }
 
+static void merge_keys_are_replaced_by_their_items(void **state)
+{
+    static const char *const cases[][2] = {
+        {"{<<: {a: 1, b: 2}, b: 3}", "a=1 b=3 "},
+        {"{b: 3, <<: {a: 1, b: 2}}", "b=2 a=1 "},
+        {"{<<: [{a: 1}, {a: 2, b: 2}]}", "a=1 b=2 "},
+        {"{x: &x {<<: {a: 1}}, <<: *x, x: 2}", "x=2 a=1 "},
+        {"{'<<': 1, <<: []}", "<<=1 "},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        cleanup_buf struct buf text = {.max = 100};
+        for (const struct yaml_node *n = parse(cases[i][0])->root->first; n; n = n->next)
+            buf_printf(&text, "%s=%s ", (const char *)n->key->text.p, (const char *)n->text.p);
+        assert_string_equal(buf_cstr(&text), cases[i][1]);
+    }
+    refuse(SLICE_LIT("<<: [{}, 1]"), ERR_MALFORMED,
+           "column 10: not valid YAML: << takes a mapping");
+}
+
 static void documents_follow_each_other(void **state)
 {
     const struct yaml_document *d = parse("kind: Pod\n---\n# empty\n---\nkind: Service\n");
@@ -209,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scalars_keep_text_style_tag_and_place),
+        cmocka_unit_test(merge_keys_are_replaced_by_their_items),
         cmocka_unit_test(documents_follow_each_other),
         cmocka_unit_test(an_alias_shares_the_latest_anchor),
         cmocka_unit_test(errors_have_line_and_column),

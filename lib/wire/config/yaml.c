@@ -22,6 +22,7 @@ struct reader {
     yaml_event_t event;            /* the current one */
     struct map anchors;            /* of the current document; the values are struct anchor */
     size_t values, repeated_bytes; /* so far, in all documents */
+    uint64_t seed[2];              /* of hash tables */
     struct err *e;
 };
 
@@ -157,9 +158,85 @@ static int read_child(struct reader *r, enum role role, int depth, struct yaml_n
     return next_event(r);
 }
 
+static bool is_merge(const struct yaml_node *item)
+{
+    const struct yaml_node *key = item->key;
+
+    return key && key->kind == YAML_SCALAR && slice_eq_str(key->text, "<<") &&
+           (key->tag ? strcmp(key->tag, "tag:yaml.org,2002:merge") == 0 : key->style == YAML_PLAIN);
+}
+
+/* The items of a mapping while it is merged. */
+struct merge {
+    struct yaml_node *mapping, *last;
+    struct map by_key; /* The values are the mapping's items. */
+};
+
+/* Puts a copy of the item over the one with the same key, or else at the end. */
+static int merge_item(struct reader *r, struct merge *m, const struct yaml_node *item)
+{
+    const bool has_name = item->key->kind == YAML_SCALAR;
+    struct yaml_node *to = has_name ? map_get(&m->by_key, item->key->text) : NULL;
+
+    if (!to) {
+        to = arena_alloc(r->a, sizeof *to);
+        if (!to)
+            return out_of_memory(r);
+        to->next = NULL;
+        *(m->last ? &m->last->next : &m->mapping->first) = to;
+        m->last = to;
+        m->mapping->count++;
+        if (has_name)
+            map_put(&m->by_key, item->key->text, to);
+    }
+    const struct yaml_node *next = to->next;
+    *to = *item;
+    to->next = next;
+    return 0;
+}
+
+/* Merges a mapping, or a sequence of them. Of these the first counts most, so it comes last. */
+static int merge_value(struct reader *r, struct merge *m, const struct yaml_node *value)
+{
+    const bool is_list = value->kind == YAML_SEQUENCE;
+    cleanup_free const struct yaml_node **all = xcalloc(value->count + 1, sizeof *all);
+    size_t n = 0;
+    int rc = 0;
+
+    for (const struct yaml_node *one = is_list ? value->first : value; one;
+         one = is_list ? one->next : NULL)
+        all[n++] = one;
+    while (rc == 0 && n-- > 0) {
+        if (all[n]->kind != YAML_MAPPING)
+            return err_say(
+                r->e, ERR_MALFORMED,
+                "line %u, column %u: not valid YAML: << takes a mapping or a list of them",
+                all[n]->line, all[n]->column);
+        for (const struct yaml_node *item = all[n]->first; item && rc == 0; item = item->next)
+            rc = merge_item(r, m, item);
+    }
+    return rc;
+}
+
+static int merge_mapping(struct reader *r, struct yaml_node *n)
+{
+    const struct yaml_node *item = n->first;
+    struct merge m = {.mapping = n};
+    int rc = 0;
+
+    n->first = NULL;
+    n->count = 0;
+    map_init(&m.by_key, r->seed);
+    for (; item && rc == 0; item = item->next)
+        rc = is_merge(item) ? merge_value(r, &m, item) : merge_item(r, &m, item);
+    map_deinit(&m.by_key);
+    return rc;
+}
+
 static int read_items(struct reader *r, int depth, struct yaml_node *n, struct extent *sum)
 {
     const struct yaml_node **link = &n->first;
+    bool has_merge = false;
     int rc = next_event(r);
 
     while (rc == 0 && r->event.type != YAML_SEQUENCE_END_EVENT &&
@@ -173,8 +250,9 @@ static int read_items(struct reader *r, int depth, struct yaml_node *n, struct e
         *link = item;
         link = &item->next;
         n->count++;
+        has_merge |= is_merge(item);
     }
-    return rc;
+    return rc == 0 && has_merge ? merge_mapping(r, n) : rc;
 }
 
 /* Sets the node's kind and tag from the event that begins it, and gives the name of its anchor or
@@ -257,8 +335,8 @@ static int read_document(struct reader *r, struct yaml_document *d)
 
 static int read_stream(struct reader *r, size_t documents_max, const struct yaml_document **link)
 {
-    /* The seed depends on the whole text, so nobody can choose names of anchors that collide. */
-    const uint64_t seed[2] = {siphash13((const uint64_t[2]){0}, r->text)};
+    /* The seed depends on the whole text, so nobody can choose names that collide. */
+    r->seed[0] = siphash13((const uint64_t[2]){0}, r->text);
     int rc = next_event(r);
 
     for (size_t i = 0; rc == 0 && i < documents_max; i++) {
@@ -268,7 +346,7 @@ static int read_stream(struct reader *r, size_t documents_max, const struct yaml
         struct yaml_document *d = arena_alloc(r->a, sizeof *d);
         if (!d)
             return out_of_memory(r);
-        map_init(&r->anchors, seed);
+        map_init(&r->anchors, r->seed);
         rc = read_document(r, d);
         map_deinit(&r->anchors);
         *link = d;

@@ -9,7 +9,11 @@
  *             ...
  *
  * The reader gives a scalar no type. It keeps the text, the style and the tag, and the caller
- * decides what they mean. Likewise it keeps repeated keys and does not merge at the key "<<".
+ * decides what they mean. Likewise it keeps repeated keys.
+ *
+ * The merge key "<<" (yaml.org/type/merge.html) is replaced by the items of the mappings that it
+ * names, and such a mapping then has each key once. As in Go's yaml.v2, which the programs that
+ * stead replaces use, what is written later wins: "<<" also overrides the keys before it.
  *
  * An alias is a node of its own that shares the content of its anchor's node. The limits count that
  * content again for each alias, so a caller may walk the whole tree recursively without limits of
@@ -28,7 +32,8 @@
 #define YAML_VALUES_MAX 1000000 /* Aliases are expanded, and scalar keys do not count. */
 /* Aliases and tags may repeat this many bytes. A small text could otherwise fill the memory. */
 #define YAML_REPEATED_MAX ((size_t)256 << 20)
-/* An arena of this size holds every tree within the limits above. */
+/* An arena of this size holds every tree within the limits above, unless merges, which copy
+ * items, are nested many times. */
 #define YAML_ARENA_MAX ((size_t)1 << 30)
 
 enum yaml_kind { YAML_SCALAR, YAML_SEQUENCE, YAML_MAPPING };
