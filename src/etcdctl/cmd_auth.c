@@ -253,9 +253,9 @@ static int run_role_revoke(struct ctl *ctl, const struct ctl_flags *flags, int a
 
 /* --- user --- */
 
-static int new_password(const struct auth_flags *f, const char *user, char **ret)
+static int new_password(const struct auth_flags *f, const char *user, bool may_be_blank, char **ret)
 {
-    return f->interactive ? password_ask_new(user, ret) : password_read(ret);
+    return f->interactive ? password_ask_new(user, ret) : password_read(may_be_blank, ret);
 }
 
 static int run_user_add(struct ctl *ctl, const struct ctl_flags *flags, int argc, char **argv)
@@ -277,10 +277,18 @@ static int run_user_add(struct ctl *ctl, const struct ctl_flags *flags, int argc
         *colon = 0;
         q.password = colon + 1;
     } else {
-        int code = new_password(f, name, &asked);
+        /* Scripts give a blank line for a user who is known by a certificate. Upstream stores the
+         * empty password, with which anybody can log in. A root without one could lock all out. */
+        int code = new_password(f, name, strcmp(name, "root") != 0, &asked);
         if (code != CTL_OK)
             return code;
         q.password = asked;
+        options.no_password = !*asked;
+        if (options.no_password)
+            fprintf(stderr,
+                    "Warning: the password is empty, so %s can log in only with a certificate, as "
+                    "with --no-password\n",
+                    name);
     }
     if (!*name)
         return ctl_error(CTL_BAD_ARGS, "empty user name is not allowed");
@@ -340,7 +348,7 @@ static int run_user_passwd(struct ctl *ctl, const struct ctl_flags *flags, int a
 
     if (argc != 1)
         return ctl_error(CTL_BAD_ARGS, "user passwd command requires user name as its argument");
-    int code = new_password((const void *)flags, argv[0], &password);
+    int code = new_password((const void *)flags, argv[0], false, &password);
     if (code != CTL_OK)
         return code;
     q.name = argv[0];

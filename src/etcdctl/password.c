@@ -17,15 +17,18 @@ static void restore_and_end(int number)
     raise(number);
 }
 
-/* Byte by byte: what follows the line is the command's (a value, a transaction). */
-static char *read_line(void)
+/* Byte by byte: what follows the line is the command's (a value, a transaction). *ret_whole, which
+ * may be NULL, says whether a newline ended it. */
+static char *read_line(bool *ret_whole)
 {
-    char line[LINE_BYTES], c;
+    char line[LINE_BYTES], c = 0;
     size_t n = 0;
 
     while (read(STDIN_FILENO, &c, 1) == 1 && c != '\n')
         if (n < sizeof line - 1)
             line[n++] = c;
+    if (ret_whole)
+        *ret_whole = c == '\n';
     n -= n && line[n - 1] == '\r';
     line[n] = 0;
     char *copy = xstrdup(line);
@@ -48,7 +51,7 @@ char *password_ask(const char *question)
         tcsetattr(STDIN_FILENO, TCSANOW, &quiet);
     fputs(question, stdout);
     fflush(stdout);
-    char *answer = read_line();
+    char *answer = read_line(NULL);
     if (terminal)
         tcsetattr(STDIN_FILENO, TCSANOW, &with_echo);
     for (size_t i = 0; terminal && i < ARRAY_LEN(endings); i++)
@@ -88,14 +91,14 @@ int password_ask_new(const char *user, char **ret)
     return CTL_OK;
 }
 
-/* Upstream takes an empty one, and a pipe without a writer makes a user that anybody can be. */
-int password_read(char **ret)
+int password_read(bool may_be_blank, char **ret)
 {
-    cleanup_free char *line = read_line();
+    bool whole;
+    cleanup_free char *line = read_line(&whole);
     char *word = line + strspn(line, " \t");
 
     word[strcspn(word, " \t")] = 0;
-    if (!*word)
+    if (!*word && !(may_be_blank && whole))
         return ctl_error(CTL_BAD_ARGS, "empty password");
     *ret = xstrdup(word);
     return CTL_OK;

@@ -5,6 +5,8 @@
 #ifndef ETCDCTL_PASSWORD_H
 #define ETCDCTL_PASSWORD_H
 
+#include <stdbool.h>
+
 /* Of --user NAME[:PASSWORD] and --password, both of malloc or NULL, makes the name and the
  * password; asks for the latter if there is none. Without a name both are NULL afterwards. */
 void password_settle(char **io_user, char **io_password);
@@ -12,7 +14,8 @@ void password_settle(char **io_user, char **io_password);
 char *password_ask(const char *question);
 /* A new one, asked twice. */
 int password_ask_new(const char *user, char **ret);
-/* The first word of a line, without a question: for scripts. */
-int password_read(char **ret);
+/* The first word of a line, without a question: for scripts. A blank line is refused unless
+ * may_be_blank is set, and input that ends without a word or a line always is. */
+int password_read(bool may_be_blank, char **ret);
 
 #endif
