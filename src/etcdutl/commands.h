@@ -19,7 +19,8 @@ struct util_conf {
     char **initial_advertise_peer_urls;
     bool skip_hash_check;
     bool drop_auth;
-    uint64_t bump_revision, rev;
+    uint64_t bump_revision;
+    int64_t rev;
     bool mark_compacted;
     bool bump_is_told; /* one of the two flags for it was given */
     char *target_version;

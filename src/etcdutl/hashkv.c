@@ -61,10 +61,13 @@ int util_hashkv(const struct util_conf *c, int nargs, char **args, struct err *e
                                                                 [UTIL_TABLE] = print_table};
     struct snapshot_copy copy;
     struct mvcc_hash h = {0};
+
+    if (c->rev < 0)
+        return err_say(e, ERR_USAGE, "--rev expects a revision, or 0 for the newest");
     int r = snapshot_copy_make(&copy, args[0], args[0], true, e);
 
     if (r == 0)
-        r = hash_store(copy.db_path, (int64_t)c->rev, &h, e);
+        r = hash_store(copy.db_path, c->rev, &h, e);
     snapshot_copy_remove(&copy);
     if (r == 0)
         formats[c->format](&h);

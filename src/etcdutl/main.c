@@ -28,8 +28,7 @@ static const struct opt options[] = {
             .help = "restore: go on this many revisions later, so that nobody takes new ones for "
                     "old ones; 0: the exact store with its history. Without this flag, snapshot "
                     "restore adds 1000000000 and marks compacted."),
-    OPT_U64("rev", C, rev, .def = "0", .max = INT64_MAX,
-            .help = "hashkv: up to this revision; 0: all."),
+    OPT_I64("rev", C, rev, .def = "0", .help = "hashkv: up to this revision; 0: all."),
     OPT_BOOL("mark-compacted", C, mark_compacted,
              .help = "restore: the revisions before count as compacted; with --bump-revision."),
     OPT_IGNORED("initial-memory-map-size", .arg = "BYTES", .hidden = true),
@@ -143,7 +142,7 @@ static int run(struct util_conf *c, struct opt_set *set, int n, char **words, st
     }
     if (n - taken < cmd->nargs || (n - taken > cmd->nargs && !cmd->takes_more))
         return err_set(e, ERR_USAGE, "usage: etcdutl %s", cmd->usage);
-    if (cmd->needs_data_dir && !c->data_dir)
+    if (cmd->needs_data_dir && (!c->data_dir || !*c->data_dir))
         return err_set(e, ERR_USAGE, "--data-dir is missing; usage: etcdutl %s", cmd->usage);
     c->bump_is_told = opt_given(set, "bump-revision") || opt_given(set, "mark-compacted");
     enum data_dir_state state;

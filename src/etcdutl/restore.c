@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "etcd/apply/apply_v2.h"
+#include "etcd/server/conf.h"
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/users.h"
 #include "etcd/cluster/cluster.h"
@@ -118,6 +119,14 @@ static int check_settings(const struct util_conf *c, struct err *e)
     if (!c->bump_revision != !c->mark_compacted)
         return err_set(e, ERR_USAGE,
                        "--bump-revision N and --mark-compacted belong together: give both or none");
+    if (!urls_count(c->initial_advertise_peer_urls))
+        return err_say(e, ERR_USAGE, "--initial-advertise-peer-urls needs at least one URL");
+    for (char **url = c->initial_advertise_peer_urls; *url; url++) {
+        struct etcd_url parsed;
+        struct err why = {0};
+        if (etcd_url_parse(*url, &parsed, &why) < 0)
+            return err_say(e, ERR_USAGE, "--initial-advertise-peer-urls: %s", why.msg);
+    }
     return 0;
 }
 
@@ -172,7 +181,8 @@ static int make_member(const struct restore_dir *d, const struct util_conf *c,
 
 static int restore(const struct util_conf *c, const struct source *source, struct err *e)
 {
-    cleanup_free char *data = c->data_dir ? xstrdup(c->data_dir) : xasprintf("%s.etcd", c->name);
+    cleanup_free char *data =
+        c->data_dir && *c->data_dir ? xstrdup(c->data_dir) : xasprintf("%s.etcd", c->name);
     struct restore_dir d;
     int r = check_settings(c, e);
 

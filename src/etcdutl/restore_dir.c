@@ -1,6 +1,7 @@
 #include "etcdutl/restore_dir.h"
 
 #include <dirent.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <sys/file.h>
 
@@ -66,11 +67,27 @@ static int take_sign(const char *path)
     return unlink(path) < 0 ? -errno : file_sync_parent(AT_FDCWD, path);
 }
 
+/* Makes the directories above path that are missing, durably. A failed restore leaves them. */
+static int make_parents(const char *path)
+{
+    cleanup_free char *copy = xstrdup(path);
+    const char *parent = dirname(copy);
+
+    if (access(parent, F_OK) == 0 || errno != ENOENT || strcmp(parent, path) == 0)
+        return 0;
+    int r = make_parents(parent);
+    if (r == 0 && mkdir(parent, 0755) < 0 && errno != EEXIST)
+        r = -errno;
+    return r < 0 ? r : file_sync_parent(AT_FDCWD, parent);
+}
+
 /* A new directory has the sign beside it until it has its own. */
 static int make_data(struct restore_dir *d, const char *beside, struct err *e)
 {
-    int r = put_sign(beside);
+    int r = make_parents(d->data);
 
+    if (r == 0)
+        r = put_sign(beside);
     if (r == 0 && mkdir(d->data, 0700) < 0)
         r = -errno;
     d->data_made = r == 0;
@@ -122,6 +139,9 @@ int restore_dir_begin(struct restore_dir *d, const char *data, const char *wal_d
         int n = count_files(wal_dir);
         if (n != 0 && n != -ENOENT)
             return refuse(n, wal_dir, "--wal-dir", e);
+        int r = make_parents(wal_dir);
+        if (r < 0)
+            return err_set(e, r, "make directory '%s'", wal_dir);
         d->wal_dir = xstrdup(wal_dir);
         d->wal_made = n == -ENOENT;
     }

@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include "base/file.h"
+#include "etcd/snapshot/upstream_file.h"
 #include "etcd/store/db_mark.h"
 #include "etcd/store/db_root.h"
 #include "wire/etcd_file.h"
@@ -74,11 +75,7 @@ static int copy_checked(const char *path, int out, bool skip_sum, struct err *e)
         return 0;
     if (read(in, want, SUM_BYTES) != (ssize_t)SUM_BYTES)
         return err_set(e, -EIO, "read '%s'", path);
-    if (memcmp(want, got, SUM_BYTES) != 0)
-        return err_set(e, ERR_DATA_DAMAGED,
-                       "'%s': the SHA-256 at its end does not match its content; take another copy",
-                       path);
-    return 0;
+    return upstream_compare_sums(path, want, got, e);
 }
 
 int snapshot_check(const char *snapshot, bool skip_sum, struct err *e)

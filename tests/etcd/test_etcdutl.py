@@ -211,7 +211,7 @@ def test_a_restore_names_the_place_of_the_damage(snapshot, tmp_path):
                                   (tmp_path / "upstream.db", b"\x0a\x06k/0123", b"\x0f\x06k/0123", r"page \d+|revision \d+")]:
         path.write_bytes(path.read_bytes().replace(old, new))
         done = run("snapshot", "restore", path, "--data-dir", tmp_path / "data")
-        assert done.returncode == 6 and re.search(f"SHA-256.*\nThe first damage in it: .*({place})", done.stderr), done.stderr
+        assert done.returncode == 6 and re.search(f"Error: expected sha256 .*SHA-256.*\nThe first damage in it: .*({place})", done.stderr), done.stderr
         assert not (tmp_path / "data").exists()
 
 
@@ -364,3 +364,16 @@ def test_timeout_waits_for_a_running_member(fresh):
         finally:
             fresh.stop()
         assert json.loads(waiting.communicate(timeout=60)[0])["revision"] == revision
+
+
+def test_a_restore_makes_the_directories_above_its_own(new_server, snapshot, tmp_path):
+    wal = tmp_path / "logs/of/etcd"
+    server = new_server(args=["--wal-dir", str(wal)])
+    server.data_dir = tmp_path / "data/of/etcd"
+    assert restored(server, snapshot, "--wal-dir", wal) == 299
+
+
+@pytest.mark.parametrize("urls", ["", "localhost:2380", "http://localhost:2380,ftp://localhost:21"])
+def test_a_restore_refuses_what_is_no_peer_url(snapshot, tmp_path, urls):
+    done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "data", f"--initial-advertise-peer-urls={urls}")
+    assert done.returncode == 3 and "--initial-advertise-peer-urls" in done.stderr and not (tmp_path / "data").exists()

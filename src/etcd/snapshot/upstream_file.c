@@ -21,6 +21,18 @@ void upstream_note_read(struct upstream *u, size_t n)
     u->read = 0;
 }
 
+int upstream_compare_sums(const char *path, const uint8_t *stored, const uint8_t *computed,
+                          struct err *e)
+{
+    if (memcmp(stored, computed, SUM_BYTES) == 0)
+        return 0;
+    return err_set(
+        e, ERR_DATA_DAMAGED,
+        "expected sha256 %016" PRIx64 "..., got %016" PRIx64
+        "... in '%s': the SHA-256 at its end does not match its content; take another copy",
+        get_be64(stored), get_be64(computed), path);
+}
+
 static int check_sum(struct upstream *u, struct slice pages)
 {
     EVP_MD_CTX *sum = EVP_MD_CTX_new();
@@ -34,11 +46,7 @@ static int check_sum(struct upstream *u, struct slice pages)
     }
     EVP_DigestFinal_ex(sum, got, NULL);
     EVP_MD_CTX_free(sum);
-    if (memcmp(got, pages.p + pages.n, SUM_BYTES) == 0)
-        return 0;
-    return err_set(u->e, ERR_DATA_DAMAGED,
-                   "'%s': the SHA-256 at its end does not match its content; take another copy",
-                   u->path);
+    return upstream_compare_sums(u->path, pages.p + pages.n, got, u->e);
 }
 
 static int map_file(struct upstream *u, int fd, uint64_t bytes)

@@ -27,6 +27,10 @@ int upstream_open(struct upstream *u, const char *path, bool skip_sum, struct er
  * what messages call it; lives as long as path above. */
 int upstream_open_fd(struct upstream *u, int fd, const char *name, struct err *e);
 void upstream_close(struct upstream *u);
+/* Compares the SHA-256 at the end of a snapshot, of either format, with that of its content.
+ * Returns 0, or ERR_DATA_DAMAGED with a message that begins as upstream's does. */
+int upstream_compare_sums(const char *path, const uint8_t *stored, const uint8_t *computed,
+                          struct err *e);
 
 /* To be told how much of the file was read: a mapped file counts as our memory as long as its pages
  * are not given back. */
