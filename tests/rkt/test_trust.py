@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from harness.images import aci, Layered, write_layout
+from harness.reach import need_others_reach
 from harness.rkt import Rkt
 from harness.vault import Tls
 from harness.wait import until
@@ -438,3 +439,83 @@ def test_dependencies_are_fetched_with_the_same_checks(rkt, signers, tls, site, 
         {"imageName": f"{SITE}/bad", "labels": [{"name": "version", "value": "1.0"}]}])
     said = rkt("fetch", f"{APP}:2.0", env=tls.env, status=254)
     assert f"the image is built on {SITE}/bad" in said.err and "unknown entity" in said.err
+
+
+# ---- what a member of the group has fetched --------------------------------------------------------
+
+def member_fetches(rkt, *words):
+    """Without the group "rkt" on this machine the store has root's group, which will do. Returns the image's key."""
+    if os.geteuid() != 0:
+        pytest.skip("only root can act as another user")
+    need_others_reach(rkt.binary)
+    if not (rkt.data / "cas").exists():
+        os.rmdir(rkt.data)
+        rkt.dir.chmod(0o755)
+        rkt("image", "list")
+    said = rkt("fetch", "--full", *words, user=65534, group=(rkt.data / "cas").stat().st_gid, extra_groups=[], cwd="/")
+    return said.out.strip()
+
+
+def member_fetches_file(rkt, signer, name="example.com/app", **kw):
+    path = rkt.dir / "member.aci"
+    path.write_bytes(aci(name, **kw))
+    signer.sign(path)
+    return member_fetches(rkt, path)
+
+
+@pytest.mark.parametrize("pack", ["gz", ""])
+def test_root_takes_a_members_signed_image_without_the_network(rkt, signers, pack):
+    trust(rkt, signers[0], "--prefix=example.com")
+    key = member_fetches_file(rkt, signers[0], pack=pack)
+    assert (rkt.data / f"cas/remote/{key}.aci").exists() == bool(pack)
+    rkt("image", "rm", member_fetches_file(rkt, signers[0], "example.com/other"))
+    assert {path.stem for path in rkt.data.glob("cas/remote/*")} == {key}
+    assert "unable to fetch" in rkt("fetch", "--pull-policy=never", "example.com/app:2.0", status=254).err
+    said = rkt("fetch", "--full", "--pull-policy=never", "example.com/app:1.0")
+    assert said.out.strip() == key and "signature verified" in said.err
+    assert (rkt.data / "cas/image" / key).stat().st_uid == 0 and not list(rkt.data.glob("cas/remote/*"))
+
+
+@pytest.mark.parametrize("change", ["file", "signer", "other image", "pipe", "key"])
+def test_root_checks_what_a_member_has_kept(rkt, signers, change):
+    trust(rkt, signers[0], "--prefix=example.com")
+    key = member_fetches_file(rkt, signers[0])
+    kept = rkt.data / f"cas/remote/{key}.aci"
+    if change in ("file", "other image"):
+        kept.write_bytes(aci("example.com/app", {"x": b"x"}) if change == "file" else aci("example.com/other"))
+    if change in ("signer", "other image"):
+        kept.with_suffix(".asc").write_bytes(signers[change == "signer"].sign(kept))
+    if change == "pipe":
+        kept.unlink()
+        os.mkfifo(kept)
+    if change == "key":
+        (rkt.config / "trustedkeys/prefix.d/example.com" / signers[0].fingerprint).unlink()
+    said = rkt("fetch", "--pull-policy=never", "example.com/app:1.0", status=254)
+    assert "not using the copy that a member of the group has fetched" in said.err
+    assert (rkt.data / "cas/image" / key).stat().st_uid != 0
+
+
+def test_root_uses_the_checked_bytes_and_not_the_members_blob(rkt, signers):
+    trust(rkt, signers[0], "--prefix=example.com")
+    key = member_fetches_file(rkt, signers[0])
+    (blob,) = rkt.data.glob(f"cas/blob/sha512/*/{key}")
+    good = blob.read_bytes()
+    blob.write_bytes(aci("example.com/app", {"x": b"x"}, pack=""))
+    rkt("fetch", "--pull-policy=never", "example.com/app")
+    assert blob.read_bytes() == good
+
+
+@pytest.mark.parametrize("changed", [False, True])
+def test_for_a_url_root_asks_the_site_for_the_signature_only(rkt, signers, tmp_path, changed):
+    def put(files):
+        (tmp_path / "a.aci").write_bytes(aci("example.com/app", files))
+        web.pages.update({"/a.aci": (tmp_path / "a.aci").read_bytes(), "/a.aci.asc": signers[0].sign(tmp_path / "a.aci")})
+
+    trust(rkt, signers[0], "--prefix=example.com")
+    with Web() as web:
+        put({"a": b"1"})
+        key = member_fetches(rkt, "--insecure-options=http", f"{web.url}/a.aci")
+        if changed:
+            put({"a": b"2"})
+        roots = rkt("fetch", "--full", "--insecure-options=http", f"{web.url}/a.aci").out.strip()
+        assert (roots != key, len(web.asked("aci$"))) == (changed, 1 + changed)

@@ -26,16 +26,70 @@ static int read_signature_file(struct fetcher *f, const char *image, struct buf 
 }
 
 /* The bytes that were checked have to be those that are stored: a copy that only we have. */
-static int copy_private(const struct rkt *r, int from, struct err *e)
+static int copy_private(const struct rkt *r, int from, uint64_t max, struct err *e)
 {
     cleanup_close int to = partial_anonymous(r);
+    uint64_t copied = 0;
     ssize_t n;
 
     if (to < 0)
         return err_set(e, to, "make a file in '%s/cas/tmp'", r->dir);
     while ((n = sendfile(to, from, NULL, 1 << 30)) > 0)
-        ;
+        if ((copied += (uint64_t)n) > max)
+            return err_set(e, -EFBIG, "copy the image");
     return n < 0 ? err_set(e, -errno, "copy the image") : take_fd(&to);
+}
+
+/* Checks the file, which nobody else can change, and stores it. A member of the group also keeps
+ * what root needs to repeat the check. */
+static int add_checked(struct fetcher *f, int fd, struct slice signature, const struct aci_want *w,
+                       char *ret_key, struct err *e)
+{
+    unsigned is = (w->latest ? IMAGE_LATEST : 0) | (signature.n ? IMAGE_SIGNED : 0);
+    int r = aci_check(f, fd, signature, w, e);
+
+    if (r == 0)
+        r = store_add_aci(f->store, fd, is, ret_key, e);
+    if (r < 0 || !signature.n)
+        return r;
+    if (geteuid() == 0)
+        store_signed_remove(f->store, ret_key);
+    else if ((r = store_signed_put(f->store, ret_key, fd, signature)) < 0)
+        fetcher_note(f, false, "the signed file cannot be kept (%s), so root has to fetch it again",
+                     strerror(-r));
+    return 0;
+}
+
+static int adopt(struct fetcher *f, const char *key, struct slice signature,
+                 const struct aci_want *w, char *ret_key, struct err *e)
+{
+    cleanup_close int kept = store_signed_open(f->store, key);
+    struct stat st;
+
+    if (kept < 0 || fstat(kept, &st) < 0)
+        return err_set(e, kept < 0 ? kept : -errno, "open the signed file");
+    if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size > ACI_MAX)
+        return err_say(e, ERR_MALFORMED, "the signed file is no regular file, or too large");
+    cleanup_close int copy = copy_private(f->rkt, kept, (uint64_t)st.st_size, e);
+    return copy < 0 ? copy : add_checked(f, copy, signature, w, ret_key, e);
+}
+
+bool aci_adopt(struct fetcher *f, const char *key, struct slice signature, const struct aci_want *w,
+               char ret_key[static IMAGE_KEY_MAX])
+{
+    cleanup_buf struct buf kept;
+    struct err e = {0};
+
+    buf_init(&kept, PGP_SIGNATURE_MAX);
+    if (geteuid() != 0 || store_signed_signature(f->store, key, &kept) < 0 || !kept.n)
+        return false;
+    if (adopt(f, key, signature.n ? signature : buf_slice(&kept), w, ret_key, &e) < 0) {
+        fetcher_note(f, false, "not using the copy that a member of the group has fetched: %s",
+                     e.msg);
+        return false;
+    }
+    f->foreign.name = NULL;
+    return true;
 }
 
 static int add_file(struct fetcher *f, int fd, const char *path, char *ret_key, struct err *e)
@@ -50,11 +104,10 @@ static int add_file(struct fetcher *f, int fd, const char *path, char *ret_key, 
     int r = read_signature_file(f, path, &signature, e);
     if (r < 0)
         return r;
-    copy = copy_private(f->rkt, fd, e);
+    copy = copy_private(f->rkt, fd, UINT64_MAX, e);
     if (copy < 0)
         return copy;
-    r = aci_check(f, copy, buf_slice(&signature), &any, e);
-    return r < 0 ? r : store_add_aci(f->store, copy, IMAGE_SIGNED, ret_key, e);
+    return add_checked(f, copy, buf_slice(&signature), &any, ret_key, e);
 }
 
 int aci_fetch_file(struct fetcher *f, const char *path, char ret_key[static IMAGE_KEY_MAX],
@@ -184,10 +237,7 @@ static int check_and_add(struct fetcher *f, struct partial *part, const char *ur
         r = err_set(e, ERR_NOT_TRUSTED,
                     "error downloading the signature file: the server does not "
                     "have it yet: try again later");
-    if (r == 0)
-        r = aci_check(f, part->fd, buf_slice(signature), w, e);
-    unsigned is = (w->latest ? IMAGE_LATEST : 0) | (signature->n ? IMAGE_SIGNED : 0);
-    return r < 0 ? r : store_add_aci(f->store, part->fd, is, ret_key, e);
+    return r < 0 ? r : add_checked(f, part->fd, buf_slice(signature), w, ret_key, e);
 }
 
 static int fetch_locked(struct fetcher *f, const char *url, const char *given,
@@ -207,6 +257,10 @@ static int fetch_locked(struct fetcher *f, const char *url, const char *given,
     if (r < 0 || enough)
         return r;
     r = take_signature(f, url, given, &signature, &later, e);
+    /* Only the site's own signature shows that a member's copy is what this URL has now. */
+    if (r == 0 && !later && signature.n && f->foreign.name && strcmp(f->foreign.name, url) == 0 &&
+        aci_adopt(f, f->foreign.key, buf_slice(&signature), w, ret_key))
+        return remember(f, url, &(struct http_download){0}, ret_key, NULL, e);
     *ret_keep = true;
     if (r == 0)
         r = get_image(f, url, part, &known, &t, e);

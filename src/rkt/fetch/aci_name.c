@@ -90,7 +90,7 @@ static void find_key(struct fetcher *f, const char *name, const struct ac_pairs 
 }
 
 /* An image says itself what it is called, and a member of the store's group may have let it in
- * without a signature: to root a name means what root has fetched. */
+ * without a signature: to root a name means what root has fetched, or has checked itself. */
 static void find_local(struct fetcher *f, const char *name, const struct ac_pairs *labels,
                        char ret_key[static IMAGE_KEY_MAX])
 {
@@ -101,7 +101,8 @@ static void find_local(struct fetcher *f, const char *name, const struct ac_pair
     if (*ret_key)
         return;
     find_key(f, name, labels, first, foreign);
-    if (*foreign)
+    const struct aci_want w = {name, labels, !ac_pairs_get(labels, "version")};
+    if (*foreign && !aci_adopt(f, foreign, SLICE_EMPTY, &w, ret_key))
         fetcher_pass_over(f, name, foreign);
 }
 

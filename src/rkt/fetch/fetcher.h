@@ -65,6 +65,11 @@ int aci_fetch_file(struct fetcher *f, const char *path, char ret_key[static IMAG
 /* signature: its URL, or NULL: the image's with .asc. */
 int aci_fetch_url(struct fetcher *f, const char *url, const char *signature,
                   const struct aci_want *w, char ret_key[static IMAGE_KEY_MAX], struct err *e);
+/* Makes an ACI that a member of the group has fetched root's own, if the signature is good for the
+ * kept file by root's keys and the image is what w asks for. An empty signature stands for the kept
+ * one. Returns whether it did, with the image in ret_key. If not, the caller downloads it. */
+bool aci_adopt(struct fetcher *f, const char *key, struct slice signature, const struct aci_want *w,
+               char ret_key[static IMAGE_KEY_MAX]);
 /* By discovery, with its publisher's keys if none are trusted for it yet. */
 int aci_fetch_name(struct fetcher *f, const char *name, const struct ac_pairs *labels,
                    char ret_key[static IMAGE_KEY_MAX], struct err *e);

@@ -132,6 +132,20 @@ int store_remove(struct store *s, const char *key, struct err *e);
  * store open. */
 int store_sweep(struct store *s, struct err *e);
 
+/* ---- signed files ---- */
+/* A signature covers an ACI as it was published, which is mostly compressed. Both are kept for an
+ * image that a member of the group has fetched, so that root can check them. Members can write
+ * them, so nothing is believed of them. They are removed with their image. */
+
+/* Keeps the signature and the file fd of the ACI with that key. Returns 0 or a negated errno. */
+int store_signed_put(struct store *s, const char *key, int fd, struct slice signature);
+/* Appends the kept signature. Returns 0, -ENOENT, or another negated errno. */
+int store_signed_signature(struct store *s, const char *key, struct buf *out);
+/* Opens what the signature is said to cover. Returns a descriptor or a negated errno. */
+int store_signed_open(struct store *s, const char *key);
+/* Removes both, if they are there. */
+void store_signed_remove(struct store *s, const char *key);
+
 /* ---- notes about remote things ---- */
 /* Whose word a note is, for us: members of the group may write notes too. */
 enum note_by {

@@ -94,7 +94,10 @@ static void sweep_note(void *ctx, int dir, const char *name)
     const struct store *s = ctx;
     char key[IMAGE_KEY_MAX], path[BLOB_PATH_MAX];
 
-    read_note_key(dir, name, key);
+    /* A signed file and its signature are named after their image. */
+    snprintf(key, sizeof(key), "%.*s", (int)MIN(strcspn(name, "."), sizeof(key) - 1), name);
+    if (!image_key_valid(key))
+        read_note_key(dir, name, key);
     snprintf(path, sizeof(path), "image/%s", key);
     if (!image_key_valid(key))
         sweep_tmp(NULL, dir, name);
