@@ -124,6 +124,18 @@ static int fetch_name(struct fetcher *f, const struct ref *ref, char *ret_key, s
     return aci_fetch_name(f, ref->text, &ref->labels, ret_key, e);
 }
 
+/* The most likely mistake of somebody who knows Docker is to leave the scheme out. */
+static void suggest_registry(struct fetcher *f, const char *text)
+{
+    cleanup_free char *other = xasprintf("docker://%s", text);
+    struct ref ref;
+
+    if (!f->foreign.name && ref_parse(&f->arena, other, false, &ref, NULL) == 0)
+        fetcher_note(f, false,
+                     "\"%s\" is taken for the name of an ACI; an image in a registry is written %s",
+                     text, other);
+}
+
 static int run(struct fetcher *f, const char *text, char *ret_key, struct err *e)
 {
     static int (*const kinds[])(struct fetcher *, const struct ref *, char *, struct err *) = {
@@ -135,9 +147,14 @@ static int run(struct fetcher *f, const char *text, char *ret_key, struct err *e
     bool is_file = stat(text, &st) == 0 && S_ISREG(st.st_mode);
     int r = ref_parse(&f->arena, text, is_file, &ref, e);
 
-    if (r < 0)
+    if (r < 0) {
+        if (strncmp(text, "sha512-", strlen("sha512-")) != 0)
+            suggest_registry(f, text);
         return err_wrap(e, r, "'%.200s'", text);
+    }
     r = kinds[ref.kind](f, &ref, ret_key, e);
+    if (r < 0 && r != ERR_NOT_TRUSTED && ref.kind == REF_NAME)
+        suggest_registry(f, text);
     if (r == 0 && f->want->dependencies)
         r = aci_fetch_dependencies(f, ret_key, e);
     return r;

@@ -160,6 +160,28 @@ static bool is_same(const char *have, const char *want)
     return strcmp(have ? have : "", want ? want : "") == 0;
 }
 
+#define LEVEL_UNKNOWN 1000 /* This is above the level of every variant that has a number. */
+
+/* "v8" is 80 and "v8.2" is 82. A processor runs the code of its own level and of lower ones. */
+static int variant_level(const char *variant)
+{
+    if (!variant || !*variant)
+        return 0;
+    if (variant[0] != 'v' || variant[1] < '0' || variant[1] > '9')
+        return LEVEL_UNKNOWN;
+    bool minor = variant[2] == '.' && variant[3] >= '0' && variant[3] <= '9';
+    return 10 * (variant[1] - '0') + (minor ? variant[3] - '0' : 0);
+}
+
+/* The lowest rank is the best: the wanted variant, then those below it from the nearest on, and
+ * then those above it. If none is wanted, that is the variant which asks least of the processor. */
+static int variant_rank(const char *have, const char *want)
+{
+    int level = variant_level(have), wanted = variant_level(want);
+
+    return level <= wanted ? wanted - level : LEVEL_UNKNOWN + level;
+}
+
 int oci_choose(const struct oci_document *index, const char *os, const char *arch,
                const char *variant, const struct oci_descriptor **ret, struct err *e)
 {
@@ -169,14 +191,9 @@ int oci_choose(const struct oci_document *index, const char *os, const char *arc
     *ret = NULL;
     for (size_t i = 0; i < index->nitems; i++) {
         const struct oci_descriptor *d = &index->items[i];
-        if (is_same(d->os, os) && is_same(d->arch, arch)) {
-            if (is_same(d->variant, variant)) {
-                *ret = d;
-                return 0;
-            }
-            if (!*ret) /* any variant rather than none: arm64 is often said without its v8 */
-                *ret = d;
-        }
+        if (is_same(d->os, os) && is_same(d->arch, arch) &&
+            (!*ret || variant_rank(d->variant, variant) < variant_rank((*ret)->variant, variant)))
+            *ret = d;
         if (d->os && d->arch && n < sizeof(there) && strcmp(d->os, "unknown") != 0)
             n += (size_t)snprintf(there + n, sizeof(there) - n, "%s%s/%s", n ? ", " : "", d->os,
                                   d->arch);

@@ -66,6 +66,27 @@ static void indexes_give_the_image_of_this_machine(void **state)
     assert_non_null(strstr(e.msg, "linux/s390x, only for: linux/arm, linux/arm, linux/amd64"));
 }
 
+static void the_best_variant_is_chosen_in_any_order(void **state)
+{
+    static const struct {
+        const char *wanted, *better, *worse;
+    } cases[] = {
+        {NULL, "v1", "v4"}, {NULL, NULL, "v2"}, {NULL, "v2", "v3"}, {NULL, "v8", "v8.2"},
+        {NULL, "v9", "x"},  {"v7", "v7", NULL}, {"v7", "v6", "v5"}, {"v6", "v5", "v7"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases) * 2; i++) {
+        struct oci_descriptor items[2] = {{.os = "linux", .arch = "a"},
+                                          {.os = "linux", .arch = "a"}};
+        const struct oci_document index = {.is_index = true, .items = items, .nitems = 2};
+        const struct oci_descriptor *chosen;
+        items[i % 2].variant = cases[i / 2].better;
+        items[1 - i % 2].variant = cases[i / 2].worse;
+        assert_int_equal(oci_choose(&index, "linux", "a", cases[i / 2].wanted, &chosen, NULL), 0);
+        assert_ptr_equal(chosen, &items[i % 2]);
+    }
+}
+
 static void other_documents_are_refused(void **state)
 {
     static const struct {
@@ -116,6 +137,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(manifests_are_read),
         cmocka_unit_test(indexes_give_the_image_of_this_machine),
+        cmocka_unit_test(the_best_variant_is_chosen_in_any_order),
         cmocka_unit_test(other_documents_are_refused),
         cmocka_unit_test(each_layer_has_a_diff_id),
     };
