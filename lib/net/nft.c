@@ -107,20 +107,27 @@ static void chain_found(void *ctx, const struct nlmsghdr *h)
         s->see(s->ctx, (const char *)table.p, (const char *)name.p);
 }
 
-int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, const char *chain),
-                   void *ctx)
+int nft_dump(uint16_t what, uint8_t family, const char *table,
+             void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx)
 {
-    struct seeing s = {see, ctx};
     int fd = nl_open(NETLINK_NETFILTER);
-    NL_MSG(m, 64);
+    NL_MSG(m, 64 + NFT_NAME_MAXLEN);
     struct nft t = {.m = &m, .family = family};
 
     if (fd < 0)
         return fd;
-    begin(&t, NFT_MSG_GETCHAIN, NLM_F_DUMP);
-    int r = nl_talk(fd, &m, chain_found, &s);
+    begin(&t, what, NLM_F_DUMP);
+    if (table)
+        nl_put_str(&m, NFTA_RULE_TABLE, table);
+    int r = nl_talk(fd, &m, found, ctx);
     close_aside(fd);
     return r;
+}
+
+int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, const char *chain),
+                   void *ctx)
+{
+    return nft_dump(NFT_MSG_GETCHAIN, family, NULL, chain_found, &(struct seeing){see, ctx});
 }
 
 /* ---- chains ---- */

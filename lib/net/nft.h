@@ -29,6 +29,11 @@ void nft_begin_removal(struct nft *t, struct nl_msg *m, uint8_t family, const ch
 /* Sends it in the present namespace: 0 or a negated errno; then nothing has changed. */
 int nft_commit(struct nft *t);
 bool nft_table_exists(uint8_t family, const char *table);
+/* Calls found with the kernel's message for each chain (NFT_MSG_GETCHAIN) or rule (NFT_MSG_GETRULE)
+ * of the family, or of all with AF_UNSPEC. Rules can be limited to a table, which is otherwise
+ * NULL. Returns 0 or a negated errno. */
+int nft_dump(uint16_t what, uint8_t family, const char *table,
+             void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx);
 /* Shows every chain there is. 0 or a negated errno. */
 int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, const char *chain),
                    void *ctx);

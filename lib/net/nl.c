@@ -149,17 +149,36 @@ int nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlms
     return receive(fd, &a);
 }
 
+bool nl_next(struct slice *attrs, uint16_t *ret_type, struct slice *ret)
+{
+    struct nlattr a;
+
+    if (attrs->n < sizeof(a))
+        return false;
+    memcpy(&a, attrs->p, sizeof(a));
+    if (a.nla_len < sizeof(a) || a.nla_len > attrs->n)
+        return false;
+    *ret_type = a.nla_type & NLA_TYPE_MASK;
+    *ret = slice_of(attrs->p + sizeof(a), a.nla_len - sizeof(a));
+    *attrs = slice_skip(*attrs, MIN((size_t)NLA_ALIGN(a.nla_len), attrs->n));
+    return true;
+}
+
+struct slice nl_nested(struct slice attrs, uint16_t type)
+{
+    struct slice content;
+
+    for (uint16_t found; nl_next(&attrs, &found, &content);)
+        if (found == type)
+            return content;
+    return SLICE_EMPTY;
+}
+
 struct slice nl_attr(const struct nlmsghdr *h, size_t skip, uint16_t type)
 {
     size_t at = NLMSG_LENGTH(NLMSG_ALIGN(skip));
 
-    while (at + sizeof(struct nlattr) <= h->nlmsg_len) {
-        const struct nlattr *a = (const void *)((const uint8_t *)h + at);
-        if (a->nla_len < sizeof(*a) || a->nla_len > h->nlmsg_len - at)
-            break;
-        if ((a->nla_type & NLA_TYPE_MASK) == type)
-            return slice_of(a + 1, a->nla_len - sizeof(*a));
-        at += NLA_ALIGN(a->nla_len);
-    }
-    return SLICE_EMPTY;
+    return at > h->nlmsg_len
+               ? SLICE_EMPTY
+               : nl_nested(slice_of((const uint8_t *)h + at, h->nlmsg_len - at), type);
 }

@@ -62,4 +62,9 @@ int nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlms
 /* The attribute's content, or an empty slice. skip: bytes of the protocol's header. */
 struct slice nl_attr(const struct nlmsghdr *h, size_t skip, uint16_t type);
 
+/* The same among the attributes that are nested in another. */
+struct slice nl_nested(struct slice attrs, uint16_t type);
+/* Takes the first attribute off *attrs, and gives its type and content. False at their end. */
+bool nl_next(struct slice *attrs, uint16_t *ret_type, struct slice *ret);
+
 #endif
