@@ -328,6 +328,6 @@ def test_an_ended_pod_becomes_an_image(rkt, tmp_path):
     rkt("export", uuid, "x.aci", cwd=tmp_path)
     fetch(rkt, tmp_path / "x.aci")
     rkt("image", "extract", "--rootfs-only", "example.com/busybox", tmp_path / "out")
-    assert sorted(os.listdir(tmp_path / "out/etc")) == ["new", "passwd"]
+    assert sorted(os.listdir(tmp_path / "out/etc")) == ["mtab", "new", "passwd"]
     assert (tmp_path / "out/bin/sh").is_symlink()
     assert rkt.left_behind() == []

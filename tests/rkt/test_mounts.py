@@ -118,13 +118,26 @@ def test_mounts_in_a_pods_folder_go_and_the_hosts_stay(rkt, image, volume, comma
     assert mount_points() == expected
 
 
-def test_a_pod_stays_when_its_mounts_cannot_be_unmounted(rkt, image, volume):
+@pytest.mark.parametrize("command", ["gc", "rm"])
+def test_a_pod_stays_when_its_mounts_cannot_be_unmounted(rkt, image, volume, command):
     pod = ended_pod(rkt, image)
     bind(volume, pod / "left")
     (pod / "engine").write_text("/bin/true")
-    done = subprocess.run(["setpriv", "--bounding-set=-sys_admin", *rkt.argv("rm", pod.name)], capture_output=True, text=True)
+    words = GC if command == "gc" else ("rm", pod.name)
+    done = subprocess.run(["setpriv", "--bounding-set=-sys_admin", *rkt.argv(*words)], capture_output=True, text=True)
     assert done.returncode == 254 and f"unmount what is mounted in '{rkt.folder(pod.name)}'" in done.stderr
     assert (rkt.folder(pod.name) / "pod").exists()
+
+
+def test_a_partly_removed_pod_is_listed_and_collected(rkt, image):
+    pod = ended_pod(rkt, image)
+    rkt("gc", "--mark-only")
+    (rkt.folder(pod.name) / "pod").unlink()
+    listed = rkt("list")
+    assert pod.name[:8] in listed.out and listed.err == ""
+    assert rkt("status", pod.name).out.startswith("state=exited garbage")
+    rkt(*GC)
+    assert rkt.folder(pod.name) is None
 
 
 @pytest.mark.skipif(not (ROOT / "debian").exists(), reason="the tests run apart from the sources")

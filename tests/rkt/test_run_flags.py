@@ -300,3 +300,28 @@ def test_no_two_pods_have_the_same_private_users(rkt, image):
     prepare().write_text(f"65536:{last - 65536}\n")  # all but the last block
     assert prepare().read_text() == f"{last}:65536\n"
     assert "no 65536 user numbers are free" in rkt("prepare", LOOSE, "--private-users", image(), status=254).err
+
+
+def test_global_flags_may_follow_an_image(rkt, image):
+    said = rkt("run", "--net=none", image(), "--insecure-options", "image", "--debug", "--environment", "A=--dir", "--name=a", "--",
+               "echo", "--debug", "--dir=/x", "---", "--insecure-options=http")
+    assert said.out.endswith(": --debug --dir=/x\n") and "using image from file" in said.err
+    assert "unknown feature" in rkt("prepare", image(), "--insecure-options=x", status=254).err
+
+
+def test_a_volume_that_no_app_mounts_is_named(rkt, image):
+    said = rkt("prepare", LOOSE, "--volume=mine,kind=empty", "--volume=used,kind=empty", "--volume=point,kind=empty",
+               image(mountPoints=[{"name": "point", "path": "/data"}]), "--mount=volume=used,target=/v")
+    assert re.findall(r'no app mounts the volume "(\w+)"', said.err) == ["mine"]
+
+
+def test_an_image_without_accounts_has_root_and_an_mtab(rkt, run):
+    path = rkt.dir / "bare.aci"
+    path.write_bytes(aci("example.com/bare", {"bin": None, "bin/busybox": FILES["bin/busybox"]}, pack="", app=app()))
+    assert run(path, "--user=root", "--group=root", "--", "sh", "-c", "id; grep -c ' /proc proc ' /etc/mtab") == "uid=0 gid=0\n1\n"
+
+
+@pytest.mark.parametrize("name, hint", [("127.0.0.1:5000/library/busybox:latest", True), ("nginx", True), ("sha512-00", False),
+                                        ("./none.aci", False), ("docker://nginx", False)])
+def test_an_image_of_a_registry_without_its_scheme_gets_a_hint(rkt, name, hint):
+    assert ("is written docker://" + name in rkt("run", LOOSE, "--pull-policy=never", name, status=254).err) == hint

@@ -93,6 +93,21 @@ bool docker_is_root(const char *user)
     return strcmp(user, "0") == 0 || strcmp(user, "root") == 0;
 }
 
+#define INT64_CHARS 21 /* A sign, 19 digits and a NUL. */
+
+/* The image's StopTimeout in seconds, or NULL if it has none. */
+static const char *stop_timeout(const struct docker_convert *c)
+{
+    const struct json *v = go_member(c->config, "StopTimeout");
+    char out[INT64_CHARS];
+    int64_t seconds;
+
+    if (!v || v->kind != JSON_NUM || json_to_i64(v, &seconds) < 0)
+        return NULL;
+    int n = snprintf(out, INT64_CHARS, "%lld", (long long)seconds);
+    return arena_dup(c->rd.a, out, (size_t)n);
+}
+
 static int convert_annotations(const struct docker_convert *c, const struct json *top,
                                const struct docker_source *from)
 {
@@ -119,6 +134,7 @@ static int convert_annotations(const struct docker_convert *c, const struct json
         {"appc.io/docker/manifesthash", from->manifest_hash},
         {DOCKER_USER, (colon && colon[1]) || docker_is_root(user) ? NULL : user},
         {DOCKER_STOP, strcmp(stop, "SIGTERM") == 0 ? NULL : stop},
+        {DOCKER_STOP_TIMEOUT, stop_timeout(c)},
     };
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(rows); i++)
         r = add(c, &c->to->annotations, rows[i].name, rows[i].value);

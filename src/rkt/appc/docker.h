@@ -17,6 +17,8 @@
     "appc.io/docker/repository" /* "library/busybox"; docker2aci says it too */
 
 #define DOCKER_STOP "appc.io/docker/stopsignal" /* "SIGINT": what asks the app to end */
+#define DOCKER_STOP_TIMEOUT                                                                        \
+    "appc.io/docker/stoptimeout" /* How long it may take then: see stopping.h. */
 
 /* Whether these annotations, of an image or of an app in a pod, say that it was made for Docker. */
 static inline bool docker_made(const struct ac_pairs *annotations)
@@ -41,6 +43,11 @@ struct docker_source {
  * neither registry nor repository make a name; ERR_LIMIT when the arena is used up. */
 int docker_to_manifest(struct arena *a, struct slice config, const struct docker_source *from,
                        struct image_manifest *ret, struct err *e);
+
+/* The port that a name such as "80-tcp" or "8000-8010-udp" stands for, which is how an image's
+ * ExposedPorts are called. Returns 0, ERR_MALFORMED for any other name, or ERR_LIMIT when the arena
+ * is used up. */
+int docker_port_of_name(struct arena *a, const char *name, struct ac_port *ret);
 
 /* The command of an app of this image with the user's arguments (NULL-terminated, or NULL): in the
  * place of Cmd for an image that came from Docker, else after the image's own. NULL when the arena

@@ -161,6 +161,18 @@ static int read_port(const struct docker_convert *c, const char *text, struct ac
     return ret->name && ret->protocol ? 0 : docker_full(c);
 }
 
+int docker_port_of_name(struct arena *a, const char *name, struct ac_port *ret)
+{
+    const struct docker_convert c = {.rd = {.a = a}};
+    cleanup_free char *text = xstrdup(name);
+    char *dash = strrchr(text, '-');
+
+    if (!dash)
+        return ERR_MALFORMED;
+    *dash = '/';
+    return read_port(&c, text, ret);
+}
+
 /* "80" and "80/tcp" are the same port, and have the same name. */
 static bool port_is_there(const struct ac_app *app, const struct ac_port *port)
 {

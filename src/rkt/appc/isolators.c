@@ -112,7 +112,6 @@ static int decode_caps(struct decoder *d, const struct place *at, const struct j
     const char **set = NULL;
     int r = decode_set(d, at, v, &set);
 
-    *ret = 0;
     for (; r == 0 && *set; set++) {
         int cap = cap_number(slice_str(*set));
         if (cap < 0)
@@ -125,9 +124,11 @@ static int decode_caps(struct decoder *d, const struct place *at, const struct j
 static int decode_caps_retain(struct decoder *d, const struct place *at, const struct json *v)
 {
     d->caps_retained = true;
+    d->caps_retain = 0;
     return decode_caps(d, at, v, &d->caps_retain);
 }
 
+/* Several such isolators add up, so that a later one gives nothing back. */
 static int decode_caps_remove(struct decoder *d, const struct place *at, const struct json *v)
 {
     return decode_caps(d, at, v, &d->caps_remove);
@@ -167,6 +168,8 @@ static int decode_seccomp_remove(struct decoder *d, const struct place *at, cons
     return decode_seccomp(d, at, v, SECCOMP_REMOVE);
 }
 
+#define SYSCTLS_MAX 4096 /* Each is compared with those before it. Linux has about 1,000. */
+
 static int decode_sysctls(struct decoder *d, const struct place *at, const struct json *v)
 {
     const struct shape sysctls = {.size = sizeof(struct ac_pairs),
@@ -178,7 +181,15 @@ static int decode_sysctls(struct decoder *d, const struct place *at, const struc
     if (!holder || !copy)
         return err_set(d->rd.e, ERR_LIMIT, "the manifest is too large");
     json_set_cstr(holder, "sysctl", copy);
-    return shape_read(&d->rd, at, &sysctls, holder, &d->to->sysctls);
+    struct ac_pairs more = {0};
+    bool first = d->to->sysctls.n == 0;
+    int r = shape_read(&d->rd, at, &sysctls, holder, first ? &d->to->sysctls : &more);
+    if (r == 0 && d->to->sysctls.n + more.n > SYSCTLS_MAX)
+        return err_set(d->rd.e, ERR_LIMIT, "an app may set at most %d sysctls", SYSCTLS_MAX);
+    for (size_t i = 0; r == 0 && i < more.n; i++)
+        if (ac_pairs_set(d->rd.a, &d->to->sysctls, more.v[i].name, more.v[i].value) < 0)
+            r = err_set(d->rd.e, ERR_LIMIT, "the manifest is too large");
+    return r;
 }
 
 /* What the specification knows; without a function: what we cannot enforce. */
@@ -211,19 +222,14 @@ const char *isolator_name(size_t n)
     return n < ARRAY_LEN(known) ? known[n].name : NULL;
 }
 
-static int decode_one(struct decoder *d, const struct ac_isolator *v, bool lenient, unsigned *seen)
+static int decode_one(struct decoder *d, const struct ac_isolator *v, bool lenient)
 {
     const struct place at = {.key = v->name};
     static const struct json nothing = {.kind = JSON_NULL};
 
-    for (unsigned i = 0; i < ARRAY_LEN(known); i++) {
-        if (strcmp(known[i].name, v->name) != 0)
-            continue;
-        if (*seen & 1U << i)
-            return shape_fail(&d->rd, &at, "is there more than once");
-        *seen |= 1U << i;
-        return known[i].decode(d, &at, v->value ? v->value : &nothing);
-    }
+    for (unsigned i = 0; i < ARRAY_LEN(known); i++)
+        if (strcmp(known[i].name, v->name) == 0)
+            return known[i].decode(d, &at, v->value ? v->value : &nothing);
     if (lenient)
         return 0;
     return err_set(d->rd.e, -EOPNOTSUPP, "isolator %s cannot be enforced here", v->name);
@@ -233,11 +239,10 @@ int isolators_decode(struct arena *a, const struct ac_isolator *v, size_t n, boo
                      struct app_limits *ret, struct err *e)
 {
     struct decoder d = {.rd = {a, e}, .to = ret};
-    unsigned seen = 0;
 
     *ret = (struct app_limits){0};
     for (size_t i = 0; i < n; i++) {
-        int r = decode_one(&d, &v[i], lenient, &seen);
+        int r = decode_one(&d, &v[i], lenient);
         if (r < 0)
             return r;
     }

@@ -13,6 +13,9 @@
 /* An annotation. "true": the app says itself when it is ready, by sd_notify(3). */
 #define AC_NOTIFIES "appc.io/executor/supports-systemd-notify"
 
+/* An annotation of an app in a pod. "true" makes it process 1 of a PID namespace of its own. */
+#define AC_PID1 "stead/pid1"
+
 #define MANIFEST_MAX (4 << 20) /* bytes of a manifest: upstream's largest are some 10 KiB */
 
 struct ac_pair { /* a label, an annotation, a variable of the environment */

@@ -59,6 +59,39 @@ static void capabilities_are_a_set(void **state)
     assert_int_equal(cap_number(SLICE_LIT("CAP_")), -1);
 }
 
+static int decode_twice(struct arena *a, const char *name, const char *first, const char *second,
+                        struct app_limits *ret)
+{
+    struct ac_isolator v[2] = {{.name = name}, {.name = name}};
+
+    assert_int_equal(json_parse(a, slice_str(first), &v[0].value, NULL), 0);
+    assert_int_equal(json_parse(a, slice_str(second), &v[1].value, NULL), 0);
+    return isolators_decode(a, v, 2, false, ret, NULL);
+}
+
+static void an_isolator_may_be_repeated(void **state)
+{
+    const char *kill = "{\"set\":[\"CAP_KILL\"]}", *chown = "{\"set\":[\"CAP_CHOWN\"]}",
+               *mount = "{\"set\":[\"mount\"]}";
+    struct app_limits l;
+
+    assert_int_equal(decode_twice(*state, "os/linux/no-new-privileges", "false", "true", &l), 0);
+    assert_true(l.no_new_privs && !l.may_gain_privs);
+    assert_int_equal(decode_twice(*state, "os/linux/cpu-shares", "2", "3", &l), 0);
+    assert_int_equal(l.cpu_shares, 3);
+    assert_int_equal(decode_twice(*state, "os/linux/capabilities-retain-set", kill, chown, &l), 0);
+    assert_true(l.caps == 1);
+    assert_int_equal(decode_twice(*state, "os/linux/capabilities-remove-set", kill, chown, &l), 0);
+    assert_true(l.caps == (CAPS_DEFAULT & ~(1ULL << 5 | 1)));
+    assert_int_equal(decode_twice(*state, "os/unix/sysctl", "{\"a\":\"1\",\"b\":\"1\"}",
+                                  "{\"b\":\"2\",\"c\":\"2\"}", &l),
+                     0);
+    assert_string_equal(ac_pairs_get(&l.sysctls, "a"), "1");
+    assert_string_equal(ac_pairs_get(&l.sysctls, "b"), "2");
+    assert_string_equal(ac_pairs_get(&l.sysctls, "c"), "2");
+    assert_true(decode_twice(*state, "os/linux/seccomp-remove-set", mount, mount, &l) < 0);
+}
+
 static void seccomp_has_names_and_an_errno(void **state)
 {
     struct app_limits l;
@@ -117,6 +150,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(capabilities_are_a_set, setup_arena, teardown_arena),
         cmocka_unit_test_setup_teardown(seccomp_has_names_and_an_errno, setup_arena,
                                         teardown_arena),
+        cmocka_unit_test_setup_teardown(an_isolator_may_be_repeated, setup_arena, teardown_arena),
         cmocka_unit_test_setup_teardown(wrong_isolators_say_why, setup_arena, teardown_arena),
         cmocka_unit_test_setup_teardown(unknown_ones_pass_when_lenient, setup_arena,
                                         teardown_arena),

@@ -1,7 +1,9 @@
 #include "rkt/cli/cli.h"
 
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "base/utf8.h"
 #include "rkt/cli/find.h"
@@ -93,6 +95,41 @@ static bool ended_by_dashes(const struct command *c, int at, char **argv)
     return c->flags_first && at > 0 && strcmp(argv[at], "--") == 0;
 }
 
+/* The row of a word such as "--dir" or "--dir=/x", or NULL. */
+static const struct opt *row_of(const struct flags *f, const char *word)
+{
+    const char *start = word + strspn(word, "-");
+    cleanup_free char *name = xasprintf("%.*s", (int)strcspn(start, "="), start);
+
+    return start == word ? NULL : opt_find(&f->set, name);
+}
+
+/* Parses the global flags that follow an image, and removes them from args. The words between "--"
+ * and "---" belong to an app, and the value of another flag is no flag. */
+static int take_global_flags(struct flags *f, char **args, int *nargs, struct err *e)
+{
+    bool of_app = false, help;
+    int kept = 0, r = 0;
+
+    for (int i = 0, n; r == 0 && i < *nargs; i += n) {
+        of_app = of_app ? strcmp(args[i], "---") != 0 : strcmp(args[i], "--") == 0;
+        const struct opt *row = of_app ? NULL : row_of(f, args[i]);
+        bool value_follows =
+            row && row->type != OPT_TYPE_BOOL && !row->bare && !strchr(args[i], '=');
+        n = value_follows && i + 1 < *nargs ? 2 : 1;
+        if (row && row->offset < OWN_AT) {
+            char *flag[] = {args[i], args[i], args[i + n - 1]}, *rest[ARRAY_LEN(flag)];
+            r = opt_parse_args(&f->set, n + 1, flag, false, rest, &(int){0}, &help, e);
+        } else {
+            memmove(args + kept, args + i, (size_t)n * sizeof(*args));
+            kept += n;
+        }
+    }
+    args[kept] = NULL;
+    *nargs = kept;
+    return r;
+}
+
 /* ---- what is wrong ------------------------------------------------------------------------- */
 
 /* Upstream's words for a flag nobody knows; ours for the rest. */
@@ -126,9 +163,8 @@ static int failed(const struct command *c, int r, const struct err *e)
 static const char *ours_for(const char *word)
 {
     static const char *const words[][2] = {
-        {"ps", "list"},        {"pull", "fetch"},        {"images", "image list"},
-        {"exec", "enter"},     {"rmi", "image rm"},      {"build", "image build"},
-        {"create", "prepare"}, {"kill", "stop --force"},
+        {"ps", "list"},      {"pull", "fetch"},        {"images", "image list"}, {"exec", "enter"},
+        {"rmi", "image rm"}, {"build", "image build"}, {"create", "prepare"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
@@ -170,6 +206,8 @@ static int run_command(const struct command *c, struct flags *f, int argc, char 
         args[0] = argv[argc - nargs - 1];
         nargs++;
     }
+    if (r == 0 && c->has_images)
+        r = take_global_flags(f, args, &nargs, &e);
     if (r == 0)
         r = globals_finish(f->g, opt_given(&f->set, "dir"), &e);
     if (r == 0)
@@ -191,6 +229,9 @@ static int call_command(const struct call *c, const struct command *cmd, int use
         cli_note("cannot run as unprivileged user: run it as root, or with sudo");
         return EXIT_RKT;
     }
+    if (cmd->needs_root) /* These commands make files that the users of a pod have to read. */
+        umask(022);
+    signal(SIGCHLD, SIG_DFL); /* If the caller ignores it, no child can be waited for. */
     memcpy(argv, c->argv, (size_t)n * sizeof(*argv));
     memcpy(argv + n, c->argv + c->word + used, (size_t)rest * sizeof(*argv));
     flags_init(&f, cmd);

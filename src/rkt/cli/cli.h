@@ -26,6 +26,8 @@ struct command {
     bool needs_root;
     bool flags_first; /* flags end at the first word; what follows it, and a "--" before it, is the
                          command's own to read (run, prepare, enter) */
+    bool has_images;  /* Its words are images with flags and arguments, and global flags among them.
+                       */
     bool hidden;
     /* argv[0..argc) are the words that are no flags. flags: the struct of opts; NULL without. The
      * global flags are in r, wherever they stood. Returns the exit status, or a negative code with

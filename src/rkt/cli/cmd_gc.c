@@ -15,6 +15,7 @@ struct collection {
     const struct rkt *r;
     const struct gc_flags *flags;
     uint64_t now_ns;
+    size_t failures; /* The number of pods that could not be moved or removed. */
 };
 
 /* Since the last rename, which is what the folder's ctime tells. */
@@ -31,47 +32,49 @@ static uint64_t age_ns(const struct collection *c, const struct pod *p)
 /* ---- one pod of each place --------------------------------------------------------------------
  */
 
-static void drop_embryo(const struct collection *c, struct pod *p)
+static void drop_embryo(struct collection *c, struct pod *p)
 {
     if (age_ns(c, p) > EMBRYO_NS && pod_lock(p) == 0)
         rmdir(p->path);
 }
 
-static void discard(const struct collection *c, struct pod *p, enum pod_state to, const char *what)
+static void discard(struct collection *c, struct pod *p, enum pod_state to, const char *what)
 {
     int rc = pod_discard(c->r, p, to);
 
     if (rc == 0)
         cli_note("moving %s \"%s\" to garbage", what, p->uuid);
+    else if (rc != -EBUSY && rc != -ENOENT) /* These mean that another command has the pod. */
+        c->failures++;
 }
 
-static void mark_aborted(const struct collection *c, struct pod *p)
+static void mark_aborted(struct collection *c, struct pod *p)
 {
     if (p->state == POD_ABORTED_PREPARE)
         discard(c, p, POD_GARBAGE, "failed prepare");
 }
 
-static void mark_exited(const struct collection *c, struct pod *p)
+static void mark_exited(struct collection *c, struct pod *p)
 {
     if (p->state == POD_EXITED)
         discard(c, p, POD_EXITED_GARBAGE, "pod");
 }
 
-static void mark_expired(const struct collection *c, struct pod *p)
+static void mark_expired(struct collection *c, struct pod *p)
 {
     if (p->state == POD_PREPARED && age_ns(c, p) > c->flags->expire_ns)
         discard(c, p, POD_GARBAGE, "expired prepared pod");
 }
 
-static void remove_garbage(const struct collection *c, struct pod *p)
+static void remove_garbage(struct collection *c, struct pod *p)
 {
     if (pod_lock(p) < 0)
         return;
     printf("Garbage collecting pod \"%s\"\n", p->uuid);
-    pod_delete(c->r, p);
+    c->failures += pod_delete(c->r, p) < 0;
 }
 
-static void remove_exited(const struct collection *c, struct pod *p)
+static void remove_exited(struct collection *c, struct pod *p)
 {
     char text[DURATION_CHARS];
 
@@ -85,8 +88,8 @@ static void remove_exited(const struct collection *c, struct pod *p)
 /* ---- all of them ------------------------------------------------------------------------------
  */
 
-static int each(const struct collection *c, enum pod_place place,
-                void (*act)(const struct collection *c, struct pod *p), struct err *e)
+static int each(struct collection *c, enum pod_place place,
+                void (*act)(struct collection *c, struct pod *p), struct err *e)
 {
     cleanup_free struct pod_id *ids = NULL;
     size_t n = 0;
@@ -104,18 +107,20 @@ int gc_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *
 {
     static const struct {
         enum pod_place place;
-        void (*act)(const struct collection *c, struct pod *p);
+        void (*act)(struct collection *c, struct pod *p);
         bool only_marks;
     } steps[] = {
         {PLACE_RUN, mark_exited, true},         {PLACE_PREPARE, mark_aborted, true},
         {PLACE_PREPARED, mark_expired, false},  {PLACE_EXITED_GARBAGE, remove_exited, false},
         {PLACE_GARBAGE, remove_garbage, false}, {PLACE_EMBRYO, drop_embryo, false},
     };
-    struct collection c = {r, flags, clock_wall_ns(&clock_system)};
+    struct collection c = {.r = r, .flags = flags, .now_ns = clock_wall_ns(&clock_system)};
     int rc = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
         if (steps[i].only_marks || !c.flags->mark_only)
             rc = each(&c, steps[i].place, steps[i].act, e);
+    if (rc == 0 && c.failures)
+        return err_say(e, -EIO, "failed to remove %zu pod(s); the next gc tries again", c.failures);
     return rc;
 }

@@ -13,6 +13,7 @@ struct listing {
     struct table table;
     struct buf json;
     uint64_t now_ns;
+    bool has_names; /* The table has a last column for them. */
     char *errors[ERRORS_MAX];
     size_t nerrors;
 };
@@ -72,6 +73,8 @@ static void add_row(struct listing *l, const struct view *v, const struct pod_ap
     table_cell(t, "%s", first ? when(l, v->created_ns, text) : "");
     table_cell(t, "%s", first && v->started_ns ? when(l, v->started_ns, text) : "");
     table_cell(t, "%s", first ? view_networks(v, a) : "");
+    if (l->has_names)
+        table_cell(t, "%s", first ? v->name : "");
     table_row_end(t);
 }
 
@@ -113,6 +116,19 @@ static void add_all(struct listing *l, const struct rkt *r, const struct pod_id 
     arena_deinit(&a);
 }
 
+/* Without names the table is upstream's, which scripts read. */
+static bool any_has_name(const struct rkt *r, const struct pod_id *ids, size_t n)
+{
+    char name[POD_NAME_MAX];
+
+    for (size_t i = 0; i < n; i++) {
+        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
+        if (p && pod_name_read(p, name))
+            return true;
+    }
+    return false;
+}
+
 static void add_legend(struct listing *l)
 {
     static const char *const titles[] = {"UUID",  "APP",     "IMAGE NAME", "IMAGE ID",
@@ -121,6 +137,8 @@ static void add_legend(struct listing *l)
     for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         if (l->flags->full || strcmp(titles[i], "IMAGE ID") != 0)
             table_cell(&l->table, "%s", titles[i]);
+    if (l->has_names)
+        table_cell(&l->table, "POD NAME");
     table_row_end(&l->table);
 }
 
@@ -145,6 +163,7 @@ int list_run(const struct rkt *r, void *flags, int argc, char **argv, struct err
         rc = pod_list(r, PLACE_PREPARE, PLACE_EXITED_GARBAGE, &ids, &n, e);
     if (rc < 0)
         return rc;
+    l.has_names = l.format == FORMAT_TEXT && any_has_name(r, ids, n);
     table_init(&l.table);
     buf_init(&l.json, LISTING_MAX);
     buf_append_byte(&l.json, '[');

@@ -27,7 +27,17 @@ static const struct opt status_opts[] = {
 };
 static const struct opt stop_opts[] = {
     OPT_BOOL("force", struct stop_flags, force, .help = "forced stopping"),
+    OPT_STR("timeout", struct stop_flags, timeout, .letter = 't', .arg = "DURATION",
+            .help = "how long the apps may take to end before they are killed, in place of their "
+                    "--stop-timeout; -1 is no limit"),
     UUID_FILE(struct stop_flags),
+    OPT_END,
+};
+static const struct opt kill_opts[] = {
+    OPT_STR("signal", struct kill_flags, signal, .letter = 's', .arg = "SIGNAL", .def = "KILL",
+            .help = "name or number of the signal"),
+    OPT_STR("app", struct kill_flags, app, .help = "send it to this app only"),
+    UUID_FILE(struct kill_flags),
     OPT_END,
 };
 static const struct opt rm_opts[] = {UUID_FILE(struct rm_flags), OPT_END};
@@ -102,6 +112,15 @@ const struct command commands_pod[] = {
      .opts = stop_opts,
      .size = sizeof(struct stop_flags),
      .run = stop_run},
+    {.name = "kill",
+     .arguments = "--uuid-file=FILE | UUID ...",
+     .help = "Send a signal to the apps of a pod",
+     .text = "The signal goes to the main process of each app. `rkt kill -s HUP web` makes "
+             "many\nservers read their configuration again.",
+     .opts = kill_opts,
+     .size = sizeof(struct kill_flags),
+     .needs_root = true,
+     .run = kill_run},
     {.name = "rm",
      .arguments = "--uuid-file=FILE | UUID ...",
      .help = "Remove all files and resources associated with an exited pod",

@@ -17,7 +17,10 @@ struct status_flags {
 };
 struct stop_flags {
     bool force;
-    char *uuid_file;
+    char *timeout, *uuid_file;
+};
+struct kill_flags {
+    char *signal, *app, *uuid_file;
 };
 struct rm_flags {
     char *uuid_file;
@@ -44,6 +47,7 @@ struct logs_flags {
 COMMAND_RUN(list_run);
 COMMAND_RUN(status_run);
 COMMAND_RUN(stop_run);
+COMMAND_RUN(kill_run);
 COMMAND_RUN(rm_run);
 COMMAND_RUN(gc_run);
 COMMAND_RUN(cat_manifest_run);

@@ -1,10 +1,11 @@
 /*
- * stop and rm: pods one by one.
+ * stop, kill and rm: pods one by one.
  */
 #include "rkt/cli/cmd_pod.h"
 
 #include <fcntl.h>
 
+#include "rkt/appc/stopping.h"
 #include "rkt/cli/args.h"
 #include "rkt/cli/delete.h"
 #include "rkt/cli/engine_call.h"
@@ -28,14 +29,15 @@ static bool still_runs(const struct rkt *r, const struct pod *p)
     return now && now->state == POD_RUNNING;
 }
 
-static int stop(const struct rkt *r, const struct pod *p, bool force, struct err *e)
+static int stop(const struct rkt *r, const struct pod *p, const struct stop_flags *f, struct err *e)
 {
     cleanup_engine struct engine g = {0};
+    cleanup_free char *timeout = f->timeout ? xasprintf("--timeout=%s", f->timeout) : NULL;
     const char *argv[5] = {"rkt-stage1", "stop"};
     int n = 2;
 
-    if (force)
-        argv[n++] = "--force";
+    if (f->force || timeout)
+        argv[n++] = f->force ? "--force" : timeout;
     argv[n] = p->uuid;
     int rc = engine_find(r, p, &g, e);
     return rc < 0 ? rc : engine_call(&g, p, argv, e);
@@ -54,7 +56,7 @@ static int stop_one(const struct rkt *r, struct pod *p, void *ctx)
         return -EINVAL;
     }
     wait_for_engine(p);
-    int rc = stop(r, p, *(bool *)ctx, &e);
+    int rc = stop(r, p, ctx, &e);
     if (rc < 0 && !still_runs(r, p)) /* it has ended by itself meanwhile */
         rc = 0;
     if (rc < 0)
@@ -67,11 +69,53 @@ static int stop_one(const struct rkt *r, struct pod *p, void *ctx)
 int stop_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
 {
     struct stop_flags *f = flags;
-    int failures = pods_each(r, argc, argv, f->uuid_file, stop_one, &f->force);
 
+    if (f->timeout && f->force)
+        return err_say(e, ERR_CONFIG, "--force and --timeout exclude each other");
+    if (f->timeout && stop_timeout_parse(f->timeout, &(uint64_t){0}) < 0)
+        return err_say(e, ERR_CONFIG,
+                       "--timeout: expected seconds or a duration such as 2m, found \"%.32s\"",
+                       f->timeout);
+    int failures = pods_each(r, argc, argv, f->uuid_file, stop_one, f);
     if (failures > 0)
         return err_say(e, -EIO, "failed to stop %d pod(s)", failures);
     return failures;
+}
+
+/* ---- kill ---- */
+
+static int kill_one(const struct rkt *r, struct pod *p, void *ctx)
+{
+    const struct kill_flags *f = ctx;
+    cleanup_engine struct engine g = {0};
+    cleanup_free char *signal = xasprintf("--signal=%d", stop_signal_parse(f->signal));
+    cleanup_free char *app = xasprintf("--appname=%s", f->app ? f->app : "");
+    const char *argv[] = {"rkt-stage1", "kill", signal, app, p->uuid, NULL};
+    struct err e = {0};
+
+    if (p->state != POD_RUNNING) {
+        cli_note("pod \"%s\" is not running", p->uuid);
+        return -EINVAL;
+    }
+    int rc = engine_find(r, p, &g, &e);
+    if (rc == 0)
+        rc = engine_call(&g, p, argv, &e);
+    if (rc < 0)
+        cli_note("error signalling \"%s\": %s", p->uuid, e.msg);
+    else
+        printf("\"%s\"\n", p->uuid);
+    return rc;
+}
+
+int kill_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
+{
+    struct kill_flags *f = flags;
+
+    if (!stop_signal_parse(f->signal))
+        return err_say(e, ERR_CONFIG,
+                       "--signal: expected a signal such as HUP or 1, found \"%.32s\"", f->signal);
+    int failures = pods_each(r, argc, argv, f->uuid_file, kill_one, f);
+    return failures > 0 ? err_say(e, -EIO, "failed to signal %d pod(s)", failures) : failures;
 }
 
 /* ---- rm ---------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@
 
 #include "rkt/cli/make_pod.h"
 #include "rkt/fetch/fetch.h"
+#include "rkt/pod/name.h"
 
 #define MEMORY_MAX ((size_t)256 << 20) /* manifests of all apps, and what is made of them */
 
@@ -39,7 +40,14 @@ static int check_flags(const struct making *m)
         return err_say(m->e, ERR_CONFIG, "interactive option only supports one image");
     if (has(f->pod.ports) && (strcmp(net, "none") == 0 || strcmp(net, "host") == 0))
         return err_say(m->e, ERR_CONFIG, "--port flag does not work with '%s' networking", net);
-    return run_prepared_check(&f->start, m->e);
+    if (f->pod_name && !pod_name_valid(f->pod_name))
+        return err_say(m->e, ERR_CONFIG,
+                       "--pod-name: expected at most %d letters, digits, '_', '.' and '-' that "
+                       "begin with a letter or digit and do not look like a UUID, found \"%.64s\"",
+                       POD_NAME_MAX - 1, f->pod_name);
+    /* The start checks the name again. This spares `run` a pod that it could not start. */
+    int r = f->pod_name && !m->lasting ? pod_name_check_free(m->r, f->pod_name, m->e) : 0;
+    return r < 0 ? r : run_prepared_check(&f->start, m->e);
 }
 
 /* ---- the engine ------------------------------------------------------------------------------ */
@@ -156,6 +164,7 @@ const struct command commands_run[] = {
      .size = sizeof(struct run_flags),
      .needs_root = true,
      .flags_first = true,
+     .has_images = true,
      .run = run_run},
     {.name = "prepare",
      .arguments = "[--volume=...] IMAGE [image flags] [-- args... [---]] ...",
@@ -165,6 +174,7 @@ const struct command commands_run[] = {
      .size = sizeof(struct run_flags),
      .needs_root = true,
      .flags_first = true,
+     .has_images = true,
      .run = run_prepare},
     {NULL},
 };

@@ -107,6 +107,8 @@ static void print_codes(const struct view *v)
         pod_app_seen(v->pod, v->manifest.apps[i].name, &seen);
         if (seen.exited)
             printf("app-%s=%d\n", v->manifest.apps[i].name, seen.code);
+        if (*seen.reason)
+            printf("reason-%s=%s\n", v->manifest.apps[i].name, seen.reason);
     }
 }
 
@@ -116,6 +118,8 @@ static int print_lines(const struct view *v, struct arena *a, struct err *e)
     char text[HUMAN_MAX];
 
     printf("state=%s\n", pod_state_text(s));
+    if (*v->name)
+        printf("name=%s\n", v->name);
     printf("created=%s\n", human_time(v->created_ns, text));
     if (v->started_ns)
         printf("started=%s\n", human_time(v->started_ns, text));

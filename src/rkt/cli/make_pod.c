@@ -3,6 +3,7 @@
 #include "base/file.h"
 #include "rkt/cli/names.h"
 #include "rkt/fetch/fetch.h"
+#include "rkt/pod/name.h"
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/prepare.h"
 
@@ -135,6 +136,25 @@ static void warn_of_implicit(const struct implicit_volumes *volumes)
                  volumes->v[i].point);
 }
 
+static bool is_mounted(const struct pod_manifest *m, const char *volume)
+{
+    for (size_t i = 0; i < m->napps; i++)
+        for (size_t k = 0; k < m->apps[i].nmounts; k++)
+            if (strcmp(m->apps[i].mounts[k].volume, volume) == 0)
+                return true;
+    return false;
+}
+
+/* Whoever gave such a volume believes that the app's data go there. */
+static void warn_of_unused(const struct pod_manifest *m)
+{
+    for (size_t i = 0; i < m->nvolumes; i++)
+        if (!is_mounted(m, m->volumes[i].name))
+            cli_note("warning: no app mounts the volume \"%s\": give it the name of a mount point, "
+                     "or add --mount=volume=%s,target=PATH",
+                     m->volumes[i].name, m->volumes[i].name);
+}
+
 static void warn_of_rights(const struct asked_rights *rights)
 {
     for (size_t i = 0; i < rights->n; i++)
@@ -154,10 +174,13 @@ int make_pod(struct making *m, char ret_uuid[static UUID_TEXT])
         r = pod_new(m->r, &pod, m->e);
     if (r == 0) /* early, so that `rm` finds what may fail now */
         r = save_uuid(m, pod->uuid);
+    if (r == 0 && m->f->pod_name)
+        r = pod_name_write(pod, m->f->pod_name, m->e);
     if (r < 0)
         return r;
     warn_of_rights(&composed.rights);
     warn_of_implicit(&composed.implicit);
+    warn_of_unused(&composed.manifest);
     const struct prepare p = {.r = m->r,
                               .store = m->store,
                               .a = &m->a,

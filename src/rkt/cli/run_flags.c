@@ -29,6 +29,9 @@ static const char *const policies[] = {"new", "update", "never", NULL};
                         "part of the image's name"),                                               \
         OPT_STR("oom-score-adj", struct run_flags, app.oom_score_adj,                              \
                 .help = "oom-score-adj isolator override, -1000 to 1000"),                         \
+        OPT_BOOL("pid1", struct run_flags, app.pid1,                                               \
+                 .help = "run the preceding image's app as process 1 of a PID namespace of its "   \
+                         "own, as init systems need"),                                             \
         OPT_BOOL("readonly-rootfs", struct run_flags, app.read_only_rootfs,                        \
                  .help = "if set, the app's rootfs will be mounted read-only"),                    \
         OPT_STR("seccomp", struct run_flags, app.seccomp,                                          \
@@ -36,6 +39,12 @@ static const char *const policies[] = {"new", "update", "never", NULL};
                         "mode=retain,errno=EPERM,chmod,chown')"),                                  \
         OPT_STR("signature", struct run_flags, app.signature,                                      \
                 .help = "local signature file to use in validating the preceding image"),          \
+        OPT_STR("stop-signal", struct run_flags, app.stop_signal, .arg = "SIGNAL",                 \
+                .help = "signal that asks the preceding image's app to end (default: the "         \
+                        "image's, or TERM)"),                                                      \
+        OPT_STR("stop-timeout", struct run_flags, app.stop_timeout, .arg = "DURATION",             \
+                .help = "how long the preceding image's app may take to end before it is killed; " \
+                        "-1 is no limit (default: the image's, or 10s)"),                          \
         OPT_LIST("supplementary-gids", struct run_flags, app.gids,                                 \
                  .help = "supplementary group IDs override for the preceding image (example: "     \
                          "'--supplementary-gids=1024,2048')"),                                     \
@@ -65,10 +74,13 @@ static const char *const policies[] = {"new", "update", "never", NULL};
         OPT_STR("pod-manifest", struct run_flags, pod_manifest,                                    \
                 .help = "the path to the pod manifest. If it's non-empty, then only '--net', "     \
                         "'--no-overlay' and '--interactive' will have effect"),                    \
+        OPT_STR("pod-name", struct run_flags, pod_name, .arg = "NAME",                             \
+                .help = "name that other commands accept in place of the pod's UUID"),             \
         OPT_LIST("port", struct run_flags, pod.ports, .whole = true,                               \
                  .arg = "NAME:[HOSTIP:]HOSTPORT",                                                  \
                  .help = "ports to expose on the host (requires contained network). Syntax: "      \
-                         "--port=NAME:[HOSTIP:]HOSTPORT"),                                         \
+                         "--port=NAME:[HOSTIP:]HOSTPORT. NAME is a port of an image, or any port " \
+                         "written as 80-tcp"),                                                     \
         OPT_BOOL("private-users", struct run_flags, private_users,                                 \
                  .help = "run within user namespaces"),                                            \
         OPT_ENUM("pull-policy", struct run_flags, pull_policy, .choices = policies, .def = "new",  \

@@ -12,6 +12,7 @@
 #include "rkt/cli/view.h"
 #include "rkt/net/net.h"
 #include "rkt/pod/elsewhere.h"
+#include "rkt/pod/name.h"
 
 #define DNS_MEMORY_MAX (1 << 20) /* of what --hosts-entry is parsed to */
 
@@ -154,7 +155,7 @@ static int take_pod(const struct rkt *r, struct pod *p, struct err *e)
 
     if (rc < 0)
         return err_set(e, rc, "cannot transition to run: lock pod \"%s\"", p->uuid);
-    rc = pod_move(r, p, POD_RUNNING, e);
+    rc = pod_name_move_to_run(r, p, e);
     if (rc < 0)
         return err_wrap(e, rc, "cannot transition to run");
     snprintf(number, sizeof(number), "%d", p->fd);

@@ -14,8 +14,12 @@ int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err
 {
     *ret =
         (struct view){.pod = p, .created_ns = pod_created_ns(p), .started_ns = pod_started_ns(p)};
+    pod_name_read(p, ret->name);
     int r = has_manifest(p) ? pod_read_manifest(p, a, &ret->manifest, e) : 0;
 
+    /* A removal that is under way, or has failed, may have taken the manifest already. */
+    if (r == -ENOENT && (p->state == POD_EXITED_GARBAGE || p->state == POD_EXITED_DELETING))
+        r = 0;
     return r < 0 ? r : net_info_read(p->fd, a, &ret->nets, &ret->nnets, e);
 }
 
@@ -35,7 +39,7 @@ const char *view_networks(const struct view *v, struct arena *a)
 static void set_str(struct json *obj, struct arena *a, const char *key, const char *s)
 {
     if (s && *s)
-        json_set_cstr(obj, key, json_cstr(a, s));
+        json_set_cstr(obj, key, json_fmt(a, "%s", s));
 }
 
 static void set_time(struct json *obj, struct arena *a, const char *key, uint64_t t)
@@ -123,6 +127,7 @@ static struct json *app_json(const struct view *v, const struct pod_app *app, st
     set_time(obj, a, "finished_at", seen.finished_ns);
     if (seen.exited)
         json_set_cstr(obj, "exit_code", json_i64(a, seen.code));
+    set_str(obj, a, "reason", seen.reason);
     set_str(obj, a, "image_id", app->image_id);
     set_mounts(obj, v, app, a);
     if (app->app) {
@@ -138,6 +143,7 @@ struct json *view_json(const struct view *v, struct arena *a)
 
     json_set_cstr(obj, "name", json_cstr(a, v->pod->uuid));
     json_set_cstr(obj, "state", json_cstr(a, pod_state_text(v->pod->state)));
+    set_str(obj, a, "pod_name", v->name);
     if (v->nnets)
         json_set_cstr(obj, "networks", networks_json(v, a));
     for (size_t i = 0; i < v->manifest.napps; i++) {

@@ -5,6 +5,7 @@
 #define RKT_CLI_VIEW_H
 
 #include "rkt/net/info.h"
+#include "rkt/pod/name.h"
 #include "rkt/pod/pod.h"
 #include "rkt/pod/seen.h"
 
@@ -16,6 +17,7 @@
 
 struct view { /* lies in the arena; the pod is borrowed */
     const struct pod *pod;
+    char name[POD_NAME_MAX];      /* It is "" if the pod has none. */
     struct pod_manifest manifest; /* no apps while it is being prepared */
     struct net_info *nets;
     size_t nnets;

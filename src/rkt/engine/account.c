@@ -24,7 +24,13 @@ static int find_in(const char *path, const char *name, uint32_t *ret_id, uint32_
 
     buf_init(&text, ACCOUNT_FILE_MAX);
     int r = read_accounts(path, &text);
-    return r < 0 ? r : account_find(buf_slice(&text), name, ret_id, ret_gid);
+    if (r == 0)
+        r = account_find(buf_slice(&text), name, ret_id, ret_gid);
+    if (r == -ENOENT && strcmp(name, "root") == 0) { /* It is 0 in an image without accounts too. */
+        *ret_id = *ret_gid = 0;
+        return 0;
+    }
+    return r;
 }
 
 static int find_owner(const char *path, struct stat *ret)

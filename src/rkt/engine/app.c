@@ -98,13 +98,14 @@ static void make_working_dir(const struct plan_app *app)
 
 /* Programs look for these to learn their mounts, and that they are in a container. Made before any
  * volume is there; what the image has in their place stays. */
-static void add_dockers_files(int root)
+static void add_usual_files(const struct plan_app *app)
 {
-    cleanup_close int etc = target_open(root, "/etc", true);
+    cleanup_close int etc = target_open(app->root, "/etc", true);
 
     if (etc >= 0)
         (void)!symlinkat("/proc/mounts", etc, "mtab");
-    (void)mknodat(root, ".dockerenv", S_IFREG | 0644, 0);
+    if (app->of_docker)
+        (void)mknodat(app->root, ".dockerenv", S_IFREG | 0644, 0);
 }
 
 static int enter_root(const struct plan_app *app, bool fly, struct err *e)
@@ -113,8 +114,7 @@ static int enter_root(const struct plan_app *app, bool fly, struct err *e)
 
     if (r < 0)
         return err_set(e, r, "mount the app's root");
-    if (app->of_docker)
-        add_dockers_files(app->root);
+    add_usual_files(app);
     r = mount_all(app, fly, e);
     if (r < 0)
         return r;
@@ -148,6 +148,8 @@ static int prepare_app(const struct inside *p, uint32_t index, struct confine *c
     const struct plan_app *app = &p->plan.apps[index];
     int r = enter_own(p, e);
 
+    if (r == 0 && app->pid1)
+        r = template_renew_proc(p, e);
     if (r == 0)
         r = set_oom_score(p, &app->limits, e);
     if (r == 0 && setsid() < 0)

@@ -214,27 +214,55 @@ static void enter_v1(const struct cgroup_set *s)
     }
 }
 
-static pid_t fork_in_v2(const struct cgroup_set *s)
+static pid_t fork_with(uint64_t namespaces)
+{
+    return namespaces ? (pid_t)syscall(SYS_clone, namespaces | SIGCHLD, 0, 0, 0, 0) : fork();
+}
+
+static pid_t fork_in_v2(const struct cgroup_set *s, uint64_t namespaces)
 {
     struct clone_args args = {
-        .flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)s->v2};
-    pid_t pid = s->v2 < 0 ? fork() : (pid_t)syscall(SYS_clone3, &args, sizeof(args));
+        .flags = CLONE_INTO_CGROUP | namespaces, .exit_signal = SIGCHLD, .cgroup = (uint64_t)s->v2};
+    pid_t pid = s->v2 < 0 ? fork_with(namespaces) : (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 
     if (pid >= 0 || s->v2 < 0)
         return pid;
-    pid = fork(); /* root of its own users may not be born there, but may be moved */
+    pid = fork_with(namespaces); /* root of its own users may not be born there, but may be moved */
     if (pid == 0 && write(s->v2_procs, "0", 1) != 1)
         _exit(EXIT_ENGINE);
     return pid;
 }
 
-pid_t cgroup_fork(const struct cgroup_set *s)
+pid_t cgroup_fork(const struct cgroup_set *s, uint64_t namespaces)
 {
-    pid_t pid = fork_in_v2(s);
+    pid_t pid = fork_in_v2(s, namespaces);
 
     if (pid == 0)
         enter_v1(s);
     return pid;
+}
+
+#define COUNTERS_MAX 4096 /* A file of counters has a few short lines. */
+
+static bool counts_a_kill(const char *group, const char *file)
+{
+    static const char key[] = "\noom_kill ";
+    cleanup_free char *path = xasprintf("%s/%s", group, file);
+    cleanup_buf struct buf text;
+
+    buf_init(&text, COUNTERS_MAX);
+    const char *lines = file_read(AT_FDCWD, path, &text) < 0 ? NULL : buf_cstr(&text);
+    const char *line = lines ? strstr(lines, key) : NULL;
+    return line && line[strlen(key)] != '0';
+}
+
+bool cgroup_ran_out_of_memory(const struct cgroup_set *s)
+{
+    for (size_t i = 0; i < s->nmade; i++)
+        if (counts_a_kill(s->made[i], "memory.events") ||
+            counts_a_kill(s->made[i], "memory.oom_control"))
+            return true;
+    return false;
 }
 
 void cgroup_close(struct cgroup_set *s)

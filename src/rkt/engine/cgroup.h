@@ -24,8 +24,12 @@ int cgroup_make(const char *uuid, const struct plan_app *app, bool lenient, bool
 /* Opens the groups of an app that runs. */
 int cgroup_open(const char *uuid, const char *app, struct cgroup_set *ret, struct err *e);
 /* As fork(2), with the child in the groups. Costs little, where moving a process by cgroup.procs
- * waits for all processors of the machine to take note (milliseconds). -1 with errno. */
-pid_t cgroup_fork(const struct cgroup_set *s);
+ * waits for all processors of the machine to take note (milliseconds). namespaces has the CLONE_NEW
+ * flags of the child, or is 0. -1 with errno. */
+pid_t cgroup_fork(const struct cgroup_set *s, uint64_t namespaces);
+/* Whether the kernel has killed a process in the groups that cgroup_make made, for lack of memory.
+ * It is false if none of them counts memory. */
+bool cgroup_ran_out_of_memory(const struct cgroup_set *s);
 void cgroup_close(struct cgroup_set *s);
 /* Removes the groups that cgroup_make made, whose processes are gone. A negated errno when one is
  * still there. */

@@ -3,7 +3,8 @@
  *
  *     rkt-stage1 run [flags] UUID       the pod's parent: exits with the pod's code
  *     rkt-stage1 enter --pid=N --appname=A -- CMD...
- *     rkt-stage1 stop [--force] UUID
+ *     rkt-stage1 stop [--force | --timeout=DURATION] UUID
+ *     rkt-stage1 kill --signal=N [--appname=A] UUID
  *     rkt-stage1 gc UUID                after the pod's end, however it ended
  *     rkt-stage1 fly UUID               one app, in a root of its own and nothing else
  *
@@ -27,7 +28,9 @@
 #define EXIT_EXEC        203 /* an app's program could not be executed: systemd's EXIT_EXEC */
 #define APP_UNKNOWN_CODE 255 /* an app whose end nobody saw */
 
-#define STOP_GRACE_MS 10000 /* between SIGTERM and SIGKILL, for apps that are to end */
+/* `stop --timeout` sends SIGTERM by sigqueue(3), with the milliseconds as its value. This value
+ * means that there is no limit. */
+#define STOP_MS_NONE (-1)
 
 /* The flags of `run`, which are the contract's (interface version 6), and ours at its end. */
 struct settings {
@@ -41,6 +44,8 @@ struct settings {
     bool no_capability_limits, no_path_limits, no_seccomp;
     bool best_effort_limits; /* a limit this machine cannot enforce is said and left out */
     bool force;              /* stop */
+    char *timeout;           /* stop */
+    uint64_t signal;         /* kill */
     uint64_t pid;            /* enter */
     char *appname;
 };
@@ -51,6 +56,7 @@ int engine_run(const struct settings *s, const char *uuid, struct err *e);
 int engine_fly(const struct settings *s, const char *uuid, struct err *e);
 int engine_enter(const struct settings *s, char **argv, struct err *e);
 int engine_stop(const struct settings *s, const char *uuid, struct err *e);
+int engine_kill(const struct settings *s, const char *uuid, struct err *e);
 int engine_gc(const struct settings *s, const char *uuid, struct err *e);
 
 #endif

@@ -6,7 +6,6 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "rkt/engine/cgroup.h"
@@ -15,7 +14,7 @@
 #include "rkt/engine/event.h"
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/load.h"
-#include "rkt/engine/record.h"
+#include "rkt/engine/signals.h"
 #include "rkt/engine/visit.h"
 
 static struct plan_app *find_app(struct plan *plan, const char *name)
@@ -78,25 +77,20 @@ static void await_root(pid_t pod, pid_t app)
     }
 }
 
-/* The number of an app that has ended may be another process' by now: it has to be in the pod. */
 static int open_target(pid_t pod, const char *app, struct err *e)
 {
-    pid_t pid = record_read_app(app);
-    int fd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
-    ino_t ns = namespace_of(pod, "pid");
+    pid_t pid;
+    int fd = signals_open_app(pod, app, &pid);
 
-    if (fd >= 0 && ns != 0 && namespace_of(pid, "pid") == ns) {
-        await_root(pod, pid);
-        return fd;
-    }
-    if (fd >= 0)
-        close(fd);
-    return err_set(e, -ESRCH, "app \"%s\" of the pod with process %d", app, (int)pod);
+    if (fd < 0)
+        return err_set(e, fd, "app \"%s\" of the pod with process %d", app, (int)pod);
+    await_root(pod, pid);
+    return fd;
 }
 
 static pid_t start_command(const struct visit *v, struct err *e)
 {
-    pid_t pid = cgroup_fork(&v->cgroups);
+    pid_t pid = cgroup_fork(&v->cgroups, 0);
 
     if (pid == 0)
         visit_main(v);

@@ -14,6 +14,7 @@ enum event_kind {
     EVENT_EXITED,   /* value: its exit code, 128 + signal */
     EVENT_FAILED,   /* the pod could not be set up: text */
     EVENT_TERMINAL, /* fd: the master side of an app's terminal */
+    EVENT_OVERDUE,  /* The app has not ended within its time limit, and is being killed. */
 };
 #define EVENT_POD UINT32_MAX /* as app: it concerns the pod */
 

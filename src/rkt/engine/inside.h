@@ -38,6 +38,9 @@ noreturn void inside_fail(const struct inside *p, uint32_t app, const struct err
 
 /* /proc, /sys and /dev of all apps, below the working directory's root. */
 int template_mount(const struct inside *p, struct err *e);
+/* Mounts another /proc over that of all apps, with the same protection. It shows the PID namespace
+ * of the caller, which has a mount namespace of its own. */
+int template_renew_proc(const struct inside *p, struct err *e);
 /* Namespaced kernel settings only: an image must not change the host's. -EPERM with its name. */
 enum own { OWN_NET = 1, OWN_IPC = 2 }; /* namespaces of the pod's own */
 int sysctl_set(const struct ac_pairs *sysctls, unsigned own, struct err *e);

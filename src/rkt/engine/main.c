@@ -37,8 +37,12 @@ static const struct opt options[] = {
     OPT_BOOL("best-effort-limits", struct settings, best_effort_limits,
              .help = "Go on without limits that this machine cannot enforce"),
     OPT_BOOL("force", struct settings, force, .help = "stop: at once"),
+    OPT_STR("timeout", struct settings, timeout, .arg = "DURATION",
+            .help = "stop: the time that apps have to end, in place of their own"),
+    OPT_U64("signal", struct settings, signal, .max = NSIG - 1,
+            .help = "kill: the signal's number"),
     OPT_U64("pid", struct settings, pid, .help = "enter: the pod's process"),
-    OPT_STR("appname", struct settings, appname, .help = "enter: the app"),
+    OPT_STR("appname", struct settings, appname, .help = "enter, kill: the app"),
     OPT_END,
 };
 
@@ -63,6 +67,7 @@ static const struct verb verbs[] = {
      NULL},
     {"enter", "-- COMMAND...", "Run a command beside an app", NULL, engine_enter},
     {"stop", "UUID", "Ask the pod to end", engine_stop, NULL},
+    {"kill", "UUID", "Send a signal to one app or to all", engine_kill, NULL},
     {"gc", "UUID", "Take away what an ended pod left outside its folder", engine_gc, NULL},
     {NULL},
 };
@@ -117,6 +122,7 @@ int main(int argc, char **argv)
 
     hold_stdio();
     umask(022);
+    signal(SIGCHLD, SIG_DFL); /* If the caller ignores it, the end of an app is never seen. */
     while (argc > 1 && v->name && strcmp(v->name, argv[1]) != 0)
         v++;
     if (argc < 2 || help || !v->name)

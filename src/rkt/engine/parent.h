@@ -9,12 +9,14 @@
 #include "rkt/engine/output.h"
 
 struct watched_app {
+    const struct plan_app *plan;
     struct output output;
     struct stream streams[2];
     int pipes[2]; /* reading ends of its stdout and stderr; -1: closed, or a terminal */
     int code;     /* -1: runs */
     int stopped;  /* its code when it ends because it was told to */
     int notices;  /* where it says that it is ready (ready.h), or -1 */
+    bool overdue; /* It was killed because it had not ended within its time limit. */
     bool awaited; /* it has not said so yet */
 };
 struct parent {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "rkt/appc/docker.h"
+#include "rkt/appc/stopping.h"
 
 static const struct ac_volume *find_volume(const struct pod_manifest *m, const char *name)
 {
@@ -106,31 +107,38 @@ void plan_set_env(struct plan_app *app, const char *name, const char *value)
     app->env[n + 1] = NULL;
 }
 
-/* 0: there is no such signal. */
-static long real_time(int base, long offset)
-{
-    return offset >= SIGRTMIN - base && offset <= SIGRTMAX - base ? base + offset : 0;
-}
-
 int plan_signal(const char *name)
 {
-    char *end;
+    int number = name ? stop_signal_parse(name) : 0;
 
-    if (!name)
-        return SIGTERM;
-    long n = strtol(name, &end, 10);
-    name += strncasecmp(name, "SIG", 3) == 0 ? 3 : 0;
-    if (strncasecmp(name, "RTMIN", 5) == 0)
-        n = real_time(SIGRTMIN, strtol(name + 5, &end, 10));
-    else if (strncasecmp(name, "RTMAX", 5) == 0)
-        n = real_time(SIGRTMAX, strtol(name + 5, &end, 10));
-    else
-        for (int i = 1; *end && i < SIGRTMIN; i++) {
-            const char *known = sigabbrev_np(i);
-            if (known && strcasecmp(known, name) == 0)
-                return i;
-        }
-    return *end == 0 && n > 0 && n <= SIGRTMAX ? (int)n : SIGTERM;
+    return number ? number : SIGTERM;
+}
+
+static bool is_true(const struct ac_pairs *annotations, const char *name)
+{
+    const char *value = ac_pairs_get(annotations, name);
+
+    return value && strcasecmp(value, "true") == 0;
+}
+
+/* Reads how the app is started and stopped. */
+static int plan_process(const struct pod_app *pa, struct plan_app *ret, struct err *e)
+{
+    const char *timeout = ac_pairs_get(&pa->annotations, DOCKER_STOP_TIMEOUT);
+
+    ret->notifies = is_true(&pa->annotations, AC_NOTIFIES);
+    ret->pid1 = is_true(&pa->annotations, AC_PID1);
+    ret->stop_signal = plan_signal(ac_pairs_get(&pa->annotations, DOCKER_STOP));
+    ret->stop_timeout_ns = STOP_TIMEOUT_DEFAULT_NS;
+    if (timeout && stop_timeout_parse(timeout, &ret->stop_timeout_ns) < 0)
+        return err_set(e, ERR_CONFIG,
+                       DOCKER_STOP_TIMEOUT ": expected seconds or a duration, found \"%.32s\"",
+                       timeout);
+    if (ret->pid1 && pa->app->post_stop)
+        return err_set(e, ERR_CONFIG,
+                       "--pid1 does not work with a post-stop handler, which would be killed when "
+                       "process 1 ends");
+    return 0;
 }
 
 static int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *pa,
@@ -142,16 +150,14 @@ static int plan_app(struct arena *a, const struct pod_manifest *m, const struct 
     if (!pa->app->exec || !pa->app->exec[0])
         return err_set(e, ERR_CONFIG, "app \"%s\" has nothing to execute: give it --exec",
                        pa->name);
-    const char *notifies = ac_pairs_get(&pa->annotations, AC_NOTIFIES);
-    *ret =
-        (struct plan_app){.name = pa->name,
-                          .app = pa->app,
-                          .read_only = pa->read_only_rootfs,
-                          .of_docker = docker_made(&pa->annotations),
-                          .notifies = notifies && strcasecmp(notifies, "true") == 0,
-                          .stop_signal = plan_signal(ac_pairs_get(&pa->annotations, DOCKER_STOP)),
-                          .root = -1};
-    int r = isolators_decode(a, pa->app->isolators, pa->app->nisolators, lenient, &ret->limits, e);
+    *ret = (struct plan_app){.name = pa->name,
+                             .app = pa->app,
+                             .read_only = pa->read_only_rootfs,
+                             .of_docker = docker_made(&pa->annotations),
+                             .root = -1};
+    int r = plan_process(pa, ret, e);
+    if (r == 0)
+        r = isolators_decode(a, pa->app->isolators, pa->app->nisolators, lenient, &ret->limits, e);
     if (r < 0)
         return err_wrap(e, r, "app \"%s\"", pa->name);
     ret->env = plan_env(a, &pa->app->env);

@@ -33,9 +33,11 @@ struct plan_app {
     const struct ac_app *app;
     struct app_limits limits;
     bool read_only;
-    bool of_docker;  /* expects what Docker adds to every root */
-    bool notifies;   /* says itself when it is ready */
-    int stop_signal; /* asks it to end */
+    bool of_docker;           /* expects what Docker adds to every root */
+    bool notifies;            /* says itself when it is ready */
+    bool pid1;                /* It is process 1 of a PID namespace of its own. */
+    int stop_signal;          /* asks it to end */
+    uint64_t stop_timeout_ns; /* SIGKILL follows after this long. May be STOP_TIMEOUT_NONE. */
     struct plan_mount *mounts;
     size_t nmounts;
     char **env; /* "NAME=VALUE", NULL-terminated */

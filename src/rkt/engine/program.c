@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "rkt/engine/diagnose.h"
@@ -26,10 +27,12 @@ static noreturn void fail(struct err *e, int code)
 
 void program_reset_signals(void)
 {
+    static const uint64_t by_default[4]; /* This is the kernel's struct sigaction with SIG_DFL. */
     sigset_t none;
 
+    /* glibc refuses to change signals 32 and 33, which its posix_spawn leaves ignored. */
     for (int i = 1; i < NSIG; i++)
-        signal(i, SIG_DFL);
+        syscall(SYS_rt_sigaction, i, by_default, NULL, sizeof(uint64_t));
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
@@ -108,6 +111,27 @@ static void pass_on(int sig)
     }
 }
 
+/* The process of the app's own program, once it runs beside this one. */
+static volatile pid_t program;
+
+/* Signals that do not stop the app are meant for its program, and not for a handler. */
+static void pass_to_program(int sig)
+{
+    if (program > 0 && current == program)
+        kill(program, sig);
+}
+
+/* The signals of faults keep their default, or this process would repeat a fault for ever. */
+static void start_passing_on(const struct plan_app *app)
+{
+    for (int i = 1; i < NSIG; i++)
+        if (i != SIGCHLD && i != SIGSEGV && i != SIGBUS && i != SIGILL && i != SIGFPE &&
+            i != SIGSYS && i != SIGTRAP)
+            signal(i, pass_to_program);
+    signal(SIGTERM, pass_on);
+    signal(app->stop_signal, pass_on);
+}
+
 /* For the process that becomes the app. */
 static void stop_passing_on(const struct plan_app *app)
 {
@@ -142,6 +166,7 @@ static int run_app(const struct plan_app *app, const struct confine *c)
         stop_passing_on(app);
         find_and_execute(app, app->app->exec);
     }
+    program = pid;
     if (up >= 0)
         close(take_fd(&up));
     return pid < 0 ? EXIT_ENGINE : wait_for(pid);
@@ -220,8 +245,7 @@ static noreturn void run_handled(const struct plan_app *app, const struct confin
 
     if (confine_self(c, ready, &e) < 0)
         fail(&e, EXIT_ENGINE);
-    signal(SIGTERM, pass_on);
-    signal(app->stop_signal, pass_on);
+    start_passing_on(app);
     int code = run_handler(&before);
     if (code != 0) {
         err_set(&e, ERR_USAGE, "the pre-start handler of app \"%s\" ended with code %d", app->name,

@@ -9,16 +9,23 @@
 #define STATUS_DIR "stage1/rootfs/rkt/status"
 #define PATH_LEN   512
 
-static void put(int podfd, const char *path, int value)
+static void put_text(int podfd, const char *path, const char *text)
 {
-    char text[16];
-    int n = snprintf(text, sizeof(text), "%d", value);
+    ssize_t n = (ssize_t)strlen(text);
     cleanup_close int fd = openat(podfd, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 
     failpoint();
     if (fd < 0 || write(fd, text, (size_t)n) != n)
         dprintf(STDERR_FILENO, "run: cannot write \"%s\" in the pod's folder: %s\n", path,
                 strerror(errno));
+}
+
+static void put(int podfd, const char *path, int value)
+{
+    char text[16];
+
+    snprintf(text, sizeof(text), "%d", value);
+    put_text(podfd, path, text);
 }
 
 static void put_status(int podfd, const char *app, const char *suffix, int value)
@@ -49,6 +56,14 @@ void record_started(int podfd, const char *app, pid_t pid)
 void record_exited(int podfd, const char *app, int code)
 {
     put_status(podfd, app, "", code);
+}
+
+void record_reason(int podfd, const char *app, const char *reason)
+{
+    char path[PATH_LEN];
+
+    snprintf(path, sizeof(path), STATUS_DIR "/%s.reason", app);
+    put_text(podfd, path, reason);
 }
 
 pid_t record_read(const char *path)

@@ -16,6 +16,8 @@ void record_parent(int podfd);
 void record_pod(int podfd, pid_t supervisor);
 void record_started(int podfd, const char *app, pid_t pid);
 void record_exited(int podfd, const char *app, int code);
+/* Why the app was killed, in a word that `rkt status` shows. It is written before the code. */
+void record_reason(int podfd, const char *app, const char *reason);
 
 /* The process in such a file of the working directory, or -ENOENT. */
 pid_t record_read(const char *path);

@@ -6,9 +6,11 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 
 #include "rkt/engine/cgroup.h"
 #include "rkt/engine/confine.h"
@@ -18,6 +20,7 @@
 #include "rkt/engine/load.h"
 #include "rkt/engine/ready.h"
 #include "rkt/engine/record.h"
+#include "rkt/engine/signals.h"
 
 /* stage0 hands over the pod's lock. Without it we take it: two engines on one pod would ruin it. */
 static int hold_lock(int podfd, struct err *e)
@@ -35,11 +38,12 @@ static int choose_users(struct run *run, struct err *e)
 {
     int r = users_parse(run->settings->private_users, &run->users, e);
 
-    run->users_ns = -1;
+    run->users_ns = run->users_net = -1;
     if (r < 0 || run->users.count == 0 || run->inside.fly)
         return r;
     run->inside.own_users = true;
-    run->users_ns = users_namespace(&run->users, e);
+    run->users_ns =
+        users_namespace(&run->users, run_network_is_own(run) ? &run->users_net : NULL, e);
     return run->users_ns < 0 ? run->users_ns : users_map_trees(run->users_ns, HOST_TREES_DIR, e);
 }
 
@@ -84,6 +88,13 @@ static int await_apps(struct run *run, struct err *e)
     return r;
 }
 
+static bool is_ignored(int signal)
+{
+    struct sigaction action;
+
+    return sigaction(signal, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
 static int open_channels(struct run *run, struct err *e)
 {
     sigset_t signals;
@@ -100,9 +111,9 @@ static int open_channels(struct run *run, struct err *e)
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGHUP);
-    if (run->settings->interactive)
-        sigaddset(&signals, SIGWINCH);
+    if (!is_ignored(SIGHUP)) /* Under nohup, the end of the terminal does not stop the pod. */
+        sigaddset(&signals, SIGHUP);
+    signals_add_forwarded(&signals);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     signal(SIGPIPE, SIG_IGN);
     run->parent.signals = signalfd(-1, &signals, SFD_CLOEXEC);
@@ -119,11 +130,10 @@ static uint64_t namespaces(const struct run *run)
         flags |= CLONE_NEWIPC;
     if (run->inside.loopback)
         flags |= CLONE_NEWNET;
-    return flags | (run->inside.own_users ? CLONE_NEWUSER : 0);
+    return flags;
 }
 
-/* A process with users of its own has no right to enter a network that others made: it is born
- * there. */
+/* The child is born in the pod's network, and this process returns to the host's. */
 static long clone_in_network(const struct run *run, struct clone_args *args)
 {
     int netns = run->inside.netns;
@@ -140,10 +150,47 @@ static long clone_in_network(const struct run *run, struct clone_args *args)
     return pid;
 }
 
+/* Returns 0 in the supervisor. The helper stores the supervisor's PID in *ret, and exits with 0 or
+ * an errno. */
+static long helper_main(const struct run *run, uint64_t flags, pid_t *ret)
+{
+    struct clone_args args = {.flags = flags | CLONE_PARENT};
+
+    if ((run->inside.netns >= 0 && setns(run->inside.netns, CLONE_NEWNET) < 0) ||
+        setns(run->users_ns, CLONE_NEWUSER) < 0)
+        _exit(errno);
+    long pid = syscall(SYS_clone3, &args, sizeof(args));
+    if (pid == 0)
+        return 0;
+    *ret = (pid_t)pid;
+    _exit(pid < 0 ? errno : 0);
+}
+
+/* The pod's namespaces have to belong to the user namespace that owns its network. No process can
+ * leave a user namespace again, so a helper enters it and makes the supervisor as our child. */
+static long clone_in_users(const struct run *run, uint64_t flags)
+{
+    pid_t *shared =
+        mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    int status = 0;
+
+    if (shared == MAP_FAILED)
+        return -1;
+    pid_t helper = fork();
+    long pid = helper == 0 ? helper_main(run, flags, shared) : -1;
+    if (helper > 0 && waitpid(helper, &status, 0) == helper) {
+        pid = status == 0 ? *shared : -1;
+        errno = WIFEXITED(status) ? WEXITSTATUS(status) : EINTR;
+    }
+    munmap(shared, sizeof(*shared));
+    return pid;
+}
+
 static int start_supervisor(struct run *run, struct err *e)
 {
     struct clone_args args = {.flags = namespaces(run), .exit_signal = SIGCHLD};
-    long pid = clone_in_network(run, &args);
+    long pid =
+        run->inside.own_users ? clone_in_users(run, args.flags) : clone_in_network(run, &args);
 
     if (pid == 0) {
         close(run->parent.events);
@@ -155,10 +202,8 @@ static int start_supervisor(struct run *run, struct err *e)
     if (pid < 0)
         return err_set(e, -errno, "make the pod's namespaces");
     run->parent.supervisor = (pid_t)pid;
-    int r = run->inside.own_users ? users_map((pid_t)pid, &run->users, e) : 0;
-    if (r == 0 && send(run->parent.events, "", 1, MSG_NOSIGNAL) != 1)
-        r = err_set(e, -errno, "start the pod");
-    return r;
+    return send(run->parent.events, "", 1, MSG_NOSIGNAL) == 1 ? 0
+                                                              : err_set(e, -errno, "start the pod");
 }
 
 static int start(struct run *run, struct err *e)
@@ -200,7 +245,7 @@ static void clean_up(struct run *run, bool started)
     failpoint();
     if (remove_cgroups(run, started, &e) < 0)
         fprintf(stderr, "run: %s\n", e.msg);
-    if (run->inside.netns >= 0 && run_network_leave(run->parent.podfd, run->uuid, &e) < 0)
+    if (run->inside.netns >= 0 && run_network_leave(run, &e) < 0)
         fprintf(stderr, "run: %s\n", e.msg);
 }
 
@@ -222,6 +267,7 @@ static int run_pod(struct run *run, const char *uuid, struct err *e)
         run_close_apps(run);
         guard_retitle(run->title);
         record_pod(run->parent.podfd, run->parent.supervisor);
+        run_network_check_firewall(run);
         r = parent_watch(&run->parent);
     }
     clean_up(run, started);

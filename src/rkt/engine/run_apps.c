@@ -53,8 +53,11 @@ static int open_stdio(struct run *run, struct plan_app *app, struct watched_app 
 
 static void watch_app(struct run *run, const struct plan_app *app, struct watched_app *w)
 {
-    *w = (struct watched_app){
-        .pipes = {-1, -1}, .notices = -1, .code = -1, .stopped = 128 + app->stop_signal};
+    *w = (struct watched_app){.pipes = {-1, -1},
+                              .notices = -1,
+                              .code = -1,
+                              .plan = app,
+                              .stopped = 128 + app->stop_signal};
     w->output = (struct output){.app = app->name,
                                 .dirfd = run->parent.podfd,
                                 .log = -1,
@@ -95,6 +98,9 @@ static int open_app(struct run *run, struct plan_app *app, struct watched_app *w
 {
     const struct settings *s = run->settings;
 
+    if (app->pid1 && run->inside.fly)
+        return err_set(e, ERR_CONFIG,
+                       "--pid1 does not work with fly, whose app is among the host's processes");
     if (s->no_capability_limits)
         app->limits.caps = UINT64_MAX;
     if (run->inside.fly)

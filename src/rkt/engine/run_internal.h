@@ -7,6 +7,7 @@
 #include "rkt/engine/inside.h"
 #include "rkt/engine/parent.h"
 #include "rkt/engine/users.h"
+#include "rkt/net/info.h"
 
 struct run {
     const struct settings *settings;
@@ -15,7 +16,10 @@ struct run {
     struct arena arena;
     struct pod_manifest manifest;
     struct users users;
-    int users_ns; /* for id-mapped mounts, or -1 */
+    int users_ns;          /* The pod's user namespace, or -1. */
+    int users_net;         /* An empty network namespace that belongs to it, or -1. */
+    struct net_info *nets; /* The pod's networks, once they are up. */
+    size_t nnets;
     struct inside inside;
     struct parent parent;
     int events; /* the pod's side of the socket */
@@ -26,10 +30,14 @@ int run_open_apps(struct run *run, struct err *e);
 /* Closes the parent's copies of what only the pod needs, which would keep file systems busy. */
 void run_close_apps(struct run *run);
 
+/* Whether the pod gets networks from plugins, rather than none or the host's. */
+bool run_network_is_own(const struct run *run);
 /* Chooses the pod's network and makes what it needs; takes it away. */
 int run_network_up(struct run *run, struct err *e);
 int run_network_down(int podfd, const char *uuid, struct err *e);
 /* The same at the pod's end, in less time; gc does the rest. */
-int run_network_leave(int podfd, const char *uuid, struct err *e);
+int run_network_leave(struct run *run, struct err *e);
+/* Warns if the host's firewall will drop what the pod sends to other machines. */
+void run_network_check_firewall(struct run *run);
 
 #endif

@@ -9,8 +9,11 @@
 #include "rkt/engine/guard.h"
 #include "rkt/net/dns.h"
 #include "rkt/net/files.h"
+#include "rkt/net/firewall.h"
+#include "rkt/net/flows.h"
 #include "rkt/net/info.h"
 #include "rkt/net/net.h"
+#include "rkt/net/ports.h"
 
 #define MDS_PORT 18112 /* of `rkt metadata-service` */
 
@@ -57,6 +60,22 @@ static int use_hosts_resolver(struct run *run, enum net_kind kind, struct err *e
     return r < 0 ? err_set(e, r, "write the pod's resolv.conf") : 0;
 }
 
+/* Servers announce to their peers what their own name resolves to. An ACI's own hosts file and the
+ * host's stay as they are. */
+static int name_own_address(struct run *run, struct err *e)
+{
+    cleanup_buf struct buf old, text;
+
+    buf_init(&old, DNS_FILE_MAX);
+    buf_init(&text, DNS_FILE_MAX + IP_TEXT);
+    int r = file_read(run->parent.podfd, "hosts", &old);
+    if (r == 0)
+        r = dns_hosts_with_address(&text, buf_slice(&old), run->nets[0].ip);
+    if (r == 0)
+        r = net_file_write(run->parent.podfd, "hosts", buf_slice(&text));
+    return r < 0 && r != -ENOENT ? err_set(e, r, "write the pod's address into its hosts file") : 0;
+}
+
 static int make_networks(struct run *run, const char *const *nets, struct err *e)
 {
     struct pod_manifest *m = &run->manifest;
@@ -68,6 +87,7 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
                             .nports = m->nports,
                             .local_config = run->settings->local_config,
                             .plugins = plugins,
+                            .netns = run->users_net >= 0 ? &run->users_net : NULL,
                             .debug = run->settings->debug};
     enum dns_mode hosts = DNS_DEFAULT;
     int r = dns_mode_parse(run->settings->dns_conf_mode ? run->settings->dns_conf_mode : "",
@@ -77,7 +97,11 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
         return err_set(e, r, "--dns-conf-mode=%s", run->settings->dns_conf_mode);
     for (size_t i = 0; i < m->nports && r == 0; i++)
         r = find_app_port(m, &m->ports[i], e);
-    return r < 0 ? r : net_up(&want, &run->inside.netns, e);
+    if (r == 0)
+        r = net_up(&want, &run->inside.netns, e);
+    if (r == 0)
+        r = net_info_read(run->parent.podfd, &run->arena, &run->nets, &run->nnets, e);
+    return r < 0 || run->nnets == 0 || hosts == DNS_HOST ? r : name_own_address(run, e);
 }
 
 /* The host as the pod sees it: the first address of its first network, where our plugins and those
@@ -85,12 +109,10 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
 static void find_host(struct run *run, enum net_kind kind, char out[static IP_TEXT])
 {
     struct ip ip, mask;
-    struct net_info *nets;
-    size_t n = 0;
+    const struct net_info *nets = run->nets;
 
     snprintf(out, IP_TEXT, "%s", kind == NET_HOST ? "127.0.0.1" : "");
-    if (kind != NET_OWN || net_info_read(run->parent.podfd, &run->arena, &nets, &n, NULL) < 0 ||
-        n == 0 || ip_parse(slice_str(nets[0].ip), &ip) < 0 || ip.family != AF_INET ||
+    if (run->nnets == 0 || ip_parse(slice_str(nets[0].ip), &ip) < 0 || ip.family != AF_INET ||
         ip_parse(slice_str(nets[0].mask), &mask) < 0 || mask.family != AF_INET)
         return;
     for (size_t i = 0; i < ip_len(&ip); i++)
@@ -113,11 +135,24 @@ static void tell_metadata(struct run *run, enum net_kind kind)
         plan_set_env(&run->inside.plan.apps[i], "AC_METADATA_URL", url);
 }
 
-int run_network_up(struct run *run, struct err *e)
+static const char *const *wanted_nets(const struct run *run)
 {
     static const char *const by_default[] = {"default", NULL};
     char **given = run->settings->nets;
-    const char *const *nets = given && given[0] ? (const char *const *)given : by_default;
+
+    return given && given[0] ? (const char *const *)given : by_default;
+}
+
+bool run_network_is_own(const struct run *run)
+{
+    enum net_kind kind;
+
+    return net_kind_of(wanted_nets(run), &kind, NULL) == 0 && kind == NET_OWN;
+}
+
+int run_network_up(struct run *run, struct err *e)
+{
+    const char *const *nets = wanted_nets(run);
     enum net_kind kind;
     int r = run->inside.fly ? 0 : net_kind_of(nets, &kind, e);
 
@@ -143,9 +178,32 @@ int run_network_down(int podfd, const char *uuid, struct err *e)
     return net_down(podfd, uuid, plugins, e);
 }
 
-int run_network_leave(int podfd, const char *uuid, struct err *e)
+/* A sender's flow would still lead to the pod's address, which another pod may get next. */
+int run_network_leave(struct run *run, struct err *e)
 {
     cleanup_free char *plugins = plugins_dir();
+    struct nat_port ports[NAT_PORTS_MAX];
+    size_t n;
+    int r = net_leave(run->parent.podfd, run->uuid, plugins, e);
 
-    return net_leave(podfd, uuid, plugins, e);
+    if (ports_parse(run->manifest.ports, run->manifest.nports, ports, &n, NULL) == 0)
+        flows_forget(ports, n);
+    return r;
+}
+
+/* Other plugins than these two connect a pod without the host as its router. */
+static bool is_routed(const struct run *run, const struct net_info *net)
+{
+    const char *slash = strrchr(net->plugin, '/'), *type = slash ? slash + 1 : net->plugin;
+
+    if (strcmp(net->name, "default-restricted") == 0)
+        return run->manifest.nports > 0;
+    return strcmp(type, "ptp") == 0 || strcmp(type, "bridge") == 0;
+}
+
+void run_network_check_firewall(struct run *run)
+{
+    for (size_t i = 0; i < run->nnets; i++)
+        if (is_routed(run, &run->nets[i]))
+            firewall_warn(&run->nets[i], stderr);
 }

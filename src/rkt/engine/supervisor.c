@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "rkt/appc/stopping.h"
 #include "rkt/engine/cgroup.h"
 #include "rkt/engine/confine.h"
 #include "rkt/engine/failpoint.h"
@@ -46,7 +47,7 @@ static int follow_parent(const struct inside *p, struct err *e)
         return err_set(e, r, "become the pod's root");
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
         return err_set(e, -errno, "follow the parent");
-    if (recv(p->events, &go, 1, MSG_DONTWAIT) == 0)
+    if (recv(p->events, &go, 1, MSG_DONTWAIT | MSG_PEEK) == 0)
         _exit(EXIT_ENGINE);
     return 0;
 }
@@ -115,10 +116,13 @@ static int set_up(const struct inside *p, struct err *e)
     return r < 0 ? r : leave_host(p, e);
 }
 
-struct crew {    /* the apps, as their supervisor knows them */
-    pid_t *pids; /* 0: ended */
+#define NEVER UINT64_MAX
+
+struct crew {             /* the apps, as their supervisor knows them */
+    pid_t *pids;          /* 0: ended */
+    uint64_t *kill_at_ns; /* When each app is killed, or NEVER. It counts only while stopping. */
     size_t n, left;
-    uint64_t kill_at_ns; /* 0: nobody has been asked to end */
+    bool stopping; /* The apps have been sent their stop signals. */
 };
 
 static void tell(const struct inside *p, enum event_kind kind, size_t app, int32_t value, pid_t pid)
@@ -141,7 +145,8 @@ static void start_apps(const struct inside *p, struct crew *c, struct err *e)
     }
     for (size_t i = 0; i < c->n; i++) {
         failpoint();
-        pid_t pid = cgroup_fork(&p->plan.apps[i].cgroups);
+        bool pid1 = p->plan.apps[i].pid1;
+        pid_t pid = cgroup_fork(&p->plan.apps[i].cgroups, pid1 ? CLONE_NEWPID : 0);
         if (pid == 0)
             app_main(p, (uint32_t)i, ready);
         if (pid < 0) {
@@ -150,7 +155,7 @@ static void start_apps(const struct inside *p, struct crew *c, struct err *e)
         }
         c->pids[i] = pid;
         c->left++;
-        tell(p, EVENT_STARTED, i, pid, pid);
+        tell(p, EVENT_STARTED, i, pid1 ? 1 : pid, pid);
     }
 }
 
@@ -172,21 +177,50 @@ static void give_up_rights(struct inside *p, struct err *e)
     close_range(1, ~0U, 0); /* last: the apps wait for it */
 }
 
-static void signal_all(const struct crew *c, int sig)
+static uint64_t deadline_ns(uint64_t timeout_ns)
 {
-    for (size_t i = 0; i < c->n; i++)
-        if (c->pids[i] > 0)
-            kill(c->pids[i], sig);
+    return timeout_ns == STOP_TIMEOUT_NONE ? NEVER : clock_mono_ns(&clock_system) + timeout_ns;
 }
 
 static void stop_all(const struct inside *p, struct crew *c)
 {
-    if (c->kill_at_ns)
+    if (c->stopping)
         return;
-    for (size_t i = 0; i < c->n; i++)
+    c->stopping = true;
+    for (size_t i = 0; i < c->n; i++) {
+        c->kill_at_ns[i] = deadline_ns(p->plan.apps[i].stop_timeout_ns);
         if (c->pids[i] > 0)
             kill(c->pids[i], p->plan.apps[i].stop_signal);
-    c->kill_at_ns = clock_mono_ns(&clock_system) + STOP_GRACE_MS * NS_PER_MS;
+    }
+}
+
+/* The time limit of `rkt stop --timeout` comes over the socket, because apps can send signals. */
+static void take_timeout(const struct inside *p, struct crew *c)
+{
+    uint64_t timeout_ns;
+
+    while (recv(p->events, &timeout_ns, sizeof(timeout_ns), MSG_DONTWAIT) == sizeof(timeout_ns))
+        for (size_t i = 0; i < c->n; i++)
+            c->kill_at_ns[i] = deadline_ns(timeout_ns);
+}
+
+/* Kills the apps whose time is up. Returns the nanoseconds until the next one's is, or NEVER. */
+static uint64_t kill_overdue(const struct inside *p, struct crew *c)
+{
+    uint64_t now = clock_mono_ns(&clock_system), next = NEVER;
+
+    for (size_t i = 0; i < c->n; i++) {
+        if (c->pids[i] == 0 || c->kill_at_ns[i] == NEVER)
+            continue;
+        if (c->kill_at_ns[i] > now) {
+            next = MIN(next, c->kill_at_ns[i] - now);
+            continue;
+        }
+        tell(p, EVENT_OVERDUE, i, 0, 0);
+        kill(c->pids[i], SIGKILL);
+        c->kill_at_ns[i] = NEVER;
+    }
+    return next;
 }
 
 static int exit_code(int status)
@@ -213,26 +247,21 @@ static void reap(const struct inside *p, struct crew *c)
     }
 }
 
-/* Waits for a signal: until the grace period ends, if one has begun. */
-static int next_signal(const struct crew *c, const sigset_t *signals)
+static int next_signal(const sigset_t *signals, uint64_t timeout_ns)
 {
-    if (!c->kill_at_ns)
-        return sigwaitinfo(signals, NULL);
-    uint64_t now = clock_mono_ns(&clock_system);
-    uint64_t left = c->kill_at_ns > now ? c->kill_at_ns - now : 0;
-    const struct timespec t = {(time_t)(left / NS_PER_S), (long)(left % NS_PER_S)};
-    return sigtimedwait(signals, NULL, &t);
+    const struct timespec t = {(time_t)(timeout_ns / NS_PER_S), (long)(timeout_ns % NS_PER_S)};
+
+    return sigtimedwait(signals, NULL, timeout_ns == NEVER ? NULL : &t);
 }
 
 static void supervise(const struct inside *p, struct crew *c, const sigset_t *signals)
 {
     while (c->left) {
         failpoint();
-        int sig = next_signal(c, signals);
-        if (sig < 0 && errno == EAGAIN)
-            signal_all(c, SIGKILL), c->kill_at_ns = 0;
-        else if (sig == SIGTERM)
+        if (next_signal(signals, c->stopping ? kill_overdue(p, c) : NEVER) == SIGTERM) {
             stop_all(p, c);
+            take_timeout(p, c);
+        }
         reap(p, c);
     }
 }
@@ -242,7 +271,9 @@ noreturn void supervisor_main(const struct inside *shared)
     struct inside p = *shared;
     struct err e = {0};
     failpoint_role("supervisor");
-    struct crew c = {.n = p.plan.n, .pids = xcalloc(p.plan.n, sizeof(pid_t))};
+    struct crew c = {.n = p.plan.n,
+                     .pids = xcalloc(p.plan.n, sizeof(pid_t)),
+                     .kill_at_ns = xcalloc(p.plan.n, sizeof(uint64_t))};
     sigset_t signals;
 
     p.supervisor = getpid();

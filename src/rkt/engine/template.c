@@ -67,20 +67,34 @@ static int hide_heat(struct err *e)
     return r;
 }
 
+/* Covers the listed paths that begin with the prefix. */
+static int protect_listed(const char *prefix, struct err *e)
+{
+    size_t n = strlen(prefix);
+    int r = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(read_only) && r == 0; i++)
+        if (strncmp(read_only[i], prefix, n) == 0)
+            r = make_read_only(read_only[i], e);
+    for (size_t i = 0; i < ARRAY_LEN(hidden_dirs) && r == 0; i++)
+        if (strncmp(hidden_dirs[i], prefix, n) == 0)
+            r = cover(hidden_dirs[i], "none", e);
+    for (size_t i = 0; i < ARRAY_LEN(hidden_files) && r == 0; i++)
+        if (strncmp(hidden_files[i], prefix, n) == 0)
+            r = cover(hidden_files[i], "dev/null", e);
+    return r;
+}
+
 static int protect(int world, struct err *e)
 {
     int r = fchdir(world) < 0 ? err_set(e, -errno, "enter the pod's empty root") : 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(read_only) && r == 0; i++)
-        r = make_read_only(read_only[i], e);
-    for (size_t i = 0; i < ARRAY_LEN(hidden_dirs) && r == 0; i++)
-        r = cover(hidden_dirs[i], "none", e);
+    if (r == 0)
+        r = protect_listed("", e);
     if (r == 0)
         r = hide_heat(e);
     if (r == 0) /* with places for the apps' own control groups */
         r = cover("sys/fs", "fs", e);
-    for (size_t i = 0; i < ARRAY_LEN(hidden_files) && r == 0; i++)
-        r = cover(hidden_files[i], "dev/null", e);
     return r;
 }
 
@@ -157,4 +171,12 @@ int template_mount(const struct inside *p, struct err *e)
     if (r == 0)
         r = mount_queues(p, e);
     return r < 0 || open ? r : protect(p->world, e);
+}
+
+int template_renew_proc(const struct inside *p, struct err *e)
+{
+    if (chdir("/") < 0)
+        return err_set(e, -errno, "enter the pod's empty root");
+    int r = attach(mnt_new("proc", NULL, MNT_PLAIN, e), AT_FDCWD, "proc", e);
+    return r < 0 || p->settings->no_path_limits ? r : protect_listed("proc/", e);
 }

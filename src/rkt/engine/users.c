@@ -44,7 +44,7 @@ int users_parse(const char *text, struct users *ret, struct err *e)
     return 0;
 }
 
-int users_map(pid_t pid, const struct users *u, struct err *e)
+static int users_map(pid_t pid, const struct users *u, struct err *e)
 {
     static const char *const maps[] = {"uid_map", "gid_map"};
     char path[64], text[64];
@@ -60,14 +60,22 @@ int users_map(pid_t pid, const struct users *u, struct err *e)
                  : 0;
 }
 
-/* The namespace needs a process only until it is open. That process has the pod's lock too, so it
- * must end when we are killed. */
-int users_namespace(const struct users *u, struct err *e)
+static int open_namespace(pid_t pid, const char *kind, struct err *e)
 {
     char path[64];
-    int fd = -1;
+
+    snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd < 0 ? err_set(e, -errno, "open %s", path) : fd;
+}
+
+/* The namespace needs a process only until it is open. That process has the pod's lock too, so it
+ * must end when we are killed. */
+int users_namespace(const struct users *u, int *ret_net, struct err *e)
+{
     pid_t parent = getpid();
-    pid_t pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0);
+    pid_t pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | (ret_net ? CLONE_NEWNET : 0) | SIGCHLD, 0,
+                               0, 0, 0);
 
     if (pid == 0) {
         confine_end_with(parent);
@@ -78,14 +86,13 @@ int users_namespace(const struct users *u, struct err *e)
     if (pid < 0)
         return err_set(e, -errno, "make a user namespace");
     int r = users_map(pid, u, e);
-    if (r == 0) {
-        snprintf(path, sizeof(path), "/proc/%d/ns/user", (int)pid);
-        fd = open(path, O_RDONLY | O_CLOEXEC);
-        r = fd < 0 ? err_set(e, -errno, "open a user namespace") : 0;
-    }
+    if (r == 0 && ret_net)
+        r = *ret_net = open_namespace(pid, "net", e);
+    if (r >= 0)
+        r = open_namespace(pid, "user", e);
     kill(pid, SIGKILL);
     waitpid(pid, NULL, 0);
-    return r < 0 ? r : fd;
+    return r;
 }
 
 static int id_map(int ns, int mount, bool recursive)

@@ -18,10 +18,10 @@ struct users { /* count 0: the host's own */
 
 /* "SHIFT:COUNT"; "" and NULL are none. ERR_USAGE. Pure. */
 int users_parse(const char *text, struct users *ret, struct err *e);
-/* Gives a process that waits in a new user namespace its users. */
-int users_map(pid_t pid, const struct users *u, struct err *e);
-/* A user namespace with these users, for id-mapped mounts. Its descriptor. */
-int users_namespace(const struct users *u, struct err *e);
+/* Makes a user namespace with these users, and returns its descriptor or a negated errno. Unless
+ * ret_net is NULL, it gets the descriptor of a new network namespace that belongs to these users,
+ * so that their root may bind low ports there. */
+int users_namespace(const struct users *u, int *ret_net, struct err *e);
 /* Enters a mount namespace in which the trees, whose folder is path, are id-mapped, as overlayfs
  * wants its lower layers. ns: of users_namespace. What apps write lies in layers of their own, with
  * the host's numbers. */

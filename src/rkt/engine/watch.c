@@ -4,10 +4,14 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "rkt/appc/stopping.h"
+#include "rkt/engine/cgroup.h"
 #include "rkt/engine/ready.h"
 #include "rkt/engine/record.h"
+#include "rkt/engine/signals.h"
 
 #define READ_MAX 16384
 #define READS_MAX                                                                                  \
@@ -48,6 +52,30 @@ static bool ended_as_told(const struct parent *p, const struct watched_app *app,
     return p->stops && (code == app->stopped || code == 128 + SIGTERM);
 }
 
+/* The status 137 alone does not say who sent SIGKILL. An app may also fail because one of its
+ * children was killed. */
+static void explain_failure(struct parent *p, const struct watched_app *app, int code)
+{
+    const struct plan_app *plan = app->plan;
+    bool killed = code == 128 + SIGKILL;
+
+    if (killed && app->overdue) {
+        fprintf(stderr,
+                "run: app \"%s\" was killed because it did not stop in time; --stop-timeout gives "
+                "it longer\n",
+                plan->name);
+        record_reason(p->podfd, plan->name, "stop-timeout");
+    } else if (cgroup_ran_out_of_memory(&plan->cgroups)) {
+        fprintf(stderr, "run: %sapp \"%s\" was killed for lack of memory",
+                killed ? "" : "a process of ", plan->name);
+        if (plan->limits.memory_bytes)
+            fprintf(stderr, "; its limit (--memory) is %llu bytes",
+                    (unsigned long long)plan->limits.memory_bytes);
+        fputc('\n', stderr);
+        record_reason(p->podfd, plan->name, "out-of-memory");
+    }
+}
+
 /* Who is told of an app's end finds all it has said in its log. */
 static void on_exited(struct parent *p, struct watched_app *app, int code)
 {
@@ -55,6 +83,8 @@ static void on_exited(struct parent *p, struct watched_app *app, int code)
     app->code = code;
     if (p->exit_code == 0 && !ended_as_told(p, app, code))
         p->exit_code = code;
+    if (!p->failed && code != 0 && !ended_as_told(p, app, code))
+        explain_failure(p, app, code);
     if (!p->failed)
         record_exited(p->podfd, app->output.app, code);
 }
@@ -86,13 +116,16 @@ static void on_event(struct parent *p, const struct event *ev, pid_t pid, int fd
         on_started(p, app, ev->value, pid);
     else if (app && ev->kind == EVENT_EXITED && ev->value >= 0 && ev->value <= 255)
         on_exited(p, app, ev->value);
+    else if (app && ev->kind == EVENT_OVERDUE)
+        app->overdue = true;
     else if (ev->kind == EVENT_TERMINAL && fd >= 0 && p->wants_terminal)
         take_terminal(p, take_fd(&fd));
     if (fd >= 0)
         close(fd);
 }
 
-/* Whether anybody is left who could tell something. */
+/* Whether anybody is left who could tell something. A supervisor that ends without reading its time
+ * limit causes one ECONNRESET, and its last events are still there after that. */
 static bool read_events(struct parent *p)
 {
     struct event ev;
@@ -101,25 +134,43 @@ static bool read_events(struct parent *p)
 
     while ((r = event_receive(p->events, &ev, &pid, &fd)) == 1)
         on_event(p, &ev, pid, fd);
-    return r == -EAGAIN || r == -EINTR || r == -EBADMSG;
+    return r == -EAGAIN || r == -EINTR || r == -EBADMSG || r == -ECONNRESET;
 }
 
-/* The pod's supervisor lets the apps end in peace; whoever cannot wait asks again. */
+/* The pod's supervisor lets the apps end in peace; whoever cannot wait asks again. A request with a
+ * time limit sets that limit instead. */
+static void on_stop(struct parent *p, const struct signalfd_siginfo *info)
+{
+    bool has_timeout =
+        info->ssi_signo == SIGTERM && info->ssi_code == SI_QUEUE && info->ssi_int >= STOP_MS_NONE;
+    uint64_t timeout_ns =
+        info->ssi_int == STOP_MS_NONE ? STOP_TIMEOUT_NONE : (uint64_t)info->ssi_int * NS_PER_MS;
+
+    if (!p->asked)
+        ready_tell_stopping();
+    if (has_timeout)
+        (void)send(p->events, &timeout_ns, sizeof(timeout_ns), MSG_NOSIGNAL | MSG_DONTWAIT);
+    kill(p->supervisor, p->asked && !has_timeout ? SIGKILL : SIGTERM);
+    p->stops |= !p->asked && info->ssi_signo == SIGTERM;
+    p->asked = true;
+}
+
+/* A terminal that changes its size sends SIGWINCH, which would shut down Apache's httpd. So only
+ * one that a process has sent is passed on. */
 static void on_signal(struct parent *p)
 {
     struct signalfd_siginfo info;
 
     if (read(p->signals, &info, sizeof(info)) != sizeof(info))
         return;
-    if (info.ssi_signo == SIGWINCH) {
+    int signal = (int)info.ssi_signo;
+    if (signal == SIGTERM || signal == SIGINT || signal == SIGHUP)
+        on_stop(p, &info);
+    else if (signal == SIGWINCH && p->console.terminal >= 0)
         console_resize(&p->console);
-        return;
-    }
-    if (!p->asked)
-        ready_tell_stopping();
-    kill(p->supervisor, p->asked ? SIGKILL : SIGTERM);
-    p->stops |= !p->asked && info.ssi_signo == SIGTERM;
-    p->asked = true;
+    else if (signal != SIGWINCH || info.ssi_code != SI_KERNEL)
+        for (size_t i = 0; i < p->n; i++)
+            (void)signals_send(p->supervisor, p->apps[i].plan->name, signal);
 }
 
 static void one_less_awaited(struct parent *p)

@@ -64,6 +64,10 @@ int dns_of_host_text(struct buf *out, struct slice host);
 /* localhost, the pod's own name, and the entries of w, which may be NULL. */
 int dns_hosts_text(struct buf *out, const char *hostname, const struct dns_want *w);
 
+/* Appends a text of dns_hosts_text in which the pod's own name has this address in place of
+ * 127.0.0.1. Returns 0, -ENOBUFS, or -ENOENT for any other text. */
+int dns_hosts_with_address(struct buf *out, struct slice hosts, const char *address);
+
 /* The pod's name: wanted, or "rkt-UUID" when that is NULL or "". ERR_CONFIG for what no host can be
  * called. Its file is the name and a newline. */
 int dns_hostname(const char *wanted, const char *uuid, char out[static HOSTNAME_TEXT],

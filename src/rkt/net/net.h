@@ -25,6 +25,7 @@ struct net_want {
     const char *plugins;      /* folder of our plugins */
     enum dns_mode resolv;     /* DNS_DEFAULT: the first network that answers with the settings of a
                                  resolver has them written to the pod's file resolv.conf */
+    const int *netns;         /* An empty network namespace to use. NULL: a new one is made. */
     bool debug;
 };
 

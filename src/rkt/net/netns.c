@@ -53,9 +53,9 @@ static int lo_up(void)
 }
 
 /* In a namespace of its own for a moment. */
-static int make_here(const char *path, int *ret_fd)
+static int make_here(const char *path, const int *given, int *ret_fd)
 {
-    if (unshare(CLONE_NEWNET) < 0)
+    if ((given ? setns(*given, CLONE_NEWNET) : unshare(CLONE_NEWNET)) < 0)
         return -errno;
     int r = lo_up();
     if (r == 0 && mount(SELF, path, "none", MS_BIND, NULL) < 0)
@@ -67,7 +67,7 @@ static int make_here(const char *path, int *ret_fd)
     return r;
 }
 
-int netns_make(const char *path, int *ret_fd, struct err *e)
+int netns_make(const char *path, const int *given, int *ret_fd, struct err *e)
 {
     cleanup_close int home = open(SELF, O_RDONLY | O_CLOEXEC);
     int r = home < 0 ? -errno : share_dir();
@@ -78,7 +78,7 @@ int netns_make(const char *path, int *ret_fd, struct err *e)
     cleanup_close int file = open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0444);
     if (file < 0)
         return err_set(e, -errno, "make '%s'", path);
-    r = make_here(path, ret_fd);
+    r = make_here(path, given, ret_fd);
     if (setns(home, CLONE_NEWNET) < 0)
         r = r < 0 ? r : -errno;
     if (r == 0)

@@ -15,8 +15,8 @@
  * what is no UUID. */
 int netns_path(const char *uuid, char out[static NETNS_PATH_MAX]);
 /* Makes a namespace with lo up and mounts it there. This process (one thread) stays where it is.
- * ret_fd is open on it. */
-int netns_make(const char *path, int *ret_fd, struct err *e);
+ * ret_fd is open on it. given is the descriptor of an empty namespace to use, or NULL. */
+int netns_make(const char *path, const int *given, int *ret_fd, struct err *e);
 /* What is not there is good. The namespace goes when its last process has. */
 int netns_remove(const char *path, struct err *e);
 

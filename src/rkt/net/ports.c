@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/file.h"
+#include "rkt/net/flows.h"
 #include "rkt/net/localnet.h"
 #include "rkt/net/member.h"
 
@@ -222,6 +223,7 @@ int ports_forward(const char *table, const struct cidr *pod, const struct nat_po
     r = nat_forward(table, pod, v, n, mark);
     if (r < 0)
         return nat_failed(e, r, "forward ports");
+    flows_forget(v, n);
     r = localnet_open(mark); /* now that there is the rule that nothing comes in */
     return r < 0 ? err_set(e, r, "let 127.0.0.1 reach the pod") : 0;
 }

@@ -190,7 +190,7 @@ static int make(struct up *u, int *ret_fd, struct err *e)
 
     if (r < 0)
         return err_set(e, r, "write down the network namespace");
-    r = netns_make(u->netns, ret_fd, e);
+    r = netns_make(u->netns, u->w->netns, ret_fd, e);
     for (size_t i = 0; r == 0 && i < u->n; i++) {
         r = add_network(u, i, e);
         if (r < 0)

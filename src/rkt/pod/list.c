@@ -5,6 +5,8 @@
 
 #include <dirent.h>
 
+#include "rkt/pod/name.h"
+
 static bool is_uuid(const char *s)
 {
     static const char form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
@@ -109,6 +111,14 @@ int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct e
 
     if (!*prefix)
         return err_say(e, -EINVAL, "UUID cannot be empty");
+    if (pod_name_valid(prefix)) {
+        struct pod *named;
+        int rc = pod_name_find(r, prefix, &named, e);
+        if (named)
+            *ret = named;
+        if (rc < 0 || named)
+            return rc;
+    }
     if (is_uuid(prefix)) {
         memcpy(uuid, prefix, UUID_TEXT);
     } else {

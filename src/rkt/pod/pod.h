@@ -58,8 +58,8 @@ char *pod_place_path(const struct rkt *r, enum pod_place place);
 
 /* A new pod with a new UUID, in prepare/ and locked. */
 int pod_new(const struct rkt *r, struct pod **ret, struct err *e);
-/* The pod whose UUID begins so. -ENOENT, -ENOTUNIQ, -EINVAL with upstream's texts. Not locked. What
- * lies in garbage/ is not found. */
+/* The pod of that name (name.h), or else the one whose UUID begins so. -ENOENT, -ENOTUNIQ, -EINVAL
+ * with upstream's texts. Not locked. What lies in garbage/ is not found. */
 int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct err *e);
 /* The pod of that whole UUID, looked for in this place and the later ones; NULL: it is gone. */
 struct pod *pod_open(const struct rkt *r, enum pod_place first, const char *uuid);

@@ -67,4 +67,8 @@ void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret)
     ret->exited = true;
     ret->code = (int)code;
     ret->finished_ns = mtime_ns(p, path);
+    snprintf(path, sizeof(path), STATUS "/%s.reason", app);
+    cleanup_close int fd = code ? openat(p->fd, path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd >= 0)
+        (void)!read(fd, ret->reason, sizeof(ret->reason) - 1);
 }

@@ -19,10 +19,13 @@ uint64_t pod_started_ns(const struct pod *p);
 /* The pod's PID 1, or -ENOENT when it has not started. */
 pid_t pod_pid(const struct pod *p);
 
+#define APP_REASON_MAX 32 /* A reason is a word or two, and a NUL. */
+
 struct app_seen {
     uint64_t started_ns, finished_ns; /* 0: not yet */
     bool exited;
-    int code; /* when exited */
+    int code;                    /* when exited */
+    char reason[APP_REASON_MAX]; /* Why it was killed: "out-of-memory", "stop-timeout" or "". */
 };
 void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret);
 

@@ -61,6 +61,14 @@ static struct ac_port *find_port(const struct pod_manifest *m, const char *name)
     return NULL;
 }
 
+/* Any port can be named by its number, whether or not an image declares it. */
+static struct ac_port *numbered_port(const struct compose *c, const char *name)
+{
+    struct ac_port *port = compose_room(c, 1, sizeof(*port));
+
+    return port && docker_port_of_name(c->a, name, port) == 0 ? port : NULL;
+}
+
 static bool same_ip(const char *a, const char *b)
 {
     return !a || !b || strcmp(a, b) == 0;
@@ -72,7 +80,12 @@ static int check_port(const struct compose *c, const struct pod_manifest *m,
     if (!port->pod_port)
         port->pod_port = find_port(m, port->name);
     if (!port->pod_port)
-        return err_say(c->e, ERR_CONFIG, "no app of the pod has a port called \"%s\"", port->name);
+        port->pod_port = numbered_port(c, port->name);
+    if (!port->pod_port)
+        return err_say(c->e, ERR_CONFIG,
+                       "no app of the pod has a port called \"%s\"; --port=80-tcp:8080 forwards "
+                       "the host's port 8080 to the pod's port 80",
+                       port->name);
     for (const struct ac_exposed_port *other = m->ports; other < port; other++)
         if (other->host_port == port->host_port && same_ip(other->host_ip, port->host_ip) &&
             strcasecmp(other->pod_port->protocol, port->pod_port->protocol) == 0)

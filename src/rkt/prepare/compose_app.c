@@ -2,6 +2,7 @@
  * compose_app: what holds for one app.
  */
 #include "rkt/appc/docker.h"
+#include "rkt/appc/stopping.h"
 #include "rkt/appc/types.h"
 #include "rkt/prepare/compose_internal.h"
 #include "rkt/prepare/env.h"
@@ -141,6 +142,27 @@ static int set_limits(const struct compose *c, const struct app_flags *given, bo
     return rights_decide(image, given, &limits, &ret->rights, c->e);
 }
 
+/* These flags reach stage1 as annotations, and take the place of the image's. */
+static int set_process(const struct compose *c, const struct app_flags *f, struct pod_app *pa)
+{
+    const struct ac_pair rows[] = {{DOCKER_STOP, f->stop_signal},
+                                   {DOCKER_STOP_TIMEOUT, f->stop_timeout},
+                                   {AC_PID1, f->pid1 ? "true" : NULL}};
+
+    if (f->stop_signal && !stop_signal_parse(f->stop_signal))
+        return err_say(c->e, ERR_CONFIG,
+                       "--stop-signal: expected a signal such as TERM or 15, found \"%.32s\"",
+                       f->stop_signal);
+    if (f->stop_timeout && stop_timeout_parse(f->stop_timeout, &(uint64_t){0}) < 0)
+        return err_say(c->e, ERR_CONFIG,
+                       "--stop-timeout: expected seconds or a duration such as 2m, found \"%.32s\"",
+                       f->stop_timeout);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].value && ac_pairs_set(c->a, &pa->annotations, rows[i].name, rows[i].value) < 0)
+            return compose_full(c);
+    return 0;
+}
+
 static int set_flags(const struct compose *c, const struct app_flags *f, struct pod_app *pa)
 {
     struct ac_app *app = pa->app;
@@ -152,6 +174,8 @@ static int set_flags(const struct compose *c, const struct app_flags *f, struct 
     pa->read_only_rootfs = f->read_only_rootfs;
     if (r == 0)
         r = set_pairs(c, "annotation", f->annotations, &pa->annotations);
+    if (r == 0)
+        r = set_process(c, f, pa);
     if (r == 0)
         r = set_pairs(c, "user-annotation", f->user_annotations, &app->user_annotations);
     if (r == 0)
@@ -173,7 +197,8 @@ static struct ac_app *copy_app(const struct compose *c, const struct ac_app *fro
 /* An engine asks no image: what it has to know of it goes into the pod's manifest. */
 static int pass_annotations(const struct compose *c, const struct image *image, struct pod_app *pa)
 {
-    static const char *const names[] = {DOCKER_REPOSITORY, DOCKER_STOP, AC_NOTIFIES};
+    static const char *const names[] = {DOCKER_REPOSITORY, DOCKER_STOP, DOCKER_STOP_TIMEOUT,
+                                        AC_NOTIFIES};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const char *value = ac_pairs_get(&image->manifest.annotations, names[i]);

@@ -238,7 +238,10 @@ static void what_does_not_go_together_is_said(void **state)
          "apps[0].app.workingDirectory: expected an absolute path, found \"w\""},
         {{.flags.env = LIST("A=1", "A=2")}, {0}, "environment variable \"A\" already set"},
         {{.flags.env = LIST("A")}, {0}, "environment variable must be specified as name=value"},
-        {{0}, {.ports = LIST("http:80")}, "no app of the pod has a port called \"http\""},
+        {{0},
+         {.ports = LIST("http:80")},
+         "no app of the pod has a port called \"http\"; --port=80-tcp:8080 forwards the host's "
+         "port 8080 to the pod's port 80"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

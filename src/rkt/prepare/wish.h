@@ -17,9 +17,10 @@ typedef const char *const *words;
 struct app_flags {
     const char *name, *exec, *user, *group, *working_dir, *signature;
     const char *memory, *cpu, *cpu_shares, *oom_score_adj, *seccomp;
+    const char *stop_signal, *stop_timeout;
     words gids, mounts, env, caps_retain, caps_remove;
     words annotations, user_annotations, user_labels;
-    bool read_only_rootfs;
+    bool read_only_rootfs, pid1;
 };
 
 struct app_wish {

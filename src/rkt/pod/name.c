@@ -1,0 +1,95 @@
+#include "rkt/pod/name.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+
+#include "base/file.h"
+#include "rkt/pod/seen.h"
+
+#define NAME_FILE  "name"
+#define SHORT_UUID 8 /* `rkt list` shows this many digits. */
+#define START_WAIT_MS                                                                              \
+    30000 /* Each start of a named pod holds the lock while it lists the pods.                     \
+           */
+
+bool pod_name_valid(const char *name)
+{
+    size_t n = strlen(name);
+
+    for (size_t i = 0; i < n; i++)
+        if (!isalnum((unsigned char)name[i]) && (i == 0 || !strchr("_.-", name[i])))
+            return false;
+    return n > 0 && n < POD_NAME_MAX &&
+           (n < SHORT_UUID || name[strspn(name, "0123456789abcdefABCDEF-")]);
+}
+
+int pod_name_write(const struct pod *p, const char *name, struct err *e)
+{
+    assert(pod_name_valid(name));
+    int r = file_write(p->fd, NAME_FILE, slice_str(name), 0640);
+
+    return r < 0 ? err_set(e, r, "write the pod's name") : 0;
+}
+
+bool pod_name_read(const struct pod *p, char out[static POD_NAME_MAX])
+{
+    cleanup_close int fd = openat(p->fd, NAME_FILE, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd < 0 ? 0 : read(fd, out, POD_NAME_MAX - 1);
+
+    out[n < 0 ? 0 : n] = 0;
+    return n > 0;
+}
+
+/* Of the pods with one name, the name means the one with the highest rank. */
+static uint64_t rank(const struct pod *p)
+{
+    return p->state == POD_RUNNING ? UINT64_MAX : MAX(pod_created_ns(p), pod_started_ns(p));
+}
+
+int pod_name_find(const struct rkt *r, const char *name, struct pod **ret, struct err *e)
+{
+    cleanup_free struct pod_id *ids = NULL;
+    char found[POD_NAME_MAX];
+    size_t n = 0;
+    int rc = pod_list(r, PLACE_PREPARE, PLACE_EXITED_GARBAGE, &ids, &n, e);
+
+    *ret = NULL;
+    for (size_t i = 0; i < n; i++) {
+        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
+        if (!p || !pod_name_read(p, found) || strcmp(found, name) != 0 ||
+            (*ret && rank(*ret) >= rank(p)))
+            continue;
+        pod_close(*ret);
+        *ret = take_ptr(&p);
+    }
+    return rc;
+}
+
+int pod_name_check_free(const struct rkt *r, const char *name, struct err *e)
+{
+    cleanup_pod struct pod *p = NULL;
+    int rc = pod_name_find(r, name, &p, e);
+
+    if (p && p->state == POD_RUNNING)
+        return err_say(
+            e, -EEXIST,
+            "pod \"%s\" is running under the name \"%s\": stop it, or choose another --pod-name",
+            p->uuid, name);
+    return rc;
+}
+
+/* The lock on prepared/ makes the check and the move one step for all pods that have names. */
+int pod_name_move_to_run(const struct rkt *r, struct pod *p, struct err *e)
+{
+    char name[POD_NAME_MAX];
+
+    if (!pod_name_read(p, name))
+        return pod_move(r, p, POD_RUNNING, e);
+    cleanup_free char *path = pod_place_path(r, PLACE_PREPARED);
+    cleanup_close int lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rc = lock < 0 ? -errno : file_lock(lock, START_WAIT_MS);
+    if (rc < 0)
+        return err_set(e, rc, "lock %s", path);
+    rc = pod_name_check_free(r, name, e);
+    return rc < 0 ? rc : pod_move(r, p, POD_RUNNING, e);
+}
