@@ -36,7 +36,7 @@ etcd_watch_sources = files(
 lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
   'api/api_reading.c', 'api/metrics_export.c', 'api/metrics_methods.c', 'api/need_leader.c', 'api/peer_pages.c',
-  'api/routes.c',
+  'api/api_range_stream.c', 'api/routes.c',
   'server/conf.c', 'server/conf_cluster.c', 'server/data_dir.c', 'server/log_writer.c', 'server/machine_uv.c', 'server/server.c',
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_compact.c',
   'server/server_compare.c', 'server/server_hash.c', 'server/server_install.c', 'server/server_join.c', 'server/server_members.c',

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "etcdctl/get_stream.h"
 #include "etcdctl/get_v2.h"
 
 #define KV_ARENA_MAX (4u * 1024 * 1024)  /* the end of a prefix */
@@ -93,7 +94,7 @@ static int run_get(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
         code = ctl_error(CTL_BAD_ARGS, "print-value-only is only for `--write-out=simple`");
     if (code == CTL_OK) {
         ctl->out.value_only = f->print_value_only;
-        code = get_call(ctl, &request, argc, argv);
+        code = f->stream ? get_stream(ctl, &request) : get_call(ctl, &request, argc, argv);
     }
     arena_deinit(&arena);
     return code;

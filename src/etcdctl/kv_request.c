@@ -40,6 +40,8 @@ const struct opt get_rows[] = {
             .help = "Only keys last changed at this revision or later"),
     OPT_I64("max-mod-rev", struct get_flags, max_mod_rev,
             .help = "Only keys last changed at this revision or before"),
+    OPT_BOOL("stream", struct get_flags, stream,
+             .help = "Receive the keys in chunks (KV.RangeStream), for ranges of any size"),
     OPT_END};
 
 const struct opt del_rows[] = {

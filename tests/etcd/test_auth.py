@@ -114,6 +114,8 @@ TABLE = [
     ("KV/Range", dict(key=b"in0"), ROOT),
     ("KV/Range", dict(key=b"in/", range_end=b"in0\0"), ROOT),
     ("KV/Range", dict(key=b"in/", range_end=b"\0"), ROOT),
+    ("KV/RangeStream", ALL_IN, READERS, (3, 7)),
+    ("KV/RangeStream", dict(key=b"in/", range_end=b"in0\0"), ROOT, (3, 7)),
     ("KV/Put", dict(key=b"in/k"), WRITERS),
     ("KV/Put", dict(key=b"in/k", prev_kv=True), BOTH),
     ("KV/Put", dict(key=b"in/leased", lease=INSIDE), WRITERS),
@@ -177,7 +179,7 @@ TABLE = [
     ("Auth/Authenticate", dict(name="both", password=password_of("both")), EVERYBODY, HARDENED),
     ("Auth/AuthEnable", {}, ROOT),
     ("Auth/AuthDisable", {}, ROOT),
-    ("Auth/AuthStatus", {}, ROOT, (3, 5)),
+    ("Auth/AuthStatus", {}, EVERYBODY, None),
     ("Auth/UserAdd", dict(name="root", password="p"), ROOT),
     ("Auth/UserGet", dict(name="reader"), {"reader", "root"}),
     ("Auth/UserList", {}, ROOT),
@@ -193,9 +195,7 @@ TABLE = [
     ("Auth/RoleRevokePermission", dict(role="none", **ALL_IN), ROOT),
 ]
 OTHER_METHODS = {"Backup/Increment": ("/steadpb.Backup/Increment", "etcdserverpb.SnapshotRequest"),
-                 "Health/Watch": ("/grpc.health.v1.Health/Watch", "grpc.health.v1.HealthCheckRequest"),
-                 **{f"Cluster/Member{what}": (f"/etcdserverpb.Cluster/Member{what}", f"etcdserverpb.Member{what}Request")
-                    for what in ("Add", "Remove", "Update", "Promote")}}
+                 "Health/Watch": ("/grpc.health.v1.Health/Watch", "grpc.health.v1.HealthCheckRequest")}
 
 
 def method_of(name):

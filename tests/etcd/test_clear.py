@@ -9,7 +9,7 @@ from harness.api import METHODS, message
 from harness.marks import needs_ours
 
 MARK = "mArKeR7x"
-STREAMS = {"Watch", "LeaseKeepAlive", "Snapshot", "Observe"}
+STREAMS = {"Watch", "LeaseKeepAlive", "Snapshot", "Observe", "RangeStream"}
 ENDS = {"MoveLeader"}
 
 

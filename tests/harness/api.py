@@ -41,11 +41,11 @@ def _same(*names):
 
 _service("etcdserverpb", "etcdserverpb.KV",
          _same("Range", "Put", "DeleteRange", "Txn") +
-         [("Compact", "CompactionRequest", "CompactionResponse")])
+         [("Compact", "CompactionRequest", "CompactionResponse"), ("RangeStream", "RangeRequest", "RangeStreamResponse")])
 _service("etcdserverpb", "etcdserverpb.Watch", _same("Watch"))
 _service("etcdserverpb", "etcdserverpb.Lease",
          _same("LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"))
-_service("etcdserverpb", "etcdserverpb.Cluster", _same("MemberList"))
+_service("etcdserverpb", "etcdserverpb.Cluster", _same("MemberList", "MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"))
 _service("etcdserverpb", "etcdserverpb.Maintenance",
          _same("Alarm", "Status", "Hash", "HashKV", "Snapshot", "MoveLeader", "Downgrade") +
          [("Defragment", "DefragmentRequest", "DefragmentResponse")])
@@ -221,11 +221,14 @@ class Api:
     def snapshot(self):
         return self._server_stream("Snapshot")
 
-    def _server_stream(self, method, /, **fields):
+    def range_stream(self, **fields):
+        return self._server_stream("RangeStream", **fields)
+
+    def _server_stream(self, method, /, metadata=None, **fields):
         path, request, response = METHODS[method]
         call = self._channel.unary_stream(path, message(request).SerializeToString,
                                           message(response).FromString)
-        return call(message(request)(**fields), timeout=300)  # a snapshot may have hundreds of MiB
+        return call(message(request)(**fields), timeout=300, metadata=metadata)  # a snapshot may have hundreds of MiB
 
     # ---- txn, in short ------------------------------------------------------------------------
 

@@ -218,6 +218,7 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.KV/Put"), put},
     {PATH("/etcdserverpb.KV/Txn"), txn},
     {PATH("/etcdserverpb.KV/DeleteRange"), delete_range},
+    {PATH("/etcdserverpb.KV/RangeStream"), range},
     {PATH("/etcdserverpb.KV/Compact"), root, .final = true},
     {PATH("/etcdserverpb.Watch/Watch"), watch},
 
@@ -257,7 +258,7 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.Auth/Authenticate"), EVERYBODY},
     {PATH("/etcdserverpb.Auth/AuthEnable"), root},
     {PATH("/etcdserverpb.Auth/AuthDisable"), root},
-    {PATH("/etcdserverpb.Auth/AuthStatus"), root},
+    {PATH("/etcdserverpb.Auth/AuthStatus"), EVERYBODY},
     {PATH("/etcdserverpb.Auth/UserAdd"), root},
     {PATH("/etcdserverpb.Auth/UserGet"), own_user},
     {PATH("/etcdserverpb.Auth/UserList"), root},

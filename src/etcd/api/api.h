@@ -8,8 +8,10 @@
 
 #include "etcd/server/server.h"
 #include "wire/grpc/grpc.h"
+#include "wire/limits.h"
 
 extern const struct grpc_method kv_methods[];
+extern const struct grpc_method range_stream_methods[];
 extern const struct grpc_method maintenance_methods[];
 extern const struct grpc_method snapshot_methods[];
 extern const struct grpc_method lease_methods[];
@@ -21,6 +23,8 @@ extern const struct grpc_method auth_methods[];
 /* watch_methods stands in watch_hub.h. */
 /* All of them; NULL ends it. Each method needs a row in access.c. */
 extern const struct grpc_method *const api_services[];
+
+#define API_RANGE_STREAM_PATH "/etcdserverpb.KV/RangeStream"
 
 /* --- calls that wait: for their proposal, or until this member is up to date --- */
 
@@ -46,6 +50,11 @@ void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializabl
 void api_cancel(struct grpc_call *c);
 
 /* --- reads of the store that may be large --- */
+
+#define API_LOOP_STEPS                                                                             \
+    10000 /* that a read may take on the loop; about 1 ms, or 1,400 pairs of 256 bytes */
+#define API_READ_ARENA_BYTES                                                                       \
+    (2ULL * LIMIT_RESPONSE_BYTES) /* the decoded form of the largest answer */
 
 struct api_reading {
     struct mvcc *store;

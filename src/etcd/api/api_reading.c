@@ -7,9 +7,7 @@
 #include "wire/limits.h"
 #include "wire/pb/pb.h"
 
-#define LOOP_STEPS  10000                         /* about 1 ms: 1,400 pairs of 256 bytes */
-#define ARENA_BYTES (2ULL * LIMIT_RESPONSE_BYTES) /* the decoded form of the largest answer */
-#define SLACK_MAX   4 /* an answer that nobody takes holds at most so many times its size */
+#define SLACK_MAX 4 /* an answer that nobody takes holds at most so many times its size */
 
 /* Has its own copy of the request: the call may end while the thread reads. */
 struct long_call {
@@ -73,7 +71,7 @@ static int run(struct long_read *r)
 
     if (l->refusal < 0)
         return l->refusal;
-    arena_init(&a, ARENA_BYTES);
+    arena_init(&a, API_READ_ARENA_BYTES);
     const ProtobufCMessage *msg = pb_unpack(l->kind, &a, slice_of(l->request, l->request_bytes));
     int code = msg ? l->reader(&x, msg) : ERR_LIMIT;
     arena_deinit(&a);
@@ -132,7 +130,7 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
                             .call = c};
 
     server_header(s, &x.header);
-    mvcc_allow(x.store, LOOP_STEPS);
+    mvcc_allow(x.store, API_LOOP_STEPS);
     int r = reader(&x, msg);
     mvcc_allow_all(x.store, r != -EWOULDBLOCK);
     arena_reset(x.arena);

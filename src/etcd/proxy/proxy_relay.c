@@ -193,6 +193,12 @@ static struct relay *relay_of(struct grpc_call *c)
 
     if (r->proxy)
         return r;
+    /* Each would need a connection of its own to follow the client's pace. Upstream's proxy refuses
+     * it too, and clients fall back on Range at this status. */
+    if (strcmp(m->path, API_RANGE_STREAM_PATH) == 0) {
+        grpc_call_finish(c, GRPC_UNIMPLEMENTED, "RangeStream is not supported by the gRPC proxy");
+        return NULL;
+    }
     if (p->calls >= PROXY_CALLS_MAX || (is_bulk(m) && p->bulk_calls == BULK_CALLS_MAX)) {
         grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED, PROXY_NAME "too many calls at once");
         return NULL;

@@ -65,6 +65,9 @@ struct mvcc_range {
     enum mvcc_sort_order sort_order;
     bool keys_only, count_only;
     int64_t min_mod_rev, max_mod_rev, min_create_rev, max_create_rev; /* 0: off */
+    /* Not 0: the walk ends with the pair that brings keys and values to so many bytes, as it does
+     * at the limit, and the result has no count. Only in key order and without filters. */
+    size_t chunk_bytes;
 };
 struct mvcc_range_result {
     struct mvcc_kv *kvs; /* in the arena; keys and values lie in the database until the next change,

@@ -116,6 +116,7 @@ struct collect {
     int64_t matching;  /* that pass the filters, as far as it matters for `more` */
     struct mvcc_kv *kvs;
     size_t n, cap;
+    size_t bytes; /* of the keys and values in kvs */
     int64_t count;
     int64_t known;   /* the count, if no walk is needed for it, or -1 */
     uint64_t walked; /* keys looked at */
@@ -146,13 +147,14 @@ static bool keep_key(struct collect *c, struct mvcc_kv *kv)
 
 static bool is_full(const struct collect *c)
 {
-    return c->fetch_max && (int64_t)c->n >= c->fetch_max;
+    return (c->fetch_max && (int64_t)c->n >= c->fetch_max) ||
+           (c->q->chunk_bytes && c->bytes >= c->q->chunk_bytes);
 }
 
 /* Whether the next key matters for more than the count. */
 static bool wants_more(const struct collect *c)
 {
-    return !c->q->count_only && !(is_full(c) && c->matching > c->fetch_max);
+    return !c->q->count_only && !(is_full(c) && c->matching > (int64_t)c->n);
 }
 
 static int collect_key(struct collect *c, struct slice key, const struct index_entry *entry)
@@ -173,12 +175,15 @@ static int collect_key(struct collect *c, struct slice key, const struct index_e
     if (!mvcc_grow(c->a, &c->kvs, sizeof *c->kvs, c->n, 1, &c->cap) || !keep_key(c, &kv))
         return ERR_LIMIT;
     c->kvs[c->n++] = kv;
+    c->bytes += kv.key.n + (c->q->keys_only ? 0 : kv.value.n);
     return 0;
 }
 
 /* Whether there can be anything more to find. */
 static bool goes_on(const struct collect *c)
 {
+    if (c->q->chunk_bytes)
+        return wants_more(c);
     return c->known < 0 || (c->count < c->known && wants_more(c));
 }
 
@@ -275,7 +280,10 @@ static int finish(struct collect *c, struct mvcc_range_result *ret)
 
     if (c->sorted && c->n > 1)
         sort(c);
-    if (q->limit > 0 && c->matching > q->limit) {
+    if (q->chunk_bytes) {
+        ret->more = c->matching > (int64_t)c->n;
+        c->count = 0;
+    } else if (q->limit > 0 && c->matching > q->limit) {
         c->n = MIN(c->n, (size_t)q->limit);
         ret->more = true;
     }
@@ -316,7 +324,7 @@ static int learn_count(struct mvcc *m, struct collect *c)
     const struct mvcc_range *q = c->q;
 
     c->known = -1;
-    if (q->end.n == 0)
+    if (q->end.n == 0 || q->chunk_bytes)
         return 0;
     c->known = counts_get(&m->counts, q->key, q->end, c->rev, c->is_now);
     if (c->known >= 0 || (!q->count_only && !c->fetch_max))
@@ -339,6 +347,7 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
     if (rc < 0)
         return rc;
     plan(&c);
+    assert(!q->chunk_bytes || (!c.sorted && !has_filters(q) && !q->count_only));
     m->stats.ranges++;
     if (m->writing)
         m->ops++;
@@ -350,7 +359,7 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
     if (rc == 0)
         rc = finish(&c, ret);
     /* Not within a write: its revision is not finished. */
-    if (rc == 0 && q->end.n && !m->writing)
+    if (rc == 0 && q->end.n && !m->writing && !q->chunk_bytes)
         keep_counts(m, &c, ret);
     return rc;
 }
