@@ -15,10 +15,8 @@ static void lease_grant(struct grpc_call *c, const ProtobufCMessage *msg, struct
     Etcdserverpb__LeaseGrantRequest out = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
 
     /* What the log holds no longer depends on this member: the id is chosen, the time to live is
-     * the one that will count. */
+     * the one that will count. Whether the id is taken is known only when the entry is applied. */
     int r = lease_ttl_effective(server_leases(s), q->ttl, &out.ttl);
-    if (r == 0 && q->id != 0 && lease_exists(server_leases(s), q->id))
-        r = ERR_LEASE_EXISTS;
     if (r < 0) {
         grpc_call_fail(c, r);
         return;

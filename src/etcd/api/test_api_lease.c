@@ -91,29 +91,30 @@ static void grant_picks_a_positive_id_and_the_least_time(void **state)
     fake_call_free(c);
 }
 
-static const struct {
-    int64_t id, ttl;
-    int status;
-    const char *text;
-} refused[] = {
-    {1, LEASE_TTL_MAX_S + 1, GRPC_OUT_OF_RANGE, "etcdserver: too large lease TTL"},
-    {7, 10, GRPC_FAILED_PRECONDITION, "etcdserver: lease already exists"},
-};
-
-static void grant_refuses_before_the_log(void **state)
+/* This member may not have heard yet that the lease was revoked. */
+static void a_taken_id_is_refused_by_the_log(void **state)
 {
     struct server *s = *state;
 
     grant_done(s, 7, 10);
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
-        struct grpc_call *c = grant(s, refused[i].id, refused[i].ttl);
-        assert_int_equal(fake_status(c), refused[i].status);
-        assert_string_equal(fake_text(c), refused[i].text);
-        assert_int_equal(fake_pending(s), 0);
-        fake_call_free(c);
-    }
+    struct grpc_call *c = grant(s, 7, 10);
+    assert_int_equal(fake_pending(s), 1);
+    fake_apply(s);
+    assert_string_equal(fake_text(c), "etcdserver: lease already exists");
+    fake_call_free(c);
+}
+
+static void grant_refuses_before_the_log(void **state)
+{
+    struct server *s = *state;
+    struct grpc_call *c = grant(s, 1, LEASE_TTL_MAX_S + 1);
+
+    assert_int_equal(fake_status(c), GRPC_OUT_OF_RANGE);
+    assert_string_equal(fake_text(c), "etcdserver: too large lease TTL");
+    assert_int_equal(fake_pending(s), 0);
+    fake_call_free(c);
     fake_set_refuse(s, ERR_NO_SPACE);
-    struct grpc_call *c = grant(s, 8, 10);
+    c = grant(s, 8, 10);
     assert_string_equal(fake_text(c), "etcdserver: mvcc: database space exceeded");
     fake_call_free(c);
     fake_set_refuse(s, ERR_STOPPED);
@@ -284,6 +285,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(grant_picks_a_positive_id_and_the_least_time),
         TEST(grant_refuses_before_the_log),
+        TEST(a_taken_id_is_refused_by_the_log),
         TEST(canceled_grant_is_not_answered),
         TEST(revoke_takes_the_keys_along),
         TEST(keep_alive_tells_unknown_leases_by_time_zero),

@@ -230,6 +230,32 @@ static void on_written(void *ctx, int code, const ProtobufCMessage *response)
 }
 
 /* Just after a start, the other members have not said yet what they are. */
+static void on_caught_up(struct read_wait *w, int code)
+{
+    struct v2_call *c = container_of(w, struct v2_call, read);
+
+    c->read.done = NULL;
+    if (code < 0)
+        v2_fail(c, code);
+    else
+        c->ticker.tick(&c->ticker);
+}
+
+/* An alarm may have been disarmed through another member a moment ago, so this one catches up and
+ * tries once more before it refuses. */
+static void refuse_write(struct v2_call *c, int code)
+{
+    bool may_be_stale = (code == ERR_NO_SPACE || code == ERR_CORRUPT) && !c->caught_up &&
+                        server_read_check(c->server, false) == 0;
+
+    if (!may_be_stale || server_read(c->server, &c->read) != 1) {
+        v2_fail(c, code);
+        return;
+    }
+    c->caught_up = true;
+    c->read.done = on_caught_up;
+}
+
 static void try_write(struct ticker *t)
 {
     struct v2_call *c = container_of(t, struct v2_call, ticker);
@@ -242,7 +268,7 @@ static void try_write(struct ticker *t)
     else if (r)
         fail_saying(c, why ? why : err_text(ERR_TIMEOUT));
     else if ((r = server_v2_propose(c->server, &c->request, on_written, c, &c->proposal)) < 0)
-        v2_fail(c, r);
+        refuse_write(c, r);
 }
 
 void v2_write(struct v2_call *c, const struct v2_request *r, v2_step *then)

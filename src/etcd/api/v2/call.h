@@ -70,6 +70,7 @@ struct v2_call {
 
     /* What it waits for. */
     struct read_wait read;
+    bool caught_up; /* with the leader, after an alarm had refused its write */
     struct password_job *password;
     struct ticker ticker;
     struct proposal *proposal;
