@@ -210,6 +210,13 @@ def test_proclaim_changes_the_value_of_the_leader_only(api, key):
         api.Proclaim(leader=r.leader, value=b"3")
 
 
+def test_a_proclamation_that_names_no_lease_leaves_the_leader_on_one(api, key):
+    r = api.Campaign(name=key, lease=grant(api), value=b"1")
+    api.Proclaim(leader=dict(name=key, key=r.leader.key, rev=r.leader.rev), value=b"2")
+    leader = api.Leader(name=key).kv
+    assert leader.value == b"2" and leader.lease
+
+
 def test_campaign_again_with_the_same_lease_changes_the_value(api, key):
     lease = grant(api)
     api.Campaign(name=key, lease=lease, value=b"1")

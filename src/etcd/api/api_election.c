@@ -123,6 +123,7 @@ static void propose_as_leader(struct grpc_call *c, const V3electionpb__LeaderKey
             .is_delete = !value,
             .value = value ? *value : SLICE_EMPTY,
             .lease = leader->lease,
+            .keep_lease = !leader->lease, /* without a lease the key would lead for ever */
         };
         r = key_txn_propose(grpc_call_app(c), &txn, done, c, &p->pending);
     }

@@ -27,6 +27,7 @@ int key_txn_propose(struct server *s, const struct key_txn *t, proposal_done *do
     compare.key = put.key = del.key = get.key = PB_BYTES(t->key);
     put.value = PB_BYTES(t->value);
     put.lease = t->lease;
+    put.ignore_lease = t->keep_lease;
     if (t->is_delete) {
         then.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
         then.request_delete_range = &del;

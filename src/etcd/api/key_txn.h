@@ -14,6 +14,7 @@ struct key_txn {
     bool is_delete;
     struct slice value; /* of a put */
     int64_t lease;      /* of a put */
+    bool keep_lease;    /* a put leaves the key on its lease, and `lease` is 0 */
     bool else_get;      /* otherwise read the key: see key_txn_found */
 };
 /* As server_propose; done gets an Etcdserverpb__TxnResponse. Everything in t is copied. */
