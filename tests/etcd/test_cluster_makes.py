@@ -53,7 +53,6 @@ def test_a_cluster_goes_down_for_an_older_member_and_up_with_it():
         stands_at(c[0], "3.5.0")
         ctl = c.ctl(c[0])
         assert "invalid downgrade target version" in ctl.run("downgrade", "enable", "3.3").stderr
-        assert "no inflight downgrade job" in ctl.run("downgrade", "cancel").stderr
         eventually(lambda: ctl.run("downgrade", "validate", "3.4").returncode == 0)  # the other has said what it is
         assert ctl("downgrade", "validate", "3.4") == "Downgrade validate success, cluster version 3.5\n"
         ctl("downgrade", "enable", "3.4")

@@ -47,8 +47,9 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
     server_header(s, &header);
     server_raft_status(s, &st);
     resp.header = &header;
-    resp.version = (char *)(uintptr_t)ETCD_VERSION;
-    resp.storageversion = (char *)(uintptr_t)ETCD_CLUSTER_VERSION;
+    const struct version_report versions = version_for_clients(server_cluster(s));
+    resp.version = (char *)(uintptr_t)versions.server;
+    resp.storageversion = (char *)(uintptr_t)versions.storage;
     resp.dbsize = (int64_t)server_store_bytes(s);
     resp.dbsizeinuse = (int64_t)MIN(db_size_in_use(server_db(s)), server_store_bytes(s));
     resp.dbsizequota = (int64_t)server_quota_bytes(s);
@@ -83,7 +84,7 @@ static void answer_downgrade(void *ctx, int code, const ProtobufCMessage *respon
     struct server *s = grpc_call_app(c);
     Etcdserverpb__DowngradeResponse resp = ETCDSERVERPB__DOWNGRADE_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    struct version now = version_of(server_cluster(s)->version);
+    struct version now = version_of(version_for_clients(server_cluster(s)).cluster);
     cleanup_free char *text = xasprintf("%u.%u", now.major, now.minor);
 
     server_header(s, &header);
@@ -95,29 +96,40 @@ static void answer_downgrade(void *ctx, int code, const ProtobufCMessage *respon
         grpc_call_reply(c, &resp.base);
 }
 
+/* 0, or the gRPC status with which a downgrade to that version is refused. */
+static int check_downgrade(const struct server *s, struct version to, const char **ret_why)
+{
+    const struct cluster *cl = server_cluster(s);
+
+    if (cl->downgrade)
+        *ret_why = "etcdserver: cluster has a downgrade job in progress";
+    else if (!cl->version && cl->n > 1)
+        *ret_why = "etcdserver: cluster version not found during downgrade";
+    else if ((*ret_why = version_why_not_down(version_of(version_for_clients(cl).cluster), to)))
+        return GRPC_INVALID_ARGUMENT;
+    else if (!server_may_go_down(s, to))
+        *ret_why = "etcdserver: a downgrade would stop the members that run upstream's etcd 3.5; "
+                   "replace them first, and see that all members are up";
+    return *ret_why ? GRPC_FAILED_PRECONDITION : 0;
+}
+
 static void judge_downgrade(struct grpc_call *c, const ProtobufCMessage *msg)
 {
     const Etcdserverpb__DowngradeRequest *q = (const void *)msg;
     struct api_state *st = grpc_call_state(c);
     struct server *s = grpc_call_app(c);
-    const struct cluster *cl = server_cluster(s);
     bool cancel = q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
-    bool writes = cancel || q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE;
+    bool enable = q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE;
     struct version to = version_of(cancel ? NULL : q->version);
-    const char *not_now = cancel ? (cl->downgrade ? NULL : "etcdserver: no inflight downgrade job")
-                          : cl->downgrade ? "etcdserver: cluster has a downgrade job in progress"
-                          : !cl->version  ? "etcdserver: cluster version not found during downgrade"
-                                          : NULL;
-    const char *never = cancel ? NULL : version_why_not_down(version_of(cl->version), to);
+    const char *why = NULL;
+    int status = cancel ? 0 : check_downgrade(s, to, &why);
 
-    if (!not_now && !never && !cancel && !server_may_go_down(s, to))
-        not_now = "etcdserver: a downgrade would stop the members that run upstream's etcd 3.5; "
-                  "replace them first, and see that all members are up";
-    if (not_now || never) {
-        grpc_call_finish(c, not_now ? GRPC_FAILED_PRECONDITION : GRPC_INVALID_ARGUMENT,
-                         not_now ? not_now : never);
+    if (status) {
+        grpc_call_finish(c, status, why);
         return;
     }
+    /* Cancelling succeeds when there is nothing to cancel, as upstream. */
+    bool writes = enable || (cancel && server_cluster(s)->downgrade);
     int r = writes ? server_propose_downgrade(s, to, answer_downgrade, c, &st->pending) : 0;
     if (r < 0 || !writes)
         answer_downgrade(c, r, NULL);
@@ -126,7 +138,12 @@ static void judge_downgrade(struct grpc_call *c, const ProtobufCMessage *msg)
 static void maintenance_downgrade(struct grpc_call *c, const ProtobufCMessage *msg,
                                   struct slice raw)
 {
-    api_read(c, msg, false, judge_downgrade);
+    const Etcdserverpb__DowngradeRequest *q = (const void *)msg;
+
+    if ((unsigned)q->action > ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL)
+        grpc_call_finish(c, GRPC_UNKNOWN, "etcdserver: unknown method");
+    else
+        api_read(c, msg, false, judge_downgrade);
 }
 
 /* --- Defragment: blocks the member, as upstream --- */

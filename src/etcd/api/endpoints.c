@@ -235,11 +235,10 @@ static bool refuse_other_methods(const struct endpoints *ep, struct http_exchang
 
 static void page_version(const struct asking *a)
 {
-    const char *version = server_cluster(a->ep->server)->version;
+    const struct version_report v = version_for_clients(server_cluster(a->ep->server));
     cleanup_free char *text =
-        xasprintf("{\"etcdserver\":\"" ETCD_VERSION
-                  "\",\"etcdcluster\":\"%s\",\"storage\":\"" ETCD_CLUSTER_VERSION "\"}",
-                  version ? version : ETCD_CLUSTER_VERSION);
+        xasprintf("{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}", v.server,
+                  v.cluster, v.storage);
 
     reply(a->ep, a->x, 200, "application/json", slice_str(text));
 }

@@ -88,8 +88,7 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
         v->received = grpc_methods_bytes_received(methods);
         v->sent = grpc_methods_bytes_sent(methods);
     }
-    const char *version = server_cluster(s)->version;
-    version = version ? version : ETCD_CLUSTER_VERSION;
+    const char *version = version_for_clients(server_cluster(s)).cluster;
     snprintf(v->cluster_version, sizeof v->cluster_version, "%.*s",
              (int)(strrchr(version, '.') - version), version); /* without the patch */
     snprintf(v->server_id, sizeof v->server_id, "%" PRIx64, server_member_id(s));

@@ -377,9 +377,11 @@ static void page_version(struct server *s, struct http_exchange *x, struct slice
 {
     const char *version = server_cluster(s)->version;
     struct version own = server_version(s);
-    cleanup_free char *text = xasprintf(
-        "{\"etcdserver\":\"%u.%u.0\",\"etcdcluster\":\"%s\",\"stead\":\"%s\",\"v2\":true}",
-        own.major, own.minor, version ? version : "3.0.0", STEAD_VERSION);
+    cleanup_free char *text =
+        xasprintf("{\"etcdserver\":\"%u.%u.0\",\"etcdcluster\":\"%s\",\"stead\":\"%s\",\"v2\":true,"
+                  "\"newest\":\"%u.%u\"}",
+                  own.major, own.minor, version ? version : "3.0.0", STEAD_VERSION,
+                  VERSION_NEWEST.major, VERSION_NEWEST.minor);
 
     answer(s, x, 200, "application/json", slice_str(text));
 }

@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "base/util.h"
+#include "etcd/cluster/cluster.h"
 #include "etcd/cluster/version.h"
 
 static void versions_are_read(void **state)
@@ -44,15 +45,37 @@ static void we_are_what_the_cluster_is(void **state)
 {
     static const struct {
         const char *now, *others, *we;
-    } rows[] = {{NULL, NULL, "3.5"},      {"3.0.0", NULL, "3.5"},  {"3.4.0", NULL, "3.4"},
-                {"3.6.0", NULL, "3.6"},   {NULL, "3.4.23", "3.4"}, {"3.4.0", "3.5.16", "3.5"},
-                {"3.5.0", "3.7.0", "3.6"}};
+    } rows[] = {{NULL, NULL, "3.5"},       {"3.0.0", NULL, "3.5"},  {"3.4.0", NULL, "3.4"},
+                {"3.6.0", NULL, "3.6"},    {NULL, "3.4.23", "3.4"}, {"3.4.0", "3.5.16", "3.5"},
+                {"3.5.0", "3.7.0", "3.7"}, {"3.7.0", NULL, "3.7"},  {"3.7.0", "3.8.0", "3.7"}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_int_equal(
             version_cmp(version_for_peers(version_of(rows[i].now), version_of(rows[i].others)),
                         version_of(rows[i].we)),
             0);
+}
+
+static void clients_see_no_server_that_is_older_than_its_cluster(void **state)
+{
+    static const struct {
+        const char *agreed;
+        size_t members;
+        const char *server, *cluster, *storage;
+    } rows[] = {
+        {NULL, 1, "3.6.14", "3.6.0", "3.6.0"},    {"3.0.0", 1, "3.6.14", "3.6.0", "3.6.0"},
+        {"3.0.0", 3, "3.6.14", "3.0.0", "3.6.0"}, {"3.4.0", 1, "3.6.14", "3.4.0", "3.6.0"},
+        {"3.6.0", 3, "3.6.14", "3.6.0", "3.6.0"}, {"3.7.0", 3, "3.7.4", "3.7.0", "3.7.0"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct cluster c = {.version = (char *)(uintptr_t)rows[i].agreed,
+                                  .n = rows[i].members};
+        struct version_report told = version_for_clients(&c);
+        assert_string_equal(told.server, rows[i].server);
+        assert_string_equal(told.cluster, rows[i].cluster);
+        assert_string_equal(told.storage, rows[i].storage);
+    }
 }
 
 static void a_cluster_goes_down_one_step(void **state)
@@ -79,6 +102,7 @@ int main(void)
         cmocka_unit_test(versions_are_read),
         cmocka_unit_test(the_oldest_member_decides),
         cmocka_unit_test(we_are_what_the_cluster_is),
+        cmocka_unit_test(clients_see_no_server_that_is_older_than_its_cluster),
         cmocka_unit_test(a_cluster_goes_down_one_step),
         cmocka_unit_test(members_of_3_5_do_not_survive_a_downgrade),
     };

@@ -1,6 +1,10 @@
 #include "etcd/cluster/version.h"
 
-#define OLDEST_MAJOR 3 /* upstream's MinClusterVersion, until all have answered */
+#include "etcd/cluster/cluster.h"
+#include "wire/etcd_version.h"
+
+#define NEWEST_RELEASE "3.7.4" /* of VERSION_NEWEST: the one that ours was compared with */
+#define OLDEST_MAJOR   3       /* upstream's MinClusterVersion, until all have answered */
 
 static bool take_number(struct slice *io, unsigned *ret)
 {
@@ -48,6 +52,18 @@ struct version version_for_peers(struct version now, struct version others)
     if (version_cmp(v, VERSION_NEWEST) > 0)
         return VERSION_NEWEST;
     return v.minor ? v : (struct version){3, 5};
+}
+
+struct version_report version_for_clients(const struct cluster *c)
+{
+    const char *agreed = c->version;
+    struct version now = version_of(agreed);
+
+    if (version_cmp(now, VERSION_NEWEST) >= 0)
+        return (struct version_report){NEWEST_RELEASE, agreed, agreed};
+    bool undecided = !now.major || (c->n == 1 && version_cmp(now, VERSION_OLDEST) < 0);
+    return (struct version_report){ETCD_VERSION, undecided ? ETCD_API_VERSION ".0" : agreed,
+                                   ETCD_API_VERSION ".0"};
 }
 
 const char *version_why_not_down(struct version now, struct version to)

@@ -10,6 +10,7 @@ static const struct {
     const char *name;
     bool on;
 } fixed[] = {
+    {"FastLeaseKeepAlive", true},       {"PriorityRequest", false},
     {"InitialCorruptCheck", true},      {"LeaseCheckpoint", true},
     {"LeaseCheckpointPersist", true},   {"SetMemberLocalAddr", false},
     {"StopGRPCServiceOnDefrag", false}, {"TxnModeWriteWithSharedBuffer", true},

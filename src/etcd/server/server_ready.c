@@ -17,7 +17,7 @@ static void log_version(struct server *s)
     struct readiness *x = &s->readiness;
     struct version agreed = version_of(s->cluster.version);
     struct version usable =
-        !agreed.major && server_is_alone(s) ? version_of(ETCD_CLUSTER_VERSION) : agreed;
+        server_is_alone(s) ? version_of(version_for_clients(&s->cluster).cluster) : agreed;
     char text[24];
 
     snprintf(text, sizeof text, "%u.%u", usable.major, usable.minor);

@@ -17,8 +17,9 @@ struct version_round {
     struct version_answer {
         struct version_round *round;
         struct version version;
-        bool ours;   /* of this make */
-        bool has_v2; /* it applies writes of the v2 API */
+        struct version newest; /* that a member of this make knows */
+        bool ours;             /* of this make */
+        bool has_v2;           /* it applies writes of the v2 API */
     } answers[RAFT_MEMBERS_MAX];
 };
 
@@ -46,13 +47,14 @@ bool server_versions_asked(const struct server *s)
     return s->cluster.n == 1 || s->cluster.version || s->v2.asked;
 }
 
+/* In a downgrade we follow the cluster version, as upstream's members are replaced after it went
+ * down. A leader of upstream's does not lower it while a member reports the target already. */
 struct version server_version(const struct server *s)
 {
-    struct version down = version_of(s->cluster.downgrade);
+    struct version now = version_of(s->cluster.version), down = version_of(s->cluster.downgrade);
 
-    return down.major && server_may_go_down(s, down)
-               ? down
-               : version_for_peers(version_of(s->cluster.version), s->others_version);
+    return down.major && version_cmp(now, down) == 0 ? down
+                                                     : version_for_peers(now, s->others_version);
 }
 
 int server_propose_downgrade(struct server *s, struct version to, proposal_done *done, void *ctx,
@@ -93,7 +95,7 @@ static void decide(struct server *s, const struct version *servers, size_t n)
                                                         : now;
     size_t arrived = 0;
 
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && version_cmp(now, down) == 0; i++)
         arrived += version_cmp(servers[i], down) == 0;
     if (next.major && version_cmp(next, now) != 0)
         propose_version(s, next);
@@ -129,6 +131,16 @@ static void note_v2(struct server *s, const struct version_round *round)
     s->v2.asked = true;
 }
 
+/* A member of our make will come to the same version as we, as far as its release knows it. */
+static struct version version_in(const struct server *s, const struct version_answer *a)
+{
+    struct version own = server_version(s);
+
+    if (!a->ours)
+        return a->version;
+    return version_cmp(a->newest, own) < 0 ? a->newest : own;
+}
+
 static void end_round(struct version_round *round)
 {
     struct server *s = round->server;
@@ -144,8 +156,8 @@ static void end_round(struct version_round *round)
     s->all_ours = true;
     for (size_t i = 0; i < round->n; i++)
         s->all_ours &= round->answers[i].ours;
-    for (size_t i = 0; i < round->n; i++) /* those of our make will come to the same as we */
-        servers[i] = round->answers[i].ours ? server_version(s) : round->answers[i].version;
+    for (size_t i = 0; i < round->n; i++)
+        servers[i] = version_in(s, &round->answers[i]);
     if (!s->stopping && server_leads(s))
         decide(s, servers, round->n);
     free(round);
@@ -162,6 +174,8 @@ static void on_answer(void *ctx, int status, struct slice body)
     if (status == 200 && json_parse(&a, body, &v, NULL) == 0) {
         (void)version_parse(json_get_str(v, "etcdserver"), &answer->version);
         answer->ours = json_get(v, "stead") != NULL;
+        if (!version_parse(json_get_str(v, "newest"), &answer->newest))
+            answer->newest = VERSION_NEWEST_UNREPORTED;
         answer->has_v2 = answer->ours ? json_get_bool(v, "v2", false)
                                       : version_cmp(answer->version, (struct version){3, 6}) < 0;
     }
@@ -181,7 +195,8 @@ void server_forget_versions(struct server *s)
 void server_ask_versions(struct server *s, uint64_t now_ns)
 {
     if (version_cmp(version_of(s->cluster.version), VERSION_NEWEST) > 0)
-        server_die("the cluster stands at a newer version than this member knows",
+        server_die("the cluster stands at a newer version than this member knows; upgrade stead, "
+                   "or lower it with 'etcdctl downgrade enable' and add this member again",
                    s->cluster.version);
     if ((s->cluster.n < 2 && !s->cluster.downgrade) || !s->leader || s->version_round ||
         now_ns < s->ask_versions_at_ns)
@@ -196,6 +211,7 @@ void server_ask_versions(struct server *s, uint64_t now_ns)
         struct version_answer *answer = &round->answers[i];
         uint64_t id = s->cluster.members[i].id;
         answer->round = round;
+        answer->newest = VERSION_NEWEST;
         answer->ours = answer->has_v2 = id == s->member_id;
         if (id == s->member_id || !s->network->ask(s->peers, id, "GET", "/version", SLICE_EMPTY,
                                                    ASK_MS, on_answer, answer))
