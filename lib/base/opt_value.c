@@ -60,7 +60,9 @@ static int parse_decimal(const char *s, uint64_t *ret_v)
 
     if (!*s)
         return -EINVAL;
-    for (; *s; s++) {
+    for (const char *first = s; *s; s++) {
+        if (*s == '_' && s > first && s[1] >= '0' && s[1] <= '9') /* Go and YAML take 1_000. */
+            continue;
         if (*s < '0' || *s > '9')
             return -EINVAL;
         if (__builtin_mul_overflow(v, 10, &v) ||
@@ -131,6 +133,8 @@ static void say_choices(const struct opt *row, char *out, size_t size)
     size_t n = (size_t)snprintf(out, size, "one of ");
 
     for (size_t i = 0; row->choices[i] && n < size; i++) {
+        if (!*row->choices[i])
+            continue;
         int r = snprintf(out + n, size - n, "%s%s", i ? ", " : "", row->choices[i]);
         n += (size_t)r;
     }
@@ -204,6 +208,20 @@ static bool has_empty_item(char **list)
     return false;
 }
 
+static size_t drop_empty_items(char **list)
+{
+    size_t kept = 0;
+
+    for (char **item = list; *item; item++) {
+        if (**item)
+            list[kept++] = *item;
+        else
+            free(*item);
+    }
+    list[kept] = NULL;
+    return kept;
+}
+
 static int store_list(const struct opt *row, char ***field, const char *text, bool append)
 {
     size_t n, old = 0;
@@ -211,6 +229,8 @@ static int store_list(const struct opt *row, char ***field, const char *text, bo
 
     if (!items)
         return -E2BIG;
+    if (row->lenient) /* For a list, this means that stray commas do not count. */
+        n = drop_empty_items(items);
     if (has_empty_item(items)) {
         free_list(items);
         return -EINVAL;

@@ -267,6 +267,11 @@ int client_stream_open(struct client *c, const char *path,
 
 int client_stream_send(struct client_stream *s, const ProtobufCMessage *m, struct err *e)
 {
+    const size_t max = s->c->conf.send_max, size = max ? protobuf_c_message_get_packed_size(m) : 0;
+
+    if (size > max)
+        return err_say(e, ERR_LIMIT, "trying to send message larger than max (%zu vs. %zu)", size,
+                       max);
     /* What is queued has to leave before more is put behind it. */
     while (s->call && grpc_client_queued(s->call) > HTTP2_LOW_WATER) {
         int r = client_conn_turn(s->c, UINT64_MAX, -1, e);

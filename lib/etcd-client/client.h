@@ -31,6 +31,7 @@ struct client_conf {
     bool tls;                        /* Endpoints whose scheme does not decide it have TLS. */
     bool insecure_skip_tls_verify;
     const char *server_name; /* that certificates must have; NULL: the endpoint's host */
+    size_t send_max;         /* bytes of one message; 0: the server decides */
     size_t receive_max;      /* bytes of one message; 0: 2 GiB - 1 */
     bool require_leader; /* streams end when the member loses its leader ("hasleader" metadata) */
 };

@@ -1,11 +1,14 @@
 #include "io/opt_yaml.h"
 
 #include <fcntl.h>
+#include <strings.h>
 
 #include "base/buf.h"
 #include "wire/config/yaml.h"
 
-#define KEY_SHOWN 64 /* characters of a bad key an error repeats */
+#define KEY_SHOWN    64     /* characters of a bad key an error repeats */
+#define NUMBER_CHARS 24     /* An int64_t in decimal fits. */
+#define EXACT_MAX    0x1p53 /* Below this, a double holds every whole number. */
 
 struct reader {
     struct opt_set *set;
@@ -56,10 +59,14 @@ static const char *option_of(const struct reader *r, const char *section, const 
     return section || !opt_find(r->set, key) ? NULL : key;
 }
 
-static bool is_section(const struct reader *r, const char *key)
+/* Whether a section has that dotted name, or lies within one that has. */
+static bool is_section(const struct reader *r, const char *name)
 {
+    const size_t n = strlen(name);
+
     for (const struct opt_yaml_row *row = r->rows; row && row->key; row++)
-        if (same(row->section, key))
+        if (row->section && strncmp(row->section, name, n) == 0 &&
+            (!row->section[n] || row->section[n] == '.'))
             return true;
     return false;
 }
@@ -78,7 +85,7 @@ static const char *nearest_key(const struct reader *r, const char *section, cons
             break;
         if (same(row->section, section))
             names[n++] = row->key;
-        else if (!section)
+        else if (!section && !strchr(row->section, '.'))
             names[n++] = row->section;
     }
     names[n] = NULL;
@@ -119,6 +126,28 @@ static int take_list(struct reader *r, const char *key, const struct yaml_node *
     return 0;
 }
 
+/* A plain scalar as the option's flag would have it. Tools such as Helm write large numbers with an
+ * exponent. The result may point into scratch. */
+static const char *flag_spelling(const struct opt *row, const char *text,
+                                 char scratch[NUMBER_CHARS])
+{
+    static const char *const truths[] = {"no", "yes", "n", "y", "off", "on"};
+    char *end;
+
+    for (size_t i = 0; row->type == OPT_TYPE_BOOL && i < ARRAY_LEN(truths); i++)
+        if (strcasecmp(text, truths[i]) == 0)
+            return i % 2 ? "true" : "false";
+    if ((row->type != OPT_TYPE_U64 && row->type != OPT_TYPE_I64 && row->type != OPT_TYPE_MS &&
+         row->type != OPT_TYPE_DURATION) ||
+        text[strspn(text, "0123456789+-.eE")])
+        return text;
+    const double v = strtod(text, &end);
+    if (*end || end == text || v <= -EXACT_MAX || v >= EXACT_MAX || v != (double)(int64_t)v)
+        return text;
+    snprintf(scratch, NUMBER_CHARS, "%" PRId64, (int64_t)v);
+    return scratch;
+}
+
 /* Sets the option to n, which is an item of a mapping. */
 static int take_value(struct reader *r, const char *option, const struct yaml_node *n)
 {
@@ -139,6 +168,9 @@ static int take_value(struct reader *r, const char *option, const struct yaml_no
     const char *text = buf_cstr(&r->value);
     if (!text)
         return refuse(r, n, "'%s': longer than %u bytes", option, OPT_YAML_VALUE_MAX);
+    char scratch[NUMBER_CHARS];
+    if (n->kind == YAML_SCALAR && n->style == YAML_PLAIN)
+        text = flag_spelling(opt_find(r->set, option), text, scratch);
     if (opt_set_value(r->set, option, text, OPT_FROM_FILE, r->e) < 0)
         return err_wrap(r->e, ERR_CONFIG, "config file '%s' line %u", r->name, n->line);
     return 0;
@@ -166,9 +198,10 @@ static int take_item(struct reader *r, const char *section, const struct yaml_no
     if (has_nul(n->key))
         return refuse(r, n->key, "expected a key, found a NUL character");
     const char *key = text_of(n->key), *option = option_of(r, section, key);
-    if (!option)
-        return !section && is_section(r, key) ? take_section(r, key, n)
-                                              : unknown_key(r, section, n->key);
+    if (!option) {
+        cleanup_free char *inner = section ? xasprintf("%s.%s", section, key) : xstrdup(key);
+        return is_section(r, inner) ? take_section(r, inner, n) : unknown_key(r, section, n->key);
+    }
     int rc = mark_seen(r, n->key, option);
     return rc < 0 ? rc : take_value(r, option, n);
 }
@@ -199,8 +232,9 @@ static int take_text(struct reader *r, struct arena *tree, struct slice text)
     if (!doc)
         return 0;
     int rc = take_section(r, NULL, doc->root);
-    if (rc == 0 && doc->next)
-        return refuse(r, doc->next, "a second document begins; only one is read");
+    while (rc == 0 && (doc = doc->next))
+        if (!is_null(doc->root))
+            return refuse(r, doc, "a second document begins; only one is read");
     return rc;
 }
 

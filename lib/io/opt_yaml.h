@@ -8,8 +8,9 @@
  *
  * Keys are option names; a key inside a section is mapped by a table the caller gives. A list is
  * the same as its values with commas between. A key without a value, `~` and `null` leave the
- * option as it is. Everything deeper, anchors, aliases, keys given twice and keys nobody knows are
- * errors that name file, line and, where there is one, the nearest known key.
+ * option as it is. Plain values are read as in YAML 1.1, so `on` is true and 8e+09 is a whole
+ * number. Anchors, aliases, keys given twice and keys nobody knows are errors that name file, line
+ * and, where there is one, the nearest known key.
  */
 #ifndef IO_OPT_YAML_H
 #define IO_OPT_YAML_H
@@ -22,7 +23,8 @@
 
 /* Where a key inside a section goes. */
 struct opt_yaml_row {
-    const char *section; /* NULL: the top level, for keys that differ from the option's name */
+    /* NULL: the top level, for keys that differ from the option's name. "a.b" is b within a. */
+    const char *section;
     const char *key;
     const char *option; /* must be a row of the set */
 };

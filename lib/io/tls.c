@@ -149,6 +149,11 @@ static int set_ciphers(struct tls_context *c, char *const *names, struct err *e)
         const char *ours = OPENSSL_cipher_name(*n);
         if (strcmp(ours, "(NONE)") == 0)
             ours = OPENSSL_cipher_name(with_hash);
+        if (strstr(*n, "_3DES_") || strstr(*n, "_RC4_")) {
+            log_warn("embed", "this cipher suite is too weak, and is not offered",
+                     LOG_STR("cipher-suite", *n));
+            continue;
+        }
         if (strcmp(ours, "(NONE)") == 0)
             return err_set(e, ERR_CONFIG,
                            "cipher suite '%s' is not known here; expected a name such as "

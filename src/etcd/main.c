@@ -79,6 +79,15 @@ static void warn_ignored(const struct opt_set *opts)
                      LOG_STR("flag", o->name));
 }
 
+/* Who comes from upstream may not know that these count, and a data directory can be among them. */
+static void warn_of_flags_beside_file(const struct opt_set *opts)
+{
+    for (const struct opt *o = opts->rows; o->type != OPT_TYPE_END; o++)
+        if (opt_source_of(opts, o->name) == OPT_FROM_FLAG && strcmp(o->name, "config-file") != 0)
+            log_warn("etcdmain", "this flag overrides --config-file; upstream's etcd ignores it",
+                     LOG_STR("flag", o->name));
+}
+
 /* Upstream takes any number for these, and for most of them 0 as the default. */
 static void fit_numbers(const struct opt_set *opts, struct etcd_conf *c)
 {
@@ -91,6 +100,7 @@ static void fit_numbers(const struct opt_set *opts, struct etcd_conf *c)
         {"max-request-bytes", &c->max_request_bytes, 1024, ETCD_REQUEST_BYTES_MAX},
         {"compaction-batch-limit", &c->compaction_batch, 1, 1000000},
         {"self-signed-cert-validity", &c->self_signed_years, 1, 50},
+        {"max-learners", &c->max_learners, 1, 16},
         {"auth-token-ttl", &c->auth_token_ttl_s, 1, 1000000000},
     };
 
@@ -128,6 +138,17 @@ static void warn_of_name(const struct etcd_conf *c)
                  LOG_STR("discovery-srv-name", c->discovery_srv_name));
 }
 
+/* They are only passed on, but nobody could connect to them. */
+static void warn_of_advertised(char *const *urls)
+{
+    for (; urls && *urls; urls++) {
+        struct etcd_url url;
+        struct err e = {0};
+        if (etcd_url_parse(*urls, &url, &e) < 0)
+            log_warn("etcdmain", "an advertised URL is malformed", LOG_STR("error", e.msg));
+    }
+}
+
 static void warn_of_discovery(const struct opt_set *opts, const struct etcd_conf *c)
 {
     static const char *const flags[] = {"discovery-dial-timeout",
@@ -162,8 +183,8 @@ static int open_log_output(const char *name)
 /* A log that cannot be written is no reason not to serve. */
 static void setup_log(const struct etcd_conf *c)
 {
-    static const enum log_level levels[] = {LOG_DEBUG, LOG_INFO,  LOG_WARN,
-                                            LOG_ERROR, LOG_FATAL, LOG_FATAL};
+    static const enum log_level levels[] = {LOG_DEBUG, LOG_INFO,  LOG_WARN, LOG_ERROR,
+                                            LOG_FATAL, LOG_FATAL, LOG_WARN, LOG_FATAL};
     enum log_format format = c->log_format == 0 ? LOG_JSON : LOG_KV;
     int fds[] = {STDERR_FILENO, -1};
     size_t n = 0;
@@ -630,7 +651,11 @@ int main(int argc, char **argv)
     raise_file_limit();
     map_fault_install();
     warn_ignored(&d.opts);
+    if (d.conf.config_file)
+        warn_of_flags_beside_file(&d.opts);
     warn_of_name(&d.conf);
+    warn_of_advertised(d.conf.advertise_client_urls);
+    warn_of_advertised(d.conf.initial_advertise_peer_urls);
     warn_of_discovery(&d.opts, &d.conf);
     d.conf.cors_given = opt_given(&d.opts, "cors");
     fit_numbers(&d.opts, &d.conf);

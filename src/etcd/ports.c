@@ -18,8 +18,10 @@ int ports_of(char *const *urls, struct port **ret, struct err *e)
         if (!**text)
             continue;
         int r = etcd_url_parse(*text, &url, e);
-        if (r < 0)
-            return err_wrap(e, r, "listen on '%s'", *text);
+        if (r < 0) {
+            err_wrap(e, r, "listen on '%s'", *text);
+            return r;
+        }
         while (i < n && !same_socket(&(*ret)[i].url, &url))
             i++;
         if (i == n) {

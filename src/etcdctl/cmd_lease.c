@@ -163,6 +163,8 @@ static int keep_alive_forever(struct ctl *ctl, struct client *c, int64_t id)
             ttl_ns = (uint64_t)ttl * NS_PER_S;
             ends_ns = clock_mono_ns(&clock_system) + ttl_ns;
             code = ctl_print(ctl, OUT_KEEPALIVE, m, NULL);
+            if (code != CTL_OK)
+                break;
         }
         /* A third of it, or soon again after a failure. */
         uint64_t wait_ms = r == 0 ? ttl_ns / 3 / NS_PER_MS : 200;

@@ -5,16 +5,15 @@
 
 #include <signal.h>
 
-#define ELECT_TTL_S 60 /* upstream's session without options */
+#define SESSION_TTL_S 60 /* upstream's session without options */
 
 struct lock_flags {
     struct ctl_flags g;
     int64_t ttl;
     bool listen;
 };
-static const struct opt lock_rows[] = {OPT_I64("ttl", struct lock_flags, ttl, .def = "10", .min = 1,
-                                               .max = INT32_MAX, .unit = "seconds",
-                                               .help = "timeout for session"),
+static const struct opt lock_rows[] = {OPT_I64("ttl", struct lock_flags, ttl, .def = "10",
+                                               .unit = "seconds", .help = "timeout for session"),
                                        OPT_END};
 static const struct opt elect_rows[] = {
     OPT_BOOL("listen", struct lock_flags, listen, .letter = 'l', .help = "observation mode"),
@@ -156,7 +155,7 @@ static int run_lock(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
     struct client *c = ctl_client(ctl, &code);
     if (!c)
         return code;
-    int r = session_open(&session, c, f->ttl, &e);
+    int r = session_open(&session, c, f->ttl > 0 ? f->ttl : SESSION_TTL_S, &e);
     if (r == 0)
         r = place_win(&place, &session, argv[0], "", &held, &e);
     if (r < 0) {
@@ -302,7 +301,7 @@ static int run_elect(struct ctl *ctl, const struct ctl_flags *flags, int argc, c
     struct client *c = ctl_client(ctl, &code);
     if (!c)
         return code;
-    if (session_open(&session, c, ELECT_TTL_S, &e) < 0)
+    if (session_open(&session, c, SESSION_TTL_S, &e) < 0)
         code = ctl_error(CTL_ERROR, "%s", e.msg);
     else if (f->listen)
         code = observe(ctl, &session, argv[0]);

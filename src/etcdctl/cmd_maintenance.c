@@ -82,6 +82,9 @@ static int run_alarm_disarm(struct ctl *ctl, const struct ctl_flags *flags, int 
     if (code != CTL_OK)
         return code;
     const Etcdserverpb__AlarmResponse *raised = (const void *)response;
+    const Etcdserverpb__AlarmResponse none = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    if (raised->n_alarms == 0)
+        return ctl_print(ctl, OUT_ALARM, &none.base, NULL);
     for (size_t i = 0; i < raised->n_alarms && code == CTL_OK; i++) {
         Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
         request.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
@@ -210,8 +213,10 @@ static int downgrade(struct ctl *ctl, Etcdserverpb__DowngradeRequest__DowngradeA
     };
     int needed = action != ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
 
-    if (argc != needed)
-        return ctl_error(CTL_BAD_ARGS, argc ? "too many arguments" : "TARGET_VERSION not provided");
+    if (argc > needed)
+        return ctl_error(CTL_BAD_ARGS, "too many arguments");
+    if (needed && (!argc || !*argv[0]))
+        return ctl_error(CTL_BAD_ARGS, "TARGET_VERSION not provided");
     request.action = action;
     if (argc)
         request.version = argv[0];

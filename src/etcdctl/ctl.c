@@ -51,6 +51,7 @@ struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const 
         .server_name = f->insecure_discovery || !f->discovery_srv || !*f->discovery_srv
                            ? NULL
                            : f->discovery_srv,
+        .send_max = f->send_max,
         .receive_max = f->recv_max,
         .require_leader = true,
     };

@@ -42,7 +42,7 @@ struct ctl_flags {
     char *write_out;
     bool hex;
     bool debug;
-    uint64_t recv_max;
+    uint64_t send_max, recv_max;
 };
 
 struct ctl {

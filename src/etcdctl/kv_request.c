@@ -189,10 +189,10 @@ int kv_get_request(const struct get_flags *f, int argc, char **argv, struct aren
     ret->revision = f->rev > 0 ? f->rev : 0;
     ret->keys_only = f->keys_only;
     ret->count_only = f->count_only;
-    ret->min_create_revision = f->min_create_rev;
-    ret->max_create_revision = f->max_create_rev;
-    ret->min_mod_revision = f->min_mod_rev;
-    ret->max_mod_revision = f->max_mod_rev;
+    ret->min_create_revision = MAX(f->min_create_rev, (int64_t)0);
+    ret->max_create_revision = MAX(f->max_create_rev, (int64_t)0);
+    ret->min_mod_revision = MAX(f->min_mod_rev, (int64_t)0);
+    ret->max_mod_revision = MAX(f->max_mod_rev, (int64_t)0);
     return r;
 }
 

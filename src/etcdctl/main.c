@@ -8,7 +8,7 @@
 #define COMMAND_ROWS_MAX 32 /* flags of one command; get has 14 */
 
 const struct opt ctl_global_rows[] = {
-    OPT_LIST("endpoints", struct ctl_flags, endpoints, .def = "127.0.0.1:2379",
+    OPT_LIST("endpoints", struct ctl_flags, endpoints, .def = "127.0.0.1:2379", .lenient = true,
              .help = "gRPC endpoints"),
     OPT_DURATION("dial-timeout", struct ctl_flags, dial_timeout_ns, .def = "2s",
                  .help = "dial timeout for client connections"),
@@ -45,7 +45,8 @@ const struct opt ctl_global_rows[] = {
             .help = "set the output format (fields, json, protobuf, simple, table)"),
     OPT_BOOL("hex", struct ctl_flags, hex, .help = "print byte strings as hex encoded strings"),
     OPT_BOOL("debug", struct ctl_flags, debug, .help = "print the settings in use"),
-    OPT_IGNORED("max-request-bytes", .arg = "N", .help = "accepted; the server's limit holds"),
+    OPT_U64("max-request-bytes", struct ctl_flags, send_max, .unit = "bytes",
+            .help = "largest request sent; 0: the server decides"),
     OPT_U64("max-recv-bytes", struct ctl_flags, recv_max, .unit = "bytes",
             .help = "largest response accepted; 0: 2 GiB"),
     OPT_END};
@@ -137,6 +138,15 @@ static void warn_unknown_variables(const struct opt_set *set)
     }
 }
 
+static void trim_endpoints(char **endpoints)
+{
+    for (char **at = endpoints; at && *at; at++) {
+        const struct slice bare = slice_trim(slice_str(*at), " \t\r\n");
+        memmove(*at, bare.p, bare.n);
+        (*at)[bare.n] = 0;
+    }
+}
+
 static int run(struct invocation *v, char **exec)
 {
     struct ctl ctl = {.flags = v->flags, .set = &v->set, .exec = exec};
@@ -184,6 +194,7 @@ static int invoke(const struct command *c, int argc, char **argv)
         code = CTL_OK;
     } else {
         warn_unknown_variables(&v.set);
+        trim_endpoints(v.flags->endpoints);
         if (!c->local && !(v.flags->token && *v.flags->token))
             password_settle(&v.flags->user, &v.flags->password);
         code = c->local ? CTL_OK : ctl_discover(v.flags);

@@ -40,42 +40,56 @@ static struct slice bytes(ProtobufCBinaryData b)
     return slice_of(b.data, b.len);
 }
 
-static void header(FILE *f, const Etcdserverpb__ResponseHeader *h)
+/* --hex changes only how ids are printed. */
+static void member_id(const struct out *o, const char *name, uint64_t id)
+{
+    fprintf(o->f, o->hex ? "\"%s\" : %" PRIx64 "\n" : "\"%s\" : %" PRIu64 "\n", name, id);
+}
+
+static void lease_id(const struct out *o, const char *prefix, const char *name, int64_t id)
+{
+    if (o->hex)
+        fprintf(o->f, "\"%s%s\" : %016" PRIx64 "\n", prefix, name, (uint64_t)id);
+    else
+        number(o->f, prefix, name, id);
+}
+
+static void header(const struct out *o, const Etcdserverpb__ResponseHeader *h)
 {
     if (!h)
         return;
-    unsigned_number(f, "ClusterID", h->cluster_id);
-    unsigned_number(f, "MemberID", h->member_id);
-    number(f, "", "Revision", h->revision);
-    unsigned_number(f, "RaftTerm", h->raft_term);
+    member_id(o, "ClusterID", h->cluster_id);
+    member_id(o, "MemberID", h->member_id);
+    number(o->f, "", "Revision", h->revision);
+    unsigned_number(o->f, "RaftTerm", h->raft_term);
 }
 
-static void key_value(FILE *f, const char *prefix, const Mvccpb__KeyValue *kv)
+static void key_value(const struct out *o, const char *prefix, const Mvccpb__KeyValue *kv)
 {
-    quoted(f, prefix, "Key", bytes(kv->key));
-    number(f, prefix, "CreateRevision", kv->create_revision);
-    number(f, prefix, "ModRevision", kv->mod_revision);
-    number(f, prefix, "Version", kv->version);
-    quoted(f, prefix, "Value", bytes(kv->value));
-    number(f, prefix, "Lease", kv->lease);
+    quoted(o->f, prefix, "Key", bytes(kv->key));
+    number(o->f, prefix, "CreateRevision", kv->create_revision);
+    number(o->f, prefix, "ModRevision", kv->mod_revision);
+    number(o->f, prefix, "Version", kv->version);
+    quoted(o->f, prefix, "Value", bytes(kv->value));
+    lease_id(o, prefix, "Lease", kv->lease);
 }
 
 static void put(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__PutResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     if (r->prev_kv)
-        key_value(o->f, "Prev", r->prev_kv);
+        key_value(o, "Prev", r->prev_kv);
 }
 
 static void get(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__RangeResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_kvs; i++)
-        key_value(o->f, "", r->kvs[i]);
+        key_value(o, "", r->kvs[i]);
     boolean(o->f, "More", r->more);
     number(o->f, "", "Count", r->count);
 }
@@ -84,17 +98,17 @@ static void del(struct out *o, const ProtobufCMessage *m, const struct out_arg *
 {
     const Etcdserverpb__DeleteRangeResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     number(o->f, "", "Deleted", r->deleted);
     for (size_t i = 0; i < r->n_prev_kvs; i++)
-        key_value(o->f, "Prev", r->prev_kvs[i]);
+        key_value(o, "Prev", r->prev_kvs[i]);
 }
 
 static void txn(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__TxnResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     boolean(o->f, "Succeeded", r->succeeded);
     out_txn_answers(o, m, "", arg);
 }
@@ -103,15 +117,15 @@ static void watch(struct out *o, const ProtobufCMessage *m, const struct out_arg
 {
     const Etcdserverpb__WatchResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_events; i++) {
         const Mvccpb__Event *e = r->events[i];
         fprintf(o->f, "\"Type\" : %s\n",
                 e->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? "DELETE" : "PUT");
         if (e->prev_kv)
-            key_value(o->f, "Prev", e->prev_kv);
+            key_value(o, "Prev", e->prev_kv);
         if (e->kv)
-            key_value(o->f, "", e->kv);
+            key_value(o, "", e->kv);
     }
 }
 
@@ -119,22 +133,22 @@ static void grant(struct out *o, const ProtobufCMessage *m, const struct out_arg
 {
     const Etcdserverpb__LeaseGrantResponse *r = (const void *)m;
 
-    header(o->f, r->header);
-    number(o->f, "", "ID", r->id);
+    header(o, r->header);
+    lease_id(o, "", "ID", r->id);
     number(o->f, "", "TTL", r->ttl);
 }
 
 static void lease_revoke(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
-    header(o->f, ((const Etcdserverpb__LeaseRevokeResponse *)(const void *)m)->header);
+    header(o, ((const Etcdserverpb__LeaseRevokeResponse *)(const void *)m)->header);
 }
 
 static void keepalive(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *r = (const void *)m;
 
-    header(o->f, r->header);
-    number(o->f, "", "ID", r->id);
+    header(o, r->header);
+    lease_id(o, "", "ID", r->id);
     number(o->f, "", "TTL", r->ttl);
 }
 
@@ -142,8 +156,8 @@ static void timetolive(struct out *o, const ProtobufCMessage *m, const struct ou
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *r = (const void *)m;
 
-    header(o->f, r->header);
-    number(o->f, "", "ID", r->id);
+    header(o, r->header);
+    lease_id(o, "", "ID", r->id);
     number(o->f, "", "TTL", r->ttl);
     number(o->f, "", "GrantedTTL", r->grantedttl);
     for (size_t i = 0; i < r->n_keys; i++)
@@ -154,20 +168,20 @@ static void leases(struct out *o, const ProtobufCMessage *m, const struct out_ar
 {
     const Etcdserverpb__LeaseLeasesResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_leases; i++)
-        number(o->f, "", "ID", r->leases[i]->id);
+        lease_id(o, "", "ID", r->leases[i]->id);
 }
 
 static void alarm_list(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__AlarmResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_alarms; i++) {
         const ProtobufCEnumValue *v = protobuf_c_enum_descriptor_get_value(
             &etcdserverpb__alarm_type__descriptor, (int)r->alarms[i]->alarm);
-        unsigned_number(o->f, "MemberID", r->alarms[i]->memberid);
+        member_id(o, "MemberID", r->alarms[i]->memberid);
         if (v)
             fprintf(o->f, "\"AlarmType\" : %s\n\n", v->name);
         else
@@ -179,13 +193,10 @@ static void member_list(struct out *o, const ProtobufCMessage *m, const struct o
 {
     const Etcdserverpb__MemberListResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_members; i++) {
         const Etcdserverpb__Member *member = r->members[i];
-        if (o->hex)
-            fprintf(o->f, "\"ID\" : %" PRIx64 "\n", member->id);
-        else
-            unsigned_number(o->f, "ID", member->id);
+        member_id(o, "ID", member->id);
         quoted(o->f, "", "Name", slice_str(member->name));
         for (size_t k = 0; k < member->n_peerurls; k++)
             quoted(o->f, "", "PeerURL", slice_str(member->peerurls[k]));
@@ -225,7 +236,7 @@ static void status_list(struct out *o, const struct out_endpoint *rows, size_t n
     for (size_t i = 0; i < n; i++) {
         const Etcdserverpb__StatusResponse *r = (const void *)rows[i].response;
         const Etcdserverpb__DowngradeInfo *d = r->downgradeinfo;
-        header(o->f, r->header);
+        header(o, r->header);
         quoted(o->f, "", "Version", slice_str(r->version));
         quoted(o->f, "", "StorageVersion", slice_str(r->storageversion));
         status_numbers(o->f, r);
@@ -244,7 +255,7 @@ static void hashkv_list(struct out *o, const struct out_endpoint *rows, size_t n
 {
     for (size_t i = 0; i < n; i++) {
         const Etcdserverpb__HashKVResponse *r = (const void *)rows[i].response;
-        header(o->f, r->header);
+        header(o, r->header);
         quoted(o->f, "", "Endpoint", slice_str(rows[i].endpoint));
         unsigned_number(o->f, "Hash", r->hash);
         number(o->f, "", "HashRevision", r->hash_revision);
@@ -255,14 +266,14 @@ static void hashkv_list(struct out *o, const struct out_endpoint *rows, size_t n
 /* All such answers are a header alone. */
 static void auth_change(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
-    header(o->f, ((const Etcdserverpb__AuthEnableResponse *)(const void *)m)->header);
+    header(o, ((const Etcdserverpb__AuthEnableResponse *)(const void *)m)->header);
 }
 
 static void role(struct out *o, const ProtobufCMessage *m, const struct out_arg *arg)
 {
     const Etcdserverpb__AuthRoleGetResponse *r = (const void *)m;
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_perm; i++) {
         const ProtobufCEnumValue *type = protobuf_c_enum_descriptor_get_value(
             &authpb__permission__type__descriptor, (int)r->perm[i]->permtype);
@@ -277,7 +288,7 @@ static void roles(struct out *o, const ProtobufCMessage *m, const struct out_arg
     const Etcdserverpb__AuthRoleListResponse *r = (const void *)m;
     cleanup_buf struct buf text = {.max = QUOTED_MAX};
 
-    header(o->f, r->header);
+    header(o, r->header);
     for (size_t i = 0; i < r->n_roles; i++)
         if (buf_append_byte(&text, ' ') < 0 || go_quote(&text, slice_str(r->roles[i])) < 0)
             return;

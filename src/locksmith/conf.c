@@ -68,9 +68,13 @@ bool conf_names_store(const struct conf *c)
 struct client_conf conf_client(const struct conf *c)
 {
     static const char *const usual[] = {"http://127.0.0.1:2379", "http://127.0.0.1:4001", NULL};
+    static const char *const secure[] = {"https://127.0.0.1:2379", "https://127.0.0.1:4001", NULL};
+    const bool tls = *c->ca_file || *c->cert_file || *c->key_file;
 
     return (struct client_conf){
-        .endpoints = c->endpoints ? (const char *const *)c->endpoints : usual,
+        .endpoints = c->endpoints ? (const char *const *)c->endpoints
+                     : tls        ? secure
+                                  : usual,
         .dial_timeout_ns = DIAL_NS,
         .command_timeout_ns = DIAL_NS,
         .user = *c->username ? c->username : NULL,

@@ -1,5 +1,6 @@
 """Members that DNS tells of each other. Each test runs as a program in a network of its own, with a name server there."""
 import pathlib
+import subprocess
 import sys
 
 if __name__ == "__main__":
@@ -120,6 +121,22 @@ def clients():
         assert "etcdctl version" in ctl("version")
 
 
+def names_of_a_peer():
+    """A pod behind two services has two PTR records, and its wildcard certificate fits only one."""
+    source = "127.0.0.7"
+    with Server() as s, Dns({"m.clients.test": source, "m.peers.test": source}, {}) as dns:
+        pki = Pki(s.dir)
+        cert, key = pki.issue("peer", "peer", san="DNS:*.peers.test")
+        s.args = [f"--listen-peer-urls=https://{s.host}:{s.peer_port}", f"--peer-cert-file={cert}", f"--peer-key-file={key}",
+                  f"--peer-trusted-ca-file={pki.ca}"]
+        curl = ["curl", "-sfk", "--http1.1", "--interface", source, "--cert", cert, "--key", key, f"https://{s.host}:{s.peer_port}/version"]
+        s.start()
+        assert subprocess.run(curl).returncode == 0
+        del dns.hosts["m.peers.test"]
+        assert subprocess.run(curl).returncode != 0
+        s.wait_log("the certificate's names: *.peers.test; the address's names: m.clients.test")
+
+
 def proxies():
     """The gateway and the gRPC proxy find members as etcdctl does, but insist on certificates unless they are told not to."""
     host, plain, secure = "h1." + DOMAIN, f"_etcd-client._tcp.{DOMAIN}", f"_etcd-client-ssl-blue._tcp.{DOMAIN}"
@@ -156,7 +173,7 @@ def proxies():
 @needs_ours
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @pytest.mark.parametrize("scene", [["three_members"], ["a_suffix"], ["with_tls"], ["refused"], ["clients"], ["proxies"],
-                                   *(["with_upstream", version] for version in PEERS)], ids=" ".join)
+                                   ["names_of_a_peer"], *(["with_upstream", version] for version in PEERS)], ids=" ".join)
 def test_discovery_by_dns(scene):
     done = run_apart([sys.executable, __file__, *scene])
     assert done.returncode == 0, done.stdout + done.stderr[-6000:]

@@ -19,7 +19,7 @@ def ours(shared):
 
 
 @pytest.mark.parametrize("line", ["--consistency=s get k", "--consistency s get k", "--prefix=true get k", "--hex=false --rev 0 get k",
-                                  "-w simple get k", "-wsimple get k", "--insecure-discovery get k", "get -- k"])
+                                  "-w simple get k", "-wsimple get k", "--insecure-discovery get k", "get -- k", "--max-mod-rev=-1 get k"])
 def test_flags_may_stand_before_the_command(ours, line):
     ours("put", "k", "v")
     assert ours(*line.split()) == "k\nv\n"
@@ -27,6 +27,16 @@ def test_flags_may_stand_before_the_command(ours, line):
 
 def test_flags_may_stand_between_the_words_of_a_command(ours):
     assert json.loads(ours("member", "-w", "json", "list"))["members"]
+
+
+def test_endpoints_may_have_blanks_and_a_last_comma(ours, shared):
+    assert len(ours.lines(f"--endpoints={shared.url}, {shared.url},", "endpoint", "health")) == 3
+
+
+def test_max_request_bytes_limits_what_is_sent(ours):
+    assert ours("--max-request-bytes=10", "put", "small", "v") == "OK\n"
+    assert "larger than max" in ours.run("--max-request-bytes=10", "put", "large", "v" * 10).stderr
+    assert ours("get", "large") == ""
 
 
 def test_options_lists_the_global_flags(ours):
@@ -60,3 +70,23 @@ def test_a_request_without_a_login_is_repeated_while_roles_change():
         assert Ctl(server, our_etcdctl(), PATIENCE)("put", "k", "v") == "OK\n"
     finally:
         server.stop(None).wait()
+
+
+def test_hex_prints_the_ids_of_fields_in_hexadecimal(ours, shared):
+    header = shared.api.LeaseGrant(ID=0xabc, TTL=1000).header
+    shared.api.Put(key=b"leased", lease=0xabc)
+    lines = ours.lines("get", "leased", "--hex", "-w", "fields")
+    assert {f'"ClusterID" : {header.cluster_id:x}', f'"MemberID" : {header.member_id:x}', '"Lease" : 0000000000000abc'} <= set(lines)
+
+
+def test_disarming_nothing_still_prints_json(ours):
+    assert ours.json("alarm", "disarm") == {}
+
+
+def test_a_lock_without_a_ttl_gets_the_default(ours):
+    assert ours("lock", "--ttl=0", "name", "echo", "held") == "held\n"
+
+
+def test_keep_alive_ends_at_once_if_it_cannot_print(ours, shared):
+    shared.api.LeaseGrant(ID=0xdef, TTL=1000)
+    assert ours.run("lease", "keep-alive", "def", "-w", "table").returncode == 4

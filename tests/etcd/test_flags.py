@@ -16,6 +16,7 @@ from harness.api import Api
 from harness.marks import VERSION, needs_36, needs_ours
 from harness.ports import free_ports
 from harness.server import Server, etcd_binary, inherited_environment
+from harness.wait import until
 
 
 def etcd(*args, env=None):
@@ -447,3 +448,45 @@ def test_a_member_starts_again_once_its_log_was_cut(new_server):
     for _ in range(2):
         server.kill()
         assert server.start().api.Range(key=b"last").kvs[0].value == b"v"
+
+
+@needs_ours
+@pytest.mark.parametrize("flag", [
+    "--watch-progress-notify-interval=0", "--max-txn-ops=1_000", "--max-learners=100", "--log-level=warning", "--log-level=dpanic",
+    "--feature-gates=CompactHashCheck=true,", "--host-whitelist=127.0.0.1,"])
+def test_spellings_that_upstream_takes(new_server, flag):
+    s = new_server(args=[flag], env={"ETCD_VERSION": "3.7.4"}).spawn()
+    until(lambda: not s.alive() or subprocess.run(["curl", "-sf", s.url + "/version"], capture_output=True).returncode == 0)
+    assert s.alive(), s.log
+
+
+@needs_ours
+def test_a_file_with_upstreams_sections_and_yaml_spellings(new_server, tmp_path):
+    s = new_server()
+    s.command = lambda: [s.binary, "--config-file", tmp_path / "etcd.yaml", "--name=flag"]
+    (tmp_path / "etcd.yaml").write_text(f"""
+name: file
+listen-client-urls: {s.url}
+listen-peer-urls: http://127.0.0.1:{s.peer_port}
+initial-advertise-peer-urls: ""
+quota-backend-bytes: 1.073741824e+09
+pre-vote: off
+socket-options: {{reuse-port: yes}}
+discovery-config:
+  client:
+    auth: {{username: one}}
+---
+""")
+    api = s.start().api
+    member = api.MemberList().members[0]
+    assert (member.peerURLs, member.clientURLs) == (["http://localhost:2380"], ["http://localhost:2379"])
+    assert member.name == "flag" and "overrides --config-file" in s.log
+    assert api.Status().dbSizeQuota == 2**30 and '"flag":"discovery-user"' in s.log
+    with socket.create_server((s.host, s.port), reuse_port=True):
+        pass
+
+
+@needs_ours
+def test_weak_cipher_suites_are_left_out(new_server):
+    s = new_server(scheme="https", args=["--auto-tls", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_RSA_WITH_3DES_EDE_CBC_SHA"])
+    assert "too weak" in s.start().log

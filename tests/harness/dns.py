@@ -8,6 +8,7 @@ and there:
     with Dns({"h.test": "127.0.0.1"}, {"_etcd-server._tcp.test": [("h.test", 2380)]}) as dns: ...
 """
 import functools
+import ipaddress
 import pathlib
 import socket
 import struct
@@ -15,7 +16,7 @@ import subprocess
 import tempfile
 import threading
 
-A, SRV = 1, 33
+A, PTR, SRV = 1, 12, 33
 NO_SUCH_NAME = 3
 
 
@@ -44,6 +45,8 @@ class Dns:
     def records(self, name, kind):
         if kind == A and name in self.hosts:
             return [socket.inet_aton(self.hosts[name])]
+        if kind == PTR:
+            return [_name(host) for host, address in self.hosts.items() if ipaddress.ip_address(address).reverse_pointer == name]
         if kind == SRV:
             return [struct.pack(">3H", 0, 0, port) + _name(host) for host, port in self.services.get(name, [])]
         return []

@@ -3,13 +3,15 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/duration.h"
 #include "io/opt_yaml.h"
 #include "wire/limits.h"
 
 static const char *const compaction_modes[] = {"periodic", "revision", NULL};
 static const char *const tls_versions[] = {"TLS1.2", "TLS1.3", "", NULL};
 static const char *const metrics_kinds[] = {"basic", "extensive", "", NULL};
-static const char *const log_levels[] = {"debug", "info", "warn", "error", "panic", "fatal", NULL};
+static const char *const log_levels[] = {"debug", "info",    "warn",   "error", "panic",
+                                         "fatal", "warning", "dpanic", NULL};
 static const char *const log_formats[] = {"json", "console", NULL};
 
 #define C struct etcd_conf
@@ -72,8 +74,8 @@ const struct opt etcd_options[] = {
     OPT_STR("discovery-password", C, discovery_password, .help = "The password of that user."),
     OPT_BOOL("strict-reconfig-check", C, strict_reconfig, .def = "true",
              .help = "Refuse changes of members that would endanger the majority."),
-    OPT_U64("max-learners", C, max_learners, .def = "1", .min = 1, .max = 16,
-            .help = "Learners at a time; only one beside members of another etcd."),
+    OPT_U64("max-learners", C, max_learners, .def = "1", .min = 1,
+            .help = "Learners at a time, up to 16; only one beside members of another etcd."),
     OPT_BOOL("force-new-cluster", C, force_new_cluster,
              .help = "Go on alone with this member's data: the others are lost for good."),
     OPT_BOOL("pre-vote", C, pre_vote, .def = "true",
@@ -165,7 +167,7 @@ const struct opt etcd_options[] = {
     OPT_LIST("cors", C, cors, .replace = true, .def = "*",
              .help = "Origins whose web pages may read /health and the like; *: all. "
                      "They may call /v3 only if this is given."),
-    OPT_LIST("host-whitelist", C, host_whitelist, .replace = true, .def = "*",
+    OPT_LIST("host-whitelist", C, host_whitelist, .replace = true, .lenient = true, .def = "*",
              .help = "Host names that HTTP requests without TLS may come by; *: all."),
     OPT_ENUM("metrics", C, metrics, .def = "basic", .choices = metrics_kinds, .lenient = true,
              .help = "basic, or extensive: also how long calls take, by method."),
@@ -186,19 +188,19 @@ const struct opt etcd_options[] = {
                  .help = "And what compactions have left; 0: never."),
     OPT_BOOL("socket-reuse-port", C, reuse_port,
              .help = "Let other processes of this user listen on the same ports."),
-    OPT_LIST("feature-gates", C, feature_gates, .arg = "NAME=BOOL,...",
+    OPT_LIST("feature-gates", C, feature_gates, .lenient = true, .arg = "NAME=BOOL,...",
              .help = "CompactHashCheck=false ends that comparison; the others are fixed."),
     OPT_BOOL(
         "memory-mlock", C, memory_mlock,
         .help =
             "Keep all memory that was used, the store's pages too, from being swapped or dropped."),
     OPT_STR("config-file", C, config_file,
-            .help = "YAML file; other flags and environment are then ignored."),
+            .help = "YAML file; the environment is then ignored, and flags override it."),
     OPT_BOOL("version", C, version, .help = "Print the version and exit."),
     /* What they were called up to 3.5. */
     OPT_U64("experimental-snapshot-catchup-entries", C, catchup_entries, .max = 1000000000,
             .hidden = true),
-    OPT_U64("experimental-max-learners", C, max_learners, .min = 1, .max = 16, .hidden = true),
+    OPT_U64("experimental-max-learners", C, max_learners, .min = 1, .hidden = true),
     OPT_U64("experimental-compaction-batch-limit", C, compaction_batch, .hidden = true),
     OPT_DURATION("experimental-compaction-sleep-interval", C, compaction_sleep_ns, .hidden = true),
     OPT_DURATION("experimental-watch-progress-notify-interval", C, watch_progress_ns,
@@ -322,12 +324,31 @@ static const struct opt_yaml_row sections[] = {
     {"peer-transport-security", "auto-tls", "peer-auto-tls"},
     {"peer-transport-security", "allowed-cn", "peer-cert-allowed-cn"},
     {"peer-transport-security", "allowed-hostname", "peer-cert-allowed-hostname"},
+    {"peer-transport-security", "skip-client-san-verification",
+     "peer-skip-client-san-verification"},
+    {"socket-options", "reuse-port", "socket-reuse-port"},
+    {"socket-options", "reuse-address", "socket-reuse-address"},
+    {"discovery-config", "token", "discovery-token"},
+    {"discovery-config.client", "endpoints", "discovery-endpoints"},
+    {"discovery-config.client", "dial-timeout", "discovery-dial-timeout"},
+    {"discovery-config.client", "request-timeout", "discovery-request-timeout"},
+    {"discovery-config.client", "keepalive-time", "discovery-keepalive-time"},
+    {"discovery-config.client", "keepalive-timeout", "discovery-keepalive-timeout"},
+    {"discovery-config.client.secure", "cert", "discovery-cert"},
+    {"discovery-config.client.secure", "key", "discovery-key"},
+    {"discovery-config.client.secure", "cacert", "discovery-cacert"},
+    {"discovery-config.client.secure", "insecure-transport", "discovery-insecure-transport"},
+    {"discovery-config.client.secure", "insecure-skip-tls-verify",
+     "discovery-insecure-skip-tls-verify"},
+    {"discovery-config.client.auth", "username", "discovery-user"},
+    {"discovery-config.client.auth", "password", "discovery-password"},
     {NULL, NULL, NULL},
 };
 
 static int check(const struct etcd_conf *c, const struct opt_set *set, struct err *e)
 {
-    if (opt_given(set, "listen-client-urls") && !opt_given(set, "advertise-client-urls"))
+    if (!c->config_file && opt_given(set, "listen-client-urls") &&
+        !opt_given(set, "advertise-client-urls"))
         return err_set(
             e, ERR_CONFIG,
             "--advertise-client-urls is required when --listen-client-urls is set explicitly");
@@ -409,15 +430,31 @@ static void tidy_list(char **urls)
     urls[kept] = NULL;
 }
 
-static void tidy_urls(struct etcd_conf *c)
+static void tidy_urls(struct etcd_conf *c, struct opt_set *set)
 {
     for (const struct opt *o = etcd_options; o->type != OPT_TYPE_END; o++) {
         if (o->type != OPT_TYPE_LIST || !strstr(o->name, "-urls"))
             continue;
         char **urls = *(char ***)(void *)((char *)c + o->offset);
-        if (urls)
+        if (urls && *urls)
             tidy_list(urls);
+        else if (opt_source_of(set, o->name) == OPT_FROM_FILE) /* There, "" means the default. */
+            (void)opt_set_value(set, o->name, o->def, OPT_FROM_FILE, NULL);
     }
+}
+
+/* Images and installers set ETCD_VERSION to a release, so it does not stand for --version. */
+static int read_environment(struct opt_set *set, char **env, struct err *e)
+{
+    size_t n = 0;
+
+    while (env[n])
+        n++;
+    cleanup_free char **kept = xcalloc(n + 1, sizeof *kept);
+    for (n = 0; *env; env++)
+        if (!slice_starts(slice_str(*env), SLICE_LIT("ETCD_VERSION=")))
+            kept[n++] = *env;
+    return opt_parse_env(set, kept, true, e);
 }
 
 int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **argv, char **env,
@@ -439,14 +476,17 @@ int etcd_conf_parse(struct etcd_conf *c, struct opt_set *set, int argc, char **a
         r = opt_set_value(set, "config-file", getenv("ETCD_CONFIG_FILE"), OPT_FROM_ENV, e);
     if (r == 0)
         r = c->config_file ? opt_yaml_load(set, c->config_file, sections, e)
-                           : opt_parse_env(set, env, true, e);
+                           : read_environment(set, env, e);
     if (r < 0)
         return r;
     drop_empty(c);
-    tidy_urls(c);
+    tidy_urls(c, set);
     etcd_conf_set_gates(c);
     if (opt_given(set, "initial-cluster-token") || etcd_conf_flag_of_others(c))
         c->random_token = false;
+    if (!c->watch_progress_ns)
+        (void)duration_parse(opt_find(set, "watch-progress-notify-interval")->def,
+                             &c->watch_progress_ns);
     if (!c->data_dir)
         c->data_dir = xasprintf("%s.etcd", c->name);
     return check(c, set, e);
