@@ -139,7 +139,8 @@ static int connect_before(struct client *c, uint64_t deadline_ns, struct err *e)
     if (!client_conn_usable(c)) {
         /* The cluster may have been restored from a snapshot. Upstream's members then hold a
          * request with an old token until their log has reached the index that the token names. */
-        client_forget_token(c);
+        if (c->conf.user)
+            client_forget_token(c);
         r = client_conn_open(c, deadline_ns, e);
     }
     return r == 0 && c->conf.user && !c->token ? log_in(c, deadline_ns, e) : r;

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     reverse_read_response(slice_of(data, size), &found);
     if (hosts) {
         reverse_read_hosts(hosts, "10.0.0.1", &found);
-        fclose(hosts);
+        (void)fclose(hosts);
     }
     for (size_t i = 0; i < found.n; i++)
         assert(found.names[i][0]);

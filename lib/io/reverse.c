@@ -125,7 +125,7 @@ void reverse_lookup(const char *address, struct reverse_names *io)
 
     if (hosts) {
         reverse_read_hosts(hosts, address, &listed);
-        fclose(hosts);
+        (void)fclose(hosts);
     }
     for (size_t i = 0; i < listed.n; i++)
         reverse_names_add(io, listed.names[i]);

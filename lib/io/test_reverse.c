@@ -18,9 +18,9 @@ static void every_line_and_alias_of_an_address_counts(void **state)
     FILE *hosts = fmemopen(text, strlen(text), "r");
 
     reverse_read_hosts(hosts, "10.0.0.1", &found);
-    rewind(hosts);
+    assert_int_equal(fseek(hosts, 0, SEEK_SET), 0);
     reverse_read_hosts(hosts, "::1", &found);
-    fclose(hosts);
+    (void)fclose(hosts);
     assert_int_equal(found.n, 4);
     assert_string_equal(found.names[0], "a.test");
     assert_string_equal(found.names[1], "b.test");
