@@ -157,11 +157,16 @@ static int walk_range(struct exec *x, struct value dot, const struct node *n)
     if (r == 0)
         r = can_range(x, n, v);
     int64_t count = r == 0 ? range_count(v) : 0;
+    /* The body may add to the map or remove from it, so the loop is over a copy, as in Go. */
+    cleanup_free struct value_member *members = NULL;
+    if (v.kind == VALUE_MAP && count > 0)
+        members =
+            memcpy(xcalloc(v.map->n, sizeof *members), v.map->members, v.map->n * sizeof *members);
     for (int64_t i = 0; i < count && r == 0; i++) {
         if (v.kind == VALUE_LIST)
             r = turn(x, n, value_int(i), v.list->items[i]);
-        else if (v.kind == VALUE_MAP)
-            r = turn(x, n, value_str(v.map->members[i].key), v.map->members[i].value);
+        else if (members)
+            r = turn(x, n, value_str(members[i].key), members[i].value);
         else
             r = turn(x, n, value_none(),
                      value_basic(v) == BASIC_INT

@@ -1,28 +1,18 @@
 #include "template/gotime.h"
 
-#include <strings.h>
-
 #include "base/clock.h"
+#include "template/gotime_internal.h"
 
-#define ZERO_TIME_S   (-62135596800LL) /* January 1 of the year 1 */
 #define SECONDS_MAX   (1LL << 45) /* A million years from 1970: no calculation here overflows. */
 #define DATE_STEP_MAX 100000000   /* The years, months or days that fit into a struct tm. */
 
 enum { AT_SECONDS, AT_NS, AT_OFFSET, AT_ZONE, FIELDS }; /* of a struct value without named fields */
 
-static const char *const months[] = {"January",   "February", "March",    "April",
-                                     "May",       "June",     "July",     "August",
-                                     "September", "October",  "November", "December"};
-static const char *const days[] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
-                                   "Thursday", "Friday", "Saturday"};
-
-/* A moment taken apart. */
-struct parts {
-    struct tm tm;
-    int64_t seconds, offset;
-    int ns;
-    struct slice zone;
-};
+const char *const gotime_months[12] = {"January",   "February", "March",    "April",
+                                       "May",       "June",     "July",     "August",
+                                       "September", "October",  "November", "December"};
+const char *const gotime_days[7] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
+                                    "Thursday", "Friday", "Saturday"};
 
 static struct parts parts_of(const struct value_struct *s)
 {
@@ -54,40 +44,8 @@ static int put_offset(struct buf *out, int64_t offset, int digits, bool colons)
  * Layouts.
  */
 
-enum piece {
-    MONTH,
-    MON,
-    MONTH_1,
-    MONTH_01,
-    WEEKDAY,
-    DAY_SHORT,
-    DAY_2,
-    DAY__2,
-    DAY_02,
-    DAY_002,
-    DAY___2,
-    HOUR_15,
-    HOUR_3,
-    HOUR_03,
-    MINUTE_4,
-    MINUTE_04,
-    SECOND_5,
-    SECOND_05,
-    YEAR_2006,
-    YEAR_06,
-    NOON_PM,
-    NOON_pm,
-    ZONE,
-    OFFSET /* and on: see below */
-};
 /* Longer pieces before those they begin with. */
-static const struct {
-    const char *text;
-    uint8_t piece;
-    bool word; /* not when a small letter follows: "Janet" */
-    uint8_t digits;
-    bool colons, z; /* of an offset; z: Z in UTC */
-} pieces[] = {
+static const struct piece_row pieces[] = {
     {"January", MONTH},
     {"Jan", MON, true},
     {"Monday", WEEKDAY},
@@ -123,31 +81,30 @@ static const struct {
     {"Z07", OFFSET, false, 2, false, true},
 };
 
-static int put_piece(struct buf *out, const struct parts *p, size_t i)
+static int put_piece(struct buf *out, const struct parts *p, const struct piece_row *row)
 {
     const struct tm *t = &p->tm;
     int year = t->tm_year + 1900, hour = t->tm_hour % 12 ? t->tm_hour % 12 : 12;
 
-    switch (pieces[i].piece) {
+    switch (row->piece) {
     case MONTH:
-        return buf_append_str(out, months[t->tm_mon]);
+        return buf_append_str(out, gotime_months[t->tm_mon]);
     case MON:
-        return buf_append(out, months[t->tm_mon], 3);
+        return buf_append(out, gotime_months[t->tm_mon], 3);
     case WEEKDAY:
-        return buf_append_str(out, days[t->tm_wday]);
+        return buf_append_str(out, gotime_days[t->tm_wday]);
     case DAY_SHORT:
-        return buf_append(out, days[t->tm_wday], 3);
+        return buf_append(out, gotime_days[t->tm_wday], 3);
     case ZONE:
-        return p->zone.n ? buf_append_slice(out, p->zone)
-                         : put_offset(out, p->offset, p->offset % 3600 ? 4 : 2, false);
+        return p->zone.n ? buf_append_slice(out, p->zone) : put_offset(out, p->offset, 4, false);
     case NOON_PM:
         return buf_append_str(out, t->tm_hour >= 12 ? "PM" : "AM");
     case NOON_pm:
         return buf_append_str(out, t->tm_hour >= 12 ? "pm" : "am");
     case OFFSET:
-        if (pieces[i].z && p->offset == 0)
+        if (row->z && p->offset == 0)
             return buf_append_byte(out, 'Z');
-        return put_offset(out, p->offset, pieces[i].digits, pieces[i].colons);
+        return put_offset(out, p->offset, row->digits, row->colons);
     default:
         break;
     }
@@ -174,17 +131,11 @@ static int put_piece(struct buf *out, const struct parts *p, size_t i)
     };
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral" /* those right above */
-    return buf_printf(out, numbers[pieces[i].piece].format, numbers[pieces[i].piece].v);
+    return buf_printf(out, numbers[row->piece].format, numbers[row->piece].v);
 #pragma GCC diagnostic pop
 }
 
-static bool is_digit(struct slice s, size_t at)
-{
-    return at < s.n && s.p[at] >= '0' && s.p[at] <= '9';
-}
-
-/* ".000" or ".999" (then without zeros at the end), also with a comma: its length, or 0. */
-static size_t fraction(struct slice s)
+size_t gotime_fraction(struct slice s)
 {
     size_t n = 1;
 
@@ -214,14 +165,14 @@ static bool fits(struct slice layout, size_t i)
            !(pieces[i].word && layout.n > n && layout.p[n] >= 'a' && layout.p[n] <= 'z');
 }
 
-/* The piece that the layout begins with, or ARRAY_LEN(pieces). "_2006" is a sign and the year. */
-static size_t piece_at(struct slice layout)
+const struct piece_row *gotime_piece_at(struct slice layout)
 {
-    size_t i = slice_starts(layout, SLICE_LIT("_2006")) ? ARRAY_LEN(pieces) : 0;
-
-    while (i < ARRAY_LEN(pieces) && !fits(layout, i))
-        i++;
-    return i;
+    if (slice_starts(layout, SLICE_LIT("_2006"))) /* This is a sign and the year. */
+        return NULL;
+    for (size_t i = 0; i < ARRAY_LEN(pieces); i++)
+        if (fits(layout, i))
+            return &pieces[i];
+    return NULL;
 }
 
 static int format(struct buf *out, const struct parts *p, struct slice layout)
@@ -229,18 +180,19 @@ static int format(struct buf *out, const struct parts *p, struct slice layout)
     int r = 0;
 
     while (layout.n && r == 0) {
-        const size_t i = piece_at(layout), n = fraction(layout);
+        const struct piece_row *row = gotime_piece_at(layout);
+        const size_t n = gotime_fraction(layout);
         if (n) {
             r = put_fraction(out, layout, n, p->ns);
             layout = slice_skip(layout, n);
             continue;
         }
-        if (i == ARRAY_LEN(pieces)) {
+        if (!row) {
             r = buf_append_byte(out, layout.p[0]);
             layout = slice_skip(layout, 1);
         } else {
-            r = put_piece(out, p, i);
-            layout = slice_skip(layout, strlen(pieces[i].text));
+            r = put_piece(out, p, row);
+            layout = slice_skip(layout, strlen(row->text));
         }
     }
     return r;
@@ -255,6 +207,13 @@ static int print(const struct value_struct *s, struct buf *out)
     struct parts p = parts_of(s);
 
     return format(out, &p, SLICE_LIT("2006-01-02 15:04:05.999999999 -0700 MST"));
+}
+
+int gotime_write_rfc3339(const struct value_struct *s, struct buf *out)
+{
+    struct parts p = parts_of(s);
+
+    return format(out, &p, SLICE_LIT("2006-01-02T15:04:05.999999999Z07:00"));
 }
 
 static int return_formatted(struct template_call *c, const struct parts *p, struct slice layout)
@@ -320,8 +279,7 @@ static bool is_local(const struct parts *p)
            slice_eq_str(p->zone, local.tm_zone);
 }
 
-/* Sets the moment from p->tm, on the machine's clock or at p->offset. */
-static void settle(struct parts *p, bool local)
+void gotime_settle(struct parts *p, bool local)
 {
     p->tm.tm_isdst = -1;
     p->seconds = local ? mktime(&p->tm) : timegm(&p->tm) - p->offset;
@@ -342,15 +300,19 @@ static int call_add_date(struct template_call *c)
     p.tm.tm_year += (int)c->args[0].i;
     p.tm.tm_mon += (int)c->args[1].i;
     p.tm.tm_mday += (int)c->args[2].i;
-    settle(&p, local);
+    gotime_settle(&p, local);
     return return_time(c, &p);
 }
 
 static int call_location(struct template_call *c)
 {
     const struct parts p = parts_of(c->self);
+    const char *named = getenv("TZ");
 
-    c->ret = slice_eq_str(p.zone, "UTC") || !is_local(&p) ? value_str(p.zone) : value_cstr("Local");
+    if (slice_eq_str(p.zone, "UTC") || !is_local(&p))
+        c->ret = value_str(p.zone);
+    else
+        c->ret = value_cstr(named ? named + (*named == ':') : "Local");
     return 0;
 }
 
@@ -380,13 +342,13 @@ bool gotime_unix(struct value v, int64_t *ret_s)
 
 static int call_month(struct template_call *c)
 {
-    c->ret = value_cstr(months[parts_of(c->self).tm.tm_mon]);
+    c->ret = value_cstr(gotime_months[parts_of(c->self).tm.tm_mon]);
     return 0;
 }
 
 static int call_weekday(struct template_call *c)
 {
-    c->ret = value_cstr(days[parts_of(c->self).tm.tm_wday]);
+    c->ret = value_cstr(gotime_days[parts_of(c->self).tm.tm_wday]);
     return 0;
 }
 
@@ -454,209 +416,4 @@ struct value value_time(struct arena *a, int64_t seconds, uint32_t ns, int32_t o
     fields[AT_ZONE] = value_cstr(name);
     *s = (struct value_struct){&type, fields};
     return value_of_struct(s);
-}
-
-/*
- * Parsing. Each function takes what it has read off the front of the text.
- */
-
-struct scan {
-    struct slice text;
-    struct parts p;
-    int year_day; /* from 1; 0: the text has none */
-    int noon;     /* 1: AM, 2: PM; 0: the text has neither */
-    bool has_offset, is_utc;
-};
-
-static bool scan_byte(struct scan *s, char c)
-{
-    const bool is_there = s->text.n && s->text.p[0] == (uint8_t)c;
-
-    s->text = slice_skip(s->text, is_there);
-    return is_there;
-}
-
-static bool scan_number(struct scan *s, size_t least, size_t most, int *ret)
-{
-    size_t n = 0;
-
-    for (*ret = 0; n < most && is_digit(s->text, n); n++)
-        *ret = *ret * 10 + s->text.p[n] - '0';
-    s->text = slice_skip(s->text, n);
-    return n >= least;
-}
-
-static bool scan_name(struct scan *s, const char *const *names, int count, bool is_short, int *ret)
-{
-    for (*ret = 0; *ret < count; (*ret)++) {
-        const size_t n = is_short ? 3 : strlen(names[*ret]);
-        if (s->text.n >= n && strncasecmp((const char *)s->text.p, names[*ret], n) == 0) {
-            s->text = slice_skip(s->text, n);
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns how many digits the fraction of a second has. */
-static size_t scan_fraction(struct scan *s)
-{
-    size_t n = 0;
-
-    if (!is_digit(s->text, 1) || (!scan_byte(s, '.') && !scan_byte(s, ',')))
-        return 0;
-    for (int unit = (int)NS_PER_S / 10; is_digit(s->text, n); n++, unit /= 10)
-        s->p.ns += unit * (s->text.p[n] - '0');
-    s->text = slice_skip(s->text, n);
-    s->p.ns %= (int)NS_PER_S; /* A layout may have two fractions. */
-    return n;
-}
-
-static bool scan_offset(struct scan *s, size_t i)
-{
-    if (pieces[i].z && scan_byte(s, 'Z'))
-        return s->is_utc = true;
-    const int sign = scan_byte(s, '-') ? -1 : scan_byte(s, '+');
-    s->p.offset = 0;
-    for (int digits = 0, unit = 3600, n; digits < pieces[i].digits; digits += 2, unit /= 60) {
-        if ((digits && pieces[i].colons && !scan_byte(s, ':')) || !scan_number(s, 2, 2, &n) ||
-            n > (digits ? 60 : 24))
-            return false;
-        s->p.offset += (int64_t)sign * unit * n;
-    }
-    return s->has_offset = sign != 0;
-}
-
-static bool scan_zone(struct scan *s)
-{
-    size_t n = 0;
-
-    while (n < s->text.n && s->text.p[n] >= 'A' && s->text.p[n] <= 'Z')
-        n++;
-    s->p.zone = slice_of(s->text.p, n);
-    s->is_utc |= slice_eq_str(s->p.zone, "UTC");
-    s->text = slice_skip(s->text, n);
-    return n >= 3 && n <= 5;
-}
-
-static bool scan_field(struct scan *s, enum piece piece)
-{
-    struct tm *t = &s->p.tm;
-    const struct {
-        int *field;
-        size_t least, most, spaces; /* digits, and the spaces that may stand before them */
-        int low, high, add;
-    } rows[] = {
-        [MONTH_1] = {&t->tm_mon, 1, 2, 0, 1, 12, -1},
-        [MONTH_01] = {&t->tm_mon, 2, 2, 0, 1, 12, -1},
-        [DAY_2] = {&t->tm_mday, 1, 2, 0, 1, 31},
-        [DAY__2] = {&t->tm_mday, 1, 2, 1, 1, 31},
-        [DAY_02] = {&t->tm_mday, 2, 2, 0, 1, 31},
-        [DAY_002] = {&s->year_day, 3, 3, 0, 1, 366},
-        [DAY___2] = {&s->year_day, 1, 3, 2, 1, 366},
-        [HOUR_15] = {&t->tm_hour, 1, 2, 0, 0, 23},
-        [HOUR_3] = {&t->tm_hour, 1, 2, 0, 0, 12},
-        [HOUR_03] = {&t->tm_hour, 2, 2, 0, 0, 12},
-        [MINUTE_4] = {&t->tm_min, 1, 2, 0, 0, 59},
-        [MINUTE_04] = {&t->tm_min, 2, 2, 0, 0, 59},
-        [SECOND_5] = {&t->tm_sec, 1, 2, 0, 0, 59},
-        [SECOND_05] = {&t->tm_sec, 2, 2, 0, 0, 59},
-        [YEAR_2006] = {&t->tm_year, 4, 4, 0, 0, 9999, -1900},
-        [YEAR_06] = {&t->tm_year, 2, 2, 0, 0, 99},
-    };
-    int n;
-
-    assert(piece < ARRAY_LEN(rows) && rows[piece].field);
-    for (size_t i = 0; i < rows[piece].spaces; i++)
-        scan_byte(s, ' ');
-    if (!scan_number(s, rows[piece].least, rows[piece].most, &n))
-        return false;
-    *rows[piece].field = n + rows[piece].add + (piece == YEAR_06 && n < 69 ? 100 : 0);
-    return n >= rows[piece].low && n <= rows[piece].high;
-}
-
-static bool scan_piece(struct scan *s, size_t i)
-{
-    static const char *const noons[] = {"AM", "PM"};
-    const enum piece piece = pieces[i].piece;
-
-    if (piece == MONTH || piece == MON)
-        return scan_name(s, months, ARRAY_LEN(months), piece == MON, &s->p.tm.tm_mon);
-    if (piece == WEEKDAY || piece == DAY_SHORT)
-        return scan_name(s, days, ARRAY_LEN(days), piece == DAY_SHORT, &s->p.tm.tm_wday);
-    if (piece == NOON_PM || piece == NOON_pm)
-        return scan_name(s, noons, ARRAY_LEN(noons), false, &s->noon) && ++s->noon;
-    if (piece == ZONE)
-        return scan_zone(s);
-    return piece == OFFSET ? scan_offset(s, i) : scan_field(s, piece);
-}
-
-/* Reads what the first part of the layout stands for, and takes that part off. */
-static bool scan_next(struct scan *s, struct slice *layout)
-{
-    const size_t i = piece_at(*layout), digits = fraction(*layout);
-    const struct slice was = *layout;
-
-    *layout = slice_skip(was, digits ?: i < ARRAY_LEN(pieces) ? strlen(pieces[i].text) : 1);
-    if (digits)
-        return scan_fraction(s) == digits - 1 || was.p[1] == '9';
-    if (i < ARRAY_LEN(pieces)) {
-        const bool good = scan_piece(s, i);
-        if ((pieces[i].piece == SECOND_5 || pieces[i].piece == SECOND_05) && !fraction(*layout))
-            scan_fraction(s); /* It may follow the seconds without being in the layout. */
-        return good;
-    }
-    if (was.p[0] != ' ')
-        return scan_byte(s, (char)was.p[0]);
-    const bool good = !s->text.n || s->text.p[0] == ' ';
-    while (scan_byte(s, ' '))
-        continue;
-    while (layout->n && layout->p[0] == ' ')
-        *layout = slice_skip(*layout, 1);
-    return good;
-}
-
-/* Decides on which clock the time is, as time.ParseInLocation does with the local zone. */
-static void settle_scanned(struct scan *s)
-{
-    struct parts *p = &s->p, local = *p;
-    struct tm there;
-
-    settle(&local, true);
-    if (!s->is_utc && !s->has_offset && (!p->zone.n || slice_eq(p->zone, local.zone))) {
-        *p = local;
-        return;
-    }
-    p->offset = s->is_utc ? 0 : p->offset;
-    settle(p, false);
-    if (s->is_utc)
-        p->zone = SLICE_LIT("UTC");
-    else if (!p->zone.n && localtime_r(&(time_t){p->seconds}, &there) &&
-             there.tm_gmtoff == p->offset)
-        p->zone = slice_str(there.tm_zone);
-}
-
-int gotime_parse(struct arena *a, struct slice layout, struct slice text, struct value *ret)
-{
-    struct scan s = {.text = text, .p.tm = {.tm_year = -1900, .tm_mday = 1}};
-    struct tm *t = &s.p.tm;
-    bool good = true;
-
-    while (good && layout.n)
-        good = scan_next(&s, &layout);
-    if (s.noon && t->tm_hour <= 12)
-        t->tm_hour = t->tm_hour % 12 + 12 * (s.noon - 1);
-    if (s.year_day) {
-        t->tm_mon = 0;
-        t->tm_mday = s.year_day;
-    }
-    const struct tm given = *t;
-    timegm(t);
-    good = good && !s.text.n && t->tm_year == given.tm_year &&
-           (s.year_day || t->tm_mon == given.tm_mon);
-    settle_scanned(&s);
-    const char *zone = arena_dup(a, s.p.zone.p, s.p.zone.n);
-    *ret = good && zone ? value_time(a, s.p.seconds, (uint32_t)s.p.ns, (int32_t)s.p.offset, zone)
-                        : value_time(a, ZERO_TIME_S, 0, 0, "UTC");
-    return ret->kind == VALUE_NONE ? -ENOBUFS : good ? 0 : -EINVAL;
 }

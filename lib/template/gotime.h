@@ -19,6 +19,8 @@ int gotime_format_utc(struct template_call *c, uint64_t ns, struct slice layout)
 int gotime_parse(struct arena *a, struct slice layout, struct slice text, struct value *ret);
 /* Sets c->ret to a time that is so many nanoseconds later. Returns 0, ERR_LIMIT or -ENOBUFS. */
 int gotime_add(struct template_call *c, struct value time, int64_t ns);
+/* Appends a time as Go writes it in JSON. Returns 0 or -ENOBUFS. */
+int gotime_write_rfc3339(const struct value_struct *s, struct buf *out);
 /* Returns whether v is a time, and if so gives its seconds since 1970. */
 bool gotime_unix(struct value v, int64_t *ret_s);
 

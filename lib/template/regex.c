@@ -71,6 +71,22 @@ int regex_match(struct regex *r, struct slice text, struct err *e)
     return find(r, text, 0, 0, e);
 }
 
+int regex_next(struct regex *r, struct slice text, struct slice *match, struct err *e)
+{
+    const PCRE2_SIZE *ends = pcre2_get_ovector_pointer(r->found);
+    const size_t from = match->p ? (size_t)(match->p - text.p) + match->n : 0;
+    int found = find(r, text, from, 0, e);
+
+    assert(text.p);
+    if (found > 0 && match->p && ends[1] == from)
+        found = from < text.n
+                    ? find(r, text, from + (utf8_char_len(slice_skip(text, from)) ?: 1), 0, e)
+                    : 0;
+    if (found > 0)
+        *match = slice_of(text.p + ends[0], ends[1] - ends[0]);
+    return found;
+}
+
 static bool is_name(uint8_t c)
 {
     return c == '_' || (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
@@ -163,7 +179,7 @@ int regex_replace(struct regex *r, struct slice text, struct slice with, struct 
     return failure < 0 ? failure : buf_append(out, text.p ? text.p + done : NULL, text.n - done);
 }
 
-static int fail(struct template_call *c, int code, const struct err *e)
+int regex_fail(struct template_call *c, int code, const struct err *e)
 {
     if (code == -ENOBUFS)
         return code;
@@ -178,11 +194,11 @@ static int call_match(struct template_call *c)
     int found = regex_new(c->args[0].s, &r, &e);
 
     if (found < 0)
-        return fail(c, found, &e);
+        return regex_fail(c, found, &e);
     found = regex_match(r, c->args[1].s, &e);
     regex_free(r);
     c->ret = value_bool(found > 0);
-    return found < 0 ? fail(c, found, &e) : 0;
+    return found < 0 ? regex_fail(c, found, &e) : 0;
 }
 
 static int call_replace(struct template_call *c)
@@ -193,12 +209,12 @@ static int call_replace(struct template_call *c)
     int failure = regex_new(c->args[0].s, &r, &e);
 
     if (failure < 0)
-        return fail(c, failure, &e);
+        return regex_fail(c, failure, &e);
     buf_init(&out, c->arena->max);
     failure = regex_replace(r, c->args[2].s, c->args[1].s, &out, &e);
     regex_free(r);
     int copied = template_return(c, &out);
-    return failure < 0 ? fail(c, failure, &e) : copied;
+    return failure < 0 ? regex_fail(c, failure, &e) : copied;
 }
 
 const struct template_func regex_funcs[] = {

@@ -19,11 +19,17 @@ int regex_new(struct slice pattern, struct regex **ret, struct err *e);
 void regex_free(struct regex *r);
 /* Whether it is found in text: 1 or 0; ERR_LIMIT when it takes too long. */
 int regex_match(struct regex *r, struct slice text, struct err *e);
+/* Finds the match after *match, whose p is NULL at first, as a view of text, whose p is not NULL.
+ * An empty match right behind another does not count. Returns as regex_match does. */
+int regex_next(struct regex *r, struct slice text, struct slice *match, struct err *e);
 /* text with every match replaced, appended to out. with may name groups: $1, ${1}, $name, ${name},
  * and
  * $$ for a dollar. 0, ERR_LIMIT, -ENOBUFS. */
 int regex_replace(struct regex *r, struct slice text, struct slice with, struct buf *out,
                   struct err *e);
+
+/* Fails a call whose first argument is the pattern, with a failure of the functions above. */
+int regex_fail(struct template_call *c, int code, const struct err *e);
 
 /* regexMatch PATTERN TEXT; regexReplaceAll PATTERN WITH TEXT. */
 extern const struct template_func regex_funcs[];

@@ -1,7 +1,6 @@
 #include "template/text.h"
 
-#include <locale.h>
-#include <wctype.h>
+#include <pthread.h>
 
 #include "base/base64.h"
 #include "base/utf8.h"
@@ -55,16 +54,60 @@ int text_join(struct template_call *c, const struct value_list *l, struct slice 
     return r < 0 ? r : copied;
 }
 
-/* The characters of the locale that every Debian has, or ASCII's where it is missing. */
+static locale_t unicode_locale;
+
+static void open_locale(void)
+{
+    unicode_locale =
+        newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL) ?: newlocale(LC_CTYPE_MASK, "C", NULL);
+}
+
+locale_t text_locale(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, open_locale);
+    return unicode_locale;
+}
+
+/* Go counts the spaces that do not break a line, which the C library does not. */
+bool text_is_space(uint32_t c)
+{
+    return c == 0x85 || c == 0xa0 || c == 0x2007 || c == 0x202f || iswspace_l(c, text_locale());
+}
+
+/* set is NULL for white space. */
+static struct slice trim(struct slice s, const struct slice *set)
+{
+    size_t from = s.n, to = 0, n;
+
+    for (size_t at = 0; at < s.n; at += n) {
+        const uint32_t c = utf8_decode(slice_skip(s, at), &n);
+        if (set ? set->n && memmem(set->p, set->n, s.p + at, n) : text_is_space(c))
+            continue;
+        from = MIN(from, at);
+        to = at + n;
+    }
+    return slice_skip(slice_of(s.p, to), MIN(from, to));
+}
+
+struct slice text_trim(struct slice s, struct slice set)
+{
+    return trim(s, &set);
+}
+
+struct slice text_trim_space(struct slice s)
+{
+    return trim(s, NULL);
+}
+
 static int change_case(struct template_call *c, struct slice s, wint_t (*change)(wint_t, locale_t))
 {
-    locale_t locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    const locale_t locale = text_locale();
     uint8_t bytes[UTF8_MAX];
     struct buf out;
     int r = 0;
 
-    if (!locale)
-        locale = newlocale(LC_CTYPE_MASK, "C", NULL);
     buf_init(&out, c->arena->max);
     while (s.n && r == 0) {
         size_t n, len = utf8_char_len(s);
@@ -73,7 +116,6 @@ static int change_case(struct template_call *c, struct slice s, wint_t (*change)
                 : buf_append(&out, s.p, 1);
         s = slice_skip(s, n);
     }
-    freelocale(locale);
     int copied = template_return(c, &out);
     return r < 0 ? r : copied;
 }

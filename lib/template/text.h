@@ -6,7 +6,17 @@
 #ifndef TEMPLATE_TEXT_H
 #define TEMPLATE_TEXT_H
 
+#include <locale.h>
+#include <wctype.h>
+
 #include "template/template.h"
+
+/* The locale for iswupper_l and its kin: C.UTF-8, or C where that is missing. It is never freed. */
+locale_t text_locale(void);
+bool text_is_space(uint32_t c);
+/* Both return the part of s without white space, or without the characters of set, at its ends. */
+struct slice text_trim_space(struct slice s);
+struct slice text_trim(struct slice s, struct slice set);
 
 /* Without sep at every character. */
 int text_split(struct template_call *c, struct slice s, struct slice sep);

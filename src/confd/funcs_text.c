@@ -1,6 +1,6 @@
 #include "confd/funcs.h"
 
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "template/text.h"
 
 static struct slice arg(const struct template_call *c, size_t i)

@@ -1,6 +1,6 @@
 # Sources of confd; the program itself is made in bin/.
 lib_confd = static_library('confd_core',
-  'conf.c', 'funcs_data.c', 'funcs_machine.c', 'funcs_text.c', 'paths.c', 'render.c', 'resource.c', 'round.c',
+  'conf.c', 'funcs_data.c', 'funcs_machine.c', 'funcs_text.c', 'render.c', 'resource.c', 'round.c',
   'source.c', 'source_env.c', 'source_etcd.c', 'source_file.c', 'source_vault.c', 'target.c',
   'view.c', 'view_funcs.c', 'yaml_keys.c',
   include_directories: inc,
@@ -8,7 +8,6 @@ lib_confd = static_library('confd_core',
 dep_confd = declare_dependency(link_with: lib_confd,
   dependencies: [dep_etcd_client, dep_net, dep_vault_client, dep_template_regex, dep_toml, dep_yaml, dep_srv])
 unit_tests += [
-  ['confd', 'confd_paths', files('test_paths.c'), dep_confd],
   ['confd', 'confd_resource', files('test_resource.c'), dep_confd],
 ]
 fuzz_targets += [

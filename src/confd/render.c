@@ -3,7 +3,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "confd/funcs.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "confd/view.h"
 #include "template/regex.h"
 

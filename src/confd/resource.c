@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/utf8.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "wire/config/toml.h"
 
 #define FOLDERS_DEEP_MAX 50 /* below conf.d: a link that leads back ends there */

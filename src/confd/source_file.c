@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "confd/yaml_keys.h"
 
 #define DEEP_MAX  50 /* folders in folders: a link that leads back ends there */

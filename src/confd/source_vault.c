@@ -5,7 +5,7 @@
 #include <signal.h>
 
 #include "base/log.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "vault-client/vault.h"
 
 #define MEMORY_MAX ((size_t)256 << 20) /* of one key and all below it */

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/shell.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "template/template.h"
 
 #define OUTPUT_MAX  65536 /* of a command, in the log */

@@ -1,6 +1,6 @@
 #include "confd/view.h"
 
-#include "confd/paths.h"
+#include "template/paths.h"
 
 bool view_selects(struct slice wish, struct slice key, bool by_prefix)
 {

@@ -1,6 +1,6 @@
 /* What templates ask the store for: after memkv, which confd was built on. */
 #include "confd/funcs.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 #include "confd/view.h"
 
 static const char *const pair_fields[] = {"Key", "Value", NULL};

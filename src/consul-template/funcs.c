@@ -1,11 +1,16 @@
 /* What the tables of functions share. */
 #include "consul-template/funcs.h"
 
+#include <openssl/evp.h>
+
+#include "base/hex.h"
 #include "base/json_write.h"
 #include "template/format.h"
+#include "template/gotime.h"
 #include "wire/json/json_indent.h"
 
-#define WHOLE_MAX 9007199254740992.0 /* 2^53: up to there every double is what was written */
+#define WALK_STEPS_MAX 300000000 /* A few seconds, and enough to sort the longest list. */
+#define ZEROS          "00000000000000000000"
 
 struct use *run_use(struct run *run, const uint64_t *version)
 {
@@ -59,18 +64,106 @@ int run_return_list(struct template_call *c, const char *of, const struct value 
     return 0;
 }
 
+int run_return_digest(struct template_call *c, const char *name)
+{
+    uint8_t bytes[EVP_MAX_MD_SIZE];
+    char *out = arena_alloc(c->arena, 2 * sizeof bytes + 1);
+    size_t n;
+
+    if (!out)
+        return -ENOBUFS;
+    if (!EVP_Q_digest(NULL, name, NULL, c->args[0].s.p, c->args[0].s.n, bytes, &n))
+        return template_fail(c, ERR_CONFIG, "this machine refuses to make this sum");
+    hex_encode(bytes, n, out);
+    c->ret = value_str(slice_of(out, 2 * n));
+    return 0;
+}
+
+/*
+ * Walks.
+ */
+
+bool value_walk_enter(struct value_walk *w)
+{
+    w->failed = w->failed || w->depth == FORMAT_DEPTH_MAX || ++w->steps > WALK_STEPS_MAX;
+    w->depth += !w->failed;
+    return !w->failed;
+}
+
+void value_walk_leave(struct value_walk *w)
+{
+    assert(w->depth > 0);
+    w->depth--;
+}
+
+int value_walk_check(const struct value_walk *w, struct template_call *c)
+{
+    return w->failed
+               ? template_fail(c, ERR_LIMIT, "the value holds itself, or is too deep or too large")
+               : 0;
+}
+
+static void merge(struct value_walk *w, struct arena *a, struct value_map *into,
+                  const struct value_map *from, bool overwrite)
+{
+    for (size_t i = 0; into != from && i < from->n && value_walk_enter(w); i++) {
+        const struct value_member m = from->members[i];
+        const struct value *there = value_map_get(into, m.key);
+        if (there && there->kind == VALUE_MAP && there->map->n && m.value.kind == VALUE_MAP)
+            merge(w, a, there->map, m.value.map, overwrite);
+        else if (overwrite || (m.value.kind != VALUE_NONE && (!there || !value_is_true(*there))))
+            value_map_set(a, into, m.key, m.value);
+        value_walk_leave(w);
+    }
+}
+
+static int merge_arguments(struct template_call *c, bool overwrite)
+{
+    struct value_walk w = {0};
+
+    c->ret = c->args[0];
+    for (size_t i = 1; i < c->n; i++)
+        merge(&w, c->arena, c->ret.map, c->args[i].map, overwrite);
+    return arena_failed(c->arena) ? -ENOBUFS : value_walk_check(&w, c);
+}
+
+int run_merge(struct template_call *c)
+{
+    return merge_arguments(c, false);
+}
+
+int run_merge_overwrite(struct template_call *c)
+{
+    return merge_arguments(c, true);
+}
+
 /*
  * JSON.
  */
 
+/* As encoding/json: with an exponent only below 1e-6 and from 1e21 on. */
 static void write_float(struct json_writer *w, double v)
 {
-    char text[FORMAT_FLOAT_MAX];
+    char room[FORMAT_FLOAT_MAX], digits[FORMAT_FLOAT_MAX], text[2 * FORMAT_FLOAT_MAX];
+    const char *shortest = format_float(v, room), *e = strchr(shortest, 'e'),
+               *sign = v < 0 ? "-" : "";
+    const int exponent = e ? (int)strtol(e + 1, NULL, 10) : 0, whole = exponent + 1;
+    int n = 0;
 
-    if (v > -WHOLE_MAX && v < WHOLE_MAX && !(v < (double)(int64_t)v) && !(v > (double)(int64_t)v))
-        json_write_i64(w, (int64_t)v);
+    for (const char *at = shortest; e && at < e; at++)
+        if (*at != '.' && *at != '-')
+            digits[n++] = *at;
+    if (!e)
+        snprintf(text, sizeof text, "%s", shortest);
+    else if (exponent < -6 || exponent > 20)
+        snprintf(text, sizeof text, "%.*se%+d", (int)(e - shortest), shortest, exponent);
+    else if (exponent < 0)
+        snprintf(text, sizeof text, "%s0.%.*s%.*s", sign, -whole, ZEROS, n, digits);
+    else if (n <= whole)
+        snprintf(text, sizeof text, "%s%.*s%.*s", sign, n, digits, whole - n, ZEROS);
     else
-        json_write_raw(w, slice_str(format_float(v, text)));
+        snprintf(text, sizeof text, "%s%.*s.%.*s", sign, whole, digits, n - whole, digits + whole);
+    json_write_raw(w, slice_str(text));
 }
 
 static void write_list(struct json_writer *w, const struct value_list *l)
@@ -93,6 +186,13 @@ static void write_map(struct json_writer *w, const struct value_map *m)
 
 static void write_struct(struct json_writer *w, const struct value_struct *s)
 {
+    cleanup_buf struct buf text = {.max = FORMAT_WIDTH_MAX};
+
+    if (s->type->text) { /* a time or a version */
+        (strcmp(s->type->name, "time.Time") == 0 ? gotime_write_rfc3339 : s->type->text)(s, &text);
+        json_write_str(w, buf_slice(&text));
+        return;
+    }
     json_write_object(w);
     for (size_t i = 0; s->type->fields && s->type->fields[i] && !w->failure; i++) {
         json_write_key(w, slice_str(s->type->fields[i]));

@@ -176,35 +176,6 @@ static int call_by_key(struct template_call *c)
     return r;
 }
 
-/* into gets what from has and it has not, or what both have too. */
-static int merge(struct template_call *c, struct value_map *into, const struct value_map *from,
-                 bool override)
-{
-    int r = 0;
-
-    for (size_t i = 0; i < from->n && r == 0; i++) {
-        const struct value v = from->members[i].value;
-        const struct value *there = value_map_get(into, from->members[i].key);
-        if (there && there->kind == VALUE_MAP && v.kind == VALUE_MAP)
-            r = merge(c, there->map, v.map, override);
-        else if (!there || !value_is_true(*there) || (override && value_is_true(v)))
-            r = value_map_set(c->arena, into, from->members[i].key, v);
-    }
-    return r;
-}
-
-static int call_merge(struct template_call *c)
-{
-    c->ret = c->args[0];
-    return merge(c, c->args[0].map, c->args[1].map, false);
-}
-
-static int call_merge_override(struct template_call *c)
-{
-    c->ret = c->args[0];
-    return merge(c, c->args[0].map, c->args[1].map, true);
-}
-
 /* splitToMap "," ":" "a:1,b:2" */
 static int call_split_to_map(struct template_call *c)
 {
@@ -435,8 +406,8 @@ const struct template_func data_funcs[] = {
     {"explode", "[]" PAIR_TYPE, call_explode},
     {"explodeMap", ANY_MAP, call_explode_map},
     {"byKey", "[]" PAIR_TYPE, call_by_key},
-    {"mergeMap", ANY_MAP "," ANY_MAP, call_merge},
-    {"mergeMapWithOverride", ANY_MAP "," ANY_MAP, call_merge_override},
+    {"mergeMap", ANY_MAP "," ANY_MAP, run_merge},
+    {"mergeMapWithOverride", ANY_MAP "," ANY_MAP, run_merge_overwrite},
     {"splitToMap", "string,string,string", call_split_to_map},
     {"toJSON", VALUE_ANY, call_to_json},
     {"toJSONPretty", VALUE_ANY, call_to_json_pretty},

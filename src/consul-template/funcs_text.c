@@ -10,6 +10,7 @@
 #include "base/gotext.h"
 #include "base/hex.h"
 #include "base/shell.h"
+#include "base/utf8.h"
 #include "template/text.h"
 
 #define SPACES     " \t\r\n\v\f"
@@ -30,7 +31,7 @@ static int returned(struct template_call *c, struct slice s)
 
 static int call_split(struct template_call *c)
 {
-    const struct slice s = slice_trim(arg(c, 1), SPACES);
+    const struct slice s = text_trim_space(arg(c, 1));
 
     return s.n ? text_split(c, s, arg(c, 0)) : run_return_list(c, "string", NULL, 0);
 }
@@ -50,28 +51,46 @@ static int call_to_upper(struct template_call *c)
     return text_upper(c, arg(c, 0));
 }
 
-/* The first letter of each word; others stay. */
+/* One of these between two letters does not end a word (Unicode's annex 29). */
+static bool is_mid_word(uint32_t c)
+{
+    return c == '\'' || c == '.' || c == ':' || c == 0xb7 || c == 0x2018 || c == 0x2019;
+}
+
+/* Makes the first letter of each word a capital. */
 static int call_to_title(struct template_call *c)
 {
-    const struct slice s = arg(c, 0);
-    uint8_t *out = arena_dup(c->arena, s.p, s.n);
+    const locale_t locale = text_locale();
+    struct buf out = {.max = c->arena->max};
+    struct slice s = arg(c, 0);
+    uint8_t bytes[UTF8_MAX];
+    bool in_word = false;
+    uint32_t before = 0;
+    int r = 0;
 
-    for (size_t i = 0; out && i < s.n; i++)
-        if (i == 0 || (!isalnum(out[i - 1]) && out[i - 1] != '\'' && out[i - 1] < 0x80))
-            out[i] = (uint8_t)toupper(out[i]);
-    return out ? returned(c, slice_of(out, s.n)) : -ENOBUFS;
+    for (size_t n; s.n && r == 0; s = slice_skip(s, n)) {
+        const uint32_t now = utf8_decode(s, &n);
+        const bool has_case = iswupper_l(now, locale) || iswlower_l(now, locale);
+        r = has_case && !in_word
+                ? buf_append(&out, bytes, utf8_encode(towupper_l(now, locale), bytes))
+                : buf_append(&out, s.p, n);
+        in_word =
+            has_case || (in_word && (is_mid_word(now) ? !is_mid_word(before)
+                                                      : now == '_' || iswdigit_l(now, locale)));
+        before = now;
+    }
+    int copied = template_return(c, &out);
+    return r < 0 ? r : copied;
 }
 
 static int call_trim(struct template_call *c)
 {
-    const char *set = run_text(c, 0);
-
-    return set ? returned(c, slice_trim(arg(c, 1), set)) : -ENOBUFS;
+    return returned(c, text_trim(arg(c, 1), arg(c, 0)));
 }
 
 static int call_trim_space(struct template_call *c)
 {
-    return returned(c, slice_trim(arg(c, 0), SPACES));
+    return returned(c, text_trim_space(arg(c, 0)));
 }
 
 static int call_trim_prefix(struct template_call *c)
@@ -168,24 +187,14 @@ static int return_hex(struct template_call *c, const uint8_t *sum, unsigned n)
     return returned(c, slice_of(out, 2 * (size_t)n));
 }
 
-static int digest(struct template_call *c, const EVP_MD *md)
-{
-    uint8_t sum[SUM_MAX];
-    unsigned n;
-
-    if (!EVP_Digest(arg(c, 0).p, arg(c, 0).n, sum, &n, md, NULL))
-        return template_fail(c, ERR_CONFIG, "this machine refuses to make this sum");
-    return return_hex(c, sum, n);
-}
-
 static int call_md5sum(struct template_call *c)
 {
-    return digest(c, EVP_md5());
+    return run_return_digest(c, "MD5");
 }
 
 static int call_sha256(struct template_call *c)
 {
-    return digest(c, EVP_sha256());
+    return run_return_digest(c, "SHA256");
 }
 
 /* hmacSHA256Hex MESSAGE KEY */
@@ -275,9 +284,13 @@ static int call_plugin(struct template_call *c)
     struct err e = {0};
     int r = 0;
 
+    if (!arg(c, 0).n)
+        return returned(c, SLICE_EMPTY);
     buf_init(&line, PLUGIN_MAX);
     buf_append_str(&line, "exec 2>/dev/null");
     for (size_t i = 0; r == 0 && i < c->n; i++) {
+        if (i && !text_trim_space(arg(c, i)).n)
+            continue;
         buf_append_str(&line, i ? " " : "; exec ");
         r = shell_quote(&line, slice_trim(arg(c, i), SPACES));
     }

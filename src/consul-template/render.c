@@ -6,13 +6,20 @@
 #include "base/log.h"
 #include "consul-template/dest.h"
 #include "consul-template/pems.h"
+#include "consul-template/sprig/sprig.h"
 #include "template/regex.h"
 
 #define MEMORY_MAX ((size_t)1 << 30) /* of one execution */
 
 static const struct template_func *const tables[] = {
-    store_funcs, vault_funcs,      file_funcs,       text_funcs, data_funcs,    maths_funcs,
-    regex_funcs, sprig_text_funcs, sprig_data_funcs, toml_funcs, foreign_funcs, NULL};
+    store_funcs,          vault_funcs,       file_funcs,
+    text_funcs,           data_funcs,        maths_funcs,
+    regex_funcs,          toml_funcs,        sprig_certificate_funcs,
+    sprig_crypto_funcs,   sprig_date_funcs,  sprig_dict_funcs,
+    sprig_encoding_funcs, sprig_list_funcs,  sprig_number_funcs,
+    sprig_path_funcs,     sprig_regex_funcs, sprig_semver_funcs,
+    sprig_string_funcs,   sprig_url_funcs,   sprig_value_funcs,
+    sprig_word_funcs,     foreign_funcs,     NULL};
 
 static const char *pick(const char *own, const char *all)
 {

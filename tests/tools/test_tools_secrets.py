@@ -8,9 +8,9 @@ import tempfile
 
 import pytest
 
-from harness.api import ROOT
 from harness.ring import confd, needs, program, tool, until  # noqa: F401
 from harness.ring_vault import proxy, vault, without_network  # noqa: F401
+from harness.template_functions import functions
 from harness.vault import inherited_environment
 
 pytestmark = [needs("confd"), needs("consul-template")]
@@ -27,29 +27,13 @@ def secrets(word, number):
 ONE, OTHER = secrets("plum", 7391), secrets("QZXJ", 8462)
 
 
-def functions(*folders):
-    """The name and the types of the arguments of every row in the tables of functions and methods."""
-    found = set()
-    for folder in (ROOT / "lib/template", *(ROOT / "src" / f for f in folders)):
-        for path in folder.glob("*.c"):
-            if path.name.startswith(("test_", "fuzz_")):
-                continue
-            text = path.read_text()
-            for table in re.findall(r"struct template_func \w+\[\] = \{(.*?)\{NULL\}", text, flags=re.S):
-                for name, takes in re.findall(r'\{"(\w+)",\s*(.*?),\s*\w+\}', table, flags=re.S):
-                    for macro, value in (("TWO", "any,any"), ("ANY_MAP", "map"), ("VALUE_ANY", "any"), ("reflect.Value", "any"), ("[]PAIR", "pairs")):
-                        takes = re.sub(r'["\s]|_TYPE', "", takes).replace(macro, value)
-                    found.add((name, takes))
-                found |= {(name, "...any") for name in re.findall(r'\b[A-Z]+\("(\w+)"\)', table)}
-    return sorted(found)
-
-
 def calls(rows, get, to_int, to_map, to_list, split, pairs):
     """Templates that give each function each kind of secret in each place, among other secrets and among harmless values."""
     text = [f'({get} "{name}")' for name in ONE]
     kinds = {"string": text, "int": [to_int % f'({get} "{name}")' for name in ("NUMBER", "NEGATIVE")], "bool": ["true"], "pairs": [pairs],
              "map": [f'({to_map} ({get} "OBJECT"))'], "[]any": [f'({to_list} ({get} "ARRAY"))'], "[]string": [split % text[3]]}
     kinds["any"] = [text[0], *kinds["int"], *kinds["map"], *kinds["[]any"]]
+    kinds |= {"float64": ["0.5"], "time.Time": [f'(sprig_toDate "2006" {text[4]})']}
     harmless = {"string": '"0600"', "int": "1", "any": '"ab"'}
     made = set()
     for name, takes in rows:
@@ -76,12 +60,16 @@ def assert_independent_of_secrets(run, least):
 
 @pytest.mark.slow
 def test_no_function_of_consul_template_logs_a_secret(tool):
-    rows = functions("consul-template")
+    # The methods of a version take no secret. Functions that are slow when they succeed are called below.
+    rows = [row for row in functions("consul-template") if "VERSION" not in row[1] and not re.match("sprig_(gen|bcrypt|htpasswd)", row[0])]
     assert len(rows) > 200 and {("parseInt", "string"), ("MapSet", "string,string,any"), ("service", "...any")} <= set(rows)
     texts = calls(rows, "env", "(sprig_int %s)", "parseJSON", "parseJSON", '(split "/" %s)', "nil")
     texts = [text for text in texts if "datetime." not in text] + [
         '{{ scratch.Set (env "WORD") 1 }}{{ scratch.MapSet (env "WORD") "a" 1 }}', '{{ env "WORD" | base64Encode | toUpper | parseInt }}',
         '{{ range $k, $v := parseJSON (env "OBJECT") }}{{ parseInt $k }}{{ end }}', '{{ keyOrDefault "" (env "WORD") | parseInt }}',
+        '{{ sprig_genPrivateKey (env "WORD") }}', '{{ sprig_genCAWithKey (env "WORD") 1 (env "WORD") }}', '{{ sprig_genCA "a" (sprig_int (env "NEGATIVE")) }}',
+        '{{ sprig_genSelfSignedCert "a" (sprig_list (env "WORD")) nil 1 }}', '{{ sprig_genSelfSignedCert "a" nil (parseJSON (env "ARRAY")) 1 }}',
+        '{{ sprig_bcrypt (sprig_repeat 20 (env "WORD")) }}', '{{ sprig_htpasswd (env "YAML") (env "WORD") }}',
         '{{ define "p" }}{{ parseInt . }}{{ end }}{{ executeTemplate "p" (env "WORD") }}', '{{ writeToFile (env "WORD") "" "" "0600" "x" }}']
     config = tool.config(json.dumps({"template": [{"contents": text, "destination": f"out/{i}"} for i, text in enumerate(texts)]}), "conf.json")
 

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/util.h"
-#include "confd/paths.h"
+#include "template/paths.h"
 
 static void names_are_cleaned_as_in_go(void **state)
 {

@@ -1,4 +1,4 @@
-#include "confd/paths.h"
+#include "template/paths.h"
 
 #include "base/utf8.h"
 #include "base/util.h"

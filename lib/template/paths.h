@@ -1,8 +1,8 @@
 /*
  * paths: names with slashes, as Go's package path treats them. Keys of the store are such names.
  */
-#ifndef CONFD_PATHS_H
-#define CONFD_PATHS_H
+#ifndef TEMPLATE_PATHS_H
+#define TEMPLATE_PATHS_H
 
 #include "base/arena.h"
 #include "base/slice.h"

@@ -1,0 +1,54 @@
+/*
+ * sprig: the functions of the Go library Sprig that consul-template offers, each with the prefix
+ * "sprig_". There is one table for each subject.
+ *
+ * Sprig has many functions twice, as `first` and `mustFirst`. Both end the template when they fail,
+ * so they share one implementation. Where Sprig returns the text of an error as its result, these
+ * functions fail, because that text would end up in a configuration file.
+ */
+#ifndef CONSUL_TEMPLATE_SPRIG_H
+#define CONSUL_TEMPLATE_SPRIG_H
+
+#include "template/template.h"
+
+/* One short call can ask for any amount. These limits lie far above what a configuration needs. */
+#define SPRIG_TEXT_MAX  ((size_t)64 << 20) /* bytes of a string that a function builds */
+#define SPRIG_ITEMS_MAX 10000000           /* numbers of until, untilStep and seq */
+
+#define ANY_MAP "map[string]" VALUE_ANY
+
+extern const struct template_func sprig_certificate_funcs[], sprig_crypto_funcs[],
+    sprig_date_funcs[], sprig_dict_funcs[], sprig_encoding_funcs[], sprig_list_funcs[],
+    sprig_number_funcs[], sprig_path_funcs[], sprig_regex_funcs[], sprig_semver_funcs[],
+    sprig_string_funcs[], sprig_url_funcs[], sprig_value_funcs[], sprig_word_funcs[];
+
+/* A string that is being built; it starts zeroed. What does not fit is reported at the end. */
+struct builder {
+    struct buf buf;
+    bool is_full;
+};
+void builder_put(struct builder *b, struct slice s);
+void builder_put_str(struct builder *b, const char *s);
+/* Appends a code point in UTF-8. */
+void builder_put_char(struct builder *b, uint32_t c);
+void builder_repeat(struct builder *b, struct slice s, uint64_t count);
+/* Makes the string the call's result, and frees the builder. Returns 0, ERR_LIMIT or -ENOBUFS. */
+int builder_return(struct builder *b, struct template_call *c);
+
+/* These set the call's result and return 0. A string whose p is NULL counts as empty. */
+int sprig_return_str(struct template_call *c, struct slice s);
+int sprig_return_bool(struct template_call *c, bool v);
+/* Returns a struct of that type with a copy of the fields, or -ENOBUFS. */
+int sprig_return_struct(struct template_call *c, const struct value_type *type,
+                        const struct value *fields, size_t n);
+
+/* Sprig's conversions, for which anything that is no number is 0. */
+int64_t sprig_to_int(struct value v);
+double sprig_to_float(struct value v);
+
+/* Orders values so that those are equal which Go's reflect.DeepEqual finds so. When the walk
+ * passes its limits, the result is 0 and value_walk_check fails. */
+struct value_walk;
+int sprig_compare(struct value_walk *w, struct value a, struct value b);
+
+#endif

@@ -1,0 +1,43 @@
+"""Sprig's functions in consul-template."""
+import subprocess
+
+import pytest
+
+from harness.ring import needs, program, tool  # noqa: F401
+from harness.template_examples import EXAMPLES
+from harness.template_functions import render
+
+pytestmark = needs("consul-template")
+
+
+def test_examples():
+    expected = {"{{ %s }}" % action: result for action, result in EXAMPLES}
+    assert render(program("consul-template"), expected, TZ="UTC") == expected
+
+
+def test_certificates_verify(tool):
+    key = '(sprig_genPrivateKey "ecdsa")'
+    tool.once(*tool.template("leaf", '{{ $ca := sprig_genCAWithKey "ca" 2 %s }}{{ writeToFile "%s" "" "" "0600" $ca.Cert }}' % (key, tool.path("ca")) +
+                             '{{ (sprig_genSignedCertWithKey "a" (sprig_list "10.0.0.1") (sprig_list "a.example") 1 $ca %s).Cert }}' % key))
+    subprocess.run("openssl verify -CAfile ca -purpose sslserver -verify_hostname a.example -verify_ip 10.0.0.1 leaf".split(), cwd=tool.dir, check=True)
+
+
+CYCLE = '{{ $a := sprig_dict }}{{ $b := sprig_dict }}{{ $_ := sprig_set $a "x" $a }}{{ $_ = sprig_set $b "x" $b }}'
+LIMITS = {
+    "{{ sprig_repeat 1000000000 `a` }}": "longer than", "{{ sprig_indent 1000000000 `a` }}": "longer than",
+    "{{ sprig_until 1000000000 }}": "more than", "{{ sprig_seq -9223372036854775808 9223372036854775807 }}": "more than",
+    "{{ sprig_untilStep 0 1000000000 2 }}": "more than", "{{ sprig_mulf %s }}" % ("1e300 " * 20): "too many digits",
+    "{{ (sprig_toDate `` ``).AddDate 9000000000 0 0 }}": "out of range",
+    **{CYCLE + "{{ %s }}" % call: "holds itself" for call in (
+        "sprig_deepEqual $a $b", "sprig_deepCopy $a", "sprig_merge $a $b", "mergeMap $a $b", "sprig_uniq (sprig_list $a $b)", "sprig_has $a (sprig_list $b)")},
+}
+
+
+@pytest.mark.parametrize("text", LIMITS)
+def test_limits(tool, text):
+    assert LIMITS[text] in tool.once(*tool.template("out", text), status=14).stderr
+
+
+def test_nothing_is_repeated_at_no_cost(tool):
+    tool.once(*tool.template("out", "{{ sprig_repeat 9223372036854775807 `` }}{{ sprig_until 100000 | sprig_uniq | len }}"))
+    assert tool.read("out") == "100000"
