@@ -12,6 +12,7 @@ import pytest
 from harness.cluster import QUICK, Cluster
 from harness.mock_peer import mock_peer
 from harness.server import etcd_binary
+from harness.v2 import V2
 from test_cluster_mixed import PEERS
 
 STORE_PUT = pathlib.Path(etcd_binary()).with_name("store-put")
@@ -72,6 +73,33 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
 
 
 @pytest.mark.slow
+def test_the_v2_keys_are_compared_only_with_members_that_hash_them():
+    with Cluster(3, args=(*QUICK, "--corrupt-check-time=300ms")) as c:
+        before = c.start().ctl(c[0])("endpoint", "hashkv")
+        V2(c[0]).set("/k", "v")
+        assert c.ctl(c[0])("endpoint", "hashkv") == before
+        wrong = c.followers()[0]
+        wrong_id = c.id_of(wrong)
+        wrong.stop()
+        leader, like_0_2 = c.wait_leader(), True
+
+        def hashes(path, body):
+            if path != "/members/hashkv":
+                return 404, ""
+            with urllib.request.urlopen(urllib.request.Request(leader.peer_url + path, body, method="GET")) as answer:
+                said = json.load(answer)
+            v2 = said.pop("stead_v2")
+            return 200, json.dumps(said if like_0_2 else {**said, "stead_v2": {**v2, "hash": v2["hash"] ^ 1}})
+
+        with mock_peer(wrong, hashes):
+            compared(leader)
+            assert c.ctl()("alarm", "list") == ""
+            like_0_2 = False
+            wait(lambda: CORRUPT in c.ctl()("alarm", "list"))
+        assert c.ctl().lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
+
+
+@pytest.mark.slow
 def test_a_member_with_damaged_data_says_how_to_rejoin():
     with Cluster(3) as c:
         ctl = c.start().ctl()
@@ -99,6 +127,7 @@ def test_members_of_upstream_compare_with_ours(version):
         for i in range(5):
             ctl("put", "a", str(i))
         ctl("compaction", "4")
+        wait(lambda: V2(c[0]).key("PUT", "/k", value="v").status < 300 or version >= "3.6")
         for m, text in ((c[0], "compared the data of all members"), (c[1], "finished peer corruption check")):
             if c.wait_leader() is not m:
                 ctl = c.ctl(c.wait_leader())
@@ -175,6 +204,27 @@ def test_another_backup_of_the_same_revision_is_refused(tmp_path, flags):
         serve(c, c[:2], "k", "a")
         restore(c[2], right, *flags).spawn()
         serve(c, c.members, "k", "a")
+
+
+def backup_with_v2(path, value):
+    with Cluster(1) as c:
+        V2(c.start()[0]).set("/k", value)
+        c.ctl()("put", "k", "a")
+        c.ctl()("snapshot", "save", str(path))
+    return path
+
+
+@pytest.mark.slow
+def test_a_backup_that_differs_only_in_the_v2_api_is_refused(tmp_path):
+    right, wrong = backup_with_v2(tmp_path / "a.db", "a"), backup_with_v2(tmp_path / "b.db", "b")
+    with Cluster(3) as c:
+        for m in c[:2]:
+            restore(m, right).spawn()
+        c.wait_leader()
+        restore(c[2], wrong).spawn()
+        wait(lambda: not c[2].alive())
+        assert c[2].wait_exit() == 6 and "their keys of the v2 API differ" in c[2].log
+        serve(c, c[:2], "k", "a")
 
 
 @pytest.mark.slow

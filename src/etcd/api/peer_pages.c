@@ -8,6 +8,7 @@
 #include "etcd/peer/peers.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/position.h"
+#include "etcd/server/server_hash.h"
 #include "wire/json/json.h"
 
 #define ANSWER_MAX (4u * 1024 * 1024) /* bytes; a lease with very many keys is cut off there */
@@ -296,7 +297,7 @@ static void page_time_to_live(struct server *s, struct http_exchange *x, struct 
 
 /* --- hashes and positions, which members compare --- */
 
-static void on_hash(void *ctx, int code, const struct mvcc_hash *hash)
+static void on_hashes(void *ctx, int code, const struct mvcc_hash *hash, const struct v2_hash *v2)
 {
     struct waiting *w = ctx;
     struct waiting copy = *w;
@@ -307,11 +308,21 @@ static void on_hash(void *ctx, int code, const struct mvcc_hash *hash)
         say(copy.server, copy.x, 400, err_text(code));
         return;
     }
-    cleanup_free char *text = xasprintf(
-        "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32 ",\"compact_revision\":%" PRId64
-        ",\"hash_revision\":%" PRId64 "}",
-        mvcc_revision(server_mvcc(copy.server)), hash->hash, hash->compact_rev, hash->rev);
+    cleanup_free char *more = v2 ? xasprintf(",\"stead_v2\":{\"applied\":%" PRId64
+                                             ",\"index\":%" PRId64 ",\"hash\":%" PRIu32 "}",
+                                             (int64_t)v2->applied, (int64_t)v2->index, v2->hash)
+                                 : NULL;
+    cleanup_free char *text =
+        xasprintf("{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32
+                  ",\"compact_revision\":%" PRId64 ",\"hash_revision\":%" PRId64 "%s}",
+                  mvcc_revision(server_mvcc(copy.server)), hash->hash, hash->compact_rev, hash->rev,
+                  more ? more : "");
     answer(copy.server, copy.x, 200, "application/json", slice_str(text));
+}
+
+static void on_hash(void *ctx, int code, const struct mvcc_hash *hash)
+{
+    on_hashes(ctx, code, hash, NULL);
 }
 
 static bool other_cluster(const struct server *s, const struct http_exchange *x)
@@ -333,7 +344,9 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
         refuse(s, x, 400, "error unmarshalling request");
     } else {
         struct waiting *w = wait_for(s, x);
-        w->hashing = server_hash(s, json_get_i64(q, "revision", 0), on_hash, w);
+        int64_t rev = json_get_i64(q, "revision", 0);
+        w->hashing = json_get(q, "stead_v2") ? server_hash_with_v2(s, rev, on_hashes, w)
+                                             : server_hash(s, rev, on_hash, w);
     }
     arena_deinit(&a);
 }

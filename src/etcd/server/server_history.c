@@ -208,13 +208,14 @@ static void compare_hashes(struct history_check *c)
     if (c->question || c->hashing || c->server->stopping)
         return;
     enum v2_comparison v2 = v2_hash_compare(&c->ours_v2, &c->answer.v2);
-    if (v2 == V2_HASHES_DIFFERENT)
-        end_different(c, "their keys of the v2 API differ");
-    else if (!c->ours.rev || !c->answer.known || c->answer.compact_rev != c->ours.compact_rev)
-        end_without_evidence(c);
-    else if (c->answer.hash != c->ours.hash)
+    bool comparable =
+        c->ours.rev && c->answer.known && c->answer.compact_rev == c->ours.compact_rev;
+    bool v2_again = v2 == V2_HASHES_APART && (c->differences || c->pause_ns < V2_PAUSE_MAX_NS);
+    if (comparable && c->answer.hash != c->ours.hash)
         end_different(c, "their hashes of one revision differ");
-    else if (v2 == V2_HASHES_APART && (c->differences || c->pause_ns < V2_PAUSE_MAX_NS))
+    else if (v2 == V2_HASHES_DIFFERENT)
+        end_different(c, "their keys of the v2 API differ");
+    else if (!comparable || v2_again)
         end_without_evidence(c);
     else
         end_equal(c);

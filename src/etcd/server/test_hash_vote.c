@@ -58,7 +58,7 @@ static void trees_of_v2_are_compared_only_at_one_point(void **state)
         {{9, 5, 1}, {12, 6, 2}, V2_HASHES_APART},     {{9, 0, 0}, {12, 6, 2}, V2_HASHES_APART},
         {{9, 5, 1}, {12, 5, 2}, V2_HASHES_DIFFERENT}, {{9, 5, 1}, {9, 6, 1}, V2_HASHES_DIFFERENT},
         {{9, 6, 1}, {12, 5, 1}, V2_HASHES_DIFFERENT}, {{9, 5, 1}, {9, 0, 0}, V2_HASHES_DIFFERENT},
-        {{9, 5, 1}, {0}, V2_HASHES_MISSING},
+        {{9, 5, 1}, {0}, V2_HASHES_MISSING},          {{9, 5, 1}, {12, 7, 1}, V2_HASHES_SAME},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -75,7 +75,9 @@ enum v2_comparison v2_hash_compare(const struct v2_hash *a, const struct v2_hash
         return V2_HASHES_MISSING;
     if (have_indexes && (has_more_from_less(a, b) || has_more_from_less(b, a)))
         return V2_HASHES_DIFFERENT;
+    if (a->hash == b->hash)
+        return V2_HASHES_SAME;
     if (a->applied != b->applied && a->index != b->index)
         return V2_HASHES_APART;
-    return a->hash == b->hash ? V2_HASHES_SAME : V2_HASHES_DIFFERENT;
+    return V2_HASHES_DIFFERENT;
 }
