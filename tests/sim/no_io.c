@@ -15,6 +15,10 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
     abort();
 }
 
+void api_note_unread(struct grpc_call *c, const ProtobufCMessage *msg, int code)
+{
+}
+
 void api_answer(struct api_reading *x, const ProtobufCMessage *response)
 {
     abort();

@@ -60,6 +60,13 @@ void grpc_methods_stats(const struct grpc_methods *m,
         cb(ctx, &container_of(it, struct method_entry, node)->stats);
 }
 
+void grpc_methods_on_start(struct grpc_methods *m,
+                           void (*started)(void *ctx, const struct grpc_call *c), void *ctx)
+{
+    m->started = started;
+    m->started_ctx = ctx;
+}
+
 void grpc_methods_time(struct grpc_methods *m, uint64_t (*now_ns)(const void *app),
                        void (*ended)(void *ctx, const struct grpc_method *method, uint64_t took_ns),
                        void *ctx)

@@ -149,6 +149,9 @@ void grpc_methods_stats(const struct grpc_methods *m,
 void grpc_methods_time(struct grpc_methods *m, uint64_t (*now_ns)(const void *app),
                        void (*ended)(void *ctx, const struct grpc_method *method, uint64_t took_ns),
                        void *ctx);
+/* Tells of the start of each call from now on, once its metadata can be read. NULL ends that. */
+void grpc_methods_on_start(struct grpc_methods *m,
+                           void (*started)(void *ctx, const struct grpc_call *c), void *ctx);
 /* Bytes of messages, without framing and headers. */
 uint64_t grpc_methods_bytes_received(const struct grpc_methods *m);
 uint64_t grpc_methods_bytes_sent(const struct grpc_methods *m);

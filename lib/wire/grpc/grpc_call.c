@@ -437,6 +437,8 @@ static void check_condition(struct grpc_call *call)
 void call_open(struct grpc_call *call, const struct http_header *metadata, size_t n)
 {
     keep_metadata(call, metadata, n);
+    if (call->methods->started)
+        call->methods->started(call->methods->started_ctx, call);
     if (call->m->state_size) {
         call->state = arena_alloc(&call->arena, call->m->state_size);
         assert(call->state);

@@ -22,11 +22,13 @@ struct grpc_methods {
     struct list idle_calls; /* pool */
     size_t idle;
     size_t unary_open;
-    const struct grpc_condition *condition; /* NULL: none */
-    struct list insisting;                  /* streams */
-    grpc_gate *gate;                        /* NULL: none */
-    const struct grpc_witness *witness;     /* likewise */
-    struct arena scratch;                   /* the message a client-streaming call is being given */
+    const struct grpc_condition *condition;                /* NULL: none */
+    struct list insisting;                                 /* streams */
+    grpc_gate *gate;                                       /* NULL: none */
+    const struct grpc_witness *witness;                    /* likewise */
+    void (*started)(void *ctx, const struct grpc_call *c); /* likewise */
+    void *started_ctx;
+    struct arena scratch; /* the message a client-streaming call is being given */
     uint64_t bytes_received, bytes_sent;
     uint64_t (*now_ns)(const void *app); /* NULL: calls are not timed */
     void (*ended)(void *ctx, const struct grpc_method *method, uint64_t took_ns);

@@ -28,6 +28,12 @@ void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
         grpc_call_fail(c, r);
 }
 
+static void fail_read(struct grpc_call *c, const ProtobufCMessage *msg, int code)
+{
+    api_note_unread(c, msg, code);
+    grpc_call_fail(c, code);
+}
+
 static void on_current(struct read_wait *w, int code)
 {
     struct api_state *st = container_of(w, struct api_state, read);
@@ -37,7 +43,7 @@ static void on_current(struct read_wait *w, int code)
     if (code == 0 && st->msg && st->msg->descriptor == grpc_call_method(c)->request)
         code = access_check(c, st->msg);
     if (code < 0)
-        grpc_call_fail(c, code);
+        fail_read(c, st->msg, code);
     else
         st->answer(c, st->msg);
 }
@@ -48,11 +54,12 @@ void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializabl
     struct api_state *st = grpc_call_state(c);
 
     st->read.done = on_current;
+    st->read_began_ns = server_now_ns(grpc_call_app(c));
     int r = serializable ? 0 : server_read(grpc_call_app(c), &st->read);
     if (r == 0) {
         answer(c, msg);
     } else if (r < 0) {
-        grpc_call_fail(c, r);
+        fail_read(c, msg, r);
     } else {
         st->call = c;
         st->msg = msg;

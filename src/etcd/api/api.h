@@ -34,10 +34,14 @@ struct api_state {
     struct proposal *pending;
     struct read_wait read;
     struct long_read *long_read;
+    uint64_t read_began_ns; /* set by api_read */
     struct grpc_call *call; /* while it waits for read */
     const ProtobufCMessage *msg;
     void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg);
 };
+/* Records the duration of a Range or a read-only Txn that began with api_read and fails before it
+ * reads the store. Other calls are ignored, and msg may be NULL. */
+void api_note_unread(struct grpc_call *c, const ProtobufCMessage *msg, int code);
 /* Proposes msg in the caller's name, and answers: the response as it comes, or the error. */
 void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
                  const ProtobufCMessage *msg);

@@ -5,6 +5,7 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/server/conf.h"
 #include "etcd/server/server.h"
+#include "etcd/server/server_metrics.h"
 #include "wire/pb/pb.h"
 
 /* --- Status --- */
@@ -161,14 +162,17 @@ static void defragment(struct quiet_wait *w)
     struct err e = {0};
     uint64_t before = db_size(server_db(s));
 
+    uint64_t began_ns = server_now_ns(s);
     server_checkpoint_now(s);
     int r = db_compact_file(server_db(s), &e);
     server_reserve_space(s);
+    server_metrics(s)->defrags--;
     if (r < 0) {
         log_error("backend", "defragmentation failed", LOG_STR("error", e.msg));
         grpc_call_finish(c, err_grpc(r), e.msg);
         return;
     }
+    histogram_observe_ns(&server_metrics(s)->defrag, server_now_ns(s) - began_ns);
     log_info("backend", "finished defragmenting", LOG_U64("size-before", before),
              LOG_U64("size-after", db_size(server_db(s))));
     grpc_call_reply(c, &resp.base); /* without a header, as upstream */
@@ -180,6 +184,7 @@ static void maintenance_defragment(struct grpc_call *c, const ProtobufCMessage *
     struct defragment_state *st = grpc_call_state(c);
 
     *st = (struct defragment_state){.call = c, .wait.done = defragment};
+    server_metrics(grpc_call_app(c))->defrags++;
     server_when_quiet(grpc_call_app(c), &st->wait);
 }
 
@@ -187,6 +192,7 @@ static void defragment_cancel(struct grpc_call *c)
 {
     struct defragment_state *st = grpc_call_state(c);
 
+    server_metrics(grpc_call_app(c))->defrags--;
     list_del(&st->wait.link);
 }
 
@@ -198,6 +204,7 @@ struct hash_job {
     struct commit_wait wait;
     MDB_txn *view;
     uint32_t hash;
+    uint64_t took_ns;
 };
 struct hash_state {
     struct hash_job *job;   /* of Hash */
@@ -207,8 +214,11 @@ struct hash_state {
 static int hash_run(void *arg)
 {
     struct hash_job *j = arg;
+    uint64_t began_ns = server_now_ns(j->server);
+    int r = mvcc_hash_all(server_db(j->server), j->view, &j->hash);
 
-    return mvcc_hash_all(server_db(j->server), j->view, &j->hash);
+    j->took_ns = server_now_ns(j->server) - began_ns;
+    return r;
 }
 
 static void hash_after(void *arg, int result)
@@ -219,6 +229,8 @@ static void hash_after(void *arg, int result)
 
     if (j->view)
         server_view_end(j->server, j->view);
+    if (result == 0)
+        histogram_observe_ns(&server_metrics(j->server)->hash, j->took_ns);
     server_header(j->server, &header);
     out.header = &header;
     out.hash = j->hash;

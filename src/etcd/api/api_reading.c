@@ -3,11 +3,14 @@
 #include "etcd/api/api.h"
 
 #include "etcd/api/access.h"
+#include "etcd/apply/txn.h"
+#include "etcd/server/server_metrics.h"
 #include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 #include "wire/pb/pb.h"
 
-#define SLACK_MAX 4 /* an answer that nobody takes holds at most so many times its size */
+#define NOT_READ  UINT64_MAX /* as the time that the store was read */
+#define SLACK_MAX 4          /* an answer that nobody takes holds at most so many times its size */
 
 /* Has its own copy of the request: the call may end while the thread reads. */
 struct long_call {
@@ -17,6 +20,7 @@ struct long_call {
     int refusal;                   /* 0, or why the caller may not read the snapshot */
     api_reader *reader;
     size_t answer_bytes;
+    uint64_t took_ns; /* of the reader */
     const ProtobufCMessageDescriptor *kind;
     size_t request_bytes;
     uint8_t request[];
@@ -50,6 +54,29 @@ void api_answer(struct api_reading *x, const ProtobufCMessage *response)
         protobuf_c_message_pack(response, room);
 }
 
+static void note_read(struct grpc_call *c, const ProtobufCMessage *msg, int code, uint64_t store_ns,
+                      uint64_t now_ns)
+{
+    struct server_metrics *m = server_metrics(grpc_call_app(c));
+    const struct api_state *st = grpc_call_state(c);
+    bool is_range = msg->descriptor == &etcdserverpb__range_request__descriptor;
+
+    if (!is_range && (msg->descriptor != &etcdserverpb__txn_request__descriptor ||
+                      !txn_is_read_only((const void *)msg)))
+        return;
+    histogram_observe_ns(
+        &m->request[is_range ? REQUEST_KIND_RANGE : REQUEST_KIND_READ_ONLY_TXN][code >= 0],
+        now_ns - st->read_began_ns);
+    if (is_range && store_ns != NOT_READ)
+        histogram_observe_ns(&m->range[code >= 0], store_ns);
+}
+
+void api_note_unread(struct grpc_call *c, const ProtobufCMessage *msg, int code)
+{
+    if (msg && !grpc_call_method(c)->server_streaming)
+        note_read(c, msg, code, NOT_READ, server_now_ns(grpc_call_app(c)));
+}
+
 /* --- beside the loop --- */
 
 /* The snapshot is taken right after a yes, so these are the rights that go with it. */
@@ -73,7 +100,9 @@ static int run(struct long_read *r)
         return l->refusal;
     arena_init(&a, API_READ_ARENA_BYTES);
     const ProtobufCMessage *msg = pb_unpack(l->kind, &a, slice_of(l->request, l->request_bytes));
+    uint64_t began_ns = server_now_ns(r->server);
     int code = msg ? l->reader(&x, msg) : ERR_LIMIT;
+    l->took_ns = server_now_ns(r->server) - began_ns;
     arena_deinit(&a);
     return code;
 }
@@ -84,6 +113,7 @@ static void done(struct long_read *r, int code)
     struct api_state *st = grpc_call_state(l->call);
 
     st->long_read = NULL;
+    note_read(l->call, l->asked, code, l->took_ns, server_now_ns(r->server));
     if (code < 0)
         api_fail_read(l->call, code);
     else if (r->answer.n == 0)
@@ -107,6 +137,7 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *req
                                      .user = access_who(c).name},
                             .call = c,
                             .asked = request,
+                            .took_ns = NOT_READ,
                             .reader = reader,
                             .kind = msg->descriptor};
     l->request_bytes = protobuf_c_message_pack(msg, l->request);
@@ -114,6 +145,7 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *req
     int r = server_read_long(grpc_call_app(c), &l->read);
     if (r < 0) { /* the status that upstream's clients have for this text; as JSON, 429 */
         st->long_read = NULL;
+        api_note_unread(c, request, r);
         grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED, err_text(r));
     }
 }
@@ -131,9 +163,13 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
 
     server_header(s, &x.header);
     mvcc_allow(x.store, API_LOOP_STEPS);
+    uint64_t began_ns = server_now_ns(s);
     int r = reader(&x, msg);
+    uint64_t now_ns = server_now_ns(s);
     mvcc_allow_all(x.store, r != -EWOULDBLOCK);
     arena_reset(x.arena);
+    if (r != -EWOULDBLOCK && x.call)
+        note_read(c, request, r, now_ns - began_ns, now_ns);
     if (r == -EWOULDBLOCK)
         read_beside(&x, request, msg, reader);
     else if (r < 0)

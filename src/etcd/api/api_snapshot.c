@@ -26,6 +26,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/store/db_root.h"
 #include "etcd/server/server.h"
+#include "etcd/server/server_metrics.h"
 #include "etcd/snapshot/backup.h"
 #include "etcd/snapshot/snapshot.h"
 #include "increment.pb-c.h"
@@ -226,6 +227,9 @@ static void finish(struct snapshot *sn, int r)
         EVP_DigestFinal_ex(sn->sum, sum, NULL);
         r = send_blob(sn, sum, sizeof sum, 0);
     }
+    if (r == 0)
+        histogram_observe_ns(&server_metrics(sn->server)->snapshot,
+                             server_now_ns(sn->server) - sn->began_ns);
     if (r == 0)
         log_info("snapshot", "sent database snapshot to client", LOG_U64("total-bytes", sn->size),
                  LOG_U64("took-ms", (server_now_ns(sn->server) - sn->began_ns) / NS_PER_MS));

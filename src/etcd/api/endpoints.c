@@ -1,5 +1,7 @@
 #include "etcd/api/endpoints.h"
 
+#include "base/metrics.h"
+#include "etcd/api/debug_vars.h"
 #include "etcd/apply/alarm.h"
 #include "etcd/server/conf.h"
 #include "etcd/api/metrics_export.h"
@@ -10,13 +12,23 @@
 
 #define PAGE_MAX (1024u * 1024) /* bytes of an answer; /metrics takes about 150 KiB */
 
+#define CHECKS 4
+
+/* The results of one check of /livez or /readyz. */
+struct check_results {
+    uint64_t counts[2]; /* failures, and successes */
+    bool passed;        /* the last time */
+};
+
 struct endpoints {
     struct server *server;
     struct grpc_methods *methods;
-    struct gateway *gateway;    /* NULL: turned off */
-    struct v2_api *v2;          /* likewise */
-    struct method_times *times; /* NULL but with --metrics=extensive */
-    uint64_t health[2];         /* answers that were good, and bad */
+    struct gateway *gateway;                 /* NULL: turned off */
+    struct v2_api *v2;                       /* likewise */
+    struct method_times *times;              /* NULL but with --metrics=extensive */
+    uint64_t health[2];                      /* answers that were good, and bad */
+    struct client_versions *clients;         /* NULL without methods */
+    struct check_results results[2][CHECKS]; /* of /readyz, and of /livez */
 };
 
 struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
@@ -25,6 +37,7 @@ struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
 
     x->server = s;
     x->methods = methods;
+    x->clients = methods ? client_versions_new(methods) : NULL;
     if (methods && server_conf(s)->metrics == ETCD_METRICS_EXTENSIVE)
         x->times = method_times_new(methods);
     if (methods && server_conf(s)->grpc_gateway)
@@ -50,6 +63,7 @@ void endpoints_free(struct endpoints *x)
     gateway_free(x->gateway);
     v2_api_free(x->v2);
     method_times_free(x->times);
+    client_versions_free(x->clients);
     free(x);
 }
 
@@ -116,7 +130,7 @@ struct check {
     const char *(*run)(const struct asking *a);
     bool live; /* part of /livez too */
 };
-static const struct check checks[] = {
+static const struct check checks[CHECKS] = {
     {"data_corruption", check_data_corruption, false},
     {"serializable_read", check_serializable_read, true},
     {"linearizable_read", check_linearizable_read, false},
@@ -300,6 +314,8 @@ static void reply_checks(const struct asking *a, const char *page, bool live)
         if (query_has(a->x->req->query, "exclude", c->name))
             continue;
         const char *why = c->run(a);
+        a->ep->results[live][i].passed = !why;
+        a->ep->results[live][i].counts[!why]++;
         failed |= why != NULL;
         if (why)
             buf_printf(&lines, "[-]%s failed: %s\n", c->name, why);
@@ -338,6 +354,39 @@ static void page_readyz(const struct asking *a)
         answer_readyz(a);
 }
 
+/* A check appears once it has run. totals: the counters, else the last results. */
+static void render_checks(const struct endpoints *ep, bool totals, struct buf *out)
+{
+    bool first = true;
+
+    for (size_t i = 0; i < 2 * (size_t)CHECKS; i++) {
+        const struct check_results *r = &ep->results[i / CHECKS][i % CHECKS];
+        struct metric_label name = {"name", checks[i % CHECKS].name},
+                            type = {"type", i < CHECKS ? "readyz" : "livez"};
+        const struct metric rows[] = {{"etcd_server_healthcheck",
+                                       "1 if the check passed when it last ran.",
+                                       METRIC_GAUGE,
+                                       METRIC_BOOL(&r->passed),
+                                       {name, type}},
+                                      {"etcd_server_healthchecks_total",
+                                       "Runs of the check.",
+                                       METRIC_COUNTER,
+                                       METRIC_U64(&r->counts[0]),
+                                       {name, {"status", "error"}, type}},
+                                      {"etcd_server_healthchecks_total",
+                                       "Runs of the check.",
+                                       METRIC_COUNTER,
+                                       METRIC_U64(&r->counts[1]),
+                                       {name, {"status", "success"}, type}}};
+        if (r->counts[0] + r->counts[1] == 0)
+            continue;
+        metrics_render_more(&rows[totals], first, out);
+        if (totals)
+            metrics_render_more(&rows[2], false, out);
+        first = false;
+    }
+}
+
 static void page_metrics(const struct asking *a)
 {
     struct endpoints *ep = a->ep;
@@ -345,6 +394,10 @@ static void page_metrics(const struct asking *a)
 
     buf_init(&out, PAGE_MAX);
     metrics_export(ep->server, ep->methods, ep->times, ep->health, &out);
+    render_checks(ep, false, &out);
+    render_checks(ep, true, &out);
+    if (ep->clients)
+        client_versions_metrics(ep->clients, &out);
     reply(ep, a->x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
     buf_deinit(&out);
 }
@@ -411,6 +464,18 @@ static void call_api(struct endpoints *ep, struct http_exchange *x, struct slice
         v2_api_handle(ep->v2, x, h, n);
 }
 
+static void page_debug_vars(const struct endpoints *ep, struct http_exchange *x)
+{
+    cleanup_buf struct buf out = {.max = PAGE_MAX};
+
+    if (refuse_other_methods(ep, x))
+        return;
+    if (debug_vars(ep->server, &out) < 0)
+        reply_text(ep, x, 500, "the page is too large\n");
+    else
+        reply(ep, x, 200, "application/json; charset=utf-8", buf_slice(&out));
+}
+
 void endpoints_handle(void *ctx, struct http_exchange *x)
 {
     struct endpoints *ep = ctx;
@@ -422,6 +487,8 @@ void endpoints_handle(void *ctx, struct http_exchange *x)
                    "this server is not to be asked by that host name: see --host-whitelist\n");
     else if (is_api && !slice_eq_str(x->req->method, "OPTIONS"))
         call_api(ep, x, route);
+    else if (slice_eq_str(x->req->path, "/debug/vars") && !slice_eq_str(x->req->method, "OPTIONS"))
+        page_debug_vars(ep, x);
     else
         endpoints_handle_metrics(ep, x);
 }

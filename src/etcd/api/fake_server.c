@@ -409,6 +409,10 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
         grpc_call_fail(c, r);
 }
 
+void api_note_unread(struct grpc_call *c, const ProtobufCMessage *msg, int code)
+{
+}
+
 void api_answer(struct api_reading *x, const ProtobufCMessage *response)
 {
     grpc_call_reply(x->call, response);

@@ -7,6 +7,7 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/server/conf.h"
 #include "base/metrics.h"
+#include "etcd/api/metrics_activity.h"
 #include "etcd/api/metrics_methods.h"
 #include "etcd/server/server.h"
 
@@ -17,25 +18,26 @@ struct values {
     struct watch_hub_stats watch;
     struct raft_status raft;
     bool has_leader, is_leader, is_learner;
-    uint64_t quota, db_size, db_in_use, rss_bytes, open_fds, fd_limit;
+    uint64_t quota, db_size, db_in_use, rss_bytes, virtual_bytes, virtual_max, open_fds, fd_limit;
     uint64_t health_successes, health_failures, received, sent, leases, auth_revision;
     int64_t revision, compact_revision;
     double cpu_seconds, start_seconds;
     char server_id[24], cluster_version[16];
 };
 
-/* Resident pages: the second field of /proc/self/statm. */
-static uint64_t read_rss(void)
+/* The first two fields of /proc/self/statm. */
+static void read_memory(struct values *v)
 {
-    unsigned long long total = 0, resident = 0;
+    unsigned long long total, resident;
     FILE *f = fopen("/proc/self/statm", "re");
 
     if (!f)
-        return 0;
-    if (fscanf(f, "%llu %llu", &total, &resident) != 2)
-        resident = 0;
+        return;
+    if (fscanf(f, "%llu %llu", &total, &resident) == 2) {
+        v->virtual_bytes = total * (uint64_t)sysconf(_SC_PAGESIZE);
+        v->rss_bytes = resident * (uint64_t)sysconf(_SC_PAGESIZE);
+    }
     fclose(f);
-    return resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
 static uint64_t count_fds(void)
@@ -61,7 +63,7 @@ static double cpu_seconds(void)
 
 static void take_values(struct server *s, const struct grpc_methods *methods, struct values *v)
 {
-    struct rlimit fds = {0};
+    struct rlimit fds = {0}, memory = {0};
 
     server_stats(s, &v->server);
     mvcc_stats(server_mvcc(s), &v->mvcc);
@@ -78,7 +80,9 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     v->compact_revision = mvcc_compact_revision(server_mvcc(s));
     v->leases = lease_count(server_leases(s));
     v->auth_revision = auth_revision(server_auth(s));
-    v->rss_bytes = read_rss();
+    read_memory(v);
+    getrlimit(RLIMIT_AS, &memory);
+    v->virtual_max = (uint64_t)memory.rlim_cur;
     v->open_fds = count_fds();
     getrlimit(RLIMIT_NOFILE, &fds);
     v->fd_limit = (uint64_t)fds.rlim_cur;
@@ -97,9 +101,8 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
 #define COUNT(name, help, field) {(name), (help), METRIC_COUNTER, METRIC_U64(&v->field)}
 #define GAUGE(name, help, field) {(name), (help), METRIC_GAUGE, METRIC_U64(&v->field)}
 #define FLAG(name, help, field)  {(name), (help), METRIC_GAUGE, METRIC_BOOL(&v->field)}
-#define HIST(name, help, h)      {(name), (help), METRIC_HISTOGRAM, METRIC_HIST(h)}
 
-static int render_member(struct server *s, const struct values *v, struct buf *out)
+static int render_member(const struct values *v, struct buf *out)
 {
     const struct metric rows[] = {
         FLAG("etcd_server_has_leader", "Whether or not a leader exists.", has_leader),
@@ -138,17 +141,66 @@ static int render_member(struct server *s, const struct values *v, struct buf *o
          METRIC_LABELS({"cluster_version", v->cluster_version})},
         {"stead_version", "Which stead this is.", METRIC_GAUGE, METRIC_ONE,
          METRIC_LABELS({"version", STEAD_VERSION})},
-        HIST("etcd_disk_wal_fsync_duration_seconds",
-             "The latency distributions of fsync called by WAL.", server_fsync_histogram(s)),
         GAUGE("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.",
               server.wal_bytes),
-        HIST("etcd_disk_backend_commit_duration_seconds",
-             "The latency distributions of commit called by backend.", server_commit_histogram(s)),
-        HIST("etcd_server_apply_duration_seconds", "The latency distributions of applying a batch.",
-             server_apply_histogram(s)),
     };
 
     return metrics_render(rows, ARRAY_LEN(rows), out);
+}
+
+static void render_alarm(struct alarm a, bool stands, bool first, struct buf *out)
+{
+    const ProtobufCEnumValue *type =
+        protobuf_c_enum_descriptor_get_value(&etcdserverpb__alarm_type__descriptor, (int)a.type);
+    char id[24];
+
+    snprintf(id, sizeof id, "%" PRIx64, a.member_id);
+    const struct metric row = {
+        "etcd_debugging_server_alarms", "1 while the alarm stands for that member.", METRIC_GAUGE,
+        METRIC_BOOL(&stands),
+        METRIC_LABELS({"alarm_type", type ? type->name : "unknown"}, {"server_id", id})};
+    metrics_render_more(&row, first, out);
+}
+
+/* All alarms that stand, and a 0 for this member's own that do not. */
+static void render_alarms(struct server *s, struct buf *out)
+{
+    static const Etcdserverpb__AlarmType types[] = {ETCDSERVERPB__ALARM_TYPE__NOSPACE,
+                                                    ETCDSERVERPB__ALARM_TYPE__CORRUPT};
+    struct alarm_set others = *server_alarms(s);
+
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        struct alarm own = {server_member_id(s), types[i]};
+        render_alarm(own, alarm_clear(&others, own.member_id, own.type), i == 0, out);
+    }
+    for (size_t i = 0; i < others.n; i++)
+        render_alarm(others.list[i], true, false, out);
+}
+
+static void render_known_peers(const struct server *s, const struct values *v, struct buf *out)
+{
+    const struct cluster *c = server_cluster(s);
+    char id[24];
+    const struct metric row = {"etcd_network_known_peers", "1 for each member of the cluster.",
+                               METRIC_GAUGE, METRIC_ONE,
+                               METRIC_LABELS({"Local", v->server_id}, {"Remote", id})};
+
+    for (size_t i = 0; i < c->n; i++) {
+        snprintf(id, sizeof id, "%" PRIx64, c->members[i].id);
+        metrics_render_more(&row, i == 0, out);
+    }
+}
+
+static void render_gates(const struct etcd_conf *conf, struct buf *out)
+{
+    struct etcd_gate gate;
+
+    for (size_t i = 0; etcd_gate_at(conf, i, &gate); i++) {
+        const struct metric row = {"etcd_server_feature_enabled", "Whether a feature gate is on.",
+                                   METRIC_GAUGE, METRIC_BOOL(&gate.on),
+                                   METRIC_LABELS({"name", gate.name}, {"stage", gate.stage})};
+        metrics_render_more(&row, i == 0, out);
+    }
 }
 
 static int render_changes(const struct values *v, struct buf *out)
@@ -194,6 +246,8 @@ static int render_store(const struct values *v, struct buf *out)
               server.access_lines_lost),
         COUNT("stead_long_writes_total", "Writes that ran in another thread for their size.",
               server.long_writes),
+        GAUGE("etcd_debugging_mvcc_total_put_size_in_bytes",
+              "Bytes of the keys and values put since the start.", mvcc.put_bytes),
         GAUGE("etcd_debugging_mvcc_keys_total", "Total number of keys.", mvcc.keys),
         {"etcd_debugging_mvcc_current_revision", "The current revision of store.", METRIC_GAUGE,
          METRIC_I64(&v->revision)},
@@ -235,6 +289,9 @@ static int render_process(const struct values *v, struct buf *out)
         GAUGE("process_open_fds", "Number of open file descriptors.", open_fds),
         GAUGE("process_max_fds", "Maximum number of open file descriptors.", fd_limit),
         GAUGE("process_resident_memory_bytes", "Resident memory size in bytes.", rss_bytes),
+        GAUGE("process_virtual_memory_bytes",
+              "Size of the address space, which includes the mapped store.", virtual_bytes),
+        GAUGE("process_virtual_memory_max_bytes", "The limit of the address space.", virtual_max),
         {"process_cpu_seconds_total", "Total user and system CPU time spent in seconds.",
          METRIC_COUNTER, METRIC_F64(&v->cpu_seconds)},
         {"process_start_time_seconds", "Start time of the process since unix epoch in seconds.",
@@ -250,7 +307,11 @@ void metrics_export(struct server *s, const struct grpc_methods *methods,
     struct values v = {.health_successes = health[0], .health_failures = health[1]};
 
     take_values(s, methods, &v);
-    render_member(s, &v, out);
+    render_member(&v, out);
+    render_alarms(s, out);
+    render_known_peers(s, &v, out);
+    render_gates(server_conf(s), out);
+    metrics_activity(s, out);
     render_changes(&v, out);
     render_store(&v, out);
     render_process(&v, out);

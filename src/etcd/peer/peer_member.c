@@ -39,6 +39,8 @@ static struct member *member_new(struct peers *p, uint64_t id)
     peer_id_text(id, m->id_text);
     list_init(&m->posts);
     histogram_init(&m->counts.trips, &peer_trip_bounds);
+    histogram_init(&m->counts.sending, &peer_snapshot_bounds);
+    histogram_init(&m->counts.receiving, &peer_snapshot_bounds);
     for (enum frames_kind kind = FRAMES_MESSAGE; kind <= FRAMES_MSGAPP; kind++) {
         m->in[kind] = (struct stream_in){.member = m, .kind = kind};
         m->out[kind] = (struct stream_out){.member = m};

@@ -36,6 +36,7 @@ struct snap_in {
     uint64_t drop_ns;        /* when it has waited long enough; 0: its request still lives */
     struct http_exchange *x; /* to be answered once the file is durable; NULL: gone */
     bool saving;             /* on another thread */
+    uint64_t began_ns, sync_ns;
     uv_work_t work;
     int result;
 };
@@ -167,6 +168,7 @@ static struct snap_in *snap_new(struct peers *p, uint64_t sum, struct snap_in *p
     s->sink = (struct http_sink){.max = BODY_MAX, .take = take, .free = on_free};
     s->peers = p;
     s->sum = sum;
+    s->began_ns = part ? part->began_ns : peers_now_ns(p);
     if (part) {
         s->path = take_ptr(&part->path);
         s->fd = take_fd(&part->fd);
@@ -241,10 +243,30 @@ static void save(uv_work_t *work)
     s->result = s->sum ? peers_snapshot_sum(s->fd, &sum) : 0;
     if (s->result == 0 && sum != s->sum)
         s->result = ERR_DATA_DAMAGED;
+    uint64_t began_ns = uv_hrtime();
     if (s->result == 0 && (fsync(s->fd) < 0 || rename(s->path, s->final) < 0))
         s->result = -errno;
     if (s->result == 0)
         s->result = file_sync_dir(AT_FDCWD, s->peers->snap_dir);
+    s->sync_ns = uv_hrtime() - began_ns;
+}
+
+static void count_saved(struct peers *p, const struct snap_in *s)
+{
+    struct member *m = peers_find(p, s->m.from);
+    uint64_t took_ns = peers_now_ns(p) - s->began_ns;
+
+    if (s->result < 0) {
+        if (m)
+            m->counts.snapshots_in_lost++;
+        return;
+    }
+    histogram_observe_ns(&p->saving, took_ns);
+    histogram_observe_ns(&p->syncing, s->sync_ns);
+    if (!m)
+        return;
+    m->counts.snapshots_in++;
+    histogram_observe_ns(&m->counts.receiving, took_ns);
 }
 
 static void on_saved(uv_work_t *work, int status)
@@ -252,6 +274,7 @@ static void on_saved(uv_work_t *work, int status)
     struct snap_in *s = container_of(work, struct snap_in, work);
     struct peers *p = s->peers;
 
+    count_saved(p, s);
     if (s->result == 0) {
         free(take_ptr(&s->path)); /* it has no such name any more */
         if (s->x && !p->stopping)

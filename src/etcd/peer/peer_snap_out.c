@@ -16,7 +16,7 @@ struct snap_out {
     struct http_call *call; /* NULL: broken off */
     bool asking;            /* how much has arrived */
     uint64_t give_up_ns;    /* 0: it has got further since the last break */
-    uint64_t id;
+    uint64_t id, began_ns;
     struct buf message; /* empty: it could not be encoded */
     int fd;
     uint64_t bytes, sum, offset;
@@ -98,10 +98,12 @@ static void end(struct snap_out *s, int status, const char *why)
         log_warn(COMPONENT, "failed to send database snapshot", LOG_HEX("remote-peer-id", id),
                  LOG_STR("error", status ? no : why));
     struct member *m = peers_find(p, id);
-    if (m && status == 204)
+    if (m && status == 204) {
         m->counts.snapshots++;
-    else if (m)
+        histogram_observe_ns(&m->counts.sending, peers_now_ns(p) - s->began_ns);
+    } else if (m) {
         m->counts.snapshots_lost++;
+    }
     snap_free(s);
     p->conf.snapshot_sent(p->conf.ctx, id, status == 204);
 }
@@ -176,6 +178,7 @@ void peers_send_snapshot(struct peers *p, const struct raft_message *m, struct s
     struct snap_out *s = xmalloc(sizeof *s);
 
     *s = (struct snap_out){.peers = p, .id = m->to, .fd = fd, .bytes = bytes, .sum = sum};
+    s->began_ns = peers_now_ns(p);
     buf_init(&s->message, v2.n + 64u * 1024);
     if (encode(m, v2, &s->message) < 0)
         buf_clear(&s->message);
@@ -204,6 +207,15 @@ static void on_part(void *ctx, int status, struct slice body)
     }
     s->offset = arrived;
     post(s);
+}
+
+uint64_t peer_snapshots_sending(const struct peers *p, uint64_t id)
+{
+    uint64_t n = 0;
+
+    list_for_each (it, &p->sending)
+        n += container_of(it, struct snap_out, node)->id == id;
+    return n;
 }
 
 void peer_snapshots_out_tick(struct peers *p, uint64_t now_ns)

@@ -164,6 +164,8 @@ int peers_new(const struct peers_conf *conf, struct peers **ret, struct err *e)
     list_init(&p->questions);
     list_init(&p->snapshots);
     list_init(&p->sending);
+    histogram_init(&p->saving, &peer_snapshot_bounds);
+    histogram_init(&p->syncing, &histogram_disk);
     arena_init(&p->arena, ARENA_MAX);
     p->client = http_client_new(&client);
     uv_timer_init(conf->loop, &p->tick);

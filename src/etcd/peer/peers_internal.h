@@ -61,13 +61,14 @@ struct stream_out {
 /* Of a member, since we know it. */
 struct peer_counts {
     bool active;
-    uint64_t disconnected, sent, received; /* the last two in bytes, without snapshots */
-    uint64_t lost, unread;                 /* messages, and streams that broke off */
-    uint64_t snapshots, snapshots_lost;    /* that went there */
-    struct histogram trips;
-    struct peer_traffic traffic; /* but for lost */
+    uint64_t disconnected, sent, received;      /* the last two in bytes, without snapshots */
+    uint64_t lost, unread;                      /* messages, and streams that broke off */
+    uint64_t snapshots, snapshots_lost;         /* that went there */
+    uint64_t snapshots_in, snapshots_in_lost;   /* that arrived whole, and could not be saved */
+    struct histogram trips, sending, receiving; /* the last two of snapshots */
+    struct peer_traffic traffic;                /* but for lost */
 };
-extern const struct histogram_bounds peer_trip_bounds;
+extern const struct histogram_bounds peer_trip_bounds, peer_snapshot_bounds;
 
 /* A member of the cluster, or somebody who told us his URLs and is answered by POST only. */
 struct member {
@@ -100,9 +101,10 @@ struct peers {
     struct list members; /* joined or not */
     struct list gone;
     struct list questions;
-    struct list snapshots; /* being received */
-    struct list sending;   /* snapshots too */
-    struct arena arena;    /* of a single message */
+    struct list snapshots;            /* being received */
+    struct list sending;              /* snapshots too */
+    struct arena arena;               /* of a single message */
+    struct histogram saving, syncing; /* of received snapshots */
     uv_timer_t tick, soon;
     size_t nhandles;
     bool stopping;
@@ -175,6 +177,7 @@ void peer_probe_tick(struct member *m, uint64_t now_ns);
 #define SNAPSHOT_RESUME_NS (60 * NS_PER_S)
 void peer_snapshot_part_page(struct peers *p, struct http_exchange *x);
 void peer_snapshots_in_tick(struct peers *p, uint64_t now_ns);
+uint64_t peer_snapshots_sending(const struct peers *p, uint64_t id); /* to that member, now */
 void peer_snapshots_out_tick(struct peers *p, uint64_t now_ns);
 void peer_snapshot_page(struct peers *p, struct http_exchange *x);
 void peer_snapshots_clean(const struct peers *p);

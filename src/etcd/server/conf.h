@@ -101,6 +101,12 @@ bool etcd_conf_names_itself(const struct etcd_conf *c);
 void etcd_conf_set_gates(struct etcd_conf *c);
 /* Why one of them ("NAME=true") does not hold here; NULL: it does. */
 const char *etcd_gate_unmet(const char *gate);
+/* The feature gates as they hold here, counted from 0. Returns false behind the last one. */
+struct etcd_gate {
+    const char *name, *stage;
+    bool on;
+};
+bool etcd_gate_at(const struct etcd_conf *c, size_t i, struct etcd_gate *ret);
 
 /* A client or peer URL taken apart. */
 struct etcd_url {

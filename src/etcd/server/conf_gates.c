@@ -9,11 +9,12 @@
 static const struct {
     const char *name;
     bool on;
+    bool beta; /* upstream's stage; else it is alpha */
 } fixed[] = {
-    {"FastLeaseKeepAlive", true},       {"PriorityRequest", false},
+    {"FastLeaseKeepAlive", true, true}, {"PriorityRequest", false},
     {"InitialCorruptCheck", true},      {"LeaseCheckpoint", true},
     {"LeaseCheckpointPersist", true},   {"SetMemberLocalAddr", false},
-    {"StopGRPCServiceOnDefrag", false}, {"TxnModeWriteWithSharedBuffer", true},
+    {"StopGRPCServiceOnDefrag", false}, {"TxnModeWriteWithSharedBuffer", true, true},
 };
 
 /* The words of Go's ParseBool. 1, 0, or -1: neither. */
@@ -60,4 +61,13 @@ const char *etcd_gate_unmet(const char *gate)
         if (slice_eq_str(name, fixed[i].name))
             return fixed[i].on == on ? NULL : on ? "it is always off" : "it is always on";
     return slice_eq_str(name, SETTABLE) ? NULL : "it is unknown";
+}
+
+bool etcd_gate_at(const struct etcd_conf *c, size_t i, struct etcd_gate *ret)
+{
+    if (i < ARRAY_LEN(fixed))
+        *ret = (struct etcd_gate){fixed[i].name, fixed[i].beta ? "BETA" : "ALPHA", fixed[i].on};
+    else
+        *ret = (struct etcd_gate){SETTABLE, "ALPHA", c->compact_check};
+    return i <= ARRAY_LEN(fixed);
 }

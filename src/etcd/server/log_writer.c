@@ -16,8 +16,11 @@ static void write_job(struct log_writer *w, struct log_job *job)
     const struct clock *clock = &w->machine->clock;
     uint64_t begin = clock_mono_ns(clock);
 
+    wal_set_clock(w->wal, clock);
     job->result = wal_write(w->wal, job->frame, job->last_index, &job->err);
-    job->duration_ns = clock_mono_ns(clock) - begin;
+    uint64_t end = clock_mono_ns(clock);
+    job->duration_ns = end - begin;
+    job->sync_ns = end - MAX(begin, wal_written_ns(w->wal));
     if (job->result == 0 && job->release_index)
         job->result = wal_release(w->wal, job->release_index, &job->err);
 }

@@ -20,7 +20,7 @@ struct log_job {
     uint64_t last_index;
     uint64_t release_index; /* > 0: afterwards, drop segments at or below it */
     int result;
-    uint64_t duration_ns;
+    uint64_t duration_ns, sync_ns; /* of the whole write, and of its sync */
     struct err err;
 };
 

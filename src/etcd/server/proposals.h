@@ -22,7 +22,8 @@ struct proposal {
     void (*done)(void *ctx, int code, const ProtobufCMessage *response); /* or NULL */
     void *ctx;
     struct cost cost;
-    bool abandoned; /* who asked has gone */
+    int request_case; /* of its RaftRequest; 0: it is a change of members or of the v2 API */
+    bool abandoned;   /* who asked has gone */
 };
 
 struct proposals {

@@ -15,13 +15,6 @@ _Noreturn void server_die(const char *what, const char *detail)
 
 /* --- life --- */
 
-static void init_histograms(struct server *s)
-{
-    histogram_init(&s->fsync_seconds, &histogram_disk);
-    histogram_init(&s->commit_seconds, &histogram_disk);
-    histogram_init(&s->apply_seconds, &histogram_apply);
-}
-
 static struct server *new_server(const struct etcd_conf *conf, struct machine *m,
                                  struct tls_context *peer_tls)
 {
@@ -49,7 +42,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     server_long_init(s);
     server_propose_init(s);
     server_auth_init(s);
-    init_histograms(s);
+    server_metrics_init(&s->metrics);
     return s;
 }
 
@@ -286,17 +279,9 @@ uint64_t server_member_id(const struct server *s)
     return s->member_id;
 }
 
-const struct histogram *server_fsync_histogram(const struct server *s)
+struct server_metrics *server_metrics(struct server *s)
 {
-    return &s->fsync_seconds;
-}
-const struct histogram *server_commit_histogram(const struct server *s)
-{
-    return &s->commit_seconds;
-}
-const struct histogram *server_apply_histogram(const struct server *s)
-{
-    return &s->apply_seconds;
+    return &s->metrics;
 }
 double server_start_seconds(const struct server *s)
 {

@@ -260,10 +260,6 @@ struct server_stats {
     bool applying_snapshot;
 };
 void server_stats(const struct server *s, struct server_stats *ret);
-struct histogram;
-const struct histogram *server_fsync_histogram(const struct server *s);
-const struct histogram *server_commit_histogram(const struct server *s);
-const struct histogram *server_apply_histogram(const struct server *s);
 double server_start_seconds(const struct server *s); /* since 1970 */
 
 const struct cluster *server_cluster(const struct server *s);

@@ -10,7 +10,7 @@ static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *re
     struct proposal *p = id ? proposals_find(&s->proposals, id) : NULL;
 
     if (p)
-        proposals_end(&s->proposals, p, code, code < 0 ? NULL : resp);
+        server_end_proposal(s, p, code, code < 0 ? NULL : resp);
 }
 
 static void note_effects(struct server *s, const struct apply_ctx *x,
@@ -68,7 +68,15 @@ struct apply_ctx server_apply_ctx(struct server *s, struct arena *arena)
 static void tell(struct server *s, const struct raft_entry *e, const struct apply_ctx *x,
                  const Steadpb__RaftRequest *req, int code, ProtobufCMessage *resp)
 {
-    note_duration(s, e->index, server_now_ns(s) - x->now_ns);
+    uint64_t took_ns = server_now_ns(s) - x->now_ns;
+    int kind = request_kind_of((int)req->request_case);
+
+    note_duration(s, e->index, took_ns);
+    if (kind >= 0)
+        histogram_observe_ns(&s->metrics.apply[kind][code == 0], took_ns);
+    if (code == 0 && req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT)
+        histogram_observe(&s->metrics.lease_ttl,
+                          (double)((const Etcdserverpb__LeaseGrantResponse *)resp)->ttl);
     if (code == 0) {
         int64_t revision = apply_header(resp)->revision;
         server_header(s, apply_header(resp));
@@ -195,7 +203,6 @@ void server_note_applied(struct server *s, const struct raft_entry *e)
 size_t server_apply_some(struct server *s, const struct raft_entry *entries, size_t n,
                          bool also_large)
 {
-    uint64_t begin = server_now_ns(s);
     size_t done = 0;
 
     /* A change of members waits for no disk: the core is to know it before it goes on. */
@@ -204,7 +211,6 @@ size_t server_apply_some(struct server *s, const struct raft_entry *entries, siz
         done++;
     watch_hub_flush_little(s->watches);
     server_feed_maybe(s);
-    histogram_observe_ns(&s->apply_seconds, (server_now_ns(s) - begin));
     return done;
 }
 

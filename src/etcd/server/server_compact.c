@@ -100,6 +100,21 @@ static int remove_batch(struct server *s, uint64_t now_ns)
     return r;
 }
 
+static void note_step(struct server *s, uint64_t began_ns, bool was_last)
+{
+    struct server_metrics *m = &s->metrics;
+    uint64_t now_ns = server_now_ns(s);
+
+    histogram_observe(&m->compaction_pause_ms, (double)(now_ns - began_ns) / NS_PER_MS);
+    if (!m->compaction_began_ns)
+        m->compaction_began_ns = began_ns;
+    if (!was_last)
+        return;
+    histogram_observe(&m->compaction_ms, (double)(now_ns - m->compaction_began_ns) / NS_PER_MS);
+    m->compaction_began_ns = 0;
+    m->compaction_ended_s = clock_wall_ns(&s->clock) / NS_PER_S;
+}
+
 /* True when there is more to do. */
 static bool step(struct server *s, uint64_t now_ns)
 {
@@ -114,6 +129,7 @@ static bool step(struct server *s, uint64_t now_ns)
     if (r < 0)
         server_die_of_store(s, r);
     server_checkpoint_maybe(s, now_ns);
+    note_step(s, now_ns, r == 0);
     if (r == 0)
         log_info("mvcc", "finished scheduled compaction",
                  LOG_I64("compact-revision", mvcc_compact_revision(s->mvcc)));

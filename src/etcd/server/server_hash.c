@@ -11,6 +11,7 @@ struct hash_ask {
     MDB_txn *view; /* NULL: there is nothing to read */
     bool reads_keys, reads_v2;
     int code;
+    uint64_t took_ns; /* to hash the keys */
     struct mvcc_hash hash;
     struct v2_hash v2;
     hash_done *done; /* One of the two is set, or neither after a cancel. */
@@ -36,9 +37,12 @@ static int ask_run(void *arg)
 
     if (a->view && a->reads_v2)
         hash_v2(a);
-    return a->view && a->reads_keys
-               ? mvcc_hash_kv(a->server->db, a->view, h->rev, &h->hash, &h->compact_rev, &h->rev)
-               : a->code;
+    if (!a->view || !a->reads_keys)
+        return a->code;
+    uint64_t began_ns = server_now_ns(a->server);
+    int r = mvcc_hash_kv(a->server->db, a->view, h->rev, &h->hash, &h->compact_rev, &h->rev);
+    a->took_ns = server_now_ns(a->server) - began_ns;
+    return r;
 }
 
 static void ask_after(void *arg, int result)
@@ -47,6 +51,8 @@ static void ask_after(void *arg, int result)
 
     if (a->view)
         server_view_end(a->server, a->view);
+    if (a->reads_keys && result == 0)
+        histogram_observe_ns(&a->server->metrics.hash_kv, a->took_ns);
     if (a->done)
         a->done(a->ctx, result, &a->hash);
     else if (a->done_with_v2)

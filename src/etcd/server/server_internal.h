@@ -16,6 +16,7 @@
 #include "etcd/server/position.h"
 #include "etcd/server/proposals.h"
 #include "etcd/server/server.h"
+#include "etcd/server/server_metrics.h"
 #include "etcd/server/server_v2.h"
 #include "io/server.h"
 
@@ -272,7 +273,7 @@ struct server {
 
     uint64_t started_wall_ns;
     struct server_stats stats;
-    struct histogram fsync_seconds, commit_seconds, apply_seconds;
+    struct server_metrics metrics;
 };
 
 /* server_open.c */
@@ -313,6 +314,9 @@ int server_propose_attributes(struct server *s, const struct member *m, proposal
 /* As server_propose_as, in the form of the v2 API; the id is given here. */
 int server_propose_old_form(struct server *s, const struct v2_request *r, proposal_done *done,
                             void *ctx, struct proposal **ret);
+/* Tells who asked, and records how long the request took. */
+void server_end_proposal(struct server *s, struct proposal *p, int code,
+                         const ProtobufCMessage *response);
 void server_pass_held(struct server *s);
 /* Appends the entries that a follower has forwarded, with the results of raft_step. A follower may
  * have applied a change of members before we have, so the next change waits until we have too. */

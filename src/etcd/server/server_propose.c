@@ -80,13 +80,23 @@ static int submit(struct server *s, uint64_t id, enum raft_entry_type type, stru
     return r == ERR_NO_LEADER || r == -EBUSY ? hold(s, id, type, data) : r;
 }
 
+void server_end_proposal(struct server *s, struct proposal *p, int code,
+                         const ProtobufCMessage *response)
+{
+    int kind = request_kind_of(p->request_case);
+
+    if (kind >= 0)
+        histogram_observe_ns(&s->metrics.request[kind][code >= 0], server_now_ns(s) - p->began_ns);
+    proposals_end(&s->proposals, p, code, response);
+}
+
 static void fail_one(struct server *s, uint64_t id, int code)
 {
     struct proposal *p = proposals_find(&s->proposals, id);
 
     s->stats.proposals_failed++;
     if (p)
-        proposals_end(&s->proposals, p, code, NULL);
+        server_end_proposal(s, p, code, NULL);
 }
 
 /* A write that has not left this member goes with its asker, as with upstream. Else it could take
@@ -242,6 +252,7 @@ static int propose(struct server *s, struct admit_request q, proposal_done *done
         return r == -EINVAL ? ERR_NOT_ENOUGH_STARTED : r;
     }
     struct proposal *p = proposals_add(&s->proposals, q.id, server_now_ns(s), &cost);
+    p->request_case = (int)q.what;
     p->done = done;
     p->ctx = ctx;
     if (ret)
@@ -332,7 +343,7 @@ void server_fail_pending(struct server *s)
     struct proposal *p;
 
     while ((p = proposals_oldest(&s->proposals)))
-        proposals_end(&s->proposals, p, ERR_STOPPED, NULL);
+        server_end_proposal(s, p, ERR_STOPPED, NULL);
 }
 
 uint64_t server_request_timeout_ns(const struct server *s)
@@ -364,7 +375,7 @@ void server_expire_proposals(struct server *s, uint64_t now_ns)
     while (!s->aside && (p = proposals_oldest(&s->proposals)) && now_ns - p->began_ns > limit) {
         s->stats.proposals_failed++;
         some = true;
-        proposals_end(&s->proposals, p, server_timeout_code(s, p->began_ns), NULL);
+        server_end_proposal(s, p, server_timeout_code(s, p->began_ns), NULL);
     }
     list_for_each (it, &s->held) {
         struct held *h = container_of(it, struct held, link);

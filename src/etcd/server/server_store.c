@@ -142,7 +142,7 @@ static void checkpoint_finish(struct server *s)
 {
     if (s->checkpoint_result < 0)
         server_die("the store cannot be made durable", s->checkpoint_err.msg);
-    histogram_observe_ns(&s->commit_seconds, (server_now_ns(s) - s->checkpoint_begin_ns));
+    histogram_observe_ns(&s->metrics.commit, (server_now_ns(s) - s->checkpoint_begin_ns));
     db_checkpoint_end(s->db);
     choose_cut(s);
 }

@@ -102,6 +102,7 @@ int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposa
     int r = s->times_leases ? lease_renew(s->leases, id, server_now_ns(s), ret_ttl_s)
                             : ERR_LEADER_CHANGED;
 
+    s->metrics.lease_renewed += r >= 0;
     if (r <= 0)
         return r;
     r = propose_remaining(s, &(struct lease_remaining){.id = id}, 1, done, ctx, ret);

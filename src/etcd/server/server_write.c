@@ -183,7 +183,8 @@ static void batch_written(struct server *s, struct batch *b)
 {
     if (b->job.result < 0)
         server_die("the log cannot be written", b->job.err.msg);
-    histogram_observe_ns(&s->fsync_seconds, b->job.duration_ns);
+    histogram_observe_ns(&s->metrics.wal_write, b->job.duration_ns - b->job.sync_ns);
+    histogram_observe_ns(&s->metrics.wal_fsync, b->job.sync_ns);
     s->last_sync_ns = b->job.duration_ns;
     s->stats.wal_bytes += b->frame.n;
     raft_persisted(s->raft, b->last_index, b->last_term);

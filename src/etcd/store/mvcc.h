@@ -245,7 +245,8 @@ int mvcc_check(struct db *db, MDB_txn *view,
 
 struct mvcc_stats {
     uint64_t puts, deletes, ranges, txns, keys, compacted_keys;
-    uint64_t walked; /* keys and versions that ranges have looked at, also to count */
+    uint64_t put_bytes; /* of the keys and values of all puts */
+    uint64_t walked;    /* keys and versions that ranges have looked at, also to count */
 };
 void mvcc_stats(const struct mvcc *m, struct mvcc_stats *ret);
 

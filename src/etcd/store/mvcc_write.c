@@ -126,6 +126,7 @@ int mvcc_put(struct mvcc *m, struct slice key, struct slice value, int64_t lease
         rec.version = old.version + 1;
     }
     m->stats.puts++;
+    m->stats.put_bytes += key.n + value.n;
     m->ops++;
     if (live)
         return write_version(m, &r, &old, &rec);

@@ -6,12 +6,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "etcd/wal/wal_internal.h"
 
 #define WRITE_TRIES 100 /* interrupted or short calls in a row; past it something else is wrong */
 
 struct wal {
     struct wal_conf conf;
+    const struct clock *clock; /* may be NULL */
+    uint64_t written_ns;
     char *dir; /* for messages */
     int dirfd; /* holds the lock */
     /* The newest segment; writer's thread. */
@@ -291,6 +294,7 @@ static int write_frame(struct wal *w, struct buf *frame, struct err *e)
         return err_set(e, r, "log '%s': write %zu bytes", w->dir, frame->n);
     if (r < 0)
         return break_down(w, r, "write", e);
+    w->written_ns = w->clock ? clock_mono_ns(w->clock) : 0;
     r = io->sync(io->ctx, w->fd);
     if (r < 0) /* the kernel may have dropped the pages and marked them clean: no second try */
         return break_down(w, r, "fdatasync", e);
@@ -337,6 +341,16 @@ int wal_write(struct wal *w, struct buf *frame, uint64_t last_index, struct err 
     struct wal_segment *s = &w->segments[w->nsegments - 1];
     s->last_index = MAX(s->last_index, last);
     return 0;
+}
+
+void wal_set_clock(struct wal *w, const struct clock *clock)
+{
+    w->clock = clock;
+}
+
+uint64_t wal_written_ns(const struct wal *w)
+{
+    return w->written_ns;
 }
 
 int wal_release(struct wal *w, uint64_t index, struct err *e)

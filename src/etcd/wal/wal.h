@@ -80,6 +80,11 @@ bool wal_frame_empty(const struct buf *frame);
  * a committed entry changed, commit behind the last entry...). wal_is_broken tells whether an error
  * was final. */
 int wal_write(struct wal *w, struct buf *frame, uint64_t last_index, struct err *e);
+/* With a clock, which is borrowed, the log notes when its last frame was written and the sync
+ * began. Writer's thread; 0 before the first frame. */
+struct clock;
+void wal_set_clock(struct wal *w, const struct clock *clock);
+uint64_t wal_written_ns(const struct wal *w);
 bool wal_is_broken(const struct wal *w); /* a write failed for good; any thread */
 /* Bytes that can surely be written without asking the file system for space (rest of the segment
  * and the spare, less what a frame that does not fit leaves unused): proposals beyond it are

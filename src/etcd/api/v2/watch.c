@@ -5,6 +5,7 @@
  */
 #include "etcd/api/v2/call.h"
 
+#include "etcd/server/server_metrics.h"
 #include "etcd/v2/answer.h"
 
 #define PROMPT_BYTES_MAX (16u * 1024) /* of an event that is copied for each watch at once */
@@ -68,7 +69,7 @@ static void forget(struct v2_call *c)
     cleanup_free struct watch *w = c->state;
     struct watched *of = w->of;
 
-    c->api->watches--;
+    server_metrics(c->server)->v2_watchers = --c->api->watches;
     list_del(&w->link);
     list_del(&w->due);
     while (of && list_empty(&of->watches) && list_empty(&of->children)) {
@@ -90,7 +91,8 @@ static struct watch *remember(struct v2_call *c, struct slice key)
     *w = (struct watch){.call = c, .of = of, .interest.key = key};
     list_init(&w->due);
     list_add_tail(&of->watches, &w->link);
-    c->api->watches++;
+    server_metrics(c->server)->v2_watchers = ++c->api->watches;
+    server_metrics(c->server)->v2_watch_requests++;
     c->state = w;
     c->on_end = forget;
     return w;
