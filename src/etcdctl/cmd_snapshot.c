@@ -114,6 +114,10 @@ static void show_progress(struct received *in)
     if (!in->shows_progress || now - in->shown_ns < PROGRESS_NS)
         return;
     in->shown_ns = now;
+    if (!in->bytes) {
+        fputs("\r\033[Kthe member is preparing the snapshot", stderr);
+        return;
+    }
     fprintf(stderr, "\r\033[K%s of %s received", text_bytes(in->bytes, done),
             text_bytes(in->bytes + in->remaining, all));
 }
@@ -127,9 +131,11 @@ static int receive(struct client_stream *s, struct received *in, struct err *e)
     in->shown_ns = clock_mono_ns(&clock_system);
     while (r == 0) {
         cleanup_response ProtobufCMessage *m = NULL;
-        r = client_stream_recv(s, UINT64_MAX, -1, &m, e);
+        r = client_stream_recv(s, PROGRESS_NS, -1, &m, e);
         if (r == 0)
             r = receive_part(in, (const void *)m, e);
+        else if (r == ERR_DEADLINE && !client_stream_status(s))
+            r = 0; /* nothing has come yet, and the stream is still good */
         show_progress(in);
     }
     if (in->shows_progress)

@@ -1,6 +1,9 @@
 """etcdctl snapshot save: what it believes of the server, and what it replaces."""
 import concurrent.futures
 import hashlib
+import os
+import subprocess
+import threading
 import time
 
 import grpc
@@ -21,12 +24,12 @@ class Sender:
     """A server that answers Snapshot with these parts, then ends the call well."""
     scheme = "http"
 
-    def __init__(self, parts, silence_s=0):
+    def __init__(self, parts, wait=lambda: None):
         path, _, response = METHODS["Snapshot"]
         service, method = path.strip("/").split("/")
 
         def snapshot(request, context):
-            time.sleep(silence_s)
+            wait()
             for i, part in enumerate(parts):
                 yield message(response)(blob=part, remaining_bytes=sum(map(len, parts[i + 1:])))
         handler = grpc.unary_stream_rpc_method_handler(
@@ -119,6 +122,20 @@ def test_what_cannot_be_converted_replaces_nothing(tmp_path):
 
 
 def test_a_member_that_takes_long_is_not_pinged_until_it_hangs_up(tmp_path):
-    with Sender([PAGES, SUM], silence_s=0.5) as server:
+    with Sender([PAGES, SUM], wait=lambda: time.sleep(0.5)) as server:
         Ctl(server, binary=our_etcdctl())("--keepalive-time=10ms", "snapshot", "save", str(tmp_path / "s.db"))
     assert (tmp_path / "s.db").read_bytes() == PAGES + SUM
+
+
+def test_a_terminal_is_told_that_the_member_is_at_work(tmp_path):
+    seen, (terminal, stderr), shown = threading.Event(), os.openpty(), b""
+    with Sender([PAGES, SUM], wait=seen.wait) as server, subprocess.Popen(
+            [our_etcdctl(), "--endpoints", server.target, "snapshot", "save", tmp_path / "s.db"], stderr=stderr) as etcdctl:
+        os.close(stderr)
+        try:
+            while b"the member is preparing the snapshot" not in shown:
+                shown += os.read(terminal, 100)
+        finally:
+            seen.set()
+        assert etcdctl.wait() == 0
+    os.close(terminal)
