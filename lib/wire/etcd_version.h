@@ -5,7 +5,7 @@
 #ifndef WIRE_ETCD_VERSION_H
 #define WIRE_ETCD_VERSION_H
 
-#define ETCD_VERSION     "3.6.14"
+#define ETCD_VERSION     "3.6.17"
 #define ETCD_API_VERSION "3.6"
 
 #endif
