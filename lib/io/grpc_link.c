@@ -87,6 +87,18 @@ static void on_conn_closed(uv_handle_t *h)
     conn_release(c);
 }
 
+/* Goes to the next endpoint that is not vacant. Returns whether a new round has begun. */
+static bool advance(struct grpc_link *l)
+{
+    bool new_round = false;
+
+    do {
+        l->at = (l->at + 1) % l->conf.nendpoints;
+        new_round |= l->at == l->conf.first;
+    } while (l->conf.endpoints[l->at].vacant);
+    return new_round;
+}
+
 /* It takes no more calls, and another is dialled. */
 static void retire(struct link_conn *c, const char *why)
 {
@@ -99,10 +111,9 @@ static void retire(struct link_conn *c, const char *why)
     l->present = NULL;
     c->until_ns = now_ns(l) + DRAIN_NS;
     l->address = !c->ready && c->more_addresses ? l->address + 1 : 0;
-    if (!l->address)
-        l->at = (l->at + 1) % l->conf.nendpoints;
+    bool new_round = !l->address && advance(l);
     if (!l->closed)
-        uv_timer_start(&l->dial, on_dial, l->at == l->conf.first && !l->address ? PAUSE_MS : 0, 0);
+        uv_timer_start(&l->dial, on_dial, new_round ? PAUSE_MS : 0, 0);
 }
 
 static void conn_close(struct link_conn *c, const char *why)

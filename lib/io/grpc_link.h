@@ -26,6 +26,9 @@ struct grpc_endpoint {
     bool tls;
     /* Of a Unix socket, or "". With one, host is only the name that the certificate must have. */
     char path[UNIX_PATH_BYTES];
+    /* The link passes over it. The owner may fill and vacate endpoints at any time, as long as one
+     * is not vacant. */
+    bool vacant;
 };
 
 /* What it points to is borrowed until on_closed, or until the loop has run dry. */

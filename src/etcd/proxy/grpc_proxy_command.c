@@ -29,6 +29,7 @@ struct flags {
     int tls_min, tls_max;
     uint64_t resolver_ttl_s, years, send_max, receive_max, streams_max;
     uint64_t ping_ns, ping_timeout_ns, client_ping_min_ns, client_ping_ns, client_ping_timeout_ns;
+    uint64_t sync_interval_ns;
     char *resolver_prefix, *leasing_prefix;
     bool ordering;
 };
@@ -38,6 +39,9 @@ static const char *const tls_versions[] = {"TLS1.2", "TLS1.3", NULL};
 #define F struct flags
 static const struct opt options[] = {
     PLACE_OPTIONS(F),
+    OPT_DURATION("endpoints-auto-sync-interval", F, sync_interval_ns, .def = "0s",
+                 .help =
+                     "How often the members' client URLs are added to the endpoints; 0: never."),
     OPT_STR("advertise-client-url", F, advertise,
             .help = "The one member that clients are told of (default: --listen-addr). With \"\" "
                     "they are told the real ones."),
@@ -86,7 +90,6 @@ static const struct opt options[] = {
             .help = "For how long a registration outlasts its proxy."),
     OPT_STR("experimental-leasing-prefix", F, leasing_prefix, .hidden = true),
     OPT_BOOL("experimental-serializable-ordering", F, ordering, .hidden = true),
-    OPT_IGNORED("endpoints-auto-sync-interval", .arg = "DURATION", .hidden = true),
     OPT_IGNORED("debug", .arg = "", .hidden = true),
     OPT_IGNORED("enable-pprof", .arg = "", .hidden = true),
     OPT_IGNORED("experimental-enable-grpc-logging", .arg = "", .hidden = true),
@@ -260,6 +263,8 @@ static struct proxy *make_proxy(struct running *run)
                             .keepalive_interval_ns = f->ping_ns,
                             .keepalive_timeout_ns = f->ping_timeout_ns,
                             .keepalive_without_streams = f->ping_idle}},
+        .sync_interval_ns = f->sync_interval_ns,
+        .listen = run->places.listen,
         .prefix = slice_str(f->namespace),
         .advertised = *advertised ? advertised : NULL,
         .roster = f->resolver_prefix,

@@ -174,8 +174,9 @@ struct proxy *proxy_new(const struct proxy_conf *conf)
     p->conf = *conf;
     p->conf.link.on_change = on_change;
     p->conf.link.ctx = p;
+    proxy_sync_add(p);
     p->link = grpc_link_new(&p->conf.link);
-    p->complained = xcalloc(conf->link.nendpoints, sizeof *p->complained);
+    p->complained = xcalloc(p->conf.link.nendpoints, sizeof *p->complained);
     snprintf(p->why, sizeof p->why, PROXY_NAME "no member has been reached yet");
     gethostname(p->host_name, sizeof p->host_name - 1);
     arena_init(&p->scratch, SCRATCH_BYTES);
@@ -183,7 +184,7 @@ struct proxy *proxy_new(const struct proxy_conf *conf)
     uv_timer_init(conf->link.loop, &p->retry);
     uv_timer_init(conf->link.loop, &p->scout_timer);
     p->retry.data = p->scout_timer.data = p;
-    if (conf->link.nendpoints > 1)
+    if (p->conf.link.nendpoints > 1)
         uv_timer_start(&p->scout_timer, on_scout_timer, SCOUT_MS, SCOUT_MS);
     p->methods = grpc_methods_new(p);
     proxy_relay_add(p);
@@ -198,6 +199,7 @@ void proxy_stop(struct proxy *p)
     if (p->scout)
         grpc_client_cancel(take_ptr(&p->scout));
     proxy_roster_stop(p);
+    proxy_sync_stop(p);
     grpc_link_close(take_ptr(&p->link));
     uv_close((uv_handle_t *)&p->retry, NULL);
     uv_close((uv_handle_t *)&p->scout_timer, NULL);
@@ -210,6 +212,7 @@ void proxy_free(struct proxy *p)
     grpc_methods_free(p->methods);
     fanout_free(p->fanout);
     arena_deinit(&p->scratch);
+    proxy_sync_free(p);
     free(p->complained);
     free(p->rows);
     free(p);

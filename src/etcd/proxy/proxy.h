@@ -2,8 +2,8 @@
  * proxy: `etcd grpc-proxy` while it runs. Its clients' calls go over one connection to one member.
  *
  * proxy.c has that connection and the calls that wait for it, proxy_relay.c passes calls on as they
- * are, proxy_watch.c those of Watch through fanout.h, proxy_roster.c answers MemberList, and
- * proxy_pages.c HTTP.
+ * are, proxy_watch.c those of Watch through fanout.h, proxy_roster.c answers MemberList,
+ * proxy_sync.c learns the members' addresses, and proxy_pages.c serves HTTP.
  */
 #ifndef ETCD_PROXY_PROXY_H
 #define ETCD_PROXY_PROXY_H
@@ -24,6 +24,8 @@ struct proxy_conf {
     const char *roster;         /* where proxies register, or NULL; needs advertised */
     uint64_t roster_ttl_s;
     size_t request_max;
+    uint64_t sync_interval_ns;   /* between two looks at the list of members; 0: never */
+    struct grpc_endpoint listen; /* the proxy's own address */
 };
 
 /* Something that needs a member. It is tried at once, whenever one is reached and ten times a
@@ -42,7 +44,8 @@ struct proxy {
     struct grpc_method *rows; /* of the relayed ones */
     struct fanout *fanout;
     struct roster *roster;
-    struct arena scratch; /* for one message */
+    struct member_sync *sync; /* NULL: the endpoints never change */
+    struct arena scratch;     /* for one message */
     struct list errands;
     uv_timer_t retry, scout_timer;
     struct grpc_client_call *scout; /* a stream that ends when the member loses its leader */
@@ -83,6 +86,10 @@ void proxy_relay_add(struct proxy *p);
 void proxy_watch_add(struct proxy *p);
 void proxy_roster_add(struct proxy *p);
 void proxy_roster_stop(struct proxy *p);
+/* Gives conf.link endpoints of its own that follow the list of members. Before the link is made. */
+void proxy_sync_add(struct proxy *p);
+void proxy_sync_stop(struct proxy *p);
+void proxy_sync_free(struct proxy *p);
 http_handler proxy_pages; /* ctx: the proxy */
 
 #endif
