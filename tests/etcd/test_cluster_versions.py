@@ -66,7 +66,7 @@ def test_the_cluster_goes_up_to_3_7_and_comes_back():
         assert (versions(c[0])["etcdcluster"], told_to_peers(c[0])) == ("3.7.0", "3.7.0")
         c.ctl()("downgrade", "enable", "3.6")
         stands_at(c[0], "3.6.0")
-        assert (versions(c[0])["etcdserver"], told_to_peers(c[0])) == ("3.6.14", "3.6.0")
+        assert (versions(c[0])["etcdserver"], told_to_peers(c[0])) == ("3.6.17", "3.6.0")
 
 
 def test_a_member_of_release_0_2_keeps_the_cluster_at_3_6():
