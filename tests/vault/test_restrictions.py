@@ -58,13 +58,13 @@ def test_every_route_that_makes_a_ca_applies_its_constraints(pki, route):
     assert "Key Usage: critical Digital Signature, Certificate Sign, CRL Sign" in text
 
 
-def test_a_verifier_enforces_the_constraints(pki, tmp_path):
+def test_issuing_keeps_to_the_constraints(pki, tmp_path):
     ca = pki("root/generate/internal", CA, issuer_name="limited", excluded_ip_ranges="10.9.0.0/16").data
     (tmp_path / "ca").write_text(ca["certificate"])
     pki("roles/r", allow_any_name=True, key_type="ec", ttl="10m", issuer_ref="limited")
-    for address, good in (("10.8.255.255", True), ("10.9.0.1", False)):
-        leaf = pki("issue/r", common_name="a.example", ip_sans=address).data["certificate"]
-        assert (openssl("verify", "-CAfile", tmp_path / "ca", stdin=leaf).returncode == 0) == good
+    leaf = pki("issue/r", common_name="a.example", ip_sans="10.8.255.255").data["certificate"]
+    assert openssl("verify", "-CAfile", tmp_path / "ca", stdin=leaf).returncode == 0
+    refused(pki("issue/r", common_name="a.example", ip_sans="10.9.0.1"), "name constraints exclude it")
 
 
 @pytest.mark.parametrize("field,value", [
@@ -137,13 +137,6 @@ UNSUPPORTED = [
     ("auth/cert/certs/c", "lease", 60, 0),
     ("auth/jwt/role/r", "num_uses", 1, "0"),
     ("auth/jwt/config", "jwks_pairs", [{"jwks_url": "x"}], []),
-    ("pki/root/sign-intermediate", "skid", "0a:0b", ""),
-    ("pki/roles/r", "serial_number_source", "json", "json-csr"),
-    ("pki/config/crl", "max_crl_entries", 10, 100000),
-    ("pki/config/crl", "max_crl_entries", 10, -1),
-    ("pki/config/urls", "delta_crl_distribution_points", "http://a.example", None),
-    *((f"transit/{path}/k", "padding_scheme", "pkcs1v15", "oaep") for path in ("encrypt", "decrypt", "datakey/wrapped")),
-    *(("transit/rewrap/k", f"{step}_padding_scheme", "pkcs1v15", "oaep") for step in ("encrypt", "decrypt")),
     ("transit/sign/k", "signature_context", b64("c"), ""),
     ("transit/encrypt/k", "iv", b64("i"), ""),
     ("transit/verify/k", "cmac", "vault:v1:x", ""),
@@ -171,7 +164,7 @@ def test_an_unsupported_restriction_is_refused_but_its_default_is_not(mounted, p
 
 
 @pytest.mark.parametrize("path,body,parameter", [
-    ("transit/encrypt/k", {"batch_input": [1, {"plaintext": ""}, {"padding_scheme": "pkcs1v15"}]}, "padding_scheme"),
+    ("transit/encrypt/k", {"batch_input": [1, {"plaintext": ""}, {"iv": b64("i")}]}, "iv"),
     ("database/roles/r", {"credential_config": {"password_policy": "long"}}, "password_policy"),
     *(("sys/audit/a", {"type": "file", "options": {"file_path": "discard", name: "true"}}, name)
       for name in ("filter", "fallback", "exclude"))])
@@ -180,7 +173,7 @@ def test_it_is_refused_inside_another_parameter_too(mounted, path, body, paramet
 
 
 def test_other_parameters_only_warn_and_secrets_may_have_any_name(mounted):
-    assert "[tidy_cert_metadata]" in mounted.must(mounted.write("pki/config/auto-tidy", tidy_cert_metadata=True)).warnings[0]
+    assert "[managed_key_id]" in mounted.must(mounted.write("transit/keys/w", managed_key_id="x")).warnings[0]
     mounted.must(mounted.write("kv/a", private_key="x", iv="y"))
 
 

@@ -14,7 +14,10 @@
 #define EXT_POLICIES    "2.5.29.32"
 #define EXT_AKI         "2.5.29.35"
 #define EXT_EKU         "2.5.29.37"
+#define EXT_DELTA_CRL   "2.5.29.46"
 #define EXT_AIA         "1.3.6.1.5.5.7.1.1"
+#define OID_CPS         "1.3.6.1.5.5.7.2.1"
+#define OID_NOTICE      "1.3.6.1.5.5.7.2.2"
 #define OID_OCSP        "1.3.6.1.5.5.7.48.1"
 #define OID_CA_ISSUERS  "1.3.6.1.5.5.7.48.2"
 #define OID_EXTENSIONS  "1.2.840.113549.1.9.14"
@@ -38,8 +41,8 @@ void x509_extension_aki(struct der *d, struct slice key_id)
     x509_extension(d, EXT_AKI, false, mark);
 }
 
-/* Whether one of the extra extensions is of that kind. */
-static bool given(const struct x509_cert *c, const char *id)
+/* The index of the extra extension of that kind, or c->nextra. */
+static size_t find_extra(const struct x509_cert *c, const char *id)
 {
     uint8_t room[32];
     struct der d;
@@ -53,9 +56,22 @@ static bool given(const struct x509_cert *c, const char *id)
         size_t header = e.n > 2 && (e.p[1] & 0x80) ? 2 + (e.p[1] & 0x7f) : 2;
 
         if (e.n > header && slice_starts(slice_skip(e, header), want))
-            return true;
+            return i;
     }
-    return false;
+    return c->nextra;
+}
+
+static bool given(const struct x509_cert *c, const char *id)
+{
+    return find_extra(c, id) < c->nextra;
+}
+
+void x509_cert_drop_extra_sans(struct x509_cert *c)
+{
+    size_t i = find_extra(c, EXT_SAN);
+
+    if (i < c->nextra)
+        c->extra[i] = c->extra[--c->nextra];
 }
 
 static void ext_key_usage(struct der *d, const struct x509_cert *c)
@@ -68,31 +84,57 @@ static void ext_key_usage(struct der *d, const struct x509_cert *c)
     x509_extension(d, EXT_KEY_USAGE, true, mark);
 }
 
-/* SEQUENCE of OIDs, each perhaps in a SEQUENCE of its own. */
-static int oid_list(struct der *d, const struct slice_list *l, bool wrapped)
-{
-    for (size_t i = l->n; i-- > 0;) {
-        size_t mark = der_mark(d);
-
-        if (der_oid(d, l->v[i]) < 0)
-            return -EINVAL;
-        if (wrapped)
-            der_wrap(d, DER_SEQ, mark);
-    }
-    return 0;
-}
-
-static int ext_oids(struct der *d, const struct x509_cert *c, const struct slice_list *l,
-                    const char *id, bool wrapped)
+static int ext_extended_usage(struct der *d, const struct x509_cert *c)
 {
     size_t mark = der_mark(d);
 
-    if (l->n == 0 || given(c, id))
+    if (c->eku.n == 0 || given(c, EXT_EKU))
         return 0;
-    if (oid_list(d, l, wrapped) < 0)
-        return -EINVAL;
+    for (size_t i = c->eku.n; i-- > 0;)
+        if (der_oid(d, c->eku.v[i]) < 0)
+            return -EINVAL;
     der_wrap(d, DER_SEQ, mark);
-    x509_extension(d, id, false, mark);
+    x509_extension(d, EXT_EKU, false, mark);
+    return 0;
+}
+
+static void policy_qualifiers(struct der *d, const struct x509_policy *p)
+{
+    size_t all = der_mark(d);
+
+    if (p->notice.n) {
+        der_tlv(d, DER_UTF8, p->notice);
+        der_wrap(d, DER_SEQ, all); /* UserNotice */
+        der_oid_const(d, OID_NOTICE);
+        der_wrap(d, DER_SEQ, all);
+    }
+    if (p->cps.n) {
+        size_t mark = der_mark(d);
+
+        der_tlv(d, DER_IA5, p->cps);
+        der_oid_const(d, OID_CPS);
+        der_wrap(d, DER_SEQ, mark);
+    }
+    if (p->notice.n || p->cps.n)
+        der_wrap(d, DER_SEQ, all);
+}
+
+static int ext_policies(struct der *d, const struct x509_cert *c)
+{
+    size_t all = der_mark(d);
+
+    if (c->npolicies == 0 || given(c, EXT_POLICIES))
+        return 0;
+    for (size_t i = c->npolicies; i-- > 0;) {
+        size_t mark = der_mark(d);
+
+        policy_qualifiers(d, &c->policies[i]);
+        if (der_oid(d, c->policies[i].oid) < 0)
+            return -EINVAL;
+        der_wrap(d, DER_SEQ, mark);
+    }
+    der_wrap(d, DER_SEQ, all);
+    x509_extension(d, EXT_POLICIES, false, all);
     return 0;
 }
 
@@ -146,22 +188,27 @@ static void ext_aia(struct der *d, const struct x509_cert *c)
     x509_extension(d, EXT_AIA, false, mark);
 }
 
-static void ext_crl_points(struct der *d, const struct x509_cert *c)
+static void distribution_points(struct der *d, const char *id, const struct slice_list *urls)
 {
     size_t all = der_mark(d);
 
-    if (c->urls.crl.n == 0 || given(c, EXT_CRL_POINTS))
+    if (urls->n == 0)
         return;
-    for (size_t i = c->urls.crl.n; i-- > 0;) {
+    for (size_t i = urls->n; i-- > 0;) {
         size_t mark = der_mark(d);
 
-        der_tlv(d, DER_CTX(GENERAL_URI), c->urls.crl.v[i]);
+        der_tlv(d, DER_CTX(GENERAL_URI), urls->v[i]);
         der_wrap(d, DER_CTX_MADE(0), mark); /* fullName */
         der_wrap(d, DER_CTX_MADE(0), mark); /* distributionPoint */
         der_wrap(d, DER_SEQ, mark);
     }
     der_wrap(d, DER_SEQ, all);
-    x509_extension(d, EXT_CRL_POINTS, false, all);
+    x509_extension(d, id, false, all);
+}
+
+void x509_extension_delta_crl(struct der *d, const struct slice_list *urls)
+{
+    distribution_points(d, EXT_DELTA_CRL, urls);
 }
 
 bool x509_cert_extra_constraints(const struct x509_cert *c)
@@ -200,14 +247,16 @@ static int extensions(struct der *d, const struct x509_cert *c)
 
     for (size_t i = c->nextra; i-- > 0;)
         der_raw(d, c->extra[i]);
-    ext_crl_points(d, c);
-    if (ext_name_limits(d, c) < 0 || ext_oids(d, c, &c->policies, EXT_POLICIES, true) < 0 ||
-        ext_sans(d, c) < 0)
+    if (!given(c, EXT_DELTA_CRL))
+        x509_extension_delta_crl(d, &c->urls.delta_crl);
+    if (!given(c, EXT_CRL_POINTS))
+        distribution_points(d, EXT_CRL_POINTS, &c->urls.crl);
+    if (ext_name_limits(d, c) < 0 || ext_policies(d, c) < 0 || ext_sans(d, c) < 0)
         return -EINVAL;
     ext_aia(d, c);
     ext_key_ids(d, c);
     ext_basic(d, c);
-    if (ext_oids(d, c, &c->eku, EXT_EKU, false) < 0)
+    if (ext_extended_usage(d, c) < 0)
         return -EINVAL;
     ext_key_usage(d, c);
     if (der_mark(d) == mark)
@@ -267,9 +316,13 @@ static int requested_extensions(struct der *d, const struct x509_csr *c)
                                    .subject = c->subject,
                                    .ca = c->basic_constraints,
                                    .max_path_len = -1,
-                                   .key_usage = c->key_usage};
+                                   .key_usage = c->key_usage,
+                                   .extra = c->extra,
+                                   .nextra = c->nextra};
     size_t mark = der_mark(d);
 
+    for (size_t i = c->nextra; i-- > 0;)
+        der_raw(d, c->extra[i]);
     ext_key_usage(d, &like);
     if (ext_sans(d, &like) < 0)
         return -EINVAL;

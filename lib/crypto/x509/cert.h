@@ -20,9 +20,14 @@
 #define X509_EKU_SERVER_AUTH "1.3.6.1.5.5.7.3.1"
 #define X509_EKU_CLIENT_AUTH "1.3.6.1.5.5.7.3.2"
 
-/* Where to fetch the issuer, its CRL, its OCSP. */
+/* Where to fetch the issuer, its CRL, its delta CRL, its OCSP. */
 struct x509_urls {
-    struct slice_list issuing, crl, ocsp;
+    struct slice_list issuing, crl, delta_crl, ocsp;
+};
+
+/* A certificate policy (4.2.1.4). The URL of its statement and its notice may be empty. */
+struct x509_policy {
+    struct slice oid, cps, notice;
 };
 
 struct x509_cert {
@@ -35,7 +40,8 @@ struct x509_cert {
     bool ca;
     bool basic_constraints; /* writes CA:FALSE if ca is false */
     int max_path_len;       /* below 0: unbounded */
-    struct slice_list policies;
+    struct x509_policy *policies;
+    size_t npolicies;
     struct x509_constraints constraints;
     struct x509_urls urls;
     struct slice *extra; /* whole Extensions as DER; they win over ours of the same kind */
@@ -51,6 +57,8 @@ int x509_cert_build(struct arena *a, const struct x509_cert *c, const struct x50
 
 /* Whether c->extra has name constraints, which would take the place of c->constraints. */
 bool x509_cert_extra_constraints(const struct x509_cert *c);
+/* Takes the alternative names out of c->extra, in place, so that c->sans are written. */
+void x509_cert_drop_extra_sans(struct x509_cert *c);
 
 struct x509_csr {
     struct x509_subject subject;
@@ -58,6 +66,8 @@ struct x509_csr {
     struct slice spki;
     bool basic_constraints; /* asks for CA:TRUE */
     uint32_t key_usage;     /* 0: asks for none */
+    struct slice *extra;    /* as in struct x509_cert */
+    size_t nextra;
 };
 /* PKCS#10, the same codes. */
 int x509_csr_build(struct arena *a, const struct x509_csr *c, const struct x509_signer *s,
@@ -73,5 +83,7 @@ void x509_serial_random(uint8_t serial[X509_SERIAL_BYTES]);
 void x509_extension(struct der *d, const char *oid, bool critical, size_t mark);
 /* AuthorityKeyIdentifier. */
 void x509_extension_aki(struct der *d, struct slice key_id);
+/* FreshestCRL (4.2.1.15, 5.2.6), or nothing if there are no URLs. */
+void x509_extension_delta_crl(struct der *d, const struct slice_list *urls);
 
 #endif

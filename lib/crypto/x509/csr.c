@@ -142,6 +142,9 @@ static int read_extensions(struct arena *a, const STACK_OF(X509_EXTENSION) * ext
             return -EINVAL;
         ret->extensions[ret->nextensions++] = der;
     }
+    BASIC_CONSTRAINTS *basic = X509V3_get_d2i(exts, NID_basic_constraints, NULL, NULL);
+    ret->ca = basic && basic->ca;
+    BASIC_CONSTRAINTS_free(basic);
     return read_sans(a, exts, &ret->sans);
 }
 

@@ -16,13 +16,14 @@ struct x509_request {
     struct pkey_public pub;
     struct slice *extensions; /* whole, DER; without basicConstraints */
     size_t nextensions;
+    bool ca; /* whether basicConstraints asks for CA:TRUE */
 };
 
 /* PEM (or DER) of a request whose signature is right. All in the arena. 0; -EINVAL and why in e. */
 int x509_csr_read(struct arena *a, struct slice text, struct x509_request *ret, struct err *e);
 
-/* The same without looking at the signature: for the fuzz target, whose inputs have none that is
- * right. */
+/* The same without looking at the signature: for a request that is only a template, and for the
+ * fuzz target. */
 int x509_csr_take_apart(struct arena *a, struct slice text, struct x509_request *ret,
                         struct err *e);
 

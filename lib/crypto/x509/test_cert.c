@@ -39,9 +39,10 @@ static void certificate_survives_a_round_trip(void **state)
         .eku = {oids, 1},
         .ca = true,
         .max_path_len = 3,
-        .policies = {oids, 1},
+        .policies = &(struct x509_policy){.oid = oids[0]},
+        .npolicies = 1,
         .constraints.permitted[X509_SUBTREE_DNS] = {dns, 1},
-        .urls = {{urls, 1}, {urls, 1}, {urls, 1}},
+        .urls = {.issuing = {urls, 1}, .crl = {urls, 1}, .ocsp = {urls, 1}},
     };
     const unsigned char *p;
     unsigned char *again = NULL;

@@ -1,8 +1,9 @@
-/* Foreign bytes of pki: a request to be signed, an OCSP request. Whatever is taken apart fits into
- * a certificate again. */
+/* Foreign bytes of pki: a request to be signed, an OCSP request, policies. Whatever is taken apart
+ * fits into a certificate again. */
 #include "base/util.h"
 #include "crypto/x509/csr.h"
 #include "vault/engine/pki/pki_ocsp.h"
+#include "vault/engine/pki/pki_policy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -32,6 +33,18 @@ static void sign_it(struct arena *a, const struct x509_request *r)
     assert(x509_cert_build(a, &c, &s, &der) == 0);
 }
 
+/* A role stores what is split, and has to read it again. */
+static void read_policies(struct arena *a, struct slice text)
+{
+    struct x509_policy policy;
+    struct slice_list list;
+
+    (void)pki_policy_parse(a, text, &policy);
+    if (pki_policies_split(a, text, &list) == 0)
+        for (size_t i = 0; i < list.n; i++)
+            assert(pki_policy_parse(a, list.v[i], &policy) == 0 || arena_failed(a));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     OCSP_REQUEST *asked = NULL;
@@ -44,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         sign_it(&a, &r);
     else
         assert(e.msg[0]);
+    read_policies(&a, slice_of(data, size));
     (void)pki_ocsp_read(slice_of(data, size), &asked);
     OCSP_REQUEST_free(asked);
     arena_deinit(&a);

@@ -8,22 +8,15 @@
 #include "vault/engine/pki/pki_ocsp.h"
 #include "vault/engine/pki/pki_revoke.h"
 #include "vault/engine/pki/pki_tidy.h"
+#include "vault/engine/pki/pki_urls.h"
 
 /* Before issuer/:issuer_ref, everything with more below it. */
 static const struct route *const more[] = {
-    pki_fetch_routes,
-    pki_ca_routes,
-    pki_import_routes,
-    pki_self_issued_routes,
-    pki_config_routes,
-    pki_role_routes,
-    pki_revoke_routes,
-    pki_crl_routes,
-    pki_ocsp_routes,
-    pki_tidy_routes,
-    pki_issuer_routes,
-    pki_key_routes,
-    NULL,
+    pki_fetch_routes,       pki_ca_routes,     pki_import_routes,
+    pki_self_issued_routes, pki_config_routes, pki_url_routes,
+    pki_role_routes,        pki_revoke_routes, pki_crl_routes,
+    pki_crl_sign_routes,    pki_ocsp_routes,   pki_tidy_routes,
+    pki_issuer_routes,      pki_key_routes,    NULL,
 };
 
 static int tick(struct request *rq)

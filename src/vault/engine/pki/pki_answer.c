@@ -55,21 +55,6 @@ int pki_answer_key(struct request *rq, const EVP_PKEY *key, struct slice *ret)
     return 0;
 }
 
-/* A chain's PEM texts as base64 of DER. */
-static struct json *chain_der(struct request *rq, const struct pki_issuer *i, bool without_root)
-{
-    struct json *l = json_arr(rq->arena);
-
-    for (size_t k = 0; k < i->chain.n; k++) {
-        const struct pki_issuer *link;
-
-        if (pki_issuer_get(&rq->view, i->chain.v[k], &link) == 0 &&
-            !(without_root && link->self_signed))
-            json_add(l, json_str(rq->arena, base64_text(rq->arena, link->der)));
-    }
-    return l;
-}
-
 /* Key, certificate and chain one after another. */
 static struct slice bundle(struct arena *a, struct slice key, struct slice cert,
                            const struct json *chain)
@@ -82,23 +67,39 @@ static struct slice bundle(struct arena *a, struct slice key, struct slice cert,
     return s;
 }
 
+static struct slice issuer_text(struct arena *a, const struct pki_issuer *i, enum pki_format f)
+{
+    return f == PKI_FORMAT_DER ? base64_text(a, i->der) : i->pem;
+}
+
 static int answer_chain(struct request *rq, const struct pki_ca *ca, enum pki_format f,
                         struct json **ret)
 {
-    bool without_root = req_bool(rq, "remove_roots_from_chain");
-    const struct pki_issuer *i = ca->issuer;
-    int r = 0;
+    bool without_roots = req_bool(rq, "remove_roots_from_chain");
+    struct pki_chain c;
+    int r = pki_chain_get(&rq->view, ca->issuer,
+                          without_roots ? PKI_CHAIN_NO_ROOTS : PKI_CHAIN_ROOTS_LAST, &c);
 
-    if (f == PKI_FORMAT_DER)
-        *ret = chain_der(rq, i, without_root);
-    else
-        r = pki_chain_pems(rq, i, without_root, ret);
     if (r < 0)
         return r;
-    out_str(rq, "issuing_ca", f == PKI_FORMAT_DER ? base64_text(rq->arena, i->der) : i->pem);
-    if ((*ret)->n)
-        out_json(rq, "ca_chain", *ret);
+    *ret = json_arr(rq->arena);
+    for (size_t k = 0; k < c.n; k++)
+        json_add(*ret, json_str(rq->arena, issuer_text(rq->arena, c.links[k], f)));
+    out_str(rq, "issuing_ca", issuer_text(rq->arena, ca->issuer, f));
     return 0;
+}
+
+/* The chain of an intermediate begins with the intermediate, and that of a leaf with its issuer. */
+static void out_chain(struct request *rq, struct slice first, const struct json *rest)
+{
+    struct json *chain = json_arr(rq->arena);
+
+    if (first.n)
+        json_add(chain, json_str(rq->arena, first));
+    json_each (it, rest)
+        json_add(chain, json_str(rq->arena, it->text));
+    if (chain && chain->n)
+        out_json(rq, "ca_chain", chain);
 }
 
 int pki_answer(struct request *rq, const struct x509_cert *cert, struct slice der,
@@ -120,6 +121,8 @@ int pki_answer(struct request *rq, const struct x509_cert *cert, struct slice de
         r = pki_answer_key(rq, key, &key_text);
     if (r != 0)
         return r;
+    if (ca)
+        out_chain(rq, cert->ca ? text : SLICE_EMPTY, chain);
     if (f == PKI_FORMAT_BUNDLE)
         text = bundle(rq->arena, key_text, text, chain);
     out_str(rq, "certificate", text);

@@ -1,9 +1,13 @@
 /* Roots and intermediates: made, asked for, signed. */
 #include "vault/engine/pki/pki_ca.h"
 
+#include <limits.h>
+
 #include "base/util.h"
-#include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issue.h"
+#include "vault/engine/pki/pki_revoke.h"
+#include "vault/engine/pki/pki_urls.h"
+#include "vault/engine/pki/pki_verify.h"
 
 static struct slice_list list_field(struct request *rq, const char *name)
 {
@@ -26,7 +30,6 @@ static void ca_role(struct request *rq, struct pki_role *role)
         .allow_localhost = true,
         .allow_ip_sans = true,
         .allow_wildcard_certificates = true,
-        .require_cn = true,
         .allowed_uri_sans = everything,
         .allowed_other_sans = everything,
         .allowed_serial_numbers = everything,
@@ -193,19 +196,22 @@ static int path_len_asked(struct request *rq)
     return (int)MAX(MIN(req_int(rq, "max_path_length"), (int64_t)INT16_MAX), (int64_t)-1);
 }
 
-static int root_build(struct request *rq, const struct pki_role *role, const struct ca_key *k,
+static int root_build(struct request *rq, const struct x509_signer *signer, const struct ca_key *k,
                       struct x509_cert *cert, struct slice *ret_der)
 {
-    struct x509_signer signer =
-        x509_signer(k->pkey, k->pub.kind, k->pub.bits, role->signature_bits, role->use_pss);
-    int r = pki_urls_get(rq, NULL, &cert->urls);
+    struct err e = {0};
+    int r = pki_urls_get(&rq->view, NULL, &cert->urls, &e);
 
-    if (r != 0)
+    if (r == ERR_USAGE) { /* A root has no {{issuer_id}} before it is made. */
+        cert->urls = (struct x509_urls){0};
+        req_warn(rq, "the root certificate names no URLs: %s", e.msg);
+    } else if (r < 0) {
         return r;
+    }
     x509_serial_random(cert->serial);
     cert->spki = k->pub.spki;
     cert->ski = cert->aki = slice_of(k->pub.ski, PKEY_SKI_BYTES);
-    return x509_cert_build(rq->arena, cert, &signer, ret_der);
+    return x509_cert_build(rq->arena, cert, signer, ret_der);
 }
 
 static int root_with(struct request *rq, const char *how, struct slice issuer_name)
@@ -229,15 +235,21 @@ static int root_with(struct request *rq, const char *how, struct slice issuer_na
     r = pki_decide(rq, &role, &ask, NULL, &cert);
     if (r != 0)
         return r;
+    if (x509_subject_empty(&cert.subject))
+        return req_fail(rq, 400,
+                        "the common_name field is required, or another part of the subject");
+    struct x509_signer signer =
+        x509_signer(k.pkey, k.pub.kind, k.pub.bits, role.signature_bits, role.use_pss);
     r = make_ca(rq, &cert, path_len_asked(rq));
     if (r == 0)
-        r = root_build(rq, &role, &k, &cert, &der);
+        r = root_build(rq, &signer, &k, &cert, &der);
     if (r == 0)
         r = pki_store(rq, &cert, der);
     if (r == 0)
-        r = pki_issuer_add(rq, der, issuer_name, k.id, &issuer_id);
+        r = pki_issuer_add(rq, der, issuer_name, k.id, slice_str(pki_algorithm_name(&signer)),
+                           &issuer_id);
     if (r == 0)
-        r = pki_crl_rebuild_all(rq);
+        r = pki_issuers_changed(rq);
     if (r == 0)
         r = pki_answer(rq, &cert, der, NULL, k.exported ? k.pkey : NULL);
     if (r < 0)
@@ -280,7 +292,6 @@ static int intermediate_with(struct request *rq, const char *how)
     if (r < 0)
         return r;
     ca_role(rq, &role);
-    role.require_cn = false;
     pki_ask_read(rq, &ask);
     ask.for_ca = true;
     r = pki_decide(rq, &role, &ask, NULL, &names);
@@ -311,24 +322,42 @@ static int intermediate_cross_sign(struct request *rq)
     return intermediate_with(rq, "existing");
 }
 
-/* How many CAs may follow: as asked for, else one less than the issuer's. */
+/* How many CAs may follow: as asked for, else as many as the issuer's path leaves. */
 static int path_len_below(struct request *rq, const struct pki_issuer *issuer, int *ret)
 {
+    int left, r = pki_path_len_left(rq, issuer, &left);
+
     *ret = path_len_asked(rq);
-    if (issuer->max_path_len == 0)
+    if (r < 0 || left == INT_MAX)
+        return r;
+    if (left < 0)
         return req_fail(rq, 400,
                         "signing certificate has a max path length of zero, and cannot "
                         "issue further CA certificates");
-    if (!req_given(rq, "max_path_length") && issuer->max_path_len > 0)
-        *ret = issuer->max_path_len - 1;
+    if (!req_given(rq, "max_path_length"))
+        *ret = left;
+    if (*ret < 0 || *ret > left)
+        return req_fail(rq, 400,
+                        "requested max_path_length %d is not allowed: the signing CA's own allows "
+                        "0 to %d",
+                        *ret, left);
     return 0;
+}
+
+/* A cross-signed certificate has to repeat the key id of the one that it stands for. */
+static int read_key_id(struct request *rq, struct slice *ret)
+{
+    struct slice text = req_str(rq, "skid");
+
+    *ret = pki_hex_bytes(rq->arena, text);
+    return text.n && !ret->n ? req_fail(rq, 400, "cannot parse requested SKID value as hex") : 0;
 }
 
 static int sign_intermediate(struct request *rq)
 {
     struct x509_cert cert = {0};
     struct x509_request csr;
-    struct pki_issuer permissive;
+    struct pki_issuer bounding;
     struct pki_role role;
     struct pki_ask ask;
     struct pki_ca ca;
@@ -340,6 +369,8 @@ static int sign_intermediate(struct request *rq)
         r = pki_ca_get(rq, pki_ca_ref(rq), PKI_USE_ISSUE, &ca);
     if (r == 0)
         r = path_len_below(rq, ca.issuer, &path_len);
+    if (r == 0)
+        r = read_key_id(rq, &cert.ski);
     if (r != 0)
         return r;
     if (x509_csr_read(rq->arena, req_str(rq, "csr"), &csr, &e) < 0)
@@ -350,19 +381,15 @@ static int sign_intermediate(struct request *rq)
     ask.csr = &csr;
     role.use_csr_sans = req_bool(rq, "use_csr_values");
     role.use_csr_common_name = ask.cn.n == 0 || role.use_csr_sans;
-    role.require_cn = false;
     if (pki_decide_key(&role, &csr.pub, &e) < 0)
         return req_fail(rq, 400, "%s", e.msg);
-    if (role.use_csr_sans) {
-        cert.subject.raw = csr.subject.raw;
-        cert.extra = csr.extensions;
-        cert.nextra = csr.nextensions;
-    }
-    /* Upstream lets an intermediate outlive its issuer, whatever that says of leaves. */
-    permissive = *ca.issuer;
-    if (!req_bool(rq, "enforce_leaf_not_after_behavior"))
-        permissive.leaf = PKI_LEAF_PERMIT;
-    r = pki_decide(rq, &role, &ask, &permissive, &cert);
+    if (role.use_csr_sans)
+        pki_take_verbatim(&ask, &cert);
+    /* An intermediate ends with its issuer, whatever that says of leaves. */
+    bounding = *ca.issuer;
+    if (!req_bool(rq, "enforce_leaf_not_after_behavior") && bounding.leaf != PKI_LEAF_ALWAYS_ERR)
+        bounding.leaf = PKI_LEAF_TRUNCATE;
+    r = pki_decide(rq, &role, &ask, &bounding, &cert);
     if (r != 0)
         return r;
     r = make_ca(rq, &cert, path_len);
@@ -427,6 +454,7 @@ static const struct field sign_fields[] = {
     SIGNED_FIELDS,
     {"csr", F_STR, NULL, "PKCS#10 request as PEM"},
     {"issuer_ref", F_STR, "default", "The issuer that signs"},
+    {"skid", F_STR, NULL, "The subject key identifier in hexadecimal, for cross-signing"},
     {"use_csr_values", F_BOOL, NULL, "Subject and extensions as the request has them"},
     {"enforce_leaf_not_after_behavior", F_BOOL, NULL, "Apply the issuer's leaf_not_after_behavior"},
     {"issuer_name", F_STR, NULL, "Accepted and of no meaning"},

@@ -1,7 +1,7 @@
 /* Who signed whom: chains, and what signs. */
 #include "base/util.h"
-#include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_issuer.h"
+#include "vault/engine/pki/pki_urls.h"
 
 /* Names and key ids first, as they are cheap; then the signature. */
 static bool signed_by(const struct pki_issuer *child, const struct pki_issuer *parent)
@@ -13,31 +13,46 @@ static bool signed_by(const struct pki_issuer *child, const struct pki_issuer *p
     return X509_verify(child->cert, X509_get0_pubkey(parent->cert)) == 1;
 }
 
-static const struct pki_issuer *parent_of(const struct pki_issuer *child,
-                                          const struct pki_issuer *const *all, size_t n)
+static bool in_chain(const struct pki_chain *c, const struct pki_issuer *i)
+{
+    for (size_t k = 0; k < c->n; k++)
+        if (c->links[k] == i)
+            return true;
+    return false;
+}
+
+/* Appends one more certificate of the key that signed child, a self-signed one before others.
+ * Returns whether there was one, and room for it. */
+static bool add_parent(struct pki_chain *c, const struct pki_issuer *child,
+                       const struct pki_issuer *const *all, size_t n)
 {
     const struct pki_issuer *found = NULL;
 
-    for (size_t i = 0; i < n; i++) {
-        if (all[i] == child || !signed_by(child, all[i]))
-            continue;
-        /* Of several certificates of one parent (cross-signed ones), a root ends the chain. */
-        if (!found || all[i]->self_signed)
+    for (size_t i = 0; i < n && c->n < PKI_CHAIN_MAX; i++)
+        if ((!found || (all[i]->self_signed && !found->self_signed)) && !in_chain(c, all[i]) &&
+            signed_by(child, all[i]))
             found = all[i];
-    }
+    if (found)
+        c->links[c->n++] = found;
     return found;
 }
 
+/* A chain begins with one path up to a root. The reissued and cross-signed certificates of its CAs
+ * follow, with their parents, so that a client who trusts only another root finds a path too. */
 static struct json *chain_of(struct arena *a, const struct pki_issuer *i,
                              const struct pki_issuer *const *all, size_t n)
 {
+    struct pki_chain c = {{i}, 1};
     struct json *ids = json_arr(a);
 
     if (i->manual_chain.n)
         return json_strs(a, i->manual_chain.v, i->manual_chain.n);
-    for (size_t depth = 0; i && depth < PKI_CHAIN_MAX; depth++) {
-        json_add(ids, json_str(a, i->id));
-        i = i->self_signed ? NULL : parent_of(i, all, n);
+    while (!i->self_signed && add_parent(&c, i, all, n))
+        i = c.links[c.n - 1];
+    for (size_t k = 0; k < c.n; k++) {
+        while (add_parent(&c, c.links[k], all, n))
+            continue;
+        json_add(ids, json_str(a, c.links[k]->id));
     }
     return ids;
 }
@@ -62,22 +77,38 @@ int pki_chains_rebuild(struct request *rq)
     return r;
 }
 
-int pki_chain_pems(struct request *rq, const struct pki_issuer *i, bool without_root,
-                   struct json **ret)
+int pki_chain_get(const struct view *v, const struct pki_issuer *i, enum pki_chain_order order,
+                  struct pki_chain *ret)
 {
-    *ret = json_arr(rq->arena);
-    for (size_t k = 0; k < i->chain.n; k++) {
-        const struct pki_issuer *link;
-        int r = pki_issuer_get(&rq->view, i->chain.v[k], &link);
+    bool roots_apart =
+        order == PKI_CHAIN_NO_ROOTS || (order == PKI_CHAIN_ROOTS_LAST && !i->manual_chain.n);
+    struct pki_chain roots = {.n = 0};
 
-        if (r == -ENOENT) /* taken out since */
+    ret->n = 0;
+    for (size_t k = 0; k < MIN(i->chain.n, (size_t)PKI_CHAIN_MAX); k++) {
+        const struct pki_issuer *link;
+        int r = pki_issuer_get(v, i->chain.v[k], &link);
+
+        if (r == -ENOENT)
             continue;
         if (r < 0)
             return r;
-        if (!(without_root && link->self_signed))
-            json_add(*ret, json_str(rq->arena, link->pem));
+        struct pki_chain *to = roots_apart && link->self_signed ? &roots : ret;
+        to->links[to->n++] = link;
     }
+    for (size_t k = 0; order != PKI_CHAIN_NO_ROOTS && k < roots.n; k++)
+        ret->links[ret->n++] = roots.links[k];
     return 0;
+}
+
+struct x509_signer pki_revocation_signer(const struct pki_issuer *i, const struct pki_key *k)
+{
+    const struct pki_algorithm *chosen = pki_algorithm_find(i->revocation_algorithm);
+
+    /* Earlier releases stored any text as the algorithm. */
+    if (!chosen || chosen->kind != k->pub.kind)
+        return x509_signer(k->pkey, k->pub.kind, k->pub.bits, 0, false);
+    return (struct x509_signer){k->pkey, chosen->kind, chosen->hash_bits, chosen->pss};
 }
 
 struct slice pki_ca_ref(struct request *rq)
@@ -117,5 +148,9 @@ int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_
     ret->issuer = i;
     if (r == 0)
         r = pki_key_place(rq, ret->key);
-    return r < 0 ? r : pki_urls_get(rq, i, &ret->urls);
+    if (r < 0)
+        return r;
+    struct err e = {0};
+    r = pki_urls_get(&rq->view, i, &ret->urls, &e);
+    return r == ERR_USAGE ? req_fail(rq, 400, "%s", e.msg) : r;
 }

@@ -79,76 +79,6 @@ int pki_default_key_first(struct request *rq, struct slice id)
     return r == -ENOENT ? pki_default_key_set(rq, id) : r;
 }
 
-/* {{issuer_id}}, {{cluster_path}}, {{cluster_aia_path}} of one URL. */
-static int fill_url(struct request *rq, const struct pki_issuer *i, struct slice *url)
-{
-    const struct json *cluster;
-    const struct {
-        const char *name;
-        struct slice value;
-    } *t, templates[] = {
-              {"{{issuer_id}}", i ? i->id : SLICE_EMPTY},
-              {"{{cluster_path}}", pki_config_get(&rq->view, "config/cluster", &cluster) == 0
-                                       ? json_get_str(cluster, "path")
-                                       : SLICE_EMPTY},
-              {"{{cluster_aia_path}}", json_get_str(cluster, "aia_path")},
-          };
-
-    for (t = templates; t < templates + ARRAY_LEN(templates); t++) {
-        size_t n = strlen(t->name);
-        const uint8_t *at;
-
-        while (url->n && (at = memmem(url->p, url->n, t->name, n))) {
-            size_t before = (size_t)(at - url->p);
-
-            if (t->value.n == 0)
-                return req_fail(rq, 400,
-                                "unable to template AIA URLs as %s is not set: see config/cluster",
-                                t->name);
-            *url = arena_fmt(rq->arena, "%.*s%.*s%.*s", (int)before, url->p, (int)t->value.n,
-                             t->value.p, (int)(url->n - before - n), at + n);
-        }
-    }
-    return 0;
-}
-
-static int fill_urls(struct request *rq, const struct pki_issuer *i, struct slice_list *l)
-{
-    struct slice *copy = arena_alloc(rq->arena, (l->n + 1) * sizeof(*copy));
-    int r = copy ? 0 : -ENOMEM;
-
-    for (size_t k = 0; r == 0 && k < l->n; k++) {
-        copy[k] = l->v[k];
-        r = fill_url(rq, i, &copy[k]);
-    }
-    l->v = copy;
-    return r;
-}
-
-int pki_urls_get(struct request *rq, const struct pki_issuer *i, struct x509_urls *ret)
-{
-    bool templating = i && i->templating;
-    const struct json *o;
-    int r;
-
-    *ret = i ? i->urls : (struct x509_urls){0};
-    if (!i || !i->own_urls) {
-        r = pki_config_get(&rq->view, "config/urls", &o);
-        if (r < 0)
-            return r;
-        ret->issuing = pki_strs_of(rq->arena, json_get(o, "issuing_certificates"));
-        ret->crl = pki_strs_of(rq->arena, json_get(o, "crl_distribution_points"));
-        ret->ocsp = pki_strs_of(rq->arena, json_get(o, "ocsp_servers"));
-        templating = json_get_bool(o, "enable_templating", false);
-    }
-    if (!templating)
-        return 0;
-    r = fill_urls(rq, i, &ret->issuing);
-    if (r == 0)
-        r = fill_urls(rq, i, &ret->crl);
-    return r == 0 ? fill_urls(rq, i, &ret->ocsp) : r;
-}
-
 /* --- endpoints: each reads its object with defaults filled in, and writes what was given. --- */
 
 /* The stored object with the schema's defaults for what is not there. */
@@ -196,53 +126,27 @@ static struct json *given_json(struct request *rq, const struct field *f)
     }
 }
 
-int pki_config_write(struct request *rq, const char *key, const struct field *fields)
+int pki_config_merge(struct request *rq, const char *key, const struct field *fields,
+                     struct json **ret)
 {
     const struct json *old;
-    struct json *o;
     int r = pki_config_get(&rq->view, key, &old);
 
     if (r < 0)
         return r;
-    o = json_clone(rq->arena, old);
+    *ret = json_clone(rq->arena, old);
     for (const struct field *f = fields; f->name; f++)
         if (req_given(rq, f->name))
-            json_set_cstr(o, f->name, given_json(rq, f));
-    r = view_put_json(&rq->view, slice_str(key), o);
+            json_set_cstr(*ret, f->name, given_json(rq, f));
+    return *ret ? 0 : -ENOMEM;
+}
+
+int pki_config_put(struct request *rq, const char *key, const struct field *fields,
+                   const struct json *o)
+{
+    int r = view_put_json(&rq->view, slice_str(key), o);
+
     return r < 0 ? r : pki_config_answer(rq, key, fields);
-}
-
-static const struct field url_fields[] = {
-    {"issuing_certificates", F_LIST, NULL, "URLs of the issuing certificate"},
-    {"crl_distribution_points", F_LIST, NULL, "URLs of the CRL"},
-    {"ocsp_servers", F_LIST, NULL, "URLs of the OCSP server"},
-    {"enable_templating", F_BOOL, NULL, "Whether the URLs hold {{issuer_id}} and the like"},
-    {0},
-};
-
-static int urls_read(struct request *rq)
-{
-    return pki_config_answer(rq, "config/urls", url_fields);
-}
-
-static int urls_check(struct request *rq, const char *name)
-{
-    size_t n;
-    const struct slice *l = req_list(rq, name, &n);
-
-    for (size_t i = 0; i < n; i++)
-        if (!pki_contains(l[i], "://") && !pki_contains(l[i], "{{"))
-            return req_fail(rq, 400, "invalid URL found in %s: %.*s", name, (int)l[i].n, l[i].p);
-    return 0;
-}
-
-static int urls_write(struct request *rq)
-{
-    int r = 0;
-
-    for (const struct field *f = url_fields; r == 0 && f->type == F_LIST; f++)
-        r = urls_check(rq, f->name);
-    return r != 0 ? r : pki_config_write(rq, "config/urls", url_fields);
 }
 
 static const struct field crl_fields[] = {
@@ -252,8 +156,9 @@ static const struct field crl_fields[] = {
     {"ocsp_expiry", F_STR, "12h", "How long an OCSP answer is good"},
     {"auto_rebuild", F_BOOL, NULL, "CRLs are built before they expire rather than at revocations"},
     {"auto_rebuild_grace_period", F_STR, "12h", "How long before"},
-    {"enable_delta", F_BOOL, NULL, "Delta CRLs between"},
-    {"delta_rebuild_interval", F_STR, "15m", "How often"},
+    {"enable_delta", F_BOOL, NULL, "Delta CRLs list what was revoked since; needs auto_rebuild"},
+    {"delta_rebuild_interval", F_STR, "15m", "How often they are built"},
+    {"max_crl_entries", F_INT, "-1", "A CRL with more entries is not built; -1: no limit"},
     {"cross_cluster_revocation", F_BOOL, NULL, "Always false: one cluster"},
     {"unified_crl", F_BOOL, NULL, "Always false: one cluster"},
     {"unified_crl_on_existing_paths", F_BOOL, NULL, "Always false: one cluster"},
@@ -279,7 +184,10 @@ int pki_crl_config_get(const struct view *v, struct pki_crl_config *ret)
     ret->auto_rebuild = json_get_bool(o, "auto_rebuild", false);
     ret->enable_delta = json_get_bool(o, "enable_delta", false);
     ret->expiry_s = seconds_of(o, "expiry", 72 * 3600);
-    ret->ocsp_expiry_s = seconds_of(o, "ocsp_expiry", 12 * 3600);
+    if (field_seconds(json_get_str(o, "ocsp_expiry"), &ret->ocsp_expiry_s) < 0)
+        ret->ocsp_expiry_s = 12 * 3600;
+    ret->delta_interval_s = seconds_of(o, "delta_rebuild_interval", 15 * 60);
+    ret->max_entries = json_get_i64(o, "max_crl_entries", -1);
     ret->grace_s = seconds_of(o, "auto_rebuild_grace_period", 12 * 3600);
     return 0;
 }
@@ -289,50 +197,68 @@ static int crl_read(struct request *rq)
     return pki_config_answer(rq, "config/crl", crl_fields);
 }
 
-static int crl_write(struct request *rq)
+static int crl_fields_check(struct request *rq)
 {
-    struct pki_crl_config c;
+    static const char *const of_clusters[] = {"cross_cluster_revocation", "unified_crl",
+                                              "unified_crl_on_existing_paths"};
     int64_t s;
-    int r;
 
     for (const struct field *f = crl_fields; f->name; f++)
-        if (f->type == F_STR && req_given(rq, f->name) &&
+        if (f->type == F_STR && req_str(rq, f->name).n &&
             (field_seconds(req_str(rq, f->name), &s) < 0 || s < 0))
             return req_fail(rq, 400,
                             "given %s could not be decoded: expected a duration such as "
                             "72h, found \"%s\"",
                             f->name, req_cstr(rq, f->name));
-    for (const struct field *f = crl_fields + 8; f->name; f++)
-        if (req_bool(rq, f->name))
-            return req_fail(rq, 400, "%s can not be enabled: it needs several clusters", f->name);
-    if (req_bool(rq, "enable_delta"))
-        return req_fail(rq, 400,
-                        "Delta CRLs cannot be enabled: every revocation builds the "
-                        "complete CRL, or auto_rebuild does");
-    r = pki_config_write(rq, "config/crl", crl_fields);
+    for (size_t i = 0; i < ARRAY_LEN(of_clusters); i++)
+        if (req_bool(rq, of_clusters[i]))
+            return req_fail(rq, 400, "%s can not be enabled: it needs several clusters",
+                            of_clusters[i]);
+    return 0;
+}
+
+static const char *crl_config_conflict(const struct pki_crl_config *c)
+{
+    if (c->auto_rebuild && c->expiry_s <= c->grace_s)
+        return "CRL auto-rebuilding grace period must be strictly shorter than CRL expiry value "
+               "when auto rebuilding of CRLs is enabled";
+    if (c->enable_delta && !c->auto_rebuild)
+        return "Delta CRLs cannot be enabled without auto_rebuild, because the complete CRL then "
+               "has every revocation";
+    if (c->enable_delta && c->expiry_s <= c->delta_interval_s)
+        return "delta_rebuild_interval must be strictly shorter than the CRL's expiry";
+    return NULL;
+}
+
+static int crl_write(struct request *rq)
+{
+    int64_t max = req_int(rq, "max_crl_entries");
+    struct pki_crl_config old, c;
+    struct json *o;
+    int r = crl_fields_check(rq);
+
+    if (r == 0)
+        r = pki_crl_config_get(&rq->view, &old);
+    if (r == 0)
+        r = pki_config_merge(rq, "config/crl", crl_fields, &o);
+    if (r < 0)
+        return r;
+    if (max == 0 || max < -1) /* Upstream takes these for "not given". */
+        json_set_cstr(o, "max_crl_entries", json_i64(rq->arena, old.max_entries));
+    r = pki_config_put(rq, "config/crl", crl_fields, o);
     if (r == 0)
         r = pki_crl_config_get(&rq->view, &c);
-    if (r == 0 && c.auto_rebuild && c.expiry_s <= c.grace_s)
-        return req_fail(rq, 400,
-                        "CRL auto-rebuilding grace period must be strictly shorter than "
-                        "CRL expiry value when auto rebuilding of CRLs is enabled");
-    return r == 0 ? pki_crl_rebuild_all(rq) : r;
+    if (r < 0)
+        return r;
+    const char *conflict = crl_config_conflict(&c);
+    return conflict ? req_fail(rq, 400, "%s", conflict) : pki_crl_rebuild_all(rq);
 }
 
-static const struct field cluster_fields[] = {
-    {"path", F_STR, NULL, "This mount's address, for templates and ACME"},
-    {"aia_path", F_STR, NULL, "This mount's address over plain HTTP, for templates"},
-    {0},
-};
-
-static int cluster_read(struct request *rq)
+/* There is no ACME. `vault pki health-check` of upstream asks whether it is on. */
+static int acme_read(struct request *rq)
 {
-    return pki_config_answer(rq, "config/cluster", cluster_fields);
-}
-
-static int cluster_write(struct request *rq)
-{
-    return pki_config_write(rq, "config/cluster", cluster_fields);
+    out_bool(rq, "enabled", false);
+    return 0;
 }
 
 static const struct field issuers_fields[] = {
@@ -400,12 +326,9 @@ static int keys_write(struct request *rq)
 }
 
 const struct route pki_config_routes[] = {
-    {"config/urls", .read = urls_read, .write = urls_write, .fields = url_fields,
-     .help = "Addresses written into certificates."},
     {"config/crl", .read = crl_read, .write = crl_write, .fields = crl_fields,
      .help = "How CRLs and OCSP answers are made."},
-    {"config/cluster", .read = cluster_read, .write = cluster_write, .fields = cluster_fields,
-     .help = "Where this mount is reached."},
+    {"config/acme", .read = acme_read, .help = "Says that ACME is off; it is not supported."},
     {"config/issuers", .read = issuers_read, .write = issuers_write, .fields = issuers_fields,
      .help = "The default issuer."},
     {"root/replace", .write = issuers_write, .fields = issuers_fields,

@@ -7,68 +7,22 @@
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_revoke.h"
+#include "vault/engine/pki/pki_urls.h"
 
-#define EXT_CRL_NUMBER "2.5.29.20"
-#define WAITING        "crl/waiting/"
-#define TURNS          64 /* locks for building: two mounts seldom share one */
-#define PEM_LABEL      "X509 CRL"
+#define WAITING "crl/waiting/"
+#define SINCE   "crl/since/"
+#define TURNS   64 /* locks for building: two mounts seldom share one */
 
-struct building {
-    const struct pki_crl *crl;
-    const struct x509_signer *signer;
-};
-
-static void entries(struct der *d, const struct pki_crl *c)
-{
-    size_t all = der_mark(d);
-
-    if (c->n == 0) /* the list is left out rather than empty, 5.1.2.6 */
-        return;
-    for (size_t i = c->n; i-- > 0;) {
-        size_t mark = der_mark(d);
-
-        der_time(d, c->entries[i].revoked_s);
-        der_uint(d, c->entries[i].serial);
-        der_wrap(d, DER_SEQ, mark);
-    }
-    der_wrap(d, DER_SEQ, all);
-}
-
-static int write_tbs(struct der *d, void *ctx)
-{
-    const struct building *b = ctx;
-    const struct pki_crl *c = b->crl;
-
-    der_i64(d, c->number);
-    x509_extension(d, EXT_CRL_NUMBER, false, 0);
-    if (c->aki.n)
-        x509_extension_aki(d, c->aki);
-    der_wrap(d, DER_SEQ, 0);
-    der_wrap(d, DER_CTX_MADE(0), 0);
-    entries(d, c);
-    der_time(d, c->next_s);
-    der_time(d, c->this_s);
-    der_raw(d, c->issuer);
-    x509_signer_algorithm(d, b->signer);
-    der_i64(d, 1); /* version 2 */
-    der_wrap(d, DER_SEQ, 0);
-    return 0;
-}
-
-int pki_crl_build(struct arena *a, const struct pki_crl *c, const struct x509_signer *s,
-                  struct slice *ret)
-{
-    struct building b = {c, s};
-    struct slice tbs;
-    int r = der_build(a, write_tbs, &b, &tbs);
-
-    return r < 0 ? r : x509_sign(a, s, tbs, ret);
-}
+#define TOO_MANY (-E2BIG) /* what building returns for a CRL over max_crl_entries */
+#define TOO_MANY_TEXT                                                                              \
+    "the CRL was not built, because it would exceed max_crl_entries: raise that in config/crl, "   \
+    "or tidy"
 
 /* One revoked certificate as stored. */
 struct row {
-    struct pki_revoked entry;
-    struct slice issuer_id;
+    struct slice serial, issuer_id;
+    int64_t revoked_s;
     struct row *next;
 };
 struct gathering {
@@ -107,13 +61,13 @@ static int add_row(struct gathering *g, struct slice key, const struct json *o)
 
     if (!row)
         return -ENOMEM;
-    row->entry.serial = serial_bytes(g->rq->arena, serial);
-    row->entry.revoked_s = json_get_i64(o, "revocation_time", 0);
+    row->serial = serial_bytes(g->rq->arena, serial);
+    row->revoked_s = json_get_i64(o, "revocation_time", 0);
     row->issuer_id = issuer_id_kept(g, json_get_str(o, "issuer_id"));
     row->next = g->rows;
     g->rows = row;
     g->n++;
-    return row->entry.serial.p && row->issuer_id.p ? 0 : -ENOMEM;
+    return row->serial.p && row->issuer_id.p ? 0 : -ENOMEM;
 }
 
 static int gather(void *ctx, struct slice key, struct slice value)
@@ -128,14 +82,31 @@ static int gather(void *ctx, struct slice key, struct slice value)
     return r;
 }
 
-static int gather_all(struct request *rq, struct gathering *g)
+/* Looks up the revocation of a mark. It may have been tidied away. */
+static int gather_marked(void *ctx, struct slice mark, struct slice value)
 {
-    struct view v = rq->view;
+    struct gathering *g = ctx;
+    struct slice key = slice_skip(mark, strlen(SINCE));
+    struct view v = g->rq->view;
+    struct json *o;
+
+    v.arena = &g->scratch;
+    int r = pki_revoked_get(&v, key, &o);
+    if (r == 0)
+        r = add_row(g, key, o);
+    arena_reset(&g->scratch);
+    return r == -ENOENT ? 0 : r;
+}
+
+static int gather_all(struct gathering *g, const char *dir,
+                      int (*each)(void *ctx, struct slice key, struct slice value))
+{
+    struct view v = g->rq->view;
     int r;
 
     arena_init(&g->scratch, SCRATCH_MAX);
     v.arena = &g->scratch;
-    r = view_scan(&v, SLICE_LIT("revoked/"), SLICE_EMPTY, 0, gather, g);
+    r = view_scan(&v, slice_str(dir), SLICE_EMPTY, 0, each, g);
     arena_deinit(&g->scratch);
     return r;
 }
@@ -152,42 +123,73 @@ static bool same_signer(struct request *rq, struct slice id, const struct pki_is
            slice_eq(other->subject, issuer->subject);
 }
 
-static struct slice crl_key(const struct view *v, struct slice id)
+static struct slice crl_key(const struct view *v, struct slice id, bool delta)
 {
-    return view_keyf(v, "crl/of/%.*s", (int)id.n, id.p);
+    return view_keyf(v, "crl/%s/%.*s", delta ? "delta" : "of", (int)id.n, id.p);
 }
 
-/* Of an algorithm's name, such as "SHA384WithRSA". */
-static int digest_bits(struct slice algorithm)
+static bool signs_crls(const struct pki_issuer *i)
 {
-    return pki_contains(algorithm, "512") ? 512 : pki_contains(algorithm, "384") ? 384 : 256;
+    return i->key_id.n && (i->usage & PKI_USE_CRL);
 }
 
 static int build_for(struct request *rq, const struct pki_issuer *i, const struct gathering *g,
-                     struct pki_crl *crl)
+                     struct pki_crl crl)
 {
     struct pki_revoked *list = arena_alloc(rq->arena, (g->n + 1) * sizeof(*list));
     const struct pki_key *key;
-    struct x509_signer signer;
+    struct x509_urls urls;
     struct slice der;
-    int r = i->key_id.n ? pki_key_get(&rq->view, i->key_id, &key) : -ENOENT;
+    int r = signs_crls(i) ? pki_key_get(&rq->view, i->key_id, &key) : -ENOENT;
 
-    if (r == -ENOENT || !(i->usage & PKI_USE_CRL))
+    if (r == -ENOENT)
         return 0;
     if (r < 0 || !list)
         return r < 0 ? r : -ENOMEM;
-    crl->issuer = i->subject;
-    crl->aki = i->ski;
-    crl->entries = list;
-    crl->n = 0;
+    r = pki_urls_get(&rq->view, i, &urls, NULL);
+    if (r == 0)
+        crl.delta_urls = urls.delta_crl;
+    else if (r != ERR_USAGE) /* A template without a value must not hold up revocations. */
+        return r;
+    crl.issuer = i->subject;
+    crl.aki = i->ski;
+    crl.entries = list;
     for (const struct row *row = g->rows; row; row = row->next)
         if (same_signer(rq, row->issuer_id, i))
-            list[crl->n++] = row->entry;
-    signer =
-        x509_signer(key->pkey, key->pub.kind, key->pub.bits, digest_bits(i->revocation_algorithm),
-                    pki_contains(i->revocation_algorithm, "PSS"));
-    r = pki_crl_build(rq->arena, crl, &signer, &der);
-    return r < 0 ? r : view_put(&rq->view, crl_key(&rq->view, i->id), der);
+            list[crl.n++] = (struct pki_revoked){row->serial, row->revoked_s};
+    struct x509_signer signer = pki_revocation_signer(i, key);
+    r = pki_crl_build(rq->arena, &crl, &signer, &der);
+    return r < 0 ? r : view_put(&rq->view, crl_key(&rq->view, i->id, crl.delta), der);
+}
+
+static int build_for_all(struct request *rq, const struct gathering *g, struct pki_crl crl)
+{
+    const struct pki_issuer **all;
+    size_t n;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+
+    for (size_t i = 0; r == 0 && i < n; i++)
+        r = build_for(rq, all[i], g, crl);
+    return r;
+}
+
+static int check_size(struct request *rq, const struct gathering *g, int64_t max_entries)
+{
+    const struct pki_issuer **all;
+    size_t n;
+
+    if (max_entries < 0 || (int64_t)g->n <= max_entries)
+        return 0;
+    int r = pki_issuers_all(&rq->view, &all, &n);
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        int64_t entries = 0;
+
+        for (const struct row *row = g->rows; row; row = row->next)
+            entries += same_signer(rq, row->issuer_id, all[i]);
+        if (entries > max_entries && signs_crls(all[i]))
+            r = TOO_MANY;
+    }
+    return r;
 }
 
 static int state_get(struct request *rq, struct json **ret)
@@ -216,13 +218,19 @@ static int64_t left_out_before(const struct json *state, int64_t now_s, int64_t 
 
 int pki_crl_outdate(const struct view *v, struct slice key)
 {
-    return view_put(v, view_keyf(v, WAITING "%.*s", (int)key.n, key.p), SLICE_LIT("true"));
+    struct pki_crl_config config;
+    int r = pki_crl_config_get(v, &config);
+
+    if (r < 0 || (config.auto_rebuild && !config.enable_delta))
+        return r;
+    const char *dir = config.enable_delta ? SINCE : WAITING;
+    return view_put(v, view_keyf(v, "%s%.*s", dir, (int)key.n, key.p), SLICE_LIT("true"));
 }
 
-static int each_mark(const struct view *v,
+static int each_mark(const struct view *v, const char *dir,
                      int (*cb)(void *txn, struct slice path, struct slice value))
 {
-    return store_scan(v->txn, view_sub(v, WAITING).prefix, SLICE_EMPTY, 0, cb, v->txn);
+    return store_scan(v->txn, view_sub(v, dir).prefix, SLICE_EMPTY, 0, cb, v->txn);
 }
 
 static int stop_at_mark(void *txn, struct slice path, struct slice value)
@@ -235,62 +243,112 @@ static int delete_mark(void *txn, struct slice path, struct slice value)
     return store_delete(txn, path);
 }
 
-int pki_crl_catch_up(struct request *rq)
-{
-    int r = each_mark(&rq->view, stop_at_mark);
+/* What building the next list, complete or delta, starts from. */
+struct round {
+    struct json *state;
+    struct pki_crl_config config;
+    struct pki_crl crl;
+};
 
-    return r > 0 ? pki_crl_rebuild_all(rq) : r;
+static int round_begin(struct request *rq, struct round *ret)
+{
+    int64_t now_s = (int64_t)(rq->now_ns / NS_PER_S);
+    int r = state_get(rq, &ret->state);
+
+    if (r == 0)
+        r = pki_crl_config_get(&rq->view, &ret->config);
+    if (r == 0)
+        ret->crl = (struct pki_crl){.this_s = now_s,
+                                    .next_s = now_s + ret->config.expiry_s,
+                                    .number = json_get_i64(ret->state, "number", 0) + 1};
+    return r;
+}
+
+/* Ends a round with the deltas of what g has gathered. */
+static int round_end(struct request *rq, struct round *round, const struct gathering *g)
+{
+    struct pki_crl crl = round->crl;
+
+    crl.delta = true;
+    crl.base_number = json_get_i64(round->state, "base_number", 0);
+    int r = build_for_all(rq, g, crl);
+    json_set_cstr(round->state, "number", json_i64(rq->arena, crl.number));
+    json_set_cstr(round->state, "delta_update", json_i64(rq->arena, crl.this_s));
+    return r < 0 ? r : view_put_json(&rq->view, SLICE_LIT("crl/state"), round->state);
+}
+
+/* Returns TOO_MANY before it has written anything. */
+static int rebuild_complete(struct request *rq)
+{
+    struct gathering g = {.rq = rq};
+    struct round round;
+    int r = place_long(rq); /* all that was ever revoked */
+
+    if (r == 0)
+        r = round_begin(rq, &round);
+    if (r == 0 && !round.config.disable) {
+        g.ended_s = left_out_before(round.state, round.crl.this_s, round.config.expiry_s);
+        r = gather_all(&g, "revoked/", gather);
+    }
+    if (r == 0)
+        r = check_size(rq, &g, round.config.max_entries);
+    if (r == 0)
+        r = each_mark(&rq->view, WAITING, delete_mark);
+    if (r == 0)
+        r = each_mark(&rq->view, SINCE, delete_mark);
+    if (r == 0)
+        r = build_for_all(rq, &g, round.crl);
+    if (r != 0)
+        return r;
+    json_set_cstr(round.state, "base_number", json_i64(rq->arena, round.crl.number));
+    json_set_cstr(round.state, "this_update", json_i64(rq->arena, round.crl.this_s));
+    json_set_cstr(round.state, "next_update", json_i64(rq->arena, round.crl.next_s));
+    return round_end(rq, &round, &(struct gathering){.rq = rq});
+}
+
+static int rebuild_delta(struct request *rq, struct round *round)
+{
+    struct gathering g = {.rq = rq};
+    int r = place_long(rq);
+
+    if (r == 0 && !round->config.disable)
+        r = gather_all(&g, SINCE, gather_marked);
+    return r < 0 ? r : round_end(rq, round, &g);
 }
 
 int pki_crl_rebuild_all(struct request *rq)
 {
-    struct gathering g = {.rq = rq};
-    struct pki_crl_config config;
-    const struct pki_issuer **all;
-    struct pki_crl crl = {.this_s = (int64_t)(rq->now_ns / NS_PER_S)};
-    struct json *state;
-    size_t n;
-    int r = place_long(rq); /* all that was ever revoked */
+    int r = rebuild_complete(rq);
 
-    if (r == 0)
-        r = state_get(rq, &state);
-    if (r == 0)
-        r = each_mark(&rq->view, delete_mark);
-    if (r == 0)
-        r = pki_crl_config_get(&rq->view, &config);
-    if (r == 0)
-        r = pki_issuers_all(&rq->view, &all, &n);
-    if (r == 0 && !config.disable) {
-        g.ended_s = left_out_before(state, crl.this_s, config.expiry_s);
-        r = gather_all(rq, &g);
-    }
-    if (r < 0)
+    if (r != TOO_MANY)
         return r;
-    crl.next_s = crl.this_s + config.expiry_s;
-    crl.number = json_get_i64(state, "number", 0) + 1;
-    for (size_t i = 0; r == 0 && i < n; i++)
-        r = build_for(rq, all[i], &g, &crl);
-    json_set_cstr(state, "number", json_i64(rq->arena, crl.number));
-    json_set_cstr(state, "this_update", json_i64(rq->arena, crl.this_s));
-    json_set_cstr(state, "next_update", json_i64(rq->arena, crl.next_s));
-    return r < 0 ? r : view_put_json(&rq->view, SLICE_LIT("crl/state"), state);
+    req_warn(rq, TOO_MANY_TEXT);
+    return 0;
+}
+
+int pki_crl_catch_up(struct request *rq)
+{
+    int r = each_mark(&rq->view, WAITING, stop_at_mark);
+
+    return r > 0 ? pki_crl_rebuild_all(rq) : r;
 }
 
 int pki_crl_tick(struct request *rq)
 {
-    int64_t now = (int64_t)(rq->now_ns / NS_PER_S);
-    struct pki_crl_config config;
-    struct json *state;
-    int r = pki_crl_config_get(&rq->view, &config);
+    struct round round;
+    int r = pki_crl_catch_up(rq);
 
     if (r == 0)
-        r = pki_crl_catch_up(rq);
-    if (r < 0 || !config.auto_rebuild)
+        r = round_begin(rq, &round);
+    if (r != 0 || !round.config.auto_rebuild)
         return r;
-    r = state_get(rq, &state);
-    if (r < 0 || json_get_i64(state, "next_update", 0) - config.grace_s > now)
-        return r;
-    return pki_crl_rebuild_all(rq);
+    int64_t now_s = round.crl.this_s;
+    if (json_get_i64(round.state, "next_update", 0) - round.config.grace_s <= now_s)
+        return pki_crl_rebuild_all(rq);
+    if (json_get_i64(round.state, "delta_update", 0) + round.config.delta_interval_s > now_s)
+        return 0;
+    r = each_mark(&rq->view, SINCE, stop_at_mark);
+    return r > 0 ? rebuild_delta(rq, &round) : r;
 }
 
 /*
@@ -313,7 +371,7 @@ static int kept_make(void *pem, struct slice der, void **ret)
     struct kept *k = xmalloc(sizeof *k);
 
     arena_init(&k->arena, REQUEST_ARENA_BYTES);
-    k->text = *(bool *)pem ? pem_encode_trimmed(&k->arena, PEM_LABEL, der)
+    k->text = *(bool *)pem ? pem_encode(&k->arena, PKI_CRL_LABEL, der)
                            : slice_of(arena_dup(&k->arena, der.p, der.n), der.n);
     if (!k->text.p) {
         kept_free(k);
@@ -328,12 +386,13 @@ static size_t kept_bytes(const void *object)
     return ((const struct kept *)object)->text.n;
 }
 
-static int get_kept(const struct view *v, struct slice issuer_id, bool pem, struct slice *ret)
+static int get_kept(const struct view *v, struct slice issuer_id, struct pki_crl_form form,
+                    struct slice *ret)
 {
     static const struct memo_kind kinds[] = {{"crl as DER", kept_make, kept_free, kept_bytes},
                                              {"crl as PEM", kept_make, kept_free, kept_bytes}};
     const void *object;
-    int r = memo_get(v, &kinds[pem], crl_key(v, issuer_id), &pem, &object);
+    int r = memo_get(v, &kinds[form.pem], crl_key(v, issuer_id, form.delta), &form.pem, &object);
 
     if (r == 0)
         *ret = ((const struct kept *)object)->text;
@@ -343,7 +402,7 @@ static int get_kept(const struct view *v, struct slice issuer_id, bool pem, stru
 struct fetch {
     struct request *asker;
     struct slice issuer_id;
-    bool pem;
+    struct pki_crl_form form;
     int64_t number; /* of the list that the asker has found behind */
     struct slice text;
 };
@@ -357,19 +416,22 @@ static int build_and_fetch(struct request *rq, void *ctx)
     int r = state_get(rq, &state);
     /* The next list may have been begun before the asker came; the one after it was not. */
     if (r == 0 && json_get_i64(state, "number", 0) < f->number + 2)
-        r = pki_crl_catch_up(rq);
+        r = each_mark(&rq->view, WAITING, stop_at_mark);
+    if (r > 0)
+        r = rebuild_complete(rq);
     if (r < 0)
         return r;
     struct view for_asker = rq->view; /* who holds the text beyond this transaction */
     for_asker.arena = f->asker->arena;
     for_asker.held = f->asker->view.held;
     f->text = SLICE_EMPTY;
-    r = get_kept(&for_asker, f->issuer_id, f->pem, &f->text);
+    r = get_kept(&for_asker, f->issuer_id, f->form, &f->text);
     return r == -ENOENT ? 0 : r;
 }
 
 /* One after the other, so that those who ask at one time find the work done. */
-static int get_fresh(struct request *rq, struct slice issuer_id, bool pem, struct slice *ret)
+static int get_fresh(struct request *rq, struct slice issuer_id, struct pki_crl_form form,
+                     struct slice *ret)
 {
     static pthread_mutex_t turns[] = {[0 ... TURNS - 1] = PTHREAD_MUTEX_INITIALIZER};
     pthread_mutex_t *turn = &turns[store_hash(rq->vault->store, rq->view.prefix) % TURNS];
@@ -380,31 +442,49 @@ static int get_fresh(struct request *rq, struct slice issuer_id, bool pem, struc
         r = state_get(rq, &state);
     if (r < 0)
         return r;
-    struct fetch f = {rq, issuer_id, pem, json_get_i64(state, "number", 0)};
+    struct fetch f = {rq, issuer_id, form, json_get_i64(state, "number", 0)};
     place_wait(rq->vault, true);
     pthread_mutex_lock(turn);
     place_wait(rq->vault, false);
     r = vault_internal(rq->vault, build_and_fetch, &f);
     pthread_mutex_unlock(turn);
+    if (r == TOO_MANY)
+        return req_fail(rq, 500, TOO_MANY_TEXT);
     *ret = f.text;
     return r == 0 && !f.text.n ? -ENOENT : r;
 }
 
-int pki_crl_get(struct request *rq, struct slice issuer_id, bool pem, struct slice *ret)
+int pki_crl_get(struct request *rq, struct slice issuer_id, struct pki_crl_form form,
+                struct slice *ret)
 {
-    int r = each_mark(&rq->view, stop_at_mark);
+    int r = each_mark(&rq->view, WAITING, stop_at_mark);
 
     if (r > 0)
-        return get_fresh(rq, issuer_id, pem, ret);
+        return get_fresh(rq, issuer_id, form, ret);
     if (r == 0)
-        r = get_kept(&rq->view, issuer_id, pem, ret);
+        r = get_kept(&rq->view, issuer_id, form, ret);
     return r < 0 ? r : place_for_bytes(rq, ret->n);
 }
 
 static int rotate(struct request *rq)
 {
-    int r = pki_crl_rebuild_all(rq);
+    int r = rebuild_complete(rq);
 
+    if (r == 0)
+        out_bool(rq, "success", true);
+    return r == TOO_MANY ? req_fail(rq, 500, TOO_MANY_TEXT) : r;
+}
+
+static int rotate_delta(struct request *rq)
+{
+    struct round round;
+    int r = round_begin(rq, &round);
+
+    if (r != 0)
+        return r;
+    if (!round.config.enable_delta)
+        return rotate(rq);
+    r = rebuild_delta(rq, &round);
     if (r == 0)
         out_bool(rq, "success", true);
     return r;
@@ -412,6 +492,7 @@ static int rotate(struct request *rq)
 
 const struct route pki_crl_routes[] = {
     {"crl/rotate", .read = rotate, .write = rotate, .help = "Builds the CRLs anew."},
-    {"crl/rotate-delta", .read = rotate, .write = rotate, .help = "The same: there are no deltas."},
+    {"crl/rotate-delta", .read = rotate_delta, .write = rotate_delta,
+     .help = "Builds the delta CRLs anew, or the complete ones if deltas are off."},
     {0},
 };

@@ -137,7 +137,7 @@ static int take_serial_number(struct deciding *d)
 {
     struct slice s = d->ask->serial_number;
 
-    if (s.n == 0 && d->ask->csr)
+    if (s.n == 0 && d->ask->csr && !slice_eq_str(d->role->serial_number_source, "json"))
         s = d->ask->csr->subject.serial_number;
     if (s.n && !pki_globs(&d->role->allowed_serial_numbers, s)) {
         err_set(d->e, ERR_USAGE, "serial_number %.*s not allowed by this role", SHOWN(s));
@@ -285,19 +285,31 @@ static int take_uris(struct deciding *d)
     return 0;
 }
 
-static void take_rest(struct deciding *d)
+static int take_rest(struct deciding *d)
 {
+    const struct pki_role *role = d->role;
     struct x509_subject *s = &d->cert->subject;
+    const struct {
+        const struct slice_list *from;
+        struct slice_list *to;
+    } lists[] = {
+        {&role->country, &s->country},
+        {&role->organization, &s->organization},
+        {&role->ou, &s->ou},
+        {&role->locality, &s->locality},
+        {&role->province, &s->province},
+        {&role->street_address, &s->street_address},
+        {&role->postal_code, &s->postal_code},
+    };
 
-    s->country = d->role->country;
-    s->organization = d->role->organization;
-    s->ou = d->role->ou;
-    s->locality = d->role->locality;
-    s->province = d->role->province;
-    s->street_address = d->role->street_address;
-    s->postal_code = d->role->postal_code;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        if (list_copy(d->arena, lists[i].from, 0, lists[i].to) < 0)
+            return -ENOMEM;
+        tidy_list(lists[i].to);
+    }
     tidy_list(&d->cert->sans.dns);
     tidy_list(&d->cert->sans.emails);
+    return 0;
 }
 
 int pki_decide_names(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
@@ -319,6 +331,5 @@ int pki_decide_names(struct arena *a, const struct pki_role *role, const struct 
         if (r < 0)
             return r;
     }
-    take_rest(&d);
-    return 0;
+    return take_rest(&d);
 }

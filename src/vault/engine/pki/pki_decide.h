@@ -10,7 +10,8 @@
 #include "vault/engine/pki/pki_key.h"
 #include "vault/engine/pki/pki_names.h"
 
-#define PKI_NAMES_MAX 10000 /* alternative names asked for in one certificate */
+#define PKI_NAMES_MAX  10000        /* alternative names asked for in one certificate */
+#define PKI_TIME_MAX_S 253402300799 /* the end of 9999, the last second that X.509 can tell */
 
 struct pki_ask {
     const struct x509_request *csr; /* NULL: the key is ours */
@@ -35,7 +36,7 @@ int pki_decide_names(struct arena *a, const struct pki_role *role, const struct 
 int pki_decide_times(struct arena *a, const struct pki_role *role, const struct pki_ask *ask,
                      const struct pki_bounds *b, struct x509_cert *ret, struct slice *ret_warning,
                      struct err *e);
-/* Usages, policies. */
+/* Usages, policies. 0, -ENOMEM, or -EINVAL for a role that pki_role_check would refuse. */
 int pki_decide_usage(struct arena *a, const struct pki_role *role, struct x509_cert *ret);
 /* Whether the role takes a request's key. 0 or -EINVAL. */
 int pki_decide_key(const struct pki_role *role, const struct pkey_public *pub, struct err *e);

@@ -3,8 +3,7 @@
 #include "base/util.h"
 #include "vault/core/request.h"
 #include "vault/engine/pki/pki_decide.h"
-
-#define YEAR_9999_END_S 253402300799 /* the last second X.509 can tell */
+#include "vault/engine/pki/pki_policy.h"
 
 static int64_t max_ttl(const struct pki_role *role, const struct pki_bounds *b)
 {
@@ -27,14 +26,14 @@ static void end_by_ttl(struct arena *a, const struct pki_role *role, int64_t ttl
                                  (int)asked.n, asked.p, (int)used.n, used.p);
         ttl = max;
     }
-    *ret = MIN(ttl, YEAR_9999_END_S - b->now_s) + b->now_s;
+    *ret = MIN(ttl, PKI_TIME_MAX_S - b->now_s) + b->now_s;
 }
 
 /* The end that a client names is bounded as one by ttl is. */
 static void cut_end(struct arena *a, const struct pki_role *role, const struct pki_bounds *b,
                     int64_t *end, struct slice *ret_warning)
 {
-    int64_t last = MIN(max_ttl(role, b), YEAR_9999_END_S - b->now_s) + b->now_s;
+    int64_t last = MIN(max_ttl(role, b), PKI_TIME_MAX_S - b->now_s) + b->now_s;
     char asked[RFC3339_CHARS], used[RFC3339_CHARS];
 
     if (*end <= last)
@@ -75,8 +74,9 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
 
     *ret_warning = SLICE_EMPTY;
     ret->not_before_s = b->now_s - role->not_before_duration;
-    if (ask->ttl_s < 0) {
-        err_set(e, ERR_USAGE, "ttl must not be negative");
+    if (ask->ttl_s < 0 || (ask->for_ca && role->not_before_duration < 0)) {
+        err_set(e, ERR_USAGE, "%s must not be negative",
+                ask->ttl_s < 0 ? "ttl" : "not_before_duration");
         return -EINVAL;
     }
     if (ask->ttl_s > 0 && fixed.n) {
@@ -88,7 +88,7 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
     if (!fixed.n) {
         end_by_ttl(a, role, ask->ttl_s, b, &ret->not_after_s, ret_warning);
     } else if (rfc3339_read_seconds(fixed, &ret->not_after_s) < 0 || ret->not_after_s < 0 ||
-               ret->not_after_s > YEAR_9999_END_S) {
+               ret->not_after_s > PKI_TIME_MAX_S) {
         err_set(e, ERR_USAGE,
                 "not_after \"%.*s\" is no time of RFC 3339, such as "
                 "2030-01-02T15:04:05Z",
@@ -97,7 +97,18 @@ int pki_decide_times(struct arena *a, const struct pki_role *role, const struct 
     }
     if (fixed.n && !role->not_after.n) /* the role's own is the operator's word */
         cut_end(a, role, b, &ret->not_after_s, ret_warning);
-    return within_ca(b, &ret->not_after_s, e);
+    int64_t asked_s = ret->not_after_s;
+    if (within_ca(b, &ret->not_after_s, e) < 0)
+        return -EINVAL;
+    if (ret->not_after_s <= MAX(ret->not_before_s, b->now_s)) {
+        err_set(e, ERR_USAGE, "the certificate would have expired already: %s is in the past",
+                ret->not_after_s < asked_s ? "the expiration of the CA certificate" : "not_after");
+        return -EINVAL;
+    }
+    if (ask->for_ca && ret->not_after_s < asked_s)
+        *ret_warning =
+            SLICE_LIT("the intermediate's notAfter was truncated to the issuer's notAfter");
+    return 0;
 }
 
 static void add_eku(struct slice_list *l, struct slice oid)
@@ -106,6 +117,16 @@ static void add_eku(struct slice_list *l, struct slice oid)
         if (slice_eq(l->v[i], oid))
             return;
     l->v[l->n++] = oid;
+}
+
+static int take_policies(struct arena *a, const struct slice_list *texts, struct x509_cert *ret)
+{
+    ret->policies = arena_alloc(a, (texts->n + 1) * sizeof(*ret->policies));
+    ret->npolicies = texts->n;
+    int r = ret->policies ? 0 : -ENOMEM;
+    for (size_t i = 0; r == 0 && i < texts->n; i++)
+        r = pki_policy_parse(a, texts->v[i], &ret->policies[i]);
+    return r;
 }
 
 int pki_decide_usage(struct arena *a, const struct pki_role *role, struct x509_cert *ret)
@@ -137,9 +158,8 @@ int pki_decide_usage(struct arena *a, const struct pki_role *role, struct x509_c
     for (size_t i = 0; i < role->ext_key_usage_oids.n; i++)
         add_eku(&ret->eku, role->ext_key_usage_oids.v[i]);
     ret->key_usage = pki_key_usage(&role->key_usage);
-    ret->policies = role->policy_identifiers;
     ret->basic_constraints = role->basic_constraints_valid_for_non_ca;
-    return 0;
+    return take_policies(a, &role->policy_identifiers, ret);
 }
 
 int pki_decide_key(const struct pki_role *role, const struct pkey_public *pub, struct err *e)

@@ -1,5 +1,7 @@
 #include "vault/engine/pki/pki_fetch.h"
 
+#include <openssl/x509v3.h>
+
 #include "base/util.h"
 #include "crypto/pem.h"
 #include "vault/engine/pki/pki_config.h"
@@ -47,31 +49,33 @@ static int default_issuer(struct request *rq, const struct pki_issuer **ret)
 
 static int chain_text(struct request *rq, const struct pki_issuer *i, struct slice *ret)
 {
-    struct json *pems;
-    int r = pki_chain_pems(rq, i, false, &pems);
+    struct pki_chain c;
+    int r = pki_chain_get(&rq->view, i, PKI_CHAIN_ROOTS_LAST, &c);
 
-    *ret = SLICE_EMPTY;
-    if (r < 0)
-        return r;
-    json_each (it, pems)
-        *ret = ret->n ? arena_fmt(rq->arena, "%.*s\n%.*s", (int)ret->n, ret->p, (int)it->text.n,
-                                  it->text.p)
-                      : it->text;
-    return 0;
+    *ret = slice_str("");
+    for (size_t k = 0; r == 0 && k < c.n; k++)
+        *ret = arena_fmt(rq->arena, "%.*s%s%.*s", (int)ret->n, ret->p, k ? "\n" : "",
+                         (int)c.links[k]->pem.n, c.links[k]->pem.p);
+    return r;
 }
 
-/* What the words "ca", "ca_chain" and "crl" and serial numbers stand for. */
+/* What the words "ca", "ca_chain", "crl" and "delta-crl" and serial numbers stand for. */
 struct found {
     struct slice der, pem; /* DER, or a text that is ready */
     const struct pki_issuer *issuer;
     bool crl;
 };
 
-static int find_crl(struct request *rq, const struct pki_issuer *i, bool pem, struct found *f)
+/* The default issuer's paths give PEM without its final newline, and those below issuer/ with it.
+ */
+static int find_crl(struct request *rq, struct pki_crl_form form, struct found *f)
 {
-    int r = i ? pki_crl_get(rq, i->id, pem, pem ? &f->pem : &f->der) : -ENOENT;
+    int r =
+        f->issuer ? pki_crl_get(rq, f->issuer->id, form, form.pem ? &f->pem : &f->der) : -ENOENT;
 
     f->crl = true;
+    if (f->pem.n)
+        f->pem.n--;
     return r == -ENOENT ? 0 : r;
 }
 
@@ -99,8 +103,8 @@ static int find(struct request *rq, struct slice what, bool pem, struct found *f
     r = default_issuer(rq, &f->issuer);
     if (r < 0)
         return r;
-    if (slice_eq_str(what, "crl"))
-        return find_crl(rq, f->issuer, pem, f);
+    if (slice_eq_str(what, "crl") || slice_eq_str(what, "delta-crl"))
+        return find_crl(rq, (struct pki_crl_form){!slice_eq_str(what, "crl"), pem}, f);
     if (slice_eq_str(what, "ca") || slice_eq_str(what, "ca_chain")) {
         if (!f->issuer)
             return 0;
@@ -122,8 +126,19 @@ static int out_revocation(struct request *rq, struct slice serial)
         return r;
     out_i64(rq, "revocation_time", r == 0 ? json_get_i64(o, "revocation_time", 0) : 0);
     out_str(rq, "revocation_time_rfc3339", ns ? time_rfc3339(rq->arena, ns) : slice_str(""));
-    out_str(rq, "issuer_id", r == 0 ? json_get_str(o, "issuer_id") : slice_str(""));
+    if (r == 0)
+        out_str(rq, "issuer_id", json_get_str(o, "issuer_id"));
     return 0;
+}
+
+static void out_authority_key_id(struct request *rq, struct slice der)
+{
+    cleanup_x509 X509 *cert = x509_read_der(der);
+    struct slice id =
+        cert ? x509_string_bytes(rq->arena, X509_get0_authority_key_id(cert)) : SLICE_EMPTY;
+
+    if (id.n)
+        out_str(rq, "authority_key_id", x509_serial_text(rq->arena, id, ':'));
 }
 
 static int cert_json(struct request *rq, struct slice what)
@@ -138,6 +153,8 @@ static int cert_json(struct request *rq, struct slice what)
     out_str(rq, "certificate", f.pem);
     if (slice_eq_str(what, "ca_chain"))
         out_str(rq, "ca_chain", f.pem);
+    if (!f.crl)
+        out_authority_key_id(rq, f.der);
     return out_revocation(rq, what);
 }
 
@@ -215,27 +232,22 @@ static int crl_pem(struct request *rq)
     return cert_raw(rq, SLICE_LIT("crl"), true);
 }
 
-/* There are no deltas: every CRL is whole. */
-static int nothing(struct request *rq)
+static int delta_der(struct request *rq)
 {
-    return 0;
+    return cert_raw(rq, SLICE_LIT("delta-crl"), false);
+}
+
+static int delta_pem(struct request *rq)
+{
+    return cert_raw(rq, SLICE_LIT("delta-crl"), true);
 }
 
 static int issuer_json(struct request *rq)
 {
     const struct pki_issuer *i;
-    struct json *chain;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
-    if (r == 0)
-        r = pki_chain_pems(rq, i, false, &chain);
-    if (r != 0)
-        return r;
-    out_str(rq, "certificate", i->pem);
-    out_json(rq, "ca_chain", chain);
-    out_str(rq, "issuer_id", i->id);
-    out_str(rq, "issuer_name", i->name);
-    return 0;
+    return r != 0 ? r : pki_issuer_answer_public(rq, i);
 }
 
 static int issuer_as(struct request *rq, bool pem)
@@ -243,7 +255,10 @@ static int issuer_as(struct request *rq, bool pem)
     const struct pki_issuer *i;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
-    return r != 0 ? r : raw_cert(rq, i->der, pem);
+    if (r != 0)
+        return r;
+    return pem ? raw(rq, TYPE_PEM, pem_encode(rq->arena, PEM_LABEL_CERTIFICATE, i->der))
+               : raw(rq, TYPE_CERT, i->der);
 }
 
 static int issuer_der(struct request *rq)
@@ -256,41 +271,24 @@ static int issuer_pem(struct request *rq)
     return issuer_as(rq, true);
 }
 
-static int issuer_crl(struct request *rq, bool pem, struct slice *ret)
+/* issuer/:issuer_ref/crl, perhaps with /delta, and then perhaps with /der or /pem. */
+static int issuer_crl(struct request *rq)
 {
+    struct slice pattern = slice_str(rq->route->pattern), text;
+    bool der = take_suffix(&pattern, SLICE_LIT("/der"));
+    bool json = !der && !take_suffix(&pattern, SLICE_LIT("/pem"));
+    struct pki_crl_form form = {.delta = take_suffix(&pattern, SLICE_LIT("/delta")), .pem = !der};
     const struct pki_issuer *i;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
-    *ret = SLICE_EMPTY;
     if (r == 0)
-        r = pki_crl_get(rq, i->id, pem, ret);
-    return r == -ENOENT ? 0 : r;
-}
-
-static int issuer_crl_json(struct request *rq)
-{
-    struct slice pem;
-    int r = issuer_crl(rq, true, &pem);
-
-    if (r == 0 && pem.n)
-        out_str(rq, "crl", pem);
-    return r;
-}
-
-static int issuer_crl_der(struct request *rq)
-{
-    struct slice der;
-    int r = issuer_crl(rq, false, &der);
-
-    return r != 0 ? r : raw_crl(rq, der, false);
-}
-
-static int issuer_crl_pem(struct request *rq)
-{
-    struct slice pem;
-    int r = issuer_crl(rq, true, &pem);
-
-    return r != 0 ? r : raw_crl(rq, pem, true);
+        r = pki_crl_get(rq, i->id, form, &text);
+    if (r != 0)
+        return r == -ENOENT ? 0 : r;
+    if (!json)
+        return raw_crl(rq, text, form.pem);
+    out_str(rq, "crl", text);
+    return 0;
 }
 
 /* Serial numbers are kept with '-' and shown with ':'. */
@@ -330,25 +328,24 @@ const struct route pki_fetch_routes[] = {
     {"ca_chain", .read = ca_chain, .anon = true, .help = "The default issuer's chain, PEM."},
     {"crl", .read = crl_der, .anon = true, .help = "The default issuer's CRL, DER."},
     {"crl/pem", .read = crl_pem, .anon = true, .help = "The default issuer's CRL, PEM."},
-    {"crl/delta", .read = nothing, .anon = true, .help = "Empty: there are no deltas."},
-    {"crl/delta/pem", .read = nothing, .anon = true, .help = "Empty: there are no deltas."},
+    {"crl/delta", .read = delta_der, .anon = true, .help = "Its delta CRL, DER."},
+    {"crl/delta/pem", .read = delta_pem, .anon = true, .help = "Its delta CRL, PEM."},
     {"certs/?", .list = certs_list, .help = "Serial numbers of what was issued."},
     {"certs/revoked/?", .list = revoked_list, .help = "Serial numbers of what was revoked."},
     {"cert/*serial", .read = cert, .anon = true,
-     .help = "A certificate by serial number, or ca, ca_chain, crl; SERIAL/raw and "
+     .help = "A certificate by serial number, or ca, ca_chain, crl, delta-crl; SERIAL/raw and "
              "SERIAL/raw/pem."},
     {"issuer/:issuer_ref/json", .read = issuer_json, .anon = true,
      .help = "An issuer's certificate and chain."},
     {"issuer/:issuer_ref/der", .read = issuer_der, .anon = true, .help = "The same, DER."},
     {"issuer/:issuer_ref/pem", .read = issuer_pem, .anon = true, .help = "The same, PEM."},
-    {"issuer/:issuer_ref/crl", .read = issuer_crl_json, .anon = true, .help = "Its CRL."},
-    {"issuer/:issuer_ref/crl/der", .read = issuer_crl_der, .anon = true, .help = "Its CRL, DER."},
-    {"issuer/:issuer_ref/crl/pem", .read = issuer_crl_pem, .anon = true, .help = "Its CRL, PEM."},
-    {"issuer/:issuer_ref/crl/delta", .read = nothing, .anon = true,
-     .help = "Empty: there are no deltas."},
-    {"issuer/:issuer_ref/crl/delta/der", .read = nothing, .anon = true,
-     .help = "Empty: there are no deltas."},
-    {"issuer/:issuer_ref/crl/delta/pem", .read = nothing, .anon = true,
-     .help = "Empty: there are no deltas."},
+    {"issuer/:issuer_ref/crl", .read = issuer_crl, .anon = true, .help = "Its CRL."},
+    {"issuer/:issuer_ref/crl/der", .read = issuer_crl, .anon = true, .help = "Its CRL, DER."},
+    {"issuer/:issuer_ref/crl/pem", .read = issuer_crl, .anon = true, .help = "Its CRL, PEM."},
+    {"issuer/:issuer_ref/crl/delta", .read = issuer_crl, .anon = true, .help = "Its delta CRL."},
+    {"issuer/:issuer_ref/crl/delta/der", .read = issuer_crl, .anon = true,
+     .help = "Its delta CRL, DER."},
+    {"issuer/:issuer_ref/crl/delta/pem", .read = issuer_crl, .anon = true,
+     .help = "Its delta CRL, PEM."},
     {0},
 };

@@ -4,8 +4,8 @@
 #include "base/util.h"
 #include "crypto/pem.h"
 #include "vault/engine/pki/pki_ca.h"
-#include "vault/engine/pki/pki_crl.h"
-#include "vault/engine/pki/pki_issuer.h"
+#include "vault/engine/pki/pki_revoke.h"
+#include "vault/engine/pki/pki_verify.h"
 
 #define BUNDLE_BLOCKS_MAX 100 /* certificates and keys in one bundle */
 
@@ -62,7 +62,7 @@ static int import_keys(struct request *rq, const struct bundle *b, struct import
 static int import_cert(struct request *rq, X509 *cert, struct slice key_id, struct imported *im)
 {
     struct slice id, der = x509_der(rq->arena, cert);
-    int r = der.n ? pki_issuer_add(rq, der, SLICE_EMPTY, key_id, &id) : -ENOMEM;
+    int r = der.n ? pki_issuer_add(rq, der, SLICE_EMPTY, key_id, slice_str(""), &id) : -ENOMEM;
 
     if (r < 0)
         return r;
@@ -131,7 +131,10 @@ static int import(struct request *rq, struct slice pem, bool keys_allowed)
     if (r == 0)
         r = import_certs(rq, &b, false, &im);
     if (r == 0)
-        r = pki_crl_rebuild_all(rq);
+        r = pki_issuers_changed(rq);
+    json_each (id, im.issuers)
+        if (r == 0)
+            r = pki_verify_imported(rq, id->text);
     if (r < 0)
         return r;
     out_json(rq, "mapping", im.mapping);

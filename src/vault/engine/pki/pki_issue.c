@@ -4,6 +4,7 @@
 #include "base/util.h"
 #include "vault/core/mount.h"
 #include "vault/engine/pki/pki_template.h"
+#include "vault/engine/pki/pki_verify.h"
 #include "vault/token/token.h"
 
 static struct slice_list list_field(struct request *rq, const char *name)
@@ -43,6 +44,16 @@ struct pki_bounds pki_bounds_of(const struct request *rq, const struct pki_issue
     };
 }
 
+void pki_take_verbatim(struct pki_ask *ask, struct x509_cert *cert)
+{
+    ask->exclude_cn = true;
+    cert->subject.raw = ask->csr->subject.raw;
+    cert->extra = ask->csr->extensions;
+    cert->nextra = ask->csr->nextensions;
+    if (ask->other_sans.n)
+        x509_cert_drop_extra_sans(cert);
+}
+
 int pki_decide(struct request *rq, const struct pki_role *role, const struct pki_ask *ask,
                const struct pki_issuer *issuer, struct x509_cert *ret)
 {
@@ -75,7 +86,8 @@ int pki_make(struct request *rq, const struct pki_ca *ca, const struct pkey_publ
     cert->issuer = ca->issuer->subject;
     cert->aki = ca->issuer->ski;
     cert->urls = ca->urls;
-    return x509_cert_build(rq->arena, cert, &signer, ret_der);
+    int r = x509_cert_build(rq->arena, cert, &signer, ret_der);
+    return r < 0 ? r : pki_verify_signed(rq, ca->issuer, cert, *ret_der);
 }
 
 int pki_store(struct request *rq, const struct x509_cert *cert, struct slice der)
@@ -132,6 +144,8 @@ static int issue(struct request *rq, const struct pki_role *role, const struct p
         r = pki_store(rq, cert, der);
     if (r == 0)
         r = pki_answer(rq, cert, der, ca, key);
+    if (r == 0)
+        out_str(rq, "authority_key_id", x509_serial_text(rq->arena, ca->issuer->ski, ':'));
     if (r == 0 && role->generate_lease)
         lease(rq, ca->issuer, cert);
     return r;
@@ -183,11 +197,8 @@ static int sign_with(struct request *rq, const struct pki_role *role, struct sli
         return req_fail(rq, 400, "%s", e.msg);
     pki_ask_read(rq, &ask);
     ask.csr = &csr;
-    if (verbatim) {
-        cert.subject.raw = csr.subject.raw;
-        cert.extra = csr.extensions;
-        cert.nextra = csr.nextensions;
-    }
+    if (verbatim)
+        pki_take_verbatim(&ask, &cert);
     return issue(rq, role, &ca, &ask, &cert, &csr.pub, NULL);
 }
 
@@ -210,18 +221,6 @@ static int verbatim_for(struct request *rq, struct slice ref, struct slice name)
     int r;
 
     pki_role_defaults(rq->arena, &role);
-    if (name.n) {
-        r = role_find(rq, name, &named);
-        if (r != 0)
-            return r;
-        role.ttl = named->ttl;
-        role.max_ttl = named->max_ttl;
-        role.not_after = named->not_after;
-        role.generate_lease = named->generate_lease;
-        role.no_store = named->no_store;
-        role.issuer_ref = named->issuer_ref;
-        role.not_before_duration = named->not_before_duration;
-    }
     role.allow_any_name = true;
     role.enforce_hostnames = false;
     role.require_cn = false;
@@ -235,6 +234,21 @@ static int verbatim_for(struct request *rq, struct slice ref, struct slice name)
     role.ext_key_usage_oids = list_field(rq, "ext_key_usage_oids");
     role.signature_bits = req_int(rq, "signature_bits");
     role.use_pss = req_bool(rq, "use_pss");
+    struct err e = {0};
+    if (pki_role_check(rq->arena, &role, &e) < 0)
+        return req_fail(rq, 400, "%s", e.msg);
+    if (name.n) {
+        r = role_find(rq, name, &named);
+        if (r != 0)
+            return r;
+        role.ttl = named->ttl;
+        role.max_ttl = named->max_ttl;
+        role.not_after = named->not_after;
+        role.generate_lease = named->generate_lease;
+        role.no_store = named->no_store;
+        role.issuer_ref = named->issuer_ref;
+        role.not_before_duration = named->not_before_duration;
+    }
     return sign_with(rq, &role, ref, true);
 }
 

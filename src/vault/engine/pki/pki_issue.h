@@ -31,11 +31,15 @@ int pki_format_get(struct request *rq, enum pki_format *ret);
 void pki_ask_read(struct request *rq, struct pki_ask *ret);
 /* Now, the mount's times, the issuer's end (NULL: self-signed). */
 struct pki_bounds pki_bounds_of(const struct request *rq, const struct pki_issuer *issuer);
+/* Has the certificate take the subject and the extensions of ask->csr as they are. Only other_sans
+ * are added to its names. */
+void pki_take_verbatim(struct pki_ask *ask, struct x509_cert *cert);
 /* Names, times and usages at once. 0, REQ_FAILED. Warnings go to the answer. */
 int pki_decide(struct request *rq, const struct pki_role *role, const struct pki_ask *ask,
                const struct pki_issuer *issuer, struct x509_cert *ret);
 
-/* Draws a serial number and fills in issuer, key ids and URLs, signs. 0 or negative. */
+/* Draws a serial number and fills in issuer, key ids and URLs, signs, and checks the result as
+ * pki_verify_signed does. 0 or negative. */
 int pki_make(struct request *rq, const struct pki_ca *ca, const struct pkey_public *pub,
              const struct pki_role *role, struct x509_cert *cert, struct slice *ret_der);
 /* Keeps it under its serial number. */

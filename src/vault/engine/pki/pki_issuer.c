@@ -9,6 +9,7 @@
 #include "crypto/pem.h"
 #include "vault/core/ident.h"
 #include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_urls.h"
 
 #define ISSUER_ARENA (4 * 1024 * 1024) /* a certificate in three forms, lists of URLs */
 
@@ -46,7 +47,7 @@ static void issuer_free(void *object)
     free(i);
 }
 
-struct slice pki_serial_key(struct arena *a, struct slice text)
+struct slice pki_hex_bytes(struct arena *a, struct slice text)
 {
     uint8_t digits[4 * X509_SERIAL_BYTES], bytes[2 * X509_SERIAL_BYTES];
     size_t n = 0;
@@ -60,7 +61,13 @@ struct slice pki_serial_key(struct arena *a, struct slice text)
     }
     if (n == 0 || hex_decode(slice_of(digits, n), bytes) < 0)
         return SLICE_EMPTY;
-    return x509_serial_text(a, slice_of(bytes, n / 2), '-');
+    const void *kept = arena_dup(a, bytes, n / 2);
+    return kept ? slice_of(kept, n / 2) : SLICE_EMPTY;
+}
+
+struct slice pki_serial_key(struct arena *a, struct slice text)
+{
+    return x509_serial_text(a, pki_hex_bytes(a, text), '-');
 }
 
 /* What is read out of the certificate once. */
@@ -82,14 +89,28 @@ static int issuer_certificate(struct pki_issuer *i)
     i->not_before_s = x509_time_s(X509_get0_notBefore(i->cert));
     i->not_after_s = x509_time_s(X509_get0_notAfter(i->cert));
     i->max_path_len = (int)X509_get_pathlen(i->cert);
+    i->may_sign_crls = X509_get_key_usage(i->cert) & KU_CRL_SIGN;
+    if (!i->may_sign_crls)
+        i->usage &= ~(unsigned)PKI_USE_CRL;
+    i->plain = X509_check_ca(i->cert) == 1 &&
+               !(X509_get_extension_flags(i->cert) & (EXFLAG_CRITICAL | EXFLAG_INVALID)) &&
+               X509_get_ext_by_NID(i->cert, NID_name_constraints, -1) < 0;
     return i->der.n && !arena_failed(a) ? 0 : -ENOMEM;
 }
 
-static enum pki_leaf leaf_of(struct slice s)
+int pki_leaf_parse(struct slice name, enum pki_leaf *ret)
 {
-    if (slice_eq_str(s, "truncate"))
-        return PKI_LEAF_TRUNCATE;
-    return slice_eq_str(s, "permit") ? PKI_LEAF_PERMIT : PKI_LEAF_ERR;
+    static const char *const names[] = {[PKI_LEAF_ERR] = "err",
+                                        [PKI_LEAF_TRUNCATE] = "truncate",
+                                        [PKI_LEAF_PERMIT] = "permit",
+                                        [PKI_LEAF_ALWAYS_ERR] = "always_enforce_err"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (slice_eq_str(name, names[i])) {
+            *ret = (enum pki_leaf)i;
+            return 0;
+        }
+    return -EINVAL;
 }
 
 static void issuer_fields(struct pki_issuer *i, const struct json *o)
@@ -100,14 +121,12 @@ static void issuer_fields(struct pki_issuer *i, const struct json *o)
     i->name = json_get_str(o, "name");
     i->key_id = json_get_str(o, "key_id");
     i->pem = json_get_str(o, "certificate");
-    i->leaf = leaf_of(json_get_str(o, "leaf_not_after_behavior"));
+    if (pki_leaf_parse(json_get_str(o, "leaf_not_after_behavior"), &i->leaf) < 0)
+        i->leaf = PKI_LEAF_ERR;
     i->usage = (unsigned)json_get_i64(o, "usage", PKI_USE_ALL);
     i->chain = pki_strs_of(a, json_get(o, "chain"));
     i->manual_chain = pki_strs_of(a, json_get(o, "manual_chain"));
-    i->urls.issuing = pki_strs_of(a, json_get(o, "issuing_certificates"));
-    i->urls.crl = pki_strs_of(a, json_get(o, "crl_distribution_points"));
-    i->urls.ocsp = pki_strs_of(a, json_get(o, "ocsp_servers"));
-    i->own_urls = i->urls.issuing.n || i->urls.crl.n || i->urls.ocsp.n;
+    i->own_urls = pki_urls_from_json(a, o, &i->urls);
     i->templating = json_get_bool(o, "enable_aia_url_templating", false);
     i->revoked_ns = json_get_i64(o, "revoked_ns", 0);
     i->revocation_algorithm = json_get_str(o, "revocation_signature_algorithm");
@@ -216,6 +235,8 @@ int pki_issuer_remove(const struct view *v, const struct pki_issuer *i)
 
     if (r == 0 && i->name.n)
         r = view_delete(v, name_key(v, i->name));
+    if (r == 0)
+        r = view_delete(v, view_keyf(v, "crl/delta/%.*s", (int)i->id.n, i->id.p));
     return r < 0 ? r : view_delete(v, view_keyf(v, "crl/of/%.*s", (int)i->id.n, i->id.p));
 }
 
@@ -234,7 +255,7 @@ static int find_same(const struct view *v, struct slice der, const struct pki_is
 }
 
 static int issuer_new(struct request *rq, struct slice der, struct slice name, struct slice key_id,
-                      struct slice id)
+                      struct slice algorithm, struct slice id)
 {
     struct arena *a = rq->arena;
     struct json *o = json_obj(a);
@@ -245,11 +266,12 @@ static int issuer_new(struct request *rq, struct slice der, struct slice name, s
     json_set_cstr(o, "certificate", json_str(a, pem_encode_trimmed(a, "CERTIFICATE", der)));
     json_set_cstr(o, "leaf_not_after_behavior", json_cstr(a, "err"));
     json_set_cstr(o, "usage", json_i64(a, PKI_USE_ALL));
+    json_set_cstr(o, "revocation_signature_algorithm", json_str(a, algorithm));
     return pki_issuer_put(&rq->view, o, SLICE_EMPTY);
 }
 
 int pki_issuer_add(struct request *rq, struct slice der, struct slice name, struct slice key_id,
-                   struct slice *ret_id)
+                   struct slice algorithm, struct slice *ret_id)
 {
     const struct pki_issuer *same;
     int r = find_same(&rq->view, der, &same);
@@ -261,7 +283,7 @@ int pki_issuer_add(struct request *rq, struct slice der, struct slice name, stru
         return 1;
     }
     *ret_id = ident_uuid_arena(rq->arena);
-    r = issuer_new(rq, der, name, key_id, *ret_id);
+    r = issuer_new(rq, der, name, key_id, algorithm, *ret_id);
     if (r == 0)
         r = pki_chains_rebuild(rq);
     return r < 0 ? r : pki_default_issuer_follow(rq, *ret_id, key_id.n > 0);
@@ -298,11 +320,12 @@ struct usage_word {
     unsigned bit;
     const char *word;
 };
+/* They are sorted by name, because Terraform compares the list as a text. */
 static const struct usage_word usage_words[] = {
-    {PKI_USE_READ, "read-only"},
-    {PKI_USE_ISSUE, "issuing-certificates"},
     {PKI_USE_CRL, "crl-signing"},
+    {PKI_USE_ISSUE, "issuing-certificates"},
     {PKI_USE_OCSP, "ocsp-signing"},
+    {PKI_USE_READ, "read-only"},
 };
 
 struct slice pki_usage_text(struct arena *a, unsigned usage)

@@ -26,7 +26,11 @@ enum pki_usage {
     PKI_USE_OCSP = 8,
     PKI_USE_ALL = 15,
 };
-enum pki_leaf { PKI_LEAF_ERR, PKI_LEAF_TRUNCATE, PKI_LEAF_PERMIT };
+/* What happens to a certificate that would outlive its issuer. PKI_LEAF_ALWAYS_ERR refuses an
+ * intermediate too, which is otherwise cut short. */
+enum pki_leaf { PKI_LEAF_ERR, PKI_LEAF_TRUNCATE, PKI_LEAF_PERMIT, PKI_LEAF_ALWAYS_ERR };
+/* By its name in leaf_not_after_behavior. 0 or -EINVAL. */
+int pki_leaf_parse(struct slice name, enum pki_leaf *ret);
 
 /* An issuer; shared, read-only, held until the request ends. */
 struct pki_issuer {
@@ -38,6 +42,8 @@ struct pki_issuer {
     int64_t not_before_s, not_after_s;
     int max_path_len;
     bool self_signed;
+    bool may_sign_crls; /* by the certificate's key usage; otherwise usage lacks PKI_USE_CRL */
+    bool plain;         /* a well-formed CA without name constraints */
     enum pki_leaf leaf;
     unsigned usage;
     struct slice_list chain, manual_chain; /* ids, itself first */
@@ -74,12 +80,15 @@ int pki_issuers_all(const struct view *v, const struct pki_issuer ***ret, size_t
 int pki_issuer_put(const struct view *v, const struct json *o, struct slice old_name);
 /* The issuer, its name's index and its CRL are gone afterwards; its key stays. */
 int pki_issuer_remove(const struct view *v, const struct pki_issuer *i);
-/* An issuer's JSON as issuer/:ref answers it. */
-int pki_issuer_answer(struct request *rq, const struct json *o);
+/* Responds with the issuer as it is stored now. */
+int pki_issuer_answer(struct request *rq, struct slice id);
+/* Responds with its id, name, certificate and chain, each certificate with its final newline. */
+int pki_issuer_answer_public(struct request *rq, const struct pki_issuer *i);
 /* Stores a certificate as an issuer; one that is there already is found (1) rather than doubled.
- * key_id may be empty. The mount's first becomes the default. Chains are built anew. */
+ * key_id and algorithm (of its CRLs) may be empty. The mount's first becomes the default. Chains
+ * are built anew; the caller then calls pki_issuers_changed. */
 int pki_issuer_add(struct request *rq, struct slice der, struct slice name, struct slice key_id,
-                   struct slice *ret_id);
+                   struct slice algorithm, struct slice *ret_id);
 /* Stores a key pair; likewise 1 when it is there. Issuers without a key that match get it. */
 int pki_key_add(struct request *rq, EVP_PKEY *key, struct slice name, struct slice *ret_id);
 /* The id of the pair with that public key. 0 or -ENOENT. */
@@ -108,17 +117,36 @@ struct pki_ca {
 int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_ca *ret);
 /* The issuer that the path or the body names as issuer_ref, or "default". */
 struct slice pki_ca_ref(struct request *rq);
-/* The chain as PEM texts. without_root: no self-signed ones. */
-int pki_chain_pems(struct request *rq, const struct pki_issuer *i, bool without_root,
-                   struct json **ret);
 
-/* Usage texts: "read-only,issuing-certificates,crl-signing,ocsp-signing". */
+enum pki_chain_order {
+    PKI_CHAIN_AS_STORED,
+    /* For what a TLS server sends. OpenSSL takes the first certificate that fits and does not try
+     * another, so a cross-signed one has to come before the self-signed one of its key. A manual
+     * chain keeps its order. */
+    PKI_CHAIN_ROOTS_LAST,
+    PKI_CHAIN_NO_ROOTS,
+};
+struct pki_chain {
+    const struct pki_issuer *links[PKI_CHAIN_MAX];
+    size_t n;
+};
+/* The issuer's chain, without those that were deleted since. 0, or as pki_issuer_get. */
+int pki_chain_get(const struct view *v, const struct pki_issuer *i, enum pki_chain_order order,
+                  struct pki_chain *ret);
+
+/* The signer of an issuer's CRLs and OCSP responses. */
+struct x509_signer pki_revocation_signer(const struct pki_issuer *i, const struct pki_key *k);
+
+/* Usage texts: "crl-signing,issuing-certificates,ocsp-signing,read-only". */
 struct slice pki_usage_text(struct arena *a, unsigned usage);
 int pki_usage_parse(const struct slice *words, size_t n, unsigned *ret);
 
 /* Strings of a JSON array; views into it. */
 struct slice_list pki_strs_of(struct arena *a, const struct json *arr);
 
+/* The bytes of a hexadecimal text, which may have ':' or '-' between them. An empty slice: the text
+ * is none, or longer than two serial numbers. */
+struct slice pki_hex_bytes(struct arena *a, struct slice text);
 /* A text with ':', '-' or neither to the form with '-', lower case: the name under which a
  * certificate is kept. An empty slice: no serial number. */
 struct slice pki_serial_key(struct arena *a, struct slice text);

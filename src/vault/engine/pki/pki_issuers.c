@@ -4,6 +4,8 @@
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_issuer.h"
+#include "vault/engine/pki/pki_revoke.h"
+#include "vault/engine/pki/pki_urls.h"
 
 static int issuers_list(struct request *rq)
 {
@@ -31,59 +33,52 @@ static int issuers_list(struct request *rq)
     return out_keys(rq, keys);
 }
 
-static void out_list(struct request *rq, const struct json *o, const char *name)
+/* With the final newline, so that several can be joined into one file. */
+static struct json *whole_pem(struct arena *a, struct slice trimmed)
 {
-    struct slice_list l = pki_strs_of(rq->arena, json_get(o, name));
-
-    out_strs(rq, name, l.v, l.n);
+    return json_fmt(a, "%.*s\n", (int)trimmed.n, trimmed.p);
 }
 
-static int out_chain(struct request *rq, const struct json *o)
+int pki_issuer_answer_public(struct request *rq, const struct pki_issuer *i)
 {
-    struct slice_list ids = pki_strs_of(rq->arena, json_get(o, "chain"));
-    struct json *pems = json_arr(rq->arena);
+    struct json *chain = json_arr(rq->arena);
+    struct pki_chain c;
+    int r = pki_chain_get(&rq->view, i, PKI_CHAIN_AS_STORED, &c);
 
-    for (size_t i = 0; i < ids.n; i++) {
-        const struct pki_issuer *link;
-        int r = pki_issuer_get(&rq->view, ids.v[i], &link);
-
-        if (r < 0 && r != -ENOENT)
-            return r;
-        if (r == 0)
-            json_add(pems, json_str(rq->arena, link->pem));
-    }
-    out_json(rq, "ca_chain", pems);
+    if (r < 0)
+        return r;
+    for (size_t k = 0; k < c.n; k++)
+        json_add(chain, whole_pem(rq->arena, c.links[k]->pem));
+    out_str(rq, "issuer_id", i->id);
+    out_str(rq, "issuer_name", i->name);
+    out_json(rq, "certificate", whole_pem(rq->arena, i->pem));
+    out_json(rq, "ca_chain", chain);
     return 0;
 }
 
-int pki_issuer_answer(struct request *rq, const struct json *o)
+int pki_issuer_answer(struct request *rq, struct slice id)
 {
-    unsigned usage = (unsigned)json_get_i64(o, "usage", PKI_USE_ALL);
-    uint64_t revoked_ns = (uint64_t)json_get_i64(o, "revoked_ns", 0);
-    struct json *manual = json_get(o, "manual_chain");
+    const struct pki_issuer *i;
+    int r = pki_issuer_get(&rq->view, id, &i);
 
-    out_str(rq, "issuer_id", json_get_str(o, "id"));
-    out_str(rq, "issuer_name", json_get_str(o, "name"));
-    out_str(rq, "key_id", json_get_str(o, "key_id"));
-    out_str(rq, "certificate", json_get_str(o, "certificate"));
-    if (manual && manual->n)
-        out_json(rq, "manual_chain", manual);
+    if (r < 0)
+        return r;
+    out_str(rq, "key_id", i->key_id);
+    if (i->manual_chain.n)
+        out_strs(rq, "manual_chain", i->manual_chain.v, i->manual_chain.n);
     else
         out_null(rq, "manual_chain");
-    out_str(rq, "leaf_not_after_behavior", json_get_str(o, "leaf_not_after_behavior"));
-    out_str(rq, "usage", pki_usage_text(rq->arena, usage));
-    out_str(rq, "revocation_signature_algorithm",
-            json_get_str(o, "revocation_signature_algorithm"));
-    out_bool(rq, "revoked", revoked_ns != 0);
-    out_list(rq, o, "issuing_certificates");
-    out_list(rq, o, "crl_distribution_points");
-    out_list(rq, o, "ocsp_servers");
-    out_bool(rq, "enable_aia_url_templating", json_get_bool(o, "enable_aia_url_templating", false));
-    if (revoked_ns) {
-        out_i64(rq, "revocation_time", (int64_t)(revoked_ns / NS_PER_S));
-        out_str(rq, "revocation_time_rfc3339", time_rfc3339(rq->arena, revoked_ns));
+    out_str(rq, "leaf_not_after_behavior", json_get_str(i->stored, "leaf_not_after_behavior"));
+    out_str(rq, "usage", pki_usage_text(rq->arena, i->usage));
+    out_str(rq, "revocation_signature_algorithm", i->revocation_algorithm);
+    out_bool(rq, "revoked", i->revoked_ns != 0);
+    pki_urls_answer(rq, &i->urls);
+    out_bool(rq, "enable_aia_url_templating", i->templating);
+    if (i->revoked_ns) {
+        out_i64(rq, "revocation_time", i->revoked_ns / (int64_t)NS_PER_S);
+        out_str(rq, "revocation_time_rfc3339", time_rfc3339(rq->arena, (uint64_t)i->revoked_ns));
     }
-    return out_chain(rq, o);
+    return pki_issuer_answer_public(rq, i);
 }
 
 static int issuer_read(struct request *rq)
@@ -91,7 +86,7 @@ static int issuer_read(struct request *rq)
     const struct pki_issuer *i;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
-    return r != 0 ? r : pki_issuer_answer(rq, i->stored);
+    return r != 0 ? r : pki_issuer_answer(rq, i->id);
 }
 
 static int set_name(struct request *rq, const struct pki_issuer *i, struct json *o)
@@ -107,11 +102,12 @@ static int set_name(struct request *rq, const struct pki_issuer *i, struct json 
 static int set_leaf(struct request *rq, const struct pki_issuer *i, struct json *o)
 {
     struct slice s = req_str(rq, "leaf_not_after_behavior");
+    enum pki_leaf leaf;
 
-    if (!slice_eq_str(s, "err") && !slice_eq_str(s, "truncate") && !slice_eq_str(s, "permit"))
+    if (pki_leaf_parse(s, &leaf) < 0)
         return req_fail(rq, 400,
                         "Unknown value for field `leaf_not_after_behavior`. Possible values "
-                        "are `err`, `truncate`, and `permit`.");
+                        "are `err`, `truncate`, `permit` and `always_enforce_err`.");
     json_set_cstr(o, "leaf_not_after_behavior", json_str(rq->arena, s));
     return 0;
 }
@@ -128,6 +124,10 @@ static int set_usage(struct request *rq, const struct pki_issuer *i, struct json
                         "issuing-certificates, crl-signing and ocsp-signing");
     if (i->revoked_ns && (usage & PKI_USE_ISSUE))
         return req_fail(rq, 400, "Cannot add issuing-certificates usage to a revoked issuer");
+    if (!i->may_sign_crls && (usage & PKI_USE_CRL) && req_given(rq, "usage"))
+        return req_fail(rq, 400,
+                        "Cannot add crl-signing usage: the issuer's certificate lacks the key "
+                        "usage CRLSign");
     json_set_cstr(o, "usage", json_i64(rq->arena, usage));
     return 0;
 }
@@ -157,30 +157,6 @@ static int set_chain(struct request *rq, const struct pki_issuer *i, struct json
     return 0;
 }
 
-static int set_list(struct request *rq, struct json *o, const char *name)
-{
-    size_t n;
-    struct slice *l = req_list(rq, name, &n);
-
-    json_set_cstr(o, name, json_strs(rq->arena, l, n));
-    return 0;
-}
-
-static int set_issuing(struct request *rq, const struct pki_issuer *i, struct json *o)
-{
-    return set_list(rq, o, "issuing_certificates");
-}
-
-static int set_crl(struct request *rq, const struct pki_issuer *i, struct json *o)
-{
-    return set_list(rq, o, "crl_distribution_points");
-}
-
-static int set_ocsp(struct request *rq, const struct pki_issuer *i, struct json *o)
-{
-    return set_list(rq, o, "ocsp_servers");
-}
-
 static int set_templating(struct request *rq, const struct pki_issuer *i, struct json *o)
 {
     json_set_cstr(o, "enable_aia_url_templating",
@@ -190,8 +166,20 @@ static int set_templating(struct request *rq, const struct pki_issuer *i, struct
 
 static int set_algorithm(struct request *rq, const struct pki_issuer *i, struct json *o)
 {
+    struct slice name = req_str(rq, "revocation_signature_algorithm");
+    const struct pki_algorithm *chosen = pki_algorithm_find(name);
+    const EVP_PKEY *key = X509_get0_pubkey(i->cert);
+    enum pkey_kind kind;
+
+    if (name.n && !chosen)
+        return req_fail(rq, 400,
+                        "Unknown signature algorithm value: expected one such as SHA256WithRSA, "
+                        "SHA384WithRSAPSS, ECDSAWithSHA256 or Ed25519");
+    if (chosen && (!key || pkey_kind_of(key, &kind) < 0 || kind != chosen->kind))
+        return req_fail(rq, 400, "unable to sign with %s: the issuer's key is of another type",
+                        chosen->name);
     json_set_cstr(o, "revocation_signature_algorithm",
-                  json_str(rq->arena, req_str(rq, "revocation_signature_algorithm")));
+                  json_cstr(rq->arena, chosen ? chosen->name : ""));
     return 0;
 }
 
@@ -204,16 +192,13 @@ static const struct {
     {"leaf_not_after_behavior", set_leaf},
     {"usage", set_usage},
     {"manual_chain", set_chain},
-    {"issuing_certificates", set_issuing},
-    {"crl_distribution_points", set_crl},
-    {"ocsp_servers", set_ocsp},
     {"enable_aia_url_templating", set_templating},
     {"revocation_signature_algorithm", set_algorithm},
 };
 
 static int issuer_change(struct request *rq, bool given_only)
 {
-    const struct pki_issuer *i, *now;
+    const struct pki_issuer *i;
     struct json *o;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
@@ -224,14 +209,14 @@ static int issuer_change(struct request *rq, bool given_only)
         if (!given_only || req_given(rq, setters[k].name))
             r = setters[k].set(rq, i, o);
     if (r == 0)
+        r = pki_urls_set(rq, given_only, json_get_bool(o, "enable_aia_url_templating", false), o);
+    if (r == 0)
         r = pki_crl_catch_up(rq);
     if (r == 0)
         r = pki_issuer_put(&rq->view, o, i->name);
     if (r == 0)
         r = pki_chains_rebuild(rq);
-    if (r == 0)
-        r = pki_issuer_get(&rq->view, i->id, &now);
-    return r != 0 ? r : pki_issuer_answer(rq, now->stored);
+    return r != 0 ? r : pki_issuer_answer(rq, i->id);
 }
 
 static int issuer_write(struct request *rq)
@@ -264,22 +249,20 @@ static int issuer_delete(struct request *rq)
         r = pki_default_issuer_set(rq, SLICE_EMPTY);
     }
     if (r == 0)
-        r = pki_crl_catch_up(rq);
-    if (r == 0)
         r = pki_issuer_remove(&rq->view, i);
-    return r < 0 ? r : pki_chains_rebuild(rq);
+    if (r == 0)
+        r = pki_chains_rebuild(rq);
+    return r < 0 ? r : pki_issuers_changed(rq);
 }
 
 static const struct field fields[] = {
     {"issuer_name", F_STR, NULL, "Name of the issuer"},
     {"leaf_not_after_behavior", F_STR, "err",
-     "When a certificate would outlive the issuer: err, truncate, permit"},
+     "When a certificate would outlive the issuer: err, truncate, permit, always_enforce_err"},
     {"usage", F_LIST, "read-only,issuing-certificates,crl-signing,ocsp-signing",
      "What it may be used for"},
     {"manual_chain", F_LIST, NULL, "Its chain, itself first; none: found out"},
-    {"issuing_certificates", F_LIST, NULL, "URLs of the issuing certificate"},
-    {"crl_distribution_points", F_LIST, NULL, "URLs of the CRL"},
-    {"ocsp_servers", F_LIST, NULL, "URLs of the OCSP server"},
+    PKI_URL_FIELDS,
     {"enable_aia_url_templating", F_BOOL, NULL, "Whether the URLs hold {{issuer_id}} and the like"},
     {"revocation_signature_algorithm", F_STR, NULL, "How CRLs are signed"},
     {0},

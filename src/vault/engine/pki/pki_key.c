@@ -1,5 +1,7 @@
 #include "vault/engine/pki/pki_key.h"
 
+#include <strings.h>
+
 #include "crypto/pem.h"
 
 static const char *const kind_names[] = {"rsa", "ec", "ed25519"};
@@ -60,6 +62,32 @@ int pki_signature_bits_check(int64_t bits, struct err *e)
         return 0;
     err_set(e, ERR_USAGE, "unsupported hash signature algorithm: %" PRId64, bits);
     return -EINVAL;
+}
+
+static const struct pki_algorithm algorithms[] = {
+    {"SHA256WithRSA", PKEY_RSA, 256, false},   {"SHA384WithRSA", PKEY_RSA, 384, false},
+    {"SHA512WithRSA", PKEY_RSA, 512, false},   {"SHA256WithRSAPSS", PKEY_RSA, 256, true},
+    {"SHA384WithRSAPSS", PKEY_RSA, 384, true}, {"SHA512WithRSAPSS", PKEY_RSA, 512, true},
+    {"ECDSAWithSHA256", PKEY_EC, 256, false},  {"ECDSAWithSHA384", PKEY_EC, 384, false},
+    {"ECDSAWithSHA512", PKEY_EC, 512, false},  {"Ed25519", PKEY_ED25519, 256, false},
+    {"PureEd25519", PKEY_ED25519, 256, false},
+};
+
+const struct pki_algorithm *pki_algorithm_find(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(algorithms); i++)
+        if (name.n == strlen(algorithms[i].name) &&
+            strncasecmp((const char *)name.p, algorithms[i].name, name.n) == 0)
+            return &algorithms[i];
+    return NULL;
+}
+
+const char *pki_algorithm_name(const struct x509_signer *s)
+{
+    for (const struct pki_algorithm *a = algorithms; a < algorithms + ARRAY_LEN(algorithms); a++)
+        if (a->kind == s->kind && a->hash_bits == s->hash_bits && a->pss == s->pss)
+            return a->name;
+    return "";
 }
 
 EVP_PKEY *pki_key_parse_der(struct slice der)

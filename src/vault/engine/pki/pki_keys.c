@@ -8,6 +8,7 @@
 #include "vault/core/place.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_issuer.h"
+#include "vault/engine/pki/pki_revoke.h"
 
 #define KEY_ARENA (256 * 1024) /* RSA of 8192 bits, as text and bytes */
 
@@ -399,7 +400,9 @@ static int key_import(struct request *rq)
         return r;
     if (r == 1)
         req_warn(rq, "Key already imported, use key/ endpoint to update name.");
-    r = pki_key_get(&rq->view, id, &k);
+    r = pki_issuers_changed(rq); /* An issuer that lacked this key can sign its CRL now. */
+    if (r == 0)
+        r = pki_key_get(&rq->view, id, &k);
     if (r < 0)
         return r;
     out_str(rq, "key_id", k->id);

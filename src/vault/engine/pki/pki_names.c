@@ -44,13 +44,22 @@ static bool label_ok(struct slice s)
     return true;
 }
 
+/* "*", "*baz", "baz*", "b*z": what stands beside the star are labels. */
+static bool wild_label_ok(struct slice s)
+{
+    struct slice left, right;
+
+    cut(s, '*', &left, &right);
+    return (left.n == 0 || label_ok(left)) && (right.n == 0 || label_ok(right));
+}
+
 bool pki_hostname_ok(struct slice s)
 {
     struct slice label, rest;
     bool more;
 
-    if (slice_starts(s, SLICE_LIT("*.")))
-        s = slice_skip(s, 2);
+    if (cut(s, '.', &label, &rest) && has(label, '*') && wild_label_ok(label))
+        s = rest;
     if (s.n > 1 && s.p[s.n - 1] == '.')
         s.n--;
     do {
@@ -67,6 +76,8 @@ bool pki_name_fits_dns(struct slice s)
     struct slice label, rest;
     bool more;
 
+    if (s.n > 1 && s.p[s.n - 1] == '.')
+        s.n--;
     if (s.n > PKI_NAME_MAX)
         return false;
     for (size_t i = 0; i < s.n; i++)
@@ -145,15 +156,6 @@ static bool take_apart(struct slice s, struct name *ret)
         return true;
     ret->wildcard = true;
     return !ret->email && take_wildcard(ret);
-}
-
-/* "*", "*baz", "baz*", "b*z": what stands beside the star are labels. */
-static bool wild_label_ok(struct slice s)
-{
-    struct slice left, right;
-
-    cut(s, '*', &left, &right);
-    return (left.n == 0 || label_ok(left)) && (right.n == 0 || label_ok(right));
 }
 
 static bool hostname_enforced(const struct name *n)

@@ -13,9 +13,11 @@
 
 bool pki_contains(struct slice s, const char *part);
 bool pki_globs(const struct slice_list *patterns, struct slice s);
-/* Letters, digits and inner '-' in labels; a leading "*." and a last '.' are fine. */
+/* Letters, digits and inner '-' in labels; one '*' in the first of several labels and a last '.'
+ * are fine. */
 bool pki_hostname_ok(struct slice s);
-/* Whether a name can be looked up at all: ASCII, labels of 1 to 63, 253 in all. */
+/* Whether a name can be looked up at all: ASCII, labels of 1 to 63, 253 in all, perhaps a last '.'.
+ */
 bool pki_name_fits_dns(struct slice s);
 
 /* Whether the role allows a DNS name or an email address. display_name: the token's. */

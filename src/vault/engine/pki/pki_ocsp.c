@@ -85,7 +85,7 @@ static int add_status(OCSP_BASICRESP *b, OCSP_CERTID *id, int64_t revoked_s, int
 {
     ASN1_TIME *revoked = revoked_s ? ASN1_GENERALIZEDTIME_set(NULL, revoked_s) : NULL;
     ASN1_TIME *now = ASN1_GENERALIZEDTIME_set(NULL, now_s);
-    ASN1_TIME *next = ASN1_GENERALIZEDTIME_set(NULL, next_s);
+    ASN1_TIME *next = next_s > now_s ? ASN1_GENERALIZEDTIME_set(NULL, next_s) : NULL;
     int status = revoked ? V_OCSP_CERTSTATUS_REVOKED : V_OCSP_CERTSTATUS_GOOD;
     bool ok =
         OCSP_basic_add1_status(b, id, status, OCSP_REVOKED_STATUS_NOSTATUS, revoked, now, next);
@@ -98,7 +98,7 @@ static int add_status(OCSP_BASICRESP *b, OCSP_CERTID *id, int64_t revoked_s, int
 
 static int sign(OCSP_BASICRESP *b, const struct pki_issuer *i, const struct pki_key *k)
 {
-    struct x509_signer s = x509_signer(k->pkey, k->pub.kind, k->pub.bits, 0, false);
+    struct x509_signer s = pki_revocation_signer(i, k);
     const EVP_MD *md = s.kind == PKEY_ED25519 ? NULL
                        : s.hash_bits == 256   ? EVP_sha256()
                        : s.hash_bits == 384   ? EVP_sha384()

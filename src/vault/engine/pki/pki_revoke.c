@@ -2,10 +2,11 @@
 
 #include "base/clock.h"
 #include "base/util.h"
-#include "vault/engine/pki/pki_config.h"
+#include "vault/core/place.h"
 #include "vault/engine/pki/pki_crl.h"
 
-#define EXPIRY_SLACK_S 2 /* as good as expired */
+#define EXPIRY_SLACK_S 2                    /* as good as expired */
+#define SCRATCH_MAX    (2 * PKI_BUNDLE_MAX) /* for one revocation and its certificate */
 
 int pki_cert_get(const struct view *v, struct slice key, struct slice *ret)
 {
@@ -22,17 +23,23 @@ int pki_revoked_get(const struct view *v, struct slice key, struct json **ret)
     return view_get_json(v, revoked_key(v, key), ret);
 }
 
+static const struct pki_issuer *signer_among(const struct pki_issuer *const *all, size_t n,
+                                             X509 *cert)
+{
+    for (size_t i = 0; i < n; i++)
+        if (X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(all[i]->cert)) == 0 &&
+            X509_verify(cert, X509_get0_pubkey(all[i]->cert)) == 1)
+            return all[i];
+    return NULL;
+}
+
 int pki_issuer_of(struct request *rq, X509 *cert, const struct pki_issuer **ret)
 {
     const struct pki_issuer **all;
     size_t n;
     int r = pki_issuers_all(&rq->view, &all, &n);
 
-    *ret = NULL;
-    for (size_t i = 0; r == 0 && !*ret && i < n; i++)
-        if (X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(all[i]->cert)) == 0 &&
-            X509_verify(cert, X509_get0_pubkey(all[i]->cert)) == 1)
-            *ret = all[i];
+    *ret = r == 0 ? signer_among(all, n, cert) : NULL;
     return r;
 }
 
@@ -58,22 +65,32 @@ static int keep_cert(struct request *rq, struct slice key, struct slice der)
     return view_put(&rq->view, view_keyf(&rq->view, "certs/%.*s", (int)key.n, key.p), der);
 }
 
-static int record(struct request *rq, struct slice key, int64_t end_s,
-                  const struct pki_issuer *issuer, struct json **ret)
+static int record(struct request *rq, struct slice key, int64_t end_s, struct slice issuer_id,
+                  struct json **ret)
 {
     struct json *o = *ret = json_obj(rq->arena);
-    struct pki_crl_config config;
-    int r = pki_crl_config_get(&rq->view, &config);
+    int r = pki_crl_outdate(&rq->view, key);
 
-    if (r == 0 && !config.auto_rebuild)
-        r = pki_crl_outdate(&rq->view, key);
     if (r < 0)
         return r;
     json_set_cstr(o, "revocation_time", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
     json_set_cstr(o, "revocation_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
-    json_set_cstr(o, "issuer_id", json_str(rq->arena, issuer->id));
+    json_set_cstr(o, "issuer_id", json_str(rq->arena, issuer_id));
     json_set_cstr(o, "not_after", json_i64(rq->arena, end_s));
     return view_put_json(&rq->view, revoked_key(&rq->view, key), o);
+}
+
+/* Without its issuer, only a certificate that is stored here is known to be this mount's. */
+static int check_stored(struct request *rq, struct slice key, struct slice der)
+{
+    struct slice stored;
+    int r = pki_cert_get(&rq->view, key, &stored);
+
+    if (r == -ENOENT || (r == 0 && !slice_eq(stored, der)))
+        return req_fail(rq, 400,
+                        "refusing to revoke a certificate that none of this mount's "
+                        "issuers has signed");
+    return r;
 }
 
 static int revoke_new(struct request *rq, struct slice key, struct slice der, X509 *cert)
@@ -82,13 +99,17 @@ static int revoke_new(struct request *rq, struct slice key, struct slice der, X5
     struct json *o;
     int r = pki_issuer_of(rq, cert, &issuer);
 
-    if (r < 0)
+    if (r == 0 && !issuer)
+        r = check_stored(rq, key, der);
+    if (r != 0)
         return r;
     if (!issuer)
-        return req_fail(rq, 400,
-                        "refusing to revoke a certificate that none of this mount's "
-                        "issuers has signed");
-    r = record(rq, key, x509_time_s(X509_get0_notAfter(cert)), issuer, &o);
+        req_warn(rq, "the certificate's issuer was deleted: no CRL lists the revocation unless it "
+                     "is imported again");
+    else if (!issuer->key_id.n || !(issuer->usage & PKI_USE_CRL))
+        req_warn(rq, "the certificate's issuer cannot sign CRLs, so its CRL will not list this");
+    r = record(rq, key, x509_time_s(X509_get0_notAfter(cert)), issuer ? issuer->id : slice_str(""),
+               &o);
     if (r == 0)
         r = keep_cert(rq, key, der);
     return r < 0 ? r : out_revoked(rq, o);
@@ -243,7 +264,7 @@ static int issuer_revoke(struct request *rq)
             rq->resp.data = NULL;
         }
     }
-    return r != 0 ? r : pki_issuer_answer(rq, o);
+    return r != 0 ? r : pki_issuer_answer(rq, i->id);
 }
 
 /* To read a certificate and check its signature is nearly all of a revocation's work, and the lease
@@ -260,7 +281,7 @@ static int revoke_as_leased(struct request *rq, const struct json *internal)
     if (r < 0 || has_ended(rq, end_s))
         return r;
     r = pki_revoked_get(&rq->view, key, &o);
-    return r == -ENOENT ? record(rq, key, end_s, issuer, &o) : r;
+    return r == -ENOENT ? record(rq, key, end_s, id, &o) : r;
 }
 
 int pki_lease_revoke(struct request *rq, const struct json *internal, struct err *e)
@@ -276,9 +297,74 @@ int pki_lease_revoke(struct request *rq, const struct json *internal, struct err
         cert = x509_read_der(der);
         r = cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
     }
-    if (r == REQ_FAILED) /* its issuer is gone: nothing could sign the revocation */
+    if (r == REQ_FAILED) /* It is the certificate of an issuer whose parent is not here. */
         return 0;
     return r < 0 ? err_set(e, r, "revoke the certificate") : 0;
+}
+
+struct adoption {
+    const struct pki_issuer **all;
+    size_t n;
+    struct arena *arena, scratch;
+    struct view view;     /* the mount's, reading into scratch */
+    struct json *changed; /* a list of revocations with their new issuers, each with its key */
+};
+
+static int adopt(struct adoption *a, struct slice key, struct slice value)
+{
+    cleanup_x509 X509 *cert = NULL;
+    struct slice der;
+    struct json *o;
+    int r = json_parse_object(&a->scratch, value, &o, NULL);
+
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < a->n; i++)
+        if (slice_eq(a->all[i]->id, json_get_str(o, "issuer_id")))
+            return 0;
+    r = pki_cert_get(&a->view, slice_skip(key, strlen("revoked/")), &der);
+    if (r < 0)
+        return r == -ENOENT ? 0 : r; /* The certificate has expired and was tidied away. */
+    cert = x509_read_der(der);
+    const struct pki_issuer *issuer = cert ? signer_among(a->all, a->n, cert) : NULL;
+    if (!issuer)
+        return 0;
+    o = json_clone(a->arena, o);
+    if (!o)
+        return -ENOMEM;
+    json_set_cstr(o, "issuer_id", json_str(a->arena, issuer->id));
+    o->key = slice_of(arena_dup(a->arena, key.p, key.n), key.n);
+    json_add(a->changed, o);
+    return arena_failed(a->arena) ? -ENOMEM : 0;
+}
+
+static int adopt_and_reset(void *ctx, struct slice key, struct slice value)
+{
+    struct adoption *a = ctx;
+    int r = adopt(a, key, value);
+
+    arena_reset(&a->scratch);
+    return r;
+}
+
+int pki_issuers_changed(struct request *rq)
+{
+    struct adoption a = {.arena = rq->arena, .view = rq->view, .changed = json_arr(rq->arena)};
+    int r = place_long(rq);
+
+    if (r == 0)
+        r = pki_issuers_all(&rq->view, &a.all, &a.n);
+    if (r < 0)
+        return r;
+    arena_init(&a.scratch, SCRATCH_MAX);
+    a.view.arena = &a.scratch;
+    if (a.n)
+        r = view_scan(&a.view, SLICE_LIT("revoked/"), SLICE_EMPTY, 0, adopt_and_reset, &a);
+    arena_deinit(&a.scratch);
+    json_each (it, a.changed)
+        if (r == 0)
+            r = view_put_json(&rq->view, it->key, it);
+    return r < 0 ? r : pki_crl_rebuild_all(rq);
 }
 
 static const struct field fields[] = {

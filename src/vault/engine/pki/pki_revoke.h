@@ -16,6 +16,9 @@ int pki_cert_get(const struct view *v, struct slice key, struct slice *ret_der);
 int pki_revoked_get(const struct view *v, struct slice key, struct json **ret);
 /* The issuer whose key signed it, or NULL. */
 int pki_issuer_of(struct request *rq, X509 *cert, const struct pki_issuer **ret);
+/* After issuers were added or removed, or got their key: gives each revocation whose issuer is gone
+ * to one that has signed its certificate, and builds the CRLs. As pki_crl_rebuild_all. */
+int pki_issuers_changed(struct request *rq);
 
 extern const struct route pki_revoke_routes[];
 

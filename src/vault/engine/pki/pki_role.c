@@ -3,6 +3,7 @@
 #include "base/util.h"
 #include "vault/engine/pki/pki_key.h"
 #include "vault/engine/pki/pki_names.h"
+#include "vault/engine/pki/pki_policy.h"
 
 #define ROLE_ARENA (1024 * 1024) /* lists of domains are long in some places */
 
@@ -59,6 +60,8 @@ void pki_role_from_json(struct arena *a, const struct json *o, struct pki_role *
             *(int64_t *)member(ret, i) = json_get_i64(o, name, 0);
         }
     }
+    if (!ret->serial_number_source.p) /* Earlier releases did not store it. */
+        ret->serial_number_source = SLICE_LIT("json-csr");
 }
 
 static struct json *member_json(struct arena *a, const struct pki_role *r, size_t i)
@@ -164,12 +167,12 @@ static int refuse(struct err *e, const char *before, struct slice value, const c
     return -EINVAL;
 }
 
-static int check_oids(const struct slice_list *oids, const char *before, const char *after,
-                      struct err *e)
+static int check_oids(const struct slice_list *oids, struct err *e)
 {
     for (size_t i = 0; i < oids->n; i++)
         if (!der_oid_ok(oids->v[i]))
-            return refuse(e, before, oids->v[i], after);
+            return refuse(e, "", oids->v[i],
+                          " could not be parsed as a valid oid for an extended key usage");
     return 0;
 }
 
@@ -200,26 +203,40 @@ static int check_other_sans(const struct slice_list *l, struct err *e)
     return 0;
 }
 
-int pki_role_check(struct pki_role *r, struct err *e)
+static int check_policies(struct arena *a, const struct slice_list *l, struct err *e)
 {
+    struct x509_policy policy;
+
+    for (size_t i = 0; i < l->n; i++)
+        if (pki_policy_parse(a, l->v[i], &policy) < 0)
+            return refuse(e, "invalid policy identifier ", l->v[i], "");
+    return 0;
+}
+
+int pki_role_check(struct arena *a, struct pki_role *r, struct err *e)
+{
+    struct slice source = r->serial_number_source;
+
     if (r->issuer_ref.n == 0)
         r->issuer_ref = SLICE_LIT("default");
+    if (r->cn_validations.n == 0)
+        r->cn_validations = strs_from_text(a, "email,hostname");
+    if (r->ttl < 0 || r->max_ttl < 0 || r->not_before_duration < 0) {
+        err_set(e, ERR_USAGE, "ttl, max_ttl and not_before_duration must not be negative");
+        return -EINVAL;
+    }
     if (r->max_ttl > 0 && r->ttl > r->max_ttl) {
         err_set(e, ERR_USAGE, "\"ttl\" value must be less than \"max_ttl\" value");
         return -EINVAL;
     }
+    if (source.n && !slice_eq_str(source, "json") && !slice_eq_str(source, "json-csr"))
+        return refuse(e, "serial_number_source must be json or json-csr; found ", source, "");
     if (pki_bits_check(r->key_type, &r->key_bits, e) < 0 ||
         pki_signature_bits_check(r->signature_bits, e) < 0)
         return -EINVAL;
-    if (r->signature_bits == 0 && slice_eq_str(r->key_type, "rsa"))
-        r->signature_bits = 256;
-    if (slice_eq_str(r->key_type, "ec"))
-        r->signature_bits = r->key_bits == 521 ? 512 : r->key_bits == 384 ? 384 : 256;
-    if (check_oids(&r->ext_key_usage_oids, "",
-                   " could not be parsed as a valid oid for an extended key usage", e) < 0 ||
-        check_oids(&r->policy_identifiers, "invalid policy identifier ", "", e) < 0)
-        return -EINVAL;
-    if (check_cn_validations(&r->cn_validations, e) < 0)
+    if (check_oids(&r->ext_key_usage_oids, e) < 0 ||
+        check_policies(a, &r->policy_identifiers, e) < 0 ||
+        check_cn_validations(&r->cn_validations, e) < 0)
         return -EINVAL;
     return check_other_sans(&r->allowed_other_sans, e);
 }
@@ -276,15 +293,22 @@ int pki_role_get(const struct view *v, struct slice name, const struct pki_role 
 
 static int role_save(struct request *rq, struct pki_role *role)
 {
+    struct slice policies = slice_trim(json_get_str(rq->data, "policy_identifiers"), " \t\r\n");
     struct err e = {0};
     struct json *o;
 
+    /* A JSON list within a string has commas of its own, at which the field was split. */
+    if (slice_starts(policies, SLICE_LIT("[")) &&
+        pki_policies_split(rq->arena, policies, &role->policy_identifiers) < 0)
+        return req_fail(rq, 400,
+                        "invalid policy identifier: expected a JSON list of objects with oid, and "
+                        "perhaps cps and notice");
     if (role->no_store && role->generate_lease) {
         role->generate_lease = false;
         req_warn(rq, "mutually exclusive values no_store=true and generate_lease=true were both "
                      "specified; no_store=true takes priority");
     }
-    if (pki_role_check(role, &e) < 0)
+    if (pki_role_check(rq->arena, role, &e) < 0)
         return req_fail(rq, 400, "%s", e.msg);
     o = pki_role_json(rq->arena, role);
     rq->resp.data = o;

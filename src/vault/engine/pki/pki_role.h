@@ -27,6 +27,7 @@
     X(allowed_uri_sans_template, F_BOOL, NULL, "Whether allowed_uri_sans may hold templates")      \
     X(allowed_other_sans, F_LIST, NULL, "OID;UTF8:glob of other alternative names allowed, or *")  \
     X(allowed_serial_numbers, F_LIST, NULL, "Globs of subject serial numbers allowed")             \
+    X(serial_number_source, F_STR, "json-csr", "json: a CSR's subject serial number is ignored")   \
     X(allowed_user_ids, F_LIST, NULL, "Globs of user ids allowed in the subject")                  \
     X(server_flag, F_BOOL, "true", "Usable by TLS servers")                                        \
     X(client_flag, F_BOOL, "true", "Usable by TLS clients")                                        \
@@ -52,7 +53,7 @@
     X(no_store, F_BOOL, NULL, "Certificates are not kept: faster, not listed")                     \
     X(require_cn, F_BOOL, "true", "Whether a common name is needed")                               \
     X(cn_validations, F_LIST, "email,hostname", "What a common name may be; or disabled")          \
-    X(policy_identifiers, F_LIST, NULL, "Policy OIDs of the certificate")                          \
+    X(policy_identifiers, F_LIST, NULL, "Policy OIDs, or JSON objects with oid, cps, notice")      \
     X(basic_constraints_valid_for_non_ca, F_BOOL, NULL, "Says CA:FALSE in so many words")          \
     X(not_before_duration, F_SECONDS, "30s", "How far validity begins before now")                 \
     X(not_after, F_STR, NULL, "A fixed end, RFC 3339, in place of a ttl")
@@ -82,7 +83,7 @@ void pki_role_from_json(struct arena *a, const struct json *o, struct pki_role *
 void pki_role_defaults(struct arena *a, struct pki_role *ret);
 /* Fills in default bits and checks what belongs together; what is wrong lands in e. 0 or -EINVAL.
  */
-int pki_role_check(struct pki_role *r, struct err *e);
+int pki_role_check(struct arena *a, struct pki_role *r, struct err *e);
 
 extern const struct route pki_role_routes[];
 

@@ -5,7 +5,7 @@
 #include "base/util.h"
 #include "crypto/pem.h"
 #include "vault/engine/pki/pki_ca.h"
-#include "vault/engine/pki/pki_config.h"
+#include "vault/engine/pki/pki_verify.h"
 
 /* All its extensions but the issuer's key id, which changes. */
 static int extensions(struct arena *a, const X509 *cert, struct x509_cert *ret)
@@ -86,6 +86,8 @@ static int sign(struct request *rq, X509 *cert)
     c.urls = ca.urls;
     signer = x509_signer(ca.key->pkey, ca.key->pub.kind, ca.key->pub.bits, 0, false);
     r = x509_cert_build(rq->arena, &c, &signer, &der);
+    if (r == 0)
+        r = pki_verify_signed(rq, ca.issuer, &c, der);
     if (r < 0)
         return r;
     out_str(rq, "certificate", pem_encode_trimmed(rq->arena, "CERTIFICATE", der));
@@ -120,5 +122,7 @@ static const struct field fields[] = {
 const struct route pki_self_issued_routes[] = {
     {"root/sign-self-issued", .write = sign_self_issued, .fields = fields, .sudo = true,
      .help = "Another root's certificate under our signature."},
+    {"issuer/:issuer_ref/sign-self-issued", .write = sign_self_issued, .fields = fields,
+     .help = "The same by a chosen issuer."},
     {0},
 };

@@ -1,9 +1,11 @@
 #include "vault/engine/pki/pki_tidy.h"
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/util.h"
+#include "vault/core/field.h"
 #include "vault/engine/pki/pki_config.h"
-#include "vault/engine/pki/pki_crl.h"
+#include "vault/engine/pki/pki_revoke.h"
 
 #define STATE_KEY "tidy/state"
 
@@ -14,12 +16,16 @@
         {"tidy_revocation_list", F_BOOL, NULL, "The same by its old name",                         \
          .newer = "tidy_revoked_certs"},                                                           \
         {"tidy_revoked_cert_issuer_associations", F_BOOL, NULL,                                    \
-         "Nothing to do: every revocation names its issuer"},                                      \
+         "Revocations whose issuer was deleted and is here again"},                                \
         {"tidy_expired_issuers", F_BOOL, NULL, "Expired issuers but the default"},                 \
         {"tidy_move_legacy_ca_bundle", F_BOOL, NULL, "Nothing to do"},                             \
         {"tidy_revocation_queue", F_BOOL, NULL, "Nothing to do: one cluster"},                     \
         {"tidy_cross_cluster_revoked_certs", F_BOOL, NULL, "Nothing to do: one cluster"},          \
         {"tidy_acme", F_BOOL, NULL, "Nothing to do"},                                              \
+        {"tidy_cert_metadata", F_BOOL, NULL, "Nothing to do"},                                     \
+        {"tidy_cmpv2_nonce_store", F_BOOL, NULL, "Nothing to do"},                                 \
+        {"acme_account_safety_buffer", F_SECONDS, "2592000", "Accepted and of no meaning"},        \
+        {"revocation_queue_safety_buffer", F_SECONDS, "172800", "Accepted and of no meaning"},     \
         {"safety_buffer", F_SECONDS, "259200", "How long past the end, 72h"},                      \
         {"issuer_safety_buffer", F_SECONDS, "31536000", "The same of issuers, a year"},            \
         {"pause_duration", F_STR, "0s", "Accepted and of no meaning: steps pause by themselves"}
@@ -28,6 +34,8 @@ static const struct field tidy_fields[] = {TIDY_FIELDS, {0}};
 static const struct field auto_fields[] = {
     {"enabled", F_BOOL, NULL, "Whether to tidy without being asked"},
     {"interval_duration", F_SECONDS, "43200", "How long between, 12h"},
+    {"min_startup_backoff_duration", F_SECONDS, "300", "Accepted and of no meaning"},
+    {"max_startup_backoff_duration", F_SECONDS, "900", "Accepted and of no meaning"},
     {"maintain_stored_certificate_counts", F_BOOL, NULL, "Accepted and of no meaning"},
     {"publish_stored_certificate_count_metrics", F_BOOL, NULL, "Accepted and of no meaning"},
     TIDY_FIELDS,
@@ -154,8 +162,6 @@ static int tidy_issuers(struct request *rq, const struct json *s)
     int r = pki_issuers_all(&rq->view, &all, &n);
 
     if (r == 0)
-        r = pki_crl_catch_up(rq);
-    if (r == 0)
         r = pki_default_issuer(&rq->view, &def);
     if (r == -ENOENT)
         r = 0;
@@ -173,9 +179,11 @@ static int finish(struct request *rq, struct json *s)
         r = tidy_issuers(rq, s);
     json_set_cstr(s, "state", json_cstr(rq->arena, "Finished"));
     json_set_cstr(s, "finished_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
-    /* Revocations that are gone leave the CRLs. */
-    if (r == 0 && json_get_i64(s, "revoked_cert_deleted_count", 0) > 0)
-        r = pki_crl_rebuild_all(rq);
+    /* Revocations that are gone leave the CRLs, and those of deleted issuers may join others. */
+    if (r == 0 && (json_get_i64(s, "revoked_cert_deleted_count", 0) > 0 ||
+                   json_get_bool(s, "tidy_expired_issuers", false) ||
+                   json_get_bool(s, "tidy_revoked_cert_issuer_associations", false)))
+        r = pki_issuers_changed(rq);
     return r;
 }
 
@@ -212,6 +220,28 @@ static struct json *begin(struct request *rq, const struct json *from)
     return s;
 }
 
+/* Checks the request's durations, and puts pause_duration into options as Go writes it. */
+static int check_durations(struct request *rq, struct json *options)
+{
+    struct slice pause = req_str(rq, "pause_duration");
+    char text[DURATION_CHARS];
+    uint64_t pause_ns = 0;
+    int64_t pause_s;
+
+    for (const struct field *f = rq->route->fields; f->name; f++)
+        if (f->type == F_SECONDS && req_seconds(rq, f->name) < 1)
+            return req_fail(rq, 400, "%s must be greater than zero", f->name);
+    if (pause.n && duration_parse(req_cstr(rq, "pause_duration"), &pause_ns) < 0) {
+        if (field_seconds(pause, &pause_s) < 0 || pause_s < 0)
+            return req_fail(rq, 400, "pause_duration must be a duration such as 100ms");
+        pause_ns = (uint64_t)pause_s * NS_PER_S;
+    }
+    if (req_given(rq, "pause_duration"))
+        json_set_cstr(options, "pause_duration",
+                      json_fmt(rq->arena, "%s", duration_format(pause_ns, text)));
+    return 0;
+}
+
 static int tidy(struct request *rq)
 {
     struct json *options = json_obj(rq->arena), *s;
@@ -229,10 +259,9 @@ static int tidy(struct request *rq)
                       f->type == F_BOOL      ? json_bool(rq->arena, req_bool(rq, f->name))
                       : f->type == F_SECONDS ? json_i64(rq->arena, req_seconds(rq, f->name))
                                              : json_str(rq->arena, req_str(rq, f->name)));
-    if (json_get_i64(options, "safety_buffer", 0) < 1)
-        return req_fail(rq, 400, "safety_buffer must be greater than zero");
-    if (json_get_i64(options, "issuer_safety_buffer", 0) < 1)
-        return req_fail(rq, 400, "issuer_safety_buffer must be greater than zero");
+    r = check_durations(rq, options);
+    if (r < 0)
+        return r;
     req_warn(rq, "Tidy operation successfully started. Any information from the operation will be "
                  "printed to Vault's server logs.");
     rq->resp.status = 202;
@@ -308,13 +337,12 @@ static int auto_read(struct request *rq)
 
 static int auto_write(struct request *rq)
 {
-    if (req_given(rq, "interval_duration") && req_seconds(rq, "interval_duration") < 1)
-        return req_fail(rq, 400, "given interval_duration must be at least one second");
-    if (req_given(rq, "safety_buffer") && req_seconds(rq, "safety_buffer") < 1)
-        return req_fail(rq, 400, "given safety_buffer must be at least one second");
-    if (req_given(rq, "issuer_safety_buffer") && req_seconds(rq, "issuer_safety_buffer") < 1)
-        return req_fail(rq, 400, "given issuer_safety_buffer must be at least one second");
-    return pki_config_write(rq, "config/auto-tidy", auto_fields);
+    struct json *o;
+    int r = pki_config_merge(rq, "config/auto-tidy", auto_fields, &o);
+
+    if (r == 0)
+        r = check_durations(rq, o);
+    return r < 0 ? r : pki_config_put(rq, "config/auto-tidy", auto_fields, o);
 }
 
 int pki_tidy_tick(struct request *rq)

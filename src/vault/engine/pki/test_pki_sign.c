@@ -297,7 +297,7 @@ static void issuers_are_named_and_taken_out(void **state)
 
     free(make_root(f));
     pki_ok(f, OP_UPDATE, "issuer/default", "{\"issuer_name\":\"old\",\"usage\":\"crl-signing\"}");
-    assert_true(slice_eq_str(json_get_str(f->rq.resp.data, "usage"), "read-only,crl-signing"));
+    assert_true(slice_eq_str(json_get_str(f->rq.resp.data, "usage"), "crl-signing,read-only"));
     pki_ok(f, OP_UPDATE, "roles/any",
            "{\"allow_any_name\":true,\"key_type\":\"ec\",\"issuer_ref\":\"old\"}");
     pki_refused(f, OP_UPDATE, "issue/any", "{\"common_name\":\"a.test\"}",
