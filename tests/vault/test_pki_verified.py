@@ -357,3 +357,16 @@ def test_an_issuers_algorithm_and_its_rule_for_intermediates(m):
         m.sub(ttl="200h")
 
 
+def test_a_certificate_for_a_key_of_transit(m, vault, root):
+    key = f"{vault.mount(m.path + '-transit', 'transit')}/keys/k"
+    root.must(root.write(key, type="ecdsa-p256"))
+    csr = root.must(root.write(f"{key}/csr", csr=m.outside("-addext", "subjectAltName=DNS:b"))).data["csr"]
+    trusted, leaf = m.root(), m.write("sign-verbatim", csr=csr, ttl="1h")
+    assert m.verdict(trusted, leaf, "-verify_hostname", "b") == "OK"
+    chain = f"{leaf['certificate']}\n{trusted}"
+    assert "not one of this key" in root.write(f"{key}/set-certificate", certificate_chain=trusted).errors[0]
+    root.must(root.write(f"{key}/set-certificate", certificate_chain=chain))
+    versions = root.must(root.write(f"{key}/rotate")).data["keys"]
+    assert [version["certificate_chain"] for version in versions.values()] == [chain, ""]
+    assert root.read(key.replace("/keys/", "/export/certificate-chain/") + "/1").data["keys"] == {"1": chain}
+    assert root.write(f"{key}/set-certificate", certificate_chain=chain).status == 400

@@ -299,7 +299,7 @@ static int spend(struct request *rq, const struct totp *t, uint64_t now, uint64_
 
 static int write_code(struct request *rq)
 {
-    struct slice secret, code = req_str(rq, "code");
+    struct slice secret, code = slice_trim(req_str(rq, "code"), " \t\r\n");
     uint64_t now, counter;
     struct totp t;
     bool valid;

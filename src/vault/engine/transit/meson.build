@@ -1,4 +1,4 @@
-vault_sources += files('secret_bytes.c', 'transit.c', 'transit_attest.c', 'transit_batch.c',
+vault_sources += files('secret_bytes.c', 'transit.c', 'transit_attest.c', 'transit_batch.c', 'transit_certificate.c',
   'transit_crypto.c', 'transit_data.c', 'transit_export.c', 'transit_import.c', 'transit_info.c',
   'transit_key.c', 'transit_kwp.c', 'transit_manage.c', 'transit_pkey.c', 'transit_sign.c', 'transit_store.c',
   'transit_text.c', 'transit_tree.c', 'transit_type.c')

@@ -588,7 +588,7 @@ static void the_cache_setting_is_kept(void **state)
     assert_int_equal(rig_i64(g, "size"), 0);
     rig_refuses(g, 400, "size must be 0 or a value greater or equal to 10", OP_UPDATE,
                 "cache-config", "{\"size\":9}");
-    rig_does(g, 204, OP_UPDATE, "cache-config", "{\"size\":100}");
+    rig_does(g, 200, OP_UPDATE, "cache-config", "{\"size\":100}");
     rig_does(g, 200, OP_READ, "cache-config", NULL);
     assert_int_equal(rig_i64(g, "size"), 100);
 }

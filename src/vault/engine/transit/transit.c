@@ -28,6 +28,16 @@ static const struct field trim_fields[] = {
     {"min_available_version", F_INT, NULL, "The oldest version to keep"},
     {.type = F_END},
 };
+static const struct field csr_fields[] = {
+    {"csr", F_STR, NULL, "A request in PEM, whose subject and extensions are repeated"},
+    {"version", F_INT, NULL, "The version to use; the latest if none is given"},
+    {.type = F_END},
+};
+static const struct field certificate_fields[] = {
+    {"certificate_chain", F_STR, NULL, "Certificates in PEM, the key's own first"},
+    {"version", F_INT, NULL, "The version to use; the latest if none is given"},
+    {.type = F_END},
+};
 static const struct field import_fields[] = {
     {"type", F_LOWER, "aes256-gcm96", "The type of key being imported"},
     {"hash_function", F_NAME, "SHA256", "The hash of OAEP: SHA1, SHA224, SHA256, SHA384, SHA512"},
@@ -54,6 +64,7 @@ static const struct field encrypt_fields[] = {
     {"context", F_STR, NULL, "Base64 encoded context for key derivation"},
     {"nonce", F_STR, NULL, "Base64 encoded nonce; of old convergent keys only"},
     {"associated_data", F_STR, NULL, "Base64 encoded data to authenticate beside"},
+    {"padding_scheme", F_LOWER, NULL, "oaep or pkcs1v15; of RSA keys only"},
     {"type", F_STR, "aes256-gcm96", "The type of key to make when there is none"},
     {"convergent_encryption", F_BOOL, NULL, "Whether a key made here is convergent"},
     {"key_version", F_INT, NULL, "The version to use; 0 is the latest"},
@@ -67,6 +78,7 @@ static const struct field decrypt_fields[] = {
     {"nonce", F_STR, NULL, "Base64 encoded nonce; of old convergent keys only"},
     {"associated_data", F_STR, NULL, "Base64 encoded data to authenticate beside"},
     {"partial_failure_response_code", F_INT, NULL, "HTTP status when only some items fail"},
+    {"padding_scheme", F_LOWER, NULL, "oaep or pkcs1v15; of RSA keys only"},
     {"batch_input", F_ANY, NULL, "Items to decrypt in one request"},
     {.type = F_END},
 };
@@ -75,12 +87,15 @@ static const struct field rewrap_fields[] = {
     {"context", F_STR, NULL, "Base64 encoded context for key derivation"},
     {"nonce", F_STR, NULL, "Base64 encoded nonce; of old convergent keys only"},
     {"key_version", F_INT, NULL, "The version to use; 0 is the latest"},
+    {"decrypt_padding_scheme", F_LOWER, NULL, "oaep or pkcs1v15, of the old ciphertext"},
+    {"encrypt_padding_scheme", F_LOWER, NULL, "oaep or pkcs1v15, of the new ciphertext"},
     {"batch_input", F_ANY, NULL, "Items to rewrap in one request"},
     {.type = F_END},
 };
 static const struct field datakey_fields[] = {
     {"context", F_STR, NULL, "Base64 encoded context for key derivation"},
     {"nonce", F_STR, NULL, "Base64 encoded nonce; of old convergent keys only"},
+    {"padding_scheme", F_LOWER, NULL, "oaep or pkcs1v15; of RSA keys only"},
     {"bits", F_INT, "256", "Number of bits of the key: 128, 256 or 512"},
     {"key_version", F_INT, NULL, "The version to use; 0 is the latest"},
     {.type = F_END},
@@ -178,6 +193,10 @@ static const struct route routes[] = {
     {"keys/:name/rotate", .write = transit_key_rotate, .help = "Make a new version of a key"},
     {"keys/:name/trim", .write = transit_key_trim, .fields = trim_fields,
      .help = "Forget old versions of a key"},
+    {"keys/:name/csr", .write = transit_csr_write, .fields = csr_fields,
+     .help = "Make a certificate request for a signing key"},
+    {"keys/:name/set-certificate", .write = transit_certificate_write, .fields = certificate_fields,
+     .help = "Keep a certificate chain with a signing key"},
     {"keys/:name/import", .write = transit_import_write, .fields = import_fields,
      .help = "Import a key from outside"},
     {"keys/:name/import_version", .write = transit_import_version_write,

@@ -24,9 +24,9 @@ static struct slice hash_name(struct request *rq)
 {
     if (req_str(rq, "urlalgorithm").n)
         return req_str(rq, "urlalgorithm");
-    if (req_given(rq, "hash_algorithm") || !req_given(rq, "algorithm"))
+    if (req_given(rq, "hash_algorithm") && req_str(rq, "hash_algorithm").n)
         return req_str(rq, "hash_algorithm");
-    return req_str(rq, "algorithm");
+    return req_str(rq, "algorithm").n ? req_str(rq, "algorithm") : SLICE_LIT("sha2-256");
 }
 
 static int read_hash(struct request *rq, struct transit_sign_opts *o)

@@ -6,10 +6,17 @@
 #define PAIR_QUICK_MAX 4 /* items by a curve of 256 bits: up to 0.1 ms each */
 
 static const char *const names[BATCH_FIELDS] = {
-    [BATCH_PLAINTEXT] = "plaintext", [BATCH_CIPHERTEXT] = "ciphertext",
-    [BATCH_CONTEXT] = "context",     [BATCH_NONCE] = "nonce",
-    [BATCH_AD] = "associated_data",  [BATCH_INPUT] = "input",
-    [BATCH_SIGNATURE] = "signature", [BATCH_HMAC] = "hmac",
+    [BATCH_PLAINTEXT] = "plaintext",
+    [BATCH_CIPHERTEXT] = "ciphertext",
+    [BATCH_CONTEXT] = "context",
+    [BATCH_NONCE] = "nonce",
+    [BATCH_AD] = "associated_data",
+    [BATCH_INPUT] = "input",
+    [BATCH_SIGNATURE] = "signature",
+    [BATCH_HMAC] = "hmac",
+    [BATCH_PADDING] = "padding_scheme",
+    [BATCH_DECRYPT_PADDING] = "decrypt_padding_scheme",
+    [BATCH_ENCRYPT_PADDING] = "encrypt_padding_scheme",
     [BATCH_REFERENCE] = "reference",
 };
 

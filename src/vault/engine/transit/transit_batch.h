@@ -19,6 +19,9 @@ enum batch_field {
     BATCH_INPUT,
     BATCH_SIGNATURE,
     BATCH_HMAC,
+    BATCH_PADDING,
+    BATCH_DECRYPT_PADDING,
+    BATCH_ENCRYPT_PADDING,
     BATCH_REFERENCE, /* of items only; given back */
     BATCH_FIELDS
 };

@@ -95,10 +95,25 @@ static int seal(const struct transit_key *k, const struct transit_version *v, st
     return r;
 }
 
-static int seal_rsa(const struct transit_version *v, struct arena *a, struct slice plain,
-                    struct slice *ret, struct err *e)
+static bool wants_pkcs1(const struct transit_args *in)
 {
-    int r = transit_oaep_seal(v->pkey, EVP_sha256(), a, plain, ret);
+    return slice_eq_str(in->padding, "pkcs1v15");
+}
+
+static int check_padding(const struct transit_key *k, const struct transit_args *in, struct err *e)
+{
+    if (in->padding.n && !slice_eq_str(in->padding, "oaep") && !wants_pkcs1(in))
+        return err_set(e, ERR_USAGE, "unknown padding scheme: expected oaep or pkcs1v15");
+    if (wants_pkcs1(in) && k->type->family != FAMILY_RSA)
+        return err_set(e, ERR_USAGE, "unsupported key type %s for a padding scheme", k->type->name);
+    return 0;
+}
+
+static int seal_rsa(const struct transit_version *v, struct arena *a, const struct transit_args *in,
+                    struct slice plain, struct slice *ret, struct err *e)
+{
+    int r = wants_pkcs1(in) ? transit_pkcs1_seal(v->pkey, a, plain, ret)
+                            : transit_oaep_seal(v->pkey, EVP_sha256(), a, plain, ret);
 
     if (r == -EINVAL)
         return err_set(e, ERR_USAGE,
@@ -117,10 +132,12 @@ int transit_encrypt(const struct transit_key *k, struct arena *a, const struct t
     if (!k->type->encrypts)
         return err_set(e, ERR_USAGE, "message encryption not supported for key type %s",
                        k->type->name);
-    r = transit_key_choose(k, in->version, "encryption", &v, e);
+    r = check_padding(k, in, e);
+    if (r == 0)
+        r = transit_key_choose(k, in->version, "encryption", &v, e);
     if (r < 0)
         return r;
-    r = k->type->family == FAMILY_RSA ? seal_rsa(v, a, plain, &sealed, e)
+    r = k->type->family == FAMILY_RSA ? seal_rsa(v, a, in, plain, &sealed, e)
                                       : seal(k, v, a, in, plain, &sealed, e);
     if (r < 0)
         return r;
@@ -171,8 +188,8 @@ static int open_aead(const struct transit_key *k, const struct transit_version *
     return r;
 }
 
-static int open_rsa(const struct transit_version *v, struct arena *a, struct slice sealed,
-                    struct slice *ret, struct err *e)
+static int open_rsa(const struct transit_version *v, struct arena *a, const struct transit_args *in,
+                    struct slice sealed, struct slice *ret, struct err *e)
 {
     int r;
 
@@ -180,7 +197,8 @@ static int open_rsa(const struct transit_version *v, struct arena *a, struct sli
         return err_set(
             e, ERR_USAGE,
             "cannot decrypt ciphertext, key version does not have a private counterpart");
-    r = transit_oaep_open(v->pkey, EVP_sha256(), a, sealed, ret);
+    r = wants_pkcs1(in) ? transit_pkcs1_open(v->pkey, a, sealed, ret)
+                        : transit_oaep_open(v->pkey, EVP_sha256(), a, sealed, ret);
     if (r == -EINVAL)
         return err_set(e, ERR_USAGE,
                        "failed to RSA decrypt the ciphertext: crypto/rsa: decryption error");
@@ -197,7 +215,9 @@ int transit_decrypt(const struct transit_key *k, struct arena *a, const struct t
     if (!k->type->encrypts)
         return err_set(e, ERR_USAGE, "message decryption not supported for key type %s",
                        k->type->name);
-    r = transit_text_version(k, text, "ciphertext", &v, &body, e);
+    r = check_padding(k, in, e);
+    if (r == 0)
+        r = transit_text_version(k, text, "ciphertext", &v, &body, e);
     if (r < 0)
         return r;
     r = text_base64(a, body, &sealed);
@@ -205,6 +225,6 @@ int transit_decrypt(const struct transit_key *k, struct arena *a, const struct t
         return err_set(e, ERR_USAGE, "invalid ciphertext: could not decode base64");
     if (r < 0)
         return r;
-    return k->type->family == FAMILY_RSA ? open_rsa(v, a, sealed, ret, e)
+    return k->type->family == FAMILY_RSA ? open_rsa(v, a, in, sealed, ret, e)
                                          : open_aead(k, v, a, in, sealed, ret, e);
 }

@@ -1,10 +1,10 @@
 /*
  * transit_crypto: encryption and decryption with a transit key.
  *
- * AEAD: nonce (12), ciphertext, tag (16). RSA: one OAEP block with SHA-256. Derived keys come from
- * HKDF-SHA256(key, no salt, info = context). Convergent keys (version 3 of upstream's scheme)
- * derive 32 bytes more, an HMAC key; the nonce is HMAC-SHA256(it, plaintext), cut, so that one
- * plaintext in one context always has one ciphertext.
+ * AEAD: nonce (12), ciphertext, tag (16). RSA: one block, of OAEP with SHA-256 unless PKCS #1 v1.5
+ * is asked for. Derived keys come from HKDF-SHA256(key, no salt, info = context). Convergent keys
+ * (version 3 of upstream's scheme) derive 32 bytes more, an HMAC key; the nonce is HMAC-SHA256(it,
+ * plaintext), cut, so that one plaintext in one context always has one ciphertext.
  *
  * Results lie in the arena. Errors: ERR_USAGE, the caller's mistake, with the text to answer;
  * ERR_INTERNAL; -ENOMEM.
@@ -19,6 +19,7 @@
 struct transit_args {
     int64_t version; /* 0: the latest; not for decrypting */
     struct slice context, nonce, ad;
+    struct slice padding; /* of RSA keys: "oaep", which is the default, or "pkcs1v15" */
 };
 
 int transit_encrypt(const struct transit_key *k, struct arena *a, const struct transit_args *in,

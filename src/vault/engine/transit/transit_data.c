@@ -7,7 +7,8 @@
 #include "vault/engine/transit/transit_handlers.h"
 #include "vault/engine/transit/transit_store.h"
 
-#define SHARED_FIELDS (1u << BATCH_CONTEXT | 1u << BATCH_NONCE | 1u << BATCH_AD)
+#define SHARED_FIELDS                                                                              \
+    (1u << BATCH_CONTEXT | 1u << BATCH_NONCE | 1u << BATCH_AD | 1u << BATCH_PADDING)
 
 static const struct batch_kind encrypt_kind = {
     .fields = 1u << BATCH_PLAINTEXT | SHARED_FIELDS,
@@ -22,7 +23,8 @@ static const struct batch_kind decrypt_kind = {
     .missing = "missing ciphertext to decrypt",
 };
 static const struct batch_kind rewrap_kind = {
-    .fields = 1u << BATCH_CIPHERTEXT | 1u << BATCH_CONTEXT | 1u << BATCH_NONCE,
+    .fields = 1u << BATCH_CIPHERTEXT | 1u << BATCH_CONTEXT | 1u << BATCH_NONCE |
+              1u << BATCH_DECRYPT_PADDING | 1u << BATCH_ENCRYPT_PADDING,
     .required = BATCH_CIPHERTEXT,
     .empty_is_missing = true,
     .lenient = true,
@@ -36,7 +38,7 @@ static int item_args(struct request *rq, const struct transit_key *k, size_t i,
 {
     int r;
 
-    *ret = (struct transit_args){.version = it->key_version};
+    *ret = (struct transit_args){.version = it->key_version, .padding = it->text[BATCH_PADDING]};
     if (it->error.p)
         return 1;
     if (it->text[BATCH_AD].n && k->type->family != FAMILY_AEAD) {
@@ -85,6 +87,8 @@ static int decrypt_item(struct request *rq, const struct transit_key *k, size_t 
     struct err e;
     int r = item_args(rq, k, i, it, &args);
 
+    json_set_cstr(it->result, "plaintext",
+                  json_cstr(rq->arena, "")); /* Upstream's failed items have it. */
     if (r)
         return MIN(r, 0);
     r = transit_decrypt(k, rq->arena, &args, it->text[BATCH_CIPHERTEXT], &plain, &e);
@@ -104,8 +108,10 @@ static int rewrap_item(struct request *rq, const struct transit_key *k, size_t i
 
     if (r)
         return MIN(r, 0);
+    args.padding = it->text[BATCH_DECRYPT_PADDING];
     r = transit_decrypt(k, rq->arena, &args, it->text[BATCH_CIPHERTEXT], &plain, &e);
     if (r == 0) {
+        args.padding = it->text[BATCH_ENCRYPT_PADDING];
         args.nonce = SLICE_EMPTY; /* it belonged to the old text */
         r = transit_encrypt(k, rq->arena, &args, plain, &text, &e);
         OPENSSL_cleanse((void *)(uintptr_t)plain.p, plain.n);
@@ -241,7 +247,8 @@ static int make_datakey(struct request *rq, const struct transit_key *k,
 
 int transit_datakey_write(struct request *rq)
 {
-    struct transit_args args = {.version = req_int(rq, "key_version")};
+    struct transit_args args = {.version = req_int(rq, "key_version"),
+                                .padding = req_str(rq, "padding_scheme")};
     bool show = slice_eq_str(req_str(rq, "plaintext"), "plaintext");
     const struct transit_key *k;
     int r;

@@ -9,10 +9,11 @@
 #include "vault/engine/transit/transit_store.h"
 
 enum form { FORM_DEFAULT, FORM_RAW, FORM_DER, FORM_PEM };
-enum what { WHAT_ENCRYPTION, WHAT_SIGNING, WHAT_HMAC, WHAT_PUBLIC };
+enum what { WHAT_ENCRYPTION, WHAT_SIGNING, WHAT_HMAC, WHAT_PUBLIC, WHAT_CERTIFICATES };
 
 static const char *const forms[] = {"", "raw", "der", "pem"};
-static const char *const whats[] = {"encryption-key", "signing-key", "hmac-key", "public-key"};
+static const char *const whats[] = {"encryption-key", "signing-key", "hmac-key", "public-key",
+                                    "certificate-chain"};
 
 static int find_name(const char *const *names, size_t n, struct slice s)
 {
@@ -66,6 +67,9 @@ static const char *why_not(const struct transit_key *k, enum what what, enum for
     const struct transit_type *t = k->type;
     bool symmetric = what == WHAT_HMAC || !transit_type_asymmetric(t);
 
+    if (what == WHAT_CERTIFICATES)
+        return t->signs ? NULL
+                        : "certificate chain not supported for keys that do not support signing";
     if (!k->exportable && what != WHAT_PUBLIC)
         return "private key material is not exportable";
     if (what == WHAT_ENCRYPTION && !t->encrypts)
@@ -88,6 +92,8 @@ static const char *why_not(const struct transit_key *k, enum what what, enum for
 static struct slice export_text(struct arena *a, const struct transit_key *k,
                                 const struct transit_version *v, enum what what, enum form form)
 {
+    if (what == WHAT_CERTIFICATES)
+        return slice_str(v->certificates ? v->certificates : "");
     if (what == WHAT_HMAC)
         return text_to_base64(a, secret_slice(&v->hmac));
     if (what == WHAT_PUBLIC)
@@ -247,6 +253,11 @@ static int read_backup(struct request *rq, struct json **ret)
     *ret = json_get(whole, "policy");
     if (!*ret || (*ret)->kind != JSON_OBJ)
         return req_fail(rq, 400, "failed to decode the backup: it holds no key");
+    if (json_get(whole, "archived_keys"))
+        return req_fail(
+            rq, 400,
+            "this is a backup of HashiCorp's Vault, which cannot be restored here: move "
+            "the key with byok-export and import");
     *ret = json_clone(rq->arena, *ret);
     return *ret ? 0 : -ENOMEM;
 }

@@ -32,6 +32,10 @@ int transit_sign_write(struct request *rq);
 int transit_verify_write(struct request *rq);
 int transit_hmac_write(struct request *rq);
 
+/* transit_certificate.c */
+int transit_csr_write(struct request *rq);
+int transit_certificate_write(struct request *rq);
+
 /* transit_export.c */
 int transit_export_read(struct request *rq);
 int transit_backup_read(struct request *rq);

@@ -142,6 +142,9 @@ static int version_info(struct request *rq, const struct transit_key *k,
     o = json_obj(rq->arena);
     json_set_cstr(o, "name", json_cstr(rq->arena, k->type->shown));
     json_set_cstr(o, "public_key", json_str(rq->arena, shown));
+    json_set_cstr(o, "hybrid_public_key", json_cstr(rq->arena, ""));
+    json_set_cstr(o, "certificate_chain",
+                  json_cstr(rq->arena, v->certificates ? v->certificates : ""));
     json_set_cstr(o, "creation_time", json_str(rq->arena, time_rfc3339(rq->arena, v->created_ns)));
     *ret = o;
     return 0;

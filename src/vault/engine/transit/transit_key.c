@@ -66,6 +66,9 @@ static int load_version(const struct transit_key *k, struct arena *a, const stru
     v->number = json_get_i64(stored, "version", 0);
     v->created_ns = (uint64_t)json_get_i64(stored, "created", 0);
     v->public_only = json_get(stored, "public") != NULL;
+    struct slice chain = json_get_str(stored, "certificate_chain");
+    if (chain.n)
+        v->certificates = xasprintf("%.*s", (int)chain.n, (const char *)chain.p);
     key = member_bytes(a, stored, v->public_only ? "public" : "key");
     if (transit_type_asymmetric(k->type))
         r = load_pair(key, v);
@@ -205,6 +208,7 @@ void transit_key_free(void *key)
         if (k->versions[i].der)
             OPENSSL_cleanse(k->versions[i].der, k->versions[i].nder);
         free(k->versions[i].der);
+        free(k->versions[i].certificates);
         aead_free(k->versions[i].aead);
         EVP_PKEY_free(k->versions[i].pkey); /* OpenSSL zeroes private parts */
     }

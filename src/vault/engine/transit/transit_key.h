@@ -31,7 +31,8 @@ struct transit_version {
     struct secret_bytes hmac; /* for the hmac endpoint; type hmac: the key itself */
     uint8_t *der;             /* asymmetric: as stored */
     size_t nder;
-    bool public_only; /* imported without its private part */
+    bool public_only;   /* imported without its private part */
+    char *certificates; /* the chain of set-certificate in PEM, or NULL */
     /* Only of a version that transit_key_version has given: */
     struct aead *aead; /* AEAD, not derived */
     EVP_PKEY *pkey;    /* asymmetric */

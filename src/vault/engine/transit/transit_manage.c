@@ -317,5 +317,6 @@ int transit_cache_write(struct request *rq)
         return req_fail(rq, 400, "size must be 0 or a value greater or equal to %d",
                         CACHE_SIZE_MIN);
     json_set_cstr(config, "size", json_i64(rq->arena, size));
+    out_i64(rq, "size", size);
     return view_put_json(&rq->view, SLICE_LIT("config/cache"), config);
 }

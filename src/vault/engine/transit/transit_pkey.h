@@ -36,5 +36,8 @@ int transit_oaep_seal(EVP_PKEY *pkey, const EVP_MD *md, struct arena *a, struct 
                       struct slice *ret);
 int transit_oaep_open(EVP_PKEY *pkey, const EVP_MD *md, struct arena *a, struct slice sealed,
                       struct slice *ret);
+/* The same with the padding of PKCS #1 v1.5 (RFC 8017 7.2), for old counterparts. */
+int transit_pkcs1_seal(EVP_PKEY *pkey, struct arena *a, struct slice plain, struct slice *ret);
+int transit_pkcs1_open(EVP_PKEY *pkey, struct arena *a, struct slice sealed, struct slice *ret);
 
 #endif
