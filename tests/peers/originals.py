@@ -12,6 +12,8 @@ PROGRAMS = {
     "PEER_VAULT": "HashiCorp's vault" + FROM_CONDA,
     "PEER_KUBE_APISERVER": "kube-apiserver" + FROM_CONDA,
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
+    "PEER_TOFU": "OpenTofu" + FROM_CONDA,
+    "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
     "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
     "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",
 }
