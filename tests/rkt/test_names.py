@@ -51,13 +51,15 @@ def test_of_pods_that_start_at_once_one_gets_the_name(rkt, pods):
     assert sorted(start.wait() for start in starts) == [0, 254, 254, 254]
 
 
-def test_a_name_comes_before_the_beginning_of_a_uuid(rkt, pods):
-    other = prepare(rkt, pods, "other").out.strip()
-    named = prepare(rkt, pods, other[:7]).out.strip()
-    assert rkt("status", "--format=json", other[:7]).json["name"] == named
-    assert rkt("status", "--format=json", other[:8]).json["name"] == other
+def test_a_name_whose_pod_is_gone_means_no_other_pod(rkt, pods):
+    """Of 12 UUIDs that could begin with any digit, one would almost surely begin with a letter."""
+    rkt("rm", prepare(rkt, pods, "db").out.strip())
+    for _ in range(12):
+        prepare(rkt, pods, "other")
+    for name in ("db", *"abcdef"):
+        assert f'no matches found for "{name}"' in rkt("rm", name, status=254).err
 
 
-@pytest.mark.parametrize("name", ["", "-a", "a b", "a/b", "0976fda9", "0976fda9-12", "x" * 64])
+@pytest.mark.parametrize("name", ["", "-a", "a b", "a/b", "42", "0976fda9", "deadbeef", "0976fda9-12", "x" * 64])
 def test_names_that_cannot_be(rkt, pods, name):
     assert "--pod-name: expected" in prepare(rkt, pods, name, status=254).err

@@ -6,8 +6,8 @@
  *   GRANT   a session lease is being made (request without one)
  *   ENTER   the key is being put
  *   UPDATE  the session stood in the queue with another value: it is being replaced
- *   WAIT    until no older key is left; watches the waiter before it on this member, else the
- * oldest LEAVE   the asker went away while entering: the key is taken back once it is there
+ *   WAIT    until no older key is left; watches this member's waiter before it, or the oldest key
+ *   LEAVE   the asker went away while entering: the key is taken back once it is there
  *
  *            +-------------------------------------------> done(error)
  *            |          |            |          |

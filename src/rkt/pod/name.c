@@ -8,9 +8,8 @@
 
 #define NAME_FILE  "name"
 #define SHORT_UUID 8 /* `rkt list` shows this many digits. */
-#define START_WAIT_MS                                                                              \
-    30000 /* Each start of a named pod holds the lock while it lists the pods.                     \
-           */
+/* Each start of a named pod holds the lock while it lists the pods. */
+#define START_WAIT_MS 30000
 
 bool pod_name_valid(const char *name)
 {
@@ -19,8 +18,10 @@ bool pod_name_valid(const char *name)
     for (size_t i = 0; i < n; i++)
         if (!isalnum((unsigned char)name[i]) && (i == 0 || !strchr("_.-", name[i])))
             return false;
-    return n > 0 && n < POD_NAME_MAX &&
-           (n < SHORT_UUID || name[strspn(name, "0123456789abcdefABCDEF-")]);
+    /* Once its pod is gone, such a name would mean any pod whose UUID begins with it. */
+    bool like_uuid = !name[strspn(name, "0123456789abcdefABCDEF-")] &&
+                     (n >= SHORT_UUID || isdigit((unsigned char)*name));
+    return n > 0 && n < POD_NAME_MAX && !like_uuid;
 }
 
 int pod_name_write(const struct pod *p, const char *name, struct err *e)

@@ -13,7 +13,7 @@
 #define POD_NAME_MAX 64 /* With the NUL. A label of a host name is as long. */
 
 /* Whether a pod can be called so. A name has letters, digits, '_', '.' and '-', begins with a
- * letter or digit, and does not look like a UUID or like the 8 digits that `rkt list` shows. */
+ * letter or digit, and does not look like a UUID or its beginning, as "42" and "deadbeef" do. */
 bool pod_name_valid(const char *name);
 
 /* Gives a valid name to a pod that is being prepared. Returns 0 or a negated errno. */

@@ -105,6 +105,7 @@ static int uuid_new(char out[static UUID_TEXT], struct err *e)
 
     if (getrandom(b, sizeof(b), 0) != sizeof(b))
         return err_set(e, -errno, "get random bytes for a UUID");
+    b[0] &= 0x7f; /* It begins with a digit, so a name such as "db" is never taken for it. */
     b[6] = (b[6] & 0x0f) | 0x40; /* RFC 4122, version 4 */
     b[8] = (b[8] & 0x3f) | 0x80;
     snprintf(out, UUID_TEXT, "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
