@@ -307,8 +307,9 @@ int conf_find_nodes(struct conf *c, struct err *e)
         take_peers(c, peers);
     } else if (etcd) {
         /* 4001 is what confd has always asked; etcd has long moved to 2379. */
-        add_node(c, xstrdup("http://127.0.0.1:2379"));
-        add_node(c, xstrdup("http://127.0.0.1:4001"));
+        const char *scheme = *c->client_ca || *c->client_cert ? "https" : "http";
+        add_node(c, xasprintf("%s://127.0.0.1:2379", scheme));
+        add_node(c, xasprintf("%s://127.0.0.1:4001", scheme));
     } else if (strcmp(c->backend, "vault") == 0) {
         add_node(c, xstrdup("http://127.0.0.1:8200"));
     }

@@ -4,8 +4,10 @@ import os
 import socket
 import subprocess
 
+import grpc
 import pytest
 
+from harness.api import refused
 from harness.ctl import our_etcdctl
 from harness.marks import needs_ours
 from harness.pki import Pki
@@ -104,6 +106,13 @@ def test_a_cluster_without_any_port(new_server, pki, scheme):
     for m in members:
         m.stop()
         assert "Sanitizer" not in m.log
+
+
+def test_a_peer_url_that_no_member_could_reach_is_refused(new_server):
+    s = new_server(args=["--initial-cluster=default=http://127.0.0.1:1,other=unix:///missing/peer", "--initial-advertise-peer-urls=http://127.0.0.1:1"])
+    assert s.spawn().wait_exit() != 0 and "unix://NAME:PORT" in s.log
+    with refused(grpc.StatusCode.INVALID_ARGUMENT):
+        new_server().start().api.MemberAdd(peerURLs=["unix:///missing/peer"])
 
 
 def test_the_grpc_proxy_between_two_sockets(new_server):

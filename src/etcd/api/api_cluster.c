@@ -139,12 +139,11 @@ static void change(struct grpc_call *c, const struct member_change *x)
 static char **good_urls(struct grpc_call *c, char **urls, size_t n)
 {
     char **list = arena_alloc(grpc_call_arena(c), (n + 1) * sizeof *list);
-    struct etcd_url u;
 
     if (!list || n == 0)
         return NULL;
     for (size_t i = 0; i < n; i++) {
-        if (etcd_url_parse(urls[i], &u, NULL) < 0)
+        if (etcd_peer_url_check(urls[i], NULL) < 0)
             return NULL;
         list[i] = urls[i];
     }

@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "io/opt_yaml.h"
+#include "wire/http/http_url.h"
 #include "wire/limits.h"
 
 static const char *const compaction_modes[] = {"periodic", "revision", NULL};
@@ -536,5 +537,20 @@ int etcd_url_parse(const char *s, struct etcd_url *ret, struct err *e)
         return err_set(e, ERR_CONFIG, "URL '%s': host name is too long", s);
     memcpy(ret->host, rest, host);
     ret->port = (uint16_t)port;
+    return 0;
+}
+
+int etcd_peer_url_check(const char *s, struct err *e)
+{
+    struct etcd_url url;
+    struct http_url dialed;
+    int r = etcd_url_parse(s, &url, e);
+
+    if (r < 0 || !url.path[0])
+        return r;
+    cleanup_free char *as_http = xasprintf("http%s", s + strlen("unix"));
+    if (http_url_parse(as_http, &dialed) < 0 || !slice_eq_str(dialed.authority, url.path))
+        return err_set(e, ERR_CONFIG,
+                       "URL '%s': members reach a Unix socket only as unix://NAME:PORT", s);
     return 0;
 }

@@ -237,11 +237,9 @@ static int check_not_begun(struct server *s, const struct cluster *list, struct 
 /* Once the list is in the log, a URL that leads nowhere could not be corrected without a quorum. */
 static int check_urls(const struct cluster *list, struct err *e)
 {
-    struct etcd_url url;
-
     for (size_t i = 0; i < list->n && list->n > 1; i++)
         for (char **u = list->members[i].peer_urls; *u; u++)
-            if (etcd_url_parse(*u, &url, e) < 0)
+            if (etcd_peer_url_check(*u, e) < 0)
                 return err_wrap(e, ERR_CONFIG, "--initial-cluster");
     return 0;
 }

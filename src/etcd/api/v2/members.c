@@ -122,7 +122,6 @@ static bool read_urls(struct v2_call *c, char ***ret)
     struct slice type = http_header_get(req, "Content-Type");
     const uint8_t *semicolon = type.n ? memchr(type.p, ';', type.n) : NULL;
     struct err e = {0};
-    struct etcd_url url;
     struct json *v = NULL;
     size_t n = 0;
 
@@ -138,7 +137,7 @@ static bool read_urls(struct v2_call *c, char ***ret)
     char **urls = *ret = arena_alloc(&c->arena, ((list ? list->n : 0) + 1) * sizeof *urls);
     json_each (it, list)
         if (r == 0 && urls && (urls[n] = arena_dup(&c->arena, it->text.p, it->text.n)))
-            r = etcd_url_parse(urls[n++], &url, &e);
+            r = etcd_peer_url_check(urls[n++], &e);
     if (r == 0 && n) {
         urls[n] = NULL;
         qsort(urls, n, sizeof *urls, by_text);
