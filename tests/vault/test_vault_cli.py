@@ -208,6 +208,9 @@ TABLE = [
      "Success! Finished moving secrets engine a/ to b/, with migration ID m1\n",
      [("POST /v1/sys/remount", {"from": "a/", "to": "b/"}),
       ("GET /v1/sys/remount/status/m1", None)]),
+    *((["auth", "move", f"{prefix}a", f"{prefix}b/"], {"POST /v1/sys/remount": NONE}, 0,
+       f"Success! Moved auth method {prefix}a/ to: {prefix}b/\n", [("POST /v1/sys/remount", {"from": "auth/a/", "to": "auth/b/"})])
+      for prefix in ("auth/", "")),
     (["secrets", "list"],
      {"GET /v1/sys/mounts": (200, envelope({"secret/": {"type": "kv", "accessor": "kv_1",
                                                         "description": "d"},
@@ -384,6 +387,15 @@ def test_headers_carry_token_namespace_and_wrapping(cli):
     assert headers["x-vault-request"] == "true"
     assert headers["x-vault-namespace"] == "ns1"
     assert headers["x-vault-wrap-ttl"] == "60s"
+
+
+def test_a_token_may_end_with_a_newline_but_no_header_may_contain_one(cli):
+    stub = cli.stub({"GET /v1/secret/x": (200, envelope({"a": 1}))})
+    for env in ({"VAULT_TOKEN": "hidden\nline"}, {"VAULT_NAMESPACE": "hidden\n"}):
+        done = cli.run(stub, "read", "secret/x", **env)
+        assert done.returncode == 2 and "contains a newline" in done.stderr and "hidden" not in done.stderr
+    assert cli.run(stub, "read", "secret/x", VAULT_TOKEN="tok\r\n").returncode == 0
+    assert [asked["headers"]["X-Vault-Token"] for asked in stub.asked] == ["tok"]
 
 
 def test_what_has_no_effect_is_named(cli, tmp_path):

@@ -20,8 +20,8 @@ const char *api_token(struct cli *c)
     if (c->token)
         return c->token;
     const char *env = getenv("VAULT_TOKEN");
-    if (env && *env)
-        return env;
+    if (env && *env) /* A token that comes from a file often ends with a newline. */
+        return cli_str(c, slice_trim(slice_str(env), " \t\r\n"));
     struct err e = {0};
     char *stored = NULL;
     if (token_file_read(&stored, &e) < 0) {
@@ -99,6 +99,19 @@ static void make_headers(struct cli *c, const struct api_call *call, struct head
     if (c->f.policy_override)
         add_header(c, h, "X-Vault-Policy-Override", "true");
     add_given_headers(c, h);
+}
+
+/* A line break would end the header early. The error names the header, and never its value. */
+static int check_headers(struct cli *c, const struct headers *h)
+{
+    for (size_t i = 0; i < h->n; i++) {
+        if (!strpbrk(h->line[i], "\r\n"))
+            continue;
+        c->error = cli_fmt(c, "the value of %.*s contains a newline. Nothing was sent",
+                           (int)strcspn(h->line[i], ":\r\n"), h->line[i]);
+        return API_ERROR;
+    }
+    return 0;
 }
 
 static struct slice body_of(struct cli *c, const struct api_call *call)
@@ -217,6 +230,8 @@ int api_call(struct cli *c, const struct api_call *call, struct api_answer *ret)
     if (refuse_binary(c, call->body) < 0 || connect_up(c) < 0)
         return API_ERROR;
     make_headers(c, call, &headers);
+    if (check_headers(c, &headers) < 0)
+        return API_ERROR;
     struct http_request rq = {call->method,     target_of(c, call), headers.line,
                               body_of(c, call), call->to,           call->to || call->patient};
     if (!call->aside && (c->f.output_curl_string || c->f.output_policy)) {

@@ -9,6 +9,18 @@ static int by_number(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* Vault's command line prints the authors of a version as JSON. */
+static void authors_to_text(struct cli *c, struct json *version)
+{
+    static const char *const names[] = {"created_by", "deleted_by"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct json *author = json_get(version, names[i]);
+        if (author && author->kind == JSON_OBJ)
+            json_set_cstr(version, names[i], json_str(&c->a, json_text(&c->a, author)));
+    }
+}
+
 static void print_versions(struct cli *c, const struct json *versions)
 {
     cleanup_free char **names = xcalloc(versions->n + 1, sizeof *names);
@@ -19,6 +31,7 @@ static void print_versions(struct cli *c, const struct json *versions)
     qsort(names, n, sizeof *names, by_number);
     for (size_t i = 0; i < n; i++) {
         fputc('\n', c->out);
+        authors_to_text(c, json_get(versions, names[i]));
         kv_print_map(c, cli_fmt(c, "Version %s", names[i]), json_get(versions, names[i]));
     }
 }

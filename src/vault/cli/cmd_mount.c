@@ -206,15 +206,22 @@ static int wait_moved(struct cli *c, const struct kind *k, const char *from, con
     }
 }
 
+/* The path in the table of mounts. An auth method may be named with or without "auth/". */
+static struct json *mount_path(struct cli *c, const struct kind *k, const char *path)
+{
+    bool bare = k->auth && !slice_starts(slice_str(path), SLICE_LIT("auth/"));
+
+    return json_fmt(&c->a, "%s%s", bare ? "auth/" : "", path);
+}
+
 static int move(struct cli *c, const struct kind *k, char **argv)
 {
-    const char *prefix = k->auth ? "auth/" : "";
     char *from = cli_path_dir(c, cli_path_trim(c, argv[0]));
     char *to = cli_path_dir(c, cli_path_trim(c, argv[1]));
     struct json *body = json_obj(&c->a), *answer;
 
-    json_set_cstr(body, "from", json_fmt(&c->a, "%s%s", prefix, from));
-    json_set_cstr(body, "to", json_fmt(&c->a, "%s%s", prefix, to));
+    json_set_cstr(body, "from", mount_path(c, k, from));
+    json_set_cstr(body, "to", mount_path(c, k, to));
     int r = api_json(c, "POST", "sys/remount", body, &answer);
     if (r < 0)
         return api_fail(c, r, "Error moving %s %s to %s", k->noun, from, to);

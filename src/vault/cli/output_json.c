@@ -58,5 +58,7 @@ struct json *output_secret_json(struct cli *c, const struct api_secret *s)
         json_set_cstr(o, "auth", auth_json(c, s->auth));
     if (s->wrap_info)
         json_set_cstr(o, "wrap_info", wrap_json(c, s->wrap_info));
+    if (json_get_str(s->root, "mount_type").n)
+        copy(c, o, s->root, "mount_type", NULL);
     return o;
 }
