@@ -86,6 +86,7 @@ def test_the_service_manager_hears_of_start_keys_and_end(new_vault, tmp_path):
         manager.settimeout(10)
         server = new_vault(env={"NOTIFY_SOCKET": str(tmp_path / "notify")}).start()
         assert manager.recv(999) == b"READY=1"
+        assert manager.recv(999) == b"STATUS=Sealed"
         server.init_and_unseal()
         assert manager.recv(999) == b"STATUS=Unsealed"
         server.seal()

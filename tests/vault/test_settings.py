@@ -197,3 +197,14 @@ def test_a_reported_version_is_three_numbers(new_vault, version):
     server = new_vault(settings=f'reported_version = "{version}"').spawn()
     assert server.process.wait() != 0
     assert "reported_version must be a version" in server.log
+
+
+@pytest.mark.parametrize("word, level", [("INFO", "info"), (" Warning ", "warn"), ("err", "error"), ("notice", "info"), ("", "info")])
+def test_the_names_of_log_levels(new_vault, word, level):
+    assert new_vault(log_level=word).start().init_and_unseal().client.read("sys/loggers/core").data == {"core": level}
+
+
+def test_zero_means_the_default(new_vault):
+    v = new_vault(settings='default_lease_ttl = "0"\nmax_lease_ttl = 0\nuser_lockout "all" { lockout_threshold = "0" }')
+    tuning = v.start().init_and_unseal().client.read("sys/mounts/cubbyhole/tune").data
+    assert tuning["default_lease_ttl"] == tuning["max_lease_ttl"] == 32 * 86400

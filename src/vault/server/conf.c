@@ -175,8 +175,14 @@ static int take_rules(struct server_conf *c, const char *file, const struct json
 {
     int r = conf_take_keys(c, file, lockout_keys, kind, rules, e);
 
-    if (r == 0 && (rules->threshold <= 0 || rules->duration_s <= 0 || rules->reset_s <= 0))
-        r = conf_bad(e, file, kind, "numbers and times above zero");
+    if (r == 0 && (rules->threshold < 0 || rules->duration_s < 0 || rules->reset_s < 0))
+        r = conf_bad(e, file, kind, "numbers and times that are not negative");
+    if (!rules->threshold)
+        rules->threshold = lockout_defaults.threshold;
+    if (!rules->duration_s)
+        rules->duration_s = lockout_defaults.duration_s;
+    if (!rules->reset_s)
+        rules->reset_s = lockout_defaults.reset_s;
     return r;
 }
 
@@ -478,10 +484,14 @@ int server_conf_check(struct server_conf *c, struct err *e)
         return err_set(e, ERR_CONFIG,
                        "no listener: say where to listen, as in: listener \"tcp\" { address = "
                        "\"127.0.0.1:8200\" ... }");
-    if (c->default_ttl_s <= 0 || c->max_ttl_s <= 0 || c->default_ttl_s > c->max_ttl_s)
+    if (!c->default_ttl_s)
+        c->default_ttl_s = SYSTEM_TTL_S;
+    if (!c->max_ttl_s)
+        c->max_ttl_s = SYSTEM_TTL_S;
+    if (c->default_ttl_s < 0 || c->max_ttl_s < 0 || c->default_ttl_s > c->max_ttl_s)
         return err_set(
             e, ERR_CONFIG,
-            "default_lease_ttl and max_lease_ttl must be above zero, and the default not "
+            "default_lease_ttl and max_lease_ttl must not be negative, and the default not "
             "above the maximum");
     if (c->log_file.bytes < 0 || c->log_file.age_s < 0)
         return err_set(e, ERR_CONFIG,

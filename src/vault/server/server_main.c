@@ -22,6 +22,7 @@
 #include "vault/server/heap.h"
 #include "vault/server/server_main.h"
 #include "vault/sys/snapshot.h"
+#include "vault/sys/loggers.h"
 
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
 #define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
@@ -254,14 +255,14 @@ static int set_up_log(struct daemon *d, struct err *e)
                                        .max_files = d->conf.log_file.files};
     enum log_level level = LOG_INFO;
 
-    if (name && !strcmp(name, "trace"))
-        level = LOG_DEBUG;
-    else if (name && log_level_parse(LOG_KV, name, &level) < 0)
+    if (name && loggers_parse_level(name, &level) < 0)
         return err_set(e, ERR_CONFIG, "log_level '%s': expected trace, debug, info, warn or error",
                        name);
-    log_setup(level, format && !strcmp(format, "json") ? LOG_JSON : LOG_KV, STDERR_FILENO);
+    log_setup(level, format && !strcasecmp(format, "json") ? LOG_JSON : LOG_KV, STDERR_FILENO);
     if (file.path && log_file_open(&file, clock_wall_ns(&clock_system), &d->log_file, e) < 0)
         return ERR_CONFIG;
+    if (format && *format && strcasecmp(format, "json") && strcasecmp(format, "standard"))
+        log_warn("config", "log_format is neither standard nor json, so standard is used");
     json_each (w, d->conf.warnings)
         log_warn("config", (const char *)w->text.p);
     return 0;
@@ -510,6 +511,8 @@ static int start(struct daemon *d, struct err *e)
     r = d->flags.dev ? start_dev(d, e) : 0;
     if (r == 0)
         notify_tell(NOTIFY_READY); /* sealed or not: people unseal it through the port */
+    if (r == 0 && vault_sealed(d->vault))
+        notify_tell("STATUS=Sealed");
     return r;
 }
 

@@ -177,7 +177,7 @@ static void mistakes_are_told_with_file_line_and_key(void **state)
         {"listener \"tcp\" { custom_response_headers { \"404\" = { \"X\" = 7 } } }",
          "X: expected a string or a list of strings"},
         {"user_lockout \"github\" {}", "vault.hcl: line 1: github: expected user_lockout \"all\""},
-        {"user_lockout \"all\" { lockout_threshold = 0 }", "all: expected numbers and times above"},
+        {"user_lockout \"all\" { lockout_threshold = -1 }", "all: expected numbers and times that"},
         {"listener \"tcp\" {", "vault.hcl: line 1"},
         {"{\"ui\":}", "vault.hcl: line 1"},
     };
@@ -278,10 +278,10 @@ static void what_must_be_there_is_asked_for(void **state)
     } cases[] = {
         {"listener \"tcp\" { tls_disable = true }", "no storage"},
         {"storage \"inmem\" {}", "no listener"},
-        {"storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }\ndefault_lease_ttl = 0",
-         "above zero"},
+        {"storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }\ndefault_lease_ttl = -1",
+         "not be negative"},
         {"storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }\nmax_lease_ttl = \"-1h\"",
-         "above zero"},
+         "not be negative"},
         {"storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }\nmax_lease_ttl = \"1h\"",
          "not above the maximum"},
     };

@@ -1,5 +1,8 @@
 /* loggers: the log: the levels of its components, and whoever wants to listen. */
-#include "base/log.h"
+#include "vault/sys/loggers.h"
+
+#include <strings.h>
+
 #include "vault/core/vault.h"
 #include "vault/sys/monitor.h"
 #include "vault/sys/tables.h"
@@ -8,19 +11,21 @@
 static const char *const loggers[] = {"audit",      "auth", "config", "core", "database",
                                       "expiration", "jwt",  "policy", "seal", "storage"};
 
-/* 0; -EINVAL: no such level. */
-static int level_of(const char *name, enum log_level *ret)
+int loggers_parse_level(const char *name, enum log_level *ret)
 {
     static const struct {
         const char *name;
         enum log_level level;
-    } more[] = {
-        {"trace", LOG_DEBUG}, {"notice", LOG_INFO}, {"warning", LOG_WARN}, {"err", LOG_ERROR}};
+    } levels[] = {{"trace", LOG_DEBUG},  {"debug", LOG_DEBUG}, {"", LOG_INFO},
+                  {"info", LOG_INFO},    {"notice", LOG_INFO}, {"warn", LOG_WARN},
+                  {"warning", LOG_WARN}, {"err", LOG_ERROR},   {"error", LOG_ERROR}};
+    struct slice word = slice_trim(slice_str(name), " \t");
 
-    for (size_t i = 0; i < ARRAY_LEN(more); i++)
-        if (!strcmp(name, more[i].name))
-            return *ret = more[i].level, 0;
-    return log_level_parse(LOG_KV, name, ret) == 0 && *ret <= LOG_ERROR ? 0 : -EINVAL;
+    for (size_t i = 0; i < ARRAY_LEN(levels); i++)
+        if (word.n == strlen(levels[i].name) &&
+            !strncasecmp((const char *)word.p, levels[i].name, word.n))
+            return *ret = levels[i].level, 0;
+    return -EINVAL;
 }
 
 static int parse_level(struct request *rq, enum log_level *ret)
@@ -29,7 +34,7 @@ static int parse_level(struct request *rq, enum log_level *ret)
 
     if (!*level)
         return req_fail(rq, 400, "level is required");
-    if (level_of(level, ret) < 0)
+    if (loggers_parse_level(level, ret) < 0)
         return req_fail(rq, 400,
                         "invalid level provided: \"%s\": trace, debug, info, warn or error", level);
     return 0;
@@ -120,7 +125,7 @@ static int monitor(struct request *rq)
     struct slice format = req_str(rq, "log_format");
     bool json = slice_eq_str(format, "json");
 
-    if (req_given(rq, "log_level") && level_of(req_cstr(rq, "log_level"), &level) < 0)
+    if (req_given(rq, "log_level") && loggers_parse_level(req_cstr(rq, "log_level"), &level) < 0)
         return req_fail(rq, 400, "unknown log level: expected trace, debug, info, warn or error");
     if (!json && !slice_eq_str(format, "standard"))
         return req_fail(rq, 400, "unknown log format: expected standard or json");
