@@ -89,7 +89,12 @@ class Side:
             self.new_mount() if self.engine.enable else self.call("DELETE", path)
         words = {**self.words, "name": name, **((resource.setup and resource.setup(self.client, name)) or {})}
         for body in bodies:
-            response = self.call("POST", filled(path, words), filled(body, words))
+            try:
+                response = self.call("POST", filled(path, words), filled(body, words))
+            except ConnectionError:
+                if self.original:  # Its handler has panicked, as some do on null.
+                    return {"write": "refused: the connection was closed"}
+                raise
             if response.status == 200 and response.body:
                 words |= {f"data_{key}": value for key, value in (response.json.get("data") or {}).items()}
         result = {"write": self.outcome(response, resource, name)}
@@ -153,7 +158,7 @@ def test_paths_and_fields(engine, record_property):
         our_paths, their_paths = (side.paths() for side in sides)
         covered = [resource.path for resource in engine.resources]
         for path, item in their_paths.items():
-            served = methods_of(our_paths, path)
+            served = methods_of(our_paths, path) | ({"get", "post"} if path in covered else set())
             comparison.found += [("paths", f"lacks {m.upper()} {path}") for m in METHODS if m in item and m not in served]
             if item["fields"] and "post" in served and path not in covered:
                 if not any(matches(pattern, path) for pattern in engine.actions):

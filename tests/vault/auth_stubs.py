@@ -125,7 +125,7 @@ class Issuer:
     def __call__(self, path, query, headers):
         if path == "/.well-known/openid-configuration":
             return 200, {"issuer": self.url, "jwks_uri": self.url + "/keys"}
-        if path == "/keys":
+        if path == "/keys" and self.keys is not None:
             return 200, {"keys": [k.jwk for k in self.keys]}
         if path == "/moved":
             return 302, b"/keys"

@@ -41,6 +41,28 @@ def test_approle_gives_its_alias_metadata_for_policies(vault, root, mount, name)
             assert root.write("sys/capabilities", token=token, path=asked).data["capabilities"] == [right]
 
 
+def test_alias_metadata_goes_to_a_new_alias_only(root, mount):
+    path = mount("approle")
+    for team in ("blue", "red"):
+        root.must(root.write(f"{path}/role/r", role_id="id", alias_metadata=f"team={team}"))
+        assert root.read(f"{path}/role/r").data["alias_metadata"] == {"team": team}
+        secret = root.write(f"{path}/role/r/secret-id", metadata="host=a, zone=b").data["secret_id"]
+        entity = root.write(f"{path}/login", role_id="id", secret_id=secret).auth["entity_id"]
+        (alias,) = root.read(f"identity/entity/id/{entity}").data["aliases"]
+        assert alias["custom_metadata"] == {"team": "blue"}
+        assert alias["metadata"] == {"host": "a", "zone": "b", "role_name": "r"}
+
+
+def test_token_policies_read_back_as_written_and_tokens_get_them_cleaned(root, mount):
+    path = mount("approle")
+    root.must(root.write(f"{path}/role/r", role_id="id", bind_secret_id=False, token_bound_cidrs="127.0.0.1/32", token_policies="b, A,b"))
+    role = root.read(f"{path}/role/r").data
+    assert (role["token_policies"], role["token_bound_cidrs"]) == (["b", "A", "b"], ["127.0.0.1"])
+    assert root.write(f"{path}/login", role_id="id").auth["policies"] == ["a", "b", "default"]
+    root.must(root.write(f"{path}/role/r", token_policies=["a", "ROOT"]))
+    assert root.write(f"{path}/login", role_id="id").status == 400
+
+
 # ---- github ---------------------------------------------------------------------------------------
 
 @pytest.fixture
@@ -145,6 +167,27 @@ def claims(**more):
 
 ROLE = {"role_type": "jwt", "user_claim": "user", "bound_audiences": "vault",
         "token_policies": "dev"}
+
+
+def test_jwt_with_several_key_sets(root, mount, keys):
+    path, issuers = mount("jwt"), [Issuer(), Issuer()]
+    root.must(root.write(f"{path}/role/r", ROLE))
+    for issuer, key in zip(issuers, keys):
+        issuer.keys = [key]
+
+    def logins():
+        return [root.write(f"{path}/login", role="r", jwt=key.token(claims())).status for key in keys]
+    with Stub(issuers[0]) as first, Stub(issuers[1]) as second:
+        pairs = [{"jwks_url": f"{stub.url}/keys", "jwks_ca_pem": ""} for stub in (first, second)]
+        refused(root.write(f"{path}/config", jwks_pairs=pairs, jwks_url=pairs[0]["jwks_url"]), "exactly one of")
+        refused(root.write(f"{path}/config", jwks_pairs=[pairs[0], {"jwks_url": f"{second.url}/none"}]), "status 404")
+        refused(root.write(f"{path}/config", jwks_pairs=[{"url": "x"}]), "each needs a jwks_url")
+        root.must(root.write(f"{path}/config", jwks_pairs=pairs))
+        assert root.read(f"{path}/config").data["jwks_pairs"] == pairs
+        assert logins() == [200, 200]
+        root.must(root.write(f"{path}/config", jwks_pairs=pairs))  # This empties the cache of keys.
+        issuers[0].keys = None  # The first issuer now fails, which must not keep out the second one's users.
+        assert logins() == [400, 200]
 
 
 def test_jwt_with_configured_keys(vault, root, mount, keys):

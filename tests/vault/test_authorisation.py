@@ -11,6 +11,7 @@ from routes import all_routes, handlers_in_source
 ROUTES = all_routes()
 
 PLAIN_403 = ["permission denied"]
+TOKEN_403 = ["2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n"]
 POLICY_403 = ["1 error occurred:\n\t* permission denied\n\n"]
 # What handlers say themselves, about the token or the path that they were asked about.
 OWN_REFUSALS = [["bad token"], ["invalid accessor"],
@@ -152,7 +153,7 @@ def test_what_needs_sudo_is_what_is_documented():
                                    "hvs.", "a" * 5000],
                          ids=["none", "unknown", "batch-like", "short", "name", "prefix", "long"])
 def test_no_route_answers_without_a_good_token(mounted, root, token):
-    assert wrong(ask(root, CLOSED, by=token), (403, PLAIN_403)) == []
+    assert wrong(ask(root, CLOSED, by=token), (403, TOKEN_403 if token else PLAIN_403)) == []
 
 
 def test_no_route_answers_without_a_token_whatever_is_asked_beside(mounted, root):
@@ -395,8 +396,8 @@ STATUS = [
     ("POST", "sys/mounts/kv1", {"type": "kv"}, 400, "path is already in use at kv1/"),
     ("POST", "sys/mounts/kv1/below", {"type": "kv"}, 400, "existing mount at kv1/"),
     ("POST", "sys/mounts/new", {"type": "nothing"}, 400, "plugin not found in the catalog: nothing"),
-    ("POST", "sys/mounts/sys/x", {"type": "kv"}, 403, 'cannot mount \\"sys/x/\\"'),
-    ("POST", "sys/mounts/cubbyhole", {"type": "kv"}, 403, "cannot mount"),
+    ("POST", "sys/mounts/sys/x", {"type": "kv"}, 400, 'cannot mount \\"sys/x/\\"'),
+    ("POST", "sys/mounts/cubbyhole", {"type": "kv"}, 400, "cannot mount"),
     ("DELETE", "sys/mounts/none", None, 204, ""),
     ("GET", "sys/mounts/kv1/tune", None, 200, '"default_lease_ttl":2764800'),
     ("GET", "sys/auth", None, 200, '"token/"'),
@@ -457,7 +458,7 @@ STATUS = [
     ("POST", "pki/issue/none", {"common_name": "a"}, 400, "unknown role: none"),
     ("POST", "auth/userpass/login/none", {"password": "x"}, 400, "invalid username or password"),
     ("POST", "auth/userpass/login/none", {}, 400, "missing password"),
-    ("POST", "auth/approle/login", {"role_id": "x", "secret_id": "y"}, 400, "invalid role ID"),
+    ("POST", "auth/approle/login", {"role_id": "x", "secret_id": "y"}, 400, "invalid role or secret ID"),
     ("POST", "auth/approle/login", {}, 400, "missing role_id"),
     ("POST", "auth/token/lookup", {"token": "none"}, 403, "bad token"),
     ("POST", "auth/token/create/none", {}, 400, "unknown role none"),

@@ -11,6 +11,7 @@ import uuid
 import pytest
 
 from harness.postgres import Postgres, binaries
+from harness.vault import b64
 from harness.wait import lasts, until
 
 pytestmark = pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
@@ -501,6 +502,45 @@ def test_a_password_that_the_connection_would_not_use_is_not_rotated(root, pg, n
     a = root.write(f"{name}/rotate-root/c")
     assert a.status == 400 and "{{password}}" in a.errors[0], a
     assert pg.works("literal", "first")
+
+
+def test_a_static_role_has_a_schedule_or_a_period(db, pg, person):
+    c, role = db.client, f"{db.path}/static-roles/s"
+
+    def times():
+        return {k: v for k, v in c.read(role).data.items() if k in ("rotation_period", "rotation_schedule", "rotation_window")}
+    c.must(c.write(role, db_name="c", username=person, rotation_schedule="0 3 * * SAT", rotation_window="2h"))
+    assert times() == {"rotation_schedule": "0 3 * * SAT", "rotation_window": 7200}
+    creds = c.read(f"{db.path}/static-creds/s").data
+    assert pg.works(person, creds["password"]) and creds["ttl"] <= 7 * 86400
+    for bad in ({"rotation_schedule": "0 3 * *"}, {"rotation_window": "59m"}, {"rotation_schedule": "* * * * *", "rotation_period": 60},
+                {"rotation_period": 60, "rotation_window": "1h"}):
+        assert c.write(role, bad).status == 400, bad
+    c.must(c.write(role, rotation_period="1h"))
+    assert times() == {"rotation_period": 3600}
+
+
+@pytest.mark.parametrize("encode", [b64, lambda sql: json.dumps([sql]), lambda sql: [b64(json.dumps([sql]))]], ids=["base64", "json", "both"])
+def test_statements_in_each_encoding(db, pg, encode):
+    db.role(creation_statements=encode("CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"),
+            revocation_statements=encode('DROP ROLE "{{name}}"'))
+    creds = db.creds()
+    assert pg.works(creds.user, creds.password)
+    db.revoke(creds)
+    assert not pg.works(creds.user, creds.password)
+
+
+def test_blank_revocation_statements_mean_the_default(db, pg):
+    creds = db.role(revocation_statements=[""]).creds()
+    db.revoke(creds)
+    assert not pg.works(creds.user, creds.password)
+
+
+def test_allowed_roles_may_be_patterns_and_a_plugin_reloads(root, pg, name):
+    db = Database(root, pg, name, allowed_roles="app-*").role("app-1").role("web-app-1")
+    assert root.write(f"{name}/reload/postgresql-database-plugin").data == {"connections": ["c"], "count": 1}
+    db.creds("app-1")
+    assert root.read(f"{name}/creds/web-app-1").status == 400
 
 
 def test_a_static_role_keeps_its_user_and_its_kind_of_credential(db, pg, person):

@@ -520,7 +520,7 @@ def test_approle(client, vault, name):
     assert login["auth"]["lease_duration"] == 1200
     assert login["auth"]["metadata"] == {"role_name": "role", "k": "v"}
     guest.auth.approle.login(role_id, made["secret_id"], **at)
-    with pytest.raises(exceptions.InvalidRequest, match="invalid secret id"):
+    with pytest.raises(exceptions.InvalidRequest, match="invalid role or secret ID"):
         guest.auth.approle.login(role_id, made["secret_id"], **at)
     done(a.update_role_id("role", "chosen", **at))
     custom = a.create_custom_secret_id("role", "my-own", **at)

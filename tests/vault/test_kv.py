@@ -165,3 +165,33 @@ def test_a_new_name_is_text(served, root):
         assert root.delete(path).status == 204
     root.must(root.write("kv1/\u00e9", a=1))
     root.must(root.write(b"kv2/destroy/\xff", versions=[1]))  # what older versions let in
+
+
+def test_versions_name_their_authors(served, root):
+    served.policy("writer", 'path "kv2/*" { capabilities = ["update"] }')
+    put(root, "authors", x=1)
+    root.must(root.write("kv2/data/authors", data={"x": 2}, by=served.token("writer", display_name="ci")["client_token"]))
+    root.must(root.delete("kv2/data/authors"))
+    metadata = root.read("kv2/metadata/authors")
+    assert metadata.json["mount_type"] == "kv"
+    deleter = {"actor": "root", "operation": "delete"}
+    assert [(v["created_by"], v["deleted_by"]) for v in metadata.data["versions"].values()] == [
+        ({"actor": "root", "operation": "create"}, None), ({"actor": "token-ci", "operation": "update"}, deleter)]
+    assert metadata.data["last_updated_by"] == deleter
+
+
+def test_a_list_can_leave_out_deleted_secrets(served, root):
+    for path in ("kept", "deleted", "dir/deleted"):
+        put(root, f"listed/{path}", x=1)
+    for path in ("deleted", "dir/deleted"):
+        root.must(root.delete(f"kv2/data/listed/{path}"))
+    assert root.list("kv2/metadata/listed").data["keys"] == ["deleted", "dir/", "kept"]
+    assert root.list("kv2/metadata/listed", exclude_deleted="true").data["keys"] == ["dir/", "kept"]
+    assert root.list("kv2/metadata/listed/dir", exclude_deleted="true").status == 404
+
+
+def test_custom_metadata_becomes_text_and_a_null_duration_changes_nothing(served, root):
+    root.must(root.write("kv2/metadata/texts", custom_metadata={"n": 1.5, "b": True}, delete_version_after="1h"))
+    root.must(root.write("kv2/metadata/texts", delete_version_after=None))
+    shown = root.read("kv2/metadata/texts").data
+    assert (shown["custom_metadata"], shown["delete_version_after"]) == ({"n": "1.5", "b": "1"}, "1h0m0s")

@@ -42,7 +42,7 @@ def test_mounts_do_not_overlap(root, name):
 @pytest.mark.parametrize("path", ["sys", "sys/x", "cubbyhole", "identity", "identity/x", "auth",
                                   "auth/x", "token"])
 def test_reserved_paths_stay_free(root, path):
-    assert errors(root.write(f"sys/mounts/{path}", type="kv"), 403) == [f'cannot mount "{path}/"']
+    assert errors(root.write(f"sys/mounts/{path}", type="kv"), 400) == [f'cannot mount "{path}/"']
 
 
 def test_types_are_checked(root, name):
@@ -155,7 +155,7 @@ def test_a_mount_moves_with_what_it_keeps(root, name):
 def test_bad_moves_are_refused(root, name):
     root.must(root.write(f"sys/mounts/{name}", type="kv"))
     root.must(root.write(f"sys/mounts/{name}-2", type="kv"))
-    for fro, to, status in ((name, f"{name}-2", 400), (name, "sys/x", 403), (name, "auth/x", 400),
+    for fro, to, status in ((name, f"{name}-2", 400), (name, "sys/x", 400), (name, "auth/x", 400),
                             (name, f"{name}-2/x", 400), ("none", "x", 400), ("sys", "x", 400),
                             ("auth/token", "auth/x", 400), ("", "x", 400), (name, "", 400),
                             (name, "a/../b", 400), (name, "../b", 400), (name, "a/..", 400),
@@ -225,3 +225,11 @@ def test_asking_where_a_path_lies_takes_no_use(vault, root, name):
         assert root.read(f"sys/internal/ui/mounts/{name}/a", by=token).status == 200
     assert root.read(f"{name}/a", by=token).data == {"x": 1}
     assert root.read(f"sys/internal/ui/mounts/{name}/a", by=token).status == 403
+
+
+def test_tuning_one_rule_of_the_lockout_keeps_the_others(root, name):
+    root.must(root.write(f"sys/auth/{name}", type="userpass"))
+    for rule in ({"lockout_threshold": "3"}, {"lockout_duration": "2h"}):
+        root.must(root.write(f"sys/auth/{name}/tune", user_lockout_config=rule))
+    shown = root.read(f"sys/auth/{name}/tune").data
+    assert (shown["user_lockout_threshold"], shown["user_lockout_duration"]) == (3, 7200)

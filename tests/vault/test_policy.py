@@ -192,3 +192,10 @@ def test_explain_judges_what_the_path_means(may, path, capability, judged, allow
     assert (told["path"], told["allowed"]) == (judged, allowed)
     if capability == "read":
         assert (c.read(judged).status != 403) == allowed
+
+
+def test_the_words_of_newer_policies_are_taken_and_grant_nothing(vault, root, name):
+    vault.policy(name, 'path "sys/mounts" { capabilities = ["subscribe", "recover"]\n subscribe_event_types = ["kv*"] }')
+    token = vault.token(name)["client_token"]
+    assert root.write("sys/capabilities", token=token, path="sys/mounts").data["capabilities"] == ["recover", "subscribe"]
+    assert root.read("sys/mounts", by=token).status == 403

@@ -132,11 +132,15 @@ def mounted(vault):
 
 # A path, a parameter, a value that restricts, and the original's default.
 UNSUPPORTED = [
-    *((f"auth/{path}", "alias_metadata", {"k": "v"}, {}) for path in (
-        "approle/role/r", "userpass/users/u", "github/config", "cert/certs/c", "jwt/role/r", "oidc/role/r")),
+    ("auth/cert/config", "enable_metadata_on_failures", True, False),
     ("auth/cert/certs/c", "lease", 60, 0),
     ("auth/jwt/role/r", "num_uses", 1, "0"),
-    ("auth/jwt/config", "jwks_pairs", [{"jwks_url": "x"}], []),
+    ("auth/jwt/config", "unsupported_critical_cert_extensions", ["1.2.3"], []),
+    *(("identity/entity-alias", name, "x", "") for name in ("external_id", "issuer")),
+    ("identity/group", "scim_client_id", "x", ""),
+    ("identity/mfa/method/totp", "enable_self_enrollment", True, False),
+    ("sys/auth/jwt/tune", "identity_token_key", "x", ""),
+    ("sys/mounts/transit/tune", "delegated_auth_accessors", ["x"], []),
     ("transit/sign/k", "signature_context", b64("c"), ""),
     ("transit/encrypt/k", "iv", b64("i"), ""),
     ("transit/verify/k", "cmac", "vault:v1:x", ""),
@@ -145,8 +149,8 @@ UNSUPPORTED = [
     *(("database/config/c", name, "x", "") for name in (
         "rotation_policy", "rotation_schedule", "auth_type", "tls_ca", "tls_certificate", "private_key")),
     *(("database/config/c", name, True, False) for name in ("self_managed", "skip_static_role_import_rotation")),
-    *(("database/static-roles/s", name, "x", "") for name in ("rotation_schedule", "password", "self_managed_password")),
-    ("database/static-roles/s", "rotation_window", 3600, 0),
+    *(("database/static-roles/s", name, "x", "") for name in ("password", "self_managed_password")),
+    ("database/config/c", "rotation_window", 3600, 0),
     ("database/static-roles/s", "skip_import_rotation", "true", "false"),
     ("sys/quotas/rate-limit/q", "group_by", "none", "ip"),
     ("sys/quotas/rate-limit/q", "secondary_rate", 0.5, 0),

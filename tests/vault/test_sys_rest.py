@@ -198,7 +198,7 @@ def test_a_mounts_rate_limit_holds_for_it_alone(fresh):
     c.must(c.write("sys/quotas/rate-limit/kv", rate=3, interval="1h", path="kv"))
     assert c.read("sys/quotas/rate-limit/kv").data == {
         "name": "kv", "type": "rate-limit", "role": "", "path": "kv/", "rate": 3,
-        "interval": 3600, "block_interval": 0}
+        "interval": 3600, "block_interval": 0, "group_by": "ip", "inheritable": False, "secondary_rate": 0}
     assert [c.read("kv/a").status for _ in range(5)] == [404, 404, 404, 429, 429]
     refused = c.read("kv/a")
     assert refused.errors == ['request path "kv/a": rate limit quota exceeded']
@@ -532,3 +532,10 @@ def test_one_node_of_raft(new_vault):
             ("bootstrap/challenge", {"server_id": "x"}, "this server is one node")):
         r = c.write(f"sys/storage/raft/{path}", fields)
         assert r.status == 400 and why in r.errors[0], r
+
+
+def test_absolute_paths_are_exempt_from_rate_limits_too(fresh):
+    c = fresh.client
+    c.must(c.write("sys/quotas/config", absolute_rate_limit_exempt_paths=["cubbyhole/free"]))
+    c.must(c.write("sys/quotas/rate-limit/q", rate=1, interval="1h", path="cubbyhole"))
+    assert [c.read(f"cubbyhole/{key}").status for key in ("a", "a", "free")] == [404, 429, 404]

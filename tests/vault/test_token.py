@@ -102,7 +102,7 @@ def test_an_ended_token_is_bad_to_others_and_denied_itself(vault, root):
     a = lookup(root, token)
     assert (a.status, a.errors) == (403, ["bad token"])
     a = root.read("auth/token/lookup-self", by=token)
-    assert (a.status, a.errors) == (403, ["permission denied"])
+    assert (a.status, a.errors) == (403, ["2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n"])
 
 
 def test_times_as_asked_for(vault, root):
@@ -305,3 +305,21 @@ def test_old_forms_with_the_token_in_the_path(vault, root):
     assert root.write(f"auth/token/renew/{t}").auth["client_token"] == t
     assert root.write(f"auth/token/revoke/{t}").status == 204
     assert lookup(root, t).status == 403
+
+
+def test_a_renewal_without_an_increment_repeats_the_last_one(vault, root):
+    token = vault.token("default", ttl="1h")["client_token"]
+    for asked, given in ((None, 3600), ("20h", 72000), (None, 72000), ("2h", 7200), (0, 7200)):
+        assert root.write("auth/token/renew", token=token, increment=asked).auth["lease_duration"] == given
+    assert lookup(root, token).data["creation_ttl"] == 3600
+
+
+def test_revoking_twice_succeeds(vault, root):
+    auth = vault.token("default")
+    assert [root.write("auth/token/revoke", token=auth["client_token"]).status for _ in range(2)] == [204, 204]
+    again = root.write("auth/token/revoke-accessor", accessor=auth["accessor"])
+    assert (again.status, again.warnings) == (200, ["No token found with this accessor"])
+
+
+def test_a_list_of_empty_names_does_not_inherit_root(vault):
+    assert vault.token("")["policies"] == ["default"]

@@ -10,7 +10,7 @@
 static int bad_secret(struct request *rq)
 {
     lockout_failed(rq, req_str(rq, "role_id"));
-    return req_fail(rq, 400, "invalid secret id");
+    return req_fail(rq, 400, "invalid role or secret ID");
 }
 
 static bool expired(const struct json *entry, uint64_t now_ns)
@@ -80,7 +80,7 @@ static int find_role(struct request *rq, struct slice role_id, struct slice *nam
     if (r == 0)
         r = approle_role(rq, *name, ret);
     if (r == -ENOENT)
-        return req_fail(rq, 400, "invalid role ID");
+        return req_fail(rq, 400, "invalid role or secret ID");
     return r < 0 ? r : lockout_check(rq, role_id);
 }
 

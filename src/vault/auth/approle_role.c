@@ -56,6 +56,10 @@ static int take(struct request *rq, struct json *role)
     if (req_given(rq, "bound_cidr_list") && !req_given(rq, "secret_id_bound_cidrs"))
         json_set_cstr(role, "secret_id_bound_cidrs", auth_sent(rq, "bound_cidr_list", F_LIST));
     int r = auth_params_take(rq, role);
+    /* A role decides the type itself, so Vault reads "default-batch" as "batch". */
+    struct slice type = req_str(rq, "token_type"), prefix = SLICE_LIT("default-");
+    if (slice_starts(type, prefix))
+        json_set_cstr(role, "token_type", json_str(rq->arena, slice_skip(type, prefix.n)));
     return r == 0 ? check(rq, role) : r;
 }
 

@@ -3,6 +3,7 @@
 #include "net/ip.h"
 #include "vault/auth/approle.h"
 #include "vault/auth/params.h"
+#include "vault/core/field.h"
 #include "vault/core/ident.h"
 #include "vault/core/mount.h"
 #include "vault/token/token_store.h"
@@ -16,12 +17,28 @@ static struct slice name_of(struct request *rq)
  * Making one.
  */
 
+/* "a=1,b=2". As in Vault, the pairs are put into lower case. */
+static int parse_pairs(struct arena *a, struct slice text, struct json **ret)
+{
+    struct field_value items, pairs = {0};
+    const char *why;
+    struct json *sent = json_str(a, text);
+    int r = sent ? field_convert(a, F_NAMES, sent, &items, &why) : -ENOMEM;
+
+    sent = r == 0 ? json_strs(a, items.list, items.n) : NULL;
+    r = sent ? field_convert(a, F_KV, sent, &pairs, &why) : -ENOMEM;
+    *ret = pairs.json;
+    return r;
+}
+
 static int take_metadata(struct request *rq, struct json *entry)
 {
-    struct slice text = req_str(rq, "metadata");
-    struct json *meta = json_obj(rq->arena);
+    struct slice text = slice_trim(req_str(rq, "metadata"), " \t\r\n");
+    struct json *meta = NULL;
+    int r = slice_starts(text, SLICE_LIT("{")) ? json_parse_exact(rq->arena, text, &meta, NULL)
+                                               : parse_pairs(rq->arena, text, &meta);
 
-    if (text.n && (json_parse_exact(rq->arena, text, &meta, NULL) < 0))
+    if (r < 0)
         return req_fail(rq, 400, "failed to parse metadata: expected a JSON object of strings");
     json_each (m, meta)
         if (m->kind != JSON_STR)

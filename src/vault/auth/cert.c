@@ -273,6 +273,8 @@ static int renew(struct request *rq, struct auth *a)
 static const struct field config_fields[] = {
     {"disable_binding", F_BOOL, NULL, "Renewals need no certificate"},
     {"enable_identity_alias_metadata", F_BOOL, NULL, "The alias carries the token's metadata"},
+    {"ocsp_cache_size", F_INT, NULL, "Kept and shown"},
+    {"role_cache_size", F_INT, NULL, "Kept and shown"},
     {NULL, F_END, NULL, NULL}};
 #define NCONFIG (ARRAY_LEN(config_fields) - 1)
 
@@ -291,8 +293,13 @@ static int write_config(struct request *rq)
 
 static int read_config(struct request *rq)
 {
-    for (size_t i = 0; i < NCONFIG; i++)
-        out_bool(rq, config_fields[i].name, setting(rq, config_fields[i].name));
+    const struct json *config = NULL;
+    int r = memo_get_json(&rq->view, slice_str("config"), &config);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    auth_show_fields(rq, config_fields, NCONFIG, config);
+    out_bool(rq, "enable_metadata_on_failures", false);
     return 0;
 }
 

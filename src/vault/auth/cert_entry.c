@@ -4,7 +4,7 @@
 #include "vault/auth/cert.h"
 #include "vault/auth/params.h"
 
-#define NOWN 16 /* the first rows are the entry's own; then its name, then those of all methods */
+#define NOWN 18 /* the first rows are the entry's own; then its name, then those of all methods */
 
 static const struct field entry_fields[] = {
     {"certificate", F_STR, NULL, "The certificates trusted, in PEM"},
@@ -23,6 +23,8 @@ static const struct field entry_fields[] = {
     {"ocsp_servers_override", F_LIST, NULL, "Kept and shown"},
     {"ocsp_fail_open", F_BOOL, NULL, "Kept and shown"},
     {"ocsp_query_all_servers", F_BOOL, NULL, "Kept and shown"},
+    {"ocsp_max_retries", F_INT, "4", "Kept and shown"},
+    {"ocsp_this_update_max_age", F_SECONDS, NULL, "Kept and shown"},
     {"name", F_LOWER, NULL, "The entry"},
     AUTH_PARAM_FIELDS,
     {NULL, F_END, NULL, NULL}};
@@ -126,11 +128,7 @@ static int read_entry(struct request *rq)
 
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
-    for (size_t i = 0; i < NOWN; i++) {
-        const struct json *v = json_get(entry, entry_fields[i].name);
-        /* Older entries lack allowed_organizations. */
-        out_json(rq, entry_fields[i].name, v ? v : json_arr(rq->arena));
-    }
+    auth_show_fields(rq, entry_fields, NOWN, entry);
     auth_params_show(rq, entry);
     return 0;
 }

@@ -16,6 +16,7 @@
 
 #define JWT_FETCH_PAUSE_S 10
 #define JWT_KEYS_AGE_S    3600 /* then fetched anew: what the issuer took back must go */
+#define JWT_PAIRS_MAX     16   /* in jwks_pairs; a login may have to wait for each in turn */
 
 extern const struct engine jwt_engine, oidc_engine;
 extern const struct route jwt_config_routes[], jwt_role_routes[];
@@ -29,8 +30,11 @@ struct slice jwt_role_key(struct request *rq, struct slice name);
 /* Whether the token is signed by a key of the configuration; fetches when it must. 0, or
  * REQ_FAILED. */
 int jwt_check_signature(struct request *rq, const struct json *config, const struct jwt *t);
-/* The key set of a configuration from where it lies: 0 or as fetch_get, or ERR_MALFORMED. */
-int jwt_fetch_keys(struct request *rq, const struct json *config, struct json **ret, struct err *e);
+/* Fetches the key set of a configuration, or those of its jwks_pairs joined into one. If old is the
+ * last result, a pair that fails keeps its keys from there. Returns 0, the errors of fetch_get, or
+ * ERR_MALFORMED. */
+int jwt_fetch_keys(struct request *rq, const struct json *config, const struct json *old,
+                   struct json **ret, struct err *e);
 
 /* What the role's claims make of a token: jwt_claims.c. Both 0 or REQ_FAILED. */
 int jwt_check_bound(struct request *rq, const struct json *role, const struct json *claims);

@@ -11,10 +11,12 @@ static const struct field config_fields[] = {
     {"oidc_response_types", F_LIST, NULL, "Kept and shown"},
     {"jwks_url", F_STR, NULL, "Where the key set lies"},
     {"jwks_ca_pem", F_STR, NULL, "Whom to trust when asking for it; empty: the system's"},
+    {"jwks_pairs", F_ANY, NULL,
+     "Several key sets: a list of objects with jwks_url and jwks_ca_pem"},
     {"jwt_validation_pubkeys", F_LIST, NULL, "Keys or certificates in PEM"},
     {"bound_issuer", F_STR, NULL, "What iss must be; empty: anything"},
     {"jwt_supported_algs", F_LIST, NULL, "Algorithms taken; empty: as the keys are"},
-    {"default_role", F_NAME, NULL, "The role of logins that name none"},
+    {"default_role", F_LOWER, NULL, "The role of logins that name none"},
     {"provider_config", F_MAP, NULL, "Kept and shown"},
     {"namespace_in_state", F_BOOL, "true", "Kept and shown"},
     {NULL, F_END, NULL, NULL}};
@@ -26,17 +28,37 @@ int jwt_config(struct request *rq, const struct json **ret)
     return r == -ENOENT ? req_fail(rq, 400, "could not load configuration") : r;
 }
 
-static int check_sources(struct request *rq)
+static int take_pairs(struct request *rq, struct json *pairs)
+{
+    const struct json *sent = req_json(rq, "jwks_pairs");
+
+    if (!sent || sent->kind == JSON_NULL || (sent->kind == JSON_STR && !sent->text.n))
+        return 0;
+    if (sent->kind != JSON_ARR || sent->n > JWT_PAIRS_MAX)
+        return req_fail(rq, 400, "jwks_pairs: expected a list of at most %d objects",
+                        JWT_PAIRS_MAX);
+    json_each (pair, sent) {
+        const struct json *ca = json_get(pair, "jwks_ca_pem");
+        if (!json_get_str(pair, "jwks_url").n ||
+            (ca && ca->kind != JSON_STR && ca->kind != JSON_NULL))
+            return req_fail(rq, 400,
+                            "jwks_pairs: each needs a jwks_url, and may have a jwks_ca_pem");
+        json_add(pairs, json_clone(rq->arena, pair));
+    }
+    return 0;
+}
+
+static int check_sources(struct request *rq, const struct json *pairs)
 {
     size_t n;
     struct err e = {0};
     struct slice *pems = req_list(rq, "jwt_validation_pubkeys", &n);
-    int given =
-        (n > 0) + (req_str(rq, "jwks_url").n > 0) + (req_str(rq, "oidc_discovery_url").n > 0);
+    int given = (n > 0) + (pairs->n > 0) + (req_str(rq, "jwks_url").n > 0) +
+                (req_str(rq, "oidc_discovery_url").n > 0);
 
     if (given != 1)
         return req_fail(rq, 400,
-                        "exactly one of 'jwt_validation_pubkeys', 'jwks_url' or "
+                        "exactly one of 'jwt_validation_pubkeys', 'jwks_url', 'jwks_pairs' or "
                         "'oidc_discovery_url' must be set");
     for (size_t i = 0; i < n; i++)
         if (jwt_pem_check(pems[i], &e) < 0)
@@ -70,21 +92,24 @@ static int try_source(struct request *rq, const struct json *config)
 
     if (json_get(config, "jwt_validation_pubkeys")->n)
         return 0;
-    int r = jwt_fetch_keys(rq, config, &set, &e);
+    int r = jwt_fetch_keys(rq, config, NULL, &set, &e);
     if (r == -ENOMEM)
         return r;
     if (r < 0)
         return req_fail(rq, 400, "error checking %s: %s",
-                        json_get_str(config, "jwks_url").n ? "jwks URL" : "oidc discovery URL",
+                        json_get_str(config, "oidc_discovery_url").n ? "oidc discovery URL"
+                                                                     : "jwks URL",
                         e.msg);
     return 0;
 }
 
 static int write_config(struct request *rq)
 {
-    struct json *config = json_obj(rq->arena);
-    int r = check_sources(rq);
+    struct json *config = json_obj(rq->arena), *pairs = json_arr(rq->arena);
+    int r = pairs ? take_pairs(rq, pairs) : -ENOMEM;
 
+    if (r == 0)
+        r = check_sources(rq, pairs);
     if (r == 0)
         r = check_words(rq);
     if (r < 0)
@@ -92,6 +117,9 @@ static int write_config(struct request *rq)
     for (const struct field *f = config_fields; f->type != F_END; f++)
         if (strcmp(f->name, "oidc_client_secret"))
             json_set_cstr(config, f->name, auth_sent(rq, f->name, f->type));
+    json_set_cstr(config, "jwks_pairs", pairs);
+    json_each (pem, json_get(config, "jwt_validation_pubkeys"))
+        pem->text = slice_trim(pem->text, " \t\r\n");
     r = try_source(rq, config);
     if (r == 0)
         r = view_delete(&rq->view, slice_str("jwks")); /* of another issuer, perhaps */
@@ -105,6 +133,8 @@ static int read_config(struct request *rq)
 
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
+    out_strs(rq, "jwks_pairs", NULL, 0); /* Older releases stored none. */
+    out_strs(rq, "unsupported_critical_cert_extensions", NULL, 0);
     json_each (m, config)
         json_set(out(rq), m->key, json_clone(rq->arena, m));
     return 0;

@@ -52,7 +52,9 @@ static int discover(struct request *rq, struct slice issuer, struct slice ca, st
     return ret->n ? 0 : err_set(e, ERR_MALFORMED, "the discovery document has no jwks_uri");
 }
 
-int jwt_fetch_keys(struct request *rq, const struct json *config, struct json **ret, struct err *e)
+/* config is the configuration, or one of its jwks_pairs. */
+static int fetch_set(struct request *rq, const struct json *config, struct json **ret,
+                     struct err *e)
 {
     struct slice url = json_get_str(config, "jwks_url"), ca = json_get_str(config, "jwks_ca_pem");
     int r = 0;
@@ -68,6 +70,47 @@ int jwt_fetch_keys(struct request *rq, const struct json *config, struct json **
     const struct json *keys = json_get(*ret, "keys");
     if (!keys || keys->kind != JSON_ARR)
         return err_set(e, ERR_MALFORMED, "no key set: expected {\"keys\": [...]}");
+    return 0;
+}
+
+#define PAIR_INDEX "jwks_pair" /* a member that we add to each key: which pair it came from */
+
+static int add_pair(struct request *rq, const struct json *pair, int64_t index,
+                    const struct json *old, struct json *keys, struct err *e)
+{
+    struct json *set = NULL;
+    int r = fetch_set(rq, pair, &set, e);
+
+    if (r < 0 && (!old || r == -ENOMEM || r == REQ_ELSEWHERE))
+        return r;
+    if (r < 0)
+        log_warn("jwt", "keys cannot be fetched", LOG_STR("error", e->msg));
+    json_each (key, json_get(r < 0 ? old : set, "keys")) {
+        if (key->kind != JSON_OBJ || (r < 0 && json_get_i64(key, PAIR_INDEX, -1) != index))
+            continue;
+        struct json *copy = json_clone(rq->arena, key);
+        json_set_cstr(copy, PAIR_INDEX, json_i64(rq->arena, index));
+        json_add(keys, copy);
+    }
+    return 0;
+}
+
+int jwt_fetch_keys(struct request *rq, const struct json *config, const struct json *old,
+                   struct json **ret, struct err *e)
+{
+    const struct json *pairs = json_get(config, "jwks_pairs");
+    int64_t index = 0;
+
+    if (!pairs || !pairs->n)
+        return fetch_set(rq, config, ret, e);
+    struct json *keys = json_arr(rq->arena);
+    json_each (pair, pairs) {
+        int r = add_pair(rq, pair, index++, old, keys, e);
+        if (r < 0)
+            return r;
+    }
+    *ret = json_obj(rq->arena);
+    json_set_cstr(*ret, "keys", keys);
     return 0;
 }
 
@@ -104,7 +147,7 @@ static int refresh(struct request *rq, const struct json *config, const struct j
 {
     struct err e = {0};
     struct json *set = NULL;
-    int r = jwt_fetch_keys(rq, config, &set, &e);
+    int r = jwt_fetch_keys(rq, config, old ? old : json_obj(rq->arena), &set, &e);
 
     if (r == -ENOMEM || r == REQ_ELSEWHERE)
         return r;

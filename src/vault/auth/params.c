@@ -1,12 +1,15 @@
 #include "vault/auth/params.h"
 
 #include "net/ip.h"
+#include "vault/core/field.h"
 #include "vault/core/names.h"
+#include "vault/identity/identity.h"
 
 static const struct {
     const char *name, *old; /* old: the name before 1.2, or NULL */
     enum field_type type;
 } params[] = {
+    {"alias_metadata", NULL, F_KV},
     {"token_bound_cidrs", "bound_cidrs", F_LIST},
     {"token_explicit_max_ttl", NULL, F_SECONDS},
     {"token_max_ttl", "max_ttl", F_SECONDS},
@@ -54,17 +57,32 @@ void auth_take_fields(struct request *rq, const struct field *f, size_t n, struc
             json_set_cstr(stored, f[i].name, auth_sent(rq, f[i].name, f[i].type));
 }
 
-/* As tokens carry them, so that a renewal compares like with like. */
-static int clean_policies(struct request *rq, struct json *stored)
+void auth_show_fields(struct request *rq, const struct field *f, size_t n,
+                      const struct json *stored)
 {
-    struct names in = {0}, clean;
+    for (size_t i = 0; i < n; i++) {
+        const struct json *v = json_get(stored, f[i].name);
+        out_json(rq, f[i].name, v ? v : auth_sent(rq, f[i].name, f[i].type));
+    }
+}
 
-    if (!json_get(stored, "token_policies"))
+/* token_policies reads back as it was written, and what was sent as policies in the form that
+ * tokens carry. Logins and renewals bring either into that form. */
+static int take_policies(struct request *rq, struct json *stored)
+{
+    struct json *sent = json_get(rq->data, "token_policies");
+    struct names in = {0}, clean;
+    struct field_value written;
+    const char *why;
+
+    if (!sent && !req_given(rq, "policies"))
         return 0;
     in.v = auth_strings(rq->arena, json_get(stored, "token_policies"), &in.n);
     int r = names_clean(rq->arena, in, false, &clean);
     if (r == ERR_LIMIT)
         return req_fail(rq, 400, "'token_policies' has more than %d names", NAMES_MAX);
+    if (r == 0 && sent && (r = field_convert(rq->arena, F_LIST, sent, &written, &why)) == 0)
+        clean = (struct names){written.list, written.n};
     if (r == 0)
         json_set_cstr(stored, "token_policies", json_strs(rq->arena, clean.v, clean.n));
     return r;
@@ -128,18 +146,26 @@ int auth_params_take(struct request *rq, struct json *stored)
         if (req_given(rq, name))
             json_set_cstr(stored, params[i].name, auth_sent(rq, name, params[i].type));
     }
+    if (!req_given(rq, "alias_metadata")) /* Unlike the others, Vault does not keep it. */
+        json_remove(stored, SLICE_LIT("alias_metadata"));
     int r = check_numbers(rq, stored);
     if (r == 0)
         r = check_type(rq, stored);
     if (r == 0)
         r = auth_cidrs_check(rq, stored, "token_bound_cidrs");
-    return r == 0 ? clean_policies(rq, stored) : r;
+    if (r == 0)
+        r = identity_check_custom_metadata(rq, json_get(stored, "alias_metadata"));
+    json_each (cidr, json_get(stored, "token_bound_cidrs"))
+        cidr->text = names_short_cidr(cidr->text);
+    return r == 0 ? take_policies(rq, stored) : r;
 }
 
 static struct json *zero(struct request *rq, enum field_type type)
 {
     if (type == F_LIST)
         return json_arr(rq->arena);
+    if (type == F_KV)
+        return json_obj(rq->arena);
     if (type == F_BOOL)
         return json_bool(rq->arena, false);
     return type == F_STR ? json_cstr(rq->arena, "default") : json_i64(rq->arena, 0);
@@ -200,6 +226,7 @@ void auth_params_apply(struct request *rq, const struct json *stored, struct aut
     a->period_s = json_get_i64(stored, "token_period", 0);
     a->num_uses = json_get_i64(stored, "token_num_uses", 0);
     a->no_default_policy = json_get_bool(stored, "token_no_default_policy", false);
+    a->alias_custom_metadata = json_get(stored, "alias_metadata");
     a->type = type_of(json_get_str(stored, "token_type"));
     a->policies = auth_strings(rq->arena, json_get(stored, "token_policies"), &a->npolicies);
     a->bound_cidrs =

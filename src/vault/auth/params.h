@@ -13,7 +13,7 @@
     {"token_ttl", F_SECONDS}, {"token_max_ttl", F_SECONDS}, {"token_explicit_max_ttl", F_SECONDS}, \
         {"token_period", F_SECONDS}, {"token_policies", F_NAMES}, {"token_bound_cidrs", F_LIST},   \
         {"token_no_default_policy", F_BOOL}, {"token_num_uses", F_INT}, {"token_type", F_STR},     \
-        {"ttl", F_SECONDS, .newer = "token_ttl"},                                                  \
+        {"alias_metadata", F_KV}, {"ttl", F_SECONDS, .newer = "token_ttl"},                        \
         {"max_ttl", F_SECONDS, .newer = "token_max_ttl"},                                          \
         {"period", F_SECONDS, .newer = "token_period"},                                            \
         {"policies", F_NAMES, .newer = "token_policies"},                                          \
@@ -32,6 +32,10 @@ struct slice *auth_strings(struct arena *a, const struct json *list, size_t *n);
 struct json *auth_sent(struct request *rq, const char *name, enum field_type type);
 /* Each of the n fields that was sent into stored, and those it lacks with their defaults. */
 void auth_take_fields(struct request *rq, const struct field *f, size_t n, struct json *stored);
+/* Responds with the n fields as they are stored. Those that an older release did not store get
+ * their defaults, and so do all if stored is NULL. */
+void auth_show_fields(struct request *rq, const struct field *f, size_t n,
+                      const struct json *stored);
 /* Whether the list under name holds networks and addresses only: 0, or REQ_FAILED. */
 int auth_cidrs_check(struct request *rq, const struct json *stored, const char *name);
 

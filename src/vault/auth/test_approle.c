@@ -57,10 +57,10 @@ static void wrong_ids_are_refused(void **state)
     struct rig *g = *state;
 
     rig_refuses(g, 400, "missing role_id", OP_UPDATE, "login", NULL);
-    rig_refuses(g, 400, "invalid role ID", OP_UPDATE, "login",
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login",
                 "{\"role_id\":\"x\",\"secret_id\":\"y\"}");
     rig_refuses(g, 400, "missing secret_id", OP_UPDATE, "login", "{\"role_id\":\"web-id\"}");
-    rig_refuses(g, 400, "invalid secret id", OP_UPDATE, "login",
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login",
                 "{\"role_id\":\"web-id\",\"secret_id\":\"y\"}");
 }
 
@@ -70,7 +70,7 @@ static void guesses_of_secret_ids_lock_the_role_id(void **state)
     cleanup_free char *id = secret_id(g, NULL, NULL), *body = login_body(id);
 
     for (int i = 0; i < 5; i++)
-        rig_refuses(g, 400, "invalid secret id", OP_UPDATE, "login",
+        rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login",
                     "{\"role_id\":\"web-id\",\"secret_id\":\"y\"}");
     rig_refuses(g, 403, "permission denied", OP_UPDATE, "login", body);
     rig_later(g, LOCKOUT_DURATION_S);
@@ -86,7 +86,7 @@ static void uses_are_counted(void **state)
     free(accessor);
     rig_login(g, "login", body);
     rig_login(g, "login", body);
-    rig_refuses(g, 400, "invalid secret id", OP_UPDATE, "login", body);
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login", body);
     rig_does(g, 404, OP_LIST, "role/web/secret-id", NULL);
 }
 
@@ -99,7 +99,7 @@ static void a_ttl_may_be_written_with_its_unit(void **state)
     rig_later(g, 1799);
     rig_login(g, "login", body);
     rig_later(g, 1);
-    rig_refuses(g, 400, "invalid secret id", OP_UPDATE, "login", body);
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login", body);
 }
 
 static void a_secret_id_gets_no_more_than_its_role_allows(void **state)
@@ -212,7 +212,7 @@ static void a_role_id_is_of_one_role(void **state)
                 "{\"role_id\":\"web-id\"}");
     rig_refuses(g, 400, "missing role_id", OP_UPDATE, "role/web", "{\"role_id\":\"\"}");
     rig_does(g, 204, OP_UPDATE, "role/web/role-id", "{\"role_id\":\"new-id\"}");
-    rig_refuses(g, 400, "invalid role ID", OP_UPDATE, "login",
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login",
                 "{\"role_id\":\"web-id\",\"secret_id\":\"y\"}");
     rig_does(g, 204, OP_UPDATE, "role/other", "{\"role_id\":\"web-id\"}");
 }
@@ -225,12 +225,12 @@ static void a_deleted_role_takes_its_ids_along(void **state)
 
     assert_int_equal(rig_renew(g, "[]", "{\"role_name\":\"web\"}", &text), 0);
     rig_does(g, 204, OP_DELETE, "role/web", NULL);
-    rig_refuses(g, 400, "invalid role ID", OP_UPDATE, "login", body);
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login", body);
     assert_int_equal(rig_renew(g, "[]", "{\"role_name\":\"web\"}", &text), 400);
     assert_string_equal(text, "role does not exist during renewal");
     free(text);
     rig_does(g, 204, OP_UPDATE, "role/web", "{\"role_id\":\"web-id\"}");
-    rig_refuses(g, 400, "invalid secret id", OP_UPDATE, "login", body);
+    rig_refuses(g, 400, "invalid role or secret ID", OP_UPDATE, "login", body);
 }
 
 static size_t count_accessors(struct rig *g)

@@ -40,6 +40,7 @@ static void decode_one(struct arena *a, const struct json *from, struct mount *m
         .auth = json_get_bool(from, "auth", false),
         .local = json_get_bool(from, "local", false),
         .seal_wrap = json_get_bool(from, "seal_wrap", false),
+        .external_entropy = json_get_bool(from, "external_entropy_access", false),
         .tainted = json_get_bool(from, "tainted", false),
         .config = json_get(from, "config"),
         .options = json_get(from, "options"),

@@ -16,7 +16,7 @@ struct mount {
     struct slice accessor; /* "kv_1a2b3c4d" */
     struct slice description;
     const struct engine *engine;
-    bool auth, local, seal_wrap;
+    bool auth, local, seal_wrap, external_entropy;
     bool tainted;                     /* being unmounted */
     int64_t default_ttl_s, max_ttl_s; /* 0: the system's */
     const struct json *config;        /* tune: everything as stored, or NULL */

@@ -123,3 +123,12 @@ struct slice names_text(struct arena *a, struct names l)
                          (int)l.v[i].n, (const char *)l.v[i].p);
     return arena_fmt(a, "%.*s]", (int)text.n, (const char *)text.p);
 }
+
+struct slice names_short_cidr(struct slice cidr)
+{
+    struct slice suffix = slice_str(cidr.n && memchr(cidr.p, ':', cidr.n) ? "/128" : "/32");
+
+    if (cidr.n > suffix.n && slice_eq(slice_skip(cidr, cidr.n - suffix.n), suffix))
+        cidr.n -= suffix.n;
+    return cidr;
+}

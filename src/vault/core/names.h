@@ -29,5 +29,7 @@ bool names_subset(struct names all, struct names some);
 void names_remove(struct names *l, struct slice name);
 /* ["a" "b"]: as Go's %q prints a list; the first hundred. */
 struct slice names_text(struct arena *a, struct names l);
+/* An entry of token_bound_cidrs as Vault shows it: a single address has no "/32" or "/128". */
+struct slice names_short_cidr(struct slice cidr);
 
 #endif

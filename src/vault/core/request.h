@@ -90,7 +90,8 @@ struct auth {
     struct json *metadata;   /* string to string; NULL: none */
     struct slice alias_name; /* entity alias under the mount's accessor; empty: no entity */
     struct json *alias_metadata;
-    struct slice *group_aliases; /* external groups */
+    const struct json *alias_custom_metadata; /* for an alias that this login makes; or NULL */
+    struct slice *group_aliases;              /* external groups */
     size_t ngroup_aliases;
     int64_t ttl_s, max_ttl_s, explicit_max_ttl_s, period_s; /* 0: the mount's */
     int64_t num_uses;
@@ -251,7 +252,7 @@ void request_judge(struct request *rq, struct acl_query *q, struct acl_verdict *
 bool request_has_sudo(struct request *rq);
 /* Bits of enum capability that acl gives on a path: 0, or as the store has it. */
 int request_capabilities(struct request *rq, const struct acl *acl, struct slice path,
-                         uint8_t *ret);
+                         uint16_t *ret);
 /* The first secret in rest, which is rq->path or its end: what the route says is one (F_SECRET),
  * and what looks like a token wherever it stands. */
 bool request_next_secret(const struct request *rq, struct slice rest, struct slice *ret);
@@ -266,7 +267,7 @@ void request_on_done(struct request *rq, void (*fn)(void *ctx), void *ctx);
 /* Fields of the request, by name, converted as the route's schema says: from the path, else the
  * body, else the default. Asserts that the schema has the name (our own mistake). Strings carry a
  * NUL behind their last byte. Conversion was checked before the handler ran. */
-bool req_given(struct request *rq, const char *name); /* sent, null counts as sent */
+bool req_given(struct request *rq, const char *name); /* sent; null counts, but for durations */
 struct slice req_str(struct request *rq, const char *name);
 const char *req_cstr(struct request *rq, const char *name); /* never NULL; cut at an inner NUL */
 int64_t req_int(struct request *rq, const char *name);

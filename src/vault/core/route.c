@@ -248,6 +248,8 @@ static int convert_body(struct request *rq, struct names *unknown, struct names 
             continue;
         else if (!f)
             note(rq->arena, unknown, m->key);
+        else if (f->type == F_SECONDS && m->kind == JSON_NULL && rq->op != OP_PATCH)
+            continue; /* To Vault, such a duration was not sent. */
         else if (field_convert(rq->arena, f->type, m, &rq->values[f - rq->route->fields], &why) < 0)
             return bad_field(rq, f->name, why);
     }

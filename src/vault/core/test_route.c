@@ -212,7 +212,7 @@ static void null_asks_for_the_default(void **state)
         req_list(&rq, "list", &n);
         assert_int_equal(n, 2);
         assert_int_equal(req_seconds(&rq, "ttl"), 0);
-        assert_true(req_given(&rq, "count") && req_given(&rq, "ttl"));
+        assert_true(req_given(&rq, "count") && !req_given(&rq, "ttl"));
     }
 }
 

@@ -10,16 +10,24 @@ struct parameter {
     const char *within;  /* a field whose object, or list of objects, may hold it too */
 };
 
-#define NO_ALIAS_METADATA {"alias_metadata", "set custom_metadata on the entity's alias"}
-
-static const struct parameter login[] = {NO_ALIAS_METADATA, {NULL}};
-
-static const struct parameter cert[] = {NO_ALIAS_METADATA, {"lease", "use token_ttl"}, {NULL}};
+static const struct parameter cert[] = {
+    {"lease", "use token_ttl"},
+    {"enable_metadata_on_failures", "a failed login tells nothing of its certificate"},
+    {NULL},
+};
 
 static const struct parameter jwt[] = {
-    NO_ALIAS_METADATA,
     {"num_uses", "use token_num_uses"},
-    {"jwks_pairs", "use jwks_url and jwks_ca_pem"},
+    {"unsupported_critical_cert_extensions", "an issuer's certificate must verify as it is"},
+    {"distributed_claim_access_token", "claims are taken from the token alone"},
+    {NULL},
+};
+
+static const struct parameter identity[] = {
+    {"external_id", "keep it in the metadata"},
+    {"issuer", "keep it in the metadata"},
+    {"scim_client_id", "there is no SCIM"},
+    {"enable_self_enrollment", "use admin-generate or generate"},
     {NULL},
 };
 
@@ -45,14 +53,13 @@ static const struct parameter transit[] = {
 };
 
 #define ROOT_BY_HAND "call rotate-root when it is due"
-#define BY_PERIOD    "static roles rotate by rotation_period, and connections by rotate-root"
 #define BY_PASSWORD  "the connection logs in with its username and password"
 
 static const struct parameter database[] = {
-    {"rotation_period", ROOT_BY_HAND, .route = "config/:name"},
+    {"rotation_period", ROOT_BY_HAND},
     {"rotation_policy", ROOT_BY_HAND},
-    {"rotation_schedule", BY_PERIOD},
-    {"rotation_window", BY_PERIOD},
+    {"rotation_schedule", ROOT_BY_HAND},
+    {"rotation_window", ROOT_BY_HAND},
     {"skip_import_rotation", "a new static role gets a new password at once"},
     {"skip_static_role_import_rotation", "a new static role gets a new password at once"},
     {"password", "a new static role gets a new password at once", .route = "static-roles/:name"},
@@ -67,6 +74,10 @@ static const struct parameter database[] = {
 };
 
 static const struct parameter sys[] = {
+    {"identity_token_key", "there are no identity tokens", .within = "config"},
+    {"delegated_auth_accessors", "no engine delegates logins", .within = "config"},
+    {"trim_request_trailing_slashes", "write to the path without the slash", .within = "config"},
+    {"namespace", "there are no namespaces", {"root", "/"}},
     {"group_by", "requests are counted by the client's address", {"ip"}},
     {"secondary_rate", "requests are counted by the client's address"},
     {"entropy_source", "random bytes come from the system", {"platform"}},
@@ -80,10 +91,9 @@ static const struct parameter sys[] = {
 static const struct {
     const char *type;
     const struct parameter *parameters;
-} by_engine[] = {{"approle", login}, {"userpass", login},  {"github", login},
-                 {"cert", cert},     {"jwt", jwt},         {"oidc", jwt},
-                 {"pki", pki},       {"transit", transit}, {"database", database},
-                 {"system", sys}};
+} by_engine[] = {{"cert", cert},         {"jwt", jwt},   {"oidc", jwt},
+                 {"identity", identity}, {"pki", pki},   {"transit", transit},
+                 {"database", database}, {"system", sys}};
 
 /* The command line sends every value as a string: "false", "0s". */
 static bool is_default(const struct parameter *p, const struct json *v)

@@ -59,7 +59,7 @@ static int write_role(struct request *rq)
     if (!slice_eq_str(req_str(rq, "credential_type"), "password"))
         return req_fail(rq, 400, "credential_type: expected password, the only one there is");
     size_t n;
-    (void)db_statements(rq->arena, json_get(role, "creation_statements"), &n);
+    (void)db_statements_decode(rq->arena, json_get(role, "creation_statements"), &n);
     if (!n)
         return req_fail(rq, 400, "creation_statements are required: how a user is made");
     return view_put_json(&rq->view, role_key(rq), role);

@@ -11,6 +11,7 @@
 #define VAULT_ENGINE_DATABASE_H
 
 #include "vault/core/engine.h"
+#include "vault/engine/db_statements.h"
 
 extern const struct engine database_engine, postgresql_engine;
 
@@ -28,8 +29,6 @@ int db_load(struct request *rq, struct slice key, struct json **ret);
 const char *db_config_conninfo(struct request *rq, const struct json *config);
 /* Tells the client what the server said, without the connection text. */
 int db_failed(struct request *rq, const char *what, int r, const struct err *e);
-/* Strings of a list, or the one string. */
-struct slice *db_statements(struct arena *a, const struct json *v, size_t *n);
 extern const struct route db_config_routes[];
 
 /* database_user.c: users made and dropped. */

@@ -1,4 +1,5 @@
 /* database_config: connections: written, shown without their secrets, given a new password. */
+#include "vault/core/names.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_template.h"
 #include "vault/engine/db_text.h"
@@ -44,7 +45,8 @@ const char *db_config_conninfo(struct request *rq, const struct json *config)
 bool db_may_use(const struct json *config, struct slice role)
 {
     json_each (allowed, json_get(config, "allowed_roles"))
-        if (slice_eq_str(allowed->text, "*") || slice_eq(allowed->text, role))
+        if (slice_eq_str(allowed->text, "*") ||
+            names_has_glob((struct names){&allowed->text, 1}, role))
             return true;
     return false;
 }
@@ -79,21 +81,6 @@ int db_failed(struct request *rq, const char *what, int r, const struct err *e)
     if (!e->msg[0] || (r != ERR_UNAVAILABLE && r != ERR_INTERNAL && r != -ENOENT))
         return r;
     return req_fail(rq, r == ERR_UNAVAILABLE ? 500 : 400, "%s: %s", what, e->msg);
-}
-
-struct slice *db_statements(struct arena *a, const struct json *v, size_t *n)
-{
-    struct slice *s = arena_alloc(a, ((v ? v->n : 0) + 1) * sizeof *s);
-
-    *n = 0;
-    if (!s || !v)
-        return s;
-    if (v->kind == JSON_STR && v->text.n)
-        s[(*n)++] = v->text;
-    json_each (item, v->kind == JSON_ARR ? v : NULL)
-        if (item->kind == JSON_STR)
-            s[(*n)++] = item->text;
-    return s;
 }
 
 /*
@@ -159,6 +146,10 @@ static void take_rest(struct request *rq, struct json *c)
     if (req_given(rq, "root_rotation_statements"))
         json_set_cstr(c, "root_rotation_statements",
                       json_clone(rq->arena, req_json(rq, "root_rotation_statements")));
+    if (req_given(rq, "disable_automated_rotation"))
+        json_set_cstr(c, "disable_automated_rotation",
+                      json_bool(rq->arena, req_bool(rq, "disable_automated_rotation")));
+    json_set_cstr(c, "verify_connection", json_bool(rq->arena, req_bool(rq, "verify_connection")));
     if (req_given(rq, "password_policy"))
         json_set_cstr(c, "password_policy", json_str(rq->arena, req_str(rq, "password_policy")));
 }
@@ -253,6 +244,15 @@ static int read_config(struct request *rq)
     out_list(rq, "allowed_roles", json_get(c, "allowed_roles"));
     out_list(rq, "root_credentials_rotate_statements", json_get(c, "root_rotation_statements"));
     out_str(rq, "password_policy", json_get_str(c, "password_policy"));
+    out_bool(rq, "verify_connection", json_get_bool(c, "verify_connection", true));
+    out_bool(rq, "disable_automated_rotation",
+             json_get_bool(c, "disable_automated_rotation", false));
+    /* core/unsupported.c refuses any other value of these. */
+    out_i64(rq, "rotation_period", 0);
+    out_cstr(rq, "rotation_policy", "");
+    out_cstr(rq, "rotation_schedule", "");
+    out_i64(rq, "rotation_window", 0);
+    out_bool(rq, "skip_static_role_import_rotation", false);
     return 0;
 }
 
@@ -279,6 +279,22 @@ static int reset(struct request *rq)
                         req_cstr(rq, "name"));
     pg_pool_clear(rq->vault);
     return r;
+}
+
+/* Every connection is of the one plugin. */
+static int reload(struct request *rq)
+{
+    struct json *names;
+    int r = check_plugin(rq, req_str(rq, "plugin_name"));
+
+    if (r == 0)
+        r = view_list(&rq->view, slice_str("config/"), SLICE_EMPTY, 0, &names);
+    if (r < 0)
+        return r;
+    pg_pool_clear(rq->vault);
+    out_json(rq, "connections", names);
+    out_i64(rq, "count", (int64_t)names->n);
+    return 0;
 }
 
 /*
@@ -406,7 +422,8 @@ static const struct field config_fields[] = {
     {"plugin_name", F_STR, NULL, "postgresql-database-plugin"},
     {"plugin_version", F_STR, NULL, "Accepted"},
     {"verify_connection", F_BOOL, "true", "Log in before storing"},
-    {"allowed_roles", F_LIST, NULL, "Roles that may use it; * for all"},
+    {"disable_automated_rotation", F_BOOL, NULL, "Kept and shown; only rotate-root rotates"},
+    {"allowed_roles", F_LIST, NULL, "Roles that may use it; a name may begin or end with *"},
     {"root_rotation_statements", F_ANY, NULL, "How the own password is changed"},
     {"password_policy", F_NAME, NULL, "Of sys/policies/password: makes the passwords"},
     {"connection_url", F_STR, NULL, "URL or key=value text, with {{username}} and {{password}}"},
@@ -425,5 +442,6 @@ const struct route db_config_routes[] = {
     {"config/:name", .read = read_config, .write = write_config, .del = delete_config,
      .fields = config_fields, .help = "A connection to a database server"},
     {"reset/:name", .write = reset, .help = "Closes connections, to make them anew"},
+    {"reload/:plugin_name", .write = reload, .help = "The same for all connections of a plugin"},
     {"rotate-root/:name", .write = rotate_root, .help = "A new password for vault's own user"},
     {NULL}};

@@ -8,10 +8,12 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "vault/core/vault.h"
+#include "vault/engine/cron.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
 
 #define ROTATION_MIN_S 5
+#define WINDOW_MIN_S   3600 /* as in Vault; it leaves time for many attempts */
 
 static struct slice static_key(struct request *rq, struct slice name)
 {
@@ -86,6 +88,85 @@ static int rotate(struct request *rq, struct slice name, const struct json *role
     return r == 0 ? vault_internal(rq->vault, settle_next, &t) : r;
 }
 
+/* When the role is to be rotated next, in seconds since 1970; a time in the past means now. A
+ * scheduled time is passed over once its window has closed. */
+static int64_t next_rotation_s(const struct request *rq, const struct json *role)
+{
+    int64_t after = json_get_i64(role, "rotated", 0) / (int64_t)NS_PER_S;
+    int64_t window = json_get_i64(role, "rotation_window", 0);
+    struct err e = {0};
+    struct cron schedule;
+
+    if (cron_parse(json_get_str(role, "rotation_schedule"), &schedule, &e) < 0) /* It has none. */
+        return after + json_get_i64(role, "rotation_period", 0);
+    after = MAX(after, json_get_i64(role, "scheduled_s", 0));
+    if (window)
+        after = MAX(after, (int64_t)(rq->now_ns / NS_PER_S) - window);
+    return cron_next(&schedule, after);
+}
+
+static int take_schedule(struct request *rq, struct json *role, struct slice text)
+{
+    struct err e = {0};
+    struct cron schedule;
+
+    if (req_seconds(rq, "rotation_period"))
+        return req_fail(rq, 400,
+                        "mutually exclusive fields rotation_period and rotation_schedule were both "
+                        "specified; only one of them can be provided");
+    if (cron_parse(text, &schedule, &e) < 0)
+        return req_fail(rq, 400, "could not parse rotation_schedule: %s", e.msg);
+    /* A new schedule does not make up for its times in the past. */
+    if (!slice_eq(text, json_get_str(role, "rotation_schedule")))
+        json_set_cstr(role, "scheduled_s", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
+    json_set_cstr(role, "rotation_schedule", json_str(rq->arena, text));
+    json_remove(role, SLICE_LIT("rotation_period"));
+    return 0;
+}
+
+/* A role has either a period, or a schedule and perhaps a window. Each replaces the other. */
+static int take_times(struct request *rq, struct json *role)
+{
+    struct slice schedule = req_str(rq, "rotation_schedule");
+    int64_t period = req_seconds(rq, "rotation_period"),
+            window = req_seconds(rq, "rotation_window");
+    int r = schedule.n ? take_schedule(rq, role, schedule) : 0;
+
+    if (r < 0)
+        return r;
+    if (!schedule.n && req_given(rq, "rotation_period")) {
+        json_set_cstr(role, "rotation_period", json_i64(rq->arena, period));
+        json_remove(role, SLICE_LIT("rotation_schedule"));
+        json_remove(role, SLICE_LIT("rotation_window"));
+    }
+    bool scheduled = json_get(role, "rotation_schedule");
+    if (!scheduled && json_get_i64(role, "rotation_period", 0) < ROTATION_MIN_S)
+        return req_fail(
+            rq, 400,
+            "rotation_period must be %d seconds or more, unless there is a rotation_schedule",
+            ROTATION_MIN_S);
+    if (window && !scheduled)
+        return req_fail(rq, 400, "rotation_window is invalid with use of rotation_period");
+    if (window && window < WINDOW_MIN_S)
+        return req_fail(rq, 400, "rotation_window must be %d seconds or more", WINDOW_MIN_S);
+    if (scheduled && req_given(rq, "rotation_window"))
+        json_set_cstr(role, "rotation_window", json_i64(rq->arena, window));
+    return 0;
+}
+
+static void show_times(struct request *rq, const struct json *role)
+{
+    static const char *const names[] = {"rotation_period", "rotation_window"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (json_get_i64(role, names[i], 0))
+            out_json(rq, names[i], json_get(role, names[i]));
+    if (json_get(role, "rotation_schedule"))
+        out_json(rq, "rotation_schedule", json_get(role, "rotation_schedule"));
+    out_str(rq, "last_vault_rotation",
+            time_rfc3339(rq->arena, (uint64_t)json_get_i64(role, "rotated", 0)));
+}
+
 static int take(struct request *rq, struct json *role)
 {
     static const char *const texts[] = {"db_name", "username"};
@@ -100,9 +181,6 @@ static int take(struct request *rq, struct json *role)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (req_given(rq, texts[i]))
             json_set_cstr(role, texts[i], json_str(rq->arena, req_str(rq, texts[i])));
-    if (req_given(rq, "rotation_period"))
-        json_set_cstr(role, "rotation_period",
-                      json_i64(rq->arena, req_seconds(rq, "rotation_period")));
     if (req_given(rq, "rotation_statements"))
         json_set_cstr(role, "rotation_statements",
                       json_clone(rq->arena, req_json(rq, "rotation_statements")));
@@ -110,9 +188,7 @@ static int take(struct request *rq, struct json *role)
         return req_fail(rq, 400, "database name is required");
     if (!json_get_str(role, "username").n)
         return req_fail(rq, 400, "username is a required field to create a static account");
-    if (json_get_i64(role, "rotation_period", 0) < ROTATION_MIN_S)
-        return req_fail(rq, 400, "rotation_period must be %d seconds or more", ROTATION_MIN_S);
-    return 0;
+    return take_times(rq, role);
 }
 
 static int save_role(struct request *rq, void *ctx)
@@ -169,11 +245,10 @@ static int read_role(struct request *rq)
         return r == -ENOENT ? REQ_NOTHING : r;
     out_str(rq, "db_name", json_get_str(role, "db_name"));
     out_str(rq, "username", json_get_str(role, "username"));
-    out_i64(rq, "rotation_period", json_get_i64(role, "rotation_period", 0));
+    show_times(rq, role);
     struct slice *s = db_statements(rq->arena, json_get(role, "rotation_statements"), &n);
     out_strs(rq, "rotation_statements", s, n);
-    out_str(rq, "last_vault_rotation",
-            time_rfc3339(rq->arena, (uint64_t)json_get_i64(role, "rotated", 0)));
+    out_bool(rq, "skip_import_rotation", false);
     out_cstr(rq, "credential_type", "password");
     return 0;
 }
@@ -200,14 +275,11 @@ static int read_creds(struct request *rq)
         return req_fail(rq, 400, "unknown role: %s", req_cstr(rq, "name"));
     if (r < 0)
         return r;
-    uint64_t rotated = (uint64_t)json_get_i64(role, "rotated", 0);
-    int64_t period = json_get_i64(role, "rotation_period", 0);
-    int64_t age = (int64_t)((rq->now_ns - MIN(rotated, rq->now_ns)) / NS_PER_S);
     out_str(rq, "username", json_get_str(role, "username"));
     out_str(rq, "password", json_get_str(role, "password"));
-    out_str(rq, "last_vault_rotation", time_rfc3339(rq->arena, rotated));
-    out_i64(rq, "rotation_period", period);
-    out_i64(rq, "ttl", MAX(period - age, (int64_t)0));
+    show_times(rq, role);
+    out_i64(rq, "ttl",
+            MAX(next_rotation_s(rq, role) - (int64_t)(rq->now_ns / NS_PER_S), (int64_t)0));
     return 0;
 }
 
@@ -226,9 +298,7 @@ static int rotate_role(struct request *rq)
 
 static bool due(const struct request *rq, const struct json *role)
 {
-    int64_t period = json_get_i64(role, "rotation_period", 0);
-
-    return (uint64_t)json_get_i64(role, "rotated", 0) + (uint64_t)period * NS_PER_S <= rq->now_ns;
+    return next_rotation_s(rq, role) <= (int64_t)(rq->now_ns / NS_PER_S);
 }
 
 int db_static_tick(struct request *rq)
@@ -254,6 +324,8 @@ static const struct field role_fields[] = {
     {"db_name", F_STR, NULL, "The connection"},
     {"username", F_STR, NULL, "The user that exists already"},
     {"rotation_period", F_SECONDS, NULL, "How long a password is good for, 5 seconds at least"},
+    {"rotation_schedule", F_STR, NULL, "Instead of a period: five fields as in a crontab, in UTC"},
+    {"rotation_window", F_SECONDS, NULL, "How late a scheduled rotation may be; an hour at least"},
     {"rotation_statements", F_ANY, NULL, "How it is changed; empty: ALTER ROLE"},
     {"credential_type", F_STR, "password", "password"},
     {"credential_config", F_ANY, NULL, "Accepted"},

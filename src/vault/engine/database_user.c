@@ -90,8 +90,10 @@ static int run_or(struct request *rq, const struct db_user *u, const struct json
                   const char *fallback, struct err *e)
 {
     size_t n;
-    struct slice *texts = db_statements(rq->arena, statements, &n);
+    struct slice *texts = db_statements_decode(rq->arena, statements, &n);
 
+    if (!texts)
+        return -ENOMEM;
     if (!n)
         texts[n++] = slice_str(fallback);
     return run(rq, u, texts, n, e);
@@ -101,9 +103,9 @@ int db_user_make(struct request *rq, const struct db_user *u, const struct json 
                  struct err *e)
 {
     size_t n;
-    struct slice *texts = db_statements(rq->arena, statements, &n);
+    struct slice *texts = db_statements_decode(rq->arena, statements, &n);
 
-    return run(rq, u, texts, n, e);
+    return texts ? run(rq, u, texts, n, e) : -ENOMEM;
 }
 
 int db_user_extend(struct request *rq, const struct db_user *u, const struct json *statements,
@@ -185,8 +187,10 @@ int db_user_drop(struct request *rq, const struct db_user *u, const struct json 
 {
     cleanup_free char *name = xasprintf("%.*s", (int)u->name.n, (const char *)u->name.p);
     size_t n;
-    struct slice *texts = db_statements(rq->arena, statements, &n);
+    struct slice *texts = db_statements_decode(rq->arena, statements, &n);
 
+    if (!texts)
+        return -ENOMEM;
     return n ? drop_by(rq, u, name, texts, n, e) : drop_by_default(rq, u, name, e);
 }
 

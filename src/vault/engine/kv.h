@@ -23,6 +23,7 @@ struct kv_version {
     int64_t n;
     uint64_t created_ns, deletion_ns; /* deletion 0: none; it may lie ahead */
     bool destroyed;
+    const struct json *created_by, *deleted_by; /* of kv_author; NULL: unknown, or nobody */
 };
 
 struct kv_meta {
@@ -31,7 +32,8 @@ struct kv_meta {
     bool cas_required;
     int64_t delete_after_s;
     uint64_t created_ns, updated_ns;
-    struct json *custom;         /* string to string, or NULL */
+    struct json *custom; /* string to string, or NULL */
+    const struct json *updated_by;
     struct kv_version *versions; /* ascending */
     size_t nversions;
 };
@@ -47,6 +49,10 @@ bool kv_version_gone(const struct kv_version *v, uint64_t now_ns);
 /* {created_time, custom_metadata, deletion_time, destroyed, version}. */
 struct json *kv_version_describe(struct request *rq, const struct kv_meta *m,
                                  const struct kv_version *v);
+/* Who makes this request, as it is stored: [operation, display name], and the entity id if there is
+ * one. kv_author_describe turns that into Vault's object, or NULL into null. */
+struct json *kv_author(struct request *rq, const char *operation);
+struct json *kv_author_describe(struct arena *a, const struct json *author);
 struct slice kv_value_key(struct request *rq, int64_t n, struct slice path);
 
 struct kv_config {

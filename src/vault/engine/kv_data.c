@@ -138,6 +138,7 @@ static int add_version(struct request *rq, struct kv_meta *m, const struct kv_co
     if (!m->created_ns)
         m->created_ns = rq->now_ns;
     m->updated_ns = rq->now_ns;
+    m->updated_by = v.created_by = kv_author(rq, vault_op_name(rq->op));
     int r = view_put(&rq->view, kv_value_key(rq, v.n, path), json_text(rq->arena, value));
     if (r == 0)
         r = kv_meta_add(rq, path, m, v, kept(m, c));
@@ -191,10 +192,12 @@ static int patch_data(struct request *rq)
         return r;
     const struct kv_version *v = kv_meta_find(&m, 0);
     if (!v || kv_version_gone(v, rq->now_ns)) {
-        if (v)
+        if (v) { /* Vault has the metadata at the top; older releases of ours had it as a read has.
+                  */
+            rq->resp.data = kv_version_describe(rq, &m, v);
             json_set_cstr(out(rq), "metadata", kv_version_describe(rq, &m, v));
-        if (v)
             out_null(rq, "data");
+        }
         rq->resp.status = 404;
         return 0;
     }
@@ -224,19 +227,24 @@ static int delete_newest(struct request *rq)
         return 0;
     v->deletion_ns = rq->now_ns;
     m.updated_ns = rq->now_ns;
+    m.updated_by = v->deleted_by = kv_author(rq, vault_op_name(rq->op));
     return kv_meta_save(rq, path_of(rq), &m);
 }
 
 static void soft_delete(struct request *rq, struct kv_version *v)
 {
-    if (!kv_version_gone(v, rq->now_ns))
-        v->deletion_ns = rq->now_ns;
+    if (kv_version_gone(v, rq->now_ns))
+        return;
+    v->deletion_ns = rq->now_ns;
+    v->deleted_by = kv_author(rq, vault_op_name(rq->op));
 }
 
 static void bring_back(struct request *rq, struct kv_version *v)
 {
-    if (!v->destroyed)
-        v->deletion_ns = 0;
+    if (v->destroyed)
+        return;
+    v->deletion_ns = 0;
+    v->deleted_by = NULL;
 }
 
 static void destroy(struct request *rq, struct kv_version *v)
@@ -255,6 +263,7 @@ static int each_version(struct request *rq, void (*change)(struct request *, str
     int r = kv_meta_load(rq, path_of(rq), &m);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
+    m.updated_by = kv_author(rq, change == bring_back ? "undelete" : "update");
     for (size_t i = 0; i < n; i++) {
         int64_t want;
         if (field_i64(numbers[i], &want) < 0 || want < 1)

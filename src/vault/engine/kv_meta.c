@@ -1,6 +1,7 @@
 /* kv_meta: what version 2 knows of a secret, as stored and as shown. */
 #include "base/clock.h"
 #include "vault/engine/kv.h"
+#include "vault/token/token.h"
 
 static struct slice meta_key(struct request *rq, struct slice path)
 {
@@ -30,6 +31,7 @@ int kv_meta_load(struct request *rq, struct slice path, struct kv_meta *ret)
     ret->created_ns = (uint64_t)json_get_i64(t, "created", 0);
     ret->updated_ns = (uint64_t)json_get_i64(t, "updated", 0);
     ret->custom = json_get(t, "custom");
+    ret->updated_by = json_get(t, "by");
     ret->nversions = versions ? versions->n : 0;
     /* Room for the one a write adds. */
     ret->versions = arena_alloc(rq->arena, (ret->nversions + 1) * sizeof *ret->versions);
@@ -41,6 +43,8 @@ int kv_meta_load(struct request *rq, struct slice path, struct kv_meta *ret)
             .created_ns = (uint64_t)json_get_i64(v, "created", 0),
             .deletion_ns = (uint64_t)json_get_i64(v, "deletion", 0),
             .destroyed = json_get_bool(v, "destroyed", false),
+            .created_by = json_get(v, "by"),
+            .deleted_by = json_get(v, "deleted_by"),
         };
     return 0;
 }
@@ -55,6 +59,10 @@ static struct json *version_stored(struct arena *a, const struct kv_version *v)
         json_set_cstr(o, "deletion", json_i64(a, (int64_t)v->deletion_ns));
     if (v->destroyed)
         json_set_cstr(o, "destroyed", json_bool(a, true));
+    if (v->created_by)
+        json_set_cstr(o, "by", json_clone(a, v->created_by));
+    if (v->deleted_by)
+        json_set_cstr(o, "deleted_by", json_clone(a, v->deleted_by));
     return o;
 }
 
@@ -73,6 +81,8 @@ int kv_meta_save(struct request *rq, struct slice path, const struct kv_meta *m)
         json_set_cstr(o, "cas_required", json_bool(a, true));
     if (m->delete_after_s)
         json_set_cstr(o, "delete_after", json_i64(a, m->delete_after_s));
+    if (m->updated_by)
+        json_set_cstr(o, "by", json_clone(a, m->updated_by));
     if (m->custom)
         json_set_cstr(o, "custom", json_clone(a, m->custom));
     for (size_t i = 0; i < m->nversions; i++)
@@ -122,6 +132,34 @@ struct json *kv_version_describe(struct request *rq, const struct kv_meta *m,
     json_set_cstr(o, "deletion_time", json_str(a, time_rfc3339(a, v->deletion_ns)));
     json_set_cstr(o, "destroyed", json_bool(a, v->destroyed));
     json_set_cstr(o, "version", json_i64(a, v->n));
+    return o;
+}
+
+#define AUTHOR_NAME_MAX 256 /* bytes of a display name: it is stored with each version */
+
+struct json *kv_author(struct request *rq, const char *operation)
+{
+    const struct token *t = rq->token;
+    struct slice name = t ? t->display_name : SLICE_EMPTY;
+    struct slice parts[] = {slice_str(operation),
+                            slice_of(name.p, MIN(name.n, (size_t)AUTHOR_NAME_MAX)),
+                            t ? t->entity_id : SLICE_EMPTY};
+
+    return json_strs(rq->arena, parts, parts[2].n ? 3 : 2);
+}
+
+struct json *kv_author_describe(struct arena *a, const struct json *author)
+{
+    if (!author || author->n < 2)
+        return json_null(a);
+    const struct json *operation = author->first, *name = operation->next, *entity = name->next;
+    struct json *o = json_obj(a);
+    json_set_cstr(o, "actor", json_str(a, name->text));
+    if (entity) {
+        json_set_cstr(o, "client_id", json_str(a, entity->text));
+        json_set_cstr(o, "entity_id", json_str(a, entity->text));
+    }
+    json_set_cstr(o, "operation", json_str(a, operation->text));
     return o;
 }
 

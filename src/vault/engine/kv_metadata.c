@@ -27,6 +27,8 @@ static struct json *versions_shown(struct request *rq, const struct kv_meta *m)
         json_set_cstr(o, "created_time", json_str(a, time_rfc3339(a, v->created_ns)));
         json_set_cstr(o, "deletion_time", json_str(a, time_rfc3339(a, v->deletion_ns)));
         json_set_cstr(o, "destroyed", json_bool(a, v->destroyed));
+        json_set_cstr(o, "created_by", kv_author_describe(a, v->created_by));
+        json_set_cstr(o, "deleted_by", kv_author_describe(a, v->deleted_by));
         json_set(all, arena_fmt(a, "%" PRId64, v->n), o);
     }
     return all;
@@ -45,6 +47,7 @@ static int read_metadata(struct request *rq)
     json_set_cstr(out(rq), "custom_metadata",
                   m.custom ? json_clone(rq->arena, m.custom) : json_null(rq->arena));
     out_str(rq, "delete_version_after", duration_text(rq->arena, m.delete_after_s));
+    json_set_cstr(out(rq), "last_updated_by", kv_author_describe(rq->arena, m.updated_by));
     out_i64(rq, "max_versions", m.max_versions);
     out_i64(rq, "oldest_version", m.oldest);
     out_str(rq, "updated_time", time_rfc3339(rq->arena, m.updated_ns));
@@ -85,7 +88,18 @@ static int take_custom(struct request *rq, struct kv_meta *m, bool patch)
         return 0;
     }
     m->custom = patch ? kv_merge_patch(rq->arena, m->custom, sent) : json_clone(rq->arena, sent);
-    return check_custom(rq, m->custom);
+    if (!m->custom)
+        return -ENOMEM;
+    json_each (v, m->custom) { /* Numbers and booleans become text, as in Vault. */
+        if (v->kind == JSON_BOOL)
+            v->text = slice_str(v->truth ? "1" : "0");
+        if (v->kind == JSON_BOOL || v->kind == JSON_NUM)
+            v->kind = JSON_STR;
+    }
+    int r = check_custom(rq, m->custom);
+    if (!m->custom->n)
+        m->custom = NULL;
+    return r;
 }
 
 static int save_metadata(struct request *rq, struct kv_meta *m, bool patch)
@@ -143,6 +157,31 @@ static int delete_metadata(struct request *rq)
     return r == -ENOENT ? 0 : r;
 }
 
+/* Keeps directories, and the secrets whose newest version is not deleted. */
+static int exclude_deleted(struct request *rq, struct slice dir, struct json **keys)
+{
+    struct json *kept = json_arr(rq->arena);
+
+    json_each (key, *keys) {
+        struct kv_meta m = {0};
+        bool is_dir = key->text.p[key->text.n - 1] == '/';
+        int r = is_dir
+                    ? 0
+                    : kv_meta_load(rq,
+                                   arena_fmt(rq->arena, "%.*s%.*s", (int)dir.n, (const char *)dir.p,
+                                             (int)key->text.n, (const char *)key->text.p),
+                                   &m);
+        if (r < 0)
+            return r;
+        const struct kv_version *v = kv_meta_find(&m, 0);
+        bool deleted = v && v->deletion_ns && v->deletion_ns <= rq->now_ns;
+        if (!deleted)
+            json_add(kept, json_str(rq->arena, key->text));
+    }
+    *keys = kept;
+    return 0;
+}
+
 static int list_below(struct request *rq, struct slice path)
 {
     struct json *keys;
@@ -150,6 +189,8 @@ static int list_below(struct request *rq, struct slice path)
         view_list(&rq->view, view_keyf(&rq->view, "meta/%.*s", (int)path.n, (const char *)path.p),
                   SLICE_EMPTY, 0, &keys);
 
+    if (r == 0 && req_bool(rq, "exclude_deleted"))
+        r = exclude_deleted(rq, path, &keys);
     return r < 0 ? r : out_keys(rq, keys);
 }
 
@@ -207,10 +248,11 @@ static const struct field metadata_fields[] = {
     {"cas_required", F_BOOL, NULL, "Writes must say which version they replace"},
     {"delete_version_after", F_SECONDS, NULL, "New versions are deleted after this"},
     {"custom_metadata", F_MAP, NULL, "Strings of the client's own"},
+    {"exclude_deleted", F_BOOL, NULL, "A list leaves out secrets whose newest version is deleted"},
     {NULL, F_END, NULL, NULL}};
 
 const struct route kv_metadata_routes[] = {
-    {"metadata/?", .list = list_root, .help = "Names at the root"},
+    {"metadata/?", .list = list_root, .fields = metadata_fields, .help = "Names at the root"},
     {"metadata/*path", .read = read_metadata, .list = list_metadata, .write = write_metadata,
      .patch = patch_metadata, .del = delete_metadata, .exists = metadata_exists,
      .fields = metadata_fields, .help = "What is known of a secret"},

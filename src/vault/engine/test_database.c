@@ -138,6 +138,29 @@ static void a_template_is_checked_when_it_is_written(void **state)
              "\"verify_connection\":false,\"username_template\":\"{{.RoleName}}\"}");
 }
 
+/* The role was rotated at midnight on the second day of 1970, and is scheduled for 03:00. */
+static int64_t ttl_at(int64_t hour, int window_s)
+{
+    begin();
+    struct slice role = arena_fmt(
+        &g->arena,
+        "{\"rotation_schedule\":\"0 3 * * *\",\"rotation_window\":%d,\"rotated\":86400000000000}",
+        window_s);
+    assert_int_equal(
+        vault_internal_end(&g->rq, view_put(&g->rq.view, SLICE_LIT("static-role/s"), role)), 0);
+    g->time.wall_ns = (uint64_t)(24 + hour) * 3600 * NS_PER_S;
+    rig_does(g, 200, OP_READ, "static-creds/s", NULL);
+    return json_get_i64(g->rq.resp.data, "ttl", -1);
+}
+
+static void a_scheduled_rotation_is_due_until_its_window_closes(void **state)
+{
+    assert_int_equal(ttl_at(1, 7200), 2 * 3600);
+    assert_int_equal(ttl_at(4, 7200), 0);
+    assert_int_equal(ttl_at(6, 7200), 21 * 3600);
+    assert_int_equal(ttl_at(6, 0), 0);
+}
+
 static int set_up(void **state)
 {
     g = rig_new(&database_engine);
@@ -159,6 +182,7 @@ int main(void)
         T(all_are_looked_for_before_the_mount_goes),
         T(a_request_that_goes_well_leaves_nothing),
         T(a_role_says_how_its_users_are_made),
+        T(a_scheduled_rotation_is_due_until_its_window_closes),
         T(a_template_is_checked_when_it_is_written),
     };
 

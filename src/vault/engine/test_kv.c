@@ -395,11 +395,14 @@ static void metadata_tells_all_versions(void **state)
     rig_does(g, 200, OP_READ, "metadata/a", NULL);
     data_is("", "{\"cas_required\":false,\"created_time\":\"2023-07-22T04:26:40Z\","
                 "\"current_version\":2,\"custom_metadata\":null,\"delete_version_after\":\"0s\","
+                "\"last_updated_by\":{\"actor\":\"\",\"operation\":\"update\"},"
                 "\"max_versions\":0,\"oldest_version\":0,\"updated_time\":"
                 "\"2023-07-22T04:26:40Z\",\"versions\":{\"1\":{\"created_time\":"
-                "\"2023-07-22T04:26:40Z\",\"deletion_time\":\"\",\"destroyed\":true},"
+                "\"2023-07-22T04:26:40Z\",\"deletion_time\":\"\",\"destroyed\":true,"
+                "\"created_by\":{\"actor\":\"\",\"operation\":\"create\"},\"deleted_by\":null},"
                 "\"2\":{\"created_time\":\"2023-07-22T04:26:40Z\",\"deletion_time\":\"\","
-                "\"destroyed\":false}}}");
+                "\"destroyed\":false,"
+                "\"created_by\":{\"actor\":\"\",\"operation\":\"update\"},\"deleted_by\":null}}}");
     rig_does(g, 204, OP_DELETE, "metadata/a", NULL);
     rig_does(g, 404, OP_READ, "metadata/a", NULL);
     rig_does(g, 404, OP_READ, "data/a", NULL);
@@ -443,7 +446,7 @@ static void custom_metadata_has_bounds(void **state)
         rig_does(g, cases[i].status, OP_UPDATE, "metadata/a", body);
     }
     rig_does(g, 400, OP_UPDATE, "metadata/a", "{\"custom_metadata\":{\"\":\"x\"}}");
-    rig_does(g, 400, OP_UPDATE, "metadata/a", "{\"custom_metadata\":{\"a\":1}}");
+    rig_does(g, 400, OP_UPDATE, "metadata/a", "{\"custom_metadata\":{\"a\":[]}}");
     rig_does(g, 400, OP_UPDATE, "metadata/a", "{\"custom_metadata\":\"x\"}");
     /* A patch is bounded by what comes of it. */
     rig_does(g, 400, OP_PATCH, "metadata/a", "{\"custom_metadata\":{\"one\":\"more\"}}");

@@ -12,7 +12,7 @@ static struct slice canonical_id(struct request *rq)
     return id.n ? id : req_str(rq, "entity_id");
 }
 
-static int check_metadata(struct request *rq, const struct json *m)
+int identity_check_custom_metadata(struct request *rq, const struct json *m)
 {
     if (m && m->n > CUSTOM_METADATA_MAX)
         return req_fail(rq, 400, "custom_metadata must contain at most %d keys, provided %zu",
@@ -154,7 +154,7 @@ static int write_alias(struct request *rq)
     struct slice accessor = req_str(rq, "mount_accessor");
     struct slice name = req_str(rq, "name");
     struct json *entity;
-    int r = check_metadata(rq, req_json(rq, "custom_metadata"));
+    int r = identity_check_custom_metadata(rq, req_json(rq, "custom_metadata"));
 
     if (r < 0)
         return r;

@@ -1,4 +1,5 @@
 /* common: what the handlers of entities and groups share. */
+#include "vault/core/names.h"
 #include "vault/identity/internal.h"
 
 void copy_member(struct request *rq, struct json *to, const struct json *record, const char *name)
@@ -53,21 +54,16 @@ struct json *alias_view(struct request *rq, const struct json *alias)
     return view;
 }
 
-/* Each name once, in lower case, sorted by nothing: as sent. */
+/* Each name once, in lower case and sorted. */
 static int take_policies(struct request *rq, struct json *record)
 {
-    struct json *list = json_arr(rq->arena);
-    size_t n;
-    struct slice *sent = req_list(rq, "policies", &n);
+    struct names sent;
 
-    for (size_t i = 0; i < n; i++) {
-        struct slice name = arena_lower(rq->arena, sent[i]);
-        if (slice_eq_str(name, "root"))
-            return req_fail(rq, 400, "policies cannot contain root");
-        if (name.n && !list_has(list, name))
-            json_add(list, json_str(rq->arena, name));
-    }
-    json_set_cstr(record, "policies", list);
+    sent.v = req_list(rq, "policies", &sent.n);
+    sent.n = sent.n ? names_sort(sent.v, sent.n) : 0;
+    if (names_has(sent, slice_str("root")))
+        return req_fail(rq, 400, "policies cannot contain root");
+    json_set_cstr(record, "policies", json_strs(rq->arena, sent.v, sent.n));
     return 0;
 }
 

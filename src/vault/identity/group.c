@@ -119,7 +119,7 @@ static int set_members(struct request *rq, enum owner kind, struct json *group)
     json_each (old, json_get(group, members[kind].list))
         map_put(&before, old->text, old);
     for (size_t i = 0; i < n && r == 0; i++) {
-        if (map_put(&after, sent[i], &sent[i]))
+        if (!sent[i].n || map_put(&after, sent[i], &sent[i]))
             continue;
         json_add(wanted, json_str(rq->arena, sent[i]));
         if (map_get(&before, sent[i]))

@@ -21,6 +21,9 @@ int identity_policies(struct request *rq, struct slice entity_id, struct slice *
 int identity_subject(struct request *rq, struct slice entity_id, struct policy_subject *ret);
 /* Whether nobody may act as it: disabled or deleted. */
 bool identity_disabled(struct request *rq, struct slice entity_id);
+/* Checks the number and lengths of an alias's custom metadata, which may be NULL. Returns 0 or
+ * REQ_FAILED (400). */
+int identity_check_custom_metadata(struct request *rq, const struct json *metadata);
 
 extern const struct engine identity_engine; /* identity/ */
 

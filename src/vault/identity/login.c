@@ -28,6 +28,8 @@ static int find_or_make(struct request *rq, struct slice accessor, const struct 
     if (r < 0)
         return r;
     struct json *alias = alias_new(rq, json_get_str(*ret, "id"), accessor, auth->alias_name);
+    if (auth->alias_custom_metadata && auth->alias_custom_metadata->n)
+        json_set_cstr(alias, "custom_metadata", json_clone(rq->arena, auth->alias_custom_metadata));
     json_add(list_of(rq, *ret, "aliases"), alias);
     return alias_index(rq, ENTITY, alias);
 }

@@ -195,7 +195,7 @@ static void entity_is_made_read_renamed_and_deleted(void **state)
     struct response a = read_at(w, text(w, "entity/id/%s", id));
 
     assert_slice(json_get_str(a.data, "name"), "Ann");
-    assert_string_equal(text_of(w, json_get(a.data, "policies")), "[\"b\",\"a\"]");
+    assert_string_equal(text_of(w, json_get(a.data, "policies")), "[\"a\",\"b\"]");
     assert_string_equal(text_of(w, json_get(a.data, "metadata")), "{\"team\":\"x\"}");
     assert_string_equal(text_of(w, json_get(a.data, "aliases")), "[]");
     assert_string_equal(text_of(w, json_get(a.data, "group_ids")), "[]");

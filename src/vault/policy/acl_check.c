@@ -81,16 +81,16 @@ void acl_check(const struct acl *a, const struct acl_query *q, struct acl_verdic
 
 static void add_capabilities(void *bits, const struct rule *rule)
 {
-    *(uint8_t *)bits |= rule->terms.capabilities;
+    *(uint16_t *)bits |= rule->terms.capabilities;
 }
 
-uint8_t acl_capabilities(const struct acl *a, const struct acl_path *path)
+uint16_t acl_capabilities(const struct acl *a, const struct acl_path *path)
 {
     if (a->root)
         return CAP_ALL;
     /* As a list, so that a path and its folder answer alike: upstream's way. */
     const struct rule *rule = acl_find(a, path, true);
-    uint8_t bits = rule ? rule->terms.capabilities : 0;
+    uint16_t bits = rule ? rule->terms.capabilities : 0;
     if (rule)
         twins_visit(a, rule, path, add_capabilities, &bits);
     return !bits || bits & CAP_DENY ? CAP_DENY : bits;

@@ -133,7 +133,7 @@ void request_judge(struct request *rq, struct acl_query *q, struct acl_verdict *
     q->fields = NULL;
 }
 
-static uint8_t capabilities(struct request *rq, const struct acl *acl)
+static uint16_t capabilities(struct request *rq, const struct acl *acl)
 {
     struct slice names[REQUEST_CAPTURES_MAX];
     struct acl_path path = {.names = names};
@@ -147,7 +147,8 @@ bool request_has_sudo(struct request *rq)
     return rq->is_root || (rq->acl && (capabilities(rq, rq->acl) & CAP_SUDO));
 }
 
-int request_capabilities(struct request *rq, const struct acl *acl, struct slice path, uint8_t *ret)
+int request_capabilities(struct request *rq, const struct acl *acl, struct slice path,
+                         uint16_t *ret)
 {
     struct request probe = {
         .vault = rq->vault, .arena = rq->arena, .root = rq->root, .op = OP_READ, .path = path};

@@ -13,16 +13,17 @@
 #define SHOWN(s) (int)MIN((s).n, (size_t)SHOWN_MAX), (const char *)(s).p
 
 static const struct {
-    uint8_t bit;
+    uint16_t bit;
     const char *name;
-} capabilities[] = {{CAP_CREATE, "create"}, {CAP_DELETE, "delete"}, {CAP_DENY, "deny"},
-                    {CAP_LIST, "list"},     {CAP_PATCH, "patch"},   {CAP_READ, "read"},
-                    {CAP_SUDO, "sudo"},     {CAP_UPDATE, "update"}};
+} capabilities[] = {{CAP_CREATE, "create"},   {CAP_DELETE, "delete"},       {CAP_DENY, "deny"},
+                    {CAP_LIST, "list"},       {CAP_PATCH, "patch"},         {CAP_READ, "read"},
+                    {CAP_RECOVER, "recover"}, {CAP_SUBSCRIBE, "subscribe"}, {CAP_SUDO, "sudo"},
+                    {CAP_UPDATE, "update"}};
 
 /* The words of 2016, for `policy = "..."`. */
 static const struct {
     const char *name;
-    uint8_t bits;
+    uint16_t bits;
 } old_policies[] = {
     {"deny", CAP_DENY},
     {"read", CAP_READ | CAP_LIST},
@@ -30,7 +31,7 @@ static const struct {
     {"sudo", CAP_CREATE | CAP_READ | CAP_UPDATE | CAP_DELETE | CAP_LIST | CAP_SUDO},
 };
 
-const char *capability_name(uint8_t bit)
+const char *capability_name(uint16_t bit)
 {
     for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
         if (capabilities[i].bit == bit)
@@ -38,7 +39,7 @@ const char *capability_name(uint8_t bit)
     return "unknown";
 }
 
-int capability_parse(struct slice s, uint8_t *ret_bit)
+int capability_parse(struct slice s, uint16_t *ret_bit)
 {
     for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
         if (slice_eq_str(s, capabilities[i].name)) {
@@ -48,7 +49,7 @@ int capability_parse(struct slice s, uint8_t *ret_bit)
     return -EINVAL;
 }
 
-struct json *capability_list(struct arena *a, uint8_t bits)
+struct json *capability_list(struct arena *a, uint16_t bits)
 {
     struct json *list = json_arr(a);
 
@@ -248,7 +249,8 @@ static int read_ttls(struct parser *ps, const struct json *body, struct terms *t
                    "min_wrapping_ttl");
 }
 
-static int add_old_policy(struct parser *ps, struct slice path, const struct json *v, uint8_t *bits)
+static int add_old_policy(struct parser *ps, struct slice path, const struct json *v,
+                          uint16_t *bits)
 {
     struct slice word = v->kind == JSON_STR ? v->text : SLICE_EMPTY;
 
@@ -264,9 +266,9 @@ static int add_old_policy(struct parser *ps, struct slice path, const struct jso
 }
 
 static int add_capabilities(struct parser *ps, struct slice path, const struct json *v,
-                            uint8_t *bits)
+                            uint16_t *bits)
 {
-    uint8_t bit;
+    uint16_t bit;
     int r = 0;
 
     for (const struct json *it = first_object(v); it; it = next_object(v, it)) {
@@ -281,13 +283,13 @@ static int add_capabilities(struct parser *ps, struct slice path, const struct j
 }
 
 static int read_capabilities(struct parser *ps, struct slice path, const struct json *body,
-                             uint8_t *ret)
+                             uint16_t *ret)
 {
-    uint8_t bits = 0;
+    uint16_t bits = 0;
     int r = 0;
 
     json_each (v, body) {
-        uint8_t own = 0;
+        uint16_t own = 0;
         if (r == 0 && slice_eq_str(v->key, "policy"))
             r = add_old_policy(ps, path, v, &own);
         if (r == 0 && slice_eq_str(v->key, "capabilities"))
@@ -361,6 +363,7 @@ static int read_path(struct parser *ps, struct slice path, const struct json *bo
                                        "max_wrapping_ttl",
                                        "mfa_methods",
                                        "control_group",
+                                       "subscribe_event_types",
                                        NULL};
     struct policy_path *out = &ps->p->paths[ps->p->npaths];
     char prefix[SHOWN_MAX + 10];

@@ -22,6 +22,9 @@ enum capability {
     CAP_SUDO = 32,
     CAP_DENY = 64,
     CAP_PATCH = 128,
+    /* Policies may have these, but no request needs them: there are no events and no recovery. */
+    CAP_SUBSCRIBE = 256,
+    CAP_RECOVER = 512,
 };
 
 struct policy; /* immutable, own memory */
@@ -84,7 +87,7 @@ struct acl_fields {
 };
 
 struct acl_query {
-    uint8_t capability; /* one of enum capability; 0: help, which is for everybody */
+    uint16_t capability; /* one of enum capability; 0: help, which is for everybody */
     struct acl_path path;
     const struct json *data; /* parameters of create, update, patch and read; NULL: not checked */
     const struct acl_fields *fields; /* NULL: parameters are compared as they were sent */
@@ -109,12 +112,12 @@ struct acl_verdict {
         rule; /* the path of the rule that decided; empty: none. Valid as long as the acl */
     const struct slice *policies; /* names of those with that rule */
     size_t npolicies;
-    struct slice param;   /* which parameter */
-    uint8_t capabilities; /* of the rule */
+    struct slice param;    /* which parameter */
+    uint16_t capabilities; /* of the rule */
 };
 void acl_check(const struct acl *a, const struct acl_query *q, struct acl_verdict *ret);
 /* Bits of enum capability on a path: CAP_DENY alone when there are none. root: all. */
-uint8_t acl_capabilities(const struct acl *a, const struct acl_path *path);
+uint16_t acl_capabilities(const struct acl *a, const struct acl_path *path);
 /* Whether something below path is allowed at all (sys/internal/ui/mounts). */
 bool acl_any_below(const struct acl *a, struct slice path);
 /* {"exact_paths": {...}, "glob_paths": {...}, "root": bool}: sys/internal/ui/resultant-acl. */
@@ -125,11 +128,11 @@ struct slice acl_explain(struct arena *arena, const struct acl_query *q,
                          const struct acl_verdict *v);
 
 /* "read", ...: the name of a bit. */
-const char *capability_name(uint8_t bit);
+const char *capability_name(uint16_t bit);
 /* 0 or -EINVAL. */
-int capability_parse(struct slice s, uint8_t *ret_bit);
+int capability_parse(struct slice s, uint16_t *ret_bit);
 /* The names of bits as answers list them: by letter; ["deny"] alone for none or denied. */
-struct json *capability_list(struct arena *a, uint8_t bits);
+struct json *capability_list(struct arena *a, uint16_t bits);
 
 /* The built-in texts. */
 extern const char policy_default_text[];

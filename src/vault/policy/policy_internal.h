@@ -19,7 +19,7 @@ struct params {
 
 /* What a rule grants, and on which terms. */
 struct terms {
-    uint8_t capabilities;
+    uint16_t capabilities;
     int64_t min_wrap_s, max_wrap_s; /* 0: not set */
     struct params allowed, denied;
     struct slice *required; /* lower case */

@@ -63,18 +63,18 @@ static void mistakes_are_told_as_upstream_tells_them(void **state)
     }
 }
 
-static uint8_t capabilities_of(struct policy *p, const char *path)
+static uint16_t capabilities_of(struct policy *p, const char *path)
 {
     struct acl *acl;
 
     assert_int_equal(acl_new((const struct policy *const[]){p}, 1, NULL, &acl), 0);
-    uint8_t bits = acl_capabilities(acl, &(struct acl_path){.text = slice_str(path)});
+    uint16_t bits = acl_capabilities(acl, &(struct acl_path){.text = slice_str(path)});
     acl_free(acl);
     policy_free(p);
     return bits;
 }
 
-static uint8_t capabilities(const char *text, const char *path)
+static uint16_t capabilities(const char *text, const char *path)
 {
     struct policy *p;
     struct err e = {0};
@@ -105,7 +105,7 @@ static void a_key_that_stands_twice_counts_twice(void **state)
 {
     static const struct {
         const char *terms;
-        uint8_t bits;
+        uint16_t bits;
     } cases[] = {
         {"capabilities = [\"deny\"] capabilities = [\"read\"]", CAP_DENY},
         {"capabilities = [\"read\"] capabilities = [\"deny\"]", CAP_DENY},
@@ -126,7 +126,7 @@ static void what_an_earlier_version_stored_is_read(void **state)
 {
     static const struct {
         const char *terms;
-        uint8_t bits; /* 0: no version took it */
+        uint16_t bits; /* 0: no version took it */
     } cases[] = {
         {"capabilities = [\"reed\", \"list\"] capabilities = [\"read\"]", CAP_READ},
         {"capabilities = [\"reed\", \"deny\"] capabilities = [\"read\"]", CAP_DENY},

@@ -1,6 +1,8 @@
 #include "vault/server/answer.h"
 
 #include "base/json_write.h"
+#include "vault/core/engine.h"
+#include "vault/core/mount.h"
 
 #define BODY_FIRST 1024 /* bytes: most answers fit without growing */
 
@@ -92,6 +94,14 @@ static void write_wrap(struct request *rq, struct json_writer *w, const struct w
     json_write_object_end(w);
 }
 
+/* As in Vault, it is empty for what needs no token, is wrapped, or failed. */
+static struct slice mount_type(const struct request *rq)
+{
+    if (!rq->mount || !rq->route || rq->route->anon || rq->resp.wrap || rq->resp.status >= 400)
+        return SLICE_EMPTY;
+    return rq->mount->type;
+}
+
 static void write_members(struct request *rq, struct json_writer *w)
 {
     const struct response *a = &rq->resp;
@@ -117,6 +127,7 @@ static void write_members(struct request *rq, struct json_writer *w)
         write_auth(w, a->auth);
     else
         json_write_null(w);
+    str_member(w, "mount_type", mount_type(rq));
     if (a->top_level_too && a->data && a->data->kind == JSON_OBJ && !wrapped)
         json_each (m, a->data) {
             json_write_key(w, m->key);

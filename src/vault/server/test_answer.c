@@ -37,11 +37,11 @@ static void an_envelope_has_upstreams_order(void **state)
     body_is("{\"request_id\":\"11111111-2222-4333-8444-555555555555\",\"lease_id\":\"kv/1\","
             "\"renewable\":true,\"lease_duration\":60,"
             "\"data\":{\"z\":\"\\u003c\\u0026\\u003e\",\"a\":1},\"wrap_info\":null,"
-            "\"warnings\":[\"careful 1\"],\"auth\":null}\n");
+            "\"warnings\":[\"careful 1\"],\"auth\":null,\"mount_type\":\"\"}\n");
     begin();
     body_is("{\"request_id\":\"11111111-2222-4333-8444-555555555555\",\"lease_id\":\"\","
             "\"renewable\":false,\"lease_duration\":0,\"data\":null,\"wrap_info\":null,"
-            "\"warnings\":null,\"auth\":null}\n");
+            "\"warnings\":null,\"auth\":null,\"mount_type\":\"\"}\n");
 }
 
 static void a_login_shows_its_token(void **state)
@@ -70,7 +70,7 @@ static void a_login_shows_its_token(void **state)
             "\"policies\":[\"default\",\"dev\"],\"token_policies\":[\"default\"],"
             "\"identity_policies\":[\"dev\"],\"metadata\":null,\"lease_duration\":30,"
             "\"renewable\":true,\"entity_id\":\"e\",\"token_type\":\"service\",\"orphan\":false,"
-            "\"mfa_requirement\":null,\"num_uses\":2}}\n");
+            "\"mfa_requirement\":null,\"num_uses\":2},\"mount_type\":\"\"}\n");
 }
 
 /* What is wrapped must not stand beside its wrapping. */
@@ -94,7 +94,7 @@ static void a_wrapped_answer_shows_nothing_else(void **state)
     body_is("{\"request_id\":\"\",\"lease_id\":\"\",\"renewable\":false,\"lease_duration\":0,"
             "\"data\":null,\"wrap_info\":{\"token\":\"hvs.w\",\"accessor\":\"wa\",\"ttl\":60,"
             "\"creation_time\":\"2023-07-22T04:26:40Z\",\"creation_path\":\"secret/a\","
-            "\"wrapped_accessor\":\"ta\"},\"warnings\":null,\"auth\":null}\n");
+            "\"wrapped_accessor\":\"ta\"},\"warnings\":null,\"auth\":null,\"mount_type\":\"\"}\n");
 }
 
 static void the_body_follows_the_status(void **state)
@@ -125,7 +125,7 @@ static void the_body_follows_the_status(void **state)
     rq.resp.top_level_too = true;
     out_cstr(&rq, "k", "v");
     struct slice b = answer_body(&rq);
-    assert_non_null(memmem(b.p, b.n, ",\"auth\":null,\"k\":\"v\"}", 21));
+    assert_non_null(memmem(b.p, b.n, ",\"mount_type\":\"\",\"k\":\"v\"}", 25));
 }
 
 static void a_404_may_have_a_body_of_its_own(void **state)

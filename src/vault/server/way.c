@@ -26,7 +26,7 @@
 
 static const char denied[] = "1 error occurred:\n\t* permission denied\n\n";
 
-static uint8_t capability_of(enum vault_op op)
+static uint16_t capability_of(enum vault_op op)
 {
     switch (op) {
     case OP_READ:
@@ -119,8 +119,9 @@ static int authenticate(struct request *rq)
     if (!rq->token_id.n)
         return refuse(rq);
     int r = token_lookup(rq, rq->token_id, &rq->token);
-    if (r == -ENOENT)
-        return refuse(rq);
+    if (r == -ENOENT) /* Vault's agent logs in again when it reads these words. */
+        return req_fail(rq, 403,
+                        "2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n");
     if (r < 0)
         return r;
     if (!token_bound_ok(rq->token, rq->peer)) {

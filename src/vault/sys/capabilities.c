@@ -32,7 +32,7 @@ static struct slice clean(struct slice path)
 static int list_for(struct request *rq, const struct acl *acl, struct slice path, struct json **ret)
 {
     struct slice root = slice_str("root");
-    uint8_t bits = 0;
+    uint16_t bits = 0;
     int r = acl_is_root(acl) ? 0 : request_capabilities(rq, acl, clean(path), &bits);
 
     *ret = acl_is_root(acl) ? json_strs(rq->arena, &root, 1) : capability_list(rq->arena, bits);
@@ -126,10 +126,10 @@ static const char *const reasons[] = {
     [ACL_WRAP_TTL] = "wrapping required",
 };
 
-static enum vault_op op_of(uint8_t capability)
+static enum vault_op op_of(uint16_t capability)
 {
     static const struct {
-        uint8_t bit;
+        uint16_t bit;
         enum vault_op op;
     } ops[] = {{CAP_READ, OP_READ},     {CAP_LIST, OP_LIST},     {CAP_CREATE, OP_CREATE},
                {CAP_UPDATE, OP_UPDATE}, {CAP_DELETE, OP_DELETE}, {CAP_PATCH, OP_PATCH}};

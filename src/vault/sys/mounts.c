@@ -22,7 +22,7 @@ struct json *mount_describe(struct request *rq, const struct mount *m)
     json_set_cstr(o, "config", tune_describe(rq, m));
     json_set_cstr(o, "deprecation_status", json_cstr(a, "supported"));
     json_set_cstr(o, "description", json_str(a, m->description));
-    json_set_cstr(o, "external_entropy_access", json_bool(a, false));
+    json_set_cstr(o, "external_entropy_access", json_bool(a, m->external_entropy));
     json_set_cstr(o, "local", json_bool(a, m->local));
     json_set_cstr(o, "options",
                   m->options && m->options->n ? json_clone(a, m->options) : json_null(a));
@@ -156,7 +156,7 @@ static bool is_reserved(struct slice path, bool auth)
 static int check_free(struct request *rq, const struct json *table, struct slice path, bool auth)
 {
     if (is_reserved(path, auth))
-        return req_fail(rq, 403, "cannot mount \"%.*s\"", (int)path.n, (const char *)path.p);
+        return req_fail(rq, 400, "cannot mount \"%.*s\"", (int)path.n, (const char *)path.p);
     json_each (m, table) {
         if (slice_eq(m->key, path))
             return req_fail(rq, 400, "path is already in use at %.*s", (int)path.n,
@@ -251,6 +251,8 @@ static int mount_new(struct request *rq, struct slice name, bool auth)
     json_set_cstr(m, "options", options_of(rq, type));
     json_set_cstr(m, "local", json_bool(rq->arena, req_bool(rq, "local")));
     json_set_cstr(m, "seal_wrap", json_bool(rq->arena, req_bool(rq, "seal_wrap")));
+    json_set_cstr(m, "external_entropy_access",
+                  json_bool(rq->arena, req_bool(rq, "external_entropy_access")));
     json_set(table, path, m);
     r = mounts_save(rq, table);
     return r == 0 ? mount_set_up(rq, path) : r;
@@ -407,6 +409,16 @@ static bool may_see(struct request *rq, const struct mount *m)
     return rq->is_root || (rq->acl && acl_any_below(rq->acl, m->path));
 }
 
+/* With the TTLs that are in effect. */
+static struct json *ui_describe(struct request *rq, const struct mount *m)
+{
+    struct json *o = mount_describe(rq, m), *config = json_get(o, "config");
+
+    json_set_cstr(config, "default_lease_ttl", json_i64(rq->arena, mount_default_ttl(rq, m)));
+    json_set_cstr(config, "max_lease_ttl", json_i64(rq->arena, mount_max_ttl(rq, m)));
+    return o;
+}
+
 static int ui_mount(struct request *rq)
 {
     struct slice path = any_path(rq, "path");
@@ -421,7 +433,7 @@ static int ui_mount(struct request *rq)
                         "preflight capability check returned 403, please ensure client's policies "
                         "grant access to path \"%.*s\"",
                         (int)path.n, (const char *)path.p);
-    rq->resp.data = mount_describe(rq, m);
+    rq->resp.data = ui_describe(rq, m);
     out_str(rq, "path", m->path);
     return 0;
 }
@@ -453,7 +465,8 @@ static int ui_mounts(struct request *rq)
     for (size_t i = 0; i < mounts_count(mounts); i++) {
         const struct mount *m = mounts_nth(mounts, i);
         if (mount_listed(rq, m))
-            json_set(m->auth ? auth : secret, shown_path(m), ui_row(rq, m));
+            json_set(m->auth ? auth : secret, shown_path(m),
+                     may_see(rq, m) ? ui_describe(rq, m) : ui_row(rq, m));
     }
     json_set_cstr(out(rq), "secret", secret);
     json_set_cstr(out(rq), "auth", auth);

@@ -145,7 +145,10 @@ static int put_in_force(struct quotas *q, const struct json *all)
         return -ENOMEM;
     json_each (o, rules)
         q->rules[q->nrules++] = rule_of(&q->arena, o);
-    q->exempt = json_clone(&q->arena, json_get(config, "rate_limit_exempt_paths"));
+    struct json *exempt = json_clone(&q->arena, json_get(config, "rate_limit_exempt_paths"));
+    json_each (path, json_get(config, "absolute_rate_limit_exempt_paths"))
+        json_add(exempt, json_clone(&q->arena, path));
+    q->exempt = exempt;
     q->audit = json_get_bool(config, "enable_rate_limit_audit_logging", false);
     q->headers = json_get_bool(config, "enable_rate_limit_response_headers", false);
     if (q->nrules && !q->limiter)

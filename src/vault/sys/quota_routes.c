@@ -9,6 +9,9 @@
 
 static const char *const flags[] = {"enable_rate_limit_audit_logging",
                                     "enable_rate_limit_response_headers"};
+/* They differ only in namespaces, of which there are none. */
+static const char *const exempt_lists[] = {"rate_limit_exempt_paths",
+                                           "absolute_rate_limit_exempt_paths"};
 
 static int read_config(struct request *rq)
 {
@@ -20,7 +23,8 @@ static int read_config(struct request *rq)
     const struct json *config = json_get(all, "config");
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         out_bool(rq, flags[i], json_get_bool(config, flags[i], false));
-    out_json(rq, "rate_limit_exempt_paths", json_get(config, "rate_limit_exempt_paths"));
+    for (size_t i = 0; i < ARRAY_LEN(exempt_lists); i++)
+        out_json(rq, exempt_lists[i], json_get(config, exempt_lists[i]));
     return 0;
 }
 
@@ -36,9 +40,10 @@ static int write_config(struct request *rq)
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (req_given(rq, flags[i]))
             json_set_cstr(config, flags[i], json_bool(rq->arena, req_bool(rq, flags[i])));
-    if (req_given(rq, "rate_limit_exempt_paths")) {
-        const struct slice *paths = req_list(rq, "rate_limit_exempt_paths", &n);
-        json_set_cstr(config, "rate_limit_exempt_paths", json_strs(rq->arena, paths, n));
+    for (size_t i = 0; i < ARRAY_LEN(exempt_lists); i++) {
+        const struct slice *paths = req_list(rq, exempt_lists[i], &n);
+        if (req_given(rq, exempt_lists[i]))
+            json_set_cstr(config, exempt_lists[i], json_strs(rq->arena, paths, n));
     }
     return quota_save(rq, all);
 }
@@ -73,6 +78,9 @@ static int read_rule(struct request *rq)
         return REQ_NOTHING;
     out_str(rq, "name", req_str(rq, "name"));
     out_cstr(rq, "type", "rate-limit");
+    out_cstr(rq, "group_by", "ip");
+    out_i64(rq, "secondary_rate", 0);
+    out_bool(rq, "inheritable", json_get_bool(rule, "inheritable", !json_get_str(rule, "path").n));
     out_str(rq, "role", json_get_str(rule, "role"));
     for (size_t i = 0; i < ARRAY_LEN(shown); i++)
         out_json(rq, shown[i], json_get(rule, shown[i]));
@@ -108,6 +116,8 @@ static int take_time(struct request *rq, struct json *rule, const char *name, in
 {
     int64_t s = req_given(rq, name) ? req_seconds(rq, name) : json_get_i64(rule, name, fallback);
 
+    if (!s)
+        s = fallback;
     if (s < fallback || s > QUOTA_TIME_MAX_S)
         return req_fail(rq, 400, "'%s' is invalid: expected %d s to a year", name, (int)fallback);
     json_set_cstr(rule, name, json_i64(rq->arena, s));
@@ -144,6 +154,18 @@ static int take_role(struct request *rq, struct json *rule)
     return quota_role_check(rq, json_get_str(rule, "path"), json_get_str(rule, "role"));
 }
 
+static int take_inheritable(struct request *rq, struct json *rule)
+{
+    bool global = !json_get_str(rule, "path").n;
+
+    json_remove(rule, SLICE_LIT("inheritable"));
+    if (req_bool(rq, "inheritable") && !global)
+        return req_fail(rq, 400, "only a quota without a path can be inheritable");
+    if (req_given(rq, "inheritable"))
+        json_set_cstr(rule, "inheritable", json_bool(rq->arena, req_bool(rq, "inheritable")));
+    return 0;
+}
+
 /* Two rules for one path: which of them counts would be chance. */
 static int check_alone(struct request *rq, const struct json *rules, const struct json *rule)
 {
@@ -177,6 +199,8 @@ static int write_rule(struct request *rq)
     if (r == 0)
         r = take_role(rq, rule);
     if (r == 0)
+        r = take_inheritable(rq, rule);
+    if (r == 0)
         r = check_alone(rq, rules, rule);
     if (r < 0)
         return r;
@@ -187,6 +211,7 @@ static int write_rule(struct request *rq)
 
 static const struct field config_fields[] = {
     {"rate_limit_exempt_paths", F_LIST, NULL, "Paths no rule holds for"},
+    {"absolute_rate_limit_exempt_paths", F_LIST, NULL, "More such paths"},
     {"enable_rate_limit_audit_logging", F_BOOL, NULL, "Refused requests are audited"},
     {"enable_rate_limit_response_headers", F_BOOL, NULL, "Every answer tells what is left"},
     {NULL, F_END}};
@@ -194,6 +219,7 @@ static const struct field rule_fields[] = {
     {"type", F_STR, NULL, "rate-limit"},
     {"path", F_STR, NULL, "A mount, a path, a beginning of paths with '*'; empty: everything"},
     {"role", F_NAME, NULL, "Only logins of this role, where path is an auth method with roles"},
+    {"inheritable", F_BOOL, NULL, "Kept and shown; there are no namespaces"},
     {"rate", F_STR, NULL, "Requests in an interval"},
     {"interval", F_SECONDS, NULL, "Over which they are counted"},
     {"block_interval", F_SECONDS, NULL, "How long a client that sent more is refused"},

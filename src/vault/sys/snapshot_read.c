@@ -135,9 +135,14 @@ static int check_meta(struct slice meta, struct err *e)
     arena_init(&a, 1024 * 1024);
     int r = json_parse_object(&a, meta, &o, NULL);
     int64_t format = r == 0 ? json_get_i64(o, "format", 0) : 0;
+    bool of_raft = r == 0 && json_get(o, "Index") && json_get(o, "Term");
     arena_deinit(&a);
     if (format == SNAPSHOT_FORMAT)
         return 0;
+    if (of_raft)
+        return err_set(e, ERR_MALFORMED,
+                       "this is a snapshot of HashiCorp Vault, whose storage has another format: "
+                       "copy the secrets through the API");
     return err_set(e, ERR_MALFORMED,
                    "no snapshot of this server: expected meta.json with \"format\": %d",
                    SNAPSHOT_FORMAT);

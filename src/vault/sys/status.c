@@ -32,6 +32,11 @@ static void health_body(struct request *rq, bool initialized, bool sealed)
     out_cstr(rq, "replication_dr_mode", mode);
     out_i64(rq, "server_time_utc", (int64_t)(rq->now_ns / NS_PER_S));
     out_cstr(rq, "version", rq->vault->conf.reported_version);
+    out_bool(rq, "enterprise", false);
+    /* These three measure the distance to other nodes, of which there are none. */
+    out_i64(rq, "echo_duration_ms", 0);
+    out_i64(rq, "clock_skew_ms", 0);
+    out_i64(rq, "replication_primary_canary_age_ms", 0);
 }
 
 /* cluster_name and cluster_id, as seal-status has them. */
@@ -119,6 +124,7 @@ static int replication(struct request *rq)
 {
     static const char *const kinds[] = {"dr", "performance"};
 
+    out_cstr(rq, "mode", "disabled");
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         struct json *o = json_obj(rq->arena);
         json_set_cstr(o, "mode", json_cstr(rq->arena, "disabled"));

@@ -160,15 +160,15 @@ static void a_damaged_snapshot_is_refused(void **state)
     }
 }
 
-static void other_archives_are_told_from_snapshots(void **state)
+static void assert_refused_as(const char *meta, const char *error)
 {
     uint8_t tar[3 * TAR_BLOCK] = {0}, packed[4096];
     z_stream z = {0};
     struct snapshot s;
     struct err e = {0};
 
-    tar_head("meta.json", 2, 0, tar);
-    memcpy(tar + TAR_BLOCK, "{}", 2);
+    tar_head("meta.json", strlen(meta), 0, tar);
+    memcpy(tar + TAR_BLOCK, meta, strlen(meta) + 1);
     assert_int_equal(deflateInit2(&z, 1, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY), Z_OK);
     z.next_in = tar;
     z.avail_in = sizeof tar;
@@ -177,7 +177,13 @@ static void other_archives_are_told_from_snapshots(void **state)
     assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
     deflateEnd(&z);
     assert_int_equal(opened(slice_of(packed, z.total_out), &s, &e), ERR_MALFORMED);
-    assert_non_null(strstr(e.msg, "no snapshot of this server"));
+    assert_non_null(strstr(e.msg, error));
+}
+
+static void other_archives_are_told_from_snapshots(void **state)
+{
+    assert_refused_as("{}", "no snapshot of this server");
+    assert_refused_as("{\"Version\":1,\"Index\":40,\"Term\":3}", "a snapshot of HashiCorp Vault");
 }
 
 int main(void)

@@ -142,7 +142,7 @@ static void a_rule_that_makes_no_sense_is_refused(void **state)
         {"{\"rate\": -1}", "'rate' is invalid: above 0"},
         {"{\"rate\": 1e300}", "'rate' is invalid: above 0"},
         {"{\"rate\": \"many\"}", "'rate' is invalid: expected a number"},
-        {"{\"rate\": 1, \"interval\": 0}", "'interval' is invalid: expected 1 s to a year"},
+        {"{\"rate\": 1, \"interval\": -1}", "'interval' is invalid: expected 1 s to a year"},
         {"{\"rate\": 1, \"block_interval\": -1}",
          "'block_interval' is invalid: expected 0 s to a year"},
     };

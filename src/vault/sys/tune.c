@@ -52,7 +52,11 @@ static int take(struct request *rq, size_t i, struct json *sent, struct json *co
         return req_fail(rq, 400, "unable to parse %s: %s", keys[i].name, why);
     if (keys[i].type == F_SECONDS && v.num < 0)
         return req_fail(rq, 400, "%s must not be negative", keys[i].name);
-    json_set_cstr(config, keys[i].name, as_stored(rq, keys[i].type, &v));
+    struct json *before = keys[i].type == F_MAP ? json_get(config, keys[i].name) : NULL;
+    if (!before)
+        json_set_cstr(config, keys[i].name, as_stored(rq, keys[i].type, &v));
+    json_each (member, before ? v.json : NULL) /* The members that are not sent stay. */
+        json_set(before, member->key, json_clone(rq->arena, member));
     return 0;
 }
 
@@ -100,7 +104,9 @@ int tune_parse(struct request *rq, const struct json *given, const struct json *
 
     for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
         struct json *sent = json_get(given, keys[i].name);
-        int r = sent ? take(rq, i, sent, config) : 0;
+        int r = sent && (sent->kind != JSON_NULL || keys[i].type != F_SECONDS)
+                    ? take(rq, i, sent, config)
+                    : 0;
         if (r < 0)
             return r;
     }
@@ -163,10 +169,16 @@ int tune_write(struct request *rq, const struct mount *m)
     return r == 0 && upgrade ? mount_set_up(rq, m->path) : r;
 }
 
+/* Vault leaves out what is empty or false. */
+static bool is_set(const struct json *v)
+{
+    return v->kind == JSON_BOOL ? v->truth : v->n || v->text.n;
+}
+
 static void copy_rest(struct request *rq, const struct mount *m, struct json *to)
 {
     json_each (c, m->config)
-        if (!json_get_slice(to, c->key))
+        if (is_set(c) && !json_get_slice(to, c->key))
             json_set(to, c->key, json_clone(rq->arena, c));
     if (m->auth && !json_get(to, "token_type"))
         json_set_cstr(to, "token_type", json_cstr(rq->arena, "default-service"));
@@ -184,6 +196,20 @@ struct json *tune_describe(struct request *rq, const struct mount *m)
     return o;
 }
 
+static void show_lockout(struct request *rq, const struct mount *m, struct json *o)
+{
+    const struct json *config = json_get(m->config, "user_lockout_config");
+    struct lockout_rules rules = {0};
+    const char *bad;
+
+    if (!config || !config->n || lockout_rules_parse(rq->arena, config, &rules, &bad) < 0)
+        return;
+    json_set_cstr(o, "user_lockout_counter_reset_duration", json_i64(rq->arena, rules.reset_s));
+    json_set_cstr(o, "user_lockout_disable", json_bool(rq->arena, rules.disabled));
+    json_set_cstr(o, "user_lockout_duration", json_i64(rq->arena, rules.duration_s));
+    json_set_cstr(o, "user_lockout_threshold", json_i64(rq->arena, rules.threshold));
+}
+
 struct json *tune_resolved(struct request *rq, const struct mount *m)
 {
     struct json *o = json_obj(rq->arena);
@@ -194,6 +220,7 @@ struct json *tune_resolved(struct request *rq, const struct mount *m)
                   json_bool(rq->arena, json_get_bool(m->config, "force_no_cache", false)));
     json_set_cstr(o, "max_lease_ttl", json_i64(rq->arena, mount_max_ttl(rq, m)));
     copy_rest(rq, m, o);
+    show_lockout(rq, m, o);
     if (m->options && m->options->n)
         json_set_cstr(o, "options", json_clone(rq->arena, m->options));
     return o;

@@ -257,6 +257,14 @@ static int save_renewed(struct request *rq, const struct token *t, const struct 
     return r < 0 ? r : lease_save(rq, &moved, l);
 }
 
+/* What the token got at its last renewal, or else when it was made. A renewal without an increment
+ * repeats that, unless the auth method has a TTL of its own. */
+static int64_t last_ttl(const struct token *t)
+{
+    return t->last_renewal_ns ? (int64_t)((t->expires_ns - t->last_renewal_ns) / NS_PER_S)
+                              : t->ttl_s;
+}
+
 int lease_renew_token(struct request *rq, const struct token *t, int64_t increment_s)
 {
     struct auth *auth;
@@ -278,7 +286,7 @@ int lease_renew_token(struct request *rq, const struct token *t, int64_t increme
         r = refuse_renewal(rq, l);
     if (r < 0)
         return r;
-    auth->ttl_s = t->ttl_s;
+    auth->ttl_s = last_ttl(t);
     auth->internal = t->auth_internal;
     r = ask_method(rq, t, l, auth);
     if (r < 0)

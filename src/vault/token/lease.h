@@ -41,8 +41,9 @@ int64_t lease_ttl(struct request *rq, int64_t ttl_s, int64_t max_ttl_s);
 int lease_register_token(struct request *rq, const struct token *t);
 /* In the arena; -ENOENT. */
 int lease_get(struct request *rq, struct slice id, struct lease **ret);
-/* increment_s 0: the original ttl. Fills the response: the lease fields; lease_renew_token fills
- * auth but for the client token. Refusals, 400 and the method's own, through req_fail. */
+/* increment_s 0: a secret's first ttl, a token's last one. Fills the response: the lease fields;
+ * lease_renew_token fills auth but for the client token. Refusals, 400 and the method's own,
+ * through req_fail. */
 int lease_renew(struct request *rq, struct slice id, int64_t increment_s);
 int lease_renew_token(struct request *rq, const struct token *t, int64_t increment_s);
 /* Revokes now, the engine's part included; force: the record goes even if the engine fails. Unknown

@@ -230,7 +230,9 @@ static int policies_by_parent(struct request *rq, const struct draft *d, struct 
     struct names parent = {d->parent->policies, d->parent->npolicies}, clean;
     bool wants_default = !req_bool(rq, "no_default_policy");
 
-    if (!io->n)
+    /* A list of empty names, as from an unset variable, must not get all of the parent's. */
+    const struct json *sent = json_get(rq->data, "policies");
+    if (!io->n && !(sent && sent->kind == JSON_ARR && sent->n))
         return names_clean(rq->arena, parent, false, io);
     if (d->sudo)
         return names_clean(rq->arena, *io, wants_default, io);

@@ -223,21 +223,30 @@ static int revoke_self(struct request *rq)
     return rq->token ? revoke_one(rq, rq->token) : req_fail(rq, 400, "missing token ID");
 }
 
+/* Revoking what is gone already succeeds, so that a client can repeat its request. */
 static int revoke_token(struct request *rq)
 {
+    struct slice id = asked_token(rq);
     const struct token *t;
-    struct slice id;
-    int r = find_token(rq, "token to revoke not found", &id, &t);
 
-    return r < 0 ? r : revoke_one(rq, t);
+    if (!id.n)
+        return req_fail(rq, 400, "missing token ID");
+    int r = token_lookup(rq, id, &t);
+    return r == -ENOENT ? 0 : r < 0 ? r : revoke_one(rq, t);
 }
 
 static int revoke_accessor(struct request *rq)
 {
+    struct slice accessor = asked_accessor(rq);
     const struct token *t;
-    int r = by_accessor(rq, &t);
 
-    return r < 0 ? r : revoke_one(rq, t);
+    if (!accessor.n)
+        return req_fail(rq, 400, "missing accessor");
+    int r = token_lookup_accessor(rq, accessor, &t);
+    if (r != -ENOENT)
+        return r < 0 ? r : revoke_one(rq, t);
+    req_warn(rq, "No token found with this accessor");
+    return 0;
 }
 
 static int make_orphan(struct request *rq, struct slice parent, struct slice child)

@@ -1,6 +1,7 @@
 /* token_roles: auth/token/roles: what tokens made through a role may be. Stored as it is shown. */
 #include "net/ip.h"
 #include "vault/core/engine.h"
+#include "vault/core/names.h"
 #include "vault/token/token_store.h"
 
 static struct slice role_key(struct request *rq, struct slice name)
@@ -48,7 +49,7 @@ static int del(struct request *rq)
     return view_delete(&rq->root, role_key(rq, req_str(rq, "role_name")));
 }
 
-enum kind { LIST, LOWER_LIST, SECONDS, NUMBER, TRUTH, TEXT };
+enum kind { CIDRS, NAMES, SECONDS, NUMBER, TRUTH, TEXT };
 
 /* A row a member: what a new role has, and an older name that is taken and shown as well. */
 static const struct {
@@ -56,39 +57,40 @@ static const struct {
     enum kind kind;
     bool if_set; /* shown only when not empty */
 } members[] = {
-    {"allowed_policies", NULL, LOWER_LIST, false},
-    {"allowed_policies_glob", NULL, LOWER_LIST, false},
-    {"disallowed_policies", NULL, LOWER_LIST, false},
-    {"disallowed_policies_glob", NULL, LOWER_LIST, false},
-    {"allowed_entity_aliases", NULL, LOWER_LIST, false},
+    {"allowed_policies", NULL, NAMES, false},
+    {"allowed_policies_glob", NULL, NAMES, false},
+    {"disallowed_policies", NULL, NAMES, false},
+    {"disallowed_policies_glob", NULL, NAMES, false},
+    {"allowed_entity_aliases", NULL, NAMES, false},
     {"orphan", NULL, TRUTH, false},
     {"renewable", NULL, TRUTH, false},
     {"path_suffix", NULL, TEXT, false},
     {"token_period", "period", SECONDS, false},
     {"token_explicit_max_ttl", "explicit_max_ttl", SECONDS, false},
-    {"token_bound_cidrs", "bound_cidrs", LIST, true},
+    {"token_bound_cidrs", "bound_cidrs", CIDRS, true},
     {"token_type", NULL, TEXT, false},
     {"token_num_uses", NULL, NUMBER, true},
     {"token_no_default_policy", NULL, TRUTH, false},
 };
 
-static struct json *list_value(struct request *rq, const char *name, bool lower)
+static struct json *list_value(struct request *rq, const char *name, enum kind kind)
 {
     size_t n;
     struct slice *v = req_list(rq, name, &n);
-    struct json *list_ = json_arr(rq->arena);
 
+    if (kind == NAMES)
+        return json_strs(rq->arena, v, n ? names_sort(v, n) : 0);
     for (size_t i = 0; i < n; i++)
-        json_add(list_, json_str(rq->arena, lower ? arena_lower(rq->arena, v[i]) : v[i]));
-    return list_;
+        v[i] = names_short_cidr(v[i]);
+    return json_strs(rq->arena, v, n);
 }
 
 static struct json *value(struct request *rq, const char *name, enum kind kind)
 {
     switch (kind) {
-    case LIST:
-    case LOWER_LIST:
-        return list_value(rq, name, kind == LOWER_LIST);
+    case CIDRS:
+    case NAMES:
+        return list_value(rq, name, kind);
     case SECONDS:
         return json_i64(rq->arena, req_seconds(rq, name));
     case NUMBER:
