@@ -6,6 +6,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/server/server.h"
 #include "etcd/server/server_metrics.h"
+#include "etcd/store/mvcc_view.h"
 #include "wire/pb/pb.h"
 
 /* --- Status --- */
@@ -215,7 +216,7 @@ static int hash_run(void *arg)
 {
     struct hash_job *j = arg;
     uint64_t began_ns = server_now_ns(j->server);
-    int r = mvcc_hash_all(server_db(j->server), j->view, &j->hash);
+    int r = mvcc_view_hash(server_db(j->server), j->view, &j->hash);
 
     j->took_ns = server_now_ns(j->server) - began_ns;
     return r;

@@ -1,5 +1,6 @@
 #include "base/crc32c.h"
 #include "etcd/store/mvcc_internal.h"
+#include "etcd/store/mvcc_view.h"
 #include "etcd/store/spill.h"
 
 /* upstream's bytes of a stored record: as its bucket holds them, see etcd.md section c and
@@ -296,29 +297,58 @@ bool mvcc_hash_before(const struct mvcc *m, int64_t rev, struct mvcc_hash *ret)
 
 /* --- everything --- */
 
+struct hashing_all {
+    uint32_t crc;
+    struct slice skipped; /* the key of a row that does not count; empty: none */
+};
+
 static int hash_pair(void *ctx, struct slice key, struct slice payload)
 {
-    uint32_t *crc = ctx;
+    struct hashing_all *h = ctx;
 
-    *crc = crc32c(crc32c(*crc, key.p, key.n), payload.p, payload.n);
+    if (!h->skipped.n || !slice_eq(key, h->skipped))
+        h->crc = crc32c(crc32c(h->crc, key.p, key.n), payload.p, payload.n);
+    return 0;
+}
+
+static int hash_tables(const struct table_reader *r, struct slice skipped_meta, uint32_t *io_crc)
+{
+    static const enum db_table tables[] = {DB_META,  DB_INDEX,     DB_HISTORY,
+                                           DB_LEASE, DB_LEASE_KEY, DB_LONG};
+
+    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+        const char *name = db_table_name(tables[i]);
+        struct hashing_all h = {crc32c(*io_crc, name, strlen(name)),
+                                tables[i] == DB_META ? skipped_meta : SLICE_EMPTY};
+        int rc = table_each(r, tables[i], hash_pair, &h, NULL);
+        if (rc < 0)
+            return rc;
+        *io_crc = h.crc;
+    }
     return 0;
 }
 
 int mvcc_hash_all(struct db *db, MDB_txn *view, uint32_t *ret_hash)
 {
-    static const enum db_table tables[] = {DB_META,  DB_INDEX,     DB_HISTORY,
-                                           DB_LEASE, DB_LEASE_KEY, DB_LONG};
     struct err e;
     struct table_reader r = mvcc_view_reader(db, view, &e);
-    uint32_t crc = 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
-        const char *name = db_table_name(tables[i]);
-        crc = crc32c(crc, name, strlen(name));
-        int rc = table_each(&r, tables[i], hash_pair, &crc, NULL);
-        if (rc < 0)
-            return rc;
-    }
-    *ret_hash = crc;
-    return 0;
+    *ret_hash = 0;
+    return hash_tables(&r, SLICE_EMPTY, ret_hash);
+}
+
+int mvcc_view_hash(struct db *db, MDB_txn *view, uint32_t *ret_hash)
+{
+    struct err e = {0};
+    struct table_reader r = mvcc_view_reader(db, view, &e);
+    struct mvcc_view_state s;
+    uint8_t revisions[16];
+    int rc = mvcc_view_state(db, view, &s, &e);
+
+    if (rc < 0)
+        return rc;
+    put_be64(revisions, (uint64_t)s.rev);
+    put_be64(revisions + 8, (uint64_t)s.compact_rev);
+    *ret_hash = crc32c(0, revisions, sizeof revisions);
+    return hash_tables(&r, slice_str(MVCC_STATE_NAME), ret_hash);
 }

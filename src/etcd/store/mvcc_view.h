@@ -22,6 +22,9 @@ int mvcc_view_meta(struct db *db, MDB_txn *view, const char *name, struct arena 
 /* As mvcc_meta_each. */
 int mvcc_view_metas(struct db *db, MDB_txn *view, const char *prefix, mvcc_meta_fn *each, void *ctx,
                     struct err *e);
+/* As mvcc_hash_all, but without the applied index and term, which change at each election. That is
+ * what Maintenance.Hash leaves out upstream. */
+int mvcc_view_hash(struct db *db, MDB_txn *view, uint32_t *ret_hash);
 
 struct mvcc_version {
     int64_t main;
