@@ -14,26 +14,6 @@
 #define SECTOR     512u /* every page is a multiple */
 #define COPY_CHUNK (256u * 1024)
 
-/* *ret_pages: how many of the file's bytes are the store's. */
-static int recognise(int fd, const char *path, bool skip_sum, uint64_t *ret_pages, struct err *e)
-{
-    enum etcd_file kind;
-    uint64_t size;
-    int r = etcd_file_look(fd, &kind, &size);
-
-    if (r < 0)
-        return err_set(e, r, "read snapshot '%s'", path);
-    bool has_sum = etcd_file_is_snapshot(kind, size);
-    if (kind != ETCD_FILE_LMDB || (!has_sum && !skip_sum))
-        return err_set(e, ERR_FORMAT,
-                       "'%s' is no snapshot of ours: %" PRIu64
-                       " bytes, expected a store's pages and a %u-byte sum (--skip-hash-check "
-                       "takes a copied store without one)",
-                       path, size, SUM_BYTES);
-    *ret_pages = size - (has_sum ? SUM_BYTES : 0);
-    return 0;
-}
-
 /* out: -1 if only the sum is wanted. */
 static int copy_pages(int in, int out, uint64_t left, uint8_t ret_sum[EVP_MAX_MD_SIZE])
 {
@@ -57,18 +37,13 @@ static int copy_pages(int in, int out, uint64_t left, uint8_t ret_sum[EVP_MAX_MD
     return r;
 }
 
-static int copy_checked(const char *path, int out, bool skip_sum, struct err *e)
+/* Compares the first `pages` bytes with the sum behind them, and copies them unless out is -1. */
+static int copy_summed(int in, const char *path, int out, uint64_t pages, bool skip_sum,
+                       struct err *e)
 {
-    cleanup_close int in = open(path, O_RDONLY | O_CLOEXEC);
     uint8_t want[SUM_BYTES], got[EVP_MAX_MD_SIZE];
-    uint64_t pages = 0;
+    int r = copy_pages(in, out, pages, got);
 
-    if (in < 0)
-        return err_set(e, -errno, "open snapshot '%s'", path);
-    int r = recognise(in, path, skip_sum, &pages, e);
-    if (r < 0)
-        return r;
-    r = copy_pages(in, out, pages, got);
     if (r < 0)
         return err_set(e, r, "copy '%s'", path);
     if (skip_sum)
@@ -76,6 +51,31 @@ static int copy_checked(const char *path, int out, bool skip_sum, struct err *e)
     if (read(in, want, SUM_BYTES) != (ssize_t)SUM_BYTES)
         return err_set(e, -EIO, "read '%s'", path);
     return upstream_compare_sums(path, want, got, e);
+}
+
+static int copy_checked(const char *path, int out, bool skip_sum, struct err *e)
+{
+    cleanup_close int in = open(path, O_RDONLY | O_CLOEXEC);
+    enum etcd_file kind;
+    uint64_t size;
+
+    if (in < 0)
+        return err_set(e, -errno, "open snapshot '%s'", path);
+    int r = etcd_file_look(in, &kind, &size);
+    if (r < 0)
+        return err_set(e, r, "read snapshot '%s'", path);
+    bool has_sum = etcd_file_is_snapshot(ETCD_FILE_LMDB, size);
+    uint64_t pages = size - (has_sum ? SUM_BYTES : 0);
+    if (kind == ETCD_FILE_LMDB && (has_sum || skip_sum))
+        return copy_summed(in, path, out, pages, skip_sum, e);
+    /* A snapshot of either format whose first bytes are damaged still has the length of one. */
+    if (has_sum && !skip_sum && (r = copy_summed(in, path, -1, pages, false, e)) < 0)
+        return r;
+    return err_set(e, ERR_FORMAT,
+                   "'%s' is no snapshot of ours: %" PRIu64
+                   " bytes, expected a store's pages and a %u-byte sum (--skip-hash-check "
+                   "takes a copied store without one)",
+                   path, size, SUM_BYTES);
 }
 
 int snapshot_check(const char *snapshot, bool skip_sum, struct err *e)

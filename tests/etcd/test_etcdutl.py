@@ -377,3 +377,9 @@ def test_a_restore_makes_the_directories_above_its_own(new_server, snapshot, tmp
 def test_a_restore_refuses_what_is_no_peer_url(snapshot, tmp_path, urls):
     done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "data", f"--initial-advertise-peer-urls={urls}")
     assert done.returncode == 3 and "--initial-advertise-peer-urls" in done.stderr and not (tmp_path / "data").exists()
+
+
+def test_a_snapshot_whose_first_bytes_are_lost_is_called_damaged(snapshot, tmp_path):
+    snapshot.write_bytes(bytes(512) + snapshot.read_bytes()[512:])
+    done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "data")
+    assert done.returncode == 6 and done.stderr.startswith("Error: expected sha256") and not (tmp_path / "data").exists()
