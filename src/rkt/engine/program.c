@@ -111,13 +111,17 @@ static void pass_on(int sig)
     }
 }
 
-/* The process of the app's own program, once it runs beside this one. */
+/* The process of the app's own program while it runs beside this one: 0 before, and -1 after. */
 static volatile pid_t program;
+/* The signals that came before its number was known. */
+static volatile sig_atomic_t early[NSIG];
 
 /* Signals that do not stop the app are meant for its program, and not for a handler. */
 static void pass_to_program(int sig)
 {
-    if (program > 0 && current == program)
+    if (program == 0)
+        early[sig] = 1;
+    else if (program > 0)
         kill(program, sig);
 }
 
@@ -159,17 +163,24 @@ static int wait_for(pid_t pid)
 static int run_app(const struct plan_app *app, const struct confine *c)
 {
     pid_t self = c->parent ? getpid() : 0;
-    pid_t pid = fork();
 
+    for (int i = 1; i < NSIG; i++)
+        early[i] = 0; /* What came during the pre-start handler would only kill the program. */
+    pid_t pid = fork();
     if (pid == 0) {
         confine_end_with(self);
         stop_passing_on(app);
         find_and_execute(app, app->app->exec);
     }
     program = pid;
+    for (int i = 1; i < NSIG; i++)
+        if (early[i])
+            pass_to_program(i);
     if (up >= 0)
         close(take_fd(&up));
-    return pid < 0 ? EXIT_ENGINE : wait_for(pid);
+    int code = pid < 0 ? EXIT_ENGINE : wait_for(pid);
+    program = -1;
+    return code;
 }
 
 /* ---- handlers
