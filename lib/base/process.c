@@ -319,6 +319,23 @@ static void read_rest(struct capture *c)
         read_output(c);
 }
 
+/* A process that the child has left behind would die of SIGPIPE at its next output. So a `cat`,
+ * which is nobody's child, reads the pipe until all its writers have gone. */
+static void discard_later_output(int fd)
+{
+    struct pollfd p = {fd, POLLIN, 0};
+    const struct process_conf cat = {
+        .path = "/bin/sh",
+        .argv = (const char *const[]){"sh", "-c", "cat <&3 >/dev/null 2>&1 3<&- &", NULL},
+        .fd3 = &fd,
+        .own_group = true};
+    pid_t pid = 0;
+
+    if (fd >= 0 && poll(&p, 1, 0) >= 0 && !(p.revents & POLLHUP) &&
+        process_start(&cat, &pid, NULL) == 0)
+        process_wait(pid);
+}
+
 int process_run(const struct process_conf *c, const struct process_limits *limits, struct buf *out,
                 struct process_result *ret, struct err *e)
 {
@@ -338,6 +355,8 @@ int process_run(const struct process_conf *c, const struct process_limits *limit
 
     struct capture capture = {.fd = read_end, .out = out};
     r = await(pid, limits->timeout_ns, limits->wake_fd ? *limits->wake_fd : -1, &capture);
+    if (r == -EINTR && c->may_leave_writers)
+        discard_later_output(capture.fd);
     if (r == -EINTR)
         return err_set(e, r, "the command goes on alone");
     ret->timed_out = r == -ETIMEDOUT;
@@ -345,6 +364,8 @@ int process_run(const struct process_conf *c, const struct process_limits *limit
         stop(pid, c->own_group, limits->kill_signal ?: SIGKILL, limits->grace_ns, &capture);
     ret->status = process_wait(pid);
     read_rest(&capture);
+    if (c->may_leave_writers && !ret->timed_out)
+        discard_later_output(capture.fd);
     ret->truncated = capture.truncated;
     return ret->status < 0 ? err_set(e, ret->status, "wait for %s", c->argv[0]) : 0;
 }

@@ -35,6 +35,7 @@ struct process_conf {
     struct slice input;           /* What the child reads from its standard input. */
     bool inherit_stdin;           /* It reads our standard input instead. */
     enum process_output output;
+    bool may_leave_writers;  /* Captured output that comes after process_run is read and dropped. */
     const int *fd3;          /* One of our descriptors, which the child gets as number 3. */
     bool inherit_fds;        /* It also keeps our descriptors that are not close-on-exec. */
     bool own_group;          /* It leads a new process group, which is signalled as a whole. */

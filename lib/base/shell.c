@@ -10,6 +10,7 @@ int shell_run(const char *command, uint64_t timeout_ns, int wake_fd, struct buf 
     const struct process_conf conf = {.path = "/bin/sh",
                                       .argv = (const char *const[]){"sh", "-c", command, NULL},
                                       .output = PROCESS_CAPTURE_BOTH,
+                                      .may_leave_writers = true,
                                       .inherit_fds = true,
                                       .own_group = true};
     const struct process_limits limits = {.timeout_ns = timeout_ns, .wake_fd = &wake_fd};

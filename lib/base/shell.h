@@ -11,6 +11,7 @@
  * (as much as fits) and waits for its end. wake_fd (or -1): returns -EINTR as soon as it is
  * readable, and the command goes on alone. Signals that the caller blocks are open to the command.
  * timeout_ns (UINT64_MAX: none): then it and all it has started are killed.
+ * What it leaves running in the background can go on writing, and that output is dropped.
  *
  * 0; ERR_CONFIG when it ends otherwise: "exit status 3", "signal: killed", "took longer than 30s";
  * or a negated errno. */
