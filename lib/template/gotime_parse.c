@@ -11,8 +11,8 @@ struct scan {
     struct slice text;
     struct parts p;
     int year_day; /* from 1; 0: the text has none */
-    int noon;     /* 1: AM, 2: PM; 0: the text has neither */
-    bool has_offset, is_utc;
+    int noon;     /* 0: AM, 1: PM */
+    bool has_noon, has_offset, is_utc;
 };
 
 static bool scan_byte(struct scan *s, char c)
@@ -133,7 +133,7 @@ static bool scan_piece(struct scan *s, const struct piece_row *row)
         return scan_name(s, gotime_days, ARRAY_LEN(gotime_days), piece == DAY_SHORT,
                          &s->p.tm.tm_wday);
     if (piece == NOON_PM || piece == NOON_pm)
-        return scan_name(s, noons, ARRAY_LEN(noons), false, &s->noon) && ++s->noon;
+        return s->has_noon = scan_name(s, noons, ARRAY_LEN(noons), false, &s->noon);
     if (piece == ZONE)
         return scan_zone(s);
     return piece == OFFSET ? scan_offset(s, row) : scan_field(s, piece);
@@ -193,14 +193,14 @@ int gotime_parse(struct arena *a, struct slice layout, struct slice text, struct
 
     while (good && layout.n)
         good = scan_next(&s, &layout);
-    if (s.noon && t->tm_hour <= 12)
-        t->tm_hour = t->tm_hour % 12 + 12 * (s.noon - 1);
+    if (s.has_noon && t->tm_hour <= 12)
+        t->tm_hour = t->tm_hour % 12 + 12 * s.noon;
     if (s.year_day) {
         t->tm_mon = 0;
         t->tm_mday = s.year_day;
     }
     const struct tm given = *t;
-    timegm(t);
+    s.p.seconds = timegm(t); /* It carries a day that the month lacks into the next one. */
     good = good && !s.text.n && t->tm_year == given.tm_year &&
            (s.year_day || t->tm_mon == given.tm_mon);
     settle_scanned(&s);

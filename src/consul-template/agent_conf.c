@@ -16,6 +16,13 @@ struct reader {
 
 static int read_member(struct reader *r, const char *prefix, const struct json *v);
 
+/* Generated configurations often spell out a default as "" or 0. */
+static bool is_unset(const struct json *v)
+{
+    return (v->kind == JSON_STR && !v->text.n) ||
+           (v->kind == JSON_NUM && slice_eq_str(v->text, "0"));
+}
+
 static int read_block(struct reader *r, const char *prefix, const struct json *v)
 {
     int failure = conf_is_block(v) ? 0 : conf_wrong(v, "a block", r->e);
@@ -63,6 +70,8 @@ static int read_mount(struct reader *r, const struct json *v)
 {
     struct json mount = *v;
 
+    if (is_unset(v))
+        return 0;
     mount.text = slice_trim(v->text, "/");
     if (!slice_starts(mount.text, SLICE_LIT("auth/")))
         return conf_wrong(v, "a path below auth/", r->e);
@@ -83,7 +92,7 @@ static int read_sink(struct reader *r, const struct json *v)
     *r->sink = (struct sink){.next = r->c->sinks, .mode = 0640, .uid = -1, .gid = -1};
     r->c->sinks = r->sink;
     int failure = read_block(r, SINK, block);
-    if (failure == 0 && !r->sink->path)
+    if (failure == 0 && (!r->sink->path || !*r->sink->path))
         return err_say(r->e, ERR_CONFIG, "line %u: sink: config.path is missing", v->line);
     return failure;
 }
@@ -148,8 +157,9 @@ static int read_variables(struct reader *r, const struct json *v)
 
 static int read_skip_verify(struct reader *r, const struct json *v)
 {
+    if (v->kind == JSON_STR && !v->text.n)
+        return 0;
     int failure = conf_set(r->c, r->set, "vault-ssl-verify", v, r->e);
-
     if (opt_source_of(r->set, "vault-ssl-verify") == OPT_FROM_FILE)
         r->c->vault_verify = !r->c->vault_verify;
     return failure;
@@ -179,6 +189,7 @@ static int read_restart(struct reader *r, const struct json *v)
  */
 
 #define NO_PROXY       "this agent passes no requests on"
+#define NO_ENCRYPTION  "tokens are not encrypted here"
 #define ONE_CONNECTION "there is one connection to Vault"
 static const struct setting {
     const char *name;
@@ -237,7 +248,8 @@ static const struct setting {
     {SINK "config.owner", .read = read_sink_owner},
     {SINK "config.group", .read = read_sink_group},
     {SINK "wrap_ttl", .read = read_sink_wrap},
-    {SINK "dh_type", .refused = "tokens are not encrypted here"},
+    {SINK "dh_type", .refused = NO_ENCRYPTION},
+    {SINK "dh_path", .refused = NO_ENCRYPTION},
     {"template", .read = read_template},
     {"env_template", .read = read_variables},
     {"template_config.exit_on_retry_failure", "err-on-failed-lookup"},
@@ -259,7 +271,7 @@ static int apply(struct reader *r, const struct setting *s, const struct json *v
 {
     int failure = 0;
 
-    if (s->refused)
+    if (s->refused && !is_unset(v))
         return err_say(r->e, ERR_CONFIG, "line %u: %s is not supported: %s", v->line, s->name,
                        s->refused);
     if (s->idle)
@@ -275,7 +287,7 @@ static int apply(struct reader *r, const struct setting *s, const struct json *v
 
 static int read_member(struct reader *r, const char *prefix, const struct json *v)
 {
-    cleanup_free char *name = xasprintf("%s%.*s", prefix, (int)v->key.n, (const char *)v->key.p);
+    cleanup_free char *name = conf_name(prefix, v);
     cleanup_free char *inner = xasprintf("%s.", name);
     const bool plain =
         !strchr(name + strlen(prefix), '.'); /* or it would pass for one in a block */

@@ -30,8 +30,10 @@ static const struct {
 
 static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e)
 {
-    struct opt rows[ARRAY_LEN(flags) + 2] = {[ARRAY_LEN(flags)] =
-                                                 OPT_IGNORED("log-format", .hidden = true)};
+    struct opt rows[ARRAY_LEN(flags) + 4] = {
+        [ARRAY_LEN(flags)] = OPT_IGNORED("log-format", .hidden = true),
+        OPT_STR("ns", struct conf, vault_namespace, .hidden = true),
+        OPT_BOOL("non-interactive", struct conf, non_interactive, .hidden = true)};
     cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
     struct opt_set own; /* over the same fields, which set frees */
     int n;
@@ -54,6 +56,8 @@ static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv
     }
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         set->source[opt_find(set, flags[i].option) - set->rows] = own.source[i];
+    if (opt_given(&own, "ns"))
+        set->source[opt_find(set, "vault-namespace") - set->rows] = opt_source_of(&own, "ns");
     c->vault_verify ^= opt_given(&own, "tls-skip-verify");
     if (opt_given(&own, "log-format"))
         log_printf(LOG_WARN, "-log-format has no effect: the log is plain text");

@@ -10,7 +10,7 @@
 #include "base/process.h"
 #include "base/rng.h"
 
-#define CODE_UNKNOWN 127
+#define CODE_UNKNOWN 255 /* What upstream exits with when a signal has ended the child. */
 
 void child_init(struct child *c, const struct conf *conf)
 {

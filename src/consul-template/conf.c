@@ -67,6 +67,8 @@ int conf_signal(const char *name)
         return 0;
     if (strncasecmp(name, "SIG", 3) == 0)
         name += 3;
+    if (strcasecmp(name, "NULL") == 0)
+        return 0;
     for (int i = 1; i < SIGRTMIN; i++) {
         const char *known = sigabbrev_np(i);
         if (known && strcasecmp(known, name) == 0)
@@ -122,15 +124,15 @@ static int take_wait(struct conf *c, struct opt_set *set, const struct json *v, 
 static int take(struct conf *c, struct opt_set *set, const char *block, const struct json *v,
                 struct err *e)
 {
-    cleanup_free char *name =
-        xasprintf("%s%s%.*s", block, *block ? "-" : "", (int)v->key.n, (const char *)v->key.p);
+    cleanup_free char *prefix = xasprintf("%s%s", block, *block ? "-" : "");
+    cleanup_free char *name = conf_name(prefix, v);
     int r = 0;
 
-    if (!*block && slice_eq_str(v->key, "template"))
+    if (strcmp(name, "template") == 0)
         return conf_item_read(c, v, NULL, e);
-    if (!*block && slice_eq_str(v->key, "wait"))
+    if (strcmp(name, "wait") == 0)
         return take_wait(c, set, v, e);
-    if (!*block && is_foreign(v->key)) {
+    if (is_foreign(slice_str(name))) {
         log_printf(LOG_WARN, "the block %s has no effect here", name);
         return 0;
     }
@@ -262,6 +264,10 @@ int conf_finish(struct conf *c, struct opt_set *set, struct err *e)
     for (const struct opt *o = conf_rows; o->name; o++)
         if (o->type == OPT_TYPE_IGNORED && opt_given(set, o->name))
             log_printf(LOG_WARN, "%s has no effect here: %s", o->name, o->help);
+    if (!c->exec_enabled)
+        *c->exec = 0;
+    if (!opt_given(set, "syslog"))
+        c->log.syslog = opt_given(set, "syslog-facility") || opt_given(set, "syslog-name");
     /* Who writes the file renews the token in it. */
     if (*c->token_file && !c->agent && !opt_given(set, "vault-renew-token"))
         c->vault_renew = false;

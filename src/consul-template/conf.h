@@ -52,11 +52,11 @@ struct item {
     int64_t mode;        /* -1: that of the file that is there, or 0644 */
     int64_t uid, gid;    /* -1: whose it is */
     bool make_dirs, backup, error_on_missing_key;
-    bool is_variable;          /* dest names a variable of the child's environment, and no file */
-    int fatal;                 /* whether its failure ends the program; -1: as for all */
-    struct wait wait;          /* its own */
-    const struct json *denied; /* patterns of functions, or NULL */
-    const char *sandbox;       /* the folder that `file` may read in, or NULL */
+    bool is_variable;    /* dest names a variable of the child's environment, and no file */
+    int fatal;           /* whether its failure ends the program; -1: as for all */
+    struct wait wait;    /* its own */
+    char **denied;       /* patterns of functions, ending with NULL; or NULL */
+    const char *sandbox; /* the folder that `file` may read in, or NULL */
 };
 
 struct conf {
@@ -73,6 +73,7 @@ struct conf {
     char *left, *right, *wait, *log_level, *pid_file, *kill_signal, *reload_signal;
     char *exec, *exec_kill_signal, *exec_reload_signal;
     uint64_t exec_splay_ns, exec_kill_timeout_ns, exec_timeout_ns;
+    bool exec_enabled;
     bool exec_is_list; /* The command was given as a list of words. */
     struct environment env;
     char *vault_addr, *vault_namespace, *vault_token, *token_file, *vault_threshold;
@@ -86,8 +87,9 @@ struct conf {
     char **etcd_endpoints;
     char *etcd_user, *etcd_cacert, *etcd_cert, *etcd_key;
 
-    bool agent;       /* it is `vault agent`: logs in unasked, and takes SIGTERM for itself */
-    bool child_stays; /* whatever changes */
+    bool agent;           /* it is `vault agent`: logs in unasked, and takes SIGTERM for itself */
+    bool non_interactive; /* A flag of every vault command. The agent never prompts anyway. */
+    bool child_stays;     /* whatever changes */
     const struct sink *sinks;
     struct wait wait_all;
     struct arena arena;
@@ -114,7 +116,7 @@ int conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err
 void conf_free(struct conf *c, struct opt_set *set);
 /* The longest pause before Vault is asked again, after so many failures before this one. */
 uint64_t conf_pause_ns(const struct conf *c, unsigned failures);
-/* "SIGHUP" or "HUP": its number, 0 of "", or -EINVAL. */
+/* "SIGHUP" or "HUP": its number, 0 of "" and "SIGNULL", or -EINVAL. */
 int conf_signal(const char *name);
 
 #endif

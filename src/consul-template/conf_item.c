@@ -81,8 +81,8 @@ static const struct {
     {"exec.env.blacklist", CONF_WORDS, FIELD(env.deny)},
     {"error_fatal", CONF_CHOICE, FIELD(fatal)},
     {"wait", CONF_WAIT, FIELD(wait)},
-    {"function_denylist", CONF_TEXTS, FIELD(denied)},
-    {"function_blacklist", CONF_TEXTS, FIELD(denied)},
+    {"function_denylist", CONF_WORDS, FIELD(denied)},
+    {"function_blacklist", CONF_WORDS, FIELD(denied)},
     {"sandbox_path", CONF_TEXT, FIELD(sandbox)},
 };
 
@@ -92,7 +92,7 @@ static int read_fields(struct conf *c, struct item *it, const char *prefix, cons
 static int read_field(struct conf *c, struct item *it, const char *prefix, const struct json *v,
                       struct err *e)
 {
-    cleanup_free char *key = xasprintf("%s%.*s", prefix, (int)v->key.n, (const char *)v->key.p);
+    cleanup_free char *key = conf_name(prefix, v);
 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (strcmp(key, fields[i].key) == 0)

@@ -18,6 +18,8 @@ const struct opt conf_rows[] = {
             .help = "how long it must be quiet before files are made"),
     OPT_STR("exec", struct conf, exec, .def = "", .arg = "COMMAND",
             .help = "start this once all files are there, and end with it"),
+    OPT_BOOL("exec-enabled", struct conf, exec_enabled, .def = "true", .hidden = true,
+             .help = "start the command of -exec"),
     OPT_STR("exec-kill-signal", struct conf, exec_kill_signal, .def = "SIGINT",
             .help = "signal that stops the command"),
     OPT_DURATION("exec-kill-timeout", struct conf, exec_kill_timeout_ns, .def = "30s",

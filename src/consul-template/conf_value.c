@@ -1,12 +1,15 @@
 #include "consul-template/conf_value.h"
 
+#include <ctype.h>
+
 #include "base/duration.h"
 #include "base/gotext.h"
 #include "base/log.h"
 #include "base/utf8.h"
 #include "wire/config/hcl.h"
 
-#define DAY_DIGITS_MAX 6 /* More days do not fit into a duration. */
+#define MILLISECOND_DIGITS 6 /* A number of nanoseconds that is no longer is surely a mistake. */
+#define DAY_DIGITS_MAX     6 /* More days do not fit into a duration. */
 
 int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e)
 {
@@ -15,6 +18,15 @@ int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err 
     if (!kept)
         return err_set(e, ERR_LIMIT, "more than %zu MiB of settings", c->arena.max >> 20);
     return hcl_parse(&c->arena, utf8_unify_lines(kept, text.n), ret, e);
+}
+
+char *conf_name(const char *prefix, const struct json *v)
+{
+    char *name = xasprintf("%s%.*s", prefix, (int)v->key.n, (const char *)v->key.p);
+
+    for (char *at = name; *at; at++)
+        *at = (char)tolower((unsigned char)*at);
+    return name;
 }
 
 static bool is_list_of(const struct json *v, enum json_kind kind)
@@ -46,7 +58,8 @@ static char *text_of(const struct json *v)
     return xasprintf("%.*s", (int)v->text.n, (const char *)v->text.p);
 }
 
-/* The agent also takes whole seconds without a unit, and whole days as "2d". free(). */
+/* The agent also takes whole seconds without a unit, and whole days as "2d". To consul-template a
+ * number without quotes is nanoseconds. free(). */
 static char *duration_text_of(const struct conf *c, const struct json *v)
 {
     cleanup_free char *text = text_of(v);
@@ -56,7 +69,12 @@ static char *duration_text_of(const struct conf *c, const struct json *v)
         return xasprintf("0%ss", text);
     if (c->agent && digits && digits <= DAY_DIGITS_MAX && strcmp(text + digits, "d") == 0)
         return xasprintf("%ldh", 24 * strtol(text, NULL, 10));
-    return take_ptr(&text);
+    if (v->kind != JSON_NUM || text[digits])
+        return take_ptr(&text);
+    if (*text != '0' && digits <= MILLISECOND_DIGITS)
+        log_printf(LOG_WARN, "line %u: %s means nanoseconds; write \"%ss\" for seconds", v->line,
+                   text, text);
+    return xasprintf("%sns", text);
 }
 
 char *conf_wait_text(const struct json *v)
@@ -123,20 +141,26 @@ static bool store_mode(const struct json *v, const char *text, int64_t *ret)
     return *text && (!end || !*end) && *ret >= 0 && *ret <= 07777;
 }
 
+/* Upstream also takes one string with commas between the words. */
 static int store_words(struct conf *c, const struct json *v, char ***words, struct err *e)
 {
     size_t n = 0;
 
-    if (!is_list_of(v, JSON_STR))
+    if (v->kind != JSON_STR && !is_list_of(v, JSON_STR))
         return conf_wrong(v, "a list of texts", e);
     while (*words && (*words)[n])
         n++;
-    char **all = arena_alloc(&c->arena, (n + v->n + 1) * sizeof *all);
+    const size_t most = v->kind == JSON_STR ? v->text.n + 1 : v->n;
+    char **all = arena_alloc(&c->arena, (n + most + 1) * sizeof *all);
+    char *rest =
+        v->kind == JSON_STR && v->text.n ? arena_dup(&c->arena, v->text.p, v->text.n) : NULL;
     if (!all)
         return err_set(e, ERR_LIMIT, "too much");
     if (n)
         memcpy(all, *words, n * sizeof *all);
-    json_each (it, v)
+    while (rest)
+        all[n++] = strsep(&rest, ",");
+    json_each (it, v->kind == JSON_ARR ? v : NULL)
         all[n++] = arena_dup(&c->arena, it->text.p, it->text.n);
     all[n] = NULL;
     *words = n ? all : NULL;
@@ -182,9 +206,6 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
     case CONF_WAIT:
         return conf_wait(text, at, e) == 0 ? 0
                                            : conf_wrong(v, "a min and a larger max, as 5s:20s", e);
-    case CONF_TEXTS:
-        *(const struct json **)at = v;
-        return is_list_of(v, JSON_STR) ? 0 : conf_wrong(v, "a list of texts", e);
     }
     return 0;
 }

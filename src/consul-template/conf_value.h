@@ -10,6 +10,9 @@
 /* HCL or JSON; the text is copied. */
 int conf_parse(struct conf *c, struct slice text, struct json **ret, struct err *e);
 
+/* The prefix and the key of v in small letters, since upstream ignores their case. free(). */
+char *conf_name(const char *prefix, const struct json *v);
+
 /* A block is an object, or in JSON also a list of them. */
 bool conf_is_block(const struct json *v);
 #define conf_each_block(one, v)                                                                    \
@@ -27,7 +30,6 @@ enum conf_type {
     CONF_MODE,     /* int64_t */
     CONF_DURATION, /* uint64_t nanoseconds; to an agent a bare number is seconds */
     CONF_WAIT,     /* struct wait */
-    CONF_TEXTS,    /* const struct json *: a list */
     CONF_WORDS,    /* char **: a list that ends with NULL, to which v is added */
 };
 /* Stores v, if it is of that type. */

@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             abort();
     } else {
         for (size_t i = 0; i < c.nitems; i++)
-            if ((!c.items[i].source && !c.items[i].contents) || !c.items[i].dest ||
+            if ((!c.items[i].source && !c.items[i].contents.p) || !c.items[i].dest ||
                 !c.items[i].command)
                 abort();
     }

@@ -32,6 +32,7 @@ struct login {
 
     uint64_t files_ns;
     const struct sink *unwritten; /* the first that lacks the token */
+    struct err sink_failure;      /* why it does */
 };
 #define CREDENTIALS(l)                                                                             \
     {&(l)->given, &(l)->role_id,  &(l)->secret_id, &(l)->wrapped,                                  \
@@ -340,6 +341,7 @@ static void tend_files(struct login *l)
     }
     while (l->unwritten && credential_write(l->vault, &l->arena, l->unwritten, &e) == 0)
         l->unwritten = l->unwritten->next;
+    l->sink_failure = l->unwritten ? e : (struct err){0};
     if (l->unwritten)
         log_printf(LOG_ERROR, "(vault) %s", e.msg);
     l->files_ns = l->unwritten || *c->token_file || c->follow_jwt
@@ -403,4 +405,11 @@ bool login_is_settled(const struct login *l)
 int login_failure(const struct login *l, struct err *e)
 {
     return l->failure.code ? err_say(e, l->failure.code, "%s", l->failure.msg) : 0;
+}
+
+int login_sink_failure(const struct login *l, struct err *e)
+{
+    const int code = l->sink_failure.code;
+
+    return code && code != ERR_UNAVAILABLE ? err_say(e, code, "%s", l->sink_failure.msg) : 0;
 }

@@ -37,5 +37,7 @@ uint64_t login_count(const struct login *l);
 bool login_is_settled(const struct login *l);
 /* 0, or why the last login has failed. */
 int login_failure(const struct login *l, struct err *e);
+/* 0, or why a sink could not be written, unless that is only because Vault is away. */
+int login_sink_failure(const struct login *l, struct err *e);
 
 #endif

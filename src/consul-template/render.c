@@ -33,11 +33,9 @@ static int call_denied(struct template_call *c)
 
 static bool is_denied(const struct item *item, const char *name)
 {
-    json_each (it, item->denied) {
-        cleanup_free char *pattern = xasprintf("%.*s", (int)it->text.n, (const char *)it->text.p);
-        if (fnmatch(pattern, name, 0) == 0)
+    for (char **pattern = item->denied; pattern && *pattern; pattern++)
+        if (fnmatch(*pattern, name, 0) == 0)
             return true;
-    }
     return false;
 }
 

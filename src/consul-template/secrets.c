@@ -502,5 +502,7 @@ int secrets_failure(const struct secrets *s, secret_is_used *is_used, void *ctx,
             is_used(ctx, &one->version))
             return err_set(e, ERR_UNAVAILABLE, "vault: %s: asked %" PRIu64 " times in vain",
                            one->label, most);
+    if (c->once && login_sink_failure(s->login, e) < 0)
+        return ERR_CONFIG;
     return c->login_fatal ? login_failure(s->login, e) : 0;
 }

@@ -35,7 +35,7 @@ static void blocks_are_the_flags_of_their_names(void **state)
     assert_string_equal(c.wait, "1s:2s");
     assert_string_equal(c.exec, "exec 'a b' 'c'\\''s'");
     assert_int_equal(c.exec_kill_timeout_ns, 4 * NS_PER_S);
-    assert_string_equal(c.env_deny[1], "Y");
+    assert_string_equal(c.env.deny[1], "Y");
     conf_free(&c, &set);
 }
 
@@ -57,7 +57,7 @@ static void a_template_says_what_is_made_of_what(void **state)
     assert_string_equal(c.items[0].command, "one line");
     assert_int_equal(c.items[0].mode, 0640);
     assert_int_equal(c.items[0].timeout_ns, 5 * NS_PER_S);
-    assert_string_equal(c.items[1].contents, "x");
+    assert_true(slice_eq_str(c.items[1].contents, "x"));
     assert_int_equal(c.items[1].mode, 0600);
     assert_true(c.items[1].make_dirs);
     conf_free(&c, &set);
@@ -73,7 +73,7 @@ static void what_is_wrong_is_told_with_its_line(void **state)
         {"template {\n source = 1\n}", "line 2: source: expected a text"},
         {"template {\n backup = 1\n}", "line 2: backup: expected true or false"},
         {"template {\n perms = 99999\n}", "line 2: perms: expected a mode, as 0600"},
-        {"template {\n command_timeout = 1\n}", "line 2: command_timeout: expected a duration"},
+        {"template {\n command_timeout = \"1\"\n}", "line 2: command_timeout: expected a duration"},
         {"template {\n user = \"no such\"\n source = \"a\"\n destination = \"b\"\n}",
          "there is no user 'no such'"},
     };

@@ -14,6 +14,7 @@ PROGRAMS = {
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
     "PEER_TOFU": "OpenTofu" + FROM_CONDA,
     "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
+    "PEER_CONSUL_TEMPLATE": "HashiCorp's consul-template 0.41",
     "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
     "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",
 }

@@ -166,6 +166,25 @@ def test_what_a_command_leaves_running_can_write(tool):
     until(lambda: "\nserving\n" in tool.read("log"))
 
 
+def test_what_a_command_of_confd_leaves_running_can_write(confd):
+    c = confd("-backend", "env")
+    c.add("a", "a", reload_cmd=f"({WAIT}; echo serving; touch DIR/alive) &".replace("DIR", str(c.dir)))
+    c.once()
+    (c.dir / "go").touch()
+    until((c.dir / "alive").exists)
+
+
+@needs_root
+def test_confd_sets_the_mode_of_a_mounted_file(confd):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        pytest.skip("nothing can be mounted here")
+    c = confd("-backend", "env")
+    out = c.add("a", "new", mode="0600")
+    out.write_text("old")
+    subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', out, *c.command("-onetime")], check=True, capture_output=True)
+    assert (out.read_text(), stat.S_IMODE(out.stat().st_mode)) == ("new", 0o600)
+
+
 def test_the_environment_of_a_command(tool):
     said = tool.once("-vault-addr=http://127.0.0.1:1", *tool.config(
         'template { contents = "a\\u0000\\x41\\101" destination = "DIR/a" perms = 0 '
@@ -219,3 +238,20 @@ def test_settings_of_the_agent_in_upstreams_spellings(ct, vault):
                       "sink": {"type": "file", "config": {"path": "DIR/sink", "owner": NOBODY, "group": NOBODY, "mode": 644}}}}))).stderr
     assert "no setting 'vault.tls_disable'" in said and "644 without a leading 0 is decimal" in said
     assert (ct.path("sink").owner(), ct.path("sink").stat().st_gid) == ("nobody", NOBODY)
+
+
+def test_an_agent_that_runs_once_gives_up_on_a_sink(ct, vault):
+    ct.path("token").write_text(vault.client.token)
+    ct.command = [vault_binary(), "agent"]
+    config = ct.config("""vault { tls_skip_verify = "" }
+        auto_auth { method "token_file" { mount_path = "" wrap_ttl = 0 config { token_file_path = "DIR/token" } }
+                    sink "file" { dh_type = "" config { path = "DIR/missing/sink" } } }""")
+    assert "write the token to" in ct.run("-exit-after-auth", "-non-interactive", "-ns=", *config, status=1).stderr
+
+
+def test_settings_of_consul_template_in_upstreams_spellings(tool):
+    config = """Kill_Signal = "SIGNULL" exec { enabled = false command = "exit 3" kill_timeout = 30 }
+        TEMPLATE { contents = "{{ env `ONE` }}" Destination = "DIR/a" command_timeout = 60000000000 function_denylist = "%s" }"""
+    assert "30 means nanoseconds" in tool.once(*tool.config(config % "plugin")).stderr and tool.read("a") == "1"
+    assert "function is disabled" in tool.once(*tool.config(config % "plugin,env"), status=14).stderr
+    tool.once("-exec", "kill -9 $$", status=255)

@@ -122,6 +122,21 @@ def test_signed_tokens(agent, server, kind, field, stays):
     assert lives(server, agent.read("sink")) and agent.path("jwt").exists() == stays
 
 
+@pytest.mark.slow
+def test_a_new_signed_token_leads_to_a_new_login(agent, server):
+    key = SigningKey(agent.dir, "k")
+    write(server, "auth/jwt/config", jwt_validation_pubkeys=[key.pem])
+    write(server, "auth/jwt/role/any", role_type="jwt", user_claim="sub", bound_claims={"team": "web"}, token_policies="app")
+
+    def offer(subject):
+        agent.replace("jwt", key.token({"sub": subject, "team": "web", "iat": int(time.time()), "exp": int(time.time()) + 3600}))
+    offer("first")
+    agent.start(*conf(agent, 'enable_reauth_on_new_credentials = true method "jwt" { config { role = "any" path = "DIR/jwt" } }'))
+    first = until(lambda: agent.read("sink"))
+    offer("second")
+    until(lambda: agent.read("sink") != first)
+
+
 def test_certificates(agent, server):
     server.tls.issue(agent.path("cert"), agent.path("key"), "web", "extendedKeyUsage=clientAuth")
     write(server, "auth/cert/certs/web", certificate=server.tls.ca.read_text(), token_policies="app")

@@ -142,7 +142,7 @@ static int sign(struct template_call *c, const struct x509_cert *cert, EVP_PKEY 
     cleanup_pkey EVP_PKEY *ca_key = NULL;
     cleanup_x509 X509 *ca = NULL;
     struct pkey_public public;
-    struct slice der;
+    struct slice der = SLICE_EMPTY;
     int r = issuer ? read_pair(c, issuer->fields[CERT].s, issuer->fields[KEY].s, &ca, &ca_key) : 0;
 
     if (r < 0)

@@ -122,7 +122,7 @@ static int call_decrypt(struct template_call *c)
 #define CAPITALS          "BCDFGHJKLMNPQRSTVWXYZ"
 #define CONSONANTS        "bcdfghjklmnpqrstvwxyz"
 /* A long password has three syllables, and a digit and a sign after one of them. */
-#define LONG(a, b, c) a "no" b c, a b "no" c, a b c "no"
+#define LONG(a, b, c) (a "no" b c), (a b "no" c), (a b c "no")
 #define OPEN          "Cvcv"
 #define CLOSED        "Cvcc"
 

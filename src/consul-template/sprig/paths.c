@@ -22,9 +22,9 @@ static int call_ext(struct template_call *c)
 {
     const struct slice s = c->args[0].s;
 
-    for (size_t i = s.n; i-- > 0 && s.p[i] != '/';)
-        if (s.p[i] == '.')
-            return sprig_return_str(c, slice_skip(s, i));
+    for (size_t i = s.n; i > 0 && s.p[i - 1] != '/'; i--)
+        if (s.p[i - 1] == '.')
+            return sprig_return_str(c, slice_skip(s, i - 1));
     return sprig_return_str(c, SLICE_EMPTY);
 }
 

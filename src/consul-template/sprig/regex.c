@@ -53,7 +53,8 @@ static int find(struct template_call *c, uint64_t most, struct value_list **ret)
         value_list_new(c->arena, "string", found.n / sizeof *l->items + 1);
     if (!l)
         return -ENOBUFS;
-    if (--l->n)
+    l->n--;
+    if (found.n)
         memcpy(l->items, found.p, found.n);
     c->ret = value_of_list(l);
     return 0;

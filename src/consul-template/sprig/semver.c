@@ -5,7 +5,8 @@
 
 #define VERSION_TYPE "*semver.Version"
 
-enum { MAJOR, MINOR, PATCH, PRERELEASE, METADATA, ORIGINAL, FIELDS, NUMBERS = PRERELEASE };
+enum { MAJOR, MINOR, PATCH, PRERELEASE, METADATA, ORIGINAL, FIELDS };
+enum { NUMBERS = PATCH + 1 };
 
 struct version {
     uint64_t numbers[NUMBERS];

@@ -68,7 +68,7 @@ static const char *type_of(struct value v, char room[VALUE_TYPE_MAX])
 static const char *kind_of(struct value v)
 {
     static const char *const kinds[] = {
-#define X(kind, name, basic) [kind] = name,
+#define X(kind, name, basic) [kind] = (name),
         VALUE_KINDS(X)
 #undef X
     };
