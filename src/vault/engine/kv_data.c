@@ -252,7 +252,9 @@ static void destroy(struct request *rq, struct kv_version *v)
     v->destroyed = true;
 }
 
-static int each_version(struct request *rq, void (*change)(struct request *, struct kv_version *))
+/* operation is what last_updated_by shows afterwards. NULL leaves that as it is. */
+static int each_version(struct request *rq, const char *operation,
+                        void (*change)(struct request *, struct kv_version *))
 {
     struct kv_meta m;
     size_t n;
@@ -263,7 +265,8 @@ static int each_version(struct request *rq, void (*change)(struct request *, str
     int r = kv_meta_load(rq, path_of(rq), &m);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    m.updated_by = kv_author(rq, change == bring_back ? "undelete" : "update");
+    if (operation)
+        m.updated_by = kv_author(rq, operation);
     for (size_t i = 0; i < n; i++) {
         int64_t want;
         if (field_i64(numbers[i], &want) < 0 || want < 1)
@@ -282,17 +285,17 @@ static int each_version(struct request *rq, void (*change)(struct request *, str
 
 static int delete_versions(struct request *rq)
 {
-    return each_version(rq, soft_delete);
+    return each_version(rq, "update", soft_delete);
 }
 
 static int undelete_versions(struct request *rq)
 {
-    return each_version(rq, bring_back);
+    return each_version(rq, "undelete", bring_back);
 }
 
 static int destroy_versions(struct request *rq)
 {
-    return each_version(rq, destroy);
+    return each_version(rq, NULL, destroy);
 }
 
 static const struct field data_fields[] = {
