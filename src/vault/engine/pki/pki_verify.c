@@ -139,7 +139,7 @@ int pki_verify_imported(struct request *rq, struct slice issuer_id)
 
     if (r == 0)
         r = path_of(rq, i, &p);
-    if (r < 0)
+    if (r != 0)
         return r;
     int verdict = verdict_of(&p, i->cert, now_s(rq));
     if (verdict != X509_V_OK)

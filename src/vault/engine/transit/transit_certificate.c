@@ -12,24 +12,23 @@
 #define PEM_BYTES_MAX (64 * 1024) /* twenty large certificates; the chain is stored with the key   \
                                    */
 
-/* The key of the path, and its version that the request names. */
-static int signing_version(struct request *rq, const struct transit_key **ret_key,
-                           const struct transit_version **ret)
+static int signing_key(struct request *rq, const struct transit_key **ret)
 {
-    int r = transit_get_or_fail(rq, "key not found", ret_key);
+    int r = transit_get_or_fail(rq, "key not found", ret);
 
     if (r < 0)
         return r;
-    const struct transit_key *k = *ret_key;
-    if (!k->type->signs)
-        return req_fail(rq, 400, "key type '%s' does not support signing", k->type->name);
-    if (k->derived)
+    if (!(*ret)->type->signs)
+        return req_fail(rq, 400, "key type '%s' does not support signing", (*ret)->type->name);
+    if ((*ret)->derived)
         return req_fail(rq, 400, "operation not supported on keys with derivation enabled");
-    r = batch_place(rq, k, 1);
-    if (r < 0)
-        return r;
-    *ret = transit_key_version(k, req_int(rq, "version") ? req_int(rq, "version") : k->latest);
-    return *ret ? 0 : req_fail(rq, 400, "no such key version");
+    return batch_place(rq, *ret, 1);
+}
+
+/* The version that the request names, or NULL. */
+static const struct transit_version *version_asked(struct request *rq, const struct transit_key *k)
+{
+    return transit_key_version(k, req_int(rq, "version") ? req_int(rq, "version") : k->latest);
 }
 
 static void out_key(struct request *rq, const struct transit_key *k)
@@ -42,14 +41,16 @@ int transit_csr_write(struct request *rq)
 {
     struct slice text = req_str(rq, "csr"), der;
     struct x509_request template = {0};
-    const struct transit_version *v;
     const struct transit_key *k;
     struct pkey_public pub;
     struct err e = {0};
-    int r = signing_version(rq, &k, &v);
+    int r = signing_key(rq, &k);
 
     if (r != 0)
         return r;
+    const struct transit_version *v = version_asked(rq, k);
+    if (!v)
+        return req_fail(rq, 400, "no such key version");
     if (v->public_only)
         return req_fail(rq, 400, "private key not imported for key version selected");
     if (text.n > PEM_BYTES_MAX)
@@ -106,13 +107,15 @@ int transit_certificate_write(struct request *rq)
 {
     struct slice text = req_str(rq, "certificate_chain");
     cleanup_x509_chain STACK_OF(X509) *chain = NULL;
-    const struct transit_version *v;
     const struct transit_key *k;
     struct json *tree;
-    int r = signing_version(rq, &k, &v);
+    int r = signing_key(rq, &k);
 
     if (r != 0)
         return r;
+    const struct transit_version *v = version_asked(rq, k);
+    if (!v)
+        return req_fail(rq, 400, "no such key version");
     if (text.n > PEM_BYTES_MAX)
         return req_fail(rq, 400, "certificate_chain has more than %d bytes", PEM_BYTES_MAX);
     chain = x509_read_chain_pem(text);
