@@ -141,6 +141,7 @@ UNSUPPORTED = [
     ("identity/mfa/method/totp", "enable_self_enrollment", True, False),
     ("sys/auth/jwt/tune", "identity_token_key", "x", ""),
     ("sys/mounts/transit/tune", "delegated_auth_accessors", ["x"], []),
+    ("pki/issue/r", "cert_metadata", b64("m"), ""),
     ("transit/sign/k", "signature_context", b64("c"), ""),
     ("transit/encrypt/k", "iv", b64("i"), ""),
     ("transit/verify/k", "cmac", "vault:v1:x", ""),

@@ -20,6 +20,7 @@ def test_pkcs1_padding_in_each_direction(vault, root, tmp_path):
 
     old = {"padding_scheme": "pkcs1v15"}
     assert opened(root.write("transit/encrypt/k", old, plaintext=b64("a")).data) == b"a"
+    assert opened(root.write("transit/encrypt/k", batch_input=[{**old, "plaintext": b64("b")}]).data["batch_results"][0]) == b"b"
     key = root.write("transit/datakey/plaintext/k", old).data
     assert b64(opened(key)) == key["plaintext"]
 

@@ -32,19 +32,11 @@ static const struct parameter identity[] = {
 };
 
 static const struct parameter pki[] = {
-    {"skid", "the key identifier is derived from the key"},
-    {"serial_number_source", "limit them with allowed_serial_numbers", {"json-csr"}},
-    {"max_crl_entries", "a CRL lists all revoked certificates", {"100000", "-1"}},
-    {"delta_crl_distribution_points", "there are no delta CRLs"},
+    {"cert_metadata", "no metadata is kept with a certificate"},
     {NULL},
 };
 
-#define OAEP_ONLY "RSA keys use OAEP", {"oaep"}, .within = "batch_input"
-
 static const struct parameter transit[] = {
-    {"padding_scheme", OAEP_ONLY},
-    {"encrypt_padding_scheme", OAEP_ONLY},
-    {"decrypt_padding_scheme", OAEP_ONLY},
     {"signature_context", "Ed25519 signs without a context", .within = "batch_input"},
     {"iv", "there are no AES-CBC keys", .within = "batch_input"},
     {"cmac", "there are no CMAC keys", .within = "batch_input"},

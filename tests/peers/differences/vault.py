@@ -4,13 +4,6 @@ from differences.row import Difference as D
 DIFFERENCES = {
     "vault server": [
         # Ours behaves differently.
-        D("The chain of a signed intermediate lacks the intermediate itself.",
-          ["pki/sign intermediate"], ['data.ca_chain: ["<CERTIFICATE *CN*root>"] instead of ["<CERTIFICATE *CN*sub>", "<CERTIFICATE *>"]']),
-        D("An issuer's certificate has no final newline, so two of them cannot be joined into one file.",
-          ["pki/read issuer", "pki/issuer as pem"],
-          ['data.certificate: "*>" instead of "*>\\n"', 'data.ca_chain.0: "*>" instead of "*>\\n"', 'body: "*>" instead of "*>\\n"']),
-        D("An issuer's usages are not sorted by name.",
-          ["pki/read issuer"], ['data.usage: "read-only,issuing-certificates,crl-signing,ocsp-signing" instead of *']),
         D("Malformed JSON is the client's error. Vault reports it as the server's.",
           ["errors/bad json"], ["HTTP status: 400 instead of 500"]),
         D("A PATCH without a content type is refused like one with the wrong type.",
@@ -36,24 +29,12 @@ DIFFERENCES = {
           ["wrapping/unwrap"], ["x: extra"]),
         D("An AES key shows its mode.", ["transit/create key", "transit/rotate", "transit/configure", "transit/read key"],
           ["data.cipher_mode: extra"]),
-        D("A failed item of a batch has no empty plaintext.", ["transit/decrypt batch"], ["data.batch_results.1.plaintext: missing"]),
-        D("A certificate that is not revoked names its issuer too.", ["pki/read certificate"], ["data.issuer_id: extra"]),
-        D("The defaults for signatures are shown differently: a role shows the size in effect, and an issuer no algorithm.",
-          ["pki/write role", "leases/write role", "pki/read issuer"],
-          ["data.signature_bits: 256 instead of 0", 'data.revocation_signature_algorithm: "" instead of "ECDSAWithSHA256"']),
 
         # Vault has features that ours lacks.
         D("An author in kv's metadata has no client_id unless it has an entity. Vault makes one up for its count of clients.",
           ["kv2/read metadata"], ["data.*_by.client_id: missing"]),
         D("There is no built-in policy default-ceiling.", ["policies/list"],
           ['data.keys: ["default", "reader", "root"] instead of ["default", "default-ceiling", "reader", "root"]']),
-        D("Transit has no certificates for keys, and no hybrid keys.", ["transit/create signing key"],
-          ["data.keys.1.certificate_chain: missing", "data.keys.1.hybrid_public_key: missing"]),
-        D("pki has no delta CRLs and no choice of the serial number's source.", ["pki/read issuer", "pki/write role", "leases/write role"],
-          ["data.delta_crl_distribution_points: missing", "data.serial_number_source: missing"]),
-        D("Responses with a certificate do not give the id of the key that signed it.",
-          ["pki/issue", "pki/issue for too long", "pki/read certificate", "leases/issue", "leases/issue another",
-           "leases/read revoked certificate"], ["data.authority_key_id: missing"]),
 
         # Warnings and errors have other texts.
         D("pki does not warn of a mount without URLs, or of a role with leases.",
