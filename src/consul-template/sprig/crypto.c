@@ -146,8 +146,8 @@ static const char *const alphabets[] = {
     ['v'] = "aeiou",
     ['n'] = "0123456789",
     ['o'] = "@&%?,=[]_:-+*$#!'^~;()/.",
-    ['a'] = VOWELS CAPITALS CONSONANTS,
-    ['x'] = VOWELS CAPITALS CONSONANTS "0123456789!@#$%^&*()",
+    ['a'] = (VOWELS CAPITALS CONSONANTS),
+    ['x'] = (VOWELS CAPITALS CONSONANTS "0123456789!@#$%^&*()"),
 };
 
 static void put_u32(struct builder *b, uint64_t n)
