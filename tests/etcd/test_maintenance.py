@@ -309,3 +309,9 @@ def test_etcdctl_check_perf_flag_parses(ctl, load):
     assert p.poll() is None
     p.kill()
     p.communicate()
+
+
+@needs_ours
+def test_the_alarm_none_is_not_raised(api):
+    assert not api.Alarm(action="ACTIVATE", memberID=1, alarm="NONE").alarms
+    assert not api.Alarm().alarms

@@ -318,8 +318,9 @@ static int do_alarm(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protob
     Etcdserverpb__AlarmResponse *out = (Etcdserverpb__AlarmResponse *)*ret;
     switch (r->action) {
     case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE:
-        if (r->alarm != ETCDSERVERPB__ALARM_TYPE__NONE)
-            alarm_raise(x->alarms, r->memberid, r->alarm);
+        if (r->alarm == ETCDSERVERPB__ALARM_TYPE__NONE)
+            return 0;
+        alarm_raise(x->alarms, r->memberid, r->alarm);
         e = add_alarm_member(x, out, &changed);
         break;
     case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE:
