@@ -133,6 +133,20 @@ def test_both_makes_found_a_cluster(release, theirs):
         check(c)
 
 
+def test_their_founder_starts_late(release):
+    """Until then it might be of 3.4, so our members log what they say of themselves in both forms."""
+    with Cluster(binaries=[None, None, upstream(release)], args=ARGS) as c:
+        for member in c[:2]:
+            member.spawn()
+        for member in c[:2]:
+            member.wait_ready()
+        fill(c[0].api)
+        c[2].start()
+        stands_at(c, release)
+        c[2].restart()
+        check(c)
+
+
 def test_random_requests_through_either_make_leave_the_same_data(release):
     with Cluster(binaries=[None, upstream(release)], args=[*ARGS, "--unsafe-no-fsync"]).start() as c:
         requests = Requests(1)

@@ -17,8 +17,7 @@ from originals import START_TIMEOUT_S, release
 pytestmark = pytest.mark.slow
 
 TIMEOUT_S = 60
-WAITS_S = 1  # For calls that may rightly wait for ever, such as the second Lock.
-MAY_WAIT = {"Lock", "Campaign", "Observe"}
+WAITS_S = 1  # For calls that are expected to wait for ever.
 EVERYTHING = dict(key=b"\0", range_end=b"\0")
 PEER_URL = "http://127.0.0.1:2"  # Both advertise the same. A member never connects to itself.
 LAST_WATCH = 4242
@@ -44,6 +43,13 @@ def plain(value, name=""):
     if name == "TTL" and value > 0:
         return "what is left"
     return value
+
+
+def waits(method, request, again):
+    """Nobody leads another election than "vote", and a second lock without a lease gets another lease than the first."""
+    if method == "Observe":
+        return b"vote" not in encode(message(METHODS[method][1]).DESCRIPTOR, request, 0, 0)
+    return again and method in ("Lock", "Campaign") and not request.get("lease")
 
 
 def as_dict(m):
@@ -123,11 +129,11 @@ class Side(Server):
                     seen.append(stream.recv(CATCH_UP_S))
         return {"notices": [as_dict(r) for r in seen if not r.events], "events": [as_dict(e) for r in seen for e in r.events]}
 
-    def send(self, method, body, metadata):
+    def send(self, method, body, metadata, timeout):
         path, _, response = METHODS[method]
         if method == "Watch":
             return self.watch(path, body, metadata)
-        stream = self.api._channel.unary_stream(path)(body, timeout=WAITS_S if method in MAY_WAIT else TIMEOUT_S, metadata=metadata)
+        stream = self.api._channel.unary_stream(path)(body, timeout=timeout, metadata=metadata)
         raw = next(stream, b"") if method == "Observe" else b"".join(stream)
         stream.cancel()
         if method in ("UserList", "RoleList", "Snapshot"):
@@ -136,10 +142,11 @@ class Side(Server):
         fields.pop("storageVersion", None)  # Upstream has none during its first seconds.
         return {**fields, **{name: "its own" for name in {"Status": ["version"], "Hash": ["hash"]}.get(method, [])}}
 
-    def result(self, call, request, metadata=None):
+    def result(self, call, request, metadata=None, again=False):
         body = encode(descriptor_of(call), request, self.own_id, self.base)
+        timeout = WAITS_S if waits(call.method, request, again) else TIMEOUT_S
         try:
-            return {"response": plain(self.send(call.method, body, metadata))}
+            return {"response": plain(self.send(call.method, body, metadata, timeout))}
         except grpc.RpcError as e:
             if e.code() == grpc.StatusCode.UNAVAILABLE and not e.details().startswith("etcdserver:"):
                 self.wait_exit(TIMEOUT_S)
@@ -148,7 +155,8 @@ class Side(Server):
                 return {"error": "the server exits"}
             if e.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
                 return {"error": "it waits"}
-            return {"error": f"{e.code().name}: {e.details()}"}
+            # A member's id is made of its URLs and the current second, so either error may answer the second MemberAdd.
+            return {"error": f"{e.code().name}: {e.details()}".replace("member ID already exist", "Peer URLs already exists")}
 
     def run(self, call, request):
         accounts = METHODS[call.method][0].startswith("/etcdserverpb.Auth/")
@@ -157,8 +165,9 @@ class Side(Server):
             self.api.AuthEnable()
         results = {"first": self.result(call, request)}
         if self.alive() and not (call.method == "MemberAdd" and not request.get("isLearner") and "response" in results["first"]):
-            results["second"] = self.result(call, request)
-        if self.alive() and not call.spoils:
+            results["second"] = self.result(call, request, again=True)
+        # A server removes a waiter that has left in its own time.
+        if self.alive() and not call.spoils and not waits(call.method, request, True):
             results["afterwards"] = plain(self.holds(accounts))
         return results
 
@@ -187,8 +196,7 @@ def compare_call(comparison, binary, call):
                 name, request = left.pop(0)
                 ours, theirs = (side.run(call, request) for side in sides)
                 comparison.add(" ".join(filter(None, [call.method, call.name])) + ": " + name, *outline(ours, theirs))
-                spoiled = call.spoils or not all(side.alive() for side in sides)
-                if spoiled or ours.get("afterwards") != theirs.get("afterwards"):
+                if "afterwards" not in ours or ours["afterwards"] != theirs.get("afterwards"):
                     break
 
 

@@ -25,6 +25,8 @@ DIFFERENCES = {
           "unreachable.", ["MemberUpdate: peerURLs *"], ['first: "INVALID_ARGUMENT: etcdserver: given member URLs are invalid" instead of "OK"']),
         D("An alarm request with an unknown action changes nothing. It makes upstream's server exit.", ["Alarm: action *"],
           ['first: "OK" instead of "the server exits"']),
+        D("An alarm of an unknown type is refused, because members of some upstream releases stop at it. etcd 3.7 accepts it.",
+          ["Alarm: alarm unknown", "Alarm: alarm negative"], ['first: "INVALID_ARGUMENT: etcdserver: unknown alarm type" instead of "OK"']),
         D("HashKV takes a negative revision for the current one, as Range does. Upstream returns the hash of no keys, which is the same "
           "for all members.", ["HashKV: revision negative", "HashKV: revision smallest"], ["*.response.hash*"]),
         D("A member that is alone has the cluster version 3.6, so that members of that release can join it.", ["Downgrade: action CANCEL"],
@@ -37,9 +39,9 @@ DIFFERENCES = {
           ['first.error: "*: etcdserver: *" instead of "UNKNOWN: etcdserver: *"', 'first: "*: etcdserver: *" instead of "OK"']),
         D("AuthStatus needs no user, so a wrong token is ignored. Upstream refuses the token.", ["AuthStatus: caller with a wrong token"],
           ['first: "OK" instead of "UNAUTHENTICATED: *"']),
-        D("A lock or election call without a lease leaves no unused lease behind, and a proclamation without one keeps the key on its "
-          "lease. Upstream grants a new lease of 60 seconds for each such call.",
-          ["Lock: lease *", "Campaign: lease *", "Proclaim: leader *", "Resign: leader *"], ["afterwards.leases: *", "afterwards.kvs.*.lease: *"]),
+        D("Proclaim and Resign without a lease grant none, and the leader's key stays on its lease. Upstream grants a new lease of 60 "
+          "seconds for each such call, and moves the key to it.",
+          ["Proclaim: leader *", "Resign: leader *"], ["afterwards.leases: *", "afterwards.kvs.*.lease: *"]),
     ],
     "their etcdctl, our server": [
         D("The server reports version 3.6.14, unless members of 3.7 have raised its cluster to that version.", ["endpoint status json"],
@@ -55,10 +57,10 @@ DIFFERENCES = {
           ["stdout: adds '* is healthy: *'", 'error: "" instead of "* is healthy: *"'], ("3.4",)),
         D("defrag also prints how long it took.", ["defrag"],
           ["stdout: adds 'Finished defragmenting *]. took TIME'", "stdout: lacks 'Finished defragmenting *]'"], ("3.4", "3.5")),
-        D("The fields of a member list include the revision 0, as up to etcd 3.6.", ["member list fields"],
-          ["stdout: adds '\"Revision\" : 0'"], ("3.7",)),
-        D("The error for a snapshot without a file name does not name the missing argument, as up to etcd 3.6.", ["snapshot save none"],
-          ['error: "*expects one argument" instead of "*expects one argument <filename>"'], ("3.7",)),
+        D("The fields of a member list include the revision 0, as up to etcd 3.5, so that scripts that read them keep working.", ["member list fields"],
+          ["stdout: adds '\"Revision\" : 0'"], ("3.6", "3.7")),
+        D("The error for a snapshot without a file name does not name the missing argument, as up to etcd 3.5.", ["snapshot save none"],
+          ['error: "*expects one argument" instead of "*expects one argument <filename>"'], ("3.6", "3.7")),
         D("hashkv prints a third column, for the revision of the hash.", ["endpoint hashkv compacted"],
           ["stdout: adds '127.0.0.1:PORT, *, 0'", "stdout: lacks '127.0.0.1:PORT, *'"], ("3.5",)),
     ],
