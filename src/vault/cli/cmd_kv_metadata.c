@@ -15,9 +15,11 @@ static void authors_to_text(struct cli *c, struct json *version)
     static const char *const names[] = {"created_by", "deleted_by"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        const struct json *author = json_get(version, names[i]);
-        if (author && author->kind == JSON_OBJ)
-            json_set_cstr(version, names[i], json_str(&c->a, json_text(&c->a, author)));
+        struct json *author = json_get(version, names[i]);
+        if (!author || author->kind != JSON_OBJ)
+            continue;
+        json_sort(author);
+        json_set_cstr(version, names[i], json_str(&c->a, json_text(&c->a, author)));
     }
 }
 
