@@ -166,7 +166,7 @@ static struct follow_range range_of(const struct dep *dep, struct buf *key, stru
 /* Follows all keys that were asked for so far. */
 static int follow(struct deps *d, struct err *e)
 {
-    static const char *const here[] = {"http://127.0.0.1:2379", NULL};
+    static const char *const here[] = {"127.0.0.1:2379", NULL}; /* TLS if it has files for that */
     const struct conf *c = d->conf;
     const struct client_conf conf = {
         .endpoints = c->etcd_endpoints ? (const char *const *)c->etcd_endpoints : here,
