@@ -44,7 +44,7 @@ DIFFERENCES = {
           ["Proclaim: leader *", "Resign: leader *"], ["afterwards.leases: *", "afterwards.kvs.*.lease: *"]),
     ],
     "their etcdctl, our server": [
-        D("The server reports version 3.6.14, unless members of 3.7 have raised its cluster to that version.", ["endpoint status json"],
+        D("The server reports version 3.6.17, unless members of 3.7 have raised its cluster to that version.", ["endpoint status json"],
           ["stdout: adds '*\"version\":\"3.6.*'", "stdout: lacks '*\"version\":\"3.*'"], ("3.4", "3.5", "3.6", "3.7")),
         D("The list of alarms has a header, as it has since 3.5.", ["alarm list json"],
           ["stdout: adds '{\"header\":{*}}'", "stdout: lacks '{}'"], ("3.4",)),
