@@ -24,7 +24,7 @@ rows += [['etcd', 'sim_lease_comes_back', sim, ['--seed', '673'], 'unit']]
 rows += [['etcd', 'sim_snapshot_waits_for_room', sim, ['--seed', '701190'], 'unit']]
 rows += [['etcd', 'sim_replay', sim, ['--seed', '1', '--seeds', '8', '--seconds', '20', '--again'], 'unit']]
 if get_option('b_sanitize') == 'none'
-  rows += [['etcd', 'sim_fresh', sim, ['--minutes', '2', '--jobs', '1'], 'fresh']]
+  rows += [['etcd', 'sim_fresh', sim, ['--seeds', '1000', '--jobs', '1'], 'fresh']]
   test('sim_mutants_apply', find_program('mutants'), args: '--check', suite: ['etcd', 'unit', 'part-etcd'])
   test('raft_mutants_apply', find_program('../../lib/raft/sim/mutants'), args: '--check', suite: ['raft', 'unit', 'part-etcd'])
 endif
