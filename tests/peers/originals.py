@@ -18,6 +18,9 @@ PROGRAMS = {
     "PEER_PODMAN": "podman (Debian's package is podman)",
     "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
     "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",
+    "PEER_ETCD_3_6": "upstream's etcd 3.6",
+    "PEER_ETCD_3_7": "upstream's etcd 3.7, with its etcdctl and etcdutl beside it",
+    "PEER_STEAD_ETCD": "the etcd of stead 0.2",
 }
 START_TIMEOUT_S = 120  # The originals are large, and the machine may be busy.
 

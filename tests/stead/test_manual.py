@@ -24,6 +24,11 @@ def test_the_pages_of_settings_are_up_to_date():
     assert done.returncode == 0, done.stderr
 
 
+def test_the_page_of_differences_is_up_to_date():
+    done = subprocess.run([ROOT / "scripts/differences", "--check"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
 @plain_build
 @pytest.mark.parametrize("program", [*manual["PROGRAMS"], "rkt-stage1"])
 def test_help_fits_a_terminal(program):

@@ -3,6 +3,8 @@
 Each module of this package has a dictionary DIFFERENCES, from the name of a comparison to its rows. A difference that is not listed
 fails its test, and so does a case or a finding of a row that is no longer seen. compare.py shows the forms of findings, which say
 what ours does. A star stands for any text.
+
+scripts/differences makes a part of the manual from the reasons, under the first line of each module's docstring.
 """
 import importlib
 import pkgutil

@@ -1,4 +1,4 @@
-"""How etcd's server and etcdctl differ from upstream's."""
+"""The requests of etcd."""
 from differences.row import Difference as D
 
 KEYS_ONLY = "A range with keys_only includes each key's lease, as it does up to etcd 3.6. etcd 3.7 leaves the lease out."

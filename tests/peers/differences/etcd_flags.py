@@ -1,4 +1,4 @@
-"""Settings with which our etcd starts and upstream's does not, or the other way round."""
+"""The settings of etcd."""
 from differences.row import Difference as D
 
 STARTS = ['etcd: "starts" instead of "refuses"']

@@ -1,4 +1,4 @@
-"""How etcd's /metrics and /debug/vars differ from upstream's."""
+"""The metrics of etcd."""
 from differences.row import Difference as D
 
 MISSING = ["metric: missing"]

@@ -1,4 +1,4 @@
-"""How our etcdctl differs from that of etcd 3.7."""
+"""The commands of etcdctl."""
 from differences.row import Difference as D
 
 PRINTS = ["stdout: adds *"]

@@ -1,4 +1,4 @@
-"""How etcdutl differs from upstream's."""
+"""The commands of etcdutl."""
 from differences.row import Difference as D
 
 EXACT = "snapshot restore snapshot --data-dir=new --bump-revision=0"

@@ -1,4 +1,4 @@
-"""How a pod of rkt differs from a container of podman."""
+"""Pods of rkt beside containers of podman."""
 from differences.row import Difference as D
 
 DIFFERENCES = {

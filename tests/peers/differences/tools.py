@@ -1,4 +1,4 @@
-"""consul-template and vault agent."""
+"""The templates and settings of consul-template and vault agent."""
 from differences.row import Difference
 
 OURS_FAILS = 'result: "(fails)" instead of *'

@@ -1,4 +1,4 @@
-"""How vault's server and command line differ from Vault 2.0."""
+"""The server and the command line of vault."""
 from differences.row import Difference as D
 
 DIFFERENCES = {

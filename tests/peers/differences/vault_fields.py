@@ -1,4 +1,4 @@
-"""How the paths and fields of vault's engines and auth methods differ from Vault 2.0."""
+"""The paths and fields of vault."""
 from differences.row import Difference as D
 
 LENIENT = "write: accepted instead of refused: *"

@@ -1,4 +1,4 @@
-"""How the paths and fields of the engines pki, transit and totp differ from Vault 2.0."""
+"""The engines pki, transit and totp."""
 from differences.row import Difference as D
 from differences.vault_fields import null_is_default
 
