@@ -188,7 +188,7 @@ def test_no_write_of_the_v2_api_is_logged_while_a_member_of_3_7_is_down():
         with http.server.ThreadingHTTPServer((theirs.host, theirs.peer_port), Version) as stand_in:
             threading.Thread(target=stand_in.serve_forever, daemon=True).start()
             try:
-                ours.wait_log('"to":"3.6.0"')
+                ours.wait_log('"to":"3.7.0"')
             finally:
                 stand_in.shutdown()
         ours.api.Put(key=b"k")

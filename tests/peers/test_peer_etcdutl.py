@@ -93,7 +93,7 @@ def sparse_copy(source, target):
 def programs():
     etcd = pathlib.Path(original("PEER_ETCD_3_7"))
     if not etcd.with_name("etcdutl").exists() or release(etcd, "--version") != "3.7":
-        pytest.skip("set PEER_ETCD to an etcd 3.7 that has its etcdutl beside it")
+        pytest.skip("set PEER_ETCD_3_7 to an etcd 3.7 that has its etcdutl beside it")
     return {"ours": pathlib.Path(etcd_binary()), "theirs": etcd}
 
 
