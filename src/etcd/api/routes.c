@@ -1,5 +1,6 @@
 #include "etcd/api/routes.h"
 
+#include "election.pb-c.h"
 #include "rpc.pb-c.h"
 
 #define RESPONSE(name) .response = &etcdserverpb__##name##_response__descriptor
@@ -60,7 +61,8 @@ const struct gateway_route api_routes[] = {
 
     {"/election/campaign", "/v3electionpb.Election/Campaign", .waits = true},
     {"/election/proclaim", "/v3electionpb.Election/Proclaim"},
-    {"/election/leader", "/v3electionpb.Election/Leader"},
+    {"/election/leader", "/v3electionpb.Election/Leader",
+     .response = &v3electionpb__leader_response__descriptor},
     {"/election/observe", "/v3electionpb.Election/Observe"},
     {"/election/resign", "/v3electionpb.Election/Resign"},
 
