@@ -92,11 +92,29 @@ static const char *nearest_key(const struct reader *r, const char *section, cons
     return opt_did_you_mean(key, names);
 }
 
+/* The option that a key in the wrong section stands for at the top level, or NULL. The section's
+ * first word is tried as a prefix: 'crl-file' in 'peer-transport-security' is 'peer-crl-file'. */
+static const struct opt *top_level_option(const struct reader *r, const char *section,
+                                          const char *key)
+{
+    char *prefixed = xasprintf("%.*s-%s", (int)strcspn(section, "-"), section, key);
+    const struct opt *o = opt_find(r->set, prefixed);
+
+    free(prefixed);
+    return o ? o : opt_find(r->set, key);
+}
+
 static int unknown_key(struct reader *r, const char *section, const struct yaml_node *n)
 {
     const char *key = text_of(n);
-    const char *near = nearest_key(r, section, key);
+    const struct opt *top = section ? top_level_option(r, section, key) : NULL;
 
+    if (top)
+        return refuse(r, n,
+                      "unknown key '%.*s' in section '%s'; write '%s' at the top level, without "
+                      "indentation",
+                      KEY_SHOWN, key, section, top->name);
+    const char *near = nearest_key(r, section, key);
     return refuse(r, n, "unknown key '%.*s'%s%s%s%s%s%s", KEY_SHOWN, key,
                   section ? " in section '" : "", section ? section : "", section ? "'" : "",
                   near ? "; did you mean '" : "", near ? near : "", near ? "'?" : "");

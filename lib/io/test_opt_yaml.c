@@ -7,7 +7,7 @@
 #include "io/opt_yaml.h"
 
 struct conf {
-    char *name, *cert, *peer_cert, *wal_dir, *outputs;
+    char *name, *cert, *peer_cert, *peer_crl, *wal_dir, *outputs;
     uint64_t quota, tick_ms, interval_ns;
     bool vote;
     char **urls;
@@ -17,6 +17,7 @@ static const struct opt options[] = {
     OPT_STR("name", struct conf, name, .def = "default"),
     OPT_STR("cert-file", struct conf, cert),
     OPT_STR("peer-cert-file", struct conf, peer_cert),
+    OPT_STR("peer-crl-file", struct conf, peer_crl),
     OPT_STR("wal-dir", struct conf, wal_dir, .def = "unset"),
     OPT_STR("log-outputs", struct conf, outputs),
     OPT_U64("quota-backend-bytes", struct conf, quota),
@@ -160,7 +161,13 @@ static void errors_name_file_line_and_what_to_do(void **state)
          "line 2: unknown key 'cert-fil' in section 'client-transport-security'; did you mean "
          "'cert-file'?"},
         {"client-transport-security:\n  name: x\n",
-         "line 2: unknown key 'name' in section 'client-transport-security'"},
+         "line 2: unknown key 'name' in section 'client-transport-security'; write 'name' at the "
+         "top level, without indentation"},
+        {"peer-transport-security:\n  crl-file: x\n",
+         "line 2: unknown key 'crl-file' in section 'peer-transport-security'; write "
+         "'peer-crl-file' at the top level, without indentation"},
+        {"client-transport-security:\n  zzzzzz: x\n",
+         "line 2: unknown key 'zzzzzz' in section 'client-transport-security'"},
         {"name: a\nname: b\n", "line 2: 'name' is given twice; keep one of them"},
         {"client-transport-security: yes\n",
          "line 1: 'client-transport-security' is a section: expected keys indented below it"},
