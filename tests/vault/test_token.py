@@ -321,5 +321,19 @@ def test_revoking_twice_succeeds(vault, root):
     assert (again.status, again.warnings) == (200, ["No token found with this accessor"])
 
 
-def test_a_list_of_empty_names_does_not_inherit_root(vault):
+def test_a_token_or_accessor_with_a_newline_is_revoked(vault, root):
+    for route, field, member in ("revoke", "token", "client_token"), ("revoke-accessor", "accessor", "accessor"):
+        auth = vault.token("default")
+        root.must(root.write(f"auth/token/{route}", {field: auth[member] + "\r\n"}), 204)
+        assert lookup(root, auth["client_token"]).status == 403
+
+
+def test_a_roles_patterns_may_have_a_star_in_the_middle(root, name):
+    root.must(root.write(f"auth/token/roles/{name}", allowed_policies_glob="team-*-*", disallowed_policies_glob="team-*-admin"))
+    for policy, status in ("team-a-read", 200), ("team-a-admin", 400), ("team-a", 400):
+        assert root.write(f"auth/token/create/{name}", policies=[policy]).status == status
+
+
+def test_a_list_of_empty_names_does_not_inherit_root(vault, root):
+    assert root.write("auth/token/create", policies=",").auth["policies"] == ["default"]
     assert vault.token("")["policies"] == ["default"]

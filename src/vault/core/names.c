@@ -1,6 +1,7 @@
 #include "vault/core/names.h"
 
 #include "base/err.h"
+#include "vault/core/go_text.h"
 #include "vault/core/request.h"
 
 static int by_bytes(const void *a, const void *b)
@@ -64,32 +65,10 @@ bool names_has(struct names l, struct slice name)
     return false;
 }
 
-static bool contains(struct slice s, struct slice part)
-{
-    return !part.n || (s.n >= part.n && memmem(s.p, s.n, part.p, part.n));
-}
-
-static bool glob(struct slice pattern, struct slice s)
-{
-    bool head = pattern.n && pattern.p[0] == '*';
-    bool tail = pattern.n && pattern.p[pattern.n - 1] == '*';
-    struct slice word = pattern;
-
-    if (head)
-        word = slice_skip(word, 1);
-    if (tail && word.n)
-        word.n--;
-    if (head && tail)
-        return contains(s, word);
-    if (head)
-        return s.n >= word.n && slice_eq(slice_skip(s, s.n - word.n), word);
-    return tail ? slice_starts(s, word) : slice_eq(s, pattern);
-}
-
 bool names_has_glob(struct names patterns, struct slice name)
 {
     for (size_t i = 0; i < patterns.n; i++)
-        if (glob(patterns.v[i], name))
+        if (text_glob(patterns.v[i], name))
             return true;
     return false;
 }

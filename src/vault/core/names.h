@@ -23,7 +23,7 @@ size_t names_sort(struct slice *v, size_t n);
 /* Sorted, each once, of two lists that are sorted already. -ENOMEM. */
 int names_union(struct arena *a, struct names x, struct names y, struct names *ret);
 bool names_has(struct names l, struct slice name);
-/* A '*' at the beginning or the end of a pattern stands for anything. */
+/* Each '*' in a pattern stands for anything. */
 bool names_has_glob(struct names patterns, struct slice name);
 bool names_subset(struct names all, struct names some);
 void names_remove(struct names *l, struct slice name);

@@ -1,5 +1,5 @@
 /* database_config: connections: written, shown without their secrets, given a new password. */
-#include "vault/core/names.h"
+#include "vault/core/go_text.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_template.h"
 #include "vault/engine/db_text.h"
@@ -45,8 +45,7 @@ const char *db_config_conninfo(struct request *rq, const struct json *config)
 bool db_may_use(const struct json *config, struct slice role)
 {
     json_each (allowed, json_get(config, "allowed_roles"))
-        if (slice_eq_str(allowed->text, "*") ||
-            names_has_glob((struct names){&allowed->text, 1}, role))
+        if (text_glob(allowed->text, role))
             return true;
     return false;
 }
@@ -423,7 +422,7 @@ static const struct field config_fields[] = {
     {"plugin_version", F_STR, NULL, "Accepted"},
     {"verify_connection", F_BOOL, "true", "Log in before storing"},
     {"disable_automated_rotation", F_BOOL, NULL, "Kept and shown; only rotate-root rotates"},
-    {"allowed_roles", F_LIST, NULL, "Roles that may use it; a name may begin or end with *"},
+    {"allowed_roles", F_LIST, NULL, "Roles that may use it; a * stands for anything"},
     {"root_rotation_statements", F_ANY, NULL, "How the own password is changed"},
     {"password_policy", F_NAME, NULL, "Of sys/policies/password: makes the passwords"},
     {"connection_url", F_STR, NULL, "URL or key=value text, with {{username}} and {{password}}"},

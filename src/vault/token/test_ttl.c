@@ -72,15 +72,16 @@ static void names_are_lower_case_sorted_once(void **state)
     arena_deinit(&a);
 }
 
-static void globs_match_at_their_ends(void **state)
+static void a_star_matches_anywhere(void **state)
 {
     const struct {
         const char *pattern, *name;
         bool hit;
     } cases[] = {
-        {"*", "x", true},    {"a*", "abc", true},   {"a*", "bac", false}, {"*c", "abc", true},
-        {"*c", "ca", false}, {"*b*", "abc", true},  {"*b*", "ac", false}, {"a", "a", true},
-        {"a", "ab", false},  {"a*c", "abc", false}, {"**", "", true},     {"abc*", "ab", false},
+        {"*", "x", true},      {"a*", "abc", true},     {"a*", "bac", false}, {"*c", "abc", true},
+        {"*c", "ca", false},   {"*b*", "abc", true},    {"*b*", "ac", false}, {"a", "a", true},
+        {"a", "ab", false},    {"a*c", "abc", true},    {"**", "", true},     {"abc*", "ab", false},
+        {"a*c", "abd", false}, {"ab*bc", "abc", false},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -151,7 +152,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lives_are_what_was_asked_within_bounds),
         cmocka_unit_test(names_are_lower_case_sorted_once),
-        cmocka_unit_test(globs_match_at_their_ends),
+        cmocka_unit_test(a_star_matches_anywhere),
         cmocka_unit_test(records_come_back_as_they_were),
         cmocka_unit_test(damaged_records_are_refused),
     };

@@ -232,7 +232,7 @@ static int policies_by_parent(struct request *rq, const struct draft *d, struct 
 
     /* A list of empty names, as from an unset variable, must not get all of the parent's. */
     const struct json *sent = json_get(rq->data, "policies");
-    if (!io->n && !(sent && sent->kind == JSON_ARR && sent->n))
+    if (!io->n && !(sent && (sent->kind == JSON_STR ? sent->text.n : sent->n)))
         return names_clean(rq->arena, parent, false, io);
     if (d->sudo)
         return names_clean(rq->arena, *io, wants_default, io);

@@ -8,18 +8,23 @@
 #include "vault/token/ttl.h"
 
 /* The token a call is about: "token" in the body, else in the path as clients of 2016 have it. */
+/* A value that was read from a file ends with a newline. If that made it an unknown token, its
+ * revocation would succeed and revoke nothing. */
+static struct slice asked(struct request *rq, const char *in_body, const char *in_path)
+{
+    struct slice value = req_str(rq, in_body);
+
+    return slice_trim(value.n ? value : req_str(rq, in_path), " \t\r\n");
+}
+
 static struct slice asked_token(struct request *rq)
 {
-    struct slice id = req_str(rq, "token");
-
-    return id.n ? id : req_str(rq, "urltoken");
+    return asked(rq, "token", "urltoken");
 }
 
 static struct slice asked_accessor(struct request *rq)
 {
-    struct slice a = req_str(rq, "accessor");
-
-    return a.n ? a : req_str(rq, "urlaccessor");
+    return asked(rq, "accessor", "urlaccessor");
 }
 
 static int by_accessor(struct request *rq, const struct token **ret)
