@@ -200,6 +200,36 @@ def test_users_go_with_the_token_that_asked_for_them(db, vault, pg):
     eventually(lambda: not pg.has(c.user))
 
 
+def renewed_for(db, creds, **fields):
+    return db.client.must(db.client.write("sys/leases/renew", lease_id=creds.lease, **fields), 200).json["lease_duration"]
+
+
+def test_a_renewal_follows_the_role_as_it_is_now(db, vault, pg):
+    db.role()
+    vault.policy(db.path, f'path "{db.path}/*" {{ capabilities = ["read"] }}')
+    c, of_batch = db.creds(), db.creds(by=vault.token(db.path, type="batch", ttl="3h")["client_token"])
+    db.role(default_ttl="2h", max_ttl="100h", renew_statements='ALTER ROLE "{{name}}" CONNECTION LIMIT 7')
+    assert (renewed_for(db, c), renewed_for(db, c, increment="50h")) == (2 * 3600, 50 * 3600)
+    assert pg.sql(f"SELECT rolconnlimit FROM pg_roles WHERE rolname = '{c.user}'") == "7"
+    assert renewed_for(db, of_batch, increment="50h") <= 3 * 3600
+    db.role(max_ttl="1h")
+    assert max(renewed_for(db, lease, increment="50h") for lease in (c, of_batch)) <= 3600
+    db.client.must(db.client.delete(f"{db.path}/roles/r"))
+    assert "could not find role" in db.client.write("sys/leases/renew", lease_id=c.lease).errors[0]
+    db.revoke(c)
+    assert not pg.has(c.user)
+
+
+def test_corrected_revocation_statements_end_older_leases(db, pg):
+    c = db.role(revocation_statements="DRAP ROLE").creds()
+    db.revoke(c, 400)
+    later = db.role(revocation_statements='ALTER ROLE "{{name}}" NOLOGIN').creds()
+    db.revoke(c)
+    db.role(db_name="other", revocation_statements="SQL of another database")
+    db.revoke(later)
+    assert all(pg.has(x.user) and not pg.works(x.user, x.password) for x in (c, later))
+
+
 def test_own_statements_revoke_and_renew(db, pg):
     db.role(revocation_statements='ALTER ROLE "{{name}}" NOLOGIN',
             renew_statements='COMMENT ON ROLE "{{name}}" IS \'{{expiration}}\'')
@@ -492,6 +522,8 @@ def test_a_static_roles_password_is_vaults(db, pg, person):
     c.must(c.write(f"{path}/static-roles/s", rotation_period="2h"))
     assert c.read(f"{path}/static-creds/s").data["password"] == b["password"]
     assert c.list(f"{path}/static-roles").data["keys"] == ["s"]
+    c.must(c.write(f"{path}/config/c", allowed_roles="other"))
+    assert "not an allowed role" in c.read(f"{path}/static-creds/s").errors[0]
     c.must(c.delete(f"{path}/static-roles/s"), 204)
     assert pg.works(person, b["password"])
 
@@ -537,9 +569,10 @@ def test_blank_revocation_statements_mean_the_default(db, pg):
 
 
 def test_allowed_roles_may_be_patterns_and_a_plugin_reloads(root, pg, name):
-    db = Database(root, pg, name, allowed_roles="app-*").role("app-1").role("web-app-1")
+    db = Database(root, pg, name, allowed_roles="app-*,db-*-ro").role("db-1-ro").role("app-1").role("web-app-1")
     assert root.write(f"{name}/reload/postgresql-database-plugin").data == {"connections": ["c"], "count": 1}
     db.creds("app-1")
+    db.creds("db-1-ro")
     assert root.read(f"{name}/creds/web-app-1").status == 400
 
 
@@ -641,6 +674,11 @@ def test_the_mount_of_2016(root, pg, name):
     assert pg.sql("SELECT id FROM orders", user, a.data["password"]) == "42"
     root.must(root.write("sys/renew", lease_id=a.json["lease_id"], increment=7200), 200)
     assert abs(pg.valid_until(user) - time.time() - 7200) < 10
+    root.must(root.write(f"{name}/config/lease", lease="2h", lease_max="24h"))
+    assert root.write("sys/renew", lease_id=a.json["lease_id"]).json["lease_duration"] == 7200
+    root.must(root.write(f"{name}/roles/r", sql=CREATE, revocation_sql="DRAP ROLE"))
+    assert root.call("PUT", f"sys/revoke/{a.json['lease_id']}").status == 400
+    root.must(root.write(f"{name}/roles/r", sql=CREATE, revocation_sql=""))
     root.must(root.call("PUT", f"sys/revoke/{a.json['lease_id']}"), 204)
     assert not pg.has(user)
     b = root.must(root.read(f"{name}/creds/r"), 200)

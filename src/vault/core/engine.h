@@ -91,6 +91,9 @@ struct engine {
     /* The end of a lease: internal as given with the secret. 0, or negative: tried again later. rq
      * is of the core's making, without token. e is kept with the lease. */
     int (*revoke)(struct request *rq, const struct json *internal, struct err *e);
+    /* Before a renewal: sets the secret's ttl_s and max_ttl_s to what the engine would ask for now.
+     * Without it, those of the lease stay. Errors with req_fail. */
+    int (*renew_ttls)(struct request *rq, struct secret *secret);
     /* rq->resp.secret's ttl_s is how long it will live from now, all bounds kept; the engine may
      * lower it, and change internal. Errors with req_fail. */
     int (*renew)(struct request *rq, const struct json *internal);

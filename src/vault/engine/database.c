@@ -201,6 +201,33 @@ static int read_creds(struct request *rq)
  * The lease's life.
  */
 
+int db_lease_role(struct request *rq, const struct json **ret)
+{
+    /* Below its mount, the id of a lease is "creds/ROLE/RANDOM". */
+    struct slice name = slice_skip(rq->rest, MIN(strlen("creds/"), rq->rest.n));
+    const uint8_t *end = name.n ? memrchr(name.p, '/', name.n) : NULL;
+
+    if (!end)
+        return -ENOENT;
+    name.n = (size_t)(end - name.p);
+    return memo_get_json(&rq->view,
+                         view_keyf(&rq->view, "role/%.*s", (int)name.n, (const char *)name.p), ret);
+}
+
+/* Where a lease's statements come from: its role, so that a mistake in them can be corrected. The
+ * lease's own copy counts once the role is gone or names another connection. */
+static int statements_source(struct request *rq, const struct json *internal,
+                             const struct json **ret)
+{
+    int r = db_lease_role(rq, ret);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r < 0 || !slice_eq(json_get_str(*ret, "db_name"), json_get_str(internal, "db_name")))
+        *ret = internal;
+    return 0;
+}
+
 static int leased_user(struct request *rq, const struct json *internal, struct db_user *u)
 {
     const struct json *config;
@@ -214,16 +241,33 @@ static int leased_user(struct request *rq, const struct json *internal, struct d
 
 static int end_lease(struct request *rq, const struct json *internal, struct err *e)
 {
+    const struct json *source;
     struct db_user u;
     int r = leased_user(rq, internal, &u);
 
     if (r < 0)
         return err_set(e, r, "the connection the user was made with");
-    return db_user_drop(rq, &u, json_get(internal, "revocation_statements"), e);
+    r = statements_source(rq, internal, &source);
+    if (r < 0)
+        return err_set(e, r, "the role the user was made with");
+    return db_user_drop(rq, &u, json_get(source, "revocation_statements"), e);
+}
+
+static int renew_ttls(struct request *rq, struct secret *secret)
+{
+    const struct json *role;
+    int r = db_lease_role(rq, &role);
+
+    if (r < 0)
+        return r == -ENOENT ? req_fail(rq, 400, "could not find role: it has been deleted") : r;
+    secret->ttl_s = json_get_i64(role, "default_ttl", 0);
+    secret->max_ttl_s = json_get_i64(role, "max_ttl", 0);
+    return 0;
 }
 
 static int renew(struct request *rq, const struct json *internal)
 {
+    const struct json *source;
     struct db_user u;
     struct err e = {0};
     int r = leased_user(rq, internal, &u);
@@ -231,8 +275,11 @@ static int renew(struct request *rq, const struct json *internal)
     if (r < 0)
         return r == -ENOENT ? req_fail(rq, 400, "the connection the user was made with is gone")
                             : r;
+    r = statements_source(rq, internal, &source);
+    if (r < 0)
+        return r;
     u.expires_ns = expiry(rq, rq->resp.secret->ttl_s);
-    r = db_user_extend(rq, &u, json_get(internal, "renew_statements"), &e);
+    r = db_user_extend(rq, &u, json_get(source, "renew_statements"), &e);
     return r < 0 ? db_failed(rq, "failed to renew the user", r, &e) : 0;
 }
 
@@ -282,6 +329,7 @@ const struct engine database_engine = {.type = "database",
                                        .more = tables,
                                        .unmounted = unmounted,
                                        .revoke = end_lease,
+                                       .renew_ttls = renew_ttls,
                                        .renew = renew,
                                        .tick = tick,
                                        .sealed = pg_pool_clear};

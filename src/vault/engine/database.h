@@ -31,6 +31,10 @@ const char *db_config_conninfo(struct request *rq, const struct json *config);
 int db_failed(struct request *rq, const char *what, int r, const struct err *e);
 extern const struct route db_config_routes[];
 
+/* database.c: in an engine's renew and revoke, the lease's role as it is now. Returns 0, -ENOENT if
+ * it has been deleted, or an error of the store. */
+int db_lease_role(struct request *rq, const struct json **ret);
+
 /* database_user.c: users made and dropped. */
 struct db_user {
     const char *conninfo;

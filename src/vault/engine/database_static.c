@@ -275,6 +275,13 @@ static int read_creds(struct request *rq)
         return req_fail(rq, 400, "unknown role: %s", req_cstr(rq, "name"));
     if (r < 0)
         return r;
+    /* The only copy of the password stays readable when its connection has been deleted. */
+    const struct json *config;
+    r = db_config(rq, json_get_str(role, "db_name"), &config);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r == 0 && !db_may_use(config, req_str(rq, "name")))
+        return req_fail(rq, 400, "\"%s\" is not an allowed role", req_cstr(rq, "name"));
     out_str(rq, "username", json_get_str(role, "username"));
     out_str(rq, "password", json_get_str(role, "password"));
     show_times(rq, role);

@@ -215,7 +215,23 @@ static int end_lease(struct request *rq, const struct json *internal, struct err
 
     if (!u.conninfo)
         return err_set(e, -ENOENT, "the connection the user was made with");
-    return db_user_drop(rq, &u, json_get(internal, "revocation_sql"), e);
+    const struct json *role;
+    int r = db_lease_role(rq, &role);
+    if (r < 0 && r != -ENOENT)
+        return err_set(e, r, "the role the user was made with");
+    return db_user_drop(rq, &u, json_get(r == 0 ? role : internal, "revocation_sql"), e);
+}
+
+static int renew_ttls(struct request *rq, struct secret *secret)
+{
+    const struct json *lease;
+    int r = memo_get_json(&rq->view, slice_str(LEASE_KEY), &lease);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    secret->ttl_s = json_get_i64(lease, "lease", 0);
+    secret->max_ttl_s = json_get_i64(lease, "lease_max", 0);
+    return 0;
 }
 
 static int renew(struct request *rq, const struct json *internal)
@@ -275,6 +291,7 @@ const struct engine postgresql_engine = {.type = "postgresql",
                                          .routes = routes,
                                          .unmounted = unmounted,
                                          .revoke = end_lease,
+                                         .renew_ttls = renew_ttls,
                                          .renew = renew,
                                          .tick = tick,
                                          .sealed = pg_pool_clear};

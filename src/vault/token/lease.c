@@ -87,6 +87,7 @@ int lease_register(struct request *rq)
         .expires_ns = token_time_after(rq->now_ns, ttl.ttl_s),
         .ttl_s = ttl.ttl_s,
         .max_ttl_s = max_ttl_s,
+        .max_ttl_may_rise = !rq->token || !rq->token->batch,
         .renewable = s->renewable,
         .internal = s->internal,
     };
@@ -154,6 +155,23 @@ static int settle_renewal(struct request *rq, int r, const struct ttl_answer *tt
     return 0;
 }
 
+/* The TTL and the maximum for this renewal. A role may have changed since the lease was made. */
+static int current_ttls(struct request *rq, const struct lease *l, const struct mount *m,
+                        struct secret *ret)
+{
+    struct lease_place saved;
+
+    *ret = (struct secret){.ttl_s = l->ttl_s, .max_ttl_s = l->max_ttl_s};
+    if (!m->engine->renew_ttls)
+        return 0;
+    lease_enter(rq, m, l->id, &saved);
+    int r = m->engine->renew_ttls(rq, ret);
+    lease_leave(rq, &saved);
+    if (!l->max_ttl_may_rise)
+        ret->max_ttl_s = ttl_lesser(ret->max_ttl_s, l->max_ttl_s);
+    return r;
+}
+
 /* Tells the engine how long the secret will live; what it made of it in *ret. */
 static int ask_engine(struct request *rq, const struct lease *l, const struct mount *m,
                       int64_t ttl_s, struct secret *ret)
@@ -183,9 +201,11 @@ static int renew_secret(struct request *rq, const struct lease *l, int64_t incre
 
     if (!m || !m->engine || !m->engine->renew)
         return req_fail(rq, 400, "lease is not renewable");
-    int r = settle_renewal(
-        rq, cut(rq, m, increment_s > 0 ? increment_s : l->ttl_s, l->max_ttl_s, l->issued_ns, &ttl),
-        &ttl);
+    int r = current_ttls(rq, l, m, &s);
+    if (r < 0)
+        return r;
+    r = cut(rq, m, increment_s > 0 ? increment_s : s.ttl_s, s.max_ttl_s, l->issued_ns, &ttl);
+    r = settle_renewal(rq, r, &ttl);
     if (r == 0)
         r = ask_engine(rq, l, m, MAX(ttl.ttl_s, 1), &s);
     if (r < 0)

@@ -23,6 +23,7 @@ struct lease {
     uint64_t issued_ns, expires_ns, renewed_ns; /* renewed_ns 0: never */
     uint64_t due_ns;                            /* when the manager looks at it; 0: never */
     int64_t ttl_s, max_ttl_s;
+    bool max_ttl_may_rise; /* false if max_ttl_s may stand for the end of a batch token */
     bool renewable;
     bool irrevocable;
     uint32_t attempts;
@@ -41,7 +42,7 @@ int64_t lease_ttl(struct request *rq, int64_t ttl_s, int64_t max_ttl_s);
 int lease_register_token(struct request *rq, const struct token *t);
 /* In the arena; -ENOENT. */
 int lease_get(struct request *rq, struct slice id, struct lease **ret);
-/* increment_s 0: a secret's first ttl, a token's last one. Fills the response: the lease fields;
+/* increment_s 0: a secret's default ttl, a token's last one. Fills the response: the lease fields;
  * lease_renew_token fills auth but for the client token. Refusals, 400 and the method's own,
  * through req_fail. */
 int lease_renew(struct request *rq, struct slice id, int64_t increment_s);

@@ -15,6 +15,7 @@ static const struct {
   flags[] = {
       {"of_token", offsetof(struct lease, of_token)},
       {"renewable", offsetof(struct lease, renewable)},
+      {"max_ttl_may_rise", offsetof(struct lease, max_ttl_may_rise)},
       {"irrevocable", offsetof(struct lease, irrevocable)},
 };
 
