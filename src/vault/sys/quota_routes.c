@@ -188,7 +188,10 @@ static int write_rule(struct request *rq)
         return r;
     struct json *rules = json_get(all, "rules");
     rule = json_get_slice(rules, req_str(rq, "name"));
-    rule = rule ? json_clone(rq->arena, rule) : json_obj(rq->arena);
+    /* Vault replaces a rule at each write, and Terraform removes a setting by leaving it out. A
+     * write without a rate or a path only amends, so that it cannot make a rule global. */
+    bool replaces = req_given(rq, "rate") && req_given(rq, "path");
+    rule = rule && !replaces ? json_clone(rq->arena, rule) : json_obj(rq->arena);
     r = take_rate(rq, rule);
     if (r == 0)
         r = take_time(rq, rule, "interval", 1);

@@ -126,6 +126,10 @@ static void a_rule_is_kept_shown_and_taken_away(void **state)
     rig_does(g, 200, OP_READ, "quotas/rate-limit/all", NULL);
     has(g, "rate", "3");
     has(g, "interval", "60");
+    rig_does(g, 204, OP_UPDATE, "quotas/rate-limit/all", "{\"rate\": 3, \"path\": \"\"}");
+    rig_does(g, 200, OP_READ, "quotas/rate-limit/all", NULL);
+    has(g, "interval", "1");
+    has(g, "block_interval", "0");
     rig_does(g, 200, OP_LIST, "quotas/rate-limit/", NULL);
     has(g, "keys", "[\"all\"]");
     rig_does(g, 204, OP_DELETE, "quotas/rate-limit/all", NULL);

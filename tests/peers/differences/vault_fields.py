@@ -167,7 +167,7 @@ DIFFERENCES = {
         D(COMMAS, ["quotas/config *_paths: commas*"], ["read.*"]),
         empty_or_null("mounts/{path}", "auth/{path}"),
         null_is_default("tools/* *"),
-        kept("quotas/*: then absent", "quotas/rate-limit/{name} *interval: then null"),
+        kept("quotas/config *: then absent"),
         lenient("* options: empty"),
         strict("*_lease_ttl: negative"),
     ],
