@@ -75,6 +75,15 @@ size_t utf8_encode(uint32_t c, uint8_t out[UTF8_MAX])
     return 4;
 }
 
+size_t utf8_prefix_len(struct slice s, size_t n)
+{
+    if (s.n <= n)
+        return s.n;
+    while (n && (s.p[n] & 0xc0) == 0x80)
+        n--;
+    return n;
+}
+
 size_t utf8_count(struct slice s)
 {
     size_t count = 0;

@@ -21,6 +21,8 @@ uint32_t utf8_decode(struct slice s, size_t *ret_n);
 size_t utf8_encode(uint32_t c, uint8_t out[UTF8_MAX]);
 /* Characters in s; each byte that belongs to none counts as one. */
 size_t utf8_count(struct slice s);
+/* The length of the longest prefix of s that has at most n bytes and splits no character. */
+size_t utf8_prefix_len(struct slice s, size_t n);
 /* s without the byte order mark that some editors begin a file with. */
 struct slice utf8_skip_mark(struct slice s);
 /* Makes each line end (CRLF, CR) an LF, in place. Returns the text, which may be shorter. */

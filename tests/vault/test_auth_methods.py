@@ -190,6 +190,19 @@ def test_jwt_with_several_key_sets(root, mount, keys):
         assert logins() == [400, 200]
 
 
+def test_a_long_name_is_cut_between_characters_as_an_author(vault, root, mount, keys, name):
+    path = mount("jwt")
+    vault.mount(name, "kv", options={"version": "2"})
+    vault.policy(name, f'path "{name}/*" {{ capabilities = ["create"] }}')
+    root.must(root.write(f"{path}/config", jwt_validation_pubkeys=[keys[0].pem]))
+    root.must(root.write(f"{path}/role/r", ROLE, token_policies=name))
+    for start in "a", "ab":
+        token = root.write(f"{path}/login", role="r", jwt=keys[0].token(claims(user=start + "\u00e9" * 150))).auth["client_token"]
+        root.must(root.write(f"{name}/data/{start}", data={}, by=token))
+        actor = root.read(f"{name}/metadata/{start}").data["last_updated_by"]["actor"]
+        assert actor.endswith("\u00e9") and len(actor.encode()) in (255, 256)
+
+
 def test_jwt_with_configured_keys(vault, root, mount, keys):
     path = mount("jwt")
     root.must(root.write(f"{path}/config", jwt_validation_pubkeys=[keys[0].pem],

@@ -30,8 +30,4 @@ int db_template_name(struct arena *a, struct slice text, const struct db_who *wh
 /* Vault's functions, in db_template_fn.c. The context of the execution is a struct db_who. */
 extern const struct template_func db_template_funcs[];
 
-/* Returns the length of the longest prefix of s that has at most n bytes and splits no character.
- */
-size_t db_template_prefix(struct slice s, size_t n);
-
 #endif

@@ -2,6 +2,7 @@
  * used up, the execution fails by itself, so a function need not report it. */
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/utf8.h"
 #include "crypto/digest.h"
 #include "template/format.h"
 #include "template/gotime.h"
@@ -11,15 +12,6 @@
 #include "vault/engine/db_template.h"
 
 #define HASH_CHARS 8 /* that truncate_sha256 ends with */
-
-size_t db_template_prefix(struct slice s, size_t n)
-{
-    if (s.n <= n)
-        return s.n;
-    while (n && (s.p[n] & 0xc0) == 0x80)
-        n--;
-    return n;
-}
 
 static int call_random(struct template_call *c)
 {
@@ -36,7 +28,7 @@ static int call_truncate(struct template_call *c)
 
     if (c->args[0].i <= 0)
         return template_fail(c, ERR_CONFIG, "expected a length above 0");
-    c->ret = value_str(slice_of(s.p, db_template_prefix(s, (size_t)c->args[0].i)));
+    c->ret = value_str(slice_of(s.p, utf8_prefix_len(s, (size_t)c->args[0].i)));
     return 0;
 }
 
@@ -59,7 +51,7 @@ static int call_truncate_sha256(struct template_call *c)
     c->ret = value_str(s);
     if (s.n <= (uint64_t)c->args[0].i)
         return 0;
-    const size_t keep = db_template_prefix(s, (size_t)c->args[0].i - HASH_CHARS);
+    const size_t keep = utf8_prefix_len(s, (size_t)c->args[0].i - HASH_CHARS);
     sha256_hex(slice_skip(s, keep), hex);
     c->ret.s = arena_fmt(c->arena, "%.*s%.*s", (int)keep, (const char *)s.p, HASH_CHARS, hex);
     return 0;

@@ -1,5 +1,6 @@
 /* kv_meta: what version 2 knows of a secret, as stored and as shown. */
 #include "base/clock.h"
+#include "base/utf8.h"
 #include "vault/engine/kv.h"
 #include "vault/token/token.h"
 
@@ -142,7 +143,7 @@ struct json *kv_author(struct request *rq, const char *operation)
     const struct token *t = rq->token;
     struct slice name = t ? t->display_name : SLICE_EMPTY;
     struct slice parts[] = {slice_str(operation),
-                            slice_of(name.p, MIN(name.n, (size_t)AUTHOR_NAME_MAX)),
+                            slice_of(name.p, utf8_prefix_len(name, AUTHOR_NAME_MAX)),
                             t ? t->entity_id : SLICE_EMPTY};
 
     return json_strs(rq->arena, parts, parts[2].n ? 3 : 2);
