@@ -270,7 +270,15 @@ def test_a_delta_crl_has_what_was_revoked_since_the_complete_one(m):
     assert "No Revoked Certificates" in m.shown(m.crls("crl/delta"), "crl")
 
 
-def test_a_crl_over_its_limit_is_not_served_and_holds_up_nothing_else(m):
+def test_an_issuer_that_may_sign_crls_again_lists_what_was_revoked_meanwhile(m):
+    root = m.root()
+    m.write("issuer/root", issuer_name="root", usage="issuing-certificates")
+    leaf = revoked_leaf(m)
+    m.write("issuer/root", issuer_name="root", usage="issuing-certificates,crl-signing")
+    assert "certificate revoked" in m.verdict(root, leaf)
+
+
+def test_a_crl_over_its_limit_is_not_served_and_holds_up_nothing_else(m, vault):
     root = m.root()
     m.write("config/crl", max_crl_entries=1)
     leaves = [revoked_leaf(m) for _ in range(2)]
@@ -278,6 +286,7 @@ def test_a_crl_over_its_limit_is_not_served_and_holds_up_nothing_else(m):
         assert "max_crl_entries" in m.client.read(f"{m.path}/{route}").errors[0]
     m.root("other")
     assert "max_crl_entries" in m.warnings[-1]
+    until(lambda: "max_crl_entries" in vault.log)
     m.write("config/crl", max_crl_entries=2)
     assert all("certificate revoked" in m.verdict(root, leaf) for leaf in leaves)
 

@@ -2,8 +2,10 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/util.h"
 #include "crypto/pem.h"
+#include "vault/core/mount.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/engine/pki/pki_config.h"
@@ -323,6 +325,9 @@ int pki_crl_rebuild_all(struct request *rq)
     if (r != TOO_MANY)
         return r;
     req_warn(rq, TOO_MANY_TEXT);
+    /* Periodic work has no client to warn. */
+    struct slice mount = arena_fmt(rq->arena, "%.*s", (int)rq->mount->path.n, rq->mount->path.p);
+    log_warn("core", TOO_MANY_TEXT, LOG_STR("mount", mount.p ? (const char *)mount.p : ""));
     return 0;
 }
 
@@ -344,7 +349,10 @@ int pki_crl_tick(struct request *rq)
         return r;
     int64_t now_s = round.crl.this_s;
     if (json_get_i64(round.state, "next_update", 0) - round.config.grace_s <= now_s)
-        return pki_crl_rebuild_all(rq);
+        r = pki_crl_rebuild_all(rq);
+    if (r != 0)
+        return r;
+    /* A complete CRL leaves no marks. If it was too large to be built, the deltas go on. */
     if (json_get_i64(round.state, "delta_update", 0) + round.config.delta_interval_s > now_s)
         return 0;
     r = each_mark(&rq->view, SINCE, stop_at_mark);

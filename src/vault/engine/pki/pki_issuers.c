@@ -216,6 +216,10 @@ static int issuer_change(struct request *rq, bool given_only)
         r = pki_issuer_put(&rq->view, o, i->name);
     if (r == 0)
         r = pki_chains_rebuild(rq);
+    /* Its last CRL lacks what was revoked while it could not sign one. */
+    if (r == 0 && i->may_sign_crls && !(i->usage & PKI_USE_CRL) &&
+        (json_get_i64(o, "usage", PKI_USE_ALL) & PKI_USE_CRL))
+        r = pki_crl_rebuild_all(rq);
     return r != 0 ? r : pki_issuer_answer(rq, i->id);
 }
 
