@@ -61,12 +61,14 @@ def test_the_cluster_goes_up_to_3_7_and_comes_back():
         stands_at(c[0], "3.7.0")
         assert versions(c[0]) == dict(etcdserver="3.7.4", etcdcluster="3.7.0", storage="3.7.0")
         assert c[0].api.Status().version == "3.7.4"
+        assert 'etcd_server_version{server_version="3.7.4"} 1' in c[0].page("/metrics")
         c.ctl()("member", "remove", added)
         c[0].restart()
         assert (versions(c[0])["etcdcluster"], told_to_peers(c[0])) == ("3.7.0", "3.7.0")
         c.ctl()("downgrade", "enable", "3.6")
         stands_at(c[0], "3.6.0")
         assert (versions(c[0])["etcdserver"], told_to_peers(c[0])) == ("3.6.17", "3.6.0")
+        assert 'etcd_server_version{server_version="3.6.17"} 1' in c[0].page("/metrics")
 
 
 def test_a_member_of_release_0_2_keeps_the_cluster_at_3_6():

@@ -23,6 +23,7 @@ struct values {
     int64_t revision, compact_revision;
     double cpu_seconds, start_seconds;
     char server_id[24], cluster_version[16];
+    const char *server_version;
 };
 
 /* The first two fields of /proc/self/statm. */
@@ -92,9 +93,11 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
         v->received = grpc_methods_bytes_received(methods);
         v->sent = grpc_methods_bytes_sent(methods);
     }
-    const char *version = version_for_clients(server_cluster(s)).cluster;
+    const struct version_report told = version_for_clients(server_cluster(s));
+    v->server_version = told.server;
     snprintf(v->cluster_version, sizeof v->cluster_version, "%.*s",
-             (int)(strrchr(version, '.') - version), version); /* without the patch */
+             (int)(strrchr(told.cluster, '.') - told.cluster),
+             told.cluster); /* without the patch */
     snprintf(v->server_id, sizeof v->server_id, "%" PRIx64, server_member_id(s));
 }
 
@@ -136,7 +139,7 @@ static int render_member(const struct values *v, struct buf *out)
         {"etcd_server_id", "Server or member ID in hexadecimal format.", METRIC_GAUGE, METRIC_ONE,
          METRIC_LABELS({"server_id", v->server_id})},
         {"etcd_server_version", "Which version is running.", METRIC_GAUGE, METRIC_ONE,
-         METRIC_LABELS({"server_version", ETCD_VERSION})},
+         METRIC_LABELS({"server_version", v->server_version})},
         {"etcd_cluster_version", "Which version is running.", METRIC_GAUGE, METRIC_ONE,
          METRIC_LABELS({"cluster_version", v->cluster_version})},
         {"stead_version", "Which stead this is.", METRIC_GAUGE, METRIC_ONE,
