@@ -208,12 +208,14 @@ static int invoke(const struct command *c, int argc, char **argv)
 }
 
 /* Whether a flag takes the next word as its value. The command is not known yet, so as in upstream
- * its own flags count as taking one unless it is attached: --prefix=true, --rev 3. */
+ * its own flags count as taking one unless it is attached: --prefix=true, --rev 3. The exception
+ * is --cluster, which upstream gives to the whole group: "endpoint --cluster health". */
 static bool takes_next_word(const char *flag)
 {
     const char *name = flag + 1 + (flag[1] == '-');
 
-    if (strchr(name, '=') || strcmp(name, "help") == 0 || strcmp(name, "h") == 0)
+    if (strchr(name, '=') || strcmp(name, "help") == 0 || strcmp(name, "h") == 0 ||
+        strcmp(name, "cluster") == 0)
         return false;
     for (const struct opt *row = ctl_global_rows; row->type != OPT_TYPE_END; row++)
         if (strcmp(row->name, name) == 0)
@@ -255,9 +257,11 @@ static int explain_no_command(int argc, char **argv, struct name_words *w)
     cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
     int nwords = 0;
     bool asked = false;
+    /* A group has no flags of its own, and an unknown one may have taken the command as a value. */
+    const bool only_group = w->n == 1 && command_is_group(w->words[0]);
 
     opt_init(&globals, ctl_global_rows, &scratch, NULL);
-    int r = opt_parse_args(&globals, argc, argv, true, words, &nwords, &asked, &e);
+    int r = opt_parse_args(&globals, argc, argv, !only_group, words, &nwords, &asked, &e);
     opt_free(&globals);
     if (r < 0)
         return ctl_error(CTL_ERROR, "%s\nRun 'etcdctl --help' for usage.", e.msg);

@@ -29,6 +29,17 @@ def test_flags_may_stand_between_the_words_of_a_command(ours):
     assert json.loads(ours("member", "-w", "json", "list"))["members"]
 
 
+@pytest.mark.parametrize("line", ["endpoint --cluster health", "endpoint --cluster status", "endpoint --cluster hashkv"])
+def test_the_flag_cluster_may_follow_the_group(ours, shared, line):
+    assert [row["Endpoint" if "health" not in line else "endpoint"] for row in json.loads(ours("-w", "json", *line.split()))] == [shared.url]
+
+
+def test_an_unknown_flag_that_hides_the_command_is_an_error(ours):
+    done = ours.run("alarm", "--all", "disarm")
+    assert done.returncode == 1 and "--all" in done.stderr
+    assert "alarm disarm" in ours("alarm") and "alarm disarm" in ours("alarm", "--help")
+
+
 def test_endpoints_may_have_blanks_and_a_last_comma(ours, shared):
     assert len(ours.lines(f"--endpoints={shared.url}, {shared.url},", "endpoint", "health")) == 3
 
