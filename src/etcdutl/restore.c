@@ -121,6 +121,7 @@ static int check_settings(const struct util_conf *c, struct err *e)
                        "--bump-revision N and --mark-compacted belong together: give both or none");
     if (!urls_count(c->initial_advertise_peer_urls))
         return err_say(e, ERR_USAGE, "--initial-advertise-peer-urls needs at least one URL");
+    etcd_urls_tidy(c->initial_advertise_peer_urls);
     for (char **url = c->initial_advertise_peer_urls; *url; url++) {
         struct etcd_url parsed;
         struct err why = {0};

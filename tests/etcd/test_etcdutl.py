@@ -379,6 +379,12 @@ def test_a_restore_refuses_what_is_no_peer_url(snapshot, tmp_path, urls):
     assert done.returncode == 3 and "--initial-advertise-peer-urls" in done.stderr and not (tmp_path / "data").exists()
 
 
+def test_a_restore_reads_peer_urls_as_etcd_does(snapshot, tmp_path):
+    done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "data", "--name=m",
+               "--initial-cluster=m=http://a:2380,m=http://b:2380", "--initial-advertise-peer-urls=HTTP://a:2380, http://b:2380")
+    assert done.returncode == 0, done.stderr
+
+
 def test_a_snapshot_whose_first_bytes_are_lost_is_called_damaged(snapshot, tmp_path):
     snapshot.write_bytes(bytes(512) + snapshot.read_bytes()[512:])
     done = run("snapshot", "restore", snapshot, "--data-dir", tmp_path / "data")

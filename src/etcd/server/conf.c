@@ -413,8 +413,7 @@ static void tidy_url(char *url)
         *url = (char)tolower((unsigned char)*url);
 }
 
-/* A URL that is listed twice counts once. */
-static void tidy_list(char **urls)
+void etcd_urls_tidy(char **urls)
 {
     size_t kept = 0;
 
@@ -438,7 +437,7 @@ static void tidy_urls(struct etcd_conf *c, struct opt_set *set)
             continue;
         char **urls = *(char ***)(void *)((char *)c + o->offset);
         if (urls && *urls)
-            tidy_list(urls);
+            etcd_urls_tidy(urls);
         else if (opt_source_of(set, o->name) == OPT_FROM_FILE) /* There, "" means the default. */
             (void)opt_set_value(set, o->name, o->def, OPT_FROM_FILE, NULL);
     }

@@ -117,6 +117,8 @@ struct etcd_url {
 };
 /* "http://host:port" or "https://...", or a Unix socket as in io/unix_socket.h. 0 or ERR_CONFIG. */
 int etcd_url_parse(const char *s, struct etcd_url *ret, struct err *e);
+/* Trims each URL, lowers its scheme and frees those that are repeated. The list ends with NULL. */
+void etcd_urls_tidy(char **urls);
 /* Whether other members could connect to this peer URL: of Unix sockets, only to unix://NAME:PORT,
  * because the path of a request follows the URL. 0 or ERR_CONFIG. */
 int etcd_peer_url_check(const char *s, struct err *e);
