@@ -97,6 +97,7 @@ def test_the_v2_keys_are_compared_only_with_members_that_hash_them():
             like_0_2 = False
             wait(lambda: CORRUPT in c.ctl()("alarm", "list"))
         assert c.ctl().lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
+        assert '"v2-keys-differ":true' in leader.log
 
 
 @pytest.mark.slow

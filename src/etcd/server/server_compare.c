@@ -26,19 +26,35 @@ static bool next_compaction(struct hash_round *r, int64_t below)
     return true;
 }
 
+static bool v2_differs(const struct hash_round *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        for (size_t k = 0; k < i; k++)
+            if (v2_hash_compare(&r->answers[i].v2, &r->answers[k].v2) == V2_HASHES_DIFFERENT)
+                return true;
+    return false;
+}
+
+static const char *advice_for(const struct hash_round *r, uint64_t id)
+{
+    if (id)
+        return "remove this member with 'etcdctl member remove', move its data directory aside, "
+               "add it again, and clear the alarm with 'etcdctl alarm disarm'";
+    if (v2_differs(r))
+        return "no majority agrees on the keys of the v2 API, which 'etcdctl endpoint hashkv' "
+               "leaves out: compare /v2/keys?recursive=true of each member, save a snapshot of "
+               "each, replace the member that has the wrong keys, and clear the alarm with "
+               "'etcdctl alarm disarm'";
+    return "no majority agrees: compare 'etcdctl endpoint hashkv --cluster', save a snapshot of "
+           "each member, and restore all from the right one";
+}
+
 static void report(struct server *s, const struct hash_round *r, uint64_t id)
 {
-    log_error(
-        "etcdserver", "members have different data; raising the CORRUPT alarm",
-        LOG_HEX("member-id", id), LOG_I64("revision", r->hash.rev),
-        LOG_I64("compact-revision", r->hash.compact_rev),
-        LOG_STR(
-            "advice",
-            id ? "remove this member with 'etcdctl member remove', move its data "
-                 "directory aside, add it again, and clear the alarm with 'etcdctl "
-                 "alarm disarm'"
-               : "no majority agrees: compare 'etcdctl endpoint hashkv "
-                 "--cluster', save a snapshot of each member, and restore all from the right one"));
+    log_error("etcdserver", "members have different data; raising the CORRUPT alarm",
+              LOG_HEX("member-id", id), LOG_I64("revision", r->hash.rev),
+              LOG_I64("compact-revision", r->hash.compact_rev),
+              LOG_BOOL("v2-keys-differ", v2_differs(r)), LOG_STR("advice", advice_for(r, id)));
     server_raise_corrupt(s, id);
 }
 
