@@ -8,6 +8,7 @@ import grpc
 from harness.api import refused
 from harness.cluster import Cluster, eventually
 from harness.marks import needs_ours
+from harness.v2 import V2
 from harness.web import Answer, Web
 
 pytestmark = needs_ours
@@ -23,9 +24,9 @@ def stands_at(member, version):
     eventually(lambda: versions(member)["etcdcluster"] == version)
 
 
-def told_to_peers(member):
+def told_to_peers(member, field="etcdserver"):
     with urllib.request.urlopen(member.peer_url + "/version") as response:
-        return json.load(response)["etcdserver"]
+        return json.load(response)[field]
 
 
 def stand_in(says):
@@ -69,6 +70,20 @@ def test_the_cluster_goes_up_to_3_7_and_comes_back():
         stands_at(c[0], "3.6.0")
         assert (versions(c[0])["etcdserver"], told_to_peers(c[0])) == ("3.6.17", "3.6.0")
         assert 'etcd_server_version{server_version="3.6.17"} 1' in c[0].page("/metrics")
+
+
+def test_the_first_v2_write_continues_from_the_index_of_a_member_that_has_had_writes():
+    """A member is left with an unused tree beside such a one by a snapshot from etcd 3.6 or 3.7."""
+    ours = dict(STEAD_0_2, newest="3.7", v2_index=500)
+    with Cluster(1, args=["--max-learners=2"]).start() as c, stand_in(ours) as other, stand_in(UPSTREAM_3_7) as upstream:
+        add_learner(c, other.url)
+        stands_at(c[0], "3.5.0")
+        added = add_learner(c, upstream.url)
+        stands_at(c[0], "3.7.0")
+        c.ctl()("member", "remove", added)
+        assert told_to_peers(c[0], "v2_index") == 0
+        index = eventually(lambda: V2(c[0]).key("PUT", "/k", value="v").json.get("node"))["modifiedIndex"]
+        assert index > 500 and told_to_peers(c[0], "v2_index") >= index
 
 
 def test_a_member_of_release_0_2_keeps_the_cluster_at_3_6():

@@ -9,6 +9,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/server/position.h"
 #include "etcd/server/server_hash.h"
+#include "etcd/server/server_v2.h"
 #include "wire/json/json.h"
 
 #define ANSWER_MAX (4u * 1024 * 1024) /* bytes; a lease with very many keys is cut off there */
@@ -392,9 +393,9 @@ static void page_version(struct server *s, struct http_exchange *x, struct slice
     struct version own = server_version(s);
     cleanup_free char *text =
         xasprintf("{\"etcdserver\":\"%u.%u.0\",\"etcdcluster\":\"%s\",\"stead\":\"%s\",\"v2\":true,"
-                  "\"newest\":\"%u.%u\"}",
+                  "\"newest\":\"%u.%u\",\"v2_index\":%" PRId64 "}",
                   own.major, own.minor, version ? version : "3.0.0", STEAD_VERSION,
-                  VERSION_NEWEST.major, VERSION_NEWEST.minor);
+                  VERSION_NEWEST.major, VERSION_NEWEST.minor, (int64_t)server_v2_used_index(s));
 
     answer(s, x, 200, "application/json", slice_str(text));
 }

@@ -144,6 +144,7 @@ struct v2_member {
     bool asked;                       /* the other members, what they are */
     bool only_ours;                   /* so said all members, and none has come since */
     bool lacking;                     /* one of them would stop at a write of the v2 API */
+    int64_t behind;                   /* See server_v2_note_index. */
 };
 
 struct server {

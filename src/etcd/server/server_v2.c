@@ -45,11 +45,29 @@ int server_v2_propose(struct server *s, const struct v2_request *r, proposal_don
                       struct proposal **ret)
 {
     struct v2_request dated = *r;
+    const struct v2_state state = state_of(s);
+    const uint64_t index = state.index + (state.used ? 0 : (uint64_t)s->v2.behind);
 
     dated.time_ns = server_wall_ns(s);
     dated.among_ours = server_among_equals(s);
-    dated.since = MAX(state_of(s).index, dated.among_ours ? (uint64_t)V2_FIRST_INDEX : 0);
+    dated.since = MAX(index, dated.among_ours ? (uint64_t)V2_FIRST_INDEX : 0);
     return server_propose_old_form(s, &dated, done, ctx, ret);
+}
+
+uint64_t server_v2_used_index(struct server *s)
+{
+    const struct v2_state state = state_of(s);
+
+    return state.used ? state.index : 0;
+}
+
+/* The difference is kept, because changes of members go on counting in both trees. Right after
+ * one, the other member may not have applied it yet, so an earlier figure is the better one. */
+void server_v2_note_index(struct server *s, uint64_t index)
+{
+    if (index && (s->v2.asked || !s->v2.behind) &&
+        version_cmp(version_of(s->cluster.version), (struct version){3, 6}) >= 0)
+        s->v2.behind = (int64_t)(index - state_of(s).index);
 }
 
 /* --- applying --- */
@@ -90,6 +108,7 @@ uint64_t server_v2_index(struct server *s)
 
 void server_v2_replaced(struct server *s, uint64_t index)
 {
+    s->v2.behind = 0;
     if (s->v2.listener)
         s->v2.listener->replaced(s->v2.listener, index);
 }

@@ -17,6 +17,13 @@ int server_v2_propose(struct server *s, const struct v2_request *r, proposal_don
                       struct proposal **ret);
 const struct v2_outcome *server_v2_outcome(const struct server *s);
 
+/* The tree's index for other members, or 0 while no client has written to it. */
+uint64_t server_v2_used_index(struct server *s);
+/* Takes note of another member's server_v2_used_index. A snapshot from etcd 3.6 or later has no
+ * tree, so its receiver starts again with an unused one while the others keep their index. The next
+ * write through the receiver then has to continue from theirs. */
+void server_v2_note_index(struct server *s, uint64_t index);
+
 struct v2_listener {
     /* Once the entry is applied whole. The event is valid during the call. */
     void (*event)(struct v2_listener *l, const struct v2_event *event);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "etcd/cluster/version.h"
+#include "etcd/server/server_v2.h"
 #include "wire/json/json.h"
 
 #define ASK_NS (4 * NS_PER_S) /* upstream's monitorVersionInterval */
@@ -178,6 +179,8 @@ static void on_answer(void *ctx, int status, struct slice body)
             answer->newest = VERSION_NEWEST_UNREPORTED;
         answer->has_v2 = answer->ours ? json_get_bool(v, "v2", false)
                                       : version_cmp(answer->version, (struct version){3, 6}) < 0;
+        if (!round->stale && !round->server->stopping)
+            server_v2_note_index(round->server, (uint64_t)json_get_i64(v, "v2_index", 0));
     }
     arena_deinit(&a);
     if (++round->answered == round->n)
