@@ -8,7 +8,8 @@
 #include "base/metrics.h"
 
 /* The kinds of request that are timed. Those of the log follow, in the order of a table. */
-enum { REQUEST_KIND_RANGE, REQUEST_KIND_READ_ONLY_TXN, REQUEST_KINDS = 25 };
+enum { REQUEST_KIND_RANGE, REQUEST_KIND_READ_ONLY_TXN };
+#define REQUEST_KINDS 25
 
 struct server_metrics {
     /* These three have a histogram for failure [0] and one for success [1]. */
