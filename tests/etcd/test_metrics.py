@@ -9,7 +9,8 @@ import pytest
 from harness.api import op_get, refused
 from harness.behind import SHORT_LOG
 from harness.cluster import QUICK, Cluster, eventually
-from harness.marks import needs_ours
+from harness.disk import disk_of, fill_up
+from harness.marks import needs_ours, needs_root
 from harness.v2 import V2
 
 pytestmark = needs_ours
@@ -30,6 +31,29 @@ def metrics(server):
 @pytest.fixture
 def server(new_server):
     return new_server(args=["--unsafe-no-fsync"]).start()
+
+
+@pytest.mark.slow
+@needs_root
+def test_a_full_disk_shows_until_a_write_is_accepted(new_server):
+    def puts():
+        try:
+            return bool(server.api.Put(key=b"k", value=bytes(1 << 20)))
+        except grpc.RpcError as error:
+            assert error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+            return False
+
+    with disk_of(250) as disk:
+        server = new_server()
+        server.data_dir = disk / "data"
+        assert metrics(server.start())["stead_disk_full"] == 0
+        ballast = fill_up(disk)
+        assert not all(puts() for _ in range(250))
+        assert metrics(server)["stead_disk_full"] == 1
+        ballast.unlink()
+        eventually(puts, 60)
+        assert metrics(server)["stead_disk_full"] == 0
+        server.kill()
 
 
 def test_alarms_show_while_they_stand_also_after_a_restart(server):

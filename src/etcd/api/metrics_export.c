@@ -17,7 +17,7 @@ struct values {
     struct mvcc_stats mvcc;
     struct watch_hub_stats watch;
     struct raft_status raft;
-    bool has_leader, is_leader, is_learner;
+    bool has_leader, is_leader, is_learner, disk_full;
     uint64_t quota, db_size, db_in_use, rss_bytes, virtual_bytes, virtual_max, open_fds, fd_limit;
     uint64_t health_successes, health_failures, received, sent, leases, auth_revision;
     int64_t revision, compact_revision;
@@ -75,6 +75,7 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     const struct member *self = cluster_member(server_cluster(s), v->raft.id);
     v->is_learner = self && self->is_learner;
     v->quota = server_quota_bytes(s);
+    v->disk_full = server_disk_full(s);
     v->db_size = server_store_bytes(s);
     v->db_in_use = db_size_in_use(server_db(s));
     v->revision = mvcc_revision(server_mvcc(s));
@@ -132,6 +133,8 @@ static int render_member(const struct values *v, struct buf *out)
               "The total number of failed read indexes seen.", server.reads_failed),
         GAUGE("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
               quota),
+        FLAG("stead_disk_full", "Whether this member refuses writes because its disk is full.",
+             disk_full),
         COUNT("etcd_server_health_success", "The total number of successful health checks",
               health_successes),
         COUNT("etcd_server_health_failures", "The total number of failed health checks",
