@@ -30,6 +30,14 @@ def wrapped(client, path="kv1/a", headers=WRAP):
     return a.json["wrap_info"]
 
 
+def test_who_wraps_a_secret_id_learns_its_accessor(served, root):
+    root.must(root.write("sys/auth/approle", type="approle"))
+    root.must(root.write("auth/approle/role/r"))
+    for route, fields in ("secret-id", {}), ("custom-secret-id", {"secret_id": "chosen"}):
+        info = root.write(f"auth/approle/role/r/{route}", fields, headers=WRAP).json["wrap_info"]
+        assert info["wrapped_accessor"] == root.write("sys/wrapping/unwrap", token=info["token"]).data["secret_id_accessor"]
+
+
 def test_an_answer_is_kept_and_given_once(served, root):
     info = wrapped(root)
     assert info["ttl"] == 60 and info["creation_path"] == "kv1/a"

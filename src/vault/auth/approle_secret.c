@@ -183,6 +183,7 @@ static int make(struct request *rq, struct slice secret_id)
         return r;
     out_str(rq, "secret_id", secret_id);
     out_str(rq, "secret_id_accessor", accessor);
+    rq->resp.accessor = accessor;
     out_json(rq, "secret_id_num_uses", json_get(entry, "num_uses"));
     out_json(rq, "secret_id_ttl", json_get(entry, "ttl"));
     return 0;

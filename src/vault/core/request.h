@@ -130,6 +130,7 @@ struct response {
     struct secret *secret;          /* NULL: no lease */
     struct auth *auth;
     struct wrap_info *wrap;
+    struct slice accessor; /* of a credential in data; a wrapped response shows it */
     struct slice lease_id; /* filled by the core, or by renew */
     int64_t lease_duration_s;
     bool renewable;

@@ -189,7 +189,7 @@ static int wrap(struct request *rq)
         return 0;
     if (a->auth && a->auth->mfa_requirement) /* no secret, and the caller must see it */
         return 0;
-    struct slice accessor = a->auth ? a->auth->accessor : SLICE_EMPTY;
+    struct slice accessor = a->auth ? a->auth->accessor : a->accessor;
     struct slice body = answer_envelope(rq);
     return token_wrap(rq, body, rq->wrap_ttl_s, request_shown_path(rq, rq->arena), accessor);
 }
