@@ -505,6 +505,24 @@ def test_root_uses_the_checked_bytes_and_not_the_members_blob(rkt, signers):
     assert blob.read_bytes() == good
 
 
+def test_a_member_does_not_choose_which_version_is_the_latest(rkt, signers, tls, site, tmp_path):
+    trust(rkt, signers[0], f"--prefix={SITE}")
+    old = member_fetches_file(rkt, signers[0], APP)
+    publish(site, signers[0], tmp_path, version="latest")
+    assert rkt("fetch", "--full", "--pull-policy=new", APP, env=tls.env).out.strip() != old
+
+
+def test_a_members_image_serves_without_a_site_until_root_fetches_another(rkt, signers):
+    trust(rkt, signers[0], f"--prefix={SITE}")
+    old = member_fetches_file(rkt, signers[0], APP)
+    assert rkt("fetch", "--full", "--pull-policy=new", APP).out.strip() == old
+    path = rkt.dir / "newer.aci"
+    path.write_bytes(aci(APP, {"x": b"x"}))
+    signers[0].sign(path)
+    newer = rkt("fetch", "--full", path).out
+    assert rkt("fetch", "--full", "--pull-policy=never", APP).out == newer
+
+
 @pytest.mark.parametrize("changed", [False, True])
 def test_for_a_url_root_asks_the_site_for_the_signature_only(rkt, signers, tmp_path, changed):
     def put(files):

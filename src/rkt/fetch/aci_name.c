@@ -92,33 +92,44 @@ static void find_key(struct fetcher *f, const char *name, const struct ac_pairs 
 /* An image says itself what it is called, and a member of the store's group may have let it in
  * without a signature: to root a name means what root has fetched, or has checked itself. */
 static void find_local(struct fetcher *f, const char *name, const struct ac_pairs *labels,
-                       char ret_key[static IMAGE_KEY_MAX])
+                       char ret_key[static IMAGE_KEY_MAX], char ret_foreign[static IMAGE_KEY_MAX])
 {
     unsigned first = wants_signature(f) ? FIND_SIGNED : 0;
-    char foreign[IMAGE_KEY_MAX];
 
     find_key(f, name, labels, first | (geteuid() == 0 ? FIND_ONLY_ROOTS : 0), ret_key);
-    if (*ret_key)
-        return;
-    find_key(f, name, labels, first, foreign);
-    const struct aci_want w = {name, labels, !ac_pairs_get(labels, "version")};
-    if (*foreign && !aci_adopt(f, foreign, SLICE_EMPTY, &w, ret_key))
-        fetcher_pass_over(f, name, foreign);
+    if (!*ret_key)
+        find_key(f, name, labels, first, ret_foreign);
+    if (*ret_foreign)
+        fetcher_pass_over(f, name, ret_foreign);
 }
 
+/* A signature does not say that an image is the latest, and a member may have fetched an old one.
+ * So unless a version is named, the publisher's site is asked before a member's copy is taken. */
 int aci_fetch_name(struct fetcher *f, const char *name, const struct ac_pairs *labels,
                    char ret_key[static IMAGE_KEY_MAX], struct err *e)
 {
+    const char *version = ac_pairs_get(labels, "version");
+    const bool site_first =
+        f->want->policy != PULL_NEVER && (!version || strcmp(version, "latest") == 0);
+    const struct aci_want w = {name, labels, .latest = false};
+    char foreign[IMAGE_KEY_MAX] = "";
     struct memory known = {0};
     bool enough;
 
     if (f->want->policy != PULL_UPDATE)
-        find_local(f, name, labels, known.key);
+        find_local(f, name, labels, known.key, foreign);
+    if (*foreign && !site_first && aci_adopt(f, foreign, SLICE_EMPTY, &w, ret_key))
+        return 0;
     int r = fetcher_may_use(f, name, &known, &enough, e);
     if (r == 0 && enough)
         memcpy(ret_key, known.key, IMAGE_KEY_MAX);
     else if (r == 0)
         r = fetch_remote(f, name, labels, ret_key, e);
+    if (*foreign && site_first && (r == ERR_NOT_FOUND || r == ERR_UNAVAILABLE) &&
+        aci_adopt(f, foreign, SLICE_EMPTY, &w, ret_key)) {
+        fetcher_note(f, false, "using the copy that a member of the group has fetched: %s", e->msg);
+        return 0;
+    }
     return r;
 }
 
