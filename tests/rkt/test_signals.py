@@ -93,6 +93,13 @@ def test_an_app_that_does_not_stop_in_time_is_killed(rkt, pods, flags, config, s
     assert "app-a=137\nreason-a=stop-timeout\n" in rkt("status", pod.uuid).out
 
 
+@pytest.mark.parametrize("flags, section", [([], {}), (["--pid1"], {}), ([], {"eventHandlers": POST_STOP})])
+def test_a_paused_app_gets_its_stop_signal(rkt, pods, flags, section):
+    pod = pods.start(*pods.app(f"trap 'echo told; exit' TERM; {WAITS}", "--stop-timeout=50s", *flags, **section))
+    rkt("kill", "-s", "STOP", pod.uuid)
+    assert "told" in stopped(rkt, pod).out
+
+
 def test_each_app_has_its_own_time_and_stop_can_change_it(rkt, pods):
     pod = pods.start(*pods.app(DEAF, "--name=a", "--stop-timeout=0"), *pods.app(reports(2, 10), "--name=b", "--stop-timeout=1h",
                                                                                 "--stop-signal=INT"), apps=2)
@@ -151,6 +158,12 @@ def test_an_app_is_process_1_with_a_proc_as_protected_as_others(rkt, pods, users
     assert rkt("enter", "--app=a", pod.uuid, "/bin/sh", "-c", mounts).out == usual
     assert "trap exit" in rkt("enter", "--app=a", pod.uuid, "/bin/sh", "-c", "cat /proc/1/cmdline").out
     assert "in time" not in stopped(rkt, pod).err
+
+
+def test_enter_with_private_users_and_a_post_stop_handler(rkt, pods):
+    pod = pods.start("--private-users", *pods.app(WAITS, eventHandlers=POST_STOP))
+    assert "echo up" in rkt("enter", pod.uuid, "/bin/sh", "-c", "ps | grep 'echo u[p]'").out
+    assert stopped(rkt, pod).out == "after\n"
 
 
 def test_process_1_is_refused_where_it_cannot_be(pods):

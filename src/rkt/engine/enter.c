@@ -77,15 +77,21 @@ static void await_root(pid_t pod, pid_t app)
     }
 }
 
-static int open_target(pid_t pod, const char *app, struct err *e)
+/* The PID namespace is joined from within the pod's user namespace. From there, the process that
+ * runs an app's handlers cannot be inspected, so the namespace is opened now. If the app has ended
+ * and its number is reused, joining the other namespaces through the pidfd fails first. */
+static int open_target(struct visit *v, pid_t pod, struct err *e)
 {
     pid_t pid;
-    int fd = signals_open_app(pod, app, &pid);
 
-    if (fd < 0)
-        return err_set(e, fd, "app \"%s\" of the pod with process %d", app, (int)pod);
+    v->target = signals_open_app(pod, v->app->name, &pid);
+    if (v->target < 0)
+        return err_set(e, v->target, "app \"%s\" of the pod with process %d", v->app->name,
+                       (int)pod);
     await_root(pod, pid);
-    return fd;
+    cleanup_free char *path = xasprintf("/proc/%d/ns/pid", (int)pid);
+    v->pid_ns = open(path, O_RDONLY | O_CLOEXEC);
+    return v->pid_ns < 0 ? err_set(e, -errno, "join the app \"%s\"", v->app->name) : 0;
 }
 
 static pid_t start_command(const struct visit *v, struct err *e)
@@ -228,7 +234,7 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
         plan_set_env(app, "TERM", getenv("TERM"));
         v.app = app;
         v.own_users = namespace_of((pid_t)s->pid, "user") != namespace_of(getpid(), "user");
-        r = v.target = open_target((pid_t)s->pid, app->name, e);
+        r = open_target(&v, (pid_t)s->pid, e);
     }
     if (r >= 0)
         r = join_cgroups(&v, e);

@@ -189,8 +189,10 @@ static void stop_all(const struct inside *p, struct crew *c)
     c->stopping = true;
     for (size_t i = 0; i < c->n; i++) {
         c->kill_at_ns[i] = deadline_ns(p->plan.apps[i].stop_timeout_ns);
-        if (c->pids[i] > 0)
-            kill(c->pids[i], p->plan.apps[i].stop_signal);
+        if (c->pids[i] <= 0)
+            continue;
+        kill(c->pids[i], p->plan.apps[i].stop_signal);
+        kill(-c->pids[i], SIGCONT); /* A paused app could not act on it. systemd does the same. */
     }
 }
 

@@ -57,7 +57,7 @@ static int prepare_maker(const struct visit *v, struct err *e)
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
         return err_set(e, -errno, "follow rkt");
     program_reset_signals();
-    if (setns(v->target, CLONE_NEWPID) < 0 ||
+    if (setns(v->pid_ns, CLONE_NEWPID) < 0 ||
         madvise((void *)(uintptr_t)command, sizeof(*command), MADV_DONTFORK) < 0)
         return err_set(e, -errno, "enter the pod");
     return 0;

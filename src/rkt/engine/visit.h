@@ -16,6 +16,7 @@ struct visit {
     const char *const *argv;
     pid_t rkt;  /* who enters: our parent, as long as it lives */
     int target; /* pidfd of the app's process */
+    int pid_ns; /* the app's PID namespace */
     int events, stdio[3];
     struct cgroup_set cgroups;
     uint64_t caps_max;
