@@ -513,14 +513,15 @@ def test_a_member_does_not_choose_which_version_is_the_latest(rkt, signers, tls,
 
 
 def test_a_members_image_serves_without_a_site_until_root_fetches_another(rkt, signers):
-    trust(rkt, signers[0], f"--prefix={SITE}")
-    old = member_fetches_file(rkt, signers[0], APP)
-    assert rkt("fetch", "--full", "--pull-policy=new", APP).out.strip() == old
+    name = "127.0.0.20/app"  # Nothing listens there.
+    trust(rkt, signers[0], f"--prefix={name}")
+    old = member_fetches_file(rkt, signers[0], name)
+    assert rkt("fetch", "--full", "--pull-policy=new", name).out.strip() == old
     path = rkt.dir / "newer.aci"
-    path.write_bytes(aci(APP, {"x": b"x"}))
+    path.write_bytes(aci(name, {"x": b"x"}))
     signers[0].sign(path)
     newer = rkt("fetch", "--full", path).out
-    assert rkt("fetch", "--full", "--pull-policy=never", APP).out == newer
+    assert rkt("fetch", "--full", "--pull-policy=never", name).out == newer
 
 
 @pytest.mark.parametrize("changed", [False, True])
