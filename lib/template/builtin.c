@@ -90,6 +90,7 @@ static int call_len(struct template_call *c)
 /* The number that v is, from 0 to max. */
 static int index_of(struct template_call *c, struct value v, size_t max, size_t *ret)
 {
+    v = value_numeric(v);
     enum value_basic basic = value_basic(v);
 
     if (v.kind == VALUE_NONE)
@@ -158,6 +159,7 @@ static int slice_value(struct template_call *c, struct value v, size_t from, siz
     l = value_list_new(c->arena, v.list->of, to - from);
     if (!l)
         return -ENOBUFS;
+    l->name = v.list->name;
     if (l->n)
         memcpy(l->items, v.list->items + from, l->n * sizeof *l->items);
     c->ret = value_of_list(l);

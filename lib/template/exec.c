@@ -154,8 +154,10 @@ static int walk_range(struct exec *x, struct value dot, const struct node *n)
     struct value v;
     int r = exec_pipe(x, dot, n->pipe, &v);
 
-    if (r == 0)
+    if (r == 0) {
+        v = value_numeric(v);
         r = can_range(x, n, v);
+    }
     int64_t count = r == 0 ? range_count(v) : 0;
     /* The body may add to the map or remove from it, so the loop is over a copy, as in Go. */
     cleanup_free struct value_member *members = NULL;

@@ -20,7 +20,7 @@ const struct opt conf_rows[] = {
             .help = "directory with conf.d and templates"),
     OPT_STR("config-file", struct conf, config_file, .def = "/etc/confd/confd.toml",
             .help = "file of settings, which override flags"),
-    OPT_I64("interval", struct conf, interval_s, .def = "600", .min = 1, .max = -1,
+    OPT_I64("interval", struct conf, interval_s, .def = "600", .min = 0, .max = -1,
             .unit = "seconds", .help = "time between two reads of the backend"),
     OPT_BOOL("onetime", struct conf, onetime, .help = "run once and exit"),
     OPT_BOOL("watch", struct conf, watch, .help = "act as soon as something changes"),
@@ -228,6 +228,9 @@ int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct
     if (*c->log_level && log_level_parse(LOG_CONFD, c->log_level, &level) < 0)
         return err_set(e, ERR_CONFIG, "not a valid level: \"%s\"", c->log_level);
     log_set_level(level);
+    if (c->interval_s == 0 && !c->onetime)
+        log_printf(LOG_WARN, "an interval of 0 counts as 1 second");
+    c->interval_s = MAX(c->interval_s, 1);
     if (opt_given(set, "secret-keyring"))
         log_printf(LOG_WARN, "-secret-keyring has no effect: keep secrets in Vault");
     return 0;

@@ -428,8 +428,16 @@ static void forget_owed(struct runner_state *s)
     s->nowed = 0;
 }
 
+static void remove_pid_file(struct runner_state *s)
+{
+    if (s->pid_file)
+        unlink(s->pid_file);
+    free(take_ptr(&s->pid_file));
+}
+
 void runner_state_deinit(struct runner_state *s)
 {
+    remove_pid_file(s);
     forget_owed(s);
     login_free(take_ptr(&s->login));
 }
@@ -486,12 +494,19 @@ static int run(const struct conf *c, struct runner_state *state, int signals, st
     return code;
 }
 
-static int write_pid(const struct conf *c, struct err *e)
+static int write_pid(const struct conf *c, struct runner_state *s, struct err *e)
 {
     cleanup_free char *text = xasprintf("%d", (int)getpid());
-    int r = *c->pid_file ? file_write(AT_FDCWD, c->pid_file, slice_str(text), 0644) : 0;
 
-    return r < 0 ? err_set(e, r, "%s", c->pid_file) : 0;
+    if (s->pid_file && strcmp(s->pid_file, c->pid_file) != 0)
+        remove_pid_file(s);
+    if (!*c->pid_file)
+        return 0;
+    int r = file_write(AT_FDCWD, c->pid_file, slice_str(text), 0644);
+    if (r < 0)
+        return err_set(e, r, "%s", c->pid_file);
+    s->pid_file = s->pid_file ?: xstrdup(c->pid_file);
+    return 0;
 }
 
 static int open_log_outputs(const struct conf *c, struct log_file **ret_file, struct err *e)
@@ -514,11 +529,8 @@ int runner_run(const struct conf *c, struct runner_state *state, struct err *e)
     struct log_file *log_file = NULL;
     int code = RUNNER_FAILED;
 
-    if (open_log_outputs(c, &log_file, e) == 0 && write_pid(c, e) == 0) {
+    if (open_log_outputs(c, &log_file, e) == 0 && write_pid(c, state, e) == 0)
         code = run(c, state, signals, e);
-        if (*c->pid_file && code != RUNNER_RELOAD)
-            unlink(c->pid_file);
-    }
     log_file_close(log_file);
     log_syslog_close();
     return code;

@@ -17,6 +17,7 @@ struct runner_state {
     struct login *login;
     char **owed; /* the files whose commands have not yet run with success */
     size_t nowed;
+    char *pid_file; /* The file that this process has written, which is removed at its end. */
 };
 void runner_state_deinit(struct runner_state *s);
 

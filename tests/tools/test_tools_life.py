@@ -49,6 +49,12 @@ def test_numbers_of_a_secret(ct, vault):
     assert ct.read("out") == '5432 "5432" json.Number 12345678901234567890 0 true 5433 0.5 4 5433 true 12345678901234567890 - 5432\n- 0.5|5433 true true 5432 5432'
 
 
+def test_a_number_of_a_secret_as_an_index_or_a_count(ct, vault):
+    write(vault, "one/counts", n=2, items=["a", "b", "c"])
+    ct.once(*ct.template("out", '{{ with (secret "one/counts").Data }}{{ index .items .n }} {{ slice .items .n }} {{ range .n }}{{ . }}{{ end }}{{ end }}'))
+    assert ct.read("out") == "c [c] 01"
+
+
 def test_a_wrapped_secret(ct, vault):
     ct.once(*ct.template("out", '{{ with (secret "sys/wrapping/wrap" "a=b").WrapInfo }}{{ .Token }} {{ .TTL }} {{ gt .CreationTime.Year 2020 }}{{ end }}'))
     token, *rest = ct.read("out").split()
@@ -158,6 +164,27 @@ def test_a_command_that_failed_is_owed_over_a_reload(tool):
     tool.config(text % "touch DIR/ran")
     tool.process.send_signal(signal.SIGHUP)
     until(tool.path("ran").exists)
+
+
+def test_no_pid_file_is_left_after_reloads(tool):
+    text = 'pid_file = "DIR/%s.pid" template { contents = "a" destination = "DIR/%s" }'
+    tool.start(*tool.config(text % ("a", "a")))
+    until(tool.path("a").exists)
+    tool.config(text % ("b", "b"))
+    tool.process.send_signal(signal.SIGHUP)
+    until(tool.path("b").exists)
+    assert (tool.read("a.pid"), tool.read("b.pid")) == (None, str(tool.process.pid))
+    tool.config("broken {")
+    tool.process.send_signal(signal.SIGHUP)
+    until(lambda: tool.process.poll() is not None)
+    assert tool.read("b.pid") is None
+
+
+def test_confd_takes_an_interval_of_0_and_a_slice_keeps_its_type(confd):
+    c = confd("-backend", "env", "-interval", "0")
+    c.add("a", '{{ range reverse (slice (gets "/app/*") 0 2) }}{{ .Value }}{{ end }}')
+    c.once(APP_A="1", APP_B="2", APP_C="3")
+    assert c.read("a") == "12"  # Upstream's reverse leaves the pairs of gets as they are.
 
 
 def test_what_a_command_leaves_running_can_write(tool):
