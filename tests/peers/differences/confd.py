@@ -1,4 +1,4 @@
-"""confd."""
+"""The templates and settings of confd."""
 from differences.row import Difference
 
 ONLY_OURS_RUNS = ['result: "succeeds" instead of "fails"', "out: extra"]
