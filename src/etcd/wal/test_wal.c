@@ -387,7 +387,7 @@ static void the_spare_is_counted_and_kept(void **state)
 struct background {
     struct wal *w;
     atomic_bool stop;
-    uint64_t made;
+    atomic_uint made;
 };
 
 static void *make_spares(void *arg)
@@ -414,11 +414,13 @@ static void spares_are_made_while_frames_are_written(void **state)
     pthread_t thread;
 
     assert_int_equal(pthread_create(&thread, NULL, make_spares, &b), 0);
-    for (uint64_t i = 1; i <= 200; i++)
+    for (uint64_t i = 1; i <= 200; i++) {
         write_entries(b.w, 1, i, i, 2000);
+        while (i == 100 && !b.made) /* On a busy machine the thread may not have run yet. */
+            usleep(1000);
+    }
     atomic_store(&b.stop, true);
     pthread_join(thread, NULL);
-    assert_true(b.made > 0);
     wal_close(b.w);
     b.w = open_log(dir, 0, &got, &rec);
     assert_int_equal(got.last, 200);

@@ -184,7 +184,7 @@ static void no_revocation_waits_for_ever(void **state)
     must(w, "PUT", "pki/issue/r", "{\"common_name\":\"a\"}");
     must(w, "PUT", "sys/leases/revoke-prefix/pki", "{\"sync\":true}");
     assert_int_equal(call(w, w->root, "DELETE", "pki/key/default", ""), 400); /* it is in use */
-    assert_crl(w, 3, 4);
+    assert_crl(w, 3, 5); /* The fourth list was built when crl-signing came back. */
 }
 
 static int as_earlier_versions_wrote(struct request *rq, void *id)
