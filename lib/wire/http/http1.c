@@ -4,7 +4,7 @@
 #include "wire/http/http1_parse.h"
 
 #define HEAD_LINE_BYTES   128          /* status line, Content-Length and Connection of an answer */
-#define FEED_BYTES        (64u * 1024) /* as many as one read brings */
+#define STEP_BYTES        (64u * 1024) /* of input, parsed at a time */
 #define OUTPUT_KEPT_BYTES (4u * 1024)  /* of the output buffer, while nothing waits to be sent */
 
 /* A request, from its first byte until its answer stands in the output. */
@@ -73,9 +73,9 @@ static uint64_t allow(void *ctx, const struct http_request *head)
     x->msg.req.sink = s;
     if (!s)
         return h->body_max;
-    /* The buffer is emptied after each feed, but must hold one, however little body_max is. */
+    /* The buffer is emptied after each step, but must hold one, however little body_max is. */
     buf_deinit(&x->msg.body);
-    buf_init(&x->msg.body, MAX(h->held.max, (size_t)FEED_BYTES));
+    buf_init(&x->msg.body, STEP_BYTES);
     return s->max;
 }
 
@@ -495,6 +495,17 @@ static const struct http_refusal *refusal_of(const struct http1 *h)
     return no->status == 413 && h->receiving->too_large.status ? &h->receiving->too_large : no;
 }
 
+/* A feed has no fixed size: TLS adds the rest of a record that began in the read before. */
+static int parse_step(struct http1 *h, struct slice *in)
+{
+    size_t n = MIN(in->n, (size_t)STEP_BYTES);
+    struct slice step = slice_of(in->p, n);
+    int r = http1_parse(&h->parser, &step);
+
+    *in = slice_skip(*in, n - step.n);
+    return r;
+}
+
 /* Takes requests from the front of *in while there is room for their answers. */
 static void parse(struct http1 *h, struct slice *in)
 {
@@ -510,7 +521,7 @@ static void parse(struct http1 *h, struct slice *in)
             http1_parser_next(&h->parser, &h->receiving->msg);
         }
         struct exchange *x = h->receiving;
-        int r = http1_parse(&h->parser, in);
+        int r = parse_step(h, in);
         const struct http_refusal *no = r < 0 ? refusal_of(h) : place_body(x);
         if (no)
             answer_refusal(h, no);
@@ -527,7 +538,9 @@ static void hold(struct http1 *h, struct slice in)
 {
     struct http_refusal no = {503, "too many requests ahead of their answers"};
 
-    /* A reader that heeds http1_wants_read never gets here with more than one read's worth. */
+    /* A reader that heeds http1_wants_read gets here with one feed, which always has room. */
+    if (h->held.n == 0)
+        h->held.max = MAX(h->held.max, in.n);
     if (in.n && buf_append_slice(&h->held, in) < 0)
         answer_refusal(h, &no);
 }

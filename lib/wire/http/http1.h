@@ -37,9 +37,10 @@ void http1_free(struct http1 *h);
  * grow): write the output, close once http1_done. Bytes after that are ignored.
  *
  * While LIMIT_HTTP1_PIPELINE exchanges wait for answers, or LIMIT_STREAM_QUEUE bytes of answers
- * wait to be sent, the rest of the input is kept (bounded by body_max and the header limits) and
- * http1_wants_read is false. Nobody goes on with what was kept but http1_feed: call it, with an
- * empty slice if nothing new has arrived, after bytes were consumed from the output. */
+ * wait to be sent, the rest of the input is kept (one feed of any size; more up to body_max and the
+ * header limits) and http1_wants_read is false. Nobody goes on with what was kept but http1_feed:
+ * call it, with an empty slice if nothing new has arrived, after bytes were consumed from the
+ * output. */
 int http1_feed(struct http1 *h, struct slice in);
 bool http1_wants_read(const struct http1 *h);
 /* Whether to read even so, only to notice the end of a peer whose answer is endless. */

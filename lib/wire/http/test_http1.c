@@ -529,6 +529,19 @@ static void a_full_pipeline_keeps_the_rest_until_fed_again(void **state)
     assert_int_equal(p.aborted, 2);
 }
 
+static void one_feed_behind_a_full_pipeline_is_kept_whole(void **state)
+{
+    cleanup_free char *in = repeat("", GET("/"), 3000, "");
+    struct peer p;
+
+    peer_init(&p);
+    p.late = true;
+    assert_int_equal(feed_str(&p, in), 0);
+    assert_false(http1_wants_read(p.h));
+    assert_int_equal(p.npending, LIMIT_HTTP1_PIPELINE);
+    peer_deinit(&p);
+}
+
 static void input_past_the_bound_of_a_full_pipeline_ends_the_connection(void **state)
 {
     cleanup_free char *in = repeat("", GET("/"), 1000, "");
@@ -721,6 +734,7 @@ int main(void)
         cmocka_unit_test(late_answers_are_sent_in_the_order_of_requests),
         cmocka_unit_test(a_refusal_waits_for_the_answers_before_it),
         cmocka_unit_test(a_full_pipeline_keeps_the_rest_until_fed_again),
+        cmocka_unit_test(one_feed_behind_a_full_pipeline_is_kept_whole),
         cmocka_unit_test(input_past_the_bound_of_a_full_pipeline_ends_the_connection),
         cmocka_unit_test(a_reader_that_takes_nothing_stops_the_parser),
         cmocka_unit_test(freeing_aborts_what_was_not_answered),

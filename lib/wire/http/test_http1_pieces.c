@@ -7,7 +7,7 @@
 #include "wire/http/http1.h"
 
 #define BODY_MAX 64
-#define FEED     65536 /* one read of a connection */
+#define FEED     81920 /* One read of a connection, and a TLS record that it completes. */
 
 /* A connection whose handler answers when told. */
 struct peer {
@@ -296,7 +296,7 @@ static void a_body_that_goes_elsewhere_comes_in_whole_reads(void **state)
 
     peer_init(&p);
     http1_set_sinks(p.h, sink_for, &s);
-    feed(&p, POST("/large", "Content-Length: 65536"));
+    feed(&p, POST("/large", "Content-Length: 81920"));
     feed(&p, body);
     assert_string_equal(output(&p), "");
     assert_int_equal(p.npending, 1);
