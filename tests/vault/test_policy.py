@@ -199,3 +199,27 @@ def test_the_words_of_newer_policies_are_taken_and_grant_nothing(vault, root, na
     token = vault.token(name)["client_token"]
     assert root.write("sys/capabilities", token=token, path="sys/mounts").data["capabilities"] == ["recover", "subscribe"]
     assert root.read("sys/mounts", by=token).status == 403
+
+
+@pytest.mark.parametrize("kind, status", [("group", 200), ("entity", 400)])
+def test_a_right_to_one_name_does_not_reach_another_by_its_id(may, root, name, kind, status):
+    path = f"identity/{kind}/name/{name}"
+    other = root.must(root.write(f"{path}-admins", policies="admin")).data["id"]
+    assert may(rule(f"{path}-team", "update")).write(f"{path}-team", id=other, policies="team").status == status
+    kept = root.read(f"identity/{kind}/id/{other}").data
+    assert (kept["name"], kept["policies"]) == (f"{name}-admins", ["admin"])
+
+
+@pytest.mark.parametrize("route, field", [("auth/token/revoke", "token"), ("auth/token/revoke-accessor", "accessor"),
+                                          ("sys/leases/revoke", "lease_id"), ("sys/revoke", "lease_id")])
+def test_the_body_cannot_name_another_object_than_the_path(may, vault, root, route, field):
+    auth = root.must(root.write("auth/token/create", policies="default", ttl="1h")).auth
+    if field == "lease_id":
+        values = [f"auth/token/create/{key}" for key in root.list("sys/leases/lookup/auth/token/create").data["keys"]]
+    else:
+        values = [auth["client_token" if field == "token" else field]]
+    client = may(rule(f"{route}/mine*", "update"))
+    for value in values:
+        assert "differs from the one in the body" in client.write(f"{route}/mine", {field: value}).errors[0]
+    assert root.read("auth/token/lookup-self", by=auth["client_token"]).status == 200
+    assert client.write(f"{route}/mine", {field: "mine"}).status in (200, 204)

@@ -326,6 +326,26 @@ static int check_name(struct request *rq)
                : 0;
 }
 
+/* Some objects can be named in the path or in the body. Policies judge the path, so the body must
+ * not name another one. */
+static int check_same_object(struct request *rq)
+{
+    static const struct {
+        const char *in_path, *in_body;
+    } names[] = {{"url_lease_id", "lease_id"}, {"urltoken", "token"}, {"urlaccessor", "accessor"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct slice *in_path = captured(rq, slice_str(names[i].in_path));
+        if (!in_path)
+            continue;
+        struct slice in_body = slice_trim(req_str(rq, names[i].in_body), " \t\r\n");
+        if (in_body.n && !slice_eq(in_body, *in_path))
+            return req_fail(rq, 400, "the %s in the path differs from the one in the body",
+                            names[i].in_body);
+    }
+    return 0;
+}
+
 static int tell_create(struct request *rq)
 {
     int r = rq->op == OP_UPDATE && rq->route->exists ? rq->route->exists(rq) : 1;
@@ -345,6 +365,8 @@ int route_resolve(struct request *rq, const struct engine *e)
     if (!has_op(rq->route, rq->op))
         return fail_one(rq, 405, "unsupported operation");
     int r = convert(rq);
+    if (r == 0)
+        r = check_same_object(rq);
     if (r == 0 && rq->op & (OP_CREATE | OP_UPDATE | OP_PATCH))
         r = unsupported_check(rq, e);
     if (r == 0)

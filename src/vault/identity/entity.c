@@ -104,6 +104,8 @@ static int find_written(struct request *rq, struct json **ret)
         return r;
     if (!*ret)
         *ret = named;
+    else if (!named && name_is_in_path(rq))
+        return req_fail(rq, 400, "the id is that of another entity; rename it at entity/id/ID");
     else if (named && !slice_eq(json_get_str(named, "id"), json_get_str(*ret, "id")))
         return req_fail(rq, 400, "entity name is already in use");
     return 0;

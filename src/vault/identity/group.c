@@ -210,7 +210,7 @@ static int find_written(struct request *rq, struct json **ret)
     int r = -ENOENT;
 
     *ret = NULL;
-    if (id.n) {
+    if (id.n && !name_is_in_path(rq)) {
         r = record_load(rq, GROUP, id, ret);
         return r == -ENOENT ? req_fail(rq, 400, "invalid group ID") : r;
     }

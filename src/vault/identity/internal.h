@@ -74,6 +74,12 @@ void copy_member(struct request *rq, struct json *to, const struct json *record,
 struct json *alias_view(struct request *rq, const struct json *alias);
 int entity_answer(struct request *rq, const struct json *entity);
 int group_answer(struct request *rq, const struct json *group);
+/* Whether the route names its object. Policies have judged that name, so an id in the body must not
+ * choose another object. */
+static inline bool name_is_in_path(const struct request *rq)
+{
+    return rq->ncaptures && slice_eq_str(rq->capture_names[0], "name");
+}
 /* "policies" and "metadata" into the record, as far as they were sent. */
 int take_common(struct request *rq, struct json *record);
 /* The ids of all aliases, with what they are. */

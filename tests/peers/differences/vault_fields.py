@@ -135,8 +135,8 @@ DIFFERENCES = {
           ["* policies: *"], ['read.data.policies.0: "a" instead of "A"']),
         D("Writing an alias again succeeds and responds with its ids, as in earlier releases. Vault responds with nothing, or refuses.",
           ["*-alias* *"], ["write.data: extra", "write: accepted instead of refused: *already in use*"]),
-        D("A write to a group's name with the id of another group renames that group. Vault ignores the id there.",
-          ["group/name/{name} id: *"], ["write.data: missing", "read.data.modify_index: *"]),
+        D("A write to an entity's name with the id of another entity is refused, because the policy was asked about that name. Vault "
+          "renames and changes the other entity.", ["entity/name/{name} id: *"], [STRICT]),
         D("A second MFA method of the same name is refused. Vault changes the first one.", ["* method_name: twice"], [STRICT]),
         empty_or_null("*metadata: *null", "entity-alias", "entity-alias/id/{id} name: *", "* member_*_ids: *"),
         null_is_default("* algorithm", "* digits", "* key_size", "* qr_size", "* skew"),
