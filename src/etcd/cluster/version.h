@@ -33,7 +33,7 @@ struct version version_of(const char *text);
 struct version version_for_peers(struct version now, struct version others);
 /* What clients are told. */
 struct version_report {
-    const char *server, *cluster, *storage; /* such as "3.6.14", "3.5.0", "3.6.0" */
+    const char *server, *cluster, *storage; /* such as "3.6.17", "3.5.0", "3.6.0" */
 };
 /* The strings are constants or belong to c. The server and its storage are of ETCD_VERSION, but
  * never older than the cluster. A member that is alone has agreed on nothing if it only holds 3.0,

@@ -62,7 +62,8 @@ static void a_long_delete_is_seen_when_it_is_whole(void **state)
         assert_int_equal(mvcc_get(frozen, SLICE_LIT("f/7"), 0, &kv), 0);
         assert_int_equal(mvcc_revision(frozen), rev);
         assert_int_equal(db_reserve(s.db, 1000), 0);
-        assert_true(db_size(s.db) >= db_size_in_use(s.db));
+        uint64_t in_use = db_size_in_use(s.db); /* First, because the file may grow meanwhile. */
+        assert_true(db_size(s.db) >= in_use);
         assert_int_equal(db_view_begin(s.db, &view), 0);
         db_view_end(s.db, view);
     }
