@@ -80,6 +80,12 @@ static int fake_creds(struct request *rq)
     return 0;
 }
 
+/* After a conflict the engine is asked again, so only attempts that are committed count. */
+static void forget_revocation(void *ctx)
+{
+    test_revoked--;
+}
+
 static int fake_revoke(struct request *rq, const struct json *internal, struct err *e)
 {
     assert_string_equal((const char *)arena_dup(rq->arena, json_get_str(internal, "user").p, 7),
@@ -88,6 +94,7 @@ static int fake_revoke(struct request *rq, const struct json *internal, struct e
     if (test_engine_down)
         return err_set(e, ERR_UNAVAILABLE, "database is down");
     test_revoked++;
+    request_on_undo(rq, forget_revocation, NULL);
     return 0;
 }
 
