@@ -87,27 +87,32 @@ static int take_mode(struct arena *a, const struct json *v, mode_t *ret, struct 
     return 0;
 }
 
-/* The number of a user or group: given as such, by name, or ours. */
-static int take_id(struct arena *a, const struct json *number, const struct json *name, bool group,
-                   unsigned own, unsigned *ret, struct err *e)
+/* The number of a user or group: given as such, by name, or ours. Upstream ignores names, so a
+ * resource that works there may have one that cannot be used. That only gives a warning. */
+static int take_id(struct arena *a, const char *file, const struct json *number,
+                   const struct json *name, bool group, unsigned *ret, struct err *e)
 {
-    const char *text = string(a, name);
+    const char *text = string(a, name), *what = group ? "group" : "user";
     int64_t id = -1;
 
-    *ret = own;
+    *ret = group ? getegid() : geteuid();
     if (number && (json_to_i64(number, &id) < 0 || id < -1 || id >= UINT32_MAX))
-        return err_say(e, ERR_CONFIG, "line %u: no number of a %s", number->line,
-                       group ? "group" : "user");
-    if (number && name)
-        return err_say(e, ERR_CONFIG, "line %u: the %s is given by number and by name", name->line,
-                       group ? "group" : "owner");
-    if (name) {
+        return err_say(e, ERR_CONFIG, "line %u: no number of a %s", number->line, what);
+    if (number && name) {
+        log_printf(LOG_WARN, "%s, line %u: the %s is also given by number, which counts", file,
+                   name->line, what);
+    } else if (name) {
+        errno = 0;
         const struct passwd *pw = group ? NULL : getpwnam(text);
         const struct group *gr = group ? getgrnam(text) : NULL;
-        if (!pw && !gr)
-            return err_say(e, ERR_CONFIG, "line %u: this machine has no %s '%s'", name->line,
-                           group ? "group" : "user", text);
-        id = group ? (int64_t)gr->gr_gid : (int64_t)pw->pw_uid;
+        if (pw || gr)
+            id = gr ? (int64_t)gr->gr_gid : (int64_t)pw->pw_uid;
+        else if (errno && errno != ENOENT)
+            return err_set(e, -errno, "line %u: look up the %s '%s'", name->line, what, text);
+        else
+            log_printf(LOG_WARN,
+                       "%s, line %u: this machine has no %s '%s', so the file gets that of confd",
+                       file, name->line, what, text);
     }
     if (id >= 0)
         *ret = (unsigned)id;
@@ -181,9 +186,9 @@ int resource_parse(struct arena *a, const char *file, struct slice text, const s
     if (r == 0)
         r = take_mode(a, g.mode, &ret->mode, e);
     if (r == 0)
-        r = take_id(a, g.uid, g.owner, false, geteuid(), &ret->uid, e);
+        r = take_id(a, file, g.uid, g.owner, false, &ret->uid, e);
     if (r == 0)
-        r = take_id(a, g.gid, g.group, true, getegid(), &ret->gid, e);
+        r = take_id(a, file, g.gid, g.group, true, &ret->gid, e);
     return r == 0 && arena_failed(a) ? err_say(e, ERR_LIMIT, "too many templates") : r;
 }
 

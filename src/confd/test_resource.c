@@ -28,7 +28,7 @@ static void a_resource_says_what_is_made_of_what(void **state)
     assert_int_equal(
         parse(&a,
               "[template]\nSrc = 'a.tmpl'\ndest = '/etc/a'\nprefix = 'p/'\nkeys = ['x', '/y/']\n"
-              "mode = '0640'\nuid = 3\ncheck_cmd = 'true'\nreload_cmd = 'r'\n",
+              "mode = '0640'\nuid = 3\nowner = 'root'\ncheck_cmd = 'true'\nreload_cmd = 'r'\n",
               &plain, &r, &e),
         0);
     assert_string_equal(r.src, "/c/templates/a.tmpl");
@@ -59,7 +59,6 @@ static void what_is_wrong_is_told_with_its_line(void **state)
         {"mode = '99999'", "line 4: mode '99999': expected a number such as \"0644\""},
         {"uid = 'root'", "line 4: uid: expected a number; names stand in owner"},
         {"uid = -5", "line 4: no number of a user"},
-        {"uid = 1\nowner = 'root'", "line 5: the owner is given by number and by name"},
         {"keys = [1]", "line 4: keys: expected strings"},
         {"src = 'b'", "line 4, column 5: 'src' is given twice"},
     };

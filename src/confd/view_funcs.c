@@ -132,7 +132,8 @@ static int return_names(struct template_call *c, const struct value_map *set)
 }
 
 /* What stands in a folder: names one level below it, folders among them or alone. Of "/" ls gives
- * only keys and lsdir nothing, as memkv has it. */
+ * only keys and lsdir nothing, as memkv has it. A key lists its own name, unless the argument ends
+ * with a slash. */
 static int list(struct template_call *c, bool folders)
 {
     const struct view *v = c->ctx;
@@ -145,7 +146,7 @@ static int list(struct template_call *c, bool folders)
          i < v->n && r == 0 && slice_starts(v->pairs[i].key, dir); i++) {
         struct slice rest = slice_skip(v->pairs[i].key, dir.n);
         if (rest.n == 0) {
-            if (!folders)
+            if (!folders && slice_eq(dir, c->args[0].s))
                 r = value_map_set(c->arena, set, path_base(dir), value_none());
             continue;
         }

@@ -24,7 +24,7 @@ ENVIRONMENT = {"PATH": "/usr/bin:/bin", "a": "value", "APP_A": "from the environ
 # The first value of each type is the ordinary one.
 VALUES = {
     "string": ['"a"', '""', '"/"', '"-12"', '"+07"', '"T"', '" Web é\\n"', '"a/b/../c/"', '"YQ=="', '"[1,null,{}]"', '`{"a":1e21,"b":[1.5]}`', '"null"',
-               '"/app"', '"/app/"', '"app"', '"/app/a"', '"/app/*"', '"/*/[a-b]"', '"/app/["', '"/app/b/d/e"'],
+               '"/app"', '"/app/"', '"app"', '"/app/a"', '"/app/a/"', '"/app/*"', '"/*/[a-b]"', '"/app/["', '"/app/b/d/e"'],
     "int": ["2", "0", "-7"],
     "any": ['"a"', "3", "nil", '(split "b,a" ",")', '(gets "/app/list/*")', '(jsonArray "[1,2]")', "(seq 1 2)"],
     "[]string": ['(split "bb,a,,cc" ",")', '(ls "/none")', "nil"],
@@ -42,6 +42,7 @@ RESOURCE_SETTINGS = {
     "prefix": ['"/app"', '"app"', '"/app/"', '"/"', '""', '"/ap"', '"//app"'],
     "mode": ['"0600"', '"600"', '"0o600"', '"0x180"', '"0"', '""', '"04755"', '"rw"', "384"],
     "uid": ["65534", "0", "-1", '"65534"'], "gid": ["65534", "0", "-1", '"65534"'],
+    "owner": ['"root"', '"nobody"', '"no-such-user"'], "group": ['"root"', '"daemon"', '"no-such-group"'],
     "check_cmd": COMMANDS, "reload_cmd": COMMANDS, "Mode": ['"0600"'], "unknown": ["1"],
 }
 SETTINGS = {"noop": ["true", "false", '"true"'], "sync-only": ["true", "false"], "sync_only": ["true"], "prefix": ['"/app"', '"app/"', '""'],

@@ -297,8 +297,15 @@ def test_owners_by_name(confd, store):
     c = confd("-node", store.target)
     c.add("a", "x", owner=user)
     c.add("b", "x", owner="nobody-has-this-name")
-    assert "this machine has no user 'nobody-has-this-name'" in c.once(status=1).stderr
-    assert c.read("a") == "x" and c.read("b") is None
+    assert "this machine has no user 'nobody-has-this-name'" in c.once().stderr
+    assert c.read("a") == c.read("b") == "x"
+
+
+def test_ls_with_a_slash_does_not_list_the_key_itself(confd, store):
+    c = confd("-backend", "etcdv3", "-node", store.target)
+    c.add("a", '{{ls "/app/db/name"}}{{ls "/app/db/name/"}}', keys=["/app/db"])
+    c.once()
+    assert c.read("a") == "[name][]"
 
 
 @needs_ours

@@ -10,6 +10,9 @@ DIFFERENCES = {
     "confd settings": [
         Difference("The set-user-id, set-group-id and sticky bits of `mode` are applied. Upstream drops them.",
                    ['template.mode = "600"', 'template.mode = "04755"'], ["out: *"]),
+        Difference("`owner` and `group` are applied if the machine has that name. Upstream ignores them, although its guide shows `owner`. So such "
+                   "a file changes its owner at the first run, and confd needs the right to give it away.",
+                   ['template.owner = "nobody"', 'template.group = "daemon"'], ["out: *"]),
         Difference("`confd.toml` may have quotes around a number or a truth value, and one string in place of a list. Upstream refuses these.",
                    ['noop = "true"', 'interval = "5"', 'file = "more.yaml"'], [*ONLY_OURS_RUNS, "ran: extra"]),
         Difference("A word on the command line that is no flag is refused. Upstream ignores it and all flags after it.",
