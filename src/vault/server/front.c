@@ -300,7 +300,7 @@ static void on_abort(struct http_exchange *x)
     c->x = NULL;
 }
 
-#define HEADERS_OWN 3 /* beside those a response may add */
+#define HEADERS_OWN 4 /* beside those a response may add */
 
 static void reply(struct call *c)
 {

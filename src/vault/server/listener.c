@@ -127,16 +127,18 @@ static bool has(const struct http_header *h, size_t n, struct slice name)
 size_t listener_headers(const struct listener_conf *l, int status, struct http_header *h, size_t n,
                         size_t max)
 {
+    const struct http_header hsts = {SLICE_LIT("Strict-Transport-Security"),
+                                     SLICE_LIT("max-age=31536000; includeSubDomains")};
     char exact[16], group[16];
     const char *const levels[] = {exact, group, "default"}; /* the closest first */
 
-    if (!l->headers)
-        return n;
     snprintf(exact, sizeof exact, "%d", status);
     snprintf(group, sizeof group, "%dxx", status / 100);
     for (size_t i = 0; i < ARRAY_LEN(levels); i++)
         json_each (f, json_get(l->headers, levels[i]))
             if (n < max && !has(h, n, f->key))
                 h[n++] = (struct http_header){f->key, f->text};
+    if (n < max && !has(h, n, hsts.name))
+        h[n++] = hsts;
     return n;
 }

@@ -20,8 +20,9 @@ int listener_check_sizes(const struct listener_conf *l, struct request *rq);
 /* Whether a connection from that address may begin with a line of the PROXY protocol. */
 enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr);
 
-/* Appends the headers the settings want for answers of the status to the n in h, but none that is
- * there already. Returns how many there are then, at most max. */
+/* Appends the headers the settings want for answers of the status to the n in h, and
+ * Strict-Transport-Security as upstream does, but none that is there already. Returns how many
+ * there are then, at most max. */
 size_t listener_headers(const struct listener_conf *l, int status, struct http_header *h, size_t n,
                         size_t max);
 

@@ -86,7 +86,8 @@ static void the_closest_status_says_which_headers_are_sent(void **state)
     struct json *headers;
     struct err e;
 
-    assert_int_equal(listener_headers(&l, 200, h, 1, 4), 1);
+    assert_int_equal(listener_headers(&l, 200, h, 1, 4), 2);
+    assert_true(slice_eq_str(h[1].name, "Strict-Transport-Security"));
     assert_int_equal(json_parse(&arena,
                                 SLICE_LIT("{\"default\":{\"A\":\"1\",\"B\":\"1\",\"cache-control\":"
                                           "\"x\"},\"4xx\":{\"a\":\"2\",\"C\":\"2\"},\"404\":{\"A\":"
@@ -94,7 +95,7 @@ static void the_closest_status_says_which_headers_are_sent(void **state)
                                 &headers, &e),
                      0);
     l.headers = headers;
-    assert_int_equal(listener_headers(&l, 200, h, 1, 4), 3);
+    assert_int_equal(listener_headers(&l, 200, h, 1, 4), 4);
     assert_true(slice_eq_str(h[1].name, "A") && slice_eq_str(h[1].value, "1"));
     assert_int_equal(listener_headers(&l, 403, h, 1, 4), 4);
     assert_true(slice_eq_str(h[1].value, "2") && slice_eq_str(h[3].name, "B"));
