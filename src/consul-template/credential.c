@@ -75,10 +75,18 @@ int credential_write(struct vault *v, struct arena *a, const struct sink *s, str
         int r = vault_ask_with(v, a, header, "sys/wrapping/wrap", body_with(a, text), &answer, e);
         if (r < 0)
             return r;
-        const struct json *wrapped = json_get(answer, "wrap_info");
+        struct json *wrapped = json_get(answer, "wrap_info");
         if (!json_get_str(wrapped, "token").n)
             return err_say(e, ERR_MALFORMED, "Vault has not wrapped the token for %s", s->path);
-        text = json_text(a, wrapped);
+        /* As upstream's, it has every field and ends with a newline. */
+        if (!json_get(wrapped, "wrapped_accessor"))
+            json_set_cstr(wrapped, "wrapped_accessor", json_cstr(a, ""));
+        const struct slice object = json_text(a, wrapped);
+        const struct json *line =
+            object.n ? json_fmt(a, "%.*s\n", (int)object.n, (const char *)object.p) : NULL;
+        if (!line)
+            return err_say(e, ERR_LIMIT, "the wrapped token for %s is too large", s->path);
+        text = line->text;
     }
     const struct item file = {.dest = s->path, .mode = s->mode, .uid = s->uid, .gid = s->gid};
     int r = dest_replace(&file, text, NULL, e);

@@ -61,6 +61,7 @@ def test_once(agent, server):
     assert agent.read("out") == "first" and lives(server, agent.read("sink")) and agent.read("id") is None
     assert [agent.path(name).stat().st_mode & 0o777 for name in ("sink", "wrapped")] == [0o640, 0o600]
     assert write(server, "sys/wrapping/unwrap", token=json.loads(agent.read("wrapped"))["token"]).data == {"token": agent.read("sink")}
+    assert agent.read("wrapped").endswith("}\n") and "wrapped_accessor" in json.loads(agent.read("wrapped"))
     assert "cache has no effect" in said and agent.read("sink") not in said
 
 
