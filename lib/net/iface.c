@@ -73,6 +73,16 @@ int iface_get(int fd, const char *name, struct iface *ret)
     return nl_talk(fd, &m, iface_found, ret);
 }
 
+int iface_get_index(int fd, uint32_t index, struct iface *ret)
+{
+    NL_MSG(m, MSG_MAX);
+    const struct ifinfomsg info = {.ifi_family = AF_UNSPEC, .ifi_index = (int)index};
+
+    *ret = (struct iface){0};
+    nl_begin(&m, RTM_GETLINK, NLM_F_ACK, &info, sizeof(info));
+    return nl_talk(fd, &m, iface_found, ret);
+}
+
 /* ---- making and changing ---- */
 
 /* One queue in each direction. Not told, the kernel makes one for each processor and takes them
@@ -285,4 +295,22 @@ int iface_towards(int fd, const struct ip *to, uint32_t *ret_index)
     nl_put(&m, RTA_DST, to->b, ip_len(to));
     int r = nl_talk(fd, &m, route_found, ret_index);
     return r == 0 && !*ret_index ? -ENETUNREACH : r;
+}
+
+static void default_found(void *ctx, const struct nlmsghdr *h)
+{
+    const struct rtmsg *info = NLMSG_DATA(h);
+
+    if (!*(uint32_t *)ctx && info->rtm_dst_len == 0 && info->rtm_table == RT_TABLE_MAIN)
+        route_found(ctx, h);
+}
+
+int iface_default(int fd, uint32_t *ret_index)
+{
+    NL_MSG(m, MSG_MAX);
+    const struct rtmsg info = {.rtm_family = AF_INET};
+
+    *ret_index = 0;
+    nl_begin(&m, RTM_GETROUTE, NLM_F_DUMP, &info, sizeof(info));
+    return nl_talk(fd, &m, default_found, ret_index);
 }

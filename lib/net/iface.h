@@ -29,6 +29,7 @@ int iface_open_in(int nsfd);
 
 /* -ENODEV when there is none of that name. */
 int iface_get(int fd, const char *name, struct iface *ret);
+int iface_get_index(int fd, uint32_t index, struct iface *ret);
 /* A cable: one end here, called name, the other in the namespace peer_ns is open on. mtu 0: the
  * kernel's. -EEXIST when either name is taken. */
 int iface_add_veth(int fd, const char *name, const char *peer, int peer_ns, uint32_t mtu);
@@ -59,5 +60,7 @@ struct route {
 int iface_add_route(int fd, const struct route *r, bool replace);
 /* The interface through which packets to that address leave. */
 int iface_towards(int fd, const struct ip *to, uint32_t *ret_index);
+/* The interface of the first default route of IPv4 in the main table, or 0 if there is none. */
+int iface_default(int fd, uint32_t *ret_index);
 
 #endif

@@ -34,7 +34,7 @@ struct run {
 
 /* Tables for template_conf; the first that has a name counts. */
 extern const struct template_func store_funcs[], vault_funcs[], text_funcs[], data_funcs[],
-    maths_funcs[], file_funcs[], toml_funcs[], foreign_funcs[];
+    maths_funcs[], file_funcs[], toml_funcs[], sockaddr_funcs[], spew_funcs[], foreign_funcs[];
 
 /* Notes that the template depends on it. The result is valid until the next call. */
 struct use *run_use(struct run *run, const uint64_t *version);

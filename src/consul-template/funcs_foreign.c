@@ -12,23 +12,29 @@ static int call_nomad(struct template_call *c)
     return template_fail(c, ERR_CONFIG, "it asks Nomad, which is not spoken here");
 }
 
-static int call_missing(struct template_call *c)
-{
-    return template_fail(c, ERR_CONFIG,
-                         "upstream has this function, stead's consul-template not yet");
-}
-
 #define CONSUL(name) {name, "..." VALUE_ANY, call_consul}
 #define NOMAD(name)  {name, "..." VALUE_ANY, call_nomad}
-#define NOT(name)    {name, "..." VALUE_ANY, call_missing}
 const struct template_func foreign_funcs[] = {
-    CONSUL("service"),     CONSUL("services"),         CONSUL("node"),
-    CONSUL("nodes"),       CONSUL("datacenters"),      CONSUL("connect"),
-    CONSUL("caLeaf"),      CONSUL("caRoots"),          CONSUL("partitions"),
-    CONSUL("peerings"),    CONSUL("exportedServices"), CONSUL("importedServices"),
-    CONSUL("byTag"),       CONSUL("byPort"),           CONSUL("byMeta"),
-    NOMAD("nomadService"), NOMAD("nomadServices"),     NOMAD("nomadVar"),
-    NOMAD("nomadVarList"), NOMAD("nomadVarListSafe"),  NOMAD("nomadVarExists"),
-    NOT("sockaddr"),       NOT("spew_dump"),           NOT("spew_printf"),
-    NOT("spew_sdump"),     NOT("spew_sprintf"),        {NULL},
+    CONSUL("service"),
+    CONSUL("services"),
+    CONSUL("node"),
+    CONSUL("nodes"),
+    CONSUL("datacenters"),
+    CONSUL("connect"),
+    CONSUL("caLeaf"),
+    CONSUL("caRoots"),
+    CONSUL("partitions"),
+    CONSUL("peerings"),
+    CONSUL("exportedServices"),
+    CONSUL("importedServices"),
+    CONSUL("byTag"),
+    CONSUL("byPort"),
+    CONSUL("byMeta"),
+    NOMAD("nomadService"),
+    NOMAD("nomadServices"),
+    NOMAD("nomadVar"),
+    NOMAD("nomadVarList"),
+    NOMAD("nomadVarListSafe"),
+    NOMAD("nomadVarExists"),
+    {NULL},
 };

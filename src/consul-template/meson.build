@@ -1,9 +1,9 @@
 # Sources of consul-template and vault-agent; the programs themselves are made in bin/.
 consul_template_needs = [dep_etcd_client, dep_vault_client, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_bcrypt,
-  dep_threads, cc.find_library('m')]
+  dep_sockaddr, dep_threads, cc.find_library('m')]
 lib_consul_template = static_library('consul_template_core',
   'asker.c', 'child.c', 'conf.c', 'conf_item.c', 'deps.c', 'funcs.c', 'funcs_data.c', 'funcs_files.c', 'funcs_foreign.c', 'funcs_maths.c',
-  'funcs_store.c', 'funcs_text.c', 'funcs_vault.c', 'pems.c',
+  'funcs_sockaddr.c', 'funcs_spew.c', 'funcs_store.c', 'funcs_text.c', 'funcs_vault.c', 'pems.c',
   'agent_conf.c', 'conf_rows.c', 'conf_value.c', 'credential.c', 'dest.c', 'funcs_toml.c', 'login.c',
   'render.c', 'runner.c', 'secret_wait.c', 'secrets.c',
   'sprig/certificates.c', 'sprig/crypto.c', 'sprig/dates.c', 'sprig/decimal.c', 'sprig/dicts.c', 'sprig/encoding.c', 'sprig/lists.c',

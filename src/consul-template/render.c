@@ -11,15 +11,32 @@
 
 #define MEMORY_MAX ((size_t)1 << 30) /* of one execution */
 
-static const struct template_func *const tables[] = {
-    store_funcs,          vault_funcs,       file_funcs,
-    text_funcs,           data_funcs,        maths_funcs,
-    regex_funcs,          toml_funcs,        sprig_certificate_funcs,
-    sprig_crypto_funcs,   sprig_date_funcs,  sprig_dict_funcs,
-    sprig_encoding_funcs, sprig_list_funcs,  sprig_number_funcs,
-    sprig_path_funcs,     sprig_regex_funcs, sprig_semver_funcs,
-    sprig_string_funcs,   sprig_url_funcs,   sprig_value_funcs,
-    sprig_word_funcs,     foreign_funcs,     NULL};
+static const struct template_func *const tables[] = {store_funcs,
+                                                     vault_funcs,
+                                                     file_funcs,
+                                                     text_funcs,
+                                                     data_funcs,
+                                                     maths_funcs,
+                                                     regex_funcs,
+                                                     toml_funcs,
+                                                     sprig_certificate_funcs,
+                                                     sprig_crypto_funcs,
+                                                     sprig_date_funcs,
+                                                     sprig_dict_funcs,
+                                                     sprig_encoding_funcs,
+                                                     sprig_list_funcs,
+                                                     sprig_number_funcs,
+                                                     sprig_path_funcs,
+                                                     sprig_regex_funcs,
+                                                     sprig_semver_funcs,
+                                                     sprig_string_funcs,
+                                                     sprig_url_funcs,
+                                                     sprig_value_funcs,
+                                                     sprig_word_funcs,
+                                                     sockaddr_funcs,
+                                                     spew_funcs,
+                                                     foreign_funcs,
+                                                     NULL};
 
 static const char *pick(const char *own, const char *all)
 {

@@ -99,4 +99,10 @@ EXAMPLES = [
     ('sprig_genPrivateKey "ed25519" | sprig_regexFind ".*"', '-----BEGIN PRIVATE KEY-----'),
     ('parseYAML "d: &d {a: 1, b: 2}\\ne: {<<: *d, b: 3}" | toYAML', 'd:\n  a: 1\n  b: 2\ne:\n  a: 1\n  b: 3'),
     ('sprig_list 1e21 1e20 1e-7 -0.0000012 1234567.5 0.5 | toJSON', '[1e+21,100000000000000000000,1e-7,-0.0000012,1234567.5,0.5]'),
+    ('sockaddr `GetAllInterfaces | include "network" "127.0.0.0/8" |` `attr "address"`', '127.0.0.1'),
+    ('sockaddr "GetNothing"', FAILS),
+    ('spew_sdump "a\\n" "" 1.5 nil', '(string) (len=2) "a\\n"\n(string) ""\n(float64) 1.5\n(interface {}) <nil>\n'),
+    ('spew_sdump (sprig_dict "a" (sprig_dict "b" true))', '(map[string]interface {}) (len=1) {\n (string) (len=1) "a": (map[string]interface {}) (len=1) {\n'
+     '  (string) (len=1) "b": (bool) true\n }\n}\n'),
+    ('spew_sprintf "%v-%d" "a" 2', 'a-2'),
 ]

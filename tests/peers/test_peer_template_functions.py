@@ -60,7 +60,8 @@ MORE = [
         'sprig_genCA "ca" 1', 'sprig_genSelfSignedCert "a" nil nil 1', f'sprig_genSignedCert "a" nil nil 1 {CA}', 'sprig_genCAWithKey "ca" 1 "a"',
         f'sprig_genSelfSignedCertWithKey "" (sprig_list "::1") (sprig_list "a") 0 {EC}', f'sprig_genSignedCertWithKey "a" (sprig_list "a") nil 1 {CA} {EC}')),
     f"with {CA} }}}}{{{{ sprig_buildCustomCert (sprig_b64enc .Cert) (sprig_b64enc .Key) | sprig_deepEqual . }}}}{{{{ end",
-    'sprig_htpasswd "a:b" "c"', 'plugin ""', 'plugin "echo" " a " "" "b"', 'plugin "false"', 'spew_sdump 1', 'spew_sprintf "%v" 1', 'sockaddr "print 1"',
+    'sprig_htpasswd "a:b" "c"', 'plugin ""', 'plugin "echo" " a " "" "b"', 'plugin "false"', 'spew_sdump 1', "spew_sdump (sprig_list 1)",
+    'spew_sprintf "%#v" 1', 'sockaddr "print 1"',
     *('define "p" }}<{{ . }}>{{ end }}{{ executeTemplate ' + arguments for arguments in ('"p"', '"p" 1', '"p" 1 2', '"other"', "1")),
     "sprig_rest (sprig_list) | toJSON", 'sprig_regexFindAll "a" "" -1 | toJSON',
 ]

@@ -7,12 +7,22 @@ ONLY_OURS_STARTS = 'result: "succeeds" instead of "status *"'
 ONLY_THEIRS_STARTS = 'result: "status *" instead of "succeeds"'
 
 DIFFERENCES = {
+    "sockaddr": [
+        Difference("In `sockaddr`, `exclude` with several words drops what matches any of them, and the flag `down` selects interfaces that are down. "
+                   "Upstream keeps what fails to match one of the words, and takes every interface for `down`.",
+                   ['. | exclude "*" "*|*" *', '. | *clude "flag" "down" *'], ["result: *"]),
+        Difference("In `sockaddr`, `sort \"private\"` keeps the order among private addresses, which upstream changes. A `size` above 32 selects "
+                   "addresses of IPv6, where upstream fails.", ['. | sort "*private" *', '. | *clude "size" "64" *'], ["result: *"]),
+        Difference("`sockaddr` lacks the attribute `uint128`, and selects only by the RFCs 1122, 1918, 2544, 3849, 3927, 4193, 4291, 5737, 6598 and 6890.",
+                   ['* "uint128"', '* "rfc" "3330" *'], [OURS_FAILS]),
+    ],
     "template functions": [
         Difference("A function of Sprig that cannot do its work fails the template. Upstream's returns the text of the error as its result, or false, "
                    "and that would end up in the file.",
                    ["sprig_b32dec *", "sprig_b64dec *", 'sprig_derivePassword 2 "other"*', 'sprig_genPrivateKey "other"*', 'sprig_htpasswd "a:b"*',
                     'sprig_regexMatch "(" *', "sprig_chunk -1 *", "sprig_mustChunk -1 *"], [OURS_FAILS]),
-        Difference("`sockaddr` and the `spew_*` functions are missing.", ["sockaddr *", "spew_*"], [OURS_FAILS]),
+        Difference("`spew_dump` and `spew_sdump` show no capacities and no addresses, and `spew_printf` and `spew_sprintf` format as `printf` does. "
+                   "Upstream's show these details of Go's memory.", ["spew_sdump (sprig_list 1)", 'spew_sprintf "%#v" 1'], ["result: *"]),
         Difference("Some calls that fail in upstream have their obvious result: nil counts as empty, a negative indentation as none, "
                    "`sprig_values` takes any number of maps, and `executeTemplate` ignores further arguments.",
                    ["contains*nil*", "in *nil", "sprig_*eepCopy nil", "sprig_set nil *", "sprig_*indent -1 *", "sprig_values*", "*executeTemplate*"], [THEIRS_FAILS]),
