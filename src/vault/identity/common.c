@@ -1,4 +1,5 @@
 /* common: what the handlers of entities and groups share. */
+#include "vault/core/field.h"
 #include "vault/core/names.h"
 #include "vault/identity/internal.h"
 
@@ -54,7 +55,36 @@ struct json *alias_view(struct request *rq, const struct json *alias)
     return view;
 }
 
-/* Each name once, in lower case and sorted. */
+static int by_name(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+/* Gives each of the sorted names in lower case the first spelling that the request has for it.
+ * The field stays an F_NAMES, so that a policy's rules for parameters ignore the case. */
+static int spell_as_sent(struct request *rq, struct names *lower)
+{
+    struct json *sent = json_get(rq->data, "policies");
+    struct field_value got;
+    const char *why;
+
+    if (!sent || !lower->n || field_convert(rq->arena, F_LIST, sent, &got, &why) < 0)
+        return 0;
+    struct slice *spelled = arena_dup(rq->arena, lower->v, lower->n * sizeof *lower->v);
+    if (!spelled)
+        return -ENOMEM;
+    for (size_t i = got.n; i-- > 0;) {
+        const struct slice name = slice_trim(got.list[i], " \t\n\r");
+        const struct slice key = arena_lower(rq->arena, name);
+        const struct slice *at = bsearch(&key, lower->v, lower->n, sizeof key, by_name);
+        if (at)
+            spelled[at - lower->v] = name;
+    }
+    *lower = (struct names){spelled, names_sort(spelled, lower->n)};
+    return 0;
+}
+
+/* Stores each name once, sorted, and as it was spelled. They apply in lower case. */
 static int take_policies(struct request *rq, struct json *record)
 {
     struct names sent;
@@ -63,6 +93,9 @@ static int take_policies(struct request *rq, struct json *record)
     sent.n = sent.n ? names_sort(sent.v, sent.n) : 0;
     if (names_has(sent, slice_str("root")))
         return req_fail(rq, 400, "policies cannot contain root");
+    int r = spell_as_sent(rq, &sent);
+    if (r < 0)
+        return r;
     json_set_cstr(record, "policies", json_strs(rq->arena, sent.v, sent.n));
     return 0;
 }

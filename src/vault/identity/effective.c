@@ -38,7 +38,9 @@ static int read_policies(struct decoded *d)
         return -ENOMEM;
     json_each (it, list)
         if (it->kind == JSON_STR)
-            d->policies[d->npolicies++] = it->text;
+            d->policies[d->npolicies++] = arena_lower(&d->arena, it->text);
+    if (arena_failed(&d->arena))
+        return -ENOMEM;
     d->npolicies = names_sort(d->policies, d->npolicies);
     return 0;
 }

@@ -209,6 +209,21 @@ static void entity_is_made_read_renamed_and_deleted(void **state)
     assert_int_equal(call(w, OP_LIST, "entity/id/", NULL).status, 404);
 }
 
+static void policies_keep_their_case_and_apply_without_it(void **state)
+{
+    struct world *w = *state;
+    const char *id = made_id(w, call(w, OP_UPDATE, "entity", "{\"policies\":\"b, Ops,OPS\"}"));
+    const char *group = made_id(
+        w, call(w, OP_UPDATE, "group",
+                text(w, "{\"policies\":[\"B\",\"Dev\"],\"member_entity_ids\":\"%s\"}", id)));
+    struct response a = read_at(w, text(w, "entity/id/%s", id));
+
+    assert_string_equal(text_of(w, json_get(a.data, "policies")), "[\"Ops\",\"b\"]");
+    a = read_at(w, text(w, "group/id/%s", group));
+    assert_string_equal(text_of(w, json_get(a.data, "policies")), "[\"B\",\"Dev\"]");
+    assert_string_equal(policies(w, id), "b,dev,ops");
+}
+
 static void entity_written_by_name_is_made_once(void **state)
 {
     struct world *w = *state;
@@ -495,6 +510,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(entity_is_made_read_renamed_and_deleted),
+        T(policies_keep_their_case_and_apply_without_it),
         T(entity_written_by_name_is_made_once),
         T(login_makes_an_entity_once_and_then_only_reads),
         T(login_of_a_disabled_entity_is_refused),

@@ -131,8 +131,6 @@ DIFFERENCES = {
               "external_id of *", "issuer of *", "enable_self_enrollment of *"),
         unsupported("* external_id", "* issuer", "* scim_client_id", "* enable_self_enrollment"),
         D("Aliases have no external_id and no issuer.", ["*-alias*"], ["read.data.external_id: missing", "read.data.issuer: missing"]),
-        D("Names of policies are shown in lower case, in which they apply. Vault keeps their case here.",
-          ["* policies: *"], ['read.data.policies.0: "a" instead of "A"']),
         D("Writing an alias again succeeds and responds with its ids, as in earlier releases. Vault responds with nothing, or refuses.",
           ["*-alias* *"], ["write.data: extra", "write: accepted instead of refused: *already in use*"]),
         D("A write to an entity's name with the id of another entity is refused, because the policy was asked about that name. Vault "
