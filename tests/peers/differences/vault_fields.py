@@ -134,7 +134,7 @@ DIFFERENCES = {
         D("Writing an alias again succeeds and responds with its ids, as in earlier releases. Vault responds with nothing, or refuses.",
           ["*-alias* *"], ["write.data: extra", "write: accepted instead of refused: *already in use*"]),
         D("A write to an entity's name with the id of another entity is refused, because the policy was asked about that name. Vault "
-          "renames and changes the other entity.", ["entity/name/{name} id: *"], [STRICT]),
+          "renames and changes the other entity.", ["entity/name/{name} id: *"], [STRICT, "write.data: extra"]),
         D("A second MFA method of the same name is refused. Vault changes the first one.", ["* method_name: twice"], [STRICT]),
         empty_or_null("*metadata: *null", "entity-alias", "entity-alias/id/{id} name: *", "* member_*_ids: *"),
         null_is_default("* algorithm", "* digits", "* key_size", "* qr_size", "* skew"),
