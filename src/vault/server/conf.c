@@ -498,6 +498,12 @@ int server_conf_check(struct server_conf *c, struct err *e)
                        "log_rotate_bytes and log_rotate_duration must not be below zero");
     if (c->reported_version && !is_version(c->reported_version))
         return err_set(e, ERR_CONFIG, "reported_version must be a version such as \"1.14.2\"");
+    int r = conf_expand_address(c, &c->api_addr, e);
+    if (r < 0)
+        return err_wrap(e, r, "api_addr");
+    r = conf_expand_address(c, &c->cluster_addr, e);
+    if (r < 0)
+        return err_wrap(e, r, "cluster_addr");
     if (c->log_file.path && !*c->log_file.path)
         c->log_file.path = NULL;
     if (!c->log_file.age_s)

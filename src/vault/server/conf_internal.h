@@ -30,6 +30,10 @@ void conf_warn(struct server_conf *c, const char *file, const struct json *v, co
 int conf_take_keys(struct server_conf *c, const char *file, const struct conf_key *keys,
                    const struct json *obj, void *target, struct err *e);
 
+/* Replaces *text, which may be NULL, by its result if it is a template such as
+ * "{{ GetPrivateIP }}:8200". Returns 0, or fails unless that gives exactly one address: an empty
+ * host would mean all of them. The result lies in the arena of c. */
+int conf_expand_address(struct server_conf *c, const char **text, struct err *e);
 /* conf_listener.c: one listener more. kind: its type and settings. */
 int conf_take_listener(struct server_conf *c, const char *file, const struct json *kind,
                        struct err *e);

@@ -2,11 +2,13 @@
 #include <ctype.h>
 
 #include "net/ip.h"
+#include "sockaddr/sockaddr.h"
 #include "vault/core/field.h"
 #include "vault/core/parse.h"
 #include "vault/server/conf_internal.h"
 
 #define DEFAULT_PORT 8200
+#define ADDRESS_MAX  4096 /* What a template makes of one address or URL. */
 
 #define L(field) offsetof(struct listener_conf, field)
 static const struct conf_key keys[] = {
@@ -48,11 +50,35 @@ static const struct conf_key keys[] = {
     {NULL, V_SKIP, 0},
 };
 
+int conf_expand_address(struct server_conf *c, const char **text, struct err *e)
+{
+    cleanup_buf struct buf out = {.max = ADDRESS_MAX};
+
+    if (!*text || !strstr(*text, "{{"))
+        return 0;
+    int r = sockaddr_render(slice_str(*text), &out, e);
+    if (r < 0)
+        return r;
+    const char *result = buf_cstr(&out), *scheme = result ? strstr(result, "://") : NULL;
+    const char *host = scheme ? scheme + 3 : result;
+    if (!host || !*host || *host == ':' || !strncmp(host, "[]", 2))
+        return err_say(e, ERR_CONFIG, "this machine has no address for '%s'", *text);
+    if (strchr(result, ' '))
+        return err_say(e, ERR_CONFIG, "'%s' gives several addresses: %s", *text, result);
+    *text = arena_dup(&c->arena, result, out.n);
+    return *text ? 0 : -ENOMEM;
+}
+
 /* "127.0.0.1:8200", "[::1]:8200", ":8200", "0.0.0.0". */
 static int take_address(struct server_conf *c, const char *file, const struct json *v,
                         struct listener_conf *l, struct err *e)
 {
-    char *text = arena_dup(&c->arena, v->text.p, v->text.n);
+    const char *given = arena_dup(&c->arena, v->text.p, v->text.n);
+    int r = conf_expand_address(c, &given, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "%s: line %u: address", file, v->line);
+    char *text = given ? arena_dup(&c->arena, given, strlen(given)) : NULL;
     char *colon = text ? strrchr(text, ':') : NULL;
     int64_t port = DEFAULT_PORT;
 
