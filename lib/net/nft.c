@@ -29,7 +29,7 @@ static void batch(struct nft *t, uint16_t type)
 static void begin_with(struct nft *t, uint16_t type, uint16_t flags)
 {
     batch(t, NFNL_MSG_BATCH_BEGIN);
-    begin(t, type, flags | NLM_F_ACK);
+    begin(t, type, flags);
     nl_put_str(t->m, NFTA_TABLE_NAME, t->table);
 }
 
@@ -66,12 +66,15 @@ static void close_aside(int fd)
         ;
 }
 
+/* Only the last message asks for an acknowledgement, because one for each of some hundred rules
+ * overflows the socket. The kernel reports errors unasked, and before that acknowledgement. */
 int nft_commit(struct nft *t)
 {
     int fd = nl_open(NETLINK_NETFILTER);
 
     if (fd < 0)
         return fd;
+    ((struct nlmsghdr *)(void *)(t->m->b + t->m->header))->nlmsg_flags |= NLM_F_ACK;
     batch(t, NFNL_MSG_BATCH_END);
     int r = nl_talk(fd, t->m, NULL, NULL);
     close_aside(fd);
@@ -134,7 +137,7 @@ int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, con
 
 static void chain(struct nft *t, const char *name)
 {
-    begin(t, NFT_MSG_NEWCHAIN, NLM_F_CREATE | NLM_F_ACK);
+    begin(t, NFT_MSG_NEWCHAIN, NLM_F_CREATE);
     nl_put_str(t->m, NFTA_CHAIN_TABLE, t->table);
     nl_put_str(t->m, NFTA_CHAIN_NAME, name);
 }
@@ -159,7 +162,7 @@ void nft_base_chain(struct nft *t, const char *name, const char *type, uint32_t 
 
 void nft_rule(struct nft *t, const char *name)
 {
-    begin(t, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND | NLM_F_ACK);
+    begin(t, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
     nl_put_str(t->m, NFTA_RULE_TABLE, t->table);
     nl_put_str(t->m, NFTA_RULE_CHAIN, name);
     t->rule = nl_nest(t->m, NFTA_RULE_EXPRESSIONS);

@@ -94,7 +94,8 @@ static size_t prepare(struct nl_msg *m)
 
     for (uint32_t seq = 1; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left), seq++) {
         h->nlmsg_seq = seq;
-        acks += (h->nlmsg_flags & (NLM_F_ACK | NLM_F_DUMP)) != 0;
+        /* NLM_F_DUMP is two bits, and one of them is also NLM_F_EXCL. */
+        acks += (h->nlmsg_flags & NLM_F_ACK) || (h->nlmsg_flags & NLM_F_DUMP) == NLM_F_DUMP;
     }
     return acks;
 }
