@@ -1,4 +1,7 @@
 """Pods that have names."""
+import re
+import subprocess
+
 import pytest
 
 from harness.pods import WAITS, Pods
@@ -63,3 +66,18 @@ def test_a_name_whose_pod_is_gone_means_no_other_pod(rkt, pods):
 @pytest.mark.parametrize("name", ["", "-a", "a b", "a/b", "42", "0976fda9", "deadbeef", "0976fda9-12", "x" * 64])
 def test_names_that_cannot_be(rkt, pods, name):
     assert "--pod-name: expected" in prepare(rkt, pods, name, status=254).err
+
+
+def test_many_names_cost_one_look_at_each_pod(rkt):
+    names = [f"pod{i}" for i in range(100)]
+    for name in names:
+        (rkt.data / "pods/prepared" / rkt.pod(a=["/bin/true"]) / "name").write_text(name)
+    # The shell's counters include those of the children that it has waited for.
+    said = subprocess.check_output(["sh", "-ec", '"$@"; cat /proc/$$/io', "sh", *rkt.argv("rm", *names)], text=True)
+    assert rkt("list", "--no-legend").out == ""
+    assert int(re.search(r"syscr: (\d+)", said)[1]) < len(names) ** 2 / 4
+
+
+def test_a_name_given_twice_means_two_pods_to_rm(rkt, pods):
+    uuids = [prepare(rkt, pods, "web").out.strip() for _ in range(2)]
+    assert sorted(rkt("rm", "web", "web").out.replace('"', "").split()) == sorted(uuids)

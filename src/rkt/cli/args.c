@@ -36,6 +36,7 @@ int pods_each(const struct rkt *r, int argc, char **argv, const char *uuid_file,
               int (*each)(const struct rkt *r, struct pod *p, void *ctx), void *ctx)
 {
     cleanup_free char *uuid = NULL;
+    cleanup_pod_index struct pod_index index = {0};
     struct err e = {0};
     int failures = 0;
 
@@ -47,7 +48,7 @@ int pods_each(const struct rkt *r, int argc, char **argv, const char *uuid_file,
     }
     for (int i = 0; i < (uuid ? 1 : argc); i++) {
         cleanup_pod struct pod *p = NULL;
-        if (pod_find(r, uuid ? uuid : argv[i], &p, &e) < 0) {
+        if (pod_index_find(r, &index, uuid ? uuid : argv[i], &p, &e) < 0) {
             cli_note("cannot get pod: %s", e.msg);
             failures++;
         } else if (each(r, p, ctx) < 0) {

@@ -84,18 +84,31 @@ int pod_list(const struct rkt *r, enum pod_place first, enum pod_place last, str
     return 0;
 }
 
-/* The one UUID that begins so. */
-static int resolve(const struct rkt *r, const char *prefix, char out[static UUID_TEXT],
-                   struct err *e)
+void pod_index_deinit(struct pod_index *index)
 {
-    cleanup_free struct pod_id *ids = NULL;
-    size_t n, found = 0;
-    int rc = pod_list(r, PLACE_PREPARE, PLACE_EXITED_GARBAGE, &ids, &n, e);
+    for (size_t i = 0; index->names && i < index->n; i++)
+        free(index->names[i]);
+    free(index->names);
+    free(index->ids);
+}
 
-    for (size_t i = 0; rc == 0 && i < n; i++) {
-        if (strncasecmp(ids[i].uuid, prefix, strlen(prefix)) != 0)
+int pod_index_list(const struct rkt *r, struct pod_index *index, struct err *e)
+{
+    return index->ids ? 0
+                      : pod_list(r, PLACE_PREPARE, PLACE_EXITED_GARBAGE, &index->ids, &index->n, e);
+}
+
+/* The one UUID that begins so. */
+static int resolve(const struct rkt *r, struct pod_index *index, const char *prefix,
+                   char out[static UUID_TEXT], struct err *e)
+{
+    size_t found = 0;
+    int rc = pod_index_list(r, index, e);
+
+    for (size_t i = 0; rc == 0 && i < index->n; i++) {
+        if (strncasecmp(index->ids[i].uuid, prefix, strlen(prefix)) != 0)
             continue;
-        memcpy(out, ids[i].uuid, UUID_TEXT);
+        memcpy(out, index->ids[i].uuid, UUID_TEXT);
         found++;
     }
     if (rc < 0 || found == 1)
@@ -105,7 +118,8 @@ static int resolve(const struct rkt *r, const char *prefix, char out[static UUID
     return err_say(e, -ENOTUNIQ, "ambiguous uuid, %zu matches", found);
 }
 
-int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct err *e)
+int pod_index_find(const struct rkt *r, struct pod_index *index, const char *prefix,
+                   struct pod **ret, struct err *e)
 {
     char uuid[UUID_TEXT];
 
@@ -113,7 +127,7 @@ int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct e
         return err_say(e, -EINVAL, "UUID cannot be empty");
     if (pod_name_valid(prefix)) {
         struct pod *named;
-        int rc = pod_name_find(r, prefix, &named, e);
+        int rc = pod_name_find(r, index, prefix, &named, e);
         if (named)
             *ret = named;
         if (rc < 0 || named)
@@ -122,7 +136,7 @@ int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct e
     if (is_uuid(prefix)) {
         memcpy(uuid, prefix, UUID_TEXT);
     } else {
-        int rc = resolve(r, prefix, uuid, e);
+        int rc = resolve(r, index, prefix, uuid, e);
         if (rc < 0)
             return rc;
     }
@@ -133,4 +147,11 @@ int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct e
     }
     pod_close(p);
     return err_say(e, -ENOENT, "no matches found for \"%s\"", prefix);
+}
+
+int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct err *e)
+{
+    cleanup_pod_index struct pod_index index = {0};
+
+    return pod_index_find(r, &index, prefix, ret, e);
 }

@@ -47,18 +47,31 @@ static uint64_t rank(const struct pod *p)
     return p->state == POD_RUNNING ? UINT64_MAX : MAX(pod_created_ns(p), pod_started_ns(p));
 }
 
-int pod_name_find(const struct rkt *r, const char *name, struct pod **ret, struct err *e)
+static void read_names(const struct rkt *r, struct pod_index *index)
 {
-    cleanup_free struct pod_id *ids = NULL;
-    char found[POD_NAME_MAX];
-    size_t n = 0;
-    int rc = pod_list(r, PLACE_PREPARE, PLACE_EXITED_GARBAGE, &ids, &n, e);
+    char name[POD_NAME_MAX];
+
+    index->names = xcalloc(index->n + 1, sizeof(*index->names));
+    for (size_t i = 0; i < index->n; i++) {
+        cleanup_pod struct pod *p = pod_open(r, index->ids[i].place, index->ids[i].uuid);
+        if (p && pod_name_read(p, name))
+            index->names[i] = xstrdup(name);
+    }
+}
+
+int pod_name_find(const struct rkt *r, struct pod_index *index, const char *name, struct pod **ret,
+                  struct err *e)
+{
+    int rc = pod_index_list(r, index, e);
 
     *ret = NULL;
-    for (size_t i = 0; i < n; i++) {
-        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
-        if (!p || !pod_name_read(p, found) || strcmp(found, name) != 0 ||
-            (*ret && rank(*ret) >= rank(p)))
+    if (rc == 0 && !index->names)
+        read_names(r, index);
+    for (size_t i = 0; i < index->n; i++) {
+        if (!index->names[i] || strcmp(index->names[i], name) != 0)
+            continue;
+        cleanup_pod struct pod *p = pod_open(r, index->ids[i].place, index->ids[i].uuid);
+        if (!p || (*ret && rank(*ret) >= rank(p)))
             continue;
         pod_close(*ret);
         *ret = take_ptr(&p);
@@ -69,7 +82,8 @@ int pod_name_find(const struct rkt *r, const char *name, struct pod **ret, struc
 int pod_name_check_free(const struct rkt *r, const char *name, struct err *e)
 {
     cleanup_pod struct pod *p = NULL;
-    int rc = pod_name_find(r, name, &p, e);
+    cleanup_pod_index struct pod_index index = {0};
+    int rc = pod_name_find(r, &index, name, &p, e);
 
     if (p && p->state == POD_RUNNING)
         return err_say(

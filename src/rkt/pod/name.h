@@ -24,7 +24,8 @@ bool pod_name_read(const struct pod *p, char out[static POD_NAME_MAX]);
 
 /* The pod that the name means, which is not locked and which the caller closes. *ret is NULL if no
  * pod has the name. Returns 0, or a negated errno if the pods cannot be listed. */
-int pod_name_find(const struct rkt *r, const char *name, struct pod **ret, struct err *e);
+int pod_name_find(const struct rkt *r, struct pod_index *index, const char *name, struct pod **ret,
+                  struct err *e);
 
 /* Returns 0, -EEXIST if a pod of that name is running, or the error of pod_name_find. */
 int pod_name_check_free(const struct rkt *r, const char *name, struct err *e);

@@ -79,6 +79,21 @@ struct pod_id {
 int pod_list(const struct rkt *r, enum pod_place first, enum pod_place last, struct pod_id **ret,
              size_t *ret_n, struct err *e);
 
+/* The pods that there were at the first search, so that a command with many arguments reads them
+ * once and not for each argument. It starts zeroed. */
+struct pod_index {
+    struct pod_id *ids; /* NULL until they are listed */
+    char **names;       /* of each pod, or NULL if it has none; NULL until they are read */
+    size_t n;
+};
+void pod_index_deinit(struct pod_index *index);
+#define cleanup_pod_index __attribute__((cleanup(pod_index_deinit)))
+/* Lists the pods unless that has been done. Returns as pod_list does. */
+int pod_index_list(const struct rkt *r, struct pod_index *index, struct err *e);
+/* As pod_find, among the pods of the index. The pod's state is that of now. */
+int pod_index_find(const struct rkt *r, struct pod_index *index, const char *prefix,
+                   struct pod **ret, struct err *e);
+
 /* Takes the lock without waiting: -EBUSY when another has it. */
 int pod_lock(struct pod *p);
 /* Moves a locked pod on: to POD_PREPARED, POD_RUNNING, POD_EXITED_GARBAGE or POD_GARBAGE. -ENOENT:
