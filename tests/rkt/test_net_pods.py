@@ -46,6 +46,21 @@ def test_a_low_port_that_no_image_declares_is_forwarded(pods, host, users):
     assert host.ask("127.0.0.1", 8080) == "hello"
 
 
+def test_as_many_ports_as_the_limit_allows_are_forwarded(pods, host):
+    ports = [f"--port={1000 + i}-tcp:127.0.0.1:{20000 + i}" for i in range(255)] + ["--port=80-tcp:8080"]
+    pods.start(*ports, *pods.app(SERVES))
+    assert host.ask("127.0.0.1", 8080) == "hello"
+    assert "more than 256 forwarded ports" in pods.run(*ports, "--port=81-tcp:8081", *pods.app("true"), status=254).err
+
+
+def test_a_network_that_failed_is_not_listed(rkt, pods):
+    (rkt.config / "net.d").mkdir()
+    (rkt.config / "net.d/bad.conf").write_text('{"name": "bad", "type": "ptp", "ipam": {"type": "host-local", "subnet": "x"}}')
+    pods.run("--net=bad", *pods.app("true"), status=254)
+    row = rkt("list", "--no-legend").out
+    assert "ip4" not in row and "\nnetworks=\n" in rkt("status", row[:8]).out
+
+
 def test_private_users_own_their_network_and_no_more(pods):
     sysctl = [{"name": "os/unix/sysctl", "value": {"net.ipv4.ip_default_ttl": "33"}}]
     script = "ping -c 1 172.16.28.1 >/dev/null && cat /proc/sys/net/ipv4/ip_default_ttl && ls /sys/class/net && ! ip link set eth0 down 2>&-"

@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from harness.pods import WAITS, Pods
+from harness.reach import need_others_reach
 from harness.rkt import state
 from harness.wait import until
 
@@ -71,6 +72,27 @@ def test_kill_sends_any_signal_to_one_app_or_all(rkt, pods):
     assert pod.end().status == 137
     assert "reason" not in rkt("status", pod.uuid).out
     assert "is not running" in rkt("kill", pod.uuid, status=254).err
+
+
+def test_kill_takes_a_signal_as_kill_of_the_shell_does(rkt, pods):
+    pod = pods.start(*pods.app(reports(1, 15)))
+    for flag, number in (("-HUP", "1"), ("-15", "15"), ("-SIGhup", "1"), ("-sTERM", "15")):
+        rkt("kill", flag, pod.uuid)
+        assert pod.line() == number
+    assert "unknown flag" in rkt("kill", "-HUPP", pod.uuid, status=254).err
+    rkt("kill", pod.uuid, "-9")
+    assert pod.end().status == 137
+
+
+def test_a_member_of_the_group_is_told_that_only_root_stops_pods(rkt, pods):
+    need_others_reach(rkt.binary)
+    rkt.data.rmdir()
+    rkt.dir.chmod(0o755)
+    pod = pods.start(*pods.app(WAITS))
+    member = {"user": 65534, "group": (rkt.data / "pods").stat().st_gid, "extra_groups": [], "cwd": "/"}
+    assert "only root can stop a pod" in rkt("stop", pod.uuid, status=254, **member).err
+    stopped(rkt, pod)
+    assert "already stopped" in rkt("stop", pod.uuid, **member).err
 
 
 def test_what_the_caller_ignores_blocks_or_masks_stays_outside(pods):

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/utf8.h"
+#include "rkt/appc/stopping.h"
 #include "rkt/cli/find.h"
 #include "rkt/cli/globals.h"
 #include "rkt/cli/help.h"
@@ -130,6 +131,15 @@ static int take_global_flags(struct flags *f, char **args, int *nargs, struct er
     return r;
 }
 
+/* Replaces the first word such as "-HUP" with a flag, which it returns for the caller to free. */
+static char *spell_out_signal(int argc, char **argv)
+{
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (argv[i][0] == '-' && stop_signal_parse(argv[i] + 1))
+            return argv[i] = xasprintf("--signal=%s", argv[i] + 1);
+    return NULL;
+}
+
 /* ---- what is wrong ------------------------------------------------------------------------- */
 
 /* Upstream's words for a flag nobody knows; ours for the rest. */
@@ -192,6 +202,7 @@ static int unknown_command(const struct call *c, struct slice family)
 static int run_command(const struct command *c, struct flags *f, int argc, char **argv)
 {
     cleanup_free char **args = xcalloc((size_t)argc + 1, sizeof(*args));
+    cleanup_free char *signal_flag = c->takes_signal ? spell_out_signal(argc, argv) : NULL;
     struct err e = {0};
     bool help;
     int nargs;

@@ -28,6 +28,7 @@ struct command {
                          command's own to read (run, prepare, enter) */
     bool has_images;  /* Its words are images with flags and arguments, and global flags among them.
                        */
+    bool takes_signal; /* As with kill(1), -HUP and -1 stand for --signal=HUP. */
     bool hidden;
     /* argv[0..argc) are the words that are no flags. flags: the struct of opts; NULL without. The
      * global flags are in r, wherever they stood. Returns the exit status, or a negative code with

@@ -120,6 +120,7 @@ const struct command commands_pod[] = {
      .opts = kill_opts,
      .size = sizeof(struct kill_flags),
      .needs_root = true,
+     .takes_signal = true,
      .run = kill_run},
     {.name = "rm",
      .arguments = "--uuid-file=FILE | UUID ...",

@@ -36,6 +36,8 @@ static int stop(const struct rkt *r, const struct pod *p, const struct stop_flag
     const char *argv[5] = {"rkt-stage1", "stop"};
     int n = 2;
 
+    if (geteuid() != 0)
+        return err_say(e, -EPERM, "only root can stop a pod: run it as root, or with sudo");
     if (f->force || timeout)
         argv[n++] = f->force ? "--force" : timeout;
     argv[n] = p->uuid;

@@ -28,8 +28,11 @@ const char *view_networks(const struct view *v, struct arena *a)
     cleanup_buf struct buf text;
 
     buf_init(&text, NET_INFO_MAX);
-    for (size_t i = 0; i < v->nnets; i++)
-        buf_printf(&text, "%s%s:ip4=%s", i ? ", " : "", v->nets[i].name, v->nets[i].ip);
+    /* A network is recorded before it is made, so one without an address may have failed. */
+    for (const struct net_info *n = v->nets; n && n < v->nets + v->nnets; n++)
+        if (*n->ip || v->started_ns)
+            buf_printf(&text, "%s%s%s%s", text.n ? ", " : "", n->name, *n->ip ? ":ip4=" : "",
+                       n->ip);
     const char *copy = arena_dup(a, text.p, text.n);
     return copy ? copy : "";
 }
