@@ -6,18 +6,24 @@
 #include "base/utf8.h"
 
 #define HEAP_KIB_MAX 20000 /* what a search may hold at once: PCRE2's own default */
+/* As in Go: $ is the end of the text, also where that is a line end. */
+#define OPTIONS (PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C)
 
 struct regex {
     pcre2_code *code;
+    /* The same pattern for text that is not valid UTF-8, compiled when there is such a text. With
+     * it PCRE2 checks the rest of the text at each search, so that many matches cost their square.
+     */
+    pcre2_code *lenient;
+    char *pattern;
+    size_t pattern_len;
+    bool text_is_valid;
     pcre2_match_context *limits;
     pcre2_match_data *found;
 };
 
 int regex_new(struct slice pattern, struct regex **ret, struct err *e)
 {
-    /* As in Go: $ is the end of the text, also where that is a line end. */
-    const uint32_t options =
-        PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C;
     PCRE2_UCHAR words[120];
     PCRE2_SIZE at;
     int code;
@@ -26,8 +32,10 @@ int regex_new(struct slice pattern, struct regex **ret, struct err *e)
         return err_say(e, ERR_LIMIT, "it has %zu bytes, more than %d", pattern.n,
                        REGEX_PATTERN_MAX);
     struct regex *r = xcalloc(1, sizeof *r);
-    r->code = pcre2_compile(pattern.n ? pattern.p : (const uint8_t *)"", pattern.n, options, &code,
-                            &at, NULL);
+    r->pattern =
+        memcpy(xmalloc(pattern.n + 1), pattern.n ? pattern.p : (const uint8_t *)"", pattern.n);
+    r->pattern_len = pattern.n;
+    r->code = pcre2_compile((PCRE2_SPTR)r->pattern, pattern.n, OPTIONS, &code, &at, NULL);
     if (!r->code) {
         pcre2_get_error_message(code, words, sizeof words);
         regex_free(r);
@@ -49,14 +57,31 @@ void regex_free(struct regex *r)
     pcre2_match_data_free(r->found);
     pcre2_match_context_free(r->limits);
     pcre2_code_free(r->code);
+    pcre2_code_free(r->lenient);
+    free(r->pattern);
     free(r);
 }
 
-/* The next match from that place on: 1 or 0, or ERR_LIMIT. */
-static int find(struct regex *r, struct slice text, size_t from, uint32_t options, struct err *e)
+/* Comes before the first search in a text. */
+static void begin_text(struct regex *r, struct slice text)
 {
-    int n = pcre2_match(r->code, text.n ? text.p : (const uint8_t *)"", text.n, from, options,
-                        r->found, r->limits);
+    PCRE2_SIZE at;
+    int code;
+
+    r->text_is_valid = utf8_valid(text);
+    if (r->text_is_valid || r->lenient)
+        return;
+    r->lenient = pcre2_compile((PCRE2_SPTR)r->pattern, r->pattern_len,
+                               OPTIONS | PCRE2_MATCH_INVALID_UTF, &code, &at, NULL);
+    assert(r->lenient);
+}
+
+/* The next match from that place on, which is the start of a character: 1 or 0, or ERR_LIMIT. */
+static int find(struct regex *r, struct slice text, size_t from, struct err *e)
+{
+    int n =
+        pcre2_match(r->text_is_valid ? r->code : r->lenient, text.n ? text.p : (const uint8_t *)"",
+                    text.n, from, r->text_is_valid ? PCRE2_NO_UTF_CHECK : 0, r->found, r->limits);
 
     if (n == PCRE2_ERROR_NOMATCH)
         return 0;
@@ -68,19 +93,22 @@ static int find(struct regex *r, struct slice text, size_t from, uint32_t option
 
 int regex_match(struct regex *r, struct slice text, struct err *e)
 {
-    return find(r, text, 0, 0, e);
+    begin_text(r, text);
+    return find(r, text, 0, e);
 }
 
 int regex_next(struct regex *r, struct slice text, struct slice *match, struct err *e)
 {
     const PCRE2_SIZE *ends = pcre2_get_ovector_pointer(r->found);
     const size_t from = match->p ? (size_t)(match->p - text.p) + match->n : 0;
-    int found = find(r, text, from, 0, e);
 
     assert(text.p);
+    if (!match->p)
+        begin_text(r, text);
+    int found = find(r, text, from, e);
     if (found > 0 && match->p && ends[1] == from)
         found = from < text.n
-                    ? find(r, text, from + (utf8_char_len(slice_skip(text, from)) ?: 1), 0, e)
+                    ? find(r, text, from + (utf8_char_len(slice_skip(text, from)) ?: 1), e)
                     : 0;
     if (found > 0)
         *match = slice_of(text.p + ends[0], ends[1] - ends[0]);
@@ -159,7 +187,8 @@ int regex_replace(struct regex *r, struct slice text, struct slice with, struct 
     size_t done = 0, from = 0; /* copied so far; where the search goes on */
     int found = 1, failure = 0;
 
-    while (from <= text.n && failure == 0 && (found = find(r, text, from, 0, e)) > 0) {
+    begin_text(r, text);
+    while (from <= text.n && failure == 0 && (found = find(r, text, from, e)) > 0) {
         bool empty = ends[1] == ends[0];
         /* An empty match right behind another does not count. */
         if (!(empty && ends[0] == done && done > 0)) {

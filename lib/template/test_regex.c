@@ -23,6 +23,12 @@ static void matches_are_replaced_as_in_go(void **state)
         {"$", "a\n", "!", "a\n!"},
         {"(?m)^", "a\nb", "> ", "> a\n> b"},
         {"(a)|b", "ab", "[$1]", "[a][]"},
+        {"b",
+         "\xff"
+         "b\xc3",
+         "x",
+         "\xff"
+         "x\xc3"},
     };
     struct regex *r;
     struct buf out;
