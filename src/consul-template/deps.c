@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "etcd-client/follow.h"
 
 #define DIAL_NS      (3 * NS_PER_S)
@@ -13,6 +14,7 @@
 struct deps {
     const struct conf *conf;
     struct dep *all;
+    struct map by_name[DEP_FILE + 1]; /* the same, for each kind */
     struct secrets *secrets;
     struct follow *follow;
     bool stale; /* keys were asked for that it does not follow */
@@ -25,6 +27,8 @@ struct deps *deps_new(const struct conf *c, struct asker *asker, struct login *l
     struct deps *d = xcalloc(1, sizeof *d);
 
     d->conf = c;
+    for (size_t i = 0; i < ARRAY_LEN(d->by_name); i++)
+        map_init(&d->by_name[i], (const uint64_t[2]){0});
     d->secrets = secrets_new(c, asker, login);
     d->user = xstrdup(c->etcd_user);
     char *colon = strchr(d->user, ':');
@@ -45,6 +49,8 @@ void deps_free(struct deps *d)
         free(dep->label);
         free(dep);
     }
+    for (size_t i = 0; i < ARRAY_LEN(d->by_name); i++)
+        map_deinit(&d->by_name[i]);
     follow_free(d->follow);
     secrets_free(d->secrets);
     free(d->user);
@@ -88,36 +94,41 @@ static bool look_at_file(struct dep *dep)
  * Keys.
  */
 
-/* Whether the key is one that the dep asks for. */
-static bool covers(const struct dep *dep, struct slice key)
+static void note_change(struct deps *d, enum dep_kind kind, struct slice name)
 {
-    const struct slice name = slice_str(dep->name);
+    struct dep *dep = map_get(&d->by_name[kind], name);
 
-    if (dep->kind == DEP_KEY)
-        return slice_eq(key, name);
-    return dep->kind == DEP_DIR && slice_starts(key, name) &&
-           (!name.n || name.p[name.n - 1] == '/' || (key.n > name.n && key.p[name.n] == '/'));
+    if (dep)
+        dep->version++;
 }
 
+/* "a/b" is news for that key and for the directories "", "a" and "a/". */
 static void changed(void *ctx, struct slice key)
 {
     struct deps *d = ctx;
 
-    for (struct dep *dep = d->all; dep; dep = dep->next)
-        dep->version += covers(dep, key);
+    note_change(d, DEP_KEY, key);
+    note_change(d, DEP_DIR, SLICE_LIT(""));
+    for (size_t i = 0; i < key.n; i++) {
+        if (key.p[i] != '/')
+            continue;
+        if (i && key.p[i - 1] != '/')
+            note_change(d, DEP_DIR, slice_of(key.p, i));
+        note_change(d, DEP_DIR, slice_of(key.p, i + 1));
+    }
 }
 
 static struct dep *find_or_add(struct deps *d, enum dep_kind kind, struct slice name)
 {
-    struct dep *dep = d->all;
+    cleanup_free char *text = xasprintf("%.*s", (int)name.n, name.n ? (const char *)name.p : "");
+    struct dep *dep = map_get(&d->by_name[kind], slice_str(text));
 
-    while (dep && !(dep->kind == kind && slice_eq_str(name, dep->name)))
-        dep = dep->next;
     if (dep)
         return dep;
     dep = xcalloc(1, sizeof *dep);
     dep->kind = kind;
-    dep->name = xasprintf("%.*s", (int)name.n, name.n ? (const char *)name.p : "");
+    dep->name = take_ptr(&text);
+    map_put(&d->by_name[kind], slice_str(dep->name), dep);
     dep->next = d->all;
     d->all = dep;
     d->stale |= kind != DEP_FILE;

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/rng.h"
 #include "consul-template/pems.h"
 
@@ -21,6 +22,8 @@ struct secrets {
     struct vault *vault;        /* the login's; NULL: not asked for yet */
     uint64_t tokens;            /* of the login, as last seen */
     struct secret *all;         /* the oldest first */
+    struct secret **end;        /* of that list */
+    struct map by_key;          /* the same secrets */
     const struct secret *asked; /* whose request is under way */
     double default_s, threshold;
     struct rng rng;
@@ -42,6 +45,8 @@ struct secrets *secrets_new(const struct conf *c, struct asker *asker, struct lo
     s->login = login;
     s->tokens = login_count(login);
     rng_seed_os(&s->rng);
+    s->end = &s->all;
+    map_init(&s->by_key, (const uint64_t[2]){rng_u64(&s->rng), rng_u64(&s->rng)});
     return s;
 }
 
@@ -49,6 +54,7 @@ static void free_secret(struct secret *one)
 {
     buf_wipe(&one->answer);
     buf_deinit(&one->answer);
+    free(one->key);
     free(one->method);
     free(one->path);
     free(one->body);
@@ -70,6 +76,7 @@ void secrets_free(struct secrets *s)
         s->all = one->next;
         free_secret(one);
     }
+    map_deinit(&s->by_key);
     free(s);
 }
 
@@ -80,9 +87,10 @@ const struct login *secrets_login(const struct secrets *s)
 
 bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx)
 {
+    struct secret **at = &s->all, *one;
     bool done = true;
 
-    for (struct secret **at = &s->all, *one; (one = *at);)
+    while ((one = *at))
         if (is_used(ctx, &one->version)) {
             at = &one->next;
         } else if (one == s->asked) {
@@ -90,8 +98,10 @@ bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx)
             done = false;
         } else {
             *at = one->next;
+            map_remove(&s->by_key, slice_str(one->key));
             free_secret(one);
         }
+    s->end = at;
     return done;
 }
 
@@ -405,39 +415,36 @@ static void refresh(struct secrets *s, struct secret *one)
     arena_deinit(&a);
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 static char *copy(const char *s)
 {
     return s ? xstrdup(s) : NULL;
 }
 
-/* Where it stands in the list, or the end of that. */
-static struct secret **place_of(struct secrets *s, const struct secret_ask *ask)
+/* Requests that share a secret have the same key, and no others do. The caller frees it. */
+static char *key_of(const struct secret_ask *ask)
 {
-    struct secret **at = &s->all, *one;
-
-    while ((one = *at) && !(same_text(one->method, ask->method) &&
-                            same_text(one->path, ask->path) && same_text(one->query, ask->query) &&
-                            same_text(one->body, ask->body) && !one->nkeepers == !ask->keeper))
-        at = &one->next;
-    return at;
+    return xasprintf("%s %d %zu:%s %zd:%s %s", ask->method, ask->keeper != NULL, strlen(ask->path),
+                     ask->path, ask->query ? (ssize_t)strlen(ask->query) : -1, ask->query ?: "",
+                     ask->body ?: "");
 }
 
 const struct secret *secrets_find(struct secrets *s, const struct secret_ask *ask)
 {
-    return *place_of(s, ask);
+    cleanup_free char *key = key_of(ask);
+
+    return map_get(&s->by_key, slice_str(key));
 }
 
 const struct secret *secrets_get(struct secrets *s, const struct secret_ask *ask)
 {
-    struct secret **at = place_of(s, ask), *one = *at;
+    cleanup_free char *key = key_of(ask);
+    struct secret *one = map_get(&s->by_key, slice_str(key));
 
     if (!one) {
-        one = *at = xcalloc(1, sizeof *one);
+        one = *s->end = xcalloc(1, sizeof *one);
+        s->end = &one->next;
+        one->key = take_ptr(&key);
+        map_put(&s->by_key, slice_str(one->key), one);
         one->method = copy(ask->method);
         one->path = copy(ask->path);
         one->query = copy(ask->query);

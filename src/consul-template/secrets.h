@@ -24,6 +24,7 @@ struct secret_ask {
 struct secret {
     struct secret *next;
     char *method, *path, *query, *body, *label; /* as it was asked first */
+    char *key;                                  /* what it is found by */
     bool redact;
     char **keepers; /* the files of a certificate, which is taken from them while it is good */
     size_t nkeepers;
