@@ -16,14 +16,22 @@ int template_return(struct template_call *c, struct buf *text)
     return p ? 0 : -ENOBUFS;
 }
 
+/* r is what printing the text has returned. */
+static int return_printed(struct template_call *c, int r, struct buf *text)
+{
+    int copied = template_return(c, text);
+
+    return r == ERR_LIMIT ? template_fail(c, r, VALUE_TOO_LARGE) : r < 0 ? r : copied;
+}
+
 static int call_print(struct template_call *c)
 {
     struct buf text;
 
     buf_init(&text, c->arena->max);
     c->ret_from_args = true;
-    int r = format_print(&text, c->args, c->n), copied = template_return(c, &text);
-    return r < 0 ? r : copied;
+    int r = format_print(&text, c->args, c->n);
+    return return_printed(c, r, &text);
 }
 
 static int call_println(struct template_call *c)
@@ -31,8 +39,8 @@ static int call_println(struct template_call *c)
     struct buf text;
 
     buf_init(&text, c->arena->max);
-    int r = format_println(&text, c->args, c->n), copied = template_return(c, &text);
-    return r < 0 ? r : copied;
+    int r = format_println(&text, c->args, c->n);
+    return return_printed(c, r, &text);
 }
 
 static int call_printf(struct template_call *c)
@@ -42,8 +50,7 @@ static int call_printf(struct template_call *c)
     buf_init(&text, c->arena->max);
     c->ret_from_args = true;
     int r = format_printf(&text, c->args[0].s, c->args + 1, c->n - 1);
-    int copied = template_return(c, &text);
-    return r < 0 ? r : copied;
+    return return_printed(c, r, &text);
 }
 
 static int call_not(struct template_call *c)

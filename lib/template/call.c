@@ -212,7 +212,7 @@ __attribute__((noinline)) static int call_it(struct exec *x, const struct templa
                               .arena = x->run->arena,
                               .ctx = x->run->ctx,
                               .site = &site};
-    int r = f->call(&c);
+    int r = f->call(&c) ?: c.failure;
 
     if (r == 0 && arena_failed(c.arena)) /* its result may lack a part */
         r = -ENOBUFS;
@@ -228,6 +228,14 @@ __attribute__((noinline)) static int call_it(struct exec *x, const struct templa
     *ret = c.ret;
     ret->is_public = c.ret_from_args && template_args_are_public(&c);
     return 0;
+}
+
+int template_map_set(struct template_call *c, struct value_map *m, struct slice key, struct value v)
+{
+    if (m->n >= TEMPLATE_KEYS_MAX && !value_map_get(m, key))
+        return template_fail(c, ERR_LIMIT, "the map would have more than %v keys",
+                             template_count(TEMPLATE_KEYS_MAX));
+    return value_map_set(c->arena, m, key, value_boxed(v));
 }
 
 int exec_call(struct exec *x, struct value dot, const struct template_func *f,

@@ -81,6 +81,8 @@ static int walk_action(struct exec *x, struct value dot, const struct node *n)
     x->at = n;
     r = v.kind == VALUE_NONE ? buf_append_str(x->run->out, "<no value>")
                              : format_value(x->run->out, v);
+    if (r == ERR_LIMIT)
+        return exec_fail(x, r, VALUE_TOO_LARGE);
     return r < 0 ? exec_full(x, r) : 0;
 }
 
@@ -162,8 +164,8 @@ static int walk_range(struct exec *x, struct value dot, const struct node *n)
     /* The body may add to the map or remove from it, so the loop is over a copy, as in Go. */
     cleanup_free struct value_member *members = NULL;
     if (v.kind == VALUE_MAP && count > 0)
-        members =
-            memcpy(xcalloc(v.map->n, sizeof *members), v.map->members, v.map->n * sizeof *members);
+        members = memcpy(xcalloc(v.map->n, sizeof *members), value_map_at(v.map, 0),
+                         v.map->n * sizeof *members);
     for (int64_t i = 0; i < count && r == 0; i++) {
         if (v.kind == VALUE_LIST)
             r = turn(x, n, value_int(i), v.list->items[i]);

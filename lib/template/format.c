@@ -168,9 +168,9 @@ static void print_map(struct printer *p, const struct value_map *m)
     for (size_t i = 0; i < m->n && !p->failure; i++) {
         if (i)
             printer_str(p, p->v.sharp_v ? ", " : " ");
-        print_inner(p, value_str(m->members[i].key));
+        print_inner(p, value_str(value_map_at(m, i)->key));
         printer_str(p, ":");
-        print_inner(p, m->members[i].value);
+        print_inner(p, value_map_at(m, i)->value);
     }
     printer_str(p, p->v.sharp_v ? "}" : "]");
 }
@@ -204,7 +204,7 @@ static void print_holder(struct printer *p, struct value v)
 {
     char type[VALUE_TYPE_MAX];
 
-    if (p->depth == FORMAT_DEPTH_MAX) {
+    if (p->depth == FORMAT_DEPTH_MAX || (p->depth == 0 && value_is_too_large(v))) {
         p->failure = p->failure ? p->failure : ERR_LIMIT;
         return;
     }

@@ -9,7 +9,8 @@
 #define FORMAT_DEPTH_MAX 500     /* lists in lists: past it a template builds them in a loop */
 #define FORMAT_WIDTH_MAX 1000000 /* Go's own */
 
-/* All append to out; 0, -ENOBUFS when it is full, ERR_LIMIT past FORMAT_DEPTH_MAX. */
+/* All append to out; 0, -ENOBUFS when it is full, ERR_LIMIT past FORMAT_DEPTH_MAX or
+ * VALUE_ITEMS_MAX. */
 
 /* As %v. */
 int format_value(struct buf *out, struct value v);

@@ -36,6 +36,7 @@
 #define TEMPLATE_TREE_MAX  ((size_t)1 << 30)  /* memory of a parsed text: some 100 bytes an item */
 #define TEMPLATE_NEST_MAX  500  /* blocks and parentheses in each other, "else if" too */
 #define TEMPLATE_DEPTH_MAX 2000 /* of all that is under way; each takes about 1 kB of the stack */
+#define TEMPLATE_KEYS_MAX  1000000 /* of a map that a template fills: that takes seconds */
 #define TEMPLATE_STEPS_MAX                                                                         \
     10000000000ULL /* items worked on in one execution: about ten minutes                          \
                     */
@@ -52,6 +53,7 @@ struct template_call {
     /* Set by a function whose result is made of its arguments alone: it is public if they all are.
      * No other result is. */
     bool ret_from_args;
+    int failure; /* If a helper sets it with template_fail, the call fails though it returns 0. */
     struct template_site *site; /* the execution's own */
 };
 /* takes: the Go types of its arguments, each behind a comma: "string,int". The last may be repeated
@@ -89,6 +91,11 @@ const char *template_label(struct template_call *c, size_t i);
 
 /* Returns text as a string, copied into the arena, and frees it. 0 or -ENOBUFS. */
 int template_return(struct template_call *c, struct buf *text);
+
+/* For a function that adds one key at a time: puts v, boxed, under the key. Returns 0, -ENOBUFS, or
+ * ERR_LIMIT if the map would get more than TEMPLATE_KEYS_MAX keys. */
+int template_map_set(struct template_call *c, struct value_map *m, struct slice key,
+                     struct value v);
 
 /* What .key gives where a map has no such key. */
 enum template_missing {

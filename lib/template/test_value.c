@@ -25,10 +25,37 @@ static void maps_stand_in_the_order_of_keys(void **state)
     assert_int_equal(value_map_set(&a, m, slice_str(keys[5]), value_int(-1)), 0);
     assert_int_equal(m->n, KEYS);
     for (size_t i = 0; i < KEYS; i++) {
-        assert_true(slice_eq_str(m->members[i].key, keys[i]));
+        assert_true(slice_eq_str(value_map_at(m, i)->key, keys[i]));
         assert_int_equal(value_map_get(m, slice_str(keys[i]))->i, i == 5 ? -1 : (int64_t)i);
     }
     assert_null(value_map_get(m, SLICE_LIT("x")));
+    arena_deinit(&a);
+}
+
+/* Each step sets or removes a key, and some read the members in order. */
+static void a_map_agrees_with_a_plain_table(void **state)
+{
+    char keys[KEYS][8];
+    bool has[KEYS] = {0};
+    uint32_t x = 1;
+    struct arena a;
+
+    arena_init(&a, 1 << 20);
+    struct value_map *m = value_map_new(&a, VALUE_ANY);
+    for (size_t k = 0; k < KEYS; k++)
+        snprintf(keys[k], sizeof keys[k], "%05zu", k);
+    for (int step = 0; step < 3 * KEYS; step++) {
+        x = x * 1664525 + 1013904223;
+        const size_t k = (x >> 8) % KEYS;
+        assert_int_equal(value_map_get(m, slice_str(keys[k])) != NULL, has[k]);
+        has[k] = step % 301 != 0;
+        if (has[k])
+            assert_int_equal(value_map_set(&a, m, slice_str(keys[k]), value_int(step)), 0);
+        else
+            value_map_remove(m, slice_str(keys[k]));
+        for (size_t i = 0, at = 0; step % 173 == 0 && i < KEYS; i++)
+            assert_true(!has[i] || slice_eq_str(value_map_at(m, at++)->key, keys[i]));
+    }
     arena_deinit(&a);
 }
 
@@ -101,6 +128,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(maps_stand_in_the_order_of_keys),
+        cmocka_unit_test(a_map_agrees_with_a_plain_table),
         cmocka_unit_test(fractions_have_the_fewest_digits),
         cmocka_unit_test(verbs_print_as_in_go),
         cmocka_unit_test(lists_in_themselves_end),

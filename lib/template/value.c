@@ -1,6 +1,7 @@
 #include "template/value.h"
 
 #include "base/gotext.h"
+#include "template/format.h"
 #include "wire/json/json.h"
 
 static const char *const kind_names[] = {
@@ -35,37 +36,80 @@ struct value_map *value_map_new(struct arena *a, const char *of)
     return m;
 }
 
-/* The place of a key: where it stands, or where it belongs. */
-static size_t place_of(const struct value_map *m, struct slice key, bool *ret_found)
+static struct value_member *search(struct value_member *v, size_t n, struct slice key)
 {
-    size_t low = 0, high = m->n;
-
-    *ret_found = false;
     /* Keys mostly come in their order. */
-    if (m->n && slice_cmp(m->members[m->n - 1].key, key) < 0)
-        return m->n;
-    while (low < high) {
+    if (!n || slice_cmp(v[n - 1].key, key) < 0)
+        return NULL;
+    for (size_t low = 0, high = n; low < high;) {
         size_t middle = low + (high - low) / 2;
-        int c = slice_cmp(m->members[middle].key, key);
-        if (c == 0) {
-            *ret_found = true;
-            return middle;
-        }
+        int c = slice_cmp(v[middle].key, key);
+        if (c == 0)
+            return &v[middle];
         if (c < 0)
             low = middle + 1;
         else
             high = middle;
     }
-    return low;
+    return NULL;
+}
+
+static size_t lowest_bit(size_t n)
+{
+    return n & (~n + 1);
+}
+
+static struct value_member *find(const struct value_map *m, struct slice key)
+{
+    struct value_member *found = search(m->runs, m->sorted, key);
+
+    for (size_t left = m->n - m->sorted; left && !found;) {
+        const size_t run = lowest_bit(left);
+        left -= run;
+        found = search(m->runs + m->sorted + left, run, key);
+    }
+    return found;
+}
+
+/* Makes one run of the first a members of v and the b that follow them. */
+static void merge_runs(struct value_member *v, size_t a, size_t b)
+{
+    if (!a || !b)
+        return;
+    cleanup_free struct value_member *right = memcpy(xmalloc(b * sizeof *v), v + a, b * sizeof *v);
+    for (struct value_member *to = v + a + b; b;)
+        *--to = a && slice_cmp(v[a - 1].key, right[b - 1].key) > 0 ? v[--a] : right[--b];
+}
+
+static void sort(struct value_map *m)
+{
+    size_t merged = 0;
+
+    for (size_t left = m->n - m->sorted; left;) {
+        const size_t run = lowest_bit(left);
+        left -= run;
+        merge_runs(m->runs + m->sorted + left, run, merged);
+        merged += run;
+    }
+    merge_runs(m->runs, m->sorted, merged);
+    m->sorted = m->n;
+}
+
+static void append(struct value_map *m, struct value_member member)
+{
+    if (m->sorted == m->n && (!m->n || slice_cmp(m->runs[m->n - 1].key, member.key) < 0))
+        m->sorted++;
+    m->runs[m->n++] = member;
+    for (size_t run = 1; run < lowest_bit(m->n - m->sorted); run *= 2)
+        merge_runs(m->runs + m->n - 2 * run, run, run);
 }
 
 int value_map_set(struct arena *a, struct value_map *m, struct slice key, struct value v)
 {
-    bool found;
-    size_t at = place_of(m, key, &found);
+    struct value_member *there = find(m, key);
 
-    if (found) {
-        m->members[at].value = v;
+    if (there) {
+        there->value = v;
         return 0;
     }
     if (m->n == m->cap) {
@@ -74,31 +118,61 @@ int value_map_set(struct arena *a, struct value_map *m, struct slice key, struct
         if (!more)
             return -ENOBUFS;
         if (m->n)
-            memcpy(more, m->members, m->n * sizeof *more);
-        m->members = more;
+            memcpy(more, m->runs, m->n * sizeof *more);
+        m->runs = more;
         m->cap = cap;
     }
-    memmove(m->members + at + 1, m->members + at, (m->n - at) * sizeof *m->members);
-    m->members[at] = (struct value_member){key, v};
-    m->n++;
+    append(m, (struct value_member){key, v});
     return 0;
 }
 
 const struct value *value_map_get(const struct value_map *m, struct slice key)
 {
-    bool found;
-    size_t at = place_of(m, key, &found);
+    const struct value_member *there = find(m, key);
 
-    return found ? &m->members[at].value : NULL;
+    return there ? &there->value : NULL;
+}
+
+const struct value_member *value_map_at(const struct value_map *m, size_t i)
+{
+    assert(i < m->n);
+    if (m->sorted < m->n) /* Every map lies in an arena, and sorting does not change its content. */
+        sort((struct value_map *)(uintptr_t)m);
+    return &m->runs[i];
 }
 
 void value_map_remove(struct value_map *m, struct slice key)
 {
-    bool found;
-    size_t at = place_of(m, key, &found);
+    sort(m);
+    struct value_member *there = find(m, key);
 
-    if (found)
-        memmove(m->members + at, m->members + at + 1, (--m->n - at) * sizeof *m->members);
+    if (!there)
+        return;
+    m->sorted = --m->n;
+    memmove(there, there + 1, (size_t)(m->runs + m->n - there) * sizeof *there);
+}
+
+/* Adds the items of v to *total. Returns whether the count may go on. */
+static bool count_items(const struct value *v, int depth, size_t *total)
+{
+    const size_t n = v->kind == VALUE_LIST ? v->list->n : v->kind == VALUE_MAP ? v->map->n : 0;
+    bool go_on = depth <= FORMAT_DEPTH_MAX && (*total += n) <= VALUE_ITEMS_MAX;
+
+    for (size_t i = 0; go_on && i < n; i++) {
+        const struct value *item =
+            v->kind == VALUE_LIST ? &v->list->items[i] : &v->map->runs[i].value;
+        if (item->kind == VALUE_LIST || item->kind == VALUE_MAP)
+            go_on = count_items(item, depth + 1, total);
+    }
+    return go_on;
+}
+
+bool value_is_too_large(struct value v)
+{
+    size_t total = 0;
+
+    count_items(&v, 0, &total);
+    return total > VALUE_ITEMS_MAX;
 }
 
 const struct value *value_field(const struct value_struct *s, struct slice name)

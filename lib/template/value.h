@@ -70,10 +70,13 @@ struct value_member {
     struct slice key;
     struct value value;
 };
+/* The members are read with value_map_at. The first `sorted` of them are in the order of their
+ * keys. The others form sorted runs, one for each bit of their number and the longest first, so
+ * that a new key never moves all members. */
 struct value_map {
-    const char *of;               /* the type of its values */
-    struct value_member *members; /* by key, each once */
-    size_t n, cap;
+    const char *of;            /* the type of its values */
+    struct value_member *runs; /* each key once */
+    size_t n, cap, sorted;
 };
 
 /* A struct's type. Its methods are functions without a receiver among their arguments. */
@@ -155,10 +158,21 @@ struct value_map *value_map_new(struct arena *a, const char *of);
 /* Puts v under the key, over what stood there. 0, or -ENOBUFS when the arena is used up. Fastest in
  * the order of keys. */
 int value_map_set(struct arena *a, struct value_map *m, struct slice key, struct value v);
-/* The value under the key, or NULL. */
+/* The value under the key, or NULL. It stays in its place until the map is changed or sorted. */
 const struct value *value_map_get(const struct value_map *m, struct slice key);
+/* The member at index i < m->n in the order of keys. The first call after a change sorts the map.
+ */
+const struct value_member *value_map_at(const struct value_map *m, size_t i);
 /* A field by name, or NULL. */
 const struct value *value_field(const struct value_struct *s, struct slice name);
+
+/* A list or a map can hold another one twice, so a few dozen steps make a value of any size. No
+ * value without such sharing has this many items within the 1 GiB of a rendering. */
+#define VALUE_ITEMS_MAX 50000000
+#define VALUE_TOO_LARGE "the value holds itself, or is too deep or too large"
+/* Whether v has more than VALUE_ITEMS_MAX items at all levels together. Printers ask this first.
+ * The count ends at the first item that lies too deep, which they refuse themselves. */
+bool value_is_too_large(struct value v);
 
 /* What if and with take for true: not false, 0, nothing or empty. */
 bool value_is_true(struct value v);

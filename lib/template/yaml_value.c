@@ -205,7 +205,7 @@ static int put_map(struct yaml_writer *w, const struct value_map *m, int deep)
     int r = 0;
 
     for (size_t i = 0; i < m->n; i++)
-        order[i] = &m->members[i];
+        order[i] = value_map_at(m, i);
     qsort(order, m->n, sizeof *order, by_name);
     yaml_write_begin(w, YAML_MAPPING);
     for (size_t i = 0; i < m->n && r == 0; i++) {
@@ -253,6 +253,8 @@ static int put(struct yaml_writer *w, struct value v, int deep)
 
 int yaml_from_value(struct value v, struct buf *out, struct err *e)
 {
+    if (value_is_too_large(v))
+        return err_say(e, ERR_LIMIT, VALUE_TOO_LARGE);
     struct yaml_writer *w = yaml_writer_new(out, YAML_WIDTH_DEFAULT);
     int r = put(w, v, 0), finished = yaml_writer_finish(w);
 

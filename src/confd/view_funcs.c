@@ -126,7 +126,7 @@ static int return_names(struct template_call *c, const struct value_map *set)
     if (!l)
         return -ENOBUFS;
     for (size_t i = 0; i < set->n; i++)
-        l->items[i] = value_public(value_str(set->members[i].key));
+        l->items[i] = value_public(value_str(value_map_at(set, i)->key));
     c->ret = value_of_list(l);
     return 0;
 }

@@ -40,8 +40,12 @@ struct slice run_print(struct template_call *c, struct value v)
 
     if (v.kind == VALUE_STR)
         return v.s.p ? v.s : SLICE_LIT("");
+    if (c->failure)
+        return SLICE_EMPTY;
     buf_init(&out, c->arena->max);
     int r = format_value(&out, v);
+    if (r < 0)
+        c->failure = template_fail(c, ERR_LIMIT, VALUE_TOO_LARGE);
     struct slice text = slice_of(arena_dup(c->arena, out.p, out.n), out.n);
     buf_deinit(&out);
     return r < 0 ? SLICE_EMPTY : text;
@@ -98,16 +102,14 @@ void value_walk_leave(struct value_walk *w)
 
 int value_walk_check(const struct value_walk *w, struct template_call *c)
 {
-    return w->failed
-               ? template_fail(c, ERR_LIMIT, "the value holds itself, or is too deep or too large")
-               : 0;
+    return w->failed ? template_fail(c, ERR_LIMIT, VALUE_TOO_LARGE) : 0;
 }
 
 static void merge(struct value_walk *w, struct arena *a, struct value_map *into,
                   const struct value_map *from, bool overwrite)
 {
     for (size_t i = 0; into != from && i < from->n && value_walk_enter(w); i++) {
-        const struct value_member m = from->members[i];
+        const struct value_member m = *value_map_at(from, i);
         const struct value *there = value_map_get(into, m.key);
         if (there && there->kind == VALUE_MAP && there->map->n && m.value.kind == VALUE_MAP)
             merge(w, a, there->map, m.value.map, overwrite);
@@ -178,8 +180,8 @@ static void write_map(struct json_writer *w, const struct value_map *m)
 {
     json_write_object(w);
     for (size_t i = 0; i < m->n && !w->failure; i++) {
-        json_write_key(w, m->members[i].key);
-        value_write_json(w, m->members[i].value);
+        json_write_key(w, value_map_at(m, i)->key);
+        value_write_json(w, value_map_at(m, i)->value);
     }
     json_write_object_end(w);
 }
@@ -237,6 +239,8 @@ int value_json(struct template_call *c, struct value v, bool html, bool pretty)
     struct json_writer w;
     struct buf out, lines;
 
+    if (value_is_too_large(v))
+        return template_fail(c, ERR_LIMIT, VALUE_TOO_LARGE);
     buf_init(&out, c->arena->max);
     buf_init(&lines, c->arena->max);
     json_write_init(&w, &out, html ? JSON_HTML : 0);

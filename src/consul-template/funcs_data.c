@@ -139,7 +139,7 @@ static int call_explode_map(struct template_call *c)
     int r = no_room(m);
 
     for (size_t i = 0; i < from->n && r == 0; i++)
-        r = put_deep(c, m, from->members[i].key, from->members[i].value);
+        r = put_deep(c, m, value_map_at(from, i)->key, value_map_at(from, i)->value);
     c->ret = value_of_map(m);
     return r;
 }
@@ -316,7 +316,7 @@ static int keep(struct template_call *c, struct value_map *m, size_t at, bool on
     c->ret = value_cstr("");
     if (only_new && value_map_get(m, key))
         return 0;
-    return value_map_set(c->arena, m, key, value_boxed(c->args[at + 1]));
+    return template_map_set(c, m, key, c->args[at + 1]);
 }
 
 static int scratch_key(struct template_call *c)
@@ -370,7 +370,7 @@ static int scratch_map_values(struct template_call *c)
     struct value_list *l = value_list_new(c->arena, VALUE_ANY, n);
 
     for (size_t i = 0; l && i < n; i++)
-        l->items[i] = v->map->members[i].value;
+        l->items[i] = value_map_at(v->map, i)->value;
     c->ret = value_of_list(l);
     return no_room(l);
 }

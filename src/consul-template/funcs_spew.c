@@ -17,8 +17,8 @@ static int dump_item(struct buf *out, struct value_walk *w, struct value v, size
         return dump(out, w, v.list->items[i]);
     if (v.kind == VALUE_STRUCT)
         return buf_printf(out, "%s: ", v.st->type->fields[i]) ?: dump(out, w, v.st->fields[i]);
-    return dump(out, w, value_str(v.map->members[i].key))
-               ?: buf_append_str(out, ": ") ?: dump(out, w, v.map->members[i].value);
+    return dump(out, w, value_str(value_map_at(v.map, i)->key))
+               ?: buf_append_str(out, ": ") ?: dump(out, w, value_map_at(v.map, i)->value);
 }
 
 static int dump_items(struct buf *out, struct value_walk *w, struct value v)
@@ -61,7 +61,7 @@ static int call_sdump(struct template_call *c)
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < c->n; i++)
-        r = dump(&out, &w, c->args[i]) ?: buf_append_byte(&out, '\n');
+        r = value_is_too_large(c->args[i]) ? template_fail(c, ERR_LIMIT, VALUE_TOO_LARGE) : dump(&out, &w, c->args[i]) ?: buf_append_byte(&out, '\n');
     return r ?: value_walk_check(&w, c) ?: template_return(c, &out);
 }
 

@@ -103,13 +103,13 @@ static void put_inline(struct writer *w, struct value v, int depth)
 
     put(w, slice_str(list ? "[" : "{"));
     for (size_t i = 0, n = 0; i < (list ? v.list->n : v.map->n); i++) {
-        if (!list && v.map->members[i].value.kind == VALUE_NONE)
+        if (!list && value_map_at(v.map, i)->value.kind == VALUE_NONE)
             continue;
         put(w, slice_str(n++ ? ", " : ""));
         if (list)
             put_value(w, v.list->items[i], depth + 1);
         else
-            put_pair(w, &v.map->members[i], depth);
+            put_pair(w, value_map_at(v.map, i), depth);
     }
     put(w, slice_str(list ? "]" : "}"));
 }
@@ -154,19 +154,22 @@ static void put_members(struct writer *w, const struct name *of, const struct va
                         int depth)
 {
     for (size_t i = 0; i < m->n; i++)
-        if (m->members[i].value.kind != VALUE_NONE && !is_table(m->members[i].value)) {
+        if (value_map_at(m, i)->value.kind != VALUE_NONE && !is_table(value_map_at(m, i)->value)) {
             new_line(w, depth);
-            put_pair(w, &m->members[i], depth);
+            put_pair(w, value_map_at(m, i), depth);
         }
     for (size_t i = 0; i < m->n; i++)
-        if (is_table(m->members[i].value))
-            put_tables(w, &(struct name){of, m->members[i].key}, m->members[i].value, depth);
+        if (is_table(value_map_at(m, i)->value))
+            put_tables(w, &(struct name){of, value_map_at(m, i)->key}, value_map_at(m, i)->value,
+                       depth);
 }
 
 static int call_to_toml(struct template_call *c)
 {
     struct writer w = {.out = {.max = c->arena->max}, .call = c};
 
+    if (value_is_too_large(c->args[0]))
+        return template_fail(c, ERR_LIMIT, VALUE_TOO_LARGE);
     if (c->args[0].kind == VALUE_MAP)
         put_members(&w, NULL, c->args[0].map, 0);
     else

@@ -23,13 +23,16 @@ def test_certificates_verify(tool):
 
 
 CYCLE = '{{ $a := sprig_dict }}{{ $b := sprig_dict }}{{ $_ := sprig_set $a "x" $a }}{{ $_ = sprig_set $b "x" $b }}'
+DOUBLED = '{{ $a := sprig_dict "l" (sprig_until 1000) }}{{ range loop 45 }}{{ $a = sprig_dict "a" $a "b" $a }}{{ end }}'
 LIMITS = {
     "{{ sprig_repeat 1000000000 `a` }}": "longer than", "{{ sprig_indent 1000000000 `a` }}": "longer than",
     "{{ sprig_until 1000000000 }}": "more than", "{{ sprig_seq -9223372036854775808 9223372036854775807 }}": "more than",
     "{{ sprig_untilStep 0 1000000000 2 }}": "more than", "{{ sprig_mulf %s }}" % ("1e300 " * 20): "too many digits",
     "{{ (sprig_toDate `` ``).AddDate 9000000000 0 0 }}": "out of range",
     **{CYCLE + "{{ %s }}" % call: "holds itself" for call in (
-        "sprig_deepEqual $a $b", "sprig_deepCopy $a", "sprig_merge $a $b", "mergeMap $a $b", "sprig_uniq (sprig_list $a $b)", "sprig_has $a (sprig_list $b)")},
+        "sprig_deepEqual $a $b", "sprig_deepCopy $a", "sprig_merge $a $b", "mergeMap $a $b", "sprig_uniq (sprig_list $a $b)", "sprig_has $a (sprig_list $b)",
+        "sprig_toString $a")},
+    **{DOUBLED + "{{ %s }}" % call: "too large" for call in ("$a", "print $a", "toJSON $a", "toYAML $a", "toTOML $a", "spew_sdump $a", "sprig_quote $a")},
 }
 
 
@@ -41,3 +44,15 @@ def test_limits(tool, text):
 def test_nothing_is_repeated_at_no_cost(tool):
     tool.once(*tool.template("out", "{{ sprig_repeat 9223372036854775807 `` }}{{ sprig_until 100000 | sprig_uniq | len }}"))
     assert tool.read("out") == "100000"
+
+
+def test_many_matches_cost_no_more_than_their_text(tool):
+    """If each search read the rest of the text, this would take many minutes."""
+    tool.once(*tool.template("out", '{{ sprig_repeat 500000 "aééé" | regexReplaceAll "a" "" | len }}'))
+    assert tool.read("out") == "3000000"
+
+
+@pytest.mark.slow
+def test_a_map_that_doubles_its_keys_meets_a_limit(tool):
+    text = '{{ $m := sprig_dict "a" 1 }}{{ range $i := loop 45 }}{{ range $k, $_ := $m }}{{ $_ = sprig_set $m (print $k $i "-") 1 }}{{ end }}{{ end }}'
+    assert "more than 1000000 keys" in tool.once(*tool.template("out", text), status=14).stderr

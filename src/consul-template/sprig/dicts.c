@@ -30,7 +30,7 @@ static int call_get(struct template_call *c)
 static int call_set(struct template_call *c)
 {
     c->ret = c->args[0];
-    return value_map_set(c->arena, c->args[0].map, c->args[1].s, value_boxed(c->args[2]));
+    return template_map_set(c, c->args[0].map, c->args[1].s, c->args[2]);
 }
 
 static int call_unset(struct template_call *c)
@@ -88,10 +88,11 @@ static int choose(struct template_call *c, bool named)
 
     for (size_t i = 0; i < from->n && r == 0; i++) {
         size_t k = 1;
-        while (k < c->n && !slice_eq(c->args[k].s, from->members[i].key))
+        while (k < c->n && !slice_eq(c->args[k].s, value_map_at(from, i)->key))
             k++;
         if ((k < c->n) == named)
-            r = value_map_set(c->arena, c->ret.map, from->members[i].key, from->members[i].value);
+            r = value_map_set(c->arena, c->ret.map, value_map_at(from, i)->key,
+                              value_map_at(from, i)->value);
     }
     return r;
 }
@@ -116,7 +117,7 @@ static int members(struct template_call *c, bool keys)
     struct value_list *l = value_list_new(c->arena, keys ? "string" : VALUE_ANY, n);
     for (size_t i = 0; l && i < c->n; i++)
         for (size_t j = 0; j < c->args[i].map->n; j++) {
-            const struct value_member *m = &c->args[i].map->members[j];
+            const struct value_member *m = value_map_at(c->args[i].map, j);
             l->items[k++] = keys ? value_str(m->key) : m->value;
         }
     c->ret = value_of_list(l);

@@ -136,8 +136,8 @@ static int compare_maps(struct value_walk *w, const struct value_map *a, const s
     int order = ORDER(a->n, b->n) ?: strcmp(a->of, b->of);
 
     for (size_t i = 0; a != b && !order && !w->failed && i < a->n; i++)
-        order = slice_cmp(a->members[i].key, b->members[i].key)
-                    ?: sprig_compare(w, a->members[i].value, b->members[i].value);
+        order = slice_cmp(value_map_at(a, i)->key, value_map_at(b, i)->key)
+                    ?: sprig_compare(w, value_map_at(a, i)->value, value_map_at(b, i)->value);
     return order;
 }
 
@@ -202,9 +202,9 @@ static void copy(struct value_walk *w, struct arena *a, struct value *v)
     } else if (v->kind == VALUE_MAP) {
         struct value_map *m = value_map_new(a, v->map->of);
         for (size_t i = 0; m && i < v->map->n; i++) {
-            struct value member = v->map->members[i].value;
+            struct value member = value_map_at(v->map, i)->value;
             copy(w, a, &member);
-            value_map_set(a, m, v->map->members[i].key, member);
+            value_map_set(a, m, value_map_at(v->map, i)->key, member);
         }
         v->map = m;
     }
