@@ -14,6 +14,9 @@
 #define NEVER_STALE UINT64_MAX /* stamp of what memo_make makes */
 /* What an object takes beside its content: a chunk of an arena, of which it fills a part. */
 #define OBJECT_BYTES 4096
+/* How far a request looks back for an object that it has written. That is enough to go through all
+ * issuers of a mount again and again, and costs less than decoding one. */
+#define HELD_SEARCH_MAX 4096
 
 /* A decoded object. The table holds one reference, each request that uses it another. */
 struct entry {
@@ -318,6 +321,23 @@ static struct entry *entry_new(const struct memo_kind *kind, const struct name *
     return e;
 }
 
+/* A reference to the entry of that stored value among those that the request got last, or NULL. */
+static struct entry *find_held(const struct view *v, const struct name *name, const uint8_t *tag)
+{
+    const struct memo_ref *ref = *v->held;
+
+    for (size_t i = 0; ref && i < HELD_SEARCH_MAX; ref = ref->next, i++) {
+        struct entry *e = ref->entry;
+
+        if (memcmp(e->tag, tag, sizeof e->tag) == 0 &&
+            slice_eq(slice_of(e->name, e->nname), slice_of(name->p, name->n))) {
+            atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
+            return e;
+        }
+    }
+    return NULL;
+}
+
 /* Reads, decodes and keeps. */
 static int load(const struct view *v, const struct memo_kind *kind, const struct name *name,
                 uint64_t hash, void *ctx, struct entry **ret)
@@ -334,7 +354,8 @@ static int load(const struct view *v, const struct memo_kind *kind, const struct
     /* Paths share their stamps with others: in a busy store each seems written every few seconds.
      */
     const uint8_t *tag = sealed.p + sealed.n - AEAD_TAG_BYTES;
-    *ret = find(v->memo, name, hash, (struct proof){v, tag});
+    *ret = store_wrote(v->txn, path) ? find_held(v, name, tag)
+                                     : find(v->memo, name, hash, (struct proof){v, tag});
     if (*ret)
         return 0;
     r = barrier_decrypt(v->barrier, v->arena, path, sealed, &plain);

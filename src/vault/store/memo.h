@@ -8,7 +8,7 @@
  * Thread-safe. At seal everything is dropped and zeroed: barrier_seal first, then memo_clear, so
  * that nothing can come in again.
  *
- * When the transaction itself has written the key, its own value is decoded afresh and not kept.
+ * When the transaction itself has written the key, its own value is decoded for this request alone.
  */
 #ifndef VAULT_STORE_MEMO_H
 #define VAULT_STORE_MEMO_H

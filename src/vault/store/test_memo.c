@@ -103,6 +103,23 @@ static void own_writes_are_seen_and_not_kept(void **state)
 }
 
 /* What a later transaction has put into the table is not what an earlier snapshot holds. */
+static void an_own_write_is_decoded_once(void **state)
+{
+    struct test_request rq;
+
+    begin_request(*state, &rq, "");
+    const int before = decoded;
+    for (int i = 0; i < 6; i++) {
+        const char *value = i < 3 ? "1" : "2";
+
+        if (i % 3 == 0)
+            assert_int_equal(view_put(&rq.view, S("a"), slice_str(value)), 0);
+        assert_string_equal(get(&rq, "a"), value);
+    }
+    assert_int_equal(decoded - before, 2);
+    drop_request(&rq);
+}
+
 static void a_snapshot_stays_whole(void **state)
 {
     struct test_request early;
@@ -512,6 +529,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_MEMO(an_object_is_decoded_once_until_it_changes),
         ON_MEMO(own_writes_are_seen_and_not_kept),
+        ON_MEMO(an_own_write_is_decoded_once),
         ON_MEMO(a_snapshot_stays_whole),
         ON_MEMO(objects_read_are_checked_at_commit),
         ON_MEMO(objects_held_live_until_let_go),
