@@ -379,3 +379,29 @@ def test_a_certificate_for_a_key_of_transit(m, vault, root):
     assert [version["certificate_chain"] for version in versions.values()] == [chain, ""]
     assert root.read(key.replace("/keys/", "/export/certificate-chain/") + "/1").data["keys"] == {"1": chain}
     assert root.write(f"{key}/set-certificate", certificate_chain=chain).status == 400
+
+
+def test_a_crl_looks_at_each_issuer_once_and_not_for_each_revocation(m, root):
+    def lookups():
+        return sum(c["Sum"] for c in root.read("sys/metrics").json["Counters"] if c["Name"].startswith("vault.cache."))
+
+    def cost_of_rotation():
+        before = lookups()
+        m.read("crl/rotate")
+        return lookups() - before
+
+    for i in range(10):
+        m.root(f"ca{i}", common_name="same")
+    without = cost_of_rotation()
+    for i in range(30):
+        m.write("revoke", serial_number=m.leaf(f"ca{i % 10}")["serial_number"])
+    assert without > 0 and cost_of_rotation() < without + 30 * 9 / 2
+    assert [m.shown(m.read(f"issuer/ca{i}/crl/pem").text, "crl").count("Serial Number") for i in (0, 9)] == [3, 3]
+
+
+def test_a_bundle_over_the_limit_is_refused_as_too_large(m):
+    root = m.outside("-x509", "-days", "9")
+    key = (m.dir / "key").read_text()
+    assert len(m.write("issuers/import/bundle", pem_bundle=root * 100 + key)["imported_issuers"]) == 1
+    with pytest.raises(Refused, match="may have 100 certificates"):
+        m.write("issuers/import/bundle", pem_bundle=root * 101)

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/util.h"
 #include "crypto/pem.h"
 #include "vault/core/mount.h"
@@ -23,18 +24,27 @@
 
 /* One revoked certificate as stored. */
 struct row {
-    struct slice serial, issuer_id;
+    struct slice serial;
     int64_t revoked_s;
     struct row *next;
+};
+/* Issuers of one subject and key have one list between them: a relying party cannot tell which of
+ * them signed. */
+struct signer {
+    struct row *rows;
+    size_t n;
+    struct pki_revoked *entries; /* the rows as an array, once a CRL has needed it */
 };
 struct gathering {
     struct request *rq;
     struct arena scratch; /* of one entry: a list may have a million */
     int64_t ended_s;      /* what ended before is left out */
-    struct row *rows;
-    size_t n;
+    const struct pki_issuer **issuers;
+    size_t nissuers;
+    struct map signers; /* by the id of each issuer */
 };
-#define SCRATCH_MAX (1024 * 1024)
+#define cleanup_gathering __attribute__((cleanup(gathering_deinit)))
+#define SCRATCH_MAX       (1024 * 1024)
 
 static struct slice serial_bytes(struct arena *a, struct slice key)
 {
@@ -47,29 +57,51 @@ static struct slice serial_bytes(struct arena *a, struct slice key)
     return slice_of(out, out ? n : 0);
 }
 
-/* Most are of the same issuer as the one before. */
-static struct slice issuer_id_kept(const struct gathering *g, struct slice id)
+static void gathering_deinit(struct gathering *g)
 {
-    if (g->rows && slice_eq(g->rows->issuer_id, id))
-        return g->rows->issuer_id;
-    return slice_of(arena_dup(g->rq->arena, id.p, id.n), id.n);
+    map_deinit(&g->signers);
 }
 
+/* Finds the mount's issuers, and gives each an empty list. */
+static int gathering_begin(struct gathering *g)
+{
+    int r = pki_issuers_all(&g->rq->view, &g->issuers, &g->nissuers);
+    struct signer *all = arena_alloc(g->rq->arena, (g->nissuers + 1) * sizeof(*all));
+
+    if (r < 0 || !all)
+        return r < 0 ? r : -ENOMEM;
+    map_init(&g->signers, (const uint64_t[2]){0});
+    for (size_t i = 0; i < g->nissuers; i++) {
+        const struct pki_issuer *issuer = g->issuers[i];
+        size_t first = 0;
+
+        while (!slice_eq(g->issuers[first]->key_id, issuer->key_id) ||
+               !slice_eq(g->issuers[first]->subject, issuer->subject))
+            first++;
+        all[i] = (struct signer){0};
+        map_put(&g->signers, issuer->id, &all[first]);
+    }
+    return 0;
+}
+
+/* A revocation whose issuer was deleted is on no list. */
 static int add_row(struct gathering *g, struct slice key, const struct json *o)
 {
-    struct row *row = arena_alloc(g->rq->arena, sizeof(*row));
+    struct signer *signer = map_get(&g->signers, json_get_str(o, "issuer_id"));
     const uint8_t *slash = memrchr(key.p, '/', key.n);
     struct slice serial = slash ? slice_skip(key, (size_t)(slash + 1 - key.p)) : key;
 
+    if (!signer)
+        return 0;
+    struct row *row = arena_alloc(g->rq->arena, sizeof(*row));
     if (!row)
         return -ENOMEM;
     row->serial = serial_bytes(g->rq->arena, serial);
     row->revoked_s = json_get_i64(o, "revocation_time", 0);
-    row->issuer_id = issuer_id_kept(g, json_get_str(o, "issuer_id"));
-    row->next = g->rows;
-    g->rows = row;
-    g->n++;
-    return row->serial.p && row->issuer_id.p ? 0 : -ENOMEM;
+    row->next = signer->rows;
+    signer->rows = row;
+    signer->n++;
+    return row->serial.p ? 0 : -ENOMEM;
 }
 
 static int gather(void *ctx, struct slice key, struct slice value)
@@ -113,16 +145,17 @@ static int gather_all(struct gathering *g, const char *dir,
     return r;
 }
 
-/* Issuers of one subject and key have one list between them: a relying party cannot tell which of
- * them signed. */
-static bool same_signer(struct request *rq, struct slice id, const struct pki_issuer *issuer)
+/* NULL when the arena is used up. */
+static const struct pki_revoked *entries_of(struct arena *a, struct signer *signer)
 {
-    const struct pki_issuer *other;
+    size_t n = 0;
 
-    if (slice_eq(id, issuer->id))
-        return true;
-    return pki_issuer_get(&rq->view, id, &other) == 0 && slice_eq(other->key_id, issuer->key_id) &&
-           slice_eq(other->subject, issuer->subject);
+    if (signer->entries)
+        return signer->entries;
+    signer->entries = arena_alloc(a, (signer->n + 1) * sizeof(*signer->entries));
+    for (const struct row *row = signer->rows; signer->entries && row; row = row->next)
+        signer->entries[n++] = (struct pki_revoked){row->serial, row->revoked_s};
+    return signer->entries;
 }
 
 static struct slice crl_key(const struct view *v, struct slice id, bool delta)
@@ -138,7 +171,7 @@ static bool signs_crls(const struct pki_issuer *i)
 static int build_for(struct request *rq, const struct pki_issuer *i, const struct gathering *g,
                      struct pki_crl crl)
 {
-    struct pki_revoked *list = arena_alloc(rq->arena, (g->n + 1) * sizeof(*list));
+    struct signer *list = map_get(&g->signers, i->id);
     const struct pki_key *key;
     struct x509_urls urls;
     struct slice der;
@@ -146,8 +179,8 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
 
     if (r == -ENOENT)
         return 0;
-    if (r < 0 || !list)
-        return r < 0 ? r : -ENOMEM;
+    if (r < 0)
+        return r;
     r = pki_urls_get(&rq->view, i, &urls, NULL);
     if (r == 0)
         crl.delta_urls = urls.delta_crl;
@@ -155,10 +188,10 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
         return r;
     crl.issuer = i->subject;
     crl.aki = i->ski;
-    crl.entries = list;
-    for (const struct row *row = g->rows; row; row = row->next)
-        if (same_signer(rq, row->issuer_id, i))
-            list[crl.n++] = (struct pki_revoked){row->serial, row->revoked_s};
+    crl.entries = entries_of(rq->arena, list);
+    crl.n = list->n;
+    if (!crl.entries)
+        return -ENOMEM;
     struct x509_signer signer = pki_revocation_signer(i, key);
     r = pki_crl_build(rq->arena, &crl, &signer, &der);
     return r < 0 ? r : view_put(&rq->view, crl_key(&rq->view, i->id, crl.delta), der);
@@ -166,32 +199,22 @@ static int build_for(struct request *rq, const struct pki_issuer *i, const struc
 
 static int build_for_all(struct request *rq, const struct gathering *g, struct pki_crl crl)
 {
-    const struct pki_issuer **all;
-    size_t n;
-    int r = pki_issuers_all(&rq->view, &all, &n);
+    int r = 0;
 
-    for (size_t i = 0; r == 0 && i < n; i++)
-        r = build_for(rq, all[i], g, crl);
+    for (size_t i = 0; r == 0 && i < g->nissuers; i++)
+        r = build_for(rq, g->issuers[i], g, crl);
     return r;
 }
 
-static int check_size(struct request *rq, const struct gathering *g, int64_t max_entries)
+static int check_size(const struct gathering *g, int64_t max_entries)
 {
-    const struct pki_issuer **all;
-    size_t n;
+    for (size_t i = 0; max_entries >= 0 && i < g->nissuers; i++) {
+        const struct signer *signer = map_get(&g->signers, g->issuers[i]->id);
 
-    if (max_entries < 0 || (int64_t)g->n <= max_entries)
-        return 0;
-    int r = pki_issuers_all(&rq->view, &all, &n);
-    for (size_t i = 0; r == 0 && i < n; i++) {
-        int64_t entries = 0;
-
-        for (const struct row *row = g->rows; row; row = row->next)
-            entries += same_signer(rq, row->issuer_id, all[i]);
-        if (entries > max_entries && signs_crls(all[i]))
-            r = TOO_MANY;
+        if ((int64_t)signer->n > max_entries && signs_crls(g->issuers[i]))
+            return TOO_MANY;
     }
-    return r;
+    return 0;
 }
 
 static int state_get(struct request *rq, struct json **ret)
@@ -282,18 +305,20 @@ static int round_end(struct request *rq, struct round *round, const struct gathe
 /* Returns TOO_MANY before it has written anything. */
 static int rebuild_complete(struct request *rq)
 {
-    struct gathering g = {.rq = rq};
+    cleanup_gathering struct gathering g = {.rq = rq}, none = {.rq = rq};
     struct round round;
     int r = place_long(rq); /* all that was ever revoked */
 
     if (r == 0)
         r = round_begin(rq, &round);
+    if (r == 0)
+        r = gathering_begin(&g);
     if (r == 0 && !round.config.disable) {
         g.ended_s = left_out_before(round.state, round.crl.this_s, round.config.expiry_s);
         r = gather_all(&g, "revoked/", gather);
     }
     if (r == 0)
-        r = check_size(rq, &g, round.config.max_entries);
+        r = check_size(&g, round.config.max_entries);
     if (r == 0)
         r = each_mark(&rq->view, WAITING, delete_mark);
     if (r == 0)
@@ -305,14 +330,17 @@ static int rebuild_complete(struct request *rq)
     json_set_cstr(round.state, "base_number", json_i64(rq->arena, round.crl.number));
     json_set_cstr(round.state, "this_update", json_i64(rq->arena, round.crl.this_s));
     json_set_cstr(round.state, "next_update", json_i64(rq->arena, round.crl.next_s));
-    return round_end(rq, &round, &(struct gathering){.rq = rq});
+    r = gathering_begin(&none);
+    return r < 0 ? r : round_end(rq, &round, &none);
 }
 
 static int rebuild_delta(struct request *rq, struct round *round)
 {
-    struct gathering g = {.rq = rq};
+    cleanup_gathering struct gathering g = {.rq = rq};
     int r = place_long(rq);
 
+    if (r == 0)
+        r = gathering_begin(&g);
     if (r == 0 && !round->config.disable)
         r = gather_all(&g, SINCE, gather_marked);
     return r < 0 ? r : round_end(rq, round, &g);

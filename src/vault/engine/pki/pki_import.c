@@ -7,7 +7,7 @@
 #include "vault/engine/pki/pki_revoke.h"
 #include "vault/engine/pki/pki_verify.h"
 
-#define BUNDLE_BLOCKS_MAX 100 /* certificates and keys in one bundle */
+#define BUNDLE_BLOCKS_MAX 100 /* certificates in one bundle, and as many keys */
 
 struct bundle {
     X509 *certs[BUNDLE_BLOCKS_MAX];
@@ -24,18 +24,20 @@ static void cleanup_bundle_p(struct bundle *b)
 }
 #define cleanup_bundle __attribute__((cleanup(cleanup_bundle_p)))
 
-/* One block of PEM. 0, or -EINVAL: what it claims to be it is not. */
+/* One block of PEM. 0, -E2BIG, or -EINVAL: what it claims to be it is not. */
 static int take_block(void *ctx, const char *name, struct slice der)
 {
     struct bundle *b = ctx;
 
-    if (b->ncerts == BUNDLE_BLOCKS_MAX || b->nkeys == BUNDLE_BLOCKS_MAX)
-        return -EINVAL;
     if (strstr(name, "PRIVATE KEY")) {
+        if (b->nkeys == BUNDLE_BLOCKS_MAX)
+            return -E2BIG;
         b->keys[b->nkeys] = pki_key_parse_der(der);
         return b->keys[b->nkeys] && ++b->nkeys ? 0 : -EINVAL;
     }
     if (strstr(name, "CERTIFICATE")) {
+        if (b->ncerts == BUNDLE_BLOCKS_MAX)
+            return -E2BIG;
         b->certs[b->ncerts] = x509_read_der(der);
         return b->certs[b->ncerts] && ++b->ncerts ? 0 : -EINVAL;
     }
@@ -113,9 +115,14 @@ static int import(struct request *rq, struct slice pem, bool keys_allowed)
     cleanup_bundle struct bundle b = {0};
     struct imported im = {json_arr(rq->arena), json_arr(rq->arena), json_arr(rq->arena),
                           json_arr(rq->arena), json_obj(rq->arena)};
-    int r;
+    int r = pem.n > PKI_BUNDLE_MAX ? -E2BIG : pem_each(pem, take_block, &b);
 
-    if (pem.n > PKI_BUNDLE_MAX || pem_each(pem, take_block, &b) < 0)
+    if (r == -E2BIG)
+        return req_fail(
+            rq, 400,
+            "a PEM bundle may have %d certificates, as many keys, and %u KiB: import it in parts",
+            BUNDLE_BLOCKS_MAX, PKI_BUNDLE_MAX >> 10);
+    if (r < 0)
         return req_fail(rq, 400,
                         "unable to parse PEM bundle: a block is no certificate or private "
                         "key of a supported type");

@@ -1,5 +1,7 @@
 #include "vault/engine/pki/pki_revoke.h"
 
+#include <openssl/x509v3.h>
+
 #include "base/clock.h"
 #include "base/util.h"
 #include "vault/core/place.h"
@@ -23,13 +25,22 @@ int pki_revoked_get(const struct view *v, struct slice key, struct json **ret)
     return view_get_json(v, revoked_key(v, key), ret);
 }
 
+/* Rotated CAs often share a name, and each signature takes long to check. So those come first whose
+ * key id the certificate names. An outside CA may have derived the id in another way. */
 static const struct pki_issuer *signer_among(const struct pki_issuer *const *all, size_t n,
                                              X509 *cert)
 {
-    for (size_t i = 0; i < n; i++)
-        if (X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(all[i]->cert)) == 0 &&
-            X509_verify(cert, X509_get0_pubkey(all[i]->cert)) == 1)
-            return all[i];
+    const ASN1_OCTET_STRING *id = X509_get0_authority_key_id(cert);
+    struct slice aki =
+        id ? slice_of(ASN1_STRING_get0_data(id), (size_t)ASN1_STRING_length(id)) : SLICE_EMPTY;
+
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < n; i++)
+            if (slice_eq(all[i]->ski, aki) == (pass == 0) &&
+                X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(all[i]->cert)) ==
+                    0 &&
+                X509_verify(cert, X509_get0_pubkey(all[i]->cert)) == 1)
+                return all[i];
     return NULL;
 }
 
