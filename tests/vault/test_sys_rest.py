@@ -118,6 +118,14 @@ def test_version_history_keeps_the_first_time(fresh):
     assert fresh.client.list("sys/version-history").data == first
 
 
+def test_openapi_has_each_path_of_many_mounts_once(fresh):
+    for i in range(3):
+        fresh.mount(f"m{i}", "transit")
+    doc = json.loads(fresh.client.read("sys/internal/specs/openapi").body, object_pairs_hook=list)
+    paths = [path for path, _ in dict(doc)["paths"]]
+    assert paths == sorted(set(paths)) and {f"/m{i}/keys/{{name}}" for i in range(3)} < set(paths)
+
+
 def test_openapi_lists_the_mounts_and_their_fields(fresh):
     c = fresh.client
     fresh.mount("kv", "kv", options={"version": "2"})

@@ -157,25 +157,39 @@ static int delete_metadata(struct request *rq)
     return r == -ENOENT ? 0 : r;
 }
 
+/* Returns whether the newest version is deleted, or an error. The metadata is read into an arena of
+ * its own, because a directory may have more of it than the request's arena holds. */
+static int is_deleted(const struct request *rq, struct slice dir, struct slice name)
+{
+    struct request reader = *rq;
+    struct arena a;
+    struct kv_meta m;
+
+    arena_init(&a, REQUEST_ARENA_BYTES);
+    reader.arena = reader.view.arena = &a;
+    int r = kv_meta_load(&reader,
+                         arena_fmt(&a, "%.*s%.*s", (int)dir.n, (const char *)dir.p, (int)name.n,
+                                   (const char *)name.p),
+                         &m);
+    const struct kv_version *v = r < 0 ? NULL : kv_meta_find(&m, 0);
+    if (v)
+        r = v->deletion_ns && v->deletion_ns <= rq->now_ns;
+    arena_reset_wipe(&a);
+    arena_deinit(&a);
+    return r;
+}
+
 /* Keeps directories, and the secrets whose newest version is not deleted. */
 static int exclude_deleted(struct request *rq, struct slice dir, struct json **keys)
 {
     struct json *kept = json_arr(rq->arena);
 
     json_each (key, *keys) {
-        struct kv_meta m = {0};
         bool is_dir = key->text.p[key->text.n - 1] == '/';
-        int r = is_dir
-                    ? 0
-                    : kv_meta_load(rq,
-                                   arena_fmt(rq->arena, "%.*s%.*s", (int)dir.n, (const char *)dir.p,
-                                             (int)key->text.n, (const char *)key->text.p),
-                                   &m);
+        int r = is_dir ? 0 : is_deleted(rq, dir, key->text);
         if (r < 0)
             return r;
-        const struct kv_version *v = kv_meta_find(&m, 0);
-        bool deleted = v && v->deletion_ns && v->deletion_ns <= rq->now_ns;
-        if (!deleted)
+        if (r == 0)
             json_add(kept, json_str(rq->arena, key->text));
     }
     *keys = kept;

@@ -211,11 +211,18 @@ static void add_table(struct request *rq, const struct mount *m, const struct ro
             add_route(rq, m, table, paths);
 }
 
-static void add_mount(struct request *rq, const struct mount *m, struct json *paths)
+/* No mount lies within another, so a path is looked for only among those of its own mount. */
+static void add_mount(struct request *rq, const struct mount *m, struct json *all)
 {
+    struct json *paths = json_obj(rq->arena);
+
     add_table(rq, m, m->engine->routes, paths);
     for (const struct route *const *more = m->engine->more; more && *more; more++)
         add_table(rq, m, *more, paths);
+    for (struct json *it = paths ? paths->first : NULL, *next; it; it = next) {
+        next = it->next;
+        json_add(all, it);
+    }
 }
 
 static void add_head(struct request *rq)
