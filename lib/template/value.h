@@ -64,6 +64,7 @@ struct value_list {
     const char *name; /* of a type of its own that is such a list, or NULL */
     struct value *items;
     size_t n;
+    size_t spare; /* free places behind the items, which one longer list may take over */
 };
 
 struct value_member {

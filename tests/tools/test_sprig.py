@@ -56,3 +56,16 @@ def test_many_matches_cost_no_more_than_their_text(tool):
 def test_a_map_that_doubles_its_keys_meets_a_limit(tool):
     text = '{{ $m := sprig_dict "a" 1 }}{{ range $i := loop 45 }}{{ range $k, $_ := $m }}{{ $_ = sprig_set $m (print $k $i "-") 1 }}{{ end }}{{ end }}'
     assert "more than 1000000 keys" in tool.once(*tool.template("out", text), status=14).stderr
+
+
+def test_appending_in_a_loop_does_not_copy_the_list(tool):
+    """Copies would pass the limit on memory."""
+    tool.once(*tool.template("out", "{{ $a := sprig_list }}{{ $b := $a }}{{ range loop 20000 }}{{ $a = sprig_append $a . }}"
+                                    "{{ $b = sprig_concat $b (sprig_list .) }}{{ end }}{{ len $a }} {{ sprig_last $a }} {{ sprig_deepEqual $a $b }}"))
+    assert tool.read("out") == "20000 19999 true"
+
+
+def test_appending_changes_no_other_list(tool):
+    tool.once(*tool.template("out", "{{ $a := sprig_append (sprig_list 1 2 3 4) 5 }}{{ $b := sprig_append $a 6 }}{{ $c := sprig_append $a 7 }}"
+                                    "{{ $d := sprig_concat $b }}{{ $a }}{{ sprig_append $b 8 }}{{ sprig_append $d 9 }}{{ $b }}{{ $c }}{{ sprig_concat $c $c }}"))
+    assert tool.read("out").replace(" ", "") == "[12345][1234568][1234569][123456][123457][123457123457]"

@@ -36,6 +36,27 @@ static int return_both(struct template_call *c, const struct value *a, size_t na
     return l ? 0 : -ENOBUFS;
 }
 
+/* Makes a list the result that begins with the items of `from`, and has room for `more`.
+ * Nothing is freed during a rendering, so a loop that appends must not copy its list each time. The
+ * result shares the items if there is room behind them, and otherwise gets room to double. */
+static struct value_list *begin_longer(struct template_call *c, const struct value_list *from,
+                                       size_t more)
+{
+    const bool shares = from->spare && from->spare >= more;
+    const size_t n = from->n + more, room = shares ? 0 : n + from->n;
+    struct value_list *l = begin_result(c, room);
+
+    if (l && shares) {
+        *l = *from;
+        l->spare -= more;
+        ((struct value_list *)(uintptr_t)from)->spare = 0; /* It was made here, in the arena. */
+    } else if (l) {
+        add_items(l, from->items, from->n);
+        l->spare = room - n;
+    }
+    return l;
+}
+
 /*
  * Building.
  */
@@ -47,9 +68,11 @@ static int call_list(struct template_call *c)
 
 static int call_append(struct template_call *c)
 {
-    const struct value l = c->args[0];
-
-    return check_list(c, l) ?: return_both(c, l.list->items, l.list->n, &c->args[1], 1);
+    if (check_list(c, c->args[0]) < 0)
+        return ERR_CONFIG;
+    struct value_list *l = begin_longer(c, c->args[0].list, 1);
+    add_items(l, &c->args[1], 1);
+    return l ? 0 : -ENOBUFS;
 }
 
 static int call_prepend(struct template_call *c)
@@ -68,8 +91,9 @@ static int call_concat(struct template_call *c)
             return ERR_CONFIG;
         n += c->args[i].list->n;
     }
-    struct value_list *l = begin_result(c, n);
-    for (size_t i = 0; i < c->n; i++)
+    struct value_list *l =
+        c->n ? begin_longer(c, c->args[0].list, n - c->args[0].list->n) : begin_result(c, 0);
+    for (size_t i = 1; i < c->n; i++)
         add_items(l, c->args[i].list->items, c->args[i].list->n);
     return l ? 0 : -ENOBUFS;
 }
