@@ -239,12 +239,17 @@ static int watch(struct runner *r, int fd)
     return epoll_ctl(r->wake, EPOLL_CTL_ADD, fd, &event);
 }
 
+static bool child_needs_tending(const struct runner *r)
+{
+    return *r->conf->exec && !r->conf->dry && (!r->child.pid || r->news_for_child);
+}
+
 /* The child starts, or learns of the change. */
 static int tend_child(struct runner *r, struct err *e)
 {
     int failure = 0;
 
-    if (!*r->conf->exec || r->conf->dry || (r->child.pid && !r->news_for_child))
+    if (!child_needs_tending(r))
         return 0;
     r->news_for_child = false;
     for (size_t i = 0, n = 0; i < r->n; i++)
@@ -364,6 +369,9 @@ static int work(struct runner *r, struct err *e)
     if (failure == 0 && (!c->once || all_made(r)))
         failure = run_commands(r, e);
     plan_retry(r);
+    /* Every renewal comes here, and all_paired compares each file with each other one. */
+    if (r->told_ready && !child_needs_tending(r))
+        return failure;
     if (failure < 0 || r->ending != GO_ON || !all_made(r) || !all_paired(r) || !all_have_run(r) ||
         deps_want(r->deps))
         return failure;
