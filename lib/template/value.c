@@ -5,12 +5,12 @@
 #include "wire/json/json.h"
 
 static const char *const kind_names[] = {
-#define X(kind, name, basic) [kind] = name,
+#define X(kind, name, basic) [kind] = (name),
     VALUE_KINDS(X)
 #undef X
 };
 static const uint8_t basics[] = {
-#define X(kind, name, basic) [kind] = basic,
+#define X(kind, name, basic) [kind] = (basic),
     VALUE_KINDS(X)
 #undef X
 };

@@ -7,7 +7,7 @@ unit_tests += [['rkt', 'rkt_table', files('test_table.c'), dep_rkt_table],
 # The frame of the command line, and each group of commands by itself: a group is a library of its room's dependencies.
 lib_rkt_cli = static_library('rkt_cli', 'cli.c', 'find.c', 'globals.c', 'help.c',
   include_directories: inc, dependencies: [dep_rkt_config, dep_rkt_table])
-dep_rkt_cli = declare_dependency(link_with: lib_rkt_cli, dependencies: [dep_cli, dep_rkt_config, dep_rkt_table])
+dep_rkt_cli = declare_dependency(link_with: lib_rkt_cli, dependencies: [dep_cli, dep_rkt_appc, dep_rkt_config, dep_rkt_table])
 unit_tests += [['rkt', 'rkt_cli', files('test_cli.c'), dep_rkt_cli]]
 
 lib_rkt_cmd_pod = static_library('rkt_cmd_pod',
