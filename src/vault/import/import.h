@@ -1,0 +1,78 @@
+/*
+ * import: what the importers of engines and auth methods see of an import from Vault or OpenBao.
+ *
+ * The source is a read-only map from paths to encrypted values, whichever container it came in.
+ * The importers read it decrypted, and write through ordinary internal requests into a staging
+ * store. That store becomes the configured storage only when every importer has succeeded and the
+ * operator has accepted the list of omissions. An import runs on one thread.
+ *
+ * An importer never drops anything silently. If it does not understand an object, or one of the
+ * object's restrictions, it leaves out the whole object and reports that with import_omit.
+ *
+ * Functions return 0 or a negative code. Damaged data is ERR_DATA_DAMAGED and ends the import.
+ * Messages name paths and never contain values.
+ */
+#ifndef VAULT_IMPORT_IMPORT_H
+#define VAULT_IMPORT_IMPORT_H
+
+#include "vault/core/vault.h"
+
+struct import;
+
+/* A mount of the source. It lives until the import ends. */
+struct import_mount {
+    struct import *import;
+    struct slice path;        /* "secret/" or "auth/userpass/". Ours has the same path. */
+    struct slice storage;     /* Its prefix in the source: "logical/UUID/", "sys/", "sys/token/". */
+    const struct json *entry; /* Its entry in the source's mount table. */
+};
+
+/* One record of the source, and the request in which it is written. */
+struct import_record {
+    const struct import_mount *mount;
+    struct slice key;   /* Relative to the directory that is visited. */
+    struct slice value; /* Decrypted. */
+    /* rq->mount and rq->view are those of our mount. The request is shared by a batch of records,
+     * and nothing in its arena outlives the handler. */
+    struct request *rq;
+    void *ctx;
+};
+
+typedef int import_handler(struct import_record *record);
+
+/* Calls the handler for each record below dir ("" or "role/") of the mount, in the order of their
+ * keys, and stops at the first negative result. All writes are committed when it returns. It must
+ * not be called from a handler. */
+int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx);
+/* The same for the one record at key. If there is none, the handler is not called. */
+int import_one(const struct import_mount *m, const char *key, import_handler *handler, void *ctx);
+
+/* The decrypted value at key below the mount, or at a whole path of the source, in the arena.
+ * -ENOENT if there is none. Handlers may call these. */
+int import_get(const struct import_mount *m, struct arena *a, struct slice key, struct slice *ret);
+int import_get_path(struct import *im, struct arena *a, struct slice path, struct slice *ret);
+/* The record's value as JSON, in its request's arena. */
+int import_json(struct import_record *record, struct json **ret);
+/* The source's mount at a path, or NULL if there is none or if it is not imported. */
+const struct import_mount *import_mount_at(struct import *im, struct slice path);
+
+/* Sends data to the route at path below the record's mount, with the rights of root, so that the
+ * route's validation and defaults apply. Returns 0 if it was written, or IMPORT_OMITTED if the
+ * route refused it. Then nothing was written, and the refusal has been reported as an omission. */
+#define IMPORT_OMITTED 1
+int import_write(struct import_record *record, struct slice path, struct json *data);
+
+/* Reports something that is not imported, as one line below its mount. Returns IMPORT_OMITTED. */
+int import_omit(const struct import_mount *m, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Says what is damaged in the record at key below the mount. Returns ERR_DATA_DAMAGED. */
+int import_damaged(const struct import_mount *m, struct slice key, const char *what);
+
+/* A row of the table in importers.c. The mount exists, with the source's uuid, accessor and tuning,
+ * when run is called. Mounts are imported in the order of the table. */
+struct importer {
+    const char *type; /* As in the source's mount table: "kv", "system", "token". */
+    bool auth;
+    int (*run)(const struct import_mount *m);
+};
+
+#endif
