@@ -13,6 +13,7 @@ subdir('sys')
 subdir('engine')
 subdir('auth')
 subdir('server')
+subdir('import')
 
 cc_m = cc.find_library('m')
 lib_vault = static_library('vault', vault_sources, include_directories: inc,

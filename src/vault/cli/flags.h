@@ -54,6 +54,10 @@ struct cli_flags {
     char *log_level, *log_format;
     /* audit verify */
     char *key;
+    /* operator import */
+    char **configs;
+    bool dry_run, accept_omissions;
+    char *etcd_ca_cert, *etcd_cert, *etcd_key, *etcd_user, *etcd_password_file;
 };
 
 #define F(...) struct cli_flags, __VA_ARGS__

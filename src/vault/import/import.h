@@ -46,6 +46,13 @@ typedef int import_handler(struct import_record *record);
 int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx);
 /* The same for the one record at key. If there is none, the handler is not called. */
 int import_one(const struct import_mount *m, const char *key, import_handler *handler, void *ctx);
+/* Calls the handler once, without a record, for what has to be written in any case. */
+int import_once(const struct import_mount *m, import_handler *handler, void *ctx);
+
+/* A record that no importer has read is reported as an omission at the end. This exempts those
+ * whose keys begin with prefix: indexes, caches, and what has been reported already. Handlers may
+ * call it. */
+int import_ignore(const struct import_mount *m, const char *prefix);
 
 /* The decrypted value at key below the mount, or at a whole path of the source, in the arena.
  * -ENOENT if there is none. Handlers may call these. */
@@ -55,6 +62,13 @@ int import_get_path(struct import *im, struct arena *a, struct slice path, struc
 int import_json(struct import_record *record, struct json **ret);
 /* The source's mount at a path, or NULL if there is none or if it is not imported. */
 const struct import_mount *import_mount_at(struct import *im, struct slice path);
+
+/* The keys of all terms of the source's key ring, in locked memory until the import ends. */
+struct import_term {
+    uint32_t term;
+    uint8_t key[32]; /* AES-256-GCM. */
+};
+const struct import_term *import_terms(struct import *im, size_t *ret_n);
 
 /* Sends data to the route at path below the record's mount, with the rights of root, so that the
  * route's validation and defaults apply. Returns 0 if it was written, or IMPORT_OMITTED if the
@@ -68,7 +82,8 @@ int import_omit(const struct import_mount *m, const char *fmt, ...) PRINTF_LIKE(
 int import_damaged(const struct import_mount *m, struct slice key, const char *what);
 
 /* A row of the table in importers.c. The mount exists, with the source's uuid, accessor and tuning,
- * when run is called. Mounts are imported in the order of the table. */
+ * when run is called. Mounts are imported in the order of the table, and a type may have several
+ * rows. */
 struct importer {
     const char *type; /* As in the source's mount table: "kv", "system", "token". */
     bool auth;

@@ -172,10 +172,37 @@ int store_get(struct store_txn *t, struct slice key, struct slice *ret)
     return r < 0 ? r : store_peek(t, key, ret);
 }
 
+/* What a key held before a write that followed a savepoint. */
+struct overwritten {
+    struct slice key, value;
+    bool absent;
+    struct overwritten *next;
+};
+
+static int keep_overwritten(struct store_txn *t, struct slice key)
+{
+    struct slice value = SLICE_EMPTY;
+    int r = store_get(t, key, &value);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    struct overwritten *o = arena_alloc(t->a, sizeof *o);
+    if (!o)
+        return -ENOMEM;
+    *o = (struct overwritten){slice_of(arena_dup(t->a, key.p, key.n), key.n), value, r < 0,
+                              t->overwritten};
+    if (!o->key.p)
+        return -ENOMEM;
+    t->overwritten = o;
+    return 0;
+}
+
 static int add_write(struct store_txn *t, struct slice key, struct slice value, bool del)
 {
-    int r = writes_set(&t->writes, t->a, store_hash(t->s, key), key, value, del);
+    int r = t->has_savepoint ? keep_overwritten(t, key) : 0;
 
+    if (r == 0)
+        r = writes_set(&t->writes, t->a, store_hash(t->s, key), key, value, del);
     if (r == 0)
         t->bytes += key.n + value.n;
     return r;
@@ -191,4 +218,27 @@ int store_put(struct store_txn *t, struct slice key, struct slice value)
 int store_delete(struct store_txn *t, struct slice key)
 {
     return store_key_valid(key) ? add_write(t, key, SLICE_EMPTY, true) : 0;
+}
+
+void store_savepoint(struct store_txn *t)
+{
+    assert(!t->has_savepoint);
+    t->has_savepoint = true;
+}
+
+void store_release(struct store_txn *t)
+{
+    t->has_savepoint = false;
+    t->overwritten = NULL;
+}
+
+int store_rollback(struct store_txn *t)
+{
+    const struct overwritten *o = t->overwritten;
+    int r = 0;
+
+    store_release(t);
+    for (; o && r == 0; o = o->next)
+        r = add_write(t, o->key, o->value, o->absent);
+    return r;
 }

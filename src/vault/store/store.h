@@ -42,6 +42,10 @@ struct store_conf {
     /* Records (record.h) that take the place of all that dir holds, or NULL. Where there was no
      * store, a failure leaves none. */
     const struct slice *restore;
+    /* A new store that nobody else can open before store_publish, and whose commits are not synced
+     * until then. store_close removes it if it was not published. -EEXIST if dir holds a store
+     * with data. */
+    bool staging;
     /* Called when a thread begins and ends to wait for a commit, so that a pool may let another
      * one run. May be NULL. */
     void (*on_wait)(void *ctx, bool begin);
@@ -56,6 +60,10 @@ int store_make_dir(const char *dir, struct err *e);
  * NULL is fine there. */
 int store_open(const struct store_conf *c, struct store **ret, struct err *e);
 void store_close(struct store *s);
+/* Makes a staging store durable and renames it into place. Only store_close may follow. */
+int store_publish(struct store *s, struct err *e);
+/* Takes the pages of the file out of the process's resident memory; they stay in the page cache. */
+void store_drop_pages(struct store *s);
 
 /* Reads: the arena holds what the transaction gathers and must live until its end. Never fails but
  * for too many readers (-EAGAIN), memory (-ENOMEM) and after a disk that failed in the middle of a
@@ -76,6 +84,12 @@ int store_peek(struct store_txn *t, struct slice key, struct slice *ret);
 int store_put(struct store_txn *t, struct slice key, struct slice value);
 int store_delete(struct store_txn *t, struct slice key); /* absent: fine. 0, -ENOMEM (arena) */
 bool store_dirty(const struct store_txn *t);             /* something to write */
+
+/* store_rollback takes back the puts and deletes since store_savepoint (0, -ENOMEM, -EIO), and
+ * store_release keeps them. Savepoints do not nest. */
+void store_savepoint(struct store_txn *t);
+int store_rollback(struct store_txn *t);
+void store_release(struct store_txn *t);
 
 /* The names directly below prefix ("a/" or "", anything else is -EINVAL), sorted bytewise, each
  * once; what has something below it ends with '/'. Only those > after (SLICE_EMPTY: all), at most

@@ -31,7 +31,9 @@
 struct store {
     MDB_env *env;
     MDB_dbi keys;
-    int lock_fd;         /* -1: volatile */
+    int lock_fd;       /* -1: volatile */
+    char *staging_dir; /* Of a staging store that is not published yet; otherwise NULL. */
+    uintptr_t map_begin, map_end;
     uint64_t soft_bytes; /* what keys may use of the map; the rest is for deleting */
     uint64_t seed[2];
     void (*on_wait)(void *ctx, bool begin);
@@ -64,6 +66,9 @@ struct store_txn {
     uint64_t *reads; /* hashes, with READ_OF_DIR for their highest bit */
     size_t nreads, reads_cap;
     uint64_t reads_here[STORE_READS_HERE];
+
+    bool has_savepoint;
+    struct overwritten *overwritten; /* Since the savepoint, the newest first. */
 
     /* while in the queue */
     struct store_txn *next;

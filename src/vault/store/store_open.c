@@ -71,11 +71,15 @@ static int sync_dir(const char *dir, struct err *e)
 static int lock_dir(struct store *s, const char *dir, struct err *e)
 {
     cleanup_free char *path = xasprintf("%s/" LOCK_NAME, dir);
+    struct stat st;
 
     s->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (s->lock_fd < 0)
         return err_set(e, -errno, "open '%s'", path);
     int r = file_lock(s->lock_fd, FILE_LOCK_WAIT_MS);
+    /* An import that failed meanwhile has removed the file, whose lock then excludes nobody. */
+    if (r == 0 && fstat(s->lock_fd, &st) == 0 && st.st_nlink == 0)
+        r = -EWOULDBLOCK;
     if (r == -EWOULDBLOCK)
         return err_set(e, ERR_IN_USE, "storage directory '%s' is in use by another process", dir);
     return r < 0 ? err_set(e, r, "lock '%s'", path) : 0;
@@ -93,7 +97,8 @@ static void on_assert(MDB_env *env, const char *said)
 
 static int open_env(struct store *s, const struct store_conf *c, const char *path, struct err *e)
 {
-    unsigned flags = MDB_NOSUBDIR | MDB_NOTLS | MDB_NORDAHEAD | (c->volatile_ ? MDB_NOSYNC : 0);
+    unsigned flags =
+        MDB_NOSUBDIR | MDB_NOTLS | MDB_NORDAHEAD | (c->volatile_ || c->staging ? MDB_NOSYNC : 0);
     uint64_t map = MAX(c->map_bytes ? c->map_bytes : STORE_MAP_DEFAULT, (uint64_t)MAP_MIN);
     int rc = mdb_env_create(&s->env);
 
@@ -203,12 +208,17 @@ static int open_tables(struct store *s, const char *path, bool is_new, struct er
 
 /* The process may have locked all its memory against swapping. The map needs none of that: it holds
  * nothing but what is encrypted, and may be larger than memory. */
-static void unlock_map(int fd)
+static void unlock_map(struct store *s, int fd)
 {
-    uintptr_t begin, end;
+    if (map_find(fd, &s->map_begin, &s->map_end))
+        munlock((void *)s->map_begin, s->map_end - s->map_begin);
+    else
+        s->map_begin = s->map_end = 0;
+}
 
-    if (map_find(fd, &begin, &end))
-        munlock((void *)begin, end - begin);
+void store_drop_pages(struct store *s)
+{
+    (void)madvise((void *)s->map_begin, s->map_end - s->map_begin, MADV_DONTNEED);
 }
 
 static void watch_map(struct store *s, const char *path)
@@ -218,7 +228,7 @@ static void watch_map(struct store *s, const char *path)
 
     if (mdb_env_get_fd(s->env, &fd))
         return;
-    unlock_map(fd);
+    unlock_map(s, fd);
     map_fault_watch(fd, "liblmdb", said);
 }
 
@@ -346,6 +356,77 @@ static int open_existing(struct store *s, const struct store_conf *c, const char
     return r < 0 ? r : restore(s, c, e);
 }
 
+static void remove_entry(const char *dir, const char *name)
+{
+    cleanup_free char *path = xasprintf("%s/%s", dir, name);
+
+    unlink(path);
+}
+
+static void close_env(struct store *s)
+{
+    if (!s->env)
+        return;
+    map_fault_forget();
+    mdb_env_close(take_ptr(&s->env));
+}
+
+/* A server that was started but never initialized leaves a store without keys. */
+static int refuse_filled(struct store *s, const struct store_conf *c, const char *path,
+                         struct err *e)
+{
+    struct store_stats stats;
+    int r = open_existing(s, c, path, e);
+
+    if (r < 0)
+        return r;
+    store_stats(s, &stats);
+    close_env(s);
+    return stats.keys ? err_say(e, -EEXIST,
+                                "storage directory '%s' is not empty: it holds an "
+                                "initialized vault",
+                                c->dir)
+                      : 0;
+}
+
+static int open_staging(struct store *s, const struct store_conf *c, const char *existing,
+                        struct err *e)
+{
+    cleanup_free char *new = xasprintf("%s/" NEW_NAME, c->dir);
+    int r = existing ? refuse_filled(s, c, existing, e) : refuse_lost(c->dir, e);
+
+    if (r < 0)
+        return r;
+    s->staging_dir = xstrdup(c->dir);
+    unlink(new);
+    return open_file(s, c, new, true, e);
+}
+
+int store_publish(struct store *s, struct err *e)
+{
+    assert(s->staging_dir);
+    cleanup_free char *new = xasprintf("%s/" NEW_NAME, s->staging_dir);
+    cleanup_free char *path = xasprintf("%s/" DB_NAME, s->staging_dir);
+    int rc = mdb_env_sync(s->env, 1);
+
+    if (rc)
+        return err_set(e, store_code(rc), "sync '%s'", new);
+    if (rename(new, path) < 0)
+        return err_set(e, -errno, "rename '%s' to '%s'", new, path);
+    cleanup_free char *dir = take_ptr(&s->staging_dir);
+    remove_entry(dir, NEW_NAME "-lock");
+    return sync_dir(dir, e);
+}
+
+/* The lock is still held, so nobody else has these files open. */
+static void discard_staging(const char *dir)
+{
+    remove_entry(dir, NEW_NAME);
+    remove_entry(dir, NEW_NAME "-lock");
+    if (has_entry(dir, DB_NAME, NULL) == 0)
+        remove_entry(dir, LOCK_NAME);
+}
+
 static int open_durable(struct store *s, const struct store_conf *c, struct err *e)
 {
     cleanup_free char *path = xasprintf("%s/" DB_NAME, c->dir);
@@ -361,6 +442,8 @@ static int open_durable(struct store *s, const struct store_conf *c, struct err 
         r = has_entry(c->dir, DB_NAME, e);
     if (r < 0)
         return r;
+    if (c->staging)
+        return open_staging(s, c, r == 1 ? path : NULL, e);
     return r == 1 ? open_existing(s, c, path, e) : open_new(s, c, path, e);
 }
 
@@ -425,10 +508,10 @@ void store_close(struct store *s)
     assert(s->nreaders == s->readers_made && !s->queue);
     for (size_t i = 0; i < s->nreaders; i++)
         mdb_txn_abort(s->readers[i]);
-    if (s->env) {
-        map_fault_forget();
-        mdb_env_close(s->env);
-    }
+    close_env(s);
+    if (s->staging_dir)
+        discard_staging(s->staging_dir);
+    free(s->staging_dir);
     if (s->lock_fd >= 0)
         close(s->lock_fd);
     pthread_mutex_destroy(&s->readers_mu);

@@ -80,21 +80,30 @@ static bool is_empty(const struct head *h)
     return !memcmp(h, &empty, sizeof empty);
 }
 
-int tar_next(struct slice *rest, struct slice *ret_name, struct slice *ret_content)
+int tar_read_head(const uint8_t block[TAR_BLOCK], struct slice *ret_name, uint64_t *ret_size)
 {
-    const struct head *h = (const struct head *)(const void *)rest->p;
-    uint64_t sum, size;
+    const struct head *h = (const struct head *)(const void *)block;
+    uint64_t sum;
 
-    if (rest->n < TAR_BLOCK)
-        return ERR_MALFORMED;
     if (is_empty(h))
         return 0;
-    if (get_octal(h->sum, sizeof h->sum, &sum) < 0 || sum != sum_of(h) || get_size(h, &size) < 0)
-        return ERR_MALFORMED;
-    struct slice body = slice_skip(*rest, TAR_BLOCK);
-    if ((h->type != '0' && h->type != 0) || size > body.n || tar_padding(size) > body.n - size)
+    if (get_octal(h->sum, sizeof h->sum, &sum) < 0 || sum != sum_of(h) ||
+        get_size(h, ret_size) < 0 || (h->type != '0' && h->type != 0))
         return ERR_MALFORMED;
     *ret_name = slice_of(h->name, strnlen(h->name, sizeof h->name));
+    return 1;
+}
+
+int tar_next(struct slice *rest, struct slice *ret_name, struct slice *ret_content)
+{
+    uint64_t size;
+    int r = rest->n < TAR_BLOCK ? ERR_MALFORMED : tar_read_head(rest->p, ret_name, &size);
+
+    if (r <= 0)
+        return r;
+    struct slice body = slice_skip(*rest, TAR_BLOCK);
+    if (size > body.n || tar_padding(size) > body.n - size)
+        return ERR_MALFORMED;
     *ret_content = slice_of(body.p, (size_t)size);
     *rest = slice_skip(body, (size_t)size + tar_padding(size));
     return 1;

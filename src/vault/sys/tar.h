@@ -18,6 +18,8 @@ static inline size_t tar_padding(uint64_t size)
 {
     return (size_t)(-size & (TAR_BLOCK - 1));
 }
+/* Reads the block before a file; the name points into it. Results as of tar_next. */
+int tar_read_head(const uint8_t block[TAR_BLOCK], struct slice *ret_name, uint64_t *ret_size);
 /* Takes the first file off rest. 1; 0: there is none any more; ERR_MALFORMED: no such archive, cut
  * short, or with things in it that are no plain files. */
 int tar_next(struct slice *rest, struct slice *ret_name, struct slice *ret_content);

@@ -1,0 +1,328 @@
+/* operator import: fills an empty storage from that of a Vault or OpenBao. It needs no server. */
+#include "base/file.h"
+#include "base/log.h"
+#include "base/map_fault.h"
+#include "crypto/bind_now.h"
+#include "crypto/locked.h"
+#include "vault/cli/cli.h"
+#include "vault/cli/prompt.h"
+#include "vault/import/run.h"
+#include "vault/server/conf.h"
+#include "vault/sys/snapshot.h"
+
+#define SHARE_LINE_MAX 4096 /* A share has 66 characters at most. */
+#define EXIT_OMISSIONS 2
+
+struct command {
+    struct cli *cli;
+    const char *from;
+    struct server_conf conf;
+    char *existing_dir; /* The storage directory, or its nearest parent that was there before. */
+    struct store *store;
+    struct vault *vault;
+    struct source *source;
+    struct source_keys keys;
+    struct progress progress;
+    struct omissions omissions;
+    struct err e;
+};
+
+static volatile sig_atomic_t interrupted;
+
+static void on_signal(int number)
+{
+    interrupted = 1;
+}
+
+/* Without SA_RESTART, so that a wait for standard input ends too. */
+static void catch_signals(void)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+    struct sigaction action = {.sa_handler = on_signal}, before;
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            sigaction(numbers[i], &action, NULL);
+    signal(SIGXFSZ, SIG_IGN);
+}
+
+static int read_settings(struct command *c)
+{
+    int r = 0;
+
+    if (!c->cli->f.configs)
+        return err_set(&c->e, ERR_USAGE, "name the settings of the new server with -config=PATH");
+    for (char **path = c->cli->f.configs; r == 0 && *path; path++)
+        r = server_conf_read(&c->conf, *path, &c->e);
+    if (r == 0)
+        r = server_conf_environment(&c->conf, &c->e);
+    if (r == 0)
+        r = server_conf_check(&c->conf, &c->e);
+    if (r == 0 && c->conf.unserved)
+        return err_set(&c->e, ERR_CONFIG, "%s", c->conf.unserved);
+    if (r == 0 && !c->conf.storage_path)
+        return err_set(&c->e, ERR_CONFIG,
+                       "the settings name a storage that is kept in memory only");
+    return r;
+}
+
+/*
+ * The destination.
+ */
+
+/* Cuts the last component off a path; false if it has only one. */
+static bool cut_last(char *path)
+{
+    char *slash = strrchr(path, '/');
+
+    if (slash)
+        *slash = 0;
+    return slash;
+}
+
+static int refuse_inside_source(struct command *c)
+{
+    const char *root = c->conf.storage_path[0] == '/' ? "/" : ".";
+    cleanup_free char *to = realpath(*c->existing_dir ? c->existing_dir : root, NULL);
+    cleanup_free char *from = realpath(c->from, NULL);
+    size_t n = from ? strlen(from) : 0;
+
+    if (!to || !from || strncmp(to, from, n) != 0 || (to[n] && to[n] != '/'))
+        return 0;
+    return err_set(&c->e, ERR_CONFIG,
+                   "the storage directory '%s' lies within the source, which is never written to; "
+                   "give the new server another path",
+                   c->conf.storage_path);
+}
+
+static int open_destination(struct command *c)
+{
+    struct store_conf store = {.dir = c->conf.storage_path, .staging = true};
+    struct vault_conf vault = {.default_ttl_s = c->conf.default_ttl_s,
+                               .max_ttl_s = c->conf.max_ttl_s,
+                               .storage_type = c->conf.storage_type,
+                               .api_addr = c->conf.api_addr,
+                               .storage_path = c->conf.storage_path};
+
+    c->existing_dir = xstrdup(store.dir);
+    while (*c->existing_dir && access(c->existing_dir, F_OK) < 0)
+        if (!cut_last(c->existing_dir))
+            *c->existing_dir = 0;
+    int r = refuse_inside_source(c);
+    if (r == 0)
+        r = store_open(&store, &c->store, &c->e);
+    return r < 0 ? r : vault_new(&vault, c->store, &clock_system, &c->vault, &c->e);
+}
+
+/* rmdir leaves those alone that hold anything, such as the finished store. */
+static void remove_new_dirs(const struct command *c)
+{
+    cleanup_free char *dir = xstrdup(c->conf.storage_path);
+
+    do {
+        if (strlen(dir) > strlen(c->existing_dir))
+            rmdir(dir);
+    } while (cut_last(dir));
+}
+
+/*
+ * The source.
+ */
+
+static int read_container(struct command *c)
+{
+    cleanup_close int fd = open(c->from, O_RDONLY | O_CLOEXEC);
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return err_set(&c->e, -errno, "open the source '%s'", c->from);
+    if (!S_ISDIR(st.st_mode))
+        return source_read_snapshot(c->source, fd, &c->e);
+    return source_read_files(c->source, c->from, &c->e);
+}
+
+static int read_source(struct command *c)
+{
+    int spool = snapshot_scratch(c->conf.storage_path, &c->e);
+
+    if (spool < 0)
+        return spool;
+    c->source = source_new(spool, &c->progress);
+    int r = read_container(c);
+    progress_end_line(&c->progress);
+    if (r == 0)
+        r = source_finish(c->source, &c->e);
+    return r < 0 ? r : source_seal_read(c->source, &c->keys.seal, &c->e);
+}
+
+/* 1 and a line, which is cut at SHARE_LINE_MAX; 0 at the end of the input. It reads no further
+ * than the line, so that no share stays in a buffer. */
+static int read_piped_line(uint8_t *line, size_t *ret_n)
+{
+    for (*ret_n = 0; *ret_n < SHARE_LINE_MAX; ++*ret_n) {
+        ssize_t n = interrupted ? 0 : read(STDIN_FILENO, line + *ret_n, 1);
+        if (interrupted)
+            return ERR_CANCELED;
+        if (n <= 0)
+            return n < 0 ? -errno : *ret_n > 0;
+        if (line[*ret_n] == '\n')
+            break;
+    }
+    return 1;
+}
+
+static int read_typed_line(struct command *c, unsigned given, uint8_t *line, size_t *ret_n)
+{
+    char *question = cli_fmt(c->cli, "Unseal Key %u of %u (will be hidden): ", given + 1,
+                             c->keys.seal.threshold);
+    char *typed;
+
+    if (prompt_hidden(c->cli, question, &typed, NULL) < 0 || interrupted)
+        return ERR_CANCELED;
+    *ret_n = MIN(strlen(typed), (size_t)SHARE_LINE_MAX);
+    memcpy(line, typed, *ret_n);
+    explicit_bzero(typed, strlen(typed));
+    return *ret_n > 0;
+}
+
+static int read_shares(struct command *c, struct share_set *shares)
+{
+    cleanup_locked uint8_t *line = locked_alloc(SHARE_LINE_MAX);
+    unsigned needed = c->keys.seal.threshold;
+    bool terminal = isatty(STDIN_FILENO);
+
+    if (!line)
+        return -ENOMEM;
+    for (unsigned number = 1; shares->n < needed; number++) {
+        size_t n;
+        int r = terminal ? read_typed_line(c, shares->n, line, &n) : read_piped_line(line, &n);
+        if (r < 0)
+            return err_set(&c->e, r, "read the key shares from standard input");
+        if (r == 0)
+            return err_set(&c->e, ERR_USAGE,
+                           "the source needs %u different key %s on standard input, one on each "
+                           "line, but got %u",
+                           needed, needed == 1 ? "share" : "shares", shares->n);
+        r = source_share_add(shares, line, n);
+        if (r < 0 && !(terminal && r == -EINVAL))
+            return err_say(&c->e, r, "line %u of standard input is no key share in base64 or hex",
+                           number);
+        if (r != 0 && terminal)
+            cli_warn(c->cli, r < 0 ? "That is no key share in base64 or hex."
+                                   : "That share has been given already.");
+    }
+    return 0;
+}
+
+static int open_keys(struct command *c)
+{
+    struct share_set shares = {0};
+    int r = read_shares(c, &shares);
+
+    if (r == 0)
+        r = source_keys_open(&c->keys, c->source, &shares, &c->e);
+    share_set_clear(&shares);
+    return r;
+}
+
+/*
+ * The command.
+ */
+
+static int fill_staging(struct command *c)
+{
+    int r = read_settings(c);
+
+    if (r < 0)
+        return r;
+    if (locked_process(!c->conf.disable_mlock) < 0)
+        cli_warn(c->cli, "Memory beyond the keys may be swapped: allow locking, or set "
+                         "disable_mlock = true where swap is off or encrypted.");
+    r = open_destination(c);
+    if (r == 0)
+        r = read_source(c);
+    if (r == 0)
+        r = open_keys(c);
+    if (r < 0)
+        return r;
+    struct import_job job = {c->source, &c->keys, c->vault, &c->progress, &c->omissions};
+    r = import_run(&job, &c->e);
+    progress_end_line(&c->progress);
+    return r;
+}
+
+static int run(struct command *c)
+{
+    struct cli *cli = c->cli;
+    int r = fill_staging(c);
+
+    if (interrupted || r == ERR_CANCELED)
+        return cli_fail(cli, 1, "Interrupted. Nothing was imported.");
+    if (r < 0)
+        return cli_fail(cli, 1, "Nothing was imported: %s", c->e.code ? c->e.msg : err_text(r));
+    if (c->omissions.count)
+        cli_say(cli, "The import leaves out the following:\n");
+    omissions_print(&c->omissions, cli->out);
+    fflush(cli->out);
+    if (cli->f.dry_run) {
+        if (!c->omissions.count)
+            cli_say(cli, "The import leaves out nothing.");
+        return 0;
+    }
+    if (c->omissions.count && !cli->f.accept_omissions)
+        return cli_fail(cli, EXIT_OMISSIONS,
+                        "\nNothing was imported. To import all the rest, add -accept-omissions.");
+    if (store_publish(c->store, &c->e) < 0)
+        return cli_fail(cli, 1, "The import failed: %s", c->e.msg);
+    cli_say(cli,
+            "%sSuccess! Imported into %s. Start the server, and unseal it with the same key "
+            "shares.",
+            c->omissions.count ? "\n" : "", c->conf.storage_path);
+    return 0;
+}
+
+static int cmd_import(struct cli *cli, int argc, char **argv)
+{
+    cleanup_free struct command *c = xcalloc(1, sizeof *c);
+
+    (void)bind_now(cli->argv); /* Lazy binding would leave pieces of secrets on the stack. */
+    log_setup(LOG_WARN, LOG_KV, STDERR_FILENO);
+    map_fault_install();
+    catch_signals();
+    c->cli = cli;
+    c->from = argv[0];
+    server_conf_init(&c->conf);
+    omissions_init(&c->omissions);
+    progress_init(&c->progress, cli->err, &interrupted);
+    int code = run(c);
+    vault_free(c->vault);
+    store_close(c->store);
+    source_keys_deinit(&c->keys);
+    source_free(c->source);
+    if (c->existing_dir)
+        remove_new_dirs(c);
+    free(c->existing_dir);
+    omissions_deinit(&c->omissions);
+    server_conf_deinit(&c->conf);
+    return code;
+}
+
+static const struct opt rows[] = {
+    OPT_LIST("config", F(configs), .arg = "PATH",
+             .help = "Settings of the new server, whose storage must be empty"),
+    OPT_BOOL("dry-run", F(dry_run), .help = "Only list what the import would leave out"),
+    OPT_BOOL("accept-omissions", F(accept_omissions),
+             .help = "Import the rest although something is left out"),
+    OPT_END};
+
+const struct cli_command import_commands[] = {
+    {"operator import", "-config=PATH [options] SOURCE",
+     "Fills an empty storage with the data of a Vault or OpenBao",
+     "  SOURCE is a raft snapshot or a directory of the file storage. It is only read.\n"
+     "  The old key shares come from standard input, one on each line, and unseal the\n"
+     "  new server afterwards.\n"
+     "  Exit codes: 0 done, 1 failed, 2 refused because something would be left out.\n\n"
+     "      $ vault operator import -config=vault.hcl -dry-run backup.snap\n",
+     1, 1, 0, rows, cmd_import},
+    {0},
+};

@@ -1,0 +1,272 @@
+/* records: the functions of import.h, with which importers read the source and write our store. */
+#include "vault/import/import_internal.h"
+
+/* A batch is committed when its request has used this much. LMDB holds a page for each of its
+ * records in memory until then. */
+#define BATCH_BYTES   (4u << 20)
+#define BATCH_RECORDS 1000
+
+int import_omit(const struct import_mount *m, const char *fmt, ...)
+{
+    char line[ERR_MSG_MAX];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(line, sizeof line, fmt, ap);
+    va_end(ap);
+    omissions_add(m->import->job.omissions, m->path, slice_str(line));
+    return IMPORT_OMITTED;
+}
+
+int import_damaged(const struct import_mount *m, struct slice key, const char *what)
+{
+    return err_set(m->import->e, ERR_DATA_DAMAGED, "the source is damaged: '%.*s' of %.*s: %s",
+                   (int)key.n, key.n ? (const char *)key.p : "", (int)m->path.n,
+                   (const char *)m->path.p, what);
+}
+
+const struct import_mount *import_mount_at(struct import *im, struct slice path)
+{
+    for (size_t i = 0; i < im->nmounts; i++)
+        if (im->mounts[i].imported && slice_eq(im->mounts[i].m.path, path))
+            return &im->mounts[i].m;
+    return NULL;
+}
+
+const struct import_term *import_terms(struct import *im, size_t *ret_n)
+{
+    *ret_n = im->job.keys->nterms;
+    return im->job.keys->terms;
+}
+
+/*
+ * Reading.
+ */
+
+static void mark_read(struct import *im, size_t i)
+{
+    im->nread += !import_was_read(im, i);
+    im->read[i / 8] |= (uint8_t)(1u << i % 8);
+}
+
+/* -ENOENT for the leftover of a crash. */
+static int read_record(struct import *im, size_t i, struct arena *a, struct slice *ret_path,
+                       struct slice *ret)
+{
+    struct slice sealed;
+    int r = source_record(im->job.source, i, a, ret_path, &sealed);
+
+    if (r == 0)
+        r = source_keys_decrypt(im->job.keys, a, *ret_path, sealed, ret);
+    mark_read(im, i);
+    if (r != ERR_DATA_DAMAGED)
+        return r;
+    if (source_is_temporary(*ret_path))
+        return -ENOENT;
+    return err_set(im->e, r, "the source is damaged: '%.*s' cannot be decrypted", (int)ret_path->n,
+                   (const char *)ret_path->p);
+}
+
+int import_get_path(struct import *im, struct arena *a, struct slice path, struct slice *ret)
+{
+    size_t i;
+    int r = source_find(im->job.source, path, &i);
+
+    return r < 0 ? r : read_record(im, i, a, &path, ret);
+}
+
+static char *path_in(const struct import_mount *m, struct slice key)
+{
+    return xasprintf("%.*s%.*s", (int)m->storage.n, (const char *)m->storage.p, (int)key.n,
+                     key.n ? (const char *)key.p : "");
+}
+
+int import_get(const struct import_mount *m, struct arena *a, struct slice key, struct slice *ret)
+{
+    cleanup_free char *path = path_in(m, key);
+
+    return import_get_path(m->import, a, slice_str(path), ret);
+}
+
+int import_json(struct import_record *record, struct json **ret)
+{
+    int r = json_parse(record->rq->arena, record->value, ret, NULL);
+
+    if (r < 0 && arena_failed(record->rq->arena))
+        return -ENOMEM;
+    return r < 0 ? import_damaged(record->mount, record->key, "it is not JSON") : 0;
+}
+
+int import_ignore(const struct import_mount *m, const char *prefix)
+{
+    cleanup_free char *path = path_in(m, slice_str(prefix));
+    size_t i, end;
+    int r = source_range(m->import->job.source, slice_str(path), &i, &end);
+
+    for (; r == 0 && i < end; i++)
+        mark_read(m->import, i);
+    return r;
+}
+
+/*
+ * Batches.
+ */
+
+struct visit {
+    const struct import_mount *mount;
+    import_handler *handler;
+    void *ctx;
+    size_t next, end; /* Numbers of the records that remain. */
+    size_t dir_bytes; /* The part of their paths before the key. */
+};
+
+static int enter_mount(const struct import_mount *m, struct request *rq)
+{
+    static const struct peer self = {.addr = "127.0.0.1"};
+    const struct mounts *mounts;
+    int r = mounts_get(&rq->root, &mounts);
+
+    if (r < 0)
+        return r;
+    rq->mount = mounts_at(mounts, m->path);
+    assert(rq->mount);
+    rq->view = view_sub_slice(&rq->root, rq->mount->storage);
+    rq->path = m->path;
+    rq->op = OP_UPDATE;
+    rq->peer = &self;
+    rq->is_root = true;
+    return 0;
+}
+
+static int call_handler(const struct visit *v, struct request *rq, struct slice key,
+                        struct slice value)
+{
+    struct import_record record = {v->mount, key, value, rq, v->ctx};
+    struct import *im = v->mount->import;
+
+    im->in_handler = true;
+    int r = v->handler(&record);
+    im->in_handler = false;
+    if (r >= 0 || im->e->code)
+        return MIN(r, 0);
+    const struct json *why = r == REQ_FAILED && rq->resp.errors ? rq->resp.errors->first : NULL;
+    struct slice text = why ? why->text : slice_str(err_text(r));
+    return err_say(im->e, r, "import '%.*s' of %.*s: %.*s", (int)key.n, (const char *)key.p,
+                   (int)v->mount->path.n, (const char *)v->mount->path.p, (int)text.n,
+                   (const char *)text.p);
+}
+
+static int run_batch(struct request *rq, void *ctx)
+{
+    struct visit *v = ctx;
+    struct import *im = v->mount->import;
+    size_t end = MIN(v->end, v->next + BATCH_RECORDS);
+    int r = enter_mount(v->mount, rq);
+
+    while (r == 0 && v->next < end) {
+        struct slice path, value;
+        r = read_record(im, v->next++, rq->arena, &path, &value);
+        if (r == 0)
+            r = call_handler(v, rq, slice_skip(path, v->dir_bytes), value);
+        else if (r == -ENOENT)
+            r = 0;
+        if (rq->arena->used > BATCH_BYTES)
+            break;
+    }
+    return r;
+}
+
+static int run_once(struct request *rq, void *ctx)
+{
+    struct visit *v = ctx;
+    int r = enter_mount(v->mount, rq);
+
+    return r < 0 ? r : call_handler(v, rq, SLICE_LIT(""), SLICE_LIT(""));
+}
+
+/* Nobody else writes to the store, so there are no conflicts and fn runs once. */
+static int commit(struct visit *v, int (*fn)(struct request *rq, void *ctx))
+{
+    struct import *im = v->mount->import;
+
+    assert(!im->in_handler);
+    int r = vault_internal(im->job.vault, fn, v);
+    store_drop_pages(im->job.vault->store);
+    if (r < 0)
+        return r;
+    return progress_step(im->job.progress, "Imported", im->nread, source_count(im->job.source));
+}
+
+int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx)
+{
+    cleanup_free char *path = path_in(m, slice_str(dir));
+    struct visit v = {m, handler, ctx, .dir_bytes = strlen(path)};
+    int r = source_range(m->import->job.source, slice_str(path), &v.next, &v.end);
+
+    while (r == 0 && v.next < v.end)
+        r = commit(&v, run_batch);
+    return r;
+}
+
+int import_one(const struct import_mount *m, const char *key, import_handler *handler, void *ctx)
+{
+    cleanup_free char *path = path_in(m, slice_str(key));
+    struct visit v = {m, handler, ctx, .dir_bytes = m->storage.n};
+    int r = source_find(m->import->job.source, slice_str(path), &v.next);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    v.end = v.next + 1;
+    return commit(&v, run_batch);
+}
+
+int import_once(const struct import_mount *m, import_handler *handler, void *ctx)
+{
+    return commit(&(struct visit){m, handler, ctx}, run_once);
+}
+
+/*
+ * Writing through routes.
+ */
+
+static int omit_refused(const struct import_mount *m, struct slice path, const struct request *rq)
+{
+    const struct json *why = rq->resp.errors ? rq->resp.errors->first : NULL;
+    struct slice text = why ? why->text : SLICE_LIT("refused");
+    struct slice list = SLICE_LIT("1 error occurred:");
+
+    text = slice_trim(slice_starts(text, list) ? slice_skip(text, list.n) : text, "\n\t* ");
+    return import_omit(m, "%.*s: %.*s", (int)path.n, (const char *)path.p, (int)text.n,
+                       (const char *)text.p);
+}
+
+int import_write(struct import_record *record, struct slice path, struct json *data)
+{
+    struct request *batch = record->rq;
+    struct request rq = *batch; /* It shares the transaction, the arena and the cache references. */
+    struct slice mount = record->mount->path;
+
+    rq.path = arena_fmt(rq.arena, "%.*s%.*s", (int)mount.n, (const char *)mount.p, (int)path.n,
+                        (const char *)path.p);
+    if (!data || arena_failed(rq.arena))
+        return -ENOMEM;
+    rq.rest = slice_skip(rq.path, mount.n);
+    rq.data = data;
+    rq.resp = (struct response){0};
+    rq.undo = NULL;
+    store_savepoint(rq.root.txn);
+    int r = route_resolve(&rq, rq.mount->engine);
+    if (r == 0)
+        r = route_run(&rq);
+    if (r == -ENAMETOOLONG)
+        r = req_fail(&rq, 400, "the name is too long");
+    if (r >= 0) {
+        store_release(rq.root.txn);
+        batch->done = rq.done;
+        return 0;
+    }
+    for (const struct undo *u = rq.undo; u; u = u->next)
+        u->fn(u->ctx);
+    int undone = store_rollback(rq.root.txn);
+    return r != REQ_FAILED ? r : undone < 0 ? undone : omit_refused(record->mount, path, &rq);
+}

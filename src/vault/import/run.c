@@ -1,0 +1,110 @@
+#include "vault/import/import_internal.h"
+
+#include "vault/import/importers.h"
+#include "vault/policy/policies.h"
+#include "vault/seal/adopt.h"
+
+#define CLUSTER_PATH SLICE_LIT("core/cluster/local/info") /* Vault's record has our form. */
+
+static int initialize(struct request *rq, void *ctx)
+{
+    struct import *im = ctx;
+    const struct source_keys *k = im->job.keys;
+    struct slice cluster;
+    int r = seal_adopt(rq, k->unseal_key, k->seal.shares, k->seal.threshold, im->e);
+
+    if (r == 0)
+        r = policies_init(rq);
+    if (r == 0)
+        r = import_mounts(im, rq);
+    if (r < 0)
+        return r;
+    r = import_get_path(im, rq->arena, CLUSTER_PATH, &cluster);
+    return r == 0 ? view_put(&rq->root, CLUSTER_PATH, cluster) : r == -ENOENT ? 0 : r;
+}
+
+static int run_importers(struct import *im)
+{
+    for (const struct importer *row = importers; row->type; row++)
+        for (size_t i = 0; i < im->nmounts; i++) {
+            const struct source_mount *s = &im->mounts[i];
+            if (!s->imported || s->auth != row->auth || !slice_eq_str(s->type, row->type))
+                continue;
+            int r = row->run(&s->m);
+            if (r < 0)
+                return im->e->code ? r
+                                   : err_say(im->e, r, "import %s: %s", (const char *)s->m.path.p,
+                                             err_text(r));
+        }
+    return 0;
+}
+
+/* Reports the unread records from *i on that lie in one directory at the top of the mount, and
+ * advances *i past them. Deeper names are not shown, because some are hashes of secrets. */
+static int omit_directory(struct import *im, const struct import_mount *m, size_t *i)
+{
+    struct slice path;
+    size_t begin, end = *i + 1, count = 0;
+    int r = source_path(im->job.source, *i, &path);
+
+    if (r < 0)
+        return r;
+    const uint8_t *slash = memchr(path.p + m->storage.n, '/', path.n - m->storage.n);
+    size_t bytes = slash ? (size_t)(slash - path.p) + 1 : path.n;
+    struct slice dir = slice_of(arena_dup(&im->arena, path.p, bytes), bytes);
+    if (!dir.p)
+        return -ENOMEM;
+    r = slash ? source_range(im->job.source, dir, &begin, &end) : 0;
+    for (; r == 0 && *i < end; ++*i)
+        count += !import_was_read(im, *i);
+    if (r == 0 && !source_is_temporary(dir))
+        import_omit(m, "%s: %zu %s of a kind that is not supported",
+                    (const char *)dir.p + m->storage.n, count, count == 1 ? "record" : "records");
+    return r;
+}
+
+static int omit_unread(struct import *im, const struct import_mount *m)
+{
+    size_t i, end;
+    int r = source_range(im->job.source, m->storage, &i, &end);
+
+    while (r == 0 && i < end)
+        if (import_was_read(im, i))
+            i++;
+        else
+            r = omit_directory(im, m, &i);
+    return r < 0 ? r : import_ignore(m, "");
+}
+
+/* What lies outside of all mounts is Vault's own bookkeeping, or was left by a removed mount. */
+static int omit_the_rest(struct import *im)
+{
+    const struct import_mount namespaces = {im, SLICE_LIT("namespaces/"), SLICE_LIT("namespaces/")};
+    const struct import_mount *system = import_mount_at(im, SLICE_LIT("sys/"));
+    int r = import_ignore(system, "counters/");
+
+    /* The auth methods go first, because the records of auth/token/ lie within those of sys/. */
+    for (size_t i = im->nmounts; r == 0 && i-- > 0;)
+        r = omit_unread(im, &im->mounts[i].m);
+    return r < 0 ? r : omit_unread(im, &namespaces);
+}
+
+int import_run(const struct import_job *job, struct err *e)
+{
+    struct import im = {.job = *job, .e = e, .read = calloc(source_count(job->source) / 8 + 1, 1)};
+
+    *e = (struct err){0};
+    arena_init(&im.arena, REQUEST_ARENA_BYTES);
+    int r = im.read ? vault_internal(job->vault, initialize, &im) : -ENOMEM;
+    if (r == 0)
+        r = run_importers(&im);
+    if (r == 0)
+        r = omit_the_rest(&im);
+    if (r < 0 && !e->code)
+        err_say(e, r, "import: %s", err_text(r));
+    vault_seal(job->vault);
+    arena_deinit(&im.arena);
+    free(im.mounts);
+    free(im.read);
+    return r;
+}

@@ -1,0 +1,21 @@
+/* run: one import, from an opened source into an empty vault. */
+#ifndef VAULT_IMPORT_RUN_H
+#define VAULT_IMPORT_RUN_H
+
+#include "vault/import/omissions.h"
+#include "vault/import/source_keys.h"
+
+struct import_job {
+    struct source *source;
+    const struct source_keys *keys;
+    struct vault *vault;       /* Sealed, and its store is empty. */
+    struct progress *progress; /* May be NULL. */
+    struct omissions *omissions;
+};
+
+/* Fills the vault's store and the list of omissions, and leaves the vault sealed. It contacts
+ * nothing and opens no audit device. After a failure the store holds a part and must be discarded.
+ * 0, ERR_DATA_DAMAGED, ERR_CANCELED, -ENOSPC and others. */
+int import_run(const struct import_job *job, struct err *e);
+
+#endif

@@ -1,0 +1,284 @@
+#include "vault/import/source_keys.h"
+
+#include "base/base64.h"
+#include "base/hex.h"
+#include "crypto/locked.h"
+#include "vault/import/proto.h"
+#include "vault/store/keyring.h"
+
+#define KEYS_ARENA_BYTES (64u << 20) /* A key ring of many thousands of terms, parsed. */
+#define SHARE_TEXT_MAX   (2 * SHARE_BYTES_MAX)
+
+static void cleanup_arena(struct arena *a)
+{
+    arena_reset_wipe(a);
+    arena_deinit(a);
+}
+
+static int damaged(struct err *e, int r, const char *path)
+{
+    if (r != ERR_DATA_DAMAGED && r != ERR_MALFORMED && r != -ENOENT)
+        return err_set(e, r, "read %s of the source", path);
+    return err_set(e, ERR_DATA_DAMAGED, "the source is damaged: %s %s", path,
+                   r == -ENOENT ? "is missing" : "cannot be read");
+}
+
+int source_seal_read(struct source *s, struct source_seal *ret, struct err *e)
+{
+    __attribute__((cleanup(cleanup_arena))) struct arena a;
+    struct slice text;
+    struct json *o;
+
+    arena_init(&a, KEYS_ARENA_BYTES);
+    int r = source_get(s, &a, SLICE_LIT("core/seal-config"), &text);
+    if (r == -ENOENT)
+        return err_set(e, ERR_FORMAT,
+                       "the source holds no initialized Vault: it lacks core/seal-config");
+    if (r == 0)
+        r = json_parse_object(&a, text, &o, NULL);
+    if (r < 0)
+        return damaged(e, r, "core/seal-config");
+    struct slice type = json_get_str(o, "type");
+    if (type.n && !slice_eq_str(type, "shamir"))
+        return err_set(e, ERR_FORMAT,
+                       "the source is sealed by \"%.*s\", and recovery keys cannot open it; start "
+                       "Vault on a copy, migrate that to key shares with vault operator unseal "
+                       "-migrate, and import the copy",
+                       (int)type.n, (const char *)type.p);
+    int64_t shares = json_get_i64(o, "secret_shares", 0);
+    int64_t threshold = json_get_i64(o, "secret_threshold", 0);
+    if (threshold < 1 || threshold > shares || shares > SHARE_SET_MAX)
+        return damaged(e, ERR_DATA_DAMAGED, "core/seal-config");
+    *ret = (struct source_seal){(unsigned)shares, (unsigned)threshold};
+    return 0;
+}
+
+/* Dropping NULs and the bytes of byte order marks reads UTF-16 too, which PowerShell writes. */
+static struct slice share_text(uint8_t *line, size_t n)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < n; i++)
+        if (line[i])
+            line[kept++] = line[i];
+    struct slice text = slice_trim(slice_of(line, kept), " \t\r\n\xef\xbb\xbf\xff\xfe");
+    const uint8_t *colon =
+        slice_starts(text, SLICE_LIT("Unseal Key")) || slice_starts(text, SLICE_LIT("Key "))
+            ? memchr(text.p, ':', text.n)
+            : NULL;
+    return slice_trim(colon ? slice_skip(text, (size_t)(colon - text.p) + 1) : text, " \t\"");
+}
+
+int source_share_add(struct share_set *set, uint8_t *line, size_t n)
+{
+    cleanup_locked uint8_t *share = locked_alloc(SHARE_TEXT_MAX);
+    struct slice text = share_text(line, n);
+    size_t bytes = text.n / 2;
+
+    if (!text.n)
+        return 0;
+    if (!share)
+        return -ENOMEM;
+    if (text.n > SHARE_TEXT_MAX)
+        return -EINVAL;
+    if ((bytes < SEAL_KEY_BYTES || hex_decode(text, share) < 0) &&
+        base64_decode(text, share, &bytes) < 0)
+        return -EINVAL;
+    if (bytes < SEAL_KEY_BYTES || bytes > SHARE_BYTES_MAX)
+        return -EINVAL;
+    return share_set_add(set, slice_of(share, bytes));
+}
+
+/* sealed is a nonce, the ciphertext and its tag. */
+static int open_gcm(struct aead *key, struct arena *a, struct slice additional, struct slice sealed,
+                    struct slice *ret)
+{
+    if (sealed.n < AEAD_NONCE_BYTES + AEAD_TAG_BYTES)
+        return ERR_DATA_DAMAGED;
+    size_t n = sealed.n - AEAD_NONCE_BYTES - AEAD_TAG_BYTES;
+    uint8_t *plain = arena_alloc(a, n + 1);
+    if (!plain || !key)
+        return -ENOMEM;
+    if (aead_open(key, sealed.p, additional, slice_skip(sealed, AEAD_NONCE_BYTES), plain) < 0)
+        return ERR_DATA_DAMAGED;
+    plain[n] = 0;
+    *ret = slice_of(plain, n);
+    return 0;
+}
+
+/* A value of the barrier begins with its term and a version. Version 1 is not bound to its path. */
+static int open_value(struct aead *key, struct arena *a, struct slice path, struct slice sealed,
+                      struct slice *ret)
+{
+    if (sealed.n < SEALED_OVERHEAD || (sealed.p[4] != 1 && sealed.p[4] != 2))
+        return ERR_DATA_DAMAGED;
+    return open_gcm(key, a, sealed.p[4] == 2 ? path : SLICE_EMPTY, slice_skip(sealed, 5), ret);
+}
+
+static struct aead *cipher_of(const uint8_t *key)
+{
+    return aead_new(AEAD_AES_256_GCM, slice_of(key, SEAL_KEY_BYTES));
+}
+
+/* What the seal encrypts is a protobuf message with the ciphertext in field 1. */
+static int open_blob(const uint8_t *key, struct arena *a, struct slice blob, struct slice *ret)
+{
+    struct aead *cipher = cipher_of(key);
+    struct proto_field f[2];
+    int r = proto_fields(blob, f, ARRAY_LEN(f));
+
+    if (r == 0)
+        r = open_gcm(cipher, a, SLICE_EMPTY, f[1].bytes, ret);
+    aead_free(cipher);
+    return r;
+}
+
+static int decode_key(struct arena *a, struct slice text, uint8_t ret[SEAL_KEY_BYTES])
+{
+    uint8_t *key = arena_alloc(a, base64_decoded_max(text.n));
+    size_t n;
+
+    if (!key)
+        return -ENOMEM;
+    if (base64_decode(text, key, &n) < 0 || n != SEAL_KEY_BYTES)
+        return ERR_DATA_DAMAGED;
+    memcpy(ret, key, n);
+    return 0;
+}
+
+static int wrong_shares(struct err *e)
+{
+    return err_say(e, -EACCES,
+                   "the key shares do not open the source: one is mistyped, or they are those of "
+                   "another Vault or from before a rekey");
+}
+
+/* 1 if there is no stored root key: before Vault 1.3 the shares combined to the root key itself. */
+static int open_root(const struct source_keys *k, struct source *s, struct arena *a, uint8_t *root,
+                     struct err *e)
+{
+    static const char path[] = "core/hsm/barrier-unseal-keys";
+    struct slice text;
+    struct json *keys;
+    int r = source_get(s, a, SLICE_LIT(path), &text);
+
+    if (r == -ENOENT) {
+        memcpy(root, k->unseal_key, SEAL_KEY_BYTES);
+        return 1;
+    }
+    if (r == 0)
+        r = open_blob(k->unseal_key, a, text, &text);
+    if (r == ERR_DATA_DAMAGED)
+        return wrong_shares(e);
+    if (r == 0)
+        r = json_parse(a, text, &keys, NULL);
+    if (r == 0)
+        r = keys->first ? decode_key(a, keys->first->text, root) : ERR_DATA_DAMAGED;
+    return r < 0 ? damaged(e, r, path) : 0;
+}
+
+static int by_term(const void *a, const void *b)
+{
+    uint32_t x = ((const struct import_term *)a)->term, y = ((const struct import_term *)b)->term;
+
+    return x < y ? -1 : x > y;
+}
+
+static int take_terms(struct source_keys *k, struct arena *a, const struct json *keys)
+{
+    size_t n = 0;
+
+    if (!keys || !keys->n)
+        return ERR_DATA_DAMAGED;
+    k->terms = locked_alloc(keys->n * sizeof *k->terms);
+    if (!k->terms)
+        return -ENOMEM;
+    json_each (key, keys) {
+        k->terms[n].term = (uint32_t)json_get_i64(key, "Term", 0);
+        int r = decode_key(a, json_get_str(key, "Value"), k->terms[n++].key);
+        if (r < 0)
+            return r;
+    }
+    qsort(k->terms, n, sizeof *k->terms, by_term);
+    k->ciphers = xcalloc(n, sizeof(struct aead *));
+    for (; k->nterms < n; k->nterms++)
+        k->ciphers[k->nterms] = cipher_of(k->terms[k->nterms].key);
+    return 0;
+}
+
+static int open_keyring(struct source_keys *k, struct source *s, struct arena *a, struct err *e)
+{
+    static const char path[] = "core/keyring";
+    cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    struct slice text;
+    struct json *ring;
+    int unchecked = root ? open_root(k, s, a, root, e) : -ENOMEM;
+
+    if (unchecked < 0)
+        return unchecked;
+    struct aead *cipher = cipher_of(root);
+    int r = source_get(s, a, SLICE_LIT(path), &text);
+    if (r == 0)
+        r = open_value(cipher, a, SLICE_LIT(path), text, &text);
+    aead_free(cipher);
+    if (r == ERR_DATA_DAMAGED && unchecked)
+        return wrong_shares(e);
+    if (r == 0)
+        r = json_parse_object(a, text, &ring, NULL);
+    if (r == 0)
+        r = take_terms(k, a, json_get(ring, "Keys"));
+    if (r < 0)
+        return damaged(e, r, path);
+    const struct json *rotation = json_get(ring, "RotationConfig");
+    k->rotation = rotation ? json_clone(&k->arena, rotation) : NULL;
+    return 0;
+}
+
+static int check_sums(const struct source_keys *k, struct source *s, struct arena *a, struct err *e)
+{
+    struct slice sums, sealed;
+
+    source_sums(s, &sums, &sealed);
+    if (!sums.n || (open_blob(k->unseal_key, a, sealed, &sealed) == 0 && slice_eq(sums, sealed)))
+        return 0;
+    return err_set(e, ERR_DATA_DAMAGED,
+                   "the snapshot was changed after Vault wrote it: SHA256SUMS does not match "
+                   "SHA256SUMS.sealed");
+}
+
+int source_keys_open(struct source_keys *k, struct source *s, const struct share_set *shares,
+                     struct err *e)
+{
+    __attribute__((cleanup(cleanup_arena))) struct arena a;
+    const char *why;
+
+    arena_init(&a, KEYS_ARENA_BYTES);
+    arena_init(&k->arena, KEYS_ARENA_BYTES);
+    k->unseal_key = locked_alloc(SEAL_KEY_BYTES);
+    if (!k->unseal_key)
+        return -ENOMEM;
+    if (share_set_combine(shares, k->seal.threshold, k->unseal_key, &why) < 0)
+        return wrong_shares(e);
+    int r = open_keyring(k, s, &a, e);
+    return r < 0 ? r : check_sums(k, s, &a, e);
+}
+
+void source_keys_deinit(struct source_keys *k)
+{
+    for (size_t i = 0; i < k->nterms; i++)
+        aead_free(k->ciphers[i]);
+    free(k->ciphers);
+    locked_free(k->terms);
+    locked_free(k->unseal_key);
+    arena_deinit(&k->arena);
+    *k = (struct source_keys){0};
+}
+
+int source_keys_decrypt(const struct source_keys *k, struct arena *a, struct slice path,
+                        struct slice sealed, struct slice *ret)
+{
+    struct import_term wanted = {.term = sealed.n < SEALED_OVERHEAD ? 0 : get_be32(sealed.p)};
+    const struct import_term *t = bsearch(&wanted, k->terms, k->nterms, sizeof wanted, by_term);
+
+    return t ? open_value(k->ciphers[t - k->terms], a, path, sealed, ret) : ERR_DATA_DAMAGED;
+}

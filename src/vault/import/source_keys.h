@@ -1,0 +1,44 @@
+/*
+ * source_keys: from the old key shares to the values of a source. The shares combine to the unseal
+ * key, which opens the root key, which opens the key ring, whose terms open everything else.
+ */
+#ifndef VAULT_IMPORT_SOURCE_KEYS_H
+#define VAULT_IMPORT_SOURCE_KEYS_H
+
+#include "vault/import/import.h"
+#include "vault/import/source.h"
+#include "vault/seal/shares.h"
+
+struct source_seal {
+    unsigned shares, threshold;
+};
+
+/* Reads core/seal-config. ERR_FORMAT: there is none, or shares cannot open this source. */
+int source_seal_read(struct source *s, struct source_seal *ret, struct err *e);
+
+/* Adds the share on a line: base64 or hex, perhaps as `vault operator init` printed it, with a byte
+ * order mark or blanks around it. The line is changed. 0, also for a blank line; 1 if the set has
+ * that share already; -EINVAL if the line is no share; -ENOMEM. */
+int source_share_add(struct share_set *set, uint8_t *line, size_t n);
+
+struct source_keys {
+    struct source_seal seal;
+    uint8_t *unseal_key;       /* SEAL_KEY_BYTES of locked memory. */
+    struct import_term *terms; /* Locked memory, ascending. */
+    struct aead **ciphers;     /* One for each term. */
+    size_t nterms;
+    struct arena arena;
+    struct json *rotation; /* The key ring's RotationConfig, or NULL. */
+};
+
+/* k->seal is filled. -EACCES: the shares are wrong; ERR_DATA_DAMAGED. A snapshot's sealed sums are
+ * checked here. After a failure too, k needs source_keys_deinit, for which zeroed is fine. */
+int source_keys_open(struct source_keys *k, struct source *s, const struct share_set *shares,
+                     struct err *e);
+void source_keys_deinit(struct source_keys *k);
+
+/* Opens the value that is stored at path, into the arena. 0, ERR_DATA_DAMAGED, -ENOMEM. */
+int source_keys_decrypt(const struct source_keys *k, struct arena *a, struct slice path,
+                        struct slice sealed, struct slice *ret);
+
+#endif
