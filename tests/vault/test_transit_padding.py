@@ -38,7 +38,11 @@ def test_pkcs1_padding_in_each_direction(vault, root, tmp_path):
     assert "padding scheme" in root.write("transit/encrypt/aes", old, plaintext="").errors[0]
 
 
-def test_a_backup_of_the_original_is_named_as_such(vault, root):
+def test_a_backup_of_the_original_is_restored(vault, root):
     path = vault.mount("restore", "transit")
-    backup = b64(json.dumps({"policy": {"name": "k", "keys": {}}, "archived_keys": {"keys": []}}))
-    assert "HashiCorp's Vault" in root.write(f"{path}/restore", backup=backup).errors[0]
+    policy = {"name": "k", "type": 0, "latest_version": 1, "exportable": True, "keys": {}}
+    backup = {"policy": policy, "archived_keys": {"keys": []}}
+    assert "missing" in root.write(f"{path}/restore", backup=b64(json.dumps(backup))).errors[0]
+    policy["keys"]["1"] = {"key": b64(bytes(range(32)))}
+    root.must(root.write(f"{path}/restore", backup=b64(json.dumps(backup))))
+    assert root.read(f"{path}/export/encryption-key/k").data["keys"] == {"1": b64(bytes(range(32)))}

@@ -26,6 +26,20 @@ int transit_derive(const struct transit_version *v, struct slice context, uint8_
     return 0;
 }
 
+/* One block of the KDF in counter mode of SP 800-108, with a counter that starts at 0. */
+static void derive_by_counter(const struct transit_version *v, struct slice context,
+                              uint8_t out[SHA256_BYTES])
+{
+    static const uint8_t counter[4] = {0}, bits[4] = {0, 0, 1, 0};
+    size_t n = sizeof counter + context.n + sizeof bits;
+    cleanup_free uint8_t *input = xmalloc(n);
+
+    memcpy(input, counter, sizeof counter);
+    memcpy(input + sizeof counter, context.p, context.n);
+    memcpy(input + n - sizeof bits, bits, sizeof bits);
+    hmac_sha256(secret_slice(&v->key), slice_of(input, n), out);
+}
+
 static int cipher_init(struct cipher *c, const struct transit_key *k,
                        const struct transit_version *v, struct slice context, struct err *e)
 {
@@ -39,6 +53,8 @@ static int cipher_init(struct cipher *c, const struct transit_key *k,
     r = transit_derive(v, context, derived, n + (k->convergent ? HMAC_KEY_BYTES : 0), e);
     if (r < 0)
         return r;
+    if (k->counter_kdf)
+        derive_by_counter(v, context, derived);
     c->aead = c->own = aead_new(k->type->aead, slice_of(derived, n));
     memcpy(c->hmac, derived + n, HMAC_KEY_BYTES);
     OPENSSL_cleanse(derived, sizeof(derived));

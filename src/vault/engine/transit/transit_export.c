@@ -7,6 +7,7 @@
 #include "vault/engine/transit/transit_batch.h"
 #include "vault/engine/transit/transit_handlers.h"
 #include "vault/engine/transit/transit_store.h"
+#include "vault/engine/transit/transit_upstream.h"
 
 enum form { FORM_DEFAULT, FORM_RAW, FORM_DER, FORM_PEM };
 enum what { WHAT_ENCRYPTION, WHAT_SIGNING, WHAT_HMAC, WHAT_PUBLIC, WHAT_CERTIFICATES };
@@ -225,19 +226,13 @@ static bool is_name(struct slice s)
     return true;
 }
 
-/* Everything a backup says is checked by decoding it as it will be decoded later. */
-static bool decodes(struct request *rq, const struct json *tree)
+static int read_upstream(struct request *rq, const struct json *policy, const struct json *archive,
+                         struct json **ret)
 {
-    struct slice text = json_text(rq->arena, tree);
-    void *key = NULL;
-    bool good = text.p && transit_key_decode(NULL, text, &key) == 0;
-    const struct transit_key *k = key;
+    struct err e = {0};
+    int r = transit_tree_from_upstream(rq->arena, policy, archive, ret, &e);
 
-    good = good && transit_key_ready(k, k->min_decryption, k->latest);
-    transit_key_free(key);
-    if (text.p)
-        OPENSSL_cleanse((void *)(uintptr_t)text.p, text.n);
-    return good;
+    return r == ERR_USAGE ? req_fail(rq, 400, "failed to decode the backup: %s", e.msg) : r;
 }
 
 static int read_backup(struct request *rq, struct json **ret)
@@ -254,10 +249,7 @@ static int read_backup(struct request *rq, struct json **ret)
     if (!*ret || (*ret)->kind != JSON_OBJ)
         return req_fail(rq, 400, "failed to decode the backup: it holds no key");
     if (json_get(whole, "archived_keys"))
-        return req_fail(
-            rq, 400,
-            "this is a backup of HashiCorp's Vault, which cannot be restored here: move "
-            "the key with byok-export and import");
+        return read_upstream(rq, *ret, json_get(whole, "archived_keys"), ret);
     *ret = json_clone(rq->arena, *ret);
     return *ret ? 0 : -ENOMEM;
 }
@@ -286,7 +278,7 @@ int transit_restore_write(struct request *rq)
     json_set_cstr(tree, "restore_time", json_i64(rq->arena, (int64_t)rq->now_ns));
     json_set_cstr(tree, "restore_version",
                   json_i64(rq->arena, json_get_i64(tree, "latest_version", 0)));
-    if (!decodes(rq, tree))
+    if (!transit_tree_decodes(rq->arena, tree))
         return req_fail(rq, 400, "failed to decode the backup: its key is damaged");
     return transit_tree_put(rq, tree);
 }

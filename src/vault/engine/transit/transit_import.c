@@ -52,9 +52,16 @@ static int load_wrapping_key(struct request *rq, EVP_PKEY **ret)
     return r == -EINVAL ? ERR_DATA_DAMAGED : r;
 }
 
-static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
+int transit_wrapping_put(struct request *rq, struct slice base64)
 {
     struct json *stored = json_obj(rq->arena);
+
+    json_set_cstr(stored, "key", json_str(rq->arena, base64));
+    return view_put_json(&rq->view, SLICE_LIT(WRAPPING_KEY), stored);
+}
+
+static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
+{
     struct slice der;
     int r = place_slow(rq);
 
@@ -64,8 +71,7 @@ static int make_wrapping_key(struct request *rq, EVP_PKEY **ret)
     if (!*ret)
         return -EIO;
     der = pkey_der(rq->arena, *ret, PKEY_PKCS8);
-    json_set_cstr(stored, "key", json_str(rq->arena, text_to_base64(rq->arena, der)));
-    return view_put_json(&rq->view, SLICE_LIT(WRAPPING_KEY), stored);
+    return transit_wrapping_put(rq, text_to_base64(rq->arena, der));
 }
 
 int transit_wrapping_read(struct request *rq)

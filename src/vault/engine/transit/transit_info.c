@@ -49,7 +49,7 @@ static void out_where_it_applies(struct request *rq, const struct transit_key *k
     out_event(rq, "restore_info", k->restore_ns, k->restore_version);
     if (!k->derived)
         return;
-    out_cstr(rq, "kdf", "hkdf_sha256");
+    out_cstr(rq, "kdf", k->counter_kdf ? "hmac-sha256-counter" : "hkdf_sha256");
     out_bool(rq, "convergent_encryption", k->convergent);
     if (k->convergent)
         out_i64(rq, "convergent_encryption_version", CONVERGENT_VERSION);

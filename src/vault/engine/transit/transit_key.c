@@ -89,6 +89,7 @@ static const struct {
 } flags[] = {
     {"derived", offsetof(struct transit_key, derived)},
     {"convergent_encryption", offsetof(struct transit_key, convergent)},
+    {"counter_kdf", offsetof(struct transit_key, counter_kdf)},
     {"exportable", offsetof(struct transit_key, exportable)},
     {"allow_plaintext_backup", offsetof(struct transit_key, allow_plaintext_backup)},
     {"deletion_allowed", offsetof(struct transit_key, deletion_allowed)},
@@ -131,6 +132,8 @@ static bool settings_hold(const struct transit_key *k)
     if (k->min_encryption > 0 && k->min_encryption < k->min_decryption)
         return false;
     if (k->derived && !k->type->derives)
+        return false;
+    if (k->counter_kdf && (k->convergent || k->type->family != FAMILY_AEAD))
         return false;
     return !k->convergent || (k->derived && k->type->family == FAMILY_AEAD);
 }
@@ -258,6 +261,20 @@ bool transit_key_ready(const struct transit_key *k, int64_t first, int64_t last)
         if (!transit_key_version(k, n))
             return false;
     return true;
+}
+
+bool transit_tree_decodes(struct arena *a, const struct json *tree)
+{
+    struct slice text = json_text(a, tree);
+    void *key = NULL;
+    bool good = text.p && transit_key_decode(NULL, text, &key) == 0;
+    const struct transit_key *k = key;
+
+    good = good && transit_key_ready(k, k->min_decryption, k->latest);
+    transit_key_free(key);
+    if (text.p)
+        OPENSSL_cleanse((void *)(uintptr_t)text.p, text.n);
+    return good;
 }
 
 int transit_key_choose(const struct transit_key *k, int64_t asked, const char *what,

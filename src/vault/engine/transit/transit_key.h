@@ -44,6 +44,7 @@ struct transit_key {
     char *name;
     bool derived, convergent, exportable, allow_plaintext_backup, deletion_allowed;
     bool imported, allow_rotation;
+    bool counter_kdf; /* It derives as Vault does for imported keys, and not with HKDF. */
     int64_t latest, min_decryption, min_encryption, min_available;
     int64_t auto_rotate_s, key_size;
     uint64_t backup_ns, restore_ns; /* 0: never */
@@ -90,6 +91,8 @@ int transit_material_make(struct arena *a, const struct transit_type *t, int64_t
 /* Appends a version; a new HMAC key is drawn. */
 void transit_tree_add(struct arena *a, struct json *tree, const struct transit_type *t,
                       const struct transit_material *m, uint64_t now_ns);
+/* Whether a key from outside decodes as it will later, with all versions that may be used. */
+bool transit_tree_decodes(struct arena *a, const struct json *tree);
 /* Drops the versions below min_available_version. */
 void transit_tree_trim(struct json *tree);
 /* Appends {"number": value} to an answer's list of versions, which lacks that number. */

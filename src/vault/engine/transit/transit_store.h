@@ -19,6 +19,8 @@ int transit_get_or_fail(struct request *rq, const char *missing, const struct tr
 int transit_tree_get(struct request *rq, struct slice name, struct json **ret);
 int transit_tree_put(struct request *rq, const struct json *tree);
 int transit_delete(struct request *rq, struct slice name);
+/* Stores the key that clients wrap their keys with: RSA of 4096 bits, as PKCS#8 in base64. */
+int transit_wrapping_put(struct request *rq, struct slice base64);
 /* A new key with its first version. */
 int transit_create(struct request *rq, const struct transit_spec *spec);
 /* One more version of a stored key. Refused for imported keys that must not be rotated here. */
