@@ -37,14 +37,15 @@ static int spend(struct request *rq, struct slice name, struct slice key, const 
     return view_put_json(&rq->view, key, left);
 }
 
-static int check_secret(struct request *rq, struct slice name, struct auth *a)
+static int check_secret(struct request *rq, struct slice name, const struct json *role,
+                        struct auth *a)
 {
     struct slice id = req_str(rq, "secret_id");
     const struct json *entry;
 
     if (!id.n)
         return req_fail(rq, 400, "missing secret_id");
-    struct slice key = approle_secret_key(rq, name, approle_hash(rq, id));
+    struct slice key = approle_secret_key(rq, name, approle_secret_hash(rq, role, id));
     int r = memo_get_json(&rq->view, key, &entry);
     if (r == -ENOENT)
         return bad_secret(rq);
@@ -98,7 +99,7 @@ static int login(struct request *rq)
                        .judged_by = approle_role_key(rq, name)};
     auth_params_apply(rq, role, a);
     if (json_get_bool(role, "bind_secret_id", true))
-        r = check_secret(rq, name, a);
+        r = check_secret(rq, name, role, a);
     if (r < 0)
         return r;
     if (!auth_peer_in(json_get(role, "secret_id_bound_cidrs"), rq->peer))

@@ -250,3 +250,19 @@ const struct route approle_role_routes[] = {
     {"role/:role_name/:setting", .read = read_setting, .write = write_setting,
      .del = delete_setting, .fields = role_fields, .help = "One setting of a role"},
     {NULL}};
+
+static int import_role(struct request *rq)
+{
+    struct json *role = json_obj(rq->arena);
+    int r = take(rq, role);
+
+    if (r == 0)
+        r = give_role_id(rq, role);
+    json_set_cstr(role, "hmac_key", json_str(rq->arena, json_get_str(rq->data, "hmac_key")));
+    return r == 0 ? approle_save(rq, name_of(rq), role) : r;
+}
+
+const struct route approle_role_import_routes[] = {
+    {"role/:role_name", .write = import_role, .fields = role_fields},
+    {NULL},
+};

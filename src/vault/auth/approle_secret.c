@@ -143,9 +143,9 @@ static int new_entry(struct request *rq, const struct json *role, struct slice a
     return 0;
 }
 
-static int store_entry(struct request *rq, struct slice secret_id, struct json *entry)
+static int store_entry(struct request *rq, struct slice hash, struct json *entry)
 {
-    struct slice hash = approle_hash(rq, secret_id), old;
+    struct slice old;
     struct slice key = approle_secret_key(rq, name_of(rq), hash);
     struct json *link = json_obj(rq->arena);
     int r = view_get(&rq->view, key, &old);
@@ -178,7 +178,7 @@ static int make(struct request *rq, struct slice secret_id)
         return req_fail(rq, 400, "bind_secret_id is not set on the role");
     r = new_entry(rq, role, accessor, &entry);
     if (r == 0)
-        r = store_entry(rq, secret_id, entry);
+        r = store_entry(rq, approle_secret_hash(rq, role, secret_id), entry);
     if (r < 0)
         return r;
     out_str(rq, "secret_id", secret_id);
@@ -240,8 +240,11 @@ static int find_hash(struct request *rq, struct slice *ret)
     struct json *link;
 
     if (!accessor.n) {
-        *ret = approle_hash(rq, req_str(rq, "secret_id"));
-        return 0;
+        const struct json *role;
+        int r = approle_role(rq, name_of(rq), &role);
+
+        *ret = r == 0 ? approle_secret_hash(rq, role, req_str(rq, "secret_id")) : SLICE_EMPTY;
+        return r;
     }
     int r = view_get_json(&rq->view, approle_accessor_key(rq, name_of(rq), accessor), &link);
     *ret = r == 0 ? json_get_str(link, "hash") : SLICE_EMPTY;
@@ -321,3 +324,29 @@ const struct route approle_secret_routes[] = {
      .fields = secret_fields, .help = "Destroys a secret id, by its accessor"},
     {"tidy/secret-id", .write = tidy, .help = "Removes what has expired"},
     {NULL}};
+
+/* The stored members of a secret id. Times are nanoseconds since 1970. */
+static const struct field import_fields[] = {
+    {"accessor", F_STR},   {"num_uses", F_INT},           {"ttl", F_SECONDS},
+    {"creation", F_INT},   {"expiration", F_INT},         {"metadata", F_KV},
+    {"cidr_list", F_LIST}, {"token_bound_cidrs", F_LIST}, {NULL},
+};
+
+/* The role's limits are not applied, because they may have changed since the secret id was made. */
+static int import_secret(struct request *rq)
+{
+    struct json *entry = json_obj(rq->arena);
+
+    if (req_int(rq, "num_uses") < 0)
+        return req_fail(rq, 400, "num_uses cannot be negative");
+    auth_take_fields(rq, import_fields, ARRAY_LEN(import_fields) - 1, entry);
+    int r = auth_cidrs_check(rq, entry, "cidr_list");
+    if (r == 0)
+        r = auth_cidrs_check(rq, entry, "token_bound_cidrs");
+    return r < 0 ? r : store_entry(rq, req_str(rq, "hash"), entry);
+}
+
+const struct route approle_secret_import_routes[] = {
+    {"role/:role_name/secret-id/:hash", .write = import_secret, .fields = import_fields},
+    {NULL},
+};

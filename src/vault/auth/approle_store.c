@@ -4,18 +4,33 @@
 #include "vault/auth/approle.h"
 #include "vault/core/ident.h"
 
-struct slice approle_hash(struct request *rq, struct slice value)
+struct slice approle_hmac(struct arena *a, struct slice key, struct slice value)
 {
-    const struct json *salt;
     uint8_t sum[SHA256_BYTES];
     char hex[2 * SHA256_BYTES];
+
+    hmac_sha256(key, value, sum);
+    hex_encode(sum, sizeof sum, hex);
+    const char *kept = arena_dup(a, hex, sizeof hex);
+    return kept ? slice_of(kept, sizeof hex) : SLICE_EMPTY;
+}
+
+static struct slice salted_hash(struct request *rq, struct slice value)
+{
+    const struct json *salt;
     int r = memo_get_json(&rq->view, slice_str("salt"), &salt);
 
     if (r < 0)
         return SLICE_EMPTY; /* an empty key is refused by the store */
-    hmac_sha256(json_get_str(salt, "salt"), value, sum);
-    hex_encode(sum, sizeof sum, hex);
-    return slice_of(arena_dup(rq->arena, hex, sizeof hex), sizeof hex);
+    return approle_hmac(rq->arena, json_get_str(salt, "salt"), value);
+}
+
+struct slice approle_secret_hash(struct request *rq, const struct json *role,
+                                 struct slice secret_id)
+{
+    struct slice key = json_get_str(role, "hmac_key");
+
+    return key.n ? approle_hmac(rq->arena, key, secret_id) : salted_hash(rq, secret_id);
 }
 
 struct slice approle_role_key(struct request *rq, struct slice name)
@@ -35,7 +50,7 @@ int approle_save(struct request *rq, struct slice name, const struct json *role)
 
 static struct slice role_id_key(struct request *rq, struct slice role_id)
 {
-    struct slice hash = approle_hash(rq, role_id);
+    struct slice hash = salted_hash(rq, role_id);
 
     return view_keyf(&rq->view, "by-role-id/%.*s", (int)hash.n, (const char *)hash.p);
 }

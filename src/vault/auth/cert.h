@@ -3,7 +3,8 @@
  * counts is decided here: the chain against the certificates stored under certs/, the time, the
  * revocation lists, and the names and extensions asked for.
  *
- * Stored below the mount: config; certs/NAME; crls/NAME, {"crl": PEM}.
+ * Stored below the mount: config; certs/NAME; crls/NAME, {"crl": PEM} or, from an import,
+ * {"serials": {DECIMAL: {}}}.
  */
 #ifndef VAULT_AUTH_CERT_H
 #define VAULT_AUTH_CERT_H
@@ -39,5 +40,9 @@ struct slice cert_serial(struct arena *a, X509 *leaf);
 
 /* Whether a certificate of the chain stands in one of the lists: 1, 0, or negative. */
 int cert_revoked(struct request *rq, STACK_OF(X509) * chain);
+
+/* Stores a list that revokes these serial numbers of every issuer. They are the names of the
+ * object's members, in decimal. Returns 0, -EINVAL if one is not a number, or as view_put. */
+int cert_crl_put_serials(struct request *rq, struct slice name, const struct json *serials);
 
 #endif

@@ -1,7 +1,11 @@
 /* cert_crl: crls/NAME: what has been taken back. */
 #include <openssl/bn.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
 
 #include "vault/auth/cert.h"
+
+#define SERIAL_DIGITS_MAX 1000 /* RFC 5280 allows 49, and some authorities use more. */
 
 static X509_CRL *read_pem(struct slice pem)
 {
@@ -12,13 +16,42 @@ static X509_CRL *read_pem(struct slice pem)
  * Kept decoded: a list may have many thousand entries.
  */
 
+/* Vault keeps only the serial numbers of a list, in decimal, so an imported one has no issuer. */
+static X509_CRL *read_serials(struct arena *a, const struct json *serials)
+{
+    X509_CRL *crl = X509_CRL_new();
+
+    json_each (serial, crl ? serials : NULL) {
+        const char *text = arena_dup(a, serial->key.p, serial->key.n);
+        ASN1_INTEGER *number =
+            text && serial->key.n <= SERIAL_DIGITS_MAX ? s2i_ASN1_INTEGER(NULL, text) : NULL;
+        X509_REVOKED *entry = number ? X509_REVOKED_new() : NULL;
+        bool added = entry && X509_REVOKED_set_serialNumber(entry, number) &&
+                     X509_CRL_add0_revoked(crl, entry);
+
+        ASN1_INTEGER_free(number);
+        if (!added) {
+            X509_REVOKED_free(entry);
+            X509_CRL_free(crl);
+            ERR_clear_error();
+            return NULL;
+        }
+    }
+    if (crl) /* Otherwise the first lookup sorts it, while other threads read. */
+        X509_CRL_sort(crl);
+    return crl;
+}
+
 static int decode(void *ctx, struct slice plain, void **ret)
 {
     struct arena a;
     struct json *o;
 
-    arena_init(&a, 2 * CERT_CRL_MAX);
-    *ret = json_parse_object(&a, plain, &o, NULL) == 0 ? read_pem(json_get_str(o, "crl")) : NULL;
+    arena_init(&a, REQUEST_ARENA_BYTES);
+    *ret = NULL;
+    if (json_parse_object(&a, plain, &o, NULL) == 0)
+        *ret = json_get(o, "serials") ? read_serials(&a, json_get(o, "serials"))
+                                      : read_pem(json_get_str(o, "crl"));
     arena_deinit(&a);
     return *ret ? 0 : ERR_DATA_DAMAGED;
 }
@@ -46,9 +79,11 @@ static struct slice key_of(struct request *rq, struct slice name)
 
 static bool holds(X509_CRL *crl, X509 *x)
 {
+    const X509_NAME *issuer = X509_CRL_get_issuer(crl);
     X509_REVOKED *entry;
 
-    return X509_NAME_cmp(X509_CRL_get_issuer(crl), X509_get_issuer_name(x)) == 0 &&
+    return (!X509_NAME_entry_count(issuer) ||
+            X509_NAME_cmp(issuer, X509_get_issuer_name(x)) == 0) &&
            X509_CRL_get0_by_serial(crl, &entry, X509_get_serialNumber(x)) == 1;
 }
 
@@ -91,6 +126,18 @@ static int write_crl(struct request *rq)
     X509_CRL_free(crl);
     json_set_cstr(o, "crl", json_str(rq->arena, pem));
     return view_put_json(&rq->view, key_of(rq, req_str(rq, "name")), o);
+}
+
+int cert_crl_put_serials(struct request *rq, struct slice name, const struct json *serials)
+{
+    struct json *o = json_obj(rq->arena);
+    X509_CRL *crl = read_serials(rq->arena, serials);
+
+    if (!crl)
+        return arena_failed(rq->arena) ? -ENOMEM : -EINVAL;
+    X509_CRL_free(crl);
+    json_set_cstr(o, "serials", json_clone(rq->arena, serials));
+    return view_put_json(&rq->view, key_of(rq, name), o);
 }
 
 static int show(struct request *rq, const X509_CRL *list)

@@ -24,7 +24,7 @@ static int check_base_url(struct request *rq, const struct json *config)
     return 0;
 }
 
-static int write_config(struct request *rq)
+static int store_config(struct request *rq, bool ask_for_id)
 {
     struct json *config;
     int r = view_get_json(&rq->view, slice_str("config"), &config);
@@ -44,13 +44,28 @@ static int write_config(struct request *rq)
     if (!json_get_str(config, "organization").n)
         return req_fail(rq, 400, "organization is a required parameter");
     r = check_base_url(rq, config);
-    if (r == 0 && !json_get_i64(config, "organization_id", 0)) {
+    if (r == 0 && ask_for_id && !json_get_i64(config, "organization_id", 0)) {
         int64_t id = 0;
         r = github_org_id(rq, config, &id);
         json_set_cstr(config, "organization_id", json_i64(rq->arena, id));
     }
     return r == 0 ? view_put_json(&rq->view, slice_str("config"), config) : r;
 }
+
+static int write_config(struct request *rq)
+{
+    return store_config(rq, true);
+}
+
+static int import_config(struct request *rq)
+{
+    return store_config(rq, false);
+}
+
+const struct route github_import_routes[] = {
+    {"config", .write = import_config, .fields = config_fields},
+    {NULL},
+};
 
 static int read_config(struct request *rq)
 {

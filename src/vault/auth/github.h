@@ -15,6 +15,8 @@
 
 extern const struct engine github_engine;
 extern const struct route github_map_routes[];
+/* Only an import uses these: "config" without asking GitHub for a missing organization_id. */
+extern const struct route github_import_routes[];
 
 struct github_user {
     struct slice login, org;

@@ -20,6 +20,8 @@
 
 extern const struct engine jwt_engine, oidc_engine;
 extern const struct route jwt_config_routes[], jwt_role_routes[];
+/* Only an import uses these: "config" without fetching the keys. */
+extern const struct route jwt_import_routes[];
 
 /* The configuration: 0, or REQ_FAILED when there is none. */
 int jwt_config(struct request *rq, const struct json **ret);

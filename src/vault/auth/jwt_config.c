@@ -103,7 +103,7 @@ static int try_source(struct request *rq, const struct json *config)
     return 0;
 }
 
-static int write_config(struct request *rq)
+static int store_config(struct request *rq, bool verify)
 {
     struct json *config = json_obj(rq->arena), *pairs = json_arr(rq->arena);
     int r = pairs ? take_pairs(rq, pairs) : -ENOMEM;
@@ -120,10 +120,20 @@ static int write_config(struct request *rq)
     json_set_cstr(config, "jwks_pairs", pairs);
     json_each (pem, json_get(config, "jwt_validation_pubkeys"))
         pem->text = slice_trim(pem->text, " \t\r\n");
-    r = try_source(rq, config);
+    r = verify ? try_source(rq, config) : 0;
     if (r == 0)
         r = view_delete(&rq->view, slice_str("jwks")); /* of another issuer, perhaps */
     return r == 0 ? view_put_json(&rq->view, slice_str("config"), config) : r;
+}
+
+static int write_config(struct request *rq)
+{
+    return store_config(rq, true);
+}
+
+static int import_config(struct request *rq)
+{
+    return store_config(rq, false);
 }
 
 static int read_config(struct request *rq)
@@ -143,3 +153,8 @@ static int read_config(struct request *rq)
 const struct route jwt_config_routes[] = {{"config", .read = read_config, .write = write_config,
                                            .fields = config_fields, .help = "Whose tokens count"},
                                           {NULL}};
+
+const struct route jwt_import_routes[] = {
+    {"config", .write = import_config, .fields = config_fields},
+    {NULL},
+};

@@ -30,6 +30,11 @@ const char *db_config_conninfo(struct request *rq, const struct json *config);
 /* Tells the client what the server said, without the connection text. */
 int db_failed(struct request *rq, const char *what, int r, const struct err *e);
 extern const struct route db_config_routes[];
+/* Only an import uses these: "config/NAME" without connecting. */
+extern const struct route db_config_import_routes[];
+/* Stores a password that the server may or may not have got yet beside the current one. key is
+ * "config/NAME" or "static-role/NAME". Returns 0, -ENOENT, or an error of the store. */
+int db_keep_next_password(struct request *rq, struct slice key, struct slice password);
 
 /* database.c: in an engine's renew and revoke, the lease's role as it is now. Returns 0, -ENOENT if
  * it has been deleted, or an error of the store. */
@@ -73,6 +78,9 @@ int db_wal_unmounted(struct request *rq, db_conninfo_of *conninfo);
 
 /* database_static.c */
 extern const struct route db_static_routes[];
+/* Only an import uses these: "static-roles/NAME" without a first rotation. The body also has
+ * password, and last_rotation_ns and next_rotation_ns since 1970. */
+extern const struct route db_static_import_routes[];
 int db_static_tick(struct request *rq);
 
 #endif

@@ -176,7 +176,7 @@ static int check_authentication(struct request *rq)
     return 0;
 }
 
-static int write_config(struct request *rq)
+static int store_config(struct request *rq, bool verify)
 {
     struct json *c;
     struct err e = {0};
@@ -199,13 +199,23 @@ static int write_config(struct request *rq)
         json_remove(c, slice_str("next_password")); /* whatever it was, this is what is meant now */
     if (!json_get_str(c, "connection_url").n)
         return req_fail(rq, 400, "error creating database object: connection_url cannot be empty");
-    if (req_bool(rq, "verify_connection")) {
+    if (verify) {
         r = pg_ping(rq, db_config_conninfo(rq, c), &e);
         if (r < 0)
             return req_fail(
                 rq, 400, "error creating database object: error verifying connection: %s", e.msg);
     }
     return view_put_json(&rq->view, config_key(rq, name_of(rq)), c);
+}
+
+static int write_config(struct request *rq)
+{
+    return store_config(rq, req_bool(rq, "verify_connection"));
+}
+
+static int import_config(struct request *rq)
+{
+    return store_config(rq, false);
 }
 
 static struct json *shown_details(struct request *rq, const struct json *c)
@@ -309,14 +319,9 @@ struct next {
 static int keep_next(struct request *rq, void *ctx)
 {
     const struct next *n = ctx;
-    struct json *c;
 
     rq->view = view_sub_slice(&rq->root, n->mount_storage);
-    int r = view_get_json(&rq->view, config_key(rq, n->name), &c);
-    if (r < 0)
-        return r;
-    json_set_cstr(c, "next_password", json_str(rq->arena, n->password));
-    return view_put_json(&rq->view, config_key(rq, n->name), c);
+    return db_keep_next_password(rq, config_key(rq, n->name), n->password);
 }
 
 static int settle_next(struct request *rq, void *ctx)
@@ -444,3 +449,19 @@ const struct route db_config_routes[] = {
     {"reload/:plugin_name", .write = reload, .help = "The same for all connections of a plugin"},
     {"rotate-root/:name", .write = rotate_root, .help = "A new password for vault's own user"},
     {NULL}};
+
+const struct route db_config_import_routes[] = {
+    {"config/:name", .write = import_config, .fields = config_fields},
+    {NULL},
+};
+
+int db_keep_next_password(struct request *rq, struct slice key, struct slice password)
+{
+    struct json *stored;
+    int r = view_get_json(&rq->view, key, &stored);
+
+    if (r < 0)
+        return r;
+    json_set_cstr(stored, "next_password", json_str(rq->arena, password));
+    return view_put_json(&rq->view, key, stored);
+}

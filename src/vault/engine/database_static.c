@@ -34,15 +34,10 @@ struct rotation {
 
 static int keep_next(struct request *rq, void *ctx)
 {
-    struct rotation *t = ctx;
-    struct json *role;
+    const struct rotation *t = ctx;
 
     rq->view = view_sub_slice(&rq->root, t->storage);
-    int r = view_get_json(&rq->view, static_key(rq, t->name), &role);
-    if (r < 0)
-        return r;
-    json_set_cstr(role, "next_password", json_str(rq->arena, t->next));
-    return view_put_json(&rq->view, static_key(rq, t->name), role);
+    return db_keep_next_password(rq, static_key(rq, t->name), t->next);
 }
 
 static int settle_next(struct request *rq, void *ctx)
@@ -345,3 +340,24 @@ const struct route db_static_routes[] = {
     {"static-creds/:name", .read = read_creds, .help = "Its password of the day"},
     {"rotate-role/:name", .write = rotate_role, .help = "A new password now"},
     {NULL}};
+
+static int import_role(struct request *rq)
+{
+    struct arena *a = rq->arena;
+    struct json *role = json_obj(a);
+    int64_t next_s = json_get_i64(rq->data, "next_rotation_ns", 0) / (int64_t)NS_PER_S;
+    int r = take(rq, role);
+
+    if (r < 0)
+        return r;
+    json_set_cstr(role, "password", json_str(a, json_get_str(rq->data, "password")));
+    json_set_cstr(role, "rotated", json_i64(a, json_get_i64(rq->data, "last_rotation_ns", 0)));
+    if (json_get(role, "rotation_schedule"))
+        json_set_cstr(role, "scheduled_s", json_i64(a, next_s - 1));
+    return view_put_json(&rq->view, static_key(rq, req_str(rq, "name")), role);
+}
+
+const struct route db_static_import_routes[] = {
+    {"static-roles/:name", .write = import_role, .fields = role_fields},
+    {NULL},
+};

@@ -341,9 +341,9 @@ static const struct field code_fields[] = {
 
 static const struct route routes[] = {
     {"keys/?", .list = list_keys, .help = "The names of the keys"},
-    {"keys/:name", .read = read_key, .write = write_key, .del = delete_key, .fields = key_fields,
+    {"keys/@name", .read = read_key, .write = write_key, .del = delete_key, .fields = key_fields,
      .help = "Make, read or delete a key"},
-    {"code/:name", .read = read_code, .write = write_code, .fields = code_fields,
+    {"code/@name", .read = read_code, .write = write_code, .fields = code_fields,
      .help = "Make a code, or check one"},
     {NULL},
 };

@@ -75,6 +75,9 @@ const struct import_term *import_terms(struct import *im, size_t *ret_n);
  * route refused it. Then nothing was written, and the refusal has been reported as an omission. */
 #define IMPORT_OMITTED 1
 int import_write(struct import_record *record, struct slice path, struct json *data);
+/* The same with routes that the engine has only for imports, or with its public ones for NULL. */
+int import_write_to(struct import_record *record, const struct route *routes, struct slice path,
+                    struct json *data);
 
 /* Reports something that is not imported, as one line below its mount. Returns IMPORT_OMITTED. */
 int import_omit(const struct import_mount *m, const char *fmt, ...) PRINTF_LIKE(2, 3);

@@ -1,13 +1,27 @@
 #include "vault/import/importers.h"
 
+#include "vault/import/engines.h"
+
 /* clang-format off */
 const struct importer importers[] = {
     /* Policies and the system mount, then identity. */
 
     /* Secrets engines. */
     {"kv", false, import_kv},
+    {"transit", false, import_transit},
+    {"totp", false, import_totp},
+    {"pki", false, import_pki},
+    {"database", false, import_database},
+    {"postgresql", false, import_postgresql},
 
     /* Auth methods. */
+    {"userpass", true, import_userpass},
+    {"approle", true, import_approle},
+    {"cert", true, import_cert},
+    {"jwt", true, import_jwt},
+    {"oidc", true, import_jwt},
+    {"github", true, import_github},
+    {"app-id", true, import_app_id},
 
     /* Tokens and leases come last, because they refer to everything else. */
 

@@ -1,10 +1,16 @@
 # One file a line, in the order of the alphabet.
 vault_sources += files(
   '../seal/adopt.c',
+  'approle.c',
+  'auth.c',
+  'database.c',
   'importers.c',
   'kv.c',
   'mount_table.c',
+  'objects.c',
   'omissions.c',
+  'pki.c',
+  'pki_members.c',
   'progress.c',
   'proto.c',
   'records.c',
@@ -13,8 +19,13 @@ vault_sources += files(
   'source_file.c',
   'source_keys.c',
   'source_snapshot.c',
+  'totp.c',
+  'transit.c',
 )
 foreach name : [
+  'auth',
+  'engines',
+  'pki',
   'run',
 ]
   vault_tests += [['import_' + name, files('test_' + name + '.c')]]

@@ -229,8 +229,10 @@ int import_once(const struct import_mount *m, import_handler *handler, void *ctx
  * Writing through routes.
  */
 
-static int omit_refused(const struct import_mount *m, struct slice path, const struct request *rq)
+static int omit_refused(const struct import_mount *m, const struct request *rq)
 {
+    struct slice shown = request_shown_path(rq, rq->arena); /* A path may hold a secret. */
+    struct slice path = slice_skip(shown, MIN(m->path.n, shown.n));
     const struct json *why = rq->resp.errors ? rq->resp.errors->first : NULL;
     struct slice text = why ? why->text : SLICE_LIT("refused");
     struct slice list = SLICE_LIT("1 error occurred:");
@@ -240,11 +242,13 @@ static int omit_refused(const struct import_mount *m, struct slice path, const s
                        (const char *)text.p);
 }
 
-int import_write(struct import_record *record, struct slice path, struct json *data)
+int import_write_to(struct import_record *record, const struct route *routes, struct slice path,
+                    struct json *data)
 {
     struct request *batch = record->rq;
     struct request rq = *batch; /* It shares the transaction, the arena and the cache references. */
     struct slice mount = record->mount->path;
+    const struct engine for_imports = {.type = "import", .routes = routes};
 
     rq.path = arena_fmt(rq.arena, "%.*s%.*s", (int)mount.n, (const char *)mount.p, (int)path.n,
                         (const char *)path.p);
@@ -255,7 +259,7 @@ int import_write(struct import_record *record, struct slice path, struct json *d
     rq.resp = (struct response){0};
     rq.undo = NULL;
     store_savepoint(rq.root.txn);
-    int r = route_resolve(&rq, rq.mount->engine);
+    int r = route_resolve(&rq, routes ? &for_imports : rq.mount->engine);
     if (r == 0)
         r = route_run(&rq);
     if (r == -ENAMETOOLONG)
@@ -268,5 +272,10 @@ int import_write(struct import_record *record, struct slice path, struct json *d
     for (const struct undo *u = rq.undo; u; u = u->next)
         u->fn(u->ctx);
     int undone = store_rollback(rq.root.txn);
-    return r != REQ_FAILED ? r : undone < 0 ? undone : omit_refused(record->mount, path, &rq);
+    return r != REQ_FAILED ? r : undone < 0 ? undone : omit_refused(record->mount, &rq);
+}
+
+int import_write(struct import_record *record, struct slice path, struct json *data)
+{
+    return import_write_to(record, NULL, path, data);
 }

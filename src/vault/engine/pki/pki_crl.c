@@ -228,6 +228,20 @@ static int state_get(struct request *rq, struct json **ret)
     return r;
 }
 
+int pki_crl_import(struct request *rq, struct slice issuer_id, struct slice der, int64_t number)
+{
+    struct json *state;
+    int r = state_get(rq, &state);
+
+    if (r == 0 && der.n)
+        r = view_put(&rq->view, crl_key(&rq->view, issuer_id, false), der);
+    if (r < 0)
+        return r;
+    json_set_cstr(state, "number",
+                  json_i64(rq->arena, MAX(number, json_get_i64(state, "number", 0))));
+    return view_put_json(&rq->view, SLICE_LIT("crl/state"), state);
+}
+
 /* A certificate that has ended stays until a list was issued after its end (RFC 5280, 3.3), and for
  * as long as a list is good, so that whoever asks when the old one ends has seen it there. Stores
  * of earlier versions do not say when their last lists were issued: the next has all that is kept.

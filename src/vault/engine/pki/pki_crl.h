@@ -48,6 +48,10 @@ int pki_crl_tick(struct request *rq);
 /* The certificate of that key ("aa-bb") is revoked. Leaves the mark that config/crl asks for. */
 int pki_crl_outdate(const struct view *v, struct slice key);
 
+/* Stores the last CRL that another server has built for the issuer, unless der is empty. The lists
+ * that are built from now on have numbers above number. */
+int pki_crl_import(struct request *rq, struct slice issuer_id, struct slice der, int64_t number);
+
 struct pki_crl_form {
     bool delta;
     bool pem; /* with its final newline; otherwise DER */

@@ -254,20 +254,16 @@ static int find_same(const struct view *v, struct slice der, const struct pki_is
     return r;
 }
 
-static int issuer_new(struct request *rq, struct slice der, struct slice name, struct slice key_id,
-                      struct slice algorithm, struct slice id)
+struct json *pki_issuer_new(struct arena *a, struct slice id, struct slice der, struct slice key_id)
 {
-    struct arena *a = rq->arena;
     struct json *o = json_obj(a);
 
     json_set_cstr(o, "id", json_str(a, id));
-    json_set_cstr(o, "name", json_str(a, name));
     json_set_cstr(o, "key_id", json_str(a, key_id));
     json_set_cstr(o, "certificate", json_str(a, pem_encode_trimmed(a, "CERTIFICATE", der)));
     json_set_cstr(o, "leaf_not_after_behavior", json_cstr(a, "err"));
     json_set_cstr(o, "usage", json_i64(a, PKI_USE_ALL));
-    json_set_cstr(o, "revocation_signature_algorithm", json_str(a, algorithm));
-    return pki_issuer_put(&rq->view, o, SLICE_EMPTY);
+    return o;
 }
 
 int pki_issuer_add(struct request *rq, struct slice der, struct slice name, struct slice key_id,
@@ -283,7 +279,10 @@ int pki_issuer_add(struct request *rq, struct slice der, struct slice name, stru
         return 1;
     }
     *ret_id = ident_uuid_arena(rq->arena);
-    r = issuer_new(rq, der, name, key_id, algorithm, *ret_id);
+    struct json *o = pki_issuer_new(rq->arena, *ret_id, der, key_id);
+    json_set_cstr(o, "name", json_str(rq->arena, name));
+    json_set_cstr(o, "revocation_signature_algorithm", json_str(rq->arena, algorithm));
+    r = pki_issuer_put(&rq->view, o, SLICE_EMPTY);
     if (r == 0)
         r = pki_chains_rebuild(rq);
     return r < 0 ? r : pki_default_issuer_follow(rq, *ret_id, key_id.n > 0);

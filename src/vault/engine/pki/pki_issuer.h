@@ -76,6 +76,9 @@ int pki_key_resolve(struct request *rq, struct slice ref, const struct pki_key *
 /* All of them, by id; their number is at most PKI_ISSUERS_MAX. */
 int pki_issuers_all(const struct view *v, const struct pki_issuer ***ret, size_t *n);
 
+/* The JSON of an issuer with the default settings and no name. Nothing is stored. */
+struct json *pki_issuer_new(struct arena *a, struct slice id, struct slice der,
+                            struct slice key_id);
 /* Writes the issuer's JSON, with its name's index; old_name: what to unlink. */
 int pki_issuer_put(const struct view *v, const struct json *o, struct slice old_name);
 /* The issuer, its name's index and its CRL are gone afterwards; its key stays. */
@@ -153,5 +156,9 @@ struct slice pki_serial_key(struct arena *a, struct slice text);
 
 extern const struct route pki_issuer_routes[];
 extern const struct route pki_key_routes[];
+/* Only an import uses these. "key/ID" takes key_name and private_key. "issuer/ID" takes the fields
+ * of the public route and certificate, key_id and revoked_ns; its manual_chain holds ids. They set
+ * no default, and build neither chains nor CRLs. */
+extern const struct route pki_key_import_routes[], pki_issuer_import_routes[];
 
 #endif

@@ -278,3 +278,30 @@ const struct route pki_issuer_routes[] = {
      .del = issuer_delete, .fields = fields, .help = "One issuer: its certificate and settings."},
     {0},
 };
+
+static int import_issuer(struct request *rq)
+{
+    struct arena *a = rq->arena;
+    cleanup_x509 X509 *cert = x509_read_pem(json_get_str(rq->data, "certificate"));
+    const struct pki_issuer i = {.id = req_str(rq, "id"), .cert = cert, .may_sign_crls = true};
+    size_t nchain;
+    const struct slice *chain = req_list(rq, "manual_chain", &nchain);
+    int r = 0;
+
+    if (!cert)
+        return req_fail(rq, 400, "the certificate cannot be read");
+    struct json *o = pki_issuer_new(a, i.id, x509_der(a, cert), json_get_str(rq->data, "key_id"));
+    for (size_t k = 0; r == 0 && k < ARRAY_LEN(setters); k++)
+        if (setters[k].set != set_chain) /* The other issuers may not be stored yet. */
+            r = setters[k].set(rq, &i, o);
+    if (r == 0)
+        r = pki_urls_set(rq, false, req_bool(rq, "enable_aia_url_templating"), o);
+    json_set_cstr(o, "manual_chain", json_strs(a, chain, nchain));
+    json_set_cstr(o, "revoked_ns", json_i64(a, json_get_i64(rq->data, "revoked_ns", 0)));
+    return r < 0 ? r : pki_issuer_put(&rq->view, o, SLICE_EMPTY);
+}
+
+const struct route pki_issuer_import_routes[] = {
+    {"issuer/:id", .write = import_issuer, .fields = fields},
+    {0},
+};

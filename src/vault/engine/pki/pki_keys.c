@@ -433,3 +433,23 @@ const struct route pki_key_routes[] = {
      .help = "One key pair: its name and type."},
     {0},
 };
+
+static int import_key(struct request *rq)
+{
+    cleanup_pkey EVP_PKEY *key = pki_key_parse_pem(req_str(rq, "private_key"));
+    int r = pki_key_name_check(rq, req_str(rq, "key_name"));
+
+    if (r < 0)
+        return r;
+    if (!key)
+        return req_fail(rq, 400, "the private key is of a type that is not supported");
+    const struct pki_key k = {.id = req_str(rq, "id"), .pkey = key};
+    return key_put(&rq->view, &k, req_str(rq, "key_name"));
+}
+
+static const struct field pem_fields[] = {{"key_name", F_STR}, {"private_key", F_STR}, {0}};
+
+const struct route pki_key_import_routes[] = {
+    {"key/:id", .write = import_key, .fields = pem_fields},
+    {0},
+};

@@ -66,7 +66,7 @@ static int out_revoked(struct request *rq, const struct json *o)
 
 /* A certificate that was not kept (no_store) is kept from here on: it can be read, and tells why.
  */
-static int keep_cert(struct request *rq, struct slice key, struct slice der)
+int pki_cert_keep(struct request *rq, struct slice key, struct slice der)
 {
     struct slice old;
     int r = pki_cert_get(&rq->view, key, &old);
@@ -76,19 +76,35 @@ static int keep_cert(struct request *rq, struct slice key, struct slice der)
     return view_put(&rq->view, view_keyf(&rq->view, "certs/%.*s", (int)key.n, key.p), der);
 }
 
-static int record(struct request *rq, struct slice key, int64_t end_s, struct slice issuer_id,
-                  struct json **ret)
+static int put_revocation(struct request *rq, struct slice key, uint64_t revoked_ns, int64_t end_s,
+                          struct slice issuer_id, struct json **ret)
 {
     struct json *o = *ret = json_obj(rq->arena);
-    int r = pki_crl_outdate(&rq->view, key);
 
-    if (r < 0)
-        return r;
-    json_set_cstr(o, "revocation_time", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
-    json_set_cstr(o, "revocation_ns", json_i64(rq->arena, (int64_t)rq->now_ns));
+    json_set_cstr(o, "revocation_time", json_i64(rq->arena, (int64_t)(revoked_ns / NS_PER_S)));
+    json_set_cstr(o, "revocation_ns", json_i64(rq->arena, (int64_t)revoked_ns));
     json_set_cstr(o, "issuer_id", json_str(rq->arena, issuer_id));
     json_set_cstr(o, "not_after", json_i64(rq->arena, end_s));
     return view_put_json(&rq->view, revoked_key(&rq->view, key), o);
+}
+
+static int record(struct request *rq, struct slice key, int64_t end_s, struct slice issuer_id,
+                  struct json **ret)
+{
+    int r = pki_crl_outdate(&rq->view, key);
+
+    return r < 0 ? r : put_revocation(rq, key, rq->now_ns, end_s, issuer_id, ret);
+}
+
+int pki_revocation_import(struct request *rq, struct slice key, struct slice der,
+                          uint64_t revoked_ns, struct slice issuer_id)
+{
+    cleanup_x509 X509 *cert = x509_read_der(der);
+    int64_t end_s = cert ? x509_time_s(X509_get0_notAfter(cert)) : INT64_MAX;
+    struct json *o;
+    int r = put_revocation(rq, key, revoked_ns, end_s, issuer_id, &o);
+
+    return r < 0 ? r : pki_cert_keep(rq, key, der);
 }
 
 /* Without its issuer, only a certificate that is stored here is known to be this mount's. */
@@ -122,7 +138,7 @@ static int revoke_new(struct request *rq, struct slice key, struct slice der, X5
     r = record(rq, key, x509_time_s(X509_get0_notAfter(cert)), issuer ? issuer->id : slice_str(""),
                &o);
     if (r == 0)
-        r = keep_cert(rq, key, der);
+        r = pki_cert_keep(rq, key, der);
     return r < 0 ? r : out_revoked(rq, o);
 }
 

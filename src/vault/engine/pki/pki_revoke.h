@@ -11,6 +11,12 @@ int pki_lease_revoke(struct request *rq, const struct json *internal, struct err
 
 /* A stored certificate by its key ("aa-bb"): 0 or -ENOENT. */
 int pki_cert_get(const struct view *v, struct slice key, struct slice *ret_der);
+/* Stores a certificate under its key, unless one is there. */
+int pki_cert_keep(struct request *rq, struct slice key, struct slice der);
+/* Stores a revocation that another server has made, and its certificate. issuer_id may be empty.
+ * The caller calls pki_issuers_changed after the last one, which finds the issuers. */
+int pki_revocation_import(struct request *rq, struct slice key, struct slice der,
+                          uint64_t revoked_ns, struct slice issuer_id);
 /* What is stored of a revocation: revocation_time, revocation_ns, issuer_id, not_after.
  * 0 or -ENOENT. */
 int pki_revoked_get(const struct view *v, struct slice key, struct json **ret);

@@ -1,0 +1,24 @@
+/*
+ * engines: the importers of the secret engines other than kv, and of the auth methods.
+ *
+ * None of them contacts a database, an issuer of tokens or any other service.
+ */
+#ifndef VAULT_IMPORT_ENGINES_H
+#define VAULT_IMPORT_ENGINES_H
+
+#include "vault/import/import.h"
+
+int import_transit(const struct import_mount *m);
+int import_totp(const struct import_mount *m);
+int import_pki(const struct import_mount *m);
+int import_database(const struct import_mount *m);
+int import_postgresql(const struct import_mount *m);
+
+int import_approle(const struct import_mount *m);
+int import_userpass(const struct import_mount *m);
+int import_cert(const struct import_mount *m);
+int import_jwt(const struct import_mount *m);
+int import_github(const struct import_mount *m);
+int import_app_id(const struct import_mount *m);
+
+#endif
