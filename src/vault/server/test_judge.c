@@ -93,8 +93,8 @@ static const struct {
     {"at-kv2/metadata/*path", "{}"},
     {"at-kv2/*path", NULL},
     {"at-transit0/keys/:name", "{}"},
-    {"at-totp0/keys/:name", "{\"generate\":true,\"issuer\":\"a\",\"account_name\":\"b\"}"},
-    {"at-totp0/code/:name", NULL},
+    {"at-totp0/keys/@name", "{\"generate\":true,\"issuer\":\"a\",\"account_name\":\"b\"}"},
+    {"at-totp0/code/@name", NULL},
     {"at-database0/config/:name",
      "{\"plugin_name\":\"postgresql-database-plugin\",\"verify_connection\":false,"
      "\"connection_url\":\"postgresql:///x\"}"},
