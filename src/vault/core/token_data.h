@@ -18,6 +18,7 @@ struct token {
     struct slice display_name; /* "userpass-ann" */
     struct json *meta;
     struct slice entity_id, role;
+    struct slice lease_id; /* Of an imported token. Otherwise the id follows from path and hash. */
     uint64_t created_ns;
     uint64_t expires_ns; /* 0: never; as last renewed */
     int64_t ttl_s;       /* given at creation */

@@ -1,6 +1,7 @@
 /* Records of tokens and leases, and the text of a batch token: whatever the bytes, no crash, and
  * what decodes comes back the same. */
 #include "vault/token/lease_store.h"
+#include "vault/token/token_imported.h"
 #include "vault/token/token_record.h"
 #include "vault/token/token_store.h"
 
@@ -36,6 +37,17 @@ static void try_lease(struct arena *a, struct slice in)
     assert(r < 0 || slice_eq(lease_record_encode(a, &again), text) || arena_failed(a));
 }
 
+static void try_imported(struct arena *a, struct slice in)
+{
+    struct token_long_form form;
+    struct token t;
+
+    if (token_long_form_decode(a, in, &form) == 0)
+        assert(form.id.n && form.id.n < form.content.n);
+    if (token_imported_batch_decode(a, in, &t) == 0)
+        assert(t.batch && t.expires_ns > t.created_ns && !token_is_root(&t));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice in = slice_of(data, n), sealed;
@@ -45,6 +57,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     try_token(&a, in);
     arena_reset(&a);
     try_lease(&a, in);
+    arena_reset(&a);
+    try_imported(&a, in);
     arena_reset(&a);
     if (token_batch_decode(&a, in, &sealed))
         assert(sealed.n <= n);

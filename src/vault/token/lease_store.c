@@ -138,6 +138,8 @@ struct slice lease_id_of_token(struct request *rq, const struct token *t)
     struct slice path = t->path;
     size_t room = LEASE_ID_MAX - TOKEN_HASH_CHARS - 2; /* "/h" */
 
+    if (t->lease_id.n)
+        return t->lease_id;
     path.n = MIN(path.n, room);
     while (path.n && path.p[path.n - 1] == '/')
         path.n--;

@@ -6,6 +6,7 @@
 #include "vault/identity/identity.h"
 #include "vault/token/lease.h"
 #include "vault/core/names.h"
+#include "vault/token/token_imported.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 
@@ -16,9 +17,11 @@ int token_lookup(struct request *rq, struct slice id, const struct token **ret)
     *ret = NULL;
     if (!id.n)
         return -ENOENT;
-    if (slice_starts(id, SLICE_LIT(BATCH_PREFIX)))
+    if (token_is_batch_text(id))
         return token_batch_open(rq, id, ret);
-    int r = token_hash(rq, id, &hash);
+    int r = token_imported_id(rq, id, &id);
+    if (r == 0)
+        r = token_hash(rq, id, &hash);
     return r < 0 ? r : token_lookup_hash(rq, hash, ret);
 }
 

@@ -13,7 +13,11 @@
 
 #define TOKEN_RANDOM_CHARS 24 /* base62: 142 bits */
 
-/* The token behind an id. 0; -ENOENT: unknown, expired, or used up. Held until the request ends. */
+/* For "%.*s". */
+#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
+
+/* The token behind an id, in whichever form a client holds it. 0; -ENOENT: unknown, expired, or
+ * used up. Held until the request ends. */
 int token_lookup(struct request *rq, struct slice id, const struct token **ret);
 int token_lookup_accessor(struct request *rq, struct slice accessor, const struct token **ret);
 int token_lookup_hash(struct request *rq, struct slice id_hash, const struct token **ret);
@@ -50,6 +54,7 @@ int token_wrapping_check(struct request *rq);
 int token_revoke(struct request *rq, const struct token *t);
 /* Seconds left, 0: never expires. */
 int64_t token_ttl_left(const struct token *t, uint64_t now_ns);
+bool token_is_wrapping(const struct token *t);
 /* Whether the peer may use it. */
 bool token_bound_ok(const struct token *t, const struct peer *p);
 

@@ -3,6 +3,7 @@
  * additional data is a path nothing is stored at, so a stored value can never pass for a token.
  */
 #include "base/base64.h"
+#include "vault/token/token_imported.h"
 #include "vault/token/token_record.h"
 #include "vault/token/token_store.h"
 
@@ -36,13 +37,19 @@ int token_batch_seal(struct request *rq, struct token *t, struct slice *ret_id)
     return r < 0 ? r : token_hash_new(rq, *ret_id, &t->id_hash);
 }
 
+bool token_is_batch_text(struct slice id)
+{
+    return slice_starts(id, SLICE_LIT(BATCH_PREFIX)) ||
+           slice_starts(id, SLICE_LIT(OLD_BATCH_PREFIX));
+}
+
 bool token_batch_decode(struct arena *a, struct slice id, struct slice *ret_sealed)
 {
     size_t n;
 
-    if (!slice_starts(id, SLICE_LIT(BATCH_PREFIX)) || id.n > BATCH_TEXT_MAX)
+    if (!token_is_batch_text(id) || id.n > BATCH_TEXT_MAX)
         return false;
-    struct slice text = slice_skip(id, sizeof BATCH_PREFIX - 1);
+    struct slice text = slice_skip(id, strlen(id.p[0] == 'b' ? OLD_BATCH_PREFIX : BATCH_PREFIX));
     uint8_t *raw = arena_alloc(a, base64_decoded_max(text.n));
     if (!raw || base64url_decode(text, raw, &n) < 0)
         return false;
@@ -58,21 +65,29 @@ static int check_parent(struct request *rq, const struct token *t)
     return t->parent.n ? token_lookup_hash(rq, t->parent, &parent) : 0;
 }
 
+/* -ENOENT: this server did not make it. */
+static int open_own(struct request *rq, struct slice id, struct token *ret)
+{
+    struct slice sealed, plain;
+
+    if (!slice_starts(id, SLICE_LIT(BATCH_PREFIX)) || !token_batch_decode(rq->arena, id, &sealed))
+        return -ENOENT;
+    int r = barrier_decrypt(rq->root.barrier, rq->arena, slice_str(BATCH_AD), sealed, &plain);
+    if (r < 0)
+        return r == ERR_DATA_DAMAGED ? -ENOENT : r;
+    return token_record_decode(rq->arena, plain, ret);
+}
+
 int token_batch_open(struct request *rq, struct slice id, const struct token **ret)
 {
     struct token *t = arena_alloc(rq->arena, sizeof *t);
-    struct slice sealed, plain;
 
     *ret = NULL;
     if (!t)
         return -ENOMEM;
-    if (!token_batch_decode(rq->arena, id, &sealed))
-        return -ENOENT;
-    int r = barrier_decrypt(rq->root.barrier, rq->arena, slice_str(BATCH_AD), sealed, &plain);
-    if (r == ERR_DATA_DAMAGED)
-        return -ENOENT;
-    if (r == 0)
-        r = token_record_decode(rq->arena, plain, t);
+    int r = open_own(rq, id, t);
+    if (r == -ENOENT)
+        r = token_imported_batch(rq, id, t);
     if (r == 0)
         r = token_hash_new(rq, id, &t->id_hash);
     if (r < 0)

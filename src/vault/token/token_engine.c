@@ -4,6 +4,7 @@
 #include "vault/core/vault.h"
 #include "vault/identity/identity.h"
 #include "vault/token/lease.h"
+#include "vault/token/token_imported.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 
@@ -365,4 +366,5 @@ const struct engine token_engine = {
     .routes = routes,
     .more = more,
     .renew_auth = renew_auth,
+    .tick = token_imported_tick,
 };

@@ -32,6 +32,7 @@ static const struct {
         {"display_name", offsetof(struct token, display_name)},
         {"entity_id", offsetof(struct token, entity_id)},
         {"role", offsetof(struct token, role)},
+        {"lease_id", offsetof(struct token, lease_id)},
 },
   numbers[] = {
       {"created_ns", offsetof(struct token, created_ns)},

@@ -11,13 +11,12 @@
 
 #define SERVICE_PREFIX "hvs."
 #define BATCH_PREFIX   "hvb."
+/* Of batch tokens that OpenBao, or Vault before 1.10, issued before an import. */
+#define OLD_BATCH_PREFIX "b."
 
-/* For "%.*s". */
 /* Of a token made through a role, beside "role": what its maker asked for, 0 for nothing. */
 #define TOKEN_OWN_MAX    "explicit_max_ttl"
 #define TOKEN_OWN_PERIOD "period"
-
-#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
 
 /* Hex HMAC of a token's id or an accessor under the salt, in the arena. token_hash: -ENOENT while
  * there is no salt, so no token either; token_hash_new makes the salt. */
@@ -29,7 +28,6 @@ int token_load(struct request *rq, struct slice id_hash, const struct token **re
 int token_save(struct request *rq, const struct token *t);
 /* Not used up, not expired. */
 bool token_alive(const struct token *t, uint64_t now_ns);
-bool token_is_wrapping(const struct token *t);
 bool token_is_root(const struct token *t);
 
 /* Indexes of a token just made. */
@@ -68,10 +66,13 @@ void token_warn_ttl(struct request *rq, const struct ttl_answer *ttl);
 /* Wakes the lease manager once the request's writes are durable. */
 void token_wake_later(struct request *rq);
 
+/* Whether the text begins as a batch token does. */
+bool token_is_batch_text(struct slice id);
 /* Batch tokens: the whole token sealed into its text, and out of it. -ENOENT: not ours, or over. */
 int token_batch_seal(struct request *rq, struct token *t, struct slice *ret_id);
 int token_batch_open(struct request *rq, struct slice id, const struct token **ret);
-/* Base64 of the sealed content of a batch token, without "hvb."; false when it is no such text. */
+/* Base64 of the sealed content of a batch token, without its prefix; false when it is no such text.
+ */
 bool token_batch_decode(struct arena *a, struct slice id, struct slice *ret_sealed);
 
 /* Roles of auth/token. */

@@ -6,6 +6,7 @@
 #include "crypto/digest.h"
 #include "vault/core/mount.h"
 #include "vault/core/vault.h"
+#include "vault/token/token_restore.h"
 #include "vault/token/token_store.h"
 #include "vault/token/wrapping_jwt.h"
 
@@ -13,20 +14,34 @@
 
 /* --- wrapping ------------------------------------------------------------------------------ */
 
-static int put_in_cubbyhole(struct request *rq, const struct token *t, struct slice body,
-                            struct slice wrapped_accessor)
+static int put_info(struct request *rq, const struct token *t, struct slice creation_path,
+                    struct slice wrapped_accessor)
 {
     struct view v = token_cubbyhole(rq, t->id_hash);
-    struct json *response = json_obj(rq->arena), *info = json_obj(rq->arena);
+    struct json *info = json_obj(rq->arena);
 
-    json_set_cstr(response, "response", json_str(rq->arena, body));
-    json_set_cstr(info, "creation_path", json_str(rq->arena, t->path));
+    json_set_cstr(info, "creation_path", json_str(rq->arena, creation_path));
     json_set_cstr(info, "creation_ttl", json_i64(rq->arena, t->ttl_s));
     json_set_cstr(info, "creation_time_ns", json_i64(rq->arena, (int64_t)t->created_ns));
     if (wrapped_accessor.n)
         json_set_cstr(info, "wrapped_accessor", json_str(rq->arena, wrapped_accessor));
+    return view_put_json(&v, slice_str("wrapinfo"), info);
+}
+
+static int put_in_cubbyhole(struct request *rq, const struct token *t, struct slice body,
+                            struct slice wrapped_accessor)
+{
+    struct view v = token_cubbyhole(rq, t->id_hash);
+    struct json *response = json_obj(rq->arena);
+
+    json_set_cstr(response, "response", json_str(rq->arena, body));
     int r = view_put_json(&v, slice_str("response"), response);
-    return r < 0 ? r : view_put_json(&v, slice_str("wrapinfo"), info);
+    return r < 0 ? r : put_info(rq, t, t->path, wrapped_accessor);
+}
+
+int token_restore_wrap_info(struct request *rq, const struct token *t, struct slice creation_path)
+{
+    return put_info(rq, t, creation_path, SLICE_EMPTY);
 }
 
 int token_wrap(struct request *rq, struct slice body, int64_t ttl_s, struct slice creation_path,

@@ -7,6 +7,7 @@
 #include "crypto/pkey.h"
 #include "vault/core/vault.h"
 #include "jwt/jwt.h"
+#include "vault/token/token_restore.h"
 
 #define KEY_PATH     "sys/token/wrapping-key" /* PKCS#8, made when it is first asked for */
 #define NOT_BEFORE_S 5                        /* clocks of others may be a little behind */
@@ -20,6 +21,11 @@ static int make_key(struct request *rq, EVP_PKEY **ret)
         return -EIO;
     struct slice der = pkey_der(rq->arena, *ret, PKEY_PKCS8);
     return der.n ? view_put(&rq->root, slice_str(KEY_PATH), der) : -ENOMEM;
+}
+
+int token_restore_wrapping_key(struct request *rq, struct slice der)
+{
+    return view_put(&rq->root, slice_str(KEY_PATH), der);
 }
 
 static int get_key(struct request *rq, EVP_PKEY **ret)
