@@ -102,7 +102,8 @@ static int check_free(struct request *rq, const struct json *entity, const struc
     if (!other_mount && slice_eq(name, json_get_str(alias, "name")))
         return 0;
     r = record_by_alias(rq, ENTITY, accessor, name, &other);
-    if (r == 0)
+    /* An imported alias finds itself under another case of its name. */
+    if (r == 0 && !slice_eq(json_get_str(other, "id"), json_get_str(entity, "id")))
         return req_fail(rq, 400,
                         "alias with combination of mount accessor and name already exists");
     return r == -ENOENT ? 0 : r;

@@ -50,7 +50,7 @@ struct json *alias_view(struct request *rq, const struct json *alias)
 
     for (size_t i = 0; i < ARRAY_LEN(shown); i++)
         copy_member(rq, view, alias, shown[i]);
-    json_set_cstr(view, "local", json_bool(rq->arena, false));
+    json_set_cstr(view, "local", json_bool(rq->arena, json_get_bool(alias, "local", false)));
     add_mount(rq, view, json_get_str(alias, "mount_accessor"));
     return view;
 }
@@ -206,7 +206,7 @@ static void list_alias(struct request *rq, struct listing *l, const struct json 
 
     copy_member(rq, info, alias, "canonical_id");
     copy_member(rq, info, alias, "custom_metadata");
-    json_set_cstr(info, "local", json_bool(rq->arena, false));
+    json_set_cstr(info, "local", json_bool(rq->arena, json_get_bool(alias, "local", false)));
     json_add(l->keys, json_str(rq->arena, json_get_str(alias, "id")));
     if (info) {
         info->key = json_get_str(alias, "id");

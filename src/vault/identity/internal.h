@@ -5,8 +5,9 @@
  * Below identity/ in the store: entity/ID, group/ID: the records, JSON. entity-name/HASH,
  * group-name/HASH: the id; names without regard to case, as upstream. alias/HASH, group-alias/HASH:
  * the ids {"id", "alias_id"} by mount accessor and alias name. alias-id/ID, group-alias-id/ID: the
- * id of the owner. merged/ID: the id of the entity that took this one over. HASH is the SHA-256 of
- * what it stands for, so that any name makes a key.
+ * id of the owner. alias-any-case/HASH, group-alias-any-case/HASH: as alias/HASH, by the name in
+ * lower case, for imported aliases that have "any_case". merged/ID: the id of the entity that took
+ * this one over. HASH is the SHA-256 of what it stands for, so that any name makes a key.
  *
  * An entity lists the groups it is directly in (group_ids), a group its members and its parents:
  * both ends of every tie are kept, because every request climbs and no request descends.
@@ -33,6 +34,8 @@ int record_by_alias_id(struct request *rq, enum owner kind, struct slice alias_i
 int record_exists(struct request *rq, enum owner kind, struct slice id);
 /* Writes it with last_update_time. Indexes are separate: the names and aliases below. */
 int record_save(struct request *rq, enum owner kind, struct json *record);
+/* Writes it as it is, with the index of its name. */
+int record_restore(struct request *rq, enum owner kind, const struct json *record);
 int record_delete(struct request *rq, enum owner kind, struct slice id);
 /* A new one with id, times and a name nobody has. */
 int record_new(struct request *rq, enum owner kind, struct json **ret);
@@ -50,9 +53,10 @@ void alias_unlink(struct json *entity, struct json *alias);
 struct json *alias_by_id(const struct json *record, struct slice id);
 struct json *alias_by_accessor(const struct json *record, struct slice accessor);
 
-/* Where the index of an alias lies, from the root. */
-struct slice alias_key(struct request *rq, enum owner kind, struct slice accessor,
-                       struct slice name);
+/* The id of the entity or group that has the alias, from memo. 0, -ENOENT, or what the store says.
+ */
+int alias_owner(struct request *rq, enum owner kind, struct slice accessor, struct slice name,
+                struct slice *ret_id);
 
 /* Lists of strings in records. */
 bool list_has(const struct json *list, struct slice s);

@@ -43,18 +43,18 @@ static int find_or_make(struct request *rq, struct slice accessor, const struct 
 static int wanted_groups(struct request *rq, struct slice accessor, const struct auth *auth,
                          struct json *ret)
 {
-    const struct json *index, *group;
+    const struct json *group;
+    struct slice id;
 
     for (size_t i = 0; i < auth->ngroup_aliases; i++) {
-        int r = memo_get_json(&rq->root, alias_key(rq, GROUP, accessor, auth->group_aliases[i]),
-                              &index);
+        int r = alias_owner(rq, GROUP, accessor, auth->group_aliases[i], &id);
         if (r == 0)
-            r = group_peek(rq, json_get_str(index, "id"), &group);
+            r = group_peek(rq, id, &group);
         if (r == -ENOENT)
             continue;
         if (r < 0)
             return r;
-        struct slice id = json_get_str(group, "id");
+        id = json_get_str(group, "id");
         if (!list_has(ret, id))
             json_add(ret, json_str(rq->arena, id));
     }
@@ -148,12 +148,12 @@ static int renew(struct request *rq, const struct mount *mount, const struct aut
 static int known(struct request *rq, struct slice accessor, const struct auth *auth,
                  struct slice *ret_entity_id)
 {
-    const struct json *index;
+    struct slice id;
     const struct json *entity;
-    int r = memo_get_json(&rq->root, alias_key(rq, ENTITY, accessor, auth->alias_name), &index);
+    int r = alias_owner(rq, ENTITY, accessor, auth->alias_name, &id);
 
     if (r == 0)
-        r = entity_peek(rq, json_get_str(index, "id"), &entity);
+        r = entity_peek(rq, id, &entity);
     if (r < 0)
         return r;
     const struct json *alias = alias_by_accessor(entity, accessor);

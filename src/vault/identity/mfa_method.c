@@ -3,6 +3,7 @@
 #include "vault/core/ident.h"
 #include "vault/core/token_data.h"
 #include "vault/identity/mfa_internal.h"
+#include "vault/identity/restore.h"
 
 int mfa_load_all(struct request *rq, const char *key, struct json **ret)
 {
@@ -57,27 +58,28 @@ static const struct field totp_fields[] = {
 #define KEY_MAX      512  /* it must fit a QR code */
 #define ATTEMPTS_MAX 1000 /* in a period: more is no bound any more */
 
-static const char *why_not(struct request *rq)
+static const char *why_not(const struct json *m)
 {
     enum digest d;
-    int64_t digits = req_int(rq, "digits"), skew = req_int(rq, "skew");
+    int64_t digits = json_get_i64(m, "digits", 0), skew = json_get_i64(m, "skew", 0);
 
-    if (totp_algorithm(req_str(rq, "algorithm"), &d) < 0)
+    if (totp_algorithm(json_get_str(m, "algorithm"), &d) < 0)
         return "unrecognized algorithm";
     if (digits != 6 && digits != 8)
         return "digits can only be 6 or 8";
-    if (req_seconds(rq, "period") <= 0 || req_seconds(rq, "period") > PERIOD_MAX)
+    if (json_get_i64(m, "period", 0) <= 0 || json_get_i64(m, "period", 0) > PERIOD_MAX)
         return "period must be greater than zero, and at most a day";
     if (skew != 0 && skew != 1)
         return "skew must be 0 or 1";
-    if (req_int(rq, "key_size") <= 0 || req_int(rq, "key_size") > KEY_MAX)
+    if (json_get_i64(m, "key_size", 0) <= 0 || json_get_i64(m, "key_size", 0) > KEY_MAX)
         return "key_size must be greater than zero, and at most 512";
-    if (req_int(rq, "qr_size") < 0)
+    if (json_get_i64(m, "qr_size", 0) < 0)
         return "qr_size must be zero or more";
-    if (!req_str(rq, "issuer").n || memchr(req_str(rq, "issuer").p, ':', req_str(rq, "issuer").n))
+    if (!json_get_str(m, "issuer").n ||
+        memchr(json_get_str(m, "issuer").p, ':', json_get_str(m, "issuer").n))
         return "issuer must be set, without a colon";
-    if (req_int(rq, "max_validation_attempts") < 0 ||
-        req_int(rq, "max_validation_attempts") > ATTEMPTS_MAX)
+    if (json_get_i64(m, "max_validation_attempts", 0) < 0 ||
+        json_get_i64(m, "max_validation_attempts", 0) > ATTEMPTS_MAX)
         return "max_validation_attempts must be zero (5) to 1000";
     return NULL;
 }
@@ -113,13 +115,37 @@ static int check_name(struct request *rq, const struct json *all, struct slice i
 
 static int put_method(struct request *rq, struct json *all, struct slice id)
 {
-    const char *why = why_not(rq);
+    struct json *method = record_of(rq);
+    const char *why = why_not(method);
     int r = why ? req_fail(rq, 400, "%s", why) : check_name(rq, all, id);
 
     if (r < 0)
         return r;
-    json_set(all, id, record_of(rq));
+    json_set(all, id, method);
     return mfa_save_all(rq, MFA_METHODS, all);
+}
+
+static int restore(struct request *rq, const char *key, struct slice name, struct json *record)
+{
+    struct json *all;
+    int r = mfa_load_all(rq, key, &all);
+
+    if (r < 0)
+        return r;
+    json_set(all, name, record);
+    return mfa_save_all(rq, key, all);
+}
+
+int mfa_restore_method(struct request *rq, struct slice id, struct json *method,
+                       const char **ret_why)
+{
+    *ret_why = why_not(method);
+    return *ret_why ? -EINVAL : restore(rq, MFA_METHODS, id, method);
+}
+
+int mfa_restore_enforcement(struct request *rq, struct slice name, struct json *enforcement)
+{
+    return restore(rq, MFA_ENFORCEMENTS, name, enforcement);
 }
 
 static int create_method(struct request *rq)

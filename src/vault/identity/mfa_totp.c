@@ -7,6 +7,7 @@
 #include "vault/core/vault.h"
 #include "vault/identity/lockout.h"
 #include "vault/identity/mfa_internal.h"
+#include "vault/identity/restore.h"
 
 static struct slice key_of(struct request *rq, struct slice method_id, struct slice entity_id)
 {
@@ -43,9 +44,27 @@ static int show(struct request *rq, const struct json *method, const struct json
     return 0;
 }
 
-int mfa_totp_generate(struct request *rq, const struct json *method, struct slice entity_id)
+/* A telephone goes on as it was told, whatever becomes of the method. */
+static struct json *new_secret(struct request *rq, struct slice key, const struct json *settings)
 {
     static const char *const kept[] = {"algorithm", "digits", "period", "skew"};
+    struct json *secret = json_obj(rq->arena);
+
+    json_set_cstr(secret, "key", json_str(rq->arena, key));
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+        json_set_cstr(secret, kept[i], json_clone(rq->arena, json_get(settings, kept[i])));
+    return secret;
+}
+
+int mfa_restore_secret(struct request *rq, struct slice method_id, struct slice entity_id,
+                       struct slice key, const struct json *settings)
+{
+    return view_put_json(&rq->root, key_of(rq, method_id, entity_id),
+                         new_secret(rq, key, settings));
+}
+
+int mfa_totp_generate(struct request *rq, const struct json *method, struct slice entity_id)
+{
     uint8_t bytes[512]; /* as many as key_size allows */
     size_t n = MIN((size_t)json_get_i64(method, "key_size", 20), sizeof bytes);
     struct slice key = key_of(rq, method->key, entity_id), name = json_get_str(method, "name");
@@ -58,12 +77,8 @@ int mfa_totp_generate(struct request *rq, const struct json *method, struct slic
     if (r != -ENOENT)
         return r;
     crypto_random(bytes, n);
-    secret = json_obj(rq->arena);
-    json_set_cstr(secret, "key", json_str(rq->arena, base32_encode(rq->arena, slice_of(bytes, n))));
+    secret = new_secret(rq, base32_encode(rq->arena, slice_of(bytes, n)), method);
     explicit_bzero(bytes, sizeof bytes);
-    /* A telephone goes on as it was told, whatever becomes of the method. */
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
-        json_set_cstr(secret, kept[i], json_clone(rq->arena, json_get(method, kept[i])));
     r = view_put_json(&rq->root, key, secret);
     return r < 0 ? r : show(rq, method, secret, entity_id);
 }

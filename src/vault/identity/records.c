@@ -4,15 +4,17 @@
 #include "vault/core/ident.h"
 #include "vault/core/place.h"
 #include "vault/identity/internal.h"
+#include "vault/identity/restore.h"
 
 #define ID_MAX 100 /* ours are UUIDs of 36 */
 
 /* The names of a kind's keys. */
 static const struct {
-    const char *record, *name, *alias, *alias_id, *prefix;
+    const char *record, *name, *alias, *any_case, *alias_id, *prefix;
 } keys[] = {
-    [ENTITY] = {"entity", "entity-name", "alias", "alias-id", "entity"},
-    [GROUP] = {"group", "group-name", "group-alias", "group-alias-id", "group"},
+    [ENTITY] = {"entity", "entity-name", "alias", "alias-any-case", "alias-id", "entity"},
+    [GROUP] = {"group", "group-name", "group-alias", "group-alias-any-case", "group-alias-id",
+               "group"},
 };
 
 static struct slice id_key(struct request *rq, const char *dir, struct slice id)
@@ -20,7 +22,7 @@ static struct slice id_key(struct request *rq, const char *dir, struct slice id)
     return view_keyf(&rq->root, "identity/%s/%.*s", dir, (int)id.n, (const char *)id.p);
 }
 
-static bool is_id(struct slice s)
+bool identity_id_valid(struct slice s)
 {
     if (!s.n || s.n > ID_MAX)
         return false;
@@ -46,8 +48,8 @@ static struct slice name_key(struct request *rq, enum owner kind, struct slice n
 }
 
 /* Accessors hold no '\n'. */
-struct slice alias_key(struct request *rq, enum owner kind, struct slice accessor,
-                       struct slice name)
+static struct slice pair_key(struct request *rq, const char *dir, struct slice accessor,
+                             struct slice name)
 {
     uint8_t *both = arena_alloc(rq->arena, accessor.n + 1 + name.n);
 
@@ -58,7 +60,32 @@ struct slice alias_key(struct request *rq, enum owner kind, struct slice accesso
     both[accessor.n] = '\n';
     if (name.n)
         memcpy(both + accessor.n + 1, name.p, name.n);
-    return hash_key(rq, keys[kind].alias, slice_of(both, accessor.n + 1 + name.n));
+    return hash_key(rq, dir, slice_of(both, accessor.n + 1 + name.n));
+}
+
+static struct slice alias_key(struct request *rq, enum owner kind, struct slice accessor,
+                              struct slice name)
+{
+    return pair_key(rq, keys[kind].alias, accessor, name);
+}
+
+static struct slice any_case_key(struct request *rq, enum owner kind, struct slice accessor,
+                                 struct slice name)
+{
+    return pair_key(rq, keys[kind].any_case, accessor, arena_lower(rq->arena, name));
+}
+
+int alias_owner(struct request *rq, enum owner kind, struct slice accessor, struct slice name,
+                struct slice *ret_id)
+{
+    const struct json *index;
+    int r = memo_get_json(&rq->root, alias_key(rq, kind, accessor, name), &index);
+
+    if (r == -ENOENT)
+        r = memo_get_json(&rq->root, any_case_key(rq, kind, accessor, name), &index);
+    if (r == 0)
+        *ret_id = json_get_str(index, "id");
+    return r;
 }
 
 /*
@@ -68,8 +95,9 @@ struct slice alias_key(struct request *rq, enum owner kind, struct slice accesso
 int record_exists(struct request *rq, enum owner kind, struct slice id)
 {
     struct slice sealed;
-    int r =
-        is_id(id) ? store_get(rq->root.txn, id_key(rq, keys[kind].record, id), &sealed) : -ENOENT;
+    int r = identity_id_valid(id)
+                ? store_get(rq->root.txn, id_key(rq, keys[kind].record, id), &sealed)
+                : -ENOENT;
 
     return r < 0 ? r : place_for_bytes(rq, sealed.n);
 }
@@ -98,13 +126,16 @@ int record_by_name(struct request *rq, enum owner kind, struct slice name, struc
 int record_by_alias(struct request *rq, enum owner kind, struct slice accessor, struct slice name,
                     struct json **ret)
 {
-    return record_at(rq, kind, alias_key(rq, kind, accessor, name), ret);
+    struct slice id;
+    int r = alias_owner(rq, kind, accessor, name, &id);
+
+    return r < 0 ? r : record_load(rq, kind, id, ret);
 }
 
 int record_by_alias_id(struct request *rq, enum owner kind, struct slice alias_id,
                        struct json **ret)
 {
-    if (!is_id(alias_id))
+    if (!identity_id_valid(alias_id))
         return -ENOENT;
     return record_at(rq, kind, id_key(rq, keys[kind].alias_id, alias_id), ret);
 }
@@ -132,6 +163,15 @@ static int put_index(struct request *rq, struct slice key, struct slice id)
 
     json_set_cstr(value, "id", json_str(rq->arena, id));
     return view_put_json(&rq->root, key, value);
+}
+
+int record_restore(struct request *rq, enum owner kind, const struct json *record)
+{
+    struct slice id = json_get_str(record, "id");
+    int r = put_index(rq, name_key(rq, kind, json_get_str(record, "name")), id);
+
+    assert(identity_id_valid(id));
+    return r < 0 ? r : view_put_json(&rq->root, id_key(rq, keys[kind].record, id), record);
 }
 
 int name_forget(struct request *rq, enum owner kind, struct slice name)
@@ -229,10 +269,12 @@ struct json *alias_new(struct request *rq, struct slice owner_id, struct slice a
 int alias_index(struct request *rq, enum owner kind, const struct json *alias)
 {
     struct slice owner = json_get_str(alias, "canonical_id");
-    int r = put_index(
-        rq, alias_key(rq, kind, json_get_str(alias, "mount_accessor"), json_get_str(alias, "name")),
-        owner);
+    struct slice accessor = json_get_str(alias, "mount_accessor");
+    struct slice name = json_get_str(alias, "name");
+    int r = put_index(rq, alias_key(rq, kind, accessor, name), owner);
 
+    if (r == 0 && json_get_bool(alias, "any_case", false))
+        r = put_index(rq, any_case_key(rq, kind, accessor, name), owner);
     if (r < 0)
         return r;
     return put_index(rq, id_key(rq, keys[kind].alias_id, json_get_str(alias, "id")), owner);
@@ -240,9 +282,12 @@ int alias_index(struct request *rq, enum owner kind, const struct json *alias)
 
 int alias_forget(struct request *rq, enum owner kind, const struct json *alias)
 {
-    int r = view_delete(&rq->root, alias_key(rq, kind, json_get_str(alias, "mount_accessor"),
-                                             json_get_str(alias, "name")));
+    struct slice accessor = json_get_str(alias, "mount_accessor");
+    struct slice name = json_get_str(alias, "name");
+    int r = view_delete(&rq->root, alias_key(rq, kind, accessor, name));
 
+    if (r == 0 && json_get_bool(alias, "any_case", false))
+        r = view_delete(&rq->root, any_case_key(rq, kind, accessor, name));
     if (r < 0)
         return r;
     return view_delete(&rq->root, id_key(rq, keys[kind].alias_id, json_get_str(alias, "id")));
