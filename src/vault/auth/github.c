@@ -24,6 +24,15 @@ static int check_base_url(struct request *rq, const struct json *config)
     return 0;
 }
 
+static int fetch_id(struct request *rq, struct json *config)
+{
+    int64_t id = 0;
+    int r = github_org_id(rq, config, &id);
+
+    json_set_cstr(config, "organization_id", json_i64(rq->arena, id));
+    return r;
+}
+
 static int store_config(struct request *rq, bool ask_for_id)
 {
     struct json *config;
@@ -44,11 +53,8 @@ static int store_config(struct request *rq, bool ask_for_id)
     if (!json_get_str(config, "organization").n)
         return req_fail(rq, 400, "organization is a required parameter");
     r = check_base_url(rq, config);
-    if (r == 0 && ask_for_id && !json_get_i64(config, "organization_id", 0)) {
-        int64_t id = 0;
-        r = github_org_id(rq, config, &id);
-        json_set_cstr(config, "organization_id", json_i64(rq->arena, id));
-    }
+    if (r == 0 && ask_for_id && !json_get_i64(config, "organization_id", 0))
+        r = fetch_id(rq, config);
     return r == 0 ? view_put_json(&rq->view, slice_str("config"), config) : r;
 }
 
@@ -84,6 +90,18 @@ static int read_config(struct request *rq)
  * Login.
  */
 
+/* Vault before 1.10 stored no organization_id. As in later ones, the first login adds it. */
+static int complete_config(struct request *rq, const struct json **config)
+{
+    if (json_get_i64(*config, "organization_id", 0))
+        return 0;
+    struct json *copy = json_clone(rq->arena, *config);
+    int r = copy ? fetch_id(rq, copy) : -ENOMEM;
+
+    *config = copy;
+    return r == 0 ? view_put_json(&rq->view, slice_str("config"), copy) : r;
+}
+
 /* Who the token is, and the policies of the maps and of the configuration together. */
 static int ask(struct request *rq, const char *token, const struct json **config,
                struct github_user *u, struct slice **policies, size_t *n)
@@ -96,6 +114,8 @@ static int ask(struct request *rq, const char *token, const struct json **config
         return req_fail(rq, 400, "configuration has not been set");
     if (r == 0)
         r = auth_check_peer(rq, *config);
+    if (r == 0)
+        r = complete_config(rq, config);
     if (r == 0)
         r = github_ask(rq, *config, token, u);
     if (r == 0)

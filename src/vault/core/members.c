@@ -71,6 +71,18 @@ static int convert_number(struct arena *a, const struct member *row, const struc
     return 0;
 }
 
+/* Before Vault 1.2 an approle's token_type was stored as its word. */
+static int convert_word(struct arena *a, const struct member *row, struct slice word,
+                        struct json **ret)
+{
+    for (size_t i = 0; i < row->nwords; i++)
+        if (row->words[i] && (!word.n || slice_eq_str(word, row->words[i]))) {
+            *ret = json_cstr(a, row->words[i]);
+            return 0;
+        }
+    return -EINVAL;
+}
+
 static int convert_time(struct arena *a, const struct json *v, struct json **ret)
 {
     uint64_t ns = 0;
@@ -104,8 +116,10 @@ static int convert_value(struct arena *a, const struct member *row, const struct
         return copy_or_zero(a, v, NULL, ret);
     case MEMBER_INT:
     case MEMBER_DURATION:
-    case MEMBER_ENUM:
         return convert_number(a, row, v, ret);
+    case MEMBER_ENUM:
+        return v && v->kind == JSON_STR ? convert_word(a, row, v->text, ret)
+                                        : convert_number(a, row, v, ret);
     case MEMBER_TIME:
         return convert_time(a, v, ret);
     case MEMBER_FIXED:

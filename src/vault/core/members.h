@@ -22,7 +22,7 @@ enum member_type {
     MEMBER_ANY,      /* It is copied whatever it is, and left out if it is absent. */
     MEMBER_DURATION, /* Nanoseconds become seconds. They are rounded up, since 0 means no limit. */
     MEMBER_TIME,     /* RFC 3339 becomes nanoseconds since 1970, or 0 for Go's zero time. */
-    MEMBER_ENUM,     /* A number becomes words[number]. */
+    MEMBER_ENUM,     /* A number becomes words[number]. One of the words stays as it is. */
     MEMBER_INLINE,   /* The members of this object join the result, by the table inner. */
     MEMBER_FIXED,    /* It must be empty or the text unset, which is what this server does. */
     MEMBER_IGNORED,  /* Nothing depends on it. */

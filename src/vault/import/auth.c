@@ -205,17 +205,8 @@ static const struct member map_members[] = {
     {NULL},
 };
 
-static int report_missing_id(struct import_record *record, struct json *config)
-{
-    if (json_get_i64(config, "organization_id", 0))
-        return 0;
-    int r = import_omit_record(
-        record, "config", "it has no organization_id, so logins fail until it is written again");
-    return MIN(r, 0);
-}
-
 static const struct import_kind github_kinds[] = {
-    {"config", github_members, "config", github_import_routes, .adjust = report_missing_id},
+    {"config", github_members, "config", github_import_routes},
     {"struct/map/teams/", map_members, "map/teams/", .lower_case = true},
     {"struct/map/users/", map_members, "map/users/", .lower_case = true},
     {NULL},

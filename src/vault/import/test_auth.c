@@ -70,7 +70,7 @@ static void secret_ids_keep_their_uses_and_ends(void **state)
     begin("auth/m/", "approle");
     put("salt", "salt");
     put_role("web", "web", ",'lower_case_role_name':true");
-    put_role("old", "Old", "");
+    put_role("old", "Old", ",'token_type':'service'");
     put_role("here", "here", ",'secret_id_prefix':'secret_id_local/'");
     put_role("odd", "odd", ",'later_rule':1");
     put_secret_id("", "web", "twice", true, ",'secret_id_num_uses':2");
@@ -159,7 +159,7 @@ static void github_is_not_asked_for_the_organization(void **state)
     begin("auth/m/", "github");
     put("config", "{'organization':'acme','base_url':'http://127.0.0.1:1/','ttl':60000000000}");
     put("struct/map/teams/dev", "{'key':'dev','value':'a,b'}");
-    IMPORT_OMITTING("organization_id");
+    import_omitting(NULL, 0);
     expect("GET", "config", NULL, 200, "'token_ttl':60");
     expect("GET", "map/teams/dev", NULL, 200, "'value':'a,b'");
 }
