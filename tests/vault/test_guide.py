@@ -61,3 +61,13 @@ def test_commands_work_as_typed():
                    answer=Holders())
     finally:
         shutil.rmtree(home, ignore_errors=True)
+
+
+@pytest.mark.slow
+@types_a_page
+def test_the_guide_to_automatic_unsealing_works_as_typed():
+    home = scratch_dir("page")
+    try:
+        type_steps(steps_of(ROOT / "docs/guides/vault-unseal.md"), home, answer=Holders())
+    finally:
+        shutil.rmtree(home, ignore_errors=True)

@@ -5,6 +5,7 @@
 #include "vault/cli/pgp_file.h"
 #include "vault/cli/prompt.h"
 #include "vault/cli/status.h"
+#include "vault/cli/unseal_nodes.h"
 
 #define SHARES    5
 #define THRESHOLD 3
@@ -173,7 +174,7 @@ static int cmd_init(struct cli *c, int argc, char **argv)
     return 0;
 }
 
-static int ask_key(struct cli *c, char **ret)
+int unseal_ask_key(struct cli *c, char **ret)
 {
     struct err e = {0};
 
@@ -198,23 +199,32 @@ static int ask_key(struct cli *c, char **ret)
         e.msg);
 }
 
-static int cmd_unseal(struct cli *c, int argc, char **argv)
+struct json *unseal_body(struct cli *c, const char *key)
 {
-    struct json *body = json_obj(&c->a), *status;
-    char *key = argc ? argv[0] : NULL;
+    struct json *body = json_obj(&c->a);
 
-    if (!c->f.reset && !key) {
-        int r = ask_key(c, &key);
-        if (r)
-            return r;
-    }
     if (c->f.reset) {
         json_set_cstr(body, "reset", json_bool(&c->a, true));
     } else {
         json_set_cstr(body, "key", json_cstr(&c->a, key));
         json_set_cstr(body, "migrate", json_bool(&c->a, c->f.migrate));
     }
-    int r = api_json(c, "PUT", "sys/unseal", body, &status);
+    return body;
+}
+
+static int cmd_unseal(struct cli *c, int argc, char **argv)
+{
+    struct json *status;
+    char *key = argc ? argv[0] : NULL;
+
+    if (cli_given(c, "nodes"))
+        return unseal_nodes(c, key);
+    if (!c->f.reset && !key) {
+        int r = unseal_ask_key(c, &key);
+        if (r)
+            return r;
+    }
+    int r = api_json(c, "PUT", "sys/unseal", unseal_body(c, key), &status);
     if (r < 0)
         return api_fail(c, r, c->f.reset ? "Error resetting unseal process" : "Error unsealing");
     return status_print(c, status);
@@ -236,16 +246,21 @@ static const struct opt init_rows[] = {
     OPT_BOOL("status", F(status), .help = "Only tell whether it is initialised: exit code 0 or 2"),
     OPT_END};
 static const struct opt unseal_rows[] = {
-    CLI_HTTP_ROWS, CLI_FORMAT_ROWS,
+    CLI_HTTP_ROWS,
+    CLI_FORMAT_ROWS,
     OPT_BOOL("reset", F(reset), .help = "Forget the keys entered so far"),
-    OPT_BOOL("migrate", F(migrate), .help = "The key is given for a seal migration"), OPT_END};
+    OPT_BOOL("migrate", F(migrate), .help = "The key is given for a seal migration"),
+    OPT_LIST("nodes", F(nodes), .arg = "URLS", .help = "Give each key to all of these servers"),
+    OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 
 const struct cli_command init_commands[] = {
     {"operator init", "[options]", "Initializes a server",
      "      $ vault operator init -key-shares=3 -key-threshold=2\n", 0, 0, 0, init_rows, cmd_init},
     {"operator unseal", "[options] [KEY]", "Unseals the Vault server",
-     "  Without KEY it is asked for, hidden. On the command line it would stay in your history.\n",
+     "  Without KEY it is asked for, hidden. On the command line it would stay in your history.\n"
+     "  With -nodes, keys are asked for until all servers are unsealed or you enter an empty\n"
+     "  line, and the KEY - reads them from stdin, one a line.\n",
      0, 1, 0, unseal_rows, cmd_unseal},
     {"operator seal", "[options]", "Seals the Vault server", NULL, 0, 0, 0, http_rows, cmd_seal},
     {0},

@@ -73,16 +73,17 @@ static int old_unseal(struct cli *c, int argc, char **argv)
     return r < 0 ? api_fail(c, r, "Error unsealing") : print_unseal(c, s);
 }
 
-static void print_init_keys(struct cli *c, const struct json *answer)
+static void print_init_keys(struct cli *c, const struct json *answer, const char *which,
+                            const char *title)
 {
-    const struct json *b64 = json_get(answer, "keys_base64");
+    const struct json *b64 = json_get(answer, cli_fmt(c, "%s_base64", which));
     int n = 0;
 
     b64 = b64 ? b64->first : NULL;
-    json_each (it, json_get(answer, "keys")) {
-        cli_say(c, "Unseal Key %d (hex)   : %s", ++n, cli_str(c, it->text));
+    json_each (it, json_get(answer, which)) {
+        cli_say(c, "%s Key %d (hex)   : %s", title, ++n, cli_str(c, it->text));
         if (b64)
-            cli_say(c, "Unseal Key %d (base64): %s", n, cli_str(c, b64->text));
+            cli_say(c, "%s Key %d (base64): %s", title, n, cli_str(c, b64->text));
         b64 = b64 ? b64->next : NULL;
     }
 }
@@ -96,8 +97,15 @@ static int old_init(struct cli *c, int argc, char **argv)
     int r = init_server(c, &i);
     if (r || !i.answer)
         return r;
-    print_init_keys(c, i.answer);
+    print_init_keys(c, i.answer, "keys", "Unseal");
+    print_init_keys(c, i.answer, "recovery_keys", "Recovery");
     cli_say(c, "Initial Root Token: %s\n", cli_str(c, json_get_str(i.answer, "root_token")));
+    if (!i.shares) {
+        cli_say(
+            c, "Recovery key initialized with %" PRId64 " keys and a key threshold of %" PRId64 ".",
+            i.recovery_shares, i.recovery_threshold);
+        return 0;
+    }
     cli_say(c,
             "Vault initialized with %" PRId64 " keys and a key threshold of %" PRId64 ". Please\n"
             "securely distribute the above keys. When the Vault is re-sealed,\n"

@@ -187,13 +187,15 @@ static int rekey_finish(struct cli *c, const struct json *before, const struct j
     int64_t n = json_get_i64(before, "n", 0), t = json_get_i64(before, "t", 0);
     const char *noun = strcmp(key_noun(c), "Unseal") == 0 ? "unseal" : "recovery";
     char *advice = cli_fmt(c,
-                           "When Vault is re-sealed, restarted, or stopped, you must supply at "
+                           " When Vault is re-sealed, restarted, or stopped, you must supply at "
                            "least %" PRId64 " of these keys to unseal it before it can start "
                            "servicing requests.",
                            t);
 
     if (c->format != CLI_TABLE)
         return output_data(c, done);
+    if (strcmp(noun, "recovery") == 0) /* The seal unseals, and not these keys. */
+        *advice = 0;
     print_new_keys(c, done);
     if (!json_get_bool(before, "verification_required", false)) {
         cli_say(c, "\n%s",
@@ -201,7 +203,7 @@ static int rekey_finish(struct cli *c, const struct json *before, const struct j
                         cli_fmt(c,
                                 "Vault %s keys rekeyed with %" PRId64 " key shares and a key "
                                 "threshold of %" PRId64 ". Please securely distribute the "
-                                "key shares printed above. %s",
+                                "key shares printed above.%s",
                                 noun, n, t, advice),
                         0));
         return 0;
@@ -212,7 +214,7 @@ static int rekey_finish(struct cli *c, const struct json *before, const struct j
                             "Vault has created a new %s key, split into %" PRId64 " key "
                             "shares and a key threshold of %" PRId64 ". These will not be "
                             "active until after verification is complete. Please securely "
-                            "distribute the key shares printed above. %s",
+                            "distribute the key shares printed above.%s",
                             noun, n, t, advice),
                     0));
     cli_warn(c, "%s\n",

@@ -49,7 +49,9 @@ static int print_table(struct cli *c, const struct json *s, const struct json *l
     struct table t;
 
     table_init(&t, c, header, 2);
-    pair_of(&t, c, cli_fmt(c, "%sSeal Type", recovery), s, "type");
+    pair_of(&t, c, "Seal Type", s, "type");
+    if (*recovery)
+        pair_of(&t, c, "Recovery Seal Type", s, "recovery_seal_type");
     table_pair(&t, "Initialized", "%s", truth(s, "initialized"));
     table_pair(&t, "Sealed", "%s", truth(s, "sealed"));
     table_pair(&t, cli_fmt(c, "Total %sShares", recovery), "%" PRId64, json_get_i64(s, "n", 0));

@@ -46,7 +46,7 @@ struct cli_flags {
     bool no_store, no_print, token_only, methods, method_help;
     /* operator */
     int64_t key_shares, key_threshold, recovery_shares, recovery_threshold;
-    char **pgp_keys, **recovery_pgp_keys;
+    char **pgp_keys, **recovery_pgp_keys, **nodes;
     char *root_token_pgp_key, *pgp_key, *target, *otp, *decode, *config;
     bool backup, backup_delete, backup_retrieve, generate_otp, retrieve, delete_backup;
     char *start_time, *end_time;

@@ -14,10 +14,16 @@ static struct json *in_base64(struct request *rq, const struct json *keys)
     return all;
 }
 
+static struct slice backup_path(struct request *rq)
+{
+    return slice_eq_str(rq->rest, "rekey/backup") ? SLICE_LIT(SEAL_BACKUP_PATH)
+                                                  : SLICE_LIT(SEAL_RECOVERY_BACKUP_PATH);
+}
+
 int backup_read(struct request *rq)
 {
     struct json *v;
-    int r = view_get_json(&rq->root, SLICE_LIT(SEAL_BACKUP_PATH), &v);
+    int r = view_get_json(&rq->root, backup_path(rq), &v);
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "no backed-up keys found");
@@ -32,16 +38,5 @@ int backup_read(struct request *rq)
 
 int backup_delete(struct request *rq)
 {
-    return view_delete(&rq->root, SLICE_LIT(SEAL_BACKUP_PATH));
-}
-
-/* Recovery keys are for seals that open by themselves: there never are any. */
-int backup_recovery_read(struct request *rq)
-{
-    return req_fail(rq, 400, "no backed-up keys found");
-}
-
-int backup_recovery_delete(struct request *rq)
-{
-    return 0;
+    return view_delete(&rq->root, backup_path(rq));
 }

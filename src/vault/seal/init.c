@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "crypto/locked.h"
+#include "vault/core/outside.h"
 #include "vault/policy/policies.h"
 #include "vault/seal/seal_internal.h"
 #include "vault/token/token.h"
@@ -66,9 +67,64 @@ static int write_content(struct request *rq, struct barrier *b, struct slice *re
     return r;
 }
 
-static int write_keys(struct request *rq, struct barrier *b, const uint8_t *key,
-                      const uint8_t *root)
+/* A server with an auto seal is open when its initialization is answered. */
+struct first_unseal {
+    struct vault *vault;
+    uint8_t *root;
+};
+
+static void drop_root(void *ctx)
 {
+    struct first_unseal *u = ctx;
+
+    locked_free(take_ptr(&u->root));
+}
+
+static void unseal_first(void *ctx)
+{
+    struct first_unseal *u = ctx;
+
+    if (seal_open_by_root(u->vault, u->root) < 0)
+        atomic_store(&u->vault->seal->unseal_wanted, true);
+    seal_wake(u->vault->seal);
+    drop_root(u);
+}
+
+static int unseal_when_done(struct request *rq, const uint8_t *root)
+{
+    struct first_unseal *u = arena_alloc(rq->arena, sizeof(*u));
+
+    if (!u)
+        return -ENOMEM;
+    *u = (struct first_unseal){rq->vault, locked_alloc(SEAL_KEY_BYTES)};
+    if (!u->root)
+        return -ENOMEM;
+    memcpy(u->root, root, SEAL_KEY_BYTES);
+    request_on_done(rq, unseal_first, u);
+    request_on_undo(rq, drop_root, u);
+    return 0;
+}
+
+/* Anybody may ask for an initialization, so only a few of them may wait for the service. */
+static int write_auto_seal(struct request *rq, const struct seal_config *c, const uint8_t *root)
+{
+    struct auto_seal *a = rq->vault->seal->enabled;
+    struct wrapped_key wrapped;
+    struct err e = {0};
+    int r = outside_begin(rq, auto_seal_describe(a), &e);
+
+    if (r < 0)
+        return r == REQ_ELSEWHERE ? r : req_fail(rq, 500, "%s", e.msg);
+    r = seal_wrap_for_request(rq, a, root, &wrapped);
+    if (r == 0)
+        r = seal_store_wrapped(rq, a, &wrapped, c);
+    return r == 0 ? unseal_when_done(rq, root) : r;
+}
+
+static int write_keys(struct request *rq, struct barrier *b, const struct seal_config *c,
+                      const uint8_t *key, const uint8_t *root)
+{
+    bool recovery = seal_has_recovery_keys(rq->vault->seal);
     struct slice root_key = slice_of(root, SEAL_KEY_BYTES);
     struct err e = {0};
     int r = barrier_init(b, rq->root.txn, root_key, rq->now_ns, &e);
@@ -76,10 +132,24 @@ static int write_keys(struct request *rq, struct barrier *b, const uint8_t *key,
     if (r == 0)
         r = barrier_open(b, rq->root.txn, root_key, &e);
     if (r == 0)
-        r = seal_wrap_root(rq, key, root);
-    if (r < 0)
+        r = recovery ? recovery_store(rq, b, key) : seal_wrap_root(rq, key, root);
+    if (r < 0) {
         log_error("seal", "init failed", LOG_STR("error", e.msg));
-    return r;
+        return r;
+    }
+    return recovery ? write_auto_seal(rq, c, root) : seal_config_store(rq, c);
+}
+
+/* With an auto seal the shares have other names, and the lists of unseal keys are empty. */
+static void rename_to_recovery(struct request *rq)
+{
+    static const char *const names[][2] = {{"keys", "recovery_keys"},
+                                           {"keys_base64", "recovery_keys_base64"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        out_json(rq, names[i][1], json_get(out(rq), names[i][0]));
+        out_json(rq, names[i][0], json_arr(rq->arena));
+    }
 }
 
 static int answer_token(struct request *rq, struct slice token, const struct pgp_list *pgp)
@@ -107,15 +177,39 @@ static int write_all(struct request *rq, const struct seal_config *c, const stru
         return -ENOMEM;
     crypto_random(key, SEAL_KEY_BYTES);
     crypto_random(root, SEAL_KEY_BYTES);
-    int r = write_keys(rq, b, key, root);
-    if (r == 0)
-        r = seal_config_store(rq, c);
+    int r = write_keys(rq, b, c, key, root);
     if (r == 0)
         r = write_content(rq, b, &token);
     barrier_free(b);
     if (r == 0)
         r = seal_answer_shares(rq, key, c, pgp, &backup);
+    if (r == 0 && seal_has_recovery_keys(rq->vault->seal))
+        rename_to_recovery(rq);
     return r == 0 ? answer_token(rq, token, token_pgp) : r;
+}
+
+static int check_recovery_request(struct request *rq, struct seal_config *ret)
+{
+    int64_t shares = req_int(rq, "recovery_shares"), threshold = req_int(rq, "recovery_threshold");
+    const char *wrong = seal_config_check(shares, threshold);
+    size_t npgp;
+
+    req_list(rq, "pgp_keys", &npgp);
+    struct slice unfit = arena_fmt(
+        rq->arena, "%s%s%s", req_int(rq, "secret_shares") ? ",secret_shares" : "",
+        req_int(rq, "secret_threshold") ? ",secret_threshold" : "", npgp ? ",pgp_keys" : "");
+    if (unfit.n)
+        return req_fail(rq, 400, "parameters %s not applicable to seal type %s",
+                        (const char *)unfit.p + 1, rq->vault->seal->enabled->type->name);
+    req_list(rq, "recovery_pgp_keys", &npgp);
+    if (npgp && npgp != (size_t)shares)
+        return req_fail(rq, 400, "incorrect number of PGP keys for recovery");
+    if (shares < 1)
+        return req_fail(rq, 400, "recovery configuration must specify a positive number of shares");
+    if (wrong)
+        return req_fail(rq, 400, "invalid recovery configuration: %s", wrong);
+    *ret = (struct seal_config){(unsigned)shares, (unsigned)threshold};
+    return 0;
 }
 
 static int check_request(struct request *rq, struct seal_config *ret)
@@ -128,6 +222,8 @@ static int check_request(struct request *rq, struct seal_config *ret)
         return r;
     if (r == 1)
         return req_fail(rq, 400, "Vault is already initialized");
+    if (seal_has_recovery_keys(rq->vault->seal))
+        return check_recovery_request(rq, ret);
     if (req_int(rq, "recovery_shares") || req_int(rq, "recovery_threshold"))
         return req_fail(rq, 400,
                         "parameters recovery_shares,recovery_threshold not applicable to seal type "
@@ -155,11 +251,14 @@ int init_write(struct request *rq)
     if (r < 0)
         return r;
     size_t n;
-    struct slice *keys = req_list(rq, "pgp_keys", &n);
+    bool recovery = seal_has_recovery_keys(rq->vault->seal);
+    struct slice *keys = req_list(rq, recovery ? "recovery_pgp_keys" : "pgp_keys", &n);
     struct slice token_key = req_str(rq, "root_token_pgp_key");
 
     rq->resp.bare = true;
-    r = pgp_list_read(rq, keys, n, "invalid seal configuration: ", &pgp);
+    r = pgp_list_read(
+        rq, keys, n,
+        recovery ? "invalid recovery configuration: " : "invalid seal configuration: ", &pgp);
     if (r == 0)
         r = pgp_list_read(rq, &token_key, token_key.n > 0, "", &token_pgp);
     if (r == 0)

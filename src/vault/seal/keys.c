@@ -74,7 +74,19 @@ int seal_wrap_root(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
     return r < 0 ? r : store_put(rq->root.txn, ROOT_PATH, slice_of(out, sizeof(out)));
 }
 
-static int unwrap(struct request *rq, const uint8_t *key, uint8_t *root, const char **why)
+int seal_wrap_for_request(struct request *rq, struct auto_seal *a,
+                          const uint8_t root[SEAL_KEY_BYTES], struct wrapped_key *ret)
+{
+    struct err e = {0};
+
+    place_wait(rq->vault, true);
+    int r = auto_seal_wrap(a, root, ret, &e);
+    place_wait(rq->vault, false);
+    return r < 0 ? req_fail(rq, 500, "%s", e.msg) : 0;
+}
+
+int seal_unwrap_by_key(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
+                       uint8_t root[SEAL_KEY_BYTES], const char **why)
 {
     cleanup_aead struct aead *a = aead_new(AEAD_AES_256_GCM, slice_of(key, SEAL_KEY_BYTES));
     struct slice wrapped;
@@ -91,31 +103,31 @@ static int unwrap(struct request *rq, const uint8_t *key, uint8_t *root, const c
     return -EINVAL;
 }
 
-int seal_unwrap_root(struct request *rq, const struct share_set *set, unsigned threshold,
-                     uint8_t root[SEAL_KEY_BYTES], const char **why)
+int seal_combine(struct request *rq, const struct share_set *set, unsigned threshold,
+                 uint8_t key[SEAL_KEY_BYTES], const char **why)
 {
-    cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
     const char *reason;
-
-    if (!key)
-        return -ENOMEM;
     int r = share_set_combine(set, threshold, key, &reason);
+
     if (r < 0) {
         struct slice text = arena_fmt(rq->arena, "failed to compute combined key: %s", reason);
         *why = text.p ? (const char *)text.p : "failed to compute combined key";
-        return r;
     }
-    return unwrap(rq, key, root, why);
+    return r;
 }
 
 int seal_check_shares(struct request *rq, const struct share_set *set, unsigned threshold,
                       const char **why)
 {
+    cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
     cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    int r = key && root ? seal_combine(rq, set, threshold, key, why) : -ENOMEM;
 
-    if (!root)
-        return -ENOMEM;
-    int r = seal_unwrap_root(rq, set, threshold, root, why);
+    if (r < 0)
+        return r;
+    if (seal_has_recovery_keys(rq->vault->seal))
+        return recovery_check(rq, rq->vault->barrier, key, why);
+    r = seal_unwrap_by_key(rq, key, root, why);
     if (r < 0)
         return r;
     return barrier_is_root_key(rq->vault->barrier, slice_of(root, SEAL_KEY_BYTES))

@@ -1,9 +1,12 @@
 vault_sources += files('backup.c', 'config.c', 'generate_root.c', 'init.c', 'keys.c', 'pgp.c',
                        'rekey.c', 'rekey_verify.c', 'rotate.c', 'seal.c', 'shares.c', 'unseal.c')
+vault_sources += files('auto_seal.c', 'auto_unseal.c', 'migrate.c', 'plan.c', 'recovery.c',
+                       'transit_response.c', 'transit_seal.c')
 # Unit tests: [name, source]; fuzz targets the same.
 vault_tests += [['shares', files('test_shares.c')]]
 vault_tests += [['pgp', files('test_pgp.c')], ['seal', files('test_seal.c')],
                 ['rekey', files('test_rekey.c')], ['rotate', files('test_rotate.c')],
                 ['generate_root', files('test_generate_root.c')],
-                ['memory', files('test_memory.c')]]
-vault_fuzz += []
+                ['memory', files('test_memory.c')],
+                ['transit_response', files('test_transit_response.c')]]
+vault_fuzz += [['transit_response', files('fuzz_transit_response.c')]]

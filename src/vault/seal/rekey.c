@@ -6,13 +6,17 @@
  *                        |  '-- wrong set            | enough new shares
  *                        '--enough, verification--> verifying --restart--> verifying
  *     any --cancel--> idle
+ *
+ * With an auto seal there are two such attempts, both authorized by recovery shares. One replaces
+ * the recovery key and its shares. The other replaces the root key and gives out no shares.
  */
 #include "crypto/digest.h"
 #include "crypto/locked.h"
 #include "vault/seal/seal_internal.h"
 
-#define REKEY_STARTED "rekey already in progress"
-#define KEY_MISSING   "'key' must be specified in request body as JSON"
+#define REKEY_STARTED   "rekey already in progress"
+#define NEEDS_AUTO_SEAL 1 /* An update goes on in write_wrapped_root. */
+#define KEY_MISSING     "'key' must be specified in request body as JSON"
 
 void rekey_forget(struct rekey *k)
 {
@@ -20,6 +24,19 @@ void rekey_forget(struct rekey *k)
     pgp_list_free(&k->pgp);
     locked_free(k->new_key);
     *k = (struct rekey){0};
+}
+
+struct rekey *rekey_of(struct request *rq)
+{
+    struct seal *s = rq->vault->seal;
+
+    return rekey_is_recovery(rq) ? &s->recovery_rekey : &s->rekey;
+}
+
+/* Whether the request is about a root key that an auto seal wraps. */
+static bool is_without_shares(struct request *rq)
+{
+    return seal_has_recovery_keys(rq->vault->seal) && !rekey_is_recovery(rq);
 }
 
 static void out_text(struct request *rq, const char *key, const char *text)
@@ -53,7 +70,7 @@ int rekey_read(struct request *rq)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
 
-    return answer_status(rq, &s->rekey);
+    return answer_status(rq, rekey_of(rq));
 }
 
 static int check_start(struct request *rq)
@@ -69,8 +86,15 @@ static int check_start(struct request *rq)
                         "encryption");
     if (npgp && npgp != (size_t)shares)
         return req_fail(rq, 400, "incorrect number of PGP keys for rekey");
-    if (wrong)
-        return req_fail(rq, 400, "invalid rekey seal configuration: %s", wrong);
+    if (is_without_shares(rq) && npgp)
+        return req_fail(rq, 400, "PGP key encryption not supported when using stored keys");
+    if (is_without_shares(rq) && req_bool(rq, "require_verification"))
+        return req_fail(rq, 400,
+                        "requiring verification not supported when rekeying the barrier key with "
+                        "recovery keys");
+    if (wrong && !is_without_shares(rq))
+        return req_fail(rq, 400, "invalid %s configuration: %s",
+                        rekey_is_recovery(rq) ? "recovery" : "rekey seal", wrong);
     return 0;
 }
 
@@ -78,7 +102,7 @@ static int check_start(struct request *rq)
 static int begin(struct request *rq, struct pgp_list *pgp)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
-    struct rekey *k = &s->rekey;
+    struct rekey *k = rekey_of(rq);
 
     if (k->started)
         return req_fail(rq, 400, REKEY_STARTED);
@@ -89,6 +113,8 @@ static int begin(struct request *rq, struct pgp_list *pgp)
     k->verify = req_bool(rq, "require_verification");
     k->config = (struct seal_config){(unsigned)req_int(rq, "secret_shares"),
                                      (unsigned)req_int(rq, "secret_threshold")};
+    if (is_without_shares(rq))
+        k->config = (struct seal_config){1, 1}; /* as Vault reports it */
     ident_uuid(k->nonce);
     return answer_status(rq, k);
 }
@@ -97,7 +123,7 @@ static int check_idle(struct request *rq)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
 
-    return s->rekey.started ? req_fail(rq, 400, REKEY_STARTED) : 0;
+    return rekey_of(rq)->started ? req_fail(rq, 400, REKEY_STARTED) : 0;
 }
 
 /* Keys are read without the lock: GnuPG takes its time, health checks wait for the lock, and
@@ -128,11 +154,12 @@ int rekey_cancel(struct request *rq)
                     json_parse_object(rq->arena, rq->http->body, &body, NULL) == 0;
     struct slice nonce = has_body ? json_get_str(body, "nonce") : SLICE_EMPTY;
     struct seal *s SEAL_LOCKED = seal_locked(rq);
+    struct rekey *k = rekey_of(rq);
 
     /* Older clients send none. One that is sent says which attempt is meant. */
-    if (s->rekey.started && nonce.n && !slice_eq_str(nonce, s->rekey.nonce))
+    if (k->started && nonce.n && !slice_eq_str(nonce, k->nonce))
         return req_fail(rq, 400, "failed to cancel rekey: the nonce is that of another attempt");
-    rekey_forget(&s->rekey);
+    rekey_forget(k);
     return 0;
 }
 
@@ -143,6 +170,7 @@ int rekey_cancel(struct request *rq)
 /* What becomes of the attempt once this request's writes are durable. */
 struct ending {
     struct seal *seal;
+    struct rekey *attempt;
     char nonce[SEAL_NONCE_BYTES], verify_nonce[SEAL_NONCE_BYTES];
     uint8_t *new_key; /* waits for its verification; NULL: the rekey is over */
 };
@@ -157,7 +185,7 @@ static void drop_key(void *ctx)
 static void end_update(void *ctx)
 {
     struct ending *end = ctx;
-    struct rekey *k = &end->seal->rekey;
+    struct rekey *k = end->attempt;
 
     pthread_mutex_lock(&end->seal->lock);
     if (k->started && !strcmp(k->nonce, end->nonce)) {
@@ -175,7 +203,7 @@ static void end_update(void *ctx)
 }
 
 /* new_key: taken over, freed in any case. */
-static struct ending *end_when_done(struct request *rq, const struct rekey *k, uint8_t *new_key)
+static struct ending *end_when_done(struct request *rq, struct rekey *k, uint8_t *new_key)
 {
     struct ending *end = arena_alloc(rq->arena, sizeof(*end));
 
@@ -183,15 +211,16 @@ static struct ending *end_when_done(struct request *rq, const struct rekey *k, u
         locked_free(new_key);
         return NULL;
     }
-    *end = (struct ending){.seal = rq->vault->seal, .new_key = new_key};
+    *end = (struct ending){.seal = rq->vault->seal, .attempt = k, .new_key = new_key};
     memcpy(end->nonce, k->nonce, sizeof(end->nonce));
     ident_uuid(end->verify_nonce);
     request_on_done(rq, end_update, end);
     request_on_undo(rq, drop_key, end);
-    return seal_claim(rq, &rq->vault->seal->rekey.ended_by) == 0 ? end : NULL;
+    return seal_claim(rq, &k->ended_by) == 0 ? end : NULL;
 }
 
-int rekey_write_root(struct request *rq, const struct rekey *k, const uint8_t *new_key)
+/* Puts the key ring under a new root key. *ret lasts until the request ends. */
+static int replace_root(struct request *rq, const uint8_t **ret)
 {
     uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
 
@@ -199,12 +228,49 @@ int rekey_write_root(struct request *rq, const struct rekey *k, const uint8_t *n
         return -ENOMEM;
     crypto_random(root, SEAL_KEY_BYTES);
     seal_reload_when_done(rq, root);
-    if (!end_when_done(rq, k, NULL))
+    if (arena_failed(rq->arena)) /* Then root has been freed. */
         return -ENOMEM;
-    int r = barrier_rekey(rq->vault->barrier, rq->root.txn, slice_of(root, SEAL_KEY_BYTES), NULL);
+    *ret = root;
+    return barrier_rekey(rq->vault->barrier, rq->root.txn, slice_of(root, SEAL_KEY_BYTES), NULL);
+}
+
+int rekey_write_key(struct request *rq, struct rekey *k, const uint8_t *new_key)
+{
+    struct seal_config c;
+    const uint8_t *root = NULL;
+    int r = seal_config_load(rq, &c);
+
+    if (r == 0 && !rekey_is_recovery(rq))
+        r = replace_root(rq, &root);
+    if (r == 0 && !end_when_done(rq, k, NULL))
+        r = -ENOMEM;
+    if (r < 0)
+        return r;
+    c.shares = k->config.shares;
+    c.threshold = k->config.threshold;
+    r = root ? seal_wrap_root(rq, new_key, root) : recovery_store(rq, rq->vault->barrier, new_key);
+    return r == 0 ? seal_config_store(rq, &c) : r;
+}
+
+/* This waits for the seal's service, so it runs without the lock. If the service fails, the shares
+ * have to be given again. */
+static int write_wrapped_root(struct request *rq)
+{
+    struct auto_seal *a = rq->vault->seal->enabled;
+    struct wrapped_key wrapped;
+    struct seal_config c;
+    const uint8_t *root = NULL;
+    int r = seal_config_load(rq, &c);
+
     if (r == 0)
-        r = seal_wrap_root(rq, new_key, root);
-    return r == 0 ? seal_config_store(rq, &k->config) : r;
+        r = replace_root(rq, &root);
+    if (r == 0)
+        r = seal_wrap_for_request(rq, a, root, &wrapped);
+    if (r == 0)
+        return seal_store_wrapped(rq, a, &wrapped, &c);
+    struct seal *s SEAL_LOCKED = seal_locked(rq);
+    share_set_clear(&s->rekey.given);
+    return r;
 }
 
 static int keep_backup(struct request *rq, const struct rekey *k, const struct json *keys)
@@ -213,11 +279,12 @@ static int keep_backup(struct request *rq, const struct rekey *k, const struct j
 
     json_set_cstr(v, "nonce", json_fmt(rq->arena, "%s", k->nonce));
     json_set_cstr(v, "keys", json_clone(rq->arena, keys));
-    return view_put_json(&rq->root, SLICE_LIT(SEAL_BACKUP_PATH), v);
+    const char *path = rekey_is_recovery(rq) ? SEAL_RECOVERY_BACKUP_PATH : SEAL_BACKUP_PATH;
+    return view_put_json(&rq->root, slice_str(path), v);
 }
 
 /* The key of the new shares waits until they have come back. */
-static int wait_for_verification(struct request *rq, const struct rekey *k, uint8_t *key)
+static int wait_for_verification(struct request *rq, struct rekey *k, uint8_t *key)
 {
     struct ending *end = end_when_done(rq, k, key);
 
@@ -227,32 +294,43 @@ static int wait_for_verification(struct request *rq, const struct rekey *k, uint
     return 0;
 }
 
-static int answer_shares(struct request *rq, const struct rekey *k)
+static void answer_complete(struct request *rq, const struct rekey *k)
+{
+    rq->resp.bare = true;
+    out_text(rq, "nonce", k->nonce);
+    out_bool(rq, "complete", true);
+    out_json(rq, "keys", json_arr(rq->arena));
+    out_json(rq, "keys_base64", json_arr(rq->arena));
+    out_json(rq, "pgp_fingerprints", pgp_list_fingerprints(&k->pgp, rq->arena));
+    out_bool(rq, "backup", k->backup);
+    out_bool(rq, "verification_required", k->verify);
+}
+
+/* 0, NEEDS_AUTO_SEAL, or a failure. */
+static int complete(struct request *rq, struct rekey *k)
 {
     cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
     struct json *backup;
 
     if (!key)
         return -ENOMEM;
+    answer_complete(rq, k);
+    if (is_without_shares(rq))
+        return end_when_done(rq, k, NULL) ? NEEDS_AUTO_SEAL : -ENOMEM;
     crypto_random(key, SEAL_KEY_BYTES);
-    rq->resp.bare = true;
-    out_text(rq, "nonce", k->nonce);
-    out_bool(rq, "complete", true);
     int r = seal_answer_shares(rq, key, &k->config, &k->pgp, &backup);
     if (r == 0 && k->backup)
         r = keep_backup(rq, k, backup);
     if (r < 0)
         return r;
-    out_json(rq, "pgp_fingerprints", pgp_list_fingerprints(&k->pgp, rq->arena));
-    out_bool(rq, "backup", k->backup);
-    out_bool(rq, "verification_required", k->verify);
-    return k->verify ? wait_for_verification(rq, k, take_ptr(&key)) : rekey_write_root(rq, k, key);
+    return k->verify ? wait_for_verification(rq, k, take_ptr(&key)) : rekey_write_key(rq, k, key);
 }
 
 static int check_update(struct request *rq, const struct rekey *k)
 {
     if (!k->started || k->ended_by)
-        return req_fail(rq, 400, REKEY_NONE);
+        return req_fail(rq, 400, "%s",
+                        rekey_is_recovery(rq) ? "no recovery rekey in progress" : REKEY_NONE);
     if (rekey_verifying(k))
         return req_fail(rq, 400,
                         "rekey operation already finished; verification must be performed; nonce "
@@ -268,7 +346,7 @@ static int check_update(struct request *rq, const struct rekey *k)
 static int update(struct request *rq, struct slice share)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
-    struct rekey *k = &s->rekey;
+    struct rekey *k = rekey_of(rq);
     struct seal_config now;
     const char *why;
     int r = check_update(rq, k);
@@ -283,9 +361,12 @@ static int update(struct request *rq, struct slice share)
         return answer_status(rq, k);
     r = seal_check_shares(rq, &k->given, now.threshold, &why);
     if (r == 0)
-        return answer_shares(rq, k);
+        return complete(rq, k);
     share_set_clear(&k->given);
-    return r == -EINVAL ? req_fail(rq, 400, "root key verification failed: %s", why) : r;
+    if (r != -EINVAL)
+        return r;
+    return req_fail(rq, 400, "%s key verification failed: %s",
+                    seal_has_recovery_keys(s) ? "recovery" : "root", why);
 }
 
 int rekey_with_share(struct request *rq, int (*fn)(struct request *rq, struct slice share))
@@ -299,10 +380,14 @@ int rekey_with_share(struct request *rq, int (*fn)(struct request *rq, struct sl
 
 int rekey_update(struct request *rq)
 {
-    return rekey_with_share(rq, update);
+    int r = rekey_with_share(rq, update);
+
+    return r == NEEDS_AUTO_SEAL ? write_wrapped_root(rq) : r;
 }
 
 int rekey_recovery(struct request *rq)
 {
+    if (seal_has_recovery_keys(rq->vault->seal))
+        return 0;
     return req_fail(rq, 400, "recovery rekeying not supported");
 }

@@ -14,22 +14,28 @@ static int answer_verify(struct request *rq, const struct rekey *k)
     return 0;
 }
 
+static int refuse_idle(struct request *rq)
+{
+    return req_fail(rq, 400, "%s", rekey_is_recovery(rq) ? "no rekey in progress" : REKEY_NONE);
+}
+
 int rekey_verify_read(struct request *rq)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
+    const struct rekey *k = rekey_of(rq);
 
-    if (!s->rekey.started)
+    if (!k->started)
         return req_fail(rq, 400, "no rekey configuration found");
-    return answer_verify(rq, &s->rekey);
+    return answer_verify(rq, k);
 }
 
 int rekey_verify_restart(struct request *rq)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
-    struct rekey *k = &s->rekey;
+    struct rekey *k = rekey_of(rq);
 
     if (!k->started)
-        return req_fail(rq, 400, REKEY_NONE);
+        return refuse_idle(rq);
     if (!rekey_verifying(k))
         return req_fail(rq, 400, "no rekey verification in progress");
     share_set_clear(&k->given);
@@ -40,7 +46,7 @@ int rekey_verify_restart(struct request *rq)
 static int check_verify(struct request *rq, const struct rekey *k)
 {
     if (!k->started || k->ended_by)
-        return req_fail(rq, 400, REKEY_NONE);
+        return refuse_idle(rq);
     if (!rekey_verifying(k))
         return req_fail(rq, 400, "no rekey verification in progress");
     if (!slice_eq_str(req_str(rq, "nonce"), k->verify_nonce))
@@ -69,7 +75,7 @@ static int check_new_shares(const struct rekey *k)
 static int verify(struct request *rq, struct slice share)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
-    struct rekey *k = &s->rekey;
+    struct rekey *k = rekey_of(rq);
     int r = check_verify(rq, k);
 
     if (r == 0)
@@ -88,7 +94,7 @@ static int verify(struct request *rq, struct slice share)
     rq->resp.bare = true;
     out_fmt(rq, "nonce", "%s", k->verify_nonce);
     out_bool(rq, "complete", true);
-    return rekey_write_root(rq, k, k->new_key);
+    return rekey_write_key(rq, k, k->new_key);
 }
 
 int rekey_verify_update(struct request *rq)

@@ -7,6 +7,7 @@ struct seal *seal_new(struct barrier *b)
 
     s->barrier = b;
     pthread_mutex_init(&s->lock, NULL);
+    pthread_cond_init(&s->wake, NULL);
     return s;
 }
 
@@ -15,6 +16,7 @@ static void forget_all(struct seal *s)
     pthread_mutex_lock(&s->lock);
     unseal_forget(s);
     rekey_forget(&s->rekey);
+    rekey_forget(&s->recovery_rekey);
     generate_root_forget(&s->root);
     pthread_mutex_unlock(&s->lock);
 }
@@ -24,6 +26,10 @@ void seal_free(struct seal *s)
     if (!s)
         return;
     forget_all(s);
+    assert(!s->has_thread);
+    auto_seal_free(s->enabled);
+    auto_seal_free(s->disabled);
+    pthread_cond_destroy(&s->wake);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
@@ -39,9 +45,9 @@ static const struct field init_fields[] = {
     {"secret_threshold", F_INT, NULL, "how many of them give it back"},
     {"stored_shares", F_INT, NULL, "for seals that open by themselves; ignored"},
     {"pgp_keys", F_LIST, NULL, "one public key a share, base64, to encrypt it to"},
-    {"recovery_shares", F_INT, NULL, "for seals that open by themselves"},
-    {"recovery_threshold", F_INT, NULL, "for seals that open by themselves"},
-    {"recovery_pgp_keys", F_LIST, NULL, "for seals that open by themselves"},
+    {"recovery_shares", F_INT, NULL, "with an auto seal: the shares of the recovery key"},
+    {"recovery_threshold", F_INT, NULL, "how many of them give it back"},
+    {"recovery_pgp_keys", F_LIST, NULL, "one public key a recovery share, base64"},
     {"root_token_pgp_key", F_STR, NULL, "public key, base64, to encrypt the root token to"},
     {0},
 };
@@ -49,7 +55,7 @@ static const struct field init_fields[] = {
 static const struct field unseal_fields[] = {
     {"key", F_STR, NULL, "one share, hex or base64"},
     {"reset", F_BOOL, NULL, "forget the shares given so far"},
-    {"migrate", F_BOOL, NULL, "for a change of the kind of seal; ignored"},
+    {"migrate", F_BOOL, NULL, "the share is given for a migration to another seal"},
     {0},
 };
 
@@ -104,16 +110,16 @@ const struct route seal_routes[] = {
      .help = "Takes one share of the new key."},
     {"rekey/backup", .read = backup_read, .del = backup_delete,
      .help = "The encrypted shares kept at the last rekey."},
-    {"rekey/recovery-key-backup", .read = backup_recovery_read, .del = backup_recovery_delete,
+    {"rekey/recovery-key-backup", .read = backup_read, .del = backup_delete,
      .help = "The encrypted recovery shares kept."},
-    {"rekey-recovery-key/init", .read = rekey_recovery, .write = rekey_recovery,
-     .del = rekey_recovery, .fields = rekey_fields, .anon = true,
-     .help = "For seals that open by themselves."},
-    {"rekey-recovery-key/update", .write = rekey_recovery, .fields = share_fields, .anon = true,
-     .help = "For seals that open by themselves."},
-    {"rekey-recovery-key/verify", .read = rekey_recovery, .write = rekey_recovery,
-     .del = rekey_recovery, .fields = share_fields, .anon = true,
-     .help = "For seals that open by themselves."},
+    {"rekey-recovery-key/init", .read = rekey_read, .write = rekey_start, .del = rekey_cancel,
+     .precheck = rekey_recovery, .fields = rekey_fields, .anon = true,
+     .help = "Begins, shows or cancels a rekey of the recovery key."},
+    {"rekey-recovery-key/update", .write = rekey_update, .precheck = rekey_recovery,
+     .fields = share_fields, .anon = true, .help = "Takes one share of the present recovery key."},
+    {"rekey-recovery-key/verify", .read = rekey_verify_read, .write = rekey_verify_update,
+     .del = rekey_verify_restart, .precheck = rekey_recovery, .fields = share_fields, .anon = true,
+     .help = "Takes one share of the new recovery key."},
     {"generate-root", .read = generate_root_read, .write = generate_root_start,
      .del = generate_root_cancel, .fields = generate_root_fields, .anon = true,
      .help = "Begins, shows or cancels the making of a root token."},

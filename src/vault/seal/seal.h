@@ -7,11 +7,15 @@
  * core/hsm/barrier-unseal-keys, core/keyring (barrier.h); docs/formats/barrier.md. Each attempt
  * (unseal, rekey, generate-root) is a small state machine in memory: nonce, config, shares so far,
  * in locked memory.
+ *
+ * With an auto seal (auto_seal.h), that seal wraps the root key, and the shares make a recovery key
+ * that only authorizes.
  */
 #ifndef VAULT_SEAL_SEAL_H
 #define VAULT_SEAL_SEAL_H
 
 #include "vault/core/engine.h"
+#include "vault/seal/auto_seal.h"
 
 #define SEAL_SHARES_MAX 255
 
@@ -19,6 +23,24 @@ struct seal;
 
 struct seal *seal_new(struct barrier *b);
 void seal_free(struct seal *s);
+/* Takes the seal blocks of the configuration, before the first request. They must outlive s. No
+ * service is asked. 0, or ERR_CONFIG. */
+int seal_configure(struct seal *s, const struct seal_conf *enabled,
+                   const struct seal_conf *disabled, struct err *e);
+/* Whether an auto seal is configured, so that shares are recovery keys. */
+bool seal_has_recovery_keys(const struct seal *s);
+/* 0, or ERR_CONFIG with advice if no configured seal has the type of the stored one. */
+int seal_check_storage(struct vault *v, struct err *e);
+/* The same for the records of a snapshot (store/record.h), and an auto seal also has to unwrap
+ * their root key. If they then open without a migration, that key is written to root
+ * (BARRIER_KEY_BYTES of locked memory). 0, or a negative code with the reason in e. */
+int seal_check_records(struct request *rq, struct slice records, uint8_t *root, struct err *e);
+/* Starts the thread that unseals and looks after auto seals, if there are any. 0 or an errno. */
+int seal_start(struct vault *v, struct err *e);
+/* Cancels calls to the seals' services and ends that thread. It may be called twice. */
+void seal_stop(struct seal *s);
+/* For how many milliseconds the checks of the auto seal have been failing; 0 if it works. */
+uint64_t seal_unreachable_ms(const struct seal *s);
 /* 1; 0: the store is empty; ERR_DATA_DAMAGED: it has records but no key ring; or as store_get. */
 int seal_initialized(struct request *rq);
 /* Also while an unseal is still loading audit devices and leases, though the barrier is open then:

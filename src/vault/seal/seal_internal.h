@@ -14,15 +14,28 @@
 #include "vault/seal/seal.h"
 #include "vault/seal/shares.h"
 
-#define SEAL_NONCE_BYTES 37                             /* a UUID and its NUL */
-#define SEAL_OTP_CHARS   28                             /* of a root token: "hvs." and 24 */
-#define SEAL_CONFIG_PATH "core/seal-config"             /* clear */
-#define SEAL_ROOT_PATH   "core/hsm/barrier-unseal-keys" /* the wrapped root key */
-#define SEAL_BACKUP_PATH "core/unseal-keys-backup" /* PGP-encrypted shares; through the barrier */
+#define SEAL_NONCE_BYTES          37                 /* a UUID and its NUL */
+#define SEAL_OTP_CHARS            28                 /* of a root token: "hvs." and 24 */
+#define SEAL_CONFIG_PATH          "core/seal-config" /* clear */
+#define SEAL_ROOT_PATH            "core/hsm/barrier-unseal-keys" /* the wrapped root key */
+#define SEAL_BACKUP_PATH          "core/unseal-keys-backup" /* PGP-encrypted shares; through the barrier */
+#define SEAL_RECOVERY_PATH        "core/recovery-key" /* its hash; through the barrier */
+#define SEAL_RECOVERY_BACKUP_PATH "core/recovery-keys-backup"
 
 struct seal_config {
-    unsigned shares, threshold;
+    unsigned shares, threshold; /* of the recovery key if there is an auto seal */
+    const char *type, *key;     /* that seal's name and description; NULL: the seal "shamir" */
 };
+
+/* The seal that protects the stored root key, and the one that should. NULL stands for shares. */
+struct seal_plan {
+    struct auto_seal *from, *to;
+};
+
+static inline bool seal_plan_migrates(const struct seal_plan *p)
+{
+    return p->from != p->to;
+}
 
 /* PGP keys of an attempt: base64 as sent, and their fingerprints. Own memory. */
 struct pgp_list {
@@ -57,11 +70,20 @@ struct generate_root {
  */
 struct seal {
     struct barrier *barrier;
-    atomic_bool opening; /* the barrier may be open, requests may not pass yet */
+    atomic_bool opening;                  /* the barrier may be open, requests may not pass yet */
+    struct auto_seal *enabled, *disabled; /* as configured, or NULL */
+    atomic_bool unseal_wanted; /* The thread is to unseal: from the start until it is open once. */
+    atomic_bool stopping;
+    _Atomic uint64_t failing_since_ms; /* monotonic; 0: the auto seal works */
+    _Atomic int64_t migrated_at_s;     /* wall clock; 0: not in this process */
+    pthread_t thread;
+    bool has_thread;
     pthread_mutex_t lock;
+    pthread_cond_t wake;
+    bool woken;
     struct share_set unseal;
     char unseal_nonce[SEAL_NONCE_BYTES];
-    struct rekey rekey;
+    struct rekey rekey, recovery_rekey;
     struct generate_root root;
 };
 
@@ -89,7 +111,44 @@ int seal_claim(struct request *rq, const void **ended_by);
 const char *seal_config_check(int64_t shares, int64_t threshold);
 /* 0; -ENOENT: not initialised. */
 int seal_config_load(struct request *rq, struct seal_config *ret);
+/* 0, or ERR_DATA_DAMAGED. The strings of *ret are in the arena. */
+int seal_config_parse(struct arena *a, struct slice text, struct seal_config *ret);
 int seal_config_store(struct request *rq, const struct seal_config *c);
+/* The root key as an auto seal has wrapped it. 0, ERR_DATA_DAMAGED, or as store_get. */
+int seal_load_wrapped(struct request *rq, struct wrapped_key *ret);
+/* Stores it, with a configuration that names the seal a and has the numbers of counts. */
+int seal_store_wrapped(struct request *rq, const struct auto_seal *a, const struct wrapped_key *w,
+                       const struct seal_config *counts);
+
+/* plan.c. 0, or ERR_CONFIG with advice if no configured seal has the stored type. */
+int seal_plan(const struct seal *s, const struct seal_config *stored, struct seal_plan *ret,
+              struct err *e);
+/* seal_config_load and seal_plan in one, with the results of both. */
+int seal_plan_load(struct request *rq, struct seal_config *ret_stored, struct seal_plan *ret,
+                   struct err *e);
+/* Whether a, which may be NULL, is exactly the seal that storage names. */
+bool seal_is_stored(const struct auto_seal *a, const struct seal_config *stored);
+/* auto_seal_unwrap, with advice in e if a is not the seal that storage names. */
+int seal_unwrap_stored(struct auto_seal *a, const struct seal_config *stored,
+                       const struct wrapped_key *wrapped, uint8_t root[SEAL_KEY_BYTES],
+                       struct err *e);
+
+/* recovery.c. b is an open barrier. The check returns 0, or -EINVAL and *why for another key. */
+int recovery_store(struct request *rq, struct barrier *b, const uint8_t key[SEAL_KEY_BYTES]);
+int recovery_check(struct request *rq, struct barrier *b, const uint8_t key[SEAL_KEY_BYTES],
+                   const char **why);
+
+/* migrate.c: gets the root key of a sealed server whose plan has an auto seal, if key is what the
+ * shares have to make. A migration that is due is durable when this returns 0. Call it without the
+ * lock, with opening set. */
+int seal_root_by_plan(struct request *rq, const struct seal_config *stored,
+                      const struct seal_plan *plan, const uint8_t key[SEAL_KEY_BYTES],
+                      uint8_t root[SEAL_KEY_BYTES]);
+
+/* auto_unseal.c: makes the thread unseal or check now. Call it without the lock. */
+void seal_wake(struct seal *s);
+/* unseal.c: seal_open_by_root, unless the server has been open since unseal_wanted was set. */
+int seal_open_if_wanted(struct vault *v, const uint8_t *root);
 
 /* keys.c. The key in the request's field "key": decoded to out. REQ_FAILED with upstream's texts
  * otherwise; missing: what to say when there is none. */
@@ -100,10 +159,17 @@ int seal_add_share(struct request *rq, struct share_set *set, struct slice share
 /* Wraps root under the key the shares make, in the transaction. */
 int seal_wrap_root(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
                    const uint8_t root[SEAL_KEY_BYTES]);
-/* The root key by a set of shares. 0; -EINVAL: they do not make the key, *why says what failed. */
-int seal_unwrap_root(struct request *rq, const struct share_set *set, unsigned threshold,
-                     uint8_t root[SEAL_KEY_BYTES], const char **why);
-/* As above, for who is unsealed: whether the shares are the right ones. */
+/* auto_seal_wrap for a handler, which must not hold the lock. 0, or REQ_FAILED with the cause. */
+int seal_wrap_for_request(struct request *rq, struct auto_seal *a,
+                          const uint8_t root[SEAL_KEY_BYTES], struct wrapped_key *ret);
+/* The key that a set of shares makes, and the root key that it wraps. 0; -EINVAL: they are the
+ * wrong shares, and *why says what failed. */
+int seal_combine(struct request *rq, const struct share_set *set, unsigned threshold,
+                 uint8_t key[SEAL_KEY_BYTES], const char **why);
+int seal_unwrap_by_key(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
+                       uint8_t root[SEAL_KEY_BYTES], const char **why);
+/* As above, while unsealed: whether these are the unseal shares, or the recovery shares of an auto
+ * seal. */
 int seal_check_shares(struct request *rq, const struct share_set *set, unsigned threshold,
                       const char **why);
 /* Splits key and puts "keys" and "keys_base64" into the answer, encrypted when there are PGP keys.
@@ -131,15 +197,21 @@ void generate_root_forget(struct generate_root *g);
 void unseal_forget(struct seal *s);
 
 #define REKEY_NONE "no barrier rekey in progress"
+/* The attempt that the request's path is about: that of the recovery key, or of the root key. */
+struct rekey *rekey_of(struct request *rq);
+static inline bool rekey_is_recovery(struct request *rq)
+{
+    return slice_starts(rq->rest, SLICE_LIT("rekey-recovery-key/"));
+}
 static inline bool rekey_verifying(const struct rekey *k)
 {
     return k->verify_nonce[0];
 }
 /* Decodes the share of an update and hands it to fn. */
 int rekey_with_share(struct request *rq, int (*fn)(struct request *rq, struct slice share));
-/* Writes a new root key under the new shares' key; the attempt ends when that is durable. Lock
- * held. */
-int rekey_write_root(struct request *rq, const struct rekey *k, const uint8_t *new_key);
+/* Puts the new shares' key in force: as the recovery key, or over a new root key. The attempt ends
+ * when that is durable. Lock held. */
+int rekey_write_key(struct request *rq, struct rekey *k, const uint8_t *new_key);
 
 /* rotate.c: after the commit: the barrier takes over the stored ring; root: a new root key in
  * locked memory, freed here at the request's end, or NULL. */
@@ -160,8 +232,6 @@ int rekey_verify_restart(struct request *rq);
 int rekey_recovery(struct request *rq);
 int backup_read(struct request *rq);
 int backup_delete(struct request *rq);
-int backup_recovery_read(struct request *rq);
-int backup_recovery_delete(struct request *rq);
 int generate_root_read(struct request *rq);
 int generate_root_start(struct request *rq);
 int generate_root_cancel(struct request *rq);

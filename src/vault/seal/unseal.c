@@ -42,21 +42,26 @@ int seal_status(struct request *rq, struct json *obj)
 {
     const struct vault_conf *conf = &rq->vault->conf;
     bool sealed = seal_sealed(rq->vault->seal);
+    const struct seal *s = rq->vault->seal;
+    int64_t migrated_at_s = atomic_load(&s->migrated_at_s);
     struct seal_config c = {0};
+    struct seal_plan plan;
     struct slice name, id;
     int r = seal_config_load(rq, &c);
 
     if (r < 0 && r != -ENOENT)
         return r;
-    set_str(rq, obj, "type", SLICE_LIT("shamir"));
-    set_bool(rq, obj, "initialized", r == 0);
+    bool initialized = r == 0;
+    set_str(rq, obj, "type", slice_str(s->enabled ? s->enabled->type->name : "shamir"));
+    set_bool(rq, obj, "initialized", initialized);
     set_bool(rq, obj, "sealed", sealed);
     set_i64(rq, obj, "t", c.threshold);
     set_i64(rq, obj, "n", c.shares);
     status_progress(rq, obj);
     set_str(rq, obj, "version", slice_str(conf->reported_version));
     set_str(rq, obj, "build_date", SLICE_LIT(VAULT_BUILD_DATE));
-    set_bool(rq, obj, "migration", false);
+    set_bool(rq, obj, "migration",
+             initialized && seal_plan(s, &c, &plan, NULL) == 0 && seal_plan_migrates(&plan));
     r = seal_cluster(rq, &name, &id);
     if (r < 0 && r != ERR_SEALED)
         return r;
@@ -64,8 +69,12 @@ int seal_status(struct request *rq, struct json *obj)
         set_str(rq, obj, "cluster_name", name);
         set_str(rq, obj, "cluster_id", id);
     }
-    set_bool(rq, obj, "recovery_seal", false);
+    set_bool(rq, obj, "recovery_seal", seal_has_recovery_keys(s));
+    if (initialized && seal_has_recovery_keys(s))
+        set_str(rq, obj, "recovery_seal_type", SLICE_LIT("shamir"));
     set_str(rq, obj, "storage_type", slice_str(conf->storage_type));
+    if (migrated_at_s)
+        set_i64(rq, obj, "migration_done_at_epoch", migrated_at_s);
     return 0;
 }
 
@@ -93,25 +102,52 @@ int status_read(struct request *rq)
     return r;
 }
 
+/* What a request that gives a share knows of the seal. */
+struct unsealing {
+    struct seal_config stored;
+    struct seal_plan plan;
+    uint8_t *key, *root; /* locked memory */
+};
+
+static int check_plan(struct request *rq, struct unsealing *u)
+{
+    struct err e = {0};
+    int r = seal_plan_load(rq, &u->stored, &u->plan, &e);
+
+    if (r == -ENOENT)
+        return req_fail(rq, 400, "Vault is not initialized");
+    if (r < 0)
+        return r == ERR_CONFIG ? req_fail(rq, 500, "%s", e.msg) : r;
+    if (!seal_sealed(rq->vault->seal) || req_bool(rq, "migrate") == seal_plan_migrates(&u->plan))
+        return 0;
+    return req_fail(rq, 500, "%s",
+                    seal_plan_migrates(&u->plan)
+                        ? "migrate option not provided and seal migration is pending"
+                        : "can't perform a seal migration, no migration seal found");
+}
+
+static bool needs_auto_seal(const struct unsealing *u)
+{
+    return u->plan.from || u->plan.to;
+}
+
 /* Takes the share. 1: they are enough, and it is for this request to open; 0: not yet; negative:
- * failed. *root: the root key they give. */
-static int collect(struct request *rq, struct slice share, uint8_t *root)
+ * failed. With 1, u has the key that they make, and the root key unless an auto seal is needed. */
+static int collect(struct request *rq, struct slice share, struct unsealing *u)
 {
     struct seal *s SEAL_LOCKED = seal_locked(rq);
-    struct seal_config c;
     const char *why;
-    int r = seal_config_load(rq, &c);
 
-    if (r < 0)
-        return r == -ENOENT ? req_fail(rq, 400, "Vault is not initialized") : r;
     if (!barrier_sealed(s->barrier) || atomic_load(&s->opening))
         return 0;
     if (s->unseal.n == 0)
         ident_uuid(s->unseal_nonce);
-    r = share_set_add(&s->unseal, share); /* given before: no matter */
-    if (r < 0 || s->unseal.n < c.threshold)
+    int r = share_set_add(&s->unseal, share); /* given before: no matter */
+    if (r < 0 || s->unseal.n < u->stored.threshold)
         return r < 0 ? r : 0;
-    r = seal_unwrap_root(rq, &s->unseal, c.threshold, root, &why);
+    r = seal_combine(rq, &s->unseal, u->stored.threshold, u->key, &why);
+    if (r == 0 && !needs_auto_seal(u))
+        r = seal_unwrap_by_key(rq, u->key, u->root, &why);
     unseal_forget(s);
     if (r == -EINVAL)
         return req_fail(rq, 400, "invalid key: %s", why);
@@ -129,6 +165,8 @@ static int open_by(struct request *rq, const uint8_t *root, struct err *e)
 
     if (r == 0)
         r = vault_unsealed(rq, e);
+    if (r == 0)
+        atomic_store(&s->unseal_wanted, false);
     atomic_store(&s->opening, false);
     if (r < 0)
         log_error("seal", "unseal failed", LOG_STR("error", e->msg));
@@ -142,23 +180,73 @@ static int open_barrier(struct request *rq, const uint8_t *root)
     return open_by(rq, root, &e) < 0 ? req_fail(rq, 500, "%s", e.msg) : 0;
 }
 
+struct reopening {
+    const uint8_t *root;
+    enum { OPEN_IF_SEALED, OPEN_IF_WANTED, OPEN_CLAIMED /* The caller has set opening. */ } when;
+    struct err e;
+};
+
+static bool claim_opening(struct request *rq, struct reopening *o)
+{
+    struct seal *s SEAL_LOCKED = seal_locked(rq);
+
+    if (o->when == OPEN_CLAIMED) {
+        o->when = OPEN_IF_SEALED; /* This may run again after a conflict. */
+        return true;
+    }
+    if (!barrier_sealed(s->barrier) || atomic_load(&s->opening) ||
+        (o->when == OPEN_IF_WANTED && !atomic_load(&s->unseal_wanted)))
+        return false;
+    unseal_forget(s);
+    atomic_store(&s->opening, true);
+    return true;
+}
+
 static int open_again(struct request *rq, void *ctx)
 {
-    struct err e = {0};
+    struct reopening *o = ctx;
 
-    {
-        struct seal *s SEAL_LOCKED = seal_locked(rq);
-        if (!barrier_sealed(s->barrier) || atomic_load(&s->opening))
-            return 0; /* also when this runs again after a conflict */
-        unseal_forget(s);
-        atomic_store(&s->opening, true);
-    }
-    return open_by(rq, ctx, &e);
+    return claim_opening(rq, o) ? open_by(rq, o->root, &o->e) : 0;
 }
 
 int seal_open_by_root(struct vault *v, const uint8_t *root)
 {
-    return vault_internal(v, open_again, (void *)(uintptr_t)root);
+    return vault_internal(v, open_again, &(struct reopening){root, OPEN_IF_SEALED});
+}
+
+int seal_open_if_wanted(struct vault *v, const uint8_t *root)
+{
+    return vault_internal(v, open_again, &(struct reopening){root, OPEN_IF_WANTED});
+}
+
+/* The status as it is now: the request's own transaction is older than a migration. */
+static int answer_new_status(struct request *rq)
+{
+    struct request now = {0};
+    int r = vault_internal_begin(rq->vault, rq->arena, &now);
+
+    if (r < 0)
+        return r;
+    r = seal_status(&now, out(rq));
+    vault_internal_end(&now, -ECANCELED);
+    rq->resp.bare = true;
+    seal_status_redact(rq, out(rq));
+    return r;
+}
+
+static int open_with_auto_seal(struct request *rq, const struct unsealing *u)
+{
+    struct reopening o = {u->root, OPEN_CLAIMED};
+    int r = seal_root_by_plan(rq, &u->stored, &u->plan, u->key, u->root);
+
+    if (r == 0)
+        r = vault_internal(rq->vault, open_again, &o);
+    if (o.when == OPEN_CLAIMED)
+        atomic_store(&rq->vault->seal->opening, false);
+    if (r < 0)
+        return o.e.code ? req_fail(rq, 500, "%s", o.e.msg) : r;
+    seal_wake(rq->vault->seal);
+    return answer_new_status(rq);
 }
 
 static int reset(struct request *rq)
@@ -174,21 +262,30 @@ static int reset(struct request *rq)
 static int take_share(struct request *rq)
 {
     cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
     cleanup_locked uint8_t *share = locked_alloc(SHARE_BYTES_MAX);
+    struct unsealing u = {.key = key, .root = root};
     size_t n;
 
-    if (!root || !share)
+    if (!root || !key || !share)
         return -ENOMEM;
     int r = seal_read_key(
         rq, "'key' must be specified in request body as JSON, or 'reset' set to true", share, &n);
     if (r == 0)
-        r = collect(rq, slice_of(share, n), root);
-    return r == 1 ? open_barrier(rq, root) : r;
+        r = check_plan(rq, &u);
+    if (r == 0)
+        r = collect(rq, slice_of(share, n), &u);
+    if (r == 1 && needs_auto_seal(&u))
+        return open_with_auto_seal(rq, &u);
+    if (r == 1)
+        r = open_barrier(rq, root);
+    return r < 0 ? r : status_read(rq);
 }
 
 int unseal_write(struct request *rq)
 {
-    int r = req_bool(rq, "reset") ? reset(rq) : take_share(rq);
-
+    if (!req_bool(rq, "reset"))
+        return take_share(rq);
+    int r = reset(rq);
     return r < 0 ? r : status_read(rq);
 }

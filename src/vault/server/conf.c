@@ -49,7 +49,7 @@ void conf_warn(struct server_conf *c, const char *file, const struct json *v, co
                                    (const char *)v->key.p, what));
 }
 
-static void unserved(struct server_conf *c, struct json *said)
+void conf_unserved(struct server_conf *c, struct json *said)
 {
     json_add(c->warnings, said);
     if (said && !c->unserved)
@@ -140,24 +140,6 @@ static int take_storage(struct server_conf *c, const char *file, const struct js
         json_each (v, kind)
             if (v != path)
                 conf_warn(c, file, v, "has no effect here");
-    return 0;
-}
-
-/* A store made without the key service that was asked for would give its shares to whoever reads
- * the terminal. */
-static int take_seal(struct server_conf *c, const char *file, const struct json *kind,
-                     struct err *e)
-{
-    if (slice_eq_str(kind->key, "shamir"))
-        return 0;
-    if (!json_get_bool(kind, "disabled", false) &&
-        !slice_eq_str(json_get_str(kind, "disabled"), "true"))
-        unserved(c, json_fmt(&c->arena,
-                             "%s: line %u: seal \"%.*s\": key services are not served here. The "
-                             "store is sealed by key shares, as without this stanza",
-                             file, kind->line, (int)kind->key.n, (const char *)kind->key.p));
-    else
-        conf_warn(c, file, kind, "has no effect here");
     return 0;
 }
 
@@ -323,7 +305,7 @@ int server_conf_parse(struct server_conf *c, const char *name, struct slice text
         else if (r == 0 && slice_eq_str(v->key, "user_lockout"))
             r = each_kind(c, name, v, take_lockout, e);
         else if (r == 0 && slice_eq_str(v->key, "seal"))
-            r = each_kind(c, name, v, take_seal, e);
+            r = each_kind(c, name, v, conf_take_seal, e);
         else if (r == 0 && slice_eq_str(v->key, "telemetry"))
             take_telemetry(c, name, v);
     }
@@ -361,7 +343,6 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         {"VAULT_LEASE_REVOCATION_WORKERS"},
         {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
     };
-    const char *seal = getenv("VAULT_SEAL_TYPE");
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(variables); i++) {
@@ -371,13 +352,9 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         else if (value && *value)
             json_add(c->warnings, json_fmt(&c->arena, "%s has no effect here", name));
     }
-    if (seal && *seal && strcmp(seal, "shamir") != 0)
-        unserved(c, json_fmt(&c->arena,
-                             "VAULT_SEAL_TYPE=%s: key services are not served here. The store is "
-                             "sealed by key shares, as without this variable",
-                             seal));
-    return r;
+    return r < 0 ? r : conf_seal_environment(c, e);
 }
+
 /*
  * Files.
  */
@@ -460,6 +437,7 @@ static void sanitize(struct server_conf *c)
     json_set_cstr(o, "listeners", listeners);
     json_set_cstr(storage, "type", json_cstr(a, c->storage_type));
     json_set_cstr(o, "storage", storage);
+    conf_seal_sanitize(c);
 }
 
 /* Whether text is three numbers with dots between them, which is what clients can parse. */

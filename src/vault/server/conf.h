@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "vault/core/listener_conf.h"
 #include "vault/identity/lockout.h"
+#include "vault/seal/auto_seal.h"
 #include "wire/json/json.h"
 
 #define LOG_FILE_AGE_S     (24 * 3600) /* unless configured */
@@ -32,8 +33,9 @@ struct server_conf {
     } log_file;
     struct lockout_rules lockout[LOCKOUT_METHODS];
     unsigned lockout_said[LOCKOUT_METHODS]; /* a bit for each key said of the method, not of all */
-    struct json *sanitized;                 /* for sys/config/state/sanitized */
-    struct json *warnings;                  /* array of texts for the log */
+    struct seal_conf seal, disabled_seal;
+    struct json *sanitized; /* for sys/config/state/sanitized */
+    struct json *warnings;  /* array of texts for the log */
     /* The first warning of what no new store is made with, since nothing would be as meant; NULL:
      * none. A store that earlier versions made with it goes on. */
     const char *unserved;

@@ -25,6 +25,8 @@ struct conf_key {
 int conf_bad(struct err *e, const char *file, const struct json *v, const char *expected);
 /* A warning with the place of v. */
 void conf_warn(struct server_conf *c, const char *file, const struct json *v, const char *what);
+/* A warning that becomes an error for new storage (server_conf.unserved). */
+void conf_unserved(struct server_conf *c, struct json *said);
 /* The members of obj into target, as keys (a NULL name at the end) say; unknown ones are warned of.
  */
 int conf_take_keys(struct server_conf *c, const char *file, const struct conf_key *keys,
@@ -37,5 +39,11 @@ int conf_expand_address(struct server_conf *c, const char **text, struct err *e)
 /* conf_listener.c: one listener more. kind: its type and settings. */
 int conf_take_listener(struct server_conf *c, const char *file, const struct json *kind,
                        struct err *e);
+
+/* conf_seal.c: one seal block; the variables of the environment, after all files; and the blocks'
+ * types for sys/config/state/sanitized. */
+int conf_take_seal(struct server_conf *c, const char *file, const struct json *kind, struct err *e);
+int conf_seal_environment(struct server_conf *c, struct err *e);
+void conf_seal_sanitize(struct server_conf *c);
 
 #endif

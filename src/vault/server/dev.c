@@ -1,6 +1,7 @@
 #include "vault/server/dev.h"
 
 #include "base/base64.h"
+#include "vault/seal/seal.h"
 
 /* One request, as a client would send it. body: a JSON text. */
 static int call(struct vault *v, struct arena *a, struct request *rq, const char *path,
@@ -34,11 +35,16 @@ static char *dup_text(struct slice s)
 static int init(struct vault *v, struct arena *a, char **ret_key, char **ret_token, struct err *e)
 {
     struct request rq;
-    int r = call(v, a, &rq, "sys/init", "", "{\"secret_shares\":1,\"secret_threshold\":1}", e);
+    bool recovery = seal_has_recovery_keys(v->seal);
+    int r = call(v, a, &rq, "sys/init", "",
+                 recovery ? "{\"recovery_shares\":1,\"recovery_threshold\":1}"
+                          : "{\"secret_shares\":1,\"secret_threshold\":1}",
+                 e);
 
     if (r < 0)
         return r;
-    const struct json *keys = json_get(rq.resp.data, "keys_base64");
+    const struct json *keys =
+        json_get(rq.resp.data, recovery ? "recovery_keys_base64" : "keys_base64");
     *ret_key = dup_text(keys && keys->first ? keys->first->text : slice_str(""));
     *ret_token = dup_text(json_get_str(rq.resp.data, "root_token"));
     cleanup_free char *body = xasprintf("{\"key\":\"%s\"}", *ret_key);

@@ -170,6 +170,7 @@ static void on_io_stopped(void *ctx)
     struct daemon *d = ctx;
 
     outside_end(d->vault->outside);
+    seal_stop(d->vault->seal);
     pool_stop(d->pool, on_pool_closed, d);
     for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
@@ -331,7 +332,8 @@ static int open_vault(struct daemon *d, struct err *e)
              sc.dir ? "kept in the embedded engine (LMDB)"
                     : "kept in the embedded engine, in memory: gone when the server ends",
              LOG_STR("asked_for", d->conf.storage_type), LOG_STR("path", sc.dir ? sc.dir : ""));
-    return vault_new(&vc, d->store, &clock_system, &d->vault, e);
+    r = vault_new(&vc, d->store, &clock_system, &d->vault, e);
+    return r < 0 ? r : seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, e);
 }
 
 static int is_initialized(struct request *rq, void *ctx)
@@ -352,7 +354,10 @@ static int check_served(struct daemon *d, struct err *e)
             d->conf.storage_path);
     if (r < 0)
         return err_set(e, r, "look whether the store was initialized");
-    return d->conf.unserved && !initialized ? err_set(e, ERR_CONFIG, "%s", d->conf.unserved) : 0;
+    /* Beside another seal block, an unsupported one must not turn into a migration to shares. */
+    if (d->conf.unserved && (!initialized || d->conf.seal.type || d->conf.disabled_seal.type))
+        return err_set(e, ERR_CONFIG, "%s", d->conf.unserved);
+    return seal_check_storage(d->vault, e);
 }
 
 static int make_tls(const struct listener_conf *l, struct tls_context **ret, struct err *e)
@@ -513,7 +518,7 @@ static int start(struct daemon *d, struct err *e)
         notify_tell(NOTIFY_READY); /* sealed or not: people unseal it through the port */
     if (r == 0 && vault_sealed(d->vault))
         notify_tell("STATUS=Sealed");
-    return r;
+    return r == 0 ? seal_start(d->vault, e) : r;
 }
 
 static void finish(struct daemon *d)
@@ -546,9 +551,8 @@ static int restore(struct daemon *d, struct err *e)
         r = snapshot_restore_file(d->conf.storage_path, d->flags.restore, &n, e);
     if (r == 0)
         printf("Restored %" PRIu64
-               " records. Start the server without -restore, and unseal it with "
-               "the keys of the snapshot.\n",
-               n);
+               " records. Start the server without -restore, %s of the snapshot.\n",
+               n, d->conf.seal.type ? "with the seal" : "and unseal it with the keys");
     server_conf_deinit(&d->conf);
     return r;
 }

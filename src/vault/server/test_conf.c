@@ -194,7 +194,8 @@ static void what_no_new_store_is_made_with_is_told_apart(void **state)
     static const struct {
         const char *text, *said; /* NULL: no such thing */
     } cases[] = {
-        {"seal \"awskms\" {}", "vault.hcl: line 1: seal \"awskms\": key services are not served"},
+        {"seal \"awskms\" {}",
+         "vault.hcl: line 1: seal \"awskms\": this type of seal is not supported"},
         {"seal \"awskms\" { disabled = true }", NULL},
         {"seal \"shamir\" {}\nha_storage \"x\" {}", NULL},
     };

@@ -46,6 +46,7 @@ void vault_free(struct vault *v)
 {
     if (!v)
         return;
+    seal_stop(v->seal);
     vault_seal(v);
     lease_manager_reap(&v->halted, true);
     pg_pool_free(v);

@@ -20,6 +20,8 @@ static const char *const time_names[METRIC_TIMES] = {
     [TIME_BARRIER_DELETE] = "barrier.delete",
     [TIME_TOKEN_CREATE] = "token.create",
     [TIME_LEASE_REGISTER] = "expire.register",
+    [TIME_SEAL_ENCRYPT] = "seal.encrypt.time",
+    [TIME_SEAL_DECRYPT] = "seal.decrypt.time",
 };
 static const char *const count_names[METRIC_COUNTS] = {
     [COUNT_AUDIT_REQUEST_FAILURE] = "audit.log_request_failure",
@@ -27,6 +29,10 @@ static const char *const count_names[METRIC_COUNTS] = {
     [COUNT_CACHE_HIT] = "cache.hit",
     [COUNT_CACHE_MISS] = "cache.miss",
     [COUNT_QUOTA_VIOLATION] = "quota.rate_limit.violation",
+    [COUNT_SEAL_ENCRYPT] = "seal.encrypt",
+    [COUNT_SEAL_ENCRYPT_ERROR] = "seal.encrypt.error",
+    [COUNT_SEAL_DECRYPT] = "seal.decrypt",
+    [COUNT_SEAL_DECRYPT_ERROR] = "seal.decrypt.error",
 };
 
 /* The lock is nearly always free: it is there for the reader, and for threads past PARTS. */

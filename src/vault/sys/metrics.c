@@ -11,6 +11,7 @@
 #include "vault/core/inflight.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
 #include "vault/token/lease.h"
 
@@ -184,6 +185,8 @@ static int add_vault(struct request *rq, struct report *r)
     gauge(r, "core.in_flight_requests", (double)inflight_count());
     gauge(r, "core.unsealed", 1);
     gauge(r, "expire.num_leases", (double)leases);
+    if (seal_has_recovery_keys(rq->vault->seal))
+        gauge(r, "seal.unreachable.time", (double)seal_unreachable_ms(rq->vault->seal));
     return 0;
 }
 

@@ -175,6 +175,10 @@ static int restore(struct request *rq, bool force)
         return req_fail(rq, 400,
                         "could not verify hash file, possibly the snapshot is using a different "
                         "set of unseal keys; use the snapshot-force API to bypass this check");
+    /* Even under the same root key, a key service may have retired the version that wrapped it. */
+    if (seal_check_records(rq, shot.records, root, &e) < 0)
+        return req_fail(rq, 400, "nothing was restored, because the snapshot would not open: %s",
+                        e.msg);
     return exchange(rq, &shot, root);
 }
 

@@ -1,0 +1,295 @@
+/*
+ * transit_seal: the seal "transit", whose key lives in the transit engine of another Vault.
+ *
+ * Each call makes its own connection. Calls are minutes apart, threads then share nothing, and
+ * certificate files that were replaced count at once.
+ */
+#include "base/base64.h"
+#include "base/log.h"
+#include "base/percent.h"
+#include "crypto/locked.h"
+#include "http-client/http.h"
+#include "vault/seal/transit_response.h"
+
+#define CALL_TIMEOUT_MS    10000 /* A migration makes three calls, and clients wait for 60 s. */
+#define RESPONSE_BYTES_MAX ((size_t)256 * 1024) /* as a tree; a real one has a few hundred */
+#define PATH_BYTES_MAX     4096
+#define HEADERS_MAX        4
+
+struct transit_seal {
+    struct http_conf http;
+    const atomic_bool *stopping;
+    char *encrypt, *decrypt; /* request targets */
+    char *description;
+    char *headers[HEADERS_MAX + 1];
+    bool renews;
+};
+
+static const struct seal_setting settings[] = {
+    {"address", "VAULT_ADDR"},
+    {"token", "VAULT_TOKEN"},
+    {"key_name", "VAULT_TRANSIT_SEAL_KEY_NAME", true},
+    {"mount_path", "VAULT_TRANSIT_SEAL_MOUNT_PATH", true},
+    {"disable_renewal", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL", true, .is_bool = true},
+    {"namespace", "VAULT_NAMESPACE", true},
+    {"tls_ca_cert", "VAULT_CACERT"},
+    {"tls_ca_path", "VAULT_CAPATH"},
+    {"tls_client_cert", "VAULT_CLIENT_CERT"},
+    {"tls_client_key", "VAULT_CLIENT_KEY"},
+    {"tls_server_name", "VAULT_TLS_SERVER_NAME"},
+    {"tls_skip_verify", "VAULT_SKIP_VERIFY", .is_bool = true},
+    {NULL},
+};
+
+/*
+ * Settings.
+ */
+
+/* NULL if it is absent or empty. */
+static const char *text_of(const struct json *given, const char *name)
+{
+    struct slice text = json_get_str(given, name);
+
+    return text.n ? (const char *)text.p : NULL;
+}
+
+static struct slice trimmed(const struct json *given, const char *name)
+{
+    return slice_trim(slice_str(text_of(given, name) ?: ""), " \t\r\n/");
+}
+
+static int check_settings(const struct json *given, struct err *e)
+{
+    static const char *const required[] = {"address", "key_name", "mount_path"};
+    static const char *const in_headers[] = {"token", "namespace"};
+
+    for (size_t i = 0; i < ARRAY_LEN(required); i++)
+        if (!trimmed(given, required[i]).n)
+            return err_set(e, ERR_CONFIG, "%s is required", required[i]);
+    for (size_t i = 0; i < ARRAY_LEN(in_headers); i++) {
+        struct slice value = trimmed(given, in_headers[i]);
+        if (memchr(value.p, '\n', value.n) || memchr(value.p, '\r', value.n))
+            return err_set(e, ERR_CONFIG, "%s contains a newline", in_headers[i]);
+    }
+    if (strchr(text_of(given, "address"), '@')) /* The address is logged and stored in clear. */
+        return err_set(e, ERR_CONFIG, "address must not contain a user or a password");
+    if (!text_of(given, "tls_client_cert") != !text_of(given, "tls_client_key"))
+        return err_set(e, ERR_CONFIG, "tls_client_cert and tls_client_key need each other");
+    return 0;
+}
+
+static char *target_of(const struct json *given, const char *operation)
+{
+    cleanup_buf struct buf b = {.max = PATH_BYTES_MAX};
+
+    buf_append_str(&b, "/v1/");
+    percent_encode(&b, trimmed(given, "mount_path"), "/");
+    buf_printf(&b, "/%s/", operation);
+    percent_encode(&b, trimmed(given, "key_name"), "");
+    return xasprintf("%.*s", (int)b.n, (const char *)b.p);
+}
+
+static char *description_of(const struct json *given)
+{
+    struct slice address = trimmed(given, "address"), space = trimmed(given, "namespace");
+    struct slice mount = trimmed(given, "mount_path"), key = trimmed(given, "key_name");
+
+    return xasprintf("key %.*s of %.*s%s%.*s/ at %.*s", (int)key.n, (const char *)key.p,
+                     (int)space.n, (const char *)space.p, space.n ? "/" : "", (int)mount.n,
+                     (const char *)mount.p, (int)address.n, (const char *)address.p);
+}
+
+static void make_headers(struct transit_seal *t, const struct json *given)
+{
+    struct slice token = slice_trim(slice_str(text_of(given, "token") ?: ""), " \t\r\n");
+    struct slice space = trimmed(given, "namespace");
+    char **next = t->headers;
+
+    *next++ = xstrdup("Content-Type: application/json");
+    *next++ = xstrdup("X-Vault-Request: true");
+    if (token.n) /* Without one, the address may be an agent that adds its own. */
+        *next++ = xasprintf("X-Vault-Token: %.*s", (int)token.n, (const char *)token.p);
+    if (space.n)
+        *next = xasprintf("X-Vault-Namespace: %.*s", (int)space.n, (const char *)space.p);
+}
+
+static bool is_stopping(void *ctx)
+{
+    const struct transit_seal *t = ctx;
+
+    return atomic_load(t->stopping);
+}
+
+static void transit_close(void *self)
+{
+    struct transit_seal *t = self;
+
+    for (char **h = t->headers; *h; h++) {
+        explicit_bzero(*h, strlen(*h));
+        free(*h);
+    }
+    free(t->encrypt);
+    free(t->decrypt);
+    free(t->description);
+    free(t);
+}
+
+static int transit_open(const struct json *given, const atomic_bool *stopping, void **ret,
+                        struct err *e)
+{
+    struct http_conf http = {.address = text_of(given, "address"),
+                             .ca_cert = text_of(given, "tls_ca_cert"),
+                             .ca_path = text_of(given, "tls_ca_path"),
+                             .client_cert = text_of(given, "tls_client_cert"),
+                             .client_key = text_of(given, "tls_client_key"),
+                             .tls_server_name = text_of(given, "tls_server_name"),
+                             .skip_verify = json_get_bool(given, "tls_skip_verify", false),
+                             .follow = true, /* A standby redirects to the active node. */
+                             .timeout_ms = CALL_TIMEOUT_MS,
+                             .gives_up = is_stopping};
+    struct http *client = NULL;
+    bool no_renewal = json_get_bool(given, "disable_renewal", false);
+    int r = check_settings(given, e);
+
+    if (r == 0)
+        r = http_new(&http, &client, e); /* This checks the address and sends nothing. */
+    http_free(client);
+    if (r < 0)
+        return ERR_CONFIG;
+
+    struct transit_seal *t = xcalloc(1, sizeof *t);
+    *t = (struct transit_seal){.http = http,
+                               .stopping = stopping,
+                               .encrypt = target_of(given, "encrypt"),
+                               .decrypt = target_of(given, "decrypt"),
+                               .description = description_of(given),
+                               .renews = !no_renewal && text_of(given, "token")};
+    t->http.ctx = t;
+    make_headers(t, given);
+    *ret = t;
+    return 0;
+}
+
+static const char *transit_describe(const void *self)
+{
+    const struct transit_seal *t = self;
+
+    return t->description;
+}
+
+/*
+ * Calls.
+ */
+
+struct call {
+    struct arena arena;
+    struct http_reply reply;
+    struct json *response;
+};
+
+static void call_init(struct call *c)
+{
+    *c = (struct call){0};
+    arena_init(&c->arena, RESPONSE_BYTES_MAX);
+}
+
+/* The body of a response may hold the root key. */
+static void call_deinit(struct call *c)
+{
+    if (c->reply.body.n)
+        explicit_bzero(c->reply.body.p, c->reply.body.n);
+    buf_deinit(&c->reply.body);
+    free(c->reply.url);
+    arena_deinit(&c->arena);
+}
+#define cleanup_call __attribute__((cleanup(call_deinit)))
+
+static int send_call(struct transit_seal *t, struct call *c, const char *target, struct slice body,
+                     struct err *e)
+{
+    const struct http_request request = {"PUT", target, (const char *const *)t->headers, body};
+    struct http *client = NULL;
+    int r = http_new(&t->http, &client, e);
+
+    if (r == 0)
+        r = http_send(client, &request, &c->reply, e);
+    http_free(client);
+    if (r < 0)
+        return r;
+    return transit_response_parse(&c->arena, c->reply.status, buf_slice(&c->reply.body),
+                                  &c->response, e);
+}
+
+static int transit_wrap(void *self, const uint8_t key[SEAL_KEY_BYTES], struct wrapped_key *ret,
+                        struct err *e)
+{
+    const struct slice head = SLICE_LIT("{\"plaintext\":\""), tail = SLICE_LIT("\"}");
+    const size_t n = head.n + base64_encoded_len(SEAL_KEY_BYTES) + tail.n;
+    struct transit_seal *t = self;
+    cleanup_locked uint8_t *body = locked_alloc(n);
+    cleanup_call struct call c;
+
+    call_init(&c);
+    if (!body)
+        return err_set(e, -ENOMEM, "make the request");
+    memcpy(body, head.p, head.n);
+    base64_encode(key, SEAL_KEY_BYTES, (char *)body + head.n);
+    memcpy(body + n - tail.n, tail.p, tail.n);
+    int r = send_call(t, &c, t->encrypt, slice_of(body, n), e);
+    return r < 0 ? r : transit_response_ciphertext(c.response, ret, e);
+}
+
+static int transit_unwrap(void *self, const struct wrapped_key *wrapped,
+                          uint8_t ret[SEAL_KEY_BYTES], struct err *e)
+{
+    struct transit_seal *t = self;
+    cleanup_call struct call c;
+
+    call_init(&c);
+    struct json *body = json_obj(&c.arena);
+    json_set_cstr(body, "ciphertext", json_str(&c.arena, wrapped_key_bytes(wrapped)));
+    int r = send_call(t, &c, t->decrypt, json_text(&c.arena, body), e);
+    return r < 0 ? r : transit_response_plaintext(c.response, ret, e);
+}
+
+/* "vault:v3" of a ciphertext. */
+static struct slice version_of(const struct wrapped_key *w)
+{
+    const uint8_t *colon = memrchr(w->bytes, ':', w->n);
+
+    return slice_of(w->bytes, colon ? (size_t)(colon - w->bytes) : 0);
+}
+
+static bool transit_same_version(const struct wrapped_key *a, const struct wrapped_key *b)
+{
+    return slice_eq(version_of(a), version_of(b));
+}
+
+static int transit_renew(void *self, uint64_t *ret_next_ms, struct err *e)
+{
+    struct transit_seal *t = self;
+    cleanup_call struct call c;
+
+    call_init(&c);
+    *ret_next_ms = 0;
+    if (!t->renews)
+        return 0;
+    int r = send_call(t, &c, "/v1/auth/token/renew-self", SLICE_LIT("{}"), e);
+    if (r == 0)
+        *ret_next_ms = transit_response_renew_ms(c.response);
+    if (r == 0 || c.reply.status != 400 || !c.response)
+        return r;
+    /* Vault says this of root tokens, batch tokens and others that are not renewable. */
+    log_info("seal", "the token of the seal is not renewable", LOG_STR("reason", e->msg));
+    return 0;
+}
+
+const struct seal_type transit_seal_type = {.name = "transit",
+                                            .settings = settings,
+                                            .open = transit_open,
+                                            .close = transit_close,
+                                            .describe = transit_describe,
+                                            .wrap = transit_wrap,
+                                            .unwrap = transit_unwrap,
+                                            .same_version = transit_same_version,
+                                            .renew = transit_renew};
