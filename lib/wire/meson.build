@@ -18,12 +18,16 @@ dep_yaml = declare_dependency(link_with: lib_yaml, dependencies: [dep_base, dep_
 lib_etcd_file = static_library('etcd_file', 'etcd_file.c', include_directories: inc, dependencies: dep_base)
 dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_base)
 
+# The reader of bbolt's files, in which upstream's etcd and Vault keep their data.
+lib_bbolt_reader = static_library('bbolt_reader', 'bbolt/page.c', 'bbolt/reader.c', include_directories: inc, dependencies: dep_base)
+dep_bbolt_reader = declare_dependency(link_with: lib_bbolt_reader, dependencies: dep_base)
+
 lib_wire = static_library('wire',
   'grpc/grpc.c', 'grpc/grpc_call.c', 'grpc/grpc_carrier.c', 'grpc/grpc_client.c', 'grpc/grpc_conn.c', 'grpc/grpc_gzip.c', 'grpc/grpc_text.c', 'http/http.c', 'http/http_budget.c', 'http/http_url.c', 'http/http1.c',
   'http/http1_answer.c', 'http/http1_grammar.c', 'http/http1_line.c', 'http/http1_parse.c', 'http/http2.c', 'http/http2_fields.c', 'http/http2_frames.c', 'http/http2_in.c', 'http/http2_out.c', 'http/hpack.c', 'http/http2_exchange.c', 'http/http2_stream.c', 'http/http2_unread.c',
   'pb/pb.c', 'pb/pb_json_read.c', 'pb/pb_json_write.c', 'http/proxy_header.c',
   include_directories: inc, dependencies: [dep_json, dep_net, dep_pb, dep_nghttp2, dep_zlib])
-dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_etcd_file, dep_hcl, dep_json, dep_net, dep_pb, dep_nghttp2, dep_zlib])
+dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_bbolt_reader, dep_etcd_file, dep_hcl, dep_json, dep_net, dep_pb, dep_nghttp2, dep_zlib])
 
 # Apart, since a WebSocket's handshake needs a hash.
 lib_gateway = static_library('gateway', 'grpc/gateway.c', 'grpc/gateway_answer.c', 'grpc/gateway_socket.c', 'http/websocket.c',
@@ -61,6 +65,7 @@ unit_tests += [
 ]
 
 fuzz_targets += [
+  ['wire', 'bbolt', files('bbolt/fuzz_bbolt.c'), dep_bbolt_reader],
   ['wire', 'gateway', files('grpc/fuzz_gateway.c'), dep_gateway],
   ['wire', 'grpc_client', files('grpc/fuzz_grpc_client.c'), dep_wire],
   ['wire', 'hcl', files('config/fuzz_hcl.c'), dep_wire],

@@ -9,7 +9,7 @@
 
 #include "auth.pb-c.h"
 #include "base/arena.h"
-#include "etcd/bbolt/reader.h"
+#include "wire/bbolt/reader.h"
 #include "etcd/bbolt/writer.h"
 
 /* Of their arena. The most users and roles that a member takes (8 MiB) may need 20 times as much.

@@ -7,7 +7,7 @@
 #define ETCD_BBOLT_ROWS_H
 
 #include "base/arena.h"
-#include "etcd/bbolt/reader.h"
+#include "wire/bbolt/reader.h"
 #include "etcd/bbolt/writer.h"
 
 /* One version of one key. */

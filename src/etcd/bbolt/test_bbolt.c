@@ -5,8 +5,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "etcd/bbolt/reader.h"
-#include "etcd/bbolt/test_pages.h"
+#include "wire/bbolt/reader.h"
+#include "wire/bbolt/test_pages.h"
 #include "etcd/bbolt/test_sink.h"
 #include "etcd/bbolt/writer.h"
 

@@ -20,7 +20,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "etcd/bbolt/page.h"
+#include "wire/bbolt/page.h"
 
 #define BBOLT_WRITER_PAGE_BYTES 4096u /* bbolt takes the page size of the machine it runs on */
 

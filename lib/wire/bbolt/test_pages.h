@@ -2,10 +2,10 @@
  * test_pages: a bbolt database made by hand, page by page, so that a test can have what our writer
  * never makes: inline and nested buckets, other page sizes, damage.
  */
-#ifndef ETCD_BBOLT_TEST_PAGES_H
-#define ETCD_BBOLT_TEST_PAGES_H
+#ifndef WIRE_BBOLT_TEST_PAGES_H
+#define WIRE_BBOLT_TEST_PAGES_H
 
-#include "etcd/bbolt/page.h"
+#include "wire/bbolt/page.h"
 
 struct test_pages {
     uint8_t *p;

@@ -6,8 +6,8 @@
  * one counts. All else is a tree of branch and leaf pages for each bucket. All numbers are little
  * endian.
  */
-#ifndef ETCD_BBOLT_PAGE_H
-#define ETCD_BBOLT_PAGE_H
+#ifndef WIRE_BBOLT_PAGE_H
+#define WIRE_BBOLT_PAGE_H
 
 #include "base/slice.h"
 #include "base/util.h"

@@ -13,11 +13,11 @@
  *             ...
  *     bbolt_close(&f);
  */
-#ifndef ETCD_BBOLT_READER_H
-#define ETCD_BBOLT_READER_H
+#ifndef WIRE_BBOLT_READER_H
+#define WIRE_BBOLT_READER_H
 
 #include "base/err.h"
-#include "etcd/bbolt/page.h"
+#include "wire/bbolt/page.h"
 
 struct bbolt_file {
     const char *name;

@@ -1,4 +1,4 @@
-#include "etcd/bbolt/page.h"
+#include "wire/bbolt/page.h"
 
 #define MAGIC   0xed0cdaedu
 #define VERSION 2u

@@ -2,8 +2,8 @@
  * fuzz_bbolt: any bytes as a database, and, since the checksum of the root record would stop nearly
  * all of them at the door, the same bytes as the pages behind a good one.
  */
-#include "etcd/bbolt/reader.h"
-#include "etcd/bbolt/test_pages.h"
+#include "wire/bbolt/reader.h"
+#include "wire/bbolt/test_pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

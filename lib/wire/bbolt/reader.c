@@ -1,4 +1,4 @@
-#include "etcd/bbolt/reader.h"
+#include "wire/bbolt/reader.h"
 
 #include <stdio.h>
 
