@@ -41,6 +41,7 @@ def test_the_originals_storage_is_refused_and_left_alone(new_vault, sign, kind):
     server = new_vault()
     put_foreign(server, sign)
     assert f"holds the {kind} storage of HashiCorp Vault" in refusal(server)
+    assert "vault operator import" in refusal(server)
     assert os.listdir(server.storage) == [sign.split("/")[0]]
 
 

@@ -78,12 +78,13 @@ static bool file_in_use(const struct json *table, struct slice file)
 
 /* Secrets of a device, the same in every attempt of its request: a file that has the first
  * attempt's test entry is then still its own. */
-static struct json *derived(struct request *rq, const char *label, size_t n)
+static struct json *derived(struct request *rq, const char *label, struct slice path, size_t n)
 {
     struct audit *a = audit_of(rq);
     char hex[2 * SHA256_BYTES];
     uint8_t bytes[SHA256_BYTES];
-    struct slice info = arena_fmt(rq->arena, "%s %s", label, rq->id);
+    struct slice info =
+        arena_fmt(rq->arena, "%s %s %.*s", label, rq->id, (int)path.n, (const char *)path.p);
 
     assert(n <= sizeof bytes);
     hmac_sha256(slice_of(a->seed, sizeof a->seed), info, bytes);
@@ -94,21 +95,52 @@ static struct json *derived(struct request *rq, const char *label, size_t n)
     return text;
 }
 
-static struct json *new_record(struct request *rq, struct slice path)
+static struct json *new_record(struct request *rq, struct slice path, struct slice type,
+                               struct slice description, const struct json *options, bool local)
 {
-    struct json *options = req_json(rq, "options");
     struct json *record = json_obj(rq->arena);
 
     json_set_cstr(record, "path", json_str(rq->arena, path));
-    json_set_cstr(record, "type", json_str(rq->arena, req_str(rq, "type")));
-    json_set_cstr(record, "description", json_str(rq->arena, req_str(rq, "description")));
+    json_set_cstr(record, "type", json_str(rq->arena, type));
+    json_set_cstr(record, "description", json_str(rq->arena, description));
     json_set_cstr(record, "options",
-                  options ? json_clone(rq->arena, options) : json_obj(rq->arena));
-    json_set_cstr(record, "local", json_bool(rq->arena, req_bool(rq, "local")));
-    json_set_cstr(record, "uuid", derived(rq, "uuid", 16));
-    json_set_cstr(record, "salt", derived(rq, "salt", AUDIT_SALT_BYTES));
-    json_set_cstr(record, "chain_key", derived(rq, "chain key", CHAIN_KEY_BYTES));
+                  options && options->n ? json_clone(rq->arena, options) : json_obj(rq->arena));
+    json_set_cstr(record, "local", json_bool(rq->arena, local));
+    json_set_cstr(record, "uuid", derived(rq, "uuid", path, 16));
+    json_set_cstr(record, "salt", derived(rq, "salt", path, AUDIT_SALT_BYTES));
+    json_set_cstr(record, "chain_key", derived(rq, "chain key", path, CHAIN_KEY_BYTES));
     return record;
+}
+
+int audit_adopt(struct request *rq, const struct json *device, struct slice salt, struct err *e)
+{
+    static const struct chain_head nothing;
+    struct slice path = json_get_str(device, "path");
+    char hex[2 * DEVICE_SALT_MAX];
+    struct device *d = NULL;
+    struct json *table;
+    int r = audit_stored(rq, AUDIT_TABLE, &table);
+
+    if (r < 0)
+        return r;
+    if (!path.n || in_use(table, path))
+        return err_set(e, ERR_CONFIG, "its path is empty or in use");
+    if (salt.n && (salt.n < AUDIT_SALT_BYTES || salt.n > DEVICE_SALT_MAX))
+        return err_set(e, ERR_CONFIG, "its salt has an unusual length");
+    struct json *record =
+        new_record(rq, path, json_get_str(device, "type"), json_get_str(device, "description"),
+                   json_get(device, "options"), json_get_bool(device, "local", false));
+    hex_encode(salt.p, salt.n, hex);
+    if (salt.n)
+        json_set_cstr(record, "salt", json_fmt(rq->arena, "%.*s", (int)(2 * salt.n), hex));
+    explicit_bzero(hex, sizeof hex);
+    if (arena_failed(rq->arena))
+        return -ENOMEM;
+    if (device_new(record, &nothing, &d, e) < 0) /* It checks the options and opens nothing. */
+        return ERR_CONFIG;
+    device_free(d);
+    json_set(table, path, record);
+    return view_put_json(&rq->root, slice_str(AUDIT_TABLE), table);
 }
 
 static int write_test(struct request *rq, struct device *d)
@@ -206,7 +238,8 @@ static int enable_device(struct request *rq)
         return req_fail(rq, 400, "path already in use");
     if (file_in_use(table, file_of(req_json(rq, "options"))))
         return req_fail(rq, 400, "file_path already in use");
-    struct json *record = new_record(rq, path);
+    struct json *record = new_record(rq, path, req_str(rq, "type"), req_str(rq, "description"),
+                                     req_json(rq, "options"), req_bool(rq, "local"));
     struct change *c = new_change(rq, NULL, path);
     if (!c || arena_failed(rq->arena))
         return -ENOMEM;

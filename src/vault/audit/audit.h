@@ -26,6 +26,11 @@ int audit_request(struct audit *a, struct request *rq, struct slice error);
 int audit_response(struct audit *a, struct request *rq, struct slice error);
 void audit_reopen(struct audit *a); /* SIGHUP */
 
+/* Stores a device of another server, which is first opened at the next unseal. device has the
+ * members path, type, description, options and local; salt is the key of its hashes, or empty for
+ * a new one. 0; ERR_CONFIG if such a device cannot be made here; or an error of the store. */
+int audit_adopt(struct request *rq, const struct json *device, struct slice salt, struct err *e);
+
 /* sys/audit, sys/audit-hash, sys/config/auditing/request-headers. */
 extern const struct route audit_routes[];
 

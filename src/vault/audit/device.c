@@ -103,15 +103,17 @@ static int fill(struct device *d, const struct json *record, const struct json *
                 struct err *e)
 {
     struct slice path = json_get_str(record, "path");
+    size_t salt_bytes = MAX(json_get_str(record, "salt").n / 2, (size_t)AUDIT_SALT_BYTES);
     int r = common_options(d, options, e);
 
+    salt_bytes = MIN(salt_bytes, sizeof d->salt);
     d->path = xasprintf("%.*s", (int)path.n, (const char *)path.p);
     text_member(record, "uuid", d->uuid, sizeof d->uuid);
     if (r == 0)
-        r = hex_member(record, "salt", d->salt, sizeof d->salt, e);
+        r = hex_member(record, "salt", d->salt, salt_bytes, e);
     if (r == 0)
         r = hex_member(record, "chain_key", d->chain_key, sizeof d->chain_key, e);
-    d->format.salt = slice_of(d->salt, sizeof d->salt);
+    d->format.salt = slice_of(d->salt, salt_bytes);
     return r;
 }
 

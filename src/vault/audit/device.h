@@ -13,6 +13,8 @@
 #include "vault/audit/chain.h"
 #include "vault/audit/entry.h"
 
+#define DEVICE_SALT_MAX 64 /* Ours have AUDIT_SALT_BYTES, and those imported from Vault 36. */
+
 struct device;
 
 struct device_kind {
@@ -46,7 +48,7 @@ struct device {
     char *prefix;  /* before each line */
     bool jsonx, chain;
     struct audit_format format;
-    uint8_t salt[AUDIT_SALT_BYTES];
+    uint8_t salt[DEVICE_SALT_MAX];
     uint8_t chain_key[CHAIN_KEY_BYTES];
     /* Monotonic: until then nobody but one tries to write to a device that has not taken an entry
      * in time; 0: it takes them. */

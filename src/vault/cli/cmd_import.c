@@ -1,23 +1,29 @@
 /* operator import: fills an empty storage from that of a Vault or OpenBao. It needs no server. */
+#include <poll.h>
+#include <sys/fsuid.h>
+
 #include "base/file.h"
 #include "base/log.h"
 #include "base/map_fault.h"
 #include "crypto/bind_now.h"
 #include "crypto/locked.h"
+#include "etcd-client/client.h"
 #include "vault/cli/cli.h"
 #include "vault/cli/prompt.h"
 #include "vault/import/run.h"
 #include "vault/server/conf.h"
 #include "vault/sys/snapshot.h"
 
-#define SHARE_LINE_MAX 4096 /* A share has 66 characters at most. */
-#define EXIT_OMISSIONS 2
+#define SHARE_LINE_MAX  4096 /* A share has 66 characters at most. */
+#define EXIT_OMISSIONS  2
+#define SIGNAL_CHECK_MS 200 /* For a signal that comes just before a wait begins. */
 
 struct command {
     struct cli *cli;
     const char *from;
     struct server_conf conf;
     char *existing_dir; /* The storage directory, or its nearest parent that was there before. */
+    struct stat owner;  /* Whose files the new ones become. */
     struct store *store;
     struct vault *vault;
     struct source *source;
@@ -34,16 +40,16 @@ static void on_signal(int number)
     interrupted = 1;
 }
 
-/* Without SA_RESTART, so that a wait for standard input ends too. */
+/* Without SA_RESTART, so that a wait for the terminal ends too. A second signal kills. */
 static void catch_signals(void)
 {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-    struct sigaction action = {.sa_handler = on_signal}, before;
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND}, before;
 
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
             sigaction(numbers[i], &action, NULL);
-    signal(SIGXFSZ, SIG_IGN);
+    (void)signal(SIGXFSZ, SIG_IGN);
 }
 
 static int read_settings(struct command *c)
@@ -95,6 +101,16 @@ static int refuse_inside_source(struct command *c)
                    c->conf.storage_path);
 }
 
+/* It often takes root to read the source, while the server runs as the user who owns the storage
+ * directory. So root works in that directory as its owner. For other users this changes nothing. */
+static void act_as_owner(const struct command *c, bool owner)
+{
+    if (geteuid() != 0)
+        return;
+    setfsgid(owner ? c->owner.st_gid : getegid());
+    setfsuid(owner ? c->owner.st_uid : 0);
+}
+
 static int open_destination(struct command *c)
 {
     struct store_conf store = {.dir = c->conf.storage_path, .staging = true};
@@ -109,8 +125,12 @@ static int open_destination(struct command *c)
         if (!cut_last(c->existing_dir))
             *c->existing_dir = 0;
     int r = refuse_inside_source(c);
-    if (r == 0)
-        r = store_open(&store, &c->store, &c->e);
+    if (r < 0)
+        return r;
+    if (stat(store.dir, &c->owner) < 0)
+        c->owner = (struct stat){.st_gid = getegid()};
+    act_as_owner(c, true);
+    r = store_open(&store, &c->store, &c->e);
     return r < 0 ? r : vault_new(&vault, c->store, &clock_system, &c->vault, &c->e);
 }
 
@@ -129,16 +149,85 @@ static void remove_new_dirs(const struct command *c)
  * The source.
  */
 
+static int read_etcd_password(struct command *c, const char **ret)
+{
+    const struct cli_flags *f = &c->cli->f;
+    struct slice text;
+
+    if (!f->etcd_user != !f->etcd_password_file ||
+        (f->etcd_user && !strcmp(f->etcd_password_file, "-")))
+        return err_set(&c->e, ERR_USAGE, "-etcd-user and -etcd-password-file=FILE go together");
+    if (!f->etcd_user)
+        return 0;
+    int r = prompt_read(c->cli, f->etcd_password_file, &text, &c->e);
+    if (r == 0)
+        *ret = cli_str(c->cli, slice_trim(text, "\r\n"));
+    return r;
+}
+
+/* The URL's path is the setting "path" of Vault's storage stanza, and has its default. */
+static int read_etcd(struct command *c, const char *authority)
+{
+    const struct cli_flags *f = &c->cli->f;
+    const char *path = authority + strcspn(authority, "/");
+    const char *endpoints[] = {cli_str(c->cli, slice_of(c->from, (size_t)(path - c->from))), NULL};
+    struct client_conf conf = {.endpoints = endpoints,
+                               .user = f->etcd_user,
+                               .cacert = f->etcd_ca_cert,
+                               .cert = f->etcd_cert,
+                               .key = f->etcd_key};
+    const char *dir = cli_path_trim(c->cli, *path ? path : "vault");
+
+    if (memchr(authority, '@', (size_t)(path - authority)))
+        return err_set(&c->e, ERR_USAGE,
+                       "give the user of etcd with -etcd-user and -etcd-password-file");
+    if (!strncmp(c->from, "http:", 5) && (conf.cacert || conf.cert || conf.key))
+        return err_set(&c->e, ERR_USAGE, "certificates need a SOURCE that begins with https://");
+    int r = read_etcd_password(c, &conf.password);
+    return r < 0 ? r
+                 : source_read_etcd(c->source, &conf,
+                                    cli_fmt(c->cli, "/%s%s", dir, *dir ? "/" : ""), &c->e);
+}
+
+static int read_directory(struct command *c, int dir)
+{
+    bool is_raft = faccessat(dir, "vault.db", F_OK, 0) == 0;
+
+    if (is_raft && faccessat(dir, "core/_keyring", F_OK, 0) == 0)
+        return err_set(&c->e, ERR_FORMAT,
+                       "'%s' holds both raft storage and file storage; name its vault.db as the "
+                       "source, or a copy of the directory without that file",
+                       c->from);
+    if (is_raft)
+        return source_read_raft(c->source, cli_fmt(c->cli, "%s/vault.db", c->from), &c->e);
+    if (faccessat(dir, "core/_seal-config", F_OK, 0) == 0)
+        return source_read_files(c->source, c->from, &c->e);
+    if (errno != ENOENT)
+        return err_set(&c->e, -errno, "look into the source '%s'", c->from);
+    return err_set(&c->e, ERR_FORMAT,
+                   "'%s' is no data directory of Vault: it has neither vault.db nor "
+                   "core/_seal-config",
+                   c->from);
+}
+
 static int read_container(struct command *c)
 {
-    cleanup_close int fd = open(c->from, O_RDONLY | O_CLOEXEC);
+    const struct cli_flags *f = &c->cli->f;
+    size_t n = strlen(c->from);
     struct stat st;
 
+    if (!strncmp(c->from, "http://", 7) || !strncmp(c->from, "https://", 8))
+        return read_etcd(c, strchr(c->from, '/') + 2);
+    if (f->etcd_ca_cert || f->etcd_cert || f->etcd_key || f->etcd_user || f->etcd_password_file)
+        return err_set(&c->e, ERR_USAGE, "the -etcd flags need the URL of an etcd as SOURCE");
+    cleanup_close int fd = open(c->from, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(&c->e, -errno, "open the source '%s'", c->from);
-    if (!S_ISDIR(st.st_mode))
-        return source_read_snapshot(c->source, fd, &c->e);
-    return source_read_files(c->source, c->from, &c->e);
+    if (S_ISDIR(st.st_mode))
+        return read_directory(c, fd);
+    if (n > 3 && !strcmp(c->from + n - 3, ".db"))
+        return source_read_raft(c->source, c->from, &c->e);
+    return source_read_snapshot(c->source, fd, &c->e);
 }
 
 static int read_source(struct command *c)
@@ -148,7 +237,9 @@ static int read_source(struct command *c)
     if (spool < 0)
         return spool;
     c->source = source_new(spool, &c->progress);
+    act_as_owner(c, false);
     int r = read_container(c);
+    act_as_owner(c, true);
     progress_end_line(&c->progress);
     if (r == 0)
         r = source_finish(c->source, &c->e);
@@ -160,9 +251,12 @@ static int read_source(struct command *c)
 static int read_piped_line(uint8_t *line, size_t *ret_n)
 {
     for (*ret_n = 0; *ret_n < SHARE_LINE_MAX; ++*ret_n) {
-        ssize_t n = interrupted ? 0 : read(STDIN_FILENO, line + *ret_n, 1);
+        struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+        while (!interrupted && poll(&input, 1, SIGNAL_CHECK_MS) == 0)
+            continue;
         if (interrupted)
             return ERR_CANCELED;
+        ssize_t n = read(STDIN_FILENO, line + *ret_n, 1);
         if (n <= 0)
             return n < 0 ? -errno : *ret_n > 0;
         if (line[*ret_n] == '\n')
@@ -175,9 +269,13 @@ static int read_typed_line(struct command *c, unsigned given, uint8_t *line, siz
 {
     char *question = cli_fmt(c->cli, "Unseal Key %u of %u (will be hidden): ", given + 1,
                              c->keys.seal.threshold);
+    FILE *out = c->cli->out;
     char *typed;
 
-    if (prompt_hidden(c->cli, question, &typed, NULL) < 0 || interrupted)
+    c->cli->out = c->cli->err; /* The list of omissions may be going to a file. */
+    int r = prompt_hidden(c->cli, question, &typed, NULL);
+    c->cli->out = out;
+    if (r < 0 || interrupted)
         return ERR_CANCELED;
     *ret_n = MIN(strlen(typed), (size_t)SHARE_LINE_MAX);
     memcpy(line, typed, *ret_n);
@@ -263,7 +361,7 @@ static int run(struct command *c)
     if (c->omissions.count)
         cli_say(cli, "The import leaves out the following:\n");
     omissions_print(&c->omissions, cli->out);
-    fflush(cli->out);
+    (void)fflush(cli->out);
     if (cli->f.dry_run) {
         if (!c->omissions.count)
             cli_say(cli, "The import leaves out nothing.");
@@ -313,16 +411,26 @@ static const struct opt rows[] = {
     OPT_BOOL("dry-run", F(dry_run), .help = "Only list what the import would leave out"),
     OPT_BOOL("accept-omissions", F(accept_omissions),
              .help = "Import the rest although something is left out"),
+    OPT_STR("etcd-ca-cert", F(etcd_ca_cert), .arg = "FILE",
+            .help = "CA certificate to verify etcd by"),
+    OPT_STR("etcd-client-cert", F(etcd_cert), .arg = "FILE",
+            .help = "Certificate for TLS authentication to etcd"),
+    OPT_STR("etcd-client-key", F(etcd_key), .arg = "FILE", .help = "Its private key"),
+    OPT_STR("etcd-user", F(etcd_user), .help = "User of etcd"),
+    OPT_STR("etcd-password-file", F(etcd_password_file), .arg = "FILE",
+            .help = "File with that user's password"),
     OPT_END};
 
 const struct cli_command import_commands[] = {
     {"operator import", "-config=PATH [options] SOURCE",
      "Fills an empty storage with the data of a Vault or OpenBao",
-     "  SOURCE is a raft snapshot or a directory of the file storage. It is only read.\n"
+     "  SOURCE is a raft snapshot, the data directory of the raft or file storage, or\n"
+     "  the URL of an etcd with the prefix as its path. It is never written to.\n"
      "  The old key shares come from standard input, one on each line, and unseal the\n"
      "  new server afterwards.\n"
      "  Exit codes: 0 done, 1 failed, 2 refused because something would be left out.\n\n"
-     "      $ vault operator import -config=vault.hcl -dry-run backup.snap\n",
+     "      $ vault operator import -config=vault.hcl -dry-run backup.snap\n"
+     "      $ vault operator import -config=vault.hcl https://etcd-1:2379/vault/\n",
      1, 1, 0, rows, cmd_import},
     {0},
 };

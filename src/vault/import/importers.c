@@ -6,6 +6,9 @@
 const struct importer importers[] = {
     /* Policies and the system mount, then identity. */
 
+    /* Audit devices. */
+    {"system", false, import_audit_devices},
+
     /* Secrets engines. */
     {"kv", false, import_kv},
     {"transit", false, import_transit},

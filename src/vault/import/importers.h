@@ -6,6 +6,7 @@
 
 extern const struct importer importers[]; /* The last row has no type. */
 
+int import_audit_devices(const struct import_mount *m);
 int import_kv(const struct import_mount *m);
 
 #endif

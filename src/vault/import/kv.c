@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "vault/import/importers.h"
+#include "vault/import/kv_message.h"
 #include "vault/import/proto.h"
 
 /* Our keys are paths of limited length, where Vault's depend on its backend. */
@@ -52,118 +53,26 @@ static int import_v1_secret(struct import_record *record)
  * storage.
  */
 
-enum {
-    META_KEY = 1,
-    META_VERSIONS,
-    META_CURRENT,
-    META_OLDEST,
-    META_CREATED,
-    META_UPDATED,
-    META_MAX_VERSIONS,
-    META_CAS_REQUIRED,
-    META_DELETE_AFTER,
-    META_CUSTOM,
-    META_UPDATED_BY,
-    META_FIELDS
-};
-enum {
-    VERSION_CREATED = 1,
-    VERSION_DELETION,
-    VERSION_DESTROYED,
-    VERSION_CREATED_BY,
-    VERSION_DELETED_BY,
-    VERSION_FIELDS
-};
-
 static int import_v2_config(struct import_record *record)
 {
     struct arena *a = record->rq->arena;
     struct json *data = json_obj(a);
-    struct proto_field f[4];
-    uint64_t delete_after_ns;
+    struct proto_field f[4], delete_after[2];
 
     if (proto_fields(record->value, f, ARRAY_LEN(f)) < 0 ||
-        proto_time_ns(f[3].bytes, &delete_after_ns) < 0)
+        proto_fields(f[3].bytes, delete_after, ARRAY_LEN(delete_after)) < 0)
         return import_damaged(record->mount, record->key, "it is no protobuf message");
+    /* If the route refused the whole, the next write of a secret would keep only 10 versions. */
+    if (f[1].value > KV_VERSIONS_MAX) {
+        import_omit(record->mount, "config: max_versions is lowered from %" PRIu64 " to %d",
+                    f[1].value, KV_VERSIONS_MAX);
+        f[1].value = KV_VERSIONS_MAX;
+    }
     json_set_cstr(data, "max_versions", json_i64(a, (int64_t)f[1].value));
     json_set_cstr(data, "cas_required", json_bool(a, f[2].value));
-    json_set_cstr(data, "delete_version_after", json_i64(a, (int64_t)(delete_after_ns / NS_PER_S)));
+    /* -1 means that the durations of single secrets do not count either. */
+    json_set_cstr(data, "delete_version_after", json_i64(a, (int64_t)delete_after[1].value));
     return import_write(record, SLICE_LIT("config"), data);
-}
-
-static int read_version(struct slice entry, struct kv_version *ret)
-{
-    struct proto_field pair[3], f[VERSION_FIELDS];
-
-    if (proto_fields(entry, pair, ARRAY_LEN(pair)) < 0 ||
-        proto_fields(pair[2].bytes, f, ARRAY_LEN(f)) < 0 || pair[1].value > INT64_MAX)
-        return ERR_DATA_DAMAGED;
-    *ret =
-        (struct kv_version){.n = (int64_t)pair[1].value, .destroyed = f[VERSION_DESTROYED].value};
-    int r = proto_time_ns(f[VERSION_CREATED].bytes, &ret->created_ns);
-    return r < 0 ? r : proto_time_ns(f[VERSION_DELETION].bytes, &ret->deletion_ns);
-}
-
-static int add_custom(struct arena *a, struct slice entry, struct kv_meta *m)
-{
-    struct proto_field pair[3];
-    int r = proto_fields(entry, pair, ARRAY_LEN(pair));
-
-    if (!m->custom)
-        m->custom = json_obj(a);
-    json_set(m->custom, pair[1].bytes, json_str(a, pair[2].bytes));
-    return r;
-}
-
-static int by_number(const void *a, const void *b)
-{
-    int64_t x = ((const struct kv_version *)a)->n, y = ((const struct kv_version *)b)->n;
-
-    return x < y ? -1 : x > y;
-}
-
-static int read_maps(struct arena *a, struct slice message, struct kv_meta *m)
-{
-    struct proto_field f;
-    size_t n = 0;
-    int r = 0;
-
-    for (struct slice rest = message; proto_next(&rest, &f) > 0;)
-        n += f.number == META_VERSIONS;
-    m->versions = arena_alloc(a, n * sizeof *m->versions);
-    if (!m->versions)
-        return -ENOMEM;
-    while (r == 0 && proto_next(&message, &f) > 0)
-        if (f.number == META_VERSIONS)
-            r = read_version(f.bytes, &m->versions[m->nversions++]);
-        else if (f.number == META_CUSTOM)
-            r = add_custom(a, f.bytes, m);
-    qsort(m->versions, m->nversions, sizeof *m->versions, by_number);
-    if (m->custom)
-        json_sort(m->custom);
-    return r;
-}
-
-static int read_metadata(struct arena *a, struct slice message, struct slice *ret_name,
-                         struct kv_meta *ret)
-{
-    struct proto_field f[META_FIELDS];
-    uint64_t delete_after_ns = 0;
-    int r = proto_fields(message, f, ARRAY_LEN(f));
-
-    *ret_name = f[META_KEY].bytes.n ? f[META_KEY].bytes : SLICE_LIT("");
-    *ret = (struct kv_meta){.current = (int64_t)f[META_CURRENT].value,
-                            .oldest = (int64_t)f[META_OLDEST].value,
-                            .max_versions = (uint32_t)f[META_MAX_VERSIONS].value,
-                            .cas_required = f[META_CAS_REQUIRED].value};
-    if (r == 0)
-        r = proto_time_ns(f[META_CREATED].bytes, &ret->created_ns);
-    if (r == 0)
-        r = proto_time_ns(f[META_UPDATED].bytes, &ret->updated_ns);
-    if (r == 0)
-        r = proto_time_ns(f[META_DELETE_AFTER].bytes, &delete_after_ns);
-    ret->delete_after_s = (int64_t)(delete_after_ns / NS_PER_S);
-    return r < 0 ? r : read_maps(a, message, ret);
 }
 
 static struct slice version_key(struct arena *a, struct slice salt, struct slice name, int64_t n)
@@ -204,7 +113,7 @@ static int import_v2_secret(struct import_record *record)
     struct request *rq = record->rq;
     struct slice name;
     struct kv_meta m;
-    int r = read_metadata(rq->arena, record->value, &name, &m);
+    int r = kv_message_metadata(rq->arena, record->value, &name, &m);
 
     if (r == ERR_DATA_DAMAGED)
         return import_damaged(record->mount, record->key, "it is no metadata of a secret");

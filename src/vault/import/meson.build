@@ -1,11 +1,12 @@
 # One file a line, in the order of the alphabet.
 vault_sources += files(
-  '../seal/adopt.c',
   'approle.c',
   'auth.c',
   'database.c',
+  'audit_devices.c',
   'importers.c',
   'kv.c',
+  'kv_message.c',
   'mount_table.c',
   'objects.c',
   'omissions.c',
@@ -16,8 +17,10 @@ vault_sources += files(
   'records.c',
   'run.c',
   'source.c',
+  'source_etcd.c',
   'source_file.c',
   'source_keys.c',
+  'source_raft.c',
   'source_snapshot.c',
   'totp.c',
   'transit.c',
@@ -31,6 +34,8 @@ foreach name : [
   vault_tests += [['import_' + name, files('test_' + name + '.c')]]
 endforeach
 foreach name : [
+  'kv_message',
+  'source',
 ]
   vault_fuzz += [['import_' + name, files('fuzz_' + name + '.c')]]
 endforeach

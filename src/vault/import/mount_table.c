@@ -3,7 +3,6 @@
 
 #include "vault/import/import_internal.h"
 #include "vault/import/importers.h"
-#include "vault/sys/mounts.h"
 #include "vault/sys/tune.h"
 
 #define TABLE_BYTES_MAX (64u << 20) /* About 100,000 mounts. */
@@ -49,7 +48,7 @@ static int add_single_entries(struct import *im, struct slice dir, struct json *
 
     for (; r == 0 && i < end; i++) {
         struct slice path, sealed;
-        struct json *entry;
+        struct json *entry = NULL;
         r = source_record(im->job.source, i, &im->arena, &path, &sealed);
         if (r == 0)
             r = read_object(im, path, &entry);
@@ -62,7 +61,7 @@ static int add_single_entries(struct import *im, struct slice dir, struct json *
 static int add_entries(struct import *im, const char *scope, const char *name, struct json *entries)
 {
     struct slice dir = arena_fmt(&im->arena, "core/%s%s/", scope, name);
-    struct json *table;
+    struct json *table = NULL;
     int r = dir.n ? read_object(im, slice_of(dir.p, dir.n - 1), &table) : -ENOMEM;
 
     if (r == -ENOENT)
@@ -278,8 +277,8 @@ static int make_mounts(struct import *im, struct request *rq, const struct json 
 
 int import_mounts(struct import *im, struct request *rq)
 {
-    struct json *engines, *methods, *table;
-    int r = import_table(im, "mounts", &engines);
+    struct json *secrets, *methods, *table;
+    int r = import_table(im, "mounts", &secrets);
 
     if (r == 0)
         r = import_table(im, "auth", &methods);
@@ -287,19 +286,14 @@ int import_mounts(struct import *im, struct request *rq)
         r = vault_first_mounts(rq);
     if (r == 0)
         r = mounts_table(rq, &table);
-    if (r < 0)
+    if (r != 0)
         return r;
-    im->mounts = xcalloc(engines->n + methods->n + 1, sizeof *im->mounts);
-    r = make_mounts(im, rq, engines, false, table);
+    im->mounts = xcalloc(secrets->n + methods->n + 1, sizeof *im->mounts);
+    r = make_mounts(im, rq, secrets, false, table);
     if (r == 0)
         r = make_mounts(im, rq, methods, true, table);
     if (r == 0 &&
         !(import_mount_at(im, SLICE_LIT("sys/")) && import_mount_at(im, SLICE_LIT("auth/token/"))))
         r = err_set(im->e, ERR_DATA_DAMAGED, "the source is damaged: a table of mounts is missing");
-    if (r == 0)
-        r = mounts_save(rq, table);
-    for (size_t i = 0; r == 0 && i < im->nmounts; i++)
-        if (im->mounts[i].imported)
-            r = mount_set_up(rq, im->mounts[i].m.path);
-    return r;
+    return r < 0 ? r : mounts_save(rq, table);
 }

@@ -23,11 +23,11 @@ int progress_step(struct progress *p, const char *verb, uint64_t done, uint64_t 
     if (now_ns < p->next_ns)
         return 0;
     p->next_ns = now_ns + (p->terminal ? TERMINAL_EVERY_NS : FILE_EVERY_NS);
-    fprintf(p->out, "%s%s %" PRIu64, p->terminal ? "\r\033[K" : "", verb, done);
+    (void)fprintf(p->out, "%s%s %" PRIu64, p->terminal ? "\r\033[K" : "", verb, done);
     if (total)
-        fprintf(p->out, " of %" PRIu64, total);
-    fputs(p->terminal ? " records" : " records\n", p->out);
-    fflush(p->out);
+        (void)fprintf(p->out, " of %" PRIu64, total);
+    (void)fputs(p->terminal ? " records" : " records\n", p->out);
+    (void)fflush(p->out);
     p->line_open = p->terminal;
     return 0;
 }
@@ -35,6 +35,6 @@ int progress_step(struct progress *p, const char *verb, uint64_t done, uint64_t 
 void progress_end_line(struct progress *p)
 {
     if (p->line_open)
-        fputs("\r\033[K", p->out);
+        (void)fputs("\r\033[K", p->out);
     p->line_open = false;
 }

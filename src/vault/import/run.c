@@ -3,6 +3,7 @@
 #include "vault/import/importers.h"
 #include "vault/policy/policies.h"
 #include "vault/seal/adopt.h"
+#include "vault/sys/mounts.h"
 
 #define CLUSTER_PATH SLICE_LIT("core/cluster/local/info") /* Vault's record has our form. */
 
@@ -21,6 +22,23 @@ static int initialize(struct request *rq, void *ctx)
         return r;
     r = import_get_path(im, rq->arena, CLUSTER_PATH, &cluster);
     return r == 0 ? view_put(&rq->root, CLUSTER_PATH, cluster) : r == -ENOENT ? 0 : r;
+}
+
+static int set_up_mount(struct import_record *record)
+{
+    return mount_set_up(record->rq, record->mount->path);
+}
+
+/* Each in a transaction of its own, because the table of mounts is cached only once it is
+ * committed. */
+static int set_up_mounts(struct import *im)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < im->nmounts; i++)
+        if (im->mounts[i].imported)
+            r = import_once(&im->mounts[i].m, set_up_mount, NULL);
+    return r;
 }
 
 static int run_importers(struct import *im)
@@ -96,6 +114,8 @@ int import_run(const struct import_job *job, struct err *e)
     *e = (struct err){0};
     arena_init(&im.arena, REQUEST_ARENA_BYTES);
     int r = im.read ? vault_internal(job->vault, initialize, &im) : -ENOMEM;
+    if (r == 0)
+        r = set_up_mounts(&im);
     if (r == 0)
         r = run_importers(&im);
     if (r == 0)

@@ -30,6 +30,16 @@ int source_finish(struct source *s, struct err *e);
 int source_read_snapshot(struct source *s, int fd, struct err *e);
 /* The directory of the file backend. */
 int source_read_files(struct source *s, const char *dir, struct err *e);
+/* vault.db of the raft backend. ERR_IN_USE while a server has it open. */
+int source_read_raft(struct source *s, const char *file, struct err *e);
+/* The content of such a file. Where mapped is true, its pages are dropped from memory on the way.
+ */
+int source_read_bbolt(struct source *s, const char *name, struct slice bytes, bool mapped,
+                      struct err *e);
+/* The keys below prefix ("/vault/") of an etcd, all as of one revision. */
+struct client_conf;
+int source_read_etcd(struct source *s, const struct client_conf *conf, const char *prefix,
+                     struct err *e);
 
 /* A snapshot's SHA256SUMS and its sealed copy, which only the unseal key can check. Both are
  * copied, and empty for other containers. */

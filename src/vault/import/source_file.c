@@ -38,7 +38,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static int list_entry(struct listing *l, DIR *dir, const struct dirent *entry)
+static int list_entry(struct listing *l, int dir, const struct dirent *entry)
 {
     const char *name = entry->d_name;
     bool is_dir = entry->d_type == DT_DIR;
@@ -47,7 +47,7 @@ static int list_entry(struct listing *l, DIR *dir, const struct dirent *entry)
     if (!strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found"))
         return 0;
     if (entry->d_type != DT_DIR && entry->d_type != DT_REG) {
-        if (fstatat(dirfd(dir), name, &st, 0) < 0)
+        if (fstatat(dir, name, &st, 0) < 0)
             return -errno;
         is_dir = S_ISDIR(st.st_mode);
     }
@@ -57,13 +57,13 @@ static int list_entry(struct listing *l, DIR *dir, const struct dirent *entry)
     return buf_printf(&l->names, "%s%s%c", name + !is_dir, is_dir ? "/" : "", 0);
 }
 
-static int list(DIR *dir, struct listing *l)
+static int list(DIR *dir, int fd, struct listing *l)
 {
     const struct dirent *entry;
 
     buf_init(&l->names, SIZE_MAX / 2);
     for (errno = 0; (entry = readdir(dir)); errno = 0) {
-        int r = list_entry(l, dir, entry);
+        int r = list_entry(l, fd, entry);
         if (r < 0)
             return r;
     }
@@ -135,16 +135,16 @@ static int read_dir(struct walk *w, int parent, const char *name, unsigned depth
 
     if (!dir)
         return failed(w, -errno);
-    take_fd(&fd); /* closedir closes it. */
-    int r = depth < DEPTH_MAX ? list(dir, &l) : -ELOOP;
+    int here = take_fd(&fd); /* closedir closes it. */
+    int r = depth < DEPTH_MAX ? list(dir, here, &l) : -ELOOP;
     if (r < 0)
         return failed(w, r);
     for (size_t i = 0; r == 0 && i < l.n; i++) {
         w->path.n = path_bytes;
         if (buf_append_str(&w->path, l.sorted[i]) < 0)
             return failed(w, -ENAMETOOLONG);
-        r = w->path.p[w->path.n - 1] == '/' ? read_dir(w, dirfd(dir), l.sorted[i], depth + 1)
-                                            : read_record(w, dirfd(dir), l.sorted[i]);
+        r = w->path.p[w->path.n - 1] == '/' ? read_dir(w, here, l.sorted[i], depth + 1)
+                                            : read_record(w, here, l.sorted[i]);
     }
     return r;
 }

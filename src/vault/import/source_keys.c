@@ -27,7 +27,7 @@ int source_seal_read(struct source *s, struct source_seal *ret, struct err *e)
 {
     __attribute__((cleanup(cleanup_arena))) struct arena a;
     struct slice text;
-    struct json *o;
+    struct json *o = NULL;
 
     arena_init(&a, KEYS_ARENA_BYTES);
     int r = source_get(s, &a, SLICE_LIT("core/seal-config"), &text);
@@ -211,7 +211,7 @@ static int open_keyring(struct source_keys *k, struct source *s, struct arena *a
     static const char path[] = "core/keyring";
     cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
     struct slice text;
-    struct json *ring;
+    struct json *ring = NULL;
     int unchecked = root ? open_root(k, s, a, root, e) : -ENOMEM;
 
     if (unchecked < 0)

@@ -306,7 +306,8 @@ static int refuse_foreign(const char *dir, struct err *e)
             return err_set(
                 e, ERR_FORMAT,
                 "storage directory '%s' holds the %s storage of HashiCorp Vault (%s), which this "
-                "server cannot read; keep it and its key shares, and give this server another path",
+                "server cannot open; keep it and its key shares, give this server another path, "
+                "and fill that with vault operator import",
                 dir, signs[i].storage, signs[i].name);
     }
     return 0;

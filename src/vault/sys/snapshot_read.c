@@ -142,7 +142,7 @@ static int check_meta(struct slice meta, struct err *e)
     if (of_raft)
         return err_set(e, ERR_MALFORMED,
                        "this is a snapshot of HashiCorp Vault, whose storage has another format: "
-                       "copy the secrets through the API");
+                       "convert it with vault operator import");
     return err_set(e, ERR_MALFORMED,
                    "no snapshot of this server: expected meta.json with \"format\": %d",
                    SNAPSHOT_FORMAT);

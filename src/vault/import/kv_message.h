@@ -1,0 +1,13 @@
+/* kv_message: reads the protobuf message in which Vault keeps the metadata of a kv 2 secret. Pure.
+ */
+#ifndef VAULT_IMPORT_KV_MESSAGE_H
+#define VAULT_IMPORT_KV_MESSAGE_H
+
+#include "vault/engine/kv.h"
+
+/* The secret's name and metadata, which point into the message and the arena. Unknown fields are
+ * skipped. 0, ERR_DATA_DAMAGED, -ENOMEM. */
+int kv_message_metadata(struct arena *a, struct slice message, struct slice *ret_name,
+                        struct kv_meta *ret);
+
+#endif
