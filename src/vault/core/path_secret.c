@@ -4,12 +4,19 @@
  */
 #include "vault/core/engine.h"
 
-#define TOKEN_CHARS_MIN 8 /* "hvs." and something behind it */
+/* The last two are those of imported tokens. Ordinary names may begin like them, but are shorter.
+ */
+static const struct {
+    const char *prefix;
+    size_t min_chars;
+} tokens[] = {{"hvs.", 8}, {"hvb.", 8}, {"s.", 26}, {"b.", 64}};
 
 static bool is_token(struct slice segment)
 {
-    return segment.n >= TOKEN_CHARS_MIN &&
-           (slice_starts(segment, SLICE_LIT("hvs.")) || slice_starts(segment, SLICE_LIT("hvb.")));
+    for (size_t i = 0; i < ARRAY_LEN(tokens); i++)
+        if (segment.n >= tokens[i].min_chars && slice_starts(segment, slice_str(tokens[i].prefix)))
+            return true;
+    return false;
 }
 
 /* The first of the route's own secrets that ends behind from. */

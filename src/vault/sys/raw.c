@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "vault/core/vault.h"
 #include "vault/sys/tables.h"
+#include "vault/token/token_imported.h"
 
 static bool is_allowed(const struct vault *v)
 {
@@ -69,7 +70,9 @@ static int read_raw(struct request *rq)
 
     if (r < 0)
         return r;
-    if (is_barrier_own(req_str(rq, "path")))
+    /* The keys of imported batch tokens also open the old server's storage and backups. */
+    if (is_barrier_own(req_str(rq, "path")) ||
+        slice_eq_str(req_str(rq, "path"), TOKEN_BATCH_KEYS_PATH))
         return forbidden(rq, "read");
     r = view_get(&rq->root, req_str(rq, "path"), &value);
     if (r == -ENOENT)

@@ -39,11 +39,10 @@ static void try_lease(struct arena *a, struct slice in)
 
 static void try_imported(struct arena *a, struct slice in)
 {
-    struct token_long_form form;
+    struct slice id = token_imported_id(a, in);
     struct token t;
 
-    if (token_long_form_decode(a, in, &form) == 0)
-        assert(form.id.n && form.id.n < form.content.n);
+    assert(id.p == in.p || id.n < in.n);
     if (token_imported_batch_decode(a, in, &t) == 0)
         assert(t.batch && t.expires_ns > t.created_ns && !token_is_root(&t));
 }

@@ -19,9 +19,7 @@ int token_lookup(struct request *rq, struct slice id, const struct token **ret)
         return -ENOENT;
     if (token_is_batch_text(id))
         return token_batch_open(rq, id, ret);
-    int r = token_imported_id(rq, id, &id);
-    if (r == 0)
-        r = token_hash(rq, id, &hash);
+    int r = token_hash(rq, token_imported_id(rq->arena, id), &hash);
     return r < 0 ? r : token_lookup_hash(rq, hash, ret);
 }
 

@@ -1,8 +1,9 @@
 #include "vault/token/token_imported.h"
 
+#include <inttypes.h>
+
 #include "base/clock.h"
 #include "crypto/aead.h"
-#include "crypto/digest.h"
 #include "vault/core/go_text.h"
 #include "vault/core/ident.h"
 #include "vault/core/names.h"
@@ -10,9 +11,6 @@
 #include "vault/token/token_store.h"
 #include "vault/token/vault_token.pb-c.h"
 #include "wire/pb/pb.h"
-
-#define MAC_KEY    "sys/token/imported/mac-key"
-#define BATCH_KEYS "sys/token/imported/batch-keys"
 
 /* The longest id of our own. Vault's long form has at least 90 characters. */
 #define OWN_ID_CHARS  (sizeof SERVICE_PREFIX - 1 + IDENT_DATE_CHARS + TOKEN_RANDOM_CHARS)
@@ -29,48 +27,19 @@
  * The long form of a service token.
  */
 
-int token_long_form_decode(struct arena *a, struct slice text, struct token_long_form *ret)
+struct slice token_imported_id(struct arena *a, struct slice text)
 {
     struct slice prefix = SLICE_LIT(SERVICE_PREFIX), bytes;
 
-    if (!slice_starts(text, prefix) || text.n > LONG_FORM_MAX ||
+    if (text.n <= OWN_ID_CHARS || text.n > LONG_FORM_MAX || !slice_starts(text, prefix) ||
         text_base64_url(a, slice_skip(text, prefix.n), &bytes) < 0)
-        return ERR_MALFORMED;
-    const Vaulttoken__Signed *outer = (void *)pb_unpack(&vaulttoken__signed__descriptor, a, bytes);
-    if (!outer || outer->version != 1)
-        return ERR_MALFORMED;
-    const Vaulttoken__Content *content =
-        (void *)pb_unpack(&vaulttoken__content__descriptor, a, pb_slice(outer->content));
-    if (!content || !content->id.len)
-        return ERR_MALFORMED;
-    *ret = (struct token_long_form){.id = pb_slice(content->id),
-                                    .content = pb_slice(outer->content),
-                                    .mac = pb_slice(outer->mac)};
-    return 0;
-}
-
-int token_imported_id(struct request *rq, struct slice text, struct slice *ret)
-{
-    struct token_long_form form;
-    struct slice key;
-    uint8_t mac[SHA256_BYTES];
-
-    *ret = text;
-    if (text.n <= OWN_ID_CHARS || !slice_starts(text, SLICE_LIT(SERVICE_PREFIX)))
-        return 0;
-    if (token_long_form_decode(rq->arena, text, &form) < 0)
-        return arena_failed(rq->arena) ? -ENOMEM : -ENOENT;
-    int r = view_get(&rq->root, SLICE_LIT(MAC_KEY), &key);
-    if (r < 0)
-        return r;
-    hmac_sha256(key, form.content, mac);
-    *ret = form.id;
-    return crypto_equal(slice_of(mac, sizeof mac), form.mac) ? 0 : -ENOENT;
-}
-
-int token_restore_mac_key(struct request *rq, struct slice key)
-{
-    return view_put(&rq->root, SLICE_LIT(MAC_KEY), key);
+        return text;
+    const Vaulttoken__LongForm *form =
+        (void *)pb_unpack(&vaulttoken__long_form__descriptor, a, bytes);
+    if (!form || form->version != 1 || !form->content)
+        return text;
+    struct slice id = pb_slice(form->content->id);
+    return id.n == prefix.n + TOKEN_RANDOM_CHARS && slice_starts(id, prefix) ? id : text;
 }
 
 /*
@@ -170,7 +139,7 @@ int token_imported_batch(struct request *rq, struct slice text, struct token *re
 {
     const struct json *kept;
     struct slice sealed, plain;
-    int r = memo_get_json(&rq->root, SLICE_LIT(BATCH_KEYS), &kept);
+    int r = memo_get_json(&rq->root, SLICE_LIT(TOKEN_BATCH_KEYS_PATH), &kept);
 
     if (r < 0)
         return r;
@@ -201,15 +170,15 @@ int token_restore_batch_keys(struct request *rq, const struct token_batch_key *k
     json_set_cstr(kept, "imported_ns", json_i64(a, (int64_t)rq->now_ns));
     json_set_cstr(kept, "until_ns", json_i64(a, (int64_t)token_time_after(rq->now_ns, ttl_s)));
     json_set_cstr(kept, "keys", by_term);
-    return view_put_json(&rq->root, SLICE_LIT(BATCH_KEYS), kept);
+    return view_put_json(&rq->root, SLICE_LIT(TOKEN_BATCH_KEYS_PATH), kept);
 }
 
 int token_imported_tick(struct request *rq)
 {
     const struct json *kept;
-    int r = memo_get_json(&rq->root, SLICE_LIT(BATCH_KEYS), &kept);
+    int r = memo_get_json(&rq->root, SLICE_LIT(TOKEN_BATCH_KEYS_PATH), &kept);
 
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    return have_ended(rq, kept) ? view_delete(&rq->root, SLICE_LIT(BATCH_KEYS)) : 0;
+    return have_ended(rq, kept) ? view_delete(&rq->root, SLICE_LIT(TOKEN_BATCH_KEYS_PATH)) : 0;
 }

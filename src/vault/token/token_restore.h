@@ -26,8 +26,6 @@ int token_restore_wrap_info(struct request *rq, const struct token *t, struct sl
  * If there is no such token any more, the lease is due at once. Sets token_hash and due_ns. */
 int lease_restore(struct request *rq, struct lease *l, struct slice token_id);
 
-/* Keeps the key with which the source signed the long form of its tokens. */
-int token_restore_mac_key(struct request *rq, struct slice key);
 /* Keeps the P-521 key, in PKCS#8, with which the source signed wrapping tokens as JWTs. */
 int token_restore_wrapping_key(struct request *rq, struct slice der);
 
