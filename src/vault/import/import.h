@@ -70,6 +70,9 @@ struct import_term {
 };
 const struct import_term *import_terms(struct import *im, size_t *ret_n);
 
+/* The RotationConfig of the source's key ring, or NULL. */
+const struct json *import_key_rotation(struct import *im);
+
 /* Sends data to the route at path below the record's mount, with the rights of root, so that the
  * route's validation and defaults apply. Returns 0 if it was written, or IMPORT_OMITTED if the
  * route refused it. Then nothing was written, and the refusal has been reported as an omission. */

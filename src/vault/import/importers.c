@@ -1,10 +1,13 @@
 #include "vault/import/importers.h"
 
+#include "vault/import/access.h"
 #include "vault/import/engines.h"
 
 /* clang-format off */
 const struct importer importers[] = {
     /* Policies and the system mount, then identity. */
+    {"system", false, import_system},
+    {"identity", false, import_identity},
 
     /* Audit devices. */
     {"system", false, import_audit_devices},
@@ -27,6 +30,8 @@ const struct importer importers[] = {
     {"app-id", true, import_app_id},
 
     /* Tokens and leases come last, because they refer to everything else. */
+    {"system", false, import_quotas},
+    {"token", true, import_tokens},
 
     {NULL},
 };

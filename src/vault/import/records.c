@@ -39,6 +39,11 @@ const struct import_term *import_terms(struct import *im, size_t *ret_n)
     return im->job.keys->terms;
 }
 
+const struct json *import_key_rotation(struct import *im)
+{
+    return im->job.keys->rotation;
+}
+
 /*
  * Reading.
  */
