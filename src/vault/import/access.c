@@ -44,7 +44,7 @@ int import_tally_add(struct import_tally *t, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
     struct tally_line *line = map_get(&t->by_text, slice_str(text));
     if (!line) {

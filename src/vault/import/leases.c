@@ -80,8 +80,8 @@ static struct lease lease_of(const struct import_record *record, const struct js
 
 static int import_lease(struct import_record *record)
 {
-    const struct mounts *mounts;
-    struct json *stored;
+    const struct mounts *mounts = NULL;
+    struct json *stored = NULL;
     int r = import_json(record, &stored);
 
     if (r == 0)

@@ -7,7 +7,7 @@
 #define STREAM_HEAD     "\xff\x06\0\0sNaPpY"
 #define BLOCK_BYTES_MAX 65536 /* of one chunk once decompressed, by the framing format */
 
-enum { CHUNK_COMPRESSED, CHUNK_RAW, CHUNK_FIRST_SKIPPABLE = 0x80 };
+enum { CHUNK_COMPRESSED = 0, CHUNK_RAW = 1, CHUNK_FIRST_SKIPPABLE = 0x80 };
 enum { LITERAL, COPY_1, COPY_2, COPY_4 };
 
 /* Takes a little-endian number of n bytes off the front. */

@@ -434,8 +434,8 @@ static int import_cubbyhole_entry(struct import_record *record)
     struct tokens *ts = record->ctx;
     struct slice dir = directory_of(record->key);
     const struct cubbyhole *c = map_get(&ts->cubbyholes, dir);
-    const struct token *t;
-    struct json *value;
+    const struct token *t = NULL;
+    struct json *value = NULL;
 
     if (!c || !c->token_hash.n)
         return 0;
