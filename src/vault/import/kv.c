@@ -152,7 +152,7 @@ static int import_v2(const struct import_mount *outer)
     if (r == 0)
         r = import_one(&m, "config", import_v2_config, NULL);
     if (r == 0)
-        r = import_each(&m, "metadata/", import_v2_secret, &salt);
+        r = import_each_by_name(&m, "metadata/", kv_message_name, import_v2_secret, &salt);
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(derived); i++)
         r = import_ignore(&m, derived[i]);
     return r;

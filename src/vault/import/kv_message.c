@@ -115,3 +115,10 @@ int kv_message_metadata(struct arena *a, struct slice message, struct slice *ret
     ret->delete_after_s = (int64_t)(delete_after_ns / NS_PER_S);
     return r < 0 ? r : read_maps(a, message, ret);
 }
+
+struct slice kv_message_name(struct slice message)
+{
+    struct proto_field f[META_KEY + 1];
+
+    return proto_fields(message, f, ARRAY_LEN(f)) < 0 ? SLICE_EMPTY : f[META_KEY].bytes;
+}

@@ -9,5 +9,7 @@
  * skipped. 0, ERR_DATA_DAMAGED, -ENOMEM. */
 int kv_message_metadata(struct arena *a, struct slice message, struct slice *ret_name,
                         struct kv_meta *ret);
+/* Only the name, which is empty if the message is damaged. */
+struct slice kv_message_name(struct slice message);
 
 #endif

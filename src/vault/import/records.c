@@ -5,6 +5,9 @@
  * records in memory until then. */
 #define BATCH_BYTES   (4u << 20)
 #define BATCH_RECORDS 1000
+/* What is sorted at a time. Each further run rewrites the pages of the store once more. */
+#define SORTED_NAMES_BYTES (40u << 20)
+#define SORTED_RECORDS     (1u << 20)
 
 int import_omit(const struct import_mount *m, const char *fmt, ...)
 {
@@ -12,7 +15,7 @@ int import_omit(const struct import_mount *m, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(line, sizeof line, fmt, ap);
+    (void)vsnprintf(line, sizeof line, fmt, ap);
     va_end(ap);
     omissions_add(m->import->job.omissions, m->path, slice_str(line));
     return IMPORT_OMITTED;
@@ -117,12 +120,22 @@ int import_ignore(const struct import_mount *m, const char *prefix)
  * Batches.
  */
 
+/* Records with the names in their values. */
+struct sorted {
+    struct buf names;
+    struct named {
+        uint32_t record, offset, bytes;
+    } *items;
+    size_t n;
+};
+
 struct visit {
     const struct import_mount *mount;
     import_handler *handler;
     void *ctx;
-    size_t next, end; /* Numbers of the records that remain. */
-    size_t dir_bytes; /* The part of their paths before the key. */
+    size_t next, end;           /* Numbers of the records that remain. */
+    const struct sorted *order; /* If there is one, next and end are places in it. */
+    size_t dir_bytes;           /* The part of their paths before the key. */
 };
 
 static int enter_mount(const struct import_mount *m, struct request *rq)
@@ -170,7 +183,9 @@ static int run_batch(struct request *rq, void *ctx)
 
     while (r == 0 && v->next < end) {
         struct slice path, value;
-        r = read_record(im, v->next++, rq->arena, &path, &value);
+        size_t i = v->order ? v->order->items[v->next].record : v->next;
+        v->next++;
+        r = read_record(im, i, rq->arena, &path, &value);
         if (r == 0)
             r = call_handler(v, rq, slice_skip(path, v->dir_bytes), value);
         else if (r == -ENOENT)
@@ -210,6 +225,68 @@ int import_each(const struct import_mount *m, const char *dir, import_handler *h
 
     while (r == 0 && v.next < v.end)
         r = commit(&v, run_batch);
+    return r;
+}
+
+static int by_name(const void *a, const void *b, void *names)
+{
+    const struct named *x = a, *y = b;
+
+    return slice_cmp(slice_of((uint8_t *)names + x->offset, x->bytes),
+                     slice_of((uint8_t *)names + y->offset, y->bytes));
+}
+
+/* Sorts as many of the records from *next on as fit. What cannot be decrypted gets no name here,
+ * and is reported when it is visited. */
+static int sort_run(struct import *im, struct slice (*name_of)(struct slice value), size_t *next,
+                    size_t end, struct sorted *run)
+{
+    struct arena a;
+    int r = buf_reserve(&run->names, 1);
+
+    arena_init(&a, REQUEST_ARENA_BYTES);
+    buf_clear(&run->names);
+    for (run->n = 0; r == 0 && *next < end && run->n < SORTED_RECORDS; ++*next) {
+        struct slice path, value, name = SLICE_EMPTY;
+        arena_reset_wipe(&a);
+        r = source_record(im->job.source, *next, &a, &path, &value);
+        if (r == 0 && source_keys_decrypt(im->job.keys, &a, path, value, &value) == 0)
+            name = name_of(value);
+        name.n = MIN(name.n, (size_t)STORE_KEY_MAX);
+        struct named item = {(uint32_t)*next, (uint32_t)run->names.n, (uint32_t)name.n};
+        if (r < 0 || buf_append_slice(&run->names, name) < 0)
+            break;
+        run->items[run->n++] = item;
+        r = progress_step(im->job.progress, "Sorted", run->n, 0);
+    }
+    arena_deinit(&a);
+    qsort_r(run->items, run->n, sizeof *run->items, by_name, run->names.p);
+    return r;
+}
+
+int import_each_by_name(const struct import_mount *m, const char *dir,
+                        struct slice (*name_of)(struct slice value), import_handler *handler,
+                        void *ctx)
+{
+    cleanup_free char *path = path_in(m, slice_str(dir));
+    struct sorted run = {0};
+    size_t next, end;
+    int r = source_range(m->import->job.source, slice_str(path), &next, &end);
+
+    if (r < 0 || next == end)
+        return r;
+    run.items = calloc(MIN(end - next, (size_t)SORTED_RECORDS), sizeof *run.items);
+    if (!run.items)
+        return -ENOMEM;
+    buf_init(&run.names, SORTED_NAMES_BYTES);
+    while (r == 0 && next < end) {
+        r = sort_run(m->import, name_of, &next, end, &run);
+        struct visit v = {m, handler, ctx, .end = run.n, .order = &run, .dir_bytes = strlen(path)};
+        while (r == 0 && v.next < v.end)
+            r = commit(&v, run_batch);
+    }
+    buf_deinit(&run.names);
+    free(run.items);
     return r;
 }
 

@@ -234,12 +234,25 @@ static int open_keyring(struct source_keys *k, struct source *s, struct arena *a
     return 0;
 }
 
+/* Vault lists the sums anew for the sealed copy, and in a random order each time. */
+static bool has_lines(struct slice text, struct slice lines)
+{
+    while (lines.n) {
+        const uint8_t *end = memchr(lines.p, '\n', lines.n);
+        size_t n = end ? (size_t)(end - lines.p) + 1 : lines.n;
+        if (!memmem(text.p, text.n, lines.p, n))
+            return false;
+        lines = slice_skip(lines, n);
+    }
+    return true;
+}
+
 static int check_sums(const struct source_keys *k, struct source *s, struct arena *a, struct err *e)
 {
     struct slice sums, sealed;
 
     source_sums(s, &sums, &sealed);
-    if (!sums.n || (open_blob(k->unseal_key, a, sealed, &sealed) == 0 && slice_eq(sums, sealed)))
+    if (!sums.n || (open_blob(k->unseal_key, a, sealed, &sealed) == 0 && has_lines(sealed, sums)))
         return 0;
     return err_set(e, ERR_DATA_DAMAGED,
                    "the snapshot was changed after Vault wrote it: SHA256SUMS does not match "
