@@ -1,0 +1,151 @@
+"""Writes storage in the format of HashiCorp's Vault, and runs `vault operator import`."""
+import base64
+import ctypes
+import gzip
+import hashlib
+import hmac
+import io
+import json
+import os
+import subprocess
+import tarfile
+
+from harness.vault import b64, inherited_environment
+
+IMPORT_TIMEOUT_S = 600
+SALT = "01234567-89ab-cdef-0123-456789abcdef"
+CRYPTO = ctypes.CDLL("libcrypto.so.3")
+CRYPTO.EVP_CIPHER_CTX_new.restype = CRYPTO.EVP_aes_256_gcm.restype = ctypes.c_void_p
+EVP_CTRL_AEAD_GET_TAG = 0x10
+
+
+def varint(n):
+    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
+
+
+def message(*fields):
+    """A protobuf message of (number, value) pairs, whose values are numbers, text or bytes."""
+    parts = []
+    for number, value in fields:
+        if isinstance(value, int):
+            parts.append(varint(number << 3) + varint(value))
+        else:
+            value = value.encode() if isinstance(value, str) else value
+            parts.append(varint(number << 3 | 2) + varint(len(value)) + value)
+    return b"".join(parts)
+
+
+def times(a, b):
+    """Multiplies in GF(256), as Shamir's scheme does."""
+    product = 0
+    for bit in range(8):
+        product ^= a if b >> bit & 1 else 0
+        a = a << 1 ^ (0x11b if a & 0x80 else 0)
+    return product
+
+
+def encrypt(key, plain, additional=b""):
+    """A nonce, the ciphertext of AES-256-GCM, and its tag. Python has no AES, so this calls OpenSSL."""
+    context = ctypes.c_void_p(CRYPTO.EVP_CIPHER_CTX_new())
+    nonce, n = os.urandom(12), ctypes.byref(ctypes.c_int())
+    sealed, tag = ctypes.create_string_buffer(len(plain)), ctypes.create_string_buffer(16)
+    assert CRYPTO.EVP_EncryptInit(context, ctypes.c_void_p(CRYPTO.EVP_aes_256_gcm()), key, nonce)
+    assert CRYPTO.EVP_EncryptUpdate(context, None, n, additional, len(additional))
+    assert CRYPTO.EVP_EncryptUpdate(context, sealed, n, plain, len(plain))
+    assert CRYPTO.EVP_EncryptFinal(context, tag, n)
+    assert CRYPTO.EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, len(tag), tag)
+    CRYPTO.EVP_CIPHER_CTX_free(context)
+    return nonce + sealed.raw + tag.raw
+
+
+class Source:
+    """A Vault with two of three shares, kv 1 at kv1/, kv 2 at kv2/, and a root token. records maps paths to stored bytes."""
+    root_token = "hvs." + "r" * 24
+
+    def __init__(self, seal="shamir"):
+        key, root, term, slope = (os.urandom(32) for _ in range(4))
+        self.shares = [b64(bytes(k ^ times(s, x) for k, s in zip(key, slope)) + bytes([x])) for x in (1, 2, 3)]
+        self.seal, self.term = key, term
+        ring = json.dumps({"Keys": [{"Term": 1, "Value": b64(term)}]}).encode()
+        self.records = {
+            "core/seal-config": json.dumps({"type": seal, "secret_shares": 3, "secret_threshold": 2}).encode(),
+            "core/hsm/barrier-unseal-keys": self.sealed(json.dumps([b64(root)]).encode()),
+            "core/keyring": b"\0\0\0\1\2" + encrypt(root, ring, b"core/keyring")}
+        self.tables = {"mounts": [], "auth": []}
+        for path, kind in {"sys": "system", "cubbyhole": "cubbyhole", "identity": "identity", "kv1": "kv"}.items():
+            self.mount(path, kind)
+        self.mount("kv2", "kv", options={"version": "2"}, backend_aware_uuid="B")
+        self.mount("token", "token", table="auth")
+        self.put("logical/kv2/B/salt", SALT.encode())
+        self.put("sys/token/salt", SALT.encode())
+        self.put("sys/token/id/h" + hmac.new(SALT.encode(), self.root_token.encode(), "sha256").hexdigest(),
+                 {"type": 1, "id": self.root_token, "accessor": "a" * 24, "policies": ["root"], "path": "auth/token/root",
+                  "display_name": "root", "creation_time": 1700000000, "namespace_id": "root", "cubbyhole_id": "c" * 24})
+
+    def sealed(self, plain):
+        return message((1, encrypt(self.seal, plain)))
+
+    def put(self, path, value):
+        plain = value if isinstance(value, bytes) else json.dumps(value).encode()
+        self.records[path] = b"\0\0\0\1\2" + encrypt(self.term, plain, path.encode())
+
+    def mount(self, path, kind, table="mounts", **members):
+        """The mount's uuid is its path."""
+        self.tables[table].append({"path": path + "/", "type": kind, "uuid": path, "accessor": f"{kind}_{path}", **members})
+        self.put(f"core/{table}", b"G" + gzip.compress(json.dumps({"entries": self.tables[table]}).encode()))
+
+    def put_versioned(self, name, versions, *metadata):
+        """versions maps numbers to (data or None, further fields). As in Vault, the order of records is not that of the names."""
+        created = message((1, 1700000000), (2, 5))
+        for number, (data, _) in versions.items():
+            digest = hashlib.sha256(f"{SALT}{name}|{number}".encode()).hexdigest()
+            if data is not None:
+                self.put(f"logical/kv2/B/versions/{digest[:3]}/{digest[3:]}", message((1, json.dumps(data)), (2, created)))
+        entries = [(2, message((1, number), (2, message((1, created), *more)))) for number, (_, more) in versions.items()]
+        self.put("logical/kv2/B/metadata/" + hashlib.sha256(name.encode()).hexdigest(),
+                 message((1, name), *entries, (3, max(versions, default=0)), (5, created), (6, created), *metadata))
+
+    def state(self):
+        records = (message((1, path), (2, self.records[path])) for path in sorted(self.records, key=str.encode))
+        return b"".join(varint(len(record)) + record for record in records)
+
+    def members(self):
+        """The files of a raft snapshot. Vault lists the sums twice, and not always in the same order."""
+        files = {"meta.json": b'{"Version":1,"Index":9,"Term":3}', "state.bin": self.state()}
+        sums = "".join(f"{hashlib.sha256(content).hexdigest()}  {name}\n" for name, content in files.items()).encode()
+        return {**files, "SHA256SUMS": sums, "SHA256SUMS.sealed": self.sealed(b"".join(reversed(sums.splitlines(keepends=True))))}
+
+    def write_snapshot(self, path, members=None):
+        with tarfile.open(path, "w:gz", format=tarfile.USTAR_FORMAT, compresslevel=1) as tar:
+            for name, content in (members or self.members()).items():
+                info = tarfile.TarInfo(name)
+                info.size = len(content)
+                tar.addfile(info, io.BytesIO(content))
+        return path
+
+    def write_files(self, directory):
+        for path, value in self.records.items():
+            parent, name = os.path.split(path)
+            (directory / parent).mkdir(parents=True, exist_ok=True)
+            (directory / parent / f"_{name}").write_text(json.dumps({"Value": base64.b64encode(value).decode()}) + "\n")
+        return directory
+
+
+def import_command(server, source, *flags):
+    """The command that imports into the storage of a VaultServer."""
+    server.write_config()
+    return [server.binary, "operator", "import", f"-config={server.config_path}", *flags, str(source)]
+
+
+def run_import(server, source, shares, *flags, **options):
+    """shares is a list, or the bytes of standard input. The result has stdout and stderr as text."""
+    given = shares if isinstance(shares, bytes) else "".join(f"{share}\n" for share in shares).encode()
+    done = subprocess.run(import_command(server, source, *flags), input=given, capture_output=True, timeout=IMPORT_TIMEOUT_S,
+                          env=inherited_environment(), **options)
+    return subprocess.CompletedProcess(done.args, done.returncode, done.stdout.decode(), done.stderr.decode())
+
+
+def start_imported(server, shares, root_token):
+    """Starts the server, unseals it with all these shares, and returns a client with the root token."""
+    server.keys, server.threshold, server.root_token = shares, len(shares), root_token
+    return server.start().unseal().client
