@@ -13,6 +13,7 @@ from harness.api import Api, op_put
 from harness.disk import disk_of
 from harness.pki import Pki
 from harness.server import Server
+from harness.transit_seal import seal_block, serve_keys, wait_unsealed
 from harness.typed import type_page, types_a_page
 from harness.vault_source import Source, import_command, message, run_import, start_imported
 from harness.wait import until
@@ -58,6 +59,16 @@ def test_other_shares_of_the_same_set_unseal_what_was_imported(new, source, snap
     assert client.read("kv1/a").data == {"v": 1}
     status = client.read("sys/seal-status").json
     assert (status["t"], status["n"]) == (2, 3)
+
+
+def test_with_a_seal_block_the_first_unseal_is_a_migration(new, source, snapshot, fresh):
+    new.settings += "\n" + seal_block(serve_keys(fresh, "key"), "key")
+    assert run_import(new, snapshot, source.shares).returncode == 0
+    with new.start().new_client("") as client:
+        for share in source.shares[:2]:
+            client.must(client.write("sys/unseal", key=share, migrate=True))
+    with wait_unsealed(new.restart()).new_client(source.root_token) as client:
+        assert client.read("kv1/a").data == {"v": 1}
 
 
 def test_file_storage_is_read_whole_and_left_as_it_was(new, source, tmp_path):

@@ -397,6 +397,7 @@ static int cmd_import(struct cli *cli, int argc, char **argv)
     store_close(c->store);
     source_keys_deinit(&c->keys);
     source_free(c->source);
+    act_as_owner(c, false);
     if (c->existing_dir)
         remove_new_dirs(c);
     free(c->existing_dir);
