@@ -17,7 +17,7 @@ struct import {
     struct arena arena; /* Holds the mounts and their entries. */
     struct source_mount *mounts;
     size_t nmounts;
-    uint8_t *read; /* A bit for each record of the source that was read or ignored. */
+    uint8_t *was_read; /* A bit for each record of the source that was read or ignored. */
     uint64_t nread;
     bool in_handler;
 };
@@ -25,7 +25,7 @@ struct import {
 /* records.c */
 static inline bool import_was_read(const struct import *im, size_t i)
 {
-    return im->read[i / 8] & 1u << i % 8;
+    return im->was_read[i / 8] & 1u << i % 8;
 }
 
 /* mount_table.c */

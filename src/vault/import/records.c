@@ -54,7 +54,7 @@ const struct json *import_key_rotation(struct import *im)
 static void mark_read(struct import *im, size_t i)
 {
     im->nread += !import_was_read(im, i);
-    im->read[i / 8] |= (uint8_t)(1u << i % 8);
+    im->was_read[i / 8] |= (uint8_t)(1u << i % 8);
 }
 
 /* -ENOENT for the leftover of a crash. */

@@ -109,11 +109,12 @@ static int omit_the_rest(struct import *im)
 
 int import_run(const struct import_job *job, struct err *e)
 {
-    struct import im = {.job = *job, .e = e, .read = calloc(source_count(job->source) / 8 + 1, 1)};
+    struct import im = {.job = *job, .e = e};
 
+    im.was_read = calloc(source_count(job->source) / 8 + 1, 1);
     *e = (struct err){0};
     arena_init(&im.arena, REQUEST_ARENA_BYTES);
-    int r = im.read ? vault_internal(job->vault, initialize, &im) : -ENOMEM;
+    int r = im.was_read ? vault_internal(job->vault, initialize, &im) : -ENOMEM;
     if (r == 0)
         r = set_up_mounts(&im);
     if (r == 0)
@@ -125,6 +126,6 @@ int import_run(const struct import_job *job, struct err *e)
     vault_seal(job->vault);
     arena_deinit(&im.arena);
     free(im.mounts);
-    free(im.read);
+    free(im.was_read);
     return r;
 }
