@@ -1,0 +1,79 @@
+"""Imports the engines and auth methods of a HashiCorp Vault, and sends the same requests to it and to the result.
+
+Only the members that both responses have are compared; test_peer_vault_fields.py lists the others.
+"""
+import contextlib
+import http.client
+
+import pytest
+
+from harness.vault import Client, Tls, VaultServer
+from harness.vault_source import run_import, start_imported
+from originals import OriginalVault
+from vault_import_engines import PARTS, Source
+
+pytestmark = pytest.mark.slow
+
+# These differ between any two responses or servers.
+VARYING = {"request_id", "client_token", "accessor", "entity_id", "lease_id", "lease_duration", "warnings", "mount_type"}
+
+
+class CertificateClient(Client):
+    def __init__(self, server, pem):
+        super().__init__(server)
+        self.path = server.dir / "client.pem"
+        self.path.write_text(pem)
+
+    def _connect(self):
+        context = self.server.tls.context()
+        context.load_cert_chain(self.path)
+        return http.client.HTTPSConnection("127.0.0.1", self.server.port, timeout=self.timeout, context=context)
+
+
+def send(server, method, path, body, certificate):
+    with CertificateClient(server, certificate) if certificate else server.new_client() as client:
+        return client.call(method, path, body)
+
+
+def differences(ours, theirs, varies, at=""):
+    if isinstance(ours, dict) and isinstance(theirs, dict) and ours and theirs:
+        shared = (ours.keys() & theirs.keys()) - varies
+        if at.endswith((".keys", ".serials", "metadata")) and ours.keys() != theirs.keys():
+            yield f"{at}: {sorted(ours)} != {sorted(theirs)}"
+        for key in sorted(shared):
+            yield from differences(ours[key], theirs[key], varies, f"{at}.{key}")
+    elif isinstance(ours, list) and isinstance(theirs, list) and at.endswith(".keys"):
+        yield from differences(sorted(ours), sorted(theirs), varies, at + " sorted")
+    elif (ours or theirs) and ours != theirs:
+        yield f"{at}: {ours!r} != {theirs!r}"
+
+
+@pytest.mark.parametrize("name", PARTS)
+def test_clients_notice_nothing(name):
+    with contextlib.ExitStack() as stack:
+        theirs = stack.enter_context(OriginalVault())
+        theirs.tls = Tls(theirs.dir / "tls")
+        theirs.settings += "raw_storage_endpoint = true"
+        source = Source(theirs.start().init_and_unseal(), stack)
+        PARTS[name](source)
+        theirs.stop()
+
+        ours = stack.enter_context(VaultServer(tls=True))
+        done = run_import(ours, theirs.storage, theirs.keys, *(["-accept-omissions"] if source.omitted else []))
+        assert done.returncode == 0, done.stdout + done.stderr
+        omitted = [line for line in (done.stdout + done.stderr).splitlines() if line.startswith("  ")]
+        assert len(omitted) == len(source.omitted) and all(part in line for part, line in zip(source.omitted, omitted)), omitted
+        start_imported(ours, theirs.keys, theirs.root_token)
+        theirs.start().unseal()
+
+        for check in source.checks:
+            check(ours.client)
+        found = []
+        for method, path, body, varies, ok, certificate in source.requests:
+            our, their = (send(server, method, path, body, certificate) for server in (ours, theirs))
+            assert (their.status < 400) == ok, (method, path, their)
+            if (our.status < 400) != ok:
+                found.append(f"{method} {path}: {our}")
+            elif ok and our.body and their.body:
+                found += [f"{method} {path} {d}" for d in differences(our.json, their.json, VARYING | set(varies))]
+        assert not found, "\n".join(found)
