@@ -1,4 +1,5 @@
 """Key/value secrets of both versions: versions, deletion by time, check-and-set, concurrency."""
+import calendar
 import threading
 import time
 
@@ -54,6 +55,21 @@ def test_versions_end_by_time(served, root):
     assert meta["delete_version_after"] == "1s" and meta["versions"]["1"]["deletion_time"]
     lasts(lambda: root.read("kv2/data/timed").status == 200, 1, began)
     assert root.read("kv2/data/timed").status == 404
+
+
+@pytest.mark.parametrize("of_mount,of_secret,hours", [("0s", "1h", 1), ("2h", "0s", 2), ("2h", "3h", 2), ("0s", "0s", 0), ("-1s", "1h", 0)])
+def test_a_version_that_is_brought_back_ends_by_time_again(vault, root, name, of_mount, of_secret, hours):
+    vault.mount(name, "kv-v2")
+    root.must(root.write(f"{name}/data/a", data={"v": 1}))
+    root.must(root.delete(f"{name}/data/a"))
+    root.must(root.write(f"{name}/config", delete_version_after=of_mount))
+    root.must(root.write(f"{name}/metadata/a", delete_version_after=of_secret))
+    before = time.time()
+    root.must(root.write(f"{name}/undelete/a", versions=[1]))
+    end = root.must(root.read(f"{name}/data/a")).data["metadata"]["deletion_time"]
+    assert bool(end) == bool(hours)
+    if hours:
+        assert int(before) <= calendar.timegm(time.strptime(end[:19], "%Y-%m-%dT%H:%M:%S")) - hours * 3600 <= time.time()
 
 
 def test_check_and_set(served, root):

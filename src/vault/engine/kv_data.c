@@ -119,6 +119,15 @@ static int64_t delete_after(const struct kv_meta *m, const struct kv_config *c)
     return m->delete_after_s ? m->delete_after_s : c->delete_after_s;
 }
 
+/* When a version that is written or brought back now is deleted; 0: never. */
+static uint64_t deletion_time(const struct request *rq, const struct kv_meta *m,
+                              const struct kv_config *c)
+{
+    int64_t after = delete_after(m, c);
+
+    return after > 0 ? rq->now_ns + (uint64_t)after * NS_PER_S : 0;
+}
+
 static int64_t kept(const struct kv_meta *m, const struct kv_config *c)
 {
     int64_t n = MAX(m->max_versions, c->max_versions);
@@ -129,12 +138,10 @@ static int64_t kept(const struct kv_meta *m, const struct kv_config *c)
 static int add_version(struct request *rq, struct kv_meta *m, const struct kv_config *c,
                        const struct json *value)
 {
-    int64_t after = delete_after(m, c);
-    struct kv_version v = {.n = m->current + 1, .created_ns = rq->now_ns};
+    struct kv_version v = {
+        .n = m->current + 1, .created_ns = rq->now_ns, .deletion_ns = deletion_time(rq, m, c)};
     struct slice path = path_of(rq);
 
-    if (after > 0)
-        v.deletion_ns = rq->now_ns + (uint64_t)after * NS_PER_S;
     if (!m->created_ns)
         m->created_ns = rq->now_ns;
     m->updated_ns = rq->now_ns;
@@ -231,7 +238,10 @@ static int delete_newest(struct request *rq)
     return kv_meta_save(rq, path_of(rq), &m);
 }
 
-static void soft_delete(struct request *rq, struct kv_version *v)
+/* Changes a version. deletion_ns is the end that a version would get if it were written now. */
+typedef void version_change(struct request *rq, struct kv_version *v, uint64_t deletion_ns);
+
+static void soft_delete(struct request *rq, struct kv_version *v, uint64_t deletion_ns)
 {
     if (kv_version_gone(v, rq->now_ns))
         return;
@@ -239,30 +249,32 @@ static void soft_delete(struct request *rq, struct kv_version *v)
     v->deleted_by = kv_author(rq, vault_op_name(rq->op));
 }
 
-static void bring_back(struct request *rq, struct kv_version *v)
+static void bring_back(struct request *rq, struct kv_version *v, uint64_t deletion_ns)
 {
     if (v->destroyed)
         return;
-    v->deletion_ns = 0;
+    v->deletion_ns = deletion_ns;
     v->deleted_by = NULL;
 }
 
-static void destroy(struct request *rq, struct kv_version *v)
+static void destroy(struct request *rq, struct kv_version *v, uint64_t deletion_ns)
 {
     v->destroyed = true;
 }
 
 /* operation is what last_updated_by shows afterwards. NULL leaves that as it is. */
-static int each_version(struct request *rq, const char *operation,
-                        void (*change)(struct request *, struct kv_version *))
+static int each_version(struct request *rq, const char *operation, version_change *change)
 {
     struct kv_meta m;
+    struct kv_config c;
     size_t n;
     struct slice *numbers = req_list(rq, "versions", &n);
 
     if (!n)
         return req_fail(rq, 400, "No version number provided");
-    int r = kv_meta_load(rq, path_of(rq), &m);
+    int r = kv_config_load(rq, &c);
+    if (r == 0)
+        r = kv_meta_load(rq, path_of(rq), &m);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     if (operation)
@@ -274,7 +286,7 @@ static int each_version(struct request *rq, const char *operation,
         struct kv_version *v = kv_meta_find(&m, want);
         if (!v)
             continue;
-        change(rq, v);
+        change(rq, v, deletion_time(rq, &m, &c));
         if (v->destroyed)
             r = view_delete(&rq->view, kv_value_key(rq, v->n, path_of(rq)));
         if (r < 0)
