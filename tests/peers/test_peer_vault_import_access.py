@@ -78,7 +78,7 @@ def settings(s):
     s.keep("sys/quotas/rate-limit/below", rate=4000, path="secret/deep/*")
     s.keep("sys/quotas/rate-limit/role", rate=3000, path="auth/approle/", role="web")
     s.keep("sys/quotas/config", enable_rate_limit_response_headers=True, rate_limit_exempt_paths=["sys/health"])
-    s.keep("sys/config/cors", allowed_origins=["https://example.com"], allowed_headers=["X-Mine"], varies=["allowed_headers"])
+    s.keep("sys/config/cors", allowed_origins=["https://example.com"], allowed_headers=["X-Mine"])
     s.keep("sys/config/auditing/request-headers/x-hashed", hmac=True)
     s.keep("sys/config/auditing/request-headers/x-plain", hmac=False)
     s.keep("sys/config/ui/headers/X-Frame", values=["one"])

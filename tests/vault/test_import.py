@@ -111,6 +111,42 @@ def test_a_configuration_beyond_our_limit_is_lowered_and_not_dropped(new, source
     assert client.read("kv2/config").data == {"max_versions": 1000, "cas_required": True, "delete_version_after": "-1s"}
 
 
+def test_a_secret_whose_limit_is_beyond_ours_is_listed(new, source, tmp_path):
+    source.put_versioned("long", {1: ({"v": 1}, [])}, (7, 5000))
+    done = run_import(new, source.write_snapshot(tmp_path / "s"), source.shares, "-accept-omissions")
+    assert "long: max_versions is lowered from 5000 to 1000, so a write destroys" in done.stdout
+    assert start_imported(new, source.shares[1:], source.root_token).read("kv2/metadata/long").data["max_versions"] == 1000
+
+
+@pytest.mark.slow
+def test_a_secret_may_have_more_data_than_a_request_has_memory(new, source, tmp_path):
+    versions = {n: ({"n": n, "v": "x" * 900_000}, []) for n in range(1, 101)}
+    source.put_versioned("big", {**versions, 2: (None, []), 50: (None, [(3, 1)])}, (7, 100))
+    source.put_versioned("next", {1: ({"v": 1}, []), 2: ({"v": 2}, [])})
+    done = run_import(new, source.write_files(tmp_path / "old"), source.shares, "-accept-omissions")
+    assert done.returncode == 0 and done.stdout.count("big: the source lacks the data of version 2") == 1, done
+    client = start_imported(new, source.shares[1:], source.root_token)
+    assert {n for n, v in client.read("kv2/metadata/big").data["versions"].items() if v["destroyed"]} == {"2", "50"}
+    for n in versions.keys() - {2, 50}:
+        assert client.read("kv2/data/big", version=n).data["data"] == versions[n][0]
+    assert [client.read("kv2/data/next", version=n).data["data"] for n in (1, 2)] == [{"v": 1}, {"v": 2}]
+
+
+def test_cors_allows_each_header_once(new, source, tmp_path):
+    source.put("sys/config/cors", {"enabled": 1, "allowed_origins": ["*"], "allowed_headers": ["Content-Type", "X-Vault-Token", "X-Mine"]})
+    headers = imported(new, source, source.write_snapshot(tmp_path / "s")).read("sys/config/cors").data["allowed_headers"]
+    assert [headers.count(name) for name in ("Content-Type", "X-Vault-Token", "X-Mine")] == [1, 1, 1]
+
+
+def test_lockouts_are_listed_without_their_names(new, source, tmp_path):
+    source.mount("apps", "approle", table="auth")
+    for path in "approle_apps/role-id-1", "approle_apps/role-id-2", "userpass_removed/ann":
+        source.put(f"core/login/lockedUsers/root/{path}", 1700000000)
+    done = run_import(new, source.write_snapshot(tmp_path / "s"), source.shares)
+    assert done.returncode == 2
+    assert done.stdout.endswith(":\n\nauth/apps/\n  users who are locked out after failed logins can log in again (2)\n")
+
+
 def test_omissions_are_listed_and_need_a_flag(new, source, tmp_path):
     source.mount("ssh", "ssh")
     source.put_versioned("lost", {1: (None, [])})
@@ -166,7 +202,8 @@ def test_a_damaged_snapshot_leaves_nothing(new, source, snapshot):
 
 
 def test_sources_that_cannot_be_used_are_explained(new, source, tmp_path):
-    refused(new, Source(seal="awskms").write_snapshot(tmp_path / "s"), [], "vault operator unseal -migrate")
+    refused(new, Source(seal="awskms").write_snapshot(tmp_path / "s"), [],
+            "cannot reach your databases or the other nodes, migrate that to key shares with vault operator unseal -migrate")
     refused(new, tmp_path, [], "is no data directory of Vault")
     refused(new, tmp_path / "absent", [], "No such file")
     old = source.write_files(tmp_path / "old")
@@ -207,8 +244,8 @@ def test_a_running_server_keeps_its_storage(new, source, snapshot):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_import_can_be_repeated(new, source, snapshot, number):
-    with subprocess.Popen(import_command(new, snapshot), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL,
-                          preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as process:
+    with subprocess.Popen(["env", "--default-signal=INT", *import_command(new, snapshot)], stdin=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL) as process:
         until((new.storage / "store.db.new").exists)
         process.send_signal(number)
         process.wait()

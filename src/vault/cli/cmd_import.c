@@ -373,8 +373,8 @@ static int run(struct command *c)
     if (store_publish(c->store, &c->e) < 0)
         return cli_fail(cli, 1, "The import failed: %s", c->e.msg);
     cli_say(cli,
-            "%sSuccess! Imported into %s. Start the server, and unseal it with the same key "
-            "shares.",
+            "%sSuccess! Imported into %s. Stop the old server if it still runs. Then start the "
+            "new one, and unseal it with the same key shares.",
             c->omissions.count ? "\n" : "", c->conf.storage_path);
     return 0;
 }

@@ -38,6 +38,10 @@ struct import_record {
     void *ctx;
 };
 
+/* A handler of import_each, import_each_by_name or import_one may return IMPORT_AGAIN for a record
+ * that stands for more data than a batch holds. What it has written is then committed, and it is
+ * called for the same record again. It keeps its progress in ctx. */
+#define IMPORT_AGAIN 2
 typedef int import_handler(struct import_record *record);
 
 /* Calls the handler for each record below dir ("" or "role/") of the mount, in the order of their

@@ -53,6 +53,27 @@ static int import_v1_secret(struct import_record *record)
  * storage.
  */
 
+/* The versions of one secret are committed whenever they have used this much of the arena. */
+#define VERSIONS_BATCH_BYTES (16u << 20)
+
+struct secrets {
+    struct buf salt;
+    /* A byte for each version of the current secret that is done: 1 if it counts as destroyed. */
+    struct buf done;
+};
+
+/* The limit for a secret or for "config". One that is too high is lowered, and that is reported. */
+static int64_t max_versions(const struct import_record *record, struct slice name, uint64_t wanted)
+{
+    if (wanted <= KV_VERSIONS_MAX)
+        return (int64_t)wanted;
+    import_omit(record->mount,
+                "%.*s: max_versions is lowered from %" PRIu64
+                " to %d, so a write destroys the versions beyond that",
+                (int)name.n, (const char *)name.p, wanted, KV_VERSIONS_MAX);
+    return KV_VERSIONS_MAX;
+}
+
 static int import_v2_config(struct import_record *record)
 {
     struct arena *a = record->rq->arena;
@@ -63,12 +84,7 @@ static int import_v2_config(struct import_record *record)
         proto_fields(f[3].bytes, delete_after, ARRAY_LEN(delete_after)) < 0)
         return import_damaged(record->mount, record->key, "it is no protobuf message");
     /* If the route refused the whole, the next write of a secret would keep only 10 versions. */
-    if (f[1].value > KV_VERSIONS_MAX) {
-        import_omit(record->mount, "config: max_versions is lowered from %" PRIu64 " to %d",
-                    f[1].value, KV_VERSIONS_MAX);
-        f[1].value = KV_VERSIONS_MAX;
-    }
-    json_set_cstr(data, "max_versions", json_i64(a, (int64_t)f[1].value));
+    json_set_cstr(data, "max_versions", json_i64(a, max_versions(record, record->key, f[1].value)));
     json_set_cstr(data, "cas_required", json_bool(a, f[2].value));
     /* -1 means that the durations of single secrets do not count either. */
     json_set_cstr(data, "delete_version_after", json_i64(a, (int64_t)delete_after[1].value));
@@ -91,11 +107,11 @@ static struct slice version_key(struct arena *a, struct slice salt, struct slice
 static int import_version(struct import_record *record, struct slice name, struct kv_version *v)
 {
     struct request *rq = record->rq;
-    const struct buf *salt = record->ctx;
+    const struct secrets *secrets = record->ctx;
     struct proto_field f[2];
     struct slice message;
     int r = import_get(record->mount, rq->arena,
-                       version_key(rq->arena, buf_slice(salt), name, v->n), &message);
+                       version_key(rq->arena, buf_slice(&secrets->salt), name, v->n), &message);
 
     if (r == -ENOENT)
         r = import_omit(record->mount, "%.*s: the source lacks the data of version %" PRId64,
@@ -106,6 +122,29 @@ static int import_version(struct import_record *record, struct slice name, struc
         r = check_secret(record, name, &f[1].bytes);
     v->destroyed = r == IMPORT_OMITTED;
     return r != 0 ? r : view_put(&rq->view, kv_value_key(rq, v->n, name), f[1].bytes);
+}
+
+/* Goes on where the last call for this secret stopped. Returns 0, IMPORT_AGAIN or an error. */
+static int import_versions(struct import_record *record, struct slice name, struct kv_meta *m)
+{
+    struct buf *done = &((struct secrets *)record->ctx)->done;
+    size_t limit = record->rq->arena->used + VERSIONS_BATCH_BYTES;
+
+    assert(done->n <= m->nversions);
+    for (size_t i = 0; i < done->n; i++)
+        m->versions[i].destroyed = done->p[i];
+    while (done->n < m->nversions) {
+        struct kv_version *v = &m->versions[done->n];
+        if (record->rq->arena->used > limit)
+            return IMPORT_AGAIN;
+        int r = v->destroyed ? 0 : import_version(record, name, v);
+        if (r >= 0)
+            r = buf_append(done, &(uint8_t){v->destroyed}, 1);
+        if (r < 0)
+            return r;
+    }
+    buf_clear(done);
+    return 0;
 }
 
 static int import_v2_secret(struct import_record *record)
@@ -122,10 +161,11 @@ static int import_v2_secret(struct import_record *record)
     int64_t last = m.nversions ? m.versions[m.nversions - 1].n : 0;
     if (!name_fits(rq, name, kv_value_key(rq, last, name)))
         return omit_name(record, name);
-    for (size_t i = 0; r >= 0 && i < m.nversions; i++)
-        if (!m.versions[i].destroyed)
-            r = import_version(record, name, &m.versions[i]);
-    return r < 0 ? r : kv_meta_save(rq, name, &m);
+    r = import_versions(record, name, &m);
+    if (r != 0)
+        return r;
+    m.max_versions = max_versions(record, name, (uint64_t)m.max_versions);
+    return kv_meta_save(rq, name, &m);
 }
 
 static int keep_salt(struct import_record *record)
@@ -143,18 +183,21 @@ static int import_v2(const struct import_mount *outer)
         xasprintf("%.*s%.*s/", (int)outer->storage.n, (const char *)outer->storage.p, (int)uuid.n,
                   uuid.n ? (const char *)uuid.p : "");
     struct import_mount m = {outer->import, outer->path, slice_str(storage), outer->entry};
-    cleanup_buf struct buf salt;
+    struct secrets secrets;
 
-    buf_init(&salt, STORE_VALUE_MAX);
-    int r = buf_reserve(&salt, 1);
+    buf_init(&secrets.salt, STORE_VALUE_MAX);
+    buf_init(&secrets.done, REQUEST_ARENA_BYTES);
+    int r = buf_reserve(&secrets.salt, 1);
     if (r == 0)
-        r = import_one(&m, "salt", keep_salt, &salt);
+        r = import_one(&m, "salt", keep_salt, &secrets.salt);
     if (r == 0)
         r = import_one(&m, "config", import_v2_config, NULL);
     if (r == 0)
-        r = import_each_by_name(&m, "metadata/", kv_message_name, import_v2_secret, &salt);
+        r = import_each_by_name(&m, "metadata/", kv_message_name, import_v2_secret, &secrets);
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(derived); i++)
         r = import_ignore(&m, derived[i]);
+    buf_deinit(&secrets.salt);
+    buf_deinit(&secrets.done);
     return r;
 }
 

@@ -156,6 +156,7 @@ static int enter_mount(const struct import_mount *m, struct request *rq)
     return 0;
 }
 
+/* Returns 0, IMPORT_AGAIN or an error. */
 static int call_handler(const struct visit *v, struct request *rq, struct slice key,
                         struct slice value)
 {
@@ -166,7 +167,7 @@ static int call_handler(const struct visit *v, struct request *rq, struct slice 
     int r = v->handler(&record);
     im->in_handler = false;
     if (r >= 0 || im->e->code)
-        return MIN(r, 0);
+        return r == IMPORT_AGAIN ? r : MIN(r, 0);
     const struct json *why = r == REQ_FAILED && rq->resp.errors ? rq->resp.errors->first : NULL;
     struct slice text = why ? why->text : slice_str(err_text(r));
     return err_say(im->e, r, "import '%.*s' of %.*s: %.*s", (int)key.n, (const char *)key.p,
@@ -184,12 +185,14 @@ static int run_batch(struct request *rq, void *ctx)
     while (r == 0 && v->next < end) {
         struct slice path, value;
         size_t i = v->order ? v->order->items[v->next].record : v->next;
-        v->next++;
         r = read_record(im, i, rq->arena, &path, &value);
         if (r == 0)
             r = call_handler(v, rq, slice_skip(path, v->dir_bytes), value);
         else if (r == -ENOENT)
             r = 0;
+        if (r == IMPORT_AGAIN)
+            return 0;
+        v->next++;
         if (rq->arena->used > BATCH_BYTES)
             break;
     }
@@ -299,7 +302,9 @@ int import_one(const struct import_mount *m, const char *key, import_handler *ha
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     v.end = v.next + 1;
-    return commit(&v, run_batch);
+    while (r == 0 && v.next < v.end)
+        r = commit(&v, run_batch);
+    return r;
 }
 
 int import_once(const struct import_mount *m, import_handler *handler, void *ctx)

@@ -1,11 +1,13 @@
 #include "vault/import/import_internal.h"
 
+#include "vault/import/access.h"
 #include "vault/import/importers.h"
 #include "vault/policy/policies.h"
 #include "vault/seal/adopt.h"
 #include "vault/sys/mounts.h"
 
 #define CLUSTER_PATH SLICE_LIT("core/cluster/local/info") /* Vault's record has our form. */
+#define LOCKOUTS_DIR "core/login/lockedUsers/root/"       /* Below it are ACCESSOR/NAME. */
 
 static int initialize(struct request *rq, void *ctx)
 {
@@ -94,6 +96,20 @@ static int omit_unread(struct import *im, const struct import_mount *m)
     return r < 0 ? r : import_ignore(m, "");
 }
 
+/* Our lockouts are kept in memory only. The names are not shown, because approle's are role ids. */
+static int omit_lockouts(struct import *im, const struct import_mount *m)
+{
+    struct slice accessor = json_get_str(m->entry, "accessor");
+    cleanup_free char *dir = xasprintf(LOCKOUTS_DIR "%.*s/", SLICE_ARG(accessor));
+    size_t begin, end;
+    int r = source_range(im->job.source, slice_str(dir), &begin, &end);
+
+    if (r == 0 && begin < end)
+        import_omit(m, "users who are locked out after failed logins can log in again (%zu)",
+                    end - begin);
+    return r;
+}
+
 /* What lies outside of all mounts is Vault's own bookkeeping, or was left by a removed mount. */
 static int omit_the_rest(struct import *im)
 {
@@ -101,6 +117,9 @@ static int omit_the_rest(struct import *im)
     const struct import_mount *system = import_mount_at(im, SLICE_LIT("sys/"));
     int r = import_ignore(system, "counters/");
 
+    for (size_t i = 0; r == 0 && i < im->nmounts; i++)
+        if (im->mounts[i].auth && im->mounts[i].imported)
+            r = omit_lockouts(im, &im->mounts[i].m);
     /* The auth methods go first, because the records of auth/token/ lie within those of sys/. */
     for (size_t i = im->nmounts; r == 0 && i-- > 0;)
         r = omit_unread(im, &im->mounts[i].m);

@@ -42,8 +42,9 @@ int source_seal_read(struct source *s, struct source_seal *ret, struct err *e)
     if (type.n && !slice_eq_str(type, "shamir"))
         return err_set(e, ERR_FORMAT,
                        "the source is sealed by \"%.*s\", and recovery keys cannot open it; start "
-                       "Vault on a copy, migrate that to key shares with vault operator unseal "
-                       "-migrate, and import the copy",
+                       "Vault on a copy where it cannot reach your databases or the other nodes, "
+                       "migrate that to key shares with vault operator unseal -migrate, and "
+                       "import the copy",
                        (int)type.n, (const char *)type.p);
     int64_t shares = json_get_i64(o, "secret_shares", 0);
     int64_t threshold = json_get_i64(o, "secret_threshold", 0);

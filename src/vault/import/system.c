@@ -1,6 +1,7 @@
 /* system: imports the settings below sys/, each through its ordinary route. */
 #include "vault/import/access.h"
 #include "vault/import/objects.h"
+#include "vault/sys/cors.h"
 
 static const struct member password_policy[] = {
     {"policy", MEMBER_TEXT},
@@ -52,6 +53,19 @@ static int join_quota_path(struct import_record *record, struct json *data)
                   json_fmt(record->rq->arena, "%.*s%.*s",
                            SLICE_ARG(json_get_str(data, "mount_path")),
                            SLICE_ARG(json_get_str(data, "path_suffix"))));
+    return 0;
+}
+
+/* The stored list includes the headers that the route adds by itself. */
+static int drop_own_headers(struct import_record *record, struct json *data)
+{
+    struct arena *a = record->rq->arena;
+    struct json *others = json_arr(a);
+
+    json_each (header, json_get(data, "allowed_headers"))
+        if (!cors_is_own_header(header->text))
+            json_add(others, json_clone(a, header));
+    json_set_cstr(data, "allowed_headers", others);
     return 0;
 }
 
@@ -109,7 +123,7 @@ int import_system(const struct import_mount *m)
 {
     static const struct import_kind kinds[] = {
         {"password_policy/", password_policy, "policies/password/", .lower_case = true},
-        {"config/cors", cors, "config/cors"},
+        {"config/cors", cors, "config/cors", .adjust = drop_own_headers},
         {"audited-headers-config/audited-headers", .handler = import_audited_headers},
         {"uiconfig", .handler = import_ui_headers},
         {"uiconfig_plaintext"},

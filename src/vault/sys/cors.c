@@ -127,6 +127,14 @@ static int read_settings(struct request *rq)
     return 0;
 }
 
+bool cors_is_own_header(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(own_headers); i++)
+        if (slice_eq_str(name, own_headers[i]))
+            return true;
+    return false;
+}
+
 static struct json *all_headers(struct request *rq)
 {
     size_t n;

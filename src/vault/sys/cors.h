@@ -25,4 +25,7 @@ void cors_headers(struct vault *v, struct request *rq);
 
 extern const struct route cors_routes[];
 
+/* Whether the header is one of those that every configuration allows. */
+bool cors_is_own_header(struct slice name);
+
 #endif

@@ -44,7 +44,7 @@ struct transit_key {
     char *name;
     bool derived, convergent, exportable, allow_plaintext_backup, deletion_allowed;
     bool imported, allow_rotation;
-    bool counter_kdf; /* It derives as Vault does for imported keys, and not with HKDF. */
+    bool counter_kdf; /* It derives in counter mode, as some keys of older Vaults do. */
     int64_t latest, min_decryption, min_encryption, min_available;
     int64_t auto_rotate_s, key_size;
     uint64_t backup_ns, restore_ns; /* 0: never */
