@@ -6,6 +6,7 @@ import http.server
 import json
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import threading
@@ -58,7 +59,7 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             proxy.passes -= 1
         status, got = 503, {"errors": ["Vault is sealed"]}
         if not proxy.refuses:
-            with proxy.service.new_client(self.headers["X-Vault-Token"]) as c:
+            with proxy.service.new_client(self.headers.get("X-Vault-Token", "")) as c:
                 response = c.raw("PUT", self.path, body)
             status, got = response.status, response.json
         if got.get("auth"):
@@ -211,6 +212,48 @@ def test_the_root_key_follows_a_rotation_of_the_services_key(new_vault, service)
     assert has_data(restart(v, v.settings))
 
 
+def reload(v, *blocks):
+    """Returns what the server logs about it."""
+    v.settings, before = "".join(blocks), len(v.log)
+    v.write_config()
+    v.process.send_signal(signal.SIGHUP)
+    until(lambda: "reloaded certificates" in v.log[before:])
+    return v.log[before:]
+
+
+def test_an_unsealed_server_outlives_the_loss_of_its_key_and_token(new_vault):
+    service = serve_keys(new_vault().start().init_and_unseal())
+    without_key = save(service)
+    service.client.must(service.client.write("transit/keys/one"))
+    v = initialize(new_vault(settings=seal_block(service, "one")).start())
+    assert restore(service, without_key).status == 204
+    service.client.must(service.client.write("transit/keys/one"))
+    nonce = put(v, "rekey/init").json["nonce"]
+    assert "invalid token" in give(v, "rekey/update", v.keys[:2], nonce=nonce).errors[0]
+    assert "reloaded the token" in reload(v, seal_block(service, "one"))
+    until(lambda: "the seal does not work" in v.log)
+    assert give(v, "rekey/update", v.keys[:2], nonce=nonce).json["complete"]
+    until(lambda: "the seal works again" in v.log)
+    assert has_data(restart(v, v.settings))
+
+
+def test_a_reloaded_token_unseals_and_is_renewed(auto, service, proxy):
+    restart(auto, seal_block(service, "one", address=proxy.url, token=None))
+    until(lambda: "cannot unseal" in auto.fresh_log())
+    assert proxy.count("renew-self") == 0
+    reload(auto, seal_block(service, "one", address=proxy.url))
+    until(lambda: proxy.count("renew-self"))
+    assert has_data(auto)
+
+
+def test_a_reload_takes_no_token_of_another_seal_and_does_not_undo_a_seal_by_hand(auto, service):
+    auto.seal()
+    assert "reloaded the token" in reload(auto, auto.settings)
+    for block in ("", "seal {", seal_block(service, "two", token="x"), seal_block(service, "one", token="x", address=auto.url)):
+        assert "the old one stays" in reload(auto, block)
+    assert status(auto)["sealed"] and give(auto, "unseal", auto.keys[:2]).json["sealed"] is False
+
+
 def test_variables_and_tls(new_vault):
     service = serve_keys(new_vault(tls=True).start().init_and_unseal(), "one")
     env = {"VAULT_SEAL_TYPE": "transit", "VAULT_ADDR": service.url, "VAULT_TOKEN": seal_token(service) + "\n",
@@ -277,7 +320,7 @@ def test_a_seal_that_does_not_fit_says_what_to_do_and_changes_nothing(auto, serv
     assert 'seal "awskms": this type of seal is not supported' in refusal(auto, old, 'seal "awskms" {}')
     auto.settings = seal_block(service, "two")
     auto.start()
-    until(lambda: re.search("encrypted with the key one of transit/.*unseal -migrate", auto.fresh_log()))
+    until(lambda: re.search("encrypted with the key one of transit/.*Correct the block.*unseal -migrate", auto.fresh_log()))
     assert "no migration seal found" in put(auto, "unseal", key=auto.keys[0], migrate=True).errors[0]
     assert "keep the old block" in give(auto, "unseal", auto.keys[:2]).errors[0]
     assert stored(auto) == before and has_data(restart(auto, one))
@@ -380,6 +423,16 @@ def test_migration(new_vault, service, old, new):
     assert opens_with(v, service, new)
 
 
+@pytest.mark.parametrize("old, new", MIGRATIONS.values(), ids=MIGRATIONS)
+def test_a_migration_is_called_off_as_the_log_says(new_vault, service, old, new):
+    v = initialize(new_vault(settings=blocks(service, None, old)).start())
+    restart(v, blocks(service, old, new))
+    advice = "make its block the only one" if old else "To go on with key shares instead, remove the seal block"
+    until(lambda: advice in v.fresh_log())
+    assert put(v, "unseal", key=v.keys[0], migrate=True).json["progress"] == 1
+    assert opens_with(v, service, old)
+
+
 def test_migration_to_a_key_of_the_same_name_at_another_service(auto, new_vault, service):
     other = serve_keys(new_vault().start().init_and_unseal(), "one")
     restart(auto, seal_block(service, "one", disabled="true"), seal_block(other, "one"))
@@ -452,4 +505,5 @@ def test_a_snapshot_from_before_a_migration_is_migrated_again(new_vault, service
     snapshot = save(v)
     give(restart(v, seal_block(service, "one")), "unseal", v.keys[:2], migrate=True)
     assert restore(v, snapshot).status == 400 and restore(v, snapshot, force=True).status == 204
+    assert v.fresh_log().count("migration is pending") == 2 and "unseal failed" not in v.log
     assert status(v)["migration"] and give(v, "unseal", v.keys[:2], migrate=True).json["sealed"] is False and has_data(v)

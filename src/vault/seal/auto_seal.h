@@ -50,6 +50,8 @@ struct seal_type {
     /* Keeps the seal's credentials valid. *ret_next_ms says when to call it again; 0 means never.
      */
     int (*renew)(void *self, uint64_t *ret_next_ms, struct err *e);
+    /* Exchanges credentials with other, a seal for the same key that no other thread uses. */
+    void (*swap_credentials)(void *self, void *other);
 };
 
 extern const struct seal_type transit_seal_type;

@@ -202,7 +202,7 @@ static void *run(void *ctx)
     struct task enabled = renewal, disabled = renewal;
 
     while (!atomic_load(&s->stopping)) {
-        if (enabled.due_ms <= now_ms())
+        if (atomic_exchange(&s->reloaded, false) || enabled.due_ms <= now_ms())
             renew(s, &enabled, s->enabled);
         if (disabled.due_ms <= now_ms())
             renew(s, &disabled, needs_disabled(v) ? s->disabled : NULL);
@@ -223,6 +223,52 @@ void seal_wake(struct seal *s)
     pthread_mutex_unlock(&s->lock);
 }
 
+/* The credentials of a block that was changed for a migration must not go to the old service. */
+int seal_reload(struct seal *s, const struct seal_conf *c, struct err *e)
+{
+    struct auto_seal *fresh;
+
+    assert(s->enabled);
+    int r = auto_seal_new(c, &s->stopping, &fresh, e);
+    if (r < 0)
+        return r;
+    if (!fresh || fresh->type != s->enabled->type ||
+        strcmp(auto_seal_describe(fresh), auto_seal_describe(s->enabled)) != 0) {
+        auto_seal_free(fresh);
+        return err_say(e, ERR_CONFIG,
+                       "no enabled seal block names the %s, and another seal needs a restart",
+                       auto_seal_describe(s->enabled));
+    }
+    fresh->type->swap_credentials(s->enabled->self, fresh->self);
+    auto_seal_free(fresh);
+    atomic_store(&s->reloaded, true);
+    seal_wake(s);
+    return 0;
+}
+
+static void log_pending(const struct seal_plan *plan)
+{
+    log_warn("seal",
+             plan->from
+                 ? "a seal migration is pending: run vault operator unseal -migrate. To keep "
+                   "the old seal instead, make its block the only one, enable it, and restart"
+                 : "a seal migration is pending: run vault operator unseal -migrate. To go on "
+                   "with key shares instead, remove the seal block or VAULT_SEAL_TYPE, and restart",
+             LOG_STR("from", plan->from ? auto_seal_describe(plan->from) : "key shares"),
+             LOG_STR("to", plan->to ? auto_seal_describe(plan->to) : "key shares"));
+}
+
+bool seal_report_migration(struct vault *v)
+{
+    struct err ignored = {0}; /* The next unseal meets the same failure and reports it. */
+    struct stored st = {.e = &ignored};
+    bool pending = vault_internal(v, read_stored, &st) == 0 && seal_plan_migrates(&st.plan);
+
+    if (pending)
+        log_pending(&st.plan);
+    return pending;
+}
+
 int seal_start(struct vault *v, struct err *e)
 {
     struct seal *s = v->seal;
@@ -233,7 +279,7 @@ int seal_start(struct vault *v, struct err *e)
         return 0;
     int r = vault_internal(v, read_stored, &st);
     if (r == 0 && seal_plan_migrates(&st.plan))
-        log_warn("seal", "a seal migration is pending: run vault operator unseal -migrate");
+        log_pending(&st.plan);
     else if (r == 0 && s->disabled)
         log_warn("seal", "the disabled seal is not in use, and its block can be removed");
     atomic_store(&s->unseal_wanted, st.initialized && seal_sealed(s));

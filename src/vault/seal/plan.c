@@ -76,7 +76,8 @@ int seal_unwrap_stored(struct auto_seal *a, const struct seal_config *stored,
     if (r == 0 || seal_is_stored(a, stored))
         return r;
     return err_say(e, r,
-                   "%s. The root key was encrypted with the %s. To change the seal, keep the old "
+                   "%s. The root key was encrypted with the %s. Correct the block if it should "
+                   "name that key. To change the seal, keep the old "
                    "block with disabled = \"true\" and run vault operator unseal -migrate; after a "
                    "migration, remove the disabled block",
                    e->msg, stored->key);

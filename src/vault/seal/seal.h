@@ -37,6 +37,12 @@ int seal_check_storage(struct vault *v, struct err *e);
 int seal_check_records(struct request *rq, struct slice records, uint8_t *root, struct err *e);
 /* Starts the thread that unseals and looks after auto seals, if there are any. 0 or an errno. */
 int seal_start(struct vault *v, struct err *e);
+/* Gives the enabled seal the credentials of c, its block as read again, and has it checked at once.
+ * No service is asked. 0, or ERR_CONFIG if c is invalid or names another key; nothing changes then.
+ */
+int seal_reload(struct seal *s, const struct seal_conf *c, struct err *e);
+/* Whether storage waits for a migration to the configured seal. If so, it logs the ways on. */
+bool seal_report_migration(struct vault *v);
 /* Cancels calls to the seals' services and ends that thread. It may be called twice. */
 void seal_stop(struct seal *s);
 /* For how many milliseconds the checks of the auto seal have been failing; 0 if it works. */

@@ -74,6 +74,7 @@ struct seal {
     struct auto_seal *enabled, *disabled; /* as configured, or NULL */
     atomic_bool unseal_wanted; /* The thread is to unseal: from the start until it is open once. */
     atomic_bool stopping;
+    atomic_bool reloaded; /* The thread is to renew the credentials, which may be new. */
     _Atomic uint64_t failing_since_ms; /* monotonic; 0: the auto seal works */
     _Atomic int64_t migrated_at_s;     /* wall clock; 0: not in this process */
     pthread_t thread;

@@ -1,9 +1,11 @@
 /*
  * transit_seal: the seal "transit", whose key lives in the transit engine of another Vault.
  *
- * Each call makes its own connection. Calls are minutes apart, threads then share nothing, and
- * certificate files that were replaced count at once.
+ * Each call makes its own connection. Calls are minutes apart, threads then share only the token,
+ * and certificate files that were replaced count at once.
  */
+#include <pthread.h>
+
 #include "base/base64.h"
 #include "base/log.h"
 #include "base/percent.h"
@@ -14,15 +16,16 @@
 #define CALL_TIMEOUT_MS    10000 /* A migration makes three calls, and clients wait for 60 s. */
 #define RESPONSE_BYTES_MAX ((size_t)256 * 1024) /* as a tree; a real one has a few hundred */
 #define PATH_BYTES_MAX     4096
-#define HEADERS_MAX        4
 
 struct transit_seal {
     struct http_conf http;
     const atomic_bool *stopping;
     char *encrypt, *decrypt; /* request targets */
     char *description;
-    char *headers[HEADERS_MAX + 1];
+    char *namespace_header; /* or NULL */
     bool renews;
+    pthread_mutex_t lock; /* guards token_header */
+    char *token_header;   /* or NULL */
 };
 
 static const struct seal_setting settings[] = {
@@ -103,14 +106,47 @@ static void make_headers(struct transit_seal *t, const struct json *given)
 {
     struct slice token = slice_trim(slice_str(text_of(given, "token") ?: ""), " \t\r\n");
     struct slice space = trimmed(given, "namespace");
-    char **next = t->headers;
 
-    *next++ = xstrdup("Content-Type: application/json");
-    *next++ = xstrdup("X-Vault-Request: true");
     if (token.n) /* Without one, the address may be an agent that adds its own. */
-        *next++ = xasprintf("X-Vault-Token: %.*s", (int)token.n, (const char *)token.p);
+        t->token_header = xasprintf("X-Vault-Token: %.*s", (int)token.n, (const char *)token.p);
     if (space.n)
-        *next = xasprintf("X-Vault-Namespace: %.*s", (int)space.n, (const char *)space.p);
+        t->namespace_header =
+            xasprintf("X-Vault-Namespace: %.*s", (int)space.n, (const char *)space.p);
+}
+
+/* NULL if there is no token. The caller gives the copy to free_token_header. */
+static char *copy_token_header(struct transit_seal *t)
+{
+    pthread_mutex_lock(&t->lock);
+    char *copy = t->token_header ? xstrdup(t->token_header) : NULL;
+    pthread_mutex_unlock(&t->lock);
+    return copy;
+}
+
+static void free_token_header(char *header)
+{
+    if (header)
+        explicit_bzero(header, strlen(header));
+    free(header);
+}
+
+static bool has_token(struct transit_seal *t)
+{
+    pthread_mutex_lock(&t->lock);
+    bool has = t->token_header;
+    pthread_mutex_unlock(&t->lock);
+    return has;
+}
+
+static void transit_swap_credentials(void *self, void *other)
+{
+    struct transit_seal *t = self, *o = other;
+
+    pthread_mutex_lock(&t->lock);
+    char *old = t->token_header;
+    t->token_header = o->token_header;
+    pthread_mutex_unlock(&t->lock);
+    o->token_header = old;
 }
 
 static bool is_stopping(void *ctx)
@@ -124,10 +160,9 @@ static void transit_close(void *self)
 {
     struct transit_seal *t = self;
 
-    for (char **h = t->headers; *h; h++) {
-        explicit_bzero(*h, strlen(*h));
-        free(*h);
-    }
+    pthread_mutex_destroy(&t->lock);
+    free_token_header(t->token_header);
+    free(t->namespace_header);
     free(t->encrypt);
     free(t->decrypt);
     free(t->description);
@@ -163,7 +198,8 @@ static int transit_open(const struct json *given, const atomic_bool *stopping, v
                                .encrypt = target_of(given, "encrypt"),
                                .decrypt = target_of(given, "decrypt"),
                                .description = description_of(given),
-                               .renews = !no_renewal && text_of(given, "token")};
+                               .renews = !no_renewal};
+    pthread_mutex_init(&t->lock, NULL);
     t->http.ctx = t;
     make_headers(t, given);
     *ret = t;
@@ -207,13 +243,18 @@ static void call_deinit(struct call *c)
 static int send_call(struct transit_seal *t, struct call *c, const char *target, struct slice body,
                      struct err *e)
 {
-    const struct http_request request = {"PUT", target, (const char *const *)t->headers, body};
+    char *token = copy_token_header(t);
+    const char *const headers[] = {"Content-Type: application/json", "X-Vault-Request: true",
+                                   token ?: t->namespace_header, token ? t->namespace_header : NULL,
+                                   NULL};
+    const struct http_request request = {"PUT", target, headers, body};
     struct http *client = NULL;
     int r = http_new(&t->http, &client, e);
 
     if (r == 0)
         r = http_send(client, &request, &c->reply, e);
     http_free(client);
+    free_token_header(token);
     if (r < 0)
         return r;
     return transit_response_parse(&c->arena, c->reply.status, buf_slice(&c->reply.body),
@@ -272,7 +313,7 @@ static int transit_renew(void *self, uint64_t *ret_next_ms, struct err *e)
 
     call_init(&c);
     *ret_next_ms = 0;
-    if (!t->renews)
+    if (!t->renews || !has_token(t))
         return 0;
     int r = send_call(t, &c, "/v1/auth/token/renew-self", SLICE_LIT("{}"), e);
     if (r == 0)
@@ -292,4 +333,5 @@ const struct seal_type transit_seal_type = {.name = "transit",
                                             .wrap = transit_wrap,
                                             .unwrap = transit_unwrap,
                                             .same_version = transit_same_version,
-                                            .renew = transit_renew};
+                                            .renew = transit_renew,
+                                            .swap_credentials = transit_swap_credentials};

@@ -148,6 +148,31 @@ static void on_log_tick(uv_timer_t *t)
     log_file_rotate(d->log_file, clock_wall_ns(&clock_system));
 }
 
+static int read_files_and_variables(const struct daemon *d, struct server_conf *c, struct err *e)
+{
+    int r = 0;
+
+    for (char **path = d->flags.config; r == 0 && path && *path; path++)
+        r = server_conf_read(c, *path, e);
+    return r < 0 ? r : server_conf_environment(c, e);
+}
+
+/* A key service that has lost the token may have lost the key too. A restart would then lose the
+ * data, while a rekey with a new token saves it. */
+static void reload_seal(struct daemon *d)
+{
+    cleanup_free struct server_conf *c = xmalloc(sizeof *c);
+    struct err e = {0};
+
+    server_conf_init(c);
+    if (read_files_and_variables(d, c, &e) < 0 || seal_reload(d->vault->seal, &c->seal, &e) < 0)
+        log_error("seal", "the token of the seal was not reloaded, and the old one stays",
+                  LOG_STR("error", e.msg));
+    else
+        log_info("seal", "reloaded the token of the seal");
+    server_conf_deinit(c);
+}
+
 static void reload(struct daemon *d)
 {
     struct err e = {0};
@@ -158,6 +183,8 @@ static void reload(struct daemon *d)
                       LOG_STR("error", e.msg));
     audit_reopen(d->vault->audit);
     log_file_reopen(d->log_file);
+    if (d->conf.seal.type)
+        reload_seal(d);
     log_info("core", "reloaded certificates, opened audit and log files again");
 }
 
@@ -236,10 +263,8 @@ static int read_settings(struct daemon *d, struct err *e)
     } else if (!d->flags.config) {
         return err_set(e, ERR_USAGE, "say where the settings are with -config=PATH, or use -dev");
     }
-    for (char **path = d->flags.config; r == 0 && path && *path; path++)
-        r = server_conf_read(&d->conf, *path, e);
     if (r == 0)
-        r = server_conf_environment(&d->conf, e);
+        r = read_files_and_variables(d, &d->conf, e);
     if (r == 0)
         r = take_flags(d, e);
     return r == 0 ? server_conf_check(&d->conf, e) : r;

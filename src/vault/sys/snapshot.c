@@ -146,7 +146,7 @@ static int exchange(struct request *rq, const struct snapshot *shot, const uint8
     rq->audited = false;
     vault_seal(v);
     int r = store_replace(v->store, shot->records);
-    int opened = seal_open_by_root(v, root);
+    int opened = r == 0 && seal_report_migration(v) ? 0 : seal_open_by_root(v, root);
     if (r < 0)
         return req_fail(rq, 500, "nothing was restored: %s", err_text(r));
     log_info("storage", "restored a snapshot", LOG_U64("records", shot->nrecords));
