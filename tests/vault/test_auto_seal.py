@@ -271,6 +271,7 @@ def test_dev_mode_takes_a_seal(new_vault, service):
     v.config_path.write_text(seal_block(service, "one"))
     v.args = [f"-config={v.config_path}"]
     assert status(wait_unsealed(v.start()))["type"] == "transit"
+    assert generate_root(v, [until(lambda: re.search(r"^Recovery Key: (\S+)\n", v.log, re.M))[1]])
 
 
 @needs_root

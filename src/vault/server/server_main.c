@@ -470,11 +470,12 @@ static int start_dev(struct daemon *d, struct err *e)
            "authenticated to the CLI, so you can immediately begin using Vault.\n\n"
            "You may need to set the following environment variables:\n\n"
            "    $ export VAULT_ADDR='http://%s:%u'\n\n"
-           "The unseal key and root token are displayed below in case you want to\n"
+           "The %s key and root token are displayed below in case you want to\n"
            "seal/unseal the Vault or re-authenticate.\n\n"
-           "Unseal Key: %s\nRoot Token: %s\n\n"
+           "%s Key: %s\nRoot Token: %s\n\n"
            "Development mode should NOT be used in production installations!\n\n",
-           d->conf.listeners[0].host, d->served[0].port, key, token);
+           d->conf.listeners[0].host, d->served[0].port, d->conf.seal.type ? "recovery" : "unseal",
+           d->conf.seal.type ? "Recovery" : "Unseal", key, token);
     fflush(stdout);
     if (!d->flags.dev_no_store_token)
         store_token(token);
