@@ -258,6 +258,14 @@ static int has_ended(struct request *rq, void *id)
 #define assert_ended(id, ended)                                                                    \
     assert_int_equal(vault_internal(trial->w.v, has_ended, (char[]){"db/creds/r/" id}), ended)
 
+/* A revocation that meets a conflict leaves the token's leases to the lease manager's thread. */
+static void wait_ended(char *id)
+{
+    for (unsigned ms = 0; vault_internal(trial->w.v, has_ended, id) == 0 && ms < 60000; ms++)
+        usleep(1000);
+    assert_int_equal(vault_internal(trial->w.v, has_ended, id), 1);
+}
+
 /* The mount has no connection, so revocations fail and the leases stay to be looked at. */
 static void a_lease_that_is_over_is_due_and_not_forgotten(void **state)
 {
@@ -280,8 +288,8 @@ static void a_lease_that_is_over_is_due_and_not_forgotten(void **state)
     assert_ended("token-ended", 1);
     assert_ended("irrevocable", 1);
     assert_int_equal(post("s.alive", "auth/token/revoke-self", ""), 204);
-    assert_ended("held", 1);
-    assert_ended("by-batch", 1);
+    wait_ended((char[]){"db/creds/r/held"});
+    wait_ended((char[]){"db/creds/r/by-batch"});
 }
 
 int main(void)
