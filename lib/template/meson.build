@@ -19,6 +19,7 @@ unit_tests += [
   ['template', 'template_value', files('test_value.c'), dep_template],
 ]
 fuzz_targets += [
+  ['template', 'template_regex', files('fuzz_regex.c'), dep_template_regex],
   ['template', 'template', files('fuzz_template.c'), dep_template],
   ['template', 'yaml_value', files('fuzz_yaml_value.c'), dep_template_yaml],
 ]
