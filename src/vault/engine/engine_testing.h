@@ -32,7 +32,7 @@ UNUSED static void rig_forget(struct rig *g)
 
 UNUSED static struct rig *rig_new(const struct engine *engine)
 {
-    struct store_conf conf = {.dir = "", .volatile_ = true};
+    struct store_conf conf = {.volatile_ = true};
     struct rig *g = xcalloc(1, sizeof(*g));
 
     g->engine = engine;

@@ -45,7 +45,7 @@ static UNUSED int setup(void **state)
     static const struct vault_conf conf = {
         .default_ttl_s = SYSTEM_TTL_S, .max_ttl_s = SYSTEM_TTL_S, .storage_type = "inmem"};
     struct fixture *f = xcalloc(1, sizeof(*f));
-    struct store_conf store = {.dir = "", .volatile_ = true};
+    struct store_conf store = {.volatile_ = true};
 
     f->wall_ns = START_NS;
     f->clock = (struct clock){.mono_ns = read_time, .wall_ns = read_time, .ctx = &f->wall_ns};

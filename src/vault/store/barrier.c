@@ -7,12 +7,14 @@
 #include "crypto/digest.h"
 #include "crypto/locked.h"
 #include "vault/store/keyring.h"
+#include "vault/store/store_log.h"
 
 static_assert(BARRIER_OVERHEAD == SEALED_OVERHEAD, "one layout");
 static_assert(BARRIER_KEY_BYTES == KEYRING_KEY_BYTES, "AES-256");
 
 #define KEYRING_PATH SLICE_LIT(BARRIER_KEYRING_PATH)
 #define MARK_PATH    SLICE_LIT(BARRIER_MARK_PATH)
+#define ROOT_PATH    SLICE_LIT(BARRIER_ROOT_PATH)
 
 struct barrier {
     /* Read-held while a value is sealed or opened, so that no key goes away meanwhile. */
@@ -93,6 +95,19 @@ static int check_mark(struct store_txn *t, const struct keyring *ring, struct sl
                : ERR_DATA_DAMAGED;
 }
 
+/* A rotation keeps the root key and a rekey keeps the newest term, so the other nodes can always
+ * open one of the two records. A store without a log has no use for this one. */
+static int write_root(struct store_txn *t, const struct keyring *ring, struct slice root_key)
+{
+    uint8_t nonce[AEAD_NONCE_BYTES], out[BARRIER_KEY_BYTES + SEALED_OVERHEAD];
+
+    if (!store_has_log(store_of(t)))
+        return store_delete(t, ROOT_PATH);
+    crypto_random(nonce, sizeof(nonce));
+    int r = keyring_seal(ring, nonce, ROOT_PATH, root_key, out);
+    return r < 0 ? r : store_put(t, ROOT_PATH, slice_of(out, sizeof(out)));
+}
+
 /* Seals the ring's text under the root key and stores it with its mark. */
 static int write_ring(struct store_txn *t, struct slice root_key, struct slice text, struct err *e)
 {
@@ -109,6 +124,8 @@ static int write_ring(struct store_txn *t, struct slice root_key, struct slice t
         r = store_put(t, KEYRING_PATH, slice_of(sealed, text.n + SEALED_OVERHEAD));
     if (r == 0)
         r = write_mark(t, ring, slice_of(sealed, text.n + SEALED_OVERHEAD));
+    if (r == 0)
+        r = write_root(t, ring, root_key);
     return r < 0 ? err_set(e, r, "write the key ring") : 0;
 }
 
@@ -314,6 +331,43 @@ int barrier_reload(struct barrier *b, struct store_txn *t, struct slice root_key
         return r;
     r = replace_older_ring(b, ring, slice_of(root, BARRIER_KEY_BYTES));
     return r < 0 ? err_set(e, r, "reload the key ring") : 0;
+}
+
+static int read_root(struct barrier *b, struct store_txn *t, uint8_t ret[BARRIER_KEY_BYTES])
+{
+    struct slice sealed;
+    int r = store_get(t, ROOT_PATH, &sealed);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r < 0 || sealed.n != BARRIER_KEY_BYTES + SEALED_OVERHEAD)
+        return ERR_DATA_DAMAGED;
+    pthread_rwlock_rdlock(&b->lock);
+    r = b->ring ? keyring_open(b->ring, ROOT_PATH, sealed, ret) : ERR_SEALED;
+    pthread_rwlock_unlock(&b->lock);
+    return r;
+}
+
+int barrier_follow(struct barrier *b, struct store_txn *t, struct err *e)
+{
+    cleanup_locked uint8_t *root = locked_alloc(BARRIER_KEY_BYTES);
+    struct slice root_key = slice_of(root, BARRIER_KEY_BYTES);
+    struct keyring *ring = NULL;
+    int r = root ? barrier_root_key(b, root) : -ENOMEM;
+
+    if (r == 0)
+        r = read_ring(t, root_key, &ring, e);
+    if (r == ERR_DATA_DAMAGED && (r = read_root(b, t, root)) == 0)
+        r = read_ring(t, root_key, &ring, e);
+    if (r < 0)
+        return r;
+    pthread_rwlock_wrlock(&b->lock);
+    r = b->ring ? 0 : ERR_SEALED;
+    if (r == 0)
+        ring = swap_ring(b, ring, root_key);
+    pthread_rwlock_unlock(&b->lock);
+    keyring_free(ring);
+    return r;
 }
 
 int barrier_info(struct barrier *b, struct barrier_info *ret)

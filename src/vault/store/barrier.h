@@ -18,6 +18,7 @@
 #define BARRIER_OVERHEAD     33 /* term, version, nonce, tag */
 #define BARRIER_KEYRING_PATH "core/keyring"
 #define BARRIER_MARK_PATH    "core/keyring-mark" /* tells the newest ring from older ones */
+#define BARRIER_ROOT_PATH    "core/root-key"     /* for the other nodes of a shared log */
 #define BARRIER_ROTATE_OPS   3865470566ull       /* encryptions under one key, upstream's bound */
 
 struct barrier;
@@ -49,6 +50,11 @@ int barrier_rekey(struct barrier *b, struct store_txn *t, struct slice new_root_
 /* t: begun after the commit. Does nothing when a newer ring is open already. */
 int barrier_reload(struct barrier *b, struct store_txn *t, struct slice root_key_or_empty,
                    struct err *e);
+
+/* For a node that applies another node's batches, after each that may have changed the ring: opens
+ * the stored ring in the place of the open one, even under a new root key. 0, ERR_SEALED, -ENOENT
+ * (no ring), ERR_DATA_DAMAGED if the keys that are open do not lead to it. */
+int barrier_follow(struct barrier *b, struct store_txn *t, struct err *e);
 
 struct barrier_info {
     uint32_t term;

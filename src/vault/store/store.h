@@ -37,7 +37,7 @@ struct store_txn;
 
 struct store_conf {
     const char *dir;    /* made if missing, 0700 */
-    bool volatile_;     /* in memory only, gone at close: dir is ignored */
+    bool volatile_;     /* gone at close: an unnamed file in dir, or in memory if that is NULL */
     uint64_t map_bytes; /* upper bound of the file; 0: STORE_MAP_DEFAULT */
     /* Records (record.h) that take the place of all that dir holds, or NULL. Where there was no
      * store, a failure leaves none. */

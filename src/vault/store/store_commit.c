@@ -135,7 +135,7 @@ static int commit_together(struct store *s, struct store_txn *first, uint64_t se
     if (!rc && grows_too_far(s, txn, before))
         rc = MDB_MAP_FULL;
     if (!rc && applied)
-        return mdb_txn_commit(txn);
+        return store_finish(s, txn, first);
     mdb_txn_abort(txn);
     return rc;
 }
@@ -152,7 +152,9 @@ static void commit_each(struct store *s, struct store_txn *first, uint64_t seq)
         if (t->result < 0)
             continue;
         t->next = NULL;
-        t->result = commit_code(s, commit_together(s, t, seq));
+        int rc = commit_together(s, t, seq);
+        if (rc)
+            t->result = commit_code(s, rc);
         t->next = next;
     }
 }
@@ -173,8 +175,7 @@ static void count(struct store *s, const struct store_txn *first)
 static void commit_batch(struct store *s, struct store_txn *first)
 {
     uint64_t seq = atomic_load_explicit(&s->seq, memory_order_relaxed) + 1;
-    int rc = first->replaces ? store_replace_all(s, first->replacement, seq)
-                             : commit_together(s, first, seq);
+    int rc = first->replaces ? store_replace_all(s, first, seq) : commit_together(s, first, seq);
 
     if (rc && !first->next && first->result == 0)
         first->result = commit_code(s, rc);
@@ -200,13 +201,19 @@ static void answer(struct store_txn *first, const struct store_txn *me)
     }
 }
 
+static bool commits_alone(const struct store_txn *t)
+{
+    return t->replaces || t->without_leader || t->from_log;
+}
+
 /* From the queue's head as many as belong into one batch: LMDB keeps all of it in memory. */
 static struct store_txn *take_batch(struct store *s)
 {
     struct store_txn *first = s->queue, *last = first;
     size_t bytes = first->bytes;
 
-    while (last->next && bytes < STORE_BATCH_MAX && !first->replaces && !last->next->replaces) {
+    while (last->next && bytes < STORE_BATCH_MAX && !commits_alone(first) &&
+           !commits_alone(last->next)) {
         last = last->next;
         bytes += last->bytes;
     }

@@ -18,7 +18,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#include "vault/store/store.h"
+#include "vault/store/store_log.h"
 #include "vault/store/writes.h"
 
 #define STORE_SLOTS      65536u /* with tens of writers at a time, one chance in a thousand or less */
@@ -30,9 +30,11 @@
 
 struct store {
     MDB_env *env;
-    MDB_dbi keys;
-    int lock_fd;       /* -1: volatile */
-    char *staging_dir; /* Of a staging store that is not published yet; otherwise NULL. */
+    MDB_dbi keys, meta;
+    struct store_log *log; /* NULL if the store stands alone. */
+    uint64_t offers;       /* Batches that were offered to the log; the committer counts them. */
+    int lock_fd;           /* -1: volatile */
+    char *staging_dir;     /* Of a staging store that is not published yet; otherwise NULL. */
     uintptr_t map_begin, map_end;
     uint64_t soft_bytes; /* what keys may use of the map; the rest is for deleting */
     uint64_t seed[2];
@@ -80,6 +82,10 @@ struct store_txn {
     /* Everything gives place to these records (record.h); such a one commits alone. */
     bool replaces;
     struct slice replacement;
+
+    /* With either of these it commits alone too. */
+    bool without_leader;
+    const struct batch *from_log;
 };
 
 static inline uint32_t slot_of(uint64_t hash)
@@ -103,7 +109,11 @@ void store_release_reader(struct store_txn *t);
 /* Records the directory ("a/" or "") as read. */
 int store_touch_dir(struct store_txn *t, struct slice dir);
 /* The whole content in one LMDB transaction, as batch seq; LMDB's result. */
-int store_replace_all(struct store *s, struct slice records, uint64_t seq);
+int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq);
+/* Commits txn, which has the writes of those from first on whose result is 0. Returns LMDB's
+ * result. With a log it returns 0, and a failure is in their results, because none may be tried
+ * again. */
+int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first);
 /* Commits what has something to write; the result of store_commit. */
 int store_commit_queued(struct store_txn *t);
 

@@ -184,14 +184,13 @@ static int open_tables(struct store *s, const char *path, bool is_new, struct er
 {
     unsigned flags = is_new ? MDB_CREATE : 0;
     MDB_txn *txn;
-    MDB_dbi meta;
     int rc = free_list_check(s->env);
 
     rc = rc ? rc : mdb_txn_begin(s->env, NULL, 0, &txn);
     if (rc)
         return err_set(e, store_code(rc), "open storage '%s': %s", path, mdb_strerror(rc));
-    if ((rc = mdb_dbi_open(txn, "meta", flags, &meta)) ||
-        (rc = is_new ? put_format(txn, meta) : check_format(txn, meta)) ||
+    if ((rc = mdb_dbi_open(txn, "meta", flags, &s->meta)) ||
+        (rc = is_new ? put_format(txn, s->meta) : check_format(txn, s->meta)) ||
         (rc = mdb_dbi_open(txn, "keys", flags, &s->keys))) {
         mdb_txn_abort(txn);
         if (rc == MDB_NOTFOUND)
@@ -452,11 +451,12 @@ static int open_durable(struct store *s, const struct store_conf *c, struct err 
  * are open. */
 static int open_volatile(struct store *s, const struct store_conf *c, struct err *e)
 {
-    char shm[] = "/dev/shm/stead-vault-XXXXXX", tmp[] = "/tmp/stead-vault-XXXXXX";
-    char *dir = mkdtemp(shm);
+    cleanup_free char *first = xasprintf("%s/stead-vault-XXXXXX", c->dir ?: "/dev/shm");
+    char tmp[] = "/tmp/stead-vault-XXXXXX";
+    char *dir = mkdtemp(first);
 
-    if (!dir && !(dir = mkdtemp(tmp)))
-        return err_set(e, -errno, "make a temporary directory in /dev/shm or /tmp");
+    if (!dir && (c->dir || !(dir = mkdtemp(tmp))))
+        return err_set(e, -errno, "make a temporary directory in %s", c->dir ?: "/dev/shm or /tmp");
     cleanup_free char *db = xasprintf("%s/" DB_NAME, dir);
     cleanup_free char *readers = xasprintf("%s/" READERS_NAME, dir);
     int r = open_file(s, c, db, true, e);

@@ -26,7 +26,7 @@ static int put_all(struct store *s, MDB_txn *txn, struct slice records)
     return rc;
 }
 
-int store_replace_all(struct store *s, struct slice records, uint64_t seq)
+int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
@@ -36,16 +36,16 @@ int store_replace_all(struct store *s, struct slice records, uint64_t seq)
     bump_all(s, seq);
     rc = mdb_drop(txn, s->keys, 0);
     if (!rc)
-        rc = put_all(s, txn, records);
+        rc = put_all(s, txn, t->replacement);
     if (!rc)
-        return mdb_txn_commit(txn);
+        return store_finish(s, txn, t);
     mdb_txn_abort(txn);
     return rc;
 }
 
 int store_replace(struct store *s, struct slice records)
 {
-    struct store_txn t = {.s = s, .replaces = true, .replacement = records};
+    struct store_txn t = {.s = s, .replaces = true, .replacement = records, .without_leader = true};
     uint64_t n;
     int r = record_check(records, &n);
 

@@ -43,7 +43,7 @@ static void commit(struct fixture *f)
 static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
-    struct store_conf conf = {.dir = "", .volatile_ = true};
+    struct store_conf conf = {.volatile_ = true};
 
     crypto_random(f->root, sizeof(f->root));
     arena_init(&f->arena, 64 << 20);

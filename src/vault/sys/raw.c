@@ -15,8 +15,9 @@ static bool is_allowed(const struct vault *v)
  * again: rekey and rotate change it, nobody else. */
 static bool is_barrier_own(struct slice path)
 {
-    static const char *const own[] = {BARRIER_KEYRING_PATH, BARRIER_MARK_PATH, "core/seal-config",
-                                      "core/hsm/barrier-unseal-keys", "core/recovery-key"};
+    static const char *const own[] = {
+        BARRIER_KEYRING_PATH,           BARRIER_MARK_PATH,  BARRIER_ROOT_PATH, "core/seal-config",
+        "core/hsm/barrier-unseal-keys", "core/recovery-key"};
 
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (slice_eq_str(path, own[i]))

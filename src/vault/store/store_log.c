@@ -1,0 +1,164 @@
+#include "vault/store/record.h"
+#include "vault/store/store_internal.h"
+
+#define POSITION_KEY   SLICE_LIT("position")
+#define POSITION_BYTES 16
+#define UNLIMITED      (SIZE_MAX / 4) /* A batch was bounded where it was made. */
+
+void store_set_log(struct store *s, struct store_log *log)
+{
+    s->log = log;
+}
+
+bool store_has_log(const struct store *s)
+{
+    return s->log;
+}
+
+void store_allow_without_leader(struct store_txn *t)
+{
+    t->without_leader = true;
+}
+
+static int get_position(const struct store *s, MDB_txn *txn, struct log_position *ret)
+{
+    MDB_val key = val_of(POSITION_KEY), value;
+    int rc = mdb_get(txn, s->meta, &key, &value);
+
+    *ret = (struct log_position){0};
+    if (rc)
+        return rc == MDB_NOTFOUND ? 0 : store_code(rc);
+    if (value.mv_size != POSITION_BYTES)
+        return -EIO;
+    const uint8_t *p = value.mv_data;
+    *ret = (struct log_position){get_le64(p), get_le64(p + 8)};
+    return 0;
+}
+
+static int put_position(const struct store *s, MDB_txn *txn, struct log_position at)
+{
+    uint8_t bytes[POSITION_BYTES];
+    MDB_val key = val_of(POSITION_KEY), value = {sizeof bytes, bytes};
+
+    put_le64(bytes, at.index);
+    put_le64(bytes + 8, at.id);
+    return store_code(mdb_put(txn, s->meta, &key, &value, 0));
+}
+
+int store_txn_position(struct store_txn *t, struct log_position *ret)
+{
+    return get_position(t->s, t->reader, ret);
+}
+
+int store_position(struct store *s, struct log_position *ret)
+{
+    struct store_txn *t;
+    struct arena a;
+
+    arena_init(&a, UNLIMITED);
+    int r = store_begin(s, &a, &t);
+    if (r == 0) {
+        r = store_txn_position(t, ret);
+        store_abort(t);
+    }
+    arena_deinit(&a);
+    return r;
+}
+
+/*
+ * Batches that are made here.
+ */
+
+static int encode(const struct store_txn *first, struct buf *changes)
+{
+    int r = 0;
+
+    for (const struct store_txn *t = first; t; t = t->next)
+        for (const struct write *w = t->writes.head[0]; w && t->result == 0 && r == 0;
+             w = w->next[0])
+            r = batch_add(changes, &(struct change){w->key, w->value, w->del});
+    return r < 0 ? -ENOMEM : 0;
+}
+
+static int append(struct store *s, MDB_txn *txn, const struct store_txn *first,
+                  struct log_position last)
+{
+    uint64_t offer = ++s->offers;
+    struct batch b = {
+        .position = {last.index + 1, store_hash(s, slice_of(&offer, sizeof offer))},
+        .previous_id = last.id,
+        .replaces = first->replaces,
+    };
+    cleanup_buf struct buf changes;
+
+    buf_init(&changes, UNLIMITED);
+    int r = encode(first, &changes);
+    b.changes = first->replaces ? first->replacement : buf_slice(&changes);
+    if (r == 0)
+        r = put_position(s, txn, b.position);
+    return r < 0 ? r : s->log->append(s->log, &b, first->without_leader);
+}
+
+static int log_or_follow(struct store *s, MDB_txn *txn, const struct store_txn *first)
+{
+    const struct batch *b = first->from_log;
+    struct log_position last;
+    int r = get_position(s, txn, &last);
+
+    if (r < 0)
+        return r;
+    if (!b)
+        return append(s, txn, first, last);
+    /* The same changes twice in a row leave the same records. */
+    if (!b->replaces && !log_position_eq(last, batch_previous(b)) &&
+        !log_position_eq(last, b->position))
+        return -ESTALE;
+    return put_position(s, txn, b->position);
+}
+
+int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
+{
+    if (!s->log)
+        return mdb_txn_commit(txn);
+    int r = log_or_follow(s, txn, first);
+    if (r < 0)
+        mdb_txn_abort(txn);
+    else
+        r = store_code(mdb_txn_commit(txn)) ? (first->from_log ? -EIO : STORE_UNCONFIRMED) : 0;
+    for (struct store_txn *t = first; t; t = t->next)
+        t->result = t->result ? t->result : r;
+    return 0;
+}
+
+/*
+ * Batches that come from the log.
+ */
+
+static int take_changes(struct store_txn *t, struct slice rest)
+{
+    struct change c;
+    int r;
+
+    while ((r = batch_next(&rest, &c)) > 0) {
+        r = writes_set(&t->writes, t->a, store_hash(t->s, c.key), c.key, c.value, c.deletes);
+        if (r < 0)
+            break;
+    }
+    return r;
+}
+
+int store_apply(struct store *s, const struct batch *b)
+{
+    struct arena a;
+    struct store_txn t = {
+        .s = s, .a = &a, .from_log = b, .replaces = b->replaces, .replacement = b->changes};
+    uint64_t n;
+
+    assert(s->log);
+    arena_init(&a, UNLIMITED);
+    int r = b->replaces ? record_check(b->changes, &n) : take_changes(&t, b->changes);
+    if (r == 0)
+        r = store_commit_queued(&t);
+    arena_deinit(&a);
+    return r;
+}

@@ -1,0 +1,42 @@
+/*
+ * store_log: a store as one node's copy of what a shared log holds.
+ *
+ * With a log, each batch is appended to it before it is committed here, so nobody reads what the
+ * log lacks. The other nodes give the same batches to store_apply. That counts as a write like any
+ * other, so conflicts are detected and cached objects end without further work.
+ */
+#ifndef VAULT_STORE_STORE_LOG_H
+#define VAULT_STORE_STORE_LOG_H
+
+#include "vault/store/batch.h"
+#include "vault/store/store.h"
+
+/* The result of a commit that the log has not confirmed. It may still appear there, as a whole. */
+#define STORE_UNCONFIRMED (-ECOMM)
+
+struct store_log {
+    /* Makes the batch durable if the log ends at batch_previous, and this node may write. With
+     * without_leader it may also write while no node leads. It is called by one thread at a time.
+     * Returns 0 or STORE_UNCONFIRMED. Nothing was written after ERR_NOT_LEADER, -ENOSPC, or
+     * -EAGAIN, which means that the store is behind the log. */
+    int (*append)(struct store_log *log, const struct batch *b, bool without_leader);
+};
+
+/* Call it before the first transaction. The log must outlive the store's last commit. */
+void store_set_log(struct store *s, struct store_log *log);
+bool store_has_log(const struct store *s);
+
+/* Lets the transaction commit while no node leads, as initialization has to. store_replace always
+ * may. */
+void store_allow_without_leader(struct store_txn *t);
+
+/* The last batch that the transaction's snapshot, or the store, holds. Returns 0 or an errno. */
+int store_txn_position(struct store_txn *t, struct log_position *ret);
+int store_position(struct store *s, struct log_position *ret);
+
+/* Commits a batch that is in the log already. Returns 0, also if it is the store's last one;
+ * -ESTALE if it does not follow the last one and does not replace everything; ERR_MALFORMED; or as
+ * store_commit. */
+int store_apply(struct store *s, const struct batch *b);
+
+#endif
