@@ -129,6 +129,12 @@ const char *client_endpoint(const struct client *c)
     return c->endpoints[c->at].text;
 }
 
+void client_leave_endpoint(struct client *c)
+{
+    client_conn_close(c, NULL);
+    c->at = (c->at + 1) % c->nendpoints;
+}
+
 static int log_in(struct client *c, uint64_t deadline_ns, struct err *e);
 
 /* Tries until then; a deadline in the past still means one round through the endpoints. */
@@ -485,8 +491,7 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
         if (r != ERR_UNAVAILABLE || status == CLIENT_NOT_CONNECTED || !idempotent ||
             attempt >= c->nendpoints)
             break;
-        client_conn_close(c, NULL);
-        c->at = (c->at + 1) % c->nendpoints;
+        client_leave_endpoint(c);
     }
     if (ret_status)
         *ret_status = status;

@@ -41,6 +41,9 @@ void client_free(struct client *c);
 /* Which endpoint the connection goes to, or would go to next. */
 const char *client_endpoint(const struct client *c);
 
+/* Closes the connection, whose streams fail, so that the next call begins at the next endpoint. */
+void client_leave_endpoint(struct client *c);
+
 /* Connects, if that has not been done. 0; ERR_UNAVAILABLE: no endpoint answered, the last one's
  * reason is in e ("dial tcp 127.0.0.1:2379: connect: connection refused"). */
 int client_connect(struct client *c, struct err *e);

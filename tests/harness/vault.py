@@ -225,11 +225,14 @@ class VaultServer(Process):
 
     # ---- life -----------------------------------------------------------------------------------
 
+    def storage_block(self):
+        return f'storage "file" {{\n  path = "{self.storage}"\n}}\n'
+
     def write_config(self):
         tls = (f'tls_cert_file = "{self.tls.cert}"\n  tls_key_file = "{self.tls.key}"'
                if self.tls else "tls_disable = true")
         self.config_path.write_text(
-            f'storage "file" {{\n  path = "{self.storage}"\n}}\n'
+            self.storage_block() +
             f'listener "tcp" {{\n  address = "{self.target}"\n  {tls}\n  {self.listener}\n}}\n'
             f'log_level = "{self.log_level}"\n{self.settings}\n')
 

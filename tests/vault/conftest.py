@@ -8,7 +8,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
 
 import pytest  # noqa: E402
 
+from harness.server import Server  # noqa: E402
 from harness.vault import VaultServer, vault_binary  # noqa: E402
+from harness.vault_nodes import Node, active  # noqa: E402
 
 if not os.access(vault_binary(), os.X_OK):
     pytest.exit(f"no vault at {vault_binary()}: ./dev build makes it, VAULT_BIN names another", 2)
@@ -52,3 +54,39 @@ def root(vault):
 def name(request):
     """A name no other test uses, good for mounts, roles, keys and users."""
     return "".join(c if c.isalnum() else "-" for c in request.node.name).strip("-").lower()
+
+
+@pytest.fixture
+def etcd():
+    with Server() as server:
+        yield server.start()
+
+
+@pytest.fixture
+def new_node(etcd):
+    """A function that makes servers (not started) whose storage is that etcd, or the one at `address`."""
+    made = []
+
+    def make(address=None, **kw):
+        made.append(Node(address or etcd.url, **kw))
+        return made[-1]
+    yield make
+    for node in made:
+        node.kill()
+    for node in made:
+        node.remove()
+
+
+@pytest.fixture
+def join(new_node):
+    """A function that starts and unseals a node. The first one initializes the storage, mounts kv/ and is active."""
+    first = []
+
+    def make(address=None, **kw):
+        node = new_node(address, **kw).start()
+        if first:
+            return node.knows(first[0]).unseal()
+        first.append(node)
+        active(node.init_and_unseal()).mount("kv", "kv")
+        return node
+    return make

@@ -66,6 +66,10 @@ static int read_settings(struct command *c)
         r = server_conf_check(&c->conf, &c->e);
     if (r == 0 && c->conf.unserved)
         return err_set(&c->e, ERR_CONFIG, "%s", c->conf.unserved);
+    if (r == 0 && server_conf_is_etcd(&c->conf))
+        return err_set(&c->e, ERR_CONFIG,
+                       "import into storage \"file\", and copy that to etcd with vault operator "
+                       "migrate");
     if (r == 0 && !c->conf.storage_path)
         return err_set(&c->e, ERR_CONFIG,
                        "the settings name a storage that is kept in memory only");

@@ -15,6 +15,7 @@ struct listener_conf {
     int64_t body_max;
     int64_t token_max;                        /* bytes of a token in a header; 0 or less: any */
     bool redact_version, redact_cluster_name; /* in the status for callers without a token */
+    bool redact_addresses;                    /* in sys/leader */
     struct json_limits json;
     bool metrics_anon;
     /* Networks of proxies whose X-Forwarded-For is believed, an array; NULL: nobody's. */

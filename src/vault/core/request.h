@@ -51,6 +51,9 @@
 
 #define REQUEST_CAPTURES_MAX 8 /* names in one route's pattern; the longest has three */
 
+/* The arguments of "%.*s". */
+#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
+
 struct field_value;
 struct vault;
 struct mount;

@@ -20,6 +20,7 @@
 #define VAULT_BUILD_DATE "2026-05-19T00:00:00Z"
 
 struct audit;
+struct cluster;
 struct cors;
 struct quotas;
 struct seal;
@@ -30,9 +31,9 @@ struct listener_conf;
 
 struct vault_conf {
     int64_t default_ttl_s, max_ttl_s; /* system-wide */
-    const char *storage_type;         /* as status tells: "file", "inmem", "raft" */
+    const char *storage_type;         /* as status tells: "file", "inmem", "raft", "etcd" */
     const char *cluster_name;         /* NULL: made at init */
-    const char *api_addr;
+    const char *api_addr, *cluster_addr;
     const char *reported_version; /* in sys/health and sys/seal-status; NULL: VAULT_VERSION */
     const char *storage_path; /* where files for a while may lie; NULL: everything is in memory */
     bool raw_endpoint, ui, introspection;
@@ -49,6 +50,7 @@ struct vault {
     struct vault_conf conf;
     const struct clock *clock;
     struct store *store;
+    struct cluster *cluster; /* NULL unless other nodes may share the store's log. Not owned. */
     struct barrier *barrier;
     struct memo *memo;
     struct seal *seal;
@@ -89,10 +91,19 @@ int vault_internal_end(struct request *rq, int r);
 int vault_internal(struct vault *v, int (*fn)(struct request *rq, void *ctx), void *ctx);
 
 /* After the barrier opened, before unseal is answered: loads audit devices, makes the first mounts
- * if there are none, starts leases. On failure everything is sealed again. */
+ * if there are none, starts leases. On failure everything is sealed again. A node of a cluster
+ * becomes a standby instead. */
 int vault_unsealed(struct request *rq, struct err *e);
 /* Seals: stops leases, closes devices, drops memo, zeroes keys. */
 void vault_seal(struct vault *v);
+/* For a node of a cluster that has won the lock: does what vault_unsealed has left. After a failure
+ * too, vault_deactivate must come before the lock is given up. It undoes that, and keeps the keys.
+ */
+int vault_activate(struct vault *v, struct err *e);
+void vault_deactivate(struct vault *v);
+/* For a standby whose stored key ring may have changed: opens it, and seals the node if its keys do
+ * not lead there. Returns 0 in both cases, or a failure to read the store. */
+int vault_follow_keys(struct vault *v, struct err *e);
 /* Whether requests must be refused: sealed, or about to be. */
 bool vault_sealed(const struct vault *v);
 /* The periodic work of mounts and seal; call about once a minute, from a worker. */

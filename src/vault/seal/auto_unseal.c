@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "crypto/locked.h"
+#include "vault/cluster/cluster.h"
 #include "vault/seal/seal_internal.h"
 
 #define RETRY_FIRST_MS  100    /* The service may be starting at the same time. */
@@ -137,7 +138,8 @@ static int check(struct vault *v, const struct stored *st, uint8_t *key, struct 
 
     crypto_random(key, SEAL_KEY_BYTES);
     int r = a ? auto_seal_wrap(a, key, &probe, e) : 0;
-    if (r < 0 || !a || !st->initialized || seal_plan_migrates(&st->plan) || vault_sealed(v))
+    if (r < 0 || !a || !st->initialized || seal_plan_migrates(&st->plan) || vault_sealed(v) ||
+        !cluster_leads(v->cluster))
         return r;
     r = seal_unwrap_stored(a, &st->config, &st->wrapped, key, e);
     if (r < 0 || (seal_is_stored(a, &st->config) && a->type->same_version(&probe, &st->wrapped)))
@@ -269,6 +271,11 @@ bool seal_report_migration(struct vault *v)
     return pending;
 }
 
+void seal_want_unseal(struct seal *s)
+{
+    atomic_store(&s->unseal_wanted, true);
+}
+
 int seal_start(struct vault *v, struct err *e)
 {
     struct seal *s = v->seal;
@@ -282,7 +289,7 @@ int seal_start(struct vault *v, struct err *e)
         log_pending(&st.plan);
     else if (r == 0 && s->disabled)
         log_warn("seal", "the disabled seal is not in use, and its block can be removed");
-    atomic_store(&s->unseal_wanted, st.initialized && seal_sealed(s));
+    atomic_store(&s->unseal_wanted, (st.initialized || v->cluster) && seal_sealed(s));
     r = -pthread_create(&s->thread, NULL, run, v);
     s->has_thread = r == 0;
     return r < 0 ? err_set(e, r, "start the thread of the seal") : 0;

@@ -5,6 +5,7 @@
 #include "vault/core/outside.h"
 #include "vault/policy/policies.h"
 #include "vault/seal/seal_internal.h"
+#include "vault/store/store_log.h"
 #include "vault/token/token.h"
 
 #define CLUSTER_PATH SLICE_LIT("core/cluster/local/info")
@@ -256,6 +257,7 @@ int init_write(struct request *rq)
     struct slice token_key = req_str(rq, "root_token_pgp_key");
 
     rq->resp.bare = true;
+    store_allow_without_leader(rq->root.txn);
     r = pgp_list_read(
         rq, keys, n,
         recovery ? "invalid recovery configuration: " : "invalid seal configuration: ", &pgp);

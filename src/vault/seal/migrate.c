@@ -11,6 +11,7 @@
 #include "crypto/locked.h"
 #include "vault/core/place.h"
 #include "vault/seal/seal_internal.h"
+#include "vault/store/store_log.h"
 
 struct migration {
     struct barrier *barrier; /* open under the old root key */
@@ -25,6 +26,7 @@ static int write_migration(struct request *rq, void *ctx)
     struct seal_config c;
     int r = barrier_rekey(m->barrier, rq->root.txn, slice_of(m->new_root, SEAL_KEY_BYTES), NULL);
 
+    store_allow_without_leader(rq->root.txn);
     if (r == 0)
         r = seal_config_load(rq, &c);
     if (r < 0)
@@ -49,6 +51,8 @@ static int migrate(struct request *rq, const struct seal_plan *plan, struct barr
     int r = plan->to ? seal_wrap_for_request(rq, plan->to, root, &m.wrapped) : 0;
     if (r == 0)
         r = vault_internal(rq->vault, write_migration, &m);
+    if (r == ERR_NOT_LEADER)
+        return req_fail(rq, 500, "another node is active; stop all nodes before a seal migration");
     if (r < 0)
         return r;
     atomic_store(&rq->vault->seal->migrated_at_s, (int64_t)(rq->now_ns / NS_PER_S));

@@ -11,7 +11,7 @@ struct seal *seal_new(struct barrier *b)
     return s;
 }
 
-static void forget_all(struct seal *s)
+void seal_forget_attempts(struct seal *s)
 {
     pthread_mutex_lock(&s->lock);
     unseal_forget(s);
@@ -25,7 +25,7 @@ void seal_free(struct seal *s)
 {
     if (!s)
         return;
-    forget_all(s);
+    seal_forget_attempts(s);
     assert(!s->has_thread);
     auto_seal_free(s->enabled);
     auto_seal_free(s->disabled);
@@ -37,7 +37,7 @@ void seal_free(struct seal *s)
 void seal_now(struct seal *s)
 {
     barrier_seal(s->barrier);
-    forget_all(s);
+    seal_forget_attempts(s);
 }
 
 static const struct field init_fields[] = {

@@ -43,6 +43,10 @@ int seal_start(struct vault *v, struct err *e);
 int seal_reload(struct seal *s, const struct seal_conf *c, struct err *e);
 /* Whether storage waits for a migration to the configured seal. If so, it logs the ways on. */
 bool seal_report_migration(struct vault *v);
+/* Makes that thread read the storage again at once. */
+void seal_wake(struct seal *s);
+/* From now on that thread unseals the server as soon as it can, as after a start. */
+void seal_want_unseal(struct seal *s);
 /* Cancels calls to the seals' services and ends that thread. It may be called twice. */
 void seal_stop(struct seal *s);
 /* For how many milliseconds the checks of the auto seal have been failing; 0 if it works. */
@@ -58,7 +62,9 @@ int seal_status(struct request *rq, struct json *obj);
 void seal_status_redact(struct request *rq, struct json *obj);
 /* Name and id given at init, in the arena; empty while sealed. */
 int seal_cluster(struct request *rq, struct slice *ret_name, struct slice *ret_id);
-/* Forgets every attempt under way and seals the barrier. */
+/* Forgets every unseal, rekey and generate-root that is under way. */
+void seal_forget_attempts(struct seal *s);
+/* The same, and seals the barrier. */
 void seal_now(struct seal *s);
 /* Opens what is sealed with a root key (BARRIER_KEY_BYTES, locked memory of the caller's) that is
  * known already, as the last share of an unseal does. 0, also when it is open or somebody else just

@@ -146,8 +146,6 @@ int seal_root_by_plan(struct request *rq, const struct seal_config *stored,
                       const struct seal_plan *plan, const uint8_t key[SEAL_KEY_BYTES],
                       uint8_t root[SEAL_KEY_BYTES]);
 
-/* auto_unseal.c: makes the thread unseal or check now. Call it without the lock. */
-void seal_wake(struct seal *s);
 /* unseal.c: seal_open_by_root, unless the server has been open since unseal_wanted was set. */
 int seal_open_if_wanted(struct vault *v, const uint8_t *root);
 

@@ -189,7 +189,7 @@ struct slice answer_body(struct request *rq)
 {
     const struct response *a = &rq->resp;
 
-    if (a->status == 204 || a->status == 304) /* have no body in HTTP */
+    if (a->status == 204 || a->status == 304 || a->status == 307) /* These have no body. */
         return SLICE_EMPTY;
     if (a->errors || (a->status == 404 && !a->data && !a->warnings))
         return errors_body(rq);

@@ -38,11 +38,6 @@ int conf_bad(struct err *e, const char *file, const struct json *v, const char *
                    (const char *)v->key.p, expected);
 }
 
-static const char *text_of(struct server_conf *c, const struct json *v)
-{
-    return arena_dup(&c->arena, v->text.p, v->text.n);
-}
-
 void conf_warn(struct server_conf *c, const char *file, const struct json *v, const char *what)
 {
     json_add(c->warnings, json_fmt(&c->arena, "%s: line %u: %.*s %s", file, v->line, (int)v->key.n,
@@ -111,37 +106,6 @@ int conf_take_keys(struct server_conf *c, const char *file, const struct conf_ke
 /*
  * Stanzas.
  */
-
-static int take_storage(struct server_conf *c, const char *file, const struct json *kind,
-                        struct err *e)
-{
-    static const char *const on_disk[] = {"file", "raft", "lmdb"};
-    const char *type = arena_dup(&c->arena, kind->key.p, kind->key.n);
-    const struct json *path = json_get(kind, "path");
-    bool known = type && !strcmp(type, "inmem");
-
-    for (size_t i = 0; type && i < ARRAY_LEN(on_disk); i++)
-        known = known || !strcmp(type, on_disk[i]);
-    if (!known)
-        return conf_bad(e, file, kind, "storage \"file\", \"raft\" or \"inmem\"");
-    c->storage_type = type;
-    c->storage_path = NULL;
-    if (!strcmp(type, "inmem"))
-        return 0;
-    if (!path || path->kind != JSON_STR || !path->text.n)
-        return err_set(e, ERR_CONFIG, "%s: line %u: storage \"%s\" needs a path", file, kind->line,
-                       type);
-    c->storage_path = text_of(c, path);
-    if (!strcmp(type, "raft"))
-        json_add(c->warnings,
-                 json_cstr(&c->arena, "storage \"raft\": one node, kept in the embedded engine as "
-                                      "\"file\" is; there is no cluster yet"));
-    else
-        json_each (v, kind)
-            if (v != path)
-                conf_warn(c, file, v, "has no effect here");
-    return 0;
-}
 
 #define R(field) offsetof(struct lockout_rules, field)
 static const struct conf_key lockout_keys[] = {
@@ -299,7 +263,7 @@ int server_conf_parse(struct server_conf *c, const char *name, struct slice text
     r = conf_take_keys(c, name, top_keys, tree, c, e);
     json_each (v, tree) {
         if (r == 0 && (slice_eq_str(v->key, "storage") || slice_eq_str(v->key, "backend")))
-            r = each_kind(c, name, v, take_storage, e);
+            r = each_kind(c, name, v, conf_take_storage, e);
         else if (r == 0 && slice_eq_str(v->key, "listener"))
             r = each_kind(c, name, v, conf_take_listener, e);
         else if (r == 0 && slice_eq_str(v->key, "user_lockout"))
@@ -352,6 +316,8 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         else if (value && *value)
             json_add(c->warnings, json_fmt(&c->arena, "%s has no effect here", name));
     }
+    if (r == 0)
+        r = conf_storage_environment(c, e);
     return r < 0 ? r : conf_seal_environment(c, e);
 }
 
@@ -359,24 +325,60 @@ int server_conf_environment(struct server_conf *c, struct err *e)
  * Files.
  */
 
-static int read_file(struct server_conf *c, const char *path, struct err *e)
+static int read_text(const char *path, struct buf *b, struct err *e)
 {
     cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-    cleanup_buf struct buf b;
     ssize_t n;
 
-    buf_init(&b, CONF_FILE_MAX);
+    buf_init(b, CONF_FILE_MAX);
     if (fd < 0)
         return err_set(e, -errno, "open '%s'", path);
     do {
-        if (buf_reserve(&b, 4096) < 0)
+        if (buf_reserve(b, 4096) < 0)
             return err_set(e, ERR_CONFIG, "'%s' is larger than %d bytes", path, CONF_FILE_MAX);
-        n = read(fd, b.p + b.n, 4096);
-        b.n += n > 0 ? (size_t)n : 0;
+        n = read(fd, b->p + b->n, 4096);
+        b->n += n > 0 ? (size_t)n : 0;
     } while (n > 0);
-    if (n < 0)
-        return err_set(e, -errno, "read '%s'", path);
-    return server_conf_parse(c, path, buf_slice(&b), e);
+    return n < 0 ? err_set(e, -errno, "read '%s'", path) : 0;
+}
+
+static int read_file(struct server_conf *c, const char *path, struct err *e)
+{
+    cleanup_buf struct buf text;
+    int r = read_text(path, &text, e);
+
+    return r < 0 ? r : server_conf_parse(c, path, buf_slice(&text), e);
+}
+
+static int take_migration_block(struct server_conf *c, const char *path, const struct json *tree,
+                                const char *name, struct err *e)
+{
+    const struct json *stanza = json_get(tree, name);
+    int r = stanza ? each_kind(c, path, stanza, conf_take_storage, e) : 0;
+
+    if (r == 0 && !c->storage_path && !server_conf_is_etcd(c))
+        return err_set(e, ERR_CONFIG, "%s: expected a block %s \"file\", \"raft\" or \"etcd\"",
+                       path, name);
+    if (r == 0)
+        r = conf_storage_environment(c, e);
+    return r < 0 ? r : conf_storage_check(c, e);
+}
+
+int server_conf_read_migration(struct server_conf *source, struct server_conf *destination,
+                               const char *path, struct err *e)
+{
+    cleanup_buf struct buf text;
+    struct json *tree = NULL;
+    int r = read_text(path, &text, e);
+
+    if (r < 0)
+        return r;
+    void *copy = arena_dup(&source->arena, text.p, text.n);
+    r = copy ? hcl_parse(&source->arena, slice_of(copy, text.n), &tree, e) : -ENOMEM;
+    if (r < 0)
+        return err_wrap(e, r, "%s", path);
+    r = take_migration_block(source, path, tree, "storage_source", e);
+    return r < 0 ? r : take_migration_block(destination, path, tree, "storage_destination", e);
 }
 
 static int is_settings(const struct dirent *d)
@@ -476,12 +478,18 @@ int server_conf_check(struct server_conf *c, struct err *e)
                        "log_rotate_bytes and log_rotate_duration must not be below zero");
     if (c->reported_version && !is_version(c->reported_version))
         return err_set(e, ERR_CONFIG, "reported_version must be a version such as \"1.14.2\"");
-    int r = conf_expand_address(c, &c->api_addr, e);
+    int r = conf_storage_check(c, e);
+    if (r < 0)
+        return r;
+    r = conf_expand_address(c, &c->api_addr, e);
     if (r < 0)
         return err_wrap(e, r, "api_addr");
     r = conf_expand_address(c, &c->cluster_addr, e);
     if (r < 0)
         return err_wrap(e, r, "cluster_addr");
+    r = conf_check_advertised(c, e);
+    if (r < 0)
+        return r;
     if (c->log_file.path && !*c->log_file.path)
         c->log_file.path = NULL;
     if (!c->log_file.age_s)

@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/err.h"
+#include "vault/cluster/conf.h"
 #include "vault/core/listener_conf.h"
 #include "vault/identity/lockout.h"
 #include "vault/seal/auto_seal.h"
@@ -17,10 +18,17 @@
 #define CONF_FILE_MAX      (1024 * 1024)
 #define CONF_HEADERS_MAX   16 /* that a listener adds to answers */
 
+/* Those settings of storage "etcd" that server_conf_check turns into others. */
+struct etcd_settings {
+    const char *address, *path, *api, *discovery_srv, *api_addr, *cluster_addr;
+};
+
 struct server_conf {
     struct arena arena;       /* owns every string */
     const char *storage_type; /* "file", "raft", "inmem" ... as named */
-    const char *storage_path; /* NULL: in memory */
+    const char *storage_path; /* NULL: in memory, or in etcd */
+    struct cluster_conf etcd;
+    struct etcd_settings etcd_said;
     struct listener_conf listeners[CONF_LISTENERS_MAX];
     size_t nlisteners;
     int64_t default_ttl_s, max_ttl_s;
@@ -55,5 +63,11 @@ int server_conf_set(struct server_conf *c, const char *source, const char *key, 
                     struct err *e);
 /* After all files: defaults, and what must be there. */
 int server_conf_check(struct server_conf *c, struct err *e);
+bool server_conf_is_etcd(const struct server_conf *c);
+
+/* Reads and checks the blocks storage_source and storage_destination of a file, and sets only the
+ * storage of the two. destination may point into source. */
+int server_conf_read_migration(struct server_conf *source, struct server_conf *destination,
+                               const char *path, struct err *e);
 
 #endif

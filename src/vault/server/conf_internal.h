@@ -40,6 +40,14 @@ int conf_expand_address(struct server_conf *c, const char **text, struct err *e)
 int conf_take_listener(struct server_conf *c, const char *file, const struct json *kind,
                        struct err *e);
 
+/* conf_storage.c: one storage block; the variables of the environment; the checks after all files;
+ * and those of the addresses that other nodes are told, once their templates are expanded. */
+int conf_take_storage(struct server_conf *c, const char *file, const struct json *kind,
+                      struct err *e);
+int conf_storage_environment(struct server_conf *c, struct err *e);
+int conf_storage_check(struct server_conf *c, struct err *e);
+int conf_check_advertised(struct server_conf *c, struct err *e);
+
 /* conf_seal.c: one seal block; the variables of the environment, after all files; and the blocks'
  * types for sys/config/state/sanitized. */
 int conf_take_seal(struct server_conf *c, const char *file, const struct json *kind, struct err *e);

@@ -22,7 +22,7 @@ static const struct conf_key keys[] = {
     {"max_token_header_size", V_SIZE, L(token_max)},
     {"redact_version", V_BOOL, L(redact_version)},
     {"redact_cluster_name", V_BOOL, L(redact_cluster_name)},
-    {"redact_addresses", V_SKIP, 0}, /* sys/leader shows none anyway */
+    {"redact_addresses", V_BOOL, L(redact_addresses)},
     {"chroot_namespace", V_SKIP, 0},
     {"max_json_depth", V_SIZE, L(json.depth)},
     {"max_json_string_value_length", V_SIZE, L(json.string_bytes)},

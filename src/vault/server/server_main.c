@@ -21,7 +21,7 @@
 #include "vault/server/front.h"
 #include "vault/server/heap.h"
 #include "vault/server/server_main.h"
-#include "vault/sys/snapshot.h"
+#include "vault/server/storage.h"
 #include "vault/sys/loggers.h"
 
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
@@ -81,7 +81,7 @@ struct daemon {
     struct server_conf conf;
     uv_loop_t loop;
     struct pool *pool;
-    struct store *store;
+    struct storage storage;
     struct vault *vault;
     struct front *front;
     struct io_server *io;
@@ -137,7 +137,7 @@ static void tick(struct daemon *d)
 
 static void sweep(struct daemon *d)
 {
-    memo_sweep(d->vault->memo, d->store);
+    memo_sweep(d->vault->memo, d->storage.store);
     heap_give_back();
 }
 
@@ -267,6 +267,8 @@ static int read_settings(struct daemon *d, struct err *e)
         r = read_files_and_variables(d, &d->conf, e);
     if (r == 0)
         r = take_flags(d, e);
+    if (r == 0 && d->flags.dev && server_conf_is_etcd(&d->conf))
+        return err_set(e, ERR_CONFIG, "-dev does not work with storage \"etcd\"");
     return r == 0 ? server_conf_check(&d->conf, e) : r;
 }
 
@@ -325,20 +327,30 @@ static bool lockout_disabled(void)
     return field_bool(slice_str(getenv("VAULT_DISABLE_USER_LOCKOUT")), &said) == 0 && said;
 }
 
+static void log_storage(const struct server_conf *c)
+{
+    if (server_conf_is_etcd(c)) {
+        log_info("storage", "kept in etcd, with an encrypted copy in a temporary file",
+                 LOG_STR("path", c->etcd.prefix), LOG_STR("copy_in", storage_scratch_dir(c)));
+        return;
+    }
+    log_info("storage",
+             c->storage_path ? "kept in the embedded engine (LMDB)"
+                             : "kept in the embedded engine, in memory: gone when the server ends",
+             LOG_STR("asked_for", c->storage_type), LOG_STR("path", c->storage_path ?: ""));
+}
+
 static int open_vault(struct daemon *d, struct err *e)
 {
-    struct store_conf sc = {.dir = d->conf.storage_path,
-                            .volatile_ = !d->conf.storage_path,
-                            .on_wait = pool_wait,
-                            .wait_ctx = d->pool};
     struct vault_conf vc = {
         .default_ttl_s = d->conf.default_ttl_s,
         .max_ttl_s = d->conf.max_ttl_s,
         .storage_type = d->conf.storage_type,
         .cluster_name = d->conf.cluster_name,
         .api_addr = d->conf.api_addr,
+        .cluster_addr = d->conf.cluster_addr,
         .reported_version = d->conf.reported_version,
-        .storage_path = d->conf.storage_path,
+        .storage_path = storage_scratch_dir(&d->conf),
         .raw_endpoint = d->conf.raw_endpoint,
         .ui = d->conf.ui,
         .introspection = d->conf.introspection,
@@ -349,16 +361,16 @@ static int open_vault(struct daemon *d, struct err *e)
         .on_wait = pool_wait,
         .wait_ctx = d->pool,
     };
-    int r = store_open(&sc, &d->store, e);
+    int r = storage_open(&d->conf, d->pool, &d->storage, e);
 
     if (r < 0)
         return r;
-    log_info("storage",
-             sc.dir ? "kept in the embedded engine (LMDB)"
-                    : "kept in the embedded engine, in memory: gone when the server ends",
-             LOG_STR("asked_for", d->conf.storage_type), LOG_STR("path", sc.dir ? sc.dir : ""));
-    r = vault_new(&vc, d->store, &clock_system, &d->vault, e);
-    return r < 0 ? r : seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, e);
+    log_storage(&d->conf);
+    r = vault_new(&vc, d->storage.store, &clock_system, &d->vault, e);
+    if (r < 0)
+        return r;
+    d->vault->cluster = d->storage.cluster;
+    return seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, e);
 }
 
 static int is_initialized(struct request *rq, void *ctx)
@@ -372,6 +384,8 @@ static int check_served(struct daemon *d, struct err *e)
     int initialized = 0;
     int r = vault_internal(d->vault, is_initialized, &initialized);
 
+    if (r == ERR_DATA_DAMAGED && !d->conf.storage_path)
+        return err_set(e, r, "the storage in etcd is damaged: it holds data but no key ring");
     if (r == ERR_DATA_DAMAGED)
         return err_set(
             e, r,
@@ -439,7 +453,10 @@ static void print_settings(struct daemon *d)
     printf("%20s: %s\n", "Mlock",
            d->conf.disable_mlock ? "supported: true, enabled: false"
                                  : "supported: true, enabled: true");
-    printf("%20s: %s\n", "Storage", d->conf.storage_type);
+    printf("%20s: %s%s\n", "Storage", d->conf.storage_type,
+           !d->storage.cluster       ? ""
+           : d->conf.etcd.ha_enabled ? " (HA available)"
+                                     : " (HA disabled)");
     printf("%20s: Vault v" VAULT_VERSION " (stead " STEAD_VERSION ")\n\n", "Version");
     printf("==> Vault server started! Log data will stream in below:\n\n");
     fflush(stdout);
@@ -544,7 +561,9 @@ static int start(struct daemon *d, struct err *e)
         notify_tell(NOTIFY_READY); /* sealed or not: people unseal it through the port */
     if (r == 0 && vault_sealed(d->vault))
         notify_tell("STATUS=Sealed");
-    return r == 0 ? seal_start(d->vault, e) : r;
+    if (r == 0)
+        r = seal_start(d->vault, e);
+    return r == 0 && d->storage.cluster ? cluster_start(d->storage.cluster, d->vault, e) : r;
 }
 
 static void finish(struct daemon *d)
@@ -553,7 +572,7 @@ static void finish(struct daemon *d)
     front_free(d->front);
     pool_free(d->pool);
     vault_free(d->vault);
-    store_close(d->store);
+    storage_close(&d->storage);
     for (size_t i = 0; i < d->conf.nlisteners; i++)
         tls_context_free(d->served[i].tls);
     if (d->conf.pid_file)
@@ -571,10 +590,8 @@ static int restore(struct daemon *d, struct err *e)
 
     if (r == 0)
         r = set_up_log(d, e);
-    if (r == 0 && !d->conf.storage_path)
-        r = err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");
     if (r == 0)
-        r = snapshot_restore_file(d->conf.storage_path, d->flags.restore, &n, e);
+        r = storage_restore(&d->conf, d->flags.restore, &n, e);
     if (r == 0)
         printf("Restored %" PRIu64
                " records. Start the server without -restore, %s of the snapshot.\n",

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "vault/audit/audit.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/outside.h"
 #include "vault/engine/pg.h"
 #include "vault/identity/lockout.h"
@@ -48,6 +49,7 @@ void vault_free(struct vault *v)
         return;
     seal_stop(v->seal);
     vault_seal(v);
+    cluster_stop(v->cluster);
     lease_manager_reap(&v->halted, true);
     pg_pool_free(v);
     audit_free(v->audit);
@@ -94,20 +96,26 @@ static void note_version_later(void *ctx)
         log_warn("core", "the version is not noted", LOG_STR("error", err_text(r)));
 }
 
+static void stop_serving(struct vault *v)
+{
+    /* Its workers may be waiting for a database that is down. Nobody waits for them: without keys
+     * or the lock they can do no more. */
+    lease_manager_halt(__atomic_exchange_n(&v->leases, NULL, __ATOMIC_SEQ_CST), &v->halted);
+    audit_unload(v->audit);
+    for (const struct engine *const *e = engines; *e; e++)
+        if ((*e)->sealed)
+            (*e)->sealed(v);
+}
+
 /* Whoever comes second finds it sealed. */
 static void seal_held(struct vault *v)
 {
     if (barrier_sealed(v->barrier))
         return;
     __atomic_store_n(&v->closing, true, __ATOMIC_SEQ_CST);
-    /* Its workers may be waiting for a database that is down. The keys do not wait for them:
-     * without keys they can do no more. */
-    lease_manager_halt(__atomic_exchange_n(&v->leases, NULL, __ATOMIC_SEQ_CST), &v->halted);
-    audit_unload(v->audit);
-    for (const struct engine *const *e = engines; *e; e++)
-        if ((*e)->sealed)
-            (*e)->sealed(v);
+    stop_serving(v);
     seal_now(v->seal);
+    cluster_sealed(v->cluster);
     memo_clear(v->memo);
     lockout_clear(v->lockout);
     __atomic_store_n(&v->closing, false, __ATOMIC_SEQ_CST);
@@ -151,10 +159,21 @@ static int make_ready(struct request *rq, struct err *e)
     return 0;
 }
 
+static void tell_cluster(void *cluster)
+{
+    cluster_unsealed(cluster);
+}
+
 int vault_unsealed(struct request *rq, struct err *e)
 {
     struct vault *v = rq->vault;
 
+    if (v->cluster) {
+        request_on_done(rq, tell_cluster, v->cluster);
+        notify_tell("STATUS=Standby");
+        log_info("core", "vault is unsealed, and this node is a standby");
+        return 0;
+    }
     pthread_mutex_lock(&v->turning);
     int r = make_ready(rq, e);
     if (r < 0)
@@ -165,6 +184,61 @@ int vault_unsealed(struct request *rq, struct err *e)
     request_on_done(rq, note_version_later, v);
     notify_tell("STATUS=Unsealed");
     log_info("core", "vault is unsealed");
+    return 0;
+}
+
+/*
+ * As a node of a cluster.
+ */
+
+int vault_activate(struct vault *v, struct err *e)
+{
+    struct request rq = {0};
+    struct arena a;
+
+    arena_init(&a, REQUEST_ARENA_BYTES);
+    pthread_mutex_lock(&v->turning);
+    int r = vault_internal_begin(v, &a, &rq);
+    if (r == 0)
+        r = vault_internal_end(&rq, make_ready(&rq, e));
+    pthread_mutex_unlock(&v->turning);
+    memo_release(v->memo, &rq.held);
+    arena_deinit(&a);
+    if (r < 0)
+        return e->code ? r : err_say(e, r, "%s", err_text(r));
+    note_version_later(v);
+    notify_tell("STATUS=Active");
+    return 0;
+}
+
+void vault_deactivate(struct vault *v)
+{
+    pthread_mutex_lock(&v->turning);
+    if (!barrier_sealed(v->barrier)) {
+        stop_serving(v);
+        seal_forget_attempts(v->seal);
+        notify_tell("STATUS=Standby");
+    }
+    pthread_mutex_unlock(&v->turning);
+}
+
+static int follow_keys(struct request *rq, void *e)
+{
+    return barrier_follow(rq->vault->barrier, rq->root.txn, e);
+}
+
+int vault_follow_keys(struct vault *v, struct err *e)
+{
+    int r = vault_internal(v, follow_keys, e);
+
+    if (r == ERR_DATA_DAMAGED) {
+        log_warn("seal", "the storage has other keys now, so this node must be unsealed again");
+        vault_seal(v);
+        seal_want_unseal(v->seal);
+    }
+    if (r != ERR_DATA_DAMAGED && r != ERR_SEALED)
+        return r == -ENOENT ? 0 : r;
+    seal_wake(v->seal); /* Another node may have initialized the storage or migrated its seal. */
     return 0;
 }
 
@@ -196,7 +270,7 @@ static int run_ticks(struct vault *v, const struct mounts *mounts)
             continue;
         struct slice path = m->path;
         int r = vault_internal(v, tick_mount, &path);
-        if (r == ERR_SEALED)
+        if (r == ERR_SEALED || r == ERR_NOT_LEADER)
             return r;
         if (r < 0)
             log_warn("core", "periodic work of a mount failed", LOG_STR("type", m->engine->type),
@@ -216,7 +290,7 @@ void vault_tick(struct vault *v)
     struct request rq = {0};
     const struct mounts *mounts;
 
-    if (barrier_sealed(v->barrier))
+    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster))
         return;
     (void)vault_internal(v, tick_seal, NULL);
     if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST))

@@ -6,6 +6,7 @@
  */
 #include "base/log.h"
 #include "vault/audit/audit.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/ident.h"
 #include "vault/core/inflight.h"
 #include "vault/core/outside.h"
@@ -16,7 +17,9 @@
 #include "vault/policy/policies.h"
 #include "vault/seal/seal.h"
 #include "vault/server/answer.h"
+#include "vault/server/standby.h"
 #include "vault/store/metrics.h"
+#include "vault/store/store_log.h"
 #include "vault/sys/quota.h"
 #include "vault/sys/sys.h"
 #include "vault/token/lease.h"
@@ -314,7 +317,7 @@ int vault_lets(struct vault *v, struct request *rq)
 
     if (r < 0)
         return r;
-    r = vault_sealed(v) ? ERR_SEALED : request_find_mount(rq);
+    r = vault_sealed(v) || !cluster_leads(v->cluster) ? ERR_SEALED : request_find_mount(rq);
     if (r == 0)
         r = check(rq);
     vault_internal_end(rq, -ECANCELED);
@@ -369,14 +372,14 @@ static int process_sealed(struct request *rq)
     return r < 0 ? r : route_run(rq);
 }
 
-static int attempt(struct request *rq)
+static int attempt(struct request *rq, bool active)
 {
     struct vault *v = rq->vault;
     int r = vault_internal_begin(v, rq->arena, rq);
 
     if (r < 0)
         return r;
-    r = vault_sealed(v) ? process_sealed(rq) : process(rq);
+    r = vault_sealed(v) ? process_sealed(rq) : active ? process(rq) : standby_process(rq);
     return vault_internal_end(rq, rq->moves ? REQ_ELSEWHERE : r);
 }
 
@@ -413,6 +416,9 @@ static void answer_failure(struct request *rq, int r)
         {-EFBIG, 413, true, "the value is larger than the storage can keep"},
         {-ENOMEM, 413, false, "the request needs more memory than one request may use"},
         {-ENOSPC, 500, false, "no space left in the storage: nothing was written"},
+        {ERR_NOT_LEADER, 503, true, "this node is no longer active; send the request again"},
+        {STORE_UNCONFIRMED, 500, false,
+         "the storage has not confirmed the write, which may or may not have been made"},
         {0, 500, false, "1 error occurred:\n\t* internal error\n\n"},
     };
     struct response *a = &rq->resp;
@@ -423,6 +429,9 @@ static void answer_failure(struct request *rq, int r)
     if (r == REQ_FAILED)
         return;
     a->errors = NULL;
+    /* The audit devices of a node that has handed over are closed, as if it were sealed. */
+    if (r == ERR_SEALED && rq->vault->cluster && !vault_sealed(rq->vault))
+        r = ERR_NOT_LEADER;
     /* Whatever it was: keys, devices and caches go one after the other, and any of them may have
      * been missed; but for what needs none of them. */
     if (r == ERR_SEALED || (vault_sealed(rq->vault) && !(rq->route && rq->route->sealed_ok))) {
@@ -464,7 +473,7 @@ static void tell_response(struct request *rq)
 
 /* The attempt that tells the audit devices leaves things that later ones use: the caller's identity
  * policies, the token inside a wrapping JWT. The memory of each one after it goes with it. */
-static int try_all(struct request *rq)
+static int try_all(struct request *rq, bool active)
 {
     struct arena mark;
     bool marked = false;
@@ -477,16 +486,16 @@ static int try_all(struct request *rq)
             arena_rewind(rq->arena, &mark);
         mark = *rq->arena;
         marked = rq->audited;
-        r = attempt(rq);
+        r = attempt(rq, active);
     }
     return r;
 }
 
 /* Whether it has come to its answer. */
-static bool handle(struct request *rq)
+static bool handle(struct request *rq, bool active)
 {
     struct metric_timer timer = metric_timer_begin(TIME_HANDLE_REQUEST);
-    int r = try_all(rq);
+    int r = try_all(rq, active);
 
     if (r == REQ_ELSEWHERE)
         return false;
@@ -515,8 +524,12 @@ bool vault_handle(struct vault *v, struct request *rq)
         ident_uuid(rq->id);
     inflight_enter(rq);
     rq->counted = true;
-    if (again || quotas_check(rq, &rq->quota) == 0)
-        done = handle(rq);
+    if (again || quotas_check(rq, &rq->quota) == 0) {
+        bool active = standby_admit(rq);
+        done = handle(rq, active);
+        if (active)
+            cluster_leave(v->cluster);
+    }
     if (done)
         quotas_add_headers(rq, &rq->quota);
     outside_leave(rq);

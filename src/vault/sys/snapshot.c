@@ -194,6 +194,10 @@ static int restore_any(struct request *rq)
 
 static int put_back(struct request *rq)
 {
+    if (rq->vault->cluster)
+        return req_fail(rq, 400,
+                        "storage \"etcd\" is restored while no node is active: stop all nodes, and "
+                        "run vault server -restore");
     if (!rq->http || (!rq->http->body.n && !rq->body_file))
         return req_fail(rq, 400, "no snapshot: expected one as the body");
     rq->then = restore_same;

@@ -29,6 +29,9 @@ struct snapshot {
 int snapshot_open(struct slice packed, int scratch, struct snapshot *ret, struct err *e);
 /* The same of a packed one in a file. */
 int snapshot_open_file(int packed, int scratch, struct snapshot *ret, struct err *e);
+/* The same of the file at path, or of standard input for "-". It is unpacked in dir, which is made
+ * if it is missing. */
+int snapshot_open_path(const char *path, const char *dir, struct snapshot *ret, struct err *e);
 void snapshot_close(struct snapshot *s); /* a zeroed one is fine */
 static inline void cleanup_snapshot_p(struct snapshot *s)
 {

@@ -201,9 +201,8 @@ void snapshot_close(struct snapshot *s)
 
 /* --- without a server ---------------------------------------------------------------------- */
 
-int snapshot_restore_file(const char *dir, const char *path, uint64_t *ret_n, struct err *e)
+int snapshot_open_path(const char *path, const char *dir, struct snapshot *ret, struct err *e)
 {
-    cleanup_snapshot struct snapshot shot = {0};
     bool from_stdin = !strcmp(path, "-"); /* who runs the server may not open what root saved */
     cleanup_close int fd =
         from_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3) : open(path, O_RDONLY | O_CLOEXEC);
@@ -212,7 +211,14 @@ int snapshot_restore_file(const char *dir, const char *path, uint64_t *ret_n, st
         return err_set(e, -errno, "read '%s'", path);
     int r = store_make_dir(dir, e);
     cleanup_close int scratch = r < 0 ? r : snapshot_scratch(dir, e);
-    r = scratch < 0 ? scratch : snapshot_open_file(fd, scratch, &shot, e);
+    return scratch < 0 ? scratch : snapshot_open_file(fd, scratch, ret, e);
+}
+
+int snapshot_restore_file(const char *dir, const char *path, uint64_t *ret_n, struct err *e)
+{
+    cleanup_snapshot struct snapshot shot = {0};
+    int r = snapshot_open_path(path, dir, &shot, e);
+
     if (r < 0)
         return r;
     struct store_conf conf = {.dir = dir, .restore = &shot.records};

@@ -1,6 +1,8 @@
 /* status: is it there, is it open, who leads, and the word that seals it. */
 #include "base/clock.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/field.h"
+#include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
@@ -20,20 +22,30 @@ static int code(struct request *rq, const char *name, int fallback, int *ret)
     return 0;
 }
 
-static void health_body(struct request *rq, bool initialized, bool sealed)
+/* A server with storage of its own is active and has no HA. */
+static struct cluster_status ha_of(const struct request *rq)
+{
+    struct cluster_status status = {.active = true, .connected = true};
+
+    if (rq->vault->cluster)
+        cluster_status(rq->vault->cluster, &status);
+    return status;
+}
+
+static void health_body(struct request *rq, bool initialized, bool sealed, bool standby)
 {
     const char *mode = sealed ? "unknown" : "disabled";
 
     out_bool(rq, "initialized", initialized);
     out_bool(rq, "sealed", sealed);
-    out_bool(rq, "standby", sealed);
+    out_bool(rq, "standby", sealed || standby);
     out_bool(rq, "performance_standby", false);
     out_cstr(rq, "replication_performance_mode", mode);
     out_cstr(rq, "replication_dr_mode", mode);
     out_i64(rq, "server_time_utc", (int64_t)(rq->now_ns / NS_PER_S));
     out_cstr(rq, "version", rq->vault->conf.reported_version);
     out_bool(rq, "enterprise", false);
-    /* These three measure the distance to other nodes, of which there are none. */
+    /* Vault measures these three between its nodes, which here talk only to etcd. */
     out_i64(rq, "echo_duration_ms", 0);
     out_i64(rq, "clock_skew_ms", 0);
     out_i64(rq, "replication_primary_canary_age_ms", 0);
@@ -54,7 +66,8 @@ static void cluster_names(struct request *rq)
 
 static int health(struct request *rq)
 {
-    int active, sealed_code = 503, uninit = 501;
+    struct cluster_status ha = ha_of(rq);
+    int active, sealed_code = 503, uninit = 501, standby = 429, unhealthy = 474;
     int initialized = seal_initialized(rq);
     bool sealed = seal_sealed(rq->vault->seal);
     int r = code(rq, "activecode", 200, &active);
@@ -63,25 +76,46 @@ static int health(struct request *rq)
         r = code(rq, "sealedcode", 503, &sealed_code);
     if (r == 0)
         r = code(rq, "uninitcode", 501, &uninit);
+    if (r == 0 && rq->vault->cluster)
+        r = code(rq, "standbycode", 429, &standby);
+    if (r == 0 && rq->vault->cluster)
+        r = code(rq, "haunhealthycode", 474, &unhealthy);
     if (r < 0 || initialized < 0)
         return r < 0 ? r : initialized;
     rq->resp.bare = true;
-    health_body(rq, initialized, sealed);
+    health_body(rq, initialized, sealed, !ha.active);
+    if (!sealed && !ha.active)
+        out_bool(rq, "ha_connection_healthy", ha.connected);
     if (!sealed)
         cluster_names(rq);
     seal_status_redact(rq, out(rq));
-    rq->resp.status = !initialized ? uninit : sealed ? sealed_code : active;
+    rq->resp.status = !initialized                             ? uninit
+                      : sealed                                 ? sealed_code
+                      : !ha.active && !ha.connected            ? unhealthy
+                      : ha.active || req_bool(rq, "standbyok") ? active
+                                                               : standby;
     return 0;
 }
 
 static int leader(struct request *rq)
 {
+    const struct listener_conf *listeners = rq->vault->conf.listeners;
+    struct cluster_status ha = ha_of(rq);
+
+    if (ha.ha_enabled && vault_sealed(rq->vault))
+        return ERR_SEALED;
+    if (!ha.ha_enabled)
+        ha = (struct cluster_status){0};
+    if (listeners && rq->peer && listeners[rq->peer->listener].redact_addresses)
+        ha.leader = (struct cluster_node){0};
     rq->resp.bare = true;
-    out_bool(rq, "ha_enabled", false);
-    out_bool(rq, "is_self", false);
-    out_cstr(rq, "active_time", "0001-01-01T00:00:00Z");
-    out_cstr(rq, "leader_address", "");
-    out_cstr(rq, "leader_cluster_address", "");
+    out_bool(rq, "ha_enabled", ha.ha_enabled);
+    out_bool(rq, "is_self", ha.active);
+    out_str(rq, "active_time",
+            ha.active ? time_rfc3339(rq->arena, ha.active_since_ns)
+                      : SLICE_LIT("0001-01-01T00:00:00Z"));
+    out_fmt(rq, "leader_address", "%s", ha.leader.api_addr);
+    out_fmt(rq, "leader_cluster_address", "%s", ha.leader.cluster_addr);
     out_bool(rq, "performance_standby", false);
     out_i64(rq, "performance_standby_last_remote_wal", 0);
     return 0;
@@ -93,29 +127,49 @@ static int seal_vault(struct request *rq)
     return 0;
 }
 
-/* One node: there is nobody to hand over to, and upstream says nothing to that either. */
+static void hand_over(void *cluster)
+{
+    cluster_step_down(cluster);
+}
+
+/* Without HA there is nobody to hand over to, and upstream says nothing to that either. */
 static int step_down(struct request *rq)
 {
+    if (rq->vault->cluster)
+        request_on_done(rq, hand_over, rq->vault->cluster);
     return 0;
 }
 
+static struct json *node_json(struct arena *a, const struct cluster_node *node)
+{
+    struct json *o = json_obj(a);
+
+    json_set_cstr(o, "hostname", json_fmt(a, "%s", node->hostname));
+    json_set_cstr(o, "api_address", json_fmt(a, "%s", node->api_addr));
+    json_set_cstr(o, "cluster_address", json_fmt(a, "%s", node->cluster_addr));
+    json_set_cstr(o, "active_node", json_bool(a, node->is_self));
+    json_set_cstr(o, "last_echo",
+                  node->is_self ? json_null(a) : json_str(a, time_rfc3339(a, node->seen_ns)));
+    json_set_cstr(o, "version", json_fmt(a, "%s", node->version));
+    return o;
+}
+
+/* Only the active node gets here. */
 static int ha_status(struct request *rq)
 {
-    char host[256] = "";
-    struct json *nodes = json_arr(rq->arena), *n = json_obj(rq->arena);
+    const struct vault_conf *conf = &rq->vault->conf;
+    struct cluster_node alone = {.is_self = true}, *nodes = &alone;
+    struct json *list = json_arr(rq->arena);
+    size_t n = 1;
 
-    gethostname(host, sizeof host - 1);
-    json_set_cstr(
-        n, "hostname",
-        json_str(rq->arena, slice_of(arena_dup(rq->arena, host, strlen(host)), strlen(host))));
-    json_set_cstr(n, "api_address",
-                  json_cstr(rq->arena, rq->vault->conf.api_addr ? rq->vault->conf.api_addr : ""));
-    json_set_cstr(n, "cluster_address", json_cstr(rq->arena, ""));
-    json_set_cstr(n, "active_node", json_bool(rq->arena, true));
-    json_set_cstr(n, "last_echo", json_null(rq->arena));
-    json_set_cstr(n, "version", json_cstr(rq->arena, rq->vault->conf.reported_version));
-    json_add(nodes, n);
-    json_set_cstr(out(rq), "nodes", nodes);
+    (void)gethostname(alone.hostname, sizeof alone.hostname - 1);
+    (void)snprintf(alone.api_addr, sizeof alone.api_addr, "%s", conf->api_addr ?: "");
+    (void)snprintf(alone.version, sizeof alone.version, "%s", conf->reported_version);
+    if (rq->vault->cluster)
+        nodes = cluster_nodes(rq->vault->cluster, rq->arena, &n);
+    for (size_t i = 0; i < n; i++)
+        json_add(list, node_json(rq->arena, &nodes[i]));
+    json_set_cstr(out(rq), "nodes", list);
     rq->resp.top_level_too = true;
     return 0;
 }
@@ -150,7 +204,8 @@ static int sanitized(struct request *rq)
 static const struct field health_fields[] = {
     {"standbyok", F_BOOL},  {"perfstandbyok", F_BOOL},  {"activecode", F_INT},
     {"standbycode", F_INT}, {"drsecondarycode", F_INT}, {"performancestandbycode", F_INT},
-    {"sealedcode", F_INT},  {"uninitcode", F_INT},      {NULL, F_END}};
+    {"sealedcode", F_INT},  {"uninitcode", F_INT},      {"haunhealthycode", F_INT},
+    {NULL, F_END}};
 
 const struct route status_routes[] = {
     {"health", .read = health, .fields = health_fields, .anon = true, .token_helps = true,

@@ -1,6 +1,7 @@
 /* lease_revoke: ends of leases: asked for, of a whole prefix, of a token, and what did not work. */
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
@@ -38,6 +39,9 @@ static int end_secret(struct request *rq, const struct lease *l, struct err *e)
 
     if (!m || !m->engine || !m->engine->revoke)
         return 0;
+    /* A node that was stopped for a while may not know that another has renewed the lease. */
+    if (!cluster_leads(rq->vault->cluster))
+        return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     /* What the engine has to say is no answer to the request that ended the lease. */
     struct response answer = rq->resp;
     rq->resp = (struct response){0};

@@ -13,9 +13,6 @@
 
 #define TOKEN_RANDOM_CHARS 24 /* base62: 142 bits */
 
-/* For "%.*s". */
-#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
-
 /* The token behind an id, in whichever form a client holds it. 0; -ENOENT: unknown, expired, or
  * used up. Held until the request ends. */
 int token_lookup(struct request *rq, struct slice id, const struct token **ret);

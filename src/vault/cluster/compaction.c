@@ -1,0 +1,78 @@
+/*
+ * compaction: when the active node replaces the log by a snapshot. That is once the entries weigh
+ * as much as the last snapshot, so the cost of a write does not grow with the store.
+ */
+#include "base/log.h"
+#include "vault/cluster/cluster_internal.h"
+
+#define WEIGHT_MIN (4u << 20) /* About 1,000 small entries. */
+#define RETRY_NS   (10 * NS_PER_S)
+
+void compaction_count(struct cluster *c, uint64_t bytes)
+{
+    uint64_t weight = log_entry_weight(bytes), due = atomic_load(&c->compaction.due_weight);
+    uint64_t before = atomic_fetch_add(&c->compaction.weight, weight);
+
+    if (before < due && before + weight >= due)
+        cluster_wake(c);
+}
+
+void compaction_observe(struct cluster *c, const struct etcd_state *state)
+{
+    struct compaction *k = &c->compaction;
+
+    atomic_store(&k->due_weight, MAX(state->snapshot.bytes, (uint64_t)WEIGHT_MIN));
+    if (k->started || k->snapshot_revision == state->snapshot_revision)
+        return;
+    k->snapshot_revision = state->snapshot_revision;
+    atomic_store(&k->weight,
+                 log_entry_weight(0) * (state->last.index - state->snapshot.batch.position.index));
+}
+
+static void *run(void *ctx)
+{
+    struct cluster *c = ctx;
+    struct compaction *k = &c->compaction;
+    struct etcd etcd = {0};
+    struct err e = {0};
+    int r = etcd_open(&etcd, c->conf, (uint64_t)c->conf->request_timeout_s * NS_PER_S, &e);
+
+    if (r == 0)
+        r = etcd_log_compact(&etcd, c->store, k->lock_revision, k->snapshot_revision, &k->cancel,
+                             &e);
+    if (r == 0)
+        log_debug("storage", "replaced the log in etcd by a snapshot");
+    else if (r != ERR_CANCELED)
+        log_warn("storage", "cannot replace the log in etcd by a snapshot, and will try again",
+                 LOG_STR("error", e.msg[0] ? e.msg : err_text(r)));
+    etcd_close(&etcd);
+    k->result = r;
+    atomic_store(&k->done, true);
+    cluster_wake(c);
+    return NULL;
+}
+
+void compaction_start_if_due(struct cluster *c, int64_t lock_revision)
+{
+    struct compaction *k = &c->compaction;
+
+    if (k->started || atomic_load(&k->weight) < atomic_load(&k->due_weight) ||
+        cluster_now_ns() < k->not_before_ns)
+        return;
+    k->lock_revision = lock_revision;
+    atomic_store(&k->done, false);
+    atomic_store(&k->cancel, false);
+    k->started = pthread_create(&k->thread, NULL, run, c) == 0;
+}
+
+void compaction_reap(struct cluster *c, bool cancel)
+{
+    struct compaction *k = &c->compaction;
+
+    if (!k->started || !(cancel || atomic_load(&k->done)))
+        return;
+    atomic_store(&k->cancel, true);
+    pthread_join(k->thread, NULL);
+    k->started = false;
+    k->not_before_ns = k->result < 0 ? cluster_now_ns() + RETRY_NS : 0;
+}

@@ -1,0 +1,382 @@
+/*
+ * election: the thread that keeps this node's lease, follows the log, and takes and gives up the
+ * lock.
+ *
+ * It works in rounds, and each round reads the whole state anew. A watch only makes the next round
+ * begin sooner, so an event that is lost costs time and nothing else.
+ */
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include "base/backoff.h"
+#include "base/log.h"
+#include "vault/cluster/cluster_internal.h"
+
+#define STEP_DOWN_NS                                                                               \
+    (10 * NS_PER_S)           /* The other nodes have this long to take over, as in Vault.         \
+                               */
+#define FAILED_NS    NS_PER_S /* The same after this node has failed to become active. */
+#define LOG_AGAIN_NS (60 * NS_PER_S)
+#define GATHER_MS    10 /* A standby lets entries gather, so that a busy log takes few requests. */
+
+struct election {
+    struct cluster *c;
+    int64_t lease, ttl_s; /* The lease is 0 while there is none. */
+    int64_t old_lease;    /* It was given up, but etcd has not revoked it yet. */
+    uint64_t renew_ns, campaign_ns;
+    uint64_t keyring_stamp; /* Of the last write that may have changed the key ring. */
+    struct client_stream *watch;
+    int64_t revision; /* Of the state that was read last. */
+    uint64_t retry_ms, logged_ns;
+    struct err e;
+};
+
+/* Only this thread changes the role and the lock's revision, so it reads them without the mutex. */
+static void set_role(struct election *el, enum cluster_role role, int64_t lock_revision)
+{
+    struct cluster *c = el->c;
+
+    pthread_mutex_lock(&c->mutex);
+    c->role = role;
+    c->lock_revision = lock_revision;
+    c->active_since_wall_ns = clock_wall_ns(c->vault->clock);
+    pthread_cond_broadcast(&c->changed);
+    pthread_mutex_unlock(&c->mutex);
+    client_stream_close(take_ptr(&el->watch)); /* A standby watches more keys than a leader. */
+}
+
+/*
+ * The lease.
+ */
+
+static bool has_no_requests(const struct cluster *c, uint64_t unused)
+{
+    return !c->requests;
+}
+
+static void hand_over(struct election *el, const char *why)
+{
+    struct cluster *c = el->c;
+
+    set_role(el, ROLE_HANDING_OVER, c->lock_revision);
+    pthread_mutex_lock(&c->mutex);
+    cluster_wait(c, has_no_requests, 0);
+    if (c->stepping_down && c->nnodes > 1)
+        el->campaign_ns = cluster_now_ns() + STEP_DOWN_NS;
+    pthread_mutex_unlock(&c->mutex);
+    vault_deactivate(c->vault);
+    set_role(el, ROLE_STANDBY, 0);
+    log_info("core", "this node is no longer active", LOG_STR("reason", why));
+}
+
+/* The lock and the node's key end with the lease. The next round revokes it. */
+static void resign(struct election *el, const char *why)
+{
+    if (el->c->role != ROLE_STANDBY)
+        hand_over(el, why);
+    if (el->lease)
+        el->old_lease = el->lease;
+    el->lease = 0;
+    cluster_wake(el->c);
+}
+
+static int revoke_old_lease(struct election *el)
+{
+    int r = el->old_lease ? etcd_lease_revoke(&el->c->keeper, el->old_lease, &el->e) : 0;
+
+    if (r == 0)
+        el->old_lease = 0;
+    return r;
+}
+
+/* Why the lease has to be given up, or NULL. */
+static const char *reason_to_resign(struct election *el)
+{
+    struct cluster *c = el->c;
+
+    if (vault_sealed(c->vault))
+        return "it was sealed";
+    pthread_mutex_lock(&c->mutex);
+    const char *why = cluster_now_ns() >= c->lease_until_ns ? "it could not renew its lease in time"
+                      : c->stepping_down                    ? "it was asked to step down"
+                      : c->must_resign ? "it was sealed, or etcd refused a write"
+                                       : NULL;
+    pthread_mutex_unlock(&c->mutex);
+    return why;
+}
+
+/* etcd counts from when it gets the request, which is later than sent_ns. The last tenth of the
+ * time is left for a clock that runs slower than etcd's. */
+static void lease_renewed(struct election *el, uint64_t sent_ns)
+{
+    uint64_t ttl_ns = (uint64_t)el->ttl_s * NS_PER_S;
+
+    el->renew_ns = sent_ns + ttl_ns / 4;
+    pthread_mutex_lock(&el->c->mutex);
+    el->c->lease_until_ns = sent_ns + ttl_ns - ttl_ns / 10;
+    pthread_mutex_unlock(&el->c->mutex);
+}
+
+static int renew_lease(struct election *el)
+{
+    struct cluster *c = el->c;
+    uint64_t now_ns = cluster_now_ns();
+
+    if (now_ns < el->renew_ns)
+        return 0;
+    int r = etcd_lease_renew(&c->keeper, el->lease, cluster_keeper_timeout_ns(c->conf), &el->e);
+    if (r == 0)
+        lease_renewed(el, now_ns);
+    if (r != ERR_LEASE_NOT_FOUND)
+        return r;
+    resign(el, "its lease has ended");
+    return 0;
+}
+
+/* Only an unsealed node has a lease. A seal from here on sets must_resign again. */
+static int begin_lease(struct election *el)
+{
+    struct cluster *c = el->c;
+
+    pthread_mutex_lock(&c->mutex);
+    c->must_resign = c->stepping_down = false;
+    pthread_mutex_unlock(&c->mutex);
+    if (vault_sealed(c->vault))
+        return 0;
+    /* The unseal may have read the key ring just before a batch changed it. */
+    int r = vault_follow_keys(c->vault, &el->e);
+    uint64_t now_ns = cluster_now_ns();
+    int64_t lease = 0;
+    if (r == 0)
+        r = etcd_lease_grant(&c->keeper, c->conf->lock_timeout_s, &lease, &el->ttl_s, &el->e);
+    if (r < 0)
+        return r;
+    el->lease = lease;
+    lease_renewed(el, now_ns);
+    r = nodes_register(c, lease, &el->e);
+    if (r < 0)
+        resign(el, NULL);
+    return r == ERR_SEALED ? 0 : r;
+}
+
+static int keep_lease(struct election *el)
+{
+    const char *why = el->lease ? reason_to_resign(el) : NULL;
+
+    if (why)
+        resign(el, why);
+    int r = revoke_old_lease(el);
+    compaction_reap(el->c, el->c->role == ROLE_STANDBY);
+    if (r < 0)
+        return r;
+    return el->lease ? renew_lease(el) : begin_lease(el);
+}
+
+/*
+ * A standby.
+ */
+
+/* The key ring is followed batch by batch, because each change is encrypted under the last. */
+static int applied(void *ctx, const struct log_entry *entry, bool is_snapshot)
+{
+    struct election *el = ctx;
+    struct store *s = el->c->store;
+    uint64_t stamp = store_changed_at(s, store_hash(s, SLICE_LIT(BARRIER_KEYRING_PATH)));
+    int r = stamp == el->keyring_stamp ? 0 : vault_follow_keys(el->c->vault, &el->e);
+
+    if (!is_snapshot)
+        compaction_count(el->c, entry->bytes);
+    if (r < 0) {
+        resign(el, NULL); /* The next lease begins with another try. */
+        return r;
+    }
+    el->keyring_stamp = stamp;
+    return atomic_load(&el->c->stopping) ? ERR_CANCELED : 0;
+}
+
+static void take_over(struct election *el, int64_t lock_revision)
+{
+    struct err e = {0};
+
+    set_role(el, ROLE_TAKING_OVER, lock_revision);
+    if (vault_activate(el->c->vault, &e) == 0) {
+        set_role(el, ROLE_ACTIVE, lock_revision);
+        log_info("core", "this node is active");
+        return;
+    }
+    log_error("core", "this node cannot become active", LOG_STR("error", e.msg));
+    resign(el, "it could not take over");
+    el->campaign_ns = cluster_now_ns() + FAILED_NS;
+}
+
+/* The lock is won only with a store that has the whole log. */
+static int campaign(struct election *el, const struct etcd_state *state)
+{
+    struct etcd_txn t = {.etcd = &el->c->keeper};
+    struct position_text last;
+    int64_t revision = 0;
+
+    if (state->lock_revision)
+        el->campaign_ns = 0;
+    if (state->lock_revision || !el->lease || cluster_now_ns() < el->campaign_ns)
+        return 0;
+    etcd_if_created_at(&t, KEY_LOCK, 0);
+    etcd_if_last(&t, state->last, &last);
+    etcd_put(&t, KEY_LOCK, SLICE_EMPTY, el->lease);
+    int r = etcd_txn_run(&t, &revision, &el->e);
+    if (r < 0) /* The request may still arrive, and then the lock would be held for nothing. */
+        resign(el, NULL);
+    if (r == 1)
+        take_over(el, revision);
+    return MIN(r, 0);
+}
+
+static int follow(struct election *el, struct log_position at, const struct etcd_state *state)
+{
+    const struct log_follower follower = {&el->c->reader, el->c->store, applied, el};
+    int r = etcd_log_follow(&follower, at, state, &el->e);
+
+    if (r < 0)
+        return r;
+    nodes_update(el->c, state, el->lease);
+    return campaign(el, state);
+}
+
+/*
+ * Rounds.
+ */
+
+static void lead(struct election *el, struct log_position at, const struct etcd_state *state)
+{
+    struct cluster *c = el->c;
+
+    nodes_update(c, state, el->lease);
+    if (state->lock_revision != c->lock_revision)
+        resign(el, "it has lost the lock");
+    else if (state->last.index < at.index)
+        resign(el, "etcd has gone back to an earlier state");
+    else
+        compaction_start_if_due(c, c->lock_revision);
+}
+
+static int run_round(struct election *el)
+{
+    struct cluster *c = el->c;
+    cleanup_state struct etcd_state state = {0};
+    struct log_position at;
+    int r = keep_lease(el);
+
+    if (r == 0) /* It is read first, so that it is never ahead of the state. */
+        r = store_position(c->store, &at);
+    if (r == 0)
+        r = etcd_state_read(&c->keeper, &state, &el->e);
+    if (r < 0)
+        return r;
+    el->revision = state.response->header->revision;
+    compaction_observe(c, &state);
+    if (c->role == ROLE_STANDBY)
+        return follow(el, at, &state);
+    lead(el, at, &state);
+    return 0;
+}
+
+static void report(struct election *el, int r)
+{
+    static const struct backoff retry = {.first = 20, .max = 500, .factor = 2};
+    uint64_t now_ns = cluster_now_ns();
+
+    if (r == 0 && el->logged_ns)
+        log_info("storage", "etcd works again");
+    if (r == 0)
+        el->logged_ns = 0;
+    el->retry_ms = r < 0 ? backoff_next(&retry, el->retry_ms) : 0;
+    if (r == 0 || r == -EAGAIN || r == ERR_CANCELED ||
+        (el->logged_ns && now_ns < el->logged_ns + LOG_AGAIN_NS))
+        return;
+    el->logged_ns = now_ns;
+    log_error("storage", "cannot follow etcd, and will keep trying",
+              LOG_STR("error", el->e.msg[0] ? el->e.msg : err_text(r)));
+}
+
+static int counted_round(struct election *el)
+{
+    struct cluster *c = el->c;
+    eventfd_t unused;
+
+    (void)eventfd_read(c->wake_fd, &unused);
+    el->e = (struct err){0};
+    pthread_mutex_lock(&c->mutex);
+    c->rounds_begun++;
+    pthread_mutex_unlock(&c->mutex);
+    int r = run_round(el);
+    pthread_mutex_lock(&c->mutex);
+    c->rounds_ended = c->rounds_begun;
+    c->round_failed = r < 0 && r != -EAGAIN;
+    if (r == 0)
+        c->heard_ns = cluster_now_ns();
+    pthread_cond_broadcast(&c->changed);
+    pthread_mutex_unlock(&c->mutex);
+    report(el, r);
+    return r;
+}
+
+static uint64_t time_to_next_round(const struct election *el)
+{
+    uint64_t now_ns = cluster_now_ns();
+    uint64_t next_ns = el->lease ? el->renew_ns : now_ns + cluster_keeper_timeout_ns(el->c->conf);
+
+    if (el->campaign_ns > now_ns)
+        next_ns = MIN(next_ns, el->campaign_ns);
+    return next_ns > now_ns ? next_ns - now_ns : 0;
+}
+
+/* Returns 1 after taking a response with events, 0 after one without, or a negative code. */
+static int take_response(struct election *el, uint64_t timeout_ns)
+{
+    ProtobufCMessage *m = NULL;
+    int r = client_stream_recv(el->watch, timeout_ns, el->c->wake_fd, &m, &el->e);
+    const Etcdserverpb__WatchResponse *response = (void *)m;
+
+    if (r == 1 || (r == 0 && response->canceled))
+        r = ERR_WATCH_CANCELED;
+    else if (r == 0)
+        r = response->n_events > 0;
+    client_response_free(m);
+    return r;
+}
+
+/* Returns false if the watch has failed. */
+static bool wait_for_change(struct election *el)
+{
+    struct cluster *c = el->c;
+    const char *from = c->role == ROLE_STANDBY ? KEY_LAST : KEY_LOCK;
+    int r = el->watch
+                ? 0
+                : etcd_watch(&c->keeper, from, KEY_NODES_END, el->revision, &el->watch, &el->e);
+
+    while (r == 0)
+        r = take_response(el, time_to_next_round(el));
+    if (r == 1)
+        poll(&(struct pollfd){.fd = c->wake_fd, .events = POLLIN}, 1, GATHER_MS);
+    for (uint64_t end_ns = cluster_now_ns() + GATHER_MS * NS_PER_MS;
+         r >= 0 && cluster_now_ns() < end_ns;)
+        r = take_response(el, 0);
+    return r >= 0 || r == ERR_DEADLINE || r == -EINTR;
+}
+
+void *election_run(void *cluster)
+{
+    struct election el = {.c = cluster};
+
+    while (!atomic_load(&el.c->stopping)) {
+        if (counted_round(&el) == 0 && wait_for_change(&el))
+            continue;
+        client_stream_close(take_ptr(&el.watch));
+        poll(NULL, 0, el.retry_ms ? (int)el.retry_ms : 10 * GATHER_MS);
+    }
+    resign(&el, "the server is stopping");
+    (void)revoke_old_lease(&el); /* If that fails, the lease ends by itself. */
+    compaction_reap(el.c, true);
+    client_stream_close(el.watch);
+    return NULL;
+}

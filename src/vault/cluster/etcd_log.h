@@ -1,0 +1,83 @@
+/*
+ * etcd_log: the log of a store's batches, kept in etcd (docs/formats/vault-etcd.md).
+ *
+ * Every write to etcd is conditional on the lock, and a batch also on the position that it follows.
+ * So the log has no gaps or forks whatever clocks, pauses and delayed requests do. A snapshot takes
+ * the place of the entries up to its position.
+ */
+#ifndef VAULT_CLUSTER_ETCD_LOG_H
+#define VAULT_CLUSTER_ETCD_LOG_H
+
+#include <stdatomic.h>
+
+#include "vault/cluster/etcd_calls.h"
+#include "vault/cluster/log_entry.h"
+#include "vault/store/store_log.h"
+
+/* The keys of the state, in their order. Watches rely on it. */
+#define KEY_LAST      "state/last"
+#define KEY_LOCK      "state/lock"
+#define KEY_NODES     "state/node/"
+#define KEY_NODES_END "state/node0"
+#define KEY_SNAPSHOT  "state/snapshot"
+
+/* The keys below state/ at one revision. */
+struct etcd_state {
+    Etcdserverpb__RangeResponse *response;
+    struct log_position last;
+    int64_t lock_revision, lock_lease; /* 0 while nobody has the lock. */
+    int64_t snapshot_revision;         /* 0 if there is no snapshot. */
+    struct log_entry snapshot;
+};
+
+int etcd_state_read(struct etcd *c, struct etcd_state *ret, struct err *e);
+static inline void etcd_state_free(struct etcd_state *state)
+{
+    cleanup_range_p(&state->response);
+}
+#define cleanup_state __attribute__((cleanup(etcd_state_free)))
+
+/* Makes the transaction conditional on the log ending at that position. text is its room. */
+void etcd_if_last(struct etcd_txn *t, struct log_position at, struct position_text *text);
+
+/* What loading an entry costs, counted in bytes of a snapshot. It bounds the number of entries. */
+static inline uint64_t log_entry_weight(uint64_t bytes)
+{
+    return bytes + 4096;
+}
+
+/*
+ * etcd_append.c
+ */
+
+/* Appends the batch if the lock has that create revision, which is 0 for no lock. While etcd is
+ * away it tries again for patience_ns. The results are those of store_log's append, with the cause
+ * in e; ERR_NOT_LEADER means that the lock is another. */
+int etcd_log_append(struct etcd *c, const struct batch *b, int64_t lock_revision,
+                    uint64_t patience_ns, struct err *e);
+/* Writes a snapshot of the store, and deletes what it replaces. replaced_revision is the state's
+ * snapshot_revision. Returns 0, ERR_CANCELED once *cancel is set, or another failure, after which
+ * the log is whole all the same. */
+int etcd_log_compact(struct etcd *c, struct store *s, int64_t lock_revision,
+                     int64_t replaced_revision, const atomic_bool *cancel, struct err *e);
+
+/*
+ * etcd_follow.c
+ */
+
+struct log_follower {
+    struct etcd *etcd;
+    struct store *store;
+    /* It is called after each batch or snapshot was applied. A negative result ends the work. */
+    int (*applied)(void *ctx, const struct log_entry *entry, bool is_snapshot);
+    void *ctx;
+};
+
+/* Brings the store to state->last from at, where it was before the state was read. If the log has
+ * another history than the store, as after etcd was restored from a backup, everything is loaded
+ * anew. Returns 0; -EAGAIN if a newer snapshot has replaced what was being read; ERR_DATA_DAMAGED;
+ * or a failure of etcd or the store. */
+int etcd_log_follow(const struct log_follower *f, struct log_position at,
+                    const struct etcd_state *state, struct err *e);
+
+#endif

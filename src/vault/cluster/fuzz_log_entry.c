@@ -1,0 +1,36 @@
+/* What etcd holds: an entry with its changes, and a position. */
+#include "vault/cluster/log_entry.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void changes_are_written_as_read(struct slice changes)
+{
+    cleanup_buf struct buf again;
+    struct slice rest = changes;
+    struct change c;
+    int r;
+
+    buf_init(&again, changes.n + 1);
+    while ((r = batch_next(&rest, &c)) > 0)
+        if (batch_add(&again, &c) < 0)
+            abort();
+    assert(r < 0 || slice_eq(buf_slice(&again), changes));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct slice input = slice_of(data, size);
+    struct log_position at, again;
+    struct log_entry entry;
+
+    changes_are_written_as_read(input);
+    if (log_entry_read(input, &entry) == 0) {
+        assert(entry.batch.position.index && (entry.in_pieces || entry.bytes < size));
+        changes_are_written_as_read(entry.batch.changes);
+    }
+    if (log_position_read(input, &at) < 0)
+        return 0;
+    int r = log_position_read(slice_str(log_position_text(at).text), &again);
+    assert(r == 0 && log_position_eq(at, again));
+    return 0;
+}

@@ -1,0 +1,40 @@
+/*
+ * log_entry: how a batch or a snapshot is written down in etcd (docs/formats/vault-etcd.md). Pure.
+ *
+ * An entry is a header that is followed by the changes. If they are too long for one request, or
+ * are a snapshot, the entry is only the header and the changes are in pieces under other keys.
+ */
+#ifndef VAULT_CLUSTER_LOG_ENTRY_H
+#define VAULT_CLUSTER_LOG_ENTRY_H
+
+#include "vault/store/batch.h"
+
+#define LOG_ENTRY_HEADER_BYTES 40
+#define LOG_PIECE_BYTES        (512u << 10) /* etcd takes requests of 1.5 MiB by default. */
+#define LOG_POSITION_CHARS     33           /* The index and the id in hex, around a dash. */
+
+struct log_entry {
+    struct batch batch; /* Its changes are empty while they are in pieces. */
+    bool in_pieces;
+    uint64_t bytes; /* Of the changes. */
+    uint32_t crc;   /* CRC-32C of the changes. */
+};
+
+/* The entry for a batch, whose changes it points to. */
+struct log_entry log_entry_of(const struct batch *b);
+/* Appends the stored form. Returns 0 or -ENOBUFS. */
+int log_entry_write(const struct log_entry *entry, struct buf *out);
+/* The result points into stored. Returns 0, ERR_FORMAT for a later version, or ERR_DATA_DAMAGED. */
+int log_entry_read(struct slice stored, struct log_entry *ret);
+/* Gives the entry its joined pieces. Returns 0, or ERR_DATA_DAMAGED if they are not its own. */
+int log_entry_fill(struct log_entry *entry, struct slice changes);
+
+/* A position as text that sorts by the index. */
+struct position_text {
+    char text[LOG_POSITION_CHARS + 1];
+};
+struct position_text log_position_text(struct log_position at);
+/* Returns 0 or ERR_DATA_DAMAGED. */
+int log_position_read(struct slice text, struct log_position *ret);
+
+#endif

@@ -1,0 +1,110 @@
+/*
+ * nodes: the keys in which the unsealed nodes describe themselves. The barrier encrypts them, so
+ * that whoever can write to etcd cannot have clients and their tokens redirected elsewhere.
+ */
+#include "vault/cluster/cluster_internal.h"
+#include "wire/pb/pb.h"
+
+#define ARENA_BYTES (4u << 20) /* For one description, which has less than 1 KiB. */
+
+#define MEMBER(name)                                                                               \
+    {#name, offsetof(struct cluster_node, name), sizeof(((struct cluster_node *)0)->name)}
+static const struct {
+    const char *name;
+    size_t offset, bytes;
+} members[] = {MEMBER(hostname), MEMBER(version), MEMBER(api_addr), MEMBER(cluster_addr)};
+
+static struct etcd_name key_of(int64_t lease)
+{
+    return etcd_name(KEY_NODES "%016" PRIx64, (uint64_t)lease);
+}
+
+static struct slice describe(const struct vault_conf *conf, struct arena *a)
+{
+    struct cluster_node self = {0};
+    struct json *o = json_obj(a);
+
+    (void)gethostname(self.hostname, sizeof self.hostname - 1);
+    (void)snprintf(self.version, sizeof self.version, "%s", conf->reported_version);
+    (void)snprintf(self.api_addr, sizeof self.api_addr, "%s", conf->api_addr ?: "");
+    (void)snprintf(self.cluster_addr, sizeof self.cluster_addr, "%s", conf->cluster_addr ?: "");
+    for (size_t i = 0; i < ARRAY_LEN(members); i++)
+        json_set_cstr(o, members[i].name, json_cstr(a, (char *)&self + members[i].offset));
+    return json_text(a, o);
+}
+
+int nodes_register(struct cluster *c, int64_t lease, struct err *e)
+{
+    struct etcd_name key = key_of(lease);
+    struct etcd_txn t = {.etcd = &c->keeper};
+    struct slice sealed;
+    struct arena a;
+
+    arena_init(&a, ARENA_BYTES);
+    int r = barrier_encrypt(c->vault->barrier, &a, slice_str(key.text),
+                            describe(&c->vault->conf, &a), &sealed);
+    if (r == 0) {
+        etcd_put(&t, key.text, sealed, lease);
+        r = etcd_txn_run(&t, NULL, e);
+    }
+    arena_deinit(&a);
+    return MIN(r, 0);
+}
+
+/* False for what this node's keys do not open. */
+static bool read_node(struct cluster *c, const Mvccpb__KeyValue *kv, struct cluster_node *ret)
+{
+    struct etcd_name key = key_of(kv->lease);
+    struct json *o = NULL;
+    struct slice text;
+    struct arena a;
+
+    if (!slice_eq_str(etcd_name_of(&c->keeper, kv), key.text))
+        return false;
+    arena_init(&a, ARENA_BYTES);
+    bool valid = barrier_decrypt(c->vault->barrier, &a, slice_str(key.text), pb_slice(kv->value),
+                                 &text) == 0 &&
+                 json_parse_object(&a, text, &o, NULL) == 0;
+    for (size_t i = 0; valid && i < ARRAY_LEN(members); i++) {
+        struct slice value = json_get_str(o, members[i].name);
+        (void)snprintf((char *)ret + members[i].offset, members[i].bytes, "%.*s", SLICE_ARG(value));
+    }
+    arena_deinit(&a);
+    return valid;
+}
+
+static int by_address(const void *a, const void *b)
+{
+    return strcmp(((const struct cluster_node *)a)->api_addr,
+                  ((const struct cluster_node *)b)->api_addr);
+}
+
+/* A server that was killed and started again has two keys until its old lease ends. */
+static bool is_former_self(const struct cluster *c, const struct cluster_node *node)
+{
+    char hostname[sizeof node->hostname] = "";
+
+    (void)gethostname(hostname, sizeof hostname - 1);
+    return !node->is_self && !strcmp(node->hostname, hostname) &&
+           !strcmp(node->api_addr, c->vault->conf.api_addr ?: "");
+}
+
+void nodes_update(struct cluster *c, const struct etcd_state *state, int64_t own_lease)
+{
+    const Etcdserverpb__RangeResponse *keys = state->response;
+    struct cluster_node *nodes = xcalloc(keys->n_kvs + 1, sizeof *nodes);
+    size_t n = 0;
+
+    for (size_t i = 0; i < keys->n_kvs; i++) {
+        nodes[n] = (struct cluster_node){.has_lock = keys->kvs[i]->lease == state->lock_lease,
+                                         .is_self = keys->kvs[i]->lease == own_lease,
+                                         .seen_ns = clock_wall_ns(c->vault->clock)};
+        n += read_node(c, keys->kvs[i], &nodes[n]) && !is_former_self(c, &nodes[n]);
+    }
+    qsort(nodes, n, sizeof *nodes, by_address);
+    pthread_mutex_lock(&c->mutex);
+    free(c->nodes);
+    c->nodes = nodes;
+    c->nnodes = n;
+    pthread_mutex_unlock(&c->mutex);
+}

@@ -1,0 +1,62 @@
+#include "vault/server/storage.h"
+
+#include "vault/store/store_log.h"
+#include "vault/sys/snapshot.h"
+
+const char *storage_scratch_dir(const struct server_conf *c)
+{
+    const char *dir = getenv("TMPDIR");
+
+    if (!server_conf_is_etcd(c))
+        return c->storage_path;
+    return dir && *dir ? dir : "/var/tmp";
+}
+
+int storage_open(const struct server_conf *c, struct pool *pool, struct storage *ret, struct err *e)
+{
+    const struct store_conf store = {.dir = storage_scratch_dir(c),
+                                     .volatile_ = !c->storage_path,
+                                     .on_wait = pool ? pool_wait : NULL,
+                                     .wait_ctx = pool};
+    int r = store_open(&store, &ret->store, e);
+
+    if (r < 0 || !server_conf_is_etcd(c))
+        return r;
+    return cluster_open(&c->etcd, ret->store, pool != NULL, &ret->cluster, e);
+}
+
+void storage_close(struct storage *s)
+{
+    cluster_free(take_ptr(&s->cluster));
+    store_close(take_ptr(&s->store));
+}
+
+int storage_replace(struct storage *s, struct slice records, struct err *e)
+{
+    int r = store_replace(s->store, records);
+
+    if (r == ERR_NOT_LEADER || r == -EAGAIN)
+        return err_say(e, ERR_IN_USE,
+                       "a node is using the storage in etcd; stop or seal all nodes");
+    if (r == STORE_UNCONFIRMED)
+        return err_say(e, r,
+                       "etcd has not confirmed the write, so it holds either all of the old "
+                       "records or all of the new");
+    return r < 0 ? err_set(e, r, "write the records") : 0;
+}
+
+int storage_restore(const struct server_conf *c, const char *path, uint64_t *ret_n, struct err *e)
+{
+    cleanup_snapshot struct snapshot shot = {0};
+    cleanup_storage struct storage s = {0};
+
+    if (c->storage_path)
+        return snapshot_restore_file(c->storage_path, path, ret_n, e);
+    if (!server_conf_is_etcd(c))
+        return err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");
+    int r = snapshot_open_path(path, storage_scratch_dir(c), &shot, e);
+    if (r == 0)
+        r = storage_open(c, NULL, &s, e);
+    *ret_n = shot.nrecords;
+    return r < 0 ? r : storage_replace(&s, shot.records, e);
+}
