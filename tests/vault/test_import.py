@@ -63,7 +63,8 @@ def test_other_shares_of_the_same_set_unseal_what_was_imported(new, source, snap
 
 def test_with_a_seal_block_the_first_unseal_is_a_migration(new, source, snapshot, fresh):
     new.settings += "\n" + seal_block(serve_keys(fresh, "key"), "key")
-    assert run_import(new, snapshot, source.shares).returncode == 0
+    done = run_import(new, snapshot, source.shares)
+    assert done.returncode == 0 and "unseal -migrate" in done.stdout
     with new.start().new_client("") as client:
         for share in source.shares[:2]:
             client.must(client.write("sys/unseal", key=share, migrate=True))

@@ -378,8 +378,11 @@ static int run(struct command *c)
         return cli_fail(cli, 1, "The import failed: %s", c->e.msg);
     cli_say(cli,
             "%sSuccess! Imported into %s. Stop the old server if it still runs. Then start the "
-            "new one, and unseal it with the same key shares.",
-            c->omissions.count ? "\n" : "", c->conf.storage_path);
+            "new one, and unseal it with the same key shares.%s",
+            c->omissions.count ? "\n" : "", c->conf.storage_path,
+            c->conf.seal.type
+                ? " The settings have a seal block, so use vault operator unseal -migrate."
+                : "");
     return 0;
 }
 
