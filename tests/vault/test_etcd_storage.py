@@ -1,6 +1,7 @@
 """storage "etcd": what is stored, how it is moved, and what standbys show. test_etcd_failover.py has the faults."""
 import concurrent.futures
 import json
+import re
 import subprocess
 
 import grpc
@@ -51,8 +52,10 @@ def test_a_standby_redirects_and_says_who_leads(join):
     status = " ".join(cli(second, "status").stdout.split())
     assert "HA Mode standby" in status and f"Active Node Address {first.url}" in status and "Storage Type etcd" in status
     until(lambda: len(first.client.read("sys/ha-status").data["nodes"]) == 2)
-    nodes = json.loads(cli(second, "operator", "members", "-format=json").stdout)["nodes"]
+    nodes = json.loads(cli(second, "operator", "members", "-format=json").stdout)["Nodes"]
     assert {n["api_address"]: n["active_node"] for n in nodes} == {first.url: True, second.url: False}
+    assert {(n["echo_duration_ms"], n["clock_skew_ms"]) for n in nodes} == {(0, 0)}
+    assert re.search(r"T\d\d:\d\d:\d\dZ$", cli(second, "operator", "members").stdout, re.MULTILINE)
 
 
 @pytest.mark.parametrize("how", ["step-down", "seal", "stop"])
@@ -185,6 +188,11 @@ def test_wrong_settings_are_refused(new_node, block, said):
     assert said in refusal(new_node(block=block))
 
 
+@pytest.mark.parametrize("address, warned", [("http://0.0.0.0:8200", True), ("https://[::]:8200", True), ("http://[::1]:8200", False)])
+def test_a_wildcard_to_redirect_to_is_named_in_a_warning(new_node, address, warned):
+    assert ("api_addr is a wildcard" in new_node(env={"VAULT_API_ADDR": address}).start().log) == warned
+
+
 def test_tls_and_a_user_who_has_only_the_prefix(new_node, tmp_path):
     pki = Pki(tmp_path)
     cert, key = pki.issue("etcd", "etcd")
@@ -220,11 +228,11 @@ def test_upstreams_etcd_serves_as_well(join):
 # ---- moving data ---------------------------------------------------------------------------------
 
 
-def migrate(tmp_path, source, destination):
+def migrate(tmp_path, source, destination, *flags, **etcd_settings):
     def block(name, where):
-        return etcd_block(name, where.url) if isinstance(where, Server) else f'{name} "file" {{ path = "{where}" }}\n'
+        return etcd_block(name, where.url, **etcd_settings) if isinstance(where, Server) else f'{name} "file" {{ path = "{where}" }}\n'
     (tmp_path / "migrate.hcl").write_text(block("storage_source", source) + block("storage_destination", destination))
-    done = subprocess.run([vault_binary(), "operator", "migrate", f"-config={tmp_path}/migrate.hcl"], env={},
+    done = subprocess.run([vault_binary(), "operator", "migrate", f"-config={tmp_path}/migrate.hcl", *flags], env={},
                           capture_output=True, text=True, check=False, timeout=120)
     return done.returncode, done.stdout + done.stderr
 
@@ -245,6 +253,16 @@ def test_migrate_moves_a_vault_to_etcd_and_back(etcd, new_node, fresh, new_vault
     assert migrate(tmp_path, etcd, back.storage)[0] == 0
     back.keys, back.threshold, back.root_token = fresh.keys, 1, fresh.root_token
     assert back.start().unseal().client.read("kv/b").data == {"v": 1_000_000}
+
+
+def test_migrate_names_a_mistyped_key(etcd, fresh, tmp_path):
+    fresh.stop()
+    assert "unknown key 'pth'" in migrate(tmp_path, fresh.storage, etcd, pth="team")[1]
+
+
+def test_migrate_takes_the_flags_that_only_tune_upstream(etcd, fresh, tmp_path):
+    fresh.stop()
+    assert migrate(tmp_path, fresh.storage, etcd, "-max-parallel", "4", "-log-level=debug")[0] == 0
 
 
 def test_migrate_makes_no_source(etcd, tmp_path):

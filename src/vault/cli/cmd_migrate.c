@@ -82,6 +82,9 @@ static int cmd_migrate(struct cli *cli, int argc, char **argv)
     server_conf_init(&both[0]);
     server_conf_init(&both[1]);
     int code = server_conf_read_migration(&both[0], &both[1], configs[0], &e) < 0 ? 1 : 0;
+    for (size_t i = 0; i < 2; i++)
+        json_each (w, both[i].warnings)
+            cli_warn(cli, "%.*s", SLICE_ARG(w->text));
     if (code == 0 && copy(&both[0], &both[1], &e) < 0)
         code = 2;
     server_conf_deinit(&both[0]);
@@ -95,7 +98,8 @@ static int cmd_migrate(struct cli *cli, int argc, char **argv)
 static const struct opt rows[] = {
     OPT_LIST("config", F(configs), .arg = "FILE",
              .help = "File with the blocks storage_source and storage_destination"),
-    OPT_END};
+    OPT_IGNORED("log-level", .arg = "LEVEL", .hidden = true),
+    OPT_IGNORED("max-parallel", .arg = "N", .hidden = true), OPT_END};
 
 const struct cli_command migrate_commands[] = {
     {"operator migrate", "-config=FILE", "Migrates Vault data between storage backends",

@@ -73,6 +73,16 @@ static int cmd_rotate(struct cli *c, int argc, char **argv)
     return print_key_status(c, answer);
 }
 
+/* Vault's command line shows the time of an echo without the fraction of its second. */
+static const char *without_fraction(struct cli *c, const char *time)
+{
+    const char *dot = strchr(time, '.');
+
+    if (!dot)
+        return time;
+    return cli_fmt(c, "%.*s%s", (int)(dot - time), time, dot + 1 + strspn(dot + 1, "0123456789"));
+}
+
 static int cmd_members(struct cli *c, int argc, char **argv)
 {
     static const char *const header[] = {"Host Name",       "API Address", "Cluster Address",
@@ -88,13 +98,18 @@ static int cmd_members(struct cli *c, int argc, char **argv)
     if (r < 0)
         return api_fail(c, r, "%s", "");
     const struct json *data = json_get(answer, "data") ? json_get(answer, "data") : answer;
-    if (c->format != CLI_TABLE)
-        return output_data(c, data);
+    if (c->format != CLI_TABLE) {
+        /* Vault's command line spells this key with a capital, unlike its server. */
+        struct json *shown = json_obj(&c->a);
+        json_set_cstr(shown, "Nodes", json_clone(&c->a, json_get(data, "nodes")));
+        return output_data(c, shown);
+    }
     table_init(&t, c, header, ARRAY_LEN(keys));
     json_each (node, json_get(data, "nodes"))
         for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
             const struct json *v = json_get(node, keys[i]);
-            table_cell(&t, v && v->kind != JSON_NULL ? go_text(c, v) : "");
+            const char *text = v && v->kind != JSON_NULL ? go_text(c, v) : "";
+            table_cell(&t, !strcmp(keys[i], "last_echo") ? without_fraction(c, text) : text);
         }
     table_print(&t);
     return 0;

@@ -179,6 +179,15 @@ static bool is_wildcard(const char *host)
     return !*host || !strcmp(host, "0.0.0.0") || !strcmp(host, "::");
 }
 
+static bool url_is_wildcard(const char *url)
+{
+    const char *mark = strstr(url, "://");
+    struct slice authority = slice_str(mark ? mark + 3 : url);
+
+    return slice_starts(authority, slice_str("0.0.0.0")) ||
+           slice_starts(authority, slice_str("[::]"));
+}
+
 int conf_check_advertised(struct server_conf *c, struct err *e)
 {
     const struct listener_conf *l = &c->listeners[0];
@@ -196,5 +205,9 @@ int conf_check_advertised(struct server_conf *c, struct err *e)
                        "ha_enabled needs api_addr, the URL at which clients reach this node");
     if (MAX(strlen(c->api_addr), strlen(c->cluster_addr ?: "")) > CLUSTER_ADDRESS_MAX)
         return err_set(e, ERR_CONFIG, "api_addr or cluster_addr is too long");
+    if (url_is_wildcard(c->api_addr))
+        json_add(c->warnings,
+                 json_cstr(&c->arena, "api_addr is a wildcard address, so clients that a standby "
+                                      "redirects will not find this node"));
     return 0;
 }

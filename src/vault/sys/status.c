@@ -7,6 +7,10 @@
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
 
+/* Vault measures these between its nodes, which here talk only to etcd. */
+static const char *const unmeasured[] = {"echo_duration_ms", "clock_skew_ms",
+                                         "replication_primary_canary_age_ms"};
+
 /* A status code a health check may ask for. 0, or REQ_FAILED. */
 static int code(struct request *rq, const char *name, int fallback, int *ret)
 {
@@ -45,10 +49,8 @@ static void health_body(struct request *rq, bool initialized, bool sealed, bool 
     out_i64(rq, "server_time_utc", (int64_t)(rq->now_ns / NS_PER_S));
     out_cstr(rq, "version", rq->vault->conf.reported_version);
     out_bool(rq, "enterprise", false);
-    /* Vault measures these three between its nodes, which here talk only to etcd. */
-    out_i64(rq, "echo_duration_ms", 0);
-    out_i64(rq, "clock_skew_ms", 0);
-    out_i64(rq, "replication_primary_canary_age_ms", 0);
+    for (size_t i = 0; i < ARRAY_LEN(unmeasured); i++)
+        out_i64(rq, unmeasured[i], 0);
 }
 
 /* cluster_name and cluster_id, as seal-status has them. */
@@ -151,6 +153,8 @@ static struct json *node_json(struct arena *a, const struct cluster_node *node)
     json_set_cstr(o, "last_echo",
                   node->is_self ? json_null(a) : json_str(a, time_rfc3339(a, node->seen_ns)));
     json_set_cstr(o, "version", json_fmt(a, "%s", node->version));
+    for (size_t i = 0; i < ARRAY_LEN(unmeasured); i++)
+        json_set_cstr(o, unmeasured[i], json_i64(a, 0));
     return o;
 }
 
