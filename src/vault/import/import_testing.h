@@ -228,7 +228,7 @@ UNUSED static const char *trial_omissions(struct trial *t)
     FILE *f = open_memstream(&printed, &n);
 
     omissions_print(&t->omissions, f);
-    fclose(f);
+    assert_int_equal(fclose(f), 0);
     return arena_dup(&t->w.arena, printed, n);
 }
 
