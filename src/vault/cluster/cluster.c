@@ -12,7 +12,7 @@ uint64_t cluster_now_ns(void)
 {
     struct timespec t;
 
-    clock_gettime(CLOCK_BOOTTIME, &t);
+    (void)clock_gettime(CLOCK_BOOTTIME, &t);
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
 

@@ -270,7 +270,7 @@ static int run_round(struct election *el)
         r = store_position(c->store, &at);
     if (r == 0)
         r = etcd_state_read(&c->keeper, &state, &el->e);
-    if (r < 0)
+    if (r != 0)
         return r;
     el->revision = state.response->header->revision;
     compaction_observe(c, &state);

@@ -199,7 +199,7 @@ int etcd_txn_run(struct etcd_txn *t, int64_t *ret_revision, struct err *e)
     const Etcdserverpb__TxnResponse *response = (void *)m;
     r = response->header ? response->succeeded != 0
                          : err_say(e, ERR_MALFORMED, "etcd sent a response without a revision");
-    if (r >= 0 && ret_revision)
+    if (response->header && ret_revision)
         *ret_revision = response->header->revision;
     client_response_free(m);
     return r;
@@ -242,7 +242,7 @@ int etcd_lease_renew(struct etcd *c, int64_t lease, uint64_t timeout_ns, struct 
         r = client_stream_recv(stream, timeout_ns, -1, &m, e);
     if (r == 1)
         r = err_say(e, ERR_UNAVAILABLE, "the renewal of the lease got no response");
-    if (r == 0 && ((Etcdserverpb__LeaseKeepAliveResponse *)(void *)m)->ttl <= 0)
+    if (m && ((Etcdserverpb__LeaseKeepAliveResponse *)(void *)m)->ttl <= 0)
         r = err_say(e, ERR_LEASE_NOT_FOUND, "the lease has ended");
     client_response_free(m);
     bool connected = stream;

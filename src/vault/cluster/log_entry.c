@@ -7,8 +7,8 @@
 
 enum { REPLACES = 1, IN_PIECES = 2 };
 enum {
-    AT_VERSION,
-    AT_FLAGS,
+    AT_VERSION = 0,
+    AT_FLAGS = 1,
     AT_CRC = 4,
     AT_INDEX = 8,
     AT_ID = 16,
