@@ -1,9 +1,11 @@
 """`vault operator unseal -nodes` gives each share to several servers."""
+import http.server
 import json
 import os
 import pty
 import shutil
 import subprocess
+import threading
 
 import pytest
 
@@ -50,6 +52,28 @@ def test_nodes_that_fail_do_not_hold_up_the_others(nodes, new_vault):
     assert done.returncode == 2 and states(done) == ["failed n/a"] * 3 + ["unsealed n/a"] * 3
     assert f"{empty}: Vault is not initialized" in done.stderr and "invalid key" in done.stderr and away in done.stderr
     assert not any(key in done.stdout + done.stderr for key in nodes[0].keys)
+
+
+def test_a_node_that_has_yet_to_hear_of_the_initialization_gets_its_share():
+    asked = set()
+
+    class Lagging(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            asked.add(self.path)
+            body = json.dumps({"initialized": "/v1/sys/init" in asked, "sealed": "/v1/sys/unseal" not in asked}).encode()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_PUT = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Lagging) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        done = unseal([f"http://127.0.0.1:{server.server_port}"], "share")
+        server.shutdown()
+    assert states(done) == ["unsealed n/a"]
 
 
 @pytest.mark.parametrize("typed, state", [((0, 1), "unsealed"), ((0, None), "1/2")], ids=["all", "empty line"])

@@ -19,7 +19,7 @@ struct nodes {
 };
 
 /* A request without a token: unsealing needs none, and it may be another server's. */
-static void call_node(struct cli *c, struct node *node, const char *path, const struct json *body)
+static struct json *ask(struct cli *c, struct node *node, const char *path, const struct json *body)
 {
     const struct api_call call = {body ? "PUT" : "GET", path, .body = body, .token = ""};
     char *address = c->f.address;
@@ -31,14 +31,31 @@ static void call_node(struct cli *c, struct node *node, const char *path, const 
     c->f.address = address;
     if (r < 0)
         node->error = c->error;
-    else if (!json_get(a.json, "sealed"))
+    return r < 0 ? NULL : a.json;
+}
+
+static void take_status(struct cli *c, struct node *node, struct json *status)
+{
+    if (!node->error && !json_get(status, "sealed"))
         node->error = "the response is no seal status";
-    else if (!json_get_bool(a.json, "initialized", true))
+    if (!node->error && !json_get_bool(status, "initialized", true))
         node->error = "Vault is not initialized";
-    else
-        node->status = a.json;
     if (node->error)
         cli_fail(c, 2, "Error unsealing %s: %s", node->address, node->error);
+    else
+        node->status = status;
+}
+
+/* A node on etcd may not know yet that another has just been initialized. It catches up before it
+ * responds to sys/init, but not to sys/seal-status. */
+static void read_status(struct cli *c, struct node *node)
+{
+    struct json *status = ask(c, node, "sys/seal-status", NULL);
+
+    if (!json_get_bool(status, "initialized", true) &&
+        json_get_bool(ask(c, node, "sys/init", NULL), "initialized", false))
+        status = ask(c, node, "sys/seal-status", NULL);
+    take_status(c, node, status);
 }
 
 static bool wants_share(const struct node *node)
@@ -58,7 +75,8 @@ static void give_to_all(struct cli *c, struct nodes *nodes, const char *key)
 {
     for (size_t i = 0; i < nodes->n; i++)
         if (wants_share(&nodes->all[i]))
-            call_node(c, &nodes->all[i], "sys/unseal", unseal_body(c, key));
+            take_status(c, &nodes->all[i],
+                        ask(c, &nodes->all[i], "sys/unseal", unseal_body(c, key)));
 }
 
 static int give_from_stdin(struct cli *c, struct nodes *nodes)
@@ -147,7 +165,7 @@ int unseal_nodes(struct cli *c, const char *arg)
     cleanup_free struct node *all = nodes.all = xcalloc(nodes.n, sizeof *all);
     for (size_t i = 0; i < nodes.n; i++) {
         all[i].address = c->f.nodes[i];
-        call_node(c, &all[i], "sys/seal-status", NULL);
+        read_status(c, &all[i]);
     }
     int r = give_shares(c, &nodes, arg);
     if (r)
