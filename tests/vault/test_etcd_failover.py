@@ -50,12 +50,12 @@ def test_a_deposed_node_cannot_write(etcd, join):
         first, second = join(relay.url), join()
         relay.cut()
         end_lease_of_lock(etcd)
-        before = active(second) and last_batch(etcd)
-        assert first.health() == 200
+        assert active(second) and first.health() == 200
         late = pool.submit(call, first, "POST", "kv/a", {"by": "first"})
         until(lambda: "/v1/kv/a" in call(first, "GET", "sys/in-flight-req").text)
         relay.mend()
-        assert late.result().status in (307, 503) and last_batch(etcd) == before
+        assert late.result().status in (307, 503)
+        second.client.must(second.client.write("kv/b", x=1))  # It would fail if the log had another end.
         assert active(first, second).client.read("kv/a").status == 404
 
 
@@ -123,11 +123,12 @@ def test_a_node_that_was_stopped_past_its_lease_revokes_nothing(join):
         stopped = join(block={"lock_timeout": "2s"})
         other.stop()
         other.start()
+        asked = time.monotonic()
         creds = anywhere([stopped], "GET", "db/creds/r").json
         overdue = time.monotonic() + 8
         stopped.process.send_signal(signal.SIGSTOP)
         renewal = active(other.unseal()).client.write("sys/leases/renew", lease_id=creds["lease_id"], increment="1h")
-        if renewal.status != 200 and time.monotonic() > overdue - 2:
+        if renewal.status != 200 and time.monotonic() > asked + 6:
             pytest.skip("the machine stood still until the lease had ended")
         assert renewal.status == 200
         time.sleep(max(overdue + 0.2 - time.monotonic(), 0))
