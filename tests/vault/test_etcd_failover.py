@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import http.client
 import itertools
+import resource
 import shutil
 import signal
 import threading
@@ -71,6 +72,28 @@ def test_a_write_whose_response_was_lost_is_made_once(etcd, join):
         relay.mend()
         assert write.result().data["version"] == 1 and node.client.write("v2/data/a", data={}).data["version"] == 2
         assert "no longer active" not in node.log
+
+
+@pytest.mark.slow
+def test_a_read_tells_what_became_of_an_unconfirmed_write(etcd, join):
+    with Relay(etcd.port) as relay:
+        other, node = join(), join(relay.url, block={"request_timeout": "1s"})
+        other.stop()
+        anywhere([node], "POST", "kv/a", {"x": 1})
+        relay.responses.clear()
+        assert node.client.write("kv/a", x=2).status in (500, 503)
+        relay.mend()
+        seen = anywhere([node], "GET", "kv/a").data
+        anywhere([node], "POST", "kv/b", {"x": 1})
+        assert anywhere([node], "GET", "kv/a").data == seen
+
+
+def test_a_node_without_room_for_its_copy_hands_over_and_redirects(join):
+    first, second = join(), join()
+    resource.prlimit(first.process.pid, resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
+    assert "has not confirmed" in first.client.write("kv/a", v="x" * 2_000_000).errors[0]
+    assert first.health() != 200
+    assert active(first, second) is second and len(second.client.read("kv/a").data["v"]) == 2_000_000
 
 
 @pytest.mark.slow

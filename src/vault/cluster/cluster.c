@@ -206,7 +206,7 @@ static int append(struct store_log *log, const struct batch *b, bool without_lea
     }
     if (r != -EAGAIN || lock_revision)
         log_error("storage", "a write to etcd failed", LOG_STR("error", e.msg));
-    /* A leader is behind the log when a write that it gave up on has arrived after all. */
+    /* The log may end elsewhere because etcd was restored, or an unconfirmed write has arrived. */
     if (lock_revision && (r == -EAGAIN || r == ERR_NOT_LEADER)) {
         resign_soon(c, false);
         return ERR_NOT_LEADER;
@@ -214,6 +214,13 @@ static int append(struct store_log *log, const struct batch *b, bool without_lea
     if (r == -EAGAIN)
         cluster_wake(c);
     return r;
+}
+
+/* Reads must not deny a write that the log has or may still get. The end of the lease settles the
+ * matter, and whoever wins the lock next has the whole log. */
+static void unconfirmed(struct store_log *log)
+{
+    resign_soon(container_of(log, struct cluster, log), false);
 }
 
 /*
@@ -284,7 +291,7 @@ int cluster_open(const struct cluster_conf *conf, struct store *s, bool patient,
     uint64_t timeout_ns = (uint64_t)conf->request_timeout_s * NS_PER_S;
     struct cluster *c = xcalloc(1, sizeof *c);
 
-    c->log.append = append;
+    c->log = (struct store_log){append, unconfirmed};
     c->conf = conf;
     c->store = s;
     pthread_mutex_init(&c->mutex, NULL);

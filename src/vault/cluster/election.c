@@ -99,8 +99,8 @@ static const char *reason_to_resign(struct election *el)
     pthread_mutex_lock(&c->mutex);
     const char *why = cluster_now_ns() >= c->lease_until_ns ? "it could not renew its lease in time"
                       : c->stepping_down                    ? "it was asked to step down"
-                      : c->must_resign ? "it was sealed, or etcd refused a write"
-                                       : NULL;
+                      : c->must_resign                      ? "it was sealed, or a write failed"
+                                                            : NULL;
     pthread_mutex_unlock(&c->mutex);
     return why;
 }
@@ -236,10 +236,8 @@ static int follow(struct election *el, struct log_position at, const struct etcd
     const struct log_follower follower = {&el->c->reader, el->c->store, applied, el};
     int r = etcd_log_follow(&follower, at, state, &el->e);
 
-    if (r < 0)
-        return r;
-    nodes_update(el->c, state, el->lease);
-    return campaign(el, state);
+    nodes_update(el->c, state, el->lease); /* A node that is stuck still has to redirect. */
+    return r < 0 ? r : campaign(el, state);
 }
 
 /*

@@ -125,6 +125,8 @@ int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
         mdb_txn_abort(txn);
     else
         r = store_code(mdb_txn_commit(txn)) ? (first->from_log ? -EIO : STORE_UNCONFIRMED) : 0;
+    if (r == STORE_UNCONFIRMED && s->log->unconfirmed)
+        s->log->unconfirmed(s->log);
     for (struct store_txn *t = first; t; t = t->next)
         t->result = t->result ? t->result : r;
     return 0;

@@ -20,6 +20,9 @@ struct store_log {
      * Returns 0 or STORE_UNCONFIRMED. Nothing was written after ERR_NOT_LEADER, -ENOSPC, or
      * -EAGAIN, which means that the store is behind the log. */
     int (*append)(struct store_log *log, const struct batch *b, bool without_leader);
+    /* It is called before a commit returns STORE_UNCONFIRMED, which is also the result if the store
+     * could not keep an appended batch. The log may then be ahead of the store. It may be NULL. */
+    void (*unconfirmed)(struct store_log *log);
 };
 
 /* Call it before the first transaction. The log must outlive the store's last commit. */
