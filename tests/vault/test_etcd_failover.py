@@ -96,6 +96,20 @@ def test_a_node_without_room_for_its_copy_hands_over_and_redirects(join):
     assert active(first, second) is second and len(second.client.read("kv/a").data["v"]) == 2_000_000
 
 
+def test_a_node_keeps_no_quota_and_no_lockout_from_when_it_was_active(etcd, join):
+    first, second = join(), join()
+    c = first.client
+    c.must(c.write("sys/auth/userpass", type="userpass"))
+    c.must(c.write("auth/userpass/users/u", password="right"))
+    assert [c.write("auth/userpass/login/u", password=p).status for p in ["wrong"] * 5 + ["right"]][-1] == 403
+    c.must(c.write("sys/quotas/rate-limit/q", path="kv/", rate=1, interval="1h"))
+    until(lambda: second.health() == 200 or (first.health() == 200 and c.write("sys/step-down") and False))
+    second.client.must(second.client.delete("sys/quotas/rate-limit/q"))
+    assert active(first, second) is second and [c.read("kv/a").status for _ in range(3)] == [307] * 3
+    second.stop()
+    assert active(first).client.write("auth/userpass/login/u", password="right").status == 200
+
+
 @pytest.mark.slow
 def test_a_node_that_is_cut_off_stops_serving_before_another_begins(etcd, join):
     with Relay(etcd.port) as relay:

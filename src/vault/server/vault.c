@@ -217,6 +217,7 @@ void vault_deactivate(struct vault *v)
     if (!barrier_sealed(v->barrier)) {
         stop_serving(v);
         seal_forget_attempts(v->seal);
+        lockout_clear(v->lockout); /* This node would not hear that another has unlocked a user. */
         notify_tell("STATUS=Standby");
     }
     pthread_mutex_unlock(&v->turning);

@@ -524,12 +524,12 @@ bool vault_handle(struct vault *v, struct request *rq)
         ident_uuid(rq->id);
     inflight_enter(rq);
     rq->counted = true;
-    if (again || quotas_check(rq, &rq->quota) == 0) {
-        bool active = standby_admit(rq);
+    bool active = standby_admit(rq);
+    /* Only the active node knows the current quotas. */
+    if (again || !active || quotas_check(rq, &rq->quota) == 0)
         done = handle(rq, active);
-        if (active)
-            cluster_leave(v->cluster);
-    }
+    if (active)
+        cluster_leave(v->cluster);
     if (done)
         quotas_add_headers(rq, &rq->quota);
     outside_leave(rq);
