@@ -175,6 +175,24 @@ def test_a_node_that_was_stopped_past_its_lease_revokes_nothing(join):
         assert pg.works(creds["data"]["username"], creds["data"]["password"])
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
+def test_a_revocation_that_cannot_be_stored_is_repeated_slowly(etcd, join):
+    with Postgres() as pg:
+        node = join()
+        node.mount("db", "database")
+        c = node.client
+        c.must(c.write("db/config/c", plugin_name="postgresql-database-plugin", allowed_roles="*",
+                       connection_url=f"host={pg.socket} user=owner dbname=postgres"))
+        c.must(c.write("db/roles/r", db_name="c", default_ttl="2s", creation_statements='CREATE ROLE "{{name}}"'))
+        began = time.monotonic()
+        user = c.read("db/creds/r").data["username"]
+        etcd.api.Alarm(action="ACTIVATE", alarm="NOSPACE", memberID=etcd.api.Status().header.member_id)
+        until(lambda: not pg.has(user), pause=0.1)
+        time.sleep(1)
+        assert node.log.count("lease could not be revoked") <= time.monotonic() - began + 1
+
+
 class Clients:
     """Threads that write keys of their own, and use up secret ids that are good for one login."""
 

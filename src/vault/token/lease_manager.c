@@ -9,6 +9,7 @@
  * What a worker has in hand stands in a table, so that the head of the index is not handed out
  * twice. The table is memory only: after a crash the index still has everything.
  */
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -85,20 +86,24 @@ static int note_failure(struct request *rq, void *ctx)
     return lease_end_failed(rq, task_id(a->task), a->e.msg);
 }
 
-static void do_task(struct lease_manager *m, const struct task *t)
+/* Returns false if nothing could be stored, so that the lease is still due. */
+static bool do_task(struct lease_manager *m, const struct task *t)
 {
     struct attempt a = {.task = t};
     int r = vault_internal(m->vault, end_one, &a);
 
     if (r >= 0 || r == ERR_SEALED)
-        return;
+        return true;
+    if (r == ERR_NOT_LEADER) /* That does not count against the lease's attempts. */
+        return false;
     if (!a.e.msg[0])
         err_set(&a.e, r, "revoke");
     /* The id's last segment is no secret, the engine's reason is kept with the lease only: it may
      * quote what the engine was told. */
     log_warn("expiration", "lease could not be revoked, tried again later",
              LOG_STR("lease_id", t->id), LOG_STR("error", err_text(r)));
-    vault_internal(m->vault, note_failure, &a);
+    r = vault_internal(m->vault, note_failure, &a);
+    return r >= 0 || r == ERR_SEALED;
 }
 
 /* The first segment of an id stands for its mount: near enough to share workers by. */
@@ -154,7 +159,8 @@ static void *work(void *ctx)
         }
         t->taken = true;
         pthread_mutex_unlock(&m->lock);
-        do_task(m, t);
+        if (!do_task(m, t))
+            poll(NULL, 0, PAUSE_S * 1000);
         pthread_mutex_lock(&m->lock);
         struct task done = *t;
         *t = (struct task){0};
@@ -319,7 +325,7 @@ static void *manage(void *ctx)
         atomic_store(&m->next_ns, 0);
         pthread_mutex_unlock(&m->lock);
         int r = run_round(m, &next_ns);
-        if (r < 0 && r != ERR_SEALED)
+        if (r < 0 && r != ERR_SEALED && r != ERR_NOT_LEADER)
             log_error("expiration", "leases could not be read", LOG_STR("error", err_text(r)));
         uint64_t ns = pause_ns(m, r, next_ns);
         pthread_mutex_lock(&m->lock);

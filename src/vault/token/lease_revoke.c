@@ -62,7 +62,7 @@ int lease_end(struct request *rq, const struct lease *l, bool force, struct err 
 
 static int fail_revoke(struct request *rq, int r, const struct err *e)
 {
-    if (r >= 0 || !e->msg[0])
+    if (r >= 0 || r == ERR_NOT_LEADER || !e->msg[0])
         return r;
     return req_fail(rq, 400, "failed to revoke entry: %s", e->msg);
 }
