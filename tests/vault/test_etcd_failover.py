@@ -177,6 +177,34 @@ def test_a_node_that_was_stopped_past_its_lease_revokes_nothing(join):
 
 @pytest.mark.slow
 @pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
+def test_a_deposed_node_does_not_finish_a_rotation(etcd, join):
+    """It hears late that its new password was stored. By then the next node has set a newer one."""
+    with Postgres() as pg, concurrent.futures.ThreadPoolExecutor() as pool, Relay(etcd.port) as relay:
+        pg.sql("CREATE ROLE app LOGIN")
+        other = join()
+        other.mount("db", "database")
+        c = other.client
+        c.must(c.write("db/config/c", plugin_name="postgresql-database-plugin", allowed_roles="*",
+                       connection_url=f"host={pg.socket} user=owner dbname=postgres"))
+        c.must(c.write("db/static-roles/r", db_name="c", username="app", rotation_period="1h"))
+        deposed = join(relay.url, block={"lock_timeout": "2s"})
+        other.stop()
+        other.start()
+        anywhere([deposed], "POST", "kv/a", {"x": 1})
+        before = last_batch(etcd)
+        relay.responses.clear()
+        late = pool.submit(call, deposed, "POST", "db/rotate-role/r")
+        until(lambda: late.done() or last_batch(etcd) != before)
+        c = active(other.unseal()).client
+        for _ in range(2):
+            c.must(c.write("db/rotate-role/r"))
+        relay.mend()
+        late.result()
+        assert pg.works("app", c.read("db/static-creds/r").data["password"])
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
 def test_a_revocation_that_cannot_be_stored_is_repeated_slowly(etcd, join):
     with Postgres() as pg:
         node = join()

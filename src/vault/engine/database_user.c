@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/digest.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/ident.h"
 #include "vault/core/vault.h"
 #include "vault/engine/database.h"
@@ -117,6 +118,9 @@ int db_user_extend(struct request *rq, const struct db_user *u, const struct jso
 int db_user_password(struct request *rq, const struct db_user *u, const struct json *statements,
                      struct err *e)
 {
+    /* The next active node may have set a newer password, and would never learn of this one. */
+    if (!cluster_leads(rq->vault->cluster))
+        return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     return run_or(rq, u, statements, "ALTER ROLE \"{{name}}\" WITH PASSWORD '{{password}}'", e);
 }
 
