@@ -67,6 +67,8 @@ def test_the_lock_is_handed_over_without_its_timeout(join, how):
         assert first.stop() == 0
     else:
         put(first, f"sys/{how}")
+    # A node that stepped down takes the lock again if the other stands still for 10 seconds.
+    until(lambda: second.health() == 200 or (first.health() == 200 and put(first, "sys/step-down")))
     assert active(second).client.read("kv/a").data == {"x": 1}
     assert first.health() == {"step-down": 429, "seal": 503, "stop": None}[how]
 
