@@ -83,6 +83,16 @@ def test_a_node_alone_is_active_again_after_it_stepped_down_or_was_sealed(join):
     until(lambda: short not in node.client.list("auth/token/accessors").data["keys"])
 
 
+def test_nodes_may_share_the_address_of_a_load_balancer(join, new_node):
+    first = join()
+    first.stop()
+    first.settings = 'api_addr = "balancer.invalid:8200/ignored"'
+    first.start().unseal()
+    until(lambda: first.health() == 200)
+    second = new_node(settings=first.settings).start().knows(first).unseal()
+    assert until(lambda: second.client.read("kv/a").headers["Location"]) == "https://balancer.invalid:8200/v1/kv/a"
+
+
 def test_without_ha_a_second_server_waits_for_the_lock(join):
     first, second = join(), join(block={"ha_enabled": "false"})
     answer = second.client.write("kv/a", x=1)

@@ -99,9 +99,11 @@ static int cmd_members(struct cli *c, int argc, char **argv)
         return api_fail(c, r, "%s", "");
     const struct json *data = json_get(answer, "data") ? json_get(answer, "data") : answer;
     if (c->format != CLI_TABLE) {
-        /* Vault's command line spells this key with a capital, unlike its server. */
+        /* Vault's command line spells this key with a capital, and earlier releases of ours did
+         * not. */
         struct json *shown = json_obj(&c->a);
         json_set_cstr(shown, "Nodes", json_clone(&c->a, json_get(data, "nodes")));
+        json_set_cstr(shown, "nodes", json_clone(&c->a, json_get(data, "nodes")));
         return output_data(c, shown);
     }
     table_init(&t, c, header, ARRAY_LEN(keys));

@@ -20,6 +20,7 @@ struct cluster;
 struct cluster_node {
     char hostname[256], version[32];
     char api_addr[CLUSTER_ADDRESS_MAX + 1], cluster_addr[CLUSTER_ADDRESS_MAX + 1];
+    char listener[CLUSTER_ADDRESS_MAX + 1]; /* The first one. It tells apart nodes of one host. */
     bool has_lock, is_self;
     uint64_t seen_ns; /* Wall clock: when its lease was last known to be alive. */
 };

@@ -27,7 +27,8 @@ void etcd_close(struct etcd *c)
 
 bool etcd_is_away(int r)
 {
-    return r == ERR_DEADLINE || (r < 0 && err_grpc(r) == GRPC_UNAVAILABLE);
+    return r == ERR_DEADLINE || r == ERR_TOO_MANY_REQUESTS ||
+           (r < 0 && err_grpc(r) == GRPC_UNAVAILABLE);
 }
 
 struct etcd_name etcd_name(const char *fmt, ...)

@@ -57,8 +57,8 @@ static int apply(const struct reading *rd, struct log_entry entry, bool is_snaps
         return r;
     r = store_apply(rd->f->store, &entry.batch);
     if (r < 0)
-        return err_say(rd->e, r, "apply %s %" PRIu64 " to this node's copy: %s", kind,
-                       entry.batch.position.index, err_text(r));
+        return err_say(rd->e, r, "apply %s %" PRIu64 " to the copy in the temporary directory: %s",
+                       kind, entry.batch.position.index, err_text(r));
     return rd->f->applied(rd->f->ctx, &entry, is_snapshot);
 }
 

@@ -3,6 +3,7 @@
  * that whoever can write to etcd cannot have clients and their tokens redirected elsewhere.
  */
 #include "vault/cluster/cluster_internal.h"
+#include "vault/core/listener_conf.h"
 #include "wire/pb/pb.h"
 
 #define ARENA_BYTES (4u << 20) /* For one description, which has less than 1 KiB. */
@@ -12,22 +13,33 @@
 static const struct {
     const char *name;
     size_t offset, bytes;
-} members[] = {MEMBER(hostname), MEMBER(version), MEMBER(api_addr), MEMBER(cluster_addr)};
+} members[] = {MEMBER(hostname), MEMBER(version), MEMBER(api_addr), MEMBER(cluster_addr),
+               MEMBER(listener)};
 
 static struct etcd_name key_of(int64_t lease)
 {
     return etcd_name(KEY_NODES "%016" PRIx64, (uint64_t)lease);
 }
 
-static struct slice describe(const struct vault_conf *conf, struct arena *a)
+static struct cluster_node this_node(const struct vault_conf *conf)
 {
     struct cluster_node self = {0};
-    struct json *o = json_obj(a);
 
     (void)gethostname(self.hostname, sizeof self.hostname - 1);
     (void)snprintf(self.version, sizeof self.version, "%s", conf->reported_version);
     (void)snprintf(self.api_addr, sizeof self.api_addr, "%s", conf->api_addr ?: "");
     (void)snprintf(self.cluster_addr, sizeof self.cluster_addr, "%s", conf->cluster_addr ?: "");
+    if (conf->listeners)
+        (void)snprintf(self.listener, sizeof self.listener, "%s:%u", conf->listeners->host,
+                       conf->listeners->port);
+    return self;
+}
+
+static struct slice describe(const struct vault_conf *conf, struct arena *a)
+{
+    struct cluster_node self = this_node(conf);
+    struct json *o = json_obj(a);
+
     for (size_t i = 0; i < ARRAY_LEN(members); i++)
         json_set_cstr(o, members[i].name, json_cstr(a, (char *)&self + members[i].offset));
     return json_text(a, o);
@@ -80,26 +92,24 @@ static int by_address(const void *a, const void *b)
 }
 
 /* A server that was killed and started again has two keys until its old lease ends. */
-static bool is_former_self(const struct cluster *c, const struct cluster_node *node)
+static bool is_former_self(const struct cluster_node *self, const struct cluster_node *node)
 {
-    char hostname[sizeof node->hostname] = "";
-
-    (void)gethostname(hostname, sizeof hostname - 1);
-    return !node->is_self && !strcmp(node->hostname, hostname) &&
-           !strcmp(node->api_addr, c->vault->conf.api_addr ?: "");
+    return !node->is_self && !strcmp(node->hostname, self->hostname) &&
+           !strcmp(node->api_addr, self->api_addr) && !strcmp(node->listener, self->listener);
 }
 
 void nodes_update(struct cluster *c, const struct etcd_state *state, int64_t own_lease)
 {
     const Etcdserverpb__RangeResponse *keys = state->response;
     struct cluster_node *nodes = xcalloc(keys->n_kvs + 1, sizeof *nodes);
+    struct cluster_node self = this_node(&c->vault->conf);
     size_t n = 0;
 
     for (size_t i = 0; i < keys->n_kvs; i++) {
         nodes[n] = (struct cluster_node){.has_lock = keys->kvs[i]->lease == state->lock_lease,
                                          .is_self = keys->kvs[i]->lease == own_lease,
                                          .seen_ns = clock_wall_ns(c->vault->clock)};
-        n += read_node(c, keys->kvs[i], &nodes[n]) && !is_former_self(c, &nodes[n]);
+        n += read_node(c, keys->kvs[i], &nodes[n]) && !is_former_self(&self, &nodes[n]);
     }
     qsort(nodes, n, sizeof *nodes, by_address);
     pthread_mutex_lock(&c->mutex);

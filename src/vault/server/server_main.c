@@ -527,6 +527,7 @@ static void catch_signals(struct daemon *d)
     if (d->log_file)
         uv_timer_start(&d->log_tick, on_log_tick, LOG_TICK_MS, LOG_TICK_MS);
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGXFSZ, SIG_IGN); /* A limit on the size of files then fails the write alone. */
 }
 
 static int start(struct daemon *d, struct err *e)

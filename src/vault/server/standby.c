@@ -25,6 +25,13 @@ static bool needs_current_keys(const struct request *rq)
     return slice_eq_str(rq->path, "sys/unseal") || slice_eq_str(rq->path, "sys/init");
 }
 
+void standby_catch_up(struct vault *v)
+{
+    place_wait(v, true);
+    cluster_catch_up(v->cluster);
+    place_wait(v, false);
+}
+
 bool standby_admit(struct request *rq)
 {
     struct vault *v = rq->vault;
@@ -33,13 +40,12 @@ bool standby_admit(struct request *rq)
         return true;
     bool local = vault_sealed(v) || is_local(rq);
     rq->route = NULL;
-    if (local && !needs_current_keys(rq))
+    if (local && needs_current_keys(rq))
+        standby_catch_up(v);
+    if (local)
         return false;
     place_wait(v, true);
-    if (local)
-        cluster_catch_up(v->cluster);
-    else
-        cluster_wait_for_leader(v->cluster);
+    cluster_wait_for_leader(v->cluster);
     place_wait(v, false);
     return cluster_enter(v->cluster);
 }

@@ -482,6 +482,8 @@ static int try_all(struct request *rq, bool active)
     for (; r == -EAGAIN && rq->attempt < ATTEMPTS_MAX; rq->attempt++) {
         if (rq->attempt)
             forget_attempt(rq);
+        if (rq->attempt && !active) /* Its conflict was with a batch that is not here yet. */
+            standby_catch_up(rq->vault);
         if (marked)
             arena_rewind(rq->arena, &mark);
         mark = *rq->arena;
