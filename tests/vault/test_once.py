@@ -105,7 +105,8 @@ def only_one_succeeds(server, use):
 # State beside the store needs a lock, so these are all the places that have some. Of each: what it decides.
 BESIDE_THE_STORE = {
     "seal/seal_internal.h": "the shares given so far: see ROUTES_OF_THE_SEAL",
-    "core/vault.h": "sealed or open",
+    "core/vault.h": "sealed or open", "seal/transit_seal.c": "the token with which the key service is asked",
+    "cluster/cluster_internal.h": "active or standby; etcd decides which write counts",
     "identity/lockout.c": "counts of failed logins", "sys/quota.c": "counts of requests",
     **dict.fromkeys(["store/store_internal.h", "store/memo.c", "store/metrics.c"], "the store itself"),
     **dict.fromkeys(["engine/pki/pki_crl.c", "engine/transit/transit_key.h", "sys/cors.c", "token/lease_manager.c"],
