@@ -318,24 +318,6 @@ bool cluster_was_locked(const struct cluster *c)
     return c->was_locked;
 }
 
-int cluster_start(struct cluster *c, struct vault *v, struct err *e)
-{
-    c->vault = v;
-    int r = -pthread_create(&c->thread, NULL, election_run, c);
-    c->has_thread = r == 0;
-    return r < 0 ? err_set(e, r, "start the thread that follows etcd") : 0;
-}
-
-void cluster_stop(struct cluster *c)
-{
-    if (!c || !c->has_thread)
-        return;
-    atomic_store(&c->stopping, true);
-    cluster_wake(c);
-    pthread_join(c->thread, NULL);
-    c->has_thread = false;
-}
-
 void cluster_free(struct cluster *c)
 {
     if (!c)

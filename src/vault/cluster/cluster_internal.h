@@ -64,9 +64,6 @@ void cluster_wake(struct cluster *c);
 void cluster_wait(struct cluster *c, bool (*done)(const struct cluster *c, uint64_t arg),
                   uint64_t arg);
 
-/* election.c */
-void *election_run(void *cluster);
-
 /* compaction.c */
 void compaction_count(struct cluster *c, uint64_t bytes);
 /* Notes the snapshot that etcd has. Call it before the entries up to state->last are counted. */

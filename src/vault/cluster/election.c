@@ -362,7 +362,7 @@ static bool wait_for_change(struct election *el)
     return r >= 0 || r == ERR_DEADLINE || r == -EINTR;
 }
 
-void *election_run(void *cluster)
+static void *run(void *cluster)
 {
     struct election el = {.c = cluster};
 
@@ -377,4 +377,22 @@ void *election_run(void *cluster)
     compaction_reap(el.c, true);
     client_stream_close(el.watch);
     return NULL;
+}
+
+int cluster_start(struct cluster *c, struct vault *v, struct err *e)
+{
+    c->vault = v;
+    int r = -pthread_create(&c->thread, NULL, run, c);
+    c->has_thread = r == 0;
+    return r < 0 ? err_set(e, r, "start the thread that follows etcd") : 0;
+}
+
+void cluster_stop(struct cluster *c)
+{
+    if (!c || !c->has_thread)
+        return;
+    atomic_store(&c->stopping, true);
+    cluster_wake(c);
+    pthread_join(c->thread, NULL);
+    c->has_thread = false;
 }
