@@ -270,6 +270,9 @@ static int run_round(struct election *el)
         r = etcd_state_read(&c->keeper, &state, &el->e);
     if (r != 0)
         return r;
+    /* After a restore of etcd, the watch may wait for a revision that lies far ahead. */
+    if (state.response->header->revision < el->revision)
+        client_stream_close(take_ptr(&el->watch));
     el->revision = state.response->header->revision;
     compaction_observe(c, &state);
     if (c->role == ROLE_STANDBY)
@@ -328,7 +331,8 @@ static uint64_t time_to_next_round(const struct election *el)
     return next_ns > now_ns ? next_ns - now_ns : 0;
 }
 
-/* Returns 1 after taking a response with events, 0 after one without, or a negative code. */
+/* Returns 1 after a response that calls for a round, 0 after another, or a negative code. A new
+ * watch does, because it may be on a new connection to an etcd that has been restored since. */
 static int take_response(struct election *el, uint64_t timeout_ns)
 {
     ProtobufCMessage *m = NULL;
@@ -338,7 +342,7 @@ static int take_response(struct election *el, uint64_t timeout_ns)
     if (r == 1 || (r == 0 && response->canceled))
         r = ERR_WATCH_CANCELED;
     else if (r == 0)
-        r = response->n_events > 0;
+        r = response->n_events > 0 || response->created;
     client_response_free(m);
     return r;
 }
