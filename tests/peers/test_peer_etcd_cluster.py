@@ -56,8 +56,9 @@ def check(cluster):
     for member in cluster.members:
         ann = [("token", member.api.Authenticate(name="ann", password="secret").token)]
         for other in cluster.members:
+            other.api.Range(key=b"ann/old", metadata=ann)  # Upstream judges a watch by what the member has applied so far.
             with other.api.watch(ann) as watch, other.api.keep_alive(ann) as renewal:
-                watch.create(b"ann/old", start_revision=1)
+                assert not watch.create(b"ann/old", start_revision=1).canceled, other.name
                 assert [event.type for event in watch.events(2, 60)] == [0, 1]
                 watch.create(b"ann/new")
                 member.api.Put(key=b"ann/new", value=member.name.encode(), metadata=ann)
@@ -69,6 +70,7 @@ def check(cluster):
                 other.api.Put(key=b"bob", metadata=ann)
     cluster[0].api.AuthDisable(metadata=[("token", cluster[0].api.Authenticate(name="root", password="secret").token)])
     for member in cluster.members:
+        member.api.Range(key=b"brief")  # A read waits until the member has applied that change.
         member.api.Put(key=b"brief", lease=member.api.LeaseGrant(TTL=60).ID)
     cluster.wait_equal()
 
