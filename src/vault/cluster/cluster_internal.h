@@ -66,7 +66,8 @@ void cluster_wait(struct cluster *c, bool (*done)(const struct cluster *c, uint6
 
 /* compaction.c */
 void compaction_count(struct cluster *c, uint64_t bytes);
-/* Notes the snapshot that etcd has. Call it before the entries up to state->last are counted. */
+/* Notes the snapshot that etcd has. After a new one, the weight of the later entries is estimated.
+ */
 void compaction_observe(struct cluster *c, const struct etcd_state *state);
 /* For the active node. */
 void compaction_start_if_due(struct cluster *c, int64_t lock_revision);

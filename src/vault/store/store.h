@@ -12,7 +12,7 @@
  * STORE_KEY_MAX bytes. A transaction belongs to one thread. A snapshot must not be held for long
  * (LMDB keeps the pages it sees): a request's time, not a stream's.
  *
- * docs/formats/vault-store.md tells what lies on disk.
+ * docs/formats/vault-store.md tells what lies on disk. store_log.h adds a log that nodes share.
  */
 #ifndef VAULT_STORE_STORE_H
 #define VAULT_STORE_STORE_H
