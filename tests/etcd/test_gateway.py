@@ -142,7 +142,9 @@ def test_as_apisix_calls_it(shared):
             return json.loads(w.answer.fp.read(int(w.answer.fp.readline(), 16) + 2))["result"]
         assert chunk()["created"]
         call(shared, "/kv/put", key=b64("/apisix/routes/1"), value=b64(bytes(300_000)))
-        assert chunk()["events"][0]["kv"]["value"] == b64(bytes(300_000))
+        if set(result := chunk()) == {"header"}:  # A progress notification may come first.
+            result = chunk()
+        assert result["events"][0]["kv"]["value"] == b64(bytes(300_000))
 
 
 def test_text_instead_of_base64(shared):
