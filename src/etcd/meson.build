@@ -1,5 +1,4 @@
 # The store's rooms, in the order in which each may use those before it (scripts/lint-arrows).
-subdir('wal')
 subdir('store')
 subdir('bbolt')
 subdir('cluster')

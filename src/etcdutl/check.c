@@ -8,7 +8,7 @@
 
 #include "etcd/server/data_dir.h"
 #include "etcd/store/mvcc.h"
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 #include "etcdutl/snapshot_file.h"
 
 #define MAP_BYTES (64ULL << 30) /* address space; any file smaller than this can be read */

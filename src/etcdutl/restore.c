@@ -10,7 +10,7 @@
 #include "etcd/snapshot/users.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/store/mvcc.h"
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 #include "etcdutl/commands.h"
 #include "etcdutl/damage.h"
 #include "etcdutl/restore_dir.h"

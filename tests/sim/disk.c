@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 #define SECTOR 512u
 #define PAGE   4096u

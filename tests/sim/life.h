@@ -20,7 +20,7 @@
 #include "base/map.h"
 #include "base/rng.h"
 #include "etcd/server/server_internal.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 #include "linear.h"
 
 #define NODES_MAX    7

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 
 #include "etcd/store/db.h"
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 #include "wire/etcd_file.h"
 
 char *data_dir_log(const char *data_dir, const char *wal_dir)

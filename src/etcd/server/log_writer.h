@@ -13,7 +13,7 @@
 #define ETCD_LOG_WRITER_H
 
 #include "etcd/server/machine.h"
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 
 struct log_job {
     struct buf *frame;

@@ -1,7 +1,7 @@
 /* The machine that etcd runs on: a libuv loop, its threads, and one more for the log. */
 #include "base/rng.h"
 #include "etcd/server/server_internal.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 #define LARGE_KEYS 5000 /* 10 ms; two more waits for the disk are worth it from there on */
 

@@ -4,7 +4,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 struct removal {
     struct cluster cluster; /* once all of the log is applied */

@@ -14,7 +14,7 @@
 #include "etcd/server/conf_data.h"
 #include "etcd/server/data_dir.h"
 #include "etcd/snapshot/install.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 #include "wire/pb/pb.h"
 
 #define DB_MAP_FACTOR                                                                              \

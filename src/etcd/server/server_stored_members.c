@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "etcd/server/data_dir.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 struct replay {
     struct cluster *cluster;

@@ -1,7 +1,7 @@
 /* Is this a log of ours? Asked before anything is made, changed or removed beside it. */
 #include <fcntl.h>
 
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 #include "wire/etcd_file.h"
 
 static int look_at(int dirfd, const char *name, enum etcd_file *ret)

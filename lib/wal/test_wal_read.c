@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "etcd/wal/test_wal_util.h"
+#include "wal/test_wal_util.h"
 
 #define SEGMENT 8192u
 static const struct wal_conf small = {.io = &wal_io_system, .segment_bytes = SEGMENT};

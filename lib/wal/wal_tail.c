@@ -10,7 +10,7 @@
  *   - a sector is written whole or not at all, in any order among the sectors of a frame;
  *   - a frame's head lies within one sector.
  */
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 bool wal_is_zero(const uint8_t *p, size_t n)
 {

@@ -1,5 +1,5 @@
 #include "base/crc32c.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 static size_t round_up(size_t n, size_t to)
 {

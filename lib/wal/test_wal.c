@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/rng.h"
-#include "etcd/wal/test_wal_util.h"
+#include "wal/test_wal_util.h"
 
 #define SEGMENT 8192u
 static const struct wal_conf small = {.io = &wal_io_system, .segment_bytes = SEGMENT};

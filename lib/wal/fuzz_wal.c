@@ -2,7 +2,7 @@
  * fuzz_wal: any bytes as a segment, and, since checksums would stop nearly all of them at the door,
  * the same bytes as the records of a frame and as the tail behind a good log.
  */
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

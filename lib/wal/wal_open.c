@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 #define FIRST_SEQUENCE 1
 
@@ -111,13 +111,13 @@ int wal_create(const char *dir, const struct wal_meta *meta, struct err *e)
 
 /* --- open --- */
 
-static int damaged(struct wal_recovery *rc, int code)
+static int damaged(struct wal_recovery *rc, int code, const char *advice)
 {
     return err_wrap(rc->e, code,
-                    "log '%s' is refused and was not changed (restore the member from a snapshot "
-                    "with 'etcdutl snapshot restore', or the directory from a copy; "
-                    "docs/formats/wal.md)",
-                    rc->dir);
+                    "log '%s' is refused and was not changed (%s; docs/formats/wal.md)", rc->dir,
+                    advice
+                        ?: "restore the member from a snapshot with 'etcdutl snapshot restore', "
+                           "or the directory from a copy");
 }
 
 static int repair(struct wal_recovery *rc, const struct wal_io *io, int fd,
@@ -238,7 +238,7 @@ int wal_open_conf(const char *dir, uint64_t after,
         return r;
     int torn = wal_recovery_check(&rc);
     if (torn == ERR_DATA_DAMAGED || torn == ERR_FORMAT)
-        return damaged(&rc, torn);
+        return damaged(&rc, torn, conf->advice);
     if (torn < 0)
         return torn;
     r = each ? wal_recovery_give(&rc) : 0;
@@ -256,4 +256,14 @@ int wal_open(const char *dir, uint64_t after,
              struct wal_recovered *ret_recovered, struct wal **ret, struct err *e)
 {
     return wal_open_conf(dir, after, each, ctx, &wal_conf_default, ret_recovered, ret, e);
+}
+
+int wal_open_with_advice(const char *dir, const char *advice,
+                         int (*each)(void *ctx, const struct raft_entry *entry), void *ctx,
+                         struct wal_recovered *ret_recovered, struct wal **ret, struct err *e)
+{
+    struct wal_conf conf = wal_conf_default;
+
+    conf.advice = advice;
+    return wal_open_conf(dir, 0, each, ctx, &conf, ret_recovered, ret, e);
 }

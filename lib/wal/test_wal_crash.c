@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "etcd/wal/test_wal_util.h"
+#include "wal/test_wal_util.h"
 
 #define SEGMENT     8192u
 #define POWER_SEEDS 4 /* each a life cut off at every call it makes */

@@ -15,8 +15,8 @@
  * When a write fails because of the disk (EIO, or any failure of fdatasync), what reached the disk
  * can be learned only by reading it again after a restart: from then on every write is refused.
  */
-#ifndef ETCD_WAL_H
-#define ETCD_WAL_H
+#ifndef WAL_H
+#define WAL_H
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -62,6 +62,11 @@ int wal_look(const char *dir, struct err *e);
 int wal_open(const char *dir, uint64_t after,
              int (*each)(void *ctx, const struct raft_entry *entry), void *ctx,
              struct wal_recovered *ret_recovered, struct wal **ret, struct err *e);
+/* The same for all entries, and for another program than etcd: advice says in the message about a
+ * damaged log what its operator should do. */
+int wal_open_with_advice(const char *dir, const char *advice,
+                         int (*each)(void *ctx, const struct raft_entry *entry), void *ctx,
+                         struct wal_recovered *ret_recovered, struct wal **ret, struct err *e);
 void wal_close(struct wal *w);
 
 /* Building a frame: memory only. A frame holds any of hard state, entries, snapshot mark. */

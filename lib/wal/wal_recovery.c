@@ -1,4 +1,4 @@
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 /* --- first pass: check --- */
 

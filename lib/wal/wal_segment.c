@@ -2,7 +2,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 /* Zeros are written in steps, each made durable: a step is as long as a write of the log may have
  * to wait for the device behind it. */

@@ -1,6 +1,6 @@
 /* Reading entries back while the log is being written. An entry may have been written more than
  * once: the last time counts, so everything from the first one's segment on is looked at. */
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 struct wal_search {
     uint64_t first, last;

@@ -1,4 +1,4 @@
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 #define WRITE_TRIES 100 /* interrupted or short calls in a row; past it something else is wrong */
 

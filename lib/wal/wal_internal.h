@@ -2,12 +2,12 @@
  * wal_internal: what the files of the log share among themselves and with their tests. The layout
  * is drawn in docs/formats/wal.md.
  */
-#ifndef ETCD_WAL_INTERNAL_H
-#define ETCD_WAL_INTERNAL_H
+#ifndef WAL_INTERNAL_H
+#define WAL_INTERNAL_H
 
 #include <sys/types.h>
 
-#include "etcd/wal/wal.h"
+#include "wal/wal.h"
 
 #define WAL_VERSION       1u
 #define WAL_SEGMENT_HEAD  64u
@@ -45,6 +45,7 @@ extern const struct wal_io wal_io_system;
 struct wal_conf {
     const struct wal_io *io;
     size_t segment_bytes; /* of new segments */
+    const char *advice;   /* It stands in the message about a damaged log. NULL means etcd's. */
 };
 extern const struct wal_conf wal_conf_default;
 

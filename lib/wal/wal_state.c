@@ -1,4 +1,4 @@
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 void wal_state_init(struct wal_state *s, uint64_t first_index)
 {

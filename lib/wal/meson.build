@@ -1,4 +1,4 @@
-# The log knows raft's types and files, nothing else of the member.
+# The log knows raft's types and files, and nothing of the program that uses it.
 lib_wal = static_library('wal',
   'wal.c', 'wal_frame.c', 'wal_open.c', 'wal_own.c', 'wal_read.c', 'wal_recovery.c', 'wal_scan.c', 'wal_segment.c',
   'wal_state.c', 'wal_tail.c',

@@ -1,5 +1,5 @@
 #include "base/crc32c.h"
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 static const char segment_magic[8] = {'s', 't', 'e', 'a', 'd', 'w', 'a', 'l'};
 

@@ -2,15 +2,15 @@
  * test_wal_util: what the tests of the log share: a segment in memory, a directory that goes away,
  * entries whose content follows from their index.
  */
-#ifndef ETCD_TEST_WAL_UTIL_H
-#define ETCD_TEST_WAL_UTIL_H
+#ifndef WAL_TEST_UTIL_H
+#define WAL_TEST_UTIL_H
 
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "etcd/wal/wal_internal.h"
+#include "wal/wal_internal.h"
 
 static const struct wal_meta test_meta = {.cluster_id = 0xcdf818194e3a8c32,
                                           .member_id = 0x8e9e05c52164694d};

@@ -6,7 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/rng.h"
-#include "etcd/wal/test_wal_util.h"
+#include "wal/test_wal_util.h"
 
 struct seen {
     uint64_t entries, last_index;
