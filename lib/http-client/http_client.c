@@ -146,6 +146,11 @@ void *http_call_user(const struct http_call *c)
     return c->ask.user;
 }
 
+bool http_call_reached_server(const struct http_call *c)
+{
+    return c->reached;
+}
+
 void client_call_free(struct http_call *call)
 {
     list_del(&call->node);
@@ -238,10 +243,16 @@ static bool may_repeat(const struct http_conn *c)
     return false;
 }
 
+static bool is_open(const struct http_conn *c)
+{
+    return c->state == CLIENT_OPEN && (!c->tls || tls_conn_ready(c->tls));
+}
+
 void client_call_done(struct http_conn *c, int r, const char *why, bool spent)
 {
     struct http_call *call = c->call;
 
+    call->reached |= is_open(c);
     if (r < 0 && may_repeat(c)) {
         c->call = NULL;
         http_conn_close(c);
@@ -273,7 +284,7 @@ static void tick(struct http_conn *c)
             http_conn_close(c);
         return;
     }
-    bool open = c->state == CLIENT_OPEN && (!c->tls || tls_conn_ready(c->tls));
+    bool open = is_open(c);
     bool sending = c->writing.n || c->file_left;
     const struct http_ask *ask = &call->ask;
     const char *what = "nothing more came";

@@ -62,6 +62,8 @@ void http_client_free(struct http_client *c);
 /* Never NULL: also what cannot be asked is told by on_done. */
 struct http_call *http_client_ask(struct http_client *c, const struct http_ask *ask);
 void *http_call_user(const struct http_call *c);
+/* For on_done: false if no connection was made, so that the server cannot have the request. */
+bool http_call_reached_server(const struct http_call *c);
 /* Ends the call and its connection; none of its callbacks comes any more. Not after on_done. */
 void http_call_cancel(struct http_call *c);
 

@@ -177,7 +177,7 @@ static int check_security(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, 
     return op == SSL_SECOP_CA_MD || c->default_security(ssl, ctx, op, bits, nid, other, NULL);
 }
 
-static SSL_CTX *make_ctx(struct tls_context *c)
+SSL_CTX *tls_make_ctx(struct tls_context *c)
 {
     SSL_CTX *ctx = SSL_CTX_new(c->server ? TLS_server_method() : TLS_client_method());
 
@@ -211,7 +211,7 @@ int tls_context_reload(struct tls_context *c, struct err *e)
     struct file_stamp stamps[TLS_FILES];
 
     ERR_clear_error();
-    SSL_CTX *ctx = make_ctx(c);
+    SSL_CTX *ctx = tls_make_ctx(c);
     /* Before reading: a file that changes meanwhile counts as stale. */
     for (int i = 0; i < TLS_FILES; i++)
         stamps[i] = stamp_of(c->paths[i]);

@@ -52,6 +52,12 @@ int tls_client_context(const struct tls_files *f, struct tls_context **ret, stru
  * and key, which are set here. */
 int tls_server_context_auto(const char *dir, unsigned valid_years, struct tls_files f,
                             struct tls_context **ret, struct err *e);
+#define TLS_SHARED_KEY_BYTES 32
+/* A context for mutual TLS 1.3 that accepts exactly the peers whose context has the same secret,
+ * which is the seed of an Ed25519 key (RFC 8032, section 5.1.5). It has no files and must not be
+ * reloaded. Returns 0 or ERR_INTERNAL. */
+int tls_shared_key_context(const uint8_t secret[TLS_SHARED_KEY_BYTES], bool server,
+                           struct tls_context **ret, struct err *e);
 /* Reads the files again; on error the old certificates stay and the error says why. */
 int tls_context_reload(struct tls_context *c, struct err *e);
 /* True when a file's modification time or size changed since it was read. */

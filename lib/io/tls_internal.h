@@ -32,6 +32,8 @@ struct tls_context {
 
 /* Sets e to "what: REASON" with OpenSSL's first error as the reason. Clears OpenSSL's queue. */
 int tls_error(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* An SSL_CTX with the versions, ciphers and protocols of c, and without certificates. */
+SSL_CTX *tls_make_ctx(struct tls_context *c);
 /* tls_peer.c: whom connections of ctx, which is made for c, let in. */
 void tls_peer_rules(SSL_CTX *ctx, const struct tls_context *c);
 /* The certificate's last common name in UTF-8, as Go reads it; "" if it has none or one with a NUL
