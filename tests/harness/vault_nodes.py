@@ -16,15 +16,21 @@ def etcd_block(name, address, **settings):
     return f'{name} "etcd" {{\n{lines}}}\n'
 
 
-class Node(VaultServer):
-    """etcd is the address setting, and block has the other settings of the storage block."""
+class ClusterNode(VaultServer):
+    """A server with any storage that several share."""
+    cluster_port = None
 
-    def __init__(self, etcd, block=None, **kw):
-        super().__init__(**kw)
-        self.etcd, self.block = etcd, {"ha_enabled": "true", **PATIENT, **(block or {})}
+    def talk_at(self, port):
+        """Gives it a cluster_addr, or another one."""
+        self.cluster_port = port
+        return self
 
-    def storage_block(self):
-        return etcd_block("storage", self.etcd, **self.block)
+    def write_config(self):
+        super().write_config()
+        if self.cluster_port:
+            address = f"127.0.0.1:{self.cluster_port}"
+            text = self.config_path.read_text().replace('listener "tcp" {\n', f'listener "tcp" {{\n  cluster_address = "{address}"\n', 1)
+            self.config_path.write_text(f'{text}cluster_addr = "https://{address}"\n')
 
     def health(self, **query):
         """The status code, or None if the node does not respond."""
@@ -40,6 +46,17 @@ class Node(VaultServer):
 
     def leader(self):
         return self.client.read("sys/leader").json.get("leader_address")
+
+
+class Node(ClusterNode):
+    """etcd is the address setting, and block has the other settings of the storage block."""
+
+    def __init__(self, etcd, block=None, **kw):
+        super().__init__(**kw)
+        self.etcd, self.block = etcd, {"ha_enabled": "true", **PATIENT, **(block or {})}
+
+    def storage_block(self):
+        return etcd_block("storage", self.etcd, **self.block)
 
 
 def active(*nodes):

@@ -11,6 +11,7 @@ import pytest  # noqa: E402
 from harness.server import Server  # noqa: E402
 from harness.vault import VaultServer, vault_binary  # noqa: E402
 from harness.vault_nodes import Node, active  # noqa: E402
+from harness.vault_raft import RaftCluster
 
 if not os.access(vault_binary(), os.X_OK):
     pytest.exit(f"no vault at {vault_binary()}: ./dev build makes it, VAULT_BIN names another", 2)
@@ -54,6 +55,12 @@ def root(vault):
 def name(request):
     """A name no other test uses, good for mounts, roles, keys and users."""
     return "".join(c if c.isalnum() else "-" for c in request.node.name).strip("-").lower()
+
+
+@pytest.fixture
+def raft():
+    with RaftCluster() as cluster:
+        yield cluster
 
 
 @pytest.fixture

@@ -176,6 +176,22 @@ int audit_load(struct audit *a, struct request *rq, struct err *e)
     return r;
 }
 
+int audit_has_chain(struct request *rq)
+{
+    struct json *table;
+    int r = audit_stored(rq, AUDIT_TABLE, &table);
+
+    if (r < 0)
+        return r;
+    json_each (record, table) {
+        bool chain = false;
+        r = device_wants_chain(json_get(record, "options"), &chain);
+        if (r < 0 || chain)
+            return r < 0 ? r : 1;
+    }
+    return 0;
+}
+
 void audit_unload(struct audit *a)
 {
     audit_keep_heads(a, 1);

@@ -11,6 +11,9 @@
 
 #include "vault/core/engine.h"
 
+#define AUDIT_TABLE   "core/audit"         /* {path: record} */
+#define AUDIT_HEADERS "core/audit-headers" /* {name: {"hmac": bool}} */
+
 struct audit;
 
 struct audit *audit_new(struct vault *v);
@@ -18,6 +21,8 @@ void audit_free(struct audit *a);
 /* After unseal: opens the stored devices; a device that cannot be opened is logged and tried again
  * with every entry. */
 int audit_load(struct audit *a, struct request *rq, struct err *e);
+/* Returns 1 if a stored device has chain=true, 0, or an error of the store. */
+int audit_has_chain(struct request *rq);
 void audit_unload(struct audit *a);  /* at seal */
 bool audit_enabled(struct audit *a); /* cheap: no device at all */
 /* error: the text a refused request gets, or empty. 0, or negative: no device took it; the request

@@ -52,6 +52,11 @@ static int format_option(struct device *d, const struct json *options, struct er
     return 0;
 }
 
+int device_wants_chain(const struct json *options, bool *ret)
+{
+    return bool_option(options, "chain", false, ret, NULL);
+}
+
 static int chain_option(struct device *d, const struct json *options, struct err *e)
 {
     int r = bool_option(options, "chain", false, &d->chain, e);

@@ -87,4 +87,7 @@ int device_continue(struct device *d, struct slice last, struct err *e);
 /* jsonx.c: a JSON text as XML, as upstream's format=jsonx has it. */
 int audit_jsonx(struct slice json, struct arena *scratch, struct buf *out);
 
+/* Reads the option chain of a device's record. Returns 0 or ERR_CONFIG. */
+int device_wants_chain(const struct json *options, bool *ret);
+
 #endif

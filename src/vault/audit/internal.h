@@ -7,9 +7,7 @@
 #include "vault/audit/audit.h"
 #include "vault/audit/device.h"
 
-#define AUDIT_TABLE   "core/audit"         /* {path: record} */
-#define AUDIT_HEADERS "core/audit-headers" /* {name: {"hmac": bool}} */
-#define AUDIT_CHAIN   "core/audit-chain/"  /* UUID: {"seq", "hash"} */
+#define AUDIT_CHAIN "core/audit-chain/" /* UUID: {"seq", "hash"} */
 
 struct audit {
     struct vault *vault;

@@ -236,7 +236,7 @@ static int read_container(struct command *c)
 
 static int read_source(struct command *c)
 {
-    int spool = snapshot_scratch(c->conf.storage_path, &c->e);
+    int spool = scratch_file(c->conf.storage_path, &c->e);
 
     if (spool < 0)
         return spool;
@@ -398,7 +398,7 @@ static int cmd_import(struct cli *cli, int argc, char **argv)
     c->from = argv[0];
     server_conf_init(&c->conf);
     omissions_init(&c->omissions);
-    progress_init(&c->progress, cli->err, &interrupted);
+    progress_start(&c->progress, cli->err, &interrupted);
     int code = run(c);
     vault_free(c->vault);
     store_close(c->store);

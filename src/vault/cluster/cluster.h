@@ -1,10 +1,10 @@
 /*
- * cluster: this server as one of the nodes that share a log in etcd. The node that has the lock is
- * active. The others are standbys, which apply the log as it grows, so that taking over needs no
- * loading. docs/components/vault-cluster.md has the design.
+ * cluster: this server as one of several nodes that share a log, in etcd (etcd_node.h) or by Raft
+ * (raft/node.h). The leader is active. The others are standbys, which apply the log as it grows, so
+ * that taking over needs no loading. docs/components/vault-cluster.md has the design.
  *
- * Any thread may call these functions. Those that take a NULL cluster say so; it stands for a
- * server with storage of its own.
+ * Any thread may call these functions, unless they say otherwise. Those that take a NULL cluster
+ * say so; it stands for a server with storage of its own.
  */
 #ifndef VAULT_CLUSTER_CLUSTER_H
 #define VAULT_CLUSTER_CLUSTER_H
@@ -12,37 +12,38 @@
 #include "vault/cluster/conf.h"
 #include "vault/core/vault.h"
 
-#define CLUSTER_WAIT_MS     2000 /* A request waits this long for a leader, which hides a handover. */
-#define CLUSTER_WAITERS_MAX 32   /* Each holds a worker. The rest are refused at once. */
+#define CLUSTER_WAIT_MS 2000 /* A request waits this long for a leader, which hides a failover. */
 
 struct cluster;
+struct link;
 
 struct cluster_node {
     char hostname[256], version[32];
     char api_addr[CLUSTER_ADDRESS_MAX + 1], cluster_addr[CLUSTER_ADDRESS_MAX + 1];
     char listener[CLUSTER_ADDRESS_MAX + 1]; /* The first one. It tells apart nodes of one host. */
-    bool has_lock, is_self;
-    uint64_t seen_ns; /* Wall clock: when its lease was last known to be alive. */
+    bool leads, is_self;
+    uint64_t seen_ns; /* Wall clock: when it was last known to be alive. */
 };
 
 struct cluster_status {
     bool ha_enabled;
-    bool active;                /* This node serves requests. */
-    bool connected;             /* It has heard from etcd within the lock's timeout. */
-    uint64_t active_since_ns;   /* Wall clock; 0 unless it is active. */
-    struct cluster_node leader; /* All zero while none is known. */
+    bool has_leader;
+    bool active;    /* This node serves requests. */
+    bool connected; /* It has recently heard from etcd, or from a leader whose data it has. */
+    bool hopeless;  /* No leader is to be expected soon, so a request should not wait for one. */
+    bool removed;   /* The leader has said that this node is no member any more. */
+    uint64_t active_since_ns;                /* Wall clock; 0 unless it is active. */
+    uint64_t committed_index, applied_index; /* Of Raft's log; 0 without one. */
+    struct cluster_node leader;              /* All zero while none is known. */
 };
 
-/* Loads the log into the store, which must be empty, and becomes its log. With patient it waits for
- * as long as etcd is away. conf and the store must outlive the cluster. Returns 0; ERR_FORMAT if
- * the prefix holds the storage of HashiCorp Vault; or the failure of etcd. */
-int cluster_open(const struct cluster_conf *conf, struct store *s, bool patient,
-                 struct cluster **ret, struct err *e);
-/* Whether some node had the lock when the cluster was opened. */
-bool cluster_was_locked(const struct cluster *c);
-/* Starts the thread that follows the log and takes part in elections. Returns 0 or an errno. */
-int cluster_start(struct cluster *c, struct vault *v, struct err *e);
-/* Gives up the lock and ends that thread. NULL is fine, and so is a second call. */
+/* Starts following the log and taking part in elections. link is NULL if the nodes do not talk to
+ * each other. For the loop's thread. Returns 0 or an errno. */
+int cluster_start(struct cluster *c, struct vault *v, struct link *link, struct err *e);
+/* Ends what needs the loop, the link included, and then calls done, possibly from within. For the
+ * loop's thread. NULL is fine. */
+void cluster_disconnect(struct cluster *c, void (*done)(void *ctx), void *ctx);
+/* Ends the rest. NULL is fine, and so is a second call. */
 void cluster_stop(struct cluster *c);
 /* NULL is fine. No commit may follow. */
 void cluster_free(struct cluster *c);
@@ -51,17 +52,23 @@ void cluster_free(struct cluster *c);
 void cluster_unsealed(struct cluster *c);
 void cluster_sealed(struct cluster *c);
 
-/* Whether this node has the lock, and its lease cannot have ended yet. Only then is its store
- * known to be current, and may it act on services outside. True for NULL. */
+/* Whether no other node has joined this one yet. It then behaves as a server with storage of its
+ * own, and is active from the moment of its unseal. True for NULL. */
+bool cluster_is_alone(struct cluster *c);
+/* Whether this node leads, and its lease cannot have ended yet. Only then is its store known to be
+ * current, and may it act on services outside. True for NULL. */
 bool cluster_leads(struct cluster *c);
-/* Whether a request may be served here now; then cluster_leave must follow. True for NULL. */
+/* Whether a request would be served here now. True for NULL. */
+bool cluster_is_active(struct cluster *c);
+/* The same, and if so, cluster_leave must follow the request. */
 bool cluster_enter(struct cluster *c);
 void cluster_leave(struct cluster *c);
-/* Waits up to CLUSTER_WAIT_MS until this node is active or another one is known to lead. */
-void cluster_wait_for_leader(struct cluster *c);
-/* Waits up to CLUSTER_WAIT_MS until the store has what etcd had at the time of the call. */
+/* Makes a standby look for new batches now. */
+void cluster_wake(struct cluster *c);
+/* For a node that may be sealed: waits up to CLUSTER_WAIT_MS until the store has what the log had
+ * at the time of the call. It has no effect where only unsealed nodes follow the log. */
 void cluster_catch_up(struct cluster *c);
-/* Hands the lock over once the requests under way have ended. It has no effect without HA. */
+/* Hands over once the requests under way have ended. It has no effect without HA. */
 void cluster_step_down(struct cluster *c);
 
 void cluster_status(struct cluster *c, struct cluster_status *ret);

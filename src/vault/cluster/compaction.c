@@ -3,23 +3,23 @@
  * as much as the last snapshot, so the cost of a write does not grow with the store.
  */
 #include "base/log.h"
-#include "vault/cluster/cluster_internal.h"
+#include "vault/cluster/etcd_internal.h"
 
 #define WEIGHT_MIN (4u << 20) /* About 1,000 small entries. */
 #define RETRY_NS   (10 * NS_PER_S)
 
-void compaction_count(struct cluster *c, uint64_t bytes)
+void compaction_count(struct etcd_node *n, uint64_t bytes)
 {
-    uint64_t weight = log_entry_weight(bytes), due = atomic_load(&c->compaction.due_weight);
-    uint64_t before = atomic_fetch_add(&c->compaction.weight, weight);
+    uint64_t weight = log_entry_weight(bytes), due = atomic_load(&n->compaction.due_weight);
+    uint64_t before = atomic_fetch_add(&n->compaction.weight, weight);
 
     if (before < due && before + weight >= due)
-        cluster_wake(c);
+        cluster_wake(&n->cluster);
 }
 
-void compaction_observe(struct cluster *c, const struct etcd_state *state)
+void compaction_observe(struct etcd_node *n, const struct etcd_state *state)
 {
-    struct compaction *k = &c->compaction;
+    struct compaction *k = &n->compaction;
 
     atomic_store(&k->due_weight, MAX(state->snapshot.bytes, (uint64_t)WEIGHT_MIN));
     if (k->started || k->snapshot_revision == state->snapshot_revision)
@@ -31,15 +31,15 @@ void compaction_observe(struct cluster *c, const struct etcd_state *state)
 
 static void *run(void *ctx)
 {
-    struct cluster *c = ctx;
-    struct compaction *k = &c->compaction;
+    struct etcd_node *n = ctx;
+    struct compaction *k = &n->compaction;
     struct etcd etcd = {0};
     struct err e = {0};
-    int r = etcd_open(&etcd, c->conf, (uint64_t)c->conf->request_timeout_s * NS_PER_S, &e);
+    int r = etcd_open(&etcd, n->conf, (uint64_t)n->conf->request_timeout_s * NS_PER_S, &e);
 
     if (r == 0)
-        r = etcd_log_compact(&etcd, c->store, k->lock_revision, k->snapshot_revision, &k->cancel,
-                             &e);
+        r = etcd_log_compact(&etcd, n->cluster.store, k->lock_revision, k->snapshot_revision,
+                             &k->cancel, &e);
     if (r == 0)
         log_debug("storage", "replaced the log in etcd by a snapshot");
     else if (r != ERR_CANCELED)
@@ -48,13 +48,13 @@ static void *run(void *ctx)
     etcd_close(&etcd);
     k->result = r;
     atomic_store(&k->done, true);
-    cluster_wake(c);
+    cluster_wake(&n->cluster);
     return NULL;
 }
 
-void compaction_start_if_due(struct cluster *c, int64_t lock_revision)
+void compaction_start_if_due(struct etcd_node *n, int64_t lock_revision)
 {
-    struct compaction *k = &c->compaction;
+    struct compaction *k = &n->compaction;
 
     if (k->started || atomic_load(&k->weight) < atomic_load(&k->due_weight) ||
         cluster_now_ns() < k->not_before_ns)
@@ -62,12 +62,12 @@ void compaction_start_if_due(struct cluster *c, int64_t lock_revision)
     k->lock_revision = lock_revision;
     atomic_store(&k->done, false);
     atomic_store(&k->cancel, false);
-    k->started = pthread_create(&k->thread, NULL, run, c) == 0;
+    k->started = pthread_create(&k->thread, NULL, run, n) == 0;
 }
 
-void compaction_reap(struct cluster *c, bool cancel)
+void compaction_reap(struct etcd_node *n, bool cancel)
 {
-    struct compaction *k = &c->compaction;
+    struct compaction *k = &n->compaction;
 
     if (!k->started || !(cancel || atomic_load(&k->done)))
         return;

@@ -10,7 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/log.h"
-#include "vault/cluster/cluster_internal.h"
+#include "vault/cluster/etcd_internal.h"
 
 #define STEP_DOWN_NS                                                                               \
     (10 * NS_PER_S)           /* The other nodes have this long to take over, as in Vault.         \
@@ -20,7 +20,8 @@
 #define GATHER_MS    10 /* A standby lets entries gather, so that a busy log takes few requests. */
 
 struct election {
-    struct cluster *c;
+    struct etcd_node *n;
+    struct cluster *c;    /* It is that of n. */
     int64_t lease, ttl_s; /* The lease is 0 while there is none. */
     int64_t old_lease;    /* It was given up, but etcd has not revoked it yet. */
     uint64_t renew_ns, campaign_ns;
@@ -34,14 +35,7 @@ struct election {
 /* Only this thread changes the role and the lock's revision, so it reads them without the mutex. */
 static void set_role(struct election *el, enum cluster_role role, int64_t lock_revision)
 {
-    struct cluster *c = el->c;
-
-    pthread_mutex_lock(&c->mutex);
-    c->role = role;
-    c->lock_revision = lock_revision;
-    c->active_since_wall_ns = clock_wall_ns(c->vault->clock);
-    pthread_cond_broadcast(&c->changed);
-    pthread_mutex_unlock(&c->mutex);
+    cluster_set_role(el->c, role, lock_revision);
     client_stream_close(take_ptr(&el->watch)); /* A standby watches more keys than a leader. */
 }
 
@@ -49,22 +43,16 @@ static void set_role(struct election *el, enum cluster_role role, int64_t lock_r
  * The lease.
  */
 
-static bool has_no_requests(const struct cluster *c, uint64_t unused)
-{
-    return !c->requests;
-}
-
 static void hand_over(struct election *el, const char *why)
 {
     struct cluster *c = el->c;
 
-    set_role(el, ROLE_HANDING_OVER, c->lock_revision);
+    set_role(el, ROLE_HANDING_OVER, c->term);
+    cluster_deactivate(c);
     pthread_mutex_lock(&c->mutex);
-    cluster_wait(c, has_no_requests, 0);
     if (c->stepping_down && c->nnodes > 1)
         el->campaign_ns = cluster_now_ns() + STEP_DOWN_NS;
     pthread_mutex_unlock(&c->mutex);
-    vault_deactivate(c->vault);
     set_role(el, ROLE_STANDBY, 0);
     log_info("core", "this node is no longer active", LOG_STR("reason", why));
 }
@@ -80,9 +68,18 @@ static void resign(struct election *el, const char *why)
     cluster_wake(el->c);
 }
 
+/* Another node may be active already, so the requests under way must not act outside any more. */
+static void resign_deposed(struct election *el, const char *why)
+{
+    pthread_mutex_lock(&el->c->mutex);
+    el->c->lease_until_ns = 0;
+    pthread_mutex_unlock(&el->c->mutex);
+    resign(el, why);
+}
+
 static int revoke_old_lease(struct election *el)
 {
-    int r = el->old_lease ? etcd_lease_revoke(&el->c->keeper, el->old_lease, &el->e) : 0;
+    int r = el->old_lease ? etcd_lease_revoke(&el->n->keeper, el->old_lease, &el->e) : 0;
 
     if (r == 0)
         el->old_lease = 0;
@@ -119,17 +116,17 @@ static void lease_renewed(struct election *el, uint64_t sent_ns)
 
 static int renew_lease(struct election *el)
 {
-    struct cluster *c = el->c;
     uint64_t now_ns = cluster_now_ns();
 
     if (now_ns < el->renew_ns)
         return 0;
-    int r = etcd_lease_renew(&c->keeper, el->lease, cluster_keeper_timeout_ns(c->conf), &el->e);
+    int r =
+        etcd_lease_renew(&el->n->keeper, el->lease, etcd_keeper_timeout_ns(el->n->conf), &el->e);
     if (r == 0)
         lease_renewed(el, now_ns);
     if (r != ERR_LEASE_NOT_FOUND)
         return r;
-    resign(el, "its lease has ended");
+    resign_deposed(el, "its lease has ended");
     return 0;
 }
 
@@ -148,12 +145,13 @@ static int begin_lease(struct election *el)
     uint64_t now_ns = cluster_now_ns();
     int64_t lease = 0;
     if (r == 0)
-        r = etcd_lease_grant(&c->keeper, c->conf->lock_timeout_s, &lease, &el->ttl_s, &el->e);
+        r = etcd_lease_grant(&el->n->keeper, el->n->conf->lock_timeout_s, &lease, &el->ttl_s,
+                             &el->e);
     if (r < 0)
         return r;
     el->lease = lease;
     lease_renewed(el, now_ns);
-    r = nodes_register(c, lease, &el->e);
+    r = nodes_register(el->n, lease, &el->e);
     if (r < 0)
         resign(el, NULL);
     return r == ERR_SEALED ? 0 : r;
@@ -166,7 +164,7 @@ static int keep_lease(struct election *el)
     if (why)
         resign(el, why);
     int r = revoke_old_lease(el);
-    compaction_reap(el->c, el->c->role == ROLE_STANDBY);
+    compaction_reap(el->n, el->c->role == ROLE_STANDBY);
     if (r < 0)
         return r;
     return el->lease ? renew_lease(el) : begin_lease(el);
@@ -185,13 +183,13 @@ static int applied(void *ctx, const struct log_entry *entry, bool is_snapshot)
     int r = stamp == el->keyring_stamp ? 0 : vault_follow_keys(el->c->vault, &el->e);
 
     if (!is_snapshot)
-        compaction_count(el->c, entry->bytes);
+        compaction_count(el->n, entry->bytes);
     if (r < 0) {
         resign(el, NULL); /* The next lease begins with another try. */
         return r;
     }
     el->keyring_stamp = stamp;
-    return atomic_load(&el->c->stopping) ? ERR_CANCELED : 0;
+    return atomic_load(&el->n->stopping) ? ERR_CANCELED : 0;
 }
 
 static void take_over(struct election *el, int64_t lock_revision)
@@ -212,7 +210,7 @@ static void take_over(struct election *el, int64_t lock_revision)
 /* The lock is won only with a store that has the whole log. */
 static int campaign(struct election *el, const struct etcd_state *state)
 {
-    struct etcd_txn t = {.etcd = &el->c->keeper};
+    struct etcd_txn t = {.etcd = &el->n->keeper};
     struct position_text last;
     int64_t revision = 0;
 
@@ -233,10 +231,10 @@ static int campaign(struct election *el, const struct etcd_state *state)
 
 static int follow(struct election *el, struct log_position at, const struct etcd_state *state)
 {
-    const struct log_follower follower = {&el->c->reader, el->c->store, applied, el};
+    const struct log_follower follower = {&el->n->reader, el->c->store, applied, el};
     int r = etcd_log_follow(&follower, at, state, &el->e);
 
-    nodes_update(el->c, state, el->lease); /* A node that is stuck still has to redirect. */
+    nodes_update(el->n, state, el->lease); /* A node that is stuck still has to redirect. */
     return r < 0 ? r : campaign(el, state);
 }
 
@@ -248,13 +246,13 @@ static void lead(struct election *el, struct log_position at, const struct etcd_
 {
     struct cluster *c = el->c;
 
-    nodes_update(c, state, el->lease);
-    if (state->lock_revision != c->lock_revision)
-        resign(el, "it has lost the lock");
+    nodes_update(el->n, state, el->lease);
+    if (state->lock_revision != c->term)
+        resign_deposed(el, "it has lost the lock");
     else if (state->last.index < at.index)
         resign(el, "etcd has gone back to an earlier state");
     else
-        compaction_start_if_due(c, c->lock_revision);
+        compaction_start_if_due(el->n, c->term);
 }
 
 static int run_round(struct election *el)
@@ -267,14 +265,14 @@ static int run_round(struct election *el)
     if (r == 0) /* It is read first, so that it is never ahead of the state. */
         r = store_position(c->store, &at);
     if (r == 0)
-        r = etcd_state_read(&c->keeper, &state, &el->e);
+        r = etcd_state_read(&el->n->keeper, &state, &el->e);
     if (r != 0)
         return r;
     /* After a restore of etcd, the watch may wait for a revision that lies far ahead. */
     if (state.response->header->revision < el->revision)
         client_stream_close(take_ptr(&el->watch));
     el->revision = state.response->header->revision;
-    compaction_observe(c, &state);
+    compaction_observe(el->n, &state);
     if (c->role == ROLE_STANDBY)
         return follow(el, at, &state);
     lead(el, at, &state);
@@ -304,17 +302,17 @@ static int counted_round(struct election *el)
     struct cluster *c = el->c;
     eventfd_t unused;
 
-    (void)eventfd_read(c->wake_fd, &unused);
+    (void)eventfd_read(el->n->wake_fd, &unused);
     el->e = (struct err){0};
     pthread_mutex_lock(&c->mutex);
-    c->rounds_begun++;
+    el->n->rounds_begun++;
     pthread_mutex_unlock(&c->mutex);
     int r = run_round(el);
     pthread_mutex_lock(&c->mutex);
-    c->rounds_ended = c->rounds_begun;
-    c->round_failed = r < 0 && r != -EAGAIN;
+    el->n->rounds_ended = el->n->rounds_begun;
+    c->hopeless = r < 0 && r != -EAGAIN;
     if (r == 0)
-        c->heard_ns = cluster_now_ns();
+        etcd_node_heard(el->n);
     pthread_cond_broadcast(&c->changed);
     pthread_mutex_unlock(&c->mutex);
     report(el, r);
@@ -324,7 +322,7 @@ static int counted_round(struct election *el)
 static uint64_t time_to_next_round(const struct election *el)
 {
     uint64_t now_ns = cluster_now_ns();
-    uint64_t next_ns = el->lease ? el->renew_ns : now_ns + cluster_keeper_timeout_ns(el->c->conf);
+    uint64_t next_ns = el->lease ? el->renew_ns : now_ns + etcd_keeper_timeout_ns(el->n->conf);
 
     if (el->campaign_ns > now_ns)
         next_ns = MIN(next_ns, el->campaign_ns);
@@ -336,7 +334,7 @@ static uint64_t time_to_next_round(const struct election *el)
 static int take_response(struct election *el, uint64_t timeout_ns)
 {
     ProtobufCMessage *m = NULL;
-    int r = client_stream_recv(el->watch, timeout_ns, el->c->wake_fd, &m, &el->e);
+    int r = client_stream_recv(el->watch, timeout_ns, el->n->wake_fd, &m, &el->e);
     const Etcdserverpb__WatchResponse *response = (void *)m;
 
     if (r == 1 || (r == 0 && response->canceled))
@@ -354,12 +352,12 @@ static bool wait_for_change(struct election *el)
     const char *from = c->role == ROLE_STANDBY ? KEY_LAST : KEY_LOCK;
     int r = el->watch
                 ? 0
-                : etcd_watch(&c->keeper, from, KEY_NODES_END, el->revision, &el->watch, &el->e);
+                : etcd_watch(&el->n->keeper, from, KEY_NODES_END, el->revision, &el->watch, &el->e);
 
     while (r == 0)
         r = take_response(el, time_to_next_round(el));
     if (r == 1)
-        poll(&(struct pollfd){.fd = c->wake_fd, .events = POLLIN}, 1, GATHER_MS);
+        poll(&(struct pollfd){.fd = el->n->wake_fd, .events = POLLIN}, 1, GATHER_MS);
     for (uint64_t end_ns = cluster_now_ns() + GATHER_MS * NS_PER_MS;
          r >= 0 && cluster_now_ns() < end_ns;)
         r = take_response(el, 0);
@@ -368,9 +366,9 @@ static bool wait_for_change(struct election *el)
 
 static void *run(void *cluster)
 {
-    struct election el = {.c = cluster};
+    struct election el = {.n = etcd_node_of(cluster), .c = cluster};
 
-    while (!atomic_load(&el.c->stopping)) {
+    while (!atomic_load(&el.n->stopping)) {
         if (counted_round(&el) == 0 && wait_for_change(&el))
             continue;
         client_stream_close(take_ptr(&el.watch));
@@ -378,25 +376,28 @@ static void *run(void *cluster)
     }
     resign(&el, "the server is stopping");
     (void)revoke_old_lease(&el); /* If that fails, the lease ends by itself. */
-    compaction_reap(el.c, true);
+    compaction_reap(el.n, true);
     client_stream_close(el.watch);
     return NULL;
 }
 
-int cluster_start(struct cluster *c, struct vault *v, struct err *e)
+int election_thread_start(struct cluster *c, struct err *e)
 {
-    c->vault = v;
-    int r = -pthread_create(&c->thread, NULL, run, c);
-    c->has_thread = r == 0;
+    struct etcd_node *n = etcd_node_of(c);
+    int r = -pthread_create(&n->thread, NULL, run, c);
+
+    n->has_thread = r == 0;
     return r < 0 ? err_set(e, r, "start the thread that follows etcd") : 0;
 }
 
-void cluster_stop(struct cluster *c)
+void election_thread_stop(struct cluster *c)
 {
-    if (!c || !c->has_thread)
+    struct etcd_node *n = etcd_node_of(c);
+
+    if (!n->has_thread)
         return;
-    atomic_store(&c->stopping, true);
+    atomic_store(&n->stopping, true);
     cluster_wake(c);
-    pthread_join(c->thread, NULL);
-    c->has_thread = false;
+    pthread_join(n->thread, NULL);
+    n->has_thread = false;
 }

@@ -4,7 +4,8 @@
 
 #include "wire/pb/pb.h"
 
-int etcd_open(struct etcd *c, const struct cluster_conf *conf, uint64_t timeout_ns, struct err *e)
+int etcd_open(struct etcd *c, const struct etcd_storage_conf *conf, uint64_t timeout_ns,
+              struct err *e)
 {
     const struct client_conf client = {.endpoints = conf->endpoints,
                                        .dial_timeout_ns = timeout_ns,

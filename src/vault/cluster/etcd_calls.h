@@ -22,7 +22,8 @@ struct etcd {
 };
 
 /* It connects at the first call. Each call may take timeout_ns. Returns 0 or a fault of conf. */
-int etcd_open(struct etcd *c, const struct cluster_conf *conf, uint64_t timeout_ns, struct err *e);
+int etcd_open(struct etcd *c, const struct etcd_storage_conf *conf, uint64_t timeout_ns,
+              struct err *e);
 void etcd_close(struct etcd *c);
 /* Whether the failure may pass by itself, because etcd was away, busy or without a leader. */
 bool etcd_is_away(int r);

@@ -2,8 +2,7 @@
  * nodes: the keys in which the unsealed nodes describe themselves. The barrier encrypts them, so
  * that whoever can write to etcd cannot have clients and their tokens redirected elsewhere.
  */
-#include "vault/cluster/cluster_internal.h"
-#include "vault/core/listener_conf.h"
+#include "vault/cluster/etcd_internal.h"
 #include "wire/pb/pb.h"
 
 #define ARENA_BYTES (4u << 20) /* For one description, which has less than 1 KiB. */
@@ -21,23 +20,9 @@ static struct etcd_name key_of(int64_t lease)
     return etcd_name(KEY_NODES "%016" PRIx64, (uint64_t)lease);
 }
 
-static struct cluster_node this_node(const struct vault_conf *conf)
-{
-    struct cluster_node self = {0};
-
-    (void)gethostname(self.hostname, sizeof self.hostname - 1);
-    (void)snprintf(self.version, sizeof self.version, "%s", conf->reported_version);
-    (void)snprintf(self.api_addr, sizeof self.api_addr, "%s", conf->api_addr ?: "");
-    (void)snprintf(self.cluster_addr, sizeof self.cluster_addr, "%s", conf->cluster_addr ?: "");
-    if (conf->listeners)
-        (void)snprintf(self.listener, sizeof self.listener, "%s:%u", conf->listeners->host,
-                       conf->listeners->port);
-    return self;
-}
-
 static struct slice describe(const struct vault_conf *conf, struct arena *a)
 {
-    struct cluster_node self = this_node(conf);
+    struct cluster_node self = cluster_describe_self(conf);
     struct json *o = json_obj(a);
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++)
@@ -45,16 +30,16 @@ static struct slice describe(const struct vault_conf *conf, struct arena *a)
     return json_text(a, o);
 }
 
-int nodes_register(struct cluster *c, int64_t lease, struct err *e)
+int nodes_register(struct etcd_node *node, int64_t lease, struct err *e)
 {
     struct etcd_name key = key_of(lease);
-    struct etcd_txn t = {.etcd = &c->keeper};
+    struct etcd_txn t = {.etcd = &node->keeper};
     struct slice sealed;
     struct arena a;
 
     arena_init(&a, ARENA_BYTES);
-    int r = barrier_encrypt(c->vault->barrier, &a, slice_str(key.text),
-                            describe(&c->vault->conf, &a), &sealed);
+    int r = barrier_encrypt(node->cluster.vault->barrier, &a, slice_str(key.text),
+                            describe(&node->cluster.vault->conf, &a), &sealed);
     if (r == 0) {
         etcd_put(&t, key.text, sealed, lease);
         r = etcd_txn_run(&t, NULL, e);
@@ -64,18 +49,18 @@ int nodes_register(struct cluster *c, int64_t lease, struct err *e)
 }
 
 /* False for what this node's keys do not open. */
-static bool read_node(struct cluster *c, const Mvccpb__KeyValue *kv, struct cluster_node *ret)
+static bool read_node(struct etcd_node *node, const Mvccpb__KeyValue *kv, struct cluster_node *ret)
 {
     struct etcd_name key = key_of(kv->lease);
     struct json *o = NULL;
     struct slice text;
     struct arena a;
 
-    if (!slice_eq_str(etcd_name_of(&c->keeper, kv), key.text))
+    if (!slice_eq_str(etcd_name_of(&node->keeper, kv), key.text))
         return false;
     arena_init(&a, ARENA_BYTES);
-    bool valid = barrier_decrypt(c->vault->barrier, &a, slice_str(key.text), pb_slice(kv->value),
-                                 &text) == 0 &&
+    bool valid = barrier_decrypt(node->cluster.vault->barrier, &a, slice_str(key.text),
+                                 pb_slice(kv->value), &text) == 0 &&
                  json_parse_object(&a, text, &o, NULL) == 0;
     for (size_t i = 0; valid && i < ARRAY_LEN(members); i++) {
         struct slice value = json_get_str(o, members[i].name);
@@ -85,12 +70,6 @@ static bool read_node(struct cluster *c, const Mvccpb__KeyValue *kv, struct clus
     return valid;
 }
 
-static int by_address(const void *a, const void *b)
-{
-    return strcmp(((const struct cluster_node *)a)->api_addr,
-                  ((const struct cluster_node *)b)->api_addr);
-}
-
 /* A server that was killed and started again has two keys until its old lease ends. */
 static bool is_former_self(const struct cluster_node *self, const struct cluster_node *node)
 {
@@ -98,23 +77,18 @@ static bool is_former_self(const struct cluster_node *self, const struct cluster
            !strcmp(node->api_addr, self->api_addr) && !strcmp(node->listener, self->listener);
 }
 
-void nodes_update(struct cluster *c, const struct etcd_state *state, int64_t own_lease)
+void nodes_update(struct etcd_node *node, const struct etcd_state *state, int64_t own_lease)
 {
     const Etcdserverpb__RangeResponse *keys = state->response;
     struct cluster_node *nodes = xcalloc(keys->n_kvs + 1, sizeof *nodes);
-    struct cluster_node self = this_node(&c->vault->conf);
+    struct cluster_node self = cluster_describe_self(&node->cluster.vault->conf);
     size_t n = 0;
 
     for (size_t i = 0; i < keys->n_kvs; i++) {
-        nodes[n] = (struct cluster_node){.has_lock = keys->kvs[i]->lease == state->lock_lease,
+        nodes[n] = (struct cluster_node){.leads = keys->kvs[i]->lease == state->lock_lease,
                                          .is_self = keys->kvs[i]->lease == own_lease,
-                                         .seen_ns = clock_wall_ns(c->vault->clock)};
-        n += read_node(c, keys->kvs[i], &nodes[n]) && !is_former_self(&self, &nodes[n]);
+                                         .seen_ns = clock_wall_ns(node->cluster.vault->clock)};
+        n += read_node(node, keys->kvs[i], &nodes[n]) && !is_former_self(&self, &nodes[n]);
     }
-    qsort(nodes, n, sizeof *nodes, by_address);
-    pthread_mutex_lock(&c->mutex);
-    free(c->nodes);
-    c->nodes = nodes;
-    c->nnodes = n;
-    pthread_mutex_unlock(&c->mutex);
+    cluster_set_nodes(&node->cluster, nodes, n);
 }

@@ -186,6 +186,14 @@ struct outside_state {
     uint64_t since_ns;          /* monotonic: when it first asked; 0: never */
 };
 
+/* Of server/standby.c and the front. */
+struct standby_state {
+    bool forwarded; /* It has come from a standby. */
+    bool current;   /* The store has every write that was acknowledged before it came. */
+    bool last;      /* It has waited long enough for a leader. */
+    enum { STANDBY_RESPOND, STANDBY_WAIT, STANDBY_FORWARD } next;
+};
+
 struct request {
     struct vault *vault;
     struct arena *arena;
@@ -220,6 +228,7 @@ struct request {
 
     struct pool_job *job; /* of the pool that runs it; NULL: of our own making */
     struct outside_state outside;
+    struct standby_state standby;
     bool moves;   /* this attempt does not count: it has to run elsewhere */
     bool slow;    /* namely among those that are slow by design */
     bool counted; /* the rate limits know it */

@@ -37,7 +37,9 @@ struct vault_conf {
     const char *reported_version; /* in sys/health and sys/seal-status; NULL: VAULT_VERSION */
     const char *storage_path; /* where files for a while may lie; NULL: everything is in memory */
     bool raw_endpoint, ui, introspection;
-    bool no_lockout;                       /* names may fail to log in as often as they like */
+    bool no_lockout;       /* names may fail to log in as often as they like */
+    bool forwards;         /* As a standby it can send requests to the active node. */
+    bool no_standby_reads; /* As a standby it serves no reads itself. */
     const struct listener_conf *listeners; /* by peer.listener; NULL: nothing special */
     const struct lockout_rules *lockout;   /* by enum lockout_method; NULL: the defaults */
     const struct json *sanitized; /* the settings without secrets, for sys/config/state/sanitized */
@@ -59,6 +61,7 @@ struct vault {
     struct lease_manager *halted; /* of before a seal: what still waits for a database */
     bool unfinished;              /* mounts are to be removed: by the next tick */
     bool closing;                 /* atomic: a seal is under way, and parts of it are done */
+    uint64_t standby_settings;    /* Atomic, and set under turning: what a standby has loaded. */
     pthread_mutex_t turning;      /* held while it is sealed, or made ready once open */
     struct lockout *lockout;      /* NULL: nobody is ever locked out */
     struct lockout *mfa_tries; /* codes tried, by method and entity; NULL: as often as they like */
@@ -75,7 +78,7 @@ void vault_free(struct vault *v);
 
 /* Runs a request whose op, path, data, http, peer, token_id and wrap_ttl_s are filled, to its
  * answer in rq->resp. Never fails: errors are answers. False, only where rq->job is set: the
- * request has to move (place_move) and be handled again there. */
+ * request has to move (place_move) and be handled again there, or rq->standby.next is set. */
 bool vault_handle(struct vault *v, struct request *rq);
 
 /* Whether a request would be let in, by what its head says: nothing is done but that it is looked

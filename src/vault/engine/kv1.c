@@ -70,5 +70,8 @@ static const struct route routes[] = {{"", .list = list_root, .help = "Names at 
                                        .help = "A secret: any JSON object"},
                                       {NULL}};
 
-const struct engine kv1_engine = {
-    .type = "kv", .version = 1, .description = "Key/value secrets", .routes = routes};
+const struct engine kv1_engine = {.type = "kv",
+                                  .version = 1,
+                                  .description = "Key/value secrets",
+                                  .routes = routes,
+                                  .standby_reads = true};

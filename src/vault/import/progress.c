@@ -5,7 +5,7 @@
 #define TERMINAL_EVERY_NS (NS_PER_S / 4)
 #define FILE_EVERY_NS     (5 * NS_PER_S)
 
-void progress_init(struct progress *p, FILE *out, const volatile sig_atomic_t *interrupted)
+void progress_start(struct progress *p, FILE *out, const volatile sig_atomic_t *interrupted)
 {
     *p = (struct progress){.out = out,
                            .interrupted = interrupted,

@@ -15,7 +15,7 @@ struct progress {
     uint64_t next_ns; /* Monotonic. */
 };
 
-void progress_init(struct progress *p, FILE *out, const volatile sig_atomic_t *interrupted);
+void progress_start(struct progress *p, FILE *out, const volatile sig_atomic_t *interrupted);
 /* Shows "VERB 10 of 20 records" if the last line is old enough; total is 0 if it is not known.
  * Returns ERR_CANCELED once *interrupted is set. p may be NULL. */
 int progress_step(struct progress *p, const char *verb, uint64_t done, uint64_t total);

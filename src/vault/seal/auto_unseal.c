@@ -298,6 +298,7 @@ int seal_start(struct vault *v, struct err *e)
 void seal_stop(struct seal *s)
 {
     atomic_store(&s->stopping, true);
+    join_state_stop(&s->join);
     if (!s->has_thread)
         return;
     seal_wake(s);

@@ -25,7 +25,9 @@ int seal_config_load(struct request *rq, struct seal_config *ret)
     int r = store_get(rq->root.txn, SLICE_LIT(SEAL_CONFIG_PATH), &text);
 
     if (r == -ENOENT) { /* which callers take for "not initialized" */
-        r = seal_initialized(rq);
+        r = seal_has_records(rq);
+        if (r == 0 && join_is_pending(rq, ret, NULL))
+            return 0;
         return r == 0 ? -ENOENT : r == 1 ? ERR_DATA_DAMAGED : r;
     }
     return r < 0 ? r : seal_config_parse(rq->arena, text, ret);
@@ -92,7 +94,7 @@ static int stop_at_first(void *ctx, struct slice key, struct slice value)
     return 1;
 }
 
-int seal_initialized(struct request *rq)
+int seal_has_records(struct request *rq)
 {
     struct slice ring;
     int r = store_get(rq->root.txn, SLICE_LIT(BARRIER_KEYRING_PATH), &ring);
@@ -102,4 +104,11 @@ int seal_initialized(struct request *rq)
     /* Initialization is the first commit, so any record without a key ring is a sign of damage. */
     r = store_scan(rq->root.txn, SLICE_EMPTY, SLICE_EMPTY, 1, stop_at_first, NULL);
     return r == 1 ? ERR_DATA_DAMAGED : r;
+}
+
+int seal_initialized(struct request *rq)
+{
+    int r = seal_has_records(rq);
+
+    return r == 0 ? join_is_pending(rq, NULL, NULL) : r;
 }

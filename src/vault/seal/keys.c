@@ -91,8 +91,11 @@ int seal_unwrap_by_key(struct request *rq, const uint8_t key[SEAL_KEY_BYTES],
     cleanup_aead struct aead *a = aead_new(AEAD_AES_256_GCM, slice_of(key, SEAL_KEY_BYTES));
     struct slice wrapped;
     int r = a ? store_get(rq->root.txn, ROOT_PATH, &wrapped) : -EIO;
+    struct wrapped_key offered;
 
-    if (r < 0)
+    if (r == -ENOENT && join_is_pending(rq, NULL, &offered))
+        wrapped = wrapped_key_bytes(&offered);
+    else if (r < 0)
         return r == -ENOENT ? ERR_DATA_DAMAGED : r;
     if (wrapped.n != SEAL_KEY_BYTES + SEALED_OVERHEAD)
         return ERR_DATA_DAMAGED;

@@ -2,6 +2,7 @@ vault_sources += files('adopt.c', 'backup.c', 'config.c', 'generate_root.c', 'in
                        'rekey.c', 'rekey_verify.c', 'rotate.c', 'seal.c', 'shares.c', 'unseal.c')
 vault_sources += files('auto_seal.c', 'auto_unseal.c', 'migrate.c', 'plan.c', 'recovery.c',
                        'transit_response.c', 'transit_seal.c')
+vault_sources += files('admit.c', 'join.c', 'join_client.c', 'join_post.c', 'join_state.c')
 # Unit tests: [name, source]; fuzz targets the same.
 vault_tests += [['shares', files('test_shares.c')]]
 vault_tests += [['pgp', files('test_pgp.c')], ['seal', files('test_seal.c')],

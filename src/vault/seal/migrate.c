@@ -10,6 +10,7 @@
 #include "crypto/digest.h"
 #include "crypto/locked.h"
 #include "vault/core/place.h"
+#include "vault/raft/node.h"
 #include "vault/seal/seal_internal.h"
 #include "vault/store/store_log.h"
 
@@ -20,6 +21,16 @@ struct migration {
     struct wrapped_key wrapped; /* new_root, if there is a seal to migrate to */
 };
 
+static int reload_when_done(struct request *rq, const uint8_t *root)
+{
+    uint8_t *copy = locked_alloc(SEAL_KEY_BYTES);
+
+    if (!copy)
+        return -ENOMEM;
+    seal_reload_when_done(rq, memcpy(copy, root, SEAL_KEY_BYTES));
+    return 0;
+}
+
 static int write_migration(struct request *rq, void *ctx)
 {
     const struct migration *m = ctx;
@@ -29,6 +40,8 @@ static int write_migration(struct request *rq, void *ctx)
     store_allow_without_leader(rq->root.txn);
     if (r == 0)
         r = seal_config_load(rq, &c);
+    if (r == 0 && m->barrier == rq->vault->barrier)
+        r = reload_when_done(rq, m->new_root);
     if (r < 0)
         return r;
     if (m->to) {
@@ -52,7 +65,10 @@ static int migrate(struct request *rq, const struct seal_plan *plan, struct barr
     if (r == 0)
         r = vault_internal(rq->vault, write_migration, &m);
     if (r == ERR_NOT_LEADER)
-        return req_fail(rq, 500, "another node is active; stop all nodes before a seal migration");
+        return req_fail(rq, 500, "%s",
+                        b == rq->vault->barrier
+                            ? "this node has lost the lead; restart it, and migrate again"
+                            : "another node is active; stop all nodes before a seal migration");
     if (r < 0)
         return r;
     atomic_store(&rq->vault->seal->migrated_at_s, (int64_t)(rq->now_ns / NS_PER_S));
@@ -99,16 +115,60 @@ static int authorize(struct request *rq, const struct seal_plan *plan, struct ba
 }
 
 int seal_root_by_plan(struct request *rq, const struct seal_config *stored,
-                      const struct seal_plan *plan, const uint8_t key[SEAL_KEY_BYTES],
-                      uint8_t root[SEAL_KEY_BYTES])
+                      const struct seal_plan *plan, bool migrates,
+                      const uint8_t key[SEAL_KEY_BYTES], uint8_t root[SEAL_KEY_BYTES])
 {
     struct barrier *b = barrier_new();
     int r = b ? unwrap_root(rq, stored, plan->from, key, root) : -ENOMEM;
 
     if (r == 0)
         r = authorize(rq, plan, b, key, root);
-    if (r == 0 && seal_plan_migrates(plan))
+    if (r == 0 && migrates && seal_plan_migrates(plan))
         r = migrate(rq, plan, b, key, root);
     barrier_free(b);
     return r;
+}
+
+struct current_plan {
+    struct seal_plan plan;
+    const uint8_t *key;
+    const char *why;
+};
+
+/* The node may have caught up with a migration or with new shares since its unseal. */
+static int load_current_plan(struct request *rq, void *ctx)
+{
+    cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    struct current_plan *now = ctx;
+    struct seal_config stored;
+    int r = root ? seal_plan_load(rq, &stored, &now->plan, NULL) : -ENOMEM;
+
+    if (r < 0 || !seal_plan_migrates(&now->plan))
+        return r;
+    return now->plan.from ? recovery_check(rq, rq->vault->barrier, now->key, &now->why)
+                          : seal_unwrap_by_key(rq, now->key, root, &now->why);
+}
+
+int seal_migrate_as_leader(struct request *rq, const uint8_t key[SEAL_KEY_BYTES])
+{
+    cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    struct current_plan now = {.key = key};
+    struct vault *v = rq->vault;
+
+    place_wait(v, true);
+    bool leads = raft_node_take_lead(raft_node_of(v));
+    place_wait(v, false);
+    int r = root ? vault_internal(v, load_current_plan, &now) : -ENOMEM;
+    if (r == -EINVAL)
+        return req_fail(rq, 400, "the cluster has other shares by now, so nothing was migrated");
+    if (r < 0 || !seal_plan_migrates(&now.plan))
+        return r;
+    if (leads)
+        return migrate(rq, &now.plan, v->barrier, key, root);
+    static const char pending[] =
+        "This node is unsealed, but could not take the lead, so the seal is not migrated yet. Go "
+        "on with the next node; the one that completes a quorum of voters migrates it.";
+    log_warn("seal", pending);
+    out_json(rq, "warnings", json_strs(rq->arena, &SLICE_LIT(pending), 1));
+    return 0;
 }

@@ -6,6 +6,7 @@ struct seal *seal_new(struct barrier *b)
     struct seal *s = xcalloc(1, sizeof(*s));
 
     s->barrier = b;
+    join_state_init(&s->join);
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->wake, NULL);
     return s;
@@ -27,6 +28,7 @@ void seal_free(struct seal *s)
         return;
     seal_forget_attempts(s);
     assert(!s->has_thread);
+    join_state_deinit(&s->join);
     auto_seal_free(s->enabled);
     auto_seal_free(s->disabled);
     pthread_cond_destroy(&s->wake);

@@ -51,7 +51,8 @@ void seal_want_unseal(struct seal *s);
 void seal_stop(struct seal *s);
 /* For how many milliseconds the checks of the auto seal have been failing; 0 if it works. */
 uint64_t seal_unreachable_ms(const struct seal *s);
-/* 1; 0: the store is empty; ERR_DATA_DAMAGED: it has records but no key ring; or as store_get. */
+/* 1, also while a join waits for the shares; 0: the store is empty; ERR_DATA_DAMAGED: it has
+ * records but no key ring; or as store_get. */
 int seal_initialized(struct request *rq);
 /* Also while an unseal is still loading audit devices and leases, though the barrier is open then:
  * what asks whether requests may pass asks this. */

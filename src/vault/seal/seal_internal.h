@@ -63,6 +63,19 @@ struct generate_root {
     struct share_set given;
 };
 
+/* Of join.h. Its lock guards everything but member_id, and is taken after the seal's. */
+struct join_state {
+    uint64_t member_id; /* It stays the same over attempts, so that they add one member. */
+    pthread_mutex_t lock;
+    char *target; /* As JSON. It is NULL unless the next two wait for the shares. */
+    struct seal_config config;
+    struct wrapped_key wrapped;
+    char *retry_targets; /* As JSON. */
+    pthread_t thread;
+    bool has_thread;
+    pthread_cond_t wake;
+};
+
 /*
  * lock guards what is below it. A handler holds it from its first look to its last change; the
  * states are left as they are until the writes are durable, and a handler that runs again after a
@@ -79,6 +92,7 @@ struct seal {
     _Atomic int64_t migrated_at_s;     /* wall clock; 0: not in this process */
     pthread_t thread;
     bool has_thread;
+    struct join_state join;
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool woken;
@@ -110,6 +124,8 @@ int seal_claim(struct request *rq, const void **ended_by);
 
 /* config.c: NULL, or upstream's text about what is wrong. */
 const char *seal_config_check(int64_t shares, int64_t threshold);
+/* As seal_initialized, but a join that waits for the shares does not count. */
+int seal_has_records(struct request *rq);
 /* 0; -ENOENT: not initialised. */
 int seal_config_load(struct request *rq, struct seal_config *ret);
 /* 0, or ERR_DATA_DAMAGED. The strings of *ret are in the arena. */
@@ -140,14 +156,33 @@ int recovery_check(struct request *rq, struct barrier *b, const uint8_t key[SEAL
                    const char **why);
 
 /* migrate.c: gets the root key of a sealed server whose plan has an auto seal, if key is what the
- * shares have to make. A migration that is due is durable when this returns 0. Call it without the
- * lock, with opening set. */
+ * shares have to make. With migrates, a migration that is due is durable when this returns 0. Call
+ * it without the lock, with opening set. */
 int seal_root_by_plan(struct request *rq, const struct seal_config *stored,
-                      const struct seal_plan *plan, const uint8_t key[SEAL_KEY_BYTES],
-                      uint8_t root[SEAL_KEY_BYTES]);
+                      const struct seal_plan *plan, bool migrates,
+                      const uint8_t key[SEAL_KEY_BYTES], uint8_t root[SEAL_KEY_BYTES]);
+/* A member of a Raft cluster can write only as its leader, and so migrates after its unseal. If it
+ * cannot take the lead, the migration stays due, and the response has a warning. */
+int seal_migrate_as_leader(struct request *rq, const uint8_t key[SEAL_KEY_BYTES]);
+
+/* join_state.c */
+void join_state_init(struct join_state *j);
+void join_state_stop(struct join_state *j);
+void join_state_deinit(struct join_state *j);
+/* Whether a join waits for the shares. The outputs may be NULL. */
+bool join_is_pending(struct request *rq, struct seal_config *ret_config,
+                     struct wrapped_key *ret_wrapped);
+/* join.c: finishes such a join and unseals. The caller has set opening. 0, REQ_FAILED or -ENOMEM.
+ */
+int join_by_shares(struct request *rq, const uint8_t root[SEAL_KEY_BYTES]);
 
 /* unseal.c: seal_open_by_root, unless the server has been open since unseal_wanted was set. */
 int seal_open_if_wanted(struct vault *v, const uint8_t *root);
+
+/* Sets opening, unless the server is open or somebody else is opening it. */
+bool seal_claim_opening(struct seal *s);
+/* seal_open_by_root for a caller that has set opening, which is cleared in any case. */
+int seal_open_claimed(struct vault *v, const uint8_t *root, struct err *e);
 
 /* keys.c. The key in the request's field "key": decoded to out. REQ_FAILED with upstream's texts
  * otherwise; missing: what to say when there is none. */

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "crypto/locked.h"
 #include "vault/core/listener_conf.h"
+#include "vault/raft/node.h"
 #include "vault/seal/seal_internal.h"
 
 bool seal_sealed(const struct seal *s)
@@ -36,6 +37,15 @@ static void status_progress(struct request *rq, struct json *obj)
 
     set_i64(rq, obj, "progress", s->unseal.n);
     set_str(rq, obj, "nonce", slice_str(s->unseal_nonce));
+}
+
+static bool is_removed(struct vault *v)
+{
+    struct cluster_status status = {0};
+
+    if (v->cluster)
+        cluster_status(v->cluster, &status);
+    return status.removed;
 }
 
 int seal_status(struct request *rq, struct json *obj)
@@ -73,6 +83,8 @@ int seal_status(struct request *rq, struct json *obj)
     if (initialized && seal_has_recovery_keys(s))
         set_str(rq, obj, "recovery_seal_type", SLICE_LIT("shamir"));
     set_str(rq, obj, "storage_type", slice_str(conf->storage_type));
+    if (raft_node_of(rq->vault))
+        set_bool(rq, obj, "removed_from_cluster", is_removed(rq->vault));
     if (migrated_at_s)
         set_i64(rq, obj, "migration_done_at_epoch", migrated_at_s);
     return 0;
@@ -116,6 +128,8 @@ static int check_plan(struct request *rq, struct unsealing *u)
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "Vault is not initialized");
+    if (is_removed(rq->vault))
+        return req_fail(rq, 500, "node was removed from a HA cluster");
     if (r < 0)
         return r == ERR_CONFIG ? req_fail(rq, 500, "%s", e.msg) : r;
     if (!seal_sealed(rq->vault->seal) || req_bool(rq, "migrate") == seal_plan_migrates(&u->plan))
@@ -186,19 +200,31 @@ struct reopening {
     struct err e;
 };
 
+static bool claim_if(struct seal *s, const atomic_bool *wanted)
+{
+    pthread_mutex_lock(&s->lock);
+    bool claims =
+        barrier_sealed(s->barrier) && !atomic_load(&s->opening) && (!wanted || atomic_load(wanted));
+    if (claims) {
+        unseal_forget(s);
+        atomic_store(&s->opening, true);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return claims;
+}
+
+bool seal_claim_opening(struct seal *s)
+{
+    return claim_if(s, NULL);
+}
+
 static bool claim_opening(struct request *rq, struct reopening *o)
 {
-    struct seal *s SEAL_LOCKED = seal_locked(rq);
+    struct seal *s = rq->vault->seal;
 
-    if (o->when == OPEN_CLAIMED) {
-        o->when = OPEN_IF_SEALED; /* This may run again after a conflict. */
-        return true;
-    }
-    if (!barrier_sealed(s->barrier) || atomic_load(&s->opening) ||
-        (o->when == OPEN_IF_WANTED && !atomic_load(&s->unseal_wanted)))
-        return false;
-    unseal_forget(s);
-    atomic_store(&s->opening, true);
+    if (o->when != OPEN_CLAIMED)
+        return claim_if(s, o->when == OPEN_IF_WANTED ? &s->unseal_wanted : NULL);
+    o->when = OPEN_IF_SEALED; /* This may run again after a conflict. */
     return true;
 }
 
@@ -219,6 +245,19 @@ int seal_open_if_wanted(struct vault *v, const uint8_t *root)
     return vault_internal(v, open_again, &(struct reopening){root, OPEN_IF_WANTED});
 }
 
+int seal_open_claimed(struct vault *v, const uint8_t *root, struct err *e)
+{
+    struct reopening o = {root, OPEN_CLAIMED};
+    int r = vault_internal(v, open_again, &o);
+
+    if (o.when == OPEN_CLAIMED)
+        atomic_store(&v->seal->opening, false);
+    if (r < 0)
+        return err_say(e, r, "%s", o.e.code ? o.e.msg : err_text(r));
+    seal_wake(v->seal);
+    return 0;
+}
+
 /* The status as it is now: the request's own transaction is older than a migration. */
 static int answer_new_status(struct request *rq)
 {
@@ -236,17 +275,19 @@ static int answer_new_status(struct request *rq)
 
 static int open_with_auto_seal(struct request *rq, const struct unsealing *u)
 {
-    struct reopening o = {u->root, OPEN_CLAIMED};
-    int r = seal_root_by_plan(rq, &u->stored, &u->plan, u->key, u->root);
+    struct vault *v = rq->vault;
+    bool as_leader = raft_node_of(v) && !cluster_is_alone(v->cluster);
+    struct err e = {0};
+    int r = seal_root_by_plan(rq, &u->stored, &u->plan, !as_leader, u->key, u->root);
 
-    if (r == 0)
-        r = vault_internal(rq->vault, open_again, &o);
-    if (o.when == OPEN_CLAIMED)
-        atomic_store(&rq->vault->seal->opening, false);
-    if (r < 0)
-        return o.e.code ? req_fail(rq, 500, "%s", o.e.msg) : r;
-    seal_wake(rq->vault->seal);
-    return answer_new_status(rq);
+    if (r < 0) {
+        atomic_store(&v->seal->opening, false);
+        return r;
+    }
+    if (seal_open_claimed(v, u->root, &e) < 0)
+        return req_fail(rq, 500, "%s", e.msg);
+    r = as_leader && seal_plan_migrates(&u->plan) ? seal_migrate_as_leader(rq, u->key) : 0;
+    return r < 0 ? r : answer_new_status(rq);
 }
 
 static int reset(struct request *rq)
@@ -277,6 +318,10 @@ static int take_share(struct request *rq)
         r = collect(rq, slice_of(share, n), &u);
     if (r == 1 && needs_auto_seal(&u))
         return open_with_auto_seal(rq, &u);
+    if (r == 1 && seal_has_records(rq) == 0) {
+        r = join_by_shares(rq, root);
+        return r < 0 ? r : answer_new_status(rq);
+    }
     if (r == 1)
         r = open_barrier(rq, root);
     return r < 0 ? r : status_read(rq);

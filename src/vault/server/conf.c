@@ -233,9 +233,10 @@ static const struct conf_key top_keys[] = {
     {"default_max_request_duration", V_WARN, 0},
     {"cache_size", V_SKIP, 0},
     {"disable_cache", V_WARN, 0},
-    {"disable_clustering", V_SKIP, 0},
+    {"disable_clustering", V_BOOL, C(no_clustering)},
     {"disable_sealwrap", V_SKIP, 0},
-    {"disable_performance_standby", V_SKIP, 0},
+    {"disable_performance_standby", V_BOOL, C(no_standby_reads)},
+    {"disable_standby_reads", V_BOOL, C(no_standby_reads)},
     {"user_lockout", V_SKIP, 0},
     {NULL, V_SKIP, 0},
 };
@@ -303,7 +304,6 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         {"VAULT_DISABLE_MLOCK", "disable_mlock"},
         {"VAULT_UI", "ui"},
         {"VAULT_RAFT_PATH"},
-        {"VAULT_RAFT_NODE_ID"},
         {"VAULT_LEASE_REVOCATION_WORKERS"},
         {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
     };
@@ -487,7 +487,9 @@ int server_conf_check(struct server_conf *c, struct err *e)
     r = conf_expand_address(c, &c->cluster_addr, e);
     if (r < 0)
         return err_wrap(e, r, "cluster_addr");
-    r = conf_check_advertised(c, e);
+    r = conf_check_cluster(c, e);
+    if (r == 0)
+        r = conf_check_advertised(c, e);
     if (r < 0)
         return r;
     if (c->log_file.path && !*c->log_file.path)

@@ -10,13 +10,17 @@
 #include "vault/cluster/conf.h"
 #include "vault/core/listener_conf.h"
 #include "vault/identity/lockout.h"
+#include "vault/raft/node.h"
 #include "vault/seal/auto_seal.h"
 #include "wire/json/json.h"
 
 #define LOG_FILE_AGE_S     (24 * 3600) /* unless configured */
 #define CONF_LISTENERS_MAX 16
-#define CONF_FILE_MAX      (1024 * 1024)
-#define CONF_HEADERS_MAX   16 /* that a listener adds to answers */
+/* A forwarded request has passed the checks of a standby's listener, and counts as having come
+ * from this one, which has no settings. */
+#define CONF_LISTENER_FORWARDED CONF_LISTENERS_MAX
+#define CONF_FILE_MAX           (1024 * 1024)
+#define CONF_HEADERS_MAX        16 /* that a listener adds to answers */
 
 /* Those settings of storage "etcd" that server_conf_check turns into others. */
 struct etcd_settings {
@@ -27,9 +31,14 @@ struct server_conf {
     struct arena arena;       /* owns every string */
     const char *storage_type; /* "file", "raft", "inmem" ... as named */
     const char *storage_path; /* NULL: in memory, or in etcd */
-    struct cluster_conf etcd;
+    struct etcd_storage_conf etcd;
     struct etcd_settings etcd_said;
-    struct listener_conf listeners[CONF_LISTENERS_MAX];
+    struct raft_node_conf raft; /* Its address is NULL without a cluster_addr. */
+    struct json *retry_join;    /* An array for join_retry, or NULL. */
+    bool join_as_non_voter, no_clustering, no_standby_reads;
+    struct link_address links[LINK_ADDRESSES_MAX]; /* None unless the nodes talk to each other. */
+    size_t nlinks;
+    struct listener_conf listeners[CONF_LISTENERS_MAX + 1];
     size_t nlisteners;
     int64_t default_ttl_s, max_ttl_s;
     bool ui, disable_mlock, raw_endpoint, introspection;
@@ -64,6 +73,8 @@ int server_conf_set(struct server_conf *c, const char *source, const char *key, 
 /* After all files: defaults, and what must be there. */
 int server_conf_check(struct server_conf *c, struct err *e);
 bool server_conf_is_etcd(const struct server_conf *c);
+/* Whether it has storage "raft" and a cluster_addr. */
+bool server_conf_has_raft_node(const struct server_conf *c);
 
 /* Reads and checks the blocks storage_source and storage_destination of a file, and sets only the
  * storage of the two. destination may point into source. */

@@ -48,6 +48,11 @@ int conf_storage_environment(struct server_conf *c, struct err *e);
 int conf_storage_check(struct server_conf *c, struct err *e);
 int conf_check_advertised(struct server_conf *c, struct err *e);
 
+/* conf_raft.c: the keys of storage "raft" beside its path; and the checks of those and of
+ * cluster_addr, once its template is expanded. */
+int conf_take_raft(struct server_conf *c, const char *file, const struct json *kind, struct err *e);
+int conf_check_cluster(struct server_conf *c, struct err *e);
+
 /* conf_seal.c: one seal block; the variables of the environment, after all files; and the blocks'
  * types for sys/config/state/sanitized. */
 int conf_take_seal(struct server_conf *c, const char *file, const struct json *kind, struct err *e);

@@ -38,7 +38,7 @@ static const struct conf_key keys[] = {
     {"telemetry", V_SKIP, 0},
     {"tls_max_version", V_SKIP, 0},
     {"tls_cipher_suites", V_SKIP, 0},
-    {"cluster_address", V_WARN, 0},
+    {"cluster_address", V_SKIP, 0},
     {"http_idle_timeout", V_WARN, 0},
     {"http_read_header_timeout", V_WARN, 0},
     {"http_read_timeout", V_WARN, 0},
@@ -71,16 +71,16 @@ int conf_expand_address(struct server_conf *c, const char **text, struct err *e)
 
 /* "127.0.0.1:8200", "[::1]:8200", ":8200", "0.0.0.0". */
 static int take_address(struct server_conf *c, const char *file, const struct json *v,
-                        struct listener_conf *l, struct err *e)
+                        const char **ret_host, uint16_t *io_port, struct err *e)
 {
     const char *given = arena_dup(&c->arena, v->text.p, v->text.n);
     int r = conf_expand_address(c, &given, e);
 
     if (r < 0)
-        return err_wrap(e, r, "%s: line %u: address", file, v->line);
+        return err_wrap(e, r, "%s: line %u: %.*s", file, v->line, SLICE_ARG(v->key));
     char *text = given ? arena_dup(&c->arena, given, strlen(given)) : NULL;
     char *colon = text ? strrchr(text, ':') : NULL;
-    int64_t port = DEFAULT_PORT;
+    int64_t port = *io_port;
 
     if (!text || v->kind != JSON_STR)
         return conf_bad(e, file, v, "an address such as \"127.0.0.1:8200\"");
@@ -96,8 +96,8 @@ static int take_address(struct server_conf *c, const char *file, const struct js
     } else if (strchr(text, ':')) {
         return conf_bad(e, file, v, "an IPv6 address between brackets, as in \"[::1]:8200\"");
     }
-    l->host = text;
-    l->port = (uint16_t)port;
+    *ret_host = text;
+    *io_port = (uint16_t)port;
     return 0;
 }
 
@@ -296,8 +296,12 @@ static int take_rest(struct server_conf *c, const char *file, const struct json 
     struct json *proxies = json_get(kind, "x_forwarded_for_authorized_addrs");
     const struct json *headers = json_get(kind, "custom_response_headers");
     struct json *ciphers = json_get(kind, "tls_cipher_suites");
-    int r = address ? take_address(c, file, address, l, e) : 0;
+    int r = address ? take_address(c, file, address, &l->host, &l->port, e) : 0;
 
+    l->cluster_port = DEFAULT_PORT + 1;
+    if (r == 0 && json_get_str(kind, "cluster_address").n)
+        r = take_address(c, file, json_get(kind, "cluster_address"), &l->cluster_host,
+                         &l->cluster_port, e);
     if (r == 0 && json_get_str(kind, "chroot_namespace").n)
         r = conf_bad(e, file, json_get(kind, "chroot_namespace"),
                      "none: there are no namespaces, so the listener would serve everything");

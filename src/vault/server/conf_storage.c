@@ -21,7 +21,7 @@ static const struct conf_key etcd_keys[] = {
     {"tls_key_file", V_STR, E(key_file)},
     {"request_timeout", V_SECONDS, E(request_timeout_s)},
     {"lock_timeout", V_SECONDS, E(lock_timeout_s)},
-    {"disable_clustering", V_SKIP, 0},
+    {"disable_clustering", V_BOOL, offsetof(struct server_conf, no_clustering)},
     {"discovery_srv_name", V_WARN, 0},
     {"sync", V_WARN, 0},
     {"max_receive_size", V_WARN, 0},
@@ -32,7 +32,7 @@ static const struct conf_key etcd_keys[] = {
 static int take_etcd(struct server_conf *c, const char *file, const struct json *kind,
                      struct err *e)
 {
-    c->etcd = (struct cluster_conf){.request_timeout_s = 5, .lock_timeout_s = 15};
+    c->etcd = (struct etcd_storage_conf){.request_timeout_s = 5, .lock_timeout_s = 15};
     c->etcd_said = (struct etcd_settings){.address = "http://127.0.0.1:2379", .path = "/vault/"};
     return conf_take_keys(c, file, etcd_keys, kind, c, e);
 }
@@ -47,13 +47,10 @@ static int take_directory(struct server_conf *c, const char *file, const struct 
                        c->storage_type);
     c->storage_path = arena_dup(&c->arena, path->text.p, path->text.n);
     if (!strcmp(c->storage_type, "raft"))
-        json_add(c->warnings,
-                 json_cstr(&c->arena, "storage \"raft\": one node, kept in the embedded engine as "
-                                      "\"file\" is; several nodes need storage \"etcd\""));
-    else
-        json_each (v, kind)
-            if (v != path)
-                conf_warn(c, file, v, "has no effect here");
+        return conf_take_raft(c, file, kind, e);
+    json_each (v, kind)
+        if (v != path)
+            conf_warn(c, file, v, "has no effect here");
     return 0;
 }
 
@@ -133,7 +130,7 @@ static int split_endpoints(struct server_conf *c, struct err *e)
 
 static int check_etcd(struct server_conf *c, struct err *e)
 {
-    struct cluster_conf *etcd = &c->etcd;
+    struct etcd_storage_conf *etcd = &c->etcd;
     const char **optional[] = {&etcd->user,
                                &etcd->password,
                                &etcd->ca_file,
@@ -193,12 +190,18 @@ int conf_check_advertised(struct server_conf *c, struct err *e)
     const struct listener_conf *l = &c->listeners[0];
     bool is_ipv6 = strchr(l->host, ':');
 
-    if (!server_conf_is_etcd(c) || !c->etcd.ha_enabled)
+    if (!server_conf_has_raft_node(c) && (!server_conf_is_etcd(c) || !c->etcd.ha_enabled))
         return 0;
     if ((!c->api_addr || !*c->api_addr) && c->nlisteners == 1 && l->port && !is_wildcard(l->host))
         c->api_addr =
             (const char *)arena_fmt(&c->arena, "http%s://%s%s%s:%u", l->tls_disable ? "" : "s",
                                     is_ipv6 ? "[" : "", l->host, is_ipv6 ? "]" : "", l->port)
+                .p;
+    if ((!c->api_addr || !*c->api_addr) && c->raft.address)
+        c->api_addr =
+            (const char *)arena_fmt(&c->arena, "http%s://%.*s:%u", l->tls_disable ? "" : "s",
+                                    (int)(strrchr(c->raft.address, ':') - c->raft.address),
+                                    c->raft.address, l->port)
                 .p;
     if (!c->api_addr || !*c->api_addr)
         return err_set(e, ERR_CONFIG,

@@ -6,8 +6,12 @@
 #include "vault/core/place.h"
 #include "vault/core/stream.h"
 #include "vault/server/answer.h"
+#include "vault/server/forwarded.h"
+#include "vault/server/forwarder.h"
 #include "vault/server/listener.h"
-#include "vault/server/upload.h"
+#include "vault/server/read_index.h"
+#include "vault/server/standby.h"
+#include "vault/core/upload.h"
 #include "vault/sys/cors.h"
 #include "vault/sys/snapshot.h"
 
@@ -32,12 +36,17 @@ struct call {
     bool lent;    /* it is still the exchange's; under lending */
     bool dropped; /* it went with the exchange; under lending */
     pthread_mutex_t lending;
+    struct held_read read;
+    struct forward forward;
+    struct buf encoded; /* The request, while it is about to be forwarded. */
 };
 
 struct front {
     struct vault *vault;
     struct pool *pool;
     struct streams *streams;
+    struct forwarder *forwarder;   /* NULL without a cluster. */
+    struct read_index *read_index; /* NULL without a link. */
     struct call *spare;
     size_t nspare, open;
 };
@@ -76,6 +85,8 @@ void front_free(struct front *f)
         call_free(c);
     }
     streams_free(f->streams);
+    forwarder_free(f->forwarder);
+    read_index_free(f->read_index);
     free(f);
 }
 
@@ -113,6 +124,7 @@ static void call_give(struct call *c)
     explicit_bzero(&c->rq, sizeof c->rq);
     explicit_bzero(&c->http, sizeof c->http);
     c->peer = (struct peer){0};
+    c->forward = (struct forward){0};
     c->body = SLICE_EMPTY;
     c->parsed = c->dropped = false;
     c->x = NULL;
@@ -193,7 +205,8 @@ enum io_proxied front_proxied(void *ctx, const struct http_peer *from)
 /* The request without its data; REQ_FAILED: from somewhere it may not be from. */
 static int begin(struct call *c)
 {
-    c->rq.limits = listener_of(c->front, c->peer.listener)->json;
+    if (!c->rq.standby.forwarded)
+        c->rq.limits = listener_of(c->front, c->peer.listener)->json;
     c->rq.arena = &c->arena;
     c->rq.http = &c->http;
     c->rq.peer = &c->peer;
@@ -205,6 +218,8 @@ static bool parse(struct call *c)
 {
     struct request *rq = &c->rq;
 
+    if (http_header_get(&c->http, "Origin").p && !cluster_is_active(c->front->vault->cluster))
+        (void)standby_follow_settings(c->front->vault);
     if (begin(c) < 0 || cors_answers(c->front->vault, rq))
         return false;
     rq->job = &c->job;
@@ -265,6 +280,16 @@ static void keep_only_answer(struct call *c)
     c->body = body;
 }
 
+/* A request that cannot be encoded ends in a redirect. */
+static void encode(struct call *c)
+{
+    buf_init(&c->encoded, LINK_BODY_MAX);
+    if (forwarded_encode(&c->rq, &c->encoded) == 0)
+        return;
+    buf_deinit(&c->encoded);
+    c->rq.standby.next = STANDBY_WAIT;
+}
+
 static enum pool_next run(struct pool_job *j)
 {
     struct call *c = container_of(j, struct call, job);
@@ -274,7 +299,9 @@ static enum pool_next run(struct pool_job *j)
         return POOL_DONE;
     if (!handle(c)) {
         memo_release(c->front->vault->memo, &rq->held);
-        return place_move(rq);
+        if (rq->standby.next == STANDBY_FORWARD)
+            encode(c);
+        return rq->standby.next == STANDBY_RESPOND ? place_move(rq) : POOL_DONE;
     }
     c->body = answer_body(rq);
     if (arena_failed(&c->arena) && !rq->resp.errors) {
@@ -316,7 +343,9 @@ static void reply(struct call *c)
         h[n++] = (struct http_header){SLICE_LIT("Location"), slice_str(a->location)};
     for (size_t i = 0; i < a->nheaders; i++)
         h[n++] = a->headers[i];
-    n = listener_headers(listener_of(c->front, c->peer.listener), a->status, h, n, ARRAY_LEN(h));
+    if (!c->rq.standby.forwarded) /* Otherwise the standby's listener adds its own. */
+        n = listener_headers(listener_of(c->front, c->peer.listener), a->status, h, n,
+                             ARRAY_LEN(h));
     bool streamed = c->rq.stream && !a->errors && !slice_eq_str(c->http.method, "HEAD");
     if (streamed)
         streams_add(c->front->streams, c->x, a->status, h, n, take_ptr(&c->rq.stream));
@@ -324,10 +353,26 @@ static void reply(struct call *c)
         c->x->ops->reply(c->x, a->status, h, n, c->body);
 }
 
+static void leave_to_forwarder(struct call *c)
+{
+    cleanup_buf struct buf encoded = c->encoded;
+
+    c->encoded = (struct buf){0};
+    if (c->rq.standby.next == STANDBY_WAIT)
+        forwarder_wait(c->front->forwarder, &c->forward);
+    else
+        forwarder_send(c->front->forwarder, &c->forward, buf_slice(&encoded),
+                       c->rq.op & (OP_READ | OP_LIST | OP_HELP));
+}
+
 static void done(struct pool_job *j)
 {
     struct call *c = container_of(j, struct call, job);
 
+    if (c->rq.standby.next != STANDBY_RESPOND) {
+        leave_to_forwarder(c);
+        return;
+    }
     if (c->x)
         reply(c);
     request_stream_drop(&c->rq);
@@ -353,6 +398,35 @@ static void answer_elsewhere(struct front *f, struct http_exchange *x)
     x->ops->reply(x, status, h, n, body);
 }
 
+/* request is that of x, or the one that x carries. */
+static struct call *take_request(struct front *f, struct http_exchange *x,
+                                 const struct http_exchange *request)
+{
+    struct call *c = call_take(f);
+
+    c->x = x;
+    x->user = c;
+    x->on_abort = on_abort;
+    keep_request(c, request);
+    if (x->req->sink)
+        c->rq.body_file = upload_file(x->req->sink);
+    c->job.run = run;
+    c->job.done = done;
+    c->job.lane = c->large ? POOL_LONG : POOL_QUICK;
+    return c;
+}
+
+/* Only a worker can tell for certain. Health checks must not wait for another node. */
+static bool may_be_standby_read(const struct call *c)
+{
+    const struct vault *v = c->front->vault;
+
+    return c->front->read_index && !v->conf.no_standby_reads &&
+           (slice_eq_str(c->http.method, "GET") || slice_eq_str(c->http.method, "LIST")) &&
+           !slice_starts(c->http.path, SLICE_LIT("/v1/sys/")) &&
+           !slice_starts(c->http.path, SLICE_LIT("/v1/auth/")) && !cluster_is_active(v->cluster);
+}
+
 void front_http(void *ctx, struct http_exchange *x)
 {
     struct front *f = ctx;
@@ -361,22 +435,118 @@ void front_http(void *ctx, struct http_exchange *x)
         answer_elsewhere(f, x);
         return;
     }
-    struct call *c = call_take(f);
-    c->x = x;
-    x->user = c;
-    x->on_abort = on_abort;
-    keep_request(c, x);
-    if (x->req->sink)
-        c->rq.body_file = upload_file(x->req->sink);
-    c->job.run = run;
-    c->job.done = done;
-    c->job.lane = c->large ? POOL_LONG : POOL_QUICK;
-    pool_submit(f->pool, &c->job);
+    struct call *c = take_request(f, x, x);
+    if (may_be_standby_read(c))
+        read_index_hold(f->read_index, &c->read);
+    else
+        pool_submit(f->pool, &c->job);
 }
+
+/*
+ * As a node of a cluster.
+ */
+
+static void release_read(struct held_read *read, bool current)
+{
+    struct call *c = container_of(read, struct call, read);
+
+    c->rq.standby.current = current;
+    pool_submit(c->front->pool, &c->job);
+}
+
+static void handle_again(struct forward *forward, bool last)
+{
+    struct call *c = container_of(forward, struct call, forward);
+
+    if (!c->x) {
+        call_give(c);
+        return;
+    }
+    c->rq.standby = (struct standby_state){.last = last};
+    pool_submit(c->front->pool, &c->job);
+    pool_kick(c->front->pool);
+}
+
+static void relay(struct call *c, const struct link_response *response)
+{
+    struct http_header h[HTTP_REPLY_HEADERS_MAX];
+    size_t n = 0;
+
+    for (size_t i = 0; i < response->nheaders && n < ARRAY_LEN(h); i++) {
+        struct slice name = response->headers[i].name;
+        if (!http_token_is(name, "content-length") && !http_token_is(name, "connection") &&
+            !http_token_is(name, "transfer-encoding"))
+            h[n++] = response->headers[i];
+    }
+    n = listener_headers(listener_of(c->front, c->peer.listener), response->status, h, n,
+                         ARRAY_LEN(h));
+    c->x->ops->reply(c->x, response->status, h, n, response->body);
+}
+
+static void forward_ended(struct forward *forward, const struct link_response *response)
+{
+    struct call *c = container_of(forward, struct call, forward);
+
+    if (c->x && response) {
+        relay(c, response);
+    } else if (c->x) {
+        c->rq.resp = (struct response){.status = 500};
+        c->body = SLICE_LIT("{\"errors\":[\"the active node has not responded, so the request may "
+                            "or may not have been carried out\"]}\n");
+        reply(c);
+    }
+    call_give(c);
+}
+
+static void take_forwarded(void *ctx, struct http_exchange *x)
+{
+    struct front *f = ctx;
+    struct forwarded request;
+
+    if (forwarded_decode(x->req->body, &request) < 0) {
+        http_reply(x, FORWARD_NOT_ACTIVE, NULL, SLICE_EMPTY);
+        return;
+    }
+    request.peer.listener = CONF_LISTENER_FORWARDED;
+    struct call *c =
+        take_request(f, x, &(struct http_exchange){.req = &request.http, .peer = &request.peer});
+    c->rq.limits = request.limits;
+    c->rq.standby.forwarded = true;
+    pool_submit(f->pool, &c->job);
+    pool_kick(f->pool);
+}
+
+static void kick(void *front)
+{
+    pool_kick(((struct front *)front)->pool);
+}
+
+void front_connect(struct front *f, struct link *link, uv_loop_t *loop)
+{
+    static const struct forwarder_ops ops = {handle_again, forward_ended};
+
+    if (f->vault->cluster)
+        f->forwarder = forwarder_new(f->vault->cluster, link, loop, &ops);
+    if (!link)
+        return;
+    f->read_index = read_index_new(f->vault, link, loop, release_read, kick, f);
+    link_add_route(link, (struct link_route){FORWARD_PATH, take_forwarded, f});
+}
+
+void front_disconnect(struct front *f)
+{
+    read_index_stop(f->read_index);
+    forwarder_stop(f->forwarder);
+}
+
+/*
+ * Bodies that go to a file.
+ */
 
 /* As a handler's errors look. */
 static const struct http_refusal denied = {403, "{\"errors\":[\"permission denied\"]}"};
-static const struct http_refusal not_now = {503, "{\"errors\":[\"Vault is sealed, or busy\"]}"};
+static const struct http_refusal not_now = {
+    503, "{\"errors\":[\"Vault is sealed, or busy, or this node is a standby\"]}"};
 static const struct http_refusal no_file = {
     413, "{\"errors\":[\"larger than max_request_size, and there is no file to keep it in\"]}"};
 
@@ -406,5 +576,6 @@ void front_turn(void *ctx)
 {
     struct front *f = ctx;
 
+    read_index_ask(f->read_index);
     pool_kick(f->pool);
 }

@@ -12,6 +12,11 @@
 struct front;
 
 struct front *front_new(struct vault *v, struct pool *p, uv_loop_t *loop);
+/* For a node of a cluster, before it serves: lets it forward over the link, which may be NULL. */
+struct link;
+void front_connect(struct front *f, struct link *link, uv_loop_t *loop);
+/* Ends the requests that wait for other nodes; before the pool stops. */
+void front_disconnect(struct front *f);
 /* Ends answers that would go on and on; before the server stops. */
 void front_stop(struct front *f);
 /* All calls are answered by then. */

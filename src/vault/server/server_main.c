@@ -13,8 +13,10 @@
 #include "io/server.h"
 #include "io/tls.h"
 #include "vault/audit/audit.h"
+#include "vault/cluster/link.h"
 #include "vault/core/field.h"
 #include "vault/core/outside.h"
+#include "vault/seal/join.h"
 #include "vault/seal/seal.h"
 #include "vault/server/conf.h"
 #include "vault/server/dev.h"
@@ -83,6 +85,7 @@ struct daemon {
     struct pool *pool;
     struct storage storage;
     struct vault *vault;
+    struct link *link; /* NULL unless the nodes talk to each other. */
     struct front *front;
     struct io_server *io;
     struct served served[CONF_LISTENERS_MAX];
@@ -192,10 +195,11 @@ static void on_pool_closed(void *ctx)
 {
 }
 
-static void on_io_stopped(void *ctx)
+static void on_disconnected(void *ctx)
 {
     struct daemon *d = ctx;
 
+    front_disconnect(d->front);
     outside_end(d->vault->outside);
     seal_stop(d->vault->seal);
     pool_stop(d->pool, on_pool_closed, d);
@@ -204,6 +208,13 @@ static void on_io_stopped(void *ctx)
     uv_close((uv_handle_t *)&d->tick.timer, NULL);
     uv_close((uv_handle_t *)&d->sweep.timer, NULL);
     uv_close((uv_handle_t *)&d->log_tick, NULL);
+}
+
+static void on_io_stopped(void *ctx)
+{
+    struct daemon *d = ctx;
+
+    cluster_disconnect(d->storage.cluster, on_disconnected, d);
 }
 
 static void on_signal(uv_signal_t *s, int number)
@@ -355,14 +366,20 @@ static int open_vault(struct daemon *d, struct err *e)
         .ui = d->conf.ui,
         .introspection = d->conf.introspection,
         .no_lockout = lockout_disabled(),
+        .no_standby_reads = d->conf.no_standby_reads,
+        .forwards = d->conf.nlinks > 0,
         .sanitized = d->conf.sanitized,
         .listeners = d->conf.listeners,
         .lockout = d->conf.lockout,
         .on_wait = pool_wait,
         .wait_ctx = d->pool,
     };
-    int r = storage_open(&d->conf, d->pool, &d->storage, e);
+    int r = d->conf.nlinks ? link_new(&d->loop, d->conf.links, d->conf.nlinks, &d->link, e) : 0;
 
+    if (r == 0)
+        r = storage_open(&d->conf, d->pool, &d->storage, e);
+    if (r == 0)
+        r = storage_open_raft(&d->conf, &d->loop, &d->storage, e);
     if (r < 0)
         return r;
     log_storage(&d->conf);
@@ -446,6 +463,8 @@ static void print_settings(struct daemon *d)
 {
     printf("==> Vault server configuration:\n\n");
     printf("%20s: %s\n", "Api Address", d->conf.api_addr ? d->conf.api_addr : "none");
+    if (d->link)
+        printf("%20s: %s\n", "Cluster Address", d->conf.cluster_addr);
     for (size_t i = 0; i < d->conf.nlisteners; i++)
         printf("%18s %zu: tcp (addr: \"%s:%u\", tls: \"%s\")\n", "Listener", i + 1,
                d->conf.listeners[i].host, d->served[i].port,
@@ -454,9 +473,9 @@ static void print_settings(struct daemon *d)
            d->conf.disable_mlock ? "supported: true, enabled: false"
                                  : "supported: true, enabled: true");
     printf("%20s: %s%s\n", "Storage", d->conf.storage_type,
-           !d->storage.cluster       ? ""
-           : d->conf.etcd.ha_enabled ? " (HA available)"
-                                     : " (HA disabled)");
+           !d->storage.cluster                  ? ""
+           : d->conf.etcd.ha_enabled || d->link ? " (HA available)"
+                                                : " (HA disabled)");
     printf("%20s: Vault v" VAULT_VERSION " (stead " STEAD_VERSION ")\n\n", "Version");
     printf("==> Vault server started! Log data will stream in below:\n\n");
     fflush(stdout);
@@ -550,6 +569,7 @@ static int start(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     d->front = front_new(d->vault, d->pool, &d->loop);
+    front_connect(d->front, d->link, &d->loop);
     r = listen_all(d, e);
     if (r == 0)
         r = write_pid(d, e);
@@ -564,7 +584,11 @@ static int start(struct daemon *d, struct err *e)
         notify_tell("STATUS=Sealed");
     if (r == 0)
         r = seal_start(d->vault, e);
-    return r == 0 && d->storage.cluster ? cluster_start(d->storage.cluster, d->vault, e) : r;
+    if (r == 0 && d->storage.cluster)
+        r = cluster_start(d->storage.cluster, d->vault, d->link, e);
+    if (r == 0 && server_conf_has_raft_node(&d->conf) && d->conf.retry_join->n)
+        r = join_retry(d->vault, d->conf.retry_join, e);
+    return r;
 }
 
 static void finish(struct daemon *d)
@@ -574,6 +598,7 @@ static void finish(struct daemon *d)
     pool_free(d->pool);
     vault_free(d->vault);
     storage_close(&d->storage);
+    link_free(d->link);
     for (size_t i = 0; i < d->conf.nlisteners; i++)
         tls_context_free(d->served[i].tls);
     if (d->conf.pid_file)

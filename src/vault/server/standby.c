@@ -4,6 +4,7 @@
 #include "vault/core/engine.h"
 #include "vault/core/place.h"
 #include "vault/sys/sys.h"
+#include "vault/token/token.h"
 
 /* Sets rq->route if the node serves the request itself. */
 static bool is_local(struct request *rq)
@@ -38,16 +39,35 @@ bool standby_admit(struct request *rq)
 
     if (cluster_enter(v->cluster))
         return true;
-    bool local = vault_sealed(v) || is_local(rq);
-    rq->route = NULL;
-    if (local && needs_current_keys(rq))
+    if (needs_current_keys(rq) && !rq->standby.forwarded)
         standby_catch_up(v);
-    if (local)
+    return false;
+}
+
+/* The active node would have to store a use of the token, or a wrapped response. */
+bool standby_can_read(struct request *rq)
+{
+    const struct token *token = NULL;
+
+    if (!rq->standby.current || !(rq->op & (OP_READ | OP_LIST)) || rq->wrap_ttl_s ||
+        request_find_mount(rq) < 0 || !rq->mount || !rq->mount->engine ||
+        !rq->mount->engine->standby_reads)
         return false;
-    place_wait(v, true);
-    cluster_wait_for_leader(v->cluster);
-    place_wait(v, false);
-    return cluster_enter(v->cluster);
+    int r = token_lookup(rq, rq->token_id, &token);
+    return r == -ENOENT || (r == 0 && token->num_uses == 0);
+}
+
+/* Their responses are streams, or describe the node that gives them. */
+static bool is_never_forwarded(const struct request *rq)
+{
+    static const char *const prefixes[] = {
+        "sys/storage/raft/snapshot", "sys/monitor", "sys/host-info", "sys/config/state",
+        "sys/in-flight-req",         "sys/pprof",   "sys/metrics"};
+
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+        if (slice_starts(rq->path, slice_str(prefixes[i])))
+            return true;
+    return rq->body_file > 0 || http_header_get(rq->http, "X-Vault-No-Request-Forwarding").n;
 }
 
 /* As in Vault, a path within the address is dropped, and the scheme defaults to https. */
@@ -74,13 +94,21 @@ int standby_process(struct request *rq)
         return r < 0 ? r : route_run(rq);
     }
     cluster_status(rq->vault->cluster, &status);
+    /* A redirect would seal another node than the one that was meant. */
+    bool seals = slice_eq_str(rq->path, "sys/seal"), may_wait = rq->job && !rq->standby.last;
+    if (may_wait && (status.active || (!status.has_leader && !status.hopeless)))
+        rq->standby.next = STANDBY_WAIT;
+    else if (may_wait && status.leader.cluster_addr[0] && rq->vault->conf.forwards && !seals &&
+             !is_never_forwarded(rq))
+        rq->standby.next = STANDBY_FORWARD;
+    if (rq->standby.next != STANDBY_RESPOND)
+        return REQ_ELSEWHERE;
     if (!status.ha_enabled)
         return req_fail(rq, 503, "%s",
                         status.connected ? "another server has the lock in etcd, or its lease has "
                                            "not ended yet; several nodes need ha_enabled"
                                          : "the storage in etcd cannot be reached");
-    /* A redirect would seal another node than the one that was meant. */
-    if (slice_eq_str(rq->path, "sys/seal"))
+    if (seals)
         return req_fail(rq, 500, "vault cannot seal when in standby mode; please restart instead");
     if (!status.leader.api_addr[0] || !rq->http)
         return req_fail(rq, 500, "local node not active but active cluster node not found");

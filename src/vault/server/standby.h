@@ -5,11 +5,18 @@
 #include "vault/core/vault.h"
 
 /* Whether the request is to be served here as by the active node; then cluster_leave must follow.
- * A request that a standby cannot serve waits briefly for some node to become active. */
+ */
 bool standby_admit(struct request *rq);
+/* Whether the request is a read that this standby can serve from its own store. */
+bool standby_can_read(struct request *rq);
+/* Serves what concerns only this node. The rest is redirected, or left to the front by
+ * rq->standby.next and REQ_ELSEWHERE. Returns as a handler does. */
+int standby_process(struct request *rq);
 /* Waits briefly until the store has what the log has now. v has a cluster. */
 void standby_catch_up(struct vault *v);
-/* Serves what concerns only this node, and redirects the rest. Returns as a handler does. */
-int standby_process(struct request *rq);
+
+/* Loads the audit devices and the settings of CORS if the stored ones have changed. Returns whether
+ * this standby may serve reads under them. */
+bool standby_follow_settings(struct vault *v);
 
 #endif

@@ -22,7 +22,15 @@ int storage_open(const struct server_conf *c, struct pool *pool, struct storage 
 
     if (r < 0 || !server_conf_is_etcd(c))
         return r;
-    return cluster_open(&c->etcd, ret->store, pool != NULL, &ret->cluster, e);
+    return etcd_node_open(&c->etcd, ret->store, pool != NULL, &ret->cluster, e);
+}
+
+int storage_open_raft(const struct server_conf *c, uv_loop_t *loop, struct storage *s,
+                      struct err *e)
+{
+    if (server_conf_has_raft_node(c))
+        return raft_node_open(&c->raft, s->store, loop, &s->cluster, e);
+    return c->storage_path ? raft_refuse_member(s->store, c->storage_path, e) : 0;
 }
 
 void storage_close(struct storage *s)
@@ -50,8 +58,10 @@ int storage_restore(const struct server_conf *c, const char *path, uint64_t *ret
     cleanup_snapshot struct snapshot shot = {0};
     cleanup_storage struct storage s = {0};
 
-    if (c->storage_path)
-        return snapshot_restore_file(c->storage_path, path, ret_n, e);
+    if (c->storage_path) {
+        int r = snapshot_restore_file(c->storage_path, path, ret_n, e);
+        return r < 0 ? r : raft_remove_log(c->storage_path, e);
+    }
     if (!server_conf_is_etcd(c))
         return err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");
     int r = snapshot_open_path(path, storage_scratch_dir(c), &shot, e);

@@ -2,19 +2,23 @@
 #ifndef VAULT_SERVER_STORAGE_H
 #define VAULT_SERVER_STORAGE_H
 
-#include "vault/cluster/cluster.h"
+#include "vault/cluster/etcd_node.h"
 #include "vault/core/pool.h"
 #include "vault/server/conf.h"
 
 struct storage {
     struct store *store;
-    struct cluster *cluster; /* NULL unless the storage is etcd. */
+    struct cluster *cluster; /* NULL unless it is a node of a cluster. */
 };
 
 /* pool is that of a server, which waits for an etcd that is away. It is NULL for a command, which
  * fails instead. c must outlive the storage, which needs storage_close after a failure too. */
 int storage_open(const struct server_conf *c, struct pool *pool, struct storage *ret,
                  struct err *e);
+/* For a server, after storage_open: makes it a Raft node if its settings say so. Otherwise it
+ * refuses the data of a member. */
+int storage_open_raft(const struct server_conf *c, uv_loop_t *loop, struct storage *s,
+                      struct err *e);
 void storage_close(struct storage *s);
 #define cleanup_storage __attribute__((cleanup(storage_close)))
 

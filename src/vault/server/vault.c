@@ -101,6 +101,7 @@ static void stop_serving(struct vault *v)
     /* Its workers may be waiting for a database that is down. Nobody waits for them: without keys
      * or the lock they can do no more. */
     lease_manager_halt(__atomic_exchange_n(&v->leases, NULL, __ATOMIC_SEQ_CST), &v->halted);
+    __atomic_store_n(&v->standby_settings, 0, __ATOMIC_SEQ_CST);
     audit_unload(v->audit);
     for (const struct engine *const *e = engines; *e; e++)
         if ((*e)->sealed)
@@ -168,8 +169,8 @@ int vault_unsealed(struct request *rq, struct err *e)
 {
     struct vault *v = rq->vault;
 
-    if (v->cluster) {
-        request_on_done(rq, tell_cluster, v->cluster);
+    request_on_done(rq, tell_cluster, v->cluster);
+    if (!cluster_is_alone(v->cluster)) {
         notify_tell("STATUS=Standby");
         log_info("core", "vault is unsealed, and this node is a standby");
         return 0;

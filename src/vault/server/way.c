@@ -17,6 +17,7 @@
 #include "vault/policy/policies.h"
 #include "vault/seal/seal.h"
 #include "vault/server/answer.h"
+#include "vault/server/forwarder.h"
 #include "vault/server/standby.h"
 #include "vault/store/metrics.h"
 #include "vault/store/store_log.h"
@@ -372,14 +373,29 @@ static int process_sealed(struct request *rq)
     return r < 0 ? r : route_run(rq);
 }
 
+/* Whatever goes wrong with a read here, the active node may do better. */
+static int process_on_standby(struct request *rq)
+{
+    if (!standby_can_read(rq))
+        return standby_process(rq);
+    int r = process(rq);
+    if (rq->moves ||
+        (!store_dirty(rq->root.txn) && (r >= 0 || (r == REQ_FAILED && rq->resp.status < 500))))
+        return r;
+    rq->standby.current = rq->audited = false;
+    return -EAGAIN;
+}
+
 static int attempt(struct request *rq, bool active)
 {
     struct vault *v = rq->vault;
-    int r = vault_internal_begin(v, rq->arena, rq);
 
+    if (rq->standby.forwarded && (!active || vault_sealed(v)))
+        return req_fail(rq, FORWARD_NOT_ACTIVE, "this node is not active");
+    int r = vault_internal_begin(v, rq->arena, rq);
     if (r < 0)
         return r;
-    r = vault_sealed(v) ? process_sealed(rq) : active ? process(rq) : standby_process(rq);
+    r = vault_sealed(v) ? process_sealed(rq) : active ? process(rq) : process_on_standby(rq);
     return vault_internal_end(rq, rq->moves ? REQ_ELSEWHERE : r);
 }
 
@@ -479,10 +495,12 @@ static int try_all(struct request *rq, bool active)
     bool marked = false;
     int r = -EAGAIN;
 
-    for (; r == -EAGAIN && rq->attempt < ATTEMPTS_MAX; rq->attempt++) {
+    for (unsigned first = rq->attempt; r == -EAGAIN && rq->attempt < first + ATTEMPTS_MAX;
+         rq->attempt++) {
         if (rq->attempt)
             forget_attempt(rq);
-        if (rq->attempt && !active) /* Its conflict was with a batch that is not here yet. */
+        if (rq->attempt > first &&
+            !active) /* Its conflict was with a batch that is not here yet. */
             standby_catch_up(rq->vault);
         if (marked)
             arena_rewind(rq->arena, &mark);
@@ -527,11 +545,19 @@ bool vault_handle(struct vault *v, struct request *rq)
     inflight_enter(rq);
     rq->counted = true;
     bool active = standby_admit(rq);
+    if (!active && rq->standby.current)
+        rq->standby.current = standby_follow_settings(v);
     /* Only the active node knows the current quotas. */
     if (again || !active || quotas_check(rq, &rq->quota) == 0)
         done = handle(rq, active);
     if (active)
         cluster_leave(v->cluster);
+    if (rq->standby.next != STANDBY_RESPOND) { /* If it comes back, it is as a new request. */
+        forget_attempt(rq);
+        rq->counted = false;
+        rq->now_ns = 0;
+        rq->attempt = 0;
+    }
     if (done)
         quotas_add_headers(rq, &rq->quota);
     outside_leave(rq);

@@ -264,6 +264,17 @@ int barrier_root_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES])
     return r;
 }
 
+int barrier_cluster_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES])
+{
+    pthread_rwlock_rdlock(&b->lock);
+    int r = b->ring ? 0 : ERR_SEALED;
+
+    if (r == 0)
+        memcpy(ret, keyring_cluster_key(b->ring), BARRIER_KEY_BYTES);
+    pthread_rwlock_unlock(&b->lock);
+    return r;
+}
+
 bool barrier_is_root_key(struct barrier *b, struct slice key)
 {
     pthread_rwlock_rdlock(&b->lock);

@@ -1,13 +1,16 @@
 #include "vault/store/keyring.h"
 
 #include "base/err.h"
+#include "crypto/digest.h"
+#include "crypto/locked.h"
 #include "base/util.h"
 
 #define SEALED_VERSION 2 /* additional data is the path, as upstream's version 2 */
 #define RING_VERSION   1
 
 struct keyring {
-    uint32_t n; /* terms 1..n */
+    uint32_t n;           /* terms 1..n */
+    uint8_t *cluster_key; /* It is in locked memory. */
     uint64_t newest_installed_ns;
     struct aead *keys[]; /* of term i + 1 */
 };
@@ -80,7 +83,11 @@ int keyring_decode(struct slice text, struct keyring **ret)
     struct keyring *k = xcalloc(1, sizeof(*k) + n * sizeof(k->keys[0]));
 
     k->n = n;
-    int r = decode_keys(k, text.p + KEYRING_HEAD_BYTES);
+    k->cluster_key = locked_alloc(KEYRING_KEY_BYTES);
+    if (k->cluster_key)
+        hkdf_sha256(slice_of(text.p + KEYRING_HEAD_BYTES + 8, KEYRING_KEY_BYTES), SLICE_EMPTY,
+                    SLICE_LIT("stead vault cluster key"), k->cluster_key, KEYRING_KEY_BYTES);
+    int r = k->cluster_key ? decode_keys(k, text.p + KEYRING_HEAD_BYTES) : -EIO;
     if (r < 0) {
         keyring_free(k);
         return r;
@@ -95,12 +102,18 @@ void keyring_free(struct keyring *k)
         return;
     for (uint32_t i = 0; i < k->n; i++)
         aead_free(k->keys[i]);
+    locked_free(k->cluster_key);
     free(k);
 }
 
 uint32_t keyring_newest(const struct keyring *k)
 {
     return k->n;
+}
+
+const uint8_t *keyring_cluster_key(const struct keyring *k)
+{
+    return k->cluster_key;
 }
 
 uint64_t keyring_installed_ns(const struct keyring *k)

@@ -203,7 +203,7 @@ static void answer(struct store_txn *first, const struct store_txn *me)
 
 static bool commits_alone(const struct store_txn *t)
 {
-    return t->replaces || t->without_leader || t->from_log;
+    return t->replaces || t->without_leader || t->from_log || t->log_state;
 }
 
 /* From the queue's head as many as belong into one batch: LMDB keeps all of it in memory. */

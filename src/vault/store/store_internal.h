@@ -83,9 +83,10 @@ struct store_txn {
     bool replaces;
     struct slice replacement;
 
-    /* With either of these it commits alone too. */
+    /* With any of these it commits alone too. */
     bool without_leader;
-    const struct batch *from_log;
+    const struct batch *from_log, *from_log_last; /* The first and the last one that it applies. */
+    const struct log_state *log_state;
 };
 
 static inline uint32_t slot_of(uint64_t hash)

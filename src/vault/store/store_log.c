@@ -2,6 +2,7 @@
 #include "vault/store/store_internal.h"
 
 #define POSITION_KEY   SLICE_LIT("position")
+#define STATE_KEY      SLICE_LIT("log-state")
 #define POSITION_BYTES 16
 #define UNLIMITED      (SIZE_MAX / 4) /* A batch was bounded where it was made. */
 
@@ -111,16 +112,49 @@ static int log_or_follow(struct store *s, MDB_txn *txn, const struct store_txn *
         return append(s, txn, first, last);
     /* The same changes twice in a row leave the same records. */
     if (!b->replaces && !log_position_eq(last, batch_previous(b)) &&
-        !log_position_eq(last, b->position))
+        !log_position_eq(last, first->from_log_last->position))
         return -ESTALE;
-    return put_position(s, txn, b->position);
+    return put_position(s, txn, first->from_log_last->position);
+}
+
+struct log_state {
+    struct slice bytes;
+    uint64_t index;
+};
+
+static int put_state(const struct store *s, MDB_txn *txn, const struct log_state *state)
+{
+    MDB_val key = val_of(STATE_KEY), value = val_of(state->bytes);
+    struct log_position last;
+    int r = get_position(s, txn, &last);
+
+    if (r < 0 || last.index < state->index)
+        return r < 0 ? r : -ESTALE;
+    int rc =
+        state->bytes.n ? mdb_put(txn, s->meta, &key, &value, 0) : mdb_del(txn, s->meta, &key, NULL);
+    return rc == MDB_NOTFOUND ? 0 : store_code(rc);
+}
+
+static int finish_without_log(struct store *s, MDB_txn *txn, struct store_txn *first)
+{
+    const struct log_state none = {0};
+    const struct log_state *state = first->replaces ? &none : first->log_state;
+    int r = state ? put_state(s, txn, state) : 0;
+
+    if (r == 0)
+        return mdb_txn_commit(txn);
+    mdb_txn_abort(txn);
+    first->result = r;
+    return 0;
 }
 
 int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
 {
-    if (!s->log)
-        return mdb_txn_commit(txn);
+    if (!s->log || first->log_state)
+        return finish_without_log(s, txn, first);
     int r = log_or_follow(s, txn, first);
+    if (r == STORE_LOG_UNUSED)
+        return mdb_txn_commit(txn);
     if (r < 0)
         mdb_txn_abort(txn);
     else
@@ -149,18 +183,65 @@ static int take_changes(struct store_txn *t, struct slice rest)
     return r;
 }
 
-int store_apply(struct store *s, const struct batch *b)
+int store_apply_all(struct store *s, const struct batch *list, size_t n)
 {
     struct arena a;
-    struct store_txn t = {
-        .s = s, .a = &a, .from_log = b, .replaces = b->replaces, .replacement = b->changes};
-    uint64_t n;
+    struct store_txn t = {.s = s,
+                          .a = &a,
+                          .from_log = list,
+                          .from_log_last = list + n - 1,
+                          .replaces = list->replaces,
+                          .replacement = list->changes};
+    uint64_t records;
+    int r = 0;
 
-    assert(s->log);
+    assert(s->log && n > 0);
     arena_init(&a, UNLIMITED);
-    int r = b->replaces ? record_check(b->changes, &n) : take_changes(&t, b->changes);
+    for (const struct batch *b = list; r == 0 && b < list + n; b++) {
+        assert(!b->replaces || n == 1);
+        if (b > list && !log_position_eq(b[-1].position, batch_previous(b)))
+            r = -ESTALE;
+        else
+            r = b->replaces ? record_check(b->changes, &records) : take_changes(&t, b->changes);
+    }
     if (r == 0)
         r = store_commit_queued(&t);
     arena_deinit(&a);
     return r;
+}
+
+int store_apply(struct store *s, const struct batch *b)
+{
+    return store_apply_all(s, b, 1);
+}
+
+/*
+ * The log's own state.
+ */
+
+int store_get_log_state(struct store *s, struct buf *out)
+{
+    MDB_val key = val_of(STATE_KEY), value;
+    struct store_txn *t;
+    struct arena a;
+
+    arena_init(&a, UNLIMITED);
+    int r = store_begin(s, &a, &t);
+    if (r == 0) {
+        int rc = mdb_get(t->reader, s->meta, &key, &value);
+        r = rc == MDB_NOTFOUND ? 0
+            : rc               ? store_code(rc)
+                               : buf_append_slice(out, slice_of_val(value));
+        store_abort(t);
+    }
+    arena_deinit(&a);
+    return r;
+}
+
+int store_put_log_state(struct store *s, struct slice state, uint64_t index)
+{
+    struct store_txn t = {.s = s, .log_state = &(struct log_state){state, index}};
+
+    assert(state.n <= STORE_LOG_STATE_MAX);
+    return store_commit_queued(&t);
 }

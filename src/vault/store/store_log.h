@@ -14,11 +14,14 @@
 /* The result of a commit that the log has not confirmed. It may still appear there, as a whole. */
 #define STORE_UNCONFIRMED (-ECOMM)
 
+/* The result of an append that no other node needs. The store's own commit alone decides. */
+#define STORE_LOG_UNUSED 1
+
 struct store_log {
     /* Makes the batch durable if the log ends at batch_previous, and this node may write. With
      * without_leader it may also write while no node leads. It is called by one thread at a time.
-     * Returns 0 or STORE_UNCONFIRMED. Nothing was written after ERR_NOT_LEADER, -ENOSPC, or
-     * -EAGAIN, which means that the store is behind the log. */
+     * Returns 0, STORE_LOG_UNUSED or STORE_UNCONFIRMED. Nothing was written after ERR_NOT_LEADER,
+     * -ENOSPC, or -EAGAIN, which means that the store is behind the log. */
     int (*append)(struct store_log *log, const struct batch *b, bool without_leader);
     /* It is called before a commit returns STORE_UNCONFIRMED, which is also the result if the store
      * could not keep an appended batch. The log may then be ahead of the store. It may be NULL. */
@@ -41,5 +44,16 @@ int store_position(struct store *s, struct log_position *ret);
  * -ESTALE if it does not follow the last one and does not replace everything; ERR_MALFORMED; or as
  * store_commit. */
 int store_apply(struct store *s, const struct batch *b);
+/* The same for n > 0 batches in one commit. None of them may replace everything. */
+int store_apply_all(struct store *s, const struct batch *list, size_t n);
+
+/* The log may keep a state of its own in the store, which no batch carries and no snapshot has.
+ * store_replace removes it from a store without a log. */
+#define STORE_LOG_STATE_MAX (64U << 10)
+/* Appends the state to out, or nothing if there is none. Returns 0 or an errno. */
+int store_get_log_state(struct store *s, struct buf *out);
+/* Replaces the state durably, after all commits that are under way. An empty one removes it.
+ * Returns 0; -ESTALE if the store lacks the batch with that index; or as store_commit. */
+int store_put_log_state(struct store *s, struct slice state, uint64_t index);
 
 #endif

@@ -5,10 +5,9 @@
 
 #include "vault/core/vault.h"
 
-#define STORED      "sys/config/cors" /* {enabled, allowed_origins, allowed_headers} */
-#define MEMORY_MAX  (1024 * 1024)     /* of origins and headers */
-#define MAX_AGE     "300"             /* seconds a browser keeps a preflight's answer; upstream's */
-#define ORIGIN_SEEN 512               /* longer ones are no origins */
+#define MEMORY_MAX  (1024 * 1024) /* of origins and headers */
+#define MAX_AGE     "300"         /* seconds a browser keeps a preflight's answer; upstream's */
+#define ORIGIN_SEEN 512           /* longer ones are no origins */
 
 static const char *const methods[] = {"DELETE", "GET", "OPTIONS", "POST", "PUT", "PATCH", "LIST"};
 static const char methods_text[] = "DELETE,GET,OPTIONS,POST,PUT,PATCH,LIST";
@@ -58,7 +57,7 @@ void cors_free(struct cors *c)
 
 static int stored(struct request *rq, struct json **ret)
 {
-    int r = view_get_json(&rq->root, slice_str(STORED), ret);
+    int r = view_get_json(&rq->root, slice_str(CORS_PATH), ret);
 
     if (r != -ENOENT)
         return r;
@@ -103,7 +102,7 @@ static void reload(void *ctx)
 
 static int save(struct request *rq, const struct json *settings)
 {
-    int r = view_put_json(&rq->root, slice_str(STORED), settings);
+    int r = view_put_json(&rq->root, slice_str(CORS_PATH), settings);
 
     if (r == 0 && rq->vault->cors)
         request_on_done(rq, reload, rq->vault);

@@ -11,6 +11,8 @@
 
 #include "vault/core/engine.h"
 
+#define CORS_PATH "sys/config/cors" /* {enabled, allowed_origins, allowed_headers} */
+
 struct cors;
 
 struct cors *cors_new(void);

@@ -11,7 +11,6 @@
 #include "vault/store/metrics.h"
 #include "vault/sys/limiter.h"
 
-#define STORED     "sys/quotas"       /* {"config": {...}, "rules": {name: {...}}} */
 #define MEMORY_MAX (16 * 1024 * 1024) /* of rules in force: some ten thousand */
 
 struct rule {
@@ -78,7 +77,7 @@ static struct json *member(struct request *rq, struct json *o, const char *key)
 
 int quota_stored(struct request *rq, struct json **ret)
 {
-    int r = view_get_json(&rq->root, slice_str(STORED), ret);
+    int r = view_get_json(&rq->root, slice_str(QUOTAS_PATH), ret);
 
     if (r == -ENOENT)
         *ret = json_obj(rq->arena);
@@ -173,6 +172,15 @@ int quotas_load(struct request *rq)
     return r;
 }
 
+int quotas_exist(struct request *rq)
+{
+    struct json *all;
+    int r = quota_stored(rq, &all);
+    const struct json *rules = r == 0 ? json_get(all, "rules") : NULL;
+
+    return r < 0 ? r : rules && rules->n > 0;
+}
+
 static int load(struct request *rq, void *ctx)
 {
     return quotas_load(rq);
@@ -191,7 +199,7 @@ static void reload(void *ctx)
 
 int quota_save(struct request *rq, const struct json *all)
 {
-    int r = view_put_json(&rq->root, slice_str(STORED), all);
+    int r = view_put_json(&rq->root, slice_str(QUOTAS_PATH), all);
 
     if (r == 0 && rq->vault->quotas)
         request_on_done(rq, reload, rq->vault);

@@ -11,6 +11,8 @@
 
 #include "vault/core/engine.h"
 
+#define QUOTAS_PATH "sys/quotas" /* {"config": {...}, "rules": {name: {...}}} */
+
 #define QUOTA_RATE_MAX   1000000000.0  /* calls in an interval */
 #define QUOTA_TIME_MAX_S (365 * 86400) /* an interval, or a block */
 
@@ -20,6 +22,8 @@ struct quotas *quotas_new(void);
 void quotas_free(struct quotas *q); /* NULL is fine */
 /* Reads the rules in the request's transaction: at unseal. */
 int quotas_load(struct request *rq);
+/* Returns 1 if a rule is stored, 0, or an error of the store. */
+int quotas_exist(struct request *rq);
 /* Counts the request. 0, or 429 through req_fail. Headers of the answer are left in *ret. */
 int quotas_check(struct request *rq, struct quota_headers *ret);
 void quotas_add_headers(struct request *rq, const struct quota_headers *h);

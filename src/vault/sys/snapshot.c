@@ -7,8 +7,10 @@
 #include "vault/core/place.h"
 #include "vault/core/stream.h"
 #include "vault/core/vault.h"
+#include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/store/record.h"
+#include "vault/store/store_log.h"
 #include "vault/sys/tables.h"
 
 /*
@@ -48,7 +50,7 @@ static void free_file(struct stream_source *s)
 static int take(struct request *rq)
 {
     struct err e = {0};
-    int fd = snapshot_scratch(rq->vault->conf.storage_path, &e);
+    int fd = scratch_file(rq->vault->conf.storage_path, &e);
 
     if (fd < 0)
         return req_fail(rq, 500, "%s", e.msg);
@@ -144,9 +146,17 @@ static int exchange(struct request *rq, const struct snapshot *shot, const uint8
     if (audit_response(v->audit, rq, SLICE_EMPTY) < 0)
         return ERR_INTERNAL;
     rq->audited = false;
+    raft_node_hold_lead(raft_node_of(v));
     vault_seal(v);
     int r = store_replace(v->store, shot->records);
     int opened = r == 0 && seal_report_migration(v) ? 0 : seal_open_by_root(v, root);
+    place_wait(v, true);
+    raft_node_release_lead(raft_node_of(v));
+    place_wait(v, false);
+    if (r == STORE_UNCONFIRMED)
+        return r;
+    if (r == ERR_NOT_LEADER)
+        return req_fail(rq, 503, "nothing was restored, because this node has lost the lead");
     if (r < 0)
         return req_fail(rq, 500, "nothing was restored: %s", err_text(r));
     log_info("storage", "restored a snapshot", LOG_U64("records", shot->nrecords));
@@ -160,7 +170,7 @@ static int restore(struct request *rq, bool force)
     struct err e = {0};
     cleanup_snapshot struct snapshot shot = {0};
     cleanup_locked uint8_t *root = locked_alloc(BARRIER_KEY_BYTES);
-    cleanup_close int scratch = snapshot_scratch(rq->vault->conf.storage_path, &e);
+    cleanup_close int scratch = scratch_file(rq->vault->conf.storage_path, &e);
 
     if (!root || scratch < 0)
         return req_fail(rq, 500, "%s", root ? e.msg : "no locked memory is left");
@@ -194,7 +204,7 @@ static int restore_any(struct request *rq)
 
 static int put_back(struct request *rq)
 {
-    if (rq->vault->cluster)
+    if (rq->vault->cluster && !raft_node_of(rq->vault))
         return req_fail(rq, 400,
                         "storage \"etcd\" is restored while no node is active: stop all nodes, and "
                         "run vault server -restore");

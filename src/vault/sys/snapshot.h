@@ -8,6 +8,7 @@
 #define VAULT_SYS_SNAPSHOT_H
 
 #include "vault/core/request.h"
+#include "vault/core/scratch.h"
 
 #define SNAPSHOT_FORMAT 1
 #define SNAPSHOT_SEAL   "sys/snapshot/SHA256SUMS" /* what the sums are encrypted as */
@@ -38,9 +39,6 @@ static inline void cleanup_snapshot_p(struct snapshot *s)
     snapshot_close(s);
 }
 #define cleanup_snapshot __attribute__((cleanup(cleanup_snapshot_p)))
-
-/* An unnamed file in dir; dir NULL: in memory. A descriptor, or negative, e set. */
-int snapshot_scratch(const char *dir, struct err *e);
 
 /* For a server that is not running: puts the snapshot at path in the place of what the storage
  * directory holds. The store is not opened or made before the snapshot has passed its checks. */

@@ -11,18 +11,6 @@
 
 #define PIECE_BYTES (256u * 1024)
 
-int snapshot_scratch(const char *dir, struct err *e)
-{
-    cleanup_free char *path = dir ? xasprintf("%s/snapshot.XXXXXX", dir) : NULL;
-    int fd = path ? mkostemp(path, O_CLOEXEC) : memfd_create("snapshot", MFD_CLOEXEC);
-
-    if (fd < 0)
-        return err_set(e, -errno, "make a temporary file in '%s'", dir ? dir : "memory");
-    if (path)
-        unlink(path);
-    return fd;
-}
-
 /* --- unpacking ----------------------------------------------------------------------------- */
 
 static int write_all(int fd, const uint8_t *p, size_t n)
@@ -210,7 +198,7 @@ int snapshot_open_path(const char *path, const char *dir, struct snapshot *ret, 
     if (fd < 0)
         return err_set(e, -errno, "read '%s'", path);
     int r = store_make_dir(dir, e);
-    cleanup_close int scratch = r < 0 ? r : snapshot_scratch(dir, e);
+    cleanup_close int scratch = r < 0 ? r : scratch_file(dir, e);
     return scratch < 0 ? scratch : snapshot_open_file(fd, scratch, ret, e);
 }
 

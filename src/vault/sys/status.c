@@ -4,10 +4,11 @@
 #include "vault/core/field.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
 
-/* Vault measures these between its nodes, which here talk only to etcd. */
+/* Vault measures these between its nodes, which these do not. */
 static const char *const unmeasured[] = {"echo_duration_ms", "clock_skew_ms",
                                          "replication_primary_canary_age_ms"};
 
@@ -69,7 +70,7 @@ static void cluster_names(struct request *rq)
 static int health(struct request *rq)
 {
     struct cluster_status ha = ha_of(rq);
-    int active, sealed_code = 503, uninit = 501, standby = 429, unhealthy = 474;
+    int active, sealed_code = 503, uninit = 501, standby = 429, unhealthy = 474, removed = 530;
     int initialized = seal_initialized(rq);
     bool sealed = seal_sealed(rq->vault->seal);
     int r = code(rq, "activecode", 200, &active);
@@ -82,6 +83,8 @@ static int health(struct request *rq)
         r = code(rq, "standbycode", 429, &standby);
     if (r == 0 && rq->vault->cluster)
         r = code(rq, "haunhealthycode", 474, &unhealthy);
+    if (r == 0 && rq->vault->cluster)
+        r = code(rq, "removedcode", 530, &removed);
     if (r < 0 || initialized < 0)
         return r < 0 ? r : initialized;
     rq->resp.bare = true;
@@ -90,8 +93,11 @@ static int health(struct request *rq)
         out_bool(rq, "ha_connection_healthy", ha.connected);
     if (!sealed)
         cluster_names(rq);
+    if (raft_node_of(rq->vault))
+        out_bool(rq, "removed_from_cluster", ha.removed);
     seal_status_redact(rq, out(rq));
     rq->resp.status = !initialized                             ? uninit
+                      : ha.removed                             ? removed
                       : sealed                                 ? sealed_code
                       : !ha.active && !ha.connected            ? unhealthy
                       : ha.active || req_bool(rq, "standbyok") ? active
@@ -120,6 +126,10 @@ static int leader(struct request *rq)
     out_fmt(rq, "leader_cluster_address", "%s", ha.leader.cluster_addr);
     out_bool(rq, "performance_standby", false);
     out_i64(rq, "performance_standby_last_remote_wal", 0);
+    if (ha.committed_index) {
+        out_i64(rq, "raft_committed_index", (int64_t)ha.committed_index);
+        out_i64(rq, "raft_applied_index", (int64_t)ha.applied_index);
+    }
     return 0;
 }
 
@@ -205,11 +215,17 @@ static int sanitized(struct request *rq)
     return 0;
 }
 
-static const struct field health_fields[] = {
-    {"standbyok", F_BOOL},  {"perfstandbyok", F_BOOL},  {"activecode", F_INT},
-    {"standbycode", F_INT}, {"drsecondarycode", F_INT}, {"performancestandbycode", F_INT},
-    {"sealedcode", F_INT},  {"uninitcode", F_INT},      {"haunhealthycode", F_INT},
-    {NULL, F_END}};
+static const struct field health_fields[] = {{"standbyok", F_BOOL},
+                                             {"perfstandbyok", F_BOOL},
+                                             {"activecode", F_INT},
+                                             {"standbycode", F_INT},
+                                             {"drsecondarycode", F_INT},
+                                             {"performancestandbycode", F_INT},
+                                             {"sealedcode", F_INT},
+                                             {"uninitcode", F_INT},
+                                             {"haunhealthycode", F_INT},
+                                             {"removedcode", F_INT},
+                                             {NULL, F_END}};
 
 const struct route status_routes[] = {
     {"health", .read = health, .fields = health_fields, .anon = true, .token_helps = true,

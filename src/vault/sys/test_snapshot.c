@@ -80,7 +80,7 @@ static struct buf taken(struct rig *g)
 {
     struct buf b;
     struct err e = {0};
-    int fd = snapshot_scratch(NULL, &e);
+    int fd = scratch_file(NULL, &e);
 
     assert_true(fd >= 0);
     assert_int_equal(vault_internal(&g->vault, write_it, &fd), 0);
@@ -95,7 +95,7 @@ static struct buf taken(struct rig *g)
 
 static int opened(struct slice packed, struct snapshot *s, struct err *e)
 {
-    int fd = snapshot_scratch(NULL, e);
+    int fd = scratch_file(NULL, e);
     int r = snapshot_open(packed, fd, s, e);
 
     close(fd);

@@ -1,8 +1,8 @@
 /*
  * upload: a request's body in an unnamed file, for what is larger than memory should hold.
  */
-#ifndef VAULT_SERVER_UPLOAD_H
-#define VAULT_SERVER_UPLOAD_H
+#ifndef VAULT_CORE_UPLOAD_H
+#define VAULT_CORE_UPLOAD_H
 
 #include "wire/http/http.h"
 

@@ -1,10 +1,10 @@
-#include "vault/server/upload.h"
+#include "vault/core/upload.h"
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "base/log.h"
-#include "vault/sys/snapshot.h"
+#include "vault/core/scratch.h"
 
 struct upload {
     struct http_sink sink;
@@ -40,7 +40,7 @@ static void upload_free(struct http_sink *s)
 struct http_sink *upload_new(const char *dir, uint64_t max)
 {
     struct err e = {0};
-    int fd = dir ? snapshot_scratch(dir, &e) : -1;
+    int fd = dir ? scratch_file(dir, &e) : -1;
 
     if (fd < 0) {
         if (dir)

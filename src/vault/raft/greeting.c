@@ -1,0 +1,46 @@
+#include "vault/raft/greeting.h"
+
+#include "vault/raft/replica.h"
+
+#define GREETING_BYTES_MAX 4096 /* The texts take less than 1 KiB. */
+
+void greeting_pack(struct pack *p, const struct greeting *g)
+{
+    const uint64_t numbers[] = {g->cluster_id,     g->epoch,     g->from,    g->to,
+                                g->election_ticks, g->term,      g->applied, g->low_on_space,
+                                g->wants_lead,     g->node.leads};
+    const char *const texts[] = {g->node.hostname, g->node.version, g->node.api_addr,
+                                 g->node.cluster_addr};
+    cleanup_buf struct buf fields = {.max = GREETING_BYTES_MAX};
+    struct pack inner = {&fields};
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        pack_u64(&inner, numbers[i]);
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        pack_text(&inner, texts[i]);
+    p->result = p->result ? p->result : inner.result;
+    pack_bytes(p, buf_slice(&fields));
+}
+
+void greeting_unpack(struct unpack *u, struct greeting *ret)
+{
+    struct unpack inner = {unpack_bytes(u)};
+
+    *ret = (struct greeting){0};
+    ret->cluster_id = unpack_u64(&inner);
+    ret->epoch = unpack_u64(&inner);
+    ret->from = unpack_u64(&inner);
+    ret->to = unpack_u64(&inner);
+    ret->election_ticks = (unsigned)unpack_at_most(&inner, UINT32_MAX);
+    ret->term = unpack_u64(&inner);
+    ret->applied = unpack_u64(&inner);
+    ret->low_on_space = unpack_at_most(&inner, 1);
+    ret->wants_lead = unpack_at_most(&inner, 1);
+    ret->node.leads = unpack_at_most(&inner, 1);
+    unpack_text(&inner, ret->node.hostname, sizeof ret->node.hostname);
+    unpack_text(&inner, ret->node.version, sizeof ret->node.version);
+    unpack_text(&inner, ret->node.api_addr, sizeof ret->node.api_addr);
+    unpack_text(&inner, ret->node.cluster_addr, sizeof ret->node.cluster_addr);
+    if (inner.result || !ret->from || ret->election_ticks < REPLICA_ELECTION_TICKS_MIN)
+        u->result = ERR_MALFORMED;
+}

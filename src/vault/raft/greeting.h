@@ -1,0 +1,20 @@
+/* greeting: how a node describes itself at the start of each request to another. Pure. */
+#ifndef VAULT_RAFT_GREETING_H
+#define VAULT_RAFT_GREETING_H
+
+#include "vault/cluster/cluster.h"
+#include "vault/cluster/pack.h"
+
+struct greeting {
+    uint64_t cluster_id, epoch, from, to;
+    unsigned election_ticks;
+    uint64_t term, applied;
+    bool low_on_space, wants_lead;
+    struct cluster_node node; /* leads says that it is active. */
+};
+
+/* Later releases may add fields at the end, which this one skips. */
+void greeting_pack(struct pack *p, const struct greeting *g);
+void greeting_unpack(struct unpack *u, struct greeting *ret);
+
+#endif

@@ -1,0 +1,87 @@
+/*
+ * node: a node of a cluster (cluster/cluster.h) with storage "raft".
+ *
+ * A node begins alone, and then has no log: its store commits as with storage "file". The log is
+ * made when the first other node joins. Only an unsealed node takes part in Raft, because the link
+ * between the nodes needs the barrier's keys.
+ *
+ * The functions that take a node may block, and are for any thread but the loop's.
+ */
+#ifndef VAULT_RAFT_NODE_H
+#define VAULT_RAFT_NODE_H
+
+#include <uv.h>
+
+#include "vault/cluster/cluster.h"
+#include "vault/core/engine.h"
+#include "vault/raft/autopilot.h"
+
+#define RAFT_MULTIPLIER_MAX 600 /* Ten minutes until an election. More is a mistake. */
+
+/* The strings belong to the server's configuration. */
+struct raft_node_conf {
+    const char *dir;
+    const char *node_id; /* If it is NULL, a random one is kept in the directory. */
+    const char *address; /* It is "host:port" of cluster_addr. */
+    int64_t performance_multiplier, trailing_logs;
+};
+
+struct raft_node;
+
+/* Becomes the log of the store, which is that of conf->dir, and recovers by raft/peers.json if
+ * there is one. conf must outlive the cluster. Returns 0, or fails with advice in e; *ret needs
+ * cluster_free then too. */
+int raft_node_open(const struct raft_node_conf *conf, struct store *s, uv_loop_t *loop,
+                   struct cluster **ret, struct err *e);
+/* Returns 0, or ERR_CONFIG if the store belongs to a cluster and so must not be served alone. */
+int raft_refuse_member(struct store *s, const char *dir, struct err *e);
+/* After the store was restored from a snapshot: removes the log of its former cluster. */
+int raft_remove_log(const char *dir, struct err *e);
+
+/* Returns NULL unless raft_node_open has made the vault's cluster. */
+struct raft_node *raft_node_of(const struct vault *v);
+
+struct raft_report {
+    struct cluster_member self; /* The id is 0 while it is alone. */
+    struct membership membership;
+    uint64_t leader;
+    /* In the order of the members. Only the active node knows them all. */
+    struct member_report {
+        bool healthy, dead;
+        uint64_t silent_ns, stable_since_wall_ns, term, index;
+        char version[sizeof((struct cluster_node *)0)->version];
+    } members[RAFT_MEMBERS_MAX];
+};
+/* It is at most a tick old. */
+void raft_node_report(struct raft_node *n, struct raft_report *ret);
+
+/* Returns 0, or ERR_CONFIG if this node must neither join a cluster nor start one. */
+int raft_node_check_joinable(struct raft_node *n, struct err *e);
+/* For the active node. They return 0 once the change is durable; ERR_NOT_LEADER; or ERR_CONFIG with
+ * the reason in e, after which the change may still come about. */
+int raft_node_add(struct raft_node *n, const struct cluster_member *member, struct err *e);
+int raft_node_remove(struct raft_node *n, uint64_t id, struct err *e);
+
+/* For a node without data that a cluster has added as the member with that id. write_keys stores
+ * the records that open the barrier; the rest comes from the leader after the unseal. Returns 0 or
+ * the failure, and then the node is as before. */
+int raft_node_enter(struct raft_node *n, uint64_t id, const struct membership *m,
+                    int (*write_keys)(struct request *rq, void *ctx), void *ctx);
+/* Waits for a few election timeouts until some node is active, or this one. */
+bool raft_node_await_leader(struct raft_node *n);
+bool raft_node_take_lead(struct raft_node *n);
+
+/* Between these, the active node goes on leading although it is sealed, so that it can replace the
+ * store. The second waits until the other nodes have applied that. NULL is fine. */
+void raft_node_hold_lead(struct raft_node *n);
+void raft_node_release_lead(struct raft_node *n);
+
+/* autopilot_conf.c: the settings are a JSON object in the store with those fields that were set. */
+#define AUTOPILOT_PATH "sys/raft-autopilot"
+extern const struct field autopilot_fields[];
+/* Returns 0, ERR_DATA_DAMAGED, or an error of the store. */
+int autopilot_conf_load(struct request *rq, struct autopilot_conf *ret);
+/* Makes the leader read them again. */
+void raft_node_reload_autopilot(struct raft_node *n);
+
+#endif

@@ -1,0 +1,247 @@
+/* node_disk: the replica's work on the log and on the store. */
+#include <sys/statvfs.h>
+
+#include "vault/raft/node_internal.h"
+
+#define FRAME_FULL_BYTES (8U << 20) /* The largest entry still fits behind so many. */
+#define FETCH_BYTES      (4U << 20) /* Each read goes through whole segments, so it takes much. */
+
+/*
+ * The log. Writes gather in frames while the first frame is being written.
+ */
+
+struct frame {
+    struct list node;
+    struct buf bytes;
+    uint64_t last_entry, mark_index;
+    bool report;
+    uint64_t report_index, report_term;
+};
+
+static struct frame *first_frame(struct raft_node *n)
+{
+    return list_first(&n->frames, struct frame, node);
+}
+
+static void frame_free(struct frame *f)
+{
+    list_del(&f->node);
+    buf_deinit(&f->bytes);
+    free(f);
+}
+
+static struct frame *open_frame(struct raft_node *n)
+{
+    struct frame *f =
+        list_empty(&n->frames) ? NULL : container_of(n->frames.prev, struct frame, node);
+
+    if (f && !(n->writing && f == first_frame(n)) && f->bytes.n < FRAME_FULL_BYTES)
+        return f;
+    f = xcalloc(1, sizeof *f);
+    buf_init(&f->bytes, WAL_FRAME_BYTES_MAX);
+    wal_frame_begin(&f->bytes);
+    list_add_tail(&n->frames, &f->node);
+    return f;
+}
+
+void disk_persist(void *node, const struct log_write *w)
+{
+    struct raft_node *n = node;
+    struct frame *f = open_frame(n);
+    int r = w->hard_state && !w->mark_index ? wal_frame_hard_state(&f->bytes, w->hard_state) : 0;
+
+    for (size_t i = 0; r == 0 && i < w->nentries; i++) {
+        f = w->mark_index ? f : open_frame(n);
+        r = wal_frame_entry(&f->bytes, &w->entries[i]);
+        f->last_entry = MAX(f->last_entry, w->entries[i].index);
+    }
+    if (r == 0 && w->mark_index)
+        r = wal_frame_snapshot(&f->bytes, w->mark_index, w->mark_term);
+    if (r == 0 && w->mark_index && w->hard_state)
+        r = wal_frame_hard_state(&f->bytes, w->hard_state);
+    if (r < 0)
+        abort(); /* There is no memory for a few MiB. */
+    f->mark_index = MAX(f->mark_index, w->mark_index);
+    if (!w->report)
+        return;
+    f->report = true;
+    f->report_index = w->last_index;
+    f->report_term = w->last_term;
+}
+
+struct write_job {
+    struct node_job job;
+    struct frame *frame;
+};
+
+static int write_frame(struct node_job *j)
+{
+    struct frame *f = container_of(j, struct write_job, job)->frame;
+    int r = wal_write(j->node->wal, &f->bytes, f->last_entry, &j->e);
+
+    return r == 0 && f->mark_index ? wal_release(j->node->wal, f->mark_index, &j->e) : r;
+}
+
+static void frame_written(struct node_job *j)
+{
+    struct raft_node *n = j->node;
+    struct frame *f = first_frame(n);
+
+    n->writing = false;
+    if (j->result < 0)
+        node_fail(n, j->e.msg);
+    if (node_runs(n) && f->report)
+        replica_persisted(n->replica, f->report_index, f->report_term);
+    frame_free(f);
+}
+
+static int make_spare(struct node_job *j)
+{
+    return wal_prepare_spare(j->node->wal, &j->e);
+}
+
+/* After a failure, the write that needs the segment tries again, and reports it. */
+static void spare_made(struct node_job *j)
+{
+    j->node->making_spare = j->result < 0;
+}
+
+void disk_flush(struct raft_node *n)
+{
+    if (!n->writing && !list_empty(&n->frames)) {
+        struct write_job *w = node_job_new(n, sizeof *w, write_frame, frame_written);
+        w->frame = first_frame(n);
+        n->writing = true;
+    }
+    if (!n->making_spare && wal_wants_spare(n->wal)) {
+        node_job_new(n, sizeof(struct node_job), make_spare, spare_made);
+        n->making_spare = true;
+    }
+}
+
+void disk_close(struct raft_node *n)
+{
+    while (!list_empty(&n->frames))
+        frame_free(first_frame(n));
+    wal_close(take_ptr(&n->wal));
+    n->making_spare = false;
+}
+
+struct fetch_job {
+    struct node_job job;
+    struct raft_fetch fetch;
+    struct wal_entries entries;
+};
+
+static int read_entries(struct node_job *j)
+{
+    struct fetch_job *f = container_of(j, struct fetch_job, job);
+
+    return wal_read(j->node->wal, f->fetch.first, f->fetch.last, FETCH_BYTES, &f->entries);
+}
+
+static void entries_read(struct node_job *j)
+{
+    struct fetch_job *f = container_of(j, struct fetch_job, job);
+
+    if (j->result < 0) {
+        err_set(&j->e, j->result, "read the log '%s'", j->node->log_dir);
+        node_fail(j->node, j->e.msg);
+    }
+    if (node_runs(j->node))
+        replica_fetched(j->node->replica, f->fetch.to, f->entries.list, f->entries.n);
+    wal_entries_deinit(&f->entries);
+}
+
+void disk_fetch(void *node, const struct raft_fetch *f)
+{
+    struct fetch_job *job = node_job_new(node, sizeof *job, read_entries, entries_read);
+
+    job->fetch = *f;
+}
+
+/*
+ * The store.
+ */
+
+static bool changes_keys(const struct batch *b)
+{
+    struct slice rest = b->changes;
+    struct change change;
+
+    while (!b->replaces && batch_next(&rest, &change) > 0)
+        if (slice_eq_str(change.key, BARRIER_KEYRING_PATH))
+            return true;
+    return b->replaces;
+}
+
+/* Batches share a commit, except those that change the key ring. That is followed batch by batch,
+ * because each change is encrypted under the last. */
+static int apply_batches(struct vault *v, const struct apply_work *w)
+{
+    const struct batch *b = w->batches, *end = b + w->nbatches;
+    struct log_position at;
+    int r = store_position(v->store, &at);
+
+    while (b < end && b->position.index <= at.index)
+        b++;
+    while (r == 0 && b < end) {
+        const struct batch *last = b;
+        bool keys = changes_keys(b);
+        while (!keys && last + 1 < end && !changes_keys(last + 1))
+            last++;
+        r = store_apply_all(v->store, b, (size_t)(last - b) + 1);
+        if (r == 0 && keys)
+            r = vault_follow_keys(v, &(struct err){0});
+        b = last + 1;
+    }
+    return r;
+}
+
+struct apply_job {
+    struct node_job job;
+    const struct apply_work *work;
+};
+
+/* Right after a restart of the replica, this node's own last commit may still be under way. */
+static int apply(struct node_job *j)
+{
+    const struct apply_work *w = container_of(j, struct apply_job, job)->work;
+    struct vault *v = j->node->cluster.vault;
+    int r = apply_batches(v, w);
+
+    if (r == -ESTALE)
+        r = apply_batches(v, w);
+    if (r < 0)
+        return disk_apply_failed(&j->e, r);
+    return w->checkpoint ? checkpoint_store(v->store, w->checkpoint, &j->e) : 0;
+}
+
+static void applied(struct node_job *j)
+{
+    if (j->result < 0)
+        node_fail(j->node, j->e.msg);
+    if (node_runs(j->node))
+        replica_applied(j->node->replica);
+}
+
+void disk_apply(void *node, const struct apply_work *w)
+{
+    struct apply_job *job = node_job_new(node, sizeof *job, apply, applied);
+
+    job->work = w;
+}
+
+/*
+ * Free space.
+ */
+
+void disk_measure(struct raft_node *n)
+{
+    struct statvfs fs;
+    bool known = statvfs(n->conf->dir, &fs) == 0 && fs.f_blocks;
+
+    pthread_mutex_lock(&n->cluster.mutex);
+    n->free_bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
+    pthread_mutex_unlock(&n->cluster.mutex);
+}

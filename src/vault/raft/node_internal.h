@@ -1,0 +1,209 @@
+/*
+ * node_internal: the shell around the replica. The replica and the link run on the server's loop,
+ * and all work that blocks runs as jobs on a pool of the node's own. Each event ends in node_turn.
+ */
+#ifndef VAULT_RAFT_NODE_INTERNAL_H
+#define VAULT_RAFT_NODE_INTERNAL_H
+
+#include "base/list.h"
+#include "vault/cluster/cluster_internal.h"
+#include "vault/cluster/link.h"
+#include "vault/core/pool.h"
+#include "vault/raft/greeting.h"
+#include "vault/raft/node.h"
+#include "vault/raft/replica.h"
+#include "wal/wal.h"
+
+#define RAFT_DIR     "raft"
+#define RAFT_LOG_DIR RAFT_DIR "/wal"
+#define PEERS_FILE   RAFT_DIR "/peers.json"
+
+#define REJOIN_ADVICE                                                                              \
+    "if the other nodes still have a quorum, move the whole directory away and join this node "    \
+    "again; otherwise restore a snapshot with vault server -restore"
+
+enum replica_state {
+    REPLICA_STOPPED,
+    REPLICA_LOADING,
+    REPLICA_RUNNING,
+    REPLICA_DRAINING, /* It is freed once its jobs have ended. */
+};
+
+/* A caller goes on only after the status that its call has led to is visible. */
+enum call_state { CALL_NONE, CALL_POSTED, CALL_TAKEN, CALL_ENDED, CALL_REPORTED };
+
+/* The first member of a larger structure, which is freed after done. */
+struct node_job {
+    struct pool_job job;
+    struct raft_node *node;
+    int (*run)(struct node_job *j);   /* On a thread of the pool. */
+    void (*done)(struct node_job *j); /* On the loop. It may be NULL. */
+    int result;
+    struct err e;
+};
+
+/* The log as it was read from the disk. */
+struct loaded_log {
+    struct checkpoint checkpoint;
+    struct wal *wal;
+    struct log_contents contents;
+    struct wal_entries entries;
+};
+
+struct raft_peer {
+    struct list node;
+    struct raft_node *owner;
+    uint64_t id;
+    char cluster_addr[CLUSTER_ADDRESS_MAX + sizeof "https://"];
+    struct buf queue; /* Messages for the next request. */
+    bool due;         /* A request is to be sent even without them. */
+    struct link_call *call, *snapshot_call;
+    bool failing;
+    bool sends_snapshot, snapshot_refused; /* The latter is reported at snapshot_retry_ns. */
+    uint64_t sent_ns, retry_ns, heard_ns, snapshot_retry_ns;
+    struct greeting greeting; /* The last one that came. */
+};
+
+/* A snapshot from the leader, mapped from a temporary file. */
+struct incoming_snapshot {
+    struct slice file;
+    struct batch batch;
+};
+
+struct raft_node {
+    struct cluster cluster;
+    const struct raft_node_conf *conf;
+    uv_loop_t *loop;
+    struct cluster_member self;
+    char *log_dir;
+
+    /* These belong to the loop's thread. */
+    struct link *link;
+    struct cluster_node description;
+    struct pool *pool;
+    uv_async_t wake;
+    uv_timer_t tick;
+    unsigned open_handles, jobs;
+    bool stopping;
+
+    enum replica_state state;
+    struct replica *replica;
+    struct replica_status status; /* All zero unless it is running. */
+    uint64_t retry_ns, retry_ms, linger_until_ns, take_over_ns;
+    uint64_t leader_seen_ns, leader_heard_ns; /* When one was last known, and last heard from. */
+    uint64_t reported_leader;
+    uint64_t autopilot_term; /* For which the settings were read. */
+    struct autopilot_conf autopilot;
+    bool changing_role, reading_autopilot, sealing, nodes_changed;
+
+    struct wal *wal;
+    struct list frames; /* The first one is being written if writing is set. */
+    bool writing, making_spare;
+    struct list peers;
+    struct incoming_snapshot incoming;
+
+    /* The cluster's mutex guards the rest. */
+    bool awake;     /* The handle wake exists. */
+    bool is_member; /* The store has a checkpoint. */
+    bool ready;     /* Batches may be offered. */
+    bool store_failed, held, wants_lead, reload_autopilot;
+    uint64_t free_bytes, lowest_applied;
+    struct raft_report report;
+    pthread_cond_t appended;
+    struct {
+        enum call_state state;
+        const struct batch *batch;
+        uint64_t term;
+        int result;
+    } append;
+    struct {
+        enum call_state state;
+        const struct cluster_member *add; /* If it is NULL, remove says whom to remove. */
+        uint64_t remove;
+        int result;
+        struct err *e;
+    } change;
+};
+
+static inline unsigned node_election_ticks(const struct raft_node *n)
+{
+    return REPLICA_ELECTION_TICKS_MIN * (unsigned)n->conf->performance_multiplier;
+}
+
+static inline uint64_t node_election_ns(const struct raft_node *n)
+{
+    return node_election_ticks(n) * REPLICA_TICK_NS;
+}
+
+static inline bool node_runs(const struct raft_node *n)
+{
+    return n->state == REPLICA_RUNNING;
+}
+
+/* node.c */
+extern const struct cluster_ops raft_node_ops;
+void node_turn(struct raft_node *n);
+/* Stops the replica, which starts again from the disk after a while. */
+void node_fail(struct raft_node *n, const char *why);
+/* Runs a job of that size, whose other members are zero or as the caller sets them before the turn
+ * ends. */
+void *node_job_new(struct raft_node *n, size_t size, int (*run)(struct node_job *j),
+                   void (*done)(struct node_job *j));
+
+/* node_store.c */
+/* Whether a write of so many bytes would leave too little. The cluster's mutex is held. */
+bool disk_is_low(const struct raft_node *n, uint64_t bytes);
+/* Describes a failure of the store in e, and returns a code for it. */
+int disk_apply_failed(struct err *e, int code);
+/* Returns 1, 0 if the store has none, or a failure. */
+int checkpoint_load(struct store *s, struct checkpoint *ret, struct err *e);
+int checkpoint_store(struct store *s, const struct checkpoint *c, struct err *e);
+
+/* node_open.c */
+/* ret needs loaded_log_deinit after a failure too. */
+int node_load(struct raft_node *n, struct loaded_log *ret, struct err *e);
+void loaded_log_deinit(struct loaded_log *l);
+
+/* node_role.c */
+void role_turn(struct raft_node *n, uint64_t now_ns);
+/* Whether the replica and the link are needed although the node may be sealed or stopping. */
+bool role_needs_replica(struct raft_node *n, uint64_t now_ns);
+
+/* node_calls.c */
+int calls_append(struct store_log *log, const struct batch *b, bool without_leader);
+void calls_unconfirmed(struct store_log *log);
+void calls_take(struct raft_node *n, uint64_t now_ns);
+void calls_append_ended(void *node, int result);
+
+/* node_report.c */
+void report_status(struct raft_node *n, uint64_t now_ns);
+
+/* node_disk.c */
+void disk_persist(void *node, const struct log_write *w);
+void disk_apply(void *node, const struct apply_work *w);
+void disk_fetch(void *node, const struct raft_fetch *f);
+void disk_flush(struct raft_node *n);
+void disk_close(struct raft_node *n);
+void disk_measure(struct raft_node *n);
+
+/* node_peers.c */
+struct raft_peer *peers_find(struct raft_node *n, uint64_t id);
+bool peer_responds(const struct raft_peer *p, uint64_t now_ns);
+void peers_send(void *node, const struct raft_message *m);
+void peers_greet(const struct raft_peer *p, struct pack *out);
+/* Takes the greeting of a request. Returns 0, or the status with which it was refused. */
+int peers_admit(struct raft_node *n, struct http_exchange *x, struct unpack *u, uint64_t *ret_from);
+void peers_announce(struct raft_node *n);
+void peers_tick(struct raft_node *n, uint64_t now_ns);
+void peers_flush(struct raft_node *n, uint64_t now_ns);
+void peers_drop_all(struct raft_node *n);
+void peers_add_route(struct raft_node *n);
+
+/* node_snapshot.c */
+void snapshot_send(void *node, const struct raft_message *m, const struct checkpoint *c);
+void snapshot_install(void *node, const struct checkpoint *c);
+void snapshot_tick(struct raft_node *n, uint64_t now_ns);
+void snapshot_drop(struct raft_node *n);
+void snapshot_add_route(struct raft_node *n);
+
+#endif

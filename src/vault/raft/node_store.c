@@ -1,0 +1,46 @@
+/* node_store: the checkpoint in the store, and whether the disk has room for more. */
+#include "vault/raft/node_internal.h"
+
+/* The log needs a new segment now and then, and deleting from the store needs pages too. */
+#define RESERVE_BYTES (WAL_SEGMENT_BYTES + (16ULL << 20))
+#define WRITE_FACTOR  3 /* A batch is written to the log, and to pages that may be half empty. */
+
+bool disk_is_low(const struct raft_node *n, uint64_t bytes)
+{
+    return n->free_bytes < RESERVE_BYTES + WRITE_FACTOR * bytes;
+}
+
+int disk_apply_failed(struct err *e, int code)
+{
+    if (code != -ESTALE)
+        return err_set(e, code, "write to the store, whose disk may be full");
+    return err_say(e, ERR_DATA_DAMAGED,
+                   "the store does not fit the log, as after store.db was restored from a copy; "
+                   "empty the directory, and join the node again");
+}
+
+int checkpoint_load(struct store *s, struct checkpoint *ret, struct err *e)
+{
+    cleanup_buf struct buf bytes = {.max = STORE_LOG_STATE_MAX};
+    int r = store_get_log_state(s, &bytes);
+
+    if (r < 0 || !bytes.n)
+        return r < 0 ? err_set(e, r, "read the Raft state from the store") : 0;
+    struct unpack u = {buf_slice(&bytes)};
+    checkpoint_unpack(&u, ret);
+    if (u.result == ERR_FORMAT)
+        return err_say(e, u.result, "the Raft state in the store is of a later release");
+    return u.result ? err_say(e, ERR_DATA_DAMAGED,
+                              "the Raft state in the store is damaged; " REJOIN_ADVICE)
+                    : 1;
+}
+
+int checkpoint_store(struct store *s, const struct checkpoint *c, struct err *e)
+{
+    cleanup_buf struct buf bytes = {.max = STORE_LOG_STATE_MAX};
+    struct pack p = {&bytes};
+
+    checkpoint_pack(&p, c);
+    int r = p.result ? p.result : store_put_log_state(s, buf_slice(&bytes), c->batch_index);
+    return r < 0 ? disk_apply_failed(e, r) : 0;
+}

@@ -1,0 +1,159 @@
+#include "vault/server/forwarder.h"
+
+#include "base/log.h"
+
+#define POLL_MS     10
+#define RESPONSE_MS 95000 /* Vault gives a request 90 seconds. */
+/* A node that hands over lets its requests end first. One that is silent for longer after another
+ * has taken over is cut off or stopped. */
+#define DEPOSED_MS   (CLUSTER_WAIT_MS + 1000)
+#define LOG_AGAIN_MS 60000
+
+struct forwarder {
+    struct cluster *cluster;
+    struct link *link;
+    const struct forwarder_ops *ops;
+    uv_timer_t timer;
+    struct list waiting, sent;
+    uint64_t log_ms;
+    bool stopped;
+};
+
+static uint64_t now_ms(const struct forwarder *f)
+{
+    return uv_now(f->timer.loop);
+}
+
+static void on_response(void *request, const struct link_response *response);
+
+static void watch_sent(struct forwarder *f, const struct cluster_status *status)
+{
+    list_for_each (it, &f->sent) {
+        struct forward *request = container_of(it, struct forward, node);
+        if (!strcmp(request->to, status->leader.cluster_addr))
+            request->deposed_ms = 0;
+        else if (!request->deposed_ms)
+            request->deposed_ms = now_ms(f);
+        if (!request->deposed_ms || now_ms(f) < request->deposed_ms + DEPOSED_MS)
+            continue;
+        link_cancel(request->call);
+        on_response(request, &(struct link_response){ERR_DEADLINE, "it no longer leads", true});
+    }
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct forwarder *f = timer->data;
+    struct cluster_status status;
+
+    cluster_status(f->cluster, &status);
+    list_for_each (it, &f->waiting) {
+        struct forward *request = container_of(it, struct forward, node);
+        bool last = now_ms(f) >= request->deadline_ms;
+        if (!last && !status.has_leader)
+            continue;
+        list_del(it);
+        f->ops->again(request, last);
+    }
+    watch_sent(f, &status);
+    if (list_empty(&f->waiting) && list_empty(&f->sent))
+        uv_timer_stop(timer);
+}
+
+static void add(struct forwarder *f, struct list *list, struct forward *request)
+{
+    request->owner = f;
+    request->deadline_ms = request->deadline_ms ?: now_ms(f) + CLUSTER_WAIT_MS;
+    list_add_tail(list, &request->node);
+    if (!uv_is_active((uv_handle_t *)&f->timer))
+        uv_timer_start(&f->timer, on_timer, POLL_MS, POLL_MS);
+}
+
+void forwarder_wait(struct forwarder *f, struct forward *request)
+{
+    if (f->stopped)
+        f->ops->ended(request, NULL);
+    else
+        add(f, &f->waiting, request);
+}
+
+static void on_response(void *ctx, const struct link_response *response)
+{
+    struct forward *request = ctx;
+    struct forwarder *f = request->owner;
+    bool failed = response->status < 0;
+
+    list_del(&request->node);
+    if (failed && now_ms(f) >= f->log_ms) {
+        log_warn("core", "cannot forward a request to the active node",
+                 LOG_STR("cluster_addr", request->to), LOG_STR("error", response->why));
+        f->log_ms = now_ms(f) + LOG_AGAIN_MS;
+    }
+    if (failed && response->reached && request->repeatable && !request->repeated) {
+        request->repeated = true; /* The time has gone by in waiting for a response. */
+        request->deadline_ms = 0;
+    }
+    if (response->status == FORWARD_NOT_ACTIVE ||
+        (failed && (!response->reached || request->repeatable)))
+        forwarder_wait(f, request);
+    else
+        f->ops->ended(request, failed ? NULL : response);
+}
+
+void forwarder_send(struct forwarder *f, struct forward *request, struct slice encoded,
+                    bool repeatable)
+{
+    struct cluster_status status;
+    const struct link_request post = {.cluster_addr = request->to,
+                                      .path = FORWARD_PATH,
+                                      .body = encoded,
+                                      .timeout_ms = RESPONSE_MS,
+                                      .done = on_response,
+                                      .ctx = request};
+
+    cluster_status(f->cluster, &status);
+    memcpy(request->to, status.leader.cluster_addr, sizeof request->to);
+    request->repeatable = repeatable;
+    request->deposed_ms = 0;
+    request->call =
+        request->to[0] && !status.active && !f->stopped ? link_send(f->link, &post) : NULL;
+    if (request->call)
+        add(f, &f->sent, request);
+    else
+        forwarder_wait(f, request);
+}
+
+struct forwarder *forwarder_new(struct cluster *c, struct link *link, uv_loop_t *loop,
+                                const struct forwarder_ops *ops)
+{
+    struct forwarder *f = xcalloc(1, sizeof *f);
+
+    f->cluster = c;
+    f->link = link;
+    f->ops = ops;
+    uv_timer_init(loop, &f->timer);
+    f->timer.data = f;
+    list_init(&f->waiting);
+    list_init(&f->sent);
+    return f;
+}
+
+void forwarder_stop(struct forwarder *f)
+{
+    if (!f)
+        return;
+    f->stopped = true;
+    list_for_each (it, &f->sent)
+        link_cancel(container_of(it, struct forward, node)->call);
+    list_splice_tail(&f->waiting, &f->sent);
+    list_for_each (it, &f->waiting) {
+        list_del(it);
+        f->ops->ended(container_of(it, struct forward, node), NULL);
+    }
+    uv_close((uv_handle_t *)&f->timer, NULL);
+}
+
+void forwarder_free(struct forwarder *f)
+{
+    free(f);
+}
