@@ -70,9 +70,14 @@ static int print_table(struct cli *c, const struct json *s, const struct json *l
         pair_of(&t, c, "Cluster Name", s, "cluster_name");
         pair_of(&t, c, "Cluster ID", s, "cluster_id");
     }
+    if (json_get(s, "removed_from_cluster"))
+        table_pair(&t, "Removed From Cluster", "%s", truth(s, "removed_from_cluster"));
     ha_rows(&t, c, s, leader);
     raft_row(&t, leader, "Raft Committed Index", "raft_committed_index");
     raft_row(&t, leader, "Raft Applied Index", "raft_applied_index");
+    const struct json *warnings = json_get(s, "warnings");
+    if (warnings && warnings->first)
+        table_pair(&t, "Warnings", "%s", go_text(c, warnings));
     table_print(&t);
     return 0;
 }
@@ -106,6 +111,7 @@ static int ask_leader(struct cli *c, struct json **ret)
     if (r < 0 && strstr(c->error, "Vault is sealed")) {
         *ret = json_obj(&c->a);
         json_set_cstr(*ret, "ha_enabled", json_bool(&c->a, true));
+        json_set_cstr(*ret, "active_time", json_cstr(&c->a, "0001-01-01T00:00:00Z"));
         return 0;
     }
     return r < 0 ? cli_fail(c, 1, "Error checking leader status: %s", c->error) : 0;
