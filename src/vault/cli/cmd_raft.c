@@ -1,4 +1,4 @@
-/* raft: operator raft: the one node, and snapshots of all that the server keeps. */
+/* operator raft: the nodes of a cluster, and snapshots of all that the server keeps. */
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -34,39 +34,83 @@ static int cmd_list_peers(struct cli *c, int argc, char **argv)
 
 static int cmd_remove_peer(struct cli *c, int argc, char **argv)
 {
+    struct slice id = slice_trim(slice_str(argv[0]), " \t\r\n");
     struct json *body = json_obj(&c->a);
     struct api_secret *s;
 
-    json_set_cstr(body, "server_id", json_cstr(&c->a, argv[0]));
+    if (!id.n)
+        return cli_fail(c, 1, "Server id is required");
+    json_set_cstr(body, "server_id", json_str(&c->a, id));
     int r = api_write(c, "sys/storage/raft/remove-peer", body, &s);
     if (r < 0)
         return api_fail(c, r, "Error removing the peer from raft cluster");
-    cli_say(c, "Peer removed successfully!");
+    /* An unknown id is no error, so that a removal can be repeated. The server warns of it. */
+    if (s && s->warnings && s->warnings->first)
+        output_warnings(c, s);
+    else
+        cli_say(c, "Peer removed successfully!");
+    return 0;
+}
+
+/* Adds the text of a flag, or the content of the file that "@FILE" names. Returns an exit code. */
+static int add_pem(struct cli *c, struct json *body, const char *key, const char *value,
+                   const char *what)
+{
+    struct slice text = slice_str(value ? value : "");
+    struct err e = {0};
+
+    if (value && value[0] == '@' && prompt_read_value(c, value + 1, &text, &e) < 0)
+        return cli_fail(c, 1, "Failed to parse leader %s: %s", what, e.msg);
+    json_set_cstr(body, key, json_str(&c->a, text));
+    return 0;
+}
+
+/* Adds the leader's address, or the settings by which the server discovers it. Like upstream, it
+ * sends the unused members too. Returns an exit code. */
+static int add_leader(struct cli *c, struct json *body, const char *leader)
+{
+    const char *scheme = c->f.auto_join_scheme;
+    bool discover = strstr(leader, "provider=");
+    struct arena *a = &c->a;
+
+    if (strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0)
+        return cli_fail(c, 1, "invalid scheme \"%s\"; must either be http or https", scheme);
+    if (!discover && (cli_given(c, "auto-join-scheme") || cli_given(c, "auto-join-port")))
+        return cli_fail(c, 1,
+                        "-auto-join-scheme and -auto-join-port need a \"provider=...\" argument");
+    json_set_cstr(body, "auto_join", json_cstr(a, discover ? leader : ""));
+    json_set_cstr(body, "auto_join_scheme", json_cstr(a, discover ? scheme : ""));
+    json_set_cstr(body, "auto_join_port", json_i64(a, discover ? c->f.auto_join_port : 0));
+    json_set_cstr(body, "leader_api_addr", json_cstr(a, discover ? "" : leader));
     return 0;
 }
 
 static int cmd_join(struct cli *c, int argc, char **argv)
 {
-    struct json *body = json_obj(&c->a), *answer;
+    static const char *const header[] = {"Key", "Value", NULL};
+    struct json *body = json_obj(&c->a), *response;
+    struct table t;
 
-    if (argc)
-        json_set_cstr(body, "leader_api_addr", json_cstr(&c->a, argv[0]));
-    int r = api_json(c, "PUT", "sys/storage/raft/join", body, &answer);
-    return r < 0 ? api_fail(c, r, "Error joining the node to the Raft cluster")
-                 : output_data(c, answer);
-}
-
-static int cmd_autopilot(struct cli *c, int argc, char **argv)
-{
-    struct api_secret *s;
-    bool state = strstr(c->cmd->name, "state");
-    int r = api_read(
-        c, state ? "sys/storage/raft/autopilot/state" : "sys/storage/raft/autopilot/configuration",
-        NULL, &s);
-
+    if (add_leader(c, body, argc ? cli_str(c, slice_trim(slice_str(argv[0]), " \t\r\n")) : "") ||
+        add_pem(c, body, "leader_ca_cert", c->f.leader_ca_cert, "CA certificate") ||
+        add_pem(c, body, "leader_client_cert", c->f.leader_client_cert, "client certificate") ||
+        add_pem(c, body, "leader_client_key", c->f.leader_client_key, "client key"))
+        return 1;
+    json_set_cstr(body, "retry", json_bool(&c->a, c->f.retry));
+    json_set_cstr(body, "non_voter", json_bool(&c->a, c->f.non_voter));
+    int r = api_json(c, "POST", "sys/storage/raft/join", body, &response);
     if (r < 0)
-        return api_fail(c, r, "Error checking autopilot");
-    return s ? output_secret(c, s) : cli_fail(c, 2, "No autopilot found");
+        return api_fail(c, r, "Error joining the node to the Raft cluster");
+    if (!json_get(response, "joined"))
+        return cli_fail(c, 2,
+                        "Error joining the node to the Raft cluster: the response does not say "
+                        "whether it joined");
+    if (c->format != CLI_TABLE)
+        return output_data(c, response);
+    table_init(&t, c, header, 2);
+    table_pair(&t, "Joined", "%s", json_get_bool(response, "joined", false) ? "true" : "false");
+    table_print(&t);
+    return 0;
 }
 
 /*
@@ -125,6 +169,22 @@ static int cmd_restore(struct cli *c, int argc, char **argv)
 static const struct opt group_rows[] = {OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 static const struct opt output_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, OPT_END};
+static const struct opt join_rows[] = {
+    CLI_HTTP_ROWS,
+    CLI_FORMAT_ROWS,
+    OPT_STR("leader-ca-cert", F(leader_ca_cert), .arg = "PEM",
+            .help = "CA certificate to verify the leader by, as text or @FILE"),
+    OPT_STR("leader-client-cert", F(leader_client_cert), .arg = "PEM",
+            .help = "Client certificate to present to the leader, as text or @FILE"),
+    OPT_STR("leader-client-key", F(leader_client_key), .arg = "PEM",
+            .help = "Private key of that certificate, as text or @FILE"),
+    OPT_BOOL("retry", F(retry), .help = "Return at once, and let the node try until it has joined"),
+    OPT_BOOL("non-voter", F(non_voter), .help = "Join as a node that replicates but never votes"),
+    OPT_STR("auto-join-scheme", F(auto_join_scheme), .def = "https",
+            .help = "Scheme of discovered addresses: http or https"),
+    OPT_I64("auto-join-port", F(auto_join_port), .def = "8200", .min = 1, .max = UINT16_MAX,
+            .help = "Port of discovered addresses"),
+    OPT_END};
 static const struct opt restore_rows[] = {
     CLI_HTTP_ROWS,
     OPT_BOOL("force", F(force), .help = "Also one that other keys unseal: it stays sealed then"),
@@ -135,16 +195,14 @@ const struct cli_command raft_commands[] = {
      NULL},
     {"operator raft list-peers", "[options]", "Returns the Raft peer set", NULL, 0, 0, 0,
      output_rows, cmd_list_peers},
-    {"operator raft remove-peer", "[options] ID", "Removes a node from the Raft cluster", NULL, 1,
-     1, 0, http_rows, cmd_remove_peer},
-    {"operator raft join", "[options] LEADER-ADDRESS", "Joins a node to the Raft cluster", NULL, 0,
-     1, 0, output_rows, cmd_join},
-    {"operator raft autopilot", NULL, "What looks after a cluster", NULL, 0, 0, 0, group_rows,
-     NULL},
-    {"operator raft autopilot state", "[options]", "Displays the state of the raft cluster", NULL,
-     0, 0, 0, output_rows, cmd_autopilot},
-    {"operator raft autopilot get-config", "[options]", "Returns the configuration of autopilot",
-     NULL, 0, 0, 0, output_rows, cmd_autopilot},
+    {"operator raft remove-peer", "[options] ID", "Removes a node from the Raft cluster",
+     "  If no node has that ID, the exit code is still 0.\n", 1, 1, 0, http_rows, cmd_remove_peer},
+    {"operator raft join", "[options] LEADER-ADDRESS", "Joins a node to the Raft cluster",
+     "  The node at -address joins the cluster whose API is at LEADER-ADDRESS. With\n"
+     "  key shares, unseal it afterwards with the shares of that cluster. An argument\n"
+     "  that contains \"provider=\" is sent as auto_join, for a server that can discover\n"
+     "  its leader.\n",
+     0, 1, 0, join_rows, cmd_join},
     {"operator raft snapshot", NULL, "Saves and restores all that the server keeps", NULL, 0, 0, 0,
      group_rows, NULL},
     {"operator raft snapshot save", "[options] FILE", "Saves a snapshot to a file",

@@ -4,13 +4,15 @@
 #include "vault/cli/env.h"
 
 const struct cli_command *const cli_families[] = {
-    logical_commands,     login_commands, status_commands,    raft_commands,
-    monitor_commands,     misc_commands,  kv_commands,        kv_version_commands,
-    kv_metadata_commands, mount_commands, audit_commands,     audit_verify_commands,
-    policy_commands,      token_commands, lease_commands,     operator_commands,
-    init_commands,        rekey_commands, root_commands,      plugin_commands,
-    transit_commands,     old_commands,   old_mount_commands, import_commands,
-    migrate_commands,     NULL,
+    logical_commands,      login_commands,     status_commands,
+    raft_commands,         autopilot_commands, monitor_commands,
+    misc_commands,         kv_commands,        kv_version_commands,
+    kv_metadata_commands,  mount_commands,     audit_commands,
+    audit_verify_commands, policy_commands,    token_commands,
+    lease_commands,        operator_commands,  init_commands,
+    rekey_commands,        root_commands,      plugin_commands,
+    transit_commands,      old_commands,       old_mount_commands,
+    import_commands,       migrate_commands,   NULL,
 };
 
 const struct cli_command *cli_next(const struct cli_command *prev)

@@ -50,6 +50,11 @@ struct cli_flags {
     char *root_token_pgp_key, *pgp_key, *target, *otp, *decode, *config;
     bool backup, backup_delete, backup_retrieve, generate_otp, retrieve, delete_backup;
     char *start_time, *end_time;
+    /* operator raft */
+    char *leader_ca_cert, *leader_client_cert, *leader_client_key, *auto_join_scheme;
+    int64_t auto_join_port, min_quorum, max_trailing_logs;
+    bool retry, non_voter, cleanup_dead_servers, disable_upgrade_migration;
+    char *last_contact_threshold, *dead_server_last_contact_threshold, *server_stabilization_time;
     /* monitor */
     char *log_level, *log_format;
     /* audit verify */
