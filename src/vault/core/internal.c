@@ -49,6 +49,7 @@ int vault_internal_end(struct request *rq, int r)
         int committed = store_commit(txn);
         r = committed < 0 ? committed : r;
     }
+    rq->failure = MIN(r, 0);
     run_all(r < 0 ? rq->undo : rq->done);
     rq->undo = rq->done = NULL;
     return r;

@@ -237,6 +237,7 @@ struct request {
     struct response resp;
     struct stream_source *stream; /* the body instead (core/stream.h), or NULL */
     struct undo *undo, *done;     /* newest first */
+    int failure;                  /* While undo runs: what the handler or the commit returned. */
     struct memo_ref *held;
 };
 

@@ -2,8 +2,8 @@
  * database: users of a PostgreSQL server that come with a lease and go with it.
  *
  * Stored below the mount: config/NAME (connection, its password too: never shown), role/NAME,
- * static-role/NAME, wal/USER (a user about to be made: should the server die before the lease is
- * stored, the periodic work drops it).
+ * static-role/NAME, wal/USER (a user about to be made: should the server die or lose the lead
+ * before the lease is stored, the periodic work drops it).
  *
  * postgresql (the mount of 2016) is the same with one connection and older words.
  */
@@ -71,7 +71,7 @@ int db_wal_end(struct request *rq, struct slice user);
 /* The connection text of a config, NULL when it is gone: then its users are beyond reach. */
 typedef const char *db_conninfo_of(struct request *rq, struct slice config);
 /* Drops users that were begun DB_WAL_PATIENCE_S ago and never got their lease; what fails stays for
- * the next time. */
+ * the next time. ERR_NOT_LEADER ends the work. */
 int db_wal_tick(struct request *rq, db_conninfo_of *conninfo);
 /* The same of all there are, before the mount's storage goes. */
 int db_wal_unmounted(struct request *rq, db_conninfo_of *conninfo);

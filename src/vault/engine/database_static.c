@@ -315,7 +315,10 @@ int db_static_tick(struct request *rq)
         struct json *role;
         if (db_load(rq, static_key(rq, name->text), &role) < 0 || !due(rq, role))
             continue;
-        if (rotate(rq, name->text, role, &e) < 0)
+        r = rotate(rq, name->text, role, &e);
+        if (r == ERR_NOT_LEADER)
+            return r;
+        if (r < 0)
             log_warn("database", "a static role could not be rotated, tried again in a minute",
                      LOG_STR("error", e.msg));
     }

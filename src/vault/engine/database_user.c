@@ -5,13 +5,13 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/digest.h"
-#include "vault/cluster/cluster.h"
 #include "vault/core/ident.h"
 #include "vault/core/vault.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
 #include "vault/engine/pg.h"
 #include "vault/policy/password.h"
+#include "vault/store/store_log.h"
 
 #define PASSWORD_CHARS   32   /* base62: 190 bits */
 #define SCRAM_ROUNDS     4096 /* as PostgreSQL itself has them */
@@ -118,9 +118,6 @@ int db_user_extend(struct request *rq, const struct db_user *u, const struct jso
 int db_user_password(struct request *rq, const struct db_user *u, const struct json *statements,
                      struct err *e)
 {
-    /* The next active node may have set a newer password, and would never learn of this one. */
-    if (!cluster_leads(rq->vault->cluster))
-        return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     return run_or(rq, u, statements, "ALTER ROLE \"{{name}}\" WITH PASSWORD '{{password}}'", e);
 }
 
@@ -245,13 +242,17 @@ static int wal_forget(struct request *rq, void *ctx)
     return db_wal_end(rq, w->user);
 }
 
-/* The request came to nothing: so does its user. Should this fail too, the periodic work finds the
- * name. */
+/* The request came to nothing: so does its user. Should this fail too, or the node no longer lead,
+ * the periodic work of the active node finds the name. */
 static void drop_again(void *ctx)
 {
     struct undo_user *u = ctx;
     struct err e = {0};
 
+    /* The commit replaces the record with a lease, so one of the two is stored and ends the user.
+     * Dropping it now would free its name, and the lease could then end another user's. */
+    if (u->rq->failure == STORE_UNCONFIRMED)
+        return;
     if (db_user_drop(u->rq, &u->user, u->wal.revocation, &e) < 0)
         log_warn("database", "a user made for a request that failed is dropped later",
                  LOG_STR("error", e.msg));
@@ -330,12 +331,12 @@ static int note_old(void *ctx, struct slice key, struct slice value)
     return 0;
 }
 
-static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t before_ns)
+static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t before_ns, size_t limit)
 {
     struct slice dir = slice_str("wal/");
     struct scan s = {rq, before_ns, json_obj(rq->arena)};
     struct err e = {0};
-    int r = view_scan(&rq->view, dir, SLICE_EMPTY, WAL_BATCH, note_old, &s);
+    int r = view_scan(&rq->view, dir, SLICE_EMPTY, limit, note_old, &s);
 
     if (r < 0)
         return r;
@@ -343,6 +344,8 @@ static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t befor
         struct slice user = slice_starts(w->key, dir) ? slice_skip(w->key, dir.n) : w->key;
         struct db_user u = {.conninfo = conninfo(rq, json_get_str(w, "config")), .name = user};
         r = u.conninfo ? db_user_drop(rq, &u, json_get(w, "revocation"), &e) : 0;
+        if (r == ERR_NOT_LEADER) /* An unmount must not go on to delete the record. */
+            return r;
         if (r < 0) {
             log_warn("database", "a user left by a crash could not be dropped yet",
                      LOG_STR("error", e.msg));
@@ -359,10 +362,11 @@ int db_wal_tick(struct request *rq, db_conninfo_of *conninfo)
 {
     const uint64_t patience_ns = DB_WAL_PATIENCE_S * NS_PER_S;
 
-    return rq->now_ns > patience_ns ? drop_old(rq, conninfo, rq->now_ns - patience_ns) : 0;
+    return rq->now_ns > patience_ns ? drop_old(rq, conninfo, rq->now_ns - patience_ns, WAL_BATCH)
+                                    : 0;
 }
 
 int db_wal_unmounted(struct request *rq, db_conninfo_of *conninfo)
 {
-    return drop_old(rq, conninfo, UINT64_MAX);
+    return drop_old(rq, conninfo, UINT64_MAX, 0);
 }

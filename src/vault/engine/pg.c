@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/place.h"
 #include "vault/engine/pg_link.h"
 
@@ -149,18 +150,34 @@ static int exec(struct pg_link *l, const char *text, int limit_ms, struct err *e
     return code;
 }
 
-static int run_all(struct pg_link *l, const struct slice *texts, size_t n, struct err *e)
+/* The next active node may have renewed the lease or set a newer password. Waiting for a place, a
+ * connection or the last statement can take longer than the lock lasts, so this is asked last. */
+static int exec_change(struct pg_link *l, struct cluster *cluster, const char *text, struct err *e)
 {
+    if (!cluster_leads(cluster))
+        return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
+    return exec(l, text, PG_PATIENCE_MS, e);
+}
+
+struct transaction {
+    struct cluster *cluster;
+    const struct slice *texts;
+    size_t n;
+};
+
+static int run_fn(struct pg_link *l, void *ctx, struct err *e)
+{
+    const struct transaction *t = ctx;
     int r = exec(l, "BEGIN", PG_PROMPT_MS, e);
 
-    for (size_t i = 0; r == 0 && i < n; i++) {
-        cleanup_free char *text = xasprintf("%.*s", (int)texts[i].n, (const char *)texts[i].p);
-        r = exec(l, text, PG_PATIENCE_MS, e);
-        explicit_bzero(text, texts[i].n);
+    for (size_t i = 0; r == 0 && i < t->n; i++) {
+        cleanup_free char *text = xasprintf("%.*s", SLICE_ARG(t->texts[i]));
+        r = exec_change(l, t->cluster, text, e);
+        explicit_bzero(text, t->texts[i].n);
     }
     if (r == 0)
-        return exec(l, "COMMIT", PG_PATIENCE_MS, e);
-    if (r != ERR_UNAVAILABLE)
+        r = exec_change(l, t->cluster, "COMMIT", e);
+    if (r < 0 && r != ERR_UNAVAILABLE && PQtransactionStatus(l->conn) != PQTRANS_IDLE)
         PQclear(pg_link_exec(l, "ROLLBACK", NULL, PG_PROMPT_MS));
     return r;
 }
@@ -214,22 +231,10 @@ int pg_place(struct request *rq, const char *conninfo, struct err *e)
     return r == ERR_UNAVAILABLE ? err_set(e, r, "connect to the database: %s", why.msg) : r;
 }
 
-struct texts {
-    const struct slice *t;
-    size_t n;
-};
-
-static int run_fn(struct pg_link *l, void *ctx, struct err *e)
-{
-    const struct texts *t = ctx;
-
-    return run_all(l, t->t, t->n, e);
-}
-
 int pg_run(struct request *rq, const char *conninfo, const struct slice *texts, size_t n,
            struct err *e)
 {
-    struct texts t = {texts, n};
+    struct transaction t = {rq->vault->cluster, texts, n};
 
     return with_link(rq, conninfo, run_fn, &t, e);
 }
@@ -275,5 +280,7 @@ int pg_column(struct request *rq, const char *conninfo, const char *query, const
 
 int pg_ping(struct request *rq, const char *conninfo, struct err *e)
 {
-    return pg_run(rq, conninfo, NULL, 0, e);
+    struct transaction empty = {0}; /* It changes nothing, so it needs no cluster. */
+
+    return with_link(rq, conninfo, run_fn, &empty, e);
 }

@@ -36,14 +36,15 @@ void pg_pool_expire(struct vault *v, uint64_t now_ns);
 int pg_place(struct request *rq, const char *conninfo, struct err *e);
 /* Runs the texts in one transaction, each as it is (it may hold several statements). 0;
  * ERR_UNAVAILABLE: the server cannot be reached or refuses the login (e says why); ERR_INTERNAL: a
- * statement failed, nothing was done. */
+ * statement failed, nothing was done; ERR_NOT_LEADER: this node did not lead when a statement or
+ * the COMMIT was due, and the transaction was rolled back. Every change has to go through here. */
 int pg_run(struct request *rq, const char *conninfo, const struct slice *texts, size_t n,
            struct err *e);
-/* The first column of a query's rows, in the arena. %s in the query is the server's business: param
- * is $1. */
+/* The first column of a query's rows, in the arena. The query must change nothing. %s in it is the
+ * server's business: param is $1. */
 int pg_column(struct request *rq, const char *conninfo, const char *query, const char *param,
               struct arena *a, struct slice **ret, size_t *ret_n, struct err *e);
-/* Whether a login with these words works. */
+/* Whether a login with these words works. The result does not depend on who leads. */
 int pg_ping(struct request *rq, const char *conninfo, struct err *e);
 
 #endif

@@ -1,7 +1,6 @@
 /* lease_revoke: ends of leases: asked for, of a whole prefix, of a token, and what did not work. */
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "vault/cluster/cluster.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
@@ -39,9 +38,6 @@ static int end_secret(struct request *rq, const struct lease *l, struct err *e)
 
     if (!m || !m->engine || !m->engine->revoke)
         return 0;
-    /* A node that was stopped for a while may not know that another has renewed the lease. */
-    if (!cluster_leads(rq->vault->cluster))
-        return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     /* What the engine has to say is no answer to the request that ended the lease. */
     struct response answer = rq->resp;
     rq->resp = (struct response){0};
@@ -57,7 +53,8 @@ int lease_end(struct request *rq, const struct lease *l, bool force, struct err 
     if (l->of_token)
         return end_token(rq, l);
     int r = end_secret(rq, l, e);
-    return r < 0 && !force ? r : lease_erase(rq, l);
+    /* Force gives up on a secret that cannot be revoked, but the next active node still can. */
+    return r == ERR_NOT_LEADER || (r < 0 && !force) ? r : lease_erase(rq, l);
 }
 
 static int fail_revoke(struct request *rq, int r, const struct err *e)
