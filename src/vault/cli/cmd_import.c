@@ -10,8 +10,9 @@
 #include "etcd-client/client.h"
 #include "vault/cli/cli.h"
 #include "vault/cli/prompt.h"
+#include "vault/import/destination_etcd.h"
 #include "vault/import/run.h"
-#include "vault/server/conf.h"
+#include "vault/server/storage.h"
 #include "vault/sys/snapshot.h"
 
 #define SHARE_LINE_MAX  4096 /* A share has 66 characters at most. */
@@ -66,14 +67,23 @@ static int read_settings(struct command *c)
         r = server_conf_check(&c->conf, &c->e);
     if (r == 0 && c->conf.unserved)
         return err_set(&c->e, ERR_CONFIG, "%s", c->conf.unserved);
-    if (r == 0 && server_conf_is_etcd(&c->conf))
-        return err_set(&c->e, ERR_CONFIG,
-                       "import into storage \"file\", and copy that to etcd with vault operator "
-                       "migrate");
-    if (r == 0 && !c->conf.storage_path)
+    if (r == 0 && !c->conf.storage_path && !server_conf_is_etcd(&c->conf))
         return err_set(&c->e, ERR_CONFIG,
                        "the settings name a storage that is kept in memory only");
     return r;
+}
+
+/* Whether the source is the URL of an etcd. Its path is the setting "path" of Vault's storage
+ * stanza, and has its default. */
+static bool split_url(struct command *c, const char **ret_endpoint, const char **ret_prefix)
+{
+    if (strncmp(c->from, "http://", 7) != 0 && strncmp(c->from, "https://", 8) != 0)
+        return false;
+    const char *authority = strchr(c->from, '/') + 2, *path = authority + strcspn(authority, "/");
+    const char *dir = cli_path_trim(c->cli, *path ? path : "vault");
+    *ret_endpoint = cli_str(c->cli, slice_of(c->from, (size_t)(path - c->from)));
+    *ret_prefix = cli_fmt(c->cli, "/%s%s", dir, *dir ? "/" : "");
+    return true;
 }
 
 /*
@@ -115,14 +125,9 @@ static void act_as_owner(const struct command *c, bool owner)
     setfsuid(owner ? c->owner.st_uid : 0);
 }
 
-static int open_destination(struct command *c)
+static int stage_in_directory(struct command *c)
 {
     struct store_conf store = {.dir = c->conf.storage_path, .staging = true};
-    struct vault_conf vault = {.default_ttl_s = c->conf.default_ttl_s,
-                               .max_ttl_s = c->conf.max_ttl_s,
-                               .storage_type = c->conf.storage_type,
-                               .api_addr = c->conf.api_addr,
-                               .storage_path = c->conf.storage_path};
 
     c->existing_dir = xstrdup(store.dir);
     while (*c->existing_dir && access(c->existing_dir, F_OK) < 0)
@@ -131,11 +136,47 @@ static int open_destination(struct command *c)
     int r = refuse_inside_source(c);
     if (r < 0)
         return r;
-    if (stat(store.dir, &c->owner) < 0)
-        c->owner = (struct stat){.st_gid = getegid()};
+    struct stat st;
+    if (stat(store.dir, &st) == 0)
+        c->owner = st;
     act_as_owner(c, true);
-    r = store_open(&store, &c->store, &c->e);
+    return store_open(&store, &c->store, &c->e);
+}
+
+static int stage_for_etcd(struct command *c)
+{
+    struct store_conf store = {.dir = storage_scratch_dir(&c->conf), .volatile_ = true};
+    const char *endpoint, *prefix;
+    int r = 0;
+
+    if (split_url(c, &endpoint, &prefix))
+        r = destination_etcd_check_source(&c->conf.etcd, endpoint, prefix, &c->e);
+    if (r == 0)
+        r = destination_etcd_check(&c->conf.etcd, &c->e);
+    return r < 0 ? r : store_open(&store, &c->store, &c->e);
+}
+
+static int open_destination(struct command *c)
+{
+    struct vault_conf vault = {.default_ttl_s = c->conf.default_ttl_s,
+                               .max_ttl_s = c->conf.max_ttl_s,
+                               .storage_type = c->conf.storage_type,
+                               .api_addr = c->conf.api_addr,
+                               .storage_path = c->conf.storage_path};
+    int r = server_conf_is_etcd(&c->conf) ? stage_for_etcd(c) : stage_in_directory(c);
+
     return r < 0 ? r : vault_new(&vault, c->store, &clock_system, &c->vault, &c->e);
+}
+
+static int publish(struct command *c)
+{
+    if (!server_conf_is_etcd(&c->conf))
+        return store_publish(c->store, &c->e);
+    source_free(take_ptr(&c->source)); /* Its copy makes room for that of the records. */
+    cleanup_close int scratch = snapshot_scratch(storage_scratch_dir(&c->conf), &c->e);
+    if (scratch < 0)
+        return scratch;
+    return destination_etcd_fill(&c->conf.etcd, c->store, scratch, &c->progress, &c->e);
 }
 
 /* rmdir leaves those alone that hold anything, such as the finished store. */
@@ -169,28 +210,23 @@ static int read_etcd_password(struct command *c, const char **ret)
     return r;
 }
 
-/* The URL's path is the setting "path" of Vault's storage stanza, and has its default. */
-static int read_etcd(struct command *c, const char *authority)
+static int read_etcd(struct command *c, const char *endpoint, const char *prefix)
 {
     const struct cli_flags *f = &c->cli->f;
-    const char *path = authority + strcspn(authority, "/");
-    const char *endpoints[] = {cli_str(c->cli, slice_of(c->from, (size_t)(path - c->from))), NULL};
+    const char *endpoints[] = {endpoint, NULL};
     struct client_conf conf = {.endpoints = endpoints,
                                .user = f->etcd_user,
                                .cacert = f->etcd_ca_cert,
                                .cert = f->etcd_cert,
                                .key = f->etcd_key};
-    const char *dir = cli_path_trim(c->cli, *path ? path : "vault");
 
-    if (memchr(authority, '@', (size_t)(path - authority)))
+    if (strchr(endpoint, '@'))
         return err_set(&c->e, ERR_USAGE,
                        "give the user of etcd with -etcd-user and -etcd-password-file");
     if (!strncmp(c->from, "http:", 5) && (conf.cacert || conf.cert || conf.key))
         return err_set(&c->e, ERR_USAGE, "certificates need a SOURCE that begins with https://");
     int r = read_etcd_password(c, &conf.password);
-    return r < 0 ? r
-                 : source_read_etcd(c->source, &conf,
-                                    cli_fmt(c->cli, "/%s%s", dir, *dir ? "/" : ""), &c->e);
+    return r < 0 ? r : source_read_etcd(c->source, &conf, prefix, &c->e);
 }
 
 static int read_directory(struct command *c, int dir)
@@ -218,10 +254,11 @@ static int read_container(struct command *c)
 {
     const struct cli_flags *f = &c->cli->f;
     size_t n = strlen(c->from);
+    const char *endpoint, *prefix;
     struct stat st;
 
-    if (!strncmp(c->from, "http://", 7) || !strncmp(c->from, "https://", 8))
-        return read_etcd(c, strchr(c->from, '/') + 2);
+    if (split_url(c, &endpoint, &prefix))
+        return read_etcd(c, endpoint, prefix);
     if (f->etcd_ca_cert || f->etcd_cert || f->etcd_key || f->etcd_user || f->etcd_password_file)
         return err_set(&c->e, ERR_USAGE, "the -etcd flags need the URL of an etcd as SOURCE");
     cleanup_close int fd = open(c->from, O_RDONLY | O_CLOEXEC);
@@ -236,7 +273,7 @@ static int read_container(struct command *c)
 
 static int read_source(struct command *c)
 {
-    int spool = snapshot_scratch(c->conf.storage_path, &c->e);
+    int spool = snapshot_scratch(storage_scratch_dir(&c->conf), &c->e);
 
     if (spool < 0)
         return spool;
@@ -374,12 +411,16 @@ static int run(struct command *c)
     if (c->omissions.count && !cli->f.accept_omissions)
         return cli_fail(cli, EXIT_OMISSIONS,
                         "\nNothing was imported. To import all the rest, add -accept-omissions.");
-    if (store_publish(c->store, &c->e) < 0)
+    r = publish(c);
+    if (r == ERR_CANCELED)
+        return cli_fail(cli, 1, "Interrupted. Nothing was imported.");
+    if (r < 0)
         return cli_fail(cli, 1, "The import failed: %s", c->e.msg);
     cli_say(cli,
             "%sSuccess! Imported into %s. Stop the old server if it still runs. Then start the "
             "new one, and unseal it with the same key shares.%s",
-            c->omissions.count ? "\n" : "", c->conf.storage_path,
+            c->omissions.count ? "\n" : "",
+            c->conf.storage_path ?: cli_fmt(cli, "etcd below %s", c->conf.etcd.prefix),
             c->conf.seal.type
                 ? " The settings have a seal block, so use vault operator unseal -migrate."
                 : "");
@@ -396,6 +437,7 @@ static int cmd_import(struct cli *cli, int argc, char **argv)
     catch_signals();
     c->cli = cli;
     c->from = argv[0];
+    c->owner.st_gid = getegid();
     server_conf_init(&c->conf);
     omissions_init(&c->omissions);
     progress_init(&c->progress, cli->err, &interrupted);

@@ -5,6 +5,7 @@ vault_sources += files(
   'audit_devices.c',
   'auth.c',
   'database.c',
+  'destination_etcd.c',
   'identity.c',
   'importers.c',
   'kv.c',

@@ -41,6 +41,9 @@ static inline void cleanup_snapshot_p(struct snapshot *s)
 
 /* An unnamed file in dir; dir NULL: in memory. A descriptor, or negative, e set. */
 int snapshot_scratch(const char *dir, struct err *e);
+/* Maps all of such a file for reading, and never locks it into memory. The caller unmaps it unless
+ * it is empty. Returns 0 or a negative code. */
+int snapshot_map_file(int fd, struct slice *ret);
 
 /* For a server that is not running: puts the snapshot at path in the place of what the storage
  * directory holds. The store is not opened or made before the snapshot has passed its checks. */

@@ -71,7 +71,7 @@ static int unpack(struct slice packed, int fd)
     return r;
 }
 
-static int map_file(int fd, struct slice *ret)
+int snapshot_map_file(int fd, struct slice *ret)
 {
     struct stat st;
 
@@ -172,7 +172,7 @@ int snapshot_open(struct slice packed, int scratch, struct snapshot *ret, struct
     if (r == ERR_MALFORMED)
         return err_set(e, r, "no snapshot: expected a whole tar archive, packed by gzip");
     if (r == 0)
-        r = map_file(scratch, &ret->tar);
+        r = snapshot_map_file(scratch, &ret->tar);
     if (r < 0)
         return err_set(e, r, "unpack the snapshot");
     r = check(ret, e);
@@ -184,7 +184,7 @@ int snapshot_open(struct slice packed, int scratch, struct snapshot *ret, struct
 int snapshot_open_file(int packed, int scratch, struct snapshot *ret, struct err *e)
 {
     struct slice all;
-    int r = map_file(packed, &all);
+    int r = snapshot_map_file(packed, &all);
 
     if (r < 0)
         return err_set(e, r, "read the snapshot");
