@@ -23,7 +23,8 @@ SEALED_503 = ["Vault is sealed"]
 # What answers without a token, by mount: logins, what unseals, what tells the state, what the world
 # has to read of an authority.
 ANYONE = {
-    "sys/": {"init", "seal-status", "unseal", "health", "leader", "rekey/init", "rekey/update",
+    "sys/": {"init", "seal-status", "seal-backend-status", "unseal", "health", "leader",
+             "rekey/init", "rekey/update",
              "rekey/verify", "rekey-recovery-key/init", "rekey-recovery-key/update",
              "rekey-recovery-key/verify", "generate-root", "generate-root/attempt",
              "generate-root/update", "decode-token", "wrapping/lookup", "wrapping/pubkey",
@@ -45,7 +46,7 @@ ANYONE = {
 }
 # What answers while sealed.
 SEALED = {"sys/init", "sys/seal-status", "sys/unseal", "sys/health", "sys/leader",
-          "sys/storage/raft/join"}
+          "sys/seal-backend-status", "sys/storage/raft/join"}
 # What needs sudo beside the capability; some of it only in some of its uses, which the handler sees.
 SUDO = {"sys/auth/*path", "sys/remount", "sys/audit/?", "sys/audit/*path", "sys/audit-chain/*path",
         "sys/audit-chain-key/*path", "sys/rotate", "sys/seal", "sys/step-down",
@@ -375,6 +376,7 @@ STATUS = [
     ("PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, 400,
      "Vault is already initialized"),
     ("GET", "sys/seal-status", None, 200, '"sealed":false'),
+    ("GET", "sys/seal-backend-status", None, 200, '"name":"shamir"'),
     ("PUT", "sys/unseal", {}, 400, "'key' must be specified in request body as JSON, or 'reset' set "
                                    "to true"),
     ("PUT", "sys/unseal", {"reset": True}, 400, "vault is unsealed"),

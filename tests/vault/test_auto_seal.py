@@ -145,6 +145,23 @@ def test_it_unseals_itself_after_init_and_after_a_crash(auto):
     assert re.search(r"^vault_seal_decrypt [1-9]", metrics, re.M) and "vault_seal_unreachable_time 0\n" in metrics
 
 
+def test_the_backend_status_follows_the_checks_of_the_seal(new_vault, service, proxy):
+    def backend_status():
+        with v.new_client("") as c:
+            return c.read("sys/seal-backend-status").json
+    v = initialize(new_vault(settings=seal_block(service, "one", address=proxy.url)).start())
+    backend = {"name": "transit", "configured": True, "disabled": False, "healthy": True}
+    assert backend_status() == {"healthy": True, "backends": [backend], "fully_wrapped": False}
+    proxy.refuses = True
+    restart(v, v.settings)
+    until(lambda: not backend_status()["healthy"])
+    got = backend_status()
+    assert re.fullmatch(r"20\d\d-\d\d-\d\d \d\d:\d\d:\d\d \+0000 UTC", got["unhealthy_since"])
+    assert got["backends"] == [{**backend, "healthy": False, "unhealthy_since": got["unhealthy_since"]}]
+    proxy.refuses = False
+    until(lambda: backend_status()["healthy"])
+
+
 def test_a_seal_by_hand_lasts_until_recovery_keys_are_given(new_vault, service, proxy):
     v = initialize(new_vault(settings=seal_block(service, "one", address=proxy.url)).start())
     v.seal()
@@ -349,6 +366,17 @@ def test_recovery_keys_make_a_root_token_and_are_rekeyed_without_the_service(new
     assert not generate_root(v, v.keys) and generate_root(v, new["keys"][2:]) and status(v)["n"] == 5
     proxy.refuses = False
     assert has_data(restart(v, v.settings))
+
+
+@pytest.mark.parametrize("target", ["barrier", "recovery"])
+def test_the_command_speaks_of_new_shares_only_if_it_prints_them(auto, target):
+    def rekey(*words):
+        return subprocess.run([auto.binary, "operator", "rekey", f"-address={auto.url}", f"-target={target}", *words], check=True,
+                              env={"VAULT_TOKEN": auto.root_token}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+    begun = rekey("-init")
+    nonce = re.search(r"^Nonce +(\S+)", begun, re.M)[1]
+    done = " ".join([rekey(f"-nonce={nonce}", key) for key in auto.keys[:2]][-1].split())
+    assert {"If you lose the keys" in begun, "Key 1:" in done, "key shares" in done, "new root key" not in done} == {target == "recovery"}
 
 
 def test_a_rekey_of_the_root_key_keeps_the_recovery_keys_and_survives_a_failure(new_vault, service, proxy):

@@ -324,6 +324,8 @@ TABLE = [
     (["kv", "get", "-output-policy", "kv/x"], {"GET /v1/sys/internal/ui/mounts/kv/x": KV2}, 0,
      'path "kv/data/x" {\n  capabilities = ["read"]\n}\n',
      [("GET /v1/sys/internal/ui/mounts/kv/x", None)]),
+    (["read", "-output-policy", "sys/seal-backend-status"], {}, 0,
+     'path "sys/seal-backend-status" {\n  capabilities = ["read"]\n}\n', []),
     (["secrets", "list", "-output-policy"], {}, 0,
      'path "sys/mounts" {\n  capabilities = ["read"]\n}\n', []),
 ]

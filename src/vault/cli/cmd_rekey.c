@@ -79,11 +79,21 @@ static int rekey_status(struct cli *c, bool verify)
     return r < 0 ? api_fail(c, r, "Error reading rekey status") : print_rekey(c, s, verify);
 }
 
+/* With an auto seal, a rekey of the barrier takes recovery keys and gives out no shares. */
+static bool replaces_only_root_key(struct cli *c)
+{
+    struct api_answer a;
+
+    return strcmp(key_noun(c), "Unseal") == 0 &&
+           api_call(c, &(struct api_call){"GET", "sys/seal-status", .aside = true}, &a) >= 0 &&
+           json_get_bool(a.json, "recovery_seal", false);
+}
+
 static void warn_of_loss(struct cli *c)
 {
     const char *noun = strcmp(key_noun(c), "Unseal") == 0 ? "unseal" : "recovery";
 
-    if (c->format != CLI_TABLE || (c->f.pgp_keys && c->f.backup))
+    if (c->format != CLI_TABLE || (c->f.pgp_keys && c->f.backup) || replaces_only_root_key(c))
         return;
     if (!c->f.pgp_keys)
         cli_warn(c, "%s\n",
@@ -197,6 +207,15 @@ static int rekey_finish(struct cli *c, const struct json *before, const struct j
     if (strcmp(noun, "recovery") == 0) /* The seal unseals, and not these keys. */
         *advice = 0;
     print_new_keys(c, done);
+    const struct json *keys = json_get(done, "keys");
+    if (!keys || !keys->first) {
+        cli_say(c, "\n%s",
+                go_wrap(c,
+                        "Vault has a new root key, which the seal protects. The recovery keys have "
+                        "not changed; to replace them, add -target=recovery.",
+                        0));
+        return 0;
+    }
     if (!json_get_bool(before, "verification_required", false)) {
         cli_say(c, "\n%s",
                 go_wrap(c,
@@ -248,7 +267,8 @@ static int rekey_provide(struct cli *c, const char *arg)
                                 "\"vault operator rekey -init\".",
                                 0));
     char *nonce = cli_str(c, json_get_str(before, "nonce"));
-    r = key_input_read(c, arg, "Rekey operation nonce", nonce, key_noun(c), &in);
+    const char *noun = !*arg && replaces_only_root_key(c) ? "Recovery" : key_noun(c);
+    r = key_input_read(c, arg, "Rekey operation nonce", nonce, noun, &in);
     if (r)
         return r;
     r = api_json(c, "PUT", update_path, key_input_body(c, &in), &after);

@@ -75,7 +75,7 @@ static bool needs_sudo(const char *path)
 
     for (size_t i = 0; i < ARRAY_LEN(begin); i++)
         if (strncmp(path, begin[i], strlen(begin[i])) == 0)
-            return strcmp(path, "sys/seal-status") != 0;
+            return !slice_starts(slice_str(path), SLICE_LIT("sys/seal-"));
     return false;
 }
 

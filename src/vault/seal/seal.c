@@ -1,4 +1,5 @@
 /* seal: the object itself, and the table of its routes. */
+#include "base/clock.h"
 #include "vault/seal/seal_internal.h"
 
 struct seal *seal_new(struct barrier *b)
@@ -38,6 +39,39 @@ void seal_now(struct seal *s)
 {
     barrier_seal(s->barrier);
     seal_forget_attempts(s);
+}
+
+/* Vault prints this time as Go does by default. */
+static void add_health(struct request *rq, struct json *o, uint64_t unreachable_ms)
+{
+    time_t since = (time_t)((rq->now_ns - unreachable_ms * NS_PER_MS) / NS_PER_S);
+    char text[64];
+    struct tm tm;
+
+    json_set_cstr(o, "healthy", json_bool(rq->arena, !unreachable_ms));
+    if (unreachable_ms && gmtime_r(&since, &tm) &&
+        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S +0000 UTC", &tm))
+        json_set_cstr(o, "unhealthy_since", json_fmt(rq->arena, "%s", text));
+}
+
+/* It reports the last check of the seal. Anybody may ask, so the seal's service is not called. */
+static int backend_status_read(struct request *rq)
+{
+    const struct seal *s = rq->vault->seal;
+    uint64_t unreachable_ms = s->enabled ? seal_unreachable_ms(s) : 0;
+    struct arena *a = rq->arena;
+    struct json *backend = json_obj(a), *backends = json_arr(a);
+
+    json_set_cstr(backend, "name", json_cstr(a, s->enabled ? s->enabled->type->name : "shamir"));
+    json_set_cstr(backend, "configured", json_bool(a, true));
+    json_set_cstr(backend, "disabled", json_bool(a, false));
+    add_health(rq, backend, unreachable_ms);
+    json_add(backends, backend);
+    rq->resp.bare = true;
+    add_health(rq, out(rq), unreachable_ms);
+    out_json(rq, "backends", backends);
+    out_bool(rq, "fully_wrapped", !s->enabled); /* As in Vault, which lacks seal wrapping too. */
+    return 0;
 }
 
 static const struct field init_fields[] = {
@@ -99,6 +133,8 @@ const struct route seal_routes[] = {
      .sealed_ok = true, .help = "Whether the server is initialized; initializes it."},
     {"seal-status", .read = status_read, .anon = true, .token_helps = true, .sealed_ok = true,
      .help = "How far the unsealing is."},
+    {"seal-backend-status", .read = backend_status_read, .anon = true, .sealed_ok = true,
+     .help = "Whether the seal works."},
     {"unseal", .write = unseal_write, .fields = unseal_fields, .anon = true, .sealed_ok = true,
      .help = "Takes one share of the key."},
     {"rekey/init", .read = rekey_read, .write = rekey_start, .del = rekey_cancel,

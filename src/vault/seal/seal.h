@@ -73,9 +73,9 @@ int seal_open_by_root(struct vault *v, const uint8_t *root);
 /* Once a minute while unsealed: keeps the count of encryptions and rotates when it is due. */
 int seal_tick(struct request *rq);
 
-/* sys/init, seal-status, unseal, rekey/..., rekey-recovery-key/..., generate-root/...,
- * decode-token, rotate, rotate/config, key-status. unseal sets *unsealed through vault_unsealed
- * (core/vault.h) once open. */
+/* sys/init, seal-status, seal-backend-status, unseal, rekey/..., rekey-recovery-key/...,
+ * generate-root/..., decode-token, rotate, rotate/config, key-status. unseal sets *unsealed through
+ * vault_unsealed (core/vault.h) once open. */
 extern const struct route seal_routes[];
 
 #endif

@@ -487,7 +487,7 @@ static const struct field mount_fields[] = {
     {"description", F_STR, NULL, "For people"},
     {"config", F_MAP, NULL, "default_lease_ttl, max_lease_ttl, and what else tune takes"},
     {"options", F_KV, NULL, "Of the engine: version of kv"},
-    {"local", F_BOOL, NULL, "Kept and shown; there is one node"},
+    {"local", F_BOOL, NULL, "Kept and shown; there is no replication between clusters"},
     {"seal_wrap", F_BOOL, NULL, "Kept and shown"},
     {"external_entropy_access", F_BOOL, NULL, "Kept and shown"},
     {"plugin_name", F_STR, NULL, "The type, where type is \"plugin\""},

@@ -149,7 +149,7 @@ static const struct field plugin_fields[] = {{"name", F_STR, NULL, "The name of 
 static const struct field reload_fields[] = {
     {"plugin", F_STR, NULL, "The plugin whose mounts are reloaded"},
     {"mounts", F_LIST, NULL, "The mounts that are reloaded"},
-    {"scope", F_STR, NULL, "There is one node"},
+    {"scope", F_STR, NULL, "Accepted; no node has anything to reload"},
     {NULL, F_END}};
 
 const struct route plugin_routes[] = {
