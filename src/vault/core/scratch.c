@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 
 int scratch_file(const char *dir, struct err *e)
 {
@@ -13,4 +14,21 @@ int scratch_file(const char *dir, struct err *e)
     if (path)
         unlink(path);
     return fd;
+}
+
+int scratch_map(int fd, struct slice *ret)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) < 0)
+        return -errno;
+    *ret = SLICE_EMPTY;
+    if (!st.st_size)
+        return 0;
+    void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
+    if (p == MAP_FAILED)
+        return -errno;
+    munlock(p, (size_t)st.st_size); /* nothing secret, and it may be larger than memory */
+    *ret = slice_of(p, (size_t)st.st_size);
+    return 0;
 }

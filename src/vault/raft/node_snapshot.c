@@ -195,19 +195,12 @@ void snapshot_drop(struct raft_node *n)
     unmap(&n->incoming.file);
 }
 
-/* The file holds only what is encrypted, and may be larger than the memory that can be locked. */
 static struct slice map_body(struct http_sink *sink)
 {
     cleanup_close int fd = sink ? upload_file(sink) : -1;
-    struct stat st;
+    struct slice body;
 
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return SLICE_EMPTY;
-    void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
-    if (p == MAP_FAILED)
-        return SLICE_EMPTY;
-    (void)munlock(p, (size_t)st.st_size);
-    return slice_of(p, (size_t)st.st_size);
+    return fd >= 0 && scratch_map(fd, &body) == 0 ? body : SLICE_EMPTY;
 }
 
 /* Returns as replica_snapshot does. */

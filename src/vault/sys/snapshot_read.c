@@ -59,23 +59,6 @@ static int unpack(struct slice packed, int fd)
     return r;
 }
 
-static int map_file(int fd, struct slice *ret)
-{
-    struct stat st;
-
-    if (fstat(fd, &st) < 0)
-        return -errno;
-    *ret = SLICE_EMPTY;
-    if (!st.st_size)
-        return 0;
-    void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
-    if (p == MAP_FAILED)
-        return -errno;
-    munlock(p, (size_t)st.st_size); /* nothing secret, and it may be larger than memory */
-    *ret = slice_of(p, (size_t)st.st_size);
-    return 0;
-}
-
 static void unmap(struct slice s)
 {
     if (s.n)
@@ -160,7 +143,7 @@ int snapshot_open(struct slice packed, int scratch, struct snapshot *ret, struct
     if (r == ERR_MALFORMED)
         return err_set(e, r, "no snapshot: expected a whole tar archive, packed by gzip");
     if (r == 0)
-        r = map_file(scratch, &ret->tar);
+        r = scratch_map(scratch, &ret->tar);
     if (r < 0)
         return err_set(e, r, "unpack the snapshot");
     r = check(ret, e);
@@ -172,7 +155,7 @@ int snapshot_open(struct slice packed, int scratch, struct snapshot *ret, struct
 int snapshot_open_file(int packed, int scratch, struct snapshot *ret, struct err *e)
 {
     struct slice all;
-    int r = map_file(packed, &all);
+    int r = scratch_map(packed, &all);
 
     if (r < 0)
         return err_set(e, r, "read the snapshot");
