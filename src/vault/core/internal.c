@@ -8,8 +8,9 @@
 int vault_internal_begin(struct vault *v, struct arena *a, struct request *rq)
 {
     struct store_txn *txn;
-    int r = store_begin(v->store, a, &txn);
 
+    rq->interruptions = __atomic_load_n(&v->interruptions, __ATOMIC_SEQ_CST);
+    int r = store_begin(v->store, a, &txn);
     if (r < 0)
         return r;
     rq->vault = v;

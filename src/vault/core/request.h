@@ -197,10 +197,11 @@ struct standby_state {
 struct request {
     struct vault *vault;
     struct arena *arena;
-    struct view root; /* the whole store */
-    struct view view; /* the mount's part of it */
-    uint64_t now_ns;  /* wall clock when the request began; one value throughout */
-    char id[37];      /* UUID */
+    struct view root;       /* the whole store */
+    struct view view;       /* the mount's part of it */
+    uint64_t now_ns;        /* wall clock when the request began; one value throughout */
+    uint64_t interruptions; /* The vault's count from before the transaction began. */
+    char id[37];            /* UUID */
 
     enum vault_op op;
     struct slice path; /* "secret/data/foo", no "v1/", a list's with its last '/' */

@@ -61,6 +61,7 @@ struct vault {
     struct lease_manager *halted; /* of before a seal: what still waits for a database */
     bool unfinished;              /* mounts are to be removed: by the next tick */
     bool closing;                 /* atomic: a seal is under way, and parts of it are done */
+    uint64_t interruptions;       /* Atomic: how often it was sealed or has stopped being active. */
     uint64_t standby_settings;    /* Atomic, and set under turning: what a standby has loaded. */
     pthread_mutex_t turning;      /* held while it is sealed, or made ready once open */
     struct lockout *lockout;      /* NULL: nobody is ever locked out */

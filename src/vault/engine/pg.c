@@ -150,17 +150,27 @@ static int exec(struct pg_link *l, const char *text, int limit_ms, struct err *e
     return code;
 }
 
+/* Another node may have led since the request has read the store, even if this one leads again. */
+static bool still_leads(const struct request *rq)
+{
+    struct vault *v = rq->vault;
+
+    return cluster_is_alone(v->cluster) ||
+           (cluster_leads(v->cluster) &&
+            rq->interruptions == __atomic_load_n(&v->interruptions, __ATOMIC_SEQ_CST));
+}
+
 /* The next active node may have renewed the lease or set a newer password. Waiting for a place, a
  * connection or the last statement can take longer than the lock lasts, so this is asked last. */
-static int exec_change(struct pg_link *l, struct cluster *cluster, const char *text, struct err *e)
+static int exec_change(struct pg_link *l, const struct request *rq, const char *text, struct err *e)
 {
-    if (!cluster_leads(cluster))
+    if (rq && !still_leads(rq))
         return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     return exec(l, text, PG_PATIENCE_MS, e);
 }
 
 struct transaction {
-    struct cluster *cluster;
+    const struct request *rq; /* NULL if it changes nothing. */
     const struct slice *texts;
     size_t n;
 };
@@ -172,11 +182,11 @@ static int run_fn(struct pg_link *l, void *ctx, struct err *e)
 
     for (size_t i = 0; r == 0 && i < t->n; i++) {
         cleanup_free char *text = xasprintf("%.*s", SLICE_ARG(t->texts[i]));
-        r = exec_change(l, t->cluster, text, e);
+        r = exec_change(l, t->rq, text, e);
         explicit_bzero(text, t->texts[i].n);
     }
     if (r == 0)
-        r = exec_change(l, t->cluster, "COMMIT", e);
+        r = exec_change(l, t->rq, "COMMIT", e);
     if (r < 0 && r != ERR_UNAVAILABLE && PQtransactionStatus(l->conn) != PQTRANS_IDLE)
         PQclear(pg_link_exec(l, "ROLLBACK", NULL, PG_PROMPT_MS));
     return r;
@@ -234,7 +244,7 @@ int pg_place(struct request *rq, const char *conninfo, struct err *e)
 int pg_run(struct request *rq, const char *conninfo, const struct slice *texts, size_t n,
            struct err *e)
 {
-    struct transaction t = {rq->vault->cluster, texts, n};
+    struct transaction t = {rq, texts, n};
 
     return with_link(rq, conninfo, run_fn, &t, e);
 }
@@ -280,7 +290,7 @@ int pg_column(struct request *rq, const char *conninfo, const char *query, const
 
 int pg_ping(struct request *rq, const char *conninfo, struct err *e)
 {
-    struct transaction empty = {0}; /* It changes nothing, so it needs no cluster. */
+    struct transaction empty = {0};
 
     return with_link(rq, conninfo, run_fn, &empty, e);
 }

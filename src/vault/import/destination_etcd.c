@@ -200,6 +200,6 @@ int destination_etcd_fill(const struct etcd_storage_conf *conf, struct store *s,
     if (records.n > NOTICE_BYTES)
         (void)fprintf(progress->out, "Writing %zu MiB to etcd\n", records.n >> 20);
     r = append_first(conf, records, e);
-    munmap((void *)records.p, records.n);
+    munmap((void *)(uintptr_t)records.p, records.n);
     return r;
 }

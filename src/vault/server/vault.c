@@ -98,6 +98,7 @@ static void note_version_later(void *ctx)
 
 static void stop_serving(struct vault *v)
 {
+    __atomic_add_fetch(&v->interruptions, 1, __ATOMIC_SEQ_CST);
     /* Its workers may be waiting for a database that is down. Nobody waits for them: without keys
      * or the lock they can do no more. */
     lease_manager_halt(__atomic_exchange_n(&v->leases, NULL, __ATOMIC_SEQ_CST), &v->halted);
