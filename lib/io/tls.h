@@ -53,10 +53,18 @@ int tls_client_context(const struct tls_files *f, struct tls_context **ret, stru
 int tls_server_context_auto(const char *dir, unsigned valid_years, struct tls_files f,
                             struct tls_context **ret, struct err *e);
 #define TLS_SHARED_KEY_BYTES 32
-/* A context for mutual TLS 1.3 that accepts exactly the peers whose context has the same secret,
- * which is the seed of an Ed25519 key (RFC 8032, section 5.1.5). It has no files and must not be
- * reloaded. Returns 0 or ERR_INTERNAL. */
-int tls_shared_key_context(const uint8_t secret[TLS_SHARED_KEY_BYTES], bool server,
+/* Numbered secrets that some processes share. Each is the seed of an Ed25519 key (RFC 8032, section
+ * 5.1.5). */
+struct tls_shared_keys {
+    uint32_t own; /* The number of the one that this side shows. */
+    /* Writes that secret, or returns false if it is unknown or no longer accepted. For own it is
+     * called only while the context is made. */
+    bool (*secret)(void *ctx, uint32_t number, uint8_t ret[TLS_SHARED_KEY_BYTES]);
+    void *ctx;
+};
+/* A context for mutual TLS 1.3 that accepts exactly the peers that have one of those secrets. It
+ * has no files and must not be reloaded. Returns 0 or ERR_INTERNAL. */
+int tls_shared_key_context(const struct tls_shared_keys *keys, bool server,
                            struct tls_context **ret, struct err *e);
 /* Reads the files again; on error the old certificates stay and the error says why. */
 int tls_context_reload(struct tls_context *c, struct err *e);

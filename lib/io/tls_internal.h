@@ -24,7 +24,8 @@ struct tls_context {
     struct file_stamp stamps[TLS_FILES];
     bool client_cert_required, client_cert_asked, no_client_certs, tls13_only, tls12_only,
         skip_verify, http1_only, check_source;
-    char *ciphers; /* as OpenSSL takes them; NULL: ours */
+    char *ciphers;                 /* as OpenSSL takes them; NULL: ours */
+    struct tls_shared_keys shared; /* Of tls_shared_key_context. */
     char *allowed_cn, *allowed_hostname;
     int (*default_security)(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid,
                             void *other, void *data); /* OpenSSL's own callback */

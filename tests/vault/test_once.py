@@ -106,7 +106,7 @@ def only_one_succeeds(server, use):
 BESIDE_THE_STORE = {
     "seal/seal_internal.h": "the shares given so far: see ROUTES_OF_THE_SEAL",
     "core/vault.h": "sealed or open", "seal/transit_seal.c": "the token with which the key service is asked",
-    "cluster/cluster_internal.h": "active or standby; etcd decides which write counts",
+    "cluster/cluster_internal.h": "active or standby; etcd or Raft decides which write counts",
     "identity/lockout.c": "counts of failed logins", "sys/quota.c": "counts of requests",
     **dict.fromkeys(["store/store_internal.h", "store/memo.c", "store/metrics.c"], "the store itself"),
     **dict.fromkeys(["engine/pki/pki_crl.c", "engine/transit/transit_key.h", "sys/cors.c", "token/lease_manager.c"],

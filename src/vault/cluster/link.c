@@ -2,20 +2,34 @@
 
 #include "base/log.h"
 #include "crypto/digest.h"
-#include "crypto/locked.h"
 #include "http-client/http_client.h"
 #include "io/server.h"
 #include "io/tls.h"
 
 #define ROUTES_MAX       4
 #define CONNECT_MS       2000 /* Nodes are near each other, and a caller has others to try. */
-#define CLOSE_GRACE_MS   500  /* For responses that are on their way out. */
+#define CLOSE_GRACE_MS   2000 /* For requests that are under way. */
+#define POLL_MS          250  /* The keys are looked at so often. */
 #define REOPEN_MS        5000 /* After a failure to listen. */
 #define IDLE_CONNECTIONS 256  /* Each forwarded request has one, and a handshake costs far more. */
 
 static_assert(TLS_SHARED_KEY_BYTES == BARRIER_KEY_BYTES, "the cluster key is the secret of TLS");
 
-enum link_state { LINK_CLOSED, LINK_OPEN, LINK_CLOSING };
+/* The listener and the connections under one set of keys. After a change of the keys, the old one
+ * lets its requests end beside the new. */
+struct endpoint {
+    struct list node;
+    struct link *link;
+    struct link_keys keys;
+    uint8_t key_hash[SHA256_BYTES];
+    struct tls_context *server_tls, *client_tls;
+    struct io_server *server;
+    struct http_client *client;
+    struct list calls;
+    uint64_t cancel_ms; /* While it is closing: when its calls are ended. */
+    bool client_stopping;
+    unsigned parts; /* Of server and client, those that have not stopped. */
+};
 
 struct link {
     uv_loop_t *loop;
@@ -26,19 +40,15 @@ struct link {
     size_t nroutes;
     struct vault *vault;
     uv_async_t wake;
-    uv_timer_t reopen;
-    bool held;
-
-    enum link_state state;
-    uint8_t key_hash[SHA256_BYTES];
-    struct tls_context *server_tls, *client_tls;
-    struct io_server *server;
-    struct http_client *client;
-    struct list calls;
-    unsigned closing; /* The parts or handles that have not reported their end yet. */
+    uv_timer_t poll;
+    enum link_hold hold;
+    struct endpoint *open; /* NULL while the link is closed. */
+    struct list closing;
+    uint64_t reopen_ms;
 
     void (*stopped)(void *ctx); /* It is set by link_stop. */
     void *stopped_ctx;
+    unsigned closing_handles;
 };
 
 struct link_call {
@@ -105,7 +115,7 @@ static void on_done(struct http_call *call, int r, const char *why)
 
 struct link_call *link_send(struct link *l, const struct link_request *request)
 {
-    if (l->state != LINK_OPEN) {
+    if (!l->open) {
         if (request->file_bytes)
             close(request->file);
         return NULL;
@@ -129,8 +139,8 @@ struct link_call *link_send(struct link *l, const struct link_request *request)
     c->done = request->done;
     c->ctx = request->ctx;
     buf_init(&c->body, REQUEST_ARENA_BYTES);
-    list_add_tail(&l->calls, &c->node);
-    c->call = http_client_ask(l->client, &ask);
+    list_add_tail(&l->open->calls, &c->node);
+    c->call = http_client_ask(l->open->client, &ask);
     return c;
 }
 
@@ -182,36 +192,46 @@ static struct http_sink *sink(void *ctx, const struct http_request *head,
  * Opening and closing.
  */
 
-static void update(struct link *l);
-
-static void on_part_closed(void *ctx)
+static void on_part_stopped(void *endpoint)
 {
-    struct link *l = ctx;
+    struct endpoint *p = endpoint;
 
-    if (--l->closing == 0)
-        uv_async_send(&l->wake); /* The parts cannot be freed from within their own callbacks. */
+    if (--p->parts == 0)
+        link_wake(p->link); /* The parts cannot be freed from within their own callbacks. */
 }
 
-static void close_link(struct link *l)
+static void endpoint_free(struct endpoint *p)
 {
-    l->state = LINK_CLOSING;
-    while (!list_empty(&l->calls)) {
-        struct link_call *c = list_first(&l->calls, struct link_call, node);
+    io_server_free(p->server);
+    http_client_free(p->client);
+    tls_context_free(p->server_tls);
+    tls_context_free(p->client_tls);
+    list_del(&p->node);
+    free(p);
+}
+
+static void begin_closing(struct link *l, bool lets_calls_end)
+{
+    struct endpoint *p = take_ptr(&l->open);
+
+    p->cancel_ms = uv_now(l->loop) + (lets_calls_end ? CLOSE_GRACE_MS : 0);
+    list_add_tail(&l->closing, &p->node);
+    io_server_stop(p->server, CLOSE_GRACE_MS, on_part_stopped, p);
+}
+
+static void go_on_closing(struct endpoint *p)
+{
+    while (!list_empty(&p->calls) && uv_now(p->link->loop) >= p->cancel_ms) {
+        struct link_call *c = list_first(&p->calls, struct link_call, node);
         http_call_cancel(c->call);
-        call_end(c, ERR_CANCELED, "this node was sealed or is stopping", true);
+        call_end(c, ERR_CANCELED, "this node has closed its connections", true);
     }
-    l->closing = 2;
-    http_client_stop(l->client, on_part_closed, l);
-    io_server_stop(l->server, CLOSE_GRACE_MS, on_part_closed, l);
-}
-
-static void free_parts(struct link *l)
-{
-    io_server_free(take_ptr(&l->server));
-    http_client_free(take_ptr(&l->client));
-    tls_context_free(take_ptr(&l->server_tls));
-    tls_context_free(take_ptr(&l->client_tls));
-    l->state = LINK_CLOSED;
+    if (list_empty(&p->calls) && !p->client_stopping) {
+        p->client_stopping = true;
+        http_client_stop(p->client, on_part_stopped, p);
+    }
+    if (!p->parts)
+        endpoint_free(p);
 }
 
 static void release_ports(struct link *l)
@@ -221,7 +241,14 @@ static void release_ports(struct link *l)
             close(take_fd(&l->reserved[i]));
 }
 
-static int open_link(struct link *l, const uint8_t *key, struct err *e)
+static bool secret_of(void *endpoint, uint32_t term, uint8_t ret[TLS_SHARED_KEY_BYTES])
+{
+    const struct endpoint *p = endpoint;
+
+    return term >= p->keys.oldest && barrier_cluster_key(p->link->vault->barrier, term, ret) == 0;
+}
+
+static int open_endpoint(struct link *l, struct link_keys keys, const uint8_t *hash, struct err *e)
 {
     const struct io_server_conf server = {.loop = l->loop,
                                           .http = handle,
@@ -231,73 +258,94 @@ static int open_link(struct link *l, const uint8_t *key, struct err *e)
                                           .endpoint = "cluster",
                                           .privileged = true,
                                           .wipe = true};
-    int r = tls_shared_key_context(key, true, &l->server_tls, e);
+    struct endpoint *p = xcalloc(1, sizeof *p);
+    const struct tls_shared_keys secrets = {keys.shown, secret_of, p};
 
+    *p = (struct endpoint){.link = l, .keys = keys, .parts = 2};
+    memcpy(p->key_hash, hash, sizeof p->key_hash);
+    list_init(&p->node);
+    list_init(&p->calls);
+    int r = tls_shared_key_context(&secrets, true, &p->server_tls, e);
     if (r == 0)
-        r = tls_shared_key_context(key, false, &l->client_tls, e);
+        r = tls_shared_key_context(&secrets, false, &p->client_tls, e);
     if (r == 0)
-        r = io_server_new(&server, &l->server, e);
+        r = io_server_new(&server, &p->server, e);
     if (r < 0) {
-        free_parts(l);
+        endpoint_free(p);
         return r;
     }
-    l->client = http_client_new(&(struct http_client_conf){
-        .loop = l->loop, .tls = l->client_tls, .idle_max = IDLE_CONNECTIONS});
-    l->state = LINK_OPEN;
+    p->client = http_client_new(&(struct http_client_conf){
+        .loop = l->loop, .tls = p->client_tls, .idle_max = IDLE_CONNECTIONS});
+    l->open = p;
     release_ports(l);
-    for (const struct link_address *a = l->addresses; r == 0 && a < l->addresses + l->naddresses;
-         a++)
-        r = io_server_listen(l->server, a->host, a->port, l->server_tls, NULL, e);
+    for (size_t i = 0; r == 0 && i < l->naddresses; i++)
+        r = io_server_listen(p->server, l->addresses[i].host, l->addresses[i].port, p->server_tls,
+                             NULL, e);
     if (r < 0)
-        close_link(l);
+        begin_closing(l, false);
     return r;
 }
 
-static void on_reopen(uv_timer_t *timer)
+/* The hash shows a restore that has brought other keys with the same terms. */
+static int current_keys(const struct link *l, struct link_keys *ret, uint8_t ret_hash[SHA256_BYTES])
 {
-    update(timer->data);
+    uint8_t secret[BARRIER_KEY_BYTES] = {0};
+    int r = l->stopped || vault_sealed(l->vault) ? ERR_SEALED : link_keys_load(l->vault, ret);
+
+    if (r == 0)
+        r = barrier_cluster_key(l->vault->barrier, ret->shown, secret);
+    sha256(slice_of(secret, sizeof secret), ret_hash);
+    explicit_bzero(secret, sizeof secret);
+    return r;
+}
+
+/* A store that is a moment ahead of the barrier cannot be read, and that changes nothing. */
+static void follow_keys(struct link *l)
+{
+    uint8_t hash[SHA256_BYTES];
+    struct link_keys keys;
+    struct err e = {0};
+    int r = current_keys(l, &keys, hash);
+
+    if (l->open && r == ERR_SEALED && l->hold == LINK_FREE)
+        begin_closing(l, false);
+    if (l->open && r == 0 && l->hold != LINK_KEEP_KEYS) {
+        if (keys.oldest == l->open->keys.oldest && !memcmp(hash, l->open->key_hash, sizeof hash))
+            l->open->keys = keys;
+        else
+            begin_closing(l, true);
+    }
+    if (l->open || r == ERR_SEALED || uv_now(l->loop) < l->reopen_ms)
+        return;
+    r = r < 0 ? err_say(&e, r, "read " LINK_KEYS_PATH ": %s", err_text(r))
+              : open_endpoint(l, keys, hash, &e);
+    if (r < 0) {
+        log_error("core", "cannot listen for other nodes, and will keep trying",
+                  LOG_STR("error", e.msg));
+        l->reopen_ms = uv_now(l->loop) + REOPEN_MS;
+    } else if (keys.oldest == keys.shown) {
+        log_info("core", "listening for other nodes", LOG_U64("oldest_key_term", keys.oldest));
+    }
 }
 
 static void on_handle_closed(uv_handle_t *handle)
 {
     struct link *l = handle->data;
 
-    if (--l->closing == 0)
+    if (--l->closing_handles == 0)
         l->stopped(l->stopped_ctx);
 }
 
-static void finish(struct link *l)
-{
-    l->closing = 2;
-    uv_close((uv_handle_t *)&l->wake, on_handle_closed);
-    uv_close((uv_handle_t *)&l->reopen, on_handle_closed);
-}
-
-/* A restore may seal the vault and unseal it with other keys between two calls. */
 static void update(struct link *l)
 {
-    cleanup_locked uint8_t *key = locked_alloc(BARRIER_KEY_BYTES);
-    uint8_t hash[SHA256_BYTES] = {0};
-    struct err e = {0};
-    bool wanted = key && !l->stopped && !vault_sealed(l->vault) &&
-                  barrier_cluster_key(l->vault->barrier, key) == 0;
-
-    if (wanted)
-        sha256(slice_of(key, BARRIER_KEY_BYTES), hash);
-    if (l->state == LINK_OPEN && !l->held && memcmp(hash, l->key_hash, sizeof hash) != 0)
-        close_link(l);
-    else if (l->state == LINK_CLOSING && !l->closing)
-        free_parts(l);
-    if (l->state == LINK_CLOSED && l->stopped)
-        finish(l);
-    if (l->state != LINK_CLOSED || !wanted || uv_is_active((uv_handle_t *)&l->reopen))
+    follow_keys(l);
+    list_for_each (it, &l->closing)
+        go_on_closing(container_of(it, struct endpoint, node));
+    if (!l->stopped || l->open || !list_empty(&l->closing))
         return;
-    memcpy(l->key_hash, hash, sizeof hash);
-    if (open_link(l, key, &e) == 0)
-        return;
-    log_error("core", "cannot listen for other nodes, and will keep trying",
-              LOG_STR("error", e.msg));
-    uv_timer_start(&l->reopen, on_reopen, REOPEN_MS, 0);
+    l->closing_handles = 2;
+    uv_close((uv_handle_t *)&l->wake, on_handle_closed);
+    uv_close((uv_handle_t *)&l->poll, on_handle_closed);
 }
 
 static void on_wake(uv_async_t *async)
@@ -305,16 +353,26 @@ static void on_wake(uv_async_t *async)
     update(async->data);
 }
 
+static void on_poll(uv_timer_t *timer)
+{
+    update(timer->data);
+}
+
+struct link_keys link_keys_of(const struct link *l)
+{
+    return l->open ? l->open->keys : (struct link_keys){0};
+}
+
 void link_wake(struct link *l)
 {
     uv_async_send(&l->wake);
 }
 
-void link_hold(struct link *l, bool held)
+void link_hold(struct link *l, enum link_hold hold)
 {
-    if (l->held && !held)
+    if (hold < l->hold)
         link_wake(l);
-    l->held = held;
+    l->hold = hold;
 }
 
 int link_new(uv_loop_t *loop, const struct link_address *addresses, size_t n, struct link **ret,
@@ -325,7 +383,7 @@ int link_new(uv_loop_t *loop, const struct link_address *addresses, size_t n, st
     assert(n <= LINK_ADDRESSES_MAX);
     l->loop = loop;
     l->addresses = addresses;
-    list_init(&l->calls);
+    list_init(&l->closing);
     for (; l->naddresses < n; l->naddresses++) {
         const struct link_address *a = &addresses[l->naddresses];
         int fd = io_port_reserve(loop, a->host, a->port, false, e);
@@ -343,8 +401,9 @@ void link_start(struct link *l, struct vault *v)
 {
     l->vault = v;
     uv_async_init(l->loop, &l->wake, on_wake);
-    uv_timer_init(l->loop, &l->reopen);
-    l->wake.data = l->reopen.data = l;
+    uv_timer_init(l->loop, &l->poll);
+    l->wake.data = l->poll.data = l;
+    uv_timer_start(&l->poll, on_poll, POLL_MS, POLL_MS);
     link_wake(l);
 }
 
@@ -352,7 +411,7 @@ void link_stop(struct link *l, void (*done)(void *ctx), void *ctx)
 {
     l->stopped = done;
     l->stopped_ctx = ctx;
-    l->held = false;
+    l->hold = LINK_FREE;
     link_wake(l);
 }
 

@@ -1,8 +1,8 @@
 /*
  * link: requests between the nodes of a cluster, as HTTP over mutual TLS at their cluster_addr.
  *
- * The TLS key is derived from the barrier's keys. So only a node that was unsealed with the same
- * keys can connect or respond, and a sealed node neither listens nor sends.
+ * The keys of TLS are derived from the barrier's (link_keys.h). So only a node that was unsealed
+ * with the same keys can connect or respond, and a sealed node neither listens nor sends.
  *
  * Everything is for the loop's thread, except link_wake.
  */
@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "vault/cluster/conf.h"
-#include "vault/core/vault.h"
+#include "vault/cluster/link_keys.h"
 
 /* The largest request of a client, with its head and certificates. */
 #define LINK_BODY_MAX (STORE_VALUE_MAX + (1U << 20))
@@ -31,8 +31,14 @@ void link_free(struct link *l);
 
 /* Tells the link that the vault was sealed or unsealed. Not after link_stop. */
 void link_wake(struct link *l);
-/* While it is held, an open link stays open with its key, so that a sealed leader can hand over. */
-void link_hold(struct link *l, bool held);
+enum link_hold {
+    LINK_FREE,
+    LINK_KEEP_OPEN, /* A seal does not close it, so that a leader can hand over. */
+    LINK_KEEP_KEYS, /* Neither do other keys, so that a leader can pass on a restore. */
+};
+void link_hold(struct link *l, enum link_hold hold);
+/* The keys in force; all zero while the link is closed. */
+struct link_keys link_keys_of(const struct link *l);
 
 struct link_route {
     const char *path;

@@ -6,9 +6,9 @@
 
 void greeting_pack(struct pack *p, const struct greeting *g)
 {
-    const uint64_t numbers[] = {g->cluster_id,     g->epoch,     g->from,    g->to,
-                                g->election_ticks, g->term,      g->applied, g->low_on_space,
-                                g->wants_lead,     g->node.leads};
+    const uint64_t numbers[] = {g->cluster_id,     g->epoch,      g->from,        g->to,
+                                g->election_ticks, g->term,       g->applied,     g->low_on_space,
+                                g->wants_lead,     g->node.leads, g->keys.newest, g->keys.shown};
     const char *const texts[] = {g->node.hostname, g->node.version, g->node.api_addr,
                                  g->node.cluster_addr};
     cleanup_buf struct buf fields = {.max = GREETING_BYTES_MAX};
@@ -37,6 +37,8 @@ void greeting_unpack(struct unpack *u, struct greeting *ret)
     ret->low_on_space = unpack_at_most(&inner, 1);
     ret->wants_lead = unpack_at_most(&inner, 1);
     ret->node.leads = unpack_at_most(&inner, 1);
+    ret->keys.newest = (uint32_t)unpack_at_most(&inner, UINT32_MAX);
+    ret->keys.shown = (uint32_t)unpack_at_most(&inner, UINT32_MAX);
     unpack_text(&inner, ret->node.hostname, sizeof ret->node.hostname);
     unpack_text(&inner, ret->node.version, sizeof ret->node.version);
     unpack_text(&inner, ret->node.api_addr, sizeof ret->node.api_addr);

@@ -3,6 +3,7 @@
 #define VAULT_RAFT_GREETING_H
 
 #include "vault/cluster/cluster.h"
+#include "vault/cluster/link_keys.h"
 #include "vault/cluster/pack.h"
 
 struct greeting {
@@ -10,6 +11,7 @@ struct greeting {
     unsigned election_ticks;
     uint64_t term, applied;
     bool low_on_space, wants_lead;
+    struct link_keys_reached keys;
     struct cluster_node node; /* leads says that it is active. */
 };
 

@@ -206,6 +206,7 @@ static void on_tick(uv_timer_t *timer)
         replica_tick(n->replica, now_ns, random);
         peers_tick(n, now_ns);
         snapshot_tick(n, now_ns);
+        keys_tick(n, now_ns);
     }
     n->nodes_changed = true;
     node_turn(n);
@@ -225,7 +226,7 @@ void node_turn(struct raft_node *n)
     start_or_stop_replica(n, now_ns);
     run_replica(n, now_ns);
     report_status(n, now_ns);
-    link_hold(n->link, role_needs_replica(n, now_ns));
+    link_hold(n->link, role_link_hold(n, now_ns));
     if (node_runs(n)) {
         peers_flush(n, now_ns);
         disk_flush(n);

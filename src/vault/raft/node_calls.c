@@ -156,6 +156,9 @@ static int found_cluster(struct raft_node *n, struct err *e)
 
     if (r < 0)
         return r;
+    r = link_keys_store_next(n->cluster.vault, NULL);
+    if (r < 0)
+        return disk_apply_failed(e, r);
     self.id = first->member_id = random_id();
     self.suffrage = SUFFRAGE_VOTER;
     first->index = first->term = 1;

@@ -92,6 +92,7 @@ struct raft_node {
     uint64_t retry_ns, retry_ms, linger_until_ns, take_over_ns;
     uint64_t leader_seen_ns, leader_heard_ns; /* When one was last known, and last heard from. */
     uint64_t reported_leader;
+    uint64_t next_keys_ns;   /* The link's keys are not advanced before this time. */
     uint64_t autopilot_term; /* For which the settings were read. */
     struct autopilot_conf autopilot;
     bool changing_role, reading_autopilot, sealing, nodes_changed;
@@ -168,6 +169,10 @@ void loaded_log_deinit(struct loaded_log *l);
 void role_turn(struct raft_node *n, uint64_t now_ns);
 /* Whether the replica and the link are needed although the node may be sealed or stopping. */
 bool role_needs_replica(struct raft_node *n, uint64_t now_ns);
+enum link_hold role_link_hold(struct raft_node *n, uint64_t now_ns);
+
+/* node_keys.c */
+void keys_tick(struct raft_node *n, uint64_t now_ns);
 
 /* node_calls.c */
 int calls_append(struct store_log *log, const struct batch *b, bool without_leader);

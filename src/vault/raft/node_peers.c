@@ -91,6 +91,7 @@ void peers_greet(const struct raft_peer *p, struct pack *out)
                          .election_ticks = node_election_ticks(n),
                          .term = n->status.term,
                          .applied = n->status.applied,
+                         .keys = {link_keys_of(n->link).newest, link_keys_of(n->link).shown},
                          .node = n->description};
 
     pthread_mutex_lock(&n->cluster.mutex);

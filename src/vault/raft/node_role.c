@@ -15,6 +15,14 @@ bool role_needs_replica(struct raft_node *n, uint64_t now_ns)
     return node_runs(n) && (n->cluster.role != ROLE_STANDBY || now_ns < n->linger_until_ns);
 }
 
+enum link_hold role_link_hold(struct raft_node *n, uint64_t now_ns)
+{
+    pthread_mutex_lock(&n->cluster.mutex);
+    bool restores = n->held;
+    pthread_mutex_unlock(&n->cluster.mutex);
+    return !role_needs_replica(n, now_ns) ? LINK_FREE : restores ? LINK_KEEP_KEYS : LINK_KEEP_OPEN;
+}
+
 /* A voter that has asked for the lead, or that has room on its disk while this node has none. */
 static uint64_t better_leader(struct raft_node *n, bool low_on_space, uint64_t now_ns)
 {

@@ -95,6 +95,23 @@ static int check_proof(struct request *rq, const struct cluster_member *member)
                : req_fail(rq, 400, "invalid answer given");
 }
 
+/* They are read once the node is a member, because the link then keeps a key that it has. */
+static int give_records(struct request *now, void *request)
+{
+    struct request *rq = request;
+    struct json *records = json_obj(rq->arena);
+    struct slice value;
+
+    for (size_t i = 0; i < ARRAY_LEN(join_records); i++) {
+        int r = store_get(now->root.txn, slice_str(join_records[i]), &value);
+        if (r < 0)
+            return r;
+        json_set_cstr(records, join_records[i], json_str(rq->arena, seal_base64(rq->arena, value)));
+    }
+    out_json(rq, "records", records);
+    return 0;
+}
+
 static int add_member(struct request *rq)
 {
     cleanup_free struct raft_report *report = xmalloc(sizeof *report);
@@ -115,27 +132,14 @@ static int add_member(struct request *rq)
     raft_node_report(n, report);
     membership_pack(&p, &report->membership);
     out_str(rq, "membership", seal_base64(rq->arena, buf_slice(&packed)));
-    return p.result;
+    return p.result ? p.result : vault_internal(rq->vault, give_records, rq);
 }
 
 int join_answer(struct request *rq)
 {
-    struct json *records = json_obj(rq->arena);
     struct cluster_member member;
-    struct slice value;
     int r = read_member(rq, &member);
 
-    if (r == 0)
-        r = check_proof(rq, &member);
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(join_records); i++) {
-        r = store_get(rq->root.txn, slice_str(join_records[i]), &value);
-        if (r == 0)
-            json_set_cstr(records, join_records[i],
-                          json_str(rq->arena, seal_base64(rq->arena, value)));
-    }
-    if (r < 0)
-        return r;
-    out_json(rq, "records", records);
     rq->then = add_member;
-    return 0;
+    return r < 0 ? r : check_proof(rq, &member);
 }

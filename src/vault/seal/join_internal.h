@@ -3,13 +3,15 @@
 #define VAULT_SEAL_JOIN_INTERNAL_H
 
 #include "crypto/digest.h"
+#include "vault/cluster/link_keys.h"
 #include "vault/raft/node.h"
 #include "vault/seal/join.h"
 #include "vault/seal/seal_internal.h"
 
-/* A new node needs these records to unseal. All others come with the leader's snapshot. */
+/* A new node needs these records to unseal and connect. All others come with the leader's snapshot.
+ */
 static const char *const join_records[] = {SEAL_CONFIG_PATH, SEAL_ROOT_PATH, BARRIER_KEYRING_PATH,
-                                           BARRIER_MARK_PATH};
+                                           BARRIER_MARK_PATH, LINK_KEYS_PATH};
 
 /* What the active node says to anybody who asks. The slices are in the caller's arena. */
 struct join_offer {

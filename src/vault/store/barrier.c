@@ -264,13 +264,10 @@ int barrier_root_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES])
     return r;
 }
 
-int barrier_cluster_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES])
+int barrier_cluster_key(struct barrier *b, uint32_t term, uint8_t ret[BARRIER_KEY_BYTES])
 {
     pthread_rwlock_rdlock(&b->lock);
-    int r = b->ring ? 0 : ERR_SEALED;
-
-    if (r == 0)
-        memcpy(ret, keyring_cluster_key(b->ring), BARRIER_KEY_BYTES);
+    int r = b->ring ? keyring_cluster_key(b->ring, term, ret) : ERR_SEALED;
     pthread_rwlock_unlock(&b->lock);
     return r;
 }

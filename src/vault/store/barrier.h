@@ -39,8 +39,9 @@ void barrier_seal(struct barrier *b);
 bool barrier_sealed(const struct barrier *b);
 /* Copies the root key out (locked memory of the caller's), for rekeying and recovery. */
 int barrier_root_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES]);
-/* The same for the secret by which the nodes of a cluster know each other. 0 or ERR_SEALED. */
-int barrier_cluster_key(struct barrier *b, uint8_t ret[BARRIER_KEY_BYTES]);
+/* The secret of that term by which the nodes of a cluster know each other. Returns 0, ERR_SEALED,
+ * -ENOENT for a term that the ring lacks, or -EIO. */
+int barrier_cluster_key(struct barrier *b, uint32_t term, uint8_t ret[BARRIER_KEY_BYTES]);
 /* Constant time. */
 bool barrier_is_root_key(struct barrier *b, struct slice key);
 

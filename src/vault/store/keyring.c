@@ -1,16 +1,14 @@
 #include "vault/store/keyring.h"
 
 #include "base/err.h"
-#include "crypto/digest.h"
-#include "crypto/locked.h"
 #include "base/util.h"
+#include "crypto/digest.h"
 
 #define SEALED_VERSION 2 /* additional data is the path, as upstream's version 2 */
 #define RING_VERSION   1
 
 struct keyring {
-    uint32_t n;           /* terms 1..n */
-    uint8_t *cluster_key; /* It is in locked memory. */
+    uint32_t n; /* terms 1..n */
     uint64_t newest_installed_ns;
     struct aead *keys[]; /* of term i + 1 */
 };
@@ -83,11 +81,7 @@ int keyring_decode(struct slice text, struct keyring **ret)
     struct keyring *k = xcalloc(1, sizeof(*k) + n * sizeof(k->keys[0]));
 
     k->n = n;
-    k->cluster_key = locked_alloc(KEYRING_KEY_BYTES);
-    if (k->cluster_key)
-        hkdf_sha256(slice_of(text.p + KEYRING_HEAD_BYTES + 8, KEYRING_KEY_BYTES), SLICE_EMPTY,
-                    SLICE_LIT("stead vault cluster key"), k->cluster_key, KEYRING_KEY_BYTES);
-    int r = k->cluster_key ? decode_keys(k, text.p + KEYRING_HEAD_BYTES) : -EIO;
+    int r = decode_keys(k, text.p + KEYRING_HEAD_BYTES);
     if (r < 0) {
         keyring_free(k);
         return r;
@@ -102,18 +96,12 @@ void keyring_free(struct keyring *k)
         return;
     for (uint32_t i = 0; i < k->n; i++)
         aead_free(k->keys[i]);
-    locked_free(k->cluster_key);
     free(k);
 }
 
 uint32_t keyring_newest(const struct keyring *k)
 {
     return k->n;
-}
-
-const uint8_t *keyring_cluster_key(const struct keyring *k)
-{
-    return k->cluster_key;
 }
 
 uint64_t keyring_installed_ns(const struct keyring *k)
@@ -134,4 +122,24 @@ int keyring_open(const struct keyring *k, struct slice path, struct slice sealed
     if (term == 0 || term > k->n)
         return ERR_DATA_DAMAGED;
     return sealed_open(k->keys[term - 1], path, sealed, out);
+}
+
+/* The ring has its keys only as ciphers. Their key stream for a fixed nonce is a pseudorandom
+ * function of the key, and values have random nonces. The result is never stored or sent. */
+int keyring_cluster_key(const struct keyring *k, uint32_t term, uint8_t ret[KEYRING_KEY_BYTES])
+{
+    static const uint8_t nonce[AEAD_NONCE_BYTES] = {'c', 'l', 'u', 's', 't', 'e',
+                                                    'r', ' ', 'k', 'e', 'y'};
+    static const uint8_t zeros[KEYRING_KEY_BYTES];
+    uint8_t sealed[sizeof zeros + SEALED_OVERHEAD];
+
+    if (term == 0 || term > k->n)
+        return -ENOENT;
+    int r = sealed_make(k->keys[term - 1], term, nonce, SLICE_LIT("cluster key"),
+                        slice_of(zeros, sizeof zeros), sealed);
+    if (r == 0)
+        hkdf_sha256(slice_of(sealed + SEALED_HEAD_BYTES, sizeof zeros), SLICE_EMPTY,
+                    SLICE_LIT("stead vault cluster key"), ret, KEYRING_KEY_BYTES);
+    explicit_bzero(sealed, sizeof sealed);
+    return r;
 }

@@ -42,9 +42,9 @@ int keyring_decode(struct slice text, struct keyring **ret);
 void keyring_free(struct keyring *k); /* zeroes the keys */
 uint32_t keyring_newest(const struct keyring *k);
 uint64_t keyring_installed_ns(const struct keyring *k); /* of the newest, wall clock */
-/* KEYRING_KEY_BYTES that are derived from the first term, and so are the same for every later ring.
- */
-const uint8_t *keyring_cluster_key(const struct keyring *k);
+/* Derives a secret from that term's key, from which the key cannot be told. Returns 0, -ENOENT for
+ * a term that the ring lacks, or -EIO. */
+int keyring_cluster_key(const struct keyring *k, uint32_t term, uint8_t ret[KEYRING_KEY_BYTES]);
 /* As sealed_make and sealed_open, with the newest key and with that of the value's term. */
 int keyring_seal(const struct keyring *k, const uint8_t nonce[AEAD_NONCE_BYTES], struct slice path,
                  struct slice plain, uint8_t *out);

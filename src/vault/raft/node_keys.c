@@ -1,0 +1,51 @@
+/* node_keys: after a rotation of the key ring, the leader moves the link to the new term's key. */
+#include "base/log.h"
+#include "vault/raft/node_internal.h"
+
+#define STEP_NS   (500 * NS_PER_MS) /* The link has seen the last step by then. */
+#define FAILED_NS (60 * NS_PER_S)
+
+struct keys_job {
+    struct node_job job;
+    struct link_keys_reached all;
+};
+
+static int store_next(struct node_job *j)
+{
+    return link_keys_store_next(j->node->cluster.vault,
+                                &container_of(j, struct keys_job, job)->all);
+}
+
+static void stored(struct node_job *j)
+{
+    bool failed = j->result < 0 && j->result != ERR_NOT_LEADER && j->result != ERR_SEALED;
+
+    if (failed)
+        log_warn("core", "cannot change the key of the nodes' connections, and will try again",
+                 LOG_STR("error", err_text(j->result)));
+    j->node->next_keys_ns = cluster_now_ns() + (failed ? FAILED_NS : STEP_NS);
+}
+
+/* A member that is away counts as having nothing, because it could not connect after the step. */
+void keys_tick(struct raft_node *n, uint64_t now_ns)
+{
+    const struct membership *m = replica_membership(n->replica);
+    struct link_keys keys = link_keys_of(n->link);
+    struct link_keys_reached all = {keys.newest, keys.shown};
+
+    if (n->cluster.role != ROLE_ACTIVE || !keys.newest || now_ns < n->next_keys_ns)
+        return;
+    for (size_t i = 0; i < m->n; i++) {
+        const struct raft_peer *p = peers_find(n, m->members[i].id);
+        bool responds = p && peer_responds(p, now_ns);
+        if (m->members[i].id == n->status.id)
+            continue;
+        all.newest = MIN(all.newest, responds ? p->greeting.keys.newest : 0);
+        all.shown = MIN(all.shown, responds ? p->greeting.keys.shown : 0);
+    }
+    if (!link_keys_advance(&keys, all))
+        return;
+    struct keys_job *job = node_job_new(n, sizeof *job, store_next, stored);
+    job->all = all;
+    n->next_keys_ns = UINT64_MAX;
+}
