@@ -104,7 +104,7 @@ def only_one_succeeds(server, use):
 
 # State beside the store needs a lock, so these are all the places that have some. Of each: what it decides.
 BESIDE_THE_STORE = {
-    "seal/seal_internal.h": "the shares given so far: see ROUTES_OF_THE_SEAL",
+    "seal/seal_internal.h": "the shares given so far, and a join that waits for them: see ROUTES_OF_THE_SEAL",
     "core/vault.h": "sealed or open", "seal/transit_seal.c": "the token with which the key service is asked",
     "cluster/cluster_internal.h": "active or standby; etcd or Raft decides which write counts",
     "identity/lockout.c": "counts of failed logins", "sys/quota.c": "counts of requests",
