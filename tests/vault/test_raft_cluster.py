@@ -255,6 +255,14 @@ def test_a_removal_that_would_lose_the_quorum_is_refused(raft):
     first.talk_at(free_port()).restart().put("kv/a", x=1)  # The only member may change its address.
 
 
+def test_each_node_has_its_own_metrics(raft):
+    def gauges(node):
+        return {g["Name"].removeprefix("vault."): g["Value"] for g in node.client.read("sys/metrics").json["Gauges"]}
+    first, second, _ = raft.voters(multiplier=600, listener="telemetry { unauthenticated_metrics_access = true }")
+    until(lambda: gauges(first)["autopilot.failure_tolerance"] == 1)
+    assert [(g["core.active"], g["raft.peers"], g.get("autopilot.healthy")) for g in map(gauges, (first, second))] == [(1, 3, 1), (0, 3, None)]
+
+
 def test_the_autopilot_reports_a_silent_node_and_refuses_unsafe_settings(raft):
     first, _, third = raft.voters()
     first.put(f"{RAFT}/autopilot/configuration", last_contact_threshold="1s")

@@ -55,6 +55,24 @@ struct raft_report {
 /* It is at most a tick old. */
 void raft_node_report(struct raft_node *n, struct raft_report *ret);
 
+static inline bool raft_report_is_healthy(const struct raft_report *r)
+{
+    for (size_t i = 0; i < r->membership.n; i++)
+        if (!r->members[i].healthy)
+            return false;
+    return true;
+}
+
+/* How many more voters may fail before the quorum is lost. */
+static inline size_t raft_report_failure_tolerance(const struct raft_report *r)
+{
+    size_t healthy = 0, quorum = membership_voters(&r->membership) / 2 + 1;
+
+    for (size_t i = 0; i < r->membership.n; i++)
+        healthy += r->membership.members[i].suffrage == SUFFRAGE_VOTER && r->members[i].healthy;
+    return healthy - MIN(healthy, quorum);
+}
+
 /* Returns 0, or ERR_CONFIG if this node must neither join a cluster nor start one. */
 int raft_node_check_joinable(struct raft_node *n, struct err *e);
 /* For the active node. They return 0 once the change is durable; ERR_NOT_LEADER; or ERR_CONFIG with

@@ -258,14 +258,14 @@ static void what_connections_begin_with_is_taken(void **state)
 static void what_has_no_effect_is_warned_of(void **state)
 {
     assert_int_equal(parse("ha_storage \"x\" {}\n\nlisteners = 1\n"
-                           "listener \"tcp\" {\n tls_disable = true\n cluster_address = \"x\"\n"
+                           "listener \"tcp\" {\n tls_disable = true\n http_idle_timeout = \"x\"\n"
                            " colour = \"red\" }\n"
                            "telemetry { disable_hostname = true\n statsd_address = \"x\" }\n"
                            "storage \"file\" { path = \"x\" redirect_addr = \"x\" }\n"),
                      0);
     assert_string_equal(warning(0), "vault.hcl: line 1: ha_storage has no effect here");
     assert_string_equal(warning(1), "vault.hcl: line 3: unknown key 'listeners'");
-    assert_string_equal(warning(2), "vault.hcl: line 6: cluster_address has no effect here");
+    assert_string_equal(warning(2), "vault.hcl: line 6: http_idle_timeout has no effect here");
     assert_string_equal(warning(3), "vault.hcl: line 7: unknown key 'colour'");
     assert_string_equal(warning(4), "vault.hcl: line 9: statsd_address has no effect here");
     assert_string_equal(warning(5), "vault.hcl: line 10: redirect_addr has no effect here");

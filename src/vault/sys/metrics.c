@@ -11,6 +11,7 @@
 #include "vault/core/inflight.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
 #include "vault/token/lease.h"
@@ -181,13 +182,30 @@ static int add_vault(struct request *rq, struct report *r)
     if (e < 0)
         return e;
     gauge(r, "barrier.estimated_encryptions", (double)ring.encryptions);
-    gauge(r, "core.active", 1);
+    gauge(r, "core.active", cluster_is_active(rq->vault->cluster));
     gauge(r, "core.in_flight_requests", (double)inflight_count());
     gauge(r, "core.unsealed", 1);
     gauge(r, "expire.num_leases", (double)leases);
     if (seal_has_recovery_keys(rq->vault->seal))
         gauge(r, "seal.unreachable.time", (double)seal_unreachable_ms(rq->vault->seal));
     return 0;
+}
+
+/* Only the active node knows the health of the others. */
+static void add_raft(struct vault *v, struct report *r)
+{
+    cleanup_free struct raft_report *report = xmalloc(sizeof *report);
+    struct cluster_status status;
+
+    raft_node_report(raft_node_of(v), report);
+    cluster_status(v->cluster, &status);
+    gauge(r, "raft.peers", (double)MAX(report->membership.n, (size_t)1));
+    gauge(r, "raft_storage.stats.commit_index", (double)status.committed_index);
+    gauge(r, "raft_storage.stats.applied_index", (double)status.applied_index);
+    if (!status.active)
+        return;
+    gauge(r, "autopilot.healthy", raft_report_is_healthy(report));
+    gauge(r, "autopilot.failure_tolerance", (double)raft_report_failure_tolerance(report));
 }
 
 static void add_store(struct request *rq, struct report *r)
@@ -210,6 +228,8 @@ static int add_all(struct request *rq, struct report *r)
         return e;
     add_memory(r);
     add_store(rq, r);
+    if (raft_node_of(rq->vault))
+        add_raft(rq->vault, r);
     for (int i = 0; i < METRIC_COUNTS; i++)
         counter(r, metric_count_name(i), metric_count_read(i));
     for (int i = 0; i < METRIC_TIMES; i++) {

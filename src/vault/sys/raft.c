@@ -86,8 +86,6 @@ static int autopilot_state(struct request *rq)
     const struct membership *all = &report->membership;
     struct arena *a = rq->arena;
     struct json *servers = json_obj(a), *voters = json_arr(a), *non_voters = json_arr(a);
-    int64_t spare = -(int64_t)(membership_voters(all) / 2 + 1);
-    bool healthy = true;
 
     for (size_t i = 0; i < all->n; i++) {
         const struct cluster_member *m = &all->members[i];
@@ -96,11 +94,9 @@ static int autopilot_state(struct request *rq)
                  describe_health(a, m, &report->members[i], m->id == report->self.id));
         if (m->suffrage != SUFFRAGE_STAGING)
             json_add(m->suffrage == SUFFRAGE_VOTER ? voters : non_voters, json_str(a, name));
-        spare += m->suffrage == SUFFRAGE_VOTER && report->members[i].healthy;
-        healthy &= report->members[i].healthy;
     }
-    out_bool(rq, "healthy", healthy);
-    out_i64(rq, "failure_tolerance", MAX(spare, (int64_t)0));
+    out_bool(rq, "healthy", raft_report_is_healthy(report));
+    out_i64(rq, "failure_tolerance", (int64_t)raft_report_failure_tolerance(report));
     out_fmt(rq, "leader", "%s", report->self.name);
     json_set_cstr(out(rq), "servers", servers);
     json_set_cstr(out(rq), "voters", voters);
