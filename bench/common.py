@@ -8,6 +8,8 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Sequence
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / os.environ.get("BUILD_DIR", "build-bench")
@@ -18,19 +20,19 @@ PANEL_WIDTH, PANEL_HEIGHT, PANELS_IN_ROW = 480, 260, 2
 FIGURES_BEGIN, FIGURES_END = "<!-- From here on made by ./dev bench. -->\n", "<!-- Up to here made by ./dev bench. -->\n"
 
 
-def say(text):
+def say(text: str) -> None:
     print(f"bench: {text}", file=sys.stderr, flush=True)
 
 
-def program(name, *args):
+def program(name: str, *args: object) -> list[str]:
     """The words that one of the programs in bench/ prints."""
     return subprocess.run([BUILD / "bench" / f"bench_{name}", *map(str, args)], check=True,
                           text=True, stdout=subprocess.PIPE).stdout.split()
 
 
-def newest_peer():
+def newest_peer() -> str:
     """The newest etcd of upstream that is unpacked here. The caller has tests/ on its path."""
-    from harness.server import peer_binary, version_of
+    from harness.server import peer_binary, version_of  # type: ignore
     cache = ROOT / ".cache/peers"
     found = [*cache.glob("*/usr/bin/etcd"), *filter(None, [peer_binary()])]
     if not found:
@@ -38,7 +40,7 @@ def newest_peer():
     return str(max(found, key=version_of))
 
 
-def payload(folder, name, request):
+def payload(folder: str | pathlib.Path, name: str, request: Any) -> pathlib.Path:
     """A gRPC request body in a file, for h2load."""
     body = request.SerializeToString()
     path = pathlib.Path(folder) / name
@@ -50,52 +52,56 @@ GRPC = ("-H", "content-type: application/grpc", "-H", "te: trailers")
 JSON = ("--h1", "-H", "content-type: application/json")
 
 
-def h2load(target, path, body, connections, streams, seconds, how=GRPC):
+def h2load(target: str, path: str, body: pathlib.Path | None, connections: int, streams: int, seconds: int,
+           how: Sequence[str] = GRPC) -> float:
     """Answers per second; every one of them an HTTP 200. body: a file, or None for a GET."""
     out = subprocess.run(
         ["h2load", f"-c{connections}", f"-m{streams}", "-t1", "-D", str(seconds),
          "--warm-up-time", str(WARM_UP_S), *(["-d", str(body)] if body else []), *how, f"http://{target}{path}"], check=True, text=True, capture_output=True).stdout
-    rate = float(re.search(r"finished in [\d.]+\w+, ([\d.]+) req/s", out)[1])
-    bad = re.search(r"(\d+) failed, (\d+) errored, (\d+) timeout", out)
-    codes = re.search(r"status codes: (\d+) 2xx, (\d+) 3xx, (\d+) 4xx, (\d+) 5xx", out)
-    if any(int(n) for n in bad.groups()) or any(int(n) for n in codes.groups()[1:]):
+    rate = float(re.findall(r"finished in [\d.]+\w+, ([\d.]+) req/s", out)[0])
+    bad = re.findall(r"(\d+) failed, (\d+) errored, (\d+) timeout", out)[0]
+    codes = re.findall(r"status codes: (\d+) 2xx, (\d+) 3xx, (\d+) 4xx, (\d+) 5xx", out)[0]
+    if any(int(n) for n in bad) or any(int(n) for n in codes[1:]):
         raise SystemExit(f"h2load saw failures:\n{out}")
     return rate
 
 
-def memory(pid, *fields):
+def memory(pid: int, *fields: str) -> int:
     """Sum of smaps_rollup fields, in bytes."""
     text = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text()
-    return sum(int(re.search(rf"^{f}:\s+(\d+) kB", text, re.M)[1]) * 1024 for f in fields)
+    return sum(int(re.findall(rf"^{f}:\s+(\d+) kB", text, re.M)[0]) * 1024 for f in fields)
 
 
-def cpu_seconds(pid):
+def cpu_seconds(pid: int) -> float:
     """User and system time of a process so far."""
     return time.clock_gettime(~pid << 3 | 2)  # clock_getcpuclockid(3), which Python lacks; /proc counts in 10 ms
 
 
-def number(v, unit):
+def number(v: float, unit: str) -> str:
     text = f"{v:,.0f}" if v >= 100 else f"{v:.3g}"
     return text + (unit if unit == "/s" else f" {unit}")
 
 
-def machine():
+def machine() -> str:
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     return (f"{cpu[1] if cpu else platform.machine()}, {os.cpu_count()} cores, Linux "
             f"{platform.release()}, {datetime.date.today()}")
 
 
-def write_figures(page, text):
-    """Replaces what is between the two markers of a page and keeps the rest. A file without them is written whole."""
+def write_figures(page: str | pathlib.Path, text: str, heading: str = "") -> None:
+    """Replaces what is between the two markers of a page and keeps the rest. A file without them is written whole.
+    On a page with several pairs of markers, heading is the line after which the pair stands."""
     page = pathlib.Path(page)
-    head, begin, rest = (page.read_text() if page.exists() else "").partition(FIGURES_BEGIN)
+    old = page.read_text() if page.exists() else ""
+    start = old.index(heading)
+    head, begin, rest = old[start:].partition(FIGURES_BEGIN)
     _, end, tail = rest.partition(FIGURES_END)
-    page.write_text(f"{head}{begin}\n{text}\n{end}{tail}" if begin else text)
+    page.write_text(f"{old[:start]}{head}{begin}\n{text}\n{end}{tail}" if begin else text)
 
 
-def panel(title, across, sizes, figures, version, log):
+def panel(title: str, across: str, sizes: Sequence[int], figures: dict[str, list[float]], version: str, log: bool) -> list[str]:
     left, right, bottom = 70, PANEL_WIDTH - 100, PANEL_HEIGHT - 40
-    scale = math.log10 if log else float
+    scale: Callable[[float], float] = lambda v: math.log10(v) if log else v
     heights = [scale(v) for line in figures.values() for v in line]
     low = min(heights) - 0.5 if log else 0
     xs = [left + i / (len(sizes) - 1) * (right - left) for i in range(len(sizes))]
@@ -112,7 +118,7 @@ def panel(title, across, sizes, figures, version, log):
     return out
 
 
-def plot(panels, version, log=False):
+def plot(panels: Sequence[tuple[str, str, Sequence[int], dict[str, list[float]]]], version: str, log: bool = False) -> str:
     """An SVG. Each panel is (title, what grows, its sizes, {"ours": a figure for each size, "peer": ...})."""
     width, height = PANEL_WIDTH * min(len(panels), PANELS_IN_ROW), PANEL_HEIGHT * math.ceil(len(panels) / PANELS_IN_ROW)
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" font-family="sans-serif" font-size="12">']

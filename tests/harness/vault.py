@@ -22,6 +22,9 @@ from harness.process import SCRATCH, START_TIMEOUT_S, Process, scratch_dir  # no
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CALL_TIMEOUT_S = 180  # some calls look for the primes of an RSA key of 4096 bits, which takes a random time
+# These switch off the update check of HashiCorp's Vault, its usage reports, and its search for a cloud and a desktop keyring.
+VAULT_ENVIRONMENT = {"CHECKPOINT_DISABLE": "1", "OPTOUT_LICENSE_REPORTING": "true", "AWS_EC2_METADATA_DISABLED": "true",
+                     "DBUS_SESSION_BUS_ADDRESS": "disabled:"}
 
 
 def vault_binary():

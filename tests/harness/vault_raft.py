@@ -10,7 +10,8 @@ RAFT = "sys/storage/raft"
 
 
 class RaftNode(ClusterNode):
-    """block is further text of the storage block. The multiplier makes a needless election on a loaded machine rare."""
+    """block is further text of the storage block. The multiplier makes a needless election on a loaded machine rare;
+    None leaves the default."""
 
     def __init__(self, node_id, block="", multiplier=3, **kw):
         super().__init__(**kw)
@@ -19,7 +20,8 @@ class RaftNode(ClusterNode):
 
     def storage_block(self):
         name = f'  node_id = "{self.node_id}"\n' if self.node_id else ""
-        return f'storage "raft" {{\n  path = "{self.storage}"\n{name}  performance_multiplier = {self.multiplier}\n  {self.block}\n}}\n'
+        timing = "" if self.multiplier is None else f"  performance_multiplier = {self.multiplier}\n"
+        return f'storage "raft" {{\n  path = "{self.storage}"\n{name}{timing}  {self.block}\n}}\n'
 
     def ask_to_join(self, other, **fields):
         with self.new_client("") as c:

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from harness.vault import VaultServer
+from harness.vault import VAULT_ENVIRONMENT, VaultServer
 
 FROM_CONDA = ", or put micromamba on the PATH so that ./dev test peers installs it"
 PROGRAMS = {
@@ -25,9 +25,6 @@ PROGRAMS = {
 }
 START_TIMEOUT_S = 120  # The originals are large, and the machine may be busy.
 
-# These switch off Vault's update check, its usage reports, and its libraries' search for a cloud and a desktop keyring.
-VAULT_ENVIRONMENT = {"CHECKPOINT_DISABLE": "1", "OPTOUT_LICENSE_REPORTING": "true", "AWS_EC2_METADATA_DISABLED": "true",
-                     "DBUS_SESSION_BUS_ADDRESS": "disabled:"}
 VAULT_SETTINGS = """
 disable_mlock = true
 disable_clustering = true
