@@ -14,6 +14,8 @@ VAULT=${VAULT_BIN:-$HERE/vault}
 PG_BIN=${PG_BIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1)}
 vault_pid='' port='' pg_running=false
 KEYS=()
+NODE_URLS=() NODE_JOBS=() # NODE_JOBS has each node's index in jobs_started.
+PATIENCE_S=120
 
 # ---- clients -------------------------------------------------------------------------------------
 
@@ -27,6 +29,15 @@ show() {
 
 # quiet ARGUMENT...: an answer that is not for the screen.
 quiet() { ANSWER=$("$VAULT" "$@" 2>&1 </dev/null); }
+
+# insist ARGUMENT...: as show, but repeats the command until it succeeds, because a cluster serves nothing during an election.
+insist() {
+    local status=0
+    printf '  %s$ vault%s%s\n' "$bold" "$(quoted "$@")" "$plain"
+    wait_for $PATIENCE_S quiet "$@" || status=1
+    [ -n "$ANSWER" ] && indent <<<"$ANSWER"
+    return $status
+}
 
 as_postgres() {
     if [ "$(id -u)" = 0 ]; then
@@ -66,6 +77,46 @@ HCL
     }
     note "vault serves on $VAULT_ADDR after $(milliseconds_since "$began") ms"
 }
+
+# start_node NUMBER: a sealed node with storage "raft".
+start_node() {
+    local address cluster_address
+    address=127.0.0.1:$(free_port) cluster_address=127.0.0.1:$(free_port)
+    cat >"$DIR/n$1.hcl" <<HCL
+storage "raft" {
+  path    = "$DIR/n$1"
+  node_id = "n$1"
+}
+listener "tcp" {
+  address         = "$address"
+  cluster_address = "$cluster_address"
+  tls_cert_file   = "$DIR/server.pem"
+  tls_key_file    = "$DIR/server-key.pem"
+}
+api_addr      = "https://$address"
+cluster_addr  = "https://$cluster_address"
+disable_mlock = true
+HCL
+    "$VAULT" server -config="$DIR/n$1.hcl" >>"$DIR/log" 2>&1 &
+    jobs_started+=($!)
+    NODE_JOBS[$1]=$((${#jobs_started[@]} - 1))
+    NODE_URLS[$1]=https://$address
+    wait_for $PATIENCE_S curl -s -o /dev/null --cacert "$VAULT_CACERT" "https://$address/v1/sys/seal-status" || {
+        tail -n 20 "$DIR/log" | indent
+        die "node n$1 did not start within $PATIENCE_S s"
+    }
+}
+
+# find_active: sets $active to the number of the active node, and sends further commands there.
+find_active() {
+    for active in "${!NODE_URLS[@]}"; do
+        VAULT_ADDR=${NODE_URLS[active]}
+        [ "$(curl -s -o /dev/null -w '%{http_code}' --cacert "$VAULT_CACERT" "$VAULT_ADDR/v1/sys/health")" = 200 ] && return
+    done
+    return 1
+}
+
+three_nodes_vote() { quiet operator raft list-peers && [ "$(grep -c 'true *$' <<<"$ANSWER")" = 3 ]; }
 
 # A server of our own, with its socket in our directory and no port at all.
 start_postgres() {
@@ -249,6 +300,71 @@ scene_kill() {
     check "and sealed again" answer_has 'Vault is sealed'
 }
 
+# Starts the first node and gives it a role for PostgreSQL. A node that is alone holds no elections, so no command is repeated.
+found_cluster() {
+    start_node 1
+    VAULT_ADDR=${NODE_URLS[1]}
+    quiet operator init -key-shares=1 -key-threshold=1
+    key=$(sed -n 's/^Unseal Key 1: //p' <<<"$ANSWER")
+    VAULT_TOKEN=$(sed -n 's/^Initial Root Token: //p' <<<"$ANSWER")
+    quiet operator unseal "$key" &&
+        quiet operator raft autopilot set-config -server-stabilization-time=0s &&
+        quiet secrets enable database &&
+        quiet write database/config/shop plugin_name=postgresql-database-plugin allowed_roles=clerk \
+            connection_url="host=$DIR/pg user=owner dbname=postgres" &&
+        quiet write database/roles/clerk db_name=shop default_ttl=1h max_ttl=24h \
+            creation_statements="CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; GRANT SELECT ON orders TO \"{{name}}\";" ||
+        die "node n1 could not be set up: $ANSWER"
+    note "n1 is initialised and unsealed, and has a role for PostgreSQL; new nodes vote without the usual ten seconds' wait"
+}
+
+# If an election swallows the response to the renewal, the lease may have ended before the next attempt.
+shorten_lease() { quiet lease renew -increment=2s "$1" || user_is_gone "$2"; }
+
+# The lease lasts an hour until a renewal shortens it, so it cannot end early however slow the machine is.
+scene_cluster() {
+    title "Three nodes, and a PostgreSQL user outlives the node that issued it"
+    local -x VAULT_ADDR VAULT_TOKEN
+    local i key active job user lease began
+    $pg_running || {
+        note "PostgreSQL is not installed (package postgresql): this scene is left out"
+        return
+    }
+    found_cluster
+    for i in 2 3; do
+        start_node $i
+        VAULT_ADDR=${NODE_URLS[i]}
+        note "at n$i, which is then unsealed with the key of n1:"
+        insist operator raft join -leader-ca-cert="@$DIR/server.pem" "${NODE_URLS[1]}"
+        check "n$i joins" wait_for $PATIENCE_S quiet operator unseal "$key"
+    done
+    check "all three vote" wait_for $PATIENCE_S three_nodes_vote
+    insist operator raft list-peers
+    wait_for $PATIENCE_S find_active || die "no node became active"
+    note "at n$active, the active node:"
+    check "it issues a user" insist read database/creds/clerk
+    user=$(awk '$1 == "username" {print $2}' <<<"$ANSWER")
+    lease=$(awk '$1 == "lease_id" {print $2}' <<<"$ANSWER")
+
+    job=${NODE_JOBS[active]}
+    echo "  ${bold}\$ kill -9 ${jobs_started[job]}${plain}"
+    kill -9 "${jobs_started[job]}"
+    wait "${jobs_started[job]}" 2>/dev/null
+    began=$EPOCHREALTIME
+    unset "jobs_started[job]" "NODE_URLS[active]"
+    wait_for $PATIENCE_S find_active || die "no other node became active"
+    note "n$active is active after $(milliseconds_since "$began") ms"
+    check "it renews the lease" insist lease renew -increment=2h "$lease"
+    check "and moves the user's end in PostgreSQL" \
+        test "$(sql "SELECT rolvaliduntil > now() + '1 hour' FROM pg_roles WHERE rolname = '$user'")" = t
+    ANSWER=$(psql -h "$DIR/pg" -p 5432 -U "$user" -d postgres -Atqc 'SELECT id FROM orders' 2>&1)
+    note "as $user: orders has $ANSWER"
+    check "the user still logs in" answer_is 42
+    note "a last renewal leaves the lease two seconds; waiting for them to pass"
+    wait_for $PATIENCE_S shorten_lease "$lease" "$user"
+    check "the user is dropped at the lease's end" wait_for $PATIENCE_S user_is_gone "$user"
+}
+
 # ---- all of it -------------------------------------------------------------------------------------
 
 prepare() {
@@ -275,6 +391,7 @@ main() {
     scene_postgres
     scene_audit
     scene_kill
+    scene_cluster
     summary "$DIR/log" "'stead up' runs it here; docs/guides/vault.md goes on from there."
 }
 
