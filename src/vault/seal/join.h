@@ -9,10 +9,7 @@
 
 #include "vault/core/engine.h"
 
-#define JOIN_CHALLENGE_PATH "storage/raft/bootstrap/challenge"
-#define JOIN_ANSWER_PATH    "storage/raft/bootstrap/answer"
-
-/* The handlers of sys/storage/raft/join and of the two paths above, for a vault with a Raft node.
+/* The handlers of sys/storage/raft/join and bootstrap/..., for a vault with a Raft node.
  */
 int join_write(struct request *rq);
 int join_challenge(struct request *rq);

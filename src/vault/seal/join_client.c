@@ -23,7 +23,7 @@ int join_fetch_offer(struct vault *v, struct arena *a, const struct json *target
     struct json *body = json_obj(a), *data;
 
     json_set_cstr(body, "server_id", json_fmt(a, "%s", this_member(v, target).name));
-    const struct join_post post = {"/v1/sys/" JOIN_CHALLENGE_PATH, body, CHALLENGE_MS,
+    const struct join_post post = {"/v1/sys/storage/raft/bootstrap/challenge", body, CHALLENGE_MS,
                                    &v->seal->stopping};
     int r = join_post(a, target, &post, &data, e);
     if (r < 0)
@@ -101,7 +101,7 @@ static int enter(struct vault *v, struct arena *a, const struct json *target, co
         r = join_fetch_offer(v, a, target, &offer, e);
     if (r < 0)
         return r;
-    const struct join_post post = {"/v1/sys/" JOIN_ANSWER_PATH,
+    const struct join_post post = {"/v1/sys/storage/raft/bootstrap/answer",
                                    make_answer(a, &self, offer.challenge, root), ANSWER_MS,
                                    &v->seal->stopping};
     r = join_post(a, target, &post, &data, e);

@@ -3,6 +3,7 @@
 
 #define POSITION_KEY   SLICE_LIT("position")
 #define STATE_KEY      SLICE_LIT("log-state")
+#define UNSEAL_PREFIX  SLICE_LIT("core/")
 #define POSITION_BYTES 16
 #define UNLIMITED      (SIZE_MAX / 4) /* A batch was bounded where it was made. */
 
@@ -148,6 +149,27 @@ static int finish_without_log(struct store *s, MDB_txn *txn, struct store_txn *f
     return 0;
 }
 
+/* A node must be unsealed before it can read its log, and these records decide by which shares. */
+static bool is_needed_to_unseal(const struct store_txn *first)
+{
+    for (const struct store_txn *t = first; t; t = t->next) {
+        const struct write *w = writes_seek(&t->writes, UNSEAL_PREFIX);
+        if (t->replaces || (w && slice_starts(w->key, UNSEAL_PREFIX)))
+            return true;
+    }
+    return false;
+}
+
+/* The log can give the batch again, so a power cut may undo this commit until the next one. That
+ * saves the sync of LMDB's root page. Only the committer changes the flags. */
+static int commit_logged(struct store *s, MDB_txn *txn, const struct store_txn *first)
+{
+    (void)mdb_env_set_flags(s->env, MDB_NOMETASYNC, !is_needed_to_unseal(first));
+    int rc = mdb_txn_commit(txn);
+    (void)mdb_env_set_flags(s->env, MDB_NOMETASYNC, 0);
+    return rc;
+}
+
 int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
 {
     if (!s->log || first->log_state)
@@ -158,7 +180,7 @@ int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
     if (r < 0)
         mdb_txn_abort(txn);
     else
-        r = store_code(mdb_txn_commit(txn)) ? (first->from_log ? -EIO : STORE_UNCONFIRMED) : 0;
+        r = commit_logged(s, txn, first) ? (first->from_log ? -EIO : STORE_UNCONFIRMED) : 0;
     if (r == STORE_UNCONFIRMED && s->log->unconfirmed)
         s->log->unconfirmed(s->log);
     for (struct store_txn *t = first; t; t = t->next)

@@ -273,10 +273,10 @@ const struct route raft_routes[] = {
      .help = "Removes a member"},
     {"storage/raft/join", .write = join, .fields = join_fields, .there = is_raft, .anon = true,
      .sealed_ok = true, .help = "Makes a node without data join a cluster"},
-    {JOIN_CHALLENGE_PATH, .write = join_challenge, .precheck = needs_cluster_addr,
+    {"storage/raft/bootstrap/challenge", .write = join_challenge, .precheck = needs_cluster_addr,
      .fields = challenge_fields, .there = is_raft, .anon = true,
      .help = "The first request of a node that joins"},
-    {JOIN_ANSWER_PATH, .write = join_answer, .precheck = needs_cluster_addr,
+    {"storage/raft/bootstrap/answer", .write = join_answer, .precheck = needs_cluster_addr,
      .fields = challenge_fields, .there = is_raft, .anon = true,
      .help = "The second request of a node that joins"},
     {NULL}};
