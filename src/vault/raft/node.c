@@ -151,6 +151,8 @@ static void run_replica(struct raft_node *n, uint64_t now_ns)
 {
     struct err e;
 
+    if (node_runs(n))
+        disk_report_applied(n, now_ns);
     if (node_runs(n) && replica_turn(n->replica, now_ns, &e) < 0)
         node_fail(n, e.msg);
     if (node_runs(n))
@@ -249,7 +251,10 @@ static struct raft_node *node_of(struct cluster *c)
 
 static void on_wake(uv_async_t *async)
 {
-    node_turn(async->data);
+    struct raft_node *n = async->data;
+
+    n->gather_until_ns = 0; /* A read may be waiting for the store. */
+    node_turn(n);
 }
 
 static void wake(struct cluster *c)

@@ -3,7 +3,8 @@
 
 #include "vault/raft/node_internal.h"
 
-#define FRAME_FULL_BYTES (8U << 20) /* The largest entry still fits behind so many. */
+#define FRAME_FULL_BYTES (8U << 20)       /* The largest entry still fits behind so many. */
+#define GATHER_NS        (20 * NS_PER_MS) /* Between two commits of a follower, unless a read waits. */
 #define FETCH_BYTES      (4U << 20) /* Each read goes through whole segments, so it takes much. */
 
 /*
@@ -124,7 +125,7 @@ void disk_close(struct raft_node *n)
     while (!list_empty(&n->frames))
         frame_free(first_frame(n));
     wal_close(take_ptr(&n->wal));
-    n->making_spare = false;
+    n->making_spare = n->apply_ended = false;
 }
 
 struct fetch_job {
@@ -221,15 +222,28 @@ static void applied(struct node_job *j)
 {
     if (j->result < 0)
         node_fail(j->node, j->e.msg);
-    if (node_runs(j->node))
-        replica_applied(j->node->replica);
+    j->node->apply_ended = true;
+}
+
+/* The replica gives out nothing more before this, so a follower that tells it late commits many
+ * batches at once. That spares its disk, which the log needs too. */
+void disk_report_applied(struct raft_node *n, uint64_t now_ns)
+{
+    bool follows = n->status.leader && n->status.leader != n->status.id;
+
+    if (!n->apply_ended || (follows && now_ns < n->gather_until_ns))
+        return;
+    n->apply_ended = false;
+    replica_applied(n->replica);
 }
 
 void disk_apply(void *node, const struct apply_work *w)
 {
-    struct apply_job *job = node_job_new(node, sizeof *job, apply, applied);
+    struct raft_node *n = node;
+    struct apply_job *job = node_job_new(n, sizeof *job, apply, applied);
 
     job->work = w;
+    n->gather_until_ns = w->checkpoint ? 0 : cluster_now_ns() + GATHER_NS;
 }
 
 /*

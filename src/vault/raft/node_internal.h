@@ -99,7 +99,8 @@ struct raft_node {
 
     struct wal *wal;
     struct list frames; /* The first one is being written if writing is set. */
-    bool writing, making_spare;
+    bool writing, making_spare, apply_ended;
+    uint64_t gather_until_ns;
     struct list peers;
     struct incoming_snapshot incoming;
 
@@ -186,6 +187,7 @@ void report_status(struct raft_node *n, uint64_t now_ns);
 /* node_disk.c */
 void disk_persist(void *node, const struct log_write *w);
 void disk_apply(void *node, const struct apply_work *w);
+void disk_report_applied(struct raft_node *n, uint64_t now_ns);
 void disk_fetch(void *node, const struct raft_fetch *f);
 void disk_flush(struct raft_node *n);
 void disk_close(struct raft_node *n);

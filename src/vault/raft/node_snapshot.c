@@ -61,6 +61,19 @@ static int await_batch(struct store *s, uint64_t index)
     return -ETIMEDOUT;
 }
 
+/* A copy that fills the disk would stop the leader's own log. It is smaller than the store's file.
+ */
+static bool has_room_for_copy(struct raft_node *n)
+{
+    struct store_stats stats;
+
+    store_stats(n->cluster.store, &stats);
+    pthread_mutex_lock(&n->cluster.mutex);
+    bool has_room = n->free_bytes > stats.bytes + WAL_SEGMENT_BYTES;
+    pthread_mutex_unlock(&n->cluster.mutex);
+    return has_room;
+}
+
 static int copy_store(struct node_job *j)
 {
     struct copy_job *c = container_of(j, struct copy_job, job);
@@ -69,7 +82,9 @@ static int copy_store(struct node_job *j)
     struct store_txn *t = NULL;
     struct arena a;
 
-    c->file = scratch_file(j->node->conf->dir, &j->e);
+    c->file = has_room_for_copy(j->node)
+                  ? scratch_file(j->node->conf->dir, &j->e)
+                  : err_say(&j->e, -ENOSPC, "the disk has no room for a copy of the store");
     if (c->file < 0)
         return c->file;
     arena_init(&a, REQUEST_ARENA_BYTES);
