@@ -1,5 +1,5 @@
 """A network whose cables can be cut, one direction at a time: each member in a namespace of its own, all on one
-bridge. Made and used inside a namespace that stands alone (see life.py), so nothing of this machine's is touched.
+bridge. Made and used inside a namespace that stands alone (see isolate), so nothing of this machine's is touched.
 
     lab = Lab(3)
     with lab.lose([(0, 1)]):      what 0 says to 1 is lost, 1 is still heard by 0
@@ -8,6 +8,8 @@ bridge. Made and used inside a namespace that stands alone (see life.py), so not
 import contextlib
 import ctypes
 import fcntl
+import functools
+import os
 import pathlib
 import socket
 import struct
@@ -23,6 +25,25 @@ def run(*args, text=None):
     done = subprocess.run([*map(str, args)], input=text or "", text=True, capture_output=True)
     assert done.returncode == 0, f"{args}: {done.stdout}{done.stderr}"
     return done.stdout
+
+
+@functools.cache
+def why_not():
+    """What a life needs and this machine refuses, or None."""
+    if os.geteuid() != 0:
+        return "namespaces need root"
+    made = subprocess.run(["unshare", "-n", "-m", "sh", "-ec", "mount -t tmpfs x /run; ip netns add x; "
+                           "ip link add hub type bridge; nft add table ip x"], capture_output=True, text=True, check=False)
+    return made.stderr.strip() if made.returncode else None
+
+
+def isolate():
+    """Starts this program again with a network, mounts and processes of its own, which end with it."""
+    if "FAULTS_INSIDE" not in os.environ:
+        os.environ["FAULTS_INSIDE"] = "1"
+        script = 'mount -t tmpfs x /run && exec "$@"'
+        os.execvp("unshare", ["unshare", "-n", "-m", "-p", "--fork", "--kill-child", "--mount-proc", "--propagation",
+                              "private", "sh", "-ec", script, "sh", sys.executable, *sys.argv])
 
 
 def whole_frames(device):

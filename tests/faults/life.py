@@ -5,7 +5,6 @@ An even seed makes three members, an odd one five. At the end all members must b
 client got must be true. Needs root. The network is a namespace of its own, which ends with the program.
 """
 import contextlib
-import os
 import pathlib
 import random
 import signal
@@ -16,7 +15,7 @@ import time
 sys.path[0] = str(pathlib.Path(__file__).parents[1])
 
 from faults.clients import Client, Keeper, Watcher, Writer  # noqa: E402
-from faults.lab import Lab  # noqa: E402
+from faults.lab import Lab, isolate  # noqa: E402
 from harness.cluster import QUICK, Cluster  # noqa: E402
 from harness.ctl import our_etcdctl  # noqa: E402
 from harness.server import scratch_dir  # noqa: E402
@@ -244,11 +243,7 @@ def live(w, folder, seconds):
 
 
 def main():
-    if "FAULTS_INSIDE" not in os.environ:
-        os.environ["FAULTS_INSIDE"] = "1"
-        script = 'mount -t tmpfs x /run && exec "$@"'
-        os.execvp("unshare", ["unshare", "-n", "-m", "-p", "--fork", "--kill-child", "--mount-proc", "--propagation",
-                              "private", "sh", "-ec", script, "sh", sys.executable, *sys.argv])
+    isolate()
     seed = int(sys.argv[1])
     seconds = float(sys.argv[2]) if len(sys.argv) > 2 else 40
     print(f"faults: seed {seed}, {seconds:.0f} s", flush=True)

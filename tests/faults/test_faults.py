@@ -7,21 +7,13 @@ import sys
 
 import pytest
 
+from faults.lab import why_not
 from harness.marks import needs_ours
 
 LIFE_S = 40
 SECONDS = int(os.environ.get("FAULTS_SECONDS", "120"))
 SEED = int(os.environ.get("FAULTS_SEED") or random.SystemRandom().randrange(1 << 20))
 SEEDS = range(SEED, SEED + max(1, round(SECONDS / LIFE_S)))
-
-
-def why_not():
-    """What a life needs and this machine refuses, or None."""
-    if os.geteuid() != 0:
-        return "namespaces need root"
-    made = subprocess.run(["unshare", "-n", "-m", "sh", "-ec", "mount -t tmpfs x /run; ip netns add x; "
-                           "ip link add hub type bridge; nft add table ip x"], capture_output=True, text=True, check=False)
-    return made.stderr.strip() if made.returncode else None
 
 
 @needs_ours
