@@ -236,12 +236,15 @@ void disk_apply(void *node, const struct apply_work *w)
  * Free space.
  */
 
-void disk_measure(struct raft_node *n)
+bool disk_measure(struct raft_node *n)
 {
     struct statvfs fs;
     bool known = statvfs(n->conf->dir, &fs) == 0 && fs.f_blocks;
 
     pthread_mutex_lock(&n->cluster.mutex);
+    bool was_low = disk_is_low(n, 0);
     n->free_bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
+    bool has_room_again = was_low && !disk_is_low(n, 0);
     pthread_mutex_unlock(&n->cluster.mutex);
+    return has_room_again;
 }

@@ -184,7 +184,8 @@ void disk_apply(void *node, const struct apply_work *w);
 void disk_fetch(void *node, const struct raft_fetch *f);
 void disk_flush(struct raft_node *n);
 void disk_close(struct raft_node *n);
-void disk_measure(struct raft_node *n);
+/* Returns true if the disk was low on space and no longer is. */
+bool disk_measure(struct raft_node *n);
 
 /* node_peers.c */
 struct raft_peer *peers_find(struct raft_node *n, uint64_t id);
