@@ -88,7 +88,7 @@ class VaultInLab(InLab):
     def new_client(self, token=None):
         return LabClient(self, self.root_token if token is None else token)
 
-    def ask(self, method, path, body=None, by=None, timeout=5):
+    def ask(self, method, path, body=None, by=None, timeout=2):
         """The response, or None if there was none. The connection is new, so that the request is never sent twice."""
         with LabClient(self, self.root_token, timeout) as c, contextlib.suppress(OSError, http.client.HTTPException):
             return c.call(method, path, body, by=by)
@@ -129,14 +129,21 @@ class World:
 
     def _node(self, i):
         if self.etcd:
-            return LabEtcdNode(self.etcd.url, {"lock_timeout": "2s", "request_timeout": "2s"})
+            return LabEtcdNode(self.etcd.url)
         return LabRaftNode(f"n{i}", "trailing_logs = 200", multiplier=1)  # A node that was away needs a snapshot.
 
-    def start(self):
-        for server in reversed(self.servers):
-            server.start(PATIENCE_S)
-        first, *others = self.nodes
-        first.init().unseal()
+    def init(self):
+        """That cannot be repeated, so the short timeouts of storage "etcd" come afterwards."""
+        if self.etcd:
+            self.etcd.start(PATIENCE_S)
+        self.nodes[0].start(PATIENCE_S).init().stop()
+        for node in self.nodes if self.etcd else []:
+            node.block.update(lock_timeout="2s", request_timeout="2s")
+        return self.nodes[0]
+
+    def join(self):
+        first, *others = (node.start(PATIENCE_S) for node in self.nodes)
+        first.unseal()
         for node in others:
             node.knows(first)
         if not self.etcd:
@@ -152,9 +159,11 @@ class World:
         return until(lambda: next(filter(served, (n.ask(method, path, body, by) for n in self.nodes)), None), PATIENCE_S, 0.1)
 
     def put(self, path, **fields):
-        answer = self.call("POST", path, fields)
-        assert answer.status in (200, 204) or "already in use" in answer.text, (path, answer)
-        return answer
+        """Repeats it after a refusal too, which may come of a database that was slow."""
+        def done():
+            answer = self.call("POST", path, fields)
+            return answer.status in (200, 204) or "already in use" in answer.text or print(path, answer)
+        until(done, PATIENCE_S, 1)
 
     def active(self):
         return until(lambda: next((n for n in self.nodes if n.says("sys/health", 200)), None), PATIENCE_S, 0.05)

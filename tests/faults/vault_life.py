@@ -18,7 +18,7 @@ sys.path[0] = str(pathlib.Path(__file__).parents[1])
 
 from faults.lab import isolate  # noqa: E402
 from faults.vault_clients import LEASE_S, MARKER, Clients, prepare  # noqa: E402
-from faults.vault_lab import ETCD, PATIENCE_S, Capture, World  # noqa: E402
+from faults.vault_lab import ETCD, PATIENCE_S, Capture, World, served  # noqa: E402
 from harness.process import scratch_dir  # noqa: E402
 from harness.wait import until  # noqa: E402
 
@@ -66,7 +66,8 @@ class Faults:
 
     def grow(self, node):
         for _ in range(3):
-            node.ask("POST", f"kv/large-{self.rng.randrange(100)}", {"v": LARGE})
+            if not served(node.ask("POST", f"kv/large-{self.rng.randrange(100)}", {"v": LARGE})):
+                break
 
     def cut_off(self, node, ways):
         places = [ETCD, *(n.place for n in self.w.others(node))]
@@ -99,7 +100,7 @@ class Faults:
 
     def fill(self, node):
         with full([node], 0):
-            self.grow(node)
+            self.grow(self.w.active())
             self.others_go_on(node)
 
     def fill_active(self):
@@ -120,11 +121,12 @@ class Faults:
             self.clients.wait_for_writes(self.w.nodes)
 
     def nearly_fill_all(self):
+        self.w.put("kv/deleted", v=1)
         with full(self.w.nodes, NEARLY_FULL_BYTES):
             for node in self.w.nodes:
                 wait(lambda: (a := node.ask("POST", "kv/refused", {"v": 1})) and "no space left" in a.text)
                 wait(lambda: node.says("v2/data/counter", 200))
-            assert self.w.call("DELETE", f"kv/{self.clients.written.pop(0)}").status == 204
+            assert self.w.call("DELETE", "kv/deleted").status == 204
             self.hold()
 
     def nobody_serves(self):
@@ -240,9 +242,9 @@ def check_ciphertext(w, capture):
 
 def live(w, faults, seed, seconds):
     capture = Capture()
-    w.start()
-    first = w.nodes[0]
+    first = w.init()
     capture.secrets = [s for secret in (MARKER.encode(), first.root_token.encode(), bytes.fromhex(first.keys[0])) for s in spellings(secret)]
+    w.join()
     prepare(w)
     clients = Clients(w, seed)
     try:
