@@ -32,12 +32,12 @@ static void frame_free(struct frame *f)
 
 static struct frame *open_frame(struct raft_node *n)
 {
-    struct frame *f =
-        list_empty(&n->frames) ? NULL : container_of(n->frames.prev, struct frame, node);
-
-    if (f && !(n->writing && f == first_frame(n)) && f->bytes.n < FRAME_FULL_BYTES)
-        return f;
-    f = xcalloc(1, sizeof *f);
+    if (!list_empty(&n->frames)) {
+        struct frame *last = container_of(n->frames.prev, struct frame, node);
+        if (!(n->writing && last == first_frame(n)) && last->bytes.n < FRAME_FULL_BYTES)
+            return last;
+    }
+    struct frame *f = xcalloc(1, sizeof *f);
     buf_init(&f->bytes, WAL_FRAME_BYTES_MAX);
     wal_frame_begin(&f->bytes);
     list_add_tail(&n->frames, &f->node);
