@@ -93,10 +93,12 @@ class Clients:
                 assert answer.status == 200 and answer.data == {"v": MARKER + key}, f"node {node.place} lacks kv/{key}: {answer}"
                 self.reads += 1
 
-    def _saw(self, version, by):
+    def _saw(self, version, by, acknowledged=False):
+        """A standby may show a write before the active node does, so only acknowledged ones bind later reads."""
         with self.lock:
             assert self.versions.setdefault(version, by) == by, f"version {version} is by {by} and by {self.versions[version]}"
-            self.newest = max(self.newest, version)
+            if acknowledged:
+                self.newest = max(self.newest, version)
 
     def swap(self, node):
         floor = self.newest
@@ -105,12 +107,12 @@ class Clients:
             return
         assert answer.status == 200, answer
         version, by = answer.data["metadata"]["version"], f"{MARKER}{next(self.numbers)}"
-        assert version >= floor, f"node {node.place} read version {version} after {floor}"
+        assert version >= floor, f"node {node.place} read version {version} after {floor} was acknowledged"
         self._saw(version, answer.data["data"]["by"])
         answer = node.ask("POST", "v2/data/counter", {"options": {"cas": version}, "data": {"by": by}})
         if served(answer) and "check-and-set" not in answer.text:
             assert answer.status == 200 and answer.data["version"] == version + 1, answer
-            self._saw(version + 1, by)
+            self._saw(version + 1, by, acknowledged=True)
             self.swaps += 1
 
     # ---- secret ids -----------------------------------------------------------------------------
