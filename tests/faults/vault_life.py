@@ -271,6 +271,8 @@ def main():
     except BaseException:
         folder = scratch_dir("faults")
         for server in w.servers:
+            if server.process and not server.alive():
+                print(f"server {server.place} had ended with status {server.process.returncode}")
             server.kill()
             subprocess.run(["cp", "-a", server.dir, folder / str(server.place)], check=False)
         print(f"logs and data: {folder}", flush=True)
