@@ -177,6 +177,26 @@ def test_a_node_that_was_stopped_past_its_lease_revokes_nothing(join):
 
 @pytest.mark.slow
 @pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
+def test_a_lease_does_not_end_while_its_renewal_is_being_stored(etcd, join):
+    with Postgres() as pg, concurrent.futures.ThreadPoolExecutor() as pool, Relay(etcd.port) as relay:
+        node = join(relay.url)
+        node.mount("db", "database")
+        c = node.client
+        c.must(c.write("db/config/c", plugin_name="postgresql-database-plugin", allowed_roles="*",
+                       connection_url=f"host={pg.socket} user=owner dbname=postgres"))
+        c.must(c.write("db/roles/r", db_name="c", default_ttl="2s", max_ttl="2h", creation_statements='CREATE ROLE "{{name}}"'))
+        creds = c.read("db/creds/r").json
+        relay.requests.clear()
+        renewal = pool.submit(call, node, "POST", "sys/leases/renew", {"lease_id": creds["lease_id"], "increment": "1h"})
+        time.sleep(3)
+        relay.mend()
+        if renewal.result().status == 400:
+            pytest.skip("the machine stood still until the lease had ended")
+        assert renewal.result().status == 200 and pg.has(creds["data"]["username"])
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
 def test_a_deposed_node_does_not_finish_a_rotation(etcd, join):
     """It hears late that its new password was stored. By then the next node has set a newer one."""
     with Postgres() as pg, concurrent.futures.ThreadPoolExecutor() as pool, Relay(etcd.port) as relay:

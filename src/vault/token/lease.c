@@ -201,6 +201,8 @@ static int renew_secret(struct request *rq, const struct lease *l, int64_t incre
 
     if (!m || !m->engine || !m->engine->renew)
         return req_fail(rq, 400, "lease is not renewable");
+    if (!lease_manager_pin(rq, l->id, l->expires_ns))
+        return req_fail(rq, 400, "lease expired");
     int r = current_ttls(rq, l, m, &s);
     if (r < 0)
         return r;

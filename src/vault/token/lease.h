@@ -73,6 +73,9 @@ void lease_manager_stop(struct lease_manager *m); /* waits for what it does; NUL
 void lease_manager_halt(struct lease_manager *m, struct lease_manager **halted);
 /* Sees off those of the list that have ended; all: waits for the rest too. */
 void lease_manager_reap(struct lease_manager **halted, bool all);
+/* Keeps the manager from revoking the lease until the request has ended. Returns false if that is
+ * too late, because the lease has expired by now. */
+bool lease_manager_pin(struct request *rq, struct slice id, uint64_t expires_ns);
 void lease_manager_wake(struct lease_manager *m); /* there is something to do now */
 /* Something is due at that time (wall clock): wakes only when that is earlier than what it waits
  * for. Any thread; NULL is fine. */

@@ -31,6 +31,7 @@
 #define BURY_MAX    16  /* doomed tokens in one transaction */
 #define SLEEP_MAX_S 60  /* the wall clock may step */
 #define PAUSE_S     1   /* after a failure of the store */
+#define PIN_SLOTS   4096 /* Far more than renewals at a time, so leases rarely share one. */
 
 struct task {
     char id[LEASE_ID_MAX + 1]; /* "": free */
@@ -52,6 +53,37 @@ struct lease_manager {
     struct lease_manager *next_idle;
 };
 
+/*
+ * Renewals under way. A secret is revoked before the commit that would find the conflict with its
+ * renewal. So a renewal pins the lease and then reads the clock, and a worker reads the clock, then
+ * the pins, and then the store. One of the two sees the other.
+ */
+
+static atomic_uint *pins_of(struct slice id)
+{
+    static atomic_uint pins[PIN_SLOTS];
+    size_t hash = 0;
+
+    for (size_t i = 0; i < id.n; i++)
+        hash = hash * 31 + id.p[i];
+    return &pins[hash % PIN_SLOTS];
+}
+
+static void unpin(void *pins)
+{
+    atomic_fetch_sub((atomic_uint *)pins, 1);
+}
+
+bool lease_manager_pin(struct request *rq, struct slice id, uint64_t expires_ns)
+{
+    atomic_uint *pins = pins_of(id);
+
+    atomic_fetch_add(pins, 1);
+    request_on_undo(rq, unpin, (void *)pins);
+    request_on_done(rq, unpin, (void *)pins);
+    return clock_wall_ns(rq->vault->clock) < expires_ns;
+}
+
 /* --- workers ------------------------------------------------------------------------------ */
 
 static struct slice task_id(const struct task *t)
@@ -61,6 +93,7 @@ static struct slice task_id(const struct task *t)
 
 struct attempt {
     const struct task *task;
+    uint64_t began_ns;
     struct err e;
 };
 
@@ -74,7 +107,7 @@ static int end_one(struct request *rq, void *ctx)
     if (r == -ENOENT)
         return 0;
     /* Renewed in the meantime. */
-    if (r == 0 && (l->irrevocable || l->due_ns > rq->now_ns))
+    if (r == 0 && (l->irrevocable || l->due_ns > a->began_ns))
         return 0;
     return r < 0 ? r : lease_end(rq, l, false, &a->e);
 }
@@ -89,7 +122,10 @@ static int note_failure(struct request *rq, void *ctx)
 /* Returns false if nothing could be stored, so that the lease is still due. */
 static bool do_task(struct lease_manager *m, const struct task *t)
 {
-    struct attempt a = {.task = t};
+    struct attempt a = {.task = t, .began_ns = clock_wall_ns(m->vault->clock)};
+
+    if (atomic_load(pins_of(task_id(t))))
+        return false;
     int r = vault_internal(m->vault, end_one, &a);
 
     if (r >= 0 || r == ERR_SEALED)
