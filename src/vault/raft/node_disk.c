@@ -33,12 +33,12 @@ static void frame_free(struct frame *f)
 
 static struct frame *open_frame(struct raft_node *n)
 {
-    struct frame *f =
-        list_empty(&n->frames) ? NULL : container_of(n->frames.prev, struct frame, node);
-
-    if (f && !(n->writing && f == first_frame(n)) && f->bytes.n < FRAME_FULL_BYTES)
-        return f;
-    f = xcalloc(1, sizeof *f);
+    if (!list_empty(&n->frames)) {
+        struct frame *last = container_of(n->frames.prev, struct frame, node);
+        if (!(n->writing && last == first_frame(n)) && last->bytes.n < FRAME_FULL_BYTES)
+            return last;
+    }
+    struct frame *f = xcalloc(1, sizeof *f);
     buf_init(&f->bytes, WAL_FRAME_BYTES_MAX);
     wal_frame_begin(&f->bytes);
     list_add_tail(&n->frames, &f->node);
@@ -250,12 +250,15 @@ void disk_apply(void *node, const struct apply_work *w)
  * Free space.
  */
 
-void disk_measure(struct raft_node *n)
+bool disk_measure(struct raft_node *n)
 {
     struct statvfs fs;
     bool known = statvfs(n->conf->dir, &fs) == 0 && fs.f_blocks;
 
     pthread_mutex_lock(&n->cluster.mutex);
+    bool was_low = disk_is_low(n, 0);
     n->free_bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
+    bool has_room_again = was_low && !disk_is_low(n, 0);
     pthread_mutex_unlock(&n->cluster.mutex);
+    return has_room_again;
 }
