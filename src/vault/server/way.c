@@ -458,7 +458,8 @@ static void answer_failure(struct request *rq, int r)
         i++;
     if (!known[i].callers)
         log_error("core", "request failed", LOG_STR("request_id", rq->id),
-                  LOG_STR("operation", vault_op_name(rq->op)), LOG_STR("error", err_text(r)));
+                  LOG_STR("operation", vault_op_name(rq->op)),
+                  LOG_STR("error", r == STORE_UNCONFIRMED ? known[i].text : err_text(r)));
     req_fail(rq, known[i].status, "%s", known[i].text);
 }
 
