@@ -212,15 +212,19 @@ void replica_tick(struct replica *r, uint64_t now_ns, uint64_t random)
 }
 
 /* A snapshot must not be labelled with an entry in the middle of a batch, because its receiver
- * would lack the earlier pieces. The core tries again after the next heartbeat. */
+ * would lack the earlier pieces. Nor can it wait for the end of the batch, which may need the
+ * receiver for a majority. So it gets the label from before the batch, which the log still has. */
 static void send(struct replica *r, const struct raft_message *m)
 {
-    if (m->type != RAFT_MSG_SNAP)
+    if (m->type != RAFT_MSG_SNAP) {
         r->conf.ops->send(r->conf.ctx, m);
-    else if (m->snapshot->index == r->applied.index)
-        r->conf.ops->send_snapshot(r->conf.ctx, m, &r->applied);
-    else
-        raft_snapshot_sent(r->raft, m->to, false);
+        return;
+    }
+    struct raft_snapshot label = {r->applied.index, r->applied.term};
+    struct raft_message labelled = *m;
+    membership_to_raft(&r->applied.membership, &label.config);
+    labelled.snapshot = &label;
+    r->conf.ops->send_snapshot(r->conf.ctx, &labelled, &r->applied);
 }
 
 static void persist(struct replica *r, const struct raft_ready *ready)
