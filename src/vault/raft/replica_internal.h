@@ -58,6 +58,7 @@ struct replica {
     struct proposal proposal;
     uint64_t led_term; /* The last term in which this node was the leader. */
     bool handing_over; /* In that term. */
+    bool leaving;      /* It has proposed its own removal in that term. */
     uint64_t no_vote_until_ns;
     bool has_campaigned;
     unsigned shortest_election_ticks; /* Of any node that was heard from. */

@@ -19,7 +19,7 @@ bool lead_is_ready(const struct replica *r)
     struct raft_status s = raft_of(r);
 
     return s.state == RAFT_LEADER && s.term == r->led_term && s.term == r->applied.term &&
-           !r->handing_over && !s.transferee && is_voter(r, s.id);
+           !r->handing_over && !r->leaving && !s.transferee && is_voter(r, s.id);
 }
 
 /* The core has no call for this, but any message of a later term ends the present one. */
@@ -141,7 +141,7 @@ static void advance_proposal(struct replica *r, uint64_t now_ns)
 static void begin_term(struct replica *r, uint64_t term, uint64_t now_ns)
 {
     r->led_term = term;
-    r->handing_over = false;
+    r->handing_over = r->leaving = false;
     r->first_round = r->round + 1;
     r->confirmed_ns = 0;
     r->has_autopilot = false;

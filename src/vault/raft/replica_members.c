@@ -5,6 +5,7 @@
 #include "vault/raft/replica_internal.h"
 
 #define CHANGE_BYTES_MAX (64U << 10) /* A member takes less than 1 KiB. */
+#define NOT_STORED "a majority has not stored the change in time"
 
 const struct membership *replica_membership(const struct replica *r)
 {
@@ -65,21 +66,27 @@ bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns)
 }
 
 /* A change must not come between the pieces of a batch, because a checkpoint follows it. If the
- * core refuses it, as it does while another is under way, the caller tries again. */
+ * core refuses it, as it does while another is under way, the caller tries again.
+ *
+ * A leader stops serving as soon as it proposes its own removal. The last other voter may apply that
+ * first, and then needs nobody's vote, so there can be no lease. Or it may not hear of the commit,
+ * and then needs this node's vote, which it would not get if this log had grown meanwhile. */
 static void propose(struct replica *r, enum raft_step_type type, uint64_t id,
                     const struct membership *next)
 {
     cleanup_buf struct buf context = {.max = CHANGE_BYTES_MAX}, entry = {.max = CHANGE_BYTES_MAX};
     struct raft_change change = {.steps = {{type, id}}, .nsteps = 1};
     struct pack p = {&context};
+    bool leaves = type == RAFT_REMOVE && id == r->applied.member_id;
     uint64_t index, term;
 
-    if (r->proposal.offset && !r->proposal.last_index)
+    if (r->proposal.batch && !r->proposal.last_index && (r->proposal.offset || leaves))
         return;
     membership_pack(&p, next);
     change.context = buf_slice(&context);
-    if (p.result == 0 && raft_change_encode(&change, true, &entry) == 0)
-        (void)raft_propose(r->raft, RAFT_ENTRY_CONF_CHANGE, buf_slice(&entry), &index, &term);
+    if (p.result == 0 && raft_change_encode(&change, true, &entry) == 0 &&
+        raft_propose(r->raft, RAFT_ENTRY_CONF_CHANGE, buf_slice(&entry), &index, &term) == 0)
+        r->leaving = leaves;
 }
 
 int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struct err *e)
@@ -89,6 +96,8 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
 
     if (!membership_find(&next, id))
         return 1;
+    if (id == r->applied.member_id && r->leaving && raft_of(r).term == r->led_term)
+        return err_say(e, 0, NOT_STORED);
     if (!lead_is_ready(r))
         return ERR_NOT_LEADER;
     membership_remove(&next, id);
@@ -103,7 +112,7 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
                        "its quorum; remove the failed ones first",
                        responding, membership_voters(&next));
     propose(r, RAFT_REMOVE, id, &next);
-    return err_say(e, 0, "a majority has not stored the change in time");
+    return err_say(e, 0, NOT_STORED);
 }
 
 /* A node that has lost its data comes back with the same name or address. So does a second machine
@@ -134,7 +143,7 @@ int replica_add_member(struct replica *r, const struct cluster_member *member, u
     if (membership_put(&next, member) < 0)
         return err_say(e, ERR_CONFIG, "a cluster has at most %d members", RAFT_MEMBERS_MAX);
     propose(r, RAFT_ADD_LEARNER, member->id, &next);
-    return err_say(e, 0, "a majority has not stored the change in time");
+    return err_say(e, 0, NOT_STORED);
 }
 
 static void promote(struct replica *r, size_t i)
