@@ -103,8 +103,10 @@ void checkpoint_pack(struct pack *p, const struct checkpoint *c)
 
 void checkpoint_unpack(struct unpack *u, struct checkpoint *ret)
 {
-    if (unpack_u64(u) != CHECKPOINT_FORMAT && !u->result)
-        u->result = ERR_FORMAT;
+    if (unpack_u64(u) != CHECKPOINT_FORMAT && !u->result) {
+        u->result = ERR_FORMAT; /* Reading on would turn it into ERR_MALFORMED. */
+        return;
+    }
     ret->member_id = unpack_u64(u);
     ret->index = unpack_u64(u);
     ret->term = unpack_u64(u);
