@@ -107,13 +107,15 @@ static void propose_pieces(struct replica *r)
     }
 }
 
-/* A batch fails only together with its term, so a store never builds on one that is in doubt. */
+/* A batch fails only together with its term, so a store never builds on one that is in doubt.
+ * It also has to be in this node's own log. Otherwise a recovery could find it in this store but in
+ * no remaining log, and the other stores would never get it. */
 static void advance_proposal(struct replica *r, uint64_t now_ns)
 {
     struct proposal *p = &r->proposal;
     struct raft_status s = raft_of(r);
 
-    if (p->last_index && s.commit >= p->last_index &&
+    if (p->last_index && s.commit >= p->last_index && s.persisted >= p->last_index &&
         raft_term_at(r->raft, p->last_index) == p->term) {
         r->own_term = p->term;
         r->own_index = p->last_index;
