@@ -127,6 +127,7 @@ static int step(struct replica *r, const struct raft_message *m, uint64_t now_ns
         return 0;
     if (is_from_leader(m) && m->term >= raft_of(r).term)
         r->no_vote_until_ns = now_ns + election_ns(r) / 2;
+    members_learn_removal(r, m);
     int rc = raft_step(r->raft, m);
     if (rc == ERR_DATA_DAMAGED)
         replica_fail(r, rc,
@@ -216,15 +217,17 @@ void replica_tick(struct replica *r, uint64_t now_ns, uint64_t random)
  * receiver for a majority. So it gets the label from before the batch, which the log still has. */
 static void send(struct replica *r, const struct raft_message *m)
 {
+    struct raft_message out = *m;
+
     if (m->type != RAFT_MSG_SNAP) {
-        r->conf.ops->send(r->conf.ctx, m);
+        members_tell_removal(r, &out);
+        r->conf.ops->send(r->conf.ctx, &out);
         return;
     }
     struct raft_snapshot label = {r->applied.index, r->applied.term};
-    struct raft_message labelled = *m;
     membership_to_raft(&r->applied.membership, &label.config);
-    labelled.snapshot = &label;
-    r->conf.ops->send_snapshot(r->conf.ctx, &labelled, &r->applied);
+    out.snapshot = &label;
+    r->conf.ops->send_snapshot(r->conf.ctx, &out, &r->applied);
 }
 
 static void persist(struct replica *r, const struct raft_ready *ready)

@@ -100,6 +100,8 @@ void apply_empty_log(struct replica *r, const struct checkpoint *c, struct raft_
 
 /* replica_lead.c */
 bool lead_is_ready(const struct replica *r);
+/* Makes this node a follower without a leader in the next term. */
+void end_term(struct replica *r);
 /* Notes changes of the leader, and moves the proposal on. */
 void lead_turn(struct replica *r, uint64_t now_ns);
 void lead_renew_lease(struct replica *r, uint64_t now_ns);
@@ -108,6 +110,10 @@ void lead_confirmed(struct replica *r, uint64_t round);
 /* replica_members.c */
 /* Brings health into the order of the members. */
 void members_changed(struct replica *r);
+/* A removed node says in its refusal of a pre-vote what it has applied. The first adds that to a
+ * message that leaves, and the second takes it from one that has come. */
+void members_tell_removal(const struct replica *r, struct raft_message *m);
+void members_learn_removal(struct replica *r, const struct raft_message *m);
 void members_tick(struct replica *r, uint64_t now_ns);
 bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns);
 

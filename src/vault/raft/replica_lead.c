@@ -23,7 +23,7 @@ bool lead_is_ready(const struct replica *r)
 }
 
 /* The core has no call for this, but any message of a later term ends the present one. */
-static void end_term(struct replica *r)
+void end_term(struct replica *r)
 {
     struct raft_status s = raft_of(r);
     const struct raft_message later = {

@@ -5,7 +5,7 @@
 #include "vault/raft/replica_internal.h"
 
 #define CHANGE_BYTES_MAX (64U << 10) /* A member takes less than 1 KiB. */
-#define NOT_STORED "a majority has not stored the change in time"
+#define NOT_STORED       "a majority has not stored the change in time"
 
 const struct membership *replica_membership(const struct replica *r)
 {
@@ -68,9 +68,10 @@ bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns)
 /* A change must not come between the pieces of a batch, because a checkpoint follows it. If the
  * core refuses it, as it does while another is under way, the caller tries again.
  *
- * A leader stops serving as soon as it proposes its own removal. The last other voter may apply that
- * first, and then needs nobody's vote, so there can be no lease. Or it may not hear of the commit,
- * and then needs this node's vote, which it would not get if this log had grown meanwhile. */
+ * A leader stops serving as soon as it proposes its own removal. The last other voter may apply
+ * that first, and then needs nobody's vote, so there can be no lease. Or it may not hear of the
+ * commit, and then needs this node's vote, which it would not get if this log had grown meanwhile.
+ */
 static void propose(struct replica *r, enum raft_step_type type, uint64_t id,
                     const struct membership *next)
 {
@@ -113,6 +114,36 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
                        responding, membership_voters(&next));
     propose(r, RAFT_REMOVE, id, &next);
     return err_say(e, 0, NOT_STORED);
+}
+
+void members_tell_removal(const struct replica *r, struct raft_message *m)
+{
+    if (m->type != RAFT_MSG_PRE_VOTE_RESP || !m->reject ||
+        membership_find(&r->applied.membership, r->applied.member_id))
+        return;
+    m->commit = r->applied.index;
+    m->log_term = r->applied.term;
+}
+
+/* If one of two voters is removed, the other may be the one that does not know of the commit. The
+ * removed node cannot lead, and gives no vote if its log is longer, so there would never be a
+ * leader again. The core takes a commit index only from a leader, whose term is then ended at once.
+ */
+void members_learn_removal(struct replica *r, const struct raft_message *m)
+{
+    struct raft_status s = raft_of(r);
+
+    if (m->type != RAFT_MSG_PRE_VOTE_RESP || s.state != RAFT_PRE_CANDIDATE ||
+        membership_voters(&r->applied.membership) != 2 || m->commit <= s.commit || !m->log_term ||
+        raft_term_at(r->raft, m->commit) != m->log_term)
+        return;
+    const struct raft_message heartbeat = {.type = RAFT_MSG_HEARTBEAT,
+                                           .to = s.id,
+                                           .from = m->from,
+                                           .term = s.term,
+                                           .commit = m->commit};
+    (void)raft_step(r->raft, &heartbeat);
+    end_term(r);
 }
 
 /* A node that has lost its data comes back with the same name or address. So does a second machine
