@@ -506,6 +506,50 @@ static void garbage_is_an_error_with_words(void **state)
     wire_deinit(&w);
 }
 
+enum credential { SHARED_KEY, OTHER_KEY, OTHER_CERTIFICATE, NO_CERTIFICATE };
+
+/* An end without the shared key accepts any peer, so that only the other end can refuse. */
+static void open_end(struct end *x, enum credential credential, bool server)
+{
+    const uint8_t secret[TLS_SHARED_KEY_BYTES] = {[TLS_SHARED_KEY_BYTES - 1] = (uint8_t)credential};
+    struct tls_files f = credential == OTHER_CERTIFICATE ? server_files() : (struct tls_files){0};
+
+    f.skip_verify = !server;
+    if (credential == SHARED_KEY || credential == OTHER_KEY)
+        assert_int_equal(tls_shared_key_context(secret, server, &x->context, NULL), 0);
+    else
+        assert_int_equal((server ? tls_server_context : tls_client_context)(&f, &x->context, NULL),
+                         0);
+    if (credential == OTHER_KEY)
+        SSL_CTX_set_verify(x->context->ctx, SSL_VERIFY_NONE, NULL);
+    x->conn = tls_conn_new(x->context, server ? NULL : "any.example");
+    buf_init(&x->plain, 1U << 20);
+    assert_int_equal(tls_conn_write(x->conn, SLICE_LIT("hello")), 0);
+}
+
+/* TLS 1.3 has no server without a certificate. */
+static void a_shared_key_admits_only_its_holders(void **state)
+{
+    static const struct {
+        enum credential server, client;
+    } cases[] = {{SHARED_KEY, SHARED_KEY},        {SHARED_KEY, OTHER_KEY},
+                 {SHARED_KEY, OTHER_CERTIFICATE}, {SHARED_KEY, NO_CERTIFICATE},
+                 {OTHER_KEY, SHARED_KEY},         {OTHER_CERTIFICATE, SHARED_KEY}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *passed = cases[i].server == cases[i].client ? "hello" : "";
+        struct wire w = {0};
+        open_end(&w.server, cases[i].server, true);
+        open_end(&w.client, cases[i].client, false);
+        run(&w, 100000);
+        const struct end *holder = cases[i].server == SHARED_KEY ? &w.server : &w.client;
+        if ((holder->r < 0) != !passed[0] || !slice_eq_str(buf_slice(&w.server.plain), passed) ||
+            !slice_eq_str(buf_slice(&w.client.plain), passed))
+            fail_msg("case %zu: %s", i, holder->e.msg);
+        wire_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -524,6 +568,7 @@ int main(void)
         cmocka_unit_test(the_servers_chain_is_sent_whole),
         cmocka_unit_test(auto_tls_makes_a_certificate_once),
         cmocka_unit_test(garbage_is_an_error_with_words),
+        cmocka_unit_test(a_shared_key_admits_only_its_holders),
     };
 
     return cmocka_run_group_tests(tests, setup, tls_test_dir_remove);
