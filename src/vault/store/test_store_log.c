@@ -163,6 +163,87 @@ static void malformed_changes_are_refused_whole(void **state)
     assert_true(holds(w.follower, "k", NULL) && index_of(w.follower) == 0);
 }
 
+static void several_batches_apply_together_or_not_at_all(void **state)
+{
+    static const struct {
+        size_t batches[3], n;
+        int result;
+        uint64_t index;
+    } steps[] = {
+        {{1, 2}, 2, -ESTALE, 0}, {{0, 2}, 2, -ESTALE, 0}, {{0, 1, 2}, 3, 0, 3},
+        {{0, 1, 2}, 3, 0, 3},    {{2, 3}, 2, -ESTALE, 3}, {{3}, 1, 0, 4},
+    };
+
+    assert_int_equal(write_key(begin(w.leader), "a", "1"), 0);
+    assert_int_equal(write_key(begin(w.leader), "b", "2"), 0);
+    assert_int_equal(write_key(begin(w.leader), "a", NULL), 0);
+    assert_int_equal(write_key(begin(w.leader), "b", "4"), 0);
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        uint64_t index = steps[i].index;
+        struct batch list[3];
+        for (size_t k = 0; k < steps[i].n; k++)
+            list[k] = w.batches[steps[i].batches[k]];
+        assert_int_equal(store_apply_all(w.follower, list, steps[i].n), steps[i].result);
+        assert_int_equal(index_of(w.follower), index);
+        assert_true(holds(w.follower, "a", NULL));
+        assert_true(holds(w.follower, "b", index == 4 ? "4" : index ? "2" : NULL));
+    }
+}
+
+static bool has_log_state(struct store *s, const char *expected)
+{
+    cleanup_buf struct buf found = {.max = STORE_LOG_STATE_MAX};
+
+    assert_int_equal(store_get_log_state(s, &found), 0);
+    return slice_eq_str(buf_slice(&found), expected);
+}
+
+static void the_log_state_needs_its_batch_and_makes_none(void **state)
+{
+    static const struct {
+        const char *put;
+        uint64_t index;
+        int result;
+        const char *found;
+    } steps[] = {{"", 0, 0, ""},         {"x", 2, -ESTALE, ""}, {"x", 1, 0, "x"},
+                 {"y", 2, -ESTALE, "x"}, {"z", 0, 0, "z"},      {"", 0, 0, ""}};
+
+    assert_int_equal(write_key(begin(w.leader), "a", "1"), 0);
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        assert_int_equal(store_put_log_state(w.leader, slice_str(steps[i].put), steps[i].index),
+                         steps[i].result);
+        assert_true(has_log_state(w.leader, steps[i].found));
+    }
+    assert_true(w.calls == 1 && index_of(w.leader) == 1);
+}
+
+static void only_a_replacement_without_a_log_drops_the_log_state(void **state)
+{
+    struct store *alone;
+
+    assert_int_equal(store_open(&(struct store_conf){.volatile_ = true}, &alone, NULL), 0);
+    struct store *const stores[] = {w.leader, w.follower, alone};
+    for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
+        struct store *s = stores[i];
+        assert_int_equal(store_put_log_state(s, SLICE_LIT("x"), 0), 0);
+        assert_int_equal(s == w.follower ? store_apply(s, &w.batches[0])
+                                         : store_replace(s, SLICE_LIT("\x01\0\0\0\x01\0\0\0kv")),
+                         0);
+        assert_true(holds(s, "k", "v") && has_log_state(s, s == alone ? "" : "x"));
+    }
+    store_close(alone);
+}
+
+static void a_commit_counts_although_the_log_is_unused(void **state)
+{
+    w.refusal = STORE_LOG_UNUSED;
+    assert_int_equal(write_key(begin(w.leader), "a", "1"), 0);
+    assert_true(holds(w.leader, "a", "1") && index_of(w.leader) == 1);
+    w.refusal = 0;
+    assert_int_equal(write_key(begin(w.leader), "a", "2"), 0);
+    assert_int_equal(w.batches[0].position.index, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -174,6 +255,10 @@ int main(void)
         TEST(an_applied_batch_conflicts_like_a_write),
         TEST(a_replacement_needs_no_leader_and_no_history),
         TEST(malformed_changes_are_refused_whole),
+        TEST(several_batches_apply_together_or_not_at_all),
+        TEST(the_log_state_needs_its_batch_and_makes_none),
+        TEST(only_a_replacement_without_a_log_drops_the_log_state),
+        TEST(a_commit_counts_although_the_log_is_unused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
