@@ -50,8 +50,8 @@ static int restore(struct replica *r, const struct log_contents *log, struct err
         membership_to_raft(&c->membership, &members);
     int rc = raft_new(&conf, &log->hard_state, log->mark_index, log->mark_term, last,
                       term_in(log, last), c->index, &r->raft, e);
-    for (const struct raft_entry *it = log->entries; rc == 0 && it < log->entries + log->nentries;
-         it++) {
+    for (size_t i = 0; rc == 0 && i < log->nentries; i++) {
+        const struct raft_entry *it = &log->entries[i];
         rc = it->index > c->index ? raft_restore(r->raft, it)
                                   : raft_restore_term(r->raft, it->index, it->term);
         if (rc < 0)

@@ -95,7 +95,7 @@ static void propose_pieces(struct replica *r)
 
     while (!p->last_index && raft_of(r).pending_bytes < r->conf.piece_bytes * PIECES_IN_FLIGHT) {
         size_t offset = p->offset;
-        uint64_t index, term;
+        uint64_t index = 0, term;
         buf_clear(&entry);
         int rc = piece_encode(p->batch, &offset, r->conf.piece_bytes, &entry);
         if (rc == 0)

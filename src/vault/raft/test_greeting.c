@@ -74,7 +74,7 @@ static void a_short_greeting_is_refused(void **state)
 
 static void impossible_numbers_are_refused(void **state)
 {
-    enum { FROM = 3, TICKS = 5, LOW_ON_SPACE = 8, WANTS_LEAD, LEADS };
+    enum { FROM = 3, TICKS = 5, LOW_ON_SPACE = 8, WANTS_LEAD = 9, LEADS = 10 };
     static const struct {
         size_t field;
         uint64_t value;
