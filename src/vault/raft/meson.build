@@ -2,7 +2,7 @@ vault_sources += files('autopilot.c', 'autopilot_conf.c', 'greeting.c', 'members
   'node_open.c', 'node_peers.c', 'node_report.c', 'node_role.c', 'node_snapshot.c', 'node_store.c',
   'pieces.c', 'replica.c', 'replica_apply.c',
   'replica_lead.c', 'replica_members.c')
-foreach name : ['autopilot', 'greeting', 'membership', 'pieces']
+foreach name : ['autopilot', 'greeting', 'membership', 'pieces', 'replica']
   vault_tests += [['raft_' + name, files('test_' + name + '.c')]]
 endforeach
 vault_fuzz += [['raft_parsers', files('fuzz_parsers.c')]]

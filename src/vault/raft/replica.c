@@ -127,7 +127,7 @@ static int step(struct replica *r, const struct raft_message *m, uint64_t now_ns
         return 0;
     if (is_from_leader(m) && m->term >= raft_of(r).term)
         r->no_vote_until_ns = now_ns + election_ns(r) / 2;
-    members_learn_removal(r, m);
+    members_learn_commit(r, m);
     int rc = raft_step(r->raft, m);
     if (rc == ERR_DATA_DAMAGED)
         replica_fail(r, rc,
@@ -220,7 +220,7 @@ static void send(struct replica *r, const struct raft_message *m)
     struct raft_message out = *m;
 
     if (m->type != RAFT_MSG_SNAP) {
-        members_tell_removal(r, &out);
+        members_tell_commit(r, &out);
         r->conf.ops->send(r->conf.ctx, &out);
         return;
     }

@@ -110,10 +110,10 @@ void lead_confirmed(struct replica *r, uint64_t round);
 /* replica_members.c */
 /* Brings health into the order of the members. */
 void members_changed(struct replica *r);
-/* A removed node says in its refusal of a pre-vote what it has applied. The first adds that to a
- * message that leaves, and the second takes it from one that has come. */
-void members_tell_removal(const struct replica *r, struct raft_message *m);
-void members_learn_removal(struct replica *r, const struct raft_message *m);
+/* A pre-vote, and a removed node's response to one, name the sender's last applied entry in commit
+ * and its term in reject_hint. The first adds that to a message, and the second takes it. */
+void members_tell_commit(const struct replica *r, struct raft_message *m);
+void members_learn_commit(struct replica *r, const struct raft_message *m);
 void members_tick(struct replica *r, uint64_t now_ns);
 bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns);
 

@@ -116,34 +116,43 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
     return err_say(e, 0, NOT_STORED);
 }
 
-void members_tell_removal(const struct replica *r, struct raft_message *m)
+void members_tell_commit(const struct replica *r, struct raft_message *m)
 {
-    if (m->type != RAFT_MSG_PRE_VOTE_RESP || !m->reject ||
-        membership_find(&r->applied.membership, r->applied.member_id))
+    bool is_removed = !membership_find(&r->applied.membership, r->applied.member_id);
+
+    if (m->type != RAFT_MSG_PRE_VOTE && !(m->type == RAFT_MSG_PRE_VOTE_RESP && is_removed))
         return;
     m->commit = r->applied.index;
-    m->log_term = r->applied.term;
+    m->reject_hint = r->applied.term;
 }
 
-/* If one of two voters is removed, the other may be the one that does not know of the commit. The
- * removed node cannot lead, and gives no vote if its log is longer, so there would never be a
- * leader again. The core takes a commit index only from a leader, whose term is then ended at once.
- */
-void members_learn_removal(struct replica *r, const struct raft_message *m)
+/* A node that cannot lead still refuses its vote to a shorter log. If that vote is needed, and the
+ * reason is a change whose commit some node has missed, there would never be a leader again. So it
+ * is with a node that does not know of its promotion, and with the one of two voters that does not
+ * know of the other's removal.
+ *
+ * The core takes a commit index only from a leader. If none is known, the sender stands in for one,
+ * and that term is ended at once. */
+void members_learn_commit(struct replica *r, const struct raft_message *m)
 {
+    const struct cluster_member *self = membership_find(&r->applied.membership, m->to);
     struct raft_status s = raft_of(r);
+    bool is_promoted = m->type == RAFT_MSG_PRE_VOTE && s.state == RAFT_FOLLOWER &&
+                       (!self || self->suffrage != SUFFRAGE_VOTER);
+    bool is_left_alone = m->type == RAFT_MSG_PRE_VOTE_RESP && s.state == RAFT_PRE_CANDIDATE &&
+                         membership_voters(&r->applied.membership) == 2;
 
-    if (m->type != RAFT_MSG_PRE_VOTE_RESP || s.state != RAFT_PRE_CANDIDATE ||
-        membership_voters(&r->applied.membership) != 2 || m->commit <= s.commit || !m->log_term ||
-        raft_term_at(r->raft, m->commit) != m->log_term)
+    if ((!is_promoted && !is_left_alone) || m->commit <= s.commit || !m->reject_hint ||
+        raft_term_at(r->raft, m->commit) != m->reject_hint)
         return;
     const struct raft_message heartbeat = {.type = RAFT_MSG_HEARTBEAT,
                                            .to = s.id,
-                                           .from = m->from,
+                                           .from = s.leader ? s.leader : m->from,
                                            .term = s.term,
                                            .commit = m->commit};
     (void)raft_step(r->raft, &heartbeat);
-    end_term(r);
+    if (!s.leader)
+        end_term(r);
 }
 
 /* A node that has lost its data comes back with the same name or address. So does a second machine

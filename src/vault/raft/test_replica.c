@@ -1,0 +1,89 @@
+/* What the simulation reaches too rarely to be relied on for it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "vault/raft/replica.h"
+
+#define BYTES_MAX 4096
+
+struct shell {
+    struct raft_message pre_vote; /* The last one that was sent. */
+    bool applies;
+};
+
+static void send_message(void *shell, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_PRE_VOTE)
+        ((struct shell *)shell)->pre_vote = *m;
+}
+
+static void persist(void *shell, const struct log_write *w)
+{
+}
+
+static void apply(void *shell, const struct apply_work *w)
+{
+    ((struct shell *)shell)->applies = true;
+}
+
+/* Entry 2 of the log promotes member 2. Only member 1 has applied it. */
+static struct replica *start(uint64_t id, uint64_t term, struct shell *shell)
+{
+    static const struct replica_ops ops = {send_message, .persist = persist, .apply = apply};
+    const struct replica_conf conf = {&ops, shell, REPLICA_ELECTION_TICKS_MIN, 100, 9, 999, 9, 999};
+    cleanup_buf struct buf context = {.max = BYTES_MAX}, data = {.max = BYTES_MAX};
+    struct checkpoint c = {id, 2, term, .membership = {.n = 3, {{1}, {2}, {3}}}};
+    struct raft_change change = {.steps = {{RAFT_ADD_VOTER, 2}}, .nsteps = 1};
+    struct replica *r;
+
+    membership_pack(&(struct pack){&context}, &c.membership);
+    change.context = buf_slice(&context);
+    assert_int_equal(raft_change_encode(&change, true, &data), 0);
+    const struct raft_entry entry = {term, 2, RAFT_ENTRY_CONF_CHANGE, buf_slice(&data)};
+    const struct log_contents log = {{.term = 3, .commit = 1}, 1, 1, &entry, 1};
+    if (id == 2) {
+        c.index = c.term = 1;
+        c.membership.members[1].suffrage = SUFFRAGE_STAGING;
+    }
+    assert_int_equal(replica_new(&conf, &c, &log, 1, &r, NULL), 0);
+    return r;
+}
+
+static void a_pre_vote_tells_a_member_of_its_promotion(void **state)
+{
+    static const struct {
+        uint64_t term_of_entry; /* In the log of member 2. The committed entry has term 2. */
+        size_t voters;
+    } cases[] = {{2, 3}, {1, 2}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct shell first = {.applies = false}, second = {.applies = false};
+        struct replica *candidate = start(1, 2, &first);
+        struct replica *promoted = start(2, cases[i].term_of_entry, &second);
+        struct replica_status status;
+        assert_int_equal(replica_turn(candidate, NS_PER_S, NULL), 0);
+        first.pre_vote.to = 2;
+        assert_int_equal(replica_step(promoted, &first.pre_vote, NS_PER_S), 0);
+        assert_int_equal(replica_turn(promoted, NS_PER_S, NULL), 0);
+        if (second.applies)
+            replica_applied(promoted);
+        replica_status(promoted, &status);
+        assert_int_equal(membership_voters(replica_membership(promoted)), cases[i].voters);
+        assert_int_equal(status.leader, 0);
+        replica_free(candidate);
+        replica_free(promoted);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pre_vote_tells_a_member_of_its_promotion),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
