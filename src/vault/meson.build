@@ -28,4 +28,7 @@ endforeach
 foreach f : vault_fuzz
   fuzz_targets += [['vault', 'vault_' + f[0], f[1], dep_vault]]
 endforeach
+if get_option('tests')
+  subdir('raft/sim')
+endif
 subdir('cli')
