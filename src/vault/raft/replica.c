@@ -50,8 +50,8 @@ static int restore(struct replica *r, const struct log_contents *log, struct err
         membership_to_raft(&c->membership, &members);
     int rc = raft_new(&conf, &log->hard_state, log->mark_index, log->mark_term, last,
                       term_in(log, last), c->index, &r->raft, e);
-    for (const struct raft_entry *it = log->entries; rc == 0 && it < log->entries + log->nentries;
-         it++) {
+    for (size_t i = 0; rc == 0 && i < log->nentries; i++) {
+        const struct raft_entry *it = &log->entries[i];
         rc = it->index > c->index ? raft_restore(r->raft, it)
                                   : raft_restore_term(r->raft, it->index, it->term);
         if (rc < 0)
@@ -127,6 +127,7 @@ static int step(struct replica *r, const struct raft_message *m, uint64_t now_ns
         return 0;
     if (is_from_leader(m) && m->term >= raft_of(r).term)
         r->no_vote_until_ns = now_ns + election_ns(r) / 2;
+    members_learn_commit(r, m);
     int rc = raft_step(r->raft, m);
     if (rc == ERR_DATA_DAMAGED)
         replica_fail(r, rc,
@@ -212,15 +213,21 @@ void replica_tick(struct replica *r, uint64_t now_ns, uint64_t random)
 }
 
 /* A snapshot must not be labelled with an entry in the middle of a batch, because its receiver
- * would lack the earlier pieces. The core tries again after the next heartbeat. */
+ * would lack the earlier pieces. Nor can it wait for the end of the batch, which may need the
+ * receiver for a majority. So it gets the label from before the batch, which the log still has. */
 static void send(struct replica *r, const struct raft_message *m)
 {
-    if (m->type != RAFT_MSG_SNAP)
-        r->conf.ops->send(r->conf.ctx, m);
-    else if (m->snapshot->index == r->applied.index)
-        r->conf.ops->send_snapshot(r->conf.ctx, m, &r->applied);
-    else
-        raft_snapshot_sent(r->raft, m->to, false);
+    struct raft_message out = *m;
+
+    if (m->type != RAFT_MSG_SNAP) {
+        members_tell_commit(r, &out);
+        r->conf.ops->send(r->conf.ctx, &out);
+        return;
+    }
+    struct raft_snapshot label = {r->applied.index, r->applied.term};
+    membership_to_raft(&r->applied.membership, &label.config);
+    out.snapshot = &label;
+    r->conf.ops->send_snapshot(r->conf.ctx, &out, &r->applied);
 }
 
 static void persist(struct replica *r, const struct raft_ready *ready)

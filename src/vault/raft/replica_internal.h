@@ -58,6 +58,7 @@ struct replica {
     struct proposal proposal;
     uint64_t led_term; /* The last term in which this node was the leader. */
     bool handing_over; /* In that term. */
+    bool leaving;      /* It has proposed its own removal in that term. */
     uint64_t no_vote_until_ns;
     bool has_campaigned;
     unsigned shortest_election_ticks; /* Of any node that was heard from. */
@@ -99,6 +100,8 @@ void apply_empty_log(struct replica *r, const struct checkpoint *c, struct raft_
 
 /* replica_lead.c */
 bool lead_is_ready(const struct replica *r);
+/* Makes this node a follower without a leader in the next term. */
+void end_term(struct replica *r);
 /* Notes changes of the leader, and moves the proposal on. */
 void lead_turn(struct replica *r, uint64_t now_ns);
 void lead_renew_lease(struct replica *r, uint64_t now_ns);
@@ -107,6 +110,10 @@ void lead_confirmed(struct replica *r, uint64_t round);
 /* replica_members.c */
 /* Brings health into the order of the members. */
 void members_changed(struct replica *r);
+/* A pre-vote, and a removed node's response to one, name the sender's last applied entry in commit
+ * and its term in reject_hint. The first adds that to a message, and the second takes it. */
+void members_tell_commit(const struct replica *r, struct raft_message *m);
+void members_learn_commit(struct replica *r, const struct raft_message *m);
 void members_tick(struct replica *r, uint64_t now_ns);
 bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns);
 

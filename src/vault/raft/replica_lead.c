@@ -19,11 +19,11 @@ bool lead_is_ready(const struct replica *r)
     struct raft_status s = raft_of(r);
 
     return s.state == RAFT_LEADER && s.term == r->led_term && s.term == r->applied.term &&
-           !r->handing_over && !s.transferee && is_voter(r, s.id);
+           !r->handing_over && !r->leaving && !s.transferee && is_voter(r, s.id);
 }
 
 /* The core has no call for this, but any message of a later term ends the present one. */
-static void end_term(struct replica *r)
+void end_term(struct replica *r)
 {
     struct raft_status s = raft_of(r);
     const struct raft_message later = {
@@ -95,7 +95,7 @@ static void propose_pieces(struct replica *r)
 
     while (!p->last_index && raft_of(r).pending_bytes < r->conf.piece_bytes * PIECES_IN_FLIGHT) {
         size_t offset = p->offset;
-        uint64_t index, term;
+        uint64_t index = 0, term;
         buf_clear(&entry);
         int rc = piece_encode(p->batch, &offset, r->conf.piece_bytes, &entry);
         if (rc == 0)
@@ -107,13 +107,15 @@ static void propose_pieces(struct replica *r)
     }
 }
 
-/* A batch fails only together with its term, so a store never builds on one that is in doubt. */
+/* A batch fails only together with its term, so a store never builds on one that is in doubt.
+ * It also has to be in this node's own log. Otherwise a recovery could find it in this store but in
+ * no remaining log, and the other stores would never get it. */
 static void advance_proposal(struct replica *r, uint64_t now_ns)
 {
     struct proposal *p = &r->proposal;
     struct raft_status s = raft_of(r);
 
-    if (p->last_index && s.commit >= p->last_index &&
+    if (p->last_index && s.commit >= p->last_index && s.persisted >= p->last_index &&
         raft_term_at(r->raft, p->last_index) == p->term) {
         r->own_term = p->term;
         r->own_index = p->last_index;
@@ -141,7 +143,7 @@ static void advance_proposal(struct replica *r, uint64_t now_ns)
 static void begin_term(struct replica *r, uint64_t term, uint64_t now_ns)
 {
     r->led_term = term;
-    r->handing_over = false;
+    r->handing_over = r->leaving = false;
     r->first_round = r->round + 1;
     r->confirmed_ns = 0;
     r->has_autopilot = false;

@@ -5,6 +5,7 @@
 #include "vault/raft/replica_internal.h"
 
 #define CHANGE_BYTES_MAX (64U << 10) /* A member takes less than 1 KiB. */
+#define NOT_STORED       "a majority has not stored the change in time"
 
 const struct membership *replica_membership(const struct replica *r)
 {
@@ -65,21 +66,28 @@ bool member_responds(const struct replica *r, uint64_t id, uint64_t now_ns)
 }
 
 /* A change must not come between the pieces of a batch, because a checkpoint follows it. If the
- * core refuses it, as it does while another is under way, the caller tries again. */
+ * core refuses it, as it does while another is under way, the caller tries again.
+ *
+ * A leader stops serving as soon as it proposes its own removal. The last other voter may apply
+ * that first, and then needs nobody's vote, so there can be no lease. Or it may not hear of the
+ * commit, and then needs this node's vote, which it would not get if this log had grown meanwhile.
+ */
 static void propose(struct replica *r, enum raft_step_type type, uint64_t id,
                     const struct membership *next)
 {
     cleanup_buf struct buf context = {.max = CHANGE_BYTES_MAX}, entry = {.max = CHANGE_BYTES_MAX};
     struct raft_change change = {.steps = {{type, id}}, .nsteps = 1};
     struct pack p = {&context};
+    bool leaves = type == RAFT_REMOVE && id == r->applied.member_id;
     uint64_t index, term;
 
-    if (r->proposal.offset && !r->proposal.last_index)
+    if (r->proposal.batch && !r->proposal.last_index && (r->proposal.offset || leaves))
         return;
     membership_pack(&p, next);
     change.context = buf_slice(&context);
-    if (p.result == 0 && raft_change_encode(&change, true, &entry) == 0)
-        (void)raft_propose(r->raft, RAFT_ENTRY_CONF_CHANGE, buf_slice(&entry), &index, &term);
+    if (p.result == 0 && raft_change_encode(&change, true, &entry) == 0 &&
+        raft_propose(r->raft, RAFT_ENTRY_CONF_CHANGE, buf_slice(&entry), &index, &term) == 0)
+        r->leaving = leaves;
 }
 
 int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struct err *e)
@@ -89,6 +97,8 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
 
     if (!membership_find(&next, id))
         return 1;
+    if (id == r->applied.member_id && r->leaving && raft_of(r).term == r->led_term)
+        return err_say(e, 0, NOT_STORED);
     if (!lead_is_ready(r))
         return ERR_NOT_LEADER;
     membership_remove(&next, id);
@@ -103,7 +113,46 @@ int replica_remove_member(struct replica *r, uint64_t id, uint64_t now_ns, struc
                        "its quorum; remove the failed ones first",
                        responding, membership_voters(&next));
     propose(r, RAFT_REMOVE, id, &next);
-    return err_say(e, 0, "a majority has not stored the change in time");
+    return err_say(e, 0, NOT_STORED);
+}
+
+void members_tell_commit(const struct replica *r, struct raft_message *m)
+{
+    bool is_removed = !membership_find(&r->applied.membership, r->applied.member_id);
+
+    if (m->type != RAFT_MSG_PRE_VOTE && !(m->type == RAFT_MSG_PRE_VOTE_RESP && is_removed))
+        return;
+    m->commit = r->applied.index;
+    m->reject_hint = r->applied.term;
+}
+
+/* A node that cannot lead still refuses its vote to a shorter log. If that vote is needed, and the
+ * reason is a change whose commit some node has missed, there would never be a leader again. So it
+ * is with a node that does not know of its promotion, and with the one of two voters that does not
+ * know of the other's removal.
+ *
+ * The core takes a commit index only from a leader. If none is known, the sender stands in for one,
+ * and that term is ended at once. */
+void members_learn_commit(struct replica *r, const struct raft_message *m)
+{
+    const struct cluster_member *self = membership_find(&r->applied.membership, m->to);
+    struct raft_status s = raft_of(r);
+    bool is_promoted = m->type == RAFT_MSG_PRE_VOTE && s.state == RAFT_FOLLOWER &&
+                       (!self || self->suffrage != SUFFRAGE_VOTER);
+    bool is_left_alone = m->type == RAFT_MSG_PRE_VOTE_RESP && s.state == RAFT_PRE_CANDIDATE &&
+                         membership_voters(&r->applied.membership) == 2;
+
+    if ((!is_promoted && !is_left_alone) || m->commit <= s.commit || !m->reject_hint ||
+        raft_term_at(r->raft, m->commit) != m->reject_hint)
+        return;
+    const struct raft_message heartbeat = {.type = RAFT_MSG_HEARTBEAT,
+                                           .to = s.id,
+                                           .from = s.leader ? s.leader : m->from,
+                                           .term = s.term,
+                                           .commit = m->commit};
+    (void)raft_step(r->raft, &heartbeat);
+    if (!s.leader)
+        end_term(r);
 }
 
 /* A node that has lost its data comes back with the same name or address. So does a second machine
@@ -134,7 +183,7 @@ int replica_add_member(struct replica *r, const struct cluster_member *member, u
     if (membership_put(&next, member) < 0)
         return err_say(e, ERR_CONFIG, "a cluster has at most %d members", RAFT_MEMBERS_MAX);
     propose(r, RAFT_ADD_LEARNER, member->id, &next);
-    return err_say(e, 0, "a majority has not stored the change in time");
+    return err_say(e, 0, NOT_STORED);
 }
 
 static void promote(struct replica *r, size_t i)
