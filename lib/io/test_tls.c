@@ -506,21 +506,48 @@ static void garbage_is_an_error_with_words(void **state)
     wire_deinit(&w);
 }
 
-enum credential { SHARED_KEY, OTHER_KEY, OTHER_CERTIFICATE, NO_CERTIFICATE };
+/* Secret 1 is retired, and 2 and 3 are accepted. */
+static bool secret_of(void *family, uint32_t number, uint8_t ret[TLS_SHARED_KEY_BYTES])
+{
+    memset(ret, *(const char *)family, TLS_SHARED_KEY_BYTES);
+    ret[0] = (uint8_t)number;
+    return number == 2 || number == 3;
+}
+
+static bool any_secret_of(void *family, uint32_t number, uint8_t ret[TLS_SHARED_KEY_BYTES])
+{
+    (void)secret_of(family, number, ret);
+    return true;
+}
+
+enum credential {
+    SHARED_KEY,
+    NEXT_KEY,
+    RETIRED_KEY,
+    OTHER_KEY,
+    OTHER_NEXT_KEY,
+    OTHER_CERTIFICATE,
+    NO_CERTIFICATE
+};
 
 /* An end without the shared key accepts any peer, so that only the other end can refuse. */
 static void open_end(struct end *x, enum credential credential, bool server)
 {
-    const uint8_t secret[TLS_SHARED_KEY_BYTES] = {[TLS_SHARED_KEY_BYTES - 1] = (uint8_t)credential};
+    static char ours = 'a', theirs = 'b';
+    static const struct tls_shared_keys keys[] = {[SHARED_KEY] = {2, secret_of, &ours},
+                                                  [NEXT_KEY] = {3, secret_of, &ours},
+                                                  [RETIRED_KEY] = {1, any_secret_of, &ours},
+                                                  [OTHER_KEY] = {2, secret_of, &theirs},
+                                                  [OTHER_NEXT_KEY] = {3, secret_of, &theirs}};
     struct tls_files f = credential == OTHER_CERTIFICATE ? server_files() : (struct tls_files){0};
 
     f.skip_verify = !server;
-    if (credential == SHARED_KEY || credential == OTHER_KEY)
-        assert_int_equal(tls_shared_key_context(secret, server, &x->context, NULL), 0);
+    if (credential < ARRAY_LEN(keys))
+        assert_int_equal(tls_shared_key_context(&keys[credential], server, &x->context, NULL), 0);
     else
         assert_int_equal((server ? tls_server_context : tls_client_context)(&f, &x->context, NULL),
                          0);
-    if (credential == OTHER_KEY)
+    if (credential == OTHER_KEY || credential == OTHER_NEXT_KEY)
         SSL_CTX_set_verify(x->context->ctx, SSL_VERIFY_NONE, NULL);
     x->conn = tls_conn_new(x->context, server ? NULL : "any.example");
     buf_init(&x->plain, 1U << 20);
@@ -534,10 +561,13 @@ static void a_shared_key_admits_only_its_holders(void **state)
         enum credential server, client;
     } cases[] = {{SHARED_KEY, SHARED_KEY},        {SHARED_KEY, OTHER_KEY},
                  {SHARED_KEY, OTHER_CERTIFICATE}, {SHARED_KEY, NO_CERTIFICATE},
-                 {OTHER_KEY, SHARED_KEY},         {OTHER_CERTIFICATE, SHARED_KEY}};
+                 {OTHER_KEY, SHARED_KEY},         {OTHER_CERTIFICATE, SHARED_KEY},
+                 {SHARED_KEY, NEXT_KEY},          {SHARED_KEY, RETIRED_KEY},
+                 {RETIRED_KEY, SHARED_KEY},       {SHARED_KEY, OTHER_NEXT_KEY}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        const char *passed = cases[i].server == cases[i].client ? "hello" : "";
+        const char *passed =
+            cases[i].server == SHARED_KEY && cases[i].client <= NEXT_KEY ? "hello" : "";
         struct wire w = {0};
         open_end(&w.server, cases[i].server, true);
         open_end(&w.client, cases[i].client, false);

@@ -184,8 +184,9 @@ static int apply_batches(struct vault *v, const struct apply_work *w)
     struct log_position at;
     int r = store_position(v->store, &at);
 
-    while (b < end && b->position.index <= at.index)
-        b++;
+    for (; b < end && b->position.index <= at.index; b++)
+        if (b->position.index == at.index && b->position.id != at.id)
+            return -ESTALE;
     while (r == 0 && b < end) {
         const struct batch *last = b;
         bool keys = changes_keys(b);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "vault/core/ident.h"
 #include "vault/raft/node_internal.h"
+#include "vault/raft/pieces.h"
 
 #define NODE_ID_FILE    "node-id"
 #define PEERS_BYTES_MAX (1U << 20)
@@ -161,6 +162,27 @@ static int check_identity(struct raft_node *n, struct checkpoint *c, bool *ret_c
     return 0;
 }
 
+/* A snapshot may be newer than its label. Until the log has caught up with it, the store has
+ * batches that the other survivors could never get. */
+static int check_log_covers_store(struct raft_node *n, const struct loaded_log *log, struct err *e)
+{
+    uint64_t last = log->checkpoint.batch_index;
+    struct log_position at;
+    int r = store_position(n->cluster.store, &at);
+
+    for (size_t i = 0; i < log->contents.nentries; i++)
+        if (log->contents.entries[i].type == RAFT_ENTRY_NORMAL)
+            last = MAX(last, piece_ends_batch(log->contents.entries[i].data));
+    if (r < 0)
+        return err_set(e, r, "read the store");
+    if (!last || at.index <= last)
+        return 0;
+    return err_say(
+        e, ERR_CONFIG,
+        "this node was still catching up, so it can be recovered only alone; list either "
+        "only this node or only the others in " PEERS_FILE);
+}
+
 /* Nothing is stored before all checks have passed, and the file goes only after that. */
 static int open_member(struct raft_node *n, struct checkpoint *c, const char *peers_path,
                        const struct buf *peers, struct err *e)
@@ -175,6 +197,8 @@ static int open_member(struct raft_node *n, struct checkpoint *c, const char *pe
     /* The only member has promised nothing, and so may begin a new log. */
     if (r == 0 && !(changed && c->membership.n == 1 && !wal_exists(n->log_dir)))
         r = node_load(n, log, e);
+    if (r == 0 && peers && c->membership.n > 1)
+        r = check_log_covers_store(n, log, e);
     loaded_log_deinit(log);
     if (r == 0 && changed)
         r = checkpoint_store(n->cluster.store, c, e);

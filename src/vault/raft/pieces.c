@@ -21,6 +21,13 @@ int piece_encode(const struct batch *b, size_t *offset, size_t bytes_max, struct
     return p.result;
 }
 
+uint64_t piece_ends_batch(struct slice entry)
+{
+    struct unpack u = {entry};
+
+    return unpack_at_most(&u, PIECE_FLAGS) & PIECE_LAST ? unpack_u64(&u) : 0;
+}
+
 void assembler_reset(struct assembler *a)
 {
     buf_deinit(&a->changes);

@@ -15,6 +15,9 @@
  * advances offset. Returns 0 or -ENOBUFS. */
 int piece_encode(const struct batch *b, size_t *offset, size_t bytes_max, struct buf *out);
 
+/* The index of the batch whose last piece this entry is, or 0. */
+uint64_t piece_ends_batch(struct slice entry);
+
 /* Puts batches together. A zeroed one is between two batches. */
 struct assembler {
     bool incomplete;

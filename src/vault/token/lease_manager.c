@@ -79,8 +79,8 @@ bool lease_manager_pin(struct request *rq, struct slice id, uint64_t expires_ns)
     atomic_uint *pins = pins_of(id);
 
     atomic_fetch_add(pins, 1);
-    request_on_undo(rq, unpin, (void *)pins);
-    request_on_done(rq, unpin, (void *)pins);
+    request_on_undo(rq, unpin, (void *)(uintptr_t)pins);
+    request_on_done(rq, unpin, (void *)(uintptr_t)pins);
     return clock_wall_ns(rq->vault->clock) < expires_ns;
 }
 
