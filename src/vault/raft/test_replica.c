@@ -13,6 +13,8 @@
 struct shell {
     struct raft_message pre_vote; /* The last one that was sent. */
     bool applies;
+    size_t entries_written;
+    uint64_t mark_index;
 };
 
 static void send_message(void *shell, const struct raft_message *m)
@@ -23,6 +25,8 @@ static void send_message(void *shell, const struct raft_message *m)
 
 static void persist(void *shell, const struct log_write *w)
 {
+    ((struct shell *)shell)->entries_written += w->nentries;
+    ((struct shell *)shell)->mark_index = w->mark_index;
 }
 
 static void apply(void *shell, const struct apply_work *w)
@@ -30,10 +34,11 @@ static void apply(void *shell, const struct apply_work *w)
     ((struct shell *)shell)->applies = true;
 }
 
+static const struct replica_ops ops = {send_message, .persist = persist, .apply = apply};
+
 /* Entry 2 of the log promotes member 2. Only member 1 has applied it. */
 static struct replica *start(uint64_t id, uint64_t term, struct shell *shell)
 {
-    static const struct replica_ops ops = {send_message, .persist = persist, .apply = apply};
     const struct replica_conf conf = {&ops, shell, REPLICA_ELECTION_TICKS_MIN, 100, 9, 999, 9, 999};
     cleanup_buf struct buf context = {.max = BYTES_MAX}, data = {.max = BYTES_MAX};
     struct checkpoint c = {id, 2, term, .membership = {.n = 3, {{1}, {2}, {3}}}};
@@ -79,10 +84,37 @@ static void a_pre_vote_tells_a_member_of_its_promotion(void **state)
     }
 }
 
+/* The node was stopped after it had stored a snapshot, and before it had emptied its log. Only an
+ * entry at the snapshot's index makes the file forget those that follow. */
+static void a_log_that_a_snapshot_supersedes_loses_its_tail(void **state)
+{
+    static const struct raft_entry entries[] = {{1, 2}, {1, 3}, {1, 4}};
+    static const struct {
+        uint64_t index, term; /* Of the snapshot. */
+        uint64_t mark_index;
+        size_t entries_written;
+    } cases[] = {{3, 2, 3, 1}, {4, 2, 4, 1}, {5, 2, 5, 0}, {3, 1, 0, 0}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct shell s = {.applies = false};
+        const struct replica_conf conf = {&ops, &s, REPLICA_ELECTION_TICKS_MIN, 100, 9, 999,
+                                          9,    999};
+        const struct checkpoint c = {1, cases[i].index, cases[i].term,
+                                     .membership = {.n = 3, {{1}, {2}, {3}}}};
+        const struct log_contents log = {{.term = 2, .commit = 1}, 1, 1, entries, 3};
+        struct replica *r;
+        assert_int_equal(replica_new(&conf, &c, &log, 1, &r, NULL), 0);
+        assert_int_equal(s.mark_index, cases[i].mark_index);
+        assert_int_equal(s.entries_written, cases[i].entries_written);
+        replica_free(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pre_vote_tells_a_member_of_its_promotion),
+        cmocka_unit_test(a_log_that_a_snapshot_supersedes_loses_its_tail),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
