@@ -66,7 +66,7 @@ def main(table, rows, sources, target, seeds):
     for what, file, old, new in rows:
         if not all(word in what + file for word in args.words):
             continue
-        source = ROOT / sources / file
+        source = (ROOT / sources / file).resolve()
         text = source.read_text()
         if text.count(old) != 1:
             print(f"{what:70} STALE: {file} holds {text.count(old)} times, not once: {old}")
