@@ -35,6 +35,7 @@ struct server_conf {
     struct etcd_settings etcd_said;
     struct raft_node_conf raft; /* Its address is NULL without a cluster_addr. */
     struct json *retry_join;    /* An array for join_retry, or NULL. */
+    struct json *join_mistake;  /* The warning about a retry_join that was left out, or NULL. */
     bool join_as_non_voter, no_clustering, no_standby_reads;
     struct link_address links[LINK_ADDRESSES_MAX]; /* None unless the nodes talk to each other. */
     size_t nlinks;

@@ -36,7 +36,6 @@ static bool is_join_key(struct slice key)
     return false;
 }
 
-/* Earlier releases ignored these blocks, so a mistake in one stops only a node without data. */
 static void take_retry_join(struct server_conf *c, const char *file, const struct json *block)
 {
     struct slice address = json_get_str(block, "leader_api_addr");
@@ -48,10 +47,11 @@ static void take_retry_join(struct server_conf *c, const char *file, const struc
     }
     if (!slice_starts(address, SLICE_LIT("https://")) &&
         !slice_starts(address, SLICE_LIT("http://"))) {
-        conf_unserved(c, json_fmt(&c->arena,
-                                  "%s: line %u: retry_join needs a leader_api_addr such as "
-                                  "\"https://vault-1:8200\"; auto_join is not supported",
-                                  file, block->line));
+        c->join_mistake = json_fmt(&c->arena,
+                                   "%s: line %u: retry_join needs a leader_api_addr such as "
+                                   "\"https://vault-1:8200\"; auto_join is not supported",
+                                   file, block->line);
+        json_add(c->warnings, c->join_mistake);
         return;
     }
     json_each (v, block)
@@ -64,6 +64,7 @@ int conf_take_raft(struct server_conf *c, const char *file, const struct json *k
 {
     c->raft = (struct raft_node_conf){.dir = c->storage_path};
     c->retry_join = json_arr(&c->arena);
+    c->join_mistake = NULL;
     json_each (v, kind)
         if (slice_eq_str(v->key, "retry_join"))
             take_retry_join(c, file, v);
@@ -100,6 +101,10 @@ static int check_raft(struct server_conf *c, struct err *e)
     json_each (target, c->retry_join)
         json_set_cstr(target, "non_voter",
                       json_bool(&c->arena, c->join_as_non_voter || (non_voter && *non_voter)));
+    /* Earlier releases ignored these blocks, so a mistake stops only a node that has no data and
+     * no other block by which to find its cluster. */
+    if (c->join_mistake && c->retry_join && !c->retry_join->n && !c->unserved)
+        c->unserved = (const char *)c->join_mistake->text.p;
     if (raft->address)
         return 0;
     struct json *alone = json_cstr(

@@ -1,0 +1,13 @@
+"""Settings of storage "raft" in the forms that public roles and charts write."""
+from harness.wait import until
+from test_raft_cluster import refused_start
+
+AUTO_JOIN = 'retry_join { auto_join = "provider=none" }\n'
+
+
+def test_auto_join_stops_a_new_node_only_if_no_block_names_a_node(raft):
+    assert "auto_join is not supported" in refused_start(raft.new(block=AUTO_JOIN))
+    first = raft.first()
+    second = raft.new(block=f'{AUTO_JOIN}retry_join {{ leader_api_addr = "{first.url}" }}').start()
+    until(lambda: second.client.read("sys/seal-status").json["initialized"])
+    until(lambda: "auto_join is not supported" in second.log)
