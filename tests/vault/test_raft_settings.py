@@ -11,3 +11,8 @@ def test_auto_join_stops_a_new_node_only_if_no_block_names_a_node(raft):
     second = raft.new(block=f'{AUTO_JOIN}retry_join {{ leader_api_addr = "{first.url}" }}').start()
     until(lambda: second.client.read("sys/seal-status").json["initialized"])
     until(lambda: "auto_join is not supported" in second.log)
+
+
+def test_a_retry_join_that_names_no_node_is_only_warned_of(raft):
+    node = raft.first(block='retry_join {}\nretry_join { leader_api_addr = "", leader_tls_servername = "vault" }')
+    until(lambda: node.log.count("a retry_join that names no node has no effect") == 2)

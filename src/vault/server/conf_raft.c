@@ -45,6 +45,12 @@ static void take_retry_join(struct server_conf *c, const char *file, const struc
             take_retry_join(c, file, item);
         return;
     }
+    if (block->kind == JSON_OBJ && !address.n && !json_get_str(block, "auto_join").n) {
+        json_add(c->warnings,
+                 json_fmt(&c->arena, "%s: line %u: a retry_join that names no node has no effect",
+                          file, block->line));
+        return;
+    }
     if (!slice_starts(address, SLICE_LIT("https://")) &&
         !slice_starts(address, SLICE_LIT("http://"))) {
         c->join_mistake = json_fmt(&c->arena,
