@@ -16,3 +16,12 @@ def test_auto_join_stops_a_new_node_only_if_no_block_names_a_node(raft):
 def test_a_retry_join_that_names_no_node_is_only_warned_of(raft):
     node = raft.first(block='retry_join {}\nretry_join { leader_api_addr = "", leader_tls_servername = "vault" }')
     until(lambda: node.log.count("a retry_join that names no node has no effect") == 2)
+
+
+def test_a_variable_gives_the_path_that_the_block_lacks(raft):
+    node = raft.new()
+    node.storage_block = lambda: 'storage "raft" {}\n'
+    assert "needs a path" in refused_start(node)
+    node.env = {"VAULT_RAFT_PATH": str(node.storage)}
+    node.start().init_and_unseal().stop()
+    assert (node.storage / "store.db").exists() and "VAULT_RAFT_PATH" not in node.log

@@ -297,15 +297,10 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         const char *name, *key; /* key NULL: it has no effect */
     } variables[] = {
         {"VAULT_REDIRECT_ADDR", "api_addr"}, /* the older name of the next */
-        {"VAULT_API_ADDR", "api_addr"},
-        {"VAULT_CLUSTER_ADDR", "cluster_addr"},
-        {"VAULT_LOG_LEVEL", "log_level"},
-        {"VAULT_LOG_FORMAT", "log_format"},
-        {"VAULT_DISABLE_MLOCK", "disable_mlock"},
-        {"VAULT_UI", "ui"},
-        {"VAULT_RAFT_PATH"},
-        {"VAULT_LEASE_REVOCATION_WORKERS"},
-        {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
+        {"VAULT_API_ADDR", "api_addr"},           {"VAULT_CLUSTER_ADDR", "cluster_addr"},
+        {"VAULT_LOG_LEVEL", "log_level"},         {"VAULT_LOG_FORMAT", "log_format"},
+        {"VAULT_DISABLE_MLOCK", "disable_mlock"}, {"VAULT_UI", "ui"},
+        {"VAULT_LEASE_REVOCATION_WORKERS"},       {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
     };
     int r = 0;
 

@@ -41,12 +41,16 @@ static int take_directory(struct server_conf *c, const char *file, const struct 
                           struct err *e)
 {
     const struct json *path = json_get(kind, "path");
+    const char *variable = getenv("VAULT_RAFT_PATH");
+    bool is_raft = !strcmp(c->storage_type, "raft");
 
+    if (!path && is_raft && variable)
+        path = json_fmt(&c->arena, "%s", variable);
     if (!path || path->kind != JSON_STR || !path->text.n)
         return err_set(e, ERR_CONFIG, "%s: line %u: storage \"%s\" needs a path", file, kind->line,
                        c->storage_type);
     c->storage_path = arena_dup(&c->arena, path->text.p, path->text.n);
-    if (!strcmp(c->storage_type, "raft"))
+    if (is_raft)
         return conf_take_raft(c, file, kind, e);
     json_each (v, kind)
         if (v != path)
@@ -88,8 +92,12 @@ int conf_storage_environment(struct server_conf *c, struct err *e)
         {"ETCD_HA_ENABLED", "ha_enabled"}, {"ETCD_USERNAME", "username"},
         {"ETCD_PASSWORD", "password"},     {"ETCD_DISCOVERY_SRV", "discovery_srv"},
     };
+    const char *raft_path = getenv("VAULT_RAFT_PATH");
     int r = 0;
 
+    /* Upstream prefers the variable, but earlier releases have their data at the block's path. */
+    if (raft_path && *raft_path && strcmp(raft_path, c->storage_path ?: "") != 0)
+        json_add(c->warnings, json_cstr(&c->arena, "VAULT_RAFT_PATH has no effect here"));
     for (size_t i = 0; r == 0 && server_conf_is_etcd(c) && i < ARRAY_LEN(variables); i++) {
         const char *value = getenv(variables[i][0]);
         struct json *one = value && *value ? json_obj(&c->arena) : NULL;
