@@ -1,4 +1,6 @@
 """Settings of storage "raft" in the forms that public roles and charts write."""
+import socket
+
 from harness.wait import until
 from test_raft_cluster import refused_start
 
@@ -25,3 +27,13 @@ def test_a_variable_gives_the_path_that_the_block_lacks(raft):
     node.env = {"VAULT_RAFT_PATH": str(node.storage)}
     node.start().init_and_unseal().stop()
     assert (node.storage / "store.db").exists() and "VAULT_RAFT_PATH" not in node.log
+
+
+def test_responses_name_their_node_if_asked_to(raft):
+    names = ["X-Vault-Hostname", "X-Vault-Raft-Node-ID", "X-Own"]
+    asked = raft.new("", settings='enable_response_header_hostname = true\nenable_response_header_raft_node_id = "true"',
+                     listener='custom_response_headers { "default" = { "X-Own" = ["kept"] } }').start()
+    headers = asked.client.read("sys/health").headers
+    assert [headers[name] for name in names] == [socket.gethostname(), (asked.storage / "node-id").read_text(), "kept"]
+    headers = raft.new().start().client.read("sys/health").headers
+    assert [headers[name] for name in names] == [None] * 3

@@ -210,6 +210,8 @@ static const struct conf_key top_keys[] = {
     {"disable_mlock", V_BOOL, C(disable_mlock)},
     {"raw_storage_endpoint", V_BOOL, C(raw_endpoint)},
     {"introspection_endpoint", V_BOOL, C(introspection)},
+    {"enable_response_header_hostname", V_BOOL, C(hostname_header)},
+    {"enable_response_header_raft_node_id", V_BOOL, C(node_id_header)},
     {"log_level", V_STR, C(log_level)},
     {"log_format", V_STR, C(log_format)},
     {"pid_file", V_STR, C(pid_file)},

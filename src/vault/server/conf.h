@@ -42,7 +42,7 @@ struct server_conf {
     struct listener_conf listeners[CONF_LISTENERS_MAX + 1];
     size_t nlisteners;
     int64_t default_ttl_s, max_ttl_s;
-    bool ui, disable_mlock, raw_endpoint, introspection;
+    bool ui, disable_mlock, raw_endpoint, introspection, hostname_header, node_id_header;
     const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
     const char *reported_version;
     struct {
@@ -73,6 +73,10 @@ int server_conf_set(struct server_conf *c, const char *source, const char *key, 
                     struct err *e);
 /* After all files: defaults, and what must be there. */
 int server_conf_check(struct server_conf *c, struct err *e);
+/* Makes every listener send a header by default; name and value are copied. Returns 0, or
+ * ERR_CONFIG if a listener has CONF_HEADERS_MAX already. */
+int server_conf_add_header(struct server_conf *c, const char *name, const char *value,
+                           struct err *e);
 bool server_conf_is_etcd(const struct server_conf *c);
 /* Whether it has storage "raft" and a cluster_addr. */
 bool server_conf_has_raft_node(const struct server_conf *c);

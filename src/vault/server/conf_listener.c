@@ -276,6 +276,26 @@ static int take_all_headers(struct server_conf *c, const char *file, const struc
     return r;
 }
 
+int server_conf_add_header(struct server_conf *c, const char *name, const char *value,
+                           struct err *e)
+{
+    for (struct listener_conf *l = c->listeners; l < c->listeners + c->nlisteners; l++) {
+        struct json *all = l->headers ? json_clone(&c->arena, l->headers) : json_obj(&c->arena);
+        size_t n = 0;
+        json_each (status, all)
+            n += status->n;
+        if (n >= CONF_HEADERS_MAX)
+            return err_set(e, ERR_CONFIG, "with %s, a listener has more than %d headers", name,
+                           CONF_HEADERS_MAX);
+        if (!json_get(all, "default"))
+            json_set_cstr(all, "default", json_obj(&c->arena));
+        json_set(json_get(all, "default"), arena_fmt(&c->arena, "%s", name),
+                 json_fmt(&c->arena, "%s", value));
+        l->headers = all;
+    }
+    return arena_failed(&c->arena) ? err_set(e, ERR_LIMIT, "the configuration is too large") : 0;
+}
+
 static int check_json_limits(struct server_conf *c, const char *file, const struct json *kind,
                              const struct listener_conf *l, struct err *e)
 {

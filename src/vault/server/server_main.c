@@ -416,6 +416,21 @@ static int check_served(struct daemon *d, struct err *e)
     return seal_check_storage(d->vault, e);
 }
 
+/* These tell a client which node a load balancer has chosen. */
+static int name_node_in_headers(struct daemon *d, struct err *e)
+{
+    char hostname[HOST_NAME_MAX + 1] = "";
+    int r = 0;
+
+    if (d->conf.hostname_header && gethostname(hostname, sizeof hostname - 1) == 0)
+        r = server_conf_add_header(&d->conf, "X-Vault-Hostname", hostname, e);
+    if (r < 0 || !d->conf.node_id_header || !raft_node_of(d->vault))
+        return r;
+    cleanup_free struct raft_report *report = xmalloc(sizeof *report);
+    raft_node_report(raft_node_of(d->vault), report);
+    return server_conf_add_header(&d->conf, "X-Vault-Raft-Node-ID", report->self.name, e);
+}
+
 static int make_tls(const struct listener_conf *l, struct tls_context **ret, struct err *e)
 {
     struct tls_files f = {.cert = l->cert,
@@ -566,6 +581,8 @@ static int start(struct daemon *d, struct err *e)
     r = open_vault(d, e);
     if (r == 0)
         r = check_served(d, e);
+    if (r == 0)
+        r = name_node_in_headers(d, e);
     if (r < 0)
         return r;
     d->front = front_new(d->vault, d->pool, &d->loop);
