@@ -1,6 +1,8 @@
 """Settings of storage "raft" in the forms that public roles and charts write."""
 import socket
 
+import pytest
+
 from harness.wait import until
 from test_raft_cluster import refused_start
 
@@ -37,3 +39,20 @@ def test_responses_name_their_node_if_asked_to(raft):
     assert [headers[name] for name in names] == [socket.gethostname(), (asked.storage / "node-id").read_text(), "kept"]
     headers = raft.new().start().client.read("sys/health").headers
     assert [headers[name] for name in names] == [None] * 3
+
+
+@pytest.mark.parametrize("mistake, said", [("no host", "cluster_addr must be a URL"), ("the API's port", "a port of its own")])
+def test_an_unusable_cluster_addr_does_not_stop_a_single_server_with_data(raft, mistake, said):
+    new, single = raft.new(), raft.new().talk_at(None).start().init_and_unseal()
+    for node in new, single:
+        node.talk_at(None if mistake == "no host" else node.port)
+        node.settings = 'cluster_addr = "https://:8201"' if mistake == "no host" else ""
+    assert said in refused_start(new)
+    assert single.restart().health() == 200
+    until(lambda: said in single.log)
+
+
+def test_a_member_with_an_unusable_cluster_addr_is_told_of_that(raft):
+    _, member = raft.voters(2)
+    member.stop()
+    assert "vault server: a listener needs a cluster_address" in refused_start(member.talk_at(member.port))

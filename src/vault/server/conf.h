@@ -36,6 +36,7 @@ struct server_conf {
     struct raft_node_conf raft; /* Its address is NULL without a cluster_addr. */
     struct json *retry_join;    /* An array for join_retry, or NULL. */
     struct json *join_mistake;  /* The warning about a retry_join that was left out, or NULL. */
+    const char *cluster_addr_mistake; /* Why storage "raft" cannot use its cluster_addr, or NULL. */
     bool join_as_non_voter, no_clustering, no_standby_reads;
     struct link_address links[LINK_ADDRESSES_MAX]; /* None unless the nodes talk to each other. */
     size_t nlinks;

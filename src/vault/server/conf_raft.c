@@ -111,7 +111,7 @@ static int check_raft(struct server_conf *c, struct err *e)
      * no other block by which to find its cluster. */
     if (c->join_mistake && c->retry_join && !c->retry_join->n && !c->unserved)
         c->unserved = (const char *)c->join_mistake->text.p;
-    if (raft->address)
+    if (raft->address || c->cluster_addr_mistake)
         return 0;
     struct json *alone = json_cstr(
         &c->arena, "storage \"raft\" without a cluster_addr is one node, which cannot join others");
@@ -156,10 +156,24 @@ static int choose_links(struct server_conf *c, uint16_t advertised_port, struct 
     return 0;
 }
 
+static int take_cluster_addr(struct server_conf *c, struct err *e)
+{
+    char address[CLUSTER_ADDRESS_MAX + 1];
+
+    if (member_address_parse(slice_str(c->cluster_addr), address) < 0)
+        return err_set(e, ERR_CONFIG,
+                       "cluster_addr must be a URL such as \"https://vault-1:8201\"");
+    c->cluster_addr = (const char *)arena_fmt(&c->arena, "https://%s", address).p;
+    c->raft.address = arena_dup(&c->arena, address, strlen(address));
+    if (!c->cluster_addr || !c->raft.address)
+        return err_set(e, ERR_LIMIT, "the configuration is too large");
+    return choose_links(c, (uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10), e);
+}
+
 int conf_check_cluster(struct server_conf *c, struct err *e)
 {
     bool talks = is_raft(c) || (server_conf_is_etcd(c) && c->etcd.ha_enabled && !c->no_clustering);
-    char address[CLUSTER_ADDRESS_MAX + 1];
+    struct err why = {0};
 
     if (server_conf_is_etcd(c) && !talks)
         c->cluster_addr = NULL;
@@ -168,13 +182,13 @@ int conf_check_cluster(struct server_conf *c, struct err *e)
                  json_cstr(&c->arena, "disable_clustering has no effect with storage \"raft\""));
     if (!talks || !c->cluster_addr || !*c->cluster_addr)
         return is_raft(c) ? check_raft(c, e) : 0;
-    if (member_address_parse(slice_str(c->cluster_addr), address) < 0)
-        return err_set(e, ERR_CONFIG,
-                       "cluster_addr must be a URL such as \"https://vault-1:8201\"");
-    c->cluster_addr = (const char *)arena_fmt(&c->arena, "https://%s", address).p;
-    c->raft.address = arena_dup(&c->arena, address, strlen(address));
-    if (!c->cluster_addr || !c->raft.address)
-        return err_set(e, ERR_LIMIT, "the configuration is too large");
-    int r = choose_links(c, (uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10), e);
-    return r == 0 && is_raft(c) ? check_raft(c, e) : r;
+    if (!is_raft(c))
+        return take_cluster_addr(c, e);
+    /* Earlier releases ignored cluster_addr, so their data is still served alone if it is wrong. */
+    if (take_cluster_addr(c, &why) < 0) {
+        conf_unserved(c, json_fmt(&c->arena, "%s", why.msg));
+        c->cluster_addr_mistake = arena_dup(&c->arena, why.msg, strlen(why.msg));
+        c->raft.address = NULL;
+    }
+    return check_raft(c, e);
 }

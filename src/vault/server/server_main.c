@@ -380,6 +380,8 @@ static int open_vault(struct daemon *d, struct err *e)
         r = storage_open(&d->conf, d->pool, &d->storage, e);
     if (r == 0)
         r = storage_open_raft(&d->conf, &d->loop, &d->storage, e);
+    if (r == ERR_CONFIG && d->conf.cluster_addr_mistake) /* A member cannot go on alone. */
+        return err_say(e, r, "%s", d->conf.cluster_addr_mistake);
     if (r < 0)
         return r;
     log_storage(&d->conf);
