@@ -56,3 +56,8 @@ def test_a_member_with_an_unusable_cluster_addr_is_told_of_that(raft):
     _, member = raft.voters(2)
     member.stop()
     assert "vault server: a listener needs a cluster_address" in refused_start(member.talk_at(member.port))
+
+
+def test_ha_status_has_the_upgrade_version(raft):
+    (node,) = raft.first(settings='reported_version = "1.20.4"').get("sys/ha-status")["nodes"]
+    assert node["upgrade_version"] == "1.20.4"

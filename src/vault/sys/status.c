@@ -152,7 +152,7 @@ static int step_down(struct request *rq)
     return 0;
 }
 
-static struct json *node_json(struct arena *a, const struct cluster_node *node)
+static struct json *node_json(struct arena *a, const struct cluster_node *node, bool with_raft)
 {
     struct json *o = json_obj(a);
 
@@ -163,6 +163,8 @@ static struct json *node_json(struct arena *a, const struct cluster_node *node)
     json_set_cstr(o, "last_echo",
                   node->is_self ? json_null(a) : json_str(a, time_rfc3339(a, node->seen_ns)));
     json_set_cstr(o, "version", json_fmt(a, "%s", node->version));
+    if (with_raft)
+        json_set_cstr(o, "upgrade_version", json_fmt(a, "%s", node->version));
     for (size_t i = 0; i < ARRAY_LEN(unmeasured); i++)
         json_set_cstr(o, unmeasured[i], json_i64(a, 0));
     return o;
@@ -182,7 +184,7 @@ static int ha_status(struct request *rq)
     if (rq->vault->cluster)
         nodes = cluster_nodes(rq->vault->cluster, rq->arena, &n);
     for (size_t i = 0; i < n; i++)
-        json_add(list, node_json(rq->arena, &nodes[i]));
+        json_add(list, node_json(rq->arena, &nodes[i], raft_node_of(rq->vault)));
     json_set_cstr(out(rq), "nodes", list);
     rq->resp.top_level_too = true;
     return 0;
