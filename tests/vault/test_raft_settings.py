@@ -1,4 +1,5 @@
 """Settings of storage "raft" in the forms that public roles and charts write."""
+import json
 import socket
 
 import pytest
@@ -61,3 +62,9 @@ def test_a_member_with_an_unusable_cluster_addr_is_told_of_that(raft):
 def test_ha_status_has_the_upgrade_version(raft):
     (node,) = raft.first(settings='reported_version = "1.20.4"').get("sys/ha-status")["nodes"]
     assert node["upgrade_version"] == "1.20.4"
+
+
+def test_retry_join_may_be_a_string_of_json(raft):
+    targets = json.dumps([{"leader_api_addr": raft.first().url}])
+    second = raft.new(block=f"retry_join = {json.dumps(targets)}").start()
+    until(lambda: second.client.read("sys/seal-status").json["initialized"])

@@ -39,7 +39,12 @@ static bool is_join_key(struct slice key)
 static void take_retry_join(struct server_conf *c, const char *file, const struct json *block)
 {
     struct slice address = json_get_str(block, "leader_api_addr");
+    struct json *list;
 
+    /* Vault's storages get each setting as text, so it takes the blocks as a string of JSON too. */
+    if (block->kind == JSON_STR && json_parse(&c->arena, block->text, &list, NULL) == 0 &&
+        list->kind == JSON_ARR)
+        block = list;
     if (block->kind == JSON_ARR) {
         json_each (item, block)
             take_retry_join(c, file, item);
