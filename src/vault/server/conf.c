@@ -210,6 +210,8 @@ static const struct conf_key top_keys[] = {
     {"disable_mlock", V_BOOL, C(disable_mlock)},
     {"raw_storage_endpoint", V_BOOL, C(raw_endpoint)},
     {"introspection_endpoint", V_BOOL, C(introspection)},
+    {"enable_response_header_hostname", V_BOOL, C(hostname_header)},
+    {"enable_response_header_raft_node_id", V_BOOL, C(node_id_header)},
     {"log_level", V_STR, C(log_level)},
     {"log_format", V_STR, C(log_format)},
     {"pid_file", V_STR, C(pid_file)},
@@ -297,15 +299,10 @@ int server_conf_environment(struct server_conf *c, struct err *e)
         const char *name, *key; /* key NULL: it has no effect */
     } variables[] = {
         {"VAULT_REDIRECT_ADDR", "api_addr"}, /* the older name of the next */
-        {"VAULT_API_ADDR", "api_addr"},
-        {"VAULT_CLUSTER_ADDR", "cluster_addr"},
-        {"VAULT_LOG_LEVEL", "log_level"},
-        {"VAULT_LOG_FORMAT", "log_format"},
-        {"VAULT_DISABLE_MLOCK", "disable_mlock"},
-        {"VAULT_UI", "ui"},
-        {"VAULT_RAFT_PATH"},
-        {"VAULT_LEASE_REVOCATION_WORKERS"},
-        {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
+        {"VAULT_API_ADDR", "api_addr"},           {"VAULT_CLUSTER_ADDR", "cluster_addr"},
+        {"VAULT_LOG_LEVEL", "log_level"},         {"VAULT_LOG_FORMAT", "log_format"},
+        {"VAULT_DISABLE_MLOCK", "disable_mlock"}, {"VAULT_UI", "ui"},
+        {"VAULT_LEASE_REVOCATION_WORKERS"},       {"VAULT_ENABLE_RATE_LIMIT_AUDIT_LOGGING"},
     };
     int r = 0;
 

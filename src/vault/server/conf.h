@@ -35,13 +35,15 @@ struct server_conf {
     struct etcd_settings etcd_said;
     struct raft_node_conf raft; /* Its address is NULL without a cluster_addr. */
     struct json *retry_join;    /* An array for join_retry, or NULL. */
+    struct json *join_mistake;  /* The warning about a retry_join that was left out, or NULL. */
+    const char *cluster_addr_mistake; /* Why storage "raft" cannot use its cluster_addr, or NULL. */
     bool join_as_non_voter, no_clustering, no_standby_reads;
     struct link_address links[LINK_ADDRESSES_MAX]; /* None unless the nodes talk to each other. */
     size_t nlinks;
     struct listener_conf listeners[CONF_LISTENERS_MAX + 1];
     size_t nlisteners;
     int64_t default_ttl_s, max_ttl_s;
-    bool ui, disable_mlock, raw_endpoint, introspection;
+    bool ui, disable_mlock, raw_endpoint, introspection, hostname_header, node_id_header;
     const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
     const char *reported_version;
     struct {
@@ -72,6 +74,10 @@ int server_conf_set(struct server_conf *c, const char *source, const char *key, 
                     struct err *e);
 /* After all files: defaults, and what must be there. */
 int server_conf_check(struct server_conf *c, struct err *e);
+/* Makes every listener send a header by default; name and value are copied. Returns 0, or
+ * ERR_CONFIG if a listener has CONF_HEADERS_MAX already. */
+int server_conf_add_header(struct server_conf *c, const char *name, const char *value,
+                           struct err *e);
 bool server_conf_is_etcd(const struct server_conf *c);
 /* Whether it has storage "raft" and a cluster_addr. */
 bool server_conf_has_raft_node(const struct server_conf *c);

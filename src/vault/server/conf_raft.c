@@ -36,22 +36,33 @@ static bool is_join_key(struct slice key)
     return false;
 }
 
-/* Earlier releases ignored these blocks, so a mistake in one stops only a node without data. */
 static void take_retry_join(struct server_conf *c, const char *file, const struct json *block)
 {
     struct slice address = json_get_str(block, "leader_api_addr");
+    struct json *list;
 
+    /* Vault's storages get each setting as text, so it takes the blocks as a string of JSON too. */
+    if (block->kind == JSON_STR && json_parse(&c->arena, block->text, &list, NULL) == 0 &&
+        list->kind == JSON_ARR)
+        block = list;
     if (block->kind == JSON_ARR) {
         json_each (item, block)
             take_retry_join(c, file, item);
         return;
     }
+    if (block->kind == JSON_OBJ && !address.n && !json_get_str(block, "auto_join").n) {
+        json_add(c->warnings,
+                 json_fmt(&c->arena, "%s: line %u: a retry_join that names no node has no effect",
+                          file, block->line));
+        return;
+    }
     if (!slice_starts(address, SLICE_LIT("https://")) &&
         !slice_starts(address, SLICE_LIT("http://"))) {
-        conf_unserved(c, json_fmt(&c->arena,
-                                  "%s: line %u: retry_join needs a leader_api_addr such as "
-                                  "\"https://vault-1:8200\"; auto_join is not supported",
-                                  file, block->line));
+        c->join_mistake = json_fmt(&c->arena,
+                                   "%s: line %u: retry_join needs a leader_api_addr such as "
+                                   "\"https://vault-1:8200\"; auto_join is not supported",
+                                   file, block->line);
+        json_add(c->warnings, c->join_mistake);
         return;
     }
     json_each (v, block)
@@ -64,6 +75,7 @@ int conf_take_raft(struct server_conf *c, const char *file, const struct json *k
 {
     c->raft = (struct raft_node_conf){.dir = c->storage_path};
     c->retry_join = json_arr(&c->arena);
+    c->join_mistake = NULL;
     json_each (v, kind)
         if (slice_eq_str(v->key, "retry_join"))
             take_retry_join(c, file, v);
@@ -100,7 +112,11 @@ static int check_raft(struct server_conf *c, struct err *e)
     json_each (target, c->retry_join)
         json_set_cstr(target, "non_voter",
                       json_bool(&c->arena, c->join_as_non_voter || (non_voter && *non_voter)));
-    if (raft->address)
+    /* Earlier releases ignored these blocks, so a mistake stops only a node that has no data and
+     * no other block by which to find its cluster. */
+    if (c->join_mistake && c->retry_join && !c->retry_join->n && !c->unserved)
+        c->unserved = (const char *)c->join_mistake->text.p;
+    if (raft->address || c->cluster_addr_mistake)
         return 0;
     struct json *alone = json_cstr(
         &c->arena, "storage \"raft\" without a cluster_addr is one node, which cannot join others");
@@ -145,10 +161,24 @@ static int choose_links(struct server_conf *c, uint16_t advertised_port, struct 
     return 0;
 }
 
+static int take_cluster_addr(struct server_conf *c, struct err *e)
+{
+    char address[CLUSTER_ADDRESS_MAX + 1];
+
+    if (member_address_parse(slice_str(c->cluster_addr), address) < 0)
+        return err_set(e, ERR_CONFIG,
+                       "cluster_addr must be a URL such as \"https://vault-1:8201\"");
+    c->cluster_addr = (const char *)arena_fmt(&c->arena, "https://%s", address).p;
+    c->raft.address = arena_dup(&c->arena, address, strlen(address));
+    if (!c->cluster_addr || !c->raft.address)
+        return err_set(e, ERR_LIMIT, "the configuration is too large");
+    return choose_links(c, (uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10), e);
+}
+
 int conf_check_cluster(struct server_conf *c, struct err *e)
 {
     bool talks = is_raft(c) || (server_conf_is_etcd(c) && c->etcd.ha_enabled && !c->no_clustering);
-    char address[CLUSTER_ADDRESS_MAX + 1];
+    struct err why = {0};
 
     if (server_conf_is_etcd(c) && !talks)
         c->cluster_addr = NULL;
@@ -157,13 +187,13 @@ int conf_check_cluster(struct server_conf *c, struct err *e)
                  json_cstr(&c->arena, "disable_clustering has no effect with storage \"raft\""));
     if (!talks || !c->cluster_addr || !*c->cluster_addr)
         return is_raft(c) ? check_raft(c, e) : 0;
-    if (member_address_parse(slice_str(c->cluster_addr), address) < 0)
-        return err_set(e, ERR_CONFIG,
-                       "cluster_addr must be a URL such as \"https://vault-1:8201\"");
-    c->cluster_addr = (const char *)arena_fmt(&c->arena, "https://%s", address).p;
-    c->raft.address = arena_dup(&c->arena, address, strlen(address));
-    if (!c->cluster_addr || !c->raft.address)
-        return err_set(e, ERR_LIMIT, "the configuration is too large");
-    int r = choose_links(c, (uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10), e);
-    return r == 0 && is_raft(c) ? check_raft(c, e) : r;
+    if (!is_raft(c))
+        return take_cluster_addr(c, e);
+    /* Earlier releases ignored cluster_addr, so their data is still served alone if it is wrong. */
+    if (take_cluster_addr(c, &why) < 0) {
+        conf_unserved(c, json_fmt(&c->arena, "%s", why.msg));
+        c->cluster_addr_mistake = arena_dup(&c->arena, why.msg, strlen(why.msg));
+        c->raft.address = NULL;
+    }
+    return check_raft(c, e);
 }
