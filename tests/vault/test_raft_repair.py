@@ -57,6 +57,9 @@ def test_a_restore_without_a_server_makes_a_node_that_is_alone(raft, tmp_path):
     (tmp_path / "snap").write_bytes(first.call("GET", f"{RAFT}/snapshot").body)
     first.kill()
     second.kill()
+    refused = subprocess.run([*first.command(), f"-restore={tmp_path}/snap"], capture_output=True, text=True)
+    assert refused.returncode and "a second cluster" in refused.stderr
+    shutil.rmtree(first.storage)
     subprocess.run([*first.command(), f"-restore={tmp_path}/snap"], check=True, capture_output=True)
     assert first.start().unseal().members() == {first.node_id: True}
     shutil.rmtree(second.storage)

@@ -3,6 +3,7 @@
 #include <sys/eventfd.h>
 
 #include "base/log.h"
+#include "base/notify.h"
 #include "vault/cluster/etcd_internal.h"
 
 #define OPEN_RETRY_MS 200
@@ -149,6 +150,9 @@ static int load_patiently(struct etcd_node *n, bool patient, struct err *e)
             log_warn("storage", "waiting for etcd", LOG_STR("error", e->msg));
             log_ns = cluster_now_ns() + LOG_AGAIN_NS;
         }
+        /* Otherwise systemd ends the start after 90 seconds. */
+        if (r != -EAGAIN)
+            (void)notify_send("STATUS=Waiting for etcd\nEXTEND_TIMEOUT_USEC=90000000");
         poll(NULL, 0, OPEN_RETRY_MS);
     }
     if (r == 0)

@@ -20,7 +20,8 @@
 
 #define REJOIN_ADVICE                                                                              \
     "if the other nodes still have a quorum, move the whole directory away and join this node "    \
-    "again; otherwise restore a snapshot with vault server -restore"
+    "again; otherwise recover a node that has its data with raft/peers.json, and only if there "   \
+    "is none, move the directory away and restore a snapshot with vault server -restore"
 
 enum replica_state {
     REPLICA_STOPPED,

@@ -149,6 +149,15 @@ static int check_identity(struct raft_node *n, struct checkpoint *c, bool *ret_c
     if (!stored ||
         (!strcmp(stored->name, n->self.name) && !strcmp(stored->address, n->self.address)))
         return 0;
+    /* The other members may never have got any data. */
+    if (c->membership.n > 1 && stored->suffrage == SUFFRAGE_VOTER &&
+        membership_voters(&c->membership) == 1)
+        return err_say(e, ERR_CONFIG,
+                       "the data in '%s' is that of the only voter, \"%s\" at %s, but the settings "
+                       "say \"%s\" at %s. Correct node_id and cluster_addr. Keep this directory: to "
+                       "change the address, list only this node in " PEERS_FILE
+                       ", and join the others again with empty directories",
+                       n->conf->dir, stored->name, stored->address, n->self.name, n->self.address);
     if (c->membership.n > 1)
         return err_say(e, ERR_CONFIG,
                        "the data in '%s' is that of the member \"%s\" at %s, but the settings say "

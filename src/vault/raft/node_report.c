@@ -35,7 +35,8 @@ static struct member_report describe(struct raft_node *n, const struct member_he
     const struct raft_peer *p = peers_find(n, h->id);
     bool is_self = h->id == n->status.id;
     struct member_report m = {
-        .healthy = is_self || h->healthy,
+        /* A member that is heard but takes no messages does not help to a majority. */
+        .healthy = is_self || (h->healthy && p && !p->failing),
         .dead = !is_self && n->autopilot.dead_ns && autopilot_is_dead(&n->autopilot, h, now_ns),
         .silent_ns = is_self ? 0 : now_ns - MIN(now_ns, MAX(h->heard_ns, h->watched_ns)),
         .stable_since_wall_ns = wall_of(n, h->since_ns ?: h->watched_ns, now_ns),
@@ -125,7 +126,12 @@ void report_status(struct raft_node *n, uint64_t now_ns)
     c->lease_until_ns = n->ready ? s->lease_until_ns : 0;
     c->committed_index = s->commit;
     c->applied_index = s->applied;
-    c->hopeless = c->removed || (n->leader_seen_ns && now_ns > n->leader_seen_ns + leaderless_ns);
+    bool leaderless = n->leader_seen_ns && now_ns > n->leader_seen_ns + leaderless_ns;
+    if (leaderless && !c->hopeless && node_runs(n))
+        log_warn("storage", "this node hears no leader; either most voters are down or sealed, or "
+                            "they cannot reach its cluster_addr",
+                 LOG_STR("cluster_addr", n->self.address));
+    c->hopeless = c->removed || leaderless;
     if (s->leader && s->applied)
         c->connected_until_ns = now_ns + leaderless_ns;
     if (changed && node_runs(n))

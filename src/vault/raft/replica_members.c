@@ -158,8 +158,14 @@ void members_learn_commit(struct replica *r, const struct raft_message *m)
 /* A node that has lost its data comes back with the same name or address. So does a second machine
  * with a copy of the settings, but then the member still responds. */
 static int replace(struct replica *r, const struct cluster_member *old, bool same_name,
-                   uint64_t now_ns, struct err *e)
+                   bool same_address, uint64_t now_ns, struct err *e)
 {
+    /* A sealed member is silent too, so a name alone does not show that its disk is lost. */
+    if (!member_responds(r, old->id, now_ns) && old->suffrage == SUFFRAGE_VOTER && !same_address)
+        return err_say(e, ERR_CONFIG,
+                       "the member \"%s\" at %s has the same node_id; give this node another, or "
+                       "run vault operator raft remove-peer if that member is gone for good",
+                       old->name, old->address);
     if (!member_responds(r, old->id, now_ns))
         return MIN(replica_remove_member(r, old->id, now_ns, e), 0);
     return err_say(e, old->id == r->applied.member_id ? ERR_CONFIG : 0,
@@ -179,7 +185,8 @@ int replica_add_member(struct replica *r, const struct cluster_member *member, u
         return ERR_NOT_LEADER;
     for (const struct cluster_member *old = next.members; old < next.members + next.n; old++)
         if (!strcmp(old->name, member->name) || !strcmp(old->address, member->address))
-            return replace(r, old, !strcmp(old->name, member->name), now_ns, e);
+            return replace(r, old, !strcmp(old->name, member->name),
+                           !strcmp(old->address, member->address), now_ns, e);
     if (membership_put(&next, member) < 0)
         return err_say(e, ERR_CONFIG, "a cluster has at most %d members", RAFT_MEMBERS_MAX);
     propose(r, RAFT_ADD_LEARNER, member->id, &next);

@@ -2,6 +2,7 @@
 #include "base/base64.h"
 #include "base/log.h"
 #include "crypto/locked.h"
+#include "net/ip.h"
 #include "vault/core/field.h"
 #include "vault/core/place.h"
 #include "vault/seal/join_internal.h"
@@ -112,6 +113,15 @@ static int give_records(struct request *now, void *request)
     return 0;
 }
 
+static bool is_loopback(const char *address)
+{
+    struct slice host = slice_of(address, (size_t)((strrchr(address, ':') ?: address) - address));
+    struct ip ip;
+
+    return slice_eq_str(host, "localhost") ||
+           (ip_parse(slice_trim(host, "[]"), &ip) == 0 && ip_is_loopback(&ip));
+}
+
 static int add_member(struct request *rq)
 {
     cleanup_free struct raft_report *report = xmalloc(sizeof *report);
@@ -124,6 +134,13 @@ static int add_member(struct request *rq)
 
     if (r < 0)
         return r;
+    /* While the first node is alone, a restart is enough to correct its address. */
+    raft_node_report(n, report);
+    if (is_loopback(report->self.address) != is_loopback(member.address))
+        return req_fail(rq, 400,
+                        "\"%s\" has the cluster_addr %s and \"%s\" has %s, but no other machine "
+                        "reaches a loopback address; correct it and restart that node",
+                        report->self.name, report->self.address, member.name, member.address);
     place_wait(rq->vault, true);
     r = raft_node_add(n, &member, &e);
     place_wait(rq->vault, false);
