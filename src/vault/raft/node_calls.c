@@ -47,10 +47,10 @@ int calls_append(struct store_log *log, const struct batch *b, bool without_lead
     struct cluster *c = &n->cluster;
 
     pthread_mutex_lock(&c->mutex);
-    int r = c->alone                                                ? STORE_LOG_UNUSED
-            : !c->term || !n->ready                                 ? ERR_NOT_LEADER
-            : disk_is_low(n, b->changes.n) && !deletes_something(b) ? -ENOSPC
-                                                                    : 0;
+    int r = c->alone                                                   ? STORE_LOG_UNUSED
+            : !c->term || !n->ready                                    ? ERR_NOT_LEADER
+            : !disk_has_room(n, b->changes.n) && !deletes_something(b) ? -ENOSPC
+                                                                       : 0;
     if (r == 0) {
         n->append.state = CALL_POSTED;
         n->append.batch = b;

@@ -255,11 +255,13 @@ bool disk_measure(struct raft_node *n)
 {
     struct statvfs fs;
     bool known = statvfs(n->conf->dir, &fs) == 0 && fs.f_blocks;
+    uint64_t reusable_bytes = store_reusable_bytes(n->cluster.store);
 
     pthread_mutex_lock(&n->cluster.mutex);
-    bool was_low = disk_is_low(n, 0);
+    bool was_low = disk_is_low(n);
     n->free_bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
-    bool has_room_again = was_low && !disk_is_low(n, 0);
+    n->reusable_bytes = reusable_bytes;
+    bool has_room_again = was_low && !disk_is_low(n);
     pthread_mutex_unlock(&n->cluster.mutex);
     return has_room_again;
 }

@@ -109,7 +109,7 @@ struct raft_node {
     bool is_member; /* The store has a checkpoint. */
     bool ready;     /* Batches may be offered. */
     bool store_failed, held, wants_lead, reload_autopilot;
-    uint64_t free_bytes, lowest_applied;
+    uint64_t free_bytes, reusable_bytes, lowest_applied;
     struct raft_report report;
     pthread_cond_t appended;
     struct {
@@ -153,8 +153,10 @@ void *node_job_new(struct raft_node *n, size_t size, int (*run)(struct node_job 
                    void (*done)(struct node_job *j));
 
 /* node_store.c */
-/* Whether a write of so many bytes would leave too little. The cluster's mutex is held. */
-bool disk_is_low(const struct raft_node *n, uint64_t bytes);
+/* Whether less than the reserve is free, and whether a batch of so many bytes leaves enough. The
+ * cluster's mutex is held. */
+bool disk_is_low(const struct raft_node *n);
+bool disk_has_room(const struct raft_node *n, uint64_t bytes);
 /* Describes a failure of the store in e, and returns a code for it. */
 int disk_apply_failed(struct err *e, int code);
 /* Returns 1, 0 if the store has none, or a failure. */

@@ -94,7 +94,7 @@ static struct wishes take_wishes(struct raft_node *n, uint64_t now_ns)
 
     pthread_mutex_lock(&c->mutex);
     struct wishes w = {c->alone, n->held};
-    w.successor = leads(n) ? better_leader(n, disk_is_low(n, 0), now_ns) : 0;
+    w.successor = leads(n) ? better_leader(n, disk_is_low(n), now_ns) : 0;
     w.resign = n->stopping              ? "the server is stopping"
                : vault_sealed(c->vault) ? "it was sealed"
                : c->stepping_down       ? "it was asked to step down"

@@ -2,12 +2,20 @@
 #include "vault/raft/node_internal.h"
 
 /* The log needs a new segment now and then, and deleting from the store needs pages too. */
-#define RESERVE_BYTES (WAL_SEGMENT_BYTES + (16ULL << 20))
-#define WRITE_FACTOR  3 /* A batch is written to the log, and to pages that may be half empty. */
+#define STORE_RESERVE_BYTES (16ULL << 20)
+#define RESERVE_BYTES       (WAL_SEGMENT_BYTES + STORE_RESERVE_BYTES)
+#define WRITE_FACTOR        3 /* A batch is written to the log, and to pages that may be half empty. */
 
-bool disk_is_low(const struct raft_node *n, uint64_t bytes)
+bool disk_is_low(const struct raft_node *n)
 {
-    return n->free_bytes < RESERVE_BYTES + WRITE_FACTOR * bytes;
+    return n->free_bytes < RESERVE_BYTES;
+}
+
+/* Free pages may be too scattered for a large value, so they count only for the reserve. */
+bool disk_has_room(const struct raft_node *n, uint64_t bytes)
+{
+    return n->free_bytes >=
+           RESERVE_BYTES - MIN(n->reusable_bytes, STORE_RESERVE_BYTES) + WRITE_FACTOR * bytes;
 }
 
 int disk_apply_failed(struct err *e, int code)

@@ -75,7 +75,7 @@ static int apply(struct store *s, MDB_txn *txn, const struct store_txn *t, uint6
     return rc;
 }
 
-static uint64_t bytes_used(struct store *s, MDB_txn *txn)
+uint64_t store_bytes_used(struct store *s, MDB_txn *txn)
 {
     MDB_stat st;
 
@@ -88,7 +88,7 @@ static uint64_t bytes_used(struct store *s, MDB_txn *txn)
  * too before it gives any back; they come out of the rest. */
 static bool grows_too_far(struct store *s, MDB_txn *txn, uint64_t used_before)
 {
-    uint64_t used = bytes_used(s, txn);
+    uint64_t used = store_bytes_used(s, txn);
 
     return used > s->soft_bytes && used > used_before;
 }
@@ -124,7 +124,7 @@ static int commit_together(struct store *s, struct store_txn *first, uint64_t se
 
     if (rc)
         return rc;
-    uint64_t before = bytes_used(s, txn);
+    uint64_t before = store_bytes_used(s, txn);
     for (struct store_txn *t = first; t && !rc; t = t->next) {
         judge(s, t);
         if (t->result == 0) {

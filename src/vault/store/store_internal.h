@@ -111,6 +111,8 @@ void store_release_reader(struct store_txn *t);
 int store_touch_dir(struct store_txn *t, struct slice dir);
 /* The whole content in one LMDB transaction, as batch seq; LMDB's result. */
 int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq);
+/* Of the pages that hold records; 0 if that is unknown. */
+uint64_t store_bytes_used(struct store *s, MDB_txn *txn);
 /* Commits txn, which has the writes of those from first on whose result is 0. Returns LMDB's
  * result. With a log it returns 0, and a failure is in their results, because none may be tried
  * again. */

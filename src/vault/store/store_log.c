@@ -1,3 +1,5 @@
+#include <sys/stat.h>
+
 #include "vault/store/record.h"
 #include "vault/store/store_internal.h"
 
@@ -65,6 +67,20 @@ int store_position(struct store *s, struct log_position *ret)
     }
     arena_deinit(&a);
     return r;
+}
+
+uint64_t store_reusable_bytes(struct store *s)
+{
+    struct stat file;
+    MDB_txn *txn;
+    int fd;
+
+    if (mdb_env_get_fd(s->env, &fd) || fstat(fd, &file) < 0 ||
+        mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn))
+        return 0;
+    uint64_t used = store_bytes_used(s, txn), all = (uint64_t)file.st_blocks * 512;
+    mdb_txn_abort(txn);
+    return used ? all - MIN(all, used) : 0;
 }
 
 /*

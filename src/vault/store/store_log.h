@@ -47,6 +47,10 @@ int store_apply(struct store *s, const struct batch *b);
 /* The same for n > 0 batches in one commit. None of them may replace everything. */
 int store_apply_all(struct store *s, const struct batch *list, size_t n);
 
+/* The bytes of the store's file that hold no records. The file never shrinks, so deletes make room
+ * only there. Returns 0 if that is unknown. */
+uint64_t store_reusable_bytes(struct store *s);
+
 /* The log may keep a state of its own in the store, which no batch carries and no snapshot has.
  * store_replace removes it from a store without a log. */
 #define STORE_LOG_STATE_MAX (64U << 10)

@@ -1,0 +1,46 @@
+"""Nodes with storage "raft" where two features meet: a disk that is nearly full, refused joins, and lost responses."""
+import contextlib
+import os
+import socket
+import threading
+
+import pytest
+
+from harness.disk import disk_of
+from harness.vault_nodes import Relay, active
+from harness.vault_raft import RaftNode
+from harness.wait import until
+
+MIB = 1 << 20
+LARGE = "x" * 900_000
+
+
+@pytest.fixture
+def disk():
+    with disk_of(256) as path:
+        yield path
+
+
+def leave_free(disk, size):
+    fs = os.statvfs(disk)
+    with open(disk / "ballast", "wb") as f:
+        os.posix_fallocate(f.fileno(), 0, fs.f_bavail * fs.f_frsize - size)
+
+
+def run_low(raft, first, disk):
+    """Makes the node the only voter of a cluster, with less than the reserve free. Its own use of the disk settles first."""
+    second = raft.new().start().join(first, non_voter=True)
+    until(lambda: "installed a snapshot" in second.log)
+    until(lambda: sum(f.stat().st_blocks * 512 for f in (first.storage / "raft/wal").iterdir()) >= 32 * MIB)
+    leave_free(disk, 28 * MIB)
+    until(lambda: first.client.write("kv/small", x=1).status == 500)
+
+
+def test_writes_go_on_once_deletes_have_made_room_in_the_store(raft, disk):
+    first = raft.first(storage=disk / "storage")
+    for i in range(10):
+        first.put(f"kv/{i}", x=LARGE)
+    run_low(raft, first, disk)
+    for i in range(10):
+        first.client.must(first.client.delete(f"kv/{i}"))
+    until(lambda: first.client.write("kv/small", x=1).status == 204)
