@@ -44,3 +44,19 @@ def test_writes_go_on_once_deletes_have_made_room_in_the_store(raft, disk):
     for i in range(10):
         first.client.must(first.client.delete(f"kv/{i}"))
     until(lambda: first.client.write("kv/small", x=1).status == 204)
+
+
+def test_a_mount_is_disabled_on_a_disk_that_is_nearly_full(raft, disk):
+    first = raft.first(storage=disk / "storage")
+    run_low(raft, first, disk)
+    first.client.must(first.client.delete("sys/mounts/kv"))
+
+
+def test_a_large_write_is_refused_although_it_deletes_an_old_version(raft, disk):
+    first = raft.first(storage=disk / "storage")
+    first.mount("v2", "kv", options={"version": "2"})
+    first.put("v2/config", max_versions=1)
+    first.put("v2/data/a", data={"x": 1})
+    run_low(raft, first, disk)
+    assert "no space left in the storage" in first.client.write("v2/data/a", data={"x": LARGE}).text
+    first.client.must(first.client.write("v2/destroy/a", versions=[1]))

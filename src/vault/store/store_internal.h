@@ -115,7 +115,7 @@ int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq);
 uint64_t store_bytes_used(struct store *s, MDB_txn *txn);
 /* Commits txn, which has the writes of those from first on whose result is 0. Returns LMDB's
  * result. With a log it returns 0, and a failure is in their results, because none may be tried
- * again. */
+ * again. The exception is ENOSPC for a group, whose deletes may still pass alone. */
 int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first);
 /* Commits what has something to write; the result of store_commit. */
 int store_commit_queued(struct store_txn *t);

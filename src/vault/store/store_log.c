@@ -197,6 +197,8 @@ int store_finish(struct store *s, MDB_txn *txn, struct store_txn *first)
         mdb_txn_abort(txn);
     else
         r = commit_logged(s, txn, first) ? (first->from_log ? -EIO : STORE_UNCONFIRMED) : 0;
+    if (r == -ENOSPC && first->next)
+        return ENOSPC;
     if (r == STORE_UNCONFIRMED && s->log->unconfirmed)
         s->log->unconfirmed(s->log);
     for (struct store_txn *t = first; t; t = t->next)
