@@ -60,3 +60,14 @@ def test_a_large_write_is_refused_although_it_deletes_an_old_version(raft, disk)
     run_low(raft, first, disk)
     assert "no space left in the storage" in first.client.write("v2/data/a", data={"x": LARGE}).text
     first.client.must(first.client.write("v2/destroy/a", versions=[1]))
+
+
+@pytest.mark.parametrize("node_id, free, reason", [("n1", 200 * MIB, "same node_id"), ("n2", 8 * MIB, "MiB free")])
+def test_a_refused_join_leaves_the_first_node_alone(raft, disk, node_id, free, reason):
+    first = raft.first(storage=disk / "storage")
+    leave_free(disk, free)
+    second = raft.new(node_id).start()
+    assert second.ask_to_join(first).status == 200
+    refusal = second.client.write("sys/unseal", key=first.keys[0])
+    assert first.restart().health() == 200 and not (first.storage / "raft").exists()
+    assert reason in refusal.text

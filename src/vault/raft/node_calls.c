@@ -155,12 +155,29 @@ int raft_node_check_joinable(struct raft_node *n, struct err *e)
     return 0;
 }
 
+/* A node that has started a cluster serves nothing without its log, so a join that must fail is
+ * refused before that. */
+static int check_first_join(struct raft_node *n, const struct cluster_member *joining,
+                            struct err *e)
+{
+    bool same_name = !strcmp(joining->name, n->self.name);
+
+    if (same_name || !strcmp(joining->address, n->self.address))
+        return err_say(e, ERR_CONFIG, "the running member \"%s\" at %s has the same %s",
+                       n->self.name, n->self.address, same_name ? "node_id" : "cluster_addr");
+    (void)disk_measure(n);
+    pthread_mutex_lock(&n->cluster.mutex);
+    int r = disk_check_room_for_log(n, e);
+    pthread_mutex_unlock(&n->cluster.mutex);
+    return r < 0 ? r : raft_node_check_joinable(n, e);
+}
+
 /* The log begins behind an entry that stands for all that the store has by then. */
-static int found_cluster(struct raft_node *n, struct err *e)
+static int found_cluster(struct raft_node *n, const struct cluster_member *joining, struct err *e)
 {
     cleanup_free struct checkpoint *first = xcalloc(1, sizeof *first);
     struct cluster_member self = n->self;
-    int r = raft_node_check_joinable(n, e);
+    int r = check_first_join(n, joining, e);
 
     if (r < 0)
         return r;
@@ -190,8 +207,10 @@ static bool has_ended_change(const void *node)
 static int run_change(struct raft_node *n, struct err *e)
 {
     if (!n->is_member) {
+        const struct cluster_member *joining = n->change.add;
+        assert(joining);
         pthread_mutex_unlock(&n->cluster.mutex);
-        int r = found_cluster(n, e);
+        int r = found_cluster(n, joining, e);
         pthread_mutex_lock(&n->cluster.mutex);
         if (r < 0)
             return ERR_CONFIG;

@@ -157,6 +157,8 @@ void *node_job_new(struct raft_node *n, size_t size, int (*run)(struct node_job 
  * cluster's mutex is held. */
 bool disk_is_low(const struct raft_node *n);
 bool disk_has_room(const struct raft_node *n, uint64_t bytes);
+/* Returns 0 or ERR_CONFIG. The cluster's mutex is held. */
+int disk_check_room_for_log(const struct raft_node *n, struct err *e);
 /* Describes a failure of the store in e, and returns a code for it. */
 int disk_apply_failed(struct err *e, int code);
 /* Returns 1, 0 if the store has none, or a failure. */
@@ -193,7 +195,7 @@ void disk_report_applied(struct raft_node *n, uint64_t now_ns);
 void disk_fetch(void *node, const struct raft_fetch *f);
 void disk_flush(struct raft_node *n);
 void disk_close(struct raft_node *n);
-/* Returns true if the disk was low on space and no longer is. */
+/* Returns true if the disk was low on space and no longer is. Any thread may call it. */
 bool disk_measure(struct raft_node *n);
 
 /* node_peers.c */

@@ -18,6 +18,18 @@ bool disk_has_room(const struct raft_node *n, uint64_t bytes)
            RESERVE_BYTES - MIN(n->reusable_bytes, STORE_RESERVE_BYTES) + WRITE_FACTOR * bytes;
 }
 
+/* A new log has one segment and a spare one. */
+int disk_check_room_for_log(const struct raft_node *n, struct err *e)
+{
+    uint64_t needed = 2 * WAL_SEGMENT_BYTES + RESERVE_BYTES;
+
+    if (n->free_bytes >= needed)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "the disk of \"%s\" needs %" PRIu64 " MiB free to start a Raft log",
+                   n->self.name, needed >> 20);
+}
+
 int disk_apply_failed(struct err *e, int code)
 {
     if (code != -ESTALE)
