@@ -71,3 +71,45 @@ def test_a_refused_join_leaves_the_first_node_alone(raft, disk, node_id, free, r
     refusal = second.client.write("sys/unseal", key=first.keys[0])
     assert first.restart().health() == 200 and not (first.storage / "raft").exists()
     assert reason in refusal.text
+
+
+class LossyRelay(Relay):
+    """Ends the first connection that brings back more than a third of LARGE."""
+
+    def __init__(self, port):
+        self.lost = threading.Event()
+        super().__init__(port)
+
+    def _carry(self, source, target, passes):
+        carried = 0
+        with contextlib.suppress(OSError):
+            while piece := source.recv(65536):
+                carried += len(piece)
+                if passes is self.responses and carried > len(LARGE) // 3 and not self.lost.is_set():
+                    self.lost.set()
+                    break
+                target.sendall(piece)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+
+class NodeBehindRelay(RaftNode):
+    """The other nodes reach it through its relay."""
+    relay = None
+
+    def write_config(self):
+        super().write_config()
+        self.config_path.write_text(self.config_path.read_text().replace(f"https://127.0.0.1:{self.cluster_port}", self.relay.url))
+
+
+@pytest.mark.parametrize("uses, status", [(0, 200), (1, 500)])
+def test_a_read_whose_response_is_lost_is_sent_again_unless_it_spends_a_use(raft, uses, status):
+    first = NodeBehindRelay("n1", multiplier=600)
+    raft.nodes.append(first)
+    with LossyRelay(first.cluster_port) as first.relay:
+        first.start().init_and_unseal().mount("kv", "kv")
+        first.put("kv/a", x=LARGE)
+        token = first.token("root", num_uses=uses)["client_token"]
+        second = raft.new(multiplier=600, settings="disable_standby_reads = true").start().join(first, non_voter=True)
+        active(first, second)
+        assert second.client.read("kv/a", by=token).status == status and first.relay.lost.is_set()

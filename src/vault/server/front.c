@@ -39,6 +39,7 @@ struct call {
     struct held_read read;
     struct forward forward;
     struct buf encoded; /* The request, while it is about to be forwarded. */
+    bool repeatable;
 };
 
 struct front {
@@ -283,6 +284,7 @@ static void keep_only_answer(struct call *c)
 /* A request that cannot be encoded ends in a redirect. */
 static void encode(struct call *c)
 {
+    c->repeatable = standby_may_repeat(&c->rq);
     buf_init(&c->encoded, LINK_BODY_MAX);
     if (forwarded_encode(&c->rq, &c->encoded) == 0)
         return;
@@ -361,8 +363,7 @@ static void leave_to_forwarder(struct call *c)
     if (c->rq.standby.next == STANDBY_WAIT)
         forwarder_wait(c->front->forwarder, &c->forward);
     else
-        forwarder_send(c->front->forwarder, &c->forward, buf_slice(&encoded),
-                       c->rq.op & (OP_READ | OP_LIST | OP_HELP));
+        forwarder_send(c->front->forwarder, &c->forward, buf_slice(&encoded), c->repeatable);
 }
 
 static void done(struct pool_job *j)

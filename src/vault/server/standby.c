@@ -57,6 +57,20 @@ bool standby_can_read(struct request *rq)
     return r == -ENOENT || (r == 0 && token->num_uses == 0);
 }
 
+static int has_unlimited_uses(struct request *rq, void *id)
+{
+    const struct token *token;
+
+    return token_lookup(rq, *(const struct slice *)id, &token) == 0 && token->num_uses == 0;
+}
+
+/* A token that this store does not have yet may be limited too. */
+bool standby_may_repeat(struct request *rq)
+{
+    return rq->op & (OP_READ | OP_LIST | OP_HELP) &&
+           (!rq->token_id.n || vault_internal(rq->vault, has_unlimited_uses, &rq->token_id) == 1);
+}
+
 /* Their responses are streams, or describe the node that gives them. */
 static bool is_never_forwarded(const struct request *rq)
 {
