@@ -113,3 +113,21 @@ def test_a_read_whose_response_is_lost_is_sent_again_unless_it_spends_a_use(raft
         second = raft.new(multiplier=600, settings="disable_standby_reads = true").start().join(first, non_voter=True)
         active(first, second)
         assert second.client.read("kv/a", by=token).status == status and first.relay.lost.is_set()
+
+
+def test_retry_join_goes_on_after_a_request_for_a_wrong_address(raft):
+    first, never_started = raft.new(), raft.new()
+    second = raft.new(block=f'retry_join {{ leader_api_addr = "{first.url}" }}').start()
+    assert second.ask_to_join(never_started, retry=True).status == 200
+    first.start().init_and_unseal()
+    until(lambda: second.health() == 503)
+
+
+def test_retry_join_does_not_replace_a_join_that_was_asked_for(raft):
+    first, other = raft.first(), raft.new()
+    second = raft.new(block=f'retry_join {{ leader_api_addr = "{other.url}" }}').start()
+    assert second.ask_to_join(first, non_voter=True).status == 200
+    other.start().init_and_unseal()
+    other.client.must(other.client.write("sys/audit/f", type="file", options={"file_path": "audit.log"}))
+    until(lambda: (other.dir / "audit.log").read_text().count("bootstrap/challenge") >= 2)  # Its request and the response.
+    assert set(second.knows(first).unseal().members()) == {"n1", second.node_id}

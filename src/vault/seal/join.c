@@ -10,6 +10,7 @@
 #define LOG_AGAIN_NS (60 * NS_PER_S)
 #define ARENA_BYTES  (16U << 20) /* The largest response has some hundred KiB. */
 #define TARGET_BYTES (1U << 20)  /* Of certificates in a request, which stay in memory. */
+#define REQUESTED    "requested" /* This key marks a target that a request has named. */
 
 enum { JOIN_DONE, JOIN_AWAITS_SHARES };
 
@@ -59,7 +60,8 @@ static int await_shares(struct vault *v, struct arena *a, const struct json *tar
                         const struct join_offer *offer)
 {
     struct join_state *j = &v->seal->join;
-    char *text = copy_as_text(a, target);
+    cleanup_free char *text = copy_as_text(a, target);
+    bool requested = json_get_bool(target, REQUESTED, false);
 
     if (!text)
         return -ENOMEM;
@@ -67,10 +69,13 @@ static int await_shares(struct vault *v, struct arena *a, const struct json *tar
     if (!j->target)
         log_info("seal", "this node will join the cluster once it gets the cluster's key shares",
                  LOG_U64("threshold", offer->config.threshold));
-    free(j->target);
-    j->target = text;
-    j->config = offer->config;
-    j->wrapped = offer->wrapped;
+    if (requested || !j->target_requested) {
+        free(j->target);
+        j->target = take_ptr(&text);
+        j->target_requested = requested;
+        j->config = offer->config;
+        j->wrapped = offer->wrapped;
+    }
     pthread_mutex_unlock(&j->lock);
     return JOIN_AWAITS_SHARES;
 }
@@ -160,7 +165,10 @@ static unsigned try_targets(struct vault *v, bool logs)
 
     arena_init(&list, ARENA_BYTES);
     arena_init(&a, ARENA_BYTES);
-    const struct json *targets = parse_kept(j, &j->retry_targets, &list);
+    struct json *targets = parse_kept(j, &j->requested_targets, &list) ?: json_arr(&list);
+    const struct json *configured = parse_kept(j, &j->configured_targets, &list);
+    json_each (target, configured)
+        json_add(targets, json_clone(&list, target));
     json_each (target, targets) {
         struct err e = {0};
         r = atomic_load(&v->seal->stopping) ? JOIN_DONE : attempt(v, &a, target, &e);
@@ -208,7 +216,7 @@ static void *run(void *vault)
 }
 
 /* The thread ends only when the node has data, and then it is not needed again. */
-int join_retry(struct vault *v, const struct json *targets, struct err *e)
+static int retry(struct vault *v, char **kept, const struct json *targets, struct err *e)
 {
     struct join_state *j = &v->seal->join;
     struct arena a;
@@ -219,14 +227,19 @@ int join_retry(struct vault *v, const struct json *targets, struct err *e)
     if (!text)
         return err_set(e, -ENOMEM, "keep the addresses to join");
     pthread_mutex_lock(&j->lock);
-    free(j->retry_targets);
-    j->retry_targets = text;
+    free(*kept);
+    *kept = text;
     pthread_cond_signal(&j->wake);
     bool starts = !j->has_thread && !atomic_load(&v->seal->stopping);
     int r = starts ? -pthread_create(&j->thread, NULL, run, v) : 0;
     j->has_thread |= starts && r == 0;
     pthread_mutex_unlock(&j->lock);
     return r < 0 ? err_set(e, r, "start the thread that joins") : 0;
+}
+
+int join_retry(struct vault *v, const struct json *targets, struct err *e)
+{
+    return retry(v, &v->seal->join.configured_targets, targets, e);
 }
 
 /*
@@ -254,6 +267,7 @@ static int read_target(struct request *rq, struct json **ret)
         bytes += req_str(rq, names[i]).n;
     }
     json_set_cstr(*ret, "non_voter", json_bool(rq->arena, req_bool(rq, "non_voter")));
+    json_set_cstr(*ret, REQUESTED, json_bool(rq->arena, true));
     return bytes > TARGET_BYTES ? req_fail(rq, 400, "the certificates are too large") : 0;
 }
 
@@ -311,7 +325,8 @@ int join_write(struct request *rq)
         return join_with_data(rq);
     bool later = req_bool(rq, "retry");
     json_add(targets, target);
-    r = later ? join_retry(rq->vault, targets, &e) : join_now(rq, target, &e);
+    r = later ? retry(rq->vault, &rq->vault->seal->join.requested_targets, targets, &e)
+              : join_now(rq, target, &e);
     if (r < 0)
         return r == REQ_ELSEWHERE ? r : req_fail(rq, 500, "failed to join raft cluster: %s", e.msg);
     out_bool(rq, "joined", !later);

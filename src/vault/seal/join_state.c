@@ -28,7 +28,8 @@ void join_state_deinit(struct join_state *j)
 {
     assert(!j->has_thread);
     free(j->target);
-    free(j->retry_targets);
+    free(j->requested_targets);
+    free(j->configured_targets);
     pthread_cond_destroy(&j->wake);
     pthread_mutex_destroy(&j->lock);
 }

@@ -70,7 +70,8 @@ struct join_state {
     char *target; /* As JSON. It is NULL unless the next two wait for the shares. */
     struct seal_config config;
     struct wrapped_key wrapped;
-    char *retry_targets; /* As JSON. */
+    bool target_requested; /* A request has named it, so retry_join does not replace it. */
+    char *requested_targets, *configured_targets; /* As JSON. They are tried in this order. */
     pthread_t thread;
     bool has_thread;
     pthread_cond_t wake;
