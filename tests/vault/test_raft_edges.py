@@ -1,14 +1,16 @@
 """Nodes with storage "raft" where two features meet: a disk that is nearly full, refused joins, and lost responses."""
+import concurrent.futures
 import contextlib
 import os
 import socket
 import threading
+import time
 
 import pytest
 
 from harness.disk import disk_of
 from harness.vault_nodes import Relay, active
-from harness.vault_raft import RaftNode
+from harness.vault_raft import RAFT, RaftNode
 from harness.wait import until
 
 MIB = 1 << 20
@@ -115,6 +117,7 @@ def test_a_read_whose_response_is_lost_is_sent_again_unless_it_spends_a_use(raft
         assert second.client.read("kv/a", by=token).status == status and first.relay.lost.is_set()
 
 
+@pytest.mark.slow
 def test_retry_join_goes_on_after_a_request_for_a_wrong_address(raft):
     first, never_started = raft.new(), raft.new()
     second = raft.new(block=f'retry_join {{ leader_api_addr = "{first.url}" }}').start()
@@ -123,6 +126,7 @@ def test_retry_join_goes_on_after_a_request_for_a_wrong_address(raft):
     until(lambda: second.health() == 503)
 
 
+@pytest.mark.slow
 def test_retry_join_does_not_replace_a_join_that_was_asked_for(raft):
     first, other = raft.first(), raft.new()
     second = raft.new(block=f'retry_join {{ leader_api_addr = "{other.url}" }}').start()
@@ -131,3 +135,36 @@ def test_retry_join_does_not_replace_a_join_that_was_asked_for(raft):
     other.client.must(other.client.write("sys/audit/f", type="file", options={"file_path": "audit.log"}))
     until(lambda: (other.dir / "audit.log").read_text().count("bootstrap/challenge") >= 2)  # Its request and the response.
     assert set(second.knows(first).unseal().members()) == {"n1", second.node_id}
+
+
+class SlowRelay(Relay):
+    """Holds up only the responses to requests of more than a third of LARGE."""
+
+    def __init__(self, port):
+        self.large = set()
+        super().__init__(port)
+
+    def _carry(self, source, target, passes):
+        carried = 0
+        with contextlib.suppress(OSError):
+            while piece := source.recv(65536):
+                carried += len(piece)
+                if carried > len(LARGE) // 3:
+                    self.large.add(target)
+                if source in self.large:
+                    passes.wait()
+                target.sendall(piece)
+
+
+def test_a_standby_passes_on_the_response_to_its_own_removal(raft):
+    first = NodeBehindRelay("n1", multiplier=600)
+    raft.nodes.append(first)
+    with concurrent.futures.ThreadPoolExecutor() as pool, SlowRelay(first.cluster_port) as first.relay:
+        second = raft.new(multiplier=600).start().join(first.start().init_and_unseal(), non_voter=True)
+        active(first, second)
+        first.relay.responses.clear()
+        began = time.monotonic()
+        removal = pool.submit(second.client.write, f"{RAFT}/remove-peer", server_id=second.node_id, padding=LARGE)
+        until(lambda: "vault is sealed" in second.log)
+        first.relay.mend()
+        assert removal.result().status < 300 or time.monotonic() - began > 1.9  # It waits for two seconds.

@@ -307,8 +307,9 @@ static void follow_keys(struct link *l)
     struct err e = {0};
     int r = current_keys(l, &keys, hash);
 
+    /* A node that was removed seals itself, possibly while it forwards the request for that. */
     if (l->open && r == ERR_SEALED && l->hold == LINK_FREE)
-        begin_closing(l, false);
+        begin_closing(l, !l->stopped);
     if (l->open && r == 0 && l->hold != LINK_KEEP_KEYS) {
         if (keys.oldest == l->open->keys.oldest && !memcmp(hash, l->open->key_hash, sizeof hash))
             l->open->keys = keys;
