@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import os
+import signal
 import socket
 import threading
 import time
@@ -168,3 +169,25 @@ def test_a_standby_passes_on_the_response_to_its_own_removal(raft):
         until(lambda: "vault is sealed" in second.log)
         first.relay.mend()
         assert removal.result().status < 300 or time.monotonic() - began > 1.9  # It waits for two seconds.
+
+
+@pytest.mark.slow
+def test_a_burst_at_a_standby_opens_connections_to_the_active_node_gradually(raft):
+    first = raft.first(multiplier=600)
+    second = raft.new(multiplier=600).start().join(first, non_voter=True)
+    active(first, second)
+
+    def descriptors():
+        return len(os.listdir(f"/proc/{second.pid}/fd"))
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(second.new_client("")) for _ in range(250)]
+        assert {c.read("sys/seal-status").status for c in clients} == {200}
+        first.process.send_signal(signal.SIGSTOP)  # No connection can be used twice.
+        before, began = descriptors(), time.monotonic()
+        for c in clients:
+            c._connection.request("GET", "/v1/sys/mounts")
+        while time.monotonic() - began < 0.8:  # There are 32 at first, and 200 more each second.
+            assert descriptors() - before <= 50 + 220 * (time.monotonic() - began)
+            time.sleep(0.01)
+        first.process.send_signal(signal.SIGCONT)
+        assert {c._connection.getresponse().status for c in clients} <= {403, 307}

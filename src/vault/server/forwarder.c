@@ -8,13 +8,20 @@
  * has taken over is cut off or stopped. */
 #define DEPOSED_MS   (CLUSTER_WAIT_MS + 1000)
 #define LOG_AGAIN_MS 60000
+/* Each request that is under way has a connection, and the handshakes of thousands at once would
+ * keep both loops from Raft's heartbeats. So the limit of such requests begins low and grows with
+ * each poll while others are queued. It has no ceiling, because slow requests must not block the
+ * rest. */
+#define LIMIT_MIN    32
+#define LIMIT_GROWTH 2
 
 struct forwarder {
     struct cluster *cluster;
     struct link *link;
     const struct forwarder_ops *ops;
     uv_timer_t timer;
-    struct list waiting, sent;
+    struct list waiting, queued, sent;
+    size_t nsent, limit;
     uint64_t log_ms;
     bool stopped;
 };
@@ -25,6 +32,7 @@ static uint64_t now_ms(const struct forwarder *f)
 }
 
 static void on_response(void *request, const struct link_response *response);
+static void send_queued(struct forwarder *f);
 
 static void watch_sent(struct forwarder *f, const struct cluster_status *status)
 {
@@ -56,8 +64,15 @@ static void on_timer(uv_timer_t *timer)
         f->ops->again(request, last);
     }
     watch_sent(f, &status);
-    if (list_empty(&f->waiting) && list_empty(&f->sent))
-        uv_timer_stop(timer);
+    if (!list_empty(&f->queued))
+        f->limit = MAX(f->limit, f->nsent) + LIMIT_GROWTH;
+    else if (f->limit > LIMIT_MIN)
+        f->limit--;
+    send_queued(f);
+    if (!list_empty(&f->waiting) || !list_empty(&f->sent))
+        return;
+    f->limit = LIMIT_MIN;
+    uv_timer_stop(timer);
 }
 
 static void add(struct forwarder *f, struct list *list, struct forward *request)
@@ -84,6 +99,9 @@ static void on_response(void *ctx, const struct link_response *response)
     bool failed = response->status < 0;
 
     list_del(&request->node);
+    f->nsent--;
+    if (failed || response->status == FORWARD_NOT_ACTIVE)
+        f->limit = LIMIT_MIN; /* There may be no connections to the next node yet. */
     if (failed && now_ms(f) >= f->log_ms) {
         log_warn("core", "cannot forward a request to the active node",
                  LOG_STR("cluster_addr", request->to), LOG_STR("error", response->why));
@@ -98,10 +116,10 @@ static void on_response(void *ctx, const struct link_response *response)
         forwarder_wait(f, request);
     else
         f->ops->ended(request, failed ? NULL : response);
+    send_queued(f);
 }
 
-void forwarder_send(struct forwarder *f, struct forward *request, struct slice encoded,
-                    bool repeatable)
+static void send_now(struct forwarder *f, struct forward *request, struct slice encoded)
 {
     struct cluster_status status;
     const struct link_request post = {.cluster_addr = request->to,
@@ -113,14 +131,35 @@ void forwarder_send(struct forwarder *f, struct forward *request, struct slice e
 
     cluster_status(f->cluster, &status);
     memcpy(request->to, status.leader.cluster_addr, sizeof request->to);
-    request->repeatable = repeatable;
     request->deposed_ms = 0;
     request->call =
         request->to[0] && !status.active && !f->stopped ? link_send(f->link, &post) : NULL;
-    if (request->call)
-        add(f, &f->sent, request);
-    else
+    if (!request->call) {
         forwarder_wait(f, request);
+        return;
+    }
+    f->nsent++;
+    add(f, &f->sent, request);
+}
+
+static void send_queued(struct forwarder *f)
+{
+    while (!list_empty(&f->queued) && (f->nsent < f->limit || f->stopped)) {
+        struct forward *request = list_first(&f->queued, struct forward, node);
+        cleanup_buf struct buf encoded = request->encoded;
+        request->encoded = (struct buf){0};
+        list_del(&request->node);
+        if (request->abandoned)
+            f->ops->ended(request, NULL);
+        else
+            send_now(f, request, buf_slice(&encoded));
+    }
+}
+
+void forwarder_send(struct forwarder *f, struct forward *request)
+{
+    list_add_tail(&f->queued, &request->node);
+    send_queued(f);
 }
 
 struct forwarder *forwarder_new(struct cluster *c, struct link *link, uv_loop_t *loop,
@@ -134,7 +173,9 @@ struct forwarder *forwarder_new(struct cluster *c, struct link *link, uv_loop_t 
     uv_timer_init(loop, &f->timer);
     f->timer.data = f;
     list_init(&f->waiting);
+    list_init(&f->queued);
     list_init(&f->sent);
+    f->limit = LIMIT_MIN;
     return f;
 }
 
@@ -143,6 +184,7 @@ void forwarder_stop(struct forwarder *f)
     if (!f)
         return;
     f->stopped = true;
+    send_queued(f);
     list_for_each (it, &f->sent)
         link_cancel(container_of(it, struct forward, node)->call);
     list_splice_tail(&f->waiting, &f->sent);

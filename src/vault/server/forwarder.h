@@ -17,11 +17,16 @@ struct forwarder;
 
 /* It is part of the caller's request, and zeroed before its first use. */
 struct forward {
+    /* The caller sets these two before forwarder_send, which frees the first. */
+    struct buf encoded; /* By forwarded_encode. */
+    bool repeatable;    /* It does no harm if the active node serves it twice. */
+    bool abandoned;     /* The caller may set it at any time, and then it is not sent any more. */
+
     struct list node;
     struct forwarder *owner;
     struct link_call *call;
     char to[CLUSTER_ADDRESS_MAX + 1];
-    bool repeatable, repeated;
+    bool repeated;
     uint64_t deadline_ms, deposed_ms;
 };
 
@@ -42,8 +47,7 @@ void forwarder_free(struct forwarder *f);
 
 /* Waits until some node is active, for CLUSTER_WAIT_MS from the request's first use. */
 void forwarder_wait(struct forwarder *f, struct forward *request);
-/* Sends what forwarded_encode has made. A repeatable request is one that changes nothing. */
-void forwarder_send(struct forwarder *f, struct forward *request, struct slice encoded,
-                    bool repeatable);
+/* Sends it to the active node, behind those that wait for a connection. */
+void forwarder_send(struct forwarder *f, struct forward *request);
 
 #endif

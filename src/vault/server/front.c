@@ -38,8 +38,6 @@ struct call {
     pthread_mutex_t lending;
     struct held_read read;
     struct forward forward;
-    struct buf encoded; /* The request, while it is about to be forwarded. */
-    bool repeatable;
 };
 
 struct front {
@@ -284,11 +282,11 @@ static void keep_only_answer(struct call *c)
 /* A request that cannot be encoded ends in a redirect. */
 static void encode(struct call *c)
 {
-    c->repeatable = standby_may_repeat(&c->rq);
-    buf_init(&c->encoded, LINK_BODY_MAX);
-    if (forwarded_encode(&c->rq, &c->encoded) == 0)
+    c->forward.repeatable = standby_may_repeat(&c->rq);
+    buf_init(&c->forward.encoded, LINK_BODY_MAX);
+    if (forwarded_encode(&c->rq, &c->forward.encoded) == 0)
         return;
-    buf_deinit(&c->encoded);
+    buf_deinit(&c->forward.encoded);
     c->rq.standby.next = STANDBY_WAIT;
 }
 
@@ -327,6 +325,7 @@ static void on_abort(struct http_exchange *x)
     c->lent = false;
     pthread_mutex_unlock(&c->lending);
     c->x = NULL;
+    c->forward.abandoned = true;
 }
 
 #define HEADERS_OWN 4 /* beside those a response may add */
@@ -357,13 +356,10 @@ static void reply(struct call *c)
 
 static void leave_to_forwarder(struct call *c)
 {
-    cleanup_buf struct buf encoded = c->encoded;
-
-    c->encoded = (struct buf){0};
     if (c->rq.standby.next == STANDBY_WAIT)
         forwarder_wait(c->front->forwarder, &c->forward);
     else
-        forwarder_send(c->front->forwarder, &c->forward, buf_slice(&encoded), c->repeatable);
+        forwarder_send(c->front->forwarder, &c->forward);
 }
 
 static void done(struct pool_job *j)
