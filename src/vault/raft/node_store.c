@@ -2,12 +2,32 @@
 #include "vault/raft/node_internal.h"
 
 /* The log needs a new segment now and then, and deleting from the store needs pages too. */
-#define RESERVE_BYTES (WAL_SEGMENT_BYTES + (16ULL << 20))
-#define WRITE_FACTOR  3 /* A batch is written to the log, and to pages that may be half empty. */
+#define STORE_RESERVE_BYTES (16ULL << 20)
+#define RESERVE_BYTES       (WAL_SEGMENT_BYTES + STORE_RESERVE_BYTES)
+#define WRITE_FACTOR        3 /* A batch is written to the log, and to pages that may be half empty. */
 
-bool disk_is_low(const struct raft_node *n, uint64_t bytes)
+bool disk_is_low(const struct raft_node *n)
 {
-    return n->free_bytes < RESERVE_BYTES + WRITE_FACTOR * bytes;
+    return n->free_bytes < RESERVE_BYTES;
+}
+
+/* Free pages may be too scattered for a large value, so they count only for the reserve. */
+bool disk_has_room(const struct raft_node *n, uint64_t bytes)
+{
+    return n->free_bytes >=
+           RESERVE_BYTES - MIN(n->reusable_bytes, STORE_RESERVE_BYTES) + WRITE_FACTOR * bytes;
+}
+
+/* A new log has one segment and a spare one. */
+int disk_check_room_for_log(const struct raft_node *n, struct err *e)
+{
+    uint64_t needed = 2 * WAL_SEGMENT_BYTES + RESERVE_BYTES;
+
+    if (n->free_bytes >= needed)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "the disk of \"%s\" needs %" PRIu64 " MiB free to start a Raft log",
+                   n->self.name, needed >> 20);
 }
 
 int disk_apply_failed(struct err *e, int code)
