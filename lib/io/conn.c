@@ -425,6 +425,11 @@ static void got_decrypted(struct conn *c, struct slice in)
     }
 }
 
+static bool in_handshake(const struct conn *c)
+{
+    return c->tls && !tls_conn_ready(c->tls);
+}
+
 static void got_encrypted(struct conn *c, struct slice in)
 {
     struct buf *plain = &c->server->plain;
@@ -432,7 +437,10 @@ static void got_encrypted(struct conn *c, struct slice in)
 
     if (refuse_plain(c, in))
         return;
+    uint64_t start_ns = in_handshake(c) ? uv_hrtime() : 0;
     int r = tls_conn_feed(c->tls, in, plain, &e);
+    if (start_ns)
+        c->server->handshakes_ns += uv_hrtime() - start_ns;
     if (tls_conn_ready(c->tls) || plain->n)
         got_decrypted(c, buf_slice(plain));
     buf_wipe(plain);
@@ -501,18 +509,20 @@ static bool expect_proxied(struct conn *c)
     return how != IO_REFUSED;
 }
 
+/* Without a buffer, libuv leaves the bytes in the socket and tries again in the next turn. */
 static void on_alloc(uv_handle_t *handle, size_t want, uv_buf_t *ret)
 {
     struct conn *c = handle->data;
+    bool waits = c->server->handshakes_ns > LIMIT_TURN_HANDSHAKES_MS * NS_PER_MS && in_handshake(c);
 
-    *ret = uv_buf_init((char *)c->server->in, READ_BYTES);
+    *ret = uv_buf_init((char *)c->server->in, waits ? 0 : READ_BYTES);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 {
     struct conn *c = stream->data;
 
-    if (n == 0 || c->state == CONN_CLOSED || (n > 0 && c->over))
+    if (n == 0 || n == UV_ENOBUFS || c->state == CONN_CLOSED || (n > 0 && c->over))
         return;
     if (c->state == CONN_LINGER) {
         if (n < 0)

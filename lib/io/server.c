@@ -53,6 +53,7 @@ static void turn(struct io_server *s)
     if (s->received && s->conf.on_turn)
         s->conf.on_turn(s->conf.turn_ctx);
     s->received = false;
+    s->handshakes_ns = 0;
     flush_dirty(s);
 }
 

@@ -44,7 +44,8 @@ struct io_server {
     uv_check_t check;
     uv_idle_t idle; /* runs while the dirty list must not wait for the next event */
     uv_timer_t sweep;
-    bool received; /* in this turn */
+    bool received;          /* in this turn */
+    uint64_t handshakes_ns; /* The time that TLS handshakes have taken in this turn. */
     bool stopping;
     uint64_t stop_ns; /* end of grace */
     void (*stopped)(void *ctx);

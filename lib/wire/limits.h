@@ -42,10 +42,13 @@
             deadline passes together */
 #define LIMIT_WASTE_BYTES                                                                          \
     (64u * 1024) /* of an answer, thrown away by its reset, count as another request */
-#define LIMIT_CONTROL_PER_S 1000   /* PING and SETTINGS a peer may send per second */
-#define LIMIT_HANDSHAKE_MS  10000  /* TLS handshake and first request bytes */
-#define LIMIT_HEADERS_MS    20000  /* from the first byte of a request to its last (slow loris) */
-#define LIMIT_HTTP1_IDLE_MS 120000 /* keep-alive connection without a request */
+#define LIMIT_CONTROL_PER_S 1000 /* PING and SETTINGS a peer may send per second */
+/* Of one turn of the loop, for TLS handshakes. The rest wait, so that timers and open connections
+ * are served during a flood of new ones. */
+#define LIMIT_TURN_HANDSHAKES_MS 20
+#define LIMIT_HANDSHAKE_MS       10000 /* TLS handshake and first request bytes */
+#define LIMIT_HEADERS_MS         20000 /* from the first byte of a request to its last (slow loris) */
+#define LIMIT_HTTP1_IDLE_MS      120000 /* keep-alive connection without a request */
 #define LIMIT_WRITE_STALL_MS                                                                       \
     60000 /* peer that takes no byte of a waiting answer; a single stream has up to twice as long  \
            */

@@ -15,9 +15,9 @@ from test_raft_cluster import refused_start
 from test_snapshot import put_back, take
 
 
-def write_peers(node, *members, encoding="utf-8", **extra):
+def write_peers(node, *members, **extra):
     peers = [{"id": m.node_id, "address": f"127.0.0.1:{m.cluster_port}", "non_voter": False, **extra} for m in members]
-    (node.storage / "raft/peers.json").write_text(json.dumps(peers, indent=2), encoding=encoding, newline="\r\n")
+    (node.storage / "raft/peers.json").write_text(json.dumps(peers, indent=2), newline="\r\n")
 
 
 def steady(raft, count=3, **kw):
@@ -85,7 +85,8 @@ def test_one_node_recovers_from_a_lost_quorum_and_refuses_the_others(raft):
     until(lambda: (r := third.client.read("kv/a", headers={"X-Vault-No-Request-Forwarding": "1"})).status == 200 and r)
     for node in first, second, third:
         node.kill()
-    write_peers(third, third, encoding="utf-8-sig")
+    peer = {"ID": third.node_id, "Address": f"127.0.0.1:{third.cluster_port}", "non_voter": None}
+    (third.storage / "raft/peers.json").write_text(json.dumps([peer], indent=2), encoding="utf-8-sig", newline="\r\n")
     assert active(third.start().unseal()).get("kv/a") == {"x": 1}
     assert third.members() == {third.node_id: True} and not (third.storage / "raft/peers.json").exists()
     first.start().unseal()

@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+from harness.ports import free_port
 from harness.wait import until
 from test_raft_cluster import refused_start
 
@@ -68,3 +69,44 @@ def test_retry_join_may_be_a_string_of_json(raft):
     targets = json.dumps([{"leader_api_addr": raft.first().url}])
     second = raft.new(block=f"retry_join = {json.dumps(targets)}").start()
     until(lambda: second.client.read("sys/seal-status").json["initialized"])
+
+
+def test_a_cluster_port_that_is_in_use_stops_only_a_new_node_or_a_member(raft):
+    new, single, (_, member) = raft.new(), raft.first(), raft.voters(2)
+    single.stop()
+    member.stop()
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        for node in new, member:
+            assert "in use" in refused_start(node.talk_at(taken.getsockname()[1]))
+        assert single.talk_at(taken.getsockname()[1]).start().unseal().health() == 200
+    until(lambda: "cannot listen for other nodes" in single.log)
+
+
+def test_an_unreadable_cluster_address_counts_only_where_it_is_needed(raft):
+    listener = 'cluster_address = "https://127.0.0.1:8201"'
+    assert raft.new(listener=listener).talk_at(None).start().init_and_unseal().health() == 200
+    clustered = raft.new(listener=listener, settings='cluster_addr = "https://127.0.0.1:8201"').talk_at(None)
+    assert "an address such as" in refused_start(clustered)
+
+
+def test_a_node_on_loopback_admits_none_with_another_address(raft):
+    first = raft.first()
+    far = raft.new(settings='cluster_addr = "https://192.0.2.1:8201"', listener=f'cluster_address = "127.0.0.1:{free_port()}"')
+    with pytest.raises(AssertionError, match="no other machine reaches a loopback address"):
+        far.talk_at(None).start().join(first)
+    assert first.members() == {"n1": True} and not (first.storage / "raft/wal").exists()
+
+
+def test_the_only_voter_is_told_to_keep_its_directory(raft):
+    first = raft.first()
+    raft.new().start().join(first, non_voter=True)
+    first.stop()
+    assert "Keep this directory" in refused_start(first.talk_at(free_port()))
+
+
+def test_a_copied_node_id_does_not_replace_a_silent_voter(raft):
+    first, _, silent = raft.voters(multiplier=1)
+    silent.kill()
+    with pytest.raises(AssertionError, match="if that member is gone for good"):
+        raft.new(silent.node_id).start().join(first)
+    assert list(first.members().values()) == [True] * 3

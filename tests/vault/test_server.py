@@ -1,10 +1,12 @@
 """The server as a process: files, settings, signals, start and end, dev mode, TLS."""
+import contextlib
 import http.client
 import json
 import os
 import signal
 import socket
 import stat
+import ssl
 import subprocess
 import time
 
@@ -176,6 +178,22 @@ def test_versions_and_ciphers_of_tls(new_vault):
     assert "TLSv1.2, Cipher is ECDHE-" in good.stdout and "CHACHA20-POLY1305" in good.stdout, good.stdout
     assert "Cipher is (NONE)" in handshake("-tls1_3").stdout
     assert "Cipher is (NONE)" in handshake("-tls1_2", "-cipher", "ECDHE+AESGCM").stdout
+
+
+def test_handshakes_beyond_the_time_of_one_turn_are_served_later(new_vault):
+    server = new_vault(tls=True).start()
+    hello = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        server.tls.context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="localhost").do_handshake()
+    message = hello.read()
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", server.port), timeout=60)) for _ in range(150)]
+        server.process.send_signal(signal.SIGSTOP)
+        stack.callback(server.process.send_signal, signal.SIGCONT)
+        for client in clients:
+            client.sendall(message)
+        server.process.send_signal(signal.SIGCONT)
+        assert [client.recv(1) for client in clients] == [b"\x16"] * 150
 
 
 def test_a_required_client_certificate(new_vault):

@@ -9,7 +9,8 @@
 struct listener_conf {
     const char *host;
     uint16_t port;
-    const char *cluster_host; /* Of cluster_address, or NULL. */
+    const char *cluster_host;    /* Of cluster_address, or NULL. */
+    const char *cluster_mistake; /* Why its cluster_address cannot be read, or NULL. */
     uint16_t cluster_port;
     bool tls_disable, tls_require_client_cert, tls_no_client_certs, tls13_only, tls12_only;
     char **ciphers; /* of TLS 1.2, by their registered names; NULL: the good ones */

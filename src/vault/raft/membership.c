@@ -140,11 +140,27 @@ static int unknown_peer(const struct membership *m, struct slice name, struct er
     return ERR_CONFIG;
 }
 
+/* Go's decoder takes a key in any letter case, and null as no value. */
+static const struct json *peer_field(const struct json *peer, const char *key)
+{
+    json_each (v, peer)
+        if (v->key.n == strlen(key) && !strncasecmp((const char *)v->key.p, key, v->key.n))
+            return v->kind == JSON_NULL ? NULL : v;
+    return NULL;
+}
+
+static struct slice peer_text(const struct json *peer, const char *key)
+{
+    const struct json *v = peer_field(peer, key);
+
+    return v && v->kind == JSON_STR ? v->text : SLICE_EMPTY;
+}
+
 static int recover_peer(const struct membership *old, const struct json *peer,
                         struct membership *next, struct err *e)
 {
-    const struct json *non_voter = json_get(peer, "non_voter");
-    struct slice name = json_get_str(peer, "id");
+    const struct json *non_voter = peer_field(peer, "non_voter");
+    struct slice name = peer_text(peer, "id");
     const struct cluster_member *known = NULL;
 
     if (!name.n || (non_voter && non_voter->kind != JSON_BOOL))
@@ -159,7 +175,7 @@ static int recover_peer(const struct membership *old, const struct json *peer,
         return unknown_peer(old, name, e);
     struct cluster_member member = *known;
     member.suffrage = non_voter && non_voter->truth ? SUFFRAGE_NON_VOTER : SUFFRAGE_VOTER;
-    if (member_address_parse(json_get_str(peer, "address"), member.address) < 0)
+    if (member_address_parse(peer_text(peer, "address"), member.address) < 0)
         return err_say(e, ERR_CONFIG, "the address of \"%s\" must be a host and a port",
                        member.name);
     for (size_t i = 0; i < next->n; i++)

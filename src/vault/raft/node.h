@@ -35,8 +35,8 @@ int raft_node_open(const struct raft_node_conf *conf, struct store *s, uv_loop_t
                    struct cluster **ret, struct err *e);
 /* Returns 0, or ERR_CONFIG if the store belongs to a cluster and so must not be served alone. */
 int raft_refuse_member(struct store *s, const char *dir, struct err *e);
-/* After the store was restored from a snapshot: removes the log of its former cluster. */
-int raft_remove_log(const char *dir, struct err *e);
+/* Returns 0, or ERR_IN_USE if dir has a member's log, so that its store must not be replaced. */
+int raft_refuse_restore(const char *dir, struct err *e);
 
 /* Returns NULL unless raft_node_open has made the vault's cluster. */
 struct raft_node *raft_node_of(const struct vault *v);

@@ -84,11 +84,18 @@ void loaded_log_deinit(struct loaded_log *l)
     wal_entries_deinit(&l->entries);
 }
 
-int raft_remove_log(const char *dir, struct err *e)
+int raft_refuse_restore(const char *dir, struct err *e)
 {
     cleanup_free char *path = xasprintf("%s/" RAFT_LOG_DIR, dir);
 
-    return wal_exists(path) ? file_remove_tree(AT_FDCWD, path, e) : 0;
+    if (!wal_exists(path))
+        return 0;
+    return err_say(
+        e, ERR_IN_USE,
+        "'%s' belongs to a member of a Raft cluster, which -restore would turn into a "
+        "second cluster. To restore all nodes, use vault operator raft snapshot restore. "
+        "If the cluster is lost, stop all nodes and move their directories away first",
+        dir);
 }
 
 /*
@@ -152,12 +159,13 @@ static int check_identity(struct raft_node *n, struct checkpoint *c, bool *ret_c
     /* The other members may never have got any data. */
     if (c->membership.n > 1 && stored->suffrage == SUFFRAGE_VOTER &&
         membership_voters(&c->membership) == 1)
-        return err_say(e, ERR_CONFIG,
-                       "the data in '%s' is that of the only voter, \"%s\" at %s, but the settings "
-                       "say \"%s\" at %s. Correct node_id and cluster_addr. Keep this directory: to "
-                       "change the address, list only this node in " PEERS_FILE
-                       ", and join the others again with empty directories",
-                       n->conf->dir, stored->name, stored->address, n->self.name, n->self.address);
+        return err_say(
+            e, ERR_CONFIG,
+            "the data in '%s' is that of the only voter, \"%s\" at %s, but the settings "
+            "say \"%s\" at %s. Correct node_id and cluster_addr. Keep this directory: to "
+            "change the address, list only this node in " PEERS_FILE
+            ", and join the others again with empty directories",
+            n->conf->dir, stored->name, stored->address, n->self.name, n->self.address);
     if (c->membership.n > 1)
         return err_say(e, ERR_CONFIG,
                        "the data in '%s' is that of the member \"%s\" at %s, but the settings say "

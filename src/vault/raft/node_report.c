@@ -128,8 +128,9 @@ void report_status(struct raft_node *n, uint64_t now_ns)
     c->applied_index = s->applied;
     bool leaderless = n->leader_seen_ns && now_ns > n->leader_seen_ns + leaderless_ns;
     if (leaderless && !c->hopeless && node_runs(n))
-        log_warn("storage", "this node hears no leader; either most voters are down or sealed, or "
-                            "they cannot reach its cluster_addr",
+        log_warn("storage",
+                 "this node hears no leader; either most voters are down or sealed, or "
+                 "they cannot reach its cluster_addr",
                  LOG_STR("cluster_addr", n->self.address));
     c->hopeless = c->removed || leaderless;
     if (s->leader && s->applied)

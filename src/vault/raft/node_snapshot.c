@@ -255,7 +255,7 @@ static void handle(void *node, struct http_exchange *x)
     int r = offer(n, &u, from, &batch);
     if (r == 1) {
         n->incoming = (struct incoming_snapshot){file, batch};
-        file = SLICE_EMPTY;
+        file.n = 0;
     }
     if (r >= 0)
         http_reply(x, 204, NULL, SLICE_EMPTY);

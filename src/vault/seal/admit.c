@@ -39,7 +39,7 @@ int join_challenge(struct request *rq)
 {
     cleanup_free struct raft_report *report = xmalloc(sizeof *report);
     struct json *config = json_obj(rq->arena);
-    struct wrapped_key wrapped;
+    struct wrapped_key wrapped = {0};
     struct seal_config c;
 
     if (!req_str(rq, "server_id").n)

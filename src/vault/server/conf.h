@@ -78,6 +78,9 @@ int server_conf_check(struct server_conf *c, struct err *e);
  * ERR_CONFIG if a listener has CONF_HEADERS_MAX already. */
 int server_conf_add_header(struct server_conf *c, const char *name, const char *value,
                            struct err *e);
+/* For storage "raft" whose addresses for other nodes are unusable; why is copied. Earlier releases
+ * ignored them, so a single server with data goes on. A new node or a member does not start. */
+void server_conf_stay_alone(struct server_conf *c, const char *why);
 bool server_conf_is_etcd(const struct server_conf *c);
 /* Whether it has storage "raft" and a cluster_addr. */
 bool server_conf_has_raft_node(const struct server_conf *c);

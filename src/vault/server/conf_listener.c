@@ -82,7 +82,7 @@ static int take_address(struct server_conf *c, const char *file, const struct js
     char *colon = text ? strrchr(text, ':') : NULL;
     int64_t port = *io_port;
 
-    if (!text || v->kind != JSON_STR)
+    if (!text || v->kind != JSON_STR || strstr(text, "://"))
         return conf_bad(e, file, v, "an address such as \"127.0.0.1:8200\"");
     if (colon && !strchr(colon, ']')) {
         *colon = 0;
@@ -99,6 +99,18 @@ static int take_address(struct server_conf *c, const char *file, const struct js
     *ret_host = text;
     *io_port = (uint16_t)port;
     return 0;
+}
+
+/* A mistake counts only if the address is needed. */
+static void take_cluster_address(struct server_conf *c, const char *file, const struct json *v,
+                                 struct listener_conf *l)
+{
+    struct err e = {0};
+
+    l->cluster_port = DEFAULT_PORT + 1;
+    if (v && v->kind == JSON_STR && v->text.n &&
+        take_address(c, file, v, &l->cluster_host, &l->cluster_port, &e) < 0)
+        l->cluster_mistake = arena_dup(&c->arena, e.msg, strlen(e.msg));
 }
 
 /*
@@ -318,10 +330,7 @@ static int take_rest(struct server_conf *c, const char *file, const struct json 
     struct json *ciphers = json_get(kind, "tls_cipher_suites");
     int r = address ? take_address(c, file, address, &l->host, &l->port, e) : 0;
 
-    l->cluster_port = DEFAULT_PORT + 1;
-    if (r == 0 && json_get_str(kind, "cluster_address").n)
-        r = take_address(c, file, json_get(kind, "cluster_address"), &l->cluster_host,
-                         &l->cluster_port, e);
+    take_cluster_address(c, file, json_get(kind, "cluster_address"), l);
     if (r == 0 && json_get_str(kind, "chroot_namespace").n)
         r = conf_bad(e, file, json_get(kind, "chroot_namespace"),
                      "none: there are no namespaces, so the listener would serve everything");

@@ -143,6 +143,8 @@ static int choose_links(struct server_conf *c, uint16_t advertised_port, struct 
 {
     for (const struct listener_conf *l = c->listeners; l < c->listeners + c->nlisteners; l++) {
         struct link_address a = {l->host, l->port ? (uint16_t)(l->port + 1) : advertised_port};
+        if (l->cluster_mistake)
+            return err_say(e, ERR_CONFIG, "%s", l->cluster_mistake);
         if (l->cluster_host)
             a = (struct link_address){l->cluster_host, l->cluster_port};
         if (a.port && !is_taken(c, a))
@@ -175,6 +177,14 @@ static int take_cluster_addr(struct server_conf *c, struct err *e)
     return choose_links(c, (uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10), e);
 }
 
+void server_conf_stay_alone(struct server_conf *c, const char *why)
+{
+    conf_unserved(c, json_fmt(&c->arena, "%s", why));
+    c->cluster_addr_mistake = arena_dup(&c->arena, why, strlen(why));
+    c->raft.address = NULL;
+    c->nlinks = 0;
+}
+
 int conf_check_cluster(struct server_conf *c, struct err *e)
 {
     bool talks = is_raft(c) || (server_conf_is_etcd(c) && c->etcd.ha_enabled && !c->no_clustering);
@@ -189,11 +199,7 @@ int conf_check_cluster(struct server_conf *c, struct err *e)
         return is_raft(c) ? check_raft(c, e) : 0;
     if (!is_raft(c))
         return take_cluster_addr(c, e);
-    /* Earlier releases ignored cluster_addr, so their data is still served alone if it is wrong. */
-    if (take_cluster_addr(c, &why) < 0) {
-        conf_unserved(c, json_fmt(&c->arena, "%s", why.msg));
-        c->cluster_addr_mistake = arena_dup(&c->arena, why.msg, strlen(why.msg));
-        c->raft.address = NULL;
-    }
+    if (take_cluster_addr(c, &why) < 0)
+        server_conf_stay_alone(c, why.msg);
     return check_raft(c, e);
 }

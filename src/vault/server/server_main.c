@@ -28,6 +28,7 @@
 
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
 #define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
+#define REOPEN_MS     100          /* A SIGHUP waits in such steps for the work of the last one. */
 #define TICK_MS       60000        /* periodic work of mounts */
 #define LOG_TICK_MS   5000         /* a log_file may grow so long past its bound */
 #define WORKERS       128 /* as many writes can gather in one commit; started when needed */
@@ -92,7 +93,7 @@ struct daemon {
     uv_signal_t signals[3];
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
-    struct chore tick, sweep;
+    struct chore tick, sweep, reopen;
     bool ending;
 };
 
@@ -176,6 +177,20 @@ static void reload_seal(struct daemon *d)
     server_conf_deinit(c);
 }
 
+/* A device that is stalled, or a commit that it waits for, must not stop the loop. */
+static void reopen(struct daemon *d)
+{
+    audit_reopen(d->vault->audit);
+    log_info("core", "reloaded certificates, opened audit and log files again");
+}
+
+static void on_reopen(uv_timer_t *t)
+{
+    if (!container_of(t, struct chore, timer)->busy)
+        uv_timer_stop(t);
+    on_chore(t);
+}
+
 static void reload(struct daemon *d)
 {
     struct err e = {0};
@@ -184,11 +199,10 @@ static void reload(struct daemon *d)
         if (d->served[i].tls && tls_context_reload(d->served[i].tls, &e) < 0)
             log_error("core", "certificates not reloaded, the old ones stay",
                       LOG_STR("error", e.msg));
-    audit_reopen(d->vault->audit);
     log_file_reopen(d->log_file);
     if (d->conf.seal.type)
         reload_seal(d);
-    log_info("core", "reloaded certificates, opened audit and log files again");
+    uv_timer_start(&d->reopen.timer, on_reopen, 0, REOPEN_MS);
 }
 
 static void on_pool_closed(void *ctx)
@@ -207,6 +221,7 @@ static void on_disconnected(void *ctx)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
     uv_close((uv_handle_t *)&d->tick.timer, NULL);
     uv_close((uv_handle_t *)&d->sweep.timer, NULL);
+    uv_close((uv_handle_t *)&d->reopen.timer, NULL);
     uv_close((uv_handle_t *)&d->log_tick, NULL);
 }
 
@@ -351,6 +366,18 @@ static void log_storage(const struct server_conf *c)
              LOG_STR("asked_for", c->storage_type), LOG_STR("path", c->storage_path ?: ""));
 }
 
+static int open_link(struct daemon *d, struct err *e)
+{
+    int r = d->conf.nlinks ? link_new(&d->loop, d->conf.links, d->conf.nlinks, &d->link, e) : 0;
+
+    if (r == 0 || !server_conf_has_raft_node(&d->conf))
+        return r;
+    log_warn("core", "cannot listen for other nodes", LOG_STR("error", e->msg));
+    server_conf_stay_alone(&d->conf, e->msg);
+    *e = (struct err){0};
+    return 0;
+}
+
 static int open_vault(struct daemon *d, struct err *e)
 {
     struct vault_conf vc = {
@@ -374,7 +401,7 @@ static int open_vault(struct daemon *d, struct err *e)
         .on_wait = pool_wait,
         .wait_ctx = d->pool,
     };
-    int r = d->conf.nlinks ? link_new(&d->loop, d->conf.links, d->conf.nlinks, &d->link, e) : 0;
+    int r = open_link(d, e);
 
     if (r == 0)
         r = storage_open(&d->conf, d->pool, &d->storage, e);
@@ -558,6 +585,8 @@ static void catch_signals(struct daemon *d)
     }
     chore_start(d, &d->tick, tick, TICK_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
+    d->reopen = (struct chore){.daemon = d, .work = reopen};
+    uv_timer_init(&d->loop, &d->reopen.timer);
     uv_timer_init(&d->loop, &d->log_tick);
     d->log_tick.data = d;
     if (d->log_file)

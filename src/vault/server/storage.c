@@ -59,16 +59,8 @@ int storage_restore(const struct server_conf *c, const char *path, uint64_t *ret
     cleanup_storage struct storage s = {0};
 
     if (c->storage_path) {
-        cleanup_free char *log = xasprintf("%s/raft/wal", c->storage_path);
-        if (access(log, F_OK) == 0)
-            return err_say(e, ERR_IN_USE,
-                           "'%s' belongs to a member of a Raft cluster, which -restore would turn "
-                           "into a second cluster. To restore all nodes, use vault operator raft "
-                           "snapshot restore. If the cluster is lost, stop all nodes and move their "
-                           "directories away first",
-                           c->storage_path);
-        int r = snapshot_restore_file(c->storage_path, path, ret_n, e);
-        return r < 0 ? r : raft_remove_log(c->storage_path, e);
+        int r = raft_refuse_restore(c->storage_path, e);
+        return r < 0 ? r : snapshot_restore_file(c->storage_path, path, ret_n, e);
     }
     if (!server_conf_is_etcd(c))
         return err_set(e, ERR_USAGE, "-restore needs a storage that lasts: -config=PATH");

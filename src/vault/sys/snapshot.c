@@ -62,6 +62,7 @@ static int take(struct request *rq)
     request_stream(rq, &f->source);
     if (r < 0)
         return req_fail(rq, 500, "%s", e.msg);
+    resp_header(rq, "Content-Disposition", SLICE_LIT("attachment"));
     rq->resp.raw_type = "application/gzip";
     return 0;
 }
