@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import re
+import socket
 import subprocess
 
 import grpc
@@ -178,9 +179,13 @@ def test_the_keys_of_hashicorp_vault_are_not_taken_for_an_empty_storage(etcd, ne
     assert "vault operator import" in refusal(new_node(block={"path": "team/vault"}))
 
 
-def test_a_server_waits_for_etcd_at_its_start(etcd, new_node):
+def test_a_server_waits_for_etcd_at_its_start(etcd, new_node, tmp_path):
     etcd.stop()
-    node = new_node(block={"request_timeout": "1s"}).spawn()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(tmp_path / "notify"))
+        manager.settimeout(60)
+        node = new_node(block={"request_timeout": "1s"}, env={"NOTIFY_SOCKET": str(tmp_path / "notify")}).spawn()
+        assert b"EXTEND_TIMEOUT_USEC=" in manager.recv(999)
     until(lambda: "waiting for etcd" in node.log)
     assert node.health() is None
     etcd.start()

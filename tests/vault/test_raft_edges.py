@@ -119,6 +119,23 @@ def test_a_read_whose_response_is_lost_is_sent_again_unless_it_spends_a_use(raft
 
 
 @pytest.mark.slow
+def test_a_member_that_is_heard_but_not_reached_is_unhealthy_and_says_so(raft):
+    first = raft.first(multiplier=1)
+    second = NodeBehindRelay("n2", multiplier=1)
+    raft.nodes.append(second)
+
+    def healthy():
+        return first.get(f"{RAFT}/autopilot/state")["servers"]["n2"]["healthy"]
+    with Relay(second.cluster_port) as second.relay:
+        second.start().join(first, non_voter=True)
+        until(healthy)
+        second.relay.cut()
+        until(lambda: not healthy() and "this node hears no leader" in second.log and second.health() == 474)
+        second.relay.mend()
+        until(lambda: healthy() and second.health() == 429)
+
+
+@pytest.mark.slow
 def test_retry_join_goes_on_after_a_request_for_a_wrong_address(raft):
     first, never_started = raft.new(), raft.new()
     second = raft.new(block=f'retry_join {{ leader_api_addr = "{first.url}" }}').start()

@@ -220,7 +220,6 @@ def test_sighup_loads_a_new_certificate(new_vault):
     server = new_vault(tls=True).start().init_and_unseal()
 
     def subject():
-        import ssl
         with socket.create_connection(("127.0.0.1", server.port)) as s, \
                 server.tls.context().wrap_socket(s, server_hostname="localhost") as t:
             return dict(x[0] for x in t.getpeercert()["subject"])["commonName"]

@@ -1,6 +1,8 @@
 """Stores as a server left them on disk: they open, with what they hold."""
+import json
 import lzma
 import pathlib
+import tarfile
 
 from harness.vault import VaultServer
 
@@ -48,3 +50,18 @@ def test_a_store_of_format_1_opens_whole():
         for token in (ann["client_token"], "hvs.VedjcEmvauuDm1fqVmcr9s2gAe92Cse"):
             assert c.read("flat/a", by=token).data == {"bar": "bacon"}
             assert c.write("flat/a", {"bar": "x"}, by=token).status == 403
+
+
+def test_a_raft_member_of_format_1_opens_whole(raft):
+    """The standby of two voters, killed after writes, a delete and a rotation."""
+    node = raft.new("n2")
+    node.keys = ["29ac3adbebc21ed0accb014a0816589a9aeb6bd3c7712fd81130b60c6a09766b"]
+    node.threshold = 1
+    node.root_token = "hvs.285OSUYGYUl044U11Xk8Um3z"
+    with tarfile.open(STORES / "raft-member-1.tar.xz") as packed:
+        packed.extraction_filter = getattr(tarfile, "tar_filter", None)
+        packed.extractall(node.storage)
+    (node.storage / "raft/peers.json").write_text(json.dumps([{"id": "n2", "address": f"127.0.0.1:{node.cluster_port}"}]))
+    node.start().unseal()
+    assert [node.get(f"kv/k{i}") for i in range(5)] == [None] + [{"x": i} for i in range(1, 5)]
+    assert node.get("kv/last") == {"x": "rotated"} and node.members() == {"n2": True}

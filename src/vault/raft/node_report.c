@@ -117,8 +117,12 @@ void report_status(struct raft_node *n, uint64_t now_ns)
     if (changed)
         report_nodes(n, now_ns);
     n->nodes_changed = false;
+    if (s->leader && (s->leader == s->id || s->leader != n->reported_leader))
+        n->leader_heard_ns = now_ns;
     n->reported_leader = s->leader;
-    if (s->leader)
+    /* A non-voter holds no election, so Raft goes on naming a leader that has become silent. */
+    bool hears_leader = s->leader && now_ns < n->leader_heard_ns + node_election_ns(n);
+    if (hears_leader)
         n->leader_seen_ns = now_ns;
     pthread_mutex_lock(&c->mutex);
     n->ready = s->ready && s->term == (uint64_t)c->term && !n->store_failed;
@@ -133,7 +137,7 @@ void report_status(struct raft_node *n, uint64_t now_ns)
                  "they cannot reach its cluster_addr",
                  LOG_STR("cluster_addr", n->self.address));
     c->hopeless = c->removed || leaderless;
-    if (s->leader && s->applied)
+    if (hears_leader && s->applied)
         c->connected_until_ns = now_ns + leaderless_ns;
     if (changed && node_runs(n))
         report_members(n, now_ns);
