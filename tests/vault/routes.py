@@ -65,7 +65,7 @@ def base_of(table, file):
 
 def sources():
     return [p for p in sorted(SOURCE.rglob("*.c"))
-            if not p.name.startswith(("test_", "fuzz_")) and p.parent.name != "cli"]
+            if not p.name.startswith(("test_", "fuzz_")) and p.parent.name not in ("cli", "sim")]
 
 
 def row(base, pattern, rest):

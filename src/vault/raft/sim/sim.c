@@ -264,10 +264,10 @@ static void settle(struct sim *s)
     s->calm = true;
     sim_trace(s->nodes, "the faults end");
     do {
-        bool enough = s->totals.acknowledged >= wanted;
-        s->rates.write = enough && s->newest.membership.n == s->n ? 0 : 500;
+        bool written = s->totals.acknowledged >= wanted;
+        s->rates.write = written && s->newest.membership.n == s->n ? 0 : 500;
         step(s);
-        lack = enough ? sim_check_settled(s) : "writes do not succeed";
+        lack = written ? sim_check_settled(s) : "writes do not succeed";
     } while (lack && s->now_ns < end_ns);
     if (lack)
         sim_fail(s, "no progress: %s", lack);
