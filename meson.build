@@ -45,6 +45,7 @@ dep_png = dependency('libpng')
 dep_qrencode = dependency('libqrencode')
 dep_systemd = dependency('libsystemd')
 dep_zlib = dependency('zlib')
+dep_sodium = dependency('libsodium')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 if dep_cmocka.found() and dep_cmocka.version().version_compare('<2') # which has it by the older name alone
   dep_cmocka = declare_dependency(dependencies: dep_cmocka,

@@ -6,6 +6,7 @@ part_of = {
   'vault': 'vault',
   'rkt': 'rkt',
   'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools',
+  'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
   'stead': 'stead',
 }
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.

@@ -15,7 +15,10 @@ struct key_entry {
     struct key_entry *child[2]; /* the smaller keys, then the greater ones */
     struct key_entry *next;     /* in key order, or NULL */
     int64_t create_revision, mod_revision;
-    int64_t lease; /* 0 if the key has none */
+    union {
+        int64_t lease;     /* Of a v3 key; 0 if it has none. */
+        int64_t expires_s; /* Of a v2 key, in seconds since 1970; 0 if it does not expire. */
+    };
     uint32_t key_len, value_len;
     uint8_t height;
     uint8_t bytes[]; /* the key, then the value */

@@ -38,6 +38,9 @@ struct prefix_change {
 
 struct prefix_cache_conf {
     struct slice prefix; /* It is copied. An empty prefix stands for all keys. */
+    /* Follows v2 keys instead. The prefix is then a directory that begins and ends with a slash,
+     * revisions are v2's indexes, and directories are not entries. */
+    bool v2;
     /* For each of these, 0 selects the default above. */
     size_t keys_max;
     size_t bytes_max;      /* of keys and values together */

@@ -1,0 +1,1 @@
+# Sources of flannel; the programs are made in bin/.

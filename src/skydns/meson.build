@@ -1,0 +1,1 @@
+# Sources of skydns; the programs are made in bin/.

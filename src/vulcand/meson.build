@@ -1,0 +1,13 @@
+# The modules of vulcand and vctl, each of which may use those above it; the programs are made in bin/.
+subdir('expr')
+subdir('model')
+subdir('stats')
+subdir('balance')
+subdir('middleware')
+subdir('routing')
+subdir('report')
+subdir('store')
+subdir('certs')
+subdir('proxy')
+subdir('api')
+subdir('ctl')
