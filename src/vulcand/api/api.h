@@ -1,0 +1,31 @@
+/*
+ * api: vulcand's HTTP API and /metrics.
+ *
+ * Status, statistics and metrics are served on the loop. Requests that need the store run on the
+ * API's own threads, so an etcd that is away holds up nothing else.
+ */
+#ifndef VULCAND_API_H
+#define VULCAND_API_H
+
+#include "vulcand/store/store.h"
+
+struct api;
+struct routing;
+
+struct api_conf {
+    /* A listening TCP socket. The API accepts on a duplicate, so the caller keeps it, can hand it
+     * to a new binary, and closes it. */
+    int fd;
+    struct store *store;
+    struct routing *routing; /* for /v2/top */
+    /* Appends the Prometheus text of /metrics. Returns 0 or a negative code. */
+    int (*write_metrics)(void *ctx, struct buf *out);
+    void *ctx;
+};
+
+/* Starts to serve once the loop runs. Returns 0 or a negative code. */
+int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, struct err *e);
+/* Stops accepting, finishes the requests that have begun, frees the API and then calls done. */
+void api_stop(struct api *api, void (*done)(void *ctx), void *ctx);
+
+#endif

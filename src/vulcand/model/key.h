@@ -1,0 +1,53 @@
+/*
+ * key: where vulcand's objects are stored. Keys here lack the prefix (-etcdKey) and its slash.
+ *
+ *     hosts/ID/host            frontends/ID/frontend    frontends/PARENT/middlewares/ID
+ *     listeners/ID             backends/ID/backend      backends/PARENT/servers/ID
+ */
+#ifndef VULCAND_MODEL_KEY_H
+#define VULCAND_MODEL_KEY_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+/* An id is part of a key, a URL and the names of metrics. A host name has at most 253 bytes. */
+#define MODEL_ID_MAX 1024
+
+enum model_kind {
+    MODEL_HOST,
+    MODEL_LISTENER,
+    MODEL_FRONTEND,
+    MODEL_BACKEND,
+    MODEL_SERVER,
+    MODEL_MIDDLEWARE,
+    MODEL_KINDS
+};
+
+struct model_kind_info {
+    const char *name;      /* "server" */
+    const char *directory; /* "servers", in keys and in the API's paths */
+    const char *title;     /* "Server", the member of a request of the API */
+    const char *plural;    /* "Servers", the member of a list */
+    /* The kind that it belongs to, or MODEL_KINDS. */
+    enum model_kind parent;
+    bool has_directory; /* Its key is DIRECTORY/ID/NAME rather than DIRECTORY/ID. */
+    bool has_ttl;       /* The API takes a TTL for it. */
+};
+extern const struct model_kind_info model_kinds[MODEL_KINDS];
+
+struct model_key {
+    enum model_kind kind;
+    struct slice id;
+    struct slice parent; /* the backend of a server, the frontend of a middleware, or empty */
+};
+
+/* Returns whether this is the key of an object, and then fills *ret with views of key. */
+bool model_key_parse(struct slice key, struct model_key *ret);
+/* Appends the key of an object. Returns 0 or -ENOBUFS. */
+int model_key_format(struct buf *out, const struct model_key *key);
+/* Appends the directory, with its final slash, that has all objects of key's kind and parent. */
+int model_key_directory(struct buf *out, const struct model_key *key);
+/* Returns 0 if id can be a part of a key, or ERR_MALFORMED. */
+int model_id_check(enum model_kind kind, struct slice id, struct err *e);
+
+#endif

@@ -1,0 +1,144 @@
+/*
+ * model: the six kinds of objects that configure vulcand, and their JSON.
+ *
+ * JSON is read as Go's encoding/json reads it: names match in any case, null leaves a field at its
+ * zero value, and unknown fields are ignored. It is written as Go writes it. Settings that the
+ * original lacks are written only if they are set.
+ *
+ * An object is valid once it exists, and it never changes. Its strings are never NULL and contain
+ * no NUL. Everything that it points to is freed with it. The module is pure and has no state.
+ */
+#ifndef VULCAND_MODEL_H
+#define VULCAND_MODEL_H
+
+#include "vulcand/model/key.h"
+#include "vulcand/model/middleware.h"
+#include "vulcand/model/seal.h"
+
+/* The largest value that is parsed. A host with a long sealed chain has about 30 KiB. */
+#define MODEL_VALUE_MAX (1u << 20)
+
+enum model_proxy_protocol { MODEL_PROXY_NONE, MODEL_PROXY_V1, MODEL_PROXY_V2 };
+
+struct model_tls_cache_settings {
+    int64_t capacity; /* 0 means 1024. */
+};
+
+struct model_tls {
+    bool prefer_server_cipher_suites, insecure_skip_verify, session_tickets_disabled;
+    const char *min_version_name, *max_version_name;
+    int min_version, max_version; /* As on the wire (0x0303 is TLS 1.2), or 0 if not set. */
+    const char *session_cache_type;
+    const struct model_tls_cache_settings *session_cache; /* may be NULL */
+    struct model_strings cipher_suites;                   /* IANA's names */
+    const char *cipher_list; /* The same suites for SSL_CTX_set_cipher_list, or "". */
+    const char *ca_file, *server_name;
+};
+
+struct model_ocsp {
+    bool enabled, skip_signature_check;
+    struct model_duration period; /* 0 means one hour. */
+    struct model_strings responders;
+};
+
+/* Where Vault issues the certificate of a host. */
+struct model_vault {
+    const char *path; /* "pki/issue/ROLE" */
+    struct model_duration ttl;
+    struct model_strings alt_names;
+};
+
+struct model_host {
+    bool is_default;
+    /* May be NULL. Its certificate belongs to its key. It is already unsealed. */
+    const struct model_key_pair *key_pair;
+    struct model_ocsp ocsp;
+    const struct model_vault *vault; /* may be NULL */
+};
+
+struct model_listener {
+    const char *protocol; /* "http" or "https" */
+    const char *network;  /* "tcp" or "unix" */
+    const char *address;  /* "host:port" or a path */
+    const char *scope;    /* a route expression, or "" */
+    bool https, is_unix;
+    const struct model_tls *tls; /* may be NULL */
+    const char *proxy_protocol_name;
+    enum model_proxy_protocol proxy_protocol;
+};
+
+struct model_frontend {
+    const char *type, *route, *backend_id;
+    int64_t max_mem_body_bytes, max_body_bytes; /* 0 or less means not set. */
+    const char *failover_predicate; /* It may be invalid if stream is set, which disables it. */
+    const char *hostname;
+    bool trust_forward_header, pass_host_header, stream;
+    int64_t stream_flush_interval_ns;
+};
+
+struct model_sticky {
+    const char *cookie; /* a token */
+};
+
+/* Fields that are not set already have their defaults. */
+struct model_health_check {
+    const char *path; /* begins with a slash */
+    struct model_duration interval, timeout;
+    int64_t healthy_threshold, unhealthy_threshold;
+};
+
+struct model_backend {
+    const char *type;
+    struct model_duration read_timeout, dial_timeout, tls_handshake_timeout, keep_alive_period;
+    int64_t max_idle_conns_per_host; /* 0 or less means not set. */
+    const struct model_tls *tls;     /* may be NULL */
+    const char *protocol_name, *balance_name, *proxy_protocol_name;
+    bool http2, least_connections;
+    enum model_proxy_protocol proxy_protocol;
+    const struct model_sticky *sticky;             /* may be NULL */
+    const struct model_health_check *health_check; /* may be NULL */
+};
+
+struct model_server {
+    const char *url; /* As in the original, only its scheme and authority matter. */
+    bool https;
+    const char *authority; /* as in the URL: "example.com", "[::1]:5000" */
+    const char *host;      /* without brackets and port */
+    uint16_t port;         /* 80 or 443 if the URL has none */
+};
+
+struct model_object {
+    enum model_kind kind;
+    const char *id; /* Of a host, its name. It is not empty and has no slash. */
+    union {
+        struct model_host host;
+        struct model_listener listener;
+        struct model_frontend frontend;
+        struct model_backend backend;
+        struct model_server server;
+        struct model_middleware middleware;
+    };
+    struct model_block *memory; /* private */
+};
+
+/* Parses and validates an object as the API carries it, with its id in the JSON. Returns 0 and an
+ * object for model_object_free, or a negative code. The message in e never quotes a key pair. */
+int model_parse(enum model_kind kind, struct slice json, struct model_object **ret, struct err *e);
+/* The same for the value of a key, which gives the kind and the id. The key pair of a host is
+ * opened with seal_key; if that is NULL, a host with a key pair is an error. */
+int model_parse_stored(const struct model_key *key, struct slice value,
+                       const struct model_seal_key *seal_key, struct model_object **ret,
+                       struct err *e);
+/* Wipes private keys. NULL is accepted. */
+void model_object_free(struct model_object *o);
+
+struct json_writer;
+/* Writes an object as the API carries it. stats is the JSON of "Stats" for a frontend or a server,
+ * or empty. */
+void model_write(struct json_writer *w, const struct model_object *o, struct slice stats);
+/* Appends the value that is stored in etcd. Returns 0, or a negative code if a host has a key pair
+ * and seal_key is NULL. */
+int model_write_stored(struct buf *out, const struct model_object *o,
+                       const struct model_seal_key *seal_key, struct err *e);
+
+#endif

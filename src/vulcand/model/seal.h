@@ -1,0 +1,31 @@
+/*
+ * seal: key pairs as they are stored in etcd, encrypted with NaCl's secretbox under -sealKey.
+ *
+ * The sealed form is {"Encryption":"secretbox.v1","Value":{"Val":BASE64,"Nonce":BASE64}}.
+ */
+#ifndef VULCAND_MODEL_SEAL_H
+#define VULCAND_MODEL_SEAL_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "vulcand/model/types.h"
+
+struct model_seal_key {
+    uint8_t bytes[32];
+};
+
+/* Reads 64 hex digits. Returns 0 or ERR_USAGE; e does not quote the text. */
+int model_seal_key_parse(const char *hex, struct model_seal_key *ret, struct err *e);
+
+/* Appends the sealed form of a key pair, with a random nonce. Returns 0 or -ENOBUFS. */
+int model_seal(const struct model_seal_key *key, const struct model_key_pair *pair,
+               struct buf *out);
+struct arena;
+/* Opens a sealed form. *ret points into the arena, which the caller should wipe. Returns 0, or
+ * ERR_MALFORMED if it is damaged or was sealed with another key. */
+int model_unseal(const struct model_seal_key *key, struct slice sealed, struct arena *a,
+                 struct model_key_pair *ret, struct err *e);
+/* Returns 0 if both parts are PEM and the certificate is the key's, or ERR_MALFORMED. */
+int model_key_pair_check(const struct model_key_pair *pair, struct err *e);
+
+#endif
