@@ -1,0 +1,37 @@
+/*
+ * request: the view of a request's head that routes, middlewares and logs read. The proxy fills it
+ * in and owns everything that it points to.
+ */
+#ifndef VULCAND_EXPR_REQUEST_H
+#define VULCAND_EXPR_REQUEST_H
+
+#include "wire/http/http.h"
+
+/* What was negotiated on a client's TLS connection. */
+struct request_tls {
+    uint16_t version;        /* as on the wire: 0x0304 is TLS 1.3 */
+    const char *cipher;      /* the standard name, such as TLS_AES_128_GCM_SHA256 */
+    const char *server_name; /* from SNI, or NULL */
+    bool is_resumed;
+};
+
+struct request_view {
+    struct slice method;
+    struct slice host;  /* Host or :authority as it was sent, with its port */
+    struct slice path;  /* still percent-encoded, and not empty */
+    struct slice query; /* after the '?'; p is NULL if there is no '?' */
+    const struct http_header *headers;
+    size_t n_headers;
+    int version;                   /* 10, 11 or 20 */
+    const char *client_ip;         /* "192.0.2.1" or "2001:db8::1"; "" on a Unix socket */
+    uint16_t client_port;          /* 0 on a Unix socket */
+    const struct request_tls *tls; /* NULL if the scheme is http */
+};
+
+/* Returns the value of the first field of that name, in any case. p is NULL if there is none. */
+static inline struct slice request_header(const struct request_view *rq, const char *name)
+{
+    return http_headers_get(rq->headers, rq->n_headers, name);
+}
+
+#endif

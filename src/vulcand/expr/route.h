@@ -1,0 +1,24 @@
+/*
+ * route: one expression of the routing language, such as Host("example.com") && Path("/<id>").
+ *
+ * The matchers are Host, Path, Method and Header, which take a pattern, and HostRegexp, PathRegexp,
+ * MethodRegexp and HeaderRegexp. They are joined by && only.
+ */
+#ifndef VULCAND_EXPR_ROUTE_H
+#define VULCAND_EXPR_ROUTE_H
+
+#include "base/err.h"
+#include "vulcand/expr/request.h"
+
+struct route;
+
+/* Compiles a frontend's route or a listener's scope. Returns 0, or -EINVAL with the reason in e. */
+int route_new(const char *text, struct route **ret, struct err *e);
+void route_free(struct route *route);
+/* Validates as route_new does, and keeps nothing. Any thread may call it. */
+int route_check(const char *text, struct err *e);
+
+/* Returns 1 if the request matches, 0 if not, or ERR_LIMIT if a regular expression gave up. */
+int route_match(const struct route *route, const struct request_view *rq);
+
+#endif

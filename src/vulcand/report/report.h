@@ -1,0 +1,47 @@
+/*
+ * report: what routing needs from the network and from files: active health checks, the circuit
+ * breakers' webhooks, traces to syslog, statsd, the access log and Prometheus metrics. It runs on
+ * the event loop and never blocks it.
+ */
+#ifndef VULCAND_REPORT_REPORT_H
+#define VULCAND_REPORT_REPORT_H
+
+#include <uv.h>
+
+#include "base/buf.h"
+#include "vulcand/routing/routing.h"
+
+/* The client connections of one listener. */
+struct report_connections {
+    const char *address; /* "127.0.0.1:8181" */
+    uint64_t active;     /* with a request in progress */
+    uint64_t idle;
+};
+
+struct report_options {
+    const char *access_log;    /* a file, "-" for standard output, or NULL */
+    const char *statsd_addr;   /* HOST:PORT, or NULL */
+    const char *statsd_prefix; /* or NULL */
+    /* Fills in the listener with that index, counted from 0, or returns false after the last. May
+     * be NULL. */
+    bool (*connections)(void *ctx, size_t index, struct report_connections *ret);
+    void *ctx;
+};
+
+struct report;
+
+/* Attaches itself to routing, before the first key is put. Returns 0, or a negative code if the
+ * access log cannot be opened or the address of statsd is malformed. */
+int report_new(uv_loop_t *loop, struct routing *routing, const struct report_options *options,
+               struct report **ret, struct err *e);
+/* Call it after the last dispatch has ended. It flushes the access log, detaches from routing and
+ * closes its handles. Its memory is freed as the loop runs on. NULL is accepted. */
+void report_close(struct report *rp);
+
+/* Opens the access log again, after it was rotated. */
+void report_reopen(struct report *rp);
+/* Appends the metrics of traffic and configuration in Prometheus' text format. Returns 0 or
+ * -ENOBUFS. */
+int report_metrics(struct report *rp, struct buf *out);
+
+#endif

@@ -1,0 +1,97 @@
+/*
+ * dispatch: the decisions for one request. The proxy embeds a struct dispatch in its exchange:
+ *
+ *     if (dispatch_begin(d, routing, scope, &view, now) == DISPATCH_RESPOND)
+ *         send d->response;
+ *     else do {
+ *         send the request to d->upstream, and wait for the head of its response or a failure;
+ *     } while (dispatch_retry(d, outcome, status, can_resend, now));
+ *     after a failure: send d->response;
+ *     after a response: dispatch_response_head(d, ...), and pass the response on;
+ *     dispatch_end(d, ...);
+ *
+ * Times are nanoseconds of the monotonic clock, and should be precise to about a millisecond. An
+ * ordinary request allocates nothing. The configuration may change between any two calls.
+ */
+#ifndef VULCAND_ROUTING_DISPATCH_H
+#define VULCAND_ROUTING_DISPATCH_H
+
+#include "base/buf.h"
+#include "vulcand/expr/route.h"
+#include "vulcand/routing/routing.h"
+
+#define DISPATCH_ATTEMPTS_MAX   11         /* The original repeats a request ten times at most. */
+#define DISPATCH_HEADERS_MAX    2          /* fields of a response of our own */
+#define DISPATCH_BODY_MAX       (4u << 20) /* bytes of a response that is rewritten in memory */
+#define DISPATCH_STATUS_ABORTED 499        /* for a client that left before it had a response */
+
+enum dispatch_step { DISPATCH_FORWARD, DISPATCH_RESPOND };
+
+/* How an attempt ended. */
+enum dispatch_outcome {
+    DISPATCH_RESPONSE,        /* The head of a final response, or of a 101, has arrived. */
+    DISPATCH_CONNECT_FAILED,  /* Nothing of the request was sent: 502. */
+    DISPATCH_CONNECT_TIMEOUT, /* Nothing of the request was sent: 504. */
+    DISPATCH_BROKEN,          /* The connection ended, or the response was malformed: 502. */
+    DISPATCH_TIMEOUT,         /* No response came in time: 504. */
+};
+
+/* A response of our own. The proxy adds Content-Length and Date. */
+struct dispatch_response {
+    int status;
+    struct http_header headers[DISPATCH_HEADERS_MAX];
+    size_t n_headers;
+    struct slice body;
+};
+
+struct dispatch {
+    /* The proxy reads these. What they point to is valid until dispatch_end. */
+    const struct frontend *frontend; /* NULL if no route matched */
+    struct slice path;               /* to forward; a middleware may have rewritten it */
+    struct slice query;              /* likewise; p is NULL if there is no '?' */
+    struct upstream *upstream;       /* of the current attempt, and valid until the next */
+    struct dispatch_response response;
+    /* After dispatch_response_head, a value to add as a Set-Cookie field, unless it is empty. */
+    struct slice set_cookie;
+    /* After dispatch_begin: the response's body is a template. The proxy leaves Accept-Encoding and
+     * Range out of the request, and passes the body through dispatch_rewrite_body. */
+    bool rewrites_body;
+
+    /* The rest is private. */
+    struct routing *routing;
+    const struct request_view *request;
+};
+
+/* Routes a request, runs its middlewares and picks the first server. d need not be initialized.
+ * scope is the listener's, or NULL; it is not kept. request and all that it points to must stay
+ * valid and unchanged until dispatch_end. The proxy enforces the frontend's Limits. */
+enum dispatch_step dispatch_begin(struct dispatch *d, struct routing *r, const struct route *scope,
+                                  const struct request_view *request, uint64_t now_ns);
+
+/* Reports how the current attempt ended; status counts only for DISPATCH_RESPONSE. can_resend says
+ * that all of the request's body that was read so far is still at hand. Returns true if the proxy
+ * is to drop this attempt and try d->upstream. Otherwise the server's response stands, or after a
+ * failure d->response is set. An attempt that the client abandons is not reported, nor is a pooled
+ * connection that turns out closed and is replaced. */
+bool dispatch_retry(struct dispatch *d, enum dispatch_outcome outcome, int status, bool can_resend,
+                    uint64_t now_ns);
+
+/* Shows the fields of the server's response that goes to the client. They are not kept. */
+void dispatch_response_head(struct dispatch *d, const struct http_header *headers, size_t n);
+
+/* Renders a whole response body of at most DISPATCH_BODY_MAX bytes as a template and appends the
+ * result to out. Returns 0, or a negative code after which d->response is set. */
+int dispatch_rewrite_body(struct dispatch *d, struct slice body, struct buf *out);
+
+/* What passed between the client and us. */
+struct dispatch_result {
+    int status;              /* that the client got, or DISPATCH_STATUS_ABORTED */
+    uint64_t request_bytes;  /* of the body */
+    uint64_t response_bytes; /* of the body */
+};
+
+/* Ends the request, exactly once for each dispatch_begin and at any step. It releases limits,
+ * counts the request, and writes its trace and its line of the access log. */
+void dispatch_end(struct dispatch *d, const struct dispatch_result *result, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,64 @@
+/*
+ * routing: the live configuration, which is what the proxy serves from.
+ *
+ * It is fed with keys and their values in any order. A value that is not valid is reported, and the
+ * last good value of its key stays in force. Objects are reference counted, so a request keeps what
+ * it began with. Everything here runs on the event loop's thread.
+ */
+#ifndef VULCAND_ROUTING_ROUTING_H
+#define VULCAND_ROUTING_ROUTING_H
+
+#include "base/err.h"
+#include "base/slice.h"
+
+struct backend;
+struct frontend;
+struct host;
+struct listener;
+struct server;
+struct routing;
+
+/* A server together with its backend's settings. When the URL or the settings change, or the server
+ * is deleted, its upstream is retired and never picked again. */
+struct upstream {
+    const struct server *server;
+    const struct backend *backend;
+    void *pool;      /* the proxy's; NULL at first */
+    bool is_retired; /* Its connections are closed after use. */
+};
+
+/* Keeps an upstream and its settings in memory, beyond the request that picked it. */
+struct upstream *upstream_ref(struct upstream *u);
+void upstream_unref(struct upstream *u);
+
+/* Any hook may be NULL. None may change the configuration. */
+struct routing_hooks {
+    void *ctx;
+    /* A listener or a host was put, or deleted if the object is NULL. The object stays valid until
+     * the next call with the same id has returned, or until routing_free. */
+    void (*listener_changed)(void *ctx, const char *id, const struct listener *listener);
+    void (*host_changed)(void *ctx, const char *name, const struct host *host);
+    /* Called once for an upstream that has a pool, when it is retired or in routing_free. Requests
+     * may still be using it, and each holds a reference until dispatch_end. */
+    void (*upstream_retired)(void *ctx, struct upstream *u);
+};
+
+struct routing_options {
+    const char *aliases;     /* the flag -aliases, "OLD=NEW,OLD=NEW", or NULL */
+    const uint8_t *seal_key; /* 32 bytes that open the hosts' key pairs, or NULL; borrowed */
+    struct routing_hooks hooks;
+};
+
+/* Returns 0, or -EINVAL if the aliases are malformed. */
+int routing_new(const struct routing_options *options, struct routing **ret, struct err *e);
+/* Every dispatch must have ended, and the report must have been closed. */
+void routing_free(struct routing *r);
+
+/* key has no prefix and no leading slash: "backends/b1/servers/s1". A key of no known form is
+ * ignored. A bad value is logged with its key. Neither function keeps its arguments. */
+void routing_put(struct routing *r, struct slice key, struct slice value);
+void routing_delete(struct routing *r, struct slice key);
+/* Ends a batch of changes. It must be called before the next request is dispatched. */
+void routing_commit(struct routing *r);
+
+#endif
