@@ -46,10 +46,10 @@ struct dispatch_response {
 
 struct dispatch {
     /* The proxy reads these. What they point to is valid until dispatch_end. */
-    const struct frontend *frontend; /* NULL if no route matched */
-    struct slice path;               /* to forward; a middleware may have rewritten it */
-    struct slice query;              /* likewise; p is NULL if there is no '?' */
-    struct upstream *upstream;       /* of the current attempt, and valid until the next */
+    const struct model_frontend *frontend; /* NULL if no route matched */
+    struct slice path;                     /* to forward; a middleware may have rewritten it */
+    struct slice query;                    /* likewise; p is NULL if there is no '?' */
+    struct upstream *upstream;             /* of the current attempt, and valid until the next */
     struct dispatch_response response;
     /* After dispatch_response_head, a value to add as a Set-Cookie field, unless it is empty. */
     struct slice set_cookie;

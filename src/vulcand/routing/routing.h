@@ -8,21 +8,16 @@
 #ifndef VULCAND_ROUTING_ROUTING_H
 #define VULCAND_ROUTING_ROUTING_H
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "vulcand/model/model.h"
 
-struct backend;
-struct frontend;
-struct host;
-struct listener;
-struct server;
 struct routing;
 
 /* A server together with its backend's settings. When the URL or the settings change, or the server
  * is deleted, its upstream is retired and never picked again. */
 struct upstream {
-    const struct server *server;
-    const struct backend *backend;
+    const char *backend_id, *server_id;
+    const struct model_server *server;
+    const struct model_backend *backend;
     void *pool;      /* the proxy's; NULL at first */
     bool is_retired; /* Its connections are closed after use. */
 };
@@ -36,16 +31,16 @@ struct routing_hooks {
     void *ctx;
     /* A listener or a host was put, or deleted if the object is NULL. The object stays valid until
      * the next call with the same id has returned, or until routing_free. */
-    void (*listener_changed)(void *ctx, const char *id, const struct listener *listener);
-    void (*host_changed)(void *ctx, const char *name, const struct host *host);
+    void (*listener_changed)(void *ctx, const char *id, const struct model_object *listener);
+    void (*host_changed)(void *ctx, const char *name, const struct model_object *host);
     /* Called once for an upstream that has a pool, when it is retired or in routing_free. Requests
      * may still be using it, and each holds a reference until dispatch_end. */
     void (*upstream_retired)(void *ctx, struct upstream *u);
 };
 
 struct routing_options {
-    const char *aliases;     /* the flag -aliases, "OLD=NEW,OLD=NEW", or NULL */
-    const uint8_t *seal_key; /* 32 bytes that open the hosts' key pairs, or NULL; borrowed */
+    const char *aliases;                   /* the flag -aliases, "OLD=NEW,OLD=NEW", or NULL */
+    const struct model_seal_key *seal_key; /* opens the hosts' key pairs, or NULL; borrowed */
     struct routing_hooks hooks;
 };
 

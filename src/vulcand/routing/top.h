@@ -10,8 +10,7 @@
 
 /* The objects are valid until the configuration changes. */
 struct top_row {
-    const struct frontend *frontend; /* in top_frontends */
-    const struct server *server;     /* in top_servers */
+    const struct model_object *object; /* a frontend or a server */
     struct stats_summary stats;
 };
 
