@@ -8,7 +8,7 @@
 #ifndef RKT_APPC_SHAPE_H
 #define RKT_APPC_SHAPE_H
 
-#include "rkt/appc/go_member.h"
+#include "wire/json/go_member.h"
 #include "rkt/appc/manifest.h"
 
 /* Items of one list: what bounds the work a hostile manifest can make. */

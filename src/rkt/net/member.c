@@ -2,7 +2,7 @@
 
 #include <strings.h>
 
-#include "rkt/appc/go_member.h"
+#include "wire/json/go_member.h"
 
 struct json *member(const struct json *obj, const char *key)
 {

@@ -2,8 +2,8 @@
  * go_member: members of JSON objects as Go's decoder finds them, for which manifests and
  * configurations were written. Pure.
  */
-#ifndef RKT_APPC_GO_MEMBER_H
-#define RKT_APPC_GO_MEMBER_H
+#ifndef WIRE_JSON_GO_MEMBER_H
+#define WIRE_JSON_GO_MEMBER_H
 
 #include "wire/json/json.h"
 
