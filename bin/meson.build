@@ -51,6 +51,7 @@ if get_option('tests')
   executable('mock-machine', '../tests/tools/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
   executable('store-put', '../tests/etcd/store_put.c', dependencies: dep_etcd_store, include_directories: inc)
   executable('follow-keys', '../tests/tools/follow/main.c', dependencies: dep_etcd_client, include_directories: inc)
+  executable('kv-steps', '../tests/tools/kv/main.c', dependencies: dep_etcd_client, include_directories: inc)
   executable('cache-prefix', '../tests/tools/prefix_cache/main.c', dependencies: dep_etcd_client, include_directories: inc)
   executable('template-render', '../tests/tools/template/render.c', dependencies: dep_template, include_directories: inc)
 endif

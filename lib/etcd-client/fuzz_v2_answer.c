@@ -1,4 +1,4 @@
-#include "etcd-client/v2_answer.h"
+#include "etcd-client/prefix_copy.h"
 
 /* Takes the next line from the front of *in. */
 static struct slice take_line(struct slice *in)
@@ -21,6 +21,22 @@ static struct v2_response response_of(struct slice in)
     return response;
 }
 
+/* The answer serves as a list, and then as a change. */
+static void follow(const struct v2_answer *answer)
+{
+    const struct prefix_cache_conf conf = {SLICE_LIT("/"), .keys_max = 100, .bytes_max = 10000};
+    struct key_tree list = {0};
+    struct prefix_copy copy;
+
+    prefix_copy_init(&copy, &conf);
+    key_tree_add_v2(&list, answer->node, conf.prefix);
+    if (prefix_copy_replace(&copy, &list, 1, NULL) == 0 && !prefix_copy_report(&copy))
+        prefix_copy_apply_v2(&copy, answer, NULL);
+    assert(copy.keys.n <= conf.keys_max && copy.keys.bytes <= conf.bytes_max);
+    key_tree_deinit(&list);
+    prefix_copy_deinit(&copy);
+}
+
 /* An answer is refused with words, or has a node exactly when all went well. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -37,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else {
         assert((answer.outcome == V2_DONE) == (answer.node != NULL) && answer.index >= 0);
         v2_answer_keys(answer.node, &keys);
+        follow(&answer);
     }
     keys_deinit(&keys);
     arena_deinit(&a);

@@ -47,8 +47,9 @@ struct kv_write {
  * the key's new revision (ret_revision may be NULL), or KV_CONFLICT if the condition fails. */
 int kv_put(struct kv *kv, const struct kv_write *w, int64_t *ret_revision, struct err *e);
 /* Restarts the TTL of a key that was read as entry, without an event for watchers. v3 renews the
- * key's lease for the time that it was granted for, and v2 sets ttl_s. Returns 0, KV_ABSENT if the
- * key or its lease has expired, or KV_CONFLICT if it has no TTL or, in v2, another value. */
+ * key's lease for the time that it was granted for, and v2 sets ttl_s and gives the key a new
+ * revision. Returns 0, KV_ABSENT if the key is gone, or KV_CONFLICT if it has no TTL or another
+ * value. */
 int kv_refresh(struct kv *kv, const struct key_entry *entry, int64_t ttl_s, struct err *e);
 
 /* Deletes exactly this key, if when is KV_ANY or its revision. Returns 0, KV_ABSENT or

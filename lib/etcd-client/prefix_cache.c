@@ -4,12 +4,14 @@
 #include "etcd-client/prefix_core.h"
 
 #include "etcd-client/client_internal.h"
+#include "etcd-client/prefix_v2.h"
 #include "io/grpc_link.h"
 
 /* HTTP/2 pings find a silent server during a slow request. etcd allows one every 5 seconds. */
 #define PING_NS (10 * NS_PER_S)
 
 struct prefix_cache {
+    struct prefix_v2 *v2; /* If it is set, nothing else is used. */
     struct prefix_core core;
     struct prefix_cache_conf owner; /* for its callbacks */
     struct client *settings; /* holds the parsed endpoints and the TLS context; never connects */
@@ -268,12 +270,25 @@ static void start(struct prefix_cache *c, uv_loop_t *loop)
     });
 }
 
+static int new_v2(uv_loop_t *loop, const struct client_conf *client,
+                  const struct prefix_cache_conf *conf, struct prefix_cache **ret, struct err *e)
+{
+    cleanup_free struct prefix_cache *c = xcalloc(1, sizeof *c);
+    int r = prefix_v2_new(loop, client, conf, &c->v2, e);
+
+    if (r == 0)
+        *ret = take_ptr(&c);
+    return r;
+}
+
 int prefix_cache_new(uv_loop_t *loop, const struct client_conf *client,
                      const struct prefix_cache_conf *conf, struct prefix_cache **ret, struct err *e)
 {
     struct client *settings;
-    int r = client_new(client, &settings, e);
 
+    if (conf->v2)
+        return new_v2(loop, client, conf, ret, e);
+    int r = client_new(client, &settings, e);
     if (r < 0)
         return r;
     cleanup_free struct grpc_endpoint *endpoints = xcalloc(settings->nendpoints, sizeof *endpoints);
@@ -299,6 +314,11 @@ void prefix_cache_close(struct prefix_cache *c)
 {
     if (!c)
         return;
+    if (c->v2) {
+        prefix_v2_close(c->v2);
+        free(c);
+        return;
+    }
     assert(c->link);
     cancel_call(c, PREFIX_UNARY);
     cancel_call(c, PREFIX_WATCH);
@@ -307,17 +327,22 @@ void prefix_cache_close(struct prefix_cache *c)
     uv_close((uv_handle_t *)&c->idle, on_handle_closed);
 }
 
+static const struct prefix_copy *copy_of(const struct prefix_cache *c)
+{
+    return c->v2 ? prefix_v2_copy(c->v2) : &c->core.copy;
+}
+
 const struct key_tree *prefix_cache_keys(const struct prefix_cache *c)
 {
-    return c->core.copy.revision ? &c->core.copy.keys : NULL;
+    return copy_of(c)->revision ? &copy_of(c)->keys : NULL;
 }
 
 int64_t prefix_cache_revision(const struct prefix_cache *c)
 {
-    return c->core.copy.revision;
+    return copy_of(c)->revision;
 }
 
 enum prefix_cache_state prefix_cache_state(const struct prefix_cache *c)
 {
-    return prefix_core_cache_state(&c->core);
+    return c->v2 ? prefix_v2_state(c->v2) : prefix_core_cache_state(&c->core);
 }

@@ -38,8 +38,10 @@ struct prefix_change {
 
 struct prefix_cache_conf {
     struct slice prefix; /* It is copied. An empty prefix stands for all keys. */
-    /* Follows v2 keys instead. The prefix is then a directory that begins and ends with a slash,
-     * revisions are v2's indexes, and directories are not entries. */
+    /* Follows v2 keys instead. The prefix is then a directory that begins and ends with a slash.
+     * Directories are not entries, and neither are the keys that v2 hides, which have a part that
+     * begins with '_'. The cache's revision is the index of the next change. etcd does not report
+     * a refreshed TTL, so a key may outlive its expires_s. */
     bool v2;
     /* For each of these, 0 selects the default above. */
     size_t keys_max;

@@ -30,16 +30,6 @@ void prefix_copy_deinit(struct prefix_copy *c)
         buf_deinit(&c->recent[i].key);
 }
 
-static struct key_entry *entry_of(const Mvccpb__KeyValue *kv)
-{
-    struct key_entry *entry = key_entry_new(pb_slice(kv->key), pb_slice(kv->value));
-
-    entry->create_revision = kv->create_revision;
-    entry->mod_revision = kv->mod_revision;
-    entry->lease = kv->lease;
-    return entry;
-}
-
 /* The values are compared too, because after a restore a revision may stand for another write. */
 static bool entries_equal(const struct key_entry *a, const struct key_entry *b)
 {
@@ -105,7 +95,8 @@ int prefix_copy_add_page(struct prefix_copy *c, const Etcdserverpb__RangeRespons
         if (!within_prefix(c, kv) ||
             (c->listed_last && slice_cmp(pb_slice(kv->key), key_entry_key(c->listed_last)) <= 0))
             return err_say(e, ERR_MALFORMED, "a listed key is out of order or outside the prefix");
-        struct key_entry *entry = entry_of(kv), *replaced = key_tree_put(&c->listed, entry);
+        struct key_entry *entry = key_entry_from_v3(kv),
+                         *replaced = key_tree_put(&c->listed, entry);
         assert(!replaced);
         c->listed_last = entry;
         remember(c, kv);
@@ -136,6 +127,19 @@ void prefix_copy_finish_list(struct prefix_copy *c, int64_t revision)
     c->revision = revision;
     c->listed = (struct key_tree){0};
     c->listed_last = NULL;
+}
+
+int prefix_copy_replace(struct prefix_copy *c, struct key_tree *list, int64_t revision,
+                        struct err *e)
+{
+    int r = check_limits(c, list->n, list->bytes, e);
+
+    if (r < 0)
+        return r;
+    c->listed = *list;
+    *list = (struct key_tree){0};
+    prefix_copy_finish_list(c, revision);
+    return 0;
 }
 
 bool prefix_copy_report(struct prefix_copy *c)
@@ -207,7 +211,7 @@ static void apply_revision(struct prefix_copy *c, Mvccpb__Event *const *events, 
 
     for (size_t i = 0; i < n; i++) {
         const Mvccpb__KeyValue *kv = events[i]->kv;
-        struct key_entry *after = is_put(events[i]) ? entry_of(kv) : NULL;
+        struct key_entry *after = is_put(events[i]) ? key_entry_from_v3(kv) : NULL;
         struct key_entry *before =
             after ? key_tree_put(&c->keys, after) : key_tree_remove(&c->keys, pb_slice(kv->key));
         if (before) {
@@ -240,6 +244,54 @@ int prefix_copy_apply(struct prefix_copy *c, Mvccpb__Event *const *events, size_
     return 0;
 }
 
+/* etcd leaves a key out of lists if a part of it begins with '_', but not always out of watches. */
+static bool is_listed_v2(const struct prefix_copy *c, struct slice key)
+{
+    const struct slice prefix = c->conf->prefix;
+
+    return slice_starts(key, prefix) &&
+           !memmem(key.p + prefix.n - 1, key.n - prefix.n + 1, "/_", 2);
+}
+
+int prefix_copy_apply_v2(struct prefix_copy *c, const struct v2_answer *change, struct err *e)
+{
+    struct prefix_change changes[PREFIX_STEP_KEYS + 1];
+    const bool is_file = !json_get_bool(change->node, "dir", false);
+    const bool is_set = is_file && !change->removed && is_listed_v2(c, change->key);
+    const struct key_entry *old = key_tree_get(&c->keys, change->key);
+    cleanup_free char *below = xasprintf("%.*s/", (int)change->key.n, (const char *)change->key.p);
+    size_t n = 0;
+
+    assert(c->revision > 0 && !c->old && !c->compared_to);
+    if (change->modified < c->revision || change->modified >= INT64_MAX - 1 || !change->key.n)
+        return err_say(e, ERR_MALFORMED, "an event is invalid or late");
+    if (is_set) {
+        const size_t added = change->key.n + change->value.n;
+        int r = check_limits(c, c->keys.n + !old,
+                             c->keys.bytes + added - (old ? key_entry_bytes(old) : 0), e);
+        if (r < 0)
+            return r;
+        struct key_entry *after = key_entry_from_v2(change->node);
+        changes[n++] = (struct prefix_change){key_tree_put(&c->keys, after), after};
+    } else if (old) { /* It was removed, or a directory has replaced it. */
+        changes[n++] = (struct prefix_change){key_tree_remove(&c->keys, change->key), NULL};
+    } else if (change->removed) {
+        key_tree_for_prefix (entry, &c->keys, slice_str(below)) {
+            if (n == PREFIX_STEP_KEYS)
+                return 1;
+            changes[n++] = (struct prefix_change){entry, NULL};
+        }
+        for (size_t i = 0; i < n; i++)
+            key_tree_remove(&c->keys, key_entry_key(changes[i].before));
+    }
+    c->revision = change->modified + 1;
+    if (n > 0)
+        report(c, changes, n, false);
+    for (size_t i = 0; i < n; i++)
+        free((void *)(uintptr_t)changes[i].before);
+    return 0;
+}
+
 bool prefix_copy_agrees(const struct prefix_copy *c, struct slice key,
                         const Etcdserverpb__RangeResponse *response)
 {
@@ -247,6 +299,6 @@ bool prefix_copy_agrees(const struct prefix_copy *c, struct slice key,
 
     if (!ours || response->n_kvs != 1)
         return !ours && response->n_kvs == 0;
-    cleanup_free struct key_entry *theirs = entry_of(response->kvs[0]);
+    cleanup_free struct key_entry *theirs = key_entry_from_v3(response->kvs[0]);
     return entries_equal(ours, theirs);
 }

@@ -9,8 +9,9 @@
 #define CLIENT_PREFIX_COPY_H
 
 #include "base/buf.h"
+#include "etcd-client/key_entry.h"
 #include "etcd-client/prefix_cache.h"
-#include "rpc.pb-c.h"
+#include "etcd-client/v2_answer.h"
 
 /* So many keys are compared or freed in one step, which then takes well under a millisecond. */
 #define PREFIX_STEP_KEYS 2000
@@ -47,6 +48,9 @@ void prefix_copy_abandon_list(struct prefix_copy *c);
 void prefix_copy_collect(struct prefix_copy *c);
 /* Makes the list, which was taken at this revision, the copy. */
 void prefix_copy_finish_list(struct prefix_copy *c, int64_t revision);
+/* The same for a list that came whole, which is left empty. Returns 0 or ERR_LIMIT. */
+int prefix_copy_replace(struct prefix_copy *c, struct key_tree *list, int64_t revision,
+                        struct err *e);
 /* Reports some of the differences between the old copy and the new, and returns whether more are
  * left. Until none are, no pages or events may be added. */
 bool prefix_copy_report(struct prefix_copy *c);
@@ -55,6 +59,11 @@ bool prefix_copy_report(struct prefix_copy *c);
  * for events that are out of order or outside the prefix. The revision that fails is not applied at
  * all, nor are those after it. */
 int prefix_copy_apply(struct prefix_copy *c, Mvccpb__Event *const *events, size_t n, struct err *e);
+
+/* Applies and reports the response to a v2 watch. In v2 the copy's revision is the index of the
+ * next change. Returns 0, ERR_LIMIT, ERR_MALFORMED, or 1 if the change removes more than
+ * PREFIX_STEP_KEYS keys and was not applied, so that a list has to replace it. */
+int prefix_copy_apply_v2(struct prefix_copy *c, const struct v2_answer *change, struct err *e);
 
 /* Returns whether the response to a read of this one key agrees with the copy. */
 bool prefix_copy_agrees(const struct prefix_copy *c, struct slice key,

@@ -12,8 +12,6 @@
 #define DECODE_BYTES    ((size_t)8 << 20) /* Beyond its own size, a full batch needs half of this. */
 /* Each change of users or roles ends a signed token, and such changes come in rows. */
 #define LOGINS_MAX 5
-/* Endpoints fail in turn with different texts. Another text of the same code waits this long. */
-#define REPORT_AGAIN_NS (30 * NS_PER_S)
 /* A list that passed a limit is tried again after this many times the time that it took. */
 #define LIMIT_DELAY_FACTOR 10
 
@@ -87,9 +85,7 @@ void prefix_core_deinit(struct prefix_core *c)
 
 enum prefix_cache_state prefix_core_cache_state(const struct prefix_core *c)
 {
-    if (c->current)
-        return PREFIX_CACHE_CURRENT;
-    return c->copy.revision ? PREFIX_CACHE_STALE : PREFIX_CACHE_LOADING;
+    return prefix_status_state(&c->status, c->copy.revision);
 }
 
 /*
@@ -100,17 +96,8 @@ enum prefix_cache_state prefix_core_cache_state(const struct prefix_core *c)
 static void report_state(struct prefix_core *c, const struct err *why)
 {
     const struct prefix_cache_conf *cache = &c->conf.cache;
-    const struct err *last = &c->reported;
 
-    if (!why && c->current)
-        return;
-    if (why && why->code == last->code &&
-        (strcmp(why->msg, last->msg) == 0 || c->now_ns - c->reported_ns < REPORT_AGAIN_NS))
-        return;
-    c->current = !why;
-    c->reported = why ? *why : (struct err){0};
-    c->reported_ns = c->now_ns;
-    if (cache->on_state)
+    if (prefix_status_update(&c->status, why, c->now_ns) && cache->on_state)
         cache->on_state(cache->ctx, prefix_core_cache_state(c), why);
 }
 

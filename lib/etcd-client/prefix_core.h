@@ -17,6 +17,7 @@
 #include "base/rng.h"
 #include "etcd-client/follow_view.h"
 #include "etcd-client/prefix_copy.h"
+#include "etcd-client/prefix_status.h"
 
 /* The largest response: above the 10 MiB that etcd advises as the most for one request. */
 #define PREFIX_RESPONSE_BYTES_MAX ((size_t)16 << 20)
@@ -99,9 +100,7 @@ struct prefix_core {
     uint64_t term;          /* Raft's, in the last linearizable response */
     int64_t probe_revision; /* the copy's, when the heartbeat was sent */
 
-    bool current;
-    struct err reported; /* the last failure that was reported */
-    uint64_t reported_ns;
+    struct prefix_status status;
 };
 
 void prefix_core_init(struct prefix_core *c, const struct prefix_core_conf *conf);

@@ -18,12 +18,6 @@ struct v2 {
     uint64_t sent_ns;
     struct arena arena;
 };
-struct request {
-    const char *method;
-    struct slice key;
-    const char *query;
-    struct slice form;
-};
 
 int v2_new(const struct client_conf *conf, struct v2 **ret, struct err *e)
 {
@@ -104,7 +98,7 @@ int v2_exchange(struct v2 *c, const struct v2_request *rq, uint64_t deadline_ns,
     return r < 0 ? r : v2_reply_read(a, &response, ret, e);
 }
 
-static int send_request(struct v2 *c, const struct request *rq, struct err *e)
+static int send_request(struct v2 *c, const struct v2_call *rq, struct err *e)
 {
     cleanup_buf struct buf target = {.max = SIZE_MAX};
 
@@ -127,7 +121,7 @@ static int take_answer(struct v2 *c, int waited, const struct v2_response *respo
     return r < 0 ? failed(c, r, e) : 0;
 }
 
-static int call(struct v2 *c, const struct request *rq, struct v2_answer *ret, struct err *e)
+int v2_call(struct v2 *c, const struct v2_call *rq, struct v2_answer *ret, struct err *e)
 {
     int r = ERR_UNAVAILABLE;
 
@@ -138,7 +132,7 @@ static int call(struct v2 *c, const struct request *rq, struct v2_answer *ret, s
         struct v2_response response;
         r = client_http_wait(c->pending, deadline_ns, -1, &response, e);
         r = take_answer(c, r, &response, ret, e);
-        if (rq->form.n)
+        if (strcmp(rq->method, "GET") != 0)
             break; /* it may have been done */
     }
     return r;
@@ -146,7 +140,8 @@ static int call(struct v2 *c, const struct request *rq, struct v2_answer *ret, s
 
 int v2_get(struct v2 *c, struct slice key, struct v2_answer *ret, struct err *e)
 {
-    return call(c, &(struct request){"GET", key, "quorum=true&recursive=true&sorted=true"}, ret, e);
+    return v2_call(c, &(struct v2_call){"GET", key, "quorum=true&recursive=true&sorted=true"}, ret,
+                   e);
 }
 
 int v2_swap(struct v2 *c, struct slice key, struct slice value, int64_t modified, int64_t ttl_s,
@@ -160,7 +155,7 @@ int v2_swap(struct v2 *c, struct slice key, struct slice value, int64_t modified
     percent_encode_query(&form, value);
     if (ttl_s)
         buf_printf(&form, "&ttl=%" PRId64, ttl_s);
-    return call(c, &(struct request){"PUT", key, query, buf_slice(&form)}, ret, e);
+    return v2_call(c, &(struct v2_call){"PUT", key, query, buf_slice(&form)}, ret, e);
 }
 
 int v2_watch(struct v2 *c, struct slice key, int64_t from, uint64_t deadline_ns, int wake_fd,
@@ -170,7 +165,7 @@ int v2_watch(struct v2 *c, struct slice key, int64_t from, uint64_t deadline_ns,
 
     for (;;) {
         for (size_t i = 0; i < c->n && !c->pending; i++)
-            send_request(c, &(struct request){"GET", key, query}, e);
+            send_request(c, &(struct v2_call){"GET", key, query}, e);
         if (!c->pending)
             return ERR_UNAVAILABLE;
         const uint64_t silent_ns = c->sent_ns + SILENCE_NS;

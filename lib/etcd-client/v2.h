@@ -22,6 +22,14 @@ void v2_free(struct v2 *c);
 /* These return 0 and the outcome, ERR_UNAVAILABLE when no endpoint answers in time, or what
  * v2_answer_read does. Keys begin with a slash. */
 
+struct v2_call {
+    const char *method;
+    struct slice key;
+    const char *query; /* escaped, without the question mark */
+    struct slice form; /* the body, escaped */
+};
+/* Any request on a key. A GET asks one endpoint after another; others are sent at most once. */
+int v2_call(struct v2 *c, const struct v2_call *rq, struct v2_answer *ret, struct err *e);
 /* The key, or the folder with all below it, as a majority knows it. Asks one endpoint after
  * another. */
 int v2_get(struct v2 *c, struct slice key, struct v2_answer *ret, struct err *e);

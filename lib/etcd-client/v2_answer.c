@@ -72,6 +72,9 @@ int v2_answer_read(struct arena *a, const struct v2_response *response, struct v
         ret->key = json_get_str(ret->node, "key");
         ret->value = json_get_str(ret->node, "value");
         ret->modified = json_get_i64(ret->node, "modifiedIndex", 0);
+        const struct slice action = json_get_str(reply.json, "action");
+        ret->removed = slice_eq_str(action, "delete") || slice_eq_str(action, "expire") ||
+                       slice_eq_str(action, "compareAndDelete");
     }
     if ((ret->outcome == V2_DONE && !ret->node) || !is_index(ret->index) ||
         !is_index(ret->modified))

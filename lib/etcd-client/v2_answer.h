@@ -40,6 +40,7 @@ struct v2_answer {
     const struct json *node; /* with V2_DONE, else NULL; so are the next three */
     struct slice key, value;
     int64_t modified; /* the index of the node's last change; in the same range */
+    bool removed;     /* The node was deleted or has expired. */
 };
 
 /* *ret lies in the arena. 0; ERR_UNIMPLEMENTED: the server has no

@@ -19,6 +19,7 @@ from harness.cluster import Cluster, eventually
 from harness.ctl import DEBIAN_ETCDCTL, our_etcdctl
 from harness.pki import Pki
 from harness.ports import free_port
+from harness.v2 import V2
 
 PROGRAM = pathlib.Path(our_etcdctl()).with_name("cache-prefix")
 pytestmark = pytest.mark.skipif(not PROGRAM.exists(), reason=f"no {PROGRAM}: a build with -Dtests=true makes it")
@@ -354,3 +355,62 @@ def test_an_invalid_endpoint_is_refused(cache, endpoints):
     c = cache(*endpoints)
     assert c.first.startswith("refused") and "endpoint" in c.first
     assert c.process.wait(PATIENCE_S) == 0
+
+
+@pytest.fixture
+def v2(new_server):
+    v2 = V2(new_server(args=(*QUICK, "--enable-v2")).start())
+    assert v2.ask("PUT", "/keys/p/a", "value=1").node
+    return v2
+
+
+def test_v2_keys_are_followed_through_directories(v2, cache):
+    c = cache(v2.server.target, v2=1)
+    assert changes(c.until("current")) == ["put /p/a=1"]
+    for method, path, body, expected in [
+            ("PUT", "p/d/x", "value=2", ["put /p/d/x=2"]),
+            ("PUT", "p/d/e/y", "value=", ["put /p/d/e/y="]),
+            ("PUT", "p/d1", "value=3&ttl=1000", ["put /p/d1=3"]),
+            ("PUT", "p/d/_hidden", "value=4", []),
+            ("PUT", "p1", "value=outside", []),
+            ("PUT", "p/d", "dir=true&prevExist=true&ttl=1000", []),
+            ("PUT", "p/a?prevValue=1", "value=5", ["put /p/a=5"]),
+            ("DELETE", "p/d?recursive=true", None, ["gone /p/d/e/y=", "gone /p/d/x=2"]),
+            ("DELETE", "p/d1?prevValue=3", None, ["gone /p/d1=3"]),
+            ("PUT", "p/a", "dir=true", ["gone /p/a=5"]),
+            ("PUT", "p/z", "value=6&ttl=1", ["put /p/z=6"])]:
+        assert v2.ask(method, "/keys/" + path, body).node
+        assert not expected or changes(c.until("changed")) == expected
+    assert changes(c.until("changed")) == ["gone /p/z=6"]
+    assert c.keys() == {}
+
+
+def test_a_v2_copy_outlasts_its_server_and_a_history_that_is_gone(v2, cache):
+    c = cache(v2.server.target, v2=1)
+    c.until("current")
+    v2.server.kill()
+    c.until("stale")
+    assert c.keys() == {"/p/a": "1"}
+    v2 = V2(v2.server.start())
+    assert changes(c.until("current")) == []
+    with frozen(c):
+        for i in range(1100):
+            v2.ask("PUT", "/keys/p/a", f"value=n{i}")
+    assert changes(c.until("put /p/a=n1099"))[-1] == "put /p/a=n1099"
+    assert c.keys() == {"/p/a": "n1099"}
+
+
+def test_a_v2_cache_notices_a_silent_server_and_keeps_its_limit(v2, cache):
+    c = cache(v2.server.target, v2=1, keys_max=1, timeout_ms=300)
+    c.until("current")
+    with frozen(v2.server):
+        c.until("stale")
+    c.until("current")
+    v2.ask("PUT", "/keys/p/b", "value=2")
+    c.until("stale", "more than 1 keys")
+    assert c.keys() == {"/p/a": "1"}
+
+
+def test_a_v2_cache_says_that_the_api_is_off_and_closes_in_a_callback(new_server, v2, cache):
+    assert cache(new_server(args=(*QUICK, "--enable-v2=false")).start().target, v2=1).until("loading", "no v2 API")
+    assert cache(v2.server.target, v2=1, close_at="/p/a").until("closed")

@@ -2,9 +2,9 @@
  * cache-prefix PREFIX [NAME=VALUE]...: prints what etcd-client/prefix_cache.h reports, one line
  * each, for tests/tools/test_prefix_cache.py. SIGUSR1 prints the copy and SIGTERM closes the cache.
  *
- * The settings are endpoint (repeated), user, cacert, cert, key, keys_max, bytes_max, heartbeat_ms,
- * timeout_ms, quiet (print no keys) and close_at (close within the callback for this key). The
- * password comes from the environment's PASSWORD.
+ * The settings are endpoint (repeated), user, cacert, cert, key, v2, keys_max, bytes_max,
+ * heartbeat_ms, timeout_ms, quiet (print no keys) and close_at (close within the callback for this
+ * key). The password comes from the environment's PASSWORD.
  */
 #include <inttypes.h>
 #include <signal.h>
@@ -120,6 +120,7 @@ int main(int argc, char **argv)
                                        .cert = setting("cert", 0),
                                        .key = setting("key", 0)};
     const struct prefix_cache_conf conf = {.prefix = slice_str(argv[1]),
+                                           .v2 = number("v2"),
                                            .keys_max = number("keys_max"),
                                            .bytes_max = number("bytes_max"),
                                            .heartbeat_ns = number("heartbeat_ms") * NS_PER_MS,
