@@ -20,9 +20,12 @@ struct regex {
     bool text_is_valid;
     pcre2_match_context *limits;
     pcre2_match_data *found;
+    uint32_t options;
+    int64_t steps_left; /* in the current text, if it is bounded */
+    size_t position;    /* of the previous step */
 };
 
-int regex_new(struct slice pattern, struct regex **ret, struct err *e)
+static int compile(struct slice pattern, uint32_t options, struct regex **ret, struct err *e)
 {
     PCRE2_UCHAR words[120];
     PCRE2_SIZE at;
@@ -35,7 +38,8 @@ int regex_new(struct slice pattern, struct regex **ret, struct err *e)
     r->pattern =
         memcpy(xmalloc(pattern.n + 1), pattern.n ? pattern.p : (const uint8_t *)"", pattern.n);
     r->pattern_len = pattern.n;
-    r->code = pcre2_compile((PCRE2_SPTR)r->pattern, pattern.n, OPTIONS, &code, &at, NULL);
+    r->options = options;
+    r->code = pcre2_compile((PCRE2_SPTR)r->pattern, pattern.n, options, &code, &at, NULL);
     if (!r->code) {
         pcre2_get_error_message(code, words, sizeof words);
         regex_free(r);
@@ -48,6 +52,32 @@ int regex_new(struct slice pattern, struct regex **ret, struct err *e)
     pcre2_set_heap_limit(r->limits, HEAP_KIB_MAX);
     *ret = r;
     return 0;
+}
+
+int regex_new(struct slice pattern, struct regex **ret, struct err *e)
+{
+    return compile(pattern, OPTIONS, ret, e);
+}
+
+/* PCRE2 calls this before each item of the pattern. One item can run over many bytes, and eight of
+ * them cost about as much as a step. */
+static int count_step(pcre2_callout_block *b, void *ctx)
+{
+    struct regex *r = ctx;
+    size_t advanced = b->current_position - MIN(r->position, b->current_position);
+
+    r->position = b->current_position;
+    r->steps_left -= 1 + (int64_t)(advanced / 8);
+    return r->steps_left < 0 ? PCRE2_ERROR_CALLOUT : 0;
+}
+
+int regex_new_bounded(struct slice pattern, struct regex **ret, struct err *e)
+{
+    int r = compile(pattern, OPTIONS | PCRE2_AUTO_CALLOUT, ret, e);
+
+    if (r == 0)
+        pcre2_set_callout((*ret)->limits, count_step, *ret);
+    return r;
 }
 
 void regex_free(struct regex *r)
@@ -68,11 +98,13 @@ static void begin_text(struct regex *r, struct slice text)
     PCRE2_SIZE at;
     int code;
 
+    r->steps_left = REGEX_BOUNDED_STEPS + REGEX_BOUNDED_STEPS_PER_BYTE * (int64_t)text.n;
+    r->position = 0;
     r->text_is_valid = utf8_valid(text);
     if (r->text_is_valid || r->lenient)
         return;
     r->lenient = pcre2_compile((PCRE2_SPTR)r->pattern, r->pattern_len,
-                               OPTIONS | PCRE2_MATCH_INVALID_UTF, &code, &at, NULL);
+                               r->options | PCRE2_MATCH_INVALID_UTF, &code, &at, NULL);
     assert(r->lenient);
 }
 
@@ -85,6 +117,8 @@ static int find(struct regex *r, struct slice text, size_t from, struct err *e)
 
     if (n == PCRE2_ERROR_NOMATCH)
         return 0;
+    if (n == PCRE2_ERROR_CALLOUT)
+        return err_say(e, ERR_LIMIT, "it takes too long on this text");
     if (n < 0)
         return err_say(e, ERR_LIMIT, "it takes too long on this text: it tries more than %d ways",
                        REGEX_STEPS_MAX);

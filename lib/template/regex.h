@@ -9,13 +9,19 @@
 
 #include "template/template.h"
 
-#define REGEX_STEPS_MAX   1000000 /* of one search: some 20 ms */
-#define REGEX_PATTERN_MAX 10000   /* bytes: people write tens */
+#define REGEX_STEPS_MAX              1000000 /* of one search: some 20 ms */
+#define REGEX_PATTERN_MAX            10000   /* bytes: people write tens */
+#define REGEX_BOUNDED_STEPS          50000   /* about a millisecond */
+#define REGEX_BOUNDED_STEPS_PER_BYTE 16      /* A pattern that reads its text once needs a few. */
 
 struct regex;
 /* 0, ERR_CONFIG with the place in the pattern, or ERR_LIMIT. No error here quotes a pattern or a
  * text. */
 int regex_new(struct slice pattern, struct regex **ret, struct err *e);
+/* The same for texts that strangers choose. REGEX_STEPS_MAX holds for each place where a match may
+ * begin, so a long text multiplies it. Here all searches in one text together get
+ * REGEX_BOUNDED_STEPS, and REGEX_BOUNDED_STEPS_PER_BYTE for each of its bytes. */
+int regex_new_bounded(struct slice pattern, struct regex **ret, struct err *e);
 void regex_free(struct regex *r);
 /* Whether it is found in text: 1 or 0; ERR_LIMIT when it takes too long. */
 int regex_match(struct regex *r, struct slice text, struct err *e);

@@ -66,9 +66,32 @@ static void a_pattern_without_end_is_stopped(void **state)
     regex_free(r);
 }
 
+static void bounded_searches_cost_no_more_than_their_text(void **state)
+{
+    static const struct {
+        const char *pattern;
+        int want;
+    } cases[] = {{"[a-z]+[0-9]", ERR_LIMIT},
+                 {"(a+)+[0-9]", ERR_LIMIT},
+                 {"^(.*)a$", 1},
+                 {"^.*[0-9]", 0},
+                 {"(b|c|d)[0-9]", 0}};
+    static uint8_t text[60000];
+    struct regex *r;
+
+    memset(text, 'a', sizeof text);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(regex_new_bounded(slice_str(cases[i].pattern), &r, NULL), 0);
+        assert_int_equal(regex_match(r, slice_of(text, sizeof text), NULL), cases[i].want);
+        assert_int_equal(regex_match(r, slice_of(text, 5), NULL), cases[i].want == 1);
+        regex_free(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bounded_searches_cost_no_more_than_their_text),
         cmocka_unit_test(matches_are_replaced_as_in_go),
         cmocka_unit_test(a_wrong_pattern_is_refused_with_its_place),
         cmocka_unit_test(a_pattern_without_end_is_stopped),
