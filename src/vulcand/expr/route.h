@@ -7,10 +7,13 @@
 #ifndef VULCAND_EXPR_ROUTE_H
 #define VULCAND_EXPR_ROUTE_H
 
-#include "base/err.h"
-#include "vulcand/expr/request.h"
+#include "vulcand/expr/matcher.h"
 
-struct route;
+struct route {
+    char *text;
+    size_t n;
+    struct matcher matchers[];
+};
 
 /* Compiles a frontend's route or a listener's scope. Returns 0, or -EINVAL with the reason in e. */
 int route_new(const char *text, struct route **ret, struct err *e);
@@ -19,6 +22,6 @@ void route_free(struct route *route);
 int route_check(const char *text, struct err *e);
 
 /* Returns 1 if the request matches, 0 if not, or ERR_LIMIT if a regular expression gave up. */
-int route_match(const struct route *route, const struct request_view *rq);
+int route_match(const struct route *route, const struct matcher_input *in);
 
 #endif

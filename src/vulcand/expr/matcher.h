@@ -1,0 +1,58 @@
+/*
+ * matcher: one call in a route, which tests one part of a request with a pattern or a regular
+ * expression.
+ *
+ * A part consists of segments between separators: the labels of a host, the segments of a path. In
+ * a pattern, <name> and <string:name> match the rest of a segment, <int:name> does so if that is
+ * all digits, and <path:name> matches the rest of the part.
+ */
+#ifndef VULCAND_EXPR_MATCHER_H
+#define VULCAND_EXPR_MATCHER_H
+
+#include "base/err.h"
+#include "vulcand/expr/request.h"
+
+#define MATCHER_HOST_MAX 255 /* bytes of a DNS name (RFC 1035, section 2.3.4) */
+
+enum matcher_part { MATCHER_HOST, MATCHER_PATH, MATCHER_METHOD, MATCHER_HEADER };
+
+/* In a compiled pattern, each wildcard is one of these bytes, which no request contains. */
+enum { MATCHER_STRING = 1, MATCHER_INT, MATCHER_REST };
+
+struct matcher {
+    enum matcher_part part;
+    /* Whether text may begin anywhere in the part, and whether anything may follow it. Only
+     * regular expressions set these. */
+    bool is_floating, is_prefix;
+    char *header; /* the field's name for MATCHER_HEADER, or NULL */
+    /* The compiled pattern, or a literal that every match of the regular expression contains. */
+    char *text;
+    struct regex *regex; /* NULL if text says it all */
+};
+
+/* A request as matchers see it. */
+struct matcher_input {
+    const struct request_view *request;
+    size_t host_len;
+    uint8_t host[MATCHER_HOST_MAX]; /* in lower case and without a port */
+};
+
+/* Returns 0, or ERR_MALFORMED if the host is longer than MATCHER_HOST_MAX. */
+int matcher_input_init(struct matcher_input *in, const struct request_view *rq);
+/* Returns the text of a part. A missing field is empty. */
+struct slice matcher_input_part(const struct matcher_input *in, enum matcher_part part,
+                                const char *header);
+
+static inline uint8_t matcher_separator(enum matcher_part part)
+{
+    return part == MATCHER_HOST ? '.' : part == MATCHER_METHOD ? ' ' : '/';
+}
+
+/* Returns 0 or -EINVAL. *m needs matcher_deinit in either case. */
+int matcher_init(struct matcher *m, enum matcher_part part, const char *header, const char *pattern,
+                 bool is_regexp, struct err *e);
+void matcher_deinit(struct matcher *m);
+/* Returns 1 if it matches, 0 if not, or ERR_LIMIT if the regular expression gave up. */
+int matcher_test(const struct matcher *m, const struct matcher_input *in);
+
+#endif

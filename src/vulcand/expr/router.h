@@ -1,0 +1,44 @@
+/*
+ * router: a set of routes, and the one that a request takes.
+ *
+ * Of the routes that match, the one whose text is last in byte order wins, as in the original. Of
+ * equal texts, the one with the last name wins.
+ *
+ * A tree over the literal segments of the routes narrows down which of them are tried. A change and
+ * a match therefore cost about the same however many routes there are. Only routes that differ in
+ * nothing but the non-literal part of a regular expression are tried one after the other.
+ */
+#ifndef VULCAND_EXPR_ROUTER_H
+#define VULCAND_EXPR_ROUTER_H
+
+#include "base/list.h"
+#include "vulcand/expr/route.h"
+
+struct router;
+
+/* The caller owns an entry and sets its first three fields, which stay while it is in a router. */
+struct router_entry {
+    struct route *route;
+    const char *name;
+    void *value;
+    struct router_node *node; /* NULL while it is in no router */
+    struct list link;
+};
+
+/* seed is random, so that nobody can choose segments that collide. */
+struct router *router_new(const uint64_t seed[2]);
+/* The router must be empty. */
+void router_free(struct router *r);
+
+void router_add(struct router *r, struct router_entry *entry);
+/* Does nothing if the entry is in no router. */
+void router_remove(struct router *r, struct router_entry *entry);
+
+struct router_result {
+    struct router_entry *entry; /* NULL if no route matches */
+    bool gave_up;               /* It is unknown whether entry matches, and no better route does. */
+    size_t n_tried;             /* routes that were tested */
+};
+struct router_result router_match(struct router *r, const struct matcher_input *in);
+
+#endif
