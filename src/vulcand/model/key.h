@@ -41,13 +41,20 @@ struct model_key {
     struct slice parent; /* the backend of a server, the frontend of a middleware, or empty */
 };
 
+#define MODEL_PATH_PARTS 4
+/* Splits a key or a path of the API at its slashes. Returns the number of parts, or 0 if one is
+ * empty or there are too many. */
+size_t model_path_split(struct slice path, struct slice parts[MODEL_PATH_PARTS]);
+/* Returns whether the parts are [DIRECTORY/PARENT/]DIRECTORY[/ID], and then fills *ret. */
+bool model_key_match(const struct slice *parts, size_t n, struct model_key *ret);
+
 /* Returns whether this is the key of an object, and then fills *ret with views of key. */
 bool model_key_parse(struct slice key, struct model_key *ret);
 /* Appends the key of an object. Returns 0 or -ENOBUFS. */
 int model_key_format(struct buf *out, const struct model_key *key);
 /* Appends the directory, with its final slash, that has all objects of key's kind and parent. */
 int model_key_directory(struct buf *out, const struct model_key *key);
-/* Returns 0 if id can be a part of a key, or ERR_MALFORMED. */
+/* Returns 0 if id can be a part of a key, or ERR_USAGE. */
 int model_id_check(enum model_kind kind, struct slice id, struct err *e);
 
 #endif

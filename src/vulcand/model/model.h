@@ -17,6 +17,8 @@
 
 /* The largest value that is parsed. A host with a long sealed chain has about 30 KiB. */
 #define MODEL_VALUE_MAX (1u << 20)
+/* The arena for its tree. That fits, unless the value consists of little but commas. */
+#define MODEL_TREE_MAX (16 * (size_t)MODEL_VALUE_MAX)
 
 enum model_proxy_protocol { MODEL_PROXY_NONE, MODEL_PROXY_V1, MODEL_PROXY_V2 };
 
@@ -53,7 +55,8 @@ struct model_host {
     /* May be NULL. Its certificate belongs to its key. It is already unsealed. */
     const struct model_key_pair *key_pair;
     struct model_ocsp ocsp;
-    const struct model_vault *vault; /* may be NULL */
+    const struct model_vault *vault;         /* may be NULL */
+    struct slice sealed_key_pair, auto_cert; /* private */
 };
 
 struct model_listener {
@@ -62,7 +65,7 @@ struct model_listener {
     const char *address;  /* "host:port" or a path */
     const char *scope;    /* a route expression, or "" */
     bool https, is_unix;
-    const struct model_tls *tls; /* may be NULL */
+    struct model_tls *tls; /* may be NULL */
     const char *proxy_protocol_name;
     enum model_proxy_protocol proxy_protocol;
 };
@@ -91,12 +94,12 @@ struct model_backend {
     const char *type;
     struct model_duration read_timeout, dial_timeout, tls_handshake_timeout, keep_alive_period;
     int64_t max_idle_conns_per_host; /* 0 or less means not set. */
-    const struct model_tls *tls;     /* may be NULL */
+    struct model_tls *tls;           /* may be NULL */
     const char *protocol_name, *balance_name, *proxy_protocol_name;
     bool http2, least_connections;
     enum model_proxy_protocol proxy_protocol;
-    const struct model_sticky *sticky;             /* may be NULL */
-    const struct model_health_check *health_check; /* may be NULL */
+    const struct model_sticky *sticky;       /* may be NULL */
+    struct model_health_check *health_check; /* may be NULL */
 };
 
 struct model_server {
@@ -122,15 +125,27 @@ struct model_object {
 };
 
 /* Parses and validates an object as the API carries it, with its id in the JSON. Returns 0 and an
- * object for model_object_free, or a negative code. The message in e never quotes a key pair. */
+ * object for model_object_free, or a negative code: ERR_USAGE for an invalid id. e must not be
+ * NULL, and never quotes a key pair. */
 int model_parse(enum model_kind kind, struct slice json, struct model_object **ret, struct err *e);
-/* The same for the value of a key, which gives the kind and the id. The key pair of a host is
- * opened with seal_key; if that is NULL, a host with a key pair is an error. */
+struct json;
+/* The same for JSON that is already parsed. It may reorder the members of the tree. */
+int model_parse_tree(enum model_kind kind, const struct json *tree, struct model_object **ret,
+                     struct err *e);
+/* Returns the member whose name matches in any case, or NULL if there is none or it is null. */
+struct json *model_member(const struct json *object, const char *name);
+/* As model_parse, for the value of a key, which gives the kind and the id. The key pair of a host
+ * is opened with seal_key; if that is NULL, a host with a key pair is an error. */
 int model_parse_stored(const struct model_key *key, struct slice value,
                        const struct model_seal_key *seal_key, struct model_object **ret,
                        struct err *e);
 /* Wipes private keys. NULL is accepted. */
 void model_object_free(struct model_object *o);
+static inline void cleanup_model_p(struct model_object **o)
+{
+    model_object_free(*o);
+}
+#define cleanup_model __attribute__((cleanup(cleanup_model_p)))
 
 struct json_writer;
 /* Writes an object as the API carries it. stats is the JSON of "Stats" for a frontend or a server,

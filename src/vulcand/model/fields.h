@@ -1,0 +1,63 @@
+/*
+ * fields: JSON to and from structs, described by tables, with the rules of Go's encoding/json.
+ * This header is private to the model.
+ */
+#ifndef VULCAND_MODEL_FIELDS_H
+#define VULCAND_MODEL_FIELDS_H
+
+#include "vulcand/model/model.h"
+#include "wire/json/json.h"
+
+enum field_type {
+    FIELD_STRING,   /* const char * */
+    FIELD_BOOL,     /* bool */
+    FIELD_INT,      /* int64_t */
+    FIELD_DURATION, /* struct model_duration */
+    FIELD_STRINGS,  /* struct model_strings */
+    FIELD_BYTES,    /* struct slice, which JSON has in base64 */
+    FIELD_ANY,      /* struct slice with the JSON text of any value but null */
+    FIELD_GROUP,    /* an object whose members are further fields of the same struct */
+    FIELD_POINTER,  /* an object that is a struct of its own, or null */
+};
+
+/* A table ends with a row whose name is NULL. */
+struct field {
+    const char *name;
+    enum field_type type;
+    size_t offset;
+    const struct field *fields; /* of FIELD_GROUP and FIELD_POINTER */
+    size_t size;                /* of the struct of FIELD_POINTER */
+    bool optional;              /* A string or pointer that is written only if it is set. */
+};
+
+#define FIELD_OF(st, json, kind, member, ...)                                                      \
+    {.name = (json), .type = FIELD_##kind, .offset = offsetof(st, member), __VA_ARGS__}
+#define FIELD(...)         FIELD_OF(struct model_object, __VA_ARGS__)
+#define POINTS_TO(st, ...) .size = sizeof(st), .fields = __VA_ARGS__
+#define GROUP(json, ...)   {.name = (json), .type = FIELD_GROUP, .fields = __VA_ARGS__}
+#define FIELDS(...)        ((const struct field[]){__VA_ARGS__, {0}})
+
+/* Memory that is wiped and freed with the list that it is in. Both add a NUL to n bytes. */
+void *block_new(struct model_block **list, size_t n);
+char *block_copy(struct model_block **list, struct slice s);
+void blocks_free(struct model_block **list);
+#define cleanup_blocks __attribute__((cleanup(blocks_free)))
+
+void arena_wipe_and_deinit(struct arena *a);
+#define cleanup_secret_arena __attribute__((cleanup(arena_wipe_and_deinit)))
+
+/* Fills the zeroed struct at base from an object, which may be NULL or null. What the struct points
+ * to is added to memory. Returns 0 or ERR_MALFORMED; e names the field but not its value. */
+int fields_read(const struct field *fields, const struct json *object, void *base,
+                struct model_block **memory, struct err *e);
+/* Writes the fields as members of the object that w has open. */
+void fields_write(struct json_writer *w, const struct field *fields, const void *base);
+
+/* Decodes standard base64 with padding, and skips line breaks. Returns whether it was that. */
+bool fields_base64(struct slice text, struct model_block **memory, struct slice *ret);
+
+/* Whether text is a token, or can be the value of a header field (RFC 9110, 5.6.2 and 5.5). */
+bool text_is_token(struct slice text);
+bool text_is_field_value(struct slice text);
+
+#endif

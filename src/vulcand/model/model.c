@@ -1,0 +1,232 @@
+/* model: the JSON of each kind of object, and the one way by which an object comes to exist. */
+#include "vulcand/model/check.h"
+
+static const struct field ocsp_fields[] = {
+    FIELD("Enabled", BOOL, host.ocsp.enabled),
+    FIELD("Period", DURATION, host.ocsp.period),
+    FIELD("Responders", STRINGS, host.ocsp.responders),
+    FIELD("SkipSignatureCheck", BOOL, host.ocsp.skip_signature_check),
+    {0}};
+
+static const struct field vault_fields[] = {
+    FIELD_OF(struct model_vault, "Path", STRING, path),
+    FIELD_OF(struct model_vault, "TTL", DURATION, ttl),
+    FIELD_OF(struct model_vault, "AltNames", STRINGS, alt_names),
+    {0}};
+
+static const struct field host_settings[] = {
+    FIELD("Default", BOOL, host.is_default),
+    FIELD("KeyPair", POINTER, host.key_pair, POINTS_TO(struct model_key_pair, key_pair_fields)),
+    FIELD("AutoCert", ANY, host.auto_cert),
+    GROUP("OCSP", ocsp_fields),
+    FIELD("Vault", POINTER, host.vault, .optional = true,
+          POINTS_TO(struct model_vault, vault_fields)),
+    {0}};
+static const struct field host_fields[] = {
+    FIELD("Name", STRING, id), GROUP("Settings", host_settings), {0}};
+
+static const struct field stored_host_settings[] = {
+    FIELD("Default", BOOL, host.is_default),
+    FIELD("KeyPair", BYTES, host.sealed_key_pair),
+    GROUP("OCSP", ocsp_fields),
+    FIELD("Vault", POINTER, host.vault, .optional = true,
+          POINTS_TO(struct model_vault, vault_fields)),
+    {0}};
+static const struct field stored_host_fields[] = {
+    FIELD("Name", STRING, id), GROUP("Settings", stored_host_settings), {0}};
+
+static const struct field listener_fields[] = {
+    FIELD("Id", STRING, id),
+    FIELD("Protocol", STRING, listener.protocol),
+    GROUP("Address", FIELDS(FIELD("Network", STRING, listener.network),
+                            FIELD("Address", STRING, listener.address))),
+    FIELD("Scope", STRING, listener.scope),
+    FIELD("Settings", POINTER, listener.tls, .optional = true,
+          POINTS_TO(struct model_tls, FIELDS(GROUP("TLS", tls_fields)))),
+    FIELD("ProxyProtocol", STRING, listener.proxy_protocol_name),
+    {0}};
+
+static const struct field frontend_settings[] = {
+    GROUP("Limits", FIELDS(FIELD("MaxMemBodyBytes", INT, frontend.max_mem_body_bytes),
+                           FIELD("MaxBodyBytes", INT, frontend.max_body_bytes))),
+    FIELD("FailoverPredicate", STRING, frontend.failover_predicate),
+    FIELD("Hostname", STRING, frontend.hostname),
+    FIELD("TrustForwardHeader", BOOL, frontend.trust_forward_header),
+    FIELD("PassHostHeader", BOOL, frontend.pass_host_header),
+    FIELD("Stream", BOOL, frontend.stream),
+    FIELD("StreamFlushIntervalNanoSecs", INT, frontend.stream_flush_interval_ns),
+    {0}};
+static const struct field frontend_fields[] = {FIELD("Id", STRING, id),
+                                               FIELD("Route", STRING, frontend.route),
+                                               FIELD("Type", STRING, frontend.type),
+                                               FIELD("BackendId", STRING, frontend.backend_id),
+                                               GROUP("Settings", frontend_settings),
+                                               {0}};
+
+static const struct field sticky_fields[] = {
+    FIELD_OF(struct model_sticky, "Cookie", STRING, cookie), {0}};
+
+static const struct field health_check_fields[] = {
+    FIELD_OF(struct model_health_check, "Path", STRING, path),
+    FIELD_OF(struct model_health_check, "Interval", DURATION, interval),
+    FIELD_OF(struct model_health_check, "Timeout", DURATION, timeout),
+    FIELD_OF(struct model_health_check, "HealthyThreshold", INT, healthy_threshold),
+    FIELD_OF(struct model_health_check, "UnhealthyThreshold", INT, unhealthy_threshold),
+    {0}};
+
+static const struct field backend_settings[] = {
+    GROUP("Timeouts", FIELDS(FIELD("Read", DURATION, backend.read_timeout),
+                             FIELD("Dial", DURATION, backend.dial_timeout),
+                             FIELD("TLSHandshake", DURATION, backend.tls_handshake_timeout))),
+    GROUP("KeepAlive", FIELDS(FIELD("Period", DURATION, backend.keep_alive_period),
+                              FIELD("MaxIdleConnsPerHost", INT, backend.max_idle_conns_per_host))),
+    FIELD("TLS", POINTER, backend.tls, .optional = true, POINTS_TO(struct model_tls, tls_fields)),
+    FIELD("Protocol", STRING, backend.protocol_name, .optional = true),
+    FIELD("Balance", STRING, backend.balance_name, .optional = true),
+    FIELD("Sticky", POINTER, backend.sticky, .optional = true,
+          POINTS_TO(struct model_sticky, sticky_fields)),
+    FIELD("HealthCheck", POINTER, backend.health_check, .optional = true,
+          POINTS_TO(struct model_health_check, health_check_fields)),
+    FIELD("ProxyProtocol", STRING, backend.proxy_protocol_name, .optional = true),
+    {0}};
+static const struct field backend_fields[] = {FIELD("Id", STRING, id),
+                                              FIELD("Type", STRING, backend.type),
+                                              GROUP("Settings", backend_settings),
+                                              {0}};
+
+static const struct field server_fields[] = {
+    FIELD("Id", STRING, id), FIELD("URL", STRING, server.url), {0}};
+
+static const struct {
+    const struct field *fields, *stored_fields;
+    int (*check)(struct model_object *o, struct err *e);
+} kinds[MODEL_KINDS] = {
+    [MODEL_HOST] = {host_fields, stored_host_fields, host_check},
+    [MODEL_LISTENER] = {listener_fields, listener_fields, listener_check},
+    [MODEL_FRONTEND] = {frontend_fields, frontend_fields, frontend_check},
+    [MODEL_BACKEND] = {backend_fields, backend_fields, backend_check},
+    [MODEL_SERVER] = {server_fields, server_fields, server_check},
+    [MODEL_MIDDLEWARE] = {middleware_fields, middleware_fields, middleware_check},
+};
+
+void model_object_free(struct model_object *o)
+{
+    if (o)
+        blocks_free(&o->memory);
+    free(o);
+}
+
+static int open_key_pair(struct model_object *o, const struct model_seal_key *seal_key,
+                         struct err *e)
+{
+    if (!seal_key)
+        return err_set(e, ERR_CONFIG, "the host has a sealed key pair, which needs -sealKey");
+    struct model_key_pair *pair = block_new(&o->memory, sizeof *pair);
+
+    o->host.key_pair = pair;
+    return model_unseal(seal_key, o->host.sealed_key_pair, &o->memory, pair, e);
+}
+
+/* stored_id is NULL for the JSON of the API. */
+static int from_tree(enum model_kind kind, const struct json *tree, const struct slice *stored_id,
+                     const struct model_seal_key *seal_key, struct model_object **ret,
+                     struct err *e)
+{
+    cleanup_model struct model_object *o = xcalloc(1, sizeof *o);
+    int r = fields_read(stored_id ? kinds[kind].stored_fields : kinds[kind].fields, tree, o,
+                        &o->memory, e);
+
+    o->kind = kind;
+    if (stored_id)
+        o->id = block_copy(&o->memory, *stored_id);
+    if (r == 0 && kind == MODEL_MIDDLEWARE)
+        r = middleware_read_settings(o, tree, e);
+    if (r == 0 && kind == MODEL_HOST && o->host.sealed_key_pair.n)
+        r = open_key_pair(o, seal_key, e);
+    if (r == 0)
+        r = kinds[kind].check(o, e);
+    if (r == 0)
+        r = model_id_check(kind, stored_id ? *stored_id : slice_str(o->id), e);
+    if (r == 0)
+        *ret = take_ptr(&o);
+    return r;
+}
+
+static int from_text(enum model_kind kind, struct slice text, const struct slice *stored_id,
+                     const struct model_seal_key *seal_key, struct model_object **ret,
+                     struct err *e)
+{
+    cleanup_secret_arena struct arena a;
+    struct json *tree;
+
+    arena_init(&a, MODEL_TREE_MAX);
+    if (text.n > MODEL_VALUE_MAX)
+        return err_set(e, ERR_LIMIT, "the value has more than %u bytes", MODEL_VALUE_MAX);
+    int r = json_parse(&a, text, &tree, e);
+
+    return r < 0 ? err_wrap(e, r, "invalid JSON")
+                 : from_tree(kind, tree, stored_id, seal_key, ret, e);
+}
+
+int model_parse(enum model_kind kind, struct slice json, struct model_object **ret, struct err *e)
+{
+    return from_text(kind, json, NULL, NULL, ret, e);
+}
+
+int model_parse_tree(enum model_kind kind, const struct json *tree, struct model_object **ret,
+                     struct err *e)
+{
+    return from_tree(kind, tree, NULL, NULL, ret, e);
+}
+
+int model_parse_stored(const struct model_key *key, struct slice value,
+                       const struct model_seal_key *seal_key, struct model_object **ret,
+                       struct err *e)
+{
+    return from_text(key->kind, value, &key->id, seal_key, ret, e);
+}
+
+static void write_object(struct json_writer *w, const struct field *fields,
+                         const struct model_object *o, struct slice stats)
+{
+    json_write_object(w);
+    fields_write(w, fields, o);
+    if (o->kind == MODEL_MIDDLEWARE)
+        middleware_write_settings(w, o);
+    if (stats.n) {
+        json_write_key(w, SLICE_LIT("Stats"));
+        json_write_raw(w, stats);
+    }
+    json_write_object_end(w);
+}
+
+void model_write(struct json_writer *w, const struct model_object *o, struct slice stats)
+{
+    write_object(w, kinds[o->kind].fields, o, stats);
+}
+
+int model_write_stored(struct buf *out, const struct model_object *o,
+                       const struct model_seal_key *seal_key, struct err *e)
+{
+    struct model_object stored = *o;
+    cleanup_buf struct buf sealed;
+    struct json_writer w;
+    size_t start = out->n;
+
+    buf_init(&sealed, MODEL_VALUE_MAX);
+    if (o->kind == MODEL_HOST && o->host.key_pair) {
+        if (!seal_key)
+            return err_set(e, ERR_CONFIG,
+                           "a key pair is stored sealed: start vulcand with -sealKey");
+        if (model_seal(seal_key, o->host.key_pair, &sealed) < 0)
+            return err_set(e, ERR_LIMIT, "the key pair is too large");
+        stored.host.sealed_key_pair = buf_slice(&sealed);
+    }
+    json_write_init(&w, out, 0);
+    write_object(&w, kinds[o->kind].stored_fields, &stored, SLICE_EMPTY);
+    /* The original ends a value with a newline. */
+    if (json_write_finish(&w) < 0 || buf_append_byte(out, '\n') < 0 ||
+        out->n - start > MODEL_VALUE_MAX)
+        return err_set(e, ERR_LIMIT, "the value has more than %u bytes", MODEL_VALUE_MAX);
+    return 0;
+}

@@ -1,0 +1,120 @@
+#include "vulcand/model/seal.h"
+
+#include <openssl/err.h>
+#include <sodium.h>
+
+#include "base/base64.h"
+#include "base/hex.h"
+#include "crypto/pkey.h"
+#include "crypto/x509/read.h"
+#include "vulcand/model/check.h"
+
+#define ENCRYPTION "secretbox.v1"
+
+struct sealed {
+    const char *encryption;
+    struct slice box, nonce;
+};
+
+static const struct field sealed_fields[] = {
+    FIELD_OF(struct sealed, "Encryption", STRING, encryption),
+    GROUP("Value", FIELDS(FIELD_OF(struct sealed, "Val", BYTES, box),
+                          FIELD_OF(struct sealed, "Nonce", BYTES, nonce))),
+    {0}};
+
+const struct field key_pair_fields[] = {FIELD_OF(struct model_key_pair, "Key", BYTES, key),
+                                        FIELD_OF(struct model_key_pair, "Cert", BYTES, cert),
+                                        {0}};
+
+int model_seal_key_parse(const char *hex, struct model_seal_key *ret, struct err *e)
+{
+    if (strlen(hex) != 2 * sizeof ret->bytes || hex_decode(slice_str(hex), ret->bytes) < 0)
+        return err_set(e, ERR_USAGE,
+                       "a seal key has 64 hex digits; 'vctl secret new_key' generates one");
+    return 0;
+}
+
+static int write_object(struct buf *out, const struct field *fields, const void *base)
+{
+    struct json_writer w;
+
+    json_write_init(&w, out, 0);
+    json_write_object(&w);
+    fields_write(&w, fields, base);
+    json_write_object_end(&w);
+    return json_write_finish(&w);
+}
+
+int model_seal(const struct model_seal_key *key, const struct model_key_pair *pair, struct buf *out)
+{
+    cleanup_blocks struct model_block *memory = NULL;
+    cleanup_buf struct buf plain;
+    uint8_t nonce[crypto_secretbox_NONCEBYTES];
+
+    if (sodium_init() < 0)
+        abort();
+    /* The buffer is reserved at once, so that growing leaves no copy of the key behind. */
+    buf_init(&plain, MODEL_VALUE_MAX);
+    if (buf_reserve(&plain, base64_encoded_len(pair->key.n + pair->cert.n) + 64) < 0 ||
+        write_object(&plain, key_pair_fields, pair) < 0)
+        return -ENOBUFS;
+    size_t n = plain.n + crypto_secretbox_MACBYTES;
+    uint8_t *box = block_new(&memory, n);
+
+    randombytes_buf(nonce, sizeof nonce);
+    crypto_secretbox_easy(box, plain.p, plain.n, nonce, key->bytes);
+    buf_wipe(&plain);
+    return write_object(out, sealed_fields,
+                        &(struct sealed){ENCRYPTION, {box, n}, {nonce, sizeof nonce}});
+}
+
+static bool read_object(struct slice text, const struct field *fields, void *base,
+                        struct model_block **memory)
+{
+    cleanup_secret_arena struct arena a;
+    struct json *tree;
+    struct err e;
+
+    arena_init(&a, MODEL_TREE_MAX);
+    return json_parse(&a, text, &tree, &e) == 0 && fields_read(fields, tree, base, memory, &e) == 0;
+}
+
+int model_unseal(const struct model_seal_key *key, struct slice sealed, struct model_block **memory,
+                 struct model_key_pair *ret, struct err *e)
+{
+    cleanup_blocks struct model_block *scratch = NULL;
+    struct sealed s = {0};
+
+    if (sodium_init() < 0)
+        abort();
+    if (!read_object(sealed, sealed_fields, &s, &scratch) ||
+        strcmp(s.encryption, ENCRYPTION) != 0 || s.nonce.n != crypto_secretbox_NONCEBYTES ||
+        s.box.n < crypto_secretbox_MACBYTES)
+        return err_set(e, ERR_MALFORMED, "the key pair is not sealed with " ENCRYPTION);
+    size_t n = s.box.n - crypto_secretbox_MACBYTES;
+    uint8_t *plain = block_new(&scratch, n);
+
+    if (crypto_secretbox_open_easy(plain, s.box.p, s.box.n, s.nonce.p, key->bytes) != 0)
+        return err_set(e, ERR_MALFORMED,
+                       "the key pair is damaged, or sealed with another -sealKey");
+    *ret = (struct model_key_pair){0};
+    if (!read_object(slice_of(plain, n), key_pair_fields, ret, memory))
+        return err_set(e, ERR_MALFORMED, "the sealed value is not a key pair");
+    return 0;
+}
+
+int model_key_pair_check(const struct model_key_pair *pair, struct err *e)
+{
+    cleanup_x509 X509 *cert = pair->cert.n ? x509_read_pem(pair->cert) : NULL;
+    cleanup_pkey EVP_PKEY *key = NULL;
+
+    if (!cert)
+        return err_set(e, ERR_MALFORMED, "the certificate is not in PEM format");
+    if (!pair->key.n || pkey_read_private_pem(pair->key, &key) < 0)
+        return err_set(e, ERR_MALFORMED, "the private key is not in PEM format, or is encrypted");
+    bool matches = X509_check_private_key(cert, key) == 1;
+
+    ERR_clear_error();
+    return matches ? 0
+                   : err_set(e, ERR_MALFORMED, "the private key does not match the certificate");
+}
