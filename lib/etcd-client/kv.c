@@ -81,3 +81,9 @@ int kv_delete_directory(struct kv *kv, struct slice directory, struct err *e)
     assert(is_directory(directory));
     return kv->ops->remove_directory(kv->client, directory, e);
 }
+
+int kv_expire_directory(struct kv *kv, struct slice directory, int64_t ttl_s, struct err *e)
+{
+    assert(kv->ops == &kv_v2_ops && is_directory(directory) && ttl_s >= 0);
+    return kv_v2_expire_directory(kv->client, directory, ttl_s, e);
+}

@@ -58,5 +58,8 @@ int kv_delete(struct kv *kv, struct slice key, int64_t when, struct err *e);
 /* Deletes all keys below directory, which ends with a slash. Returns 0, or KV_ABSENT if there was
  * nothing. */
 int kv_delete_directory(struct kv *kv, struct slice directory, struct err *e);
+/* Only for KV_V2. Lets a directory, which ends with a slash, expire with all its keys after ttl_s
+ * seconds, or never if that is 0. Returns 0 or KV_ABSENT. */
+int kv_expire_directory(struct kv *kv, struct slice directory, int64_t ttl_s, struct err *e);
 
 #endif

@@ -18,5 +18,6 @@ struct kv_ops {
 };
 
 extern const struct kv_ops kv_v3_ops, kv_v2_ops;
+int kv_v2_expire_directory(void *client, struct slice directory, int64_t ttl_s, struct err *e);
 
 #endif

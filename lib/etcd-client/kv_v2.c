@@ -139,5 +139,15 @@ static int remove_directory(void *c, struct slice directory, struct err *e)
     return r == 0 && empty ? KV_ABSENT : r;
 }
 
+int kv_v2_expire_directory(void *c, struct slice directory, int64_t ttl_s, struct err *e)
+{
+    const struct slice key = slice_of(directory.p, directory.n - 1);
+    cleanup_free char *form = ttl_s ? xasprintf("ttl=%" PRId64, ttl_s) : xstrdup("ttl=");
+    struct v2_answer done;
+
+    return call(c, &(struct v2_call){"PUT", key, "dir=true&prevExist=true", slice_str(form)}, &done,
+                e);
+}
+
 const struct kv_ops kv_v2_ops = {open_client, close_client,    get, list, ttl, put, refresh,
                                  remove_key,  remove_directory};

@@ -270,40 +270,72 @@ int server_listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, uv_connecti
     return listen_on(tcp, host, port, false, cb, e);
 }
 
+/* Takes fd, also on failure. */
+static int listen_on_fd(struct listener *l, int fd)
+{
+    int r = uv_tcp_open(&l->tcp, fd);
+
+    if (r < 0)
+        close(fd);
+    return r < 0 ? r : uv_listen((uv_stream_t *)&l->tcp, BACKLOG, on_connection);
+}
+
 static int listen_on_path(struct listener *l, const char *path, struct err *e)
 {
     int fd = unix_socket_listen(path, BACKLOG, &l->file, e);
 
     if (fd < 0)
         return fd;
-    int r = uv_tcp_open(&l->tcp, fd);
-    if (r < 0)
-        close(fd);
-    else
-        r = uv_listen((uv_stream_t *)&l->tcp, BACKLOG, on_connection);
+    int r = listen_on_fd(l, fd);
     return r < 0 ? err_set(e, r, "listen on '%s'", path) : 0;
+}
+
+static struct listener *listener_new(struct io_server *s)
+{
+    struct listener *l = xcalloc(1, sizeof *l);
+
+    l->server = s;
+    l->tcp.data = l;
+    uv_tcp_init(s->conf.loop, &l->tcp);
+    s->nhandles++;
+    return l;
+}
+
+static void listener_add(struct listener *l)
+{
+    list_add_tail(&l->server->listeners, &l->node);
+    l->index = l->server->nlisteners++;
+}
+
+int io_server_listen_fd(struct io_server *s, int fd, struct err *e)
+{
+    struct listener *l = listener_new(s);
+    int copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
+    int r = copy < 0 ? -errno : listen_on_fd(l, copy);
+
+    if (r < 0) {
+        listener_close(l);
+        return err_set(e, r, "listen on descriptor %d", fd);
+    }
+    listener_add(l);
+    return 0;
 }
 
 int io_server_listen_at(struct io_server *s, const struct io_listen *at, uint16_t *ret_port,
                         struct err *e)
 {
-    struct listener *l = xcalloc(1, sizeof *l);
+    struct listener *l = listener_new(s);
     const bool is_unix = at->path && *at->path;
 
-    l->server = s;
     l->tls = at->tls;
     l->cleartext_too = at->cleartext_too;
-    l->tcp.data = l;
-    uv_tcp_init(s->conf.loop, &l->tcp);
-    s->nhandles++;
     int r = is_unix ? listen_on_path(l, at->path, e)
                     : listen_on(&l->tcp, at->host, at->port, s->conf.reuse_port, on_connection, e);
     if (r < 0) {
         listener_close(l);
         return r;
     }
-    list_add_tail(&s->listeners, &l->node);
-    l->index = s->nlisteners++;
+    listener_add(l);
     if (ret_port)
         *ret_port = is_unix ? 0 : bound_port(&l->tcp);
     return 0;
