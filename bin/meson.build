@@ -21,6 +21,8 @@ executable('consul-template', '../src/consul-template/main.c', dependencies: dep
   install: true, install_dir: libexec)
 executable('vault-agent', '../src/consul-template/agent_main.c', dependencies: dep_consul_template, include_directories: inc,
   install: true, install_dir: libexec)
+executable('vctl', vctl_sources, dependencies: dep_vctl, include_directories: inc,
+  install: true, install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)
 foreach name, script : stead_demo
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,

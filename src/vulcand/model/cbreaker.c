@@ -27,12 +27,12 @@ static const struct json *parse_action(struct arena *a, struct slice text)
     if (json_parse(a, text, &v, NULL) < 0 ||
         (v->kind == JSON_STR && json_parse(a, v->text, &v, NULL) < 0))
         return NULL;
-    return model_member(v, "Action") ? v : NULL;
+    return go_member(v, "Action") ? v : NULL;
 }
 
 static bool has_type(const struct json *action, const char *type)
 {
-    const struct json *v = model_member(action, "Type");
+    const struct json *v = go_member(action, "Type");
 
     return v && slice_eq_str(v->text, type);
 }
@@ -55,8 +55,8 @@ static int read_fallback(struct arena *a, struct model_object *o, struct err *e)
 {
     struct model_fallback *f = &o->middleware.cbreaker.fallback;
     const struct json *outer = parse_action(a, o->middleware.cbreaker.fallback_json);
-    const struct json *action = model_member(outer, "Action");
-    const struct json *code = model_member(action, "StatusCode");
+    const struct json *action = go_member(outer, "Action");
+    const struct json *code = go_member(action, "StatusCode");
     int64_t status;
 
     f->redirect_url = f->content_type = "";
@@ -78,7 +78,7 @@ static int read_fallback(struct arena *a, struct model_object *o, struct err *e)
     if (!text_is_field_value(slice_str(f->content_type)))
         return err_set(e, ERR_MALFORMED, "ContentType has a control character");
     f->status = (int)status;
-    return read_body(a, model_member(action, "Body"), &o->memory, &f->body, e);
+    return read_body(a, go_member(action, "Body"), &o->memory, &f->body, e);
 }
 
 /* Returns the number of strings in {"name":["value",…],…}, or -1 if v is something else. */
@@ -150,8 +150,8 @@ static int read_webhook(struct arena *a, struct slice text, struct model_block *
 {
     if (!text.n || slice_eq_str(text, "\"\""))
         return 0;
-    const struct json *outer = parse_action(a, text), *action = model_member(outer, "Action");
-    struct json *form = model_member(action, "Form");
+    const struct json *outer = parse_action(a, text), *action = go_member(outer, "Action");
+    struct json *form = go_member(action, "Form");
     struct model_webhook *w = block_new(memory, sizeof *w);
     struct http_url url;
 
@@ -166,10 +166,10 @@ static int read_webhook(struct arena *a, struct slice text, struct model_block *
         return err_set(e, ERR_MALFORMED, "URL must be an http or https URL without a user");
     if (count_values(form) < 0)
         return err_set(e, ERR_MALFORMED, "Form must map names to arrays of strings");
-    if (read_headers(model_member(action, "Headers"), form && form->n, memory, &w->headers, e) < 0)
+    if (read_headers(go_member(action, "Headers"), form && form->n, memory, &w->headers, e) < 0)
         return e->code;
     if (!form || !form->n)
-        return read_body(a, model_member(action, "Body"), memory, &w->body, e);
+        return read_body(a, go_member(action, "Body"), memory, &w->body, e);
     json_sort(form);
     return encode_form(form, memory, &w->body, e);
 }

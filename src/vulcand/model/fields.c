@@ -68,17 +68,6 @@ static bool has_name(const struct json *member, const char *name)
            strncasecmp((const char *)member->key.p, name, member->key.n) == 0;
 }
 
-struct json *model_member(const struct json *object, const char *name)
-{
-    struct json *found = NULL;
-
-    if (object && object->kind == JSON_OBJ)
-        json_each (member, object)
-            if (has_name(member, name))
-                found = member;
-    return found && found->kind != JSON_NULL ? found : NULL;
-}
-
 bool fields_base64(struct slice text, struct model_block **memory, struct slice *ret)
 {
     uint8_t *digits = block_new(memory, text.n);

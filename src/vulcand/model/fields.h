@@ -6,7 +6,7 @@
 #define VULCAND_MODEL_FIELDS_H
 
 #include "vulcand/model/model.h"
-#include "wire/json/json.h"
+#include "wire/json/go_member.h"
 
 enum field_type {
     FIELD_STRING,   /* const char * */

@@ -126,7 +126,7 @@ int middleware_read_settings(struct model_object *o, const struct json *tree, st
         m->type++;
     if (m->type == MODEL_MIDDLEWARE_TYPES)
         return err_set(e, ERR_MALFORMED, "middleware of type %s is not supported", m->type_name);
-    if (!model_member(tree, "Middleware"))
+    if (!go_member(tree, "Middleware"))
         return err_set(e, ERR_MALFORMED, "Middleware must be an object");
     return fields_read(types[m->type].settings, tree, o, &o->memory, e);
 }

@@ -132,8 +132,6 @@ struct json;
 /* The same for JSON that is already parsed. It may reorder the members of the tree. */
 int model_parse_tree(enum model_kind kind, const struct json *tree, struct model_object **ret,
                      struct err *e);
-/* Returns the member whose name matches in any case, or NULL if there is none or it is null. */
-struct json *model_member(const struct json *object, const char *name);
 /* As model_parse, for the value of a key, which gives the kind and the id. The key pair of a host
  * is opened with seal_key; if that is NULL, a host with a key pair is an error. */
 int model_parse_stored(const struct model_key *key, struct slice value,

@@ -42,5 +42,9 @@ void store_close(struct store *s);
 const struct model_seal_key *store_seal_key(const struct store *s);
 /* Returns whether changes are arriving: false while etcd is away. For the loop's thread. */
 bool store_is_current(const struct store *s);
+/* Returns the revision of etcd that is in force, or 0. For the loop's thread. */
+int64_t store_revision(const struct store *s);
+/* Reports at once what has been written to STORE_MEMORY. For the loop's thread. */
+void store_flush(struct store *s);
 
 #endif

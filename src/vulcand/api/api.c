@@ -1,0 +1,186 @@
+#include "vulcand/api/api.h"
+
+#include <strings.h>
+
+#include "base/log.h"
+#include "io/server.h"
+#include "vulcand/api/responses.h"
+#include "vulcand/api/workers.h"
+
+#define API_PATH_MAX    (4 * MODEL_ID_MAX) /* two ids and the words between them */
+#define API_BODIES_MAX  (64u << 20)        /* of all requests in memory at one time */
+#define API_CONNECTIONS 1024               /* so that the API leaves descriptors for the traffic */
+#define STOP_GRACE_MS   10000              /* longer than a request waits for etcd */
+
+struct api {
+    struct api_conf conf;
+    struct io_server *server;
+    struct workers *workers;
+    bool on_loopback;
+    void (*done)(void *ctx);
+    void *done_ctx;
+};
+
+/* The first row of a level gives its name. */
+static const struct {
+    const char *name;
+    enum log_level level;
+} severities[] = {{"debug", LOG_DEBUG}, {"info", LOG_INFO},   {"warning", LOG_WARN},
+                  {"error", LOG_ERROR}, {"fatal", LOG_FATAL}, {"trace", LOG_DEBUG},
+                  {"warn", LOG_WARN},   {"panic", LOG_FATAL}};
+
+static const char *severity_name(void)
+{
+    size_t i = 0;
+
+    while (severities[i].level != log_get_level())
+        i++;
+    return severities[i].name;
+}
+
+static int set_severity(const struct http_request *rq, struct buf *out, struct err *e)
+{
+    cleanup_buf struct buf text = {.max = API_PATH_MAX};
+    const char *name = api_parameter(rq, "severity", &text);
+
+    for (size_t i = 0; i < ARRAY_LEN(severities); i++)
+        if (strcasecmp(name, severities[i].name) == 0) {
+            log_set_level(severities[i].level);
+            return buf_printf(out, "{\"message\":\"Severity has been updated to %s\"}",
+                              severity_name());
+        }
+    return err_set(e, ERR_MALFORMED, "severity must be debug, info, warn, error or fatal");
+}
+
+static int write_metrics(struct api *api, struct buf *out)
+{
+    int r = api->conf.write_metrics(api->conf.ctx, out);
+
+    return r < 0
+               ? r
+               : buf_printf(out,
+                            "# HELP vulcand_store_current Whether changes arrive from etcd.\n"
+                            "# TYPE vulcand_store_current gauge\n"
+                            "vulcand_store_current %d\n"
+                            "# HELP vulcand_store_revision The revision of etcd that is in force.\n"
+                            "# TYPE vulcand_store_revision gauge\n"
+                            "vulcand_store_revision %" PRId64 "\n",
+                            store_is_current(api->conf.store), store_revision(api->conf.store));
+}
+
+static int serve_on_loop(struct api *api, enum api_action action, const struct http_request *rq,
+                         struct buf *out, struct err *e)
+{
+    switch (action) {
+    case API_STATUS:
+        return buf_append_str(out, "{\"Status\":\"ok\"}");
+    case API_METRICS:
+        return write_metrics(api, out);
+    case API_GET_SEVERITY:
+        return buf_printf(out, "{\"severity\":\"%s\"}", severity_name());
+    case API_SET_SEVERITY:
+        return set_severity(rq, out, e);
+    case API_TOP_FRONTENDS:
+        return serve_top(api->conf.routing, MODEL_FRONTEND, rq, out, e);
+    case API_TOP_SERVERS:
+        return serve_top(api->conf.routing, MODEL_SERVER, rq, out, e);
+    default:
+        return err_set(e, ERR_NOT_FOUND, "Object not found");
+    }
+}
+
+static void handle(void *ctx, struct http_exchange *x)
+{
+    struct api *api = ctx;
+    cleanup_buf struct buf path = {.max = API_PATH_MAX}, out = {.max = RESPONSE_MAX};
+    struct model_key key;
+    struct err e = {0};
+    enum api_action action = api_route(x->req, &path, &key);
+    const char *refusal = action == API_STATUS ? NULL : api_cross_site(x->req, api->on_loopback);
+
+    if (refusal) {
+        respond_message(x, 403, refusal);
+        return;
+    }
+    if (action >= API_LIST) {
+        workers_submit(api->workers, x, action, &key);
+        return;
+    }
+    int r = serve_on_loop(api, action, x->req, &out, &e);
+
+    if (r < 0)
+        respond_message(x, respond_status(r), e.code ? e.msg : "the response is too large");
+    else if (action == API_METRICS)
+        http_reply(x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
+    else
+        respond_json(x, 200, buf_slice(&out));
+}
+
+static bool is_on_loopback(int fd)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } a = {0};
+
+    if (getsockname(fd, &a.any, &(socklen_t){sizeof a}) < 0)
+        return false;
+    return a.any.sa_family == AF_INET6 ? IN6_IS_ADDR_LOOPBACK(&a.v6.sin6_addr)
+                                       : ntohl(a.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, struct err *e)
+{
+    struct api *api = xmalloc(sizeof *api);
+    const struct io_server_conf server = {.loop = loop,
+                                          .http = handle,
+                                          .http_ctx = api,
+                                          .body_max = MODEL_VALUE_MAX,
+                                          .bodies_max = API_BODIES_MAX,
+                                          .connections_max = API_CONNECTIONS,
+                                          .endpoint = "api",
+                                          .privileged = true,
+                                          .wipe = true};
+
+    *api = (struct api){.conf = *conf, .on_loopback = is_on_loopback(conf->fd)};
+    int r = io_server_new(&server, &api->server, e);
+
+    if (r < 0) {
+        free(api);
+        return r;
+    }
+    r = workers_new(loop, conf->store, &api->workers, e);
+    r = r ?: io_server_listen_fd(api->server, conf->fd, e);
+    if (r < 0)
+        api_stop(api, NULL, NULL);
+    else
+        *ret = api;
+    return r;
+}
+
+static void on_workers_stopped(void *ctx)
+{
+    cleanup_free struct api *api = ctx;
+
+    io_server_free(api->server);
+    if (api->done)
+        api->done(api->done_ctx);
+}
+
+static void on_server_stopped(void *ctx)
+{
+    struct api *api = ctx;
+
+    if (api->workers)
+        workers_stop(api->workers, on_workers_stopped, api);
+    else
+        on_workers_stopped(api);
+}
+
+void api_stop(struct api *api, void (*done)(void *ctx), void *ctx)
+{
+    api->done = done;
+    api->done_ctx = ctx;
+    io_server_stop(api->server, STOP_GRACE_MS, on_server_stopped, api);
+}

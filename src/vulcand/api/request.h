@@ -1,0 +1,43 @@
+/*
+ * request: what a request of the API asks for, taken from its method and path. Pure. This header is
+ * private to the API.
+ */
+#ifndef VULCAND_API_REQUEST_H
+#define VULCAND_API_REQUEST_H
+
+#include "vulcand/model/model.h"
+#include "wire/http/http.h"
+
+enum api_action {
+    API_NOT_FOUND,
+    API_STATUS,
+    API_METRICS,
+    API_GET_SEVERITY,
+    API_SET_SEVERITY,
+    API_TOP_FRONTENDS,
+    API_TOP_SERVERS,
+    /* These need the store. */
+    API_LIST,
+    API_GET,
+    API_UPSERT,
+    API_DELETE,
+};
+
+/* Appends the decoded path to path, and sets *ret_key to views of it if the store is needed. */
+enum api_action api_route(const struct http_request *rq, struct buf *path,
+                          struct model_key *ret_key);
+
+/* Appends a parameter of the request's form or query to out, and returns it as a string. It is ""
+ * if it is missing, malformed or too long. */
+const char *api_parameter(const struct http_request *rq, const char *name, struct buf *out);
+
+/* Returns why a request may come from a page of another site, or NULL. Such a page could change
+ * the configuration or read private keys through the browser of somebody on this machine. */
+const char *api_cross_site(const struct http_request *rq, bool listens_on_loopback);
+
+/* Reads the body of an upsert, such as {"Server":{…},"TTL":"5s"}. The TTL is rounded up to whole
+ * seconds. Returns 0 or a negative code. */
+int api_parse_upsert(enum model_kind kind, struct slice body, struct model_object **ret,
+                     int64_t *ret_ttl_s, struct err *e);
+
+#endif

@@ -1,0 +1,27 @@
+/* responses: the bodies and statuses that the API responds with. This header is private to it. */
+#ifndef VULCAND_API_RESPONSES_H
+#define VULCAND_API_RESPONSES_H
+
+#include "vulcand/api/request.h"
+#include "vulcand/store/objects.h"
+
+/* A list of 100,000 frontends has about 35 MiB. */
+#define RESPONSE_MAX ((size_t)256 << 20)
+
+void respond_json(struct http_exchange *x, int status, struct slice json);
+/* Responds with {"message":…}. */
+void respond_message(struct http_exchange *x, int status, const char *message);
+/* Returns the status for a result. As in the original, most invalid objects get 500. */
+int respond_status(int result);
+
+/* Serves a request that needs the store, and blocks meanwhile. Returns 0 with the JSON in out, or
+ * a negative code. */
+int serve_object(struct objects *c, enum api_action action, const struct model_key *key,
+                 struct slice body, struct buf *out, struct err *e);
+
+struct routing;
+/* Appends the JSON of /v2/top for frontends or servers. Returns 0 or a negative code. */
+int serve_top(struct routing *routing, enum model_kind kind, const struct http_request *rq,
+              struct buf *out, struct err *e);
+
+#endif

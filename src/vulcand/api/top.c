@@ -1,0 +1,135 @@
+/* top: the responses of /v2/top, with the verdicts on the servers of one backend. */
+#include "vulcand/routing/top.h"
+
+#include "base/clock.h"
+#include "base/json_write.h"
+#include "vulcand/api/responses.h"
+
+/* Differences below a millisecond do not count. */
+static double median_latency(const struct stats_summary *s)
+{
+    uint64_t ms = s->latency_ns[0] / NS_PER_MS;
+
+    return (double)(ms + 1);
+}
+
+static double net_error_ratio(const struct stats_summary *s)
+{
+    return s->total ? (double)s->net_errors / (double)s->total : 0;
+}
+
+/* The responses with 500 for each successful one. */
+static double app_error_ratio(const struct stats_summary *s)
+{
+    uint64_t errors = 0, successes = 0;
+
+    for (size_t i = 0; i < s->n_codes; i++) {
+        errors += s->codes[i].code == 500 ? s->codes[i].count : 0;
+        successes += s->codes[i].code / 100 == 2 ? s->codes[i].count : 0;
+    }
+    return successes ? (double)errors / (double)successes : 0;
+}
+
+/* The code of an anomaly is its index plus one. */
+static const struct {
+    double (*measure)(const struct stats_summary *s);
+    double factor;
+    const char *message;
+} anomalies[] = {
+    {median_latency, 2, "50.00 quantile latency stands out"},
+    {net_error_ratio, 1.5, "Error rate stands out"},
+    {app_error_ratio, 1.5, "App error rate (status 500) stands out"},
+};
+
+static int compare_doubles(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+/* A value stands out if it is above the median plus the median deviation, times the factor. An even
+ * number of values gets an additional 0, so that one of two can stand out. values has room for
+ * that, and is overwritten. */
+static double outlier_threshold(double *values, size_t n, double factor)
+{
+    if (n % 2 == 0)
+        values[n++] = 0;
+    qsort(values, n, sizeof *values, compare_doubles);
+    double median = values[n / 2];
+
+    for (size_t i = 0; i < n; i++)
+        values[i] = values[i] > median ? values[i] - median : median - values[i];
+    qsort(values, n, sizeof *values, compare_doubles);
+    return (median + values[n / 2]) * factor;
+}
+
+static void find_thresholds(const struct top_row *rows, size_t n, double ret[ARRAY_LEN(anomalies)])
+{
+    cleanup_free double *values = xcalloc(n + 1, sizeof *values);
+
+    for (size_t a = 0; a < ARRAY_LEN(anomalies); a++) {
+        for (size_t i = 0; i < n; i++)
+            values[i] = anomalies[a].measure(&rows[i].stats);
+        ret[a] = outlier_threshold(values, n, anomalies[a].factor);
+    }
+}
+
+/* thresholds is NULL if no verdict is asked for. */
+static void write_stats(struct buf *out, const struct stats_summary *s, const double *thresholds)
+{
+    size_t found = 0;
+
+    buf_append_str(out, "{\"Verdict\":{\"Anomalies\":");
+    for (size_t a = 0; thresholds && a < ARRAY_LEN(anomalies); a++)
+        if (anomalies[a].measure(s) > thresholds[a])
+            buf_printf(out, "%c{\"Code\":%zu,\"Message\":\"%s\"}", found++ ? ',' : '[', a + 1,
+                       anomalies[a].message);
+    buf_append_str(out, found ? "],\"IsBad\":true}," : "null,\"IsBad\":false},");
+    buf_printf(out,
+               "\"Counters\":{\"Period\":%llu,\"NetErrors\":%" PRIu64 ",\"Total\":%" PRIu64
+               ",\"StatusCodes\":[",
+               STATS_PERIOD_S * NS_PER_S, s->net_errors, s->total);
+    for (size_t i = 0; i < s->n_codes; i++)
+        buf_printf(out, "%s{\"Code\":%d,\"Count\":%" PRIu64 "}", i ? "," : "", s->codes[i].code,
+                   s->codes[i].count);
+    buf_append_str(out, "]},\"LatencyBrackets\":[");
+    for (size_t i = 0; i < STATS_QUANTILES; i++)
+        buf_printf(out, "%s{\"Quantile\":%g,\"Value\":%" PRIu64 "}", i ? "," : "",
+                   stats_quantiles[i], s->latency_ns[i]);
+    buf_append_str(out, "]}");
+}
+
+int serve_top(struct routing *routing, enum model_kind kind, const struct http_request *rq,
+              struct buf *out, struct err *e)
+{
+    cleanup_buf struct buf id = {.max = SIZE_MAX}, number = {.max = SIZE_MAX},
+                           stats = {.max = SIZE_MAX};
+    const char *backend_id = api_parameter(rq, "backendId", &id);
+    char *end;
+    long limit = strtol(api_parameter(rq, "limit", &number), &end, 10);
+    cleanup_free struct top_row *rows = NULL;
+    double thresholds[ARRAY_LEN(anomalies)];
+    struct json_writer w;
+
+    if (*end)
+        return err_set(e, ERR_MALFORMED, "limit must be a number");
+    /* A verdict compares a server with all others of its backend, also those beyond the limit. */
+    bool judges = kind == MODEL_SERVER && backend_id[0];
+    size_t shown = (size_t)MAX(limit, 0L);
+    size_t n = (kind == MODEL_SERVER ? top_servers : top_frontends)(
+        routing, backend_id, judges ? 0 : shown, clock_mono_ns(&clock_system), &rows);
+
+    if (judges && n)
+        find_thresholds(rows, n, thresholds);
+    json_write_init(&w, out, JSON_HTML);
+    json_write_object(&w);
+    json_write_key(&w, slice_str(model_kinds[kind].plural));
+    json_write_array(&w);
+    for (size_t i = 0; i < n && (!shown || i < shown); i++) {
+        buf_clear(&stats);
+        write_stats(&stats, &rows[i].stats, judges ? thresholds : NULL);
+        model_write(&w, rows[i].object, buf_slice(&stats));
+    }
+    json_write_array_end(&w);
+    json_write_object_end(&w);
+    return json_write_finish(&w);
+}

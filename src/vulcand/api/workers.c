@@ -1,0 +1,146 @@
+#include "vulcand/api/workers.h"
+
+#include "base/clock.h"
+#include "io/work_queue.h"
+#include "vulcand/api/responses.h"
+
+#define WORKERS 4
+/* Clients that go away leave their jobs behind, so the connections bound neither of these. */
+#define JOBS_MAX       4096
+#define JOBS_BYTES_MAX (64u << 20)
+
+struct job {
+    struct work work;
+    struct workers *workers;
+    struct http_exchange *exchange; /* NULL once the client has gone; only the loop uses it */
+    uint64_t submitted_ns;
+    enum api_action action;
+    struct model_key key; /* views of bytes, as body is */
+    struct slice body;
+    int result;
+    struct err error;
+    struct buf response;
+    uint8_t bytes[];
+};
+
+/* What belongs to one thread. */
+struct worker {
+    struct objects *objects;
+    uint64_t failed_ns; /* when etcd last failed to serve it */
+    struct err failure;
+};
+
+struct workers {
+    struct store *store;
+    struct work_queue *queue;
+    size_t bytes; /* of the bodies of all jobs */
+    struct worker threads[WORKERS];
+    void (*done)(void *ctx);
+    void *ctx;
+};
+
+/* A job that has waited while etcd was away fails at once, instead of timing out in its turn. */
+static void run_job(struct work *work, size_t thread)
+{
+    struct job *job = container_of(work, struct job, work);
+    struct worker *self = &job->workers->threads[thread];
+
+    if (job->submitted_ns < self->failed_ns) {
+        job->error = self->failure;
+        job->result = self->failure.code;
+        return;
+    }
+    job->result =
+        serve_object(self->objects, job->action, &job->key, job->body, &job->response, &job->error);
+    if (respond_status(job->result) == 503) {
+        err_wrap(&job->error, job->result, "etcd is unavailable");
+        self->failed_ns = clock_mono_ns(&clock_system);
+        self->failure = job->error;
+    }
+}
+
+static void finish_job(struct work *work)
+{
+    cleanup_free struct job *job = container_of(work, struct job, work);
+
+    store_flush(job->workers->store);
+    if (job->exchange && job->result < 0)
+        respond_message(job->exchange, respond_status(job->result), job->error.msg);
+    else if (job->exchange)
+        respond_json(job->exchange, 200, buf_slice(&job->response));
+    job->workers->bytes -= job->body.n;
+    explicit_bzero(job->bytes, job->body.n);
+    buf_wipe(&job->response);
+    buf_deinit(&job->response);
+}
+
+static void on_stopped(void *ctx)
+{
+    cleanup_free struct workers *w = ctx;
+
+    for (size_t i = 0; i < WORKERS; i++)
+        objects_free(w->threads[i].objects);
+    if (w->done)
+        w->done(w->ctx);
+}
+
+int workers_new(uv_loop_t *loop, struct store *store, struct workers **ret, struct err *e)
+{
+    struct workers *w = xcalloc(1, sizeof *w);
+    int r = 0;
+
+    w->store = store;
+    for (size_t i = 0; i < WORKERS && r == 0; i++)
+        r = objects_new(store, &w->threads[i].objects, e);
+    r = r ?: work_queue_new(loop, WORKERS, &w->queue, e);
+    if (r < 0)
+        on_stopped(w);
+    else
+        *ret = w;
+    return r;
+}
+
+static void on_abort(struct http_exchange *x)
+{
+    ((struct job *)x->user)->exchange = NULL;
+}
+
+static struct slice keep(uint8_t **to, struct slice s)
+{
+    if (s.n)
+        *to = mempcpy(*to, s.p, s.n);
+    return slice_of(*to - s.n, s.n);
+}
+
+void workers_submit(struct workers *w, struct http_exchange *x, enum api_action action,
+                    const struct model_key *key)
+{
+    if (work_queue_length(w->queue) >= JOBS_MAX || w->bytes >= JOBS_BYTES_MAX) {
+        respond_message(x, 503, "too many requests are waiting for the store");
+        return;
+    }
+    struct job *job = xcalloc(1, sizeof *job + x->req->body.n + key->id.n + key->parent.n);
+    uint8_t *to = job->bytes;
+
+    job->work = (struct work){.run = run_job, .done = finish_job};
+    job->workers = w;
+    job->exchange = x;
+    job->submitted_ns = clock_mono_ns(&clock_system);
+    job->action = action;
+    job->body = keep(&to, x->req->body);
+    job->key.kind = key->kind;
+    job->key.id = keep(&to, key->id);
+    job->key.parent = keep(&to, key->parent);
+    buf_init(&job->response, RESPONSE_MAX);
+    x->user = job;
+    x->on_abort = on_abort;
+    w->bytes += job->body.n;
+    work_queue_add(w->queue, &job->work);
+}
+
+void workers_stop(struct workers *w, void (*done)(void *ctx), void *ctx)
+{
+    w->done = done;
+    w->ctx = ctx;
+    work_queue_stop(w->queue, on_stopped, w);
+}

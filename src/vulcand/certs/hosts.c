@@ -1,0 +1,387 @@
+#include "vulcand/certs/hosts.h"
+
+#include <stdatomic.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "io/work_queue.h"
+#include "vulcand/certs/ocsp.h"
+
+#define TICK_MS       500 /* Deadlines are looked at this often. */
+#define OCSP_THREADS  2
+#define OCSP_PERIOD_S 3600
+
+static const struct backoff retry_s = {.first = 1, .max = 60, .factor = 2};
+
+/* A request that is repeated. All times are in seconds since 1970. */
+struct schedule {
+    int64_t due_s;
+    uint64_t delay_s;  /* after the last failure, or 0 */
+    struct task *task; /* the request that is under way, or NULL */
+};
+
+struct host {
+    char *name;
+    const struct model_host *settings;
+    char *chain;     /* PEM of the installed certificates, or NULL */
+    char *request;   /* to Vault, or NULL if the host has no Vault */
+    bool has_issued; /* The installed certificate is from Vault. */
+    struct schedule renewal, stapling;
+    int64_t staple_ends_s; /* 0 if nothing that expires is stapled */
+};
+
+/* A task has copies of all that it needs, because its host may change meanwhile. */
+struct task {
+    struct work work;
+    struct hosts *hosts;
+    struct host *host; /* NULL if the result is no longer wanted */
+    char *name, *request;
+    struct issued issued;
+    struct ocsp_query query;
+    struct ocsp_staple staple;
+    int result;
+    struct err error;
+};
+
+struct hosts {
+    struct certs *certs;
+    struct issuer_conf conf;
+    struct issuer *issuer; /* for the one thread of vault_queue */
+    struct work_queue *vault_queue, *ocsp_queue;
+    struct map by_name;
+    uv_timer_t timer;
+    atomic_bool closing;
+    int open; /* the timer and the queues, until they have stopped */
+};
+
+static int64_t now_s(void)
+{
+    return (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
+}
+
+static bool is_closing(void *ctx)
+{
+    return ((struct hosts *)ctx)->closing;
+}
+
+/* Drops the request that is under way, and lets the next one begin at once. */
+static void restart(struct schedule *s)
+{
+    if (s->task)
+        s->task->host = NULL;
+    *s = (struct schedule){0};
+}
+
+static void retry_later(struct schedule *s)
+{
+    s->task = NULL;
+    s->delay_s = backoff_next(&retry_s, s->delay_s);
+    s->due_s = now_s() + (int64_t)s->delay_s;
+}
+
+static void task_free(struct task *t)
+{
+    for (char **url = t->query.responders; url && *url; url++)
+        free(*url);
+    free(t->query.responders);
+    free(t->query.chain);
+    buf_deinit(&t->staple.der);
+    issued_deinit(&t->issued);
+    free(t->name);
+    free(t->request);
+    free(t);
+}
+
+static struct task *task_new(struct hosts *h, struct host *host, struct work work)
+{
+    struct task *t = xmalloc(sizeof *t);
+
+    *t = (struct task){.work = work, .hosts = h, .host = host, .name = xstrdup(host->name)};
+    return t;
+}
+
+static void staple(struct hosts *h, struct host *host, struct slice der, int64_t ends_s)
+{
+    (void)certs_staple(h->certs, host->name, der);
+    host->staple_ends_s = ends_s;
+}
+
+/* Returns the certificates of a text that may also have a private key. */
+static char *certificates_of(struct slice pem)
+{
+    static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
+    cleanup_buf struct buf out = {.max = SIZE_MAX};
+    const uint8_t *from, *to;
+
+    while ((from = memmem(pem.p, pem.n, begin, strlen(begin))) &&
+           (to = memmem(from, pem.n - (size_t)(from - pem.p), end, strlen(end)))) {
+        buf_printf(&out, "%.*s%s\n", (int)(to - from), (const char *)from, end);
+        pem = slice_skip(pem, (size_t)(to - pem.p));
+    }
+    return xstrdup(buf_cstr(&out));
+}
+
+static int install(struct hosts *h, struct host *host, struct slice cert, struct slice key,
+                   struct err *e)
+{
+    cleanup_free char *chain = certificates_of(cert);
+
+    if (certs_put(h->certs, host->name, slice_str(chain), key, e) < 0)
+        return e->code;
+    if (!host->chain || strcmp(host->chain, chain) != 0)
+        restart(&host->stapling);
+    free(host->chain);
+    host->chain = take_ptr(&chain);
+    return 0;
+}
+
+static int install_issued(struct hosts *h, struct host *host, const struct issued *c, struct err *e)
+{
+    if (install(h, host, buf_slice(&c->pem), buf_slice(&c->pem), e) < 0)
+        return e->code;
+    host->has_issued = true;
+    host->renewal = (struct schedule){.due_s = c->renew_s};
+    return 0;
+}
+
+/* --- OCSP --- */
+
+static void run_query(struct work *work, size_t thread)
+{
+    struct task *t = container_of(work, struct task, work);
+
+    if (!is_closing(t->hosts))
+        t->result = ocsp_fetch(&t->query, &t->staple, &t->error);
+}
+
+static void take_staple(struct task *t, struct host *host)
+{
+    int64_t now = now_s(), ends_s = t->staple.next_update_s;
+    uint64_t period_ns = host->settings->ocsp.period.ns;
+    int64_t wait_s = period_ns ? (int64_t)(period_ns / NS_PER_S) : OCSP_PERIOD_S;
+
+    if (t->result == OCSP_IS_REVOKED) {
+        log_error("certs", "the certificate has been revoked", LOG_STR("host", host->name));
+        staple(t->hosts, host, SLICE_EMPTY, 0);
+        host->renewal.due_s = 0;
+    } else {
+        staple(t->hosts, host, buf_slice(&t->staple.der), ends_s);
+        /* Asking at half time leaves the other half for retries. */
+        wait_s = ends_s ? MIN(wait_s, MAX((ends_s - now) / 2, (int64_t)retry_s.max)) : wait_s;
+    }
+    host->stapling = (struct schedule){.due_s = now + MAX(wait_s, INT64_C(1))};
+}
+
+static void finish_query(struct work *work)
+{
+    struct task *t = container_of(work, struct task, work);
+
+    if (t->host && t->result < 0) {
+        log_warn("certs", "cannot get an OCSP response", LOG_STR("host", t->name),
+                 LOG_STR("error", t->error.msg));
+        retry_later(&t->host->stapling);
+    } else if (t->host) {
+        take_staple(t, t->host);
+    }
+    task_free(t);
+}
+
+static void start_query(struct hosts *h, struct host *host)
+{
+    const struct model_ocsp *ocsp = &host->settings->ocsp;
+    struct task *t = task_new(h, host, (struct work){.run = run_query, .done = finish_query});
+
+    t->query = (struct ocsp_query){.chain = xstrdup(host->chain),
+                                   .responders = xcalloc(ocsp->responders.n + 1, sizeof(char *)),
+                                   .skip_signature_check = ocsp->skip_signature_check,
+                                   .gives_up = is_closing,
+                                   .ctx = h};
+    for (size_t i = 0; i < ocsp->responders.n; i++)
+        t->query.responders[i] = xstrdup(ocsp->responders.items[i]);
+    host->stapling.task = t;
+    work_queue_add(h->ocsp_queue, &t->work);
+}
+
+/* --- Vault --- */
+
+static void run_renewal(struct work *work, size_t thread)
+{
+    struct task *t = container_of(work, struct task, work);
+    struct err e;
+
+    if (is_closing(t->hosts))
+        return;
+    t->result = issuer_issue(t->hosts->issuer, t->request, &t->issued, &t->error);
+    if (t->result == 0 && issuer_save(&t->hosts->conf, t->name, &t->issued, &e) < 0)
+        log_warn("certs", "cannot keep a copy of the certificate", LOG_STR("error", e.msg));
+}
+
+static void finish_renewal(struct work *work)
+{
+    struct task *t = container_of(work, struct task, work);
+
+    if (t->host &&
+        (t->result < 0 || install_issued(t->hosts, t->host, &t->issued, &t->error) < 0)) {
+        log_error("certs", "cannot get a certificate from Vault", LOG_STR("host", t->name),
+                  LOG_STR("error", t->error.msg));
+        retry_later(&t->host->renewal);
+    } else if (t->host) {
+        log_info("certs", "Vault has issued a certificate", LOG_STR("host", t->name),
+                 LOG_I64("seconds", t->issued.expires_s - now_s()));
+    }
+    task_free(t);
+}
+
+static void start_renewal(struct hosts *h, struct host *host)
+{
+    struct task *t = task_new(h, host, (struct work){.run = run_renewal, .done = finish_renewal});
+
+    t->request = xstrdup(host->request);
+    host->renewal.task = t;
+    work_queue_add(h->vault_queue, &t->work);
+}
+
+/* --- hosts --- */
+
+static void start_what_is_due(struct hosts *h, struct host *host, int64_t now)
+{
+    if (host->request && !host->renewal.task && host->renewal.due_s <= now)
+        start_renewal(h, host);
+    if (host->staple_ends_s && host->staple_ends_s < now)
+        staple(h, host, SLICE_EMPTY, 0);
+    if (host->chain && host->settings->ocsp.enabled && !host->stapling.task &&
+        host->stapling.due_s <= now)
+        start_query(h, host);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct hosts *h = timer->data;
+    int64_t now = now_s();
+
+    map_for_each (it, &h->by_name)
+        start_what_is_due(h, it->value, now);
+}
+
+static void follow_vault_settings(struct hosts *h, struct host *host)
+{
+    const struct model_vault *vault = host->settings->vault;
+    char *request = vault ? issuer_request(host->name, vault) : NULL;
+    struct issued copy = {0};
+    struct err e;
+
+    if (!request || !host->request || strcmp(request, host->request) != 0)
+        restart(&host->renewal);
+    if (!request && host->request) {
+        issuer_forget(&h->conf, host->name);
+        host->has_issued = false;
+    }
+    if (request && !host->request && issuer_load(&h->conf, host->name, request, &copy))
+        (void)install_issued(h, host, &copy, &e);
+    issued_deinit(&copy);
+    free(host->request);
+    host->request = request;
+}
+
+/* A host with Vault keeps what it has until Vault has issued its first certificate. */
+static void follow_key_pair(struct hosts *h, struct host *host)
+{
+    const struct model_key_pair *pair = host->settings->key_pair;
+    struct err e;
+
+    if (pair && !host->has_issued && install(h, host, pair->cert, pair->key, &e) < 0)
+        log_error("certs", "cannot use the key pair", LOG_STR("host", host->name),
+                  LOG_STR("error", e.msg));
+    if (!pair && !host->request) {
+        certs_remove(h->certs, host->name);
+        free(take_ptr(&host->chain));
+    }
+}
+
+static void host_free(struct host *host)
+{
+    restart(&host->renewal);
+    restart(&host->stapling);
+    free(host->name);
+    free(host->chain);
+    free(host->request);
+    free(host);
+}
+
+void hosts_changed(struct hosts *h, const char *name, const struct model_object *o)
+{
+    static const struct model_host deleted;
+    struct host *host = map_get(&h->by_name, slice_str(name));
+
+    if (!host) {
+        host = xmalloc(sizeof *host);
+        *host = (struct host){.name = xstrdup(name)};
+        map_put(&h->by_name, slice_str(host->name), host);
+    }
+    host->settings = o ? &o->host : &deleted;
+    certs_set_default(h->certs, name, host->settings->is_default);
+    follow_vault_settings(h, host);
+    follow_key_pair(h, host);
+    restart(&host->stapling);
+    if (!host->settings->ocsp.enabled)
+        staple(h, host, SLICE_EMPTY, 0);
+    if (o)
+        start_what_is_due(h, host, now_s());
+    else
+        host_free(map_remove(&h->by_name, slice_str(name)));
+}
+
+static void on_stopped(void *ctx)
+{
+    struct hosts *h = ctx;
+
+    if (--h->open > 0)
+        return;
+    issuer_free(h->issuer);
+    free(h);
+}
+
+static void on_timer_closed(uv_handle_t *timer)
+{
+    on_stopped(timer->data);
+}
+
+void hosts_close(struct hosts *h)
+{
+    if (!h)
+        return;
+    h->closing = true;
+    map_for_each (it, &h->by_name)
+        host_free(it->value);
+    map_deinit(&h->by_name);
+    h->open = 1 + (h->vault_queue != NULL) + (h->ocsp_queue != NULL);
+    if (h->vault_queue)
+        work_queue_stop(h->vault_queue, on_stopped, h);
+    if (h->ocsp_queue)
+        work_queue_stop(h->ocsp_queue, on_stopped, h);
+    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
+}
+
+int hosts_new(uv_loop_t *loop, struct certs *certs, const struct issuer_conf *conf,
+              struct hosts **ret, struct err *e)
+{
+    struct hosts *h = xcalloc(1, sizeof *h);
+
+    h->certs = certs;
+    h->conf = *conf;
+    map_init(&h->by_name, (const uint64_t[2]){0});
+    uv_timer_init(loop, &h->timer);
+    h->timer.data = h;
+    uv_timer_start(&h->timer, on_tick, TICK_MS, TICK_MS);
+    int r = issuer_new(conf, is_closing, h, &h->issuer, e);
+
+    r = r ?: work_queue_new(loop, 1, &h->vault_queue, e);
+    r = r ?: work_queue_new(loop, OCSP_THREADS, &h->ocsp_queue, e);
+    if (r < 0)
+        hosts_close(h);
+    else
+        *ret = h;
+    return r;
+}

@@ -1,0 +1,27 @@
+/*
+ * hosts: keeps the certificates of certs.h in step with the hosts of the configuration. It installs
+ * their key pairs, has Vault issue and renew certificates, and staples OCSP responses.
+ *
+ * Vault and the responders are asked on other threads. No failure of theirs removes a certificate,
+ * or a response that is still valid. All functions are for the loop's thread.
+ */
+#ifndef VULCAND_CERTS_HOSTS_H
+#define VULCAND_CERTS_HOSTS_H
+
+#include <uv.h>
+
+#include "vulcand/certs/certs.h"
+#include "vulcand/certs/issuer.h"
+
+struct hosts;
+
+/* certs and the strings of conf must outlive the hosts. Returns 0, or what is wrong with conf. */
+int hosts_new(uv_loop_t *loop, struct certs *certs, const struct issuer_conf *conf,
+              struct hosts **ret, struct err *e);
+/* Takes routing's hook host_changed. The object is NULL if the host was deleted. */
+void hosts_changed(struct hosts *h, const char *name, const struct model_object *o);
+/* Gives up the requests that are under way. Afterwards neither certs nor the objects are used, and
+ * the hosts free themselves as the loop runs on. NULL is accepted. */
+void hosts_close(struct hosts *h);
+
+#endif

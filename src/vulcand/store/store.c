@@ -1,0 +1,113 @@
+#include <sodium.h>
+
+#include "base/log.h"
+#include "etcd-client/prefix_cache.h"
+#include "vulcand/store/engine.h"
+
+/* A request of the API fails after these times if etcd is away. */
+#define DIAL_TIMEOUT_NS    (2 * NS_PER_S)
+#define REQUEST_TIMEOUT_NS (5 * NS_PER_S)
+
+static void on_changes(void *ctx, const struct prefix_change *changes, size_t n, bool more)
+{
+    struct store *s = ctx;
+
+    for (size_t i = 0; i < n; i++) {
+        const struct key_entry *after = changes[i].after;
+        struct slice key = key_entry_key(after ?: changes[i].before);
+        struct slice value = after ? key_entry_value(after) : SLICE_EMPTY;
+
+        s->conf.on_key(s->conf.ctx, slice_skip(key, strlen(s->prefix)), after ? &value : NULL);
+    }
+    if (!more)
+        s->conf.on_batch(s->conf.ctx);
+}
+
+static void on_state(void *ctx, enum prefix_cache_state state, const struct err *why)
+{
+    struct store *s = ctx;
+
+    if (state == PREFIX_CACHE_CURRENT)
+        log_info("store", "following the configuration in etcd", LOG_STR("prefix", s->prefix));
+    else
+        log_warn("store",
+                 state == PREFIX_CACHE_STALE
+                     ? "cannot follow etcd; the last configuration stays in force"
+                     : "cannot load the configuration from etcd yet",
+                 LOG_STR("error", why->msg));
+}
+
+/* In v3 the prefix is taken as it is. A v2 key begins with one slash. */
+static char *prefix_of(const struct store_conf *conf)
+{
+    struct slice name = slice_trim(slice_str(conf->prefix), "/");
+
+    if (conf->engine == STORE_ETCD_V3)
+        return xasprintf("%s/", conf->prefix);
+    if (conf->engine == STORE_MEMORY)
+        return xstrdup("");
+    return name.n ? xasprintf("/%.*s/", (int)name.n, (const char *)name.p) : xstrdup("/");
+}
+
+int store_new(uv_loop_t *loop, const struct store_conf *conf, struct store **ret, struct err *e)
+{
+    if (sodium_init() < 0)
+        return err_set(e, ERR_INTERNAL, "cannot initialize libsodium");
+    struct store *s = xmalloc(sizeof *s);
+    int r = 0;
+
+    *s = (struct store){.conf = *conf, .prefix = prefix_of(conf)};
+    s->conf.etcd.dial_timeout_ns = DIAL_TIMEOUT_NS;
+    s->conf.etcd.command_timeout_ns = REQUEST_TIMEOUT_NS;
+    if (conf->engine == STORE_MEMORY) {
+        randombytes_buf(&s->random_key, sizeof s->random_key);
+        s->conf.seal_key = conf->seal_key ?: &s->random_key;
+        s->memory = memory_new(loop, &s->conf);
+    } else {
+        const struct prefix_cache_conf cache = {.prefix = slice_str(s->prefix),
+                                                .v2 = conf->engine == STORE_ETCD_V2,
+                                                .on_changes = on_changes,
+                                                .on_state = on_state,
+                                                .ctx = s};
+
+        r = prefix_cache_new(loop, &conf->etcd, &cache, &s->cache, e);
+    }
+    if (r < 0)
+        store_close(s);
+    else
+        *ret = s;
+    return r;
+}
+
+void store_close(struct store *s)
+{
+    if (!s)
+        return;
+    if (s->memory)
+        memory_close(s->memory);
+    prefix_cache_close(s->cache);
+    free(s->prefix);
+    explicit_bzero(s, sizeof *s);
+    free(s);
+}
+
+const struct model_seal_key *store_seal_key(const struct store *s)
+{
+    return s->conf.seal_key;
+}
+
+bool store_is_current(const struct store *s)
+{
+    return s->memory || prefix_cache_state(s->cache) == PREFIX_CACHE_CURRENT;
+}
+
+int64_t store_revision(const struct store *s)
+{
+    return s->cache ? prefix_cache_revision(s->cache) : 0;
+}
+
+void store_flush(struct store *s)
+{
+    if (s->memory)
+        memory_flush(s->memory);
+}
