@@ -1,0 +1,164 @@
+#include "vulcand/conf.h"
+
+#include "base/help.h"
+
+static const char *const engines[] = {"etcd", "memng", NULL};
+static const char *const logs[] = {"console", "json", "syslog", "logstash", NULL};
+static const char *const severities[] = {"trace", "debug", "info",  "warn", "warning",
+                                         "error", "fatal", "panic", NULL};
+static const enum log_level levels[] = {LOG_DEBUG, LOG_DEBUG, LOG_INFO,  LOG_WARN,
+                                        LOG_WARN,  LOG_ERROR, LOG_FATAL, LOG_FATAL};
+
+#define C struct conf
+static const struct opt rows[] = {
+    OPT_ENUM("engine", C, engine, .def = "etcd", .choices = engines,
+             .help = "Where the configuration is kept; memng keeps it in memory only"),
+    OPT_LIST("etcd", C, etcd, .arg = "URL",
+             .help = "An endpoint of etcd; may be repeated (default http://127.0.0.1:2379)"),
+    OPT_U64("etcdApiVer", C, etcd_api_version, .def = "3", .min = 2, .max = 3,
+            .help = "Whether the keys are those of etcd's API v2 or v3"),
+    OPT_STR("etcdKey", C, etcd_key, .def = "vulcand", .help = "The prefix of the keys"),
+    OPT_STR("etcdCaFile", C, etcd_ca_file, .arg = "FILE",
+            .help = "The authority of etcd's certificates"),
+    OPT_STR("etcdCertFile", C, etcd_cert_file, .arg = "FILE",
+            .help = "The client certificate for etcd"),
+    OPT_STR("etcdKeyFile", C, etcd_key_file, .arg = "FILE", .help = "The key of that certificate"),
+    OPT_BOOL("etcdEnableTLS", C, etcd_enable_tls, .help = "Use TLS for endpoints without a scheme"),
+    OPT_BOOL("etcdInsecureSkipVerify", C, etcd_insecure_skip_verify,
+             .help = "Use TLS, and do not verify etcd's certificate"),
+    OPT_STR("etcdUsername", C, etcd_username, .help = "The user in etcd"),
+    OPT_STR("etcdPassword", C, etcd_password,
+            .help = "That user's password; better set VULCAND_ETCD_PASSWORD"),
+    OPT_STR("sealKey", C, seal_key, .arg = "HEX",
+            .help = "The key that seals key pairs in etcd; better set VULCAND_SEAL_KEY"),
+    OPT_STR("aliases", C, aliases, .arg = "OLD=NEW,...",
+            .help = "Also serve each route with OLD replaced by NEW"),
+
+    OPT_STR("vaultAddr", C, vault_addr, .arg = "URL",
+            .help = "The Vault that issues the certificates of hosts"),
+    OPT_STR("vaultCaFile", C, vault_ca_file, .arg = "FILE",
+            .help = "The authority of Vault's certificate"),
+    OPT_STR("vaultTokenFile", C, vault_token_file, .arg = "FILE",
+            .help = "A token for Vault, which is read before each request"),
+    OPT_STR("vaultRoleId", C, vault_role_id, .arg = "ID",
+            .help = "Log in to Vault with this AppRole instead"),
+    OPT_STR("vaultSecretIdFile", C, vault_secret_id_file, .arg = "FILE",
+            .help = "The secret id of that AppRole"),
+    OPT_STR("vaultCacheDir", C, vault_cache_dir, .arg = "DIR",
+            .help = "Keep issued certificates here across restarts"),
+
+    OPT_STR("interface", C, interface, .def = "", .arg = "HOST",
+            .help = "The address of the default listener; empty means all"),
+    OPT_U64("port", C, port, .def = "8181", .max = UINT16_MAX,
+            .help = "The port of the default listener"),
+    OPT_BOOL("default-listener", C, default_listener, .def = "true",
+             .help = "Open the default listener"),
+    OPT_STR("apiInterface", C, api_interface, .def = "", .arg = "HOST",
+            .help = "The address of the API, which has no authentication; empty means all"),
+    OPT_U64("apiPort", C, api_port, .def = "8182", .max = UINT16_MAX,
+            .help = "The port of the API and of /metrics"),
+    OPT_STR("pidPath", C, pid_path, .arg = "FILE",
+            .help = "Write the id of the serving process to this file"),
+    OPT_BOOL("trustForwardHeader", C, proxy.trust_forward_header,
+             .help = "Keep the X-Forwarded-* and X-Real-Ip fields of all clients"),
+
+    OPT_DURATION("serverReadTimeout", C, proxy.read_timeout_ns, .def = "60s",
+                 .help = "How long a client may take for a head, pause in a body, or stay idle"),
+    OPT_DURATION("serverWriteTimeout", C, proxy.write_timeout_ns, .def = "60s",
+                 .help = "How long a client may take nothing of a response"),
+    OPT_DURATION("readTimeout", C, proxy.read_timeout_ns, .def = "60s",
+                 .help = "The older name of -serverReadTimeout"),
+    OPT_DURATION("writeTimeout", C, proxy.write_timeout_ns, .def = "60s",
+                 .help = "The older name of -serverWriteTimeout"),
+    OPT_DURATION("endpointDialTimeout", C, proxy.dial_timeout_ns, .def = "5s",
+                 .help = "How long connecting to a server may take, unless its backend says"),
+    OPT_DURATION("endpointReadTimeout", C, proxy.server_timeout_ns,
+                 .help = "How long a server may be silent, unless its backend says (default: "
+                         "-serverReadTimeout)"),
+    OPT_DURATION("drainTimeout", C, drain_timeout_ns, .def = "60s",
+                 .help = "How long requests may go on after SIGTERM; 0 means no limit"),
+    OPT_U64("serverMaxHeaderBytes", C, proxy.max_header_bytes, .def = "1048576", .max = 1 << 28,
+            .unit = "bytes", .help = "The largest head of a request"),
+    OPT_U64("maxConnections", C, proxy.max_connections, .def = "100000", .min = 1, .max = INT32_MAX,
+            .help = "Client connections at a time; at most half of the descriptor limit"),
+    OPT_U64("maxBufferBytes", C, proxy.max_buffer_bytes, .def = "1073741824", .min = 1 << 20,
+            .max = INT64_MAX, .unit = "bytes",
+            .help = "The memory in buffers at which new requests are refused"),
+
+    OPT_ENUM("log", C, log, .def = "console", .choices = logs,
+             .help = "The format of the log on standard output, or syslog"),
+    OPT_ENUM("logSeverity", C, severity, .def = "warn", .choices = severities, .lenient = true,
+             .help = "The lowest level that is logged"),
+    OPT_STR("accessLog", C, access_log, .arg = "FILE",
+            .help = "Log each request to this file, or - for standard output; reopened on SIGHUP"),
+    OPT_STR("statsdAddr", C, statsd_addr, .arg = "HOST:PORT",
+            .help = "Send metrics to this statsd"),
+    OPT_STR("statsdPrefix", C, statsd_prefix, .help = "The prefix of those metrics"),
+    OPT_BOOL("version", C, version, .help = "Print the version"),
+
+    OPT_IGNORED("certPath", .arg = "FILE", .help = "No effect, as in the original"),
+    OPT_IGNORED("etcdConsistency", .arg = "LEVEL",
+                .help = "No effect: reads are always consistent"),
+    OPT_IGNORED("etcdSyncIntervalSeconds", .arg = "N",
+                .help = "No effect: only the given endpoints are used"),
+    OPT_IGNORED("etcdDebug", .arg = "", .help = "No effect"),
+    OPT_IGNORED("memProfileRate", .arg = "N", .help = "No effect: it tunes Go's profiler"),
+    OPT_IGNORED("enableJaegerTracing", .arg = "",
+                .help = "No effect: no spans are sent, but trace headers pass through"),
+    OPT_IGNORED("debugJaegerTracing", .arg = "", .help = "No effect"),
+    OPT_END,
+};
+
+/* Every user of the machine can read a command line. */
+static void default_from_environment(char **value, const char *variable)
+{
+    if (!*value && getenv(variable))
+        *value = xstrdup(getenv(variable));
+}
+
+int conf_parse(struct conf *c, int argc, char **argv, struct err *e)
+{
+    cleanup_free char **words = xcalloc((size_t)argc, sizeof *words);
+    int n_words;
+
+    *c = (struct conf){0};
+    opt_init(&c->set, rows, c, NULL);
+    int r = opt_parse_args(&c->set, argc, argv, false, words, &n_words, &c->help, e);
+    if (r < 0 || c->help)
+        return r;
+    if (n_words)
+        return err_say(e, ERR_USAGE, "vulcand takes only flags; a boolean is written -flag=false");
+    if (!opt_given(&c->set, "endpointReadTimeout"))
+        c->proxy.server_timeout_ns = c->proxy.read_timeout_ns;
+    if (c->proxy.max_header_bytes == 0)
+        c->proxy.max_header_bytes = 1 << 20;
+    default_from_environment(&c->seal_key, "VULCAND_SEAL_KEY");
+    default_from_environment(&c->etcd_password, "VULCAND_ETCD_PASSWORD");
+    return 0;
+}
+
+void conf_free(struct conf *c)
+{
+    opt_free(&c->set);
+}
+
+void conf_print_help(FILE *out)
+{
+    help_printf(
+        out,
+        "Usage: vulcand [FLAGS]\n\nAn HTTP load balancer that is configured in etcd.\n\nFlags:\n");
+    opt_print_help(rows, out);
+}
+
+enum log_level conf_log_level(const struct conf *c)
+{
+    return levels[c->severity];
+}
+
+void conf_warn(const struct conf *c)
+{
+    for (const struct opt *row = rows; row->type != OPT_TYPE_END; row++) {
+        if (row->type == OPT_TYPE_IGNORED && opt_given(&c->set, row->name))
+            log_warn("vulcand", "a flag has no effect", LOG_STR("flag", row->name));
+    }
+}

@@ -1,0 +1,380 @@
+/* vulcand: wires the store, routing, the proxy and the API together, and follows the signals. */
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log_syslog.h"
+#include "base/notify.h"
+#include "vulcand/api/api.h"
+#include "vulcand/certs/hosts.h"
+#include "vulcand/conf.h"
+#include "vulcand/proxy/handover.h"
+#include "vulcand/proxy/sockets.h"
+
+#define SPARE_DESCRIPTORS 64 /* for listeners, etcd, the API and logs */
+
+static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR2, SIGCHLD};
+
+enum state { LOADING, SERVING, HANDED_OVER, STOPPING };
+
+struct vulcand {
+    struct conf conf;
+    char **argv;
+    enum state state;
+    int exit_code;
+    uv_loop_t loop;
+    uv_signal_t signals[ARRAY_LEN(signals)];
+    uv_timer_t drain_timer;
+    struct model_seal_key seal_key;
+    struct store *store;
+    struct routing *routing;
+    struct report *report;
+    struct certs *certs;
+    struct hosts *hosts;
+    struct proxy *proxy;
+    struct api *api;
+    struct handover *handover; /* while a new binary is starting */
+    char *address, *api_address;
+    int api_fd;
+    unsigned n_draining; /* of the proxy and the API */
+};
+
+static const char *or_null(const char *s)
+{
+    return s && *s ? s : NULL;
+}
+
+static void on_drained(void *ctx)
+{
+    struct vulcand *v = ctx;
+
+    if (--v->n_draining == 0)
+        uv_stop(&v->loop);
+}
+
+static void drain(struct vulcand *v, bool has_successor)
+{
+    handover_close(take_ptr(&v->handover));
+    v->n_draining = v->api ? 2 : 1;
+    if (v->api)
+        api_stop(take_ptr(&v->api), on_drained, v);
+    if (v->api_fd >= 0)
+        close(take_fd(&v->api_fd));
+    proxy_drain(v->proxy, has_successor, on_drained, v);
+}
+
+static void on_drain_timeout(uv_timer_t *timer)
+{
+    proxy_abort(((struct vulcand *)timer->data)->proxy);
+}
+
+/* A second signal ends the requests that the first has let go on. */
+static void stop(struct vulcand *v)
+{
+    if (v->state == STOPPING) {
+        proxy_abort(v->proxy);
+        return;
+    }
+    if (v->state != HANDED_OVER) {
+        notify_tell(NOTIFY_STOPPING);
+        drain(v, v->handover || (v->state == LOADING && getenv("VULCAND_FILES_KEY")));
+    }
+    v->state = STOPPING;
+    if (v->conf.drain_timeout_ns)
+        uv_timer_start(&v->drain_timer, on_drain_timeout, v->conf.drain_timeout_ns / NS_PER_MS, 0);
+}
+
+static void on_handed_over(void *ctx, int pid)
+{
+    struct vulcand *v = ctx;
+
+    v->handover = NULL;
+    if (pid == 0) {
+        log_error("vulcand", "the new binary has ended without serving, so this one goes on");
+        return;
+    }
+    cleanup_free char *message = xasprintf("MAINPID=%d", pid);
+
+    log_info("vulcand", "the new binary serves", LOG_I64("pid", pid));
+    notify_tell(message);
+    v->state = HANDED_OVER;
+    drain(v, true);
+}
+
+static void upgrade(struct vulcand *v)
+{
+    const struct proxy_socket api = {"tcp", v->api_address, v->api_fd};
+    struct err e;
+    int r;
+
+    if (v->state != SERVING)
+        r = err_say(&e, -EBUSY, "this process is starting or ending");
+    else if (v->handover)
+        r = err_say(&e, -EBUSY, "process %d is still starting", handover_pid(v->handover));
+    else if (v->conf.engine == CONF_MEMNG)
+        r = err_say(&e, -ENOTSUP, "with -engine memng it would have no configuration");
+    else
+        r = handover_start(&v->loop, v->argv, v->proxy, &api, on_handed_over, v, &v->handover, &e);
+    if (r < 0)
+        log_error("vulcand", "no new binary is started", LOG_STR("error", e.msg));
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct vulcand *v = handle->data;
+
+    if (number == SIGHUP)
+        report_reopen(v->report);
+    else if (number == SIGUSR2)
+        upgrade(v);
+    else if (number != SIGCHLD)
+        stop(v);
+    while (number == SIGCHLD && waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
+}
+
+static void on_listener(void *ctx, const char *id, const struct model_object *o)
+{
+    proxy_set_listener(((struct vulcand *)ctx)->proxy, id, o ? &o->listener : NULL);
+}
+
+static void on_host(void *ctx, const char *name, const struct model_object *o)
+{
+    hosts_changed(((struct vulcand *)ctx)->hosts, name, o);
+}
+
+static void on_upstream_retired(void *ctx, struct upstream *u)
+{
+    proxy_retire_upstream(u);
+}
+
+static bool count_connections(void *ctx, size_t index, struct report_connections *ret)
+{
+    return proxy_connections_at(((struct vulcand *)ctx)->proxy, index, ret);
+}
+
+static int write_metrics(void *ctx, struct buf *out)
+{
+    return report_metrics(((struct vulcand *)ctx)->report, out);
+}
+
+static int open_default_listener(struct vulcand *v, struct err *e)
+{
+    if (!proxy_has_offer(v->proxy, v->address)) {
+        int fd = socket_listen_at(v->address, e);
+
+        if (fd < 0)
+            return fd;
+        proxy_offer_socket(v->proxy, &(struct proxy_socket){"tcp", v->address, fd});
+    }
+    proxy_set_listener(v->proxy, "DefaultListener",
+                       &(struct model_listener){.address = v->address, .scope = ""});
+    return 0;
+}
+
+/* Nothing listens before the configuration is there, so no request is answered without it. */
+static int begin_serving(struct vulcand *v, struct err *e)
+{
+    cleanup_free char *pid = xasprintf("%d", getpid());
+    int r = v->conf.default_listener ? open_default_listener(v, e) : 0;
+
+    if (r == 0 && v->api_fd < 0)
+        r = v->api_fd = socket_listen_at(v->api_address, e);
+    if (r >= 0)
+        r = api_new(&v->loop,
+                    &(struct api_conf){.fd = v->api_fd,
+                                       .store = v->store,
+                                       .routing = v->routing,
+                                       .write_metrics = write_metrics,
+                                       .ctx = v},
+                    &v->api, e);
+    if (r < 0)
+        return r;
+    proxy_start(v->proxy);
+    v->state = SERVING;
+    if (or_null(v->conf.pid_path) &&
+        (r = file_write(AT_FDCWD, v->conf.pid_path, slice_str(pid), 0644)) < 0)
+        log_warn("vulcand", "-pidPath cannot be written", LOG_STR("error", err_text(r)));
+    if (!handover_report_ready())
+        notify_tell(NOTIFY_READY);
+    log_info("vulcand", "serving", LOG_STR("api", v->api_address));
+    return 0;
+}
+
+static void on_key(void *ctx, struct slice key, const struct slice *value)
+{
+    struct vulcand *v = ctx;
+
+    if (value)
+        routing_put(v->routing, key, *value);
+    else
+        routing_delete(v->routing, key);
+}
+
+static void on_batch(void *ctx)
+{
+    struct vulcand *v = ctx;
+    struct err e;
+
+    routing_commit(v->routing);
+    if (v->state == LOADING && begin_serving(v, &e) < 0) {
+        log_fatal("vulcand", "cannot start", LOG_STR("error", e.msg));
+        v->exit_code = EXIT_FAILURE;
+        stop(v);
+    }
+}
+
+static int open_store(struct vulcand *v, struct err *e)
+{
+    static const char *const local[] = {"http://127.0.0.1:2379", NULL};
+    const struct conf *c = &v->conf;
+    const struct store_conf conf = {
+        .engine = c->engine == CONF_MEMNG    ? STORE_MEMORY
+                  : c->etcd_api_version == 2 ? STORE_ETCD_V2
+                                             : STORE_ETCD_V3,
+        .etcd = {.endpoints = c->etcd ? (const char *const *)c->etcd : local,
+                 .user = or_null(c->etcd_username),
+                 .password = or_null(c->etcd_password),
+                 .cacert = or_null(c->etcd_ca_file),
+                 .cert = or_null(c->etcd_cert_file),
+                 .key = or_null(c->etcd_key_file),
+                 .tls = c->etcd_enable_tls || c->etcd_insecure_skip_verify,
+                 .insecure_skip_tls_verify = c->etcd_insecure_skip_verify},
+        .prefix = c->etcd_key,
+        .seal_key = or_null(c->seal_key) ? &v->seal_key : NULL,
+        .on_key = on_key,
+        .on_batch = on_batch,
+        .ctx = v,
+    };
+    int r = conf.seal_key ? model_seal_key_parse(c->seal_key, &v->seal_key, e) : 0;
+
+    return r < 0 ? r : store_new(&v->loop, &conf, &v->store, e);
+}
+
+/* Every client may need a second descriptor for its server. */
+static void fit_descriptor_limit(struct proxy_options *o)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+    o->max_connections = MIN(
+        o->max_connections, (MAX(limit.rlim_max, 2ul * SPARE_DESCRIPTORS) - SPARE_DESCRIPTORS) / 2);
+}
+
+static int open_modules(struct vulcand *v, struct err *e)
+{
+    struct conf *c = &v->conf;
+    int r = open_store(v, e);
+
+    if (r == 0)
+        r = hosts_new(&v->loop, v->certs,
+                      &(struct issuer_conf){or_null(c->vault_addr), or_null(c->vault_ca_file),
+                                            or_null(c->vault_token_file), or_null(c->vault_role_id),
+                                            or_null(c->vault_secret_id_file),
+                                            or_null(c->vault_cache_dir)},
+                      &v->hosts, e);
+    if (r == 0)
+        r = routing_new(
+            &(struct routing_options){.aliases = or_null(c->aliases),
+                                      .seal_key = store_seal_key(v->store),
+                                      .hooks = {v, on_listener, on_host, on_upstream_retired}},
+            &v->routing, e);
+    if (r == 0)
+        r = report_new(&v->loop, v->routing,
+                       &(struct report_options){.access_log = or_null(c->access_log),
+                                                .statsd_addr = or_null(c->statsd_addr),
+                                                .statsd_prefix = or_null(c->statsd_prefix),
+                                                .connections = count_connections,
+                                                .ctx = v},
+                       &v->report, e);
+    if (r < 0)
+        return r;
+    fit_descriptor_limit(&c->proxy);
+    r = proxy_new(&v->loop, &c->proxy, v->routing, v->certs, &v->proxy);
+    if (r < 0)
+        return err_set(e, r, "start the proxy");
+    return handover_inherit(v->proxy, v->api_address, &v->api_fd, e);
+}
+
+static void close_modules(struct vulcand *v)
+{
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+        uv_close((uv_handle_t *)&v->signals[i], NULL);
+    uv_close((uv_handle_t *)&v->drain_timer, NULL);
+    hosts_close(v->hosts);
+    report_close(v->report);
+    if (v->proxy)
+        proxy_close(v->proxy);
+    if (v->routing)
+        routing_free(v->routing);
+    store_close(v->store);
+    uv_run(&v->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&v->loop);
+    proxy_free(v->proxy);
+    certs_free(v->certs);
+    free(v->address);
+    free(v->api_address);
+}
+
+static int run(struct vulcand *v)
+{
+    const struct conf *c = &v->conf;
+    struct err e;
+
+    signal(SIGPIPE, SIG_IGN);
+    if (uv_loop_init(&v->loop) < 0)
+        return EXIT_FAILURE;
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
+        uv_signal_init(&v->loop, &v->signals[i]);
+        v->signals[i].data = v;
+        uv_signal_start(&v->signals[i], on_signal, signals[i]);
+    }
+    uv_timer_init(&v->loop, &v->drain_timer);
+    v->drain_timer.data = v;
+    v->address = xasprintf("%s:%" PRIu64, c->interface, c->port);
+    v->api_address = xasprintf("%s:%" PRIu64, c->api_interface, c->api_port);
+    v->certs = certs_new();
+    if (open_modules(v, &e) < 0) {
+        log_fatal("vulcand", "cannot start", LOG_STR("error", e.msg));
+        v->exit_code = EXIT_FAILURE;
+    } else {
+        uv_run(&v->loop, UV_RUN_DEFAULT);
+    }
+    close_modules(v);
+    return v->exit_code;
+}
+
+int main(int argc, char **argv)
+{
+    static struct vulcand v = {.api_fd = -1};
+    const struct conf *c = &v.conf;
+    struct err e;
+    int code = EXIT_SUCCESS;
+
+    v.argv = argv;
+    if (conf_parse(&v.conf, argc, argv, &e) < 0) {
+        fprintf(stderr, "vulcand: %s\n", e.msg);
+        code = 2;
+    } else if (c->help) {
+        conf_print_help(stdout);
+    } else if (c->version) {
+        printf("vulcand (stead %s)\n", STEAD_VERSION);
+    } else {
+        log_setup(conf_log_level(c),
+                  c->log == CONF_JSON || c->log == CONF_LOGSTASH ? LOG_JSON : LOG_KV,
+                  STDOUT_FILENO);
+        if (c->log == CONF_SYSLOG)
+            log_syslog_open("vulcand", "MAIL", &e);
+        conf_warn(c);
+        code = run(&v);
+        log_syslog_close();
+    }
+    conf_free(&v.conf);
+    return code;
+}

@@ -1,0 +1,279 @@
+#include "vulcand/proxy/channel.h"
+
+#include <linux/sockios.h>
+#include <openssl/err.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+
+#include "wire/limits.h"
+
+#define HUNG_UP (EPOLLRDHUP | EPOLLHUP | EPOLLERR)
+/* A peer that makes TLS send, as with key updates, and reads nothing is dropped at this much. */
+#define WIRE_BYTES_MAX ((size_t)8 << 20)
+#define RECORD_BYTES   ((size_t)16 << 10) /* the most that a TLS record holds */
+
+/* Returns the number of bytes, 0 if there are none yet, or c->read_error. */
+static ssize_t receive(struct channel *c, void *p, size_t room)
+{
+    if (c->read_error || !(c->task.events & (EPOLLIN | HUNG_UP)))
+        return c->read_error;
+    ssize_t n = recv(c->fd, p, room, 0);
+
+    if (n == 0 || (n < 0 && errno != EAGAIN))
+        return c->read_error = n == 0 ? -ESHUTDOWN : -errno;
+    /* A short read has emptied the socket, and more bytes will bring a new event. */
+    if (n < (ssize_t)room)
+        c->task.events &= ~(uint32_t)EPOLLIN;
+    return MAX(n, (ssize_t)0);
+}
+
+static bool transmit(struct channel *c, struct buffer *b)
+{
+    if (buffer_len(b) == 0 || c->write_error || !(c->task.events & (EPOLLOUT | HUNG_UP)))
+        return false;
+    ssize_t n = send(c->fd, b->p + b->start, buffer_len(b), MSG_NOSIGNAL);
+
+    if (n < 0 && errno != EAGAIN)
+        c->write_error = -errno;
+    if (n < (ssize_t)buffer_len(b))
+        c->task.events &= ~(uint32_t)EPOLLOUT;
+    if (n <= 0)
+        return false;
+    c->sent_bytes += (size_t)n;
+    buffer_drop(b, (size_t)n);
+    buffer_trim(b);
+    return true;
+}
+
+static int bio_read(BIO *bio, char *p, int room)
+{
+    struct channel *c = BIO_get_data(bio);
+    ssize_t n;
+
+    BIO_clear_retry_flags(bio);
+    if (buffer_len(&c->early)) {
+        n = (ssize_t)MIN(buffer_len(&c->early), (size_t)room);
+        memcpy(p, c->early.p + c->early.start, (size_t)n);
+        buffer_drop(&c->early, (size_t)n);
+        buffer_trim(&c->early);
+    } else {
+        n = receive(c, p, (size_t)room);
+    }
+    if (n > 0)
+        return (int)n;
+    /* The end of the socket is our business too, so that TLS can still send afterwards. */
+    c->tls_starved = true;
+    BIO_set_retry_read(bio);
+    return -1;
+}
+
+static int bio_write(BIO *bio, const char *p, int n)
+{
+    struct channel *c = BIO_get_data(bio);
+
+    if (buffer_len(&c->wire) > WIRE_BYTES_MAX)
+        return -1;
+    buffer_append(&c->wire, slice_of(p, (size_t)n));
+    return n;
+}
+
+static long bio_control(BIO *bio, int command, long number, void *p)
+{
+    return command == BIO_CTRL_FLUSH;
+}
+
+void channel_start_tls(struct channel *c, SSL *ssl)
+{
+    static BIO_METHOD *method;
+
+    if (!method) {
+        method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "channel");
+        BIO_meth_set_read(method, bio_read);
+        BIO_meth_set_write(method, bio_write);
+        BIO_meth_set_ctrl(method, bio_control);
+    }
+    BIO *bio = BIO_new(method);
+
+    if (!bio)
+        abort(); /* out of memory */
+    BIO_set_data(bio, c);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(ssl, bio, bio);
+    c->ssl = ssl;
+    c->early = c->in;
+    c->in = (struct buffer){0};
+}
+
+/* Returns what an operation of TLS that yielded nothing means: 0 or c->read_error. */
+static int tls_outcome(struct channel *c)
+{
+    if (c->tls_starved)
+        return c->read_error;
+    unsigned long error = ERR_peek_last_error();
+
+    if (!error && (SSL_get_shutdown(c->ssl) & SSL_RECEIVED_SHUTDOWN))
+        return c->read_error = -ESHUTDOWN;
+    if (ERR_GET_REASON(error) == SSL_R_CERTIFICATE_VERIFY_FAILED)
+        c->tls_failure = X509_verify_cert_error_string(SSL_get_verify_result(c->ssl));
+    else
+        c->tls_failure = ERR_reason_error_string(error) ?: "TLS failed";
+    ERR_clear_error();
+    return c->read_error = -EPROTO;
+}
+
+int channel_handshake(struct channel *c)
+{
+    struct scheduler *s = c->task.scheduler;
+
+    if (s->handshakes_ns > LIMIT_TURN_HANDSHAKES_MS * NS_PER_MS) {
+        task_wake(&c->task);
+        return 0;
+    }
+    uint64_t start_ns = uv_hrtime();
+
+    c->tls_starved = false;
+    int r = SSL_do_handshake(c->ssl) == 1 ? 1 : tls_outcome(c);
+    s->handshakes_ns += uv_hrtime() - start_ns;
+    transmit(c, &c->wire);
+    return r;
+}
+
+bool channel_negotiated_h2(const struct channel *c)
+{
+    const unsigned char *name;
+    unsigned n;
+
+    SSL_get0_alpn_selected(c->ssl, &name, &n);
+    return slice_eq_str(slice_of(name, n), "h2");
+}
+
+static bool has_input(const struct channel *c)
+{
+    return (c->task.events & (EPOLLIN | HUNG_UP)) ||
+           (c->ssl && (SSL_has_pending(c->ssl) || buffer_len(&c->early)));
+}
+
+static ssize_t decrypt(struct channel *c, uint8_t *p, size_t room)
+{
+    size_t total = 0, unsent = buffer_len(&c->wire);
+    int r = 0;
+
+    do {
+        c->tls_starved = false;
+        int n = SSL_read(c->ssl, p + total, (int)RECORD_BYTES);
+        if (n <= 0) {
+            r = tls_outcome(c);
+            break;
+        }
+        total += (size_t)n;
+    } while (room - total >= RECORD_BYTES && has_input(c));
+    if (buffer_len(&c->wire) > unsent)
+        task_wake(&c->task);
+    return total ? (ssize_t)total : r;
+}
+
+int channel_read(struct channel *c)
+{
+    ssize_t n = c->read_error;
+
+    if (n == 0 && has_input(c)) {
+        uint8_t *p = buffer_reserve(&c->in, CHANNEL_WINDOW_BYTES);
+
+        n = c->ssl ? decrypt(c, p, CHANNEL_WINDOW_BYTES) : receive(c, p, CHANNEL_WINDOW_BYTES);
+    }
+    if (n > 0)
+        c->in.end += (size_t)n;
+    buffer_trim(&c->in);
+    return n > 0 ? 1 : (int)n;
+}
+
+static void encrypt_output(struct channel *c)
+{
+    if (SSL_write(c->ssl, c->out.p + c->out.start, (int)buffer_len(&c->out)) <= 0) {
+        ERR_clear_error();
+        c->write_error = -EPROTO;
+    }
+    buffer_free(&c->out);
+}
+
+bool channel_flush(struct channel *c)
+{
+    bool has_sent = transmit(c, &c->wire);
+
+    if (buffer_len(&c->wire) == 0 && buffer_len(&c->out)) {
+        if (c->ssl)
+            encrypt_output(c);
+        has_sent |= transmit(c, c->ssl ? &c->wire : &c->out);
+    }
+    if (c->is_ending && c->ssl && channel_unsent(c) == 0 &&
+        !(SSL_get_shutdown(c->ssl) & SSL_SENT_SHUTDOWN)) {
+        if (SSL_shutdown(c->ssl) < 0)
+            ERR_clear_error();
+        transmit(c, &c->wire);
+    }
+    if (c->write_error) {
+        buffer_free(&c->wire);
+        buffer_free(&c->out);
+    }
+    if (c->is_ending && c->fd >= 0 && !c->has_ended && channel_unsent(c) == 0) {
+        shutdown(c->fd, SHUT_WR);
+        c->has_ended = true;
+    }
+    return has_sent;
+}
+
+void channel_end(struct channel *c)
+{
+    c->is_ending = true;
+    task_wake(&c->task);
+}
+
+/* The peer's FIN acknowledges everything that it had received. A reset proves nothing. */
+bool channel_closed_before(const struct channel *c, uint64_t since)
+{
+    int unacknowledged;
+
+    if (c->sent_bytes == since)
+        return true;
+    return c->read_error == -ESHUTDOWN && (c->task.events & EPOLLRDHUP) &&
+           ioctl(c->fd, SIOCOUTQ, &unacknowledged) == 0 &&
+           (uint64_t)unacknowledged >= c->sent_bytes - since;
+}
+
+void channel_init(struct channel *c, struct scheduler *s, void (*run)(struct task *t))
+{
+    *c = (struct channel){.fd = -1};
+    task_init(&c->task, s, run);
+}
+
+int channel_open(struct channel *c, int fd)
+{
+    c->fd = fd;
+    return task_watch(&c->task, fd);
+}
+
+void channel_close(struct channel *c, bool reset)
+{
+    if (c->fd >= 0) {
+        if (reset)
+            setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
+        task_unwatch(&c->task, c->fd);
+        close(c->fd);
+    }
+    if (c->ssl) /* OpenSSL forgets the session of a connection that was not shut down. */
+        SSL_set_shutdown(c->ssl, SSL_SENT_SHUTDOWN);
+    SSL_free(c->ssl);
+    buffer_free(&c->in);
+    buffer_free(&c->early);
+    buffer_free(&c->out);
+    buffer_free(&c->wire);
+    task_stop(&c->task);
+    channel_init(c, c->task.scheduler, c->task.run);
+}
+
+void channel_fail(struct channel *c, int error)
+{
+    channel_close(c, true);
+    c->read_error = c->write_error = error;
+    task_wake(&c->task);
+}

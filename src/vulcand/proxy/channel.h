@@ -1,0 +1,64 @@
+/*
+ * channel: a connected socket, with or without TLS, behind an input and an output buffer.
+ *
+ * Its owner runs the channel's task, which the socket wakes. Nothing here blocks, and no system
+ * call is made that the socket's events have not promised to be useful.
+ */
+#ifndef VULCAND_PROXY_CHANNEL_H
+#define VULCAND_PROXY_CHANNEL_H
+
+#include <openssl/ssl.h>
+
+#include "vulcand/proxy/buffer.h"
+#include "vulcand/proxy/scheduler.h"
+
+/* Writers wait while this much is unsent. It is also what one read asks for. */
+#define CHANNEL_WINDOW_BYTES ((size_t)32 << 10)
+
+struct channel {
+    struct task task;
+    int fd;
+    SSL *ssl;                /* NULL without TLS */
+    struct buffer in, out;   /* plain text */
+    struct buffer wire;      /* what is ready for the socket and goes before out */
+    struct buffer early;     /* the first bytes of TLS, which were read before it was started */
+    uint64_t sent_bytes;     /* that the socket has taken */
+    int read_error;          /* -ESHUTDOWN after the peer's orderly end, or another negated errno */
+    int write_error;         /* After it, output is discarded, but input can still be read. */
+    const char *tls_failure; /* a static text, after read_error became -EPROTO */
+    bool tls_starved;        /* TLS has asked for bytes that were not there. */
+    bool is_ending;          /* The sending side is shut down once all is sent. */
+    bool has_ended;
+};
+
+void channel_init(struct channel *c, struct scheduler *s, void (*run)(struct task *t));
+/* Takes a non-blocking socket, which may still be connecting. Returns 0, or a negated errno. The
+ * socket belongs to the channel in either case. */
+int channel_open(struct channel *c, int fd);
+/* Closes the socket and frees the buffers, so that the channel can be opened again. With reset, the
+ * peer gets an error instead of an orderly end. */
+void channel_close(struct channel *c, bool reset);
+/* Resets the connection at once, makes reads and writes fail with error, and wakes the task. */
+void channel_fail(struct channel *c, int error);
+
+/* Appends to c->in. Returns 1 if it did, 0 if nothing is there yet, or c->read_error. */
+int channel_read(struct channel *c);
+/* Sends as much as the socket takes. Returns whether it took anything. */
+bool channel_flush(struct channel *c);
+/* Makes channel_flush end the sending side after what has been written. */
+void channel_end(struct channel *c);
+static inline size_t channel_unsent(const struct channel *c)
+{
+    return buffer_len(&c->out) + buffer_len(&c->wire);
+}
+/* Returns whether the peer had ended the connection before any byte after the first `since` reached
+ * it. That proves that it has not acted on them. */
+bool channel_closed_before(const struct channel *c, uint64_t since);
+
+/* Puts TLS on the channel, and takes ssl. What c->in holds is the beginning of the handshake. */
+void channel_start_tls(struct channel *c, SSL *ssl);
+/* Continues the handshake. Returns 1 when it is complete, 0 while it is not, or c->read_error. */
+int channel_handshake(struct channel *c);
+bool channel_negotiated_h2(const struct channel *c);
+
+#endif

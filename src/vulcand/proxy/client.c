@@ -1,0 +1,393 @@
+/* client: a client's connection from accept to close: PROXY header, TLS, HTTP/1 or HTTP/2. */
+#include "base/log.h"
+#include "vulcand/proxy/h1_stream.h"
+#include "vulcand/proxy/h2_session.h"
+#include "vulcand/proxy/internal.h"
+
+/* After our last byte we read on for this long. Closing with unread input would reset the
+ * connection, and the client could lose the response (RFC 9112, section 9.6). */
+#define LINGER_NS (2 * NS_PER_S)
+/* A connection must have been without a request for this long to be closed in favor of another. */
+#define EVICTION_AGE_NS NS_PER_S
+#define H2_PREFACE      SLICE_LIT("PRI * HTTP/2.0\r\n")
+
+enum client_state {
+    CLIENT_PROXY_HEADER,
+    CLIENT_FIRST_BYTES,
+    CLIENT_HANDSHAKE,
+    CLIENT_H1_IDLE,
+    CLIENT_H1_BUSY,
+    CLIENT_H2,
+    CLIENT_H2_WARNED, /* It has been told that it will have to go. */
+    CLIENT_H2_LEAVING,
+    CLIENT_CLOSING,
+    CLIENT_CLOSED,
+    CLIENT_RESET,
+};
+
+struct client {
+    struct channel channel;
+    struct peer peer;
+    enum client_state state;
+    struct list in_listener, in_idle;
+    uint64_t since_ns; /* when it entered its state, or last took a part of a finished response */
+    struct h1_stream h1;
+    struct h2_session *h2;
+    struct request_tls tls;
+};
+
+static struct proxy *proxy_of(const struct client *c)
+{
+    return c->peer.listener->proxy;
+}
+
+static uint64_t now_ns(const struct client *c)
+{
+    return c->channel.task.scheduler->now_ns;
+}
+
+static bool is_active(const struct client *c)
+{
+    return c->h2 ? h2_session_users(c->h2) > 0 : c->h1.stream.user != NULL;
+}
+
+/* Stays in the state for timeout_ns from since_ns, and is closed after that. */
+static enum client_state wait_for(struct client *c, uint64_t since_ns, uint64_t timeout_ns)
+{
+    task_set_deadline(&c->channel.task, timeout_ns ? since_ns + timeout_ns : TASK_NEVER);
+    return task_is_overdue(&c->channel.task) ? CLIENT_CLOSED : c->state;
+}
+
+/* Returns how long a connection without a request stays. */
+static uint64_t idle_timeout_ns(const struct client *c)
+{
+    return c->peer.listener->grace_ns ?: proxy_of(c)->options.read_timeout_ns;
+}
+
+static enum client_state wait_for_input(struct client *c)
+{
+    int r = channel_read(&c->channel);
+
+    if (r > 0)
+        task_wake(&c->channel.task);
+    return r < 0 ? CLIENT_CLOSED : r > 0 ? c->state : wait_for(c, c->since_ns, idle_timeout_ns(c));
+}
+
+/* As in the original, a listener with PROXY_V1 also serves connections without a header. */
+static enum client_state read_proxy_header(struct client *c)
+{
+    struct slice in = buffer_slice(&c->channel.in);
+    bool is_v2 = c->peer.listener->proxy_protocol == MODEL_PROXY_V2;
+    struct proxy_header h;
+    int r = is_v2 ? proxy_header_read_v2(in, &h) : proxy_header_read(in, &h);
+
+    if (r == 0 && h.n == 0 && is_v2)
+        r = proxy_header_read(in, &h);
+    if (r > 0)
+        return wait_for_input(c);
+    if (r < 0 || (h.n == 0 && is_v2)) {
+        if (proxy_may_warn(proxy_of(c)))
+            log_warn("proxy", "a connection does not begin with a valid PROXY header",
+                     LOG_STR("listener", c->peer.listener->id), LOG_STR("from", c->peer.ip));
+        return CLIENT_CLOSED;
+    }
+    buffer_drop(&c->channel.in, h.n);
+    if (h.endpoints.source.family) {
+        c->peer.endpoints = h.endpoints;
+        ip_text(&h.endpoints.source, c->peer.ip);
+    }
+    return CLIENT_FIRST_BYTES;
+}
+
+static bool on_h2_request(struct channel *channel, struct stream *stream)
+{
+    struct client *c = container_of(channel, struct client, channel);
+
+    if (proxy_is_short_of_memory(proxy_of(c)))
+        return false;
+    list_del(&c->in_idle);
+    exchange_start(&c->peer, stream);
+    return true;
+}
+
+static enum client_state start_h2(struct client *c)
+{
+    c->h2 = h2_session_new(&(struct h2_session_options){
+        &c->channel, proxy_of(c)->options.max_header_bytes, on_h2_request});
+    return CLIENT_H2;
+}
+
+static enum client_state read_first_bytes(struct client *c)
+{
+    struct slice in = buffer_slice(&c->channel.in);
+    SSL_CTX *tls = c->peer.listener->tls;
+
+    if (in.n == 0 || (in.n < H2_PREFACE.n && slice_starts(H2_PREFACE, in)))
+        return wait_for_input(c);
+    if (!tls)
+        return slice_starts(in, H2_PREFACE) ? start_h2(c) : CLIENT_H1_IDLE;
+    if (in.p[0] >= 'A' && in.p[0] <= 'Z') {
+        buffer_append(&c->channel.out,
+                      SLICE_LIT("HTTP/1.0 400 Bad Request\r\n\r\nThis port expects HTTPS.\n"));
+        return CLIENT_CLOSING;
+    }
+    SSL *ssl = SSL_new(tls);
+
+    if (!ssl)
+        return CLIENT_CLOSED;
+    SSL_set_accept_state(ssl);
+    channel_start_tls(&c->channel, ssl);
+    return CLIENT_HANDSHAKE;
+}
+
+static enum client_state shake_hands(struct client *c)
+{
+    SSL *ssl = c->channel.ssl;
+    int r = channel_handshake(&c->channel);
+
+    if (r == -EPROTO)
+        log_info("proxy", "a TLS handshake has failed", LOG_STR("from", c->peer.ip),
+                 LOG_STR("error", c->channel.tls_failure));
+    if (r <= 0)
+        return r < 0 ? CLIENT_CLOSED : wait_for(c, c->since_ns, LIMIT_HANDSHAKE_MS * NS_PER_MS);
+    c->tls = (struct request_tls){
+        .version = (uint16_t)SSL_version(ssl),
+        .cipher = SSL_CIPHER_standard_name(SSL_get_current_cipher(ssl)),
+        .server_name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name),
+        .is_resumed = SSL_session_reused(ssl),
+    };
+    c->peer.tls = &c->tls;
+    return channel_negotiated_h2(&c->channel) ? start_h2(c) : CLIENT_H1_IDLE;
+}
+
+/* Sends what is left of a response. Returns whether the client has yet to take some. */
+static bool is_still_sending(struct client *c)
+{
+    if (channel_flush(&c->channel))
+        c->since_ns = now_ns(c);
+    return channel_unsent(&c->channel) > 0;
+}
+
+static enum client_state wait_for_reader(struct client *c)
+{
+    list_del(&c->in_idle);
+    return wait_for(c, c->since_ns, proxy_of(c)->options.write_timeout_ns) == c->state
+               ? c->state
+               : CLIENT_RESET;
+}
+
+static void mark_idle(struct client *c)
+{
+    if (list_empty(&c->in_idle))
+        list_add_tail(&proxy_of(c)->idle_clients, &c->in_idle);
+}
+
+static enum client_state await_h1_request(struct client *c)
+{
+    struct buffer *in = &c->channel.in;
+
+    if (is_still_sending(c))
+        return wait_for_reader(c);
+    mark_idle(c);
+    int r = buffer_len(in) ? 1 : channel_read(&c->channel);
+    if (r <= 0)
+        return r < 0 ? CLIENT_CLOSED : wait_for(c, c->since_ns, idle_timeout_ns(c));
+    /* Old clients send a CRLF after a body, which does not begin a request. */
+    if (slice_eq_str(buffer_slice(in), "\r\n")) {
+        buffer_free(in);
+        task_wake(&c->channel.task);
+        return wait_for(c, c->since_ns, idle_timeout_ns(c));
+    }
+    h1_stream_begin(&c->h1, &c->channel, false, proxy_of(c)->options.max_header_bytes);
+    task_set_deadline(&c->channel.task, TASK_NEVER);
+    exchange_start(&c->peer, &c->h1.stream);
+    return CLIENT_H1_BUSY;
+}
+
+static enum client_state serve_h1(struct client *c)
+{
+    struct h1_stream *h1 = &c->h1;
+
+    if (h1->stream.user) {
+        /* A client that was promised keep-alive may already be sending its next request. */
+        if (c->peer.listener->grace_ns && h1->encoder.state == H1_HEAD)
+            h1->encoder.keep_alive = false;
+        channel_flush(&c->channel);
+        if (!h1->stream.error)
+            h1->stream.error = c->channel.write_error;
+        task_wake(h1->stream.user);
+        return c->state;
+    }
+    list_del(&c->in_idle);
+    if (h1_stream_is_reusable(h1))
+        return CLIENT_H1_IDLE;
+    /* Only a reset tells that a body which ends with the connection is incomplete. */
+    return h1->encoder.state == H1_UNTIL_CLOSE ? CLIENT_RESET : CLIENT_CLOSING;
+}
+
+static enum client_state serve_h2(struct client *c)
+{
+    uint64_t grace_ns = c->peer.listener->grace_ns;
+    struct task *task = &c->channel.task;
+
+    if (!h2_session_run(c->h2)) {
+        task_set_deadline(task, TASK_NEVER);
+        return is_active(c) ? c->state : CLIENT_CLOSING;
+    }
+    if (c->state == CLIENT_H2_WARNED) {
+        if (wait_for(c, c->since_ns, grace_ns) == c->state)
+            return c->state;
+        h2_session_go_away(c->h2, true);
+        return CLIENT_H2_LEAVING;
+    }
+    if (c->state == CLIENT_H2 && grace_ns) {
+        h2_session_go_away(c->h2, false);
+        return CLIENT_H2_WARNED;
+    }
+    if (is_active(c))
+        return wait_for(c, 0, 0);
+    uint64_t since_ns = MAX(c->since_ns, h2_session_active_ns(c->h2));
+
+    if (c->state == CLIENT_H2_LEAVING)
+        return wait_for(c, since_ns, proxy_of(c)->options.write_timeout_ns);
+    mark_idle(c);
+    if (wait_for(c, since_ns, idle_timeout_ns(c)) == c->state)
+        return c->state;
+    h2_session_go_away(c->h2, true);
+    return CLIENT_H2_LEAVING;
+}
+
+static enum client_state linger(struct client *c)
+{
+    c->channel.is_ending = true;
+    if (is_still_sending(c))
+        return wait_for_reader(c);
+    int r = channel_read(&c->channel);
+
+    buffer_free(&c->channel.in);
+    if (r > 0)
+        task_wake(&c->channel.task);
+    return r < 0 ? CLIENT_CLOSED : wait_for(c, c->since_ns, LINGER_NS);
+}
+
+static void client_free(struct client *c)
+{
+    struct listener *l = c->peer.listener;
+
+    assert(!is_active(c));
+    h2_session_free(c->h2);
+    channel_close(&c->channel, c->state == CLIENT_RESET);
+    list_del(&c->in_listener);
+    list_del(&c->in_idle);
+    free(c);
+    if (--l->proxy->n_clients == 0 && l->proxy->state == PROXY_DRAINING)
+        task_wake(&l->proxy->drain);
+    listener_collect(l);
+}
+
+static void client_run(struct task *task)
+{
+    static enum client_state (*const steps[])(struct client *) = {
+        [CLIENT_PROXY_HEADER] = read_proxy_header,
+        [CLIENT_FIRST_BYTES] = read_first_bytes,
+        [CLIENT_HANDSHAKE] = shake_hands,
+        [CLIENT_H1_IDLE] = await_h1_request,
+        [CLIENT_H1_BUSY] = serve_h1,
+        [CLIENT_H2] = serve_h2,
+        [CLIENT_H2_WARNED] = serve_h2,
+        [CLIENT_H2_LEAVING] = serve_h2,
+        [CLIENT_CLOSING] = linger,
+    };
+    struct client *c = container_of(task, struct client, channel.task);
+
+    while (c->state < CLIENT_CLOSED) {
+        enum client_state next = steps[c->state](c);
+
+        if (next == c->state)
+            return;
+        c->state = next;
+        c->since_ns = now_ns(c);
+    }
+    client_free(c);
+}
+
+void client_accept(struct listener *l, int fd, const union socket_address *from)
+{
+    struct client *c = xcalloc(1, sizeof *c);
+    struct proxy_endpoints *ends = &c->peer.endpoints;
+
+    channel_init(&c->channel, &l->proxy->scheduler, client_run);
+    c->peer.listener = l;
+    ends->source_port = socket_address_split(from, &ends->source);
+    ip_text(&ends->source, c->peer.ip);
+    c->state = l->proxy_protocol ? CLIENT_PROXY_HEADER : CLIENT_FIRST_BYTES;
+    c->since_ns = now_ns(c);
+    list_add_tail(&l->clients, &c->in_listener);
+    list_add_tail(&l->proxy->idle_clients, &c->in_idle);
+    l->proxy->n_clients++;
+    /* The socket is writable, so its first event comes at once and sets the deadline. */
+    if (channel_open(&c->channel, fd) < 0)
+        channel_fail(&c->channel, -ENOMEM);
+}
+
+const struct proxy_endpoints *peer_endpoints(struct peer *peer)
+{
+    struct client *c = container_of(peer, struct client, peer);
+    struct proxy_endpoints *ends = &peer->endpoints;
+    union socket_address local = {0};
+
+    if (!ends->destination.family &&
+        getsockname(c->channel.fd, &local.any, &(socklen_t){sizeof local}) == 0)
+        ends->destination_port = socket_address_split(&local, &ends->destination);
+    return ends;
+}
+
+static void client_abort(struct client *c)
+{
+    list_del(&c->in_idle);
+    /* Requests point into the TLS connection, which is freed here. */
+    c->tls.server_name = NULL;
+    channel_fail(&c->channel, -ECONNABORTED);
+    if (!is_active(c))
+        c->state = CLIENT_CLOSED;
+}
+
+bool client_evict(struct proxy *p)
+{
+    list_for_each (it, &p->idle_clients) {
+        struct client *c = container_of(it, struct client, in_idle);
+
+        /* A connection stays on the list until its head is complete, and is taken off here. */
+        if (c->state == CLIENT_H1_BUSY && c->h1.decoder.state != H1_HEAD) {
+            list_del(it);
+            continue;
+        }
+        if (MAX(c->since_ns, c->h2 ? h2_session_active_ns(c->h2) : 0) + EVICTION_AGE_NS > now_ns(c))
+            return false;
+        client_abort(c);
+        return true;
+    }
+    return false;
+}
+
+void client_wake_all(struct listener *l)
+{
+    list_for_each (it, &l->clients)
+        task_wake(&container_of(it, struct client, in_listener)->channel.task);
+}
+
+void client_abort_all(struct listener *l)
+{
+    list_for_each (it, &l->clients)
+        client_abort(container_of(it, struct client, in_listener));
+}
+
+void client_count(const struct listener *l, struct report_connections *ret)
+{
+    list_for_each (it, &l->clients) {
+        if (is_active(container_of(it, struct client, in_listener)))
+            ret->active++;
+        else
+            ret->idle++;
+    }
+}

@@ -1,0 +1,512 @@
+/*
+ * exchange: one request from a client to a server, and its response back, with failover.
+ *
+ * A run moves parts in both directions until a source is empty or a destination is full, and then
+ * sets the deadline that fits what it is waiting for.
+ */
+#include "vulcand/proxy/exchange.h"
+
+#include "base/log.h"
+#include "vulcand/proxy/forward.h"
+#include "vulcand/proxy/pool.h"
+
+#define PARTS_PER_RUN   64                /* Tiny chunks must not keep other connections waiting. */
+#define KEPT_BYTES      (1 << 20)         /* of a request's body, without MaxMemBodyBytes */
+#define INTERIM_MAX     16                /* 1xx responses before the final one */
+#define QUIET_STREAM_NS (3600 * NS_PER_S) /* how long WebSocket and gRPC streams may be silent */
+
+static uint64_t now_ns(const struct exchange *x)
+{
+    return x->task.scheduler->now_ns;
+}
+
+static void drop_server(struct exchange *x)
+{
+    if (x->server)
+        stream_release(take_ptr(&x->server));
+}
+
+static void write_head(struct stream *to, struct part *part)
+{
+    stream_write(to, PART_HEAD, part);
+    head_free(&part->head);
+}
+
+static void write_body(struct exchange *x, struct slice body)
+{
+    struct part part = {.data = body};
+
+    if (body.n)
+        stream_write(x->client, PART_DATA, &part);
+    stream_write(x->client, PART_END, &part);
+    x->result.response_bytes = body.n;
+    x->phase = EXCHANGE_DONE;
+}
+
+/* Reads away what has arrived of an unwanted body, since the connection can stay if that is all. */
+static void discard_request(struct exchange *x)
+{
+    struct part part;
+    int r = PART_DATA;
+
+    for (int i = 0; i < 4 && r == PART_DATA && !x->has_read_request; i++)
+        r = stream_read(x->client, &part);
+    if (r == PART_END)
+        head_free(&part.head);
+}
+
+static void respond(struct exchange *x, const struct dispatch_response *response)
+{
+    struct http_header fields[DISPATCH_HEADERS_MAX + 1];
+    struct part part = {
+        .head = {.status = response->status,
+                 .fields = fields,
+                 .n_fields = response->n_headers + 1,
+                 .length = response->body.n,
+                 .has_body = response->body.n > 0 && !head_status_is_bodiless(response->status)}};
+
+    if (x->phase != EXCHANGE_READING_HEAD)
+        discard_request(x);
+    memcpy(fields, response->headers, response->n_headers * sizeof *fields);
+    fields[response->n_headers] = (struct http_header){SLICE_LIT("Date"), proxy_date(x->proxy)};
+    stream_write(x->client, PART_HEAD, &part);
+    x->result.status = response->status;
+    write_body(x, response->body);
+}
+
+/* Ends the exchange with that status, or by cutting off the response if it has begun. The body is
+ * the reason, or the status's name if that is NULL. */
+static void fail(struct exchange *x, int status, const char *reason)
+{
+    const struct dispatch_response response = {
+        .status = status,
+        .headers = {{SLICE_LIT("Content-Type"), SLICE_LIT("text/plain; charset=utf-8")}},
+        .n_headers = 1,
+        .body = slice_str(reason ?: http_status_text(status)),
+    };
+
+    if (x->phase < EXCHANGE_RELAYING)
+        respond(x, &response);
+    x->phase = EXCHANGE_DONE;
+}
+
+static void client_failed(struct exchange *x, int error)
+{
+    if (error == ERR_MALFORMED)
+        fail(x, x->client->refusal.status, x->client->refusal.why);
+    x->phase = EXCHANGE_DONE;
+}
+
+static void begin_attempt(struct exchange *x, bool needs_new_connection)
+{
+    drop_server(x);
+    x->server = pool_open(x->proxy, x->dispatch.upstream,
+                          &(struct pool_request){.user = &x->task,
+                                                 .peer = x->peer,
+                                                 .needs_http1 = x->request.is_websocket,
+                                                 .needs_new_connection = needs_new_connection});
+    x->phase = EXCHANGE_CONNECTING;
+    x->resent_bytes = 0;
+    x->has_sent_request = false;
+}
+
+/* Tells dispatch how the attempt has ended. Returns whether another has begun. */
+static bool retry(struct exchange *x, enum dispatch_outcome outcome, int status)
+{
+    if (!dispatch_retry(&x->dispatch, outcome, status, !x->has_lost_body, now_ns(x)))
+        return false;
+    begin_attempt(x, false);
+    return true;
+}
+
+/* A server may close an idle connection just as we use it. Repeating is safe if it cannot have seen
+ * the request, or if the method changes nothing (RFC 9112, section 9.3.1). */
+static bool met_closed_connection(const struct exchange *x, int error)
+{
+    struct slice method = x->request.method;
+
+    if (!x->server->is_reused || x->has_lost_body ||
+        (error != -ESHUTDOWN && error != -ECONNRESET && error != -EPIPE))
+        return false;
+    return x->server->is_unprocessed || slice_eq_str(method, "GET") ||
+           slice_eq_str(method, "HEAD") || slice_eq_str(method, "OPTIONS") ||
+           slice_eq_str(method, "TRACE");
+}
+
+static void server_failed(struct exchange *x, int error, const char *why)
+{
+    const struct upstream *u = x->dispatch.upstream;
+    bool is_unsent = x->server->is_connecting || (x->server->is_unprocessed && !x->has_lost_body);
+
+    if (x->phase <= EXCHANGE_AWAITING && met_closed_connection(x, error)) {
+        begin_attempt(x, true);
+        return;
+    }
+    if (!why)
+        why = error == -ESHUTDOWN ? "the server closed the connection" : err_text(error);
+    if (proxy_may_warn(x->proxy))
+        log_warn("proxy", "a server has failed", LOG_STR("backend", u->backend_id),
+                 LOG_STR("server", u->server_id), LOG_STR("error", why));
+    if (x->phase > EXCHANGE_AWAITING)
+        fail(x, error == -ETIMEDOUT ? 504 : 502, NULL);
+    else if (!retry(x,
+                    error == -ETIMEDOUT ? (is_unsent ? DISPATCH_CONNECT_TIMEOUT : DISPATCH_TIMEOUT)
+                                        : (is_unsent ? DISPATCH_CONNECT_FAILED : DISPATCH_BROKEN),
+                    0))
+        respond(x, &x->dispatch.response);
+}
+
+static bool exceeds_body_limit(const struct exchange *x, uint64_t bytes)
+{
+    int64_t limit = x->dispatch.frontend->max_body_bytes;
+
+    return limit > 0 && bytes != HEAD_NO_LENGTH && bytes > (uint64_t)limit;
+}
+
+static void route_request(struct exchange *x)
+{
+    const struct head *h = &x->request;
+
+    x->view = (struct request_view){
+        .method = h->method,
+        .host = h->authority,
+        .path = h->path,
+        .query = h->query,
+        .headers = h->fields,
+        .n_headers = h->n_fields,
+        .version = h->version,
+        .client_ip = x->peer->ip,
+        .client_port = x->peer->endpoints.source_port,
+        .tls = x->peer->tls,
+    };
+    x->phase = EXCHANGE_CONNECTING;
+    x->is_dispatched = true;
+    if (dispatch_begin(&x->dispatch, x->proxy->routing, x->peer->listener->scope, &x->view,
+                       now_ns(x)) == DISPATCH_RESPOND)
+        respond(x, &x->dispatch.response);
+    else if (exceeds_body_limit(x, h->length))
+        fail(x, 413, "Request Entity Too Large");
+    else
+        begin_attempt(x, false);
+}
+
+static bool read_request_head(struct exchange *x)
+{
+    struct part part;
+
+    if (proxy_is_short_of_memory(x->proxy)) {
+        if (proxy_may_warn(x->proxy))
+            log_warn("proxy", "a request is refused, because -maxBufferBytes is reached");
+        fail(x, 503, NULL);
+        return false;
+    }
+    int r = stream_read(x->client, &part);
+    if (r < 0)
+        client_failed(x, r);
+    if (r != PART_HEAD)
+        return false;
+    x->request = part.head;
+    route_request(x);
+    return true;
+}
+
+static bool send_request_head(struct exchange *x)
+{
+    const struct model_frontend *frontend = x->dispatch.frontend;
+    const struct forward_options options = {
+        .authority = frontend->pass_host_header && x->request.authority.n
+                         ? x->request.authority
+                         : slice_str(x->dispatch.upstream->server->authority),
+        .path = x->dispatch.path,
+        .query = x->dispatch.query,
+        .client_ip = slice_str(x->peer->ip),
+        .hostname = slice_str(frontend->hostname),
+        .is_https = x->peer->tls != NULL,
+        .trusts_client = frontend->trust_forward_header || x->proxy->options.trust_forward_header,
+        .needs_plain_body = x->dispatch.rewrites_body,
+    };
+    struct part part;
+
+    if (x->server->error) {
+        server_failed(x, x->server->error, x->server->refusal.why);
+        return true;
+    }
+    if (x->server->is_connecting)
+        return false;
+    forward_request(&x->request, &options, &part.head);
+    write_head(x->server, &part);
+    x->phase = EXCHANGE_AWAITING;
+    if (x->request.expects_continue && x->request.has_body) {
+        x->request.expects_continue = false;
+        part.head = (struct head){.status = 100, .length = HEAD_NO_LENGTH};
+        stream_write(x->client, PART_HEAD, &part);
+    }
+    return true;
+}
+
+/* Keeps the body for another attempt. Bodies may take half of the memory for buffers. */
+static void keep_body(struct exchange *x, struct slice data)
+{
+    int64_t configured = x->dispatch.frontend->max_mem_body_bytes;
+    uint64_t limit = configured > 0 ? (uint64_t)configured : KEPT_BYTES;
+    uint64_t expected =
+        x->request.length == HEAD_NO_LENGTH ? x->result.request_bytes : x->request.length;
+
+    x->has_lost_body |= x->phase != EXCHANGE_AWAITING || expected > limit ||
+                        buffer_total_bytes() > x->proxy->options.max_buffer_bytes / 2;
+    if (x->has_lost_body)
+        buffer_free(&x->kept);
+    else
+        buffer_append(&x->kept, data);
+    x->resent_bytes = buffer_len(&x->kept);
+}
+
+/* Moves one part of the request. Returns whether it did. */
+static bool move_request(struct exchange *x)
+{
+    struct part part;
+
+    if (!x->has_sent_request && stream_is_full(x->server))
+        return false;
+    if (x->resent_bytes < buffer_len(&x->kept)) {
+        part.data = slice_skip(buffer_slice(&x->kept), x->resent_bytes);
+        part.data.n = MIN(part.data.n, CHANNEL_WINDOW_BYTES);
+        x->resent_bytes += part.data.n;
+        stream_write(x->server, PART_DATA, &part);
+        return true;
+    }
+    if (x->has_read_request && !x->has_sent_request) {
+        part.head = x->trailers;
+        stream_write(x->server, PART_END, &part);
+        return x->has_sent_request = true;
+    }
+    int r = stream_read(x->client, &part);
+
+    if (r < 0) {
+        client_failed(x, r);
+    } else if (r == PART_END) {
+        head_free(&x->trailers);
+        x->trailers = part.head;
+        x->has_read_request = true;
+    } else if (r == PART_DATA) {
+        x->result.request_bytes += part.data.n;
+        if (x->phase != EXCHANGE_TUNNEL && exceeds_body_limit(x, x->result.request_bytes)) {
+            fail(x, 413, "Request Entity Too Large");
+            return false;
+        }
+        keep_body(x, part.data);
+        stream_write(x->server, PART_DATA, &part);
+    }
+    return r > 0;
+}
+
+static void send_response_head(struct exchange *x, const struct head *h)
+{
+    struct part part;
+
+    forward_response(h, proxy_date(x->proxy), x->dispatch.set_cookie, &part.head);
+    write_head(x->client, &part);
+    x->result.status = h->status;
+    x->phase = h->status == 101 ? EXCHANGE_TUNNEL : EXCHANGE_RELAYING;
+    if (h->status == 101)
+        x->has_read_request = x->has_sent_request = false;
+}
+
+static void pass_interim_head(struct exchange *x, const struct head *h)
+{
+    struct part part;
+
+    if (++x->n_interim > INTERIM_MAX) {
+        server_failed(x, -EPROTO, "too many interim responses");
+    } else if (h->status != 100) {
+        forward_response(h, SLICE_EMPTY, SLICE_EMPTY, &part.head);
+        write_head(x->client, &part);
+    }
+}
+
+static void take_response_head(struct exchange *x, struct head *h)
+{
+    if (head_is_interim(h)) {
+        pass_interim_head(x, h);
+    } else if (h->status == 101 &&
+               !(x->request.is_websocket && h->is_websocket && x->has_sent_request)) {
+        server_failed(x, -EPROTO, "it switches to a protocol that was not asked for");
+    } else if (!retry(x, DISPATCH_RESPONSE, h->status)) {
+        dispatch_response_head(&x->dispatch, h->fields, h->n_fields);
+        if (x->dispatch.rewrites_body && h->has_body) {
+            x->held_response = *h;
+            x->phase = EXCHANGE_COLLECTING;
+            return;
+        }
+        if (x->dispatch.rewrites_body)
+            h->length = HEAD_NO_LENGTH;
+        send_response_head(x, h);
+    }
+    head_free(h);
+}
+
+/* Gathers a response whose body is a template, and sends it when it is complete. */
+static void collect_response(struct exchange *x, enum part_kind kind, struct slice data)
+{
+    cleanup_buf struct buf body = {0};
+
+    if (kind == PART_DATA) {
+        if (buffer_len(&x->held_body) + data.n > DISPATCH_BODY_MAX)
+            server_failed(x, -EMSGSIZE, "its response is too large to be rewritten");
+        else if (proxy_is_short_of_memory(x->proxy))
+            fail(x, 503, NULL);
+        else
+            buffer_append(&x->held_body, data);
+        return;
+    }
+    buf_init(&body, 2 * DISPATCH_BODY_MAX);
+    if (dispatch_rewrite_body(&x->dispatch, buffer_slice(&x->held_body), &body) < 0) {
+        respond(x, &x->dispatch.response);
+        return;
+    }
+    x->held_response.length = body.n;
+    send_response_head(x, &x->held_response);
+    write_body(x, buf_slice(&body));
+}
+
+/* Moves one part of the response. Returns whether it did. */
+static bool move_response(struct exchange *x)
+{
+    struct part part;
+
+    if (stream_is_full(x->client))
+        return false;
+    int r = stream_read(x->server, &part);
+
+    if (r < 0) {
+        server_failed(x, r, x->server->refusal.why);
+    } else if (r == PART_HEAD) {
+        take_response_head(x, &part.head);
+    } else if (r != PART_NONE && x->phase == EXCHANGE_COLLECTING) {
+        collect_response(x, r, part.data);
+    } else if (r != PART_NONE) {
+        stream_write(x->client, r, &part);
+        x->result.response_bytes += r == PART_DATA ? part.data.n : 0;
+        x->has_sent_response = r == PART_END;
+    }
+    if (r == PART_END)
+        head_free(&part.head);
+    return r != PART_NONE;
+}
+
+/* Returns whether anything has happened. */
+static bool step(struct exchange *x)
+{
+    if (x->phase == EXCHANGE_READING_HEAD)
+        return read_request_head(x);
+    if (x->client->error) {
+        client_failed(x, x->client->error);
+        return false;
+    }
+    if (x->phase == EXCHANGE_CONNECTING)
+        return send_request_head(x);
+    bool has_moved = move_request(x);
+
+    /* The end of a request goes first, so that a quick response finds the request complete. */
+    if (x->phase != EXCHANGE_DONE && !(x->has_read_request && has_moved))
+        has_moved |= move_response(x);
+    if (x->has_sent_response && (x->phase != EXCHANGE_TUNNEL || x->has_sent_request))
+        x->phase = EXCHANGE_DONE;
+    return has_moved;
+}
+
+enum wait { WAIT_CONNECTION, WAIT_CLIENT_SENDS, WAIT_CLIENT_TAKES, WAIT_SERVER, WAIT_EITHER };
+
+static enum wait awaited(struct exchange *x)
+{
+    if (x->phase == EXCHANGE_READING_HEAD)
+        return WAIT_CLIENT_SENDS;
+    if (x->phase == EXCHANGE_CONNECTING)
+        return WAIT_CONNECTION;
+    if (stream_is_full(x->client))
+        return WAIT_CLIENT_TAKES;
+    if (stream_is_full(x->server))
+        return WAIT_SERVER;
+    if (x->phase == EXCHANGE_TUNNEL && !x->has_sent_response && !x->has_read_request)
+        return WAIT_EITHER;
+    if ((x->phase == EXCHANGE_RELAYING || !x->has_read_request) &&
+        slice_starts(head_field(&x->request, FIELD_CONTENT_TYPE), SLICE_LIT("application/grpc")))
+        return WAIT_EITHER;
+    return x->has_read_request ? WAIT_SERVER : WAIT_CLIENT_SENDS;
+}
+
+static void watch_clock(struct exchange *x)
+{
+    const struct proxy_options *o = &x->proxy->options;
+    enum wait wait = awaited(x);
+    const uint64_t timeouts_ns[] = {
+        [WAIT_CONNECTION] = 0, /* The pool has its own. */
+        [WAIT_CLIENT_SENDS] = o->read_timeout_ns,
+        [WAIT_CLIENT_TAKES] = o->write_timeout_ns,
+        [WAIT_SERVER] = (x->server ? x->dispatch.upstream->backend->read_timeout.ns : 0)
+                            ?: o->server_timeout_ns,
+        [WAIT_EITHER] = QUIET_STREAM_NS,
+    };
+
+    task_set_deadline(&x->task,
+                      timeouts_ns[wait] ? x->progress_ns + timeouts_ns[wait] : TASK_NEVER);
+    if (!task_is_overdue(&x->task))
+        return;
+    if (wait == WAIT_SERVER)
+        server_failed(x, -ETIMEDOUT, NULL);
+    else
+        fail(x, 408, NULL);
+    x->progress_ns = now_ns(x);
+    task_wake(&x->task);
+}
+
+static void finish(struct exchange *x)
+{
+    struct buffer memory = x->memory;
+
+    drop_server(x);
+    if (x->is_dispatched)
+        dispatch_end(&x->dispatch, &x->result, now_ns(x));
+    stream_release(x->client);
+    task_stop(&x->task);
+    head_free(&x->request);
+    head_free(&x->trailers);
+    head_free(&x->held_response);
+    buffer_free(&x->kept);
+    buffer_free(&x->held_body);
+    buffer_free(&memory);
+}
+
+static void exchange_run(struct task *task)
+{
+    struct exchange *x = container_of(task, struct exchange, task);
+    int parts = 0;
+
+    while (x->phase != EXCHANGE_DONE && parts < PARTS_PER_RUN && step(x))
+        parts++;
+    if (parts)
+        x->progress_ns = now_ns(x);
+    if (parts == PARTS_PER_RUN)
+        task_wake(task);
+    if (x->phase != EXCHANGE_DONE)
+        watch_clock(x);
+    if (x->phase == EXCHANGE_DONE)
+        finish(x);
+}
+
+void exchange_start(struct peer *peer, struct stream *client)
+{
+    struct buffer memory = {0};
+    struct exchange *x = (void *)buffer_reserve(&memory, sizeof *x);
+
+    memset(x, 0, offsetof(struct exchange, dispatch));
+    x->memory = memory;
+    x->proxy = peer->listener->proxy;
+    x->peer = peer;
+    x->client = client;
+    x->result.status = DISPATCH_STATUS_ABORTED;
+    task_init(&x->task, &x->proxy->scheduler, exchange_run);
+    x->progress_ns = now_ns(x);
+    client->user = &x->task;
+    task_wake(&x->task);
+}

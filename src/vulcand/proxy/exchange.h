@@ -1,0 +1,46 @@
+/* exchange: the state of one request and its response. */
+#ifndef VULCAND_PROXY_EXCHANGE_H
+#define VULCAND_PROXY_EXCHANGE_H
+
+#include "vulcand/proxy/channel.h"
+#include "vulcand/proxy/internal.h"
+#include "vulcand/routing/dispatch.h"
+
+/* Another attempt goes back to CONNECTING. Otherwise the phase only rises. */
+enum exchange_phase {
+    EXCHANGE_READING_HEAD,
+    EXCHANGE_CONNECTING,
+    EXCHANGE_AWAITING,   /* The request is on its way, and no final response has come. */
+    EXCHANGE_COLLECTING, /* A response that is to be rewritten is coming in. */
+    EXCHANGE_RELAYING,   /* The client has been sent the response's head. */
+    EXCHANGE_TUNNEL,     /* after 101: bytes pass both ways until both sides have ended */
+    EXCHANGE_DONE,
+};
+
+struct exchange {
+    struct task task;
+    struct buffer memory; /* in which this structure lies */
+    struct proxy *proxy;
+    struct peer *peer;
+    struct stream *client, *server;
+    enum exchange_phase phase;
+    uint64_t progress_ns; /* when a part last moved */
+
+    struct head request, trailers;
+    bool has_read_request, has_sent_request; /* up to its end; sent in the current attempt */
+    struct buffer kept;                      /* the request's body so far, unless has_lost_body */
+    bool has_lost_body;
+    size_t resent_bytes; /* of kept, in the current attempt */
+
+    unsigned n_interim;
+    bool has_sent_response;
+    struct head held_response; /* while it is collected */
+    struct buffer held_body;
+
+    bool is_dispatched;
+    struct dispatch_result result;
+    struct request_view view;
+    struct dispatch dispatch; /* It comes last, because it needs no zeroing. */
+};
+
+#endif

@@ -1,0 +1,121 @@
+#include "vulcand/proxy/h1_stream.h"
+
+#include "base/err.h"
+
+static void upgrade(struct h1_stream *h)
+{
+    h->is_upgraded = true;
+    h->decoder.state = h->encoder.state = H1_UNTIL_CLOSE;
+    h->encoder.keep_alive = false;
+}
+
+static void note_head(struct h1_stream *h, const struct head *head)
+{
+    if (head_is_interim(head))
+        return;
+    h->encoder.keep_alive &= head->keep_alive && h->decoder.state != H1_UNTIL_CLOSE;
+    if (head->status == 101) {
+        upgrade(h);
+    } else if (head->status == 0) {
+        h->encoder.answers_head = slice_eq_str(head->method, "HEAD");
+        h->encoder.peer_is_http10 = head->version == 10;
+    }
+}
+
+/* Returns what the end or the failure of the connection's input means for the message. */
+static int end_of_input(struct h1_stream *h, int error)
+{
+    if (error == -ESHUTDOWN && h->decoder.state == H1_UNTIL_CLOSE) {
+        h->decoder.state = H1_DONE;
+        return PART_END;
+    }
+    if (error == -ESHUTDOWN && h->decoder.state == H1_DONE && h->is_upgraded)
+        return h->channel->write_error; /* The other direction may go on. */
+    h->stream.is_unprocessed = h->decoder.reads_response && h->decoder.state == H1_HEAD &&
+                               channel_closed_before(h->channel, h->sent_before);
+    return h->stream.error = error;
+}
+
+static int read_part(struct stream *s, struct part *ret)
+{
+    struct h1_stream *h = container_of(s, struct h1_stream, stream);
+    struct channel *c = h->channel;
+
+    /* A server that stops reading may still have sent a response, but a client needs nothing. */
+    if (!h->stream.error && !h->decoder.reads_response)
+        h->stream.error = c->write_error;
+    while (!h->stream.error) {
+        struct slice in = buffer_slice(&c->in);
+        int r = h1_decode(&h->decoder, &in, ret, &s->refusal);
+
+        buffer_drop(&c->in, buffer_len(&c->in) - in.n);
+        if (r < 0)
+            h->stream.error = r;
+        if (r == PART_HEAD)
+            note_head(h, &ret->head);
+        if (r != PART_NONE)
+            return r;
+        if (h->decoder.state == H1_DONE && in.n)
+            return PART_NONE; /* The next request waits for its turn. */
+        r = channel_read(c);
+        if (r <= 0)
+            return r < 0 ? end_of_input(h, r) : PART_NONE;
+    }
+    return h->stream.error;
+}
+
+static void write_part(struct stream *s, enum part_kind kind, const struct part *part)
+{
+    struct h1_stream *h = container_of(s, struct h1_stream, stream);
+    const struct head *head = &part->head;
+
+    if (kind == PART_HEAD && head->status == 0)
+        h->decoder.answers_head = slice_eq_str(head->method, "HEAD");
+    /* The rest of a request that is answered early will not be read. */
+    if (kind == PART_HEAD && head->status >= 200 && h->decoder.state != H1_DONE)
+        h->encoder.keep_alive = false;
+    if (h1_encode(&h->encoder, kind, part, &h->channel->out) < 0) {
+        h->stream.error = -EBADMSG;
+        task_wake(s->user);
+    }
+    if (kind == PART_HEAD && head->status == 101)
+        upgrade(h);
+    if (kind == PART_END && h->is_upgraded)
+        channel_end(h->channel);
+    task_wake(&h->channel->task);
+}
+
+static bool is_full(struct stream *s)
+{
+    struct h1_stream *h = container_of(s, struct h1_stream, stream);
+
+    return channel_unsent(h->channel) >= CHANNEL_WINDOW_BYTES;
+}
+
+static void release(struct stream *s)
+{
+    struct h1_stream *h = container_of(s, struct h1_stream, stream);
+
+    s->user = NULL;
+    buffer_trim(&h->channel->in);
+    task_wake(&h->channel->task);
+}
+
+void h1_stream_begin(struct h1_stream *h, struct channel *channel, bool to_server, size_t head_max)
+{
+    static const struct stream_ops ops = {read_part, write_part, is_full, release};
+
+    *h = (struct h1_stream){
+        .stream.ops = &ops,
+        .channel = channel,
+        .decoder = {.reads_response = to_server, .head_max = head_max},
+        .encoder.keep_alive = true,
+        .sent_before = channel->sent_bytes,
+    };
+}
+
+bool h1_stream_is_reusable(const struct h1_stream *h)
+{
+    return !h->stream.error && !h->channel->write_error && h->encoder.keep_alive &&
+           h->decoder.state == H1_DONE && h->encoder.state == H1_DONE;
+}

@@ -1,0 +1,28 @@
+/*
+ * h1_stream: the stream of an HTTP/1 connection, which carries one exchange after another.
+ *
+ * The connection's owner flushes the channel and wakes stream.user. On release, stream.user becomes
+ * NULL and the channel's task is woken.
+ */
+#ifndef VULCAND_PROXY_H1_STREAM_H
+#define VULCAND_PROXY_H1_STREAM_H
+
+#include "vulcand/proxy/channel.h"
+#include "vulcand/proxy/h1_codec.h"
+#include "vulcand/proxy/stream.h"
+
+struct h1_stream {
+    struct stream stream;
+    struct channel *channel;
+    struct h1_decoder decoder;
+    struct h1_encoder encoder; /* The owner may clear keep_alive before the head is written. */
+    uint64_t sent_before;      /* the channel's sent_bytes when this exchange began */
+    bool is_upgraded;
+};
+
+/* Prepares for the next exchange. head_max is in bytes. */
+void h1_stream_begin(struct h1_stream *h, struct channel *channel, bool to_server, size_t head_max);
+/* Returns whether both messages were complete and allow another exchange on the connection. */
+bool h1_stream_is_reusable(const struct h1_stream *h);
+
+#endif

@@ -1,0 +1,336 @@
+#include "base/err.h"
+#include "vulcand/proxy/h2_internal.h"
+
+#define FRAME_BYTES             16384u    /* the largest frame that we accept */
+#define CONNECTION_WINDOW_BYTES (1 << 30) /* The windows of the streams are the real limit. */
+/* A header block may take this many frames more than its size needs (CVE-2024-28182). */
+#define SPARE_CONTINUATIONS 8
+/* Frames that may wait for a peer that does not read, before we stop reading from it. */
+#define QUEUED_FRAMES_MAX 4096
+#define WASTE_BURST_NS    (5 * NS_PER_S)
+
+static uint64_t now_ns(const struct h2_session *h)
+{
+    return h->options.channel->task.scheduler->now_ns;
+}
+
+/* Counts a stream that a client has opened for nothing, whoever reset it (CVE-2023-44487). */
+static void count_waste(struct h2_session *h)
+{
+    h->waste_ns = MAX(h->waste_ns, now_ns(h)) + NS_PER_S / LIMIT_WASTE_PER_S;
+    if (h->waste_ns > now_ns(h) + WASTE_BURST_NS)
+        nghttp2_session_terminate_session(h->ng, NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
+static int on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *frame, void *ctx)
+{
+    struct h2_session *h = ctx;
+
+    if (frame->type != NGHTTP2_CONTINUATION)
+        h->continuations = 0;
+    else if (++h->continuations > h->options.head_max / FRAME_BYTES + SPARE_CONTINUATIONS)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    return 0;
+}
+
+static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame, void *ctx)
+{
+    struct h2_session *h = ctx;
+
+    h2_fields_free(&h->fields); /* A block that nghttp2 refused was never finished. */
+    return 0;
+}
+
+static int on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags,
+                     void *ctx)
+{
+    struct h2_session *h = ctx;
+
+    h2_fields_add(&h->fields, slice_of(name, name_len), slice_of(value, value_len),
+                  h->options.head_max);
+    /* One byte can stand for a field of 4 KiB, so the work needs a limit beside the memory. */
+    return h->fields.bytes > 2 * h->options.head_max + FRAME_BYTES ? NGHTTP2_ERR_CALLBACK_FAILURE
+                                                                   : 0;
+}
+
+static struct h2_stream *accept_request(struct h2_session *h, int32_t id)
+{
+    struct h2_stream *s = h2_stream_new(h, id);
+
+    if (!h->options.on_request(h->options.channel, &s->stream)) {
+        h2_stream_free(s);
+        nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
+        return NULL;
+    }
+    h->users++;
+    nghttp2_session_set_stream_user_data(h->ng, id, s);
+    return s;
+}
+
+static void finish_block(struct h2_stream *s, bool ends_stream)
+{
+    enum h2_block block = s->received != H2_AWAITS_HEAD  ? H2_TRAILERS
+                          : !h2_faces_server(s->session) ? H2_REQUEST
+                          : s->is_head_request           ? H2_RESPONSE_TO_HEAD
+                                                         : H2_RESPONSE;
+    struct head head;
+    int r = h2_fields_finish(&s->session->fields, block, ends_stream, &head, &s->stream.refusal);
+
+    if (r < 0) {
+        s->stream.error = r;
+    } else if (block == H2_TRAILERS) {
+        s->trailers = head;
+    } else if (head_is_interim(&head)) {
+        head_free(&s->interim);
+        s->interim = head;
+    } else {
+        s->head = head;
+        s->received = H2_IN_BODY;
+        s->is_head_request |= slice_eq_str(head.method, "HEAD");
+    }
+}
+
+static int on_frame(nghttp2_session *ng, const nghttp2_frame *frame, void *ctx)
+{
+    struct h2_session *h = ctx;
+    bool is_headers = frame->hd.type == NGHTTP2_HEADERS;
+    bool ends_stream = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+
+    if (!is_headers && frame->hd.type != NGHTTP2_DATA)
+        return 0;
+    struct h2_stream *s = is_headers && frame->headers.cat == NGHTTP2_HCAT_REQUEST
+                              ? accept_request(h, frame->hd.stream_id)
+                              : nghttp2_session_get_stream_user_data(ng, frame->hd.stream_id);
+    if (!s || s->stream.error)
+        return 0;
+    if (is_headers)
+        finish_block(s, ends_stream);
+    if (ends_stream)
+        s->received = H2_COMPLETE;
+    h2_stream_wake(s);
+    return 0;
+}
+
+static int on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint8_t *p, size_t n,
+                   void *ctx)
+{
+    struct h2_stream *s = nghttp2_session_get_stream_user_data(ng, id);
+
+    nghttp2_session_consume_connection(ng, n);
+    if (s && s->stream.user) {
+        buffer_append(&s->in, slice_of(p, n));
+        h2_stream_wake(s);
+    }
+    return 0;
+}
+
+/* After a whole response, the rest of the request is of no use (RFC 9113, section 8.1). */
+static int on_frame_sent(nghttp2_session *ng, const nghttp2_frame *frame, void *ctx)
+{
+    const nghttp2_frame_hd *hd = &frame->hd;
+
+    if (!h2_faces_server(ctx) && (hd->type == NGHTTP2_HEADERS || hd->type == NGHTTP2_DATA) &&
+        (hd->flags & NGHTTP2_FLAG_END_STREAM) &&
+        nghttp2_session_get_stream_remote_close(ng, hd->stream_id) == 0)
+        nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, hd->stream_id, NGHTTP2_NO_ERROR);
+    return 0;
+}
+
+/* A server's response that has come in whole can still be read. */
+static void close_stream(struct h2_stream *s, int error, bool is_unprocessed)
+{
+    s->is_closed = true;
+    if (!s->stream.user) {
+        h2_stream_free(s);
+        return;
+    }
+    if (!s->stream.error && !(h2_faces_server(s->session) && s->received == H2_COMPLETE)) {
+        s->stream.error = error;
+        s->stream.is_unprocessed = is_unprocessed;
+    }
+    h2_stream_wake(s);
+}
+
+static int on_stream_close(nghttp2_session *ng, int32_t id, uint32_t code, void *ctx)
+{
+    struct h2_stream *s = nghttp2_session_get_stream_user_data(ng, id);
+
+    if (!h2_faces_server(ctx) && (!s || s->stream.user))
+        count_waste(ctx);
+    if (s)
+        close_stream(s, code == NGHTTP2_REFUSED_STREAM ? -ECONNRESET : -ECANCELED,
+                     code == NGHTTP2_REFUSED_STREAM);
+    return 0;
+}
+
+static nghttp2_session *new_nghttp2_session(struct h2_session *h)
+{
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *option;
+    nghttp2_session *ng;
+
+    if (nghttp2_session_callbacks_new(&callbacks) < 0 || nghttp2_option_new(&option) < 0)
+        abort(); /* out of memory */
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+    /* The parser of heads judges what nghttp2 would otherwise drop in silence. */
+    nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_max_send_header_block_length(option, 2 * h->options.head_max + FRAME_BYTES);
+    if ((h2_faces_server(h) ? nghttp2_session_client_new2(&ng, callbacks, h, option)
+                            : nghttp2_session_server_new2(&ng, callbacks, h, option)) < 0)
+        abort();
+    nghttp2_session_callbacks_del(callbacks);
+    nghttp2_option_del(option);
+    return ng;
+}
+
+struct h2_session *h2_session_new(const struct h2_session_options *options)
+{
+    struct h2_session *h = xcalloc(1, sizeof *h);
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, H2_STREAMS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_WINDOW_BYTES},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)options->head_max},
+        {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
+    };
+
+    h->options = *options;
+    h->active_ns = now_ns(h);
+    list_init(&h->streams);
+    h->ng = new_nghttp2_session(h);
+    nghttp2_submit_settings(h->ng, NGHTTP2_FLAG_NONE, settings,
+                            ARRAY_LEN(settings) - !h2_faces_server(h));
+    nghttp2_session_set_local_window_size(h->ng, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW_BYTES);
+    return h;
+}
+
+void h2_session_free(struct h2_session *h)
+{
+    if (!h)
+        return;
+    list_for_each (it, &h->streams)
+        h2_stream_free(container_of(it, struct h2_stream, link));
+    h2_fields_free(&h->fields);
+    nghttp2_session_del(h->ng);
+    free(h);
+}
+
+void h2_session_fail(struct h2_session *h, int error, const char *why)
+{
+    if (h->is_over)
+        return;
+    h->is_over = true;
+    list_for_each (it, &h->streams) {
+        struct h2_stream *s = container_of(it, struct h2_stream, link);
+
+        if (!s->stream.error)
+            s->stream.refusal.why = why;
+        close_stream(s, error, s->id == 0);
+    }
+}
+
+/* Takes one buffer of input, and comes back for more after the other tasks. */
+static int receive(struct h2_session *h)
+{
+    struct channel *c = h->options.channel;
+
+    if (nghttp2_session_get_outbound_queue_size(h->ng) > QUEUED_FRAMES_MAX)
+        return 0;
+    int r = buffer_len(&c->in) ? 1 : channel_read(c);
+    if (r <= 0)
+        return r;
+    ssize_t n = nghttp2_session_mem_recv(h->ng, c->in.p + c->in.start, buffer_len(&c->in));
+
+    buffer_free(&c->in);
+    h->heard_ns = now_ns(h);
+    task_wake(&c->task);
+    return n < 0 ? -EPROTO : 0;
+}
+
+static int transmit(struct h2_session *h)
+{
+    struct channel *c = h->options.channel;
+    ssize_t n = 1;
+
+    while (n > 0 && channel_unsent(c) < 2 * CHANNEL_WINDOW_BYTES) {
+        const uint8_t *p;
+
+        n = nghttp2_session_mem_send(h->ng, &p);
+        if (n > 0)
+            buffer_append(&c->out, slice_of(p, (size_t)n));
+    }
+    if (channel_flush(c) && n > 0)
+        task_wake(&c->task);
+    return n < 0 ? -EPROTO : h2_faces_server(h) ? 0 : c->write_error;
+}
+
+bool h2_session_run(struct h2_session *h)
+{
+    if (h->is_over)
+        return false;
+    if (!h->has_run) {
+        list_for_each (it, &h->streams) {
+            container_of(it, struct h2_stream, link)->stream.is_connecting = false;
+            h2_stream_wake(container_of(it, struct h2_stream, link));
+        }
+    }
+    h->has_run = true;
+    int r = receive(h);
+    if (r == 0)
+        r = transmit(h);
+    if (r == 0 && !nghttp2_session_want_read(h->ng) && !nghttp2_session_want_write(h->ng))
+        r = -ESHUTDOWN;
+    if (r < 0)
+        h2_session_fail(h, r, h->options.channel->tls_failure);
+    return r == 0;
+}
+
+void h2_session_go_away(struct h2_session *h, bool is_final)
+{
+    if (is_final)
+        nghttp2_submit_goaway(h->ng, NGHTTP2_FLAG_NONE,
+                              nghttp2_session_get_last_proc_stream_id(h->ng), NGHTTP2_NO_ERROR,
+                              NULL, 0);
+    else
+        nghttp2_submit_shutdown_notice(h->ng);
+    task_wake(&h->options.channel->task);
+}
+
+size_t h2_session_users(const struct h2_session *h)
+{
+    return h->users;
+}
+
+uint64_t h2_session_active_ns(const struct h2_session *h)
+{
+    return h->active_ns;
+}
+
+bool h2_session_is_spent(struct h2_session *h)
+{
+    return h->is_over || h->is_silent || !nghttp2_session_check_request_allowed(h->ng);
+}
+
+struct stream *h2_session_open(struct h2_session *h, struct task *user)
+{
+    uint32_t allowed =
+        nghttp2_session_get_remote_settings(h->ng, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+
+    if (h2_session_is_spent(h) || h->users >= MIN(allowed, H2_STREAMS_MAX))
+        return NULL;
+    struct h2_stream *s = h2_stream_new(h, 0);
+
+    s->stream.user = user;
+    s->stream.is_connecting = !h->has_run;
+    s->stream.is_reused = h->has_run;
+    h->users++;
+    return &s->stream;
+}

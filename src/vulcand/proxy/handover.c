@@ -1,0 +1,180 @@
+#include "vulcand/proxy/handover.h"
+
+#include <fcntl.h>
+#include <spawn.h>
+
+#include "base/log.h"
+#include "vulcand/proxy/sockets.h"
+#include "wire/json/json.h"
+
+#define FILES_VARIABLE "VULCAND_FILES_KEY"
+#define READY_VARIABLE "VULCAND_READY_FD"
+#define FILES_BYTES    (128u << 10) /* the most that Linux allows in one variable */
+#define ARENA_BYTES    (32 * FILES_BYTES)
+
+struct handover {
+    uv_poll_t poll;
+    int ready_fd;
+    pid_t pid;
+    void (*done)(void *ctx, int pid);
+    void *ctx;
+};
+
+static void inherit_one(struct proxy *p, const struct json *file, const char *api_address,
+                        int *ret_api_fd)
+{
+    const struct json *where = json_get(file, "Address");
+    struct slice text = json_get_str(where, "Address");
+    cleanup_free char *address = xasprintf("%.*s", (int)text.n, text.n ? (const char *)text.p : "");
+    bool is_unix = slice_eq_str(json_get_str(where, "Network"), "unix");
+    int64_t fd = json_get_i64(file, "FileFD", -1);
+
+    if (fd <= STDERR_FILENO || fd > INT32_MAX || socket_adopt((int)fd) < 0)
+        log_warn("vulcand", "an inherited descriptor does not listen", LOG_STR("address", address));
+    else if (!is_unix && strcmp(address, api_address) == 0)
+        *ret_api_fd = (int)fd;
+    else
+        proxy_offer_socket(p, &(struct proxy_socket){is_unix ? "unix" : "tcp", address, (int)fd});
+}
+
+int handover_inherit(struct proxy *p, const char *api_address, int *ret_api_fd, struct err *e)
+{
+    struct slice text = slice_str(getenv(FILES_VARIABLE));
+    struct json *files;
+    struct arena arena;
+
+    if (text.n == 0)
+        return 0;
+    arena_init(&arena, ARENA_BYTES);
+    int r = json_parse(&arena, text, &files, e);
+    if (r == 0) {
+        json_each (file, files)
+            inherit_one(p, file, api_address, ret_api_fd);
+    }
+    arena_deinit(&arena);
+    return r < 0 ? err_wrap(e, r, "read " FILES_VARIABLE) : 0;
+}
+
+bool handover_report_ready(void)
+{
+    const char *text = getenv(READY_VARIABLE);
+    char *end;
+
+    if (!text)
+        return false;
+    long fd = strtol(text, &end, 10);
+    /* The original passes the variable on without the descriptor, so it names its author too. */
+    if (*end != ':' || strtol(end + 1, NULL, 10) != getppid())
+        return false;
+    bool is_heard = write((int)fd, "", 1) == 1;
+
+    close((int)fd);
+    return is_heard;
+}
+
+/* A dup2 of a descriptor onto itself keeps it open across the exec. */
+static void pass_socket(const struct proxy_socket *s, struct arena *a, struct json *files,
+                        posix_spawn_file_actions_t *actions)
+{
+    struct json *file = json_obj(a), *where = json_obj(a);
+
+    json_set_cstr(where, "Network", json_cstr(a, s->network));
+    json_set_cstr(where, "Address", json_cstr(a, s->address));
+    json_set_cstr(file, "Address", where);
+    json_set_cstr(file, "FileFD", json_i64(a, s->fd));
+    json_set_cstr(file, "FileName", json_fmt(a, "%s:%s", s->network, s->address));
+    json_add(files, file);
+    posix_spawn_file_actions_adddup2(actions, s->fd, s->fd);
+}
+
+/* Returns the process's id or a negated errno. */
+static pid_t spawn(char **argv, const posix_spawn_file_actions_t *actions, struct slice files,
+                   int ready_fd)
+{
+    cleanup_free char *files_entry =
+        xasprintf(FILES_VARIABLE "=%.*s", (int)files.n, (const char *)files.p);
+    cleanup_free char *ready_entry = xasprintf(READY_VARIABLE "=%d:%d", ready_fd, getpid());
+    size_t n = 0, kept = 2;
+    pid_t pid;
+
+    while (environ[n])
+        n++;
+    cleanup_free char **env = xcalloc(n + 3, sizeof *env);
+
+    env[0] = files_entry;
+    env[1] = ready_entry;
+    for (size_t i = 0; i < n; i++) {
+        if (!slice_starts(slice_str(environ[i]), SLICE_LIT(FILES_VARIABLE "=")) &&
+            !slice_starts(slice_str(environ[i]), SLICE_LIT(READY_VARIABLE "=")))
+            env[kept++] = environ[i];
+    }
+    int r = posix_spawnp(&pid, argv[0], actions, NULL, argv, env);
+
+    return r ? -r : pid;
+}
+
+static void on_report(uv_poll_t *poll, int status, int events)
+{
+    struct handover *h = poll->data;
+    char byte;
+    bool serves = read(h->ready_fd, &byte, 1) == 1;
+
+    handover_close(h);
+    h->done(h->ctx, serves ? h->pid : 0);
+}
+
+int handover_start(uv_loop_t *loop, char **argv, struct proxy *p, const struct proxy_socket *api,
+                   void (*done)(void *ctx, int pid), void *ctx, struct handover **ret,
+                   struct err *e)
+{
+    posix_spawn_file_actions_t actions;
+    struct proxy_socket socket;
+    struct arena arena;
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return err_set(e, -errno, "make a pipe");
+    cleanup_close int ours = ends[0], theirs = ends[1];
+
+    arena_init(&arena, ARENA_BYTES);
+    struct json *files = json_arr(&arena);
+
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, theirs, theirs);
+    for (size_t i = 0; proxy_socket_at(p, i, &socket); i++)
+        pass_socket(&socket, &arena, files, &actions);
+    pass_socket(api, &arena, files, &actions);
+    struct slice text = json_text(&arena, files);
+    pid_t pid = arena_failed(&arena) ? -E2BIG : spawn(argv, &actions, text, theirs);
+
+    posix_spawn_file_actions_destroy(&actions);
+    arena_deinit(&arena);
+    if (pid < 0)
+        return err_set(e, pid, "start %s", argv[0]);
+    struct handover *h = xmalloc(sizeof *h);
+
+    *h = (struct handover){.ready_fd = take_fd(&ours), .pid = pid, .done = done, .ctx = ctx};
+    uv_poll_init(loop, &h->poll, h->ready_fd);
+    h->poll.data = h;
+    uv_poll_start(&h->poll, UV_READABLE, on_report);
+    *ret = h;
+    return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    free(handle->data);
+}
+
+void handover_close(struct handover *h)
+{
+    if (!h)
+        return;
+    uv_close((uv_handle_t *)&h->poll, on_closed);
+    close(h->ready_fd);
+}
+
+int handover_pid(const struct handover *h)
+{
+    return h->pid;
+}

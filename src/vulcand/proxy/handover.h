@@ -1,0 +1,30 @@
+/*
+ * handover: passes the listening sockets to a new binary.
+ *
+ * The sockets are named in VULCAND_FILES_KEY as the original names them, so either program can
+ * follow the other. Ours also reports through a pipe when it serves, and only then does the old
+ * process stop accepting.
+ */
+#ifndef VULCAND_PROXY_HANDOVER_H
+#define VULCAND_PROXY_HANDOVER_H
+
+#include "vulcand/proxy/proxy.h"
+
+struct handover;
+
+/* Offers the inherited sockets to the proxy, except that of the API, which goes to *ret_api_fd if
+ * there is one. Returns 0, or a negative code if the variable is malformed. */
+int handover_inherit(struct proxy *p, const char *api_address, int *ret_api_fd, struct err *e);
+/* Tells the old process that this one serves. Returns false if there is none that listens. */
+bool handover_report_ready(void);
+
+/* Starts argv with the proxy's sockets and the API's. Later done is called once, with the id of the
+ * process if it serves, or with 0 if it has ended; then the handover frees itself. */
+int handover_start(uv_loop_t *loop, char **argv, struct proxy *p, const struct proxy_socket *api,
+                   void (*done)(void *ctx, int pid), void *ctx, struct handover **ret,
+                   struct err *e);
+/* Stops waiting and frees the handover. The process runs on. NULL is accepted. */
+void handover_close(struct handover *h);
+int handover_pid(const struct handover *h);
+
+#endif

@@ -1,0 +1,96 @@
+/* internal: the state that listeners, connections and exchanges share, and their calls. */
+#ifndef VULCAND_PROXY_INTERNAL_H
+#define VULCAND_PROXY_INTERNAL_H
+
+#include "io/unix_socket.h"
+#include "vulcand/expr/route.h"
+#include "vulcand/proxy/proxy.h"
+#include "vulcand/proxy/resolver.h"
+#include "vulcand/proxy/stream.h"
+#include "wire/http/proxy_header.h"
+
+/* An idle connection is closed this long after its last request, if it is to end. A client that is
+ * sending requests has its next one answered with "Connection: close" before that. */
+#define PROXY_HANDOVER_GRACE_NS (5 * NS_PER_S)
+#define PROXY_STOP_GRACE_NS     NS_PER_S
+#define PROXY_KEEPALIVE_NS      (15 * NS_PER_S) /* Go's default for TCP's keep-alive probes */
+
+enum proxy_state { PROXY_LOADING, PROXY_SERVING, PROXY_DRAINING };
+
+struct proxy {
+    struct scheduler scheduler;
+    struct proxy_options options;
+    struct routing *routing;
+    struct certs *certs;
+    enum proxy_state state;
+    struct list listeners, retired_listeners, offered_sockets;
+    struct list idle_clients, idle_servers; /* each with the oldest first */
+    struct list servers;                    /* all connections to servers */
+    size_t n_clients;
+    struct task drain; /* It is woken whenever the last client has gone. */
+    void (*drained)(void *ctx);
+    void *drained_ctx;
+    char date[32];
+    uint64_t date_expiry_ns, log_clock_ns;
+};
+
+/* Returns the value of a Date field. */
+struct slice proxy_date(struct proxy *p);
+/* Returns whether a warning that traffic causes may be logged now, and counts it. */
+bool proxy_may_warn(struct proxy *p);
+static inline bool proxy_is_short_of_memory(const struct proxy *p)
+{
+    return buffer_total_bytes() >= p->options.max_buffer_bytes;
+}
+/* Closes an idle connection to make a descriptor free. Returns false if there is none. */
+bool proxy_free_descriptor(struct proxy *p);
+
+/* A listener never changes. Another takes its place, and it is freed with its last client. */
+struct listener {
+    struct proxy *proxy;
+    struct list link, clients;
+    char *id, *address;
+    bool is_unix;
+    enum model_proxy_protocol proxy_protocol;
+    struct route *scope; /* or NULL */
+    SSL_CTX *tls;        /* or NULL */
+    uint64_t grace_ns;   /* It is not 0 once the listener is retired. */
+
+    struct task task;
+    int fd; /* -1 while it cannot listen, and after it is retired */
+    struct unix_socket_file file;
+    struct resolver resolver;
+    struct resolver_waiter waiter;
+    uint16_t port;
+    int logged_error;
+};
+
+/* Closes the socket, and lets the clients finish. */
+void listener_retire(struct listener *l, uint64_t grace_ns, bool keeps_file);
+/* Frees a retired listener that has no clients, and does nothing to any other. */
+void listener_collect(struct listener *l);
+void listener_start_all(struct proxy *p);
+void listener_close_offered(struct proxy *p);
+
+/* What an exchange knows about its client. It outlives the client's streams. */
+struct peer {
+    struct listener *listener;
+    struct proxy_endpoints endpoints; /* The destination is known only through peer_endpoints. */
+    char ip[IP_TEXT];
+    const struct request_tls *tls; /* or NULL */
+};
+
+/* Takes an accepted socket. */
+void client_accept(struct listener *l, int fd, const union socket_address *from);
+/* Returns both ends of the client's connection, for a PROXY header. */
+const struct proxy_endpoints *peer_endpoints(struct peer *peer);
+void client_wake_all(struct listener *l);
+void client_abort_all(struct listener *l);
+void client_count(const struct listener *l, struct report_connections *ret);
+/* Closes the connection that has been without a request for longest. Returns whether it did. */
+bool client_evict(struct proxy *p);
+
+/* Serves the request that comes on the stream, and releases the stream in the end. */
+void exchange_start(struct peer *peer, struct stream *client);
+
+#endif

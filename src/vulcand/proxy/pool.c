@@ -1,0 +1,387 @@
+#include "vulcand/proxy/pool.h"
+
+#include <sys/epoll.h>
+
+#include "base/log.h"
+#include "vulcand/certs/tls_settings.h"
+#include "vulcand/proxy/h1_stream.h"
+#include "vulcand/proxy/h2_session.h"
+#include "vulcand/proxy/sockets.h"
+
+struct pool {
+    struct proxy *proxy;
+    struct upstream *upstream;
+    struct resolver resolver;
+    struct tls_client *tls; /* made for the first connection */
+    struct list idle;       /* HTTP/1 connections, the most recently used first */
+    struct list sessions;   /* HTTP/2 connections that may take more requests */
+    size_t n_idle, n_connections;
+    bool is_retired;
+};
+
+enum server_state {
+    SERVER_RESOLVING,
+    SERVER_DIALING,
+    SERVER_HANDSHAKING,
+    SERVER_BUSY,
+    SERVER_IDLE
+};
+
+struct server {
+    struct channel channel;
+    struct pool *pool;
+    enum server_state state;
+    struct list in_pool, in_proxy; /* in_proxy is its place among all idle connections. */
+    struct list link;              /* among all connections to servers */
+    struct h1_stream h1;
+    struct h2_session *h2; /* NULL in HTTP/1 */
+    struct resolver_waiter waiter;
+    size_t address; /* the index of the one that is being tried */
+    uint64_t dial_deadline_ns;
+    struct buffer proxy_header;
+};
+
+static void pool_collect(struct pool *pool)
+{
+    if (!pool->is_retired || pool->n_connections)
+        return;
+    pool->upstream->pool = NULL;
+    upstream_unref(pool->upstream);
+    resolver_deinit(&pool->resolver);
+    tls_client_free(pool->tls);
+    free(pool);
+}
+
+static void leave_lists(struct server *s)
+{
+    if (s->state == SERVER_IDLE)
+        s->pool->n_idle--;
+    list_del(&s->in_pool);
+    list_del(&s->in_proxy);
+}
+
+static void server_free(struct server *s)
+{
+    struct pool *pool = s->pool;
+
+    leave_lists(s);
+    list_del(&s->link);
+    list_del(&s->waiter.link);
+    h2_session_free(s->h2);
+    channel_close(&s->channel, false);
+    buffer_free(&s->proxy_header);
+    free(s);
+    pool->n_connections--;
+    pool_collect(pool);
+}
+
+static bool has_users(const struct server *s)
+{
+    return s->h2 ? h2_session_users(s->h2) > 0 : s->h1.stream.user != NULL;
+}
+
+static void fail_connecting(struct server *s, int error, const char *why)
+{
+    s->state = SERVER_BUSY;
+    list_del(&s->waiter.link);
+    channel_fail(&s->channel, error);
+    if (s->h2) {
+        h2_session_fail(s->h2, error, why);
+    } else {
+        s->h1.stream.error = error;
+        s->h1.stream.refusal.why = why;
+    }
+}
+
+static int dial(struct server *s)
+{
+    struct pool *pool = s->pool;
+    const struct upstream *u = pool->upstream;
+    const struct ip *ip = &pool->resolver.addresses[s->address];
+    uint64_t keepalive_ns = u->backend->keep_alive_period.ns ?: PROXY_KEEPALIVE_NS;
+    uint64_t now_ns = pool->proxy->scheduler.now_ns, deadline_ns = s->dial_deadline_ns;
+    int fd = socket_dial(ip, u->server->port, keepalive_ns);
+
+    if ((fd == -EMFILE || fd == -ENFILE) && proxy_free_descriptor(pool->proxy))
+        fd = socket_dial(ip, u->server->port, keepalive_ns);
+    if (fd < 0)
+        return fd;
+    /* Each address that is left gets an equal share of the time. */
+    if (deadline_ns != TASK_NEVER && deadline_ns > now_ns)
+        deadline_ns = now_ns + (deadline_ns - now_ns) / (pool->resolver.n_addresses - s->address);
+    task_set_deadline(&s->channel.task, deadline_ns);
+    return channel_open(&s->channel, fd);
+}
+
+/* Returns 1 once an address has accepted the connection, 0 while one may, or the last error. */
+static int try_addresses(struct server *s)
+{
+    struct channel *c = &s->channel;
+    int r = -ENXIO;
+
+    for (;; s->address++) {
+        if (c->fd >= 0) {
+            if (!(c->task.events & (EPOLLOUT | EPOLLERR | EPOLLHUP)))
+                r = task_is_overdue(&c->task) ? -ETIMEDOUT : 0;
+            else
+                r = c->task.events & (EPOLLERR | EPOLLHUP) ? socket_error(c->fd) : 1;
+        } else if (s->address < s->pool->resolver.n_addresses) {
+            r = dial(s);
+        } else {
+            return r;
+        }
+        if (r >= 0)
+            return r;
+        channel_close(c, false);
+    }
+}
+
+static int start_tls(struct server *s)
+{
+    struct pool *pool = s->pool;
+    const struct upstream *u = pool->upstream;
+    struct err e;
+
+    if (!pool->tls && tls_client_new(u->backend->tls, u->server->host, &pool->tls, &e) < 0) {
+        if (proxy_may_warn(pool->proxy))
+            log_warn("proxy", "the TLS settings of a backend cannot be used",
+                     LOG_STR("backend", u->backend_id), LOG_STR("error", e.msg));
+        return -EINVAL;
+    }
+    channel_start_tls(&s->channel, tls_client_connection(pool->tls, s->h2 != NULL));
+    task_set_timeout(&s->channel.task, u->backend->tls_handshake_timeout.ns ?: POOL_HANDSHAKE_NS);
+    return 0;
+}
+
+/* Returns 1 when the connection can carry HTTP, 0 before that, or an error. */
+static int connect_step(struct server *s)
+{
+    struct channel *c = &s->channel;
+    int r;
+
+    if (s->state == SERVER_RESOLVING) {
+        r = resolver_get(&s->pool->resolver, &s->waiter);
+        if (r <= 0)
+            return r == 0 && task_is_overdue(&c->task) ? -ETIMEDOUT : r;
+        s->state = SERVER_DIALING;
+    }
+    if (s->state == SERVER_DIALING) {
+        if ((r = try_addresses(s)) <= 0)
+            return r;
+        buffer_append(&c->wire, buffer_slice(&s->proxy_header));
+        buffer_free(&s->proxy_header);
+        if (!s->pool->upstream->server->https)
+            return 1;
+        if ((r = start_tls(s)) < 0)
+            return r;
+        s->state = SERVER_HANDSHAKING;
+    }
+    r = channel_handshake(c);
+    if (r > 0 && s->h2 && !channel_negotiated_h2(c)) {
+        c->tls_failure = "the server does not offer HTTP/2";
+        return -EPROTO;
+    }
+    return r == 0 && task_is_overdue(&c->task) ? -ETIMEDOUT : r;
+}
+
+static bool may_stay(const struct server *s)
+{
+    return !s->pool->is_retired && !s->pool->upstream->backend->proxy_protocol;
+}
+
+/* A server has nothing to say between responses, and whatever it says ends the connection. */
+static bool is_quiet(struct server *s)
+{
+    return buffer_len(&s->channel.in) == 0 && channel_read(&s->channel) == 0;
+}
+
+static void run_h1(struct server *s)
+{
+    struct pool *pool = s->pool;
+    int64_t idle_max = pool->upstream->backend->max_idle_conns_per_host;
+
+    if (s->h1.stream.user) {
+        channel_flush(&s->channel);
+        task_wake(s->h1.stream.user);
+    } else if (s->state == SERVER_IDLE) {
+        if (!may_stay(s) || !is_quiet(s) || task_is_overdue(&s->channel.task))
+            server_free(s);
+    } else if (h1_stream_is_reusable(&s->h1) && channel_unsent(&s->channel) == 0 && may_stay(s) &&
+               pool->n_idle < (idle_max > 0 ? (size_t)idle_max : POOL_IDLE_DEFAULT) &&
+               is_quiet(s)) {
+        s->state = SERVER_IDLE;
+        pool->n_idle++;
+        list_add_head(&pool->idle, &s->in_pool);
+        list_add_tail(&pool->proxy->idle_servers, &s->in_proxy);
+        task_set_timeout(&s->channel.task, POOL_IDLE_NS);
+    } else {
+        server_free(s);
+    }
+}
+
+static void run_h2(struct server *s)
+{
+    struct task *task = &s->channel.task;
+
+    h2_session_run(s->h2);
+    if (h2_session_is_spent(s->h2))
+        leave_lists(s);
+    if (has_users(s)) {
+        task_set_deadline(task, TASK_NEVER);
+        return;
+    }
+    task_set_deadline(task, h2_session_active_ns(s->h2) + POOL_IDLE_NS);
+    if (h2_session_is_spent(s->h2) || !may_stay(s) || task_is_overdue(task))
+        server_free(s);
+    else if (list_empty(&s->in_proxy))
+        list_add_tail(&s->pool->proxy->idle_servers, &s->in_proxy);
+}
+
+static void server_run(struct task *task)
+{
+    struct server *s = container_of(task, struct server, channel.task);
+
+    if (s->state < SERVER_BUSY) {
+        if (!has_users(s)) {
+            server_free(s);
+            return;
+        }
+        int r = connect_step(s);
+        if (r == 0)
+            return;
+        s->state = SERVER_BUSY;
+        s->h1.stream.is_connecting = r < 0;
+        task_set_deadline(task, TASK_NEVER);
+        if (r < 0)
+            fail_connecting(s, r, r == -ENXIO ? "the name has no address" : s->channel.tls_failure);
+    }
+    if (s->h2)
+        run_h2(s);
+    else
+        run_h1(s);
+}
+
+static struct stream *begin_h1(struct server *s, struct task *user)
+{
+    h1_stream_begin(&s->h1, &s->channel, true, POOL_HEAD_BYTES);
+    s->h1.stream.user = user;
+    s->h1.stream.is_connecting = s->state < SERVER_BUSY;
+    s->h1.stream.is_reused = !s->h1.stream.is_connecting;
+    return &s->h1.stream;
+}
+
+static struct stream *connect_new(struct pool *pool, const struct pool_request *request, bool is_h2)
+{
+    const struct model_backend *backend = pool->upstream->backend;
+    struct server *s = xcalloc(1, sizeof *s);
+
+    s->pool = pool;
+    pool->n_connections++;
+    list_add_tail(&pool->proxy->servers, &s->link);
+    channel_init(&s->channel, &pool->proxy->scheduler, server_run);
+    s->waiter.task = &s->channel.task;
+    list_init(&s->waiter.link);
+    list_init(&s->in_pool);
+    list_init(&s->in_proxy);
+    task_set_timeout(&s->channel.task,
+                     backend->dial_timeout.ns ?: pool->proxy->options.dial_timeout_ns);
+    s->dial_deadline_ns = s->channel.task.deadline_ns;
+    task_wake(&s->channel.task);
+    if (backend->proxy_protocol)
+        s->proxy_header.end =
+            proxy_header_write(backend->proxy_protocol == MODEL_PROXY_V1 ? 1 : 2,
+                               request->peer ? peer_endpoints(request->peer) : NULL,
+                               buffer_reserve(&s->proxy_header, PROXY_HEADER_MAX + 1));
+    if (!is_h2)
+        return begin_h1(s, request->user);
+    s->h2 = h2_session_new(&(struct h2_session_options){&s->channel, POOL_HEAD_BYTES, NULL});
+    if (may_stay(s))
+        list_add_head(&pool->sessions, &s->in_pool);
+    return h2_session_open(s->h2, request->user);
+}
+
+static struct stream *reuse_h1(struct pool *pool, struct task *user)
+{
+    while (!list_empty(&pool->idle)) {
+        struct server *s = list_first(&pool->idle, struct server, in_pool);
+
+        leave_lists(s);
+        s->state = SERVER_BUSY;
+        task_set_deadline(&s->channel.task, TASK_NEVER);
+        if (is_quiet(s))
+            return begin_h1(s, user);
+        s->h1.stream.error = -ESHUTDOWN;
+        task_wake(&s->channel.task);
+    }
+    return NULL;
+}
+
+static struct stream *reuse_h2(struct pool *pool, struct task *user)
+{
+    list_for_each (it, &pool->sessions) {
+        struct server *s = container_of(it, struct server, in_pool);
+        struct stream *stream = h2_session_open(s->h2, user);
+
+        if (stream) {
+            list_del(&s->in_proxy);
+            return stream;
+        }
+    }
+    return NULL;
+}
+
+static struct pool *pool_new(struct proxy *p, struct upstream *u)
+{
+    struct pool *pool = xcalloc(1, sizeof *pool);
+
+    pool->proxy = p;
+    pool->upstream = upstream_ref(u);
+    pool->is_retired = u->is_retired;
+    resolver_init(&pool->resolver, u->server->host);
+    list_init(&pool->idle);
+    list_init(&pool->sessions);
+    return u->pool = pool;
+}
+
+struct stream *pool_open(struct proxy *p, struct upstream *u, const struct pool_request *request)
+{
+    struct pool *pool = u->pool ?: pool_new(p, u);
+    bool is_h2 = u->backend->http2 && !request->needs_http1;
+    struct stream *stream = NULL;
+
+    if (!request->needs_new_connection)
+        stream = is_h2 ? reuse_h2(pool, request->user) : reuse_h1(pool, request->user);
+    return stream ?: connect_new(pool, request, is_h2);
+}
+
+bool pool_evict(struct proxy *p)
+{
+    if (list_empty(&p->idle_servers))
+        return false;
+    server_free(list_first(&p->idle_servers, struct server, in_proxy));
+    return true;
+}
+
+void pool_close_all(struct proxy *p)
+{
+    list_for_each (it, &p->servers)
+        server_free(container_of(it, struct server, link));
+}
+
+void proxy_retire_upstream(struct upstream *u)
+{
+    struct pool *pool = u->pool;
+
+    if (!pool)
+        return;
+    list_for_each (it, &pool->idle)
+        server_free(container_of(it, struct server, in_pool));
+    list_for_each (it, &pool->sessions) {
+        struct server *s = container_of(it, struct server, in_pool);
+
+        if (!has_users(s))
+            server_free(s);
+    }
+    pool->is_retired = true;
+    pool_collect(pool);
+}

@@ -1,0 +1,63 @@
+/*
+ * proxy: the listeners, and everything between a client's connection and a server's.
+ *
+ * It asks routing what to do with each request. All functions belong to the loop's thread.
+ */
+#ifndef VULCAND_PROXY_PROXY_H
+#define VULCAND_PROXY_PROXY_H
+
+#include <uv.h>
+
+#include "vulcand/certs/certs.h"
+#include "vulcand/report/report.h"
+
+struct proxy;
+
+/* A timeout of 0 is none. Those of bodies count from the last progress. */
+struct proxy_options {
+    uint64_t read_timeout_ns;  /* for a client's whole head, its body, and its next request */
+    uint64_t write_timeout_ns; /* for a client to take a response */
+    uint64_t dial_timeout_ns, server_timeout_ns; /* unless the backend has its own */
+    uint64_t max_header_bytes;
+    uint64_t max_connections;  /* of clients */
+    uint64_t max_buffer_bytes; /* Beyond it, new requests are refused. */
+    bool trust_forward_header;
+};
+
+/* routing and certs are borrowed. Returns 0 or a negated errno. */
+int proxy_new(uv_loop_t *loop, const struct proxy_options *options, struct routing *routing,
+              struct certs *certs, struct proxy **ret);
+/* Call it when it has drained, or if it was never started. Then free routing, run the loop to its
+ * end, and call proxy_free. */
+void proxy_close(struct proxy *p);
+void proxy_free(struct proxy *p);
+
+/* Puts a listener, or deletes it if config is NULL, which is not kept. A socket whose address stays
+ * is kept open. A listener that cannot listen is logged, and tries again every second. */
+void proxy_set_listener(struct proxy *p, const char *id, const struct model_listener *config);
+/* Closes the idle connections to an upstream that routing has retired. */
+void proxy_retire_upstream(struct upstream *u);
+
+/* A listening socket, named as in a listener's Address. */
+struct proxy_socket {
+    const char *network, *address;
+    int fd;
+};
+
+/* Takes a socket, which a listener with that address will use instead of opening its own. */
+void proxy_offer_socket(struct proxy *p, const struct proxy_socket *socket);
+/* Returns whether a TCP socket with that address is on offer. */
+bool proxy_has_offer(struct proxy *p, const char *address);
+/* Begins to accept connections, and closes the offered sockets that nobody wanted. */
+void proxy_start(struct proxy *p);
+/* Each fills in the open listener with that index, counted from 0, or returns false. */
+bool proxy_socket_at(struct proxy *p, size_t index, struct proxy_socket *ret);
+bool proxy_connections_at(struct proxy *p, size_t index, struct report_connections *ret);
+
+/* Closes the listeners, ends each connection after its requests, and then calls done. has_successor
+ * says that another process has the sockets, so their files stay. */
+void proxy_drain(struct proxy *p, bool has_successor, void (*done)(void *ctx), void *ctx);
+/* Resets the connections that a drain is still waiting for. */
+void proxy_abort(struct proxy *p);
+
+#endif

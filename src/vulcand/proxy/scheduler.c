@@ -1,0 +1,210 @@
+#include "vulcand/proxy/scheduler.h"
+
+#include <sys/epoll.h>
+
+#define EVENTS_MAX 256 /* for one turn of the loop */
+/* Rounds through the queue in one turn. A request needs three, and streams that could go on for
+ * ever then let new events in. */
+#define ROUNDS_MAX 6
+
+/* An entry of the heap. Its time may be earlier than the task's deadline, but never later. */
+struct alarm {
+    uint64_t at_ns;
+    struct task *task;
+};
+
+static void heap_place(struct scheduler *s, size_t i, struct alarm a)
+{
+    s->heap[i] = a;
+    a.task->heap_index = i;
+}
+
+/* Puts a into the hole at i, or wherever above or below it belongs. */
+static void heap_settle(struct scheduler *s, size_t i, struct alarm a)
+{
+    for (; i > 1 && s->heap[i / 2].at_ns > a.at_ns; i /= 2)
+        heap_place(s, i, s->heap[i / 2]);
+    for (size_t child; (child = 2 * i) <= s->heap_n; i = child) {
+        if (child < s->heap_n && s->heap[child + 1].at_ns < s->heap[child].at_ns)
+            child++;
+        if (s->heap[child].at_ns >= a.at_ns)
+            break;
+        heap_place(s, i, s->heap[child]);
+    }
+    heap_place(s, i, a);
+}
+
+static void heap_remove(struct scheduler *s, struct task *t)
+{
+    struct alarm last = s->heap[s->heap_n--];
+
+    if (last.task != t)
+        heap_settle(s, t->heap_index, last);
+    t->heap_index = 0;
+}
+
+static void wake_overdue(struct scheduler *s)
+{
+    while (s->heap_n && s->heap[1].at_ns <= s->now_ns) {
+        struct task *t = s->heap[1].task;
+
+        heap_remove(s, t);
+        if (task_is_overdue(t))
+            task_wake(t);
+        else
+            task_set_deadline(t, t->deadline_ns);
+    }
+}
+
+static void on_idle(uv_idle_t *idle);
+static void on_timer(uv_timer_t *timer);
+
+static void arm_timer(struct scheduler *s)
+{
+    if (s->heap_n == 0 || s->heap[1].at_ns >= s->timer_ns)
+        return;
+    s->timer_ns = s->heap[1].at_ns;
+    uv_timer_start(&s->timer, on_timer, (MAX(s->timer_ns, s->now_ns) - s->now_ns) / NS_PER_MS + 1,
+                   0);
+}
+
+static void run_turn(struct scheduler *s)
+{
+    s->is_running = true;
+    s->handshakes_ns = 0;
+    for (int i = 0; i < ROUNDS_MAX && (i == 0 || !list_empty(&s->queue)); i++) {
+        struct list round = LIST_INIT(round);
+
+        s->now_ns = uv_hrtime();
+        wake_overdue(s);
+        list_splice_tail(&round, &s->queue);
+        while (!list_empty(&round)) {
+            struct task *t = list_first(&round, struct task, queued);
+
+            list_del(&t->queued);
+            t->run(t);
+        }
+    }
+    s->is_running = false;
+    if (uv_is_closing((uv_handle_t *)&s->idle))
+        return;
+    if (list_empty(&s->queue))
+        uv_idle_stop(&s->idle);
+    else
+        uv_idle_start(&s->idle, on_idle);
+    arm_timer(s);
+}
+
+static void on_idle(uv_idle_t *idle)
+{
+    run_turn(idle->data);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct scheduler *s = timer->data;
+
+    s->timer_ns = TASK_NEVER;
+    run_turn(s);
+}
+
+static void on_events(uv_poll_t *poll, int status, int unused)
+{
+    static struct epoll_event events[EVENTS_MAX];
+    struct scheduler *s = poll->data;
+    int n = epoll_wait(s->epoll_fd, events, EVENTS_MAX, 0);
+
+    s->is_running = true;
+    for (int i = 0; i < n; i++) {
+        struct task *t = events[i].data.ptr;
+
+        t->events |= events[i].events;
+        task_wake(t);
+    }
+    run_turn(s);
+}
+
+int scheduler_init(struct scheduler *s, uv_loop_t *loop)
+{
+    *s = (struct scheduler){.loop = loop, .now_ns = uv_hrtime(), .timer_ns = TASK_NEVER};
+    list_init(&s->queue);
+    s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (s->epoll_fd < 0)
+        return -errno;
+    int r = uv_poll_init(loop, &s->poll, s->epoll_fd);
+    if (r < 0) {
+        close(s->epoll_fd);
+        return r;
+    }
+    uv_timer_init(loop, &s->timer);
+    uv_idle_init(loop, &s->idle);
+    s->poll.data = s->timer.data = s->idle.data = s;
+    return uv_poll_start(&s->poll, UV_READABLE, on_events);
+}
+
+void scheduler_close(struct scheduler *s)
+{
+    assert(s->heap_n == 0 && list_empty(&s->queue));
+    uv_close((uv_handle_t *)&s->poll, NULL);
+    uv_close((uv_handle_t *)&s->timer, NULL);
+    uv_close((uv_handle_t *)&s->idle, NULL);
+    close(s->epoll_fd);
+    free(take_ptr(&s->heap));
+}
+
+void task_init(struct task *t, struct scheduler *s, void (*run)(struct task *t))
+{
+    *t = (struct task){.scheduler = s, .run = run, .deadline_ns = TASK_NEVER};
+    list_init(&t->queued);
+    if (!s->is_running)
+        s->now_ns = uv_hrtime();
+}
+
+void task_wake(struct task *t)
+{
+    struct scheduler *s = t->scheduler;
+
+    if (list_empty(&t->queued))
+        list_add_tail(&s->queue, &t->queued);
+    if (!s->is_running)
+        uv_idle_start(&s->idle, on_idle);
+}
+
+void task_set_deadline(struct task *t, uint64_t deadline_ns)
+{
+    struct scheduler *s = t->scheduler;
+
+    t->deadline_ns = deadline_ns;
+    if (deadline_ns == TASK_NEVER || (t->heap_index && s->heap[t->heap_index].at_ns <= deadline_ns))
+        return;
+    if (!t->heap_index) {
+        if (s->heap_n + 1 >= s->heap_cap) {
+            s->heap_cap = 2 * s->heap_cap + 64;
+            s->heap = xrealloc(s->heap, s->heap_cap * sizeof *s->heap);
+        }
+        t->heap_index = ++s->heap_n;
+    }
+    heap_settle(s, t->heap_index, (struct alarm){deadline_ns, t});
+    if (!s->is_running)
+        arm_timer(s);
+}
+
+void task_stop(struct task *t)
+{
+    list_del(&t->queued);
+    t->deadline_ns = TASK_NEVER;
+    if (t->heap_index)
+        heap_remove(t->scheduler, t);
+}
+
+int task_watch(struct task *t, int fd)
+{
+    struct epoll_event event = {EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, {.ptr = t}};
+
+    return epoll_ctl(t->scheduler->epoll_fd, EPOLL_CTL_ADD, fd, &event) < 0 ? -errno : 0;
+}
+
+void task_unwatch(struct task *t, int fd)
+{
+    epoll_ctl(t->scheduler->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
+}

@@ -1,0 +1,70 @@
+/*
+ * scheduler: tasks on a libuv loop, which are woken by a descriptor, a deadline or another task.
+ *
+ * Waking only puts a task into a queue. So no task ever runs inside another, and a task may free
+ * any object once it has stopped that object's task. Descriptors are watched edge-triggered in an
+ * epoll instance of our own, which costs no system call after the first.
+ */
+#ifndef VULCAND_PROXY_SCHEDULER_H
+#define VULCAND_PROXY_SCHEDULER_H
+
+#include <uv.h>
+
+#include "base/clock.h"
+#include "base/list.h"
+
+#define TASK_NEVER UINT64_MAX
+
+struct task {
+    struct scheduler *scheduler;
+    void (*run)(struct task *t);
+    uint32_t events;      /* The EPOLL* bits that its descriptor has reported. It clears them. */
+    uint64_t deadline_ns; /* or TASK_NEVER */
+    struct list queued;
+    size_t heap_index; /* counted from 1; 0 if it is not in the heap */
+};
+
+struct scheduler {
+    uv_loop_t *loop;
+    uint64_t now_ns;        /* of the monotonic clock, read before each round of tasks */
+    uint64_t handshakes_ns; /* the time that TLS handshakes have taken in this turn of the loop */
+
+    int epoll_fd;
+    uv_poll_t poll;
+    uv_timer_t timer;
+    uv_idle_t idle;
+    struct list queue;
+    bool is_running;
+    uint64_t timer_ns; /* when the timer fires */
+    struct alarm *heap;
+    size_t heap_n, heap_cap;
+};
+
+/* Returns 0 or a negated errno. */
+int scheduler_init(struct scheduler *s, uv_loop_t *loop);
+/* Every task must have been stopped. The memory of s must stay until the loop has ended. */
+void scheduler_close(struct scheduler *s);
+
+void task_init(struct task *t, struct scheduler *s, void (*run)(struct task *t));
+/* Makes the task run soon, once however often it is called. */
+void task_wake(struct task *t);
+/* Makes the task run at that time, unless it is replaced before. Moving it later costs nothing. */
+void task_set_deadline(struct task *t, uint64_t deadline_ns);
+/* The same for a time from now. A timeout of 0 is none. */
+static inline void task_set_timeout(struct task *t, uint64_t timeout_ns)
+{
+    task_set_deadline(t, timeout_ns ? t->scheduler->now_ns + timeout_ns : TASK_NEVER);
+}
+static inline bool task_is_overdue(const struct task *t)
+{
+    return t->deadline_ns <= t->scheduler->now_ns;
+}
+/* Cancels its wake-up and its deadline. */
+void task_stop(struct task *t);
+
+/* Wakes the task whenever fd becomes readable or writable. Returns 0 or a negated errno. */
+int task_watch(struct task *t, int fd);
+/* Call it before closing fd, which another process may keep open. */
+void task_unwatch(struct task *t, int fd);
+
+#endif

@@ -1,0 +1,131 @@
+#include "vulcand/proxy/sockets.h"
+
+#include <fcntl.h>
+#include <netinet/tcp.h>
+
+#include "vulcand/proxy/internal.h"
+
+/* What the kernel holds beyond what is in flight. With more, a slow reader would take megabytes
+ * before we see any progress. */
+#define UNSENT_BYTES    (128 << 10)
+#define KEEPALIVE_S_MAX 32767 /* the kernel's */
+
+static void set_option(int fd, int level, int name, int value)
+{
+    setsockopt(fd, level, name, &value, sizeof value);
+}
+
+/* An accepted socket inherits all of these from its listener. */
+static void tune(int fd, uint64_t keepalive_ns)
+{
+    int seconds = (int)MIN(howmany(keepalive_ns, NS_PER_S), (unsigned long long)KEEPALIVE_S_MAX);
+
+    set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+    set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES);
+    set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, seconds);
+}
+
+int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port)
+{
+    const char *colon = strrchr(address, ':');
+    char *end;
+
+    if (!colon || colon[1] < '0' || colon[1] > '9')
+        return -EINVAL;
+    unsigned long port = strtoul(colon + 1, &end, 10);
+    struct slice host = slice_trim(slice_of(address, (size_t)(colon - address)), "[]");
+
+    if (*end || port > UINT16_MAX || host.n >= SOCKET_HOST_MAX)
+        return -EINVAL;
+    if (host.n == 0)
+        host = SLICE_LIT("::");
+    snprintf(ret_host, SOCKET_HOST_MAX, "%.*s", (int)host.n, (const char *)host.p);
+    *ret_port = (uint16_t)port;
+    return 0;
+}
+
+static int listen_on(const struct ip *ip, uint16_t port)
+{
+    cleanup_close int fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    union socket_address address;
+    socklen_t size = socket_address_make(ip, port, &address);
+
+    if (fd < 0)
+        return -errno;
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    if (ip->family == AF_INET6)
+        set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+    tune(fd, PROXY_KEEPALIVE_NS);
+    if (bind(fd, &address.any, size) < 0 || listen(fd, SOCKET_BACKLOG) < 0)
+        return -errno;
+    return take_fd(&fd);
+}
+
+int socket_listen(const struct ip *ip, uint16_t port)
+{
+    static const struct ip any4 = {.family = AF_INET}, any6 = {.family = AF_INET6};
+
+    if (!ip_eq(ip, &any4) && !ip_eq(ip, &any6))
+        return listen_on(ip, port);
+    int fd = listen_on(&any6, port);
+
+    return fd == -EAFNOSUPPORT ? listen_on(&any4, port) : fd;
+}
+
+int socket_listen_at(const char *address, struct err *e)
+{
+    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    char host[SOCKET_HOST_MAX];
+    struct addrinfo *found;
+    uint16_t port;
+
+    if (socket_split_address(address, host, &port) < 0)
+        return err_set(e, -EINVAL, "listen on %s", address);
+    int r = getaddrinfo(host, NULL, &hints, &found);
+    if (r != 0)
+        return err_say(e, -ENXIO, "listen on %s: %s", address, gai_strerror(r));
+    const struct addrinfo *v4 = found;
+
+    while (v4 && v4->ai_family != AF_INET)
+        v4 = v4->ai_next;
+    struct ip ip = ip_from_sockaddr((v4 ?: found)->ai_addr);
+
+    freeaddrinfo(found);
+    r = socket_listen(&ip, port);
+    return r < 0 ? err_set(e, r, "listen on %s", address) : r;
+}
+
+int socket_dial(const struct ip *ip, uint16_t port, uint64_t keepalive_ns)
+{
+    cleanup_close int fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    union socket_address address;
+    socklen_t size = socket_address_make(ip, port, &address);
+
+    if (fd < 0)
+        return -errno;
+    tune(fd, keepalive_ns);
+    if (connect(fd, &address.any, size) < 0 && errno != EINPROGRESS)
+        return -errno;
+    return take_fd(&fd);
+}
+
+int socket_adopt(int fd)
+{
+    int listens = 0;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &(socklen_t){sizeof listens}) < 0 ||
+        !listens || fcntl(fd, F_SETFD, FD_CLOEXEC) < 0 || fcntl(fd, F_SETFL, O_NONBLOCK) < 0)
+        return -ENOTSOCK;
+    tune(fd, PROXY_KEEPALIVE_NS);
+    return 0;
+}
+
+int socket_error(int fd)
+{
+    int error = 0;
+
+    getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
+    return error ? -error : -ECONNRESET;
+}

@@ -1,0 +1,27 @@
+/* sockets: how TCP sockets are opened. All are non-blocking and closed on exec. */
+#ifndef VULCAND_PROXY_SOCKETS_H
+#define VULCAND_PROXY_SOCKETS_H
+
+#include "base/err.h"
+#include "vulcand/proxy/resolver.h"
+
+#define SOCKET_BACKLOG  65535 /* The kernel lowers it to net.core.somaxconn. */
+#define SOCKET_HOST_MAX 256   /* bytes of a DNS name with its NUL */
+
+/* Splits "host:port" or "[host]:port". An empty host becomes "::". Returns 0 or -EINVAL. */
+int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port);
+
+/* Each returns a descriptor or a negated errno. As in Go, 0.0.0.0 and :: both listen on all
+ * addresses of both families. */
+int socket_listen(const struct ip *ip, uint16_t port);
+int socket_dial(const struct ip *ip, uint16_t port, uint64_t keepalive_ns);
+/* The same as socket_listen for "host:port". It blocks while it looks up a name. */
+int socket_listen_at(const char *address, struct err *e);
+
+/* Gives an inherited socket the settings of our own. Returns 0, or -ENOTSOCK if it does not
+ * listen. */
+int socket_adopt(int fd);
+/* Returns the negated errno with which connecting has failed. */
+int socket_error(int fd);
+
+#endif
