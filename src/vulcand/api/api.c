@@ -109,7 +109,7 @@ static void handle(void *ctx, struct http_exchange *x)
     int r = serve_on_loop(api, action, x->req, &out, &e);
 
     if (r < 0)
-        respond_message(x, respond_status(r), e.code ? e.msg : "the response is too large");
+        respond_message(x, api_status_of(r), e.code ? e.msg : "the response is too large");
     else if (action == API_METRICS)
         http_reply(x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
     else

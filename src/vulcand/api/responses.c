@@ -27,7 +27,7 @@ void respond_message(struct http_exchange *x, int status, const char *message)
     respond_json(x, status, buf_slice(&out));
 }
 
-int respond_status(int result)
+int api_status_of(int result)
 {
     if (result == ERR_USAGE || result == ERR_NOT_FOUND)
         return err_http(result);

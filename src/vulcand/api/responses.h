@@ -12,7 +12,7 @@ void respond_json(struct http_exchange *x, int status, struct slice json);
 /* Responds with {"message":…}. */
 void respond_message(struct http_exchange *x, int status, const char *message);
 /* Returns the status for a result. As in the original, most invalid objects get 500. */
-int respond_status(int result);
+int api_status_of(int result);
 
 /* Serves a request that needs the store, and blocks meanwhile. Returns 0 with the JSON in out, or
  * a negative code. */

@@ -52,7 +52,7 @@ static void run_job(struct work *work, size_t thread)
     }
     job->result =
         serve_object(self->objects, job->action, &job->key, job->body, &job->response, &job->error);
-    if (respond_status(job->result) == 503) {
+    if (api_status_of(job->result) == 503) {
         err_wrap(&job->error, job->result, "etcd is unavailable");
         self->failed_ns = clock_mono_ns(&clock_system);
         self->failure = job->error;
@@ -65,7 +65,7 @@ static void finish_job(struct work *work)
 
     store_flush(job->workers->store);
     if (job->exchange && job->result < 0)
-        respond_message(job->exchange, respond_status(job->result), job->error.msg);
+        respond_message(job->exchange, api_status_of(job->result), job->error.msg);
     else if (job->exchange)
         respond_json(job->exchange, 200, buf_slice(&job->response));
     job->workers->bytes -= job->body.n;
