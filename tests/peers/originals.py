@@ -22,6 +22,8 @@ PROGRAMS = {
     "PEER_ETCD_3_6": "upstream's etcd 3.6",
     "PEER_ETCD_3_7": "upstream's etcd 3.7, with its etcdctl and etcdutl beside it",
     "PEER_STEAD_ETCD": "the etcd of stead 0.2",
+    "PEER_VULCAND": "upstream's vulcand 0.9",
+    "PEER_VCTL": "upstream's vctl 0.9",
 }
 START_TIMEOUT_S = 120  # The originals are large, and the machine may be busy.
 
