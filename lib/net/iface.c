@@ -5,7 +5,6 @@
 #include <linux/veth.h>
 #include <sched.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 
 #define MSG_MAX 512 /* our longest has some 200 bytes */
@@ -32,15 +31,6 @@ static void copy_text(char *out, size_t size, struct slice text)
     snprintf(out, size, "%.*s", (int)text.n, text.n ? (const char *)text.p : "");
 }
 
-static uint32_t u32_of(struct slice s)
-{
-    uint32_t v = 0;
-
-    if (s.n == sizeof(v))
-        memcpy(&v, s.p, sizeof(v));
-    return v;
-}
-
 static void iface_found(void *ctx, const struct nlmsghdr *h)
 {
     const struct ifinfomsg *info = NLMSG_DATA(h);
@@ -48,13 +38,12 @@ static void iface_found(void *ctx, const struct nlmsghdr *h)
 
     l->index = (uint32_t)info->ifi_index;
     l->flags = info->ifi_flags;
-    l->mtu = u32_of(nl_attr(h, sizeof(*info), IFLA_MTU));
-    l->master = u32_of(nl_attr(h, sizeof(*info), IFLA_MASTER));
+    l->mtu = nl_u32(nl_attr(h, sizeof(*info), IFLA_MTU));
+    l->master = nl_u32(nl_attr(h, sizeof(*info), IFLA_MASTER));
     copy_text(l->name, sizeof(l->name), nl_attr(h, sizeof(*info), IFLA_IFNAME));
     struct slice mac = nl_attr(h, sizeof(*info), IFLA_ADDRESS);
-    if (mac.n == 6)
-        snprintf(l->mac, sizeof(l->mac), "%02x:%02x:%02x:%02x:%02x:%02x", mac.p[0], mac.p[1],
-                 mac.p[2], mac.p[3], mac.p[4], mac.p[5]);
+    if (mac.n == MAC_LEN)
+        mac_text(mac.p, l->mac);
     /* The kind is the first attribute within IFLA_LINKINFO. */
     struct slice kind = nl_attr(h, sizeof(*info), IFLA_LINKINFO);
     const struct nlattr *first = (const void *)kind.p;
@@ -123,12 +112,11 @@ int iface_add_bridge(int fd, const char *name, uint32_t mtu)
 {
     NL_MSG(m, MSG_MAX);
     const struct ifinfomsg info = {.ifi_flags = IFF_UP, .ifi_change = IFF_UP};
-    uint8_t mac[6];
+    uint8_t mac[MAC_LEN];
+    int r = mac_random(mac);
 
-    if (getrandom(mac, sizeof(mac), 0) != sizeof(mac))
-        return -errno;
-    mac[0] = (uint8_t)((mac[0] & 0xfc) | 2); /* one machine's, locally given */
-
+    if (r < 0)
+        return r;
     nl_begin(&m, RTM_NEWLINK, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL, &info, sizeof(info));
     nl_put_str(&m, IFLA_IFNAME, name);
     if (mtu)
@@ -282,7 +270,7 @@ int iface_add_route(int fd, const struct route *r, bool replace)
 
 static void route_found(void *ctx, const struct nlmsghdr *h)
 {
-    *(uint32_t *)ctx = u32_of(nl_attr(h, sizeof(struct rtmsg), RTA_OIF));
+    *(uint32_t *)ctx = nl_u32(nl_attr(h, sizeof(struct rtmsg), RTA_OIF));
 }
 
 int iface_towards(int fd, const struct ip *to, uint32_t *ret_index)
@@ -301,16 +289,22 @@ static void default_found(void *ctx, const struct nlmsghdr *h)
 {
     const struct rtmsg *info = NLMSG_DATA(h);
 
-    if (!*(uint32_t *)ctx && info->rtm_dst_len == 0 && info->rtm_table == RT_TABLE_MAIN)
+    if (!*(uint32_t *)ctx && info->rtm_dst_len == 0 && info->rtm_table == RT_TABLE_MAIN &&
+        info->rtm_type == RTN_UNICAST)
         route_found(ctx, h);
 }
 
-int iface_default(int fd, uint32_t *ret_index)
+int iface_default_of(int fd, uint8_t family, uint32_t *ret_index)
 {
     NL_MSG(m, MSG_MAX);
-    const struct rtmsg info = {.rtm_family = AF_INET};
+    const struct rtmsg info = {.rtm_family = family};
 
     *ret_index = 0;
     nl_begin(&m, RTM_GETROUTE, NLM_F_DUMP, &info, sizeof(info));
     return nl_talk(fd, &m, default_found, ret_index);
+}
+
+int iface_default(int fd, uint32_t *ret_index)
+{
+    return iface_default_of(fd, AF_INET, ret_index);
 }

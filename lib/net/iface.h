@@ -10,9 +10,8 @@
 #include <net/if.h>
 
 #include "net/ip.h"
+#include "net/mac.h"
 #include "net/nl.h"
-
-#define MAC_TEXT 18 /* with the NUL */
 
 struct iface {
     uint32_t index;
@@ -62,5 +61,7 @@ int iface_add_route(int fd, const struct route *r, bool replace);
 int iface_towards(int fd, const struct ip *to, uint32_t *ret_index);
 /* The interface of the first default route of IPv4 in the main table, or 0 if there is none. */
 int iface_default(int fd, uint32_t *ret_index);
+/* The same for AF_INET or AF_INET6. */
+int iface_default_of(int fd, uint8_t family, uint32_t *ret_index);
 
 #endif

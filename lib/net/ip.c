@@ -33,6 +33,17 @@ struct ip ip_from_sockaddr(const struct sockaddr *sa)
     return a;
 }
 
+struct ip ip_from_bytes(struct slice bytes)
+{
+    struct ip a = {0};
+
+    if (bytes.n == 4 || bytes.n == 16) {
+        a.family = bytes.n == 4 ? AF_INET : AF_INET6;
+        memcpy(a.b, bytes.p, bytes.n);
+    }
+    return a;
+}
+
 static int parse_bits(struct slice digits, unsigned max, uint8_t *ret)
 {
     unsigned bits = 0;
@@ -137,8 +148,9 @@ struct ip cidr_mask(const struct cidr *c)
 {
     struct ip mask = {.family = c->ip.family};
 
-    for (size_t i = 0; i < c->bits; i++)
-        mask.b[i / 8] |= (uint8_t)(0x80 >> (i % 8));
+    memset(mask.b, UINT8_MAX, c->bits / 8);
+    if (c->bits % 8)
+        mask.b[c->bits / 8] = (uint8_t)(0xff00 >> (c->bits % 8));
     return mask;
 }
 
@@ -168,6 +180,21 @@ bool cidr_contains(const struct cidr *c, const struct ip *a)
         return false;
     struct ip x = cidr_first(c), y = cidr_first(&other);
     return ip_eq(&x, &y);
+}
+
+bool cidr_covers(const struct cidr *outer, const struct cidr *inner)
+{
+    return outer->ip.family && outer->bits <= inner->bits && cidr_contains(outer, &inner->ip);
+}
+
+bool cidr_overlaps(const struct cidr *a, const struct cidr *b)
+{
+    return cidr_covers(a, b) || cidr_covers(b, a);
+}
+
+bool cidr_eq(const struct cidr *a, const struct cidr *b)
+{
+    return a->bits == b->bits && ip_eq(&a->ip, &b->ip);
 }
 
 bool cidr_valid(struct slice text)

@@ -30,6 +30,8 @@ static inline size_t ip_len(const struct ip *a)
 int ip_parse(struct slice text, struct ip *ret);
 /* The address in a socket address. Its family is 0 if sa is NULL or neither IPv4 nor IPv6. */
 struct ip ip_from_sockaddr(const struct sockaddr *sa);
+/* The address in 4 or 16 bytes of the wire. Its family is 0 for any other length. */
+struct ip ip_from_bytes(struct slice bytes);
 /* Parses "10.1.2.3/24". The host bits are kept. Returns 0, or -EINVAL, also when the prefix length
  * is missing or has a leading zero. */
 int cidr_parse(struct slice text, struct cidr *ret);
@@ -55,6 +57,11 @@ struct ip ip_prev(struct ip a);
 struct ip cidr_first(const struct cidr *c);
 struct ip cidr_last(const struct cidr *c);
 bool cidr_contains(const struct cidr *c, const struct ip *a);
+/* Whether all of the network `inner` lies in `outer`. */
+bool cidr_covers(const struct cidr *outer, const struct cidr *inner);
+bool cidr_overlaps(const struct cidr *a, const struct cidr *b);
+/* Compares the addresses, host bits included, and the prefix lengths. */
+bool cidr_eq(const struct cidr *a, const struct cidr *b);
 /* "255.255.255.0" as an address. */
 struct ip cidr_mask(const struct cidr *c);
 

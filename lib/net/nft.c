@@ -7,8 +7,13 @@
 
 #include <linux/netfilter.h> /* knows what libc's headers said before it, not the other way */
 #include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_nat.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/rtnetlink.h>
+
+/* A rule's user data is a list of type, length and value, and libnftnl's type 0 is the comment. */
+#define COMMENT_TYPE 0
+#define COMMENT_MAX  128 /* With the NUL; nft shows no longer one. */
 
 /* ---- the transaction ---- */
 
@@ -45,6 +50,16 @@ void nft_begin_removal(struct nft *t, struct nl_msg *m, uint8_t family, const ch
     begin_with(t, NFT_MSG_DELTABLE, 0);
 }
 
+void nft_begin_change(struct nft *t, struct nl_msg *m, uint8_t family, const char *table,
+                      bool create)
+{
+    *t = (struct nft){.m = m, .family = family, .table = table};
+    if (create)
+        begin_with(t, NFT_MSG_NEWTABLE, NLM_F_CREATE);
+    else
+        batch(t, NFNL_MSG_BATCH_BEGIN);
+}
+
 /* Closing such a socket waits until the kernel has freed what was removed lately, by anybody: 8 ms
  * and more. So the last to close this one is a process that has nothing else to do, and no parent
  * to wait for it. */
@@ -68,15 +83,20 @@ static void close_aside(int fd)
 
 /* Only the last message asks for an acknowledgement, because one for each of some hundred rules
  * overflows the socket. The kernel reports errors unasked, and before that acknowledgement. */
+int nft_commit_on(int fd, struct nft *t)
+{
+    ((struct nlmsghdr *)(void *)(t->m->b + t->m->header))->nlmsg_flags |= NLM_F_ACK;
+    batch(t, NFNL_MSG_BATCH_END);
+    return nl_talk(fd, t->m, NULL, NULL);
+}
+
 int nft_commit(struct nft *t)
 {
     int fd = nl_open(NETLINK_NETFILTER);
 
     if (fd < 0)
         return fd;
-    ((struct nlmsghdr *)(void *)(t->m->b + t->m->header))->nlmsg_flags |= NLM_F_ACK;
-    batch(t, NFNL_MSG_BATCH_END);
-    int r = nl_talk(fd, t->m, NULL, NULL);
+    int r = nft_commit_on(fd, t);
     close_aside(fd);
     return r;
 }
@@ -110,21 +130,49 @@ static void chain_found(void *ctx, const struct nlmsghdr *h)
         s->see(s->ctx, (const char *)table.p, (const char *)name.p);
 }
 
+int nft_dump_on(int fd, uint16_t what, uint8_t family, const char *table, const char *chain,
+                void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx)
+{
+    NL_MSG(m, 64 + 2 * NFT_NAME_MAXLEN);
+    struct nft t = {.m = &m, .family = family};
+
+    begin(&t, what, NLM_F_DUMP);
+    if (table)
+        nl_put_str(&m, NFTA_RULE_TABLE, table);
+    if (chain)
+        nl_put_str(&m, NFTA_RULE_CHAIN, chain);
+    return nl_talk(fd, &m, found, ctx);
+}
+
 int nft_dump(uint16_t what, uint8_t family, const char *table,
              void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx)
 {
     int fd = nl_open(NETLINK_NETFILTER);
-    NL_MSG(m, 64 + NFT_NAME_MAXLEN);
-    struct nft t = {.m = &m, .family = family};
 
     if (fd < 0)
         return fd;
-    begin(&t, what, NLM_F_DUMP);
-    if (table)
-        nl_put_str(&m, NFTA_RULE_TABLE, table);
-    int r = nl_talk(fd, &m, found, ctx);
+    int r = nft_dump_on(fd, what, family, table, NULL, found, ctx);
     close_aside(fd);
     return r;
+}
+
+bool nft_drops_forwarded(const struct nlmsghdr *chain)
+{
+    struct slice policy = nl_attr(chain, sizeof(struct nfgenmsg), NFTA_CHAIN_POLICY);
+    struct slice hook =
+        nl_nested(nl_attr(chain, sizeof(struct nfgenmsg), NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM);
+
+    return policy.n == 4 && get_be32(policy.p) == NF_DROP && hook.n == 4 &&
+           get_be32(hook.p) == NF_INET_FORWARD;
+}
+
+struct slice nft_comment_of(const struct nlmsghdr *rule)
+{
+    struct slice data = nl_attr(rule, sizeof(struct nfgenmsg), NFTA_RULE_USERDATA);
+
+    if (data.n < 3 || data.p[0] != COMMENT_TYPE || data.p[1] == 0 || data.p[1] > data.n - 2)
+        return SLICE_EMPTY;
+    return slice_of(data.p + 2, data.p[1] - 1U);
 }
 
 int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, const char *chain),
@@ -171,6 +219,24 @@ void nft_rule(struct nft *t, const char *name)
 void nft_rule_end(struct nft *t)
 {
     nl_nest_end(t->m, t->rule);
+}
+
+void nft_comment(struct nft *t, const char *text)
+{
+    size_t n = strlen(text) + 1;
+    uint8_t data[2 + COMMENT_MAX] = {COMMENT_TYPE, (uint8_t)n};
+
+    assert(n <= COMMENT_MAX);
+    memcpy(data + 2, text, n);
+    nl_put(t->m, NFTA_RULE_USERDATA, data, 2 + n);
+}
+
+void nft_rule_remove(struct nft *t, const char *name, struct slice handle)
+{
+    begin(t, NFT_MSG_DELRULE, 0);
+    nl_put_str(t->m, NFTA_RULE_TABLE, t->table);
+    nl_put_str(t->m, NFTA_RULE_CHAIN, name);
+    nl_put(t->m, NFTA_RULE_HANDLE, handle.p, handle.n);
 }
 
 struct expr { /* the nests of one expression */
@@ -333,6 +399,18 @@ void nft_is_from(struct nft *t, const struct cidr *c)
     is_address(t, true, c, NFT_CMP_EQ);
 }
 
+void nft_is_not_from(struct nft *t, const struct cidr *c)
+{
+    is_address(t, true, c, NFT_CMP_NEQ);
+}
+
+void nft_has_mark(struct nft *t, uint32_t bits)
+{
+    load(t, "meta", NFTA_META_DREG, NFTA_META_KEY, NFT_META_MARK);
+    mask(t, &bits, sizeof(bits));
+    compare(t, NFT_CMP_EQ, &bits, sizeof(bits));
+}
+
 void nft_is_to(struct nft *t, const struct cidr *c, bool is)
 {
     is_address(t, false, c, is ? NFT_CMP_EQ : NFT_CMP_NEQ);
@@ -363,6 +441,24 @@ void nft_jump(struct nft *t, const char *name)
 void nft_drop(struct nft *t)
 {
     verdict(t, NF_DROP, NULL);
+}
+
+void nft_accept(struct nft *t)
+{
+    verdict(t, NF_ACCEPT, NULL);
+}
+
+void nft_return(struct nft *t)
+{
+    verdict(t, NFT_RETURN, NULL);
+}
+
+void nft_masquerade_random(struct nft *t)
+{
+    struct expr x = expr(t, "masq");
+
+    nl_put_b32(t->m, NFTA_MASQ_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
+    expr_end(t, x);
 }
 
 void nft_masquerade(struct nft *t)

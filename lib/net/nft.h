@@ -26,6 +26,9 @@ void nft_begin(struct nft *t, struct nl_msg *m, uint8_t family, const char *tabl
 /* A transaction that removes the table and all in it. AF_UNSPEC: that of every family; then none is
  * good. With a family a missing one is -ENOENT, and takes the kernel 10 ms. */
 void nft_begin_removal(struct nft *t, struct nl_msg *m, uint8_t family, const char *table);
+/* Begins a transaction that changes a table. With `create` the table is made if it is missing. */
+void nft_begin_change(struct nft *t, struct nl_msg *m, uint8_t family, const char *table,
+                      bool create);
 /* Sends it in the present namespace: 0 or a negated errno; then nothing has changed. */
 int nft_commit(struct nft *t);
 bool nft_table_exists(uint8_t family, const char *table);
@@ -34,6 +37,16 @@ bool nft_table_exists(uint8_t family, const char *table);
  * NULL. Returns 0 or a negated errno. */
 int nft_dump(uint16_t what, uint8_t family, const char *table,
              void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx);
+/* nft_commit and nft_dump fork to close their socket. These two use the caller's socket of
+ * NETLINK_NETFILTER instead, which must not be used again after a failure. The rules of a table can
+ * be limited to a chain, which is otherwise NULL. */
+int nft_commit_on(int fd, struct nft *t);
+int nft_dump_on(int fd, uint16_t what, uint8_t family, const char *table, const char *chain,
+                void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx);
+/* Whether a message of NFT_MSG_GETCHAIN shows a chain of the forward hook with the policy drop. */
+bool nft_drops_forwarded(const struct nlmsghdr *chain);
+/* The comment in a message of NFT_MSG_GETRULE, without its NUL, or an empty slice. */
+struct slice nft_comment_of(const struct nlmsghdr *rule);
 /* Shows every chain there is. 0 or a negated errno. */
 int nft_each_chain(uint8_t family, void (*see)(void *ctx, const char *table, const char *chain),
                    void *ctx);
@@ -46,6 +59,10 @@ void nft_chain(struct nft *t, const char *name);
 
 void nft_rule(struct nft *t, const char *chain);
 void nft_rule_end(struct nft *t);
+/* Follows nft_rule_end. nft and iptables both show the text, which has at most 127 bytes. */
+void nft_comment(struct nft *t, const char *text);
+/* handle is the rule's NFTA_RULE_HANDLE, as the kernel sent it. */
+void nft_rule_remove(struct nft *t, const char *chain, struct slice handle);
 
 /* What a packet has to be for the rule to go on. */
 void nft_is_proto(struct nft *t, uint8_t proto);       /* IPPROTO_... */
@@ -56,12 +73,17 @@ void nft_is_from_outside(struct nft *t);               /* came in by another int
 void nft_is_in_by(struct nft *t, const char *ifname);  /* came by this interface */
 void nft_is_out_by(struct nft *t, const char *ifname); /* will go by this one */
 void nft_is_from(struct nft *t, const struct cidr *c); /* its source */
+void nft_is_not_from(struct nft *t, const struct cidr *c);
+void nft_has_mark(struct nft *t, uint32_t bits); /* All these bits of its mark are set. */
 void nft_is_to(struct nft *t, const struct cidr *c, bool is);
 
 /* What becomes of it. */
 void nft_jump(struct nft *t, const char *chain);
 void nft_drop(struct nft *t);
+void nft_accept(struct nft *t);
+void nft_return(struct nft *t);
 void nft_masquerade(struct nft *t);
+void nft_masquerade_random(struct nft *t); /* Source ports are drawn at random. */
 void nft_dnat(struct nft *t, const struct ip *to, uint16_t port);
 
 #endif

@@ -104,6 +104,8 @@ struct answers {
     size_t waiting;
     int failure;
     void (*found)(void *ctx, const struct nlmsghdr *h);
+    void (*failed)(void *ctx, size_t i, int code); /* Set for nl_batch. */
+    uint32_t last_seq;
     void *ctx;
 };
 
@@ -111,6 +113,12 @@ static void take(struct answers *a, const struct nlmsghdr *h)
 {
     if (h->nlmsg_type == NLMSG_ERROR || h->nlmsg_type == NLMSG_DONE) {
         int code = h->nlmsg_len >= NLMSG_LENGTH(sizeof(code)) ? *(const int *)NLMSG_DATA(h) : 0;
+        if (a->failed) {
+            if (code)
+                a->failed(a->ctx, h->nlmsg_seq - 1, code);
+            a->waiting = h->nlmsg_seq != a->last_seq;
+            return;
+        }
         if (code && !a->failure)
             a->failure = code;
         /* A batch that fails is answered once a message that is wrong, then perhaps no more. */
@@ -138,16 +146,32 @@ static int receive(int fd, struct answers *a)
     return a->failure;
 }
 
-int nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx)
+static int exchange(int fd, const struct nl_msg *m, struct answers *a)
 {
-    struct answers a = {.waiting = prepare(m), .found = found, .ctx = ctx};
     const struct sockaddr_nl kernel = {.nl_family = AF_NETLINK};
 
     if (m->full)
         return -EMSGSIZE;
     if (sendto(fd, m->b, m->n, 0, (const struct sockaddr *)&kernel, sizeof(kernel)) < 0)
         return -errno;
-    return receive(fd, &a);
+    return receive(fd, a);
+}
+
+int nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlmsghdr *h), void *ctx)
+{
+    return exchange(fd, m, &(struct answers){.waiting = prepare(m), .found = found, .ctx = ctx});
+}
+
+int nl_batch(int fd, struct nl_msg *m, void (*failed)(void *ctx, size_t i, int code), void *ctx)
+{
+    struct nlmsghdr *last = (struct nlmsghdr *)(void *)(m->b + m->header);
+
+    assert(m->n > 0 && failed);
+    last->nlmsg_flags |= NLM_F_ACK;
+    struct answers a = {.waiting = prepare(m), .failed = failed, .ctx = ctx};
+    a.last_seq = last->nlmsg_seq;
+    assert(a.last_seq <= NL_BATCH_MAX);
+    return exchange(fd, m, &a);
 }
 
 bool nl_next(struct slice *attrs, uint16_t *ret_type, struct slice *ret)

@@ -37,6 +37,10 @@ static inline void nl_put_u8(struct nl_msg *m, uint16_t type, uint8_t v)
 {
     nl_put(m, type, &v, sizeof(v));
 }
+static inline void nl_put_u16(struct nl_msg *m, uint16_t type, uint16_t v)
+{
+    nl_put(m, type, &v, sizeof(v));
+}
 static inline void nl_put_u32(struct nl_msg *m, uint16_t type, uint32_t v)
 {
     nl_put(m, type, &v, sizeof(v));
@@ -59,11 +63,23 @@ void nl_nest_end(struct nl_msg *m, size_t nest);
 int nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlmsghdr *h),
             void *ctx);
 
+/* Sends messages that do not depend on each other in one call, for rtnetlink, which goes on after
+ * one has failed. They carry no NLM_F_ACK, and are at most NL_BATCH_MAX, so that all their errors
+ * fit into the socket. failed gets the position of each message that the kernel refused, from 0,
+ * and a negated errno. Returns 0, or a negated errno if the socket failed or m was full. */
+#define NL_BATCH_MAX 64
+int nl_batch(int fd, struct nl_msg *m, void (*failed)(void *ctx, size_t i, int code), void *ctx);
+
 /* The attribute's content, or an empty slice. skip: bytes of the protocol's header. */
 struct slice nl_attr(const struct nlmsghdr *h, size_t skip, uint16_t type);
 
 /* The same among the attributes that are nested in another. */
 struct slice nl_nested(struct slice attrs, uint16_t type);
+/* The number in an attribute's content, in host order, or 0 if it has another size. */
+static inline uint32_t nl_u32(struct slice content)
+{
+    return content.n == sizeof(uint32_t) ? get_le32(content.p) : 0;
+}
 /* Takes the first attribute off *attrs, and gives its type and content. False at their end. */
 bool nl_next(struct slice *attrs, uint16_t *ret_type, struct slice *ret);
 

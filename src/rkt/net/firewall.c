@@ -100,9 +100,7 @@ static void on_chain(void *ctx, const struct nlmsghdr *h)
 
     if (!table.n || !chain.n ||
         (header->nfgen_family != NFPROTO_INET && header->nfgen_family != c->pod.ip.family) ||
-        !is_number(nl_attr(h, sizeof(*header), NFTA_CHAIN_POLICY), NF_DROP) ||
-        !is_number(nl_nested(nl_attr(h, sizeof(*header), NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM),
-                   NF_INET_FORWARD))
+        !nft_drops_forwarded(h))
         return;
     c->has_rule = false;
     if (nft_dump(NFT_MSG_GETRULE, header->nfgen_family, (const char *)table.p, on_rule, c) == 0 &&

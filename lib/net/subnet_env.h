@@ -1,0 +1,35 @@
+/*
+ * subnet_env: flannel's file subnet.env, which flanneld writes and the CNI plugin reads. Pure.
+ *
+ *     FLANNEL_NETWORK=10.5.0.0/16
+ *     FLANNEL_SUBNET=10.5.72.1/24
+ *     FLANNEL_MTU=1450
+ *     FLANNEL_IPMASQ=true
+ */
+#ifndef NET_SUBNET_ENV_H
+#define NET_SUBNET_ENV_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "net/ip.h"
+
+#define SUBNET_ENV_PATH         "/run/flannel/subnet.env"
+#define SUBNET_ENV_MAX          8192 /* Bytes of a file. Real ones have less than 300. */
+#define SUBNET_ENV_NETWORKS_MAX 8    /* Of one family. Only Kubernetes ever had more than one. */
+
+/* Each array has IPv4 first and IPv6 second. Prefixes have no host bits. */
+struct subnet_env {
+    struct cidr networks[2][SUBNET_ENV_NETWORKS_MAX];
+    size_t nnetworks[2];
+    struct cidr subnet[2]; /* The family is 0 where there is none. */
+    uint32_t mtu;
+    bool ip_masq;
+};
+
+/* Ignores lines that it does not know. Returns 0, or ERR_CONFIG with the variable that is wrong or
+ * missing; *ret then has the prefixes that were read before it. */
+int subnet_env_parse(struct slice text, struct subnet_env *ret, struct err *e);
+/* Appends the file's text. Returns 0 or -ENOBUFS. */
+int subnet_env_format(const struct subnet_env *env, struct buf *out);
+
+#endif
