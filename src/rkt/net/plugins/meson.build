@@ -5,6 +5,7 @@ dep_rkt_plugin = declare_dependency(link_with: lib_rkt_plugin, dependencies: dep
 
 rkt_plugins = {
   'bridge': files('bridge.c'),
+  'flannel': files('flannel.c'),
   'host-local': files('host_local.c'),
   'loopback': files('loopback.c'),
   'portmap': files('portmap.c'),

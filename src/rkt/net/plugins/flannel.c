@@ -1,0 +1,197 @@
+/*
+ * flannel: connects a pod to the subnet that flanneld has leased for this host.
+ *
+ *     {"type":"flannel","subnetFile":"/run/flannel/subnet.env","dataDir":"/var/lib/cni/flannel",
+ *      "delegate":{"type":"bridge",...},"ipam":{"routes":[...]}}
+ *
+ * It makes the configuration of another plugin from the subnet file and runs that plugin. The
+ * configuration is saved under the pod's id, so that DEL works after the subnet has changed.
+ */
+#include "base/file.h"
+#include "net/subnet_env.h"
+#include "rkt/net/conf.h"
+#include "rkt/net/member.h"
+#include "rkt/net/plugins/plugin.h"
+
+#define DATA_DIR "/var/lib/cni/flannel"
+
+static const char *text_or(struct plugin_call *c, const struct json *obj, const char *key,
+                           const char *def)
+{
+    const char *text = member_cstr(&c->a, obj, key);
+
+    return text[0] ? text : def;
+}
+
+static void set_default(struct json *obj, const char *key, struct json *v)
+{
+    if (!member(obj, key))
+        json_set_cstr(obj, key, v);
+}
+
+static struct json *copy_of(struct arena *a, const struct json *v, enum json_kind kind)
+{
+    if (v && v->kind == kind)
+        return json_clone(a, v);
+    return kind == JSON_OBJ ? json_obj(a) : json_arr(a);
+}
+
+static struct json *prefix_object(struct arena *a, const char *key, const struct cidr *prefix)
+{
+    struct json *v = json_obj(a);
+    char text[CIDR_TEXT];
+
+    json_set_cstr(v, key, json_fmt(a, "%s", cidr_text(prefix, text)));
+    return v;
+}
+
+static struct json *make_ipam(struct plugin_call *c, const struct subnet_env *env)
+{
+    struct arena *a = &c->a;
+    struct json *ipam = copy_of(a, member(c->conf, "ipam"), JSON_OBJ);
+    struct json *routes = copy_of(a, member(ipam, "routes"), JSON_ARR), *ranges = json_arr(a);
+
+    for (size_t f = 0; f < ARRAY_LEN(env->subnet); f++) {
+        if (!env->subnet[f].ip.family)
+            continue;
+        struct json *set = json_arr(a);
+        json_add(set, prefix_object(a, "subnet", &env->subnet[f]));
+        json_add(ranges, set);
+        for (size_t i = 0; i < env->nnetworks[f]; i++)
+            json_add(routes, prefix_object(a, "dst", &env->networks[f][i]));
+    }
+    set_default(ipam, "type", json_cstr(a, "host-local"));
+    json_set_cstr(ipam, "ranges", ranges);
+    json_set_cstr(ipam, "routes", routes);
+    return ipam;
+}
+
+static struct json *make_delegate(struct plugin_call *c, const struct subnet_env *env)
+{
+    static const char *const copied[] = {"name", "cniVersion", "runtimeConfig"};
+    struct arena *a = &c->a;
+    struct json *v = copy_of(a, member(c->conf, "delegate"), JSON_OBJ);
+
+    for (size_t i = 0; i < ARRAY_LEN(copied); i++)
+        if (member(c->conf, copied[i]))
+            json_set_cstr(v, copied[i], json_clone(a, member(c->conf, copied[i])));
+    set_default(v, "type", json_cstr(a, "bridge"));
+    set_default(v, "ipMasq", json_bool(a, !env->ip_masq));
+    set_default(v, "mtu", json_i64(a, env->mtu));
+    if (slice_eq_str(member_str(v, "type"), "bridge"))
+        set_default(v, "isGateway", json_bool(a, true));
+    json_set_cstr(v, "ipam", make_ipam(c, env));
+    return v;
+}
+
+static int run_delegate(struct plugin_call *c, const struct json *conf, struct json **ret,
+                        struct err *e)
+{
+    const char *type = member_cstr(&c->a, conf, "type");
+    struct slice text = json_text(&c->a, conf);
+    char program[PATH_MAX];
+
+    if (arena_failed(&c->a))
+        return err_set(e, -ENOMEM, "write the delegate's configuration");
+    if (!type[0] || strchr(type, '/'))
+        return err_set(e, ERR_CONFIG, "\"delegate\": \"type\": expected the name of a plugin");
+    /* The delegate is stopped after its own allocator, and before this plugin. */
+    c->env.wait_ms = CNI_WAIT_MS * 7 / 8;
+    int r = cni_find(c->env.path, type, program, e);
+    return r < 0 ? r : cni_exec(&c->a, program, &c->env, text, ret, e);
+}
+
+/* The first interface has the original's file name, so that either plugin can remove the other's
+ * pods. A pod on two flannel networks needs a second name. */
+static char *saved_path(struct plugin_call *c)
+{
+    bool first = strcmp(c->env.ifname, "eth0") == 0;
+
+    return xasprintf("%s/%s%s%s", text_or(c, c->conf, "dataDir", DATA_DIR), c->env.id,
+                     first ? "" : ":", first ? "" : c->env.ifname);
+}
+
+static int save(struct plugin_call *c, const struct json *conf, struct err *e)
+{
+    cleanup_free char *path = saved_path(c);
+    struct slice text = json_text(&c->a, conf);
+    int r = file_make_dirs(AT_FDCWD, text_or(c, c->conf, "dataDir", DATA_DIR), 0700);
+
+    if (r == 0)
+        r = arena_failed(&c->a) ? -ENOMEM : file_write(AT_FDCWD, path, text, 0600);
+    return r < 0 ? err_set(e, r, "write %s", path) : 0;
+}
+
+static int read_subnet_file(struct plugin_call *c, struct subnet_env *ret, struct err *e)
+{
+    const char *path = text_or(c, c->conf, "subnetFile", SUBNET_ENV_PATH);
+    cleanup_buf struct buf text = {.max = SUBNET_ENV_MAX};
+    int r = file_read(AT_FDCWD, path, &text);
+
+    if (r < 0)
+        return err_set(e, r, "read %s, which flanneld writes once it has a subnet", path);
+    r = subnet_env_parse(buf_slice(&text), ret, e);
+    return r < 0 ? err_wrap(e, r, "%s", path) : 0;
+}
+
+static int add(struct plugin_call *c, struct cni_result *result, struct err *e)
+{
+    const struct json *given = member(c->conf, "delegate");
+    struct subnet_env env = {0};
+    struct json *answer = NULL;
+
+    if (given && (given->kind != JSON_OBJ || member(given, "name") || member(given, "ipam") ||
+                  slice_eq_str(member_str(given, "type"), "flannel")))
+        return err_set(e, ERR_CONFIG,
+                       "\"delegate\": expected an object for another plugin, without \"name\" and "
+                       "\"ipam\", which flannel sets");
+    int r = read_subnet_file(c, &env, e);
+    if (r < 0)
+        return r;
+    const struct json *conf = make_delegate(c, &env);
+    r = save(c, conf, e);
+    if (r == 0)
+        r = run_delegate(c, conf, &answer, e);
+    return r < 0 ? r : cni_result_decode(&c->a, answer, result, e);
+}
+
+/* Gives the present command to the delegate that ADD has saved. Returns 1 if there is none. */
+static int run_saved(struct plugin_call *c, const char *path, struct err *e)
+{
+    cleanup_buf struct buf text = {.max = NET_CONF_MAX};
+    struct json *conf, *answer;
+    int r = file_read(AT_FDCWD, path, &text);
+
+    if (r < 0)
+        return r == -ENOENT ? 1 : err_set(e, r, "read %s", path);
+    r = json_parse_object(&c->a, buf_slice(&text), &conf, e);
+    if (r < 0)
+        return err_wrap(e, r, "%s", path);
+    if (c->has_prev)
+        json_set_cstr(conf, "prevResult", json_clone(&c->a, member(c->conf, "prevResult")));
+    return run_delegate(c, conf, &answer, e);
+}
+
+static int del(struct plugin_call *c, struct err *e)
+{
+    cleanup_free char *path = saved_path(c);
+    int r = run_saved(c, path, e);
+
+    /* A delegate that is not installed has made nothing. */
+    if (r < 0 && r != -ENOENT)
+        return r;
+    return unlink(path) < 0 && errno != ENOENT ? err_set(e, -errno, "remove %s", path) : 0;
+}
+
+static int check(struct plugin_call *c, struct err *e)
+{
+    cleanup_free char *path = saved_path(c);
+    int r = run_saved(c, path, e);
+
+    return r > 0 ? err_set(e, -ENOENT, "read %s", path) : r;
+}
+
+int main(void)
+{
+    return plugin_main(&(struct plugin){add, del, check});
+}
