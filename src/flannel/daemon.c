@@ -1,0 +1,238 @@
+#include "flannel/daemon.h"
+
+#include <linux/rtnetlink.h>
+
+#include "base/log.h"
+#include "base/notify.h"
+#include "flannel/subnet_file.h"
+
+/* Events within this time after a reconciliation share the next one. */
+#define GAP_MS 50
+/* Far more than any network has; the limits keep a wrong prefix from taking the host's memory. */
+#define KEYS_MAX  100000
+#define BYTES_MAX ((size_t)64 << 20)
+/* The status server has only probes and Prometheus as clients. */
+#define CONNECTIONS_MAX 64
+#define BODY_MAX        1024
+
+static void close_handle(void *handle)
+{
+    if (((uv_handle_t *)handle)->loop)
+        uv_close(handle, NULL);
+}
+
+static void on_server_stopped(void *ctx)
+{
+}
+
+static void stop(struct daemon *d, int result)
+{
+    if (d->stopping)
+        return;
+    d->stopping = true;
+    d->result = result;
+    notify_tell(NOTIFY_STOPPING);
+    if (d->backend && d->backend->stop)
+        d->backend->stop(&d->host);
+    if (d->holder.kv)
+        holder_stop(&d->holder);
+    if (d->server)
+        io_server_stop(d->server, 0, on_server_stopped, NULL);
+    prefix_cache_close(take_ptr(&d->cache));
+    close_handle(&d->monitor);
+    close_handle(&d->soon);
+    close_handle(&d->resync);
+    for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
+        close_handle(&d->signals[i]);
+}
+
+/*
+ * Events.
+ */
+
+static void on_soon(uv_timer_t *timer)
+{
+    struct daemon *d = timer->loop->data;
+    int r = daemon_reconcile(d, d->error);
+
+    uv_update_time(&d->loop);
+    d->reconciled_ms = uv_now(&d->loop);
+    if (r < 0)
+        stop(d, r);
+}
+
+static void wake(struct host *h, bool check)
+{
+    struct daemon *d = container_of(h, struct daemon, host);
+    uint64_t since = uv_now(&d->loop) - d->reconciled_ms;
+
+    d->check = d->check || check;
+    if (!d->stopping && !uv_is_active((uv_handle_t *)&d->soon))
+        uv_timer_start(&d->soon, on_soon, since < GAP_MS ? GAP_MS - since : 0, 0);
+}
+
+static void on_resync(uv_timer_t *timer)
+{
+    wake(&((struct daemon *)timer->loop->data)->host, true);
+}
+
+static void on_signal(uv_signal_t *signal, int number)
+{
+    stop(signal->loop->data, 0);
+}
+
+static void on_changes(void *ctx, const struct prefix_change *changes, size_t n, bool more)
+{
+    if (!more)
+        wake(ctx, false);
+}
+
+static void on_state(void *ctx, enum prefix_cache_state state, const struct err *why)
+{
+    if (why)
+        log_warn(FLANNELD, "cannot follow etcd; routes stay as they are",
+                 LOG_STR("error", why->msg));
+    else
+        log_info(FLANNELD, "following etcd");
+    wake(ctx, false);
+}
+
+/* Pods come and go all the time, and their interfaces do not matter here. */
+static bool concerns_us(const struct daemon *d, const struct nlmsghdr *h)
+{
+    const struct host *host = &d->host;
+    uint32_t index;
+
+    if (h->nlmsg_pid == d->own_port)
+        return false;
+    if (!d->prepared)
+        return true;
+    if (h->nlmsg_type == RTM_NEWROUTE || h->nlmsg_type == RTM_DELROUTE)
+        return h->nlmsg_type == RTM_DELROUTE &&
+               ((const struct rtmsg *)NLMSG_DATA(h))->rtm_protocol == KERNEL_PROTOCOL;
+    if (h->nlmsg_type == RTM_NEWLINK || h->nlmsg_type == RTM_DELLINK)
+        index = (uint32_t)((const struct ifinfomsg *)NLMSG_DATA(h))->ifi_index;
+    else
+        index = ((const struct ifaddrmsg *)NLMSG_DATA(h))->ifa_index;
+    return index == host->uplink.iface.index || index == host->device[V4] ||
+           index == host->device[V6];
+}
+
+/* A socket that has overflowed reports an error, after which libuv stops polling it. */
+static void on_notification(uv_poll_t *poll, int status, int events)
+{
+    struct daemon *d = poll->loop->data;
+    _Alignas(NLMSG_ALIGNTO) uint8_t bytes[8192];
+    ssize_t got;
+
+    while ((got = recv(d->monitor_fd, bytes, sizeof(bytes), MSG_DONTWAIT)) > 0) {
+        size_t left = (size_t)got;
+        for (struct nlmsghdr *h = (void *)bytes; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left))
+            if (concerns_us(d, h))
+                wake(&d->host, true);
+    }
+    if (status < 0 || errno == ENOBUFS) {
+        wake(&d->host, true);
+        uv_poll_start(poll, UV_READABLE, on_notification);
+    }
+}
+
+/*
+ * Start and end.
+ */
+
+static int open_netlink(struct daemon *d, struct err *e)
+{
+    struct sockaddr_nl own = {.nl_family = AF_NETLINK};
+    const struct sockaddr_nl groups = {.nl_family = AF_NETLINK,
+                                       .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR |
+                                                    RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE |
+                                                    RTMGRP_IPV6_ROUTE};
+    socklen_t size = sizeof(own);
+
+    d->host.fd = nl_open(NETLINK_ROUTE);
+    d->monitor_fd = nl_open(NETLINK_ROUTE);
+    if (d->host.fd < 0 || d->monitor_fd < 0 ||
+        bind(d->host.fd, (const struct sockaddr *)&own, size) < 0 ||
+        getsockname(d->host.fd, (struct sockaddr *)&own, &size) < 0 ||
+        bind(d->monitor_fd, (const struct sockaddr *)&groups, sizeof(groups)) < 0)
+        return err_set(e, -errno, "open netlink");
+    d->own_port = own.nl_pid;
+    uv_poll_init(&d->loop, &d->monitor, d->monitor_fd);
+    return uv_poll_start(&d->monitor, UV_READABLE, on_notification);
+}
+
+static int listen_for_status(struct daemon *d, const struct options *o, struct err *e)
+{
+    const struct io_server_conf conf = {.loop = &d->loop,
+                                        .http = daemon_serve,
+                                        .http_ctx = d,
+                                        .body_max = BODY_MAX,
+                                        .connections_max = CONNECTIONS_MAX};
+    int r = io_server_new(&conf, &d->server, e);
+
+    return r < 0 ? r
+                 : io_server_listen(d->server, o->healthz_ip ? o->healthz_ip : "",
+                                    (uint16_t)o->healthz_port, NULL, NULL, e);
+}
+
+static int start(struct daemon *d, const struct options *o, struct err *e)
+{
+    static const int signals[] = {SIGTERM, SIGINT};
+    const struct prefix_cache_conf cache = {.prefix = slice_str(o->root),
+                                            .v2 = o->api == KV_V2,
+                                            .keys_max = KEYS_MAX,
+                                            .bytes_max = BYTES_MAX,
+                                            .on_changes = on_changes,
+                                            .on_state = on_state,
+                                            .ctx = &d->host};
+    struct cidr previous[FAMILIES];
+
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
+        uv_signal_init(&d->loop, &d->signals[i]);
+        uv_signal_start(&d->signals[i], on_signal, signals[i]);
+    }
+    uv_timer_init(&d->loop, &d->soon);
+    uv_timer_init(&d->loop, &d->resync);
+    uv_timer_start(&d->resync, on_resync, o->resync_s * 1000, o->resync_s * 1000);
+    subnet_file_read(o->subnet_file, d->former, previous);
+    int r = open_netlink(d, e);
+    if (r == 0)
+        r = holder_init(&d->holder, &d->host, previous, e);
+    if (r == 0 && o->healthz_port)
+        r = listen_for_status(d, o, e);
+    return r < 0 ? r : prefix_cache_new(&d->loop, &o->client, &cache, &d->cache, e);
+}
+
+static void daemon_deinit(struct daemon *d)
+{
+    if (d->server)
+        io_server_free(d->server);
+    holder_deinit(&d->holder);
+    entries_deinit(&d->present);
+    arena_deinit(&d->config_arena);
+    free(d->config);
+    for (enum part part = 0; part < PARTS; part++)
+        free(d->problem[part]);
+    cleanup_close_p(&d->host.fd);
+    cleanup_close_p(&d->monitor_fd);
+    cleanup_close_p(&d->firewall.fd);
+    uv_loop_close(&d->loop);
+}
+
+int daemon_run(const struct options *o, struct err *e)
+{
+    struct daemon d = {.host = {.options = o, .wake = wake}, .firewall.fd = -1, .error = e};
+    int r = uv_loop_init(&d.loop);
+
+    if (r < 0)
+        return err_set(e, r, "make an event loop");
+    d.loop.data = &d;
+    d.host.loop = &d.loop;
+    r = start(&d, o, e);
+    if (r < 0)
+        stop(&d, r);
+    uv_run(&d.loop, UV_RUN_DEFAULT);
+    daemon_deinit(&d);
+    return d.result;
+}

@@ -1,0 +1,75 @@
+/*
+ * daemon: the state of a running flanneld. daemon.c has the loop and its events, reconcile.c does
+ * the work, and status.c serves it over HTTP.
+ *
+ * Every event only schedules daemon_reconcile, which compares what the cached keys call for with
+ * what there is. After a change in etcd it trusts its memory of the kernel. After a notification
+ * from the kernel, and every --iptables-resync seconds, it checks everything.
+ */
+#ifndef FLANNEL_DAEMON_H
+#define FLANNEL_DAEMON_H
+
+#include "etcd-client/prefix_cache.h"
+#include "flannel/firewall.h"
+#include "flannel/holder.h"
+#include "io/server.h"
+
+/* The parts of the work that fail independently. */
+enum part {
+    PART_CONFIG,
+    PART_HOST,
+    PART_LEASE,
+    PART_ROUTES,
+    PART_PEERS,
+    PART_RULES,
+    PART_FILE,
+    PARTS
+};
+
+struct daemon {
+    uv_loop_t loop;
+    struct host host;
+    struct holder holder;
+    struct firewall firewall;
+    struct prefix_cache *cache;
+
+    const struct backend *backend; /* NULL until there is a configuration. */
+    struct arena config_arena;
+    struct key_entry *config;         /* The key that host.network was read from. */
+    int64_t config_seen;              /* The revision that was read last, valid or not. */
+    struct cidr former[FAMILIES];     /* The network of the configuration before. */
+    uint32_t former_device[FAMILIES]; /* Its devices, until the new ones exist. */
+    struct cidr installed[FAMILIES];  /* The subnets that devices, rules and the file have. */
+    struct entries present;           /* What the kernel has, if present_known. */
+    bool present_known;
+    bool check;    /* The next reconciliation checks everything. */
+    bool prepared; /* The uplink and the devices were right at the last check. */
+    bool ready, was_ready;
+    char *problem[PARTS];    /* What was logged last, or NULL. */
+    int64_t logged_revision; /* Unusable leases up to this revision are in the log. */
+    uint64_t npeers, nignored, reconciliations;
+    struct kernel_counts counts;
+
+    /* These belong to daemon.c. */
+    struct io_server *server;
+    int monitor_fd;
+    uint32_t own_port; /* The netlink port of host.fd. */
+    uv_poll_t monitor;
+    uv_timer_t soon, resync;
+    uv_signal_t signals[2];
+    uint64_t reconciled_ms;
+    bool stopping;
+    int result;
+    struct err *error;
+};
+
+/* Runs until SIGTERM or SIGINT, and then returns 0, or until it is clear that it cannot start. */
+int daemon_run(const struct options *o, struct err *e);
+
+/* Returns 0, or an error that should end the process. There is none once it has been ready. */
+int daemon_reconcile(struct daemon *d, struct err *e);
+
+/* The handler of /healthz, /readyz and /metrics. ctx is the daemon. */
+void daemon_serve(void *ctx, struct http_exchange *x);
+
+#endif

@@ -1,0 +1,58 @@
+/*
+ * entries: routes, neighbours and forwarding entries of the kernel as plain values, and the changes
+ * that turn the present ones into the wanted ones. Pure.
+ */
+#ifndef FLANNEL_ENTRIES_H
+#define FLANNEL_ENTRIES_H
+
+#include "net/ip.h"
+#include "net/mac.h"
+
+/* Entries are added in this order and removed in the opposite one. So no route is without its next
+ * hop, and no forwarding entry is without the neighbour by which it is known as ours. */
+enum entry_kind { ENTRY_NEIGHBOUR, ENTRY_FDB, ENTRY_ROUTE };
+
+/* Members that a kind does not use are zero. */
+struct entry {
+    uint8_t kind;
+    uint8_t type; /* Of a route: RTN_UNICAST, RTN_BLACKHOLE or RTN_UNREACHABLE. */
+    bool onlink;
+    bool foreign;         /* It is present, and somebody else made it. */
+    struct cidr dst;      /* A route's destination, or a neighbour's address with 0 bits. */
+    struct ip via;        /* A route's gateway, or the remote end of a forwarding entry. */
+    uint8_t mac[MAC_LEN]; /* Of a neighbour or a forwarding entry. */
+    uint32_t index;       /* Of the interface. */
+    uint32_t metric;
+    int64_t rank; /* Of two wanted entries for one place, the lower rank stays. */
+};
+
+/* A zeroed list is empty. */
+struct entries {
+    struct entry *v;
+    size_t n, cap;
+};
+
+void entries_add(struct entries *list, struct entry entry);
+/* Adds a unicast route with the kernel's default metric. via may be NULL. */
+void entries_add_route(struct entries *list, const struct cidr *dst, const struct ip *via,
+                       uint32_t index, bool onlink);
+/* Adds a route that discards packets, and that every other route to dst takes precedence over. */
+void entries_add_discard(struct entries *list, const struct cidr *dst, uint8_t type);
+/* Sorts the list, and keeps one entry for each place in the kernel's tables. */
+void entries_sort(struct entries *list);
+void entries_deinit(struct entries *list);
+
+enum change {
+    CHANGE_REMOVE,
+    CHANGE_ADD,
+    CHANGE_REPLACE,
+    CHANGE_BLOCKED, /* A foreign entry with other contents is in the wanted one's place. */
+};
+
+/* Reports the changes in the order in which to make them. Both lists are sorted. A foreign entry is
+ * never removed, and is replaced only by its equal, which makes it ours. */
+void entries_diff(const struct entries *present, const struct entries *wanted,
+                  void (*change)(void *ctx, enum change what, const struct entry *entry),
+                  void *ctx);
+
+#endif

@@ -1,0 +1,230 @@
+#include "flannel/holder.h"
+
+#include <libgen.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+
+/* The cache shows a write within moments. After this long it is trusted even if it does not, since
+ * an etcd that was restored from a backup has lower revisions. */
+#define CACHE_WAIT_MS 5000
+/* A host that has held its lease undisturbed for this long is no newcomer. */
+#define SETTLED_MS 60000
+
+static const struct backoff retry = {.first = 50, .max = 5000, .factor = 2, .jitter_percent = 50};
+
+static char *revision_path(const struct holder *k)
+{
+    return xasprintf("%s.revision", k->host->options->subnet_file);
+}
+
+static int64_t load_revision(const struct holder *k)
+{
+    cleanup_free char *path = revision_path(k);
+    cleanup_buf struct buf text = {.max = 64};
+
+    if (file_read(AT_FDCWD, path, &text) < 0 || !buf_cstr(&text))
+        return 0;
+    return strtoll(buf_cstr(&text), NULL, 10);
+}
+
+/* A failure is left for the subnet file to report, which is in the same directory. */
+static void save_revision(const struct holder *k)
+{
+    cleanup_free char *path = revision_path(k), *copy = xstrdup(path);
+    cleanup_free char *text = xasprintf("%" PRId64 "\n", k->request.revision);
+
+    if (file_make_dirs(AT_FDCWD, dirname(copy), 0755) == 0)
+        (void)file_write(AT_FDCWD, path, slice_str(text), 0644);
+}
+
+static void perform(uv_work_t *work)
+{
+    struct holder *k = container_of(work, struct holder, work);
+    struct request *q = &k->request;
+    const struct kv_write write = {key_entry_key(q->entry), key_entry_value(q->entry), q->ttl_s,
+                                   q->when};
+
+    if (q->kind == REQUEST_PUT)
+        q->result = kv_put(k->kv, &write, &q->revision, &q->error);
+    else if (q->kind == REQUEST_REFRESH)
+        q->result = kv_refresh(k->kv, q->entry, q->ttl_s, &q->error);
+    else
+        q->result = kv_delete(k->kv, write.key, q->when, &q->error);
+    if (q->kind == REQUEST_PUT && q->result == 0)
+        save_revision(k);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct holder *k = container_of(timer, struct holder, timer);
+
+    k->host->wake(k->host, false);
+}
+
+static void wake_at(struct holder *k, uint64_t time_ms)
+{
+    uint64_t now = uv_now(k->host->loop);
+
+    uv_timer_start(&k->timer, on_timer, time_ms > now ? time_ms - now : 0, 0);
+}
+
+/* A margin that leaves no time is meant for a longer TTL. */
+static uint64_t renew_after_ms(const struct options *o)
+{
+    uint64_t ttl = o->ttl_ns / NS_PER_MS, margin = o->renew_margin_min * 60000;
+
+    return margin < ttl ? ttl - margin : ttl / 3;
+}
+
+static void note_write(struct holder *k, uint64_t now)
+{
+    const struct request *q = &k->request;
+    struct tenure *t = &k->tenure;
+    const bool same = memcmp(t->subnet, q->subnet, sizeof(t->subnet)) == 0;
+
+    /* The longer a host can have had the subnet, the more it insists on it. */
+    if (q->when == KV_CREATE)
+        t->takebacks = TAKEBACKS_MAX;
+    else if (!t->written || !same)
+        t->takebacks = same ? 1 : 0;
+    memcpy(t->subnet, q->subnet, sizeof(t->subnet));
+    t->revision = q->revision;
+    t->written = true;
+    k->written_ms = now;
+}
+
+static void on_done(uv_work_t *work, int status)
+{
+    struct holder *k = container_of(work, struct holder, work);
+    struct request *q = &k->request;
+    const uint64_t now = uv_now(k->host->loop);
+
+    free(take_ptr(&q->entry));
+    if (k->stopped)
+        return;
+    if (q->result < 0) {
+        k->failures++;
+        /* The write may have been applied, and must not be taken for another host's. */
+        k->tenure.written = false;
+        log_error(FLANNELD, "cannot write the lease", LOG_STR("error", q->error.msg));
+    }
+    if (q->result != 0 || q->kind == REQUEST_DELETE) {
+        k->backoff_ms = backoff_next(&retry, k->backoff_ms);
+        k->retry_ms = now + backoff_jitter(&retry, k->backoff_ms, &k->rng);
+    } else {
+        k->writes++;
+        k->backoff_ms = 0;
+        k->renew_ms = now + renew_after_ms(k->host->options);
+        if (q->kind == REQUEST_PUT)
+            note_write(k, now);
+    }
+    k->host->wake(k->host, false);
+}
+
+/* v2 changes a key's revision at a refresh and does not tell watchers, so there a renewal is a
+ * write. */
+static void start(struct holder *k, const struct step *step, struct slice value)
+{
+    const struct options *o = k->host->options;
+    const struct row *row = step->row;
+    char name[LEASE_NAME_MAX];
+    cleanup_free char *key = xasprintf("%s%s", o->subnets, lease_name(step->subnet, name));
+    struct request *q = &k->request;
+
+    *q = (struct request){
+        .kind = step->kind == STEP_DELETE                    ? REQUEST_DELETE
+                : step->kind == STEP_KEEP && o->api == KV_V3 ? REQUEST_REFRESH
+                                                             : REQUEST_PUT,
+        .entry = key_entry_new(slice_str(key), value),
+        .ttl_s = row && row_is_reservation(row) && row->state != ROW_BAD_VALUE
+                     ? 0
+                     : (int64_t)(o->ttl_ns / NS_PER_S),
+        .when = row ? row->entry->mod_revision : KV_CREATE,
+    };
+    memcpy(q->subnet, step->subnet, sizeof(q->subnet));
+    q->entry->lease = row ? row->entry->lease : 0;
+    uv_queue_work(k->host->loop, &k->work, perform, on_done);
+}
+
+/* Pods keep their subnet while the host is writing the same lease again. */
+static void update_subnets(struct holder *k, const struct step *step)
+{
+    struct cidr *held = k->host->self.subnet;
+    const bool holds = held[V4].ip.family || held[V6].ip.family;
+    const bool same = memcmp(held, step->subnet, sizeof(step->subnet)) == 0;
+    char name[LEASE_NAME_MAX];
+
+    if (step->kind == STEP_KEEP && !same) {
+        memcpy(held, step->subnet, sizeof(step->subnet));
+        log_info(FLANNELD, "holding a lease", LOG_STR("subnet", lease_name(held, name)),
+                 LOG_BOOL("reservation", row_is_reservation(step->row)));
+    } else if (holds && (!same || step->kind == STEP_DELETE || step->kind == STEP_FULL)) {
+        log_error(FLANNELD, "the host has lost its subnet, and its pods have to be restarted",
+                  LOG_STR("subnet", lease_name(held, name)));
+        memset(held, 0, sizeof(step->subnet));
+    } else if (holds && step->kind == STEP_CREATE) {
+        log_warn(FLANNELD, "the lease has gone, and is taken again",
+                 LOG_STR("subnet", lease_name(held, name)));
+    }
+}
+
+int holder_advance(struct holder *k, const struct table *t, int64_t revision, struct err *e)
+{
+    const struct host *h = k->host;
+    const uint64_t now = uv_now(h->loop);
+    cleanup_buf struct buf value = {.max = LEASE_VALUE_MAX};
+    bool cache_is_behind = k->written_ms && revision < k->tenure.revision;
+    uint64_t not_before = MAX(k->retry_ms, cache_is_behind ? k->written_ms + CACHE_WAIT_MS : 0);
+
+    if (k->request.entry)
+        return 0;
+    if (now < not_before) {
+        wake_at(k, not_before);
+        return 0;
+    }
+    if (lease_format_value(&h->self, &value) < 0)
+        return err_set(e, ERR_LIMIT, "the lease is too long");
+    if (k->tenure.written && now - k->written_ms > SETTLED_MS)
+        k->tenure.takebacks = TAKEBACKS_MAX;
+    struct step step =
+        choose_step(&h->network, t, &h->self, buf_slice(&value), &k->tenure, &k->rng);
+    if (step.clash) {
+        k->clashes++;
+        log_error(FLANNELD, "another host with the same public address has written this host's "
+                            "lease; give each its own with --iface or --public-ip");
+    }
+    update_subnets(k, &step);
+    if (step.kind == STEP_FULL)
+        return err_set(e, ERR_LIMIT, "out of subnets");
+    if (step.kind != STEP_KEEP || (!row_is_reservation(step.row) && now >= k->renew_ms))
+        start(k, &step, buf_slice(&value));
+    else if (!row_is_reservation(step.row))
+        wake_at(k, k->renew_ms);
+    return 0;
+}
+
+int holder_init(struct holder *k, struct host *h, const struct cidr previous[static FAMILIES],
+                struct err *e)
+{
+    *k = (struct holder){.host = h, .tenure.subnet = {previous[V4], previous[V6]}};
+    k->tenure.revision = load_revision(k);
+    rng_seed_os(&k->rng);
+    int r = kv_new(&h->options->client, (enum kv_api)h->options->api, &k->kv, e);
+    if (r == 0)
+        uv_timer_init(h->loop, &k->timer);
+    return r;
+}
+
+void holder_stop(struct holder *k)
+{
+    k->stopped = true;
+    uv_close((uv_handle_t *)&k->timer, NULL);
+}
+
+void holder_deinit(struct holder *k)
+{
+    kv_free(take_ptr(&k->kv));
+}

@@ -1,0 +1,166 @@
+#include "flannel/network.h"
+
+#include "wire/json/go_member.h"
+
+#define VNI_MAX 0xffffff /* RFC 7348, section 5 */
+
+static const struct pool_rules {
+    const char *enable, *network, *min, *max, *len;
+    uint8_t usual_bits, max_bits;
+} pool_rules[FAMILIES] = {
+    {"EnableIPv4", "Network", "SubnetMin", "SubnetMax", "SubnetLen", 24, 30},
+    {"EnableIPv6", "IPv6Network", "IPv6SubnetMin", "IPv6SubnetMax", "IPv6SubnetLen", 64, 126},
+};
+
+#define FIELD(name, kind, field, max) {name, kind, offsetof(struct backend_conf, field), max}
+static const struct field {
+    const char *name;
+    enum json_kind kind;
+    size_t offset;
+    uint32_t max;
+} backend_fields[] = {
+    FIELD("Type", JSON_STR, type, 0),
+    FIELD("MTU", JSON_NUM, mtu, UINT16_MAX),
+    FIELD("Port", JSON_NUM, port, UINT16_MAX),
+    FIELD("VNI", JSON_NUM, vni, VNI_MAX),
+    FIELD("GBP", JSON_BOOL, gbp, 0),
+    FIELD("Learning", JSON_BOOL, learning, 0),
+    FIELD("DirectRouting", JSON_BOOL, direct_routing, 0),
+    FIELD("ListenPort", JSON_NUM, listen_port, UINT16_MAX),
+    FIELD("ListenPortV6", JSON_NUM, listen_port_v6, UINT16_MAX),
+    FIELD("PersistentKeepaliveInterval", JSON_NUM, keepalive_s, UINT16_MAX),
+    FIELD("PSK", JSON_STR, psk, 0),
+    FIELD("Mode", JSON_STR, mode, 0),
+    FIELD("PreStartupCommand", JSON_STR, pre_startup, 0),
+    FIELD("PostStartupCommand", JSON_STR, post_startup, 0),
+    FIELD("SubnetAddCommand", JSON_STR, subnet_add, 0),
+    FIELD("SubnetRemoveCommand", JSON_STR, subnet_remove, 0),
+};
+
+/* These three leave *ret as it is if the member is absent. */
+static int read_bool(const struct json *obj, const char *name, bool *ret, struct err *e)
+{
+    const struct json *v = go_member(obj, name);
+
+    if (v && v->kind != JSON_BOOL)
+        return err_set(e, ERR_CONFIG, "%s must be true or false", name);
+    *ret = v ? v->truth : *ret;
+    return 0;
+}
+
+static int read_number(const struct json *obj, const char *name, uint32_t max, uint32_t *ret,
+                       struct err *e)
+{
+    const struct json *v = go_member(obj, name);
+    uint64_t n = *ret;
+
+    if (v && (json_to_u64(v, &n) < 0 || n > max))
+        return err_set(e, ERR_CONFIG, "%s must be a number from 0 to %u", name, max);
+    *ret = (uint32_t)n;
+    return 0;
+}
+
+static int read_string(struct arena *a, const struct json *obj, const char *name, const char **ret,
+                       struct err *e)
+{
+    const struct json *v = go_member(obj, name);
+
+    if (v && v->kind != JSON_STR)
+        return err_set(e, ERR_CONFIG, "%s must be a string", name);
+    if (v)
+        *ret = v->text.n ? arena_dup(a, v->text.p, v->text.n) : "";
+    return *ret ? 0 : err_set(e, ERR_LIMIT, "%s is too long", name);
+}
+
+static int read_backend(struct arena *a, const struct json *obj, struct backend_conf *ret,
+                        struct err *e)
+{
+    int r = 0;
+
+    *ret = (struct backend_conf){.type = obj ? "" : "udp",
+                                 .vni = 1,
+                                 .listen_port = 51820,
+                                 .listen_port_v6 = 51821,
+                                 .psk = "",
+                                 .mode = "separate",
+                                 .pre_startup = "",
+                                 .post_startup = "",
+                                 .subnet_add = "",
+                                 .subnet_remove = ""};
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(backend_fields); i++) {
+        const struct field *f = &backend_fields[i];
+        void *at = (char *)ret + f->offset;
+        r = f->kind == JSON_BOOL  ? read_bool(obj, f->name, at, e)
+            : f->kind == JSON_NUM ? read_number(obj, f->name, f->max, at, e)
+                                  : read_string(a, obj, f->name, at, e);
+    }
+    if (r == 0 && !ret->type[0])
+        r = err_set(e, ERR_CONFIG, "Type is missing");
+    return r < 0 ? err_wrap(e, r, "Backend") : 0;
+}
+
+/* Reads SubnetMin or SubnetMax. The address of all zeros keeps the default in *ret. */
+static int read_bound(const struct json *obj, const char *name, const struct pool *p,
+                      struct ip *ret, struct err *e)
+{
+    const struct json *v = go_member(obj, name);
+    const struct ip zero = {.family = p->network.ip.family};
+    struct cidr subnet = {zero, p->subnet_bits};
+
+    if (v && (v->kind != JSON_STR || ip_parse(v->text, &subnet.ip) < 0))
+        return err_set(e, ERR_CONFIG, "%s must be an IP address", name);
+    if (ip_eq(&subnet.ip, &zero))
+        return 0;
+    if (!cidr_contains(&p->network, &subnet.ip))
+        return err_set(e, ERR_CONFIG, "%s is outside the network", name);
+    *ret = cidr_first(&subnet);
+    if (!ip_eq(ret, &subnet.ip))
+        return err_set(e, ERR_CONFIG, "%s is not the first address of a /%u", name, subnet.bits);
+    return 0;
+}
+
+static int read_pool(const struct json *obj, enum family f, struct pool *p, struct err *e)
+{
+    const struct pool_rules *rules = &pool_rules[f];
+    const struct json *v = go_member(obj, rules->network);
+    uint32_t bits = 0;
+
+    if (!v || v->kind != JSON_STR || cidr_parse(v->text, &p->network) < 0 ||
+        p->network.ip.family != family_af(f) || p->network.bits == 0)
+        return err_set(e, ERR_CONFIG, "%s must be a prefix such as \"%s\"", rules->network,
+                       f == V4 ? "10.5.0.0/16" : "fd00:5::/48");
+    p->network.ip = cidr_first(&p->network);
+    int r = read_number(obj, rules->len, rules->max_bits, &bits, e);
+    if (r < 0)
+        return r;
+    const uint32_t quarter = p->network.bits + 2U;
+    bits = bits ? bits : MAX(quarter, (uint32_t)rules->usual_bits);
+    if (bits < quarter || bits > rules->max_bits)
+        return err_set(e, ERR_CONFIG, "%s is too small for four subnets of /%u", rules->network,
+                       MIN(bits, (uint32_t)rules->max_bits));
+    p->subnet_bits = (uint8_t)bits;
+    /* The first subnet is left out, because its first address is that of the whole network. */
+    p->min = ip_next(cidr_last(&(struct cidr){p->network.ip, p->subnet_bits}));
+    p->max = cidr_first(&(struct cidr){cidr_last(&p->network), p->subnet_bits});
+    r = read_bound(obj, rules->min, p, &p->min, e);
+    return r < 0 ? r : read_bound(obj, rules->max, p, &p->max, e);
+}
+
+int network_parse(struct arena *a, struct slice text, struct network *ret, struct err *e)
+{
+    struct json *obj;
+    int r = json_parse_object(a, text, &obj, e);
+
+    *ret = (struct network){0};
+    for (enum family f = V4; r == 0 && f < FAMILIES; f++) {
+        bool enabled = f == V4;
+        r = read_bool(obj, pool_rules[f].enable, &enabled, e);
+        if (r == 0 && enabled)
+            r = read_pool(obj, f, &ret->pool[f], e);
+    }
+    if (r < 0)
+        return r;
+    if (!network_has(ret, V4) && !network_has(ret, V6))
+        return err_set(e, ERR_CONFIG, "neither EnableIPv4 nor EnableIPv6 is true");
+    return read_backend(a, go_member(obj, "Backend"), &ret->backend, e);
+}

@@ -1,0 +1,38 @@
+/* options: the flags of flanneld and their environment variables. */
+#ifndef FLANNEL_OPTIONS_H
+#define FLANNEL_OPTIONS_H
+
+#include "base/opt.h"
+#include "etcd-client/kv.h"
+#include "flannel/network.h"
+
+#define FLANNELD "flanneld" /* The component in the log. */
+
+struct options {
+    char **endpoints;
+    char *prefix, *keyfile, *certfile, *cafile, *username, *password;
+    int api; /* enum kv_api */
+    char **ifaces, **iface_regexes;
+    char *iface_can_reach, *public_ip_text[FAMILIES];
+    char *subnet_file;
+    uint64_t renew_margin_min, ttl_ns, resync_s;
+    bool ip_masq, no_random_ports, forward_rules, blackhole, checksum_offload;
+    char *healthz_ip;
+    uint64_t healthz_port, verbosity;
+    bool kube, version;
+
+    /* These are derived from the flags. */
+    struct ip public_ip[FAMILIES], can_reach;
+    char *root;    /* The prefix, with one slash at its end. */
+    char *config;  /* The key of the network's configuration. */
+    char *subnets; /* The directory of the leases, with a slash at its end. */
+    struct client_conf client;
+    struct opt_set set;
+};
+
+/* Fills the zeroed o, which must not move afterwards. Returns 0, 1 if it has printed the help or
+ * the version, or a negative code. Call options_deinit in every case. */
+int options_parse(struct options *o, int argc, char **argv, struct err *e);
+void options_deinit(struct options *o);
+
+#endif

@@ -1,0 +1,193 @@
+#include "flannel/uplink.h"
+
+#include "template/regex.h"
+
+struct address {
+    uint32_t index;
+    struct cidr prefix;
+};
+
+struct search {
+    int fd;
+    const struct options *options;
+    const struct network *net;
+    struct address *v; /* All addresses of the host that could be an uplink's. */
+    size_t n;
+    struct uplink found;
+};
+
+static enum family family_of(const struct ip *ip)
+{
+    return ip->family == AF_INET ? V4 : V6;
+}
+
+static bool is_link_local(const struct ip *ip)
+{
+    static const struct cidr local[] = {{{AF_INET, {169, 254}}, 16},
+                                        {{AF_INET6, {0xfe, 0x80}}, 10}};
+
+    return cidr_contains(&local[family_of(ip)], ip);
+}
+
+static void on_address(void *ctx, uint32_t index, const struct cidr *a)
+{
+    struct search *s = ctx;
+    enum family f = family_of(&a->ip);
+
+    if (!network_has(s->net, f) || cidr_contains(&s->net->pool[f].network, &a->ip) ||
+        ip_is_loopback(&a->ip) || (f == V6 && is_link_local(&a->ip)))
+        return;
+    s->v = xrealloc(s->v, (s->n + 1) * sizeof(*s->v));
+    s->v[s->n++] = (struct address){index, *a};
+}
+
+/* Returns the interface that has this address, or 0. */
+static uint32_t owner_of(const struct search *s, const struct ip *ip)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (ip_eq(&s->v[i].prefix.ip, ip))
+            return s->v[i].index;
+    return 0;
+}
+
+/* The address that was asked for comes first, then the public one, then one that is a neighbour of
+ * --iface-can-reach, and a link-local one last. */
+static int preference(const struct search *s, const struct cidr *a, const struct ip *asked)
+{
+    const enum family f = family_of(&a->ip);
+
+    return asked && ip_eq(&a->ip, &asked[f])          ? 5
+           : ip_eq(&a->ip, &s->options->public_ip[f]) ? 4
+           : cidr_contains(a, &s->options->can_reach) ? 3
+           : !is_link_local(&a->ip)                   ? 2
+                                                      : 1;
+}
+
+/* Takes the interface if it has an address of each family. asked is NULL, or has an element for
+ * each family. */
+static bool take(struct search *s, uint32_t index, const struct ip *asked)
+{
+    struct uplink *u = &s->found;
+    int best[FAMILIES] = {0};
+
+    *u = (struct uplink){0};
+    if (!index || iface_get_index(s->fd, index, &u->iface) < 0)
+        return false;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct cidr *a = &s->v[i].prefix;
+        enum family f = family_of(&a->ip);
+        if (s->v[i].index != index)
+            continue;
+        if (u->nprefixes < UPLINK_PREFIXES_MAX)
+            u->prefixes[u->nprefixes++] = *a;
+        if (preference(s, a, asked) > best[f]) {
+            best[f] = preference(s, a, asked);
+            u->address[f] = a->ip;
+        }
+    }
+    return (best[V4] > 0) == network_has(s->net, V4) && (best[V6] > 0) == network_has(s->net, V6);
+}
+
+static bool take_address(struct search *s, const struct ip *ip)
+{
+    return take(s, owner_of(s, ip), (const struct ip[FAMILIES]){*ip, *ip});
+}
+
+static bool take_named(struct search *s, const char *name)
+{
+    struct iface iface;
+    struct ip ip;
+
+    if (ip_parse(slice_str(name), &ip) == 0)
+        return take_address(s, &ip);
+    return iface_get(s->fd, name, &iface) == 0 && take(s, iface.index, NULL);
+}
+
+/* Addresses are tried before names. Returns 1 if one was taken, 0, or a negative code. */
+static int take_matching(struct search *s, const char *pattern, struct err *e)
+{
+    struct regex *regex;
+    struct iface iface;
+    char text[IP_TEXT];
+    bool taken = false;
+    int r = regex_new(slice_str(pattern), &regex, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "--iface-regex '%s'", pattern);
+    for (size_t i = 0; !taken && i < s->n; i++)
+        taken = regex_match(regex, slice_str(ip_text(&s->v[i].prefix.ip, text)), NULL) > 0 &&
+                take_address(s, &s->v[i].prefix.ip);
+    for (size_t i = 0; !taken && i < s->n; i++)
+        taken = iface_get_index(s->fd, s->v[i].index, &iface) == 0 &&
+                regex_match(regex, slice_str(iface.name), NULL) > 0 && take(s, iface.index, NULL);
+    regex_free(regex);
+    return taken;
+}
+
+static int choose_by_default(struct search *s, struct err *e)
+{
+    uint32_t index = 0;
+
+    for (enum family f = V4; f < FAMILIES; f++)
+        if (take_address(s, &s->options->public_ip[f]))
+            return 0;
+    int r = iface_default_of(s->fd, network_has(s->net, V4) ? AF_INET : AF_INET6, &index);
+    if (r < 0)
+        return err_set(e, r, "read the default route");
+    return take(s, index, NULL) ? 0
+                                : err_set(e, ERR_CONFIG,
+                                          "no interface has the default route and an address for "
+                                          "each family of the network; name one with --iface");
+}
+
+static int choose(struct search *s, struct err *e)
+{
+    const struct options *o = s->options;
+    bool asked = o->can_reach.family != 0;
+    uint32_t index;
+
+    for (char **name = o->ifaces; name && *name; name++) {
+        asked = asked || **name;
+        if (**name && take_named(s, *name))
+            return 0;
+    }
+    for (char **pattern = o->iface_regexes; pattern && *pattern; pattern++) {
+        int r = **pattern ? take_matching(s, *pattern, e) : 0;
+        asked = asked || **pattern;
+        if (r != 0)
+            return MIN(r, 0);
+    }
+    if (o->can_reach.family && iface_towards(s->fd, &o->can_reach, &index) == 0 &&
+        take(s, index, NULL))
+        return 0;
+    if (!asked)
+        return choose_by_default(s, e);
+    return err_set(e, ERR_CONFIG,
+                   "no interface matches --iface, --iface-regex or --iface-can-reach and has an "
+                   "address for each family of the network");
+}
+
+int uplink_update(int fd, const struct options *o, const struct network *net, struct uplink *u,
+                  struct err *e)
+{
+    struct search s = {.fd = fd, .options = o, .net = net};
+    int r = iface_addresses(fd, 0, on_address, &s);
+
+    if (r < 0)
+        r = err_set(e, r, "list the host's addresses");
+    else if (!take(&s, u->iface.index, u->address) ||
+             memcmp(s.found.address, u->address, sizeof(u->address)) != 0)
+        r = choose(&s, e);
+    if (r == 0)
+        *u = s.found;
+    free(s.v);
+    return r;
+}
+
+bool uplink_is_neighbour(const struct uplink *u, const struct ip *ip)
+{
+    for (size_t i = 0; i < u->nprefixes; i++)
+        if (cidr_contains(&u->prefixes[i], ip))
+            return true;
+    return false;
+}
