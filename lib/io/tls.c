@@ -54,10 +54,10 @@ bool tls_context_stale(const struct tls_context *c)
 static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *n,
                            const unsigned char *in, unsigned in_n, void *ctx)
 {
-    static const unsigned char ours[] = "\x02h2\x08http/1.1";
+    const char *ours = ((const struct tls_context *)ctx)->dns ? "\3dot" : "\x02h2\x08http/1.1";
 
-    if (SSL_select_next_proto((unsigned char **)(uintptr_t)out, n, ours, sizeof ours - 1, in,
-                              in_n) != OPENSSL_NPN_NEGOTIATED)
+    if (SSL_select_next_proto((unsigned char **)(uintptr_t)out, n, (const unsigned char *)ours,
+                              (unsigned)strlen(ours), in, in_n) != OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     return SSL_TLSEXT_ERR_OK;
 }
@@ -197,7 +197,7 @@ SSL_CTX *tls_make_ctx(struct tls_context *c)
                               SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_default_passwd_cb(ctx, pem_no_passphrase);
     if (c->server) {
-        SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, NULL);
+        SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, c);
     } else if (c->http1_only) {
         SSL_CTX_set_alpn_protos(ctx, (const unsigned char *)"\x08http/1.1", 9);
     } else {
@@ -256,6 +256,7 @@ static int context_new(const struct tls_files *f, bool server, struct tls_contex
     c->tls12_only = f->tls12_only;
     c->skip_verify = f->skip_verify;
     c->http1_only = f->http1_only;
+    c->dns = f->dns;
     c->check_source = f->check_source;
     c->allowed_cn = dup_or_null(f->allowed_cn);
     c->allowed_hostname = dup_or_null(f->allowed_hostname);

@@ -23,7 +23,7 @@ struct tls_context {
     char *paths[TLS_FILES]; /* NULL: not given */
     struct file_stamp stamps[TLS_FILES];
     bool client_cert_required, client_cert_asked, no_client_certs, tls13_only, tls12_only,
-        skip_verify, http1_only, check_source;
+        skip_verify, http1_only, dns, check_source;
     char *ciphers;                 /* as OpenSSL takes them; NULL: ours */
     struct tls_shared_keys shared; /* Of tls_shared_key_context. */
     char *allowed_cn, *allowed_hostname;

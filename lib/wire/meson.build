@@ -22,6 +22,9 @@ dep_etcd_file = declare_dependency(link_with: lib_etcd_file, dependencies: dep_b
 lib_bbolt_reader = static_library('bbolt_reader', 'bbolt/page.c', 'bbolt/reader.c', include_directories: inc, dependencies: dep_base)
 dep_bbolt_reader = declare_dependency(link_with: lib_bbolt_reader, dependencies: dep_base)
 
+lib_dns = static_library('dns', 'dns/message.c', 'dns/name.c', include_directories: inc, dependencies: dep_base)
+dep_dns = declare_dependency(link_with: lib_dns, dependencies: dep_base)
+
 lib_wire = static_library('wire',
   'grpc/grpc.c', 'grpc/grpc_call.c', 'grpc/grpc_carrier.c', 'grpc/grpc_client.c', 'grpc/grpc_conn.c', 'grpc/grpc_gzip.c', 'grpc/grpc_text.c', 'http/http.c', 'http/http_budget.c', 'http/http_url.c', 'http/http1.c',
   'http/http1_answer.c', 'http/http1_grammar.c', 'http/http1_line.c', 'http/http1_parse.c', 'http/http2.c', 'http/http2_fields.c', 'http/http2_frames.c', 'http/http2_in.c', 'http/http2_out.c', 'http/hpack.c', 'http/http2_exchange.c', 'http/http2_stream.c', 'http/http2_unread.c',
@@ -65,6 +68,7 @@ unit_tests += [
 ]
 
 fuzz_targets += [
+  ['wire', 'dns', files('dns/fuzz_dns.c'), dep_dns],
   ['wire', 'bbolt', files('bbolt/fuzz_bbolt.c'), dep_bbolt_reader],
   ['wire', 'gateway', files('grpc/fuzz_gateway.c'), dep_gateway],
   ['wire', 'grpc_client', files('grpc/fuzz_grpc_client.c'), dep_wire],

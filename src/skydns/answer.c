@@ -1,0 +1,383 @@
+/*
+ * The records that services stand for.
+ */
+#include "skydns/query.h"
+
+#define ALIASES_MAX    8 /* in one chain, as in the original */
+#define DEFAULT_WEIGHT 100
+#define STRING_MAX     255 /* bytes of one string in a TXT record */
+
+/*
+ * Finding equal things in linear time.
+ */
+
+/* Counters under keyed hashes of 64 bits, which are taken to be unique. */
+struct tally {
+    struct counter {
+        uint64_t hash, count;
+    } *counters;
+    size_t mask;
+};
+
+static struct tally tally_new(struct query *q, size_t n)
+{
+    size_t capacity = 4;
+
+    while (capacity < 2 * n)
+        capacity *= 2;
+    const size_t size = capacity * sizeof(struct counter);
+    return (struct tally){memset(scratch_alloc(&q->r->arena, size), 0, size), capacity - 1};
+}
+
+/* Adds to a counter, and returns its earlier value. The first amount must not be 0. */
+static uint64_t tally_add(struct tally *t, uint64_t hash, uint64_t amount)
+{
+    size_t i = hash & t->mask;
+
+    while (t->counters[i].count && t->counters[i].hash != hash)
+        i = (i + 1) & t->mask;
+    t->counters[i].hash = hash;
+    t->counters[i].count += amount;
+    return t->counters[i].count - amount;
+}
+
+static uint64_t hash_more(const struct query *q, uint64_t hash, struct slice bytes)
+{
+    return siphash13((const uint64_t[]){q->r->secret[0] ^ hash, ~q->r->secret[1]}, bytes);
+}
+
+/* Also leaves one alias for each name, since a name cannot have more. */
+static void drop_equal_records(struct query *q, struct dns_records *records)
+{
+    size_t kept = 0;
+
+    if (records->n < 2)
+        return;
+    struct tally seen = tally_new(q, records->n);
+    for (const struct dns_record *r = records->at; r < records->at + records->n; r++) {
+        const uint64_t owner = hash_more(q, r->type, r->name);
+        if (!tally_add(&seen, r->type == DNS_CNAME ? owner : hash_more(q, owner, r->data), 1))
+            records->at[kept++] = *r;
+    }
+    records->n = kept;
+}
+
+static void drop_equal_services(struct query *q, struct services *list)
+{
+    struct tally seen = tally_new(q, list->n);
+    size_t kept = 0;
+
+    for (const struct service *s = list->at; s < list->at + list->n; s++) {
+        const uint64_t numbers =
+            (uint64_t)s->weight << 32 | (uint64_t)s->priority << 16 | (uint64_t)s->port;
+        const uint64_t host =
+            hash_more(q, numbers, s->name.n ? s->name : slice_of(&s->ip, sizeof s->ip));
+        if (!tally_add(&seen, hash_more(q, host, s->text), 1))
+            list->at[kept++] = *s;
+    }
+    list->n = kept;
+}
+
+/*
+ * Services.
+ */
+
+/* Gives the services of a name with their defaults, and returns whether the name exists. */
+static bool find(struct query *q, struct slice name, enum zone_scope scope, struct services *ret)
+{
+    const bool exists = zone_lookup(&q->r->zone, name, scope, &q->budget, ret);
+
+    for (size_t i = 0; i < ret->n; i++) {
+        struct service *s = &ret->at[i];
+        s->ttl = s->ttl ? MIN(s->ttl, (int64_t)INT32_MAX) : q->settings->ttl;
+        s->priority = s->priority ?: q->settings->priority;
+        s->weight = s->weight ?: DEFAULT_WEIGHT;
+    }
+    return exists;
+}
+
+static void add(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                const struct service *s, struct slice data)
+{
+    scratch_add(&q->r->arena, to, name, type, (uint32_t)s->ttl, data);
+}
+
+/* The type DNS_ANY stands for both families. */
+static void add_address(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                        const struct service *s)
+{
+    const uint16_t own = s->ip.family == AF_INET ? DNS_A : DNS_AAAA;
+
+    if (s->ip.family && (type == own || type == DNS_ANY))
+        add(q, to, name, own, s, slice_of(s->ip.b, ip_len(&s->ip)));
+}
+
+/*
+ * Addresses and aliases.
+ */
+
+/* The names that have led to a name. */
+struct chain {
+    struct slice name;
+    const struct chain *before;
+    size_t length;
+};
+
+static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
+                          uint16_t type, const struct chain *chain);
+
+/* Adds the addresses of a name that an alias or a target points to. Returns whether an alias to it
+ * is of use. */
+static bool resolve(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                    const struct chain *before)
+{
+    const struct chain chain = {name, before, before ? before->length + 1 : 0};
+    const size_t n = to->n;
+
+    for (const struct chain *c = before; c; c = c->before)
+        if (slice_eq(c->name, name))
+            return false;
+    if (dns_name_is_root(name) || chain.length > ALIASES_MAX || q->budget.work < 0)
+        return false;
+    if (add_addresses(q, to, name, type, &chain) || query_is_own(q, name))
+        return to->n > n;
+    if (type != DNS_ANY)
+        return remote_addresses(q, name, type, false, to);
+    const bool exists = remote_addresses(q, name, DNS_A, true, to);
+    return remote_addresses(q, name, DNS_AAAA, true, to) || exists;
+}
+
+/* Makes the first usable host name, from a random one on, the alias of owner. */
+static void add_alias(struct query *q, struct dns_records *to, struct slice owner, uint16_t type,
+                      const struct services *list, const struct chain *chain)
+{
+    const size_t first = q->settings->round_robin ? rng_below(&q->r->rng, list->n) : 0, n = to->n;
+
+    for (size_t i = 0; i < list->n; i++) {
+        const struct service *s = &list->at[(first + i) % list->n];
+        if (s->name.n == 0)
+            continue;
+        add(q, to, owner, DNS_CNAME, s, s->name);
+        if (resolve(q, to, s->name, type, chain))
+            return;
+        to->n = n;
+    }
+}
+
+/* A name that has addresses cannot be an alias too, so it takes those of its host name. */
+static void add_addresses_of_alias(struct query *q, struct dns_records *to, struct slice owner,
+                                   uint16_t type, const struct service *s,
+                                   const struct chain *chain)
+{
+    struct dns_records found = {0};
+
+    resolve(q, &found, s->name, type, chain);
+    for (size_t i = 0; i < found.n; i++)
+        if (found.at[i].type == DNS_A || found.at[i].type == DNS_AAAA)
+            scratch_add(&q->r->arena, to, owner, found.at[i].type,
+                        MIN(found.at[i].ttl, (uint32_t)s->ttl), found.at[i].data);
+}
+
+/* Adds the addresses of chain->name under the name owner, and returns whether it exists. */
+static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
+                          uint16_t type, const struct chain *chain)
+{
+    struct services list;
+    const bool exists = find(q, chain->name, ZONE_TREE, &list);
+    bool has_addresses = false;
+
+    services_select_group(&list);
+    for (size_t i = 0; i < list.n; i++) {
+        add_address(q, to, owner, type, &list.at[i]);
+        has_addresses |= list.at[i].ip.family != 0;
+    }
+    for (size_t i = 0; i < list.n && has_addresses; i++)
+        if (list.at[i].name.n)
+            add_addresses_of_alias(q, to, owner, type, &list.at[i], chain);
+    if (list.n > 0 && !has_addresses)
+        add_alias(q, to, owner, type, &list, chain);
+    return exists;
+}
+
+/*
+ * Records that point to a host.
+ */
+
+/* Returns the host name of a service, or the name of its key if its host is an address, without
+ * `strip` labels. Returns an empty slice if there is none. */
+static struct slice target_of(struct query *q, const struct service *s, int64_t strip)
+{
+    struct slice target = s->name;
+    struct dns_name own;
+
+    if (s->ip.family && zone_name(&q->r->zone, s->key, &own) == 0)
+        target = scratch_copy(&q->r->arena, dns_name_slice(&own));
+    if (target.n > 0 && strip > 0 && strip < (int64_t)dns_name_labels(target))
+        for (; strip > 0; strip--)
+            target = dns_name_parent(target);
+    return target;
+}
+
+/* Adds a record whose data is `fixed` and the service's target, and the target's addresses. */
+static void add_with_target(struct query *q, const struct service *s, struct slice fixed,
+                            struct tally *resolved)
+{
+    const struct slice target = target_of(q, s, q->in.type == DNS_NS ? 0 : s->target_strip);
+    struct dns_records *additional = query_section(q, DNS_ADDITIONAL);
+
+    if (target.n == 0)
+        return;
+    uint8_t *data = scratch_alloc(&q->r->arena, fixed.n + target.n);
+    memcpy(mempcpy(data, fixed.p, fixed.n), target.p, target.n);
+    add(q, query_section(q, DNS_ANSWER), q->in.name, q->in.type, s,
+        slice_of(data, fixed.n + target.n));
+    if (s->ip.family)
+        add_address(q, additional, target, DNS_ANY, s);
+    else if (!tally_add(resolved, hash_more(q, 0, target), 1))
+        resolve(q, additional, target, DNS_ANY, NULL);
+}
+
+/* A weight becomes the service's share, in percent, of all weights of its priority. */
+static void add_srv(struct query *q, struct services *list)
+{
+    if (q->r->zone.v2 && list->n > 1)
+        drop_equal_services(q, list);
+    struct tally weights = tally_new(q, list->n), resolved = tally_new(q, list->n);
+
+    for (size_t i = 0; i < list->n; i++)
+        if (service_has_host(&list->at[i]))
+            tally_add(&weights, (uint64_t)list->at[i].priority, (uint64_t)list->at[i].weight);
+    for (size_t i = 0; i < list->n; i++) {
+        const struct service *s = &list->at[i];
+        uint8_t fixed[6];
+        if (!service_has_host(s))
+            continue;
+        dns_put16(fixed, (uint16_t)s->priority);
+        dns_put16(fixed + 2, (uint16_t)(100 * (uint64_t)s->weight /
+                                        tally_add(&weights, (uint64_t)s->priority, 0)));
+        dns_put16(fixed + 4, (uint16_t)s->port);
+        add_with_target(q, s, slice_of(fixed, sizeof fixed), &resolved);
+    }
+}
+
+static void add_mx_or_ns(struct query *q, struct services *list)
+{
+    struct tally resolved = tally_new(q, list->n);
+
+    for (size_t i = 0; i < list->n; i++) {
+        uint8_t preference[2];
+        dns_put16(preference, (uint16_t)list->at[i].priority);
+        if (q->in.type == DNS_NS || list->at[i].mail)
+            add_with_target(q, &list->at[i], slice_of(preference, q->in.type == DNS_MX ? 2 : 0),
+                            &resolved);
+    }
+}
+
+/*
+ * Other records.
+ */
+
+struct slice answer_text(struct query *q, struct slice text)
+{
+    uint8_t *data = scratch_alloc(&q->r->arena, text.n + text.n / STRING_MAX + 1), *p = data;
+
+    for (size_t n; text.n > 0; text = slice_skip(text, n)) {
+        n = MIN(text.n, (size_t)STRING_MAX);
+        *p = (uint8_t)n;
+        p = mempcpy(p + 1, text.p, n);
+    }
+    return slice_of(data, (size_t)(p - data));
+}
+
+static void add_txt(struct query *q, struct services *list)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->at[i].text.n)
+            add(q, query_section(q, DNS_ANSWER), q->in.name, DNS_TXT, &list->at[i],
+                answer_text(q, list->at[i].text));
+}
+
+static void add_host_names(struct query *q, struct services *list)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->at[i].name.n)
+            add(q, query_section(q, DNS_ANSWER), q->in.name, q->in.type, &list->at[i],
+                list->at[i].name);
+}
+
+void answer_soa(struct query *q, enum dns_section section, uint32_t ttl)
+{
+    const struct settings *s = q->settings;
+    /* The serial, and the times for refresh, retry, expiry and negative caching. */
+    const uint32_t numbers[] = {(uint32_t)(q->request->now_s / 3600 * 3600), 28800, 7200, 604800,
+                                s->min_ttl};
+    const size_t size = s->ns.n + s->hostmaster.n + sizeof numbers;
+    uint8_t *data = scratch_alloc(&q->r->arena, size);
+    uint8_t *p = mempcpy(mempcpy(data, s->ns.b, s->ns.n), s->hostmaster.b, s->hostmaster.n);
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        put_be32(p + 4 * i, numbers[i]);
+    scratch_add(&q->r->arena, query_section(q, section), dns_name_slice(&s->domain), DNS_SOA, ttl,
+                slice_of(data, size));
+}
+
+/* Whether the name stands for one address, and not for a network. */
+static bool is_whole_address(struct slice name)
+{
+    return dns_name_labels(name) == (dns_name_within(name, SLICE_LIT("\3ip6\4arpa\0")) ? 34 : 6);
+}
+
+static bool add_by_type(struct query *q, struct slice name)
+{
+    static const struct {
+        uint16_t type;
+        enum zone_scope scope;
+        bool grouped;
+        void (*add)(struct query *q, struct services *list);
+    } types[] = {
+        {DNS_SRV, ZONE_TREE, true, add_srv},          {DNS_TXT, ZONE_TREE, true, add_txt},
+        {DNS_MX, ZONE_TREE, false, add_mx_or_ns},     {DNS_NS, ZONE_TREE, true, add_mx_or_ns},
+        {DNS_CNAME, ZONE_KEY, false, add_host_names}, {DNS_PTR, ZONE_TREE, false, add_host_names},
+    };
+    const uint16_t type = q->in.type;
+    const bool apex = slice_eq(name, dns_name_slice(&q->settings->domain));
+    const bool reverse = dns_name_within(name, SLICE_LIT("\4arpa\0"));
+    struct services list;
+
+    if (type == DNS_A || type == DNS_AAAA)
+        return add_addresses(q, query_section(q, DNS_ANSWER), q->in.name, type,
+                             &(struct chain){name});
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (types[i].type != type || (type == DNS_NS && !apex) || (type == DNS_PTR && !reverse))
+            continue;
+        const bool exists =
+            find(q, type == DNS_NS ? dns_name_slice(&q->settings->ns) : name,
+                 type == DNS_PTR && !is_whole_address(name) ? ZONE_KEY : types[i].scope, &list);
+        if (types[i].grouped)
+            services_select_group(&list);
+        types[i].add(q, &list);
+        return exists;
+    }
+    if (apex && type == DNS_SOA)
+        answer_soa(q, DNS_ANSWER, q->settings->ttl);
+    if (apex && type == DNS_DNSKEY && q->r->signer)
+        scratch_add(&q->r->arena, query_section(q, DNS_ANSWER), q->in.name, type, q->settings->ttl,
+                    slice_of(q->r->signer->key->data, q->r->signer->key->data_size));
+    return apex || zone_has(&q->r->zone, name);
+}
+
+bool answer_records(struct query *q, struct slice name)
+{
+    struct dns_records *answer = query_section(q, DNS_ANSWER);
+    const bool exists = add_by_type(q, name);
+    uint32_t ttl = q->settings->ttl;
+
+    drop_equal_records(q, answer);
+    drop_equal_records(q, query_section(q, DNS_ADDITIONAL));
+    /* As in the original, several records share one TTL, which is at most the default. */
+    for (size_t i = 0; i < answer->n; i++)
+        ttl = MIN(ttl, answer->at[i].ttl);
+    for (size_t i = 0; i < answer->n && answer->n > 1; i++)
+        answer->at[i].ttl = ttl;
+    return exists || slice_eq(name, dns_name_slice(&q->settings->domain));
+}

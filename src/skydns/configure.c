@@ -1,0 +1,86 @@
+/*
+ * Putting settings into effect, at the start and while the server runs.
+ */
+#include "base/file.h"
+#include "base/log.h"
+#include "skydns/server.h"
+
+#define RESOLV_CONF     "/etc/resolv.conf"
+#define RESOLV_CONF_MAX 65536
+
+static void read_resolv_conf(struct addresses *ret)
+{
+    cleanup_buf struct buf text = {0};
+
+    buf_init(&text, RESOLV_CONF_MAX);
+    const int r = file_read(AT_FDCWD, RESOLV_CONF, &text);
+    if (r < 0 && r != -ENOENT)
+        log_warn("config", "cannot read " RESOLV_CONF, LOG_STR("error", err_text(r)));
+    addresses_of_resolv_conf(r < 0 ? SLICE_EMPTY : buf_slice(&text), ret);
+}
+
+static int read_key_file(const char *base, const char *suffix, struct buf *out, struct err *e)
+{
+    cleanup_free char *path = xasprintf("%s%s", base, suffix);
+    struct stat st;
+
+    buf_init(out, DNSSEC_FILE_MAX);
+    /* The path may come from etcd, and reading a pipe would stop the loop. */
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
+        return err_say(e, ERR_CONFIG, "'%s' is not a regular file", path);
+    const int r = buf_reserve(out, DNSSEC_FILE_MAX) ?: file_read(AT_FDCWD, path, out);
+    return r < 0 ? err_set(e, r, "read '%s'", path) : 0;
+}
+
+static int load_key(const struct settings *settings, struct dnssec_key **ret, struct err *e)
+{
+    cleanup_buf struct buf public = {0}, private = {0};
+    int r = read_key_file(settings->dnssec, ".key", &public, e)
+                ?: read_key_file(settings->dnssec, ".private", &private, e);
+
+    if (r == 0)
+        r = dnssec_key_parse(buf_slice(&public), buf_slice(&private), ret, e);
+    buf_wipe(&private);
+    if (r == 0 && !slice_eq(dns_name_slice(&(*ret)->owner), dns_name_slice(&settings->domain))) {
+        dnssec_key_free(take_ptr(ret));
+        r = err_say(e, ERR_CONFIG, "the key is not for this server's domain");
+    }
+    return r < 0 ? err_wrap(e, r, "dnssec '%s'", settings->dnssec) : 0;
+}
+
+static int move_sockets(struct server *s, const struct settings *old, const struct settings *new,
+                        struct err *e)
+{
+    struct err again;
+
+    if (old->systemd == new->systemd &&
+        slice_eq(addresses_bytes(&old->listen), addresses_bytes(&new->listen)))
+        return 0;
+    const int r = sockets_open(&s->sockets, new, e);
+    if (r < 0 && old->listen.n > 0 && sockets_open(&s->sockets, old, &again) < 0)
+        log_error("config", "the old addresses are lost too", LOG_STR("error", again.msg));
+    return r;
+}
+
+int server_configure(struct server *s, struct slice config, struct err *e)
+{
+    struct responder *responder = &s->handler.responder;
+    struct dnssec_key *key = NULL;
+    struct addresses system;
+    struct settings new;
+
+    read_resolv_conf(&system);
+    int r = settings_make(s->flags, config, &system, &new, e);
+    if (r == 0 && *new.dnssec)
+        r = load_key(&new, &key, e);
+    if (r == 0)
+        r = move_sockets(s, &responder->settings, &new, e);
+    if (r < 0) {
+        dnssec_key_free(key);
+        return r;
+    }
+    responder->settings = new;
+    signer_free(responder->signer);
+    responder->signer = key ? signer_new(key, responder->zone.index.seed, new.scache) : NULL;
+    return 0;
+}

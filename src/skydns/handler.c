@@ -1,0 +1,120 @@
+#include "skydns/handler.h"
+
+#include "base/log.h"
+#include "crypto/digest.h"
+#include "skydns/scratch.h"
+
+/* New signatures for UDP may take a quarter of the time, and so much at once. Half of that is kept
+ * for clients with a valid cookie, whom a flood from forged addresses then leaves alone. */
+#define SIGNING_SHARE    4
+#define SIGNING_BURST_NS ((int64_t)(40 * NS_PER_MS))
+
+struct waiter {
+    struct list node;
+    struct origin origin;
+    uint64_t arrived_ns;
+    size_t size;
+    uint8_t query[];
+};
+
+uint64_t handler_read_clock(struct handler *h)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+
+    h->signing_credit_ns =
+        MIN(h->signing_credit_ns + (int64_t)(now_ns - h->now_ns) / SIGNING_SHARE, SIGNING_BURST_NS);
+    h->now_s = clock_wall_ns(&clock_system) / NS_PER_S;
+    return h->now_ns = now_ns;
+}
+
+static void log_query(const struct origin *origin, const struct outcome *o)
+{
+    char name[DNS_NAME_TEXT] = "", client[ADDRESS_TEXT];
+
+    log_info("query", "received DNS request",
+             LOG_STR("name", o->name.n ? dns_name_text(o->name, name) : ""),
+             LOG_U64("type", o->type), LOG_STR("client", address_text(&origin->client, client)),
+             LOG_U64("rcode", o->rcode));
+}
+
+static struct outcome run(struct handler *h, struct slice query, const struct origin *origin,
+                          uint64_t arrived_ns, uint8_t *out)
+{
+    const struct request request = {.bytes = query,
+                                    .client = &origin->client,
+                                    .transport = origin->transport,
+                                    .now_s = h->now_s,
+                                    .arrived_ns = arrived_ns,
+                                    .may_sign = h->signing_credit_ns > SIGNING_BURST_NS / 2,
+                                    .may_sign_with_cookie = h->signing_credit_ns > 0};
+    const uint64_t began_ns = h->responder.signer ? clock_mono_ns(&clock_system) : 0;
+    const struct outcome o = respond(&h->responder, &request, out);
+
+    if (o.signatures > 0 && origin->transport == TRANSPORT_UDP)
+        h->signing_credit_ns -= (int64_t)(clock_mono_ns(&clock_system) - began_ns);
+    if (o.size > 0 && h->counters)
+        counters_add(h->counters, &o, clock_mono_ns(&clock_system) - arrived_ns);
+    if (o.size > 0 && h->verbose)
+        log_query(origin, &o);
+    return o;
+}
+
+ssize_t handler_run(struct handler *h, struct slice query, const struct origin *origin,
+                    uint8_t *out)
+{
+    assert(query.n <= QUERY_BYTES_MAX);
+    const struct outcome o = run(h, query, origin, h->now_ns, out);
+
+    if (!o.waiting)
+        return (ssize_t)o.size;
+    struct waiter *w = xmalloc(sizeof *w + query.n);
+    *w = (struct waiter){.origin = *origin, .arrived_ns = h->now_ns, .size = query.n};
+    memcpy(w->query, query.p, query.n);
+    forwarder_wait(h->forwarder, &w->node);
+    return -EINPROGRESS;
+}
+
+static void resume(void *ctx, struct list *node)
+{
+    struct handler *h = ctx;
+    struct waiter *w = container_of(node, struct waiter, node);
+
+    handler_read_clock(h);
+    const struct outcome o = run(h, slice_of(w->query, w->size), &w->origin, w->arrived_ns, h->out);
+    if (o.waiting) {
+        forwarder_wait(h->forwarder, node);
+        return;
+    }
+    w->origin.reply(&w->origin, slice_of(h->out, o.size));
+    free(w);
+}
+
+static enum upstream_result upstream(void *ctx, const struct upstream_query *query,
+                                     struct upstream_response *ret)
+{
+    return forwarder_get(((struct handler *)ctx)->forwarder, query, ret);
+}
+
+void handler_init(struct handler *h, uv_loop_t *loop)
+{
+    struct responder *r = &h->responder;
+
+    rng_seed_os(&r->rng);
+    crypto_random(r->secret, sizeof r->secret);
+    crypto_random(r->zone.index.seed, sizeof r->zone.index.seed);
+    map_init(&r->stubs.zones, r->zone.index.seed);
+    scratch_init(&r->arena);
+    r->upstream = upstream;
+    r->ctx = h;
+    h->forwarder = forwarder_new(loop, &r->settings, resume, h);
+    h->signing_credit_ns = SIGNING_BURST_NS;
+}
+
+void handler_deinit(struct handler *h)
+{
+    forwarder_free(h->forwarder);
+    signer_free(h->responder.signer);
+    stubs_clear(&h->responder.stubs);
+    path_index_deinit(&h->responder.zone.index);
+    arena_deinit(&h->responder.arena);
+}

@@ -1,0 +1,149 @@
+#include "skydns/leases.h"
+
+#include <stdatomic.h>
+
+#include "base/clock.h"
+#include "base/list.h"
+
+/* The TTL for a v3 lease whose time is unknown or nearly over, unless it was shorter from the
+ * start, and the longest TTL. Both are the defaults of CoreDNS. */
+#define TTL_MIN_S    30
+#define TTL_MAX_S    (24 * 3600)
+#define V2_RENEWED_S 5     /* for a v2 key that is past its time */
+#define SLOTS        65521 /* A lease that loses its slot to another becomes unknown. */
+#define QUEUE_MAX    SLOTS
+#define BATCH        64
+
+struct question {
+    struct list node;
+    int64_t lease;
+    int64_t ttl_s; /* the result, if it is above 0 */
+    size_t key_size;
+    uint8_t key[];
+};
+
+struct leases {
+    uv_loop_t *loop;
+    struct kv *kv;
+    uv_work_t work;
+    struct list queue, batch; /* While the batch is not empty, it and kv belong to the thread. */
+    size_t queued;
+    bool working;
+    atomic_bool closed;
+    struct slot {
+        int64_t lease;
+        uint64_t expires_s;
+        uint32_t least_s;
+    } slots[SLOTS];
+};
+
+static size_t slot_of(int64_t lease)
+{
+    return (uint64_t)lease % SLOTS;
+}
+
+static void ask_etcd(uv_work_t *work)
+{
+    struct leases *l = work->data;
+    struct err e;
+
+    list_for_each (it, &l->batch) {
+        struct question *q = container_of(it, struct question, node);
+        if (l->closed || kv_ttl(l->kv, slice_of(q->key, q->key_size), &q->ttl_s, &e) < 0)
+            return;
+    }
+}
+
+static void after_asking(uv_work_t *work, int status);
+
+static void start_batch(struct leases *l)
+{
+    for (size_t n = 0; n < BATCH && !list_empty(&l->queue); n++, l->queued--) {
+        struct list *node = l->queue.next;
+        list_del(node);
+        list_add_tail(&l->batch, node);
+    }
+    l->working = !list_empty(&l->batch);
+    if (l->working)
+        uv_queue_work(l->loop, &l->work, ask_etcd, after_asking);
+}
+
+static void destroy(struct leases *l)
+{
+    list_for_each (it, &l->queue)
+        free(container_of(it, struct question, node));
+    kv_free(l->kv);
+    free(l);
+}
+
+static void after_asking(uv_work_t *work, int status)
+{
+    struct leases *l = work->data;
+    const uint64_t now_s = clock_wall_ns(&clock_system) / NS_PER_S;
+
+    list_for_each (it, &l->batch) {
+        struct question *q = container_of(it, struct question, node);
+        struct slot *slot = &l->slots[slot_of(q->lease)];
+        /* After a failure the slot is freed, so that the lease's next key asks again. */
+        if (slot->lease == q->lease)
+            *slot = q->ttl_s > 0 ? (struct slot){q->lease, now_s + (uint64_t)q->ttl_s,
+                                                 (uint32_t)MIN(q->ttl_s, (int64_t)TTL_MIN_S)}
+                                 : (struct slot){0};
+        free(q);
+    }
+    list_init(&l->batch);
+    if (l->closed)
+        destroy(l);
+    else
+        start_batch(l);
+}
+
+void leases_note(struct leases *l, const struct key_entry *entry)
+{
+    struct slot *slot = &l->slots[slot_of(entry->lease)];
+
+    if (!l->kv || entry->lease == 0 || slot->lease == entry->lease || l->queued == QUEUE_MAX)
+        return;
+    *slot = (struct slot){entry->lease, 0, TTL_MIN_S};
+    struct question *q = xmalloc(sizeof *q + entry->key_len);
+    *q = (struct question){.lease = entry->lease, .key_size = entry->key_len};
+    memcpy(q->key, entry->bytes, entry->key_len);
+    list_add_tail(&l->queue, &q->node);
+    l->queued++;
+    if (!l->working)
+        start_batch(l);
+}
+
+uint32_t leases_ttl_s(const struct leases *l, const struct key_entry *entry, uint64_t now_s)
+{
+    const struct slot *slot = &l->slots[slot_of(entry->lease)];
+
+    if (!l->kv) {
+        const int64_t left_s = entry->expires_s - (int64_t)now_s;
+        return left_s < 0 ? V2_RENEWED_S : (uint32_t)MIN(MAX(left_s, 1), (int64_t)INT32_MAX);
+    }
+    if (slot->lease != entry->lease)
+        return TTL_MIN_S;
+    const uint64_t left_s = slot->expires_s - MIN(slot->expires_s, now_s);
+    return MAX((uint32_t)MIN(left_s, (uint64_t)TTL_MAX_S), slot->least_s);
+}
+
+struct leases *leases_new(uv_loop_t *loop, struct kv *kv)
+{
+    struct leases *l = xcalloc(1, sizeof *l);
+
+    l->loop = loop;
+    l->kv = kv;
+    l->work.data = l;
+    list_init(&l->queue);
+    list_init(&l->batch);
+    return l;
+}
+
+void leases_close(struct leases *l)
+{
+    if (l && l->working)
+        l->closed = true;
+    else if (l)
+        destroy(l);
+}

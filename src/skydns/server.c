@@ -1,0 +1,269 @@
+#include "skydns/server.h"
+
+#include <signal.h>
+#include <sys/resource.h>
+
+#include "base/log.h"
+#include "base/notify.h"
+#include "skydns/scratch.h"
+
+/* For the configuration at the start, and for leases. A stop may have to wait this long. */
+#define ETCD_TIMEOUT_NS NS_PER_S
+#define LOGGED_KEY_MAX  512
+
+/*
+ * Following etcd.
+ */
+
+static void log_ignored(struct slice key, const char *why)
+{
+    char text[LOGGED_KEY_MAX];
+
+    snprintf(text, sizeof text, "%.*s", (int)MIN(key.n, sizeof text), (const char *)key.p);
+    log_warn("etcd", "a key is ignored", LOG_STR("key", text), LOG_STR("error", why));
+}
+
+static void load_stubs(struct server *s)
+{
+    struct responder *r = &s->handler.responder;
+
+    if (s->flags->stubzones && r->zone.keys)
+        stubs_load(&r->stubs, &r->zone, dns_name_slice(&r->settings.stubs), log_ignored);
+}
+
+static void reconfigure(struct server *s)
+{
+    const struct key_tree *keys = prefix_cache_keys(s->cache);
+    const struct key_entry *config = keys ? key_tree_get(keys, slice_str(s->config_key)) : NULL;
+    struct err e = {0};
+
+    if (!keys)
+        return;
+    if (server_configure(s, config ? key_entry_value(config) : SLICE_EMPTY, &e) < 0) {
+        s->counters.invalid_values++;
+        log_error("config", "the previous settings stay in use", LOG_STR("key", s->config_key),
+                  LOG_STR("error", e.msg));
+    } else if (config) {
+        log_info("config", "the settings are applied", LOG_STR("key", s->config_key));
+    }
+}
+
+static void check_value(struct server *s, const struct key_entry *entry)
+{
+    struct arena *arena = &s->handler.responder.arena;
+    struct service service;
+    struct err e __attribute__((uninitialized));
+
+    arena_reset(arena);
+    if (service_parse(arena, key_entry_value(entry), &service, &e) < 0) {
+        s->counters.invalid_values++;
+        log_ignored(key_entry_key(entry), e.msg);
+    }
+}
+
+static void on_changes(void *ctx, const struct prefix_change *changes, size_t n, bool more)
+{
+    struct server *s = ctx;
+    struct responder *r = &s->handler.responder;
+    const struct key_tree *keys = prefix_cache_keys(s->cache);
+    struct path storage;
+    const struct slice stubs = zone_path(&r->zone, dns_name_slice(&r->settings.stubs), &storage);
+
+    path_index_changed(&r->zone.index, keys, SLICE_EMPTY);
+    for (size_t i = 0; i < n; i++) {
+        const struct key_entry *after = changes[i].after;
+        const struct slice key = key_entry_key(after ?: changes[i].before);
+        path_index_changed(&r->zone.index, keys, key);
+        s->stubs_changed |= path_holds(stubs, key);
+        if (slice_eq_str(key, s->config_key)) {
+            s->config_changed = true;
+        } else if (after) {
+            check_value(s, after);
+            leases_note(s->leases, after);
+        }
+    }
+    if (more)
+        return;
+    r->zone.keys = keys;
+    if (s->config_changed)
+        reconfigure(s);
+    if (s->config_changed || s->stubs_changed)
+        load_stubs(s);
+    s->config_changed = s->stubs_changed = false;
+}
+
+static void on_state(void *ctx, enum prefix_cache_state state, const struct err *why)
+{
+    struct server *s = ctx;
+
+    if (state == PREFIX_CACHE_CURRENT)
+        log_info("etcd", "following etcd", LOG_STR("prefix", s->directory),
+                 LOG_STR("api", s->flags->etcd3 ? "v3" : "v2"),
+                 LOG_U64("keys", prefix_cache_keys(s->cache)->n));
+    else if (state == PREFIX_CACHE_STALE)
+        log_warn("etcd", "cannot follow etcd; the last known records are served",
+                 LOG_STR("error", why->msg));
+    else
+        log_warn("etcd", "cannot read etcd; the domain's names get SERVFAIL",
+                 LOG_STR("api", s->flags->etcd3 ? "v3" : "v2 (-etcd3 selects v3)"),
+                 LOG_STR("error", why->msg));
+}
+
+static uint32_t lifetime_s(void *ctx, const struct key_entry *entry)
+{
+    struct server *s = ctx;
+
+    return leases_ttl_s(s->leases, entry, s->handler.now_s);
+}
+
+/*
+ * Starting and stopping.
+ */
+
+static const char *unless_empty(const char *text)
+{
+    return *text ? text : NULL;
+}
+
+/* The configuration may name the addresses to serve on, so it is read before all other keys. */
+static int configure_first(struct server *s, struct kv *kv, struct err *e)
+{
+    cleanup_free struct key_entry *config = NULL;
+    struct err why = {0};
+
+    if (kv_get(kv, slice_str(s->config_key), &config, &why) < 0)
+        log_warn("config", "starting with the flags alone", LOG_STR("error", why.msg));
+    s->config_changed = true; /* It may change before the first list. */
+    if (!config)
+        return server_configure(s, SLICE_EMPTY, e);
+    const int r = server_configure(s, key_entry_value(config), e);
+    return r < 0 ? err_wrap(e, r, "with %s", s->config_key) : 0;
+}
+
+static int connect_etcd(struct server *s, struct err *e)
+{
+    const struct flags *f = s->flags;
+    const struct client_conf client = {.endpoints = (const char *const *)f->machines,
+                                       .dial_timeout_ns = ETCD_TIMEOUT_NS,
+                                       .command_timeout_ns = ETCD_TIMEOUT_NS,
+                                       .user = unless_empty(f->username),
+                                       .password = unless_empty(f->password),
+                                       .cacert = unless_empty(f->ca_cert),
+                                       .cert = unless_empty(f->tls_cert),
+                                       .key = unless_empty(f->tls_key)};
+    const struct prefix_cache_conf cache = {.prefix = slice_str(s->directory),
+                                            .v2 = !f->etcd3,
+                                            .on_changes = on_changes,
+                                            .on_state = on_state,
+                                            .ctx = s};
+    struct client_conf patient = client;
+    struct kv *kv = NULL;
+
+    patient.dial_timeout_ns = patient.command_timeout_ns = 0;
+    const int r = kv_new(&client, f->etcd3 ? KV_V3 : KV_V2, &kv, e) ?: configure_first(s, kv, e);
+    s->leases = leases_new(&s->loop, f->etcd3 ? take_ptr(&kv) : NULL);
+    kv_free(kv);
+    uv_update_time(&s->loop);
+    return r ?: prefix_cache_new(&s->loop, &patient, &cache, &s->cache, e);
+}
+
+static int start(struct server *s, struct err *e)
+{
+    const struct flags *f = s->flags;
+    const struct slice prefix = slice_trim(slice_str(f->path_prefix), "/");
+    struct zone *zone = &s->handler.responder.zone;
+
+    if (prefix.n == 0 || prefix.n > PATH_PREFIX_MAX)
+        return err_say(e, ERR_USAGE, "path-prefix: expected 1 to %d bytes", PATH_PREFIX_MAX);
+    if (!f->machines || !f->machines[0])
+        return err_say(e, ERR_USAGE, "machines: expected at least one endpoint");
+    s->directory = xasprintf("/%.*s/", (int)prefix.n, (const char *)prefix.p);
+    s->config_key = xasprintf("%sconfig", s->directory);
+    zone->prefix = slice_of(s->directory, 1 + prefix.n);
+    zone->v2 = !f->etcd3;
+    zone->lifetime_s = lifetime_s;
+    zone->ctx = s;
+    if (*f->dot_addr || *f->dot_cert || *f->dot_key) {
+        const struct tls_files files = {.cert = unless_empty(f->dot_cert),
+                                        .key = unless_empty(f->dot_key),
+                                        .no_client_certs = true,
+                                        .dns = true};
+        if (tls_server_context(&files, &s->sockets.tls, e) < 0)
+            return err_wrap(e, ERR_CONFIG, "-dot-cert and -dot-key");
+    }
+    return server_start_monitor(s, e) ?: connect_etcd(s, e);
+}
+
+static void on_http_stopped(void *ctx)
+{
+}
+
+/* The loop ends once everything is closed. */
+static void stop(struct server *s)
+{
+    handler_deinit(&s->handler);
+    udp_free(s->sockets.udp);
+    tcp_close(s->sockets.tcp);
+    prefix_cache_close(take_ptr(&s->cache));
+    leases_close(s->leases);
+    if (s->http)
+        io_server_stop(s->http, 0, on_http_stopped, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
+        uv_close((uv_handle_t *)&s->signals[i], NULL);
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    if (number == SIGHUP) {
+        reconfigure(handle->data);
+        load_stubs(handle->data);
+    } else {
+        notify_tell(NOTIFY_STOPPING);
+        stop(handle->data);
+    }
+}
+
+/* Connections and lookups together need more than the usual 1,024 descriptors. */
+static void raise_descriptor_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+int server_run(const struct flags *flags, struct err *e)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+    cleanup_free struct server *s = xcalloc(1, sizeof *s);
+
+    signal(SIGPIPE, SIG_IGN);
+    raise_descriptor_limit();
+    s->flags = flags;
+    uv_loop_init(&s->loop);
+    counters_init(&s->counters);
+    handler_init(&s->handler, &s->loop);
+    s->handler.verbose = flags->verbose;
+    s->sockets.udp = udp_new(&s->loop, &s->handler);
+    s->sockets.tcp = tcp_new(&s->loop, &s->handler);
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+        uv_signal_init(&s->loop, &s->signals[i]);
+        s->signals[i].data = s;
+        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
+    }
+    const int r = start(s, e);
+    if (r < 0)
+        stop(s);
+    else
+        notify_tell(NOTIFY_READY);
+    uv_run(&s->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&s->loop);
+    io_server_free(s->http);
+    tls_context_free(s->sockets.tls);
+    free(s->metrics_prefix);
+    free(s->config_key);
+    free(s->directory);
+    return r;
+}

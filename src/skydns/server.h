@@ -1,0 +1,37 @@
+/*
+ * server: connects the copy of etcd's keys, the settings and the sockets.
+ */
+#ifndef SKYDNS_SERVER_H
+#define SKYDNS_SERVER_H
+
+#include "etcd-client/prefix_cache.h"
+#include "io/server.h"
+#include "skydns/leases.h"
+#include "skydns/sockets.h"
+
+struct server {
+    const struct flags *flags;
+    uv_loop_t loop;
+    uv_signal_t signals[3];
+    char *directory;  /* "/skydns/" */
+    char *config_key; /* "/skydns/config" */
+    struct prefix_cache *cache;
+    bool config_changed, stubs_changed; /* among the changes that are still being reported */
+    struct leases *leases;
+    struct sockets sockets;
+    struct io_server *http;
+    char *metrics_prefix;
+    struct counters counters;
+    struct handler handler;
+};
+
+/* Serves until SIGTERM or SIGINT. Returns 0, or why it could not start. */
+int server_run(const struct flags *flags, struct err *e);
+
+/* configure.c: Applies the flags with config, the value of the configuration key, and reads
+ * /etc/resolv.conf and the DNSSEC key. Returns 0, or a negative code if the old settings stay. */
+int server_configure(struct server *s, struct slice config, struct err *e);
+/* monitor.c: Serves metrics and /health, if the flags or the environment ask for it. */
+int server_start_monitor(struct server *s, struct err *e);
+
+#endif

@@ -1,0 +1,194 @@
+"""skydns as dig and delv see it: records, changes, forwarding, DNSSEC and transports."""
+import base64
+import shutil
+import socket
+import struct
+import subprocess
+import urllib.request
+import uuid
+
+import pytest
+from cryptography.hazmat.primitives import serialization as form
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+
+from harness.pki import Pki
+from harness.ports import free_port
+from harness.ring import needs
+from harness.server import Server
+from harness.skydns import Keys, Skydns, dig
+from harness.wait import PATIENCE_S, until
+
+pytestmark = [needs("skydns"), pytest.mark.skipif(not shutil.which("delv"), reason="no dig and delv")]
+D = ".skydns.local"
+RECORDS = {
+    "1.web.east": {"host": "10.0.0.1", "port": 80}, "2.web.east": {"host": "10.0.0.2", "port": 81, "weight": 300},
+    "web-1.east": {"host": "10.0.0.9"}, "1.web.west": {"Host": "fd00::1", "ttl": 7}, "bad.web.east": "{",
+    "alias": {"host": "web.east" + D}, "loop": {"host": "loop" + D}, "text": {"text": "x" * 256},
+    "mx": {"host": "10.0.1.1", "mail": True, "priority": 5}, "1.strip": {"host": "10.0.2.1", "targetstrip": 1},
+    "a.group": {"host": "10.0.3.1", "group": "g"}, "b.x.group": {"host": "10.0.3.2", "group": "h"}, "c.x.group": {"host": "10.0.3.3"},
+    "a.mixed": {"host": "10.0.4.1"}, "b.mixed": {"host": "mx" + D}, "1.ns.dns": {"host": "10.0.5.1"},
+}
+ANSWERS = [  # name, type, and the data or the status
+    ("web.east", "A", ["10.0.0.1", "10.0.0.2"]), ("WEB.East", "A", ["10.0.0.1", "10.0.0.2"]), ("web.east", "AAAA", []),
+    ("web.east", "SRV", [f"10 25 80 1.web.east{D}.", f"10 75 81 2.web.east{D}."]), ("we.east", "A", "NXDOMAIN"),
+    ("1.web.*", "A", ["10.0.0.1"]), ("web.any", "AAAA", ["fd00::1"]), ("none.*", "A", []), ("*.none", "A", "NXDOMAIN"),
+    ("alias", "A", ["10.0.0.1", "10.0.0.2", f"web.east{D}."]), ("alias", "CNAME", [f"web.east{D}."]), ("loop", "A", []),
+    ("text", "TXT", [f'"{"x" * 255}" "x"']), ("text", "A", []), ("mx", "MX", [f"5 mx{D}."]), ("strip", "SRV", [f"10 100 0 strip{D}."]),
+    ("group", "A", ["10.0.3.1", "10.0.3.3"]), ("mixed", "A", ["10.0.1.1", "10.0.4.1"]), ("east", "HINFO", []), ("east", "ANY", "REFUSED"),
+]
+
+
+@pytest.fixture(scope="module")
+def store():
+    with Server(args=["--enable-v2=true"]) as s:
+        s.start()
+        yield s
+
+
+def new_keys(store, v3=True, records=None):
+    keys = Keys(store, v3, uuid.uuid4().hex)
+    for name, value in (records or {}).items():
+        keys.put(name + D, value)
+    return keys
+
+
+@pytest.fixture
+def start(tmp_path):
+    started = []
+
+    def run(keys, *flags, ready="following etcd", **how):
+        started.append(Skydns(tmp_path, *keys.flags, *flags, **how))
+        return started[-1].wait_log(ready)
+    yield run
+    for s in started:
+        s.stop()
+
+
+@pytest.mark.parametrize("v3", [False, True])
+def test_records(store, start, v3):
+    keys = new_keys(store, v3, RECORDS)
+    keys.put("/arpa/in-addr/10/0/0/1", {"host": "web" + D})
+    s = start(keys)
+    for name, kind, expected in ANSWERS:
+        r = s.dig(name + D, kind)
+        assert (r.data if r.status == "NOERROR" else r.status) == expected, r.text
+    assert s.dig("strip" + D, "SRV").additional == [f"strip{D}. 3600 A 10.0.2.1"]
+    assert s.dig("skydns.local", "NS").data == [f"1.ns.dns{D}."]
+    assert s.dig("-x", "10.0.0.1").data == [f"web{D}."]
+    assert keys.key("bad.web.east" + D) in s.log
+
+
+@pytest.mark.parametrize("v3", [False, True])
+def test_changes_apply(store, start, v3):
+    keys = new_keys(store, v3, {"a": {"host": "10.0.0.9"}, "2.web": {"host": "10.0.0.2"}})
+    s, port = start(keys), free_port()
+    assert s.dig("web" + D).data == ["10.0.0.2"]
+    keys.put("1.web" + D, {"host": "10.0.0.1"}, ttl=900)
+    until(lambda: len(s.dig("web" + D).data) == 2)
+    until(lambda: 30 < int(s.dig("1.web" + D).answer[0].split()[1]) <= 901)
+    keys.delete("1.web" + D)
+    until(lambda: s.dig("web" + D).data == ["10.0.0.2"])
+    keys.put("/config", {"ttl": 5, "dns_addr": f"127.0.0.1:{port}"})
+    until(lambda: dig(port, "web" + D).answer == [f"web{D}. 5 A 10.0.0.2"])
+    keys.put("/config", {"ttl": "many"})
+    s.wait_log("the previous settings stay")
+    assert dig(port, "web" + D).data == ["10.0.0.2"]
+
+
+@pytest.mark.slow
+def test_etcd_away(start):
+    with Server() as own:
+        own.start()
+        keys = new_keys(own, records={"a": {"host": "10.0.0.1"}})
+        s = start(keys)
+        own.stop()
+        assert s.wait_log("cannot follow").dig("a" + D).data == ["10.0.0.1"]
+        late = start(keys, ready="cannot read etcd")
+        assert late.dig("none" + D).status == "SERVFAIL"
+        own.start()
+        until(lambda: late.dig("none" + D).status == "NXDOMAIN")
+
+
+def test_forwarding(store, start):
+    far = new_keys(store)
+    far.put("www.far.test", {"host": "192.0.2.1", "ttl": 1})
+    far.put("big.far.test", {"text": "x" * 3000})
+    origin, port = start(far, "-domain", "far.test"), free_port()
+    keys = new_keys(store, records={"out": {"host": "www.far.test"}})
+    s = start(keys, "-nameservers", f"127.0.0.1:{port},127.0.0.1:{origin.port}", "-rtimeout", "20s", port=port)  # The first is itself.
+    assert s.dig("www.far.test").data == ["192.0.2.1"]
+    assert s.dig("out" + D, "+tcp").data == ["192.0.2.1", "www.far.test."]
+    assert s.dig("big.far.test", "TXT").data[0].count("x") == 3000
+    assert s.dig("none.far.test").status == "NXDOMAIN"
+    keys.put("ns.far.test.stub.dns" + D, {"host": "127.0.0.1", "port": origin.port})
+    assert start(keys, "-stubzones", "-no-rec").dig("www.far.test").data == ["192.0.2.1"]
+    closed = start(keys, "-nameservers", f"127.0.0.1:{origin.port}", "-forward-for", "10.0.0.0/8")
+    assert closed.dig("www.far.test").status == "REFUSED"
+    origin.stop()
+    assert s.dig("none.far.test").status == "NXDOMAIN"
+    until(lambda: "Stale Answer" in s.dig("www.far.test").text, pause=0.2)
+    assert s.dig("www.far.test").data == ["192.0.2.1"]
+    assert s.dig("new.far.test").status == "SERVFAIL"
+
+
+def test_a_response_with_another_id_or_question_is_ignored(store, start):
+    with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
+        server.bind(("127.0.0.1", 0))
+        server.settimeout(PATIENCE_S)
+        client.settimeout(PATIENCE_S)
+        s = start(new_keys(store), "-nameservers", f"127.0.0.1:{server.getsockname()[1]}", "-rtimeout", "60s")
+        question = b"\1a\4test\0\0\1\0\1"
+        for _ in range(2):
+            client.sendto(struct.pack(">6H", 7, 0x100, 1, 0, 0, 0) + question, ("127.0.0.1", s.port))
+        query, source = server.recvfrom(512)
+        number = int.from_bytes(query[:2], "big")
+        for n, asked, last in (number ^ 1, question, 1), (number, question.replace(b"a", b"b"), 2), (number, question, 3):
+            server.sendto(struct.pack(">6H", n, 0x8180, 1, 1, 0, 0) + asked + struct.pack(">3HIH4B", 0xC00C, 1, 1, 60, 4, 10, 0, 0, last), source)
+        assert [client.recv(512)[-1] for _ in range(2)] == [3, 3]
+
+
+def write_key(base, algorithm):
+    """Writes the two files of dnssec-keygen, and returns the public key."""
+    def raw(n, size=0):
+        return n.to_bytes(size or (n.bit_length() + 7) // 8, "big")
+    if algorithm == 8:
+        n = rsa.generate_private_key(65537, 2048).private_numbers()
+        public = b"\3\1\0\1" + raw(n.public_numbers.n)
+        fields = dict(zip("PrivateExponent Prime1 Prime2 Exponent1 Exponent2 Coefficient".split(), map(raw, [n.d, n.p, n.q, n.dmp1, n.dmq1, n.iqmp])))
+    elif algorithm == 13:
+        n = ec.generate_private_key(ec.SECP256R1()).private_numbers()
+        public, fields = raw(n.public_numbers.x, 32) + raw(n.public_numbers.y, 32), {"PrivateKey": raw(n.private_value, 32)}
+    else:
+        key = ed25519.Ed25519PrivateKey.generate()
+        public = key.public_key().public_bytes(form.Encoding.Raw, form.PublicFormat.Raw)
+        fields = {"PrivateKey": key.private_bytes(form.Encoding.Raw, form.PrivateFormat.Raw, form.NoEncryption())}
+    text = base64.b64encode(public).decode()
+    base.with_suffix(".key").write_text(f"; a comment\nskydns.local. IN DNSKEY 257 3 {algorithm} {text[:20]} {text[20:]}\n")
+    base.with_suffix(".private").write_text("".join(f"{name}: {base64.b64encode(value).decode()}\n" for name, value in fields.items()))
+    return text
+
+
+@pytest.mark.parametrize("algorithm", [8, 13, 15])
+def test_delv_validates(store, start, tmp_path, algorithm):
+    public = write_key(tmp_path / "K", algorithm)
+    (tmp_path / "anchor").write_text(f'trust-anchors {{ skydns.local. static-key 257 3 {algorithm} "{public}"; }};\n')
+    s = start(new_keys(store, records=RECORDS), "-dnssec", tmp_path / "K")
+    for name, kind, exists in [("WEB.east", "SRV", True), ("alias", "A", True), ("*.east", "A", True), ("mixed", "A", True),
+                               ("web.east", "AAAA", False), ("none", "A", False), ("a.b.none.east", "TXT", False)]:
+        done = subprocess.run(["delv", "@127.0.0.1", "-p", str(s.port), "-a", tmp_path / "anchor", "+root=skydns.local", name + D, kind],
+                              capture_output=True, text=True)
+        assert ("; fully validated" if exists else "; negative response, fully validated") in done.stdout, (name, done.stderr)
+
+
+def test_transports_and_metrics(store, start, tmp_path):
+    pki, tls, metrics = Pki(tmp_path), free_port(), free_port()
+    cert, key = pki.issue("dns", "dns")
+    keys = new_keys(store, records={f"{i}.many": {"host": f"10.0.0.{i}"} for i in range(100)})
+    s = start(keys, "-dot-addr", f"127.0.0.1:{tls}", "-dot-cert", cert, "-dot-key", key, "-metrics-addr", f"127.0.0.1:{metrics}", host="0.0.0.0")
+    assert "tc" in s.dig("many" + D, "+ignore").flags
+    assert len(s.dig("many" + D).data) == len(dig(tls, "many" + D, f"+tls-ca={pki.ca}").data) == 100
+    assert s.dig("1.many" + D, host="127.0.0.2").data == ["10.0.0.1"]  # dig accepts only a response from that address.
+    assert "(good)" in s.dig("1.many" + D, "+cookie").text
+    assert s.dig("1.many" + D, "+edns=1", "+noednsneg").status == "BADVERS"
+    with urllib.request.urlopen(f"http://127.0.0.1:{metrics}/metrics") as page:
+        assert 'skydns_skydns_dns_error_count_total{cause="truncated",system="auth"} 2' in page.read().decode()
