@@ -83,7 +83,7 @@ void print_table(const char *title, const char *const *heads, const struct json 
     text_columns_write(stdout, columns, texts, n / columns, "     ");
 }
 
-static void append_value(struct buf *out, const struct json *v, char unit)
+static void append_value(struct buf *out, const struct json *v, int unit)
 {
     char duration[DURATION_CHARS];
     int64_t n;

@@ -100,7 +100,8 @@ static void print_heading(int64_t refresh_s, int64_t limit)
     struct tm local;
     char when[32];
 
-    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &local));
+    if (!strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &local)))
+        when[0] = 0;
     printf("%s%s Every %" PRId64 " seconds. Top %" PRId64 " entries\n\n",
            isatty(STDOUT_FILENO) ? CLEAR_SCREEN : "", when, refresh_s, limit);
 }
