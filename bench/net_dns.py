@@ -1,0 +1,121 @@
+"""skydns beside knot and nsd with the same names: queries a second, CPU time, memory, and the delay of a change.
+
+The tests' directory must be on the path. PEER_KNOT and PEER_NSD name knotd and nsd; one that is not named is left out.
+"""
+import os
+import pathlib
+import random
+import re
+import socket
+import statistics
+import subprocess
+import tempfile
+import time
+from typing import Any
+
+from common import cpu_seconds, memory
+from harness.gateway import b64, call  # type: ignore
+from harness.ports import free_port  # type: ignore
+from harness.server import Server  # type: ignore
+from harness.skydns import Keys, Skydns, dig  # type: ignore
+from harness.wait import until  # type: ignore
+
+TXN_OPS = 128
+KNOT = """server:
+    listen: 127.0.0.1@{port}
+    rundir: {dir}
+    udp-workers: 1
+database:
+    storage: {dir}
+zone:
+  - domain: skydns.local
+    file: {dir}/zone
+"""
+NSD = """server:
+    ip-address: 127.0.0.1@{port}
+    server-count: 1
+    rrl-ratelimit: 0
+    username: ""
+    database: ""
+    pidfile: ""
+    zonelistfile: {dir}/zone.list
+    xfrdfile: {dir}/xfrd.state
+    xfrdir: {dir}
+remote-control:
+    control-enable: no
+zone:
+    name: skydns.local
+    zonefile: {dir}/zone
+"""
+
+
+def address(i: int) -> str:
+    return f"10.{i >> 16}.{i >> 8 & 255}.{i & 255}"
+
+
+def fill(etcd: Any, folder: pathlib.Path, names: int) -> None:
+    for first in range(0, names, TXN_OPS):
+        call(etcd, "/kv/txn", success=[
+            {"request_put": {"key": b64(f"/skydns/local/skydns/h{i}".encode()), "value": b64(f'{{"host":"{address(i)}"}}'.encode())}}
+            for i in range(first, min(first + TXN_OPS, names))])
+    (folder / "zone").write_text("$ORIGIN skydns.local.\n$TTL 3600\n@ SOA h0 hostmaster 1 1 1 1 60\n@ NS ns.invalid.\n" +
+                                 "".join(f"h{i} A {address(i)}\n" for i in range(names)))
+    (folder / "queries").write_text("".join(f"h{i}.skydns.local A\n" for i in random.sample(range(names), names)))
+
+
+def family(pid: int) -> list[int]:
+    """nsd serves in a grandchild."""
+    children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    return [pid, *(p for child in children for p in family(int(child)))]
+
+
+def measure(name: str, pid: int, port: int, folder: pathlib.Path, names: int, seconds: int) -> None:
+    until(lambda: dig(port, "h1.skydns.local").data == [address(1)], pause=0.1)
+    for _ in "warm-up", "measurement":
+        before = sum(map(cpu_seconds, family(pid)))
+        out = subprocess.run(["dnsperf", "-s", "127.0.0.1", "-p", str(port), "-d", str(folder / "queries"), "-l", str(seconds), "-q", "100"],
+                             check=True, capture_output=True, text=True).stdout
+        cpu = sum(map(cpu_seconds, family(pid))) - before
+    answered = int(re.findall(r"NOERROR (\d+)", out)[0])
+    mib = sum(memory(p, "Pss") for p in family(pid)) / 2**20
+    print(f"| {name} | {names:,} | {answered / seconds:,.0f} | {cpu / answered * 1e6:.2f} µs | {mib:.0f} MiB |", flush=True)
+
+
+def change_delay(keys: Any, port: int) -> float:
+    """The median seconds from etcd's response to a put until an answer has the new address."""
+    query, delays = b"\0\1\0\0\0\1\0\0\0\0\0\0\2h0\6skydns\5local\0\0\1\0\1", []
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.settimeout(10)
+        s.connect(("127.0.0.1", port))
+        for i in range(1, 101):
+            keys.put("h0.skydns.local", {"host": address(i)})
+            began = time.monotonic()
+            while s.send(query) and s.recv(512)[-1] != i:
+                pass
+            delays.append(time.monotonic() - began)
+    return statistics.median(delays)
+
+
+def run(quick: bool) -> None:
+    seconds, delay = 2 if quick else 10, 0.0
+    print("| server | names | queries/s | CPU time of a query | memory |\n|---|---|---|---|---|")
+    for names in [100_000] if quick else [100_000, 1_000_000]:
+        with tempfile.TemporaryDirectory() as directory, Server() as etcd:
+            folder, keys = pathlib.Path(directory), Keys(etcd.start(), True)
+            fill(etcd, folder, names)
+            ours = Skydns(folder, *keys.flags)
+            try:
+                measure("skydns", ours.wait_log("following etcd").process.pid, ours.port, folder, names, seconds)
+                delay = change_delay(keys, ours.port)
+            finally:
+                ours.stop()
+            for name, conf, flags in ("knot", KNOT, []), ("nsd", NSD, ["-d"]):
+                if binary := os.environ.get(f"PEER_{name.upper()}"):
+                    port = free_port()
+                    (folder / "conf").write_text(conf.format(port=port, dir=folder))
+                    with subprocess.Popen([binary, *flags, "-c", str(folder / "conf")], stdout=subprocess.DEVNULL) as peer:
+                        try:
+                            measure(name, peer.pid, port, folder, names, seconds)
+                        finally:
+                            peer.terminate()
+    print(f"\nA change is visible {delay * 1e3:.2f} ms after etcd has confirmed it (the median of 100).")
