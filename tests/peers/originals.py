@@ -16,6 +16,8 @@ PROGRAMS = {
     "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
     "PEER_CONSUL_TEMPLATE": "HashiCorp's consul-template 0.41",
     "PEER_CONFD": "upstream's confd 0.17",
+    "PEER_SKYDNS": "SkyDNS 2.5",
+    "PEER_COREDNS": "CoreDNS 1.15 with the plugins etcd and bind",
     "PEER_PODMAN": "podman (Debian's package is podman)",
     "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
     "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",

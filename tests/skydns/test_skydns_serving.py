@@ -15,27 +15,10 @@ from harness.pki import Pki
 from harness.ports import free_port
 from harness.ring import needs
 from harness.server import Server
-from harness.skydns import Keys, Skydns, dig
+from harness.skydns import ANSWERS, D, RECORDS, Keys, Skydns, dig
 from harness.wait import PATIENCE_S, until
 
 pytestmark = [needs("skydns"), pytest.mark.skipif(not shutil.which("delv"), reason="no dig and delv")]
-D = ".skydns.local"
-RECORDS = {
-    "1.web.east": {"host": "10.0.0.1", "port": 80}, "2.web.east": {"host": "10.0.0.2", "port": 81, "weight": 300},
-    "web-1.east": {"host": "10.0.0.9"}, "1.web.west": {"Host": "fd00::1", "ttl": 7}, "bad.web.east": "{",
-    "alias": {"host": "web.east" + D}, "loop": {"host": "loop" + D}, "text": {"text": "x" * 256},
-    "mx": {"host": "10.0.1.1", "mail": True, "priority": 5}, "1.strip": {"host": "10.0.2.1", "targetstrip": 1},
-    "a.group": {"host": "10.0.3.1", "group": "g"}, "b.x.group": {"host": "10.0.3.2", "group": "h"}, "c.x.group": {"host": "10.0.3.3"},
-    "a.mixed": {"host": "10.0.4.1"}, "b.mixed": {"host": "mx" + D}, "1.ns.dns": {"host": "10.0.5.1"},
-}
-ANSWERS = [  # name, type, and the data or the status
-    ("web.east", "A", ["10.0.0.1", "10.0.0.2"]), ("WEB.East", "A", ["10.0.0.1", "10.0.0.2"]), ("web.east", "AAAA", []),
-    ("web.east", "SRV", [f"10 25 80 1.web.east{D}.", f"10 75 81 2.web.east{D}."]), ("we.east", "A", "NXDOMAIN"),
-    ("1.web.*", "A", ["10.0.0.1"]), ("web.any", "AAAA", ["fd00::1"]), ("none.*", "A", []), ("*.none", "A", "NXDOMAIN"),
-    ("alias", "A", ["10.0.0.1", "10.0.0.2", f"web.east{D}."]), ("alias", "CNAME", [f"web.east{D}."]), ("loop", "A", []),
-    ("text", "TXT", [f'"{"x" * 255}" "x"']), ("text", "A", []), ("mx", "MX", [f"5 mx{D}."]), ("strip", "SRV", [f"10 100 0 strip{D}."]),
-    ("group", "A", ["10.0.3.1", "10.0.3.3"]), ("mixed", "A", ["10.0.1.1", "10.0.4.1"]), ("east", "HINFO", []), ("east", "ANY", "REFUSED"),
-]
 
 
 @pytest.fixture(scope="module")
