@@ -109,11 +109,11 @@ def run(quick: bool) -> None:
                 delay = change_delay(keys, ours.port)
             finally:
                 ours.stop()
-            for name, conf, flags in ("knot", KNOT, []), ("nsd", NSD, ["-d"]):
+            for name, conf, flag in ("knot", KNOT, "-c"), ("nsd", NSD, "-dc"):
                 if binary := os.environ.get(f"PEER_{name.upper()}"):
                     port = free_port()
                     (folder / "conf").write_text(conf.format(port=port, dir=folder))
-                    with subprocess.Popen([binary, *flags, "-c", str(folder / "conf")], stdout=subprocess.DEVNULL) as peer:
+                    with subprocess.Popen([binary, flag, str(folder / "conf")], stdout=subprocess.DEVNULL) as peer:
                         try:
                             measure(name, peer.pid, port, folder, names, seconds)
                         finally:

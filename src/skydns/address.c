@@ -46,7 +46,7 @@ struct slice take_until(struct slice *rest, const char *separators)
 {
     struct slice taken = {rest->p, 0};
 
-    while (taken.n < rest->n && !memchr(separators, rest->p[taken.n], strlen(separators)))
+    while (taken.n < rest->n && !(rest->p[taken.n] && strchr(separators, rest->p[taken.n])))
         taken.n++;
     *rest = slice_skip(*rest, MIN(taken.n + 1, rest->n));
     return taken;

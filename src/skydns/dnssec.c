@@ -203,9 +203,9 @@ int dnssec_sign(struct signing *s, struct dns_records *records)
         struct dns_record *set = records->at + at;
         uint32_t ttl = set->ttl;
         struct slice data;
-        for (n = 1;
-             at + n < end && set[n].type == set->type && dns_name_eq(set[n].name, set->name);)
-            ttl = MIN(ttl, set[n++].ttl);
+        for (n = 1; at + n < end && set[n].type == set->type && dns_name_eq(set[n].name, set->name);
+             n++)
+            ttl = MIN(ttl, set[n].ttl);
         if (!dns_name_within(set->name, dns_name_slice(&s->signer->key->owner)))
             continue;
         for (size_t i = 0; i < n; i++)

@@ -180,7 +180,8 @@ static void try_next_server(struct lookup *l, int status)
                  LOG_STR("server", address_text(&l->servers.at[l->server], text)),
                  LOG_STR("error", err_text(status)));
     }
-    if (++l->tries > l->servers.n || l->tries == TRIES_MAX) {
+    l->tries++;
+    if (l->tries > l->servers.n || l->tries == TRIES_MAX) {
         struct cached *c = lru_get(&l->f->cache, key_of(&l->question));
         (c ?: put(l->f, &l->question, 0))->failed_ns = now_ns();
         end(l);

@@ -239,7 +239,7 @@ int server_run(const struct flags *flags, struct err *e)
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
     cleanup_free struct server *s = xcalloc(1, sizeof *s);
 
-    signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
     raise_descriptor_limit();
     s->flags = flags;
     uv_loop_init(&s->loop);
