@@ -30,6 +30,8 @@ executable('vctl', vctl_sources, dependencies: dep_vctl, include_directories: in
   install: true, install_dir: libexec)
 executable('skydns', '../src/skydns/main.c', dependencies: dep_skydns, include_directories: inc,
   install: true, install_dir: libexec)
+executable('flanneld', '../src/flannel/main.c', dependencies: dep_flannel, include_directories: inc,
+  install: true, install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)
 foreach name, script : stead_demo
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,
