@@ -5,3 +5,5 @@ lib_flannel = static_library('flannel_core', 'backend.c', 'choose.c', 'command.c
   'subnet_file.c', 'table.c', 'udp.c', 'uplink.c', 'vxlan.c', 'wireguard.c', 'wireguard_msg.c',
   include_directories: inc, dependencies: flannel_deps)
 dep_flannel = declare_dependency(link_with: lib_flannel, dependencies: flannel_deps)
+
+fuzz_targets += [['flannel', 'flannel_keys', files('fuzz_keys.c'), dep_flannel]]
