@@ -12,7 +12,6 @@
 
 #define PARTS_PER_RUN   64                /* Tiny chunks must not keep other connections waiting. */
 #define KEPT_BYTES      (1 << 20)         /* of a request's body, without MaxMemBodyBytes */
-#define INTERIM_MAX     16                /* 1xx responses before the final one */
 #define QUIET_STREAM_NS (3600 * NS_PER_S) /* how long WebSocket and gRPC streams may be silent */
 
 static uint64_t now_ns(const struct exchange *x)
@@ -26,74 +25,10 @@ static void drop_server(struct exchange *x)
         stream_release(take_ptr(&x->server));
 }
 
-static void write_head(struct stream *to, struct part *part)
-{
-    stream_write(to, PART_HEAD, part);
-    head_free(&part->head);
-}
-
-static void write_body(struct exchange *x, struct slice body)
-{
-    struct part part = {.data = body};
-
-    if (body.n)
-        stream_write(x->client, PART_DATA, &part);
-    stream_write(x->client, PART_END, &part);
-    x->result.response_bytes = body.n;
-    x->phase = EXCHANGE_DONE;
-}
-
-/* Reads away what has arrived of an unwanted body, since the connection can stay if that is all. */
-static void discard_request(struct exchange *x)
-{
-    struct part part;
-    int r = PART_DATA;
-
-    for (int i = 0; i < 4 && r == PART_DATA && !x->has_read_request; i++)
-        r = stream_read(x->client, &part);
-    if (r == PART_END)
-        head_free(&part.head);
-}
-
-static void respond(struct exchange *x, const struct dispatch_response *response)
-{
-    struct http_header fields[DISPATCH_HEADERS_MAX + 1];
-    struct part part = {
-        .head = {.status = response->status,
-                 .fields = fields,
-                 .n_fields = response->n_headers + 1,
-                 .length = response->body.n,
-                 .has_body = response->body.n > 0 && !head_status_is_bodiless(response->status)}};
-
-    if (x->phase != EXCHANGE_READING_HEAD)
-        discard_request(x);
-    memcpy(fields, response->headers, response->n_headers * sizeof *fields);
-    fields[response->n_headers] = (struct http_header){SLICE_LIT("Date"), proxy_date(x->proxy)};
-    stream_write(x->client, PART_HEAD, &part);
-    x->result.status = response->status;
-    write_body(x, response->body);
-}
-
-/* Ends the exchange with that status, or by cutting off the response if it has begun. The body is
- * the reason, or the status's name if that is NULL. */
-static void fail(struct exchange *x, int status, const char *reason)
-{
-    const struct dispatch_response response = {
-        .status = status,
-        .headers = {{SLICE_LIT("Content-Type"), SLICE_LIT("text/plain; charset=utf-8")}},
-        .n_headers = 1,
-        .body = slice_str(reason ?: http_status_text(status)),
-    };
-
-    if (x->phase < EXCHANGE_RELAYING)
-        respond(x, &response);
-    x->phase = EXCHANGE_DONE;
-}
-
 static void client_failed(struct exchange *x, int error)
 {
     if (error == ERR_MALFORMED)
-        fail(x, x->client->refusal.status, x->client->refusal.why);
+        exchange_fail(x, x->client->refusal.status, x->client->refusal.why);
     x->phase = EXCHANGE_DONE;
 }
 
@@ -110,8 +45,7 @@ static void begin_attempt(struct exchange *x, bool needs_new_connection)
     x->has_sent_request = false;
 }
 
-/* Tells dispatch how the attempt has ended. Returns whether another has begun. */
-static bool retry(struct exchange *x, enum dispatch_outcome outcome, int status)
+bool exchange_retry(struct exchange *x, enum dispatch_outcome outcome, int status)
 {
     if (!dispatch_retry(&x->dispatch, outcome, status, !x->has_lost_body, now_ns(x)))
         return false;
@@ -133,7 +67,7 @@ static bool met_closed_connection(const struct exchange *x, int error)
            slice_eq_str(method, "TRACE");
 }
 
-static void server_failed(struct exchange *x, int error, const char *why)
+void exchange_server_failed(struct exchange *x, int error, const char *why)
 {
     const struct upstream *u = x->dispatch.upstream;
     bool is_unsent = x->server->is_connecting || (x->server->is_unprocessed && !x->has_lost_body);
@@ -148,12 +82,13 @@ static void server_failed(struct exchange *x, int error, const char *why)
         log_warn("proxy", "a server has failed", LOG_STR("backend", u->backend_id),
                  LOG_STR("server", u->server_id), LOG_STR("error", why));
     if (x->phase > EXCHANGE_AWAITING)
-        fail(x, error == -ETIMEDOUT ? 504 : 502, NULL);
-    else if (!retry(x,
-                    error == -ETIMEDOUT ? (is_unsent ? DISPATCH_CONNECT_TIMEOUT : DISPATCH_TIMEOUT)
-                                        : (is_unsent ? DISPATCH_CONNECT_FAILED : DISPATCH_BROKEN),
-                    0))
-        respond(x, &x->dispatch.response);
+        exchange_fail(x, error == -ETIMEDOUT ? 504 : 502, NULL);
+    else if (!exchange_retry(x,
+                             error == -ETIMEDOUT
+                                 ? (is_unsent ? DISPATCH_CONNECT_TIMEOUT : DISPATCH_TIMEOUT)
+                                 : (is_unsent ? DISPATCH_CONNECT_FAILED : DISPATCH_BROKEN),
+                             0))
+        exchange_respond(x, &x->dispatch.response);
 }
 
 static bool exceeds_body_limit(const struct exchange *x, uint64_t bytes)
@@ -183,9 +118,9 @@ static void route_request(struct exchange *x)
     x->is_dispatched = true;
     if (dispatch_begin(&x->dispatch, x->proxy->routing, x->peer->listener->scope, &x->view,
                        now_ns(x)) == DISPATCH_RESPOND)
-        respond(x, &x->dispatch.response);
+        exchange_respond(x, &x->dispatch.response);
     else if (exceeds_body_limit(x, h->length))
-        fail(x, 413, "Request Entity Too Large");
+        exchange_fail(x, 413, "Request Entity Too Large");
     else
         begin_attempt(x, false);
 }
@@ -197,7 +132,7 @@ static bool read_request_head(struct exchange *x)
     if (proxy_is_short_of_memory(x->proxy)) {
         if (proxy_may_warn(x->proxy))
             log_warn("proxy", "a request is refused, because -maxBufferBytes is reached");
-        fail(x, 503, NULL);
+        exchange_fail(x, 503, NULL);
         return false;
     }
     int r = stream_read(x->client, &part);
@@ -228,13 +163,14 @@ static bool send_request_head(struct exchange *x)
     struct part part;
 
     if (x->server->error) {
-        server_failed(x, x->server->error, x->server->refusal.why);
+        exchange_server_failed(x, x->server->error, x->server->refusal.why);
         return true;
     }
     if (x->server->is_connecting)
         return false;
     forward_request(&x->request, &options, &part.head);
-    write_head(x->server, &part);
+    stream_write(x->server, PART_HEAD, &part);
+    head_free(&part.head);
     x->phase = EXCHANGE_AWAITING;
     if (x->request.expects_continue && x->request.has_body) {
         x->request.expects_continue = false;
@@ -291,107 +227,13 @@ static bool move_request(struct exchange *x)
     } else if (r == PART_DATA) {
         x->result.request_bytes += part.data.n;
         if (x->phase != EXCHANGE_TUNNEL && exceeds_body_limit(x, x->result.request_bytes)) {
-            fail(x, 413, "Request Entity Too Large");
+            exchange_fail(x, 413, "Request Entity Too Large");
             return false;
         }
         keep_body(x, part.data);
         stream_write(x->server, PART_DATA, &part);
     }
     return r > 0;
-}
-
-static void send_response_head(struct exchange *x, const struct head *h)
-{
-    struct part part;
-
-    forward_response(h, proxy_date(x->proxy), x->dispatch.set_cookie, &part.head);
-    write_head(x->client, &part);
-    x->result.status = h->status;
-    x->phase = h->status == 101 ? EXCHANGE_TUNNEL : EXCHANGE_RELAYING;
-    if (h->status == 101)
-        x->has_read_request = x->has_sent_request = false;
-}
-
-static void pass_interim_head(struct exchange *x, const struct head *h)
-{
-    struct part part;
-
-    if (++x->n_interim > INTERIM_MAX) {
-        server_failed(x, -EPROTO, "too many interim responses");
-    } else if (h->status != 100) {
-        forward_response(h, SLICE_EMPTY, SLICE_EMPTY, &part.head);
-        write_head(x->client, &part);
-    }
-}
-
-static void take_response_head(struct exchange *x, struct head *h)
-{
-    if (head_is_interim(h)) {
-        pass_interim_head(x, h);
-    } else if (h->status == 101 &&
-               !(x->request.is_websocket && h->is_websocket && x->has_sent_request)) {
-        server_failed(x, -EPROTO, "it switches to a protocol that was not asked for");
-    } else if (!retry(x, DISPATCH_RESPONSE, h->status)) {
-        dispatch_response_head(&x->dispatch, h->fields, h->n_fields);
-        if (x->dispatch.rewrites_body && h->has_body) {
-            x->held_response = *h;
-            x->phase = EXCHANGE_COLLECTING;
-            return;
-        }
-        if (x->dispatch.rewrites_body)
-            h->length = HEAD_NO_LENGTH;
-        send_response_head(x, h);
-    }
-    head_free(h);
-}
-
-/* Gathers a response whose body is a template, and sends it when it is complete. */
-static void collect_response(struct exchange *x, enum part_kind kind, struct slice data)
-{
-    cleanup_buf struct buf body = {0};
-
-    if (kind == PART_DATA) {
-        if (buffer_len(&x->held_body) + data.n > DISPATCH_BODY_MAX)
-            server_failed(x, -EMSGSIZE, "its response is too large to be rewritten");
-        else if (proxy_is_short_of_memory(x->proxy))
-            fail(x, 503, NULL);
-        else
-            buffer_append(&x->held_body, data);
-        return;
-    }
-    buf_init(&body, 2 * DISPATCH_BODY_MAX);
-    if (dispatch_rewrite_body(&x->dispatch, buffer_slice(&x->held_body), &body) < 0) {
-        respond(x, &x->dispatch.response);
-        return;
-    }
-    x->held_response.length = body.n;
-    send_response_head(x, &x->held_response);
-    write_body(x, buf_slice(&body));
-}
-
-/* Moves one part of the response. Returns whether it did. */
-static bool move_response(struct exchange *x)
-{
-    struct part part;
-
-    if (stream_is_full(x->client))
-        return false;
-    int r = stream_read(x->server, &part);
-
-    if (r < 0) {
-        server_failed(x, r, x->server->refusal.why);
-    } else if (r == PART_HEAD) {
-        take_response_head(x, &part.head);
-    } else if (r != PART_NONE && x->phase == EXCHANGE_COLLECTING) {
-        collect_response(x, r, part.data);
-    } else if (r != PART_NONE) {
-        stream_write(x->client, r, &part);
-        x->result.response_bytes += r == PART_DATA ? part.data.n : 0;
-        x->has_sent_response = r == PART_END;
-    }
-    if (r == PART_END)
-        head_free(&part.head);
-    return r != PART_NONE;
 }
 
 /* Returns whether anything has happened. */
@@ -409,7 +251,7 @@ static bool step(struct exchange *x)
 
     /* The end of a request goes first, so that a quick response finds the request complete. */
     if (x->phase != EXCHANGE_DONE && !(x->has_read_request && has_moved))
-        has_moved |= move_response(x);
+        has_moved |= exchange_move_response(x);
     if (x->has_sent_response && (x->phase != EXCHANGE_TUNNEL || x->has_sent_request))
         x->phase = EXCHANGE_DONE;
     return has_moved;
@@ -453,9 +295,9 @@ static void watch_clock(struct exchange *x)
     if (!task_is_overdue(&x->task))
         return;
     if (wait == WAIT_SERVER)
-        server_failed(x, -ETIMEDOUT, NULL);
+        exchange_server_failed(x, -ETIMEDOUT, NULL);
     else
-        fail(x, 408, NULL);
+        exchange_fail(x, 408, NULL);
     x->progress_ns = now_ns(x);
     task_wake(&x->task);
 }

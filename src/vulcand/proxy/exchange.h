@@ -43,4 +43,16 @@ struct exchange {
     struct dispatch dispatch; /* It comes last, because it needs no zeroing. */
 };
 
+/* Sends a response of our own, which ends the exchange. */
+void exchange_respond(struct exchange *x, const struct dispatch_response *response);
+/* Ends the exchange with that status, or by cutting off the response if it has begun. The body is
+ * the reason, or the status's name if that is NULL. */
+void exchange_fail(struct exchange *x, int status, const char *reason);
+/* Moves one part of the server's response. Returns whether anything has happened. */
+bool exchange_move_response(struct exchange *x);
+/* Tells dispatch how the attempt has ended. Returns whether another has begun. */
+bool exchange_retry(struct exchange *x, enum dispatch_outcome outcome, int status);
+/* Tries again if that is allowed, and otherwise ends the exchange. why may be NULL. */
+void exchange_server_failed(struct exchange *x, int error, const char *why);
+
 #endif

@@ -36,6 +36,7 @@ struct h2_stream {
     enum h2_progress received, read; /* from the peer, and by the user */
     struct head interim, head, trailers;
     struct buffer in;
+    size_t discarded_bytes; /* after its user has gone */
 
     struct buffer out;
     struct buffer out_trailers; /* Each name and value is followed by a NUL. */

@@ -8,6 +8,9 @@
 /* Frames that may wait for a peer that does not read, before we stop reading from it. */
 #define QUEUED_FRAMES_MAX 4096
 #define WASTE_BURST_NS    (5 * NS_PER_S)
+/* What we read away of a request that has been answered. RFC 9113, section 8.1, allows a reset at
+ * once, but some clients then lose the response. */
+#define DISCARDED_BYTES_MAX (4u << 20)
 
 static uint64_t now_ns(const struct h2_session *h)
 {
@@ -121,19 +124,15 @@ static int on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint8_t
     if (s && s->stream.user) {
         buffer_append(&s->in, slice_of(p, n));
         h2_stream_wake(s);
+    } else if (s && s->discarded_bytes <= DISCARDED_BYTES_MAX) {
+        s->discarded_bytes += n;
+        nghttp2_session_consume_stream(ng, id, n);
+        if (s->discarded_bytes > DISCARDED_BYTES_MAX)
+            nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, id,
+                                      nghttp2_session_get_stream_local_close(ng, id) == 1
+                                          ? NGHTTP2_NO_ERROR
+                                          : NGHTTP2_CANCEL);
     }
-    return 0;
-}
-
-/* After a whole response, the rest of the request is of no use (RFC 9113, section 8.1). */
-static int on_frame_sent(nghttp2_session *ng, const nghttp2_frame *frame, void *ctx)
-{
-    const nghttp2_frame_hd *hd = &frame->hd;
-
-    if (!h2_faces_server(ctx) && (hd->type == NGHTTP2_HEADERS || hd->type == NGHTTP2_DATA) &&
-        (hd->flags & NGHTTP2_FLAG_END_STREAM) &&
-        nghttp2_session_get_stream_remote_close(ng, hd->stream_id) == 0)
-        nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, hd->stream_id, NGHTTP2_NO_ERROR);
     return 0;
 }
 
@@ -179,7 +178,6 @@ static nghttp2_session *new_nghttp2_session(struct h2_session *h)
     nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
-    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);

@@ -207,8 +207,9 @@ static void release(struct stream *stream)
     h->is_silent |= to_server && s->id && h->heard_ns < s->opened_ns;
     wake_session(s);
     if (!s->is_closed && !to_server && s->has_written_end) {
+        nghttp2_session_consume_stream(h->ng, s->id, buffer_len(&s->in));
         buffer_free(&s->in);
-        return; /* It is freed when the rest of the response has been sent. */
+        return; /* It is freed when both messages have ended. */
     }
     if (!s->is_closed && s->id)
         nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, s->id,

@@ -5,7 +5,9 @@ dep_vulcand_messages = declare_dependency(link_with: lib_vulcand_messages, depen
 
 deps = [dep_vulcand_messages, dep_vulcand_certs, get_variable('dep_vulcand_routing', []), dep_io, dep_nghttp2]
 lib_vulcand_proxy = static_library('vulcand_proxy',
-  'channel.c', 'client.c', 'exchange.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'listener.c', 'pool.c',
+  'channel.c', 'client.c', 'exchange.c', 'exchange_response.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'listener.c', 'pool.c',
   'proxy.c', 'resolver.c', 'scheduler.c', 'sockets.c',
   include_directories: inc, dependencies: deps)
 dep_vulcand_proxy = declare_dependency(link_with: lib_vulcand_proxy, dependencies: deps)
+unit_tests += [['vulcand', 'vulcand_h1_codec', files('test_h1_codec.c'), dep_vulcand_messages]]
+fuzz_targets += [['vulcand', 'vulcand_messages', files('fuzz_messages.c'), dep_vulcand_messages]]

@@ -1,0 +1,146 @@
+"""vulcand beside HAProxy and nginx, each with one worker, before the same nginx. PEER_HAPROXY and PEER_NGINX name them."""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+
+from common import BUILD, ROOT, cpu_seconds, number, say
+
+CONNECTIONS = 64
+START_S = 120
+NGINX = """daemon off; master_process off; pid {dir}/{port}.pid; error_log stderr; events {{ worker_connections 4096; }}
+http {{ access_log off; keepalive_requests 1000000000; server_names_hash_max_size 65536; server_names_hash_bucket_size 128;
+  client_body_temp_path {dir}/t; proxy_temp_path {dir}/t; fastcgi_temp_path {dir}/t; uwsgi_temp_path {dir}/t; scgi_temp_path {dir}/t;
+  {body} }}"""
+FORWARDED = {"X-Forwarded-For": ("$remote_addr", "%[src]"), "X-Real-Ip": ("$remote_addr", "%[src]"),
+             "X-Forwarded-Host": ("$host", "%[req.hdr(host)]"), "X-Forwarded-Proto": ("$scheme", "http"),
+             "X-Forwarded-Port": ("$server_port", "%[dst_port]")}
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as s:
+        return int(s.getsockname()[1])
+
+
+@contextlib.contextmanager
+def serving(command: list[str], port: int) -> Iterator[int]:
+    """Yields the process's id once the port accepts connections."""
+    with subprocess.Popen(command) as process:
+        try:
+            end = time.monotonic() + START_S
+            while True:
+                with contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", port)):
+                    break
+                if process.poll() is not None or time.monotonic() > end:
+                    raise RuntimeError(f"{command[0]} does not start")
+                time.sleep(0.05)
+            yield process.pid
+        finally:
+            process.kill()
+
+
+def nginx_command(folder: pathlib.Path, port: int, body: str) -> list[str]:
+    (folder / f"{port}.conf").write_text(NGINX.format(dir=folder, port=port, body=body))
+    return [peer("nginx"), "-e", "stderr", "-c", str(folder / f"{port}.conf")]
+
+
+def peer(name: str) -> str:
+    return os.environ.get(f"PEER_{name.upper()}", str(ROOT / ".cache/peer/usr/sbin" / name))
+
+
+@contextlib.contextmanager
+def nginx(folder: pathlib.Path, hosts: list[str], backend: int, plain: int, tls: int) -> Iterator[int]:
+    """One server block has all the names, since each block with a certificate would load it again."""
+    fields = "".join(f"proxy_set_header {name} {values[0]};" for name, values in FORWARDED.items())
+    names = "".join(f"server_name {host};\n" for host in hosts)
+    body = f"""upstream b {{ server 127.0.0.1:{backend}; keepalive 256; keepalive_requests 1000000000; }}
+      server {{ listen 127.0.0.1:{plain}; listen 127.0.0.1:{tls} ssl; {names} ssl_certificate {folder}/both.pem;
+        ssl_certificate_key {folder}/both.pem; ssl_protocols TLSv1.3; ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
+        location / {{ proxy_pass http://b; proxy_http_version 1.1; proxy_set_header Connection ""; {fields} }} }}"""
+    with serving(nginx_command(folder, plain, body), plain) as pid:
+        yield pid
+
+
+@contextlib.contextmanager
+def haproxy(folder: pathlib.Path, hosts: list[str], backend: int, plain: int, tls: int) -> Iterator[int]:
+    (folder / "map").write_text("".join(f"{host} b\n" for host in hosts))
+    (folder / "haproxy.conf").write_text("\n".join([
+        "global", "nbthread 1", "maxconn 400", "ssl-default-bind-ciphersuites TLS_AES_128_GCM_SHA256",
+        "defaults", "mode http", "timeout connect 5s", "timeout client 60s", "timeout server 60s", "http-reuse always",
+        "frontend f", f"bind 127.0.0.1:{plain}", f"bind 127.0.0.1:{tls} ssl crt {folder}/both.pem",
+        *(f"http-request set-header {name} {values[1]}" for name, values in FORWARDED.items()),
+        f"use_backend %[req.hdr(host),lower,map({folder}/map)]", "backend b", f"server s 127.0.0.1:{backend}", ""]))
+    with serving([peer("haproxy"), "-db", "-f", str(folder / "haproxy.conf")], plain) as pid:
+        yield pid
+
+
+@contextlib.contextmanager
+def vulcand(folder: pathlib.Path, hosts: list[str], backend: int, plain: int, tls: int) -> Iterator[int]:
+    port = free_port()
+    command = [os.environ.get("VULCAND_BIN", str(BUILD / "bin/vulcand")), "-engine", "memng", "-interface", "127.0.0.1",
+               "-port", str(plain), "-apiInterface", "127.0.0.1", "-apiPort", str(port)]
+    with serving(command, port) as pid, contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as api:
+        def put(path: str, kind: str, **fields: object) -> None:
+            api.request("POST", f"/v2/{path}", json.dumps({kind: fields}).encode(), {"Content-Type": "application/json"})
+            response = api.getresponse()
+            text = response.read()
+            if response.status != 200:
+                raise RuntimeError(text.decode())
+        pair = {part: base64.b64encode((folder / f"{part}.pem").read_bytes()).decode() for part in ("Cert", "Key")}
+        put("hosts", "Host", Name="localhost", Settings={"KeyPair": pair})
+        put("listeners", "Listener", Id="tls", Protocol="https", Address={"Network": "tcp", "Address": f"127.0.0.1:{tls}"})
+        put("backends", "Backend", Id="b", Type="http")
+        put("backends/b/servers", "Server", Id="s", URL=f"http://127.0.0.1:{backend}")
+        for host in hosts:
+            put("frontends", "Frontend", Id=host, Type="http", BackendId="b", Route=f'Host("{host}")')
+        yield pid
+
+
+def measure(url: str, host: str, pid: int, seconds: int) -> list[str]:
+    """Requests a second, the 99th percentile, and the proxy's CPU time for one request."""
+    before = cpu_seconds(pid)
+    out = subprocess.run(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "--latency", "-H", f"Host: {host}", url],
+                         check=True, text=True, stdout=subprocess.PIPE).stdout
+    cpu = cpu_seconds(pid) - before
+    if "Non-2xx" in out or "Socket errors" in out:
+        raise RuntimeError(f"requests have failed:\n{out}")
+    value, unit = re.findall(r"99%\s+([\d.]+)(\w+)", out)[0]
+    return [number(float(re.findall(r"Requests/sec:\s+([\d.]+)", out)[0]), "/s"),
+            number(float(value) * {"us": 1e-3, "ms": 1, "s": 1e3}[unit], "ms"),
+            number(cpu / int(re.findall(r"(\d+) requests in", out)[0]) * 1e6, "µs")]
+
+
+Proxy = Callable[[pathlib.Path, list[str], int, int, int], contextlib.AbstractContextManager[int]]
+
+
+def run(quick: bool) -> None:
+    proxies: dict[str, Proxy] = {"vulcand": vulcand, "haproxy": haproxy, "nginx": nginx}
+    if not os.access(peer("haproxy"), os.X_OK):
+        say("PEER_HAPROXY names no program, so HAProxy is left out")
+        del proxies["haproxy"]
+    backend, rows = free_port(), []
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+                        "/CN=localhost", "-keyout", folder / "Key.pem", "-out", folder / "Cert.pem"], check=True, capture_output=True)
+        (folder / "both.pem").write_text((folder / "Cert.pem").read_text() + (folder / "Key.pem").read_text())
+        with serving(nginx_command(folder, backend, f'server {{ listen 127.0.0.1:{backend}; return 200 "{"x" * 100}"; }}'), backend):
+            for count in 1, 10_000:
+                hosts = [f"h{n}.example.com" for n in range(count)]
+                for proxy, start in proxies.items():
+                    ports = {"http": free_port(), "https": free_port()}
+                    with start(folder, hosts, backend, *ports.values()) as pid:
+                        for scheme, port in ports.items():
+                            figures = measure(f"{scheme}://127.0.0.1:{port}/", hosts[count // 2], pid, 1 if quick else 8)
+                            rows.append([f"{count:,}", scheme, proxy, *figures])
+    print("| frontends | scheme | proxy | requests | 99th percentile | CPU per request |\n" + "| --- " * 6 + "|")
+    for row in sorted(rows, key=lambda row: row[:2]):
+        print("| " + " | ".join(row) + " |")

@@ -1,0 +1,121 @@
+"""No request fails while the configuration changes, a new binary takes over, or vulcand stops."""
+import contextlib
+import http.client
+import os
+import select
+import signal
+import socket
+import threading
+
+import pytest
+
+from harness.ring import program
+from harness.vulcand import new_backend, new_vulcand
+from harness.wait import PATIENCE_S, until
+from vulcand_wire import add_listener, connect, listens, raw_server, read_all, read_head
+
+__all__ = ["new_backend", "new_vulcand", "raw_server"]
+
+ALL = 'PathRegexp("/.*")'
+
+
+@contextlib.contextmanager
+def load(port):
+    """Sends POSTs, which nobody may repeat, on kept and on new connections. Yields a function that waits for more of them."""
+    results, finished = [], threading.Event()
+
+    def client(keeps):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)) as connection:
+            while not finished.is_set():
+                try:
+                    connection.request("POST", "/", b"x", {} if keeps else {"Connection": "close"})
+                    results.append(connection.getresponse().read())
+                except (OSError, http.client.HTTPException) as error:
+                    results.append(error)
+                    connection.close()
+
+    def more():
+        before = len(results)
+        until(lambda: len(results) > before + 8)
+    threads = [threading.Thread(target=client, args=(n % 2,)) for n in range(4)]
+    for thread in threads:
+        thread.start()
+    try:
+        more()
+        yield more
+        more()
+    finally:
+        finished.set()
+        for thread in threads:
+            thread.join()
+    assert set(results) == {b"ok"}
+
+
+def test_changes_fail_no_request(new_vulcand, new_backend):
+    v, urls = new_vulcand(), [new_backend(), new_backend()]
+    v.route("a", ALL, urls[0])
+    port = add_listener(v, "l")
+    with load(port) as more:
+        for n in range(6):
+            v.route("a", ALL, urls[n % 2], backend={"Timeouts": {"Read": f"{60 + n}s"}}, frontend={"Hostname": str(n)})
+            v.put("listeners", Id="l", Protocol="http", Address={"Network": "tcp", "Address": f"127.0.0.1:{port}"},
+                  Scope=f'PathRegexp("/|{n}")')
+            more()
+
+
+@pytest.mark.slow
+def test_a_new_binary_takes_over_and_a_broken_one_does_not(new_vulcand, new_backend, fresh, tmp_path, monkeypatch):
+    link, pid_file = tmp_path / "vulcand", tmp_path / "pid"
+    link.symlink_to(program("vulcand"))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(tmp_path / "notify"))
+        systemd.settimeout(PATIENCE_S)
+        monkeypatch.setattr("harness.vulcand.inherited_environment", lambda: {**os.environ, "NOTIFY_SOCKET": str(tmp_path / "notify")})
+        v = new_vulcand("-pidPath", pid_file, etcd=fresh, binary=str(link))
+        assert systemd.recv(100) == b"READY=1"
+        v.route("a", ALL, new_backend())
+        port = add_listener(v, "l")
+        with load(port):
+            for target in "/bin/false", program("vulcand"):
+                link.unlink()
+                link.symlink_to(target)
+                v.process.send_signal(signal.SIGUSR2)
+                until(lambda: "without serving" in v.log)
+            pid = int(systemd.recv(100).removeprefix(b"MAINPID="))
+            successor = os.pidfd_open(pid)
+            try:
+                assert v.process.wait(PATIENCE_S) == 0 and pid_file.read_text() == str(pid)
+            except BaseException:
+                signal.pidfd_send_signal(successor, signal.SIGKILL)
+                raise
+        try:
+            assert v.ids("frontends") == ["a"] and v.get().body == b"ok"
+        finally:
+            signal.pidfd_send_signal(successor, signal.SIGTERM)
+            assert select.select([successor], [], [], PATIENCE_S)[0]
+            os.close(successor)
+    assert "Sanitizer" not in v.log
+
+
+@pytest.mark.parametrize("finishes", [True, False])
+def test_stopping_waits_for_requests_but_not_for_ever(new_vulcand, raw_server, finishes):
+    arrived, released = threading.Event(), threading.Event()
+
+    def serve(peer):
+        read_head(peer)
+        arrived.set()
+        released.wait()
+        peer.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+    v = new_vulcand("-drainTimeout", "1m" if finishes else "50ms")
+    v.route("a", ALL, raw_server(serve))
+    with connect(v.port) as peer:
+        peer.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        until(arrived.is_set)
+        v.process.terminate()
+        until(lambda: not listens(v.port))
+        if finishes:
+            released.set()
+        response = read_all(peer)
+    released.set()
+    assert response.endswith(b"Connection: close\r\n\r\nok") if finishes else response == b""
+    assert v.process.wait(PATIENCE_S) == 0
