@@ -327,7 +327,7 @@ static int run(struct vulcand *v)
     const struct conf *c = &v->conf;
     struct err e;
 
-    signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
     if (uv_loop_init(&v->loop) < 0)
         return EXIT_FAILURE;
     for (size_t i = 0; i < ARRAY_LEN(signals); i++) {

@@ -33,12 +33,6 @@ static size_t span(struct slice s, int class)
     return i;
 }
 
-int http1_refuse(struct http_refusal *no, int status, const char *why)
-{
-    *no = (struct http_refusal){status, why};
-    return ERR_MALFORMED;
-}
-
 bool http1_may_begin(uint8_t c)
 {
     return (classes[c] & T) || c == '\r';

@@ -11,7 +11,11 @@
 #include "wire/http/http.h"
 
 /* Fills no; always ERR_MALFORMED, so that it can be returned. */
-int http1_refuse(struct http_refusal *no, int status, const char *why);
+static inline int http1_refuse(struct http_refusal *no, int status, const char *why)
+{
+    *no = (struct http_refusal){status, why};
+    return ERR_MALFORMED;
+}
 
 /* "GET /a?b HTTP/1.1": sets method, path, query and version of req, and authority when the target
  * is absolute (else it is left empty). 400; 501 for CONNECT and PRI; 505 for other versions. */

@@ -45,6 +45,7 @@ static inline void buffer_append(struct buffer *b, struct slice s)
 {
     if (s.n == 0)
         return;
+    assert(s.p);
     memcpy(buffer_reserve(b, s.n), s.p, s.n);
     b->end += s.n;
 }

@@ -10,7 +10,8 @@ struct slice proxy_date(struct proxy *p)
         time_t seconds = (time_t)(wall_ns / NS_PER_S);
         struct tm tm;
 
-        strftime(p->date, sizeof p->date, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&seconds, &tm));
+        (void)strftime(p->date, sizeof p->date, "%a, %d %b %Y %H:%M:%S GMT",
+                       gmtime_r(&seconds, &tm));
         p->date_expiry_ns = p->scheduler.now_ns + NS_PER_S - wall_ns % NS_PER_S;
     }
     return slice_str(p->date);

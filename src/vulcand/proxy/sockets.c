@@ -86,6 +86,7 @@ int socket_listen_at(const char *address, struct err *e)
     int r = getaddrinfo(host, NULL, &hints, &found);
     if (r != 0)
         return err_say(e, -ENXIO, "listen on %s: %s", address, gai_strerror(r));
+    assert(found);
     const struct addrinfo *v4 = found;
 
     while (v4 && v4->ai_family != AF_INET)
