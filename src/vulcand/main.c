@@ -12,6 +12,7 @@
 #include "vulcand/certs/hosts.h"
 #include "vulcand/conf.h"
 #include "vulcand/proxy/handover.h"
+#include "vulcand/proxy/health.h"
 #include "vulcand/proxy/sockets.h"
 
 #define SPARE_DESCRIPTORS 64 /* for listeners, etcd, the API and logs */
@@ -299,6 +300,7 @@ static int open_modules(struct vulcand *v, struct err *e)
     r = proxy_new(&v->loop, &c->proxy, v->routing, v->certs, &v->proxy);
     if (r < 0)
         return err_set(e, r, "start the proxy");
+    health_start(v->proxy);
     return handover_inherit(v->proxy, v->api_address, &v->api_fd, e);
 }
 
@@ -309,8 +311,10 @@ static void close_modules(struct vulcand *v)
     uv_close((uv_handle_t *)&v->drain_timer, NULL);
     hosts_close(v->hosts);
     report_close(v->report);
-    if (v->proxy)
+    if (v->proxy) {
+        health_stop(v->proxy);
         proxy_close(v->proxy);
+    }
     if (v->routing)
         routing_free(v->routing);
     store_close(v->store);

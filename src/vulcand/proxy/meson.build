@@ -3,9 +3,9 @@ lib_vulcand_messages = static_library('vulcand_messages', 'buffer.c', 'forward.c
   include_directories: inc, dependencies: dep_wire)
 dep_vulcand_messages = declare_dependency(link_with: lib_vulcand_messages, dependencies: dep_wire)
 
-deps = [dep_vulcand_messages, dep_vulcand_certs, get_variable('dep_vulcand_routing', []), dep_io, dep_nghttp2]
+deps = [dep_vulcand_messages, dep_vulcand_certs, dep_vulcand_routing, dep_io, dep_nghttp2]
 lib_vulcand_proxy = static_library('vulcand_proxy',
-  'channel.c', 'client.c', 'exchange.c', 'exchange_response.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'listener.c', 'pool.c',
+  'channel.c', 'client.c', 'exchange.c', 'exchange_response.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'health.c', 'listener.c', 'pool.c',
   'proxy.c', 'resolver.c', 'scheduler.c', 'sockets.c',
   include_directories: inc, dependencies: deps)
 dep_vulcand_proxy = declare_dependency(link_with: lib_vulcand_proxy, dependencies: deps)

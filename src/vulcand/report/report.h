@@ -1,5 +1,5 @@
 /*
- * report: what routing needs from the network and from files: active health checks, the circuit
+ * report: what routing needs from the network and from files: the circuit
  * breakers' webhooks, traces to syslog, statsd, the access log and Prometheus metrics. It runs on
  * the event loop and never blocks it.
  */
@@ -30,8 +30,8 @@ struct report_options {
 
 struct report;
 
-/* Attaches itself to routing, before the first key is put. Returns 0, or a negative code if the
- * access log cannot be opened or the address of statsd is malformed. */
+/* Attaches itself to routing. The options' strings are borrowed. Returns 0, or a negative code if
+ * the access log cannot be opened or the address of statsd is malformed. */
 int report_new(uv_loop_t *loop, struct routing *routing, const struct report_options *options,
                struct report **ret, struct err *e);
 /* Call it after the last dispatch has ended. It flushes the access log, detaches from routing and

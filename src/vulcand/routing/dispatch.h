@@ -18,6 +18,7 @@
 
 #include "base/buf.h"
 #include "vulcand/expr/route.h"
+#include "vulcand/middleware/middleware.h"
 #include "vulcand/routing/routing.h"
 
 #define DISPATCH_ATTEMPTS_MAX   11         /* The original repeats a request ten times at most. */
@@ -59,7 +60,16 @@ struct dispatch {
 
     /* The rest is private. */
     struct routing *routing;
-    const struct request_view *request;
+    struct middleware_call call;
+    struct live_frontend *live;
+    struct settings *settings;
+    struct chain *chain;
+    size_t n_passed; /* middlewares that passed the request on */
+    struct live_backend *backend;
+    struct live_server *server;
+    uint64_t attempt_ns; /* when the current attempt began */
+    size_t n_attempts;
+    const struct balance_server *tried[DISPATCH_ATTEMPTS_MAX];
 };
 
 /* Routes a request, runs its middlewares and picks the first server. d need not be initialized.

@@ -44,7 +44,7 @@ struct routing_options {
     struct routing_hooks hooks;
 };
 
-/* Returns 0, or -EINVAL if the aliases are malformed. */
+/* Returns 0 or a negative code. A malformed alias is logged and ignored, as in the original. */
 int routing_new(const struct routing_options *options, struct routing **ret, struct err *e);
 /* Every dispatch must have ended, and the report must have been closed. */
 void routing_free(struct routing *r);

@@ -1,5 +1,9 @@
 /*
  * stats: the round trips of one frontend, server or circuit breaker in the recent past.
+ *
+ * As in the original, counters cover the last ten seconds and latencies the last minute. Latencies
+ * are exact to about three percent. Memory is allocated as values arrive: a busy frontend takes
+ * about 3 KiB. Times are nanoseconds of the monotonic clock.
  */
 #ifndef VULCAND_STATS_STATS_H
 #define VULCAND_STATS_STATS_H
@@ -24,5 +28,30 @@ struct stats_summary {
     size_t n_codes;
     uint64_t latency_ns[STATS_QUANTILES]; /* at each of stats_quantiles */
 };
+
+struct stats;
+
+/* *s may be NULL, and is then allocated. */
+void stats_record(struct stats **s, int status, uint64_t latency_ns, uint64_t now_ns);
+void stats_free(struct stats *s);
+
+/* The functions below take NULL for stats without a record. */
+void stats_summarize(struct stats *s, uint64_t now_ns, struct stats_summary *ret);
+/* Returns the latency that this percentage of round trips did not exceed, or 0 if there are none.
+ */
+uint64_t stats_latency_ns(struct stats *s, double percent, uint64_t now_ns);
+/* Fills in all but the latencies, which take longer. */
+void stats_count(struct stats *s, uint64_t now_ns, struct stats_summary *ret);
+
+double stats_net_error_ratio(const struct stats_summary *s);
+/* Divides the number of statuses in [a_from, a_to) by that in [b_from, b_to), or returns 0 if there
+ * are none of the latter. */
+double stats_code_ratio(const struct stats_summary *s, double a_from, double a_to, double b_from,
+                        double b_to);
+
+static inline bool stats_is_net_error(int status)
+{
+    return status == 502 || status == 504;
+}
 
 #endif

@@ -1,0 +1,74 @@
+/*
+ * balance: which server of a backend gets an attempt.
+ *
+ * Servers take turns by their weights. The rebalancer lowers the weight of a server whose share of
+ * errors stands out, and raises it again when it no longer does. A pick takes constant time while
+ * most servers are in order. Times are nanoseconds of the monotonic clock.
+ */
+#ifndef VULCAND_BALANCE_BALANCE_H
+#define VULCAND_BALANCE_BALANCE_H
+
+#include "base/clock.h"
+#include "base/map.h"
+#include "vulcand/stats/stats.h"
+
+#define BALANCE_WEIGHT_MAX   4096            /* The original's largest ratio between two weights. */
+#define BALANCE_REBALANCE_NS (10 * NS_PER_S) /* between changes of weights, as in the original */
+#define BALANCE_AVOID_NS     (2 * NS_PER_S) /* between attempts on a server that cannot be reached */
+#define BALANCE_COMPARED_MAX 32             /* servers whose connections one pick compares */
+#define BALANCE_COOKIE_LEN   16
+
+enum balance_health {
+    BALANCE_UP,
+    BALANCE_UNCHECKED, /* It awaits its first health check, and is used only if none is up. */
+    BALANCE_DOWN,      /* It is never used. */
+};
+
+struct balance_server {
+    enum balance_health health;
+    int64_t n_contrary; /* health checks in a row that contradict health */
+    uint32_t weight, credit;
+    uint32_t n_active;       /* requests in progress; the caller counts them */
+    uint64_t avoid_until_ns; /* 0 unless the last attempt to connect failed */
+    struct stats *stats;
+    size_t index;                        /* in its balancer */
+    char cookie[BALANCE_COOKIE_LEN + 1]; /* the value of its sticky cookie */
+};
+
+/* A zeroed balancer is empty. It does not own its servers. */
+struct balancer {
+    struct balance_server **servers;
+    size_t n, cap, next;
+    struct map by_cookie;  /* filled when the first cookie is looked up */
+    uint64_t rebalance_ns; /* when the weights are next looked at; 0 before the first attempt */
+};
+
+/* The cookie is derived from the id alone, so that all instances of vulcand agree on it. */
+void balance_server_init(struct balance_server *s, struct slice id);
+void balance_server_deinit(struct balance_server *s);
+/* Takes the result of a health check. The first one decides at once, and later ones after the
+ * threshold's number in a row. Returns whether the server's health changed. */
+bool balance_server_checked(struct balance_server *s, bool is_good, int64_t healthy_threshold,
+                            int64_t unhealthy_threshold);
+
+void balancer_deinit(struct balancer *b);
+void balancer_add(struct balancer *b, struct balance_server *s);
+void balancer_remove(struct balancer *b, struct balance_server *s);
+
+struct balance_request {
+    bool least_connections;
+    struct slice cookie; /* the value of the sticky cookie, or empty */
+    /* The servers of earlier attempts. They are only compared, and may have been freed. */
+    const struct balance_server *const *tried;
+    size_t n_tried;
+    bool may_repeat; /* One of those will do if no other is left. */
+};
+
+/* Returns a server, or NULL if none may be used. */
+struct balance_server *balancer_pick(struct balancer *b, const struct balance_request *rq,
+                                     uint64_t now_ns);
+/* Records how an attempt ended, and rebalances when that is due. s may have been removed. */
+void balancer_record(struct balancer *b, struct balance_server *s, int status, bool was_reached,
+                     uint64_t latency_ns, uint64_t now_ns);
+
+#endif

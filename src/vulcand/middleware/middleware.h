@@ -1,0 +1,108 @@
+/*
+ * middleware: what runs between a frontend's route and its backend.
+ *
+ * Each type is a table of functions. A middleware sees a request once, however many attempts it
+ * takes. Times are nanoseconds of the monotonic clock.
+ */
+#ifndef VULCAND_MIDDLEWARE_MIDDLEWARE_H
+#define VULCAND_MIDDLEWARE_MIDDLEWARE_H
+
+#include "base/arena.h"
+#include "vulcand/expr/request.h"
+#include "vulcand/model/model.h"
+
+#define MIDDLEWARE_TEXT_PLAIN "text/plain; charset=utf-8"
+
+/* Where middlewares send things. Nothing that is passed is kept, and any function may be NULL. */
+struct middleware_outputs {
+    void *ctx;
+    void (*webhook)(void *ctx, const struct model_webhook *hook);
+    void (*trace)(void *ctx, const struct model_trace *trace, struct slice json);
+};
+
+/* What all middlewares of a process share. */
+struct middleware_env {
+    uint64_t seed[2];   /* random, for hashing what clients send */
+    size_t table_bytes; /* in the tables of all rate limits */
+    struct middleware_outputs outputs;
+};
+
+/* A response in place of the server's. */
+struct middleware_reply {
+    int status;
+    const char *content_type;  /* may be "" */
+    struct http_header header; /* one more field, unless its name is empty */
+    struct slice body;
+};
+
+/* One request on its way through the middlewares. */
+struct middleware_call {
+    const struct request_view *request;
+    uint64_t begin_ns;
+    struct arena arena; /* for all that is made for the request */
+
+    struct slice path, query; /* as they are to be forwarded */
+    struct slice url;         /* the result of the last rewrite, or empty */
+    bool rewrites_body;
+    struct middleware_reply reply;
+    const char *problem; /* why reply is a 500, for the log */
+
+    /* The fields of the response are kept only if a middleware asks for them. */
+    bool wants_response_headers;
+    struct http_header *response_headers;
+    size_t n_response_headers;
+    /* These are set before end. */
+    int status;
+    uint64_t request_bytes, response_bytes;
+};
+
+struct middleware {
+    const struct middleware_type *type;
+    const struct model_middleware *conf;
+    struct middleware_env *env;
+};
+
+/* Only size and begin are required. */
+struct middleware_type {
+    size_t size; /* of the type's struct, which begins with a struct middleware */
+    int (*init)(struct middleware *m, struct err *e);
+    void (*deinit)(struct middleware *m); /* also after init has failed */
+    /* Returns true to pass the request on, or sets c->reply. The functions below are called only
+     * for a request that was passed on. */
+    bool (*begin)(struct middleware *m, struct middleware_call *c, uint64_t now_ns);
+    /* Sees the status of each attempt, or that of a reply from further down the chain. */
+    void (*observe)(struct middleware *m, int status, uint64_t latency_ns, uint64_t now_ns);
+    /* Like begin, before each further attempt. */
+    bool (*retry)(struct middleware *m, struct middleware_call *c, uint64_t now_ns);
+    void (*end)(struct middleware *m, struct middleware_call *c, uint64_t now_ns);
+};
+
+extern const struct middleware_type ratelimit_type, connlimit_type, rewrite_type, cbreaker_type,
+    trace_type;
+
+/* conf and env are borrowed. Returns 0, or a negative code with the reason in e. */
+int middleware_new(const struct model_middleware *conf, struct middleware_env *env,
+                   struct middleware **ret, struct err *e);
+void middleware_free(struct middleware *m);
+
+/* These set c->reply and return false, so that begin can return their result. */
+
+/* Replies with the text of the status. */
+bool middleware_reply(struct middleware_call *c, int status);
+/* Replies with 500. problem is a literal. */
+bool middleware_fail(struct middleware_call *c, const char *problem);
+/* Replies with 302. */
+bool middleware_redirect(struct middleware_call *c, struct slice location);
+
+/* Returns a keyed hash of what a limit counts by, so that long values take no memory. */
+uint64_t middleware_key(const struct middleware *m, const struct model_variable *variable,
+                        const struct request_view *rq);
+/* Returns the parts joined in the call's arena, with a NUL after them. p is NULL if it is full. */
+struct slice middleware_join(struct middleware_call *c, const struct slice *parts, size_t n);
+#define MIDDLEWARE_JOIN(c, ...)                                                                    \
+    middleware_join(c, (const struct slice[]){__VA_ARGS__},                                        \
+                    ARRAY_LEN(((const struct slice[]){__VA_ARGS__})))
+/* Returns the path and query that are to be forwarded, as middleware_join does. */
+struct slice middleware_target(struct middleware_call *c);
+
+#endif

@@ -1,0 +1,18 @@
+/*
+ * render: Go templates with the request as .Request, for the rewrite middleware.
+ *
+ * .Request has Method, Host, Proto, RemoteAddr, RequestURI, UserAgent, Referer, Header.Get and URL.
+ * The URL has Scheme, Host, Path, RawQuery, RequestURI, String and Query.Get.
+ */
+#ifndef VULCAND_MIDDLEWARE_RENDER_H
+#define VULCAND_MIDDLEWARE_RENDER_H
+
+#include "template/template.h"
+#include "vulcand/middleware/middleware.h"
+
+/* Both append to out, and return 0 or a negative code. */
+int render_template(const struct template *t, struct middleware_call *c, struct buf *out);
+/* Parses text first. */
+int render_text(struct slice text, struct middleware_call *c, struct buf *out);
+
+#endif

@@ -1,0 +1,85 @@
+#include "vulcand/report/webhook.h"
+
+#include "base/arena.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "http-client/http.h"
+
+#define WAITING_MAX 256             /* Further ones are dropped. */
+#define TIMEOUT_MS  5000            /* A silent receiver delays the next webhook by this much. */
+#define STALE_NS    (30 * NS_PER_S) /* One that has waited this long is old news, and dropped. */
+
+struct webhook {
+    struct work work;
+    struct arena arena;
+    uint64_t added_ns;
+    const char *origin; /* It is logged. The path is not, because it may be a secret. */
+    struct http_request request;
+};
+
+static void run(struct work *work, size_t thread)
+{
+    struct webhook *w = container_of(work, struct webhook, work);
+    struct err e = {.msg = "it waited too long for earlier ones"};
+    struct http_reply reply = {0};
+    struct http *http = NULL;
+
+    if (clock_mono_ns(&clock_system) - w->added_ns > STALE_NS ||
+        http_new(&(struct http_conf){w->origin, .timeout_ms = TIMEOUT_MS}, &http, &e) < 0)
+        log_warn("report", "webhook was not sent", LOG_STR("to", w->origin),
+                 LOG_STR("error", e.msg));
+    else if (http_send(http, &w->request, &reply, &e) < 0)
+        log_warn("report", "webhook got no response", LOG_STR("to", w->origin));
+    else if (reply.status >= 300)
+        log_warn("report", "webhook was refused", LOG_STR("to", w->origin),
+                 LOG_U64("status", reply.status));
+    buf_deinit(&reply.body);
+    free(reply.url);
+    http_free(http);
+}
+
+static void done(struct work *work)
+{
+    struct webhook *w = container_of(work, struct webhook, work);
+
+    arena_deinit(&w->arena);
+    free(w);
+}
+
+static const char *keep(struct webhook *w, struct slice s)
+{
+    return arena_dup(&w->arena, s.n ? s.p : (const uint8_t *)"", s.n);
+}
+
+void webhook_send(uv_loop_t *loop, struct work_queue **queue, const struct model_webhook *hook)
+{
+    const size_t scheme = !strncmp(hook->url, "http://", 7)    ? 7
+                          : !strncmp(hook->url, "https://", 8) ? 8
+                                                               : 0;
+    const struct slice origin = slice_of(hook->url, scheme + strcspn(hook->url + scheme, "/?#"));
+    const char *rest = hook->url + origin.n;
+    cleanup_free char *target =
+        xasprintf("%s%.*s", *rest == '/' ? "" : "/", (int)strcspn(rest, "#"), rest);
+    struct err e = {.msg = "its URL is not http or https without a user, or too many are waiting"};
+
+    if (!scheme || memchr(origin.p, '@', origin.n) ||
+        (!*queue && work_queue_new(loop, 1, queue, &e) < 0) ||
+        work_queue_length(*queue) >= WAITING_MAX) {
+        log_warn("report", "webhook was not sent", LOG_STR("error", e.msg));
+        return;
+    }
+    struct webhook *w = xmalloc(sizeof *w);
+    *w = (struct webhook){{run, done}, .added_ns = clock_mono_ns(&clock_system)};
+    arena_init(&w->arena, 16 * (size_t)MODEL_VALUE_MAX);
+    const char **headers = arena_alloc(&w->arena, (hook->headers.n + 1) * sizeof *headers);
+    for (size_t i = 0; headers && i <= hook->headers.n; i++)
+        headers[i] = i < hook->headers.n ? keep(w, slice_str(hook->headers.items[i])) : NULL;
+    w->origin = keep(w, origin);
+    w->request = (struct http_request){
+        keep(w, slice_str(hook->method)), keep(w, slice_str(target)), headers,
+        hook->body.n ? slice_of(keep(w, hook->body), hook->body.n) : SLICE_EMPTY};
+    if (arena_failed(&w->arena))
+        done(&w->work);
+    else
+        work_queue_add(*queue, &w->work);
+}

@@ -1,0 +1,12 @@
+/* webhook: the requests of circuit breakers. One thread sends them, so they keep their order. */
+#ifndef VULCAND_REPORT_WEBHOOK_H
+#define VULCAND_REPORT_WEBHOOK_H
+
+#include "io/work_queue.h"
+#include "vulcand/model/model.h"
+
+/* Copies the request and sends it, or logs why not. *queue is made if it is NULL, and the caller
+ * stops it in the end. */
+void webhook_send(uv_loop_t *loop, struct work_queue **queue, const struct model_webhook *hook);
+
+#endif

@@ -1,0 +1,152 @@
+/*
+ * live: the objects of the live configuration, for routing, the report and health checks.
+ *
+ * A frontend, a backend and a server each keep their state while their settings change. Settings
+ * and chains never change; they are replaced. A frontend or a backend also exists, without
+ * settings, while only its middlewares, its servers or its frontends are known.
+ */
+#ifndef VULCAND_ROUTING_LIVE_H
+#define VULCAND_ROUTING_LIVE_H
+
+#include "base/metrics.h"
+#include "vulcand/balance/balance.h"
+#include "vulcand/expr/predicate.h"
+#include "vulcand/expr/router.h"
+#include "vulcand/routing/dispatch.h"
+
+#define LIVE_STATUS_CLASSES 5 /* 1xx to 5xx */
+
+/* The value of one key. */
+struct settings {
+    size_t refs;
+    uint64_t digest; /* of the value, to recognize it when it is put again */
+    struct model_object *object;
+    struct predicate *failover;    /* of a frontend that has its own */
+    struct middleware *middleware; /* of a middleware */
+};
+
+/* The middlewares of a frontend, in the order in which they run. */
+struct chain {
+    size_t refs, n;
+    struct settings *items[];
+};
+
+struct live_backend {
+    size_t refs; /* of frontends, servers, requests, and its own key */
+    struct routing *routing;
+    struct settings *settings; /* NULL if it has the defaults */
+    bool has_existed;          /* It has had a key or a server, so its frontends are routed. */
+    struct balancer balancer;
+    struct list frontends;
+    char id[];
+};
+
+struct live_server {
+    size_t refs;
+    struct balance_server balance;
+    struct live_backend *backend;
+    struct settings *settings;
+    struct upstream *upstream; /* the current one, made when it is first needed */
+    void *check;               /* the observer's */
+    uint64_t n_attempts, n_net_errors;
+    char key[]; /* "BACKEND/ID" */
+};
+
+struct live_frontend {
+    size_t refs; /* of requests, its own key and its chain */
+    struct routing *routing;
+    struct settings *settings;
+    struct chain *chain; /* NULL if it has no middlewares */
+    struct live_backend *backend;
+    struct list link;               /* in its backend */
+    struct list changed;            /* in routing, until the batch ends */
+    struct router_entry entries[2]; /* its route, and that route with the aliases applied */
+    struct stats *stats;            /* of attempts */
+    uint64_t n_requests[LIVE_STATUS_CLASSES], duration_ns;
+    char id[];
+};
+
+/* For health checks: a server was added or its backend's settings have changed, or it is gone. */
+struct server_observer {
+    void *ctx;
+    void (*changed)(void *ctx, struct live_server *s, bool is_gone); /* may be NULL */
+};
+
+/* For the access log. */
+struct request_observer {
+    void *ctx;
+    void (*ended)(void *ctx, const struct dispatch *d, uint64_t duration_ns); /* may be NULL */
+};
+
+/* Counters of all requests. */
+struct routing_totals {
+    uint64_t n_requests[LIVE_STATUS_CLASSES];
+    uint64_t n_active, n_unrouted, n_retries, request_bytes, response_bytes, n_bad_values;
+    struct histogram duration;
+};
+
+struct alias {
+    const char *from, *to;
+};
+
+struct routing {
+    struct routing_options options;
+    struct server_observer server_observer;
+    struct request_observer request_observer;
+    struct middleware_env env;
+    struct router *router;
+    struct map frontends, backends, servers; /* the live objects by id or key */
+    struct map hosts, listeners;             /* settings by id */
+    struct list changed;                     /* frontends that this batch has put */
+    char *alias_text;
+    struct alias *aliases;
+    size_t n_aliases;
+    struct settings *default_backend;
+    struct routing_totals totals;
+    uint64_t quiet_until_ns; /* Problems with requests are logged once a second at most. */
+};
+
+/* Every unref accepts NULL. */
+static inline struct settings *settings_ref(struct settings *s)
+{
+    s->refs++;
+    return s;
+}
+void settings_unref(struct settings *s);
+void chain_unref(struct chain *c);
+void live_frontend_unref(struct live_frontend *f);
+void live_backend_unref(struct live_backend *b);
+void live_server_unref(struct live_server *s);
+
+/* For each kind, _settings returns what is in force for a key or NULL, and _set changes that. _set
+ * borrows the settings, and NULL deletes them. It is not called for a key that has none. */
+struct settings *live_frontend_settings(struct routing *r, const struct model_key *key);
+int live_frontend_set(struct routing *r, const struct model_key *key, struct settings *s,
+                      struct err *e);
+struct settings *live_middleware_settings(struct routing *r, const struct model_key *key);
+int live_middleware_set(struct routing *r, const struct model_key *key, struct settings *s,
+                        struct err *e);
+struct settings *live_backend_settings(struct routing *r, const struct model_key *key);
+int live_backend_set(struct routing *r, const struct model_key *key, struct settings *s,
+                     struct err *e);
+struct settings *live_server_settings(struct routing *r, const struct model_key *key);
+int live_server_set(struct routing *r, const struct model_key *key, struct settings *s,
+                    struct err *e);
+
+/* Returns a new reference to the backend, which is made if it is unknown. */
+struct live_backend *live_backend_get(struct routing *r, struct slice id);
+/* Adds the frontend's routes to the router, provided that its backend has existed. */
+void live_frontend_route(struct live_frontend *f);
+
+static inline struct settings *live_backend_in_force(const struct live_backend *b)
+{
+    return b->settings ?: b->routing->default_backend;
+}
+static inline struct live_server *live_server_of(struct balance_server *s)
+{
+    return container_of(s, struct live_server, balance);
+}
+/* Returns the server's current upstream, which is borrowed. The server must not be gone. */
+struct upstream *live_server_upstream(struct live_server *s);
+
+#endif

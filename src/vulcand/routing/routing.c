@@ -1,0 +1,224 @@
+#include "vulcand/routing/routing.h"
+
+#include "base/log.h"
+#include "base/rng.h"
+#include "vulcand/routing/live.h"
+
+static const struct histogram_bounds duration_bounds = {
+    14, {0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60}};
+
+void settings_unref(struct settings *s)
+{
+    if (!s || --s->refs)
+        return;
+    predicate_free(s->failover);
+    middleware_free(s->middleware);
+    model_object_free(s->object);
+    free(s);
+}
+
+static int settings_new(struct routing *r, const struct model_key *key, struct slice value,
+                        struct settings **ret, struct err *e)
+{
+    struct model_object *object;
+    struct err unread;
+    int code = model_parse_stored(key, value, r->options.seal_key, &object, e ?: &unread);
+
+    if (code < 0)
+        return code;
+    *ret = xmalloc(sizeof **ret);
+    **ret = (struct settings){1, siphash13(r->env.seed, value), object};
+    return 0;
+}
+
+/* Hosts and listeners have no state here. They are kept for the hooks. */
+static struct settings *plain_settings(struct routing *r, const struct model_key *key)
+{
+    return map_get(key->kind == MODEL_HOST ? &r->hosts : &r->listeners, key->id);
+}
+
+static int plain_set(struct routing *r, const struct model_key *key, struct settings *s,
+                     struct err *e)
+{
+    const struct routing_hooks *hooks = &r->options.hooks;
+    const bool is_host = key->kind == MODEL_HOST;
+    struct map *map = is_host ? &r->hosts : &r->listeners;
+    struct settings *old =
+        s ? map_put(map, slice_str(s->object->id), settings_ref(s)) : map_remove(map, key->id);
+    void (*hook)(void *, const char *, const struct model_object *) =
+        is_host ? hooks->host_changed : hooks->listener_changed;
+
+    if (hook)
+        hook(hooks->ctx, (s ?: old)->object->id, s ? s->object : NULL);
+    settings_unref(old);
+    return 0;
+}
+
+static const struct {
+    struct settings *(*get)(struct routing *r, const struct model_key *key);
+    int (*set)(struct routing *r, const struct model_key *key, struct settings *s, struct err *e);
+} kinds[MODEL_KINDS] = {
+    [MODEL_HOST] = {plain_settings, plain_set},
+    [MODEL_LISTENER] = {plain_settings, plain_set},
+    [MODEL_FRONTEND] = {live_frontend_settings, live_frontend_set},
+    [MODEL_MIDDLEWARE] = {live_middleware_settings, live_middleware_set},
+    [MODEL_BACKEND] = {live_backend_settings, live_backend_set},
+    [MODEL_SERVER] = {live_server_settings, live_server_set},
+};
+
+void routing_put(struct routing *r, struct slice name, struct slice value)
+{
+    struct settings *s = NULL;
+    struct model_key key;
+    struct err e;
+
+    if (!model_key_parse(name, &key))
+        return;
+    const struct settings *old = kinds[key.kind].get(r, &key);
+    /* Heartbeats put the same value again, which must not reset a limit or close a connection. */
+    if (old && old->digest == siphash13(r->env.seed, value))
+        return;
+    if ((settings_new(r, &key, value, &s, &e) ?: kinds[key.kind].set(r, &key, s, &e)) < 0) {
+        cleanup_free char *text = xasprintf("%.*s", (int)name.n, (const char *)name.p);
+        r->totals.n_bad_values++;
+        log_warn("routing",
+                 old ? "bad value; the previous one stays in force" : "bad value is ignored",
+                 LOG_STR("key", text), LOG_STR("error", e.msg));
+    }
+    settings_unref(s);
+}
+
+static void delete_key(struct routing *r, const struct model_key *key)
+{
+    /* The key may point into the settings. */
+    struct settings *old = kinds[key->kind].get(r, key);
+
+    if (!old)
+        return;
+    settings_ref(old);
+    kinds[key->kind].set(r, key, NULL, NULL);
+    settings_unref(old);
+}
+
+void routing_delete(struct routing *r, struct slice name)
+{
+    struct model_key key;
+
+    if (model_key_parse(name, &key))
+        delete_key(r, &key);
+}
+
+void routing_commit(struct routing *r)
+{
+    list_for_each (it, &r->changed) {
+        const struct live_frontend *f = container_of(it, struct live_frontend, changed);
+        if (!f->backend->has_existed)
+            log_warn("routing", "frontend is not served until its backend exists",
+                     LOG_STR("frontend", f->id), LOG_STR("backend", f->backend->id));
+        list_del(it);
+    }
+}
+
+static void parse_aliases(struct routing *r)
+{
+    char *rest = r->alias_text = xstrdup(r->options.aliases ?: "");
+
+    for (char *item; (item = strsep(&rest, ","));) {
+        char *equals = strchr(item, '=');
+        if (!equals || equals == item || strchr(equals + 1, '=')) {
+            if (*item)
+                log_warn("routing", "alias is not OLD=NEW and is ignored", LOG_STR("alias", item));
+            continue;
+        }
+        *equals = 0;
+        r->aliases = xrealloc(r->aliases, (r->n_aliases + 1) * sizeof *r->aliases);
+        r->aliases[r->n_aliases++] = (struct alias){item, equals + 1};
+    }
+}
+
+int routing_new(const struct routing_options *options, struct routing **ret, struct err *e)
+{
+    struct routing *r = xcalloc(1, sizeof *r);
+    struct map *maps[] = {&r->frontends, &r->backends, &r->servers, &r->hosts, &r->listeners};
+    struct rng rng;
+
+    r->options = *options;
+    rng_seed_os(&rng);
+    r->env.seed[0] = rng_u64(&rng);
+    r->env.seed[1] = rng_u64(&rng);
+    for (size_t i = 0; i < ARRAY_LEN(maps); i++)
+        map_init(maps[i], r->env.seed);
+    r->router = router_new(r->env.seed);
+    list_init(&r->changed);
+    histogram_init(&r->totals.duration, &duration_bounds);
+    parse_aliases(r);
+    int code = settings_new(r, &(struct model_key){MODEL_BACKEND, SLICE_LIT("default")},
+                            SLICE_LIT("{\"Type\":\"http\"}"), &r->default_backend, e);
+    if (code < 0)
+        routing_free(r);
+    else
+        *ret = r;
+    return code;
+}
+
+/* Calls a function for each value of a map. The function may remove that value, but no other. */
+static void each_value(struct routing *r, struct map *map, void (*call)(struct routing *, void *))
+{
+    cleanup_free void **values = xcalloc(map_count(map) + 1, sizeof *values);
+    size_t n = 0;
+
+    map_for_each (it, map)
+        values[n++] = it->value;
+    for (size_t i = 0; i < n; i++)
+        call(r, values[i]);
+    map_deinit(map);
+}
+
+static void drop_frontend(struct routing *r, void *value)
+{
+    struct live_frontend *f = value;
+
+    f->refs++;
+    while (f->chain)
+        delete_key(r,
+                   &(struct model_key){MODEL_MIDDLEWARE, slice_str(f->chain->items[0]->object->id),
+                                       slice_str(f->id)});
+    delete_key(r, &(struct model_key){MODEL_FRONTEND, slice_str(f->id)});
+    live_frontend_unref(f);
+}
+
+static void drop_server(struct routing *r, void *value)
+{
+    const struct live_server *s = value;
+
+    delete_key(r, &(struct model_key){MODEL_SERVER, slice_str(s->settings->object->id),
+                                      slice_str(s->backend->id)});
+}
+
+static void drop_backend(struct routing *r, void *value)
+{
+    delete_key(r,
+               &(struct model_key){MODEL_BACKEND, slice_str(((struct live_backend *)value)->id)});
+}
+
+static void drop_settings(struct routing *r, void *value)
+{
+    settings_unref(value);
+}
+
+void routing_free(struct routing *r)
+{
+    if (!r)
+        return;
+    assert(r->totals.n_active == 0);
+    each_value(r, &r->frontends, drop_frontend);
+    each_value(r, &r->servers, drop_server);
+    each_value(r, &r->backends, drop_backend);
+    each_value(r, &r->hosts, drop_settings);
+    each_value(r, &r->listeners, drop_settings);
+    settings_unref(r->default_backend);
+    router_free(r->router);
+    free(r->aliases);
+    free(r->alias_text);
+    free(r);
+}

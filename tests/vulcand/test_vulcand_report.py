@@ -1,0 +1,51 @@
+"""Health checks, and what vulcand tells others about its traffic."""
+import json
+import socket
+
+from harness.vulcand import fetch, new_backend, new_vulcand  # noqa: F401
+from harness.wait import PATIENCE_S, until
+
+EVERYTHING = 'PathRegexp("/.*")'
+
+
+def metrics(v):
+    return fetch(v.api_port, path="/metrics").body.decode()
+
+
+def test_health_checks_take_a_server_out_and_bring_it_back(new_vulcand, new_backend):
+    v, health = new_vulcand(), [500]
+    sick = new_backend(lambda request, _: (health[0] if request.path == "/health?a" else 200, b"sick"))
+    v.route("b", EVERYTHING, sick, new_backend(b"well"), backend={"HealthCheck": {"Path": "/health?a", "Interval": "100ms", "Timeout": "30s"}})
+    until(lambda: 'vulcand_server_up{backend="b",server="s1"} 0' in metrics(v))
+    assert {v.get().body for _ in range(4)} == {b"well"}
+    health[0] = 200
+    until(lambda: v.get().body == b"sick")
+
+
+def test_a_request_reaches_the_access_log_syslog_statsd_and_the_metrics(new_vulcand, new_backend):
+    with socket.socket(type=socket.SOCK_DGRAM) as syslog, socket.socket(type=socket.SOCK_DGRAM) as statsd:
+        for s in syslog, statsd:
+            s.bind(("127.0.0.1", 0))
+            s.settimeout(PATIENCE_S)
+        v = new_vulcand("-accessLog", "access", "-statsdAddr", f"127.0.0.1:{statsd.getsockname()[1]}", "-statsdPrefix", "p")
+        v.route("f.1", EVERYTHING, new_backend())
+        v.put("frontends/f.1/middlewares", Id="t", Type="trace", Middleware={"Addr": f"syslog://127.0.0.1:{syslog.getsockname()[1]}"})
+        assert v.get("/a?secret").body == b"ok"
+        assert json.loads(syslog.recv(65536).split(b"@cee: ")[1])["response"]["code"] == 200
+        until(lambda: b".frontend.f_1.reqs:" in statsd.recv(65536))
+    until(lambda: (v.dir / "access").read_text().endswith("\n"))
+    line = json.loads((v.dir / "access").read_text())
+    assert (line["path"], line["server"], line["status"]) == ("/a", "f.1/s1", 200)
+    assert 'vulcand_frontend_requests_total{frontend="f.1",code="2xx"} 1' in metrics(v)
+
+
+def test_a_tripped_circuit_breaker_calls_its_webhook(new_vulcand, new_backend):
+    v, calls = new_vulcand(), []
+    hook = new_backend(lambda request, body: (calls.append((request.path, body)) or 200, b""))
+    v.route("f", EVERYTHING, new_backend(lambda *_: (500, b"")))
+    v.put("frontends/f/middlewares", Id="c", Type="cbreaker", Middleware={
+        "Condition": "ResponseCodeRatio(500, 600, 0, 600) > 0.5", "FallbackDuration": 10**12,
+        "Fallback": {"Type": "response", "Action": {"StatusCode": 418, "Body": "later!"}},
+        "OnTripped": {"Type": "webhook", "Action": {"Method": "POST", "URL": f"{hook}/hook", "Form": {"a": ["b"]}}}})
+    assert [v.get().status for _ in range(2)] == [500, 418]
+    until(lambda: calls == [("/hook", b"a=b")])
