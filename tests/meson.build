@@ -5,7 +5,7 @@ part_of = {
   'etcd': 'etcd', 'etcdctl': 'etcd', 'etcdutl': 'etcd', 'raft': 'etcd', 'wal': 'etcd',
   'vault': 'vault',
   'rkt': 'rkt',
-  'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools',
+  'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools', 'announce': 'tools',
   'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
   'stead': 'stead',
 }

@@ -1,0 +1,34 @@
+/*
+ * conf: the command line and the environment of announce.
+ */
+#ifndef ANNOUNCE_CONF_H
+#define ANNOUNCE_CONF_H
+
+#include "base/opt.h"
+#include "net/ip.h"
+
+enum check { CHECK_TCP, CHECK_NONE };
+
+struct conf {
+    char **names, **backends; /* Each is NULL or ends with NULL. */
+    char *address, *net, *skydns_prefix, *vulcand_prefix;
+    uint64_t port, ttl_ns, drain_ns;
+    int scheme, check, skydns_api, vulcand_api; /* The APIs are values of enum kv_api. */
+    char **endpoints;
+    char *cacert, *cert, *key, *user;
+    const char *password;
+    bool version, help;
+
+    struct ip ip;   /* --address; its family is 0 without the flag. */
+    char **command; /* It ends with NULL, and is empty if there is no command. */
+};
+
+extern const struct opt conf_rows[];
+extern const char *const conf_schemes[], *const conf_apis[];
+
+/* Fills c, which must be zeroed, and checks that its settings fit together. Returns 0 or ERR_USAGE.
+ * conf_free is needed in both cases. */
+int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e);
+void conf_free(struct conf *c, struct opt_set *set);
+
+#endif

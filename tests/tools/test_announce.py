@@ -1,0 +1,103 @@
+"""announce keeps a service's keys for as long as the service is there. tests/rkt/test_announce_pod.py runs it with pods."""
+import json
+import os
+import signal
+import socket
+import subprocess
+
+import pytest
+
+from harness.ports import free_port
+from harness.ring import program
+from harness.v2 import V2
+from harness.wait import PATIENCE_S, until
+
+
+@pytest.fixture
+def server(new_server):
+    return new_server(args=("--enable-v2", "--heartbeat-interval=10", "--election-timeout=100")).start()
+
+
+@pytest.fixture
+def announce(server, tmp_path):
+    started = []
+
+    def start(*words, **env):
+        with open(tmp_path / "log", "ab") as log:
+            started.append(subprocess.Popen(
+                [program("announce"), f"--endpoints={server.target}", "--address=127.0.0.1", *map(str, words)],
+                stdin=subprocess.PIPE, stderr=log, cwd=tmp_path, env={**os.environ, **env}))
+        return started[-1]
+    start.log = (tmp_path / "log").read_text
+    yield start
+    for process in started:
+        process.kill()
+        process.communicate()
+    assert "Sanitizer" not in start.log()
+
+
+def keys(server):
+    return {kv.key.decode(): kv for kv in server.api.Range(key=b"\0", range_end=b"\0").kvs}
+
+
+def test_the_keys_stand_while_the_port_accepts_and_the_command_runs(server, announce):
+    port = free_port()
+    process = announce("--name=web.skydns.local", "--backend=web", f"--port={port}", "--ttl=2s", "sh", "-c", "read x; exit 7")
+    until(lambda: "Connection refused" in announce.log())
+    assert not keys(server)
+    with socket.create_server(("127.0.0.1", port)):
+        found = until(lambda: len(now := keys(server)) == 2 and now)
+    assert {key: json.loads(kv.value) for key, kv in found.items() if kv.lease} == {
+        f"/skydns/local/skydns/web/127-0-0-1-{port}": {"host": "127.0.0.1", "port": port, "ttl": 2},
+        f"vulcand/backends/web/servers/127-0-0-1-{port}": {"Id": f"127-0-0-1-{port}", "URL": f"http://127.0.0.1:{port}"}}
+    until(lambda: not keys(server))
+    with socket.create_server(("127.0.0.1", port)):
+        until(lambda: len(keys(server)) == 2)
+        process.communicate(b"\n", timeout=PATIENCE_S)
+    assert process.returncode == 7
+    until(lambda: not keys(server))
+
+
+def test_the_command_gets_a_signal_only_after_the_keys_are_gone(server, announce, tmp_path):
+    script = "trap 'touch hup' HUP; trap 'exit 5' TERM; echo ${ANNOUNCE_PASSWORD:-none} >up; while :; do sleep 0.05; done"
+    process = announce("--name=a.b", "--check=none", "--ttl=1h", "--drain=1h", "--", "sh", "-c", script, ANNOUNCE_PASSWORD="secret")
+    until(lambda: keys(server) and (tmp_path / "up").exists())
+    process.terminate()
+    until(lambda: not keys(server))
+    process.send_signal(signal.SIGHUP)
+    until((tmp_path / "hup").exists)
+    process.terminate()
+    assert (process.wait(PATIENCE_S), (tmp_path / "up").read_text()) == (5, "none\n")
+
+
+@pytest.mark.slow
+def test_keys_come_back_after_an_outage_and_expire_without_their_announcer(server, announce):
+    process = announce("--name=a.b", "--check=none", "--ttl=2s")
+    lease = until(lambda: keys(server))["/skydns/b/a/127-0-0-1"].lease
+    server.api.LeaseRevoke(ID=lease)
+    until(lambda: keys(server))
+    server.kill()
+    until(lambda: "trying again" in announce.log())
+    server.start().api.DeleteRange(key=b"\0", range_end=b"\0")
+    until(lambda: keys(server))
+    process.kill()
+    until(lambda: not keys(server))
+
+
+def test_v2_keys_are_renewed_and_removed(server, announce):
+    process = announce("--name=a.b", "--check=none", "--ttl=2s", "--skydns-api=v2")
+    v2 = V2(server)
+
+    def index():
+        return v2.key("GET", "/skydns/b/a/127-0-0-1").json.get("node", {}).get("modifiedIndex", 0)
+    first = until(index)
+    until(lambda: index() > first)
+    process.terminate()
+    assert process.wait(PATIENCE_S) == 0
+    until(lambda: not index())
+    assert not keys(server)
+
+
+def test_a_command_that_does_not_exist_announces_nothing(server, announce):
+    assert announce("--name=a.b", "--check=none", "no-such-program").wait(PATIENCE_S) == 1
+    assert "no-such-program" in announce.log() and not keys(server)
