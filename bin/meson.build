@@ -29,6 +29,7 @@ executable('vctl', vctl_sources, dependencies: dep_vctl, include_directories: in
 executable('skydns', '../src/skydns/main.c', dependencies: dep_skydns, include_directories: inc,
   install: true, install_dir: libexec)
 executable('flanneld', '../src/flannel/main.c', dependencies: dep_flannel, include_directories: inc,
+  install: true, install_dir: libexec)
 executable('announce', '../src/announce/main.c', dependencies: dep_announce, include_directories: inc,
   install: true, install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)
