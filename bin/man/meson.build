@@ -1,7 +1,8 @@
 # Man pages, made of the pages of docs/settings. Their names begin with stead, so that they collide with nobody's.
 man_page = find_program('../../scripts/man-page')
 pages = {
-  '1': ['stead', 'etcd', 'etcdctl', 'etcdctl-v2', 'etcdutl', 'vault', 'rkt', 'confd', 'consul-template', 'locksmithctl', 'locksmithd', 'skydns', 'vctl', 'vulcand'],
+  '1': ['stead', 'etcd', 'etcdctl', 'etcdctl-v2', 'etcdutl', 'vault', 'rkt', 'confd', 'consul-template', 'locksmithctl', 'locksmithd',
+        'skydns', 'vulcand', 'vctl', 'flanneld', 'announce'],
   '5': ['etcd.yaml', 'vault.hcl', 'vault-agent.hcl', 'consul-template.hcl', 'confd.toml', 'rkt.json'],
 }
 foreach section, names : pages

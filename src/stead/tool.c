@@ -13,6 +13,11 @@ const struct tool tools[] = {
     {"consul-template", "files from secrets and keys, and the program that reads them"},
     {"locksmithctl", "the lock that lets machines reboot one after another"},
     {"locksmithd", "reboots this machine when it is its turn"},
+    {"skydns", "a name server for the records in etcd"},
+    {"vulcand", "an HTTP load balancer that is configured in etcd"},
+    {"vctl", "its command-line client"},
+    {"flanneld", "a network that joins the pods of several machines"},
+    {"announce", "keeps a service in skydns and vulcand while it runs"},
     {NULL, NULL},
 };
 
@@ -38,7 +43,7 @@ int tool_find(const char *name, char **ret_path, struct err *e)
 
 static int check_name(const char *name, struct err *e)
 {
-    const char *names[16] = {"up", "demo"};
+    const char *names[ARRAY_LEN(tools) + 2] = {"up", "demo"};
     size_t n = 2;
 
     for (const struct tool *t = tools; t->name; t++) {

@@ -13,8 +13,10 @@ HOME = "/root/stead"
 PACKAGES = re.findall(r"^Package: (.*)", (ROOT / "debian/control").read_text(), re.M)
 SERVERS = ["stead-etcd", "stead-vault"]
 TOOLS = ["stead-confd", "stead-consul-template", "stead-locksmithd"]
+NET = ["stead-skydns", "stead-vulcand", "stead-flanneld"]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qy -o Dpkg::Use-Pty=0"
 VAULT = "env VAULT_ADDR=http://127.0.0.1:8200 HOME=/root stead vault"
+BALANCED = "busybox wget -qO- http://127.0.0.1:8181/busybox | cmp - /bin/busybox"
 EXPOSURE_MAX = 3  # of systemd-analyze security, from 0 to 10
 step = pytest.mark.step
 
@@ -93,9 +95,13 @@ def test_installing(m):
     assert m.sh("ss -Hltn | awk '{print $4}' | sort").split() == [f"127.0.0.1:{port}" for port in (2379, 2380, 8200)]
 
 
+def exposure(m, unit):
+    return float(re.search(r"exposure level for \S+ ([\d.]+)", m.sh(f"systemd-analyze security {unit}"))[1])
+
+
 def test_units_are_tight(m):
     for unit in SERVERS:
-        assert float(re.search(r"exposure level for \S+ ([\d.]+)", m.sh(f"systemd-analyze security {unit}"))[1]) <= EXPOSURE_MAX
+        assert exposure(m, unit) <= EXPOSURE_MAX
     assert int(m.sh(f"awk '/^VmLck/ {{print $2}}' /proc/{m.show('stead-vault', 'MainPID')}/status")) > 0
 
 
@@ -218,6 +224,22 @@ def test_the_tools(m):
 
 
 @step
+def test_names_balancing_and_the_network(m):
+    m.shell.section("Names, balancing and the network")
+    m.sh("""stead vctl frontend upsert -id web -b web -route 'Path("/busybox")'
+            stead etcdctl put /coreos.com/network/config '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'
+            ip link add lan0 type veth peer name lan1 && ip address add 192.0.2.1/24 dev lan0 && ip link set lan0 up
+            echo FLANNELD_IFACE=lan0 >>/etc/stead/flanneld.env && systemctl start stead-flanneld
+            systemd-run --unit announced -p KillMode=mixed stead announce --name web.skydns.local --backend web \\
+                --address 127.0.0.1 --port 8099 --drain 0s busybox httpd -f -p 127.0.0.1:8099 -h /bin""")
+    m.wait_for("busybox nslookup -type=a web.skydns.local 127.0.0.1 | grep -A1 '^Name:' | grep 127.0.0.1")
+    m.wait_for(BALANCED)
+    m.sh("grep FLANNEL_SUBNET=10.5. /run/flannel/subnet.env && ip link show flannel.1")
+    for unit in NET:
+        assert exposure(m, unit) <= EXPOSURE_MAX, unit
+
+
+@step
 def test_the_usual_names(m):
     m.shell.section("The usual names")
     assert m.sh("dpkg -L stead-commands | xargs -I{} find {} -maxdepth 0 -xtype l") == ""
@@ -276,8 +298,12 @@ def test_upgrading_loses_no_write_and_no_pod(m):
     upgrade, *restart = typed.steps_of(GUIDE, "Upgrading")  # .section("Upgrading"), with a look in between
     m.shell.type(upgrade)
     assert all(m.sh(f"dpkg-query -W -f '${{Version}}' {p}").endswith(".1") for p in PACKAGES)
-    for unit in "stead-etcd", "rkt-metadata", *TOOLS:
+    for unit in "stead-etcd", "rkt-metadata", *TOOLS, "stead-skydns", "stead-flanneld":
         assert m.show(unit, "ActiveState") == "active" and not runs_a_replaced_program(m, unit), unit
+    m.wait_for("readlink /proc/$(systemctl show --value -p MainPID stead-vulcand)/exe | grep 'vulcand$'")
+    assert m.show("stead-vulcand", "NRestarts") == "0"
+    m.wait_for(BALANCED)
+    m.sh("systemctl stop announced")
     assert runs_a_replaced_program(m, "stead-vault")
     assert state(m, "stead") == ("disabled", "inactive")
     for writer in writers:
