@@ -7,6 +7,7 @@ import pytest
 from harness.lan import PREFIX, Lan, lacks
 from harness.net import Host
 from harness.pods import Pods
+from harness.ring import needs
 from harness.rkt import Rkt, why_no_pods
 from harness.wait import until
 
@@ -200,6 +201,7 @@ def test_a_new_backend_is_used_without_a_restart_and_a_new_network_is_not(lan):
     assert a.logs("restart flanneld").env["NETWORK"] == "10.5.0.0/16"
 
 
+@needs("rkt")
 @pytest.mark.skipif(bool(why_no_pods()), reason=why_no_pods() or "")
 def test_a_pod_of_rkt_reaches_another_host(lan):
     with Host() as host, Rkt() as rkt:

@@ -15,7 +15,7 @@ import subprocess
 
 from harness.process import Process, scratch_dir
 from harness.ring import program
-from harness.server import Server
+from harness.server import Server, etcd_binary
 from harness.wait import PATIENCE_S, until
 
 PREFIX = "/coreos.com/network"
@@ -122,12 +122,12 @@ class LanHost(Process):
 
 
 class Lan:
-    def __init__(self, etcd_binary=None, v2=False):
+    def __init__(self, etcd=None, v2=False):
         self.v2, self.flags, self.hosts = v2, ["--etcd-api=v2"] if v2 else [], []
         self.cleanup = contextlib.ExitStack()
         self.switch = self.namespace()
         self.switch.shell("ip link add lan address 02:00:00:00:00:01 up type bridge; ip addr add 198.18.255.1/16 dev lan")
-        self.etcd = self.cleanup.enter_context(LanEtcd(self.switch, etcd_binary)).start()
+        self.etcd = self.cleanup.enter_context(LanEtcd(self.switch, etcd)).start()
 
     def __enter__(self):
         return self
@@ -168,9 +168,11 @@ class Lan:
 @functools.cache
 def lacks(kind):
     """Why this machine cannot run hosts with that kind of device, or None."""
-    missing = [tool for tool in ("ip", "nft", "nsenter", "ping", "curl", program("flanneld")) if not shutil.which(tool)]
-    if missing or os.geteuid() != 0:
-        return f"needs root and {missing}"
+    if os.geteuid() != 0:
+        return "hosts in network namespaces need root"
+    tools = ("ip", "bridge", "nft", "unshare", "nsenter", "ping", "curl", etcd_binary(), program("etcdctl"), program("flanneld"))
+    if missing := [str(tool) for tool in tools if not shutil.which(tool)]:
+        return f"needs {', '.join(missing)}"
     probe = ["ip", "tuntap", "add", "mode", "tun"] if kind == "tun" else ["ip", "link", "add", "probe", "type", kind]
     done = subprocess.run(["unshare", "-n", *probe, *(["id", "1"] if kind == "vxlan" else [])], capture_output=True, check=False)
     return f"this kernel makes no {kind} device in a namespace" if done.returncode else None

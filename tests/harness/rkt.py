@@ -40,6 +40,8 @@ def why_no_pods():
         return "pods need root"
     if not os.access(BUSYBOX, os.X_OK):
         return "busybox-static is not installed"
+    if not shutil.which("unshare"):
+        return "unshare is not installed"
     made = subprocess.run(["unshare", "-mpuin", "--fork", "mount", "-t", "tmpfs", "x", "/mnt"], capture_output=True,
                           text=True)
     return None if made.returncode == 0 else f"namespaces are refused here: {made.stderr.strip()}"
