@@ -7,3 +7,6 @@ lib_flannel = static_library('flannel_core', 'backend.c', 'choose.c', 'command.c
 dep_flannel = declare_dependency(link_with: lib_flannel, dependencies: flannel_deps)
 
 fuzz_targets += [['flannel', 'flannel_keys', files('fuzz_keys.c'), dep_flannel]]
+foreach name : ['choose', 'lease', 'network']
+  unit_tests += [['flannel', 'flannel_' + name, files('test_' + name + '.c'), dep_flannel]]
+endforeach
