@@ -91,8 +91,9 @@ static bool pattern_matches(const char *pattern, struct slice s, uint8_t separat
         uint8_t c = (uint8_t)*pattern;
         size_t begin = at;
         if (c > MATCHER_REST) {
-            if (at == s.n || s.p[at++] != c)
+            if (at == s.n || s.p[at] != c)
                 return false;
+            at++;
             continue;
         }
         for (; at < s.n && (c == MATCHER_REST || s.p[at] != separator); at++)

@@ -54,7 +54,7 @@ static void random_route(struct buf *out, struct rng *rng)
 
 static void random_request(struct buf *out, struct rng *rng)
 {
-    static const char *const words[] = {"a", "a", "b", "ab", "abc", "1", "", LONG, LONG "l"};
+    static const char *const words[] = {"a", "a", "b", "ab", "abc", "1", "", LONG, (LONG "l")};
     static const char *const methods[] = {"GET ", "PUT "};
 
     buf_clear(out);

@@ -36,7 +36,7 @@ static PRINTF_LIKE(3, 4) void gauge(struct packet *p, uint64_t value, const char
     va_list args;
 
     va_start(args, format);
-    vsnprintf(name, sizeof name, format, args);
+    (void)vsnprintf(name, sizeof name, format, args);
     va_end(args);
     for (int attempt = 0; attempt < 2; attempt++, flush(p))
         if (buf_printf(&p->lines, "%s%s%s.%s:%" PRIu64 "|g\n", prefix, *prefix ? "." : "", p->host,
