@@ -1,5 +1,6 @@
 """Health checks, and what vulcand tells others about its traffic."""
 import json
+import re
 import socket
 
 from harness.vulcand import fetch, new_backend, new_vulcand  # noqa: F401
@@ -49,3 +50,26 @@ def test_a_tripped_circuit_breaker_calls_its_webhook(new_vulcand, new_backend):
         "OnTripped": {"Type": "webhook", "Action": {"Method": "POST", "URL": f"{hook}/hook", "Form": {"a": ["b"]}}}})
     assert [v.get().status for _ in range(2)] == [500, 418]
     until(lambda: calls == [("/hook", b"a=b")])
+
+
+def test_top_and_the_metrics_point_at_the_failing_server(new_vulcand, new_backend):
+    v = new_vulcand()
+    v.route("web", 'Path("/")', new_backend(), new_backend(lambda *_: (502, b"")))
+    v.route("idle", 'Path("/idle")', new_backend())
+    assert v.api("GET", "top/frontends") == (200, {"Frontends": []})
+    assert [v.get().status for _ in range(2)] + [v.get("/other").status] == [200, 200, 404]
+    assert {'vulcand_requests_total{code="2xx"} 2', "vulcand_requests_unrouted_total 1", "vulcand_retries_total 1",
+            'vulcand_server_attempts_total{backend="web",server="s1"} 2', "vulcand_store_current 1",
+            'vulcand_server_network_errors_total{backend="web",server="s2"} 1'} <= set(metrics(v).splitlines())
+
+    # The counters of top cover only ten seconds, so each look follows new requests.
+    def verdicts():
+        v.get()
+        return [(s["Id"], [c["Code"] for c in s["Stats"]["Counters"]["StatusCodes"]],
+                 2 in [a["Code"] for a in s["Stats"]["Verdict"]["Anomalies"] or []])
+                for s in v.api("GET", "top/servers?backendId=web")[1]["Servers"]]
+    until(lambda: verdicts() == [("s2", [502], True), ("s1", [200], False)])
+    assert v.ids("top/frontends") == ["web"] and v.ids("top/servers?backendId=idle") == []
+    assert len(v.ids("top/servers?limit=1")) == 1
+    tables = r'\nweb +Path\("/"\) .* 200: .*\[Servers\].*\ns2 .* 502: 100.00 +100.00 .*Error rate stands out[^\n]*\s*$'
+    until(lambda: v.get() and re.search(tables, v.vctl("top", "-b", "web", "-refresh", 0, "-limit", 1), re.S))

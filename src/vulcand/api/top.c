@@ -13,21 +13,10 @@ static double median_latency(const struct stats_summary *s)
     return (double)(ms + 1);
 }
 
-static double net_error_ratio(const struct stats_summary *s)
-{
-    return s->total ? (double)s->net_errors / (double)s->total : 0;
-}
-
 /* The responses with 500 for each successful one. */
 static double app_error_ratio(const struct stats_summary *s)
 {
-    uint64_t errors = 0, successes = 0;
-
-    for (size_t i = 0; i < s->n_codes; i++) {
-        errors += s->codes[i].code == 500 ? s->codes[i].count : 0;
-        successes += s->codes[i].code / 100 == 2 ? s->codes[i].count : 0;
-    }
-    return successes ? (double)errors / (double)successes : 0;
+    return stats_code_ratio(s, 500, 501, 200, 300);
 }
 
 /* The code of an anomaly is its index plus one. */
@@ -37,30 +26,9 @@ static const struct {
     const char *message;
 } anomalies[] = {
     {median_latency, 2, "50.00 quantile latency stands out"},
-    {net_error_ratio, 1.5, "Error rate stands out"},
+    {stats_net_error_ratio, 1.5, "Error rate stands out"},
     {app_error_ratio, 1.5, "App error rate (status 500) stands out"},
 };
-
-static int compare_doubles(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
-}
-
-/* A value stands out if it is above the median plus the median deviation, times the factor. An even
- * number of values gets an additional 0, so that one of two can stand out. values has room for
- * that, and is overwritten. */
-static double outlier_threshold(double *values, size_t n, double factor)
-{
-    if (n % 2 == 0)
-        values[n++] = 0;
-    qsort(values, n, sizeof *values, compare_doubles);
-    double median = values[n / 2];
-
-    for (size_t i = 0; i < n; i++)
-        values[i] = values[i] > median ? values[i] - median : median - values[i];
-    qsort(values, n, sizeof *values, compare_doubles);
-    return (median + values[n / 2]) * factor;
-}
 
 static void find_thresholds(const struct top_row *rows, size_t n, double ret[ARRAY_LEN(anomalies)])
 {
@@ -69,7 +37,7 @@ static void find_thresholds(const struct top_row *rows, size_t n, double ret[ARR
     for (size_t a = 0; a < ARRAY_LEN(anomalies); a++) {
         for (size_t i = 0; i < n; i++)
             values[i] = anomalies[a].measure(&rows[i].stats);
-        ret[a] = outlier_threshold(values, n, anomalies[a].factor);
+        ret[a] = stats_outlier_threshold(values, n, anomalies[a].factor);
     }
 }
 

@@ -137,17 +137,6 @@ struct balance_server *balancer_pick(struct balancer *b, const struct balance_re
     return s;
 }
 
-static int compare_doubles(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
-}
-
-static double median(double *values, size_t n)
-{
-    qsort(values, n, sizeof *values, compare_doubles);
-    return values[n / 2];
-}
-
 static double error_ratio(struct balance_server *s, uint64_t now_ns)
 {
     struct stats_summary summary;
@@ -156,24 +145,13 @@ static double error_ratio(struct balance_server *s, uint64_t now_ns)
     return stats_code_ratio(&summary, 500, 505, 0, 1000);
 }
 
-/* Returns the error ratio above which a server stands out. */
-static double outlier_threshold(struct balancer *b, uint64_t now_ns)
-{
-    /* An even number gets a zero added, so that one bad server of two stands out. */
-    const size_t n = b->n | 1;
-    cleanup_free double *values = xcalloc(n, sizeof *values);
-
-    for (size_t i = 0; i < b->n; i++)
-        values[i] = error_ratio(b->servers[i], now_ns);
-    const double middle = median(values, n);
-    for (size_t i = 0; i < n; i++)
-        values[i] = MAX(values[i] - middle, middle - values[i]);
-    return (middle + median(values, n)) * OUTLIER_FACTOR;
-}
-
 static void rebalance(struct balancer *b, uint64_t now_ns)
 {
-    const double threshold = outlier_threshold(b, now_ns);
+    cleanup_free double *ratios = xcalloc(b->n + 1, sizeof *ratios);
+
+    for (size_t i = 0; i < b->n; i++)
+        ratios[i] = error_ratio(b->servers[i], now_ns);
+    const double threshold = stats_outlier_threshold(ratios, b->n, OUTLIER_FACTOR);
 
     for (size_t i = 0; i < b->n; i++) {
         struct balance_server *s = b->servers[i];

@@ -198,3 +198,25 @@ double stats_code_ratio(const struct stats_summary *s, double a_from, double a_t
 
     return b > 0 ? count_codes(s, a_from, a_to) / b : 0;
 }
+
+static int compare_doubles(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static double median(double *values, size_t n)
+{
+    qsort(values, n, sizeof *values, compare_doubles);
+    return values[n / 2];
+}
+
+double stats_outlier_threshold(double *values, size_t n, double factor)
+{
+    if (n % 2 == 0)
+        values[n++] = 0;
+    const double middle = median(values, n);
+
+    for (size_t i = 0; i < n; i++)
+        values[i] = MAX(values[i] - middle, middle - values[i]);
+    return (middle + median(values, n)) * factor;
+}

@@ -49,6 +49,11 @@ double stats_net_error_ratio(const struct stats_summary *s);
 double stats_code_ratio(const struct stats_summary *s, double a_from, double a_to, double b_from,
                         double b_to);
 
+/* Returns the value above which one of n values stands out: their median plus their median
+ * deviation, times the factor. An even number of values gets an additional 0, so that one of two
+ * can stand out. values has room for n + 1, and is overwritten. */
+double stats_outlier_threshold(double *values, size_t n, double factor);
+
 static inline bool stats_is_net_error(int status)
 {
     return status == 502 || status == 504;
