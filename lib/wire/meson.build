@@ -38,6 +38,7 @@ lib_gateway = static_library('gateway', 'grpc/gateway.c', 'grpc/gateway_answer.c
 dep_gateway = declare_dependency(link_with: lib_gateway, dependencies: [dep_wire, dep_crypto])
 
 unit_tests += [
+  ['wire', 'dns', files('dns/test_dns.c'), dep_dns],
   ['wire', 'etcd_file', files('test_etcd_file.c'), dep_etcd_file],
   ['wire', 'etcd_range', files('test_etcd_range.c'), dep_base],
   ['wire', 'gateway', files('grpc/test_gateway.c'), dep_gateway],
