@@ -29,6 +29,9 @@ struct key_tree {
     struct key_entry *root, *first;
     size_t n;
     size_t bytes; /* of all keys and values */
+    /* An owner that replaces all entries at once raises this, so that whoever keeps pointers to
+     * entries can tell. */
+    uint64_t generation;
 };
 
 /* Copies key and value, each shorter than 4 GiB. The revisions and the lease are 0. The entry is

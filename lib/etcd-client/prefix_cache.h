@@ -69,7 +69,8 @@ int prefix_cache_new(struct uv_loop_s *loop, const struct client_conf *client,
 void prefix_cache_close(struct prefix_cache *c);
 
 /* Returns the copy, or NULL while there is none. Its entries are valid until the caller returns to
- * the loop, or from the callback that it is in. */
+ * the loop, or from the callback that it is in. Each list raises the tree's generation. Within one
+ * generation, an entry stays in place until on_changes reports its key. */
 const struct key_tree *prefix_cache_keys(const struct prefix_cache *c);
 /* Returns the revision at which the copy equals the prefix, or 0 while there is no copy. */
 int64_t prefix_cache_revision(const struct prefix_cache *c);

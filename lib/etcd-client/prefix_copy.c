@@ -121,6 +121,7 @@ void prefix_copy_collect(struct prefix_copy *c)
 void prefix_copy_finish_list(struct prefix_copy *c, int64_t revision)
 {
     assert(revision > 0 && !c->old && !c->compared_to);
+    c->listed.generation = c->keys.generation + 1;
     c->old = key_tree_drain(&c->keys, NULL);
     c->keys = c->listed;
     c->compared_to = c->keys.first;

@@ -23,14 +23,11 @@ void path_index_deinit(struct path_index *x)
     x->capacity = 0;
 }
 
-/* A new list is made while the old one exists, so it has another first entry and another root.
- * Single changes rarely replace both. */
 static void notice_new_list(struct path_index *x, const struct key_tree *tree)
 {
-    if (x->first != tree->first && x->root != tree->root)
+    if (x->generation != tree->generation)
         path_index_deinit(x);
-    x->first = tree->first;
-    x->root = tree->root;
+    x->generation = tree->generation;
 }
 
 static void grow(struct path_index *x, size_t keys)

@@ -20,8 +20,8 @@ struct path {
 struct path_index {
     uint64_t seed[2];
     struct path_bucket *buckets;
-    size_t capacity;                      /* 0 or a power of two */
-    const struct key_entry *first, *root; /* of the tree, when it was last seen */
+    size_t capacity;     /* 0 or a power of two */
+    uint64_t generation; /* of the tree, when it was last seen */
 };
 void path_index_deinit(struct path_index *x);
 
@@ -29,9 +29,8 @@ void path_index_deinit(struct path_index *x);
  * slash, or NULL. The path must be shorter than PATH_BYTES_MAX. */
 const struct key_entry *path_index_find(struct path_index *x, const struct key_tree *tree,
                                         struct slice path);
-/* Must be called after the tree has changed, with each key that was put or removed. If all entries
- * were replaced by copies, as a new list of the prefix cache does, it must be called at least once,
- * and the key may be empty. */
+/* Must be called after the tree has changed, with each key that was put or removed. A new
+ * generation of the tree needs no call. */
 void path_index_changed(struct path_index *x, const struct key_tree *tree, struct slice key);
 
 /* Returns the first entry whose key is not less than the path with this byte after it. */

@@ -69,7 +69,6 @@ static void on_changes(void *ctx, const struct prefix_change *changes, size_t n,
     struct path storage;
     const struct slice stubs = zone_path(&r->zone, dns_name_slice(&r->settings.stubs), &storage);
 
-    path_index_changed(&r->zone.index, keys, SLICE_EMPTY);
     for (size_t i = 0; i < n; i++) {
         const struct key_entry *after = changes[i].after;
         const struct slice key = key_entry_key(after ?: changes[i].before);

@@ -92,6 +92,35 @@ def test_etcd_away(start):
         until(lambda: late.dig("none" + D).status == "NXDOMAIN")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("v3", [False, True])
+def test_answers_follow_a_restored_etcd(start, tmp_path, v3):
+    def answers():
+        return {name: s.dig(name + D).data for name in ("same", "changed", "deleted", "lost", "new")}
+    one, two, three = ({"host": f"10.0.0.{i}"} for i in (1, 2, 3))
+    with Server(args=["--enable-v2=true"]) as own:
+        own.start()
+        keys = new_keys(own, v3, {"2.same": two, "changed": one, "deleted": one})
+        own.stop()
+        shutil.copytree(own.data_dir, tmp_path / "backup")
+        own.start()
+        s = start(keys)
+        keys.delete("deleted" + D)
+        for i in range(20):  # The restored etcd stays behind this revision.
+            keys.put(f"{i}.lost" + D, one)
+        keys.put("/config", {"ttl": 5})
+        keys.put("changed" + D, two)
+        until(lambda: answers() == {"same": ["10.0.0.2"], "changed": ["10.0.0.2"], "deleted": [], "lost": ["10.0.0.1"], "new": []})
+        own.stop()
+        shutil.rmtree(own.data_dir)
+        shutil.copytree(tmp_path / "backup", own.data_dir)
+        own.start()
+        keys.put("new" + D, three)
+        until(lambda: answers() == {"same": ["10.0.0.2"], "changed": ["10.0.0.1"], "deleted": ["10.0.0.1"], "lost": [], "new": ["10.0.0.3"]})
+        keys.put("1.same" + D, one)
+        until(lambda: sorted(s.dig("same" + D).answer) == [f"same{D}. 3600 A 10.0.0.{i}" for i in (1, 2)])
+
+
 def test_forwarding(store, start):
     far = new_keys(store)
     far.put("www.far.test", {"host": "192.0.2.1", "ttl": 1})
