@@ -118,6 +118,20 @@ static void sign(struct query *q)
     }
 }
 
+/* If the query has used up its work, the response says so. Returns whether it has. */
+static bool stop_if_incomplete(struct query *q)
+{
+    if (q->budget.work >= 0)
+        return false;
+    if (q->request->transport == TRANSPORT_UDP) {
+        q->out.flags |= DNS_TC;
+    } else {
+        q->outcome.problem = PROBLEM_OVERFLOW;
+        fail(q, DNS_SERVFAIL);
+    }
+    return true;
+}
+
 static void answer_own(struct query *q)
 {
     const struct settings *s = q->settings;
@@ -126,15 +140,9 @@ static void answer_own(struct query *q)
     const bool empty = query_section(q, DNS_ANSWER)->n == 0;
 
     q->out.flags |= DNS_AA;
-    if (q->outcome.waiting)
+    if (q->outcome.waiting || stop_if_incomplete(q))
         return;
-    if (q->budget.work < 0 && q->request->transport == TRANSPORT_UDP) {
-        q->out.flags |= DNS_TC;
-        return;
-    }
-    if (q->budget.work < 0)
-        q->outcome.problem = PROBLEM_OVERFLOW;
-    if (q->budget.work < 0 || (empty && q->failed)) {
+    if (empty && q->failed) {
         fail(q, DNS_SERVFAIL);
         return;
     }
@@ -195,7 +203,7 @@ static void route(struct query *q)
         q->outcome.source = reverse ? SOURCE_REVERSE : SOURCE_RECURSIVE;
         if (reverse && q->r->zone.keys)
             answer_records(q, q->name);
-        if (query_section(q, DNS_ANSWER)->n == 0)
+        if (!stop_if_incomplete(q) && query_section(q, DNS_ANSWER)->n == 0)
             remote_forward(q, NULL);
     }
 }

@@ -25,7 +25,7 @@ static const char *add(struct stubs *stubs, const struct zone *z, struct slice r
 
     if (!s->ip.family)
         return "the host of a stub zone must be an IP address";
-    if (zone_name(z, key, &name) < 0 || name.n <= root.n ||
+    if (zone_name(z, key, &name) < 0 || !dns_name_within(dns_name_slice(&name), root) ||
         dns_name_parent(dns_name_slice(&name)).n <= root.n)
         return "the key must name a zone and a server below dns/stub";
     name.n -= (uint8_t)(root.n - 1);
