@@ -3,7 +3,8 @@ stead_src = files('instances.c', 'main.c', 'port.c', 'readiness.c', 'service.c',
 # The demo: shell scripts, one a part.
 stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo/lib.sh'),
               'stead-demo-etcd': files('demo/etcd.sh'), 'stead-demo-vault': files('demo/vault.sh'),
-              'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh')}
+              'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh'),
+              'stead-demo-net': files('demo/net.sh')}
 dep_stead = dep_hcl
 
 lib_stead_service = static_library('stead_service', 'port.c', 'service.c', include_directories: inc)
