@@ -1,8 +1,10 @@
 """What passes through vulcand, in each protocol."""
 import base64
+import contextlib
 import http.client
 import os
 import re
+import select
 import socket
 import ssl
 import struct
@@ -16,7 +18,7 @@ from harness.api import Api
 from harness.pki import Pki
 from harness.ports import free_port
 from harness.vulcand import new_backend, new_vulcand
-from harness.wait import until
+from harness.wait import PATIENCE_S, until
 from vulcand_wire import add_listener, connect, curl, raw_server, read_all, read_exactly, read_head, talk
 
 __all__ = ["new_backend", "new_vulcand", "raw_server"]
@@ -248,12 +250,24 @@ def test_a_response_that_makes_progress_outlasts_the_timeouts(new_vulcand, raw_s
     assert v.get().body == b"x" * 150
 
 
+def test_unfinished_heads_do_not_keep_the_memory_from_other_clients(new_vulcand, new_backend):
+    v = new_vulcand("-maxBufferBytes", 4 << 20, "-serverReadTimeout", "1h")
+    v.route("a", ALL, new_backend())
+    with contextlib.ExitStack() as stack:
+        for _ in range(150):
+            with contextlib.suppress(OSError):
+                stack.enter_context(connect(v.port)).sendall(b"GET / HTTP/1.1\r\nX: " + b"x" * 60000)
+        until(lambda: v.get().status == 200)
+
+
 def test_an_idle_connection_makes_room_at_the_limit(new_vulcand, new_backend):
     v = new_vulcand("-maxConnections", 2)
     v.route("a", ALL, new_backend())
-    with connect(v.port) as first, connect(v.port):
-        first.sendall(b"GET / HT")
-        assert v.get().body == b"ok" and read_all(first) == b""
+    with connect(v.port) as first, connect(v.port) as second:
+        for peer in first, second:
+            peer.sendall(b"GET / HT")
+        assert v.get().body == b"ok"
+        assert b"" in [read_all(peer) for peer in select.select([first, second], [], [], PATIENCE_S)[0]]
 
 
 @pytest.mark.parametrize("flood", ["resets", "continuations"])

@@ -160,7 +160,8 @@ int server_check(struct model_object *o, struct err *e)
     int i = CHOOSE(&scheme, "http", "https", "ws", "wss");
 
     if (i < 0 || strncmp(s->url + scheme_len, "://", 3) != 0)
-        return err_set(e, ERR_MALFORMED, "endpoint url '%s' is not valid", s->url);
+        return err_set(e, ERR_MALFORMED, "endpoint url '%s' is not valid",
+                       strrchr(s->url, '@') ?: s->url); /* A password ends at the last @. */
     const char *start = s->url + scheme_len + 3, *end = start + strcspn(start, "/?#");
     const char *at = memrchr(start, '@', (size_t)(end - start));
 

@@ -100,7 +100,7 @@ static int rewrite_check(struct model_object *o, struct err *e)
 {
     struct regex *regex;
 
-    if (regex_new(slice_str(o->middleware.rewrite.regexp), &regex, e) < 0)
+    if (regex_new_bounded(slice_str(o->middleware.rewrite.regexp), &regex, e) < 0)
         return err_wrap(e, ERR_MALFORMED, "Regexp");
     regex_free(regex);
     return 0;

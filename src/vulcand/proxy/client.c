@@ -103,9 +103,9 @@ static bool on_h2_request(struct channel *channel, struct stream *stream)
 {
     struct client *c = container_of(channel, struct client, channel);
 
-    if (proxy_is_short_of_memory(proxy_of(c)))
-        return false;
     list_del(&c->in_idle);
+    if (!proxy_find_memory(proxy_of(c)))
+        return false;
     exchange_start(&c->peer, stream);
     return true;
 }
@@ -198,6 +198,9 @@ static enum client_state await_h1_request(struct client *c)
         task_wake(&c->channel.task);
         return wait_for(c, c->since_ns, idle_timeout_ns(c));
     }
+    /* Its age begins anew, and the list is ordered by age. */
+    list_del(&c->in_idle);
+    mark_idle(c);
     h1_stream_begin(&c->h1, &c->channel, false, proxy_of(c)->options.max_header_bytes);
     task_set_deadline(&c->channel.task, TASK_NEVER);
     exchange_start(&c->peer, &c->h1.stream);

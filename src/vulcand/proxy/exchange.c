@@ -129,7 +129,7 @@ static bool read_request_head(struct exchange *x)
 {
     struct part part;
 
-    if (proxy_is_short_of_memory(x->proxy)) {
+    if (!proxy_find_memory(x->proxy)) {
         if (proxy_may_warn(x->proxy))
             log_warn("proxy", "a request is refused, because -maxBufferBytes is reached");
         exchange_fail(x, 503, NULL);

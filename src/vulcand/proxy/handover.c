@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <spawn.h>
+#include <sys/auxv.h>
 
 #include "base/log.h"
 #include "vulcand/proxy/sockets.h"
@@ -108,7 +109,9 @@ static pid_t spawn(char **argv, const posix_spawn_file_actions_t *actions, struc
             !slice_starts(slice_str(environ[i]), SLICE_LIT(READY_VARIABLE "=")))
             env[kept++] = environ[i];
     }
-    int r = posix_spawnp(&pid, argv[0], actions, NULL, argv, env);
+    /* This is the path that was executed. argv[0] need not lead there, as with `stead vulcand`. */
+    const char *path = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
+    int r = posix_spawn(&pid, path, actions, NULL, argv, env);
 
     return r ? -r : pid;
 }

@@ -38,10 +38,9 @@ struct proxy {
 struct slice proxy_date(struct proxy *p);
 /* Returns whether a warning that traffic causes may be logged now, and counts it. */
 bool proxy_may_warn(struct proxy *p);
-static inline bool proxy_is_short_of_memory(const struct proxy *p)
-{
-    return buffer_total_bytes() >= p->options.max_buffer_bytes;
-}
+/* Returns whether the buffers leave room for another request. If they do not, it first closes
+ * connections without a request, which may hold the beginning of a head. */
+bool proxy_find_memory(struct proxy *p);
 /* Closes an idle connection to make a descriptor free. Returns false if there is none. */
 bool proxy_free_descriptor(struct proxy *p);
 

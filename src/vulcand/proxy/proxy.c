@@ -27,6 +27,15 @@ bool proxy_may_warn(struct proxy *p)
     return true;
 }
 
+bool proxy_find_memory(struct proxy *p)
+{
+    while (buffer_total_bytes() >= p->options.max_buffer_bytes) {
+        if (!client_evict(p))
+            return false;
+    }
+    return true;
+}
+
 bool proxy_free_descriptor(struct proxy *p)
 {
     return pool_evict(p) || client_evict(p);
