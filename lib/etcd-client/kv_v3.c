@@ -210,6 +210,7 @@ static int keep_alive(struct client *c, int64_t lease, struct err *e)
         client_leave_endpoint(c);
         return r;
     }
+    assert(renewed);
     return renewed->ttl > 0 ? 0 : KV_ABSENT;
 }
 
