@@ -42,7 +42,7 @@ def test_help_fits_a_terminal(program):
 
 
 def test_each_page_of_settings_becomes_a_man_page():
-    built = re.findall(r"'([\w.-]+)'", " ".join(re.findall(r"'\d': \[(.*)\]", (ROOT / "bin/man/meson.build").read_text())))
+    built = re.findall(r"'([\w.-]+)'", " ".join(re.findall(r"'\d': \[([^]]*)\]", (ROOT / "bin/man/meson.build").read_text())))
     assert sorted(built) == sorted(page.stem for page in SETTINGS) == sorted([*manual["PROGRAMS"], *manual["FILES"]])
 
 
