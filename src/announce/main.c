@@ -248,7 +248,8 @@ static int start(struct announcer *a, struct err *e)
         return err_set(e, -errno, "catch signals");
     const struct process_conf command = {.argv = a->pod.command ?: (const char *const *)c->command,
                                          .inherit_stdin = true,
-                                         .inherit_fds = true};
+                                         .inherit_fds = true,
+                                         .parent_death_signal = SIGTERM};
     return *c->command ? process_start(&command, &a->child, e) : 0;
 }
 

@@ -70,6 +70,13 @@ def test_the_command_gets_a_signal_only_after_the_keys_are_gone(server, announce
     assert (process.wait(PATIENCE_S), (tmp_path / "up").read_text()) == (5, "none\n")
 
 
+def test_the_command_does_not_outlive_a_killed_announcer(announce, tmp_path):
+    process = announce("--name=a.b", "--check=none", "--", "sh", "-c", "trap 'touch ended; exit' TERM; touch up; read line")
+    until((tmp_path / "up").exists)
+    process.kill()
+    until((tmp_path / "ended").exists)
+
+
 @pytest.mark.slow
 def test_keys_come_back_after_an_outage_and_expire_without_their_announcer(server, announce):
     process = announce("--name=a.b", "--check=none", "--ttl=2s")

@@ -94,7 +94,7 @@ remove_pods() {
 
 clean_up_more() {
     local host group
-    # The rkt of a killed announce would otherwise go on, even one that is only about to start its pod.
+    # This ends each rkt at once, even one that is only about to start its pod.
     for group in "${jobs_started[@]}"; do
         kill -9 -- "-$group"
     done 2>/dev/null
