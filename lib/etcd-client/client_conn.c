@@ -81,6 +81,8 @@ int endpoint_parse(struct endpoint *ep, const char *text, bool tls, struct err *
     const char *at = skip_scheme(text, &ep->tls);
     const char *end = at + strcspn(at, "/"), *host, *host_end;
 
+    if (strchr(at, '@')) /* The message must not repeat a password. */
+        return err_set(e, ERR_USAGE, "an endpoint cannot hold a user or a password");
     if (!find_host(at, end, &host, &host_end) || strstr(at, "://"))
         return err_set(e, ERR_USAGE,
                        "endpoint '%s': expected host:port, http://, https://, unix:// or unixs://",
@@ -196,6 +198,8 @@ static int handshake(struct client *c, const struct endpoint *ep, uint64_t deadl
 
     if (!ep->tls)
         return 0;
+    if (tls_context_stale(c->tls_context))
+        tls_context_reload(c->tls_context, &why); /* If it fails, the old files stay in use. */
     c->tls = tls_conn_new(c->tls_context, ep->server_name ? ep->server_name : ep->host);
     while (!tls_conn_ready(c->tls)) {
         int r = client_conn_turn(c, deadline_ns, -1, &why);

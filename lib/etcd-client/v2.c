@@ -77,6 +77,8 @@ static int send_to(struct v2 *c, const struct endpoint *ep, const struct v2_requ
 
     http_pending_free(take_ptr(&c->pending));
     arena_reset(&c->arena);
+    if (c->tls && tls_context_stale(c->tls))
+        tls_context_reload(c->tls, &(struct err){0}); /* If it fails, the old files stay in use. */
     int r = client_http_start(ep, c->tls, &request,
                               MIN(deadline_ns, clock_mono_ns(&clock_system) + c->dial_ns),
                               &c->pending, e);

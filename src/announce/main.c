@@ -29,6 +29,7 @@
 static const struct backoff retry = {20 * NS_PER_MS, NS_PER_S, 2, 0};
 
 enum state { FINDING, SERVING, DRAINING, STOPPING };
+enum keys { KEYS_ABSENT, KEYS_WRITTEN, KEYS_LEFT /* Deleting them has failed. */ };
 
 struct announcer {
     struct conf conf;
@@ -36,7 +37,7 @@ struct announcer {
     struct pod pod;
     struct record *records; /* NULL while the address is unknown */
     enum state state;
-    bool written; /* Some of the keys may be in etcd. */
+    enum keys keys;
     uint64_t wake_ns, delay_ns;
     pid_t child; /* 0 if there is no command */
     int signals, stop_signal;
@@ -79,10 +80,11 @@ static int check_port(const struct ip *ip, uint16_t port)
 static int publish(struct announcer *a, struct err *e)
 {
     const int64_t ttl_s = (int64_t)(a->conf.ttl_ns / NS_PER_S);
-    const bool is_first = !a->written; /* A key from an earlier run may have another TTL. */
+    /* A key from an earlier run may have another TTL. */
+    const bool is_first = a->keys != KEYS_WRITTEN;
     int failure = 0;
 
-    a->written = true;
+    a->keys = KEYS_WRITTEN;
     for (const struct record *record = a->records; record->entry; record++) {
         const struct key_entry *entry = record->entry;
         const struct kv_write write = {key_entry_key(entry), key_entry_value(entry), ttl_s};
@@ -101,17 +103,25 @@ static int publish(struct announcer *a, struct err *e)
 
 static void withdraw(struct announcer *a)
 {
-    for (const struct record *record = a->records; a->written && record->entry; record++) {
+    if (a->keys == KEYS_ABSENT)
+        return;
+    a->keys = KEYS_ABSENT;
+    for (const struct record *record = a->records; record->entry; record++) {
+        const struct slice key = key_entry_key(record->entry);
         struct err e = {0};
-        int r = kv_delete(a->kv[record->api], key_entry_key(record->entry), KV_ANY, &e);
+        int r = kv_delete(a->kv[record->api], key, KV_ANY, &e);
+        if (r == ERR_UNAVAILABLE) /* The connection may have ended since the last renewal. */
+            r = kv_delete(a->kv[record->api], key, KV_ANY, &e);
         if (r == 0)
             log_key("withdrawn", record);
+        if (r < 0 && a->failure.code != -ECONNREFUSED)
+            log_warn("announce", "a key cannot be deleted, and may have to expire",
+                     LOG_STR("error", e.msg));
         if (r < 0)
-            log_warn("announce", "a key is left to expire", LOG_STR("error", e.msg));
+            a->keys = KEYS_LEFT;
         if (r == ERR_UNAVAILABLE || r == ERR_DEADLINE)
             break;
     }
-    a->written = false;
 }
 
 /* A service that is too busy to accept in time keeps its keys until they expire. */
@@ -180,7 +190,7 @@ static void take_signal(struct announcer *a, int signal_number)
     if (signal_number != SIGTERM && signal_number != SIGINT) {
         if (a->child)
             kill(a->child, signal_number);
-    } else if (a->written && a->child) {
+    } else if (a->state == SERVING && a->keys != KEYS_ABSENT && a->child) {
         withdraw(a);
         a->state = DRAINING;
         a->stop_signal = signal_number;
@@ -212,7 +222,7 @@ static int supervise(struct announcer *a)
 
 static int catch_signals(void)
 {
-    static const int caught[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, SIGCHLD};
+    static const int caught[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGCHLD};
     sigset_t set;
 
     sigemptyset(&set);

@@ -289,12 +289,27 @@ struct slice answer_text(struct query *q, struct slice text)
     return slice_of(data, (size_t)(p - data));
 }
 
+/* Decodes escapes as in a zone file. A backslash that begins none stays. */
+static struct slice unescape(struct query *q, struct slice text)
+{
+    uint8_t *out = scratch_alloc(&q->r->arena, text.n);
+    size_t n = 0;
+
+    while (text.n > 0) {
+        struct slice rest = slice_skip(text, 1);
+        const int c = text.p[0] == '\\' ? dns_take_escape(&rest) : text.p[0];
+        out[n++] = c < 0 ? '\\' : (uint8_t)c;
+        text = c < 0 ? slice_skip(text, 1) : rest;
+    }
+    return slice_of(out, n);
+}
+
 static void add_txt(struct query *q, struct services *list)
 {
     for (size_t i = 0; i < list->n; i++)
         if (list->at[i].text.n)
             add(q, query_section(q, DNS_ANSWER), q->in.name, DNS_TXT, &list->at[i],
-                answer_text(q, list->at[i].text));
+                answer_text(q, unescape(q, list->at[i].text)));
 }
 
 static void add_host_names(struct query *q, struct services *list)

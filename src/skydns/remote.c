@@ -3,7 +3,8 @@
  */
 #include "skydns/query.h"
 
-#define STALE_TTL_S 30 /* RFC 8767, section 4 */
+#define STALE_TTL_S       30 /* RFC 8767, section 4 */
+#define UNCONFIRMED_TTL_S 5
 /* So many names outside the domain are looked up for one query; further targets go without. */
 #define REMOTE_LOOKUPS_MAX 32
 
@@ -26,6 +27,8 @@ static enum upstream_result ask(struct query *q, struct upstream_query *question
             record->ttl -= MIN(record->ttl, response.age_s);
             if (response.stale && record->ttl == 0)
                 record->ttl = STALE_TTL_S;
+            if (!q->r->zone.keys) /* Once etcd has been read, the name may turn out to be ours. */
+                record->ttl = MIN(record->ttl, (uint32_t)UNCONFIRMED_TTL_S);
             if (dns_name_eq(record->name, q->in.name))
                 record->name = q->in.name;
         }

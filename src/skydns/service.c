@@ -18,11 +18,24 @@ static const struct field fields[] = {
     {{0}},
 };
 
+/* Recognizes a mistyped address, such as 10.0.0.256, 10.0.0.5:80 or a URL. */
+static bool is_meant_as_address(struct slice host)
+{
+    size_t digits = 0;
+
+    for (size_t i = 0; i < host.n; i++) {
+        if (host.p[i] == ':' || host.p[i] == ' ')
+            return true;
+        digits += host.p[i] == '.' || (host.p[i] >= '0' && host.p[i] <= '9');
+    }
+    return digits == host.n && host.p[0] != '.';
+}
+
 static int parse_name(struct arena *a, struct slice host, struct service *s, struct err *e)
 {
     struct dns_name name;
 
-    if (dns_name_parse(host, &name) < 0)
+    if (dns_name_parse(host, &name) < 0 || is_meant_as_address(host))
         return err_say(e, ERR_MALFORMED, "host: expected an IP address or a domain name");
     s->name = scratch_copy(a, dns_name_lower(dns_name_slice(&name), &name));
     return 0;

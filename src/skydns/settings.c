@@ -51,7 +51,8 @@ const struct opt flag_rows[] = {
     STR("forward-for", forward_for, .def = "private", .arg = "CIDR,...",
         .help = "clients whose queries are forwarded; 'private' stands for loopback and private "
                 "addresses (SKYDNS_FORWARD_FOR)"),
-    BOOL("no-rec", no_rec, .help = "forward no queries, except to stub zones"),
+    BOOL("no-rec", no_rec,
+         .help = "forward no queries, except to stub zones and for the targets of own records"),
     I64("ndots", ndots, .def = "2",
         .help = "forward only names with at least so many labels (SKYDNS_NDOTS)"),
     BOOL("ns-rotate", ns_rotate, .def = "true",

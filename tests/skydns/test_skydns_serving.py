@@ -47,6 +47,15 @@ def start(tmp_path):
         s.stop()
 
 
+def test_escapes_in_text_are_decoded_and_mistyped_addresses_are_logged(store, start):
+    hosts = ["10.0.0.5:80", "10.0.0.5 ", "http://10.0.0.5/", "10.0.0.256"]
+    keys = new_keys(store, records={"t": {"text": r"a\; b\032c\9"}, **{f"h{n}": {"host": host} for n, host in enumerate(hosts)}})
+    s = start(keys)
+    assert s.dig("t" + D, "TXT").data == [r'"a; b c\\9"']
+    for n in range(len(hosts)):
+        assert s.dig(f"h{n}" + D).data == [] and keys.key(f"h{n}" + D) in s.log
+
+
 @pytest.mark.parametrize("v3", [False, True])
 def test_records(store, start, v3):
     keys = new_keys(store, v3, RECORDS)

@@ -70,6 +70,20 @@ def test_the_command_gets_a_signal_only_after_the_keys_are_gone(server, announce
     assert (process.wait(PATIENCE_S), (tmp_path / "up").read_text()) == (5, "none\n")
 
 
+def test_keys_are_deleted_although_etcd_has_restarted_since_the_last_renewal(server, announce):
+    process = announce("--name=a.b", "--check=none", "--ttl=1h")
+    until(lambda: "announced" in announce.log())
+    server.kill()
+    assert keys(server.start())
+    process.terminate()
+    assert (process.wait(PATIENCE_S), keys(server)) == (0, {})
+
+
+def test_a_password_in_an_endpoint_is_refused_and_not_repeated(announce):
+    process = announce("--name=a.b", "--check=none", "--endpoints=http://me:hunter2@127.0.0.1:1")
+    assert process.wait(PATIENCE_S) != 0 and "cannot hold a user" in announce.log() and "hunter2" not in announce.log()
+
+
 def test_the_command_does_not_outlive_a_killed_announcer(announce, tmp_path):
     process = announce("--name=a.b", "--check=none", "--", "sh", "-c", "trap 'touch ended; exit' TERM; touch up; read line")
     until((tmp_path / "up").exists)

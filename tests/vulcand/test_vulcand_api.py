@@ -35,6 +35,24 @@ def test_deletes_are_exact_and_spare_a_backend_in_use(vulcand):
     assert vulcand.api("DELETE", "backends/..")[0] == 400
 
 
+def test_an_invalid_frontend_keeps_backends_from_being_deleted(new_vulcand, fresh):  # noqa: F811
+    v = new_vulcand(etcd=fresh)
+    v.route("a", 'Path("/")', URL)
+    fresh.api.Put(key=b"vulcand/frontends/a/frontend", value=b"{")
+    assert "frontend 'a' is invalid" in v.vctl("backend", "rm", "-id", "a", status=1)
+    v.vctl("frontend", "rm", "-id", "a")
+    v.vctl("backend", "rm", "-id", "a")
+
+
+def test_a_seal_key_is_not_overwritten(new_vulcand, tmp_path):  # noqa: F811
+    v, path = new_vulcand(), tmp_path / "key"
+    path.touch()
+    v.vctl("secret", "new_key", "-f", path)
+    key = path.read_text()
+    assert "not empty" in v.vctl("secret", "new_key", "-f", path, status=1)
+    assert len(key) == 64 and path.read_text() == key
+
+
 @pytest.mark.slow
 def test_objects_expire_unless_upserted_without_a_ttl(vulcand):
     vulcand.route("b", 'Path("/")', URL)

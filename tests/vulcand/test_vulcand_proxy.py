@@ -190,6 +190,25 @@ def test_failures_have_the_originals_status(new_vulcand, raw_server):
     assert talk(v.port, b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n12345\r\n").startswith(b"HTTP/1.1 413 ")
 
 
+def test_a_post_without_a_body_states_its_length(new_vulcand, raw_server):
+    v, heads = new_vulcand(), []
+    v.route("a", ALL, raw_server(lambda peer: (heads.append(read_head(peer)), peer.sendall(OK))))
+    assert talk(v.port, b"POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").endswith(b"ok")
+    assert b"\r\nContent-Length: 0\r\n" in heads[0]
+
+
+@pytest.mark.slow
+def test_the_read_timeout_is_for_the_head_only(new_vulcand, raw_server):
+    def pause(peer):
+        read_head(peer)
+        peer.sendall(OK[:-1])
+        time.sleep(2.5)
+        peer.sendall(OK[-1:])
+    v = new_vulcand()
+    v.route("a", ALL, raw_server(pause), backend={"Timeouts": {"Read": "2s"}})
+    assert v.get().body == b"ok"
+
+
 def test_a_response_that_breaks_off_is_not_passed_as_whole(new_vulcand, raw_server):
     v = new_vulcand()
     v.route("a", ALL, raw_server(lambda peer: (read_head(peer), peer.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n"))))

@@ -43,8 +43,7 @@ struct slice dns_name_lower(struct slice name, struct dns_name *ret)
     return dns_name_slice(ret);
 }
 
-/* Takes what follows a backslash from the text. Returns the byte that it stands for, or -EINVAL. */
-static int take_escape(struct slice *text)
+int dns_take_escape(struct slice *text)
 {
     const bool decimal = text->n > 0 && text->p[0] >= '0' && text->p[0] <= '9';
     const size_t n = decimal ? 3 : 1;
@@ -81,7 +80,7 @@ int dns_name_parse(struct slice text, struct dns_name *ret)
             label = n++;
             continue;
         }
-        if (c == '\\' && (c = take_escape(&text)) < 0)
+        if (c == '\\' && (c = dns_take_escape(&text)) < 0)
             return c;
         ret->b[n++] = (uint8_t)c;
     }

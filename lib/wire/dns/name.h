@@ -45,6 +45,9 @@ struct slice dns_name_lower(struct slice name, struct dns_name *ret);
 /* Parses "a.example", with or without the last dot, and with the escapes \X and \DDD (RFC 1035,
  * section 5.1). The root is ".". Returns 0, or -EINVAL for an empty or too long label or name. */
 int dns_name_parse(struct slice text, struct dns_name *ret);
+/* Takes what follows a backslash from the text (RFC 1035, section 5.1). Returns the byte that it
+ * stands for, or -EINVAL. */
+int dns_take_escape(struct slice *text);
 /* Puts one label before a name that does not lie in *ret. Returns 0 or -EINVAL, as above. */
 int dns_name_child(struct slice label, struct slice parent, struct dns_name *ret);
 /* Writes the name with its last dot and with escapes, so that it is safe to log. Returns out. */

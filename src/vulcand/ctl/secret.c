@@ -1,5 +1,6 @@
 /* secret: the commands for seal keys and sealed key pairs, which need no vulcand. */
 #include <sys/random.h>
+#include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/hex.h"
@@ -45,7 +46,11 @@ int run_new_key(struct ctl *c)
 {
     struct model_seal_key key;
     char hex[2 * sizeof key.bytes];
+    const char *path = flag_text(c, "file");
+    struct stat st;
 
+    if (path[0] && stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0)
+        return err_say(&c->error, -EEXIST, "%s is not empty, and may hold a key in use", path);
     if (getentropy(key.bytes, sizeof key.bytes) < 0)
         return err_set(&c->error, -errno, "generate a key");
     hex_encode(key.bytes, sizeof key.bytes, hex);

@@ -277,6 +277,15 @@ static enum wait awaited(struct exchange *x)
     return x->has_read_request ? WAIT_SERVER : WAIT_CLIENT_SENDS;
 }
 
+/* As in the original, the backend's timeout is for the head of a response only. */
+static uint64_t server_timeout_ns(const struct exchange *x)
+{
+    if (x->phase > EXCHANGE_AWAITING)
+        return x->proxy->options.write_timeout_ns;
+    return (x->server ? x->dispatch.upstream->backend->read_timeout.ns : 0)
+               ?: x->proxy->options.server_timeout_ns;
+}
+
 static void watch_clock(struct exchange *x)
 {
     const struct proxy_options *o = &x->proxy->options;
@@ -285,8 +294,7 @@ static void watch_clock(struct exchange *x)
         [WAIT_CONNECTION] = 0, /* The pool has its own. */
         [WAIT_CLIENT_SENDS] = o->read_timeout_ns,
         [WAIT_CLIENT_TAKES] = o->write_timeout_ns,
-        [WAIT_SERVER] = (x->server ? x->dispatch.upstream->backend->read_timeout.ns : 0)
-                            ?: o->server_timeout_ns,
+        [WAIT_SERVER] = server_timeout_ns(x),
         [WAIT_EITHER] = QUIET_STREAM_NS,
     };
 

@@ -197,6 +197,13 @@ static void append_start_line(struct buffer *out, const struct head *h)
     buffer_append(out, CRLF);
 }
 
+/* Such a request states its length even if that is 0 (RFC 9110, section 8.6). */
+static bool usually_has_body(struct slice method)
+{
+    return slice_eq_str(method, "POST") || slice_eq_str(method, "PUT") ||
+           slice_eq_str(method, "PATCH");
+}
+
 /* Chooses how the body ends, and appends the field that says so (RFC 9112, section 6). */
 static void append_framing(struct h1_encoder *e, const struct head *h, struct buffer *out)
 {
@@ -208,7 +215,7 @@ static void append_framing(struct h1_encoder *e, const struct head *h, struct bu
             length = HEAD_NO_LENGTH;
     } else if (!h->has_body) {
         e->state = H1_NO_BODY;
-        if (h->status || length != HEAD_NO_LENGTH)
+        if (h->status || length != HEAD_NO_LENGTH || usually_has_body(h->method))
             length = 0;
     } else if (length != HEAD_NO_LENGTH) {
         e->state = H1_LENGTH;

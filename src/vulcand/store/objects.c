@@ -74,8 +74,10 @@ int objects_get(struct objects *c, const struct model_key *key, struct model_obj
     return model_parse_stored(key, key_entry_value(entry), c->store->conf.seal_key, ret, e);
 }
 
-int objects_list(struct objects *c, const struct model_key *key,
-                 void (*visit)(void *ctx, const struct model_object *o), void *ctx, struct err *e)
+/* As objects_list. If is_strict, an invalid object is an error. */
+static int visit_objects(struct objects *c, const struct model_key *key, bool is_strict,
+                         void (*visit)(void *ctx, const struct model_object *o), void *ctx,
+                         struct err *e)
 {
     struct key_tree keys = {0};
     int r = locate(c, key, PLACE_LIST, e);
@@ -89,13 +91,24 @@ int objects_list(struct objects *c, const struct model_key *key,
         struct model_key found;
         struct err invalid; /* Routing has logged it. */
 
-        if (model_key_parse(name, &found) && found.kind == key->kind &&
-            model_parse_stored(&found, key_entry_value(entry), c->store->conf.seal_key, &o,
+        if (!model_key_parse(name, &found) || found.kind != key->kind)
+            continue;
+        if (model_parse_stored(&found, key_entry_value(entry), c->store->conf.seal_key, &o,
                                &invalid) == 0)
             visit(ctx, o);
+        else if (is_strict)
+            r = err_set(e, ERR_IN_USE,
+                        "%s '%.*s' is invalid and may use this object; upsert or delete it first",
+                        model_kinds[key->kind].name, (int)found.id.n, (const char *)found.id.p);
     }
     key_tree_deinit(&keys);
     return r;
+}
+
+int objects_list(struct objects *c, const struct model_key *key,
+                 void (*visit)(void *ctx, const struct model_object *o), void *ctx, struct err *e)
+{
+    return visit_objects(c, key, false, visit, ctx, e);
 }
 
 static int check_references(struct objects *c, const struct model_object *o, struct slice parent,
@@ -167,7 +180,7 @@ static int check_unused(struct objects *c, struct slice id, struct err *e)
     struct users u = {.backend_id = id};
 
     buf_init(&u.ids, ERR_MSG_MAX / 2);
-    int r = objects_list(c, &(struct model_key){MODEL_FRONTEND}, note_user, &u, e);
+    int r = visit_objects(c, &(struct model_key){MODEL_FRONTEND}, true, note_user, &u, e);
 
     if (r == 0 && u.n)
         r = err_set(e, ERR_IN_USE, "can not delete backend '%.*s', it is in use by [%.*s]",
