@@ -30,7 +30,8 @@ static struct file_stamp stamp_of(const char *path)
 {
     struct stat st;
 
-    if (!path || stat(path, &st) < 0)
+    /* A pipe cannot be read a second time, so it never counts as changed. */
+    if (!path || stat(path, &st) < 0 || !S_ISREG(st.st_mode))
         return (struct file_stamp){.size = -1};
     return (struct file_stamp){
         .mtime_ns = st.st_mtim.tv_sec * (int64_t)NS_PER_S + st.st_mtim.tv_nsec,

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from harness.pki import Pki
 from harness.ports import free_port
 from harness.ring import program
 from harness.v2 import V2
@@ -77,6 +78,26 @@ def test_keys_are_deleted_although_etcd_has_restarted_since_the_last_renewal(ser
     assert keys(server.start())
     process.terminate()
     assert (process.wait(PATIENCE_S), keys(server)) == (0, {})
+
+
+@pytest.mark.parametrize("api", ["v3", "v2"])
+def test_a_replaced_certificate_is_used(new_server, tmp_path, api):
+    (tmp_path / "other").mkdir()
+    pki, log = Pki(tmp_path), tmp_path / "log"
+    cert, key = pki.issue("server", "server")
+    own = Pki(tmp_path / "other").issue("client", "client")
+    server = new_server(scheme="https", args=["--enable-v2", f"--cert-file={cert}", f"--key-file={key}", "--client-cert-auth",
+                                              f"--trusted-ca-file={pki.ca}"]).spawn()
+    with log.open("wb") as stderr, subprocess.Popen(
+            [program("announce"), f"--endpoints={server.url}", "--address=127.0.0.1", "--name=a.b", "--check=none", f"--skydns-api={api}",
+             f"--cacert={pki.ca}", f"--cert={own[0]}", f"--key={own[1]}"], stderr=stderr) as process:
+        try:
+            until(lambda: "trying again" in log.read_text())
+            for new, old in zip(pki.issue("client", "client"), own):
+                new.replace(old)
+            until(lambda: "/skydns/b/a/127-0-0-1 api" in log.read_text())
+        finally:
+            process.kill()
 
 
 def test_a_password_in_an_endpoint_is_refused_and_not_repeated(announce):

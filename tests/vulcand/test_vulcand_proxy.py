@@ -190,6 +190,24 @@ def test_failures_have_the_originals_status(new_vulcand, raw_server):
     assert talk(v.port, b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n12345\r\n").startswith(b"HTTP/1.1 413 ")
 
 
+@pytest.mark.parametrize("frontend, body, is_measured", [
+    ({}, b"xyz", True), ({}, b"", True), ({"Stream": True}, b"xyz", False), ({"Limits": {"MaxMemBodyBytes": 1}}, b"xyz", False)])
+def test_a_chunked_request_gets_a_length_if_it_can_be_kept(new_vulcand, raw_server, frontend, body, is_measured):
+    def serve(peer):
+        length, received = re.search(rb"Content-Length: (\d+)", read_head(peer)), b""
+        while not length and not received.endswith(b"\r\n0\r\n\r\n"):
+            received += read_exactly(peer, 1)
+        seen.append((bool(length), read_exactly(peer, int(length[1])) if length else b"".join(received.split()[1::2])))
+        peer.sendall(OK)
+    v, seen = new_vulcand(), []
+    v.route("a", ALL, raw_server(serve), frontend=frontend)
+    with connect(v.port) as peer:
+        peer.sendall(b"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\nConnection: close\r\n\r\n")
+        assert read_head(peer).startswith(b"HTTP/1.1 100 ")
+        peer.sendall(b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n")
+        assert read_all(peer).endswith(b"ok") and seen == [(is_measured, body)]
+
+
 def test_a_post_without_a_body_states_its_length(new_vulcand, raw_server):
     v, heads = new_vulcand(), []
     v.route("a", ALL, raw_server(lambda peer: (heads.append(read_head(peer)), peer.sendall(OK))))

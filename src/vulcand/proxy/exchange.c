@@ -98,6 +98,24 @@ static bool exceeds_body_limit(const struct exchange *x, uint64_t bytes)
     return limit > 0 && bytes != HEAD_NO_LENGTH && bytes > (uint64_t)limit;
 }
 
+/* Some HTTP/1 servers take a chunked body for an empty one, so the original sends its length. */
+static bool needs_length(const struct exchange *x)
+{
+    const struct head *h = &x->request;
+
+    return h->has_body && h->length == HEAD_NO_LENGTH && !h->is_websocket &&
+           !x->dispatch.frontend->stream && !x->dispatch.upstream->backend->http2;
+}
+
+static void invite_body(struct exchange *x)
+{
+    struct part part = {.head = {.status = 100, .length = HEAD_NO_LENGTH}};
+
+    if (x->request.expects_continue && x->request.has_body)
+        stream_write(x->client, PART_HEAD, &part);
+    x->request.expects_continue = false;
+}
+
 static void route_request(struct exchange *x)
 {
     const struct head *h = &x->request;
@@ -121,6 +139,8 @@ static void route_request(struct exchange *x)
         exchange_respond(x, &x->dispatch.response);
     else if (exceeds_body_limit(x, h->length))
         exchange_fail(x, 413, "Request Entity Too Large");
+    else if (needs_length(x))
+        x->phase = EXCHANGE_MEASURING;
     else
         begin_attempt(x, false);
 }
@@ -172,29 +192,70 @@ static bool send_request_head(struct exchange *x)
     stream_write(x->server, PART_HEAD, &part);
     head_free(&part.head);
     x->phase = EXCHANGE_AWAITING;
-    if (x->request.expects_continue && x->request.has_body) {
-        x->request.expects_continue = false;
-        part.head = (struct head){.status = 100, .length = HEAD_NO_LENGTH};
-        stream_write(x->client, PART_HEAD, &part);
-    }
+    invite_body(x);
     return true;
 }
 
-/* Keeps the body for another attempt. Bodies may take half of the memory for buffers. */
-static void keep_body(struct exchange *x, struct slice data)
+/* Bodies may take half of the memory for buffers. */
+static bool may_keep_body(const struct exchange *x)
 {
     int64_t configured = x->dispatch.frontend->max_mem_body_bytes;
     uint64_t limit = configured > 0 ? (uint64_t)configured : KEPT_BYTES;
     uint64_t expected =
         x->request.length == HEAD_NO_LENGTH ? x->result.request_bytes : x->request.length;
 
-    x->has_lost_body |= x->phase != EXCHANGE_AWAITING || expected > limit ||
-                        buffer_total_bytes() > x->proxy->options.max_buffer_bytes / 2;
+    return expected <= limit && buffer_total_bytes() <= x->proxy->options.max_buffer_bytes / 2;
+}
+
+/* Keeps the body for another attempt. */
+static void keep_body(struct exchange *x, struct slice data)
+{
+    x->has_lost_body |= x->phase != EXCHANGE_AWAITING || !may_keep_body(x);
     if (x->has_lost_body)
         buffer_free(&x->kept);
     else
         buffer_append(&x->kept, data);
     x->resent_bytes = buffer_len(&x->kept);
+}
+
+/* Returns the kind of the part that has come, which is PART_NONE also after a failure. */
+static int read_body(struct exchange *x, struct part *ret)
+{
+    const int r = stream_read(x->client, ret);
+
+    if (r < 0) {
+        client_failed(x, r);
+        return PART_NONE;
+    }
+    if (r == PART_END) {
+        head_free(&x->trailers);
+        x->trailers = ret->head;
+        x->has_read_request = true;
+    } else if (r == PART_DATA) {
+        x->result.request_bytes += ret->data.n;
+        if (x->phase != EXCHANGE_TUNNEL && exceeds_body_limit(x, x->result.request_bytes)) {
+            exchange_fail(x, 413, "Request Entity Too Large");
+            return PART_NONE;
+        }
+    }
+    return r;
+}
+
+/* A body that has trailers, or is too large to be kept, goes on without a length. */
+static bool measure_body(struct exchange *x)
+{
+    struct part part;
+
+    invite_body(x);
+    const int r = read_body(x, &part);
+
+    if (r == PART_DATA)
+        buffer_append(&x->kept, part.data);
+    if (r == PART_END && x->trailers.n_fields == 0)
+        x->request.length = x->result.request_bytes;
+    if (r == PART_END || (r == PART_DATA && !may_keep_body(x)))
+        begin_attempt(x, false);
+    return r != PART_NONE;
 }
 
 /* Moves one part of the request. Returns whether it did. */
@@ -216,24 +277,13 @@ static bool move_request(struct exchange *x)
         stream_write(x->server, PART_END, &part);
         return x->has_sent_request = true;
     }
-    int r = stream_read(x->client, &part);
+    const int r = read_body(x, &part);
 
-    if (r < 0) {
-        client_failed(x, r);
-    } else if (r == PART_END) {
-        head_free(&x->trailers);
-        x->trailers = part.head;
-        x->has_read_request = true;
-    } else if (r == PART_DATA) {
-        x->result.request_bytes += part.data.n;
-        if (x->phase != EXCHANGE_TUNNEL && exceeds_body_limit(x, x->result.request_bytes)) {
-            exchange_fail(x, 413, "Request Entity Too Large");
-            return false;
-        }
+    if (r == PART_DATA) {
         keep_body(x, part.data);
         stream_write(x->server, PART_DATA, &part);
     }
-    return r > 0;
+    return r != PART_NONE;
 }
 
 /* Returns whether anything has happened. */
@@ -245,6 +295,8 @@ static bool step(struct exchange *x)
         client_failed(x, x->client->error);
         return false;
     }
+    if (x->phase == EXCHANGE_MEASURING)
+        return measure_body(x);
     if (x->phase == EXCHANGE_CONNECTING)
         return send_request_head(x);
     bool has_moved = move_request(x);
@@ -261,7 +313,7 @@ enum wait { WAIT_CONNECTION, WAIT_CLIENT_SENDS, WAIT_CLIENT_TAKES, WAIT_SERVER, 
 
 static enum wait awaited(struct exchange *x)
 {
-    if (x->phase == EXCHANGE_READING_HEAD)
+    if (x->phase <= EXCHANGE_MEASURING)
         return WAIT_CLIENT_SENDS;
     if (x->phase == EXCHANGE_CONNECTING)
         return WAIT_CONNECTION;

@@ -9,6 +9,7 @@
 /* Another attempt goes back to CONNECTING. Otherwise the phase only rises. */
 enum exchange_phase {
     EXCHANGE_READING_HEAD,
+    EXCHANGE_MEASURING, /* A body of unknown length is coming in, and no server has been asked. */
     EXCHANGE_CONNECTING,
     EXCHANGE_AWAITING,   /* The request is on its way, and no final response has come. */
     EXCHANGE_COLLECTING, /* A response that is to be rewritten is coming in. */
