@@ -34,6 +34,11 @@ struct host {
     void *state;
 };
 
+static inline bool holds_subnet(const struct host *h)
+{
+    return h->self.subnet[V4].ip.family || h->self.subnet[V6].ip.family;
+}
+
 /* The usable leases of the other hosts with this backend. */
 struct peers {
     const struct row **v;

@@ -4,20 +4,19 @@
  * that start together seldom want the same. */
 #define CANDIDATES_MAX 100
 
-static bool subnet_fits(const struct pool *p, const struct cidr *subnet, bool reservation)
+static bool subnet_fits(const struct pool *p, const struct cidr *subnet, bool anywhere)
 {
     if (!p->network.ip.family)
         return !subnet->ip.family;
     return subnet->bits == p->subnet_bits && cidr_covers(&p->network, subnet) &&
-           (reservation ||
-            (ip_cmp(&subnet->ip, &p->min) >= 0 && ip_cmp(&subnet->ip, &p->max) <= 0));
+           (anywhere || (ip_cmp(&subnet->ip, &p->min) >= 0 && ip_cmp(&subnet->ip, &p->max) <= 0));
 }
 
 bool subnets_fit(const struct network *net, const struct cidr subnet[static FAMILIES],
-                 bool reservation)
+                 bool anywhere)
 {
-    return subnet_fits(&net->pool[V4], &subnet[V4], reservation) &&
-           subnet_fits(&net->pool[V6], &subnet[V6], reservation);
+    return subnet_fits(&net->pool[V4], &subnet[V4], anywhere) &&
+           subnet_fits(&net->pool[V6], &subnet[V6], anywhere);
 }
 
 /* A lease that cannot be used still occupies its subnet, since a host may be using it. */
@@ -54,14 +53,15 @@ static size_t list_free(const struct pool *p, struct row *const *taken, size_t n
 }
 
 static bool pick(const struct network *net, const struct table *t, enum family f,
-                 const struct cidr *previous, struct rng *rng, struct cidr *ret)
+                 const struct tenure *tenure, struct rng *rng, struct cidr *ret)
 {
     const struct pool *p = &net->pool[f];
+    const struct cidr *previous = &tenure->subnet[f];
     struct ip candidates[CANDIDATES_MAX];
     size_t n;
     cleanup_free struct row **taken = table_sorted(t, net, f, &n);
 
-    if (subnet_fits(p, previous, false) && is_free(taken, n, f, previous)) {
+    if (subnet_fits(p, previous, tenure->in_use) && is_free(taken, n, f, previous)) {
         *ret = *previous;
         return true;
     }
@@ -71,10 +71,14 @@ static bool pick(const struct network *net, const struct table *t, enum family f
     return found > 0;
 }
 
-static bool can_use(const struct network *net, const struct row *row)
+/* New bounds of the pool do not take a subnet away from the pods that use it. */
+static bool can_use(const struct network *net, const struct tenure *tenure, const struct row *row)
 {
+    const bool in_use = tenure->in_use && cidr_eq(&row->lease.subnet[V4], &tenure->subnet[V4]) &&
+                        cidr_eq(&row->lease.subnet[V6], &tenure->subnet[V6]);
+
     return row->state != ROW_MISPLACED &&
-           subnets_fit(net, row->lease.subnet, row_is_reservation(row));
+           subnets_fit(net, row->lease.subnet, in_use || row_is_reservation(row));
 }
 
 /* An operator who turns a lease into a reservation keeps its value, or gives only the address. */
@@ -112,7 +116,7 @@ static const struct row *find_held(const struct table *t, const struct lease *se
 
 /* A reservation comes first. One that cannot be used is the operator's to correct. */
 static const struct row *find_by_address(const struct network *net, const struct table *t,
-                                         const struct lease *self)
+                                         const struct lease *self, const struct tenure *tenure)
 {
     const struct row *found = NULL;
 
@@ -120,9 +124,9 @@ static const struct row *find_by_address(const struct network *net, const struct
         const struct row *row = &t->rows[i];
         if (!lease_same_host(&row->lease, self))
             continue;
-        if (row_is_reservation(row) && can_use(net, row))
+        if (row_is_reservation(row) && can_use(net, tenure, row))
             return row;
-        if (!row_is_reservation(row) && (!found || !can_use(net, found)))
+        if (!row_is_reservation(row) && (!found || !can_use(net, tenure, found)))
             found = row;
     }
     return found;
@@ -135,20 +139,20 @@ struct step choose_step(const struct network *net, const struct table *t, const 
     const struct row *row = find_held(t, self, value, tenure, &step.clash);
     bool ours = row && tenure->written && row->entry->mod_revision == tenure->revision;
 
-    if (row && !ours && row_is_reservation(row) && !can_use(net, row))
+    if (row && !ours && row_is_reservation(row) && !can_use(net, tenure, row))
         row = NULL;
     if (!row && !tenure->shares_address)
-        row = find_by_address(net, t, self);
+        row = find_by_address(net, t, self, tenure);
     if (row) {
         step.row = row;
         memcpy(step.subnet, row->lease.subnet, sizeof(step.subnet));
-        step.kind = !can_use(net, row)                                     ? STEP_DELETE
+        step.kind = !can_use(net, tenure, row)                             ? STEP_DELETE
                     : ours && slice_eq(key_entry_value(row->entry), value) ? STEP_KEEP
                                                                            : STEP_UPDATE;
         return step;
     }
     for (enum family f = V4; f < FAMILIES; f++)
-        if (network_has(net, f) && !pick(net, t, f, &tenure->subnet[f], rng, &step.subnet[f]))
+        if (network_has(net, f) && !pick(net, t, f, tenure, rng, &step.subnet[f]))
             step.kind = STEP_FULL;
     return step;
 }

@@ -21,6 +21,7 @@ struct tenure {
     struct cidr subnet[FAMILIES]; /* Held now or last. */
     int64_t revision;             /* Of its last write, or 0. */
     bool written;                 /* That write was made by this process. */
+    bool in_use;                  /* The running host has given these subnets to its pods. */
     bool shares_address;          /* Leases with its public address may be another host's. */
     unsigned takebacks;           /* How many are left. */
     int64_t overwritten;          /* The revision of the last overwrite that was counted. */
@@ -43,9 +44,9 @@ struct step {
 struct step choose_step(const struct network *net, const struct table *t, const struct lease *self,
                         struct slice value, struct tenure *tenure, struct rng *rng);
 
-/* Whether the configuration lets a host hold these subnets. A reservation need not lie between
- * SubnetMin and SubnetMax. */
+/* Whether the configuration lets a host hold these subnets. With `anywhere`, which is for a
+ * reservation or a subnet in use, they need not lie between SubnetMin and SubnetMax. */
 bool subnets_fit(const struct network *net, const struct cidr subnet[static FAMILIES],
-                 bool reservation);
+                 bool anywhere);
 
 #endif

@@ -153,7 +153,7 @@ static void start(struct holder *k, const struct step *step, struct slice value)
 static void update_subnets(struct holder *k, const struct step *step)
 {
     struct cidr *held = k->host->self.subnet;
-    const bool holds = held[V4].ip.family || held[V6].ip.family;
+    const bool holds = holds_subnet(k->host);
     const bool same = memcmp(held, step->subnet, sizeof(step->subnet)) == 0;
     char name[LEASE_NAME_MAX];
 
@@ -189,6 +189,7 @@ int holder_advance(struct holder *k, const struct table *t, int64_t revision, st
         return err_set(e, ERR_LIMIT, "the lease is too long");
     if (k->tenure.written && now - k->written_ms > SETTLED_MS)
         k->tenure.takebacks = TAKEBACKS_MAX;
+    k->tenure.in_use = holds_subnet(h);
     struct step step =
         choose_step(&h->network, t, &h->self, buf_slice(&value), &k->tenure, &k->rng);
     if (step.clash) {

@@ -143,7 +143,11 @@ static int read_pool(const struct json *obj, enum family f, struct pool *p, stru
     p->min = ip_next(cidr_last(&(struct cidr){p->network.ip, p->subnet_bits}));
     p->max = cidr_first(&(struct cidr){cidr_last(&p->network), p->subnet_bits});
     r = read_bound(obj, rules->min, p, &p->min, e);
-    return r < 0 ? r : read_bound(obj, rules->max, p, &p->max, e);
+    if (r == 0)
+        r = read_bound(obj, rules->max, p, &p->max, e);
+    if (r == 0 && ip_cmp(&p->min, &p->max) > 0)
+        return err_set(e, ERR_CONFIG, "%s is above %s", rules->min, rules->max);
+    return r;
 }
 
 int network_parse(struct arena *a, struct slice text, struct network *ret, struct err *e)

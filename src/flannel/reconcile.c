@@ -23,11 +23,6 @@ static int report(struct daemon *d, enum part part, int r, const struct err *e)
     return r;
 }
 
-static bool holds_subnet(const struct host *h)
-{
-    return h->self.subnet[V4].ip.family || h->self.subnet[V6].ip.family;
-}
-
 /*
  * The configuration.
  */

@@ -101,6 +101,13 @@ static void only_a_reservation_may_lie_outside_the_pool(void **state)
     CHECK(.keys = {{"10.5.2.0-23", OTHER}, {"10.6.0.0-24", SELF, true}}, .kind = STEP_CREATE, .subnet = "10.5.1.0-24");
 }
 
+static void a_subnet_in_use_stays_when_the_pool_moves(void **state)
+{
+    CHECK(.keys = {{"10.5.9.0-24", SELF}}, .held = "10.5.9.0-24", .tenure = {.revision = 1, .written = true, .in_use = true}, .kind = STEP_KEEP, .subnet = "10.5.9.0-24");
+    CHECK(.keys = {{"10.5.9.0-24", SELF}}, .held = "10.5.9.0-24", .tenure = {.revision = 1, .in_use = true}, .kind = STEP_UPDATE, .subnet = "10.5.9.0-24");
+    CHECK(.held = "10.5.9.0-24", .tenure = {.in_use = true}, .kind = STEP_CREATE, .subnet = "10.5.9.0-24");
+}
+
 static void an_overwritten_lease_is_taken_back_until_the_limit(void **state)
 {
     CHECK(.keys = {{"10.5.1.0-24", OTHER}, {"10.5.2.0-24", SELF}}, .held = "10.5.2.0-24", .tenure = {.revision = 1, .written = true, .takebacks = 1}, .kind = STEP_UPDATE, .subnet = "10.5.2.0-24", .clash = true);
@@ -115,6 +122,7 @@ int main(void)
         cmocka_unit_test(the_previous_subnet_is_taken_if_it_is_free_and_fits),
         cmocka_unit_test(a_lease_is_recognized_by_its_address_or_revision),
         cmocka_unit_test(only_a_reservation_may_lie_outside_the_pool),
+        cmocka_unit_test(a_subnet_in_use_stays_when_the_pool_moves),
         cmocka_unit_test(an_overwritten_lease_is_taken_back_until_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -77,6 +77,7 @@ static void an_error_names_the_wrong_member(void **state)
         {"{" NET ",\"SubnetLen\":31}", "SubnetLen must be"},
         {"{" NET ",\"SubnetMin\":\"10.6.0.0\"}", "SubnetMin is outside"},
         {"{" NET ",\"SubnetMax\":\"10.5.1.1\"}", "SubnetMax is not the first"},
+        {"{" NET ",\"SubnetMin\":\"10.5.2.0\",\"SubnetMax\":\"10.5.1.0\"}", "is above SubnetMax"},
         {"{" NET ",\"EnableIPv6\":true}", "IPv6Network must be"},
         {"{" NET ",\"EnableIPv4\":false}", "neither"},
         {"{" NET ",\"Backend\":{}}", "Type is missing"},

@@ -201,6 +201,16 @@ def test_a_new_backend_is_used_without_a_restart_and_a_new_network_is_not(lan):
     assert a.logs("restart flanneld").env["NETWORK"] == "10.5.0.0/16"
 
 
+def test_new_bounds_of_the_pool_apply_at_the_next_start(lan):
+    a = lan.host().start()
+    before = subnet(a)
+    lan.configure("host-gw", SubnetMin="10.5.200.0", SubnetMax="10.5.200.0")
+    until(lambda: a.env.get("MTU") == "1500")
+    assert subnet(a) == before
+    a.stop()
+    assert subnet(a.start()) == "10.5.200.0/24"
+
+
 @needs("rkt")
 @pytest.mark.skipif(bool(why_no_pods()), reason=why_no_pods() or "")
 def test_a_pod_of_rkt_reaches_another_host(lan):
