@@ -79,7 +79,7 @@ static uint64_t renew_after_ms(const struct options *o)
     return margin < ttl ? ttl - margin : ttl / 3;
 }
 
-static void note_write(struct holder *k, uint64_t now)
+static void note_write(struct holder *k, struct key_entry *entry, uint64_t now)
 {
     const struct request *q = &k->request;
     struct tenure *t = &k->tenure;
@@ -94,6 +94,8 @@ static void note_write(struct holder *k, uint64_t now)
     t->revision = q->revision;
     t->written = true;
     k->written_ms = now;
+    free(k->stored);
+    k->stored = entry;
 }
 
 static void on_done(uv_work_t *work, int status)
@@ -101,8 +103,8 @@ static void on_done(uv_work_t *work, int status)
     struct holder *k = container_of(work, struct holder, work);
     struct request *q = &k->request;
     const uint64_t now = uv_now(k->host->loop);
+    cleanup_free struct key_entry *entry = take_ptr(&q->entry);
 
-    free(take_ptr(&q->entry));
     if (k->stopped)
         return;
     if (q->result < 0) {
@@ -119,7 +121,7 @@ static void on_done(uv_work_t *work, int status)
         k->backoff_ms = 0;
         k->renew_ms = now + renew_after_ms(k->host->options);
         if (q->kind == REQUEST_PUT)
-            note_write(k, now);
+            note_write(k, take_ptr(&entry), now);
     }
     k->host->wake(k->host, false);
 }
@@ -171,37 +173,40 @@ static void update_subnets(struct holder *k, const struct step *step)
     }
 }
 
-int holder_advance(struct holder *k, const struct table *t, int64_t revision, struct err *e)
+int holder_advance(struct holder *k, const struct table *t, int64_t revision, bool prepared,
+                   struct err *e)
 {
     const struct host *h = k->host;
     const uint64_t now = uv_now(h->loop);
-    cleanup_buf struct buf value = {.max = LEASE_VALUE_MAX};
+    cleanup_buf struct buf text = {.max = LEASE_VALUE_MAX};
     bool cache_is_behind = k->written_ms && revision < k->tenure.revision;
     uint64_t not_before = MAX(k->retry_ms, cache_is_behind ? k->written_ms + CACHE_WAIT_MS : 0);
 
-    if (k->request.entry)
+    if (k->request.entry || (!prepared && !holds_subnet(h)))
         return 0;
     if (now < not_before) {
         wake_at(k, not_before);
         return 0;
     }
-    if (lease_format_value(&h->self, &value) < 0)
+    if (prepared && lease_format_value(&h->self, &text) < 0)
         return err_set(e, ERR_LIMIT, "the lease is too long");
+    const struct slice value = prepared ? buf_slice(&text) : key_entry_value(k->stored);
     if (k->tenure.written && now - k->written_ms > SETTLED_MS)
         k->tenure.takebacks = TAKEBACKS_MAX;
     k->tenure.in_use = holds_subnet(h);
-    struct step step =
-        choose_step(&h->network, t, &h->self, buf_slice(&value), &k->tenure, &k->rng);
+    struct step step = choose_step(&h->network, t, &h->self, value, &k->tenure, &k->rng);
     if (step.clash) {
         k->clashes++;
         log_error(FLANNELD, "another host with the same public address has written this host's "
                             "lease; give each its own with --iface or --public-ip");
     }
     update_subnets(k, &step);
+    if (!prepared && !holds_subnet(h))
+        return 0;
     if (step.kind == STEP_FULL)
         return err_set(e, ERR_LIMIT, "out of subnets");
     if (step.kind != STEP_KEEP || (!row_is_reservation(step.row) && now >= k->renew_ms))
-        start(k, &step, buf_slice(&value));
+        start(k, &step, value);
     else if (!row_is_reservation(step.row))
         wake_at(k, k->renew_ms);
     return 0;
@@ -228,4 +233,5 @@ void holder_stop(struct holder *k)
 void holder_deinit(struct holder *k)
 {
     kv_free(take_ptr(&k->kv));
+    free(take_ptr(&k->stored));
 }

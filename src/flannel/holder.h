@@ -16,6 +16,7 @@ struct holder {
     struct tenure tenure;
     struct rng rng;
     uv_timer_t timer;
+    struct key_entry *stored; /* What this process has written last, or NULL. */
     bool stopped;
     /* Times are those of uv_now. */
     uint64_t written_ms, renew_ms, retry_ms, backoff_ms;
@@ -39,8 +40,10 @@ int holder_init(struct holder *k, struct host *h, const struct cidr previous[sta
                 struct err *e);
 /* Starts the next request if one is due, and sets or clears the subnets in host->self. The table
  * must be current, and revision is the one that it shows. Returns 0, or ERR_LIMIT if the host has
- * no subnet and none is free. */
-int holder_advance(struct holder *k, const struct table *t, int64_t revision, struct err *e);
+ * no subnet and none is free. Unless the host is `prepared`, host->self may describe devices that
+ * do not exist, so a lease that is held keeps its value and no other is taken. */
+int holder_advance(struct holder *k, const struct table *t, int64_t revision, bool prepared,
+                   struct err *e);
 /* The lease stays in etcd. Call holder_deinit once the loop has ended. */
 void holder_stop(struct holder *k);
 void holder_deinit(struct holder *k);

@@ -296,10 +296,11 @@ static int follow_leases(struct daemon *d, const struct key_tree *keys, bool che
     table_init(&t, &d->host.network, keys, slice_str(d->host.options->subnets));
     if (prefix_cache_state(d->cache) == PREFIX_CACHE_CURRENT)
         r = report(d, PART_LEASE,
-                   holder_advance(&d->holder, &t, prefix_cache_revision(d->cache), e), e);
+                   holder_advance(&d->holder, &t, prefix_cache_revision(d->cache), d->prepared, e),
+                   e);
     if (!holds_subnet(&d->host))
         withdraw(d);
-    else if (r == 0)
+    else if (r == 0 && d->prepared)
         r = install(d, &t, check, e);
     table_deinit(&t);
     return r;
@@ -320,7 +321,8 @@ int daemon_reconcile(struct daemon *d, struct err *e)
         d->prepared = r == 0;
         d->ready = d->ready && d->prepared;
     }
-    if (d->prepared)
+    /* Pods go on using the subnet while the devices cannot be set up, so its lease is renewed. */
+    if (d->prepared || holds_subnet(&d->host))
         r = follow_leases(d, keys, check, e);
     if (d->ready && !d->was_ready) {
         d->was_ready = true;

@@ -31,6 +31,10 @@ def subnet(host):
     return host.env["SUBNET"].replace(".1/", ".0/")
 
 
+def metric(host, name):
+    return int(host.get("/metrics").split(f"\nflannel_{name} ")[1].split()[0])
+
+
 def mac(host):
     return json.loads(host.net.run("ip", "-j", "link", "show", "flannel.1"))[0]["address"]
 
@@ -95,7 +99,7 @@ def test_a_lease_has_the_originals_json_and_is_taken_again_when_lost(lan):
 @slow
 def test_renewals_make_no_new_leases_and_the_ttl_ends_a_stopped_host(lan):
     a, b = lan.host().start(), lan.host().start("--subnet-lease-ttl=2s", "--healthz-port=8080")
-    until(lambda: int(b.get("/metrics").split("\nflannel_lease_writes_total ")[1].split()[0]) >= 3)
+    until(lambda: metric(b, "lease_writes_total") >= 3)
     assert "lease has gone" in b.log or "found 2 leases" in lan.ctl("lease", "list")
     assert (b.get("/healthz"), b.get("/readyz")) == ("flanneld is running", "flanneld is ready")
     b.stop()
@@ -209,6 +213,17 @@ def test_new_bounds_of_the_pool_apply_at_the_next_start(lan):
     assert subnet(a) == before
     a.stop()
     assert subnet(a.start()) == "10.5.200.0/24"
+
+
+@slow
+@pytest.mark.parametrize("lan", ["v3", "v2"], indirect=True)
+def test_the_lease_is_renewed_unchanged_while_the_kernel_refuses_the_configuration(lan):
+    a = lan.host().start("--subnet-lease-ttl=2s", "--healthz-port=8080")
+    key, value = a.key, until(lambda: lan.get(a.key))
+    lan.configure("vxlan", {"MTU": 9000})
+    writes = metric(a.logs("set up the device"), "lease_writes_total")
+    until(lambda: metric(a, "lease_writes_total") >= writes + 2)
+    assert until(lambda: lan.get(key)) == value
 
 
 @needs("rkt")
