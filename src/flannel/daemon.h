@@ -19,6 +19,7 @@ enum part {
     PART_CONFIG,
     PART_HOST,
     PART_LEASE,
+    PART_LEASE_WRITE,
     PART_ROUTES,
     PART_PEERS,
     PART_RULES,

@@ -107,11 +107,13 @@ static void on_done(uv_work_t *work, int status)
 
     if (k->stopped)
         return;
+    k->result = MIN(q->result, 0);
     if (q->result < 0) {
         k->failures++;
         /* The write may have been applied, and must not be taken for another host's. */
         k->tenure.written = false;
-        log_error(FLANNELD, "cannot write the lease", LOG_STR("error", q->error.msg));
+        err_set(&k->failure, q->result, "cannot write the lease %.*s: %s", (int)entry->key_len,
+                (const char *)entry->bytes, q->error.msg);
     }
     if (q->result != 0 || q->kind == REQUEST_DELETE) {
         k->backoff_ms = backoff_next(&retry, k->backoff_ms);
@@ -167,9 +169,14 @@ static void update_subnets(struct holder *k, const struct step *step)
         log_error(FLANNELD, "the host has lost its subnet, and its pods have to be restarted",
                   LOG_STR("subnet", lease_name(held, name)));
         memset(held, 0, sizeof(step->subnet));
-    } else if (holds && step->kind == STEP_CREATE) {
-        log_warn(FLANNELD, "the lease has gone, and is taken again",
+        k->missing = false;
+    } else if (holds && step->kind == STEP_CREATE && !k->missing) {
+        k->missing = true;
+        log_warn(FLANNELD, "the lease has gone; trying to take it again",
                  LOG_STR("subnet", lease_name(held, name)));
+    } else if (step->kind == STEP_KEEP && k->missing) {
+        k->missing = false;
+        log_info(FLANNELD, "the lease is taken again", LOG_STR("subnet", lease_name(held, name)));
     }
 }
 

@@ -18,6 +18,9 @@ struct holder {
     uv_timer_t timer;
     struct key_entry *stored; /* What this process has written last, or NULL. */
     bool stopped;
+    bool missing;       /* The host uses a subnet whose lease has gone from etcd. */
+    int result;         /* It is negative if the last request has failed, and otherwise 0. */
+    struct err failure; /* The reason for a negative result. */
     /* Times are those of uv_now. */
     uint64_t written_ms, renew_ms, retry_ms, backoff_ms;
     uint64_t writes, failures, clashes;

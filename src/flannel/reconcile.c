@@ -316,6 +316,7 @@ int daemon_reconcile(struct daemon *d, struct err *e)
     const bool check = d->check || !d->prepared;
     d->check = false;
     d->reconciliations++;
+    report(d, PART_LEASE_WRITE, d->holder.result, &d->holder.failure);
     if (check) {
         r = report(d, PART_HOST, prepare_host(d, e), e);
         d->prepared = r == 0;

@@ -4,9 +4,16 @@
 #define TEXT        "text/plain; charset=utf-8"
 #define METRICS_MAX 8192
 
+/* A failed renewal leaves the host ready for as long as its lease is in etcd. */
+static bool is_ready(const struct daemon *d)
+{
+    return d->ready && !d->holder.missing;
+}
+
 static void reply_metrics(const struct daemon *d, struct http_exchange *x)
 {
     const bool current = d->cache && prefix_cache_state(d->cache) == PREFIX_CACHE_CURRENT;
+    const bool ready = is_ready(d);
     cleanup_buf struct buf out = {.max = METRICS_MAX};
     uint64_t problems = 0;
 
@@ -14,7 +21,7 @@ static void reply_metrics(const struct daemon *d, struct http_exchange *x)
         problems += d->problem[part] != NULL;
     /* clang-format off */
     const struct metric rows[] = {
-        {"flannel_ready", "Whether the host has its subnet, its devices and its subnet file.", METRIC_GAUGE, METRIC_BOOL(&d->ready)},
+        {"flannel_ready", "Whether the host has its lease, its devices and its subnet file.", METRIC_GAUGE, METRIC_BOOL(&ready)},
         {"flannel_etcd_current", "Whether changes in etcd are arriving.", METRIC_GAUGE, METRIC_BOOL(&current)},
         {"flannel_problems", "Errors that are in the log and have not ended.", METRIC_GAUGE, METRIC_U64(&problems)},
         {"flannel_peers", "Usable leases of other hosts.", METRIC_GAUGE, METRIC_U64(&d->npeers)},
@@ -39,8 +46,8 @@ void daemon_serve(void *ctx, struct http_exchange *x)
     if (slice_eq_str(x->req->path, "/healthz"))
         http_reply(x, 200, TEXT, SLICE_LIT("flanneld is running"));
     else if (slice_eq_str(x->req->path, "/readyz"))
-        http_reply(x, d->ready ? 200 : 503, TEXT,
-                   slice_str(d->ready ? "flanneld is ready" : "flanneld is not ready yet"));
+        http_reply(x, is_ready(d) ? 200 : 503, TEXT,
+                   slice_str(is_ready(d) ? "flanneld is ready" : "flanneld is not ready yet"));
     else if (slice_eq_str(x->req->path, "/metrics"))
         reply_metrics(d, x);
     else

@@ -226,6 +226,22 @@ def test_the_lease_is_renewed_unchanged_while_the_kernel_refuses_the_configurati
     assert until(lambda: lan.get(key)) == value
 
 
+@slow
+def test_a_lease_that_cannot_be_written_is_a_problem_until_it_is(lan):
+    for command in ("user add root:r", "role add root", "user grant-role root root", "user add f:f", "role add f", "user grant-role f f",
+                    f"role grant-permission f --prefix readwrite {PREFIX}/", "auth enable"):
+        lan.ctl(*command.split())
+    a = lan.host().start("--etcd-username=f", "--etcd-password=f", "--healthz-port=8080")
+    lan.ctl("--user=root:r", "role", "grant-permission", "f", "--prefix", "read", f"{PREFIX}/")
+    lan.ctl("--user=root:r", "del", a.key)
+    a.logs(f"cannot write the lease {a.key}: .*permission denied")
+    assert (metric(a, "problems"), metric(a, "ready"), a.get("/readyz")) == (1, 0, "flanneld is not ready yet")
+    assert "is taken again" not in a.log
+    lan.ctl("--user=root:r", "role", "grant-permission", "f", "--prefix", "readwrite", f"{PREFIX}/")
+    a.logs("is taken again")
+    assert (metric(a, "problems"), a.get("/readyz")) == (0, "flanneld is ready")
+
+
 @needs("rkt")
 @pytest.mark.skipif(bool(why_no_pods()), reason=why_no_pods() or "")
 def test_a_pod_of_rkt_reaches_another_host(lan):
