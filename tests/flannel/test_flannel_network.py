@@ -1,13 +1,16 @@
 """flanneld on hosts in namespaces: backends, leases, repairs and rules."""
 import json
+import os
+import pathlib
 import shutil
+import subprocess
 
 import pytest
 
 from harness.lan import PREFIX, Lan, lacks
 from harness.net import Host
 from harness.pods import Pods
-from harness.ring import needs
+from harness.ring import needs, program
 from harness.rkt import Rkt, why_no_pods
 from harness.wait import until
 
@@ -244,7 +247,7 @@ def test_a_lease_that_cannot_be_written_is_a_problem_until_it_is(lan):
 
 @needs("rkt")
 @pytest.mark.skipif(bool(why_no_pods()), reason=why_no_pods() or "")
-def test_a_pod_of_rkt_reaches_another_host(lan):
+def test_a_pod_of_rkt_reaches_another_host_and_starts_in_a_new_subnet(lan):
     with Host() as host, Rkt() as rkt:
         a, b = lan.host(host).start("--ip-masq"), lan.host().start()
         until(lambda: a.routes() and b.routes())
@@ -255,6 +258,21 @@ def test_a_pod_of_rkt_reaches_another_host(lan):
         # The switch has no route to the pods, so it responds only to a masqueraded packet.
         script = f"ping -c1 -W60 {b.overlay()} >/dev/null && ping -c1 -W60 198.18.255.1 >/dev/null && hostname -i"
         assert pods.run("--net=pods", *pods.app(script)).out.startswith(subnet(a).removesuffix("0/24"))
+        # The next pod finds an address of the old subnet on the bridge.
+        a.stop()
+        lan.configure("vxlan", SubnetMin="10.5.200.0", SubnetMax="10.5.200.0")
+        a.start()
+        assert pods.run("--net=pods", *pods.app("hostname -i")).out.startswith("10.5.200.")
         host.run(*rkt.argv("gc", "--grace-period=0s"))
         assert host.run("ls", "/var/lib/cni/flannel") == ""
         a.stop()
+
+
+@needs("rkt")
+def test_the_plugin_removes_an_empty_saved_file(tmp_path):
+    plugins = pathlib.Path(program("rkt")).parent / "rkt-plugins"
+    (tmp_path / "pod").touch()
+    subprocess.run(["unshare", "-n", plugins / "flannel"], check=True, text=True,
+                   input=json.dumps({"cniVersion": "1.0.0", "name": "pods", "type": "flannel", "dataDir": str(tmp_path)}),
+                   env={**os.environ, "CNI_COMMAND": "DEL", "CNI_CONTAINERID": "pod", "CNI_IFNAME": "eth0", "CNI_PATH": str(plugins)})
+    assert not (tmp_path / "pod").exists()

@@ -78,8 +78,11 @@ static struct json *make_delegate(struct plugin_call *c, const struct subnet_env
     set_default(v, "type", json_cstr(a, "bridge"));
     set_default(v, "ipMasq", json_bool(a, !env->ip_masq));
     set_default(v, "mtu", json_i64(a, env->mtu));
-    if (slice_eq_str(member_str(v, "type"), "bridge"))
+    if (slice_eq_str(member_str(v, "type"), "bridge")) {
         set_default(v, "isGateway", json_bool(a, true));
+        /* After a change of the host's subnet, the bridge still has an address of the old one. */
+        set_default(v, "forceAddress", json_bool(a, true));
+    }
     json_set_cstr(v, "ipam", make_ipam(c, env));
     return v;
 }
@@ -164,6 +167,9 @@ static int run_saved(struct plugin_call *c, const char *path, struct err *e)
 
     if (r < 0)
         return r == -ENOENT ? 1 : err_set(e, r, "read %s", path);
+    /* A crash of the machine can leave the file empty, and then it names no delegate. */
+    if (buf_slice(&text).n == 0)
+        return 1;
     r = json_parse_object(&c->a, buf_slice(&text), &conf, e);
     if (r < 0)
         return err_wrap(e, r, "%s", path);
