@@ -1,7 +1,9 @@
 #include "flannel/daemon.h"
 
 #include <linux/rtnetlink.h>
+#include <sys/un.h>
 
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/notify.h"
 #include "flannel/subnet_file.h"
@@ -141,6 +143,25 @@ static void on_notification(uv_poll_t *poll, int status, int events)
  * Start and end.
  */
 
+/* Two processes for one network would replace each other's addresses and rules without end. An
+ * abstract socket belongs to the network namespace, as those do, and ends with its process. */
+static int lock_prefix(struct daemon *d, const char *root, struct err *e)
+{
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    int n = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "flanneld-%08" PRIx32,
+                     crc32c(0, root, strlen(root)));
+    const size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n;
+
+    d->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (d->lock_fd >= 0 && bind(d->lock_fd, (const struct sockaddr *)&name, (socklen_t)size) == 0)
+        return 0;
+    if (errno == EADDRINUSE)
+        return err_set(e, ERR_CONFIG,
+                       "another flanneld runs for %s on this host and holds the socket @%s", root,
+                       name.sun_path + 1);
+    return err_set(e, -errno, "bind the socket @%s", name.sun_path + 1);
+}
+
 static int open_netlink(struct daemon *d, struct err *e)
 {
     struct sockaddr_nl own = {.nl_family = AF_NETLINK};
@@ -196,7 +217,9 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
     uv_timer_init(&d->loop, &d->resync);
     uv_timer_start(&d->resync, on_resync, o->resync_s * 1000, o->resync_s * 1000);
     subnet_file_read(o->subnet_file, d->former, previous);
-    int r = open_netlink(d, e);
+    int r = lock_prefix(d, o->root, e);
+    if (r == 0)
+        r = open_netlink(d, e);
     if (r == 0)
         r = holder_init(&d->holder, &d->host, previous, e);
     if (r == 0 && o->healthz_port)
@@ -216,13 +239,18 @@ static void daemon_deinit(struct daemon *d)
         free(d->problem[part]);
     cleanup_close_p(&d->host.fd);
     cleanup_close_p(&d->monitor_fd);
+    cleanup_close_p(&d->lock_fd);
     cleanup_close_p(&d->firewall.fd);
     uv_loop_close(&d->loop);
 }
 
 int daemon_run(const struct options *o, struct err *e)
 {
-    struct daemon d = {.host = {.options = o, .wake = wake}, .firewall.fd = -1, .error = e};
+    struct daemon d = {.host = {.options = o, .wake = wake, .fd = -1},
+                       .firewall.fd = -1,
+                       .lock_fd = -1,
+                       .monitor_fd = -1,
+                       .error = e};
     int r = uv_loop_init(&d.loop);
 
     if (r < 0)

@@ -53,7 +53,7 @@ struct daemon {
 
     /* These belong to daemon.c. */
     struct io_server *server;
-    int monitor_fd;
+    int lock_fd, monitor_fd;
     uint32_t own_port; /* The netlink port of host.fd. */
     uv_poll_t monitor;
     uv_timer_t soon, resync;

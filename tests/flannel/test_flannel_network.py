@@ -245,6 +245,15 @@ def test_a_lease_that_cannot_be_written_is_a_problem_until_it_is(lan):
     assert (metric(a, "problems"), a.get("/readyz")) == (0, "flanneld is ready")
 
 
+def test_a_second_flanneld_is_refused_only_for_the_same_prefix(lan):
+    a = lan.host().start()
+    second = lan.host()
+    second.net = a.net
+    assert second.spawn(f"--etcd-prefix={PREFIX}/").logs("another flanneld runs").process.wait() == 1
+    assert second.spawn("--etcd-prefix=/other").logs("no key /other/config").alive()
+    second.stop()
+
+
 @needs("rkt")
 @pytest.mark.skipif(bool(why_no_pods()), reason=why_no_pods() or "")
 def test_a_pod_of_rkt_reaches_another_host_and_starts_in_a_new_subnet(lan):
