@@ -91,9 +91,11 @@ static void on_changes(void *ctx, const struct prefix_change *changes, size_t n,
 
 static void on_state(void *ctx, enum prefix_cache_state state, const struct err *why)
 {
+    const struct host *h = ctx;
+
     if (why)
         log_warn(FLANNELD, "cannot follow etcd; routes stay as they are",
-                 LOG_STR("error", why->msg));
+                 LOG_STR("prefix", h->options->root), LOG_STR("error", why->msg));
     else
         log_info(FLANNELD, "following etcd");
     wake(ctx, false);

@@ -180,7 +180,7 @@ def test_traffic_and_repairs_go_on_while_etcd_is_away(lan):
     a, b = pair(lan)
     a.reaches(b.overlay())
     lan.etcd.kill()
-    a.logs("cannot follow etcd").net.shell("ip link del flannel.1")
+    a.logs(f"cannot follow etcd.*prefix={PREFIX}/ ").net.shell("ip link del flannel.1")
     a.reaches(b.overlay())
     lan.etcd.start()
     a.reaches(lan.host().start().overlay())
