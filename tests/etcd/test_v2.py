@@ -136,7 +136,7 @@ def test_a_changed_password_ends_the_old_one_at_once(v2):
     root.set("/k")
     assert root.ask("PUT", "/auth/users/root", {"user": "root", "password": "new"}).status == 200
     assert root.key("GET", "/k").status == 401 and V2(v2.server, "root:new").key("GET", "/k").status == 200
-    assert "pw" not in v2.server.log
+    assert not re.search(r"\bpw\b", v2.server.log)  # The random name of a directory may hold the two letters.
 
 
 def test_it_is_no_back_door_to_a_store_with_v3_users(v2):
@@ -281,4 +281,4 @@ def test_the_access_log_has_who_and_which_key_but_no_value(new_server, tmp_path)
     assert [(x.get("user"), x["call"], x.get("key") or x.get("name"), x["code"]) for x in lines if x["via"] == "v2"] == [
         (None, "auth/users PUT", "root", "201"), (None, "auth/roles PUT", "guest", "201"), (None, "auth/enable PUT", None, "200"),
         ("root", "keys PUT", "/k", "201"), ("guest", "keys GET", "/k", "401")]
-    assert "hush" not in log.read_text() and "pw" not in log.read_text()
+    assert "hush" not in log.read_text() and not re.search(r"\bpw\b", log.read_text())
