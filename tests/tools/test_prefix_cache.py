@@ -413,4 +413,5 @@ def test_a_v2_cache_notices_a_silent_server_and_keeps_its_limit(v2, cache):
 
 def test_a_v2_cache_says_that_the_api_is_off_and_closes_in_a_callback(new_server, v2, cache):
     assert cache(new_server(args=(*QUICK, "--enable-v2=false")).start().target, v2=1).until("loading", "no v2 API")
-    assert cache(v2.server.target, v2=1, close_at="/p/a").until("closed")
+    c = cache(v2.server.target, v2=1, close_at="/p/a")
+    assert c.until("closed") and c.process.wait(PATIENCE_S) == 0
