@@ -326,6 +326,17 @@ def test_nodes_follow_an_etcd_that_was_restored_from_a_backup(etcd, join):
     assert (rest.read("kv/a").data, rest.read("kv/b").data) == ({"x": 1}, {"x": 3})
 
 
+def test_a_standby_that_has_lost_its_key_but_not_its_lease_can_take_over(etcd, join):
+    """That is the state of a backup that was taken while the standby was joining."""
+    def nodes():
+        return etcd.api.Range(key=b"/vault/state/node/", range_end=b"/vault/state/node0").kvs
+    first, second = join(), join()
+    until(lambda: len(nodes()) == 2)
+    etcd.api.DeleteRange(key=max(nodes(), key=lambda kv: kv.create_revision).key)
+    first.stop()
+    assert active(second)
+
+
 def test_an_etcd_that_has_lost_its_keys_does_not_empty_the_nodes(etcd, join):
     node = join()
     etcd.api.DeleteRange(key=b"/vault/", range_end=b"/vault0")

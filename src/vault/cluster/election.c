@@ -229,12 +229,24 @@ static int campaign(struct election *el, const struct etcd_state *state)
     return MIN(r, 0);
 }
 
+static bool has_key_of_lease(const struct etcd_state *state, int64_t lease)
+{
+    for (size_t i = 0; i < state->response->n_kvs; i++)
+        if (state->response->kvs[i]->lease == lease)
+            return true;
+    return false;
+}
+
 static int follow(struct election *el, struct log_position at, const struct etcd_state *state)
 {
     const struct log_follower follower = {&el->n->reader, el->c->store, applied, el};
     int r = etcd_log_follow(&follower, at, state, &el->e);
 
     nodes_update(el->n, state, el->lease); /* A node that is stuck still has to redirect. */
+    /* A restored etcd can have the lease without the node's key. Nobody could find such a leader.
+     */
+    if (el->lease && !has_key_of_lease(state, el->lease))
+        resign(el, NULL);
     return r < 0 ? r : campaign(el, state);
 }
 
