@@ -76,9 +76,12 @@ static int tree_has(const struct rkt *r, const char *id, const char *file)
     const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
     cleanup_free char *path = xasprintf("%s/cas/tree/%s/rootfs", r->dir, id);
     cleanup_close int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    cleanup_close int fd = root < 0 ? -1 : (int)syscall(SYS_openat2, root, file, &how, sizeof(how));
+    cleanup_close int fd = -1;
     struct stat st;
 
+    do /* EAGAIN means that a rename or mount somewhere on the machine has coincided with it. */
+        fd = root < 0 ? -1 : (int)syscall(SYS_openat2, root, file, &how, sizeof(how));
+    while (fd < 0 && root >= 0 && errno == EAGAIN);
     if (fd < 0 || fstat(fd, &st) < 0)
         return -ENOENT;
     return S_ISREG(st.st_mode) && st.st_size > 0;

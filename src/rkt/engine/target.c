@@ -10,7 +10,8 @@
 #include "base/slice.h"
 
 #define LINKS_MAX 8 /* that lead to what is not there, one after the other */
-#define TRIES     8 /* openat2 says EAGAIN when a rename crosses its way */
+/* openat2 says EAGAIN when any rename or mount on the machine coincides with it. */
+#define TRIES 4096
 
 static int open_as(int rootfd, const char *path, uint64_t flags, uint64_t resolve)
 {

@@ -23,8 +23,11 @@ int open_in_image(int root, const char *path, int flags)
 {
     const struct open_how how = {.flags = (uint64_t)flags | O_CLOEXEC,
                                  .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS};
-    int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof how);
+    int fd;
 
+    do /* EAGAIN means that a rename or mount somewhere on the machine has coincided with it. */
+        fd = (int)syscall(SYS_openat2, root, path, &how, sizeof how);
+    while (fd < 0 && errno == EAGAIN);
     return fd < 0 ? -errno : fd;
 }
 
