@@ -36,6 +36,7 @@ NSD = """server:
     server-count: 1
     rrl-ratelimit: 0
     username: ""
+    zonesdir: {dir}
     database: ""
     pidfile: ""
     zonelistfile: {dir}/zone.list
