@@ -33,6 +33,7 @@ ANSWER_S = 60  # until a command has said what the page shows
 STEP_S = 0.1   # a question is answered after that
 GOES_ON_S = 1  # after that, a command that has not ended is one that serves
 SILENT_S = 5   # one that is to say nothing, and has not ended, serves too
+LATE_S = 0.3   # a background job begins so late, so that a page which does not wait for it fails every time
 END = "\x1d"   # a byte that no command prints
 # Numbers in hexadecimal, and long words of capitals, small letters and digits: ids, keys, tokens.
 LONG = "[0-9A-Za-z+/_-]"
@@ -43,6 +44,8 @@ PROMPT = "/ # "  # of busybox; newer ones say "~ # " in the home folder
 AT_PROMPT = re.compile(r"[/~] # \Z")
 VALUE = re.compile(r"\s\w+=-(\s|$)")
 QUESTION = re.compile(r"(?:[:?]|\([a-z/]+\)\?) ?\n?\Z")  # what may wait for an answer ends so
+BACKGROUND = re.compile(r"\A([^\n;|]*) &(?= |\Z)")
+ENDS = re.compile(r"\Aexport\b|\b(until|while) .*; do ")  # such a command is no server, however long it takes
 INSTALLED = "/usr/local/libexec/stead/bin"
 
 OWN_FOLDERS = """
@@ -259,12 +262,17 @@ class Typist:
             silent_s += STEP_S
             if self.reply(typed):
                 silent_s = 0
-            elif silent_s >= (GOES_ON_S if expected else SILENT_S) and self.reader.matches(expected, self.terminal.output):
+            elif self.is_serving(command, expected, silent_s):
                 return
+
+    def is_serving(self, command, expected, silent_s):
+        """Whether a command that has not ended is a server. One that has said nothing yet may just be slow."""
+        said = self.terminal.output
+        return not ENDS.search(command) and silent_s >= (GOES_ON_S if said else SILENT_S) and self.reader.matches(expected, said)
 
     def type(self, step):
         command = self.reader.with_values(step.command)
-        self.run(command, step.expected)
+        self.run(BACKGROUND.sub(rf"(sleep {LATE_S}; exec \1) &", command), step.expected)
         t = self.terminal
         self.seen += t.output
         assert self.reader.matches(step.expected, t.output), (
