@@ -8,6 +8,7 @@
 #include <linux/netfilter.h> /* knows what libc's headers said before it, not the other way */
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_nat.h>
+#include <linux/netfilter/nf_tables_compat.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/rtnetlink.h>
 
@@ -166,12 +167,28 @@ bool nft_drops_forwarded(const struct nlmsghdr *chain)
            get_be32(hook.p) == NF_INET_FORWARD;
 }
 
+/* iptables-restore stores a comment as a match of xtables, whose data is the text, padded with
+ * NULs. */
+static struct slice comment_match_of(const struct nlmsghdr *rule)
+{
+    struct slice list = nl_attr(rule, sizeof(struct nfgenmsg), NFTA_RULE_EXPRESSIONS), item;
+
+    for (uint16_t type; nl_next(&list, &type, &item);) {
+        struct slice data = nl_nested(item, NFTA_EXPR_DATA),
+                     text = nl_nested(data, NFTA_MATCH_INFO);
+        if (text.n && slice_eq(nl_nested(item, NFTA_EXPR_NAME), SLICE_LIT("match\0")) &&
+            slice_eq(nl_nested(data, NFTA_MATCH_NAME), SLICE_LIT("comment\0")))
+            return slice_of(text.p, strnlen((const char *)text.p, text.n));
+    }
+    return SLICE_EMPTY;
+}
+
 struct slice nft_comment_of(const struct nlmsghdr *rule)
 {
     struct slice data = nl_attr(rule, sizeof(struct nfgenmsg), NFTA_RULE_USERDATA);
 
     if (data.n < 3 || data.p[0] != COMMENT_TYPE || data.p[1] == 0 || data.p[1] > data.n - 2)
-        return SLICE_EMPTY;
+        return comment_match_of(rule);
     return slice_of(data.p + 2, data.p[1] - 1U);
 }
 
