@@ -174,5 +174,7 @@ def lacks(kind):
     if missing := [str(tool) for tool in tools if not shutil.which(tool)]:
         return f"needs {', '.join(missing)}"
     probe = ["ip", "tuntap", "add", "mode", "tun"] if kind == "tun" else ["ip", "link", "add", "probe", "type", kind]
-    done = subprocess.run(["unshare", "-n", *probe, *(["id", "1"] if kind == "vxlan" else [])], capture_output=True, check=False)
+    # An ipip device without addresses would be the kernel's own tunl0.
+    settings = {"vxlan": ["id", "1"], "ipip": ["local", "192.0.2.1"]}.get(kind, [])
+    done = subprocess.run(["unshare", "-n", *probe, *settings], capture_output=True, check=False)
     return f"this kernel makes no {kind} device in a namespace" if done.returncode else None
