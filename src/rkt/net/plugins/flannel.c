@@ -13,7 +13,9 @@
 #include "rkt/net/member.h"
 #include "rkt/net/plugins/plugin.h"
 
-#define DATA_DIR "/var/lib/cni/flannel"
+#define DATA_DIR     "/var/lib/cni/flannel"
+#define FIRST_IFNAME "eth0"
+#define IFNAME_KEY   "flannelIfName" /* It tells our saved files from the original's. */
 
 static const char *text_or(struct plugin_call *c, const struct json *obj, const char *key,
                            const char *def)
@@ -87,37 +89,47 @@ static struct json *make_delegate(struct plugin_call *c, const struct subnet_env
     return v;
 }
 
+static int find_delegate(struct plugin_call *c, const struct json *conf, char ret[static PATH_MAX],
+                         struct err *e)
+{
+    const char *type = member_cstr(&c->a, conf, "type");
+
+    if (!type[0] || strchr(type, '/'))
+        return err_set(e, ERR_CONFIG, "\"delegate\": \"type\": expected the name of a plugin");
+    return cni_find(c->env.path, type, ret, e);
+}
+
 static int run_delegate(struct plugin_call *c, const struct json *conf, struct json **ret,
                         struct err *e)
 {
-    const char *type = member_cstr(&c->a, conf, "type");
     struct slice text = json_text(&c->a, conf);
     char program[PATH_MAX];
 
     if (arena_failed(&c->a))
         return err_set(e, -ENOMEM, "write the delegate's configuration");
-    if (!type[0] || strchr(type, '/'))
-        return err_set(e, ERR_CONFIG, "\"delegate\": \"type\": expected the name of a plugin");
     /* The delegate is stopped after its own allocator, and before this plugin. */
     c->env.wait_ms = CNI_WAIT_MS * 7 / 8;
-    int r = cni_find(c->env.path, type, program, e);
+    int r = find_delegate(c, conf, program, e);
     return r < 0 ? r : cni_exec(&c->a, program, &c->env, text, ret, e);
 }
 
 /* The first interface has the original's file name, so that either plugin can remove the other's
  * pods. A pod on two flannel networks needs a second name. */
-static char *saved_path(struct plugin_call *c)
+static char *saved_path(struct plugin_call *c, const char *ifname)
 {
-    bool first = strcmp(c->env.ifname, "eth0") == 0;
+    bool first = strcmp(ifname, FIRST_IFNAME) == 0;
 
     return xasprintf("%s/%s%s%s", text_or(c, c->conf, "dataDir", DATA_DIR), c->env.id,
-                     first ? "" : ":", first ? "" : c->env.ifname);
+                     first ? "" : ":", first ? "" : ifname);
 }
 
 static int save(struct plugin_call *c, const struct json *conf, struct err *e)
 {
-    cleanup_free char *path = saved_path(c);
-    struct slice text = json_text(&c->a, conf);
+    cleanup_free char *path = saved_path(c, c->env.ifname);
+    struct json *marked = json_clone(&c->a, conf);
+
+    json_set_cstr(marked, IFNAME_KEY, json_cstr(&c->a, c->env.ifname));
+    struct slice text = json_text(&c->a, marked);
     int r = file_make_dirs(AT_FDCWD, text_or(c, c->conf, "dataDir", DATA_DIR), 0700);
 
     if (r == 0)
@@ -142,6 +154,7 @@ static int add(struct plugin_call *c, struct cni_result *result, struct err *e)
     const struct json *given = member(c->conf, "delegate");
     struct subnet_env env = {0};
     struct json *answer = NULL;
+    char program[PATH_MAX];
 
     if (given && (given->kind != JSON_OBJ || member(given, "name") || member(given, "ipam") ||
                   slice_eq_str(member_str(given, "type"), "flannel")))
@@ -152,27 +165,51 @@ static int add(struct plugin_call *c, struct cni_result *result, struct err *e)
     if (r < 0)
         return r;
     const struct json *conf = make_delegate(c, &env);
-    r = save(c, conf, e);
+    /* Nothing is saved for a delegate that is not installed, so that DEL has nothing to undo. */
+    r = find_delegate(c, conf, program, e);
+    if (r == 0)
+        r = save(c, conf, e);
     if (r == 0)
         r = run_delegate(c, conf, &answer, e);
     return r < 0 ? r : cni_result_decode(&c->a, answer, result, e);
 }
 
-/* Gives the present command to the delegate that ADD has saved. Returns 1 if there is none. */
-static int run_saved(struct plugin_call *c, const char *path, struct err *e)
+enum saved { SAVED_WHOLE, SAVED_NONE, SAVED_DAMAGED };
+
+/* Returns an enum saved or a negative code. A crash of the machine can leave a file cut off. */
+static int load(struct plugin_call *c, const char *path, struct json **ret, struct err *e)
 {
     cleanup_buf struct buf text = {.max = NET_CONF_MAX};
-    struct json *conf, *answer;
     int r = file_read(AT_FDCWD, path, &text);
 
     if (r < 0)
-        return r == -ENOENT ? 1 : err_set(e, r, "read %s", path);
-    /* A crash of the machine can leave the file empty, and then it names no delegate. */
-    if (buf_slice(&text).n == 0)
-        return 1;
-    r = json_parse_object(&c->a, buf_slice(&text), &conf, e);
-    if (r < 0)
-        return err_wrap(e, r, "%s", path);
+        return r == -ENOENT ? SAVED_NONE : err_set(e, r, "read %s", path);
+    const void *copy = text.n ? arena_dup(&c->a, text.p, text.n) : NULL;
+    return copy && json_parse_object(&c->a, slice_of(copy, text.n), ret, NULL) == 0 ? SAVED_WHOLE
+                                                                                    : SAVED_DAMAGED;
+}
+
+/* Like load. The original names the file by the id alone for any interface, so that file counts too
+ * if the original has saved it for this network. The caller frees *ret_path. */
+static int find_saved(struct plugin_call *c, char **ret_path, struct json **ret, struct err *e)
+{
+    *ret_path = saved_path(c, c->env.ifname);
+    int r = load(c, *ret_path, ret, e);
+    if (r != SAVED_NONE)
+        return r;
+    free(*ret_path);
+    *ret_path = saved_path(c, FIRST_IFNAME);
+    r = load(c, *ret_path, ret, e);
+    if (r == SAVED_WHOLE && !member(*ret, IFNAME_KEY) &&
+        slice_eq_str(member_str(*ret, "name"), c->name))
+        return SAVED_WHOLE;
+    return r < 0 ? r : SAVED_NONE;
+}
+
+static int run_saved(struct plugin_call *c, struct json *conf, struct err *e)
+{
+    struct json *answer;
+
     if (c->has_prev)
         json_set_cstr(conf, "prevResult", json_clone(&c->a, member(c->conf, "prevResult")));
     return run_delegate(c, conf, &answer, e);
@@ -180,21 +217,35 @@ static int run_saved(struct plugin_call *c, const char *path, struct err *e)
 
 static int del(struct plugin_call *c, struct err *e)
 {
-    cleanup_free char *path = saved_path(c);
-    int r = run_saved(c, path, e);
+    cleanup_free char *path = NULL;
+    struct json *conf = NULL;
+    int r = find_saved(c, &path, &conf, e);
 
-    /* A delegate that is not installed has made nothing. */
-    if (r < 0 && r != -ENOENT)
+    if (r < 0 || r == SAVED_NONE)
+        return MIN(r, 0);
+    /* Addresses are freed by the pod's id, so a delegate made anew can do it, even without a
+     * subnet. */
+    if (r == SAVED_DAMAGED) {
+        struct subnet_env env = {0};
+        (void)read_subnet_file(c, &env, NULL);
+        conf = make_delegate(c, &env);
+    }
+    r = run_saved(c, conf, e);
+    if (r < 0)
         return r;
     return unlink(path) < 0 && errno != ENOENT ? err_set(e, -errno, "remove %s", path) : 0;
 }
 
 static int check(struct plugin_call *c, struct err *e)
 {
-    cleanup_free char *path = saved_path(c);
-    int r = run_saved(c, path, e);
+    cleanup_free char *path = NULL;
+    struct json *conf = NULL;
+    int r = find_saved(c, &path, &conf, e);
 
-    return r > 0 ? err_set(e, -ENOENT, "read %s", path) : r;
+    if (r > 0)
+        return err_set(e, ERR_CONFIG,
+                       "what ADD has saved for this interface is missing or damaged");
+    return r < 0 ? r : run_saved(c, conf, e);
 }
 
 int main(void)
