@@ -132,6 +132,17 @@ static const struct row *find_by_address(const struct network *net, const struct
     return found;
 }
 
+/* Whether a starting host gives up its lease, because an operator has reserved another for it. */
+static bool yields_to_reservation(const struct network *net, const struct table *t,
+                                  const struct lease *self, struct slice value,
+                                  const struct tenure *tenure)
+{
+    if (tenure->in_use || tenure->written || tenure->shares_address)
+        return false;
+    const struct row *row = find_by_address(net, t, self, tenure);
+    return row && is_from_operator(row, value);
+}
+
 struct step choose_step(const struct network *net, const struct table *t, const struct lease *self,
                         struct slice value, struct tenure *tenure, struct rng *rng)
 {
@@ -144,9 +155,12 @@ struct step choose_step(const struct network *net, const struct table *t, const 
     if (!row && !tenure->shares_address)
         row = find_by_address(net, t, self, tenure);
     if (row) {
+        const bool keeps =
+            can_use(net, tenure, row) &&
+            (row_is_reservation(row) || !yields_to_reservation(net, t, self, value, tenure));
         step.row = row;
         memcpy(step.subnet, row->lease.subnet, sizeof(step.subnet));
-        step.kind = !can_use(net, tenure, row)                             ? STEP_DELETE
+        step.kind = !keeps                                                 ? STEP_DELETE
                     : ours && slice_eq(key_entry_value(row->entry), value) ? STEP_KEEP
                                                                            : STEP_UPDATE;
         return step;

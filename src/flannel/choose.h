@@ -31,7 +31,7 @@ struct step {
     enum {
         STEP_KEEP,   /* The row is the host's lease, and is as it should be. */
         STEP_UPDATE, /* The row is the host's lease, and has to be written. */
-        STEP_DELETE, /* The row is the host's lease, but cannot be used. */
+        STEP_DELETE, /* The row is the host's lease, but cannot be used or gives way. */
         STEP_CREATE, /* The host has no lease, and these subnets are free. */
         STEP_FULL,   /* The host has no lease, and no subnet is free. */
     } kind;

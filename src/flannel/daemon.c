@@ -221,7 +221,12 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
     subnet_file_read(o->subnet_file, d->former, previous);
     int r = lock_prefix(d, o->root, e);
     if (r == 0)
+        r = subnet_file_lock(o->subnet_file, &d->file_lock_fd, e);
+    if (r == 0)
         r = open_netlink(d, e);
+    for (enum family f = V4; r == 0 && f < FAMILIES; f++)
+        if (previous[f].ip.family)
+            d->former_device[f] = kernel_find_device(d->host.fd, &previous[f].ip);
     if (r == 0)
         r = holder_init(&d->holder, &d->host, previous, e);
     if (r == 0 && o->healthz_port)
@@ -237,11 +242,13 @@ static void daemon_deinit(struct daemon *d)
     entries_deinit(&d->present);
     arena_deinit(&d->config_arena);
     free(d->config);
+    free(d->file_text);
     for (enum part part = 0; part < PARTS; part++)
         free(d->problem[part]);
     cleanup_close_p(&d->host.fd);
     cleanup_close_p(&d->monitor_fd);
     cleanup_close_p(&d->lock_fd);
+    cleanup_close_p(&d->file_lock_fd);
     cleanup_close_p(&d->firewall.fd);
     uv_loop_close(&d->loop);
 }
@@ -251,6 +258,7 @@ int daemon_run(const struct options *o, struct err *e)
     struct daemon d = {.host = {.options = o, .wake = wake, .fd = -1},
                        .firewall.fd = -1,
                        .lock_fd = -1,
+                       .file_lock_fd = -1,
                        .monitor_fd = -1,
                        .error = e};
     int r = uv_loop_init(&d.loop);

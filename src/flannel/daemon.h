@@ -43,8 +43,9 @@ struct daemon {
     struct cidr installed[FAMILIES];  /* The subnets that devices, rules and the file have. */
     struct entries present;           /* What the kernel has, if present_known. */
     bool present_known;
-    bool check;    /* The next reconciliation checks everything. */
-    bool prepared; /* The uplink and the devices were right at the last check. */
+    char *file_text; /* What was written to the subnet file last, or NULL. */
+    bool check;      /* The next reconciliation checks everything. */
+    bool prepared;   /* The uplink and the devices were right at the last check. */
     bool ready, was_ready;
     char *problem[PARTS];    /* What was logged last, or NULL. */
     int64_t logged_revision; /* Unusable leases up to this revision are in the log. */
@@ -53,7 +54,7 @@ struct daemon {
 
     /* These belong to daemon.c. */
     struct io_server *server;
-    int lock_fd, monitor_fd;
+    int lock_fd, file_lock_fd, monitor_fd;
     uint32_t own_port; /* The netlink port of host.fd. */
     uv_poll_t monitor;
     uv_timer_t soon, resync;

@@ -88,6 +88,20 @@ static bool same_contents(const struct entry *a, const struct entry *b)
            memcmp(a->mac, b->mac, MAC_LEN) == 0;
 }
 
+void entries_precede_v6(const struct entries *present, struct entries *wanted)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        struct entry *want = &wanted->v[i], ahead = *want;
+        if (want->metric != METRIC_V6)
+            continue;
+        const struct entry *have = find(present, want);
+        ahead.metric--;
+        if (find(present, &ahead) || (have && have->yields && !same_contents(have, want)))
+            *want = ahead;
+    }
+    entries_sort(wanted);
+}
+
 void entries_diff(const struct entries *present, const struct entries *wanted,
                   void (*change)(void *ctx, enum change what, const struct entry *entry), void *ctx)
 {
@@ -99,7 +113,11 @@ void entries_diff(const struct entries *present, const struct entries *wanted,
         if (!have)
             change(ctx, CHANGE_ADD, want);
         else if (!same_contents(have, want))
-            change(ctx, have->foreign ? CHANGE_BLOCKED : CHANGE_REPLACE, want);
+            change(ctx,
+                   have->yields    ? CHANGE_PRECEDE
+                   : have->foreign ? CHANGE_BLOCKED
+                                   : CHANGE_REPLACE,
+                   want);
         else if (have->foreign || have->onlink != want->onlink)
             change(ctx, CHANGE_REPLACE, want);
     }

@@ -17,9 +17,10 @@ struct entry {
     uint8_t kind;
     uint8_t type; /* Of a route: RTN_UNICAST, RTN_BLACKHOLE or RTN_UNREACHABLE. */
     bool onlink;
-    bool foreign;         /* It is present, and somebody else made it. */
-    struct cidr dst;      /* A route's destination, or a neighbour's address with 0 bits. */
-    struct ip via;        /* A route's gateway, or the remote end of a forwarding entry. */
+    bool foreign;    /* It is present, and somebody else made it. */
+    bool yields;     /* It is foreign, and has the form of the original's routes to its peers. */
+    struct cidr dst; /* A route's destination, or a neighbour's address with 0 bits. */
+    struct ip via;   /* A route's gateway, or the remote end of a forwarding entry. */
     uint8_t mac[MAC_LEN]; /* Of a neighbour or a forwarding entry. */
     uint32_t index;       /* Of the interface. */
     uint32_t metric;
@@ -40,12 +41,16 @@ void entries_add_route(struct entries *list, const struct cidr *dst, const struc
 void entries_add_discard(struct entries *list, const struct cidr *dst, uint8_t type);
 /* Sorts the list, and keeps one entry for each place in the kernel's tables. */
 void entries_sort(struct entries *list);
+/* IPv6 would balance between two routes with one metric, so a wanted route gets a lower one than a
+ * present route that yields, and keeps it. Both lists are sorted, and stay so. */
+void entries_precede_v6(const struct entries *present, struct entries *wanted);
 void entries_deinit(struct entries *list);
 
 enum change {
     CHANGE_REMOVE,
     CHANGE_ADD,
     CHANGE_REPLACE,
+    CHANGE_PRECEDE, /* An IPv4 route is added in front of one that yields. */
     CHANGE_BLOCKED, /* A foreign entry with other contents is in the wanted one's place. */
 };
 

@@ -23,18 +23,25 @@ static char *revision_path(const struct holder *k)
 static int64_t load_revision(const struct holder *k)
 {
     cleanup_free char *path = revision_path(k);
-    cleanup_buf struct buf text = {.max = 64};
+    cleanup_buf struct buf text = {.max = 128};
+    struct iface uplink;
+    char *rest;
 
     if (file_read(AT_FDCWD, path, &text) < 0 || !buf_cstr(&text))
         return 0;
-    return strtoll(buf_cstr(&text), NULL, 10);
+    const int64_t revision = strtoll(buf_cstr(&text), &rest, 10);
+    const char *name = strtok_r(NULL, " \n", &rest), *mac = strtok_r(NULL, " \n", &rest);
+    return mac && iface_get(k->host->fd, name, &uplink) == 0 && strcmp(uplink.mac, mac) == 0
+               ? revision
+               : 0;
 }
 
 /* A failure is left for the subnet file to report, which is in the same directory. */
 static void save_revision(const struct holder *k)
 {
     cleanup_free char *path = revision_path(k), *copy = xstrdup(path);
-    cleanup_free char *text = xasprintf("%" PRId64 "\n", k->request.revision);
+    cleanup_free char *text = xasprintf("%" PRId64 " %s %s\n", k->request.revision,
+                                        k->request.uplink.name, k->request.uplink.mac);
 
     if (file_make_dirs(AT_FDCWD, dirname(copy), 0755) == 0)
         (void)file_write(AT_FDCWD, path, slice_str(text), 0644);
@@ -143,6 +150,7 @@ static void start(struct holder *k, const struct step *step, struct slice value)
                 : step->kind == STEP_KEEP && o->api == KV_V3 ? REQUEST_REFRESH
                                                              : REQUEST_PUT,
         .entry = key_entry_new(slice_str(key), value),
+        .uplink = k->host->uplink.iface,
         .ttl_s = row && row_is_reservation(row) && row->state != ROW_BAD_VALUE
                      ? 0
                      : (int64_t)(o->ttl_ns / NS_PER_S),

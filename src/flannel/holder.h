@@ -2,7 +2,8 @@
  * holder: gets and keeps this host's lease. It takes the steps that choose.h decides on, and renews
  * the lease. Requests to etcd run on a thread, one at a time, so the loop never waits for etcd.
  *
- * The revision of the last write is saved beside the subnet file, as FILE.revision.
+ * The revision of the last write is saved beside the subnet file, as FILE.revision, with the name
+ * and the MAC address of the uplink. A host without that interface has a copy, and ignores it.
  */
 #ifndef FLANNEL_HOLDER_H
 #define FLANNEL_HOLDER_H
@@ -30,6 +31,7 @@ struct holder {
         enum { REQUEST_PUT, REQUEST_REFRESH, REQUEST_DELETE } kind;
         struct key_entry *entry;
         struct cidr subnet[FAMILIES];
+        struct iface uplink;
         int64_t ttl_s, when, revision;
         int result;
         struct err error;

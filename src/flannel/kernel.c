@@ -54,6 +54,7 @@ static void on_route(void *ctx, const struct nlmsghdr *h)
         route.index = nl_u32(nl_attr(h, sizeof(*info), RTA_OIF));
     route.foreign = info->rtm_protocol != KERNEL_PROTOCOL &&
                     !(route.onlink && is_device(r->scope, route.index));
+    route.yields = route.foreign && info->rtm_protocol == RTPROT_BOOT && route.via.family;
     route.rank = (int64_t)r->list->n; /* Of several for one place, the kernel uses the first. */
     entries_add(r->list, route);
 }
@@ -142,6 +143,8 @@ int kernel_read(int fd, const struct scope *scope, struct entries *ret)
 
 static void put_route(struct nl_msg *m, enum change what, const struct entry *route)
 {
+    static const uint16_t flags[] = {
+        [CHANGE_ADD] = NLM_F_EXCL, [CHANGE_REPLACE] = NLM_F_REPLACE, [CHANGE_PRECEDE] = 0};
     struct rtmsg info = {.rtm_family = route->dst.ip.family,
                          .rtm_dst_len = route->dst.bits,
                          .rtm_table = RT_TABLE_MAIN,
@@ -156,8 +159,7 @@ static void put_route(struct nl_msg *m, enum change what, const struct entry *ro
         nl_begin(m, RTM_DELROUTE, 0, &info, sizeof(info));
     } else {
         info.rtm_scope = route->index && !route->via.family ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
-        nl_begin(m, RTM_NEWROUTE, NLM_F_CREATE | (what == CHANGE_ADD ? NLM_F_EXCL : NLM_F_REPLACE),
-                 &info, sizeof(info));
+        nl_begin(m, RTM_NEWROUTE, NLM_F_CREATE | flags[what], &info, sizeof(info));
     }
     nl_put(m, RTA_DST, route->dst.ip.b, ip_len(&route->dst.ip));
     nl_put_u32(m, RTA_PRIORITY, route->metric);
@@ -288,6 +290,30 @@ static void on_address(void *ctx, uint32_t index, const struct cidr *a)
         seen->found = true;
     else if (a->ip.family == seen->wanted.ip.family && in_scope(seen->scope, a))
         seen->stale = *a;
+}
+
+struct owner {
+    struct cidr address;
+    uint32_t index;
+};
+
+static void on_owned_address(void *ctx, uint32_t index, const struct cidr *a)
+{
+    struct owner *o = ctx;
+
+    if (cidr_eq(a, &o->address))
+        o->index = index;
+}
+
+uint32_t kernel_find_device(int fd, const struct ip *address)
+{
+    struct owner o = {.address = host_prefix(address)};
+    struct iface device;
+
+    if (iface_addresses(fd, 0, on_owned_address, &o) < 0 || !o.index ||
+        iface_get_index(fd, o.index, &device) < 0)
+        return 0;
+    return slice_starts(slice_str(device.name), SLICE_LIT("flannel")) ? o.index : 0;
 }
 
 int kernel_set_address(int fd, const struct scope *scope, enum family f, const struct ip *address)

@@ -6,6 +6,9 @@
  *   devices, which is what the original leaves behind;
  * - a permanent neighbour on one of its devices;
  * - a forwarding entry on one of its devices for the MAC address of such a neighbour.
+ *
+ * The original's other routes cannot be told from an operator's `ip route add`. They are never
+ * removed, but a route to the same subnet is put in front of them.
  */
 #ifndef FLANNEL_KERNEL_H
 #define FLANNEL_KERNEL_H
@@ -36,6 +39,9 @@ int kernel_apply(int fd, const struct entries *present, const struct entries *wa
 /* Appends the request for one change. It is pure. */
 void kernel_put_change(struct nl_msg *m, enum change what, const struct entry *entry);
 
+/* Returns the index of the device named flannel... that has this address with a full mask, as
+ * kernel_set_address and the original leave it, or 0. */
+uint32_t kernel_find_device(int fd, const struct ip *address);
 /* Gives the device of that family the address, and removes its other addresses that are in scope.
  * Returns 0 or a negated errno. */
 int kernel_set_address(int fd, const struct scope *scope, enum family f, const struct ip *address);

@@ -150,6 +150,41 @@ static int read_pool(const struct json *obj, enum family f, struct pool *p, stru
     return r;
 }
 
+static bool is_named(struct slice key, const char *name)
+{
+    return key.n == strlen(name) && strncasecmp((const char *)key.p, name, key.n) == 0;
+}
+
+static bool is_network_member(struct slice key)
+{
+    for (const struct pool_rules *p = pool_rules; p < pool_rules + FAMILIES; p++)
+        if (is_named(key, p->enable) || is_named(key, p->network) || is_named(key, p->min) ||
+            is_named(key, p->max) || is_named(key, p->len))
+            return true;
+    return is_named(key, "Backend") || is_named(key, "EnableNFTables");
+}
+
+static bool is_backend_member(struct slice key)
+{
+    for (size_t i = 0; i < ARRAY_LEN(backend_fields); i++)
+        if (is_named(key, backend_fields[i].name))
+            return true;
+    return false;
+}
+
+static void list_unknown(const struct json *obj, bool (*known)(struct slice key),
+                         struct network *net)
+{
+    if (!obj || obj->kind != JSON_OBJ)
+        return;
+    json_each (it, obj) {
+        const size_t n = strlen(net->unknown);
+        if (it->key.n && !known(it->key))
+            snprintf(net->unknown + n, sizeof(net->unknown) - n, " %.*s", (int)it->key.n,
+                     (const char *)it->key.p);
+    }
+}
+
 int network_parse(struct arena *a, struct slice text, struct network *ret, struct err *e)
 {
     struct json *obj;
@@ -166,5 +201,9 @@ int network_parse(struct arena *a, struct slice text, struct network *ret, struc
         return r;
     if (!network_has(ret, V4) && !network_has(ret, V6))
         return err_set(e, ERR_CONFIG, "neither EnableIPv4 nor EnableIPv6 is true");
-    return read_backend(a, go_member(obj, "Backend"), &ret->backend, e);
+    const struct json *backend = go_member(obj, "Backend");
+    ret->names_backend = backend != NULL;
+    list_unknown(obj, is_network_member, ret);
+    list_unknown(backend, is_backend_member, ret);
+    return read_backend(a, backend, &ret->backend, e);
 }

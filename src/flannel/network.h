@@ -38,11 +38,22 @@ struct backend_conf {
 struct network {
     struct pool pool[FAMILIES];
     struct backend_conf backend;
+    bool names_backend; /* Without "Backend" the type is udp. */
+    char unknown[128];  /* The members that nothing reads, each after a blank, cut off if long. */
 };
 
 static inline bool network_has(const struct network *n, enum family f)
 {
     return n->pool[f].network.ip.family != 0;
+}
+
+/* Whether the address lies in one of the subnets from SubnetMin to SubnetMax. */
+static inline bool pool_contains(const struct pool *p, const struct ip *ip)
+{
+    if (!ip->family || !cidr_contains(&p->network, ip))
+        return false;
+    const struct ip first = cidr_first(&(struct cidr){*ip, p->subnet_bits});
+    return ip_cmp(&first, &p->min) >= 0 && ip_cmp(&first, &p->max) <= 0;
 }
 
 /* Parses and checks a configuration, and fills in the defaults. Names match in any case. The

@@ -4,7 +4,7 @@
 #include "base/help.h"
 #include "net/subnet_env.h"
 
-#define UPSTREAM "v0.28.0"
+#define UPSTREAM "v0.28.9"
 /* A request to etcd is given up after this long, so it also bounds the wait at SIGTERM. */
 #define ETCD_TIMEOUT_NS (5 * NS_PER_S)
 #define TTL_MAX_NS      ((int64_t)(NS_PER_S * 3600 * 24 * 3650))
@@ -135,9 +135,11 @@ int options_parse(struct options *o, int argc, char **argv, struct err *e)
         fprintf(stderr, UPSTREAM " (stead " STEAD_VERSION ")\n");
     if (help || o->version)
         return 1;
-    if (nwords)
-        return err_set(e, ERR_USAGE, "unexpected argument '%s'; a boolean is written --flag=false",
-                       words[0]);
+    /* systemd makes an empty argument of ${OPTIONS} if the variable is empty. */
+    for (int i = 0; i < nwords; i++)
+        if (words[i][0])
+            return err_set(e, ERR_USAGE,
+                           "unexpected argument '%s'; a boolean is written --flag=false", words[i]);
     r = opt_parse_env(&o->set, environ, false, e);
     return r < 0 ? r : check(o, e);
 }

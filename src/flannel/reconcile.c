@@ -36,6 +36,16 @@ static int check_change(const struct daemon *d, const struct network *net, const
     if (holds_subnet(&d->host) && !subnets_fit(net, d->host.self.subnet, true))
         return err_set(e, ERR_CONFIG,
                        "the host's subnet does not fit it; restart flanneld to get another");
+    if (!d->was_ready)
+        return 0;
+    for (enum family f = V4; f < FAMILIES; f++)
+        if (pool_contains(&net->pool[f], &d->host.uplink.address[f]) ||
+            pool_contains(&net->pool[f], &d->host.self.public_ip[f]))
+            return err_set(e, ERR_CONFIG, "it would give the host's own address to pods");
+    if (net->unknown[0] && strcmp(net->unknown, d->host.network.unknown) != 0)
+        return err_set(e, ERR_CONFIG, "it has unknown members:%s", net->unknown);
+    if (!net->names_backend && b != d->backend)
+        return err_set(e, ERR_CONFIG, "it has no Backend; name udp if that is meant");
     return 0;
 }
 
@@ -59,6 +69,9 @@ static void switch_config(struct daemon *d, const struct network *net, const str
     d->logged_revision = 0;
     d->check = true;
     log_info(FLANNELD, "using the network's configuration", LOG_STR("backend", b->type));
+    if (net->unknown[0])
+        log_warn(FLANNELD, "ignoring unknown members of the configuration",
+                 LOG_STR("names", net->unknown + 1));
 }
 
 /* Returns 1 if the configuration is valid but cannot be used. */
@@ -172,6 +185,25 @@ static void log_ignored(const struct row *row, const char *problem)
     log_warn(FLANNELD, "ignoring a lease", LOG_STR("key", key), LOG_STR("reason", problem));
 }
 
+/* Returns why the lease of another subnet collides with this host, or NULL. */
+static const char *collision(const struct lease *self, const struct row *row)
+{
+    if (lease_same_host(&row->lease, self))
+        return row_is_reservation(row)
+                   ? "it is a reservation for this host's address, which counts only at a start"
+                   : "it has this host's public address";
+    for (enum family f = V4; f < FAMILIES; f++) {
+        const struct lease_data *own = &self->data[f], *other = &row->lease.data[f];
+        if (row->lease.subnet[f].ip.family &&
+            cidr_contains(&row->lease.subnet[f], &self->public_ip[f]))
+            return "its subnet contains this host's public address";
+        if (own->kind == DATA_WIREGUARD && other->kind == DATA_WIREGUARD &&
+            memcmp(own->public_key, other->public_key, LEASE_KEY_LEN) == 0)
+            return "it has this host's WireGuard key; remove the copied key file and restart";
+    }
+    return NULL;
+}
+
 static struct peers select_peers(struct daemon *d, const struct table *t)
 {
     const struct lease *self = &d->host.self;
@@ -183,8 +215,8 @@ static struct peers select_peers(struct daemon *d, const struct table *t)
         const char *problem = row->problem;
         if (row == own)
             continue;
-        if (!problem && lease_same_host(&row->lease, self))
-            problem = "it has this host's public address";
+        if (!problem)
+            problem = collision(self, row);
         if (!problem)
             problem = backend_refuses(d->backend, &d->host.network, &row->lease);
         if (problem && row->revision > d->logged_revision)
@@ -241,6 +273,7 @@ static int sync_entries(struct daemon *d, const struct scope *scope, const struc
         if (network_has(&d->host.network, f))
             plan(d, peers, f, &wanted);
     entries_sort(&wanted);
+    entries_precede_v6(&d->present, &wanted);
     if (r == 0)
         r = kernel_apply(d->host.fd, &d->present, &wanted, &d->counts, e);
     entries_deinit(&d->present);
@@ -274,7 +307,10 @@ static int install(struct daemon *d, const struct table *t, bool check, struct e
     r = firewall_sync(&d->firewall, h->options, &scope, h->self.subnet, e);
     if (report(d, PART_RULES, r, e) < 0 && h->options->ip_masq)
         return r;
-    r = report(d, PART_FILE, subnet_file_sync(h, e), e);
+    /* Once the former network is cleared, its addresses are free for another flanneld. */
+    if (r == 0 && !d->problem[PART_ROUTES])
+        memset(d->former, 0, sizeof(d->former));
+    r = report(d, PART_FILE, subnet_file_sync(h, &d->file_text, e), e);
     d->ready = r == 0;
     return r;
 }

@@ -20,10 +20,10 @@ void subnet_file_read(const char *path, struct cidr ret_network[static FAMILIES]
     }
 }
 
-int subnet_file_sync(const struct host *h, struct err *e)
+int subnet_file_sync(const struct host *h, char **written, struct err *e)
 {
     const char *path = h->options->subnet_file;
-    cleanup_buf struct buf wanted = {.max = SUBNET_ENV_MAX}, present = {.max = SUBNET_ENV_MAX};
+    cleanup_buf struct buf wanted = {.max = SUBNET_ENV_MAX};
     struct subnet_env env = {.mtu = h->mtu, .ip_masq = h->options->ip_masq};
 
     for (enum family f = V4; f < FAMILIES; f++) {
@@ -32,13 +32,28 @@ int subnet_file_sync(const struct host *h, struct err *e)
         env.subnet[f] = h->self.subnet[f];
     }
     int r = subnet_env_format(&env, &wanted);
-    if (r == 0 && file_read(AT_FDCWD, path, &present) == 0 &&
-        slice_eq(buf_slice(&present), buf_slice(&wanted)))
+    if (r == 0 && *written && slice_eq_str(buf_slice(&wanted), *written) && access(path, F_OK) == 0)
         return 0;
     cleanup_free char *copy = xstrdup(path);
     if (r == 0)
         r = file_make_dirs(AT_FDCWD, dirname(copy), 0755);
     if (r == 0)
         r = file_write(AT_FDCWD, path, buf_slice(&wanted), 0644);
-    return r < 0 ? err_set(e, r, "write %s", path) : 0;
+    if (r < 0)
+        return err_set(e, r, "write %s", path);
+    free(*written);
+    *written = xasprintf("%.*s", (int)wanted.n, (const char *)wanted.p);
+    return 0;
+}
+
+int subnet_file_lock(const char *path, int *ret_fd, struct err *e)
+{
+    cleanup_free char *lock = xasprintf("%s.lock", path), *copy = xstrdup(path);
+
+    (void)file_make_dirs(AT_FDCWD, dirname(copy), 0755);
+    *ret_fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (*ret_fd < 0 || file_lock(*ret_fd, 0) != -EWOULDBLOCK)
+        return 0;
+    return err_set(e, ERR_CONFIG,
+                   "another flanneld writes %s; give each network its own --subnet-file", path);
 }

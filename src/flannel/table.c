@@ -5,14 +5,14 @@ static bool in_pool(const struct pool *p, const struct cidr *subnet)
     return subnet->bits > p->network.bits && cidr_covers(&p->network, subnet);
 }
 
-/* Sending to an address within the network would send a tunnel's packets into the tunnel. */
+/* Sending to an address within a subnet would send a tunnel's packets into the tunnel. */
 const char *table_check_address(const struct pool *p, const struct ip *ip)
 {
     uint8_t multicast = ip->family == AF_INET ? 224 : 255;
 
     if (ip_is_loopback(ip) || ip->b[0] >= multicast || ip_eq(ip, &(struct ip){ip->family}))
         return "its public address is a loopback, multicast or unspecified one";
-    return cidr_contains(&p->network, ip) ? "its public address is within the network" : NULL;
+    return pool_contains(p, ip) ? "its public address lies between SubnetMin and SubnetMax" : NULL;
 }
 
 static void reject(struct row *row, enum row_state state, const char *problem)
@@ -31,6 +31,8 @@ static void judge(struct row *row, const struct network *net)
             continue;
         if (l->public_ip[f].family && table_check_address(&net->pool[f], &l->public_ip[f]))
             reject(row, ROW_MISPLACED, table_check_address(&net->pool[f], &l->public_ip[f]));
+        if (l->subnet[f].ip.family && cidr_contains(&l->subnet[f], &l->public_ip[f]))
+            reject(row, ROW_MISPLACED, "its public address is within its subnet");
         if (l->subnet[f].ip.family && !in_pool(&net->pool[f], &l->subnet[f]))
             reject(row, ROW_MISPLACED, "its subnet is not a part of the network");
         any = any || l->subnet[f].ip.family;

@@ -10,6 +10,7 @@
 #define CONFIG   "{\"Network\":\"10.5.0.0/16\",\"SubnetMax\":\"10.5.3.0\"}"
 #define SELF     "{\"PublicIP\":\"192.0.2.1\"}"
 #define OTHER    "{\"PublicIP\":\"192.0.2.2\"}"
+#define CLAIMED  "{\"PublicIP\":\"192.0.2.1\",\"BackendData\":\"x\"}"
 #define KEYS_MAX 3
 #define SEEDS    20 /* A choice that is left to chance is very unlikely to be right this often. */
 
@@ -101,6 +102,13 @@ static void only_a_reservation_may_lie_outside_the_pool(void **state)
     CHECK(.keys = {{"10.5.2.0-23", OTHER}, {"10.6.0.0-24", SELF, true}}, .kind = STEP_CREATE, .subnet = "10.5.1.0-24");
 }
 
+static void a_starting_host_gives_way_only_to_an_unclaimed_reservation(void **state)
+{
+    CHECK(.keys = {{"10.5.2.0-24", SELF}, {"10.5.9.0-24", SELF, true}}, .held = "10.5.2.0-24", .tenure = {.revision = 1}, .kind = STEP_DELETE, .subnet = "10.5.2.0-24");
+    CHECK(.keys = {{"10.5.2.0-24", SELF}, {"10.5.9.0-24", CLAIMED, true}}, .held = "10.5.2.0-24", .tenure = {.revision = 1}, .kind = STEP_UPDATE, .subnet = "10.5.2.0-24");
+    CHECK(.keys = {{"10.5.2.0-24", SELF, true}, {"10.5.9.0-24", SELF, true}}, .held = "10.5.2.0-24", .tenure = {.revision = 1}, .kind = STEP_UPDATE, .subnet = "10.5.2.0-24");
+}
+
 static void a_subnet_in_use_stays_when_the_pool_moves(void **state)
 {
     CHECK(.keys = {{"10.5.9.0-24", SELF}}, .held = "10.5.9.0-24", .tenure = {.revision = 1, .written = true, .in_use = true}, .kind = STEP_KEEP, .subnet = "10.5.9.0-24");
@@ -122,6 +130,7 @@ int main(void)
         cmocka_unit_test(the_previous_subnet_is_taken_if_it_is_free_and_fits),
         cmocka_unit_test(a_lease_is_recognized_by_its_address_or_revision),
         cmocka_unit_test(only_a_reservation_may_lie_outside_the_pool),
+        cmocka_unit_test(a_starting_host_gives_way_only_to_an_unclaimed_reservation),
         cmocka_unit_test(a_subnet_in_use_stays_when_the_pool_moves),
         cmocka_unit_test(an_overwritten_lease_is_taken_back_until_the_limit),
     };

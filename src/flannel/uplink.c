@@ -14,6 +14,7 @@ struct search {
     struct address *v; /* All addresses of the host that could be an uplink's. */
     size_t n;
     struct uplink found;
+    bool with_pool; /* Addresses that are meant for pods count too. */
 };
 
 static enum family family_of(const struct ip *ip)
@@ -34,7 +35,7 @@ static void on_address(void *ctx, uint32_t index, const struct cidr *a)
     struct search *s = ctx;
     enum family f = family_of(&a->ip);
 
-    if (!network_has(s->net, f) || cidr_contains(&s->net->pool[f].network, &a->ip) ||
+    if (!network_has(s->net, f) || (!s->with_pool && pool_contains(&s->net->pool[f], &a->ip)) ||
         ip_is_loopback(&a->ip) || (f == V6 && is_link_local(&a->ip)))
         return;
     s->v = xrealloc(s->v, (s->n + 1) * sizeof(*s->v));
@@ -167,6 +168,23 @@ static int choose(struct search *s, struct err *e)
                    "address for each family of the network");
 }
 
+/* Replaces the reason in e if an interface would have been chosen but for the network's range. */
+static void explain_overlap(struct search *s, struct err *e)
+{
+    char text[IP_TEXT];
+
+    s->n = 0;
+    s->with_pool = true;
+    if (iface_addresses(s->fd, 0, on_address, s) < 0 || choose(s, NULL) < 0)
+        return;
+    const enum family f = pool_contains(&s->net->pool[V4], &s->found.address[V4]) ? V4 : V6;
+    err_set(
+        e, ERR_CONFIG,
+        "the address %s of %s is among those for pods; leave it out of Network, or of the range "
+        "from SubnetMin to SubnetMax",
+        ip_text(&s->found.address[f], text), s->found.iface.name);
+}
+
 int uplink_update(int fd, const struct options *o, const struct network *net, struct uplink *u,
                   struct err *e)
 {
@@ -180,6 +198,8 @@ int uplink_update(int fd, const struct options *o, const struct network *net, st
         r = choose(&s, e);
     if (r == 0)
         *u = s.found;
+    else
+        explain_overlap(&s, e);
     free(s.v);
     return r;
 }
