@@ -30,6 +30,8 @@ executable('skydns', '../src/skydns/main.c', dependencies: dep_skydns, include_d
   install: true, install_dir: libexec)
 executable('flanneld', '../src/flannel/main.c', dependencies: dep_flannel, include_directories: inc,
   install: true, install_dir: libexec)
+configure_file(input: '../src/flannel/mk-docker-opts.sh', output: 'mk-docker-opts.sh', copy: true, install: true,
+  install_dir: libexec, install_mode: 'rwxr-xr-x')
 executable('announce', '../src/announce/main.c', dependencies: dep_announce, include_directories: inc,
   install: true, install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)

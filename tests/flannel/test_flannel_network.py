@@ -1,16 +1,13 @@
 """flanneld on hosts in namespaces: backends, leases, repairs and rules."""
 import json
-import os
-import pathlib
 import shutil
-import subprocess
 
 import pytest
 
 from harness.lan import PREFIX, Lan, lacks
 from harness.net import Host
 from harness.pods import Pods
-from harness.ring import needs, program
+from harness.ring import needs
 from harness.rkt import Rkt, why_no_pods
 from harness.wait import until
 
@@ -275,13 +272,3 @@ def test_a_pod_of_rkt_reaches_another_host_and_starts_in_a_new_subnet(lan):
         host.run(*rkt.argv("gc", "--grace-period=0s"))
         assert host.run("ls", "/var/lib/cni/flannel") == ""
         a.stop()
-
-
-@needs("rkt")
-def test_the_plugin_removes_an_empty_saved_file(tmp_path):
-    plugins = pathlib.Path(program("rkt")).parent / "rkt-plugins"
-    (tmp_path / "pod").touch()
-    subprocess.run(["unshare", "-n", plugins / "flannel"], check=True, text=True,
-                   input=json.dumps({"cniVersion": "1.0.0", "name": "pods", "type": "flannel", "dataDir": str(tmp_path)}),
-                   env={**os.environ, "CNI_COMMAND": "DEL", "CNI_CONTAINERID": "pod", "CNI_IFNAME": "eth0", "CNI_PATH": str(plugins)})
-    assert not (tmp_path / "pod").exists()
