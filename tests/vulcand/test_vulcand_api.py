@@ -44,6 +44,27 @@ def test_an_invalid_frontend_keeps_backends_from_being_deleted(new_vulcand, fres
     v.vctl("backend", "rm", "-id", "a")
 
 
+def test_what_cannot_work_is_refused(new_vulcand):  # noqa: F811
+    v = new_vulcand()
+    v.route("a", 'Path("/")', URL)
+
+    def listener(network, address):
+        return "listeners", {"Listener": {"Id": "x", "Protocol": "http", "Address": {"Network": network, "Address": address}}}
+
+    def middleware(kind, **settings):
+        return "frontends/a/middlewares", {"Middleware": {"Id": "x", "Type": kind, "Middleware": settings}}
+    for (path, body), reason in [
+            *((listener("tcp", f"127.0.0.1:{port}"), "HOST:PORT") for port in (65536, -1, "", "80x", "no-such-service")),
+            (listener("unix", "/" + "x" * 107), "107 bytes"),
+            (middleware("rewrite", Regexp="a", Replacement="/{{"), "Replacement"),
+            (middleware("rewrite", Regexp="a", Replacement="/{{nothing}}"), "not defined"),
+            (middleware("trace", Addr="syslog://127.0.0.1:65536"), ""),
+            (("backends/a/servers", {"Server": {"Id": "x", "URL": "http://127.0.0.1:65536"}}), "not valid")]:
+        status, response = v.api("POST", path, body)
+        assert status == 500 and reason in response["message"], body
+        assert "x" not in v.ids(path)
+
+
 def test_a_seal_key_is_not_overwritten(new_vulcand, tmp_path):  # noqa: F811
     v, path = new_vulcand(), tmp_path / "key"
     path.touch()

@@ -1,7 +1,11 @@
 #include "vulcand/api/responses.h"
 
+#include <sys/un.h>
+
 #include "base/json_write.h"
 #include "base/log.h"
+#include "vulcand/middleware/middleware.h"
+#include "vulcand/proxy/sockets.h"
 
 void respond_json(struct http_exchange *x, int status, struct slice json)
 {
@@ -55,12 +59,30 @@ static int list(struct objects *c, const struct model_key *key, struct json_writ
     return r;
 }
 
+/* Refuses what cannot work although the model accepts it. The model leaves addresses to the proxy,
+ * and keeps a stored rewrite with a malformed template so that its requests fail. */
+static int check_usable(const struct model_object *o, struct err *e)
+{
+    const size_t path_max = sizeof((struct sockaddr_un){0}.sun_path) - 1;
+    char host[SOCKET_HOST_MAX];
+    uint16_t port;
+
+    if (o->kind == MODEL_MIDDLEWARE && o->middleware.type == MODEL_REWRITE)
+        return rewrite_check_replacement(&o->middleware.rewrite, e);
+    if (o->kind == MODEL_LISTENER && !o->listener.is_unix)
+        return socket_split_address(o->listener.address, host, &port, e);
+    if (o->kind == MODEL_LISTENER && strlen(o->listener.address) > path_max)
+        return err_say(e, ERR_MALFORMED, "the path of a socket may have %zu bytes", path_max);
+    return 0;
+}
+
 static int upsert(struct objects *c, const struct model_key *key, struct slice body,
                   struct model_object **ret, struct err *e)
 {
     int64_t ttl_s;
     int r = api_parse_upsert(key->kind, body, ret, &ttl_s, e);
 
+    r = r ?: check_usable(*ret, e);
     r = r ?: objects_put(c, *ret, key->parent, ttl_s, e);
     if (r == 0)
         log_info("api", "upserted", LOG_STR(model_kinds[key->kind].name, (*ret)->id));

@@ -84,6 +84,8 @@ extern const struct middleware_type ratelimit_type, connlimit_type, rewrite_type
 int middleware_new(const struct model_middleware *conf, struct middleware_env *env,
                    struct middleware **ret, struct err *e);
 void middleware_free(struct middleware *m);
+/* Returns 0, or a negative code if the rewrite's template is malformed. Any thread may call it. */
+int rewrite_check_replacement(const struct model_rewrite *conf, struct err *e);
 
 /* These set c->reply and return false, so that begin can return their result. */
 

@@ -34,8 +34,7 @@ static struct rate rate_of(int64_t period_s, int64_t requests, int64_t burst)
     return (struct rate){period_s, token_ns, multiply(token_ns, (uint64_t)(burst ?: requests))};
 }
 
-/* Returns a member whose name matches in any case, 0 if there is none, or -1 if it is no integer.
- */
+/* Returns the member with that name in any case, 0 if there is none, or -1 if it is no integer. */
 static int64_t member(const struct json *object, const char *name)
 {
     int64_t value = 0;

@@ -19,17 +19,32 @@ struct rewrite {
     struct template *template; /* NULL if there are no actions, or if they are malformed */
 };
 
-static int init(struct middleware *m, struct err *e)
+static int parse_replacement(const struct model_rewrite *conf, struct template **ret, struct err *e)
 {
-    struct rewrite *rw = container_of(m, struct rewrite, base);
-    cleanup_free char *text = xstrdup(m->conf->rewrite.replacement);
+    cleanup_free char *text = xstrdup(conf->replacement);
 
     for (char *at = text; (at = strchr(at, '$'));)
         *at = DOLLAR;
-    rw->has_actions = strstr(text, "{{");
+    return template_parse("Replacement", slice_str(text), &(struct template_conf){0}, ret, e);
+}
+
+int rewrite_check_replacement(const struct model_rewrite *conf, struct err *e)
+{
+    struct template *t;
+    int r = parse_replacement(conf, &t, e);
+
+    if (r == 0)
+        template_free(t);
+    return r;
+}
+
+static int init(struct middleware *m, struct err *e)
+{
+    struct rewrite *rw = container_of(m, struct rewrite, base);
+
+    rw->has_actions = strstr(m->conf->rewrite.replacement, "{{");
     /* A malformed template fails the requests that it applies to, rather than let them through. */
-    if (rw->has_actions && template_parse("Replacement", slice_str(text),
-                                          &(struct template_conf){0}, &rw->template, e) < 0)
+    if (rw->has_actions && parse_replacement(&m->conf->rewrite, &rw->template, e) < 0)
         rw->template = NULL;
     return regex_new_bounded(slice_str(m->conf->rewrite.regexp), &rw->regex, e);
 }

@@ -54,6 +54,7 @@ struct listener {
     struct route *scope; /* or NULL */
     SSL_CTX *tls;        /* or NULL */
     uint64_t grace_ns;   /* It is not 0 once the listener is retired. */
+    bool is_superseded;  /* It serves only until the listener with its id and a new address does. */
 
     struct task task;
     int fd; /* -1 while it cannot listen, and after it is retired */
@@ -62,6 +63,7 @@ struct listener {
     struct resolver_waiter waiter;
     uint16_t port;
     int logged_error;
+    bool has_warned; /* about waiting connections, since its queue was last empty */
 };
 
 /* Closes the socket, and lets the clients finish. */

@@ -73,6 +73,36 @@ static int adopt_offered(struct listener *l)
     return -ENOENT;
 }
 
+/* Returns whether other's open socket keeps l, whose address is resolved, from listening. */
+static bool is_in_the_way(const struct listener *other, const struct listener *l)
+{
+    union socket_address bound = {0};
+    struct ip ip;
+
+    if (other->is_unix || l->is_unix)
+        return other->is_unix == l->is_unix && strcmp(other->address, l->address) == 0;
+    getsockname(other->fd, &bound.any, &(socklen_t){sizeof bound});
+    return socket_address_split(&bound, &ip) == l->port &&
+           (socket_is_wildcard(&ip) || socket_is_wildcard(&l->resolver.addresses[0]) ||
+            ip_eq(&ip, &l->resolver.addresses[0]));
+}
+
+static bool has_same_id(const struct listener *other, const struct listener *l)
+{
+    return strcmp(other->id, l->id) == 0;
+}
+
+static void retire_superseded(const struct listener *l,
+                              bool (*matches)(const struct listener *, const struct listener *))
+{
+    list_for_each (it, &l->proxy->listeners) {
+        struct listener *other = container_of(it, struct listener, link);
+
+        if (other->is_superseded && matches(other, l))
+            listener_retire(other, PROXY_HANDOVER_GRACE_NS, false);
+    }
+}
+
 /* Returns a descriptor, -EINPROGRESS while a name is looked up, or an error with e. */
 static int open_socket(struct listener *l, struct err *e)
 {
@@ -81,6 +111,7 @@ static int open_socket(struct listener *l, struct err *e)
     if (r >= 0)
         return r;
     if (l->is_unix) {
+        retire_superseded(l, is_in_the_way);
         r = unix_socket_listen(l->address, SOCKET_BACKLOG, &l->file, e);
         if (r >= 0)
             socket_adopt(r);
@@ -89,8 +120,10 @@ static int open_socket(struct listener *l, struct err *e)
     r = resolver_get(&l->resolver, &l->waiter);
     if (r == 0)
         return -EINPROGRESS;
-    if (r > 0)
+    if (r > 0) {
+        retire_superseded(l, is_in_the_way);
         r = socket_listen(&l->resolver.addresses[0], l->port);
+    }
     return r < 0 ? err_set(e, r, "listen on %s", l->address) : r;
 }
 
@@ -103,6 +136,7 @@ static void start_listening(struct listener *l)
     task_set_timeout(&l->task, r < 0 ? LISTEN_RETRY_NS : 0);
     if (r == 0) {
         l->fd = take_fd(&fd);
+        retire_superseded(l, has_same_id);
         log_info("proxy", "listening", LOG_STR("listener", l->id), LOG_STR("address", l->address));
     } else if (r != -EINPROGRESS && r != l->logged_error) {
         l->logged_error = r;
@@ -139,13 +173,17 @@ static void accept_some(struct listener *l)
 
         if (r == 0)
             continue;
-        if (r == -EAGAIN || !has_waiting_client(l))
+        if (r == -EAGAIN || !has_waiting_client(l)) {
+            l->has_warned = false;
             return;
+        }
         if (is_at_limit ? client_evict(p) : proxy_free_descriptor(p))
             break;
-        if (proxy_may_warn(p))
+        if (!l->has_warned && proxy_may_warn(p)) {
+            l->has_warned = true;
             log_warn("proxy", "new connections have to wait", LOG_STR("listener", l->id),
                      LOG_STR("error", is_at_limit ? "-maxConnections is reached" : err_text(r)));
+        }
         task_set_timeout(&l->task, ACCEPT_RETRY_NS);
         return;
     }
@@ -165,8 +203,13 @@ static void listener_run(struct task *task)
 
 void listener_start_all(struct proxy *p)
 {
-    list_for_each (it, &p->listeners)
-        start_listening(container_of(it, struct listener, link));
+    list_for_each (it, &p->listeners) {
+        struct listener *l = container_of(it, struct listener, link);
+
+        /* None has listened yet, so starting one cannot retire the next. */
+        assert(!l->is_superseded);
+        start_listening(l);
+    }
 }
 
 static void listener_free(struct listener *l)
@@ -225,8 +268,8 @@ static int listener_new(struct proxy *p, const char *id, const struct model_list
     list_init(&l->clients);
     list_init(&l->waiter.link);
     task_init(&l->task, &p->scheduler, listener_run);
-    if (!l->is_unix && socket_split_address(l->address, host, &l->port) < 0)
-        r = err_say(e, -EINVAL, "the address '%s' is not HOST:PORT", l->address);
+    if (!l->is_unix)
+        r = socket_split_address(l->address, host, &l->port, e);
     resolver_init(&l->resolver, strcmp(host, "localhost") == 0 ? "127.0.0.1" : host);
     if (r == 0 && *config->scope)
         r = route_new(config->scope, &l->scope, e);
@@ -239,20 +282,24 @@ static int listener_new(struct proxy *p, const char *id, const struct model_list
     return r;
 }
 
-static struct listener *find(struct proxy *p, const char *id)
+/* l takes the place of old, or is NULL if the listener is deleted. */
+static void replace(struct listener *old, const struct listener *l)
 {
-    list_for_each (it, &p->listeners) {
-        struct listener *l = container_of(it, struct listener, link);
-
-        if (strcmp(l->id, id) == 0)
-            return l;
+    if (l && old->fd >= 0) {
+        if (old->is_unix != l->is_unix || strcmp(old->address, l->address) != 0) {
+            old->is_superseded = true;
+            return;
+        }
+        task_unwatch(&old->task, old->fd);
+        proxy_offer_socket(l->proxy, &(struct proxy_socket){l->is_unix ? "unix" : "tcp", l->address,
+                                                            take_fd(&old->fd)});
     }
-    return NULL;
+    listener_retire(old, PROXY_HANDOVER_GRACE_NS, false);
 }
 
 void proxy_set_listener(struct proxy *p, const char *id, const struct model_listener *config)
 {
-    struct listener *old = find(p, id), *l = NULL;
+    struct listener *l = NULL;
     struct err e;
 
     if (p->state == PROXY_DRAINING)
@@ -262,14 +309,12 @@ void proxy_set_listener(struct proxy *p, const char *id, const struct model_list
                   LOG_STR("error", e.msg));
         return;
     }
-    if (old && l && old->fd >= 0 && old->is_unix == l->is_unix &&
-        strcmp(old->address, l->address) == 0) {
-        task_unwatch(&old->task, old->fd);
-        proxy_offer_socket(
-            p, &(struct proxy_socket){l->is_unix ? "unix" : "tcp", l->address, take_fd(&old->fd)});
+    list_for_each (it, &p->listeners) {
+        struct listener *old = container_of(it, struct listener, link);
+
+        if (strcmp(old->id, id) == 0)
+            replace(old, l);
     }
-    if (old)
-        listener_retire(old, PROXY_HANDOVER_GRACE_NS, false);
     if (!l)
         return;
     list_add_tail(&p->listeners, &l->link);

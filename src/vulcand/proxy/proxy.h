@@ -33,7 +33,8 @@ void proxy_close(struct proxy *p);
 void proxy_free(struct proxy *p);
 
 /* Puts a listener, or deletes it if config is NULL, which is not kept. A socket whose address stays
- * is kept open. A listener that cannot listen is logged, and tries again every second. */
+ * is kept open. A listener that cannot listen is logged, and tries again every second. Until it
+ * succeeds, its previous address stays open, unless that is in the way of a configured listener. */
 void proxy_set_listener(struct proxy *p, const char *id, const struct model_listener *config);
 /* Closes the idle connections to an upstream that routing has retired. */
 void proxy_retire_upstream(struct upstream *u);

@@ -10,6 +10,8 @@
 #define UNSENT_BYTES    (128 << 10)
 #define KEEPALIVE_S_MAX 32767 /* the kernel's */
 
+static const struct ip any4 = {.family = AF_INET}, any6 = {.family = AF_INET6};
+
 static void set_option(int fd, int level, int name, int value)
 {
     setsockopt(fd, level, name, &value, sizeof value);
@@ -27,18 +29,32 @@ static void tune(int fd, uint64_t keepalive_ns)
     set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, seconds);
 }
 
-int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port)
+/* Returns the port with that number or name, or -1. */
+static int parse_port(const char *text)
+{
+    struct servent entry, *found = NULL;
+    char room[1024], *end;
+
+    if (text[0] >= '0' && text[0] <= '9') {
+        unsigned long port = strtoul(text, &end, 10);
+
+        return *end || port > UINT16_MAX ? -1 : (int)port;
+    }
+    getservbyname_r(text, "tcp", &entry, room, sizeof room, &found);
+    return found ? ntohs((uint16_t)found->s_port) : -1;
+}
+
+int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port,
+                         struct err *e)
 {
     const char *colon = strrchr(address, ':');
-    char *end;
+    const int port = colon ? parse_port(colon + 1) : -1;
+    struct slice host = slice_trim(slice_of(address, colon ? (size_t)(colon - address) : 0), "[]");
 
-    if (!colon || colon[1] < '0' || colon[1] > '9')
-        return -EINVAL;
-    unsigned long port = strtoul(colon + 1, &end, 10);
-    struct slice host = slice_trim(slice_of(address, (size_t)(colon - address)), "[]");
-
-    if (*end || port > UINT16_MAX || host.n >= SOCKET_HOST_MAX)
-        return -EINVAL;
+    if (port < 0 || host.n >= SOCKET_HOST_MAX)
+        return err_say(e, -EINVAL,
+                       "the address '%s' is not HOST:PORT with a port up to 65535 or a known name",
+                       address);
     if (host.n == 0)
         host = SLICE_LIT("::");
     snprintf(ret_host, SOCKET_HOST_MAX, "%.*s", (int)host.n, (const char *)host.p);
@@ -63,11 +79,14 @@ static int listen_on(const struct ip *ip, uint16_t port)
     return take_fd(&fd);
 }
 
+bool socket_is_wildcard(const struct ip *ip)
+{
+    return ip_eq(ip, &any4) || ip_eq(ip, &any6);
+}
+
 int socket_listen(const struct ip *ip, uint16_t port)
 {
-    static const struct ip any4 = {.family = AF_INET}, any6 = {.family = AF_INET6};
-
-    if (!ip_eq(ip, &any4) && !ip_eq(ip, &any6))
+    if (!socket_is_wildcard(ip))
         return listen_on(ip, port);
     int fd = listen_on(&any6, port);
 
@@ -81,8 +100,8 @@ int socket_listen_at(const char *address, struct err *e)
     struct addrinfo *found;
     uint16_t port;
 
-    if (socket_split_address(address, host, &port) < 0)
-        return err_set(e, -EINVAL, "listen on %s", address);
+    if (socket_split_address(address, host, &port, e) < 0)
+        return -EINVAL;
     int r = getaddrinfo(host, NULL, &hints, &found);
     if (r != 0)
         return err_say(e, -ENXIO, "listen on %s: %s", address, gai_strerror(r));

@@ -8,8 +8,12 @@
 #define SOCKET_BACKLOG  65535 /* The kernel lowers it to net.core.somaxconn. */
 #define SOCKET_HOST_MAX 256   /* bytes of a DNS name with its NUL */
 
-/* Splits "host:port" or "[host]:port". An empty host becomes "::". Returns 0 or -EINVAL. */
-int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port);
+/* Splits "host:port" or "[host]:port". An empty host becomes "::". As in Go, the port may be a name
+ * from /etc/services. Returns 0 or -EINVAL. Any thread may call it. */
+int socket_split_address(const char *address, char ret_host[SOCKET_HOST_MAX], uint16_t *ret_port,
+                         struct err *e);
+/* Returns whether ip is 0.0.0.0 or ::. */
+bool socket_is_wildcard(const struct ip *ip);
 
 /* Each returns a descriptor or a negated errno. As in Go, 0.0.0.0 and :: both listen on all
  * addresses of both families. */

@@ -37,8 +37,7 @@ void stats_free(struct stats *s);
 
 /* The functions below take NULL for stats without a record. */
 void stats_summarize(struct stats *s, uint64_t now_ns, struct stats_summary *ret);
-/* Returns the latency that this percentage of round trips did not exceed, or 0 if there are none.
- */
+/* Returns the latency that this percentage of round trips did not exceed, or 0 without any. */
 uint64_t stats_latency_ns(struct stats *s, double percent, uint64_t now_ns);
 /* Fills in all but the latencies, which take longer. */
 void stats_count(struct stats *s, uint64_t now_ns, struct stats_summary *ret);
