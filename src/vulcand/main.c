@@ -1,7 +1,6 @@
 /* vulcand: wires the store, routing, the proxy and the API together, and follows the signals. */
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 
 #include "base/clock.h"
@@ -14,8 +13,6 @@
 #include "vulcand/proxy/handover.h"
 #include "vulcand/proxy/health.h"
 #include "vulcand/proxy/sockets.h"
-
-#define SPARE_DESCRIPTORS 64 /* for listeners, etcd, the API and logs */
 
 static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR2, SIGCHLD};
 
@@ -40,6 +37,7 @@ struct vulcand {
     struct handover *handover; /* while a new binary is starting */
     char *address, *api_address;
     int api_fd;
+    int successor;       /* the id of the new binary's process, or 0 */
     unsigned n_draining; /* of the proxy and the API */
 };
 
@@ -79,6 +77,10 @@ static void stop(struct vulcand *v)
         proxy_abort(v->proxy);
         return;
     }
+    /* The original is upgraded by SIGUSR2 and then SIGTERM, so the new process must go on. */
+    if (v->successor)
+        log_warn("vulcand", "this process stops, but the new binary goes on",
+                 LOG_I64("pid", v->successor));
     if (v->state != HANDED_OVER) {
         notify_tell(NOTIFY_STOPPING);
         drain(v, v->handover || (v->state == LOADING && getenv("VULCAND_FILES_KEY")));
@@ -93,6 +95,7 @@ static void on_handed_over(void *ctx, int pid)
     struct vulcand *v = ctx;
 
     v->handover = NULL;
+    v->successor = pid;
     if (pid == 0) {
         log_error("vulcand", "the new binary has ended without serving, so this one goes on");
         return;
@@ -121,6 +124,8 @@ static void upgrade(struct vulcand *v)
         r = handover_start(&v->loop, v->argv, v->proxy, &api, on_handed_over, v, &v->handover, &e);
     if (r < 0)
         log_error("vulcand", "no new binary is started", LOG_STR("error", e.msg));
+    else
+        v->successor = handover_pid(v->handover);
 }
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -176,25 +181,33 @@ static int open_default_listener(struct vulcand *v, struct err *e)
     return 0;
 }
 
-/* Nothing listens before the configuration is there, so no request is answered without it. */
+static int open_api(struct vulcand *v, struct err *e)
+{
+    if (v->api_fd < 0 && (v->api_fd = socket_listen_at(v->api_address, e)) < 0)
+        return v->api_fd;
+    return api_new(&v->loop,
+                   &(struct api_conf){.fd = v->api_fd,
+                                      .store = v->store,
+                                      .routing = v->routing,
+                                      .write_metrics = write_metrics,
+                                      .ctx = v},
+                   &v->api, e);
+}
+
+/* No listener is open before the configuration is there, so no request is answered without it. */
 static int begin_serving(struct vulcand *v, struct err *e)
 {
     cleanup_free char *pid = xasprintf("%d", getpid());
-    int r = v->conf.default_listener ? open_default_listener(v, e) : 0;
+    int r = routing_check_seal_key(v->routing, e);
 
-    if (r == 0 && v->api_fd < 0)
-        r = v->api_fd = socket_listen_at(v->api_address, e);
-    if (r >= 0)
-        r = api_new(&v->loop,
-                    &(struct api_conf){.fd = v->api_fd,
-                                       .store = v->store,
-                                       .routing = v->routing,
-                                       .write_metrics = write_metrics,
-                                       .ctx = v},
-                    &v->api, e);
+    if (r == 0 && v->conf.default_listener)
+        r = open_default_listener(v, e);
+    if (r == 0 && !v->api)
+        r = open_api(v, e);
     if (r < 0)
         return r;
     proxy_start(v->proxy);
+    api_set_ready(v->api);
     v->state = SERVING;
     if (or_null(v->conf.pid_path) &&
         (r = file_write(AT_FDCWD, v->conf.pid_path, slice_str(pid), 0644)) < 0)
@@ -255,19 +268,6 @@ static int open_store(struct vulcand *v, struct err *e)
     return r < 0 ? r : store_new(&v->loop, &conf, &v->store, e);
 }
 
-/* Every client may need a second descriptor for its server. */
-static void fit_descriptor_limit(struct proxy_options *o)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-    o->max_connections = MIN(
-        o->max_connections, (MAX(limit.rlim_max, 2ul * SPARE_DESCRIPTORS) - SPARE_DESCRIPTORS) / 2);
-}
-
 static int open_modules(struct vulcand *v, struct err *e)
 {
     struct conf *c = &v->conf;
@@ -296,12 +296,13 @@ static int open_modules(struct vulcand *v, struct err *e)
                        &v->report, e);
     if (r < 0)
         return r;
-    fit_descriptor_limit(&c->proxy);
     r = proxy_new(&v->loop, &c->proxy, v->routing, v->certs, &v->proxy);
     if (r < 0)
         return err_set(e, r, "start the proxy");
     health_start(v->proxy);
-    return handover_inherit(v->proxy, v->api_address, &v->api_fd, e);
+    r = handover_inherit(v->proxy, v->api_address, &v->api_fd, e);
+    /* The old process goes on serving an inherited socket until this one is ready. */
+    return r < 0 || v->api_fd >= 0 ? r : open_api(v, e);
 }
 
 static void close_modules(struct vulcand *v)

@@ -2,6 +2,7 @@
 import contextlib
 import http.client
 import os
+import re
 import select
 import signal
 import socket
@@ -10,7 +11,7 @@ import threading
 import pytest
 
 from harness.ring import program
-from harness.vulcand import new_backend, new_vulcand
+from harness.vulcand import Vulcand, new_backend, new_vulcand
 from harness.wait import PATIENCE_S, until
 from vulcand_wire import add_listener, connect, listens, raw_server, read_all, read_head
 
@@ -95,6 +96,30 @@ def test_a_new_binary_takes_over_and_a_broken_one_does_not(new_vulcand, new_back
             assert select.select([successor], [], [], PATIENCE_S)[0]
             os.close(successor)
     assert "Sanitizer" not in v.log
+
+
+@pytest.mark.slow
+def test_a_new_binary_outlasts_a_sigterm_to_the_old_one_under_stead(fresh, tmp_path):
+    stead = tmp_path / "stead-vulcand"
+    stead.write_text(f'#!/bin/sh\nexec {program("stead")} vulcand "$@"\n')
+    stead.chmod(0o755)
+    with Vulcand("-logSeverity", "info", etcd=fresh, binary=str(stead)) as v:
+        v.start()
+        fresh.kill()
+        v.process.send_signal(signal.SIGUSR2)
+        until(lambda: "cannot load the configuration" in v.log)
+        with open(f"/proc/{v.pid}/task/{v.pid}/children") as children:
+            pid = int(children.read())
+        successor = os.pidfd_open(pid)
+        try:
+            assert {v.api("GET", "status")[0] for _ in range(10)} == {200}
+            assert v.stop() == 0 and re.search(rf"level=warn .*the new binary goes on.* pid={pid}\n", v.log)
+            fresh.start()
+            assert v.get().status == 404
+        finally:
+            signal.pidfd_send_signal(successor, signal.SIGTERM)
+            assert select.select([successor], [], [], PATIENCE_S)[0]
+            os.close(successor)
 
 
 @pytest.mark.parametrize("finishes", [True, False])

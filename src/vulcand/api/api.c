@@ -16,7 +16,7 @@ struct api {
     struct api_conf conf;
     struct io_server *server;
     struct workers *workers;
-    bool on_loopback;
+    bool on_loopback, is_ready;
     void (*done)(void *ctx);
     void *done_ctx;
 };
@@ -102,6 +102,10 @@ static void handle(void *ctx, struct http_exchange *x)
         respond_message(x, 403, refusal);
         return;
     }
+    if (!api->is_ready && (action == API_STATUS || action >= API_LIST)) {
+        respond_message(x, 503, "the configuration has not been loaded yet");
+        return;
+    }
     if (action >= API_LIST) {
         workers_submit(api->workers, x, action, &key);
         return;
@@ -157,6 +161,11 @@ int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, stru
     else
         *ret = api;
     return r;
+}
+
+void api_set_ready(struct api *api)
+{
+    api->is_ready = true;
 }
 
 static void on_workers_stopped(void *ctx)

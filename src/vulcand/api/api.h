@@ -25,6 +25,8 @@ struct api_conf {
 
 /* Starts to serve once the loop runs. Returns 0 or a negative code. */
 int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, struct err *e);
+/* Says that traffic is being served. Until then, the status and the objects respond with 503. */
+void api_set_ready(struct api *api);
 /* Stops accepting, finishes the requests that have begun, frees the API and then calls done. */
 void api_stop(struct api *api, void (*done)(void *ctx), void *ctx);
 

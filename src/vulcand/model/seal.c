@@ -95,8 +95,7 @@ int model_unseal(const struct model_seal_key *key, struct slice sealed, struct m
     uint8_t *plain = block_new(&scratch, n);
 
     if (crypto_secretbox_open_easy(plain, s.box.p, s.box.n, s.nonce.p, key->bytes) != 0)
-        return err_set(e, ERR_MALFORMED,
-                       "the key pair is damaged, or sealed with another -sealKey");
+        return err_set(e, ERR_CONFIG, "the key pair is damaged, or sealed with another -sealKey");
     *ret = (struct model_key_pair){0};
     if (!read_object(slice_of(plain, n), key_pair_fields, ret, memory))
         return err_set(e, ERR_MALFORMED, "the sealed value is not a key pair");

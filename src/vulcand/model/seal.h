@@ -21,8 +21,8 @@ int model_seal_key_parse(const char *hex, struct model_seal_key *ret, struct err
 int model_seal(const struct model_seal_key *key, const struct model_key_pair *pair,
                struct buf *out);
 struct model_block;
-/* Opens a sealed form into memory that is added to the list of an object. Returns 0, or
- * ERR_MALFORMED if it is damaged or was sealed with another key. */
+/* Opens a sealed form into memory that is added to the list of an object. Returns 0, ERR_CONFIG if
+ * the key does not open it, or ERR_MALFORMED. */
 int model_unseal(const struct model_seal_key *key, struct slice sealed, struct model_block **memory,
                  struct model_key_pair *ret, struct err *e);
 /* Returns 0 if both parts are PEM and the certificate is the key's, or ERR_MALFORMED. */

@@ -1,7 +1,10 @@
+#include <sys/resource.h>
+
 #include "base/log.h"
 #include "vulcand/proxy/pool.h"
 
-#define WARNINGS_PER_S 5 /* on average, with bursts of ten seconds' worth */
+#define WARNINGS_PER_S    5  /* on average, with bursts of ten seconds' worth */
+#define SPARE_DESCRIPTORS 64 /* for listeners, etcd, the API and logs */
 
 struct slice proxy_date(struct proxy *p)
 {
@@ -49,6 +52,19 @@ static void check_drained(struct task *task)
         take_ptr (&p->drained)(p->drained_ctx);
 }
 
+/* Every client may need a second descriptor for its server. */
+static void fit_descriptor_limit(struct proxy_options *o)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+    o->max_connections = MIN(
+        o->max_connections, (MAX(limit.rlim_max, 2ul * SPARE_DESCRIPTORS) - SPARE_DESCRIPTORS) / 2);
+}
+
 int proxy_new(uv_loop_t *loop, const struct proxy_options *options, struct routing *routing,
               struct certs *certs, struct proxy **ret)
 {
@@ -58,6 +74,7 @@ int proxy_new(uv_loop_t *loop, const struct proxy_options *options, struct routi
     if (r < 0)
         return r;
     p->options = *options;
+    fit_descriptor_limit(&p->options);
     p->routing = routing;
     p->certs = certs;
     list_init(&p->listeners);

@@ -161,13 +161,16 @@ enum dispatch_step dispatch_begin(struct dispatch *d, struct routing *r, const s
     if (find_frontend(d, scope) && run_middlewares(d, now_ns)) {
         d->path = d->call.path;
         d->query = d->call.query;
-        if (pick_server(d, false, now_ns)) {
+        const bool is_invalid = d->backend->settings == r->invalid_backend;
+
+        if (!is_invalid && pick_server(d, false, now_ns)) {
             d->rewrites_body = d->call.rewrites_body;
             return DISPATCH_FORWARD;
         }
         middleware_reply(&d->call, 503);
-        d->call.problem = d->backend->balancer.n ? "all servers of the backend are down"
-                                                 : "the backend has no servers";
+        d->call.problem = is_invalid               ? "the value of the backend is invalid"
+                          : d->backend->balancer.n ? "all servers of the backend are down"
+                                                   : "the backend has no servers";
     }
     observe(d, d->call.reply.status, 0, now_ns);
     return respond(d, now_ns);

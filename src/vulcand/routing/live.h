@@ -102,6 +102,8 @@ struct routing {
     struct alias *aliases;
     size_t n_aliases;
     struct settings *default_backend;
+    struct settings *invalid_backend; /* stands in for a backend whose only value is bad */
+    struct err seal_error;            /* about the last host that the seal key did not open */
     struct routing_totals totals;
     uint64_t quiet_until_ns; /* Problems with requests are logged once a second at most. */
 };

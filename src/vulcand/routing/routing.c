@@ -66,6 +66,26 @@ static const struct {
     [MODEL_SERVER] = {live_server_settings, live_server_set},
 };
 
+static void refuse_value(struct routing *r, struct slice name, const struct model_key *key,
+                         const struct err *e)
+{
+    cleanup_free char *text = xasprintf("%.*s", (int)name.n, (const char *)name.p);
+    const struct settings *old = kinds[key->kind].get(r, key);
+    const char *message = "bad value is ignored";
+
+    if (old && old != r->invalid_backend) {
+        message = "bad value; the previous one stays in force";
+    } else if (key->kind == MODEL_BACKEND) {
+        /* The defaults could reach its servers with another protocol, or trust other servers. */
+        message = "bad value; the backend responds with 503";
+        live_backend_set(r, key, r->invalid_backend, NULL);
+    }
+    if (key->kind == MODEL_HOST && e->code == ERR_CONFIG)
+        err_say(&r->seal_error, e->code, "%s: %s", text, e->msg);
+    r->totals.n_bad_values++;
+    log_warn("routing", message, LOG_STR("key", text), LOG_STR("error", e->msg));
+}
+
 void routing_put(struct routing *r, struct slice name, struct slice value)
 {
     struct settings *s = NULL;
@@ -76,15 +96,10 @@ void routing_put(struct routing *r, struct slice name, struct slice value)
         return;
     const struct settings *old = kinds[key.kind].get(r, &key);
     /* Heartbeats put the same value again, which must not reset a limit or close a connection. */
-    if (old && old->digest == siphash13(r->env.seed, value))
+    if (old && old != r->invalid_backend && old->digest == siphash13(r->env.seed, value))
         return;
-    if ((settings_new(r, &key, value, &s, &e) ?: kinds[key.kind].set(r, &key, s, &e)) < 0) {
-        cleanup_free char *text = xasprintf("%.*s", (int)name.n, (const char *)name.p);
-        r->totals.n_bad_values++;
-        log_warn("routing",
-                 old ? "bad value; the previous one stays in force" : "bad value is ignored",
-                 LOG_STR("key", text), LOG_STR("error", e.msg));
-    }
+    if ((settings_new(r, &key, value, &s, &e) ?: kinds[key.kind].set(r, &key, s, &e)) < 0)
+        refuse_value(r, name, &key, &e);
     settings_unref(s);
 }
 
@@ -117,6 +132,16 @@ void routing_commit(struct routing *r)
                      LOG_STR("frontend", f->id), LOG_STR("backend", f->backend->id));
         list_del(it);
     }
+}
+
+int routing_check_seal_key(const struct routing *r, struct err *e)
+{
+    map_for_each (it, &r->hosts) {
+        if (((const struct settings *)it->value)->object->host.key_pair)
+            return 0;
+    }
+    *e = r->seal_error;
+    return e->code;
 }
 
 static void parse_aliases(struct routing *r)
@@ -152,8 +177,11 @@ int routing_new(const struct routing_options *options, struct routing **ret, str
     list_init(&r->changed);
     histogram_init(&r->totals.duration, &duration_bounds);
     parse_aliases(r);
-    int code = settings_new(r, &(struct model_key){MODEL_BACKEND, SLICE_LIT("default")},
-                            SLICE_LIT("{\"Type\":\"http\"}"), &r->default_backend, e);
+    const struct model_key key = {MODEL_BACKEND, SLICE_LIT("default")};
+    const struct slice defaults = SLICE_LIT("{\"Type\":\"http\"}");
+    int code = settings_new(r, &key, defaults, &r->default_backend, e);
+
+    code = code ?: settings_new(r, &key, defaults, &r->invalid_backend, e);
     if (code < 0)
         routing_free(r);
     else
@@ -217,6 +245,7 @@ void routing_free(struct routing *r)
     each_value(r, &r->hosts, drop_settings);
     each_value(r, &r->listeners, drop_settings);
     settings_unref(r->default_backend);
+    settings_unref(r->invalid_backend);
     router_free(r->router);
     free(r->aliases);
     free(r->alias_text);

@@ -2,8 +2,9 @@
  * routing: the live configuration, which is what the proxy serves from.
  *
  * It is fed with keys and their values in any order. A value that is not valid is reported, and the
- * last good value of its key stays in force. Objects are reference counted, so a request keeps what
- * it began with. Everything here runs on the event loop's thread.
+ * last good value of its key stays in force. A backend without one gets no requests. Objects are
+ * reference counted, so a request keeps what it began with. Everything here runs on the event
+ * loop's thread.
  */
 #ifndef VULCAND_ROUTING_ROUTING_H
 #define VULCAND_ROUTING_ROUTING_H
@@ -55,5 +56,8 @@ void routing_put(struct routing *r, struct slice key, struct slice value);
 void routing_delete(struct routing *r, struct slice key);
 /* Ends a batch of changes. It must be called before the next request is dispatched. */
 void routing_commit(struct routing *r);
+/* Returns ERR_CONFIG if there have been sealed key pairs and the seal key has opened none of them,
+ * which means that it is wrong or missing. Otherwise returns 0. */
+int routing_check_seal_key(const struct routing *r, struct err *e);
 
 #endif

@@ -46,6 +46,21 @@ static void a_bad_value_leaves_the_last_good_one(void **state)
     assert_int_equal(routing->totals.n_bad_values, 2);
 }
 
+static void a_backend_whose_only_value_is_bad_gets_no_requests(void **state)
+{
+    put("backends/b/backend", "{");
+    put("backends/b/backend", "{'Type':'http','Settings':{'Protocol':'http3'}}");
+    EXPECT("GET h /", "503 Service Unavailable");
+    put("backends/b/backend", "{'Type':'http'}");
+    put("backends/b/backend", "{");
+    EXPECT("GET h /", "one /");
+    delete_key("backends/b/backend");
+    put("backends/b/backend", "{");
+    EXPECT("GET h /", "503 Service Unavailable");
+    delete_key("backends/b/backend");
+    EXPECT("GET h /", "one /");
+}
+
 static void an_alias_adds_a_route_and_a_scope_removes_some(void **state)
 {
     struct exchange x;
@@ -223,6 +238,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(keys_may_come_in_any_order),
         TEST(a_bad_value_leaves_the_last_good_one),
+        TEST(a_backend_whose_only_value_is_bad_gets_no_requests),
         TEST(an_alias_adds_a_route_and_a_scope_removes_some),
         TEST(a_regexp_that_gives_up_does_not_fall_to_another_route),
         TEST(only_real_changes_reach_the_proxy),
