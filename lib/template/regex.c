@@ -25,6 +25,30 @@ struct regex {
     size_t position;    /* of the previous step */
 };
 
+/* In Go, a hyphen after a class stands for itself, as in [\w-.]. PCRE2 takes it for a bad range, so
+ * it gets a backslash, which does no harm outside brackets. out has room for twice the pattern.
+ * Returns the new length. */
+static size_t escape_hyphens(struct slice pattern, char *out)
+{
+    bool is_quoted = false, follows_class = false;
+    size_t n = 0;
+
+    for (size_t i = 0; i < pattern.n; i++) {
+        const char c = (char)pattern.p[i], next = i + 1 < pattern.n ? (char)pattern.p[i + 1] : 0;
+
+        if (c == '-' && follows_class)
+            out[n++] = '\\';
+        out[n++] = c;
+        follows_class = !is_quoted && c == ']' && i > 0 && pattern.p[i - 1] == ':';
+        if (c == '\\' && next && (!is_quoted || next == 'E')) {
+            out[n++] = (char)pattern.p[++i];
+            is_quoted = next == 'Q';
+            follows_class = strchr("dDsSwW", next);
+        }
+    }
+    return n;
+}
+
 static int compile(struct slice pattern, uint32_t options, struct regex **ret, struct err *e)
 {
     PCRE2_UCHAR words[120];
@@ -35,11 +59,10 @@ static int compile(struct slice pattern, uint32_t options, struct regex **ret, s
         return err_say(e, ERR_LIMIT, "it has %zu bytes, more than %d", pattern.n,
                        REGEX_PATTERN_MAX);
     struct regex *r = xcalloc(1, sizeof *r);
-    r->pattern =
-        memcpy(xmalloc(pattern.n + 1), pattern.n ? pattern.p : (const uint8_t *)"", pattern.n);
-    r->pattern_len = pattern.n;
+    r->pattern = xmalloc(2 * pattern.n + 1);
+    r->pattern_len = escape_hyphens(pattern, r->pattern);
     r->options = options;
-    r->code = pcre2_compile((PCRE2_SPTR)r->pattern, pattern.n, options, &code, &at, NULL);
+    r->code = pcre2_compile((PCRE2_SPTR)r->pattern, r->pattern_len, options, &code, &at, NULL);
     if (!r->code) {
         pcre2_get_error_message(code, words, sizeof words);
         regex_free(r);
