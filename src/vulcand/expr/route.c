@@ -22,6 +22,8 @@ static int add_matcher(struct route *route, const struct syntax_node *call, stru
         int r = syntax_check_args(call, has_name ? "ss" : "s", e);
         if (r < 0)
             return r;
+        if (!functions[i].is_regexp)
+            route->sort_key[call[call->n_args].end - 1] = '<' + 1;
         r = matcher_init(&route->matchers[route->n++], functions[i].part,
                          has_name ? call[1].text : NULL, call[call->n_args].text,
                          functions[i].is_regexp, e);
@@ -53,7 +55,7 @@ int route_new(const char *text, struct route **ret, struct err *e)
     for (int i = 0; i < tree.n; i++)
         n_calls += tree.nodes[i].kind == SYNTAX_CALL;
     struct route *route = xcalloc(1, sizeof *route + n_calls * sizeof route->matchers[0]);
-    route->text = xstrdup(text);
+    route->sort_key = xstrdup(text);
     r = add_matchers(route, tree.nodes, tree.root, e);
     if (r < 0)
         route_free(route);
@@ -68,7 +70,7 @@ void route_free(struct route *route)
         return;
     for (size_t i = 0; i < route->n; i++)
         matcher_deinit(&route->matchers[i]);
-    free(route->text);
+    free(route->sort_key);
     free(route);
 }
 
@@ -81,6 +83,13 @@ int route_check(const char *text, struct err *e)
     return r;
 }
 
+/* As in the original, a pattern that another follows needs its part to be there. Routes such as
+ * Header("X-Key", "<key>") && Path("/") rely on that. */
+static bool lacks_part(const struct matcher *m, const struct matcher_input *in)
+{
+    return !m[0].is_prefix && !m[1].is_prefix && !matcher_input_part(in, m->part, m->header).n;
+}
+
 int route_match(const struct route *route, const struct matcher_input *in)
 {
     int result = 1;
@@ -88,7 +97,7 @@ int route_match(const struct route *route, const struct matcher_input *in)
     /* A matcher that gave up does not count if another one fails. */
     for (size_t i = 0; i < route->n; i++) {
         int r = matcher_test(&route->matchers[i], in);
-        if (r == 0)
+        if (r == 0 || (i + 1 < route->n && lacks_part(&route->matchers[i], in)))
             return 0;
         result = MIN(result, r);
     }

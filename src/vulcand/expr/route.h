@@ -10,7 +10,9 @@
 #include "vulcand/expr/matcher.h"
 
 struct route {
-    char *text;
+    /* The text, with each pattern's closing quote replaced by a byte that sorts after '<'. The
+     * original prefers the text that is last in byte order, but Path("/a/") to Path("/a/<id>"). */
+    char *sort_key;
     size_t n;
     struct matcher matchers[];
 };

@@ -193,8 +193,8 @@ static void try_entry(struct search *s, struct router_entry *entry)
 {
     const struct router_entry *best = s->result.entry;
 
-    if (best &&
-        (strcmp(entry->route->text, best->route->text) ?: strcmp(entry->name, best->name)) < 0)
+    if (best && (strcmp(entry->route->sort_key, best->route->sort_key)
+                     ?: strcmp(entry->name, best->name)) < 0)
         return;
     int r = route_match(entry->route, s->in);
     s->result.n_tried++;

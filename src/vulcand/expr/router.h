@@ -1,8 +1,8 @@
 /*
  * router: a set of routes, and the one that a request takes.
  *
- * Of the routes that match, the one whose text is last in byte order wins, as in the original. Of
- * equal texts, the one with the last name wins.
+ * Of the routes that match, the one whose sort_key is last in byte order wins. Of equal keys, the
+ * one with the last name wins.
  *
  * A tree over the literal segments of the routes narrows down which of them are tried. A change and
  * a match therefore cost about the same however many routes there are. Only routes that differ in

@@ -72,7 +72,8 @@ static int parse_string(struct parser *p)
     if (go_unquote(&rest, &value) < 0 || !buf_cstr(&value) || strlen(buf_cstr(&value)) != value.n)
         return expected(p, "a valid string; between double quotes a backslash is written twice");
     p->at = p->end - rest.n;
-    return add_node(p, (struct syntax_node){SYNTAX_STRING, .text = xstrdup(buf_cstr(&value))});
+    return add_node(p, (struct syntax_node){SYNTAX_STRING, .text = xstrdup(buf_cstr(&value)),
+                                            .end = (size_t)(p->at - p->text)});
 }
 
 static int parse_constant(struct parser *p)

@@ -32,6 +32,7 @@ struct syntax_node {
     int n_args;      /* A call's arguments are the nodes that follow it. */
     int function;    /* for whoever resolves a call's name */
     char *text;      /* a call's name, or the value of a string */
+    size_t end;      /* the offset in the expression after a string's closing quote */
     double number;
 };
 

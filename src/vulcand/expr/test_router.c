@@ -71,7 +71,7 @@ static int in_the_originals_order(const void *a, const void *b)
     const struct router_entry *x = *(struct router_entry *const *)a;
     const struct router_entry *y = *(struct router_entry *const *)b;
 
-    return strcmp(y->route->text, x->route->text) ?: strcmp(y->name, x->name);
+    return strcmp(y->route->sort_key, x->route->sort_key) ?: strcmp(y->name, x->name);
 }
 
 /* Returns how many of some requests had a route. */
@@ -90,7 +90,8 @@ static unsigned compare_requests(struct router *r, struct router_entry **sorted,
         while (first < n && !route_match(sorted[first]->route, &in))
             first++;
         if (router_match(r, &in).entry != (first < n ? sorted[first] : NULL))
-            fail_msg("%s should take %s", text->p, first < n ? sorted[first]->route->text : "none");
+            fail_msg("%s should take %s", text->p,
+                     first < n ? sorted[first]->route->sort_key : "none");
         n_found += first < n;
     }
     return n_found;
@@ -132,6 +133,42 @@ static void the_index_agrees_with_trying_every_route_in_order(void **state)
         router_free(r);
     }
     assert_true(n_found > 4000);
+}
+
+static void the_same_route_wins_in_every_order_of_insertion(void **state)
+{
+    /* A request, and three routes of which the first wins. */
+    static const char *const cases[][4] = {
+        {"GET h /", "Path(\"/\")", "Path(\"/<path:p>\")", "Path(\"/<a>\")"},
+        {"GET h /u/", "Path(`/u/`)", "Path(`/u/<id>`)", "Path(\"/u/\")"},
+        {"GET h /u/1", "Path(\"/u/<id>\")", "Path(\"/u/1\")", "Path(\"/u/\")"},
+        {"GET h /u/a", "Path(\"/u/a\")", "Path(\"/u/<id>\")", "Path(\"/u/\")"},
+        {"GET h /u", "Host(\"h\") && Path(\"/u\")", "Host(\"h\") && Path(\"/u<n>\")",
+         "Host(\"h\")"},
+        {"GET h /a/b", "PathRegexp(\"/a<?\")", "PathRegexp(\"/a/b\")", "PathRegexp(\"/a\")"},
+    };
+    static const size_t orders[][3] = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2},
+                                       {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
+    struct test_request rq;
+    struct matcher_input in;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases) * ARRAY_LEN(orders); i++) {
+        const char *const *row = cases[i / ARRAY_LEN(orders)];
+        struct router *r = router_new(seed);
+        struct router_entry entries[3];
+        for (size_t k = 0; k < 3; k++) {
+            entries[k] = (struct router_entry){.name = row[1 + orders[i % ARRAY_LEN(orders)][k]]};
+            assert_int_equal(route_new(entries[k].name, &entries[k].route, NULL), 0);
+            router_add(r, &entries[k]);
+        }
+        assert_int_equal(matcher_input_init(&in, test_request(&rq, row[0])), 0);
+        assert_string_equal(router_match(r, &in).entry->name, row[1]);
+        for (size_t k = 0; k < 3; k++) {
+            router_remove(r, &entries[k]);
+            route_free(entries[k].route);
+        }
+        router_free(r);
+    }
 }
 
 /* Writes the number in place of #, and its two halves in place of % and @. */
@@ -192,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_index_agrees_with_trying_every_route_in_order),
+        cmocka_unit_test(the_same_route_wins_in_every_order_of_insertion),
         cmocka_unit_test(few_of_10000_routes_are_tried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
