@@ -15,7 +15,7 @@ import pytest
 
 from harness import h2raw
 from harness.api import Api
-from harness.pki import Pki
+from harness.pki import Pki, openssl
 from harness.ports import free_port
 from harness.vulcand import new_backend, new_vulcand
 from harness.wait import PATIENCE_S, until
@@ -144,6 +144,16 @@ def test_tls_picks_the_certificate_by_name_and_verifies_servers(new_vulcand, new
             v.route("outer", 'Host("a.test")', f"https://127.0.0.1:{port}", backend={"Protocol": protocol, "TLS": settings})
             assert curl("--http2", "--cacert", pki.ca, "--resolve", f"a.test:{port}:127.0.0.1", "--data-binary", "@-",
                         f"https://a.test:{port}/", stdin=body) == expected
+
+
+def test_a_chain_may_have_a_certificate_that_is_signed_with_sha1(new_vulcand, tmp_path):
+    """The bundles of several authorities end with such a cross-certificate, which clients do not need."""
+    pki, v = Pki(tmp_path), new_vulcand()
+    cert, key = pki.issue("a", "a")
+    openssl("req", "-new", "-key", key, "-subj", "/CN=old", "-CA", pki.ca, "-CAkey", pki.ca_key, "-sha1", "-out", tmp_path / "old.pem")
+    (tmp_path / "chain.pem").write_bytes(cert.read_bytes() + (tmp_path / "old.pem").read_bytes())
+    v.vctl("host", "upsert", "-name", "a", "-cert", tmp_path / "chain.pem", "-privateKey", key)
+    assert curl("--cacert", pki.ca, f"https://127.0.0.1:{add_listener(v, 'tls', 'https')}/") == b'{"error":"not found"}'
 
 
 def test_proxy_headers_name_the_client_on_both_sides(new_vulcand, raw_server):

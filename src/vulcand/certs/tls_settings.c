@@ -60,6 +60,17 @@ static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *r
     return SSL_TLSEXT_ERR_OK;
 }
 
+static int (*openssl_is_secure_enough)(const SSL *, const SSL_CTX *, int, int, int, void *, void *);
+
+/* How a chain is signed is for the client to judge, which may not need all of it. OpenSSL would
+ * fail every handshake for one SHA-1 signature. */
+static int is_secure_enough(const SSL *ssl, const SSL_CTX *ctx, int operation, int bits, int nid,
+                            void *other, void *ex)
+{
+    return operation == SSL_SECOP_CA_MD ||
+           openssl_is_secure_enough(ssl, ctx, operation, bits, nid, other, ex);
+}
+
 int tls_server_new(const struct model_tls *settings, struct certs *certs, SSL_CTX **ret,
                    struct err *e)
 {
@@ -70,6 +81,8 @@ int tls_server_new(const struct model_tls *settings, struct certs *certs, SSL_CT
         return r;
     if (s->prefer_server_cipher_suites || !*s->cipher_list)
         SSL_CTX_set_options(*ret, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+    openssl_is_secure_enough = SSL_CTX_get_security_callback(*ret);
+    SSL_CTX_set_security_callback(*ret, is_secure_enough);
     SSL_CTX_set_session_cache_mode(*ret, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(*ret, s->session_tickets_disabled ? 0 : 1);
     SSL_CTX_set_alpn_select_cb(*ret, choose_protocol, NULL);
