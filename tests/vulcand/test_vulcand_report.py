@@ -3,6 +3,8 @@ import json
 import re
 import socket
 
+import pytest
+
 from harness.vulcand import fetch, new_backend, new_vulcand  # noqa: F401
 from harness.wait import PATIENCE_S, until
 
@@ -40,16 +42,20 @@ def test_a_request_reaches_the_access_log_syslog_statsd_and_the_metrics(new_vulc
     assert 'vulcand_frontend_requests_total{frontend="f.1",code="2xx"} 1' in metrics(v)
 
 
-def test_a_tripped_circuit_breaker_calls_its_webhook(new_vulcand, new_backend):
+@pytest.mark.parametrize("action, content_type", [
+    ({"Form": {"a": ["b"]}}, "application/x-www-form-urlencoded"), ({"Body": "a=b"}, None),
+    ({"Body": "a=b", "Headers": {"content-type": ["text/x"]}}, "text/x")])
+def test_a_tripped_circuit_breaker_calls_its_webhook(new_vulcand, new_backend, action, content_type):
     v, calls = new_vulcand(), []
-    hook = new_backend(lambda request, body: (calls.append((request.path, body)) or 200, b""))
+    hook = new_backend(lambda request, body: (calls.append((request.path, request.headers["Content-Type"], body)) or 200, b""))
     v.route("f", EVERYTHING, new_backend(lambda *_: (500, b"")))
     v.put("frontends/f/middlewares", Id="c", Type="cbreaker", Middleware={
         "Condition": "ResponseCodeRatio(500, 600, 0, 600) > 0.5", "FallbackDuration": 10**12,
         "Fallback": {"Type": "response", "Action": {"StatusCode": 418, "Body": "later!"}},
-        "OnTripped": {"Type": "webhook", "Action": {"Method": "POST", "URL": f"{hook}/hook", "Form": {"a": ["b"]}}}})
+        "OnTripped": {"Type": "webhook", "Action": {"Method": "POST", "URL": f"{hook}/hook", **action}}})
     assert [v.get().status for _ in range(2)] == [500, 418]
-    until(lambda: calls == [("/hook", b"a=b")])
+    until(lambda: calls)
+    assert calls == [("/hook", content_type, b"a=b")]
 
 
 def test_top_and_the_metrics_point_at_the_failing_server(new_vulcand, new_backend):

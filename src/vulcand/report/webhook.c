@@ -51,6 +51,21 @@ static const char *keep(struct webhook *w, struct slice s)
     return arena_dup(&w->arena, s.n ? s.p : (const uint8_t *)"", s.n);
 }
 
+/* Returns lines that end with NULL, or NULL if the arena is full. */
+static const char *const *keep_headers(struct webhook *w, const struct model_strings *lines)
+{
+    const char **kept = arena_alloc(&w->arena, (lines->n + 2) * sizeof *kept);
+
+    if (!kept)
+        return NULL;
+    for (size_t i = 0; i < lines->n; i++)
+        kept[i] = keep(w, slice_str(lines->items[i]));
+    /* This line is not sent. Without it, libcurl calls a body of no stated type a form. */
+    kept[lines->n] = "Content-Type:";
+    kept[lines->n + 1] = NULL;
+    return kept;
+}
+
 void webhook_send(uv_loop_t *loop, struct work_queue **queue, const struct model_webhook *hook)
 {
     const size_t scheme = !strncmp(hook->url, "http://", 7)    ? 7
@@ -71,9 +86,7 @@ void webhook_send(uv_loop_t *loop, struct work_queue **queue, const struct model
     struct webhook *w = xmalloc(sizeof *w);
     *w = (struct webhook){{run, done}, .added_ns = clock_mono_ns(&clock_system)};
     arena_init(&w->arena, 16 * (size_t)MODEL_VALUE_MAX);
-    const char **headers = arena_alloc(&w->arena, (hook->headers.n + 1) * sizeof *headers);
-    for (size_t i = 0; headers && i <= hook->headers.n; i++)
-        headers[i] = i < hook->headers.n ? keep(w, slice_str(hook->headers.items[i])) : NULL;
+    const char *const *headers = keep_headers(w, &hook->headers);
     w->origin = keep(w, origin);
     w->request = (struct http_request){
         keep(w, slice_str(hook->method)), keep(w, slice_str(target)), headers,
