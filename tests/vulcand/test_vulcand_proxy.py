@@ -168,6 +168,15 @@ def test_proxy_headers_name_the_client_on_both_sides(new_vulcand, raw_server):
     assert talk(v2, GET) == talk(v1, b"PROXY nonsense\r\n" + GET) == b""
 
 
+@pytest.mark.parametrize("family, addresses", [(b"\x11", bytes(range(1, 9))), (b"\x21", bytes(range(1, 33)))])
+def test_a_server_gets_the_clients_addresses_in_proxy_v2(new_vulcand, raw_server, family, addresses):
+    header = b"\r\n\r\n\0\r\nQUIT\n\x21" + family + struct.pack(">H", len(addresses) + 4) + addresses + struct.pack(">HH", 51234, 443)
+    v, seen = new_vulcand(), []
+    v.route("a", ALL, raw_server(lambda peer: (seen.append(read_exactly(peer, len(header) + 4)), read_head(peer), peer.sendall(OK))),
+            backend={"ProxyProtocol": "PROXY_V2"})
+    assert talk(add_listener(v, "v2", ProxyProtocol="PROXY_V2"), header + GET).endswith(b"ok") and seen == [header + b"GET "]
+
+
 def test_a_listener_that_cannot_listen_harms_no_other_and_keeps_trying(new_vulcand, new_backend):
     v = new_vulcand()
     v.route("a", ALL, new_backend())

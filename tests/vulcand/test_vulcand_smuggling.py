@@ -14,13 +14,15 @@ from vulcand_wire import listens, raw_server, read_head, talk
 __all__ = ["new_vulcand", "raw_server"]
 
 HIDDEN = b"GET /hidden HTTP/1.1\r\nHost: a\r\n\r\n"
+LAST = b"GET /last HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
 CHUNKS = b"0\r\n\r\n" + HIDDEN
 LENGTH = b"Content-Length: %d\r\n" % len(CHUNKS)
 TE = b"Transfer-Encoding: chunked\r\n"
 
 
 def post(fields, body=CHUNKS, line=b"POST /one HTTP/1.1"):
-    return line + b"\r\nHost: a\r\nConnection: close\r\n" + fields + b"\r\n" + body
+    """The connection stays open, so a parser that ends the body too early goes on to the hidden request."""
+    return line + b"\r\nHost: a\r\n" + fields + b"\r\n" + body
 
 
 REFUSED = [
@@ -57,8 +59,8 @@ BACKENDS = {"PEER_NGINX": (NGINX, ["-e", "stderr", "-c"]), "PEER_HAPROXY": (HAPR
 
 
 @pytest.fixture(params=BACKENDS)
-def chain(request, new_vulcand, raw_server, tmp_path):
-    """A vulcand before the backend, and the paths of the whole requests that the backend has read."""
+def backend(request, raw_server, tmp_path):
+    """The port of nginx or HAProxy, and the paths of the whole requests that it has read."""
     if not os.access(os.environ.get(request.param, ""), os.X_OK):
         pytest.skip(f"{request.param} names no program")
     paths = []
@@ -75,27 +77,40 @@ def chain(request, new_vulcand, raw_server, tmp_path):
     text, flags = BACKENDS[request.param]
     port = free_port()
     (tmp_path / "conf").write_text(text.format(dir=tmp_path, port=port, origin=raw_server(origin).removeprefix("http://")))
-    with subprocess.Popen([os.environ[request.param], *flags, tmp_path / "conf"]) as backend:
+    with subprocess.Popen([os.environ[request.param], *flags, tmp_path / "conf"]) as process:
         try:
             until(lambda: listens(port))
-            v = new_vulcand()
-            v.route("a", 'PathRegexp("/.*")', f"http://127.0.0.1:{port}")
-            yield v, paths
+            yield port, paths
         finally:
-            backend.kill()
+            process.kill()
 
 
-def test_no_request_is_smuggled(chain):
-    v, paths = chain
+def statuses(responses):
+    return [int(status) for status in re.findall(rb"HTTP/1.1 (\d+) ", responses)]
+
+
+def test_a_hidden_request_would_be_seen(backend):
+    port, paths = backend
+    assert statuses(talk(port, post(b"Content-Length: 5\r\n") + LAST)) == [200] * 3 and paths == [b"/one", b"/hidden", b"/last"]
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_no_request_is_smuggled(new_vulcand, backend, stream):
+    v, (port, paths) = new_vulcand(), backend
+    v.route("a", 'PathRegexp("/.*")', f"http://127.0.0.1:{port}", frontend={"Stream": stream})
     for message in ONE_REQUEST:
-        assert re.findall(rb"HTTP/1.1 (\d+)", talk(v.port, message)) == [b"200"], message
-        assert v.get("/next").status == 200 and paths == [b"/one", b"/next"], message
+        assert statuses(talk(v.port, message + LAST)) == [200, 200] and paths == [b"/one", b"/last"], message
         paths.clear()
     for message in REFUSED:
-        assert re.findall(rb"HTTP/1.1 (\d+) ", talk(v.port, message)) in ([b"400"], [b"417"], [b"501"]), message
+        # The refusal must be vulcand's own. Those of nginx and HAProxy are HTML.
+        response = talk(v.port, message + LAST)
+        assert statuses(response) in ([400], [417], [501]) and b"<html>" not in response, message
+        assert v.get("/next").status == 200 and paths == [b"/next"], message
+        paths.clear()
     for fields in REFUSED_IN_HTTP2:
         with h2raw.Peer(v) as peer:
             peer.send(h2raw.frame(1, 4, 1, h2raw.hpack(*{**PSEUDO, **fields}.items())) + h2raw.frame(0, 1, 1, CHUNKS))
             kind, _, _, payload = list(peer.frames(until=lambda f: f[0] in (1, 3, 7), timeout=30))[-1]
             assert kind in (3, 7) or payload[0] == 0x8c, fields  # RST_STREAM, GOAWAY, or ":status: 400"
+    # The head of an HTTP/2 request may have left before its body contradicts its length.
     assert v.get("/next").status == 200 and [path for path in paths if path != b"/one"] == [b"/next"]
