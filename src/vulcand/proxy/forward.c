@@ -49,8 +49,6 @@ static void add_forwarding_fields(const struct head *in, const struct forward_op
         proto = o->is_https ? SLICE_LIT("https") : SLICE_LIT("http");
     bool is_secure = slice_eq_str(proto, "https") || slice_eq_str(proto, "wss");
 
-    if (in->is_websocket)
-        proto = is_secure ? SLICE_LIT("wss") : SLICE_LIT("ws");
     if (port.n == 0)
         port = port_of(in->authority);
     if (port.n == 0)
@@ -63,6 +61,18 @@ static void add_forwarding_fields(const struct head *in, const struct forward_op
     add(out, SLICE_LIT("X-Forwarded-Server"),
         o->hostname.n ? o->hostname : given[FIELD_FORWARDED_SERVER]);
     add(out, SLICE_LIT("X-Real-Ip"), real_ip.n ? real_ip : o->client_ip);
+}
+
+/* Passes on a trusted client's further lines of the fields whose first one is in given. */
+static void add_repeated_fields(const struct head *in, const struct slice given[FIELD_KINDS],
+                                struct head *out)
+{
+    for (size_t i = 0; i < in->n_fields; i++) {
+        struct slice first = given[in->kinds[i]];
+
+        if (first.n && first.p != in->fields[i].value.p && in->kinds[i] != FIELD_FORWARDED_SERVER)
+            add(out, in->fields[i].name, in->fields[i].value);
+    }
 }
 
 void forward_request(const struct head *in, const struct forward_options *o, struct head *ret)
@@ -93,6 +103,8 @@ void forward_request(const struct head *in, const struct forward_options *o, str
     if (in->accepts_trailers)
         add(ret, SLICE_LIT("Te"), SLICE_LIT("trailers"));
     add_forwarding_fields(in, o, given, ret);
+    if (o->trusts_client)
+        add_repeated_fields(in, given, ret);
 }
 
 void forward_response(const struct head *in, struct slice date, struct slice set_cookie,
