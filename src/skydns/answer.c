@@ -139,7 +139,8 @@ static bool resolve(struct query *q, struct dns_records *to, struct slice name, 
             return false;
     if (dns_name_is_root(name) || chain.length > ALIASES_MAX || q->budget.work < 0)
         return false;
-    if (add_addresses(q, to, name, type, &chain) || query_is_own(q, name))
+    if (add_addresses(q, to, name, type, &chain) || query_is_own(q, name) ||
+        q->budget.read == ZONE_PENDING)
         return to->n > n;
     if (type != DNS_ANY)
         return remote_addresses(q, name, type, false, to);
@@ -378,7 +379,7 @@ static bool add_by_type(struct query *q, struct slice name)
     if (apex && type == DNS_DNSKEY && q->r->signer)
         scratch_add(&q->r->arena, query_section(q, DNS_ANSWER), q->in.name, type, q->settings->ttl,
                     slice_of(q->r->signer->key->data, q->r->signer->key->data_size));
-    return apex || zone_has(&q->r->zone, name);
+    return apex || zone_has(&q->r->zone, name, &q->budget);
 }
 
 bool answer_records(struct query *q, struct slice name)

@@ -59,6 +59,14 @@ static struct outcome run(struct handler *h, struct slice query, const struct or
     return o;
 }
 
+static void hold(struct handler *h, struct waiter *w, enum wait reason)
+{
+    if (reason == WAIT_UPSTREAM)
+        forwarder_wait(h->forwarder, &w->node);
+    else
+        hidden_wait(h->hidden, &w->node);
+}
+
 ssize_t handler_run(struct handler *h, struct slice query, const struct origin *origin,
                     uint8_t *out)
 {
@@ -70,23 +78,27 @@ ssize_t handler_run(struct handler *h, struct slice query, const struct origin *
     struct waiter *w = xmalloc(sizeof *w + query.n);
     *w = (struct waiter){.origin = *origin, .arrived_ns = h->now_ns, .size = query.n};
     memcpy(w->query, query.p, query.n);
-    forwarder_wait(h->forwarder, &w->node);
+    hold(h, w, o.waiting);
     return -EINPROGRESS;
 }
 
-static void resume(void *ctx, struct list *node)
+void handler_resume(struct handler *h, struct list *waiter)
 {
-    struct handler *h = ctx;
-    struct waiter *w = container_of(node, struct waiter, node);
+    struct waiter *w = container_of(waiter, struct waiter, node);
 
     handler_read_clock(h);
     const struct outcome o = run(h, slice_of(w->query, w->size), &w->origin, w->arrived_ns, h->out);
     if (o.waiting) {
-        forwarder_wait(h->forwarder, node);
+        hold(h, w, o.waiting);
         return;
     }
     w->origin.reply(&w->origin, slice_of(h->out, o.size));
     free(w);
+}
+
+static void resume(void *ctx, struct list *waiter)
+{
+    handler_resume(ctx, waiter);
 }
 
 static enum upstream_result upstream(void *ctx, const struct upstream_query *query,
@@ -112,7 +124,9 @@ void handler_init(struct handler *h, uv_loop_t *loop)
 
 void handler_deinit(struct handler *h)
 {
+    hidden_stop(h->hidden);
     forwarder_free(h->forwarder);
+    hidden_close(h->hidden);
     signer_free(h->responder.signer);
     stubs_clear(&h->responder.stubs);
     path_index_deinit(&h->responder.zone.index);

@@ -1,6 +1,6 @@
 /*
  * handler: the one way of all requests, from any transport. It gives the responder the time and the
- * forwarder, keeps the requests that wait for other servers, and counts and logs responses.
+ * forwarder, keeps the requests that wait, and counts and logs responses.
  */
 #ifndef SKYDNS_HANDLER_H
 #define SKYDNS_HANDLER_H
@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "skydns/counters.h"
 #include "skydns/forwarder.h"
+#include "skydns/hidden.h"
 
 #define QUERY_BYTES_MAX 2048 /* A real query has under 600 bytes, even with padding. */
 /* UDP and TCP each have about this much of one turn of the loop, so neither starves the other. */
@@ -28,6 +29,7 @@ struct origin {
 struct handler {
     struct responder responder;
     struct forwarder *forwarder;
+    struct hidden *hidden;     /* owned; NULL for v3 keys */
     struct counters *counters; /* NULL if nobody reads them */
     bool verbose;
     uint64_t now_ns, now_s;
@@ -46,5 +48,7 @@ uint64_t handler_read_clock(struct handler *h);
  * and -EINPROGRESS if it will go to origin->reply. */
 ssize_t handler_run(struct handler *h, struct slice query, const struct origin *origin,
                     uint8_t *out);
+/* Runs a request again that has waited. */
+void handler_resume(struct handler *h, struct list *waiter);
 
 #endif

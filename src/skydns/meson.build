@@ -2,8 +2,8 @@
 lib_skydns_core = static_library('skydns_core', 'address.c', 'answer.c', 'counters.c', 'dnssec.c', 'dnssec_key.c', 'fields.c', 'lru.c',
   'path_index.c', 'remote.c', 'respond.c', 'service.c', 'settings.c', 'stubs.c', 'zone.c',
   include_directories: inc, dependencies: [dep_dns, dep_etcd_client])
-lib_skydns = static_library('skydns_server', 'configure.c', 'exchange.c', 'forwarder.c', 'handler.c', 'leases.c', 'monitor.c', 'server.c',
-  'sockets.c', 'tcp.c', 'udp.c', include_directories: inc, dependencies: dep_etcd_client)
+lib_skydns = static_library('skydns_server', 'configure.c', 'exchange.c', 'forwarder.c', 'handler.c', 'hidden.c', 'leases.c', 'monitor.c',
+  'server.c', 'sockets.c', 'tcp.c', 'udp.c', include_directories: inc, dependencies: dep_etcd_client)
 dep_skydns = declare_dependency(link_with: [lib_skydns, lib_skydns_core], dependencies: [dep_dns, dep_etcd_client])
 
 unit_tests += [['skydns', 'skydns_respond', files('test_respond.c'), dep_skydns]]

@@ -17,7 +17,8 @@ static enum upstream_result ask(struct query *q, struct upstream_query *question
     question->dnssec_ok = q->in.edns.dnssec_ok;
     question->checking_disabled = q->in.flags & DNS_CD;
     const enum upstream_result result = q->r->upstream(q->r->ctx, question, &response);
-    q->outcome.waiting |= result == UPSTREAM_PENDING;
+    if (result == UPSTREAM_PENDING)
+        q->outcome.waiting = WAIT_UPSTREAM;
     if (result != UPSTREAM_FOUND)
         return result;
     if (dns_read(&q->r->arena, response.bytes, ret) < 0)

@@ -85,7 +85,7 @@ static void prove_absence(struct query *q, struct signing *signing)
         return;
     }
     while (dns_name_parent(absent).n > q->settings->domain.n &&
-           !zone_has(&q->r->zone, dns_name_parent(absent)))
+           !zone_has(&q->r->zone, dns_name_parent(absent), &q->budget))
         absent = dns_name_parent(absent);
     dnssec_deny_name(signing, absent, q->settings->min_ttl, authority);
 }
@@ -101,6 +101,10 @@ static void sign(struct query *q)
 
     if (query_section(q, DNS_ANSWER)->n == 0)
         prove_absence(q, &signing);
+    if (query_section(q, DNS_ANSWER)->n == 0 && q->budget.read != ZONE_READ) {
+        fail(q, DNS_SERVFAIL);
+        return;
+    }
     const int r = dnssec_sign(&signing, query_section(q, DNS_ANSWER))
                       ?: dnssec_sign(&signing, query_section(q, DNS_AUTHORITY));
     if (additional->n > 1)
@@ -140,9 +144,9 @@ static void answer_own(struct query *q)
     const bool empty = query_section(q, DNS_ANSWER)->n == 0;
 
     q->out.flags |= DNS_AA;
-    if (q->outcome.waiting || stop_if_incomplete(q))
+    if (q->outcome.waiting || q->budget.read == ZONE_PENDING || stop_if_incomplete(q))
         return;
-    if (empty && q->failed) {
+    if (empty && (q->failed || q->budget.read == ZONE_FAILED)) {
         fail(q, DNS_SERVFAIL);
         return;
     }
@@ -203,7 +207,8 @@ static void route(struct query *q)
         q->outcome.source = reverse ? SOURCE_REVERSE : SOURCE_RECURSIVE;
         if (reverse && q->r->zone.keys)
             answer_records(q, q->name);
-        if (!stop_if_incomplete(q) && query_section(q, DNS_ANSWER)->n == 0)
+        if (q->budget.read != ZONE_PENDING && !stop_if_incomplete(q) &&
+            query_section(q, DNS_ANSWER)->n == 0)
             remote_forward(q, NULL);
     }
 }
@@ -298,8 +303,9 @@ struct outcome respond(struct responder *r, const struct request *request, uint8
         return q.outcome;
     q.name = dns_name_lower(q.in.name, &name);
     q.trusted = settings_trust(q.settings, &client);
-    q.budget = (struct zone_budget){&r->arena, request->transport == TRANSPORT_UDP ? WORK_UDP_MAX
-                                                                                   : WORK_TCP_MAX};
+    q.budget = (struct zone_budget){
+        &r->arena, request->transport == TRANSPORT_UDP ? WORK_UDP_MAX : WORK_TCP_MAX,
+        request->arrived_ns};
     q.out.id = q.in.id;
     q.out.flags = DNS_QR | (q.in.flags & (DNS_OPCODE | DNS_RD | DNS_CD)) | (q.trusted ? DNS_RA : 0);
     q.out.name = q.outcome.name = q.in.name;
@@ -310,6 +316,8 @@ struct outcome respond(struct responder *r, const struct request *request, uint8
                                    .udp_size = DNS_UDP_MAX,
                                    .options = {options}};
     decide(&q, well_formed, options);
+    if (q.budget.read == ZONE_PENDING)
+        q.outcome.waiting = WAIT_KEYS;
     if (!q.outcome.waiting)
         write_response(&q, options, out);
     return q.outcome;

@@ -76,9 +76,16 @@ enum problem {
     PROBLEMS
 };
 
+/* What holds up a request. */
+enum wait {
+    WAIT_NONE,
+    WAIT_UPSTREAM, /* the last result of upstream() that was UPSTREAM_PENDING */
+    WAIT_KEYS,     /* the zone's hidden keys */
+};
+
 struct outcome {
-    size_t size;  /* of the response; 0 if there is none */
-    bool waiting; /* The last result of upstream() that was UPSTREAM_PENDING holds it up. */
+    size_t size; /* of the response; 0 if there is none */
+    enum wait waiting;
     enum source source;
     enum problem problem;
     unsigned signatures; /* that were computed */

@@ -7,7 +7,7 @@
 #include "base/notify.h"
 #include "skydns/scratch.h"
 
-/* For the configuration at the start, and for leases. A stop may have to wait this long. */
+/* For the configuration at the start, leases and hidden keys. A stop may have to wait this long. */
 #define ETCD_TIMEOUT_NS NS_PER_S
 #define LOGGED_KEY_MAX  512
 
@@ -48,8 +48,9 @@ static void reconfigure(struct server *s)
     }
 }
 
-static void check_value(struct server *s, const struct key_entry *entry)
+static void check_value(void *ctx, const struct key_entry *entry)
 {
+    struct server *s = ctx;
     struct arena *arena = &s->handler.responder.arena;
     struct service service;
     struct err e __attribute__((uninitialized));
@@ -115,6 +116,17 @@ static uint32_t lifetime_s(void *ctx, const struct key_entry *entry)
     return leases_ttl_s(s->leases, entry, s->handler.now_s);
 }
 
+static enum zone_read read_hidden(void *ctx, struct slice path, uint64_t arrived_ns,
+                                  const struct key_tree **ret)
+{
+    return hidden_get(((struct server *)ctx)->handler.hidden, path, arrived_ns, ret);
+}
+
+static void resume(void *ctx, struct list *waiter)
+{
+    handler_resume(&((struct server *)ctx)->handler, waiter);
+}
+
 /*
  * Starting and stopping.
  */
@@ -155,13 +167,16 @@ static int connect_etcd(struct server *s, struct err *e)
                                             .on_changes = on_changes,
                                             .on_state = on_state,
                                             .ctx = s};
+    const struct hidden_conf hidden = {&s->loop, resume, check_value, s};
     struct client_conf patient = client;
     struct kv *kv = NULL;
 
     patient.dial_timeout_ns = patient.command_timeout_ns = 0;
-    const int r = kv_new(&client, f->etcd3 ? KV_V3 : KV_V2, &kv, e) ?: configure_first(s, kv, e);
+    int r = kv_new(&client, f->etcd3 ? KV_V3 : KV_V2, &kv, e) ?: configure_first(s, kv, e);
     s->leases = leases_new(&s->loop, f->etcd3 ? take_ptr(&kv) : NULL);
     kv_free(kv);
+    if (r == 0 && !f->etcd3)
+        r = hidden_new(&hidden, &client, &s->handler.hidden, e);
     uv_update_time(&s->loop);
     return r ?: prefix_cache_new(&s->loop, &patient, &cache, &s->cache, e);
 }
@@ -181,6 +196,7 @@ static int start(struct server *s, struct err *e)
     zone->prefix = slice_of(s->directory, 1 + prefix.n);
     zone->v2 = !f->etcd3;
     zone->lifetime_s = lifetime_s;
+    zone->read_hidden = f->etcd3 ? NULL : read_hidden;
     zone->ctx = s;
     if (*f->dot_addr || *f->dot_cert || *f->dot_key) {
         const struct tls_files files = {.cert = unless_empty(f->dot_cert),

@@ -58,11 +58,46 @@ static struct slice fixed_part(const struct zone *z, struct slice name, struct s
     return path;
 }
 
-bool zone_has(struct zone *z, struct slice name)
+/* Returns the path up to the end of its last element that begins with '_', or an empty slice. */
+static struct slice hidden_part(const struct zone *z, struct slice path)
 {
+    for (size_t end = path.n, at = path.n; at-- > z->prefix.n;) {
+        if (path.p[at] == '/' && at + 1 < end && path.p[at + 1] == '_')
+            return slice_of(path.p, end);
+        end = path.p[at] == '/' ? at : end;
+    }
+    return SLICE_EMPTY;
+}
+
+/* Returns the tree that has a path, or NULL if the path does not exist. Gives the first entry at or
+ * below the path, which is NULL for a directory that has only hidden keys. */
+static const struct key_tree *locate(struct zone *z, struct slice path, struct zone_budget *budget,
+                                     const struct key_entry **ret)
+{
+    const struct key_tree *keys = NULL;
+
+    *ret = path_index_find(&z->index, z->keys, path);
+    if (*ret)
+        return z->keys;
+    const struct slice hidden = z->read_hidden ? hidden_part(z, path) : SLICE_EMPTY;
+    if (hidden.n == 0 || budget->read == ZONE_PENDING)
+        return NULL;
+    const enum zone_read read = z->read_hidden(z->ctx, hidden, budget->arrived_ns, &keys);
+    if (read != ZONE_READ)
+        budget->read = read;
+    if (read != ZONE_READ || !keys)
+        return NULL;
+    const struct key_entry *e = key_tree_get(keys, path) ?: path_seek(keys, path, '/');
+    *ret = e && path_holds(path, key_entry_key(e)) ? e : NULL;
+    return *ret || hidden.n == path.n ? keys : NULL;
+}
+
+bool zone_has(struct zone *z, struct slice name, struct zone_budget *budget)
+{
+    const struct key_entry *first;
     struct path storage;
 
-    return path_index_find(&z->index, z->keys, fixed_part(z, name, zone_path(z, name, &storage)));
+    return locate(z, fixed_part(z, name, zone_path(z, name, &storage)), budget, &first);
 }
 
 static void add(struct zone *z, const struct key_entry *e, struct zone_budget *budget,
@@ -88,7 +123,7 @@ static void add(struct zone *z, const struct key_entry *e, struct zone_budget *b
 }
 
 /* The key's element after `parent` is not `wanted`. Returns the next entry that may match. */
-static const struct key_entry *skip(const struct zone *z, const struct key_entry *e,
+static const struct key_entry *skip(const struct key_tree *keys, const struct key_entry *e,
                                     struct slice parent, struct slice wanted)
 {
     const struct slice key = key_entry_key(e);
@@ -100,15 +135,15 @@ static const struct key_entry *skip(const struct zone *z, const struct key_entry
     memcpy(target.b + parent.n + 1, wanted.p, wanted.n);
     const struct slice path = slice_of(target.b, target.n);
     if (slice_cmp(key, path) < 0)
-        return key_tree_seek(z->keys, path);
+        return key_tree_seek(keys, path);
     if (slice_starts(key, path) && key.p[path.n] < '/')
-        return path_seek(z->keys, path, '/');
-    return path_seek(z->keys, parent, '/' + 1);
+        return path_seek(keys, path, '/');
+    return path_seek(keys, parent, '/' + 1);
 }
 
 /* Compares a key below `fixed` with the rest of the pattern. Returns e if it matches, or else a
  * later entry to try. */
-static const struct key_entry *match(const struct zone *z, const struct key_entry *e,
+static const struct key_entry *match(const struct key_tree *keys, const struct key_entry *e,
                                      struct slice fixed, struct slice pattern)
 {
     const struct slice key = key_entry_key(e);
@@ -120,7 +155,7 @@ static const struct key_entry *match(const struct zone *z, const struct key_entr
         struct slice tail = slice_skip(key, at + 1);
         const struct slice wanted = take_until(&rest, "/"), found = take_until(&tail, "/");
         if (!is_wildcard(wanted) && !slice_eq(wanted, found))
-            return skip(z, e, slice_of(key.p, at), wanted);
+            return skip(keys, e, slice_of(key.p, at), wanted);
         at += 1 + found.n;
     }
     return e;
@@ -132,22 +167,23 @@ bool zone_lookup(struct zone *z, struct slice name, enum zone_scope scope,
     struct path storage __attribute__((uninitialized));
     const struct slice pattern = zone_path(z, name, &storage), fixed = fixed_part(z, name, pattern);
     const bool wildcard = fixed.n < pattern.n;
-    const struct key_entry *e = path_index_find(&z->index, z->keys, fixed);
+    const struct key_entry *e;
+    const struct key_tree *keys = locate(z, fixed, budget, &e);
 
     *ret = (struct services){0};
     budget->work--;
     if (!e)
-        return false;
+        return keys != NULL;
     if (e->key_len == fixed.n) {
         /* On v2 keys, the original lets a wildcard below a key match that key. */
         if (!wildcard || z->v2)
             add(z, e, budget, ret);
         e = z->v2 ? NULL : e->next;
         if (e && slice_starts(key_entry_key(e), fixed) && e->bytes[fixed.n] < '/')
-            e = path_seek(z->keys, fixed, '/');
+            e = path_seek(keys, fixed, '/');
     }
     while (scope == ZONE_TREE && e && path_holds(fixed, key_entry_key(e)) && budget->work >= 0) {
-        const struct key_entry *candidate = wildcard ? match(z, e, fixed, pattern) : e;
+        const struct key_entry *candidate = wildcard ? match(keys, e, fixed, pattern) : e;
         if (candidate == e)
             add(z, e, budget, ret);
         else

@@ -15,6 +15,8 @@
 /* A value costs one unit of work, and one more for each of these. */
 #define ZONE_BYTES_PER_WORK 256
 
+enum zone_read { ZONE_READ, ZONE_PENDING, ZONE_FAILED };
+
 struct zone {
     const struct key_tree *keys; /* NULL until etcd has been read */
     struct slice prefix;         /* such as "/skydns", or empty */
@@ -22,6 +24,10 @@ struct zone {
     struct path_index index;
     /* Returns the seconds for which a key will still exist, or 0 if it does not expire. */
     uint32_t (*lifetime_s)(void *ctx, const struct key_entry *entry);
+    /* Gives the v2 keys at and below a path whose last element begins with '_', or NULL if the path
+     * does not exist. They are valid until the query ends. The function may be NULL. */
+    enum zone_read (*read_hidden)(void *ctx, struct slice path, uint64_t arrived_ns,
+                                  const struct key_tree **ret);
     void *ctx;
 };
 
@@ -34,6 +40,8 @@ struct services {
 struct zone_budget {
     struct arena *arena; /* one of scratch.h */
     int64_t work;        /* If it has become negative, a result is incomplete. */
+    uint64_t arrived_ns; /* of the query */
+    enum zone_read read; /* Unless it is ZONE_READ, hidden keys are missing from a result. */
 };
 
 enum zone_scope { ZONE_KEY, ZONE_TREE };
@@ -46,7 +54,7 @@ enum zone_scope { ZONE_KEY, ZONE_TREE };
 bool zone_lookup(struct zone *z, struct slice name, enum zone_scope scope,
                  struct zone_budget *budget, struct services *ret);
 /* Whether the name, up to its last wildcard, is a key or has keys below it. */
-bool zone_has(struct zone *z, struct slice name);
+bool zone_has(struct zone *z, struct slice name, struct zone_budget *budget);
 
 /* Keeps the services of one group, that of the shortest key, and those without a group. */
 void services_select_group(struct services *list);

@@ -88,6 +88,30 @@ def test_changes_apply(store, start, v3):
 
 
 @pytest.mark.slow
+def test_hidden_v2_keys_are_served_by_their_own_names(start):
+    def ask(name, kind="A"):
+        r = s.dig(name + D, kind)
+        return r.data if r.status == "NOERROR" else r.status
+    with Server(args=["--enable-v2=true"]) as own:
+        keys = new_keys(own.start(), False, {"1.web": {"host": "10.0.0.1"}, "a._http._tcp.web": {"host": "1.web" + D, "port": 80},
+                                             "bad._http._tcp.web": "{", "_b.web": {"host": "10.0.0.2"}, "alias": {"host": "_b.web" + D}})
+        s, http = start(keys), [f"10 100 80 1.web{D}."]
+        for name, kind, expected in [
+                ("_http._tcp.web", "SRV", http), ("a._HTTP._tcp.web", "SRV", http), ("*._http._tcp.web", "SRV", http), ("_tcp.web", "SRV", []),
+                ("_ftp._tcp.web", "SRV", "NXDOMAIN"), ("b._http._tcp.web", "SRV", "NXDOMAIN"), ("_http._tcp.*", "SRV", []),
+                ("web", "A", ["10.0.0.1"]), ("alias", "A", ["10.0.0.2", f"_b.web{D}."]), ("_b.web", "HINFO", []),
+                ("x._b.web", "A", "NXDOMAIN"), (r"_b.\.\..1.web", "A", "NXDOMAIN")]:
+            until(lambda: ask(name, kind) != "SERVFAIL")  # A read has a time limit.
+            assert ask(name, kind) == expected, name
+        keys.delete("_b.web" + D)
+        until(lambda: ask("_b.web") == "NXDOMAIN", pause=0.2)
+        assert ask("_http._tcp.web", "SRV") == http and s.log.count(keys.key("bad._http._tcp.web" + D)) == 1
+        own.stop()
+        assert ask("_new.web") == "SERVFAIL"
+        assert ask("_http._tcp.web", "SRV") == http
+
+
+@pytest.mark.slow
 def test_etcd_away(start):
     with Server() as own:
         own.start()
