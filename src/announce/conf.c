@@ -95,6 +95,7 @@ int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct
         return r;
     if (n > 0 && strcmp(c->command[0], "--") == 0)
         memmove(c->command, c->command + 1, (size_t)n * sizeof *c->command);
+    c->skydns_api_given = opt_given(set, "skydns-api");
     return check_settings(c, e);
 }
 

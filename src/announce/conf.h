@@ -19,6 +19,7 @@ struct conf {
     const char *password;
     bool version, help;
 
+    bool skydns_api_given;
     struct ip ip;   /* --address; its family is 0 without the flag. */
     char **command; /* It ends with NULL, and is empty if there is no command. */
 };

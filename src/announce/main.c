@@ -20,6 +20,8 @@
 #include "base/help.h"
 #include "base/log.h"
 #include "base/process.h"
+#include "base/rng.h"
+#include "etcd-client/v2.h"
 
 #define EXIT_USAGE 2
 /* A request or a check may take this long. It bounds the delay of a signal too. */
@@ -29,15 +31,16 @@
 static const struct backoff retry = {20 * NS_PER_MS, NS_PER_S, 2, 0};
 
 enum state { FINDING, SERVING, DRAINING, STOPPING };
-enum keys { KEYS_ABSENT, KEYS_WRITTEN, KEYS_LEFT /* Deleting them has failed. */ };
+enum key_state { KEYS_ABSENT, KEYS_WRITTEN, KEYS_LEFT /* Deleting them has failed. */ };
 
 struct announcer {
     struct conf conf;
     struct kv *kv[2]; /* by enum kv_api */
+    struct v2 *v2;    /* NULL unless warn_of_v2_keys has yet to run */
     struct pod pod;
     struct record *records; /* NULL while the address is unknown */
     enum state state;
-    enum keys keys;
+    enum key_state keys;
     uint64_t wake_ns, delay_ns;
     pid_t child; /* 0 if there is no command */
     int signals, stop_signal;
@@ -80,7 +83,6 @@ static int check_port(const struct ip *ip, uint16_t port)
 static int publish(struct announcer *a, struct err *e)
 {
     const int64_t ttl_s = (int64_t)(a->conf.ttl_ns / NS_PER_S);
-    /* A key from an earlier run may have another TTL. */
     const bool is_first = a->keys != KEYS_WRITTEN;
     int failure = 0;
 
@@ -99,6 +101,24 @@ static int publish(struct announcer *a, struct err *e)
             break;
     }
     return failure;
+}
+
+/* skydns reads v2 keys unless it has -etcd3, and would then never serve the names. An etcd that
+ * has no v2 API or refuses the request gives no cause for a warning. */
+static void warn_of_v2_keys(struct announcer *a)
+{
+    const struct slice prefix = slice_trim(slice_str(a->conf.skydns_prefix), "/");
+    cleanup_free char *key = xasprintf("/%.*s", (int)prefix.n, (const char *)prefix.p);
+    struct v2_answer found;
+    struct err e = {0};
+
+    if (v2_call(a->v2, &(struct v2_call){"GET", slice_str(key), ""}, &found, &e) == 0 &&
+        found.outcome == V2_DONE)
+        log_warn("announce",
+                 "the names are v3 keys, but etcd also has v2 keys for skydns; give "
+                 "--skydns-api=v2 if skydns runs without -etcd3, or else --skydns-api=v3",
+                 LOG_STR("prefix", key));
+    v2_free(take_ptr(&a->v2));
 }
 
 static void withdraw(struct announcer *a)
@@ -141,11 +161,13 @@ static int serve(struct announcer *a, struct err *e)
 static int find(struct announcer *a, struct err *e)
 {
     int r = a->conf.ip.family ? 0 : pod_address(&a->pod, a->conf.net, &a->conf.ip, e);
+    struct rng rng;
 
     if (r != 0)
         return r;
     pod_deinit(&a->pod);
-    a->records = records_new(&a->conf, &a->conf.ip);
+    rng_seed_os(&rng);
+    a->records = records_new(&a->conf, &a->conf.ip, (uint32_t)rng_u64(&rng));
     a->state = SERVING;
     a->delay_ns = 0;
     return 0;
@@ -177,6 +199,8 @@ static void tick(struct announcer *a)
     }
     if (r == 0)
         r = serve(a, &e);
+    if (r == 0 && a->v2)
+        warn_of_v2_keys(a);
     if (r < 0 && r != a->failure.code)
         log_warn("announce", "not announced; trying again", LOG_STR("error", e.msg));
     a->failure = r < 0 ? e : (struct err){0};
@@ -248,6 +272,8 @@ static int start(struct announcer *a, struct err *e)
 
     if (r == 0)
         r = kv_new(&client, KV_V2, &a->kv[KV_V2], e);
+    if (r == 0 && c->names && !c->skydns_api_given)
+        r = v2_new(&client, &a->v2, e);
     if (r == 0 && !c->address)
         r = pod_init(&a->pod, c->command, e);
     if (r < 0)
@@ -295,6 +321,7 @@ int main(int argc, char **argv)
     pod_deinit(&a.pod);
     kv_free(a.kv[KV_V3]);
     kv_free(a.kv[KV_V2]);
+    v2_free(a.v2);
     conf_free(&a.conf, &set);
     return status;
 }

@@ -8,7 +8,7 @@
 
 #define LABEL_MAX    63
 #define NAME_MAX_LEN 253
-#define INSTANCE_MAX (IP_TEXT + 6) /* an address, a dash and a port */
+#define INSTANCE_MAX (39 + 6 + 9) /* an IPv6 address, a port and the random number */
 
 static struct slice without_root(const char *name)
 {
@@ -40,7 +40,7 @@ bool record_backend_is_valid(const char *id)
 }
 
 /* An IPv6 address is written in full, because "::" would put a dash at the start of a label. */
-static void write_instance(const struct ip *a, uint64_t port, struct buf *out)
+static void write_instance(const struct ip *a, uint64_t port, uint32_t random, struct buf *out)
 {
     for (size_t i = 0; i < ip_len(a); i++) {
         if (a->family == AF_INET)
@@ -50,10 +50,12 @@ static void write_instance(const struct ip *a, uint64_t port, struct buf *out)
     }
     if (port)
         buf_printf(out, "-%" PRIu64, port);
+    buf_printf(out, "-%08" PRIx32, random);
 }
 
 /* Resolvers may keep the address for as long as a lost machine's key stays. */
-static struct key_entry *skydns_entry(const struct conf *c, const char *name, const struct ip *a)
+static struct key_entry *skydns_entry(const struct conf *c, const char *name, const struct ip *a,
+                                      const char *instance)
 {
     const struct slice prefix = slice_trim(slice_str(c->skydns_prefix), "/");
     cleanup_buf struct buf key = {.max = SIZE_MAX}, value = {.max = SIZE_MAX};
@@ -67,27 +69,25 @@ static struct key_entry *skydns_entry(const struct conf *c, const char *name, co
         buf_append_byte(&key, '/');
         rest.n = dot ? (size_t)(dot - rest.p) : 0;
     }
-    write_instance(a, c->port, &key);
+    buf_append_str(&key, instance);
     buf_printf(&value, "{\"host\":\"%s\",\"port\":%" PRIu64 ",\"ttl\":%" PRIu64 "}",
                ip_text(a, text), c->port, (uint64_t)(c->ttl_ns / NS_PER_S));
     return key_entry_new(buf_slice(&key), buf_slice(&value));
 }
 
 /* vulcand's v3 keys begin with a slash only if its -etcdKey does. */
-static struct key_entry *vulcand_entry(const struct conf *c, const char *id, const struct ip *a)
+static struct key_entry *vulcand_entry(const struct conf *c, const char *id, const struct ip *a,
+                                       const char *instance)
 {
     const struct slice prefix = slice_trim(slice_str(c->vulcand_prefix), "/");
     const bool slash = c->vulcand_api == KV_V2 || c->vulcand_prefix[0] == '/';
     const bool v6 = a->family == AF_INET6;
-    cleanup_buf struct buf instance = {.max = SIZE_MAX};
     char text[IP_TEXT];
 
-    write_instance(a, c->port, &instance);
-    cleanup_free char *key =
-        xasprintf("%s%.*s/backends/%s/servers/%s", slash ? "/" : "", (int)prefix.n,
-                  (const char *)prefix.p, id, buf_cstr(&instance));
+    cleanup_free char *key = xasprintf("%s%.*s/backends/%s/servers/%s", slash ? "/" : "",
+                                       (int)prefix.n, (const char *)prefix.p, id, instance);
     cleanup_free char *value =
-        xasprintf("{\"Id\":\"%s\",\"URL\":\"%s://%s%s%s:%" PRIu64 "\"}", buf_cstr(&instance),
+        xasprintf("{\"Id\":\"%s\",\"URL\":\"%s://%s%s%s:%" PRIu64 "\"}", instance,
                   conf_schemes[c->scheme], v6 ? "[" : "", ip_text(a, text), v6 ? "]" : "", c->port);
     return key_entry_new(slice_str(key), slice_str(value));
 }
@@ -101,15 +101,20 @@ static size_t count(char **list)
     return n;
 }
 
-struct record *records_new(const struct conf *c, const struct ip *address)
+struct record *records_new(const struct conf *c, const struct ip *address, uint32_t random)
 {
     struct record *records = xcalloc(count(c->backends) + count(c->names) + 1, sizeof *records);
     struct record *next = records;
+    cleanup_buf struct buf text = {.max = SIZE_MAX};
 
+    write_instance(address, c->port, random, &text);
+    const char *instance = buf_cstr(&text);
     for (char **id = c->backends; id && *id; id++)
-        *next++ = (struct record){(enum kv_api)c->vulcand_api, vulcand_entry(c, *id, address)};
+        *next++ =
+            (struct record){(enum kv_api)c->vulcand_api, vulcand_entry(c, *id, address, instance)};
     for (char **name = c->names; name && *name; name++)
-        *next++ = (struct record){(enum kv_api)c->skydns_api, skydns_entry(c, *name, address)};
+        *next++ =
+            (struct record){(enum kv_api)c->skydns_api, skydns_entry(c, *name, address, instance)};
     return records;
 }
 

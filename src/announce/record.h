@@ -1,8 +1,9 @@
 /*
  * record: the keys and values with which a service appears in skydns and vulcand. It is pure.
  *
- * The last part of each key is made of the address and the port, as in "10-5-1-2-8080". So every
- * instance has a key of its own, and a restarted one replaces what it has left behind.
+ * The last part of each key is made of the address, the port and a random number, as in
+ * "10-5-1-2-8080-5f0c93ae". So a process never deletes the key of another one that announces the
+ * same service.
  */
 #ifndef ANNOUNCE_RECORD_H
 #define ANNOUNCE_RECORD_H
@@ -23,7 +24,7 @@ bool record_backend_is_valid(const char *id);
 
 /* Returns a record for each name and backend of c, which are valid, and then one whose entry is
  * NULL. */
-struct record *records_new(const struct conf *c, const struct ip *address);
+struct record *records_new(const struct conf *c, const struct ip *address, uint32_t random);
 void records_free(struct record *records);
 
 #endif

@@ -12,13 +12,14 @@ static void keys_are_those_that_skydns_and_vulcand_read(void **state)
         const char *words[7], *expected;
     } cases[] = {
         {{"--name=Web.skydns.local.", "--port=80", "--address=10.5.1.2"},
-         "/skydns/local/skydns/web/10-5-1-2-80 {\"host\":\"10.5.1.2\",\"port\":80,\"ttl\":10}"},
+         "/skydns/local/skydns/web/10-5-1-2-80-00000abc "
+         "{\"host\":\"10.5.1.2\",\"port\":80,\"ttl\":10}"},
         {{"--name=a.b", "--check=none", "--address=::1", "--skydns-prefix=/dns/", "--ttl=1m"},
-         "/dns/b/a/0000-0000-0000-0000-0000-0000-0000-0001 "
+         "/dns/b/a/0000-0000-0000-0000-0000-0000-0000-0001-00000abc "
          "{\"host\":\"::1\",\"port\":0,\"ttl\":60}"},
         {{"--backend=b", "--port=80", "--address=10.5.1.2"},
-         "vulcand/backends/b/servers/10-5-1-2-80 "
-         "{\"Id\":\"10-5-1-2-80\",\"URL\":\"http://10.5.1.2:80\"}"},
+         "vulcand/backends/b/servers/10-5-1-2-80-00000abc "
+         "{\"Id\":\"10-5-1-2-80-00000abc\",\"URL\":\"http://10.5.1.2:80\"}"},
         {{"--backend=b", "--port=1", "--address=1.2.3.4", "--vulcand-api=v2"},
          "/vulcand/backends/"},
         {{"--backend=b", "--port=1", "--address=1.2.3.4", "--vulcand-prefix=/v/"}, "/v/backends/"},
@@ -44,7 +45,7 @@ static void keys_are_those_that_skydns_and_vulcand_read(void **state)
         for (; cases[i].words[argc - 1]; argc++)
             argv[argc] = (char *)(uintptr_t)cases[i].words[argc - 1];
         if (conf_read(&c, &set, argc, argv, &e) == 0) {
-            struct record *records = records_new(&c, &c.ip);
+            struct record *records = records_new(&c, &c.ip, 0xabc);
             const struct key_entry *entry = records->entry;
             err_say(&e, -1, "%.*s %.*s", (int)entry->key_len, entry->bytes, (int)entry->value_len,
                     key_entry_value(entry).p);

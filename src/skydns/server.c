@@ -107,6 +107,9 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
         log_warn("etcd", "cannot read etcd; the domain's names get SERVFAIL",
                  LOG_STR("api", s->flags->etcd3 ? "v3" : "v2 (-etcd3 selects v3)"),
                  LOG_STR("error", why->msg));
+    if (state == PREFIX_CACHE_CURRENT && !s->flags->etcd3 && prefix_cache_keys(s->cache)->n == 0)
+        log_warn("etcd", "there are no v2 keys yet; the v3 keys that etcdctl and announce write by "
+                         "default need -etcd3");
 }
 
 static uint32_t lifetime_s(void *ctx, const struct key_entry *entry)

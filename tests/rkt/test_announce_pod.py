@@ -35,7 +35,7 @@ def test_a_pod_is_announced_until_it_is_stopped(rkt, host, announced, way):
     words = {"run": lambda: ["run", *app], "an old UUID file": lambda: ["run", "--uuid-file-save", rkt.dir / "uuid", *app],
              "run-prepared": lambda: ["run-prepared", rkt("prepare", "--quiet", *app).out.strip()]}[way]()
     process = start(rkt, host, *words, TMPDIR=temporary)
-    assert until(announced) == [KEY + "172-16-28-2-80"]
+    assert [key.rpartition("-")[0] for key in until(announced)] == [KEY + "172-16-28-2-80"]
     assert not list(temporary.iterdir())
     process.terminate()
     process.wait(PATIENCE_S)

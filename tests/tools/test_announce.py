@@ -48,9 +48,11 @@ def test_the_keys_stand_while_the_port_accepts_and_the_command_runs(server, anno
     assert not keys(server)
     with socket.create_server(("127.0.0.1", port)):
         found = until(lambda: len(now := keys(server)) == 2 and now)
+    instance = min(found).rpartition("/")[2]
+    assert instance.startswith(f"127-0-0-1-{port}-")
     assert {key: json.loads(kv.value) for key, kv in found.items() if kv.lease} == {
-        f"/skydns/local/skydns/web/127-0-0-1-{port}": {"host": "127.0.0.1", "port": port, "ttl": 2},
-        f"vulcand/backends/web/servers/127-0-0-1-{port}": {"Id": f"127-0-0-1-{port}", "URL": f"http://127.0.0.1:{port}"}}
+        f"/skydns/local/skydns/web/{instance}": {"host": "127.0.0.1", "port": port, "ttl": 2},
+        f"vulcand/backends/web/servers/{instance}": {"Id": instance, "URL": f"http://127.0.0.1:{port}"}}
     until(lambda: not keys(server))
     with socket.create_server(("127.0.0.1", port)):
         until(lambda: len(keys(server)) == 2)
@@ -69,6 +71,26 @@ def test_the_command_gets_a_signal_only_after_the_keys_are_gone(server, announce
     until((tmp_path / "hup").exists)
     process.terminate()
     assert (process.wait(PATIENCE_S), (tmp_path / "up").read_text()) == (5, "none\n")
+
+
+def test_a_second_announcer_of_a_service_leaves_the_keys_of_the_first(server, announce):
+    words = "--name=a.b", "--backend=web", "--port=1", "--check=none", "--ttl=1h"
+    announce(*words)
+    first = until(lambda: len(now := keys(server)) == 2 and now)
+    second = announce(*words)
+    until(lambda: announce.log().count("announced key") == 4)
+    second.terminate()
+    assert (second.wait(PATIENCE_S), keys(server)) == (0, first)
+
+
+@pytest.mark.parametrize("has_v2_keys,flags,warns", [(True, [], True), (False, [], False), (True, ["--skydns-api=v3"], False)])
+def test_v2_keys_of_skydns_cause_a_warning(server, announce, has_v2_keys, flags, warns):
+    if has_v2_keys:
+        V2(server).set("/skydns/config", "{}")
+    process = announce("--name=a.b", "--check=none", *flags)
+    until(lambda: "announced key" in announce.log() and (not warns or "--skydns-api=v2" in announce.log()))
+    process.terminate()
+    assert (process.wait(PATIENCE_S), "--skydns-api=v2" in announce.log()) == (0, warns)
 
 
 def test_keys_are_deleted_although_etcd_has_restarted_since_the_last_renewal(server, announce):
@@ -95,7 +117,7 @@ def test_a_replaced_certificate_is_used(new_server, tmp_path, api):
             until(lambda: "trying again" in log.read_text())
             for new, old in zip(pki.issue("client", "client"), own):
                 new.replace(old)
-            until(lambda: "/skydns/b/a/127-0-0-1 api" in log.read_text())
+            until(lambda: "announced key=/skydns/b/a/127-0-0-1" in log.read_text())
         finally:
             process.kill()
 
@@ -115,7 +137,7 @@ def test_the_command_does_not_outlive_a_killed_announcer(announce, tmp_path):
 @pytest.mark.slow
 def test_keys_come_back_after_an_outage_and_expire_without_their_announcer(server, announce):
     process = announce("--name=a.b", "--check=none", "--ttl=2s")
-    lease = until(lambda: keys(server))["/skydns/b/a/127-0-0-1"].lease
+    lease = until(lambda: keys(server)).popitem()[1].lease
     server.api.LeaseRevoke(ID=lease)
     until(lambda: keys(server))
     server.kill()
@@ -131,7 +153,7 @@ def test_v2_keys_are_renewed_and_removed(server, announce):
     v2 = V2(server)
 
     def index():
-        return v2.key("GET", "/skydns/b/a/127-0-0-1").json.get("node", {}).get("modifiedIndex", 0)
+        return v2.key("GET", "/skydns/b/a").json.get("node", {}).get("nodes", [{}])[0].get("modifiedIndex", 0)
     first = until(index)
     until(lambda: index() > first)
     process.terminate()
