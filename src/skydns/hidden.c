@@ -143,13 +143,16 @@ enum zone_read hidden_get(struct hidden *h, struct slice path, uint64_t arrived_
     if (h->state != RUNNING || h->waiting == WAITERS_MAX || now_ns() > arrived_ns + WAIT_MAX_NS ||
         (h->failed_ns && arrived_ns < h->failed_ns + FRESH_NS))
         return c ? ZONE_READ : ZONE_FAILED;
+    /* After a failure etcd is probably still away, so a cached result is served during the read. */
+    const enum zone_read result = c && h->failed_ns ? ZONE_READ : ZONE_PENDING;
     if (!h->reading) {
         h->path.n = path.n;
         memcpy(h->path.b, path.p, path.n);
-        h->reading = h->unclaimed = true;
+        h->reading = true;
+        h->unclaimed = result == ZONE_PENDING;
         uv_queue_work(h->conf.loop, &h->work, read_etcd, after_reading);
     }
-    return ZONE_PENDING;
+    return result;
 }
 
 void hidden_wait(struct hidden *h, struct list *waiter)

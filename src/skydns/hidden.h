@@ -3,7 +3,8 @@
  * begins with '_', as in _http._tcp.
  *
  * Such a key or directory is read when a query needs it, in another thread and one at a time, and
- * is then used for a second. While etcd does not respond, what was last read is served.
+ * is then used for a second. From a failed read until the next one that succeeds, what was last
+ * read is served at once, and is read again in the background.
  */
 #ifndef SKYDNS_HIDDEN_H
 #define SKYDNS_HIDDEN_H

@@ -1,5 +1,6 @@
 """skydns as dig and delv see it: records, changes, forwarding, DNSSEC and transports."""
 import base64
+import select
 import shutil
 import socket
 import struct
@@ -109,6 +110,30 @@ def test_hidden_v2_keys_are_served_by_their_own_names(start):
         own.stop()
         assert ask("_new.web") == "SERVFAIL"
         assert ask("_http._tcp.web", "SRV") == http
+
+
+@pytest.mark.slow
+def test_a_cached_hidden_name_does_not_wait_for_an_etcd_that_is_away(start):
+    def is_read_again():
+        for number, label in enumerate([b"\2_a", b"\1b"]):
+            client.sendto(struct.pack(">6H", number, 0, 1, 0, 0, 0) + label + b"\6skydns\5local\0\0\1\0\1", ("127.0.0.1", s.port))
+        assert [client.recv(512)[-1] for _ in range(2)] == [1, 2]  # The second query would overtake one that waits.
+        if not select.select([silent], [], [], 0.1)[0]:
+            return False
+        with silent.accept()[0] as connection:
+            return b"/_a" in connection.recv(512)
+    with Server(args=["--enable-v2=true"]) as own, socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.settimeout(PATIENCE_S)
+        keys = new_keys(own.start(), False, {"_a": {"host": "10.0.0.1"}, "b": {"host": "10.0.0.2"}})
+        s = start(keys)
+        until(lambda: s.dig("_a" + D).data)
+        own.stop()
+        assert s.dig("_new" + D).status == "SERVFAIL"
+        with socket.create_server(("127.0.0.1", int(own.url.rpartition(":")[2]))) as silent:
+            until(is_read_again)
+        own.start()
+        keys.put("_a" + D, {"host": "10.0.0.3"})
+        until(lambda: s.dig("_a" + D).data == ["10.0.0.3"])
 
 
 @pytest.mark.slow
