@@ -5,14 +5,11 @@
 #include "base/clock.h"
 #include "base/list.h"
 
-/* The TTL for a v3 lease whose time is unknown or nearly over, unless it was shorter from the
- * start, and the longest TTL. Both are the defaults of CoreDNS. */
-#define TTL_MIN_S    30
-#define TTL_MAX_S    (24 * 3600)
-#define V2_RENEWED_S 5     /* for a v2 key that is past its time */
-#define SLOTS        65521 /* A lease that loses its slot to another becomes unknown. */
-#define QUEUE_MAX    SLOTS
-#define BATCH        64
+#define TTL_MAX_S     (24 * 3600) /* for a v3 lease, as in CoreDNS */
+#define TTL_UNKNOWN_S 5           /* for a key that may expire at any time */
+#define SLOTS         65521       /* A lease that loses its slot to another becomes unknown. */
+#define QUEUE_MAX     SLOTS
+#define BATCH         64
 
 struct question {
     struct list node;
@@ -32,8 +29,7 @@ struct leases {
     atomic_bool closed;
     struct slot {
         int64_t lease;
-        uint64_t expires_s;
-        uint32_t least_s;
+        int64_t expires_s; /* 0 until etcd has responded */
     } slots[SLOTS];
 };
 
@@ -79,16 +75,14 @@ static void destroy(struct leases *l)
 static void after_asking(uv_work_t *work, int status)
 {
     struct leases *l = work->data;
-    const uint64_t now_s = clock_wall_ns(&clock_system) / NS_PER_S;
+    const int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
 
     list_for_each (it, &l->batch) {
         struct question *q = container_of(it, struct question, node);
         struct slot *slot = &l->slots[slot_of(q->lease)];
         /* After a failure the slot is freed, so that the lease's next key asks again. */
         if (slot->lease == q->lease)
-            *slot = q->ttl_s > 0 ? (struct slot){q->lease, now_s + (uint64_t)q->ttl_s,
-                                                 (uint32_t)MIN(q->ttl_s, (int64_t)TTL_MIN_S)}
-                                 : (struct slot){0};
+            *slot = q->ttl_s > 0 ? (struct slot){q->lease, now_s + q->ttl_s} : (struct slot){0};
         free(q);
     }
     list_init(&l->batch);
@@ -104,7 +98,7 @@ void leases_note(struct leases *l, const struct key_entry *entry)
 
     if (!l->kv || entry->lease == 0 || slot->lease == entry->lease || l->queued == QUEUE_MAX)
         return;
-    *slot = (struct slot){entry->lease, 0, TTL_MIN_S};
+    *slot = (struct slot){entry->lease};
     struct question *q = xmalloc(sizeof *q + entry->key_len);
     *q = (struct question){.lease = entry->lease, .key_size = entry->key_len};
     memcpy(q->key, entry->bytes, entry->key_len);
@@ -118,14 +112,13 @@ uint32_t leases_ttl_s(const struct leases *l, const struct key_entry *entry, uin
 {
     const struct slot *slot = &l->slots[slot_of(entry->lease)];
 
-    if (!l->kv) {
-        const int64_t left_s = entry->expires_s - (int64_t)now_s;
-        return left_s < 0 ? V2_RENEWED_S : (uint32_t)MIN(MAX(left_s, 1), (int64_t)INT32_MAX);
-    }
-    if (slot->lease != entry->lease)
-        return TTL_MIN_S;
-    const uint64_t left_s = slot->expires_s - MIN(slot->expires_s, now_s);
-    return MAX((uint32_t)MIN(left_s, (uint64_t)TTL_MAX_S), slot->least_s);
+    if (l->kv && slot->lease != entry->lease)
+        return TTL_UNKNOWN_S;
+    const int64_t left_s = (l->kv ? slot->expires_s : entry->expires_s) - (int64_t)now_s;
+    /* A key that is just past its time is probably about to go. Later it must have been renewed. */
+    if (left_s <= 0)
+        return (uint32_t)MIN(MAX(-left_s, 1), (int64_t)TTL_UNKNOWN_S);
+    return (uint32_t)MIN(left_s, l->kv ? (int64_t)TTL_MAX_S : INT32_MAX);
 }
 
 struct leases *leases_new(uv_loop_t *loop, struct kv *kv)

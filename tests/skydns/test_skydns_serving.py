@@ -89,6 +89,19 @@ def test_changes_apply(store, start, v3):
 
 
 @pytest.mark.slow
+def test_the_ttl_falls_with_the_time_that_a_lease_has_left(store, start):
+    keys, seen = new_keys(store), set()
+    s = start(keys)
+    keys.put("a" + D, {"host": "10.0.0.1"}, ttl=29)
+
+    def has_fallen():
+        seen.update(int(line.split()[1]) for line in s.dig("a" + D).answer)
+        return len(seen - {5}) > 1  # Until etcd has told the lease's time, the TTL is 5.
+    until(has_fallen, pause=0.2)
+    assert max(seen) <= 29
+
+
+@pytest.mark.slow
 def test_hidden_v2_keys_are_served_by_their_own_names(start):
     def ask(name, kind="A"):
         r = s.dig(name + D, kind)
