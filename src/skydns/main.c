@@ -14,6 +14,32 @@ static void print_help(void)
     opt_print_help(flag_rows, stdout);
 }
 
+/* As in the original, an invalid number or switch leaves the default. */
+static int read_environment(struct opt_set *set, struct err *e)
+{
+    static const char *const variables[][2] = {
+        {"SKYDNS_ADDR", "addr"},       {"SKYDNS_SYSTEMD", "systemd"},
+        {"SKYDNS_DOMAIN", "domain"},   {"SKYDNS_PATH_PREFIX", "path-prefix"},
+        {"SKYDNS_NDOTS", "ndots"},     {"SKYDNS_NAMESERVERS", "nameservers"},
+        {"ETCD_MACHINES", "machines"}, {"SKYDNS_FORWARD_FOR", "forward-for"},
+        {"ETCD_CACERT", "ca-cert"},    {"ETCD_TLSPEM", "tls-pem"},
+        {"ETCD_TLSKEY", "tls-key"},    {"ETCD_USERNAME", "username"},
+        {"ETCD_PASSWORD", "password"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        const char *value = getenv(variables[i][0]), *flag = variables[i][1];
+        if (!value || !*value || opt_given(set, flag) ||
+            opt_set_value(set, flag, value, OPT_FROM_ENV, e) == 0)
+            continue;
+        if (opt_find(set, flag)->type == OPT_TYPE_LIST)
+            return err_wrap(e, ERR_USAGE, "%s", variables[i][0]);
+        log_warn("config", "a variable is ignored", LOG_STR("name", variables[i][0]),
+                 LOG_STR("error", e->msg));
+    }
+    return 0;
+}
+
 static int parse(struct opt_set *set, int argc, char **argv, bool *ret_help, struct err *e)
 {
     cleanup_free char **words = xcalloc((size_t)argc, sizeof *words);
@@ -22,10 +48,12 @@ static int parse(struct opt_set *set, int argc, char **argv, bool *ret_help, str
 
     if (r < 0 || *ret_help)
         return r;
-    if (n > 0)
-        return err_say(e, ERR_USAGE, "unexpected argument '%s'; a switch is written -flag=false",
-                       words[0]);
-    return flags_from_environment(set, getenv, e);
+    /* "-verbose true" does what it says. "-verbose false" would do the opposite. */
+    for (int i = 0; i < n; i++)
+        if (strcmp(words[i], "true") != 0)
+            return err_say(e, ERR_USAGE,
+                           "unexpected argument '%s'; a switch is written -flag=false", words[i]);
+    return read_environment(set, e);
 }
 
 int main(int argc, char **argv)

@@ -167,6 +167,7 @@ static void answer_chaos(struct query *q)
         const char *name, *text;
     } texts[] = {{"\7version\4bind", SKYDNS_VERSION},
                  {"\7version\6server", SKYDNS_VERSION},
+                 {"\7authors\4bind", "stead"},
                  {"\10hostname\4bind", "localhost"},
                  {"\2id\6server", "localhost"}};
 

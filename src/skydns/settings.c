@@ -33,7 +33,7 @@ const struct opt flag_rows[] = {
     I64("scache", scache, .def = "10000", .help = "number of signatures to cache"),
 
     OPT_LIST("machines", struct flags, machines, .def = "http://127.0.0.1:2379", .arg = "URL,...",
-             .replace = true, .help = "endpoints of etcd (ETCD_MACHINES)"),
+             .replace = true, .lenient = true, .help = "endpoints of etcd (ETCD_MACHINES)"),
     BOOL("etcd3", etcd3, .help = "read v3 keys instead of v2 keys"),
     STR("path-prefix", path_prefix, .def = "skydns", .arg = "PATH",
         .help = "directory of the keys (SKYDNS_PATH_PREFIX)"),
@@ -60,8 +60,9 @@ const struct opt flag_rows[] = {
     OPT_DURATION("rtimeout", struct flags, timeout_ns, .def = "2s",
                  .help = "time to wait for one name server"),
     I64("rcache", rcache, .def = "10000", .help = "number of forwarded responses to cache"),
-    I64("rcache-ttl", rcache_ttl, .def = "60", .min = 0, .max = INT32_MAX, .unit = "seconds",
-        .help = "longest time for which a cached response is used without asking again"),
+    I64("rcache-ttl", rcache_ttl, .def = "60", .arg = "SECONDS",
+        .help = "longest time for which a cached response is used without asking again; a negative "
+                "one means not at all"),
     BOOL("stubzones", stubzones,
          .help = "forward the zones below stub.dns.DOMAIN to their servers"),
 
@@ -75,27 +76,6 @@ const struct opt flag_rows[] = {
     BOOL("version", version, .help = "print the version and exit"),
     OPT_END,
 };
-
-int flags_from_environment(struct opt_set *set, char *(*get)(const char *name), struct err *e)
-{
-    static const char *const variables[][2] = {
-        {"SKYDNS_ADDR", "addr"},       {"SKYDNS_SYSTEMD", "systemd"},
-        {"SKYDNS_DOMAIN", "domain"},   {"SKYDNS_PATH_PREFIX", "path-prefix"},
-        {"SKYDNS_NDOTS", "ndots"},     {"SKYDNS_NAMESERVERS", "nameservers"},
-        {"ETCD_MACHINES", "machines"}, {"SKYDNS_FORWARD_FOR", "forward-for"},
-        {"ETCD_CACERT", "ca-cert"},    {"ETCD_TLSPEM", "tls-pem"},
-        {"ETCD_TLSKEY", "tls-key"},    {"ETCD_USERNAME", "username"},
-        {"ETCD_PASSWORD", "password"},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
-        const char *value = get(variables[i][0]), *flag = variables[i][1];
-        if (value && *value && !opt_given(set, flag) &&
-            opt_set_value(set, flag, value, OPT_FROM_ENV, e) < 0)
-            return err_wrap(e, ERR_USAGE, "%s", variables[i][0]);
-    }
-    return 0;
-}
 
 static const struct field config_fields[] = {
     FIELD("dns_addr", FIELD_STRING, struct flags, addr),
@@ -114,7 +94,7 @@ static const struct field config_fields[] = {
     FIELD("min_ttl", FIELD_NUMBER, struct flags, min_ttl, 0, INT32_MAX),
     FIELD("scache", FIELD_NUMBER, struct flags, scache, INT64_MIN, INT64_MAX),
     FIELD("rcache", FIELD_NUMBER, struct flags, rcache, INT64_MIN, INT64_MAX),
-    FIELD("rcache_ttl", FIELD_NUMBER, struct flags, rcache_ttl, 0, INT32_MAX),
+    FIELD("rcache_ttl", FIELD_NUMBER, struct flags, rcache_ttl, INT64_MIN, INT64_MAX),
     FIELD("ndot", FIELD_NUMBER, struct flags, ndots, INT64_MIN, INT64_MAX),
     {{0}},
 };
@@ -176,9 +156,11 @@ static int add_networks(struct slice list, struct settings *s, struct err *e)
 static int convert(const struct flags *f, const struct addresses *system, struct settings *s,
                    struct err *e)
 {
+    const int64_t rcache_ttl = f->rcache_ttl ?: 60;
+
     *s = (struct settings){.ttl = (uint32_t)f->ttl ?: 3600,
                            .min_ttl = (uint32_t)f->min_ttl ?: 60,
-                           .rcache_ttl = (uint32_t)f->rcache_ttl ?: 60,
+                           .rcache_ttl = (uint32_t)MIN(MAX(rcache_ttl, 0), (int64_t)INT32_MAX),
                            .priority = (uint16_t)f->priority ?: 10,
                            .scache = (size_t)MAX(f->scache, 0),
                            .rcache = (size_t)MAX(f->rcache, 0),

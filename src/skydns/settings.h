@@ -26,9 +26,6 @@ struct flags {
 };
 extern const struct opt flag_rows[];
 
-/* Reads the variables that stand for flags. Returns 0 or ERR_USAGE. */
-int flags_from_environment(struct opt_set *set, char *(*get)(const char *name), struct err *e);
-
 /* It holds no pointers, so it can be copied. */
 struct settings {
     struct dns_name domain, hostmaster;

@@ -70,7 +70,7 @@ class Skydns:
     """Without -nameservers among the flags, it forwards to a port of loopback where nobody listens."""
 
     def __init__(self, folder, *flags, binary=None, host="127.0.0.1", port=None, env=None):
-        self.port, self.ours = port or free_port(), not binary
+        self.port, self.must_succeed = port or free_port(), not binary
         self.log_path = folder / f"skydns-{self.port}.log"
         with open(self.log_path, "wb") as log:
             self.process = subprocess.Popen(
@@ -89,6 +89,11 @@ class Skydns:
     def dig(self, *args, **how):
         return dig(self.port, *args, **how)
 
+    def refusal(self):
+        """Waits for a start to fail, and returns the exit status."""
+        self.must_succeed = False
+        return self.process.wait(PATIENCE_S)
+
     def stop(self):
         self.process.terminate()
-        assert self.process.wait(PATIENCE_S) == 0 or not self.ours, self.log
+        assert self.process.wait(PATIENCE_S) == 0 or not self.must_succeed, self.log

@@ -192,6 +192,19 @@ def test_answers_follow_a_restored_etcd(start, tmp_path, v3):
         until(lambda: sorted(s.dig("same" + D).answer) == [f"same{D}. 3600 A 10.0.0.{i}" for i in (1, 2)])
 
 
+def test_what_the_original_reads_leniently(store, start):
+    far = new_keys(store)
+    far.put("a.far.test", {"host": "192.0.2.1"})
+    origin = start(far, "-domain", "far.test")
+    s = start(new_keys(store), "-machines", store.url + ",", "-verbose", "true", "-rcache-ttl", "-1", "-nameservers", f"127.0.0.1:{origin.port}",
+              env={"SKYDNS_NDOTS": "two", "SKYDNS_SYSTEMD": "no"})
+    assert s.dig("a.far.test").data == ["192.0.2.1"] and "SKYDNS_NDOTS" in s.log and "name=a.far.test" in s.log
+    origin.stop()
+    assert s.dig("a.far.test").status == "SERVFAIL"
+    assert s.dig("authors.bind", "CH", "TXT").data == ['"stead"']
+    assert start(far, "-verbose", "false", ready="-flag=false").refusal() == 2
+
+
 def test_forwarding(store, start):
     far = new_keys(store)
     far.put("www.far.test", {"host": "192.0.2.1", "ttl": 1})
