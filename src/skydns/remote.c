@@ -28,7 +28,7 @@ static enum upstream_result ask(struct query *q, struct upstream_query *question
             record->ttl -= MIN(record->ttl, response.age_s);
             if (response.stale && record->ttl == 0)
                 record->ttl = STALE_TTL_S;
-            if (!q->r->zone.keys) /* Once etcd has been read, the name may turn out to be ours. */
+            if (q->r->provisional)
                 record->ttl = MIN(record->ttl, (uint32_t)UNCONFIRMED_TTL_S);
             if (dns_name_eq(record->name, q->in.name))
                 record->name = q->in.name;
@@ -68,8 +68,7 @@ void remote_forward(struct query *q, const struct addresses *stub)
         q->out.rcode = DNS_REFUSED;
     if (result != UPSTREAM_FOUND)
         return;
-    /* Until etcd has been read, any name may turn out to be ours or that of a stub zone. */
-    if (m.rcode == DNS_NXDOMAIN && !q->r->zone.keys) {
+    if (m.rcode == DNS_NXDOMAIN && q->r->provisional) {
         q->error = ERROR_NOT_READY;
         return;
     }

@@ -52,6 +52,9 @@ enum upstream_result {
 /* The owner fills it in, and may change it between requests. */
 struct responder {
     struct settings settings;
+    /* etcd is unread, or its configuration has not been applied. So any name may turn out to be
+     * ours or that of a stub zone. */
+    bool provisional;
     struct zone zone;
     struct stubs stubs;
     struct signer *signer; /* NULL without DNSSEC */

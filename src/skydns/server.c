@@ -31,21 +31,46 @@ static void load_stubs(struct server *s)
         stubs_load(&r->stubs, &r->zone, dns_name_slice(&r->settings.stubs), log_ignored);
 }
 
-static void reconfigure(struct server *s)
+static int apply_config(struct server *s, struct slice config, struct err *e)
+{
+    const int r = server_configure(s, config, e);
+
+    if (r == 0) {
+        buf_clear(&s->config);
+        buf_append(&s->config, config.p, config.n);
+    }
+    return r;
+}
+
+/* Returns whether the configuration in etcd, or its absence, is now in effect. */
+static bool reconfigure(struct server *s)
 {
     const struct key_tree *keys = prefix_cache_keys(s->cache);
     const struct key_entry *config = keys ? key_tree_get(keys, slice_str(s->config_key)) : NULL;
     struct err e = {0};
 
     if (!keys)
-        return;
-    if (server_configure(s, config ? key_entry_value(config) : SLICE_EMPTY, &e) < 0) {
+        return false;
+    if (apply_config(s, config ? key_entry_value(config) : SLICE_EMPTY, &e) < 0) {
         s->counters.invalid_values++;
         log_error("config", "the previous settings stay in use", LOG_STR("key", s->config_key),
                   LOG_STR("error", e.msg));
-    } else if (config) {
-        log_info("config", "the settings are applied", LOG_STR("key", s->config_key));
+        return false;
     }
+    if (config)
+        log_info("config", "the settings are applied", LOG_STR("key", s->config_key));
+    s->handler.responder.provisional = false;
+    return true;
+}
+
+/* Reads the files again, even if etcd has no usable configuration. */
+static void reload(struct server *s)
+{
+    struct err e = {0};
+
+    if (!reconfigure(s) && server_configure(s, buf_slice(&s->config), &e) < 0)
+        log_error("config", "cannot reload", LOG_STR("error", e.msg));
+    load_stubs(s);
 }
 
 static void check_value(void *ctx, const struct key_entry *entry)
@@ -139,18 +164,26 @@ static const char *unless_empty(const char *text)
     return *text ? text : NULL;
 }
 
-/* The configuration may name the addresses to serve on, so it is read before all other keys. */
+/* The configuration may name the addresses to serve on, so it is read before all other keys. A
+ * valid one whose address or DNSSEC key is unusable stops the start, as it would among the flags.
+ */
 static int configure_first(struct server *s, struct kv *kv, struct err *e)
 {
     cleanup_free struct key_entry *config = NULL;
+    struct settings unused;
     struct err why = {0};
+    int r = kv_get(kv, slice_str(s->config_key), &config, &why);
 
-    if (kv_get(kv, slice_str(s->config_key), &config, &why) < 0)
-        log_warn("config", "starting with the flags alone", LOG_STR("error", why.msg));
+    if (r == 0)
+        r = settings_make(s->flags, key_entry_value(config), &(struct addresses){0}, &unused, &why);
+    if (r < 0)
+        log_warn("config", "starting with the flags alone", LOG_STR("key", s->config_key),
+                 LOG_STR("error", why.msg));
     s->config_changed = true; /* It may change before the first list. */
-    if (!config)
-        return server_configure(s, SLICE_EMPTY, e);
-    const int r = server_configure(s, key_entry_value(config), e);
+    s->handler.responder.provisional = true;
+    if (r != 0)
+        return apply_config(s, SLICE_EMPTY, e);
+    r = apply_config(s, key_entry_value(config), e);
     return r < 0 ? err_wrap(e, r, "with %s", s->config_key) : 0;
 }
 
@@ -233,8 +266,7 @@ static void stop(struct server *s)
 static void on_signal(uv_signal_t *handle, int number)
 {
     if (number == SIGHUP) {
-        reconfigure(handle->data);
-        load_stubs(handle->data);
+        reload(handle->data);
     } else {
         notify_tell(NOTIFY_STOPPING);
         stop(handle->data);
@@ -260,6 +292,7 @@ int server_run(const struct flags *flags, struct err *e)
     (void)signal(SIGPIPE, SIG_IGN);
     raise_descriptor_limit();
     s->flags = flags;
+    buf_init(&s->config, SIZE_MAX);
     uv_loop_init(&s->loop);
     counters_init(&s->counters);
     handler_init(&s->handler, &s->loop);
@@ -281,6 +314,7 @@ int server_run(const struct flags *flags, struct err *e)
     io_server_free(s->http);
     tls_context_free(s->sockets.tls);
     free(s->metrics_prefix);
+    buf_deinit(&s->config);
     free(s->config_key);
     free(s->directory);
     return r;

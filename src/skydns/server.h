@@ -13,8 +13,9 @@ struct server {
     const struct flags *flags;
     uv_loop_t loop;
     uv_signal_t signals[3];
-    char *directory;  /* "/skydns/" */
-    char *config_key; /* "/skydns/config" */
+    char *directory;   /* "/skydns/" */
+    char *config_key;  /* "/skydns/config" */
+    struct buf config; /* the value of that key that is in use */
     struct prefix_cache *cache;
     bool config_changed, stubs_changed; /* among the changes that are still being reported */
     struct leases *leases;

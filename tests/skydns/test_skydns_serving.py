@@ -2,6 +2,7 @@
 import base64
 import select
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -12,11 +13,13 @@ import pytest
 from cryptography.hazmat.primitives import serialization as form
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
+from harness.gateway import call
 from harness.pki import Pki
 from harness.ports import free_port
-from harness.ring import needs
-from harness.server import Server
+from harness.ring import needs, program
+from harness.server import Server, inherited_environment
 from harness.skydns import ANSWERS, D, RECORDS, Keys, Skydns, dig
+from harness.v2 import V2
 from harness.wait import PATIENCE_S, until
 
 pytestmark = [needs("skydns"), pytest.mark.skipif(not shutil.which("delv"), reason="no dig and delv")]
@@ -274,6 +277,63 @@ def test_delv_validates(store, start, tmp_path, algorithm):
         done = subprocess.run(["delv", "@127.0.0.1", "-p", str(s.port), "-a", tmp_path / "anchor", "+root=skydns.local", name + D, kind],
                               capture_output=True, text=True)
         assert ("; fully validated" if exists else "; negative response, fully validated") in done.stdout, (name, done.stderr)
+
+
+@pytest.mark.parametrize("etcd_is_away", [False, True])
+def test_without_a_usable_configuration_the_flags_apply_and_forwarded_responses_do_not_last(store, start, etcd_is_away):
+    far, keys = new_keys(store), new_keys(store, records={"a": {"host": "10.0.0.1"}})
+    far.put("a.far.test", {"host": "192.0.2.1"})
+    keys.put("/config", {"ttl": "many"})
+    flags = ["-nameservers", f"127.0.0.1:{start(far, '-domain', 'far.test').port}", "-rtimeout", "20s"]
+    if etcd_is_away:
+        s = start(keys, *flags, "-machines", f"127.0.0.1:{free_port()}", ready="cannot read etcd")
+    else:
+        s = start(keys, *flags)
+    assert (s.dig("a.far.test").answer, s.dig("none.far.test").status) == (["a.far.test. 5 A 192.0.2.1"], "SERVFAIL")
+    if not etcd_is_away:
+        assert s.dig("a" + D).data == ["10.0.0.1"] and keys.key("/config") in s.log
+        keys.put("/config", {})
+        until(lambda: s.dig("none.far.test").status == "NXDOMAIN")
+        assert int(s.dig("a.far.test").answer[0].split()[1]) > 5
+
+
+def test_sighup_reads_the_key_again_while_the_configuration_is_invalid(store, start, tmp_path):
+    def serves(public):
+        return public in "".join(s.dig("skydns.local", "DNSKEY").data).replace(" ", "")
+    keys, first = new_keys(store), write_key(tmp_path / "K", 15)
+    keys.put("/config", {"dnssec": str(tmp_path / "K")})
+    s = start(keys)
+    until(lambda: serves(first))
+    keys.put("/config", "{")
+    s.wait_log("the previous settings stay")
+    second = write_key(tmp_path / "K", 15)
+    s.process.send_signal(signal.SIGHUP)
+    until(lambda: serves(second))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("v3", [False, True])
+def test_skydns_and_announce_give_etcd_a_password(start, v3):
+    with Server(args=["--enable-v2=true", "--bcrypt-cost=4"]) as own:
+        keys = new_keys(own.start(), v3, {"_a": {"host": "10.0.0.1"}})
+        if v3:
+            call(own, "/auth/user/add", name="root", password="se:cret")
+            call(own, "/auth/user/grant", user="root", role="root")
+            call(own, "/auth/enable")
+        else:
+            for method, path, body in [("PUT", "users/root", {"user": "root", "password": "se:cret"}), ("PUT", "enable", None),
+                                       ("DELETE", "roles/guest", None)]:
+                assert V2(own, "root:se:cret").ask(method, "/auth/" + path, body).status < 300
+        s = start(keys, "-username", "root", env={"ETCD_PASSWORD": "se:cret"})
+        until(lambda: s.dig("_a" + D).data == ["10.0.0.1"])
+        wrong = start(keys, "-username", "root", "-password", "mistyped", ready="cannot read etcd")
+        assert wrong.dig("_a" + D).status == "SERVFAIL" and "mistyped" not in wrong.log
+        with subprocess.Popen([program("announce"), f"--endpoints={own.target}", "--user=root", f"--skydns-prefix=/{keys.prefix}", "--name=b" + D,
+                               f"--skydns-api=v{3 if v3 else 2}", "--address=10.0.0.2", "--check=none", "--ttl=1h", "cat"],
+                              stdin=subprocess.PIPE, env={**inherited_environment(), "ANNOUNCE_PASSWORD": "se:cret"}) as announce:
+            until(lambda: s.dig("b" + D).data == ["10.0.0.2"])
+        assert announce.returncode == 0
+        until(lambda: s.dig("b" + D).status == "NXDOMAIN")
 
 
 def test_transports_and_metrics(store, start, tmp_path):
