@@ -79,6 +79,9 @@ int server_configure(struct server *s, struct slice config, struct err *e)
         dnssec_key_free(key);
         return r;
     }
+    if (new.nameservers.n == 0 && !new.no_rec)
+        log_warn("config", RESOLV_CONF " has no usable name server, so names outside the domain "
+                                       "get SERVFAIL; give -nameservers or -no-rec");
     responder->settings = new;
     signer_free(responder->signer);
     responder->signer = key ? signer_new(key, responder->zone.index.seed, new.scache) : NULL;

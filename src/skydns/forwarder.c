@@ -57,7 +57,7 @@ struct forwarder {
     struct lookup *pending;
     size_t running[2], waiting[2]; /* by question.stub */
     uint64_t avoid_until_ns[AVOIDED_SLOTS];
-    bool closing;
+    bool closing, loop_logged;
 };
 
 static uint64_t now_ns(void)
@@ -236,6 +236,19 @@ static struct lookup *start(struct forwarder *f, const struct question *q,
     return l;
 }
 
+static void log_loop(struct lookup *l)
+{
+    char text[ADDRESS_TEXT];
+
+    if (l->f->loop_logged || l->question.stub)
+        return;
+    l->f->loop_logged = true;
+    log_warn("forward",
+             "a name server to forward to is this server itself; name others with "
+             "-nameservers, whose default is /etc/resolv.conf",
+             LOG_STR("server", address_text(&l->servers.at[l->server], text)));
+}
+
 enum upstream_result forwarder_get(struct forwarder *f, const struct upstream_query *query,
                                    struct upstream_response *ret)
 {
@@ -258,8 +271,10 @@ enum upstream_result forwarder_get(struct forwarder *f, const struct upstream_qu
     const enum upstream_result fallback = has_stale ? UPSTREAM_FOUND : UPSTREAM_FAILED;
     const bool failed = c && c->failed_ns;
     struct lookup *l = map_get(&f->lookups, key_of(&q));
-    if (l && exchange_sent(l->exchange, request->bytes, address_port(request->client)))
+    if (l && exchange_sent(l->exchange, request->bytes, address_port(request->client))) {
+        log_loop(l);
         return UPSTREAM_LOOP;
+    }
     if (f->closing || (failed && request->arrived_ns < c->failed_ns + FAILURE_NS) ||
         now > request->arrived_ns + WAIT_MAX_NS || (!l && f->running[q.stub] == LOOKUPS_MAX))
         return fallback;

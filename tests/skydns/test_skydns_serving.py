@@ -219,6 +219,7 @@ def test_forwarding(store, start):
     assert s.dig("out" + D, "+tcp").data == ["192.0.2.1", "www.far.test."]
     assert s.dig("big.far.test", "TXT").data[0].count("x") == 3000
     assert s.dig("none.far.test").status == "NXDOMAIN"
+    assert s.log.count("this server itself") == 1
     keys.put("ns.far.test.stub.dns" + D, {"host": "127.0.0.1", "port": origin.port})
     assert start(keys, "-stubzones", "-no-rec").dig("www.far.test").data == ["192.0.2.1"]
     closed = start(keys, "-nameservers", f"127.0.0.1:{origin.port}", "-forward-for", "10.0.0.0/8")
