@@ -4,8 +4,9 @@
 #include "crypto/digest.h"
 #include "skydns/scratch.h"
 
-/* New signatures for UDP may take a quarter of the time, and so much at once. Half of that is kept
- * for clients with a valid cookie, whom a flood from forged addresses then leaves alone. */
+/* New signatures for UDP and for TCP may each take a quarter of the time, and so much at once. Half
+ * of UDP's is kept for clients with a valid cookie, whom a flood from forged addresses then leaves
+ * alone. */
 #define SIGNING_SHARE    4
 #define SIGNING_BURST_NS ((int64_t)(40 * NS_PER_MS))
 
@@ -20,9 +21,10 @@ struct waiter {
 uint64_t handler_read_clock(struct handler *h)
 {
     const uint64_t now_ns = clock_mono_ns(&clock_system);
+    const int64_t earned_ns = (int64_t)(now_ns - h->now_ns) / SIGNING_SHARE;
 
-    h->signing_credit_ns =
-        MIN(h->signing_credit_ns + (int64_t)(now_ns - h->now_ns) / SIGNING_SHARE, SIGNING_BURST_NS);
+    h->udp_credit_ns = MIN(h->udp_credit_ns + earned_ns, SIGNING_BURST_NS);
+    h->tcp_credit_ns = MIN(h->tcp_credit_ns + earned_ns, SIGNING_BURST_NS);
     h->now_s = clock_wall_ns(&clock_system) / NS_PER_S;
     return h->now_ns = now_ns;
 }
@@ -38,20 +40,24 @@ static void log_query(const struct origin *origin, const struct outcome *o)
 }
 
 static struct outcome run(struct handler *h, struct slice query, const struct origin *origin,
-                          uint64_t arrived_ns, uint8_t *out)
+                          uint64_t arrived_ns, bool resumed, uint8_t *out)
 {
+    const bool udp = origin->transport == TRANSPORT_UDP;
+    int64_t *credit_ns = udp ? &h->udp_credit_ns : &h->tcp_credit_ns;
+    /* A connection cannot take back a query that has waited, so that one overdraws the credit. */
+    const bool may_sign = *credit_ns > 0 || (resumed && !udp);
     const struct request request = {.bytes = query,
                                     .client = &origin->client,
                                     .transport = origin->transport,
                                     .now_s = h->now_s,
                                     .arrived_ns = arrived_ns,
-                                    .may_sign = h->signing_credit_ns > SIGNING_BURST_NS / 2,
-                                    .may_sign_with_cookie = h->signing_credit_ns > 0};
+                                    .may_sign = udp ? *credit_ns > SIGNING_BURST_NS / 2 : may_sign,
+                                    .may_sign_with_cookie = may_sign};
     const uint64_t began_ns = h->responder.signer ? clock_mono_ns(&clock_system) : 0;
     const struct outcome o = respond(&h->responder, &request, out);
 
-    if (o.signatures > 0 && origin->transport == TRANSPORT_UDP)
-        h->signing_credit_ns -= (int64_t)(clock_mono_ns(&clock_system) - began_ns);
+    if (o.signatures > 0)
+        *credit_ns -= (int64_t)(clock_mono_ns(&clock_system) - began_ns);
     if (o.size > 0 && h->counters)
         counters_add(h->counters, &o, clock_mono_ns(&clock_system) - arrived_ns);
     if (o.size > 0 && h->verbose)
@@ -71,8 +77,10 @@ ssize_t handler_run(struct handler *h, struct slice query, const struct origin *
                     uint8_t *out)
 {
     assert(query.n <= QUERY_BYTES_MAX);
-    const struct outcome o = run(h, query, origin, h->now_ns, out);
+    const struct outcome o = run(h, query, origin, h->now_ns, false, out);
 
+    if (o.waiting == WAIT_SIGNING)
+        return -EAGAIN;
     if (!o.waiting)
         return (ssize_t)o.size;
     struct waiter *w = xmalloc(sizeof *w + query.n);
@@ -87,7 +95,8 @@ void handler_resume(struct handler *h, struct list *waiter)
     struct waiter *w = container_of(waiter, struct waiter, node);
 
     handler_read_clock(h);
-    const struct outcome o = run(h, slice_of(w->query, w->size), &w->origin, w->arrived_ns, h->out);
+    const struct outcome o =
+        run(h, slice_of(w->query, w->size), &w->origin, w->arrived_ns, true, h->out);
     if (o.waiting) {
         hold(h, w, o.waiting);
         return;
@@ -119,7 +128,7 @@ void handler_init(struct handler *h, uv_loop_t *loop)
     r->upstream = upstream;
     r->ctx = h;
     h->forwarder = forwarder_new(loop, &r->settings, resume, h);
-    h->signing_credit_ns = SIGNING_BURST_NS;
+    h->udp_credit_ns = h->tcp_credit_ns = SIGNING_BURST_NS;
 }
 
 void handler_deinit(struct handler *h)

@@ -33,7 +33,7 @@ struct handler {
     struct counters *counters; /* NULL if nobody reads them */
     bool verbose;
     uint64_t now_ns, now_s;
-    int64_t signing_credit_ns;
+    int64_t udp_credit_ns, tcp_credit_ns; /* the time that new signatures may take */
     uint8_t out[DNS_MESSAGE_MAX];
 };
 
@@ -45,7 +45,8 @@ void handler_deinit(struct handler *h);
 /* Reads the clocks for the requests that follow, and returns the monotonic time. */
 uint64_t handler_read_clock(struct handler *h);
 /* Writes the response to out, as respond() does, and returns its size. Returns 0 if there is none,
- * and -EINPROGRESS if it will go to origin->reply. */
+ * and -EINPROGRESS if it will go to origin->reply. Returns -EAGAIN if a query on a connection has
+ * to be passed again once tcp_credit_ns is above 0. */
 ssize_t handler_run(struct handler *h, struct slice query, const struct origin *origin,
                     uint8_t *out);
 /* Runs a request again that has waited. */

@@ -93,8 +93,7 @@ static void prove_absence(struct query *q, struct signing *signing)
 static void sign(struct query *q)
 {
     const struct request *request = q->request;
-    const bool allowed = request->transport != TRANSPORT_UDP ||
-                         (q->valid_cookie ? request->may_sign_with_cookie : request->may_sign);
+    const bool allowed = q->valid_cookie ? request->may_sign_with_cookie : request->may_sign;
     struct signing signing = {q->r->signer, &q->r->arena, request->now_s, q->settings->ttl,
                               allowed ? SIGNATURES_MAX : 0};
     struct dns_records *additional = query_section(q, DNS_ADDITIONAL);
@@ -112,7 +111,9 @@ static void sign(struct query *q)
     if (r == 0 && dnssec_sign(&signing, additional) < 0)
         additional->n = 0;
     q->outcome.signatures = signing.computed;
-    if (r == -EAGAIN && !allowed) { /* A real client asks again over TCP. */
+    if (r == -EAGAIN && !allowed && request->transport != TRANSPORT_UDP) {
+        q->outcome.waiting = WAIT_SIGNING;
+    } else if (r == -EAGAIN && !allowed) { /* A real client asks again over TCP. */
         fail(q, DNS_NOERROR);
         q->out.flags |= DNS_TC;
     } else if (r < 0) {

@@ -23,7 +23,7 @@ struct request {
     enum transport transport;
     uint64_t now_s;      /* since 1970 */
     uint64_t arrived_ns; /* on the monotonic clock */
-    /* Whether a response over UDP may compute signatures, without and with a valid cookie. */
+    /* Whether the response may compute signatures, without and with a valid cookie. */
     bool may_sign, may_sign_with_cookie;
 };
 
@@ -84,6 +84,7 @@ enum wait {
     WAIT_NONE,
     WAIT_UPSTREAM, /* the last result of upstream() that was UPSTREAM_PENDING */
     WAIT_KEYS,     /* the zone's hidden keys */
+    WAIT_SIGNING,  /* may_sign, which is false; only on a connection */
 };
 
 struct outcome {

@@ -5,6 +5,7 @@
 #define CONNECTIONS_MAX 2048  /* Beyond it, the one that has been quiet for longest is closed. */
 #define IDLE_MS         10000 /* since the last query or response; RFC 7766, section 6.2.3 */
 #define SWEEP_MS        1000
+#define THROTTLE_MS     5    /* between two looks at the credit for signing */
 #define WAITING_MAX     32   /* queries of one connection that wait for other servers */
 #define READ_BYTES      4096 /* at one time */
 /* Part of a query, and what TLS can release after one read. */
@@ -35,9 +36,10 @@ struct tcp {
     uv_loop_t *loop;
     struct handler *handler;
     struct list listeners, by_age, ready;
+    struct list throttled; /* the connections whose next query waits for credit to sign */
     size_t connections;
     uv_idle_t idle;
-    uv_timer_t sweep;
+    uv_timer_t sweep, throttle;
     unsigned handles;
     uint8_t in[READ_BYTES], out[2 + DNS_MESSAGE_MAX];
 };
@@ -200,6 +202,10 @@ static void answer(struct connection *c, size_t size)
     const ssize_t n =
         handler_run(t->handler, slice_of(c->plain.p + 2, size), &c->origin, t->out + 2);
 
+    if (n == -EAGAIN) {
+        list_add_tail(&t->throttled, &c->ready);
+        return;
+    }
     buf_consume(&c->plain, 2 + size);
     if (n == 0)
         disconnect(c); /* It does not speak DNS. */
@@ -228,17 +234,26 @@ static void take_turn(struct connection *c)
         uv_read_start((uv_stream_t *)&c->handle, on_alloc, on_read);
 }
 
+static void on_throttle(uv_timer_t *timer)
+{
+    uv_idle_start(&((struct tcp *)timer->data)->idle, on_idle);
+}
+
 static void on_idle(uv_idle_t *idle)
 {
     struct tcp *t = idle->data;
     const uint64_t end_ns = handler_read_clock(t->handler) + TURN_NS;
 
     do {
-        if (list_empty(&t->ready)) {
+        const bool throttled = !list_empty(&t->throttled);
+        struct list *queue = throttled && t->handler->tcp_credit_ns > 0 ? &t->throttled : &t->ready;
+        if (list_empty(queue)) {
             uv_idle_stop(idle);
+            if (throttled)
+                uv_timer_start(&t->throttle, on_throttle, THROTTLE_MS, 0);
             return;
         }
-        struct connection *c = list_first(&t->ready, struct connection, ready);
+        struct connection *c = list_first(queue, struct connection, ready);
         list_del(&c->ready);
         take_turn(c);
     } while (handler_read_clock(t->handler) < end_ns);
@@ -333,10 +348,12 @@ struct tcp *tcp_new(uv_loop_t *loop, struct handler *handler)
     list_init(&t->listeners);
     list_init(&t->by_age);
     list_init(&t->ready);
+    list_init(&t->throttled);
     uv_idle_init(loop, &t->idle);
     uv_timer_init(loop, &t->sweep);
-    t->idle.data = t->sweep.data = t;
-    t->handles = 2;
+    uv_timer_init(loop, &t->throttle);
+    t->idle.data = t->sweep.data = t->throttle.data = t;
+    t->handles = 3;
     uv_timer_start(&t->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
     return t;
 }
@@ -356,4 +373,5 @@ void tcp_close(struct tcp *t)
         disconnect(container_of(it, struct connection, by_age));
     uv_close((uv_handle_t *)&t->idle, on_closed);
     uv_close((uv_handle_t *)&t->sweep, on_closed);
+    uv_close((uv_handle_t *)&t->throttle, on_closed);
 }

@@ -147,8 +147,11 @@ static void without_credit_udp_gets_only_cached_signatures(void **state)
     request.may_sign = false;
     assert_true(is_truncated("none" D, DNS_A));
     assert_int_equal(outcome.signatures, 0);
+    request.may_sign = true;
     assert_int_equal(ask("none" D, DNS_A, TRANSPORT_TCP).rcode, DNS_NXDOMAIN);
     assert_int_equal(outcome.signatures, 4);
+    request.may_sign = false;
+    assert_int_equal(ask("none" D, DNS_A, TRANSPORT_TCP).sections[DNS_AUTHORITY].n, 8);
     assert_int_equal(ask("none" D, DNS_A, TRANSPORT_UDP).sections[DNS_AUTHORITY].n, 8);
     request.now_s += (uint64_t)2 * 24 * 3600;
     assert_true(is_truncated("none" D, DNS_A));
@@ -195,21 +198,25 @@ static void additional_records_go_when_they_need_too_many_signatures(void **stat
 }
 
 /* Credit grows only when the handler reads its clock, so here it can only fall. */
-static void signing_for_udp_uses_up_the_credit(void **state)
+static void signing_uses_up_the_credit_of_its_transport(void **state)
 {
-    const struct origin origin = {client, TRANSPORT_UDP};
     uint8_t query[DNS_UDP_MIN];
     unsigned n = 0;
 
     r->signer = testing_signer();
     handler_read_clock(&handler);
-    do {
-        cleanup_free char *name = xasprintf("%u" D, n++);
-        assert_true(n < 100000);
-        assert_true(handler_run(&handler, testing_query(name, DNS_A, query), &origin, handler.out) >
-                    0);
-    } while (!(dns_get16(handler.out + 2) & DNS_TC));
-    assert_true(n > 1);
+    for (enum transport transport = TRANSPORT_UDP; transport <= TRANSPORT_TCP; transport++) {
+        const struct origin origin = {client, transport};
+        const unsigned first = n;
+        ssize_t size;
+        do {
+            cleanup_free char *name = xasprintf("%u" D, n++);
+            assert_true(n < 100000);
+            size = handler_run(&handler, testing_query(name, DNS_A, query), &origin, handler.out);
+        } while (size > 0 && !(dns_get16(handler.out + 2) & DNS_TC));
+        assert_true(transport == TRANSPORT_UDP ? size > 0 : size == -EAGAIN);
+        assert_true(n > first + 1);
+    }
 }
 
 static void replace_copy(struct slice value)
@@ -268,7 +275,7 @@ int main(void)
         TEST(without_credit_udp_gets_only_cached_signatures),
         TEST(only_a_valid_cookie_opens_the_reserve),
         TEST(additional_records_go_when_they_need_too_many_signatures),
-        TEST(signing_for_udp_uses_up_the_credit),
+        TEST(signing_uses_up_the_credit_of_its_transport),
         TEST(answers_come_from_the_newest_list),
         TEST(dots_within_a_label_of_the_domain_make_no_stub_zone),
     };

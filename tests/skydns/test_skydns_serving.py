@@ -280,6 +280,18 @@ def test_delv_validates(store, start, tmp_path, algorithm):
         assert ("; fully validated" if exists else "; negative response, fully validated") in done.stdout, (name, done.stderr)
 
 
+def test_queries_over_tcp_wait_for_their_signatures(store, start, tmp_path):
+    write_key(tmp_path / "K", 8)
+    s = start(new_keys(store), "-dnssec", tmp_path / "K")
+    with socket.create_connection(("127.0.0.1", s.port), PATIENCE_S) as client, client.makefile("rb") as responses:
+        for n in range(150):  # They take more time than one burst has.
+            query = struct.pack(">6H", n, 0, 1, 0, 0, 1) + b"\3%03d\6skydns\5local\0\0\1\0\1" % n + struct.pack(">B2HIH", 0, 41, 1232, 0x8000, 0)
+            client.sendall(struct.pack(">H", len(query)) + query)
+        for n in range(150):
+            number, flags, _, _, authority = struct.unpack_from(">5H", responses.read(int.from_bytes(responses.read(2), "big")))
+            assert (number, flags & 15, authority) == (n, 3, 8)
+
+
 @pytest.mark.parametrize("etcd_is_away", [False, True])
 def test_without_a_usable_configuration_the_flags_apply_and_forwarded_responses_do_not_last(store, start, etcd_is_away):
     far, keys = new_keys(store), new_keys(store, records={"a": {"host": "10.0.0.1"}})
