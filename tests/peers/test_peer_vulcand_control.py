@@ -64,6 +64,14 @@ server rm -b b1 -id s1
 backend rm -id b1
 listener rm -id l1
 host rm -name h1""".splitlines()
+SLIPS = """backend upsert -id b1 -readTimeout 0
+backend upsert -id b2 -readTimeout 5
+backend upsert -id b2 -keepAlivePeriod -1s
+server upsert -b b1 -id s1 -url 127.0.0.1:1
+server upsert -b b1 -id s1 -url http://:1
+server upsert -b b1 -id s1 -url http://127.0.0.1:
+frontend upsert -id f1 -b b1 -route 'Path("/")' -passHostHeader=False
+frontend upsert -id f1 -b b1 -route 'Path("/")' -passHostHeader false""".splitlines()
 
 
 @pytest.fixture(params=["our etcd", "upstream's etcd"])
@@ -91,6 +99,15 @@ def test_api(etcd):
         both("PUT", "hosts")
         for path, (base, _) in reversed(UPSERTS.items()):
             both("DELETE", f"{path}/{base.get('Id') or base['Name']}")
+    comparison.check()
+
+
+def test_slips_in_scripts():
+    comparison = Comparison("vulcand slips", "0.9")
+    with Vulcand() as ours, Vulcand(binary=original("PEER_VULCAND")) as theirs:
+        pairs = (ours.start(), program("vctl")), (theirs.start(), original("PEER_VCTL"))
+        for line in SLIPS:
+            comparison.add(line, *({"accepted": v.vctl(*shlex.split(line), status=None, binary=vctl).startswith("OK")} for v, vctl in pairs))
     comparison.check()
 
 

@@ -10,4 +10,12 @@ DIFFERENCES = {
                    ["DELETE backends/b1 *"], ["body.message: *"]),
     ],
     "vctl": [],
+    "vulcand slips": [
+        Difference("A server's URL with an empty host or port is refused, since it comes from an unset variable. The original takes the local "
+                   "machine or port 80.", ["* -url http://:1", "* -url http://127.0.0.1:"], ["accepted: false instead of true"]),
+        Difference("A negative timeout or keep-alive period is refused, and a backend that has one in etcd responds with 503. The original accepts "
+                   "it. Keep-alive probes cannot be turned off.", ["* -keepAlivePeriod -1s"], ["accepted: false instead of true"]),
+        Difference("`vctl` refuses a word after a switch, as in `-passHostHeader false`; write `-passHostHeader=false`. The original ignores the word "
+                   "and turns the switch on.", ["* -passHostHeader false"], ["accepted: false instead of true"]),
+    ],
 }
