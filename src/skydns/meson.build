@@ -1,6 +1,6 @@
 # Sources of skydns; the program is made in bin/. The first library is pure, and the second has the sockets.
 lib_skydns_core = static_library('skydns_core', 'address.c', 'answer.c', 'counters.c', 'dnssec.c', 'dnssec_key.c', 'fields.c', 'lru.c',
-  'path_index.c', 'remote.c', 'respond.c', 'service.c', 'settings.c', 'stubs.c', 'zone.c',
+  'path_index.c', 'remote.c', 'respond.c', 'service.c', 'settings.c', 'stubs.c', 'tally.c', 'zone.c',
   include_directories: inc, dependencies: [dep_dns, dep_etcd_client])
 lib_skydns = static_library('skydns_server', 'configure.c', 'exchange.c', 'forwarder.c', 'handler.c', 'hidden.c', 'leases.c', 'monitor.c',
   'server.c', 'sockets.c', 'tcp.c', 'udp.c', include_directories: inc, dependencies: dep_etcd_client)
