@@ -54,6 +54,8 @@ struct chain {
 
 static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
                           uint16_t type, const struct chain *chain);
+static bool add_texts(struct query *q, struct dns_records *to, struct slice owner,
+                      const struct chain *chain);
 
 /* Adds the addresses of a name that an alias or a target points to. Returns whether an alias to it
  * is of use. */
@@ -108,12 +110,26 @@ static void add_addresses_of_alias(struct query *q, struct dns_records *to, stru
                         MIN(found.at[i].ttl, (uint32_t)s->ttl), found.at[i].data);
 }
 
-/* Adds the addresses of chain->name under the name owner, and returns whether it exists. */
+/* As in CoreDNS, the domain's own addresses are those of apex.dns.DOMAIN if that exists. */
+static struct slice name_with_addresses(struct query *q, struct slice name)
+{
+    const struct slice apex = dns_name_slice(&q->settings->apex);
+
+    return slice_eq(name, dns_name_slice(&q->settings->domain)) &&
+                   zone_has(&q->r->zone, apex, &q->budget)
+               ? apex
+               : name;
+}
+
+/* Adds the addresses or, for DNS_TXT, the texts of chain->name under the name owner, and returns
+ * whether it exists. */
 static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
                           uint16_t type, const struct chain *chain)
 {
+    if (type == DNS_TXT)
+        return add_texts(q, to, owner, chain);
     struct services list;
-    const bool exists = find(q, chain->name, ZONE_TREE, &list);
+    const bool exists = find(q, name_with_addresses(q, chain->name), ZONE_TREE, &list);
     bool has_addresses = false;
 
     services_select_group(&list);
@@ -152,7 +168,8 @@ static struct slice target_of(struct query *q, const struct service *s, int64_t 
 static void add_with_target(struct query *q, const struct service *s, struct slice fixed,
                             struct tally *resolved)
 {
-    const struct slice target = target_of(q, s, q->in.type == DNS_NS ? 0 : s->target_strip);
+    const struct slice target =
+        target_of(q, s, q->in.type == DNS_NS && q->r->zone.v2 ? 0 : s->target_strip);
     struct dns_records *additional = query_section(q, DNS_ADDITIONAL);
 
     if (target.n == 0)
@@ -234,12 +251,23 @@ static struct slice unescape(struct query *q, struct slice text)
     return slice_of(out, n);
 }
 
-static void add_txt(struct query *q, struct services *list)
+/* On v3 keys, a name that has only host names leads to their texts, as in CoreDNS. */
+static bool add_texts(struct query *q, struct dns_records *to, struct slice owner,
+                      const struct chain *chain)
 {
-    for (size_t i = 0; i < list->n; i++)
-        if (list->at[i].text.n)
-            add(q, query_section(q, DNS_ANSWER), q->in.name, DNS_TXT, &list->at[i],
-                answer_text(q, unescape(q, list->at[i].text)));
+    struct services list;
+    const bool exists = find(q, chain->name, ZONE_TREE, &list);
+    bool is_alias = list.n > 0 && !q->r->zone.v2;
+
+    services_select_group(&list);
+    for (const struct service *s = list.at; list.n && s < list.at + list.n; s++) {
+        if (s->text.n)
+            add(q, to, owner, DNS_TXT, s, answer_text(q, unescape(q, s->text)));
+        is_alias &= !s->text.n && !s->ip.family;
+    }
+    if (is_alias)
+        add_alias(q, to, owner, DNS_TXT, &list, chain);
+    return exists;
 }
 
 static void add_host_names(struct query *q, struct services *list)
@@ -248,6 +276,33 @@ static void add_host_names(struct query *q, struct services *list)
         if (list->at[i].name.n)
             add(q, query_section(q, DNS_ANSWER), q->in.name, q->in.type, &list->at[i],
                 list->at[i].name);
+}
+
+/* external-dns gives each record a key below its name, and a targetstrip that leads back there.
+ * Other keys below a name are not its alias, or a resolver would follow that for SRV too. */
+static bool add_cname(struct query *q, struct slice name)
+{
+    struct services list;
+    struct dns_name own;
+    const bool exists = find(q, name, ZONE_KEY, &list);
+
+    add_host_names(q, &list);
+    if (!exists || list.n > 0 || slice_eq(name, dns_name_slice(&q->settings->domain)))
+        return exists;
+    find(q, name, ZONE_TREE, &list);
+    size_t kept = 0;
+    for (size_t i = 0; i < list.n; i++) {
+        const struct service s = list.at[i];
+        if (s.ip.family)
+            return true;
+        if (zone_name(&q->r->zone, s.key, &own) == 0 &&
+            (int64_t)(dns_name_labels(dns_name_slice(&own)) - dns_name_labels(name)) ==
+                s.target_strip)
+            list.at[kept++] = s;
+    }
+    list.n = kept;
+    add_host_names(q, &list);
+    return true;
 }
 
 void answer_soa(struct query *q, enum dns_section section, uint32_t ttl)
@@ -280,16 +335,19 @@ static bool add_by_type(struct query *q, struct slice name)
         bool grouped;
         void (*add)(struct query *q, struct services *list);
     } types[] = {
-        {DNS_SRV, ZONE_TREE, true, add_srv},          {DNS_TXT, ZONE_TREE, true, add_txt},
-        {DNS_MX, ZONE_TREE, false, add_mx_or_ns},     {DNS_NS, ZONE_TREE, true, add_mx_or_ns},
-        {DNS_CNAME, ZONE_KEY, false, add_host_names}, {DNS_PTR, ZONE_TREE, false, add_host_names},
+        {DNS_SRV, ZONE_TREE, true, add_srv},
+        {DNS_MX, ZONE_TREE, false, add_mx_or_ns},
+        {DNS_NS, ZONE_TREE, true, add_mx_or_ns},
+        {DNS_PTR, ZONE_TREE, false, add_host_names},
     };
     const uint16_t type = q->in.type;
     const bool apex = slice_eq(name, dns_name_slice(&q->settings->domain));
     const bool reverse = dns_name_within(name, SLICE_LIT("\4arpa\0"));
     struct services list;
 
-    if (type == DNS_A || type == DNS_AAAA)
+    if (type == DNS_CNAME)
+        return add_cname(q, name);
+    if (type == DNS_A || type == DNS_AAAA || type == DNS_TXT)
         return add_addresses(q, query_section(q, DNS_ANSWER), q->in.name, type,
                              &(struct chain){name});
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {

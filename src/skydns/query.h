@@ -45,8 +45,9 @@ struct slice answer_text(struct query *q, struct slice text);
 /* remote.c: Takes the response from the servers of a stub zone or, if that is NULL, from the
  * forwarders. */
 void remote_forward(struct query *q, const struct addresses *stub);
-/* Appends the addresses of a name outside the domain, with the aliases that lead to them. Returns
- * whether an alias may point to that name: it exists, or there is no server to ask. */
+/* Appends the addresses or texts of a name outside the domain, with the aliases that lead to them.
+ * Returns whether an alias may point to that name: it exists, or there is no server to ask. A name
+ * with fewer labels than ndots counts as absent, as in the original. */
 bool remote_addresses(struct query *q, struct slice name, uint16_t type, bool optional,
                       struct dns_records *to);
 

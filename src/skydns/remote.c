@@ -39,11 +39,6 @@ static enum upstream_result ask(struct query *q, struct upstream_query *question
     return UPSTREAM_FOUND;
 }
 
-static bool has_forwarders_for(const struct query *q, struct slice name)
-{
-    return q->settings->nameservers.n > 0 && dns_name_labels(name) >= q->settings->ndots;
-}
-
 void remote_forward(struct query *q, const struct addresses *stub)
 {
     struct upstream_query question = {.servers = stub ?: &q->settings->nameservers,
@@ -61,7 +56,8 @@ void remote_forward(struct query *q, const struct addresses *stub)
         return;
     }
     if (stub ? dns_option_find(&q->in.edns, OPTION_STUB, &mark)
-             : q->settings->no_rec || !has_forwarders_for(q, q->name))
+             : q->settings->no_rec || question.servers->n == 0 ||
+                   dns_name_labels(q->name) < q->settings->ndots)
         return;
     const enum upstream_result result = ask(q, &question, &m, &cached);
     if (result == UPSTREAM_LOOP)
@@ -94,7 +90,9 @@ bool remote_addresses(struct query *q, struct slice name, uint16_t type, bool op
     struct dns_message m;
     bool cached;
 
-    if ((!stub && !has_forwarders_for(q, name)) || ++q->remote_lookups > REMOTE_LOOKUPS_MAX)
+    if (!stub && dns_name_labels(name) < q->settings->ndots)
+        return false;
+    if (question.servers->n == 0 || ++q->remote_lookups > REMOTE_LOOKUPS_MAX)
         return true;
     if (ask(q, &question, &m, &cached) != UPSTREAM_FOUND) {
         q->failed |= !optional;

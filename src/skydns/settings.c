@@ -129,6 +129,7 @@ static int make_names(const struct flags *f, struct settings *s, struct err *e)
         return err_say(e, ERR_USAGE, "domain: it leaves no room for names below it");
     dns_name_child(SLICE_LIT("dns"), domain, &dns);
     dns_name_child(SLICE_LIT("ns"), dns_name_slice(&dns), &s->ns);
+    dns_name_child(SLICE_LIT("apex"), dns_name_slice(&dns), &s->apex);
     dns_name_child(SLICE_LIT("stub"), dns_name_slice(&dns), &s->stubs);
     dns_name_child(SLICE_LIT("local"), dns_name_slice(&dns), &s->local_alias);
     if (!*mailbox)

@@ -30,6 +30,7 @@ extern const struct opt flag_rows[];
 struct settings {
     struct dns_name domain, hostmaster;
     struct dns_name ns;          /* ns.dns.DOMAIN */
+    struct dns_name apex;        /* apex.dns.DOMAIN */
     struct dns_name stubs;       /* stub.dns.DOMAIN */
     struct dns_name local_alias; /* local.dns.DOMAIN, which stands for `local` if that is set */
     struct dns_name local;

@@ -19,6 +19,7 @@ RECORDS = {
     "mx": {"host": "10.0.1.1", "mail": True, "priority": 5}, "1.strip": {"host": "10.0.2.1", "targetstrip": 1},
     "a.group": {"host": "10.0.3.1", "group": "g"}, "b.x.group": {"host": "10.0.3.2", "group": "h"}, "c.x.group": {"host": "10.0.3.3"},
     "a.mixed": {"host": "10.0.4.1"}, "b.mixed": {"host": "mx" + D}, "1.ns.dns": {"host": "10.0.5.1"},
+    "short": {"host": "server"},
 }
 ANSWERS = [  # name, type, and the data or the status
     ("web.east", "A", ["10.0.0.1", "10.0.0.2"]), ("WEB.East", "A", ["10.0.0.1", "10.0.0.2"]), ("web.east", "AAAA", []),
@@ -27,6 +28,7 @@ ANSWERS = [  # name, type, and the data or the status
     ("alias", "A", ["10.0.0.1", "10.0.0.2", f"web.east{D}."]), ("alias", "CNAME", [f"web.east{D}."]), ("loop", "A", []),
     ("text", "TXT", [f'"{"x" * 255}" "x"']), ("text", "A", []), ("mx", "MX", [f"5 mx{D}."]), ("strip", "SRV", [f"10 100 0 strip{D}."]),
     ("group", "A", ["10.0.3.1", "10.0.3.3"]), ("mixed", "A", ["10.0.1.1", "10.0.4.1"]), ("east", "HINFO", []), ("east", "ANY", "REFUSED"),
+    ("short", "A", []), ("short", "SRV", ["10 100 0 server."]),
 ]
 
 

@@ -74,6 +74,22 @@ def test_records(store, start, v3):
     assert keys.key("bad.web.east" + D) in s.log
 
 
+def test_keys_as_they_are_written_for_coredns(store, start):
+    keys = new_keys(store, records={
+        "x.apex.dns": {"host": "10.0.0.1"}, "www": {"host": D[1:]}, "1.a.ns.dns": {"host": "10.0.0.2", "targetstrip": 1},
+        "5f0c.shop.east": {"host": "www" + D, "text": "owner", "targetstrip": 1}, ".slash": {"host": "www" + D},
+        "1.pool": {"host": "www" + D, "port": 80}, "1.both": {"host": "www" + D, "targetstrip": 1}, "2.both": {"host": "10.0.0.3"},
+        "_acme": {"host": "proof" + D}, "proof": {"text": "token"}, "loop": {"host": "loop" + D}})
+    s = start(keys)
+    for name, kind, expected in [
+            ("", "A", ["10.0.0.1"]), ("", "AAAA", []), ("www.", "A", ["10.0.0.1", "skydns.local."]), ("", "NS", [f"a.ns.dns{D}."]),
+            ("shop.east.", "CNAME", [f"www{D}."]), ("shop.east.", "TXT", ['"owner"']), ("slash.", "CNAME", [f"www{D}."]),
+            ("east.", "CNAME", []), ("pool.", "CNAME", []), ("both.", "CNAME", []),
+            ("_acme.", "TXT", ['"token"', f"proof{D}."]), ("loop.", "TXT", [])]:
+        r = s.dig(name + D[1:], kind)
+        assert (r.status, r.data) == ("NOERROR", expected), (name, kind)
+
+
 @pytest.mark.parametrize("v3", [False, True])
 def test_changes_apply(store, start, v3):
     keys = new_keys(store, v3, {"a": {"host": "10.0.0.9"}, "2.web": {"host": "10.0.0.2"}})
