@@ -25,6 +25,17 @@ struct regex {
     size_t position;    /* of the previous step */
 };
 
+/* Returns the length of the escape sequence at the beginning of s, which has at least two bytes.
+ * The name of a Unicode class is part of it, as in \pL and \p{Greek}. */
+static size_t escape_length(struct slice s)
+{
+    if (s.n == 2 || (s.p[1] != 'p' && s.p[1] != 'P'))
+        return 2;
+    const uint8_t *end = s.p[2] == '{' ? memchr(s.p, '}', s.n) : s.p + 2;
+
+    return end ? (size_t)(end + 1 - s.p) : s.n;
+}
+
 /* In Go, a hyphen after a class stands for itself, as in [\w-.]. PCRE2 takes it for a bad range, so
  * it gets a backslash, which does no harm outside brackets. out has room for twice the pattern.
  * Returns the new length. */
@@ -41,9 +52,10 @@ static size_t escape_hyphens(struct slice pattern, char *out)
         out[n++] = c;
         follows_class = !is_quoted && c == ']' && i > 0 && pattern.p[i - 1] == ':';
         if (c == '\\' && next && (!is_quoted || next == 'E')) {
-            out[n++] = (char)pattern.p[++i];
+            for (size_t left = escape_length(slice_skip(pattern, i)) - 1; left; left--)
+                out[n++] = (char)pattern.p[++i];
             is_quoted = next == 'Q';
-            follows_class = strchr("dDsSwW", next);
+            follows_class = strchr("dDpPsSwW", next);
         }
     }
     return n;

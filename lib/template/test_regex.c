@@ -23,6 +23,7 @@ static void matches_are_replaced_as_in_go(void **state)
         {"$", "a\n", "!", "a\n!"},
         {"(?m)^", "a\nb", "> ", "> a\n> b"},
         {"[\\w-.]+", "a-b.c/d", "x", "x/x"},
+        {"[\\p{Lu}-.][\\pN-.][}-~]", "A-~", "x", "x"},
         {"[[:digit:]-a]+\\d-", "a-12-b", "x", "xb"},
         {"[\\\\d-f]\\Q\\d-\\E\\w-", "e\\d-a-", "x", "x"},
         {"(a)|b", "ab", "[$1]", "[a][]"},
