@@ -118,6 +118,12 @@ static uint64_t column_middle_ns(int row, int column)
     return ((uint64_t)(row ? COLUMNS + column : column) * width + width / 2) * NS_PER_US;
 }
 
+/* As in the original, the rank is rounded to the nearest, and the rank 0 has the latency 0. */
+static uint64_t rank_of(double percent, uint64_t total)
+{
+    return percent > 0 ? (uint64_t)(MIN(percent, 100.0) / 100 * (double)total + 0.5) : 0;
+}
+
 /* Finds the latencies at n ascending percentages in one pass. ret_ns is zeroed by the caller. */
 static void find_quantiles(const struct stats *s, const double *percents, size_t n,
                            uint64_t *ret_ns)
@@ -128,12 +134,12 @@ static void find_quantiles(const struct stats *s, const double *percents, size_t
     for (int row = 0; row < ROWS; row++)
         for (int column = 0; s->rows[row] && column < COLUMNS; column++)
             total += column_sum(s->rows[row], column);
+    while (i < n && rank_of(percents[i], total) == 0)
+        i++;
     for (int row = 0; row < ROWS; row++)
         for (int column = 0; s->rows[row] && column < COLUMNS; column++) {
             seen += column_sum(s->rows[row], column);
-            /* The rank is rounded to the nearest, as in the original. */
-            while (seen && i < n &&
-                   (double)seen + 0.5 > MIN(percents[i], 100.0) / 100 * (double)total)
+            while (i < n && seen >= rank_of(percents[i], total))
                 ret_ns[i++] = column_middle_ns(row, column);
         }
 }

@@ -37,7 +37,8 @@ void stats_free(struct stats *s);
 
 /* The functions below take NULL for stats without a record. */
 void stats_summarize(struct stats *s, uint64_t now_ns, struct stats_summary *ret);
-/* Returns the latency that this percentage of round trips did not exceed, or 0 without any. */
+/* Returns the latency that this percentage of round trips did not exceed. It is 0 if the
+ * percentage comes to less than half a round trip. */
 uint64_t stats_latency_ns(struct stats *s, double percent, uint64_t now_ns);
 /* Fills in all but the latencies, which take longer. */
 void stats_count(struct stats *s, uint64_t now_ns, struct stats_summary *ret);

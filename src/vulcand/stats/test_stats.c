@@ -48,6 +48,19 @@ static void quantiles_are_exact_to_three_percent_at_every_scale(void **state)
     }
 }
 
+static void a_quantile_needs_half_a_round_trip(void **state)
+{
+    struct stats *s = NULL;
+
+    stats_record(&s, 200, NS_PER_S, 0);
+    assert_int_not_equal(stats_latency_ns(s, 50, 0), 0);
+    assert_int_equal(stats_latency_ns(s, 40, 0), 0);
+    stats_record(&s, 200, NS_PER_S, 0);
+    assert_int_not_equal(stats_latency_ns(s, 40, 0), 0);
+    assert_int_equal(stats_latency_ns(s, 0, 0), 0);
+    stats_free(s);
+}
+
 static void many_codes_do_not_hide_network_errors(void **state)
 {
     struct stats *s = NULL;
@@ -70,6 +83,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counters_cover_ten_seconds_and_latencies_a_minute),
         cmocka_unit_test(quantiles_are_exact_to_three_percent_at_every_scale),
+        cmocka_unit_test(a_quantile_needs_half_a_round_trip),
         cmocka_unit_test(many_codes_do_not_hide_network_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
