@@ -113,12 +113,14 @@ static int index_of(struct template_call *c, struct value v, size_t max, size_t 
 static int index_map(struct template_call *c, const struct value_map *m, struct value key,
                      struct value *ret)
 {
+    static const struct value_list no_strings = {.of = "string"};
+
     if (key.kind == VALUE_NONE)
         return template_fail(c, ERR_CONFIG, "value is nil; should be of type string");
     if (key.kind != VALUE_STR)
         return template_fail(c, ERR_CONFIG, "value has type %T; should be string", key);
     const struct value *v = value_map_get(m, key.s);
-    *ret = v ? *v : value_zero(m->of);
+    *ret = v ? *v : strcmp(m->of, "[]string") == 0 ? value_of_list(&no_strings) : value_zero(m->of);
     return 0;
 }
 

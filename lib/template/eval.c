@@ -1,5 +1,4 @@
-/* What pipelines, fields and variables are worth: after evalPipeline and evalField of Go's exec.go.
- */
+/* What pipelines, fields and variables are worth, after evalPipeline and evalField in Go. */
 #include "template/exec.h"
 
 /* The parser takes "$x = 1" for a variable, declared or not. */
@@ -43,9 +42,10 @@ static int map_member(struct exec *x, const struct value_map *m, struct slice na
     return 0;
 }
 
-static const struct template_func *find_method(const struct value_type *type, struct slice name)
+static const struct template_func *find_method(const struct template_func *methods,
+                                               struct slice name)
 {
-    for (const struct template_func *f = type->methods; f && f->name; f++)
+    for (const struct template_func *f = methods; f && f->name; f++)
         if (slice_eq_str(name, f->name))
             return f;
     return NULL;
@@ -85,15 +85,19 @@ static int eval_field(struct exec *x, struct value dot, struct value receiver, s
         *ret = value_none();
         return 0;
     }
-    if (receiver.kind == VALUE_MAP)
-        return map_member(x, receiver.map, name, args, ret);
+    if (receiver.kind == VALUE_MAP) {
+        const struct template_func *f = find_method(receiver.map->methods, name);
+
+        return f ? exec_call(x, dot, f, NULL, node, args, ret)
+                 : map_member(x, receiver.map, name, args, ret);
+    }
     if (receiver.is_number && !has_args(args)) {
         int r = number_method(x, receiver, name, ret);
         if (r <= 0)
             return r;
     }
     if (receiver.kind == VALUE_STRUCT) {
-        const struct template_func *f = find_method(receiver.st->type, name);
+        const struct template_func *f = find_method(receiver.st->type->methods, name);
         const struct value *v = value_field(receiver.st, name);
         if (f)
             return exec_call(x, dot, f, receiver.st, node, args, ret);

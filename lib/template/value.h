@@ -67,6 +67,7 @@ struct value_list {
     size_t spare; /* free places behind the items, which one longer list may take over */
 };
 
+struct template_func;
 struct value_member {
     struct slice key;
     struct value value;
@@ -78,10 +79,10 @@ struct value_map {
     const char *of;            /* the type of its values */
     struct value_member *runs; /* each key once */
     size_t n, cap, sorted;
+    const struct template_func *methods; /* as a struct's, for a type such as http.Header */
 };
 
 /* A struct's type. Its methods are functions without a receiver among their arguments. */
-struct template_func;
 struct value_type {
     const char *name;                    /* "memkv.KVPair" */
     const char *const *fields;           /* ends with NULL */
@@ -161,8 +162,7 @@ struct value_map *value_map_new(struct arena *a, const char *of);
 int value_map_set(struct arena *a, struct value_map *m, struct slice key, struct value v);
 /* The value under the key, or NULL. It stays in its place until the map is changed or sorted. */
 const struct value *value_map_get(const struct value_map *m, struct slice key);
-/* The member at index i < m->n in the order of keys. The first call after a change sorts the map.
- */
+/* The member at index i < m->n in the order of keys. The first call after a change sorts them. */
 const struct value_member *value_map_at(const struct value_map *m, size_t i);
 /* A field by name, or NULL. */
 const struct value *value_field(const struct value_struct *s, struct slice name);

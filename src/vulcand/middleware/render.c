@@ -1,5 +1,9 @@
 #include "vulcand/middleware/render.h"
 
+#include <ctype.h>
+
+#include "wire/http/http1_grammar.h"
+
 /* A template runs on the event loop, and a body's template comes from a server. */
 #define STEPS_MAX   100000 /* a few milliseconds */
 #define ACTIONS_MAX 10000  /* in a body; they bound the time and memory of parsing it */
@@ -56,9 +60,7 @@ static int url_text(const struct value_struct *url, struct buf *out)
 }
 
 static const char *const no_fields[] = {NULL};
-static const struct value_type header_type = {
-    "http.Header", no_fields,
-    (const struct template_func[]){{"Get", "string", call_header_get}, {NULL}}};
+static const struct template_func header_methods[] = {{"Get", "string", call_header_get}, {NULL}};
 static const struct value_type query_type = {
     "url.Values", no_fields,
     (const struct template_func[]){{"Get", "string", call_query_get}, {NULL}}};
@@ -70,9 +72,11 @@ static const struct value_type url_type = {"*url.URL",
 static const struct value_type request_type = {
     "*http.Request",
     (const char *const[]){"Method", "Host", "Proto", "RemoteAddr", "RequestURI", "Header", "URL",
-                          NULL},
-    (const struct template_func[]){
-        {"UserAgent", "", call_user_agent}, {"Referer", "", call_referer}, {NULL}}};
+                          "ContentLength", NULL},
+    (const struct template_func[]){{"UserAgent", "", call_user_agent},
+                                   {"Referer", "", call_referer},
+                                   {"FormValue", "string", call_query_get},
+                                   {NULL}}};
 static const struct value_type data_type = {"rewrite.data", (const char *const[]){"Request", NULL}};
 
 /* A URL has a scheme and a host only once it has been rewritten, as in the original. */
@@ -87,23 +91,80 @@ static void split_origin(struct slice url, struct slice *ret_scheme, struct slic
     *ret_host = slice_of(url.p + n + 3, strcspn((const char *)url.p + n + 3, "/?#"));
 }
 
+/* Adds a field under Go's spelling of its name, such as X-Real-Ip. Returns 0 or -ENOBUFS. */
+static int add_field(struct arena *a, struct value_map *map, const struct http_header *field)
+{
+    uint8_t *name = arena_alloc(a, field->name.n);
+
+    if (!name)
+        return -ENOBUFS;
+    for (size_t i = 0; i < field->name.n; i++)
+        name[i] = (uint8_t)(i == 0 || name[i - 1] == '-' ? toupper : tolower)(field->name.p[i]);
+    const struct slice key = slice_of(name, field->name.n);
+    const struct value *old = value_map_get(map, key);
+    const size_t n = old ? old->list->n : 0;
+    /* The room doubles, so that a field that is repeated often is not copied each time. */
+    const bool is_full = (n & (n + 1)) == 0;
+    struct value_list *list = value_list_new(a, "string", is_full ? 2 * n + 1 : 0);
+
+    if (!list)
+        return -ENOBUFS;
+    if (!is_full)
+        list->items = old->list->items;
+    else if (n)
+        memcpy(list->items, old->list->items, n * sizeof *list->items);
+    list->items[n] = value_str(field->value);
+    list->n = n + 1;
+    return value_map_set(a, map, key, value_of_list(list));
+}
+
+/* Returns NULL if the arena is used up. As in Go, Host and Transfer-Encoding are left out. */
+static struct value_map *header_map(struct arena *a, const struct request_view *rq)
+{
+    struct value_map *map = value_map_new(a, "[]string");
+
+    if (!map)
+        return NULL;
+    map->methods = header_methods;
+    for (const struct http_header *h = rq->headers; h < rq->headers + rq->n_headers; h++)
+        if (!http_token_is(h->name, "host") && !http_token_is(h->name, "transfer-encoding") &&
+            add_field(a, map, h) < 0)
+            return NULL;
+    return map;
+}
+
+/* A chunked request has the length -1. */
+static struct value content_length(const struct request_view *rq)
+{
+    struct http_refusal no;
+    uint64_t length;
+
+    if (http1_content_length(request_header(rq, "content-length"), &length, &no) == 0)
+        return (struct value){.kind = VALUE_INT64, .i = (int64_t)length};
+    return (struct value){.kind = VALUE_INT64,
+                          .i = request_header(rq, "transfer-encoding").p ? -1 : 0};
+}
+
 static int execute(const struct template *t, struct middleware_call *c, struct arena *arena,
                    struct buf *out)
 {
     const struct request_view *rq = c->request;
     const struct slice target = middleware_target(c);
+    struct value_map *header = header_map(arena, rq);
     cleanup_buf struct buf path;
     struct slice scheme, host;
     char proto[32], address[64];
 
     buf_init(&path, c->path.n + 1);
+    if (!header)
+        return -ENOBUFS;
     if (!target.p || http_percent_decode(c->path, false, &path) < 0)
         return ERR_MALFORMED;
     split_origin(c->url, &scheme, &host);
     snprintf(proto, sizeof proto, "HTTP/%d.%d", rq->version / 10, rq->version % 10);
     snprintf(address, sizeof address, strchr(rq->client_ip, ':') ? "[%s]:%u" : "%s:%u",
              rq->client_ip, rq->client_port);
-    const struct value_struct header = {&header_type}, query = {&query_type};
+    const struct value_struct query = {&query_type};
     const struct value_struct url = {
         &url_type,
         (const struct value[]){value_str(scheme), value_str(host), value_str(buf_slice(&path)),
@@ -112,8 +173,8 @@ static int execute(const struct template *t, struct middleware_call *c, struct a
     const struct value_struct request = {
         &request_type,
         (const struct value[]){value_str(rq->method), value_str(rq->host), value_cstr(proto),
-                               value_cstr(address), value_str(target), value_of_struct(&header),
-                               value_of_struct(&url)}};
+                               value_cstr(address), value_str(target), value_of_map(header),
+                               value_of_struct(&url), content_length(rq)}};
     const struct value_struct data = {&data_type,
                                       (const struct value[]){value_of_struct(&request)}};
     struct err e;

@@ -1,7 +1,8 @@
 /*
  * render: Go templates with the request as .Request, for the rewrite middleware.
  *
- * .Request has Method, Host, Proto, RemoteAddr, RequestURI, UserAgent, Referer, Header.Get and URL.
+ * .Request has Method, Host, Proto, RemoteAddr, RequestURI, ContentLength, UserAgent, Referer,
+ * FormValue, Header and URL. FormValue sees only the query. Header is a map with the method Get.
  * The URL has Scheme, Host, Path, RawQuery, RequestURI, String and Query.Get.
  */
 #ifndef VULCAND_MIDDLEWARE_RENDER_H

@@ -88,6 +88,12 @@ static void rewrite_changes_the_target_or_redirects(void **state)
         {"'Regexp':'/(a)','Replacement':'/{{.Request.Header.Get `K`}}/${1}'", "GET h /a\nK:$1{{1}}",
          "one /$1%7B%7B1%7D%7D/a"},
         {"'Regexp':'/a','Replacement':'/{{.Request.Method}}'", "GET h /a?{{1}}", "one /GET?{{1}}"},
+        {"'Regexp':'/a','Replacement':'/{{range index .Request.Header `X-Ab`}}{{.}}{{end}}'",
+         "GET h /a\nx-aB:1\nX-AB:2\nx-ab:3\nX-Ab:4", "one /1234"},
+        {"'Regexp':'/a','Replacement':'/{{.Request.ContentLength}}'", "PUT h /a\nContent-Length:7",
+         "one /7"},
+        {"'Regexp':'/a','Replacement':'/{{.Request.ContentLength}}'",
+         "PUT h /a\nTransfer-Encoding:chunked", "one /-1"},
         {"'Regexp':'/a','Replacement':'/{{'", "GET h /a", FAILED},
         {"'Regexp':'/a','Replacement':'/{{'", "GET h /b", "one /b"},
         {"'Regexp':'(a+)+$'", "GET h /aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!", FAILED},
@@ -114,6 +120,9 @@ static void a_body_is_rendered_within_limits(void **state)
         {"{{with .Request}}{{.Host}} {{.URL}} {{.URL.Path}} {{.URL.Query.Get `q`}} {{.UserAgent}} "
          "{{.RemoteAddr}} {{.Proto}}{{.Header.Get `none`}}{{end}}",
          "h http://h/b%21?q=1+2 /b! 1 2 u 192.0.2.1:0 HTTP/1.1"},
+        {"{{with .Request}}{{.FormValue `q`}} {{.ContentLength}} {{.Header}} {{index .Header "
+         "`None`}}{{end}}",
+         "1 2 0 map[User-Agent:[u]] []"},
         {"{{.Nothing}}", NULL},
         {"{{", NULL},
         {"{{range 1000000000}}{{end}}", NULL},
