@@ -12,7 +12,7 @@
 
 #define PARTS_PER_RUN   64                /* Tiny chunks must not keep other connections waiting. */
 #define KEPT_BYTES      (1 << 20)         /* of a request's body, without MaxMemBodyBytes */
-#define QUIET_STREAM_NS (3600 * NS_PER_S) /* how long WebSocket and gRPC streams may be silent */
+#define QUIET_STREAM_NS (3600 * NS_PER_S) /* how long tunnels and gRPC streams may be silent */
 
 static uint64_t now_ns(const struct exchange *x)
 {
@@ -38,7 +38,7 @@ static void begin_attempt(struct exchange *x, bool needs_new_connection)
     x->server = pool_open(x->proxy, x->dispatch.upstream,
                           &(struct pool_request){.user = &x->task,
                                                  .peer = x->peer,
-                                                 .needs_http1 = x->request.is_websocket,
+                                                 .needs_http1 = x->request.upgrade.n > 0,
                                                  .needs_new_connection = needs_new_connection});
     x->phase = EXCHANGE_CONNECTING;
     x->resent_bytes = 0;
@@ -103,8 +103,8 @@ static bool needs_length(const struct exchange *x)
 {
     const struct head *h = &x->request;
 
-    return h->has_body && h->length == HEAD_NO_LENGTH && !h->is_websocket &&
-           !x->dispatch.frontend->stream && !x->dispatch.upstream->backend->http2;
+    return h->has_body && h->length == HEAD_NO_LENGTH && !x->dispatch.frontend->stream &&
+           !x->dispatch.upstream->backend->http2;
 }
 
 static void invite_body(struct exchange *x)

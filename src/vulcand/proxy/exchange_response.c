@@ -86,12 +86,19 @@ static void pass_interim_head(struct exchange *x, const struct head *h)
     }
 }
 
+static bool agrees_to_upgrade(const struct head *request, const struct head *response)
+{
+    const struct slice asked = request->upgrade, chosen = response->upgrade;
+
+    return asked.n && asked.n == chosen.n &&
+           strncasecmp((const char *)asked.p, (const char *)chosen.p, asked.n) == 0;
+}
+
 static void take_response_head(struct exchange *x, struct head *h)
 {
     if (head_is_interim(h)) {
         pass_interim_head(x, h);
-    } else if (h->status == 101 &&
-               !(x->request.is_websocket && h->is_websocket && x->has_sent_request)) {
+    } else if (h->status == 101 && !(agrees_to_upgrade(&x->request, h) && x->has_sent_request)) {
         exchange_server_failed(x, -EPROTO, "it switches to a protocol that was not asked for");
     } else if (!exchange_retry(x, DISPATCH_RESPONSE, h->status)) {
         dispatch_response_head(&x->dispatch, h->fields, h->n_fields);

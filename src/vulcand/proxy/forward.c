@@ -111,7 +111,7 @@ void forward_response(const struct head *in, struct slice date, struct slice set
                       struct head *ret)
 {
     begin(in, 0, ret);
-    ret->is_websocket = in->status == 101;
+    ret->upgrade = in->status == 101 ? in->upgrade : SLICE_EMPTY;
     for (size_t i = 0; i < in->n_fields; i++) {
         if (in->kinds[i] < FIELD_HOP_BY_HOP)
             ret->fields[ret->n_fields++] = in->fields[i];

@@ -243,12 +243,15 @@ static void encode_head(struct h1_encoder *e, const struct head *h, struct buffe
     if (!head_is_interim(h)) {
         append_framing(e, h, out);
         e->keep_alive &= e->state != H1_UNTIL_CLOSE;
-        if (h->is_websocket)
-            buffer_append(out, SLICE_LIT("Connection: Upgrade\r\nUpgrade: websocket\r\n"));
-        else if (!e->keep_alive)
+        if (h->upgrade.n) {
+            buffer_append(out, SLICE_LIT("Connection: Upgrade\r\nUpgrade: "));
+            buffer_append(out, h->upgrade);
+            buffer_append(out, CRLF);
+        } else if (!e->keep_alive) {
             buffer_append(out, SLICE_LIT("Connection: close\r\n"));
-        else if (e->peer_is_http10)
+        } else if (e->peer_is_http10) {
             buffer_append(out, SLICE_LIT("Connection: keep-alive\r\n"));
+        }
     }
     buffer_append(out, CRLF);
 }

@@ -107,7 +107,7 @@ int h2_fields_finish(struct h2_fields *f, enum h2_block block, bool ends_stream,
         return http1_refuse(no, 400, "the fields contradict the framing of HTTP/2");
     }
     ret->version = 20;
-    ret->is_websocket = false;
+    ret->upgrade = SLICE_EMPTY;
     ret->has_body = !ends_stream && (block == H2_REQUEST || ret->has_body);
     return 0;
 }

@@ -1,5 +1,6 @@
 #include "vulcand/proxy/head.h"
 
+#include <ctype.h>
 #include <stdalign.h>
 
 #include "wire/http/http1_grammar.h"
@@ -132,9 +133,9 @@ static int parse_fields(struct head *h, struct slice text, struct http_refusal *
 
 /* What the fields say, before it is checked as a whole. */
 struct findings {
-    unsigned hosts, options;
+    unsigned hosts, options, upgrades;
     bool close, keep_alive, upgrade, websocket;
-    struct slice host;
+    struct slice host, protocol;
 };
 
 static void mark_hop_by_hop(struct head *h, struct slice name)
@@ -215,10 +216,32 @@ static int read_field(struct head *h, size_t i, struct findings *f, struct http_
         return 0;
     case FIELD_UPGRADE:
         f->websocket |= http_list_has(value, "websocket");
+        f->upgrades++;
+        f->protocol = value;
         return 0;
     default:
         return 0;
     }
+}
+
+/* Returns the protocol of an upgrade (RFC 9110, section 7.8), or an empty slice if it must not
+ * pass. A tunnel that carries HTTP would take requests past the routes and the middlewares. */
+static struct slice upgrade_of(const struct findings *f)
+{
+    static const char *const carry_http[] = {"h2", "http", "tls"};
+    const struct slice name = f->protocol;
+
+    if (f->websocket)
+        return SLICE_LIT("websocket");
+    for (size_t i = 0; i < name.n; i++) {
+        if (!isalnum(name.p[i]) && !strchr("-._/", name.p[i]))
+            return SLICE_EMPTY;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(carry_http); i++) {
+        if (http_token_is(slice_of(name.p, MIN(name.n, strlen(carry_http[i]))), carry_http[i]))
+            return SLICE_EMPTY;
+    }
+    return f->upgrades == 1 ? name : SLICE_EMPTY;
 }
 
 static int read_fields(struct head *h, struct slice text, struct findings *f,
@@ -233,7 +256,7 @@ static int read_fields(struct head *h, struct slice text, struct findings *f,
     if (h->is_chunked && h->length != HEAD_NO_LENGTH)
         return http1_refuse(no, 400, "both Content-Length and Transfer-Encoding");
     h->keep_alive = !f->close && (h->version > 10 || f->keep_alive);
-    h->is_websocket = f->upgrade && f->websocket && h->version == 11;
+    h->upgrade = f->upgrade && h->version == 11 ? upgrade_of(f) : SLICE_EMPTY;
     return 0;
 }
 
@@ -257,7 +280,9 @@ static int parse_request(struct head *h, struct slice text, struct http_refusal 
         return http1_refuse(no, 400, "a request needs exactly one Host");
     h->authority = line.authority.n ? line.authority : f.host;
     h->has_body = h->is_chunked || (h->length != HEAD_NO_LENGTH && h->length > 0);
-    h->is_websocket &= !h->has_body && slice_eq_str(h->method, "GET");
+    /* RFC 6455, section 4.1. */
+    if (f.websocket && (h->has_body || !slice_eq_str(h->method, "GET")))
+        h->upgrade = SLICE_EMPTY;
     return http1_host(f.host, no);
 }
 

@@ -51,7 +51,7 @@ struct head {
     uint64_t length; /* Content-Length, which a response to HEAD has too, or HEAD_NO_LENGTH */
     bool has_body;
     bool is_chunked, keep_alive;
-    bool is_websocket; /* It asks for, or agrees to, the upgrade of RFC 6455, section 4. */
+    struct slice upgrade; /* the protocol that it asks for or switches to, if that may pass */
     bool expects_continue, accepts_trailers;
     struct buffer memory; /* A parsed head points into this. */
 };
