@@ -4,11 +4,17 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "base/clock.h"
+#include "base/log.h"
 #include "base/map.h"
+#include "base/rfc3339.h"
 #include "base/rng.h"
 #include "crypto/pem.h"
+#include "crypto/x509/read.h"
 
 #define NAME_MAX_BYTES 255 /* of a DNS name */
+#define DAY_S          INT64_C(86400)
+#define NOTICE_S       (14 * DAY_S) /* before an expiry, which is time enough to renew by hand */
 
 /* One name of one host. Hosts that share a name are chained, the newest first. */
 struct name {
@@ -30,6 +36,7 @@ struct host {
     struct name *names;
     uint8_t *ocsp;
     size_t ocsp_len;
+    int64_t expiry_s, warning_s; /* when the certificate expires, and when to log that next */
 };
 
 struct certs {
@@ -160,6 +167,15 @@ static void host_collect(struct certs *c, struct host *h)
     free(h);
 }
 
+/* Only the last fifth of its time is late, since Vault's are renewed after two thirds. */
+static void schedule_warning(struct host *h)
+{
+    h->expiry_s = x509_time_s(X509_get0_notAfter(h->pair.leaf));
+    const int64_t fifth_s = (h->expiry_s - x509_time_s(X509_get0_notBefore(h->pair.leaf))) / 5;
+
+    h->warning_s = h->expiry_s - MIN(NOTICE_S, fifth_s);
+}
+
 int certs_put(struct certs *c, const char *host, struct slice chain_pem, struct slice key_pem,
               struct err *e)
 {
@@ -176,6 +192,8 @@ int certs_put(struct certs *c, const char *host, struct slice chain_pem, struct 
     h->pair = pair;
     h->ocsp = ocsp;
     add_names(c, h);
+    if (!is_same)
+        schedule_warning(h);
     return 0;
 }
 
@@ -206,6 +224,36 @@ int certs_staple(struct certs *c, const char *host, struct slice response_der)
     if (response_der.n)
         h->ocsp = memcpy(xmalloc(response_der.n), response_der.p, response_der.n);
     return 0;
+}
+
+int64_t certs_earliest_expiry_s(const struct certs *c)
+{
+    int64_t earliest_s = 0;
+
+    map_for_each (it, &c->hosts) {
+        const struct host *h = it->value;
+
+        if (h->pair.leaf && (!earliest_s || h->expiry_s < earliest_s))
+            earliest_s = h->expiry_s;
+    }
+    return earliest_s;
+}
+
+void certs_warn_of_expiry(struct certs *c, int64_t now_s)
+{
+    map_for_each (it, &c->hosts) {
+        struct host *h = it->value;
+        const bool has_expired = now_s >= h->expiry_s;
+        char date[RFC3339_CHARS];
+
+        if (!h->pair.leaf || now_s < h->warning_s)
+            continue;
+        rfc3339_write_fixed((uint64_t)MAX(h->expiry_s, INT64_C(0)) * NS_PER_S, 0, date);
+        log_warn("certs",
+                 has_expired ? "the certificate has expired" : "the certificate expires soon",
+                 LOG_STR("host", h->id), LOG_STR("expiry", date));
+        h->warning_s = has_expired ? now_s + DAY_S : MIN(now_s + DAY_S, h->expiry_s);
+    }
 }
 
 void certs_free(struct certs *c)

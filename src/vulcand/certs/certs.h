@@ -32,6 +32,11 @@ void certs_set_default(struct certs *c, const char *host, bool is_default);
  * stapling. Returns 0, or -ENOENT if the host has no key pair. */
 int certs_staple(struct certs *c, const char *host, struct slice response_der);
 
+/* Returns when the first certificate expires, in seconds since 1970, or 0 if there is none. */
+int64_t certs_earliest_expiry_s(const struct certs *c);
+/* Logs the certificates that expire soon or have expired, each once a day and at its expiry. */
+void certs_warn_of_expiry(struct certs *c, int64_t now_s);
+
 /* Makes the handshakes of a server context use these certificates, which must outlive it. */
 void certs_attach(struct certs *c, SSL_CTX *ctx);
 

@@ -9,7 +9,8 @@
 #include "crypto/x509/read.h"
 #include "vulcand/model/check.h"
 
-#define ENCRYPTION "secretbox.v1"
+#define ENCRYPTION        "secretbox.v1"
+#define SECURITY_BITS_MIN 80 /* OpenSSL's security level 1, at which the listeners run */
 
 struct sealed {
     const char *encryption;
@@ -102,6 +103,18 @@ int model_unseal(const struct model_seal_key *key, struct slice sealed, struct m
     return 0;
 }
 
+/* OpenSSL fails every handshake if any key of the chain is below its security level. */
+static bool has_weak_key(struct slice pem)
+{
+    cleanup_x509_chain STACK_OF(X509) *chain = x509_read_chain_pem(pem);
+
+    for (int i = 0; i < sk_X509_num(chain); i++)
+        if (EVP_PKEY_get_security_bits(X509_get0_pubkey(sk_X509_value(chain, i))) <
+            SECURITY_BITS_MIN)
+            return true;
+    return false;
+}
+
 int model_key_pair_check(const struct model_key_pair *pair, struct err *e)
 {
     cleanup_x509 X509 *cert = pair->cert.n ? x509_read_pem(pair->cert) : NULL;
@@ -112,8 +125,11 @@ int model_key_pair_check(const struct model_key_pair *pair, struct err *e)
     if (!pair->key.n || pkey_read_private_pem(pair->key, &key) < 0)
         return err_set(e, ERR_MALFORMED, "the private key is not in PEM format, or is encrypted");
     bool matches = X509_check_private_key(cert, key) == 1;
+    bool is_weak = has_weak_key(pair->cert);
 
     ERR_clear_error();
+    if (is_weak)
+        return err_set(e, ERR_MALFORMED, "a key of the chain is too weak; RSA needs 1024 bits");
     return matches ? 0
                    : err_set(e, ERR_MALFORMED, "the private key does not match the certificate");
 }

@@ -25,7 +25,8 @@ struct model_block;
  * the key does not open it, or ERR_MALFORMED. */
 int model_unseal(const struct model_seal_key *key, struct slice sealed, struct model_block **memory,
                  struct model_key_pair *ret, struct err *e);
-/* Returns 0 if both parts are PEM and the certificate is the key's, or ERR_MALFORMED. */
+/* Returns 0 if both parts are PEM, the certificate is the key's, and no key of the chain is too
+ * weak for a handshake. Otherwise returns ERR_MALFORMED. */
 int model_key_pair_check(const struct model_key_pair *pair, struct err *e);
 
 #endif
