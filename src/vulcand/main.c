@@ -162,9 +162,9 @@ static bool count_connections(void *ctx, size_t index, struct report_connections
     return proxy_connections_at(((struct vulcand *)ctx)->proxy, index, ret);
 }
 
-static int write_metrics(void *ctx, struct buf *out)
+static int64_t earliest_expiry_s(void *ctx)
 {
-    return report_metrics(((struct vulcand *)ctx)->report, out);
+    return certs_earliest_expiry_s(((struct vulcand *)ctx)->certs);
 }
 
 static int open_default_listener(struct vulcand *v, struct err *e)
@@ -185,13 +185,11 @@ static int open_api(struct vulcand *v, struct err *e)
 {
     if (v->api_fd < 0 && (v->api_fd = socket_listen_at(v->api_address, e)) < 0)
         return v->api_fd;
-    return api_new(&v->loop,
-                   &(struct api_conf){.fd = v->api_fd,
-                                      .store = v->store,
-                                      .routing = v->routing,
-                                      .write_metrics = write_metrics,
-                                      .ctx = v},
-                   &v->api, e);
+    return api_new(
+        &v->loop,
+        &(struct api_conf){
+            .fd = v->api_fd, .store = v->store, .routing = v->routing, .report = v->report},
+        &v->api, e);
 }
 
 /* No listener is open before the configuration is there, so no request is answered without it. */
@@ -292,6 +290,7 @@ static int open_modules(struct vulcand *v, struct err *e)
                                                 .statsd_addr = or_null(c->statsd_addr),
                                                 .statsd_prefix = or_null(c->statsd_prefix),
                                                 .connections = count_connections,
+                                                .earliest_expiry_s = earliest_expiry_s,
                                                 .ctx = v},
                        &v->report, e);
     if (r < 0)

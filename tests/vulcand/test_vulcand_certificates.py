@@ -1,5 +1,7 @@
-"""Certificates from Vault, and OCSP stapling."""
+"""Certificates from Vault, their expiry, weak keys, and OCSP stapling."""
+import base64
 import subprocess
+import time
 
 import pytest
 
@@ -7,7 +9,7 @@ from harness.pki import Pki, openssl
 from harness.ports import free_port
 from harness.ring import needs
 from harness.vault import VaultServer
-from harness.vulcand import new_backend, new_vulcand  # noqa: F401
+from harness.vulcand import fetch, new_backend, new_vulcand  # noqa: F401
 from harness.wait import PATIENCE_S, until
 
 pytestmark = [needs("vulcand"), pytest.mark.slow]
@@ -28,13 +30,17 @@ def certificate(port):
     return handshake(port).partition("BEGIN CERTIFICATE")[2].partition("END CERTIFICATE")[0]
 
 
+def add_pki(vault):
+    vault.mount("pki", "pki")
+    vault.client.must(vault.client.write("pki/root/generate/internal", common_name="ca", key_type="ec", ttl="24h"), 200)
+    vault.client.must(vault.client.write("pki/roles/web", allow_any_name=True, key_type="ec"), 200, 204)
+    vault.policy("web", 'path "pki/issue/web" { capabilities = ["update"] }')
+
+
 def test_a_certificate_renews_and_outlasts_a_sealed_vault_and_a_restart(new_vulcand, tmp_path):  # noqa: F811
     with VaultServer() as vault:
         vault.start().init_and_unseal()
-        vault.mount("pki", "pki")
-        vault.client.must(vault.client.write("pki/root/generate/internal", common_name="ca", key_type="ec", ttl="24h"), 200)
-        vault.client.must(vault.client.write("pki/roles/web", allow_any_name=True, key_type="ec"), 200, 204)
-        vault.policy("web", 'path "pki/issue/web" { capabilities = ["update"] }')
+        add_pki(vault)
         (tmp_path / "token").write_text(vault.token("web")["client_token"] + "\n")
         vulcand = new_vulcand("-vaultAddr", vault.url, "-vaultTokenFile", tmp_path / "token", "-vaultCacheDir", tmp_path / "cache")
         port = listen(vulcand)
@@ -58,6 +64,69 @@ def test_a_certificate_renews_and_outlasts_a_sealed_vault_and_a_restart(new_vulc
         assert until(lambda: certificate(port)) == good
         vault.unseal()
         until(lambda: certificate(port) not in ("", good), pause=0.1)
+
+
+def test_approle_logs_in_again_when_its_token_is_revoked(new_vulcand, tmp_path):  # noqa: F811
+    with VaultServer() as vault:
+        vault.start().init_and_unseal()
+        root = vault.client
+        add_pki(vault)
+        root.must(root.write("sys/auth/approle", type="approle"), 200, 204)
+        root.must(root.write("auth/approle/role/lb", token_policies="web"), 200, 204)
+        secret_id = root.write("auth/approle/role/lb/secret-id").data["secret_id"]
+        (tmp_path / "secret").write_text("barley\n")
+        vulcand = new_vulcand("-vaultAddr", vault.url, "-vaultRoleId", root.read("auth/approle/role/lb/role-id").data["role_id"],
+                              "-vaultSecretIdFile", tmp_path / "secret", "-logSeverity", "debug")
+        port = listen(vulcand)
+        vulcand.vctl("host", "upsert", "-name", "web.test", "-vaultPath", "pki/issue/web", "-vaultTTL", "1h")
+        until(lambda: "cannot get a certificate from Vault" in vulcand.log)
+        (tmp_path / "secret").write_text(secret_id + "\n")
+        first = until(lambda: certificate(port), pause=0.1)
+        root.must(root.write("sys/leases/revoke-prefix/auth/approle", sync=True), 200, 204)
+        vulcand.vctl("host", "upsert", "-name", "web.test", "-vaultPath", "pki/issue/web", "-vaultTTL", "2h")
+        until(lambda: certificate(port) not in ("", first), pause=0.1)
+        assert secret_id not in vulcand.log and "barley" not in vulcand.log
+
+
+def upsert_host(vulcand, name, key, *chain):
+    pair = {"Key": key.read_bytes(), "Cert": b"".join(cert.read_bytes() for cert in chain)}
+    return vulcand.api("POST", "hosts", {"Host": {"Name": name, "Settings": {"KeyPair": {k: base64.b64encode(v).decode() for k, v in pair.items()}}}})
+
+
+def test_an_expiry_is_logged_and_measured(new_vulcand, tmp_path):  # noqa: F811
+    vulcand, now = new_vulcand(), int(time.time())
+    (tmp_path / "ca.conf").write_text(f"[ca]\ndefault_ca=a\n[a]\ndatabase={tmp_path}/index\nserial={tmp_path}/serial\n"
+                                      "default_md=sha256\npolicy=p\n[p]\nCN=supplied\n")
+    Pki(tmp_path).issue("web", "web.test")
+    key, cert = tmp_path / "web-key.pem", tmp_path / "web.pem"
+
+    def gauge():
+        lines = fetch(vulcand.api_port, path="/metrics").body.decode().splitlines()
+        return [int(line.split()[1]) for line in lines if line.startswith("vulcand_certificate_expiry_timestamp_seconds ")]
+    assert gauge() == []
+    for name, *days in ("long", -300, 20), ("short", -2, 1), ("soon", -80, 10), ("expired", -90, -1):
+        start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(now + n * 86400)) for n in days)
+        (tmp_path / "index").write_text("")
+        openssl("ca", "-batch", "-config", tmp_path / "ca.conf", "-selfsign", "-keyfile", key, "-rand_serial", "-outdir", tmp_path,
+                "-startdate", start, "-enddate", end, "-in", tmp_path / "web.csr", "-notext", "-out", cert)
+        assert upsert_host(vulcand, name, key, cert)[0] == 200
+    until(lambda: 'has expired" host=expired' in vulcand.log and 'expires soon" host=soon' in vulcand.log)
+    assert gauge() == [now - 86400]
+    vulcand.api("DELETE", "hosts/expired")
+    assert gauge() == [now + 86400] and vulcand.log.count("expiry=") == 2
+
+
+def test_a_key_that_would_fail_each_handshake_is_refused(new_vulcand, tmp_path):  # noqa: F811
+    vulcand = new_vulcand()
+    weak, weak_key, good, good_key = (tmp_path / name for name in ("weak", "weak-key", "good", "good-key"))
+    for bits, cert, key in (512, weak, weak_key), (1024, good, good_key):
+        openssl("req", "-x509", "-newkey", f"rsa:{bits}", "-nodes", "-keyout", key, "-out", cert, "-subj", "/CN=web.test")
+    for files in (weak_key, weak), (good_key, good, weak):
+        status, response = upsert_host(vulcand, "web.test", *files)
+        assert status == 500 and "too weak" in response["message"]
+    assert upsert_host(vulcand, "web.test", good_key, good)[0] == 200
+    port = listen(vulcand)
+    assert until(lambda: certificate(port)) in good.read_text()
 
 
 def test_only_a_response_of_the_issuer_is_stapled_until_a_revocation(new_vulcand, new_backend, tmp_path):  # noqa: F811

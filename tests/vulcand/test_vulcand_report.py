@@ -42,6 +42,23 @@ def test_a_request_reaches_the_access_log_syslog_statsd_and_the_metrics(new_vulc
     assert 'vulcand_frontend_requests_total{frontend="f.1",code="2xx"} 1' in metrics(v)
 
 
+@pytest.mark.slow
+def test_statsd_and_the_metrics_cover_more_frontends_than_one_step(new_vulcand, new_backend):
+    with socket.socket(type=socket.SOCK_DGRAM) as statsd:
+        statsd.bind(("127.0.0.1", 0))
+        statsd.settimeout(PATIENCE_S)
+        v, names, seen = new_vulcand("-statsdAddr", f"127.0.0.1:{statsd.getsockname()[1]}"), {f"f{n}" for n in range(150)}, set()
+        v.route("b", 'Path("/")', new_backend(b""))
+        for name in names:
+            v.put("frontends", Id=name, Type="http", BackendId="b", Route=f'Path("/{name}")')
+            assert v.get(f"/{name}").status == 200
+        until(lambda: seen.update(re.findall(r"\.frontend\.(\w+)\.reqs:", statsd.recv(65536).decode())) or seen == names, pause=0)
+    for _ in range(40):
+        with socket.create_connection(("127.0.0.1", v.api_port)) as impatient:
+            impatient.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    until(lambda: set(re.findall(r'frontend_requests_total{frontend="(\w+)",code="2xx"} 1', metrics(v))) == names)
+
+
 @pytest.mark.parametrize("action, content_type", [
     ({"Form": {"a": ["b"]}}, "application/x-www-form-urlencoded"), ({"Body": "a=b"}, None),
     ({"Body": "a=b", "Headers": {"content-type": ["text/x"]}}, "text/x")])
@@ -56,6 +73,7 @@ def test_a_tripped_circuit_breaker_calls_its_webhook(new_vulcand, new_backend, a
     assert [v.get().status for _ in range(2)] == [500, 418]
     until(lambda: calls)
     assert calls == [("/hook", content_type, b"a=b")]
+    assert 'vulcand_cbreaker_state{frontend="f",middleware="c"} 1' in metrics(v)
 
 
 def test_top_and_the_metrics_point_at_the_failing_server(new_vulcand, new_backend):

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "io/server.h"
+#include "vulcand/api/metrics.h"
 #include "vulcand/api/responses.h"
 #include "vulcand/api/workers.h"
 
@@ -13,6 +14,7 @@
 #define STOP_GRACE_MS   10000              /* longer than a request waits for etcd */
 
 struct api {
+    uv_loop_t *loop;
     struct api_conf conf;
     struct io_server *server;
     struct workers *workers;
@@ -52,30 +54,12 @@ static int set_severity(const struct http_request *rq, struct buf *out, struct e
     return err_set(e, ERR_MALFORMED, "severity must be debug, info, warn, error or fatal");
 }
 
-static int write_metrics(struct api *api, struct buf *out)
-{
-    int r = api->conf.write_metrics(api->conf.ctx, out);
-
-    return r < 0
-               ? r
-               : buf_printf(out,
-                            "# HELP vulcand_store_current Whether changes arrive from etcd.\n"
-                            "# TYPE vulcand_store_current gauge\n"
-                            "vulcand_store_current %d\n"
-                            "# HELP vulcand_store_revision The revision of etcd that is in force.\n"
-                            "# TYPE vulcand_store_revision gauge\n"
-                            "vulcand_store_revision %" PRId64 "\n",
-                            store_is_current(api->conf.store), store_revision(api->conf.store));
-}
-
 static int serve_on_loop(struct api *api, enum api_action action, const struct http_request *rq,
                          struct buf *out, struct err *e)
 {
     switch (action) {
     case API_STATUS:
         return buf_append_str(out, "{\"Status\":\"ok\"}");
-    case API_METRICS:
-        return write_metrics(api, out);
     case API_GET_SEVERITY:
         return buf_printf(out, "{\"severity\":\"%s\"}", severity_name());
     case API_SET_SEVERITY:
@@ -110,12 +94,14 @@ static void handle(void *ctx, struct http_exchange *x)
         workers_submit(api->workers, x, action, &key);
         return;
     }
+    if (action == API_METRICS) {
+        serve_metrics(api->loop, &api->conf, x);
+        return;
+    }
     int r = serve_on_loop(api, action, x->req, &out, &e);
 
     if (r < 0)
         respond_message(x, api_status_of(r), e.code ? e.msg : "the response is too large");
-    else if (action == API_METRICS)
-        http_reply(x, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
     else
         respond_json(x, 200, buf_slice(&out));
 }
@@ -147,7 +133,7 @@ int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, stru
                                           .privileged = true,
                                           .wipe = true};
 
-    *api = (struct api){.conf = *conf, .on_loopback = is_on_loopback(conf->fd)};
+    *api = (struct api){.loop = loop, .conf = *conf, .on_loopback = is_on_loopback(conf->fd)};
     int r = io_server_new(&server, &api->server, e);
 
     if (r < 0) {

@@ -1,7 +1,7 @@
 /*
  * api: vulcand's HTTP API and /metrics.
  *
- * Status, statistics and metrics are served on the loop. Requests that need the store run on the
+ * Status and statistics are served on the loop. Requests that need the store run on the
  * API's own threads, so an etcd that is away holds up nothing else.
  */
 #ifndef VULCAND_API_H
@@ -10,6 +10,7 @@
 #include "vulcand/store/store.h"
 
 struct api;
+struct report;
 struct routing;
 
 struct api_conf {
@@ -18,9 +19,7 @@ struct api_conf {
     int fd;
     struct store *store;
     struct routing *routing; /* for /v2/top */
-    /* Appends the Prometheus text of /metrics. Returns 0 or a negative code. */
-    int (*write_metrics)(void *ctx, struct buf *out);
-    void *ctx;
+    struct report *report;   /* for /metrics */
 };
 
 /* Starts to serve once the loop runs. Returns 0 or a negative code. */

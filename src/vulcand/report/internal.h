@@ -15,11 +15,13 @@ struct report {
     struct map syslogs;            /* by the Addr of a trace */
     struct work_queue *webhooks;   /* made for the first one */
     struct datagram_target *statsd;
-    uv_timer_t timer; /* for statsd */
+    uv_timer_t timer;         /* for statsd */
+    size_t statsd_slot;       /* of the map of frontends, where the next step begins */
+    uint64_t statsd_round_ms; /* the loop's time at which the next round is due */
     uint64_t n_dropped_lines, n_dropped_traces;
 };
 
-/* Sends the original's gauges to rp->statsd. */
-void statsd_send(struct report *rp);
+/* Sends some of the original's gauges to rp->statsd. Returns whether the round has more. */
+bool statsd_step(struct report *rp);
 
 #endif

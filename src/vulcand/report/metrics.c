@@ -54,69 +54,152 @@ static void add_connections(struct page *p, const struct report_options *o)
                 {{"address", c.address}, {"state", is_idle ? "idle" : "active"}});
 }
 
-/* Frontends without requests have no rows, so that thousands of idle ones cost nothing. */
-static void add_frontends(struct page *p, const struct map *frontends)
+int report_totals_write(struct report *rp, struct buf *out)
 {
-    map_for_each (it, frontends) {
-        const struct live_frontend *f = it->value;
+    const int64_t expiry_s = rp->options.earliest_expiry_s(rp->options.ctx);
+    struct page p = {out, ""};
+
+    add_totals(&p, rp);
+    add_connections(&p, &rp->options);
+    if (expiry_s)
+        ADD(&p, "certificate_expiry_timestamp_seconds", "When the first certificate expires.",
+            METRIC_GAUGE, METRIC_I64(&expiry_s));
+    return p.failure;
+}
+
+/* --- frontends and servers --- */
+
+static const struct metric server_rows[] = {
+    {"vulcand_server_up", "0 if health checks have found the server down.", METRIC_GAUGE},
+    {"vulcand_server_weight", "The server's weight, of 4096 at most.", METRIC_GAUGE},
+    {"vulcand_server_requests_active", "Requests in progress on the server.", METRIC_GAUGE},
+    {"vulcand_server_attempts_total", "Attempts on the server.", METRIC_COUNTER},
+    {"vulcand_server_network_errors_total", "Attempts that gave 502 or 504.", METRIC_COUNTER},
+};
+
+struct frontend_sample {
+    const char *id;
+    uint64_t n_requests[LIVE_STATUS_CLASSES], duration_ns;
+};
+
+struct cbreaker_sample {
+    const char *frontend_id, *id;
+    uint64_t state;
+};
+
+struct server_sample {
+    const char *backend_id, *id;
+    uint64_t values[ARRAY_LEN(server_rows)];
+};
+
+struct report_samples {
+    struct arena ids;
+    struct frontend_sample *frontends;
+    struct cbreaker_sample *cbreakers;
+    struct server_sample *servers;
+    size_t n_frontends, n_cbreakers, cbreakers_cap, n_servers;
+};
+
+static const char *copy_id(struct report_samples *s, const char *id)
+{
+    return arena_dup(&s->ids, id, strlen(id));
+}
+
+static void copy_frontend(struct report_samples *s, const struct live_frontend *f)
+{
+    struct frontend_sample *copy = &s->frontends[s->n_frontends++];
+
+    copy->id = copy_id(s, f->id);
+    copy->duration_ns = f->duration_ns;
+    memcpy(copy->n_requests, f->n_requests, sizeof copy->n_requests);
+    for (size_t i = 0; f->chain && i < f->chain->n; i++) {
+        const struct settings *m = f->chain->items[i];
+
+        if (m->middleware->type != &cbreaker_type)
+            continue;
+        if (s->n_cbreakers == s->cbreakers_cap) {
+            s->cbreakers_cap = 2 * s->cbreakers_cap + 16;
+            s->cbreakers = xrealloc(s->cbreakers, s->cbreakers_cap * sizeof *s->cbreakers);
+        }
+        s->cbreakers[s->n_cbreakers++] = (struct cbreaker_sample){
+            copy->id, copy_id(s, m->object->id), cbreaker_state(m->middleware)};
+    }
+}
+
+static void copy_server(struct report_samples *s, const struct live_server *server)
+{
+    const struct balance_server *b = &server->balance;
+
+    s->servers[s->n_servers++] =
+        (struct server_sample){copy_id(s, server->backend->id),
+                               copy_id(s, strchr(server->key, '/') + 1),
+                               {b->health != BALANCE_DOWN, b->weight, b->n_active,
+                                server->n_attempts, server->n_net_errors}};
+}
+
+struct report_samples *report_samples_new(struct report *rp)
+{
+    const struct map *frontends = &rp->routing->frontends, *servers = &rp->routing->servers;
+    struct report_samples *s = xcalloc(1, sizeof *s);
+
+    arena_init(&s->ids, SIZE_MAX);
+    s->frontends = xcalloc(map_count(frontends) + 1, sizeof *s->frontends);
+    s->servers = xcalloc(map_count(servers) + 1, sizeof *s->servers);
+    map_for_each (it, frontends)
+        copy_frontend(s, it->value);
+    map_for_each (it, servers)
+        copy_server(s, it->value);
+    return s;
+}
+
+void report_samples_free(struct report_samples *s)
+{
+    arena_deinit(&s->ids);
+    free(s->frontends);
+    free(s->cbreakers);
+    free(s->servers);
+    free(s);
+}
+
+/* Frontends without requests have no rows, so that thousands of idle ones take no room. */
+static void add_frontends(struct page *p, const struct frontend_sample *all, size_t n)
+{
+    for (const struct frontend_sample *f = all; f < all + n; f++)
         for (int i = 0; i < LIVE_STATUS_CLASSES; i++)
             if (f->n_requests[i])
                 ADD(p, "frontend_requests_total", "Requests of a frontend that have ended.",
                     METRIC_COUNTER, METRIC_U64(&f->n_requests[i]),
                     {{"frontend", f->id}, {"code", classes[i]}});
-    }
-    map_for_each (it, frontends) {
-        const struct live_frontend *f = it->value;
+    for (const struct frontend_sample *f = all; f < all + n; f++) {
         const double seconds = (double)f->duration_ns / NS_PER_S;
         if (f->duration_ns)
             ADD(p, "frontend_request_seconds_total", "Time that those requests took.",
                 METRIC_COUNTER, METRIC_F64(&seconds), {{"frontend", f->id}});
     }
-    map_for_each (it, frontends) {
-        const struct live_frontend *f = it->value;
-        for (size_t i = 0; f->chain && i < f->chain->n; i++) {
-            const struct settings *m = f->chain->items[i];
-            if (m->middleware->type != &cbreaker_type)
-                continue;
-            const uint64_t state = cbreaker_state(m->middleware);
-            ADD(p, "cbreaker_state", "0 is standby, 1 tripped and 2 recovering.", METRIC_GAUGE,
-                METRIC_U64(&state), {{"frontend", f->id}, {"middleware", m->object->id}});
-        }
-    }
 }
 
-static void add_servers(struct page *p, const struct map *servers)
+static void add_servers(struct page *p, const struct server_sample *all, size_t n)
 {
-    static const struct metric rows[] = {
-        {"vulcand_server_up", "0 if health checks have found the server down.", METRIC_GAUGE},
-        {"vulcand_server_weight", "The server's weight, of 4096 at most.", METRIC_GAUGE},
-        {"vulcand_server_requests_active", "Requests in progress on the server.", METRIC_GAUGE},
-        {"vulcand_server_attempts_total", "Attempts on the server.", METRIC_COUNTER},
-        {"vulcand_server_network_errors_total", "Attempts that gave 502 or 504.", METRIC_COUNTER},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        map_for_each (it, servers) {
-            const struct live_server *s = it->value;
-            const uint64_t values[ARRAY_LEN(rows)] = {s->balance.health != BALANCE_DOWN,
-                                                      s->balance.weight, s->balance.n_active,
-                                                      s->n_attempts, s->n_net_errors};
-            add_row(p, &(struct metric){
-                           rows[i].name,
-                           rows[i].help,
-                           rows[i].type,
-                           METRIC_U64(&values[i]),
-                           {{"backend", s->backend->id}, {"server", s->settings->object->id}}});
-        }
+    for (size_t i = 0; i < ARRAY_LEN(server_rows); i++)
+        for (const struct server_sample *s = all; s < all + n; s++)
+            add_row(p, &(struct metric){server_rows[i].name,
+                                        server_rows[i].help,
+                                        server_rows[i].type,
+                                        METRIC_U64(&s->values[i]),
+                                        {{"backend", s->backend_id}, {"server", s->id}}});
 }
 
-int report_metrics(struct report *rp, struct buf *out)
+int report_samples_write(const struct report_samples *s, struct buf *out)
 {
     struct page p = {out, ""};
 
-    add_totals(&p, rp);
-    add_connections(&p, &rp->options);
-    add_frontends(&p, &rp->routing->frontends);
-    add_servers(&p, &rp->routing->servers);
+    add_frontends(&p, s->frontends, s->n_frontends);
+    for (size_t i = 0; i < s->n_cbreakers; i++) {
+        const struct cbreaker_sample *b = &s->cbreakers[i];
+
+        ADD(&p, "cbreaker_state", "0 is standby, 1 tripped and 2 recovering.", METRIC_GAUGE,
+            METRIC_U64(&b->state), {{"frontend", b->frontend_id}, {"middleware", b->id}});
+    }
+    add_servers(&p, s->servers, s->n_servers);
     return p.failure;
 }

@@ -73,7 +73,15 @@ static void on_request_ended(void *ctx, const struct dispatch *d, uint64_t durat
 
 static void on_timer(uv_timer_t *timer)
 {
-    statsd_send(container_of(timer, struct report, timer));
+    struct report *rp = container_of(timer, struct report, timer);
+    const uint64_t now_ms = uv_now(rp->loop);
+
+    if (rp->statsd_slot == 0)
+        rp->statsd_round_ms = now_ms + STATSD_MS;
+    const bool has_more = statsd_step(rp) || rp->statsd_round_ms <= now_ms;
+
+    /* With a timeout of 0, libuv would take the next step before it looks at the sockets. */
+    uv_timer_start(timer, on_timer, has_more ? 1 : rp->statsd_round_ms - now_ms, 0);
 }
 
 static int start_statsd(struct report *rp, const char *address, struct err *e)
@@ -84,7 +92,7 @@ static int start_statsd(struct report *rp, const char *address, struct err *e)
     if (!strchr(address, ':') || strchr(address, '/') || http_url_parse(text, &url) < 0)
         return err_say(e, ERR_USAGE, "the address of statsd must be HOST:PORT, not '%s'", address);
     rp->statsd = datagram_open(rp->loop, url.host, url.port);
-    uv_timer_start(&rp->timer, on_timer, STATSD_MS, STATSD_MS);
+    uv_timer_start(&rp->timer, on_timer, STATSD_MS, 0);
     return 0;
 }
 

@@ -25,10 +25,13 @@ struct report_options {
     /* Fills in the listener with that index, counted from 0, or returns false after the last. May
      * be NULL. */
     bool (*connections)(void *ctx, size_t index, struct report_connections *ret);
+    /* Returns when the first certificate expires, in seconds since 1970, or 0 if there is none. */
+    int64_t (*earliest_expiry_s)(void *ctx);
     void *ctx;
 };
 
 struct report;
+struct report_samples;
 
 /* Attaches itself to routing. The options' strings are borrowed. Returns 0, or a negative code if
  * the access log cannot be opened or the address of statsd is malformed. */
@@ -40,8 +43,15 @@ void report_close(struct report *rp);
 
 /* Opens the access log again, after it was rotated. */
 void report_reopen(struct report *rp);
-/* Appends the metrics of traffic and configuration in Prometheus' text format. Returns 0 or
- * -ENOBUFS. */
-int report_metrics(struct report *rp, struct buf *out);
+
+/* The metrics in Prometheus' text format have two parts. Writing returns 0 or -ENOBUFS. */
+
+/* Appends the metrics that do not grow with the number of frontends and servers. */
+int report_totals_write(struct report *rp, struct buf *out);
+/* Copies the values of the frontends and servers, which is much quicker than writing them. Any
+ * thread may write and free the copy, also after report_close. */
+struct report_samples *report_samples_new(struct report *rp);
+int report_samples_write(const struct report_samples *s, struct buf *out);
+void report_samples_free(struct report_samples *s);
 
 #endif

@@ -3,8 +3,9 @@
 
 #include "vulcand/report/internal.h"
 
-#define PACKET_MAX 1400 /* bytes that need no fragments */
-#define PART_MAX   256  /* bytes of a host or an id in a name */
+#define PACKET_MAX         1400 /* bytes that need no fragments */
+#define PART_MAX           256  /* bytes of a host or an id in a name */
+#define FRONTENDS_PER_STEP 128  /* They take under a millisecond. */
 
 struct packet {
     struct report *report;
@@ -59,25 +60,39 @@ static void add_frontend(struct packet *p, const struct live_frontend *f, uint64
         gauge(p, s.latency_ns[i] / NS_PER_US, "frontend.%s.rtt.%.0f", id, stats_quantiles[i] * 10);
 }
 
-void statsd_send(struct report *rp)
+static void add_connections(struct packet *p, const struct report_options *o)
+{
+    struct report_connections c;
+    char address[PART_MAX];
+
+    for (size_t i = 0; o->connections && o->connections(o->ctx, i, &c); i++) {
+        gauge(p, c.active, "conns.%s.active", escape(c.address, address));
+        gauge(p, c.idle, "conns.%s.idle", address);
+    }
+}
+
+/* If the map changes between two steps, a gauge may be repeated or left out for that round. */
+bool statsd_step(struct report *rp)
 {
     const uint64_t now_ns = clock_mono_ns(&clock_system);
-    struct report_connections c;
+    const struct map *frontends = &rp->routing->frontends;
     struct packet p = {rp};
-    char address[PART_MAX];
 
     escape(rp->hostname, p.host);
     buf_init(&p.lines, PACKET_MAX);
-    for (size_t i = 0; rp->options.connections && rp->options.connections(rp->options.ctx, i, &c);
-         i++) {
-        gauge(&p, c.active, "conns.%s.active", escape(c.address, address));
-        gauge(&p, c.idle, "conns.%s.idle", address);
-    }
-    map_for_each (it, &rp->routing->frontends) {
-        const struct live_frontend *f = it->value;
-        if (f->settings && f->stats)
+    if (rp->statsd_slot == 0)
+        add_connections(&p, &rp->options);
+    for (int n = 0; n < FRONTENDS_PER_STEP && rp->statsd_slot < frontends->cap;) {
+        const struct live_frontend *f = frontends->slots[rp->statsd_slot++].value;
+
+        if (f && f->settings && f->stats) {
             add_frontend(&p, f, now_ns);
+            n++;
+        }
     }
     flush(&p);
     buf_deinit(&p.lines);
+    if (rp->statsd_slot >= frontends->cap)
+        rp->statsd_slot = 0;
+    return rp->statsd_slot != 0;
 }
