@@ -19,9 +19,9 @@ static bool parse(struct slice text, struct http_request *rq)
 
     if (http1_request_line(take_line(&text), rq, &no) < 0)
         return false;
-    for (struct slice line; (line = take_line(&text)).n;)
+    for (struct slice line; (line = take_line(&text)).n; rq->nheaders++)
         if (rq->nheaders == LIMIT_HEADER_COUNT ||
-            http1_field_line(line, &rq->headers[rq->nheaders++], &no) < 0)
+            http1_field_line(line, &rq->headers[rq->nheaders], &no) < 0)
             return false;
     rq->authority = http_header_get(rq, "Host");
     rq->body = text;

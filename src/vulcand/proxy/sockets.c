@@ -98,7 +98,7 @@ int socket_listen_at(const char *address, struct err *e)
     static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char host[SOCKET_HOST_MAX];
     struct addrinfo *found;
-    uint16_t port;
+    uint16_t port = 0;
 
     if (socket_split_address(address, host, &port, e) < 0)
         return -EINVAL;
