@@ -1,5 +1,7 @@
 #include "net/subnet_env.h"
 
+#include "base/utf8.h"
+
 static const char *const network_names[] = {"FLANNEL_NETWORK", "FLANNEL_IPV6_NETWORK"};
 static const char *const subnet_names[] = {"FLANNEL_SUBNET", "FLANNEL_IPV6_SUBNET"};
 
@@ -15,12 +17,15 @@ static struct slice cut(struct slice *rest, char separator)
 
 static struct slice value_of(struct slice text, const char *name)
 {
+    const struct slice export = SLICE_LIT("export ");
     struct slice value = SLICE_EMPTY;
 
-    while (text.n) {
+    for (text = utf8_skip_mark(text); text.n;) {
         struct slice line = cut(&text, '\n');
+        if (slice_starts(line, export))
+            line = slice_skip(line, export.n);
         if (slice_eq_str(cut(&line, '='), name))
-            value = line;
+            value = slice_trim(cut(&line, '#'), "\"'");
     }
     return value;
 }

@@ -26,8 +26,8 @@ struct subnet_env {
     bool ip_masq;
 };
 
-/* Ignores lines that it does not know. Returns 0, or ERR_CONFIG with the variable that is wrong or
- * missing; *ret then has the prefixes that were read before it. */
+/* Ignores lines that it does not know, comments, quotes and "export". Returns 0, or ERR_CONFIG with
+ * the variable that is wrong or missing; *ret then has the prefixes that were read before it. */
 int subnet_env_parse(struct slice text, struct subnet_env *ret, struct err *e);
 /* Appends the file's text. Returns 0 or -ENOBUFS. */
 int subnet_env_format(const struct subnet_env *env, struct buf *out);

@@ -34,11 +34,10 @@ while getopts f:d:k:icmh flag; do
 done
 case $name in '' | [0-9]* | *[!A-Za-z0-9_]*) fail "-k: '$name' is not the name of a variable" ;; esac
 
-# The shell would search the PATH for a name without a slash.
-case $input in */*) ;; *) input=./$input ;; esac
 if [ -f "$input" ]; then
-    # shellcheck source=/dev/null
-    . "$input"
+    # An editor may have left a byte order mark and carriage returns.
+    text=$(LC_ALL=C sed '1s/^\xef\xbb\xbf//; s/\r$//' <"$input")
+    eval "$text"
 else
     echo "mk-docker-opts.sh: there is no $input, so Docker will not use flannel's network" >&2
 fi

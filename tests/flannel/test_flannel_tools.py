@@ -25,6 +25,7 @@ def test_the_version_begins_with_the_originals():
     ("", "", 0, f'{EACH}DOCKER_OPTS="{ALL}"\n'), ("", "-i", 0, EACH), ("", "-c -m -k X", 0, 'X=" --bip=10.5.7.1/24 --mtu=1450"\n'),
     ("DOCKER_OPTS=-D DOCKER_OPT_Z=-z", "-c", 0, f'DOCKER_OPTS="-D {ALL} -z"\n'), ("", "-f missing", 0, 'DOCKER_OPTS=""\n'),
     ("ip link set lo up; ip route add 10.5.7.0/24 via 192.0.2.1 dev lo onlink;", "-i", 1, EACH),
+    (r"sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' in;", "-i", 0, EACH),
     ("sed -i s/true/yes/ in;", "", 1, None), ("", "-k a-b", 1, None), ("", "-h", 1, None)])
 def test_mk_docker_opts(tmp_path, before, flags, status, written):
     (tmp_path / "in").write_text(SUBNET_ENV)
