@@ -12,29 +12,31 @@ static const struct pool_rules {
     {"EnableIPv6", "IPv6Network", "IPv6SubnetMin", "IPv6SubnetMax", "IPv6SubnetLen", 64, 126},
 };
 
-#define FIELD(name, kind, field, max) {name, kind, offsetof(struct backend_conf, field), max}
+#define FIELD(name, types, kind, field, max)                                                       \
+    {name, types, kind, offsetof(struct backend_conf, field), max}
 static const struct field {
     const char *name;
+    const char *types; /* The backends that read it, or NULL for all. */
     enum json_kind kind;
     size_t offset;
     uint32_t max;
 } backend_fields[] = {
-    FIELD("Type", JSON_STR, type, 0),
-    FIELD("MTU", JSON_NUM, mtu, UINT16_MAX),
-    FIELD("Port", JSON_NUM, port, UINT16_MAX),
-    FIELD("VNI", JSON_NUM, vni, VNI_MAX),
-    FIELD("GBP", JSON_BOOL, gbp, 0),
-    FIELD("Learning", JSON_BOOL, learning, 0),
-    FIELD("DirectRouting", JSON_BOOL, direct_routing, 0),
-    FIELD("ListenPort", JSON_NUM, listen_port, UINT16_MAX),
-    FIELD("ListenPortV6", JSON_NUM, listen_port_v6, UINT16_MAX),
-    FIELD("PersistentKeepaliveInterval", JSON_NUM, keepalive_s, UINT16_MAX),
-    FIELD("PSK", JSON_STR, psk, 0),
-    FIELD("Mode", JSON_STR, mode, 0),
-    FIELD("PreStartupCommand", JSON_STR, pre_startup, 0),
-    FIELD("PostStartupCommand", JSON_STR, post_startup, 0),
-    FIELD("SubnetAddCommand", JSON_STR, subnet_add, 0),
-    FIELD("SubnetRemoveCommand", JSON_STR, subnet_remove, 0),
+    FIELD("Type", NULL, JSON_STR, type, 0),
+    FIELD("MTU", "vxlan wireguard", JSON_NUM, mtu, UINT16_MAX),
+    FIELD("Port", "vxlan udp", JSON_NUM, port, UINT16_MAX),
+    FIELD("VNI", "vxlan", JSON_NUM, vni, VNI_MAX),
+    FIELD("GBP", "vxlan", JSON_BOOL, gbp, 0),
+    FIELD("Learning", "vxlan", JSON_BOOL, learning, 0),
+    FIELD("DirectRouting", "vxlan ipip", JSON_BOOL, direct_routing, 0),
+    FIELD("ListenPort", "wireguard", JSON_NUM, listen_port, UINT16_MAX),
+    FIELD("ListenPortV6", "wireguard", JSON_NUM, listen_port_v6, UINT16_MAX),
+    FIELD("PersistentKeepaliveInterval", "wireguard", JSON_NUM, keepalive_s, UINT16_MAX),
+    FIELD("PSK", "wireguard", JSON_STR, psk, 0),
+    FIELD("Mode", "wireguard", JSON_STR, mode, 0),
+    FIELD("PreStartupCommand", "extension", JSON_STR, pre_startup, 0),
+    FIELD("PostStartupCommand", "extension", JSON_STR, post_startup, 0),
+    FIELD("SubnetAddCommand", "extension", JSON_STR, subnet_add, 0),
+    FIELD("SubnetRemoveCommand", "extension", JSON_STR, subnet_remove, 0),
 };
 
 /* These three leave *ret as it is if the member is absent. */
@@ -90,6 +92,8 @@ static int read_backend(struct arena *a, const struct json *obj, struct backend_
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(backend_fields); i++) {
         const struct field *f = &backend_fields[i];
         void *at = (char *)ret + f->offset;
+        if (f->types && !strcasestr(f->types, ret->type))
+            continue;
         r = f->kind == JSON_BOOL  ? read_bool(obj, f->name, at, e)
             : f->kind == JSON_NUM ? read_number(obj, f->name, f->max, at, e)
                                   : read_string(a, obj, f->name, at, e);

@@ -67,6 +67,18 @@ static void a_backend_has_its_defaults(void **state)
     arena_deinit(&a);
 }
 
+static void members_of_other_backends_are_not_read(void **state)
+{
+    const char *given = "{" NET ",\"Backend\":{\"Type\":\"UDP\",\"VNI\":\"\",\"Port\":7}}";
+    struct arena a;
+    struct network net;
+
+    arena_init(&a, 1 << 20);
+    assert_int_equal(network_parse(&a, slice_str(given), &net, NULL), 0);
+    assert_int_equal(net.backend.port, 7);
+    arena_deinit(&a);
+}
+
 static void an_error_names_the_wrong_member(void **state)
 {
     static const char *const cases[][2] = {
@@ -101,6 +113,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pool_has_its_defaults),
         cmocka_unit_test(a_backend_has_its_defaults),
+        cmocka_unit_test(members_of_other_backends_are_not_read),
         cmocka_unit_test(an_error_names_the_wrong_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
