@@ -270,19 +270,22 @@ int iface_add_route(int fd, const struct route *r, bool replace)
 
 static void route_found(void *ctx, const struct nlmsghdr *h)
 {
-    *(uint32_t *)ctx = nl_u32(nl_attr(h, sizeof(struct rtmsg), RTA_OIF));
+    struct route *route = ctx;
+
+    route->index = nl_u32(nl_attr(h, sizeof(struct rtmsg), RTA_OIF));
+    route->src = ip_from_bytes(nl_attr(h, sizeof(struct rtmsg), RTA_PREFSRC));
 }
 
-int iface_towards(int fd, const struct ip *to, uint32_t *ret_index)
+int iface_towards(int fd, const struct ip *to, struct route *ret)
 {
     NL_MSG(m, MSG_MAX);
     const struct rtmsg info = {.rtm_family = to->family, .rtm_dst_len = (uint8_t)(ip_len(to) * 8)};
 
-    *ret_index = 0;
+    *ret = (struct route){0};
     nl_begin(&m, RTM_GETROUTE, NLM_F_ACK, &info, sizeof(info));
     nl_put(&m, RTA_DST, to->b, ip_len(to));
-    int r = nl_talk(fd, &m, route_found, ret_index);
-    return r == 0 && !*ret_index ? -ENETUNREACH : r;
+    int r = nl_talk(fd, &m, route_found, ret);
+    return r == 0 && !ret->index ? -ENETUNREACH : r;
 }
 
 static void default_found(void *ctx, const struct nlmsghdr *h)
@@ -291,7 +294,7 @@ static void default_found(void *ctx, const struct nlmsghdr *h)
 
     if (!*(uint32_t *)ctx && info->rtm_dst_len == 0 && info->rtm_table == RT_TABLE_MAIN &&
         info->rtm_type == RTN_UNICAST)
-        route_found(ctx, h);
+        *(uint32_t *)ctx = nl_u32(nl_attr(h, sizeof(*info), RTA_OIF));
 }
 
 int iface_default_of(int fd, uint8_t family, uint32_t *ret_index)

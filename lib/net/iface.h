@@ -57,8 +57,9 @@ struct route {
 };
 /* One that is there is good when replace, else -EEXIST. */
 int iface_add_route(int fd, const struct route *r, bool replace);
-/* The interface through which packets to that address leave. */
-int iface_towards(int fd, const struct ip *to, uint32_t *ret_index);
+/* Sets ret->index to the interface through which packets to that address leave, and ret->src to
+ * their source address. */
+int iface_towards(int fd, const struct ip *to, struct route *ret);
 /* The interface of the first default route of IPv4 in the main table, or 0 if there is none. */
 int iface_default(int fd, uint32_t *ret_index);
 /* The same for AF_INET or AF_INET6. */

@@ -51,15 +51,13 @@ static uint32_t owner_of(const struct search *s, const struct ip *ip)
     return 0;
 }
 
-/* The address that was asked for comes first, then the public one, then one that is a neighbour of
- * --iface-can-reach, and a link-local one last. */
+/* The address that was asked for comes first, then the public one, and a link-local one last. */
 static int preference(const struct search *s, const struct cidr *a, const struct ip *asked)
 {
     const enum family f = family_of(&a->ip);
 
-    return asked && ip_eq(&a->ip, &asked[f])          ? 5
-           : ip_eq(&a->ip, &s->options->public_ip[f]) ? 4
-           : cidr_contains(a, &s->options->can_reach) ? 3
+    return asked && ip_eq(&a->ip, &asked[f])          ? 4
+           : ip_eq(&a->ip, &s->options->public_ip[f]) ? 3
            : !is_link_local(&a->ip)                   ? 2
                                                       : 1;
 }
@@ -145,7 +143,7 @@ static int choose(struct search *s, struct err *e)
 {
     const struct options *o = s->options;
     bool asked = o->can_reach.family != 0;
-    uint32_t index;
+    struct route route;
 
     for (char **name = o->ifaces; name && *name; name++) {
         asked = asked || **name;
@@ -158,8 +156,8 @@ static int choose(struct search *s, struct err *e)
         if (r != 0)
             return MIN(r, 0);
     }
-    if (o->can_reach.family && iface_towards(s->fd, &o->can_reach, &index) == 0 &&
-        take(s, index, NULL))
+    if (o->can_reach.family && iface_towards(s->fd, &o->can_reach, &route) == 0 &&
+        take(s, route.index, (const struct ip[FAMILIES]){route.src, route.src}))
         return 0;
     if (!asked)
         return choose_by_default(s, e);

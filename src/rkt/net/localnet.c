@@ -59,12 +59,12 @@ int localnet_mark(const struct ip *pod, char ret[static LOCALNET_MARK_MAX])
 {
     cleanup_close int fd = nl_open(NETLINK_ROUTE);
     char name[IF_NAMESIZE], now = '0';
-    uint32_t index;
-    int r = fd < 0 ? fd : iface_towards(fd, pod, &index);
+    struct route route;
+    int r = fd < 0 ? fd : iface_towards(fd, pod, &route);
 
     if (r < 0)
         return r;
-    if (!if_indextoname(index, name))
+    if (!if_indextoname(route.index, name))
         return -errno;
     snprintf(ret, LOCALNET_MARK_MAX, PREFIX "%s", name);
     cleanup_close int setting = open_setting(ret, O_RDONLY);
