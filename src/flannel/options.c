@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/help.h"
 #include "net/subnet_env.h"
+#include "template/paths.h"
 
 #define UPSTREAM "v0.28.9"
 /* A request to etcd is given up after this long, so it also bounds the wait at SIGTERM. */
@@ -14,7 +15,7 @@ static const char *const apis[] = {[KV_V3] = "v3", [KV_V2] = "v2", NULL};
 /* clang-format off */
 #define O struct options
 static const struct opt rows[] = {
-    OPT_LIST("etcd-endpoints", O, endpoints, .def = "http://127.0.0.1:4001,http://127.0.0.1:2379", .replace = true, .help = "URLs of etcd"),
+    OPT_LIST("etcd-endpoints", O, endpoints, .def = "http://127.0.0.1:4001,http://127.0.0.1:2379", .replace = true, .lenient = true, .help = "URLs of etcd"),
     OPT_STR("etcd-prefix", O, prefix, .def = "/coreos.com/network", .help = "Directory of the network's keys"),
     OPT_ENUM("etcd-api", O, api, .def = "v3", .choices = apis, .help = "API that holds the keys; the original used v2 before its release 0.18"),
     OPT_STR("etcd-cafile", O, cafile, .arg = "FILE", .help = "Certificate authority that etcd's certificate is checked against"),
@@ -82,15 +83,20 @@ static int parse_address(const char *flag, const char *text, uint8_t family, str
     return 0;
 }
 
+/* The prefix is cleaned like a path, as the original does. A v2 key always begins with a slash. */
 static void derive_keys(struct options *o)
 {
-    const char *prefix = o->prefix ? o->prefix : "";
-    bool absolute = prefix[0] == '/' || o->api == KV_V2;
-    struct slice name = slice_trim(slice_str(prefix), "/");
+    cleanup_free char *prefix =
+        xasprintf("%s%s", o->api == KV_V2 ? "/" : "", o->prefix ? o->prefix : "");
+    const struct slice name = SLICE_LIT("config");
+    struct arena a;
 
-    o->root = xasprintf("%s%.*s%s", absolute ? "/" : "", (int)name.n, (const char *)name.p,
-                        name.n ? "/" : "");
-    o->config = xasprintf("%sconfig", o->root);
+    arena_init(&a, SIZE_MAX);
+    const struct slice key = path_join(&a, slice_str(prefix), name);
+    assert(key.p);
+    o->config = xasprintf("%.*s", (int)key.n, (const char *)key.p);
+    o->root = xasprintf("%.*s", (int)(key.n - name.n), o->config);
+    arena_deinit(&a);
     o->subnets = xasprintf("%ssubnets/", o->root);
 }
 

@@ -132,5 +132,13 @@ def test_the_password_comes_from_the_environment_and_is_never_logged(lan, monkey
     assert a.start().env and "-secret" not in a.log
 
 
-def test_an_empty_argument_is_ignored(lan):
-    assert lan.host().start("--iface=eth0", "").env
+@pytest.mark.parametrize("lan, prefix", [("v3", "//coreos.com//network/"), ("v2", "coreos.com/./network")], indirect=["lan"])
+def test_what_templates_leave_in_a_command_line_is_ignored(lan, prefix):
+    a = lan.host().start(f"--etcd-endpoints={ETCD},", f"--etcd-prefix={prefix}", "")
+    assert lan.get(a.key)
+
+
+def test_iface_can_reach_takes_the_source_address_of_the_route(lan):
+    a = lan.host()
+    a.net.shell("ip addr add 192.0.2.1/24 dev eth0; ip route add 203.0.113.0/24 via 192.0.2.9")
+    assert json.loads(lan.get(a.start("--iface-can-reach=203.0.113.1").key))["PublicIP"] == "192.0.2.1"
