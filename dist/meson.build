@@ -6,7 +6,7 @@ foreach name : ['etcd', 'vault', 'locksmithd', 'confd', 'consul-template', 'vulc
                     'docdir': get_option('prefix') / docdir},
     install: true, install_dir: units)
 endforeach
-foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt']
+foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand']
   install_data(name + '.sysusers', rename: name + '.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')
 endforeach
 # Not into /etc/stead, where the units look: a second `meson install` would overwrite what was changed there.

@@ -237,6 +237,73 @@ def test_names_balancing_and_the_network(m):
     m.sh("grep FLANNEL_SUBNET=10.5. /run/flannel/subnet.env && ip link show flannel.1")
     for unit in NET:
         assert exposure(m, unit) <= EXPOSURE_MAX, unit
+    for unit in "stead-skydns", "stead-vulcand":
+        assert m.sh(f"grep -c ^{unit}: /etc/passwd && ps -o user:32= {m.show(unit, 'MainPID')}").split() == ["1", unit]
+    m.sh("test -d /etc/rkt/net.d")
+
+
+def test_skydns_reads_a_key_through_its_group_and_waits_for_its_address(m):
+    m.sh("""cd /etc/stead && cp skydns.env /tmp/
+            openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout dot.key -out dot.crt -subj /CN=test
+            chgrp stead-skydns dot.key && chmod 640 dot.key
+            echo 'ARGUMENTS=-etcd3 -dot-addr 192.0.2.53:853 -dot-cert /etc/stead/dot.crt -dot-key /etc/stead/dot.key' >>skydns.env""")
+    try:
+        m.sh("systemctl restart stead-skydns", status=1)
+        until("systemd's usual limit of 5 starts is passed", lambda: int(m.show("stead-skydns", "NRestarts")) > 5)
+        m.sh("ip address add 192.0.2.53/24 dev lan0")
+        m.wait_for("openssl s_client -connect 192.0.2.53:853 </dev/null | grep 'subject=CN *= *test'")
+    finally:
+        m.sh("cd /etc/stead && mv /tmp/skydns.env . && rm dot.* && systemctl restart stead-skydns")
+
+
+def test_the_access_log_is_rotated(m):
+    m.sh("""sed -i 's,^ARGUMENTS=",&-accessLog /var/log/stead-vulcand/access.log ,' /etc/stead/vulcand.env
+            systemctl restart stead-vulcand""")
+    logged = f"{BALANCED} && grep busybox /var/log/stead-vulcand/access.log"
+    m.wait_for(logged)
+    m.sh("logrotate -f /etc/logrotate.d/stead-vulcand && grep busybox /var/log/stead-vulcand/access.log.1")
+    m.wait_for(logged)
+
+
+@pytest.fixture
+def begin_request(m):
+    """A function that sends a request through vulcand. Its response comes once /run/slow/go exists, and goes to /run/slow/out."""
+    m.sh("""mkdir -p /run/slow /srv/slow/cgi-bin && cd /srv/slow/cgi-bin
+            echo '#!/bin/sh
+                touch /run/slow/began; until [ -e /run/slow/go ]; do sleep 0.1; done; printf "\\r\\ndone"' >slow
+            chmod +x slow && systemd-run --unit slow busybox httpd -f -p 127.0.0.1:8098 -h /srv/slow
+            stead vctl backend upsert -id slow -readTimeout 1h && stead vctl server upsert -b slow -id one -url http://127.0.0.1:8098
+            stead vctl frontend upsert -id slow -b slow -route 'PathRegexp("/cgi-bin/.*")'""")
+    m.wait_for("busybox wget -O- http://127.0.0.1:8181/cgi-bin/ 2>&1 | grep 403")  # httpd's response, not vulcand's 404 or 502
+
+    def begin():
+        m.sh("systemd-run --collect busybox wget -qO /run/slow/out http://127.0.0.1:8181/cgi-bin/slow")
+        m.wait_for("test -e /run/slow/began")
+    yield begin
+    m.sh("systemctl stop slow && rm -r /run/slow /srv/slow && systemctl restart stead-vulcand")
+
+
+def reload_vulcand(m):
+    old = m.show("stead-vulcand", "MainPID")
+    m.sh("systemctl reload stead-vulcand")
+    until("the new process serves", lambda: m.show("stead-vulcand", "MainPID") != old)
+    return old
+
+
+@pytest.mark.parametrize("served_by", ["the old process", "the new process"])
+def test_a_stop_after_a_reload_waits_for_a_request(m, begin_request, served_by):
+    if served_by == "the old process":
+        begin_request()
+        reload_vulcand(m)
+    else:
+        m.wait_for(f"! test -e /proc/{reload_vulcand(m)}")
+        begin_request()
+    m.sh("systemctl stop --no-block stead-vulcand")
+    m.wait_for("! ss -Hltn | grep :8181")
+    m.sh("touch /run/slow/go")
+    m.wait_for("systemctl is-active stead-vulcand | grep -xE 'inactive|failed'")
+    assert m.show("stead-vulcand", "Result") == "success"
+    m.wait_for("grep done /run/slow/out")
 
 
 @step
@@ -350,7 +417,7 @@ def test_a_purge_leaves_the_data_and_nothing_else(m):
         m.shell.type(command)
     ours = "find /etc /usr /var/lib /var/log -xdev \\( -name '*stead*' -o -name 'rkt*' \\) -prune -print | sort"
     assert m.sh(ours).split() == ["/var/lib/rkt", "/var/lib/stead-etcd", "/var/lib/stead-vault", "/var/log/stead-etcd",
-                                  "/var/log/stead-vault"]
+                                  "/var/log/stead-vault", "/var/log/stead-vulcand"]
     m.sh("test -s /var/lib/stead-etcd/data/member/snap/db && test -s /var/lib/stead-vault/data/store.db")
     m.shell.type(destroy)
     m.shell.type(users)
