@@ -78,7 +78,7 @@ static void stop(struct vulcand *v)
         return;
     }
     /* The original is upgraded by SIGUSR2 and then SIGTERM, so the new process must go on. */
-    if (v->successor)
+    if (v->successor && kill(v->successor, 0) == 0)
         log_warn("vulcand", "this process stops, but the new binary goes on",
                  LOG_I64("pid", v->successor));
     if (v->state != HANDED_OVER) {

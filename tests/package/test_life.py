@@ -304,6 +304,14 @@ def test_a_stop_after_a_reload_waits_for_a_request(m, begin_request, served_by):
     m.wait_for("systemctl is-active stead-vulcand | grep -xE 'inactive|failed'")
     assert m.show("stead-vulcand", "Result") == "success"
     m.wait_for("grep done /run/slow/out")
+    assert "the new binary goes on" not in m.sh("journalctl -u stead-vulcand")
+
+
+def test_a_crash_is_noticed_while_the_old_process_drains(m, begin_request):
+    begin_request()
+    reload_vulcand(m)
+    m.sh(f"kill -KILL {m.show('stead-vulcand', 'MainPID')}")
+    m.wait_for(BALANCED)
 
 
 @step

@@ -98,6 +98,31 @@ def test_a_new_binary_takes_over_and_a_broken_one_does_not(new_vulcand, new_back
     assert "Sanitizer" not in v.log
 
 
+def test_under_systemd_the_new_binary_is_not_a_child_of_the_old(new_vulcand, fresh, tmp_path, monkeypatch):
+    """systemd would not notice its end for as long as the old process has a connection."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd, socket.create_server(("127.0.0.1", 0)) as server:
+        systemd.bind(str(tmp_path / "notify"))
+        systemd.settimeout(PATIENCE_S)
+        server.settimeout(PATIENCE_S)
+        monkeypatch.setattr("harness.vulcand.inherited_environment", lambda: {**os.environ, "NOTIFY_SOCKET": str(tmp_path / "notify")})
+        v = new_vulcand(etcd=fresh)
+        assert systemd.recv(100) == b"READY=1"
+        v.route("a", ALL, f"http://127.0.0.1:{server.getsockname()[1]}")
+        with socket.create_connection(("127.0.0.1", add_listener(v, "l"))) as client:
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+            with server.accept()[0]:
+                v.process.send_signal(signal.SIGUSR2)
+                successor = os.pidfd_open(int(systemd.recv(100).removeprefix(b"MAINPID=")))
+                try:
+                    with open(f"/proc/{v.pid}/task/{v.pid}/children") as children:
+                        assert children.read() == "" and v.process.poll() is None
+                finally:
+                    signal.pidfd_send_signal(successor, signal.SIGTERM)
+                    assert select.select([successor], [], [], PATIENCE_S)[0]
+                    os.close(successor)
+        assert v.process.wait(PATIENCE_S) == 0
+
+
 @pytest.mark.slow
 def test_a_new_binary_outlasts_a_sigterm_to_the_old_one_under_stead(fresh, tmp_path):
     stead = tmp_path / "stead-vulcand"

@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <spawn.h>
 #include <sys/auxv.h>
+#include <sys/stat.h>
 
 #include "base/log.h"
+#include "base/process.h"
 #include "vulcand/proxy/sockets.h"
 #include "wire/json/json.h"
 
@@ -59,17 +61,18 @@ int handover_inherit(struct proxy *p, const char *api_address, int *ret_api_fd, 
 bool handover_report_ready(void)
 {
     const char *text = getenv(READY_VARIABLE);
-    char *end;
+    struct stat st;
 
     if (!text)
         return false;
-    long fd = strtol(text, &end, 10);
-    /* The original passes the variable on without the descriptor, so it names its author too. */
-    if (*end != ':' || strtol(end + 1, NULL, 10) != getppid())
+    const int fd = (int)strtol(text, NULL, 10);
+    /* The original passes the variable on without the descriptor, whose number may then be one of
+     * our own. Those are all closed on exec. */
+    if (fstat(fd, &st) < 0 || !S_ISFIFO(st.st_mode) || fcntl(fd, F_GETFD) != 0)
         return false;
-    bool is_heard = write((int)fd, "", 1) == 1;
+    bool is_heard = write(fd, "", 1) == 1;
 
-    close((int)fd);
+    close(fd);
     return is_heard;
 }
 
@@ -88,15 +91,45 @@ static void pass_socket(const struct proxy_socket *s, struct arena *a, struct js
     posix_spawn_file_actions_adddup2(actions, s->fd, s->fd);
 }
 
-/* Returns the process's id or a negated errno. */
+/* Returns the process's id or a negated errno, as the next two functions do. */
+static pid_t spawn_child(char **argv, const posix_spawn_file_actions_t *actions, char **env)
+{
+    /* This is the path that was executed. argv[0] need not lead there, as with `stead vulcand`. */
+    const char *path = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
+    pid_t pid;
+    int r = posix_spawn(&pid, path, actions, NULL, argv, env);
+
+    return r ? -r : pid;
+}
+
+/* systemd sees a process end only if it is the parent, and this process may go on draining for
+ * days. So the new one is started by a child that exits at once, and systemd adopts it. */
+static pid_t spawn_orphan(char **argv, const posix_spawn_file_actions_t *actions, char **env)
+{
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
+        return -errno;
+    cleanup_close int ours = ends[0], theirs = ends[1];
+    pid_t pid = fork();
+
+    if (pid < 0)
+        return -errno;
+    if (pid == 0) {
+        pid = spawn_child(argv, actions, env);
+        _exit(write(theirs, &pid, sizeof pid) < 0);
+    }
+    process_wait(pid);
+    return read(ours, &pid, sizeof pid) == sizeof pid ? pid : -ECHILD;
+}
+
 static pid_t spawn(char **argv, const posix_spawn_file_actions_t *actions, struct slice files,
                    int ready_fd)
 {
     cleanup_free char *files_entry =
         xasprintf(FILES_VARIABLE "=%.*s", (int)files.n, (const char *)files.p);
-    cleanup_free char *ready_entry = xasprintf(READY_VARIABLE "=%d:%d", ready_fd, getpid());
+    cleanup_free char *ready_entry = xasprintf(READY_VARIABLE "=%d", ready_fd);
     size_t n = 0, kept = 2;
-    pid_t pid;
 
     while (environ[n])
         n++;
@@ -109,11 +142,7 @@ static pid_t spawn(char **argv, const posix_spawn_file_actions_t *actions, struc
             !slice_starts(slice_str(environ[i]), SLICE_LIT(READY_VARIABLE "=")))
             env[kept++] = environ[i];
     }
-    /* This is the path that was executed. argv[0] need not lead there, as with `stead vulcand`. */
-    const char *path = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
-    int r = posix_spawn(&pid, path, actions, NULL, argv, env);
-
-    return r ? -r : pid;
+    return (getenv("NOTIFY_SOCKET") ? spawn_orphan : spawn_child)(argv, actions, env);
 }
 
 static void on_report(uv_poll_t *poll, int status, int events)
