@@ -5,8 +5,10 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/utf8.h"
 
-#define SOCKET_ENV "NOTIFY_SOCKET"
+#define SOCKET_ENV   "NOTIFY_SOCKET"
+#define STATUS_BYTES 512 /* A status line is cut here, at a few rows of a terminal. */
 
 int notify_send(const char *state)
 {
@@ -37,6 +39,21 @@ void notify_tell(const char *state)
     if (r < 0)
         log_warn("notify", "could not tell the service manager", LOG_STR("state", state),
                  LOG_STR("error", err_text(r)));
+}
+
+void notify_problem(const char *text)
+{
+    static char last[STATUS_BYTES] = "STATUS=";
+    char state[STATUS_BYTES] = "";
+
+    /* A second line would be a statement of its own, and systemd ignores invalid UTF-8. */
+    (void)snprintf(state, sizeof state, "STATUS=%s", text ?: "");
+    state[strcspn(state, "\n")] = '\0';
+    utf8_tame(state, strlen(state), false);
+    if (strcmp(state, last) == 0)
+        return;
+    memcpy(last, state, sizeof last);
+    notify_tell(state);
 }
 
 void notify_forget(void)

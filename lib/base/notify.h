@@ -15,6 +15,9 @@
 int notify_send(const char *state);
 /* The same for servers: what could not be sent is a warning in the log, and no more. */
 void notify_tell(const char *state);
+/* Shows a problem in the status line of `systemctl status`, or with NULL clears that line. Sends
+ * only changes. One thread may call. */
+void notify_problem(const char *text);
 /* For a program that starts others: they are not the service, and what they say is not meant. Call
  * it in the child, before exec. */
 void notify_forget(void);

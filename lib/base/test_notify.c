@@ -51,6 +51,27 @@ static void tells_the_socket_it_was_given(void **state)
     assert_told(abstract);
 }
 
+static void a_problem_is_one_line_and_is_told_once(void **state)
+{
+    static const struct {
+        const char *problem, *told;
+    } steps[] = {
+        {NULL, ""},
+        {"refused \xff\nREADY=1", "STATUS=refused ?"},
+        {"refused \xff", ""},
+        {NULL, "STATUS="},
+    };
+    cleanup_free char *name = xasprintf("@test_notify.%d", (int)getpid());
+    cleanup_close int fd = listen_at(name);
+
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        char got[64] = "";
+        notify_problem(steps[i].problem);
+        (void)recv(fd, got, sizeof(got) - 1, MSG_DONTWAIT);
+        assert_string_equal(got, steps[i].told);
+    }
+}
+
 static void says_nothing_when_nobody_asked(void **state)
 {
     unsetenv("NOTIFY_SOCKET");
@@ -85,6 +106,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tells_the_socket_it_was_given),
+        cmocka_unit_test(a_problem_is_one_line_and_is_told_once),
         cmocka_unit_test(says_nothing_when_nobody_asked),
         cmocka_unit_test(names_what_is_no_socket),
         cmocka_unit_test(a_child_can_forget),

@@ -52,11 +52,21 @@ static void stop(struct daemon *d, int result)
  * Events.
  */
 
+static const char *first_problem(const struct daemon *d)
+{
+    const char *text = d->etcd_failure.code ? d->etcd_failure.msg : NULL;
+
+    for (enum part part = 0; !text && part < PARTS; part++)
+        text = d->problem[part];
+    return text;
+}
+
 static void on_soon(uv_timer_t *timer)
 {
     struct daemon *d = timer->loop->data;
     int r = daemon_reconcile(d, d->error);
 
+    notify_problem(first_problem(d));
     uv_update_time(&d->loop);
     d->reconciled_ms = uv_now(&d->loop);
     if (r < 0)
@@ -91,8 +101,9 @@ static void on_changes(void *ctx, const struct prefix_change *changes, size_t n,
 
 static void on_state(void *ctx, enum prefix_cache_state state, const struct err *why)
 {
-    const struct host *h = ctx;
+    struct host *h = ctx;
 
+    container_of(h, struct daemon, host)->etcd_failure = why ? *why : (struct err){0};
     if (why)
         log_warn(FLANNELD, "cannot follow etcd; routes stay as they are",
                  LOG_STR("prefix", h->options->root), LOG_STR("error", why->msg));

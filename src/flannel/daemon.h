@@ -47,6 +47,7 @@ struct daemon {
     bool check;      /* The next reconciliation checks everything. */
     bool prepared;   /* The uplink and the devices were right at the last check. */
     bool ready, was_ready;
+    struct err etcd_failure; /* Why the cache is not current, if it has a code. */
     char *problem[PARTS];    /* What was logged last, or NULL. */
     int64_t logged_revision; /* Unusable leases up to this revision are in the log. */
     uint64_t npeers, nignored, reconciliations;

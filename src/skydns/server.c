@@ -121,6 +121,7 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
 {
     struct server *s = ctx;
 
+    notify_problem(why ? why->msg : NULL);
     if (state == PREFIX_CACHE_CURRENT)
         log_info("etcd", "following etcd", LOG_STR("prefix", s->directory),
                  LOG_STR("api", s->flags->etcd3 ? "v3" : "v2"),
@@ -135,6 +136,10 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
     if (state == PREFIX_CACHE_CURRENT && !s->flags->etcd3 && prefix_cache_keys(s->cache)->n == 0)
         log_warn("etcd", "there are no v2 keys yet; the v3 keys that etcdctl and announce write by "
                          "default need -etcd3");
+    /* Services that start after this one find their names, unless etcd has failed. */
+    if (!s->told_ready)
+        notify_tell(NOTIFY_READY);
+    s->told_ready = true;
 }
 
 static uint32_t lifetime_s(void *ctx, const struct key_entry *entry)
@@ -307,8 +312,6 @@ int server_run(const struct flags *flags, struct err *e)
     const int r = start(s, e);
     if (r < 0)
         stop(s);
-    else
-        notify_tell(NOTIFY_READY);
     uv_run(&s->loop, UV_RUN_DEFAULT);
     uv_loop_close(&s->loop);
     io_server_free(s->http);

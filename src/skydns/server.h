@@ -17,6 +17,7 @@ struct server {
     char *config_key;  /* "/skydns/config" */
     struct buf config; /* the value of that key that is in use */
     struct prefix_cache *cache;
+    bool told_ready;
     bool config_changed, stubs_changed; /* among the changes that are still being reported */
     struct leases *leases;
     struct sockets sockets;

@@ -256,6 +256,21 @@ def test_skydns_reads_a_key_through_its_group_and_waits_for_its_address(m):
         m.sh("cd /etc/stead && mv /tmp/skydns.env . && rm dot.* && systemctl restart stead-skydns")
 
 
+def test_the_status_lines_say_what_the_services_wait_for(m):
+    def wait_for_status(unit, text):
+        m.wait_for(f"systemctl status {unit} | grep 'Status:.*{text}'")
+    m.sh("stead etcdctl get --print-value-only /coreos.com/network/config >/tmp/config && stead etcdctl del /coreos.com/network/config")
+    try:
+        m.sh(f"systemctl stop stead-etcd && systemctl restart --no-block {' '.join(NET)}")
+        for unit in NET:
+            wait_for_status(unit, "127.0.0.1:2379: connection refused")
+        m.sh("systemctl start stead-etcd")
+        wait_for_status("stead-flanneld", "there is no key /coreos.com/network/config")
+    finally:
+        m.sh(f"systemctl start stead-etcd && stead etcdctl put /coreos.com/network/config </tmp/config && systemctl start {' '.join(NET)}")
+    until("the lines are cleared", lambda: not any(m.show(unit, "StatusText") for unit in NET))
+
+
 def test_the_access_log_is_rotated(m):
     m.sh("""sed -i 's,^ARGUMENTS=",&-accessLog /var/log/stead-vulcand/access.log ,' /etc/stead/vulcand.env
             systemctl restart stead-vulcand""")

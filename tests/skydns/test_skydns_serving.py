@@ -169,6 +169,18 @@ def test_a_cached_hidden_name_does_not_wait_for_an_etcd_that_is_away(start):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("v3", [False, True])
+def test_systemd_is_told_of_readiness_once_etcd_has_been_read_or_has_failed(store, start, tmp_path, v3):
+    keys, env = new_keys(store, v3, {"a": {"host": "10.0.0.1"}}), {"NOTIFY_SOCKET": str(tmp_path / "notify")}
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(env["NOTIFY_SOCKET"])
+        systemd.settimeout(PATIENCE_S)
+        s = start(keys, ready="", env=env)
+        assert systemd.recv(512) == b"READY=1" and "following etcd" in s.log
+        start(keys, "-machines", f"127.0.0.1:{free_port()}", ready="", env=env)
+        assert systemd.recv(512).startswith(b"STATUS=127.0.0.1:") and systemd.recv(512) == b"READY=1"
+
+
 def test_etcd_away(start):
     with Server() as own:
         own.start()

@@ -1,6 +1,7 @@
 #include <sodium.h>
 
 #include "base/log.h"
+#include "base/notify.h"
 #include "etcd-client/prefix_cache.h"
 #include "vulcand/store/engine.h"
 
@@ -27,6 +28,7 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
 {
     struct store *s = ctx;
 
+    notify_problem(why ? why->msg : NULL);
     if (state == PREFIX_CACHE_CURRENT)
         log_info("store", "following the configuration in etcd", LOG_STR("prefix", s->prefix));
     else
