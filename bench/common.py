@@ -5,6 +5,7 @@ import os
 import pathlib
 import platform
 import re
+import statistics
 import subprocess
 import sys
 import time
@@ -75,6 +76,15 @@ def memory(pid: int, *fields: str) -> int:
 def cpu_seconds(pid: int) -> float:
     """User and system time of a process so far."""
     return time.clock_gettime(~pid << 3 | 2)  # clock_getcpuclockid(3), which Python lacks; /proc counts in 10 ms
+
+
+def medians(measures: dict[str, Callable[[], Sequence[float]]], rounds: int) -> dict[str, list[float]]:
+    """The median of each figure of each program. The programs take turns, so that a slow minute costs them all alike."""
+    runs: dict[str, list[Sequence[float]]] = {name: [] for name in measures}
+    for _ in range(rounds):
+        for name, measure in measures.items():
+            runs[name].append(measure())
+    return {name: [statistics.median(figure) for figure in zip(*figures)] for name, figures in runs.items()}
 
 
 def number(v: float, unit: str) -> str:

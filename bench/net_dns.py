@@ -2,6 +2,8 @@
 
 The tests' directory must be on the path. PEER_KNOT and PEER_NSD name knotd and nsd; one that is not named is left out.
 """
+import contextlib
+import functools
 import os
 import pathlib
 import random
@@ -11,9 +13,10 @@ import statistics
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
 from typing import Any
 
-from common import cpu_seconds, memory
+from common import cpu_seconds, medians, memory, number, say
 from harness.gateway import b64, call  # type: ignore
 from harness.ports import free_port  # type: ignore
 from harness.server import Server  # type: ignore
@@ -21,6 +24,8 @@ from harness.skydns import Keys, Skydns, dig  # type: ignore
 from harness.wait import until  # type: ignore
 
 TXN_OPS = 128
+ROUNDS = 5
+QUERIES = 1_000_000  # in each round; with fewer names, each is asked for several times
 KNOT = """server:
     listen: 127.0.0.1@{port}
     rundir: {dir}
@@ -70,16 +75,16 @@ def family(pid: int) -> list[int]:
     return [pid, *(p for child in children for p in family(int(child)))]
 
 
-def measure(name: str, pid: int, port: int, folder: pathlib.Path, names: int, seconds: int) -> None:
+def measure(pid: int, port: int, folder: pathlib.Path, passes: int) -> list[float]:
+    """Queries a second, the CPU time of one in µs, and the memory in MiB."""
     until(lambda: dig(port, "h1.skydns.local").data == [address(1)], pause=0.1)
-    for _ in "warm-up", "measurement":
-        before = sum(map(cpu_seconds, family(pid)))
-        out = subprocess.run(["dnsperf", "-s", "127.0.0.1", "-p", str(port), "-d", str(folder / "queries"), "-l", str(seconds), "-q", "100"],
-                             check=True, capture_output=True, text=True).stdout
-        cpu = sum(map(cpu_seconds, family(pid))) - before
+    before = sum(map(cpu_seconds, family(pid)))
+    out = subprocess.run(["dnsperf", "-s", "127.0.0.1", "-p", str(port), "-d", str(folder / "queries"), "-n", str(passes), "-q", "100"],
+                         check=True, capture_output=True, text=True).stdout
+    cpu = sum(map(cpu_seconds, family(pid))) - before
     answered = int(re.findall(r"NOERROR (\d+)", out)[0])
-    mib = sum(memory(p, "Pss") for p in family(pid)) / 2**20
-    print(f"| {name} | {names:,} | {answered / seconds:,.0f} | {cpu / answered * 1e6:.2f} µs | {mib:.0f} MiB |", flush=True)
+    return [answered / float(re.findall(r"Run time \(s\):\s+([\d.]+)", out)[0]), cpu / answered * 1e6,
+            sum(memory(p, "Pss") for p in family(pid)) / 2**20]
 
 
 def change_delay(keys: Any, port: int) -> float:
@@ -97,26 +102,36 @@ def change_delay(keys: Any, port: int) -> float:
     return statistics.median(delays)
 
 
-def run(quick: bool) -> None:
-    seconds, delay = 2 if quick else 10, 0.0
-    print("| server | names | queries/s | CPU time of a query | memory |\n|---|---|---|---|---|")
+def start_peers(stack: contextlib.ExitStack, folder: pathlib.Path) -> Iterator[tuple[str, tuple[int, int]]]:
+    """Yields the name, the process and the port of each."""
+    for name, conf, flag in ("knot", KNOT, "-c"), ("nsd", NSD, "-dc"):
+        if binary := os.environ.get(f"PEER_{name.upper()}"):
+            port = free_port()
+            (folder / f"{name}.conf").write_text(conf.format(port=port, dir=folder))
+            peer = stack.enter_context(subprocess.Popen([binary, flag, str(folder / f"{name}.conf")], stdout=subprocess.DEVNULL))
+            stack.callback(peer.terminate)
+            yield name, (peer.pid, port)
+
+
+def rows(names: int, figures: dict[str, list[float]]) -> Iterator[str]:
+    """skydns's row has its ratio to the faster peer."""
+    fastest = max((row[0] for name, row in figures.items() if name != "skydns"), default=0)
+    for name, (rate, cpu, mib) in figures.items():
+        ratio = f" ({rate / fastest:.2f} ×)" if name == "skydns" and fastest else ""
+        yield f"| {names:,} | {name} | {number(rate, '/s')}{ratio} | {number(cpu, 'µs')} | {number(mib, 'MiB')} |"
+
+
+def run(quick: bool) -> list[str]:
+    lines, delay = ["| names | server | queries | CPU time of a query | memory |", "|--:|---|--:|--:|--:|"], 0.0
     for names in [100_000] if quick else [100_000, 1_000_000]:
-        with tempfile.TemporaryDirectory() as directory, Server() as etcd:
+        say(f"{names:,} names")
+        with tempfile.TemporaryDirectory() as directory, Server() as etcd, contextlib.ExitStack() as stack:
             folder, keys = pathlib.Path(directory), Keys(etcd.start(), True)
             fill(etcd, folder, names)
             ours = Skydns(folder, *keys.flags)
-            try:
-                measure("skydns", ours.wait_log("following etcd").process.pid, ours.port, folder, names, seconds)
-                delay = change_delay(keys, ours.port)
-            finally:
-                ours.stop()
-            for name, conf, flag in ("knot", KNOT, "-c"), ("nsd", NSD, "-dc"):
-                if binary := os.environ.get(f"PEER_{name.upper()}"):
-                    port = free_port()
-                    (folder / "conf").write_text(conf.format(port=port, dir=folder))
-                    with subprocess.Popen([binary, flag, str(folder / "conf")], stdout=subprocess.DEVNULL) as peer:
-                        try:
-                            measure(name, peer.pid, port, folder, names, seconds)
-                        finally:
-                            peer.terminate()
-    print(f"\nA change is visible {delay * 1e3:.2f} ms after etcd has confirmed it (the median of 100).")
+            stack.callback(ours.stop)
+            servers = dict([("skydns", (ours.wait_log("following etcd").process.pid, ours.port)), *start_peers(stack, folder)])
+            lines += rows(names, medians({name: functools.partial(measure, pid, port, folder, 1 if quick else QUERIES // names)
+                                          for name, (pid, port) in servers.items()}, 1 if quick else ROUNDS))
+            delay = change_delay(keys, ours.port)
+    return [*lines, "", f"A change is visible {delay * 1e3:.2f} ms after etcd has confirmed it (the median of 100)."]

@@ -20,14 +20,14 @@ def own_mib(pid: int) -> float:
     return int(pathlib.Path(f"/proc/{pid}/status").read_text().split("RssAnon:")[1].split()[0]) / 1024
 
 
-def run(quick: bool) -> None:
+def run(quick: bool) -> list[str]:
     for name in ("etcd", "etcdctl", "flanneld"):
         os.environ.setdefault(f"{name.upper()}_BIN", str(BUILD / "bin" / name))
     sys.path.insert(0, str(ROOT / "tests"))
     harness = importlib.import_module("harness.lan")
     if reason := harness.lacks("vxlan"):
         say(f"flannel is skipped: {reason}")
-        return
+        return []
     count = 25 if quick else 250
     with contextlib.ExitStack() as stack:
         for limit in NEIGHBOUR_LIMITS:
@@ -45,6 +45,6 @@ def run(quick: bool) -> None:
             harness.until(lambda pid=host.pid: count_routes(pid) == count - 1, pause=0.05)
         seconds = time.monotonic() - began
         mib = max(own_mib(host.pid) for host in hosts)
-    print(f"| flanneld, {count} hosts with vxlan | measured | target |\n|---|---|---|\n"
-          f"| from the last start until all routes stand | {seconds:.2f} s | 5 s |\n"
-          f"| own memory of the largest | {mib:.1f} MiB | 4 MiB |")
+    return [f"| flanneld, {count} hosts with vxlan | measured | target |", "|---|--:|--:|",
+            f"| from the last start until all routes stand | {seconds:.2f} s | 5 s |",
+            f"| own memory of the largest | {mib:.1f} MiB | 4 MiB |"]

@@ -1,6 +1,7 @@
 """vulcand beside HAProxy and nginx, each with one worker, before the same nginx. PEER_HAPROXY and PEER_NGINX name them."""
 import base64
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -10,11 +11,12 @@ import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
-from common import BUILD, ROOT, cpu_seconds, number, say
+from common import BUILD, ROOT, cpu_seconds, medians, number, say
 
 CONNECTIONS = 64
+ROUNDS, SECONDS = 5, 8
 START_S = 120
 NGINX = """daemon off; master_process off; pid {dir}/{port}.pid; error_log stderr; events {{ worker_connections 4096; }}
 http {{ access_log off; keepalive_requests 1000000000; server_names_hash_max_size 65536; server_names_hash_bucket_size 128;
@@ -104,29 +106,54 @@ def vulcand(folder: pathlib.Path, hosts: list[str], backend: int, plain: int, tl
         yield pid
 
 
-def measure(url: str, host: str, pid: int, seconds: int) -> list[str]:
-    """Requests a second, the 99th percentile, and the proxy's CPU time for one request."""
+def measure(url: str, host: str, pid: int) -> list[float]:
+    """Requests a second, the 99th percentile in ms, and the proxy's CPU time for one request in µs."""
     before = cpu_seconds(pid)
-    out = subprocess.run(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "--latency", "-H", f"Host: {host}", url],
+    out = subprocess.run(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{SECONDS}s", "--latency", "-H", f"Host: {host}", url],
                          check=True, text=True, stdout=subprocess.PIPE).stdout
     cpu = cpu_seconds(pid) - before
     if "Non-2xx" in out or "Socket errors" in out:
         raise RuntimeError(f"requests have failed:\n{out}")
     value, unit = re.findall(r"99%\s+([\d.]+)(\w+)", out)[0]
-    return [number(float(re.findall(r"Requests/sec:\s+([\d.]+)", out)[0]), "/s"),
-            number(float(value) * {"us": 1e-3, "ms": 1, "s": 1e3}[unit], "ms"),
-            number(cpu / int(re.findall(r"(\d+) requests in", out)[0]) * 1e6, "µs")]
+    return [float(re.findall(r"Requests/sec:\s+([\d.]+)", out)[0]), float(value) * {"us": 1e-3, "ms": 1, "s": 1e3}[unit],
+            cpu / int(re.findall(r"(\d+) requests in", out)[0]) * 1e6]
+
+
+def rows(case: str, figures: dict[str, list[float]]) -> Iterator[str]:
+    """vulcand's row has its ratios to the better peer."""
+    peers = [row for name, row in figures.items() if name != "vulcand"]
+    for name, (rate, p99, cpu) in figures.items():
+        cells = [number(rate, "/s"), number(p99, "ms"), number(cpu, "µs")]
+        if name == "vulcand":
+            cells[0] += f" ({rate / max(row[0] for row in peers):.2f} ×)"
+            cells[1] += f" ({p99 / min(row[1] for row in peers):.2f} ×)"
+        yield f"| {case} | {name} | {' | '.join(cells)} |"
 
 
 Proxy = Callable[[pathlib.Path, list[str], int, int, int], contextlib.AbstractContextManager[int]]
 
 
-def run(quick: bool) -> None:
+def compare(proxies: dict[str, Proxy], folder: pathlib.Path, backend: int, count: int, rounds: int) -> Iterator[str]:
+    hosts = [f"h{n}.example.com" for n in range(count)]
+    measures: dict[str, dict[str, Callable[[], Sequence[float]]]] = {"http": {}, "https": {}}
+    with contextlib.ExitStack() as stack:
+        for name, start in proxies.items():
+            ports = {scheme: free_port() for scheme in measures}
+            pid = stack.enter_context(start(folder, hosts, backend, *ports.values()))
+            for scheme, port in ports.items():
+                measures[scheme][name] = functools.partial(measure, f"{scheme}://127.0.0.1:{port}/", hosts[count // 2], pid)
+        for scheme, of_proxies in measures.items():
+            say(f"{count:,} frontends by {scheme}")
+            yield from rows(f"{count:,} | {scheme}", medians(of_proxies, rounds))
+
+
+def run(quick: bool) -> list[str]:
     proxies: dict[str, Proxy] = {"vulcand": vulcand, "haproxy": haproxy, "nginx": nginx}
     if not os.access(peer("haproxy"), os.X_OK):
         say("PEER_HAPROXY names no program, so HAProxy is left out")
         del proxies["haproxy"]
-    backend, rows = free_port(), []
+    backend = free_port()
+    lines = ["| frontends | scheme | proxy | requests | 99th percentile | CPU time of a request |", "|--:|---|---|--:|--:|--:|"]
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
@@ -134,13 +161,5 @@ def run(quick: bool) -> None:
         (folder / "both.pem").write_text((folder / "Cert.pem").read_text() + (folder / "Key.pem").read_text())
         with serving(nginx_command(folder, backend, f'server {{ listen 127.0.0.1:{backend}; return 200 "{"x" * 100}"; }}'), backend):
             for count in 1, 10_000:
-                hosts = [f"h{n}.example.com" for n in range(count)]
-                for proxy, start in proxies.items():
-                    ports = {"http": free_port(), "https": free_port()}
-                    with start(folder, hosts, backend, *ports.values()) as pid:
-                        for scheme, port in ports.items():
-                            figures = measure(f"{scheme}://127.0.0.1:{port}/", hosts[count // 2], pid, 1 if quick else 8)
-                            rows.append([f"{count:,}", scheme, proxy, *figures])
-    print("| frontends | scheme | proxy | requests | 99th percentile | CPU per request |\n" + "| --- " * 6 + "|")
-    for row in sorted(rows, key=lambda row: row[:2]):
-        print("| " + " | ".join(row) + " |")
+                lines += compare(proxies, folder, backend, count, 1 if quick else ROUNDS)
+    return lines
