@@ -125,7 +125,8 @@ int middleware_read_settings(struct model_object *o, const struct json *tree, st
     while (m->type < MODEL_MIDDLEWARE_TYPES && strcmp(types[m->type].name, m->type_name) != 0)
         m->type++;
     if (m->type == MODEL_MIDDLEWARE_TYPES)
-        return err_set(e, ERR_MALFORMED, "middleware of type %s is not supported", m->type_name);
+        return err_say(e, *m->type_name ? -EOPNOTSUPP : ERR_MALFORMED,
+                       "middleware of type %s is not supported", m->type_name);
     if (!go_member(tree, "Middleware"))
         return err_set(e, ERR_MALFORMED, "Middleware must be an object");
     return fields_read(types[m->type].settings, tree, o, &o->memory, e);

@@ -86,6 +86,10 @@ static bool run_middlewares(struct dispatch *d, uint64_t now_ns)
 {
     for (; d->chain && d->n_passed < d->chain->n; d->n_passed++) {
         struct middleware *m = middleware_at(d, d->n_passed);
+        if (d->chain->items[d->n_passed]->is_missing_plugin) {
+            d->call.problem = "the frontend has a middleware of an unknown type";
+            return middleware_reply(&d->call, 503);
+        }
         if (!m->type->begin(m, &d->call, now_ns))
             return false;
     }

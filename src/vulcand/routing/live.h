@@ -23,6 +23,7 @@ struct settings {
     struct model_object *object;
     struct predicate *failover;    /* of a frontend that has its own */
     struct middleware *middleware; /* of a middleware */
+    bool is_missing_plugin;        /* It stands in for a middleware of an unknown type. */
 };
 
 /* The middlewares of a frontend, in the order in which they run. */

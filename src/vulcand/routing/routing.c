@@ -66,19 +66,39 @@ static const struct {
     [MODEL_SERVER] = {live_server_settings, live_server_set},
 };
 
+/* The stand-in is an ordinary middleware, so that its key can be put and deleted like any other. */
+static void stand_in_for_plugin(struct routing *r, const struct model_key *key)
+{
+    const struct slice any = SLICE_LIT(
+        "{\"Type\":\"connlimit\",\"Middleware\":{\"Connections\":1,\"Variable\":\"client.ip\"}}");
+    struct settings *s = NULL;
+    struct err e;
+
+    if (settings_new(r, key, any, &s, &e) < 0)
+        return;
+    s->is_missing_plugin = true;
+    s->digest = 0;
+    (void)live_middleware_set(r, key, s, &e);
+    settings_unref(s);
+}
+
 static void refuse_value(struct routing *r, struct slice name, const struct model_key *key,
-                         const struct err *e)
+                         bool is_unknown_type, const struct err *e)
 {
     cleanup_free char *text = xasprintf("%.*s", (int)name.n, (const char *)name.p);
     const struct settings *old = kinds[key->kind].get(r, key);
     const char *message = "bad value is ignored";
 
-    if (old && old != r->invalid_backend) {
+    if (old && old != r->invalid_backend && !old->is_missing_plugin) {
         message = "bad value; the previous one stays in force";
     } else if (key->kind == MODEL_BACKEND) {
         /* The defaults could reach its servers with another protocol, or trust other servers. */
         message = "bad value; the backend responds with 503";
         live_backend_set(r, key, r->invalid_backend, NULL);
+    } else if (key->kind == MODEL_MIDDLEWARE && (old || is_unknown_type)) {
+        /* It may be a plugin that authenticates the clients. */
+        message = "unknown middleware; its frontend responds with 503";
+        stand_in_for_plugin(r, key);
     }
     if (key->kind == MODEL_HOST && e->code == ERR_CONFIG)
         err_say(&r->seal_error, e->code, "%s: %s", text, e->msg);
@@ -99,7 +119,7 @@ void routing_put(struct routing *r, struct slice name, struct slice value)
     if (old && old != r->invalid_backend && old->digest == siphash13(r->env.seed, value))
         return;
     if ((settings_new(r, &key, value, &s, &e) ?: kinds[key.kind].set(r, &key, s, &e)) < 0)
-        refuse_value(r, name, &key, &e);
+        refuse_value(r, name, &key, !s && e.code == -EOPNOTSUPP, &e);
     settings_unref(s);
 }
 

@@ -61,6 +61,23 @@ static void a_backend_whose_only_value_is_bad_gets_no_requests(void **state)
     EXPECT("GET h /", "one /");
 }
 
+static void a_frontend_with_an_unknown_middleware_gets_no_requests(void **state)
+{
+    put("frontends/f/middlewares/m", "{}");
+    EXPECT("GET h /", "one /");
+    put("frontends/f/middlewares/m", "{'Type':'auth','Middleware':{}}");
+    put("frontends/f/middlewares/m", "{");
+    EXPECT("GET h /", "503 Service Unavailable");
+    put("frontends/f/middlewares/m",
+        "{'Type':'connlimit','Middleware':{'Connections':1,'Variable':'client.ip'}}");
+    EXPECT("GET h /", "one /");
+    delete_key("frontends/f/middlewares/m");
+    put("frontends/f/middlewares/m", "{'Type':'auth'}");
+    EXPECT("GET h /", "503 Service Unavailable");
+    delete_key("frontends/f/middlewares/m");
+    EXPECT("GET h /", "one /");
+}
+
 static void an_alias_adds_a_route_and_a_scope_removes_some(void **state)
 {
     struct exchange x;
@@ -239,6 +256,7 @@ int main(void)
         TEST(keys_may_come_in_any_order),
         TEST(a_bad_value_leaves_the_last_good_one),
         TEST(a_backend_whose_only_value_is_bad_gets_no_requests),
+        TEST(a_frontend_with_an_unknown_middleware_gets_no_requests),
         TEST(an_alias_adds_a_route_and_a_scope_removes_some),
         TEST(a_regexp_that_gives_up_does_not_fall_to_another_route),
         TEST(only_real_changes_reach_the_proxy),
