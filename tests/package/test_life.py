@@ -254,6 +254,7 @@ def test_skydns_reads_a_key_through_its_group_and_waits_for_its_address(m):
         m.wait_for("openssl s_client -connect 192.0.2.53:853 </dev/null | grep 'subject=CN *= *test'")
     finally:
         m.sh("cd /etc/stead && mv /tmp/skydns.env . && rm dot.* && systemctl restart stead-skydns")
+        m.sh("ip address flush dev lan0 to 192.0.2.53/32")
 
 
 def test_the_status_lines_say_what_the_services_wait_for(m):
@@ -271,9 +272,14 @@ def test_the_status_lines_say_what_the_services_wait_for(m):
     until("the lines are cleared", lambda: not any(m.show(unit, "StatusText") for unit in NET))
 
 
+def restart_vulcand(m):
+    """On a fast machine these tests would pass systemd's limit of 5 starts in 10 seconds."""
+    m.sh("systemctl reset-failed stead-vulcand && systemctl restart stead-vulcand")
+
+
 def test_the_access_log_is_rotated(m):
-    m.sh("""sed -i 's,^ARGUMENTS=",&-accessLog /var/log/stead-vulcand/access.log ,' /etc/stead/vulcand.env
-            systemctl restart stead-vulcand""")
+    m.sh("""sed -i 's,^ARGUMENTS=",&-accessLog /var/log/stead-vulcand/access.log ,' /etc/stead/vulcand.env""")
+    restart_vulcand(m)
     logged = f"{BALANCED} && grep busybox /var/log/stead-vulcand/access.log"
     m.wait_for(logged)
     m.sh("logrotate -f /etc/logrotate.d/stead-vulcand && grep busybox /var/log/stead-vulcand/access.log.1")
@@ -295,7 +301,8 @@ def begin_request(m):
         m.sh("systemd-run --collect busybox wget -qO /run/slow/out http://127.0.0.1:8181/cgi-bin/slow")
         m.wait_for("test -e /run/slow/began")
     yield begin
-    m.sh("systemctl stop slow && rm -r /run/slow /srv/slow && systemctl restart stead-vulcand")
+    m.sh("systemctl stop slow && rm -r /run/slow /srv/slow")
+    restart_vulcand(m)
 
 
 def reload_vulcand(m):
@@ -326,6 +333,8 @@ def test_a_crash_is_noticed_while_the_old_process_drains(m, begin_request):
     begin_request()
     reload_vulcand(m)
     m.sh(f"kill -KILL {m.show('stead-vulcand', 'MainPID')}")
+    m.wait_for("! systemctl is-active stead-vulcand")
+    m.sh("touch /run/slow/go")
     m.wait_for(BALANCED)
 
 
