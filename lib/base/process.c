@@ -180,6 +180,9 @@ static int start(const struct process_conf *c, int capture_fd, pid_t *ret_pid, s
 
     if (!c->inherit_stdin && input < 0)
         return err_set(e, input, "make the input of %s", name);
+    for (int i = 0; c->stdio && i <= STDERR_FILENO; i++)
+        if (c->stdio[i] >= 0)
+            l.fds[i] = c->stdio[i];
     stop_ignoring_sigchld();
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);

@@ -36,6 +36,7 @@ struct process_conf {
     bool inherit_stdin;           /* It reads our standard input instead. */
     enum process_output output;
     bool may_leave_writers;  /* Captured output that comes after process_run is read and dropped. */
+    const int *stdio;        /* Three of our descriptors, which replace the above. -1: as above. */
     const int *fd3;          /* One of our descriptors, which the child gets as number 3. */
     bool inherit_fds;        /* It also keeps our descriptors that are not close-on-exec. */
     bool own_group;          /* It leads a new process group, which is signalled as a whole. */

@@ -1,6 +1,8 @@
 /*
  * One connection: bytes in (through TLS), protocol told, bytes out, timers, end.
  */
+#include <fcntl.h>
+
 #include "base/log.h"
 #include "io/server_internal.h"
 #include "wire/http/proxy_header.h"
@@ -240,6 +242,22 @@ static void http1_handler(void *ctx, struct http_exchange *x)
         conf->http(conf->http_ctx, x);
     else
         http_reply(x, 404, "text/plain", SLICE_LIT("404 page not found\n"));
+}
+
+int io_server_hijack(struct http_exchange *x)
+{
+    struct conn *c = container_of((uintptr_t)x->peer, struct conn, peer);
+    int fd = -1;
+
+    if (c->state != CONN_HTTP1 || c->tls || c->writing.n > 0 || !x->ops->may_answer(x) ||
+        x->ops->waiting(x) > 0)
+        return -EINVAL;
+    uv_fileno((uv_handle_t *)&c->tcp, &fd);
+    fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    c->eof = c->over = true; /* It is closed in this turn, without a shutdown. */
+    return fd;
 }
 
 static struct http_sink *http1_sink(void *ctx, const struct http_request *head,

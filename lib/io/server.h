@@ -89,5 +89,10 @@ void io_server_wake(struct io_server *s);
  * handing it to the log thread. */
 size_t io_server_unary_open(const struct io_server *s);
 size_t io_server_connections(const struct io_server *s);
+/* Called by a handler instead of a reply: takes the socket of a cleartext HTTP/1.1 connection away
+ * from the server and its limits. What the client has sent behind the request is lost. Returns a
+ * descriptor that does not block and that the caller closes, or a negated errno; then the request
+ * still needs a reply. */
+int io_server_hijack(struct http_exchange *x);
 
 #endif

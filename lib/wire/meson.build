@@ -37,6 +37,9 @@ lib_gateway = static_library('gateway', 'grpc/gateway.c', 'grpc/gateway_answer.c
   include_directories: inc, dependencies: [dep_wire, dep_crypto])
 dep_gateway = declare_dependency(link_with: lib_gateway, dependencies: [dep_wire, dep_crypto])
 
+lib_spdy = static_library('spdy', 'http/spdy.c', include_directories: inc, dependencies: [dep_base, dep_zlib])
+dep_spdy = declare_dependency(link_with: lib_spdy, dependencies: [dep_base, dep_zlib])
+
 unit_tests += [
   ['wire', 'dns', files('dns/test_dns.c'), dep_dns],
   ['wire', 'etcd_file', files('test_etcd_file.c'), dep_etcd_file],
@@ -62,6 +65,7 @@ unit_tests += [
   ['wire', 'json_indent', files('json/test_json_indent.c'), dep_json],
   ['wire', 'pb', files('pb/test_pb.c'), dep_wire],
   ['wire', 'pb_json', files('pb/test_pb_json.c'), dep_wire],
+  ['wire', 'spdy', files('http/test_spdy.c'), dep_spdy],
   ['wire', 'toml', files('config/test_toml.c'), dep_toml],
   ['wire', 'yaml', files('config/test_yaml.c'), dep_yaml],
   ['wire', 'websocket', files('http/test_websocket.c'), dep_gateway],
@@ -80,6 +84,7 @@ fuzz_targets += [
   ['wire', 'json', files('json/fuzz_json.c'), dep_wire],
   ['wire', 'pb', files('pb/fuzz_pb.c'), dep_wire],
   ['wire', 'pb_json', files('pb/fuzz_pb_json.c'), dep_wire],
+  ['wire', 'spdy', files('http/fuzz_spdy.c'), dep_spdy],
   ['wire', 'toml', files('config/fuzz_toml.c'), dep_toml],
   ['wire', 'yaml', files('config/fuzz_yaml.c'), dep_yaml],
   ['wire', 'websocket', files('http/fuzz_websocket.c'), dep_gateway],
