@@ -70,6 +70,22 @@ static void recall_roots(struct fetcher *f, const struct ref *ref, struct memory
         memcpy(known->key, image.key, IMAGE_KEY_MAX);
 }
 
+/* known is what was remembered of the reference. */
+static int ask_registry(struct fetcher *f, const struct ref *ref,
+                        const struct registry_endpoint *at, struct memory *known, char *ret_key,
+                        char *ret_digest, struct err *e)
+{
+    int r = registry_fetch(f->rkt, f->http, at, f->store, ref, &f->arena, &known->documents,
+                           ret_key, ret_digest, e);
+
+    if (r < 0)
+        return r;
+    known->version = NULL;
+    known->fresh_until_s = 0;
+    memcpy(known->key, ret_key, IMAGE_KEY_MAX);
+    return fetcher_remember(f, ref->text, known, e);
+}
+
 static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
 {
     struct memory known;
@@ -90,14 +106,9 @@ static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key,
     if (r < 0)
         return r;
     fetcher_note(f, false, "remote fetching from URL \"%s\"", ref->text);
-    r = registry_fetch(f->rkt, f->http, &f->config, f->store, ref, &f->arena, &known.documents,
-                       ret_key, e);
-    if (r < 0)
-        return r;
-    known.version = NULL;
-    known.fresh_until_s = 0;
-    memcpy(known.key, ret_key, IMAGE_KEY_MAX);
-    return fetcher_remember(f, ref->text, &known, e);
+    const struct registry_endpoint at = {.auth = registry_find_auth(&f->config, ref->registry)};
+    char digest[DIGEST_TEXT_MAX];
+    return ask_registry(f, ref, &at, &known, ret_key, digest, e);
 }
 
 static int fetch_oci(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
@@ -174,6 +185,23 @@ int fetch_image(const struct rkt *r, struct store *s, const char *ref, const str
                      f.foreign.name, f.foreign.key);
     http_session_free(f.http);
     config_free(&f.config);
+    arena_deinit(&f.arena);
+    return result;
+}
+
+int fetch_from(const struct rkt *r, struct store *s, const struct ref *ref,
+               const struct registry_endpoint *at, char ret_key[static IMAGE_KEY_MAX],
+               char ret_digest[static DIGEST_TEXT_MAX], struct err *e)
+{
+    struct fetcher f = {.rkt = r, .store = s};
+    struct memory known;
+
+    arena_init(&f.arena, FETCH_MEMORY_MAX);
+    fetcher_recall(&f, ref->text, &known);
+    int result = download_open(r, &f.http, e);
+    if (result == 0)
+        result = ask_registry(&f, ref, at, &known, ret_key, ret_digest, e);
+    http_session_free(f.http);
     arena_deinit(&f.arena);
     return result;
 }

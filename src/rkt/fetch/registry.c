@@ -8,6 +8,8 @@
 
 char *session_url(const struct session *s, const char *kind, const char *reference)
 {
+    if (s->at->mirror)
+        return xasprintf("%s/v2/%s/%s/%s", s->at->mirror, s->ref->repository, kind, reference);
     return xasprintf("%s://%s/v2/%s/%s/%s", s->scheme, s->ref->registry, s->ref->repository, kind,
                      reference);
 }
@@ -25,7 +27,7 @@ static int explain(struct session *s, const struct http_download *t, struct err 
             text[i] = (char)(m.p[i] < ' ' || m.p[i] > '~' ? '?' : m.p[i]);
     }
     return err_set(e, t->status == 404 ? ERR_NOT_FOUND : ERR_NOT_TRUSTED,
-                   "%s has no such image for us: %s (HTTP status %ld)", s->ref->registry,
+                   "%s has no such image for us: %s (HTTP status %ld)", s->server,
                    text[0] ? text : "it does not say why", t->status);
 }
 
@@ -63,7 +65,7 @@ static int ask_manifest(struct session *s, const char *reference, struct buf *ou
     s->scheme = "https";
     int r = ask(s, "manifests", reference, oci_accept, out, t, e);
 
-    if (r == 0 || !download_found_no_tls(t) || !(s->rkt->insecure & INSECURE_HTTP))
+    if (r == 0 || s->at->mirror || !download_found_no_tls(t) || !(s->rkt->insecure & INSECURE_HTTP))
         return r;
     s->scheme = "http";
     return ask(s, "manifests", reference, oci_accept, out, t, e);
@@ -102,13 +104,12 @@ int registry_find(struct store *s, const struct ref *ref, const struct documents
 }
 
 static int fetch_image_of(struct session *s, struct store *store, struct arena *a,
-                          struct documents *documents, char *ret_key, struct err *e)
+                          struct documents *documents, char *ret_key, char *digest, struct err *e)
 {
     const struct pieces pieces = {s, get_document, session_get_layers};
     const char *reference = s->ref->digest ? s->ref->digest : s->ref->tag;
     struct docker_source from = source_of(s->ref);
     cleanup_buf struct buf manifest;
-    char digest[DIGEST_TEXT_MAX];
     struct http_download t;
 
     buf_init(&manifest, OCI_DOCUMENT_MAX);
@@ -118,22 +119,23 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
     hash_once(hash_kind_of(s->ref->digest), buf_slice(&manifest), digest);
     if (s->ref->digest && strcmp(digest, s->ref->digest) != 0)
         return err_set(e, ERR_MALFORMED, "%s sent the manifest %s, and not %s that was asked for",
-                       s->ref->registry, digest, s->ref->digest);
+                       s->server, digest, s->ref->digest);
     if (layered_find(store, documents, digest, &from, is_latest(s->ref), ret_key) == 0)
         return 0;
     return layered_add(store, &pieces, buf_slice(&manifest), t.type, &from, is_latest(s->ref), a,
                        documents, ret_key, e);
 }
 
-int registry_fetch(const struct rkt *r, struct http_session *h, const struct config *c,
+int registry_fetch(const struct rkt *r, struct http_session *h, const struct registry_endpoint *at,
                    struct store *store, const struct ref *ref, struct arena *a,
-                   struct documents *documents, char ret_key[static IMAGE_KEY_MAX], struct err *e)
+                   struct documents *documents, char ret_key[static IMAGE_KEY_MAX],
+                   char ret_digest[static DIGEST_TEXT_MAX], struct err *e)
 {
     struct session s = {
-        .rkt = r, .http = h, .ref = ref, .auth = session_find_auth(c, ref->registry)};
+        .rkt = r, .http = h, .ref = ref, .at = at, .server = at->mirror ?: ref->registry};
 
     arena_init(&s.arena, SESSION_MEMORY_MAX);
-    int result = fetch_image_of(&s, store, a, documents, ret_key, e);
+    int result = fetch_image_of(&s, store, a, documents, ret_key, ret_digest, e);
     session_forget(&s);
     arena_reset_wipe(&s.arena);
     arena_deinit(&s.arena);

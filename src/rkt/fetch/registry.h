@@ -10,12 +10,27 @@
 #include "rkt/fetch/reference.h"
 #include "rkt/store/store.h"
 
+/* Where an image is asked for, and with which credentials. Every member may be NULL. */
+struct registry_endpoint {
+    const char *mirror;        /* "SCHEME://HOST[/PATH]" to ask instead of the image's registry */
+    const struct auth *auth;   /* AUTH_BASIC, or AUTH_OAUTH for a token of the registry itself */
+    const char *refresh_token; /* is exchanged for tokens (OAuth 2, RFC 6749 section 6) */
+    bool is_pull_secret;       /* The credentials are not from auth.d. */
+    /* Narrows --insecure-options=http: whether a token service may be asked at this http URL. */
+    bool (*may_be_plain)(const struct registry_endpoint *at, const char *url);
+};
+
+/* Credentials for a registry, under whichever of its names they are, or NULL. */
+const struct auth *registry_find_auth(const struct config *c, const char *registry);
+
 /* Brings the image into the store; layers that are there are not asked for. ref: of kind
  * REF_DOCKER. documents: those that an earlier fetch has left, or none: when the first is still the
- * registry's, nothing else is fetched. Then those of the image, in the arena. */
-int registry_fetch(const struct rkt *r, struct http_session *h, const struct config *c,
+ * registry's, nothing else is fetched. Then those of the image, in the arena. ret_digest is that
+ * of the first document. */
+int registry_fetch(const struct rkt *r, struct http_session *h, const struct registry_endpoint *at,
                    struct store *s, const struct ref *ref, struct arena *a,
-                   struct documents *documents, char ret_key[static IMAGE_KEY_MAX], struct err *e);
+                   struct documents *documents, char ret_key[static IMAGE_KEY_MAX],
+                   char ret_digest[static DIGEST_TEXT_MAX], struct err *e);
 /* The image of ref->digest, when all of it is here, by the documents that a fetch has left:
  * layered_find.
  */

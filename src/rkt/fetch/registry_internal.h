@@ -9,7 +9,8 @@
 struct session {
     const struct rkt *rkt;
     struct http_session *http;
-    const struct auth *auth; /* credentials, or NULL */
+    const struct registry_endpoint *at;
+    const char *server; /* the mirror or the registry, for messages */
     const struct ref *ref;
     struct arena arena;
     const char *scheme;
@@ -17,8 +18,6 @@ struct session {
 };
 
 /* ---- registry_auth.c ---- */
-/* Credentials for a registry, under whichever of its names they are. */
-const struct auth *session_find_auth(const struct config *c, const char *registry);
 /* Does what a 401 asks for (its header, or NULL), so that the next request may succeed. */
 int session_authorize(struct session *s, const char *challenge, struct err *e);
 void session_forget(struct session *s); /* who we are */

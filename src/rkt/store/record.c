@@ -27,6 +27,14 @@ static void write_facts(struct json_writer *w, const struct image *m)
         json_write_key(w, SLICE_LIT("signed"));
         json_write_bool(w, true);
     }
+    if (m->untagged) {
+        json_write_key(w, SLICE_LIT("untagged"));
+        json_write_bool(w, true);
+    }
+    if (*m->repo_digest) {
+        json_write_key(w, SLICE_LIT("repoDigest"));
+        json_write_str(w, slice_str(m->repo_digest));
+    }
     json_write_key(w, SLICE_LIT("size"));
     json_write_u64(w, m->size);
     json_write_key(w, SLICE_LIT("layers"));
@@ -45,13 +53,12 @@ static void write_facts(struct json_writer *w, const struct image *m)
     json_write_object_end(w);
 }
 
-int record_write(struct store *s, struct image *m, struct err *e)
+int store_update(struct store *s, const struct image *m, struct err *e)
 {
     cleanup_buf struct buf text;
     struct json_writer w;
     char path[BLOB_PATH_MAX];
 
-    m->import_ns = clock_wall_ns(&clock_system);
     buf_init(&text, RECORD_MAX);
     json_write_init(&w, &text, 0);
     write_facts(&w, m);
@@ -63,6 +70,12 @@ int record_write(struct store *s, struct image *m, struct err *e)
     record_path(m->key, path);
     r = file_write(s->cas, path, buf_slice(&text), 0640);
     return r < 0 ? err_set(e, r, "write the record of image %s", m->key) : 0;
+}
+
+int record_write(struct store *s, struct image *m, struct err *e)
+{
+    m->import_ns = clock_wall_ns(&clock_system);
+    return store_update(s, m, e);
 }
 
 /* ---- reading ---- */
@@ -124,6 +137,9 @@ static int parse_facts(struct arena *a, struct slice line, struct image *ret, st
     ret->latest = json_get_bool(v, "latest", false);
     ret->is_signed = ret->by_root && json_get_bool(v, "signed", false);
     ret->size = (uint64_t)json_get_i64(v, "size", 0);
+    ret->untagged = json_get_bool(v, "untagged", false);
+    if (digest_valid(json_get_str(v, "repoDigest")))
+        copy_digest(v, "repoDigest", ret->repo_digest);
     r = read_layers(a, json_get(v, "layers"), ret);
     return r < 0 ? err_set(e, r, "its layers") : 0;
 }
@@ -197,8 +213,15 @@ int record_keys(struct store *s, char (**ret)[IMAGE_KEY_MAX], size_t *ret_n)
     return 0;
 }
 
-int record_each(struct store *s, int (*see)(void *ctx, const struct image *m), void *ctx,
-                struct err *e)
+/* Members of the group can put anything among the records, so only a failure of the machine says
+ * nothing about the file. */
+static bool is_damage(int code)
+{
+    return code != -EIO && code != -EMFILE && code != -ENFILE && code != -ENOMEM;
+}
+
+static int each_record(struct store *s, bool skip_damaged,
+                       int (*see)(void *ctx, const struct image *m), void *ctx, struct err *e)
 {
     cleanup_free char(*keys)[IMAGE_KEY_MAX] = NULL;
     struct arena a;
@@ -211,11 +234,26 @@ int record_each(struct store *s, int (*see)(void *ctx, const struct image *m), v
     for (size_t i = 0; i < n && r == 0; i++) {
         struct image m;
         r = record_read(s, &a, keys[i], &m, e);
-        r = r == -ENOENT ? 0 : r < 0 ? r : see(ctx, &m); /* removed meanwhile is good */
+        if (r == 0)
+            r = see(ctx, &m);
+        else if (r == -ENOENT || (skip_damaged && is_damage(r))) /* removed meanwhile is good */
+            r = 0;
         arena_reset(&a);
     }
     arena_deinit(&a);
     return r;
+}
+
+int record_each(struct store *s, int (*see)(void *ctx, const struct image *m), void *ctx,
+                struct err *e)
+{
+    return each_record(s, false, see, ctx, e);
+}
+
+int store_each(struct store *s, int (*see)(void *ctx, const struct image *image), void *ctx,
+               struct err *e)
+{
+    return each_record(s, true, see, ctx, e);
 }
 
 int store_list(struct store *s, struct arena *a, struct image **ret, size_t *ret_n, struct err *e)

@@ -43,6 +43,8 @@ struct image { /* a record; what it points at lies in the arena it was read into
     uint64_t import_ns; /* since 1970 */
     uint64_t used_ns;   /* last run */
     uint64_t size;      /* bytes of its blobs */
+    bool untagged;      /* Its tag has moved to another image. */
+    char repo_digest[DIGEST_TEXT_MAX]; /* of the index or manifest that was pulled, or "" */
     const struct content *content; /* all it is made of, found by store_resolve; NULL: not yet */
 };
 
@@ -124,13 +126,28 @@ int store_check_aci(struct store *s, const struct image *image, struct err *e);
 int store_copy_aci(struct store *s, const struct image *image, int fd, struct err *e);
 /* All records, in no order. */
 int store_list(struct store *s, struct arena *a, struct image **ret, size_t *ret_n, struct err *e);
+/* Calls see for each record that is not damaged, until it returns another result than 0. The image
+ * is valid during that call. */
+int store_each(struct store *s, int (*see)(void *ctx, const struct image *image), void *ctx,
+               struct err *e);
+/* Writes a record that was read again, after untagged or repo_digest has been changed. */
+int store_update(struct store *s, const struct image *image, struct err *e);
 int store_touch(struct store *s, const char *key); /* was used now */
 /* Removes the record, and the blobs no other image has. Pods live from trees, so none is harmed.
  * Blobs stay while another process has the store open; the next removal takes them too. */
 int store_remove(struct store *s, const char *key, struct err *e);
+/* Removes the record alone, and leaves the rest to store_sweep. -ENOENT if it is not there. */
+int store_remove_record(struct store *s, const char *key, struct err *e);
 /* Removes the blobs, old downloads and notes that no image has. -EBUSY, without e: others have the
  * store open. */
 int store_sweep(struct store *s, struct err *e);
+
+struct disk_usage {
+    uint64_t bytes, inodes;
+};
+/* Measures what blobs and trees take on the disk. It waits for no lock, and walks each tree only
+ * once in its life. Returns 0 or a negated errno. */
+int store_usage(const struct rkt *r, struct disk_usage *ret, struct err *e);
 
 /* ---- signed files ---- */
 /* A signature covers an ACI as it was published, which is mostly compressed. Both are kept for an

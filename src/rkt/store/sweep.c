@@ -128,15 +128,22 @@ int store_sweep(struct store *s, struct err *e)
     return r < 0 ? r : locked;
 }
 
-int store_remove(struct store *s, const char *key, struct err *e)
+int store_remove_record(struct store *s, const char *key, struct err *e)
 {
     char path[BLOB_PATH_MAX];
 
     if (!image_key_valid(key))
         return err_say(e, -EINVAL, "'%.100s' is no image ID", key);
     snprintf(path, sizeof(path), "image/%s", key);
-    if (unlinkat(s->cas, path, 0) < 0)
-        return err_set(e, -errno, "remove image %s", key);
-    int r = store_sweep(s, e);
+    return unlinkat(s->cas, path, 0) < 0 ? err_set(e, -errno, "remove image %s", key) : 0;
+}
+
+int store_remove(struct store *s, const char *key, struct err *e)
+{
+    int r = store_remove_record(s, key, e);
+
+    if (r < 0)
+        return r;
+    r = store_sweep(s, e);
     return r == -EBUSY ? 0 : r;
 }

@@ -24,6 +24,9 @@ struct tree_stack { /* the folders an app's root is made of: "ID", the topmost f
     size_t n;
 };
 
+/* Makes the directory of trees if it is missing, and holds off tree_gc until the store is closed.
+ * Root only: -EPERM. The functions below call it themselves. */
+int tree_open(struct store *s, struct err *e);
 /* Renders what is not there yet. merged: one folder without whiteouts. -EBADMSG: a blob has been
  * changed. Until the store is closed tree_gc waits: by then a pod has to refer to the trees. */
 int tree_render(struct store *s, struct arena *a, const struct image *image, bool merged,
@@ -36,5 +39,9 @@ int tree_drop(struct store *s, struct arena *a, const struct image *image, struc
 /* Removes trees that no pod refers to (pods say so in appsinfo/APP/treeStoreID, an ID a line).
  * removed: called for each. */
 int tree_gc(struct store *s, void (*removed)(const char *id), struct err *e);
+/* Removes the trees that neither a pod nor an image refers to. It does not wait, and others can
+ * render while the files are deleted. Returns 0, a negative code, or 1 if a later call may remove
+ * more, because somebody is rendering or pods use trees of images that are gone. */
+int tree_prune(struct store *s, struct err *e);
 
 #endif

@@ -5,7 +5,9 @@
 #include "base/file.h"
 #include "rkt/store/tree_internal.h"
 
-#define IDS_MAX (64 << 10) /* of one app: TREE_STACK_MAX lines */
+#define IDS_MAX            (64 << 10)         /* of one app: TREE_STACK_MAX lines */
+#define TREE_GONE          TREE_NEW "gone-"   /* begins the names of trees that are being removed */
+#define RESOLVE_MEMORY_MAX ((size_t)64 << 20) /* the records that one image is made of */
 
 typedef int see_fn(void *ctx, int dirfd, const char *name);
 
@@ -89,7 +91,7 @@ static int remove_tree(void *ctx, int dirfd, const char *id)
 
     assert(id); /* for a compiler that looks for NULL on the way to printf (gcc with sanitizers) */
     bool left = strncmp(id, TREE_NEW, strlen(TREE_NEW)) == 0; /* of who was killed */
-    cleanup_free char *tmp = xasprintf("%s%s", left ? "" : TREE_NEW "gone-", id);
+    cleanup_free char *tmp = xasprintf("%s%s", left ? "" : TREE_GONE, id);
 
     if (map_get(w->used, slice_str(id)))
         return 0;
@@ -120,4 +122,82 @@ int tree_gc(struct store *s, void (*removed)(const char *id), struct err *e)
     if (w.failure < 0)
         return err_wrap(e, w.failure, "remove unreferenced trees in '%s/cas/tree'", s->dir);
     return r < 0 ? err_set(e, r, "remove unreferenced trees") : 0;
+}
+
+struct prune {
+    struct store *store;
+    struct map of_pods, of_images;
+    bool kept_for_pods;
+};
+
+/* An image whose dependencies are missing has no tree that could be used again. */
+static int see_image(void *ctx, const struct image *image)
+{
+    struct prune *p = ctx;
+    struct arena a;
+
+    arena_init(&a, RESOLVE_MEMORY_MAX);
+    for (int merged = 0; merged <= 1; merged++) {
+        struct tree *trees;
+        size_t n;
+        if (tree_list(p->store, &a, image, merged, &trees, &n, NULL) < 0)
+            break;
+        for (size_t i = 0; i < n; i++) {
+            char *id = xstrdup(trees[i].id);
+            free(map_put(&p->of_images, slice_str(id), id));
+        }
+    }
+    arena_deinit(&a);
+    return 0;
+}
+
+static bool is_gone(const char *id)
+{
+    return strncmp(id, TREE_GONE, strlen(TREE_GONE)) == 0;
+}
+
+static int rename_unused(void *ctx, int dirfd, const char *id)
+{
+    struct prune *p = ctx;
+    cleanup_free char *gone = xasprintf(TREE_GONE "%s", id);
+
+    if (is_gone(id) || map_get(&p->of_images, slice_str(id)))
+        return 0;
+    if (map_get(&p->of_pods, slice_str(id))) {
+        p->kept_for_pods = true;
+        return 0;
+    }
+    return renameat(dirfd, id, dirfd, gone) < 0 ? -errno : 0;
+}
+
+static int remove_gone(void *ctx, int dirfd, const char *id)
+{
+    int *failure = ctx, r = is_gone(id) ? file_remove_all(dirfd, id) : 0;
+
+    *failure = *failure ?: r;
+    return 0;
+}
+
+int tree_prune(struct store *s, struct err *e)
+{
+    struct prune p = {.store = s};
+    int r = tree_open(s, e);
+
+    if (r < 0)
+        return r;
+    if (flock(s->tree, LOCK_EX | LOCK_NB) < 0) { /* This has given up the shared lock. */
+        flock(s->tree, LOCK_SH);
+        return 1;
+    }
+    map_init(&p.of_images, (uint64_t[2]){0, 0});
+    r = tree_find_used(s, &p.of_pods);
+    r = r < 0 ? r : store_each(s, see_image, &p, NULL);
+    r = r < 0 ? r : each(s->tree, ".", rename_unused, &p);
+    tree_free_used(&p.of_pods);
+    tree_free_used(&p.of_images);
+    flock(s->tree, LOCK_SH);
+    int listed = each(s->tree, ".", remove_gone, &r);
+    if (r < 0 || listed < 0)
+        return err_set(e, r ?: listed, "remove unreferenced trees in '%s/cas/tree'", s->dir);
+    return p.kept_for_pods;
 }

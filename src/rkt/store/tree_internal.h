@@ -17,8 +17,6 @@ struct tree {
 /* The trees of the image, the topmost first. 0 or a negative code. */
 int tree_list(struct store *s, struct arena *a, const struct image *image, bool merged,
               struct tree **ret, size_t *ret_n, struct err *e);
-/* Opens s->tree, with a shared lock. Root only: -EPERM. */
-int tree_open(struct store *s, struct err *e);
 /* Unpacks into `rootfs`, new in dirfd. */
 int tree_fill(struct store *s, const struct tree *t, int dirfd, struct err *e);
 /* Opens and locks a folder for a tree being made: empty, whatever was left there. -EAGAIN: somebody
