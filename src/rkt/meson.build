@@ -11,4 +11,5 @@ subdir('mds')     # tells pods who they are
 subdir('prepare') # from images and wishes to a pod
 subdir('net')     # CNI, and our plugins
 subdir('engine')  # what runs a pod: rkt-stage1
+subdir('cri')     # serves a kubelet
 subdir('cli')     # the command line

@@ -39,11 +39,14 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         url = urllib.parse.urlsplit(self.path)
         request = Request(self.command, url.path, dict(urllib.parse.parse_qsl(url.query)),
-                          {k.lower(): v for k, v in self.headers.items()})
+                          {k.lower(): v for k, v in self.headers.items()},
+                          self.rfile.read(int(self.headers.get("Content-Length", 0))))
         with self.server.web.lock:
             self.server.web.requests.append(request)
         with contextlib.suppress(ConnectionError, ssl.SSLError):
             self.send(self.server.web.answer(request))
+
+    do_POST = do_GET
 
     def send(self, answer):
         self.send_response(answer.status)

@@ -116,3 +116,10 @@ const char *expect_labels(const struct ac_pairs *labels)
                          "aarch64, aarch64_be, armv6l, armv7l, armv7b, ppc64, ppc64le, s390x)";
     return os ? "os to be linux, freebsd or darwin" : NULL;
 }
+
+const char *expect_propagation(struct slice s)
+{
+    return slice_eq_str(s, "private") || slice_eq_str(s, "slave") || slice_eq_str(s, "shared")
+               ? NULL
+               : "private, slave or shared";
+}

@@ -18,5 +18,6 @@ const char *expect_something(struct slice s); /* any text but "" */
 
 /* Labels as a whole: none is called "name", and os and arch are a pair the specification knows. */
 const char *expect_labels(const struct ac_pairs *labels);
+const char *expect_propagation(struct slice s);
 
 #endif

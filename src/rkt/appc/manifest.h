@@ -16,6 +16,9 @@
 /* An annotation of an app in a pod. "true" makes it process 1 of a PID namespace of its own. */
 #define AC_PID1 "stead/pid1"
 
+/* An annotation of a pod, which upstream's engines ask for. */
+#define AC_MUTABLE "coreos.com/rkt/stage1/mutable"
+
 #define MANIFEST_MAX (4 << 20) /* bytes of a manifest: upstream's largest are some 10 KiB */
 
 struct ac_pair { /* a label, an annotation, a variable of the environment */
@@ -85,6 +88,9 @@ struct ac_volume {
     bool read_only, read_only_given; /* given: wins over the mount point's own */
     bool recursive, recursive_given;
     uint32_t mode, uid, gid; /* empty: 0755, 0, 0 when not said */
+    /* These are not in the specification. */
+    const char *propagation;                             /* "private", "slave", "shared", or NULL */
+    bool recursive_read_only, recursive_read_only_given; /* false: mounts below it stay writable */
 };
 struct ac_exposed_port {
     const char *name;
@@ -114,6 +120,12 @@ struct pod_manifest {
     struct ac_exposed_port *ports;
     size_t nports;
 };
+
+/* The app or the volume of that name, or NULL. */
+struct pod_app *pod_manifest_app(const struct pod_manifest *m, const char *name);
+struct ac_volume *pod_manifest_volume(const struct pod_manifest *m, const char *name);
+/* Whether any app mounts the volume. */
+bool pod_manifest_mounts(const struct pod_manifest *m, const char *volume);
 
 /* 0; ERR_MALFORMED with what is wrong and where ("app.exec[0]: ..."), ERR_LIMIT when the text is
  * longer than MANIFEST_MAX or the arena is used up. Nothing of the text is borrowed. */

@@ -89,6 +89,9 @@ static const struct shape volume_shape = {
          .given = offsetof(struct ac_volume, read_only_given)},
         {"recursive", M_BOOL, 0, AT(ac_volume, recursive),
          .given = offsetof(struct ac_volume, recursive_given)},
+        {"propagation", M_STR, 0, AT(ac_volume, propagation), .expected = expect_propagation},
+        {"recursiveReadOnly", M_BOOL, 0, AT(ac_volume, recursive_read_only),
+         .given = offsetof(struct ac_volume, recursive_read_only_given)},
         {"mode", M_OCTAL, 0, AT(ac_volume, mode), .only_when = offsetof(struct ac_volume, empty)},
         {"uid", M_U32, 0, AT(ac_volume, uid), .only_when = offsetof(struct ac_volume, empty)},
         {"gid", M_U32, 0, AT(ac_volume, gid), .only_when = offsetof(struct ac_volume, empty)},
@@ -134,4 +137,29 @@ int pod_manifest_parse(struct arena *a, struct slice text, struct pod_manifest *
 struct slice pod_manifest_text(struct arena *a, const struct pod_manifest *m, bool pretty)
 {
     return manifest_write(a, &pod_shape, m, pretty);
+}
+
+struct pod_app *pod_manifest_app(const struct pod_manifest *m, const char *name)
+{
+    for (size_t i = 0; i < m->napps; i++)
+        if (strcmp(m->apps[i].name, name) == 0)
+            return &m->apps[i];
+    return NULL;
+}
+
+struct ac_volume *pod_manifest_volume(const struct pod_manifest *m, const char *name)
+{
+    for (size_t i = 0; i < m->nvolumes; i++)
+        if (strcmp(m->volumes[i].name, name) == 0)
+            return &m->volumes[i];
+    return NULL;
+}
+
+bool pod_manifest_mounts(const struct pod_manifest *m, const char *volume)
+{
+    for (size_t i = 0; i < m->napps; i++)
+        for (size_t k = 0; k < m->apps[i].nmounts; k++)
+            if (strcmp(m->apps[i].mounts[k].volume, volume) == 0)
+                return true;
+    return false;
 }

@@ -40,7 +40,9 @@ struct command {
 /* The groups; each ends with a NULL name. */
 extern const struct command commands_pod[]; /* list status stop rm gc enter logs run-prepared... */
 extern const struct command commands_run[]; /* run prepare */
+extern const struct command commands_app[]; /* app ..., attach */
 extern const struct command commands_fetch[]; /* fetch trust config */
+extern const struct command commands_cri[];   /* cri */
 extern const struct command commands_mds[];   /* metadata-service */
 extern const struct command commands_image[]; /* image ..., export */
 

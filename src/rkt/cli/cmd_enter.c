@@ -13,10 +13,11 @@
 /* ---- enter -------------------------------------------------------------------------------------
  */
 
-/* The app meant: the one asked for, or the only one. */
-static int choose_app(const struct pod_manifest *m, const char *wanted, const char **ret,
-                      struct err *e)
+int choose_app(const struct pod_manifest *m, const char *wanted, const char *command,
+               const char **ret, struct err *e)
 {
+    if (m->napps == 0)
+        return err_say(e, -EINVAL, "the pod has no apps");
     for (size_t i = 0; i < m->napps; i++) {
         if (m->napps == 1 || (wanted && strcmp(m->apps[i].name, wanted) == 0))
             *ret = m->apps[i].name;
@@ -30,7 +31,8 @@ static int choose_app(const struct pod_manifest *m, const char *wanted, const ch
     for (size_t i = 0; i < m->napps; i++)
         cli_note("\t%s", m->apps[i].name);
     return err_say(e, -EINVAL,
-                   "unable to determine app name: specify app using \"rkt enter --app= ...\"");
+                   "unable to determine app name: specify app using \"rkt %s --app= ...\"",
+                   command);
 }
 
 /* Small images have no bash. */
@@ -38,8 +40,8 @@ static const char *const any_shell[] = {
     "/bin/sh", "-c", "[ -x " DEFAULT_COMMAND " ] && exec " DEFAULT_COMMAND "; exec /bin/sh"};
 
 /* Becomes the command, beside the app. */
-static int enter(const struct rkt *r, const struct pod *p, const char *app, int argc, char **argv,
-                 struct err *e)
+static int enter(const struct rkt *r, const struct pod *p, const char *app, bool as_app, int argc,
+                 char **argv, struct err *e)
 {
     cleanup_engine struct engine g = {0};
     cleanup_free char *name = xasprintf("--appname=%s", app);
@@ -49,14 +51,15 @@ static int enter(const struct rkt *r, const struct pod *p, const char *app, int 
     if (pid < 0)
         return err_set(e, pid, "get the PID of pod \"%s\"", p->uuid);
     snprintf(number, sizeof(number), "--pid=%d", pid);
-    const char *front[] = {"rkt-stage1", "enter", number, name, "--"};
+    const char *front[] = {"rkt-stage1", "enter", number, name, as_app ? "--as-app" : "--", "--"};
+    const size_t nfront = ARRAY_LEN(front) - !as_app;
     cleanup_free const char **words =
         xcalloc(ARRAY_LEN(front) + (size_t)argc + ARRAY_LEN(any_shell) + 1, sizeof(*words));
-    memcpy(words, front, sizeof(front));
-    memcpy(words + ARRAY_LEN(front), argv, (size_t)argc * sizeof(*words));
+    memcpy(words, front, nfront * sizeof(*front));
+    memcpy(words + nfront, argv, (size_t)argc * sizeof(*words));
     if (argc == 0) {
         cli_note("no command specified, assuming \"%s\"", DEFAULT_COMMAND);
-        memcpy(words + ARRAY_LEN(front), any_shell, sizeof(any_shell));
+        memcpy(words + nfront, any_shell, sizeof(any_shell));
     }
     int rc = engine_find(r, p, &g, e);
     return rc < 0 ? rc : engine_exec(&g, p, words, e);
@@ -80,9 +83,9 @@ int enter_run(const struct rkt *r, void *flags, int argc, char **argv, struct er
     arena_init(&a, VIEW_MEMORY_MAX);
     rc = pod_read_manifest(p, &a, &m, e);
     if (rc == 0)
-        rc = choose_app(&m, f->app, &app, e);
+        rc = choose_app(&m, f->app, "enter", &app, e);
     if (rc == 0)
-        rc = enter(r, p, app, argc - 1, argv + 1, e);
+        rc = enter(r, p, app, f->as_app, argc - 1, argv + 1, e);
     arena_deinit(&a);
     return rc;
 }

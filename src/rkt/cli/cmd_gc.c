@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "rkt/cli/delete.h"
+#include "rkt/pod/mutable.h"
 
 #define EMBRYO_NS (3600 * NS_PER_S) /* an embryo lives for microseconds */
 
@@ -56,7 +57,7 @@ static void mark_aborted(struct collection *c, struct pod *p)
 
 static void mark_exited(struct collection *c, struct pod *p)
 {
-    if (p->state == POD_EXITED)
+    if (p->state == POD_EXITED && faccessat(p->fd, MUTABLE_CRI_FILE, F_OK, 0) < 0)
         discard(c, p, POD_EXITED_GARBAGE, "pod");
 }
 

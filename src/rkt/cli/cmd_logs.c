@@ -13,6 +13,8 @@
 #include "base/utf8.h"
 #include "rkt/cli/args.h"
 #include "rkt/cli/view.h"
+#include "rkt/appc/app_options.h"
+#include "rkt/pod/mutable.h"
 
 #define POLL_NS (50 * NS_PER_MS)
 
@@ -176,11 +178,14 @@ static int open_readers(struct logs *l, const struct pod_manifest *m, const char
     for (size_t i = 0; i < m->napps; i++) {
         if (app && strcmp(app, m->apps[i].name) != 0)
             continue;
+        const char *elsewhere = ac_pairs_get(&m->apps[i].annotations, AC_LOG_PATH);
+        if (elsewhere && pod_is_mutable(l->pod) == 1)
+            cli_note("app \"%s\" writes its log to %s", m->apps[i].name, elsewhere);
         l->readers[l->n].app = m->apps[i].name;
         open_log(l, &l->readers[l->n++], true);
     }
-    if (l->n == 0)
-        return err_say(e, -ENOENT, "pod \"%s\" has no app \"%s\"", l->pod->uuid, app ? app : "");
+    if (l->n == 0 && app)
+        return err_say(e, -ENOENT, "pod \"%s\" has no app \"%s\"", l->pod->uuid, app);
     return 0;
 }
 

@@ -80,15 +80,6 @@ static int run_version(const struct rkt *r, void *flags, int argc, char **argv, 
     return 0;
 }
 
-/* Upstream keeps it behind RKT_EXPERIMENT_ATTACH. */
-static int run_attach(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
-{
-    return err_say(e, -EOPNOTSUPP,
-                   "a running app cannot be attached to; see what it prints with `rkt logs "
-                   "--follow UUID`, work beside it with `rkt enter UUID /bin/sh`, or give it this "
-                   "terminal from the start with `rkt run --interactive`");
-}
-
 const struct command commands_pod[] = {
     {.name = "list",
      .help = "List pods",
@@ -170,11 +161,6 @@ const struct command commands_pod[] = {
      .size = sizeof(struct run_prepared_flags),
      .needs_root = true,
      .run = run_prepared_run},
-    {.name = "attach",
-     .help = "Attach to an app running within a rkt pod",
-     .hidden = true,
-     .flags_first = true,
-     .run = run_attach},
     {.name = "version", .help = "Print the version and exit", .run = run_version},
     {NULL},
 };

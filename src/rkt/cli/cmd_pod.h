@@ -4,6 +4,7 @@
 #ifndef RKT_CLI_CMD_POD_H
 #define RKT_CLI_CMD_POD_H
 
+#include "rkt/appc/manifest.h"
 #include "rkt/cli/cli.h"
 
 /* The options' structs, which the table sizes and the commands read. */
@@ -35,12 +36,18 @@ struct cat_flags {
 };
 struct enter_flags {
     char *app;
+    bool as_app;
 };
 struct logs_flags {
     char *app;
     bool follow;
     uint64_t tail; /* lines; UINT64_MAX: all */
 };
+
+/* Gives the app that is meant: the one asked for, or the only one. Otherwise it lists the apps, and
+ * says how to name one to that command. */
+int choose_app(const struct pod_manifest *m, const char *wanted, const char *command,
+               const char **ret, struct err *e);
 
 #define COMMAND_RUN(name)                                                                          \
     int name(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "rkt/cli/cmd_app.h"
 #include "rkt/cli/make_pod.h"
 #include "rkt/fetch/fetch.h"
 #include "rkt/pod/name.h"
@@ -33,7 +34,7 @@ static int check_flags(const struct making *m)
 
     if (f->pod_manifest && manifest_conflicts(f, m->apps.n))
         return err_say(m->e, ERR_CONFIG, "conflicting flags set with --pod-manifest (see --help)");
-    if (!f->pod_manifest && m->apps.n == 0)
+    if (!f->pod_manifest && !f->is_mutable && m->apps.n == 0)
         return err_say(m->e, ERR_CONFIG,
                        "must provide at least one image or specify the pod manifest");
     if (f->start.interactive && m->apps.n > 1)
@@ -142,6 +143,35 @@ static int run_run(const struct rkt *r, void *flags, int argc, char **argv, stru
     int result = make(r, f, run_rows, argc, argv, uuid, e);
 
     return result < 0 ? result : run_prepared(r, &f->start, uuid, e);
+}
+
+int app_sandbox_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
+{
+    struct run_flags *f = flags;
+    char uuid[UUID_TEXT];
+
+    f->is_mutable = true;
+    if (argc > 0)
+        return err_say(e, ERR_USAGE, "a sandbox starts without images; `rkt app add` adds them");
+    return make(r, f, sandbox_rows, 0, argv, uuid, e) ?: run_prepared(r, &f->start, uuid, e);
+}
+
+int app_add_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
+{
+    struct making m = {.r = r, .f = flags, .e = e};
+    cleanup_pod struct pod *pod = NULL;
+
+    if (argc < 2)
+        return err_say(e, -EINVAL, "must provide the pod UUID and an IMAGEID");
+    arena_init(&m.a, MEMORY_MAX);
+    int result = run_args_parse(flags, add_rows, argc - 1, argv + 1, &m.apps, e);
+    if (result == 0 && m.apps.n != 1)
+        result = err_say(e, -EINVAL, "must give only one app");
+    result = result ?: app_find_running(r, argv[0], &pod, e) ?: make_app(&m, pod);
+    store_close(m.store);
+    run_args_free(flags, &m.apps);
+    arena_deinit(&m.a);
+    return result;
 }
 
 #define WORDS_TEXT                                                                                 \

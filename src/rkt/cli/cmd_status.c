@@ -5,6 +5,7 @@
 #include "rkt/cli/args.h"
 #include "rkt/cli/human.h"
 #include "rkt/cli/view.h"
+#include "rkt/pod/mutable.h"
 
 #define EXIT_NO_UUID_FILE 1 /* upstream's, here alone */
 #define POLL_NS           (20 * NS_PER_MS)
@@ -33,6 +34,8 @@ static bool is_ready(const struct pod *p)
         return true;
     if (p->state != POD_RUNNING)
         return false;
+    if (pod_is_mutable(p) == 1)
+        return pod_pid(p) > 0;
     arena_init(&a, VIEW_MEMORY_MAX);
     bool ready = pod_read_manifest(p, &a, &m, NULL) == 0;
     for (size_t i = 0; i < m.napps && ready; i++) {

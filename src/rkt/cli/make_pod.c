@@ -6,6 +6,9 @@
 #include "rkt/pod/name.h"
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/prepare.h"
+#include "rkt/pod/mutable.h"
+#include "rkt/prepare/apps.h"
+#include "rkt/prepare/volume.h"
 
 extern char **environ;
 
@@ -113,6 +116,8 @@ static int compose_pod(struct making *m, struct composed *ret)
 
     if (r < 0)
         return r;
+    if (m->f->is_mutable)
+        return compose_sandbox(&c, &m->f->sandbox, ret);
     return m->f->pod_manifest ? compose_file(m, &c, ret) : compose_images(m, &c, ret);
 }
 
@@ -136,20 +141,11 @@ static void warn_of_implicit(const struct implicit_volumes *volumes)
                  volumes->v[i].point);
 }
 
-static bool is_mounted(const struct pod_manifest *m, const char *volume)
-{
-    for (size_t i = 0; i < m->napps; i++)
-        for (size_t k = 0; k < m->apps[i].nmounts; k++)
-            if (strcmp(m->apps[i].mounts[k].volume, volume) == 0)
-                return true;
-    return false;
-}
-
 /* Whoever gave such a volume believes that the app's data go there. */
 static void warn_of_unused(const struct pod_manifest *m)
 {
     for (size_t i = 0; i < m->nvolumes; i++)
-        if (!is_mounted(m, m->volumes[i].name))
+        if (!pod_manifest_mounts(m, m->volumes[i].name))
             cli_note("warning: no app mounts the volume \"%s\": give it the name of a mount point, "
                      "or add --mount=volume=%s,target=PATH",
                      m->volumes[i].name, m->volumes[i].name);
@@ -180,7 +176,8 @@ int make_pod(struct making *m, char ret_uuid[static UUID_TEXT])
         return r;
     warn_of_rights(&composed.rights);
     warn_of_implicit(&composed.implicit);
-    warn_of_unused(&composed.manifest);
+    if (!m->f->is_mutable)
+        warn_of_unused(&composed.manifest);
     const struct prepare p = {.r = m->r,
                               .store = m->store,
                               .a = &m->a,
@@ -189,6 +186,7 @@ int make_pod(struct making *m, char ret_uuid[static UUID_TEXT])
                               .engine = m->engine,
                               .copy_roots = m->f->no_overlay,
                               .private_users = m->f->private_users,
+                              .sandbox = m->f->is_mutable ? &m->f->sandbox : NULL,
                               .note = cli_note,
                               .lasting = m->lasting};
     memcpy(ret_uuid, pod->uuid, UUID_TEXT);
@@ -198,4 +196,47 @@ int make_pod(struct making *m, char ret_uuid[static UUID_TEXT])
     if (r == 0)
         names_prefer_images(m->r, pod, &composed.manifest);
     return r;
+}
+
+/* The app may mount the pod's own volumes, and those of its --mnt-volume. */
+static int gather_volumes(struct making *m, const struct pod *pod, struct compose *c)
+{
+    words given = m->apps.v->flags.mnt_volumes;
+    struct pod_manifest manifest;
+    size_t n = 0;
+    int r = pod_read_manifest(pod, &m->a, &manifest, m->e);
+
+    if (r < 0)
+        return r;
+    while (given && given[n])
+        n++;
+    struct ac_volume *volumes = arena_alloc(&m->a, (manifest.nvolumes + n) * sizeof *volumes);
+    struct ac_mount *mounts = arena_alloc(&m->a, n * sizeof *mounts);
+    if (!volumes || !mounts)
+        return err_say(m->e, ERR_LIMIT, "the pod is too large");
+    for (size_t i = 0; i < manifest.nvolumes; i++)
+        if (pod_owns_volume(&manifest, manifest.volumes[i].name))
+            volumes[c->nvolumes++] = manifest.volumes[i];
+    for (size_t i = 0; r == 0 && i < n; i++)
+        r = mnt_volume_parse(&m->a, given[i], &volumes[c->nvolumes++], &mounts[c->nmounts++], m->e);
+    c->volumes = volumes;
+    c->mounts = mounts;
+    return r;
+}
+
+int make_app(struct making *m, const struct pod *pod)
+{
+    struct compose c = {.a = &m->a, .flags = &m->f->pod, .e = m->e};
+    struct composed composed;
+    int r = pod_check_mutable(pod, m->e) ?: gather_volumes(m, pod, &c);
+
+    r = r ?: store_open(m->r, &m->store, m->e) ?: compose_images(m, &c, &composed);
+    cleanup_close int lock = r ?: pod_lock_apps(pod, m->e);
+    if (lock < 0)
+        return lock;
+    warn_of_rights(&composed.rights);
+    warn_of_implicit(&composed.implicit);
+    return apps_add(
+        &(struct prepare){m->r, m->store, &m->a, &composed, m->images, .note = cli_note}, pod,
+        m->e);
 }

@@ -24,5 +24,7 @@ struct making {
 /* Opens m->store, which the caller closes. 0 and the pod's UUID, or a negative code with m->e set.
  */
 int make_pod(struct making *m, char ret_uuid[static UUID_TEXT]);
+/* The same for the one app of m, which is added to a mutable pod. */
+int make_app(struct making *m, const struct pod *pod);
 
 #endif

@@ -21,6 +21,9 @@ lib_rkt_cmd_builtin = static_library('rkt_cmd_builtin', 'builtin.c',
 lib_rkt_cmd_mds = static_library('rkt_cmd_mds', 'cmd_mds.c',
   include_directories: inc, dependencies: [dep_rkt_mds, dep_rkt_cli])
 
+lib_rkt_cmd_cri = static_library('rkt_cmd_cri', 'cmd_cri.c',
+  include_directories: inc, dependencies: [dep_rkt_cri, dep_rkt_cli])
+
 lib_rkt_cmd_fetch = static_library('rkt_cmd_fetch', 'cmd_config.c', 'cmd_fetch.c', 'cmd_trust.c',
   include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_cli])
 
@@ -29,8 +32,8 @@ lib_rkt_cmd_image = static_library('rkt_cmd_image',
   'output.c', 'pod_export.c',
   include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_pod, dep_rkt_cli])
 
-lib_rkt_cmd_run = static_library('rkt_cmd_run', 'cmd_run.c', 'make_pod.c', 'run_flags.c',
-  include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_prepare, dep_rkt_cli])
+lib_rkt_cmd_run = static_library('rkt_cmd_run', 'app_show.c', 'cmd_app.c', 'cmd_attach.c', 'cmd_run.c', 'make_pod.c', 'run_flags.c',
+  include_directories: inc, dependencies: [dep_rkt_change, dep_rkt_fetch, dep_rkt_prepare, dep_rkt_cli])
 unit_tests += [['rkt', 'rkt_run_flags', files('test_run_flags.c'),
   declare_dependency(link_with: [lib_rkt_cmd_run, lib_rkt_cmd_pod], dependencies: [dep_rkt_guard, dep_rkt_prepare, dep_rkt_net, dep_rkt_pod, dep_rkt_cli])]]
 
@@ -39,6 +42,7 @@ rkt_deps = [declare_dependency(link_with: lib_rkt_cmd_pod, dependencies: [dep_rk
 rkt_full_deps = rkt_deps + [
   declare_dependency(link_with: lib_rkt_cmd_builtin),
   declare_dependency(link_with: lib_rkt_cmd_image, dependencies: [dep_rkt_fetch, dep_rkt_pod, dep_rkt_cli]),
+  declare_dependency(link_with: lib_rkt_cmd_cri, dependencies: dep_rkt_cri),
   declare_dependency(link_with: lib_rkt_cmd_mds, dependencies: dep_rkt_mds),
   declare_dependency(link_with: lib_rkt_cmd_fetch, dependencies: [dep_rkt_fetch, dep_rkt_cli]),
   declare_dependency(link_with: lib_rkt_cmd_run, dependencies: [dep_rkt_prepare, dep_rkt_cli]),
@@ -48,7 +52,7 @@ rkt_full_deps = rkt_deps + [
 install_data('rkt.bash', rename: 'rkt', install_dir: get_option('datadir') / 'bash-completion/completions')
 
 units = get_option('prefix') / 'lib/systemd/system'
-foreach name : ['rkt-gc.service', 'rkt-metadata.service']
+foreach name : ['rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service']
   configure_file(input: name + '.in', output: name, configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: units)
 endforeach

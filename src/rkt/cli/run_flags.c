@@ -64,27 +64,41 @@ static const char *const policies[] = {"new", "update", "never", NULL};
         .help = "mount point binding a volume to a path within the preceding image's app, or "     \
                 "within all apps")
 
+#define NO_OVERLAY_ROW                                                                             \
+    OPT_BOOL("no-overlay", struct run_flags, no_overlay,                                           \
+             .help = "disable overlay filesystem: each app gets a copy of its image")
+#define POD_NAME_ROW                                                                               \
+    OPT_STR("pod-name", struct run_flags, pod_name, .arg = "NAME",                                 \
+            .help = "name that other commands accept in place of the pod's UUID")
+#define PRIVATE_USERS_ROW                                                                          \
+    OPT_BOOL("private-users", struct run_flags, private_users, .help = "run within user namespaces")
+#define PULL_POLICY_ROW                                                                            \
+    OPT_ENUM("pull-policy", struct run_flags, pull_policy, .choices = policies, .def = "new",      \
+             .help = "when to pull an image: new, update or never")
+#define VOLUME_ROW                                                                                 \
+    OPT_LIST("volume", struct run_flags, pod.volumes, .whole = true, .arg = "NAME,kind=KIND,...",  \
+             .help = "volumes to make available in the pod. Syntax: "                              \
+                     "NAME,kind=KIND,source=PATH,readOnly=BOOL,recursive=BOOL")
+#define UUID_FILE_ROW                                                                              \
+    OPT_STR("uuid-file-save", struct run_flags, uuid_file,                                         \
+            .help = "write out pod UUID to specified file")
+
 #define POD_ROWS                                                                                   \
     OPT_BOOL("inherit-env", struct run_flags, pod.inherit_env,                                     \
              .help = "inherit all environment variables not set by apps"),                         \
-        OPT_BOOL("no-overlay", struct run_flags, no_overlay,                                       \
-                 .help = "disable overlay filesystem: each app gets a copy of its image"),         \
+        NO_OVERLAY_ROW,                                                                            \
         OPT_BOOL("no-store", struct run_flags, no_store, .hidden = true,                           \
                  .help = "an older form of --pull-policy=update"),                                 \
         OPT_STR("pod-manifest", struct run_flags, pod_manifest,                                    \
                 .help = "the path to the pod manifest. If it's non-empty, then only '--net', "     \
                         "'--no-overlay' and '--interactive' will have effect"),                    \
-        OPT_STR("pod-name", struct run_flags, pod_name, .arg = "NAME",                             \
-                .help = "name that other commands accept in place of the pod's UUID"),             \
+        POD_NAME_ROW,                                                                              \
         OPT_LIST("port", struct run_flags, pod.ports, .whole = true,                               \
                  .arg = "NAME:[HOSTIP:]HOSTPORT",                                                  \
                  .help = "ports to expose on the host (requires contained network). Syntax: "      \
                          "--port=NAME:[HOSTIP:]HOSTPORT. NAME is a port of an image, or any port " \
                          "written as 80-tcp"),                                                     \
-        OPT_BOOL("private-users", struct run_flags, private_users,                                 \
-                 .help = "run within user namespaces"),                                            \
-        OPT_ENUM("pull-policy", struct run_flags, pull_policy, .choices = policies, .def = "new",  \
-                 .help = "when to pull an image: new, update or never"),                           \
+        PRIVATE_USERS_ROW, PULL_POLICY_ROW,                                                        \
         OPT_LIST("set-env", struct run_flags, pod.env, .whole = true, .arg = "NAME=VALUE",         \
                  .help = "environment variable to set for apps, in the form key=value"),           \
         OPT_LIST("set-env-file", struct run_flags, pod.env_files, .whole = true,                   \
@@ -103,19 +117,10 @@ static const char *const policies[] = {"new", "update", "never", NULL};
                 .help = "refused: use --stage1-path"),                                             \
         OPT_BOOL("store-only", struct run_flags, store_only, .hidden = true,                       \
                  .help = "an older form of --pull-policy=never"),                                  \
-        OPT_LIST("volume", struct run_flags, pod.volumes, .whole = true,                           \
-                 .arg = "NAME,kind=KIND,...",                                                      \
-                 .help = "volumes to make available in the pod. Syntax: "                          \
-                         "NAME,kind=KIND,source=PATH,readOnly=BOOL,recursive=BOOL")
+        VOLUME_ROW
 
 const struct opt run_rows[] = {
-    RUN_PREPARED_ROWS,
-    POD_ROWS,
-    MOUNT_ROW,
-    APP_ROWS,
-    OPT_STR("uuid-file-save", struct run_flags, uuid_file,
-            .help = "write out pod UUID to specified file"),
-    OPT_END,
+    RUN_PREPARED_ROWS, POD_ROWS, MOUNT_ROW, APP_ROWS, UUID_FILE_ROW, OPT_END,
 };
 
 const struct opt prepare_rows[] = {
@@ -128,7 +133,60 @@ const struct opt prepare_rows[] = {
     OPT_END,
 };
 
-static const struct opt app_rows[] = {MOUNT_ROW, APP_ROWS, OPT_END};
+const struct opt sandbox_rows[] = {
+    START_ROWS,
+    NO_OVERLAY_ROW,
+    POD_NAME_ROW,
+    PRIVATE_USERS_ROW,
+    VOLUME_ROW,
+    UUID_FILE_ROW,
+    OPT_LIST("port", struct run_flags, pod.ports, .whole = true,
+             .arg = "NAME:PROTOCOL:PODPORT:[HOSTIP]:HOSTPORT",
+             .help = "port to expose on the host; 80-tcp:8080 is a shorter form"),
+    OPT_LIST("annotation", struct run_flags, sandbox.annotations, .whole = true,
+             .arg = "NAME=VALUE", .help = "annotation of the pod"),
+    OPT_LIST("user-annotation", struct run_flags, sandbox.user_annotations, .whole = true,
+             .arg = "NAME=VALUE", .help = "user annotation of the pod"),
+    OPT_LIST("user-label", struct run_flags, sandbox.user_labels, .whole = true,
+             .arg = "NAME=VALUE", .help = "user label of the pod"),
+    OPT_LIST("sysctl", struct run_flags, sandbox.sysctls, .whole = true, .arg = "NAME=VALUE",
+             .help = "kernel setting of the pod's network or IPC namespace"),
+    OPT_STR("cgroup-parent", struct run_flags, sandbox.cgroup_parent, .arg = "PATH",
+            .help = "the cgroup in which those of the apps are made (default: /rkt)"),
+    OPT_END,
+};
+
+#define LATER_APP_ROWS                                                                             \
+    OPT_LIST("mnt-volume", struct run_flags, app.mnt_volumes, .whole = true,                       \
+             .arg = "name=NAME,kind=KIND,target=PATH,...",                                         \
+             .help = "a volume and its mount at once, with the parameters of --volume"),           \
+        OPT_STR("stdin", struct run_flags, app.streams[0], .arg = "MODE",                          \
+                .help = "null, or stream or tty for input from `rkt attach`"),                     \
+        OPT_STR("stdout", struct run_flags, app.streams[1], .arg = "MODE",                         \
+                .help =                                                                            \
+                    "log, stream, tty or null; all but null are logged and can be attached to"),   \
+        OPT_STR("stderr", struct run_flags, app.streams[2], .arg = "MODE", .help = "as --stdout"), \
+        OPT_BOOL("stdin-once", struct run_flags, app.stdin_once,                                   \
+                 .help = "close the app's input when that of the first attached client ends"),     \
+        OPT_STR("log-path", struct run_flags, app.log_path, .arg = "PATH",                         \
+                .help = "write the log there, and leave its rotation to others"),                  \
+        OPT_STR("pid", struct run_flags, app.pid, .arg = "pod|host|app:NAME",                      \
+                .help = "whose PID namespace the app joins (default: the pod's)"),                 \
+        OPT_BOOL(                                                                                  \
+            "privileged", struct run_flags, app.privileged,                                        \
+            .help =                                                                                \
+                "all capabilities and devices, a writable /proc and /sys, and no seccomp filter"), \
+        OPT_LIST("masked-paths", struct run_flags, app.masked_paths,                               \
+                 .help = "paths to hide; this and --read-only-paths replace the default lists"),   \
+        OPT_LIST("read-only-paths", struct run_flags, app.read_only_paths,                         \
+                 .help = "paths to make read-only"),                                               \
+        OPT_LIST("cgroup-conf", struct run_flags, app.cgroup_conf, .whole = true,                  \
+                 .arg = "FILE=VALUE",                                                              \
+                 .help = "write a value to a file of the app's cgroup, such as cpuset.cpus=0")
+
+const struct opt add_rows[] = {PULL_POLICY_ROW, MOUNT_ROW, APP_ROWS, LATER_APP_ROWS, OPT_END};
+
+static const struct opt app_rows[] = {MOUNT_ROW, APP_ROWS, LATER_APP_ROWS, OPT_END};
 
 /* ---- words ----------------------------------------------------------------------------------- */
 

@@ -13,6 +13,7 @@
 #include "rkt/net/net.h"
 #include "rkt/pod/elsewhere.h"
 #include "rkt/pod/name.h"
+#include "rkt/pod/mutable.h"
 
 #define DNS_MEMORY_MAX (1 << 20) /* of what --hosts-entry is parsed to */
 
@@ -98,6 +99,7 @@ static void add_flags(struct words *w, const struct rkt *r, const struct run_pre
     add_if(w, r->debug, "--debug");
     add_net(w, f->net);
     add_if(w, f->interactive, "--interactive");
+    add_if(w, pod_is_mutable(p) == 1, "--mutable");
     add_value(w, "--hostname", f->hostname);
     if (dns->resolv != DNS_DEFAULT || dns->hosts != DNS_DEFAULT) {
         dns_mode_text(dns, modes);

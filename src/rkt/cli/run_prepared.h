@@ -18,7 +18,7 @@ struct run_prepared_flags {
 #define BEST_EFFORT_ROW                                                                            \
     OPT_BOOL("best-effort-limits", struct run_prepared_flags, best_effort_limits,                  \
              .help = "go on without limits that cannot be enforced here, instead of refusing")
-#define RUN_PREPARED_ROWS                                                                          \
+#define START_ROWS                                                                                 \
     OPT_LIST("net", struct run_prepared_flags, net, .bare = "default",                             \
              .help = "configure the pod's networking. Optionally, pass a list of user-configured " \
                      "networks to load and set arguments to pass to each network, respectively. "  \
@@ -39,12 +39,14 @@ struct run_prepared_flags {
                 .help = "pod's hostname. If empty, it will be \"rkt-$PODUUID\""),                  \
         OPT_ENUM("ipc", struct run_prepared_flags, ipc, .choices = ipc_choices, .def = "auto",     \
                  .help = "whether to stay in the host IPC namespace: auto, private or parent"),    \
-        OPT_BOOL("interactive", struct run_prepared_flags, interactive,                            \
-                 .help = "run pod interactively. If true, only one image may be supplied."),       \
         OPT_BOOL("mds-register", struct run_prepared_flags, mds_register,                          \
                  .help = "register pod with metadata service. needs network connectivity to the "  \
                          "host (--net=(default|default-restricted|host)"),                         \
         BEST_EFFORT_ROW
+#define RUN_PREPARED_ROWS                                                                          \
+    START_ROWS,                                                                                    \
+        OPT_BOOL("interactive", struct run_prepared_flags, interactive,                            \
+                 .help = "run pod interactively. If true, only one image may be supplied.")
 
 extern const char *const ipc_choices[];
 extern const struct opt run_prepared_opts[];

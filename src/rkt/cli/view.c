@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "wire/json/json_indent.h"
+#include "rkt/pod/mutable.h"
 
 /* Whether the folder is past its preparation. */
 static bool has_manifest(const struct pod *p)
@@ -17,6 +18,7 @@ int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err
     pod_name_read(p, ret->name);
     int r = has_manifest(p) ? pod_read_manifest(p, a, &ret->manifest, e) : 0;
 
+    ret->is_mutable = pod_is_mutable(p) == 1;
     /* A removal that is under way, or has failed, may have taken the manifest already. */
     if (r == -ENOENT && (p->state == POD_EXITED_GARBAGE || p->state == POD_EXITED_DELETING))
         r = 0;
@@ -80,21 +82,13 @@ static struct json *networks_json(const struct view *v, struct arena *a)
     return list;
 }
 
-static const struct ac_volume *volume_of(const struct view *v, const char *name)
-{
-    for (size_t i = 0; i < v->manifest.nvolumes; i++)
-        if (strcmp(v->manifest.volumes[i].name, name) == 0)
-            return &v->manifest.volumes[i];
-    return NULL;
-}
-
 static void set_mounts(struct json *obj, const struct view *v, const struct pod_app *app,
                        struct arena *a)
 {
     struct json *list = json_arr(a);
 
     for (size_t i = 0; i < app->nmounts; i++) {
-        const struct ac_volume *volume = volume_of(v, app->mounts[i].volume);
+        const struct ac_volume *volume = pod_manifest_volume(&v->manifest, app->mounts[i].volume);
         if (!volume || volume->empty)
             continue;
         struct json *m = json_obj(a);
@@ -117,7 +111,7 @@ static const char *app_state(const struct pod *p, const struct app_seen *seen)
     return p->state == POD_RUNNING ? "running" : "unknown"; /* it ended while nobody looked */
 }
 
-static struct json *app_json(const struct view *v, const struct pod_app *app, struct arena *a)
+struct json *view_app_json(const struct view *v, const struct pod_app *app, struct arena *a)
 {
     struct json *obj = json_obj(a);
     struct app_seen seen;
@@ -125,7 +119,8 @@ static struct json *app_json(const struct view *v, const struct pod_app *app, st
     pod_app_seen(v->pod, app->name, &seen);
     json_set_cstr(obj, "name", json_cstr(a, app->name));
     json_set_cstr(obj, "state", json_cstr(a, app_state(v->pod, &seen)));
-    set_time(obj, a, "created_at", v->created_ns);
+    set_time(obj, a, "created_at",
+             v->is_mutable ? pod_app_added_ns(v->pod, app->name) : v->created_ns);
     set_time(obj, a, "started_at", seen.started_ns);
     set_time(obj, a, "finished_at", seen.finished_ns);
     if (seen.exited)
@@ -151,7 +146,7 @@ struct json *view_json(const struct view *v, struct arena *a)
         json_set_cstr(obj, "networks", networks_json(v, a));
     for (size_t i = 0; i < v->manifest.napps; i++) {
         json_add(names, json_cstr(a, v->manifest.apps[i].name));
-        json_add(apps, app_json(v, &v->manifest.apps[i], a));
+        json_add(apps, view_app_json(v, &v->manifest.apps[i], a));
     }
     if (v->manifest.napps) {
         json_set_cstr(obj, "app_names", names);

@@ -21,6 +21,7 @@ struct view { /* lies in the arena; the pod is borrowed */
     struct pod_manifest manifest; /* no apps while it is being prepared */
     struct net_info *nets;
     size_t nnets;
+    bool is_mutable;
     uint64_t created_ns, started_ns; /* 0: not known, not yet */
 };
 
@@ -29,6 +30,7 @@ int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err
 const char *view_networks(const struct view *v, struct arena *a);
 /* The object of --format=json. */
 struct json *view_json(const struct view *v, struct arena *a);
+struct json *view_app_json(const struct view *v, const struct pod_app *app, struct arena *a);
 
 /* The values of --format. */
 enum format { FORMAT_TEXT, FORMAT_JSON, FORMAT_JSON_PRETTY };

@@ -26,23 +26,24 @@ static int enter_own(const struct inside *p, struct err *e)
 
 /* The file is the process' own only while it can be looked at by others, which matters to a pod
  * with its own users; for that moment there is nothing in it they could use. */
-static int write_oom_score(const struct inside *p, int score)
+static int write_oom_score(bool in_users, int score)
 {
     char text[16];
     int n = snprintf(text, sizeof(text), "%d", score);
 
-    if (p->own_users && prctl(PR_SET_DUMPABLE, 1) < 0)
+    if (in_users && prctl(PR_SET_DUMPABLE, 1) < 0)
         return -errno;
     cleanup_close int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     int r = fd < 0 || write(fd, text, (size_t)n) != n ? -errno : 0;
-    return p->own_users && prctl(PR_SET_DUMPABLE, 0) < 0 ? -errno : r;
+    return in_users && prctl(PR_SET_DUMPABLE, 0) < 0 ? -errno : r;
 }
 
-static int set_oom_score(const struct inside *p, const struct app_limits *l, struct err *e)
+int app_set_oom_score(const struct settings *s, const struct app_limits *l, bool in_users,
+                      struct err *e)
 {
-    int r = l->oom_score_given ? write_oom_score(p, l->oom_score_adj) : 0;
+    int r = l->oom_score_given ? write_oom_score(in_users, l->oom_score_adj) : 0;
 
-    if (r == 0 || p->settings->best_effort_limits)
+    if (r == 0 || s->best_effort_limits)
         return 0;
     return err_set(e, r,
                    "set the OOM score adjustment to %d (less than now needs CAP_SYS_RESOURCE)",
@@ -60,15 +61,27 @@ static int move_top(int root, const char *name, const char *from, struct err *e)
     return r < 0 ? err_set(e, r, "mount /%s: it has to be a folder in the image", name) : 0;
 }
 
-/* With fly the target may lie in a volume, /dev or /sys, whose mounts propagate to the host. */
-static int mount_one(int root, const struct plan_mount *m, bool fly, struct err *e)
+/* Whether the mount lies in an earlier one that is shared with the host. */
+static bool is_below_shared(const struct plan_app *app, const struct plan_mount *m)
+{
+    for (const struct plan_mount *o = app->mounts; o < m; o++) {
+        const size_t n = o->shared ? strlen(o->place) : 0;
+        if (n && strncmp(m->place ?: m->target, o->place, n) == 0 &&
+            (m->place ?: m->target)[n] == '/')
+            return true;
+    }
+    return false;
+}
+
+/* locally: the target may lie in a volume, /dev or /sys, whose mounts propagate to the host. */
+static int mount_one(int root, const struct plan_mount *m, bool locally, struct err *e)
 {
     struct stat st;
 
     if (fstat(m->fd, &st) < 0)
         return err_set(e, -errno, "look at what belongs on \"%s\"", m->target);
     cleanup_close int at = target_open(root, m->target, S_ISDIR(st.st_mode));
-    int r = at < 0 ? at : fly ? mnt_attach_locally(m->fd, at) : mnt_attach(m->fd, at, "");
+    int r = at < 0 ? at : locally ? mnt_attach_locally(m->fd, at) : mnt_attach(m->fd, at, "");
     return r < 0 ? err_set(e, r, "mount on \"%s\"", m->target) : 0;
 }
 
@@ -82,7 +95,7 @@ static int mount_all(const struct plan_app *app, bool fly, struct err *e)
     if (r == 0)
         r = move_top(app->root, "sys", "/sys", e);
     for (size_t i = 0; i < app->nmounts && r == 0; i++)
-        r = mount_one(app->root, &app->mounts[i], fly, e);
+        r = mount_one(app->root, &app->mounts[i], fly || is_below_shared(app, &app->mounts[i]), e);
     return r < 0 ? r : move_top(app->root, "proc", "/proc", e);
 }
 
@@ -108,14 +121,14 @@ static void add_usual_files(const struct plan_app *app)
         (void)mknodat(app->root, ".dockerenv", S_IFREG | 0644, 0);
 }
 
-static int enter_root(const struct plan_app *app, bool fly, struct err *e)
+static int enter_root(const struct inside *p, const struct plan_app *app, struct err *e)
 {
     int r = mnt_attach(app->root, AT_FDCWD, "/root");
 
     if (r < 0)
         return err_set(e, r, "mount the app's root");
     add_usual_files(app);
-    r = mount_all(app, fly, e);
+    r = mount_all(app, p->fly, e) ?: mask_paths(p, app, e);
     if (r < 0)
         return r;
     make_working_dir(app);
@@ -126,11 +139,14 @@ static int enter_root(const struct plan_app *app, bool fly, struct err *e)
 }
 
 /* The app may open its output again by name (/dev/stdout), as the user it runs as. */
-static int connect_stdio(const struct inside *p, uint32_t index, uid_t uid, struct err *e)
+static int connect_stdio(const struct inside *p, uint32_t index, const struct confine *c,
+                         struct err *e)
 {
+    const uid_t uid = c->uid;
     const struct plan_app *app = &p->plan.apps[index];
     bool terminal = app->stdio[0] < 0;
-    cleanup_close int tty = terminal ? console_open_inside(p->events, index, e) : -1;
+    cleanup_close int tty =
+        terminal ? console_open_inside(p->events, index, !c->leads_session, e) : -1;
 
     if (terminal && tty < 0)
         return tty;
@@ -143,6 +159,16 @@ static int connect_stdio(const struct inside *p, uint32_t index, uid_t uid, stru
     return 0;
 }
 
+int app_enter(const struct inside *p, uint32_t index, struct confine *c, struct err *e)
+{
+    const struct plan_app *app = &p->plan.apps[index];
+    int r = enter_root(p, app, e);
+
+    if (r == 0)
+        r = account_resolve(app->app->user, app->app->group, &c->uid, &c->gid, e);
+    return r == 0 ? connect_stdio(p, index, c, e) : r;
+}
+
 static int prepare_app(const struct inside *p, uint32_t index, struct confine *c, struct err *e)
 {
     const struct plan_app *app = &p->plan.apps[index];
@@ -151,21 +177,15 @@ static int prepare_app(const struct inside *p, uint32_t index, struct confine *c
     if (r == 0 && app->pid1)
         r = template_renew_proc(p, e);
     if (r == 0)
-        r = set_oom_score(p, &app->limits, e);
+        r = app_set_oom_score(p->settings, &app->limits, p->own_users, e);
     if (r == 0 && setsid() < 0)
         r = err_set(e, -errno, "begin a session");
-    if (r == 0)
-        r = enter_root(app, p->fly, e);
-    if (r == 0)
-        r = account_resolve(app->app->user, app->app->group, &c->uid, &c->gid, e);
-    if (r == 0)
-        r = connect_stdio(p, index, c->uid, e);
-    return r;
+    return r == 0 ? app_enter(p, index, c, e) : r;
 }
 
 /* They get the numbers from 3 on. The others are really closed: the process stays, beside the app,
  * when there is a handler for its end. */
-static void keep_only(int *fds, int n)
+void app_keep_only(int *fds, int n)
 {
     int high[KEPT_MAX];
 
@@ -180,11 +200,11 @@ static void keep_only(int *fds, int n)
     close_range((unsigned)(3 + n), ~0U, 0);
 }
 
-noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2])
+struct confine app_confinement(const struct inside *p, uint32_t index)
 {
     const struct plan_app *app = &p->plan.apps[index];
-    struct err e = {0};
-    struct confine c = {
+
+    return (struct confine){
         .gids = app->app->gids,
         .ngids = app->app->ngids,
         .caps = app->limits.caps & p->caps_max,
@@ -193,6 +213,13 @@ noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2
         .seccomp = app->seccomp,
         .parent = p->fly ? p->supervisor : 0,
     };
+}
+
+noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2])
+{
+    const struct plan_app *app = &p->plan.apps[index];
+    struct confine c = app_confinement(p, index);
+    struct err e = {0};
 
     failpoint_role("app");
     if (prepare_app(p, index, &c, &e) < 0) {
@@ -202,6 +229,6 @@ noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2
     failpoint();
     program_reset_signals();
     int kept[KEPT_MAX] = {ready[0], ready[1], p->up};
-    keep_only(kept, p->up < 0 ? 2 : 3);
+    app_keep_only(kept, p->up < 0 ? 2 : 3);
     program_run(app, &c, kept, kept[2]);
 }

@@ -10,14 +10,14 @@
 #include "rkt/engine/engine.h"
 #include "rkt/engine/failpoint.h"
 
-#define PATH_LEN 512
-
 struct group { /* one of an app's, while it is made */
     struct hierarchy where;
     int dir;
     char *path;
 };
 struct groups {
+    const struct cgroup_place *place;
+    const char *app;
     struct group v[CG_CONTROLLERS];
     size_t n;
 };
@@ -30,75 +30,27 @@ static void cleanup_groups_p(struct groups *g)
     }
 }
 
-static int make_dir(const struct hierarchy *h, const char *path)
-{
-    char parent[PATH_LEN];
-
-    if (mkdir(path, 0755) < 0 && errno == ENOENT) {
-        snprintf(parent, sizeof(parent), "%s/" CGROUP_PARENT, h->path);
-        (void)mkdir(parent, 0755);
-        (void)mkdir(path, 0755);
-    }
-    failpoint();
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd < 0 ? -errno : fd;
-}
-
 /* The app's group in that hierarchy, made when it is first asked for. */
-static int group_in(struct groups *g, const struct hierarchy *h, const char *uuid, const char *app)
+static int group_in(struct groups *g, const struct hierarchy *h)
 {
     for (size_t i = 0; i < g->n; i++)
         if (strcmp(g->v[i].where.path, h->path) == 0)
             return g->v[i].dir;
-    cleanup_free char *path = xasprintf("%s/" CGROUP_PARENT "/%s.%s", h->path, uuid, app);
-    int fd = make_dir(h, path);
-    if (fd >= 0)
-        g->v[g->n++] = (struct group){*h, fd, take_ptr(&path)};
+    cleanup_free char *path =
+        xasprintf("%s/%s/%s.%s", h->path, g->place->parent, g->place->uuid, g->app);
+    int r = group_make(h, path);
+    failpoint();
+    int fd = r < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return r < 0 ? r : -errno;
+    g->v[g->n++] = (struct group){*h, fd, take_ptr(&path)};
     return fd;
 }
 
-static int write_at(int dir, const char *file, const char *value)
-{
-    cleanup_close int fd = openat(dir, file, O_WRONLY | O_CLOEXEC);
-
-    failpoint();
-    return fd < 0 || write(fd, value, strlen(value)) < 0 ? -errno : 0;
-}
-
-/* Only the machine's topmost group, which has no type, may have both processes and controllers
- * below it. In a container the topmost we see is another. The kernel would hand down pids from
- * there all the same, and then let no process into the groups below. */
-static bool has_processes(const char *group)
-{
-    char path[PATH_LEN], byte;
-
-    snprintf(path, sizeof(path), "%s/cgroup.type", group);
-    if (access(path, F_OK) < 0)
-        return false;
-    snprintf(path, sizeof(path), "%s/cgroup.procs", group);
-    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read(fd, &byte, 1) == 1;
-}
-
-/* Version 2 gives a group the controllers that its parents hand down. -EBUSY: one cannot. */
-static int hand_down(const struct hierarchy *h, enum controller c)
-{
-    static const char *const parents[] = {"", "/" CGROUP_PARENT};
-    char path[PATH_LEN], word[32];
-    int r = has_processes(h->path) ? -EBUSY : 0;
-
-    snprintf(word, sizeof(word), "+%s", controller_name(c));
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(parents); i++) {
-        snprintf(path, sizeof(path), "%s%s/cgroup.subtree_control", h->path, parents[i]);
-        r = write_at(AT_FDCWD, path, word);
-    }
-    return r;
-}
-
-static int set_limit(struct groups *g, const struct limit *l, const char *uuid, const char *app)
+static int set_limit(struct groups *g, const struct limit *l)
 {
     struct hierarchy h = hierarchy_of(l->controller);
-    int dir = h.version ? group_in(g, &h, uuid, app) : -EOPNOTSUPP;
+    int dir = h.version ? group_in(g, &h) : -EOPNOTSUPP;
     int r = dir < 0 ? dir : 0;
 
     for (size_t i = 0; r == 0 && i < LIMIT_FILES_MAX; i++) {
@@ -106,9 +58,10 @@ static int set_limit(struct groups *g, const struct limit *l, const char *uuid, 
                    *value = l->files[h.version - 1][i].value;
         if (!file)
             break;
-        r = write_at(dir, file, value);
-        if (r == -ENOENT && h.version == 2 && (r = hand_down(&h, l->controller)) == 0)
-            r = write_at(dir, file, value);
+        r = group_write(dir, file, value);
+        if (r == -ENOENT && h.version == 2 &&
+            (r = group_hand_down(&h, g->place, l->controller)) == 0)
+            r = group_write(dir, file, value);
     }
     return r == -ENOENT ? -EOPNOTSUPP : r;
 }
@@ -134,15 +87,14 @@ static uint64_t tasks_max(void)
 }
 
 /* The limit on tasks is ours, so a machine without it is no reason to refuse a pod. */
-static int set_limits(struct groups *g, const char *uuid, const struct plan_app *app, bool lenient,
-                      struct err *e)
+static int set_limits(struct groups *g, const struct plan_app *app, bool lenient, struct err *e)
 {
     struct limit limits[LIMITS_MAX];
     size_t n = limits_list(&app->limits, tasks_max(), limits);
 
     for (size_t i = 0; i < n; i++) {
         const char *name = controller_name(limits[i].controller);
-        int r = set_limit(g, &limits[i], uuid, app->name);
+        int r = set_limit(g, &limits[i]);
         if (r == 0 || ((r == -EOPNOTSUPP || r == -EBUSY) && limits[i].controller == CG_PIDS))
             continue;
         if (!lenient)
@@ -155,18 +107,76 @@ static int set_limits(struct groups *g, const char *uuid, const struct plan_app 
 }
 
 /* Never left out: a pod that makes a node for the host's disk must not be able to open it. */
-static int set_devices(struct groups *g, const char *uuid, const struct plan_app *app,
-                       struct err *e)
+static int set_devices(struct groups *g, const struct plan_app *app, struct err *e)
 {
     cleanup_free struct device_rule *rules = xcalloc(DEVICE_RULES_MAX, sizeof(*rules));
     size_t n = devices_list(app, rules);
     struct hierarchy h = hierarchy_of(CG_DEVICES);
-    int dir = h.version ? group_in(g, &h, uuid, app->name) : -EOPNOTSUPP;
+    int dir = h.version ? group_in(g, &h) : -EOPNOTSUPP;
 
     if (dir < 0)
         return err_set(e, dir, "make a control group for devices below " CGROUP_ROOT);
     int r = h.version == 1 ? devices_limit_v1(dir, rules, n) : devices_limit_v2(dir, rules, n);
     return r < 0 ? err_set(e, r, "limit the devices of app \"%s\"", app->name) : 0;
+}
+
+/* A controller that cannot be had matters only to a limit, which says so itself. */
+static int join_all(struct groups *g, struct err *e)
+{
+    for (enum controller c = 0; c < CG_CONTROLLERS; c++) {
+        const struct hierarchy h = hierarchy_of(c);
+        const int dir = h.version ? group_in(g, &h) : 0;
+
+        if (dir < 0)
+            return err_set(e, dir, "make a control group in %s/%s", h.path, g->place->parent);
+        if (h.version == 2 && c != CG_DEVICES)
+            (void)group_hand_down(&h, g->place, c);
+    }
+    return 0;
+}
+
+/* The name of a file begins with its controller, so only one hierarchy has it. */
+static int write_conf(const struct groups *g, const struct ac_pairs *conf, struct err *e)
+{
+    for (const struct ac_pair *p = conf->v; p && p < conf->v + conf->n; p++) {
+        const bool optional = p->name[0] == '-';
+        int r = -ENOENT;
+
+        for (size_t i = 0; r == -ENOENT && i < g->n; i++)
+            r = group_write(g->v[i].dir, p->name + optional, p->value);
+        if (r < 0 && !(optional && r == -ENOENT))
+            return err_set(e, r, "set %s to \"%s\" in the app's control group", p->name + optional,
+                           p->value);
+    }
+    return 0;
+}
+
+/* Version 2 would kill the app instead. */
+static bool uses_more(const struct groups *g, uint64_t bytes)
+{
+    static const char *const files[] = {"memory.usage_in_bytes", "memory.current"};
+    cleanup_buf struct buf text = {.max = 32};
+
+    for (size_t i = 0; bytes && i < g->n; i++)
+        if (file_read(g->v[i].dir, files[g->v[i].where.version - 1], &text) == 0)
+            return buf_cstr(&text) && strtoull(buf_cstr(&text), NULL, 10) > bytes;
+    return false;
+}
+
+int cgroup_update(const struct cgroup_place *place, const struct plan_app *app, bool lenient,
+                  struct err *e)
+{
+    __attribute__((cleanup(cleanup_groups_p))) struct groups g = {place, app->name};
+    const int r = join_all(&g, e);
+
+    if (r < 0)
+        return r;
+    if (uses_more(&g, app->limits.memory_bytes))
+        return err_say(e, -EBUSY, "app \"%s\" uses more memory than the new limit", app->name);
+    /* In version 1, the limit of memory and swap has to rise before that of memory, and fall after.
+     */
+    (void)write_conf(&g, &app->options.cgroup_conf, NULL);
+    return set_limits(&g, app, lenient, e) ?: write_conf(&g, &app->options.cgroup_conf, e);
 }
 
 /* A group is entered by a file that the parent has opened: in a namespace of its own users, a
@@ -186,19 +196,22 @@ static int open_group(struct cgroup_set *s, int version, int dir)
     return s->v2 < 0 ? -errno : 0;
 }
 
-int cgroup_make(const char *uuid, const struct plan_app *app, bool lenient, bool all_devices,
-                struct cgroup_set *ret, struct err *e)
+int cgroup_make(const struct cgroup_place *place, const struct plan_app *app, bool lenient,
+                bool all_devices, struct cgroup_set *ret, struct err *e)
 {
-    __attribute__((cleanup(cleanup_groups_p))) struct groups g = {.n = 0};
+    __attribute__((cleanup(cleanup_groups_p))) struct groups g = {place, app->name};
 
     *ret = (struct cgroup_set){.v2 = -1, .v2_procs = -1};
-    int r = all_devices ? 0 : set_devices(&g, uuid, app, e);
+    int r = place->all_controllers ? join_all(&g, e) : 0;
+    if (r == 0 && !all_devices)
+        r = set_devices(&g, app, e);
     if (r == 0)
-        r = set_limits(&g, uuid, app, lenient, e);
+        r = set_limits(&g, app, lenient, e) ?: write_conf(&g, &app->options.cgroup_conf, e);
     for (size_t i = 0; i < g.n && r == 0; i++) {
         r = open_group(ret, g.v[i].where.version, g.v[i].dir);
         if (r < 0)
             err_set(e, r, "open the control group \"%s\"", g.v[i].path);
+        ret->made_below[ret->nmade] = strlen(g.v[i].where.path);
         ret->made[ret->nmade++] = take_ptr(&g.v[i].path);
     }
     return r;
@@ -292,15 +305,16 @@ int cgroup_remove_made(struct cgroup_set *s)
 /* ---- what exists already ------------------------------------------------------------------------
  */
 
-int cgroup_open(const char *uuid, const char *app, struct cgroup_set *ret, struct err *e)
+int cgroup_open(const struct cgroup_place *place, const char *app, struct cgroup_set *ret,
+                struct err *e)
 {
     struct hierarchy all[CG_CONTROLLERS + 1];
     size_t n = hierarchies_all(all);
-    char path[PATH_LEN];
+    char path[GROUP_PATH];
 
     *ret = (struct cgroup_set){.v2 = -1, .v2_procs = -1};
     for (size_t i = 0; i < n; i++) {
-        snprintf(path, sizeof(path), "%s/" CGROUP_PARENT "/%s.%s", all[i].path, uuid, app);
+        snprintf(path, sizeof(path), "%s/%s/%s.%s", all[i].path, place->parent, place->uuid, app);
         cleanup_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         int r = dir < 0 ? -errno : open_group(ret, all[i].version, dir);
         if (r < 0 && r != -ENOENT)

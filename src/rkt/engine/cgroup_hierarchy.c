@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <sys/vfs.h>
 
-static const char *const names[] = {"devices", "pids", "memory", "cpu"};
+static const char *const names[] = {"devices", "pids",  "memory", "cpu",    "cpuacct",
+                                    "cpuset",  "blkio", "io",     "hugetlb"};
 
 const char *controller_name(enum controller c)
 {

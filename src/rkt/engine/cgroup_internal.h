@@ -7,9 +7,20 @@
 #include "rkt/engine/cgroup.h"
 
 #define HIERARCHY_PATH 64
-#define CGROUP_PARENT  "rkt" /* the groups of all pods lie in one, called UUID.APP */
+#define GROUP_PATH     (HIERARCHY_PATH + CGROUP_PARENT_MAX + 384) /* with UUID.APP and a file */
 
-enum controller { CG_DEVICES, CG_PIDS, CG_MEMORY, CG_CPU, CG_CONTROLLERS };
+enum controller {
+    CG_DEVICES,
+    CG_PIDS,
+    CG_MEMORY,
+    CG_CPU,
+    CG_CPUACCT,
+    CG_CPUSET,
+    CG_BLKIO,
+    CG_IO,
+    CG_HUGETLB,
+    CG_CONTROLLERS
+};
 
 struct hierarchy {
     int version;               /* 1, 2; 0: this machine has the controller nowhere */
@@ -22,6 +33,13 @@ const char *controller_name(enum controller c);
 struct hierarchy hierarchy_v2(void);
 /* Every hierarchy a pod may have groups in, each once. Their number. */
 size_t hierarchies_all(struct hierarchy ret[CG_CONTROLLERS + 1]);
+
+/* The files of cgroup_tree.c. Each returns 0 or a negated errno. */
+int group_write(int dir, const char *file, const char *value);
+/* Makes the group at path, which lies in h, and the groups above it that are missing. */
+int group_make(const struct hierarchy *h, const char *path);
+/* Gives the groups below place->parent a controller of version 2. -EBUSY: that cannot be done. */
+int group_hand_down(const struct hierarchy *h, const struct cgroup_place *place, enum controller c);
 
 #define LIMIT_FILES_MAX 2
 struct limit { /* a value for a file of a controller, in the words of each version */

@@ -89,14 +89,15 @@ static int remove_group(int parent, const char *name)
     return -EBUSY;
 }
 
-static int remove_in(const struct hierarchy *h, const char *uuid)
+static int remove_in(const struct hierarchy *h, const struct cgroup_place *place)
 {
-    char path[PATH_LEN];
+    const char *uuid = place->uuid;
+    char path[GROUP_PATH];
     struct dirent *entry;
     size_t n = strlen(uuid);
     int failure = 0;
 
-    snprintf(path, sizeof(path), "%s/" CGROUP_PARENT, h->path);
+    snprintf(path, sizeof(path), "%s/%s", h->path, place->parent);
     DIR *d = opendir(path);
     if (!d)
         return errno == ENOENT ? 0 : -errno;
@@ -109,16 +110,31 @@ static int remove_in(const struct hierarchy *h, const char *uuid)
     return failure;
 }
 
-int cgroup_remove(const char *uuid, struct err *e)
+static int remove_app_in(const struct hierarchy *h, const struct cgroup_place *place,
+                         const char *app)
+{
+    cleanup_free char *path = xasprintf("%s/%s", h->path, place->parent);
+    cleanup_free char *name = xasprintf("%s.%s", place->uuid, app);
+    cleanup_close int parent = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return parent >= 0 ? remove_group(parent, name) : errno == ENOENT ? 0 : -errno;
+}
+
+int cgroup_remove_app(const struct cgroup_place *place, const char *app, struct err *e)
 {
     struct hierarchy all[CG_CONTROLLERS + 1];
     size_t n = hierarchies_all(all);
     int failure = 0;
 
     for (size_t i = 0; i < n; i++) {
-        int r = remove_in(&all[i], uuid);
+        int r = app ? remove_app_in(&all[i], place, app) : remove_in(&all[i], place);
         if (r < 0)
             failure = err_set(e, r, "remove the pod's control groups in %s", all[i].path);
     }
     return failure;
+}
+
+int cgroup_remove(const struct cgroup_place *place, struct err *e)
+{
+    return cgroup_remove_app(place, NULL, e);
 }

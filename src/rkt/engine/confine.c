@@ -7,6 +7,7 @@
 #include <linux/sched.h>
 #include <linux/seccomp.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
@@ -50,7 +51,8 @@ int confine_caps(uint64_t bounding, uint64_t permitted)
 
 void confine_end_with(pid_t parent)
 {
-    if (parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent))
+    /* A parent outside the PID namespace has the number 0. */
+    if (parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || (getppid() ?: parent) != parent))
         raise(SIGKILL);
 }
 
@@ -64,20 +66,26 @@ static int set_user(const struct confine *c)
     return 0;
 }
 
-#define GATE_CODE   8
+#define GATE_CODE   12
 #define CLONE_FLAGS (CLONE_PARENT | CLONE_PARENT_SETTID)
 
 /* What this program still calls once it is filtered, whatever the filter says of it: none is of use
  * to an app that has execve. So nothing is left to be done, and no right kept, when other apps
  * begin to run. The numbers mean nothing worse to programs of 32 bits. */
-static void write_gate(struct sock_filter code[GATE_CODE], bool may_clone)
+static void write_gate(struct sock_filter code[GATE_CODE], const struct confine *c)
 {
-    const uint32_t clone = may_clone ? __NR_clone : UINT32_MAX;
+    const uint32_t clone = c->may_clone ? __NR_clone : UINT32_MAX;
+    const uint32_t session = c->leads_session ? __NR_setsid : UINT32_MAX;
+    const uint32_t terminal = c->leads_session ? __NR_ioctl : UINT32_MAX;
     const struct sock_filter gate[GATE_CODE] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_read, 5, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_close, 4, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_capset, 3, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_read, 9, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_close, 8, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_capset, 7, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, session, 6, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, terminal, 0, 2),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[1])),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, TIOCSCTTY, 3, 4),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, clone, 0, 3),
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[0])),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CLONE_FLAGS, 0, 1),
@@ -94,7 +102,7 @@ static int load_seccomp(const struct confine *c)
     cleanup_free struct sock_filter *code = xcalloc(GATE_CODE + n, sizeof(*code));
     struct sock_fprog prog = {.len = (unsigned short)(GATE_CODE + n), .filter = code};
 
-    write_gate(code, c->may_clone);
+    write_gate(code, c);
     memcpy(code + GATE_CODE, c->seccomp.p, c->seccomp.n);
     return syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &prog) < 0 ? -errno : 0;
 }

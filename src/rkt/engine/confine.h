@@ -24,6 +24,7 @@ struct confine {
     bool may_gain; /* a user other than root too, by what he executes; never with the former */
     struct slice seccomp; /* struct sock_filter[]; empty: none */
     bool may_clone;       /* confine_clone will be called, whatever the filter says */
+    bool leads_session;   /* The same for setsid and TIOCSCTTY, in the process that it makes. */
     pid_t parent;         /* whose end kills this process; 0 where a PID namespace does that */
 };
 

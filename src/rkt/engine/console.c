@@ -160,7 +160,7 @@ void console_finish(struct console *c)
     c->raw = false;
 }
 
-int console_open_inside(int sock, uint32_t app, struct err *e)
+int console_open_inside(int sock, uint32_t app, bool take, struct err *e)
 {
     struct event ev = {.kind = EVENT_TERMINAL, .app = app};
     cleanup_close int master = open("/dev/ptmx", O_RDWR | O_NOCTTY | O_CLOEXEC);
@@ -169,7 +169,7 @@ int console_open_inside(int sock, uint32_t app, struct err *e)
     if (master < 0 || ioctl(master, TIOCSPTLCK, &unlock) < 0)
         return err_set(e, -errno, "open a terminal in the pod");
     cleanup_close int slave = ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);
-    if (slave < 0 || ioctl(slave, TIOCSCTTY, 0) < 0)
+    if (slave < 0 || (take && ioctl(slave, TIOCSCTTY, 0) < 0))
         return err_set(e, -errno, "take the pod's terminal");
     int r = event_send(sock, &ev, 0, master);
     return r < 0 ? err_set(e, r, "hand over the pod's terminal") : take_fd(&slave);

@@ -44,8 +44,8 @@ void console_resize(const struct console *c);
 /* After the program's end: writes what is left, and restores the terminal. */
 void console_finish(struct console *c);
 
-/* In the pod: a new terminal, its master side sent through the socket as EVENT_TERMINAL; makes it
- * this session's. Its descriptor. */
-int console_open_inside(int sock, uint32_t app, struct err *e);
+/* In the pod: a new terminal, its master side sent through the socket as EVENT_TERMINAL; with
+ * take, makes it this session's. Its descriptor. */
+int console_open_inside(int sock, uint32_t app, bool take, struct err *e);
 
 #endif

@@ -47,6 +47,7 @@ struct settings {
     char *timeout;           /* stop */
     uint64_t signal;         /* kill */
     uint64_t pid;            /* enter */
+    bool as_app;             /* enter */
     char *appname;
 };
 enum ipc { IPC_AUTO, IPC_PRIVATE, IPC_PARENT };

@@ -17,14 +17,6 @@
 #include "rkt/engine/signals.h"
 #include "rkt/engine/visit.h"
 
-static struct plan_app *find_app(struct plan *plan, const char *name)
-{
-    for (size_t i = 0; i < plan->n; i++)
-        if (strcmp(plan->apps[i].name, name) == 0)
-            return &plan->apps[i];
-    return NULL;
-}
-
 /* 0: there is no such process. */
 static ino_t namespace_of(pid_t pid, const char *kind)
 {
@@ -121,6 +113,8 @@ static int open_host(struct host *h, struct visit *v, struct err *e)
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
     sigaddset(&signals, SIGWINCH);
+    if (v->as_app)
+        sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     h->signals = signalfd(-1, &signals, SFD_CLOEXEC);
     if (h->signals < 0)
@@ -149,9 +143,13 @@ static void take_terminal(struct host *h)
 static bool on_signal(struct host *h, pid_t pid, int *status)
 {
     struct signalfd_siginfo info;
+    const int signal =
+        read(h->signals, &info, sizeof(info)) == sizeof(info) ? (int)info.ssi_signo : 0;
 
-    if (read(h->signals, &info, sizeof(info)) == sizeof(info) && info.ssi_signo == SIGWINCH)
+    if (signal == SIGWINCH)
         console_resize(&h->console);
+    if (signal == SIGTERM)
+        kill(pid, SIGTERM);
     return waitpid(pid, status, WNOHANG) == pid;
 }
 
@@ -178,11 +176,14 @@ static int attend(struct host *h, pid_t pid)
 /* The pod's folder has its name. */
 static int join_cgroups(struct visit *v, struct err *e)
 {
+    struct cgroup_place place;
     char path[4096];
     const char *cwd = getcwd(path, sizeof(path));
 
-    return cwd ? cgroup_open(strrchr(cwd, '/') + 1, v->app->name, &v->cgroups, e)
-               : err_set(e, -errno, "find out the pod's folder");
+    if (!cwd)
+        return err_set(e, -errno, "find out the pod's folder");
+    return cgroup_place_read(AT_FDCWD, strrchr(cwd, '/') + 1, &place, e)
+               ?: cgroup_open(&place, v->app->name, &v->cgroups, e);
 }
 
 static int visit(struct visit *v, struct err *e)
@@ -219,17 +220,15 @@ static const char *const *copy_words(char **argv)
 int engine_enter(const struct settings *s, char **argv, struct err *e)
 {
     struct visit v = {.argv = copy_words(argv), .rkt = getpid(), .caps_max = confine_bounding()};
-    struct pod_manifest m;
-    struct plan plan;
+    struct plan_app *app = NULL;
     struct arena a;
 
+    v.as_app = s->as_app;
     arena_init(&a, PLAN_MAX);
-    int r = load_manifest(&a, &m, e);
-    if (r == 0)
-        r = load_plan(&a, &m, true, false, &plan, e);
-    struct plan_app *app = r == 0 ? find_app(&plan, s->appname ? s->appname : "") : NULL;
-    if (r == 0 && !app)
-        r = err_set(e, ERR_USAGE, "the pod has no app \"%s\"", s->appname ? s->appname : "");
+    int r = load_app(&a, s->appname ?: "",
+                     &(struct settings){.best_effort_limits = true,
+                                        .is_mutable = access(MUTABLE_FILE, F_OK) == 0},
+                     &app, e);
     if (r == 0) {
         plan_set_env(app, "TERM", getenv("TERM"));
         v.app = app;

@@ -10,13 +10,11 @@
 /* Of version 1 each controller has a folder of its own, of version 2 all have one. */
 static const char *const targets[] = {ROOT, ROOT "/memory", ROOT "/cpu", ROOT "/cpu,cpuacct"};
 
-/* Where a group of that path is to be seen; NULL: nowhere. */
-static const char *target_of(const char *group)
+/* Where a group of that hierarchy is to be seen; NULL: nowhere. */
+static const char *target_of(struct slice hierarchy)
 {
-    const char *end = strstr(group, "/" CGROUP_PARENT "/");
-
-    for (size_t i = 0; end && i < ARRAY_LEN(targets); i++)
-        if (slice_eq_str(slice_of(group, (size_t)(end - group)), targets[i]))
+    for (size_t i = 0; i < ARRAY_LEN(targets); i++)
+        if (slice_eq_str(hierarchy, targets[i]))
             return targets[i];
     return NULL;
 }
@@ -29,14 +27,26 @@ static bool has_own_sys(const struct plan_app *app)
     return false;
 }
 
+static int add_all(struct plan_app *app, struct err *e)
+{
+    const int fd = mnt_copy(AT_FDCWD, ROOT, true);
+
+    if (fd < 0)
+        return err_set(e, fd, "open " ROOT);
+    app->mounts[app->nmounts++] = (struct plan_mount){.target = ROOT, .fd = fd};
+    return 0;
+}
+
 int host_cgroups(struct plan_app *app, struct err *e)
 {
     size_t end = app->nmounts + ARRAY_LEN(targets);
 
     if (has_own_sys(app))
         return 0;
+    if (app->options.privileged)
+        return add_all(app, e);
     for (size_t i = 0; i < app->cgroups.nmade && app->nmounts < end; i++) {
-        const char *target = target_of(app->cgroups.made[i]);
+        const char *target = target_of(slice_of(app->cgroups.made[i], app->cgroups.made_below[i]));
         if (!target)
             continue;
         cleanup_close int fd = mnt_copy(AT_FDCWD, app->cgroups.made[i], false);

@@ -1,10 +1,12 @@
 #include "rkt/engine/hostside.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/file.h"
 #include "rkt/engine/mnt.h"
 
 static const char *const world_dirs[] = {"proc",          "sys",
@@ -77,6 +79,46 @@ int host_dev(uid_t uid, gid_t gid, struct err *e)
     int r = fill_dev(fd);
     umask(mask);
     return r < 0 ? err_set(e, r, "make the pod's /dev") : take_fd(&fd);
+}
+
+/* Other file systems below /dev, and names that the app's /dev has already, are left out. */
+static int copy_devices(int from, int to)
+{
+    DIR *d = fdopendir(from);
+    struct stat st;
+    int r = d ? 0 : -errno;
+
+    for (struct dirent *entry; r == 0 && (entry = readdir(d));) {
+        const char *name = entry->d_name;
+        if (name[0] == '.' || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+            continue;
+        if ((S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)) &&
+            mknodat(to, name, st.st_mode, st.st_rdev) == 0)
+            r = fchownat(to, name, st.st_uid, st.st_gid, 0) < 0 ||
+                        fchmodat(to, name, st.st_mode & 07777, 0) < 0
+                    ? -errno
+                    : 0;
+        const int below = S_ISDIR(st.st_mode) ? file_open_subdir(from, name) : -1;
+        if (below < 0)
+            continue;
+        (void)mkdirat(to, name, 0755);
+        cleanup_close int copy = openat(to, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (copy < 0)
+            close(below);
+        else
+            r = copy_devices(below, copy);
+    }
+    if (d)
+        closedir(d);
+    return r;
+}
+
+int host_dev_add_all(int dev, struct err *e)
+{
+    const int from = open("/dev", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int r = from < 0 ? -errno : copy_devices(from, dev);
+
+    return r < 0 ? err_set(e, r, "copy the host's devices") : 0;
 }
 
 const char *const host_tree_names[HOST_TREES] = {"proc", "sys", "dev"};

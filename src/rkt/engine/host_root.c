@@ -129,6 +129,15 @@ static int mount_layers(const struct layers *l, struct err *e)
     return mnt_new("overlay", opts, MOUNT_ATTR_NODEV, e);
 }
 
+/* overlayfs marks a volatile layer, which a crash of the machine may have damaged. There has been
+ * none while the pod runs. */
+void host_root_reuse(const struct plan_app *app)
+{
+    cleanup_free char *mark = xasprintf("overlay/%s/work/work/incompat", app->name);
+
+    (void)file_remove_all(AT_FDCWD, mark);
+}
+
 int host_root(const struct plan_app *app, uid_t root, struct err *e)
 {
     __attribute__((cleanup(cleanup_layers_p))) struct layers l = {.n = 0};

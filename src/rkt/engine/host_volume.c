@@ -29,6 +29,12 @@ static int make_empty(const struct ac_volume *v, char path[VOLUME_PATH_MAX], str
  * for. Only an app of fly, which is there to manage the host, mounts for the host as well. */
 static uint64_t propagation_of(const struct plan_mount *m, bool recursive, bool fly)
 {
+    const char *given = m->volume->propagation;
+
+    if (given)
+        return strcmp(given, "shared") == 0  ? MNT_PEER
+               : strcmp(given, "slave") == 0 ? MS_SLAVE
+                                             : MS_PRIVATE;
     if (fly && !m->volume->empty)
         return MNT_PEER;
     return recursive && !m->read_only ? MS_SLAVE : MS_PRIVATE;
@@ -37,12 +43,31 @@ static uint64_t propagation_of(const struct plan_mount *m, bool recursive, bool 
 /* Only a volume that is a device may be one: the control group allows it by number. */
 static int set_volume(int fd, const struct plan_mount *m, bool device)
 {
-    uint64_t attrs = (m->read_only ? MOUNT_ATTR_RDONLY : 0) | (device ? 0 : MOUNT_ATTR_NODEV);
+    const bool top_only = m->volume->recursive_read_only_given && !m->volume->recursive_read_only;
+    uint64_t attrs =
+        (m->read_only && !top_only ? MOUNT_ATTR_RDONLY : 0) | (device ? 0 : MOUNT_ATTR_NODEV);
+    int r = mnt_set(fd, "", attrs, true);
 
-    return mnt_set(fd, "", attrs, true);
+    return r == 0 && m->read_only && top_only ? mnt_set(fd, "", MOUNT_ATTR_RDONLY, false) : r;
 }
 
-static int open_volume(const struct plan_mount *m, int ns, bool fly, struct err *e)
+/* The kernel would make a private mount without a word. */
+static int check_propagation(const struct ac_volume *v, const char *path, struct err *e)
+{
+    if (!v->propagation || strcmp(v->propagation, "private") == 0)
+        return 0;
+    const int r = mnt_propagation(path);
+    if (r < 0)
+        return err_set(e, r, "volume \"%s\": open \"%s\"", v->name, path);
+    if (r & MS_SHARED || (r & MS_SLAVE && strcmp(v->propagation, "slave") == 0))
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "volume \"%s\": propagation=%s needs \"%s\" to lie in a shared mount", v->name,
+                   v->propagation, path);
+}
+
+static int open_volume(const struct plan_app *app, const struct plan_mount *m, int ns, bool fly,
+                       struct err *e)
 {
     const struct ac_volume *v = m->volume;
     char made[VOLUME_PATH_MAX];
@@ -55,13 +80,14 @@ static int open_volume(const struct plan_mount *m, int ns, bool fly, struct err 
         r = make_empty(v, made, e);
         path = made;
     }
+    r = r ?: check_propagation(v, path, e);
     if (r < 0)
         return r;
     cleanup_close int fd =
         mnt_copy_as(AT_FDCWD, path, recursive, propagation_of(m, recursive, fly));
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(e, fd < 0 ? fd : -errno, "volume \"%s\": open \"%s\"", v->name, path);
-    r = set_volume(fd, m, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode));
+    r = set_volume(fd, m, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode) || app->options.privileged);
     if (r == 0 && ns >= 0)
         r = users_map_mount(ns, fd, e);
     return r < 0 ? err_set(e, r, "volume \"%s\": attributes of \"%s\"", v->name, path)
@@ -71,10 +97,12 @@ static int open_volume(const struct plan_mount *m, int ns, bool fly, struct err 
 int host_volumes(struct plan_app *app, int ns, bool fly, struct err *e)
 {
     for (size_t i = 0; i < app->nmounts; i++) {
-        int fd = open_volume(&app->mounts[i], ns, fly, e);
+        int fd = open_volume(app, &app->mounts[i], ns, fly, e);
         if (fd < 0)
             return fd;
+        const char *propagation = app->mounts[i].volume->propagation;
         app->mounts[i].fd = fd;
+        app->mounts[i].shared = propagation && strcmp(propagation, "shared") == 0;
     }
     return 0;
 }

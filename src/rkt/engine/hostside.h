@@ -12,6 +12,8 @@
 int host_world(struct err *e);
 /* /dev with its nodes and links. uid, gid: of the pod's root on the host. */
 int host_dev(uid_t uid, gid_t gid, struct err *e);
+/* Adds a node for each of the host's devices to it. */
+int host_dev_add_all(int dev, struct err *e);
 /* The host's own /proc, /sys and /dev, with all that is mounted there, now or later and from either
  * side: what runs in the fly flavour (a kubelet) is there to manage the host. */
 #define HOST_TREES 3
@@ -24,6 +26,8 @@ int host_root(const struct plan_app *app, uid_t root, struct err *e);
 /* The same where prepare has made a copy of the image for the app (--no-overlay, or no overlayfs).
  * ns: as below. -ENOENT, and e is not set: it has none. */
 int host_copy(const struct plan_app *app, int ns, struct err *e);
+/* Lets the own layer of an app that has run before be mounted again. */
+void host_root_reuse(const struct plan_app *app);
 /* Opens every mount of the app. ns: user namespace of the pod's own users, or -1. fly: mounts that
  * the app makes in a host volume appear on the host, and what is mounted below it comes along only
  * when asked for. */
@@ -35,7 +39,8 @@ int host_order(struct plan_app *app, struct err *e);
  * user has not put a file of his own. After host_order. */
 int host_files(struct plan_app *app, struct err *e);
 /* Adds the app's control groups for memory and processors, read-only, where programs look for their
- * limits; unless the user has put something on /sys. After cgroup_make. */
+ * limits; unless the user has put something on /sys. A privileged app gets all of the host's. After
+ * cgroup_make. */
 int host_cgroups(struct plan_app *app, struct err *e);
 /* Adds a /tmp in memory. */
 int host_tmp(struct plan_app *app, struct err *e);

@@ -46,3 +46,21 @@ int load_plan(struct arena *a, const struct pod_manifest *m, bool lenient, bool 
         r = load_seccomp(a, &ret->apps[i], e);
     return r;
 }
+
+int load_app(struct arena *a, const char *name, const struct settings *s, struct plan_app **ret,
+             struct err *e)
+{
+    struct pod_manifest m = {0};
+    int r = load_manifest(a, &m, e);
+
+    if (r < 0)
+        return r;
+    const struct pod_app *app = pod_manifest_app(&m, name);
+    if (!app)
+        return err_say(e, -ENOENT, "the pod has no app \"%s\"", name);
+    *ret = arena_alloc(a, sizeof **ret);
+    if (!*ret)
+        return err_set(e, -ENOMEM, "read the pod's manifest");
+    r = (s->is_mutable ? plan_mutable_app : plan_app)(a, &m, app, s->best_effort_limits, *ret, e);
+    return r < 0 || s->no_seccomp || (*ret)->options.privileged ? r : load_seccomp(a, *ret, e);
+}

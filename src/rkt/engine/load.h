@@ -4,6 +4,7 @@
 #ifndef RKT_ENGINE_LOAD_H
 #define RKT_ENGINE_LOAD_H
 
+#include "rkt/engine/engine.h"
 #include "rkt/engine/plan.h"
 
 #define PLAN_MAX    (32 << 20) /* bytes for manifest and plan: manifests have at most 4 MiB */
@@ -13,5 +14,8 @@ int load_manifest(struct arena *a, struct pod_manifest *ret, struct err *e);
 /* Its plan, with the filter of each app unless no_seccomp. */
 int load_plan(struct arena *a, const struct pod_manifest *m, bool lenient, bool no_seccomp,
               struct plan *ret, struct err *e);
+/* The plan of one app. -ENOENT if the pod has no such app. */
+int load_app(struct arena *a, const char *name, const struct settings *s, struct plan_app **ret,
+             struct err *e);
 
 #endif

@@ -31,7 +31,8 @@ static const struct opt options[] = {
     OPT_BOOL("disable-seccomp", struct settings, no_seccomp, .help = "Apps get no seccomp filter"),
     OPT_STR("dns-conf-mode", struct settings, dns_conf_mode,
             .help = "Accepted; the files lie in the pod's folder"),
-    OPT_BOOL("mutable", struct settings, is_mutable, .help = "Refused: pods are as prepared"),
+    OPT_BOOL("mutable", struct settings, is_mutable,
+             .help = "The pod starts without apps, and stays until it is stopped"),
     OPT_ENUM("ipc", struct settings, ipc, .choices = ipc_names, .def = "auto",
              .help = "IPC namespace: the pod's own, or the host's"),
     OPT_BOOL("best-effort-limits", struct settings, best_effort_limits,
@@ -42,6 +43,8 @@ static const struct opt options[] = {
     OPT_U64("signal", struct settings, signal, .max = NSIG - 1,
             .help = "kill: the signal's number"),
     OPT_U64("pid", struct settings, pid, .help = "enter: the pod's process"),
+    OPT_BOOL("as-app", struct settings, as_app,
+             .help = "enter: with the app's user, groups and working directory"),
     OPT_STR("appname", struct settings, appname, .help = "enter, kill: the app"),
     OPT_END,
 };

@@ -3,13 +3,16 @@ engine_static = get_option('b_sanitize') == 'none'
 
 rkt_engine_sources = files(
   'account.c', 'app.c', 'cgroup.c', 'cgroup_devices.c', 'cgroup_hierarchy.c', 'cgroup_limits.c', 'cgroup_remove.c',
-  'confine.c', 'console.c',
+  'cgroup_tree.c', 'confine.c', 'console.c', 'control.c', 'launch.c', 'mask.c', 'monitor.c', 'relay.c', 'sandbox.c',
   'diagnose.c', 'enter.c', 'event.c', 'gc.c', 'guard.c', 'host_cgroups.c', 'host_copy.c', 'host_dev.c', 'host_order.c', 'host_root.c', 'host_volume.c', 'load.c', 'mnt.c',
   'output.c', 'plan.c', 'program.c', 'ready.c', 'record.c', 'run.c', 'run_apps.c', 'run_network.c', 'signals.c', 'stop.c', 'supervisor.c',
   'sysctl.c', 'target.c', 'template.c', 'users.c', 'visit.c', 'watch.c')
-# How to start it, for those who do.
-lib_rkt_guard = static_library('rkt_guard', 'guard.c', 'mnt.c', include_directories: inc, dependencies: dep_base)
+# How to start it and talk to it, for those who do.
+lib_rkt_guard = static_library('rkt_guard', 'control.c', 'event.c', 'guard.c', 'mnt.c', include_directories: inc, dependencies: dep_base)
 dep_rkt_guard = declare_dependency(link_with: lib_rkt_guard, dependencies: dep_base)
+
+lib_rkt_change = static_library('rkt_change', 'change.c', include_directories: inc, dependencies: [dep_rkt_guard, dep_rkt_prepare])
+dep_rkt_change = declare_dependency(link_with: lib_rkt_change, dependencies: [dep_rkt_guard, dep_rkt_prepare])
 
 lib_rkt_engine = static_library('rkt_engine', rkt_engine_sources,
   include_directories: inc, dependencies: [dep_rkt_net, cc.find_library('m')])

@@ -74,6 +74,30 @@ int mnt_copy(int dirfd, const char *path, bool recursive)
     return mnt_copy_as(dirfd, path, recursive, MS_PRIVATE);
 }
 
+/* A line of mountinfo begins with the mount's id. Blanks in its paths are escaped. */
+int mnt_propagation(const char *path)
+{
+    cleanup_free char *line = NULL;
+    struct statx st;
+    size_t size = 0;
+    int r = -ENOENT;
+
+    if (statx(AT_FDCWD, path, 0, STATX_MNT_ID, &st) < 0)
+        return -errno;
+    FILE *mounts = fopen("/proc/self/mountinfo", "re");
+    if (!mounts)
+        return -errno;
+    while (r < 0 && getline(&line, &size, mounts) > 0) {
+        char *end = strstr(line, " - ");
+        if (!end || strtoull(line, NULL, 10) != st.stx_mnt_id)
+            continue;
+        *end = 0;
+        r = (strstr(line, " shared:") ? MS_SHARED : 0) | (strstr(line, " master:") ? MS_SLAVE : 0);
+    }
+    fclose(mounts);
+    return r;
+}
+
 int mnt_setattr(int dirfd, const char *path, const struct mount_attr *attr, bool recursive)
 {
     unsigned flags = AT_EMPTY_PATH | (recursive ? AT_RECURSIVE : 0);

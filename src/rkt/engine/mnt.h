@@ -31,6 +31,9 @@ int mnt_copy(int dirfd, const char *path, bool recursive);
  * unmounts; MNT_PEER: where the original is shared, they propagate in both directions. */
 #define MNT_PEER 0
 int mnt_copy_as(int dirfd, const char *path, bool recursive, uint64_t propagation);
+/* How the mount in which path lies propagates: MS_SHARED, MS_SLAVE, both or 0. Or a negated errno.
+ * Needs /proc. */
+int mnt_propagation(const char *path);
 /* Sets attributes of a mount (path "": of dirfd itself), and of all below it when recursive. */
 int mnt_set(int dirfd, const char *path, uint64_t attrs, bool recursive);
 /* The same with every field: propagation, id maps. */

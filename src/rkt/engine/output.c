@@ -58,6 +58,19 @@ static void open_log(struct output *o)
     o->log_size = o->log >= 0 && fstat(o->log, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
+int output_reopen(struct output *o, struct err *e)
+{
+    if (!o->path)
+        return 0;
+    const int fd = open(o->path, O_WRONLY | O_CREAT | O_APPEND | O_NOCTTY | O_CLOEXEC, 0640);
+    if (fd < 0)
+        return err_set(e, -errno, "open the log \"%s\"", o->path);
+    if (o->log >= 0)
+        close(o->log);
+    o->log = fd;
+    return 0;
+}
+
 static void turn_log(struct output *o)
 {
     char path[PATH_LEN], older[PATH_LEN];
@@ -70,7 +83,7 @@ static void turn_log(struct output *o)
 
 static void write_log(struct output *o, struct slice lines)
 {
-    if (o->log >= 0 && o->log_size + lines.n > OUTPUT_LOG_MAX)
+    if (o->log >= 0 && !o->path && o->log_size + lines.n > OUTPUT_LOG_MAX)
         turn_log(o);
     if (o->log < 0)
         open_log(o);
@@ -121,6 +134,9 @@ static void take_part(struct stream *s, struct batch *b, struct slice *bytes)
     *bytes = slice_skip(*bytes, n + (whole ? 1 : 0));
     if (!whole && s->part.n < OUTPUT_LINE_MAX)
         return;
+    /* Kubernetes' runtimes drop the carriage return that a terminal adds. */
+    if (whole && s->output->path && s->part.n && s->part.p[s->part.n - 1] == '\r')
+        s->part.n--;
     add_line(s, b, buf_slice(&s->part), whole);
     buf_clear(&s->part);
 }
@@ -155,7 +171,7 @@ void stream_end(struct stream *s)
     if (s->part.n == 0)
         return;
     batch_init(&b);
-    add_line(s, &b, buf_slice(&s->part), true);
+    add_line(s, &b, buf_slice(&s->part), !s->output->path);
     buf_clear(&s->part);
     batch_end(s, &b);
 }

@@ -12,6 +12,7 @@
 #define RKT_ENGINE_OUTPUT_H
 
 #include "base/buf.h"
+#include "base/err.h"
 
 #define OUTPUT_LOG_MAX  (8 << 20)  /* bytes; there may be two of them for each app */
 #define OUTPUT_LINE_MAX (16 << 10) /* longer lines are cut in parts, as Kubernetes' engines do */
@@ -19,6 +20,7 @@
 struct output {        /* an app's log */
     const char *app;   /* borrowed */
     int dirfd;         /* the pod's folder, borrowed */
+    const char *path;  /* A log elsewhere, which its owner rotates; borrowed, or NULL. */
     int log;           /* -1: not open */
     uint64_t log_size; /* bytes in it */
     int32_t pid;       /* of the app, as the pod counts */
@@ -31,11 +33,14 @@ struct stream { /* one of its two */
     struct buf part;  /* a line without its end */
 };
 
+/* Opens o->path anew. On failure the old file stays in use. Without a path it does nothing. */
+int output_reopen(struct output *o, struct err *e);
+
 void stream_init(struct stream *s, struct output *o, const char *name);
 void stream_deinit(struct stream *s);
 /* Takes what the app wrote. What the disk does not take is lost, and the pod goes on. */
 void stream_write(struct stream *s, struct slice bytes);
-/* The app is gone: a line that lacks its end is written too. */
+/* The app is gone: a line that lacks its end is written too, with a path as a part. */
 void stream_end(struct stream *s);
 
 /* Appends one line for the log or the console. Times: ns since 1970, and since the machine's start.

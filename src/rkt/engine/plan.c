@@ -6,14 +6,6 @@
 #include "rkt/appc/docker.h"
 #include "rkt/appc/stopping.h"
 
-static const struct ac_volume *find_volume(const struct pod_manifest *m, const char *name)
-{
-    for (size_t i = 0; i < m->nvolumes; i++)
-        if (strcmp(m->volumes[i].name, name) == 0)
-            return &m->volumes[i];
-    return NULL;
-}
-
 static bool is_target(const struct plan_app *app, const char *path)
 {
     for (size_t i = 0; i < app->nmounts; i++)
@@ -31,7 +23,7 @@ static bool is_reserved(const char *path)
 static int add_mount(const struct pod_manifest *m, struct plan_app *app, const char *name,
                      const char *path, bool read_only, struct err *e)
 {
-    const struct ac_volume *v = find_volume(m, name);
+    const struct ac_volume *v = pod_manifest_volume(m, name);
 
     if (!v)
         return err_set(e, ERR_CONFIG, "dangling mount point \"%s\": volume \"%s\" not found", path,
@@ -98,10 +90,11 @@ void plan_set_env(struct plan_app *app, const char *name, const char *value)
 {
     size_t n = 0;
 
-    if (!value || ac_pairs_get(&app->app->env, name))
+    if (!value)
         return;
-    while (app->env[n])
-        n++;
+    for (; app->env[n]; n++)
+        if (strncmp(app->env[n], name, strlen(name)) == 0 && app->env[n][strlen(name)] == '=')
+            return;
     assert(n < app->app->env.n + ENV_SPARE);
     app->env[n] = xasprintf("%s=%s", name, value);
     app->env[n + 1] = NULL;
@@ -141,8 +134,8 @@ static int plan_process(const struct pod_app *pa, struct plan_app *ret, struct e
     return 0;
 }
 
-static int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *pa,
-                    bool lenient, struct plan_app *ret, struct err *e)
+int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *pa, bool lenient,
+             struct plan_app *ret, struct err *e)
 {
     if (!pa->app)
         return err_set(e, ERR_CONFIG, "app \"%s\" has no section \"app\": was the pod prepared?",
@@ -178,5 +171,18 @@ int plan_make(struct arena *a, const struct pod_manifest *m, bool lenient, struc
         return err_set(e, -ENOMEM, "apps of the pod");
     for (size_t i = 0; i < m->napps && r == 0; i++)
         r = plan_app(a, m, &m->apps[i], lenient, &ret->apps[i], e);
+    return r;
+}
+
+int plan_mutable_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *app,
+                     bool lenient, struct plan_app *ret, struct err *e)
+{
+    const int r =
+        plan_app(a, m, app, lenient, ret, e) ?: app_options_read(a, app, &ret->options, e);
+
+    if (r == 0 && ret->options.privileged)
+        ret->limits.caps = UINT64_MAX;
+    if (r == 0 && ret->options.tty)
+        plan_set_env(ret, "TERM", "xterm");
     return r;
 }

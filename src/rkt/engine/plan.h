@@ -6,17 +6,19 @@
 #ifndef RKT_ENGINE_PLAN_H
 #define RKT_ENGINE_PLAN_H
 
+#include "rkt/appc/app_options.h"
 #include "rkt/appc/isolators.h"
 
 #define PLAN_MOUNTS_MAX 1024 /* of one app: each costs a descriptor while the pod starts */
-#define PLAN_FILES      8 /* room for mounts that are no volumes: resolv.conf, hosts, tmp and more */
+#define PLAN_FILES      9 /* room for mounts that are no volumes: resolv.conf, hosts, tmp and more */
 
 #define CGROUP_V1_MAX 8
 struct cgroup_set {           /* an app's control groups, open to be entered: see cgroup.h */
     int tasks[CGROUP_V1_MAX]; /* of version 1 */
     size_t n;
-    int v2, v2_procs;              /* folder and file of the group of version 2, or -1 */
-    char *made[CGROUP_V1_MAX + 1]; /* their folders, to be removed after the app */
+    int v2, v2_procs;                     /* folder and file of the group of version 2, or -1 */
+    char *made[CGROUP_V1_MAX + 1];        /* their folders, to be removed after the app */
+    size_t made_below[CGROUP_V1_MAX + 1]; /* the length of each one's hierarchy in its path */
     size_t nmade;
 };
 
@@ -24,6 +26,7 @@ struct plan_mount {
     const struct ac_volume *volume; /* NULL: a file of the pod's own */
     const char *target;             /* absolute, in the app's root */
     bool read_only;
+    bool shared; /* Mounts in it propagate to the host. */
     int fd;      /* the detached mount, or -1 */
     char *place; /* where the target leads in the app's root; filled by the parent, or NULL */
 };
@@ -32,6 +35,7 @@ struct plan_app {
     const char *name;
     const struct ac_app *app;
     struct app_limits limits;
+    struct app_options options; /* All are zero unless the pod is mutable. */
     bool read_only;
     bool of_docker;           /* expects what Docker adds to every root */
     bool notifies;            /* says itself when it is ready */
@@ -64,5 +68,10 @@ void plan_set_env(struct plan_app *app, const char *name, const char *value);
  * known or cannot be enforced are left out. -EINVAL with what does not fit; -EOPNOTSUPP. */
 int plan_make(struct arena *a, const struct pod_manifest *m, bool lenient, struct plan *ret,
               struct err *e);
+/* The same for one app, and for one of a mutable pod with its options. */
+int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *pa, bool lenient,
+             struct plan_app *ret, struct err *e);
+int plan_mutable_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *app,
+                     bool lenient, struct plan_app *ret, struct err *e);
 
 #endif

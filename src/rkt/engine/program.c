@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -20,7 +21,7 @@ static int up = -1; /* closed by a program that begins: ready.h */
 static noreturn void fail(struct err *e, int code)
 {
     if (up >= 0)
-        (void)!write(up, "", 1);
+        (void)!write(up, e->msg, strlen(e->msg));
     dprintf(STDERR_FILENO, "rkt: %s\n", e->msg);
     _exit(code);
 }
@@ -272,11 +273,9 @@ static noreturn void run_handled(const struct plan_app *app, const struct confin
     _exit(code);
 }
 
-noreturn void program_run(const struct plan_app *app, const struct confine *c, const int ready[2],
-                          int until_up)
+static void settle(const struct plan_app *app, int until_up)
 {
     const char *dir = app->app->working_dir ? app->app->working_dir : "/";
-    char path[PATH_MAX];
     struct err e = {0};
 
     up = until_up;
@@ -285,6 +284,34 @@ noreturn void program_run(const struct plan_app *app, const struct confine *c, c
         fail(&e, EXIT_EXEC);
     }
     guard_retitle(app->name); /* the host's environment goes with it */
+}
+
+noreturn void program_join(const struct plan_app *app, const struct confine *c, int until_up,
+                           pid_t *ret)
+{
+    char path[PATH_MAX];
+    struct err e = {0};
+
+    settle(app, until_up);
+    find_program(app, app->app->exec[0], path);
+    if (confine_self(c, NULL, &e) < 0)
+        fail(&e, EXIT_ENGINE);
+    const pid_t pid = confine_clone(ret);
+    if (pid > 0)
+        _exit(0);
+    if (pid == 0 && setsid() >= 0 && (!app->options.tty || ioctl(STDIN_FILENO, TIOCSCTTY, 0) == 0))
+        execute(app, path, app->app->exec);
+    err_set(&e, -errno, "make the app's process");
+    fail(&e, EXIT_ENGINE);
+}
+
+noreturn void program_run(const struct plan_app *app, const struct confine *c, const int ready[2],
+                          int until_up)
+{
+    char path[PATH_MAX];
+    struct err e = {0};
+
+    settle(app, until_up);
     if (app->app->pre_start || app->app->post_stop)
         run_handled(app, c, ready);
     find_program(app, app->app->exec[0], path);

@@ -17,6 +17,10 @@ void program_reset_signals(void);
  * reason on stderr. */
 noreturn void program_run(const struct plan_app *app, const struct confine *c, const int ready[2],
                           int up);
+/* The same without handlers, as a new child of this process' parent, born with no more privileges
+ * than it will have. This process ends with 0 when there is one, whose number is in *ret then. c
+ * has may_clone and leads_session. */
+noreturn void program_join(const struct plan_app *app, const struct confine *c, int up, pid_t *ret);
 /* Any one command, found as the app's own would be, as a new child of this process' parent, born
  * with no more rights than it will have. Ends with 0 when there is one, whose number is in *ret
  * then, and which begins at a byte from go; when there comes none it ends. c has may_clone. */

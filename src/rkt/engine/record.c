@@ -66,6 +66,26 @@ void record_reason(int podfd, const char *app, const char *reason)
     put_text(podfd, path, reason);
 }
 
+/* The exit code goes last, so that the app never seems to run. */
+void record_forget(int podfd, const char *app)
+{
+    static const char *const suffixes[] = {"-started", ".reason", ""};
+    char path[PATH_LEN];
+
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+        snprintf(path, sizeof(path), STATUS_DIR "/%s%s", app, suffixes[i]);
+        (void)unlinkat(podfd, path, 0);
+    }
+}
+
+bool record_has_exited(const char *app)
+{
+    char path[PATH_LEN];
+
+    snprintf(path, sizeof(path), STATUS_DIR "/%s", app);
+    return access(path, F_OK) == 0;
+}
+
 pid_t record_read(const char *path)
 {
     cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);

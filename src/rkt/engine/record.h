@@ -18,7 +18,11 @@ void record_started(int podfd, const char *app, pid_t pid);
 void record_exited(int podfd, const char *app, int code);
 /* Why the app was killed, in a word that `rkt status` shows. It is written before the code. */
 void record_reason(int podfd, const char *app, const char *reason);
+/* Removes what an earlier run of the app has recorded. */
+void record_forget(int podfd, const char *app);
 
+/* Whether the app's exit code is in the working directory. */
+bool record_has_exited(const char *app);
 /* The process in such a file of the working directory, or -ENOENT. */
 pid_t record_read(const char *path);
 pid_t record_read_app(const char *app);

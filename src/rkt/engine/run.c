@@ -20,6 +20,7 @@
 #include "rkt/engine/load.h"
 #include "rkt/engine/ready.h"
 #include "rkt/engine/record.h"
+#include "rkt/engine/sandbox.h"
 #include "rkt/engine/signals.h"
 
 /* stage0 hands over the pod's lock. Without it we take it: two engines on one pod would ruin it. */
@@ -47,11 +48,28 @@ static int choose_users(struct run *run, struct err *e)
     return run->users_ns < 0 ? run->users_ns : users_map_trees(run->users_ns, HOST_TREES_DIR, e);
 }
 
+/* A mutable pod starts without apps, and its own isolators are its kernel settings. */
+static int read_sandbox(struct run *run, struct err *e)
+{
+    const struct pod_manifest *m = &run->manifest;
+    struct app_limits limits;
+
+    if (run->inside.fly || run->settings->interactive)
+        return err_say(e, ERR_USAGE, "a mutable pod can be neither fly nor interactive");
+    run->cgroups.all_controllers = true;
+    int r = isolators_decode(&run->arena, m->isolators, m->nisolators, false, &limits, e);
+    run->inside.sysctls = limits.sysctls;
+    return r;
+}
+
 static int read_plan(struct run *run, struct err *e)
 {
     const struct settings *s = run->settings;
-    int r = load_manifest(&run->arena, &run->manifest, e);
+    int r = load_manifest(&run->arena, &run->manifest, e)
+                ?: cgroup_place_read(run->parent.podfd, run->uuid, &run->cgroups, e);
 
+    if (r == 0 && s->is_mutable)
+        return read_sandbox(run, e);
     return r < 0 ? r
                  : load_plan(&run->arena, &run->manifest, s->best_effort_limits || run->inside.fly,
                              s->no_seccomp, &run->inside.plan, e);
@@ -113,6 +131,8 @@ static int open_channels(struct run *run, struct err *e)
     sigaddset(&signals, SIGINT);
     if (!is_ignored(SIGHUP)) /* Under nohup, the end of the terminal does not stop the pod. */
         sigaddset(&signals, SIGHUP);
+    if (run->settings->is_mutable)
+        sigaddset(&signals, SIGCHLD);
     signals_add_forwarded(&signals);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     signal(SIGPIPE, SIG_IGN);
@@ -230,11 +250,11 @@ static int start(struct run *run, struct err *e)
 /* Mostly the groups are empty and known; else all that have the pod's name are looked for. */
 static int remove_cgroups(struct run *run, bool started, struct err *e)
 {
-    int r = started ? 0 : -EBUSY;
+    int r = started && !run->settings->is_mutable ? 0 : -EBUSY;
 
     for (size_t i = 0; i < run->inside.plan.n && r == 0; i++)
         r = cgroup_remove_made(&run->inside.plan.apps[i].cgroups);
-    return r < 0 ? cgroup_remove(run->uuid, e) : 0;
+    return r < 0 && run->cgroups.uuid ? cgroup_remove(&run->cgroups, e) : 0;
 }
 
 /* The pod is over, and its code stands: what is left behind can only be told. */
@@ -259,16 +279,17 @@ static int run_pod(struct run *run, const char *uuid, struct err *e)
     arena_init(&run->arena, PLAN_MAX);
     run->parent.podfd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     run->parent.console.terminal = -1;
-    run->inside.netns = -1;
+    run->inside.netns = run->inside.proc = run->inside.shm = -1;
     int r = start(run, e);
     bool started = r == 0;
     if (started) {
         failpoint();
         run_close_apps(run);
         guard_retitle(run->title);
-        record_pod(run->parent.podfd, run->parent.supervisor);
+        if (!run->settings->is_mutable)
+            record_pod(run->parent.podfd, run->parent.supervisor);
         run_network_check_firewall(run);
-        r = parent_watch(&run->parent);
+        r = run->settings->is_mutable ? sandbox_watch(run) : parent_watch(&run->parent);
     }
     clean_up(run, started);
     arena_deinit(&run->arena);

@@ -94,6 +94,7 @@ static int open_mounts(struct run *run, struct plan_app *app, struct err *e)
     return r < 0 ? r : host_files(app, e);
 }
 
+/* w is NULL if the app's input and output are open already. */
 static int open_app(struct run *run, struct plan_app *app, struct watched_app *w, struct err *e)
 {
     const struct settings *s = run->settings;
@@ -107,11 +108,12 @@ static int open_app(struct run *run, struct plan_app *app, struct watched_app *w
         set_free(app);
     if (app->of_docker)
         plan_set_env(app, "HOSTNAME", run->inside.hostname);
-    int r = open_stdio(run, app, w, e);
+    int r = w ? open_stdio(run, app, w, e) : 0;
     if (r == 0)
         r = open_mounts(run, app, e);
     if (r == 0)
-        r = cgroup_make(run->uuid, app, s->best_effort_limits, run->inside.fly, &app->cgroups, e);
+        r = cgroup_make(&run->cgroups, app, s->best_effort_limits,
+                        run->inside.fly || app->options.privileged, &app->cgroups, e);
     return r < 0 || run->inside.fly || s->no_path_limits ? r : host_cgroups(app, e);
 }
 
@@ -147,6 +149,21 @@ int run_open_apps(struct run *run, struct err *e)
     return open_common(run, e);
 }
 
+int run_open_later_app(struct run *run, struct err *e)
+{
+    struct inside *p = &run->inside;
+    struct plan_app *app = p->plan.apps;
+
+    plan_set_env(app, "AC_METADATA_URL", run->metadata_url);
+    host_root_reuse(app);
+    p->world = -1;
+    p->dev = host_dev(run->users.first, run->users.first, e);
+    int r = MIN(p->dev, 0);
+    if (r == 0 && app->options.privileged)
+        r = host_dev_add_all(p->dev, e);
+    return r ?: open_app(run, app, NULL, e);
+}
+
 static void close_app(struct plan_app *app)
 {
     close(app->root);
@@ -165,7 +182,8 @@ void run_close_apps(struct run *run)
     close(run->events);
     if (run->inside.up >= 0)
         close(run->inside.up);
-    close(run->inside.world);
+    if (run->inside.world >= 0)
+        close(run->inside.world);
     if (run->inside.dev >= 0)
         close(run->inside.dev);
     for (size_t i = 0; i < HOST_TREES && run->inside.fly; i++)

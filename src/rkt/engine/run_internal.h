@@ -4,6 +4,7 @@
 #ifndef RKT_ENGINE_RUN_INTERNAL_H
 #define RKT_ENGINE_RUN_INTERNAL_H
 
+#include "rkt/engine/cgroup.h"
 #include "rkt/engine/inside.h"
 #include "rkt/engine/parent.h"
 #include "rkt/engine/users.h"
@@ -20,6 +21,8 @@ struct run {
     int users_net;         /* An empty network namespace that belongs to it, or -1. */
     struct net_info *nets; /* The pod's networks, once they are up. */
     size_t nnets;
+    char *metadata_url; /* for the apps, or NULL */
+    struct cgroup_place cgroups;
     struct inside inside;
     struct parent parent;
     int events; /* the pod's side of the socket */
@@ -27,6 +30,8 @@ struct run {
 
 /* Opens what the apps need from the host, and makes their control groups. */
 int run_open_apps(struct run *run, struct err *e);
+/* The same for the one app in run->inside of a mutable pod, whose input and output are open. */
+int run_open_later_app(struct run *run, struct err *e);
 /* Closes the parent's copies of what only the pod needs, which would keep file systems busy. */
 void run_close_apps(struct run *run);
 

@@ -93,6 +93,11 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
     int r = dns_mode_parse(run->settings->dns_conf_mode ? run->settings->dns_conf_mode : "",
                            &want.resolv, &hosts);
 
+    if (run->settings->is_mutable) {
+        want.file = ac_pairs_get(&m->annotations, MUTABLE_CNI_CONF);
+        want.file_plugins = ac_pairs_get(&m->annotations, MUTABLE_CNI_PATH);
+        want.file_args = ac_pairs_get(&m->annotations, MUTABLE_CNI_ARGS);
+    }
     if (r < 0)
         return err_set(e, r, "--dns-conf-mode=%s", run->settings->dns_conf_mode);
     for (size_t i = 0; i < m->nports && r == 0; i++)
@@ -130,9 +135,9 @@ static void tell_metadata(struct run *run, enum net_kind kind)
     if (!token || !*token)
         return;
     find_host(run, kind, host);
-    cleanup_free char *url = *host ? xasprintf("http://%s:%d/%s", host, MDS_PORT, token) : NULL;
+    run->metadata_url = *host ? xasprintf("http://%s:%d/%s", host, MDS_PORT, token) : NULL;
     for (size_t i = 0; i < run->inside.plan.n; i++)
-        plan_set_env(&run->inside.plan.apps[i], "AC_METADATA_URL", url);
+        plan_set_env(&run->inside.plan.apps[i], "AC_METADATA_URL", run->metadata_url);
 }
 
 static const char *const *wanted_nets(const struct run *run)

@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 
 #include "base/file.h"
+#include "rkt/engine/engine.h"
 #include "rkt/engine/record.h"
 
 #define STAT_MAX 4096 /* /proc/PID/stat has a short name and about 50 numbers. */
@@ -23,13 +24,15 @@ static pid_t parent_of(pid_t pid)
 }
 
 /* The number of an app that has ended may belong to another process by now, so the process is
- * opened first and then has to be a child of the supervisor. */
+ * opened first and then has to be a child of the supervisor, or of a monitor beside it. */
 int signals_open_app(pid_t pod, const char *app, pid_t *ret_pid)
 {
     pid_t pid = record_read_app(app);
     cleanup_close int fd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+    const pid_t parent = fd < 0 || pod <= 0 ? 0 : parent_of(pid);
 
-    if (fd < 0 || pod <= 0 || parent_of(pid) != pod)
+    if (parent == 0 ||
+        (parent != pod && (record_has_exited(app) || parent_of(parent) != record_read("ppid"))))
         return -ESRCH;
     *ret_pid = pid;
     return take_fd(&fd);
@@ -55,4 +58,10 @@ void signals_add_forwarded(sigset_t *set)
         sigaddset(set, named[i]);
     for (int i = SIGRTMIN; i <= SIGRTMAX; i++)
         sigaddset(set, i);
+}
+
+bool signals_has_timeout(const struct signalfd_siginfo *info)
+{
+    return info->ssi_signo == SIGTERM && info->ssi_code == SI_QUEUE &&
+           info->ssi_int >= STOP_MS_NONE;
 }

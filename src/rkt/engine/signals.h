@@ -8,6 +8,8 @@
 #define RKT_ENGINE_SIGNALS_H
 
 #include <signal.h>
+#include <stdbool.h>
+#include <sys/signalfd.h>
 
 /* Opens the app's process. pod is the host's PID of the pod's supervisor. Returns a pidfd that the
  * caller closes, with the host's PID in *ret_pid, or -ESRCH if the app does not run. */
@@ -19,5 +21,7 @@ int signals_send(pid_t pod, const char *app, int signal);
 
 /* Adds the signals that the pod's parent passes on to all apps. */
 void signals_add_forwarded(sigset_t *set);
+/* Whether a signal comes from `stop --timeout`, whose milliseconds are then in ssi_int. */
+bool signals_has_timeout(const struct signalfd_siginfo *info);
 
 #endif

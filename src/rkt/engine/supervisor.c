@@ -29,9 +29,17 @@ noreturn void inside_fail(const struct inside *p, uint32_t app, const struct err
 }
 
 /* Root of the pod: until its users were given to it, the process has none. */
-static int become_root(void)
+int inside_become_root(const struct inside *p, struct err *e)
 {
-    return setgroups(0, NULL) < 0 || setresgid(0, 0, 0) < 0 || setresuid(0, 0, 0) < 0 ? -errno : 0;
+    if (p->own_users &&
+        (setgroups(0, NULL) < 0 || setresgid(0, 0, 0) < 0 || setresuid(0, 0, 0) < 0))
+        return err_set(e, -errno, "become the pod's root");
+    return 0;
+}
+
+unsigned inside_owns(const struct inside *p)
+{
+    return (p->own_net ? OWN_NET : 0) | (p->settings->ipc == IPC_PARENT ? 0 : OWN_IPC);
 }
 
 /* Waits until the parent says that all is ready. From then on its death is ours; should it have
@@ -42,9 +50,9 @@ static int follow_parent(const struct inside *p, struct err *e)
 
     if (recv(p->events, &go, 1, 0) != 1)
         _exit(EXIT_ENGINE);
-    int r = p->own_users ? become_root() : 0;
+    int r = inside_become_root(p, e);
     if (r < 0)
-        return err_set(e, r, "become the pod's root");
+        return r;
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
         return err_set(e, -errno, "follow the parent");
     if (recv(p->events, &go, 1, MSG_DONTWAIT | MSG_PEEK) == 0)
@@ -91,11 +99,11 @@ static int leave_host(const struct inside *p, struct err *e)
 /* The pod's namespaces are entered, and the host's /proc still there to reach them by. */
 static int set_sysctls(const struct inside *p, struct err *e)
 {
-    unsigned own = (p->own_net ? OWN_NET : 0) | (p->settings->ipc == IPC_PARENT ? 0 : OWN_IPC);
-    int r = 0;
+    unsigned own = inside_owns(p);
+    int r = sysctl_set(AT_FDCWD, &p->sysctls, own, e);
 
     for (size_t i = 0; i < p->plan.n && r == 0; i++)
-        r = sysctl_set(&p->plan.apps[i].limits.sysctls, own, e);
+        r = sysctl_set(AT_FDCWD, &p->plan.apps[i].limits.sysctls, own, e);
     return r;
 }
 
@@ -268,6 +276,16 @@ static void supervise(const struct inside *p, struct crew *c, const sigset_t *si
     }
 }
 
+/* In a mutable pod the kernel reaps the orphans, and only the parent's SIGKILL ends this. */
+static noreturn void stand(struct inside *p, struct err *e)
+{
+    give_up_rights(p, e);
+    signal(SIGCHLD, SIG_IGN);
+    tell(p, EVENT_READY, 0, 0, 0);
+    for (;;)
+        pause();
+}
+
 noreturn void supervisor_main(const struct inside *shared)
 {
     struct inside p = *shared;
@@ -285,6 +303,8 @@ noreturn void supervisor_main(const struct inside *shared)
     sigprocmask(SIG_SETMASK, &signals, NULL);
     if (set_up(&p, &e) < 0)
         inside_fail(&p, EVENT_POD, &e);
+    if (p.settings->is_mutable)
+        stand(&p, &e);
     start_apps(&p, &c, &e);
     give_up_rights(&p, &e);
     supervise(&p, &c, &signals);

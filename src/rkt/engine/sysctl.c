@@ -38,21 +38,22 @@ bool sysctl_allowed(const char *name, unsigned own)
     return false;
 }
 
-static int set_one(const struct ac_pair *s, struct err *e)
+static int set_one(int dir, const struct ac_pair *s, struct err *e)
 {
     char path[SYSCTL_PATH_MAX];
-    int n = snprintf(path, sizeof(path), "/proc/sys/%s", s->name);
+    int n = snprintf(path, sizeof(path), SYSCTL_DIR "/%s", s->name);
 
     if (n >= (int)sizeof(path))
         return err_set(e, -ENAMETOOLONG, "sysctl \"%s\"", s->name);
-    for (char *c = path + strlen("/proc/sys/"); *c; c++)
+    char *relative = path + strlen(SYSCTL_DIR "/");
+    for (char *c = relative; *c; c++)
         *c = *c == '.' ? '/' : *c;
-    cleanup_close int fd = open(path, O_WRONLY | O_CLOEXEC);
+    cleanup_close int fd = openat(dir, dir == AT_FDCWD ? path : relative, O_WRONLY | O_CLOEXEC);
     int r = fd < 0 ? -errno : file_write_fd(fd, slice_str(s->value));
     return r < 0 ? err_set(e, r, "set sysctl \"%s\" to \"%s\"", s->name, s->value) : 0;
 }
 
-int sysctl_set(const struct ac_pairs *sysctls, unsigned own, struct err *e)
+int sysctl_set(int dir, const struct ac_pairs *sysctls, unsigned own, struct err *e)
 {
     int r = 0;
 
@@ -60,7 +61,7 @@ int sysctl_set(const struct ac_pairs *sysctls, unsigned own, struct err *e)
         if (!sysctl_allowed(sysctls->v[i].name, own))
             return err_set(e, -EPERM, "sysctl \"%s\" is not the pod's own but the host's",
                            sysctls->v[i].name);
-        r = set_one(&sysctls->v[i], e);
+        r = set_one(dir, &sysctls->v[i], e);
     }
     return r;
 }

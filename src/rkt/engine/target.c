@@ -31,6 +31,11 @@ static int open_in(int rootfd, const char *path, uint64_t flags, uint64_t resolv
     return open_as(rootfd, path, O_PATH | flags, resolve);
 }
 
+int target_find(int rootfd, const char *path)
+{
+    return open_in(rootfd, path, 0, RESOLVE_IN_ROOT);
+}
+
 int target_look(const char *path, int flags)
 {
     return open_as(AT_FDCWD, path, (uint64_t)flags, 0);

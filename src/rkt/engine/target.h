@@ -12,6 +12,8 @@
  * and never out of it. What is missing is made: folders, and at the end a folder or an empty file.
  * The descriptor or a negated errno. */
 int target_open(int rootfd, const char *path, bool folder);
+/* The same for what is there already: -ENOENT otherwise. */
+int target_find(int rootfd, const char *path);
 /* Where the path leads in that root, with links followed as far as they lead to something. 0 or a
  * negated errno. Needs /proc. */
 int target_place(int rootfd, const char *path, char **ret);

@@ -85,14 +85,13 @@ static int protect_listed(const char *prefix, struct err *e)
     return r;
 }
 
-static int protect(int world, struct err *e)
+/* An app with lists of its own gets those instead (mask.c). */
+static int protect(int world, const struct app_options *o, struct err *e)
 {
     int r = fchdir(world) < 0 ? err_set(e, -errno, "enter the pod's empty root") : 0;
 
-    if (r == 0)
-        r = protect_listed("", e);
-    if (r == 0)
-        r = hide_heat(e);
+    if (r == 0 && !o->masked && !o->read_only)
+        r = protect_listed("", e) ?: hide_heat(e);
     if (r == 0) /* with places for the apps' own control groups */
         r = cover("sys/fs", "fs", e);
     return r;
@@ -124,6 +123,8 @@ static int open_shm(const struct inside *p, struct err *e)
 {
     static const struct mnt_opt opts[] = {{"mode", "1777"}, {NULL}};
 
+    if (p->shm >= 0)
+        return p->shm;
     if (p->settings->ipc != IPC_PARENT)
         return mnt_new("tmpfs", opts, MNT_PLAIN, e);
     int fd = mnt_copy(AT_FDCWD, "/dev/shm", false);
@@ -155,9 +156,13 @@ int template_mount(const struct inside *p, struct err *e)
     /* A pod with few users of its own may not have the group of terminals. */
     const struct mnt_opt pts[] = {
         {"mode", "0620"}, {"ptmxmode", "0666"}, {p->own_users ? NULL : "gid", TTY_GROUP}, {NULL}};
-    bool open = p->settings->no_path_limits;
+    static const struct app_options none;
+    const struct app_options *o =
+        p->settings->is_mutable && p->plan.n ? &p->plan.apps->options : &none;
+    bool open = p->settings->no_path_limits || o->privileged;
     unsigned sys_attrs = MNT_PLAIN | (open ? 0 : MOUNT_ATTR_RDONLY);
-    int r = attach(mnt_new("proc", NULL, MNT_PLAIN, e), p->world, "proc", e);
+    int r =
+        attach(p->proc >= 0 ? p->proc : mnt_new("proc", NULL, MNT_PLAIN, e), p->world, "proc", e);
 
     if (r == 0)
         r = attach(open_sysfs(p, sys_attrs, e), p->world, "sys", e);
@@ -170,7 +175,7 @@ int template_mount(const struct inside *p, struct err *e)
         r = attach(open_shm(p, e), p->world, "dev/shm", e);
     if (r == 0)
         r = mount_queues(p, e);
-    return r < 0 || open ? r : protect(p->world, e);
+    return r < 0 || open ? r : protect(p->world, o, e);
 }
 
 int template_renew_proc(const struct inside *p, struct err *e)

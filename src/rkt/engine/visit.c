@@ -8,6 +8,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
+#include "rkt/engine/account.h"
 #include "rkt/engine/confine.h"
 #include "rkt/engine/console.h"
 #include "rkt/engine/engine.h"
@@ -23,7 +24,7 @@ noreturn void visit_fail(const struct err *e)
 static int connect_stdio(const struct visit *v, struct err *e)
 {
     bool terminal = v->stdio[0] < 0;
-    int tty = terminal ? console_open_inside(v->events, 0, e) : -1;
+    int tty = terminal ? console_open_inside(v->events, 0, true, e) : -1;
 
     if (terminal && tty < 0)
         return tty;
@@ -50,6 +51,7 @@ static int join(const struct visit *v, struct err *e)
  *
  * host and maker share a page for the command's number. */
 static volatile pid_t *command;
+static bool ends_group;
 
 /* A process never changes its own PID namespace, only that of its children. */
 static int prepare_maker(const struct visit *v, struct err *e)
@@ -63,15 +65,29 @@ static int prepare_maker(const struct visit *v, struct err *e)
     return 0;
 }
 
+/* The command may open its input and output again by name, as the user it runs as. */
+static int take_account(const struct plan_app *app, struct confine *c, struct err *e)
+{
+    const char *dir = app->app->working_dir ?: "/";
+    const int r = account_resolve(app->app->user, app->app->group, &c->uid, &c->gid, e);
+
+    c->gids = app->app->gids;
+    c->ngids = app->app->ngids;
+    c->may_gain = app->limits.may_gain_privs;
+    for (int fd = 0; r == 0 && c->uid != 0 && fd < 3; fd++)
+        (void)!fchown(fd, c->uid, (gid_t)-1);
+    return r == 0 && chdir(dir) < 0 ? err_set(e, -errno, "working directory \"%s\"", dir) : r;
+}
+
 static noreturn void maker_main(const struct visit *v, int go)
 {
-    const struct confine c = {.caps = v->app->limits.caps & v->caps_max,
-                              .no_new_privs = v->app->limits.no_new_privs,
-                              .seccomp = v->app->seccomp,
-                              .may_clone = true};
+    struct confine c = {.caps = v->app->limits.caps & v->caps_max,
+                        .no_new_privs = v->app->limits.no_new_privs,
+                        .seccomp = v->app->seccomp,
+                        .may_clone = true};
     struct err e = {0};
 
-    if (prepare_maker(v, &e) < 0)
+    if ((v->as_app && take_account(v->app, &c, &e) < 0) || prepare_maker(v, &e) < 0)
         visit_fail(&e);
     if (go != 3 && dup3(go, 3, O_CLOEXEC) < 0)
         _exit(EXIT_ENGINE);
@@ -83,6 +99,10 @@ static void end_command(int sig)
 {
     if (*command > 0)
         kill(*command, SIGKILL);
+    if (*command > 0 && ends_group) {
+        kill(-*command, SIGKILL);
+        waitpid(*command, NULL, 0);
+    }
     _exit(128 + sig);
 }
 
@@ -127,6 +147,7 @@ static int prepare_host(const struct visit *v, struct err *e)
     sigfillset(&all_others);
     sigdelset(&all_others, SIGTERM);
     sigprocmask(SIG_SETMASK, &all_others, NULL);
+    ends_group = v->as_app;
     signal(SIGTERM, end_command);
     return follow_rkt(v, e);
 }

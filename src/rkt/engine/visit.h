@@ -21,6 +21,9 @@ struct visit {
     struct cgroup_set cgroups;
     uint64_t caps_max;
     bool own_users;
+    /* The command has the app's user, groups and working directory, and not root's. SIGTERM to rkt
+     * kills its process group, and rkt exits after the command. */
+    bool as_app;
 };
 
 /* In a new process, which is in the app's control groups: runs the command, and ends with its code.

@@ -141,8 +141,7 @@ static bool read_events(struct parent *p)
  * time limit sets that limit instead. */
 static void on_stop(struct parent *p, const struct signalfd_siginfo *info)
 {
-    bool has_timeout =
-        info->ssi_signo == SIGTERM && info->ssi_code == SI_QUEUE && info->ssi_int >= STOP_MS_NONE;
+    bool has_timeout = signals_has_timeout(info);
     uint64_t timeout_ns =
         info->ssi_int == STOP_MS_NONE ? STOP_TIMEOUT_NONE : (uint64_t)info->ssi_int * NS_PER_MS;
 

@@ -46,6 +46,9 @@ struct net_conf {
  * version we do not know; -ENOMEM. */
 int net_conf_parse(struct arena *a, const char *file, struct slice text, struct net_conf *ret,
                    struct err *e);
+/* The same for a file, which is read into the arena. */
+int net_conf_read(struct arena *a, int dirfd, const char *path, struct net_conf *ret,
+                  struct err *e);
 /* The chosen networks of FOLDER/net.d, in the order of the files' names, then the built-in ones
  * that no file replaces. ret has room for NETS_MAX. */
 int net_conf_load(struct arena *a, const char *folder, const struct net_choices *choices,

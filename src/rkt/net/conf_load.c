@@ -52,21 +52,27 @@ static int take(struct nets *nets, const struct net_conf *c, struct err *e)
     return 0;
 }
 
-static int load_file(struct nets *nets, int dirfd, const char *file, struct err *e)
+int net_conf_read(struct arena *a, int dirfd, const char *path, struct net_conf *ret, struct err *e)
 {
+    const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     cleanup_buf struct buf text;
-    struct net_conf c;
 
     buf_init(&text, NET_CONF_MAX);
-    int r = file_read(dirfd, file, &text);
+    int r = file_read(dirfd, path, &text);
     if (r < 0)
         return err_set(e, r, "read it");
-    void *copy = arena_dup(nets->a, text.p, text.n);
-    const char *name = arena_dup(nets->a, file, strlen(file));
+    void *copy = arena_dup(a, text.p, text.n);
+    const char *name = arena_dup(a, file, strlen(file));
     if (!copy || !name)
         return err_set(e, -ENOMEM, "read it");
-    r = net_conf_parse(nets->a, name, slice_of(copy, text.n), &c, e);
-    return r < 0 ? r : take(nets, &c, e);
+    return net_conf_parse(a, name, slice_of(copy, text.n), ret, e);
+}
+
+static int load_file(struct nets *nets, int dirfd, const char *file, struct err *e)
+{
+    struct net_conf c;
+
+    return net_conf_read(nets->a, dirfd, file, &c, e) ?: take(nets, &c, e);
 }
 
 static int is_conf(const struct dirent *entry)

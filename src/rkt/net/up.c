@@ -1,6 +1,8 @@
 #include <stdio.h>
 #include <net/if.h>
 
+#include <fcntl.h>
+
 #include "rkt/net/chain.h"
 #include "rkt/net/down.h"
 #include "rkt/net/files.h"
@@ -26,6 +28,14 @@ struct up { /* a pod's networks while they are made */
     bool ports_by_plugin; /* one of that network's plugins forwards them */
     bool has_resolv;
 };
+
+static int load_given(struct up *u, struct err *e)
+{
+    const int r = net_conf_read(&u->a, AT_FDCWD, u->w->file, &u->confs[u->n++], e);
+
+    u->confs[0].args = u->w->file_args ?: "";
+    return r < 0 ? err_wrap(e, r, "%s", u->w->file) : 0;
+}
 
 static int load(struct up *u, struct err *e)
 {
@@ -205,7 +215,7 @@ static int make(struct up *u, int *ret_fd, struct err *e)
 
 static int run(struct up *u, int *ret_fd, struct err *e)
 {
-    int r = load(u, e);
+    int r = u->w->file ? load_given(u, e) : load(u, e);
 
     if (r == 0)
         r = load_ports(u, e);
@@ -230,7 +240,9 @@ static int run(struct up *u, int *ret_fd, struct err *e)
 int net_up(const struct net_want *w, int *ret_fd, struct err *e)
 {
     struct up *u = xcalloc(1, sizeof(*u));
-    cleanup_free char *path = net_plugin_path(w->local_config, w->plugins);
+    cleanup_free char *usual = net_plugin_path(w->local_config, w->plugins);
+    cleanup_free char *path =
+        w->file_plugins ? xasprintf("%s:%s", w->file_plugins, usual) : take_ptr(&usual);
 
     *ret_fd = -1;
     u->w = w;

@@ -27,6 +27,13 @@ uint64_t pod_started_ns(const struct pod *p)
     return mtime_ns(p, "pid");
 }
 
+uint64_t pod_app_added_ns(const struct pod *p, const char *app)
+{
+    cleanup_free char *path = xasprintf("appsinfo/%s/manifest", app);
+
+    return mtime_ns(p, path);
+}
+
 /* A file that is one small number. */
 static int read_number(const struct pod *p, const char *path, long *ret)
 {
@@ -43,14 +50,24 @@ static int read_number(const struct pod *p, const char *path, long *ret)
     return !s || end == s || errno ? -EINVAL : 0;
 }
 
-pid_t pod_pid(const struct pod *p)
+static pid_t read_pid(const struct pod *p, const char *path)
 {
     long pid;
-    int r = read_number(p, "pid", &pid);
+    int r = read_number(p, path, &pid);
 
     if (r < 0)
         return r;
     return pid > 0 && pid <= INT_MAX ? (pid_t)pid : -EINVAL;
+}
+
+pid_t pod_pid(const struct pod *p)
+{
+    return read_pid(p, "pid");
+}
+
+pid_t pod_parent_pid(const struct pod *p)
+{
+    return read_pid(p, "ppid");
 }
 
 void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret)

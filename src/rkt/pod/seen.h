@@ -15,9 +15,12 @@
 /* Nanoseconds since 1970; 0: not known, not yet. */
 uint64_t pod_created_ns(const struct pod *p);
 uint64_t pod_started_ns(const struct pod *p);
+uint64_t pod_app_added_ns(const struct pod *p, const char *app);
 
 /* The pod's PID 1, or -ENOENT when it has not started. */
 pid_t pod_pid(const struct pod *p);
+/* The same for its process on the host. */
+pid_t pod_parent_pid(const struct pod *p);
 
 #define APP_REASON_MAX 32 /* A reason is a word or two, and a NUL. */
 
@@ -25,7 +28,8 @@ struct app_seen {
     uint64_t started_ns, finished_ns; /* 0: not yet */
     bool exited;
     int code;                    /* when exited */
-    char reason[APP_REASON_MAX]; /* Why it was killed: "out-of-memory", "stop-timeout" or "". */
+    char reason[APP_REASON_MAX]; /* Why it was killed: "out-of-memory", "stop-timeout",
+                                    "start-failed" or "". */
 };
 void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret);
 

@@ -11,26 +11,26 @@ static bool is_start_of(const char *name, const char *app)
     return strncmp(name, app, n) == 0 && strcmp(name + n, "-started") == 0;
 }
 
-static int check_names(const struct compose *c, const char *a, const char *b)
+static int check_names(const char *a, const char *b, struct err *e)
 {
     if (strcmp(a, b) == 0)
-        return err_say(c->e, ERR_CONFIG,
+        return err_say(e, ERR_CONFIG,
                        "error: multiple apps with name %s; give one another with --name", a);
     if (is_start_of(a, b) || is_start_of(b, a))
-        return err_say(c->e, ERR_CONFIG,
+        return err_say(e, ERR_CONFIG,
                        "apps %s and %s cannot be told apart in one pod; give one another name with "
                        "--name",
                        a, b);
     return 0;
 }
 
-static int check_apps(const struct compose *c, const struct pod_manifest *m)
+int compose_check_names(const struct pod_manifest *m, struct err *e)
 {
     int r = 0;
 
     for (size_t i = 0; i < m->napps; i++)
         for (size_t k = 0; r == 0 && k < i; k++)
-            r = check_names(c, m->apps[i].name, m->apps[k].name);
+            r = check_names(m->apps[i].name, m->apps[k].name, e);
     return r;
 }
 
@@ -38,9 +38,11 @@ static int set_volumes(const struct compose *c, struct pod_manifest *m)
 {
     int r = 0;
 
-    m->volumes = compose_room(c, words_count(c->flags->volumes), sizeof(*m->volumes));
+    m->volumes = compose_room(c, c->nvolumes + words_count(c->flags->volumes), sizeof(*m->volumes));
     if (!m->volumes)
         return compose_full(c);
+    for (; m->nvolumes < c->nvolumes; m->nvolumes++)
+        m->volumes[m->nvolumes] = c->volumes[m->nvolumes];
     for (const char *const *text = c->flags->volumes; r == 0 && text && *text; text++) {
         r = volume_parse(c->a, *text, &m->volumes[m->nvolumes], c->e);
         for (size_t k = 0; r == 0 && k < m->nvolumes; k++)
@@ -113,12 +115,16 @@ static bool is_dockers(const struct image *image)
     return !image->is_aci || docker_made(&image->manifest.annotations);
 }
 
-/* What holds for every pod, whoever wrote its manifest. */
-static int finish(const struct compose *c, const struct image *images, struct composed *ret)
+int compose_pod_flags(const struct compose *c, struct pod_manifest *m)
+{
+    return set_volumes(c, m) ?: set_ports(c, m);
+}
+
+int compose_finish(const struct compose *c, const struct image *images, struct composed *ret)
 {
     struct pod_manifest *m = &ret->manifest, again;
     bool docker[POD_APPS_MAX];
-    int r = check_apps(c, m);
+    int r = compose_check_names(m, c->e);
 
     for (size_t i = 0; i < m->napps; i++)
         docker[i] = is_dockers(&images[i]);
@@ -150,8 +156,6 @@ static int make_room(const struct compose *c, size_t napps, struct composed *ret
     return ret->rights.v && ret->keep_filter ? 0 : compose_full(c);
 }
 
-#define MUTABLE "coreos.com/rkt/stage1/mutable" /* upstream's engines ask for it */
-
 int compose_wishes(const struct compose *c, const struct app_wish *apps, const struct image *images,
                    size_t n, struct composed *ret)
 {
@@ -164,15 +168,13 @@ int compose_wishes(const struct compose *c, const struct app_wish *apps, const s
     if (r < 0)
         return r;
     m->apps = compose_room(c, n, sizeof(*m->apps));
-    if (!m->apps || ac_pairs_set(c->a, &m->annotations, MUTABLE, "false") < 0)
+    if (!m->apps || ac_pairs_set(c->a, &m->annotations, AC_MUTABLE, "false") < 0)
         return compose_full(c);
     for (; r == 0 && m->napps < n; m->napps++)
         r = compose_app(c, &apps[m->napps], &images[m->napps], ret, m->napps);
     if (r == 0)
-        r = set_volumes(c, m);
-    if (r == 0)
-        r = set_ports(c, m);
-    return r == 0 ? finish(c, images, ret) : r;
+        r = compose_pod_flags(c, m);
+    return r == 0 ? compose_finish(c, images, ret) : r;
 }
 
 int compose_manifest(const struct compose *c, const struct pod_manifest *from,
@@ -186,5 +188,5 @@ int compose_manifest(const struct compose *c, const struct pod_manifest *from,
         r = make_room(c, from->napps, ret);
     for (size_t i = 0; r == 0 && i < m->napps; i++)
         r = compose_complete_app(c, &images[i], ret, i);
-    return r == 0 ? finish(c, images, ret) : r;
+    return r == 0 ? compose_finish(c, images, ret) : r;
 }

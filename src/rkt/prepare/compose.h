@@ -18,6 +18,10 @@ struct compose {
     const struct pod_flags *flags;
     struct ac_pairs env;        /* of --set-env-file and --set-env */
     const char *const *inherit; /* of --inherit-env; or NULL */
+    /* Volumes beside those of the flags, and mounts of them for every app. */
+    const struct ac_volume *volumes;
+    const struct ac_mount *mounts;
+    size_t nvolumes, nmounts;
     struct err *e;
 };
 
@@ -36,5 +40,11 @@ int compose_wishes(const struct compose *c, const struct app_wish *apps, const s
 /* The same of a manifest that the user wrote (--pod-manifest); images[i] is of its app i. */
 int compose_manifest(const struct compose *c, const struct pod_manifest *m,
                      const struct image *images, struct composed *ret);
+/* The manifest of a mutable pod without apps, with the volumes and ports of c->flags. */
+int compose_sandbox(const struct compose *c, const struct sandbox_flags *f, struct composed *ret);
+/* Changes the limits of an app of such a pod by memory, cpu, cpu_shares and cgroup_conf. */
+int compose_limits(const struct compose *c, const struct app_flags *f, struct pod_app *app);
+/* ERR_CONFIG if the files of two apps would have the same name. */
+int compose_check_names(const struct pod_manifest *m, struct err *e);
 
 #endif

@@ -1,6 +1,8 @@
 /*
  * compose_app: what holds for one app.
  */
+#include "base/buf.h"
+#include "rkt/appc/app_options.h"
 #include "rkt/appc/docker.h"
 #include "rkt/appc/stopping.h"
 #include "rkt/appc/types.h"
@@ -64,9 +66,7 @@ static int set_gids(const struct compose *c, const char *const *list, struct ac_
     return app->gids ? 0 : compose_full(c);
 }
 
-/* "K=V" of a flag into pairs that the image may have already. */
-static int set_pairs(const struct compose *c, const char *flag, const char *const *list,
-                     struct ac_pairs *to)
+int compose_pairs(const struct compose *c, const char *flag, words list, struct ac_pairs *to)
 {
     for (; list && *list; list++) {
         size_t n = strcspn(*list, "=");
@@ -106,7 +106,8 @@ static int set_mounts(const struct compose *c, const struct app_flags *f, struct
     size_t own = words_count(f->mounts);
     int r = 0;
 
-    pa->mounts = compose_room(c, own + words_count(c->flags->mounts), sizeof(*pa->mounts));
+    pa->mounts =
+        compose_room(c, own + words_count(c->flags->mounts) + c->nmounts, sizeof(*pa->mounts));
     if (!pa->mounts)
         return compose_full(c);
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
@@ -119,6 +120,8 @@ static int set_mounts(const struct compose *c, const struct app_flags *f, struct
             pa->nmounts += !taken;
         }
     }
+    for (size_t i = 0; i < c->nmounts; i++)
+        pa->mounts[pa->nmounts++] = c->mounts[i];
     return r;
 }
 
@@ -163,6 +166,63 @@ static int set_process(const struct compose *c, const struct app_flags *f, struc
     return 0;
 }
 
+/* Adds the words to an annotation, each as a line. */
+static int add_lines(const struct compose *c, const char *name, words list, struct pod_app *pa)
+{
+    cleanup_buf struct buf text = {.max = MANIFEST_MAX};
+
+    if (!list)
+        return 0;
+    int r = buf_append_str(&text, ac_pairs_get(&pa->annotations, name) ?: "");
+    for (; r == 0 && *list; list++) {
+        if (strchr(*list, '\n'))
+            return err_say(c->e, ERR_CONFIG, "--%s: a value has a line break",
+                           strchr(name, '/') + 1);
+        r = buf_printf(&text, "%s\n", *list);
+    }
+    const char *value = r < 0 ? NULL : arena_dup(c->a, text.n ? (void *)text.p : "", text.n);
+    return !value || ac_pairs_set(c->a, &pa->annotations, name, value) < 0 ? compose_full(c) : 0;
+}
+
+/* app_options_read says what is wrong with these. */
+static int set_options(const struct compose *c, const struct app_flags *f, struct pod_app *pa)
+{
+    const struct ac_pair rows[] = {{AC_STDIN, f->streams[0]},
+                                   {AC_STDOUT, f->streams[1]},
+                                   {AC_STDERR, f->streams[2]},
+                                   {AC_STDIN_ONCE, f->stdin_once ? "true" : NULL},
+                                   {AC_LOG_PATH, f->log_path},
+                                   {AC_PID, f->pid},
+                                   {AC_PRIVILEGED, f->privileged ? "true" : NULL}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].value && ac_pairs_set(c->a, &pa->annotations, rows[i].name, rows[i].value) < 0)
+            return compose_full(c);
+    return add_lines(c, AC_MASKED_PATHS, f->masked_paths, pa)
+               ?: add_lines(c, AC_READ_ONLY_PATHS, f->read_only_paths, pa)
+                      ?: add_lines(c, AC_CGROUP_CONF, f->cgroup_conf, pa);
+}
+
+/* The files are written anew with one line for each, so that updates do not add up. */
+int compose_limits(const struct compose *c, const struct app_flags *f, struct pod_app *app)
+{
+    const struct app_flags limits = {
+        .memory = f->memory, .cpu = f->cpu, .cpu_shares = f->cpu_shares};
+    struct app_options o;
+    int r = limits_apply(c->a, &limits, false, app->app, &(struct app_limits){0}, c->e);
+
+    r = r ?: add_lines(c, AC_CGROUP_CONF, f->cgroup_conf, app) ?: app_options_read(c->a, app, &o, c->e);
+    if (r < 0 || !f->cgroup_conf)
+        return r;
+    r = ac_pairs_set(c->a, &app->annotations, AC_CGROUP_CONF, "");
+    for (size_t i = 0; r == 0 && i < o.cgroup_conf.n; i++) {
+        cleanup_free char *line =
+            xasprintf("%s=%s", o.cgroup_conf.v[i].name, o.cgroup_conf.v[i].value);
+        r = add_lines(c, AC_CGROUP_CONF, (const char *const[]){line, NULL}, app);
+    }
+    return r;
+}
+
 static int set_flags(const struct compose *c, const struct app_flags *f, struct pod_app *pa)
 {
     struct ac_app *app = pa->app;
@@ -173,13 +233,13 @@ static int set_flags(const struct compose *c, const struct app_flags *f, struct 
     app->working_dir = f->working_dir ? f->working_dir : app->working_dir;
     pa->read_only_rootfs = f->read_only_rootfs;
     if (r == 0)
-        r = set_pairs(c, "annotation", f->annotations, &pa->annotations);
+        r = compose_pairs(c, "annotation", f->annotations, &pa->annotations);
     if (r == 0)
-        r = set_process(c, f, pa);
+        r = set_process(c, f, pa) ?: set_options(c, f, pa);
     if (r == 0)
-        r = set_pairs(c, "user-annotation", f->user_annotations, &app->user_annotations);
+        r = compose_pairs(c, "user-annotation", f->user_annotations, &app->user_annotations);
     if (r == 0)
-        r = set_pairs(c, "user-label", f->user_labels, &app->user_labels);
+        r = compose_pairs(c, "user-label", f->user_labels, &app->user_labels);
     return r == 0 ? set_mounts(c, f, pa) : r;
 }
 

@@ -27,6 +27,13 @@ static inline size_t words_count(words list)
     return n;
 }
 
+/* Adds the "NAME=VALUE" of a flag to the pairs. */
+int compose_pairs(const struct compose *c, const char *flag, words list, struct ac_pairs *to);
+/* Sets the pod's volumes and ports. */
+int compose_pod_flags(const struct compose *c, struct pod_manifest *m);
+/* What holds for every pod, whoever wrote its manifest. */
+int compose_finish(const struct compose *c, const struct image *images, struct composed *ret);
+
 /* App i of ret, zeroed: what its image says, with what the user wishes. */
 int compose_app(const struct compose *c, const struct app_wish *wish, const struct image *image,
                 struct composed *ret, size_t i);

@@ -147,7 +147,7 @@ static int errno_number(const char *name, struct err *e)
     return err_say(e, ERR_CONFIG, "there is no errno \"%.32s\"", name);
 }
 
-static int export(scmp_filter_ctx ctx, const struct app_limits *l, struct buf *out, struct err *e)
+int filter_export(scmp_filter_ctx ctx, const struct app_limits *l, struct buf *out, struct err *e)
 {
     cleanup_close int fd = memfd_create("seccomp", MFD_CLOEXEC);
     struct buf program = {.max = FILTER_BYTES_MAX + FILTER_HEAD_MAX};
@@ -196,15 +196,15 @@ static int refusal(const struct app_limits *l, uint32_t *ret, struct err *e)
     return MIN(number, 0);
 }
 
-static int begin(struct filter *f)
+int filter_begin(uint32_t action, scmp_filter_ctx *ret, struct err *e)
 {
-    f->ctx = seccomp_init(f->other);
-    if (!f->ctx)
-        return err_say(f->e, -ENOMEM, "make a seccomp filter");
-    int r = filter_narrow_arch() ? seccomp_arch_add(f->ctx, filter_narrow_arch()) : 0;
+    *ret = seccomp_init(action);
+    if (!*ret)
+        return err_say(e, -ENOMEM, "make a seccomp filter");
+    int r = filter_narrow_arch() ? seccomp_arch_add(*ret, filter_narrow_arch()) : 0;
     if (r == 0) /* a search tree instead of a list */
-        r = seccomp_attr_set(f->ctx, SCMP_FLTATR_CTL_OPTIMIZE, 2);
-    return r < 0 ? err_set(f->e, r, "set up a seccomp filter") : 0;
+        r = seccomp_attr_set(*ret, SCMP_FLTATR_CTL_OPTIMIZE, 2);
+    return r < 0 ? err_set(e, r, "set up a seccomp filter") : 0;
 }
 
 static int compile(const struct app_limits *l, struct buf *out, struct err *e)
@@ -218,11 +218,11 @@ static int compile(const struct app_limits *l, struct buf *out, struct err *e)
     f.other = l->seccomp == SECCOMP_REMOVE   ? SCMP_ACT_ALLOW
               : l->seccomp == SECCOMP_RETAIN ? refuse
                                              : SCMP_ACT_ERRNO(ENOSYS);
-    r = begin(&f);
+    r = filter_begin(f.other, &f.ctx, e);
     if (r == 0)
         r = fill(&f, l, refuse);
     if (r == 0)
-        r = export(f.ctx, l, out, e);
+        r = filter_export(f.ctx, l, out, e);
     if (f.ctx)
         seccomp_release(f.ctx);
     return r;

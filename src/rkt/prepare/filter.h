@@ -18,6 +18,11 @@
  * 0; ERR_CONFIG for a name that is no system call or errno; ERR_LIMIT. */
 int filter_compile(const struct app_limits *l, struct buf *out, struct err *e);
 
+/* The same for a profile in OCI's JSON. caps are the app's, on which rules may depend. Its
+ * `architectures` are not read: the rules hold for this processor and its 32-bit programs. */
+int filter_of_profile(struct arena *a, struct slice text, uint64_t caps, struct buf *out,
+                      struct err *e);
+
 /* Whether the isolator asks for no filter at all. */
 bool filter_is_off(const struct app_limits *l);
 

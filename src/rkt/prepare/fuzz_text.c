@@ -1,5 +1,5 @@
-/* An image's isolators as a system call filter; volumes, mounts, ports and environments as people
- * write them. */
+/* An image's isolators and a seccomp profile as a system call filter; volumes, mounts, ports and
+ * environments as people write them. */
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/filter.h"
 #include "rkt/prepare/numbers.h"
@@ -14,6 +14,9 @@ static void make_filter(struct arena *a, struct slice in)
     struct app_limits l;
 
     buf_init(&out, 1 << 20);
+    (void)filter_of_profile(a, in, CAPS_DEFAULT, &out, NULL);
+    assert(out.n <= FILTER_BYTES_MAX);
+    buf_clear(&out);
     if (image_manifest_parse(a, in, &m, NULL) < 0 || !m.app ||
         isolators_decode(a, m.app->isolators, m.app->nisolators, true, &l, NULL) < 0)
         return;
@@ -33,6 +36,7 @@ static void read_flags(struct arena *a, struct slice in, const char *text)
 
     (void)volume_parse(a, text, &volume, NULL);
     (void)mount_parse(a, text, &mount, NULL);
+    (void)mnt_volume_parse(a, text, &volume, &mount, NULL);
     (void)port_parse(a, text, &port, NULL);
     (void)env_parse_file(a, in, "f", &pairs, NULL);
     (void)env_parse_flags(a, items, &pairs, NULL);

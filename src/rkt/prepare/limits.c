@@ -194,3 +194,8 @@ int limits_set_gain(struct arena *a, struct ac_app *app, bool may, struct err *e
     drop(app, name);
     return may ? put(&m, name, json_bool(a, false)) : 0;
 }
+
+int limits_set_no_new_privs(struct arena *a, struct ac_app *app, bool value, struct err *e)
+{
+    return put(&(struct merge){a, app, e}, "os/linux/no-new-privileges", json_bool(a, value));
+}

@@ -17,5 +17,7 @@ int limits_apply(struct arena *a, const struct app_flags *flags, bool lenient, s
 /* After limits_apply, unless it found that no privileges may be gained: writes down whether they
  * may, for the engine, in the place of what the image says. */
 int limits_set_gain(struct arena *a, struct ac_app *app, bool may, struct err *e);
+/* Sets that isolator, after limits_apply. */
+int limits_set_no_new_privs(struct arena *a, struct ac_app *app, bool value, struct err *e);
 
 #endif

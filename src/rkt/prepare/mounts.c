@@ -45,17 +45,9 @@ bool mount_target_allowed(const char *path)
     return strcmp(path, "/") != 0 && strcmp(path, "/proc") != 0 && strncmp(path, "/proc/", 6) != 0;
 }
 
-static struct ac_volume *find_volume(const struct work *w, const char *name)
-{
-    for (size_t i = 0; i < w->m->nvolumes; i++)
-        if (strcmp(w->m->volumes[i].name, name) == 0)
-            return &w->m->volumes[i];
-    return NULL;
-}
-
 static bool is_given(const struct work *w, const char *name)
 {
-    const struct ac_volume *volume = find_volume(w, name);
+    const struct ac_volume *volume = pod_manifest_volume(w->m, name);
 
     return volume && volume < w->m->volumes + w->given;
 }
@@ -75,7 +67,7 @@ static int add_mount(const struct work *w, struct pod_app *pa, const char *volum
 
     if (r == -ENOMEM)
         return full(w);
-    if (!find_volume(w, volume))
+    if (!pod_manifest_volume(w->m, volume))
         return err_say(w->e, ERR_CONFIG, "dangling mount point \"%s\": volume \"%s\" not found",
                        path, volume);
     if (r < 0 || !mount_target_allowed(clean))
@@ -99,7 +91,7 @@ static int name_empty(const struct work *w, const struct pod_app *pa,
     char *name = arena_alloc(w->a, size);
     size_t n = name ? (size_t)snprintf(name, size, "%s-%s", pa->name, point->name) : 0;
 
-    for (unsigned i = 2; name && find_volume(w, name); i++)
+    for (unsigned i = 2; name && pod_manifest_volume(w->m, name); i++)
         snprintf(name + n, size - n, "-%u", i);
     *ret = name;
     return name ? 0 : full(w);
@@ -140,7 +132,7 @@ static void decide_read_only(const struct work *w, const struct pod_app *pa,
     for (size_t i = 0; i < pa->nmounts; i++) {
         if (strcmp(pa->mounts[i].path, point->path) != 0)
             continue;
-        const struct ac_volume *volume = find_volume(w, pa->mounts[i].volume);
+        const struct ac_volume *volume = pod_manifest_volume(w->m, pa->mounts[i].volume);
         if (volume->read_only_given)
             point->read_only = volume->read_only;
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/file.h"
+#include "rkt/pod/mutable.h"
 #include "rkt/prepare/copy.h"
 #include "rkt/prepare/filter.h"
 #include "rkt/prepare/fill.h"
@@ -148,7 +149,7 @@ static int decide_roots(struct prepare *p, int podfd, struct err *e)
 static int make_root(const struct prepare *p, int podfd, const struct pod_app *app,
                      const struct image *image, struct err *e)
 {
-    bool looks_inside = has_fills(p, app->name) || user_needs_image(image, app->app);
+    bool looks_inside = p->set_user || has_fills(p, app->name) || user_needs_image(image, app->app);
     struct tree_stack stack;
     int r = tree_render(p->store, p->a, image, p->copy_roots, &stack, e);
 
@@ -164,7 +165,8 @@ static int make_root(const struct prepare *p, int podfd, const struct pod_app *a
     r = p->copy_roots ? copy_root(root, podfd, app->name, e)
                       : make_upper(root, podfd, app->name, e);
     if (r == 0)
-        r = user_complete(p->a, image, root, app->app, e);
+        r = p->set_user ? p->set_user(p->ctx, root, app->app, e)
+                        : user_complete(p->a, image, root, app->app, e);
     return r == 0 ? fill_volumes(&p->pod->implicit, app->name, root, podfd, e) : r;
 }
 
@@ -225,11 +227,39 @@ static int put_manifest(const struct prepare *p, int podfd, struct err *e)
                   : err_say(e, ERR_LIMIT, "the pod's manifest is too large");
 }
 
+int prepare_apps(const struct prepare *p, int podfd, struct err *e)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < p->pod->manifest.napps; i++)
+        r = make_app(p, podfd, i, e);
+    return r ?: make_volumes(&p->pod->manifest, podfd, e);
+}
+
+static int put_sandbox(const struct prepare *p, int podfd, struct err *e)
+{
+    const char *parent = p->sandbox->cgroup_parent;
+    int r =
+        put(p, podfd, MUTABLE_FILE, slice_str(p->copy_roots ? MUTABLE_COPY : MUTABLE_OVERLAY), e);
+
+    /* Members of the group must not be able to take the lock. */
+    if (r == 0 && fchmodat(podfd, MUTABLE_FILE, 0600, 0) < 0)
+        r = err_set(e, -errno, "write the pod's " MUTABLE_FILE);
+    if (r < 0 || !parent)
+        return r;
+    if (mount_path_clean(p->a, parent, &parent) < 0 || !parent[1] ||
+        strlen(parent) >= CGROUP_PARENT_MAX)
+        return err_say(e, ERR_CONFIG,
+                       "--cgroup-parent: expected a path below the root of at most %d bytes, "
+                       "without \"..\"",
+                       CGROUP_PARENT_MAX - 2);
+    return put(p, podfd, CGROUP_PARENT_FILE, slice_str(parent + 1), e);
+}
+
 int prepare_pod(const struct prepare *wanted, struct pod *pod, struct err *e)
 {
     struct prepare decided = *wanted;
     const struct prepare *p = &decided;
-    const struct pod_manifest *m = &p->pod->manifest;
     int r = put(p, pod->fd, "pod-created", SLICE_EMPTY, e);
 
     if (r == 0)
@@ -238,12 +268,12 @@ int prepare_pod(const struct prepare *wanted, struct pod *pod, struct err *e)
         r = make_closed(pod->fd, e);
     if (r == 0)
         r = decide_roots(&decided, pod->fd, e);
-    for (size_t i = 0; r == 0 && i < m->napps; i++)
-        r = make_app(p, pod->fd, i, e);
     if (r == 0)
-        r = make_volumes(m, pod->fd, e);
+        r = prepare_apps(p, pod->fd, e);
+    if (r == 0 && p->sandbox)
+        r = put_sandbox(p, pod->fd, e);
     if (r == 0 && p->private_users)
-        r = put_users(p, pod->fd, e);
+        r = tree_open(p->store, e) ?: put_users(p, pod->fd, e); /* stage1 maps the trees' users. */
     if (r == 0 && p->engine)
         r = put(p, pod->fd, "engine", slice_str(p->engine), e);
     if (r == 0)

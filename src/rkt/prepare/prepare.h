@@ -17,12 +17,18 @@ struct prepare {
     const char *engine;         /* for the file `engine`; NULL: ours */
     bool copy_roots;            /* --no-overlay: each app gets a copy of its image */
     bool private_users;
-    void (*note)(const char *fmt, ...); /* tells the user something that is no error; or NULL */
+    const struct sandbox_flags *sandbox; /* of a mutable pod, or NULL */
+    void (*note)(const char *fmt, ...);  /* tells the user something that is no error; or NULL */
+    /* It takes the place of user_complete, or is NULL. */
+    int (*set_user)(void *ctx, int root, struct ac_app *app, struct err *e);
+    void *ctx;
     bool lasting; /* has to outlast a crash of the machine: `prepare`, but not `run` */
 };
 
 /* Fills the folder of a pod that is being prepared (pod_new), and moves it to prepared/. Whoever
  * fails leaves it to gc. Needs root. */
 int prepare_pod(const struct prepare *wanted, struct pod *pod, struct err *e);
+/* The part of that which makes the files of the apps and the volumes, with copy_roots as it is. */
+int prepare_apps(const struct prepare *p, int podfd, struct err *e);
 
 #endif

@@ -284,10 +284,81 @@ static void endless_sets_are_refused(void **state)
     assert_int_equal(filter_compile(&l, &program, NULL), ERR_LIMIT);
 }
 
+/* The text has ' for ". Returns 0 or the failure. */
+static int profile_verdict(const char *text, uint64_t caps, int number, uint64_t argument,
+                           uint32_t *ret)
+{
+    cleanup_free char *json = xstrdup(text);
+    cleanup_buf struct buf program = {.max = FILTER_BYTES_MAX};
+    struct arena a;
+
+    for (char *quote = json; (quote = strchr(quote, '\''));)
+        *quote = '"';
+    arena_init(&a, 1 << 20);
+    const int r = filter_of_profile(&a, slice_str(json), caps, &program, NULL);
+    arena_deinit(&a);
+    if (r == 0)
+        *ret =
+            decide(&program, (struct seccomp_data){.nr = number, .arch = ARCH, .args = {argument}});
+    return r;
+}
+
+static void a_profile_decides_by_names_arguments_and_capabilities(void **state)
+{
+    static const char profile[] =
+        "{'defaultAction':'SCMP_ACT_ERRNO','defaultErrnoRet':5,'syscalls':["
+        "{'names':['read','no_such_call'],'action':'SCMP_ACT_ALLOW'},"
+        "{'name':'write','action':'SCMP_ACT_ERRNO'},"
+        "{'names':['close'],'action':'SCMP_ACT_KILL_PROCESS'},"
+        "{'names':['personality'],'action':'SCMP_ACT_ALLOW','args':["
+        "{'index':0,'value':8,'op':'SCMP_CMP_EQ'},{'index':0,'value':9,'op':'SCMP_CMP_EQ'}]},"
+        "{'names':['kill'],'action':'SCMP_ACT_ALLOW','args':["
+        "{'index':0,'value':6,'valueTwo':2,'op':'SCMP_CMP_MASKED_EQ'},{'index':1,'op':'SCMP_CMP_EQ'"
+        "}]},"
+        "{'names':['fchown'],'action':'SCMP_ACT_ALLOW','includes':{'caps':['CAP_CHOWN']}},"
+        "{'names':['fchmod'],'action':'SCMP_ACT_ALLOW','excludes':{'caps':['CAP_CHOWN']}},"
+        "{'names':['dup'],'action':'SCMP_ACT_ALLOW','includes':{'arches':['s390x']}},"
+        "{'names':['dup3'],'action':'SCMP_ACT_ALLOW','includes':{'minKernel':'4.8'}},"
+        "{'names':['fsync'],'action':'SCMP_ACT_ALLOW','includes':{'minKernel':'100.1'}}]}";
+    static const struct {
+        int call;
+        uint32_t argument, caps, verdict;
+    } cases[] = {
+        {SYS_read, 0, 0, ALLOW},          {SYS_write, 0, 0, FAIL(EPERM)},
+        {SYS_close, 0, 0, KILL},          {SYS_getpid, 0, 0, FAIL(5)},
+        {SYS_personality, 8, 0, ALLOW},   {SYS_personality, 9, 0, ALLOW},
+        {SYS_personality, 7, 0, FAIL(5)}, {SYS_kill, 3, 0, ALLOW},
+        {SYS_kill, 6, 0, FAIL(5)},        {SYS_fchown, 0, 1, ALLOW},
+        {SYS_fchown, 0, 0, FAIL(5)},      {SYS_fchmod, 0, 1, FAIL(5)},
+        {SYS_fchmod, 0, 0, ALLOW},        {SYS_dup, 0, 0, FAIL(5)},
+        {SYS_dup3, 0, 0, ALLOW},          {SYS_fsync, 0, 0, FAIL(5)},
+        {1000, 0, 0, FAIL(ENOSYS)},
+    };
+    static const char *const wrong[] = {
+        "",
+        "[]",
+        "{'defaultAction':'SCMP_ACT_NOTIFY'}",
+        "{'defaultAction':'SCMP_ACT_ALLOW','syscalls':[{'names':['read']}]}",
+        "{'defaultAction':'SCMP_ACT_ALLOW','syscalls':[{'names':'read','action':'SCMP_ACT_KILL'}]}",
+        "{'defaultAction':'SCMP_ACT_ALLOW','syscalls':[{'names':['read'],'action':'SCMP_ACT_KILL','"
+        "args':[{'index':6,'op':'SCMP_CMP_EQ'}]}]}",
+    };
+    uint32_t found = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(
+            profile_verdict(profile, cases[i].caps, cases[i].call, cases[i].argument, &found), 0);
+        assert_int_equal(found, cases[i].verdict);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
+        assert_true(profile_verdict(wrong[i], 0, 0, 0, &found) < 0);
+}
+
 int main(void)
 {
     seccomp_api_set(3); /* what it may use: the kernel is not asked, which may be an emulator */
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_profile_decides_by_names_arguments_and_capabilities),
         cmocka_unit_test(each_call_gets_its_answer),
         cmocka_unit_test(a_shorter_program_answers_the_same),
         cmocka_unit_test(the_default_is_short),

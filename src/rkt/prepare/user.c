@@ -119,15 +119,17 @@ static int read_text(int root, const char *path, struct buf *out, struct err *e)
     return r < 0 ? err_set(e, r, "read \"%s\" in the image", path) : 0;
 }
 
+int user_read_accounts(int root, struct buf *ret_passwd, struct buf *ret_group, struct err *e)
+{
+    return read_text(root, "/etc/passwd", ret_passwd, e)
+               ?: read_text(root, "/etc/group", ret_group, e);
+}
+
 int user_complete(struct arena *a, const struct image *image, int root, struct ac_app *app,
                   struct err *e)
 {
     cleanup_buf struct buf passwd = {0}, group = {0};
-    int r = 0;
+    const int r = user_needs_image(image, app) ? user_read_accounts(root, &passwd, &group, e) : 0;
 
-    if (user_needs_image(image, app)) {
-        r = read_text(root, "/etc/passwd", &passwd, e);
-        r = r < 0 ? r : read_text(root, "/etc/group", &group, e);
-    }
     return r < 0 ? r : user_apply(a, image, buf_slice(&passwd), buf_slice(&group), app, e);
 }

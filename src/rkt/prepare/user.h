@@ -19,7 +19,9 @@ bool user_needs_image(const struct image *image, const struct ac_app *app);
 int user_complete(struct arena *a, const struct image *image, int root, struct ac_app *app,
                   struct err *e);
 
-/* The same with the texts of the image's files. Pure. */
+/* Reads the image's two files into zeroed buffers. One that is missing is empty. */
+int user_read_accounts(int root, struct buf *ret_passwd, struct buf *ret_group, struct err *e);
+/* user_complete with the texts of the image's files. Pure. */
 int user_apply(struct arena *a, const struct image *image, struct slice passwd, struct slice group,
                struct ac_app *app, struct err *e);
 

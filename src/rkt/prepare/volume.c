@@ -1,5 +1,6 @@
 #include "rkt/prepare/volume.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -109,6 +110,14 @@ static int volume_member(const struct words *w, const char *key, const char *val
         v->recursive_given = true;
         return read_bool(w, key, value, &v->recursive);
     }
+    if (strcmp(key, "recursiveReadOnly") == 0) {
+        v->recursive_read_only_given = true;
+        return read_bool(w, key, value, &v->recursive_read_only);
+    }
+    if (strcmp(key, "propagation") == 0) {
+        const char *expected = expect_propagation(slice_str(v->propagation = value));
+        return expected ? wrong(w, "propagation is %s", expected) : 0;
+    }
     if (strcmp(key, "mode") == 0)
         return read_number(w, key, value, 8, 07777, &v->mode);
     if (strcmp(key, "uid") == 0)
@@ -118,11 +127,39 @@ static int volume_member(const struct words *w, const char *key, const char *val
     return wrong(w, "unknown volume parameter \"%.64s\"", key);
 }
 
+/* With a mount, the name and the target are among the words. */
+static int read_volume(struct words *w, struct ac_volume *v, struct ac_mount *mount)
+{
+    char *key, *value;
+    bool kind = false;
+    int r = mount ? 0 : check_name(w, v->name);
+
+    while (r == 0 && (r = next(w, &key, &value)) > 0) {
+        kind |= strcmp(key, "kind") == 0;
+        if (mount && strcmp(key, "name") == 0)
+            r = check_name(w, v->name = value);
+        else if (mount && strcmp(key, "target") == 0)
+            r = mount_path_clean(w->a, value, &mount->path) < 0
+                    ? wrong(w, "target is a path in the app's root, without \"..\"")
+                    : 0;
+        else
+            r = volume_member(w, key, value, v);
+    }
+    if (r < 0)
+        return r;
+    if (mount && (!v->name || !mount->path))
+        return wrong(w, "expected name=NAME,kind=KIND,target=PATH");
+    if (!kind)
+        return wrong(w, "kind=host or kind=empty is missing");
+    if (v->empty == !!v->source)
+        return wrong(w, v->empty ? "an empty volume has no source" : "source=PATH is missing");
+    return 0;
+}
+
 int volume_parse(struct arena *a, const char *text, struct ac_volume *ret, struct err *e)
 {
     struct words w = {a, "volume", text, text, e};
     char *key, *value;
-    bool kind = false;
     int r = next(&w, &key, &value);
 
     *ret = (struct ac_volume){.mode = 0755};
@@ -131,18 +168,19 @@ int volume_parse(struct arena *a, const char *text, struct ac_volume *ret, struc
     if (r == 0 || *value)
         return wrong(&w, "expected NAME,kind=host,source=PATH or NAME,kind=empty");
     ret->name = key;
-    r = check_name(&w, key);
-    while (r == 0 && (r = next(&w, &key, &value)) > 0) {
-        kind |= strcmp(key, "kind") == 0;
-        r = volume_member(&w, key, value, ret);
-    }
-    if (r < 0)
-        return r;
-    if (!kind)
-        return wrong(&w, "kind=host or kind=empty is missing");
-    if (ret->empty == !!ret->source)
-        return wrong(&w, ret->empty ? "an empty volume has no source" : "source=PATH is missing");
-    return 0;
+    return read_volume(&w, ret, NULL);
+}
+
+int mnt_volume_parse(struct arena *a, const char *text, struct ac_volume *ret_volume,
+                     struct ac_mount *ret_mount, struct err *e)
+{
+    struct words w = {a, "mnt-volume", text, text, e};
+
+    *ret_volume = (struct ac_volume){.mode = 0755};
+    *ret_mount = (struct ac_mount){0};
+    const int r = read_volume(&w, ret_volume, ret_mount);
+    ret_mount->volume = ret_volume->name;
+    return r;
 }
 
 int mount_parse(struct arena *a, const char *text, struct ac_mount *ret, struct err *e)
@@ -182,6 +220,25 @@ static int read_ip(const struct words *w, const char *text, size_t n, const char
     return 0;
 }
 
+/* Reads "PROTOCOL:PODPORT:" if the text begins so, and returns its length, 0 or a negative code. */
+static int read_pod_port(const struct words *w, const char *text, struct ac_exposed_port *port)
+{
+    const size_t n = strcspn(text, ":");
+
+    if (strncasecmp(text, "tcp:", 4) != 0 && strncasecmp(text, "udp:", 4) != 0)
+        return 0;
+    const size_t digits = strcspn(text + n + 1, ":");
+    const char *number = arena_dup(w->a, text + n + 1, digits);
+    const struct ac_port own = {port->name, tolower(*text) == 't' ? "tcp" : "udp", .count = 1};
+    port->pod_port = arena_dup(w->a, &own, sizeof own);
+    if (!number || !port->pod_port)
+        return full(w->e);
+    if (!text[n + 1 + digits])
+        return wrong(w, "expected NAME:PROTOCOL:PODPORT:[HOSTIP]:HOSTPORT");
+    return read_number(w, "PODPORT", number, 10, 65535, &port->pod_port->port)
+               ?: (int)(n + digits + 2);
+}
+
 int port_parse(struct arena *a, const char *text, struct ac_exposed_port *ret, struct err *e)
 {
     struct words w = {a, "port", text, text, e};
@@ -195,8 +252,12 @@ int port_parse(struct arena *a, const char *text, struct ac_exposed_port *ret, s
     ret->name = arena_dup(a, text, n);
     if (!ret->name)
         return full(e);
-    r = check_name(&w, ret->name);
-    if (r == 0 && port > text + n)
+    r = check_name(&w, ret->name) ?: read_pod_port(&w, text + n + 1, ret);
+    if (r < 0)
+        return r;
+    n += (size_t)r;
+    r = 0;
+    if (port > text + n + (ret->pod_port != NULL))
         r = read_ip(&w, text + n + 1, (size_t)(port - text) - n - 1, &ret->host_ip);
     if (r == 0)
         r = read_number(&w, "HOSTPORT", port + 1, 10, 65535, &ret->host_port);

@@ -21,6 +21,10 @@ struct app_flags {
     words gids, mounts, env, caps_retain, caps_remove;
     words annotations, user_annotations, user_labels;
     bool read_only_rootfs, pid1;
+    /* Only an app of a mutable pod has these. */
+    words mnt_volumes, masked_paths, read_only_paths, cgroup_conf;
+    const char *streams[3], *pid, *log_path;
+    bool stdin_once, privileged;
 };
 
 struct app_wish {
@@ -34,6 +38,12 @@ struct pod_flags {
     words volumes, mounts, ports, env, env_files;
     bool inherit_env;
     bool best_effort_limits; /* isolators nobody can enforce are left out */
+};
+
+/* Flags that only a mutable pod has. */
+struct sandbox_flags {
+    words annotations, user_annotations, user_labels, sysctls;
+    const char *cgroup_parent;
 };
 
 #endif

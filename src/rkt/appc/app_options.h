@@ -1,0 +1,45 @@
+/*
+ * app_options: the settings that only an app of a mutable pod can have. They are annotations of
+ * the app in the pod manifest, where no image can set them. Pure.
+ */
+#ifndef RKT_APPC_APP_OPTIONS_H
+#define RKT_APPC_APP_OPTIONS_H
+
+#include "rkt/appc/manifest.h"
+
+#define AC_STDIN           "coreos.com/rkt/stage2/stdin"  /* null, stream or tty */
+#define AC_STDOUT          "coreos.com/rkt/stage2/stdout" /* log, null, stream or tty */
+#define AC_STDERR          "coreos.com/rkt/stage2/stderr"
+#define AC_STDIN_ONCE      "stead/stdin-once" /* true or false */
+#define AC_LOG_PATH        "stead/log-path"
+#define AC_PID             "stead/pid"             /* pod, host or app:NAME */
+#define AC_PRIVILEGED      "stead/privileged"      /* true or false */
+#define AC_MASKED_PATHS    "stead/masked-paths"    /* one on each line */
+#define AC_READ_ONLY_PATHS "stead/read-only-paths" /* one on each line */
+#define AC_CGROUP_CONF     "stead/cgroup-conf"     /* FILE=VALUE on each line */
+
+/* Whose PID namespace an app is in. */
+enum app_pid { APP_PID_POD, APP_PID_OWN, APP_PID_HOST, APP_PID_OF_APP };
+
+struct app_options {
+    enum app_pid pid;
+    const char *pid_app; /* with APP_PID_OF_APP */
+    bool privileged;
+    bool tty;             /* One terminal is its input and both of its outputs. */
+    bool takes_input;     /* from attached clients */
+    bool stdin_once;      /* The input ends with that of the first client. */
+    bool discards[2];     /* its standard output and its standard error */
+    const char *log_path; /* absolute, or NULL for the log in the pod's directory */
+    /* Absolute paths, and NULL at the end. If either list is there, the two replace the defaults.
+     */
+    const char **masked, **read_only;
+    struct ac_pairs
+        cgroup_conf; /* Files of its cgroups, which may be missing if a '-' precedes them. */
+};
+
+/* The result lies in the arena or is borrowed from the app. Returns 0, ERR_CONFIG with the flag
+ * that is wrong, or ERR_LIMIT if the arena is used up. */
+int app_options_read(struct arena *a, const struct pod_app *app, struct app_options *ret,
+                     struct err *e);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * cri: the flags of the server for Kubernetes.
+ */
+#include "rkt/cli/cli.h"
+#include "rkt/cri/cri.h"
+
+static const struct opt cri_opts[] = {
+    OPT_STR("listen", struct cri_conf, listen, .arg = "SOCKET", .def = "/run/rkt/cri.sock",
+            .help = "the Unix socket to serve on"),
+    OPT_STR("cni-conf-dir", struct cri_conf, cni_conf_dir, .arg = "DIR", .def = "/etc/cni/net.d",
+            .help = "the first file there, by name, is the pods' network"),
+    OPT_LIST("cni-bin-dir", struct cri_conf, cni_bin_dirs, .arg = "DIR", .def = "/opt/cni/bin",
+             .help = "where CNI plugins are looked for before rkt's own and Debian's"),
+    OPT_LIST("registry-mirror", struct cri_conf, registry_mirrors, .arg = "HOST=URL",
+             .help = "pull the images of a registry from there first"),
+    OPT_END,
+};
+
+static int run_cri(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
+{
+    const struct cri_conf *conf = flags;
+
+    if (argc > 0)
+        return err_say(e, ERR_USAGE, "unexpected argument \"%s\"", argv[0]);
+    /* A pod reads these from its own directory. */
+    for (char **dir = conf->cni_bin_dirs; dir && *dir; dir++)
+        if (**dir != '/')
+            return err_say(e, ERR_USAGE, "--cni-bin-dir: expected an absolute path");
+    if (conf->cni_conf_dir[0] != '/')
+        return err_say(e, ERR_USAGE, "--cni-conf-dir: expected an absolute path");
+    return cri_serve(r, conf, e);
+}
+
+const struct command commands_cri[] = {
+    {.name = "cri",
+     .help = "Serve Kubernetes' Container Runtime Interface",
+     .text = "Pods go on running when the server ends, and the next one finds them again.",
+     .opts = cri_opts,
+     .size = sizeof(struct cri_conf),
+     .needs_root = true,
+     .run = run_cri},
+    {NULL},
+};

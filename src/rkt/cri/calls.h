@@ -1,0 +1,65 @@
+/*
+ * calls: the runtime service's calls about sandboxes and containers, and what their files share.
+ */
+#ifndef RKT_CRI_CALLS_H
+#define RKT_CRI_CALLS_H
+
+#include "base/buf.h"
+#include "rkt/cri/job.h"
+#include "rkt/cri/pods.h"
+#include "rkt/net/dns.h"
+#include "rkt/pod/seen.h"
+#include "rkt/prepare/wish.h"
+#include "wire/json/json.h"
+
+#define JOB_ARENA_MAX  (256 << 20) /* bytes for manifests, as `rkt run` has */
+#define LIST_BYTES_MAX (16 << 20)  /* kubelet takes no larger response. */
+
+extern const struct grpc_method sandbox_methods[], container_methods[], query_methods[],
+    stats_methods[];
+
+void cri_reply_empty(struct grpc_call *c);
+/* As job_spec.done: reads the pod that the subject names again. */
+void cri_refresh(struct cri *cri, const char *subject, int result, struct slice response);
+/* Appends a response that is one id. */
+int cri_pack_id(const char *id, struct buf *response);
+void cri_reply_id(struct grpc_call *c, const char *id);
+/* Appends an item to a response whose first field is a list, and sends such a response. */
+int cri_add_item(struct buf *list, const ProtobufCMessage *item);
+void cri_reply_list(struct grpc_call *c, int result, const struct buf *list);
+/* Replaces a file in the pod's directory with the message, at once. */
+int cri_store(const struct pod *p, const char *path, const ProtobufCMessage *m, struct err *e);
+
+/* A formatted text, or NULL when the arena is used up. */
+char *text_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Flags as compose takes them. v is NULL while there are none. When the arena is used up, words are
+ * left out, and arena_failed says so. */
+struct word_list {
+    struct arena *a;
+    const char **v;
+    size_t n, room;
+};
+void word_add(struct word_list *list, const char *fmt, ...) PRINTF_LIKE(2, 3);
+words word_list_of(struct arena *a, char *const *items, size_t n);
+
+/* It is never NULL. */
+const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config);
+int sandbox_hostname(const Cri__SandboxConfig *config, char ret[static HOSTNAME_TEXT],
+                     struct err *e);
+/* Gives the path of the first network configuration by name, if that is valid. It lies in the
+ * arena. */
+int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e);
+
+/* Whether a container passes a filter. Empty ids and no labels let all pass. */
+bool container_matches(const struct container *c, const char *id, const char *sandbox_id,
+                       Cri__KeyValue *const *labels, size_t nlabels);
+bool sandbox_matches(const struct sandbox *s, const char *id, Cri__KeyValue *const *labels,
+                     size_t nlabels);
+
+/* Starts to measure the writable layers, unless that is under way. */
+void layers_measure(struct cri *cri);
+
+/* Tells the clients of GetContainerEvents. id is the container's or the sandbox's own. */
+void events_send(struct cri *cri, const struct sandbox *s, const char *id, Cri__EventType type);
+
+#endif

@@ -1,0 +1,56 @@
+/*
+ * cri: the server through which a kubelet runs its pods with rkt (docs/components/rkt-cri.md).
+ *
+ * A sandbox is a mutable pod, and a container is one of its apps. One event loop answers queries
+ * from memory. Whatever can wait runs as a job in a child process. All state is in the data
+ * directory, so the server can be killed at any moment.
+ */
+#ifndef RKT_CRI_CRI_H
+#define RKT_CRI_CRI_H
+
+#include <uv.h>
+
+#include "base/list.h"
+#include "cri.pb-c.h"
+#include "rkt/conf.h"
+#include "wire/grpc/grpc.h"
+
+#define RUNTIME_SERVICE "/runtime.v1.RuntimeService/"
+#define IMAGE_SERVICE   "/runtime.v1.ImageService/"
+
+/* The flags of `rkt cri`. */
+struct cri_conf {
+    char *listen, *cni_conf_dir;
+    char **cni_bin_dirs;
+    char **registry_mirrors; /* HOST=URL */
+};
+
+/* It is the app of every call (grpc_call_app). */
+struct cri {
+    const struct rkt *rkt;
+    const struct cri_conf *conf;
+    uv_loop_t loop;
+    struct list event_clients; /* of GetContainerEvents */
+    struct jobs *jobs;
+    struct pods *pods;
+    struct images *images;
+    struct streams *streams;
+};
+
+/* Serves until SIGTERM or SIGINT. Pods go on running after that. Returns 0 or a negative code. */
+int cri_serve(const struct rkt *r, const struct cri_conf *conf, struct err *e);
+
+/* Ends a call with e's message and the gRPC status that kubelet expects for the code: NOT_FOUND for
+ * CRI_NOT_FOUND alone, INVALID_ARGUMENT for -EINVAL and ERR_CONFIG, DEADLINE_EXCEEDED for
+ * -ETIMEDOUT, RESOURCE_EXHAUSTED for ERR_LIMIT, and UNKNOWN for most others. */
+void cri_fail(struct grpc_call *c, int code, const struct err *e);
+/* kubelet takes NOT_FOUND for "it is gone", which a file that is missing must not cause. */
+#define CRI_NOT_FOUND ERR_KEY_NOT_FOUND
+
+/* protobuf-c's strings are not const, although nothing writes to them. */
+static inline char *pb_text(const char *text)
+{
+    return (char *)(uintptr_t)text;
+}
+
+#endif

@@ -1,0 +1,59 @@
+/*
+ * exec: a process in a container, and its standard streams. It is either a new command or the
+ * container's own process, to which a client attaches. Nothing here waits.
+ */
+#ifndef RKT_CRI_EXEC_H
+#define RKT_CRI_EXEC_H
+
+#include <sys/ioctl.h>
+
+#include "rkt/cri/pods.h"
+#include "rkt/engine/control.h"
+
+struct exec_spec {
+    const char *container;
+    char *const *cmd;
+    size_t ncmd;
+    bool tty;
+    bool streams[3]; /* by channel; output on the others is dropped */
+    /* Called when a read or a write may get further. It may close the process. */
+    void (*on_event)(void *ctx);
+    void *ctx;
+};
+
+struct exec {
+    const struct exec_ops *ops;
+    /* How it has ended, once read has returned 0. */
+    int exit_code;
+    struct err failure;
+};
+
+struct exec_ops {
+    /* Returns 1 with output on CHANNEL_STDOUT or CHANNEL_STDERR, 0 at the end, or -EAGAIN. */
+    int (*read)(struct exec *x, struct control_message *ret);
+    /* Returns how many bytes are taken, or -EAGAIN. No bytes mean the end of the input. Input that
+     * the process does not want is dropped. */
+    ssize_t (*write)(struct exec *x, struct slice bytes);
+    void (*resize)(struct exec *x, struct winsize size);
+    /* To be called after the others. Waits for output if `reading`, and for room after -EAGAIN. */
+    void (*poll)(struct exec *x, bool reading);
+    /* Frees x, and no event follows. A command is killed, but a container's own process is not. */
+    void (*close)(struct exec *x);
+};
+
+/* As pods_find_container, and -ESRCH if the container does not run. */
+int exec_find_container(const struct cri *cri, const char *id, struct container **ret,
+                        struct err *e);
+
+/* These return 0 or a negative code. The spec is borrowed for the call. */
+int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **ret, struct err *e);
+int exec_attach(struct cri *cri, const struct exec_spec *spec, struct exec **ret, struct err *e);
+
+/* Kills a command of exec_command and its process group. Its end is read as usual. */
+void exec_kill(struct exec *x);
+
+/* The method ExecSync, whose state is a pointer. */
+void exec_sync(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw);
+void exec_sync_cancel(struct grpc_call *call);
+
+#endif

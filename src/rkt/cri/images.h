@@ -1,0 +1,27 @@
+/*
+ * images: CRI's image service on rkt's image store.
+ */
+#ifndef RKT_CRI_IMAGES_H
+#define RKT_CRI_IMAGES_H
+
+#include "rkt/cri/cri.h"
+#include "rkt/store/store.h"
+
+extern const struct grpc_method image_methods[];
+
+int images_new(struct cri *cri, struct images **ret, struct err *e);
+/* Everything is freed as the loop runs on. NULL is good. */
+void images_close(struct images *images);
+
+struct container_image {
+    struct image image; /* resolved */
+    const char *id;     /* "sha256:HEX", as the image service reports it */
+    const char *name;   /* its first tag, or else as ref */
+    const char *ref;    /* "REPOSITORY@sha256:HEX", or else as id */
+};
+/* Finds the image for a container by anything that ImageStatus takes, and never pulls. It reads the
+ * store, so only a job may call it. The result lies in the arena. CRI_NOT_FOUND if there is none. */
+int images_resolve(const struct cri *cri, struct store *store, struct arena *a, const char *name,
+                   struct container_image *ret, struct err *e);
+
+#endif

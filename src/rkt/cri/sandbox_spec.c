@@ -1,0 +1,200 @@
+#include "rkt/cri/sandbox_spec.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+
+#include "base/file.h"
+#include "rkt/cri/calls.h"
+#include "rkt/net/conf.h"
+#include "rkt/net/files.h"
+#include "rkt/pod/mutable.h"
+
+const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config)
+{
+    static const Cri__NamespaceOption by_default = CRI__NAMESPACE_OPTION__INIT;
+    const Cri__SandboxSecurity *security =
+        config->on_linux ? config->on_linux->security_context : NULL;
+
+    return security && security->namespace_options ? security->namespace_options : &by_default;
+}
+
+static int is_conf(const struct dirent *entry)
+{
+    const char *dot = strrchr(entry->d_name, '.') ?: "";
+
+    return strcmp(dot, ".conf") == 0 || strcmp(dot, ".conflist") == 0 || strcmp(dot, ".json") == 0;
+}
+
+/* Only the first file counts, even if it is wrong: the next may be that of another network. */
+int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e)
+{
+    struct dirent **files = NULL;
+    const int n = scandir(conf->cni_conf_dir, &files, is_conf, alphasort);
+
+    if (n < 0 && errno != ENOENT)
+        return err_set(e, -errno, "list %s", conf->cni_conf_dir);
+    *ret = n > 0 ? text_printf(a, "%s/%s", conf->cni_conf_dir, files[0]->d_name) : NULL;
+    for (int i = 0; i < n; i++)
+        free(files[i]);
+    free(files);
+    if (!*ret)
+        return err_say(e, -ENOENT, "there is no network configuration in %s", conf->cni_conf_dir);
+    const int r = net_conf_read(a, AT_FDCWD, *ret, &(struct net_conf){0}, e);
+    return r < 0 ? err_wrap(e, r, "%s", *ret) : 0;
+}
+
+/* Many images rely on the two defaults, which containerd sets too. The request's own come later. */
+static words list_sysctls(const Cri__SandboxConfig *config, const struct sandbox_spec *spec,
+                          struct arena *a)
+{
+    const Cri__UserNamespace *users = sandbox_namespaces(config)->userns_options;
+    struct word_list list = {a};
+
+    if (!spec->host_network)
+        word_add(&list, "net.ipv4.ip_unprivileged_port_start=0");
+    if (!spec->host_network && !(users && users->mode == CRI__NAMESPACE_MODE__POD))
+        word_add(&list, "net.ipv4.ping_group_range=0 2147483647");
+    for (size_t i = 0; config->on_linux && i < config->on_linux->n_sysctls; i++)
+        word_add(&list, "%s=%s", config->on_linux->sysctls[i]->key,
+                 config->on_linux->sysctls[i]->value);
+    return list.v;
+}
+
+static int list_ports(const Cri__SandboxConfig *config, struct word_list *list, struct err *e)
+{
+    for (size_t i = 0; i < config->n_port_mappings; i++) {
+        const Cri__PortMapping *p = config->port_mappings[i];
+        const bool v6 = strchr(p->host_ip, ':');
+
+        if (p->host_port <= 0)
+            continue;
+        if (p->protocol != CRI__PROTOCOL__TCP && p->protocol != CRI__PROTOCOL__UDP)
+            return err_say(e, ERR_CONFIG, "host port %d: only TCP and UDP are forwarded",
+                           p->host_port);
+        word_add(list, "port-%zu:%s:%d:%s%s%s:%d", i,
+                 p->protocol == CRI__PROTOCOL__TCP ? "tcp" : "udp", p->container_port,
+                 v6 ? "[" : "", p->host_ip, v6 ? "]" : "", p->host_port);
+    }
+    return 0;
+}
+
+static bool is_same_range(const Cri__IdMapping *a, const Cri__IdMapping *b)
+{
+    return a->container_id == b->container_id && a->host_id == b->host_id && a->length == b->length;
+}
+
+static int check_users(const Cri__NamespaceOption *options, struct err *e)
+{
+    const Cri__UserNamespace *u = options->userns_options;
+
+    if (!u || (u->mode == CRI__NAMESPACE_MODE__NODE && u->n_uids + u->n_gids == 0))
+        return 0;
+    if (u->mode != CRI__NAMESPACE_MODE__POD)
+        return err_say(e, ERR_CONFIG,
+                       "a user namespace is the pod's, or the node's without mappings");
+    if (u->n_uids != 1 || u->n_gids != 1 || u->uids[0]->container_id != 0 ||
+        !is_same_range(u->uids[0], u->gids[0]))
+        return err_say(
+            e, ERR_CONFIG,
+            "a user namespace needs one range that begins at 0, the same for users and groups");
+    return 0;
+}
+
+static int check_request(const Cri__RunSandboxRequest *request, struct err *e)
+{
+    const Cri__LinuxSandboxConfig *on_linux = request->config->on_linux;
+    const Cri__SandboxSecurity *security = on_linux ? on_linux->security_context : NULL;
+    const char *dot = on_linux ? strrchr(on_linux->cgroup_parent, '.') : NULL;
+
+    if (*request->runtime_handler)
+        return err_say(e, ERR_CONFIG, "there is no runtime handler \"%.64s\"",
+                       request->runtime_handler);
+    if (security && security->run_as_group && !security->run_as_user)
+        return err_say(e, ERR_CONFIG, "run_as_group is given without run_as_user");
+    if (dot && strcmp(dot, ".slice") == 0)
+        return err_say(
+            e, ERR_CONFIG,
+            "the cgroup parent \"%.200s\" is a slice of systemd; set cgroupDriver: cgroupfs "
+            "in kubelet's configuration",
+            on_linux->cgroup_parent);
+    return check_users(sandbox_namespaces(request->config), e);
+}
+
+static int choose_network(const struct cri_conf *conf, struct arena *a,
+                          struct word_list *annotations, struct err *e)
+{
+    const char *file, *path = "";
+    const int r = cni_find_conf(conf, a, &file, e);
+
+    if (r < 0)
+        return r;
+    for (char **dir = conf->cni_bin_dirs; dir && *dir && path; dir++)
+        path = text_printf(a, "%s%s%s", path, *path ? ":" : "", *dir);
+    word_add(annotations, MUTABLE_CNI_CONF "=%s", file);
+    word_add(annotations, MUTABLE_CNI_PATH "=%s", path ?: "");
+    return 0;
+}
+
+int sandbox_spec_make(const struct cri_conf *conf, const Cri__RunSandboxRequest *request,
+                      struct arena *a, struct sandbox_spec *ret, struct err *e)
+{
+    const Cri__SandboxConfig *config = request->config;
+    const Cri__NamespaceOption *namespaces = sandbox_namespaces(config);
+    struct word_list ports = {a}, annotations = {a};
+
+    *ret = (struct sandbox_spec){.host_network = namespaces->network == CRI__NAMESPACE_MODE__NODE,
+                                 .host_ipc = namespaces->ipc == CRI__NAMESPACE_MODE__NODE};
+    int r = check_request(request, e) ?: sandbox_hostname(config, ret->hostname, e);
+    if (r == 0 && !ret->host_network)
+        r = list_ports(config, &ports, e) ?: choose_network(conf, a, &annotations, e);
+    if (r < 0)
+        return r;
+    ret->flags.annotations = annotations.v;
+    ret->flags.sysctls = list_sysctls(config, ret, a);
+    if (config->on_linux && *config->on_linux->cgroup_parent)
+        ret->flags.cgroup_parent = config->on_linux->cgroup_parent;
+    r = compose_sandbox(&(struct compose){a, &(struct pod_flags){.ports = ports.v}, .e = e},
+                        &ret->flags, &ret->composed);
+    return r == 0 && arena_failed(a) ? err_say(e, ERR_LIMIT, "the request is too large") : r;
+}
+
+int sandbox_hostname(const Cri__SandboxConfig *config, char ret[static HOSTNAME_TEXT],
+                     struct err *e)
+{
+    if (*config->hostname && sandbox_namespaces(config)->network != CRI__NAMESPACE_MODE__NODE)
+        return dns_hostname(config->hostname, "", ret, e);
+    return gethostname(ret, HOSTNAME_TEXT) < 0 ? err_set(e, -errno, "read the host's name") : 0;
+}
+
+static int write_resolver(const Cri__DnsConfig *dns, const struct pod *p, struct arena *a)
+{
+    cleanup_buf struct buf text = {.max = DNS_FILE_MAX};
+    int r = dns ? dns_resolv_text(&text,
+                                  &(struct dns){word_list_of(a, dns->servers, dns->n_servers),
+                                                word_list_of(a, dns->searches, dns->n_searches),
+                                                word_list_of(a, dns->options, dns->n_options)},
+                                  NULL)
+                : file_read(AT_FDCWD, "/etc/resolv.conf", &text);
+
+    return r < 0 && r != -ENOENT ? r : net_file_write(p->fd, "resolv.conf", buf_slice(&text));
+}
+
+int sandbox_spec_finish(struct sandbox_spec *spec, const Cri__SandboxConfig *config,
+                        const struct pod *p, struct arena *a, struct err *e)
+{
+    const Cri__UserNamespace *users = sandbox_namespaces(config)->userns_options;
+    const Cri__SandboxMetadata *m = config->metadata;
+    const char *args = text_printf(
+        a, "K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
+        m->namespace_name, m->name, p->uuid, m->uid);
+    int r = args ? ac_pairs_set(a, &spec->composed.manifest.annotations, MUTABLE_CNI_ARGS, args)
+                 : -ENOMEM;
+
+    r = r ?: write_resolver(config->dns_config, p, a);
+    if (r == 0 && users && users->mode == CRI__NAMESPACE_MODE__POD) {
+        cleanup_free char *range =
+            xasprintf("%u:%u\n", users->uids[0]->host_id, users->uids[0]->length);
+        r = net_file_write(p->fd, "private-users-prepared", slice_str(range));
+    }
+    return r < 0 ? err_set(e, r, "write the sandbox's files") : 0;
+}

@@ -1,0 +1,249 @@
+/*
+ * sandboxes: RunPodSandbox, StopPodSandbox and RemovePodSandbox.
+ *
+ * A job prepares the pod itself. To start, stop and remove it, it runs the programs that an operator
+ * would, so that a pod's process has nothing of the server in it.
+ */
+#include "rkt/cri/calls.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "base/file.h"
+#include "base/process.h"
+#include "rkt/cri/sandbox_spec.h"
+#include "rkt/prepare/prepare.h"
+#include "wire/pb/pb.h"
+
+#define MESSAGES_FILE "cri-messages" /* what the pod's stage1 and its CNI plugins have printed */
+
+static int say_output(struct buf *output, const char *what, struct err *e)
+{
+    const struct slice text = slice_trim(buf_slice(output), "\n");
+
+    return err_say(e, -EIO, "%s: %.*s", what, (int)text.n, (const char *)text.p);
+}
+
+/* Runs one of rkt's programs, in the pod's directory if one is given. */
+static int run_program(const struct cri *cri, const struct pod *in, const char *const *argv,
+                       const char *what, struct err *e)
+{
+    cleanup_free char *path = xasprintf("%s/%s", cri->rkt->libexec, argv[0]);
+    cleanup_buf struct buf output = {.max = ERR_MSG_MAX};
+    const struct process_conf conf = {
+        .argv = argv, .path = path, .dir = in ? in->path : NULL, .output = PROCESS_CAPTURE_BOTH};
+    struct process_result result;
+    const int r = process_run(&conf, &(struct process_limits){PROCESS_NO_TIMEOUT}, &output, &result, e);
+
+    return r ?: result.status == 0 ? 0 : say_output(&output, what, e);
+}
+
+static int remove_pod(const struct cri *cri, const char *uuid, struct err *e)
+{
+    cleanup_free char *dir = xasprintf("--dir=%s", cri->rkt->dir);
+
+    return run_program(cri, NULL, (const char *const[]){"rkt", dir, "rm", uuid, NULL},
+                       "remove the sandbox", e);
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request, struct arena *a,
+                   struct sandbox_spec *spec, struct pod **ret, struct err *e)
+{
+    int r = sandbox_spec_make(cri->conf, request, a, spec, e) ?: pod_new(cri->rkt, ret, e);
+
+    if (r < 0)
+        return r;
+    const struct pod *p = *ret;
+    /* The containers' environments, which have secrets, are in its manifest. */
+    if (fchmod(p->fd, 0700) < 0)
+        return err_set(e, -errno, "close %s to others", p->path);
+    r = sandbox_spec_finish(spec, request->config, p, a, e) ?: cri_store(p, SANDBOX_FILE, &request->base, e);
+    return r ?: prepare_pod(&(struct prepare){cri->rkt, .a = a, .pod = &spec->composed, .sandbox = &spec->flags},
+                            *ret, e);
+}
+
+/* The pod says on this socket that it is ready, as it would to systemd. */
+static int open_notify_socket(char **ret_variable)
+{
+    cleanup_close int sock = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+
+    if (sock < 0 || bind(sock, (struct sockaddr *)&at, sizeof at.sun_family) < 0 ||
+        getsockname(sock, (struct sockaddr *)&at, &(socklen_t){sizeof at}) < 0)
+        return -errno;
+    *ret_variable = xasprintf("NOTIFY_SOCKET=@%s", at.sun_path + 1);
+    return take_fd(&sock);
+}
+
+/* Anybody can write to the socket, so only the pod's own file counts. */
+static int await_ready(const struct pod *p, int notify, pid_t pid, struct err *e)
+{
+    cleanup_close int process = process_watch(pid);
+    cleanup_buf struct buf output = {.max = 1 << 20};
+    struct pollfd fds[] = {{notify, POLLIN}, {process, POLLIN}};
+
+    while (process >= 0 && !fds[1].revents) {
+        if (poll(fds, ARRAY_LEN(fds), -1) > 0 && fds[0].revents)
+            (void)recv(notify, &(char){0}, 1, 0);
+        if (pod_pid(p) > 0)
+            return 0;
+    }
+    (void)process_stop(pid, false, SIGKILL, 0);
+    (void)process_wait(pid);
+    (void)file_read(p->fd, MESSAGES_FILE, &output);
+    return say_output(&output, "start the sandbox", e);
+}
+
+static int start(const struct cri *cri, const struct sandbox_spec *spec, const struct pod *p,
+                 struct err *e)
+{
+    cleanup_free char *path = xasprintf("%s/rkt", cri->rkt->libexec), *variable = NULL;
+    cleanup_free char *dir = xasprintf("--dir=%s", cri->rkt->dir);
+    cleanup_free char *hostname = xasprintf("--hostname=%s", spec->hostname);
+    const char *const argv[] = {"rkt", dir, "run-prepared", hostname, "--dns=none", "--hosts-entry=host",
+                                spec->host_network ? "--net=host" : "--net=default",
+                                spec->host_ipc ? "--ipc=parent" : "--ipc=private", p->uuid, NULL};
+    cleanup_close int notify = open_notify_socket(&variable);
+    cleanup_close int log = openat(p->fd, MESSAGES_FILE, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    pid_t pid;
+
+    if (notify < 0 || log < 0 || dup2(log, STDERR_FILENO) < 0 || flock(p->fd, LOCK_UN) < 0)
+        return err_set(e, notify < 0 ? notify : -errno, "start the sandbox");
+    const struct process_conf conf = {.argv = argv,
+                                      .path = path,
+                                      .env_extra = (const char *const[]){variable, NULL},
+                                      .output = PROCESS_OUTPUT_TO_STDERR,
+                                      .own_group = true};
+    return process_start(&conf, &pid, e) ?: await_ready(p, notify, pid, e);
+}
+
+/* The response names the pod also after a failure, so that one that could not be removed is listed. */
+static int run_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+{
+    struct sandbox_spec spec;
+    struct pod *p = NULL;
+    struct arena a;
+
+    arena_init(&a, JOB_ARENA_MAX);
+    const int r = prepare(cri, input, &a, &spec, &p, e) ?: start(cri, &spec, p, e);
+    if (p)
+        (void)cri_pack_id(p->uuid, response);
+    if (p && r < 0 && flock(p->fd, LOCK_UN) == 0)
+        (void)remove_pod(cri, p->uuid, NULL);
+    return r;
+}
+
+static void after_run(struct cri *cri, const char *subject, int result, struct slice response)
+{
+    Cri__IdResponse *m = cri__id_response__unpack(NULL, response.n, response.p);
+
+    if (m && *m->id)
+        pods_refresh(cri->pods, m->id);
+    else if (result == -EIO) /* The job has died, perhaps after its pod had started. */
+        (void)pods_scan(cri->pods, NULL);
+    cri__id_response__free_unpacked(m, NULL);
+}
+
+static char *name_of(const Cri__SandboxMetadata *m)
+{
+    return xasprintf("sandbox %s/%s/%s/%u", m->namespace_name, m->name, m->uid, m->attempt);
+}
+
+static const struct sandbox *find_named(const struct cri *cri, const char *name)
+{
+    pods_each (s, cri->pods) {
+        cleanup_free char *its = name_of(s->request->config->metadata);
+        if (strcmp(its, name) == 0)
+            return s;
+    }
+    return NULL;
+}
+
+/* kubelet repeats a call whose deadline has passed, and then gets the sandbox of the first. */
+static void on_run(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    const Cri__RunSandboxRequest *request = (const void *)msg;
+    struct cri *cri = grpc_call_app(c);
+    struct err e;
+
+    if (!request->config || !request->config->metadata) {
+        cri_fail(c, err_say(&e, -EINVAL, "the sandbox has no metadata"), &e);
+        return;
+    }
+    cleanup_free char *name = name_of(request->config->metadata);
+    const struct sandbox *s = job_is_running(cri, name) ? NULL : find_named(cri, name);
+    if (s && s->phase == PHASE_READY)
+        cri_reply_id(c, s->id);
+    else if (s)
+        cri_fail(c, err_say(&e, -EEXIST, "the name of %s is reserved for \"%s\"", name, s->id), &e);
+    else
+        job_run(cri, c, &(struct job_spec){run_job, request, after_run, .key = name});
+}
+
+/* ---- stopping and removing ------------------------------------------------------------------- */
+
+/* The parent gives the network back as it ends. gc does that for one that was killed. */
+static int stop_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+{
+    cleanup_pod struct pod *p = NULL;
+    int r = sandbox_open(cri, input, &p, e);
+
+    if (r < 0)
+        return r == CRI_NOT_FOUND ? 0 : r;
+    if (p->state == POD_RUNNING) {
+        r = run_program(cri, p, (const char *const[]){"rkt-stage1", "stop", "--timeout=0", p->uuid, NULL},
+                        "stop the sandbox", e);
+        /* It fails if the parent has just ended, and then the lock is about to be free. */
+        if (r < 0 ? file_lock(p->fd, FILE_LOCK_WAIT_MS) < 0 : flock(p->fd, LOCK_SH) < 0)
+            return r ?: err_set(e, -errno, "wait for the sandbox");
+        flock(p->fd, LOCK_UN);
+    }
+    return run_program(cri, p, (const char *const[]){"rkt-stage1", "gc", p->uuid, NULL},
+                       "remove the sandbox's network", e);
+}
+
+static int remove_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+{
+    return stop_job(cri, input, response, e) ?: remove_pod(cri, ((const struct sandbox *)input)->id, e);
+}
+
+static void end_sandbox(struct grpc_call *c, const Cri__IdRequest *request, const char *verb,
+                        int (*work)(const struct cri *, const void *, struct buf *, struct err *))
+{
+    struct cri *cri = grpc_call_app(c);
+    struct sandbox *s;
+    struct err e;
+    const int r = pods_find_sandbox(cri->pods, request->id, &s, &e);
+
+    if (r == CRI_NOT_FOUND) {
+        cri_reply_empty(c);
+    } else if (r < 0) {
+        cri_fail(c, r, &e);
+    } else {
+        cleanup_free char *key = xasprintf("%s %s", verb, s->id);
+        job_run(cri, c, &(struct job_spec){work, s, cri_refresh, s->id, key});
+    }
+}
+
+static void on_stop(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    end_sandbox(c, (const void *)msg, "stop", stop_job);
+}
+
+static void on_remove(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
+{
+    end_sandbox(c, (const void *)msg, "remove", remove_job);
+}
+
+const struct grpc_method sandbox_methods[] = {
+    {RUNTIME_SERVICE "RunPodSandbox", &cri__run_sandbox_request__descriptor, .on_message = on_run, JOB_METHOD},
+    {RUNTIME_SERVICE "StopPodSandbox", &cri__id_request__descriptor, .on_message = on_stop, JOB_METHOD},
+    {RUNTIME_SERVICE "RemovePodSandbox", &cri__id_request__descriptor, .on_message = on_remove, JOB_METHOD},
+    {NULL},
+};

@@ -1,0 +1,44 @@
+/*
+ * relay: the clients of an app in a mutable pod, and the bytes between them and the app.
+ *
+ * The app waits for a slow client, as it would for a slow terminal. A client that takes nothing for
+ * RELAY_STALL_S is disconnected.
+ */
+#ifndef RKT_ENGINE_RELAY_H
+#define RKT_ENGINE_RELAY_H
+
+#include <poll.h>
+
+#include "rkt/appc/app_options.h"
+#include "rkt/engine/control.h"
+
+#define RELAY_CLIENTS_MAX 64 /* of each kind; each costs a descriptor and a copy of the output */
+#define RELAY_STALL_S     2
+#define RELAY_FDS_MAX     (2 * RELAY_CLIENTS_MAX + 1)
+
+struct relay_client {
+    int fd;
+    bool attached; /* Otherwise it only waits for the exit code. */
+    bool has_sent; /* input, or the end of its input */
+};
+
+struct relay {
+    const struct app_options *options;
+    int input;    /* The app's standard input, which does not block, or -1. */
+    int terminal; /* The master side, borrowed, or -1. */
+    struct relay_client clients[2 * RELAY_CLIENTS_MAX];
+    size_t n;
+    struct control_message message; /* The app has yet to take its payload. */
+};
+
+/* Responds to the client's request, and takes its socket. */
+void relay_add(struct relay *r, int client, bool attached);
+/* Sends the app's output to the attached clients. */
+void relay_output(struct relay *r, enum control_channel channel, struct slice bytes);
+/* Lists what to poll for, at most RELAY_FDS_MAX. relay_step then does what needs no waiting. */
+size_t relay_list(const struct relay *r, struct pollfd *fds);
+void relay_step(struct relay *r);
+/* Sends the exit code to all clients, without waiting. */
+void relay_finish(struct relay *r, int code);
+
+#endif

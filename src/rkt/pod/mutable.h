@@ -1,0 +1,43 @@
+/*
+ * mutable: the files by which a mutable pod differs from others (docs/formats/rkt-pod.md).
+ */
+#ifndef RKT_POD_MUTABLE_H
+#define RKT_POD_MUTABLE_H
+
+#include "rkt/pod/pod.h"
+
+/* It marks a mutable pod, and says how its apps get their roots. */
+#define MUTABLE_FILE    "mutable"
+#define MUTABLE_OVERLAY "overlay"
+#define MUTABLE_COPY    "copy"
+
+/* An annotation of the pod: the volumes that it has had from the start, with commas between them.
+ * All others go with the last app that mounts them. */
+#define MUTABLE_VOLUMES "stead/pod-volumes"
+
+/* Annotations of the pod that give it one network in place of those of net.d: the path of its
+ * configuration, the directories of its plugins with colons between them, and CNI_ARGS. */
+#define MUTABLE_CNI_CONF "stead/cni-conf"
+#define MUTABLE_CNI_PATH "stead/cni-path"
+#define MUTABLE_CNI_ARGS "stead/cni-args"
+
+/* A pod with this file is a kubelet's, which decides when it is removed. */
+#define MUTABLE_CRI_FILE "cri-sandbox"
+
+#define CGROUP_PARENT_FILE "cgroup-parent"
+#define CGROUP_PARENT_MAX  512 /* bytes with the NUL; the longest of kubelet's has about 150 */
+
+/* Returns 1, 0 or a negated errno. */
+int pod_is_mutable(const struct pod *p);
+/* Returns 0, or -EINVAL if the pod is not mutable. */
+int pod_check_mutable(const struct pod *p, struct err *e);
+/* Waits for the lock under which apps are added, started, changed and removed. Returns a descriptor
+ * whose closing releases it, or a negative code, which is -EINVAL if the pod is not mutable. */
+int pod_lock_apps(const struct pod *p, struct err *e);
+/* Replaces the manifest at once, under that lock. It is not synced, since no pod outlasts a crash
+ * of the machine. */
+int pod_write_manifest(const struct pod *p, struct arena *a, const struct pod_manifest *m,
+                       struct err *e);
+bool pod_owns_volume(const struct pod_manifest *m, const char *name);
+
+#endif
