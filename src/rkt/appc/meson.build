@@ -4,7 +4,7 @@ lib_rkt_appc = static_library('rkt_appc',
   include_directories: inc, dependencies: dep_json)
 dep_rkt_appc = declare_dependency(link_with: lib_rkt_appc, dependencies: dep_json)
 
-foreach name : ['accounts', 'docker', 'isolators', 'manifest', 'stopping', 'types']
+foreach name : ['accounts', 'app_options', 'docker', 'isolators', 'manifest', 'stopping', 'types']
   unit_tests += [['rkt', 'rkt_' + name, files('test_' + name + '.c'), dep_rkt_appc]]
 endforeach
 fuzz_targets += [['rkt', 'rkt_manifest', files('fuzz_manifest.c'), dep_rkt_appc]]

@@ -39,6 +39,43 @@ static void ports_have_a_host_port_and_perhaps_an_address(void **state)
     assert_string_equal(p.host_ip, "::1");
 }
 
+static void a_port_of_five_parts_has_its_own_pod_port(void **state)
+{
+    struct ac_exposed_port p;
+
+    assert_int_equal(port_parse(*state, "dns:UDP:53::5353", &p, NULL), 0);
+    assert_string_equal(p.pod_port->protocol, "udp");
+    assert_int_equal(p.pod_port->port, 53);
+    assert_int_equal(p.host_port, 5353);
+    assert_null(p.host_ip);
+    assert_int_equal(port_parse(*state, "http:tcp:80:[::1]:8080", &p, NULL), 0);
+    assert_string_equal(p.host_ip, "::1");
+    assert_int_equal(port_parse(*state, "http:tcp:80:10.0.0.1:8080", &p, NULL), 0);
+    assert_string_equal(p.host_ip, "10.0.0.1");
+}
+
+static void a_volume_and_its_mount_are_given_at_once(void **state)
+{
+    struct ac_volume v;
+    struct ac_mount m;
+
+    assert_int_equal(
+        mnt_volume_parse(
+            *state,
+            "target=/t//u/,kind=host,source=/s,name=v,propagation=slave,recursiveReadOnly=false",
+            &v, &m, NULL),
+        0);
+    assert_string_equal(m.volume, "v");
+    assert_string_equal(m.path, "/t/u");
+    assert_string_equal(v.propagation, "slave");
+    assert_true(v.recursive_read_only_given && !v.recursive_read_only);
+}
+
+static int parse_mnt_volume(struct arena *a, const char *text, struct err *e)
+{
+    return mnt_volume_parse(a, text, &(struct ac_volume){0}, &(struct ac_mount){0}, e);
+}
+
 static int parse_volume(struct arena *a, const char *text, struct err *e)
 {
     struct ac_volume v;
@@ -84,6 +121,16 @@ static void mistakes_are_explained(void **state)
          "--mount=volume=a,target=/b/../c: target is a path in the app's root, without \"..\""},
         {parse_mount, "volume=a,to=/b", "--mount=volume=a,to=/b: unknown mount parameter \"to\""},
         {parse_port, "http", "--port=http: expected NAME:[HOSTIP:]HOSTPORT"},
+        {parse_mnt_volume, "kind=empty,target=/t",
+         "--mnt-volume=kind=empty,target=/t: expected name=NAME,kind=KIND,target=PATH"},
+        {parse_mnt_volume, "name=v,target=/t",
+         "--mnt-volume=name=v,target=/t: kind=host or kind=empty is missing"},
+        {parse_mnt_volume, "target=..",
+         "--mnt-volume=target=..: target is a path in the app's root, without \"..\""},
+        {parse_port, "a:tcp:80",
+         "--port=a:tcp:80: expected NAME:PROTOCOL:PODPORT:[HOSTIP]:HOSTPORT"},
+        {parse_port, "a:tcp:0::80", "--port=a:tcp:0::80: PODPORT is from 1 to 65535"},
+        {parse_port, "a:tcp:x::80", "--port=a:tcp:x::80: PODPORT is a number"},
         {parse_port, "http:0", "--port=http:0: HOSTPORT is from 1 to 65535"},
         {parse_port, "http:65536", "--port=http:65536: HOSTPORT is a number"},
         {parse_port, "http:1.2.3:80", "--port=http:1.2.3:80: \"1.2.3\" is no address"},
@@ -102,6 +149,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(volumes_are_host_folders_or_empty, setup_arena,
                                         teardown_arena),
         cmocka_unit_test_setup_teardown(ports_have_a_host_port_and_perhaps_an_address, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(a_port_of_five_parts_has_its_own_pod_port, setup_arena,
+                                        teardown_arena),
+        cmocka_unit_test_setup_teardown(a_volume_and_its_mount_are_given_at_once, setup_arena,
                                         teardown_arena),
         cmocka_unit_test_setup_teardown(mistakes_are_explained, setup_arena, teardown_arena),
     };

@@ -235,8 +235,10 @@ static int read_pod_port(const struct words *w, const char *text, struct ac_expo
         return full(w->e);
     if (!text[n + 1 + digits])
         return wrong(w, "expected NAME:PROTOCOL:PODPORT:[HOSTIP]:HOSTPORT");
-    return read_number(w, "PODPORT", number, 10, 65535, &port->pod_port->port)
-               ?: (int)(n + digits + 2);
+    const int r = read_number(w, "PODPORT", number, 10, 65535, &port->pod_port->port);
+    if (r == 0 && port->pod_port->port == 0)
+        return wrong(w, "PODPORT is from 1 to 65535");
+    return r ?: (int)(n + digits + 2);
 }
 
 int port_parse(struct arena *a, const char *text, struct ac_exposed_port *ret, struct err *e)
