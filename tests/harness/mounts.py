@@ -1,4 +1,5 @@
 """Mounts as users have them: systemd makes all of them shared, so that they propagate between namespaces."""
+import contextlib
 import ctypes
 import os
 import pathlib
@@ -37,3 +38,25 @@ def remove_folder(folder):
         subprocess.run(["umount", "-l", point], capture_output=True)
     assert mount_points(folder) == []
     shutil.rmtree(folder, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def small_disk(folder):
+    """Covers the folder with a file system of 32 MiB."""
+    mount("-t", "tmpfs", "-o", "size=32m,mode=755", "x", folder)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "-l", folder], check=True)
+
+
+@contextlib.contextmanager
+def full_disk(folder, free=0):
+    """Fills a small_disk, apart from so many bytes."""
+    assert os.path.ismount(folder)
+    room = os.statvfs(folder)
+    (folder / "filler").write_bytes(bytes(room.f_bavail * room.f_frsize - free))
+    try:
+        yield
+    finally:
+        (folder / "filler").unlink()

@@ -44,4 +44,7 @@ int confine_self(const struct confine *c, const int ready[2], struct err *e);
  * it does anything. */
 pid_t confine_clone(pid_t *ret);
 
+/* Leaves the caller only sendmsg and sigsuspend. Returns 0 or a negated errno. */
+int confine_idle(void);
+
 #endif

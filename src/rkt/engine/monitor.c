@@ -93,7 +93,8 @@ static int open_log(struct monitor *m, struct err *e)
 static int start_app(struct monitor *m, struct err *e)
 {
     struct run *run = m->run;
-    int r = load_app(&run->arena, m->start.app, run->settings, &m->app, e);
+    int r = record_reserve(run->parent.podfd, m->start.app, e)
+                ?: load_app(&run->arena, m->start.app, run->settings, &m->app, e);
 
     if (r < 0)
         return r;
@@ -108,10 +109,7 @@ static int start_app(struct monitor *m, struct err *e)
         return m->pid;
     run_close_apps(run);
     m->pidfd = process_watch(m->pid);
-    if (m->pidfd < 0)
-        return err_set(e, m->pidfd, "open the app's process");
-    record_started(run->parent.podfd, m->app->name, m->pid);
-    return 0;
+    return m->pidfd < 0 ? err_set(e, m->pidfd, "open the app's process") : 0;
 }
 
 static void take_terminal(struct monitor *m, int master)
@@ -138,7 +136,8 @@ static void read_events(struct monitor *m)
         close(take_fd(&m->events));
 }
 
-/* The pipe ends when the app's program is executed. A message in it says why that has failed. */
+/* The pipe ends when the app's program is executed. A message in it says why that has failed.
+ * Until then the process may have all privileges, so it is not made known for others to join. */
 static void read_up(struct monitor *m)
 {
     char text[ERR_MSG_MAX];
@@ -152,10 +151,12 @@ static void read_up(struct monitor *m)
     if (m->events >= 0)
         read_events(m);
     m->state = m->failure.code ? APP_FAILED : APP_RUNNING;
-    if (m->state == APP_RUNNING && m->start.client >= 0) {
-        control_respond(m->start.client, 0, NULL);
+    if (m->state == APP_FAILED)
+        return;
+    record_started(m->run->parent.podfd, m->app->name, m->pid);
+    control_respond(m->start.client, 0, NULL);
+    if (m->start.client >= 0)
         close(take_fd(&m->start.client));
-    }
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -339,7 +340,7 @@ noreturn void monitor_main(struct run *run, const struct monitor_start *start)
     failpoint();
     if (reason)
         record_reason(run->parent.podfd, start->app, reason);
-    record_exited(run->parent.podfd, start->app, code);
+    record_exited_reserved(run->parent.podfd, start->app, code);
     control_respond(m->start.client, m->failure.code, &m->failure);
     relay_finish(&m->relay, code);
     _exit(0);

@@ -62,7 +62,9 @@ int output_reopen(struct output *o, struct err *e)
 {
     if (!o->path)
         return 0;
-    const int fd = open(o->path, O_WRONLY | O_CREAT | O_APPEND | O_NOCTTY | O_CLOEXEC, 0640);
+    /* A FIFO that nobody reads would hold up the app's monitor for ever. */
+    const int fd =
+        open(o->path, O_WRONLY | O_CREAT | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0640);
     if (fd < 0)
         return err_set(e, -errno, "open the log \"%s\"", o->path);
     if (o->log >= 0)

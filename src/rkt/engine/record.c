@@ -8,32 +8,36 @@
 
 #define STATUS_DIR "stage1/rootfs/rkt/status"
 #define PATH_LEN   512
+#define RESERVED   ".code"
 
-static void put_text(int podfd, const char *path, const char *text)
+static int put_text(int podfd, const char *path, const char *text)
 {
     ssize_t n = (ssize_t)strlen(text);
     cleanup_close int fd = openat(podfd, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 
     failpoint();
-    if (fd < 0 || write(fd, text, (size_t)n) != n)
-        dprintf(STDERR_FILENO, "run: cannot write \"%s\" in the pod's folder: %s\n", path,
-                strerror(errno));
+    if (fd >= 0 && write(fd, text, (size_t)n) == n)
+        return 0;
+    const int r = -errno;
+    dprintf(STDERR_FILENO, "run: cannot write \"%s\" in the pod's folder: %s\n", path,
+            strerror(-r));
+    return r;
 }
 
-static void put(int podfd, const char *path, int value)
+static int put(int podfd, const char *path, int value)
 {
     char text[16];
 
     snprintf(text, sizeof(text), "%d", value);
-    put_text(podfd, path, text);
+    return put_text(podfd, path, text);
 }
 
-static void put_status(int podfd, const char *app, const char *suffix, int value)
+static int put_status(int podfd, const char *app, const char *suffix, int value)
 {
     char path[PATH_LEN];
 
     snprintf(path, sizeof(path), STATUS_DIR "/%s%s", app, suffix);
-    put(podfd, path, value);
+    return put(podfd, path, value);
 }
 
 void record_parent(int podfd)
@@ -56,6 +60,25 @@ void record_started(int podfd, const char *app, pid_t pid)
 void record_exited(int podfd, const char *app, int code)
 {
     put_status(podfd, app, "", code);
+}
+
+int record_reserve(int podfd, const char *app, struct err *e)
+{
+    const int r = put_status(podfd, app, RESERVED, 0);
+
+    return r < 0 ? err_set(e, r, "make room for the app's exit code") : 0;
+}
+
+/* The file is closed under its new name, which is what inotify then reports. */
+void record_exited_reserved(int podfd, const char *app, int code)
+{
+    cleanup_free char *path = xasprintf(STATUS_DIR "/%s", app);
+    cleanup_free char *reserved = xasprintf("%s" RESERVED, path);
+    cleanup_close int fd = openat(podfd, reserved, O_WRONLY | O_CLOEXEC);
+
+    failpoint();
+    if (fd < 0 || dprintf(fd, "%d", code) < 0 || renameat(podfd, reserved, podfd, path) < 0)
+        record_exited(podfd, app, code);
 }
 
 void record_reason(int podfd, const char *app, const char *reason)

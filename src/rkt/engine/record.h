@@ -9,6 +9,7 @@
 
 #include <sys/types.h>
 
+#include "base/err.h"
 #include "base/util.h"
 
 /* This process: at once, so that a start that hangs can be stopped. Then the pod's first. */
@@ -16,6 +17,10 @@ void record_parent(int podfd);
 void record_pod(int podfd, pid_t supervisor);
 void record_started(int podfd, const char *app, pid_t pid);
 void record_exited(int podfd, const char *app, int code);
+/* In a mutable pod only the exit code says that an app has ended. So its file is made before the
+ * app starts, and takes the code also when the disk is full. Returns 0 or a negated errno. */
+int record_reserve(int podfd, const char *app, struct err *e);
+void record_exited_reserved(int podfd, const char *app, int code);
 /* Why the app was killed, in a word that `rkt status` shows. It is written before the code. */
 void record_reason(int podfd, const char *app, const char *reason);
 /* Removes what an earlier run of the app has recorded. */

@@ -52,7 +52,7 @@ static void reap_monitor(struct sandbox *s, struct child *m)
         if (cgroup_remove_app(&s->run->cgroups, m->app, &e) < 0)
             fprintf(stderr, "run: %s\n", e.msg);
         if (!record_has_exited(m->app))
-            record_exited(s->run->parent.podfd, m->app, APP_UNKNOWN_CODE);
+            record_exited_reserved(s->run->parent.podfd, m->app, APP_UNKNOWN_CODE);
     }
     close(m->requests);
     free(m->app);
@@ -134,6 +134,16 @@ static void on_request(struct sandbox *s)
         control_respond(client, r, &e);
 }
 
+/* A pod whose processes could not be recorded, as on a full disk, could never be stopped. */
+static void on_ready(struct sandbox *s)
+{
+    if (record_read("ppid") > 0)
+        record_pod(s->run->parent.podfd, s->run->parent.supervisor);
+    s->state = record_read("pid") > 0 ? SANDBOX_RUNNING : SANDBOX_ENDED;
+    if (s->state == SANDBOX_RUNNING)
+        ready_tell();
+}
+
 static void on_event(struct sandbox *s)
 {
     struct parent *p = &s->run->parent;
@@ -146,9 +156,7 @@ static void on_event(struct sandbox *s)
     } else if (r == 1 && ev.kind == EVENT_FAILED) {
         fprintf(stderr, "run: %s\n", ev.text);
     } else if (r == 1 && ev.kind == EVENT_READY && s->state == SANDBOX_STARTING) {
-        s->state = SANDBOX_RUNNING;
-        record_pod(p->podfd, p->supervisor);
-        ready_tell();
+        on_ready(s);
     }
 }
 

@@ -276,14 +276,24 @@ static void supervise(const struct inside *p, struct crew *c, const sigset_t *si
     }
 }
 
-/* In a mutable pod the kernel reaps the orphans, and only the parent's SIGKILL ends this. */
+/* In a mutable pod the kernel reaps the orphans, and only the parent's SIGKILL ends this. Later
+ * apps are set up as root in this process' namespaces, so an app that may trace it must not be able
+ * to move it to others. */
 static noreturn void stand(struct inside *p, struct err *e)
 {
+    sigset_t all;
+
     give_up_rights(p, e);
     signal(SIGCHLD, SIG_IGN);
+    sigfillset(&all);
+    const int r = confine_idle();
+    if (r < 0) {
+        err_set(e, r, "load the supervisor's seccomp filter");
+        inside_fail(p, EVENT_POD, e);
+    }
     tell(p, EVENT_READY, 0, 0, 0);
     for (;;)
-        pause();
+        sigsuspend(&all);
 }
 
 noreturn void supervisor_main(const struct inside *shared)

@@ -67,31 +67,35 @@ static int hide_heat(struct err *e)
     return r;
 }
 
-/* Covers the listed paths that begin with the prefix. */
-static int protect_listed(const char *prefix, struct err *e)
+static const struct app_options no_options;
+
+/* Covers the listed paths that begin with the prefix. A list of the app's own takes the place of
+ * the one here (mask.c). */
+static int protect_listed(const char *prefix, const struct app_options *o, struct err *e)
 {
     size_t n = strlen(prefix);
     int r = 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(read_only) && r == 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(read_only) && r == 0 && !o->read_only; i++)
         if (strncmp(read_only[i], prefix, n) == 0)
             r = make_read_only(read_only[i], e);
-    for (size_t i = 0; i < ARRAY_LEN(hidden_dirs) && r == 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(hidden_dirs) && r == 0 && !o->masked; i++)
         if (strncmp(hidden_dirs[i], prefix, n) == 0)
             r = cover(hidden_dirs[i], "none", e);
-    for (size_t i = 0; i < ARRAY_LEN(hidden_files) && r == 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(hidden_files) && r == 0 && !o->masked; i++)
         if (strncmp(hidden_files[i], prefix, n) == 0)
             r = cover(hidden_files[i], "dev/null", e);
     return r;
 }
 
-/* An app with lists of its own gets those instead (mask.c). */
 static int protect(int world, const struct app_options *o, struct err *e)
 {
     int r = fchdir(world) < 0 ? err_set(e, -errno, "enter the pod's empty root") : 0;
 
-    if (r == 0 && !o->masked && !o->read_only)
-        r = protect_listed("", e) ?: hide_heat(e);
+    if (r == 0)
+        r = protect_listed("", o, e);
+    if (r == 0 && !o->masked)
+        r = hide_heat(e);
     if (r == 0) /* with places for the apps' own control groups */
         r = cover("sys/fs", "fs", e);
     return r;
@@ -156,9 +160,8 @@ int template_mount(const struct inside *p, struct err *e)
     /* A pod with few users of its own may not have the group of terminals. */
     const struct mnt_opt pts[] = {
         {"mode", "0620"}, {"ptmxmode", "0666"}, {p->own_users ? NULL : "gid", TTY_GROUP}, {NULL}};
-    static const struct app_options none;
     const struct app_options *o =
-        p->settings->is_mutable && p->plan.n ? &p->plan.apps->options : &none;
+        p->settings->is_mutable && p->plan.n ? &p->plan.apps->options : &no_options;
     bool open = p->settings->no_path_limits || o->privileged;
     unsigned sys_attrs = MNT_PLAIN | (open ? 0 : MOUNT_ATTR_RDONLY);
     int r =
@@ -183,5 +186,5 @@ int template_renew_proc(const struct inside *p, struct err *e)
     if (chdir("/") < 0)
         return err_set(e, -errno, "enter the pod's empty root");
     int r = attach(mnt_new("proc", NULL, MNT_PLAIN, e), AT_FDCWD, "proc", e);
-    return r < 0 || p->settings->no_path_limits ? r : protect_listed("proc/", e);
+    return r < 0 || p->settings->no_path_limits ? r : protect_listed("proc/", &no_options, e);
 }

@@ -12,21 +12,30 @@ static const char *const app_files[][2] = {
     {"stage1/rootfs/opt/stage2/", ""},
     {"logs/", ""},
     {"logs/", ".1"},
+    /* It keeps the app's trees in the store, so it follows the root. The state follows it, or an
+     * app that has exited would seem new for a moment. */
+    {"appsinfo/", ""},
+    {"stage1/rootfs/rkt/status/", ".code"},
     {"stage1/rootfs/rkt/status/", "-started"},
     {"stage1/rootfs/rkt/status/", ".reason"},
     {"stage1/rootfs/rkt/status/", ""},
-    {"appsinfo/", ""}, /* It keeps the app's trees in the store, so it goes last. */
 };
+#define APP_FILES_LARGE 4 /* The first of them are the root and the logs. */
 
-int apps_remove_files(const struct pod *pod, const char *app, struct err *e)
+static int remove_files(const struct pod *pod, const char *app, size_t n, struct err *e)
 {
     int r = 0;
 
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(app_files); i++) {
+    for (size_t i = 0; r == 0 && i < n; i++) {
         cleanup_free char *path = xasprintf("%s%s%s", app_files[i][0], app, app_files[i][1]);
         r = file_remove_tree(pod->fd, path, e);
     }
     return r;
+}
+
+int apps_remove_files(const struct pod *pod, const char *app, struct err *e)
+{
+    return remove_files(pod, app, ARRAY_LEN(app_files), e);
 }
 
 static int remove_volume(const struct pod *pod, const struct ac_volume *v, struct err *e)
@@ -146,6 +155,8 @@ int apps_remove(const struct pod *pod, struct arena *a, const char *name, struct
         }
     }
     r = pod_write_manifest(pod, a, &m, e);
+    if (r == -ENOSPC || r == -EDQUOT)
+        r = remove_files(pod, name, APP_FILES_LARGE, e) ?: pod_write_manifest(pod, a, &m, e);
     for (size_t i = m.nvolumes; r == 0 && i < before; i++)
         r = remove_volume(pod, &m.volumes[i], e);
     return r ?: apps_remove_files(pod, name, e);
