@@ -57,7 +57,8 @@ static void mark_aborted(struct collection *c, struct pod *p)
 
 static void mark_exited(struct collection *c, struct pod *p)
 {
-    if (p->state == POD_EXITED && faccessat(p->fd, MUTABLE_CRI_FILE, F_OK, 0) < 0)
+    if (p->state == POD_EXITED && faccessat(p->fd, MUTABLE_CRI_FILE, F_OK, 0) < 0 &&
+        errno == ENOENT)
         discard(c, p, POD_EXITED_GARBAGE, "pod");
 }
 

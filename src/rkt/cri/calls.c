@@ -37,6 +37,8 @@ int cri_store(const struct pod *p, const char *path, const ProtobufCMessage *m, 
     int r = fd < 0 ? -errno : pb_pack(m, &bytes) ?: file_write_fd(fd, buf_slice(&bytes));
 
     r = r ?: file_replace_unsynced(p->fd, temporary, path);
+    if (r < 0)
+        (void)unlinkat(p->fd, temporary, 0);
     return r < 0 ? err_set(e, r, "write %s/%s", p->path, path) : 0;
 }
 

@@ -42,6 +42,9 @@ struct word_list {
 void word_add(struct word_list *list, const char *fmt, ...) PRINTF_LIKE(2, 3);
 words word_list_of(struct arena *a, char *const *items, size_t n);
 
+/* Whether the sandbox has been removed, or is being removed, since the server last read it. */
+bool sandbox_is_gone(const struct cri *cri, const struct sandbox *s);
+
 /* It is never NULL. */
 const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config);
 int sandbox_hostname(const Cri__SandboxConfig *config, char ret[static HOSTNAME_TEXT],

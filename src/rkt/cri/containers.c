@@ -232,9 +232,9 @@ static int action_job(const struct cri *cri, const void *input, struct buf *resp
 {
     const struct action_task *t = input;
     cleanup_pod struct pod *p = NULL;
-    const int r = sandbox_open(cri, t->task.sandbox, &p, e);
+    const int r = sandbox_open(cri, t->task.sandbox, &p, e) ?: t->action->act(&t->task, p, e);
 
-    return r == CRI_NOT_FOUND && !t->action->states ? 0 : r ?: t->action->act(&t->task, p, e);
+    return r < 0 && !t->action->states && sandbox_is_gone(cri, t->task.sandbox) ? 0 : r;
 }
 
 /* The id is the first field of each of these requests. */

@@ -10,6 +10,7 @@
 #include "rkt/net/files.h"
 #include "rkt/net/result.h"
 #include "rkt/pod/seen.h"
+#include "wire/pb/pb.h"
 
 #define STORED_MAX  (16 << 20) /* bytes of a stored request, as of the request itself */
 #define NET_ARENA_MAX (4 << 20)
@@ -79,10 +80,21 @@ int sandbox_open(const struct cri *cri, const struct sandbox *s, struct pod **re
 {
     errno = 0;
     *ret = pod_open(cri->rkt, PLACE_RUN, s->id);
-    if (*ret)
+    if (*ret && ((*ret)->state == POD_RUNNING || (*ret)->state == POD_EXITED))
         return 0;
+    if (*ret) { /* It is being removed. */
+        pod_close(take_ptr(ret));
+        errno = ENOENT;
+    }
     return errno == ENOENT ? err_say(e, CRI_NOT_FOUND, "sandbox \"%s\" not found", s->id)
                            : err_set(e, -(errno ?: EIO), "open sandbox \"%s\"", s->id);
+}
+
+bool sandbox_is_gone(const struct cri *cri, const struct sandbox *s)
+{
+    cleanup_pod struct pod *p = NULL;
+
+    return sandbox_open(cri, s, &p, NULL) == CRI_NOT_FOUND;
 }
 
 /* ---- reading a pod --------------------------------------------------------------------------- */
@@ -161,6 +173,9 @@ static int read_container(struct sandbox *s, const struct pod *p, const char *id
         drop(status);
         r = -EBADMSG;
     }
+    /* A power cut has damaged the file. The app goes with its sandbox. */
+    if (r == -EBADMSG && !c && s->phase == PHASE_ENDED)
+        return 0;
     if (r == -ENOENT && c) {
         list_del(&c->link);
         events_send(s->pods->cri, s, c->id, CRI__EVENT_TYPE__DELETED_EVENT);
@@ -300,12 +315,32 @@ static void drop_sandbox(struct sandbox *s)
     free(s);
 }
 
+/* A sandbox whose request a power cut has damaged is listed under its id, so that kubelet finds it
+ * to be of no pod and removes it. */
+static Cri__RunSandboxRequest *make_up_request(const char *id)
+{
+    Cri__RunSandboxRequest request = CRI__RUN_SANDBOX_REQUEST__INIT;
+    Cri__SandboxConfig config = CRI__SANDBOX_CONFIG__INIT;
+    Cri__SandboxMetadata metadata = CRI__SANDBOX_METADATA__INIT;
+    cleanup_buf struct buf bytes = {.max = STORED_MAX};
+
+    metadata.name = metadata.uid = metadata.namespace_name = pb_text(id);
+    config.metadata = &metadata;
+    request.config = &config;
+    return pb_pack(&request.base, &bytes) < 0 ? NULL : cri__run_sandbox_request__unpack(NULL, bytes.n, bytes.p);
+}
+
 /* -ENOENT: no CRI server has made this pod. */
 static int add_sandbox(struct pods *pods, const struct pod *p, struct sandbox **ret)
 {
     Cri__RunSandboxRequest *request;
     int r = load(p, SANDBOX_FILE, &cri__run_sandbox_request__descriptor, &request);
 
+    if (r == -EBADMSG || (r == 0 && !(request->config && request->config->metadata))) {
+        drop(request);
+        request = make_up_request(p->uuid);
+        r = request ? 0 : -ENOMEM;
+    }
     if (r < 0)
         return r;
     struct sandbox *s = xmalloc(sizeof *s);
@@ -313,9 +348,7 @@ static int add_sandbox(struct pods *pods, const struct pod *p, struct sandbox **
     memcpy(s->id, p->uuid, sizeof s->id);
     list_init(&s->containers);
     list_add_tail(&pods->sandboxes, &s->link);
-    r = request->config && request->config->metadata
-            ? cgroup_place_read(p->fd, s->id, &s->cgroups, NULL)
-            : -EBADMSG;
+    r = cgroup_place_read(p->fd, s->id, &s->cgroups, NULL);
     if (r < 0)
         drop_sandbox(s);
     else
