@@ -5,13 +5,15 @@ import shutil
 
 import pytest
 
+import test_app
 from harness.engine import engine_binary, probe_binary
 from harness.mounts import full_disk, small_disk
 from harness.pods import WAITS
+from harness.rkt import TIMEOUT_S
 from harness.wait import until
-from test_app import Sandbox, new_pod, pod  # noqa: F401
 from test_escape import ATTEMPTS
 
+Sandbox, new_pod, pod = test_app.Sandbox, test_app.new_pod, test_app.pod
 FAILING = os.environ.get("RKT_STAGE1_FAILING", engine_binary() + "-failing")
 PROBE = f"--mnt-volume=name=probe,kind=host,source={probe_binary()},target=/bin/probe,readOnly=true"
 NO_FILTER = "--seccomp=mode=retain,@appc.io/all"
@@ -62,21 +64,49 @@ def test_an_app_is_not_running_before_its_program_is_executed(rkt, pod):
     assert not pod.status(app).get("started_at")
 
 
+def test_a_command_that_runs_as_the_app_has_its_oom_score(rkt, pod):
+    pod.start(WAITS, "--oom-score-adj=998")
+    assert rkt("app", "exec", "--as-app", pod.uuid, "/bin/sh", "-c", "cat /proc/self/oom_score_adj").out == "998\n"
+
+
 def test_a_log_that_nobody_reads_holds_up_nothing(rkt, pod):
     os.mkfifo(rkt.dir / "fifo")
     assert "open the log" in pod("start", pod.add("true", f"--log-path={rkt.dir}/fifo"), status=254).err
 
 
-@pytest.mark.skipif(not os.path.exists(FAILING), reason="rkt-stage1-failing is not built")
-@pytest.mark.slow
-@pytest.mark.parametrize("role, flag", [("monitor", "--pid=pod"), ("monitor", "--pid=host"), ("app", "--pid=pod"), ("app", "--pid1")])
-def test_a_start_that_is_killed_at_any_step_leaves_only_an_exit_code(rkt, new_pod, monkeypatch, role, flag):
-    """A process 1 cannot kill itself, so its failpoint ends it with SIGILL."""
+@pytest.fixture
+def failing(rkt):
+    """rkt gets the stage1 that dies at the step in RKT_FAIL_AT."""
+    if not os.path.exists(FAILING):
+        pytest.skip("rkt-stage1-failing is not built")
     programs = rkt.dir / "bin"
     programs.mkdir()
     for source, name in (rkt.binary, "rkt"), (rkt.binary + "-full", "rkt-full"), (FAILING, "rkt-stage1"):
         shutil.copy(source, programs / name)
     rkt.binary = str(programs / "rkt")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("role", ["parent", "supervisor"])
+def test_a_sandbox_that_is_killed_at_any_step_leaves_nothing(rkt, failing, role):
+    for step in range(1, 1000):
+        process = rkt.start("app", "sandbox", "--net=none", env=os.environ | {"RKT_FAIL_AT": f"{role}:{step}"})
+        until(lambda: process.poll() is not None or any(path.read_text() for path in rkt.data.glob("pods/run/*/pid")))
+        uuid, = (path.name for path in rkt.data.glob("pods/run/*"))
+        rkt.uuids.add(uuid)
+        process.terminate()
+        status = process.wait(TIMEOUT_S)
+        rkt("status", "--wait", uuid)
+        rkt("rm", uuid)
+        if status == 0:
+            break
+    assert 3 < step < 999
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("role, flag", [("monitor", "--pid=pod"), ("monitor", "--pid=host"), ("app", "--pid=pod"), ("app", "--pid1")])
+def test_a_start_that_is_killed_at_any_step_leaves_only_an_exit_code(rkt, failing, new_pod, monkeypatch, role, flag):
+    """A process 1 cannot kill itself, so its failpoint ends it with SIGILL."""
     for step in range(1, 1000):
         monkeypatch.setenv("RKT_FAIL_AT", f"{role}:{step}")
         pod = new_pod()

@@ -13,6 +13,7 @@
 #include "rkt/engine/console.h"
 #include "rkt/engine/event.h"
 #include "rkt/engine/failpoint.h"
+#include "rkt/engine/inside.h"
 #include "rkt/engine/load.h"
 #include "rkt/engine/signals.h"
 #include "rkt/engine/visit.h"
@@ -235,6 +236,10 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
         v.own_users = namespace_of((pid_t)s->pid, "user") != namespace_of(getpid(), "user");
         r = open_target(&v, (pid_t)s->pid, e);
     }
+    /* The caller's score may be that of a server, which the kernel is told to spare. */
+    if (r >= 0 && s->as_app)
+        r = app_set_oom_score(&(struct settings){.best_effort_limits = true}, &app->limits, false,
+                              e);
     if (r >= 0)
         r = join_cgroups(&v, e);
     if (r >= 0)
