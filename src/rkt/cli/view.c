@@ -4,24 +4,14 @@
 #include "wire/json/json_indent.h"
 #include "rkt/pod/mutable.h"
 
-/* Whether the folder is past its preparation. */
-static bool has_manifest(const struct pod *p)
-{
-    return p->state != POD_EMBRYO && p->state != POD_PREPARING && p->state != POD_ABORTED_PREPARE &&
-           p->state != POD_DELETING;
-}
-
 int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err *e)
 {
     *ret =
         (struct view){.pod = p, .created_ns = pod_created_ns(p), .started_ns = pod_started_ns(p)};
     pod_name_read(p, ret->name);
-    int r = has_manifest(p) ? pod_read_manifest(p, a, &ret->manifest, e) : 0;
+    const int r = pod_manifest_seen(p, a, &ret->manifest, e);
 
     ret->is_mutable = pod_is_mutable(p) == 1;
-    /* A removal that is under way, or has failed, may have taken the manifest already. */
-    if (r == -ENOENT && (p->state == POD_EXITED_GARBAGE || p->state == POD_EXITED_DELETING))
-        r = 0;
     return r < 0 ? r : net_info_read(p->fd, a, &ret->nets, &ret->nnets, e);
 }
 

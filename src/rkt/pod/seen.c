@@ -34,6 +34,29 @@ uint64_t pod_app_added_ns(const struct pod *p, const char *app)
     return mtime_ns(p, path);
 }
 
+uint64_t pod_gc_marked_ns(const struct pod *p)
+{
+    const bool marked = p->state == POD_EXITED_GARBAGE || p->state == POD_EXITED_DELETING ||
+                        p->state == POD_GARBAGE || p->state == POD_DELETING;
+    struct stat st;
+
+    if (!marked || fstat(p->fd, &st) < 0)
+        return 0;
+    return (uint64_t)st.st_ctim.tv_sec * NS_PER_S + (uint64_t)st.st_ctim.tv_nsec;
+}
+
+int pod_manifest_seen(const struct pod *p, struct arena *a, struct pod_manifest *ret, struct err *e)
+{
+    *ret = (struct pod_manifest){0};
+    if (p->state == POD_EMBRYO || p->state == POD_PREPARING || p->state == POD_ABORTED_PREPARE ||
+        p->state == POD_DELETING)
+        return 0;
+    const int r = pod_read_manifest(p, a, ret, e);
+    /* A removal that is under way, or has failed, may have taken the manifest already. */
+    return r == -ENOENT && (p->state == POD_EXITED_GARBAGE || p->state == POD_EXITED_DELETING) ? 0
+                                                                                               : r;
+}
+
 /* A file that is one small number. */
 static int read_number(const struct pod *p, const char *path, long *ret)
 {

@@ -16,6 +16,12 @@
 uint64_t pod_created_ns(const struct pod *p);
 uint64_t pod_started_ns(const struct pod *p);
 uint64_t pod_app_added_ns(const struct pod *p, const char *app);
+/* This is when it was moved to a garbage directory. */
+uint64_t pod_gc_marked_ns(const struct pod *p);
+
+/* As pod_read_manifest, but the manifest is zeroed if a pod in this state need not have one. */
+int pod_manifest_seen(const struct pod *p, struct arena *a, struct pod_manifest *ret,
+                      struct err *e);
 
 /* The pod's PID 1, or -ENOENT when it has not started. */
 pid_t pod_pid(const struct pod *p);
