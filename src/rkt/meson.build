@@ -12,4 +12,5 @@ subdir('prepare') # from images and wishes to a pod
 subdir('net')     # CNI, and our plugins
 subdir('engine')  # what runs a pod: rkt-stage1
 subdir('cri')     # serves a kubelet
+subdir('api')     # the read-only gRPC API
 subdir('cli')     # the command line

@@ -42,6 +42,7 @@ extern const struct command commands_pod[]; /* list status stop rm gc enter logs
 extern const struct command commands_run[]; /* run prepare */
 extern const struct command commands_app[]; /* app ..., attach */
 extern const struct command commands_fetch[]; /* fetch trust config */
+extern const struct command commands_api[];   /* api-service */
 extern const struct command commands_cri[];   /* cri */
 extern const struct command commands_mds[];   /* metadata-service */
 extern const struct command commands_image[]; /* image ..., export */

@@ -6,8 +6,8 @@
 int main(int argc, char **argv)
 {
     static const struct command *const groups[] = {
-        commands_pod, commands_run, commands_app,     commands_fetch, commands_image,
-        commands_mds, commands_cri, builtin_commands, NULL,
+        commands_pod, commands_run, commands_app, commands_fetch,   commands_image,
+        commands_mds, commands_cri, commands_api, builtin_commands, NULL,
     };
 
     builtin_groups = groups;

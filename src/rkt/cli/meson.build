@@ -24,6 +24,9 @@ lib_rkt_cmd_mds = static_library('rkt_cmd_mds', 'cmd_mds.c',
 lib_rkt_cmd_cri = static_library('rkt_cmd_cri', 'cmd_cri.c',
   include_directories: inc, dependencies: [dep_rkt_cri, dep_rkt_cli])
 
+lib_rkt_cmd_api = static_library('rkt_cmd_api', 'cmd_api.c',
+  include_directories: inc, dependencies: [dep_rkt_api, dep_rkt_cli])
+
 lib_rkt_cmd_fetch = static_library('rkt_cmd_fetch', 'cmd_config.c', 'cmd_fetch.c', 'cmd_trust.c',
   include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_cli])
 
@@ -42,6 +45,7 @@ rkt_deps = [declare_dependency(link_with: lib_rkt_cmd_pod, dependencies: [dep_rk
 rkt_full_deps = rkt_deps + [
   declare_dependency(link_with: lib_rkt_cmd_builtin),
   declare_dependency(link_with: lib_rkt_cmd_image, dependencies: [dep_rkt_fetch, dep_rkt_pod, dep_rkt_cli]),
+  declare_dependency(link_with: lib_rkt_cmd_api, dependencies: dep_rkt_api),
   declare_dependency(link_with: lib_rkt_cmd_cri, dependencies: dep_rkt_cri),
   declare_dependency(link_with: lib_rkt_cmd_mds, dependencies: dep_rkt_mds),
   declare_dependency(link_with: lib_rkt_cmd_fetch, dependencies: [dep_rkt_fetch, dep_rkt_cli]),
@@ -52,7 +56,7 @@ rkt_full_deps = rkt_deps + [
 install_data('rkt.bash', rename: 'rkt', install_dir: get_option('datadir') / 'bash-completion/completions')
 
 units = get_option('prefix') / 'lib/systemd/system'
-foreach name : ['rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service']
+foreach name : ['rkt-api.service', 'rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service']
   configure_file(input: name + '.in', output: name, configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: units)
 endforeach
