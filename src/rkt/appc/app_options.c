@@ -2,7 +2,8 @@
 
 #include "rkt/appc/types.h"
 
-#define PID_OF_APP "app:"
+#define PID_OF_APP        "app:"
+#define APPARMOR_NAME_MAX 4000 /* bytes; the kernel cuts a request off after one page */
 
 struct reading {
     struct arena *a;
@@ -80,6 +81,19 @@ static int read_pid(const struct reading *rd, struct app_options *o)
     return 0;
 }
 
+/* The kernel skips a leading blank, and takes ':' for a namespace and '&' for stacking. */
+static int read_apparmor(const struct reading *rd, struct app_options *o)
+{
+    const char *name = ac_pairs_get(rd->annotations, AC_APPARMOR);
+
+    if (!name || strcmp(name, "unconfined") == 0)
+        return 0;
+    if (!*name || strchr(" :&", *name) || strchr(name, '\n') || strlen(name) > APPARMOR_NAME_MAX)
+        return wrong(rd, AC_APPARMOR, "the name of a profile", name);
+    o->apparmor = name;
+    return 0;
+}
+
 /* Gives the lines that are not empty, and NULL at their end. Without the annotation it gives NULL.
  */
 static int read_lines(const struct reading *rd, const char *name, char ***ret)
@@ -150,6 +164,7 @@ int app_options_read(struct arena *a, const struct pod_app *app, struct app_opti
         return wrong(&rd, AC_LOG_PATH, "an absolute path", ret->log_path);
     int r = read_streams(&rd, ret);
     r = r ?: read_pid(&rd, ret);
+    r = r ?: read_apparmor(&rd, ret);
     r = r ?: read_bool(&rd, AC_PRIVILEGED, &ret->privileged);
     r = r ?: read_paths(&rd, AC_MASKED_PATHS, &ret->masked);
     r = r ?: read_paths(&rd, AC_READ_ONLY_PATHS, &ret->read_only);

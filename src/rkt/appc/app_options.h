@@ -14,6 +14,7 @@
 #define AC_LOG_PATH        "stead/log-path"
 #define AC_PID             "stead/pid"             /* pod, host or app:NAME */
 #define AC_PRIVILEGED      "stead/privileged"      /* true or false */
+#define AC_APPARMOR        "stead/apparmor"        /* the name of a profile */
 #define AC_MASKED_PATHS    "stead/masked-paths"    /* one on each line */
 #define AC_READ_ONLY_PATHS "stead/read-only-paths" /* one on each line */
 #define AC_CGROUP_CONF     "stead/cgroup-conf"     /* FILE=VALUE on each line */
@@ -30,6 +31,7 @@ struct app_options {
     bool stdin_once;      /* The input ends with that of the first client. */
     bool discards[2];     /* its standard output and its standard error */
     const char *log_path; /* absolute, or NULL for the log in the pod's directory */
+    const char *apparmor; /* the name of its profile, or NULL for none */
     /* Absolute paths, and NULL at the end. If either list is there, the two replace the defaults.
      */
     const char **masked, **read_only;

@@ -176,6 +176,8 @@ const struct opt sandbox_rows[] = {
             "privileged", struct run_flags, app.privileged,                                        \
             .help =                                                                                \
                 "all capabilities and devices, a writable /proc and /sys, and no seccomp filter"), \
+        OPT_STR("apparmor", struct run_flags, app.apparmor, .arg = "PROFILE",                      \
+                .help = "confine the app with an AppArmor profile that is loaded"),                \
         OPT_LIST("masked-paths", struct run_flags, app.masked_paths,                               \
                  .help = "paths to hide; this and --read-only-paths replace the default lists"),   \
         OPT_LIST("read-only-paths", struct run_flags, app.read_only_paths,                         \

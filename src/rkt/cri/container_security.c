@@ -11,6 +11,7 @@
 #include "rkt/appc/accounts.h"
 #include "rkt/appc/docker.h"
 #include "rkt/cri/calls.h"
+#include "rkt/engine/apparmor.h"
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/filter.h"
 #include "rkt/prepare/user.h"
@@ -130,6 +131,34 @@ static int choose_filter(struct container_spec *s, uint64_t caps, struct app_fla
                    : err_say(s->e, ERR_CONFIG, "there is no seccomp profile \"%.200s\"", old);
 }
 
+/* Before Kubernetes 1.30 the profile was named by a string. A container that names none gets the
+ * default profile where that is loaded. */
+static int choose_apparmor(const struct container_spec *s, struct app_flags *f)
+{
+    const Cri__ContainerSecurity *security = container_security(s->config);
+    const Cri__SecurityProfile *profile = security->apparmor;
+    const char *name = profile ? profile->localhost_ref : security->apparmor_profile;
+
+    if (security->privileged || (profile ? profile->profile_type == CRI__PROFILE_TYPE__UNCONFINED
+                                         : strcmp(name, "unconfined") == 0))
+        return 0;
+    if (!profile && !*name) {
+        const int r = apparmor_check(APPARMOR_DEFAULT_PROFILE, s->e);
+        f->apparmor = r == 0 ? APPARMOR_DEFAULT_PROFILE : NULL;
+        /* -ENOENT means that securityfs is not mounted, as on a node that is a container. */
+        return r == ERR_CONFIG || r == -ENOENT ? 0 : r;
+    }
+    if (profile ? profile->profile_type == CRI__PROFILE_TYPE__RUNTIME_DEFAULT
+                : strcmp(name, "runtime/default") == 0)
+        name = APPARMOR_DEFAULT_PROFILE;
+    else if (slice_starts(slice_str(name), SLICE_LIT(LOCALHOST)))
+        name += strlen(LOCALHOST);
+    else if (!profile)
+        return err_say(s->e, ERR_CONFIG, "there is no AppArmor profile \"%.200s\"", name);
+    f->apparmor = name;
+    return apparmor_check(name, s->e);
+}
+
 static int check_security(const struct container_spec *s)
 {
     const Cri__ContainerSecurity *c = container_security(s->config);
@@ -139,9 +168,6 @@ static int check_security(const struct container_spec *s)
         return err_say(s->e, ERR_CONFIG, "a privileged container needs a privileged sandbox");
     if (c->run_as_group && !c->run_as_user && !*c->run_as_username)
         return err_say(s->e, ERR_CONFIG, "run_as_group is given without a user");
-    if (c->apparmor ? c->apparmor->profile_type != CRI__PROFILE_TYPE__UNCONFINED
-                    : *c->apparmor_profile && strcmp(c->apparmor_profile, "unconfined") != 0)
-        return c->privileged ? 0 : err_say(s->e, ERR_CONFIG, "AppArmor profiles are not supported");
     return 0;
 }
 
@@ -170,7 +196,7 @@ int security_to_flags(struct container_spec *s, struct app_flags *f)
         f->masked_paths = word_list_of(s->a, c->masked_paths, c->n_masked_paths) ?: none;
         f->read_only_paths = word_list_of(s->a, c->readonly_paths, c->n_readonly_paths);
     }
-    return choose_filter(s, caps, f);
+    return choose_apparmor(s, f) ?: choose_filter(s, caps, f);
 }
 
 /* ---- the user -------------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #include <sys/syscall.h>
 
 #include "base/process.h"
+#include "rkt/engine/apparmor.h"
 #include "rkt/engine/cgroup.h"
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/mnt.h"
@@ -100,6 +101,7 @@ static noreturn void helper_main(const struct launch *l)
     c.leads_session = c.may_clone = l->pid_owner >= 0;
     c.parent = l->pid_owner >= 0 ? 0 : l->monitor;
     int r = app_set_oom_score(p->settings, &l->app->limits, false, &e);
+    r = r ?: apparmor_set_on_exec(l->app->options.apparmor, &e);
     r = r ?: join_pod(l, &e);
     r = r ?: choose_process(l, &e);
     r = r ?: mount_template(l, &e);

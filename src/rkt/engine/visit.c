@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "rkt/engine/account.h"
+#include "rkt/engine/apparmor.h"
 #include "rkt/engine/confine.h"
 #include "rkt/engine/console.h"
 #include "rkt/engine/engine.h"
@@ -157,7 +158,8 @@ noreturn void visit_main(const struct visit *v)
     struct err e = {0};
     int go[2];
 
-    if (join(v, &e) < 0 || prepare_host(v, &e) < 0)
+    if (apparmor_set_on_exec(v->app->options.apparmor, &e) < 0 || join(v, &e) < 0 ||
+        prepare_host(v, &e) < 0)
         visit_fail(&e);
     guard_retitle(v->app->name);
     if (pipe2(go, O_CLOEXEC) < 0)

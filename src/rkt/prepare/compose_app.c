@@ -193,6 +193,7 @@ static int set_options(const struct compose *c, const struct app_flags *f, struc
                                    {AC_STDIN_ONCE, f->stdin_once ? "true" : NULL},
                                    {AC_LOG_PATH, f->log_path},
                                    {AC_PID, f->pid},
+                                   {AC_APPARMOR, f->apparmor},
                                    {AC_PRIVILEGED, f->privileged ? "true" : NULL}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -23,7 +23,7 @@ struct app_flags {
     bool read_only_rootfs, pid1;
     /* Only an app of a mutable pod has these. */
     words mnt_volumes, masked_paths, read_only_paths, cgroup_conf;
-    const char *streams[3], *pid, *log_path;
+    const char *streams[3], *pid, *log_path, *apparmor;
     bool stdin_once, privileged;
 };
 
