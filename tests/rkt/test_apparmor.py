@@ -16,7 +16,7 @@ from harness.rkt import ROOT
 PROFILES = pathlib.Path("/sys/kernel/security/apparmor/profiles")
 DEFAULT = "stead-rkt-default"
 NAME = f"stead-test-{os.getpid()}"
-NO_WRITES = f"profile {NAME} flags=(attach_disconnected) {{ file, deny /tmp/** w, }}"
+NO_WRITES = f"profile {NAME} flags=(attach_disconnected) {{ file, signal, deny /tmp/** w, }}"
 CURRENT = "cat /proc/self/attr/current; "
 PROBE = CURRENT + "touch /tmp/f 2>/dev/null; echo $?; "
 CONFINED = [NAME, "(enforce)", "1"]
@@ -58,6 +58,17 @@ def test_an_app_and_who_enters_it_are_confined(rkt, load, new_pod, users):  # no
         for command in ["enter"], ["app", "exec"]:
             assert rkt(*command, f"--app={app}", pod.uuid, "/bin/sh", "-c", PROBE).out.split() == CONFINED
     assert pod.run(PROBE).split() == ["unconfined", "0"]
+
+
+@pytest.mark.slow
+def test_an_app_that_may_receive_no_signal_is_killed(load, new_pod):  # noqa: F811
+    if not os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
+        pytest.skip("this needs cgroups of version 2")
+    load(NO_WRITES.replace("signal,", "deny signal,"))
+    pod = new_pod()
+    app = pod.start(WAITS, f"--apparmor={NAME}", "--pid1")
+    pod("stop", app, "--timeout=100ms")
+    assert pod.status(app)["exit_code"] == 137
 
 
 @pytest.mark.slow

@@ -19,6 +19,10 @@ static void kill_group(int parent, const char *name)
     char path[PATH_LEN], *line = NULL;
     size_t size = 0;
 
+    /* Only version 2 has this file. No security module can refuse its signal. */
+    snprintf(path, sizeof(path), "%s/cgroup.kill", name);
+    if (group_write(parent, path, "1") == 0)
+        return;
     snprintf(path, sizeof(path), "%s/cgroup.procs", name);
     int fd = openat(parent, path, O_RDONLY | O_CLOEXEC);
     FILE *f = fd < 0 ? NULL : fdopen(fd, "r");

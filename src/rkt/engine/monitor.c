@@ -232,13 +232,29 @@ static void read_request(struct monitor *m)
         control_respond(client, err_say(&e, -EOPNOTSUPP, "an older release runs this pod"), &e);
 }
 
+/* This also kills what the app has left running. */
+static void remove_cgroups(struct monitor *m)
+{
+    struct err e = {0};
+
+    if (cgroup_remove_app(&m->run->cgroups, m->start.app, &e) < 0)
+        fprintf(stderr, "run: %s\n", e.msg);
+}
+
+/* An AppArmor profile can forbid the app to receive signals. */
+static void kill_app(struct monitor *m)
+{
+    if (kill(m->pid, SIGKILL) < 0)
+        remove_cgroups(m);
+}
+
 /* Returns the milliseconds until the app is due to be killed, or -1. */
 static int kill_if_due(struct monitor *m)
 {
     const uint64_t now = clock_mono_ns(&clock_system);
 
     if (m->kill_at_ns <= now) {
-        kill(m->pid, SIGKILL);
+        kill_app(m);
         m->overdue = true;
         m->kill_at_ns = NEVER;
     }
@@ -264,7 +280,7 @@ static void follow(struct monitor *m)
             return;
         if (fds[AT_POD].revents) {
             close(take_fd(&m->start.supervisor));
-            kill(m->pid, SIGKILL);
+            kill_app(m);
         }
         if (fds[AT_EVENTS].revents)
             read_events(m);
@@ -280,15 +296,6 @@ static void follow(struct monitor *m)
 }
 
 /* ---- ending ---------------------------------------------------------------------------------- */
-
-/* This also kills what the app has left running. */
-static void remove_cgroups(struct monitor *m)
-{
-    struct err e = {0};
-
-    if (cgroup_remove_app(&m->run->cgroups, m->start.app, &e) < 0)
-        fprintf(stderr, "run: %s\n", e.msg);
-}
 
 static const char *reason_of(const struct monitor *m, int code, bool out_of_memory)
 {
