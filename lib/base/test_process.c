@@ -63,6 +63,9 @@ static void descriptors_are_passed_only_on_request(void **state)
 
     expect_output((struct process_conf){.argv = list}, "");
     expect_output((struct process_conf){.argv = list, .fd3 = &null}, "3\n");
+    expect_output((struct process_conf){.argv = SH("readlink /proc/self/fd/2"),
+                                        .stdio = (int[]){-1, -1, null}},
+                  "/dev/null\n");
     expect_output((struct process_conf){.argv = list, .fd3 = &null, .inherit_fds = true}, "3\n9\n");
 }
 
