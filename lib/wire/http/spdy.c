@@ -10,7 +10,7 @@
 #define ID_MASK     0x7fffffffu
 #define CANCEL      5 /* a status of RST_STREAM */
 
-enum type { SYN_STREAM = 1, SYN_REPLY, RST_STREAM, SETTINGS, PING = 6, GOAWAY, HEADERS };
+enum type { SYN_STREAM = 1, SYN_REPLY = 2, RST_STREAM = 3, PING = 6, GOAWAY = 7, HEADERS = 8 };
 
 /* Section 2.6.10.1. */
 static const uint8_t dictionary[] =

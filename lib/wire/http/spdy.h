@@ -11,8 +11,9 @@
 
 #define SPDY_HEAD_BYTES  8
 #define SPDY_CONTROL_MAX 8192 /* bytes of a control frame; section 2.2.1 requires this many */
-#define SPDY_HEADERS_MAX 8192 /* An inflated header block is smaller. Kubernetes sends under 100.  \
-                               */
+#define SPDY_HEADERS_MAX                                                                           \
+    8192 /* An inflated header block is smaller. Kubernetes sends under 100.                       \
+          */
 
 struct spdy_reader {
     uint8_t head[SPDY_HEAD_BYTES];

@@ -96,9 +96,12 @@ int exec_attach(struct cri *cri, const struct exec_spec *spec, struct exec **ret
 {
     cleanup_pod struct pod *pod = NULL;
     struct container *c;
-    const int r = exec_find_container(cri, spec->container, &c, e)
-                      ?: sandbox_open(cri, c->sandbox, &pod, e) ?: sees_end_of_input(pod, c->id, e);
+    int r =
+        exec_find_container(cri, spec->container, &c, e) ?: sandbox_open(cri, c->sandbox, &pod, e);
 
+    if (r != 0)
+        return r;
+    r = sees_end_of_input(pod, c->id, e);
     if (r < 0)
         return r;
     const int sock =

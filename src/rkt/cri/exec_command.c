@@ -185,7 +185,7 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
     const int r =
         exec_find_container(cri, spec->container, &c, e) ?: sandbox_open(cri, c->sandbox, &pod, e);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     cleanup_free char *path = xasprintf("%s/rkt-stage1", cri->rkt->libexec);
     cleanup_free char *pid = xasprintf("--pid=%d", (int)c->sandbox->pid);

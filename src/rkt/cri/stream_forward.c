@@ -52,7 +52,7 @@ static int open_namespace(const struct cri *cri, const char *id, struct err *e)
     struct sandbox *s;
     const int r = pods_find_sandbox(cri->pods, id, &s, e) ?: sandbox_open(cri, s, &pod, e);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     cleanup_free char *path = xasprintf("/proc/%d", (int)s->pid);
     cleanup_close int proc = open(path, O_PATH | O_CLOEXEC);

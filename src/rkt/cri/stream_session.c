@@ -88,7 +88,11 @@ static bool flush(struct session *s)
         s->active_ms = session_now_ms(s);
     }
     if (s->phase == SESSION_FLUSHING && s->out.n == 0) {
-        shutdown(s->sock->fd, SHUT_WR);
+        /* An SPDY client closes the connection when it has read everything. If we closed it first,
+         * so would the proxies in kubelet and the API server. A slow client's next ping would then
+         * reset the connection, and lose the output that is still on its way. */
+        if (s->protocol->websocket)
+            shutdown(s->sock->fd, SHUT_WR);
         s->phase = SESSION_LINGERING;
     }
     return n >= 0;

@@ -65,8 +65,8 @@ struct session {
 
     enum {
         SESSION_OPEN,
-        SESSION_FLUSHING,  /* Only the output that is left matters. */
-        SESSION_LINGERING, /* It is written, and a close could discard it before it is read. */
+        SESSION_FLUSHING,  /* Input is dropped, and the rest of the output is written. */
+        SESSION_LINGERING, /* All is written, and the client has yet to close. */
     } phase;
     struct stream_fd *sock;
     uv_timer_t tick;

@@ -122,7 +122,8 @@ static int issue_token(struct grpc_call *call, const struct route *route, const 
     if (count(&streams->tokens) >= TOKENS_MAX)
         return err_say(e, ERR_LIMIT, "%d streaming requests are waiting already", TOKENS_MAX);
     crypto_random(random, sizeof random);
-    struct stream_request *copy = memcpy(xmalloc(sizeof *copy), request, sizeof *copy);
+    struct stream_request *copy = xmalloc(sizeof *copy);
+    *copy = *request;
     copy->id = xstrdup(id);
     copy->cmd = copy->ncmd ? xcalloc(copy->ncmd, sizeof *copy->cmd) : NULL;
     for (size_t i = 0; i < copy->ncmd; i++)
