@@ -57,6 +57,13 @@ def test_who_may_trace_takes_over_no_app_that_is_added(pod):
     assert set(pod.log(hunter).splitlines()) == {"up", "caught:"}
 
 
+def test_an_app_waits_until_its_handlers_have_given_up_their_privileges(pod):
+    handlers = [{"name": "pre-start", "exec": ["/bin/sh", "-c", "grep -h CapPrm /proc/[0-9]*/status"]},
+                {"name": "post-stop", "exec": ["/bin/sh", "-c", "echo end"]}]
+    words = pod.run("echo app", "--pid1", TRACER, section={"eventHandlers": handlers}).split()
+    assert set(words[:-2]) == {"CapPrm:", "0000000000080002"} and words[-2:] == ["app", "end"]
+
+
 def test_an_app_is_not_running_before_its_program_is_executed(rkt, pod):
     """Until then its process has all privileges, and no other app may join its PID namespace."""
     app = pod.add("true", "--pid1", "--exec=/missing")

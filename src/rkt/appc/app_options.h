@@ -32,8 +32,7 @@ struct app_options {
     bool discards[2];     /* its standard output and its standard error */
     const char *log_path; /* absolute, or NULL for the log in the pod's directory */
     const char *apparmor; /* the name of its profile, or NULL for none */
-    /* Absolute paths, and NULL at the end. If either list is there, the two replace the defaults.
-     */
+    /* Absolute paths, and NULL at the end. A list that is there replaces its default. */
     const char **masked, **read_only;
     struct ac_pairs
         cgroup_conf; /* Files of its cgroups, which may be missing if a '-' precedes them. */

@@ -179,9 +179,9 @@ const struct opt sandbox_rows[] = {
         OPT_STR("apparmor", struct run_flags, app.apparmor, .arg = "PROFILE",                      \
                 .help = "confine the app with an AppArmor profile that is loaded"),                \
         OPT_LIST("masked-paths", struct run_flags, app.masked_paths,                               \
-                 .help = "paths to hide; this and --read-only-paths replace the default lists"),   \
+                 .help = "paths to hide, in place of the default list"),                           \
         OPT_LIST("read-only-paths", struct run_flags, app.read_only_paths,                         \
-                 .help = "paths to make read-only"),                                               \
+                 .help = "paths to make read-only, in place of the default list with /proc/sys"),  \
         OPT_LIST("cgroup-conf", struct run_flags, app.cgroup_conf, .whole = true,                  \
                  .arg = "FILE=VALUE",                                                              \
                  .help = "write a value to a file of the app's cgroup, such as cpuset.cpus=0")

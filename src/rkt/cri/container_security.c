@@ -191,11 +191,9 @@ int security_to_flags(struct container_spec *s, struct app_flags *f)
     f->read_only_rootfs = c->readonly_rootfs;
     /* kubelet sends no paths only in a user namespace. Elsewhere that would let root out of the
      * pod. */
-    if (c->n_masked_paths || c->n_readonly_paths ||
-        (users && users->mode == CRI__NAMESPACE_MODE__POD)) {
-        f->masked_paths = word_list_of(s->a, c->masked_paths, c->n_masked_paths) ?: none;
-        f->read_only_paths = word_list_of(s->a, c->readonly_paths, c->n_readonly_paths);
-    }
+    const words absent = users && users->mode == CRI__NAMESPACE_MODE__POD ? none : NULL;
+    f->masked_paths = word_list_of(s->a, c->masked_paths, c->n_masked_paths) ?: absent;
+    f->read_only_paths = word_list_of(s->a, c->readonly_paths, c->n_readonly_paths) ?: absent;
     return choose_apparmor(s, f) ?: choose_filter(s, caps, f);
 }
 

@@ -96,23 +96,29 @@ static noreturn void helper_main(const struct launch *l)
     struct inside *p = l->pod;
     struct confine c = app_confinement(p, 0);
     struct err e = {0};
+    int kept[3] = {p->up};
 
     failpoint_role("app");
     c.leads_session = c.may_clone = l->pid_owner >= 0;
     c.parent = l->pid_owner >= 0 ? 0 : l->monitor;
-    int r = app_set_oom_score(p->settings, &l->app->limits, false, &e);
+    /* An app that is traced from its first moment must not have the operator's terminal. */
+    int r = setsid() < 0 ? err_set(&e, -errno, "begin a session") : 0;
+    r = r ?: app_set_oom_score(p->settings, &l->app->limits, false, &e);
     r = r ?: apparmor_set_on_exec(l->app->options.apparmor, &e);
     r = r ?: join_pod(l, &e);
     r = r ?: choose_process(l, &e);
     r = r ?: mount_template(l, &e);
     r = r ?: app_enter(p, 0, &c, &e);
+    /* By this pipe the app and its handlers wait until all have given up their privileges. */
+    if (r == 0 && l->pid_owner < 0 && pipe2(kept + 1, O_CLOEXEC) < 0)
+        r = err_set(&e, -errno, "make a pipe");
     if (r < 0)
         inside_fail(p, 0, &e);
     program_reset_signals();
-    app_keep_only(&p->up, 1);
+    app_keep_only(kept, l->pid_owner < 0 ? 3 : 1);
     if (l->pid_owner >= 0)
-        program_join(l->app, &c, p->up, l->ret_pid);
-    program_run(l->app, &c, NULL, p->up);
+        program_join(l->app, &c, kept[0], l->ret_pid);
+    program_run(l->app, &c, kept + 1, kept[0]);
 }
 
 static int open_pid_owner(const struct run *run, struct launch *l, struct err *e)
