@@ -4,6 +4,8 @@
 #include "rkt/cli/cli.h"
 #include "rkt/cri/cri.h"
 
+static const char *const drivers[] = {"cgroupfs", "systemd", NULL}; /* enum cgroup_driver */
+
 static const struct opt cri_opts[] = {
     OPT_STR("listen", struct cri_conf, listen, .arg = "SOCKET", .def = "/run/rkt/cri.sock",
             .help = "the Unix socket to serve on"),
@@ -13,6 +15,8 @@ static const struct opt cri_opts[] = {
              .help = "where CNI plugins are looked for before rkt's own and Debian's"),
     OPT_LIST("registry-mirror", struct cri_conf, registry_mirrors, .arg = "HOST=URL",
              .help = "pull the images of a registry from there first"),
+    OPT_ENUM("cgroup-driver", struct cri_conf, cgroup_driver, .choices = drivers, .def = "cgroupfs",
+             .help = "kubelet's cgroup driver; with systemd, each pod runs in a scope"),
     OPT_END,
 };
 

@@ -18,11 +18,14 @@
 #define RUNTIME_SERVICE "/runtime.v1.RuntimeService/"
 #define IMAGE_SERVICE   "/runtime.v1.ImageService/"
 
+enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD };
+
 /* The flags of `rkt cri`. */
 struct cri_conf {
     char *listen, *cni_conf_dir;
     char **cni_bin_dirs;
     char **registry_mirrors; /* HOST=URL */
+    int cgroup_driver;       /* enum cgroup_driver */
 };
 
 /* It is the app of every call (grpc_call_app). */

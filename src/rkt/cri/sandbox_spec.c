@@ -104,19 +104,12 @@ static int check_request(const Cri__RunSandboxRequest *request, struct err *e)
 {
     const Cri__LinuxSandboxConfig *on_linux = request->config->on_linux;
     const Cri__SandboxSecurity *security = on_linux ? on_linux->security_context : NULL;
-    const char *dot = on_linux ? strrchr(on_linux->cgroup_parent, '.') : NULL;
 
     if (*request->runtime_handler)
         return err_say(e, ERR_CONFIG, "there is no runtime handler \"%.64s\"",
                        request->runtime_handler);
     if (security && security->run_as_group && !security->run_as_user)
         return err_say(e, ERR_CONFIG, "run_as_group is given without run_as_user");
-    if (dot && strcmp(dot, ".slice") == 0)
-        return err_say(
-            e, ERR_CONFIG,
-            "the cgroup parent \"%.200s\" is a slice of systemd; set cgroupDriver: cgroupfs "
-            "in kubelet's configuration",
-            on_linux->cgroup_parent);
     return check_users(sandbox_namespaces(request->config), e);
 }
 
@@ -151,8 +144,6 @@ int sandbox_spec_make(const struct cri_conf *conf, const Cri__RunSandboxRequest 
         return r;
     ret->flags.annotations = annotations.v;
     ret->flags.sysctls = list_sysctls(config, ret, a);
-    if (config->on_linux && *config->on_linux->cgroup_parent)
-        ret->flags.cgroup_parent = config->on_linux->cgroup_parent;
     r = compose_sandbox(&(struct compose){a, &(struct pod_flags){.ports = ports.v}, .e = e},
                         &ret->flags, &ret->composed);
     return r == 0 && arena_failed(a) ? err_say(e, ERR_LIMIT, "the request is too large") : r;

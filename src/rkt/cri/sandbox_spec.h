@@ -14,6 +14,7 @@ struct sandbox_spec {
     struct composed composed;
     char hostname[HOSTNAME_TEXT];
     bool host_network, host_ipc;
+    words command; /* It runs the pod once that is prepared. */
 };
 
 /* Checks the request and makes the manifest. The result lies in the arena or is borrowed. Returns 0,

@@ -15,6 +15,7 @@
 
 #include "base/file.h"
 #include "base/process.h"
+#include "rkt/cri/cgroup_driver.h"
 #include "rkt/cri/sandbox_spec.h"
 #include "rkt/prepare/prepare.h"
 #include "wire/pb/pb.h"
@@ -52,6 +53,30 @@ static int remove_pod(const struct cri *cri, const char *uuid, struct err *e)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+/* Chooses the pod's cgroup and the command that runs the pod in it. */
+static int place_pod(const struct cri *cri, const Cri__SandboxConfig *config, const char *uuid,
+                     struct arena *a, struct sandbox_spec *spec, struct err *e)
+{
+    struct word_list command = {a};
+    const int r = cgroup_driver_place(cri->conf->cgroup_driver,
+                                      config->on_linux ? config->on_linux->cgroup_parent : "", uuid,
+                                      &command, &spec->flags.cgroup_parent, e);
+
+    if (r < 0)
+        return r;
+    word_add(&command, "%s/rkt", cri->rkt->libexec);
+    word_add(&command, "--dir=%s", cri->rkt->dir);
+    word_add(&command, "run-prepared");
+    word_add(&command, "--hostname=%s", spec->hostname);
+    word_add(&command, "--dns=none");
+    word_add(&command, "--hosts-entry=host");
+    word_add(&command, "--net=%s", spec->host_network ? "host" : "default");
+    word_add(&command, "--ipc=%s", spec->host_ipc ? "parent" : "private");
+    word_add(&command, "%s", uuid);
+    spec->command = command.v;
+    return arena_failed(a) ? err_say(e, ERR_LIMIT, "the request is too large") : 0;
+}
+
 static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request, struct arena *a,
                    struct sandbox_spec *spec, struct pod **ret, struct err *e)
 {
@@ -63,7 +88,8 @@ static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request,
     /* The containers' environments, which have secrets, are in its manifest. */
     if (fchmod(p->fd, 0700) < 0)
         return err_set(e, -errno, "close %s to others", p->path);
-    r = sandbox_spec_finish(spec, request->config, p, a, e) ?: cri_store(p, SANDBOX_FILE, &request->base, e);
+    r = place_pod(cri, request->config, p->uuid, a, spec, e);
+    r = r ?: sandbox_spec_finish(spec, request->config, p, a, e) ?: cri_store(p, SANDBOX_FILE, &request->base, e);
     return r ?: prepare_pod(&(struct prepare){cri->rkt, .a = a, .pod = &spec->composed, .sandbox = &spec->flags},
                             *ret, e);
 }
@@ -100,23 +126,16 @@ static int await_ready(const struct pod *p, int notify, pid_t pid, struct err *e
     return say_output(&output, "start the sandbox", e);
 }
 
-static int start(const struct cri *cri, const struct sandbox_spec *spec, const struct pod *p,
-                 struct err *e)
+static int start(const struct sandbox_spec *spec, const struct pod *p, struct err *e)
 {
-    cleanup_free char *path = xasprintf("%s/rkt", cri->rkt->libexec), *variable = NULL;
-    cleanup_free char *dir = xasprintf("--dir=%s", cri->rkt->dir);
-    cleanup_free char *hostname = xasprintf("--hostname=%s", spec->hostname);
-    const char *const argv[] = {"rkt", dir, "run-prepared", hostname, "--dns=none", "--hosts-entry=host",
-                                spec->host_network ? "--net=host" : "--net=default",
-                                spec->host_ipc ? "--ipc=parent" : "--ipc=private", p->uuid, NULL};
+    cleanup_free char *variable = NULL;
     cleanup_close int notify = open_notify_socket(&variable);
     cleanup_close int log = openat(p->fd, MESSAGES_FILE, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     pid_t pid;
 
     if (notify < 0 || log < 0 || dup2(log, STDERR_FILENO) < 0 || flock(p->fd, LOCK_UN) < 0)
         return err_set(e, notify < 0 ? notify : -errno, "start the sandbox");
-    const struct process_conf conf = {.argv = argv,
-                                      .path = path,
+    const struct process_conf conf = {.argv = spec->command,
                                       .env_extra = (const char *const[]){variable, NULL},
                                       .output = PROCESS_OUTPUT_TO_STDERR,
                                       .own_group = true};
@@ -131,7 +150,7 @@ static int run_job(const struct cri *cri, const void *input, struct buf *respons
     struct arena a;
 
     arena_init(&a, JOB_ARENA_MAX);
-    const int r = prepare(cri, input, &a, &spec, &p, e) ?: start(cri, &spec, p, e);
+    const int r = prepare(cri, input, &a, &spec, &p, e) ?: start(&spec, p, e);
     if (p)
         (void)cri_pack_id(p->uuid, response);
     if (p && r < 0 && flock(p->fd, LOCK_UN) == 0)

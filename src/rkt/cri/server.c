@@ -12,6 +12,7 @@
 #include "io/server.h"
 #include "io/unix_socket.h"
 #include "rkt/cri/calls.h"
+#include "rkt/cri/cgroup_driver.h"
 #include "rkt/cri/images.h"
 #include "rkt/cri/job.h"
 #include "rkt/cri/streams.h"
@@ -105,10 +106,13 @@ static void on_status(struct grpc_call *c, const ProtobufCMessage *msg, struct s
 
 static void on_runtime_config(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
+    const struct cri *cri = grpc_call_app(c);
     Cri__LinuxRuntimeConfig config = CRI__LINUX_RUNTIME_CONFIG__INIT;
     Cri__RuntimeConfigResponse response = CRI__RUNTIME_CONFIG_RESPONSE__INIT;
 
-    config.cgroup_driver = CRI__CGROUP_DRIVER__CGROUPFS;
+    config.cgroup_driver = cri->conf->cgroup_driver == DRIVER_SYSTEMD
+                               ? CRI__CGROUP_DRIVER__SYSTEMD
+                               : CRI__CGROUP_DRIVER__CGROUPFS;
     response.on_linux = &config;
     grpc_call_reply(c, &response.base);
 }
@@ -215,7 +219,7 @@ static int lock_directory(const struct rkt *r, struct err *e)
 int cri_serve(const struct rkt *r, const struct cri_conf *conf, struct err *e)
 {
     struct server s = {.cri = {.rkt = r, .conf = conf}};
-    cleanup_close int lock = lock_directory(r, e);
+    cleanup_close int lock = cgroup_driver_check(conf->cgroup_driver, e) ?: lock_directory(r, e);
 
     if (lock < 0)
         return lock;

@@ -27,6 +27,10 @@ struct cgroup_place {
  * file it is "rkt". uuid is borrowed. */
 int cgroup_place_read(int podfd, const char *uuid, struct cgroup_place *ret, struct err *e);
 
+/* If the caller is in the parent itself, as in a unit that systemd has delegated, this moves it to
+ * the group "pod" below. In version 2 a group with processes cannot hand controllers down. */
+int cgroup_leave_parent(const struct cgroup_place *place, struct err *e);
+
 /* Makes the groups of an app and sets its limits; all_devices: it may use any. A limit this machine
  * cannot enforce is -EOPNOTSUPP, or with lenient a line on stderr. On failure cgroup_remove takes
  * away what was made.

@@ -79,6 +79,20 @@ int group_make(const struct hierarchy *h, const char *path)
     return 0;
 }
 
+int cgroup_leave_parent(const struct cgroup_place *place, struct err *e)
+{
+    const struct hierarchy h = hierarchy_v2();
+    cleanup_free char *line = xasprintf("0::/%s\n", place->parent);
+    cleanup_free char *leaf = xasprintf("%s/%s/pod", h.path, place->parent);
+    cleanup_free char *procs = xasprintf("%s/cgroup.procs", leaf);
+    cleanup_buf struct buf text = {.max = LIST_MAX};
+
+    if (!h.version || !strstr(read_list("/proc/self", "cgroup", &text), line))
+        return 0;
+    const int r = group_make(&h, leaf) ?: group_write(AT_FDCWD, procs, "0");
+    return r < 0 ? err_set(e, r, "move to the control group \"%s\"", leaf) : 0;
+}
+
 /* Only the machine's topmost group, which has no type, may have both processes and controllers
  * below it. In a container the topmost we see is another. The kernel would hand down pids from
  * there all the same, and then let no process into the groups below. */

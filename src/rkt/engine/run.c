@@ -59,7 +59,7 @@ static int read_sandbox(struct run *run, struct err *e)
     run->cgroups.all_controllers = true;
     int r = isolators_decode(&run->arena, m->isolators, m->nisolators, false, &limits, e);
     run->inside.sysctls = limits.sysctls;
-    return r;
+    return r < 0 ? r : cgroup_leave_parent(&run->cgroups, e);
 }
 
 static int read_plan(struct run *run, struct err *e)
