@@ -57,11 +57,10 @@ def test_who_may_trace_takes_over_no_app_that_is_added(pod):
     assert set(pod.log(hunter).splitlines()) == {"up", "caught:"}
 
 
-def test_an_app_waits_until_its_handlers_have_given_up_their_privileges(pod):
-    handlers = [{"name": "pre-start", "exec": ["/bin/sh", "-c", "grep -h CapPrm /proc/[0-9]*/status"]},
-                {"name": "post-stop", "exec": ["/bin/sh", "-c", "echo end"]}]
+def test_a_pre_start_handler_finds_no_process_with_more_privileges(pod):
+    handlers = [{"name": "pre-start", "exec": ["/bin/sh", "-c", "grep -h CapPrm /proc/[0-9]*/status"]}]
     words = pod.run("echo app", "--pid1", TRACER, section={"eventHandlers": handlers}).split()
-    assert set(words[:-2]) == {"CapPrm:", "0000000000080002"} and words[-2:] == ["app", "end"]
+    assert set(words[:-1]) == {"CapPrm:", "0000000000080002"} and words[-1] == "app"
 
 
 def test_an_app_is_not_running_before_its_program_is_executed(rkt, pod):

@@ -96,7 +96,6 @@ static noreturn void helper_main(const struct launch *l)
     struct inside *p = l->pod;
     struct confine c = app_confinement(p, 0);
     struct err e = {0};
-    int kept[3] = {p->up};
 
     failpoint_role("app");
     c.leads_session = c.may_clone = l->pid_owner >= 0;
@@ -109,16 +108,13 @@ static noreturn void helper_main(const struct launch *l)
     r = r ?: choose_process(l, &e);
     r = r ?: mount_template(l, &e);
     r = r ?: app_enter(p, 0, &c, &e);
-    /* By this pipe the app and its handlers wait until all have given up their privileges. */
-    if (r == 0 && l->pid_owner < 0 && pipe2(kept + 1, O_CLOEXEC) < 0)
-        r = err_set(&e, -errno, "make a pipe");
     if (r < 0)
         inside_fail(p, 0, &e);
     program_reset_signals();
-    app_keep_only(kept, l->pid_owner < 0 ? 3 : 1);
+    app_keep_only(&p->up, 1);
     if (l->pid_owner >= 0)
-        program_join(l->app, &c, kept[0], l->ret_pid);
-    program_run(l->app, &c, kept + 1, kept[0]);
+        program_join(l->app, &c, p->up, l->ret_pid);
+    program_run(l->app, &c, NULL, p->up);
 }
 
 static int open_pid_owner(const struct run *run, struct launch *l, struct err *e)
