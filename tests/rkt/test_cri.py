@@ -236,6 +236,13 @@ def test_a_new_server_knows_everything_again(rkt, cri, number):
     until(lambda: [s.id for s in cri.ListPodSandbox().items] == [lost])
 
 
+def test_what_the_containers_of_a_sandbox_share_is_limited(cri):
+    sandbox = cri.sandbox(dns_config=dict(servers=["127.0.0.1"]))
+    script = "for f in resolv.conf hostname; do echo >>/etc/$f && echo written; done 2>/dev/null; df /dev/shm | awk 'END {print $2}'"
+    assert cri.run(sandbox, script).split() == ["written", "written", "65536"]
+    assert cri.run(sandbox, script, security=dict(readonly_rootfs=True)) == "65536"
+
+
 @pytest.mark.parametrize("own_users", [False, True])
 def test_a_network_of_its_own(rkt, host, own_users):
     if own_users:

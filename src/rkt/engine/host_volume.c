@@ -154,7 +154,7 @@ static int is_taken(const struct plan_app *app, size_t volumes, const char *targ
     return r;
 }
 
-int host_files(struct plan_app *app, struct err *e)
+int host_files(struct plan_app *app, bool read_only, struct err *e)
 {
     size_t volumes = app->nmounts;
     char path[32];
@@ -170,7 +170,7 @@ int host_files(struct plan_app *app, struct err *e)
         cleanup_close int fd = mnt_copy(AT_FDCWD, path, false);
         if (fd == -ENOENT)
             continue;
-        r = fd < 0 ? fd : mnt_set(fd, "", MNT_PLAIN, false);
+        r = fd < 0 ? fd : mnt_set(fd, "", MNT_PLAIN | (read_only ? MOUNT_ATTR_RDONLY : 0), false);
         if (r < 0)
             return err_set(e, r, "open the pod's \"%s\"", files[i].file);
         app->mounts[app->nmounts++] =

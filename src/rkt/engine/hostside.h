@@ -37,7 +37,7 @@ int host_volumes(struct plan_app *app, int ns, bool fly, struct err *e);
 int host_order(struct plan_app *app, struct err *e);
 /* Adds the pod's resolv.conf, hosts and hostname to the app's mounts, where they are, and where the
  * user has not put a file of his own. After host_order. */
-int host_files(struct plan_app *app, struct err *e);
+int host_files(struct plan_app *app, bool read_only, struct err *e);
 /* Adds the app's control groups for memory and processors, read-only, where programs look for their
  * limits; unless the user has put something on /sys. A privileged app gets all of the host's. After
  * cgroup_make. */

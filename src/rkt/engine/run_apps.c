@@ -91,7 +91,8 @@ static int open_mounts(struct run *run, struct plan_app *app, struct err *e)
         r = app->root = open_root(run, app, e);
     if (r >= 0)
         r = host_order(app, e);
-    return r < 0 ? r : host_files(app, e);
+    /* Kubernetes expects that a read-only root includes these files, which all apps share. */
+    return r < 0 ? r : host_files(app, app->read_only && run->settings->is_mutable, e);
 }
 
 /* w is NULL if the app's input and output are open already. */

@@ -27,6 +27,9 @@ static const char *const hidden_files[] = {
 };
 #define TTY_GROUP "5" /* in every distribution */
 #define CPUS      "sys/devices/system/cpu"
+/* Every runtime of Kubernetes gives this much. A pod without a memory limit could otherwise fill
+ * half of the machine's memory with files. */
+#define MUTABLE_SHM_SIZE "64m"
 
 /* Paths are relative to the pod's empty root, which is the working directory. What this kernel does
  * not have needs no cover. A copy has the attributes of what it is a copy of, so folders are
@@ -125,7 +128,8 @@ static int open_sysfs(const struct inside *p, unsigned attrs, struct err *e)
 
 static int open_shm(const struct inside *p, struct err *e)
 {
-    static const struct mnt_opt opts[] = {{"mode", "1777"}, {NULL}};
+    const struct mnt_opt opts[] = {
+        {"mode", "1777"}, {p->settings->is_mutable ? "size" : NULL, MUTABLE_SHM_SIZE}, {NULL}};
 
     if (p->shm >= 0)
         return p->shm;
