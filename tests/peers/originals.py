@@ -12,6 +12,8 @@ PROGRAMS = {
     "PEER_VAULT": "HashiCorp's vault" + FROM_CONDA,
     "PEER_KUBE_APISERVER": "kube-apiserver" + FROM_CONDA,
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
+    "PEER_CONTAINERD": "containerd 1.6, with its shim beside it (Debian's package is containerd)",
+    "PEER_CRITEST": "critest of cri-tools 1.34",
     "PEER_TOFU": "OpenTofu" + FROM_CONDA,
     "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
     "PEER_CONSUL_TEMPLATE": "HashiCorp's consul-template 0.41",

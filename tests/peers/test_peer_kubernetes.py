@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
+from harness.kubernetes_server import ApiServer
 from harness.wait import PATIENCE_S
-from kubernetes_server import ApiServer
 from originals import START_TIMEOUT_S, original
 
 pytestmark = pytest.mark.slow

@@ -1,0 +1,132 @@
+"""A Kubernetes cluster of one Node, on our etcd.
+
+    with Node() as node:
+        cluster = Cluster(node, kube_apiserver, kubectl)
+        cluster.apply(pod("hello", container("echo hello")))
+        cluster.phase("hello", "Succeeded")
+        assert cluster.kubectl("logs", "hello") == "hello\\n"
+
+The cluster ends with its node. It has no DNS, and the API server has no service.
+"""
+import json
+import pathlib
+import subprocess
+
+from harness.kubernetes_server import ApiServer
+from harness.node import ADDRESS, CGROUPS, PATIENCE_S
+
+PROGRAMS = ["kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"]  # They are beside kube-apiserver.
+NAMESPACE = "/api/v1/namespaces/default"
+WAITS = "trap 'exit 0' TERM; while :; do sleep 1000 & wait; done"
+
+# kubelet writes these settings of the whole machine where they differ, so a plain file covers each. A user namespace may
+# mount proc only while one mount of it has nothing covered.
+SETUP = f"""
+for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
+    kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
+    path=/proc/sys/${{setting%=*}}
+    echo "${{setting#*=}}" >"/run/${{path##*/}}"
+    mount --bind "/run/${{path##*/}}" "$path"
+    [ "$(stat -f -c %T "$path")" = tmpfs ]
+done
+mkdir /run/proc
+mount -t proc proc /run/proc
+cd {CGROUPS}
+for hierarchy in */; do mkdir "$hierarchy/pods"; done
+for file in cpuset.cpus cpuset.mems; do cat cpuset/$file >cpuset/pods/$file; done
+"""
+# The disk is shared with whatever else runs here, so its free space must not matter. Short periods keep the tests short.
+KUBELET = dict(
+    apiVersion="kubelet.config.k8s.io/v1beta1", kind="KubeletConfiguration", cgroupDriver="cgroupfs", cgroupRoot="/pods",
+    resolvConf="", clusterDNS=["10.96.0.10"], clusterDomain="cluster.local", authorization=dict(mode="AlwaysAllow"), oomScoreAdj=0,
+    failSwapOn=False, imageGCHighThresholdPercent=100, evictionHard={"memory.available": "100Mi", "nodefs.available": "1Mi"},
+    containerLogMaxSize="100Ki", containerLogMonitorInterval="3s", syncFrequency="10s", volumePluginDir="/var/lib/plugins")
+
+
+def container(script=WAITS, name="main", **fields):
+    return dict(name=name, image="busybox", imagePullPolicy="IfNotPresent", command=["sh", "-c", script]) | fields
+
+
+def pod(name, *containers, **spec):
+    return dict(apiVersion="v1", kind="Pod", metadata=dict(name=name), spec=dict(containers=containers, restartPolicy="Never") | spec)
+
+
+def beside(apiserver):
+    return {name: pathlib.Path(apiserver).with_name(name) for name in PROGRAMS}
+
+
+class Cluster:
+    def __init__(self, node, apiserver, kubectl):
+        self.node, self.kubectl_path, self.config = node, kubectl, node.dir / "kubeconfig"
+        self.api = api = node.enter_context(ApiServer(apiserver))
+        api.args = ["--allow-privileged", "--kubelet-preferred-address-types=InternalIP",
+                    f"--kubelet-client-certificate={api.admin_cert}", f"--kubelet-client-key={api.admin_key}"]
+        api.etcd.start()
+        api.start(PATIENCE_S)
+        self.write_settings()
+        node.shell(SETUP)
+        controller = ["--leader-elect=false", "--secure-port=0"]
+        flags = {"kube-controller-manager": [*controller, f"--service-account-private-key-file={api.signing_key}",
+                                             f"--root-ca-file={api.pki.ca}", "--flex-volume-plugin-dir=/var/lib/plugins"],
+                 "kube-scheduler": controller,
+                 # With another limit of connections, kube-proxy too would write a setting of the whole machine.
+                 "kube-proxy": ["--proxy-mode=iptables", "--cluster-cidr=10.244.0.0/16", "--conntrack-max-per-core=0", "--oom-score-adj=0"],
+                 "kubelet": ["--config=kubelet.json", f"--node-ip={ADDRESS}"]}
+        for name, path in beside(apiserver).items():
+            node.start(name, path, f"--kubeconfig={self.config}", *flags[name])
+        node.until(lambda: self.get(f"{NAMESPACE}/serviceaccounts/default") and self.get(f"{NAMESPACE}/configmaps/kube-root-ca.crt"))
+        node.until(lambda: (found := self.get("/api/v1/nodes/node1")) and not found["spec"].get("taints"))
+
+    def write_settings(self):
+        api = self.api
+        self.config.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [dict(name="test", cluster={"server": f"https://127.0.0.1:{api.port}", "certificate-authority": str(api.pki.ca)})],
+            "users": [dict(name="admin", user={"client-certificate": str(api.admin_cert), "client-key": str(api.admin_key)})],
+            "contexts": [dict(name="test", context=dict(cluster="test", user="admin"))]}))
+        (self.node.dir / "kubelet.json").write_text(json.dumps(dict(
+            KUBELET, containerRuntimeEndpoint=f"unix://{self.node.socket}", authentication=dict(x509=dict(clientCAFile=str(api.pki.ca))))))
+
+    def argv(self, *args):
+        return [self.kubectl_path, f"--kubeconfig={self.config}", f"--cache-dir={self.node.dir}/cache", *args]
+
+    def attempt(self, *args, stdin="", env=None):
+        return subprocess.run(self.argv(*args), input=stdin, capture_output=True, text=True, timeout=PATIENCE_S, env=env or {})
+
+    def kubectl(self, *args, **how):
+        done = self.attempt(*args, **how)
+        assert done.returncode == 0, f"kubectl {args}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def apply(self, *objects):
+        self.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(dict(apiVersion="v1", kind="List", items=objects)))
+
+    def sh(self, name, script):
+        return self.kubectl("exec", name, "--", "sh", "-c", script)
+
+    def get(self, path):
+        """The object, or None if it does not exist. Polling with kubectl would take most of the CPU."""
+        with self.api.open("GET", path) as response:
+            body = response.read()
+        assert response.status in (200, 404), body
+        return json.loads(body) if response.status == 200 else None
+
+    def status(self, name, holds=lambda status: True):
+        """Waits until the pod's status has the fields that holds() reads and satisfies it, and returns the status."""
+        seen = [None]
+
+        def check():
+            seen[0] = self.get(f"{NAMESPACE}/pods/{name}")["status"]
+            try:
+                return holds(seen[0]) and seen[0]
+            except LookupError:
+                return False
+        try:
+            return self.node.until(check, 1)
+        except AssertionError as error:
+            raise AssertionError(f"pod {name}: {error}: {json.dumps(seen[0], indent=1)}") from None
+
+    def phase(self, name, phase):
+        status = self.status(name, lambda status: status["phase"] in (phase, "Succeeded", "Failed"))
+        assert status["phase"] == phase, status
+        return status
