@@ -44,6 +44,9 @@ words word_list_of(struct arena *a, char *const *items, size_t n);
 
 /* Whether the sandbox has been removed, or is being removed, since the server last read it. */
 bool sandbox_is_gone(const struct cri *cri, const struct sandbox *s);
+/* Starts a job that removes what an earlier server has left half made or half removed. It is called
+ * before any request is taken. */
+int sandboxes_sweep(struct cri *cri, struct err *e);
 
 /* It is never NULL. */
 const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config);

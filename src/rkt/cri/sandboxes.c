@@ -1,8 +1,8 @@
 /*
  * sandboxes: RunPodSandbox, StopPodSandbox and RemovePodSandbox.
  *
- * A job prepares the pod itself. To start, stop and remove it, it runs the programs that an operator
- * would, so that a pod's process has nothing of the server in it.
+ * A job prepares the pod itself. To start, stop and remove it, it runs the programs that an
+ * operator would, so that a pod's process has nothing of the server in it.
  */
 #include "rkt/cri/calls.h"
 
@@ -14,13 +14,18 @@
 #include <sys/un.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "base/process.h"
 #include "rkt/cri/cgroup_driver.h"
 #include "rkt/cri/sandbox_spec.h"
+#include "rkt/pod/remove.h"
 #include "rkt/prepare/prepare.h"
 #include "wire/pb/pb.h"
 
 #define MESSAGES_FILE "cri-messages" /* what the pod's stage1 and its CNI plugins have printed */
+/* A pod that stays locked for these ten seconds is left to `rkt gc`. */
+#define SWEEP_TRIES    1000
+#define SWEEP_PAUSE_US 10000
 
 static int say_output(struct buf *output, const char *what, struct err *e)
 {
@@ -38,7 +43,8 @@ static int run_program(const struct cri *cri, const struct pod *in, const char *
     const struct process_conf conf = {
         .argv = argv, .path = path, .dir = in ? in->path : NULL, .output = PROCESS_CAPTURE_BOTH};
     struct process_result result;
-    const int r = process_run(&conf, &(struct process_limits){PROCESS_NO_TIMEOUT}, &output, &result, e);
+    const int r =
+        process_run(&conf, &(struct process_limits){PROCESS_NO_TIMEOUT}, &output, &result, e);
 
     return r ?: result.status == 0 ? 0 : say_output(&output, what, e);
 }
@@ -90,8 +96,10 @@ static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request,
         return err_set(e, -errno, "close %s to others", p->path);
     r = place_pod(cri, request->config, p->uuid, a, spec, e);
     r = r ?: sandbox_spec_finish(spec, request->config, p, a, e) ?: cri_store(p, SANDBOX_FILE, &request->base, e);
-    return r ?: prepare_pod(&(struct prepare){cri->rkt, .a = a, .pod = &spec->composed, .sandbox = &spec->flags},
-                            *ret, e);
+    return r
+               ?: prepare_pod(&(struct prepare){cri->rkt, .a = a, .pod = &spec->composed,
+                                                .sandbox = &spec->flags},
+                              *ret, e);
 }
 
 /* The pod says on this socket that it is ready, as it would to systemd. */
@@ -123,6 +131,8 @@ static int await_ready(const struct pod *p, int notify, pid_t pid, struct err *e
     (void)process_stop(pid, false, SIGKILL, 0);
     (void)process_wait(pid);
     (void)file_read(p->fd, MESSAGES_FILE, &output);
+    if (output.n == 0)
+        return err_say(e, -EIO, "the sandbox has ended without a message; is %s full?", p->path);
     return say_output(&output, "start the sandbox", e);
 }
 
@@ -130,7 +140,8 @@ static int start(const struct sandbox_spec *spec, const struct pod *p, struct er
 {
     cleanup_free char *variable = NULL;
     cleanup_close int notify = open_notify_socket(&variable);
-    cleanup_close int log = openat(p->fd, MESSAGES_FILE, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    cleanup_close int log =
+        openat(p->fd, MESSAGES_FILE, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     pid_t pid;
 
     if (notify < 0 || log < 0 || dup2(log, STDERR_FILENO) < 0 || flock(p->fd, LOCK_UN) < 0)
@@ -142,7 +153,8 @@ static int start(const struct sandbox_spec *spec, const struct pod *p, struct er
     return process_start(&conf, &pid, e) ?: await_ready(p, notify, pid, e);
 }
 
-/* The response names the pod also after a failure, so that one that could not be removed is listed. */
+/* The response names the pod also after a failure, so that one that could not be removed is listed.
+ */
 static int run_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
 {
     struct sandbox_spec spec;
@@ -207,29 +219,43 @@ static void on_run(struct grpc_call *c, const ProtobufCMessage *msg, struct slic
 
 /* ---- stopping and removing ------------------------------------------------------------------- */
 
-/* The parent gives the network back as it ends. gc does that for one that was killed. */
-static int stop_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+static int stop_pod(const struct cri *cri, const struct pod *p, struct err *e)
+{
+    if (p->state != POD_RUNNING)
+        return 0;
+    const int r = run_program(
+        cri, p, (const char *const[]){"rkt-stage1", "stop", "--timeout=0", p->uuid, NULL},
+        "stop the sandbox", e);
+    /* It fails if the parent has just ended, and then the lock is about to be free. */
+    if (r < 0 ? file_lock(p->fd, FILE_LOCK_WAIT_MS) < 0 : flock(p->fd, LOCK_SH) < 0)
+        return r ?: err_set(e, -errno, "wait for the sandbox");
+    flock(p->fd, LOCK_UN);
+    return 0;
+}
+
+/* The parent gives the network back as it ends. gc does that for one that was killed. The lock of
+ * the apps keeps other jobs out of the directory meanwhile. */
+static int end_pod(const struct cri *cri, const struct sandbox *s, bool removes, struct err *e)
 {
     cleanup_pod struct pod *p = NULL;
-    int r = sandbox_open(cri, input, &p, e);
+    cleanup_close int lock = sandbox_open(cri, s, &p, e) ?: stop_pod(cri, p, e) ?: pod_lock_apps(p, e);
+    int r = lock < 0 ? lock
+                     : run_program(cri, p, (const char *const[]){"rkt-stage1", "gc", p->uuid, NULL},
+                                   "remove the sandbox's network", e);
 
     if (r < 0)
-        return r == CRI_NOT_FOUND ? 0 : r;
-    if (p->state == POD_RUNNING) {
-        r = run_program(cri, p, (const char *const[]){"rkt-stage1", "stop", "--timeout=0", p->uuid, NULL},
-                        "stop the sandbox", e);
-        /* It fails if the parent has just ended, and then the lock is about to be free. */
-        if (r < 0 ? file_lock(p->fd, FILE_LOCK_WAIT_MS) < 0 : flock(p->fd, LOCK_SH) < 0)
-            return r ?: err_set(e, -errno, "wait for the sandbox");
-        flock(p->fd, LOCK_UN);
-    }
-    return run_program(cri, p, (const char *const[]){"rkt-stage1", "gc", p->uuid, NULL},
-                       "remove the sandbox's network", e);
+        return sandbox_is_gone(cri, s) ? 0 : r;
+    return removes ? remove_pod(cri, s->id, e) : 0;
+}
+
+static int stop_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+{
+    return end_pod(cri, input, false, e);
 }
 
 static int remove_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
 {
-    return stop_job(cri, input, response, e) ?: remove_pod(cri, ((const struct sandbox *)input)->id, e);
+    return end_pod(cri, input, true, e);
 }
 
 static void end_sandbox(struct grpc_call *c, const Cri__IdRequest *request, const char *verb,
@@ -260,9 +286,73 @@ static void on_remove(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     end_sandbox(c, (const void *)msg, "remove", remove_job);
 }
 
+/* ---- what an earlier server has left --------------------------------------------------------- */
+
+struct leftovers {
+    struct pod_id *ids;
+    size_t n;
+};
+
+/* -EBUSY: a process, perhaps of the earlier server, is at work on the pod. A failed prepare
+ * and garbage may lack the sandbox's file, and `rkt gc` removes those of any owner at once too. */
+static int sweep_pod(const struct cri *cri, const char *uuid, struct err *e)
+{
+    cleanup_pod struct pod *p = pod_open(cri->rkt, PLACE_PREPARE, uuid);
+
+    if (!p || p->state == POD_RUNNING || p->state == POD_EXITED)
+        return 0;
+    if (p->state == POD_PREPARING || p->state == POD_DELETING || p->state == POD_EXITED_DELETING)
+        return -EBUSY;
+    if (p->state != POD_ABORTED_PREPARE && p->state != POD_GARBAGE &&
+        faccessat(p->fd, SANDBOX_FILE, F_OK, 0) < 0)
+        return 0;
+    if (p->state == POD_EXITED_GARBAGE)
+        return remove_pod(cri, uuid, e);
+    const int r = pod_lock(p)
+                      ?: p->state == POD_GARBAGE ? 0
+                                                 : pod_move(cri->rkt, p, POD_GARBAGE, e);
+    return r ?: pod_remove_folder(p, e);
+}
+
+static int sweep_job(const struct cri *cri, const void *input, struct buf *response, struct err *e)
+{
+    const struct leftovers *all = input;
+
+    for (size_t i = 0; i < all->n; i++) {
+        int r, tries = SWEEP_TRIES;
+        while ((r = sweep_pod(cri, all->ids[i].uuid, e)) == -EBUSY && --tries)
+            usleep(SWEEP_PAUSE_US);
+        if (r < 0 && r != -ENOENT && r != -EBUSY)
+            log_warn("cri", "cannot remove a pod", LOG_STR("pod", all->ids[i].uuid),
+                     LOG_STR("error", err_text(r)));
+    }
+    return 0;
+}
+
+/* A pod that was about to start may have done so. */
+static void after_sweep(struct cri *cri, const char *subject, int result, struct slice response)
+{
+    (void)pods_scan(cri->pods, NULL);
+}
+
+/* The pods are listed here, so that none of this server's own is among them. */
+int sandboxes_sweep(struct cri *cri, struct err *e)
+{
+    struct leftovers all = {0};
+    const int r = pod_list(cri->rkt, PLACE_PREPARE, PLACE_GARBAGE, &all.ids, &all.n, e);
+
+    if (r == 0 && all.n)
+        job_run(cri, NULL, &(struct job_spec){sweep_job, &all, after_sweep});
+    free(all.ids);
+    return r;
+}
+
 const struct grpc_method sandbox_methods[] = {
-    {RUNTIME_SERVICE "RunPodSandbox", &cri__run_sandbox_request__descriptor, .on_message = on_run, JOB_METHOD},
-    {RUNTIME_SERVICE "StopPodSandbox", &cri__id_request__descriptor, .on_message = on_stop, JOB_METHOD},
-    {RUNTIME_SERVICE "RemovePodSandbox", &cri__id_request__descriptor, .on_message = on_remove, JOB_METHOD},
+    {RUNTIME_SERVICE "RunPodSandbox", &cri__run_sandbox_request__descriptor, .on_message = on_run,
+     JOB_METHOD},
+    {RUNTIME_SERVICE "StopPodSandbox", &cri__id_request__descriptor, .on_message = on_stop,
+     JOB_METHOD},
+    {RUNTIME_SERVICE "RemovePodSandbox", &cri__id_request__descriptor, .on_message = on_remove,
+     JOB_METHOD},
     {NULL},
 };

@@ -186,7 +186,7 @@ static int start(struct server *s, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         grpc_methods_add(s->methods, tables[i]);
     int r = pods_new(cri, &cri->pods, e) ?: images_new(cri, &cri->images, e);
-    r = r ?: streams_new(cri, &cri->streams, e) ?: listen_for_root(s, e);
+    r = r ?: streams_new(cri, &cri->streams, e) ?: listen_for_root(s, e) ?: sandboxes_sweep(cri, e);
     if (r < 0)
         return r;
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
