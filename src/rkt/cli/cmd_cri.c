@@ -17,6 +17,9 @@ static const struct opt cri_opts[] = {
              .help = "pull the images of a registry from there first"),
     OPT_ENUM("cgroup-driver", struct cri_conf, cgroup_driver, .choices = drivers, .def = "cgroupfs",
              .help = "kubelet's cgroup driver; with systemd, each pod runs in a scope"),
+    OPT_BOOL("require-trust", struct cri_conf, require_trust,
+             .help =
+                 "run only images that are named by digest, or signed with a key of `rkt trust`"),
     OPT_END,
 };
 
@@ -32,6 +35,9 @@ static int run_cri(const struct rkt *r, void *flags, int argc, char **argv, stru
             return err_say(e, ERR_USAGE, "--cni-bin-dir: expected an absolute path");
     if (conf->cni_conf_dir[0] != '/')
         return err_say(e, ERR_USAGE, "--cni-conf-dir: expected an absolute path");
+    if (conf->require_trust && r->insecure & INSECURE_IMAGE)
+        return err_say(e, ERR_USAGE,
+                       "--require-trust and --insecure-options=image exclude each other");
     return cri_serve(r, conf, e);
 }
 

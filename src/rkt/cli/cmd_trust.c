@@ -9,7 +9,8 @@
 
 const char trust_text[] =
     "Adds keys to the local keystore for use in verifying signed images.\n"
-    "KEY may be either a local file or URL; --prefix scopes its applicability to image names "
+    "KEY, of OpenPGP or of cosign, may be either a local file or URL; --prefix scopes its "
+    "applicability to image names "
     "sharing PREFIX.\nMeta discovery of KEY at PREFIX will be attempted if no KEY is specified.\n"
     "--root must be specified to add keys with no prefix.";
 
@@ -49,8 +50,10 @@ static int add_keys(const struct rkt *r, const struct trust_flags *f, int argc, 
                     struct arena *a, struct err *e)
 {
     struct rkt mine = *r;
-    const struct review how = {
-        .prefix = f->root ? NULL : f->prefix, .skip = f->skip_review, .out = stdout};
+    const struct review how = {.prefix = f->root ? NULL : f->prefix,
+                               .skip = f->skip_review,
+                               .takes_cosign = argc > 0,
+                               .out = stdout};
     const char **keys = (const char **)(uintptr_t)argv;
     cleanup_http_session struct http_session *h = NULL;
     size_t n = (size_t)argc;
@@ -68,13 +71,21 @@ static int add_keys(const struct rkt *r, const struct trust_flags *f, int argc, 
 
 int run_trust(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
 {
+    struct trust_flags f = *(struct trust_flags *)flags;
+    cleanup_free char *prefix = xstrdup(f.prefix ?: "");
+    char *colon = prefix + strcspn(prefix, ":/");
     struct arena a;
-    int result = check(flags, argc, e);
 
+    /* A prefix cannot have a colon. No host's name has the underscore that takes its place before a
+     * port. */
+    if (*colon == ':' && colon[1] != '/')
+        *colon = '_';
+    f.prefix = prefix;
+    int result = check(&f, argc, e);
     if (result < 0)
         return result;
     arena_init(&a, TRUST_MEMORY_MAX);
-    result = add_keys(r, flags, argc, argv, &a, e);
+    result = add_keys(r, &f, argc, argv, &a, e);
     arena_deinit(&a);
     return result;
 }

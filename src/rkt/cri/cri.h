@@ -26,6 +26,7 @@ struct cri_conf {
     char **cni_bin_dirs;
     char **registry_mirrors; /* HOST=URL */
     int cgroup_driver;       /* enum cgroup_driver */
+    bool require_trust;
 };
 
 /* It is the app of every call (grpc_call_app). */

@@ -37,7 +37,7 @@ static void set_names(struct catalog *c, struct catalog_record *r, const struct 
 
     if (parse_record_name(record, &name) < 0)
         return;
-    if (!name.has_digest && !record->untagged)
+    if (!name.has_digest && !record->untagged && (record->is_signed || !c->require_trust))
         r->tag = copy(c, name.full);
     if (!digest || !annotation(record, "registryurl")) /* No registry has confirmed a digest. */
         return;
@@ -136,9 +136,11 @@ static int see_record(void *ctx, const struct image *record)
     return catalog_add(ctx, record);
 }
 
-int catalog_read(struct catalog *c, struct store *store, struct arena *a, struct err *e)
+int catalog_read(struct catalog *c, struct store *store, struct arena *a, bool require_trust,
+                 struct err *e)
 {
     catalog_init(c, a);
+    c->require_trust = require_trust;
     int r = store_each(store, see_record, c, e);
     r = r < 0 ? r : catalog_finish(c);
     return r == ERR_LIMIT ? err_say(e, r, "the store has too many images") : r;
@@ -182,7 +184,7 @@ int images_resolve(const struct cri *cri, struct store *store, struct arena *a, 
                    struct container_image *ret, struct err *e)
 {
     struct catalog c;
-    int r = catalog_read(&c, store, a, e);
+    int r = catalog_read(&c, store, a, cri->conf->require_trust, e);
 
     if (r < 0)
         return r;

@@ -26,6 +26,7 @@ struct catalog_record {
 /* Everything lies in the arena. */
 struct catalog {
     struct arena *arena;
+    bool require_trust; /* Only signed images have tags. The others can be named by digest or id. */
     struct catalog_record *records;
     Cri__ListImagesResponse list;
 };
@@ -36,7 +37,8 @@ int catalog_add(struct catalog *c, const struct image *record);
 /* Makes the list, after the last record. Returns 0 or ERR_LIMIT. */
 int catalog_finish(struct catalog *c);
 /* All three steps, with the records of the store. */
-int catalog_read(struct catalog *c, struct store *store, struct arena *a, struct err *e);
+int catalog_read(struct catalog *c, struct store *store, struct arena *a, bool require_trust,
+                 struct err *e);
 
 /* The image with that tag, digest or id, or NULL. An id may lack "sha256:" and be shortened, as
  * long as only one image has it. */

@@ -64,6 +64,8 @@ static int pull_from(struct pull *p, const struct mirror *mirror, struct err *e)
         .may_be_plain = rkt.insecure & INSECURE_HTTP ? NULL : may_be_plain,
     };
 
+    if (!p->cri->conf->require_trust)
+        rkt.insecure |= INSECURE_IMAGE;
     if (mirror ? mirror->is_plain : registry_is_loopback(p->ref.registry))
         rkt.insecure |= INSECURE_HTTP;
     int r = pull_secret_apply(p->arena, p->secret, p->ref.registry, &at, e);
@@ -129,7 +131,7 @@ int image_pull(const struct cri *cri, struct store *store, struct arena *a, cons
     r = r < 0 ? r : ref_parse(a, url, false, &p.ref, e);
     r = r < 0 ? r : try_endpoints(&p, name, e);
     config_free(&p.config);
-    r = r < 0 ? r : catalog_read(&c, store, a, e);
+    r = r < 0 ? r : catalog_read(&c, store, a, false, e);
     if (r < 0)
         return r;
     for (const struct catalog_record *it = c.records; it; it = it->next)
@@ -145,7 +147,7 @@ int image_pull(const struct cri *cri, struct store *store, struct arena *a, cons
 int image_remove(struct store *store, struct arena *a, const char *name, struct err *e)
 {
     struct catalog c;
-    int r = catalog_read(&c, store, a, e);
+    int r = catalog_read(&c, store, a, false, e);
     const Cri__Image *image = r < 0 ? NULL : catalog_find(&c.list, name);
 
     if (!image)

@@ -133,7 +133,7 @@ static int list_work(const struct cri *cri, struct store *store, struct arena *a
                      struct buf *response, struct err *e)
 {
     struct catalog c;
-    int r = catalog_read(&c, store, a, e);
+    int r = catalog_read(&c, store, a, cri->conf->require_trust, e);
 
     return r < 0 ? r : pack(&c.list.base, response, e);
 }

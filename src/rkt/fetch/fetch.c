@@ -1,9 +1,11 @@
 #include "rkt/fetch/fetch.h"
 
+#include <ctype.h>
 #include <sys/stat.h>
 
 #include "rkt/appc/types.h"
 #include "rkt/fetch/fetcher.h"
+#include "rkt/fetch/keystore.h"
 #include "rkt/fetch/registry.h"
 
 static int fetch_key(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
@@ -16,15 +18,52 @@ static int fetch_key(struct fetcher *f, const struct ref *ref, char *ret_key, st
     return r;
 }
 
-/* Layers have no signatures. Their digest is as good, if the user has it from the publisher. */
-static int need_digest(struct fetcher *f, const struct ref *ref, const char *kind, struct err *e)
+static int load_keys_of(struct fetcher *f, const char *registry, const char *repository,
+                        struct cosign_keys *keys, struct err *e)
+{
+    cleanup_free char *name = xasprintf("%s/%s", registry, repository);
+
+    for (char *c = name; *c != '/'; c++) /* as `rkt trust` writes a prefix */
+        *c = *c == ':' ? '_' : (char)tolower((unsigned char)*c);
+    return keystore_load_cosign(f->rkt, &f->arena, name, keys, e);
+}
+
+/* Decides what vouches for an image of layers. Its digest does, if the user has it from the
+ * publisher. Otherwise one of *keys has to have signed it, and the caller frees them in any case.
+ */
+static int need_trust(struct fetcher *f, const struct ref *ref, struct cosign_keys *keys,
+                      struct err *e)
 {
     if (!wants_signature(f) || ref->digest)
         return 0;
-    return err_set(e, ERR_NOT_TRUSTED,
-                   "signature verification for %s images is not supported (try "
-                   "--insecure-options=image), or name the digest you expect: %s@sha256:HEX",
-                   kind, ref->kind == REF_OCI ? "oci:PATH" : ref->text);
+    if (ref->kind == REF_OCI)
+        return err_set(
+            e, ERR_NOT_TRUSTED,
+            "signature verification for oci images is not supported (try "
+            "--insecure-options=image), or name the digest you expect: oci:PATH@sha256:HEX");
+    int r = load_keys_of(f, ref->registry, ref->repository, keys, e);
+    if (r == 0 && strcmp(ref->registry, DOCKER_HUB) == 0)
+        r = load_keys_of(f, "docker.io", ref->repository, keys, e);
+    if (r < 0 || keys->n)
+        return r;
+    return err_set(
+        e, ERR_NOT_TRUSTED,
+        "signature verification for docker images is not supported (try --insecure-options=image) "
+        "until rkt trust has a cosign key for the name; or name the digest you expect: "
+        "%s@sha256:HEX",
+        ref->text);
+}
+
+/* Only root's word counts for a signature. */
+static int mark_signed(struct fetcher *f, const char *key, struct err *e)
+{
+    struct image image;
+    const int r = store_find_key(f->store, &f->arena, key, &image, e);
+
+    if (r < 0 || geteuid() != 0 || !image.by_root || image.is_signed)
+        return r;
+    image.is_signed = true;
+    return store_update(f->store, &image, e);
 }
 
 /* Root's own record of a manifest with that digest: what there is of images that were fetched
@@ -78,6 +117,8 @@ static int ask_registry(struct fetcher *f, const struct ref *ref,
     int r = registry_fetch(f->rkt, f->http, at, f->store, ref, &f->arena, &known->documents,
                            ret_key, ret_digest, e);
 
+    if (r == 0 && at->keys)
+        r = mark_signed(f, ret_key, e);
     if (r < 0)
         return r;
     known->version = NULL;
@@ -88,6 +129,7 @@ static int ask_registry(struct fetcher *f, const struct ref *ref,
 
 static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
 {
+    __attribute__((cleanup(cosign_keys_free))) struct cosign_keys keys = {0};
     struct memory known;
     bool enough;
 
@@ -100,20 +142,21 @@ static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key,
     memcpy(ret_key, known.key, IMAGE_KEY_MAX);
     if (r < 0 || enough)
         return r;
-    r = need_digest(f, ref, "docker", e);
+    r = need_trust(f, ref, &keys, e);
     if (r == 0)
         r = fetcher_connect(f, e);
     if (r < 0)
         return r;
     fetcher_note(f, false, "remote fetching from URL \"%s\"", ref->text);
-    const struct registry_endpoint at = {.auth = registry_find_auth(&f->config, ref->registry)};
+    const struct registry_endpoint at = {.auth = registry_find_auth(&f->config, ref->registry),
+                                         .keys = keys.n ? &keys : NULL};
     char digest[DIGEST_TEXT_MAX];
     return ask_registry(f, ref, &at, &known, ret_key, digest, e);
 }
 
 static int fetch_oci(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
 {
-    int r = need_digest(f, ref, "oci", e);
+    int r = need_trust(f, ref, NULL, e);
 
     return r < 0 ? r : layout_fetch(f, ref, ret_key, e);
 }
@@ -193,14 +236,17 @@ int fetch_from(const struct rkt *r, struct store *s, const struct ref *ref,
                const struct registry_endpoint *at, char ret_key[static IMAGE_KEY_MAX],
                char ret_digest[static DIGEST_TEXT_MAX], struct err *e)
 {
+    __attribute__((cleanup(cosign_keys_free))) struct cosign_keys keys = {0};
     struct fetcher f = {.rkt = r, .store = s};
+    struct registry_endpoint checked = *at;
     struct memory known;
 
     arena_init(&f.arena, FETCH_MEMORY_MAX);
     fetcher_recall(&f, ref->text, &known);
-    int result = download_open(r, &f.http, e);
+    int result = need_trust(&f, ref, &keys, e) ?: download_open(r, &f.http, e);
+    checked.keys = keys.n ? &keys : NULL;
     if (result == 0)
-        result = ask_registry(&f, ref, at, &known, ret_key, ret_digest, e);
+        result = ask_registry(&f, ref, &checked, &known, ret_key, ret_digest, e);
     http_session_free(f.http);
     arena_deinit(&f.arena);
     return result;

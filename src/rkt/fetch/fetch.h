@@ -24,9 +24,9 @@ struct fetch_want {
 int fetch_image(const struct rkt *r, struct store *s, const char *ref, const struct fetch_want *w,
                 char ret_key[static IMAGE_KEY_MAX], struct err *e);
 
-/* Fetches an image of kind REF_DOCKER from that endpoint, and asks for no signature. The endpoint
- * is asked even if the image is here, so that it checks the credentials. ret_digest is that of the
- * index or manifest that the reference names. */
+/* Fetches an image of kind REF_DOCKER from that endpoint, with the same need for a signature or a
+ * digest. The endpoint is asked even if the image is here, so that it checks the credentials.
+ * ret_digest is that of the index or manifest that the reference names. */
 struct ref;
 struct registry_endpoint;
 int fetch_from(const struct rkt *r, struct store *s, const struct ref *ref,

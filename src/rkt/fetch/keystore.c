@@ -9,15 +9,15 @@
 struct finder {
     struct arena *a;
     struct trusted_keys *keys;
+    size_t digits; /* of the fingerprints that count */
     bool is_root;
     bool masks; /* empty files count */
     struct err *e;
 };
 
-static bool is_fingerprint(const char *name)
+static bool is_fingerprint(const char *name, size_t digits)
 {
-    return strlen(name) == FINGERPRINT_MAX - 1 &&
-           strspn(name, "0123456789abcdef") == FINGERPRINT_MAX - 1;
+    return strlen(name) == digits && strspn(name, "0123456789abcdef") == digits;
 }
 
 static void forget_key(struct trusted_keys *keys, const char *fingerprint)
@@ -69,7 +69,7 @@ static int find_in(struct finder *f, const char *path, int depth)
     for (struct dirent *d; r == 0 && (d = readdir(dir));) {
         if (d->d_name[0] == '.')
             continue;
-        if (is_fingerprint(d->d_name)) {
+        if (is_fingerprint(d->d_name, f->digits)) {
             r = note_key(f, dirfd(dir), path, d->d_name);
         } else if (depth > 0) {
             cleanup_free char *below = xasprintf("%s/%s", path, d->d_name);
@@ -91,11 +91,12 @@ static int find_prefixes(struct finder *f, const char *root, const char *name)
     }
 }
 
-int keystore_find(const struct rkt *r, struct arena *a, const char *name, struct trusted_keys *ret,
-                  struct err *e)
+static int find_keys(const struct rkt *r, struct arena *a, const char *name, size_t digits,
+                     struct trusted_keys *ret, struct err *e)
 {
     const char *roots[] = {r->system_config, r->local_config};
-    struct finder f = {.a = a, .keys = ret, .masks = name, .is_root = true, .e = e};
+    struct finder f = {
+        .a = a, .keys = ret, .digits = digits, .masks = name, .is_root = true, .e = e};
     int result = 0;
 
     *ret = (struct trusted_keys){arena_alloc(a, KEYSTORE_KEYS_MAX * sizeof(*ret->v)), 0};
@@ -111,6 +112,12 @@ int keystore_find(const struct rkt *r, struct arena *a, const char *name, struct
         result = name ? find_prefixes(&f, roots[i], name) : find_in(&f, path, DEPTH_MAX);
     }
     return result;
+}
+
+int keystore_find(const struct rkt *r, struct arena *a, const char *name, struct trusted_keys *ret,
+                  struct err *e)
+{
+    return find_keys(r, a, name, FINGERPRINT_MAX - 1, ret, e);
 }
 
 bool keystore_has(const struct trusted_keys *keys, const char *fingerprint)
@@ -150,6 +157,38 @@ int keystore_load(const struct trusted_keys *keys, struct pgp *p, struct err *e)
             return r;
     }
     return 0;
+}
+
+static int load_cosign_key(const struct trusted_key *trusted, struct cosign_keys *keys,
+                           struct err *e)
+{
+    cleanup_buf struct buf text = {.max = PKEY_PEM_MAX};
+    cleanup_pkey EVP_PKEY *key = NULL;
+    char fingerprint[COSIGN_FINGERPRINT_DIGITS + 1];
+    int r = file_read(AT_FDCWD, trusted->path, &text);
+
+    r = r < 0 ? err_set(e, r, "read it") : cosign_read_key(buf_slice(&text), &key, fingerprint, e);
+    if (r < 0)
+        return r;
+    if (strcmp(fingerprint, trusted->fingerprint) != 0)
+        return err_say(e, ERR_CONFIG, "its fingerprint is %s", fingerprint);
+    keys->v = xrealloc(keys->v, (keys->n + 1) * sizeof(EVP_PKEY *));
+    keys->v[keys->n++] = take_ptr(&key);
+    return 0;
+}
+
+int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *name,
+                         struct cosign_keys *keys, struct err *e)
+{
+    struct trusted_keys found;
+    int result = find_keys(r, a, name, COSIGN_FINGERPRINT_DIGITS, &found, e);
+
+    for (size_t i = 0; result == 0 && i < found.n; i++) {
+        result = load_cosign_key(&found.v[i], keys, e);
+        if (result < 0)
+            err_wrap(e, result, "the trusted key '%s'", found.v[i].path);
+    }
+    return result;
 }
 
 int keystore_add(const struct rkt *r, const char *prefix, const char *fingerprint,

@@ -3,13 +3,15 @@
  *
  * Below trustedkeys/ of the vendor's folder and then the administrator's lie root.d/FINGERPRINT,
  * good for every image, and prefix.d/PREFIX/FINGERPRINT, good for the images under that name. An
- * empty file takes away the trust that an earlier folder gave.
+ * empty file takes away the trust that an earlier folder gave. A fingerprint of 40 digits names a
+ * key of OpenPGP, for ACIs, and one of 64 a key of cosign, for images in registries.
  */
 #ifndef RKT_FETCH_KEYSTORE_H
 #define RKT_FETCH_KEYSTORE_H
 
 #include "base/arena.h"
 #include "rkt/conf.h"
+#include "rkt/fetch/cosign.h"
 #include "rkt/fetch/pgp.h"
 
 #define KEYSTORE_KEYS_MAX 1000 /* that count at once */
@@ -31,6 +33,11 @@ bool keystore_has(const struct trusted_keys *keys, const char *fingerprint);
 
 /* Makes the keys known to p. ERR_CONFIG: a file holds another key than its name says. */
 int keystore_load(const struct trusted_keys *keys, struct pgp *p, struct err *e);
+
+/* Adds the keys of cosign that hold for an image's name to *keys, which the caller frees in any
+ * case. Returns 0, or a negative code with the file that cannot be used. */
+int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *name,
+                         struct cosign_keys *keys, struct err *e);
 
 /* Trusts an armored key for a prefix, or for all names when that is NULL. ret_path (a new string):
  * where it is. */

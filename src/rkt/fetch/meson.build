@@ -4,14 +4,14 @@ lib_rkt_config = static_library('rkt_config', 'config.c', 'config_json.c', 'conf
 dep_rkt_config = declare_dependency(link_with: lib_rkt_config, dependencies: dep_json)
 
 lib_rkt_fetch = static_library('rkt_fetch',
-  'aci.c', 'aci_check.c', 'aci_name.c', 'challenge.c', 'discover.c', 'discovery.c', 'docker_archive.c', 'download.c',
+  'aci.c', 'aci_check.c', 'aci_name.c', 'challenge.c', 'cosign.c', 'discover.c', 'discovery.c', 'docker_archive.c', 'download.c',
   'fetch.c', 'fetcher.c', 'keystore.c', 'layered.c', 'layout.c',
   'layout_fetch.c', 'oci.c', 'partial.c', 'pgp.c', 'progress.c', 'reference.c', 'registry.c', 'registry_auth.c',
-  'registry_layers.c', 'review.c', 'signature.c',
+  'registry_layers.c', 'registry_signature.c', 'review.c', 'signature.c',
   include_directories: inc,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive, dep_crypto])
 dep_rkt_fetch = declare_dependency(link_with: lib_rkt_fetch,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive, dep_crypto])
 
 unit_tests += [
   ['rkt', 'rkt_config', files('test_config.c'), dep_rkt_config],
@@ -26,6 +26,7 @@ unit_tests += [
 ]
 fuzz_targets += [
   ['rkt', 'rkt_challenge', files('fuzz_challenge.c'), dep_rkt_fetch],
+  ['rkt', 'rkt_cosign', files('fuzz_cosign.c'), dep_rkt_fetch],
   ['rkt', 'rkt_discovery', files('fuzz_discovery.c'), dep_rkt_fetch],
   ['rkt', 'rkt_docker_archive', files('fuzz_docker_archive.c'), dep_rkt_fetch],
   ['rkt', 'rkt_oci', files('fuzz_oci.c'), dep_rkt_fetch],

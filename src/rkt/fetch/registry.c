@@ -31,8 +31,8 @@ static int explain(struct session *s, const struct http_download *t, struct err 
                    text[0] ? text : "it does not say why", t->status);
 }
 
-static int ask(struct session *s, const char *kind, const char *reference, const char *accept,
-               struct buf *out, struct http_download *t, struct err *e)
+int session_ask(struct session *s, const char *kind, const char *reference, const char *accept,
+                struct buf *out, struct http_download *t, struct err *e)
 {
     cleanup_free char *url = session_url(s, kind, reference);
 
@@ -63,12 +63,12 @@ static int ask_manifest(struct session *s, const char *reference, struct buf *ou
                         struct http_download *t, struct err *e)
 {
     s->scheme = "https";
-    int r = ask(s, "manifests", reference, oci_accept, out, t, e);
+    int r = session_ask(s, "manifests", reference, oci_accept, out, t, e);
 
     if (r == 0 || s->at->mirror || !download_found_no_tls(t) || !(s->rkt->insecure & INSECURE_HTTP))
         return r;
     s->scheme = "http";
-    return ask(s, "manifests", reference, oci_accept, out, t, e);
+    return session_ask(s, "manifests", reference, oci_accept, out, t, e);
 }
 
 static int get_document(void *ctx, const struct oci_descriptor *d, bool is_manifest,
@@ -76,8 +76,8 @@ static int get_document(void *ctx, const struct oci_descriptor *d, bool is_manif
 {
     struct http_download t;
 
-    return ask(ctx, is_manifest ? "manifests" : "blobs", d->digest, is_manifest ? oci_accept : NULL,
-               out, &t, e);
+    return session_ask(ctx, is_manifest ? "manifests" : "blobs", d->digest,
+                       is_manifest ? oci_accept : NULL, out, &t, e);
 }
 
 /* ---- an image ---- */
@@ -120,6 +120,9 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
     if (s->ref->digest && strcmp(digest, s->ref->digest) != 0)
         return err_set(e, ERR_MALFORMED, "%s sent the manifest %s, and not %s that was asked for",
                        s->server, digest, s->ref->digest);
+    r = s->at->keys ? session_check_signature(s, digest, e) : 0;
+    if (r < 0)
+        return r;
     if (layered_find(store, documents, digest, &from, is_latest(s->ref), ret_key) == 0)
         return 0;
     return layered_add(store, &pieces, buf_slice(&manifest), t.type, &from, is_latest(s->ref), a,

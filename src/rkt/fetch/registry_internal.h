@@ -26,6 +26,16 @@ void session_forget(struct session *s); /* who we are */
 /* A new string; kind: "manifests" or "blobs". */
 char *session_url(const struct session *s, const char *kind, const char *reference);
 
+/* Gets a document, and logs in if the registry asks for that. accept may be NULL. Returns 0,
+ * ERR_NOT_FOUND for the status 404, ERR_NOT_TRUSTED for other refusals, or another negative code.
+ */
+int session_ask(struct session *s, const char *kind, const char *reference, const char *accept,
+                struct buf *out, struct http_download *t, struct err *e);
+
+/* ---- registry_signature.c ---- */
+/* Returns 0 if one of the endpoint's keys has signed that SHA-256 digest, or a negative code. */
+int session_check_signature(struct session *s, const char *digest, struct err *e);
+
 /* ---- registry_layers.c ---- */
 /* For struct pieces, with the session as ctx. */
 int session_get_layers(void *ctx, struct store *store, const struct layer *layers, size_t n,

@@ -48,9 +48,13 @@ static void print_fingerprint(FILE *out, const char *label, const char *fingerpr
     fputc('\n', out);
 }
 
-static void show(const char *location, const struct pgp_key *key, const struct review *how)
+static void show_location(const char *location, const struct review *how)
 {
     fprintf(how->out, "prefix: \"%s\"\nkey: \"%s\"\n", how->prefix ? how->prefix : "", location);
+}
+
+static void show(const struct pgp_key *key, const struct review *how)
+{
     print_fingerprint(how->out, "gpg key fingerprint is: ", key->fingerprint);
     for (size_t i = 0; i < key->nsubkeys; i++)
         print_fingerprint(how->out, "    Subkey fingerprint: ", key->subkeys[i]);
@@ -81,14 +85,14 @@ static int ask(const struct review *how, struct err *e)
     }
 }
 
-static int store_key(const struct rkt *r, const char *location, const struct pgp_key *key,
+static int store_key(const struct rkt *r, const char *location, const char *fingerprint,
                      struct slice armored, bool skipped, const struct review *how, struct err *e)
 {
     cleanup_free char *path = NULL;
 
     fprintf(how->out, "Trusting \"%s\" for prefix \"%s\" %s fingerprint review.\n", location,
             how->prefix ? how->prefix : "", skipped ? "without" : "after");
-    int result = keystore_add(r, how->prefix, key->fingerprint, armored, &path, e);
+    int result = keystore_add(r, how->prefix, fingerprint, armored, &path, e);
     if (result < 0)
         return result;
     if (how->prefix)
@@ -96,6 +100,36 @@ static int store_key(const struct rkt *r, const char *location, const struct pgp
     else
         fprintf(how->out, "Added root key at \"%s\"\n", path);
     return 0;
+}
+
+static int confirm_and_store(const struct rkt *r, const char *location, const char *fingerprint,
+                             struct slice text, const struct review *how, struct err *e)
+{
+    bool skip =
+        how->skip || (r->trust_keys_from_https && strncasecmp(location, "https://", 8) == 0);
+    int answer = skip ? 1 : ask(how, e);
+
+    if (answer < 0)
+        return answer;
+    if (answer == 0) {
+        fprintf(how->out, "not trusting \"%s\"\n", location);
+        return 0;
+    }
+    return store_key(r, location, fingerprint, text, skip, how, e);
+}
+
+static int add_cosign_key(const struct rkt *r, const char *location, struct slice text,
+                          const struct review *how, struct err *e)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+    char fingerprint[COSIGN_FINGERPRINT_DIGITS + 1];
+    const int result = cosign_read_key(text, &key, fingerprint, e);
+
+    if (result < 0)
+        return err_wrap(e, result, "error accessing the key %s", location);
+    show_location(location, how);
+    fprintf(how->out, "cosign key fingerprint is: %s\n", fingerprint);
+    return confirm_and_store(r, location, fingerprint, text, how, e);
 }
 
 static int add_one(const struct rkt *r, struct http_session *h, struct arena *a, struct pgp *p,
@@ -106,6 +140,8 @@ static int add_one(const struct rkt *r, struct http_session *h, struct arena *a,
 
     buf_init(&text, PGP_KEY_MAX);
     int result = read_key(r, h, location, &text, e);
+    if (result == 0 && how->takes_cosign && cosign_is_key(buf_slice(&text)))
+        return add_cosign_key(r, location, buf_slice(&text), how, e);
     if (result == 0)
         result = pgp_import(p, a, buf_slice(&text), &key, e);
     if (result < 0)
@@ -114,17 +150,9 @@ static int add_one(const struct rkt *r, struct http_session *h, struct arena *a,
         return err_set(e, ERR_MALFORMED,
                        "the key %s is not in text form: make it so with gpg --armor --export",
                        location);
-    show(location, &key, how);
-    bool skip =
-        how->skip || (r->trust_keys_from_https && strncasecmp(location, "https://", 8) == 0);
-    int answer = skip ? 1 : ask(how, e);
-    if (answer < 0)
-        return answer;
-    if (answer == 0) {
-        fprintf(how->out, "not trusting \"%s\"\n", location);
-        return 0;
-    }
-    return store_key(r, location, &key, buf_slice(&text), skip, how, e);
+    show_location(location, how);
+    show(&key, how);
+    return confirm_and_store(r, location, key.fingerprint, buf_slice(&text), how, e);
 }
 
 int review_add(const struct rkt *r, struct http_session *h, const char *const *locations, size_t n,

@@ -10,6 +10,7 @@ struct review {
     const char *prefix; /* of names; NULL: for all images */
     bool skip;          /* trust without asking */
     bool terminal_only; /* stdin is somebody else's unless it is a terminal */
+    bool takes_cosign;  /* Keys that are discovered for an ACI have no say over registries. */
     FILE *out;          /* where it is talked about */
 };
 

@@ -130,7 +130,7 @@ int store_list(struct store *s, struct arena *a, struct image **ret, size_t *ret
  * is valid during that call. */
 int store_each(struct store *s, int (*see)(void *ctx, const struct image *image), void *ctx,
                struct err *e);
-/* Writes a record that was read again, after untagged or repo_digest has been changed. */
+/* Writes a record that was read again, after one of its facts has been changed. */
 int store_update(struct store *s, const struct image *image, struct err *e);
 int store_touch(struct store *s, const char *key); /* was used now */
 /* Removes the record, and the blobs no other image has. Pods live from trees, so none is harmed.

@@ -1,0 +1,158 @@
+#include "rkt/fetch/cosign.h"
+
+#include <openssl/err.h>
+
+#include "base/base64.h"
+#include "base/buf.h"
+
+#define SIMPLE_TYPE "application/vnd.dev.cosign.simplesigning.v1+json"
+#define BUNDLE_TYPE "application/vnd.dev.sigstore.bundle" /* A version follows. */
+#define STATEMENT   "application/vnd.in-toto+json"
+
+#define RSA_BITS_MIN   2048
+#define SIGNATURES_MAX 8 /* of one envelope that are tried; cosign writes one */
+
+void cosign_keys_free(struct cosign_keys *keys)
+{
+    for (size_t i = 0; i < keys->n; i++)
+        EVP_PKEY_free(keys->v[i]);
+    free(keys->v);
+    *keys = (struct cosign_keys){0};
+}
+
+static bool has(struct slice text, const char *part)
+{
+    return text.n && memmem(text.p, text.n, part, strlen(part));
+}
+
+bool cosign_is_key(struct slice text)
+{
+    return has(text, "-----BEGIN PUBLIC KEY") || has(text, "PRIVATE KEY-----");
+}
+
+int cosign_read_key(struct slice text, EVP_PKEY **ret,
+                    char ret_fingerprint[static COSIGN_FINGERPRINT_DIGITS + 1], struct err *e)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+    char digest[DIGEST_TEXT_MAX];
+    struct arena a;
+
+    if (has(text, "PRIVATE KEY-----"))
+        return err_say(e, ERR_MALFORMED, "this is a private key; give the public one, cosign.pub");
+    if (pkey_read_public_pem(text, &key) < 0)
+        return err_say(e, ERR_MALFORMED, "expected a public key in PEM");
+    if (!pkey_curve_of_key(key) &&
+        !(EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) >= RSA_BITS_MIN))
+        return err_say(e, ERR_MALFORMED, "expected a key of ECDSA, or of RSA with at least %d bits",
+                       RSA_BITS_MIN);
+    arena_init(&a, PKEY_PEM_MAX);
+    const struct slice der = pkey_der(&a, key, PKEY_SPKI);
+    hash_once(HASH_SHA256, der, digest);
+    arena_deinit(&a);
+    if (!der.n)
+        return err_say(e, ERR_MALFORMED, "the key is too large");
+    memcpy(ret_fingerprint, digest + DIGEST_HEX_AT, COSIGN_FINGERPRINT_DIGITS + 1);
+    *ret = take_ptr(&key);
+    return 0;
+}
+
+static struct slice decode(struct arena *a, struct slice text)
+{
+    uint8_t *out = arena_alloc(a, base64_decoded_max(text.n) + 1);
+    size_t n = 0;
+
+    return out && base64_decode_any(text, out, &n) == 0 ? slice_of(out, n) : SLICE_EMPTY;
+}
+
+static bool verify(EVP_PKEY *key, const EVP_MD *md, struct slice message, struct slice signature)
+{
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    const bool good = ctx && EVP_DigestVerifyInit(ctx, NULL, md, NULL, key) == 1 &&
+                      EVP_DigestVerify(ctx, signature.p, signature.n, message.p, message.n) == 1;
+
+    EVP_MD_CTX_free(ctx);
+    ERR_clear_error();
+    return good;
+}
+
+/* cosign 2 hashes with SHA-256 for every key, and cosign 3 with the hash that fits the curve. */
+static bool is_signed(const struct cosign_keys *keys, struct slice message, struct slice signature)
+{
+    for (size_t i = 0; signature.n && i < keys->n; i++) {
+        const struct pkey_curve *curve = pkey_curve_of_key(keys->v[i]);
+        if (verify(keys->v[i], EVP_sha256(), message, signature) ||
+            (curve && curve->hash_bits > 256 &&
+             verify(keys->v[i], curve->hash_bits == 384 ? EVP_sha384() : EVP_sha512(), message,
+                    signature)))
+            return true;
+    }
+    return false;
+}
+
+static bool payload_signs(struct arena *a, const struct json *layer, struct slice payload,
+                          const char *digest, const struct cosign_keys *keys)
+{
+    const struct slice signature =
+        json_get_str(json_get(layer, "annotations"), "dev.cosignproject.cosign/signature");
+    struct json *v;
+
+    if (!is_signed(keys, payload, decode(a, signature)) ||
+        json_parse_object(a, payload, &v, NULL) < 0)
+        return false;
+    const struct json *critical = json_get(v, "critical");
+    return slice_eq_str(json_get_str(critical, "type"), "cosign container image signature") &&
+           slice_eq_str(json_get_str(json_get(critical, "image"), "docker-manifest-digest"),
+                        digest);
+}
+
+static bool statement_names(struct arena *a, struct slice statement, const char *digest)
+{
+    struct json *v;
+
+    if (strncmp(digest, "sha256:", DIGEST_HEX_AT) != 0 ||
+        json_parse_object(a, statement, &v, NULL) < 0 ||
+        !slice_eq_str(json_get_str(v, "predicateType"), "https://sigstore.dev/cosign/sign/v1"))
+        return false;
+    json_each (subject, json_get(v, "subject"))
+        if (slice_eq_str(json_get_str(json_get(subject, "digest"), "sha256"),
+                         digest + DIGEST_HEX_AT))
+            return true;
+    return false;
+}
+
+/* What is signed is DSSE's "pre-authentication encoding" of the payload and its type. */
+static bool bundle_signs(struct arena *a, struct slice bundle, const char *digest,
+                         const struct cosign_keys *keys)
+{
+    cleanup_buf struct buf message = {.max = bundle.n + 100};
+    struct json *v;
+    size_t tried = 0;
+
+    if (json_parse_object(a, bundle, &v, NULL) < 0)
+        return false;
+    const struct json *envelope = json_get(v, "dsseEnvelope");
+    const struct slice statement = decode(a, json_get_str(envelope, "payload"));
+    if (buf_printf(&message, "DSSEv1 %zu " STATEMENT " %zu ", strlen(STATEMENT), statement.n) < 0 ||
+        buf_append_slice(&message, statement) < 0)
+        return false;
+    json_each (it, json_get(envelope, "signatures"))
+        if (tried++ < SIGNATURES_MAX &&
+            is_signed(keys, buf_slice(&message), decode(a, json_get_str(it, "sig"))))
+            return statement_names(a, statement, digest);
+    return false;
+}
+
+bool cosign_is_signature(const struct json *layer)
+{
+    const struct slice type = json_get_str(layer, "mediaType");
+
+    return slice_eq_str(type, SIMPLE_TYPE) || slice_starts(type, SLICE_LIT(BUNDLE_TYPE));
+}
+
+bool cosign_signs(struct arena *a, const struct json *layer, struct slice content,
+                  const char *digest, const struct cosign_keys *keys)
+{
+    return slice_eq_str(json_get_str(layer, "mediaType"), SIMPLE_TYPE)
+               ? payload_signs(a, layer, content, digest, keys)
+               : bundle_signs(a, content, digest, keys);
+}

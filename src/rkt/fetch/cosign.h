@@ -1,0 +1,38 @@
+/*
+ * cosign: the signatures that `cosign sign --key` puts beside an image in a registry. Pure.
+ *
+ * A signature is a layer of a manifest of its own. Up to cosign 2, the layer is a "simple signing"
+ * payload and an annotation signs it. Since cosign 3, it is a Sigstore bundle with a DSSE envelope.
+ * Only the key counts: certificates, timestamps and transparency logs are not read.
+ */
+#ifndef RKT_FETCH_COSIGN_H
+#define RKT_FETCH_COSIGN_H
+
+#include "crypto/pkey.h"
+#include "rkt/pack/hash.h"
+#include "wire/json/json.h"
+
+#define COSIGN_FINGERPRINT_DIGITS 64 /* the SHA-256 of the key's SubjectPublicKeyInfo */
+
+struct cosign_keys {
+    EVP_PKEY **v;
+    size_t n;
+};
+/* Frees the keys and the array. */
+void cosign_keys_free(struct cosign_keys *keys);
+
+/* Whether the text is meant to be a key of cosign's, public or private, and not one of OpenPGP. */
+bool cosign_is_key(struct slice text);
+/* Reads a public key in PEM, of ECDSA or of RSA with at least 2048 bits. The caller frees *ret.
+ * Returns 0 or ERR_MALFORMED. */
+int cosign_read_key(struct slice text, EVP_PKEY **ret,
+                    char ret_fingerprint[static COSIGN_FINGERPRINT_DIGITS + 1], struct err *e);
+
+/* Whether this descriptor in a manifest's "layers" has the media type of a signature. */
+bool cosign_is_signature(const struct json *layer);
+/* Whether that layer, with this content, is a signature of the image's digest by one of the keys.
+ * An attestation, such as a bill of materials, is none. */
+bool cosign_signs(struct arena *a, const struct json *layer, struct slice content,
+                  const char *digest, const struct cosign_keys *keys);
+
+#endif

@@ -1,0 +1,156 @@
+"""Images that are signed with cosign's keys: `rkt trust`, `rkt fetch` and `rkt cri --require-trust`."""
+import base64
+import json
+import os
+import shutil
+import subprocess
+
+import grpc
+import pytest
+
+from harness.cri import Cri
+from harness.images import Layered, digest, index, write_layout
+from harness.registry import real_registry
+from harness.web import Answer, Registry
+
+IMAGE, OTHER = Layered({"a": b"signed"}), Layered({"a": b"not signed"})
+COSIGN = os.environ.get("PEER_COSIGN")
+SIGNS = "https://sigstore.dev/cosign/sign/v1"
+P256 = ("-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256")
+
+pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not there")
+
+
+class Key:
+    def __init__(self, path, kind=P256, hashed="sha256"):
+        self.private, self.public, self.hashed = path, path.with_suffix(".pub"), hashed
+        subprocess.run(["openssl", "genpkey", "-quiet", *kind, "-out", path], check=True)
+        subprocess.run(["openssl", "pkey", "-in", path, "-pubout", "-out", self.public], check=True)
+
+    def sign(self, data):
+        return base64.b64encode(subprocess.check_output(["openssl", "dgst", f"-{self.hashed}", "-sign", self.private], input=data)).decode()
+
+    def payload(self, of, kind="cosign container image signature"):
+        data = json.dumps({"critical": {"image": {"docker-manifest-digest": of}, "type": kind}}).encode()
+        return data, {"mediaType": "application/vnd.dev.cosign.simplesigning.v1+json",
+                      "annotations": {"dev.cosignproject.cosign/signature": self.sign(data)}}
+
+    def bundle(self, of, kind=SIGNS):
+        statement = json.dumps({"subject": [{"digest": {"sha256": of.removeprefix("sha256:")}}], "predicateType": kind}).encode()
+        envelope = {"payload": base64.b64encode(statement).decode(), "payloadType": "application/vnd.in-toto+json",
+                    "signatures": [{"sig": self.sign(b"DSSEv1 28 application/vnd.in-toto+json %d %s" % (len(statement), statement))}]}
+        return json.dumps({"dsseEnvelope": envelope}).encode(), {"mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json"}
+
+
+def attach(registry, of, place, *layers):
+    """Puts signatures where cosign would for the digest `of` of team/app."""
+    registry.blobs.update({digest(data): data for data, _ in layers})
+    manifest = json.dumps({"layers": [{"digest": digest(data), "size": len(data), **more} for data, more in layers]}).encode()
+    listed, tag = json.dumps({"manifests": [{"digest": digest(manifest)}]}).encode(), of.replace(":", "-")
+    registry.manifests[f"team/app/{tag}.sig" if place == "sig" else f"team/app/{digest(manifest)}"] = ("application/json", manifest)
+    if place == "tag":
+        registry.manifests[f"team/app/{tag}"] = ("application/json", listed)
+    if place == "referrers":
+        registry.pages[f"/v2/team/app/referrers/{of}"] = Answer(body=listed)
+
+
+@pytest.fixture
+def registry():
+    with Registry() as r:
+        yield r
+
+
+def trust(rkt, prefix, public, status=0):
+    return rkt("trust", "--skip-fingerprint-review", f"--prefix={prefix}", public, status=status)
+
+
+@pytest.fixture
+def key(rkt, registry):
+    trusted = Key(rkt.dir / "key")
+    trust(rkt, f"{registry.host}/team", trusted.public)
+    return trusted
+
+
+def fetch(rkt, name, status=0):
+    return rkt("fetch", "--insecure-options=http", "--pull-policy=update", name, status=status)
+
+
+@pytest.mark.parametrize("form, place", [("payload", "sig"), ("bundle", "tag"), ("bundle", "referrers")])
+def test_only_a_trusted_signature_of_this_image_counts(rkt, registry, key, form, place):
+    name, sign = registry.put("team/app", "v1", IMAGE), getattr(Key, form)
+    assert "has no signature" in fetch(rkt, name, 254).err
+    wrong = [sign(Key(rkt.dir / "stranger"), IMAGE.digest), sign(key, OTHER.digest), sign(key, IMAGE.digest, "https://spdx.dev/Document"),
+             (b"[", sign(key, IMAGE.digest)[1])]
+    attach(registry, IMAGE.digest, place, *wrong)
+    assert "is by a key that is trusted" in fetch(rkt, name, 254).err
+    assert not {IMAGE.config, *IMAGE.layers} & set(registry.blobs_asked())
+    attach(registry, IMAGE.digest, place, *wrong, sign(key, IMAGE.digest))
+    fetch(rkt, name)
+    assert "has no signature" in fetch(rkt, registry.put("team/app", "v1", OTHER), 254).err
+
+
+def test_the_signature_is_that_of_the_index(rkt, registry, key):
+    registry.put("team/app", "one", IMAGE)
+    listed = index(IMAGE.entry())
+    attach(registry, digest(listed), "sig", key.payload(digest(listed)))
+    fetch(rkt, registry.put("team/app", "all", listed))
+
+
+def test_a_key_holds_for_its_prefix_until_it_is_emptied(rkt, registry, key):
+    assert "until rkt trust has a cosign key" in fetch(rkt, registry.put("teams/app", "v1", IMAGE), 254).err
+    stored, = (path for path in rkt.dir.rglob("prefix.d/*/team/*"))
+    stored.write_text(Key(rkt.dir / "stranger").public.read_text())
+    name = registry.put("team/app", "v1", IMAGE)
+    assert "its fingerprint is" in fetch(rkt, name, 254).err
+    stored.write_text("")
+    assert "until rkt trust has a cosign key" in fetch(rkt, name, 254).err
+
+
+def test_a_registry_that_fails_is_not_taken_for_one_without_signatures(rkt, registry, key):
+    registry.change = lambda request, answer: Answer(400) if request.path.endswith(".sig") else answer
+    assert "look for the image's signature" in fetch(rkt, registry.put("team/app", "v1", IMAGE), 254).err
+
+
+@pytest.mark.parametrize("kind, hashed", [(("-algorithm", "RSA"), "sha256"), ((*P256[:3], "ec_paramgen_curve:P-384"), "sha384")], ids=["rsa", "p384"])
+def test_other_keys_in_a_file_from_windows(rkt, registry, kind, hashed):
+    other = Key(rkt.dir / "other", kind, hashed)
+    other.public.write_bytes(b"\xef\xbb\xbf" + other.public.read_bytes().replace(b"\n", b"\r\n"))
+    trust(rkt, registry.host, other.public)
+    attach(registry, IMAGE.digest, "tag", other.bundle(IMAGE.digest))
+    fetch(rkt, registry.put("team/app", "v1", IMAGE))
+
+
+def test_keys_that_are_refused(rkt):
+    assert "this is a private key" in trust(rkt, "example.com", Key(rkt.dir / "a").private, 254).err
+    for kind in ("-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"), ("-algorithm", "ED25519"):
+        assert "at least 2048 bits" in trust(rkt, "example.com", Key(rkt.dir / "b", kind).public, 254).err
+
+
+def test_a_server_that_requires_trust(rkt, registry, key):
+    signed, unsigned = (dict(image=registry.put("team/app", *pair).removeprefix("docker://")) for pair in [("v1", IMAGE), ("v2", OTHER)])
+    attach(registry, IMAGE.digest, "sig", key.payload(IMAGE.digest))
+    with Cri(rkt) as cri:
+        assert [cri.PullImage(image=image).id for image in (signed, unsigned)] == [IMAGE.config, OTHER.config]
+    with Cri(rkt, "--require-trust") as cri:
+        assert not any(cri.ImageStatus(image=image).HasField("image") for image in (signed, unsigned))
+        assert cri.PullImage(image=signed).id == cri.ImageStatus(image=signed).image.id == IMAGE.config
+        with pytest.raises(grpc.RpcError, match="has no signature"):
+            cri.PullImage(image=unsigned)
+        assert cri.PullImage(image=dict(image=f"{registry.host}/team/app@{OTHER.digest}")).id == OTHER.config
+        assert not cri.ImageStatus(image=unsigned).HasField("image")
+    assert "exclude each other" in rkt("cri", "--require-trust", "--insecure-options=image", status=254).err
+
+
+@pytest.mark.skipif(not COSIGN or not shutil.which("skopeo"), reason="PEER_COSIGN names no cosign 3, or skopeo is not there")
+@pytest.mark.parametrize("bundle", ["true", "false"])
+def test_what_the_real_cosign_has_signed(rkt, bundle):
+    def cosign(*words):
+        subprocess.run([COSIGN, *words], cwd=rkt.dir, env={"COSIGN_PASSWORD": "", "HOME": str(rkt.dir)}, check=True, capture_output=True)
+    with real_registry(rkt.dir) as host:
+        subprocess.run(["skopeo", "copy", "-q", "--insecure-policy", "--dest-tls-verify=false", f"oci:{write_layout(rkt.dir / 'oci', {'1': IMAGE})}:1",
+                        f"docker://{host}/app:1"], check=True)
+        cosign("generate-key-pair")
+        trust(rkt, host, rkt.dir / "cosign.pub")
+        assert "has no signature" in fetch(rkt, f"docker://{host}/app:1", 254).err
+        cosign("sign", "-y", "--key=cosign.key", "--use-signing-config=false", "--tlog-upload=false", f"--new-bundle-format={bundle}", f"{host}/app:1")
+        fetch(rkt, f"docker://{host}/app:1")
