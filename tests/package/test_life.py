@@ -90,7 +90,7 @@ def test_installing(m):
         assert state(m, unit) == ("enabled", "active")
         assert m.sh(f"ps -o user:32= {m.show(unit, 'MainPID')}") == unit
         assert m.sh(f"stat -c '%U %a' /var/lib/{unit}") == f"{unit} 700"
-    for unit in "stead", "rkt-metadata", "rkt-gc.timer":
+    for unit in "stead", "rkt-metadata", "rkt-api", "rkt-cri", "rkt-gc.timer":
         assert state(m, unit) == ("disabled", "inactive")
     assert m.sh("ss -Hltn | awk '{print $4}' | sort").split() == [f"127.0.0.1:{port}" for port in (2379, 2380, 8200)]
 
@@ -200,6 +200,15 @@ def test_pods(m):
     m.shell.section("Pods")
     assert state(m, "rkt-gc.timer") == ("enabled", "active")
     m.sh("systemctl start rkt-gc")
+
+
+def test_the_servers_of_rkt_start_and_stop(m):
+    m.sh("echo ARGUMENTS=--listen=/run/rkt/other.sock >/etc/stead/rkt-cri.env && systemctl start rkt-cri rkt-api && rm /etc/stead/rkt-cri.env")
+    assert m.sh("stat -c '%F %U %a' /run/rkt/other.sock") == "socket root 600"
+    as_the_api = "systemd-run -q --pipe -p DynamicUser=yes -p SupplementaryGroups=rkt"
+    assert "example.com/busybox" in m.sh(f"{as_the_api} stead rkt image list")
+    m.sh("systemctl stop rkt-cri rkt-api")
+    assert [m.show(unit, "Result") for unit in ("rkt-cri", "rkt-api")] == ["success"] * 2
 
 
 def test_a_member_of_the_group_fetches_images(m):
