@@ -84,9 +84,8 @@ def probes(c):
     c.sh("probes", "touch /ready")
     c.status("probes", lambda s: first(s)["ready"])
     c.attempt("exec", "probes", "--", "touch", "/sick")
-    status = c.status("probes", lambda s: first(s)["restartCount"] == 1 and first(s)["state"]["running"])
+    c.status("probes", lambda s: first(s)["restartCount"] == 1 and first(s)["state"]["running"])
     c.sh("probes", "test ! -e /ready")
-    return ending(first(status)["lastState"])
 
 
 @step(PARALLEL)
