@@ -32,8 +32,8 @@ int pod_from_args(const struct rkt *r, int argc, char **argv, const char *uuid_f
     return rc < 0 ? err_wrap(e, rc, "problem retrieving pod") : 0;
 }
 
-int pods_each(const struct rkt *r, int argc, char **argv, const char *uuid_file,
-              int (*each)(const struct rkt *r, struct pod *p, void *ctx), void *ctx)
+int pods_each (const struct rkt *r, int argc, char **argv, const char *uuid_file,
+               int (*each)(const struct rkt *r, struct pod *p, void *ctx), void *ctx)
 {
     cleanup_free char *uuid = NULL;
     cleanup_pod_index struct pod_index index = {0};

@@ -15,7 +15,7 @@ int pod_from_args(const struct rkt *r, int argc, char **argv, const char *uuid_f
 
 /* Calls each() for every pod meant; returns how many failed, or ERR_USAGE as above. What is wrong
  * is told by cli_note. each: 0 or negative, and tells itself. */
-int pods_each(const struct rkt *r, int argc, char **argv, const char *uuid_file,
-              int (*each)(const struct rkt *r, struct pod *p, void *ctx), void *ctx);
+int pods_each (const struct rkt *r, int argc, char **argv, const char *uuid_file,
+               int (*each)(const struct rkt *r, struct pod *p, void *ctx), void *ctx);
 
 #endif

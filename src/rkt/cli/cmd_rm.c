@@ -78,7 +78,7 @@ int stop_run(const struct rkt *r, void *flags, int argc, char **argv, struct err
         return err_say(e, ERR_CONFIG,
                        "--timeout: expected seconds or a duration such as 2m, found \"%.32s\"",
                        f->timeout);
-    int failures = pods_each(r, argc, argv, f->uuid_file, stop_one, f);
+    int failures = pods_each (r, argc, argv, f->uuid_file, stop_one, f);
     if (failures > 0)
         return err_say(e, -EIO, "failed to stop %d pod(s)", failures);
     return failures;
@@ -116,7 +116,7 @@ int kill_run(const struct rkt *r, void *flags, int argc, char **argv, struct err
     if (!stop_signal_parse(f->signal))
         return err_say(e, ERR_CONFIG,
                        "--signal: expected a signal such as HUP or 1, found \"%.32s\"", f->signal);
-    int failures = pods_each(r, argc, argv, f->uuid_file, kill_one, f);
+    int failures = pods_each (r, argc, argv, f->uuid_file, kill_one, f);
     return failures > 0 ? err_say(e, -EIO, "failed to signal %d pod(s)", failures) : failures;
 }
 
@@ -162,7 +162,7 @@ static int rm_one(const struct rkt *r, struct pod *p, void *ctx)
 int rm_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
 {
     const struct rm_flags *f = flags;
-    int failures = pods_each(r, argc, argv, f->uuid_file, rm_one, NULL);
+    int failures = pods_each (r, argc, argv, f->uuid_file, rm_one, NULL);
 
     if (failures > 0)
         return err_say(e, -EIO, "failed to remove one or more pods");

@@ -16,7 +16,7 @@ struct run_flags {
     struct run_prepared_flags start; /* has to be the first: run_prepared.h */
     struct pod_flags pod;
     struct sandbox_flags sandbox;
-    bool is_mutable; /* `app sandbox` sets it, and no flag does. */
+    bool is_mutable;      /* `app sandbox` sets it, and no flag does. */
     struct app_flags app; /* of the image whose flags are being read */
     char *pod_manifest, *pod_name, *uuid_file;
     char *stage1_url, *stage1_path, *stage1_name, *stage1_hash, *stage1_from_dir;

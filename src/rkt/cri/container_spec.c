@@ -24,22 +24,25 @@ static void set_command(const struct container_spec *s, struct app_wish *wish)
         word_add(&args, "%s", c->args[i]);
     wish->args = args.v;
     if (*c->working_dir)
-        wish->flags.working_dir = text_printf(s->a, "%s%s", *c->working_dir == '/' ? "" : "/", c->working_dir);
+        wish->flags.working_dir =
+            text_printf(s->a, "%s%s", *c->working_dir == '/' ? "" : "/", c->working_dir);
 }
 
 /* CRI numbers the signals by the alphabet, from 1, and then the real-time ones. */
 static int set_stop_signal(const struct container_spec *s, struct app_flags *f)
 {
-    static const int named[] = {SIGABRT, SIGALRM, SIGBUS,  SIGCHLD,   SIGCHLD, SIGCONT,  SIGFPE,  SIGHUP,  SIGILL,
-                                SIGINT,  SIGIO,   SIGABRT, SIGKILL,   SIGPIPE, SIGPOLL,  SIGPROF, SIGPWR,  SIGQUIT,
-                                SIGSEGV, SIGSTKFLT, SIGSTOP, SIGSYS,  SIGTERM, SIGTRAP,  SIGTSTP, SIGTTIN, SIGTTOU,
-                                SIGURG,  SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ};
+    static const int named[] = {SIGABRT, SIGALRM, SIGBUS,    SIGCHLD,  SIGCHLD, SIGCONT,   SIGFPE,
+                                SIGHUP,  SIGILL,  SIGINT,    SIGIO,    SIGABRT, SIGKILL,   SIGPIPE,
+                                SIGPOLL, SIGPROF, SIGPWR,    SIGQUIT,  SIGSEGV, SIGSTKFLT, SIGSTOP,
+                                SIGSYS,  SIGTERM, SIGTRAP,   SIGTSTP,  SIGTTIN, SIGTTOU,   SIGURG,
+                                SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ};
     const int n = s->config->stop_signal, count = (int)ARRAY_LEN(named);
 
     if (n < 0 || n - count - 1 > SIGRTMAX - SIGRTMIN)
         return err_say(s->e, ERR_CONFIG, "there is no stop signal %d", n);
     if (n)
-        f->stop_signal = text_printf(s->a, "%d", n <= count ? named[n - 1] : SIGRTMIN + n - count - 1);
+        f->stop_signal =
+            text_printf(s->a, "%d", n <= count ? named[n - 1] : SIGRTMIN + n - count - 1);
     return 0;
 }
 
@@ -56,7 +59,8 @@ static int set_streams(struct container_spec *s, struct app_flags *f)
     if (!*directory || !*c->log_path)
         return 0;
     if (mount_path_clean(s->a, c->log_path, &clean) < 0)
-        return err_say(s->e, ERR_CONFIG, "the log path \"%.200s\" leaves its directory", c->log_path);
+        return err_say(s->e, ERR_CONFIG, "the log path \"%.200s\" leaves its directory",
+                       c->log_path);
     s->log_path = f->log_path = text_printf(s->a, "%s%s", directory, clean);
     return 0;
 }
@@ -71,14 +75,15 @@ static int set_pid(const struct container_spec *s, struct app_flags *f)
     f->pid = o->pid == CRI__NAMESPACE_MODE__NODE ? "host" : NULL;
     if (o->pid != CRI__NAMESPACE_MODE__TARGET)
         return 0;
-    if (pods_find_container(s->sandbox->pods, o->target_id, &target, NULL) < 0 || target->sandbox != s->sandbox)
+    if (pods_find_container(s->sandbox->pods, o->target_id, &target, NULL) < 0 ||
+        target->sandbox != s->sandbox)
         return err_say(s->e, ERR_CONFIG, "the sandbox has no container \"%.64s\"", o->target_id);
     f->pid = text_printf(s->a, "app:%s", target->id);
     return 0;
 }
 
-/* The score is always set, or the container would have the server's. Without CAP_SYS_RESOURCE, as in
- * a container, it cannot be lower than that. */
+/* The score is always set, or the container would have the server's. Without CAP_SYS_RESOURCE, as
+ * in a container, it cannot be lower than that. */
 static const char *oom_score(const Cri__Resources *r, struct arena *a)
 {
     cleanup_buf struct buf own = {.max = 32};
@@ -100,7 +105,8 @@ static int mount_volume(const struct container_spec *s, const Cri__Mount *m, str
     if ((unsigned)m->propagation >= ARRAY_LEN(propagations) || m->host_path[0] != '/')
         return err_say(s->e, ERR_CONFIG, "the mount on \"%.200s\" is not valid", m->container_path);
     if (m->recursive_read_only && (!m->readonly || m->propagation != CRI__PROPAGATION__PRIVATE))
-        return err_say(s->e, ERR_CONFIG, "a recursive read-only mount has to be read-only and private");
+        return err_say(s->e, ERR_CONFIG,
+                       "a recursive read-only mount has to be read-only and private");
     /* kubelet relies on this for a hostPath without a type. */
     if (stat(m->host_path, &st) < 0 && errno == ENOENT)
         (void)file_make_dirs(AT_FDCWD, m->host_path, 0755);
@@ -112,13 +118,16 @@ static int mount_volume(const struct container_spec *s, const Cri__Mount *m, str
     return 0;
 }
 
-static int device_volume(const struct container_spec *s, const Cri__Device *d, struct ac_volume *ret)
+static int device_volume(const struct container_spec *s, const Cri__Device *d,
+                         struct ac_volume *ret)
 {
     struct stat st;
 
-    if (d->host_path[0] != '/' || stat(d->host_path, &st) < 0 || !(S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)))
+    if (d->host_path[0] != '/' || stat(d->host_path, &st) < 0 ||
+        !(S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)))
         return err_say(s->e, ERR_CONFIG, "\"%.200s\" is not a device", d->host_path);
-    *ret = (struct ac_volume){.source = d->host_path, .read_only = *d->permissions && !strchr(d->permissions, 'w')};
+    *ret = (struct ac_volume){.source = d->host_path,
+                              .read_only = *d->permissions && !strchr(d->permissions, 'w')};
     return 0;
 }
 
@@ -131,12 +140,15 @@ static int set_volumes(const struct container_spec *s, struct compose *c)
     int r = config->n_cdi_devices ? err_say(s->e, ERR_CONFIG, "CDI devices are not supported") : 0;
 
     for (size_t i = 0; r == 0 && volumes && mounts && i < n; i++) {
-        const Cri__Device *device = i < config->n_mounts ? NULL : config->devices[i - config->n_mounts];
+        const Cri__Device *device =
+            i < config->n_mounts ? NULL : config->devices[i - config->n_mounts];
 
-        r = device ? device_volume(s, device, &volumes[i]) : mount_volume(s, config->mounts[i], &volumes[i]);
+        r = device ? device_volume(s, device, &volumes[i])
+                   : mount_volume(s, config->mounts[i], &volumes[i]);
         volumes[i].name = text_printf(s->a, "%.16s-%zu", s->id, i);
         volumes[i].read_only_given = true;
-        mounts[i] = (struct ac_mount){volumes[i].name, device ? device->container_path : config->mounts[i]->container_path};
+        mounts[i] = (struct ac_mount){volumes[i].name, device ? device->container_path
+                                                              : config->mounts[i]->container_path};
     }
     c->volumes = volumes;
     c->mounts = mounts;
@@ -173,6 +185,7 @@ int container_spec_make(struct container_spec *s)
     if (r == 0 && arena_failed(s->a))
         return err_say(s->e, ERR_LIMIT, "the request is too large");
     r = r ?: compose_wishes(&c, &wish, s->image, 1, &s->composed);
-    return r ?: limits_set_no_new_privs(s->a, s->composed.manifest.apps->app,
-                                        container_security(s->config)->no_new_privs, s->e);
+    return r
+               ?: limits_set_no_new_privs(s->a, s->composed.manifest.apps->app,
+                                          container_security(s->config)->no_new_privs, s->e);
 }

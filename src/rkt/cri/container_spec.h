@@ -23,7 +23,8 @@ struct container_spec {
     Cri__LinuxUser user;
 };
 
-/* Fills composed, log_path and filter. Returns 0, or ERR_CONFIG for what is wrong or cannot be done. */
+/* Fills composed, log_path and filter. Returns 0, or ERR_CONFIG for what is wrong or cannot be
+ * done. */
 int container_spec_make(struct container_spec *s);
 /* As prepare.set_user: gives the app the numbers of its user and groups, and fills s->user. */
 int container_spec_set_user(void *s, int root, struct ac_app *app, struct err *e);

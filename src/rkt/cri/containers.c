@@ -74,8 +74,10 @@ static int add_app(const struct cri *cri, struct store *store, struct container_
     cleanup_free char *filter = xasprintf("appsinfo/%s/seccomp", spec->id);
     cleanup_pod struct pod *p = NULL;
     cleanup_close int lock = sandbox_open(cri, spec->sandbox, &p, e) ?: pod_lock_apps(p, e);
-    const struct prepare prepare = {cri->rkt, store, spec->a, &spec->composed, spec->image,
-                                    .set_user = container_spec_set_user, .ctx = spec};
+    const struct prepare prepare = {cri->rkt,    store,
+                                    spec->a,     &spec->composed,
+                                    spec->image, .set_user = container_spec_set_user,
+                                    .ctx = spec};
     int r = lock < 0 ? lock : apps_add(&prepare, p, e);
 
     if (r < 0)
@@ -97,13 +99,20 @@ static int create_job(const struct cri *cri, const void *input, struct buf *resp
     cleanup_store struct store *store = NULL;
     struct container_image image;
     struct arena a;
-    struct container_spec spec = {t->sandbox, config, id, &image.image, &a, e,
-                                  .filter.max = FILTER_BYTES_MAX, .user = CRI__LINUX_USER__INIT};
+    struct container_spec spec = {t->sandbox,
+                                  config,
+                                  id,
+                                  &image.image,
+                                  &a,
+                                  e,
+                                  .filter.max = FILTER_BYTES_MAX,
+                                  .user = CRI__LINUX_USER__INIT};
 
     crypto_random(random, sizeof random);
     hex_encode(random, sizeof random, id);
     arena_init(&a, JOB_ARENA_MAX);
-    int r = store_open(cri->rkt, &store, e) ?: images_resolve(cri, store, &a, config->image->image, &image, e);
+    int r = store_open(cri->rkt, &store, e)
+                ?: images_resolve(cri, store, &a, config->image->image, &image, e);
     r = r ?: container_spec_make(&spec) ?: add_app(cri, store, &spec, &image, e);
     return r ?: cri_pack_id(id, response);
 }
@@ -117,13 +126,16 @@ static int check_create(const struct cri *cri, const Cri__CreateContainerRequest
         return r;
     if (!request->config || !request->config->metadata || !request->config->image)
         return err_say(e, -EINVAL, "the container has no metadata or no image");
-    return (*ret)->phase == PHASE_READY ? 0 : err_say(e, -ESRCH, "sandbox \"%s\" is not ready", (*ret)->id);
+    return (*ret)->phase == PHASE_READY
+               ? 0
+               : err_say(e, -ESRCH, "sandbox \"%s\" is not ready", (*ret)->id);
 }
 
 static const struct container *find_named(const struct sandbox *s, const Cri__ContainerMetadata *m)
 {
     sandbox_each (c, s) {
-        if (c->status->metadata->attempt == m->attempt && strcmp(c->status->metadata->name, m->name) == 0)
+        if (c->status->metadata->attempt == m->attempt &&
+            strcmp(c->status->metadata->name, m->name) == 0)
             return c;
     }
     return NULL;
@@ -147,9 +159,14 @@ static void on_create(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     if (same && same->status->state == CRI__CONTAINER_STATE__CREATED)
         cri_reply_id(c, same->id);
     else if (same)
-        cri_fail(c, err_say(&e, -EEXIST, "the name \"%.200s\" is reserved for \"%s\"", m->name, same->id), &e);
+        cri_fail(
+            c,
+            err_say(&e, -EEXIST, "the name \"%.200s\" is reserved for \"%s\"", m->name, same->id),
+            &e);
     else
-        job_run(cri, c, &(struct job_spec){create_job, &(struct task){s, NULL, request}, cri_refresh, s->id, key});
+        job_run(cri, c,
+                &(struct job_spec){create_job, &(struct task){s, NULL, request}, cri_refresh, s->id,
+                                   key});
 }
 
 /* ---- the calls on one container -------------------------------------------------------------- */
@@ -168,8 +185,9 @@ static int start_container(const struct task *t, const struct pod *p, struct err
 static int stop_container(const struct task *t, const struct pod *p, struct err *e)
 {
     const int64_t seconds = ((const Cri__StopContainerRequest *)t->request)->timeout;
-    const int r = change_stop(p, t->container->id,
-                              seconds > INT32_MAX / 1000 ? CONTROL_STOP_NEVER : (int32_t)MAX(seconds, 0) * 1000, e);
+    const int r = change_stop(
+        p, t->container->id,
+        seconds > INT32_MAX / 1000 ? CONTROL_STOP_NEVER : (int32_t)MAX(seconds, 0) * 1000, e);
 
     return r == -ENOENT ? 0 : r;
 }
@@ -241,7 +259,8 @@ static int action_job(const struct cri *cri, const void *input, struct buf *resp
 static void on_action(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     static const char *const states[] = {"created", "running", "exited", "unknown"};
-    const char *id = *(char *const *)(const void *)((const char *)msg + msg->descriptor->fields[0].offset);
+    const char *id =
+        *(char *const *)(const void *)((const char *)msg + msg->descriptor->fields[0].offset);
     const struct action *action = actions;
     struct cri *cri = grpc_call_app(c);
     struct container *one;
@@ -250,22 +269,28 @@ static void on_action(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     while (strcmp(action->method, grpc_call_method(c)->path + strlen(RUNTIME_SERVICE)) != 0)
         action++;
     int r = pods_find_container(cri->pods, id, &one, &e);
-    cleanup_free char *key = r == 0 && action->shared ? xasprintf("%s %s", action->method, one->id) : NULL;
-    if (r == 0 && action->states && !(action->states >> one->status->state & 1) && !job_is_running(cri, key))
+    cleanup_free char *key =
+        r == 0 && action->shared ? xasprintf("%s %s", action->method, one->id) : NULL;
+    if (r == 0 && action->states && !(action->states >> one->status->state & 1) &&
+        !job_is_running(cri, key))
         r = err_say(&e, -EBUSY, "container \"%s\" is %s", one->id, states[one->status->state]);
     if (r == CRI_NOT_FOUND && !action->states)
         cri_reply_empty(c);
     else if (r < 0)
         cri_fail(c, r, &e);
     else
-        job_run(cri, c, &(struct job_spec){action_job, &(struct action_task){{one->sandbox, one, msg}, action},
-                                           cri_refresh, one->sandbox->id, key});
+        job_run(cri, c,
+                &(struct job_spec){action_job,
+                                   &(struct action_task){{one->sandbox, one, msg}, action},
+                                   cri_refresh, one->sandbox->id, key});
 }
 
-#define ACTION(name, request) {RUNTIME_SERVICE name, &cri__##request##__descriptor, .on_message = on_action, JOB_METHOD}
+#define ACTION(name, request)                                                                      \
+    {RUNTIME_SERVICE name, &cri__##request##__descriptor, .on_message = on_action, JOB_METHOD}
 
 const struct grpc_method container_methods[] = {
-    {RUNTIME_SERVICE "CreateContainer", &cri__create_container_request__descriptor, .on_message = on_create, JOB_METHOD},
+    {RUNTIME_SERVICE "CreateContainer", &cri__create_container_request__descriptor,
+     .on_message = on_create, JOB_METHOD},
     ACTION("StartContainer", id_request),
     ACTION("StopContainer", stop_container_request),
     ACTION("RemoveContainer", id_request),

@@ -20,7 +20,8 @@ struct container_image {
     const char *ref;    /* "REPOSITORY@sha256:HEX", or else as id */
 };
 /* Finds the image for a container by anything that ImageStatus takes, and never pulls. It reads the
- * store, so only a job may call it. The result lies in the arena. CRI_NOT_FOUND if there is none. */
+ * store, so only a job may call it. The result lies in the arena. CRI_NOT_FOUND if there is none.
+ */
 int images_resolve(const struct cri *cri, struct store *store, struct arena *a, const char *name,
                    struct container_image *ret, struct err *e);
 

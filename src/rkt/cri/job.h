@@ -1,9 +1,9 @@
 /*
  * job: work that may wait, done in a forked copy of the server.
  *
- * The child sees the server's memory as it was at its start, so it needs no arguments passed. It has
- * only the standard descriptors, and is killed when the server ends. A job goes on when its call is
- * cancelled, and a repeated call can then wait for it instead of starting another.
+ * The child sees the server's memory as it was at its start, so it needs no arguments passed. It
+ * has only the standard descriptors, and is killed when the server ends. A job goes on when its
+ * call is cancelled, and a repeated call can then wait for it instead of starting another.
  */
 #ifndef RKT_CRI_JOB_H
 #define RKT_CRI_JOB_H

@@ -12,12 +12,14 @@
 #include "rkt/pod/seen.h"
 #include "wire/pb/pb.h"
 
-#define STORED_MAX  (16 << 20) /* bytes of a stored request, as of the request itself */
+#define STORED_MAX    (16 << 20) /* bytes of a stored request, as of the request itself */
 #define NET_ARENA_MAX (4 << 20)
-#define STATUS_DIR  "stage1/rootfs/rkt/status"
-#define RETRY_MS    200 /* between readings of a pod that no event will announce the next change of */
-#define CODE_LOST   255 /* The machine or all of the pod's processes went down under the container. */
-#define CODE_START  128 /* containerd's, for a container that could not be started */
+#define STATUS_DIR    "stage1/rootfs/rkt/status"
+#define RETRY_MS      200 /* between readings of a pod that no event will announce the next change of \
+                           */
+#define CODE_LOST 255  /* The machine or all of the pod's processes went down under the container. \
+                        */
+#define CODE_START 128 /* containerd's, for a container that could not be started */
 
 struct pods {
     struct cri *cri;
@@ -163,7 +165,8 @@ static void announce(struct container *c, const Cri__ContainerStatus *before)
 }
 
 /* c is NULL for a container that is not known yet. */
-static int read_container(struct sandbox *s, const struct pod *p, const char *id, struct container *c)
+static int read_container(struct sandbox *s, const struct pod *p, const char *id,
+                          struct container *c)
 {
     cleanup_free char *path = xasprintf("appsinfo/%s/" CONTAINER_FILE, id);
     Cri__ContainerStatus *status, *before = c ? c->status : NULL;
@@ -327,7 +330,9 @@ static Cri__RunSandboxRequest *make_up_request(const char *id)
     metadata.name = metadata.uid = metadata.namespace_name = pb_text(id);
     config.metadata = &metadata;
     request.config = &config;
-    return pb_pack(&request.base, &bytes) < 0 ? NULL : cri__run_sandbox_request__unpack(NULL, bytes.n, bytes.p);
+    return pb_pack(&request.base, &bytes) < 0
+               ? NULL
+               : cri__run_sandbox_request__unpack(NULL, bytes.n, bytes.p);
 }
 
 /* -ENOENT: no CRI server has made this pod. */
@@ -344,7 +349,8 @@ static int add_sandbox(struct pods *pods, const struct pod *p, struct sandbox **
     if (r < 0)
         return r;
     struct sandbox *s = xmalloc(sizeof *s);
-    *s = (struct sandbox){.pods = pods, .request = request, .created_ns = pod_created_ns(p), .watch = -1};
+    *s = (struct sandbox){
+        .pods = pods, .request = request, .created_ns = pod_created_ns(p), .watch = -1};
     memcpy(s->id, p->uuid, sizeof s->id);
     list_init(&s->containers);
     list_add_tail(&pods->sandboxes, &s->link);
@@ -363,7 +369,8 @@ static int read_sandbox(struct sandbox *s, const struct pod *p)
     int r = 0;
 
     if (s->watch < 0) {
-        s->watch = inotify_add_watch(s->pods->inotify, path, IN_CLOSE_WRITE | IN_DELETE | IN_DELETE_SELF);
+        s->watch =
+            inotify_add_watch(s->pods->inotify, path, IN_CLOSE_WRITE | IN_DELETE | IN_DELETE_SELF);
         r = s->watch < 0 ? -errno : 0;
     }
     set_phase(s, p);

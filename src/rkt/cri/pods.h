@@ -17,7 +17,7 @@
 #define SANDBOX_IP_TEXT    46
 
 /* These hold a Cri__RunSandboxRequest and a Cri__ContainerStatus. */
-#define SANDBOX_FILE MUTABLE_CRI_FILE
+#define SANDBOX_FILE   MUTABLE_CRI_FILE
 #define CONTAINER_FILE "cri-container" /* in appsinfo/ID */
 
 enum sandbox_phase {
@@ -47,8 +47,8 @@ struct sandbox {
 struct container {
     struct list link;
     struct sandbox *sandbox;
-    char id[CONTAINER_ID_CHARS + 1]; /* the app's name */
-    Cri__ContainerStatus *status;    /* Its metadata is never NULL. */
+    char id[CONTAINER_ID_CHARS + 1];                       /* the app's name */
+    Cri__ContainerStatus *status;                          /* Its metadata is never NULL. */
     uint64_t layer_bytes, layer_inodes, layer_measured_ns; /* of its writable layer */
 };
 

@@ -56,7 +56,8 @@ void resources_to_flags(const Cri__Resources *r, struct arena *a, struct app_fla
     if (r->memory_limit_in_bytes > 0)
         f->memory = text_printf(a, "%" PRId64, r->memory_limit_in_bytes);
     if (r->cpu_shares > 0)
-        f->cpu_shares = text_printf(a, "%" PRId64, MIN(MAX(r->cpu_shares, CPU_SHARES_MIN), CPU_SHARES_MAX));
+        f->cpu_shares =
+            text_printf(a, "%" PRId64, MIN(MAX(r->cpu_shares, CPU_SHARES_MIN), CPU_SHARES_MAX));
     add_cpu(r, &conf);
     add_memory(r, &conf);
     for (size_t i = 0; i < r->n_unified; i++)

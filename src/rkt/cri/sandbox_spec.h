@@ -17,8 +17,8 @@ struct sandbox_spec {
     words command; /* It runs the pod once that is prepared. */
 };
 
-/* Checks the request and makes the manifest. The result lies in the arena or is borrowed. Returns 0,
- * ERR_CONFIG or -EINVAL for a wrong request, or why no network is configured. */
+/* Checks the request and makes the manifest. The result lies in the arena or is borrowed. Returns
+ * 0, ERR_CONFIG or -EINVAL for a wrong request, or why no network is configured. */
 int sandbox_spec_make(const struct cri_conf *conf, const Cri__RunSandboxRequest *request,
                       struct arena *a, struct sandbox_spec *ret, struct err *e);
 /* Adds what depends on the pod's UUID, and writes its resolv.conf and its range of users. */

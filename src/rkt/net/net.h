@@ -26,8 +26,8 @@ struct net_want {
     enum dns_mode resolv;     /* DNS_DEFAULT: the first network that answers with the settings of a
                                  resolver has them written to the pod's file resolv.conf */
     const int *netns;         /* An empty network namespace to use. NULL: a new one is made. */
-    /* One network in place of `nets`: the path of its file, or NULL; directories with colons between
-     * them, where its plugins are looked for first; and its CNI_ARGS. */
+    /* One network in place of `nets`: the path of its file, or NULL; directories with colons
+     * between them, where its plugins are looked for first; and its CNI_ARGS. */
     const char *file, *file_plugins, *file_args;
     bool debug;
 };

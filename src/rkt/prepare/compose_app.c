@@ -187,14 +187,11 @@ static int add_lines(const struct compose *c, const char *name, words list, stru
 /* app_options_read says what is wrong with these. */
 static int set_options(const struct compose *c, const struct app_flags *f, struct pod_app *pa)
 {
-    const struct ac_pair rows[] = {{AC_STDIN, f->streams[0]},
-                                   {AC_STDOUT, f->streams[1]},
-                                   {AC_STDERR, f->streams[2]},
-                                   {AC_STDIN_ONCE, f->stdin_once ? "true" : NULL},
-                                   {AC_LOG_PATH, f->log_path},
-                                   {AC_PID, f->pid},
-                                   {AC_APPARMOR, f->apparmor},
-                                   {AC_PRIVILEGED, f->privileged ? "true" : NULL}};
+    const struct ac_pair rows[] = {
+        {AC_STDIN, f->streams[0]},  {AC_STDOUT, f->streams[1]},
+        {AC_STDERR, f->streams[2]}, {AC_STDIN_ONCE, f->stdin_once ? "true" : NULL},
+        {AC_LOG_PATH, f->log_path}, {AC_PID, f->pid},
+        {AC_APPARMOR, f->apparmor}, {AC_PRIVILEGED, f->privileged ? "true" : NULL}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].value && ac_pairs_set(c->a, &pa->annotations, rows[i].name, rows[i].value) < 0)
