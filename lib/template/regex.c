@@ -45,7 +45,7 @@ static size_t escape_hyphens(struct slice pattern, char *out)
     size_t n = 0;
 
     for (size_t i = 0; i < pattern.n; i++) {
-        const char c = (char)pattern.p[i], next = i + 1 < pattern.n ? (char)pattern.p[i + 1] : 0;
+        const char c = (char)pattern.p[i], next = (char)(i + 1 < pattern.n ? pattern.p[i + 1] : 0);
 
         if (c == '-' && follows_class)
             out[n++] = '\\';
@@ -287,12 +287,13 @@ int regex_fail(struct template_call *c, int code, const struct err *e)
 
 static int call_match(struct template_call *c)
 {
-    struct regex *r;
+    struct regex *r = NULL;
     struct err e;
     int found = regex_new(c->args[0].s, &r, &e);
 
     if (found < 0)
         return regex_fail(c, found, &e);
+    assert(r);
     found = regex_match(r, c->args[1].s, &e);
     regex_free(r);
     c->ret = value_bool(found > 0);
@@ -301,13 +302,14 @@ static int call_match(struct template_call *c)
 
 static int call_replace(struct template_call *c)
 {
-    struct regex *r;
+    struct regex *r = NULL;
     struct buf out;
     struct err e;
     int failure = regex_new(c->args[0].s, &r, &e);
 
     if (failure < 0)
         return regex_fail(c, failure, &e);
+    assert(r);
     buf_init(&out, c->arena->max);
     failure = regex_replace(r, c->args[2].s, c->args[1].s, &out, &e);
     regex_free(r);

@@ -57,7 +57,7 @@ static void print_member(const struct json *m)
         if (m->kind == JSON_ARR)
             printf(":(read_only:%s)", json_get_bool(it, "read_only", false) ? "true" : "false");
     }
-    putchar('\n');
+    (void)putchar('\n');
 }
 
 static int print_status(const struct app_command_flags *f, const struct view *v, struct arena *a,

@@ -44,8 +44,8 @@ static noreturn void child_main(const struct cri *cri, const struct job_spec *sp
     struct err e = {0};
 
     confine_end_with(server);
-    signal(SIGTERM, SIG_DFL);
-    signal(SIGINT, SIG_DFL);
+    (void)signal(SIGTERM, SIG_DFL);
+    (void)signal(SIGINT, SIG_DFL);
     if (result != RESULT_FD && dup3(result, RESULT_FD, O_CLOEXEC) < 0)
         _exit(1);
     close_range(RESULT_FD + 1, ~0U, 0);
@@ -168,6 +168,7 @@ void job_run(struct cri *cri, struct grpc_call *c, const struct job_spec *spec)
     } else if (c) {
         struct job_waiter *w = grpc_call_state(c);
         w->call = c;
+        assert(j);
         list_add_tail(&j->waiters, &w->link);
     }
 }

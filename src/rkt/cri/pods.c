@@ -15,10 +15,10 @@
 #define STORED_MAX    (16 << 20) /* bytes of a stored request, as of the request itself */
 #define NET_ARENA_MAX (4 << 20)
 #define STATUS_DIR    "stage1/rootfs/rkt/status"
-#define RETRY_MS      200 /* between readings of a pod that no event will announce the next change of \
-                           */
-#define CODE_LOST 255  /* The machine or all of the pod's processes went down under the container. \
-                        */
+/* A pod whose next change no event will announce is read at this interval. */
+#define RETRY_MS 200
+/* The machine or all of the pod's processes went down under the container. */
+#define CODE_LOST  255
 #define CODE_START 128 /* containerd's, for a container that could not be started */
 
 struct pods {
@@ -109,7 +109,7 @@ static int load(const struct pod *p, const char *path, const ProtobufCMessageDes
     const int r = file_read(p->fd, path, &bytes);
     ProtobufCMessage *m = r < 0 ? NULL : protobuf_c_message_unpack(kind, NULL, bytes.n, bytes.p);
 
-    memcpy(ret, &m, sizeof m);
+    memcpy(ret, &m, sizeof(void *));
     return r ?: m ? 0 : -EBADMSG;
 }
 

@@ -52,10 +52,12 @@ struct container {
     uint64_t layer_bytes, layer_inodes, layer_measured_ns; /* of its writable layer */
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): the first argument is declared. */
 #define pods_each(s, pods)                                                                         \
     for (struct sandbox *s = pods_next(pods, NULL); s; s = pods_next(pods, s))
 #define sandbox_each(c, s)                                                                         \
     for (struct container *c = sandbox_next(s, NULL); c; c = sandbox_next(s, c))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Reads all pods that a CRI server has made. */
 int pods_new(struct cri *cri, struct pods **ret, struct err *e);

@@ -116,7 +116,7 @@ static int check_request(const Cri__RunSandboxRequest *request, struct err *e)
 static int choose_network(const struct cri_conf *conf, struct arena *a,
                           struct word_list *annotations, struct err *e)
 {
-    const char *file, *path = "";
+    const char *file = NULL, *path = "";
     const int r = cni_find_conf(conf, a, &file, e);
 
     if (r < 0)

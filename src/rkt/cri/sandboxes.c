@@ -91,6 +91,7 @@ static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request,
     if (r < 0)
         return r;
     const struct pod *p = *ret;
+    assert(p);
     /* The containers' environments, which have secrets, are in its manifest. */
     if (fchmod(p->fd, 0700) < 0)
         return err_set(e, -errno, "close %s to others", p->path);

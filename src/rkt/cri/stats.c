@@ -20,12 +20,12 @@ enum value {
     RSS,
     FAULTS,
     MAJOR_FAULTS,
-    CGROUP_VALUES,
-    AVAILABLE = CGROUP_VALUES,
+    AVAILABLE,
     LAYER_BYTES,
     LAYER_INODES,
     VALUES
 };
+#define CGROUP_VALUES AVAILABLE /* Those before it are read from a cgroup. */
 
 /* The messages about one cgroup, which point to each other. */
 struct usage {

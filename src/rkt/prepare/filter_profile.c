@@ -143,9 +143,10 @@ static int add_rule(const struct profile *p, const struct json *rule)
     size_t included[2] = {0}, excluded[2] = {0};
     uint32_t action = 0;
     unsigned n = 0;
-    int r = comparisons ? read_action(rule, "action", "errnoRet", &action, p->e)
-                        : err_set(p->e, -ENOMEM, "read a rule");
 
+    if (!comparisons)
+        return err_set(p->e, -ENOMEM, "read a rule");
+    int r = read_action(rule, "action", "errnoRet", &action, p->e);
     r = r ?: check_lists(rule, (const char *const[]){"names", "args", NULL}, p->e);
     json_each (it, args)
         r = r ?: read_comparison(it, &comparisons[n++], p->e);
