@@ -7,13 +7,17 @@
 #include "net/iface.h"
 #include "rkt/net/plugins/plugin.h"
 
+/* CNI_IFNAME is ignored, as the standard plugin does, because a runtime gives eth0 to every
+ * network. */
+#define LO "lo"
+
 static int open_lo(struct plugin_call *c, struct iface *ret, struct err *e)
 {
     cleanup_close int ns = open(c->env.netns, O_RDONLY | O_CLOEXEC);
     cleanup_close int fd = ns < 0 ? -errno : iface_open_in(ns);
-    int r = fd < 0 ? fd : iface_get(fd, c->env.ifname, ret);
+    int r = fd < 0 ? fd : iface_get(fd, LO, ret);
 
-    return r < 0 ? err_set(e, r, "look at %s in %s", c->env.ifname, c->env.netns) : take_fd(&fd);
+    return r < 0 ? err_set(e, r, "look at %s in %s", LO, c->env.netns) : take_fd(&fd);
 }
 
 static void address_found(void *ctx, uint32_t index, const struct cidr *a)
@@ -35,11 +39,9 @@ static int add(struct plugin_call *c, struct cni_result *result, struct err *e)
     if (r == 0)
         r = iface_addresses(fd, lo.index, address_found, result);
     if (r < 0)
-        return err_set(e, r, "bring %s up", c->env.ifname);
-    result->ifaces[result->nifaces++] =
-        (struct cni_iface){.name = c->env.ifname,
-                           .mac = arena_dup(&c->a, lo.mac, strlen(lo.mac)),
-                           .sandbox = c->env.netns};
+        return err_set(e, r, "bring %s up", LO);
+    result->ifaces[result->nifaces++] = (struct cni_iface){
+        .name = LO, .mac = arena_dup(&c->a, lo.mac, strlen(lo.mac)), .sandbox = c->env.netns};
     if (c->has_prev)
         *result = c->prev; /* in a chain it is a guest */
     return 0;
@@ -58,7 +60,7 @@ static int check(struct plugin_call *c, struct err *e)
 
     if (fd < 0)
         return fd;
-    return lo.flags & IFF_UP ? 0 : err_set(e, ERR_UNAVAILABLE, "%s is down", c->env.ifname);
+    return lo.flags & IFF_UP ? 0 : err_set(e, ERR_UNAVAILABLE, "%s is down", LO);
 }
 
 int main(void)
