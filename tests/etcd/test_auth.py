@@ -617,6 +617,7 @@ def test_members_judge_alike(version):
             with refused(Code.FAILED_PRECONDITION):
                 login(ours, "root").UserAdd(name="bob", password="p")
         add_user(root if version == "3.4" else login(ours, "root"), "bob", "WRITE", b"in/bob/")
+        root = login(first, "root")  # The learner may have applied those changes before the leader has.
         root.Put(key=b"out", lease=root.LeaseGrant(ID=1, TTL=600).ID)
         for m, other in (first, ours), (ours, first):
             assert_guarded(m)
