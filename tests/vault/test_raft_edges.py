@@ -26,8 +26,9 @@ def disk():
 
 def leave_free(disk, size):
     fs = os.statvfs(disk)
-    with open(disk / "ballast", "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, fs.f_bavail * fs.f_frsize - size)
+    with open(disk / "ballast", "ab") as f:
+        if (surplus := fs.f_bavail * fs.f_frsize - size) > 0:
+            os.posix_fallocate(f.fileno(), f.tell(), surplus)
 
 
 def run_low(raft, first, disk):
@@ -35,8 +36,12 @@ def run_low(raft, first, disk):
     second = raft.new().start().join(first, non_voter=True)
     until(lambda: "installed a snapshot" in second.log)
     until(lambda: sum(f.stat().st_blocks * 512 for f in (first.storage / "raft/wal").iterdir()) >= 32 * MIB)
-    leave_free(disk, 28 * MIB)
-    until(lambda: first.client.write("kv/small", x=1).status == 500)
+
+    def refuses():
+        # The copy of the store that was sent as the snapshot may give its space back only now.
+        leave_free(disk, 28 * MIB)
+        return first.client.write("kv/small", x=1).status == 500
+    until(refuses)
 
 
 def test_writes_go_on_once_deletes_have_made_room_in_the_store(raft, disk):
