@@ -348,6 +348,20 @@ int io_server_listen(struct io_server *s, const char *host, uint16_t port, struc
                                ret_port, e);
 }
 
+int io_server_listen_address(struct io_server *s, const char *address, uint16_t *ret_port,
+                             struct err *e)
+{
+    const char *colon = strrchr(address, ':');
+    char *end = NULL;
+    const long port = colon ? strtol(colon + 1, &end, 10) : -1;
+
+    if (port < 0 || port > UINT16_MAX || end == colon + 1 || *end)
+        return err_say(e, ERR_USAGE, "expected HOST:PORT, not \"%s\"", address);
+    const struct slice name = slice_trim(slice_of(address, (size_t)(colon - address)), "[]");
+    cleanup_free char *host = xasprintf("%.*s", (int)name.n, (const char *)name.p);
+    return io_server_listen(s, host, (uint16_t)port, NULL, ret_port, e);
+}
+
 static void free_handle(uv_handle_t *h)
 {
     free(h);

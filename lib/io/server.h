@@ -70,6 +70,10 @@ int io_server_listen_at(struct io_server *s, const struct io_listen *at, uint16_
 /* The same for TCP. */
 int io_server_listen(struct io_server *s, const char *host, uint16_t port, struct tls_context *tls,
                      uint16_t *ret_port, struct err *e);
+/* The same without TLS, for an address as a flag gives it: "HOST:PORT", "[::1]:PORT" or ":PORT".
+ * Returns ERR_USAGE for any other form. */
+int io_server_listen_address(struct io_server *s, const char *address, uint16_t *ret_port,
+                             struct err *e);
 /* Accepts cleartext connections on a duplicate of a socket that already listens. */
 int io_server_listen_fd(struct io_server *s, int fd, struct err *e);
 /* Fails as io_server_listen would, for a program that must know this long before it can serve.

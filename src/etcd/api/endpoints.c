@@ -5,10 +5,11 @@
 #include "etcd/apply/alarm.h"
 #include "etcd/server/conf.h"
 #include "etcd/api/metrics_export.h"
-#include "etcd/api/metrics_methods.h"
+#include "etcd/api/client_versions.h"
 #include "etcd/api/routes.h"
 #include "etcd/api/v2/v2_api.h"
 #include "etcd/server/server.h"
+#include "wire/grpc/grpc_metrics.h"
 
 #define PAGE_MAX (1024u * 1024) /* bytes of an answer; /metrics takes about 150 KiB */
 
@@ -25,11 +26,16 @@ struct endpoints {
     struct grpc_methods *methods;
     struct gateway *gateway;                 /* NULL: turned off */
     struct v2_api *v2;                       /* likewise */
-    struct method_times *times;              /* NULL but with --metrics=extensive */
+    struct grpc_times *times;                /* NULL but with --metrics=extensive */
     uint64_t health[2];                      /* answers that were good, and bad */
     struct client_versions *clients;         /* NULL without methods */
     struct check_results results[2][CHECKS]; /* of /readyz, and of /livez */
 };
+
+static uint64_t now_ns(const void *app)
+{
+    return server_now_ns(app);
+}
 
 struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
 {
@@ -39,7 +45,7 @@ struct endpoints *endpoints_new(struct server *s, struct grpc_methods *methods)
     x->methods = methods;
     x->clients = methods ? client_versions_new(methods) : NULL;
     if (methods && server_conf(s)->metrics == ETCD_METRICS_EXTENSIVE)
-        x->times = method_times_new(methods);
+        x->times = grpc_times_new(methods, now_ns);
     if (methods && server_conf(s)->grpc_gateway)
         x->gateway = gateway_new(methods, api_routes,
                                  server_conf(s)->max_request_bytes + LIMIT_GRPC_OVERHEAD);
@@ -62,7 +68,7 @@ void endpoints_free(struct endpoints *x)
         return;
     gateway_free(x->gateway);
     v2_api_free(x->v2);
-    method_times_free(x->times);
+    grpc_times_free(x->times);
     client_versions_free(x->clients);
     free(x);
 }

@@ -8,8 +8,8 @@
 #include "etcd/server/conf.h"
 #include "base/metrics.h"
 #include "etcd/api/metrics_activity.h"
-#include "etcd/api/metrics_methods.h"
 #include "etcd/server/server.h"
+#include "wire/grpc/grpc_metrics.h"
 
 /* Everything the rows point at, taken at one moment. */
 struct values {
@@ -308,7 +308,7 @@ static int render_process(const struct values *v, struct buf *out)
 }
 
 void metrics_export(struct server *s, const struct grpc_methods *methods,
-                    const struct method_times *times, const uint64_t health[2], struct buf *out)
+                    const struct grpc_times *times, const uint64_t health[2], struct buf *out)
 {
     struct values v = {.health_successes = health[0], .health_failures = health[1]};
 
@@ -323,5 +323,5 @@ void metrics_export(struct server *s, const struct grpc_methods *methods,
     render_process(&v, out);
     server_peer_metrics(s, out);
     if (methods)
-        metrics_methods(methods, times, out);
+        grpc_metrics(methods, times, out);
 }

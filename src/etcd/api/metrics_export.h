@@ -8,11 +8,11 @@
 #include "wire/grpc/grpc.h"
 
 struct server;
-struct method_times; /* metrics_methods.h */
+struct grpc_times; /* wire/grpc/grpc_metrics.h */
 
 /* Appends the page to out. methods and times may be NULL. health: how often it was good, and bad.
  */
 void metrics_export(struct server *s, const struct grpc_methods *methods,
-                    const struct method_times *times, const uint64_t health[2], struct buf *out);
+                    const struct grpc_times *times, const uint64_t health[2], struct buf *out);
 
 #endif

@@ -1,8 +1,8 @@
 /* What the proxy answers in HTTP: its health and its metrics. */
 #include "base/clock.h"
 #include "base/metrics.h"
-#include "etcd/api/metrics_methods.h"
 #include "etcd/proxy/proxy.h"
+#include "wire/grpc/grpc_metrics.h"
 #include "wire/json/json.h"
 #include "wire/pb/pb.h"
 
@@ -83,7 +83,7 @@ static void metrics(struct proxy *p, struct http_exchange *x)
     cleanup_buf struct buf out = {.max = PAGE_BYTES};
 
     metrics_render(rows, ARRAY_LEN(rows), &out);
-    metrics_methods(p->methods, NULL, &out);
+    grpc_metrics(p->methods, NULL, &out);
     http_reply(x, 200, METRICS_CONTENT_TYPE, buf_slice(&out));
 }
 

@@ -228,19 +228,13 @@ static const struct grpc_method methods[] = {
 
 static int listen_at(struct server *s, const char *address, struct err *e)
 {
-    const char *colon = strrchr(address, ':');
-    char *end = NULL;
-    const long number = colon ? strtol(colon + 1, &end, 10) : -1;
     uint16_t port;
+    const int r = io_server_listen_address(s->io, address, &port, e);
 
-    if (number < 0 || number > UINT16_MAX || end == colon + 1 || *end)
-        return err_say(e, ERR_USAGE, "--listen: expected HOST:PORT, not \"%s\"", address);
-    const struct slice name = slice_trim(slice_of(address, (size_t)(colon - address)), "[]");
-    cleanup_free char *host = xasprintf("%.*s", (int)name.n, (const char *)name.p);
-    const int r = io_server_listen(s->io, host, (uint16_t)number, NULL, &port, e);
-    if (r == 0)
-        log_info("api", "listening", LOG_STR("host", host), LOG_U64("port", port));
-    return r;
+    if (r < 0)
+        return err_wrap(e, r, "--listen");
+    log_info("api", "listening", LOG_STR("address", address), LOG_U64("port", port));
+    return 0;
 }
 
 static int listen_all(struct server *s, struct err *e)

@@ -20,6 +20,8 @@ static const struct opt cri_opts[] = {
     OPT_BOOL("require-trust", struct cri_conf, require_trust,
              .help =
                  "run only images that are named by digest, or signed with a key of `rkt trust`"),
+    OPT_STR("metrics-address", struct cri_conf, metrics_address, .arg = "HOST:PORT",
+            .help = "serve Prometheus' metrics there, at /metrics"),
     OPT_END,
 };
 

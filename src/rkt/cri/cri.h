@@ -22,7 +22,7 @@ enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD };
 
 /* The flags of `rkt cri`. */
 struct cri_conf {
-    char *listen, *cni_conf_dir;
+    char *listen, *cni_conf_dir, *metrics_address;
     char **cni_bin_dirs;
     char **registry_mirrors; /* HOST=URL */
     int cgroup_driver;       /* enum cgroup_driver */
@@ -39,6 +39,7 @@ struct cri {
     struct pods *pods;
     struct images *images;
     struct streams *streams;
+    struct cri_metrics *metrics;
 };
 
 /* Serves until SIGTERM or SIGINT. Pods go on running after that. Returns 0 or a negative code. */

@@ -121,6 +121,11 @@ bool job_is_running(const struct cri *cri, const char *key)
     return find_job(cri->jobs, key);
 }
 
+size_t jobs_count(const struct jobs *jobs)
+{
+    return jobs->n;
+}
+
 static int start_job(struct cri *cri, const struct job_spec *spec, struct job **ret, struct err *e)
 {
     if (cri->jobs->n == JOBS_MAX)

@@ -34,6 +34,7 @@ void jobs_close(struct jobs *jobs);
  * for a job that nobody waits for. If no job can be started, done is called at once. */
 void job_run(struct cri *cri, struct grpc_call *c, const struct job_spec *spec);
 bool job_is_running(const struct cri *cri, const char *key);
+size_t jobs_count(const struct jobs *jobs);
 
 /* A method that calls job_run has this state_size and this on_cancel. */
 struct job_waiter {

@@ -15,6 +15,7 @@
 #include "rkt/cri/cgroup_driver.h"
 #include "rkt/cri/images.h"
 #include "rkt/cri/job.h"
+#include "rkt/cri/metrics.h"
 #include "rkt/cri/streams.h"
 #include "rkt/store/tree.h"
 
@@ -139,6 +140,7 @@ static void on_stopped(void *ctx)
 {
     struct cri *cri = ctx;
 
+    cri_metrics_close(cri->metrics);
     streams_close(cri->streams);
     jobs_close(cri->jobs);
     images_close(cri->images);
@@ -186,7 +188,8 @@ static int start(struct server *s, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         grpc_methods_add(s->methods, tables[i]);
     int r = pods_new(cri, &cri->pods, e) ?: images_new(cri, &cri->images, e);
-    r = r ?: streams_new(cri, &cri->streams, e) ?: listen_for_root(s, e) ?: sandboxes_sweep(cri, e);
+    r = r ?: streams_new(cri, &cri->streams, e) ?: cri_metrics_new(cri, s->methods, &cri->metrics, e);
+    r = r ?: listen_for_root(s, e) ?: sandboxes_sweep(cri, e);
     if (r < 0)
         return r;
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {

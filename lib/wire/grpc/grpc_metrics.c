@@ -1,14 +1,9 @@
-#include "etcd/api/metrics_methods.h"
+#include "wire/grpc/grpc_metrics.h"
 
 #include "base/metrics.h"
-#include "base/utf8.h"
-#include "etcd/server/server.h"
 #include "wire/grpc/grpc_text.h"
 
 #define METHODS_MAX 96
-/* Clients choose these labels. A version beyond either limit counts as "unknown". */
-#define VERSIONS_MAX      16
-#define VERSION_CHARS_MAX 15
 
 /* --- counts; all from the start, since a rate needs a first value, if it is 0 --- */
 
@@ -76,71 +71,9 @@ static void print_handled(const struct method_counts *m, struct buf *out)
     }
 }
 
-/* --- calls by the client's version --- */
-
-struct client_versions {
-    struct grpc_methods *methods;
-    size_t n;
-    struct client_version {
-        char text[VERSION_CHARS_MAX + 1];
-        uint64_t calls[2]; /* unary, and streams */
-    } list[VERSIONS_MAX];
-};
-
-static struct client_version *version_row(struct client_versions *v, struct slice text)
-{
-    if (text.n == 0)
-        return &v->list[0];
-    for (size_t i = 0; i < v->n; i++)
-        if (slice_eq_str(text, v->list[i].text))
-            return &v->list[i];
-    if (v->n == VERSIONS_MAX || text.n > VERSION_CHARS_MAX || !utf8_valid(text) ||
-        memchr(text.p, 0, text.n))
-        return &v->list[0];
-    memcpy(v->list[v->n].text, text.p, text.n);
-    return &v->list[v->n++];
-}
-
-static void call_started(void *ctx, const struct grpc_call *c)
-{
-    const struct grpc_method *m = grpc_call_method(c);
-
-    version_row(ctx, grpc_call_metadata(c, "client-api-version"))
-        ->calls[m->client_streaming || m->server_streaming]++;
-}
-
-struct client_versions *client_versions_new(struct grpc_methods *methods)
-{
-    struct client_versions *v = xmalloc(sizeof *v);
-
-    *v = (struct client_versions){methods, 1, {{"unknown"}}};
-    grpc_methods_on_start(methods, call_started, v);
-    return v;
-}
-
-void client_versions_free(struct client_versions *v)
-{
-    if (v)
-        grpc_methods_on_start(v->methods, NULL, NULL);
-    free(v);
-}
-
-void client_versions_metrics(const struct client_versions *v, struct buf *out)
-{
-    for (size_t i = 0; i < v->n; i++)
-        for (size_t stream = 0; stream < 2; stream++) {
-            const struct metric row = {"etcd_server_client_requests_total",
-                                       "Calls by the API version that the client names.",
-                                       METRIC_COUNTER, METRIC_U64(&v->list[i].calls[stream]),
-                                       METRIC_LABELS({"client_api_version", v->list[i].text},
-                                                     {"type", stream ? "stream" : "unary"})};
-            metrics_render_more(&row, i == 0 && !stream, out);
-        }
-}
-
 /* --- how long calls take --- */
 
-struct method_times {
+struct grpc_times {
     struct grpc_methods *methods;
     size_t n;
     struct {
@@ -149,14 +82,9 @@ struct method_times {
     } list[METHODS_MAX];
 };
 
-static uint64_t now_ns(const void *app)
-{
-    return server_now_ns(app);
-}
-
 static void add_method(void *ctx, const struct grpc_method_stats *s)
 {
-    struct method_times *t = ctx;
+    struct grpc_times *t = ctx;
 
     if (t->n == METHODS_MAX)
         return;
@@ -166,16 +94,16 @@ static void add_method(void *ctx, const struct grpc_method_stats *s)
 
 static void call_ended(void *ctx, const struct grpc_method *method, uint64_t took_ns)
 {
-    struct method_times *t = ctx;
+    struct grpc_times *t = ctx;
 
     for (size_t i = 0; i < t->n; i++)
         if (t->list[i].method == method)
             histogram_observe_ns(&t->list[i].seconds, took_ns);
 }
 
-struct method_times *method_times_new(struct grpc_methods *methods)
+struct grpc_times *grpc_times_new(struct grpc_methods *methods, uint64_t (*now_ns)(const void *app))
 {
-    struct method_times *t = xcalloc(1, sizeof *t);
+    struct grpc_times *t = xcalloc(1, sizeof *t);
 
     t->methods = methods;
     grpc_methods_stats(methods, add_method, t);
@@ -183,14 +111,14 @@ struct method_times *method_times_new(struct grpc_methods *methods)
     return t;
 }
 
-void method_times_free(struct method_times *t)
+void grpc_times_free(struct grpc_times *t)
 {
     if (t)
         grpc_methods_time(t->methods, NULL, NULL, NULL);
     free(t);
 }
 
-static void print_times(const struct method_times *t, struct buf *out)
+static void print_times(const struct grpc_times *t, struct buf *out)
 {
     for (size_t i = 0; i < t->n; i++) {
         char service[128];
@@ -207,8 +135,8 @@ static void print_times(const struct method_times *t, struct buf *out)
     }
 }
 
-void metrics_methods(const struct grpc_methods *methods, const struct method_times *times,
-                     struct buf *out)
+void grpc_metrics(const struct grpc_methods *methods, const struct grpc_times *times,
+                  struct buf *out)
 {
     struct method_counts *m = xcalloc(1, sizeof *m);
 
