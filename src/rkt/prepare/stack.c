@@ -28,6 +28,9 @@ static int mount_overlay(const char *lower, const char *upper, const char *work)
         r = set_option(fs, "upperdir", upper);
     if (r == 0)
         r = set_option(fs, "workdir", work);
+    /* Otherwise its unmounting would wait for all of the file system's writers. */
+    if (r == 0 && upper && fsconfig(fs, FSCONFIG_SET_FLAG, "volatile", NULL, 0) < 0)
+        r = -errno;
     if (r == 0 && fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         r = -errno;
     int fd = r < 0 ? r : fsmount(fs, FSMOUNT_CLOEXEC, upper ? 0 : MOUNT_ATTR_RDONLY);
