@@ -5,7 +5,7 @@ lib_http_client = static_library('http_client',
   'libcurl.c',
   include_directories: inc, dependencies: [dep_io, dep_curl.partial_dependency(compile_args: true, includes: true)])
 dep_http_client = declare_dependency(link_with: lib_http_client, dependencies: dep_io)
-# vault and rkt cannot do without libcurl. They link it, so that they do not start without it and their packages depend on it.
+# vault cannot do without libcurl. It links it, so that it does not start without it and its package depends on it.
 dep_http_client_linked = declare_dependency(dependencies: [dep_http_client, dep_curl],
   link_args: '-Wl,--push-state,--no-as-needed,-lcurl,--pop-state')
 

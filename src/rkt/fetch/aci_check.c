@@ -33,7 +33,7 @@ static int read_entry(struct tar *t, struct buf *out, struct err *e)
     size_t n;
     int r;
 
-    while ((r = archive_read_data_block(t->archive, &p, &n, &at)) == ARCHIVE_OK)
+    while ((r = libarchive()->read_data_block(t->archive, &p, &n, &at)) == ARCHIVE_OK)
         if (buf_append(out, p, n) < 0)
             return err_set(e, ERR_LIMIT, "the manifest is too large");
     return r == ARCHIVE_EOF ? 0 : err_set(e, ERR_MALFORMED, "the manifest cannot be read");
@@ -46,7 +46,7 @@ static int find_manifest(struct source from, struct buf *out, struct err *e)
     int r = tar_begin(&t, from, e);
 
     for (int i = 0; r == 0 && i < ENTRIES_MAX && (r = tar_next(&t, &entry, e)) > 0; i++) {
-        const char *name = archive_entry_pathname(entry);
+        const char *name = libarchive()->entry_pathname(entry);
         name = name && strncmp(name, "./", 2) == 0 ? name + 2 : name;
         if (name && strcmp(name, "manifest") == 0)
             return read_entry(&t, out, e);

@@ -43,7 +43,7 @@ static int copy_entry(struct tar *t, struct blob_writer *w, struct err *e)
     ssize_t n;
     int r = 0;
 
-    while (r == 0 && (n = archive_read_data(t->archive, piece, PIECE)) != 0)
+    while (r == 0 && (n = libarchive()->read_data(t->archive, piece, PIECE)) != 0)
         r = n < 0 ? err_set(e, ERR_MALFORMED, "the archive is damaged")
                   : blob_write(w, piece, (size_t)n, e);
     return r;
@@ -131,8 +131,8 @@ static int each_file(const struct layout *l,
         cleanup_tar struct tar t;
         r = tar_begin(&t, inflate_source(plain), e);
         while (r == 0 && (r = tar_next(&t, &entry, e)) > 0) {
-            const char *name = archive_entry_pathname(entry);
-            bool is_file = archive_entry_filetype(entry) == AE_IFREG && name;
+            const char *name = libarchive()->entry_pathname(entry);
+            bool is_file = libarchive()->entry_filetype(entry) == AE_IFREG && name;
             r = is_file ? see(ctx, &t, entry, strncmp(name, "./", 2) ? name : name + 2, e) : 0;
         }
     }
@@ -143,7 +143,7 @@ static int each_file(const struct layout *l,
 
 static bool is_json(struct tar *t, char *ret_first)
 {
-    return archive_read_data(t->archive, ret_first, 1) == 1 &&
+    return libarchive()->read_data(t->archive, ret_first, 1) == 1 &&
            (*ret_first == '{' || *ret_first == '[');
 }
 
@@ -156,7 +156,7 @@ static int read_document(struct layout *l, struct tar *t, char first, struct sli
 
     buf_init(&text, OCI_DOCUMENT_MAX);
     (void)buf_append_byte(&text, (uint8_t)first);
-    while ((n = archive_read_data(t->archive, piece, PIECE)) > 0)
+    while ((n = libarchive()->read_data(t->archive, piece, PIECE)) > 0)
         if (buf_append(&text, piece, (size_t)n) < 0)
             return 0; /* longer than any document */
     *ret = slice_of(arena_dup(&l->arena, text.p, text.n), text.n);
@@ -174,7 +174,7 @@ static int note_file(void *ctx, struct tar *t, struct archive_entry *entry, cons
         return err_set(e, ERR_LIMIT, "more than %d files in the archive", LAYOUT_FILES_MAX);
     struct layout_file *f = &l->files[l->nfiles++];
     f->name = arena_dup(&l->arena, name, strlen(name));
-    f->size = (uint64_t)archive_entry_size(entry);
+    f->size = (uint64_t)libarchive()->entry_size(entry);
     if (!f->name)
         return err_set(e, ERR_LIMIT, "the archive has too many files");
     return is_json(t, &first) ? read_document(l, t, first, &f->text, e) : 0;

@@ -9,9 +9,9 @@ lib_rkt_fetch = static_library('rkt_fetch',
   'layout_fetch.c', 'oci.c', 'partial.c', 'pgp.c', 'progress.c', 'reference.c', 'registry.c', 'registry_auth.c',
   'registry_layers.c', 'registry_signature.c', 'review.c', 'signature.c',
   include_directories: inc,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive, dep_crypto])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto])
 dep_rkt_fetch = declare_dependency(link_with: lib_rkt_fetch,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client_linked, dep_gpgme, dep_archive, dep_crypto])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto])
 
 unit_tests += [
   ['rkt', 'rkt_config', files('test_config.c'), dep_rkt_config],

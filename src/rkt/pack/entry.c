@@ -16,7 +16,8 @@ int entry_clear(int dir, const char *name)
 
 struct timespec entry_mtime(struct archive_entry *entry)
 {
-    return (struct timespec){archive_entry_mtime(entry), archive_entry_mtime_nsec(entry)};
+    return (struct timespec){libarchive()->entry_mtime(entry),
+                             libarchive()->entry_mtime_nsec(entry)};
 }
 
 static bool xattr_wanted(const struct unpacking *u, const char *name)
@@ -32,9 +33,9 @@ int entry_set_xattrs(const struct unpacking *u, struct archive_entry *entry, int
     const void *value;
     size_t n;
 
-    if (archive_entry_xattr_reset(entry) == 0)
+    if (libarchive()->entry_xattr_reset(entry) == 0)
         return 0;
-    while (archive_entry_xattr_next(entry, &name, &value, &n) == ARCHIVE_OK) {
+    while (libarchive()->entry_xattr_next(entry, &name, &value, &n) == ARCHIVE_OK) {
         if (!name || !xattr_wanted(u, name) || fsetxattr(fd, name, value, n, 0) == 0)
             continue;
         if (errno != EOPNOTSUPP || name[0] == 's') /* not every file system has user.* */
@@ -62,8 +63,8 @@ int entry_set_owner(const struct unpacking *u, int fd, uid_t uid, gid_t gid, mod
 static int set_looks(const struct unpacking *u, struct archive_entry *entry, int fd)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry_mtime(entry)};
-    int r = entry_set_owner(u, fd, (uid_t)archive_entry_uid(entry), (gid_t)archive_entry_gid(entry),
-                            archive_entry_perm(entry));
+    int r = entry_set_owner(u, fd, (uid_t)libarchive()->entry_uid(entry),
+                            (gid_t)libarchive()->entry_gid(entry), libarchive()->entry_perm(entry));
 
     r = r < 0 ? r : entry_set_xattrs(u, entry, fd); /* after chown, which takes capabilities away */
     return r < 0 ? r : futimens(fd, times) < 0 ? -errno : 0;
@@ -74,12 +75,13 @@ static int set_looks_at(const struct unpacking *u, struct archive_entry *entry, 
                         const char *name)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry_mtime(entry)};
-    bool is_link = archive_entry_filetype(entry) == AE_IFLNK;
+    bool is_link = libarchive()->entry_filetype(entry) == AE_IFLNK;
 
-    if (u->how->keep_owner && fchownat(dir, name, (uid_t)archive_entry_uid(entry),
-                                       (gid_t)archive_entry_gid(entry), AT_SYMLINK_NOFOLLOW) < 0)
+    if (u->how->keep_owner &&
+        fchownat(dir, name, (uid_t)libarchive()->entry_uid(entry),
+                 (gid_t)libarchive()->entry_gid(entry), AT_SYMLINK_NOFOLLOW) < 0)
         return -errno;
-    if (!is_link && fchmodat(dir, name, archive_entry_perm(entry) & 0777, 0) < 0)
+    if (!is_link && fchmodat(dir, name, libarchive()->entry_perm(entry) & 0777, 0) < 0)
         return -errno;
     return utimensat(dir, name, times, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
 }
@@ -114,12 +116,12 @@ static int count_bytes(struct unpacking *u, uint64_t more, struct err *e)
 /* A sparse file may hold data behind the size that it says it has. */
 static int write_content(struct unpacking *u, struct archive_entry *entry, int fd, struct err *e)
 {
-    int64_t size = archive_entry_size(entry), at, end = 0, counted = size;
+    int64_t size = libarchive()->entry_size(entry), at, end = 0, counted = size;
     const void *p;
     size_t n;
     int r;
 
-    while ((r = archive_read_data_block(u->tar.archive, &p, &n, &at)) == ARCHIVE_OK) {
+    while ((r = libarchive()->read_data_block(u->tar.archive, &p, &n, &at)) == ARCHIVE_OK) {
         int failure = at < 0 || at > INT64_MAX - (int64_t)n ? -EFBIG : 0;
         if (failure == 0 && at + (int64_t)n > counted) {
             failure = count_bytes(u, (uint64_t)(at + (int64_t)n - counted), e);
@@ -132,20 +134,21 @@ static int write_content(struct unpacking *u, struct archive_entry *entry, int f
         end = at + (int64_t)n;
     }
     if (r != ARCHIVE_EOF)
-        return err_say(e, -EBADMSG, "damaged archive (%s)", archive_error_string(u->tar.archive));
+        return err_say(e, -EBADMSG, "damaged archive (%s)",
+                       libarchive()->error_string(u->tar.archive));
     return end < size && ftruncate(fd, size) < 0 ? -errno : 0; /* a hole at the end */
 }
 
 static int make_file(struct unpacking *u, struct archive_entry *entry, int dir, const char *name,
                      struct err *e)
 {
-    int64_t size = archive_entry_size(entry);
+    int64_t size = libarchive()->entry_size(entry);
 
     int r = count_bytes(u, size < 0 ? UINT64_MAX : (uint64_t)size, e);
     if (r < 0)
         return r;
     cleanup_close int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC,
-                                  archive_entry_perm(entry) & 0777);
+                                  libarchive()->entry_perm(entry) & 0777);
     if (fd < 0)
         return -errno;
     r = write_content(u, entry, fd, e);
@@ -155,7 +158,7 @@ static int make_file(struct unpacking *u, struct archive_entry *entry, int dir, 
 static int make_symlink(struct unpacking *u, struct archive_entry *entry, int dir, const char *name,
                         struct err *e)
 {
-    const char *target = archive_entry_symlink(entry);
+    const char *target = libarchive()->entry_symlink(entry);
 
     if (!target || !*target)
         return err_say(e, -EBADMSG, "a link to nothing");
@@ -167,7 +170,8 @@ static bool device_wanted(const struct unpacking *u, struct archive_entry *entry
 {
     static const unsigned char wanted[][2] = {{1, 3}, {1, 5}, {1, 7}, {1, 8},
                                               {1, 9}, {5, 0}, {5, 2}};
-    dev_t major = archive_entry_rdevmajor(entry), minor = archive_entry_rdevminor(entry);
+    dev_t major = libarchive()->entry_rdevmajor(entry),
+          minor = libarchive()->entry_rdevminor(entry);
 
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
         if (wanted[i][0] == major && wanted[i][1] == minor)
@@ -180,7 +184,7 @@ static int make_device(struct unpacking *u, struct archive_entry *entry, int dir
 {
     if (!device_wanted(u, entry))
         return 0;
-    dev_t dev = makedev(archive_entry_rdevmajor(entry), archive_entry_rdevminor(entry));
+    dev_t dev = makedev(libarchive()->entry_rdevmajor(entry), libarchive()->entry_rdevminor(entry));
     return mknodat(dir, name, S_IFCHR | 0600, dev) < 0 ? -errno : set_looks_at(u, entry, dir, name);
 }
 
@@ -210,7 +214,7 @@ static make_fn *maker_of(struct archive_entry *entry)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(makers); i++)
-        if (makers[i].type == archive_entry_filetype(entry))
+        if (makers[i].type == libarchive()->entry_filetype(entry))
             return makers[i].make;
     return make_nothing;
 }

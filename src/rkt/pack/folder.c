@@ -20,9 +20,9 @@ static int note(struct unpacking *u, struct archive_entry *entry, const char *pa
     *l = (struct late){
         .path = copy,
         .mtime = entry_mtime(entry),
-        .uid = (uid_t)archive_entry_uid(entry),
-        .gid = (gid_t)archive_entry_gid(entry),
-        .mode = archive_entry_perm(entry),
+        .uid = (uid_t)libarchive()->entry_uid(entry),
+        .gid = (gid_t)libarchive()->entry_gid(entry),
+        .mode = libarchive()->entry_perm(entry),
     };
     *u->late_end = l;
     u->late_end = &l->next;
@@ -61,7 +61,7 @@ int folder_make(struct unpacking *u, struct archive_entry *entry, const char *pa
 {
     int r = *path ? make(u, path) : 0;
 
-    if (r == 0 && archive_entry_xattr_count(entry)) {
+    if (r == 0 && libarchive()->entry_xattr_count(entry)) {
         cleanup_close int fd = open_beneath(u->place.root, path, O_RDONLY | O_DIRECTORY);
         r = fd < 0 ? fd : entry_set_xattrs(u, entry, fd);
     }

@@ -1,7 +1,8 @@
 #include "rkt/pack/inflate.h"
 
-#include <archive.h>
 #include <pthread.h>
+
+#include "rkt/pack/libarchive.h"
 
 #define PIECES 8
 #define PIECE  (256 << 10)
@@ -45,7 +46,7 @@ static ssize_t read_from(struct archive *a, void *ctx, const void **ret_p)
     ssize_t n = source_next(&f->from, ret_p);
 
     if (n < 0)
-        archive_set_error(a, (int)-n, "%s", strerror((int)-n));
+        libarchive()->set_error(a, (int)-n, "%s", strerror((int)-n));
     return n < 0 ? -1 : n;
 }
 
@@ -81,14 +82,14 @@ static void read_rest(struct inflate *f)
 static ssize_t fill_all(struct inflate *f)
 {
     struct archive_entry *entry;
-    int r = archive_read_next_header(f->archive, &entry);
+    int r = libarchive()->read_next_header(f->archive, &entry);
 
     if (r == ARCHIVE_EOF) /* not a byte */
         return 0;
     if (r < ARCHIVE_WARN)
         return -EBADMSG;
     while (wait_for_room(f)) {
-        ssize_t n = archive_read_data(f->archive, f->pieces[f->filled % PIECES], PIECE);
+        ssize_t n = libarchive()->read_data(f->archive, f->pieces[f->filled % PIECES], PIECE);
         if (n < 0)
             return -EBADMSG;
         if (n == 0)
@@ -106,7 +107,7 @@ static void *run(void *ctx)
 
     pthread_mutex_lock(&f->lock);
     if (failure) {
-        const char *text = archive_error_string(f->archive);
+        const char *text = libarchive()->error_string(f->archive);
         snprintf(f->error, sizeof(f->error), "%s", text ? text : "not readable");
     }
     f->failure = failure;
@@ -118,18 +119,18 @@ static void *run(void *ctx)
 
 static int open_archive(struct inflate *f)
 {
-    struct archive *a = f->archive = archive_read_new();
+    struct archive *a = f->archive = libarchive()->read_new();
 
     if (!a)
         return -ENOMEM;
-    archive_read_support_format_raw(a);
-    archive_read_support_format_empty(a);
-    archive_read_support_filter_gzip(a);
-    archive_read_support_filter_bzip2(a);
-    archive_read_support_filter_xz(a);
-    archive_read_support_filter_zstd(a);
-    archive_read_set_read_callback(a, read_from);
-    archive_read_set_callback_data(a, f);
+    libarchive()->read_support_format_raw(a);
+    libarchive()->read_support_format_empty(a);
+    libarchive()->read_support_filter_gzip(a);
+    libarchive()->read_support_filter_bzip2(a);
+    libarchive()->read_support_filter_xz(a);
+    libarchive()->read_support_filter_zstd(a);
+    libarchive()->read_set_read_callback(a, read_from);
+    libarchive()->read_set_callback_data(a, f);
     return 0;
 }
 
@@ -138,7 +139,7 @@ static void *open_and_run(void *ctx)
 {
     struct inflate *f = ctx;
 
-    (void)archive_read_open1(f->archive); /* a failure comes back from the first read */
+    (void)libarchive()->read_open1(f->archive); /* a failure comes back from the first read */
     return run(f);
 }
 
@@ -154,7 +155,7 @@ int inflate_new(struct source from, struct inflate **ret, struct err *e)
     if (r == 0)
         r = -pthread_create(&f->thread, NULL, open_and_run, f);
     if (r < 0) {
-        archive_read_free(f->archive);
+        libarchive()->read_free(f->archive);
         free(f);
         return err_set(e, r, "start to decompress");
     }
@@ -171,7 +172,7 @@ void inflate_free(struct inflate *f)
     pthread_cond_signal(&f->moved);
     pthread_mutex_unlock(&f->lock);
     pthread_join(f->thread, NULL);
-    archive_read_free(f->archive);
+    libarchive()->read_free(f->archive);
     pthread_cond_destroy(&f->moved);
     pthread_mutex_destroy(&f->lock);
     free(f);

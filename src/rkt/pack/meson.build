@@ -1,5 +1,5 @@
 lib_rkt_pack = static_library('rkt_pack',
-  'build.c', 'build_oci.c', 'compare.c', 'entry.c', 'folder.c', 'hash.c', 'hashed.c', 'inflate.c', 'merge.c', 'name.c',
+  'build.c', 'build_oci.c', 'compare.c', 'entry.c', 'folder.c', 'hash.c', 'hashed.c', 'inflate.c', 'libarchive.c', 'merge.c', 'name.c',
   'oci_config.c', 'place.c', 'sink.c', 'source.c', 'tar.c', 'tar_out.c', 'tar_out_archive.c', 'tar_out_folder.c',
   'unpack.c',
   include_directories: inc, dependencies: [dep_rkt_appc, dep_ssl, dep_archive, dep_threads])

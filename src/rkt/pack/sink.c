@@ -1,9 +1,7 @@
 #include "rkt/pack/sink.h"
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/file.h"
+#include "rkt/pack/libarchive.h"
 
 static int write_fd(void *ctx, const void *p, size_t n)
 {
@@ -44,7 +42,7 @@ static ssize_t write_on(struct archive *a, void *ctx, const void *p, size_t n)
 
     s->failure = s->failure ? s->failure : sink_write(&s->to, p, n);
     if (s->failure)
-        archive_set_error(a, -s->failure, "%s", strerror(-s->failure));
+        libarchive()->set_error(a, -s->failure, "%s", strerror(-s->failure));
     return s->failure ? -1 : (ssize_t)n;
 }
 
@@ -52,7 +50,7 @@ static int write_deflated(void *ctx, const void *p, size_t n)
 {
     struct deflate_sink *s = ctx;
 
-    if (archive_write_data(s->archive, p, n) == (ssize_t)n)
+    if (libarchive()->write_data(s->archive, p, n) == (ssize_t)n)
         return 0;
     return s->failure ? s->failure : -EIO;
 }
@@ -61,18 +59,18 @@ static bool open_archive(struct deflate_sink *s)
 {
     struct archive *a = s->archive;
 
-    return a && archive_write_set_format_raw(a) == ARCHIVE_OK &&
-           archive_write_add_filter_gzip(a) == ARCHIVE_OK &&
-           archive_write_set_filter_option(a, "gzip", "timestamp", NULL) == ARCHIVE_OK &&
-           archive_write_set_bytes_in_last_block(a, 1) == ARCHIVE_OK &&
-           archive_write_open(a, s, NULL, write_on, NULL) == ARCHIVE_OK &&
-           archive_write_header(a, s->entry) == ARCHIVE_OK;
+    return a && libarchive()->write_set_format_raw(a) == ARCHIVE_OK &&
+           libarchive()->write_add_filter_gzip(a) == ARCHIVE_OK &&
+           libarchive()->write_set_filter_option(a, "gzip", "timestamp", NULL) == ARCHIVE_OK &&
+           libarchive()->write_set_bytes_in_last_block(a, 1) == ARCHIVE_OK &&
+           libarchive()->write_open(a, s, NULL, write_on, NULL) == ARCHIVE_OK &&
+           libarchive()->write_header(a, s->entry) == ARCHIVE_OK;
 }
 
 int deflate_sink_init(struct deflate_sink *s, struct sink to, struct sink *ret, struct err *e)
 {
-    *s = (struct deflate_sink){to, archive_write_new(), archive_entry_new(), 0};
-    archive_entry_set_filetype(s->entry, AE_IFREG);
+    *s = (struct deflate_sink){to, libarchive()->write_new(), libarchive()->entry_new(), 0};
+    libarchive()->entry_set_filetype(s->entry, AE_IFREG);
     if (!open_archive(s)) {
         deflate_sink_finish(s);
         return err_set(e, -ENOMEM, "start to compress");
@@ -83,9 +81,9 @@ int deflate_sink_init(struct deflate_sink *s, struct sink to, struct sink *ret, 
 
 int deflate_sink_finish(struct deflate_sink *s)
 {
-    int r = archive_write_close(s->archive);
+    int r = libarchive()->write_close(s->archive);
 
-    archive_write_free(s->archive);
-    archive_entry_free(s->entry);
+    libarchive()->write_free(s->archive);
+    libarchive()->entry_free(s->entry);
     return s->failure ? s->failure : r == ARCHIVE_OK ? 0 : -EIO;
 }

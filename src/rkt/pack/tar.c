@@ -26,27 +26,27 @@ static ssize_t read_from(struct archive *a, void *ctx, const void **ret_p)
         return read_padding(t, ret_p);
     t->bytes += n > 0 ? (uint64_t)n : 0;
     if (n < 0)
-        archive_set_error(a, (int)-n, "%s", strerror((int)-n));
+        libarchive()->set_error(a, (int)-n, "%s", strerror((int)-n));
     return n < 0 ? -1 : n;
 }
 
 int tar_begin(struct tar *t, struct source from, struct err *e)
 {
-    struct archive *a = archive_read_new();
+    struct archive *a = libarchive()->read_new();
 
     *t = (struct tar){.from = from, .archive = a};
     if (!a)
         return err_set(e, -ENOMEM, "read an archive");
-    archive_read_support_format_tar(a);
-    archive_read_support_format_empty(a);
-    if (archive_read_open(a, t, NULL, read_from, NULL) != ARCHIVE_OK)
-        return err_say(e, -EBADMSG, "no tar archive (%s)", archive_error_string(a));
+    libarchive()->read_support_format_tar(a);
+    libarchive()->read_support_format_empty(a);
+    if (libarchive()->read_open(a, t, NULL, read_from, NULL) != ARCHIVE_OK)
+        return err_say(e, -EBADMSG, "no tar archive (%s)", libarchive()->error_string(a));
     return 0;
 }
 
 int tar_next(struct tar *t, struct archive_entry **ret, struct err *e)
 {
-    int r = archive_read_next_header(t->archive, ret);
+    int r = libarchive()->read_next_header(t->archive, ret);
     const void *p;
     ssize_t n;
 
@@ -56,13 +56,13 @@ int tar_next(struct tar *t, struct archive_entry **ret, struct err *e)
         return n < 0 ? err_set(e, (int)n, "read the end of the archive") : 0;
     }
     if (r < ARCHIVE_WARN)
-        return err_say(e, -EBADMSG, "damaged archive (%s)", archive_error_string(t->archive));
-    t->size = (uint64_t)archive_entry_size(*ret);
+        return err_say(e, -EBADMSG, "damaged archive (%s)", libarchive()->error_string(t->archive));
+    t->size = (uint64_t)libarchive()->entry_size(*ret);
     return 1;
 }
 
 void tar_end(struct tar *t)
 {
-    archive_read_free(t->archive);
+    libarchive()->read_free(t->archive);
     t->archive = NULL;
 }

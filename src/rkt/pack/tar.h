@@ -4,10 +4,8 @@
 #ifndef RKT_PACK_TAR_H
 #define RKT_PACK_TAR_H
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/err.h"
+#include "rkt/pack/libarchive.h"
 #include "rkt/pack/source.h"
 
 struct tar {

@@ -22,16 +22,16 @@ static int place_name(const char *prefix, const char *name, char **ret, struct e
 static int rename_entry(struct archive_entry *entry, const char *prefix, struct err *e)
 {
     cleanup_free char *name = NULL, *target = NULL;
-    int r = place_name(prefix, archive_entry_pathname(entry), &name, e);
+    int r = place_name(prefix, libarchive()->entry_pathname(entry), &name, e);
 
     if (r < 0)
         return r;
-    archive_entry_copy_pathname(entry, name);
-    if (!archive_entry_hardlink(entry))
+    libarchive()->entry_copy_pathname(entry, name);
+    if (!libarchive()->entry_hardlink(entry))
         return 0;
-    r = place_name(prefix, archive_entry_hardlink(entry), &target, e);
+    r = place_name(prefix, libarchive()->entry_hardlink(entry), &target, e);
     if (r == 0)
-        archive_entry_copy_hardlink(entry, target);
+        libarchive()->entry_copy_hardlink(entry, target);
     return r;
 }
 
@@ -52,7 +52,7 @@ static int copy_content(struct tar_out *t, struct tar *from, int64_t size, struc
     size_t n;
     int r;
 
-    while ((r = archive_read_data_block(from->archive, &p, &n, &at)) == ARCHIVE_OK) {
+    while ((r = libarchive()->read_data_block(from->archive, &p, &n, &at)) == ARCHIVE_OK) {
         r = fill_hole(t, at - done, e);
         r = r < 0 || n == 0 ? r : tar_out_data(t, p, n, e);
         if (r < 0)
@@ -60,42 +60,44 @@ static int copy_content(struct tar_out *t, struct tar *from, int64_t size, struc
         done = at + (int64_t)n;
     }
     if (r != ARCHIVE_EOF)
-        return err_say(e, -EBADMSG, "damaged archive (%s)", archive_error_string(from->archive));
+        return err_say(e, -EBADMSG, "damaged archive (%s)",
+                       libarchive()->error_string(from->archive));
     return fill_hole(t, size - done, e);
 }
 
 /* Its name is the root's: that folder is written first, whether an archive has it or not. */
 static bool is_root(struct archive_entry *entry, const char *prefix)
 {
-    return strcmp(archive_entry_pathname(entry), *prefix ? prefix : ".") == 0;
+    return strcmp(libarchive()->entry_pathname(entry), *prefix ? prefix : ".") == 0;
 }
 
 static int write_root(struct tar_out *t, const char *prefix, struct err *e)
 {
-    struct archive_entry *entry = archive_entry_new();
+    struct archive_entry *entry = libarchive()->entry_new();
 
-    archive_entry_copy_pathname(entry, *prefix ? prefix : ".");
-    archive_entry_set_filetype(entry, AE_IFDIR);
-    archive_entry_set_perm(entry, 0755);
+    libarchive()->entry_copy_pathname(entry, *prefix ? prefix : ".");
+    libarchive()->entry_set_filetype(entry, AE_IFDIR);
+    libarchive()->entry_set_perm(entry, 0755);
     int r = tar_out_header(t, entry, e);
-    archive_entry_free(entry);
+    libarchive()->entry_free(entry);
     return r;
 }
 
 static int copy_entry(struct tar_out *t, struct tar *from, struct archive_entry *entry,
                       const char *prefix, struct err *e)
 {
-    int64_t size = archive_entry_size(entry);
+    int64_t size = libarchive()->entry_size(entry);
     int r = rename_entry(entry, prefix, e);
 
-    if (r < 0 || archive_entry_filetype(entry) == AE_IFSOCK || is_root(entry, prefix))
+    if (r < 0 || libarchive()->entry_filetype(entry) == AE_IFSOCK || is_root(entry, prefix))
         return r;
     if (size > (int64_t)UNPACK_BYTES_MAX)
-        return err_say(e, -EBADMSG, "'%s' is too large", archive_entry_pathname(entry));
-    archive_entry_sparse_clear(entry);
-    bool has_content = archive_entry_filetype(entry) == AE_IFREG && !archive_entry_hardlink(entry);
+        return err_say(e, -EBADMSG, "'%s' is too large", libarchive()->entry_pathname(entry));
+    libarchive()->entry_sparse_clear(entry);
+    bool has_content =
+        libarchive()->entry_filetype(entry) == AE_IFREG && !libarchive()->entry_hardlink(entry);
     if (!has_content)
-        archive_entry_set_size(entry, 0);
+        libarchive()->entry_set_size(entry, 0);
     r = tar_out_header(t, entry, e);
     return r < 0 || !has_content ? r : copy_content(t, from, size, e);
 }

@@ -1,6 +1,4 @@
 /* tar_out_folder: a folder into an archive. */
-#include <archive.h>
-#include <archive_entry.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -8,6 +6,7 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
+#include "rkt/pack/libarchive.h"
 #include "rkt/pack/name.h"
 #include "rkt/pack/tar_out.h"
 #include "rkt/pack/unpack.h"
@@ -54,7 +53,7 @@ static void add_xattrs(struct archive_entry *entry, int fd, uint8_t *value)
             continue;
         ssize_t size = fgetxattr(fd, name, value, XATTR_MAX);
         if (size >= 0)
-            archive_entry_xattr_add_entry(entry, name, value, (size_t)size);
+            libarchive()->entry_xattr_add_entry(entry, name, value, (size_t)size);
     }
 }
 
@@ -81,19 +80,19 @@ static int describe(struct walk *w, struct archive_entry *entry, int dir, const 
 {
     const char *link = linked_name(w->t, st, path);
 
-    archive_entry_copy_pathname(entry, *path ? path : ".");
-    archive_entry_copy_stat(entry, st);
-    archive_entry_set_size(entry, S_ISREG(st->st_mode) ? st->st_size : 0);
+    libarchive()->entry_copy_pathname(entry, *path ? path : ".");
+    libarchive()->entry_copy_stat(entry, st);
+    libarchive()->entry_set_size(entry, S_ISREG(st->st_mode) ? st->st_size : 0);
     if (link) {
-        archive_entry_set_size(entry, 0);
-        archive_entry_copy_hardlink(entry, link);
+        libarchive()->entry_set_size(entry, 0);
+        libarchive()->entry_copy_hardlink(entry, link);
     } else if (S_ISLNK(st->st_mode)) {
         char target[PATH_MAX];
         ssize_t n = readlinkat(dir, name, target, sizeof(target) - 1);
         if (n < 0)
             return err_set(w->e, -errno, "read the link '%s'", path);
         target[n] = 0;
-        archive_entry_copy_symlink(entry, target);
+        libarchive()->entry_copy_symlink(entry, target);
     }
     return link ? 1 : 0;
 }
@@ -102,13 +101,13 @@ static int describe(struct walk *w, struct archive_entry *entry, int dir, const 
 static int add_entry(struct walk *w, int dir, const char *name, const char *path, int fd,
                      const struct stat *st)
 {
-    struct archive_entry *entry = archive_entry_new();
+    struct archive_entry *entry = libarchive()->entry_new();
     int linked = describe(w, entry, dir, name, path, st);
 
     if (linked == 0)
         add_xattrs(entry, fd, w->piece);
     int r = linked < 0 ? linked : tar_out_header(w->t, entry, w->e);
-    archive_entry_free(entry);
+    libarchive()->entry_free(entry);
     return r < 0 || linked || !S_ISREG(st->st_mode) ? r : add_content(w, fd, path, st->st_size);
 }
 

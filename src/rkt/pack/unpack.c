@@ -142,8 +142,8 @@ static int take_hardlink(struct unpacking *u, const char *target, const char *pa
 static int take_entry(struct unpacking *u, struct archive_entry *entry, const char *path,
                       struct err *e)
 {
-    bool is_folder = archive_entry_filetype(entry) == AE_IFDIR;
-    const char *target = archive_entry_hardlink(entry);
+    bool is_folder = libarchive()->entry_filetype(entry) == AE_IFDIR;
+    const char *target = libarchive()->entry_hardlink(entry);
 
     if (!in_whitelists(u, path, is_folder))
         return 0;
@@ -167,7 +167,7 @@ static int take_all(struct unpacking *u, struct err *e)
         struct err inner = {0};
         if (++u->entries > UNPACK_ENTRIES_MAX)
             return err_say(e, -EBADMSG, "more than %d entries", UNPACK_ENTRIES_MAX);
-        r = path_of(u, archive_entry_pathname(entry), path, e);
+        r = path_of(u, libarchive()->entry_pathname(entry), path, e);
         if (r < 0)
             return r;
         r = r ? take_entry(u, entry, path, &inner) : 0;

@@ -32,9 +32,9 @@ static int read_manifest(struct tar *t, struct archive_entry *entry, struct buf 
     int64_t at;
     int r;
 
-    if (out->n || archive_entry_filetype(entry) != AE_IFREG)
+    if (out->n || libarchive()->entry_filetype(entry) != AE_IFREG)
         return err_say(e, -EBADMSG, "'manifest' has to be one file");
-    while ((r = archive_read_data_block(t->archive, &p, &n, &at)) == ARCHIVE_OK)
+    while ((r = libarchive()->read_data_block(t->archive, &p, &n, &at)) == ARCHIVE_OK)
         if (buf_append(out, p, n) < 0)
             return err_say(e, -EBADMSG, "the manifest is larger than %d KiB", MANIFEST_MAX >> 10);
     return r == ARCHIVE_EOF ? 0 : err_say(e, -EBADMSG, "the manifest cannot be read");
@@ -44,7 +44,7 @@ static int read_manifest(struct tar *t, struct archive_entry *entry, struct buf 
 static int see_entry(struct tar *t, struct archive_entry *entry, struct buf *manifest,
                      bool *has_rootfs, struct err *e)
 {
-    const char *name = archive_entry_pathname(entry);
+    const char *name = libarchive()->entry_pathname(entry);
 
     name = name ? name : "";
     if (strncmp(name, "./", 2) == 0)
@@ -56,7 +56,7 @@ static int see_entry(struct tar *t, struct archive_entry *entry, struct buf *man
     if (strncmp(name, "rootfs", 6) != 0 || (name[6] && name[6] != '/'))
         return err_say(e, -EBADMSG,
                        "'%.200s' does not belong there: only 'manifest' and 'rootfs' do", name);
-    if ((!name[6] || !name[7]) && archive_entry_filetype(entry) != AE_IFDIR)
+    if ((!name[6] || !name[7]) && libarchive()->entry_filetype(entry) != AE_IFDIR)
         return err_say(e, -EBADMSG, "'rootfs' has to be a folder");
     *has_rootfs = true;
     return 0;
