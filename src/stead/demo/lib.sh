@@ -101,7 +101,7 @@ begin() {
     '') ;;
     --keep) keep=true ;;
     *)
-        echo "usage: stead demo [etcd|vault|rkt|tools|net] [--keep]" >&2
+        echo "usage: stead demo [etcd|vault|rkt|tools|net|kubernetes] [--keep]" >&2
         exit 3
         ;;
     esac

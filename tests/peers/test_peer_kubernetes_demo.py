@@ -1,0 +1,66 @@
+"""`stead demo kubernetes` with the real programs, and what it leaves of itself."""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from harness.kubelet import beside
+from harness.node import CGROUPS
+from harness.process import scratch_dir
+from harness.ring import program
+from harness.rkt import DEFAULT_PATH, why_no_pods
+from originals import original
+
+pytestmark = pytest.mark.slow
+# The settings that kubelet and kube-proxy would like to change, and the mounts, links and rules.
+LOOK = """
+cd /proc/sys
+grep . vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/hostname kernel/keys/root_max* \
+    net/ipv4/ip_forward net/ipv4/conf/all/route_localnet
+cat /proc/self/mountinfo
+ip -o link
+iptables-save | grep -v '^#'
+"""
+
+
+def machine():
+    return subprocess.run(["sh", "-c", LOOK], capture_output=True, text=True, env={"PATH": DEFAULT_PATH}).stdout
+
+
+def traces(name):
+    """The cgroups that are named after the demo's directory, and the processes in them."""
+    found = [path for path, _, _ in os.walk(CGROUPS) if name in path]
+    for file in pathlib.Path("/proc").glob("[0-9]*/cgroup"):
+        with contextlib.suppress(OSError):
+            found += [file] if name in file.read_text() else []
+    return found
+
+
+@pytest.mark.parametrize("interrupt", [False, True], ids=["whole", "ctrl-c"])
+def test_the_demo_holds_and_leaves_nothing(interrupt, request):
+    apiserver, kubectl = original("PEER_KUBE_APISERVER"), original("PEER_KUBECTL")
+    missing = [str(name) for name in ("iptables", *beside(apiserver).values()) if not shutil.which(name, path=DEFAULT_PATH)]
+    if reason := why_no_pods() or ", ".join(f"no {name}" for name in missing):
+        pytest.skip(reason)
+    tmp, before, said = scratch_dir("demo"), machine(), ""
+    request.addfinalizer(lambda: shutil.rmtree(tmp))
+    # A proxy and a kubeconfig of the user's must not matter.
+    env = {"PATH": f"{os.path.dirname(kubectl)}:{DEFAULT_PATH}", "KUBERNETES_BIN": os.path.dirname(apiserver), "TMPDIR": tmp,
+           "http_proxy": "http://127.0.0.1:1", "https_proxy": "http://127.0.0.1:1", "KUBECONFIG": "/dev/null"}
+    with subprocess.Popen(["env", "--default-signal=INT", program("stead"), "demo", "kubernetes"], env=env, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as demo:
+        for line in demo.stdout:
+            said += line
+            if "$ kubectl exec" in line:
+                [name] = os.listdir(tmp)
+                assert any("kubepods" in str(trace) for trace in traces(name))
+                assert machine() == before
+                if interrupt:
+                    os.killpg(demo.pid, signal.SIGINT)
+    assert demo.returncode == (130 if interrupt else 0), said
+    assert interrupt or len({line.split()[-1] for line in said.splitlines() if "hello from web-" in line}) == 3
+    assert (machine(), traces(name), os.listdir(tmp)) == (before, [], [])
