@@ -15,6 +15,7 @@
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/guard.h"
 #include "rkt/engine/load.h"
+#include "rkt/engine/ready.h"
 #include "rkt/engine/record.h"
 #include "rkt/engine/relay.h"
 
@@ -150,6 +151,9 @@ static void read_up(struct monitor *m)
     close(take_fd(&m->up));
     if (m->events >= 0)
         read_events(m);
+    if (!m->failure.code && ready_was_killed(m->pid, m->app->app->post_stop))
+        err_say(&m->failure, -ECANCELED, "app \"%s\" has ended before its program was executed",
+                m->app->name);
     m->state = m->failure.code ? APP_FAILED : APP_RUNNING;
     if (m->state == APP_FAILED)
         return;
@@ -309,17 +313,20 @@ static const char *reason_of(const struct monitor *m, int code, bool out_of_memo
 /* Whoever sees the exit code finds all of the app's output in its log. */
 static int finish(struct monitor *m, const char **ret_reason)
 {
-    const int code = process_exit_code(process_wait(m->pid));
     const bool out_of_memory = cgroup_ran_out_of_memory(&m->app->cgroups);
 
+    /* This ends the handlers, which may hold the pipe. The app's process is inspected after it. */
     remove_cgroups(m);
     if (m->up >= 0)
         read_up(m);
+    const int code = process_exit_code(process_wait(m->pid));
     for (int i = 0; i < 2; i++) {
         for (int k = 0; k < LAST_READS_MAX && read_output(m, i); k++)
             ;
         stream_end(&m->streams[i]);
     }
+    if (out_of_memory && m->failure.code == -ECANCELED)
+        err_wrap(&m->failure, -ECANCELED, "out of memory");
     *ret_reason = reason_of(m, code, out_of_memory);
     return code;
 }

@@ -5,12 +5,20 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 
+#include "base/file.h"
 #include "base/notify.h"
 
 #define SOCKET_ENV   "NOTIFY_SOCKET"
 #define MESSAGE_MAX  4096 /* bytes, as systemd takes them */
 #define MESSAGES_MAX 512  /* in a row: an app that never stops sending is not all there is */
+
+/* The kernel's flags of a process, which ps(1) shows too. Both change before a process that exits
+ * or executes a program closes its descriptors. */
+#define PF_EXITING    0x04
+#define PF_FORKNOEXEC 0x40
+#define STAT_MAX      2048 /* bytes of /proc/PID/stat, which has a name and some fifty numbers */
 
 static char *manager; /* a copy, since the environment is blotted out when the pod runs */
 
@@ -38,6 +46,30 @@ bool ready_read(int fd, bool *all)
            1) /* to its end: nobody may write to a pipe that is closed */
         *all = false;
     return n == 0 || (errno != EAGAIN && errno != EINTR);
+}
+
+/* They are the seventh field after the name. Returns 0 if they cannot be read. */
+static unsigned long flags_of(pid_t pid)
+{
+    cleanup_free char *path = xasprintf("/proc/%d/stat", (int)pid);
+    cleanup_buf struct buf text = {.max = STAT_MAX};
+    const char *at = file_read(AT_FDCWD, path, &text) < 0 ? NULL : buf_cstr(&text);
+
+    at = at ? strrchr(at, ')') : NULL;
+    for (int i = 0; at && i < 7; i++)
+        at = strchr(at + 1, ' ');
+    return at ? strtoul(at, NULL, 10) : 0;
+}
+
+bool ready_was_killed(pid_t child, bool stays)
+{
+    const unsigned long flags = flags_of(child);
+    siginfo_t end;
+
+    if (!stays)
+        return flags & PF_FORKNOEXEC;
+    return flags & PF_EXITING && waitid(P_PID, (id_t)child, &end, WEXITED | WNOWAIT) == 0 &&
+           end.si_code != CLD_EXITED;
 }
 
 int ready_listen(int dev, const char *name, struct err *e)

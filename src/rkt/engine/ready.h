@@ -9,6 +9,8 @@
 #ifndef RKT_ENGINE_READY_H
 #define RKT_ENGINE_READY_H
 
+#include <sys/types.h>
+
 #include "base/err.h"
 
 /* Opens the pipe if somebody wants to be told (base/notify.h); else both ends are -1. What this
@@ -17,6 +19,9 @@ int ready_open(int *ret_read, int *ret_write, struct err *e);
 /* Reads what there is; *all becomes false when an app cannot run. True when there will be no more.
  */
 bool ready_read(int fd, bool *all);
+/* The pipe also ends when its holder is killed. This tells whether that has happened to a child
+ * that has not been waited for. stays: it executes no program itself, but forks the app's. */
+bool ready_was_killed(pid_t child, bool stays);
 /* Makes an app's socket in the pod's /dev, given as a descriptor; any user may send to it. Its
  * descriptor, or a negated errno. */
 int ready_listen(int dev, const char *name, struct err *e);
