@@ -107,6 +107,10 @@ class Cri:
         self.process.send_signal(number)
         return self.process.wait(TIMEOUT_S)
 
+    def children(self):
+        """The processes of the jobs and commands that run."""
+        return [int(pid) for pid in pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split()]
+
     def __getattr__(self, method):
         """The keyword `deadline` is in seconds. With `later` the result is a future."""
         if method not in RUNTIME | IMAGES:

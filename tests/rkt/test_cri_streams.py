@@ -77,8 +77,29 @@ def test_exec_sync_runs_as_the_container_does(node):
     assert (result.out, result.err, result.exit_code) == (b"33\n/etc\n", b"wrong", 3)
     assert node.sync("kill -9 $$").exit_code == 137
     assert node.sync("sleep 1000 & echo left").out == b"left\n"
-    missing = node.cri.ExecSync(id=node.container, cmd=["/missing"])
-    assert missing.exit_code != 0 and b"/missing" in missing.err
+    assert [node.sync(f"exit {code}").exit_code for code in (203, 254)] == [203, 254]
+    assert node.sync("ls /proc/$$/fd; true").out.split() == [b"0", b"1", b"2"]
+
+
+def test_a_command_that_was_not_executed_has_a_reason_and_no_exit_code(node):
+    homeless = node.cri.start(node.sandbox, "rmdir /home/gone; echo up; exec sleep 1000", working_dir="/home/gone")
+    until(lambda: "up" in node.cri.output(homeless))
+    for container, program, reason in (node.container, "/missing", "/missing"), (node.container, "/etc", "folder"), (homeless, "/bin/sh", "/home/gone"):
+        error = node.cri.ExecSync(id=container, cmd=[program], later=True).exception()
+        assert error.code().name == "UNKNOWN" and reason in error.details()
+        for transport, tty in (Spdy, False), (WebSocket, True):
+            with connect(transport, node.cri.Exec(id=container, cmd=[program], has_stdout=True, tty=tty).url, ["stdout"], tty) as client:
+                streams = client.finish()
+            status = json.loads(streams["error"])
+            assert status["reason"] == "InternalError" and reason in status["message"] and not streams.get("stdout")
+
+
+def test_a_command_whose_engine_is_killed_has_no_exit_code(node):
+    call = node.sync("sleep 4323; true", later=True)
+    until(lambda: node.runs("4323"))
+    engine, = node.cri.children()
+    os.kill(engine, signal.SIGKILL)
+    assert "status 137" in call.exception().details()
 
 
 def test_exec_sync_kills_its_command_after_the_timeout_or_a_cancel(node):

@@ -23,7 +23,7 @@ struct exec_spec {
 
 struct exec {
     const struct exec_ops *ops;
-    /* How it has ended, once read has returned 0. */
+    /* How it has ended, once read has returned 0. After a failure there is no exit code. */
     int exit_code;
     struct err failure;
 };

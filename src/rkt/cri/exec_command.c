@@ -2,10 +2,13 @@
 #include "rkt/cri/exec.h"
 
 #include <fcntl.h>
+#include <sys/wait.h>
 #include <termios.h>
 
 #include "base/process.h"
+#include "base/utf8.h"
 #include "rkt/cri/stream_fd.h"
+#include "rkt/engine/engine.h"
 
 #define COMMANDS_MAX 1024 /* Each is three processes. 110 pods have a few hundred probes. */
 #define KILL_MS      2000 /* The engine has this long to kill the command and exit. */
@@ -15,6 +18,7 @@ struct command {
     pid_t pid;
     struct stream_fd *process; /* NULL once it has been reaped */
     struct stream_fd *stdio[3];
+    int report; /* the pipe of ENTER_REPORT_FD */
     bool tty, wanted[3];
     int last_read; /* The two outputs take turns. */
     uv_timer_t kill_timer;
@@ -41,11 +45,30 @@ static void on_closed(uv_handle_t *timer)
     free(timer->data);
 }
 
+/* kubelet counts any exit code against a probe, so none is given that is not the command's. */
+static void take_result(struct command *c)
+{
+    const int status = process_wait(c->pid), code = process_exit_code(status);
+    cleanup_close int report = take_fd(&c->report);
+    char text[ERR_MSG_MAX] = "";
+    const bool has_begun = read(report, text, sizeof text - 1) > 0 && !text[0];
+    char *reason = text + has_begun;
+
+    utf8_tame(reason, strlen(reason), false);
+    if (*reason)
+        err_say(&c->base.failure, -ENOEXEC, "%s", reason);
+    else if (!has_begun || !WIFEXITED(status))
+        err_say(&c->base.failure, -EIO, "rkt-stage1 has ended with status %d %s", code,
+                has_begun ? "while the command ran" : "before the command began");
+    else
+        c->base.exit_code = code;
+}
+
 static void on_process_end(void *ctx)
 {
     struct command *c = ctx;
 
-    c->base.exit_code = process_exit_code(process_wait(c->pid));
+    take_result(c);
     stream_fd_close(&c->process);
     uv_timer_stop(&c->kill_timer);
     if (c->on_event)
@@ -137,6 +160,7 @@ static const struct exec_ops command_ops = {command_read, command_write, command
 
 struct stdio {
     int ours[3], theirs[3];
+    int report[2]; /* a pipe */
 };
 
 static void stdio_close(struct stdio *s)
@@ -145,6 +169,8 @@ static void stdio_close(struct stdio *s)
         cleanup_close_p(&s->ours[i]);
         cleanup_close_p(&s->theirs[i]);
     }
+    cleanup_close_p(&s->report[0]);
+    cleanup_close_p(&s->report[1]);
 }
 
 /* Without a pipe for it, the input is /dev/null. */
@@ -177,7 +203,7 @@ static bool open_terminal(struct stdio *s)
     return s->ours[STDIN_FILENO] >= 0 && tcsetattr(master, TCSANOW, &modes) == 0;
 }
 
-static int start_engine(const struct cri *cri, const struct exec_spec *spec, const int stdio[3],
+static int start_engine(const struct cri *cri, const struct exec_spec *spec, const struct stdio *s,
                         pid_t *ret, struct err *e)
 {
     cleanup_pod struct pod *pod = NULL;
@@ -190,7 +216,7 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
     cleanup_free char *path = xasprintf("%s/rkt-stage1", cri->rkt->libexec);
     cleanup_free char *pid = xasprintf("--pid=%d", (int)c->sandbox->pid);
     cleanup_free char *app = xasprintf("--appname=%s", c->id);
-    const char *const first[] = {path, "enter", pid, app, "--as-app", "--"};
+    const char *const first[] = {path, "enter", pid, app, "--as-app", "--report", "--"};
     cleanup_free const char **argv = xcalloc(ARRAY_LEN(first) + spec->ncmd + 1, sizeof *argv);
 
     for (size_t i = 0; i < ARRAY_LEN(first) + spec->ncmd; i++)
@@ -199,7 +225,8 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
                                       .env =
                                           (const char *[]){spec->tty ? "TERM=xterm" : NULL, NULL},
                                       .dir = pod->path,
-                                      .stdio = stdio,
+                                      .stdio = s->theirs,
+                                      .fd3 = &s->report[1],
                                       .own_group = true,
                                       .parent_death_signal = SIGTERM};
     return process_start(&conf, ret, e);
@@ -207,14 +234,15 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
 
 int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **ret, struct err *e)
 {
-    __attribute__((cleanup(stdio_close))) struct stdio s = {{-1, -1, -1}, {-1, -1, -1}};
+    __attribute__((cleanup(stdio_close))) struct stdio s = {{-1, -1, -1}, {-1, -1, -1}, {-1, -1}};
     pid_t pid = 0;
 
     if (ncommands >= COMMANDS_MAX)
         return err_say(e, ERR_LIMIT, "%d commands are running already", COMMANDS_MAX);
-    if (!(spec->tty ? open_terminal(&s) : open_pipes(&s, spec->streams[STDIN_FILENO])))
+    if (!(spec->tty ? open_terminal(&s) : open_pipes(&s, spec->streams[STDIN_FILENO])) ||
+        pipe2(s.report, O_CLOEXEC | O_NONBLOCK) < 0)
         return err_set(e, -errno, "make the command's input and output");
-    const int r = start_engine(cri, spec, s.theirs, &pid, e);
+    const int r = start_engine(cri, spec, &s, &pid, e);
     if (r < 0)
         return r;
     close(take_fd(&s.theirs[STDOUT_FILENO])); /* This leaves a descriptor for the pidfd. */
@@ -228,6 +256,7 @@ int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **re
     *c = (struct command){.base.ops = &command_ops,
                           .pid = pid,
                           .process = stream_fd_new(&cri->loop, pidfd, on_process_end, c),
+                          .report = take_fd(&s.report[0]),
                           .tty = spec->tty,
                           .on_event = spec->on_event,
                           .ctx = spec->ctx};

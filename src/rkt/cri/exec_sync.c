@@ -55,10 +55,11 @@ static void keep_output(struct sync *s, const struct control_message *m)
 static void respond(const struct sync *s)
 {
     Cri__ExecSyncResponse response = CRI__EXEC_SYNC_RESPONSE__INIT;
-    struct err e = {0};
+    struct err e = s->exec->failure;
 
-    if (s->timed_out) {
+    if (s->timed_out)
         err_say(&e, -ETIMEDOUT, "the command timed out after %" PRId64 "s", s->timeout_s);
+    if (e.code < 0) {
         cri_fail(s->call, e.code, &e);
         return;
     }

@@ -32,6 +32,11 @@
  * means that there is no limit. */
 #define STOP_MS_NONE (-1)
 
+/* With --report, `enter` gets a pipe as this descriptor. It writes a NUL byte there when the
+ * command's process exists, and the reason, in place of a message on stderr, if the command cannot
+ * be executed. So the exit status is the command's only if the pipe holds just that byte. */
+#define ENTER_REPORT_FD 3
+
 /* The flags of `run`, which are the contract's (interface version 6), and ours at its end. */
 struct settings {
     bool debug, interactive, is_mutable;
@@ -48,6 +53,7 @@ struct settings {
     uint64_t signal;         /* kill */
     uint64_t pid;            /* enter */
     bool as_app;             /* enter */
+    bool reports;            /* enter */
     char *appname;
 };
 enum ipc { IPC_AUTO, IPC_PRIVATE, IPC_PARENT };

@@ -98,7 +98,7 @@ static pid_t start_command(const struct visit *v, struct err *e)
 
 struct host { /* this side of the visit */
     struct console console;
-    int events, signals;
+    int events, signals, report;
     bool wants_terminal;
 };
 
@@ -137,7 +137,7 @@ static void take_terminal(struct host *h)
         return;
     h->wants_terminal = false;
     if (console_terminal(&h->console, fd, &e) < 0)
-        visit_fail(&e);
+        visit_fail(h->report, &e);
 }
 
 /* Whether the command has ended. */
@@ -189,7 +189,7 @@ static int join_cgroups(struct visit *v, struct err *e)
 
 static int visit(struct visit *v, struct err *e)
 {
-    struct host h = {.events = -1};
+    struct host h = {.events = -1, .report = v->report};
     int r = open_host(&h, v, e);
 
     if (r < 0)
@@ -225,6 +225,7 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
     struct arena a;
 
     v.as_app = s->as_app;
+    v.report = s->reports ? ENTER_REPORT_FD : -1;
     arena_init(&a, PLAN_MAX);
     int r = load_app(&a, s->appname ?: "",
                      &(struct settings){.best_effort_limits = true,
@@ -244,6 +245,8 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
         r = join_cgroups(&v, e);
     if (r >= 0)
         r = visit(&v, e);
+    if (r < 0 && s->reports)
+        visit_fail(v.report, e);
     arena_deinit(&a);
     return r;
 }

@@ -45,6 +45,8 @@ static const struct opt options[] = {
     OPT_U64("pid", struct settings, pid, .help = "enter: the pod's process"),
     OPT_BOOL("as-app", struct settings, as_app,
              .help = "enter: with the app's user, groups and working directory"),
+    OPT_BOOL("report", struct settings, reports,
+             .help = "enter: say on descriptor 3 whether the command was executed"),
     OPT_STR("appname", struct settings, appname, .help = "enter, kill: the app"),
     OPT_END,
 };

@@ -18,11 +18,14 @@
 
 static int up = -1; /* closed by a program that begins: ready.h */
 
+static bool is_quiet; /* Whoever reads that pipe shows the reason of a failure. */
+
 static noreturn void fail(struct err *e, int code)
 {
     if (up >= 0)
         (void)!write(up, e->msg, strlen(e->msg));
-    dprintf(STDERR_FILENO, "rkt: %s\n", e->msg);
+    if (!is_quiet)
+        dprintf(STDERR_FILENO, "rkt: %s\n", e->msg);
     _exit(code);
 }
 
@@ -79,11 +82,13 @@ static noreturn void find_and_execute(const struct plan_app *app, const char *co
 }
 
 noreturn void program_visit(const struct plan_app *app, const struct confine *c,
-                            const char *const *argv, int go, pid_t *ret)
+                            const char *const *argv, int go, int report, pid_t *ret)
 {
     char path[PATH_MAX], begin;
     struct err e = {0};
 
+    up = report;
+    is_quiet = report >= 0;
     find_program(app, argv[0], path);
     if (confine_self(c, NULL, &e) < 0)
         fail(&e, EXIT_ENGINE);

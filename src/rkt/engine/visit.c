@@ -14,11 +14,13 @@
 #include "rkt/engine/console.h"
 #include "rkt/engine/engine.h"
 #include "rkt/engine/guard.h"
+#include "rkt/engine/inside.h"
 #include "rkt/engine/program.h"
 
-noreturn void visit_fail(const struct err *e)
+noreturn void visit_fail(int report, const struct err *e)
 {
-    dprintf(STDERR_FILENO, "enter: %s\n", e->msg);
+    if (report < 0 || write(report, e->msg, strlen(e->msg)) < 0)
+        dprintf(STDERR_FILENO, "enter: %s\n", e->msg);
     _exit(EXIT_ENGINE);
 }
 
@@ -89,11 +91,10 @@ static noreturn void maker_main(const struct visit *v, int go)
     struct err e = {0};
 
     if ((v->as_app && take_account(v->app, &c, &e) < 0) || prepare_maker(v, &e) < 0)
-        visit_fail(&e);
-    if (go != 3 && dup3(go, 3, O_CLOEXEC) < 0)
-        _exit(EXIT_ENGINE);
-    close_range(4, ~0U, 0);
-    program_visit(v->app, &c, v->argv, 3, (pid_t *)(uintptr_t)command);
+        visit_fail(v->report, &e);
+    int kept[] = {go, v->report};
+    app_keep_only(kept, v->report < 0 ? 1 : 2);
+    program_visit(v->app, &c, v->argv, kept[0], kept[1], (pid_t *)(uintptr_t)command);
 }
 
 static void end_command(int sig)
@@ -160,7 +161,7 @@ noreturn void visit_main(const struct visit *v)
 
     if (apparmor_set_on_exec(v->app->options.apparmor, &e) < 0 || join(v, &e) < 0 ||
         prepare_host(v, &e) < 0)
-        visit_fail(&e);
+        visit_fail(v->report, &e);
     guard_retitle(v->app->name);
     if (pipe2(go, O_CLOEXEC) < 0)
         _exit(EXIT_ENGINE);
@@ -170,6 +171,8 @@ noreturn void visit_main(const struct visit *v)
     int code = maker < 0 ? EXIT_ENGINE : await(maker);
     if (*command > 0)
         lead_group(v->stdio[0] < 0);
+    if (*command > 0 && v->report >= 0)
+        (void)!write(v->report, "", 1);
     if (*command > 0 && write(go[1], "", 1) != 1) /* had we ended before, it would not begin */
         _exit(EXIT_ENGINE);
     close_range(0, ~0U, 0); /* the command's input and output are its own */

@@ -18,6 +18,7 @@ struct visit {
     int target; /* pidfd of the app's process */
     int pid_ns; /* the app's PID namespace */
     int events, stdio[3];
+    int report; /* ENTER_REPORT_FD or -1 */
     struct cgroup_set cgroups;
     uint64_t caps_max;
     bool own_users;
@@ -30,6 +31,6 @@ struct visit {
  * The command ends when our parent does. */
 noreturn void visit_main(const struct visit *v);
 /* Says why there is no command, and ends. */
-noreturn void visit_fail(const struct err *e);
+noreturn void visit_fail(int report, const struct err *e);
 
 #endif
