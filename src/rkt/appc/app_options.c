@@ -1,5 +1,7 @@
 #include "rkt/appc/app_options.h"
 
+#include "rkt/appc/docker.h"
+#include "rkt/appc/stopping.h"
 #include "rkt/appc/types.h"
 
 #define PID_OF_APP        "app:"
@@ -59,12 +61,16 @@ static int read_streams(const struct reading *rd, struct app_options *o)
     return mode < 0 ? mode : read_bool(rd, AC_STDIN_ONCE, &o->stdin_once);
 }
 
+static bool is_pid1(const struct ac_pairs *annotations)
+{
+    return strcasecmp(ac_pairs_get(annotations, AC_PID1) ?: "", "true") == 0;
+}
+
 static int read_pid(const struct reading *rd, struct app_options *o)
 {
     const char *value = ac_pairs_get(rd->annotations, AC_PID);
-    const char *pid1 = ac_pairs_get(rd->annotations, AC_PID1);
 
-    o->pid = pid1 && strcasecmp(pid1, "true") == 0 ? APP_PID_OWN : APP_PID_POD;
+    o->pid = is_pid1(rd->annotations) ? APP_PID_OWN : APP_PID_POD;
     if (value && o->pid == APP_PID_OWN)
         return err_say(rd->e, ERR_CONFIG, "--pid and --pid1 exclude each other");
     if (!value || strcmp(value, "pod") == 0)
@@ -150,8 +156,23 @@ static int check_handlers(const struct pod_app *app, const struct app_options *o
     if (!app->app || !(app->app->pre_start || app->app->post_stop) || o->pid == APP_PID_OWN ||
         o->pid == APP_PID_HOST)
         return 0;
-    return err_say(e, ERR_CONFIG,
-                   "in a mutable pod, an app with event handlers needs --pid1 or --pid=host");
+    return err_say(e, ERR_CONFIG, "in a mutable pod, an app with event handlers needs %s--pid=host",
+                   app->app->post_stop ? "" : "--pid1 or ");
+}
+
+int app_check_process(const struct pod_app *app, struct err *e)
+{
+    const char *timeout = ac_pairs_get(&app->annotations, DOCKER_STOP_TIMEOUT);
+
+    if (timeout && stop_timeout_parse(timeout, &(uint64_t){0}) < 0)
+        return err_say(e, ERR_CONFIG,
+                       DOCKER_STOP_TIMEOUT ": expected seconds or a duration, found \"%.32s\"",
+                       timeout);
+    if (is_pid1(&app->annotations) && app->app->post_stop)
+        return err_say(e, ERR_CONFIG,
+                       "--pid1 does not work with a post-stop handler, which would be killed when "
+                       "process 1 ends");
+    return 0;
 }
 
 int app_options_read(struct arena *a, const struct pod_app *app, struct app_options *ret,

@@ -38,6 +38,9 @@ struct app_options {
         cgroup_conf; /* Files of its cgroups, which may be missing if a '-' precedes them. */
 };
 
+/* Refuses what no stage1 of ours could start, in a pod of any kind. Returns 0 or ERR_CONFIG. */
+int app_check_process(const struct pod_app *app, struct err *e);
+
 /* The result lies in the arena or is borrowed from the app. Returns 0, ERR_CONFIG with the flag
  * that is wrong, or ERR_LIMIT if the arena is used up. */
 int app_options_read(struct arena *a, const struct pod_app *app, struct app_options *ret,

@@ -123,15 +123,9 @@ static int plan_process(const struct pod_app *pa, struct plan_app *ret, struct e
     ret->pid1 = is_true(&pa->annotations, AC_PID1);
     ret->stop_signal = plan_signal(ac_pairs_get(&pa->annotations, DOCKER_STOP));
     ret->stop_timeout_ns = STOP_TIMEOUT_DEFAULT_NS;
-    if (timeout && stop_timeout_parse(timeout, &ret->stop_timeout_ns) < 0)
-        return err_set(e, ERR_CONFIG,
-                       DOCKER_STOP_TIMEOUT ": expected seconds or a duration, found \"%.32s\"",
-                       timeout);
-    if (ret->pid1 && pa->app->post_stop)
-        return err_set(e, ERR_CONFIG,
-                       "--pid1 does not work with a post-stop handler, which would be killed when "
-                       "process 1 ends");
-    return 0;
+    if (timeout)
+        (void)stop_timeout_parse(timeout, &ret->stop_timeout_ns);
+    return app_check_process(pa, e);
 }
 
 int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app *pa, bool lenient,

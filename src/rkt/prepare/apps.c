@@ -95,7 +95,20 @@ static int add_volumes(const struct prepare *p, const struct pod *pod, struct po
     return r;
 }
 
-static int add_app(const struct prepare *p, struct pod_manifest *m, struct err *e)
+static int check_options(const struct pod *pod, struct arena *a, const struct pod_app *app,
+                         struct err *e)
+{
+    struct app_options o;
+    const int r = app_options_read(a, app, &o, e);
+
+    if (r == 0 && o.pid == APP_PID_HOST &&
+        faccessat(pod->fd, "private-users-prepared", F_OK, 0) == 0)
+        return err_say(e, ERR_CONFIG, "--pid=host does not work in a pod with --private-users");
+    return r;
+}
+
+static int add_app(const struct prepare *p, const struct pod *pod, struct pod_manifest *m,
+                   struct err *e)
 {
     const struct pod_app *app = p->pod->manifest.apps;
 
@@ -108,7 +121,7 @@ static int add_app(const struct prepare *p, struct pod_manifest *m, struct err *
     if (!m->apps)
         return err_say(e, ERR_LIMIT, "the pod's manifest is too large");
     m->apps[m->napps++] = *app;
-    return compose_check_names(m, e) ?: app_options_read(p->a, app, &(struct app_options){0}, e);
+    return compose_check_names(m, e) ?: check_options(pod, p->a, app, e);
 }
 
 int apps_add(const struct prepare *wanted, const struct pod *pod, struct err *e)
@@ -122,7 +135,7 @@ int apps_add(const struct prepare *wanted, const struct pod *pod, struct err *e)
     if (r < 0)
         return err_set(e, r, "read the pod's file \"" MUTABLE_FILE "\"");
     p.copy_roots = slice_eq_str(buf_slice(&roots), MUTABLE_COPY);
-    r = pod_read_manifest(pod, p.a, &m, e) ?: add_app(&p, &m, e) ?: add_volumes(&p, pod, &m, e);
+    r = pod_read_manifest(pod, p.a, &m, e) ?: add_app(&p, pod, &m, e) ?: add_volumes(&p, pod, &m, e);
     if (r < 0)
         return r;
     /* The app's section `app` is completed with its user here, before the manifest is written. */

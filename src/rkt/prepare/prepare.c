@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/file.h"
+#include "rkt/appc/app_options.h"
 #include "rkt/pod/mutable.h"
 #include "rkt/prepare/copy.h"
 #include "rkt/prepare/filter.h"
@@ -192,7 +193,7 @@ static int make_app(const struct prepare *p, int podfd, size_t i, struct err *e)
     char path[PATH_MAX];
 
     snprintf(path, sizeof path, "appsinfo/%s", app->name);
-    int r = make_dirs(podfd, path, e);
+    int r = app_check_process(app, e) ?: make_dirs(podfd, path, e);
     snprintf(path, sizeof path, "appsinfo/%s/manifest", app->name);
     if (r == 0)
         r = put(p, podfd, path, image->manifest_text, e);
