@@ -9,6 +9,7 @@ import test_app
 from harness.engine import engine_binary, probe_binary
 from harness.mounts import full_disk, small_disk
 from harness.pods import WAITS
+from harness.reach import need_others_reach
 from harness.rkt import TIMEOUT_S
 from harness.wait import until
 from test_escape import ATTEMPTS
@@ -70,6 +71,35 @@ def test_an_app_is_not_running_before_its_program_is_executed(rkt, pod):
     assert not pod.status(app).get("started_at")
 
 
+@pytest.mark.parametrize("flag, names", [("--pid1", ["pre-start"]), ("--pid=host", ["pre-start", "post-stop"])])
+def test_a_start_fails_if_the_app_is_killed_before_its_program_is_executed(rkt, pod, flag, names):
+    app = pod.add("true", flag, section={"eventHandlers": [{"name": name, "exec": ["/bin/sh", "-c", WAITS]} for name in names]})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        start = pool.submit(pod, "start", app, status=254)
+        until(lambda: "up" in pod.log(app))
+        pod("stop", app, "--timeout=0")
+        assert "before its program was executed" in start.result().err
+    assert not pod.status(app).get("started_at")
+
+
+def test_an_app_that_could_never_start_is_not_added(rkt, new_pod):
+    need_others_reach(rkt.dir)
+    pod, after = new_pod("--private-users"), {"eventHandlers": [{"name": "post-stop", "exec": ["/bin/true"]}]}
+    for flag, section, reason in [("--pid1", after, "post-stop"), ("--pid=pod", after, "needs --pid=host"), ("--pid=host", None, "--private-users"),
+                                  ("--mnt-volume=name=v,kind=empty,target=/", None, "/"), ("--mnt-volume=name=v,kind=empty,target=/proc/a", None, "/proc")]:
+        assert reason in pod.add("true", flag, section=section, status=254)
+    assert not list(rkt.folder(pod.uuid).glob("appsinfo/*"))
+
+
+def test_a_state_that_cannot_be_read_is_an_error(rkt, pod):
+    app = pod.start(WAITS)
+    (rkt.folder(pod.uuid) / "name").mkdir()
+    assert "Is a directory" in rkt("status", "db", status=254).err and "Is a directory" in rkt("list").err
+    (rkt.folder(pod.uuid) / "name").rename(rkt.folder(pod.uuid) / f"stage1/rootfs/rkt/status/{app}")
+    assert "Is a directory" in pod("status", app, status=1).err and "Is a directory" in rkt("status", pod.uuid, status=254).err
+    (rkt.folder(pod.uuid) / f"stage1/rootfs/rkt/status/{app}").rmdir()
+
+
 def test_a_command_that_runs_as_the_app_has_its_oom_score(rkt, pod):
     pod.start(WAITS, "--oom-score-adj=998")
     assert rkt("app", "exec", "--as-app", pod.uuid, "/bin/sh", "-c", "cat /proc/self/oom_score_adj").out == "998\n"
@@ -118,8 +148,9 @@ def test_a_start_that_is_killed_at_any_step_leaves_only_an_exit_code(rkt, failin
         pod = new_pod()
         monkeypatch.delenv("RKT_FAIL_AT")
         app = pod.add("exit 3", flag, "--memory=64Mi")
-        pod("start", app, status=None)
+        started = pod("start", app, status=None).status == 0
         code = pod.exited(app)["exit_code"]
+        assert role == "monitor" or started == (code == 3), step
         assert code in (3, 132, 137, 255) and not [group for group in rkt.left_cgroups() if app in group.split(pod.uuid)[-1]], step
         pod("rm", app)
         assert pod.end() == 0
@@ -137,7 +168,7 @@ def test_start_stop_and_rm_race_with_each_other_and_with_the_pods_end(rkt, pod):
         results[len(steps) * 2 // 3].result()
         assert pod.end("--timeout=0") == 0
     for step, result in zip(steps, (r.result() for r in results)):
-        assert result.status == 0 or any(text in result.err for text in ("running", "cannot find app", "stopping", "join the pod", "copy the pod's")), (step, result)
+        assert result.status == 0 or any(text in result.err for text in ("running", "cannot find app", "stopping", "join the pod", "copy the pod's", "ended before")), (step, result)
     assert rkt("app", "list", "--no-legend", pod.uuid).out == ""
     assert not [path for app in apps for path in rkt.folder(pod.uuid).rglob(f"{app}*")]
 

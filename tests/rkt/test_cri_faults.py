@@ -1,4 +1,6 @@
 """`rkt cri` after a crash of itself or of the machine, in races, and on a full disk."""
+import ctypes
+import fcntl
 import os
 import re
 import signal
@@ -12,6 +14,12 @@ from harness.mounts import full_disk, small_disk
 from harness.wait import until
 
 cri, waiting, write_network = test_cri.cri, test_cri.waiting, test_cri.write_network
+
+
+def exchange(one, other):
+    """Puts a directory in place of a file, or back, with no moment at which there is neither."""
+    at_cwd, rename_exchange = -100, 2
+    assert ctypes.CDLL(None).renameat2(at_cwd, bytes(one), at_cwd, bytes(other), rename_exchange) == 0
 
 
 def remove_all(rkt, cri):
@@ -72,6 +80,51 @@ def test_files_that_a_power_cut_has_emptied(rkt, cri, pattern):
     assert all(c.state == EXITED for c in cri.ListContainers().containers)
     cri.RemovePodSandbox(id=sandbox)
     assert rkt.folder(sandbox) is None
+
+
+@pytest.mark.parametrize("victim", ["job", "server"])
+def test_a_container_that_was_half_made_or_half_removed_goes(rkt, cri, victim):
+    sandbox = cri.sandbox()
+    folder, kept, half_made = rkt.folder(sandbox), cri.create(sandbox, "true"), cri.create(sandbox, "true")
+    (folder / "appsinfo" / half_made / "cri-container").unlink()
+    (folder / "appsinfo" / ("a" * 64)).mkdir()
+    with open(folder / "mutable") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        call = cri.CreateContainer(sandbox_id=sandbox, config=cri.container_config("true"), later=True)
+        until(cri.children)
+        if victim == "job":
+            os.kill(cri.children()[0], signal.SIGKILL)
+            assert call.exception()
+        else:
+            cri.end(signal.SIGKILL)
+            cri.serve()
+    until(lambda: os.listdir(folder / "appsinfo") == [kept])
+    assert rkt("app", "list", "--no-legend", sandbox).out.split() == [kept, "created"] and not list(folder.rglob(f"{half_made}*"))
+
+
+def test_a_container_whose_state_cannot_be_read_stays_as_it_was(rkt, cri):
+    sandbox = cri.sandbox()
+    ended, runs = cri.start(sandbox, "exit 3"), waiting(cri, sandbox)
+    cri.exited(ended)
+    code = rkt.folder(sandbox) / "stage1/rootfs/rkt/status" / ended
+    (rkt.dir / "aside").mkdir()
+    exchange(code, rkt.dir / "aside")
+    cri.StopContainer(id=runs)
+    assert cri.status(ended).exit_code == 3 and "cannot read a pod" in cri.log
+    exchange(code, rkt.dir / "aside")
+
+
+@pytest.mark.parametrize("name", ["cri-sandbox", "ppid"])
+def test_a_sandbox_that_a_new_server_cannot_read_is_found_later(rkt, cri, name):
+    sandbox = cri.sandbox()
+    cri.end()
+    path = rkt.folder(sandbox) / name
+    path.rename(rkt.dir / "aside")
+    path.mkdir()
+    cri.serve()
+    assert "cannot read a pod" in cri.log
+    exchange(path, rkt.dir / "aside")
+    until(lambda: [item.id for item in cri.ListPodSandbox(filter=dict(state={})).items] == [sandbox])
 
 
 def test_a_container_that_an_operator_removes_is_gone(rkt, cri):

@@ -71,22 +71,25 @@ static int append(struct api_call *c, const struct arena *a, const ProtobufCMess
     return 0;
 }
 
-static void describe_app(const struct pod *p, const struct pod_app *from, struct arena *a,
-                         V1alpha__App *app)
+static int describe_app(const struct pod *p, const struct pod_app *from, struct arena *a,
+                        V1alpha__App *app, struct err *e)
 {
     const V1alpha__Image image =
         image_summary(a, from->image_id, from->image_name, &from->image_labels);
     struct app_seen seen;
+    const int r = pod_app_seen(p, from->name, &seen, e);
 
-    pod_app_seen(p, from->name, &seen);
     app->name = api_text(from->name);
     app->image = arena_dup(a, &image, sizeof image);
     app->annotations = new_pairs(a, &from->annotations, &app->n_annotations);
     app->exit_code = seen.exited ? seen.code : -1;
+    if (r < 0)
+        return r;
     if (seen.started_ns && !seen.exited && p->state == POD_RUNNING)
         app->state = V1ALPHA__APP_STATE__APP_STATE_RUNNING;
     else if (seen.exited || (p->state != POD_RUNNING && p->state != POD_PREPARED))
         app->state = V1ALPHA__APP_STATE__APP_STATE_EXITED;
+    return 0;
 }
 
 static int describe_networks(const struct pod *p, struct arena *a, V1alpha__Pod *pod, struct err *e)
@@ -139,12 +142,12 @@ static int describe_pod(const struct pod *p, bool detail, struct arena *a, V1alp
     pod->annotations = new_pairs(a, &m.annotations, &pod->n_annotations);
     pod->apps = new_list(a, &v1alpha__app__descriptor, m.napps, &pod->n_apps);
     for (size_t i = 0; i < pod->n_apps; i++)
-        describe_app(p, &m.apps[i], a, pod->apps[i]);
+        r = describe_app(p, &m.apps[i], a, pod->apps[i], e) ?: r;
     if (detail) {
         const struct slice text = pod_manifest_text(a, &m, false);
         pod->manifest = PB_BYTES(text);
     }
-    if (p->state == POD_RUNNING || p->state == POD_EXITED)
+    if (r == 0 && (p->state == POD_RUNNING || p->state == POD_EXITED))
         r = describe_networks(p, a, pod, e);
     return r < 0 || p->state != POD_RUNNING ? r : describe_cgroup(p, a, pod, e);
 }
@@ -161,10 +164,14 @@ int api_list_pods(struct api_call *c, struct err *e)
     item.pod = &pod;
     arena_init(&a, API_ARENA_MAX);
     for (size_t i = 0; r == 0 && i < index.n; i++) {
-        cleanup_pod struct pod *p = pod_open(c->rkt, index.ids[i].place, index.ids[i].uuid);
+        cleanup_pod struct pod *p = NULL;
         struct err why = {0};
-        if (!p) /* It is gone, or this user may not open it. */
+        const int opened = pod_open(c->rkt, index.ids[i].place, index.ids[i].uuid, &p, e);
+        if (opened < 0) {
+            /* A pod that is gone, or that this user may not open, is left out. */
+            r = opened == -ENOENT || opened == -EACCES ? 0 : opened;
             continue;
+        }
         arena_reset(&a);
         if (describe_pod(p, request->detail, &a, &pod, &why) < 0)
             log_warn("api", "a pod is listed in part", LOG_STR("pod", p->uuid),

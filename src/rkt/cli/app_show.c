@@ -92,7 +92,7 @@ static int show(const struct rkt *r, const struct app_command_flags *f, int argc
 
     arena_init(&a, VIEW_MEMORY_MAX);
     int result = pod_from_args(r, argc, argv, NULL, &p, e);
-    result = result ?: view_read(p, &a, &v, e) ?: print(f, &v, &a, e);
+    result = result ?: view_read(p, &a, &v, e) ?: view_read_apps(&v, &a, e) ?: print(f, &v, &a, e);
     arena_deinit(&a);
     if (result == 0 || result == ERR_USAGE)
         return result;

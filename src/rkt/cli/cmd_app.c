@@ -36,9 +36,12 @@ int app_find_running(const struct rkt *r, const char *word, struct pod **ret, st
 
     while (result == 0 && clock_mono_ns(&clock_system) - start < time_to_wait_ns(*ret)) {
         nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
-        struct pod *again = pod_open(r, PLACE_EMBRYO, (*ret)->uuid);
-        if (!again)
-            break;
+        struct pod *again;
+        result = pod_open(r, PLACE_EMBRYO, (*ret)->uuid, &again, e);
+        if (result == -ENOENT)
+            return err_say(e, -ESRCH, "pod \"%s\" isn't currently running", (*ret)->uuid);
+        if (result < 0)
+            return result;
         pod_close(*ret);
         *ret = again;
     }

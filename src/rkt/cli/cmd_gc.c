@@ -98,9 +98,15 @@ static int each(struct collection *c, enum pod_place place,
     int rc = pod_list(c->r, place, place, &ids, &n, e);
 
     for (size_t i = 0; i < n; i++) {
-        cleanup_pod struct pod *p = pod_open(c->r, place, ids[i].uuid);
-        if (p)
+        cleanup_pod struct pod *p = NULL;
+        struct err why = {0};
+        const int opened = pod_open(c->r, place, ids[i].uuid, &p, &why);
+        if (opened == 0) {
             act(c, p);
+        } else if (opened != -ENOENT) {
+            cli_note("%s", why.msg);
+            c->failures++;
+        }
     }
     return rc;
 }

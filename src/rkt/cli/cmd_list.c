@@ -92,6 +92,9 @@ static int add_pod(struct listing *l, const struct pod *p, struct arena *a, stru
             add_row(l, &v, &v.manifest.apps[i], i == 0, a);
         return 0;
     }
+    r = view_read_apps(&v, a, e);
+    if (r < 0)
+        return r;
     struct slice text = json_text(a, view_json(&v, a));
     if (!text.p || arena_failed(a))
         return err_set(e, -ENOMEM, "pod \"%s\"", p->uuid);
@@ -107,9 +110,10 @@ static void add_all(struct listing *l, const struct rkt *r, const struct pod_id 
 
     arena_init(&a, VIEW_MEMORY_MAX);
     for (size_t i = 0; i < n; i++) {
-        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
+        cleanup_pod struct pod *p = NULL;
         struct err e = {0};
-        if (p && add_pod(l, p, &a, &e) < 0)
+        const int rc = pod_open(r, ids[i].place, ids[i].uuid, &p, &e);
+        if (p ? add_pod(l, p, &a, &e) < 0 : rc != -ENOENT)
             add_error(l, &e);
         arena_reset(&a);
     }
@@ -122,8 +126,9 @@ static bool any_has_name(const struct rkt *r, const struct pod_id *ids, size_t n
     char name[POD_NAME_MAX];
 
     for (size_t i = 0; i < n; i++) {
-        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
-        if (p && pod_name_read(p, name))
+        cleanup_pod struct pod *p = NULL;
+        if (pod_open(r, ids[i].place, ids[i].uuid, &p, NULL) == 0 &&
+            pod_name_read(p, name, NULL) == 0 && *name)
             return true;
     }
     return false;

@@ -22,11 +22,12 @@ static void wait_for_engine(const struct pod *p)
         nanosleep(&pause, NULL);
 }
 
-static bool still_runs(const struct rkt *r, const struct pod *p)
+static bool may_still_run(const struct rkt *r, const struct pod *p)
 {
-    cleanup_pod struct pod *now = pod_open(r, PLACE_RUN, p->uuid);
+    cleanup_pod struct pod *now = NULL;
+    const int rc = pod_open(r, PLACE_RUN, p->uuid, &now, NULL);
 
-    return now && now->state == POD_RUNNING;
+    return now ? now->state == POD_RUNNING : rc != -ENOENT;
 }
 
 static int stop(const struct rkt *r, const struct pod *p, const struct stop_flags *f, struct err *e)
@@ -59,7 +60,7 @@ static int stop_one(const struct rkt *r, struct pod *p, void *ctx)
     }
     wait_for_engine(p);
     int rc = stop(r, p, ctx, &e);
-    if (rc < 0 && !still_runs(r, p)) /* it has ended by itself meanwhile */
+    if (rc < 0 && !may_still_run(r, p)) /* it has ended by itself meanwhile */
         rc = 0;
     if (rc < 0)
         cli_note("error stopping \"%s\": %s", p->uuid, e.msg);

@@ -14,34 +14,33 @@
 /* ---- waiting ----------------------------------------------------------------------------------
  */
 
-typedef bool (*pod_test)(const struct pod *p);
+/* Returns 1, 0 or a negative code. */
+typedef int (*pod_test)(const struct pod *p, struct err *e);
 
 /* A pod that is only prepared may still run: its end is waited for as well. */
-static bool has_ended(const struct pod *p)
+static int has_ended(const struct pod *p, struct err *e)
 {
     return p->state != POD_EMBRYO && p->state != POD_PREPARING && p->state != POD_PREPARED &&
            p->state != POD_RUNNING;
 }
 
 /* Every app runs, or the pod is past that. */
-static bool is_ready(const struct pod *p)
+static int is_ready(const struct pod *p, struct err *e)
 {
     struct arena a;
     struct pod_manifest m = {0};
     struct app_seen seen;
 
-    if (has_ended(p))
+    if (has_ended(p, e))
         return true;
     if (p->state != POD_RUNNING)
         return false;
     if (pod_is_mutable(p) == 1)
         return pod_pid(p) > 0;
     arena_init(&a, VIEW_MEMORY_MAX);
-    bool ready = pod_read_manifest(p, &a, &m, NULL) == 0;
-    for (size_t i = 0; i < m.napps && ready; i++) {
-        pod_app_seen(p, m.apps[i].name, &seen);
-        ready = seen.started_ns != 0;
-    }
+    int ready = pod_read_manifest(p, &a, &m, e) ?: 1;
+    for (size_t i = 0; i < m.napps && ready == 1; i++)
+        ready = pod_app_seen(p, m.apps[i].name, &seen, e) ?: seen.started_ns != 0;
     arena_deinit(&a);
     return ready;
 }
@@ -66,19 +65,23 @@ static int wait_until(const struct rkt *r, struct pod **p, pod_test test, uint64
 {
     const struct timespec pause = {.tv_nsec = POLL_NS};
     uint64_t start = clock_mono_ns(&clock_system);
+    int rc = 0;
 
-    while (for_ns && !test(*p)) {
+    while (for_ns && (rc = test(*p, e)) == 0) {
         if (clock_mono_ns(&clock_system) - start >= for_ns)
             return err_say(e, -ETIMEDOUT, "unable to wait for pod: context deadline exceeded");
         nanosleep(&pause, NULL);
-        struct pod *again = pod_open(r, PLACE_PREPARE, (*p)->uuid);
-        if (!again)
+        struct pod *again;
+        rc = pod_open(r, PLACE_PREPARE, (*p)->uuid, &again, e);
+        if (rc == -ENOENT)
             return err_say(e, -ENOENT, "unable to wait for pod: \"%s\" has been removed",
                            (*p)->uuid);
+        if (rc < 0)
+            break;
         pod_close(*p);
         *p = again;
     }
-    return 0;
+    return rc < 0 ? err_wrap(e, rc, "unable to wait for pod") : 0;
 }
 
 /* ---- printing ---------------------------------------------------------------------------------
@@ -91,7 +94,8 @@ static int print_process(const struct pod *p, struct err *e)
     pid_t pid;
 
     while ((pid = pod_pid(p)) < 0) {
-        if (p->state != POD_RUNNING) /* ended before it had one */
+        if (p->state != POD_RUNNING &&
+            (pid == -ENOENT || pid == -EINVAL)) /* ended before it had one */
             return 0;
         if (clock_mono_ns(&clock_system) - start > PID_WAIT_NS)
             return err_set(e, pid, "unable to get PID for pod \"%s\"", p->uuid);
@@ -104,10 +108,8 @@ static int print_process(const struct pod *p, struct err *e)
 
 static void print_codes(const struct view *v)
 {
-    struct app_seen seen;
-
     for (size_t i = 0; i < v->manifest.napps; i++) {
-        pod_app_seen(v->pod, v->manifest.apps[i].name, &seen);
+        const struct app_seen seen = v->apps[i];
         if (seen.exited)
             printf("app-%s=%d\n", v->manifest.apps[i].name, seen.code);
         if (*seen.reason)
@@ -142,7 +144,7 @@ static int print(const struct pod *p, enum format format, struct err *e)
     struct view v;
 
     arena_init(&a, VIEW_MEMORY_MAX);
-    int r = view_read(p, &a, &v, e);
+    int r = view_read(p, &a, &v, e) ?: view_read_apps(&v, &a, e);
     if (r == 0 && format != FORMAT_TEXT)
         r = format_print(json_text(&a, view_json(&v, &a)), format, e);
     else if (r == 0)

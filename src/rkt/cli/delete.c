@@ -57,9 +57,10 @@ int pod_delete(const struct rkt *r, struct pod *p)
 
 static void free_network(const struct rkt *r, const char *uuid)
 {
-    cleanup_pod struct pod *p = pod_open(r, PLACE_RUN, uuid);
+    cleanup_pod struct pod *p = NULL;
 
-    if (p && (p->state == POD_EXITED || p->state == POD_EXITED_GARBAGE) && pod_lock(p) == 0)
+    if (pod_open(r, PLACE_RUN, uuid, &p, NULL) == 0 &&
+        (p->state == POD_EXITED || p->state == POD_EXITED_GARBAGE) && pod_lock(p) == 0)
         (void)engine_gc(r, p);
 }
 

@@ -80,7 +80,7 @@ static bool pod_uses(const struct pod *p, const char *key, struct arena *a)
     return false;
 }
 
-/* Whether a pod that runs was made from it. */
+/* Whether a pod that runs was made from it, or may have been. */
 static bool runs(const struct rkt *r, const struct pod_id *ids, size_t n, const char *key)
 {
     bool found = false;
@@ -88,8 +88,9 @@ static bool runs(const struct rkt *r, const struct pod_id *ids, size_t n, const 
 
     arena_init(&a, 64 << 20);
     for (size_t i = 0; i < n && !found; i++) {
-        cleanup_pod struct pod *p = pod_open(r, ids[i].place, ids[i].uuid);
-        found = p && p->state == POD_RUNNING && pod_uses(p, key, &a);
+        cleanup_pod struct pod *p = NULL;
+        const int rc = pod_open(r, ids[i].place, ids[i].uuid, &p, NULL);
+        found = p ? p->state == POD_RUNNING && pod_uses(p, key, &a) : rc != -ENOENT;
         arena_reset(&a);
     }
     arena_deinit(&a);

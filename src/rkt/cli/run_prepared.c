@@ -136,10 +136,10 @@ static int check_interactive(const struct pod *p, struct err *e)
 static int find_prepared(const struct rkt *r, const char *uuid, struct pod **ret, struct err *e)
 {
     /* `prepare` prints whole UUIDs, so mostly the folder is where its name says. */
-    struct pod *p = strlen(uuid) == UUID_TEXT - 1 && !strchr(uuid, '/')
-                        ? pod_open(r, PLACE_PREPARED, uuid)
-                        : NULL;
-    int rc = p ? 0 : pod_find(r, uuid, &p, e);
+    struct pod *p = NULL;
+    const bool is_there = strlen(uuid) == UUID_TEXT - 1 && !strchr(uuid, '/') &&
+                          pod_open(r, PLACE_PREPARED, uuid, &p, NULL) == 0;
+    int rc = is_there ? 0 : pod_find(r, uuid, &p, e);
 
     if (rc < 0)
         return err_wrap(e, rc, "cannot get pod");

@@ -8,11 +8,22 @@ int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err
 {
     *ret =
         (struct view){.pod = p, .created_ns = pod_created_ns(p), .started_ns = pod_started_ns(p)};
-    pod_name_read(p, ret->name);
-    const int r = pod_manifest_seen(p, a, &ret->manifest, e);
+    const int r = pod_name_read(p, ret->name, e) ?: pod_manifest_seen(p, a, &ret->manifest, e);
 
     ret->is_mutable = pod_is_mutable(p) == 1;
     return r < 0 ? r : net_info_read(p->fd, a, &ret->nets, &ret->nnets, e);
+}
+
+int view_read_apps(struct view *v, struct arena *a, struct err *e)
+{
+    int r = 0;
+
+    v->apps = arena_alloc(a, (v->manifest.napps + 1) * sizeof *v->apps);
+    if (!v->apps)
+        return err_set(e, -ENOMEM, "pod \"%s\"", v->pod->uuid);
+    for (size_t i = 0; r == 0 && i < v->manifest.napps; i++)
+        r = pod_app_seen(v->pod, v->manifest.apps[i].name, &v->apps[i], e);
+    return r;
 }
 
 const char *view_networks(const struct view *v, struct arena *a)
@@ -104,9 +115,8 @@ static const char *app_state(const struct pod *p, const struct app_seen *seen)
 struct json *view_app_json(const struct view *v, const struct pod_app *app, struct arena *a)
 {
     struct json *obj = json_obj(a);
-    struct app_seen seen;
+    const struct app_seen seen = v->apps[app - v->manifest.apps];
 
-    pod_app_seen(v->pod, app->name, &seen);
     json_set_cstr(obj, "name", json_cstr(a, app->name));
     json_set_cstr(obj, "state", json_cstr(a, app_state(v->pod, &seen)));
     set_time(obj, a, "created_at",

@@ -19,6 +19,7 @@ struct view { /* lies in the arena; the pod is borrowed */
     const struct pod *pod;
     char name[POD_NAME_MAX];      /* It is "" if the pod has none. */
     struct pod_manifest manifest; /* no apps while it is being prepared */
+    struct app_seen *apps;        /* One for each of the manifest's, after view_read_apps. */
     struct net_info *nets;
     size_t nnets;
     bool is_mutable;
@@ -26,6 +27,8 @@ struct view { /* lies in the arena; the pod is borrowed */
 };
 
 int view_read(const struct pod *p, struct arena *a, struct view *ret, struct err *e);
+/* Adds the states of the apps, which the JSON needs. */
+int view_read_apps(struct view *v, struct arena *a, struct err *e);
 /* "default:ip4=172.16.28.2, other:ip4=..." */
 const char *view_networks(const struct view *v, struct arena *a);
 /* The object of --format=json. */

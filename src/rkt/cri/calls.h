@@ -47,6 +47,9 @@ bool sandbox_is_gone(const struct cri *cri, const struct sandbox *s);
 /* Starts a job that removes what an earlier server has left half made or half removed. It is called
  * before any request is taken. */
 int sandboxes_sweep(struct cri *cri, struct err *e);
+/* Starts a job that removes the half-made and half-removed containers of a sandbox, or with NULL of
+ * all sandboxes. */
+void containers_sweep(struct cri *cri, const char *sandbox);
 
 /* It is never NULL. */
 const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config);

@@ -3,11 +3,13 @@
  */
 #include "rkt/cri/calls.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "crypto/digest.h"
 #include "rkt/cri/container_spec.h"
 #include "rkt/cri/images.h"
@@ -32,6 +34,73 @@ static int store_status(const struct pod *p, Cri__ContainerStatus status, struct
     status.started_at = status.finished_at = status.exit_code = 0;
     status.reason = pb_text("");
     return cri_store(p, path, &status.base, e);
+}
+
+/* ---- what a job that has died leaves --------------------------------------------------------- */
+
+/* An app that has been started is an operator's, whatever its name. */
+static int sweep_app(const struct pod *p, const char *name, struct err *e)
+{
+    cleanup_free char *path = xasprintf("appsinfo/%s/" CONTAINER_FILE, name);
+    struct app_seen seen;
+    struct arena a;
+
+    if (strlen(name) != CONTAINER_ID_CHARS || faccessat(p->fd, path, F_OK, 0) == 0)
+        return 0;
+    if (errno != ENOENT)
+        return err_set(e, -errno, "look at %s", path);
+    struct pod_manifest m;
+    arena_init(&a, JOB_ARENA_MAX);
+    int r = pod_read_manifest(p, &a, &m, e) ?: pod_app_seen(p, name, &seen, e);
+    if (r == 0 && !pod_manifest_app(&m, name))
+        r = apps_remove_files(p, name, e);
+    else if (r == 0 && !seen.started_ns)
+        r = apps_remove(p, &a, name, e);
+    arena_deinit(&a);
+    return r;
+}
+
+/* A job that is alive holds the lock until its container is complete. */
+static int sweep_sandbox(const struct cri *cri, const struct sandbox *s, struct err *e)
+{
+    cleanup_pod struct pod *p = NULL;
+    cleanup_close int lock = sandbox_open(cri, s, &p, e) ?: pod_lock_apps(p, e);
+
+    if (lock < 0)
+        return lock;
+    cleanup_free char *path = xasprintf("%s/appsinfo", p->path);
+    DIR *d = opendir(path);
+    int r = d || errno == ENOENT ? 0 : err_set(e, -errno, "open %s", path);
+    for (struct dirent *entry; d && (entry = readdir(d));)
+        r = sweep_app(p, entry->d_name, e) ?: r;
+    if (d)
+        closedir(d);
+    return r;
+}
+
+/* What a sandbox that has ended holds goes with it. */
+static int sweep_job(const struct cri *cri, const void *only, struct buf *response, struct err *e)
+{
+    pods_each (s, cri->pods) {
+        if (s->phase == PHASE_READY && (!only || strcmp(s->id, only) == 0) &&
+            sweep_sandbox(cri, s, e) < 0 && !sandbox_is_gone(cri, s))
+            log_warn("cri", "cannot remove a half-made container", LOG_STR("pod", s->id),
+                     LOG_STR("error", e->msg));
+    }
+    return 0;
+}
+
+void containers_sweep(struct cri *cri, const char *sandbox)
+{
+    job_run(cri, NULL, &(struct job_spec){sweep_job, sandbox});
+}
+
+/* -EIO is also the result of a job that has died. */
+static void after_change(struct cri *cri, const char *sandbox, int result, struct slice response)
+{
+    pods_refresh(cri->pods, sandbox);
+    if (result == -EIO)
+        containers_sweep(cri, sandbox);
 }
 
 /* ---- creating -------------------------------------------------------------------------------- */
@@ -165,8 +234,8 @@ static void on_create(struct grpc_call *c, const ProtobufCMessage *msg, struct s
             &e);
     else
         job_run(cri, c,
-                &(struct job_spec){create_job, &(struct task){s, NULL, request}, cri_refresh, s->id,
-                                   key});
+                &(struct job_spec){create_job, &(struct task){s, NULL, request}, after_change,
+                                   s->id, key});
 }
 
 /* ---- the calls on one container -------------------------------------------------------------- */
@@ -282,7 +351,7 @@ static void on_action(struct grpc_call *c, const ProtobufCMessage *msg, struct s
         job_run(cri, c,
                 &(struct job_spec){action_job,
                                    &(struct action_task){{one->sandbox, one, msg}, action},
-                                   cri_refresh, one->sandbox->id, key});
+                                   after_change, one->sandbox->id, key});
 }
 
 #define ACTION(name, request)                                                                      \

@@ -28,6 +28,8 @@ struct pods {
     uv_poll_t poll;
     uv_timer_t retry;
     unsigned closing; /* handles */
+    bool misses_one;  /* A pod could not be read at all, so all are read again soon. */
+    int failure;      /* of that reading, which has been logged */
 };
 
 struct sandbox *pods_next(const struct pods *pods, const struct sandbox *s)
@@ -78,18 +80,22 @@ int pods_find_container(const struct pods *pods, const char *id, struct containe
     return found_one("container", id, matches, e);
 }
 
+/* A pod that is being removed counts as gone. */
+static int open_pod(const struct cri *cri, const char *id, struct pod **ret, struct err *e)
+{
+    const int r = pod_open(cri->rkt, PLACE_RUN, id, ret, e);
+
+    if (r < 0 || (*ret)->state == POD_RUNNING || (*ret)->state == POD_EXITED)
+        return r;
+    pod_close(take_ptr(ret));
+    return -ENOENT;
+}
+
 int sandbox_open(const struct cri *cri, const struct sandbox *s, struct pod **ret, struct err *e)
 {
-    errno = 0;
-    *ret = pod_open(cri->rkt, PLACE_RUN, s->id);
-    if (*ret && ((*ret)->state == POD_RUNNING || (*ret)->state == POD_EXITED))
-        return 0;
-    if (*ret) { /* It is being removed. */
-        pod_close(take_ptr(ret));
-        errno = ENOENT;
-    }
-    return errno == ENOENT ? err_say(e, CRI_NOT_FOUND, "sandbox \"%s\" not found", s->id)
-                           : err_set(e, -(errno ?: EIO), "open sandbox \"%s\"", s->id);
+    const int r = open_pod(cri, s->id, ret, e);
+
+    return r == -ENOENT ? err_say(e, CRI_NOT_FOUND, "sandbox \"%s\" not found", s->id) : r;
 }
 
 bool sandbox_is_gone(const struct cri *cri, const struct sandbox *s)
@@ -127,14 +133,11 @@ static const char *reason_of(const struct app_seen *seen)
     return !seen->exited ? "Unknown" : seen->code ? "Error" : "Completed";
 }
 
-static void read_state(const struct pod *p, const struct container *c, Cri__ContainerStatus *status)
+static void set_state(Cri__ContainerStatus *status, const struct sandbox *s, struct app_seen seen)
 {
-    struct app_seen seen;
-
-    pod_app_seen(p, c->id, &seen);
     status->started_at = (int64_t)seen.started_ns;
     status->state = seen.started_ns ? CRI__CONTAINER_STATE__RUNNING : CRI__CONTAINER_STATE__CREATED;
-    if (!seen.exited && (!seen.started_ns || c->sandbox->phase != PHASE_ENDED))
+    if (!seen.exited && (!seen.started_ns || s->phase != PHASE_ENDED))
         return;
     status->state = CRI__CONTAINER_STATE__EXITED;
     status->finished_at = (int64_t)(seen.exited ? seen.finished_ns : seen.started_ns);
@@ -170,12 +173,12 @@ static int read_container(struct sandbox *s, const struct pod *p, const char *id
 {
     cleanup_free char *path = xasprintf("appsinfo/%s/" CONTAINER_FILE, id);
     Cri__ContainerStatus *status, *before = c ? c->status : NULL;
+    struct app_seen seen;
     int r = load(p, path, &cri__container_status__descriptor, &status);
 
-    if (r == 0 && !status->metadata) {
+    r = r ?: status->metadata ? pod_app_seen(p, id, &seen, NULL) : -EBADMSG;
+    if (r < 0)
         drop(status);
-        r = -EBADMSG;
-    }
     /* A power cut has damaged the file. The app goes with its sandbox. */
     if (r == -EBADMSG && !c && s->phase == PHASE_ENDED)
         return 0;
@@ -192,7 +195,7 @@ static int read_container(struct sandbox *s, const struct pod *p, const char *id
         memcpy(c->id, id, CONTAINER_ID_CHARS);
         list_add_tail(&s->containers, &c->link);
     }
-    read_state(p, c, c->status = status);
+    set_state(c->status = status, s, seen);
     announce(c, before);
     drop(before);
     return 0;
@@ -226,18 +229,19 @@ static int read_containers(struct sandbox *s, const struct pod *p)
     return failure;
 }
 
-static void read_addresses(struct sandbox *s, const struct pod *p)
+static int read_addresses(struct sandbox *s, const struct pod *p)
 {
     struct cni_result result = {0};
     struct net_made made;
     struct arena a;
 
     arena_init(&a, NET_ARENA_MAX);
-    net_made_read(&a, p->fd, "eth0", &made);
+    const int r = net_made_read(&a, p->fd, "eth0", &made);
     if (made.result && cni_result_decode(&a, made.result, &result, NULL) == 0)
         for (size_t i = 0; i < MIN(result.nips, (size_t)SANDBOX_IPS_MAX); i++)
             ip_text(&result.ips[i].address.ip, s->ips[i]);
     arena_deinit(&a);
+    return r;
 }
 
 /* ---- following a pod ------------------------------------------------------------------------- */
@@ -271,10 +275,13 @@ static int watch_process(struct sandbox *s, const struct pod *p)
 {
     const pid_t parent = pod_parent_pid(p);
     cleanup_close int fd = parent < 0 ? parent : process_watch(parent);
-    cleanup_pod struct pod *again = fd < 0 ? NULL : pod_open(s->pods->cri->rkt, PLACE_RUN, s->id);
+    cleanup_pod struct pod *again = NULL;
+    const int r = fd < 0 ? fd : pod_open(s->pods->cri->rkt, PLACE_RUN, s->id, &again, NULL);
 
-    if (!again || again->state != POD_RUNNING)
-        return fd < 0 ? fd : -ESRCH;
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r < 0 || again->state != POD_RUNNING)
+        return -ESRCH;
     s->process = xmalloc(sizeof *s->process);
     uv_poll_init(&s->pods->cri->loop, s->process, take_fd(&fd));
     s->process->data = s;
@@ -282,28 +289,40 @@ static int watch_process(struct sandbox *s, const struct pod *p)
     return 0;
 }
 
-static void set_phase(struct sandbox *s, const struct pod *p)
+/* kubelet replaces a sandbox that is ready and has no address, so that is read first. */
+static int await_start(struct sandbox *s, const struct pod *p)
+{
+    s->pid = pod_pid(p);
+    if (s->pid == -ENOENT || s->pid == -EINVAL) /* It has not been written yet. */
+        return 0;
+    const int r = s->pid < 0 ? s->pid : read_addresses(s, p) ?: watch_process(s, p);
+
+    s->phase = r == 0 ? PHASE_READY : r == -ESRCH ? PHASE_ENDING : PHASE_STARTING;
+    return r == -ESRCH ? 0 : r;
+}
+
+static int set_phase(struct sandbox *s, const struct pod *p)
 {
     const enum sandbox_phase before = s->phase;
+    int r = 0;
 
     if (p->state != POD_RUNNING) {
         s->phase = PHASE_ENDED;
         forget_process(s);
     } else if (before == PHASE_READY && !s->process) {
         s->phase = PHASE_ENDING;
-    } else if (before == PHASE_STARTING && (s->pid = pod_pid(p)) > 0) {
-        const int r = watch_process(s, p);
-        s->phase = r == 0 ? PHASE_READY : r == -ESRCH ? PHASE_ENDING : PHASE_STARTING;
+    } else if (before == PHASE_STARTING) {
+        r = await_start(s, p);
     }
+    if (s->phase != PHASE_READY)
+        memset(s->ips, 0, sizeof s->ips);
     if (before == PHASE_STARTING && s->phase == PHASE_READY) {
-        read_addresses(s, p);
         events_send(s->pods->cri, s, s->id, CRI__EVENT_TYPE__CREATED_EVENT);
         events_send(s->pods->cri, s, s->id, CRI__EVENT_TYPE__STARTED_EVENT);
     }
-    if (before == PHASE_READY && s->phase != PHASE_READY) {
-        memset(s->ips, 0, sizeof s->ips);
+    if (before == PHASE_READY && s->phase != PHASE_READY)
         events_send(s->pods->cri, s, s->id, CRI__EVENT_TYPE__STOPPED_EVENT);
-    }
+    return r;
 }
 
 static void drop_sandbox(struct sandbox *s)
@@ -373,19 +392,26 @@ static int read_sandbox(struct sandbox *s, const struct pod *p)
             inotify_add_watch(s->pods->inotify, path, IN_CLOSE_WRITE | IN_DELETE | IN_DELETE_SELF);
         r = s->watch < 0 ? -errno : 0;
     }
-    set_phase(s, p);
+    r = set_phase(s, p) ?: r;
     return read_containers(s, p) ?: r;
+}
+
+static void read_stale(struct pods *pods)
+{
+    list_for_each (it, &pods->sandboxes) {
+        const struct sandbox *s = container_of(it, struct sandbox, link);
+        if (s->is_stale)
+            pods_refresh(pods, s->id);
+    }
 }
 
 static void on_retry(uv_timer_t *timer)
 {
     struct pods *pods = timer->data;
 
-    list_for_each (it, &pods->sandboxes) {
-        const struct sandbox *s = container_of(it, struct sandbox, link);
-        if (s->is_stale)
-            pods_refresh(pods, s->id);
-    }
+    read_stale(pods);
+    if (pods->misses_one && pods_scan(pods, NULL) < 0)
+        uv_timer_start(timer, on_retry, RETRY_MS, 0);
 }
 
 /* A pod that cannot be read stays as it was last seen, and is read again soon. */
@@ -394,11 +420,8 @@ void pods_refresh(struct pods *pods, const char *id)
     struct sandbox *s = NULL;
 
     (void)pods_find_sandbox(pods, id, &s, NULL);
-    errno = 0;
-    cleanup_pod struct pod *p = pod_open(pods->cri->rkt, PLACE_RUN, id);
-    int r = p ? 0 : -(errno ?: EIO);
-    if (p && p->state != POD_RUNNING && p->state != POD_EXITED)
-        r = -ENOENT;
+    cleanup_pod struct pod *p = NULL;
+    int r = open_pod(pods->cri, id, &p, NULL);
     if (r == -ENOENT && s) {
         events_send(pods->cri, s, s->id, CRI__EVENT_TYPE__DELETED_EVENT);
         drop_sandbox(take_ptr(&s));
@@ -407,13 +430,16 @@ void pods_refresh(struct pods *pods, const char *id)
         r = add_sandbox(pods, p, &s);
     if (r == 0)
         r = read_sandbox(s, p);
-    if (r < 0 && r != -ENOENT && !(s && s->failure == r))
+    if (r < 0 && r != -ENOENT && (s ? s->failure : pods->failure) != r)
         log_error("cri", "cannot read a pod", LOG_STR("pod", id), LOG_STR("error", err_text(r)));
-    if (!s)
-        return;
-    s->failure = r;
-    s->is_stale = r < 0 || s->phase == PHASE_STARTING || s->phase == PHASE_ENDING;
-    if (s->is_stale && !uv_is_active((uv_handle_t *)&pods->retry))
+    if (s) {
+        s->failure = r;
+        s->is_stale = r < 0 || s->phase == PHASE_STARTING || s->phase == PHASE_ENDING;
+    } else if (r != -ENOENT) {
+        pods->failure = r;
+        pods->misses_one = true;
+    }
+    if ((pods->misses_one || (s && s->is_stale)) && !uv_is_active((uv_handle_t *)&pods->retry))
         uv_timer_start(&pods->retry, on_retry, RETRY_MS, 0);
 }
 
@@ -429,7 +455,7 @@ static void on_inotify(uv_poll_t *poll, int status, int events)
             s->is_stale |= s->watch == event->wd || event->mask & IN_Q_OVERFLOW;
         at += (ssize_t)(sizeof *event + event->len);
     }
-    on_retry(&pods->retry);
+    read_stale(pods);
 }
 
 int pods_scan(struct pods *pods, struct err *e)
@@ -438,6 +464,7 @@ int pods_scan(struct pods *pods, struct err *e)
     size_t n = 0;
     const int r = pod_list(pods->cri->rkt, PLACE_RUN, PLACE_RUN, &ids, &n, e);
 
+    pods->misses_one = r < 0;
     for (size_t i = 0; i < n; i++)
         pods_refresh(pods, ids[i].uuid);
     return r;

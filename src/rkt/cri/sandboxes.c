@@ -298,10 +298,11 @@ struct leftovers {
  * and garbage may lack the sandbox's file, and `rkt gc` removes those of any owner at once too. */
 static int sweep_pod(const struct cri *cri, const char *uuid, struct err *e)
 {
-    cleanup_pod struct pod *p = pod_open(cri->rkt, PLACE_PREPARE, uuid);
+    cleanup_pod struct pod *p = NULL;
+    const int opened = pod_open(cri->rkt, PLACE_PREPARE, uuid, &p, e);
 
-    if (!p || p->state == POD_RUNNING || p->state == POD_EXITED)
-        return 0;
+    if (opened < 0 || p->state == POD_RUNNING || p->state == POD_EXITED)
+        return opened;
     if (p->state == POD_PREPARING || p->state == POD_DELETING || p->state == POD_EXITED_DELETING)
         return -EBUSY;
     if (p->state != POD_ABORTED_PREPARE && p->state != POD_GARBAGE &&
@@ -344,6 +345,8 @@ int sandboxes_sweep(struct cri *cri, struct err *e)
 
     if (r == 0 && all.n)
         job_run(cri, NULL, &(struct job_spec){sweep_job, &all, after_sweep});
+    if (r == 0 && all.n)
+        containers_sweep(cri, NULL);
     free(all.ids);
     return r;
 }

@@ -27,53 +27,49 @@ struct service {
 /* ---- whose token -------------------------------------------------------------------------------
  */
 
-static bool has_token(const struct pod *p, struct slice token)
+/* Returns 0, -ENOENT if the token is not this pod's, or another negative code. */
+static int check_token(const struct pod *p, struct slice token)
 {
-    cleanup_buf struct buf text;
+    cleanup_buf struct buf text = {.max = MDS_TOKEN_BYTES};
+    const int r = p->state == POD_RUNNING ? file_read(p->fd, MDS_TOKEN_FILE, &text) : -ENOENT;
 
-    buf_init(&text, MDS_TOKEN_BYTES);
-    return p->state == POD_RUNNING && file_read(p->fd, MDS_TOKEN_FILE, &text) == 0 &&
-           text.n == MDS_TOKEN_BYTES && crypto_equal(buf_slice(&text), token);
-}
-
-static struct pod *pod_of_token(const struct rkt *r, struct slice token)
-{
-    cleanup_free struct pod_id *ids = NULL;
-    size_t n = 0;
-
-    (void)pod_list(r, PLACE_RUN, PLACE_RUN, &ids, &n, NULL);
-    for (size_t i = 0; i < n; i++) {
-        struct pod *p = pod_open(r, PLACE_RUN, ids[i].uuid);
-        if (p && has_token(p, token))
-            return p;
-        pod_close(p);
-    }
-    return NULL;
+    return r ?: text.n == MDS_TOKEN_BYTES && crypto_equal(buf_slice(&text), token) ? 0 : -ENOENT;
 }
 
 struct search {
     struct rkt rkt; /* with the data folder that is looked through */
     struct slice token;
     struct pod *found;
+    bool has_failed; /* The token may be that of a pod that could not be read. */
 };
 
 static bool look_in(void *ctx, const char *dir)
 {
     struct search *s = ctx;
+    cleanup_free struct pod_id *ids = NULL;
+    size_t n = 0;
 
     s->rkt.dir = (char *)(uintptr_t)dir;
-    s->found = pod_of_token(&s->rkt, s->token);
+    s->has_failed |= pod_list(&s->rkt, PLACE_RUN, PLACE_RUN, &ids, &n, NULL) < 0;
+    for (size_t i = 0; i < n && !s->found; i++) {
+        cleanup_pod struct pod *p = NULL;
+        const int r =
+            pod_open(&s->rkt, PLACE_RUN, ids[i].uuid, &p, NULL) ?: check_token(p, s->token);
+        if (r == 0)
+            s->found = take_ptr(&p);
+        s->has_failed |= r < 0 && r != -ENOENT;
+    }
     return s->found;
 }
 
 /* In our own data folder first, then in the others whose pods have a token. */
-static struct pod *find_pod(const struct rkt *r, struct slice token)
+static struct search find_pod(const struct rkt *r, struct slice token)
 {
     struct search s = {.rkt = *r, .token = token};
 
     if (!look_in(&s, r->dir))
         elsewhere_find(look_in, &s);
-    return s.found;
+    return s;
 }
 
 /* ---- a request ----------------------------------------------------------------------------------
@@ -123,8 +119,9 @@ static void answer(const struct service *s, const struct http_request *req, stru
         ret->status = 404;
         return;
     }
-    p = find_pod(s->rkt, slice_of(path.p + 1, MDS_TOKEN_BYTES));
-    ret->status = p ? 500 : 401;
+    const struct search search = find_pod(s->rkt, slice_of(path.p + 1, MDS_TOKEN_BYTES));
+    p = search.found;
+    ret->status = p || search.has_failed ? 500 : 401;
     if (p)
         answer_pod(s, p, req, slice_skip(buf_slice(&path), 1 + MDS_TOKEN_BYTES + base.n), ret);
 }

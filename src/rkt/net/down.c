@@ -47,7 +47,7 @@ static int remove_network(struct down *d, const struct net_info *info, struct er
     int r = read_conf(d, info, &conf, e);
     if (r < 0)
         return r;
-    net_made_read(&d->a, d->podfd, info->ifname, &made);
+    (void)net_made_read(&d->a, d->podfd, info->ifname, &made);
     /* The plugins may have moved since, with a new version of ours. */
     cleanup_free char *here = net_plugin_path(NULL, d->plugins);
     cleanup_free char *path = xasprintf("%s:%s", made.path, here);

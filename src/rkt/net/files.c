@@ -49,7 +49,7 @@ int net_made_write(struct arena *a, int podfd, const char *ifname, const struct 
     return text.p ? net_file_write(podfd, made_name(ifname, name), text) : -ENOMEM;
 }
 
-void net_made_read(struct arena *a, int podfd, const char *ifname, struct net_made *ret)
+int net_made_read(struct arena *a, int podfd, const char *ifname, struct net_made *ret)
 {
     char name[NAME_TEXT];
     struct json *v = NULL;
@@ -57,16 +57,18 @@ void net_made_read(struct arena *a, int podfd, const char *ifname, struct net_ma
 
     *ret = (struct net_made){.path = ""};
     buf_init(&text, MADE_MAX);
-    if (file_read(podfd, made_name(ifname, name), &text) < 0)
-        return;
+    const int r = file_read(podfd, made_name(ifname, name), &text);
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
     void *copy = arena_dup(a, text.p, text.n);
     if (!copy || json_parse(a, slice_of(copy, text.n), &v, NULL) < 0)
-        return;
+        return 0;
     struct slice path = json_get_str(v, "path");
     const char *found = path.n ? arena_dup(a, path.p, path.n) : NULL;
     *ret = (struct net_made){.path = found ? found : "",
                              .runtime = json_get(v, "runtimeConfig"),
                              .result = json_get(v, "result")};
+    return 0;
 }
 
 int net_lock(int podfd, struct err *e)

@@ -28,8 +28,9 @@ struct net_made {               /* of one interface: net/IFNAME.json */
 int net_file_write(int podfd, const char *path, struct slice text);
 int net_info_write(int podfd, const struct net_info *v, size_t n);
 int net_made_write(struct arena *a, int podfd, const char *ifname, const struct net_made *m);
-/* What is missing or damaged comes back empty: then plugins have to do with less. */
-void net_made_read(struct arena *a, int podfd, const char *ifname, struct net_made *ret);
+/* What is missing or damaged comes back empty: then plugins have to do with less.
+ * Returns 0, or a negated errno if the file cannot be read. */
+int net_made_read(struct arena *a, int podfd, const char *ifname, struct net_made *ret);
 /* Makes the folder net/ and locks it: a descriptor that plugins take along (exec.h). Waits up to
  * NET_LOCK_WAIT_MS for those that an earlier start has left running; ERR_IN_USE after that. */
 int net_lock(int podfd, struct err *e);

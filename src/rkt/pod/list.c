@@ -46,11 +46,12 @@ static int list_place(const struct rkt *r, enum pod_place place, struct ids *ids
                        "only root (try sudo) and the group 'rkt' may look for pods in %s", path);
     if (!d)
         return errno == ENOENT ? 0 : err_set(e, -errno, "look for pods in %s", path);
-    while ((entry = readdir(d)))
+    for (errno = 0; (entry = readdir(d)); errno = 0)
         if (is_uuid(entry->d_name))
             add(ids, entry->d_name, place);
+    const int rc = errno ? err_set(e, -errno, "look for pods in %s", path) : 0;
     closedir(d);
-    return 0;
+    return rc;
 }
 
 static int by_uuid(const void *a, const void *b)
@@ -140,7 +141,13 @@ int pod_index_find(const struct rkt *r, struct pod_index *index, const char *pre
         if (rc < 0)
             return rc;
     }
-    struct pod *p = pod_open(r, PLACE_PREPARE, uuid);
+    struct pod *p;
+    const int rc = pod_open(r, PLACE_PREPARE, uuid, &p, e);
+    if (rc == -EACCES)
+        return err_say(e, rc, "no matches found for \"%s\" among the pods that this user may open",
+                       prefix);
+    if (rc < 0 && rc != -ENOENT)
+        return rc;
     if (p && p->state != POD_GARBAGE && p->state != POD_DELETING) {
         *ret = p;
         return 0;

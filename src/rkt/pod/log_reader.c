@@ -94,9 +94,10 @@ bool log_reader_next(struct log_reader *l, struct log_line *ret)
 
 bool log_reader_may_grow(const struct log_reader *l, const struct rkt *r)
 {
-    cleanup_pod struct pod *now = pod_open(r, PLACE_PREPARED, l->pod->uuid);
+    cleanup_pod struct pod *now = NULL;
+    const int rc = pod_open(r, PLACE_PREPARED, l->pod->uuid, &now, NULL);
 
-    return now && (now->state == POD_RUNNING || now->state == POD_PREPARED);
+    return now ? now->state == POD_RUNNING || now->state == POD_PREPARED : rc != -ENOENT;
 }
 
 const char *log_path_elsewhere(const struct pod *p, const struct pod_app *app)

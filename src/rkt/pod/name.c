@@ -32,13 +32,14 @@ int pod_name_write(const struct pod *p, const char *name, struct err *e)
     return r < 0 ? err_set(e, r, "write the pod's name") : 0;
 }
 
-bool pod_name_read(const struct pod *p, char out[static POD_NAME_MAX])
+int pod_name_read(const struct pod *p, char out[static POD_NAME_MAX], struct err *e)
 {
     cleanup_close int fd = openat(p->fd, NAME_FILE, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? 0 : read(fd, out, POD_NAME_MAX - 1);
+    ssize_t n = fd < 0 ? -1 : read(fd, out, POD_NAME_MAX - 1);
 
     out[n < 0 ? 0 : n] = 0;
-    return n > 0;
+    return n < 0 && errno != ENOENT ? err_set(e, -errno, "read the name of pod \"%s\"", p->uuid)
+                                    : 0;
 }
 
 /* Of the pods with one name, the name means the one with the highest rank. */
@@ -47,15 +48,22 @@ static uint64_t rank(const struct pod *p)
     return p->state == POD_RUNNING ? UINT64_MAX : MAX(pod_created_ns(p), pod_started_ns(p));
 }
 
+/* A pod that is closed to this user, as kubelet's are to the group, is none that a name can mean.
+ */
 static void read_names(const struct rkt *r, struct pod_index *index)
 {
     char name[POD_NAME_MAX];
 
     index->names = xcalloc(index->n + 1, sizeof(*index->names));
     for (size_t i = 0; i < index->n; i++) {
-        cleanup_pod struct pod *p = pod_open(r, index->ids[i].place, index->ids[i].uuid);
-        if (p && pod_name_read(p, name))
+        cleanup_pod struct pod *p = NULL;
+        struct err e = {0};
+        const int rc = pod_open(r, index->ids[i].place, index->ids[i].uuid, &p, &e)
+                           ?: pod_name_read(p, name, &e);
+        if (rc == 0 && *name)
             index->names[i] = xstrdup(name);
+        if (rc < 0 && rc != -ENOENT && rc != -EACCES)
+            index->unread = e;
     }
 }
 
@@ -70,13 +78,21 @@ int pod_name_find(const struct rkt *r, struct pod_index *index, const char *name
     for (size_t i = 0; i < index->n; i++) {
         if (!index->names[i] || strcmp(index->names[i], name) != 0)
             continue;
-        cleanup_pod struct pod *p = pod_open(r, index->ids[i].place, index->ids[i].uuid);
+        cleanup_pod struct pod *p = NULL;
+        struct err why = {0};
+        if (pod_open(r, index->ids[i].place, index->ids[i].uuid, &p, &why) < 0 &&
+            why.code != -ENOENT)
+            index->unread = why;
         if (!p || (*ret && rank(*ret) >= rank(p)))
             continue;
         pod_close(*ret);
         *ret = take_ptr(&p);
     }
-    return rc;
+    /* Only one pod of a name runs, so no other can outrank that one. */
+    if (rc < 0 || !index->unread.code || (*ret && (*ret)->state == POD_RUNNING))
+        return rc;
+    pod_close(take_ptr(ret));
+    return err_say(e, index->unread.code, "look for the name \"%s\": %s", name, index->unread.msg);
 }
 
 int pod_name_check_free(const struct rkt *r, const char *name, struct err *e)
@@ -97,12 +113,13 @@ int pod_name_check_free(const struct rkt *r, const char *name, struct err *e)
 int pod_name_move_to_run(const struct rkt *r, struct pod *p, struct err *e)
 {
     char name[POD_NAME_MAX];
+    int rc = pod_name_read(p, name, e);
 
-    if (!pod_name_read(p, name))
-        return pod_move(r, p, POD_RUNNING, e);
+    if (rc < 0 || !*name)
+        return rc ?: pod_move(r, p, POD_RUNNING, e);
     cleanup_free char *path = pod_place_path(r, PLACE_PREPARED);
     cleanup_close int lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = lock < 0 ? -errno : file_lock(lock, START_WAIT_MS);
+    rc = lock < 0 ? -errno : file_lock(lock, START_WAIT_MS);
     if (rc < 0)
         return err_set(e, rc, "lock %s", path);
     rc = pod_name_check_free(r, name, e);

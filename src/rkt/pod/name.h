@@ -19,11 +19,12 @@ bool pod_name_valid(const char *name);
 /* Gives a valid name to a pod that is being prepared. Returns 0 or a negated errno. */
 int pod_name_write(const struct pod *p, const char *name, struct err *e);
 
-/* Whether the pod has a name. If not, out is "". */
-bool pod_name_read(const struct pod *p, char out[static POD_NAME_MAX]);
+/* Gives "" if the pod has no name. Returns 0 or a negated errno. */
+int pod_name_read(const struct pod *p, char out[static POD_NAME_MAX], struct err *e);
 
 /* The pod that the name means, which is not locked and which the caller closes. *ret is NULL if no
- * pod has the name. Returns 0, or a negated errno if the pods cannot be listed. */
+ * pod has the name. Returns 0, or a negated errno if the name may mean a pod that cannot be read.
+ */
 int pod_name_find(const struct rkt *r, struct pod_index *index, const char *name, struct pod **ret,
                   struct err *e);
 

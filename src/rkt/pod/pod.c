@@ -56,40 +56,45 @@ void pod_close(struct pod *p)
 
 /* ---- opening ------------------------------------------------------------------------------- */
 
-/* Whether somebody holds the folder exclusively. */
-static bool is_held(int fd)
+/* Whether somebody holds the folder exclusively: 1, 0 or a negated errno. */
+static int is_held(int fd)
 {
     if (flock(fd, LOCK_SH | LOCK_NB) < 0)
-        return true;
+        return errno == EWOULDBLOCK ? 1 : -errno;
     flock(fd, LOCK_UN);
-    return false;
+    return 0;
 }
 
-static struct pod *open_at(const struct rkt *r, enum pod_place place, const char *uuid)
+/* A file or a link with the name of a pod is no pod. */
+static int open_at(const struct rkt *r, enum pod_place place, const char *uuid, struct pod **ret)
 {
     cleanup_free char *path = xasprintf("%s/pods/%s/%s", r->dir, places[place].name, uuid);
     cleanup_close int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
     if (fd < 0)
-        return NULL;
+        return errno == ENOTDIR || errno == ELOOP ? -ENOENT : -errno;
+    const int held = places[place].held == places[place].idle ? 0 : is_held(fd);
+    if (held < 0)
+        return held;
     struct pod *p = xcalloc(1, sizeof(*p));
     memcpy(p->uuid, uuid, UUID_TEXT);
-    p->state = places[place].idle;
-    if (places[place].held != p->state && is_held(fd))
-        p->state = places[place].held;
+    p->state = held ? places[place].held : places[place].idle;
     p->fd = take_fd(&fd);
     p->path = take_ptr(&path);
-    return p;
+    *ret = p;
+    return 0;
 }
 
-struct pod *pod_open(const struct rkt *r, enum pod_place first, const char *uuid)
+int pod_open(const struct rkt *r, enum pod_place first, const char *uuid, struct pod **ret,
+             struct err *e)
 {
-    struct pod *p = NULL;
+    int rc = -ENOENT;
 
+    *ret = NULL;
     /* In the order of its life: a pod that moves meanwhile is met further on. */
-    for (enum pod_place i = first; i < PLACES && !p; i++)
-        p = open_at(r, i, uuid);
-    return p;
+    for (enum pod_place i = first; i < PLACES && rc == -ENOENT; i++)
+        rc = open_at(r, i, uuid, ret);
+    return rc < 0 ? err_set(e, rc, "open pod \"%s\"", uuid) : 0;
 }
 
 char *pod_place_path(const struct rkt *r, enum pod_place place)
@@ -158,9 +163,9 @@ int pod_new(const struct rkt *r, struct pod **ret, struct err *e)
     cleanup_free char *path = xasprintf("%s/pods/embryo/%s", r->dir, uuid);
     if (mkdir(path, DIR_MODE) < 0)
         return err_set(e, -errno, "make the pod's folder %s", path);
-    cleanup_pod struct pod *p = open_at(r, PLACE_EMBRYO, uuid);
-    rc = p ? pod_lock(p) : -errno;
-    if (rc < 0)
+    cleanup_pod struct pod *p = NULL;
+    rc = open_at(r, PLACE_EMBRYO, uuid, &p);
+    if (!p || (rc = pod_lock(p)) < 0)
         return err_set(e, rc, "lock the pod's folder %s", path);
     rc = pod_move(r, p, POD_PREPARING, e);
     if (rc == 0)
@@ -181,7 +186,7 @@ int pod_lock(struct pod *p)
             break;
         if (errno != EWOULDBLOCK)
             return -errno;
-        if (is_held(p->fd) || clock_mono_ns(&clock_system) > end_ns)
+        if (is_held(p->fd) != 0 || clock_mono_ns(&clock_system) > end_ns)
             return -EBUSY;
         nanosleep(&pause, NULL); /* only shared locks: somebody looks at the state */
     }

@@ -61,8 +61,10 @@ int pod_new(const struct rkt *r, struct pod **ret, struct err *e);
 /* The pod of that name (name.h), or else the one whose UUID begins so. -ENOENT, -ENOTUNIQ, -EINVAL
  * with upstream's texts. Not locked. What lies in garbage/ is not found. */
 int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct err *e);
-/* The pod of that whole UUID, looked for in this place and the later ones; NULL: it is gone. */
-struct pod *pod_open(const struct rkt *r, enum pod_place first, const char *uuid);
+/* The pod of that whole UUID, looked for in this place and the later ones. Returns 0, -ENOENT
+ * if it is gone, or another negated errno if that is not known. *ret is NULL after a failure. */
+int pod_open(const struct rkt *r, enum pod_place first, const char *uuid, struct pod **ret,
+             struct err *e);
 void pod_close(struct pod *p); /* gives up the lock; NULL is good */
 static inline void cleanup_pod_p(struct pod **p)
 {
@@ -84,6 +86,7 @@ int pod_list(const struct rkt *r, enum pod_place first, enum pod_place last, str
 struct pod_index {
     struct pod_id *ids; /* NULL until they are listed */
     char **names;       /* of each pod, or NULL if it has none; NULL until they are read */
+    struct err unread;  /* Its code is negative if the name of a pod could not be read. */
     size_t n;
 };
 void pod_index_deinit(struct pod_index *index);

@@ -8,13 +8,22 @@
 
 #define STATUS "stage1/rootfs/rkt/status"
 
-static uint64_t mtime_ns(const struct pod *p, const char *path)
+static int read_mtime(const struct pod *p, const char *path, uint64_t *ret_ns)
 {
     struct stat st;
 
     if (fstatat(p->fd, path, &st, AT_SYMLINK_NOFOLLOW) < 0)
-        return 0;
-    return (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec;
+        return -errno;
+    *ret_ns = (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec;
+    return 0;
+}
+
+static uint64_t mtime_ns(const struct pod *p, const char *path)
+{
+    uint64_t ns = 0;
+
+    (void)read_mtime(p, path, &ns);
+    return ns;
 }
 
 uint64_t pod_created_ns(const struct pod *p)
@@ -93,22 +102,39 @@ pid_t pod_parent_pid(const struct pod *p)
     return read_pid(p, "ppid");
 }
 
-void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret)
+static int read_reason(const struct pod *p, const char *path, char out[static APP_REASON_MAX])
+{
+    cleanup_close int fd = openat(p->fd, path, O_RDONLY | O_CLOEXEC);
+
+    return fd < 0 || read(fd, out, APP_REASON_MAX - 1) < 0 ? -errno : 0;
+}
+
+/* -ENOENT: the files that have been read so far are all that there are. */
+static int read_app(const struct pod *p, const char *app, struct app_seen *ret)
 {
     char path[sizeof(STATUS) + AC_NAME_MAX + 16];
     long code;
 
-    *ret = (struct app_seen){0};
     snprintf(path, sizeof(path), STATUS "/%s-started", app);
-    ret->started_ns = mtime_ns(p, path);
+    int r = read_mtime(p, path, &ret->started_ns);
+    if (r < 0 && r != -ENOENT)
+        return r;
     snprintf(path, sizeof(path), STATUS "/%s", app);
-    if (read_number(p, path, &code) < 0)
-        return;
+    r = read_number(p, path, &code) ?: read_mtime(p, path, &ret->finished_ns);
+    if (r < 0)
+        return r == -EINVAL ? -ENOENT : r; /* The file is empty before the code is written. */
     ret->exited = true;
     ret->code = (int)code;
-    ret->finished_ns = mtime_ns(p, path);
     snprintf(path, sizeof(path), STATUS "/%s.reason", app);
-    cleanup_close int fd = code ? openat(p->fd, path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd >= 0)
-        (void)!read(fd, ret->reason, sizeof(ret->reason) - 1);
+    return code ? read_reason(p, path, ret->reason) : 0;
+}
+
+int pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret, struct err *e)
+{
+    *ret = (struct app_seen){0};
+    const int r = read_app(p, app, ret);
+
+    return r < 0 && r != -ENOENT
+               ? err_set(e, r, "read the state of app \"%s\" of pod \"%s\"", app, p->uuid)
+               : 0;
 }

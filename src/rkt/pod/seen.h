@@ -37,6 +37,7 @@ struct app_seen {
     char reason[APP_REASON_MAX]; /* Why it was killed: "out-of-memory", "stop-timeout",
                                     "start-failed" or "". */
 };
-void pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret);
+/* Returns 0, or a negated errno if the app's state cannot be read. */
+int pod_app_seen(const struct pod *p, const char *app, struct app_seen *ret, struct err *e);
 
 #endif

@@ -6,11 +6,13 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
 #include "rkt/pod/pod.h"
+#include "rkt/pod/name.h"
 #include "rkt/pod/seen.h"
 
 struct fixture {
@@ -49,9 +51,9 @@ static struct pod *new_pod(struct fixture *f)
 
 static enum pod_state state_of(struct fixture *f, const char *uuid)
 {
-    cleanup_pod struct pod *p = pod_open(&f->r, PLACE_EMBRYO, uuid);
+    cleanup_pod struct pod *p = NULL;
 
-    assert_non_null(p);
+    assert_int_equal(pod_open(&f->r, PLACE_EMBRYO, uuid, &p, &f->e), 0);
     return p->state;
 }
 
@@ -75,7 +77,7 @@ static void the_state_is_the_place_and_the_lock(void **state)
     pod_close(p);
     assert_int_equal(state_of(f, uuid), POD_ABORTED_PREPARE);
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-        p = pod_open(&f->r, PLACE_PREPARE, uuid);
+        assert_int_equal(pod_open(&f->r, PLACE_PREPARE, uuid, &p, &f->e), 0);
         assert_int_equal(pod_lock(p), 0);
         assert_int_equal(pod_move(&f->r, p, steps[i].to, &f->e), 0);
         assert_int_equal(state_of(f, uuid), steps[i].held);
@@ -100,8 +102,9 @@ static void a_lock_is_for_one(void **state)
 {
     struct fixture *f = *state;
     cleanup_pod struct pod *p = new_pod(f);
-    cleanup_pod struct pod *other = pod_open(&f->r, PLACE_PREPARE, p->uuid);
+    cleanup_pod struct pod *other = NULL;
 
+    assert_int_equal(pod_open(&f->r, PLACE_PREPARE, p->uuid, &other, &f->e), 0);
     assert_int_equal(pod_lock(other), -EBUSY);
     assert_int_equal(pod_lock(p), 0); /* has it */
 }
@@ -194,16 +197,35 @@ static void exit_codes_and_times_are_read_from_its_files(void **state)
 
     assert_int_equal(pod_pid(p), -ENOENT);
     assert_int_equal(pod_started_ns(p), 0);
-    pod_app_seen(p, "web", &app);
+    assert_int_equal(pod_app_seen(p, "web", &app, &f->e), 0);
     assert_false(app.exited);
     assert_int_equal(file_make_dirs(p->fd, "stage1/rootfs/rkt/status", 0755), 0);
     assert_int_equal(file_write(p->fd, "pid", SLICE_LIT("123\n"), 0644), 0);
     assert_int_equal(file_write(p->fd, "stage1/rootfs/rkt/status/web", SLICE_LIT("7"), 0644), 0);
     assert_int_equal(pod_pid(p), 123);
     assert_true(pod_started_ns(p) > 0);
-    pod_app_seen(p, "web", &app);
+    assert_int_equal(pod_app_seen(p, "web", &app, &f->e), 0);
     assert_true(app.exited && app.finished_ns > 0);
     assert_int_equal(app.code, 7);
+}
+
+static void a_failure_is_not_taken_for_absence(void **state)
+{
+    struct fixture *f = *state;
+    cleanup_pod struct pod *p = new_pod(f), *other = NULL;
+    struct rlimit before;
+    struct app_seen app;
+    char name[POD_NAME_MAX];
+
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+    const int results[] = {pod_open(&f->r, PLACE_EMBRYO, p->uuid, &other, &f->e),
+                           pod_find(&f->r, p->uuid, &other, &f->e),
+                           pod_app_seen(p, "web", &app, &f->e), pod_name_read(p, name, &f->e)};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    for (size_t i = 0; i < ARRAY_LEN(results); i++)
+        assert_int_equal(results[i], -EMFILE);
+    assert_int_equal(pod_open(&f->r, PLACE_RUN, p->uuid, &other, &f->e), -ENOENT);
 }
 
 int main(void)
@@ -218,6 +240,7 @@ int main(void)
         T(a_pod_is_found_by_the_beginning_of_its_uuid),
         T(a_pod_seen_in_two_places_is_listed_once),
         T(exit_codes_and_times_are_read_from_its_files),
+        T(a_failure_is_not_taken_for_absence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,13 +54,17 @@ unsigned numbers_free(const struct numbers *n, unsigned from)
     return 0;
 }
 
-static void note_file(struct numbers *n, const char *path, int first, int count)
+static int note_file(struct numbers *n, const char *path, int first, int count, struct err *e)
 {
     cleanup_buf struct buf text;
 
     buf_init(&text, ACCOUNTS_MAX);
-    if (file_read(AT_FDCWD, path, &text) == 0)
+    const int r = file_read(AT_FDCWD, path, &text);
+    if (r == 0)
         numbers_note(n, buf_slice(&text), first, count);
+    /* A member of the group may prepare pods, and cannot look into all of root's. */
+    return r < 0 && r != -ENOENT && r != -ENOTDIR && r != -EACCES ? err_set(e, r, "read %s", path)
+                                                                  : 0;
 }
 
 static int note_pods(struct numbers *n, const struct rkt *r, struct err *e)
@@ -72,7 +76,7 @@ static int note_pods(struct numbers *n, const struct rkt *r, struct err *e)
     for (size_t i = 0; result == 0 && i < npods; i++) {
         cleanup_free char *place = pod_place_path(r, pods[i].place);
         cleanup_free char *path = xasprintf("%s/%s/private-users-prepared", place, pods[i].uuid);
-        note_file(n, path, 0, 1);
+        result = note_file(n, path, 0, 1, e);
     }
     return result;
 }
@@ -90,8 +94,8 @@ int numbers_find(const struct rkt *r, uint32_t *ret, struct err *e)
     uint16_t from;
     int result = note_pods(&n, r, e);
 
-    for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        note_file(&n, files[i].path, files[i].first, files[i].count);
+    for (size_t i = 0; result == 0 && i < ARRAY_LEN(files); i++)
+        result = note_file(&n, files[i].path, files[i].first, files[i].count, e);
     /* Anywhere, so that two pods that are made at the same moment do not choose the same. */
     crypto_random(&from, sizeof from);
     *ret = numbers_free(&n, from) * NUMBERS_BLOCK;
