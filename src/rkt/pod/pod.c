@@ -207,9 +207,6 @@ int pod_move(const struct rkt *r, struct pod *p, enum pod_state to, struct err *
             return rc;
         rc = rename(p->path, path) < 0 ? -errno : 0;
     }
-    /* What `prepare` has promised has to last. Every other move is made again after a crash. */
-    if (rc == 0 && to == POD_PREPARED)
-        rc = file_sync_dir(AT_FDCWD, dir);
     if (rc < 0)
         return err_set(e, rc, "move pod \"%s\" to %s", p->uuid, dir);
     free(p->path);

@@ -100,8 +100,7 @@ int pod_index_find(const struct rkt *r, struct pod_index *index, const char *pre
 /* Takes the lock without waiting: -EBUSY when another has it. */
 int pod_lock(struct pod *p);
 /* Moves a locked pod on: to POD_PREPARED, POD_RUNNING, POD_EXITED_GARBAGE or POD_GARBAGE. -ENOENT:
- * another was faster. Once prepared it outlasts a crash of the machine, if its files were synced
- * before. */
+ * another was faster. Nothing is synced. */
 int pod_move(const struct rkt *r, struct pod *p, enum pod_state to, struct err *e);
 
 /* Its manifest, read from the file `pod`. All of it lies in the arena. */

@@ -281,5 +281,8 @@ int prepare_pod(const struct prepare *wanted, struct pod *pod, struct err *e)
         r = put_manifest(p, pod->fd, e);
     if (r == 0 && p->lasting && fsync(pod->fd) < 0)
         r = err_set(e, -errno, "write the pod's folder to disk");
-    return r == 0 ? pod_move(p->r, pod, POD_PREPARED, e) : r;
+    r = r ?: pod_move(p->r, pod, POD_PREPARED, e);
+    if (r == 0 && p->lasting && (r = file_sync_dir(pod->fd, "..")) < 0)
+        r = err_set(e, r, "write the list of prepared pods to disk");
+    return r;
 }
