@@ -33,6 +33,7 @@ struct cri_conf {
 struct cri {
     const struct rkt *rkt;
     const struct cri_conf *conf;
+    int stage1; /* rkt-stage1, from guard_open, so that it need not execute itself again */
     uv_loop_t loop;
     struct list event_clients; /* of GetContainerEvents */
     struct jobs *jobs;

@@ -213,15 +213,16 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
 
     if (r != 0)
         return r;
-    cleanup_free char *path = xasprintf("%s/rkt-stage1", cri->rkt->libexec);
+    cleanup_free char *path = xasprintf("/proc/%d/fd/%d", (int)getpid(), cri->stage1);
     cleanup_free char *pid = xasprintf("--pid=%d", (int)c->sandbox->pid);
     cleanup_free char *app = xasprintf("--appname=%s", c->id);
-    const char *const first[] = {path, "enter", pid, app, "--as-app", "--report", "--"};
+    const char *const first[] = {"rkt-stage1", "enter", pid, app, "--as-app", "--report", "--"};
     cleanup_free const char **argv = xcalloc(ARRAY_LEN(first) + spec->ncmd + 1, sizeof *argv);
 
     for (size_t i = 0; i < ARRAY_LEN(first) + spec->ncmd; i++)
         argv[i] = i < ARRAY_LEN(first) ? first[i] : spec->cmd[i - ARRAY_LEN(first)];
     const struct process_conf conf = {.argv = argv,
+                                      .path = path,
                                       .env =
                                           (const char *[]){spec->tty ? "TERM=xterm" : NULL, NULL},
                                       .dir = pod->path,

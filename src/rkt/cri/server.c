@@ -17,6 +17,7 @@
 #include "rkt/cri/job.h"
 #include "rkt/cri/metrics.h"
 #include "rkt/cri/streams.h"
+#include "rkt/engine/guard.h"
 #include "rkt/store/tree.h"
 
 #define REQUEST_MAX (16 << 20) /* bytes, as kubelet's own limit for responses */
@@ -226,6 +227,10 @@ int cri_serve(const struct rkt *r, const struct cri_conf *conf, struct err *e)
 
     if (lock < 0)
         return lock;
+    cleanup_free char *path = xasprintf("%s/rkt-stage1", r->libexec);
+    cleanup_close int stage1 = s.cri.stage1 = guard_open(path, e);
+    if (stage1 < 0)
+        return stage1;
     uv_loop_init(&s.cri.loop);
     list_init(&s.cri.event_clients);
     s.methods = grpc_methods_new(&s.cri);

@@ -42,12 +42,19 @@ static bool has_word(const char *list, const char *word)
     return false;
 }
 
+static struct hierarchy hierarchy_v1(enum controller c)
+{
+    char path[HIERARCHY_PATH];
+
+    snprintf(path, sizeof(path), CGROUP_ROOT "/%s", names[c]);
+    return at(path, 1, CGROUP_SUPER_MAGIC);
+}
+
 struct hierarchy hierarchy_of(enum controller c)
 {
     char path[2 * HIERARCHY_PATH], list[256];
+    struct hierarchy h = hierarchy_v1(c);
 
-    snprintf(path, sizeof(path), CGROUP_ROOT "/%s", names[c]);
-    struct hierarchy h = at(path, 1, CGROUP_SUPER_MAGIC);
     if (h.version)
         return h;
     h = hierarchy_v2();
@@ -65,8 +72,8 @@ size_t hierarchies_all(struct hierarchy ret[CG_CONTROLLERS + 1])
     size_t n = 0;
 
     for (int c = 0; c < CG_CONTROLLERS; c++) {
-        struct hierarchy h = hierarchy_of((enum controller)c);
-        if (h.version == 1)
+        struct hierarchy h = hierarchy_v1((enum controller)c);
+        if (h.version)
             ret[n++] = h;
     }
     struct hierarchy v2 = hierarchy_v2();

@@ -73,7 +73,7 @@ static void await_root(pid_t pod, pid_t app)
 /* The PID namespace is joined from within the pod's user namespace. From there, the process that
  * runs an app's handlers cannot be inspected, so the namespace is opened now. If the app has ended
  * and its number is reused, joining the other namespaces through the pidfd fails first. */
-static int open_target(struct visit *v, pid_t pod, struct err *e)
+static int open_target(struct visit *v, pid_t pod, bool is_mutable, struct err *e)
 {
     pid_t pid;
 
@@ -81,7 +81,8 @@ static int open_target(struct visit *v, pid_t pod, struct err *e)
     if (v->target < 0)
         return err_set(e, v->target, "app \"%s\" of the pod with process %d", v->app->name,
                        (int)pod);
-    await_root(pod, pid);
+    if (!is_mutable) /* A monitor makes its app known only when the program runs. */
+        await_root(pod, pid);
     cleanup_free char *path = xasprintf("/proc/%d/ns/pid", (int)pid);
     v->pid_ns = open(path, O_RDONLY | O_CLOEXEC);
     return v->pid_ns < 0 ? err_set(e, -errno, "join the app \"%s\"", v->app->name) : 0;
@@ -221,21 +222,21 @@ static const char *const *copy_words(char **argv)
 int engine_enter(const struct settings *s, char **argv, struct err *e)
 {
     struct visit v = {.argv = copy_words(argv), .rkt = getpid(), .caps_max = confine_bounding()};
+    const bool is_mutable = access(MUTABLE_FILE, F_OK) == 0;
     struct plan_app *app = NULL;
     struct arena a;
 
     v.as_app = s->as_app;
     v.report = s->reports ? ENTER_REPORT_FD : -1;
     arena_init(&a, PLAN_MAX);
-    int r = load_app(&a, s->appname ?: "",
-                     &(struct settings){.best_effort_limits = true,
-                                        .is_mutable = access(MUTABLE_FILE, F_OK) == 0},
-                     &app, e);
+    int r =
+        load_app(&a, s->appname ?: "",
+                 &(struct settings){.best_effort_limits = true, .is_mutable = is_mutable}, &app, e);
     if (r == 0) {
         plan_set_env(app, "TERM", getenv("TERM"));
         v.app = app;
         v.own_users = namespace_of((pid_t)s->pid, "user") != namespace_of(getpid(), "user");
-        r = open_target(&v, (pid_t)s->pid, e);
+        r = open_target(&v, (pid_t)s->pid, is_mutable, e);
     }
     /* The caller's score may be that of a server, which the kernel is told to spare. */
     if (r >= 0 && s->as_app)

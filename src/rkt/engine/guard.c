@@ -30,7 +30,7 @@ const char *guard_program_dir(void)
     return program_dir;
 }
 
-int guard_exec(const char *path, char *const *argv, struct err *e)
+int guard_open(const char *path, struct err *e)
 {
     int r = mnt_check_kernel(e); /* the first of its calls is made here */
 
@@ -38,8 +38,15 @@ int guard_exec(const char *path, char *const *argv, struct err *e)
         return r;
     cleanup_close int fd = mnt_copy(AT_FDCWD, path, false);
     r = fd < 0 ? fd : mnt_set(fd, "", MOUNT_ATTR_RDONLY, false);
-    if (r < 0)
-        return err_set(e, r, "open \"%s\" read-only", path);
+    return r < 0 ? err_set(e, r, "open \"%s\" read-only", path) : take_fd(&fd);
+}
+
+int guard_exec(const char *path, char *const *argv, struct err *e)
+{
+    cleanup_close int fd = guard_open(path, e);
+
+    if (fd < 0)
+        return fd;
     if (setenv(PATH_VARIABLE, path, 1) < 0)
         return err_set(e, -errno, "execute \"%s\"", path);
     syscall(SYS_execveat, fd, "", argv, environ, AT_EMPTY_PATH);
@@ -81,6 +88,7 @@ int guard_self(char **argv, struct err *e)
     note_program();
     if (prctl(PR_SET_DUMPABLE, 0) < 0 || statvfs("/proc/self/exe", &fs) < 0)
         return err_set(e, -errno, "protect this program: is /proc mounted?");
+    (void)prctl(PR_SET_NAME, "rkt-stage1"); /* It would have the number of the descriptor. */
     if (fs.f_flag & ST_RDONLY)
         return 0;
     if (readlink("/proc/self/exe", path, sizeof(path) - 1) < 0)

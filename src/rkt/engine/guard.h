@@ -10,6 +10,9 @@
 
 #include "base/err.h"
 
+/* Returns a descriptor of the program at path in such a copy, which the caller closes, or a
+ * negative code. */
+int guard_open(const char *path, struct err *e);
 /* Executes the program at path (absolute) from such a copy. Returns only on failure. stage0 may use
  * it, which saves the engine doing it over again. */
 int guard_exec(const char *path, char *const *argv, struct err *e);
