@@ -11,10 +11,31 @@
  * Services.
  */
 
-/* Gives the services of a name with their defaults, and returns whether the name exists. */
-static bool find(struct query *q, struct slice name, enum zone_scope scope, struct services *ret)
+/* Kubernetes has its part of the domain to itself. Its reverse names come before those in etcd. */
+static bool look_up(struct query *q, struct slice name, uint16_t type, enum zone_scope scope,
+                    struct services *ret)
 {
-    const bool exists = zone_lookup(&q->r->zone, name, scope, &q->budget, ret);
+    if (q->r->kube && kube_zone_lookup(q->r->kube, dns_name_slice(&q->settings->domain), name, type,
+                                       &q->budget, ret))
+        return true;
+    return !query_is_kubernetes(q, name) && zone_lookup(&q->r->zone, name, scope, &q->budget, ret);
+}
+
+bool answer_exists(struct query *q, struct slice name)
+{
+    struct services unused;
+
+    return query_is_kubernetes(q, name) ? look_up(q, name, DNS_SOA, ZONE_KEY, &unused)
+                                        : zone_has(&q->r->zone, name, &q->budget);
+}
+
+/* Gives the services of a name with their defaults, and returns whether the name exists. type is
+ * that of the records to be made. */
+static bool find(struct query *q, struct slice name, uint16_t type, enum zone_scope scope,
+                 struct services *ret)
+{
+    *ret = (struct services){0};
+    const bool exists = look_up(q, name, type, scope, ret);
 
     for (size_t i = 0; i < ret->n; i++) {
         struct service *s = &ret->at[i];
@@ -129,7 +150,7 @@ static bool add_addresses(struct query *q, struct dns_records *to, struct slice 
     if (type == DNS_TXT)
         return add_texts(q, to, owner, chain);
     struct services list;
-    const bool exists = find(q, name_with_addresses(q, chain->name), ZONE_TREE, &list);
+    const bool exists = find(q, name_with_addresses(q, chain->name), type, ZONE_TREE, &list);
     bool has_addresses = false;
 
     services_select_group(&list);
@@ -187,7 +208,7 @@ static void add_with_target(struct query *q, const struct service *s, struct sli
 /* A weight becomes the service's share, in percent, of all weights of its priority. */
 static void add_srv(struct query *q, struct services *list)
 {
-    if (q->r->zone.v2 && list->n > 1)
+    if ((q->r->zone.v2 || query_is_kubernetes(q, q->name)) && list->n > 1)
         drop_equal_services(q, list);
     struct tally weights = tally_new(q, list->n), resolved = tally_new(q, list->n);
 
@@ -256,8 +277,8 @@ static bool add_texts(struct query *q, struct dns_records *to, struct slice owne
                       const struct chain *chain)
 {
     struct services list;
-    const bool exists = find(q, chain->name, ZONE_TREE, &list);
-    bool is_alias = list.n > 0 && !q->r->zone.v2;
+    const bool exists = find(q, chain->name, DNS_TXT, ZONE_TREE, &list);
+    bool is_alias = list.n > 0 && (!q->r->zone.v2 || query_is_kubernetes(q, chain->name));
 
     services_select_group(&list);
     for (const struct service *s = list.at; list.n && s < list.at + list.n; s++) {
@@ -284,12 +305,12 @@ static bool add_cname(struct query *q, struct slice name)
 {
     struct services list;
     struct dns_name own;
-    const bool exists = find(q, name, ZONE_KEY, &list);
+    const bool exists = find(q, name, DNS_CNAME, ZONE_KEY, &list);
 
     add_host_names(q, &list);
     if (!exists || list.n > 0 || slice_eq(name, dns_name_slice(&q->settings->domain)))
         return exists;
-    find(q, name, ZONE_TREE, &list);
+    find(q, name, DNS_CNAME, ZONE_TREE, &list);
     size_t kept = 0;
     for (size_t i = 0; i < list.n; i++) {
         const struct service s = list.at[i];
@@ -354,7 +375,7 @@ static bool add_by_type(struct query *q, struct slice name)
         if (types[i].type != type || (type == DNS_NS && !apex) || (type == DNS_PTR && !reverse))
             continue;
         const bool exists =
-            find(q, type == DNS_NS ? dns_name_slice(&q->settings->ns) : name,
+            find(q, type == DNS_NS ? dns_name_slice(&q->settings->ns) : name, type,
                  type == DNS_PTR && !is_whole_address(name) ? ZONE_KEY : types[i].scope, &list);
         if (types[i].grouped)
             services_select_group(&list);
@@ -366,7 +387,7 @@ static bool add_by_type(struct query *q, struct slice name)
     if (apex && type == DNS_DNSKEY && q->r->signer)
         scratch_add(&q->r->arena, query_section(q, DNS_ANSWER), q->in.name, type, q->settings->ttl,
                     slice_of(q->r->signer->key->data, q->r->signer->key->data_size));
-    return apex || zone_has(&q->r->zone, name, &q->budget);
+    return apex || answer_exists(q, name);
 }
 
 bool answer_records(struct query *q, struct slice name)

@@ -65,6 +65,14 @@ int counters_render(const struct counters *c, const char *prefix, struct buf *ou
         METRIC_COUNTER, METRIC_U64(&c->lookups), {{"cache", "response"}});
     PUT("dns_cachemiss_count_total", "", METRIC_COUNTER, METRIC_U64(&c->signatures),
         {{"cache", "signature"}});
+    if (c->has_kubernetes) {
+        PUT("kubernetes_current", "Whether changes in Kubernetes are being followed.", METRIC_GAUGE,
+            METRIC_BOOL(&c->kubernetes_current));
+        PUT("kubernetes_services", "Services of Kubernetes.", METRIC_GAUGE,
+            METRIC_U64(&c->services));
+    }
+    if (!c->has_etcd)
+        return p.error;
     PUT("etcd_current", "Whether changes in etcd are being followed.", METRIC_GAUGE,
         METRIC_BOOL(&c->current));
     PUT("etcd_revision", "The revision or index of etcd that is served.", METRIC_GAUGE,

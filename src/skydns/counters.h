@@ -14,7 +14,9 @@ struct counters {
     /* The owner sets these before it renders them. */
     uint64_t lookups, keys, invalid_values;
     int64_t revision;
-    bool current;
+    bool has_etcd, current;
+    uint64_t services;
+    bool has_kubernetes, kubernetes_current;
 };
 
 void counters_init(struct counters *c);

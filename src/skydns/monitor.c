@@ -20,13 +20,15 @@ static const char *variable(const char *name, const char *otherwise)
 
 static void reply_metrics(struct server *s, struct http_exchange *x)
 {
-    const struct key_tree *keys = prefix_cache_keys(s->cache);
+    const struct key_tree *keys = s->cache ? prefix_cache_keys(s->cache) : NULL;
     cleanup_buf struct buf page = {0};
 
     s->counters.lookups = forwarder_lookups(s->handler.forwarder);
     s->counters.keys = keys ? keys->n : 0;
-    s->counters.revision = prefix_cache_revision(s->cache);
-    s->counters.current = prefix_cache_state(s->cache) == PREFIX_CACHE_CURRENT;
+    s->counters.revision = s->cache ? prefix_cache_revision(s->cache) : 0;
+    s->counters.has_etcd = s->cache != NULL;
+    s->counters.services = s->kube_tables[KUBE_SERVICES].objects.n;
+    s->counters.current = s->cache && prefix_cache_state(s->cache) == PREFIX_CACHE_CURRENT;
     buf_init(&page, PAGE_BYTES_MAX);
     if (counters_render(&s->counters, s->metrics_prefix, &page) < 0)
         http_reply(x, 500, NULL, SLICE_EMPTY);
@@ -38,12 +40,14 @@ static void handle(void *ctx, struct http_exchange *x)
 {
     struct server *s = ctx;
 
-    if (!s->cache)
+    if (s->stopping)
         http_reply(x, 503, "text/plain", SLICE_LIT("stopping\n"));
     else if (slice_eq_str(x->req->path, variable("PROMETHEUS_PATH", "/metrics")))
         reply_metrics(s, x);
     else if (!slice_eq_str(x->req->path, "/health"))
         http_reply(x, 404, "text/plain", SLICE_LIT("404 page not found\n"));
+    else if (s->kube && !server_knows_kubernetes(s))
+        http_reply(x, 503, "text/plain", SLICE_LIT("Kubernetes has not been read yet\n"));
     else if (s->handler.responder.zone.keys)
         http_reply(x, 200, "text/plain", SLICE_LIT("OK\n"));
     else

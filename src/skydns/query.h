@@ -33,10 +33,16 @@ static inline bool query_is_own(const struct query *q, struct slice name)
 {
     return dns_name_within(name, dns_name_slice(&q->settings->domain));
 }
+static inline bool query_is_kubernetes(const struct query *q, struct slice name)
+{
+    return q->r->kube && kube_zone_owns(dns_name_slice(&q->settings->domain), name);
+}
 
 /* answer.c: Adds the records that `name` has for the question's type, under the question's name.
  * Returns whether the name exists. */
 bool answer_records(struct query *q, struct slice name);
+/* Whether a name of the domain exists, with or without records. */
+bool answer_exists(struct query *q, struct slice name);
 /* Adds the zone's SOA record. */
 void answer_soa(struct query *q, enum dns_section section, uint32_t ttl);
 /* Makes the data of a TXT record. */

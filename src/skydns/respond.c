@@ -75,19 +75,26 @@ static int by_name_and_type(const void *a, const void *b)
     return slice_cmp(x->name, y->name) ?: x->type - y->type;
 }
 
+static uint32_t negative_ttl(const struct query *q)
+{
+    const uint32_t ttl = q->settings->min_ttl;
+
+    return query_is_kubernetes(q, q->name) ? MIN(ttl, (uint32_t)KUBE_TTL_S) : ttl;
+}
+
 static void prove_absence(struct query *q, struct signing *signing)
 {
     struct dns_records *authority = query_section(q, DNS_AUTHORITY);
     struct slice absent = q->name;
 
     if (q->out.rcode == DNS_NOERROR) {
-        dnssec_deny_type(signing, q->name, q->in.type, q->settings->min_ttl, authority);
+        dnssec_deny_type(signing, q->name, q->in.type, negative_ttl(q), authority);
         return;
     }
     while (dns_name_parent(absent).n > q->settings->domain.n &&
-           !zone_has(&q->r->zone, dns_name_parent(absent), &q->budget))
+           !answer_exists(q, dns_name_parent(absent)))
         absent = dns_name_parent(absent);
-    dnssec_deny_name(signing, absent, q->settings->min_ttl, authority);
+    dnssec_deny_name(signing, absent, negative_ttl(q), authority);
 }
 
 static void sign(struct query *q)
@@ -156,7 +163,7 @@ static void answer_own(struct query *q)
         const bool above_local =
             s->local.n && !local && dns_name_within(dns_name_slice(&s->local_alias), q->name);
         q->out.rcode = exists || above_local ? DNS_NOERROR : DNS_NXDOMAIN;
-        answer_soa(q, DNS_AUTHORITY, s->min_ttl);
+        answer_soa(q, DNS_AUTHORITY, negative_ttl(q));
     }
     if (q->r->signer && q->in.edns.dnssec_ok)
         sign(q);
@@ -197,7 +204,7 @@ static void route(struct query *q)
     if (stub && !(own && stub == stubs_find(&q->r->stubs, dns_name_slice(&q->settings->domain)))) {
         q->outcome.source = SOURCE_STUB;
         remote_forward(q, stub);
-    } else if (own && !q->r->zone.keys) {
+    } else if (own && !q->r->zone.keys && !query_is_kubernetes(q, q->name)) {
         q->out.rcode = DNS_SERVFAIL;
         q->error = ERROR_NOT_READY;
     } else if (own) {
@@ -207,11 +214,14 @@ static void route(struct query *q)
             q->in.type == DNS_PTR && (dns_name_within(q->name, SLICE_LIT("\7in-addr\4arpa\0")) ||
                                       dns_name_within(q->name, SLICE_LIT("\3ip6\4arpa\0")));
         q->outcome.source = reverse ? SOURCE_REVERSE : SOURCE_RECURSIVE;
-        if (reverse && q->r->zone.keys)
+        if (reverse)
             answer_records(q, q->name);
         if (q->budget.read != ZONE_PENDING && !stop_if_incomplete(q) &&
             query_section(q, DNS_ANSWER)->n == 0)
             remote_forward(q, NULL);
+        /* The address may be among those that have not been read. */
+        if (q->out.rcode == DNS_NXDOMAIN && q->budget.read == ZONE_FAILED)
+            fail(q, DNS_SERVFAIL);
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/rng.h"
 #include "skydns/dnssec.h"
+#include "skydns/kube_zone.h"
 #include "skydns/settings.h"
 #include "skydns/stubs.h"
 
@@ -56,6 +57,7 @@ struct responder {
      * ours or that of a stub zone. */
     bool provisional;
     struct zone zone;
+    const struct kube_table *kube; /* a table of each kind, or NULL without Kubernetes */
     struct stubs stubs;
     struct signer *signer; /* NULL without DNSSEC */
     struct rng rng;

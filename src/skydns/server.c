@@ -11,6 +11,24 @@
 #define ETCD_TIMEOUT_NS NS_PER_S
 #define LOGGED_KEY_MAX  512
 
+/* Services that start after this one find their names, unless a backend has failed. */
+static void report(struct server *s, enum backend backend, const char *problem)
+{
+    const char *shown = NULL;
+    bool all = true;
+
+    free(s->states[backend]);
+    s->states[backend] = xstrdup(problem ?: "");
+    for (size_t i = 0; i < BACKENDS; i++) {
+        all &= s->states[i] != NULL;
+        shown = shown ?: s->states[i] && *s->states[i] ? s->states[i] : NULL;
+    }
+    notify_problem(shown);
+    if (all && !s->told_ready)
+        notify_tell(NOTIFY_READY);
+    s->told_ready = all;
+}
+
 /*
  * Following etcd.
  */
@@ -45,7 +63,7 @@ static int apply_config(struct server *s, struct slice config, struct err *e)
 /* Returns whether the configuration in etcd, or its absence, is now in effect. */
 static bool reconfigure(struct server *s)
 {
-    const struct key_tree *keys = prefix_cache_keys(s->cache);
+    const struct key_tree *keys = s->cache ? prefix_cache_keys(s->cache) : NULL;
     const struct key_entry *config = keys ? key_tree_get(keys, slice_str(s->config_key)) : NULL;
     struct err e = {0};
 
@@ -121,7 +139,6 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
 {
     struct server *s = ctx;
 
-    notify_problem(why ? why->msg : NULL);
     if (state == PREFIX_CACHE_CURRENT)
         log_info("etcd", "following etcd", LOG_STR("prefix", s->directory),
                  LOG_STR("api", s->flags->etcd3 ? "v3" : "v2"),
@@ -136,10 +153,7 @@ static void on_state(void *ctx, enum prefix_cache_state state, const struct err 
     if (state == PREFIX_CACHE_CURRENT && !s->flags->etcd3 && prefix_cache_keys(s->cache)->n == 0)
         log_warn("etcd", "there are no v2 keys yet; the v3 keys that etcdctl and announce write by "
                          "default need -etcd3");
-    /* Services that start after this one find their names, unless etcd has failed. */
-    if (!s->told_ready)
-        notify_tell(NOTIFY_READY);
-    s->told_ready = true;
+    report(s, BACKEND_ETCD, why ? why->msg : NULL);
 }
 
 static uint32_t lifetime_s(void *ctx, const struct key_entry *entry)
@@ -158,6 +172,42 @@ static enum zone_read read_hidden(void *ctx, struct slice path, uint64_t arrived
 static void resume(void *ctx, struct list *waiter)
 {
     handler_resume(&((struct server *)ctx)->handler, waiter);
+}
+
+/*
+ * Following Kubernetes.
+ */
+
+static void on_kubernetes_state(void *ctx, const char *problem)
+{
+    struct server *s = ctx;
+    const struct kube_table *services = &s->kube_tables[KUBE_SERVICES];
+
+    if (!problem)
+        log_info("kubernetes", "following Kubernetes", LOG_U64("services", services->objects.n),
+                 LOG_U64("endpointslices", s->kube_tables[KUBE_SLICES].objects.n));
+    else if (server_knows_kubernetes(s))
+        log_warn("kubernetes", "cannot follow Kubernetes; the last known services are served",
+                 LOG_STR("error", problem));
+    else
+        log_warn("kubernetes", "cannot read Kubernetes; names of services may get SERVFAIL",
+                 LOG_STR("error", problem));
+    s->counters.kubernetes_current = !problem;
+    report(s, BACKEND_KUBERNETES, problem);
+}
+
+static int connect_kubernetes(struct server *s, struct err *e)
+{
+    const struct kube_client_conf conf = {&s->loop, s->flags, s->kube_tables, on_kubernetes_state,
+                                          s};
+    const int r = kube_client_new(&conf, &s->kube, e);
+
+    if (s->kube)
+        s->handler.responder.kube = s->kube_tables;
+    else
+        report(s, BACKEND_KUBERNETES, NULL);
+    s->counters.has_kubernetes = s->kube != NULL;
+    return r;
 }
 
 /*
@@ -222,15 +272,26 @@ static int connect_etcd(struct server *s, struct err *e)
     return r ?: prefix_cache_new(&s->loop, &patient, &cache, &s->cache, e);
 }
 
+static int do_without_etcd(struct server *s, struct err *e)
+{
+    static const struct key_tree no_keys;
+
+    s->handler.responder.zone.keys = &no_keys;
+    s->handler.responder.zone.read_hidden = NULL;
+    report(s, BACKEND_ETCD, NULL);
+    return apply_config(s, SLICE_EMPTY, e);
+}
+
 static int start(struct server *s, struct err *e)
 {
     const struct flags *f = s->flags;
     const struct slice prefix = slice_trim(slice_str(f->path_prefix), "/");
+    const bool has_etcd = f->machines && f->machines[0];
     struct zone *zone = &s->handler.responder.zone;
 
     if (prefix.n == 0 || prefix.n > PATH_PREFIX_MAX)
         return err_say(e, ERR_USAGE, "path-prefix: expected 1 to %d bytes", PATH_PREFIX_MAX);
-    if (!f->machines || !f->machines[0])
+    if (!has_etcd && !flags_name_kubernetes(f))
         return err_say(e, ERR_USAGE, "machines: expected at least one endpoint");
     s->directory = xasprintf("/%.*s/", (int)prefix.n, (const char *)prefix.p);
     s->config_key = xasprintf("%sconfig", s->directory);
@@ -247,7 +308,8 @@ static int start(struct server *s, struct err *e)
         if (tls_server_context(&files, &s->sockets.tls, e) < 0)
             return err_wrap(e, ERR_CONFIG, "-dot-cert and -dot-key");
     }
-    return server_start_monitor(s, e) ?: connect_etcd(s, e);
+    const int r = connect_kubernetes(s, e) ?: server_start_monitor(s, e);
+    return r ?: has_etcd ? connect_etcd(s, e) : do_without_etcd(s, e);
 }
 
 static void on_http_stopped(void *ctx)
@@ -257,7 +319,9 @@ static void on_http_stopped(void *ctx)
 /* The loop ends once everything is closed. */
 static void stop(struct server *s)
 {
+    s->stopping = true;
     handler_deinit(&s->handler);
+    kube_client_close(take_ptr(&s->kube));
     udp_free(s->sockets.udp);
     tcp_close(s->sockets.tcp);
     prefix_cache_close(take_ptr(&s->cache));
@@ -316,6 +380,10 @@ int server_run(const struct flags *flags, struct err *e)
     uv_loop_close(&s->loop);
     io_server_free(s->http);
     tls_context_free(s->sockets.tls);
+    for (size_t i = 0; i < KUBE_KINDS; i++)
+        kube_table_deinit(&s->kube_tables[i]);
+    for (size_t i = 0; i < BACKENDS; i++)
+        free(s->states[i]);
     free(s->metrics_prefix);
     buf_deinit(&s->config);
     free(s->config_key);

@@ -1,23 +1,31 @@
 /*
- * server: connects the copy of etcd's keys, the settings and the sockets.
+ * server: connects the copies of etcd's keys and Kubernetes' services, the settings and the
+ * sockets.
  */
 #ifndef SKYDNS_SERVER_H
 #define SKYDNS_SERVER_H
 
 #include "etcd-client/prefix_cache.h"
 #include "io/server.h"
+#include "skydns/kube_client.h"
 #include "skydns/leases.h"
 #include "skydns/sockets.h"
+
+enum backend { BACKEND_ETCD, BACKEND_KUBERNETES, BACKENDS };
 
 struct server {
     const struct flags *flags;
     uv_loop_t loop;
     uv_signal_t signals[3];
-    char *directory;   /* "/skydns/" */
-    char *config_key;  /* "/skydns/config" */
-    struct buf config; /* the value of that key that is in use */
-    struct prefix_cache *cache;
-    bool told_ready;
+    char *directory;            /* "/skydns/" */
+    char *config_key;           /* "/skydns/config" */
+    struct buf config;          /* the value of that key that is in use */
+    struct prefix_cache *cache; /* NULL without etcd */
+    struct kube_client *kube;   /* NULL without Kubernetes */
+    struct kube_table kube_tables[KUBE_KINDS];
+    /* What each backend of records has last reported: a problem, "" for none, or NULL. */
+    char *states[BACKENDS];
+    bool told_ready, stopping;
     bool config_changed, stubs_changed; /* among the changes that are still being reported */
     struct leases *leases;
     struct sockets sockets;
@@ -26,6 +34,11 @@ struct server {
     struct counters counters;
     struct handler handler;
 };
+
+static inline bool server_knows_kubernetes(const struct server *s)
+{
+    return s->kube_tables[KUBE_SERVICES].listed && s->kube_tables[KUBE_SLICES].listed;
+}
 
 /* Serves until SIGTERM or SIGINT. Returns 0, or why it could not start. */
 int server_run(const struct flags *flags, struct err *e);

@@ -46,6 +46,17 @@ const struct opt flag_rows[] = {
     STR("username", username, .def = "", .help = "user of etcd (ETCD_USERNAME)"),
     STR("password", password, .def = "", .help = "password of that user (ETCD_PASSWORD)"),
 
+    OPT_LIST("kube-api", struct flags, kube_api, .arg = "URL,...",
+             .help = "API servers of Kubernetes, whose services get names below svc.DOMAIN; then "
+                     "-machines may be empty"),
+    STR("kube-ca-cert", kube_ca_cert, .def = "", .arg = "FILE",
+        .help = "CA of the API servers' certificates"),
+    STR("kube-token-file", kube_token_file, .def = "", .arg = "FILE",
+        .help = "bearer token for the API servers"),
+    STR("kube-cert", kube_cert, .def = "", .arg = "FILE",
+        .help = "client certificate for the API servers"),
+    STR("kube-key", kube_key, .def = "", .arg = "FILE", .help = "key of that certificate"),
+
     STR("nameservers", nameservers, .def = "", .arg = "IP:PORT,...",
         .help = "servers to forward to, instead of those in /etc/resolv.conf (SKYDNS_NAMESERVERS)"),
     STR("forward-for", forward_for, .def = "private", .arg = "CIDR,...",

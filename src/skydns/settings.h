@@ -22,9 +22,15 @@ struct flags {
 
     char **machines, *tls_key, *tls_cert, *ca_cert, *username, *password, *path_prefix;
     char *forward_for, *dot_addr, *dot_cert, *dot_key, *metrics_addr;
+    char **kube_api, *kube_ca_cert, *kube_token_file, *kube_cert, *kube_key;
     bool etcd3, stubzones, verbose, version;
 };
 extern const struct opt flag_rows[];
+
+static inline bool flags_name_kubernetes(const struct flags *f)
+{
+    return f->kube_api && f->kube_api[0];
+}
 
 /* It holds no pointers, so it can be copied. */
 struct settings {

@@ -76,6 +76,11 @@ static const struct key_tree *locate(struct zone *z, struct slice path, struct z
 {
     const struct key_tree *keys = NULL;
 
+    *ret = NULL;
+    if (!z->keys) {
+        budget->read = ZONE_FAILED;
+        return NULL;
+    }
     *ret = path_index_find(&z->index, z->keys, path);
     if (*ret)
         return z->keys;
@@ -100,16 +105,21 @@ bool zone_has(struct zone *z, struct slice name, struct zone_budget *budget)
     return locate(z, fixed_part(z, name, zone_path(z, name, &storage)), budget, &first);
 }
 
+struct service *services_reserve(struct services *list, struct arena *arena)
+{
+    if (list->n == list->capacity) {
+        list->capacity = list->n ? 4 * list->n : 1;
+        struct service *at = scratch_alloc(arena, list->capacity * sizeof *at);
+        list->at = list->n ? memcpy(at, list->at, list->n * sizeof *at) : at;
+    }
+    return &list->at[list->n];
+}
+
 static void add(struct zone *z, const struct key_entry *e, struct zone_budget *budget,
                 struct services *list)
 {
     budget->work -= 1 + MIN(e->value_len, (uint32_t)SERVICE_BYTES_MAX) / ZONE_BYTES_PER_WORK;
-    if (list->n == list->capacity) {
-        list->capacity = list->n ? 4 * list->n : 1;
-        struct service *at = scratch_alloc(budget->arena, list->capacity * sizeof *at);
-        list->at = list->n ? memcpy(at, list->at, list->n * sizeof *at) : at;
-    }
-    struct service *s = &list->at[list->n];
+    struct service *s = services_reserve(list, budget->arena);
     const size_t used = budget->arena->used;
     const int r = service_parse(budget->arena, key_entry_value(e), s, NULL);
     budget->work -= (int64_t)((budget->arena->used - used) / MEMORY_PER_WORK);

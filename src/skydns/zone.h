@@ -41,12 +41,15 @@ struct zone_budget {
     struct arena *arena; /* one of scratch.h */
     int64_t work;        /* If it has become negative, a result is incomplete. */
     uint64_t arrived_ns; /* of the query */
-    enum zone_read read; /* Unless it is ZONE_READ, hidden keys are missing from a result. */
+    enum zone_read read; /* Unless it is ZONE_READ, keys are missing from a result. */
 };
 
 enum zone_scope { ZONE_KEY, ZONE_TREE };
 
-/* All names must be in lower case. These need z->keys. */
+/* Returns the place after the last service, which the caller fills before it raises list->n. */
+struct service *services_reserve(struct services *list, struct arena *arena);
+
+/* All names must be in lower case. Without z->keys, budget->read becomes ZONE_FAILED. */
 
 /* Gives the valid services of a name in the order of their keys, and returns whether the name
  * exists. With ZONE_KEY, keys below the name's own are not read. The ttl of a service is at most

@@ -1,4 +1,4 @@
-"""A Kubernetes cluster of one Node, on our etcd.
+"""A Kubernetes cluster of Nodes, on our etcd.
 
     with Node() as node:
         cluster = Cluster(node, kube_apiserver, kubectl)
@@ -6,14 +6,15 @@
         cluster.phase("hello", "Succeeded")
         assert cluster.kubectl("logs", "hello") == "hello\\n"
 
-The cluster ends with its node. It has no DNS, and the API server has no service.
+The control plane is on the first node, and ends with it. join() adds another node of its Lan. The cluster has no DNS of its own,
+and the API server has no service.
 """
 import json
 import pathlib
 import subprocess
 
 from harness.kubernetes_server import ApiServer
-from harness.node import ADDRESS, CGROUPS, PATIENCE_S
+from harness.node import CGROUPS, PATIENCE_S
 
 PROGRAMS = ["kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"]  # They are beside kube-apiserver.
 NAMESPACE = "/api/v1/namespaces/default"
@@ -38,7 +39,7 @@ for file in cpuset.cpus cpuset.mems; do cat cpuset/$file >cpuset/pods/$file; don
 # The disk is shared with whatever else runs here, so its free space must not matter. Short periods keep the tests short.
 KUBELET = dict(
     apiVersion="kubelet.config.k8s.io/v1beta1", kind="KubeletConfiguration", cgroupDriver="cgroupfs", cgroupRoot="/pods",
-    resolvConf="", clusterDNS=["10.96.0.10"], clusterDomain="cluster.local", authorization=dict(mode="AlwaysAllow"), oomScoreAdj=0,
+    resolvConf="", clusterDomain="cluster.local", authorization=dict(mode="AlwaysAllow"), oomScoreAdj=0,
     failSwapOn=False, imageGCHighThresholdPercent=100, evictionHard={"memory.available": "100Mi", "nodefs.available": "1Mi"},
     containerLogMaxSize="100Ki", containerLogMonitorInterval="3s", syncFrequency="10s", volumePluginDir="/var/lib/plugins")
 
@@ -57,35 +58,44 @@ def beside(apiserver):
 
 class Cluster:
     def __init__(self, node, apiserver, kubectl):
+        self.programs = beside(apiserver)
         self.node, self.kubectl_path, self.config = node, kubectl, node.dir / "kubeconfig"
         self.api = api = node.enter_context(ApiServer(apiserver))
-        api.args = ["--allow-privileged", "--kubelet-preferred-address-types=InternalIP",
+        self.url = f"https://{node.address}:{api.port}"
+        api.pki.issue("server", "server", san=f"IP:127.0.0.1,DNS:localhost,IP:{node.address}")
+        api.args = ["--bind-address=0.0.0.0", "--allow-privileged", "--kubelet-preferred-address-types=InternalIP",
                     f"--kubelet-client-certificate={api.admin_cert}", f"--kubelet-client-key={api.admin_key}"]
         api.etcd.start()
         api.start(PATIENCE_S)
-        self.write_settings()
-        node.shell(SETUP)
+        self.write_kubeconfig()
         controller = ["--leader-elect=false", "--secure-port=0"]
-        flags = {"kube-controller-manager": [*controller, f"--service-account-private-key-file={api.signing_key}",
-                                             f"--root-ca-file={api.pki.ca}", "--flex-volume-plugin-dir=/var/lib/plugins"],
-                 "kube-scheduler": controller,
-                 # With another limit of connections, kube-proxy too would write a setting of the whole machine.
-                 "kube-proxy": ["--proxy-mode=iptables", "--cluster-cidr=10.244.0.0/16", "--conntrack-max-per-core=0", "--oom-score-adj=0"],
-                 "kubelet": ["--config=kubelet.json", f"--node-ip={ADDRESS}"]}
-        for name, path in beside(apiserver).items():
-            node.start(name, path, f"--kubeconfig={self.config}", *flags[name])
+        self.start(node, "kube-controller-manager", *controller, f"--service-account-private-key-file={api.signing_key}",
+                   f"--root-ca-file={api.pki.ca}", "--flex-volume-plugin-dir=/var/lib/plugins")
+        self.start(node, "kube-scheduler", *controller)
+        self.join(node)
         node.until(lambda: self.get(f"{NAMESPACE}/serviceaccounts/default") and self.get(f"{NAMESPACE}/configmaps/kube-root-ca.crt"))
-        node.until(lambda: (found := self.get("/api/v1/nodes/node1")) and not found["spec"].get("taints"))
 
-    def write_settings(self):
+    def start(self, node, name, *flags):
+        node.start(name, self.programs[name], f"--kubeconfig={self.config}", *flags)
+
+    def join(self, node):
+        """Pods take their own node as their name server."""
+        node.shell(SETUP)
+        (node.dir / "kubelet.json").write_text(json.dumps(dict(
+            KUBELET, containerRuntimeEndpoint=f"unix://{node.socket}", clusterDNS=[node.address],
+            authentication=dict(x509=dict(clientCAFile=str(self.api.pki.ca))))))
+        # With another limit of connections, kube-proxy too would write a setting of the whole machine.
+        self.start(node, "kube-proxy", "--proxy-mode=iptables", "--cluster-cidr=10.244.0.0/16", "--conntrack-max-per-core=0", "--oom-score-adj=0")
+        self.start(node, "kubelet", "--config=kubelet.json", f"--node-ip={node.address}")
+        node.until(lambda: (found := self.get(f"/api/v1/nodes/{node.name}")) and not found["spec"].get("taints"))
+
+    def write_kubeconfig(self):
         api = self.api
         self.config.write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
-            "clusters": [dict(name="test", cluster={"server": f"https://127.0.0.1:{api.port}", "certificate-authority": str(api.pki.ca)})],
+            "clusters": [dict(name="test", cluster={"server": self.url, "certificate-authority": str(api.pki.ca)})],
             "users": [dict(name="admin", user={"client-certificate": str(api.admin_cert), "client-key": str(api.admin_key)})],
             "contexts": [dict(name="test", context=dict(cluster="test", user="admin"))]}))
-        (self.node.dir / "kubelet.json").write_text(json.dumps(dict(
-            KUBELET, containerRuntimeEndpoint=f"unix://{self.node.socket}", authentication=dict(x509=dict(clientCAFile=str(api.pki.ca))))))
 
     def argv(self, *args):
         return [self.kubectl_path, f"--kubeconfig={self.config}", f"--cache-dir={self.node.dir}/cache", *args]

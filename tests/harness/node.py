@@ -4,11 +4,12 @@
         node.cri.PullImage(image=dict(image="busybox"))
         print(node.shell("ip route"))
 
-No link leads out of its network. The thread that enters a Node is in that network until it leaves, and so are the threads and
-programs that it starts meanwhile.
+No link leads out of its network, except to the switch of a Lan, which joins nodes with different numbers. The thread that enters a Node
+is in that network until it leaves, and so are the threads and programs that it starts meanwhile.
 """
 import contextlib
 import ctypes
+import ipaddress
 import itertools
 import json
 import os
@@ -56,13 +57,10 @@ done
 mkdir {CGROUPS}/unified
 mount -t cgroup2 cgroup2 {CGROUPS}/unified
 mount --make-rshared /
-hostname node1
 ip link set lo up
 ip link add eth0 type veth peer name eth0-peer
-ip address add {ADDRESS}/24 dev eth0
 ip link set eth0 up
 ip link set eth0-peer up
-ip route add default dev eth0
 """
 NETWORK = {"cniVersion": "1.0.0", "name": "pods", "plugins": [
     {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "ipMasq": True, "hairpinMode": True,
@@ -138,10 +136,13 @@ class Client(Cri):
 
 
 class Node(contextlib.ExitStack):
-    """containerd: its path, to run it instead of rkt. mirror: the root directory of a registry, to serve it instead of images()."""
+    """containerd: its path, to run it instead of rkt. mirror: the root directory of a registry, to serve it instead of images().
+    network: the pods' CNI configuration. plugins: the directory of CNI plugins that comes before rkt's own."""
 
-    def __init__(self, containerd=None, oci_runtime="runc", mirror=None):
+    def __init__(self, containerd=None, oci_runtime="runc", mirror=None, *, number=1, lan=None, network=NETWORK, plugins=PLUGINS):
         super().__init__()
+        self.name, self.address = f"node{number}", str(ipaddress.ip_address(ADDRESS) + number - 1)
+        self.lan, self.network, self.plugins = lan, network, plugins
         self.containerd, self.oci_runtime, self.mirror = containerd, oci_runtime, mirror
         self.commands, self.pids = {}, {}
 
@@ -152,6 +153,7 @@ class Node(contextlib.ExitStack):
             self.dir.chmod(0o755)
             self.socket = self.dir / "cri.sock"
             self.boot()
+            self.connect()
             self.start_registry()
             self.start_runtime()
             return self
@@ -188,6 +190,12 @@ class Node(contextlib.ExitStack):
         self.callback(enter_network, self.enter_context(open("/proc/thread-self/ns/net")))
         with open(f"/proc/{self.pid}/ns/net") as network:
             enter_network(network)
+
+    def connect(self):
+        self.shell(f"hostname {self.name}; ip address add {self.address}/24 dev eth0; ip route add default dev eth0")
+        if self.lan:
+            subprocess.run(["ip", "link", "set", "eth0-peer", "netns", str(self.lan.switch.anchor.pid)], check=True)
+            self.lan.switch.shell(f"ip link set eth0-peer name {self.name} master lan up; ip route add {self.address} dev lan")
 
     def tell(self, script):
         """Has the first process run a script that prints one line, and returns the line."""
@@ -236,15 +244,15 @@ class Node(contextlib.ExitStack):
             push(self.registry, name, image)
 
     def start_runtime(self):
-        (self.dir / "net.d/10-pods.conflist").write_text(json.dumps(NETWORK))
+        (self.dir / "net.d/10-pods.conflist").write_text(json.dumps(self.network))
         if self.oci_runtime == "crun":  # It refuses a machine with both versions of cgroups.
             self.shell(f"umount {CGROUPS}/unified; rmdir {CGROUPS}/unified")
         if self.containerd:
-            (self.dir / "containerd.toml").write_text(CONTAINERD.format(node=self, plugins=PLUGINS))
+            (self.dir / "containerd.toml").write_text(CONTAINERD.format(node=self, plugins=self.plugins))
             self.start("runtime", self.containerd, "--config=containerd.toml")
         else:
             self.start("runtime", os.path.abspath(rkt_binary()), f"--dir={self.dir}/data", "cri", f"--listen={self.socket}",
-                       f"--cni-conf-dir={self.dir}/net.d", f"--cni-bin-dir={PLUGINS}",
+                       f"--cni-conf-dir={self.dir}/net.d", f"--cni-bin-dir={self.plugins}",
                        *(f"--registry-mirror={host}=http://{self.registry}" for host in MIRRORED))
         self.cri = Client(self.socket)
         self.callback(self.cri.channel.close)

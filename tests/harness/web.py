@@ -2,6 +2,7 @@
 import contextlib
 import dataclasses
 import http.server
+import itertools
 import re
 import socket
 import socketserver
@@ -28,6 +29,7 @@ class Answer:
     headers: dict = dataclasses.field(default_factory=dict)
     cut_at: int = None  # bytes after which the connection breaks
     endless: bool = False  # the body is repeated until the client has enough
+    pieces: object = None  # an iterable that gives the body bit by bit
 
 
 class _Handler(http.server.BaseHTTPRequestHandler):
@@ -52,11 +54,12 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.send_response(answer.status)
         for name, value in answer.headers.items():
             self.send_header(name, value)
-        if answer.endless:
+        if answer.endless or answer.pieces:
             self.send_header("Connection", "close")
             self.end_headers()
-            while True:
-                self.wfile.write(answer.body)
+            for piece in answer.pieces or itertools.repeat(answer.body):
+                self.wfile.write(piece)
+            return
         if "Content-Length" not in answer.headers:
             self.send_header("Content-Length", str(len(answer.body)))
         self.end_headers()
