@@ -1,4 +1,5 @@
 """Networks of pods leave nothing behind, however they end: all at once, halfway, killed at any step."""
+import pathlib
 import signal
 import subprocess
 
@@ -101,6 +102,32 @@ def test_a_namespace_that_is_gone_gives_its_address_back(host):
     pod = host.up()
     pod.end(signal.SIGKILL)
     host.shell(f"umount {pod.netns}; rm {pod.netns}")
+    pod.down()
+    assert host.settles() == []
+
+
+@pytest.mark.parametrize("emptied", ["net-info.json", "net/*.conf", "**/*"])
+def test_a_power_cut_that_empties_files_costs_no_address(host, emptied):
+    lan(host, ipMasq=False, ipam={"type": "host-local", "subnet": "10.7.0.0/30"})
+    pod = host.up("lan")
+    pod.end(signal.SIGKILL)
+    host.shell(f"umount {pod.netns}; rm {pod.netns}; truncate -s 0 /var/lib/cni/networks/lan/10.7.0.2")
+    for path in filter(pathlib.Path.is_file, pod.folder.glob(emptied)):
+        path.write_text("")
+    pod.down()
+    assert not (pod.folder / "netns").exists()
+    assert host.up("lan").ip == "10.7.0.2"
+
+
+def test_a_damaged_file_does_not_hide_a_network_that_is_still_there(host):
+    pod = host.up()
+    pod.end(signal.SIGKILL)
+    info = pod.folder / "net-info.json"
+    text = info.read_text()
+    info.write_text("")
+    with pytest.raises(AssertionError, match="net-info.json"):
+        pod.down()
+    info.write_text(text)
     pod.down()
     assert host.settles() == []
 

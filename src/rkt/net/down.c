@@ -1,5 +1,6 @@
 #include "rkt/net/down.h"
 
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -39,14 +40,27 @@ static int read_conf(struct down *d, const struct net_info *info, struct net_con
                 : err_set(e, -ENOMEM, "read %s", info->conf);
 }
 
+/* A power cut can leave a file without its content, and no later attempt would know more. It has
+ * also taken all of the network away but the lease. */
+static int unless_damaged(const struct down *d, int r, const struct err *why, struct err *e)
+{
+    if ((r != ERR_MALFORMED && r != ERR_CONFIG) || d->netns[0])
+        return err_say(e, r, "%s", why->msg);
+    fprintf(stderr,
+            "networking: the pod's address may stay leased, because a file is damaged: %s\n",
+            why->msg);
+    return 0;
+}
+
 static int remove_network(struct down *d, const struct net_info *info, struct err *e)
 {
     struct net_conf conf;
     struct net_made made;
+    struct err why = {0};
 
-    int r = read_conf(d, info, &conf, e);
+    int r = read_conf(d, info, &conf, &why);
     if (r < 0)
-        return r;
+        return unless_damaged(d, r, &why, e);
     (void)net_made_read(&d->a, d->podfd, info->ifname, &made);
     /* The plugins may have moved since, with a new version of ours. */
     cleanup_free char *here = net_plugin_path(NULL, d->plugins);
@@ -67,9 +81,12 @@ static int remove_network(struct down *d, const struct net_info *info, struct er
 static int remove_networks(struct down *d, struct err *e)
 {
     struct net_info *infos;
+    struct err why = {0};
     size_t n;
 
-    int r = net_info_read(d->podfd, &d->a, &infos, &n, e);
+    int r = net_info_read(d->podfd, &d->a, &infos, &n, &why);
+    if (r < 0)
+        return unless_damaged(d, r, &why, e);
     while (n-- > 0) {
         int one = remove_network(d, &infos[n], r < 0 ? NULL : e);
         if (one < 0 && r == 0)

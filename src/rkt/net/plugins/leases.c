@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 
 #include "base/file.h"
 
@@ -56,9 +57,11 @@ static struct slice owner_text(const struct leases *l, char out[static OWNER_MAX
 int leases_take(struct leases *l, const struct ip *a)
 {
     char name[IP_TEXT], owner[OWNER_MAX];
+    struct stat st;
 
     ip_text(a, name);
-    if (faccessat(l->dirfd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+    /* A power cut can leave a lease empty, and then no owner would ever give it back. */
+    if (fstatat(l->dirfd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size > 0)
         return -EEXIST;
     int r = write_new(l->dirfd, owner_text(l, owner));
     return r == 0 && renameat(l->dirfd, NEW_FILE, l->dirfd, name) < 0 ? -errno : r;
