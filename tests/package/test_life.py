@@ -203,7 +203,10 @@ def test_pods(m):
 
 
 def test_the_servers_of_rkt_start_and_stop(m):
-    m.sh("echo ARGUMENTS=--listen=/run/rkt/other.sock >/etc/stead/rkt-cri.env && systemctl start rkt-cri rkt-api && rm /etc/stead/rkt-cri.env")
+    assert m.sh("dpkg -S /etc/stead/rkt-cri.env").startswith("stead-rkt:") and m.show("rkt-cri", "Delegate") == "yes"
+    m.sh("cp /etc/stead/rkt-cri.env /tmp/ && echo ARGUMENTS=--wrong >>/etc/stead/rkt-cri.env && ! systemctl start rkt-cri")
+    m.wait_for("journalctl -t rkt-cri | grep wrong")
+    m.sh("echo ARGUMENTS=--listen=/run/rkt/other.sock >>/etc/stead/rkt-cri.env && systemctl start rkt-cri rkt-api && mv /tmp/rkt-cri.env /etc/stead/")
     assert m.sh("stat -c '%F %U %a' /run/rkt/other.sock") == "socket root 600"
     as_the_api = "systemd-run -q --pipe -p DynamicUser=yes -p SupplementaryGroups=rkt"
     assert "example.com/busybox" in m.sh(f"{as_the_api} stead rkt image list")
