@@ -127,6 +127,33 @@ def test_a_sandbox_that_a_new_server_cannot_read_is_found_later(rkt, cri, name):
     until(lambda: [item.id for item in cri.ListPodSandbox(filter=dict(state={})).items] == [sandbox])
 
 
+def test_the_image_of_a_pod_that_is_no_sandbox_stays_while_it_runs(rkt, cri):
+    """kubelet knows of no such pod, not even its own."""
+    cri.start(cri.sandbox(), "exec sleep 1000")
+    key = rkt("image", "list", "--no-legend", "--fields=id").out.strip()
+    other = rkt.start("run", "--net=none", key, "--exec=/bin/sh", "--", "-c", "echo runs; exec sleep 1000")
+    assert "runs" in other.stdout.readline()
+    error = cri.RemoveImage(image=dict(image=cri.image), later=True).exception()
+    assert error and "in use by pod" in error.details() and len(cri.ListImages().images) == 1
+    other.terminate()
+    other.wait()
+    cri.RemoveImage(image=dict(image=cri.image))
+    assert not cri.ListImages().images
+
+
+def test_a_new_server_says_why_it_cannot_remove_a_sandbox(rkt, cri):
+    sandbox = cri.sandbox()
+    cri.StopPodSandbox(id=sandbox)
+    cri.end()
+    folder = rkt.folder(sandbox).rename(rkt.data / "pods/exited-garbage" / sandbox)
+    (folder / "netns").touch()
+    (folder / "net-info.json").mkdir()
+    cri.serve()
+    until(lambda: "cannot remove a pod" in cri.log)
+    (folder / "netns").unlink()
+    assert "net-info.json: Is a directory" in cri.log
+
+
 def test_a_container_that_an_operator_removes_is_gone(rkt, cri):
     sandbox = cri.sandbox()
     container = cri.start(sandbox, "true")

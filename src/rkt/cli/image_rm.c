@@ -68,33 +68,12 @@ static void say_removed(const char *id)
     cli_note("removed treestore \"%s\"", id);
 }
 
-static bool pod_uses(const struct pod *p, const char *key, struct arena *a)
-{
-    struct pod_manifest m;
-
-    if (pod_read_manifest(p, a, &m, NULL) < 0)
-        return true; /* we don't know */
-    for (size_t i = 0; i < m.napps; i++)
-        if (m.apps[i].image_id && strcmp(m.apps[i].image_id, key) == 0)
-            return true;
-    return false;
-}
-
-/* Whether a pod that runs was made from it, or may have been. */
 static bool runs(const struct rkt *r, const struct pod_id *ids, size_t n, const char *key)
 {
-    bool found = false;
-    struct arena a;
-
-    arena_init(&a, 64 << 20);
-    for (size_t i = 0; i < n && !found; i++) {
-        cleanup_pod struct pod *p = NULL;
-        const int rc = pod_open(r, ids[i].place, ids[i].uuid, &p, NULL);
-        found = p ? p->state == POD_RUNNING && pod_uses(p, key, &a) : rc != -ENOENT;
-        arena_reset(&a);
-    }
-    arena_deinit(&a);
-    return found;
+    for (size_t i = 0; i < n; i++)
+        if (pod_runs_image(r, &ids[i], key))
+            return true;
+    return false;
 }
 
 static int remove_unused(const struct rkt *r, struct store *s, uint64_t grace_ns, struct arena *a,

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "rkt/cri/image_catalog.h"
 #include "rkt/cri/image_name.h"
+#include "rkt/cri/pods.h"
 #include "rkt/fetch/fetch.h"
 #include "rkt/store/tree.h"
 
@@ -144,7 +145,30 @@ int image_pull(const struct cri *cri, struct store *store, struct arena *a, cons
 
 /* ---- removing ---- */
 
-int image_remove(struct store *store, struct arena *a, const char *name, struct err *e)
+/* kubelet takes the images of other pods for unused, even its own if it runs with fly. Removing
+ * one would free nothing, and its pod could not start again. */
+static int check_unused(const struct cri *cri, const struct catalog *c, const Cri__Image *image,
+                        struct err *e)
+{
+    cleanup_free struct pod_id *ids = NULL;
+    struct sandbox *sandbox;
+    size_t n = 0;
+    int r = pod_list(cri->rkt, PLACE_RUN, PLACE_RUN, &ids, &n, e);
+
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        if (pods_find_sandbox(cri->pods, ids[i].uuid, &sandbox, NULL) == 0)
+            continue;
+        for (const struct catalog_record *it = c->records; r == 0 && it; it = it->next)
+            if (it->image == image && pod_runs_image(cri->rkt, &ids[i], it->key))
+                r = err_say(e, -EBUSY,
+                            "the image is in use by pod \"%s\", which is not one of Kubernetes",
+                            ids[i].uuid);
+    }
+    return r;
+}
+
+int image_remove(const struct cri *cri, struct store *store, struct arena *a, const char *name,
+                 struct err *e)
 {
     struct catalog c;
     int r = catalog_read(&c, store, a, false, e);
@@ -152,6 +176,7 @@ int image_remove(struct store *store, struct arena *a, const char *name, struct 
 
     if (!image)
         return r;
+    r = check_unused(cri, &c, image, e);
     for (size_t i = 0; r == 0 && i < image->n_repo_tags; i++)
         r = untag_others(&c, store, image->repo_tags[i], image, e);
     for (const struct catalog_record *it = c.records; r == 0 && it; it = it->next) {

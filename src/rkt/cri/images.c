@@ -273,7 +273,7 @@ static void on_pull(struct grpc_call *c, const ProtobufCMessage *msg, struct sli
 static int remove_work(const struct cri *cri, struct store *store, struct arena *a,
                        const void *input, struct buf *response, struct err *e)
 {
-    int r = image_remove(store, a, input, e);
+    int r = image_remove(cri, store, a, input, e);
 
     (void)image_collect(store, NULL);
     return r;

@@ -321,12 +321,13 @@ static int sweep_job(const struct cri *cri, const void *input, struct buf *respo
     const struct leftovers *all = input;
 
     for (size_t i = 0; i < all->n; i++) {
+        struct err why = {0};
         int r, tries = SWEEP_TRIES;
-        while ((r = sweep_pod(cri, all->ids[i].uuid, e)) == -EBUSY && --tries)
+        while ((r = sweep_pod(cri, all->ids[i].uuid, &why)) == -EBUSY && --tries)
             usleep(SWEEP_PAUSE_US);
         if (r < 0 && r != -ENOENT && r != -EBUSY)
             log_warn("cri", "cannot remove a pod", LOG_STR("pod", all->ids[i].uuid),
-                     LOG_STR("error", err_text(r)));
+                     LOG_STR("error", why.code == r ? why.msg : err_text(r)));
     }
     return 0;
 }

@@ -7,6 +7,8 @@
 
 #include "rkt/pod/name.h"
 
+#define MANIFEST_ARENA_MAX (64 << 20) /* bytes: many times the largest manifest */
+
 static bool is_uuid(const char *s)
 {
     static const char form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
@@ -161,4 +163,21 @@ int pod_find(const struct rkt *r, const char *prefix, struct pod **ret, struct e
     cleanup_pod_index struct pod_index index = {0};
 
     return pod_index_find(r, &index, prefix, ret, e);
+}
+
+bool pod_runs_image(const struct rkt *r, const struct pod_id *id, const char *key)
+{
+    cleanup_pod struct pod *p = NULL;
+    const int opened = pod_open(r, id->place, id->uuid, &p, NULL);
+    struct pod_manifest m;
+    struct arena a;
+
+    if (!p || p->state != POD_RUNNING)
+        return opened < 0 && opened != -ENOENT;
+    arena_init(&a, MANIFEST_ARENA_MAX);
+    bool found = pod_read_manifest(p, &a, &m, NULL) < 0;
+    for (size_t i = 0; !found && i < m.napps; i++)
+        found = m.apps[i].image_id && strcmp(m.apps[i].image_id, key) == 0;
+    arena_deinit(&a);
+    return found;
 }

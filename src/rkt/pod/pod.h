@@ -106,5 +106,7 @@ int pod_move(const struct rkt *r, struct pod *p, enum pod_state to, struct err *
 /* Its manifest, read from the file `pod`. All of it lies in the arena. */
 int pod_read_manifest(const struct pod *p, struct arena *a, struct pod_manifest *ret,
                       struct err *e);
+/* Whether the pod runs and has an app of the image with this key. One that cannot be read may. */
+bool pod_runs_image(const struct rkt *r, const struct pod_id *id, const char *key);
 
 #endif
