@@ -1,6 +1,8 @@
 /* What is read must not depend on where the bytes were cut. */
 #include "wire/http/websocket.h"
 
+#include "wire/http/pieces_testing.h"
+
 #define MESSAGE_MAX 300
 
 static void read_all(struct slice in, size_t step, struct buf *told)
@@ -26,12 +28,6 @@ static void read_all(struct slice in, size_t step, struct buf *told)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    cleanup_buf struct buf whole, cut;
-
-    buf_init(&whole, 16 * size + 64);
-    buf_init(&cut, whole.max);
-    read_all(slice_of(data, size), SIZE_MAX, &whole);
-    read_all(slice_of(data, size), 1 + size % 7, &cut);
-    assert(slice_eq(buf_slice(&whole), buf_slice(&cut)));
+    assert_same_in_pieces(read_all, slice_of(data, size));
     return 0;
 }

@@ -10,7 +10,15 @@
 #define ID_MASK     0x7fffffffu
 #define CANCEL      5 /* a status of RST_STREAM */
 
-enum type { SYN_STREAM = 1, SYN_REPLY = 2, RST_STREAM = 3, PING = 6, GOAWAY = 7, HEADERS = 8 };
+enum type {
+    SYN_STREAM = 1,
+    SYN_REPLY = 2,
+    RST_STREAM = 3,
+    SETTINGS = 4,
+    PING = 6,
+    GOAWAY = 7,
+    HEADERS = 8
+};
 
 /* Section 2.6.10.1. */
 static const uint8_t dictionary[] =
@@ -206,7 +214,7 @@ static int write_frame(struct buf *out, uint32_t word, uint32_t flags, struct sl
                ?: buf_append(out, head, sizeof head) ?: buf_append_slice(out, payload);
 }
 
-/* The payload of each control frame that we send begins with an id. */
+/* The payload of each control frame that we send begins with an id or a count. */
 static int write_control(struct buf *out, enum type type, uint32_t id, struct slice rest)
 {
     uint8_t payload[32];
@@ -242,6 +250,11 @@ int spdy_write_reset(struct buf *out, uint32_t id)
 int spdy_write_ping(struct buf *out, uint32_t id)
 {
     return write_control(out, PING, id, SLICE_EMPTY);
+}
+
+int spdy_write_settings(struct buf *out)
+{
+    return write_control(out, SETTINGS, 0, SLICE_EMPTY);
 }
 
 int spdy_write_goaway(struct buf *out, uint32_t last_id, enum spdy_status status)

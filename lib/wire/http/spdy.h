@@ -55,6 +55,8 @@ int spdy_write_data(struct buf *out, uint32_t id, struct slice bytes, bool last)
 int spdy_write_reply(struct buf *out, uint32_t id, bool first);
 int spdy_write_reset(struct buf *out, uint32_t id);
 int spdy_write_ping(struct buf *out, uint32_t id);
+/* A SETTINGS frame without entries, which changes nothing and gets no response. */
+int spdy_write_settings(struct buf *out);
 int spdy_write_goaway(struct buf *out, uint32_t last_id, enum spdy_status status);
 
 #endif

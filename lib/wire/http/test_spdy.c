@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "wire/http/spdy.h"
+#include "wire/http/spdy_testing.h"
 
 #include <zlib.h>
 
@@ -18,28 +18,6 @@
 #define OPEN_3                                                                                     \
     "\x80\x03\x00\x01\x01\x00\x00\x1a\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x02\x0a\x31\x62"     \
     "\xea\x2b\x2e\x01\xe6\x25\x00\x00\x00\x00\xff\xff"
-
-static void describe(struct slice in, size_t step, struct buf *log)
-{
-    static const char *const names[] = {"", "open", "", "end", "reset", "ping", "malformed"};
-    enum spdy_event got = SPDY_MORE;
-    struct spdy_reader r;
-    struct spdy_frame f;
-
-    spdy_reader_init(&r);
-    while (in.n && got != SPDY_MALFORMED) {
-        struct slice piece = slice_of(in.p, MIN(in.n, step));
-        in = slice_skip(in, piece.n);
-        while (got != SPDY_MALFORMED && (got = spdy_read(&r, &piece, &f)) != SPDY_MORE) {
-            if (got != SPDY_DATA)
-                buf_printf(log, "<%s %u>", names[got], got == SPDY_MALFORMED ? 0 : f.id);
-            if (got == SPDY_OPEN)
-                buf_append_slice(log, spdy_header(f.bytes, "streamtype"));
-            buf_append_slice(log, got == SPDY_OPEN ? spdy_header(f.bytes, "accept") : f.bytes);
-        }
-    }
-    spdy_reader_deinit(&r);
-}
 
 static void frames_are_read_wherever_they_are_cut(void **state)
 {
@@ -65,7 +43,7 @@ static void frames_are_read_wherever_they_are_cut(void **state)
         for (size_t step = 1; step <= cases[i].in.n; step++) {
             cleanup_buf struct buf log;
             buf_init(&log, 256);
-            describe(cases[i].in, step, &log);
+            spdy_describe(cases[i].in, step, &log);
             assert_string_equal(buf_cstr(&log), cases[i].log);
         }
 }
@@ -119,9 +97,11 @@ static void written_frames_can_be_read(void **state)
     assert_int_equal(spdy_write_data(&out, 3, SLICE_LIT("hi"), true), 0);
     assert_int_equal(spdy_write_reset(&out, 1), 0);
     assert_int_equal(spdy_write_goaway(&out, 3, SPDY_OK), 0);
+    assert_int_equal(spdy_write_settings(&out), 0);
+    assert_memory_equal(out.p + out.n - 12, "\x80\3\0\4\0\0\0\4\0\0\0\0", 12);
     assert_int_equal(spdy_write_ping(&out, 2), 0);
     assert_int_equal(spdy_write_data(&out, 3, slice_of((uint8_t[200]){0}, 200), false), -ENOBUFS);
-    describe(buf_slice(&out), SIZE_MAX, &log);
+    spdy_describe(buf_slice(&out), SIZE_MAX, &log);
     assert_string_equal(buf_cstr(&log), "hi<end 3><reset 1><ping 2>");
 }
 
