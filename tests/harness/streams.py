@@ -16,6 +16,8 @@ from harness.rkt import TIMEOUT_S
 
 CHANNELS = ("stdin", "stdout", "stderr", "error", "resize")
 SPDY_UPGRADE = ["Connection: Upgrade", "Upgrade: SPDY/3.1"]
+V4, V5, FORWARD = "v4.channel.k8s.io", "v5.channel.k8s.io", "portforward.k8s.io"
+SUCCESS = b'{"metadata":{},"status":"Success"}'
 
 
 class Client:
@@ -27,6 +29,7 @@ class Client:
         self.status = int(self.file.readline().split()[1])
         self.headers = http.client.parse_headers(self.file)
         self.got, self.ended, self.pongs = collections.defaultdict(bytearray), set(), []
+        self.others = []  # the kinds of the control frames that the server has sent unasked
         self.goodbye = None  # the status of GOAWAY or of the close frame
 
     def __enter__(self):
@@ -102,6 +105,8 @@ class Spdy(Client):
             self.pongs.append(payload)
         elif word == 0x80030007:
             self.goodbye = payload[7]
+        elif word in (0x80030004, 0x80030006):
+            self.others.append("settings" if word == 0x80030004 else "ping")
 
 
 class WebSocket(Client):
@@ -133,10 +138,45 @@ class WebSocket(Client):
         payload = self.file.read(n if n < 126 else int.from_bytes(self.file.read(2 if n == 126 else 8), "big"))
         if first == 0x88:
             self.goodbye = int.from_bytes(payload, "big")
-        elif first == 0x8a:
+        elif first == 0x8a and payload:
             self.pongs.append(payload)
-        elif first != 0x89:
+        elif first in (0x89, 0x8a):
+            self.others.append("ping" if first == 0x89 else "pong")
+        else:
             assert first == (0x81 if self.base64 else 0x82)
             name = self.names[payload[0] - ord("0") * self.base64]
             self.first = self.first or (name, payload[1:])
             self.got[name] += base64.b64decode(payload[1:]) if self.base64 else payload[1:]
+
+
+class Node:
+    """A server with one container."""
+
+    def __init__(self, cri):
+        self.cri, self.sandbox = cri, cri.sandbox()
+        self.container = cri.start(self.sandbox, "exec sleep 1000", security=dict(run_as_username="web"), working_dir="/etc")
+
+    def sync(self, script, **fields):
+        return self.cri.ExecSync(id=self.container, cmd=["/bin/sh", "-c", script], **fields)
+
+    def url(self, script, streams=("stdout",), tty=False):
+        return self.cri.Exec(id=self.container, cmd=["/bin/sh", "-c", script], tty=tty, **{f"has_{s}": True for s in streams}).url
+
+    def exec(self, transport, script, streams=("stdin", "stdout", "stderr"), tty=False, protocol=f"{V5}, {V4}"):
+        return connect(transport, self.url(script, streams, tty), streams, tty, protocol)
+
+    def attach(self, transport, container, streams=("stdin", "stdout", "stderr"), tty=False):
+        return connect(transport, self.cri.Attach(id=container, tty=tty, **{f"has_{s}": True for s in streams}).url, streams, tty)
+
+    def runs(self, word):
+        return word.encode() in self.sync("cat /proc/[0-9]*/cmdline").out
+
+
+def connect(transport, url, streams, tty, protocol=f"{V5}, {V4}"):
+    return Spdy(url, protocol, ["error", *streams, *["resize"] * tty]) if transport is Spdy else WebSocket(url, protocol)
+
+
+def accept(listener):
+    sock = listener.accept()[0]
+    sock.settimeout(TIMEOUT_S)
+    return sock

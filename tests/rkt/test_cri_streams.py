@@ -12,39 +12,10 @@ import pytest
 
 from harness.cri import POD, RUNNING, Cri
 from harness.rkt import TIMEOUT_S
-from harness.streams import SPDY_UPGRADE, Client, Spdy, WebSocket
+from harness.streams import FORWARD, SPDY_UPGRADE, SUCCESS, V4, Client, Node, Spdy, WebSocket, accept, connect
 from harness.wait import until
 
-V4, V5, FORWARD = "v4.channel.k8s.io", "v5.channel.k8s.io", "portforward.k8s.io"
-SUCCESS = b'{"metadata":{},"status":"Success"}'
 BOTH = pytest.mark.parametrize("transport", [Spdy, WebSocket])
-
-
-class Node:
-    """A server with one container."""
-
-    def __init__(self, cri):
-        self.cri, self.sandbox = cri, cri.sandbox()
-        self.container = cri.start(self.sandbox, "exec sleep 1000", security=dict(run_as_username="web"), working_dir="/etc")
-
-    def sync(self, script, **fields):
-        return self.cri.ExecSync(id=self.container, cmd=["/bin/sh", "-c", script], **fields)
-
-    def url(self, script, streams=("stdout",), tty=False):
-        return self.cri.Exec(id=self.container, cmd=["/bin/sh", "-c", script], tty=tty, **{f"has_{s}": True for s in streams}).url
-
-    def exec(self, transport, script, streams=("stdin", "stdout", "stderr"), tty=False, protocol=f"{V5}, {V4}"):
-        return connect(transport, self.url(script, streams, tty), streams, tty, protocol)
-
-    def attach(self, transport, container, streams=("stdin", "stdout", "stderr"), tty=False):
-        return connect(transport, self.cri.Attach(id=container, tty=tty, **{f"has_{s}": True for s in streams}).url, streams, tty)
-
-    def runs(self, word):
-        return word.encode() in self.sync("cat /proc/[0-9]*/cmdline").out
-
-
-def connect(transport, url, streams, tty, protocol=f"{V5}, {V4}"):
-    return Spdy(url, protocol, ["error", *streams, *["resize"] * tty]) if transport is Spdy else WebSocket(url, protocol)
 
 
 def failure(call, **fields):
@@ -64,12 +35,6 @@ def listener():
     with socket.create_server(("127.0.0.1", 0)) as sock:
         sock.settimeout(TIMEOUT_S)
         yield sock
-
-
-def accept(listener):
-    sock = listener.accept()[0]
-    sock.settimeout(TIMEOUT_S)
-    return sock
 
 
 def test_exec_sync_runs_as_the_container_does(node):
@@ -179,6 +144,14 @@ def test_much_data_passes_both_ways_until_the_input_ends(node, transport):
     with node.exec(transport, "cat; echo dropped >&2", ["stdin", "stdout"]) as client, concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(lambda: (client.send("stdin", data), client.end("stdin")))
         assert client.finish() == dict(stdout=data, error=SUCCESS)
+
+
+@BOTH
+def test_input_that_a_command_does_not_want_is_dropped(node, transport):
+    with node.exec(transport, "head -c 1; exec <&-; yes | head -n 1; exit 3") as client:
+        client.send("stdin", b"x" * (1 << 20))
+        got = client.finish()
+    assert json.loads(got.pop("error"))["details"]["causes"][0]["message"] == "3" and got == dict(stdout=b"xy\n")
 
 
 @BOTH

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -28,7 +29,8 @@ static ino_t namespace_of(pid_t pid, const char *kind)
     return stat(path, &st) < 0 ? 0 : st.st_ino;
 }
 
-#define ENTER_WAIT_MS 10000 /* for an app that is still being prepared */
+#define ENTER_WAIT_MS  10000 /* for an app that is still being prepared */
+#define ORPHAN_WAIT_MS 1000  /* for a command that is killed with its parent */
 
 static bool same_root(pid_t a, pid_t b)
 {
@@ -115,6 +117,7 @@ static int open_host(struct host *h, struct visit *v, struct err *e)
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
     sigaddset(&signals, SIGWINCH);
+    sigaddset(&signals, SIGPIPE); /* The command may close its input while we have more. */
     if (v->as_app)
         sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
@@ -152,7 +155,18 @@ static bool on_signal(struct host *h, pid_t pid, int *status)
         console_resize(&h->console);
     if (signal == SIGTERM)
         kill(pid, SIGTERM);
-    return waitpid(pid, status, WNOHANG) == pid;
+    pid_t ended;
+    while ((ended = waitpid(-1, status, WNOHANG)) > 0 && ended != pid)
+        continue;
+    return ended == pid;
+}
+
+/* Stopping an app kills the command together with its parent. The app's PID namespace cannot end
+ * until the command is reaped, and our own ancestors may never do that. */
+static void reap_orphan(void)
+{
+    for (int ms = 0; ms < ORPHAN_WAIT_MS && waitpid(-1, NULL, WNOHANG) >= 0; ms++)
+        usleep(1000);
 }
 
 static int attend(struct host *h, pid_t pid)
@@ -171,6 +185,8 @@ static int attend(struct host *h, pid_t pid)
         console_step(&h->console);
         ended = fds[0].revents && on_signal(h, pid, &status);
     }
+    if (WIFSIGNALED(status))
+        reap_orphan();
     console_finish(&h->console);
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
@@ -195,6 +211,7 @@ static int visit(struct visit *v, struct err *e)
 
     if (r < 0)
         return r;
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     pid_t pid = start_command(v, e);
     if (pid < 0)
         return pid;
