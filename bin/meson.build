@@ -57,6 +57,8 @@ if get_option('tests')
     override_options: ['b_sanitize=none'], dependencies: cc.find_library('dl')) # tests/crash/power.py
   shared_module('stall', '../tests/faults/stall.c', name_prefix: '', include_directories: inc,
     override_options: ['b_sanitize=none'], dependencies: cc.find_library('dl')) # tests/harness/cluster.py
+  shared_module('rkt-clock', '../tests/rkt/clock.c', name_prefix: '', include_directories: inc,
+    override_options: ['b_sanitize=none']) # tests/harness/clock.py
   executable('rkt-stage1-failing', rkt_stage1_sources, dependencies: dep_rkt_engine_failing, include_directories: inc,
     link_args: engine_static ? ['-static-pie'] : []) # tests/rkt/test_engine_crash.py
   executable('rkt-probe', '../tests/rkt/probe.c', include_directories: inc, override_options: ['b_sanitize=none'],

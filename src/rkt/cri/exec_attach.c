@@ -69,6 +69,9 @@ static void attach_close(struct exec *x)
 {
     struct attachment *a = container_of(x, struct attachment, base);
 
+    /* With stdin_once, a client that could have sent input ends it by leaving. */
+    if (a->wanted[CHANNEL_STDIN])
+        (void)control_write(a->sock->fd, CHANNEL_STDIN, SLICE_EMPTY, MSG_DONTWAIT);
     stream_fd_close(&a->sock);
     free(a);
 }

@@ -8,9 +8,11 @@
 #include "base/process.h"
 #include "base/utf8.h"
 #include "rkt/cri/stream_fd.h"
+#include "rkt/cri/streams.h"
 #include "rkt/engine/engine.h"
 
-#define COMMANDS_MAX 1024 /* Each is three processes. 110 pods have a few hundred probes. */
+/* Each is three processes. 110 pods have a few hundred probes, for which sessions leave room. */
+#define COMMANDS_MAX (SESSIONS_MAX + 1000)
 #define KILL_MS      2000 /* The engine has this long to kill the command and exit. */
 
 struct command {

@@ -1,6 +1,16 @@
 #include "rkt/cri/stream_fd.h"
 
+#include <sys/resource.h>
+
 #include "base/util.h"
+
+/* A new descriptor has the lowest free number, so at least that many are in use. */
+bool stream_fd_is_spare(int fd)
+{
+    struct rlimit limit;
+
+    return getrlimit(RLIMIT_NOFILE, &limit) < 0 || (rlim_t)fd < limit.rlim_cur / 2;
+}
 
 struct stream_fd *stream_fd_new(uv_loop_t *loop, int fd, void (*on_event)(void *ctx), void *ctx)
 {

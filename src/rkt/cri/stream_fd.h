@@ -20,6 +20,9 @@ struct stream_fd {
     void *ctx;
 };
 
+/* Whether a client may keep a new descriptor. Half of them are left for kubelet's calls. */
+bool stream_fd_is_spare(int fd);
+
 /* Takes fd, which is a pipe, a socket, a terminal or a pidfd, and makes it non-blocking. */
 struct stream_fd *stream_fd_new(uv_loop_t *loop, int fd, void (*on_event)(void *ctx), void *ctx);
 /* Closes the descriptor and sets *f to NULL, which it may be already. No event follows. */

@@ -12,8 +12,10 @@
 #define REQUEST_ID_MAX 64    /* bytes with the NUL; clients send a counter */
 #define HALF_OPEN_MS   1000  /* After one side has ended, the other may be silent for this long. */
 #define STALL_MS       30000 /* A connection that takes no input holds up the session's others. */
-#define PROC_TEXT_MAX  (64u << 10) /* of /proc/PID/status, which has about 1,500 bytes */
-#define NOT_OPEN       UINT32_MAX
+/* Bytes that may wait in a socket. The kernel's megabytes would hide a slow reader's progress. */
+#define UNSENT_MAX    (2 * STREAM_CHUNK_BYTES)
+#define PROC_TEXT_MAX (64u << 10) /* of /proc/PID/status, which has about 1,500 bytes */
+#define NOT_OPEN      UINT32_MAX
 
 struct forward {
     struct list link;
@@ -24,7 +26,8 @@ struct forward {
     struct stream_fd *sock;
     int refusal; /* the negated errno of the attempt with IPv4 */
     bool client_ended, pod_ended;
-    uint64_t active_ms;
+    uint64_t active_ms; /* when something last passed in either direction */
+    uint64_t input_ms;  /* when it last had room for input */
 };
 
 struct forwards {
@@ -84,8 +87,9 @@ static int dial(const struct session *s, int family, uint16_t port, struct err *
     const int error = errno;
     if (setns(home, CLONE_NEWNET) < 0)
         abort(); /* The server must not go on in a pod's network. */
-    if (sock < 0)
-        return err_set(e, -error, "make a socket");
+    if (sock < 0 || !stream_fd_is_spare(sock))
+        return err_set(e, sock < 0 ? -error : -EMFILE, "make a socket");
+    setsockopt(sock, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int));
     setsockopt(sock, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     const int r = family == AF_INET ? connect(sock, (const struct sockaddr *)&v4, sizeof v4)
                                     : connect(sock, (const struct sockaddr *)&v6, sizeof v6);
@@ -219,10 +223,14 @@ static bool write_to_pod(struct session *s, struct forward *f, struct stream_inp
         forward_end(s, f, NULL);
         return true;
     }
+    if (f->phase == AWAITS_STREAM) { /* It was refused, or would come behind this input. */
+        forward_end(s, f, "the error stream is missing");
+        return true;
+    }
     if (f->phase != CONNECTED)
         return false;
     if (!f->sock->full)
-        f->active_ms = session_now_ms(s);
+        f->active_ms = f->input_ms = session_now_ms(s);
     if (in->kind == INPUT_END) {
         f->client_ended = true;
         shutdown(f->sock->fd, SHUT_WR);
@@ -257,12 +265,14 @@ static void relay_from_pod(struct session *s, struct forward *f)
         f->pod_ended = true;
         session_end_stream(s, f->data);
     }
-    /* A pod that we do not read is not silent. */
-    if (n >= 0 || (!has_room && !f->pod_ended))
+    if (n >= 0)
         f->active_ms = session_now_ms(s);
+    /* A pod that we do not read is not silent, and may be waiting for us. */
+    if (!has_room && !f->pod_ended)
+        f->active_ms = f->input_ms = session_now_ms(s);
     const uint64_t silent_ms = session_now_ms(s) - f->active_ms;
     const int ends = f->client_ended + f->pod_ended;
-    if (f->sock->full && silent_ms >= STALL_MS)
+    if (f->sock->full && session_now_ms(s) - f->input_ms >= STALL_MS)
         forward_end(s, f, "the connection takes no input");
     else if (ends == 2 || (f->pod_ended && s->protocol->websocket) ||
              (ends == 1 && !f->sock->full && silent_ms >= HALF_OPEN_MS))

@@ -10,7 +10,12 @@
 #define TICK_MS     1000
 
 #define CLOSE_CHANNEL 0xff /* Version 5: the next byte is a channel that the client has closed. */
-#define OUR_PING      2    /* A server's pings are even in SPDY. */
+
+/* A message of WebSocket is kept until it is complete and taken. */
+#define HELD_MAX  (64u << 20)              /* by all sessions together */
+#define HELD_FREE (4 * STREAM_CHUNK_BYTES) /* A session may hold this, whatever the others do. */
+
+static size_t held_bytes;
 
 uint64_t session_now_ms(const struct session *s)
 {
@@ -157,13 +162,27 @@ static bool take_message(struct session *s, struct slice message)
     return true;
 }
 
+/* Returns false if the session holds more than it may. */
+static bool count_held(struct session *s)
+{
+    held_bytes -= s->held;
+    s->held = s->websocket.message.n * (s->protocol->base64 ? 2 : 1);
+    held_bytes += s->held;
+    return s->held <= HELD_FREE || held_bytes <= HELD_MAX;
+}
+
 static bool parse_websocket(struct session *s)
 {
     struct slice payload;
     uint8_t *pong;
 
     buf_shrink(&s->decoded, STREAM_CHUNK_BYTES);
-    switch (websocket_read(&s->websocket, &s->unparsed, &payload)) {
+    const enum websocket_read event = websocket_read(&s->websocket, &s->unparsed, &payload);
+    if (!count_held(s)) {
+        finish_with(s, WEBSOCKET_TRY_AGAIN);
+        return true;
+    }
+    switch (event) {
     case WEBSOCKET_READ_MORE:
         return false;
     case WEBSOCKET_READ_MESSAGE:
@@ -212,6 +231,9 @@ static void drop_handler(struct session *s)
     if (s->state)
         s->handler->deinit(s);
     free(take_ptr(&s->state));
+    buf_shrink(&s->websocket.message, 0);
+    buf_shrink(&s->decoded, 0);
+    count_held(s);
 }
 
 void session_step(void *session)
@@ -247,12 +269,13 @@ static void on_tick(uv_timer_t *tick)
         session_close(s);
         return;
     }
-    /* The client's end waits behind the input that we do not read, but a write to it fails. */
+    /* The client's end waits behind the input that we do not read, but a write to it fails.
+     * A ping will not do: Go's client stops reading while its response waits behind that input. */
     if (s->phase == SESSION_OPEN && s->pending.kind != INPUT_NONE && s->out.n == 0) {
         if (s->protocol->websocket)
-            add_frame(s, WEBSOCKET_PING, 0);
+            add_frame(s, WEBSOCKET_PONG, 0);
         else
-            spdy_write_ping(&s->out, OUR_PING);
+            spdy_write_settings(&s->out);
     }
     session_step(s);
 }

@@ -73,6 +73,7 @@ struct session {
     uint64_t active_ms;
     struct spdy_reader spdy;
     struct websocket_reader websocket;
+    size_t held;      /* bytes of memory for the message that is being read or taken */
     bool again;       /* A handler sets it when it can now take input that it has left. */
     bool has_replied; /* to a stream of SPDY */
     struct buf out, decoded;

@@ -1,5 +1,7 @@
 #include "rkt/cri/streams.h"
 
+#include <fcntl.h>
+
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "io/server.h"
@@ -9,7 +11,6 @@
 #define TOKEN_BYTES  16    /* Every user of the machine can connect, so it must not be guessed. */
 #define TOKEN_MS     60000 /* as upstream */
 #define TOKENS_MAX   1000  /* as upstream */
-#define SESSIONS_MAX 1000  /* Each has a few descriptors, and buffers of about 200 KiB. */
 #define BODY_MAX     1024  /* No request has a body. */
 #define RESPONSE_MAX 512   /* bytes of the response 101 */
 
@@ -293,6 +294,13 @@ static bool write_upgrade(const struct http_request *req, const struct stream_pr
     return true;
 }
 
+static bool has_spare_descriptors(struct streams *streams)
+{
+    cleanup_close int next = fcntl(uv_backend_fd(&streams->cri->loop), F_DUPFD_CLOEXEC, 0);
+
+    return next >= 0 && stream_fd_is_spare(next);
+}
+
 static void upgrade(struct streams *streams, struct http_exchange *x, struct token *t)
 {
     const bool websocket = websocket_asked(x->req);
@@ -307,7 +315,7 @@ static void upgrade(struct streams *streams, struct http_exchange *x, struct tok
         refuse_protocols(x, t->route, websocket);
     } else if (!write_upgrade(x->req, p, &response)) {
         refuse(x, 400, "expected an upgrade to SPDY/3.1 or to WebSocket version 13\n");
-    } else if (count(&streams->sessions) >= SESSIONS_MAX) {
+    } else if (count(&streams->sessions) >= SESSIONS_MAX || !has_spare_descriptors(streams)) {
         refuse(x, 503, "too many sessions are open\n");
     } else if ((sock = io_server_hijack(x)) < 0) {
         refuse(x, sock == -EINVAL ? 400 : 503, "the connection cannot be upgraded\n");

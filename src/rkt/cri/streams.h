@@ -7,6 +7,8 @@
 
 #include "rkt/cri/cri.h"
 
+#define SESSIONS_MAX 1000 /* Each has a few descriptors, and buffers of about 200 KiB. */
+
 extern const struct grpc_method stream_methods[];
 
 /* Listens on a free port of 127.0.0.1. */
