@@ -216,7 +216,7 @@ def resizing(c):
               '{"spec": {"containers": [{"name": "main", "resources": {"limits": {"cpu": "700m", "memory": "96Mi"}}}]}}')
     status = c.status("resize", lambda s: first(s)["resources"]["limits"] == dict(cpu="700m", memory="96Mi"))
     assert first(status)["restartCount"] == 0
-    assert c.sh("resize", "cd /sys/fs/cgroup; cat memory/memory.limit_in_bytes cpu*/cpu.cfs_quota_us") == f"{96 << 20}\n70000\n"
+    assert c.sh("resize", "cd /sys/fs/cgroup; cat memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us") == f"{96 << 20}\n70000\n"
     return first(status)["resources"]
 
 

@@ -138,3 +138,22 @@ const char *ac_go_arch(void)
 {
     return ac_arch_to_go(ac_arch());
 }
+
+bool ac_is_proc_figure(const char *path)
+{
+    static const char *const files[] = {"/proc/cpuinfo", "/proc/diskstats", "/proc/loadavg",
+                                        "/proc/meminfo", "/proc/slabinfo",  "/proc/stat",
+                                        "/proc/swaps",   "/proc/uptime"};
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        if (strcmp(path, files[i]) == 0)
+            return true;
+    return false;
+}
+
+bool ac_mount_target_allowed(const char *path)
+{
+    if (strncmp(path, "/proc/", strlen("/proc/")) == 0)
+        return ac_is_proc_figure(path);
+    return strcmp(path, "/") != 0 && strcmp(path, "/proc") != 0;
+}

@@ -21,6 +21,12 @@ int ac_identifier_from(struct slice text, char out[static AC_NAME_MAX]);
  * 0; -EINVAL; -ERANGE past 63 bits or below 0. */
 int ac_quantity(struct slice text, int64_t *ret_milli);
 
+/* Whether the clean path is a file of /proc with figures of the machine, which lxcfs replaces. */
+bool ac_is_proc_figure(const char *path);
+/* Whether a volume may lie at the clean path: not over the root, nor over the rest of /proc, where
+ * programs look at themselves. */
+bool ac_mount_target_allowed(const char *path);
+
 /* This machine in the words of image labels: "linux", and "amd64", "aarch64"... */
 const char *ac_os(void);
 const char *ac_arch(void);

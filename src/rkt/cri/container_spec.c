@@ -1,5 +1,6 @@
 #include "rkt/cri/container_spec.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/capability.h>
@@ -118,42 +119,90 @@ static int mount_volume(const struct container_spec *s, const Cri__Mount *m, str
     return 0;
 }
 
-static int device_volume(const struct container_spec *s, const Cri__Device *d,
-                         struct ac_volume *ret)
-{
-    struct stat st;
+struct volumes {
+    struct ac_volume *volumes; /* Both have room for APP_MOUNTS_MAX. */
+    struct ac_mount *mounts;
+    size_t n;
+};
 
-    if (d->host_path[0] != '/' || stat(d->host_path, &st) < 0 ||
-        !(S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)))
-        return err_say(s->e, ERR_CONFIG, "\"%.200s\" is not a device", d->host_path);
-    *ret = (struct ac_volume){.source = d->host_path,
-                              .read_only = *d->permissions && !strchr(d->permissions, 'w')};
+/* Of two volumes at one place, such as /data and /data/, the later counts. */
+static int add_volume(const struct container_spec *s, struct volumes *all, struct ac_volume volume,
+                      const char *target)
+{
+    size_t i = 0;
+
+    (void)mount_path_clean(s->a, target, &target); /* A wrong one is refused later. */
+    while (i < all->n && strcmp(all->mounts[i].path, target) != 0)
+        i++;
+    if (i == APP_MOUNTS_MAX)
+        return err_say(s->e, ERR_LIMIT, "a container can have %d mounts and devices",
+                       APP_MOUNTS_MAX);
+    volume.name = text_printf(s->a, "%.16s-%zu", s->id, i);
+    volume.read_only_given = true;
+    all->volumes[i] = volume;
+    all->mounts[i] = (struct ac_mount){volume.name, target};
+    all->n = MAX(all->n, i + 1);
     return 0;
+}
+
+/* A directory, such as /dev/dri, stands for the devices in it. Links to directories are followed
+ * only at the top. Returns how many devices there are, or a negative code. */
+static int add_devices(const struct container_spec *s, struct volumes *all, const Cri__Device *d,
+                       const char *below)
+{
+    const char *source = text_printf(s->a, "%s%s", d->host_path, below);
+    const char *target = text_printf(s->a, "%s%s", d->container_path, below);
+    const bool read_only = *d->permissions && !strchr(d->permissions, 'w');
+    struct stat st;
+    int count = 0;
+
+    if (!source || !target)
+        return err_say(s->e, ERR_LIMIT, "the request is too large");
+    if ((*below ? lstat(source, &st) : stat(source, &st)) < 0)
+        return err_set(s->e, -errno, "look at the device \"%.200s\"", source);
+    if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode))
+        return add_volume(s, all, (struct ac_volume){.source = source, .read_only = read_only},
+                          target)
+                   ?: 1;
+    if (!S_ISDIR(st.st_mode))
+        return 0;
+    DIR *directory = opendir(source);
+    if (!directory)
+        return err_set(s->e, -errno, "list the devices in \"%.200s\"", source);
+    for (struct dirent *entry; count >= 0 && (entry = readdir(directory));) {
+        cleanup_free char *next = xasprintf("%s/%s", below, entry->d_name);
+        const int r = entry->d_name[0] == '.' ? 0 : add_devices(s, all, d, next);
+        count = r < 0 ? r : count + r;
+    }
+    closedir(directory);
+    return count;
 }
 
 static int set_volumes(const struct container_spec *s, struct compose *c)
 {
     const Cri__ContainerConfig *config = s->config;
-    const size_t n = config->n_mounts + config->n_devices;
-    struct ac_volume *volumes = arena_alloc(s->a, n * sizeof *volumes);
-    struct ac_mount *mounts = arena_alloc(s->a, n * sizeof *mounts);
-    int r = config->n_cdi_devices ? err_say(s->e, ERR_CONFIG, "CDI devices are not supported") : 0;
+    struct volumes all = {arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *all.volumes),
+                          arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *all.mounts)};
+    int r = 0;
 
-    for (size_t i = 0; r == 0 && volumes && mounts && i < n; i++) {
-        const Cri__Device *device =
-            i < config->n_mounts ? NULL : config->devices[i - config->n_mounts];
-
-        r = device ? device_volume(s, device, &volumes[i])
-                   : mount_volume(s, config->mounts[i], &volumes[i]);
-        volumes[i].name = text_printf(s->a, "%.16s-%zu", s->id, i);
-        volumes[i].read_only_given = true;
-        mounts[i] = (struct ac_mount){volumes[i].name, device ? device->container_path
-                                                              : config->mounts[i]->container_path};
+    if (config->n_cdi_devices)
+        return err_say(s->e, ERR_CONFIG, "CDI devices are not supported");
+    if (!all.volumes || !all.mounts)
+        return err_say(s->e, ERR_LIMIT, "the request is too large");
+    for (size_t i = 0; r == 0 && i < config->n_mounts; i++) {
+        struct ac_volume volume = {0};
+        r = mount_volume(s, config->mounts[i], &volume)
+                ?: add_volume(s, &all, volume, config->mounts[i]->container_path);
     }
-    c->volumes = volumes;
-    c->mounts = mounts;
-    c->nvolumes = c->nmounts = n;
-    return r;
+    for (size_t i = 0; r >= 0 && i < config->n_devices; i++) {
+        const Cri__Device *d = config->devices[i];
+        r = d->host_path[0] == '/' ? add_devices(s, &all, d, "") : 0;
+        r = r ?: err_say(s->e, ERR_CONFIG, "\"%.200s\" is not a device", d->host_path);
+    }
+    c->volumes = all.volumes;
+    c->mounts = all.mounts;
+    c->nvolumes = c->nmounts = all.n;
+    return MIN(r, 0);
 }
 
 static int set_env(const struct container_spec *s, struct compose *c)

@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "rkt/appc/types.h"
 #include "rkt/engine/account.h"
 #include "rkt/engine/confine.h"
 #include "rkt/engine/console.h"
@@ -85,18 +86,25 @@ static int mount_one(int root, const struct plan_mount *m, bool locally, struct 
     return r < 0 ? err_set(e, r, "mount on \"%s\"", m->target) : 0;
 }
 
-/* Volumes may go below /dev and over /sys, so they come after these; nothing may cover /proc, so
- * this comes last, whatever links the image has. */
+static int mount_volumes(const struct plan_app *app, bool in_proc, bool fly, struct err *e)
+{
+    int r = 0;
+
+    for (const struct plan_mount *m = app->mounts; m < app->mounts + app->nmounts && r == 0; m++)
+        if (ac_is_proc_figure(m->target) == in_proc)
+            r = mount_one(app->root, m, fly || is_below_shared(app, m), e);
+    return r;
+}
+
+/* Volumes may go below /dev and over /sys, so they come after these. Whatever links the image has,
+ * none may cover /proc, so only those for its figures come after that. */
 static int mount_all(const struct plan_app *app, bool fly, struct err *e)
 {
     cleanup_close int tmp = target_open_top(app->root, "tmp", 01777);
-    int r = move_top(app->root, "dev", "/dev", e);
+    int r = move_top(app->root, "dev", "/dev", e) ?: move_top(app->root, "sys", "/sys", e);
 
-    if (r == 0)
-        r = move_top(app->root, "sys", "/sys", e);
-    for (size_t i = 0; i < app->nmounts && r == 0; i++)
-        r = mount_one(app->root, &app->mounts[i], fly || is_below_shared(app, &app->mounts[i]), e);
-    return r < 0 ? r : move_top(app->root, "proc", "/proc", e);
+    r = r ?: mount_volumes(app, false, fly, e) ?: move_top(app->root, "proc", "/proc", e);
+    return r ?: mount_volumes(app, true, fly, e);
 }
 
 /* As Docker does. Where it cannot be made, the app's log will say that it is missing. */

@@ -7,8 +7,10 @@
 
 #define ROOT "/sys/fs/cgroup"
 
-/* Of version 1 each controller has a folder of its own, of version 2 all have one. */
-static const char *const targets[] = {ROOT, ROOT "/memory", ROOT "/cpu", ROOT "/cpu,cpuacct"};
+/* Of version 1 each controller has a folder of its own, of version 2 all have one. Java ignores its
+ * limits unless it also finds cpuacct and cpuset. */
+static const char *const targets[] = {
+    ROOT, ROOT "/memory", ROOT "/cpu", ROOT "/cpu,cpuacct", ROOT "/cpuacct", ROOT "/cpuset"};
 
 /* Where a group of that hierarchy is to be seen; NULL: nowhere. */
 static const char *target_of(struct slice hierarchy)
@@ -19,11 +21,20 @@ static const char *target_of(struct slice hierarchy)
     return NULL;
 }
 
-static bool has_own_sys(const struct plan_app *app)
+static bool is_within(const char *path, const char *directory)
 {
-    for (size_t i = 0; i < app->nmounts; i++)
-        if (app->mounts[i].place && strncmp(app->mounts[i].place, "/sys", 4) == 0)
+    const size_t n = strlen(directory);
+
+    return strncmp(path, directory, n) == 0 && (path[n] == 0 || path[n] == '/');
+}
+
+static bool has_own_cgroups(const struct plan_app *app)
+{
+    for (size_t i = 0; i < app->nmounts; i++) {
+        const char *place = app->mounts[i].place;
+        if (place && (is_within(place, ROOT) || is_within(ROOT, place)))
             return true;
+    }
     return false;
 }
 
@@ -41,7 +52,7 @@ int host_cgroups(struct plan_app *app, struct err *e)
 {
     size_t end = app->nmounts + ARRAY_LEN(targets);
 
-    if (has_own_sys(app))
+    if (has_own_cgroups(app))
         return 0;
     if (app->options.privileged)
         return add_all(app, e);

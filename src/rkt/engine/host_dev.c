@@ -9,11 +9,18 @@
 #include "base/file.h"
 #include "rkt/engine/mnt.h"
 
-static const char *const world_dirs[] = {"proc",          "sys",
-                                         "dev",           "root",
-                                         "none",          "fs",
-                                         "fs/cgroup",     "fs/cgroup/memory",
-                                         "fs/cgroup/cpu", "fs/cgroup/cpu,cpuacct"};
+static const char *const world_dirs[] = {"proc",
+                                         "sys",
+                                         "dev",
+                                         "root",
+                                         "none",
+                                         "fs",
+                                         "fs/cgroup",
+                                         "fs/cgroup/memory",
+                                         "fs/cgroup/cpu",
+                                         "fs/cgroup/cpu,cpuacct",
+                                         "fs/cgroup/cpuacct",
+                                         "fs/cgroup/cpuset"};
 
 static const struct {
     const char *name;

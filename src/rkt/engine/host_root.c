@@ -115,7 +115,7 @@ static int name_lower(const struct layers *l, char ret[OPTION_MAX], struct err *
 /* volatile: the app's own layer is not written out when the pod ends, which would make every pod
  * wait for all of the file system's writers. A pod does not survive the machine's crash; its
  * volumes do, and are no part of this. */
-static int mount_layers(const struct layers *l, struct err *e)
+static int mount_layers(const struct layers *l, unsigned attrs, struct err *e)
 {
     char lower[OPTION_MAX], upper[16], work[16];
     const struct mnt_opt opts[] = {
@@ -126,7 +126,7 @@ static int mount_layers(const struct layers *l, struct err *e)
         return r;
     snprintf(upper, sizeof(upper), "%d", l->fd[l->n - 2]);
     snprintf(work, sizeof(work), "%d", l->fd[l->n - 1]);
-    return mnt_new("overlay", opts, MOUNT_ATTR_NODEV, e);
+    return mnt_new("overlay", opts, attrs, e);
 }
 
 /* overlayfs marks a volatile layer, which a crash of the machine may have damaged. There has been
@@ -150,7 +150,7 @@ int host_root(const struct plan_app *app, uid_t root, struct err *e)
         return r;
     if (pod < 0 || chdir("/proc/self/fd") < 0)
         return err_set(e, -errno, "name the layers: is /proc mounted?");
-    int mount = mount_layers(&l, e);
+    int mount = mount_layers(&l, app->nodes_anywhere ? 0 : MOUNT_ATTR_NODEV, e);
     if (fchdir(pod) < 0)
         return err_set(e, -errno, "return to the pod's folder");
     return mount;

@@ -40,7 +40,7 @@ static uint64_t propagation_of(const struct plan_mount *m, bool recursive, bool 
     return recursive && !m->read_only ? MS_SLAVE : MS_PRIVATE;
 }
 
-/* Only a volume that is a device may be one: the control group allows it by number. */
+/* device: nodes in the volume may be opened, if the control group allows their numbers. */
 static int set_volume(int fd, const struct plan_mount *m, bool device)
 {
     const bool top_only = m->volume->recursive_read_only_given && !m->volume->recursive_read_only;
@@ -87,7 +87,7 @@ static int open_volume(const struct plan_app *app, const struct plan_mount *m, i
         mnt_copy_as(AT_FDCWD, path, recursive, propagation_of(m, recursive, fly));
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(e, fd < 0 ? fd : -errno, "volume \"%s\": open \"%s\"", v->name, path);
-    r = set_volume(fd, m, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode) || app->options.privileged);
+    r = set_volume(fd, m, S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode) || app->nodes_anywhere);
     if (r == 0 && ns >= 0)
         r = users_map_mount(ns, fd, e);
     return r < 0 ? err_set(e, r, "volume \"%s\": attributes of \"%s\"", v->name, path)

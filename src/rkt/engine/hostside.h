@@ -39,7 +39,7 @@ int host_order(struct plan_app *app, struct err *e);
  * user has not put a file of his own. After host_order. */
 int host_files(struct plan_app *app, bool read_only, struct err *e);
 /* Adds the app's control groups for memory and processors, read-only, where programs look for their
- * limits; unless the user has put something on /sys. A privileged app gets all of the host's. After
+ * limits; unless a volume of the user's lies there. A privileged app gets all of the host's. After
  * cgroup_make. */
 int host_cgroups(struct plan_app *app, struct err *e);
 /* Adds a /tmp in memory. */

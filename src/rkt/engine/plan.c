@@ -5,6 +5,7 @@
 
 #include "rkt/appc/docker.h"
 #include "rkt/appc/stopping.h"
+#include "rkt/appc/types.h"
 
 static bool is_target(const struct plan_app *app, const char *path)
 {
@@ -12,12 +13,6 @@ static bool is_target(const struct plan_app *app, const char *path)
         if (strcmp(app->mounts[i].target, path) == 0)
             return true;
     return false;
-}
-
-/* The pod's /proc is not an image's nor a volume's: programs believe what it says of them. */
-static bool is_reserved(const char *path)
-{
-    return strcmp(path, "/") == 0 || strcmp(path, "/proc") == 0 || strncmp(path, "/proc/", 6) == 0;
 }
 
 static int add_mount(const struct pod_manifest *m, struct plan_app *app, const char *name,
@@ -28,7 +23,7 @@ static int add_mount(const struct pod_manifest *m, struct plan_app *app, const c
     if (!v)
         return err_set(e, ERR_CONFIG, "dangling mount point \"%s\": volume \"%s\" not found", path,
                        name);
-    if (path[0] != '/' || is_reserved(path))
+    if (path[0] != '/' || !ac_mount_target_allowed(path))
         return err_set(e, ERR_CONFIG, "volume \"%s\" of app \"%s\" cannot be mounted on \"%s\"",
                        name, app->name, path);
     app->mounts[app->nmounts++] = (struct plan_mount){

@@ -10,7 +10,7 @@
 #include "rkt/appc/isolators.h"
 
 #define PLAN_MOUNTS_MAX 1024 /* of one app: each costs a descriptor while the pod starts */
-#define PLAN_FILES      9 /* room for mounts that are no volumes: resolv.conf, hosts, tmp and more */
+#define PLAN_FILES      11 /* room for mounts that are no volumes: resolv.conf, hosts, tmp and more */
 
 #define CGROUP_V1_MAX 8
 struct cgroup_set {           /* an app's control groups, open to be entered: see cgroup.h */
@@ -37,6 +37,7 @@ struct plan_app {
     struct app_limits limits;
     struct app_options options; /* All are zero unless the pod is mutable. */
     bool read_only;
+    bool nodes_anywhere;      /* Only its control group decides which device nodes it can open. */
     bool of_docker;           /* expects what Docker adds to every root */
     bool notifies;            /* says itself when it is ready */
     bool pid1;                /* It is process 1 of a PID namespace of its own. */

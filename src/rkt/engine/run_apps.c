@@ -156,6 +156,7 @@ int run_open_later_app(struct run *run, struct err *e)
     struct plan_app *app = p->plan.apps;
 
     plan_set_env(app, "AC_METADATA_URL", run->metadata_url);
+    app->nodes_anywhere = true; /* Kubernetes' pods mount the host's /dev, and copy nodes. */
     host_root_reuse(app);
     p->world = -1;
     p->dev = host_dev(run->users.first, run->users.first, e);

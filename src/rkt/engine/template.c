@@ -99,8 +99,10 @@ static int protect(int world, const struct app_options *o, struct err *e)
         r = protect_listed("", o, e);
     if (r == 0 && !o->masked)
         r = hide_heat(e);
-    if (r == 0) /* with places for the apps' own control groups */
-        r = cover("sys/fs", "fs", e);
+    /* The cover has places for the apps' own control groups. An app with a list of its own keeps
+     * the rest of /sys/fs, where network agents mount the host's bpf. */
+    if (r == 0)
+        r = o->masked ? cover("sys/fs/cgroup", "fs/cgroup", e) : cover("sys/fs", "fs", e);
     return r;
 }
 

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "rkt/appc/types.h"
+
 struct work {
     struct arena *a;
     struct pod_manifest *m;
@@ -40,11 +42,6 @@ int mount_path_clean(struct arena *a, const char *path, const char **ret)
     return *path ? 0 : -EINVAL;
 }
 
-bool mount_target_allowed(const char *path)
-{
-    return strcmp(path, "/") != 0 && strcmp(path, "/proc") != 0 && strncmp(path, "/proc/", 6) != 0;
-}
-
 static bool is_given(const struct work *w, const char *name)
 {
     const struct ac_volume *volume = pod_manifest_volume(w->m, name);
@@ -70,7 +67,7 @@ static int add_mount(const struct work *w, struct pod_app *pa, const char *volum
     if (!pod_manifest_volume(w->m, volume))
         return err_say(w->e, ERR_CONFIG, "dangling mount point \"%s\": volume \"%s\" not found",
                        path, volume);
-    if (r < 0 || !mount_target_allowed(clean))
+    if (r < 0 || !ac_mount_target_allowed(clean))
         return err_say(
             w->e, ERR_CONFIG,
             "volume \"%s\" of app \"%s\" cannot be mounted on \"%s\": not over / or /proc, "

@@ -27,8 +27,5 @@ int mounts_complete(struct arena *a, struct pod_manifest *m, const bool *docker,
 /* The path as an absolute one without empty parts, "." and a '/' at the end; upstream's users also
  * write "data" for "/data". -EINVAL: it has a "..", or nothing else; -ENOMEM. */
 int mount_path_clean(struct arena *a, const char *path, const char **ret);
-/* Whether a volume may lie at that clean path: not over the root, nor over /proc, where programs
- * look at themselves. */
-bool mount_target_allowed(const char *path);
 
 #endif

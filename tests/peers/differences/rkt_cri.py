@@ -7,9 +7,9 @@ DIFFERENCES = {
           "containerd, the request fails and kubectl exits with 1.", ["exec_and_attach"], ["exit code for a missing program: 203 instead of 1"]),
         D("A container gets `AC_APP_NAME`, `container=rkt` and a default for `SHELL`, as every app of rkt does. containerd sets none of them.",
           ["view"], [f"*.environment: adds '{name}'" for name in ("AC_APP_NAME", "container", "SHELL")]),
-        D("With version 1 of cgroups, a container's own cgroups are mounted in a read-only directory that covers all of `/sys/fs`. "
-          "containerd mounts them in a writable tmpfs at `/sys/fs/cgroup`.", ["view"],
-          ["*.mounts: adds '/sys/fs ro'", "*.mounts: lacks '/sys/fs/cgroup rw'"]),
+        D("With version 1 of cgroups, `/sys/fs/cgroup` is read-only and has a container's own cgroups for memory and CPUs. containerd "
+          "mounts those of all controllers in a writable tmpfs.", ["view"],
+          ["*.mounts: adds '/sys/fs/cgroup ro'", "*.mounts: lacks '/sys/fs/cgroup rw'"]),
         D("`/sys` is writable in a privileged container, as the CRI specifies. With containerd 1.6 it is read-only in a pod that has a "
           "network of its own.", ["view"], ["privileged.mounts: adds '/sys rw'", "privileged.mounts: lacks '/sys ro'"]),
     ],

@@ -1,0 +1,112 @@
+"""`rkt cri`: what network agents, storage drivers, device plugins and operators' scripts ask of a runtime."""
+import json
+import os
+import pathlib
+import stat
+
+import grpc
+import pytest
+
+from harness.cri import CONTAINER, POD, Cri, pairs
+from harness.pods import WAITS
+from harness.wait import until
+
+# kubelet always names the paths to be masked.
+KUBELETS = dict(masked_paths=["/proc/kcore"], readonly_paths=["/proc/sys"])
+LIMIT = "cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null"
+# It notes each call, and passes the result of the plugin before it on.
+SPY = """#!/usr/bin/python3
+import json, os, sys
+conf = json.load(sys.stdin)
+with open(conf["notes"], "a") as notes:
+    print(json.dumps([os.environ["CNI_COMMAND"], os.environ.get("PATH"), conf.get("runtimeConfig")]), file=notes)
+print(json.dumps(conf.get("prevResult", {})))
+"""
+
+
+@pytest.fixture
+def cri(rkt):
+    with Cri(rkt) as server:
+        yield server
+
+
+@pytest.fixture
+def networked(rkt, host):
+    (rkt.dir / "spy").write_text(SPY)
+    (rkt.dir / "spy").chmod(0o755)
+    with Cri(rkt, f"--cni-bin-dir={rkt.dir}", host=host) as server:
+        server.cni.mkdir()
+        yield server
+
+
+def write_network(cri, *more):
+    ptp = {"type": "ptp", "ipam": {"type": "host-local", "subnet": "10.88.0.0/24", "dataDir": str(cri.rkt.dir / "leases")}}
+    (cri.cni / "10-pods.conflist").write_text(json.dumps({"cniVersion": "1.0.0", "name": "pods", "plugins": [ptp, *more]}))
+
+
+def spy(notes, *capabilities):
+    return {"type": "spy", "notes": str(notes), "capabilities": dict.fromkeys(capabilities, True)}
+
+
+def calls(notes):
+    return [json.loads(line) for line in notes.read_text().splitlines()]
+
+
+def mount(source, target):
+    return dict(host_path=str(source), container_path=target)
+
+
+def make_node(path, minor):
+    """Of the kernel's memory devices, 5 is zero and 11 is kmsg."""
+    os.mknod(path, stat.S_IFCHR | 0o666, os.makedev(1, minor))
+
+
+def test_a_volume_elsewhere_in_sys_leaves_the_limits_visible(rkt, cri):
+    (rkt.dir / "bpf").mkdir()
+    (rkt.dir / "bpf/map").write_text("pinned\n")
+    sandbox = cri.sandbox()
+    for target in filter(lambda path: path == "/system" or os.path.isdir(path), ["/sys/fs/bpf", "/sys/kernel/debug", "/system"]):
+        assert cri.run(sandbox, f"cat {target}/map; {LIMIT}", mounts=[mount(rkt.dir / "bpf", target)], security=KUBELETS,
+                       resources=dict(memory_limit_in_bytes=64 << 20)).split() == ["pinned", str(64 << 20)], target
+
+
+@pytest.mark.skipif(not os.path.isdir("/sys/fs/cgroup/cpuset"), reason="needs version 1 of cgroups")
+def test_the_controllers_that_java_requires_are_mounted(cri):
+    assert cri.run(cri.sandbox(), "cd /sys/fs/cgroup; cat cpuset/cpuset.cpus; ls cpuacct/cpuacct.usage",
+                   resources=dict(cpuset_cpus="0")).split() == ["0", "cpuacct/cpuacct.usage"]
+
+
+def test_only_the_figures_in_proc_can_be_replaced(rkt, cri):
+    (file := rkt.dir / "meminfo").write_text("MemTotal: 1 kB\n")
+    sandbox = cri.sandbox()
+    for pid in POD, CONTAINER:
+        assert cri.run(sandbox, "cat /proc/meminfo", mounts=[mount(file, "/proc/meminfo")],
+                       security=dict(KUBELETS, namespace_options=dict(pid=pid))) == "MemTotal: 1 kB"
+    assert cri.run(sandbox, "cat /proc/meminfo") != "MemTotal: 1 kB"
+    for target in "/proc/self/attr/exec", "/proc/meminfo/x", "/proc/sys/kernel/core_pattern":
+        with pytest.raises(grpc.RpcError, match="cannot be mounted"):
+            cri.create(sandbox, "true", mounts=[mount(file, target)])
+
+
+def test_the_cgroup_alone_decides_which_nodes_open(rkt, cri):
+    (dev := rkt.dir / "dev").mkdir()
+    make_node(dev / "zero", 5)
+    make_node(dev / "kmsg", 11)
+    script = "cp -a /v/zero /v/kmsg /; for node in /v/zero /zero /v/kmsg /kmsg; do true 2>/dev/null <$node && echo $node; done"
+    assert cri.run(cri.sandbox(), script, mounts=[mount(dev, "/v")]).split() == ["/v/zero", "/zero"]
+
+
+def test_a_directory_stands_for_its_devices(rkt, cri):
+    (dri := rkt.dir / "dri").joinpath("more").mkdir(parents=True)
+    make_node(dri / "card", 5)
+    make_node(dri / "more/render", 5)
+    (dri / "file").touch()
+    (dri / "loop").symlink_to(".")
+    found = cri.run(cri.sandbox(), "find /dev/dri ! -type d | sort; head -c 3 /dev/dri/card | wc -c", devices=[mount(dri, "/dev/dri")])
+    assert found.split() == ["/dev/dri/card", "/dev/dri/more/render", "3"]
+
+
+def test_the_later_of_two_volumes_at_one_place_counts(rkt, cri):
+    for name in "ab":
+        (rkt.dir / name / name).mkdir(parents=True)
+    assert cri.run(cri.sandbox(), "ls /data", mounts=[mount(rkt.dir / "a", "/data"), mount(rkt.dir / "b", "/data/")]) == "b"
