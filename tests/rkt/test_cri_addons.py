@@ -110,3 +110,13 @@ def test_the_later_of_two_volumes_at_one_place_counts(rkt, cri):
     for name in "ab":
         (rkt.dir / name / name).mkdir(parents=True)
     assert cri.run(cri.sandbox(), "ls /data", mounts=[mount(rkt.dir / "a", "/data"), mount(rkt.dir / "b", "/data/")]) == "b"
+
+
+def test_the_environment_of_a_namespace_with_many_services(cri):
+    odd = {"log level": "1", "-x/y": "2"}
+    many = {f"SERVICE_{i}_PORT": "tcp://10.96.0.1:80" for i in range(7000)}
+    sandbox = cri.sandbox()
+    lines = cri.run(sandbox, r"tr '\0' '\n' </proc/$$/environ; true", envs=pairs(**odd, **many)).splitlines()
+    assert {f"{name}={value}" for name, value in (odd | many).items()} <= set(lines)
+    with pytest.raises(grpc.RpcError, match="without '='"):
+        cri.create(sandbox, "true", envs=pairs(**{"a=b": "c"}))

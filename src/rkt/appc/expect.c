@@ -57,6 +57,15 @@ const char *expect_absolute(struct slice s)
 }
 
 /* More than appc allows: images of Docker have names such as "Logging:Level" and "2FA". */
+const char *expect_any_variable(struct slice s)
+{
+    bool good = s.n > 0;
+
+    for (size_t i = 0; good && i < s.n; i++)
+        good = s.p[i] >= ' ' && s.p[i] != '=';
+    return good ? NULL : "the name of an environment variable, without '=' and control characters";
+}
+
 const char *expect_variable(struct slice s)
 {
     bool good = s.n && s.p[0] != '.' && s.p[0] != '-';

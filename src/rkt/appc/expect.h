@@ -10,9 +10,10 @@
 const char *expect_identifier(struct slice s);
 const char *expect_name(struct slice s);
 const char *expect_semver(struct slice s);
-const char *expect_hash(struct slice s);     /* "sha512-" and hexadecimal digits */
-const char *expect_absolute(struct slice s); /* a path that begins with '/' */
-const char *expect_variable(struct slice s); /* the name of one of the environment */
+const char *expect_hash(struct slice s);         /* "sha512-" and hexadecimal digits */
+const char *expect_absolute(struct slice s);     /* a path that begins with '/' */
+const char *expect_variable(struct slice s);     /* the name of one of the environment */
+const char *expect_any_variable(struct slice s); /* the same with all that Kubernetes allows */
 const char *expect_protocol(struct slice s);
 const char *expect_something(struct slice s); /* any text but "" */
 

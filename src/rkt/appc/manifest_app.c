@@ -133,7 +133,7 @@ const struct shape app_shape = {
         {"group", M_STR, MUST, AT(ac_app, group), .expected = expect_something},
         {"supplementaryGIDs", M_U32S, 0, AT(ac_app, gids), offsetof(struct ac_app, ngids)},
         {"workingDirectory", M_STR, 0, AT(ac_app, working_dir), .expected = expect_absolute},
-        {"environment", M_PAIRS, 0, AT(ac_app, env), .expected = expect_variable},
+        {"environment", M_PAIRS, 0, AT(ac_app, env), .expected = expect_any_variable},
         {"mountPoints", M_LIST, 0, AT(ac_app, mount_points), offsetof(struct ac_app, nmount_points),
          .of = &mount_point_shape},
         {"ports", M_LIST, 0, AT(ac_app, ports), offsetof(struct ac_app, nports), .of = &port_shape},

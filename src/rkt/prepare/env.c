@@ -2,32 +2,53 @@
 
 #include <stdio.h>
 
+#include "base/map.h"
 #include "rkt/appc/expect.h"
+
+/* The slot of the index that has this name, or the free one where it belongs. */
+static struct ac_pair **slot_of(const struct env *v, const char *name)
+{
+    const size_t size = 2 * v->room;
+    size_t i = siphash13((const uint64_t[2]){0}, slice_str(name)) % size;
+
+    while (v->index[i] && strcmp(v->index[i]->name, name) != 0)
+        i = (i + 1) % size;
+    return &v->index[i];
+}
 
 static struct ac_pair *find(const struct env *v, const char *name)
 {
-    for (size_t i = 0; i < v->vars.n; i++)
-        if (strcmp(v->vars.v[i].name, name) == 0)
-            return &v->vars.v[i];
-    return NULL;
+    return v->room ? *slot_of(v, name) : NULL;
 }
 
-/* The array doubles: what it had before stays in the arena, as much again at most. */
+/* The arrays double: what they had before stays in the arena, as much again at most. */
+static int grow(struct env *v)
+{
+    const size_t room = v->room ? v->room * 2 : 32;
+    struct ac_pair *more = arena_alloc(v->a, room * sizeof(*more));
+    struct ac_pair **index = arena_alloc(v->a, 2 * room * sizeof(void *));
+
+    if (!more || !index)
+        return err_say(v->e, ERR_LIMIT, "the environment is too large");
+    v->index = memset(index, 0, 2 * room * sizeof(void *));
+    v->room = room;
+    for (size_t i = 0; i < v->vars.n; i++) {
+        more[i] = v->vars.v[i];
+        *slot_of(v, more[i].name) = &more[i];
+    }
+    v->vars.v = more;
+    return 0;
+}
+
 static int add(struct env *v, const char *name, const char *value)
 {
     if (v->vars.n == ENV_VARS_MAX)
         return err_say(v->e, ERR_LIMIT, "more than %d environment variables", ENV_VARS_MAX);
-    if (v->vars.n == v->room) {
-        size_t room = v->room ? v->room * 2 : 32;
-        struct ac_pair *more = arena_alloc(v->a, room * sizeof(*more));
-        if (!more)
-            return err_say(v->e, ERR_LIMIT, "the environment is too large");
-        if (v->vars.n)
-            memcpy(more, v->vars.v, v->vars.n * sizeof(*more));
-        v->vars.v = more;
-        v->room = room;
-    }
-    v->vars.v[v->vars.n++] = (struct ac_pair){name, value};
+    const int r = v->vars.n == v->room ? grow(v) : 0;
+    if (r < 0)
+        return r;
+    v->vars.v[v->vars.n] = (struct ac_pair){name, value};
+    *slot_of(v, name) = &v->vars.v[v->vars.n++];
     return 0;
 }
 

@@ -6,7 +6,8 @@
 
 #include "rkt/appc/manifest.h"
 
-#define ENV_VARS_MAX 4096 /* of one app: each is compared with the others */
+/* Of one app. Kubernetes adds seven for each service of a pod's namespace. */
+#define ENV_VARS_MAX 32768
 #define ENV_FILE_BYTES_MAX                                                                         \
     (1 << 20) /* of --set-env-file; execve takes no more than 2 MiB in all                         \
                */
@@ -16,6 +17,7 @@ struct env {
     struct err *e;
     struct ac_pairs vars;
     size_t room;
+    struct ac_pair **index; /* a hash table of vars, with twice the room */
 };
 
 /* What holds wins over what is there (env_set), or only fills gaps (env_offer). Names and values
