@@ -120,3 +120,15 @@ def test_the_environment_of_a_namespace_with_many_services(cri):
     assert {f"{name}={value}" for name, value in (odd | many).items()} <= set(lines)
     with pytest.raises(grpc.RpcError, match="without '='"):
         cri.create(sandbox, "true", envs=pairs(**{"a=b": "c"}))
+
+
+def test_the_keys_of_a_seccomp_profile_go_by_any_case(rkt, cri):
+    def run(**rule):
+        profile.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "Syscalls": [
+            {"Names": ["mkdir", "mkdirat"], "Action": "SCMP_ACT_ERRNO", **rule}]}))
+        return cri.run(sandbox, "mkdir /x", security=dict(seccomp=dict(profile_type=2, localhost_ref=str(profile))))
+    sandbox, profile = cri.sandbox(), rkt.dir / "profile.json"
+    assert run(ErrnoRet=28).endswith("No space left on device")
+    for wrong in "ENOSPC", 65536:
+        with pytest.raises(grpc.RpcError, match="errnoRet: expected a number"):
+            run(errnoRet=wrong)

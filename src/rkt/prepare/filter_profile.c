@@ -1,6 +1,7 @@
 /*
  * filter_profile: a seccomp profile in the JSON of the OCI runtime specification (config-linux.md,
- * "Seccomp"), with Docker's additions `name`, `includes` and `excludes`.
+ * "Seccomp"), with Docker's additions `name`, `includes` and `excludes`. Keys go by any case, as
+ * with the runtimes in Go for which profiles are written.
  */
 #include "rkt/prepare/filter.h"
 
@@ -9,8 +10,10 @@
 
 #include "rkt/appc/types.h"
 #include "rkt/prepare/filter_head.h"
+#include "wire/json/go_member.h"
 
 #define SYSCALL_ARGS 6
+#define ERRNO_MAX    4094 /* libseccomp takes no more. */
 
 struct profile {
     scmp_filter_ctx ctx;
@@ -24,6 +27,22 @@ struct name {
     const char *text;
     uint32_t value;
 };
+
+static struct slice text_of(const struct json *obj, const char *key)
+{
+    const struct json *v = go_member(obj, key);
+
+    return v && v->kind == JSON_STR ? v->text : SLICE_EMPTY;
+}
+
+/* -1 for what is not a whole number. */
+static int64_t number_of(const struct json *obj, const char *key, int64_t absent)
+{
+    const struct json *v = go_member(obj, key);
+    int64_t n = absent;
+
+    return v && json_to_i64(v, &n) < 0 ? -1 : n;
+}
 
 static int look_up(const struct name *names, struct slice text, uint32_t *ret, struct err *e)
 {
@@ -39,7 +58,8 @@ static int look_up(const struct name *names, struct slice text, uint32_t *ret, s
 static int read_action(const struct json *obj, const char *key, const char *errno_key,
                        uint32_t *ret, struct err *e)
 {
-    const uint32_t number = (uint32_t)json_get_i64(obj, errno_key, EPERM);
+    const int64_t given = number_of(obj, errno_key, EPERM);
+    const uint32_t number = (uint32_t)given;
     const struct name actions[] = {{"SCMP_ACT_ALLOW", SCMP_ACT_ALLOW},
                                    {"SCMP_ACT_ERRNO", SCMP_ACT_ERRNO(number)},
                                    {"SCMP_ACT_KILL", SCMP_ACT_KILL},
@@ -49,9 +69,13 @@ static int read_action(const struct json *obj, const char *key, const char *errn
                                    {"SCMP_ACT_TRACE", SCMP_ACT_TRACE(number)},
                                    {"SCMP_ACT_LOG", SCMP_ACT_LOG},
                                    {NULL}};
-    const int r = look_up(actions, json_get_str(obj, key), ret, e);
+    const int r = look_up(actions, text_of(obj, key), ret, e);
 
-    return r < 0 ? err_wrap(e, r, "%s", key) : 0;
+    if (r < 0)
+        return err_wrap(e, r, "%s", key);
+    if (given < 0 || given > ERRNO_MAX)
+        return err_say(e, ERR_CONFIG, "%s: expected a number from 0 to %d", errno_key, ERRNO_MAX);
+    return 0;
 }
 
 static int read_comparison(const struct json *arg, struct scmp_arg_cmp *ret, struct err *e)
@@ -64,10 +88,10 @@ static int read_comparison(const struct json *arg, struct scmp_arg_cmp *ret, str
                                             {"SCMP_CMP_GT", SCMP_CMP_GT},
                                             {"SCMP_CMP_MASKED_EQ", SCMP_CMP_MASKED_EQ},
                                             {NULL}};
-    const struct json *value = json_get(arg, "value"), *second = json_get(arg, "valueTwo");
-    const int64_t index = json_get_i64(arg, "index", json_get(arg, "index") ? -1 : 0);
+    const struct json *value = go_member(arg, "value"), *second = go_member(arg, "valueTwo");
+    const int64_t index = number_of(arg, "index", 0);
     uint32_t op = 0;
-    const int r = look_up(operators, json_get_str(arg, "op"), &op, e);
+    const int r = look_up(operators, text_of(arg, "op"), &op, e);
 
     *ret = (struct scmp_arg_cmp){(unsigned)index, op};
     if (r == 0 &&
@@ -89,11 +113,11 @@ static bool kernel_is_at_least(struct slice version)
 /* Counts the conditions of `includes` or `excludes` that hold, and those that do not. */
 static void weigh(const struct profile *p, const struct json *conditions, size_t counts[2])
 {
-    const struct json *arches = json_get(conditions, "arches");
-    const struct slice kernel = json_get_str(conditions, "minKernel");
+    const struct json *arches = go_member(conditions, "arches");
+    const struct slice kernel = text_of(conditions, "minKernel");
     bool this_arch = false;
 
-    json_each (it, json_get(conditions, "caps")) {
+    json_each (it, go_member(conditions, "caps")) {
         const int cap = cap_number(it->text);
         counts[cap >= 0 && p->caps >> cap & 1]++;
     }
@@ -128,7 +152,7 @@ static int add_call(const struct profile *p, uint32_t action, struct slice name,
 static int check_lists(const struct json *obj, const char *const *keys, struct err *e)
 {
     for (; *keys; keys++) {
-        const struct json *list = json_get(obj, *keys);
+        const struct json *list = go_member(obj, *keys);
         if (list && list->kind != JSON_ARR && list->kind != JSON_NULL)
             return err_say(e, ERR_CONFIG, "%s: expected a list", *keys);
     }
@@ -137,7 +161,7 @@ static int check_lists(const struct json *obj, const char *const *keys, struct e
 
 static int add_rule(const struct profile *p, const struct json *rule)
 {
-    const struct json *args = json_get(rule, "args"), *name = json_get(rule, "name");
+    const struct json *args = go_member(rule, "args"), *name = go_member(rule, "name");
     struct scmp_arg_cmp *comparisons =
         arena_alloc(p->a, (args ? args->n + 1 : 1) * sizeof *comparisons);
     size_t included[2] = {0}, excluded[2] = {0};
@@ -150,13 +174,13 @@ static int add_rule(const struct profile *p, const struct json *rule)
     r = r ?: check_lists(rule, (const char *const[]){"names", "args", NULL}, p->e);
     json_each (it, args)
         r = r ?: read_comparison(it, &comparisons[n++], p->e);
-    weigh(p, json_get(rule, "includes"), included);
-    weigh(p, json_get(rule, "excludes"), excluded);
+    weigh(p, go_member(rule, "includes"), included);
+    weigh(p, go_member(rule, "excludes"), excluded);
     if (r < 0 || included[false] || excluded[true] || action == p->by_default)
         return r;
     if (name)
         r = add_call(p, action, name->text, comparisons, n);
-    json_each (it, json_get(rule, "names"))
+    json_each (it, go_member(rule, "names"))
         r = r ?: add_call(p, action, it->text, comparisons, n);
     return r;
 }
@@ -173,7 +197,7 @@ int filter_of_profile(struct arena *a, struct slice text, uint64_t caps, struct 
         return r;
     r = check_lists(root, (const char *const[]){"syscalls", NULL}, e)
             ?: filter_begin(p.by_default, &p.ctx, e);
-    json_each (it, json_get(root, "syscalls"))
+    json_each (it, go_member(root, "syscalls"))
         r = r ?: add_rule(&p, it);
     /* A profile that refuses by default also gets ENOSYS for calls that are newer than it can be.
      */
