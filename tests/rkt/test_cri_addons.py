@@ -132,3 +132,39 @@ def test_the_keys_of_a_seccomp_profile_go_by_any_case(rkt, cri):
     for wrong in "ENOSPC", 65536:
         with pytest.raises(grpc.RpcError, match="errnoRet: expected a number"):
             run(errnoRet=wrong)
+
+
+def test_each_plugin_gets_the_capabilities_that_it_names(rkt, networked):
+    names = ["bandwidth", "dns", "io.kubernetes.cri.pod-annotations", "portMappings"]
+    write_network(networked, spy(rkt.dir / "all", *names), spy(rkt.dir / "one", "bandwidth"), spy(rkt.dir / "none"))
+    annotations = {"kubernetes.io/ingress-bandwidth": "10M", "kubernetes.io/egress-bandwidth": "1Mi"}
+    sandbox = networked.sandbox(namespaces=dict(network=POD), annotations=pairs(**annotations), dns_config=dict(servers=["10.0.0.10"]),
+                                port_mappings=[dict(protocol=2, container_port=9, host_port=9009)])
+    networked.StopPodSandbox(id=sandbox)
+    bandwidth = dict(ingressRate=10_000_000, ingressBurst=2**32 - 1, egressRate=1 << 20, egressBurst=2**32 - 1)
+    everything = dict(zip(names, [bandwidth, dict(servers=["10.0.0.10"], searches=[], options=[]), annotations,
+                                  [dict(hostPort=9009, containerPort=9, protocol="sctp", hostIP="")]]))
+    for notes, wanted in ("all", everything), ("one", dict(bandwidth=bandwidth)), ("none", None):
+        seen = calls(rkt.dir / notes)
+        assert {command for command, _, _ in seen} == {"ADD", "DEL"}
+        # A plugin finds iptables by its PATH, also when the pod ends.
+        assert seen[0][1] and all(call[1:] == [seen[0][1], wanted] for call in seen), seen
+    with pytest.raises(grpc.RpcError, match="from 1k to 1P"):
+        networked.sandbox(namespaces=dict(network=POD), annotations=pairs(**{"kubernetes.io/egress-bandwidth": "10Mbit"}))
+
+
+def test_a_file_for_loopback_is_no_network(networked):
+    def ready():
+        return all(condition.status for condition in networked.Status().status.conditions)
+    (networked.cni / "00-loopback.conf").write_text(json.dumps({"cniVersion": "0.3.1", "name": "lo", "type": "loopback"}))
+    assert not ready()
+    write_network(networked)
+    assert ready() and networked.PodSandboxStatus(id=networked.sandbox(namespaces=dict(network=POD))).status.network.ip == "10.88.0.2"
+
+
+def test_a_pod_takes_over_a_port_that_the_host_listens_on(networked):
+    write_network(networked)
+    on_host = networked.start(networked.sandbox(), "httpd -p 127.0.0.53:8053; " + WAITS)
+    until(lambda: "up" in networked.output(on_host))
+    sandbox = networked.sandbox(namespaces=dict(network=POD), port_mappings=[dict(container_port=80, host_port=8053)])
+    assert networked.PodSandboxStatus(id=sandbox).status.network.ip == "10.88.0.2"

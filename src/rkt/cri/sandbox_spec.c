@@ -4,10 +4,18 @@
 #include <fcntl.h>
 
 #include "base/file.h"
+#include "rkt/appc/types.h"
 #include "rkt/cri/calls.h"
 #include "rkt/net/conf.h"
 #include "rkt/net/files.h"
+#include "rkt/net/member.h"
 #include "rkt/pod/mutable.h"
+
+#define POD_ANNOTATIONS "io.kubernetes.cri.pod-annotations"
+/* Kubernetes' range of rates, in bits a second. */
+#define RATE_MIN 1000
+#define RATE_MAX 1000000000000000
+#define BURST    UINT32_MAX /* bits; the plugin needs one, and other runtimes give this */
 
 const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config)
 {
@@ -25,22 +33,40 @@ static int is_conf(const struct dirent *entry)
     return strcmp(dot, ".conf") == 0 || strcmp(dot, ".conflist") == 0 || strcmp(dot, ".json") == 0;
 }
 
-/* Only the first file counts, even if it is wrong: the next may be that of another network. */
-int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e)
+static bool is_only_loopback(const struct net_conf *c)
+{
+    return c->nplugins == 1 && slice_eq_str(member_str(c->plugins[0], "type"), "loopback");
+}
+
+/* Only the first file counts, even if it is wrong: the next may be that of another network. Many
+ * nodes have a file for loopback alone, which is no network for pods. */
+static int find_conf(const struct cri_conf *conf, struct arena *a, const char **ret_path,
+                     struct net_conf *ret, struct err *e)
 {
     struct dirent **files = NULL;
     const int n = scandir(conf->cni_conf_dir, &files, is_conf, alphasort);
+    bool found = false;
+    int r = n < 0 && errno != ENOENT ? err_set(e, -errno, "list %s", conf->cni_conf_dir) : 0;
 
-    if (n < 0 && errno != ENOENT)
-        return err_set(e, -errno, "list %s", conf->cni_conf_dir);
-    *ret = n > 0 ? text_printf(a, "%s/%s", conf->cni_conf_dir, files[0]->d_name) : NULL;
-    for (int i = 0; i < n; i++)
+    for (int i = 0; i < n; i++) {
+        if (r == 0 && !found) {
+            *ret_path = text_printf(a, "%s/%s", conf->cni_conf_dir, files[i]->d_name);
+            r = *ret_path ? net_conf_read(a, AT_FDCWD, *ret_path, ret, e)
+                          : err_set(e, -ENOMEM, "read it");
+            r = r < 0 ? err_wrap(e, r, "%s/%s", conf->cni_conf_dir, files[i]->d_name) : 0;
+            found = r == 0 && !is_only_loopback(ret);
+        }
         free(files[i]);
+    }
     free(files);
-    if (!*ret)
+    if (r == 0 && !found)
         return err_say(e, -ENOENT, "there is no network configuration in %s", conf->cni_conf_dir);
-    const int r = net_conf_read(a, AT_FDCWD, *ret, &(struct net_conf){0}, e);
-    return r < 0 ? err_wrap(e, r, "%s", *ret) : 0;
+    return r;
+}
+
+int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e)
+{
+    return find_conf(conf, a, ret, &(struct net_conf){0}, e);
 }
 
 /* Many images rely on the two defaults, which containerd sets too. The request's own come later. */
@@ -62,17 +88,17 @@ static words list_sysctls(const Cri__SandboxConfig *config, const struct sandbox
 
 static int list_ports(const Cri__SandboxConfig *config, struct word_list *list, struct err *e)
 {
+    static const char *const protocols[] = {"tcp", "udp", "sctp"};
+
     for (size_t i = 0; i < config->n_port_mappings; i++) {
         const Cri__PortMapping *p = config->port_mappings[i];
         const bool v6 = strchr(p->host_ip, ':');
 
         if (p->host_port <= 0)
             continue;
-        if (p->protocol != CRI__PROTOCOL__TCP && p->protocol != CRI__PROTOCOL__UDP)
-            return err_say(e, ERR_CONFIG, "host port %d: only TCP and UDP are forwarded",
-                           p->host_port);
-        word_add(list, "port-%zu:%s:%d:%s%s%s:%d", i,
-                 p->protocol == CRI__PROTOCOL__TCP ? "tcp" : "udp", p->container_port,
+        if ((unsigned)p->protocol >= ARRAY_LEN(protocols))
+            return err_say(e, ERR_CONFIG, "host port %d has an unknown protocol", p->host_port);
+        word_add(list, "port-%zu:%s:%d:%s%s%s:%d", i, protocols[p->protocol], p->container_port,
                  v6 ? "[" : "", p->host_ip, v6 ? "]" : "", p->host_port);
     }
     return 0;
@@ -113,11 +139,99 @@ static int check_request(const Cri__RunSandboxRequest *request, struct err *e)
     return check_users(sandbox_namespaces(request->config), e);
 }
 
-static int choose_network(const struct cri_conf *conf, struct arena *a,
-                          struct word_list *annotations, struct err *e)
+static bool is_wanted(const struct net_conf *network, const char *capability)
+{
+    for (size_t i = 0; i < network->nplugins; i++)
+        if (net_conf_capable(network->plugins[i], capability))
+            return true;
+    return false;
+}
+
+static int set_bandwidth(const Cri__SandboxConfig *config, struct arena *a, struct json *all,
+                         struct err *e)
+{
+    static const struct {
+        const char *annotation, *rate, *burst;
+    } directions[] = {{"kubernetes.io/ingress-bandwidth", "ingressRate", "ingressBurst"},
+                      {"kubernetes.io/egress-bandwidth", "egressRate", "egressBurst"}};
+    struct json *limits = json_obj(a);
+
+    for (size_t i = 0; i < config->n_annotations; i++)
+        for (size_t k = 0; k < ARRAY_LEN(directions); k++) {
+            const Cri__KeyValue *given = config->annotations[i];
+            int64_t milli;
+
+            if (strcmp(given->key, directions[k].annotation) != 0)
+                continue;
+            if (ac_quantity(slice_str(given->value), &milli) < 0 || milli / 1000 < RATE_MIN ||
+                milli / 1000 > RATE_MAX)
+                return err_say(e, ERR_CONFIG,
+                               "%s: expected bits a second from 1k to 1P, found \"%.32s\"",
+                               given->key, given->value);
+            json_set_cstr(limits, directions[k].rate, json_i64(a, milli / 1000));
+            json_set_cstr(limits, directions[k].burst, json_i64(a, BURST));
+        }
+    if (limits && limits->n)
+        json_set_cstr(all, "bandwidth", limits);
+    return 0;
+}
+
+static struct json *list_of(struct arena *a, char *const *items, size_t n)
+{
+    struct json *list = json_arr(a);
+
+    for (size_t i = 0; i < n; i++)
+        json_add(list, json_cstr(a, items[i]));
+    return list;
+}
+
+static struct json *resolver_of(const Cri__DnsConfig *dns, struct arena *a)
+{
+    struct json *v = json_obj(a);
+
+    json_set_cstr(v, "servers", list_of(a, dns->servers, dns->n_servers));
+    json_set_cstr(v, "searches", list_of(a, dns->searches, dns->n_searches));
+    json_set_cstr(v, "options", list_of(a, dns->options, dns->n_options));
+    return v;
+}
+
+static struct json *annotations_of(const Cri__SandboxConfig *config, struct arena *a)
+{
+    struct json *v = json_obj(a);
+
+    for (size_t i = 0; i < config->n_annotations; i++)
+        json_set_cstr(v, config->annotations[i]->key, json_cstr(a, config->annotations[i]->value));
+    return v;
+}
+
+/* What plugins get as "runtimeConfig": a JSON object with a member for each capability that one of
+ * them names. The ports are added where they are forwarded. */
+static int cni_runtime_config(const struct net_conf *network, const Cri__SandboxConfig *config,
+                              struct arena *a, struct slice *ret, struct err *e)
+{
+    struct json *all = json_obj(a);
+    const int r = is_wanted(network, "bandwidth") ? set_bandwidth(config, a, all, e) : 0;
+
+    if (r < 0)
+        return r;
+    if (config->dns_config && is_wanted(network, "dns"))
+        json_set_cstr(all, "dns", resolver_of(config->dns_config, a));
+    if (config->on_linux && *config->on_linux->cgroup_parent && is_wanted(network, "cgroupPath"))
+        json_set_cstr(all, "cgroupPath", json_cstr(a, config->on_linux->cgroup_parent));
+    if (is_wanted(network, POD_ANNOTATIONS))
+        json_set_cstr(all, POD_ANNOTATIONS, annotations_of(config, a));
+    *ret = json_text(a, all);
+    return arena_failed(a) ? err_say(e, ERR_LIMIT, "the request is too large") : 0;
+}
+
+static int choose_network(const struct cri_conf *conf, const Cri__SandboxConfig *config,
+                          struct arena *a, struct word_list *annotations, struct err *e)
 {
     const char *file = NULL, *path = "";
-    const int r = cni_find_conf(conf, a, &file, e);
+    struct net_conf network = {0};
+    struct slice runtime = SLICE_EMPTY;
+    const int r = find_conf(conf, a, &file, &network, e)
+                      ?: cni_runtime_config(&network, config, a, &runtime, e);
 
     if (r < 0)
         return r;
@@ -125,6 +239,7 @@ static int choose_network(const struct cri_conf *conf, struct arena *a,
         path = text_printf(a, "%s%s%s", path, *path ? ":" : "", *dir);
     word_add(annotations, MUTABLE_CNI_CONF "=%s", file);
     word_add(annotations, MUTABLE_CNI_PATH "=%s", path ?: "");
+    word_add(annotations, MUTABLE_CNI_RUNTIME "=%.*s", (int)runtime.n, (const char *)runtime.p);
     return 0;
 }
 
@@ -139,7 +254,7 @@ int sandbox_spec_make(const struct cri_conf *conf, const Cri__RunSandboxRequest 
                                  .host_ipc = namespaces->ipc == CRI__NAMESPACE_MODE__NODE};
     int r = check_request(request, e) ?: sandbox_hostname(config, ret->hostname, e);
     if (r == 0 && !ret->host_network)
-        r = list_ports(config, &ports, e) ?: choose_network(conf, a, &annotations, e);
+        r = list_ports(config, &ports, e) ?: choose_network(conf, config, a, &annotations, e);
     if (r < 0)
         return r;
     ret->flags.annotations = annotations.v;

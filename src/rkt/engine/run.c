@@ -269,6 +269,18 @@ static void clean_up(struct run *run, bool started)
         fprintf(stderr, "run: %s\n", e.msg);
 }
 
+/* The title erases the environment. The plugins that remove the pod's network still need PATH, to
+ * find iptables. */
+static void retitle(const char *title)
+{
+    const char *given = getenv("PATH");
+    cleanup_free char *path = given ? xstrdup(given) : NULL;
+
+    guard_retitle(title);
+    if (path)
+        (void)setenv("PATH", path, 1);
+}
+
 static int run_pod(struct run *run, const char *uuid, struct err *e)
 {
     cleanup_free char *title = xasprintf("rkt-pod %s", uuid);
@@ -285,7 +297,7 @@ static int run_pod(struct run *run, const char *uuid, struct err *e)
     if (started) {
         failpoint();
         run_close_apps(run);
-        guard_retitle(run->title);
+        retitle(run->title);
         if (!run->settings->is_mutable)
             record_pod(run->parent.podfd, run->parent.supervisor);
         run_network_check_firewall(run);

@@ -97,6 +97,7 @@ static int make_networks(struct run *run, const char *const *nets, struct err *e
         want.file = ac_pairs_get(&m->annotations, MUTABLE_CNI_CONF);
         want.file_plugins = ac_pairs_get(&m->annotations, MUTABLE_CNI_PATH);
         want.file_args = ac_pairs_get(&m->annotations, MUTABLE_CNI_ARGS);
+        want.file_runtime = ac_pairs_get(&m->annotations, MUTABLE_CNI_RUNTIME);
     }
     if (r < 0)
         return err_set(e, r, "--dns-conf-mode=%s", run->settings->dns_conf_mode);

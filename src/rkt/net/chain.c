@@ -4,7 +4,21 @@
 
 #include "rkt/net/member.h"
 
-#define PORT_MAPPINGS "portMappings"
+/* The members of "runtimeConfig" that the plugin names among its capabilities, or NULL. */
+static const struct json *runtime_for(struct arena *a, const struct json *plugin,
+                                      const struct json *all)
+{
+    struct json *own = NULL;
+
+    json_each (it, all) {
+        const char *name = arena_dup(a, it->key.p, it->key.n);
+        if (!name || !net_conf_capable(plugin, name))
+            continue;
+        own = own ?: json_obj(a);
+        json_set_cstr(own, name, json_clone(a, it));
+    }
+    return own;
+}
 
 static int run(struct arena *a, const struct chain *c, const char *command, size_t i,
                const struct json *prev, struct json **ret, struct err *e)
@@ -19,9 +33,9 @@ static int run(struct arena *a, const struct chain *c, const char *command, size
     int r = cni_find(call.path, type, program, e);
     if (r < 0)
         return r;
-    const struct json *runtime = net_conf_capable(plugin, PORT_MAPPINGS) ? c->runtime : NULL;
+    const struct json *runtime = runtime_for(a, plugin, c->runtime);
     struct slice conf = net_conf_stdin(a, c->conf, i, prev, runtime);
-    if (!conf.p)
+    if (!conf.p || arena_failed(a))
         return err_set(e, -ENOMEM, "write the configuration for plugin %s", type);
     if (c->debug)
         fprintf(stderr, "networking: executing net-plugin %s\n", type);

@@ -10,7 +10,7 @@
 struct chain {
     const struct net_conf *conf;
     struct cni_call call;       /* command is set here */
-    const struct json *runtime; /* "runtimeConfig" for plugins that take it, or NULL */
+    const struct json *runtime; /* "runtimeConfig", of which each plugin gets its part; or NULL */
     bool debug;                 /* says on stderr what is executed */
 };
 

@@ -27,8 +27,9 @@ struct net_want {
                                  resolver has them written to the pod's file resolv.conf */
     const int *netns;         /* An empty network namespace to use. NULL: a new one is made. */
     /* One network in place of `nets`: the path of its file, or NULL; directories with colons
-     * between them, where its plugins are looked for first; and its CNI_ARGS. */
-    const char *file, *file_plugins, *file_args;
+     * between them, where its plugins are looked for first; its CNI_ARGS; and a JSON object with
+     * the arguments of capabilities, or NULL. The host's ports are not reserved for such a pod. */
+    const char *file, *file_plugins, *file_args, *file_runtime;
     bool debug;
 };
 

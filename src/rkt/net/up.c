@@ -61,7 +61,9 @@ static int load_ports(struct up *u, struct err *e)
     const struct net_conf *c = &u->confs[u->main];
     for (size_t i = 0; i < c->nplugins; i++)
         u->ports_by_plugin = u->ports_by_plugin || net_conf_capable(c->plugins[i], "portMappings");
-    return ports_reserve(u->ports, u->nports, &u->held, e);
+    /* Kubernetes keeps pods' ports apart, and expects that one takes over a port of the host's,
+     * such as 53 beside systemd-resolved. */
+    return u->w->file ? 0 : ports_reserve(u->ports, u->nports, &u->held, e);
 }
 
 /* Two files of one name can only be a user's and a built-in one. */
@@ -150,14 +152,28 @@ static int take_result(struct up *u, size_t i, const struct json *answer, struct
     return take_dns(u, &u->confs[i], &result.dns, e);
 }
 
+/* The arguments of all capabilities, or NULL if there are none. */
+static int make_runtime(struct up *u, size_t i, const struct json **ret, struct err *e)
+{
+    struct json *all =
+        u->ports_by_plugin && i == u->main ? ports_runtime(&u->a, u->ports, u->nports) : NULL;
+    struct json *given = NULL;
+    const int r =
+        u->w->file_runtime ? json_parse_object(&u->a, slice_str(u->w->file_runtime), &given, e) : 0;
+
+    if (r == 0 && all)
+        json_each (it, given)
+            json_set(all, it->key, json_clone(&u->a, it));
+    *ret = all ?: given;
+    return r;
+}
+
 static int add_network(struct up *u, size_t i, struct err *e)
 {
-    bool ports = u->ports_by_plugin && i == u->main;
-    struct net_made made = {.path = u->path,
-                            .runtime = ports ? ports_runtime(&u->a, u->ports, u->nports) : NULL};
+    struct net_made made = {.path = u->path};
     struct json *answer;
 
-    int r = announce(u, i, &made, e);
+    int r = make_runtime(u, i, &made.runtime, e) ?: announce(u, i, &made, e);
     if (r < 0)
         return r;
     const struct net_info *info = &u->infos[i];

@@ -16,10 +16,12 @@
 #define MUTABLE_VOLUMES "stead/pod-volumes"
 
 /* Annotations of the pod that give it one network in place of those of net.d: the path of its
- * configuration, the directories of its plugins with colons between them, and CNI_ARGS. */
-#define MUTABLE_CNI_CONF "stead/cni-conf"
-#define MUTABLE_CNI_PATH "stead/cni-path"
-#define MUTABLE_CNI_ARGS "stead/cni-args"
+ * configuration, the directories of its plugins with colons between them, CNI_ARGS, and a JSON
+ * object with the arguments of capabilities. */
+#define MUTABLE_CNI_CONF    "stead/cni-conf"
+#define MUTABLE_CNI_PATH    "stead/cni-path"
+#define MUTABLE_CNI_ARGS    "stead/cni-args"
+#define MUTABLE_CNI_RUNTIME "stead/cni-runtime-config"
 
 /* A pod with this file is a kubelet's, which decides when it is removed. */
 #define MUTABLE_CRI_FILE "cri-sandbox"

@@ -224,12 +224,19 @@ static int read_ip(const struct words *w, const char *text, size_t n, const char
 static int read_pod_port(const struct words *w, const char *text, struct ac_exposed_port *port)
 {
     const size_t n = strcspn(text, ":");
+    const char *protocol;
 
-    if (strncasecmp(text, "tcp:", 4) != 0 && strncasecmp(text, "udp:", 4) != 0)
+    if (strncasecmp(text, "tcp:", 4) == 0)
+        protocol = "tcp";
+    else if (strncasecmp(text, "udp:", 4) == 0)
+        protocol = "udp";
+    else if (strncasecmp(text, "sctp:", 5) == 0)
+        protocol = "sctp";
+    else
         return 0;
     const size_t digits = strcspn(text + n + 1, ":");
     const char *number = arena_dup(w->a, text + n + 1, digits);
-    const struct ac_port own = {port->name, tolower(*text) == 't' ? "tcp" : "udp", .count = 1};
+    const struct ac_port own = {port->name, protocol, .count = 1};
     port->pod_port = arena_dup(w->a, &own, sizeof own);
     if (!number || !port->pod_port)
         return full(w->e);
