@@ -168,3 +168,23 @@ def test_a_pod_takes_over_a_port_that_the_host_listens_on(networked):
     until(lambda: "up" in networked.output(on_host))
     sandbox = networked.sandbox(namespaces=dict(network=POD), port_mappings=[dict(container_port=80, host_port=8053)])
     assert networked.PodSandboxStatus(id=sandbox).status.network.ip == "10.88.0.2"
+
+
+def test_a_verbose_status_leads_to_the_process(networked):
+    def info(call, id):
+        assert not call(id=id).info
+        pair, = call(id=id, verbose=True).info
+        assert pair.key == "info"
+        return json.loads(pair.value)
+    write_network(networked)
+    sandbox = networked.sandbox(namespaces=dict(network=POD))
+    container = networked.start(sandbox, WAITS, security=dict(namespace_options=dict(pid=CONTAINER)))
+    of_pod, of_container = info(networked.PodSandboxStatus, sandbox), info(networked.ContainerStatus, container)
+    process = pathlib.Path(f"/proc/{of_container['pid']}")
+    assert (process / "cmdline").read_text().endswith(WAITS + "\0") and of_container["sandboxID"] == sandbox
+    assert of_container["runtimeSpec"]["linux"]["cgroupsPath"] + "\n" in (process / "cgroup").read_text()
+    network, = of_pod["runtimeSpec"]["linux"]["namespaces"]
+    named = os.stat(f"/proc/{networked.process.pid}/root{network['path']}")
+    assert os.stat(f"/proc/{of_pod['pid']}/ns/net").st_ino == (process / "ns/net").stat().st_ino == named.st_ino
+    networked.StopPodSandbox(id=sandbox)
+    assert info(networked.PodSandboxStatus, sandbox)["pid"] == info(networked.ContainerStatus, container)["pid"] == 0

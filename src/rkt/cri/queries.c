@@ -4,6 +4,8 @@
 #include "rkt/cri/calls.h"
 
 #include "base/clock.h"
+#include "rkt/net/netns.h"
+#include "rkt/pod/seen.h"
 #include "rkt/prepare/wish.h"
 
 /* A client that is this far behind loses its stream, and lists the pods again. */
@@ -169,20 +171,87 @@ static void fill_status(const struct sandbox *s, struct sandbox_status *ret)
     }
 }
 
+/* ---- what `crictl inspect` adds, under the names that containerd and CRI-O give it ---- */
+
+struct info {
+    Cri__KeyValue pair, *list;
+};
+
+/* Returns the number of pairs in ret->list. */
+static size_t fill_info(struct arena *a, const struct json *v, struct info *ret)
+{
+    const struct slice text = json_text(a, v);
+
+    *ret = (struct info){CRI__KEY_VALUE__INIT, &ret->pair};
+    ret->pair.key = pb_text("info");
+    ret->pair.value = text.p ? arena_dup(a, text.p, text.n) : NULL;
+    return ret->pair.value != NULL;
+}
+
+/* The PID is the host's, and 0 unless the process runs. Returns the object for runtimeSpec.linux.
+ */
+static struct json *describe_process(const struct sandbox *s, pid_t pid, struct arena *a,
+                                     struct json *info)
+{
+    struct json *spec = json_obj(a), *on_linux = json_obj(a), *namespaces = json_arr(a);
+    char netns[NETNS_PATH_MAX];
+
+    if (s->ips[0][0] && netns_path(s->id, netns) == 0) {
+        struct json *network = json_obj(a);
+        json_set_cstr(network, "type", json_cstr(a, "network"));
+        json_set_cstr(network, "path", json_fmt(a, "%s", netns));
+        json_add(namespaces, network);
+    }
+    json_set_cstr(on_linux, "namespaces", namespaces);
+    json_set_cstr(spec, "linux", on_linux);
+    json_set_cstr(info, "pid", json_i64(a, pid));
+    json_set_cstr(info, "runtimeSpec", spec);
+    return on_linux;
+}
+
+static struct json *describe_sandbox(const struct sandbox *s, struct arena *a)
+{
+    struct json *info = json_obj(a);
+
+    describe_process(s, s->phase == PHASE_READY ? s->pid : 0, a, info);
+    return info;
+}
+
+static struct json *describe_container(const struct cri *cri, const struct container *c,
+                                       struct arena *a)
+{
+    const struct sandbox *s = c->sandbox;
+    struct json *info = json_obj(a);
+    cleanup_pod struct pod *p = NULL;
+    const bool runs =
+        c->status->state == CRI__CONTAINER_STATE__RUNNING && sandbox_open(cri, s, &p, NULL) == 0;
+    const pid_t pid = runs ? pod_app_pid(p, c->id) : 0;
+
+    json_set_cstr(info, "sandboxID", json_cstr(a, s->id));
+    json_set_cstr(describe_process(s, MAX(pid, 0), a, info), "cgroupsPath",
+                  json_fmt(a, "/%s/%s.%s", s->cgroups.parent, s->id, c->id));
+    return info;
+}
+
 static void on_sandbox_status(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     const struct cri *cri = grpc_call_app(c);
     Cri__SandboxStatusResponse response = CRI__SANDBOX_STATUS_RESPONSE__INIT;
+    const Cri__StatusRequest *request = (const void *)msg;
+    struct arena *a = grpc_call_arena(c);
     struct sandbox_status all;
     struct sandbox *s;
+    struct info info;
     struct err e;
 
-    if (pods_find_sandbox(cri->pods, ((const Cri__IdRequest *)msg)->id, &s, &e) < 0) {
+    if (pods_find_sandbox(cri->pods, request->id, &s, &e) < 0) {
         cri_fail(c, e.code, &e);
         return;
     }
     fill_status(s, &all);
     response.status = &all.status;
+    response.info = &info.list;
+    response.n_info = request->verbose ? fill_info(a, describe_sandbox(s, a), &info) : 0;
     response.containers_statuses = all.containers;
     response.n_containers_statuses = all.ncontainers;
     response.timestamp = (int64_t)clock_wall_ns(&clock_system);
@@ -193,14 +262,19 @@ static void on_container_status(struct grpc_call *c, const ProtobufCMessage *msg
 {
     const struct cri *cri = grpc_call_app(c);
     Cri__ContainerStatusResponse response = CRI__CONTAINER_STATUS_RESPONSE__INIT;
+    const Cri__StatusRequest *request = (const void *)msg;
+    struct arena *a = grpc_call_arena(c);
     struct container *one;
+    struct info info;
     struct err e;
 
-    if (pods_find_container(cri->pods, ((const Cri__IdRequest *)msg)->id, &one, &e) < 0) {
+    if (pods_find_container(cri->pods, request->id, &one, &e) < 0) {
         cri_fail(c, e.code, &e);
         return;
     }
     response.status = one->status;
+    response.info = &info.list;
+    response.n_info = request->verbose ? fill_info(a, describe_container(cri, one, a), &info) : 0;
     grpc_call_reply(c, &response.base);
 }
 
@@ -243,9 +317,9 @@ const struct grpc_method query_methods[] = {
      .on_message = on_list_sandboxes},
     {RUNTIME_SERVICE "ListContainers", &cri__list_containers_request__descriptor,
      .on_message = on_list_containers},
-    {RUNTIME_SERVICE "PodSandboxStatus", &cri__id_request__descriptor,
+    {RUNTIME_SERVICE "PodSandboxStatus", &cri__status_request__descriptor,
      .on_message = on_sandbox_status},
-    {RUNTIME_SERVICE "ContainerStatus", &cri__id_request__descriptor,
+    {RUNTIME_SERVICE "ContainerStatus", &cri__status_request__descriptor,
      .on_message = on_container_status},
     {RUNTIME_SERVICE "GetContainerEvents", &cri__empty__descriptor, .server_streaming = true,
      .on_message = on_events, JOB_METHOD},

@@ -102,6 +102,13 @@ pid_t pod_parent_pid(const struct pod *p)
     return read_pid(p, "ppid");
 }
 
+pid_t pod_app_pid(const struct pod *p, const char *app)
+{
+    cleanup_free char *path = xasprintf(STATUS "/%s-started", app);
+
+    return read_pid(p, path);
+}
+
 static int read_reason(const struct pod *p, const char *path, char out[static APP_REASON_MAX])
 {
     cleanup_close int fd = openat(p->fd, path, O_RDONLY | O_CLOEXEC);

@@ -27,6 +27,8 @@ int pod_manifest_seen(const struct pod *p, struct arena *a, struct pod_manifest 
 pid_t pod_pid(const struct pod *p);
 /* The same for its process on the host. */
 pid_t pod_parent_pid(const struct pod *p);
+/* The same for an app's process. The number stays when the app has exited. */
+pid_t pod_app_pid(const struct pod *p, const char *app);
 
 #define APP_REASON_MAX 32 /* A reason is a word or two, and a NUL. */
 
