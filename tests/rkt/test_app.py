@@ -258,7 +258,7 @@ def test_a_log_elsewhere_is_reopened(rkt, pod):
 
 def test_attach_carries_much_in_both_directions(rkt, pod):
     app, text = pod.start("cat; echo end >&2; exit 4", "--stdin=stream", "--stdin-once", "--log-path=/dev/null"), "0123456789\n" * 300000
-    assert rkt("attach", "--mode=list", pod.uuid).out.split() == ["stdin", "stdout", "stderr"]
+    assert rkt("attach", "--mode=list", pod.uuid).json == dict(version=1, targets=[dict(name=f"std{name}") for name in ("in", "out", "err")])
     result = rkt("attach", pod.uuid, input=text, status=4)
     assert (result.out == text, result.err) == (True, "end\n")
     assert "not running" in rkt("attach", f"--app={app}", pod.uuid, status=254).err

@@ -37,7 +37,7 @@ static int parse_mode(const char *mode, const struct app_options *o, bool ret[3]
     } modes[] = {{"tty", {1, 1, 1}},   {"tty-in", {1, 0, 0}}, {"tty-out", {0, 1, 1}},
                  {"stdin", {1, 0, 0}}, {"stdout", {0, 1, 0}}, {"stderr", {0, 0, 1}}};
 
-    if (strcmp(mode, "auto") == 0)
+    if (!*mode || strcmp(mode, "auto") == 0)
         mode = o->takes_input ? "tty" : "tty-out";
     for (size_t n, i; *mode; mode += n + (mode[n] != 0)) {
         n = strcspn(mode, ",");
@@ -53,13 +53,26 @@ static int parse_mode(const char *mode, const struct app_options *o, bool ret[3]
                : 0;
 }
 
-static void list_streams(const struct app_options *o)
+/* Upstream's document, without the addresses of sockets: there is one for the whole pod. */
+static int list_streams(const struct app_options *o, struct arena *a, struct err *e)
 {
-    if (o->tty)
-        puts("tty");
-    else
-        printf("%s%s%s", o->takes_input ? "stdin\n" : "", o->discards[0] ? "" : "stdout\n",
-               o->discards[1] ? "" : "stderr\n");
+    const struct {
+        const char *name;
+        bool exists;
+    } streams[] = {{"tty", o->tty},
+                   {"stdin", !o->tty && o->takes_input},
+                   {"stdout", !o->tty && !o->discards[0]},
+                   {"stderr", !o->tty && !o->discards[1]}};
+    struct json *all = json_obj(a), *targets = json_arr(a);
+
+    for (size_t i = 0; i < ARRAY_LEN(streams); i++) {
+        struct json *target = streams[i].exists ? json_obj(a) : NULL;
+        json_set_cstr(target, "name", json_cstr(a, streams[i].name));
+        json_add(targets, target);
+    }
+    json_set_cstr(all, "version", json_i64(a, 1));
+    json_set_cstr(all, "targets", targets);
+    return format_print(json_text(a, all), FORMAT_JSON_PRETTY, e);
 }
 
 static void send_size(const struct session *s)
@@ -166,10 +179,8 @@ static int attach(const struct pod *p, const struct pod_app *app, const char *mo
     struct app_options o;
     int r = app_options_read(a, app, &o, e);
 
-    if (r == 0 && strcmp(mode, "list") == 0) {
-        list_streams(&o);
-        return 0;
-    }
+    if (r == 0 && strcmp(mode, "list") == 0)
+        return list_streams(&o, a, e);
     r = r ?: parse_mode(mode, &o, s.streams, e);
     cleanup_close int sock =
         r ?: control_open(p->fd, &(struct control_request){CONTROL_ATTACH, app->name}, 0, e);
