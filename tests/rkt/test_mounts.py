@@ -99,6 +99,14 @@ def test_an_app_of_fly_mounts_for_the_host_in_host_volumes_only(rkt, image, volu
     assert mount_points() == [*before, str(volume / "new")]
 
 
+@pytest.mark.parametrize("flags", [[], [FLY], [FLY, "--no-overlay"]])
+def test_the_root_is_listed_before_the_volumes(rkt, image, volume, flags):
+    """kubelet takes the last entry that contains its directory. If that is not shared, it mounts over the directory at each start."""
+    out = rkt(*run_words(image, "cut -d' ' -f5 /proc/self/mountinfo", *flags, v=(host(volume), "/v"))).out
+    places = [line.split()[-1] for line in out.splitlines()]
+    assert places.index("/") < places.index("/v")
+
+
 @pytest.mark.parametrize("command", ["gc", "rm"])
 def test_mounts_in_a_pods_folder_go_and_the_hosts_stay(rkt, image, volume, command):
     """They are peers of the host's own, as a failed start of release 0.2 left them."""

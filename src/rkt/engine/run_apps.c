@@ -81,15 +81,16 @@ static int open_root(struct run *run, struct plan_app *app, struct err *e)
     return fd == -ENOENT ? host_root(app, run->users.first, e) : fd;
 }
 
+/* The root comes first, because Linux 6.8 and later list mounts in the order of their making.
+ * kubelet, like other programs, takes the last entry that contains a path for its mount. */
 static int open_mounts(struct run *run, struct plan_app *app, struct err *e)
 {
-    int r = host_volumes(app, run->users_ns, run->inside.fly, e);
+    app->root = open_root(run, app, e);
+    int r = app->root < 0 ? app->root : host_volumes(app, run->users_ns, run->inside.fly, e);
 
     if (r == 0 && run->inside.fly)
         r = host_tmp(app, e);
     if (r == 0)
-        r = app->root = open_root(run, app, e);
-    if (r >= 0)
         r = host_order(app, e);
     /* Kubernetes expects that a read-only root includes these files, which all apps share. */
     return r < 0 ? r : host_files(app, app->read_only && run->settings->is_mutable, e);
