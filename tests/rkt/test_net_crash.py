@@ -28,6 +28,27 @@ def test_what_fails_halfway_is_taken_away(host):
     assert host.settles() == []
 
 
+PTP = {"type": "ptp", "ipam": {"type": "host-local", "subnet": "10.8.0.0/24"}}
+
+
+@pytest.mark.parametrize("plugins", [[PTP, {"type": "missing"}], [{"type": "ptp", "ipam": {"type": "missing"}}, {"type": "missing"}]])
+def test_a_network_that_could_never_be_made_can_be_taken_away(host, plugins):
+    host.conf("10.conflist", cniVersion="1.0.0", name="never", plugins=plugins)
+    assert "missing" in host.fails("never")
+    assert host.settles() == [] and not list(host.dir.glob("*/netns"))
+
+
+def test_a_plugin_that_has_made_something_has_to_take_it_away(host, tmp_path):
+    (plugin := tmp_path / "once").write_text("""#!/bin/sh\n[ $CNI_COMMAND = ADD ] || [ -e $0.mended ] && echo '{"cniVersion": "1.0.0"}'""")
+    plugin.chmod(0o755)
+    host.conf("10.conflist", cniVersion="1.0.0", name="half", plugins=[{"type": "once"}, {"type": "missing"}])
+    assert "missing" in host.fails("half", plugins=tmp_path)
+    marker, = host.dir.glob("*/netns")
+    plugin.with_suffix(".mended").touch()
+    host.run(TRY, "down", marker.parent, marker.parent.name, OURS)
+    assert not marker.exists()
+
+
 # System calls that change something outside the process.
 CHANGES = ["openat", "renameat", "rename", "unlink", "unlinkat", "mkdirat", "mkdir", "mount", "umount2", "unshare",
            "setns", "sendto", "write", "pwrite64", "vfork", "clone", "clone3"]

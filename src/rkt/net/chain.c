@@ -42,21 +42,26 @@ static int run(struct arena *a, const struct chain *c, const char *command, size
     return cni_exec(a, program, &call, conf, ret, e);
 }
 
-int chain_add(struct arena *a, const struct chain *c, struct json **ret, struct err *e)
+int chain_add(struct arena *a, const struct chain *c, struct json **ret, size_t *ret_unmade,
+              struct err *e)
 {
     const struct json *prev = NULL;
 
     *ret = NULL;
+    *ret_unmade = 0;
     for (size_t i = 0; i < c->conf->nplugins; i++) {
         int r = run(a, c, "ADD", i, prev, ret, e);
-        if (r < 0)
+        if (r < 0) {
+            *ret_unmade = c->conf->nplugins - i;
             return r;
+        }
         prev = *ret;
     }
     return 0;
 }
 
-int chain_del(struct arena *a, const struct chain *c, const struct json *result, struct err *e)
+int chain_del(struct arena *a, const struct chain *c, const struct json *result, size_t unmade,
+              struct err *e)
 {
     /* Before 0.4.0 there was no such member. */
     const struct json *prev = c->conf->version < CNI_0_4_0 ? NULL : result;
@@ -64,8 +69,9 @@ int chain_del(struct arena *a, const struct chain *c, const struct json *result,
 
     for (size_t i = c->conf->nplugins; i-- > 0;) {
         struct json *answer;
-        int r = run(a, c, "DEL", i, prev, &answer, failure ? NULL : e);
-        failure = failure ? failure : r;
+        const bool counts = !failure && c->conf->nplugins - i > unmade;
+        int r = run(a, c, "DEL", i, prev, &answer, counts ? e : NULL);
+        failure = counts ? r : failure;
     }
     return failure;
 }

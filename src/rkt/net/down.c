@@ -74,7 +74,7 @@ static int remove_network(struct down *d, const struct net_info *info, struct er
                                          .lock = d->lock,
                                          .ending = d->ending},
                                 .runtime = made.runtime};
-    return chain_del(&d->a, &chain, made.result, e);
+    return chain_del(&d->a, &chain, made.result, made.unmade, e);
 }
 
 /* All of them, also after one has failed. */

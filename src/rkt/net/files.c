@@ -45,6 +45,8 @@ int net_made_write(struct arena *a, int podfd, const char *ifname, const struct 
     json_set_cstr(v, "path", json_cstr(a, m->path));
     json_set_cstr(v, "runtimeConfig", json_clone(a, m->runtime));
     json_set_cstr(v, "result", json_clone(a, m->result));
+    if (m->unmade)
+        json_set_cstr(v, "unmade", json_i64(a, (int64_t)m->unmade));
     struct slice text = json_text(a, v);
     return text.p ? net_file_write(podfd, made_name(ifname, name), text) : -ENOMEM;
 }
@@ -67,7 +69,8 @@ int net_made_read(struct arena *a, int podfd, const char *ifname, struct net_mad
     const char *found = path.n ? arena_dup(a, path.p, path.n) : NULL;
     *ret = (struct net_made){.path = found ? found : "",
                              .runtime = json_get(v, "runtimeConfig"),
-                             .result = json_get(v, "result")};
+                             .result = json_get(v, "result"),
+                             .unmade = (size_t)MAX(json_get_i64(v, "unmade", 0), 0)};
     return 0;
 }
 

@@ -23,6 +23,7 @@ struct net_made {               /* of one interface: net/IFNAME.json */
     const char *path;           /* where plugins were looked for */
     const struct json *runtime; /* "runtimeConfig", or NULL */
     const struct json *result;  /* of the last plugin, or NULL */
+    size_t unmade; /* the plugins from the one whose ADD has failed to the last, or 0 */
 };
 
 int net_file_write(int podfd, const char *path, struct slice text);

@@ -186,9 +186,11 @@ static int add_network(struct up *u, size_t i, struct err *e)
                                          .lock = u->lock},
                                 .runtime = made.runtime,
                                 .debug = u->w->debug};
-    r = chain_add(&u->a, &chain, &answer, e);
-    if (r < 0)
+    r = chain_add(&u->a, &chain, &answer, &made.unmade, e);
+    if (r < 0) {
+        (void)net_made_write(&u->a, u->w->podfd, info->ifname, &made);
         return r;
+    }
     made.result = answer;
     r = net_made_write(&u->a, u->w->podfd, info->ifname, &made);
     return r < 0 ? err_set(e, r, "write down the network") : take_result(u, i, answer, e);
