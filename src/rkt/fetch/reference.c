@@ -1,5 +1,7 @@
 #include "rkt/fetch/reference.h"
 
+#include <ctype.h>
+
 #include "rkt/appc/types.h"
 
 static bool starts(const char *s, const char *prefix)
@@ -62,12 +64,30 @@ static bool tag_valid(const char *s)
     return true;
 }
 
+/* Labels of letters, digits and inner hyphens, with dots between them and perhaps at the end. */
+static bool domain_valid(const char *s, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        const bool is_first = i == 0 || s[i - 1] == '.', is_last = i + 1 == n || s[i + 1] == '.';
+        if (s[i] == '.' ? is_first : s[i] == '-' ? is_first || is_last : !isalnum((uint8_t)s[i]))
+            return false;
+    }
+    return n > 0;
+}
+
+/* A domain, an IPv4 address or an IPv6 address in brackets, and perhaps a port. */
 static bool host_valid(const char *s)
 {
-    static const char good[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                               ".-:[]";
+    const bool is_ipv6 = *s == '[';
+    const size_t n = is_ipv6 ? 1 + strspn(s + 1, "0123456789abcdefABCDEF:.") : strcspn(s, ":");
 
-    return *s && strspn(s, good) == strlen(s);
+    if (is_ipv6 ? s[n] != ']' || !memchr(s, ':', n) : !domain_valid(s, n))
+        return false;
+    s += n + is_ipv6;
+    if (*s != ':')
+        return !*s;
+    const unsigned long port = strtoul(s + 1, NULL, 10);
+    return !s[1 + strspn(s + 1, "0123456789")] && port >= 1 && port <= UINT16_MAX;
 }
 
 /* Cuts "@sha256:..." off the text and notes it. */
