@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import resource
 import signal
 import socket
 import subprocess
@@ -218,6 +219,36 @@ def test_followers_are_limited_and_hold_up_no_other_call(rkt, api):
     assert len(api.ListPods().pods) == 1
     followers[0].cancel()
     until(lambda: api.GetLogs(pod_id=pod, until_time=1, app_name="b").code() == grpc.StatusCode.UNKNOWN)
+
+
+def test_a_lack_of_descriptors_is_not_taken_for_a_lack_of_pods(rkt, api):
+    pod = rkt.pod(a=["/bin/true"])
+    write_log(rkt, pod, "a", (1, b"one"))
+    followed = texts(api.GetLogs(pod_id=pod, follow=True))
+    assert next(followed) == "one"
+    soft, hard = resource.prlimit(api.process.pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(api.process.pid, resource.RLIMIT_NOFILE, (3, hard))
+    for second, word in (2, "two"), (3, "three"), (4, "four"):
+        write_log(rkt, pod, "a", (second, word.encode()))
+        assert next(followed) == word
+    assert "Too many open files" in failure(api.InspectPod, id=pod)
+    resource.prlimit(api.process.pid, resource.RLIMIT_NOFILE, (soft, hard))
+
+
+def test_a_list_is_whole_or_fails(rkt, api):
+    pod, wanted = rkt.pod(a=["/bin/true"]), [dict(app_names=["a"])]
+    assert len(api.ListPods(filters=wanted).pods) == 1
+    hard = resource.prlimit(api.process.pid, resource.RLIMIT_NOFILE)[1]
+    for limit in range(3, 100):
+        resource.prlimit(api.process.pid, resource.RLIMIT_NOFILE, (limit, hard))
+        call = api.ListPods(filters=wanted, later=True)
+        assert "Too many open files" in call.details() if call.exception() else [it.id for it in call.result().pods] == [pod]
+
+
+def test_bytes_that_are_not_utf8_break_no_list(rkt, api):
+    pods = Pods(rkt)
+    pods.begin(*pods.app("exit 0", os.fsdecode(b"--annotation=a=\xff"))).end()
+    assert len(api.ListPods().pods) == 1
 
 
 def test_a_locked_store_holds_up_only_images(rkt, api):

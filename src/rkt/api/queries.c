@@ -173,7 +173,13 @@ int api_list_pods(struct api_call *c, struct err *e)
             continue;
         }
         arena_reset(&a);
-        if (describe_pod(p, request->detail, &a, &pod, &why) < 0)
+        const int described = describe_pod(p, request->detail, &a, &pod, &why);
+        /* That says nothing about the pod, which a filter would then pass over. */
+        if (described == -EMFILE || described == -ENFILE) {
+            r = err_say(e, described, "%s", why.msg);
+            continue;
+        }
+        if (described < 0)
             log_warn("api", "a pod is listed in part", LOG_STR("pod", p->uuid),
                      LOG_STR("error", why.msg));
         if (arena_failed(&a) || filter_selects_pod(request, &pod))
