@@ -44,6 +44,7 @@ struct http_download {
     /* The response. Strings are NULL when absent. */
     long status; /* 0: none came */
     const char *etag, *modified, *type;
+    const char *link;      /* Link (RFC 8288) */
     const char *challenge; /* WWW-Authenticate, but never that of a server behind a redirect */
     uint64_t max_age_s;    /* how long it may be used without asking */
     char *problem;         /* the beginning of the body, if the status is not 200 or 206 */

@@ -83,6 +83,7 @@ static void read_head(struct download_job *j)
     d->etag = keep_header(j, "ETag");
     d->modified = keep_header(j, "Last-Modified");
     d->type = keep_header(j, "Content-Type");
+    d->link = keep_header(j, "Link");
     d->challenge = challenge_of(j);
     d->max_age_s = max_age_of(j);
 }

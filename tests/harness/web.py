@@ -34,6 +34,7 @@ class Answer:
 
 class _Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True  # The body would wait 40 ms for the acknowledgement of the head.
 
     def log_message(self, *args):
         pass

@@ -8,8 +8,9 @@ import subprocess
 import grpc
 import pytest
 
-from harness.cri import Cri
+from harness.cri import FILES, Cri
 from harness.images import Layered, digest, index, write_layout
+from harness.pods import busybox
 from harness.registry import real_registry
 from harness.web import Answer, Registry
 
@@ -111,6 +112,54 @@ def test_a_registry_that_fails_is_not_taken_for_one_without_signatures(rkt, regi
     assert "look for the image's signature" in fetch(rkt, registry.put("team/app", "v1", IMAGE), 254).err
 
 
+def referrers(registry, *entries):
+    """The text of an index. An entry is a layer and more fields of its manifest's descriptor."""
+    listed = []
+    for (data, more), fields in entries:
+        manifest = json.dumps({"layers": [{"digest": digest(data), "size": len(data), **more}]}).encode()
+        registry.blobs[digest(data)] = data
+        registry.manifests[f"team/app/{digest(manifest)}"] = ("application/json", manifest)
+        listed.append({"digest": digest(manifest), **fields})
+    return json.dumps({"manifests": listed}).encode()
+
+
+def test_attachments_do_not_hide_a_signature(rkt, registry, key):
+    good = key.bundle(IMAGE.digest)
+    kind = good[1]["mediaType"]
+    reports = [((b"%d" % i, {"mediaType": "text/plain"}), {"artifactType": "application/sarif+json"}) for i in range(200)]
+    attestations = [((b"%d" % i, good[1]), {"artifactType": kind, "annotations": {"dev.sigstore.bundle.predicateType": "https://spdx.dev/Document"}})
+                    for i in range(100)]
+    # Some registries and clients put the configuration's media type in the place of the artifact's.
+    registry.pages[f"/v2/team/app/referrers/{IMAGE.digest}"] = referrers(registry, *reports, *attestations,
+                                                                       (good, {"artifactType": "application/vnd.oci.empty.v1+json"}))
+    fetch(rkt, registry.put("team/app", "v1", IMAGE))
+
+
+def test_what_cannot_be_read_does_not_hide_a_signature(rkt, registry, key):
+    good = key.bundle(IMAGE.digest)
+    attach(registry, IMAGE.digest, "referrers", (bytes(5 << 20), good[1]), good)
+    name = registry.put("team/app", "v1", IMAGE)
+    fetch(rkt, name)
+    registry.change = lambda request, answer: Answer(403) if request.path.endswith(".sig") else answer
+    fetch(rkt, name)
+
+
+def test_an_image_that_was_signed_many_times(rkt, registry, key):
+    attach(registry, IMAGE.digest, "sig", *[Key(rkt.dir / "stranger").payload(IMAGE.digest)] * 300, key.payload(IMAGE.digest))
+    fetch(rkt, registry.put("team/app", "v1", IMAGE))
+
+
+def test_referrers_come_in_pages(rkt, registry, key):
+    path, name = f"/v2/team/app/referrers/{IMAGE.digest}", registry.put("team/app", "v1", IMAGE)
+    last = referrers(registry, (key.bundle(IMAGE.digest), {}))
+    registry.change = lambda request, answer: Answer(body=last) if request.query.get("last") == "a" else answer
+    for link, status, text in [(f'<{path}?n=1&last=a>; rel="next"', 0, ""), (f'<{registry.url}{path}?last=a>; rel=next', 0, ""),
+                               (f'<{path}?last=b>; rel="prev", <{path}?last=a>; rel="next"', 0, ""),
+                               (f'<{path}?last=a>; rel="prev"', 254, "has no signature"), (f'<{path}?n=1>; rel="next"', 254, "too many")]:
+        registry.pages[path] = Answer(body=referrers(registry), headers={"Link": link})
+        assert text in fetch(rkt, name, status).err
+
+
 @pytest.mark.parametrize("kind, hashed", [(("-algorithm", "RSA"), "sha256"), ((*P256[:3], "ec_paramgen_curve:P-384"), "sha384")], ids=["rsa", "p384"])
 def test_other_keys_in_a_file_from_windows(rkt, registry, kind, hashed):
     other = Key(rkt.dir / "other", kind, hashed)
@@ -134,11 +183,69 @@ def test_a_server_that_requires_trust(rkt, registry, key):
     with Cri(rkt, "--require-trust") as cri:
         assert not any(cri.ImageStatus(image=image).HasField("image") for image in (signed, unsigned))
         assert cri.PullImage(image=signed).id == cri.ImageStatus(image=signed).image.id == IMAGE.config
-        with pytest.raises(grpc.RpcError, match="has no signature"):
+        with pytest.raises(grpc.RpcError, match='"SignatureValidationFailed: .* has no signature'):
             cri.PullImage(image=unsigned)
         assert cri.PullImage(image=dict(image=f"{registry.host}/team/app@{OTHER.digest}")).id == OTHER.config
         assert not cri.ImageStatus(image=unsigned).HasField("image")
     assert "exclude each other" in rkt("cri", "--require-trust", "--insecure-options=image", status=254).err
+
+
+def runnable(text):
+    return Layered(busybox() | FILES | {"a": text}, pack="")
+
+
+def may_run(cri, sandbox, image, named=""):
+    """kubelet gives the image's id, and beside it the name in the pod."""
+    try:
+        cri.CreateContainer(sandbox_id=sandbox, config=cri.container_config("true", image=image) | dict(
+            image=dict(image=image, user_specified_image=named)))
+    except grpc.RpcError as e:
+        assert "no key that is trusted" in e.details() or "there is no image" in e.details()
+        return False
+    return True
+
+
+def test_an_unsigned_image_runs_only_by_its_digest(rkt, registry):
+    image = runnable(b"unsigned")
+    name, pinned = registry.put("team/app", "v1", image).removeprefix("docker://"), f"{registry.host}/team/app@{image.digest}"
+    record = rkt("fetch", "--insecure-options=http,image", "--full", f"docker://{name}").out.strip()
+    with Cri(rkt, "--require-trust") as cri:
+        sandbox = cri.sandbox()
+        for other in image.config, image.config[:20], image.config[7:20], record, name, f"{registry.host}/team/app@{OTHER.digest}":
+            assert not may_run(cri, sandbox, other) and not may_run(cri, sandbox, image.config, other), other
+        assert not may_run(cri, sandbox, cri.image, pinned)
+        assert may_run(cri, sandbox, pinned) and may_run(cri, sandbox, image.config, pinned)
+        with pytest.raises(grpc.RpcError, match='"SignatureValidationFailed: .*rkt trust') as refusal:
+            cri.PullImage(image=dict(image=name))
+        assert "insecure" not in refusal.value.details()
+
+
+def test_trust_ends_with_the_key(rkt, registry, key):
+    image, successor = runnable(b"signed"), Key(rkt.dir / "successor")
+    name = registry.put("team/app", "v1", image).removeprefix("docker://")
+    attach(registry, image.digest, "sig", key.payload(image.digest), successor.payload(image.digest))
+    stored, = rkt.dir.rglob("prefix.d/*/team/*")
+    with Cri(rkt, "--require-trust") as cri:
+        def present_and_runs():
+            return cri.ImageStatus(image=dict(image=name)).HasField("image"), may_run(cri, sandbox, image.config, name)
+        sandbox = cri.sandbox()
+        cri.PullImage(image=dict(image=name))
+        assert present_and_runs() == (True, True)
+        stored.unlink()
+        trust(rkt, f"{registry.host}/others", key.public)
+        trust(rkt, f"{registry.host}/team", successor.public)
+        assert present_and_runs() == (False, False)  # So kubelet pulls again.
+        cri.PullImage(image=dict(image=name))
+        assert present_and_runs() == (True, True)
+
+
+def test_a_tag_means_one_image_to_every_call(rkt, registry, key):
+    attach(registry, IMAGE.digest, "sig", key.payload(IMAGE.digest))
+    fetch(rkt, registry.put("team/app", "v1", IMAGE))
+    name = registry.put("team/app", "v1", OTHER)
+    rkt("fetch", "--insecure-options=http,image", "--pull-policy=update", name)
+    with Cri(rkt, "--require-trust") as cri:
+        assert not cri.ImageStatus(image=dict(image=name.removeprefix("docker://"))).HasField("image")
 
 
 @pytest.mark.skipif(not COSIGN or not shutil.which("skopeo"), reason="PEER_COSIGN names no cosign 3, or skopeo is not there")

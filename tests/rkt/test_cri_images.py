@@ -2,13 +2,16 @@
 import base64
 import fcntl
 import os
+import shutil
 import threading
 import urllib.parse
 
 import grpc
 import pytest
 
+from harness.clock import CriWithClock
 from harness.cri import FILES, Cri
+from harness.disk import disk_of, fill_up
 from harness.images import Layered, digest, docker_save, index, tar, write_layout
 from harness.pods import busybox
 from harness.rkt import TIMEOUT_S
@@ -209,13 +212,70 @@ def test_failed_pulls_say_why(cri, registry):
     assert refusal(cri, f"{registry.host}/app").details().startswith("RegistryUnavailable")
 
 
-def test_other_layers_cannot_pass_for_an_image(cri, registry):
+@pytest.mark.parametrize("pack", ["gz", ""])
+def test_other_layers_cannot_pass_for_an_image(cri, registry, pack):
     name = put(registry, "app", "1", ONE)
     pull(cri, name)
-    forged = Layered({"base": b"shared"}, {"top": b"two"})
-    forged.manifest = TWO.manifest.replace(TWO.config.encode(), ONE.config.encode())
+    forged = Layered({"base": b"shared"}, {"top": b"two"}, pack=pack)
+    forged.manifest = forged.manifest.replace(forged.config.encode(), ONE.config.encode())
     assert "as the image says" in refusal(cri, put(registry, "forged", "1", forged)).details()
     assert tags(cri) == {ONE.config: [name]}
+
+
+def test_other_layers_that_were_never_checked_do_not_block_an_image(rkt, cri, registry):
+    image, forged = (Layered(busybox() | FILES | {"top": text}, pack="gz") for text in (b"one", b"two"))
+    forged.manifest = forged.manifest.replace(forged.config.encode(), image.config.encode())
+    forged.blobs |= image.blobs
+    rkt("fetch", "--insecure-options=image,http", registry.put("forged", "1", forged))
+    assert cri.run(cri.sandbox(), "cat /top", image=pull(cri, put(registry, "app", "1", image))) == "one"
+
+
+@pytest.fixture
+def small(rkt):
+    """A server whose data directory has 8 MiB."""
+    with disk_of(8) as disk:
+        usual, rkt.data = rkt.data, disk
+        with Cri(rkt) as server:
+            yield server
+        rkt.data = usual
+
+
+def test_a_pull_that_fills_the_disk_gives_the_space_back(small, registry):
+    """There is no image that kubelet could remove."""
+    for image in Layered({"a": bytes(3 << 20)}, {"b": bytes(9 << 20)}, pack=""), Layered({"a": bytes(3 << 20)}, {"b": bytes(9 << 20)}):
+        assert "No space left" in refusal(small, put(registry, "app", "1", image)).details()
+        until(lambda: small.ImageFsInfo() and shutil.disk_usage(small.rkt.data).used < 1 << 20)
+
+
+def test_a_full_disk_neither_removes_an_image_nor_keeps_one(small, registry):
+    for image in ONE, TWO:
+        name = put(registry, "app", "1", image)
+        small.rkt("fetch", "--insecure-options=image,http", "--pull-policy=update", f"docker://{name}")
+    fill_up(small.rkt.data)
+    until(lambda: tags(small) == {ONE.config: [], TWO.config: [name]})
+    remove(small, name)
+    assert list(tags(small)) == [ONE.config]
+    (small.rkt.data / "ballast").unlink()
+    large = Layered({"b": bytes(9 << 20)})
+    name = put(registry, "large", "1", large)
+    small.rkt("fetch", "--insecure-options=image,http", f"docker://{name}")
+    assert "No space left" in refusal(small, name).details()
+    assert status(small, name).id == large.config
+
+
+def test_the_layers_of_a_failed_pull_do_not_stay_for_ever(rkt, registry):
+    def change(request, answer):
+        if request.path.endswith(ONE.layers[1]):
+            until(lambda: stored(rkt)[0])
+            return Answer(404)
+        return answer
+    with CriWithClock(rkt) as cri:
+        remove(cri, pull(cri, put(registry, "app", "1", TWO)))
+        settles_at(cri, 0, 0)
+        registry.change = change
+        refusal(cri, put(registry, "app", "1", ONE))
+        cri.skip(3600)
+        settles_at(cri, 0, 0)
 
 
 def test_passwords(cri, registry):

@@ -180,8 +180,8 @@ static int create_job(const struct cri *cri, const void *input, struct buf *resp
     crypto_random(random, sizeof random);
     hex_encode(random, sizeof random, id);
     arena_init(&a, JOB_ARENA_MAX);
-    int r = store_open(cri->rkt, &store, e)
-                ?: images_resolve(cri, store, &a, config->image->image, &image, e);
+    int r =
+        store_open(cri->rkt, &store, e) ?: images_resolve(cri, store, &a, config->image, &image, e);
     r = r ?: container_spec_make(&spec) ?: add_app(cri, store, &spec, &image, e);
     return r ?: cri_pack_id(id, response);
 }

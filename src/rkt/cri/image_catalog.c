@@ -3,6 +3,7 @@
 #include "base/map.h"
 #include "rkt/cri/image_name.h"
 #include "rkt/cri/images.h"
+#include "rkt/fetch/keystore.h"
 
 static char *copy(struct catalog *c, const char *text)
 {
@@ -37,7 +38,7 @@ static void set_names(struct catalog *c, struct catalog_record *r, const struct 
 
     if (parse_record_name(record, &name) < 0)
         return;
-    if (!name.has_digest && !record->untagged && (record->is_signed || !c->require_trust))
+    if (!name.has_digest && !record->untagged)
         r->tag = copy(c, name.full);
     if (!digest || !annotation(record, "registryurl")) /* No registry has confirmed a digest. */
         return;
@@ -63,7 +64,24 @@ void catalog_init(struct catalog *c, struct arena *a)
     *c = (struct catalog){.arena = a, .list = CRI__LIST_IMAGES_RESPONSE__INIT};
 }
 
-int catalog_add(struct catalog *c, const struct image *record)
+/* Returns 1, 0 or a negative code. */
+static int is_still_signed(const struct catalog *c, const struct image *record, struct err *e)
+{
+    const char *registry = annotation(record, "registryurl");
+    const char *repository = annotation(record, "repository");
+
+    if (!c->trust || !*record->signer || !registry || !repository)
+        return 0;
+    return keystore_trusts_cosign(c->trust, registry, repository, record->signer, e);
+}
+
+/* This alone decides what may run. pinned is the digest that the pod names, in full, or NULL. */
+static bool may_run(const struct catalog *c, const struct catalog_record *r, const char *pinned)
+{
+    return !c->trust || r->is_signed || (pinned && r->digest && strcmp(r->digest, pinned) == 0);
+}
+
+int catalog_add(struct catalog *c, const struct image *record, struct err *e)
 {
     const char *id = annotation(record, "imageid");
     struct catalog_record r = {.import_ns = record->import_ns}, **place = &c->records;
@@ -71,6 +89,11 @@ int catalog_add(struct catalog *c, const struct image *record)
 
     if (!record->by_root || record->is_aci || !id || !digest_valid(slice_str(id)))
         return 0;
+    const int is_signed = is_still_signed(c, record, e);
+    if (is_signed < 0)
+        return is_signed;
+    r.is_signed = is_signed;
+    r.is_checked = *record->repo_digest;
     image.id = copy(c, id);
     image.size = MAX(record->size, 1U); /* kubelet rejects a size of 0. */
     set_user(c, &image, record->manifest.app ? record->manifest.app->user : "0");
@@ -123,7 +146,8 @@ int catalog_finish(struct catalog *c)
         else if ((list->images = grow(c, list->images, list->n_images)))
             list->images[list->n_images++] = r->image;
         map_put(&newest, slice_str(r->image->id), r);
-        if (r->tag && map_get(&newest, slice_str(r->tag)) == r)
+        const struct catalog_record *owner = r->tag ? map_get(&newest, slice_str(r->tag)) : NULL;
+        if (owner && strcmp(owner->image->id, r->image->id) == 0 && may_run(c, r, NULL))
             add_name(c, &r->image->repo_tags, &r->image->n_repo_tags, r->tag);
         add_name(c, &r->image->repo_digests, &r->image->n_repo_digests, r->digest);
     }
@@ -131,19 +155,25 @@ int catalog_finish(struct catalog *c)
     return arena_failed(c->arena) ? ERR_LIMIT : 0;
 }
 
+struct reading {
+    struct catalog *catalog;
+    struct err *e;
+};
+
 static int see_record(void *ctx, const struct image *record)
 {
-    return catalog_add(ctx, record);
+    const struct reading *reading = ctx;
+
+    return catalog_add(reading->catalog, record, reading->e);
 }
 
-int catalog_read(struct catalog *c, struct store *store, struct arena *a, bool require_trust,
+int catalog_read(struct catalog *c, struct store *store, struct arena *a, const struct rkt *trust,
                  struct err *e)
 {
     catalog_init(c, a);
-    c->require_trust = require_trust;
-    int r = store_each(store, see_record, c, e);
-    r = r < 0 ? r : catalog_finish(c);
-    return r == ERR_LIMIT ? err_say(e, r, "the store has too many images") : r;
+    c->trust = trust;
+    const int r = store_each(store, see_record, &(struct reading){c, e}, e) ?: catalog_finish(c);
+    return r < 0 && arena_failed(a) ? err_say(e, r, "the store has too many images") : r;
 }
 
 static Cri__Image *find_id(const Cri__ListImagesResponse *list, const char *text)
@@ -180,23 +210,45 @@ Cri__Image *catalog_find(const Cri__ListImagesResponse *list, const char *name)
     return NULL;
 }
 
-int images_resolve(const struct cri *cri, struct store *store, struct arena *a, const char *name,
-                   struct container_image *ret, struct err *e)
+/* Other records may claim the same configuration for wrong layers, which rendering would refuse. So
+ * one that a pull has checked comes first, and then the oldest. */
+static struct catalog_record *choose_record(const struct catalog *c, const Cri__Image *image,
+                                            const char *pinned)
 {
+    struct catalog_record *chosen = NULL;
+
+    for (struct catalog_record *it = c->records; it; it = it->next)
+        if (it->image == image && may_run(c, it, pinned) &&
+            (!chosen || (it->is_checked && !chosen->is_checked)))
+            chosen = it;
+    return chosen;
+}
+
+int images_resolve(const struct cri *cri, struct store *store, struct arena *a,
+                   const Cri__ImageSpec *spec, struct container_image *ret, struct err *e)
+{
+    /* kubelet gives the image's id, and beside it the name that the pod has for it. */
+    const char *named = *spec->user_specified_image ? spec->user_specified_image : spec->image;
+    struct image_name parsed;
+    const char *pinned =
+        image_name_parse(named, &parsed, NULL) == 0 && parsed.has_digest ? parsed.full : NULL;
     struct catalog c;
-    int r = catalog_read(&c, store, a, cri->conf->require_trust, e);
+    int r = catalog_read(&c, store, a, images_trust(cri), e);
 
     if (r < 0)
         return r;
-    const Cri__Image *image = catalog_find(&c.list, name);
+    const Cri__Image *image = catalog_find(&c.list, spec->image);
     for (const struct catalog_record *it = c.records; it; it = it->next)
-        if (strcmp(it->key, name) == 0) /* the ID that `rkt fetch --full` prints */
+        if (strcmp(it->key, spec->image) == 0) /* the ID that `rkt fetch --full` prints */
             image = it->image;
-    /* The oldest record is taken, since a newer one may be of a pull that has yet to check its
-     * layers. It is read again, so its owner is looked at again. */
-    for (const struct catalog_record *it = c.records; it; it = it->next) {
-        if (it->image != image)
-            continue;
+    if (image && !choose_record(&c, image, pinned))
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "'%.200s' is signed by no key that is trusted for it, and the pod does not "
+                       "name it by its digest",
+                       named);
+    /* The record is read again, so its owner is looked at again. */
+    for (struct catalog_record *it; image && (it = choose_record(&c, image, pinned));) {
+        it->image = NULL;
         r = store_find_key(store, a, it->key, &ret->image, e);
         if (r == -ENOENT || (r == 0 && !ret->image.by_root))
             continue;
@@ -205,5 +257,5 @@ int images_resolve(const struct cri *cri, struct store *store, struct arena *a, 
         ret->name = image->n_repo_tags ? image->repo_tags[0] : ret->ref;
         return r < 0 ? r : store_resolve(store, a, &ret->image, e);
     }
-    return err_say(e, CRI_NOT_FOUND, "there is no image '%.200s'", name);
+    return err_say(e, CRI_NOT_FOUND, "there is no image '%.200s'", spec->image);
 }

@@ -20,24 +20,28 @@ struct catalog_record {
     char key[IMAGE_KEY_MAX];
     uint64_t import_ns;
     char *tag, *digest; /* full names, or NULL; a newer record may have the same tag */
+    bool is_signed;     /* by a key that is trusted for its repository now; false unless required */
+    bool is_checked;    /* A pull has compared its layers with its configuration. */
     Cri__Image *image;
 };
 
 /* Everything lies in the arena. */
 struct catalog {
     struct arena *arena;
-    bool require_trust; /* Only signed images have tags. The others can be named by digest or id. */
+    /* Its keys are required, or NULL. Then only signed images have tags, so that kubelet pulls the
+     * others again. */
+    const struct rkt *trust;
     struct catalog_record *records;
     Cri__ListImagesResponse list;
 };
 
 void catalog_init(struct catalog *c, struct arena *a);
-/* Adds a record if it counts. Returns 0 or ERR_LIMIT. */
-int catalog_add(struct catalog *c, const struct image *record);
+/* Adds a record if it counts. Returns 0, ERR_LIMIT, or why the keys cannot be listed. */
+int catalog_add(struct catalog *c, const struct image *record, struct err *e);
 /* Makes the list, after the last record. Returns 0 or ERR_LIMIT. */
 int catalog_finish(struct catalog *c);
 /* All three steps, with the records of the store. */
-int catalog_read(struct catalog *c, struct store *store, struct arena *a, bool require_trust,
+int catalog_read(struct catalog *c, struct store *store, struct arena *a, const struct rkt *trust,
                  struct err *e);
 
 /* The image with that tag, digest or id, or NULL. An id may lack "sha256:" and be shortened, as

@@ -1,5 +1,6 @@
 #include "rkt/cri/image_change.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "rkt/cri/image_catalog.h"
 #include "rkt/cri/image_name.h"
@@ -35,6 +36,7 @@ struct pull {
     const Cri__AuthConfig *secret;
     struct config config;
     struct ref ref;
+    uint64_t begun_ns;                                /* since 1970 */
     char key[IMAGE_KEY_MAX], digest[DIGEST_TEXT_MAX]; /* the result */
 };
 
@@ -73,8 +75,9 @@ static int pull_from(struct pull *p, const struct mirror *mirror, struct err *e)
     return r < 0 ? r : fetch_from(&rkt, p->store, &p->ref, &at, p->key, p->digest, e);
 }
 
-/* Rendering checks the layers against the configuration, so an image that fails does not stay. A
- * file system that cannot hold the whiteouts of overlayfs can still hold the merged layers. */
+/* Rendering checks the layers against the configuration, so an image that fails does not stay,
+ * unless it was here before and lacks only room. A file system that cannot hold the whiteouts of
+ * overlayfs can still hold the merged layers. */
 static int render(struct pull *p, struct image *record, struct err *e)
 {
     struct tree_stack stack;
@@ -82,7 +85,7 @@ static int render(struct pull *p, struct image *record, struct err *e)
 
     if (r == -EPERM || r == -EOPNOTSUPP)
         r = tree_render(p->store, p->arena, record, true, &stack, e);
-    if (r < 0)
+    if (r < 0 && !(store_is_full(r) && record->import_ns < p->begun_ns))
         (void)store_remove(p->store, p->key, NULL);
     return r;
 }
@@ -116,7 +119,9 @@ static int try_endpoints(struct pull *p, const char *name, struct err *e)
                  LOG_STR("mirror", mirror.url), LOG_STR("error", e->msg));
     }
     int r = pull_and_render(p, NULL, e);
-    /* kubelet shows this word as the reason why the pod waits. */
+    /* kubelet shows these words as the reason why the pod waits. */
+    if (r == REGISTRY_NOT_SIGNED)
+        return err_wrap(e, r, "SignatureValidationFailed");
     return r == ERR_UNAVAILABLE ? err_wrap(e, r, "RegistryUnavailable") : r;
 }
 
@@ -126,13 +131,15 @@ int image_pull(const struct cri *cri, struct store *store, struct arena *a, cons
     cleanup_free char *url = xasprintf("docker://%s", name);
     struct pull p = {.cri = cri, .store = store, .arena = a, .secret = secret};
     struct catalog c;
+
+    p.begun_ns = clock_wall_ns(&clock_system);
     int r = config_load(cri->rkt, CONFIG_AUTH, &p.config, e);
 
     r = r < 0 ? r : bypass_proxy_for_loopback(e);
     r = r < 0 ? r : ref_parse(a, url, false, &p.ref, e);
     r = r < 0 ? r : try_endpoints(&p, name, e);
     config_free(&p.config);
-    r = r < 0 ? r : catalog_read(&c, store, a, false, e);
+    r = r < 0 ? r : catalog_read(&c, store, a, NULL, e);
     if (r < 0)
         return r;
     for (const struct catalog_record *it = c.records; it; it = it->next)
@@ -171,7 +178,7 @@ int image_remove(const struct cri *cri, struct store *store, struct arena *a, co
                  struct err *e)
 {
     struct catalog c;
-    int r = catalog_read(&c, store, a, false, e);
+    int r = catalog_read(&c, store, a, NULL, e);
     const Cri__Image *image = r < 0 ? NULL : catalog_find(&c.list, name);
 
     if (!image)
@@ -179,6 +186,8 @@ int image_remove(const struct cri *cri, struct store *store, struct arena *a, co
     r = check_unused(cri, &c, image, e);
     for (size_t i = 0; r == 0 && i < image->n_repo_tags; i++)
         r = untag_others(&c, store, image->repo_tags[i], image, e);
+    if (store_is_full(r)) /* kubelet removes images to make room, so that must not need any. */
+        r = 0;
     for (const struct catalog_record *it = c.records; r == 0 && it; it = it->next) {
         r = it->image == image ? store_remove_record(store, it->key, e) : 0;
         r = r == -ENOENT ? 0 : r; /* Another call has been faster. */

@@ -15,8 +15,10 @@
 #include "rkt/cri/job.h"
 #include "wire/pb/pb.h"
 
-#define COLLECT_INTERVAL_MS 10000                  /* as often as kubelet looks at the disk */
-#define USAGE_BYTES_MAX     (4 * (size_t)PATH_MAX) /* an encoded ImageFsInfoResponse */
+#define COLLECT_INTERVAL_MS 10000 /* as often as kubelet looks at the disk */
+/* The layers of a failed pull wait up to this long for the next try. */
+#define SWEEP_INTERVAL_MS 3600000
+#define USAGE_BYTES_MAX   (4 * (size_t)PATH_MAX) /* an encoded ImageFsInfoResponse */
 
 struct images {
     struct cri *cri;
@@ -33,6 +35,7 @@ struct images {
 
     struct buf usage; /* the last response to ImageFsInfo, or empty */
     bool has_garbage; /* Layers or trees of removed images may still be on the disk. */
+    uint64_t collected_ms;
     uint64_t seed[2]; /* for hashing credentials */
 };
 
@@ -96,9 +99,12 @@ static void collect(struct images *im)
 {
     const struct store_job job = {collect_work, NULL};
     const struct job_spec spec = {with_store, &job, collect_done, .key = "collect images"};
+    const uint64_t now_ms = uv_now(&im->cri->loop);
 
-    if (!im->has_garbage || job_is_running(im->cri, spec.key))
+    if ((!im->has_garbage && now_ms - im->collected_ms < SWEEP_INTERVAL_MS) ||
+        job_is_running(im->cri, spec.key))
         return;
+    im->collected_ms = now_ms;
     im->has_garbage = false;
     job_run(im->cri, NULL, &spec);
 }
@@ -133,7 +139,7 @@ static int list_work(const struct cri *cri, struct store *store, struct arena *a
                      struct buf *response, struct err *e)
 {
     struct catalog c;
-    int r = catalog_read(&c, store, a, cri->conf->require_trust, e);
+    int r = catalog_read(&c, store, a, images_trust(cri), e);
 
     return r < 0 ? r : pack(&c.list.base, response, e);
 }
@@ -208,6 +214,8 @@ static void on_query(struct grpc_call *c, const ProtobufCMessage *request, struc
     struct images *im = ((struct cri *)grpc_call_app(c))->images;
     struct query *q = grpc_call_state(c);
 
+    if (images_trust(im->cri)) /* A key may have been added or removed. */
+        im->changes++;
     if (im->listed == im->changes) {
         answer(im, c, request);
         return;
@@ -243,6 +251,7 @@ static int pull_work(const struct cri *cri, struct store *store, struct arena *a
 
 static void pull_done(struct cri *cri, const char *subject, int result, struct slice response)
 {
+    cri->images->has_garbage |= store_is_full(result);
     note_change(cri->images);
 }
 

@@ -13,6 +13,12 @@ int images_new(struct cri *cri, struct images **ret, struct err *e);
 /* Everything is freed as the loop runs on. NULL is good. */
 void images_close(struct images *images);
 
+/* Whose keys have to have signed the images, or NULL. */
+static inline const struct rkt *images_trust(const struct cri *cri)
+{
+    return cri->conf->require_trust ? cri->rkt : NULL;
+}
+
 struct container_image {
     struct image image; /* resolved */
     const char *id;     /* "sha256:HEX", as the image service reports it */
@@ -20,9 +26,9 @@ struct container_image {
     const char *ref;    /* "REPOSITORY@sha256:HEX", or else as id */
 };
 /* Finds the image for a container by anything that ImageStatus takes, and never pulls. It reads the
- * store, so only a job may call it. The result lies in the arena. CRI_NOT_FOUND if there is none.
- */
-int images_resolve(const struct cri *cri, struct store *store, struct arena *a, const char *name,
-                   struct container_image *ret, struct err *e);
+ * store, so only a job may call it. The result lies in the arena. CRI_NOT_FOUND if there is none,
+ * and ERR_NOT_TRUSTED if it may not run. */
+int images_resolve(const struct cri *cri, struct store *store, struct arena *a,
+                   const Cri__ImageSpec *spec, struct container_image *ret, struct err *e);
 
 #endif

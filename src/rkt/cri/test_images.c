@@ -150,7 +150,7 @@ static void records_become_images(void **state)
     records[7].is_aci = true;
     catalog_init(&c, &a);
     for (size_t i = 0; i < ARRAY_LEN(records); i++)
-        assert_int_equal(catalog_add(&c, &records[i]), 0);
+        assert_int_equal(catalog_add(&c, &records[i], NULL), 0);
     assert_int_equal(catalog_finish(&c), 0);
     assert_int_equal(c.list.n_images, 2);
     assert_int_equal(c.list.images[0]->n_repo_tags, 0);

@@ -5,9 +5,10 @@
 #include "base/base64.h"
 #include "base/buf.h"
 
-#define SIMPLE_TYPE "application/vnd.dev.cosign.simplesigning.v1+json"
-#define BUNDLE_TYPE "application/vnd.dev.sigstore.bundle" /* A version follows. */
-#define STATEMENT   "application/vnd.in-toto+json"
+#define SIMPLE_TYPE    "application/vnd.dev.cosign.simplesigning.v1+json"
+#define BUNDLE_TYPE    "application/vnd.dev.sigstore.bundle" /* A version follows. */
+#define SIGN_PREDICATE "https://sigstore.dev/cosign/sign/v1"
+#define STATEMENT      "application/vnd.in-toto+json"
 
 #define RSA_BITS_MIN   2048
 #define SIGNATURES_MAX 8 /* of one envelope that are tried; cosign writes one */
@@ -15,7 +16,7 @@
 void cosign_keys_free(struct cosign_keys *keys)
 {
     for (size_t i = 0; i < keys->n; i++)
-        EVP_PKEY_free(keys->v[i]);
+        EVP_PKEY_free(keys->v[i].key);
     free(keys->v);
     *keys = (struct cosign_keys){0};
 }
@@ -76,33 +77,42 @@ static bool verify(EVP_PKEY *key, const EVP_MD *md, struct slice message, struct
 }
 
 /* cosign 2 hashes with SHA-256 for every key, and cosign 3 with the hash that fits the curve. */
-static bool is_signed(const struct cosign_keys *keys, struct slice message, struct slice signature)
+static const struct cosign_key *find_signer(const struct cosign_keys *keys, struct slice message,
+                                            struct slice signature)
 {
     for (size_t i = 0; signature.n && i < keys->n; i++) {
-        const struct pkey_curve *curve = pkey_curve_of_key(keys->v[i]);
-        if (verify(keys->v[i], EVP_sha256(), message, signature) ||
+        EVP_PKEY *key = keys->v[i].key;
+        const struct pkey_curve *curve = pkey_curve_of_key(key);
+        if (verify(key, EVP_sha256(), message, signature) ||
             (curve && curve->hash_bits > 256 &&
-             verify(keys->v[i], curve->hash_bits == 384 ? EVP_sha384() : EVP_sha512(), message,
+             verify(key, curve->hash_bits == 384 ? EVP_sha384() : EVP_sha512(), message,
                     signature)))
-            return true;
+            return &keys->v[i];
     }
-    return false;
+    return NULL;
 }
 
-static bool payload_signs(struct arena *a, const struct json *layer, struct slice payload,
-                          const char *digest, const struct cosign_keys *keys)
+static bool payload_names(struct arena *a, struct slice payload, const char *digest)
 {
-    const struct slice signature =
-        json_get_str(json_get(layer, "annotations"), "dev.cosignproject.cosign/signature");
     struct json *v;
 
-    if (!is_signed(keys, payload, decode(a, signature)) ||
-        json_parse_object(a, payload, &v, NULL) < 0)
+    if (json_parse_object(a, payload, &v, NULL) < 0)
         return false;
     const struct json *critical = json_get(v, "critical");
     return slice_eq_str(json_get_str(critical, "type"), "cosign container image signature") &&
            slice_eq_str(json_get_str(json_get(critical, "image"), "docker-manifest-digest"),
                         digest);
+}
+
+static const struct cosign_key *payload_signer(struct arena *a, const struct json *layer,
+                                               struct slice payload, const char *digest,
+                                               const struct cosign_keys *keys)
+{
+    const struct slice signature =
+        json_get_str(json_get(layer, "annotations"), "dev.cosignproject.cosign/signature");
+    const struct cosign_key *signer = find_signer(keys, payload, decode(a, signature));
+
+    return signer && payload_names(a, payload, digest) ? signer : NULL;
 }
 
 static bool statement_names(struct arena *a, struct slice statement, const char *digest)
@@ -111,7 +121,7 @@ static bool statement_names(struct arena *a, struct slice statement, const char 
 
     if (strncmp(digest, "sha256:", DIGEST_HEX_AT) != 0 ||
         json_parse_object(a, statement, &v, NULL) < 0 ||
-        !slice_eq_str(json_get_str(v, "predicateType"), "https://sigstore.dev/cosign/sign/v1"))
+        !slice_eq_str(json_get_str(v, "predicateType"), SIGN_PREDICATE))
         return false;
     json_each (subject, json_get(v, "subject"))
         if (slice_eq_str(json_get_str(json_get(subject, "digest"), "sha256"),
@@ -121,25 +131,36 @@ static bool statement_names(struct arena *a, struct slice statement, const char 
 }
 
 /* What is signed is DSSE's "pre-authentication encoding" of the payload and its type. */
-static bool bundle_signs(struct arena *a, struct slice bundle, const char *digest,
-                         const struct cosign_keys *keys)
+static const struct cosign_key *bundle_signer(struct arena *a, struct slice bundle,
+                                              const char *digest, const struct cosign_keys *keys)
 {
     cleanup_buf struct buf message = {.max = bundle.n + 100};
+    const struct cosign_key *signer = NULL;
     struct json *v;
     size_t tried = 0;
 
     if (json_parse_object(a, bundle, &v, NULL) < 0)
-        return false;
+        return NULL;
     const struct json *envelope = json_get(v, "dsseEnvelope");
     const struct slice statement = decode(a, json_get_str(envelope, "payload"));
     if (buf_printf(&message, "DSSEv1 %zu " STATEMENT " %zu ", strlen(STATEMENT), statement.n) < 0 ||
         buf_append_slice(&message, statement) < 0)
-        return false;
+        return NULL;
     json_each (it, json_get(envelope, "signatures"))
-        if (tried++ < SIGNATURES_MAX &&
-            is_signed(keys, buf_slice(&message), decode(a, json_get_str(it, "sig"))))
-            return statement_names(a, statement, digest);
-    return false;
+        if (!signer && tried++ < SIGNATURES_MAX)
+            signer = find_signer(keys, buf_slice(&message), decode(a, json_get_str(it, "sig")));
+    return signer && statement_names(a, statement, digest) ? signer : NULL;
+}
+
+/* Some registries and clients give the media type of the configuration as that of the artifact. */
+bool cosign_may_hold_signature(const struct json *referrer)
+{
+    const struct slice type = json_get_str(referrer, "artifactType");
+    const struct slice predicate =
+        json_get_str(json_get(referrer, "annotations"), "dev.sigstore.bundle.predicateType");
+
+    return (!type.n || has(type, "sigstore") || has(type, "cosign") || has(type, "vnd.oci.")) &&
+           (!predicate.n || slice_eq_str(predicate, SIGN_PREDICATE));
 }
 
 bool cosign_is_signature(const struct json *layer)
@@ -149,10 +170,11 @@ bool cosign_is_signature(const struct json *layer)
     return slice_eq_str(type, SIMPLE_TYPE) || slice_starts(type, SLICE_LIT(BUNDLE_TYPE));
 }
 
-bool cosign_signs(struct arena *a, const struct json *layer, struct slice content,
-                  const char *digest, const struct cosign_keys *keys)
+const struct cosign_key *cosign_signer(struct arena *a, const struct json *layer,
+                                       struct slice content, const char *digest,
+                                       const struct cosign_keys *keys)
 {
     return slice_eq_str(json_get_str(layer, "mediaType"), SIMPLE_TYPE)
-               ? payload_signs(a, layer, content, digest, keys)
-               : bundle_signs(a, content, digest, keys);
+               ? payload_signer(a, layer, content, digest, keys)
+               : bundle_signer(a, content, digest, keys);
 }

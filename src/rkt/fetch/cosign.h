@@ -14,8 +14,12 @@
 
 #define COSIGN_FINGERPRINT_DIGITS 64 /* the SHA-256 of the key's SubjectPublicKeyInfo */
 
+struct cosign_key {
+    EVP_PKEY *key;
+    char fingerprint[COSIGN_FINGERPRINT_DIGITS + 1];
+};
 struct cosign_keys {
-    EVP_PKEY **v;
+    struct cosign_key *v;
     size_t n;
 };
 /* Frees the keys and the array. */
@@ -28,11 +32,14 @@ bool cosign_is_key(struct slice text);
 int cosign_read_key(struct slice text, EVP_PKEY **ret,
                     char ret_fingerprint[static COSIGN_FINGERPRINT_DIGITS + 1], struct err *e);
 
+/* Whether this descriptor in a list of referrers does not rule out a signature. */
+bool cosign_may_hold_signature(const struct json *referrer);
 /* Whether this descriptor in a manifest's "layers" has the media type of a signature. */
 bool cosign_is_signature(const struct json *layer);
-/* Whether that layer, with this content, is a signature of the image's digest by one of the keys.
+/* The key by which that layer, with this content, is a signature of the image's digest, or NULL.
  * An attestation, such as a bill of materials, is none. */
-bool cosign_signs(struct arena *a, const struct json *layer, struct slice content,
-                  const char *digest, const struct cosign_keys *keys);
+const struct cosign_key *cosign_signer(struct arena *a, const struct json *layer,
+                                       struct slice content, const char *digest,
+                                       const struct cosign_keys *keys);
 
 #endif

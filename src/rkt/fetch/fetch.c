@@ -1,6 +1,5 @@
 #include "rkt/fetch/fetch.h"
 
-#include <ctype.h>
 #include <sys/stat.h>
 
 #include "rkt/appc/types.h"
@@ -18,16 +17,6 @@ static int fetch_key(struct fetcher *f, const struct ref *ref, char *ret_key, st
     return r;
 }
 
-static int load_keys_of(struct fetcher *f, const char *registry, const char *repository,
-                        struct cosign_keys *keys, struct err *e)
-{
-    cleanup_free char *name = xasprintf("%s/%s", registry, repository);
-
-    for (char *c = name; *c != '/'; c++) /* as `rkt trust` writes a prefix */
-        *c = *c == ':' ? '_' : (char)tolower((unsigned char)*c);
-    return keystore_load_cosign(f->rkt, &f->arena, name, keys, e);
-}
-
 /* Decides what vouches for an image of layers. Its digest does, if the user has it from the
  * publisher. Otherwise one of *keys has to have signed it, and the caller frees them in any case.
  */
@@ -41,29 +30,20 @@ static int need_trust(struct fetcher *f, const struct ref *ref, struct cosign_ke
             e, ERR_NOT_TRUSTED,
             "signature verification for oci images is not supported (try "
             "--insecure-options=image), or name the digest you expect: oci:PATH@sha256:HEX");
-    int r = load_keys_of(f, ref->registry, ref->repository, keys, e);
-    if (r == 0 && strcmp(ref->registry, DOCKER_HUB) == 0)
-        r = load_keys_of(f, "docker.io", ref->repository, keys, e);
+    const int r = keystore_load_cosign(f->rkt, &f->arena, ref->registry, ref->repository, keys, e);
     if (r < 0 || keys->n)
         return r;
+    if (!f->want) /* A server that requires trust has no option that would skip the check. */
+        return err_say(e, REGISTRY_NOT_SIGNED,
+                       "no key is trusted for %s/%s: add one with rkt trust, or name the image by "
+                       "its digest",
+                       ref->registry, ref->repository);
     return err_set(
         e, ERR_NOT_TRUSTED,
         "signature verification for docker images is not supported (try --insecure-options=image) "
         "until rkt trust has a cosign key for the name; or name the digest you expect: "
         "%s@sha256:HEX",
         ref->text);
-}
-
-/* Only root's word counts for a signature. */
-static int mark_signed(struct fetcher *f, const char *key, struct err *e)
-{
-    struct image image;
-    const int r = store_find_key(f->store, &f->arena, key, &image, e);
-
-    if (r < 0 || geteuid() != 0 || !image.by_root || image.is_signed)
-        return r;
-    image.is_signed = true;
-    return store_update(f->store, &image, e);
 }
 
 /* Root's own record of a manifest with that digest: what there is of images that were fetched
@@ -117,8 +97,6 @@ static int ask_registry(struct fetcher *f, const struct ref *ref,
     int r = registry_fetch(f->rkt, f->http, at, f->store, ref, &f->arena, &known->documents,
                            ret_key, ret_digest, e);
 
-    if (r == 0 && at->keys)
-        r = mark_signed(f, ret_key, e);
     if (r < 0)
         return r;
     known->version = NULL;

@@ -21,7 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&a, MEMORY_MAX);
     hash_once(HASH_SHA256, SLICE_EMPTY, digest);
     if (json_parse_object(&a, bytes, &layer, NULL) == 0)
-        assert(!cosign_signs(&a, layer, bytes, digest, &(struct cosign_keys){&key, 1}));
+        assert(!cosign_signer(&a, layer, bytes, digest,
+                              &(struct cosign_keys){&(struct cosign_key){key}, 1}));
     arena_deinit(&a);
     return 0;
 }

@@ -1,10 +1,13 @@
 #include "rkt/fetch/keystore.h"
 
+#include <ctype.h>
 #include <dirent.h>
 
 #include "base/file.h"
+#include "rkt/fetch/reference.h"
 
-#define DEPTH_MAX 64 /* parts of a prefix */
+#define DEPTH_MAX        64          /* parts of a prefix */
+#define PATHS_MEMORY_MAX (16u << 20) /* twice KEYSTORE_KEYS_MAX paths of any length */
 
 struct finder {
     struct arena *a;
@@ -172,16 +175,59 @@ static int load_cosign_key(const struct trusted_key *trusted, struct cosign_keys
         return r;
     if (strcmp(fingerprint, trusted->fingerprint) != 0)
         return err_say(e, ERR_CONFIG, "its fingerprint is %s", fingerprint);
-    keys->v = xrealloc(keys->v, (keys->n + 1) * sizeof(EVP_PKEY *));
-    keys->v[keys->n++] = take_ptr(&key);
+    keys->v = xrealloc(keys->v, (keys->n + 1) * sizeof(*keys->v));
+    keys->v[keys->n].key = take_ptr(&key);
+    memcpy(keys->v[keys->n++].fingerprint, fingerprint, sizeof(fingerprint));
     return 0;
 }
 
-int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *name,
-                         struct cosign_keys *keys, struct err *e)
+/* `rkt trust` writes a host in lower case, with "_" before its port. */
+static int find_cosign_keys(const struct rkt *r, struct arena *a, const char *registry,
+                            const char *repository, struct trusted_keys *ret, struct err *e)
+{
+    cleanup_free char *name = xasprintf("%s/%s", registry, repository);
+
+    for (char *c = name; *c != '/'; c++)
+        *c = *c == ':' ? '_' : (char)tolower((unsigned char)*c);
+    return find_keys(r, a, name, COSIGN_FINGERPRINT_DIGITS, ret, e);
+}
+
+static int find_repository_keys(const struct rkt *r, struct arena *a, const char *registry,
+                                const char *repository, struct trusted_keys *ret, struct err *e)
+{
+    struct trusted_keys more = {0};
+    int result = find_cosign_keys(r, a, registry, repository, ret, e);
+
+    if (result == 0 && strcmp(registry, DOCKER_HUB) == 0)
+        result = find_cosign_keys(r, a, "docker.io", repository, &more, e);
+    for (size_t i = 0; result == 0 && i < more.n; i++) {
+        if (keystore_has(ret, more.v[i].fingerprint))
+            continue;
+        if (ret->n == KEYSTORE_KEYS_MAX)
+            return err_set(e, ERR_LIMIT, "more than %d trusted keys", KEYSTORE_KEYS_MAX);
+        ret->v[ret->n++] = more.v[i];
+    }
+    return result;
+}
+
+int keystore_trusts_cosign(const struct rkt *r, const char *registry, const char *repository,
+                           const char *fingerprint, struct err *e)
 {
     struct trusted_keys found;
-    int result = find_keys(r, a, name, COSIGN_FINGERPRINT_DIGITS, &found, e);
+    struct arena a;
+
+    arena_init(&a, PATHS_MEMORY_MAX);
+    const int result = find_repository_keys(r, &a, registry, repository, &found, e)
+                           ?: keystore_has(&found, fingerprint);
+    arena_deinit(&a);
+    return result;
+}
+
+int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *registry,
+                         const char *repository, struct cosign_keys *keys, struct err *e)
+{
+    struct trusted_keys found;
+    int result = find_repository_keys(r, a, registry, repository, &found, e);
 
     for (size_t i = 0; result == 0 && i < found.n; i++) {
         result = load_cosign_key(&found.v[i], keys, e);

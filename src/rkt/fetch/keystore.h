@@ -34,10 +34,13 @@ bool keystore_has(const struct trusted_keys *keys, const char *fingerprint);
 /* Makes the keys known to p. ERR_CONFIG: a file holds another key than its name says. */
 int keystore_load(const struct trusted_keys *keys, struct pgp *p, struct err *e);
 
-/* Adds the keys of cosign that hold for an image's name to *keys, which the caller frees in any
- * case. Returns 0, or a negative code with the file that cannot be used. */
-int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *name,
-                         struct cosign_keys *keys, struct err *e);
+/* Adds the keys of cosign that hold for a repository to *keys, which the caller frees in any case.
+ * Returns 0, or a negative code with the file that cannot be used. */
+int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *registry,
+                         const char *repository, struct cosign_keys *keys, struct err *e);
+/* Whether that is one of them: 1, 0 or a negative code. It reads no key. */
+int keystore_trusts_cosign(const struct rkt *r, const char *registry, const char *repository,
+                           const char *fingerprint, struct err *e);
 
 /* Trusts an armored key for a prefix, or for all names when that is NULL. ret_path (a new string):
  * where it is. */

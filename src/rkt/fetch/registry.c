@@ -129,6 +129,20 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
                        documents, ret_key, e);
 }
 
+/* Only root's word counts for a signature. */
+static int record_signer(struct session *s, struct store *store, const char *key, struct err *e)
+{
+    struct image image;
+    const int r = store_find_key(store, &s->arena, key, &image, e);
+
+    if (r < 0 || geteuid() != 0 || !image.by_root ||
+        strcmp(image.signer, s->signer->fingerprint) == 0)
+        return r;
+    image.is_signed = true;
+    snprintf(image.signer, sizeof(image.signer), "%s", s->signer->fingerprint);
+    return store_update(store, &image, e);
+}
+
 int registry_fetch(const struct rkt *r, struct http_session *h, const struct registry_endpoint *at,
                    struct store *store, const struct ref *ref, struct arena *a,
                    struct documents *documents, char ret_key[static IMAGE_KEY_MAX],
@@ -139,6 +153,8 @@ int registry_fetch(const struct rkt *r, struct http_session *h, const struct reg
 
     arena_init(&s.arena, SESSION_MEMORY_MAX);
     int result = fetch_image_of(&s, store, a, documents, ret_key, ret_digest, e);
+    if (result == 0 && s.signer)
+        result = record_signer(&s, store, ret_key, e);
     session_forget(&s);
     arena_reset_wipe(&s.arena);
     arena_deinit(&s.arena);

@@ -11,6 +11,9 @@
 #include "rkt/fetch/reference.h"
 #include "rkt/store/store.h"
 
+/* No trusted key has signed the image. ERR_NOT_TRUSTED means that the registry refuses us. */
+#define REGISTRY_NOT_SIGNED (-EKEYREJECTED)
+
 /* Where an image is asked for, and with which credentials. Every member may be NULL. */
 struct registry_endpoint {
     const char *mirror;        /* "SCHEME://HOST[/PATH]" to ask instead of the image's registry */
@@ -28,7 +31,8 @@ const struct auth *registry_find_auth(const struct config *c, const char *regist
 /* Brings the image into the store; layers that are there are not asked for. ref: of kind
  * REF_DOCKER. documents: those that an earlier fetch has left, or none: when the first is still the
  * registry's, nothing else is fetched. Then those of the image, in the arena. ret_digest is that
- * of the first document. */
+ * of the first document. Root's record of the image names the one of at->keys that has signed it.
+ */
 int registry_fetch(const struct rkt *r, struct http_session *h, const struct registry_endpoint *at,
                    struct store *s, const struct ref *ref, struct arena *a,
                    struct documents *documents, char ret_key[static IMAGE_KEY_MAX],

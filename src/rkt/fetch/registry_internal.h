@@ -14,7 +14,8 @@ struct session {
     const struct ref *ref;
     struct arena arena;
     const char *scheme;
-    char *authorization; /* the header's value, or NULL */
+    char *authorization;             /* the header's value, or NULL */
+    const struct cosign_key *signer; /* among at->keys, once a signature is found */
 };
 
 /* ---- registry_auth.c ---- */
@@ -33,7 +34,8 @@ int session_ask(struct session *s, const char *kind, const char *reference, cons
                 struct buf *out, struct http_download *t, struct err *e);
 
 /* ---- registry_signature.c ---- */
-/* Returns 0 if one of the endpoint's keys has signed that SHA-256 digest, or a negative code. */
+/* Returns 0 if one of the endpoint's keys has signed that SHA-256 digest, REGISTRY_NOT_SIGNED if
+ * none has, or another negative code. */
 int session_check_signature(struct session *s, const char *digest, struct err *e);
 
 /* ---- registry_layers.c ---- */

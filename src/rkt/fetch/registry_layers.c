@@ -128,7 +128,8 @@ int session_get_layers(void *ctx, struct store *store, const struct layer *layer
             break;
         before = written(d, n);
     }
+    /* What has filled the disk is not kept for another try, since nobody could see or remove it. */
     for (size_t i = 0; i < n; i++)
-        blob_abort(d[i].writer, true);
+        blob_abort(d[i].writer, !store_is_full(r));
     return r;
 }

@@ -27,6 +27,10 @@ static void write_facts(struct json_writer *w, const struct image *m)
         json_write_key(w, SLICE_LIT("signed"));
         json_write_bool(w, true);
     }
+    if (*m->signer) {
+        json_write_key(w, SLICE_LIT("signer"));
+        json_write_str(w, slice_str(m->signer));
+    }
     if (m->untagged) {
         json_write_key(w, SLICE_LIT("untagged"));
         json_write_bool(w, true);
@@ -136,6 +140,8 @@ static int parse_facts(struct arena *a, struct slice line, struct image *ret, st
     ret->import_ns = (uint64_t)json_get_i64(v, "imported", 0);
     ret->latest = json_get_bool(v, "latest", false);
     ret->is_signed = ret->by_root && json_get_bool(v, "signed", false);
+    if (ret->is_signed)
+        copy_digest(v, "signer", ret->signer);
     ret->size = (uint64_t)json_get_i64(v, "size", 0);
     ret->untagged = json_get_bool(v, "untagged", false);
     if (digest_valid(json_get_str(v, "repoDigest")))

@@ -37,13 +37,14 @@ struct image { /* a record; what it points at lies in the arena it was read into
     bool is_aci;          /* one blob, named by key, with `manifest` and `rootfs/` in it */
     struct layer *layers; /* of the others: lowest first */
     size_t nlayers;
-    bool by_root;       /* who may say what its app is allowed; others of the group may not */
-    bool latest;        /* fetched without a version: preferred when a name is looked up */
-    bool is_signed;     /* by a key that is trusted for its name; root's word */
-    uint64_t import_ns; /* since 1970 */
-    uint64_t used_ns;   /* last run */
-    uint64_t size;      /* bytes of its blobs */
-    bool untagged;      /* Its tag has moved to another image. */
+    bool by_root;   /* who may say what its app is allowed; others of the group may not */
+    bool latest;    /* fetched without a version: preferred when a name is looked up */
+    bool is_signed; /* by a key that is trusted for its name; root's word */
+    char signer[DIGEST_TEXT_MAX];      /* the fingerprint of that key if it is cosign's, or "" */
+    uint64_t import_ns;                /* since 1970 */
+    uint64_t used_ns;                  /* last run */
+    uint64_t size;                     /* bytes of its blobs */
+    bool untagged;                     /* Its tag has moved to another image. */
     char repo_digest[DIGEST_TEXT_MAX]; /* of the index or manifest that was pulled, or "" */
     const struct content *content; /* all it is made of, found by store_resolve; NULL: not yet */
 };
@@ -57,6 +58,12 @@ static inline void cleanup_store_p(struct store **s)
     store_close(*s);
 }
 #define cleanup_store __attribute__((cleanup(cleanup_store_p)))
+
+/* Whether a result means that the disk has no room. */
+static inline bool store_is_full(int result)
+{
+    return result == -ENOSPC || result == -EDQUOT;
+}
 
 /* ---- blobs ---- */
 struct blob_writer;
