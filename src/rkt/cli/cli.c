@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/stat.h>
 
 #include "base/utf8.h"
 #include "rkt/appc/stopping.h"
@@ -157,6 +158,19 @@ static void say_usage_error(const char *msg)
     fprintf(stderr, "Error: %s\n", msg);
 }
 
+/* systemd.exec(5) describes the variable. */
+static bool stdout_is_journal(void)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat st;
+
+    if (!stream || fstat(STDOUT_FILENO, &st) < 0)
+        return false;
+    cleanup_free char *ours =
+        xasprintf("%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    return strcmp(stream, ours) == 0;
+}
+
 static int failed(const struct command *c, int r, const struct err *e)
 {
     if (r != ERR_USAGE) {
@@ -165,7 +179,9 @@ static int failed(const struct command *c, int r, const struct err *e)
     }
     if (e->msg[0])
         say_usage_error(e->msg);
-    help_command(c, stdout);
+    /* In the journal, the help would bury the error anew at each restart of a service. */
+    if (!e->msg[0] || !stdout_is_journal())
+        help_command(c, stdout);
     return EXIT_RKT;
 }
 

@@ -134,7 +134,6 @@ static int rm_one(const struct rkt *r, struct pod *p, void *ctx)
         [POD_EXITED_DELETING] = "being deleted",
         [POD_GARBAGE] = NULL,
     };
-    int rc = 0;
 
     if (refused[p->state]) {
         cli_note("pod \"%s\" is currently %s", p->uuid, refused[p->state]);
@@ -144,12 +143,7 @@ static int rm_one(const struct rkt *r, struct pod *p, void *ctx)
         cli_note("moving failed prepare \"%s\" to garbage", p->uuid);
     if (p->state == POD_PREPARED)
         cli_note("moving expired prepared pod \"%s\" to garbage", p->uuid);
-    if (p->state == POD_ABORTED_PREPARE || p->state == POD_PREPARED)
-        rc = pod_discard(r, p, POD_GARBAGE);
-    else if (p->state == POD_EXITED)
-        rc = pod_discard(r, p, POD_EXITED_GARBAGE);
-    else
-        rc = pod_lock(p);
+    int rc = pod_take_for_removal(r, p);
     if (rc < 0) {
         cli_note("unable to acquire exclusive lock: %s", strerror(-rc));
         return rc;

@@ -6,6 +6,7 @@
 
 #include "rkt/cli/cmd_app.h"
 #include "rkt/cli/make_pod.h"
+#include "rkt/cli/service.h"
 #include "rkt/fetch/fetch.h"
 #include "rkt/pod/name.h"
 
@@ -27,6 +28,22 @@ static bool manifest_conflicts(const struct run_flags *f, size_t napps)
            f->no_store;
 }
 
+/* The service's name becomes the pod's. */
+static int take_service(const struct making *m, struct run_flags *f)
+{
+    if (f->pod_name)
+        return err_say(m->e, ERR_CONFIG,
+                       "--pod-name cannot be given: the pod has the name of its service, \"%.64s\"",
+                       f->service);
+    if (!f->pod_manifest && m->apps.n == 0)
+        return err_say(m->e, ERR_CONFIG,
+                       "no image is given: rkt-pod@.service expects ARGUMENTS=\"IMAGE\" in "
+                       "/etc/stead/pods/%.64s.env",
+                       f->service);
+    f->pod_name = xstrdup(f->service);
+    return 0;
+}
+
 static int check_flags(const struct making *m)
 {
     const struct run_flags *f = m->f;
@@ -43,9 +60,9 @@ static int check_flags(const struct making *m)
         return err_say(m->e, ERR_CONFIG, "--port flag does not work with '%s' networking", net);
     if (f->pod_name && !pod_name_valid(f->pod_name))
         return err_say(m->e, ERR_CONFIG,
-                       "--pod-name: expected at most %d letters, digits, '_', '.' and '-' that "
+                       "--%s: expected at most %d letters, digits, '_', '.' and '-' that "
                        "begin with a letter or digit and do not look like a UUID, found \"%.64s\"",
-                       POD_NAME_MAX - 1, f->pod_name);
+                       f->service ? "service" : "pod-name", POD_NAME_MAX - 1, f->pod_name);
     /* The start checks the name again. This spares `run` a pod that it could not start. */
     int r = f->pod_name && !m->lasting ? pod_name_check_free(m->r, f->pod_name, m->e) : 0;
     return r < 0 ? r : run_prepared_check(&f->start, m->e);
@@ -113,10 +130,14 @@ static int make(const struct rkt *r, struct run_flags *f, const struct opt *rows
     arena_init(&m.a, MEMORY_MAX);
     int result = run_args_parse(f, rows, argc, argv, &m.apps, e);
     f->pod.best_effort_limits = f->start.best_effort_limits;
+    if (result == 0 && f->service)
+        result = take_service(&m, f);
     if (result == 0)
         result = check_flags(&m);
     if (result == 0)
         result = choose_engine(&m);
+    if (result == 0 && f->service)
+        service_remove_old_pods(r, f->service);
     if (result == 0)
         result = make_pod(&m, ret_uuid);
     store_close(m.store);

@@ -21,6 +21,22 @@ int pod_discard(const struct rkt *r, struct pod *p, enum pod_state to)
     return rc;
 }
 
+int pod_take_for_removal(const struct rkt *r, struct pod *p)
+{
+    switch (p->state) {
+    case POD_ABORTED_PREPARE:
+    case POD_PREPARED:
+        return pod_discard(r, p, POD_GARBAGE);
+    case POD_EXITED:
+        return pod_discard(r, p, POD_EXITED_GARBAGE);
+    case POD_EXITED_GARBAGE:
+    case POD_GARBAGE:
+        return pod_lock(p);
+    default:
+        return -EBUSY;
+    }
+}
+
 /* What lies outside the folder. A pod without its engine is removed all the same. */
 static int engine_gc(const struct rkt *r, const struct pod *p)
 {
@@ -55,7 +71,7 @@ int pod_delete(const struct rkt *r, struct pod *p)
     return rc;
 }
 
-static void free_network(const struct rkt *r, const char *uuid)
+void pod_release(const struct rkt *r, const char *uuid)
 {
     cleanup_pod struct pod *p = NULL;
 
@@ -74,7 +90,7 @@ void pods_free_networks(const struct rkt *r)
     while (d && (entry = readdir(d)))
         if (strncmp(entry->d_name, NETNS_PREFIX, prefix) == 0 &&
             strlen(entry->d_name) == prefix + UUID_TEXT - 1)
-            free_network(r, entry->d_name + prefix);
+            pod_release(r, entry->d_name + prefix);
     if (d)
         closedir(d);
 }

@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "rkt/cli/names.h"
+#include "rkt/cli/service.h"
 #include "rkt/fetch/fetch.h"
 #include "rkt/pod/name.h"
 #include "rkt/prepare/env.h"
@@ -168,10 +169,12 @@ int make_pod(struct making *m, char ret_uuid[static UUID_TEXT])
         r = compose_pod(m, &composed);
     if (r == 0)
         r = pod_new(m->r, &pod, m->e);
-    if (r == 0) /* early, so that `rm` finds what may fail now */
-        r = save_uuid(m, pod->uuid);
     if (r == 0 && m->f->pod_name)
         r = pod_name_write(pod, m->f->pod_name, m->e);
+    if (r == 0 && m->f->service)
+        r = service_mark(pod, m->e);
+    if (r == 0) /* early, so that `rm` finds what may fail now */
+        r = save_uuid(m, pod->uuid);
     if (r < 0)
         return r;
     warn_of_rights(&composed.rights);

@@ -36,6 +36,7 @@ lib_rkt_cmd_image = static_library('rkt_cmd_image',
   include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_pod, dep_rkt_cli])
 
 lib_rkt_cmd_run = static_library('rkt_cmd_run', 'app_show.c', 'cmd_app.c', 'cmd_attach.c', 'cmd_run.c', 'make_pod.c', 'run_flags.c',
+  'service.c',
   include_directories: inc, dependencies: [dep_rkt_change, dep_rkt_fetch, dep_rkt_prepare, dep_rkt_cli])
 unit_tests += [['rkt', 'rkt_run_flags', files('test_run_flags.c'),
   declare_dependency(link_with: [lib_rkt_cmd_run, lib_rkt_cmd_pod], dependencies: [dep_rkt_guard, dep_rkt_prepare, dep_rkt_net, dep_rkt_pod, dep_rkt_cli])]]
@@ -56,7 +57,7 @@ rkt_full_deps = rkt_deps + [
 install_data('rkt.bash', rename: 'rkt', install_dir: get_option('datadir') / 'bash-completion/completions')
 
 units = get_option('prefix') / 'lib/systemd/system'
-foreach name : ['rkt-api.service', 'rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service']
+foreach name : ['rkt-api.service', 'rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service', 'rkt-pod@.service']
   configure_file(input: name + '.in', output: name, configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: units)
 endforeach

@@ -120,7 +120,15 @@ static const char *const policies[] = {"new", "update", "never", NULL};
         VOLUME_ROW
 
 const struct opt run_rows[] = {
-    RUN_PREPARED_ROWS, POD_ROWS, MOUNT_ROW, APP_ROWS, UUID_FILE_ROW, OPT_END,
+    RUN_PREPARED_ROWS,
+    POD_ROWS,
+    MOUNT_ROW,
+    APP_ROWS,
+    UUID_FILE_ROW,
+    OPT_STR("service", struct run_flags, service, .arg = "NAME",
+            .help = "as --pod-name, and remove the earlier pods of this service, except the last "
+                    "one and the last that failed"),
+    OPT_END,
 };
 
 const struct opt prepare_rows[] = {

@@ -18,7 +18,7 @@ struct run_flags {
     struct sandbox_flags sandbox;
     bool is_mutable;      /* `app sandbox` sets it, and no flag does. */
     struct app_flags app; /* of the image whose flags are being read */
-    char *pod_manifest, *pod_name, *uuid_file;
+    char *pod_manifest, *pod_name, *service, *uuid_file;
     char *stage1_url, *stage1_path, *stage1_name, *stage1_hash, *stage1_from_dir;
     int pull_policy; /* of enum pull_policy */
     bool store_only, no_store, no_overlay, private_users, quiet;

@@ -52,6 +52,11 @@ void record_pod(int podfd, pid_t supervisor)
     put(podfd, "pid", (int)supervisor);
 }
 
+void record_pod_exited(int podfd, int status)
+{
+    put(podfd, "exit-status", status);
+}
+
 void record_started(int podfd, const char *app, pid_t pid)
 {
     put_status(podfd, app, "-started", (int)pid);

@@ -15,6 +15,8 @@
 /* This process: at once, so that a start that hangs can be stopped. Then the pod's first. */
 void record_parent(int podfd);
 void record_pod(int podfd, pid_t supervisor);
+/* The status with which `rkt run` ends. It is 0 after a stop, whatever the apps' codes are. */
+void record_pod_exited(int podfd, int status);
 void record_started(int podfd, const char *app, pid_t pid);
 void record_exited(int podfd, const char *app, int code);
 /* In a mutable pod only the exit code says that an app has ended. So its file is made before the

@@ -271,5 +271,8 @@ int parent_watch(struct parent *p)
         if (fds[1].revents)
             on_signal(p);
     }
-    return finish(p);
+    const int status = finish(p);
+    if (status >= 0)
+        record_pod_exited(p->podfd, status);
+    return status;
 }
