@@ -105,6 +105,10 @@ def test_units_are_tight(m):
     assert int(m.sh(f"awk '/^VmLck/ {{print $2}}' /proc/{m.show('stead-vault', 'MainPID')}/status")) > 0
 
 
+def test_the_files_for_monitoring_are_there(m):
+    assert m.sh("ls /usr/share/stead/monitoring").split() == ["alerts.yml", "dashboard.json"]
+
+
 def test_the_manual_is_there(m):
     version = m.sh("dpkg-query -W -f '${Version}' stead").partition("+")[0]
     assert version in m.sh("stead --version").split()
@@ -397,12 +401,12 @@ def runs_a_replaced_program(m, unit):
 @step
 def test_upgrading_loses_no_write_and_no_pod(m):
     make_next_version(m)
-    m.sh("systemctl start rkt-metadata && systemd-run --unit web -p Type=notify -p KillMode=mixed stead rkt run "
-         "--uuid-file-save=/run/web example.com/busybox -- httpd -f -p 8080 -h /bin")
-    address = re.search(r"ip4=([\d.]+)", m.sh("stead rkt status $(cat /run/web)"))[1]
+    m.sh("echo 'ARGUMENTS=\"example.com/busybox -- httpd -f -p 8080 -h /bin\"' >/etc/stead/pods/web.env && "
+         "systemctl start rkt-metadata rkt-pod@web")
+    address = re.search(r"ip4=([\d.]+)", m.sh("stead rkt status web"))[1]
     serves = f"busybox wget -qO- http://{address}:8080/busybox | cmp - /bin/busybox"
     m.wait_for(serves)
-    pod = m.show("web", "MainPID")
+    pod = m.show("rkt-pod@web", "MainPID")
     writers = [Writer(m, "keys", "stead etcdctl put n/$n $n", "stead etcdctl get --prefix n/ --keys-only"),
                Writer(m, "secrets", f"{VAULT} kv put secret/n/$n n=$n", f"{VAULT} kv list secret/n")]
 
@@ -428,11 +432,11 @@ def test_upgrading_loses_no_write_and_no_pod(m):
 
     m.sh("grep -x 'auto-compaction-retention: 24h' /etc/stead/etcd.yaml && stead etcdctl put /greeting again")
     m.wait_for("grep again /etc/app.conf && grep again /etc/other.conf")
-    assert m.show("web", "MainPID") == pod
+    assert m.show("rkt-pod@web", "MainPID") == pod
     m.sh(serves)
-    assert m.sh("stead rkt enter $(cat /run/web) /bin/busybox echo inside") == "inside"
-    m.sh("stead rkt stop $(cat /run/web)")
-    m.wait_for("! systemctl is-active web")
+    assert m.sh("stead rkt enter web /bin/busybox echo inside") == "inside"
+    m.sh("systemctl stop rkt-pod@web && rm /etc/stead/pods/web.env")
+    assert m.show("rkt-pod@web", "Result") == "success"
 
 
 @step

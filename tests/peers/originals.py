@@ -21,6 +21,8 @@ PROGRAMS = {
     "PEER_SKYDNS": "SkyDNS 2.5",
     "PEER_COREDNS": "CoreDNS 1.15 with the plugins etcd and bind",
     "PEER_PODMAN": "podman (Debian's package is podman)",
+    "PEER_PROMETHEUS": "Prometheus (Debian's package is prometheus)",
+    "PEER_PROMTOOL": "promtool (Debian 12 has it in the package prometheus, and Debian 13 in promtool)",
     "PEER_ETCD": "upstream's etcd (Debian's package is etcd-server)",
     "PEER_ETCDCTL": "upstream's etcdctl (Debian's package is etcd-client)",
     "PEER_ETCD_3_6": "upstream's etcd 3.6",
