@@ -41,6 +41,7 @@ RUNTIME = dict(
     PortForward="PortForwardRequest UrlResponse", ContainerStats="IdRequest ContainerStatsResponse",
     ListContainerStats="ListContainerStatsRequest ContainerStatsResponse", GetContainerEvents="Empty ContainerEvent",
     PodSandboxStats="IdRequest SandboxStatsResponse", ListPodSandboxStats="ListSandboxStatsRequest SandboxStatsResponse",
+    ListMetricDescriptors="Empty MetricDescriptorsResponse", ListPodSandboxMetrics="Empty SandboxMetricsResponse",
     CheckpointContainer="IdRequest Empty")
 IMAGES = dict(ListImages="ListImagesRequest ListImagesResponse", ImageStatus="ImageRequest ImageStatusResponse",
               PullImage="PullImageRequest IdResponse", RemoveImage="ImageRequest Empty", ImageFsInfo="Empty ImageFsInfoResponse")
@@ -91,7 +92,7 @@ class Cri:
         return (self.rkt.dir / "cri.log").read_text()
 
     def serve(self):
-        argv = self.rkt.argv("cri", f"--listen={self.socket}", f"--cni-conf-dir={self.cni}", *self.flags)
+        argv = self.rkt.argv("cri", f"--listen={self.socket}", f"--cni-conf-dir={self.cni}", "--cgroup-driver=cgroupfs", *self.flags)
         with open(self.rkt.dir / "cri.log", "a") as log:
             served = self.log.count("serving")
             self.process = subprocess.Popen(self.host.argv(*argv) if self.host else argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

@@ -2,9 +2,9 @@
  * cri: the flags of the server for Kubernetes.
  */
 #include "rkt/cli/cli.h"
-#include "rkt/cri/cri.h"
+#include "rkt/cri/cgroup_driver.h"
 
-static const char *const drivers[] = {"cgroupfs", "systemd", NULL}; /* enum cgroup_driver */
+static const char *const drivers[] = {"cgroupfs", "systemd", "auto", NULL}; /* enum cgroup_driver */
 
 static const struct opt cri_opts[] = {
     OPT_STR("listen", struct cri_conf, listen, .arg = "SOCKET", .def = "/run/rkt/cri.sock",
@@ -15,8 +15,10 @@ static const struct opt cri_opts[] = {
              .help = "where CNI plugins are looked for before rkt's own and Debian's"),
     OPT_LIST("registry-mirror", struct cri_conf, registry_mirrors, .arg = "HOST=URL",
              .help = "pull the images of a registry from there first"),
-    OPT_ENUM("cgroup-driver", struct cri_conf, cgroup_driver, .choices = drivers, .def = "cgroupfs",
-             .help = "kubelet's cgroup driver; with systemd, each pod runs in a scope"),
+    OPT_ENUM(
+        "cgroup-driver", struct cri_conf, cgroup_driver, .choices = drivers, .def = "auto",
+        .help =
+            "kubelet's cgroup driver; auto is systemd where that runs with cgroups of version 2"),
     OPT_BOOL("require-trust", struct cri_conf, require_trust,
              .help =
                  "run only images that are named by digest, or signed with a key of `rkt trust`"),
@@ -27,7 +29,7 @@ static const struct opt cri_opts[] = {
 
 static int run_cri(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
 {
-    const struct cri_conf *conf = flags;
+    struct cri_conf *conf = flags;
 
     if (argc > 0)
         return err_say(e, ERR_USAGE, "unexpected argument \"%s\"", argv[0]);
@@ -40,7 +42,8 @@ static int run_cri(const struct rkt *r, void *flags, int argc, char **argv, stru
     if (conf->require_trust && r->insecure & INSECURE_IMAGE)
         return err_say(e, ERR_USAGE,
                        "--require-trust and --insecure-options=image exclude each other");
-    return cri_serve(r, conf, e);
+    conf->cgroup_driver = cgroup_driver_choose(conf->cgroup_driver, e);
+    return conf->cgroup_driver < 0 ? conf->cgroup_driver : cri_serve(r, conf, e);
 }
 
 const struct command commands_cri[] = {

@@ -16,7 +16,7 @@
 #define LIST_BYTES_MAX (16 << 20)  /* kubelet takes no larger response. */
 
 extern const struct grpc_method sandbox_methods[], container_methods[], query_methods[],
-    stats_methods[];
+    stats_methods[], cadvisor_methods[];
 
 void cri_reply_empty(struct grpc_call *c);
 /* As job_spec.done: reads the pod that the subject names again. */
@@ -67,6 +67,12 @@ bool sandbox_matches(const struct sandbox *s, const char *id, Cri__KeyValue *con
 
 /* Starts to measure the writable layers, unless that is under way. */
 void layers_measure(struct cri *cri);
+/* Whether it is time to measure the container's again. */
+bool layer_is_old(const struct container *c, uint64_t now_ns);
+
+/* The methods ListMetricDescriptors and ListPodSandboxMetrics. */
+void pod_metrics_describe(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw);
+void pod_metrics_list(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw);
 
 /* Tells the clients of GetContainerEvents. id is the container's or the sandbox's own. */
 void events_send(struct cri *cri, const struct sandbox *s, const char *id, Cri__EventType type);

@@ -1,19 +1,37 @@
 #include "rkt/cri/cgroup_driver.h"
 
+#include <fcntl.h>
+
+#include "base/file.h"
 #include "rkt/engine/cgroup_internal.h"
 
+#define COMM_MAX      64 /* bytes of the name of a process */
 #define SLICE_SUFFIX  ".slice"
 #define DEFAULT_SLICE "machine.slice"
 #define SLICE_CHARS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
-/* Of version 1, systemd manages only some hierarchies, and our groups in the others would stay. */
-int cgroup_driver_check(enum cgroup_driver driver, struct err *e)
+/* A container may see the /run of a systemd whose process numbers and cgroups are not its own. */
+static bool systemd_runs(void)
 {
-    if (driver == DRIVER_SYSTEMD &&
-        (access("/run/systemd/system", F_OK) < 0 || strcmp(hierarchy_v2().path, CGROUP_ROOT) != 0))
-        return err_say(e, ERR_CONFIG,
-                       "--cgroup-driver=systemd needs a running systemd and cgroups of version 2");
-    return 0;
+    cleanup_buf struct buf name = {.max = COMM_MAX};
+
+    return access("/run/systemd/system", F_OK) == 0 &&
+           file_read(AT_FDCWD, "/proc/1/comm", &name) == 0 &&
+           slice_eq_str(buf_slice(&name), "systemd\n");
+}
+
+/* Of version 1, systemd manages only some hierarchies, and our groups in the others would stay. */
+int cgroup_driver_choose(enum cgroup_driver wanted, struct err *e)
+{
+    if (wanted == DRIVER_CGROUPFS)
+        return DRIVER_CGROUPFS;
+    if (systemd_runs() && strcmp(hierarchy_v2().path, CGROUP_ROOT) == 0)
+        return DRIVER_SYSTEMD;
+    return wanted == DRIVER_AUTO
+               ? DRIVER_CGROUPFS
+               : err_say(
+                     e, ERR_CONFIG,
+                     "--cgroup-driver=systemd needs a running systemd and cgroups of version 2");
 }
 
 /* systemd would refuse other names, or escape them in the path of the group. */
@@ -65,5 +83,9 @@ int cgroup_driver_place(enum cgroup_driver driver, const char *parent, const cha
     word_add(command, "--description=rkt pod %s", uuid);
     word_add(command, "--property=Delegate=yes");
     word_add(command, "--property=TasksMax=infinity"); /* kubelet limits those of the slice. */
+    /* At shutdown, pods end while they still have their network and disks, and after kubelet, which
+     * would start them again. */
+    word_add(command, "--property=After=network.target local-fs.target");
+    word_add(command, "--property=Before=kubelet.service");
     return arena_failed(command->a) ? err_say(e, ERR_LIMIT, "the request is too large") : 0;
 }

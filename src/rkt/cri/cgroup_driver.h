@@ -4,7 +4,7 @@
  * With cgroupfs, the containers' groups lie in the directory that kubelet names. With systemd,
  * kubelet names a slice, and the pod runs in a transient scope of it, which systemd leaves to us:
  *
- *     SLICE/rkt-UUID.scope/pod         the pod's own processes (cgroup_leave_parent)
+ *     SLICE/rkt-UUID.scope/pod.DIGITS  the pod's own processes (cgroup_leave_parent)
  *     SLICE/rkt-UUID.scope/UUID.APP    each container
  *
  * systemd removes the scope when its last process has ended.
@@ -14,8 +14,9 @@
 
 #include "rkt/cri/calls.h"
 
-/* Returns 0, or ERR_CONFIG if this machine lacks what the driver needs. */
-int cgroup_driver_check(enum cgroup_driver driver, struct err *e);
+/* Returns the driver to use, which is never DRIVER_AUTO, or ERR_CONFIG if this machine lacks what
+ * the wanted one needs. */
+int cgroup_driver_choose(enum cgroup_driver wanted, struct err *e);
 /* Gives the --cgroup-parent of a pod, or NULL for the default, and adds to `command` the words that
  * precede the program of the pod. The results lie in the list's arena or are borrowed. Returns 0,
  * or ERR_CONFIG if kubelet's parent, which may be "", is not one of this driver. */

@@ -18,14 +18,14 @@
 #define RUNTIME_SERVICE "/runtime.v1.RuntimeService/"
 #define IMAGE_SERVICE   "/runtime.v1.ImageService/"
 
-enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD };
+enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD, DRIVER_AUTO };
 
 /* The flags of `rkt cri`. */
 struct cri_conf {
     char *listen, *cni_conf_dir, *metrics_address;
     char **cni_bin_dirs;
     char **registry_mirrors; /* HOST=URL */
-    int cgroup_driver;       /* enum cgroup_driver */
+    int cgroup_driver;       /* enum cgroup_driver, as cgroup_driver_choose leaves it */
     bool require_trust;
 };
 

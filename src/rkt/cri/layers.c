@@ -8,6 +8,8 @@
 
 #include "base/clock.h"
 
+#define LAYER_FRESH_NS (10 * NS_PER_S) /* kubelet looks for pods to evict so often. */
+
 struct layer_usage {
     char id[CONTAINER_ID_CHARS + 1];
     uint64_t bytes, inodes;
@@ -62,6 +64,11 @@ static void after_measuring(struct cri *cri, const char *subject, int result, st
         c->layer_inodes = usage.inodes;
         c->layer_measured_ns = clock_wall_ns(&clock_system);
     }
+}
+
+bool layer_is_old(const struct container *c, uint64_t now_ns)
+{
+    return now_ns - c->layer_measured_ns > LAYER_FRESH_NS;
 }
 
 void layers_measure(struct cri *cri)

@@ -16,6 +16,6 @@ cri_deps += [dep_gateway, dep_spdy]
 cri_stream_sources = files('exec_attach.c', 'exec_command.c', 'exec_sync.c', 'stream_exec.c', 'stream_fd.c', 'stream_forward.c',
   'stream_session.c', 'streams.c')
 dep_rkt_cri = declare_dependency(dependencies: cri_deps, link_with: static_library('rkt_cri',
-  'calls.c', 'cgroup_driver.c', 'container_security.c', 'container_spec.c', 'containers.c', 'job.c', 'layers.c', 'metrics.c', 'pods.c', 'queries.c', 'resources.c',
-  'sandbox_spec.c', 'sandboxes.c', 'server.c', 'stats.c', cri_image_sources, cri_stream_sources,
+  'cadvisor.c', 'calls.c', 'cgroup_driver.c', 'container_security.c', 'container_spec.c', 'containers.c', 'counters.c', 'job.c', 'layers.c', 'metrics.c',
+  'pod_metrics.c', 'pods.c', 'queries.c', 'resources.c', 'sandbox_spec.c', 'sandboxes.c', 'server.c', 'stats.c', cri_image_sources, cri_stream_sources,
   include_directories: inc, dependencies: cri_deps))

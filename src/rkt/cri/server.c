@@ -12,7 +12,6 @@
 #include "io/server.h"
 #include "io/unix_socket.h"
 #include "rkt/cri/calls.h"
-#include "rkt/cri/cgroup_driver.h"
 #include "rkt/cri/images.h"
 #include "rkt/cri/job.h"
 #include "rkt/cri/metrics.h"
@@ -183,7 +182,7 @@ static int start(struct server *s, struct err *e)
     static const int numbers[] = {SIGINT, SIGTERM};
     const struct grpc_method *const tables[] = {runtime_methods, sandbox_methods, container_methods,
                                                 query_methods,   stats_methods,   image_methods,
-                                                stream_methods};
+                                                stream_methods,  cadvisor_methods};
     struct cri *cri = &s->cri;
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
@@ -198,7 +197,9 @@ static int start(struct server *s, struct err *e)
         s->signals[i].data = s;
         uv_signal_start(&s->signals[i], on_signal, numbers[i]);
     }
-    log_info("cri", "serving", LOG_STR("socket", cri->conf->listen));
+    log_info("cri", "serving", LOG_STR("socket", cri->conf->listen),
+             LOG_STR("cgroup-driver",
+                     cri->conf->cgroup_driver == DRIVER_SYSTEMD ? "systemd" : "cgroupfs"));
     notify_tell(NOTIFY_READY);
     return 0;
 }
@@ -223,7 +224,7 @@ static int lock_directory(const struct rkt *r, struct err *e)
 int cri_serve(const struct rkt *r, const struct cri_conf *conf, struct err *e)
 {
     struct server s = {.cri = {.rkt = r, .conf = conf}};
-    cleanup_close int lock = cgroup_driver_check(conf->cgroup_driver, e) ?: lock_directory(r, e);
+    cleanup_close int lock = lock_directory(r, e);
 
     if (lock < 0)
         return lock;

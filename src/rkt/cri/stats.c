@@ -4,14 +4,9 @@
  */
 #include "rkt/cri/calls.h"
 
-#include <fcntl.h>
-
 #include "base/clock.h"
-#include "base/file.h"
+#include "rkt/cri/counters.h"
 #include "rkt/engine/cgroup_internal.h"
-
-#define COUNTERS_MAX   (1 << 20)       /* bytes of a file, such as a list of 16,384 processes */
-#define LAYER_FRESH_NS (10 * NS_PER_S) /* kubelet looks for pods to evict so often. */
 
 enum value {
     CPU_NS,
@@ -21,6 +16,8 @@ enum value {
     FAULTS,
     MAJOR_FAULTS,
     AVAILABLE,
+    SWAP,
+    SWAP_AVAILABLE,
     LAYER_BYTES,
     LAYER_INODES,
     VALUES
@@ -40,6 +37,7 @@ struct container_stats {
     Cri__ContainerAttributes attributes;
     Cri__FilesystemId filesystem;
     Cri__FilesystemUsage layer;
+    Cri__SwapUsage swap;
     struct usage usage;
 };
 
@@ -53,29 +51,20 @@ struct counting {
     bool layers_are_old;
 };
 
-/* The text gets a line break before its first line. */
-static bool read_text(struct counting *k, const char *path)
-{
-    buf_clear(&k->text);
-    return buf_append_byte(&k->text, '\n') == 0 && file_read(AT_FDCWD, path, &k->text) == 0 &&
-           buf_cstr(&k->text);
-}
-
 static bool read_file(struct counting *k, const struct hierarchy *h, const char *group,
                       const char *v1, const char *v2)
 {
     cleanup_free char *path = xasprintf("%s/%s/%s", h->path, group, h->version == 1 ? v1 : v2);
 
-    return h->version && read_text(k, path);
+    return h->version && counters_read(&k->text, path);
 }
 
 /* The number after the beginning of a line, which is "" for a file that is one number. */
 static uint64_t counter(struct counting *k, const char *name)
 {
-    cleanup_free char *key = xasprintf("\n%s", name);
-    const char *line = strstr(buf_cstr(&k->text), key);
+    uint64_t value;
 
-    return line ? strtoull(line + strlen(key), NULL, 10) : 0;
+    return counters_find(&k->text, name, &value) ? value : 0;
 }
 
 static void usage_init(const struct counting *k, struct usage *u)
@@ -114,9 +103,24 @@ static void read_usage(struct counting *k, const char *group, struct usage *u)
     v[MAJOR_FAULTS].value = counter(k, v1 ? "total_pgmajfault " : "pgmajfault ");
 }
 
-static char *group_of(const struct container *c)
+/* kubelet gives containers swap only with version 2. Returns NULL if it is not counted. */
+static Cri__SwapUsage *read_swap(struct counting *k, const char *group, struct container_stats *ret)
 {
-    return xasprintf("%s/%s.%s", c->sandbox->cgroups.parent, c->sandbox->id, c->id);
+    Cri__UInt64Value *v = ret->usage.v;
+    uint64_t limit;
+
+    if (k->memory.version != 2 || !read_file(k, &k->memory, group, "", "memory.swap.current"))
+        return NULL;
+    v[SWAP].value = counter(k, "");
+    cri__swap_usage__init(&ret->swap);
+    ret->swap.timestamp = (int64_t)k->now_ns;
+    ret->swap.usage_bytes = &v[SWAP];
+    if (read_file(k, &k->memory, group, "", "memory.swap.max") &&
+        counters_find(&k->text, "", &limit)) {
+        v[SWAP_AVAILABLE].value = limit - MIN(v[SWAP].value, limit);
+        ret->swap.available_bytes = &v[SWAP_AVAILABLE];
+    }
+    return &ret->swap;
 }
 
 /* A container that does not run has no cgroup, and so only its layer is reported. */
@@ -126,7 +130,7 @@ static void read_container(struct counting *k, const struct container *c,
     const Cri__ContainerStatus *st = c->status;
     const Cri__Resources *limits = st->resources ? st->resources->on_linux : NULL;
     const uint64_t limit = limits ? (uint64_t)MAX(limits->memory_limit_in_bytes, 0) : 0;
-    cleanup_free char *group = group_of(c);
+    cleanup_free char *group = counters_group_of(c);
     struct usage *u = &ret->usage;
 
     *ret = (struct container_stats){CRI__CONTAINER_STATS__INIT, CRI__CONTAINER_ATTRIBUTES__INIT,
@@ -135,7 +139,7 @@ static void read_container(struct counting *k, const struct container *c,
     u->v[AVAILABLE].value = limit - MIN(u->v[WORKING_SET].value, limit);
     u->v[LAYER_BYTES].value = c->layer_bytes;
     u->v[LAYER_INODES].value = c->layer_inodes;
-    k->layers_are_old |= k->now_ns - c->layer_measured_ns > LAYER_FRESH_NS;
+    k->layers_are_old |= layer_is_old(c, k->now_ns);
     ret->attributes = (Cri__ContainerAttributes){
         ret->attributes.base, st->id,         st->metadata, st->n_labels, st->labels,
         st->n_annotations,    st->annotations};
@@ -146,6 +150,7 @@ static void read_container(struct counting *k, const struct container *c,
     ret->stats =
         (Cri__ContainerStats){ret->stats.base, &ret->attributes, u->has_cpu ? &u->cpu : NULL,
                               u->has_memory ? &u->memory : NULL, &ret->layer};
+    ret->stats.swap = read_swap(k, group, ret);
 }
 
 static void add_container(struct counting *k, const struct container *c)
@@ -160,7 +165,7 @@ static void add_container(struct counting *k, const struct container *c)
 
 static uint64_t count_processes(struct counting *k, const struct container *c)
 {
-    cleanup_free char *group = group_of(c);
+    cleanup_free char *group = counters_group_of(c);
     uint64_t lines = 0;
 
     if (!read_file(k, &k->cpu, group, "cgroup.procs", "cgroup.procs"))
@@ -170,22 +175,17 @@ static uint64_t count_processes(struct counting *k, const struct container *c)
     return lines;
 }
 
-/* The line of an interface has eight numbers on what it has received, and then what it has sent. */
 static bool read_network(struct counting *k, const struct sandbox *s, Cri__UInt64Value v[4])
 {
-    static const size_t columns[] = {0, 2, 8, 10};
-    cleanup_free char *path = xasprintf("/proc/%d/net/dev", (int)s->pid);
-    char *at = s->ips[0][0] && read_text(k, path) ? strstr(buf_cstr(&k->text), " eth0:") : NULL;
+    static const enum net_column columns[] = {NET_RX_BYTES, NET_RX_ERRORS, NET_TX_BYTES,
+                                              NET_TX_ERRORS};
+    uint64_t all[NET_COLUMNS];
 
-    if (!at)
+    if (!counters_read_network(&k->text, s, all))
         return false;
-    at += strlen(" eth0:");
-    for (size_t column = 0, i = 0; i < ARRAY_LEN(columns); column++) {
-        const uint64_t value = strtoull(at, &at, 10);
-        if (column != columns[i])
-            continue;
+    for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
         cri__uint64_value__init(&v[i]);
-        v[i++].value = value;
+        v[i].value = all[columns[i]];
     }
     return true;
 }
@@ -338,5 +338,9 @@ const struct grpc_method stats_methods[] = {
     {RUNTIME_SERVICE "PodSandboxStats", &cri__id_request__descriptor, .on_message = on_sandbox},
     {RUNTIME_SERVICE "ListPodSandboxStats", &cri__list_sandbox_stats_request__descriptor,
      .on_message = on_sandboxes},
+    {RUNTIME_SERVICE "ListMetricDescriptors", &cri__empty__descriptor,
+     .on_message = pod_metrics_describe},
+    {RUNTIME_SERVICE "ListPodSandboxMetrics", &cri__empty__descriptor,
+     .on_message = pod_metrics_list},
     {NULL},
 };

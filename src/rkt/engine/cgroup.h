@@ -28,7 +28,9 @@ struct cgroup_place {
 int cgroup_place_read(int podfd, const char *uuid, struct cgroup_place *ret, struct err *e);
 
 /* If the caller is in the parent itself, as in a unit that systemd has delegated, this moves it to
- * the group "pod" below. In version 2 a group with processes cannot hand controllers down. */
+ * a group below. In version 2 a group with processes cannot hand controllers down. The group's name
+ * is this prefix and the UUID without its hyphens, since cAdvisor looks for an id of 64 digits. */
+#define CGROUP_OWN_PREFIX "pod.00000000000000000000000000000000"
 int cgroup_leave_parent(const struct cgroup_place *place, struct err *e);
 
 /* Makes the groups of an app and sets its limits; all_devices: it may use any. A limit this machine

@@ -79,11 +79,20 @@ int group_make(const struct hierarchy *h, const char *path)
     return 0;
 }
 
+static char *own_group(const struct hierarchy *h, const struct cgroup_place *place)
+{
+    char *path = xasprintf("%s/%s/" CGROUP_OWN_PREFIX "%s", h->path, place->parent, place->uuid);
+
+    for (char *hyphen = strrchr(path, '/'); (hyphen = strchr(hyphen, '-'));)
+        memmove(hyphen, hyphen + 1, strlen(hyphen));
+    return path;
+}
+
 int cgroup_leave_parent(const struct cgroup_place *place, struct err *e)
 {
     const struct hierarchy h = hierarchy_v2();
     cleanup_free char *line = xasprintf("0::/%s\n", place->parent);
-    cleanup_free char *leaf = xasprintf("%s/%s/pod", h.path, place->parent);
+    cleanup_free char *leaf = own_group(&h, place);
     cleanup_free char *procs = xasprintf("%s/cgroup.procs", leaf);
     cleanup_buf struct buf text = {.max = LIST_MAX};
 

@@ -1,0 +1,36 @@
+/*
+ * counters: numbers in the kernel's files about cgroups and network interfaces.
+ */
+#ifndef RKT_CRI_COUNTERS_H
+#define RKT_CRI_COUNTERS_H
+
+#include "base/buf.h"
+#include "rkt/cri/pods.h"
+
+#define COUNTERS_MAX (1 << 20) /* bytes of a file, such as a list of 16,384 processes */
+
+/* The columns of /proc/net/dev. */
+enum net_column {
+    NET_RX_BYTES = 0,
+    NET_RX_PACKETS = 1,
+    NET_RX_ERRORS = 2,
+    NET_RX_DROPPED = 3,
+    NET_TX_BYTES = 8,
+    NET_TX_PACKETS = 9,
+    NET_TX_ERRORS = 10,
+    NET_TX_DROPPED = 11,
+    NET_COLUMNS = 12
+};
+
+/* The container's cgroup within a hierarchy. The caller frees it. */
+char *counters_group_of(const struct container *c);
+/* Replaces the text with a line break and the file's content. Returns whether it could be read. */
+bool counters_read(struct buf *text, const char *path);
+/* Gives the number that follows the key at the beginning of a line of such a text. The key is ""
+ * for a file that is one number. Returns false if there is no such line or no number. */
+bool counters_find(struct buf *text, const char *key, uint64_t *ret);
+/* Gives the counters of the sandbox's eth0, using the text. Returns false if it has none. */
+bool counters_read_network(struct buf *text, const struct sandbox *s,
+                           uint64_t ret[static NET_COLUMNS]);
+
+#endif
