@@ -3,12 +3,15 @@ import json
 import os
 import pathlib
 import stat
+import struct
 
 import grpc
 import pytest
 
 from harness.cri import CONTAINER, POD, Cri, pairs
-from harness.pods import WAITS
+from harness.images import Layered, write_layout
+from harness.pods import WAITS, busybox
+from harness.rkt import BUSYBOX
 from harness.wait import until
 
 # kubelet always names the paths to be masked.
@@ -188,3 +191,20 @@ def test_a_verbose_status_leads_to_the_process(networked):
     assert os.stat(f"/proc/{of_pod['pid']}/ns/net").st_ino == (process / "ns/net").stat().st_ino == named.st_ino
     networked.StopPodSandbox(id=sandbox)
     assert info(networked.PodSandboxStatus, sandbox)["pid"] == info(networked.ContainerStatus, container)["pid"] == 0
+
+
+def test_a_program_gets_the_capabilities_of_its_file_despite_no_new_privs(rkt, cri):
+    bind, raw = 1 << 10, 1 << 13
+    attribute = struct.pack("<5I", 0x02000001, bind, 0, 0, 0).decode()  # revision 2, effective
+    image = Layered(busybox() | {"bin/grep": (pathlib.Path(BUSYBOX).read_bytes(), dict(pax_headers={"SCHILY.xattr.security.capability": attribute}))},
+                    pack="")
+    rkt("fetch", "--insecure-options=image", f"oci:{write_layout(rkt.dir / 'capable', {'1': image})}:1")
+    sandbox, grep = cri.sandbox(), ["/bin/grep", "CapPrm", "/proc/self/status"]
+    config = dict(image=image.config, security=dict(run_as_user=dict(value=101), no_new_privs=True, seccomp={},
+                                                    capabilities=dict(drop=["ALL"], add=["NET_BIND_SERVICE", "NET_RAW"])))
+    assert int(cri.run(sandbox, None, command=grep, **config).split()[1], 16) == bind
+    # A program without such an attribute gets none, and cannot gain any later.
+    plain = cri.start(sandbox, "grep Cap[PB] /proc/$$/status; " + " ".join(grep) + "; " + WAITS, **config)
+    until(lambda: "up" in cri.output(plain))
+    assert [int(word, 16) for word in cri.output(plain).split()[1:6:2]] == [0, bind | raw, 0]
+    assert int(cri.ExecSync(id=plain, cmd=grep).out.split()[1], 16) == bind

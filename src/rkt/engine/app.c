@@ -218,6 +218,7 @@ struct confine app_confinement(const struct inside *p, uint32_t index)
         .caps = app->limits.caps & p->caps_max,
         .no_new_privs = app->limits.no_new_privs,
         .may_gain = app->limits.may_gain_privs,
+        .file_caps = app->file_caps,
         .seccomp = app->seccomp,
         .parent = p->fly ? p->supervisor : 0,
     };

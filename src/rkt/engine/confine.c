@@ -11,13 +11,15 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
-static int set_caps(uint64_t permitted)
+static int set_caps(uint64_t permitted, uint64_t effective)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct data[2] = {0};
 
-    for (int i = 0; i < 2; i++)
-        data[i].permitted = data[i].effective = (uint32_t)(permitted >> (32 * i));
+    for (int i = 0; i < 2; i++) {
+        data[i].permitted = (uint32_t)(permitted >> (32 * i));
+        data[i].effective = (uint32_t)(effective >> (32 * i));
+    }
     return syscall(SYS_capset, &head, data) < 0 ? -errno : 0;
 }
 
@@ -46,7 +48,7 @@ int confine_caps(uint64_t bounding, uint64_t permitted)
 {
     int r = drop_bounding(bounding);
 
-    return r < 0 ? r : set_caps(permitted);
+    return r < 0 ? r : set_caps(permitted, permitted);
 }
 
 void confine_end_with(pid_t parent)
@@ -125,6 +127,15 @@ int confine_idle(void)
                : 0;
 }
 
+/* execve empties the permitted set of a user other than root. With no_new_privs it gives the
+ * capabilities of the program's file only if that set had them. */
+static int set_own_caps(const struct confine *c, uint64_t more)
+{
+    const uint64_t effective = (c->uid == 0 ? c->caps : 0) | more;
+
+    return set_caps(effective | (c->file_caps ? c->caps : 0), effective);
+}
+
 static int give_up(const struct confine *c, struct err *e)
 {
     int r = drop_bounding(c->caps);
@@ -141,7 +152,7 @@ static int give_up(const struct confine *c, struct err *e)
         return err_set(e, r, "become user %u, group %u", c->uid, c->gid);
     confine_end_with(c->parent);
     bool no_gain = c->no_new_privs || (c->uid != 0 && c->seccomp.n && !c->may_gain);
-    r = set_caps((c->uid != 0 ? 0 : c->caps) | (c->seccomp.n && !no_gain ? CAP_BIT_SYS_ADMIN : 0));
+    r = set_own_caps(c, c->seccomp.n && !no_gain ? CAP_BIT_SYS_ADMIN : 0);
     if (r < 0)
         return err_set(e, r, "give up capabilities");
     /* As upstream: a filter and a user other than root go with no_new_privs, if nobody has said
@@ -167,7 +178,7 @@ int confine_self(const struct confine *c, const int ready[2], struct err *e)
         return r;
     if (c->seccomp.n && (r = load_seccomp(c)) < 0)
         return err_set(e, r, "load the seccomp filter");
-    r = set_caps(c->uid != 0 ? 0 : c->caps);
+    r = set_own_caps(c, 0);
     if (r < 0)
         return err_set(e, r, "give up capabilities");
     r = ready ? await_others(ready) : 0;

@@ -21,7 +21,8 @@ struct confine {
     uint64_t caps; /* the bounding set: what root and setuid programs may have. A part of this
                       process' own */
     bool no_new_privs;
-    bool may_gain; /* a user other than root too, by what he executes; never with the former */
+    bool may_gain;  /* a user other than root too, by what he executes; never with the former */
+    bool file_caps; /* The first program gets the capabilities of its file despite no_new_privs. */
     struct slice seccomp; /* struct sock_filter[]; empty: none */
     bool may_clone;       /* confine_clone will be called, whatever the filter says */
     bool leads_session;   /* The same for setsid and TIOCSCTTY, in the process that it makes. */

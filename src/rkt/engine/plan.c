@@ -169,6 +169,8 @@ int plan_mutable_app(struct arena *a, const struct pod_manifest *m, const struct
     const int r =
         plan_app(a, m, app, lenient, ret, e) ?: app_options_read(a, app, &ret->options, e);
 
+    /* Images such as ingress-nginx's and CoreDNS's bind low ports so, as they do with runc. */
+    ret->file_caps = true;
     if (r == 0 && ret->options.privileged)
         ret->limits.caps = UINT64_MAX;
     if (r == 0 && ret->options.tty)

@@ -38,6 +38,7 @@ struct plan_app {
     struct app_options options; /* All are zero unless the pod is mutable. */
     bool read_only;
     bool nodes_anywhere;      /* Only its control group decides which device nodes it can open. */
+    bool file_caps;           /* as in struct confine */
     bool of_docker;           /* expects what Docker adds to every root */
     bool notifies;            /* says itself when it is ready */
     bool pid1;                /* It is process 1 of a PID namespace of its own. */

@@ -77,6 +77,7 @@ static int take_account(const struct plan_app *app, struct confine *c, struct er
     c->gids = app->app->gids;
     c->ngids = app->app->ngids;
     c->may_gain = app->limits.may_gain_privs;
+    c->file_caps = app->file_caps;
     for (int fd = 0; r == 0 && c->uid != 0 && fd < 3; fd++)
         (void)!fchown(fd, c->uid, (gid_t)-1);
     return r == 0 && chdir(dir) < 0 ? err_set(e, -errno, "working directory \"%s\"", dir) : r;
