@@ -208,3 +208,7 @@ def test_a_program_gets_the_capabilities_of_its_file_despite_no_new_privs(rkt, c
     until(lambda: "up" in cri.output(plain))
     assert [int(word, 16) for word in cri.output(plain).split()[1:6:2]] == [0, bind | raw, 0]
     assert int(cri.ExecSync(id=plain, cmd=grep).out.split()[1], 16) == bind
+
+
+def test_the_directory_of_a_log_is_made(rkt, cri):
+    assert cri.run(cri.sandbox(log_directory=str(rkt.dir / "new/pod")), "echo hello", log_path="main/0.log") == "hello"

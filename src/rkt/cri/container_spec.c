@@ -63,6 +63,12 @@ static int set_streams(struct container_spec *s, struct app_flags *f)
         return err_say(s->e, ERR_CONFIG, "the log path \"%.200s\" leaves its directory",
                        c->log_path);
     s->log_path = f->log_path = text_printf(s->a, "%s%s", directory, clean);
+    /* kubelet has made the directory, but crictl has not. A failure shows when the log is opened.
+     */
+    cleanup_free char *parent =
+        xasprintf("%s%.*s", directory, (int)(strrchr(clean, '/') - clean), clean);
+    if (directory[0] == '/')
+        (void)file_make_dirs(AT_FDCWD, parent, 0755);
     return 0;
 }
 
