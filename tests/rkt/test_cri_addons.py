@@ -212,3 +212,14 @@ def test_a_program_gets_the_capabilities_of_its_file_despite_no_new_privs(rkt, c
 
 def test_the_directory_of_a_log_is_made(rkt, cri):
     assert cri.run(cri.sandbox(log_directory=str(rkt.dir / "new/pod")), "echo hello", log_path="main/0.log") == "hello"
+
+
+def test_a_pod_whose_network_is_uninstalled_can_be_removed(rkt, networked):
+    write_network(networked, spy(rkt.dir / "notes"))
+    sandbox = networked.sandbox(namespaces=dict(network=POD))
+    (rkt.dir / "spy").unlink()
+    with pytest.raises(grpc.RpcError, match="could not find plugin"):
+        networked.StopPodSandbox(id=sandbox)
+    (networked.cni / "10-pods.conflist").unlink()
+    networked.RemovePodSandbox(id=sandbox)
+    assert rkt.folder(sandbox) is None and not list(rkt.dir.glob("leases/pods/10.*"))

@@ -74,7 +74,10 @@ static int remove_network(struct down *d, const struct net_info *info, struct er
                                          .lock = d->lock,
                                          .ending = d->ending},
                                 .runtime = made.runtime};
-    return chain_del(&d->a, &chain, made.result, made.unmade, e);
+    r = chain_del(&d->a, &chain, made.result, made.unmade, e);
+    /* A network that has been uninstalled from a node takes its plugins or their agent with it, and
+     * its pods could never be removed. */
+    return r < 0 && made.origin && access(made.origin, F_OK) < 0 && errno == ENOENT ? 0 : r;
 }
 
 /* All of them, also after one has failed. */

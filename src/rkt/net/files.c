@@ -45,6 +45,8 @@ int net_made_write(struct arena *a, int podfd, const char *ifname, const struct 
     json_set_cstr(v, "path", json_cstr(a, m->path));
     json_set_cstr(v, "runtimeConfig", json_clone(a, m->runtime));
     json_set_cstr(v, "result", json_clone(a, m->result));
+    if (m->origin)
+        json_set_cstr(v, "origin", json_cstr(a, m->origin));
     if (m->unmade)
         json_set_cstr(v, "unmade", json_i64(a, (int64_t)m->unmade));
     struct slice text = json_text(a, v);
@@ -65,9 +67,10 @@ int net_made_read(struct arena *a, int podfd, const char *ifname, struct net_mad
     void *copy = arena_dup(a, text.p, text.n);
     if (!copy || json_parse(a, slice_of(copy, text.n), &v, NULL) < 0)
         return 0;
-    struct slice path = json_get_str(v, "path");
+    struct slice path = json_get_str(v, "path"), origin = json_get_str(v, "origin");
     const char *found = path.n ? arena_dup(a, path.p, path.n) : NULL;
     *ret = (struct net_made){.path = found ? found : "",
+                             .origin = origin.n ? arena_dup(a, origin.p, origin.n) : NULL,
                              .runtime = json_get(v, "runtimeConfig"),
                              .result = json_get(v, "result"),
                              .unmade = (size_t)MAX(json_get_i64(v, "unmade", 0), 0)};

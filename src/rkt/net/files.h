@@ -21,6 +21,7 @@
 
 struct net_made {               /* of one interface: net/IFNAME.json */
     const char *path;           /* where plugins were looked for */
+    const char *origin;         /* the file that was given in place of net.d, or NULL */
     const struct json *runtime; /* "runtimeConfig", or NULL */
     const struct json *result;  /* of the last plugin, or NULL */
     size_t unmade; /* the plugins from the one whose ADD has failed to the last, or 0 */

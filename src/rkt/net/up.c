@@ -170,7 +170,7 @@ static int make_runtime(struct up *u, size_t i, const struct json **ret, struct 
 
 static int add_network(struct up *u, size_t i, struct err *e)
 {
-    struct net_made made = {.path = u->path};
+    struct net_made made = {.path = u->path, .origin = u->w->file};
     struct json *answer;
 
     int r = make_runtime(u, i, &made.runtime, e) ?: announce(u, i, &made, e);
