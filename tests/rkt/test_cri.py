@@ -51,6 +51,9 @@ def test_the_runtime_describes_itself(cri):
     assert network() == (False, "NetworkPluginNotReady")
     with refused(StatusCode.UNKNOWN, "no network configuration"):
         cri.sandbox(namespaces=dict(network=POD))
+    write_network(cri, "missing")
+    assert network() == (False, "NetworkPluginNotReady")
+    assert '10-pods.conflist: could not find plugin "missing"' in cri.Status().status.conditions[1].message
     write_network(cri)
     assert network() == (True, "")
     with refused(StatusCode.UNIMPLEMENTED):

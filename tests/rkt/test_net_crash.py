@@ -49,6 +49,13 @@ def test_a_plugin_that_has_made_something_has_to_take_it_away(host, tmp_path):
     assert not marker.exists()
 
 
+def test_the_bridge_of_an_earlier_network_can_be_removed_as_the_message_says(host):
+    lan(host)
+    host.shell("ip link add cni0 type bridge; ip address add 10.88.0.1/16 dev cni0")
+    host.shell(host.fails("lan").split("`")[1])
+    assert host.up("lan").ip.startswith("10.7.0.")
+
+
 # System calls that change something outside the process.
 CHANGES = ["openat", "renameat", "rename", "unlink", "unlinkat", "mkdirat", "mkdir", "mount", "umount2", "unshare",
            "setns", "sendto", "write", "pwrite64", "vfork", "clone", "clone3"]

@@ -55,9 +55,8 @@ void containers_sweep(struct cri *cri, const char *sandbox);
 const Cri__NamespaceOption *sandbox_namespaces(const Cri__SandboxConfig *config);
 int sandbox_hostname(const Cri__SandboxConfig *config, char ret[static HOSTNAME_TEXT],
                      struct err *e);
-/* Gives the path of the first network configuration by name, if that is valid. It lies in the
- * arena. */
-int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e);
+/* Fails unless the pods' network has a valid configuration and all the plugins that it names. */
+int cni_check(const struct cri *cri, struct arena *a, struct err *e);
 
 /* Whether a container passes a filter. Empty ids and no labels let all pass. */
 bool container_matches(const struct container *c, const char *id, const char *sandbox_id,

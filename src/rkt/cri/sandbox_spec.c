@@ -7,6 +7,8 @@
 #include "rkt/appc/types.h"
 #include "rkt/cri/calls.h"
 #include "rkt/net/conf.h"
+#include "rkt/net/down.h"
+#include "rkt/net/exec.h"
 #include "rkt/net/files.h"
 #include "rkt/net/member.h"
 #include "rkt/pod/mutable.h"
@@ -64,9 +66,31 @@ static int find_conf(const struct cri_conf *conf, struct arena *a, const char **
     return r;
 }
 
-int cni_find_conf(const struct cri_conf *conf, struct arena *a, const char **ret, struct err *e)
+static const char *join_bin_dirs(const struct cri_conf *conf, struct arena *a)
 {
-    return find_conf(conf, a, ret, &(struct net_conf){0}, e);
+    const char *path = "";
+
+    for (char **dir = conf->cni_bin_dirs; dir && *dir && path; dir++)
+        path = text_printf(a, "%s%s%s", path, *path ? ":" : "", *dir);
+    return path ?: "";
+}
+
+int cni_check(const struct cri *cri, struct arena *a, struct err *e)
+{
+    cleanup_free char *own = xasprintf("%s/rkt-plugins", cri->rkt->libexec);
+    cleanup_free char *usual = net_plugin_path(cri->rkt->local_config, own);
+    cleanup_free char *path = xasprintf("%s:%s", join_bin_dirs(cri->conf, a), usual);
+    struct net_conf network = {0};
+    const char *file = NULL;
+    char program[PATH_MAX];
+    int r = find_conf(cri->conf, a, &file, &network, e);
+
+    for (size_t i = 0; r == 0 && i < network.nplugins; i++) {
+        r = cni_find(path, member_cstr(a, network.plugins[i], "type"), program, e);
+        if (r < 0)
+            err_wrap(e, r, "%s", file);
+    }
+    return r;
 }
 
 /* Many images rely on the two defaults, which containerd sets too. The request's own come later. */
@@ -227,7 +251,7 @@ static int cni_runtime_config(const struct net_conf *network, const Cri__Sandbox
 static int choose_network(const struct cri_conf *conf, const Cri__SandboxConfig *config,
                           struct arena *a, struct word_list *annotations, struct err *e)
 {
-    const char *file = NULL, *path = "";
+    const char *file = NULL;
     struct net_conf network = {0};
     struct slice runtime = SLICE_EMPTY;
     const int r = find_conf(conf, a, &file, &network, e)
@@ -235,10 +259,8 @@ static int choose_network(const struct cri_conf *conf, const Cri__SandboxConfig 
 
     if (r < 0)
         return r;
-    for (char **dir = conf->cni_bin_dirs; dir && *dir && path; dir++)
-        path = text_printf(a, "%s%s%s", path, *path ? ":" : "", *dir);
     word_add(annotations, MUTABLE_CNI_CONF "=%s", file);
-    word_add(annotations, MUTABLE_CNI_PATH "=%s", path ?: "");
+    word_add(annotations, MUTABLE_CNI_PATH "=%s", join_bin_dirs(conf, a));
     word_add(annotations, MUTABLE_CNI_RUNTIME "=%.*s", (int)runtime.n, (const char *)runtime.p);
     return 0;
 }

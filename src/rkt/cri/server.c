@@ -84,7 +84,7 @@ static void on_status(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     runtime.type = pb_text("RuntimeReady");
     runtime.status = true;
     network.type = pb_text("NetworkReady");
-    network.status = cni_find_conf(cri->conf, a, &(const char *){0}, &e) == 0;
+    network.status = cni_check(cri, a, &e) == 0;
     network.reason = pb_text(network.status ? "" : "NetworkPluginNotReady");
     network.message = e.msg;
     status.conditions = (Cri__Condition *[]){&runtime, &network};

@@ -98,8 +98,10 @@ static int add_gateway(struct plugin_call *c, int fd, const struct iface *bridge
         if (gateway->ip.family == AF_INET6 && !cidr_contains(&o.v[i], &gateway->ip))
             continue; /* several are usual there */
         if (!member_bool(c->conf, "forceAddress", false))
-            return err_set(e, ERR_CONFIG, "\"%s\" already has an IP address different from %s",
-                           bridge->name, cidr_text(gateway, text));
+            return err_set(e, ERR_CONFIG,
+                           "\"%s\" already has an IP address different from %s; if no pod or "
+                           "container uses it any more, run `ip link delete %s`",
+                           bridge->name, cidr_text(gateway, text), bridge->name);
         r = iface_remove_address(fd, bridge->index, &o.v[i]);
         if (r < 0)
             return err_set(e, r, "remove an address of %s", bridge->name);
