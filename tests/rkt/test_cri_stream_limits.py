@@ -6,6 +6,7 @@ import resource
 import select
 import socket
 import struct
+import time
 import urllib.parse
 
 import pytest
@@ -154,6 +155,15 @@ def test_a_client_that_hangs_does_not_keep_its_pod(node):
         client.read("stdout", b"started")
         node.cri.RemovePodSandbox(id=node.sandbox)
         assert json.loads(client.finish()["error"])["details"]["causes"][0]["message"] == "137"
+
+
+def test_commands_that_are_given_up_while_they_start_do_not_keep_their_pod(node):
+    """The tests' process adopts orphans and reaps none, like the first process of some containers."""
+    for i in range(60):
+        with node.exec(WebSocket, "exec sleep 1000"):
+            time.sleep(i / 10000)
+    node.cri.RemovePodSandbox(id=node.sandbox)
+    assert not node.cri.ListPodSandbox().items
 
 
 def test_a_connection_that_takes_no_input_is_reset(node, client, listener):

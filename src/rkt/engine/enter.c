@@ -161,8 +161,8 @@ static bool on_signal(struct host *h, pid_t pid, int *status)
     return ended == pid;
 }
 
-/* Stopping an app kills the command together with its parent. The app's PID namespace cannot end
- * until the command is reaped, and our own ancestors may never do that. */
+/* The command's parent dies first if the app is stopped, or if a signal comes during the start. The
+ * PID namespace cannot end until the command is reaped, and our ancestors may never do that. */
 static void reap_orphan(void)
 {
     for (int ms = 0; ms < ORPHAN_WAIT_MS && waitpid(-1, NULL, WNOHANG) >= 0; ms++)
@@ -185,10 +185,11 @@ static int attend(struct host *h, pid_t pid)
         console_step(&h->console);
         ended = fds[0].revents && on_signal(h, pid, &status);
     }
-    if (WIFSIGNALED(status))
+    const int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    if (code > 128)
         reap_orphan();
     console_finish(&h->console);
-    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    return code;
 }
 
 /* The pod's folder has its name. */
