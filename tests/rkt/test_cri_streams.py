@@ -283,7 +283,8 @@ def test_port_forward_falls_back_to_ipv6(node):
 def test_port_forward_reaches_the_pods_own_loopback(node, listener):
     cri, port = node.cri, listener.getsockname()[1]
     cri.cni.mkdir(exist_ok=True)
-    (cri.cni / "lo.conf").write_text(json.dumps(dict(cniVersion="0.4.0", name="lo", type="loopback")))
+    # A file with only one such plugin does not count as a network.
+    (cri.cni / "lo.conflist").write_text(json.dumps(dict(cniVersion="0.4.0", name="lo", plugins=[dict(type="loopback")] * 2)))
     sandbox = cri.sandbox(namespaces=dict(network=POD))
     container = cri.start(sandbox, f"httpd -p 127.0.0.1:{port} -h /etc && echo listening && exec sleep 1000")
     until(lambda: cri.output(container))
