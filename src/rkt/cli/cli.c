@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/stat.h>
 
 #include "base/utf8.h"
 #include "rkt/appc/stopping.h"
