@@ -135,6 +135,8 @@ def test_the_keys_of_a_seccomp_profile_go_by_any_case(rkt, cri):
     for wrong in "ENOSPC", 65536:
         with pytest.raises(grpc.RpcError, match="errnoRet: expected a number"):
             run(errnoRet=wrong)
+    with pytest.raises(grpc.RpcError, match="is not the name of a system call"):
+        run(Names=["mkdir "])
 
 
 def test_each_plugin_gets_the_capabilities_that_it_names(rkt, networked):

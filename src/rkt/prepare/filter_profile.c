@@ -12,6 +12,7 @@
 #include "rkt/prepare/filter_head.h"
 #include "wire/json/go_member.h"
 
+#define CALL_CHARS   "abcdefghijklmnopqrstuvwxyz0123456789_"
 #define SYSCALL_ARGS 6
 #define ERRNO_MAX    4094 /* libseccomp takes no more. */
 
@@ -129,7 +130,8 @@ static void weigh(const struct profile *p, const struct json *conditions, size_t
         counts[kernel_is_at_least(kernel)]++;
 }
 
-/* A call that this libseccomp does not know gets the default action, as with runc. Comparisons of
+/* A call that this libseccomp does not know gets the default action, as with runc. But a name
+ * that no call can have must not leave allowed what a rule was to refuse. Comparisons of
  * one argument are alternatives, so each of them is a rule. */
 static int add_call(const struct profile *p, uint32_t action, struct slice name,
                     const struct scmp_arg_cmp *args, unsigned n)
@@ -139,6 +141,8 @@ static int add_call(const struct profile *p, uint32_t action, struct slice name,
     unsigned seen = 0, each = n;
     int r = 0;
 
+    if (action != SCMP_ACT_ALLOW && text[strspn(text, CALL_CHARS)])
+        return err_say(p->e, ERR_CONFIG, "\"%.64s\" is not the name of a system call", text);
     if (number == __NR_SCMP_ERROR)
         return 0;
     for (unsigned i = 0; i < n; seen |= 1U << args[i++].arg)
