@@ -41,7 +41,8 @@ KUBELET = dict(
     apiVersion="kubelet.config.k8s.io/v1beta1", kind="KubeletConfiguration", cgroupDriver="cgroupfs", cgroupRoot="/pods",
     resolvConf="", clusterDomain="cluster.local", authorization=dict(mode="AlwaysAllow"), oomScoreAdj=0,
     failSwapOn=False, imageGCHighThresholdPercent=100, evictionHard={"memory.available": "100Mi", "nodefs.available": "1Mi"},
-    containerLogMaxSize="100Ki", containerLogMonitorInterval="3s", syncFrequency="10s", volumePluginDir="/var/lib/plugins")
+    containerLogMaxSize="100Ki", containerLogMonitorInterval="3s", syncFrequency="10s", volumeStatsAggPeriod="5s",
+    volumePluginDir="/var/lib/plugins")
 
 
 def container(script=WAITS, name="main", **fields):

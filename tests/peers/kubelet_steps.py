@@ -237,7 +237,9 @@ def statistics(c):
         with contextlib.suppress(LookupError, StopIteration):
             found = next(one for one in summary["pods"] if one["podRef"]["name"] == "stats")
             main = found["containers"][0]
-            if main["rootfs"]["usedBytes"] >= 2000000 and main["cpu"]["usageCoreNanoSeconds"] and "usageNanoCores" in main["cpu"]:
+            # kubelet measures volumes by a timer of its own.
+            if found["volume"] and main["rootfs"]["usedBytes"] >= 2000000 and main["cpu"]["usageCoreNanoSeconds"] \
+                    and "usageNanoCores" in main["cpu"]:
                 return summary["node"], found, main
     node, found, main = c.node.until(measured, 3)
     assert 0 < main["memory"]["workingSetBytes"] < 64 << 20 and node["runtime"]["imageFs"]["usedBytes"] > 0

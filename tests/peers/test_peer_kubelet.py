@@ -14,7 +14,7 @@ from originals import original, release
 
 pytestmark = pytest.mark.slow
 STEPS = PARALLEL | SERIAL
-CRITEST_PASSES = 97  # The others of its 113 need AppArmor, SELinux or an image of the internet.
+CRITEST_PASSES = 98  # Of the others of its 113, nine need AppArmor, five are benchmarks, and one needs an image of the internet.
 
 
 def need_node(*programs):
