@@ -15,6 +15,7 @@ from harness.h2raw import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOA
                            PREFACE, PRIORITY, PUSH_PROMISE, RST_STREAM, SETTINGS, WINDOW_UPDATE, Peer,
                            frame, grpc_headers, grpc_message, hpack)
 from harness.marks import OURS, needs_ours
+from harness.wait import PATIENCE_S
 
 PUT, RANGE = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"
 WATCH = "/etcdserverpb.Watch/Watch"
@@ -315,7 +316,7 @@ def test_vanished_connections_are_forgotten(shared):
         for p in peers:
             p.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
             p.close()  # reset, not a polite end
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while open_files(shared) > before + 5:
         assert time.monotonic() < deadline, f"{open_files(shared)} open files, {before} before"
         time.sleep(0.1)

@@ -14,6 +14,7 @@ import pytest
 from harness.api import refused
 from harness.cluster import Cluster, eventually
 from harness.ctl import our_etcdctl
+from harness.wait import PATIENCE_S
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +75,7 @@ def test_metrics_tell_of_each_other_member(three):
         text = urllib.request.urlopen(leader.url + "/metrics", timeout=5).read().decode()
         return next(float(line[len(want):]) for line in text.splitlines() if line.startswith(want))
 
-    deadline = time.monotonic() + 15
+    deadline = time.monotonic() + PATIENCE_S
     for peer in ids:
         assert value("etcd_network_active_peers", Remote=peer, Local=own) == 1
         assert value("etcd_network_peer_sent_bytes_total", To=peer) > 0
@@ -139,7 +140,7 @@ def test_a_member_whose_disk_has_stalled_still_speaks():
         with c[0].stalled("snap/db"):
             time.sleep(0.7)  # a checkpoint has begun
             puts = [api.future("Put", timeout=60, key=b"k%d" % i, value=b"x" * 1_000_000) for i in range(40)]
-            deadline = time.monotonic() + 60
+            deadline = time.monotonic() + PATIENCE_S
             while sum(p.done() for p in puts) < 10 and time.monotonic() < deadline:
                 time.sleep(0.05)
             time.sleep(0.5)

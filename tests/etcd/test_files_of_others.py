@@ -10,6 +10,7 @@ import pytest
 from harness.ctl import Ctl, our_etcdctl
 from harness.marks import needs_ours, needs_peer
 from harness.server import etcd_binary, peer_binary
+from harness.wait import PATIENCE_S
 
 pytestmark = needs_ours
 
@@ -95,7 +96,7 @@ def test_a_real_directory_of_another_etcd_stays_and_its_keys_can_be_copied(new_s
     theirs.start()
     ours = new_server().start()
     mirror = Ctl(theirs, binary=our_etcdctl()).spawn("make-mirror", ours.target)
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + PATIENCE_S
     while ours.api.Range(key=b"service/49").count == 0 and time.monotonic() < deadline:
         time.sleep(0.02)
     mirror.kill()

@@ -12,6 +12,7 @@ from harness.api import refused
 from harness.ctl import Ctl
 from harness.marks import VERSION, needs_36, needs_ours
 from harness.server import etcd_binary, peer_binary, version_of
+from harness.wait import PATIENCE_S
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 
@@ -227,7 +228,7 @@ def test_auto_compaction_by_time(new_server):
     s = new_server(args=["--auto-compaction-mode=periodic", "--auto-compaction-retention=1s"]).start()
     for _ in range(10):
         s.api.Put(key=b"k", value=b"")
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while True:
         try:
             s.api.Range(key=b"k", revision=2)

@@ -6,6 +6,7 @@ import pytest
 
 from harness.api import op_del, op_put
 from harness.ctl import DEBIAN_ETCDCTL, Ctl, our_etcdctl
+from harness.wait import PATIENCE_S
 
 
 @pytest.fixture
@@ -28,7 +29,7 @@ def everything(server):
 
 
 def wait_for(server, expected):
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while everything(server) != expected:
         assert time.monotonic() < deadline, "the copy does not become like the source"
         time.sleep(0.02)

@@ -16,6 +16,7 @@ from harness.marks import OURS, needs_36, needs_ours
 from harness.pki import Pki, openssl
 from harness.ports import free_ports
 from harness.server import etcd_binary
+from harness.wait import PATIENCE_S
 
 
 @pytest.fixture(scope="module")
@@ -206,7 +207,7 @@ def test_certificates_are_reloaded_without_restart(new_server, pki, tmp_path):
             return dict(x[0] for x in handshake(s, pki)[0]["subject"])["commonName"]
         assert name() == "first"
         install("second")
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + PATIENCE_S
         while name() != "second":
             assert time.monotonic() < deadline, "the new certificate is not served"
             time.sleep(0.1)

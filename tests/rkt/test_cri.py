@@ -133,7 +133,7 @@ def test_wrong_requests_are_refused_and_leave_nothing(rkt, cri):
                          (dict(security=dict(apparmor=dict(profile_type=2))), "AppArmor"), (dict(stop_signal=99), "signal"),
                          (dict(mounts=[dict(host_path="/tmp", container_path="/proc/x")]), "/proc"),
                          (dict(mounts=[dict(host_path="/tmp", container_path="/x", recursive_read_only=True)]), "read-only"),
-                         (dict(devices=[dict(host_path="/tmp", container_path="/dev/x")]), "not a device"),
+                         (dict(devices=[dict(host_path=str(cri.logs), container_path="/dev/x")]), "not a device"),
                          (dict(resources=dict(unified=pairs(**{"../a.b": "1"}))), "CONTROLLER.FILE")]:
         with refused(StatusCode.INVALID_ARGUMENT, text):
             cri.create(sandbox, "true", **config)

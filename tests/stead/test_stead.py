@@ -12,6 +12,7 @@ import pytest
 from harness.api import ROOT, Api
 from harness.ports import free_ports, free_row
 from harness.server import etcd_binary, inherited_environment, scratch_dir
+from harness.wait import PATIENCE_S
 
 STEAD = os.environ.get("STEAD_BIN", str(pathlib.Path(etcd_binary()).parent / "stead"))
 if not os.access(STEAD, os.X_OK):
@@ -150,7 +151,7 @@ def test_services_do_not_outlive_a_killed_up(up):
     etcd, = up.children()
     up.process.kill()
     up.process.wait()
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while not gone(etcd):
         assert time.monotonic() < deadline, "etcd goes on without its supervisor"
         time.sleep(0.05)
@@ -235,7 +236,7 @@ def test_a_port_that_answers_is_not_enough(up):
     (up.dir / "bin/etcd").write_text("#!/bin/sh\nexec sleep 60\n")
     (up.dir / "bin/etcd").chmod(0o755)
     up.start()
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + PATIENCE_S
     while not up.children():
         assert time.monotonic() < deadline
         time.sleep(0.02)

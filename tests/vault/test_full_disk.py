@@ -7,6 +7,7 @@ import time
 import pytest
 
 from harness.disk import disk_of, fill_up
+from harness.wait import PATIENCE_S
 
 SIZE_MB = 24
 RECOVERY_S = 10
@@ -227,7 +228,7 @@ def test_a_removed_log_is_made_anew_at_sighup(fresh):
     assert not path.exists()
     rotated = len(entries(fresh.dir / "audit.log.1"))
     fresh.process.send_signal(signal.SIGHUP)
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + PATIENCE_S
     while not path.exists() and time.monotonic() < deadline:
         c.read("sys/mounts")
         time.sleep(0.02)

@@ -3,6 +3,8 @@ import time
 
 import pytest
 
+from harness.wait import PATIENCE_S
+
 
 def mounted(client):
     return set(client.must(client.read("sys/mounts"), 200).data)
@@ -192,7 +194,7 @@ def test_tokens_of_a_method_end_with_it(vault, root, name):
     token = token["client_token"]
     assert root.read("auth/token/lookup-self", by=token).status == 200
     root.must(root.delete(f"sys/auth/{name}"), 204)
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while root.read("auth/token/lookup-self", by=token).status != 403:
         assert time.monotonic() < deadline
         time.sleep(0.1)

@@ -12,6 +12,7 @@ import pytest
 
 from harness.reach import need_others_reach
 from harness.vault import b64
+from harness.wait import PATIENCE_S
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="reading another process's memory needs "
                                 "root")
@@ -189,7 +190,7 @@ def assert_the_search_finds(server):
             s = server.tls.context().wrap_socket(s, server_hostname="127.0.0.1")
         s.sendall(f"POST /v1/kv1/x HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{marker}"
                   .encode())
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + PATIENCE_S
         while not (found := found_in_memory(server.pid, {"marker": marker})):
             assert time.monotonic() < deadline, "the search itself finds nothing"
         assert "raw" in found[0]

@@ -12,7 +12,7 @@ import pytest
 
 from harness.ports import free_ports
 from harness.vault import b64, inherited_environment, vault_binary
-from harness.wait import lasts
+from harness.wait import PATIENCE_S, lasts
 
 
 def names(rows):
@@ -412,7 +412,7 @@ def test_the_command_line_prints_the_log(fresh):
                           env={**inherited_environment(), "VAULT_ADDR": fresh.url,
                                "VAULT_TOKEN": fresh.root_token}) as p:
         os.set_blocking(p.stdout.fileno(), False)
-        deadline = time.monotonic() + 15
+        deadline = time.monotonic() + PATIENCE_S
         line = ""
         while not line and time.monotonic() < deadline:
             fresh.client.read("nowhere/cli", by=t)  # denied, and logged
@@ -440,7 +440,7 @@ def test_listeners_are_bounded(fresh):
     assert refused.status == 503
     for one, _ in open_ones:
         one.close()
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + PATIENCE_S
     while listen(fresh)[1].status != 200:  # they are noticed to be gone
         assert time.monotonic() < deadline
 
