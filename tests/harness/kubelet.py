@@ -85,8 +85,10 @@ class Cluster:
         (node.dir / "kubelet.json").write_text(json.dumps(dict(
             KUBELET, containerRuntimeEndpoint=f"unix://{node.socket}", clusterDNS=[node.address],
             authentication=dict(x509=dict(clientCAFile=str(self.api.pki.ca))))))
-        # With another limit of connections, kube-proxy too would write a setting of the whole machine.
-        self.start(node, "kube-proxy", "--proxy-mode=iptables", "--cluster-cidr=10.244.0.0/16", "--conntrack-max-per-core=0", "--oom-score-adj=0")
+        # With another limit of connections, kube-proxy too would write a setting of the whole machine. The files for its
+        # timeouts are missing until the module nf_conntrack is loaded.
+        self.start(node, "kube-proxy", "--proxy-mode=iptables", "--cluster-cidr=10.244.0.0/16", "--oom-score-adj=0",
+                   "--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0")
         self.start(node, "kubelet", "--config=kubelet.json", f"--node-ip={node.address}")
         node.until(lambda: (found := self.get(f"/api/v1/nodes/{node.name}")) and not found["spec"].get("taints"))
 

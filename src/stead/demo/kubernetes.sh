@@ -183,8 +183,10 @@ scene_node() {
     say kubelet --config=kubelet.yaml ... '&'
     start kubelet --config=kubelet.yaml --kubeconfig=kubeconfig "--node-ip=$ADDRESS"
     say kube-proxy ... '&'
-    # With another limit of connections, kube-proxy would write a setting of the whole machine.
-    start kube-proxy --kubeconfig=kubeconfig --proxy-mode=iptables "--cluster-cidr=$PODS" --conntrack-max-per-core=0 --oom-score-adj=0
+    # With another limit of connections, kube-proxy would write a setting of the whole machine. The files
+    # for its timeouts are missing until the first firewall rule has loaded the module nf_conntrack.
+    start kube-proxy --kubeconfig=kubeconfig --proxy-mode=iptables "--cluster-cidr=$PODS" --oom-score-adj=0 \
+        --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0
     await "the node is ready" kubelet node_is_ready
     show kubectl get nodes -o custom-columns=NAME:.metadata.name,KUBELET:..kubeletVersion,RUNTIME:..containerRuntimeVersion
     check "its runtime is rkt" answer_has rkt://
