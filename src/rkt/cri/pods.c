@@ -151,6 +151,7 @@ static void drop_container(struct container *c)
 {
     list_del(&c->link);
     drop(c->status);
+    buf_deinit(&c->list_item);
     free(c);
 }
 
@@ -196,6 +197,7 @@ static int read_container(struct sandbox *s, const struct pod *p, const char *id
         list_add_tail(&s->containers, &c->link);
     }
     set_state(c->status = status, s, seen);
+    buf_deinit(&c->list_item);
     announce(c, before);
     drop(before);
     return 0;

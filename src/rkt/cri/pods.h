@@ -47,8 +47,9 @@ struct sandbox {
 struct container {
     struct list link;
     struct sandbox *sandbox;
-    char id[CONTAINER_ID_CHARS + 1];                       /* the app's name */
-    Cri__ContainerStatus *status;                          /* Its metadata is never NULL. */
+    char id[CONTAINER_ID_CHARS + 1]; /* the app's name */
+    Cri__ContainerStatus *status;    /* Its metadata is never NULL. */
+    struct buf list_item;            /* the status as ListContainers encodes it, or empty */
     uint64_t layer_bytes, layer_inodes, layer_measured_ns; /* of its writable layer */
 };
 

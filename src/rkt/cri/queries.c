@@ -104,30 +104,54 @@ static void on_list_sandboxes(struct grpc_call *c, const ProtobufCMessage *msg, 
     cri_reply_list(c, r, &list);
 }
 
+/* kubelet lists the containers every second, and they seldom change. */
+static int encode_once(struct container *c)
+{
+    const Cri__ContainerStatus *st = c->status;
+    Cri__Container item = CRI__CONTAINER__INIT;
+
+    if (c->list_item.n)
+        return 0;
+    item = (Cri__Container){item.base,    c->id,        c->sandbox->id,    st->metadata,
+                            st->image,    st->image_id, st->state,         st->created_at,
+                            st->n_labels, st->labels,   st->n_annotations, st->annotations,
+                            st->image_id};
+    buf_init(&c->list_item, LIST_BYTES_MAX);
+    const int r = cri_add_item(&c->list_item, &item.base);
+    if (r < 0)
+        buf_deinit(&c->list_item);
+    return r;
+}
+
 static void on_list_containers(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     static const Cri__ContainerFilter all = CRI__CONTAINER_FILTER__INIT;
     const Cri__ContainerFilter *f = ((const Cri__ListContainersRequest *)msg)->filter ?: &all;
     const struct cri *cri = grpc_call_app(c);
-    cleanup_buf struct buf list = {.max = LIST_BYTES_MAX};
-    Cri__Container item = CRI__CONTAINER__INIT;
+    size_t n = 0, bytes = 0;
     int r = 0;
 
     pods_each (s, cri->pods) {
+        sandbox_each (one, s)
+            n++;
+    }
+    cleanup_free struct slice *items = xcalloc(n + 1, sizeof *items);
+    n = 0;
+    pods_each (s, cri->pods) {
         sandbox_each (one, s) {
-            const Cri__ContainerStatus *st = one->status;
-            if ((f->state && f->state->state != (int32_t)st->state) ||
+            if ((f->state && f->state->state != (int32_t)one->status->state) ||
                 !container_matches(one, f->id, f->sandbox_id, f->label_selector,
                                    f->n_label_selector))
                 continue;
-            item = (Cri__Container){
-                item.base,         one->id,         s->id,          st->metadata, st->image,
-                st->image_id,      st->state,       st->created_at, st->n_labels, st->labels,
-                st->n_annotations, st->annotations, st->image_id};
-            r = r ?: cri_add_item(&list, &item.base);
+            r = r ?: encode_once(one);
+            items[n++] = buf_slice(&one->list_item);
+            bytes += one->list_item.n;
         }
     }
-    cri_reply_list(c, r, &list);
+    if (r < 0 || bytes > LIST_BYTES_MAX)
+        grpc_call_fail_too_large(c, LIST_BYTES_MAX);
+    else if (grpc_call_send_parts(c, items, n) == 0)
+        grpc_call_finish(c, GRPC_OK, NULL);
 }
 
 /* A sandbox's status and all that it points to, apart from what it borrows from the sandbox. */
