@@ -71,10 +71,10 @@ def up():
 
 
 def gone(pid):
+    """An orphan stays a zombie if an earlier test with pods has made this process a subreaper."""
     try:
-        os.kill(pid, 0)
-        return False
-    except ProcessLookupError:
+        return "\nState:\tZ" in pathlib.Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
         return True
 
 
