@@ -618,6 +618,14 @@ def test_members_judge_alike(version):
                 login(ours, "root").UserAdd(name="bob", password="p")
         add_user(root if version == "3.4" else login(ours, "root"), "bob", "WRITE", b"in/bob/")
         root = login(first, "root")  # The learner may have applied those changes before the leader has.
+
+        # Upstream's 3.5 sometimes refuses even root just after a change of users. Hash makes it commit its store.
+        def has_committed():
+            try:
+                return root.Hash()
+            except grpc.RpcError as error:
+                assert version and error.code() == DENIED[0], error
+        eventually(has_committed)
         root.Put(key=b"out", lease=root.LeaseGrant(ID=1, TTL=600).ID)
         for m, other in (first, ours), (ours, first):
             assert_guarded(m)
