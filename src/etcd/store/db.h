@@ -100,6 +100,9 @@ int db_checkpoint_sync(struct db *db,
 void db_checkpoint_end(struct db *db);
 /* As file_write_back, after each commit to a file that is synced only once it is complete. */
 int db_write_back(struct db *db);
+/* Unmaps the pages that the kernel has mapped along with a record that nobody reads again. All
+ * pointers stay valid. Only the thread that writes may call it. */
+void db_pages_release_around(struct db *db, const void *record);
 /* begin + sync + end, blocking. For start, stop, tests, tools. */
 int db_checkpoint(struct db *db, struct err *e);
 /* Puts and deletes since the last commit, and the bytes of their keys and values: when to

@@ -4,7 +4,8 @@
 #include "base/map_fault.h"
 #include "etcd/store/db_internal.h"
 
-#define RELEASE_BYTES (2u << 20) /* the most that the kernel maps for one touch */
+#define RELEASE_BYTES (2u << 20)   /* the most that the kernel maps for one touch */
+#define AROUND_BYTES  (256u << 10) /* LMDB writes at most this at once, so no folio is larger. */
 
 static uint64_t whole_steps(const struct db *db)
 {
@@ -33,6 +34,15 @@ void db_pages_release(struct db *db)
     uint64_t from = db->released_end - MIN(db->released_end, (uint64_t)RELEASE_BYTES);
     madvise((void *)(db->map + from), end - from, MADV_DONTNEED);
     db->released_end = end;
+}
+
+void db_pages_release_around(struct db *db, const void *record)
+{
+    const uintptr_t at = (uintptr_t)record - db->map;
+
+    /* A record of the open transaction lies outside the file's mapping. */
+    if (db->map && at < whole_steps(db))
+        madvise((void *)(db->map + at / AROUND_BYTES * AROUND_BYTES), AROUND_BYTES, MADV_DONTNEED);
 }
 
 void db_pages_release_all(struct db *db)

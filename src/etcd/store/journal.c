@@ -163,6 +163,7 @@ int journal_flush(struct journal *j, const struct table_reader *r, struct table_
             break;
         j->bytes -= payload.n;
         rc = table_del(r->db, sum, DB_JOURNAL, number, crc);
+        db_pages_release_around(r->db, payload.p);
     }
     return rc;
 }

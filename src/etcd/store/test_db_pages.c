@@ -146,12 +146,35 @@ static void history_that_nobody_reads_does_not_stay_resident(void **state)
     assert_uint_in_range(kb, 1, 10000);
 }
 
+static void deleting_the_journal_does_not_map_the_history_around_it(void **state)
+{
+    static uint8_t value[256];
+    struct store s;
+    char key[32];
+
+    store_new(&s);
+    mvcc_set_memtable_limit(s.m, 2u << 20);
+    for (int i = 1; i <= 200000; i++) {
+        snprintf(key, sizeof key, "key/%016d", i);
+        store_put(&s, slice_str(key), slice_of(value, sizeof value), 0);
+        arena_reset(&s.arena);
+        if (i % 2000 == 0)
+            store_checkpoint(&s);
+    }
+    const long kb = resident_kb(s.path), file_kb = (long)(db_size(s.db) >> 10);
+    store_free(&s);
+    if (kb <= 0)
+        skip(); /* An emulator does not report it. */
+    assert_uint_in_range(kb, 1, file_kb / 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bounds_that_a_write_would_follow_are_looked_at),
         cmocka_unit_test(what_has_two_owners_is_found),
         cmocka_unit_test(history_that_nobody_reads_does_not_stay_resident),
+        cmocka_unit_test(deleting_the_journal_does_not_map_the_history_around_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
