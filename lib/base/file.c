@@ -1,6 +1,7 @@
 #include "base/file.h"
 
 #include <dirent.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <time.h>
@@ -8,6 +9,9 @@
 #define READ_STEP    (64 << 10)
 #define DEPTH_MAX    64 /* folders in folders that are open at once while they are emptied */
 #define TMP_NAME_MAX 4096
+/* A virtual disk discards so many bytes in about 3 ms. */
+#define TRUNCATE_STEP_BYTES ((off_t)4 << 20)
+
 #define LOCK_STEP_MS 10
 #define FDINFO_MAX   (1 << 20) /* a few lines, and one for each lock on the file */
 
@@ -55,6 +59,35 @@ int file_write_back(int fd)
     const int r = sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
 
     return r < 0 && (errno == EIO || errno == ENOSPC || errno == EDQUOT) ? -errno : 0;
+}
+
+void file_truncate_in_steps(int fd)
+{
+    struct stat st;
+    off_t size = fstat(fd, &st) == 0 ? st.st_size : 0;
+
+    while (size > 0) {
+        size = (size - 1) / TRUNCATE_STEP_BYTES * TRUNCATE_STEP_BYTES;
+        if (ftruncate(fd, size) < 0)
+            return;
+    }
+}
+
+/* Only the sole user of a file gets a write lease (fcntl(2)). Whoever opened the file during the
+ * lease would cause a signal, so one is chosen that is ignored by default. */
+static bool is_sole_user(int fd)
+{
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+           fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+void file_close_large(int fd)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) == 0 && st.st_nlink == 0 && is_sole_user(fd))
+        file_truncate_in_steps(fd);
+    close(fd);
 }
 
 int file_sync_dir(int dirfd, const char *path)

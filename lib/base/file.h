@@ -33,6 +33,13 @@ int file_write_fd(int fd, struct slice content);
  * syncs of other files. It makes nothing durable. Returns 0, or -EIO, -ENOSPC or -EDQUOT, which
  * that sync would not report again. */
 int file_write_back(int fd);
+/* Empties a file from its end, a few megabytes at a time. Freeing a large file at once can keep the
+ * disk from all syncs for a tenth of a second. It gives up at the first failure. */
+void file_truncate_in_steps(int fd);
+/* Closes a descriptor that is open for writing and has no duplicate. If that frees the file,
+ * because it has no name and is not open elsewhere, it is first emptied in steps. So the
+ * removal of its name has to be durable, unless the file is worthless after a crash. */
+void file_close_large(int fd);
 /* Makes the folder and its missing parents, each with this mode less the umask. One that is there
  * is good. */
 int file_make_dirs(int dirfd, const char *path, mode_t mode);

@@ -244,6 +244,29 @@ static void a_lock_is_waited_for(void **state)
     assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
+static void a_large_file_is_emptied_only_by_its_last_user(void **state)
+{
+    enum { NAME, READER, NOBODY };
+    const off_t size = (9 << 20) + 1;
+
+    for (int other = NAME; other <= NOBODY; other++) {
+        const int fd = openat(dir, "large", O_RDWR | O_CREAT, 0600);
+        cleanup_close int path = openat(dir, "large", O_PATH); /* This is no use of the file. */
+        cleanup_close int reader = openat(dir, "large", O_RDONLY);
+        struct stat st;
+
+        assert_int_equal(ftruncate(fd, size), 0);
+        if (other != READER)
+            close(take_fd(&reader));
+        if (other != NAME)
+            assert_int_equal(unlinkat(dir, "large", 0), 0);
+        file_close_large(fd);
+        assert_int_equal(fcntl(fd, F_GETFD), -1);
+        assert_int_equal(fstat(path, &st), 0);
+        assert_int_equal(st.st_size, other == NOBODY ? 0 : size);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +281,7 @@ int main(void)
         cmocka_unit_test(a_refused_file_is_reported_as_refused),
         cmocka_unit_test(removal_enters_no_mount),
         cmocka_unit_test(a_lock_is_waited_for),
+        cmocka_unit_test(a_large_file_is_emptied_only_by_its_last_user),
     };
     return cmocka_run_group_tests_name("file", tests, make_dir, remove_dir);
 }

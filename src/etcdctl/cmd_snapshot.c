@@ -17,6 +17,9 @@
 
 #define SUM_BYTES 32u /* SHA-256 of all before it, the end of every snapshot */
 
+/* One large sync at the end would hold up the log of a member on the same disk. */
+#define WRITE_BACK_BYTES (4u << 20)
+
 #define PROGRESS_NS        NS_PER_S /* until the first line of progress, and between two */
 #define REVISION_CHARS_MAX 64u
 #define EXPORT_CHARS_MAX   (4u * PATH_MAX) /* its line names three files */
@@ -74,6 +77,8 @@ static int receive_part(struct received *in, const Etcdserverpb__SnapshotRespons
     struct slice blob = slice_of(part->blob.data, part->blob.len);
     int r = file_write_fd(in->fd, blob);
 
+    if (r == 0 && in->bytes % WRITE_BACK_BYTES + blob.n >= WRITE_BACK_BYTES)
+        r = file_write_back(in->fd);
     in->remaining = part->remaining_bytes;
     in->bytes += blob.n;
     if (*part->version)

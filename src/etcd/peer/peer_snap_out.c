@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "base/crc32c.h"
+#include "base/file.h"
 #include "etcd/peer/peers_internal.h"
 
 #define TAKEN_MS        (5 * 60 * 1000) /* a receiver's disk may need that long for gigabytes */
@@ -44,9 +45,8 @@ int peers_snapshot_sum(int fd, uint64_t *ret)
 static void close_file(uv_work_t *work)
 {
     struct snap_out *s = container_of(work, struct snap_out, closing);
-    int r = ftruncate(s->fd, 0);
 
-    (void)r; /* then the last close does it */
+    file_truncate_in_steps(s->fd);
     close(s->fd);
 }
 

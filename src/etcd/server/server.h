@@ -301,7 +301,10 @@ void server_hand_over(struct server *s, void (*done)(void *ctx), void *ctx);
 /* The leader hands over to that voter. 0, ERR_NOT_LEADER, ERR_BAD_TRANSFEREE. */
 int server_move_leader(struct server *s, uint64_t to);
 
-/* Closes a large file without a name in a worker thread: its pages and blocks go with it. */
+/* Whether the disk has room to keep a replaced backend for a moment. If not, the next writes need
+ * its blocks at once. */
+bool server_may_free_later(const struct server *s);
+/* Takes the descriptor, and calls file_close_large in a worker thread. */
 void server_close_copy(struct server *s, int fd);
 /* Runs fn(arg) in a worker thread, then after(arg, result) on the loop, if set: hashing, copies,
  * checks. A few at a time, the others wait for their turn. */

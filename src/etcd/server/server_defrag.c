@@ -82,16 +82,6 @@ static bool is_overtaken(const struct server *s)
            (!db_defrag_running(s->db) && (failure == 0 || failure == ERR_STOPPED));
 }
 
-/* Closing it frees its blocks, which takes a while. On a disk that is nearly full, the next writes
- * need them at once. */
-static void close_old_file(struct server *s, int fd)
-{
-    if (db_has_free(s->db, 2 * db_size(s->db) + 8 * SPACE_HEADROOM) == 0)
-        server_close_copy(s, fd);
-    else
-        close(fd);
-}
-
 static void finish(struct quiet_wait *w)
 {
     struct defrag *d = container_of(w, struct defrag, quiet);
@@ -111,8 +101,10 @@ static void finish(struct quiet_wait *w)
     server_checkpoint_now(s);
     if (!d->failure)
         d->failure = db_defrag_finish(s->db, &old_fd, &d->err);
-    if (old_fd >= 0)
-        close_old_file(s, old_fd);
+    if (old_fd >= 0 && !d->failure && server_may_free_later(s))
+        server_close_copy(s, old_fd);
+    else if (old_fd >= 0)
+        close(old_fd);
     const int r = d->failure ? rewrite_in_one_go(s) : 0;
     server_reserve_space(s);
     end(s, r);

@@ -3,6 +3,8 @@
  * leaves one of the two (snapshot/install.h). */
 #include "etcd/server/server_internal.h"
 
+#include <fcntl.h>
+
 #include "base/log.h"
 #include "etcd/snapshot/install.h"
 
@@ -38,6 +40,9 @@ static void replace_store(struct server *s)
     int64_t last_rev = mvcc_revision(s->mvcc);
     uint64_t last_v2 = server_v2_index(s);
     struct err e = {0};
+    cleanup_free char *path = xasprintf("%s/db", s->snap_dir);
+    /* While the old file is open, replacing it frees no blocks on the event loop. */
+    const int old_fd = server_may_free_later(s) ? open(path, O_RDWR | O_CLOEXEC) : -1;
 
     server_close_store(s);
     int r = install_finish(s->snap_dir, s->incoming.snapshot.index, &e);
@@ -47,6 +52,8 @@ static void replace_store(struct server *s)
         r = server_open_store(s, &e);
     if (r < 0)
         server_die("the snapshot that was received cannot take the store's place", e.msg);
+    if (old_fd >= 0)
+        server_close_copy(s, old_fd);
     watch_hub_replace_store(s->watches, s->mvcc, last_rev);
     server_v2_replaced(s, last_v2);
     server_know_members(s);

@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "etcd/snapshot/install.h"
 #include "etcd/snapshot/snapshot.h"
@@ -37,7 +38,7 @@ static int receive_run(void *arg)
     struct received *x = arg;
     struct server *s = x->server;
     cleanup_free char *dir = NULL;
-    cleanup_close int fd = open(x->path, O_RDONLY | O_CLOEXEC);
+    const int fd = open(x->path, O_RDWR | O_CLOEXEC);
 
     if (fd < 0)
         return err_set(&x->err, -errno, "open '%s'", x->path);
@@ -45,6 +46,7 @@ static int receive_run(void *arg)
     int r = install_begin(s->snap_dir, &dir, &x->err);
     if (r == 0)
         r = snapshot_read(fd, x->v2, x->own.view ? &x->own : NULL, dir, NULL, &x->err);
+    file_close_large(fd);
     return r == 0 ? install_stage(s->snap_dir, x->meta.index, x->meta.term, &x->err) : r;
 }
 

@@ -78,7 +78,7 @@ static void linger(struct transfer *t)
 static void end(struct transfer *t, bool ok)
 {
     if (t->fd >= 0)
-        close(take_fd(&t->fd));
+        server_close_copy(t->server, take_fd(&t->fd));
     if (ok)
         linger(t);
     buf_shrink(&t->v2, 0);

@@ -1,6 +1,7 @@
 /* The store's upkeep: checkpoints, the log's spare segment, the background check. */
 #include "etcd/server/server_internal.h"
 
+#include "base/file.h"
 #include "base/log.h"
 
 /* --- work in other threads --- */
@@ -97,7 +98,13 @@ void server_offload_short(struct server *s, int (*fn)(void *arg),
 
 static int close_file(void *fd)
 {
-    return close((int)(intptr_t)fd);
+    file_close_large((int)(intptr_t)fd);
+    return 0;
+}
+
+bool server_may_free_later(const struct server *s)
+{
+    return db_has_free(s->db, 2 * db_size(s->db) + 8 * SPACE_HEADROOM) == 0;
 }
 
 void server_close_copy(struct server *s, int fd)

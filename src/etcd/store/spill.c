@@ -70,7 +70,7 @@ void spill_free(struct spill *s)
     if (s->map)
         munmap(s->map, s->file_bytes);
     if (s->fd >= 0)
-        close(s->fd);
+        file_close_large(s->fd);
     free(s->pairs);
     free(s->runs);
     free(s->dir);
