@@ -74,6 +74,8 @@ int journal_load(struct journal *j, const struct table_reader *r, const struct t
 {
     struct loading l = {.r = r, .t = ret};
     struct table_sum found = {0};
+
+    table_prefetch(r, DB_JOURNAL);
     const int rc =
         db_dbi(r->db, DB_JOURNAL) ? table_each(r, DB_JOURNAL, load_chunk, &l, &found) : 0;
 

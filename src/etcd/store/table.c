@@ -1,5 +1,7 @@
 #include "etcd/store/table.h"
 
+#include <sys/mman.h>
+
 #include <stdio.h>
 
 #include "base/crc32c.h"
@@ -133,6 +135,18 @@ static void close_cursor(MDB_cursor **c)
 {
     if (*c)
         mdb_cursor_close(*c);
+}
+
+void table_prefetch(const struct table_reader *r, enum db_table t)
+{
+    __attribute__((cleanup(close_cursor))) MDB_cursor *c = NULL;
+    const uintptr_t page = (uintptr_t)getpagesize();
+    MDB_val k, v;
+
+    if (!r->txn || !db_dbi(r->db, t) || mdb_cursor_open(r->txn, db_dbi(r->db, t), &c) != 0)
+        return;
+    while (mdb_cursor_get(c, &k, &v, MDB_NEXT) == 0)
+        madvise((uint8_t *)v.mv_data - (uintptr_t)v.mv_data % page, page, MADV_WILLNEED);
 }
 
 int table_each(const struct table_reader *r, enum db_table t,
