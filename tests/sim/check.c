@@ -80,6 +80,43 @@ void check_node(struct node *n)
     check_state(n);
 }
 
+struct probe {
+    struct read_wait wait;
+    struct node *node;
+    int64_t rev;
+};
+
+static void on_probe_read(struct read_wait *w, int code)
+{
+    cleanup_free struct probe *p = container_of(w, struct probe, wait);
+    const struct node *n = p->node;
+
+    if (code == 0 && mvcc_revision(n->server->mvcc) < p->rev)
+        life_fail(n->life, "%s reads at revision %" PRId64 " after %" PRId64 " was acknowledged",
+                  n->name, mvcc_revision(n->server->mvcc), p->rev);
+}
+
+static void on_probe(struct life *l, struct event *e)
+{
+    struct probe *p = take_ptr(&e->p);
+    int r = server_read(e->node->server, &p->wait);
+
+    if (r <= 0)
+        on_probe_read(&p->wait, r);
+    server_turn(e->node->server);
+}
+
+void check_visible(struct life *l, int64_t rev)
+{
+    for (struct node *n = l->nodes; n < l->nodes + NODES_MAX; n++) {
+        if (!n->up || n->left)
+            continue;
+        struct probe *p = xmalloc(sizeof *p);
+        *p = (struct probe){.wait.done = on_probe_read, .node = n, .rev = rev};
+        event_add(l, l->now, on_probe, n)->p = p;
+    }
+}
+
 static void compare_hash(struct node *n, const struct hash *h)
 {
     struct life *l = n->life;

@@ -276,6 +276,7 @@ static void on_question(struct life *l, struct event *e)
 struct sweep {
     struct life *life;
     size_t first; /* of its operations in the history, one a key */
+    int64_t rev;
 };
 
 static void on_sweep_heard(struct life *l, struct event *e)
@@ -284,6 +285,8 @@ static void on_sweep_heard(struct life *l, struct event *e)
 
     for (size_t i = 0; i < l->nkeys; i++)
         l->history[s->first + i].end = l->now;
+    check_visible(l, s->rev);
+    operators_swept(l, s->rev);
 }
 
 static void on_swept(void *ctx, int code, const ProtobufCMessage *response)
@@ -291,10 +294,12 @@ static void on_swept(void *ctx, int code, const ProtobufCMessage *response)
     struct sweep *s = ctx;
     struct life *l = s->life;
 
-    if (code < 0)
+    if (code < 0) {
         free(s);
-    else
-        event_add(l, l->now + between(l, 20, 500) * NS_PER_US, on_sweep_heard, NULL)->p = s;
+        return;
+    }
+    s->rev = ((const Etcdserverpb__DeleteRangeResponse *)response)->header->revision;
+    event_add(l, l->now + between(l, 20, 500) * NS_PER_US, on_sweep_heard, NULL)->p = s;
 }
 
 void clients_sweep(struct life *l, struct node *n)
@@ -302,7 +307,7 @@ void clients_sweep(struct life *l, struct node *n)
     Etcdserverpb__DeleteRangeRequest m = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     struct sweep *s = xcalloc(1, sizeof *s);
 
-    *s = (struct sweep){l, l->nhistory};
+    *s = (struct sweep){.life = l, .first = l->nhistory};
     l->history = grown(l->history, &l->history_cap, l->nhistory + l->nkeys, sizeof *l->history);
     /* Nobody is told which keys were there: to each, nothing is written. */
     for (uint32_t i = 0; i < l->nkeys; i++)
@@ -316,6 +321,7 @@ void clients_sweep(struct life *l, struct node *n)
                                                        .id = l->nhistory};
     m.key = bytes_of("key");
     m.range_end = bytes_of("kez");
+    m.prev_kv = chance(l, 500); /* Then another thread applies it, without a range tombstone. */
     if (propose_as_root(n->server, STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, &m.base, on_swept,
                         s) < 0)
         free(s);
@@ -378,7 +384,8 @@ static void next_operation(struct life *l, size_t client, uint64_t in_ns)
 void clients_start(struct life *l)
 {
     l->nclients = between(l, 2, CLIENTS_MAX);
-    l->nkeys = between(l, 1, 6);
+    /* Learners get ahead during large deletes, which need several keys. */
+    l->nkeys = between(l, l->weather.only_learners ? 5 : 1, 6);
     l->nkeys_v2 = l->weather.v2 ? between(l, 1, 3) : 0;
     for (size_t i = 0; i < l->nclients; i++) {
         l->clients[i].name = (uint32_t)++l->numbers;

@@ -83,6 +83,15 @@ static void renew(struct life *l, struct held_lease *h, struct node *n)
     stream_send(&h->stream, &m.base);
 }
 
+/* After half of a lease's time the leader stores what is left, so a late renewal needs the log. */
+static uint64_t renewal_interval_ns(struct life *l, const struct held_lease *h)
+{
+    uint64_t ttl_ns = (uint64_t)h->ttl_s * NS_PER_S;
+
+    return l->weather.late_renewals ? ttl_ns * between(l, 75, 98) / 100
+                                    : ttl_ns * 2 / between(l, 3, 20);
+}
+
 static void on_hold(struct life *l, struct event *e)
 {
     struct held_lease *h = &l->leases[e->a];
@@ -102,8 +111,7 @@ static void on_hold(struct life *l, struct event *e)
         ask->a = e->a;
         ask->b = l->now;
     }
-    event_add(l, l->now + (uint64_t)h->ttl_s * NS_PER_S * 2 / between(l, 3, 20), on_hold, NULL)->a =
-        e->a;
+    event_add(l, l->now + renewal_interval_ns(l, h), on_hold, NULL)->a = e->a;
 }
 
 /* Whose clock goes wrong by a thousandth may be early by that. */
@@ -112,6 +120,17 @@ static void check_over(struct life *l, const struct node *n, const struct held_l
     if (l->now + (uint64_t)h->ttl_s * NS_PER_S / 100 < h->safe_until)
         life_fail(l, "lease %" PRId64 " of %" PRId64 " s ended %.3f s early at %s", h->id, h->ttl_s,
                   (double)(h->safe_until - l->now) / 1e9, n->name);
+}
+
+/* The member is back at once, while the time that it has promised still runs. */
+static void on_renewal_crash(struct life *l, struct event *e)
+{
+    struct node *n = &l->nodes[e->a];
+
+    if (l->calm || !n->up || n->left)
+        return;
+    node_crash(n);
+    node_start(n);
 }
 
 static void hear(struct life *l, struct held_lease *h)
@@ -130,6 +149,8 @@ static void hear(struct life *l, struct held_lease *h)
             h->safe_until = MAX(h->safe_until, h->asked_at[0] + (uint64_t)r->ttl * NS_PER_S);
         memmove(h->asked_at, h->asked_at + 1, --h->nasked * sizeof *h->asked_at);
         l->counts->renewals++;
+        if (r->ttl && chance(l, l->weather.renewal_crash))
+            event_add(l, l->now, on_renewal_crash, NULL)->a = h->stream.node->place;
     }
 }
 

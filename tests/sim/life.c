@@ -153,6 +153,34 @@ static void draw_weather(struct life *l)
     w->stays_full = chance(l, 300);
     w->users = chance(l, 250);
     w->v2 = chance(l, 400);
+    w->lag = chance(l, 600) ? between(l, 300, 1000) : 0;
+    w->late_renewals = chance(l, 300);
+    w->renewal_crash = chance(l, 100) ? between(l, 1, 100) : 0;
+}
+
+/* Some code runs only in clusters of a certain size, where independent draws would rarely reach it.
+ * A lone voter has shortcuts for reads and leases. It takes five members to replace one while
+ * another lags. */
+static void fit_weather(struct life *l, size_t members)
+{
+    struct weather *w = &l->weather;
+
+    if (members == 1 && chance(l, 500)) {
+        w->only_learners = true;
+        w->change = between(l, 20, 80);
+        w->sweep = between(l, 20, 60);
+        /* A learner can overtake its leader only if disks are slower than the network. */
+        w->delay_ms = 1;
+        w->disk_us = between(l, 5000, 20000);
+    }
+    if (members == 1 && chance(l, 600)) {
+        w->late_renewals = true;
+        w->renewal_crash = between(l, 200, 600);
+    }
+    if (members >= 5 && !w->change && chance(l, 700)) {
+        w->replace = between(l, 10, 40);
+        w->lag = 1000;
+    }
 }
 
 static void set_cut(struct life *l, size_t from, size_t to, bool cut)
@@ -256,6 +284,7 @@ static void clear_up(struct life *l)
     heal_all(l);
     for (size_t i = 0; i < NODES_MAX; i++) {
         l->nodes[i].slowness = 1;
+        l->nodes[i].lags_until = 0;
         l->nodes[i].disk->full = false;
         l->nodes[i].disk->calls_left = 0;
     }
@@ -304,6 +333,7 @@ void life_run(struct life *l, uint64_t seconds)
     rng_seed(&l->rng, l->seed);
     draw_weather(l);
     size_t n = sizes[rng_below(&l->rng, ARRAY_LEN(sizes))];
+    fit_weather(l, n);
     if (file_make_dirs(AT_FDCWD, l->dir, 0700) < 0)
         life_fail(l, "the simulation cannot make %s", l->dir);
     for (size_t i = 0; i < NODES_MAX; i++) {

@@ -73,6 +73,7 @@ struct node {
     bool doomed; /* its removal was asked for, and may come about at any time */
     bool lost;   /* with its disk, for good */
     uint64_t paused_until;
+    uint64_t lags_until;      /* Raft messages to it are lost, but it still answers queries. */
     uint64_t busy_until;      /* it waits for its disk, and its clock is there already */
     uint64_t vote_term, vote; /* as it told others last */
     int64_t skew_ppm;
@@ -95,9 +96,11 @@ struct stream {
 struct weather {
     unsigned drop, duplicate, delay_ms, disk_us, stall;
     unsigned crash, stop, restart, pause, cut, heal, full;
-    unsigned power_cut; /* a crash at one of the next calls of the disk */
-    unsigned blackout;  /* of all machines */
-    unsigned fragile;   /* a crash, for each sync of a directory */
+    unsigned power_cut;     /* a crash at one of the next calls of the disk */
+    unsigned blackout;      /* of all machines */
+    unsigned fragile;       /* a crash, for each sync of a directory */
+    unsigned renewal_crash; /* a crash, for each renewal that a member acknowledges */
+    unsigned lag; /* a member lags, for each replacement and each compaction after a sweep */
     unsigned transfer, compact, change, replace, sweep, quota;
     unsigned storm;        /* that a machine or link is at risk at all */
     unsigned scapegoat;    /* that it is the first member, so that the others leave it behind */
@@ -106,6 +109,8 @@ struct weather {
     unsigned segment_bytes;
     bool copies_on_write; /* a full disk refuses writes to room that was reserved */
     bool stays_full;      /* a full disk stays so until the faults end */
+    bool only_learners;   /* new members are learners, and are never promoted */
+    bool late_renewals;   /* leases are renewed shortly before they expire */
     bool users;           /* authentication is switched on */
     bool v2;              /* clients use the v2 API too */
 };
@@ -314,6 +319,8 @@ void leases_start(struct life *l);
 
 /* operators.c */
 void operators_work(struct life *l);
+/* All keys of the clients were deleted at this revision. It may be compacted soon. */
+void operators_swept(struct life *l, int64_t rev);
 
 /* check_messages.c */
 void check_message(struct node *from, const struct raft_message *m);
@@ -321,6 +328,9 @@ void check_message(struct node *from, const struct raft_message *m);
 /* check.c */
 void check_node(struct node *n);
 void check_hash(struct node *n);
+/* A client has just been told of this revision. Starts a linearizable read at every member, which
+ * has to see it. */
+void check_visible(struct life *l, int64_t rev);
 /* At the end: whether all members have come to hold the same; must: else it is a failure. */
 bool check_equal(struct life *l, bool must);
 

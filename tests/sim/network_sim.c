@@ -159,7 +159,7 @@ static void send_one(struct peers *p, const struct raft_message *m)
 {
     struct life *l = p->node->life;
     struct node *to = network_node(l, m->to);
-    bool lost = network_loses(l, p->node, to);
+    bool lost = network_loses(l, p->node, to) || l->now < to->lags_until;
     /* The wire never repeats a message, and a proposal must not be: it would be done twice. */
     bool twice = !l->calm && m->type != RAFT_MSG_PROP && chance(l, l->weather.duplicate);
     unsigned copies = lost ? 0 : 1 + twice;

@@ -136,7 +136,8 @@ static void configure(struct node *n)
     n->conf.catchup_entries = between(l, 2, 20);
     n->conf.compaction_batch = between(l, 1, 50);
     n->conf.check_interval_ns = 20 * NS_PER_S;
-    n->conf.corrupt_check_ns = n->conf.compact_check_ns = 7 * NS_PER_S;
+    n->conf.corrupt_check_ns = 7 * NS_PER_S;
+    n->conf.compact_check_ns = between(l, 1, 4) * NS_PER_S;
 }
 
 static void on_ready(void *ctx)

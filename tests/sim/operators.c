@@ -6,6 +6,19 @@
 
 #define MENDING 150 /* the chance of what operators do in any weather */
 
+/* The member may miss what the operator does next, and answer its peers from the state before.
+ * Only one lags at a time, so that most clusters keep their majority. */
+static void lag_maybe(struct life *l, struct node *n)
+{
+    if (!n || l->calm || !chance(l, l->weather.lag))
+        return;
+    for (size_t i = 0; i < NODES_MAX; i++)
+        if (l->now < l->nodes[i].lags_until)
+            return;
+    life_trace(l, "%s lags", n->name);
+    n->lags_until = l->now + between(l, 1000, 8000) * NS_PER_MS;
+}
+
 static void on_compacted(void *ctx, int code, const ProtobufCMessage *response)
 {
     struct node *n = ctx;
@@ -13,15 +26,45 @@ static void on_compacted(void *ctx, int code, const ProtobufCMessage *response)
     n->life->counts->compactions += code == 0;
 }
 
-static void compact(struct life *l, struct node *n)
+static void compact_at(struct node *n, int64_t rev)
 {
     Etcdserverpb__CompactionRequest m = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    int64_t now = mvcc_revision(n->server->mvcc);
 
-    m.revision = (int64_t)between(l, (uint64_t)now / 2, (uint64_t)now);
+    m.revision = rev;
     if (m.revision > mvcc_compact_revision(n->server->mvcc))
         server_propose_msg(n->server, STEADPB__RAFT_REQUEST__REQUEST_COMPACTION, &m.base,
                            on_compacted, n, NULL);
+}
+
+static void compact(struct life *l, struct node *n)
+{
+    uint64_t now = (uint64_t)mvcc_revision(n->server->mvcc);
+
+    compact_at(n, (int64_t)between(l, now / 2, now));
+}
+
+/* e->a is the revision. If e->b is set, a follower may miss this compaction. */
+static void on_compact_swept(struct life *l, struct event *e)
+{
+    struct node *other = node_any(l);
+
+    if (e->b && other && other != e->node && !server_leads(other->server))
+        lag_maybe(l, other);
+    compact_at(e->node, (int64_t)e->a);
+    server_turn(e->node->server);
+}
+
+void operators_swept(struct life *l, int64_t rev)
+{
+    struct node *n = node_any(l);
+
+    if (!n || !l->weather.compact || chance(l, 300))
+        return;
+    /* The second compaction removes all that the first one kept, a special case for the hash. */
+    event_add(l, l->now, on_compact_swept, n)->a = (uint64_t)rev - 1;
+    struct event *e = event_add(l, l->now + between(l, 100, 700) * NS_PER_MS, on_compact_swept, n);
+    e->a = (uint64_t)rev;
+    e->b = true;
 }
 
 static void transfer(struct life *l, struct node *n)
@@ -103,6 +146,8 @@ static void change_member(struct life *l, struct node *at)
     struct member_change x = {.type = RAFT_ADD_VOTER, .member = {.peer_urls = urls}};
     const struct member *m = node_in(n, c);
 
+    if (m && l->weather.only_learners)
+        return;
     if (m) {
         x.member.id = m->id;
         x.promote = m->is_learner;
@@ -114,13 +159,21 @@ static void change_member(struct life *l, struct node *at)
             x.type = RAFT_REMOVE;
     } else if (!n->member) {
         x.member.id = member_id_make_joining(urls, 0); /* a late request adds nobody again */
-        x.member.is_learner = chance(l, 500);
+        x.member.is_learner = l->weather.only_learners || chance(l, 500);
         if (x.member.is_learner)
             x.type = RAFT_ADD_LEARNER;
     } else {
         return;
     }
     change(l, at, &x);
+}
+
+/* The member that a new one at the address of n will ask first for the list of members. */
+static struct node *first_asked(const struct node *n)
+{
+    const struct member *m = server_cluster(n->server)->members;
+
+    return network_node(n->life, m[m->id == n->id].id);
 }
 
 /* A machine is lost with its disk, in a cluster that can bear it. */
@@ -133,6 +186,7 @@ static void lose_machine(struct life *l, struct node *n)
             !(l->nodes[i].up && l->nodes[i].server->readiness.state == READINESS_READY))
             return;
     life_trace(l, "%s is lost for good", n->name);
+    lag_maybe(l, first_asked(n));
     node_crash(n);
     n->lost = true;
     l->replacing = n;
