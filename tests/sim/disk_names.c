@@ -11,7 +11,7 @@
 struct name {
     struct name *next;
     ino_t dir, file;
-    int fd;      /* keeps what is removed */
+    int fd;      /* Keeps what is removed; with O_PATH, so file_close_large still empties it. */
     bool undone; /* by the crash: whatever happened to the name since */
     char *text;
 };
@@ -31,7 +31,7 @@ static struct name *list_names(struct disk *d, int dirfd)
 
     for (int i = 0; i < n; i++) {
         struct name *x = xmalloc(sizeof *x);
-        int fd = openat(dirfd, found[i]->d_name, O_RDONLY | O_CLOEXEC);
+        int fd = openat(dirfd, found[i]->d_name, O_PATH | O_CLOEXEC);
         if (fd < 0)
             life_fail(d->life, "the simulation cannot open %s: %s", found[i]->d_name,
                       strerror(errno));
@@ -107,10 +107,14 @@ static void copy(struct disk *d, struct disk *next, const struct name *x, const 
 
     if (access(to, F_OK) == 0 || fstat(x->fd, &st) < 0)
         return;
+    cleanup_free char *from = xasprintf("/proc/self/fd/%d", x->fd);
+    cleanup_close int fd = open(from, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        life_fail(d->life, "the simulation cannot open %s: %s", x->text, strerror(errno));
     if (S_ISDIR(st.st_mode))
-        copy_dir(d, next, x->fd, to);
+        copy_dir(d, next, fd, to);
     else
-        disk_copy_file(d, next, x->fd, to);
+        disk_copy_file(d, next, fd, to);
 }
 
 static void copy_dir(struct disk *d, struct disk *next, int dirfd, const char *to)
