@@ -160,7 +160,7 @@ static void draw_weather(struct life *l)
 
 /* Some code runs only in clusters of a certain size, where independent draws would rarely reach it.
  * A lone voter has shortcuts for reads and leases. It takes five members to replace one while
- * another lags. */
+ * another lags, and three to leave one so far behind that it needs a snapshot. */
 static void fit_weather(struct life *l, size_t members)
 {
     struct weather *w = &l->weather;
@@ -180,6 +180,13 @@ static void fit_weather(struct life *l, size_t members)
     if (members >= 5 && !w->change && chance(l, 700)) {
         w->replace = between(l, 10, 40);
         w->lag = 1000;
+    }
+    if (members >= 3 && chance(l, 450))
+        w->aimed_at = chance(l, 700) ? STAGE_CUTTING : STAGE_INSTALLED;
+    if (w->aimed_at == STAGE_CUTTING) {
+        w->full = between(l, 10, 40);
+        w->copies_on_write = false;
+        w->segment_bytes = 16384;
     }
 }
 

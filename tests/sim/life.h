@@ -58,6 +58,13 @@ struct disk {
 /* machine_sim.c */
 struct box;
 
+/* snapshot_faults.c */
+enum snapshot_stage {
+    STAGE_NONE,
+    STAGE_CUTTING,   /* A follower with a full disk is about to cut its whole log. */
+    STAGE_INSTALLED, /* Its log holds nothing after a snapshot that it has received. */
+};
+
 struct node {
     struct life *life;
     size_t place;
@@ -73,9 +80,12 @@ struct node {
     bool doomed; /* its removal was asked for, and may come about at any time */
     bool lost;   /* with its disk, for good */
     uint64_t paused_until;
-    uint64_t lags_until;      /* Raft messages to it are lost, but it still answers queries. */
-    uint64_t busy_until;      /* it waits for its disk, and its clock is there already */
-    uint64_t vote_term, vote; /* as it told others last */
+    uint64_t lags_until;       /* Raft messages to it are lost, but it still answers queries. */
+    uint64_t busy_until;       /* it waits for its disk, and its clock is there already */
+    uint64_t vote_term, vote;  /* as it told others last */
+    uint64_t holds_jobs_until; /* Jobs begun before then wait for the snapshot after its lag. */
+    unsigned queries_to_lose;  /* So many of its next queries are lost. */
+    enum snapshot_stage stage;
     int64_t skew_ppm;
     uint64_t skew_ns, wall_ns, slowness;
     struct etcd_conf conf;
@@ -107,6 +117,7 @@ struct weather {
     unsigned changes_left; /* so that lives end with any set of members */
     unsigned think_ms;     /* of clients between two operations, at most */
     unsigned segment_bytes;
+    enum snapshot_stage aimed_at;
     bool copies_on_write; /* a full disk refuses writes to room that was reserved */
     bool stays_full;      /* a full disk stays so until the faults end */
     bool only_learners;   /* new members are learners, and are never promoted */
@@ -321,6 +332,9 @@ void leases_start(struct life *l);
 void operators_work(struct life *l);
 /* All keys of the clients were deleted at this revision. It may be compacted soon. */
 void operators_swept(struct life *l, int64_t rev);
+
+/* snapshot_faults.c: called after each event of a member that is up. */
+void snapshot_faults_step(struct node *n);
 
 /* check_messages.c */
 void check_message(struct node *from, const struct raft_message *m);

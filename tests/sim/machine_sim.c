@@ -7,6 +7,7 @@ struct job {
     struct list link;
     struct box *box;
     struct work *work;
+    uint64_t held_until; /* It waits so long, unless a snapshot is accepted first. */
     bool ran;
 };
 
@@ -123,6 +124,10 @@ static void on_run(struct life *l, struct event *e)
 
     if (!j)
         return;
+    if (!l->calm && l->now < j->held_until && !server_is_installing(e->node->server)) {
+        event_add(l, l->now + between(l, 1, 100) * NS_PER_MS, on_run, e->node)->a = e->a;
+        return;
+    }
     if (!j->ran)
         run_job(j);
     event_add(l, l->now + between(l, 1, 200) * NS_PER_US, on_done, e->node)->a = e->a;
@@ -144,6 +149,8 @@ static void work(struct machine *m, struct work *w, enum work_kind kind)
 
     j->box = b;
     j->work = w;
+    if (b->life->now < b->node->holds_jobs_until)
+        j->held_until = b->node->lags_until + 3 * NS_PER_S;
     list_add_tail(&b->jobs, &j->link);
     event_add(b->life, b->life->now + takes_ns(b), on_run, b->node)->a = (uintptr_t)&j->link;
 }

@@ -169,8 +169,10 @@ void node_do(struct event *e, void (*run)(struct life *l, struct event *e))
     run(n->life, e);
     disk_use(NULL);
     n->disk->power_cut = NULL;
-    if (n->up)
-        check_node(n);
+    if (!n->up)
+        return;
+    check_node(n);
+    snapshot_faults_step(n);
 }
 
 /* A first member may be removed before it has ever started. If it was not, it does not come back,

@@ -75,7 +75,9 @@ struct peers_question *question_ask(struct node *from, uint64_t id, const char *
                                              .path = copy_of(slice_str(path)),
                                              .body = copy_of(body)},
                                  .exchange = {.ops = &ops, .req = &q->request}};
-    if (!network_loses(l, from, q->to))
+    if (from->queries_to_lose && !l->calm)
+        from->queries_to_lose--;
+    else if (!network_loses(l, from, q->to))
         event_add(l, node_now(from) + network_delay_ns(l), on_asked, q->to)->a = (uintptr_t)q;
     event_add(l, node_now(from) + timeout_ms * NS_PER_MS, on_end, from)->a = (uintptr_t)q;
     return q;
