@@ -55,6 +55,9 @@ struct batch {
     struct buf frame;
     uint64_t last_index, last_term;
     size_t written_bytes; /* of its entries, as counted when they were proposed */
+    /* It holds something that raft has asked to persist. If a batch that only cuts the log were
+     * reported, raft would take that for the vote in the next batch. */
+    bool awaited;
 };
 
 struct log_place {

@@ -48,6 +48,7 @@ static struct batch *new_batch(struct server *s)
         list_del(&b->link);
         b->last_index = b->last_term = 0;
         b->written_bytes = 0;
+        b->awaited = false;
     }
     b->job = (struct log_job){.frame = &b->frame};
     wal_frame_begin(&b->frame);
@@ -74,11 +75,12 @@ static struct batch *gather_entry(struct server *s, const struct raft_entry *e)
     }
     b->last_index = s->log.last = e->index;
     b->last_term = e->term;
+    b->awaited = true;
     b->written_bytes += e->data.n + PROPOSE_OVERHEAD;
     return b;
 }
 
-static void gather_hard_state(struct server *s)
+static struct batch *gather_hard_state(struct server *s)
 {
     struct batch *b = gathering(s);
     struct raft_hard_state hs = s->log.hard_state;
@@ -90,6 +92,7 @@ static void gather_hard_state(struct server *s)
         b = new_batch(s), (void)wal_frame_hard_state(&b->frame, &hs);
     s->log.hard_state_dirty = false;
     s->log.commit = hs.commit;
+    return b;
 }
 
 /* The log is cut behind the snapshot mark: everything up to it is durable in the store. */
@@ -148,7 +151,7 @@ static void drain_ready(struct server *s)
         if (rd.snapshot)
             server_install(s, rd.snapshot);
         if (s->log.hard_state_dirty && (rd.must_sync || rd.nentries))
-            gather_hard_state(s);
+            gather_hard_state(s)->awaited = true;
         for (size_t i = 0; i < rd.nentries; i++)
             gather_entry(s, &rd.entries[i]);
         if (rd.nentries) {
@@ -187,7 +190,8 @@ static void batch_written(struct server *s, struct batch *b)
     histogram_observe_ns(&s->metrics.wal_fsync, b->job.sync_ns);
     s->log.last_sync_ns = b->job.duration_ns;
     s->stats.wal_bytes += b->frame.n;
-    raft_persisted(s->raft, b->last_index, b->last_term);
+    if (b->awaited)
+        raft_persisted(s->raft, b->last_index, b->last_term);
     if (b->job.release_index)
         raft_compacted(s->raft, b->job.release_index);
     buf_shrink(&b->frame, FRAME_BUF_KEEP);
