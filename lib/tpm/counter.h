@@ -1,0 +1,25 @@
+/*
+ * counter: a number in a TPM's non-volatile memory that never goes back, not even when its index is
+ * deleted and defined again (TPM 2.0 Library part 1, "NV Counter Index"). Increments wear the chip.
+ *
+ * All functions block, and return 0 or an error of device.h.
+ */
+#ifndef TPM_COUNTER_H
+#define TPM_COUNTER_H
+
+#include "tpm/attest.h"
+#include "tpm/device.h"
+
+/* Reads the counter, which is above 0, and first creates it if the index is free. Returns -EEXIST
+ * if the index holds something else. The other functions need a counter that has been read once. */
+int tpm_counter_read(struct tpm *t, uint32_t index, uint64_t *ret, struct err *e);
+int tpm_counter_increment(struct tpm *t, uint32_t index, struct err *e);
+/* Has the AK sign the value and a nonce of up to TPM_NONCE_MAX bytes (part 3, 31.16). The result is
+ * in the arena. */
+int tpm_counter_certify(struct tpm *t, struct arena *a, uint32_t index, struct slice nonce,
+                        struct tpm_signed *ret, struct err *e);
+
+/* Reads the TPM's own count of the machine's boots, which quotes also have (part 3, 29.1). */
+int tpm_reset_count(struct tpm *t, uint32_t *ret, struct err *e);
+
+#endif
