@@ -46,6 +46,7 @@ dep_qrencode = dependency('libqrencode')
 dep_systemd = dependency('libsystemd')
 dep_zlib = dependency('zlib')
 dep_sodium = dependency('libsodium')
+dep_tss2 = dependency('tss2-esys')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 if dep_cmocka.found() and dep_cmocka.version().version_compare('<2') # which has it by the older name alone
   dep_cmocka = declare_dependency(dependencies: dep_cmocka,

@@ -1,0 +1,129 @@
+#include "tpm/tcti.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "base/clock.h"
+
+/* A response begins with a tag of two bytes, its whole size and its code (part 1, 18.2). */
+#define HEADER_BYTES 10
+#define SIZE_OFFSET  2
+
+static int wait_readable(int fd, uint64_t deadline_ns)
+{
+    for (;;) {
+        uint64_t now_ns = clock_mono_ns(&clock_system);
+        int left_ms = now_ns < deadline_ns ? (int)((deadline_ns - now_ns) / NS_PER_MS) : 0;
+        int ready = poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, left_ms);
+
+        if (ready >= 0)
+            return ready ? 0 : -ETIMEDOUT;
+        if (errno != EINTR)
+            return -errno;
+    }
+}
+
+static int read_response(struct tpm_tcti *t)
+{
+    uint64_t deadline_ns = clock_mono_ns(&clock_system) + t->timeout_ms * NS_PER_MS;
+    size_t have = 0, size = HEADER_BYTES;
+
+    while (have < size) {
+        int r = wait_readable(t->fd, deadline_ns);
+
+        if (r < 0)
+            return r;
+        ssize_t n = read(t->fd, t->response + have, sizeof t->response - have);
+
+        if (n <= 0)
+            return n < 0 ? -errno : -ECONNRESET;
+        have += (size_t)n;
+        if (have >= HEADER_BYTES)
+            size = get_be32(t->response + SIZE_OFFSET);
+        if (size < have || size > sizeof t->response)
+            return -EPROTO;
+    }
+    t->response_size = size;
+    return 0;
+}
+
+/* A device takes a command in one write, and the empty buffer of a socket has room for one. */
+static int exchange(struct tpm_tcti *t, const uint8_t *command, size_t size)
+{
+    ssize_t n =
+        t->is_socket ? send(t->fd, command, size, MSG_NOSIGNAL) : write(t->fd, command, size);
+
+    if (n < 0)
+        return -errno;
+    return (size_t)n == size ? read_response(t) : -EIO;
+}
+
+static TSS2_RC transmit(TSS2_TCTI_CONTEXT *context, size_t size, const uint8_t *command)
+{
+    struct tpm_tcti *t = (struct tpm_tcti *)context;
+
+    if (!t->failure)
+        t->failure = exchange(t, command, size);
+    return t->failure ? TSS2_TCTI_RC_IO_ERROR : TSS2_RC_SUCCESS;
+}
+
+/* The library calls this without a buffer first, to learn the size. */
+static TSS2_RC receive(TSS2_TCTI_CONTEXT *context, size_t *size, uint8_t *response, int32_t timeout)
+{
+    const struct tpm_tcti *t = (struct tpm_tcti *)context;
+
+    if (response && *size < t->response_size)
+        return TSS2_TCTI_RC_INSUFFICIENT_BUFFER;
+    if (response)
+        memcpy(response, t->response, t->response_size);
+    *size = t->response_size;
+    return TSS2_RC_SUCCESS;
+}
+
+/* The queue of swtpm is short, so this waits for a place in it, which SO_SNDTIMEO limits. */
+static int connect_socket(struct tpm_tcti *t, const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct timeval limit = {t->timeout_ms / 1000, t->timeout_ms % 1000 * 1000L};
+
+    if (strlen(path) >= sizeof address.sun_path)
+        return -ENAMETOOLONG;
+    memcpy(address.sun_path, path, strlen(path) + 1);
+    t->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (t->fd < 0 || setsockopt(t->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) < 0)
+        return -errno;
+    if (TEMP_FAILURE_RETRY(connect(t->fd, (struct sockaddr *)&address, sizeof address)) < 0)
+        return errno == EAGAIN ? -ETIMEDOUT : -errno;
+    return 0;
+}
+
+int tpm_tcti_init(struct tpm_tcti *t, const char *path, unsigned timeout_ms)
+{
+    struct stat st;
+
+    assert(timeout_ms > 0 && timeout_ms <= INT_MAX);
+    *t = (struct tpm_tcti){
+        .common = {.version = 1, .transmit = transmit, .receive = receive},
+        .fd = -1,
+        .timeout_ms = timeout_ms,
+    };
+    if (stat(path, &st) < 0)
+        return -errno;
+    t->is_socket = S_ISSOCK(st.st_mode);
+    if (t->is_socket)
+        return connect_socket(t, path);
+    if (!S_ISCHR(st.st_mode))
+        return -ENOTTY;
+    t->fd = open(path, O_RDWR | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    return t->fd < 0 ? -errno : 0;
+}
+
+void tpm_tcti_deinit(struct tpm_tcti *t)
+{
+    if (t->fd >= 0)
+        close(take_fd(&t->fd));
+    explicit_bzero(t->response, sizeof t->response);
+}
