@@ -1,6 +1,6 @@
 /*
- * attest: verifies what a TPM has signed with its attestation key: quotes of PCRs, and the values of
- * NV counters (TPMS_ATTEST, TPM 2.0 Library part 2, 10.12). The module is pure.
+ * attest: verifies what a TPM has signed with its attestation key: quotes of PCRs, and the values
+ * of NV counters (TPMS_ATTEST, TPM 2.0 Library part 2, 10.12). The module is pure.
  *
  * A signature proves something only if the key is known to be an AK (public.h) of a real TPM.
  */
@@ -37,6 +37,7 @@ struct tpm_attest {
 /* Reads a quote of the SHA-256 bank or the certification of eight bytes, and verifies nothing.
  * Returns 0 or ERR_MALFORMED. */
 int tpm_attest_parse(struct slice message, struct tpm_attest *ret);
+bool tpm_attest_has_pcrs(const struct tpm_attest *quote, const struct tpm_pcrs *pcrs);
 
 /* Both check the signature, the type and the nonce, and return 0 or ERR_NOT_TRUSTED. */
 

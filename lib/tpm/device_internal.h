@@ -15,7 +15,7 @@
 #define ESYS_FUNCTIONS(X) \
     X(Initialize) X(Finalize) X(FlushContext) X(GetCapability) \
     X(TR_FromTPMPublic) X(TR_Close) X(TR_GetName) X(TRSess_SetAttributes) \
-    X(PCR_Read) X(PCR_Extend) X(Quote) X(ActivateCredential) \
+    X(ReadClock) X(PCR_Read) X(PCR_Extend) X(Quote) X(ActivateCredential) \
     X(CreatePrimary) X(Create) X(Load) X(LoadExternal) X(ReadPublic) X(Unseal) \
     X(StartAuthSession) X(PolicySecret) X(PolicyPCR) X(PolicyAuthorize) X(VerifySignature) \
     X(NV_DefineSpace) X(NV_ReadPublic) X(NV_Read) X(NV_Increment) X(NV_Certify)

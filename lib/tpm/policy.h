@@ -70,7 +70,8 @@ int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tp
 /* The same without a look at the signatures, for editing a policy. */
 int tpm_policy_read_unverified(struct arena *a, struct slice text, struct tpm_policy *ret,
                                struct err *e);
-/* Signs each release and then the whole. Returns 0, ERR_MALFORMED for an unfit key, or ERR_LIMIT. */
+/* Signs each release and then the whole. Returns 0, ERR_MALFORMED for an unfit key, or ERR_LIMIT.
+ */
 int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e);
 /* Gives the indented text of the file, followed by a NUL. Returns 0 or ERR_LIMIT. */
 int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *ret, struct err *e);

@@ -31,7 +31,8 @@ static inline struct slice tpm_public_slice(const struct tpm_public *area)
 
 /* Computes the name of a key or of an NV index from its public area (part 1, 16). */
 void tpm_public_name(struct slice area, uint8_t ret[static TPM_NAME_BYTES]);
-/* Returns 0 and a key that the caller frees, or ERR_NOT_TRUSTED if the area is not one for that use.
+/* Returns 0 and a key that the caller frees, or ERR_NOT_TRUSTED if the area is not one for that
+ * use.
  */
 int tpm_public_to_key(struct slice area, enum tpm_key_use use, EVP_PKEY **ret, struct err *e);
 /* Returns 0, or -EINVAL if the key's kind, size or exponent does not fit that use. */
