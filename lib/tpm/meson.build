@@ -4,11 +4,20 @@ lib_tpm = static_library('tpm',
   'ak.c',
   'attest.c',
   'counter.c',
+  'credential.c',
   'device.c',
+  'eventlog.c',
   'pcr.c',
+  'policy.c',
+  'policy_match.c',
+  'policy_read.c',
   'public.c',
   'tcti.c',
   include_directories: inc, dependencies: tpm_dependencies)
 dep_tpm = declare_dependency(link_with: lib_tpm, dependencies: tpm_dependencies)
 unit_tests += [['tpm', 'tpm_public', files('test_public.c'), dep_tpm]]
 fuzz_targets += [['tpm', 'tpm_attest', files('fuzz_attest.c'), dep_tpm]]
+foreach name : ['eventlog', 'policy']
+  unit_tests += [['tpm', 'tpm_' + name, files('test_' + name + '.c'), dep_tpm]]
+  fuzz_targets += [['tpm', 'tpm_' + name, files('fuzz_' + name + '.c'), dep_tpm]]
+endforeach

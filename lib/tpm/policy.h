@@ -12,7 +12,10 @@
 #include "base/err.h"
 #include "crypto/digest.h"
 #include "crypto/pkey.h"
+#include "tpm/eventlog.h"
 #include "tpm/pcr.h"
+
+#define TPM_POLICY_FORMAT "stead-trust-policy-1"
 
 /* A fleet's agent keeps these copies on each server. */
 #define TPM_POLICY_DIR      "/etc/stead/trust"
@@ -20,11 +23,15 @@
 #define TPM_POLICY_KEY_FILE TPM_POLICY_DIR "/policy-key.pem"
 
 /* A policy is one value in etcd. This holds 2000 machines and 30 releases of 100 events each. */
-#define TPM_POLICY_MAX (1024u * 1024)
+#define TPM_POLICY_MAX ((size_t)1024 * 1024)
 /* A parsed text takes at most 50 times its size. */
-#define TPM_POLICY_ARENA_MAX (64 * (size_t)TPM_POLICY_MAX)
+#define TPM_POLICY_ARENA_MAX (64 * TPM_POLICY_MAX)
 /* Bytes of a name or a description. Two of them fit into one message. */
-#define TPM_POLICY_TEXT_MAX 160
+#define TPM_POLICY_TEXT_MAX TPM_EVENT_DESCRIPTION_CHARS
+/* The PCRs that a release may name. 10 and 15 change while a machine runs, root can reset 16 and
+ * 23, and those between belong to a dynamic launch. */
+#define TPM_POLICY_PCRS      0x7bffu
+#define TPM_POLICY_PCRS_TEXT "0 to 9 and 11 to 14"
 
 /* One extension of a PCR. It explains a refusal, and never decides one. */
 struct tpm_measurement {
@@ -51,7 +58,7 @@ struct tpm_policy_machine {
 };
 
 struct tpm_policy {
-    int64_t serial;       /* From 1. A fleet takes only a higher one than it has. */
+    int64_t serial;       /* A fleet takes only a higher one than it has. */
     bool required;        /* The fleet gives certificates only to attested machines. */
     struct slice *ek_cas; /* Certificates in DER. */
     struct tpm_policy_machine *machines;
@@ -76,8 +83,10 @@ int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key
 /* Gives the indented text of the file, followed by a NUL. Returns 0 or ERR_LIMIT. */
 int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *ret, struct err *e);
 
-/* Returns the mask of the PCRs that any release names. */
-uint32_t tpm_policy_mask(const struct tpm_policy *p);
+/* Checks that a certificate in DER is for that endorsement key, and that one of ek_cas has issued
+ * it. Its dates do not count, because it cannot be renewed. Returns 0 or ERR_NOT_TRUSTED. */
+int tpm_policy_check_ek_cert(const struct tpm_policy *p, struct slice der,
+                             const uint8_t ek[SHA256_BYTES], struct err *e);
 /* Returns the entry for that endorsement key, or NULL. */
 struct tpm_policy_machine *tpm_policy_find_machine(const struct tpm_policy *p,
                                                    const uint8_t ek[SHA256_BYTES]);
@@ -86,5 +95,14 @@ struct tpm_policy_machine *tpm_policy_find_machine(const struct tpm_policy *p,
  * that nearest release, or NULL if the policy has none. */
 int tpm_policy_match(const struct tpm_policy *p, const struct tpm_pcrs *pcrs, int64_t now_s,
                      const struct tpm_release **ret, struct err *e);
+
+/* Gives the release those events of the log that have extended its PCRs. Returns 0 or ERR_LIMIT. */
+int tpm_release_set_events(struct arena *a, struct tpm_release *release,
+                           const struct tpm_eventlog *log, struct err *e);
+/* Returns the release's first event of that PCR behind `after`, or from the start if that is NULL.
+ * The result is NULL if there is none. */
+const struct tpm_measurement *tpm_release_next_event(const struct tpm_release *release,
+                                                     unsigned pcr,
+                                                     const struct tpm_measurement *after);
 
 #endif

@@ -1,0 +1,249 @@
+#include "tpm/eventlog.h"
+
+#include <stdio.h>
+
+#include "tpm/pcr.h"
+
+#define EV_NO_ACTION       3
+#define EV_EFI_HCRTM_EVENT 0x80000010
+#define HCRTM_LOCALITY     4
+#define ALGORITHMS_MAX     16 /* A TPM has at most this many banks. */
+
+static const struct {
+    uint16_t algorithm; /* TPM_ALG_ID */
+    enum digest digest;
+} banks[TPM_BANKS] = {
+    {0x04, DIGEST_SHA1}, {0x0b, DIGEST_SHA2_256}, {0x0c, DIGEST_SHA2_384}, {0x0d, DIGEST_SHA2_512}};
+
+/* After a failure, all that is taken is empty or zero. */
+struct reader {
+    struct slice rest;
+    bool failed;
+};
+
+static struct slice take(struct reader *r, uint64_t n)
+{
+    const struct slice all = r->rest;
+
+    r->failed |= n > all.n;
+    if (r->failed)
+        return SLICE_EMPTY;
+    r->rest = slice_skip(all, n);
+    return slice_of(all.p, n);
+}
+
+/* Unlike the TPM's own structures, a log is little-endian. */
+static uint32_t take_number(struct reader *r, size_t size)
+{
+    const struct slice bytes = take(r, size);
+    uint32_t value = 0;
+
+    for (size_t i = bytes.n; i--;)
+        value = value << 8 | bytes.p[i];
+    return value;
+}
+
+/* The algorithms that a log announces. The older format announces none. */
+struct algorithms {
+    uint32_t n, id[ALGORITHMS_MAX], size[ALGORITHMS_MAX];
+};
+
+/* TCG_EfiSpecIdEvent, 10.4.5.1 */
+static bool read_algorithms(struct slice data, struct algorithms *ret)
+{
+    struct reader r = {data};
+
+    take(&r, 24); /* The signature, the platform's class and the versions. */
+    ret->n = take_number(&r, 4);
+    if (ret->n == 0 || ret->n > ALGORITHMS_MAX)
+        return false;
+    for (size_t i = 0; i < ret->n; i++) {
+        ret->id[i] = take_number(&r, 2);
+        ret->size[i] = take_number(&r, 2);
+    }
+    return !r.failed;
+}
+
+static bool read_digest(struct reader *r, const struct algorithms *known, struct tpm_event *event)
+{
+    const uint32_t id = take_number(r, 2);
+    size_t i = 0;
+
+    while (i < known->n && known->id[i] != id)
+        i++;
+    if (i == known->n)
+        return false;
+    const struct slice digest = take(r, known->size[i]);
+    for (size_t bank = 0; bank < TPM_BANKS; bank++) {
+        if (banks[bank].algorithm != id)
+            continue;
+        if (event->digests[bank].n || digest.n != digest_bytes(banks[bank].digest))
+            return false;
+        event->digests[bank] = digest;
+    }
+    return !r->failed;
+}
+
+/* TCG_PCClientPCREvent, 10.2.1, or TCG_PCR_EVENT2, 10.2.2 */
+static bool read_event(struct reader *r, const struct algorithms *known, struct tpm_event *ret)
+{
+    ret->pcr = take_number(r, 4);
+    ret->type = take_number(r, 4);
+    if (known->n == 0)
+        ret->digests[TPM_BANK_SHA1] = take(r, digest_bytes(DIGEST_SHA1));
+    for (uint32_t left = known->n ? take_number(r, 4) : 0; left; left--)
+        if (!read_digest(r, known, ret))
+            return false;
+    ret->data = take(r, take_number(r, 4));
+    return !r->failed && (ret->pcr < TPM_PCR_COUNT || ret->type == EV_NO_ACTION);
+}
+
+/* TCG_EfiStartupLocalityEvent, 10.4.5.3 */
+static void note_locality(struct tpm_eventlog *log, const struct tpm_event *event)
+{
+    const struct slice signature = SLICE_LIT("StartupLocality\0");
+
+    if (event->type == EV_EFI_HCRTM_EVENT)
+        log->locality = HCRTM_LOCALITY;
+    if (event->type == EV_NO_ACTION && event->data.n > signature.n &&
+        slice_starts(event->data, signature))
+        log->locality = event->data.p[signature.n];
+}
+
+int tpm_eventlog_read(struct arena *a, struct slice bytes, struct tpm_eventlog *ret, struct err *e)
+{
+    struct tpm_event **end = &ret->first;
+    struct algorithms known = {0};
+    struct reader r = {bytes};
+
+    *ret = (struct tpm_eventlog){0};
+    while (r.rest.n) {
+        const size_t offset = bytes.n - r.rest.n;
+        struct tpm_event event = {0};
+        bool good = read_event(&r, &known, &event);
+        if (good && offset == 0 && event.type == EV_NO_ACTION &&
+            slice_starts(event.data, SLICE_LIT("Spec ID Event03\0")))
+            good = read_algorithms(event.data, &known);
+        if (!good)
+            return err_say(e, ERR_MALFORMED, "the event at byte %zu is damaged or cut off", offset);
+        note_locality(ret, &event);
+        if (event.type == EV_NO_ACTION)
+            continue;
+        *end = arena_dup(a, &event, sizeof event);
+        if (!*end)
+            return err_say(e, ERR_LIMIT, "the log has too many events");
+        end = &(*end)->next;
+    }
+    return 0;
+}
+
+size_t tpm_eventlog_replay(const struct tpm_eventlog *log, enum tpm_bank bank, unsigned pcr,
+                           uint8_t out[static DIGEST_MAX])
+{
+    const size_t n = digest_bytes(banks[bank].digest);
+    uint8_t both[2 * DIGEST_MAX];
+
+    memset(out, 0, n);
+    out[n - 1] = pcr == 0 ? log->locality : 0;
+    for (const struct tpm_event *event = log->first; event; event = event->next) {
+        if (event->pcr != pcr || !event->digests[bank].n)
+            continue;
+        memcpy(both, out, n);
+        memcpy(both + n, event->digests[bank].p, n);
+        digest_sum(banks[bank].digest, slice_of(both, 2 * n), out);
+    }
+    return n;
+}
+
+/* --- descriptions: each of these finds the text in an event's data --- */
+
+static struct slice whole(struct reader *r)
+{
+    return r->rest;
+}
+
+/* TCG_PCClientTaggedEvent, in which Linux names its initrd and command line. */
+static struct slice tagged_text(struct reader *r)
+{
+    take(r, 4);
+    return take(r, take_number(r, 4));
+}
+
+/* UEFI_VARIABLE_DATA, 10.2.6: a GUID, two lengths of 64 bits, and the name. */
+static struct slice variable_name(struct reader *r)
+{
+    take(r, 16);
+    const uint64_t characters = take_number(r, 4);
+    take(r, 12);
+    return take(r, 2 * characters);
+}
+
+/* UEFI_IMAGE_LOAD_EVENT, 10.2.3: four numbers of 64 bits, and the nodes of a device path. */
+static struct slice image_file(struct reader *r)
+{
+    const uint32_t file_path_node = 0x0404, header_size = 4;
+    struct slice file = SLICE_EMPTY;
+
+    take(r, 32);
+    while (!r->failed) {
+        const uint32_t kind = take_number(r, 2), size = take_number(r, 2);
+        const struct slice content = take(r, (uint64_t)size - header_size);
+        if (kind == file_path_node)
+            file = content;
+    }
+    return file;
+}
+
+/* 10.4.1 */
+static const struct {
+    uint32_t type;
+    const char *name;
+    struct slice (*text)(struct reader *r);
+} types[] = {
+    {0x01, "EV_POST_CODE"},
+    {0x04, "EV_SEPARATOR"},
+    {0x05, "EV_ACTION", whole},
+    {0x06, "EV_EVENT_TAG", tagged_text},
+    {0x07, "EV_S_CRTM_CONTENTS"},
+    {0x08, "EV_S_CRTM_VERSION"},
+    {0x09, "EV_CPU_MICROCODE"},
+    {0x0a, "EV_PLATFORM_CONFIG_FLAGS"},
+    {0x0b, "EV_TABLE_OF_DEVICES"},
+    {0x0c, "EV_COMPACT_HASH"},
+    {0x0d, "EV_IPL", whole},
+    {0x11, "EV_NONHOST_INFO"},
+    {0x80000001, "EV_EFI_VARIABLE_DRIVER_CONFIG", variable_name},
+    {0x80000002, "EV_EFI_VARIABLE_BOOT", variable_name},
+    {0x80000003, "EV_EFI_BOOT_SERVICES_APPLICATION", image_file},
+    {0x80000004, "EV_EFI_BOOT_SERVICES_DRIVER", image_file},
+    {0x80000005, "EV_EFI_RUNTIME_SERVICES_DRIVER", image_file},
+    {0x80000006, "EV_EFI_GPT_EVENT"},
+    {0x80000007, "EV_EFI_ACTION", whole},
+    {0x80000008, "EV_EFI_PLATFORM_FIRMWARE_BLOB"},
+    {0x80000009, "EV_EFI_HANDOFF_TABLES"},
+    {0x8000000a, "EV_EFI_PLATFORM_FIRMWARE_BLOB2"},
+    {0x8000000b, "EV_EFI_HANDOFF_TABLES2"},
+    {0x8000000c, "EV_EFI_VARIABLE_BOOT2", variable_name},
+    {EV_EFI_HCRTM_EVENT, "EV_EFI_HCRTM_EVENT"},
+    {0x800000e0, "EV_EFI_VARIABLE_AUTHORITY", variable_name},
+};
+
+void tpm_event_describe(const struct tpm_event *event, char out[static TPM_EVENT_DESCRIPTION_CHARS])
+{
+    struct slice text = SLICE_EMPTY;
+
+    snprintf(out, TPM_EVENT_DESCRIPTION_CHARS, "type 0x%x", event->type);
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (types[i].type != event->type)
+            continue;
+        if (types[i].text)
+            text = types[i].text(&(struct reader){event->data});
+        snprintf(out, TPM_EVENT_DESCRIPTION_CHARS, "%s%s", types[i].name, text.n ? " " : "");
+    }
+    /* Without its zero bytes, ASCII in UTF-16 is ASCII. */
+    size_t n = strlen(out);
+    for (size_t i = 0; i < text.n && n + 1 < TPM_EVENT_DESCRIPTION_CHARS; i++)
+        if (text.p[i])
+            out[n++] = (char)(text.p[i] < ' ' ? ' ' : text.p[i] > '~' ? '?' : text.p[i]);
+    out[n] = 0;
+}

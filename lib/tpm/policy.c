@@ -1,0 +1,186 @@
+/* A policy's text and its signatures. */
+#include "tpm/policy.h"
+
+#include <openssl/err.h>
+
+#include "base/hex.h"
+#include "base/rfc3339.h"
+#include "base/utf8.h"
+#include "wire/json/json.h"
+#include "wire/json/json_indent.h"
+
+/* Writes a member's name, and returns the writer for its value. */
+static struct json_writer *member(struct json_writer *w, const char *name)
+{
+    json_write_key(w, slice_str(name));
+    return w;
+}
+
+static void write_digest(struct json_writer *w, const uint8_t digest[SHA256_BYTES])
+{
+    char hex[2 * SHA256_BYTES];
+
+    hex_encode(digest, SHA256_BYTES, hex);
+    json_write_str(w, slice_of(hex, sizeof hex));
+}
+
+static void write_release(struct json_writer *w, const struct tpm_release *release)
+{
+    char text[RFC3339_CHARS];
+
+    json_write_object(w);
+    json_write_str(member(w, "name"), slice_str(release->name));
+    if (release->not_after_s)
+        json_write_str(member(w, "not_after"),
+                       slice_of(text, rfc3339_write_seconds(release->not_after_s, text)));
+    json_write_object(member(w, "pcrs"));
+    for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++) {
+        snprintf(text, sizeof text, "%u", pcr);
+        if (release->pcrs.mask >> pcr & 1)
+            write_digest(member(w, text), release->pcrs.value[pcr]);
+    }
+    json_write_object_end(w);
+    json_write_array(member(w, "events"));
+    for (size_t i = 0; i < release->n_events; i++) {
+        json_write_object(w);
+        json_write_u64(member(w, "pcr"), release->events[i].pcr);
+        write_digest(member(w, "sha256"), release->events[i].digest);
+        json_write_str(member(w, "description"), slice_str(release->events[i].description));
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+    if (release->signature.n)
+        json_write_base64(member(w, "signature"), release->signature);
+    json_write_object_end(w);
+}
+
+static int too_large(struct err *e)
+{
+    return err_say(e, ERR_LIMIT, "a policy has at most %zu bytes: remove old releases",
+                   TPM_POLICY_MAX);
+}
+
+/* Without the signature, this is the text that is signed, so it must never change. It is longer
+ * than the 32 bytes that are signed for a release, so neither signature can pass for the other. */
+static int write_compact(const struct tpm_policy *p, struct slice signature, struct buf *out)
+{
+    struct json_writer writer, *w = &writer;
+
+    json_write_init(w, out, 0);
+    json_write_object(w);
+    json_write_str(member(w, "format"), SLICE_LIT(TPM_POLICY_FORMAT));
+    json_write_i64(member(w, "serial"), p->serial);
+    json_write_bool(member(w, "required"), p->required);
+    json_write_array(member(w, "ek_cas"));
+    for (size_t i = 0; i < p->n_ek_cas; i++)
+        json_write_base64(w, p->ek_cas[i]);
+    json_write_array_end(w);
+    json_write_array(member(w, "machines"));
+    for (size_t i = 0; i < p->n_machines; i++) {
+        json_write_object(w);
+        write_digest(member(w, "ek"), p->machines[i].ek);
+        json_write_str(member(w, "role"), slice_str(p->machines[i].server ? "server" : "worker"));
+        json_write_str(member(w, "comment"), slice_str(p->machines[i].comment));
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+    json_write_array(member(w, "releases"));
+    for (size_t i = 0; i < p->n_releases; i++)
+        write_release(w, &p->releases[i]);
+    json_write_array_end(w);
+    if (signature.n)
+        json_write_base64(member(w, "signature"), signature);
+    json_write_object_end(w);
+    return json_write_finish(w);
+}
+
+int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *ret, struct err *e)
+{
+    cleanup_buf struct buf compact = {.max = TPM_POLICY_MAX}, text = {.max = TPM_POLICY_MAX};
+
+    if (write_compact(p, p->signature, &compact) < 0 ||
+        json_indent(buf_slice(&compact), "  ", &text) < 0 || buf_append_byte(&text, '\n') < 0)
+        return too_large(e);
+    *ret = slice_of(arena_dup(a, text.p, text.n), text.n);
+    return ret->p ? 0 : too_large(e);
+}
+
+static int check_key(const EVP_PKEY *key, struct err *e)
+{
+    if (pkey_curve_of_key(key) == pkey_curve_of_bits(256) ||
+        (EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) == 2048))
+        return 0;
+    return err_say(e, ERR_MALFORMED,
+                   "a policy's key must be P-256 or RSA 2048, which every TPM can load");
+}
+
+int tpm_policy_read_key(struct slice pem, EVP_PKEY **ret, struct err *e)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+
+    if (pkey_read_public_pem(utf8_skip_mark(pem), &key) < 0)
+        return err_say(e, ERR_MALFORMED,
+                       "expected a public key in PEM, as 'openssl pkey -pubout' writes it");
+    const int r = check_key(key, e);
+    if (r == 0)
+        *ret = take_ptr(&key);
+    return r;
+}
+
+static int sign(struct arena *a, EVP_PKEY *key, struct slice message, struct slice *ret,
+                struct err *e)
+{
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    uint8_t signature[PKEY_SIGNATURE_MAX];
+    size_t n = sizeof signature;
+    const bool good = ctx && EVP_DigestSignInit(ctx, NULL, EVP_sha256(), NULL, key) == 1 &&
+                      EVP_DigestSign(ctx, signature, &n, message.p, message.n) == 1;
+
+    EVP_MD_CTX_free(ctx);
+    ERR_clear_error();
+    if (!good)
+        return err_say(e, ERR_MALFORMED, "the key cannot sign");
+    *ret = slice_of(arena_dup(a, signature, n), n);
+    return ret->p ? 0 : too_large(e);
+}
+
+int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e)
+{
+    cleanup_buf struct buf text = {.max = TPM_POLICY_MAX};
+    int r = check_key(private_key, e);
+
+    for (size_t i = 0; r == 0 && i < p->n_releases; i++) {
+        uint8_t digest[SHA256_BYTES];
+        tpm_pcrs_policy_digest(&p->releases[i].pcrs, digest);
+        r = sign(a, private_key, slice_of(digest, sizeof digest), &p->releases[i].signature, e);
+    }
+    if (r == 0 && write_compact(p, SLICE_EMPTY, &text) < 0)
+        return too_large(e);
+    return r ?: sign(a, private_key, buf_slice(&text), &p->signature, e);
+}
+
+int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tpm_policy *ret,
+                    struct err *e)
+{
+    cleanup_buf struct buf message = {.max = TPM_POLICY_MAX};
+    struct tpm_policy p;
+    const int r = tpm_policy_read_unverified(a, text, &p, e);
+
+    if (r < 0)
+        return r;
+    if (!p.signature.n)
+        return err_say(e, ERR_NOT_TRUSTED, "the policy is not signed: type 'stead trust sign'");
+    if (write_compact(&p, SLICE_EMPTY, &message) < 0)
+        return too_large(e);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    const bool good =
+        ctx && EVP_DigestVerifyInit(ctx, NULL, EVP_sha256(), NULL, key) == 1 &&
+        EVP_DigestVerify(ctx, p.signature.p, p.signature.n, message.p, message.n) == 1;
+    EVP_MD_CTX_free(ctx);
+    ERR_clear_error();
+    if (!good)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the policy was signed with another key, or has been changed since");
+    *ret = p;
+    return 0;
+}

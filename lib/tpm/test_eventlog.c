@@ -1,0 +1,96 @@
+#include "tpm/eventlog.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "base/arena_testing.h"
+#include "tpm/pcr.h"
+
+#define U32(low) low "\0\0\0"
+#define X16      "xxxxxxxxxxxxxxxx"
+/* It announces SHA-256, and an unknown algorithm with digests of one byte. */
+#define HEADER                                                                                     \
+    U32("\0")                                                                                      \
+    U32("\3") X16 "xxxx" U32("\45") "Spec ID Event03\0"                                            \
+                                    "xxxxxxxx" U32("\2") "\13\0\40\0"                              \
+                                                         "\77\0\1\0"                               \
+                                                         "\0"
+#define DIGESTS                                                                                    \
+    U32("\2")                                                                                      \
+    "\77\0?"                                                                                       \
+    "\13\0" X16 X16
+#define EVENT    U32("\0") U32("\5") DIGESTS U32("\2") "hi"
+#define LOCALITY U32("\0") U32("\3") DIGESTS U32("\21") "StartupLocality\0\3"
+
+static void pcr_0_starts_at_the_locality(void **state)
+{
+    uint8_t found[DIGEST_MAX], wanted[SHA256_BYTES] = {[SHA256_BYTES - 1] = 3};
+    struct tpm_eventlog log;
+
+    assert_int_equal(tpm_eventlog_read(&arena, SLICE_LIT(HEADER LOCALITY EVENT), &log, NULL), 0);
+    assert_int_equal(tpm_eventlog_replay(&log, TPM_BANK_SHA256, 0, found), sizeof wanted);
+    tpm_pcr_extend(wanted, SLICE_LIT(X16 X16).p);
+    assert_memory_equal(found, wanted, sizeof wanted);
+}
+
+static void the_older_format_has_only_sha1(void **state)
+{
+    const struct slice bytes = SLICE_LIT(U32("\7") U32("\4") X16 "xxxx" U32("\0"));
+    struct tpm_eventlog log;
+
+    assert_int_equal(tpm_eventlog_read(&arena, bytes, &log, NULL), 0);
+    assert_int_equal(log.first->digests[TPM_BANK_SHA1].n, 20);
+    assert_int_equal(log.first->digests[TPM_BANK_SHA256].n, 0);
+}
+
+static void damage_is_refused(void **state)
+{
+    const struct slice good = SLICE_LIT(HEADER EVENT);
+    const struct slice cases[] = {
+        SLICE_LIT(HEADER U32("\30") U32("\5") DIGESTS U32("\0")),
+        SLICE_LIT(HEADER U32("\0") U32("\5") U32("\1") "\4\0" X16 "xxxx" U32("\0")),
+        SLICE_LIT(HEADER U32("\0") U32("\5") U32("\2") "\13\0" X16 X16 "\13\0" X16 X16 U32("\0")),
+    };
+    struct tpm_eventlog log;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_int_equal(tpm_eventlog_read(&arena, cases[i], &log, NULL), ERR_MALFORMED);
+    for (size_t n = 1; n < good.n; n++)
+        assert_int_equal(tpm_eventlog_read(&arena, slice_of(good.p, n), &log, NULL),
+                         n == sizeof HEADER - 1 ? 0 : ERR_MALFORMED);
+}
+
+static void events_are_described(void **state)
+{
+    const struct {
+        uint32_t type;
+        struct slice data;
+        const char *text;
+    } cases[] = {
+        {0xd, SLICE_LIT("a\33\377\0"), "EV_IPL a ?"},
+        {0x80000002, SLICE_LIT(X16 U32("\2") "xxxxxxxxxxxxd\0b\0value"), "EV_EFI_VARIABLE_BOOT db"},
+        {0x80000004, SLICE_LIT(X16 X16 "\1\1\5\0x\4\4\6\0k\0"), "EV_EFI_BOOT_SERVICES_DRIVER k"},
+        {0x80000004, SLICE_LIT(X16 X16 "\4\4\0\0"), "EV_EFI_BOOT_SERVICES_DRIVER"},
+        {0x77, SLICE_LIT("text"), "type 0x77"},
+    };
+    char text[TPM_EVENT_DESCRIPTION_CHARS];
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        tpm_event_describe(&(struct tpm_event){.type = cases[i].type, .data = cases[i].data}, text);
+        assert_string_equal(text, cases[i].text);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pcr_0_starts_at_the_locality),
+        cmocka_unit_test(the_older_format_has_only_sha1),
+        cmocka_unit_test(damage_is_refused),
+        cmocka_unit_test(events_are_described),
+    };
+
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
+}

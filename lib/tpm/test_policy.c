@@ -1,0 +1,95 @@
+#include "tpm/policy.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "base/arena_testing.h"
+
+static struct tpm_measurement event = {4, {0xee}, "kernel"};
+static struct tpm_policy_machine machines[] = {{{0xaa}, false, "one"}, {{0xbb}, true, "two"}};
+static struct tpm_release releases[] = {
+    {"old", 100, {0x90, {[4] = {1}, [7] = {1}}}, &event, 1},
+    {"new", 0, {0x90, {[4] = {2}, [7] = {2}}}},
+};
+static struct tpm_policy policy = {
+    5, true, .machines = machines, .n_machines = 2, .releases = releases, .n_releases = 2};
+
+static void only_the_layout_may_change_after_signing(void **state)
+{
+    static const struct {
+        const char *from, *to;
+        int result;
+    } cases[] = {
+        {"{\n", "\xef\xbb\xbf{\r\n\t", 0},
+        {"\"aa00", "\"AA00", 0},
+        {": 5", ": 6", ERR_NOT_TRUSTED},
+        {"true", "false", ERR_NOT_TRUSTED},
+        {"worker", "server", ERR_NOT_TRUSTED},
+        {"\"aa00", "\"ab00", ERR_NOT_TRUSTED},
+        {"1970-", "2970-", ERR_NOT_TRUSTED},
+        {"\"7\"", "\"8\"", ERR_NOT_TRUSTED},
+        {"\"0100", "\"0300", ERR_NOT_TRUSTED},
+        {"\"kernel", "\"initrd", ERR_NOT_TRUSTED},
+        {"policy-1", "policy-2", ERR_MALFORMED},
+        {"true", "\"true\"", ERR_MALFORMED},
+        {"\"required\": true,", "", ERR_MALFORMED},
+        {"{", "{\"serial\": 9,", ERR_MALFORMED},
+        {"not_after", "notAfter", ERR_MALFORMED},
+        {"\"7\"", "\"4\"", ERR_MALFORMED},
+        {"\"7\"", "\"16\"", ERR_MALFORMED},
+        {"\"bb00", "\"aa00", ERR_MALFORMED},
+        {"\"old\"", "\"old\\u0000er\"", ERR_MALFORMED},
+        {"[]", "[\"AAAA\"]", ERR_MALFORMED},
+    };
+    cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256), *other = pkey_generate(PKEY_EC, 256);
+    struct tpm_policy again;
+    struct slice text;
+    struct err e = {0};
+
+    assert_int_equal(tpm_policy_sign(&arena, &policy, key, &e), 0);
+    assert_int_equal(tpm_policy_write(&arena, &policy, &text, &e), 0);
+    assert_int_equal(tpm_policy_read(&arena, text, other, &again, &e), ERR_NOT_TRUSTED);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *all = (const char *)text.p, *at = strstr(all, cases[i].from);
+        cleanup_free char *changed =
+            xasprintf("%.*s%s%s", (int)(at - all), all, cases[i].to, at + strlen(cases[i].from));
+        if (tpm_policy_read(&arena, slice_str(changed), key, &again, &e) != cases[i].result)
+            fail_msg("%s: %s", cases[i].to, e.msg);
+    }
+}
+
+static void a_release_matches_as_a_whole_until_its_end(void **state)
+{
+    static const struct {
+        struct tpm_pcrs pcrs;
+        int64_t now_s;
+        const char *release, *refusal;
+    } cases[] = {
+        {{0xff, {[4] = {1}, [7] = {1}}}, 100, "old"},
+        {{0xff, {[4] = {2}, [7] = {2}}}, 101, "new"},
+        {{0xff, {[4] = {1}, [7] = {1}}}, 101, "old", "has ended"},
+        {{0xff, {[4] = {1}, [7] = {2}}}, 0, "new", "PCR 4 is 0100"},
+        {{0x10, {[4] = {1}, [7] = {1}}}, 0, "old", "PCR 7 is missing"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct tpm_release *found;
+        struct err e = {0};
+        assert_int_equal(tpm_policy_match(&policy, &cases[i].pcrs, cases[i].now_s, &found, &e),
+                         cases[i].refusal ? ERR_PERMISSION_DENIED : 0);
+        assert_string_equal(found->name, cases[i].release);
+        assert_non_null(strstr(e.msg, cases[i].refusal ?: ""));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_layout_may_change_after_signing),
+        cmocka_unit_test(a_release_matches_as_a_whole_until_its_end),
+    };
+
+    return cmocka_run_group_tests(tests, setup_arena, teardown_arena);
+}
