@@ -95,9 +95,9 @@ static int explain_errno(int error, unsigned timeout_ms, struct err *e)
     case -ETIMEDOUT:
         return err_say(e, ERR_DEADLINE, "it did not respond within %g s", timeout_ms / 1000.0);
     case -ENOENT:
-        return err_say(
-            e, ERR_UNAVAILABLE,
-            "it does not exist; check the path, and that the firmware has a TPM 2.0 enabled");
+        return err_say(e, ERR_UNAVAILABLE,
+                       "it does not exist; check the path, that the firmware has a TPM 2.0 "
+                       "enabled, and that PrivateDevices= does not hide it from a service");
     case -EACCES:
     case -EPERM:
         return err_say(

@@ -12,9 +12,12 @@ lib_tpm = static_library('tpm',
   'policy_match.c',
   'policy_read.c',
   'public.c',
+  'seal.c',
   'tcti.c',
   include_directories: inc, dependencies: tpm_dependencies)
 dep_tpm = declare_dependency(link_with: lib_tpm, dependencies: tpm_dependencies)
+unit_tests += [['tpm', 'tpm_device', files('test_device.c'), dep_tpm], ['tpm', 'tpm_pcr', files('test_pcr.c'), dep_tpm]]
+fuzz_targets += [['tpm', 'tpm_tcti', files('fuzz_tcti.c'), dep_tpm]]
 unit_tests += [['tpm', 'tpm_public', files('test_public.c'), dep_tpm]]
 fuzz_targets += [['tpm', 'tpm_attest', files('fuzz_attest.c'), dep_tpm]]
 foreach name : ['eventlog', 'policy']

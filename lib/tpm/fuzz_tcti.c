@@ -1,0 +1,24 @@
+/* Whatever a TPM sends, it is refused, or is one whole response of the size that it states. */
+#include <sys/socket.h>
+
+#include "base/file.h"
+#include "tpm/tcti.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct tpm_tcti t;
+    int pair[2];
+
+    if (tpm_tcti_init(&t, "", 1) != -ENOENT || socketpair(AF_UNIX, SOCK_STREAM, 0, pair) < 0 ||
+        file_write_fd(pair[1], slice_of(data, MIN(size, 2 * sizeof t.response))) < 0)
+        abort();
+    shutdown(pair[1], SHUT_WR);
+    t.fd = pair[0];
+    if (t.common.transmit((TSS2_TCTI_CONTEXT *)&t, 1, (const uint8_t *)"") == TSS2_RC_SUCCESS)
+        assert(t.response_size == get_be32(data + 2) &&
+               memcmp(t.response, data, t.response_size) == 0);
+    tpm_tcti_deinit(&t);
+    close(pair[1]);
+    return 0;
+}
