@@ -1,9 +1,10 @@
 /*
- * auto_unseal: the thread that looks after the auto seals. It unseals the server, renews the seals'
- * credentials, and checks now and then that the next start would work.
+ * auto_unseal: the thread that looks after the auto seals and the TPM. It unseals the server,
+ * renews the seals' credentials, and checks now and then that the next start would work.
  *
  * It holds no lock and no transaction while it waits for a service, so no request waits for it.
  */
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "crypto/locked.h"
@@ -18,11 +19,15 @@
 #define DESCRIPTION_MAX 1024   /* of the stored seal, which is only compared and logged */
 #define NEVER           UINT64_MAX
 
+#define CANNOT_UNSEAL    "cannot unseal, and will keep trying"
+#define WOULD_NOT_UNSEAL "the seal does not work, and the server would not unseal with it"
+
 /* Work that is repeated. Times are monotonic. */
 struct task {
     const char *failure, *recovery; /* messages for the log */
     uint64_t due_ms, logged_ms;
     unsigned failures; /* in a row */
+    uint32_t cause;    /* the checksum of the last message, for a TPM */
 };
 
 /* What storage says, copied out of its transaction. */
@@ -147,6 +152,12 @@ static int check(struct vault *v, const struct stored *st, uint8_t *key, struct 
     return rewrap(v, st, key, e);
 }
 
+static void note_health(struct seal *s, const struct task *t, int r)
+{
+    if (r == 0 || !t->failures)
+        atomic_store(&s->failing_since_ms, r == 0 ? 0 : now_ms());
+}
+
 static void unseal_or_check(struct vault *v, struct task *t)
 {
     cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
@@ -158,16 +169,72 @@ static void unseal_or_check(struct vault *v, struct task *t)
     bool unseals = r == 0 && atomic_load(&s->unseal_wanted) && st.initialized && st.plan.from &&
                    !seal_plan_migrates(&st.plan);
 
-    t->failure = unseals ? "cannot unseal, and will keep trying"
-                         : "the seal does not work, and the server would not unseal with it";
+    t->failure = unseals ? CANNOT_UNSEAL : WOULD_NOT_UNSEAL;
     if (r == 0)
         r = unseals ? seal_unwrap_stored(st.plan.from, &st.config, &st.wrapped, key, &e)
                     : check(v, &st, key, &e);
     if (r == 0 && unseals) /* The first check follows at once. */
         next_ms = seal_open_if_wanted(v, key) < 0 ? RETRY_OPEN_MS : 1;
-    if (r == 0 || !t->failures)
-        atomic_store(&s->failing_since_ms, r == 0 ? 0 : now_ms());
+    note_health(s, t, r);
     task_ended(s, t, r, next_ms, &e);
+}
+
+/* A sealed server must not fetch its root key. One that is stopping only writes what is due. */
+static int check_tpm(struct vault *v, uint8_t *root, struct err *e)
+{
+    struct seal *s = v->seal;
+    bool is_open = !vault_sealed(v) && barrier_root_key(v->barrier, root) == 0;
+    int r = is_open ? tpm_seal_update(s->tpm, root, e) : 0;
+
+    if (r < 0 || atomic_load(&s->stopping))
+        return r;
+    return is_open ? tpm_seal_check(s->tpm, root, e) : tpm_seal_probe(s->tpm, e);
+}
+
+static int open_by_tpm(struct vault *v, const uint8_t *root, struct err *e)
+{
+    int r = seal_open_if_wanted(v, root);
+
+    if (r != ERR_DATA_DAMAGED)
+        return r;
+    return err_say(e, r,
+                   "the TPM's key does not open this storage, as after a restore or a rekey that "
+                   "this node has missed; " TPM_SEAL_ADVICE);
+}
+
+static void unseal_or_check_by_tpm(struct vault *v, struct task *t)
+{
+    cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    struct seal *s = v->seal;
+    struct err e = {0};
+    struct stored st = {.e = &e};
+    int r = root ? vault_internal(v, read_stored, &st) : -ENOMEM;
+    bool unseals = r == 0 && atomic_load(&s->unseal_wanted) && st.initialized && !st.plan.from;
+
+    t->failure = unseals ? CANNOT_UNSEAL : WOULD_NOT_UNSEAL;
+    if (r == 0)
+        r = unseals ? tpm_seal_fetch(s->tpm, root, &e) : check_tpm(v, root, &e);
+    bool fetched = unseals && r == 0;
+    if (fetched)
+        r = open_by_tpm(v, root, &e);
+    uint32_t cause = crc32c(unseals, e.msg, strlen(e.msg));
+    if (cause != t->cause) /* Whoever has removed one cause learns the next at once. */
+        t->logged_ms = now_ms() - LOG_AGAIN_MS;
+    t->cause = cause;
+    note_health(s, t, r);
+    task_ended(s, t, r, CHECK_EVERY_MS, &e);
+    if (fetched && r < 0)
+        t->due_ms = now_ms() + RETRY_OPEN_MS;
+}
+
+/* A stop may follow an unseal or a rekey before this thread has seen them. */
+static void finish_tpm(struct vault *v)
+{
+    cleanup_locked uint8_t *root = locked_alloc(SEAL_KEY_BYTES);
+    struct err e = {0};
+
+    if (root && check_tpm(v, root, &e) < 0)
+        log_error("seal", WOULD_NOT_UNSEAL, LOG_STR("error", e.msg));
 }
 
 /* Whether it was woken before that time. */
@@ -209,11 +276,13 @@ static void *run(void *ctx)
         if (disabled.due_ms <= now_ms())
             renew(s, &disabled, needs_disabled(v) ? s->disabled : NULL);
         if (main_task.due_ms <= now_ms())
-            unseal_or_check(v, &main_task);
+            (s->tpm ? unseal_or_check_by_tpm : unseal_or_check)(v, &main_task);
         uint64_t renewal_ms = MIN(enabled.due_ms, disabled.due_ms);
         if (sleep_until(s, MIN(main_task.due_ms, renewal_ms)))
             main_task.due_ms = 0;
     }
+    if (s->tpm)
+        finish_tpm(v);
     return NULL;
 }
 
@@ -223,6 +292,12 @@ void seal_wake(struct seal *s)
     s->woken = true;
     pthread_cond_signal(&s->wake);
     pthread_mutex_unlock(&s->lock);
+}
+
+void seal_wake_tpm(struct seal *s)
+{
+    if (s->tpm)
+        seal_wake(s);
 }
 
 /* The credentials of a block that was changed for a migration must not go to the old service. */
@@ -282,7 +357,7 @@ int seal_start(struct vault *v, struct err *e)
     struct err ignored = {0}; /* The thread meets the same failure and logs it. */
     struct stored st = {.initialized = true, .e = &ignored};
 
-    if (!s->enabled && !s->disabled)
+    if (!seal_is_automatic(s) && !s->disabled)
         return 0;
     int r = vault_internal(v, read_stored, &st);
     if (r == 0 && seal_plan_migrates(&st.plan))
@@ -310,5 +385,5 @@ uint64_t seal_unreachable_ms(const struct seal *s)
 {
     uint64_t since = atomic_load(&s->failing_since_ms);
 
-    return since ? now_ms() - since : 0;
+    return since ? MAX(now_ms() - since, (uint64_t)1) : 0;
 }

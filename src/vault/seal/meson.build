@@ -1,7 +1,7 @@
 vault_sources += files('adopt.c', 'backup.c', 'config.c', 'generate_root.c', 'init.c', 'keys.c', 'pgp.c',
                        'rekey.c', 'rekey_verify.c', 'rotate.c', 'seal.c', 'shares.c', 'unseal.c')
 vault_sources += files('auto_seal.c', 'auto_unseal.c', 'migrate.c', 'plan.c', 'recovery.c',
-                       'transit_response.c', 'transit_seal.c')
+                       'tpm_file.c', 'tpm_seal.c', 'transit_response.c', 'transit_seal.c')
 vault_sources += files('admit.c', 'join.c', 'join_client.c', 'join_post.c', 'join_state.c')
 # Unit tests: [name, source]; fuzz targets the same.
 vault_tests += [['shares', files('test_shares.c')]]
@@ -10,4 +10,4 @@ vault_tests += [['pgp', files('test_pgp.c')], ['seal', files('test_seal.c')],
                 ['generate_root', files('test_generate_root.c')],
                 ['memory', files('test_memory.c')],
                 ['transit_response', files('test_transit_response.c')]]
-vault_fuzz += [['transit_response', files('fuzz_transit_response.c')]]
+vault_fuzz += [['tpm_file', files('fuzz_tpm_file.c')], ['transit_response', files('fuzz_transit_response.c')]]

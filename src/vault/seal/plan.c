@@ -7,9 +7,10 @@
 #include "crypto/locked.h"
 
 int seal_configure(struct seal *s, const struct seal_conf *enabled,
-                   const struct seal_conf *disabled, struct err *e)
+                   const struct seal_conf *disabled, const struct tpm_seal_conf *tpm, struct err *e)
 {
-    assert(!s->enabled && !s->disabled);
+    assert(!s->enabled && !s->disabled && !(enabled->type && tpm->device));
+    s->tpm = tpm->device ? tpm_seal_new(tpm) : NULL;
     int r = auto_seal_new(enabled, &s->stopping, &s->enabled, e);
 
     if (r == 0)
@@ -19,6 +20,11 @@ int seal_configure(struct seal *s, const struct seal_conf *enabled,
         return err_set(e, ERR_CONFIG, "both seal blocks name the %s: remove the disabled one",
                        auto_seal_describe(s->enabled));
     return r;
+}
+
+bool seal_is_automatic(const struct seal *s)
+{
+    return s->enabled || s->tpm;
 }
 
 bool seal_has_recovery_keys(const struct seal *s)

@@ -41,6 +41,8 @@ static void reload(void *ctx)
         store_abort(t);
     }
     arena_deinit(&a);
+    if (l->root)
+        seal_wake_tpm(l->vault->seal);
     drop_root(l);
     /* What is in use stays good for what is stored; the new ring comes with the next unseal. */
     if (r < 0 && r != ERR_SEALED)

@@ -32,6 +32,7 @@ void seal_free(struct seal *s)
     join_state_deinit(&s->join);
     auto_seal_free(s->enabled);
     auto_seal_free(s->disabled);
+    free(s->tpm);
     pthread_cond_destroy(&s->wake);
     pthread_mutex_destroy(&s->lock);
     free(s);
@@ -60,11 +61,12 @@ static void add_health(struct request *rq, struct json *o, uint64_t unreachable_
 static int backend_status_read(struct request *rq)
 {
     const struct seal *s = rq->vault->seal;
-    uint64_t unreachable_ms = s->enabled ? seal_unreachable_ms(s) : 0;
+    uint64_t unreachable_ms = seal_is_automatic(s) ? seal_unreachable_ms(s) : 0;
+    const char *name = s->enabled ? s->enabled->type->name : s->tpm ? "tpm" : "shamir";
     struct arena *a = rq->arena;
     struct json *backend = json_obj(a), *backends = json_arr(a);
 
-    json_set_cstr(backend, "name", json_cstr(a, s->enabled ? s->enabled->type->name : "shamir"));
+    json_set_cstr(backend, "name", json_cstr(a, name));
     json_set_cstr(backend, "configured", json_bool(a, true));
     json_set_cstr(backend, "disabled", json_bool(a, false));
     add_health(rq, backend, unreachable_ms);

@@ -9,13 +9,15 @@
  * in locked memory.
  *
  * With an auto seal (auto_seal.h), that seal wraps the root key, and the shares make a recovery key
- * that only authorizes.
+ * that only authorizes. With a TPM (tpm_seal.h), the shares stay as they are, and the node keeps a
+ * copy of the root key.
  */
 #ifndef VAULT_SEAL_SEAL_H
 #define VAULT_SEAL_SEAL_H
 
 #include "vault/core/engine.h"
 #include "vault/seal/auto_seal.h"
+#include "vault/seal/tpm_seal.h"
 
 #define SEAL_SHARES_MAX 255
 
@@ -26,7 +28,10 @@ void seal_free(struct seal *s);
 /* Takes the seal blocks of the configuration, before the first request. They must outlive s. No
  * service is asked. 0, or ERR_CONFIG. */
 int seal_configure(struct seal *s, const struct seal_conf *enabled,
-                   const struct seal_conf *disabled, struct err *e);
+                   const struct seal_conf *disabled, const struct tpm_seal_conf *tpm,
+                   struct err *e);
+/* Whether an auto seal or a TPM unseals the server after a start. */
+bool seal_is_automatic(const struct seal *s);
 /* Whether an auto seal is configured, so that shares are recovery keys. */
 bool seal_has_recovery_keys(const struct seal *s);
 /* 0, or ERR_CONFIG with advice if no configured seal has the type of the stored one. */
@@ -35,7 +40,8 @@ int seal_check_storage(struct vault *v, struct err *e);
  * their root key. If they then open without a migration, that key is written to root
  * (BARRIER_KEY_BYTES of locked memory). 0, or a negative code with the reason in e. */
 int seal_check_records(struct request *rq, struct slice records, uint8_t *root, struct err *e);
-/* Starts the thread that unseals and looks after auto seals, if there are any. 0 or an errno. */
+/* Starts the thread that unseals and looks after auto seals and the TPM, if there are any. 0 or an
+ * errno. */
 int seal_start(struct vault *v, struct err *e);
 /* Gives the enabled seal the credentials of c, its block as read again, and has it checked at once.
  * No service is asked. 0, or ERR_CONFIG if c is invalid or names another key; nothing changes then.
@@ -45,11 +51,14 @@ int seal_reload(struct seal *s, const struct seal_conf *c, struct err *e);
 bool seal_report_migration(struct vault *v);
 /* Makes that thread read the storage again at once. */
 void seal_wake(struct seal *s);
+/* The same if there is a TPM, after the root key or the policy may have changed. */
+void seal_wake_tpm(struct seal *s);
 /* From now on that thread unseals the server as soon as it can, as after a start. */
 void seal_want_unseal(struct seal *s);
 /* Cancels calls to the seals' services and ends that thread. It may be called twice. */
 void seal_stop(struct seal *s);
-/* For how many milliseconds the checks of the auto seal have been failing; 0 if it works. */
+/* For how many milliseconds the checks of the auto seal or the TPM have been failing; 0 if it
+ * works. */
 uint64_t seal_unreachable_ms(const struct seal *s);
 /* 1, also while a join waits for the shares; 0: the store is empty; ERR_DATA_DAMAGED: it has
  * records but no key ring; or as store_get. */

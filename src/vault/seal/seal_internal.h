@@ -86,6 +86,7 @@ struct seal {
     struct barrier *barrier;
     atomic_bool opening;                  /* the barrier may be open, requests may not pass yet */
     struct auto_seal *enabled, *disabled; /* as configured, or NULL */
+    struct tpm_seal *tpm;                 /* likewise; never beside an enabled seal */
     atomic_bool unseal_wanted; /* The thread is to unseal: from the start until it is open once. */
     atomic_bool stopping;
     atomic_bool reloaded; /* The thread is to renew the credentials, which may be new. */

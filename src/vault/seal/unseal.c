@@ -286,8 +286,25 @@ static int open_with_auto_seal(struct request *rq, const struct unsealing *u)
     }
     if (seal_open_claimed(v, u->root, &e) < 0)
         return req_fail(rq, 500, "%s", e.msg);
-    r = as_leader && seal_plan_migrates(&u->plan) ? seal_migrate_as_leader(rq, u->key) : 0;
-    return r < 0 ? r : answer_new_status(rq);
+    return as_leader && seal_plan_migrates(&u->plan) ? seal_migrate_as_leader(rq, u->key) : 0;
+}
+
+/* The caller has set opening. */
+static int open_by_shares(struct request *rq, const struct unsealing *u)
+{
+    struct seal *s = rq->vault->seal;
+    bool by_seal = needs_auto_seal(u), joins = !by_seal && seal_has_records(rq) == 0;
+    int r = by_seal ? open_with_auto_seal(rq, u)
+            : joins ? join_by_shares(rq, u->root)
+                    : open_barrier(rq, u->root);
+
+    if (r < 0)
+        return r;
+    if (s->tpm) {
+        tpm_seal_allow_binding(s->tpm);
+        seal_wake(s);
+    }
+    return by_seal || joins ? answer_new_status(rq) : status_read(rq);
 }
 
 static int reset(struct request *rq)
@@ -316,14 +333,8 @@ static int take_share(struct request *rq)
         r = check_plan(rq, &u);
     if (r == 0)
         r = collect(rq, slice_of(share, n), &u);
-    if (r == 1 && needs_auto_seal(&u))
-        return open_with_auto_seal(rq, &u);
-    if (r == 1 && seal_has_records(rq) == 0) {
-        r = join_by_shares(rq, root);
-        return r < 0 ? r : answer_new_status(rq);
-    }
     if (r == 1)
-        r = open_barrier(rq, root);
+        return open_by_shares(rq, &u);
     return r < 0 ? r : status_read(rq);
 }
 

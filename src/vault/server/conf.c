@@ -476,6 +476,8 @@ int server_conf_check(struct server_conf *c, struct err *e)
     if (c->reported_version && !is_version(c->reported_version))
         return err_set(e, ERR_CONFIG, "reported_version must be a version such as \"1.14.2\"");
     int r = conf_storage_check(c, e);
+    if (r == 0)
+        r = conf_tpm_check(c, e);
     if (r < 0)
         return r;
     r = conf_expand_address(c, &c->api_addr, e);

@@ -12,6 +12,7 @@
 #include "vault/identity/lockout.h"
 #include "vault/raft/node.h"
 #include "vault/seal/auto_seal.h"
+#include "vault/seal/tpm_seal.h"
 #include "wire/json/json.h"
 
 #define LOG_FILE_AGE_S     (24 * 3600) /* unless configured */
@@ -53,6 +54,7 @@ struct server_conf {
     struct lockout_rules lockout[LOCKOUT_METHODS];
     unsigned lockout_said[LOCKOUT_METHODS]; /* a bit for each key said of the method, not of all */
     struct seal_conf seal, disabled_seal;
+    struct tpm_seal_conf tpm;
     struct json *sanitized; /* for sys/config/state/sanitized */
     struct json *warnings;  /* array of texts for the log */
     /* The first warning of what no new store is made with, since nothing would be as meant; NULL:

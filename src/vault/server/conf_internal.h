@@ -59,4 +59,8 @@ int conf_take_seal(struct server_conf *c, const char *file, const struct json *k
 int conf_seal_environment(struct server_conf *c, struct err *e);
 void conf_seal_sanitize(struct server_conf *c);
 
+/* conf_tpm.c: an enabled block seal "tpm", and its checks once the storage is known. */
+int conf_take_tpm(struct server_conf *c, const char *file, const struct json *kind, struct err *e);
+int conf_tpm_check(struct server_conf *c, struct err *e);
+
 #endif

@@ -2,7 +2,8 @@
 #include "vault/core/field.h"
 #include "vault/server/conf_internal.h"
 
-#define UNSUPPORTED "this type of seal is not supported, only \"transit\" and \"shamir\" are"
+#define UNSUPPORTED                                                                                \
+    "this type of seal is not supported, only \"transit\", \"tpm\" and \"shamir\" are"
 
 static const struct seal_setting *setting_named(const struct seal_type *type, struct slice name)
 {
@@ -55,6 +56,8 @@ int conf_take_seal(struct server_conf *c, const char *file, const struct json *k
         return 0;
     if (flag && field_convert(&c->arena, F_BOOL, flag, &disabled, &why) < 0)
         return conf_bad(e, file, flag, "true or false");
+    if (slice_eq_str(kind->key, "tpm") && !disabled.num)
+        return conf_take_tpm(c, file, kind, e);
     if (!type && disabled.num)
         conf_warn(c, file, kind, "has no effect here");
     else if (!type)
@@ -91,28 +94,28 @@ int conf_seal_environment(struct server_conf *c, struct err *e)
 {
     struct slice name = slice_str(getenv("VAULT_SEAL_TYPE"));
     const struct seal_type *type = seal_type_find(name);
+    const char *block = c->seal.type ? c->seal.type->name : c->tpm.device ? "tpm" : NULL;
 
-    if (name.n && c->seal.type && c->seal.type != type)
+    if (name.n && block && !slice_eq_str(name, block))
         return err_set(e, ERR_CONFIG, "VAULT_SEAL_TYPE=%s contradicts the block seal \"%s\"",
-                       (const char *)name.p, c->seal.type->name);
+                       (const char *)name.p, block);
     if (type && !c->seal.type)
         c->seal = (struct seal_conf){type, json_obj(&c->arena)};
-    if (name.n && !type && !slice_eq_str(name, "shamir"))
+    if (slice_eq_str(name, "tpm") && !c->tpm.device)
+        return err_set(e, ERR_CONFIG, "VAULT_SEAL_TYPE=tpm needs a block seal \"tpm\"");
+    if (name.n && !type && !block && !slice_eq_str(name, "shamir"))
         conf_unserved(
             c, json_fmt(&c->arena, "VAULT_SEAL_TYPE=%s: " UNSUPPORTED, (const char *)name.p));
     int r = take_variables(c, &c->seal, e);
     return r < 0 ? r : take_variables(c, &c->disabled_seal, e);
 }
 
-static void add_sanitized(struct arena *a, struct json *list, const struct seal_conf *seal,
-                          bool disabled)
+static void add_sanitized(struct arena *a, struct json *list, const char *type, bool disabled)
 {
-    if (!seal->type)
-        return;
     struct json *o = json_obj(a);
     json_set_cstr(o, "disabled", json_bool(a, disabled));
-    json_set_cstr(o, "name", json_fmt(a, "%s%s", seal->type->name, disabled ? "-disabled" : ""));
-    json_set_cstr(o, "type", json_cstr(a, seal->type->name));
+    json_set_cstr(o, "name", json_fmt(a, "%s%s", type, disabled ? "-disabled" : ""));
+    json_set_cstr(o, "type", json_cstr(a, type));
     json_add(list, o);
 }
 
@@ -120,8 +123,10 @@ void conf_seal_sanitize(struct server_conf *c)
 {
     struct json *list = json_arr(&c->arena);
 
-    add_sanitized(&c->arena, list, &c->disabled_seal, true);
-    add_sanitized(&c->arena, list, &c->seal, false);
+    if (c->disabled_seal.type)
+        add_sanitized(&c->arena, list, c->disabled_seal.type->name, true);
+    if (c->seal.type || c->tpm.device)
+        add_sanitized(&c->arena, list, c->seal.type ? c->seal.type->name : "tpm", false);
     if (list && list->first)
         json_set_cstr(c->sanitized, "seals", list);
 }

@@ -12,6 +12,7 @@
 #include "crypto/locked.h"
 #include "io/server.h"
 #include "io/tls_validity.h"
+#include "tpm/device.h"
 #include "vault/audit/audit.h"
 #include "vault/cluster/link.h"
 #include "vault/core/field.h"
@@ -214,6 +215,7 @@ static void reload(struct daemon *d)
     log_file_reopen(d->log_file);
     if (d->conf.seal.type)
         reload_seal(d);
+    seal_wake_tpm(d->vault->seal);
     uv_timer_start(&d->reopen.timer, on_reopen, 0, REOPEN_MS);
 }
 
@@ -348,6 +350,21 @@ static void protect(struct daemon *d)
         log_warn("core", "keys could not be locked into memory: raise RLIMIT_MEMLOCK");
 }
 
+/* This runs before there are threads. The seal reports a missing library, and the shares work. */
+static void prepare_tpm(const struct server_conf *c)
+{
+    cleanup_free char *left =
+        c->storage_path ? xasprintf("%s/" TPM_SEAL_FILE, c->storage_path) : NULL;
+
+    if (c->tpm.device)
+        (void)tpm_load(NULL);
+    else if (left && access(left, F_OK) == 0)
+        log_warn("seal",
+                 "the TPM is not in use, but may still open the root key in this file; delete it "
+                 "unless the seal is to come back",
+                 LOG_STR("file", left));
+}
+
 static void raise_files(void)
 {
     struct rlimit l;
@@ -428,7 +445,7 @@ static int open_vault(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     d->vault->cluster = d->storage.cluster;
-    return seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, e);
+    return seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, &d->conf.tpm, e);
 }
 
 static int is_initialized(struct request *rq, void *ctx)
@@ -617,6 +634,7 @@ static int start(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     protect(d);
+    prepare_tpm(&d->conf);
     raise_files();
     uv_loop_init(&d->loop);
     r = pool_new(&d->loop, WORKERS, 0, &d->pool);

@@ -234,6 +234,8 @@ int vault_follow_keys(struct vault *v, struct err *e)
 {
     int r = vault_internal(v, follow_keys, e);
 
+    if (r == 0)
+        seal_wake_tpm(v->seal);
     if (r == ERR_DATA_DAMAGED) {
         log_warn("seal", "the storage has other keys now, so this node must be unsealed again");
         vault_seal(v);

@@ -186,7 +186,7 @@ static int add_vault(struct request *rq, struct report *r)
     gauge(r, "core.in_flight_requests", (double)inflight_count());
     gauge(r, "core.unsealed", 1);
     gauge(r, "expire.num_leases", (double)leases);
-    if (seal_has_recovery_keys(rq->vault->seal))
+    if (seal_is_automatic(rq->vault->seal))
         gauge(r, "seal.unreachable.time", (double)seal_unreachable_ms(rq->vault->seal));
     return 0;
 }

@@ -1,0 +1,259 @@
+#include "vault/seal/tpm_seal.h"
+
+#include <stdatomic.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "crypto/locked.h"
+#include "tpm/policy.h"
+#include "vault/seal/tpm_file.h"
+
+static_assert(SEAL_KEY_BYTES == TPM_SEAL_KEY_BYTES, "the TPM seals a root key");
+
+struct tpm_seal {
+    const struct tpm_seal_conf *conf;
+    atomic_bool may_bind; /* The shares were given, and the file has not been written since. */
+    bool is_bound;        /* The next two are those of the file, as it was fetched or written. */
+    struct tpm_binding binding;
+    uint8_t root_hash[SHA256_BYTES];
+};
+
+struct tpm_seal *tpm_seal_new(const struct tpm_seal_conf *c)
+{
+    struct tpm_seal *t = xcalloc(1, sizeof *t);
+
+    assert(c->device && c->key_file && !c->pcrs != !c->policy && !c->policy == !c->policy_key);
+    t->conf = c;
+    return t;
+}
+
+void tpm_seal_allow_binding(struct tpm_seal *t)
+{
+    atomic_store(&t->may_bind, true);
+}
+
+/*
+ * The machine as it is now.
+ */
+
+struct machine {
+    struct arena arena;
+    struct tpm *tpm;
+    struct tpm_binding binding; /* The settings ask for this one. */
+    struct tpm_state state;
+};
+
+static void machine_deinit(struct machine *m)
+{
+    tpm_close(m->tpm);
+    EVP_PKEY_free(m->state.authority);
+    arena_deinit(&m->arena);
+}
+#define cleanup_machine __attribute__((cleanup(machine_deinit)))
+
+static int read_file(const char *path, size_t max, struct buf *ret, struct err *e)
+{
+    buf_init(ret, max);
+    int r = file_read(AT_FDCWD, path, ret);
+
+    return r < 0 ? err_set(e, r == -ENOBUFS ? -EFBIG : r, "read '%s'", path) : 0;
+}
+
+static int bind_to_authority(struct machine *m, const char *path, struct err *e)
+{
+    cleanup_buf struct buf pem = {0};
+    int r = read_file(path, PKEY_PEM_MAX, &pem, e);
+
+    if (r < 0)
+        return r;
+    r = tpm_policy_read_key(buf_slice(&pem), &m->state.authority, e);
+    if (r == 0)
+        r = tpm_authority_policy_digest(m->state.authority, m->binding.policy, e);
+    return r < 0 ? err_wrap(e, r, "policy_key '%s'", path) : 0;
+}
+
+static int bind_to_pcrs(struct machine *m, uint32_t mask, struct err *e)
+{
+    char list[TPM_PCR_MASK_TEXT_MAX];
+    int r = tpm_read_pcrs(m->tpm, mask, &m->state.pcrs, e);
+
+    if (r < 0)
+        return r;
+    if (!tpm_pcrs_differing(&m->state.pcrs, &(struct tpm_pcrs){.mask = mask}))
+        return err_say(e, ERR_CONFIG,
+                       "this boot has measured nothing into PCR %s, so any system could get a key "
+                       "that is bound to that; enable measured boot, or choose other pcrs",
+                       tpm_pcr_mask_format(mask, list));
+    m->binding.pcrs = m->state.pcrs;
+    tpm_pcrs_policy_digest(&m->binding.pcrs, m->binding.policy);
+    return 0;
+}
+
+static int machine_open(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
+{
+    arena_init(&m->arena, TPM_POLICY_ARENA_MAX);
+    int r = tpm_open(c->device, TPM_TIMEOUT_MS, &m->tpm, e);
+
+    if (r < 0)
+        return r;
+    return c->policy ? bind_to_authority(m, c->policy_key, e) : bind_to_pcrs(m, c->pcrs, e);
+}
+
+/* Completes the state by the release of the policy that the machine runs. */
+static int find_release(struct machine *m, const char *path, struct err *e)
+{
+    int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
+    cleanup_buf struct buf text = {0};
+    const struct tpm_release *release;
+    struct tpm_policy policy;
+    struct tpm_pcrs pcrs;
+    int r = read_file(path, TPM_POLICY_MAX, &text, e);
+
+    if (r == 0)
+        r = tpm_read_pcrs(m->tpm, TPM_PCR_ALL, &pcrs, e);
+    if (r < 0)
+        return r;
+    r = tpm_policy_read(&m->arena, buf_slice(&text), m->state.authority, &policy, e);
+    if (r == 0)
+        r = tpm_policy_match(&policy, &pcrs, now_s, &release, e);
+    if (r != 0)
+        return err_wrap(e, r, "policy '%s'", path);
+    m->state.pcrs = release->pcrs;
+    m->state.signature = release->signature;
+    return 0;
+}
+
+int tpm_seal_probe(const struct tpm_seal *t, struct err *e)
+{
+    cleanup_machine struct machine m = {0};
+    int r = machine_open(&m, t->conf, e);
+
+    return r == 0 && t->conf->policy ? find_release(&m, t->conf->policy, e) : r;
+}
+
+/*
+ * Reading the key.
+ */
+
+static int load_key_file(const char *path, struct tpm_file *ret, struct err *e)
+{
+    cleanup_buf struct buf bytes = {0};
+    int r = read_file(path, TPM_FILE_MAX, &bytes, e);
+
+    if (r == 0)
+        r = tpm_file_decode(buf_slice(&bytes), ret);
+    if (r == -ENOENT)
+        return err_say(e, r, "'%s' does not exist; unseal with the key shares to create it", path);
+    if (r == ERR_DATA_DAMAGED || r == -EFBIG)
+        return err_say(e, ERR_DATA_DAMAGED, "'%s' is damaged; " TPM_SEAL_ADVICE, path);
+    return r;
+}
+
+static int compare_bindings(const struct tpm_binding *sealed, const struct tpm_binding *now,
+                            struct err *e)
+{
+    uint32_t differing = tpm_pcrs_differing(&sealed->pcrs, &now->pcrs);
+    char list[TPM_PCR_MASK_TEXT_MAX];
+
+    if (memcmp(sealed->policy, now->policy, SHA256_BYTES) == 0)
+        return 0;
+    if (sealed->pcrs.mask == now->pcrs.mask && differing)
+        return err_say(e, ERR_NOT_TRUSTED, "the machine's state has changed in PCR %s",
+                       tpm_pcr_mask_format(differing, list));
+    if (sealed->pcrs.mask)
+        return err_say(e, ERR_NOT_TRUSTED, "the key was sealed with the setting pcrs = \"%s\"",
+                       tpm_pcr_mask_format(sealed->pcrs.mask, list));
+    return err_say(e, ERR_NOT_TRUSTED, "the key was sealed to %s",
+                   now->pcrs.mask ? "a signed policy" : "another policy_key");
+}
+
+/* A refusal may be the only sign of tampering, so the advice must not be to give shares blindly. */
+static int advise(int r, struct err *e)
+{
+    if (r != ERR_NOT_TRUSTED)
+        return r;
+    return err_say(e, r, "%s. If you know why and trust the machine, " TPM_SEAL_ADVICE, e->msg);
+}
+
+static int unseal(struct machine *m, const struct tpm_seal_conf *c, uint8_t *ret_root,
+                  struct err *e)
+{
+    struct tpm_file file = {0};
+    int r = machine_open(m, c, e);
+
+    if (r == 0)
+        r = load_key_file(c->key_file, &file, e);
+    if (r == 0)
+        r = advise(compare_bindings(&file.binding, &m->binding, e), e);
+    if (r == 0 && c->policy)
+        r = find_release(m, c->policy, e);
+    return r < 0 ? r : advise(tpm_unseal(m->tpm, &file.sealed, &m->state, ret_root, e), e);
+}
+
+static void remember(struct tpm_seal *t, const struct tpm_binding *binding, const uint8_t *root)
+{
+    t->is_bound = true;
+    t->binding = *binding;
+    sha256(slice_of(root, SEAL_KEY_BYTES), t->root_hash);
+}
+
+int tpm_seal_fetch(struct tpm_seal *t, uint8_t ret_root[SEAL_KEY_BYTES], struct err *e)
+{
+    cleanup_machine struct machine m = {0};
+    int r = unseal(&m, t->conf, ret_root, e);
+
+    if (r == 0)
+        remember(t, &m.binding, ret_root);
+    return r;
+}
+
+int tpm_seal_check(const struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struct err *e)
+{
+    cleanup_locked uint8_t *found = locked_alloc(SEAL_KEY_BYTES);
+    cleanup_machine struct machine m = {0};
+    int r = found ? unseal(&m, t->conf, found, e) : err_set(e, -ENOMEM, "make room for a key");
+
+    if (r < 0 || crypto_equal(slice_of(root, SEAL_KEY_BYTES), slice_of(found, SEAL_KEY_BYTES)))
+        return r;
+    return err_say(e, ERR_DATA_DAMAGED, "'%s' holds another key; " TPM_SEAL_ADVICE,
+                   t->conf->key_file);
+}
+
+/*
+ * Writing the key.
+ */
+
+static int write_key_file(struct tpm_seal *t, bool binds, const uint8_t *root, struct err *e)
+{
+    const struct tpm_seal_conf *c = t->conf;
+    cleanup_machine struct machine m = {0};
+    uint8_t bytes[TPM_FILE_MAX];
+    int r = machine_open(&m, c, e);
+    struct tpm_file file = {.binding = binds ? m.binding : t->binding};
+
+    if (r == 0)
+        r = tpm_seal(m.tpm, file.binding.policy, root, &file.sealed, e);
+    if (r < 0)
+        return r;
+    r = file_write(AT_FDCWD, c->key_file, tpm_file_encode(&file, bytes), 0600);
+    if (r < 0)
+        return err_set(e, r, "write '%s'", c->key_file);
+    remember(t, &file.binding, root);
+    log_info("seal", "sealed the root key to the TPM", LOG_STR("file", c->key_file));
+    return 0;
+}
+
+int tpm_seal_update(struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struct err *e)
+{
+    bool binds = atomic_exchange(&t->may_bind, false);
+    uint8_t hash[SHA256_BYTES];
+
+    sha256(slice_of(root, SEAL_KEY_BYTES), hash);
+    bool rekeyed = t->is_bound && memcmp(hash, t->root_hash, sizeof hash) != 0;
+    int r = binds || rekeyed ? write_key_file(t, binds, root, e) : 0;
+
+    if (r < 0 && binds)
+        tpm_seal_allow_binding(t);
+    return r;
+}
