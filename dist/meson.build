@@ -8,7 +8,7 @@ foreach name : ['etcd', 'vault', 'backup', 'locksmithd', 'confd', 'consul-templa
     install: true, install_dir: units)
 endforeach
 install_data('stead-backup.timer', install_dir: units)
-foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand', 'stead-kubernetes']
+foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand', 'stead-fleet', 'stead-kubernetes']
   install_data(name + '.sysusers', rename: name + '.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')
 endforeach
 # Not into /etc/stead, where the units look: a second `meson install` would overwrite what was changed there.

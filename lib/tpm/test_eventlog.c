@@ -13,10 +13,11 @@
 /* It announces SHA-256, and an unknown algorithm with digests of one byte. */
 #define HEADER                                                                                     \
     U32("\0")                                                                                      \
-    U32("\3") X16 "xxxx" U32("\45") "Spec ID Event03\0"                                            \
-                                    "xxxxxxxx" U32("\2") "\13\0\40\0"                              \
-                                                         "\77\0\1\0"                               \
-                                                         "\0"
+    U32("\3")                                                                                      \
+    X16 "xxxx" U32("\45") "Spec ID Event03\0"                                                      \
+                          "xxxxxxxx" U32("\2") "\13\0\40\0"                                        \
+                                               "\77\0\1\0"                                         \
+                                               "\0"
 #define DIGESTS                                                                                    \
     U32("\2")                                                                                      \
     "\77\0?"                                                                                       \

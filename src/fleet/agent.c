@@ -137,6 +137,15 @@ static void round_done(struct work *work)
     struct agent *agent = job->agent;
     struct err e = {0};
 
+    /* After a start, vault and etcd need a moment, and the machine is not whole until then. */
+    const uint64_t wait_ms = period_ms[agent->view.self.role] / (job->problem.code ? 4 : 1);
+    agent_reload(agent);
+    agent_attest(agent);
+    /* Once the certificates have ended, the round's failure would hide its cause. */
+    const int refusal = agent->attester.problem.code;
+    if (!job->problem.code ||
+        (refusal && refusal != ERR_UNAVAILABLE && job->problem.code != ERR_SEALED))
+        job->problem = agent->attester.problem;
     if (job->confirmed)
         agent->confirmed_ms = uv_now(&agent->loop);
     if (job->problem.code && job->problem.code != agent->problem.code)
@@ -147,12 +156,9 @@ static void round_done(struct work *work)
     agent->counts.rounds++;
     agent->counts.rounds_failed += job->problem.code != 0;
     notify_problem(job->problem.code ? job->problem.msg : NULL);
-    agent_reload(agent);
     if (tls_context_stale(agent->tls) && tls_context_reload(agent->tls, &e) < 0)
         log_warn("agent", "the old certificate stays in use", LOG_STR("error", e.msg));
     (void)malloc_trim(0);
-    /* After a start, vault and etcd need a moment, and the machine is not whole until then. */
-    const uint64_t wait_ms = period_ms[agent->view.self.role] / (job->problem.code ? 4 : 1);
     uv_timer_start(&agent->timer, start_round, wait_ms, 0);
 }
 
@@ -167,6 +173,12 @@ static void add_round(struct agent *agent, bool first)
 static void start_round(uv_timer_t *timer)
 {
     add_round(container_of(timer, struct agent, timer), false);
+}
+
+void agent_hurry(struct agent *agent)
+{
+    if (uv_is_active((uv_handle_t *)&agent->timer))
+        uv_timer_start(&agent->timer, start_round, 0, 0);
 }
 
 static int start_proxy(struct agent *agent, struct proxy *p, uint16_t port, struct err *e)

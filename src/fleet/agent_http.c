@@ -10,8 +10,11 @@
 /* A server passes its roster on for this long after it has last read it from etcd. */
 #define CONFIRMED_FOR_MS 10000
 
-static const size_t threads_of[QUEUES] = {
-    [QUEUE_STRANGERS] = 1, [QUEUE_MEMBERS] = 3, [QUEUE_REPORTS] = 2, [QUEUE_OPERATOR] = 1};
+static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
+                                          [QUEUE_MEMBERS] = 3,
+                                          [QUEUE_REPORTS] = 2,
+                                          [QUEUE_OPERATOR] = 1,
+                                          [QUEUE_TPM] = 1};
 
 struct job {
     struct work work;

@@ -25,6 +25,15 @@ struct agent_counts {
     uint64_t denied, busy, invalid; /* Requests that were refused. */
 };
 
+/* The renewal of certificates in a fleet that requires attestation. */
+struct attester {
+    struct work_queue *queue;            /* It is made at its first use. */
+    int64_t tried_serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
+    uint64_t pause_ms, ended_ms;         /* The pause is 0 unless the last task has failed. */
+    struct err problem;
+    bool running;
+};
+
 struct agent {
     uv_loop_t loop;
     struct fleet view;       /* The files as they were last read. */
@@ -40,6 +49,7 @@ struct agent {
     struct agent_counts counts;
 
     struct work_queue *rounds;
+    struct attester attester;
     uv_timer_t timer;
     struct err problem;    /* Of the last round. Its message is "" if there was none. */
     uint64_t confirmed_ms; /* The loop's time when a round last read etcd, or 0. */
@@ -47,6 +57,10 @@ struct agent {
 
 /* Reads the files again if the roster has changed, and points the proxies at its servers. */
 void agent_reload(struct agent *agent);
+/* Starts the next round now, unless one is running. */
+void agent_hurry(struct agent *agent);
+/* Starts a task that attests this machine and renews its certificates, if one is due. */
+void agent_attest(struct agent *agent);
 http_handler agent_handle;
 /* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);

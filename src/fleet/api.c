@@ -54,10 +54,10 @@ int api_send(struct fleet *f, const struct https_request *rq, struct json **ret,
                    status);
 }
 
-int api_call(struct fleet *f, const struct machine *to, const char *path, const struct json *body,
-             unsigned timeout_ms, struct json **ret, struct err *e)
+static struct https_request request_to(struct fleet *f, const struct machine *to, const char *path,
+                                       const struct json *body, unsigned timeout_ms)
 {
-    const struct https_request rq = {
+    return (struct https_request){
         .host = to->address,
         .port = PORT_AGENT,
         .tls = {.cert = MACHINE_FILE,
@@ -71,6 +71,12 @@ int api_call(struct fleet *f, const struct machine *to, const char *path, const 
         .timeout_ms = timeout_ms,
         .response_max = to->role == ROLE_SERVER ? RESPONSE_MAX : WORKER_RESPONSE_MAX,
     };
+}
+
+int api_call(struct fleet *f, const struct machine *to, const char *path, const struct json *body,
+             unsigned timeout_ms, struct json **ret, struct err *e)
+{
+    const struct https_request rq = request_to(f, to, path, body, timeout_ms);
 
     return api_send(f, &rq, ret, e);
 }
@@ -93,6 +99,12 @@ int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct 
 int api_call_servers(struct fleet *f, const char *path, const struct json *body, struct json **ret,
                      struct err *e)
 {
+    return api_call_servers_by(f, api_send, path, body, ret, e);
+}
+
+int api_call_servers_by(struct fleet *f, api_sender *send, const char *path,
+                        const struct json *body, struct json **ret, struct err *e)
+{
     int r = err_say(e, ERR_NOT_FOUND, "the fleet has no other server");
     const struct machine *servers[SERVERS_MAX];
     size_t n = 0;
@@ -107,7 +119,8 @@ int api_call_servers(struct fleet *f, const char *path, const struct json *body,
     for (size_t i = 0; i < n; i++) {
         const struct machine *m = servers[(first + i) % n];
         struct err why = {0};
-        const int result = api_call(f, m, path, body, API_TIMEOUT_MS, ret, &why);
+        const struct https_request rq = request_to(f, m, path, body, API_TIMEOUT_MS);
+        const int result = send(f, &rq, ret, &why);
         if (result == 0)
             return 0;
         /* A server that responds has more to say than one that is away. */

@@ -20,7 +20,9 @@
 int api_call(struct fleet *f, const struct machine *to, const char *path, const struct json *body,
              unsigned timeout_ms, struct json **ret, struct err *e);
 /* The same for a request that the caller has put together. */
-int api_send(struct fleet *f, const struct https_request *rq, struct json **ret, struct err *e);
+typedef int api_sender(struct fleet *f, const struct https_request *rq, struct json **ret,
+                       struct err *e);
+api_sender api_send;
 /* Asks the agent at an address for its role, time and CA. Nothing proves who responds. */
 int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct json **ret,
               struct err *e);
@@ -28,6 +30,9 @@ int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct 
  * there is no other server. */
 int api_call_servers(struct fleet *f, const char *path, const struct json *body, struct json **ret,
                      struct err *e);
+/* The same with a sender that has more to do with each server than api_send. */
+int api_call_servers_by(struct fleet *f, api_sender *send, const char *path,
+                        const struct json *body, struct json **ret, struct err *e);
 
 /* Makes the body of a response that reports a failure, and gives its HTTP status. */
 struct json *api_failure(struct arena *a, int code, const char *message, int *ret_status);

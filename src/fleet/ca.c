@@ -6,6 +6,8 @@
 #include "crypto/x509/issue.h"
 #include "fleet/api.h"
 #include "fleet/identity.h"
+#include "fleet/prover.h"
+#include "fleet/trust.h"
 #include "fleet/vault.h"
 
 /* Each CA has a name of its own, so that no verifier takes one for another. */
@@ -125,8 +127,8 @@ int ca_generate(struct fleet *f, const char **ret_pem, const char **ret_issuer, 
     return configure_issuer(f, *ret_issuer, e);
 }
 
-int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, struct json **ret,
-            struct err *e)
+static int issue(struct fleet *f, const struct machine *m, const struct json *csrs,
+                 struct json **ret, struct err *e)
 {
     const struct settings *s = &f->roster.settings;
     struct arena *a = &f->a;
@@ -155,15 +157,48 @@ int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, s
     return 0;
 }
 
+int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs,
+            const struct claim *proven, struct json **ret, struct err *e)
+{
+    return trust_check_renewal(f, m->key, csrs, proven, e) ?: issue(f, m, csrs, ret, e);
+}
+
+int ca_sign_for_recovery(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
+{
+    return issue(f, &f->self, csrs, ret, e);
+}
+
+static int sign_here(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
+{
+    const bool required = f->roster.settings.trust.required;
+    struct claim claim;
+    const int r = required ? trust_verify_self(f, json_text(&f->a, csrs), &claim, e) : 0;
+
+    return r ?: ca_sign(f, &f->self, csrs, required ? &claim : NULL, ret, e);
+}
+
+static int send_with_proof(struct fleet *f, const struct https_request *rq, struct json **ret,
+                           struct err *e)
+{
+    struct json *body = json_clone(&f->a, rq->body), *proof = NULL;
+    struct https_request proven = *rq;
+    const int r = prover_prove(f, rq, json_text(&f->a, json_get(body, "csrs")), &proof, e);
+
+    json_set_cstr(body, "proof", proof);
+    proven.body = body;
+    return r ?: api_send(f, &proven, ret, e);
+}
+
 int ca_sign_anywhere(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
 {
     struct json *request = json_obj(&f->a), *response = NULL;
     struct err own = {0};
 
-    if (f->self.role == ROLE_SERVER && ca_sign(f, &f->self, csrs, ret, &own) == 0)
+    if (f->self.role == ROLE_SERVER && sign_here(f, csrs, ret, &own) == 0)
         return 0;
     json_set_cstr(request, "csrs", json_clone(&f->a, csrs));
-    const int r = api_call_servers(f, "/v1/sign", request, &response, e);
+    api_sender *send = f->roster.settings.trust.required ? send_with_proof : api_send;
+    const int r = api_call_servers_by(f, send, "/v1/sign", request, &response, e);
     if (r == ERR_NOT_FOUND && f->self.role == ROLE_SERVER)
         return err_say(e, own.code, "%s", own.msg);
     *ret = json_get(response, "certs");

@@ -10,6 +10,7 @@
 #include "fleet/host.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/prover.h"
 #include "fleet/report.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
@@ -38,7 +39,8 @@ static const struct opt table[] = {
 struct joining {
     struct token token;
     const char *server;
-    int ca_fd; /* A file in memory with the CA that the token pins. */
+    bool attests; /* The token has no secret, or the server says that it requires a quote. */
+    int ca_fd;    /* A file in memory with the CA that the token pins. */
 };
 
 static void joining_deinit(struct joining *j)
@@ -78,6 +80,7 @@ static int fetch_ca(struct fleet *f, struct joining *j, struct err *e)
                        "the clocks of this machine and of %s differ by more than %d minutes: set "
                        "them, as with 'timedatectl set-ntp true'",
                        j->server, CERT_BACKDATE_S / 2 / 60);
+    j->attests = !*j->token.secret || json_get_bool(hello, "attestation", false);
     cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(json_get_str(hello, "ca"));
     for (int i = 0; i < sk_X509_num(cas); i++) {
         const X509 *ca = sk_X509_value(cas, i);
@@ -109,14 +112,21 @@ static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, s
         .path = "/v1/join",
         .body = body,
         .timeout_ms = API_TIMEOUT_MS};
-    struct json *response = NULL;
+    struct json *response = NULL, *proof = text_object(&f->a, "type", "token", NULL);
     struct roster roster = {0};
+    int r = j->attests ? prover_prove(f, &rq, SUBJECT_JOIN, &proof, e) : 0;
 
-    json_set_cstr(body, "proof",
-                  text_object(&f->a, "type", "token", "secret", j->token.secret, NULL));
+    if (r < 0)
+        return r;
+    if (*j->token.secret)
+        json_set_cstr(proof, "secret", json_cstr(&f->a, j->token.secret));
+    json_set_cstr(body, "proof", proof);
     json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
-    const int r = api_send(f, &rq, &response, e)
-                      ?: roster_read(&f->a, json_get(response, "roster"), &roster, e);
+    r = api_send(f, &rq, &response, e)
+            ?: roster_read(&f->a, json_get(response, "roster"), &roster, e);
+    if (r == ERR_PERMISSION_DENIED && j->attests)
+        return err_say(e, r, "%s: %s ('stead trust check' compares this machine with a policy)",
+                       j->server, e->msg);
     if (r != 0)
         return err_wrap(e, r == ERR_SEALED ? ERR_CONFIG : r, "%s", j->server);
     if (f->stage != STAGE_NONE && strcmp(roster.settings.id, f->roster.settings.id) != 0)
@@ -306,7 +316,8 @@ const struct command command_join = {
     "ADDRESS TOKEN",
     "Makes this machine a server or a worker of the fleet that has a server at ADDRESS. 'stead "
     "init' and 'stead token' print the whole line. With - as TOKEN, it is read from standard "
-    "input, and stays out of the shell's history.\n\n"
+    "input, and stays out of the shell's history. If the token ends with -tpm, or the fleet "
+    "requires it, the machine proves itself with its TPM.\n\n"
     "A server runs etcd, vault and vulcand besides what a worker runs. No data on this machine is "
     "changed or deleted. If the command is interrupted, type it again.\n",
     COMMAND_OPTIONS(table, struct options),

@@ -60,6 +60,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r < 0)
         return r;
     printf("%s has been removed.\n", name);
+    if (m.tpm.ek)
+        printf("It can join again without a token if the policy lists its TPM, %s.\n", m.tpm.ek);
     if (m.role == ROLE_SERVER && settings_have_kubernetes(&f->roster.settings))
         puts("If its disk may be in other hands, found a new fleet: it has the key that signs the "
              "tokens of Kubernetes, which 'stead rotate-ca' does not replace.");

@@ -6,7 +6,7 @@
 struct options {
     char *role;
     uint64_t ttl_ns;
-    bool revoke;
+    bool revoke, tpm;
 };
 
 static const struct opt table[] = {
@@ -14,6 +14,8 @@ static const struct opt table[] = {
             .help = "what the machines become: worker (the default) or server"),
     OPT_DURATION("ttl", struct options, ttl_ns, .min = NS_PER_S, .max = NS_PER_S * 30 * 24 * 3600,
                  .help = "time until the token ends; an hour by default"),
+    OPT_BOOL("tpm", struct options, tpm,
+             .help = "print a line without a secret, for machines whose TPM the policy lists"),
     OPT_BOOL("revoke", struct options, revoke, .help = "end all tokens now, and make none"),
     OPT_END,
 };
@@ -46,15 +48,21 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     const char *line = "All tokens have ended.";
-    const int64_t ttl_s = (int64_t)(o->ttl_ns / NS_PER_S) ?: INVITE_TTL_S;
+    const int64_t ttl_s = o->tpm ? 0 : (int64_t)(o->ttl_ns / NS_PER_S) ?: INVITE_TTL_S;
     enum role role = ROLE_WORKER;
 
     if (o->revoke && (o->role || o->ttl_ns))
         return err_say(e, ERR_USAGE,
                        "--revoke ends all tokens, so it takes neither --role nor --ttl");
+    if (o->tpm && (o->revoke || o->ttl_ns))
+        return err_say(e, ERR_USAGE,
+                       "the line of --tpm has no secret that could end, so it takes neither --ttl "
+                       "nor --revoke");
     if (o->role && role_parse(o->role, &role, e) < 0)
         return err_say(e, ERR_USAGE, "--role is worker or server");
     int r = fleet_load_member(f, ROLE_SERVER, e) ?: registry_refresh(f, NULL, e);
+    if (r == 0 && o->tpm && !f->roster.settings.trust.serial)
+        return err_say(e, ERR_CONFIG, "the fleet has no policy: type 'stead trust apply' first");
     if (r == 0)
         r = o->revoke ? registry_revoke_tokens(f, e) : invite_make(f, role, ttl_s, &line, e);
     if (r == 0)

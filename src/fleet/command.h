@@ -8,7 +8,7 @@
 #include "fleet/fleet.h"
 
 struct command {
-    const char *name;
+    const char *name;      /* One word, or two for a subcommand. */
     const char *arguments; /* For the usage line, or NULL. */
     const char *help;      /* Paragraphs for help_printf. */
     const struct opt *options;
@@ -38,6 +38,12 @@ extern const struct command command_rotate_ca;
 extern const struct command command_status;
 extern const struct command command_restore;
 extern const struct command command_token;
+extern const struct command command_trust;
+extern const struct command command_trust_apply;
+extern const struct command command_trust_check;
+extern const struct command command_trust_learn;
+extern const struct command command_trust_machines;
+extern const struct command command_trust_sign;
 extern const struct command command_unseal;
 extern const struct command command_upgrade;
 

@@ -22,6 +22,12 @@ static const struct command *const commands[] = {
     &command_rotate_ca,
     &command_status,
     &command_token,
+    &command_trust_apply,
+    &command_trust_check,
+    &command_trust_learn,
+    &command_trust_machines,
+    &command_trust_sign,
+    &command_trust, /* It comes after its subcommands, because the first match counts. */
     &command_unseal,
     &command_upgrade,
     NULL,
@@ -77,20 +83,31 @@ static int parse_and_run(const struct command *c, int argc, char **argv, struct 
     return r;
 }
 
+/* Returns how many of the words after the program's name are the command's name, or 0. */
+static int match(const struct command *c, int argc, char **argv)
+{
+    cleanup_free char *two = argc > 2 ? xasprintf("%s %s", argv[1], argv[2]) : NULL;
+
+    return two && strcmp(c->name, two) == 0 ? 2 : strcmp(c->name, argv[1]) == 0;
+}
+
 int main(int argc, char **argv)
 {
     struct err e = {0};
 
     umask(022);
+    /* tpm_load would set this later, when the agent has threads. */
+    setenv("TSS2_LOG", "all+NONE", 0);
     (void)signal(SIGPIPE, SIG_IGN);
     for (const struct command *const *c = commands; argc > 1 && *c; c++) {
-        if (strcmp((*c)->name, argv[1]) != 0)
+        const int words = match(*c, argc, argv);
+        if (words == 0)
             continue;
-        int r = parse_and_run(*c, argc - 1, argv + 1, &e);
+        int r = parse_and_run(*c, argc - words, argv + words, &e);
         if (fflush(stdout) != 0 && r >= 0)
             r = err_set(&e, -errno, "write to standard output");
         if (r < 0)
-            fprintf(stderr, "stead %s: %s\n", argv[1], e.msg);
+            fprintf(stderr, "stead %s: %s\n", (*c)->name, e.msg);
         return r >= 0 ? r : (*c)->failure_status ?: r == ERR_USAGE ? err_exit(r) : 1;
     }
     (void)fputs("stead-fleet: this program is run by stead; 'stead --help' lists the commands\n",

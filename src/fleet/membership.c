@@ -20,8 +20,11 @@ static int check_unsealed(struct fleet *f, struct err *e)
 
 int membership_check_new(struct fleet *f, const struct machine *m, struct err *e)
 {
+    const int64_t judged_by = f->roster.settings.trust.serial;
     int r = check_unsealed(f, e) ?: registry_refresh(f, NULL, e);
 
+    if (r == 0 && f->roster.settings.trust.serial != judged_by)
+        return err_say(e, ERR_UNAVAILABLE, "the fleet's policy has changed meanwhile");
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
         r = kubernetes_check_address(m->address, e);
     return r ?: roster_check_new(&f->roster, m, e);

@@ -10,7 +10,7 @@
 #include "fleet/fleet.h"
 
 /* Checks, by a fresh roster, that the machine could be admitted now. Returns what roster_check_new
- * does, or ERR_SEALED. */
+ * does, ERR_SEALED, or ERR_UNAVAILABLE if the policy is no longer the one that f had. */
 int membership_check_new(struct fleet *f, const struct machine *m, struct err *e);
 /* Admits a machine whose MACHINE_FILE has that certificate. A server becomes a learner of etcd, and
  * f->initial_cluster is set for it. f->roster has the machine afterwards. */

@@ -1,16 +1,18 @@
 # Sources of stead-fleet; the program itself is made in bin/.
-fleet_deps = [dep_cli, dep_etcd_client, dep_tar, dep_zlib, dep_systemd]
+fleet_deps = [dep_cli, dep_etcd_client, dep_tar, dep_tpm, dep_zlib, dep_systemd]
 lib_fleet = static_library('fleet_core',
   'access.c', 'api.c', 'ca.c', 'cert.c', 'etcd.c', 'fleet.c', 'found.c', 'host.c', 'https.c', 'identity.c',
   'kubernetes.c', 'kubernetes_api.c',
   'membership.c', 'merge.c', 'plan.c', 'quorum.c', 'reconcile.c', 'registry.c', 'report.c', 'report_gather.c',
   'roster.c', 'routes.c', 'service.c', 'service_table.c', 'standalone.c', 'text.c', 'token.c', 'unit.c', 'vault.c',
+  'attestation.c', 'prover.c', 'trust.c',
   'status.c', 'status_print.c',
   'archive.c', 'backup_timer.c', 'restore.c', 'root_token.c', 'snapshot.c',
   include_directories: inc, dependencies: fleet_deps)
 dep_fleet = declare_dependency(link_with: lib_fleet, dependencies: fleet_deps)
 fleet_sources = files(
   'agent.c',
+  'agent_attest.c',
   'agent_http.c',
   'agent_metrics.c',
   'cmd_backup.c',
@@ -25,15 +27,20 @@ fleet_sources = files(
   'cmd_status.c',
   'cmd_restore.c',
   'cmd_token.c',
+  'cmd_trust.c',
+  'cmd_trust_apply.c',
+  'cmd_trust_check.c',
+  'cmd_trust_learn.c',
   'cmd_unseal.c',
   'cmd_upgrade.c',
   'doctor_machine.c',
   'doctor_network.c',
   'main.c',
+  'policy_file.c',
 )
-foreach name : ['merge', 'quorum', 'roster', 'status']
+foreach name : ['attestation', 'merge', 'quorum', 'roster', 'status']
   unit_tests += [['fleet', 'fleet_' + name, files('test_' + name + '.c'), dep_fleet]]
 endforeach
-foreach name : ['archive', 'merge', 'roster']
+foreach name : ['archive', 'attestation', 'merge', 'roster']
   fuzz_targets += [['fleet', 'fleet_' + name, files('fuzz_' + name + '.c'), dep_fleet]]
 endforeach

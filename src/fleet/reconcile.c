@@ -6,6 +6,7 @@
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
 #include "fleet/registry.h"
+#include "fleet/trust.h"
 #include "fleet/unit.h"
 #include "fleet/vault.h"
 
@@ -104,13 +105,23 @@ static int refresh_roster(struct round *round, struct err *e)
     return r;
 }
 
-static int renew(struct round *round, struct err *e)
+static int mirror_policy(struct round *round, struct err *e)
 {
-    const int n = cert_renew(round->f, ca_sign_anywhere, e);
+    return trust_mirror(round->f, e);
+}
+
+int reconcile_certificates(struct fleet *f, struct err *e)
+{
+    const int n = cert_renew(f, ca_sign_anywhere, e);
 
     if (n > 0)
         log_info("agent", "renewed certificates", LOG_U64("count", n));
     return MIN(n, 0);
+}
+
+static int renew(struct round *round, struct err *e)
+{
+    return round->f->roster.settings.trust.required ? 0 : reconcile_certificates(round->f, e);
 }
 
 /* The other machines send their requests only to vaults that are unsealed. */
@@ -166,8 +177,8 @@ int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
         int (*run)(struct round *round, struct err *e);
         bool servers_only;
     } parts[] = {
-        {unseal, true},       {follow_cas, true},        {refresh_roster}, {renew},
-        {publish_seal, true}, {complete_removals, true}, {promote, true},
+        {unseal, true}, {follow_cas, true},   {refresh_roster},          {mirror_policy, true},
+        {renew},        {publish_seal, true}, {complete_removals, true}, {promote, true},
     };
     struct round round = {f};
     int first = 0;

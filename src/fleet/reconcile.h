@@ -12,5 +12,8 @@
 
 /* Returns 0, or the first failure. *ret_confirmed says whether the roster has come from etcd. */
 int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e);
+/* Renews the certificates that are due. A round does so unless the fleet requires attestation,
+ * because it must not wait for a TPM. */
+int reconcile_certificates(struct fleet *f, struct err *e);
 
 #endif

@@ -1,14 +1,13 @@
 #include "fleet/registry.h"
 
-#include "base/hex.h"
-#include "crypto/digest.h"
 #include "crypto/x509/read.h"
 #include "fleet/etcd.h"
 
 #define SETTINGS_KEY   REGISTRY_PREFIX "settings"
 #define MACHINE_PREFIX REGISTRY_PREFIX "machines/"
 #define TOKEN_PREFIX   "/stead/tokens/"
-#define LOCK_WAIT_MS   15000 /* The holder may be waiting for etcd. */
+#define POLICY_KEY     "/stead/trust/policy" /* It is too large to be read with each roster. */
+#define LOCK_WAIT_MS   15000                 /* The holder may be waiting for etcd. */
 
 static int parse(struct fleet *f, const struct key_entry *entry, struct json **ret, struct err *e)
 {
@@ -141,65 +140,113 @@ int registry_put_machine(struct fleet *f, struct machine *m, struct err *e)
     return put(f, machine_key(f, m->name), machine_json(&f->a, m), 0, &m->revision, e);
 }
 
-static Etcdserverpb__Compare is_unchanged(struct fleet *f, const struct machine *m)
+static Etcdserverpb__Compare is_unchanged(struct slice key, int64_t revision)
 {
-    const struct slice key = machine_key(f, m->name);
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
 
     compare.key = PB_BYTES(key);
     compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
     compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare.mod_revision = m->revision;
+    compare.mod_revision = revision;
     return compare;
 }
 
-static int put_machine_if(struct fleet *f, struct machine *m, Etcdserverpb__Compare condition,
-                          struct err *e)
+/* Makes one or two writes at once, if the first one's key is still at *revision, and if the
+ * condition holds, which may be NULL. */
+static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,
+                      Etcdserverpb__Compare *condition, int64_t *revision, struct err *e)
 {
-    const struct slice key = machine_key(f, m->name),
-                       value = json_text(&f->a, machine_json(&f->a, m));
-    Etcdserverpb__Compare own = is_unchanged(f, m), *compares[] = {&own, &condition};
-    Etcdserverpb__PutRequest change = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT, *ops[] = {&op};
+    Etcdserverpb__Compare own = is_unchanged(writes[0].key, *revision),
+                          *compares[] = {&own, condition};
+    Etcdserverpb__PutRequest change[] = {ETCDSERVERPB__PUT_REQUEST__INIT,
+                                         ETCDSERVERPB__PUT_REQUEST__INIT};
+    Etcdserverpb__RequestOp op[] = {ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__REQUEST_OP__INIT};
+    Etcdserverpb__RequestOp *ops[] = {&op[0], &op[1]};
     Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
     cleanup_response Etcdserverpb__TxnResponse *done = NULL;
 
-    change.key = PB_BYTES(key);
-    change.value = PB_BYTES(value);
-    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    op.request_put = &change;
+    assert(n <= ARRAY_LEN(ops));
+    for (size_t i = 0; i < n; i++) {
+        change[i].key = PB_BYTES(writes[i].key);
+        change[i].value = PB_BYTES(writes[i].value);
+        op[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        op[i].request_put = &change[i];
+    }
     q.compare = compares;
-    q.n_compare = ARRAY_LEN(compares);
+    q.n_compare = condition ? 2 : 1;
     q.success = ops;
-    q.n_success = ARRAY_LEN(ops);
+    q.n_success = n;
     const int r =
         etcd_call(f, "KV/Txn", &q.base, &etcdserverpb__txn_response__descriptor, &done, e);
     if (r < 0)
         return r;
     if (!done->succeeded || !done->header)
-        return err_say(e, ERR_UNAVAILABLE, "the fleet's machines have changed meanwhile");
-    m->revision = done->header->revision;
+        return err_say(e, ERR_UNAVAILABLE,
+                       "the fleet's machines or settings have changed meanwhile");
+    *revision = done->header->revision;
     return 0;
+}
+
+static int put_machine_if(struct fleet *f, struct machine *m, Etcdserverpb__Compare condition,
+                          struct err *e)
+{
+    const struct kv_write w = {machine_key(f, m->name), json_text(&f->a, machine_json(&f->a, m))};
+
+    return put_all_if(f, &w, 1, &condition, &m->revision, e);
 }
 
 int registry_put_machine_if(struct fleet *f, struct machine *m, const struct machine *other,
                             struct err *e)
 {
-    return put_machine_if(f, m, is_unchanged(f, other), e);
+    return put_machine_if(f, m, is_unchanged(machine_key(f, other->name), other->revision), e);
+}
+
+static Etcdserverpb__Compare no_machine_is_written(const struct roster *since)
+{
+    Etcdserverpb__Compare compare = is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
+
+    compare.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
+    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
+    roster_each (known, since)
+        compare.mod_revision = MAX(compare.mod_revision, known->revision + 1);
+    return compare;
+}
+
+int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e)
+{
+    return put_machine_if(f, m, no_machine_is_written(&f->roster), e);
 }
 
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e)
 {
-    Etcdserverpb__Compare none_is_new = ETCDSERVERPB__COMPARE__INIT;
+    Etcdserverpb__Compare none_is_new = no_machine_is_written(&f->roster);
 
-    none_is_new.key = PB_BYTES(SLICE_LIT(MACHINE_PREFIX));
-    none_is_new.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
+    /* Both revisions are members of one union. */
     none_is_new.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    none_is_new.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
     none_is_new.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    roster_each (known, &f->roster)
-        none_is_new.create_revision = MAX(none_is_new.create_revision, known->revision + 1);
-    return put_machine_if(f, m, none_is_new, e);
+    return m->tpm.ek ? registry_bind_tpm(f, m, e) : put_machine_if(f, m, none_is_new, e);
+}
+
+int registry_put_policy(struct fleet *f, struct settings *s, const char *text, struct err *e)
+{
+    const struct kv_write writes[] = {
+        {SLICE_LIT(SETTINGS_KEY), json_text(&f->a, settings_json(&f->a, s))},
+        {SLICE_LIT(POLICY_KEY), slice_str(text)}};
+
+    return put_all_if(f, writes, ARRAY_LEN(writes), NULL, &s->revision, e);
+}
+
+int registry_get_policy(struct fleet *f, const char **ret, struct err *e)
+{
+    cleanup_free struct key_entry *entry = NULL;
+    const int r = get(f, SLICE_LIT(POLICY_KEY), &entry, e);
+
+    if (r == KV_ABSENT)
+        return err_say(e, ERR_CONFIG, "etcd has no key " POLICY_KEY ": type 'stead trust apply'");
+    if (r < 0)
+        return err_wrap(e, r, "etcd");
+    *ret = text_copy(&f->a, key_entry_value(entry));
+    return 0;
 }
 
 int registry_delete_machine(struct fleet *f, const struct machine *m, struct err *e)
@@ -213,12 +260,7 @@ int registry_delete_machine(struct fleet *f, const struct machine *m, struct err
 
 static struct slice token_key(struct fleet *f, const char *secret)
 {
-    uint8_t sum[SHA256_BYTES];
-    char hex[2 * sizeof sum + 1] = "";
-
-    sha256(slice_str(secret), sum);
-    hex_encode(sum, sizeof sum, hex);
-    return slice_str(text_fmt(&f->a, TOKEN_PREFIX "%s", hex));
+    return slice_str(text_fmt(&f->a, TOKEN_PREFIX "%s", text_sha256(&f->a, secret)));
 }
 
 int registry_new_token(struct fleet *f, enum role role, int64_t ttl_s, struct token *ret,
@@ -233,6 +275,8 @@ int registry_new_token(struct fleet *f, enum role role, int64_t ttl_s, struct to
         return err_say(e, ERR_MALFORMED, "the fleet's settings have no certificate of a CA");
     *ret = (struct token){.role = role};
     memcpy(ret->pin, x509_key_fingerprint(ca, fingerprint), TOKEN_PART_CHARS);
+    if (ttl_s == 0)
+        return 0;
     memcpy(ret->secret, fleet_random_hex(f, TOKEN_PART_CHARS / 2), TOKEN_PART_CHARS);
     /* The lease only cleans up, because every new leader of etcd prolongs it. */
     json_set_cstr(value, "expires_s", json_i64(&f->a, fleet_now_s() + ttl_s));

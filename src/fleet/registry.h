@@ -33,9 +33,17 @@ int registry_put_machine_if(struct fleet *f, struct machine *m, const struct mac
 /* Creates m only if no machine has been added since registry_refresh, so that what was checked
  * against f->roster still holds when another server admits one at the same time. */
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e);
+/* Writes m only if no machine has been written since registry_refresh, so that no other can have
+ * got the same TPM. */
+int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e);
 int registry_delete_machine(struct fleet *f, const struct machine *m, struct err *e);
 
-/* Makes a token that admits machines in that role for ttl_s seconds. Only its hash is stored. */
+/* Writes the text of a policy together with the settings that name it. */
+int registry_put_policy(struct fleet *f, struct settings *s, const char *text, struct err *e);
+int registry_get_policy(struct fleet *f, const char **ret, struct err *e);
+
+/* Makes a token that admits machines in that role for ttl_s seconds. Only its hash is stored.
+ * With a ttl_s of 0 it has no secret, and nothing is stored. */
 int registry_new_token(struct fleet *f, enum role role, int64_t ttl_s, struct token *ret,
                        struct err *e);
 /* Gives the role for which a token's secret is valid now, or returns ERR_PERMISSION_DENIED. */

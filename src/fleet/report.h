@@ -33,5 +33,8 @@ struct report {
  * this machine's own agent does not respond, its report is made here. Returns an array in the
  * arena, in the roster's order. */
 struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n);
+/* The same for another path than that of the report, and with nothing made here. */
+struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
+                                  unsigned timeout_ms, size_t *ret_n);
 
 #endif

@@ -15,6 +15,8 @@ struct gathering {
     struct fleet *fleet;
     pthread_mutex_t arena_lock;
     struct report *reports;
+    const char *path;
+    unsigned timeout_ms;
     size_t n;
     atomic_size_t next;
 };
@@ -30,8 +32,7 @@ static void *ask_in_turn(void *ctx)
         struct err e = {0};
         fleet_init(&own);
         report->asked_s = fleet_now_s();
-        const int r =
-            api_call(&own, report->machine, "/v1/report", NULL, TIMEOUT_MS, &response, &e);
+        const int r = api_call(&own, report->machine, g->path, NULL, g->timeout_ms, &response, &e);
         report->received_s = fleet_now_s();
         report->code = r;
         pthread_mutex_lock(&g->arena_lock);
@@ -44,10 +45,11 @@ static void *ask_in_turn(void *ctx)
     return NULL;
 }
 
-struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
+struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
+                                  unsigned timeout_ms, size_t *ret_n)
 {
     struct gathering g = {f, PTHREAD_MUTEX_INITIALIZER,
-                          arena_alloc(&f->a, f->roster.n * sizeof *g.reports)};
+                          arena_alloc(&f->a, f->roster.n * sizeof *g.reports), path, timeout_ms};
     pthread_t threads[THREADS_MAX];
     size_t started = 0;
 
@@ -61,11 +63,18 @@ struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
     ask_in_turn(&g);
     while (started)
         pthread_join(threads[--started], NULL);
-    for (struct report *r = g.reports; r < g.reports + g.n; r++)
+    *ret_n = g.n;
+    return g.reports;
+}
+
+struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
+{
+    struct report *reports = report_gather_path(f, role, "/v1/report", TIMEOUT_MS, ret_n);
+
+    for (struct report *r = reports; r < reports + *ret_n; r++)
         if (!r->json && strcmp(r->machine->name, f->self.name) == 0) {
             r->json = report_make(f);
             r->received_s = fleet_now_s();
         }
-    *ret_n = g.n;
-    return g.reports;
+    return reports;
 }

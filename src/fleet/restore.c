@@ -235,11 +235,6 @@ int restore_vault_login(struct fleet *f, const void *ctx, struct err *e)
     return r ?: root_token_revoke(f, e);
 }
 
-static int sign_here(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
-{
-    return ca_sign(f, &f->self, csrs, ret, e);
-}
-
 /* The settings come from etcd, because the manifest's copy may be older if there was no quorum. */
 int restore_certificates(struct fleet *f, const void *ctx, struct err *e)
 {
@@ -252,7 +247,7 @@ int restore_certificates(struct fleet *f, const void *ctx, struct err *e)
         return r < 0 ? r : err_say(e, ERR_CONFIG, "etcd's snapshot holds no fleet");
     etcd_disconnect(f);
     r = json_parse_object(&f->a, slice_str(text_copy(&f->a, key_entry_value(entry))), &obj, e);
-    r = r ?: settings_read(&f->a, obj, &f->roster.settings, e) ?: cert_renew(f, sign_here, e);
+    r = r ?: settings_read(&f->a, obj, &f->roster.settings, e) ?: cert_renew(f, ca_sign_for_recovery, e);
     f->vault_token = NULL;
     return r < 0 ? r : fleet_save_roster(f, e) ?: fleet_remove_file(CA_KEY_FILE, e);
 }

@@ -64,8 +64,15 @@ int role_parse(const char *name, enum role *ret, struct err *e)
     return 0;
 }
 
+static bool is_fingerprint(const char *s)
+{
+    return strlen(s) == 64 && consists_of(s, "0123456789abcdef");
+}
+
 int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e)
 {
+    const struct json *tpm = json_get(obj, "tpm");
+
     *ret = (struct machine){.name = text_member(a, obj, "name"),
                             .address = text_member(a, obj, "address"),
                             .key = text_member(a, obj, "key"),
@@ -76,7 +83,11 @@ int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct 
     if (machine_check_name(ret->name, e) < 0 || machine_check_address(ret->address, e) < 0 ||
         role_parse(text_member(a, obj, "role"), &ret->role, e) < 0)
         return ERR_MALFORMED;
-    if (strlen(ret->key) != 64 || !consists_of(ret->key, "0123456789abcdef"))
+    if (tpm)
+        ret->tpm =
+            (struct machine_tpm){text_member(a, tpm, "ek"), text_member(a, tpm, "release"),
+                                 json_get_i64(tpm, "since_s", 0), json_get_i64(tpm, "last_s", 0)};
+    if (!is_fingerprint(ret->key) || (tpm && !is_fingerprint(ret->tpm.ek)))
         return err_say(e, ERR_MALFORMED, "the key of machine %s is no fingerprint", ret->name);
     return 0;
 }
@@ -85,7 +96,7 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
 {
     const int storage = index_of(storage_names, text_member(a, obj, "vault_storage"));
     const int64_t version = json_get_i64(obj, "version", 0);
-    const struct json *kubernetes = json_get(obj, "kubernetes");
+    const struct json *kubernetes = json_get(obj, "kubernetes"), *trust = json_get(obj, "trust");
 
     *ret = (struct settings){.id = text_member(a, obj, "id"),
                              .ca = text_member(a, obj, "ca"),
@@ -99,13 +110,17 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
                                             text_member(a, kubernetes, "ca"),
                                             text_member(a, kubernetes, "issuer")},
                              .known = obj};
+    if (trust)
+        ret->trust = (struct settings_trust){
+            json_get_i64(trust, "serial", 0), json_get_bool(trust, "required", true),
+            text_member(a, trust, "digest"), text_member(a, trust, "key")};
     if (version > FORMAT_VERSION)
         return err_say(e, ERR_MALFORMED, "the fleet's settings need a newer release of stead");
     if (version != FORMAT_VERSION || storage < 0 || !*ret->id || !*ret->ca ||
         !consists_of(ret->id, "0123456789abcdef") ||
         !consists_of(ret->issuer, "0123456789abcdef-") || ret->cert_ttl_s <= 0 ||
         ret->cert_ttl_s > YEAR_S || !cidr_valid(slice_str(ret->pod_network)) || !ret->services ||
-        ret->services->kind != JSON_ARR ||
+        ret->services->kind != JSON_ARR || (trust && ret->trust.serial <= 0) ||
         !consists_of(ret->kubernetes.issuer, "0123456789abcdef-") ||
         (settings_have_kubernetes(ret) && settings_check_dir(ret->kubernetes.dir, e) < 0))
         return err_say(e, ERR_MALFORMED, "the fleet's settings are incomplete or damaged");
@@ -132,6 +147,18 @@ int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct er
     return 0;
 }
 
+/* Returns the object that obj has under that name, which is added if need be. */
+static struct json *part_of(struct arena *a, struct json *obj, const char *name)
+{
+    const struct json *known = json_get(obj, name);
+
+    if (!known || known->kind != JSON_OBJ) {
+        json_remove(obj, slice_str(name));
+        json_set_cstr(obj, name, json_obj(a));
+    }
+    return json_get(obj, name);
+}
+
 struct json *machine_json(struct arena *a, const struct machine *m)
 {
     struct json *obj = m->known ? json_clone(a, m->known) : json_obj(a);
@@ -143,6 +170,13 @@ struct json *machine_json(struct arena *a, const struct machine *m)
     json_set_cstr(obj, "removing", json_bool(a, m->removing));
     json_set_cstr(obj, "sealed", json_bool(a, m->sealed));
     json_remove(obj, SLICE_LIT("voter"));
+    if (m->tpm.ek) {
+        struct json *part = part_of(a, obj, "tpm");
+        json_set_cstr(part, "ek", json_cstr(a, m->tpm.ek));
+        json_set_cstr(part, "release", json_cstr(a, m->tpm.release));
+        json_set_cstr(part, "since_s", json_i64(a, m->tpm.since_s));
+        json_set_cstr(part, "last_s", json_i64(a, m->tpm.last_s));
+    }
     return obj;
 }
 
@@ -160,12 +194,17 @@ struct json *settings_json(struct arena *a, const struct settings *s)
     json_set_cstr(obj, "issuer", json_cstr(a, s->issuer));
     json_set_cstr(obj, "ca", json_cstr(a, s->ca));
     if (settings_have_kubernetes(s)) {
-        const struct json *known = json_get(obj, "kubernetes");
-        struct json *part = known && known->kind == JSON_OBJ ? json_clone(a, known) : json_obj(a);
+        struct json *part = part_of(a, obj, "kubernetes");
         json_set_cstr(part, "dir", json_cstr(a, s->kubernetes.dir));
         json_set_cstr(part, "ca", json_cstr(a, s->kubernetes.ca));
         json_set_cstr(part, "issuer", json_cstr(a, s->kubernetes.issuer));
-        json_set_cstr(obj, "kubernetes", part);
+    }
+    if (s->trust.serial) {
+        struct json *part = part_of(a, obj, "trust");
+        json_set_cstr(part, "serial", json_i64(a, s->trust.serial));
+        json_set_cstr(part, "required", json_bool(a, s->trust.required));
+        json_set_cstr(part, "digest", json_cstr(a, s->trust.digest));
+        json_set_cstr(part, "key", json_cstr(a, s->trust.key));
     }
     return obj;
 }
@@ -233,6 +272,17 @@ size_t roster_count_servers(const struct roster *r)
     return n;
 }
 
+int roster_check_tpm(const struct roster *r, const struct machine *m, const char *ek, struct err *e)
+{
+    roster_each (other, r)
+        if (other->tpm.ek && strcmp(other->tpm.ek, ek) == 0 && strcmp(other->key, m->key) != 0)
+            return err_say(e, ERR_IN_USE,
+                           "this TPM belongs to the machine %s: if that has been installed anew, "
+                           "type 'stead remove %s' on a server",
+                           other->name, other->name);
+    return 0;
+}
+
 int roster_check_new(const struct roster *r, const struct machine *m, struct err *e)
 {
     const struct machine *by_key = roster_find_key(r, m->key);
@@ -265,5 +315,5 @@ int roster_check_new(const struct roster *r, const struct machine *m, struct err
                        SERVERS_MAX);
     if (r->n >= MACHINES_MAX)
         return err_say(e, ERR_LIMIT, "a fleet has at most %d machines", MACHINES_MAX);
-    return 0;
+    return m->tpm.ek ? roster_check_tpm(r, m, m->tpm.ek, e) : 0;
 }

@@ -1,9 +1,9 @@
 /*
  * roster: a fleet's settings and machines as values, and their JSON (docs/formats/fleet.md).
  *
- * The module is pure. All strings lie in the caller's arena, and none is NULL. What the readers
- * return has been validated, so names and addresses can go into paths, URLs and settings files.
- * Members of the JSON that this release does not know are written back unchanged.
+ * The module is pure. All strings lie in the caller's arena, and none is NULL unless it says so.
+ * What the readers return has been validated, so names and addresses can go into paths, URLs and
+ * settings files. Members of the JSON that this release does not know are written back unchanged.
  */
 #ifndef FLEET_ROSTER_H
 #define FLEET_ROSTER_H
@@ -16,6 +16,11 @@ enum vault_storage { STORAGE_ETCD, STORAGE_RAFT };
 /* Both are indexed by their enum, and end with NULL. */
 extern const char *const role_names[], *const storage_names[];
 
+struct machine_tpm {
+    const char *ek, *release; /* Both are NULL until the machine has been attested. */
+    int64_t since_s, last_s;  /* The times of its first and its latest attestation. */
+};
+
 struct machine {
     const char *name;
     const char *address; /* IPv4 */
@@ -26,6 +31,15 @@ struct machine {
     bool voter;         /* Its member of etcd votes. This is not stored in the registry. */
     int64_t revision;   /* Of its key in the registry, or 0 if it was read elsewhere. */
     struct json *known; /* What it was read from, or NULL. */
+    struct machine_tpm tpm;
+};
+
+/* What every machine knows of the fleet's policy. The strings count only if serial is not 0. */
+struct settings_trust {
+    int64_t serial;
+    bool required;
+    const char *digest; /* The SHA-256 of its text. */
+    const char *key;    /* The company's public key as PEM. */
 };
 
 struct settings {
@@ -42,6 +56,7 @@ struct settings {
     struct {
         const char *dir, *ca, *issuer;
     } kubernetes;
+    struct settings_trust trust;
     int64_t revision;
     struct json *known;
 };
@@ -75,8 +90,11 @@ struct machine *roster_find_key(const struct roster *r, const char *key);
 struct machine *roster_find_address(const struct roster *r, const char *address);
 size_t roster_count_servers(const struct roster *r);
 
+/* Returns ERR_IN_USE if a machine with another key than m's has the TPM with that EK. */
+int roster_check_tpm(const struct roster *r, const struct machine *m, const char *ek,
+                     struct err *e);
 /* Decides whether the machine may be added. Returns 0 if so, 1 if it is there already with the same
- * name, address, key and role, ERR_IN_USE if one of these conflicts, or ERR_LIMIT. */
+ * name, address, key and role, ERR_IN_USE if one of these or its TPM conflicts, or ERR_LIMIT. */
 int roster_check_new(const struct roster *r, const struct machine *m, struct err *e);
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): m is the name of a new variable. */

@@ -6,9 +6,11 @@
 #include "fleet/ca.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/prover.h"
 #include "fleet/registry.h"
 #include "fleet/report.h"
 #include "fleet/service.h"
+#include "fleet/trust.h"
 #include "fleet/unit.h"
 #include "fleet/vault.h"
 
@@ -16,6 +18,7 @@ static int hello(struct fleet *f, const struct request *rq, struct json **ret, s
 {
     *ret = text_object(rq->a, "ca", f->roster.settings.ca, "role", role_names[f->self.role], NULL);
     json_set_cstr(*ret, "time_s", json_i64(rq->a, fleet_now_s()));
+    json_set_cstr(*ret, "attestation", json_bool(rq->a, f->roster.settings.trust.required));
     return 0;
 }
 
@@ -45,30 +48,75 @@ static int find_own_record(struct fleet *f, const struct request *rq, struct mac
     return r == 0 && strcmp(ret->key, rq->key) != 0 ? ERR_NOT_FOUND : r;
 }
 
-static int prove_by_token(struct fleet *f, const struct json *proof, enum role *ret, struct err *e)
+static int challenge(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
-    return registry_check_token(f, text_member(&f->a, proof, "secret"), ret, e);
+    return trust_challenge(rq->a, rq->body, ret, e);
 }
 
-/* Gives the role that the proof of a request entitles to. */
-static int check_proof(struct fleet *f, const struct request *rq, enum role *ret, struct err *e)
+/* It gives no quote, so nobody can pass this machine's TPM off as their own. */
+static int claim(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct claim own;
+    const int r = prover_claim(f, NULL, &own, e);
+
+    if (r == 0)
+        *ret = claim_json(rq->a, &own);
+    return r;
+}
+
+static int check_role(const struct machine *m, enum role allowed, struct err *e)
+{
+    return m->role == allowed ? 0
+                              : err_say(e, ERR_PERMISSION_DENIED,
+                                        "this machine may join only as a %s", role_names[allowed]);
+}
+
+static int prove_by_token(struct fleet *f, const struct json *proof, const struct machine *m,
+                          struct applicant *ret, struct err *e)
+{
+    enum role role = ROLE_WORKER;
+    const int r = registry_check_token(f, text_member(&f->a, proof, "secret"), &role, e)
+                      ?: check_role(m, role, e);
+
+    ret->invited = r == 0;
+    return r;
+}
+
+static int prove_by_tpm(struct fleet *f, const struct json *proof, const struct machine *m,
+                        struct applicant *ret, struct err *e)
+{
+    struct claim *proven = arena_alloc(&f->a, sizeof *proven);
+
+    assert(proven);
+    const int r = trust_verify(f, proof, &(struct purpose){m->key, SUBJECT_JOIN}, proven, e);
+    if (r < 0)
+        return r;
+    ret->claim = proven;
+    return json_get(proof, "secret") ? prove_by_token(f, proof, m, ret, e) : 0;
+}
+
+/* Decides whether the proof of a request entitles m to its role, and sets m->tpm. */
+static int check_proof(struct fleet *f, const struct request *rq, struct machine *m, struct err *e)
 {
     static const struct {
         const char *type;
-        int (*check)(struct fleet *f, const struct json *proof, enum role *ret, struct err *e);
-    } kinds[] = {{"token", prove_by_token}};
+        int (*check)(struct fleet *f, const struct json *proof, const struct machine *m,
+                     struct applicant *ret, struct err *e);
+    } kinds[] = {{"token", prove_by_token}, {"tpm", prove_by_tpm}};
     const struct json *proof = json_get(rq->body, "proof");
+    struct applicant who = {.now_s = fleet_now_s()};
     struct machine known = {0};
+    struct tpm_policy policy;
     /* A machine that was admitted may complete its joining after the token has ended. */
-    const int r = find_own_record(f, rq, &known, e);
+    int r = find_own_record(f, rq, &known, e);
 
-    *ret = known.role;
     if (r != ERR_NOT_FOUND)
-        return r;
+        return r ?: check_role(m, known.role, e);
+    r = err_say(e, ERR_PERMISSION_DENIED, "this server takes no such proof");
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (slice_eq_str(json_get_str(proof, "type"), kinds[i].type))
-            return kinds[i].check(f, proof, ret, e);
-    return err_say(e, ERR_PERMISSION_DENIED, "this server takes no such proof");
+            r = kinds[i].check(f, proof, m, &who, e);
+    return r ?: trust_load(f, &policy, e) ?: attestation_decide(&policy, &f->roster, &who, m, e);
 }
 
 /* vault will trust this certificate, and take its common name for the machine's. */
@@ -88,11 +136,10 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
     struct machine m = {.name = text_member(rq->a, rq->body, "name"),
                         .address = text_member(rq->a, rq->body, "address"),
                         .key = rq->key};
-    int r = machine_check_address(m.address, e) ?: check_proof(f, rq, &m.role, e);
+    int r = machine_check_address(m.address, e)
+                ?: role_parse(text_member(rq->a, rq->body, "role"), &m.role, e);
 
-    if (r == 0 && !slice_eq_str(json_get_str(rq->body, "role"), role_names[m.role]))
-        r = err_say(e, ERR_PERMISSION_DENIED, "this machine may join only as a %s",
-                    role_names[m.role]);
+    r = r ?: check_proof(f, rq, &m, e);
     if (r == 0)
         r = dry_run ? membership_check_new(f, &m, e)
                     : check_certificate(rq, &m, e) ?: membership_admit(f, &m, rq->cert, e);
@@ -123,9 +170,13 @@ static int leave(struct fleet *f, const struct request *rq, struct json **ret, s
 
 static int sign(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
+    const struct json *csrs = json_get(rq->body, "csrs"), *proof = json_get(rq->body, "proof");
+    const struct purpose purpose = {rq->key, json_text(rq->a, csrs)};
     struct json *certs = NULL;
-    const int r = ca_sign(f, rq->caller, json_get(rq->body, "csrs"), &certs, e);
+    struct claim proven;
+    int r = proof ? trust_verify(f, proof, &purpose, &proven, e) : 0;
 
+    r = r ?: ca_sign(f, rq->caller, csrs, proof ? &proven : NULL, &certs, e);
     json_set_cstr(*ret, "certs", certs);
     return r;
 }
@@ -178,10 +229,14 @@ static int restart(struct fleet *f, const struct request *rq, struct json **ret,
 
 static const struct route routes[] = {
     {"/v1/hello", hello, CALLER_ANYONE, QUEUE_NONE},
+    {"/v1/join/challenge", challenge, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/join", join, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
+    {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
+    {"/v1/sign/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true},
     {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true},
     {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},

@@ -2,6 +2,9 @@
 
 #include <stdarg.h>
 
+#include "base/hex.h"
+#include "crypto/digest.h"
+
 const char *text_copy(struct arena *a, struct slice s)
 {
     const char *copy = arena_dup(a, s.n ? (const char *)s.p : "", s.n);
@@ -30,6 +33,33 @@ const char *text_member(struct arena *a, const struct json *obj, const char *key
     const struct slice s = json_get_str(obj, key);
 
     return s.n && !memchr(s.p, 0, s.n) ? text_copy(a, s) : "";
+}
+
+struct slice text_member_bytes(struct arena *a, const struct json *obj, const char *key)
+{
+    const struct slice hex = json_get_str(obj, key);
+    uint8_t *bytes = arena_alloc(a, hex.n / 2);
+
+    assert(bytes);
+    return slice_of(bytes, hex_decode(hex, bytes) < 0 ? 0 : hex.n / 2);
+}
+
+const char *text_hex(struct arena *a, struct slice bytes)
+{
+    char *hex = arena_alloc(a, 2 * bytes.n + 1);
+
+    assert(hex);
+    hex_encode(bytes.p, bytes.n, hex);
+    hex[2 * bytes.n] = 0;
+    return hex;
+}
+
+const char *text_sha256(struct arena *a, const char *s)
+{
+    uint8_t sum[SHA256_BYTES];
+
+    sha256(slice_str(s), sum);
+    return text_hex(a, slice_of(sum, sizeof sum));
 }
 
 const char *text_join(struct arena *a, const char *list, const char *separator, const char *item)

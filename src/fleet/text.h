@@ -14,6 +14,11 @@ const char *text_fmt(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 const char *text_copy(struct arena *a, struct slice s);
 /* Copies a string member of obj. The result is "" if there is none, or if it holds a NUL. */
 const char *text_member(struct arena *a, const struct json *obj, const char *key);
+/* Decodes a member that is in hexadecimal. The result is empty if it is absent or anything else. */
+struct slice text_member_bytes(struct arena *a, const struct json *obj, const char *key);
+/* Both return lower-case hexadecimal. */
+const char *text_hex(struct arena *a, struct slice bytes);
+const char *text_sha256(struct arena *a, const char *s);
 /* Appends an item to a list such as "a,b". An empty list gets no separator. */
 const char *text_join(struct arena *a, const char *list, const char *separator, const char *item);
 /* Replaces the control characters of a text that another machine has sent by question marks. */

@@ -44,14 +44,15 @@ int token_parse(struct slice text, struct token *ret, struct err *e)
                        "a token begins with 'stead1-'; 'stead token' on a server makes one");
     ret->role = take_word(&text, "server") ? ROLE_SERVER : ROLE_WORKER;
     if ((ret->role == ROLE_WORKER && !take_word(&text, "worker")) || !take_part(&text, ret->pin) ||
-        !take_part(&text, ret->secret) || text.n)
+        !(take_word(&text, "-tpm") || take_part(&text, ret->secret)) || text.n)
         return err_say(e, ERR_USAGE, "the token is cut off or mistyped: copy it again");
     return 0;
 }
 
 const char *token_format(struct arena *a, const struct token *t)
 {
-    return text_fmt(a, "stead1-%s-%s-%s", role_names[t->role], t->pin, t->secret);
+    return text_fmt(a, "stead1-%s-%s-%s", role_names[t->role], t->pin,
+                    *t->secret ? t->secret : "tpm");
 }
 
 struct slice token_next_share(struct slice *text)

@@ -3,7 +3,8 @@
  *
  * PIN is the beginning of the fingerprint of the CA's key. The joining machine sends SECRET only to
  * a server with a certificate from that CA. ROLE is for the reader and for the first checks; the
- * role that counts is stored with the secret's hash.
+ * role that counts is stored with the secret's hash. With the word "tpm" as SECRET, the machine's
+ * TPM is its only proof.
  */
 #ifndef FLEET_TOKEN_H
 #define FLEET_TOKEN_H
@@ -15,7 +16,7 @@
 struct token {
     enum role role;
     char pin[TOKEN_PART_CHARS + 1];
-    char secret[TOKEN_PART_CHARS + 1];
+    char secret[TOKEN_PART_CHARS + 1]; /* "" for "tpm". */
 };
 
 /* Blanks and quotes around the text and upper case are accepted. Returns 0, or ERR_USAGE with a

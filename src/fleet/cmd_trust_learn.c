@@ -1,0 +1,156 @@
+#include "base/utf8.h"
+#include "crypto/x509/read.h"
+#include "fleet/command.h"
+#include "fleet/policy_file.h"
+
+struct options {
+    char *release, *pcrs, *role, *ek_ca, *tpm, *event_log;
+};
+
+/* The firmware's code, the programs that it starts, the keys of Secure Boot, and the kernel, initrd
+ * and command line as GRUB and systemd-stub measure them. */
+#define DEFAULT_PCRS "0,2,4,7,8,9,11,12"
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("release", struct options, release, .arg = "NAME", .help = "the name of what this machine has booted (default: one made from the PCRs)"),
+    OPT_STR("pcrs", struct options, pcrs, .arg = "LIST", .help = "the PCRs that count (default: those of the policy's last release, or " DEFAULT_PCRS ")"),
+    OPT_STR("role", struct options, role, .arg = "ROLE", .help = "server, or worker, which is the default for a TPM that is not listed yet"),
+    OPT_STR("ek-ca", struct options, ek_ca, .arg = "FILE", .help = "also accept workers that have a token and a TPM certified by one of these CAs, in PEM"),
+    OPT_TPM(struct options),
+    OPT_EVENT_LOG(struct options),
+    OPT_END,
+};
+/* clang-format on */
+
+/* Returns a copy of the array with one more item, and counts that. */
+static void *append(struct fleet *f, const void *items, size_t *n, const void *item, size_t size)
+{
+    uint8_t *longer = arena_alloc(&f->a, (*n + 1) * size);
+
+    assert(longer);
+    if (*n)
+        memcpy(longer, items, *n * size);
+    memcpy(longer + (*n)++ * size, item, size);
+    return longer;
+}
+
+static int add_cas(struct fleet *f, struct tpm_policy *p, const char *path, struct err *e)
+{
+    const char *pem;
+    const int r = fleet_read_file(f, path, &pem, e);
+    cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(utf8_skip_mark(slice_str(pem)));
+
+    if (r < 0 && r != ERR_MALFORMED)
+        return r;
+    if (r < 0 || sk_X509_num(cas) <= 0)
+        return err_say(e, ERR_MALFORMED,
+                       "%s has no certificates in PEM; 'openssl x509 -in FILE' converts DER", path);
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        const struct slice der = x509_der(&f->a, sk_X509_value(cas, i));
+        bool known = false;
+        for (size_t k = 0; k < p->n_ek_cas; k++)
+            known |= slice_eq(p->ek_cas[k], der);
+        if (!known)
+            p->ek_cas = append(f, p->ek_cas, &p->n_ek_cas, &der, sizeof der);
+    }
+    return 0;
+}
+
+static struct tpm_policy_machine *add_machine(struct fleet *f, struct tpm_policy *p,
+                                              const struct claim *claim)
+{
+    char host[MAXHOSTNAMELEN + 1] = "";
+
+    if (!tpm_policy_find_machine(p, claim->ek_hash)) {
+        struct tpm_policy_machine m = {
+            .comment = gethostname(host, sizeof host - 1) < 0 ? "" : text_fmt(&f->a, "%s", host)};
+        memcpy(m.ek, claim->ek_hash, sizeof m.ek);
+        p->machines = append(f, p->machines, &p->n_machines, &m, sizeof m);
+    }
+    return tpm_policy_find_machine(p, claim->ek_hash);
+}
+
+static int choose_pcrs(const struct tpm_policy *p, const char *list, struct tpm_pcrs *pcrs,
+                       struct err *e)
+{
+    if (!list && p->n_releases)
+        pcrs->mask = p->releases[p->n_releases - 1].pcrs.mask;
+    else if (tpm_pcr_mask_parse(slice_str(list ?: DEFAULT_PCRS), &pcrs->mask, e) < 0 ||
+             pcrs->mask & ~TPM_POLICY_PCRS)
+        return err_say(e, ERR_USAGE,
+                       "--pcrs is a list such as 7,11 of the PCRs " TPM_POLICY_PCRS_TEXT);
+    if (!tpm_pcrs_differing(pcrs, &(struct tpm_pcrs){TPM_PCR_ALL}))
+        return err_say(e, ERR_CONFIG,
+                       "these PCRs are all zero, so they say nothing about the boot: turn on "
+                       "measured boot in the firmware, or choose other --pcrs");
+    return 0;
+}
+
+/* Adds the release unless the policy has it, and gives it a name if it has none. */
+static int add_release(struct fleet *f, struct tpm_policy *p, struct tpm_release *release,
+                       struct err *e)
+{
+    uint8_t digest[SHA256_BYTES];
+
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *known = &p->releases[i];
+        if (known->pcrs.mask != release->pcrs.mask ||
+            tpm_pcrs_differing(&known->pcrs, &release->pcrs))
+            continue;
+        if (release->name && strcmp(release->name, known->name) != 0)
+            return err_say(e, ERR_CONFIG,
+                           "this machine has booted the policy's release '%s': leave out "
+                           "--release, or start the new release first",
+                           known->name);
+        release->name = known->name;
+        return 0;
+    }
+    tpm_pcrs_policy_digest(&release->pcrs, digest);
+    release->name = release->name ?: text_hex(&f->a, slice_of(digest, 4));
+    p->releases = append(f, p->releases, &p->n_releases, release, sizeof *release);
+    return 0;
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct tpm_policy policy = {.required = true};
+    struct tpm_eventlog log;
+    struct claim claim;
+    enum role role = ROLE_WORKER;
+
+    if (o->role && role_parse(o->role, &role, e) < 0)
+        return ERR_USAGE;
+    int r = policy_file_read(f, args[0], NULL, &policy, e);
+    if (r == 0 || r == -ENOENT)
+        r = prover_claim(f, o->tpm, &claim, e)
+                ?: policy_file_read_log(f, o->tpm, o->event_log, &log, e);
+    if (r != 0)
+        return r;
+    struct tpm_release release = {o->release, .pcrs = claim.pcrs};
+    struct tpm_policy_machine *machine = add_machine(f, &policy, &claim);
+    if (o->role)
+        machine->server = role == ROLE_SERVER;
+    r = choose_pcrs(&policy, o->pcrs, &release.pcrs, e);
+    r = r ?: tpm_release_set_events(&f->a, &release, &log, e) ?: add_release(f, &policy, &release, e);
+    if (r == 0 && o->ek_ca)
+        r = add_cas(f, &policy, o->ek_ca, e);
+    r = r ?: policy_file_write(f, args[0], &policy, e);
+    if (r == 0)
+        printf("%s lists the TPM %.12s for a %s, and the release '%s'.\n", args[0], claim.ek_text,
+               role_names[machine->server ? ROLE_SERVER : ROLE_WORKER], release.name);
+    return r;
+}
+
+const struct command command_trust_learn = {
+    "trust learn",
+    "POLICY",
+    "Adds this machine's TPM, and what it has booted, to the file POLICY, which is made if it does "
+    "not exist. Type it on a machine that you know to be good, and then 'stead trust sign' where "
+    "the company's key is. It needs no fleet.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 1,
+    .run = run,
+    .anywhere = true,
+};

@@ -1,0 +1,93 @@
+"""stead trust learn, sign and check, which need no fleet."""
+import base64
+import hashlib
+import json
+import subprocess
+
+import pytest
+
+from harness.eventlog import boot
+from harness.ring import program
+from harness.swtpm import Swtpm, maker
+
+P256, RSA = "EC -pkeyopt group:P-256", "RSA -pkeyopt bits:2048"
+
+
+@pytest.fixture
+def tpm():
+    with Swtpm(maker().chip("a")).start() as tpm:
+        boot(tpm)
+        yield tpm
+
+
+def sh(tpm, commands, status=0):
+    done = subprocess.run(["bash", "-ec", commands], cwd=tpm.dir, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert done.returncode == status, done.stdout
+    return done.stdout
+
+
+def trust(tpm, verb, flags="", status=0):
+    source = "" if verb == "sign" else f"--tpm {tpm.path} --event-log events"
+    return sh(tpm, f"{program('stead')} trust {verb} policy {source} {flags}", status)
+
+
+def new_key(tpm, kind):
+    sh(tpm, f"openssl genpkey -algorithm {kind} -out key; openssl pkey -in key -pubout -out public")
+
+
+def policy_of(tpm):
+    return json.loads((tpm.dir / "policy").read_text())
+
+
+def test_a_refusal_names_the_register_and_the_event(tpm):
+    trust(tpm, "learn", "--release one --role server")
+    assert "release 'one', and may be a server" in trust(tpm, "check")
+    good = tpm.pcr(4)
+    boot(tpm, b"kernel 2")
+    said = trust(tpm, "check", status=1)
+    for text in "PCR 4 differs", good.hex(), tpm.pcr(4).hex(), "event 2 ", "EV_IPL kernel 1", hashlib.sha256(b"kernel 2").hexdigest():
+        assert text in said
+    assert "PCR 7" not in said and "does not account" not in said
+    trust(tpm, "learn", "--release two")
+    trust(tpm, "learn")
+    assert [release["name"] for release in policy_of(tpm)["releases"]] == ["one", "two"]
+    assert "release 'two', and may be a server" in trust(tpm, "check")
+    tpm.measure(7, b"not logged")
+    assert "does not account" in trust(tpm, "check", status=1)
+    assert not tpm.loaded()
+
+
+@pytest.mark.parametrize("kind", [P256, RSA])
+def test_the_signature_is_that_of_the_documented_text(tpm, kind):
+    new_key(tpm, kind)
+    trust(tpm, "learn", "--release 'a \"<b>\" \\'")
+    assert "not signed" in trust(tpm, "check", "--key public", 2)
+    sh(tpm, r"sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' key public policy")
+    assert "Serial 1:" in trust(tpm, "sign", "--key <(cat key)")
+    trust(tpm, "check", "--key public")
+    policy = policy_of(tpm)
+    (tpm.dir / "signature").write_bytes(base64.b64decode(policy.pop("signature")))
+    (tpm.dir / "message").write_text(json.dumps(policy, separators=(",", ":")))
+    sh(tpm, "openssl dgst -sha256 -verify public -signature signature message")
+    trust(tpm, "learn", "--role server")
+    assert "changed since" in trust(tpm, "check", "--key public", 2)
+
+
+def test_only_the_issuer_vouches_for_an_unlisted_tpm(tpm):
+    for ca, status, verdict in (maker().root_pem, 1, "no CA of the policy"), (maker().issuer_pem, 0, "a worker that has a token"):
+        trust(tpm, "learn", f"--ek-ca {ca}")
+        (tpm.dir / "policy").write_text(json.dumps({**policy_of(tpm), "machines": []}))
+        assert verdict in trust(tpm, "check", status=status)
+
+
+def test_mistakes_leave_the_policy_as_it_is(tpm):
+    new_key(tpm, "ED25519")
+    trust(tpm, "learn", "--release one")
+    before = policy_of(tpm)
+    for verb, flags, status, reason in [
+            ("learn", "--pcrs 7,16", 3, "0 to 9"), ("learn", "--pcrs 1", 1, "all zero"), ("learn", "--release two", 1, "release 'one'"),
+            ("learn", "--pcrs 7 --release ''", 1, "with a name"), ("learn", "--ek-ca ek-rsa2048.crt", 1, "converts DER"),
+            ("learn", "--event-log key", 1, "at byte 0"), ("learn", "--tpm absent", 1, "absent"), ("sign", "--key key", 1, "P-256"),
+            ("sign", "--key public", 1, "no private key"), ("check", "--key key", 2, "public key")]:
+        assert reason in trust(tpm, verb, flags, status)
+        assert policy_of(tpm) == before
