@@ -45,7 +45,7 @@ int tpm_attest_parse(struct slice message, struct tpm_attest *ret)
     struct cursor c = {message};
 
     expect(&c, 4, GENERATED_VALUE);
-    *ret = (struct tpm_attest){.type = (enum tpm_attest_type)take_number(&c, 2)};
+    *ret = (struct tpm_attest){.type = (uint16_t)take_number(&c, 2)};
     take_sized(&c); /* qualifiedSigner */
     ret->nonce = take_sized(&c);
     take(&c, 8); /* clock */

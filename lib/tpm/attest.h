@@ -25,7 +25,7 @@ enum tpm_attest_type { TPM_ATTEST_NV = 0x8014, TPM_ATTEST_QUOTE = 0x8018 };
 
 /* The slices point into the message. */
 struct tpm_attest {
-    enum tpm_attest_type type;
+    uint16_t type; /* of enum tpm_attest_type */
     struct slice nonce;
     uint32_t reset_count; /* It rises with each boot. */
     uint32_t pcr_mask;    /* of a quote */
