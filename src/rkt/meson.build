@@ -7,6 +7,7 @@ subdir('pack')    # archives in and out
 subdir('store')   # images on disk
 subdir('fetch')   # images from elsewhere, and who is trusted
 subdir('pod')     # pods' folders and their life
+subdir('runlog')  # the log of what ran
 subdir('mds')     # tells pods who they are
 subdir('prepare') # from images and wishes to a pod
 subdir('net')     # CNI, and our plugins

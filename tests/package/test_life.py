@@ -98,7 +98,7 @@ def test_installing(m):
         assert state(m, unit) == ("enabled", "active")
         assert m.sh(f"ps -o user:32= {m.show(unit, 'MainPID')}") == unit
         assert m.sh(f"stat -c '%U %a' /var/lib/{unit}") == f"{unit} 700"
-    for unit in "stead", "rkt-metadata", "rkt-api", "rkt-cri", "rkt-gc.timer":
+    for unit in "stead", "rkt-metadata", "rkt-api", "rkt-cri", "rkt-gc.timer", "rkt-log-anchor.timer":
         assert state(m, unit) == ("disabled", "inactive")
     assert m.sh("ss -Hltn | awk '{print $4}' | sort").split() == [f"127.0.0.1:{port}" for port in (2379, 2380, 8200)]
 

@@ -7,6 +7,7 @@ from harness.net import why_not
 from harness.registry import REGISTRY
 from harness.rkt import why_no_pods
 from harness.server import scratch_dir
+from harness.swtpm import Swtpm
 from harness.typed import type_page, types_a_page
 
 # Docker's registry and one of the page's own, by their names, with certificates that this machine trusts; and a key to
@@ -41,6 +42,10 @@ for image in app:registry.example.com:5000/team/app:v3 busybox:registry-1.docker
 done
 gpg --batch --passphrase '' --quick-gen-key 'Ops <ops@example.com>' ed25519 sign never
 """
+TPM = """
+mkdir -p /etc/rkt/log.d
+echo '{{"rktKind": "log", "rktVersion": "v1", "tpm": "{path}"}}' >/etc/rkt/log.d/tpm.json
+"""
 # Control groups stay when processes are killed.
 PODS_END = """
 pods=$(rkt list --no-legend --full | sed -n '/running/s/\\t.*//p')
@@ -49,6 +54,14 @@ for pod in $pods; do rkt status --wait $pod; done
 rkt gc --grace-period=0s
 [ -z "$(rkt list --no-legend)" ]
 """
+
+
+@pytest.fixture
+def swtpm():
+    if not shutil.which("swtpm"):
+        pytest.skip("swtpm is not there")
+    with Swtpm().start() as tpm:
+        yield tpm
 
 
 def type_yes(question, seen):
@@ -62,12 +75,14 @@ def type_yes(question, seen):
 @pytest.mark.skipif(not REGISTRY or not shutil.which("skopeo"), reason="docker-registry or skopeo is not there")
 @pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("docs/guides/tour.md", "A tour of pods"),
                                           ("docs/guides/rkt-apps.md", None), ("docs/guides/kubernetes.md", None),
+                                          ("docs/guides/rkt-log.md", None),
                                           pytest.param("docs/guides/rkt-fetch.md", None, marks=pytest.mark.slow),
                                           pytest.param("docs/guides/rkt-network.md", None, marks=pytest.mark.slow)])
-def test_commands_work_as_typed(page, section):
+def test_commands_work_as_typed(page, section, request):
+    tpm = TPM.format(path=request.getfixturevalue("swtpm").path) if page.endswith("rkt-log.md") else ""
     home = scratch_dir("page")
     try:
         type_page(page, home, section=section, own_folders=True, after=PODS_END, answer=type_yes,
-                  before="mount --make-rshared /" + REGISTRIES.format(registry=REGISTRY))
+                  before="mount --make-rshared /" + tpm + REGISTRIES.format(registry=REGISTRY))
     finally:
         shutil.rmtree(home, ignore_errors=True)

@@ -208,6 +208,8 @@ static int unknown_command(const struct call *c, struct slice family)
             (int)family.n, (const char *)family.p);
     if (near)
         fprintf(stderr, "\nDid you mean this?\n\t%s\n\n", near);
+    else if (slice_eq_str(family, "log"))
+        fputs("'rkt logs' shows the output of a pod.\n", stderr);
     fputs("Run 'rkt --help' for usage.\n", stderr);
     return EXIT_RKT;
 }
@@ -319,7 +321,8 @@ static int dispatch(struct call *c)
         const struct command *cmd = NULL;
         if (r == 0)
             cmd = command_exact(c->groups, c->argc - c->word, c->argv + c->word, &used);
-        return cmd ? call_command(c, cmd, used) : hand_over(c);
+        const int status = cmd ? call_command(c, cmd, used) : CLI_HAND_OVER;
+        return status == CLI_HAND_OVER ? hand_over(c) : status;
     }
     if (r < 0 && find_named(c))
         r = 0;

@@ -15,6 +15,8 @@
 #include "rkt/conf.h"
 
 #define EXIT_RKT 254 /* any failure of rkt's own; other codes are the pod's */
+/* A command of `rkt` that has changed nothing yet returns this to be run again by `rkt-full`. */
+#define CLI_HAND_OVER 256
 
 struct command {
     const char *name;       /* "list", "image rm" */
@@ -41,11 +43,12 @@ struct command {
 extern const struct command commands_pod[]; /* list status stop rm gc enter logs run-prepared... */
 extern const struct command commands_run[]; /* run prepare */
 extern const struct command commands_app[]; /* app ..., attach */
-extern const struct command commands_fetch[]; /* fetch trust config */
-extern const struct command commands_api[];   /* api-service */
-extern const struct command commands_cri[];   /* cri */
-extern const struct command commands_mds[];   /* metadata-service */
-extern const struct command commands_image[]; /* image ..., export */
+extern const struct command commands_fetch[];  /* fetch trust config */
+extern const struct command commands_api[];    /* api-service */
+extern const struct command commands_cri[];    /* cri */
+extern const struct command commands_mds[];    /* metadata-service */
+extern const struct command commands_runlog[]; /* log ... */
+extern const struct command commands_image[];  /* image ..., export */
 
 /* Parses the flags, finds the command (a unique prefix does), runs it, and returns the exit status.
  * groups ends with NULL. full: the program beside this one that gets, unchanged, whatever is no

@@ -66,7 +66,7 @@ static int run_start(const struct rkt *r, void *flags, int argc, char **argv, st
     const struct app_command_flags *f = flags;
     cleanup_pod struct pod *p = NULL;
 
-    return find_pod(r, f, argc, argv, &p, e) ?: change_start(p, f->app, e);
+    return find_pod(r, f, argc, argv, &p, e) ?: change_start(r, p, f->app, e);
 }
 
 static int parse_timeout(const char *text, int32_t *ret_ms, struct err *e)

@@ -21,6 +21,9 @@ lib_rkt_cmd_builtin = static_library('rkt_cmd_builtin', 'builtin.c',
 lib_rkt_cmd_mds = static_library('rkt_cmd_mds', 'cmd_mds.c',
   include_directories: inc, dependencies: [dep_rkt_mds, dep_rkt_cli])
 
+lib_rkt_cmd_runlog = static_library('rkt_cmd_runlog', 'cmd_runlog.c',
+  include_directories: inc, dependencies: [dep_rkt_runlog, dep_rkt_cli])
+
 lib_rkt_cmd_cri = static_library('rkt_cmd_cri', 'cmd_cri.c',
   include_directories: inc, dependencies: [dep_rkt_cri, dep_rkt_cli])
 
@@ -48,6 +51,7 @@ rkt_full_deps = rkt_deps + [
   declare_dependency(link_with: lib_rkt_cmd_image, dependencies: [dep_rkt_fetch, dep_rkt_pod, dep_rkt_cli]),
   declare_dependency(link_with: lib_rkt_cmd_api, dependencies: dep_rkt_api),
   declare_dependency(link_with: lib_rkt_cmd_cri, dependencies: dep_rkt_cri),
+  declare_dependency(link_with: lib_rkt_cmd_runlog, dependencies: dep_rkt_runlog),
   declare_dependency(link_with: lib_rkt_cmd_mds, dependencies: dep_rkt_mds),
   declare_dependency(link_with: lib_rkt_cmd_fetch, dependencies: [dep_rkt_fetch, dep_rkt_cli]),
   declare_dependency(link_with: lib_rkt_cmd_run, dependencies: [dep_rkt_prepare, dep_rkt_cli]),
@@ -57,8 +61,9 @@ rkt_full_deps = rkt_deps + [
 install_data('rkt.bash', rename: 'rkt', install_dir: get_option('datadir') / 'bash-completion/completions')
 
 units = get_option('prefix') / 'lib/systemd/system'
-foreach name : ['rkt-api.service', 'rkt-cri.service', 'rkt-gc.service', 'rkt-metadata.service', 'rkt-pod@.service']
+foreach name : ['rkt-api.service', 'rkt-cri.service', 'rkt-gc.service', 'rkt-log-anchor.service', 'rkt-log-shutdown.service',
+                'rkt-metadata.service', 'rkt-pod@.service']
   configure_file(input: name + '.in', output: name, configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: units)
 endforeach
-install_data('rkt-gc.timer', install_dir: units)
+install_data('rkt-gc.timer', 'rkt-log-anchor.timer', install_dir: units)

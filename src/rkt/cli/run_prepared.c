@@ -10,6 +10,7 @@
 #include "rkt/cli/engine_call.h"
 #include "rkt/cli/names.h"
 #include "rkt/cli/view.h"
+#include "rkt/fetch/config.h"
 #include "rkt/net/net.h"
 #include "rkt/pod/elsewhere.h"
 #include "rkt/pod/name.h"
@@ -17,6 +18,7 @@
 
 #define DNS_MEMORY_MAX (1 << 20) /* of what --hosts-entry is parsed to */
 
+int (*run_prepared_log)(const struct rkt *r, const struct pod *p, const char *app, struct err *e);
 const char *const ipc_choices[] = {"auto", "private", "parent", NULL};
 const struct opt run_prepared_opts[] = {RUN_PREPARED_ROWS, OPT_END};
 
@@ -157,6 +159,9 @@ static int take_pod(const struct rkt *r, struct pod *p, struct err *e)
 
     if (rc < 0)
         return err_set(e, rc, "cannot transition to run: lock pod \"%s\"", p->uuid);
+    rc = run_prepared_log ? run_prepared_log(r, p, NULL, e) : 0;
+    if (rc < 0)
+        return rc;
     rc = pod_name_move_to_run(r, p, e);
     if (rc < 0)
         return err_wrap(e, rc, "cannot transition to run");
@@ -226,6 +231,15 @@ int run_prepared_check(const struct run_prepared_flags *f, struct err *e)
     return rc;
 }
 
+/* Returns 0, CLI_HAND_OVER or a negative code. */
+static int choose_program(const struct rkt *r, struct err *e)
+{
+    if (run_prepared_log)
+        return 0;
+    cleanup_config struct config c = {0};
+    return config_load(r, CONFIG_LOG, &c, e) ?: c.log_mode == RUNLOG_OFF ? 0 : CLI_HAND_OVER;
+}
+
 int run_prepared(const struct rkt *r, const struct run_prepared_flags *f, const char *uuid,
                  struct err *e)
 {
@@ -234,7 +248,7 @@ int run_prepared(const struct rkt *r, const struct run_prepared_flags *f, const 
     struct arena a;
 
     arena_init(&a, DNS_MEMORY_MAX);
-    int rc = parse_dns(f, &a, &dns, e);
+    int rc = choose_program(r, e) ?: parse_dns(f, &a, &dns, e);
     if (rc == 0)
         rc = find_prepared(r, uuid, &p, e);
     if (rc == 0 && f->interactive)

@@ -6,6 +6,7 @@
 #define RKT_CLI_RUN_PREPARED_H
 
 #include "rkt/cli/cli.h"
+#include "rkt/pod/pod.h"
 
 struct run_prepared_flags {
     char **net, **dns, **dns_search, **dns_opt, **hosts_entries;
@@ -48,14 +49,19 @@ struct run_prepared_flags {
         OPT_BOOL("interactive", struct run_prepared_flags, interactive,                            \
                  .help = "run pod interactively. If true, only one image may be supplied.")
 
+/* runlog_start in `rkt-full`. It is NULL in the static `rkt`, which cannot load the TPM's library,
+ * and hands the command over if the log is on. */
+extern int (*run_prepared_log)(const struct rkt *r, const struct pod *p, const char *app,
+                               struct err *e);
+
 extern const char *const ipc_choices[];
 extern const struct opt run_prepared_opts[];
 int run_prepared_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e);
 
 /* What can be wrong with the flags by themselves: `run` asks before it fetches and prepares. */
 int run_prepared_check(const struct run_prepared_flags *f, struct err *e);
-/* Runs the pod of that UUID in place of this program; returns only on failure. `rkt run` ends so.
- */
+/* Runs the pod of that UUID in place of this program; returns only a failure or CLI_HAND_OVER.
+ * `rkt run` ends so. */
 int run_prepared(const struct rkt *r, const struct run_prepared_flags *f, const char *uuid,
                  struct err *e);
 

@@ -23,6 +23,7 @@ struct task {
     const struct sandbox *sandbox;
     const struct container *container;
     const void *request;
+    const struct rkt *rkt;
 };
 
 /* The state is read from the pod's own files, and is not stored here. */
@@ -234,8 +235,8 @@ static void on_create(struct grpc_call *c, const ProtobufCMessage *msg, struct s
             &e);
     else
         job_run(cri, c,
-                &(struct job_spec){create_job, &(struct task){s, NULL, request}, after_change,
-                                   s->id, key});
+                &(struct job_spec){create_job, &(struct task){s, NULL, request, cri->rkt},
+                                   after_change, s->id, key});
 }
 
 /* ---- the calls on one container -------------------------------------------------------------- */
@@ -243,10 +244,11 @@ static void on_create(struct grpc_call *c, const ProtobufCMessage *msg, struct s
 static int start_container(const struct task *t, const struct pod *p, struct err *e)
 {
     Cri__ContainerStatus status = *t->container->status;
-    const int r = change_start(p, t->container->id, e);
+    const int r = change_start(t->rkt, p, t->container->id, e);
 
     status.message = e->msg;
-    if (r < 0 && r != -EALREADY)
+    /* A container that the log has refused can be started again, and must not keep the message. */
+    if (r < 0 && r != -EALREADY && r != ERR_UNAVAILABLE)
         (void)store_status(p, status, NULL);
     return r;
 }
@@ -349,9 +351,9 @@ static void on_action(struct grpc_call *c, const ProtobufCMessage *msg, struct s
         cri_fail(c, r, &e);
     else
         job_run(cri, c,
-                &(struct job_spec){action_job,
-                                   &(struct action_task){{one->sandbox, one, msg}, action},
-                                   after_change, one->sandbox->id, key});
+                &(struct job_spec){
+                    action_job, &(struct action_task){{one->sandbox, one, msg, cri->rkt}, action},
+                    after_change, one->sandbox->id, key});
 }
 
 #define ACTION(name, request)                                                                      \

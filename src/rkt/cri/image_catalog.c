@@ -70,7 +70,7 @@ static int is_still_signed(const struct catalog *c, const struct image *record, 
     const char *registry = annotation(record, "registryurl");
     const char *repository = annotation(record, "repository");
 
-    if (!c->trust || !*record->signer || !registry || !repository)
+    if (!c->trust || record->is_aci || !*record->signer || !registry || !repository)
         return 0;
     return keystore_trusts_cosign(c->trust, registry, repository, record->signer, e);
 }

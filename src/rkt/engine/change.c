@@ -3,7 +3,9 @@
 #include "rkt/engine/control.h"
 #include "rkt/engine/load.h"
 #include "rkt/pod/mutable.h"
+#include "rkt/pod/seen.h"
 #include "rkt/prepare/apps.h"
+#include "rkt/runlog/start.h"
 
 static int read_app(const struct pod *p, struct arena *a, const char *name,
                     struct pod_manifest *ret, struct err *e)
@@ -26,11 +28,22 @@ static int check_app(const struct pod *p, const char *name, struct err *e)
     return r;
 }
 
+/* The pod would refuse an app that runs, but the log would then have a start too many. */
+static int log_start(const struct rkt *rkt, const struct pod *p, const char *app, struct err *e)
+{
+    struct app_seen seen;
+    const int r = pod_app_seen(p, app, &seen, e);
+
+    if (r == 0 && seen.started_ns && !seen.exited)
+        return err_say(e, -EALREADY, "app \"%s\" is already running", app);
+    return r ?: runlog_start(rkt, p, app, e);
+}
+
 /* The pod takes requests in order, so the lock need not be held while the app starts. */
-int change_start(const struct pod *p, const char *app, struct err *e)
+int change_start(const struct rkt *rkt, const struct pod *p, const char *app, struct err *e)
 {
     cleanup_close int lock = pod_lock_apps(p, e);
-    const int r = lock < 0 ? lock : check_app(p, app, e);
+    const int r = lock < 0 ? lock : check_app(p, app, e) ?: log_start(rkt, p, app, e);
     cleanup_close int sock =
         r < 0 ? r : control_open(p->fd, &(struct control_request){CONTROL_START, app}, 0, e);
 

@@ -10,8 +10,8 @@
 #include "rkt/prepare/wish.h"
 
 /* Returns when the app's program has been executed. -EALREADY if it runs. An app that fails to
- * start has exited afterwards. */
-int change_start(const struct pod *p, const char *app, struct err *e);
+ * start has exited afterwards, unless the log of what ran has refused it. */
+int change_start(const struct rkt *rkt, const struct pod *p, const char *app, struct err *e);
 /* timeout_ms is the value of CONTROL_STOP. An app that does not run is no error. */
 int change_stop(const struct pod *p, const char *app, int32_t timeout_ms, struct err *e);
 int change_remove(const struct pod *p, const char *app, int32_t timeout_ms, struct err *e);

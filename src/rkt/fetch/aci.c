@@ -45,11 +45,11 @@ static int copy_private(const struct rkt *r, int from, uint64_t max, struct err 
 static int add_checked(struct fetcher *f, int fd, struct slice signature, const struct aci_want *w,
                        char *ret_key, struct err *e)
 {
-    unsigned is = (w->latest ? IMAGE_LATEST : 0) | (signature.n ? IMAGE_SIGNED : 0);
-    int r = aci_check(f, fd, signature, w, e);
+    char signer[FINGERPRINT_MAX];
+    int r = aci_check(f, fd, signature, w, signer, e);
 
     if (r == 0)
-        r = store_add_aci(f->store, fd, is, ret_key, e);
+        r = store_add_aci(f->store, fd, w->latest, signature.n ? signer : NULL, ret_key, e);
     if (r < 0 || !signature.n)
         return r;
     if (geteuid() == 0)
@@ -99,7 +99,7 @@ static int add_file(struct fetcher *f, int fd, const char *path, char *ret_key, 
     cleanup_close int copy = -1;
 
     if (!wants_signature(f))
-        return store_add_aci(f->store, fd, 0, ret_key, e);
+        return store_add_aci(f->store, fd, false, NULL, ret_key, e);
     buf_init(&signature, PGP_SIGNATURE_MAX);
     int r = read_signature_file(f, path, &signature, e);
     if (r < 0)

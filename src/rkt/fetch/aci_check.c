@@ -135,7 +135,7 @@ static int find_signers(struct fetcher *f, int fd, struct slice signature, const
 
 /* One of them is enough. */
 static int check_signers(struct fetcher *f, const struct pgp_signers *signers, const char *name,
-                         struct err *e)
+                         char ret_signer[static FINGERPRINT_MAX], struct err *e)
 {
     const struct pgp_key *signer = NULL;
     struct trusted_keys keys;
@@ -154,6 +154,7 @@ static int check_signers(struct fetcher *f, const struct pgp_signers *signers, c
             name);
         return advise(name, e);
     }
+    memcpy(ret_signer, signer->fingerprint, FINGERPRINT_MAX);
     fetcher_note(f, false, "signature verified:");
     for (size_t i = 0; i < signer->nidentities; i++)
         fprintf(stderr, "  %s\n", signer->identities[i]);
@@ -161,7 +162,7 @@ static int check_signers(struct fetcher *f, const struct pgp_signers *signers, c
 }
 
 int aci_check(struct fetcher *f, int fd, struct slice signature, const struct aci_want *w,
-              struct err *e)
+              char ret_signer[static FINGERPRINT_MAX], struct err *e)
 {
     struct image_manifest m;
     struct pgp_signers signers;
@@ -172,7 +173,7 @@ int aci_check(struct fetcher *f, int fd, struct slice signature, const struct ac
     if (r == 0)
         r = check_name(&m, w, e);
     if (r == 0 && signature.n)
-        r = check_signers(f, &signers, m.name, e);
+        r = check_signers(f, &signers, m.name, ret_signer, e);
     if (r == 0 && lseek(fd, 0, SEEK_SET) < 0)
         r = err_set(e, -errno, "read the image from its beginning");
     return r;

@@ -5,14 +5,20 @@
 #include "base/base64.h"
 #include "base/file.h"
 #include "rkt/fetch/config_internal.h"
+#include "tpm/device.h"
 
 #define CONFIG_MEMORY_MAX ((size_t)64 << 20)
 #define DATA_DEFAULT      "/var/lib/rkt"
+#define LOG_DEFAULT       "/var/lib/rkt-log/log.jsonl"
+#define MACHINE_CONFIG    "/etc/rkt"
 
 static const struct {
     const char *folder;
     enum config_part part;
-} folders[] = {{"auth.d", CONFIG_AUTH}, {"paths.d", CONFIG_PATHS}, {"stage1.d", CONFIG_STAGE1}};
+} folders[] = {{"auth.d", CONFIG_AUTH},
+               {"paths.d", CONFIG_PATHS},
+               {"stage1.d", CONFIG_STAGE1},
+               {"log.d", CONFIG_LOG}};
 
 static int by_name(const void *a, const void *b)
 {
@@ -94,16 +100,27 @@ static int read_folder(struct config *c, const char *root, const char *folder, u
 
 int config_load(const struct rkt *r, unsigned parts, struct config *ret, struct err *e)
 {
-    const char *roots[] = {r->system_config, r->local_config, r->user_config};
+    /* The log is the machine's, so a --local-config for other settings does not switch it off. */
+    const bool is_moved = r->local_config && strcmp(r->local_config, MACHINE_CONFIG) != 0;
+    const struct {
+        const char *path;
+        unsigned parts;
+    } roots[] = {{r->system_config, parts},
+                 {MACHINE_CONFIG, is_moved ? parts & CONFIG_LOG : 0},
+                 {r->local_config, parts},
+                 {r->user_config, parts}};
 
-    *ret = (struct config){0};
+    *ret = (struct config){.log_file = {LOG_DEFAULT, .origin = ARRAY_LEN(roots)},
+                           .log_tpm = {TPM_DEVICE_DEFAULT, .origin = ARRAY_LEN(roots)},
+                           .log_timeout_ms = TPM_TIMEOUT_MS};
     arena_init(&ret->arena, CONFIG_MEMORY_MAX);
     for (unsigned i = 0; i < ARRAY_LEN(roots); i++) {
-        if (!roots[i] || !roots[i][0])
+        if (!roots[i].path || !roots[i].path[0])
             continue;
         for (size_t k = 0; k < ARRAY_LEN(folders); k++) {
-            int result =
-                folders[k].part & parts ? read_folder(ret, roots[i], folders[k].folder, i, e) : 0;
+            int result = folders[k].part & roots[i].parts
+                             ? read_folder(ret, roots[i].path, folders[k].folder, i, e)
+                             : 0;
             if (result < 0)
                 return result;
         }

@@ -1,9 +1,9 @@
 /*
  * config: the folders of settings, as upstream's documentation defines them.
  *
- * Below each of /usr/lib/rkt, /etc/rkt and the user's folder lie auth.d, paths.d and stage1.d with
- * files *.json. A later folder wins over an earlier one by domain, registry or member; saying the
- * same twice in one folder is an error. Every error names the file.
+ * Below each of /usr/lib/rkt, /etc/rkt and the user's folder lie auth.d, log.d, paths.d and
+ * stage1.d with files *.json. A later folder wins over an earlier one by domain, registry or
+ * member; saying the same twice in one folder is an error. Every error names the file.
  *
  * Links libc and our JSON only, so that the small `rkt` can ask it where the data lies.
  */
@@ -16,7 +16,16 @@
 #define CONFIG_FILE_MAX  (1 << 20) /* bytes; upstream's examples have some 200 */
 #define CONFIG_FILES_MAX 1000      /* in one folder */
 
-enum config_part { CONFIG_AUTH = 1, CONFIG_PATHS = 2, CONFIG_STAGE1 = 4, CONFIG_ALL = 7 };
+enum config_part {
+    CONFIG_AUTH = 1,
+    CONFIG_PATHS = 2,
+    CONFIG_STAGE1 = 4,
+    CONFIG_LOG = 8,
+    CONFIG_ALL = 15
+};
+
+/* Whether starts go into the log of what ran, and whether an app starts if that fails. */
+enum runlog_mode { RUNLOG_OFF, RUNLOG_TRY, RUNLOG_REQUIRE };
 
 enum auth_type { AUTH_BASIC, AUTH_OAUTH, AUTH_AWS };
 struct auth {
@@ -41,6 +50,10 @@ struct config {
     struct auths domains, registries;
     struct config_value data, stage1_images;
     struct config_value stage1_name, stage1_version, stage1_location;
+    struct config_value log_mode_name, log_timeout;
+    struct config_value log_file, log_tpm; /* These and the next two have defaults. */
+    enum runlog_mode log_mode;
+    unsigned log_timeout_ms;
 };
 
 /* Reads the parts (of enum config_part) of r's three folders; those that are not there are good. 0,

@@ -76,5 +76,13 @@ struct json *config_json(struct arena *a, const struct config *c)
     set_or_empty(a, stage1, "location", c->stage1_location.text);
     json_add(all, paths);
     json_add(all, stage1);
+    if (c->log_mode_name.text) {
+        struct json *log = entry(a, "log");
+        set_text(a, log, "mode", c->log_mode_name.text);
+        set_text(a, log, "file", c->log_file.text);
+        set_text(a, log, "tpm", c->log_tpm.text);
+        set_text(a, log, "timeout", c->log_timeout.text);
+        json_add(all, log);
+    }
     return v;
 }

@@ -1,7 +1,11 @@
 /* The kinds of configuration files: what each may say, and where it goes. */
 #include "rkt/fetch/config_internal.h"
 
-#define HOSTS_MAX 10000 /* domains or registries in all */
+#include "base/clock.h"
+#include "base/duration.h"
+
+#define HOSTS_MAX          10000            /* domains or registries in all */
+#define TPM_TIMEOUT_MAX_NS (600 * NS_PER_S) /* The kernel gives up on a TPM sooner. */
 
 static int refuse(struct err *e, const char *member, const char *expected)
 {
@@ -199,14 +203,44 @@ static int take_stage1(struct config *c, const struct json *v, unsigned origin, 
     return r < 0 ? r : put_value(c, v, "location", &c->stage1_location, origin, e);
 }
 
+static int take_log_mode(struct config *c, const struct json *v, unsigned origin, struct err *e)
+{
+    static const char *const names[] = {"off", "try", "require"};
+
+    if (!json_get(v, "mode"))
+        return 0;
+    for (enum runlog_mode mode = RUNLOG_OFF; mode <= RUNLOG_REQUIRE; mode++)
+        if (slice_eq_str(json_get_str(v, "mode"), names[mode])) {
+            c->log_mode = mode;
+            return put_value(c, v, "mode", &c->log_mode_name, origin, e);
+        }
+    return refuse(e, "mode", "\"off\", \"try\" or \"require\"");
+}
+
+static int take_log(struct config *c, const struct json *v, unsigned origin, struct err *e)
+{
+    static const char *const known[] = {"mode", "file", "tpm", "timeout", NULL};
+    int r = only_members(v, known, e) ?: take_log_mode(c, v, origin, e);
+    uint64_t ns;
+
+    r = r ?: put_path(c, v, "file", &c->log_file, origin, e);
+    r = r ?: put_path(c, v, "tpm", &c->log_tpm, origin, e);
+    r = r ?: put_value(c, v, "timeout", &c->log_timeout, origin, e);
+    if (r < 0 || !c->log_timeout.text)
+        return r;
+    if (duration_parse(c->log_timeout.text, &ns) < 0 || ns < NS_PER_MS || ns > TPM_TIMEOUT_MAX_NS)
+        return refuse(e, "timeout", "a duration from \"1ms\" to \"10m\"");
+    c->log_timeout_ms = (unsigned)(ns / NS_PER_MS);
+    return 0;
+}
+
 static const struct {
     const char *folder, *kind;
     int (*take)(struct config *c, const struct json *v, unsigned origin, struct err *e);
 } kinds[] = {
-    {"auth.d", "auth", take_auth},
-    {"auth.d", "dockerAuth", take_docker_auth},
-    {"paths.d", "paths", take_paths},
-    {"stage1.d", "stage1", take_stage1},
+    {"auth.d", "auth", take_auth},    {"auth.d", "dockerAuth", take_docker_auth},
+    {"paths.d", "paths", take_paths}, {"stage1.d", "stage1", take_stage1},
+    {"log.d", "log", take_log},
 };
 
 int config_take(struct config *c, const char *folder, const struct json *v, unsigned origin,

@@ -197,6 +197,9 @@ static int make_app(const struct prepare *p, int podfd, size_t i, struct err *e)
     snprintf(path, sizeof path, "appsinfo/%s/manifest", app->name);
     if (r == 0)
         r = put(p, podfd, path, image->manifest_text, e);
+    snprintf(path, sizeof path, "appsinfo/%s/signer", app->name);
+    if (r == 0 && image->is_signed)
+        r = put(p, podfd, path, slice_str(*image->signer ? image->signer : "unknown"), e);
     if (r == 0)
         r = make_filter(p, podfd, i, e);
     if (r == 0)

@@ -121,12 +121,12 @@ static int record_aci(struct store *s, struct image *m, struct err *e)
     return record_write(s, m, e);
 }
 
-int store_add_aci(struct store *s, int fd, unsigned is, char ret_key[static IMAGE_KEY_MAX],
-                  struct err *e)
+int store_add_aci(struct store *s, int fd, bool latest, const char *signer,
+                  char ret_key[static IMAGE_KEY_MAX], struct err *e)
 {
     cleanup_buf struct buf manifest;
     struct blob_writer *w;
-    struct image m = {.is_aci = true, .latest = is & IMAGE_LATEST, .is_signed = is & IMAGE_SIGNED};
+    struct image m = {.is_aci = true, .latest = latest, .is_signed = signer != NULL};
     char digest[DIGEST_TEXT_MAX];
     int r = blob_new(s, HASH_KEY, &w, e);
 
@@ -144,6 +144,7 @@ int store_add_aci(struct store *s, int fd, unsigned is, char ret_key[static IMAG
     if (r < 0)
         return r;
     snprintf(m.key, sizeof(m.key), "%.71s", digest);
+    snprintf(m.signer, sizeof(m.signer), "%s", signer ?: "");
     r = record_aci(s, &m, e);
     if (r == 0)
         memcpy(ret_key, m.key, IMAGE_KEY_MAX);

@@ -40,7 +40,7 @@ struct image { /* a record; what it points at lies in the arena it was read into
     bool by_root;   /* who may say what its app is allowed; others of the group may not */
     bool latest;    /* fetched without a version: preferred when a name is looked up */
     bool is_signed; /* by a key that is trusted for its name; root's word */
-    char signer[DIGEST_TEXT_MAX];      /* the fingerprint of that key if it is cosign's, or "" */
+    char signer[DIGEST_TEXT_MAX];      /* the fingerprint of that key, or "" */
     uint64_t import_ns;                /* since 1970 */
     uint64_t used_ns;                  /* last run */
     uint64_t size;                     /* bytes of its blobs */
@@ -94,10 +94,9 @@ int blob_open(struct store *s, const char *digest);
 
 /* ---- images ---- */
 /* Takes an ACI from fd (compressed or not), checks its form and manifest, and makes its record. The
- * same image again only renews the record. is: see struct image. -EBADMSG: no ACI. */
-enum image_is { IMAGE_LATEST = 1, IMAGE_SIGNED = 2 };
-int store_add_aci(struct store *s, int fd, unsigned is, char ret_key[static IMAGE_KEY_MAX],
-                  struct err *e);
+ * same image again only renews the record. signer is NULL if it is not signed. -EBADMSG: no ACI. */
+int store_add_aci(struct store *s, int fd, bool latest, const char *signer,
+                  char ret_key[static IMAGE_KEY_MAX], struct err *e);
 /* Makes the record of an image whose layers are blobs here. Its key is a hash of manifest and
  * layers. -ENOENT: a layer is missing. */
 int store_add_layers(struct store *s, const struct image_manifest *m, const struct layer *layers,

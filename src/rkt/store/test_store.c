@@ -137,7 +137,7 @@ static int add(const struct test_entry *entries, int filter, char key[static IMA
     buf_init(&b, 64 << 20);
     test_archive_filtered(entries, filter, &b);
     cleanup_close int fd = test_fd(&b);
-    return store_add_aci(s, fd, false, key, &e);
+    return store_add_aci(s, fd, false, NULL, key, &e);
 }
 
 static void an_aci_is_the_same_however_compressed(void **state)
@@ -180,7 +180,7 @@ static void what_is_no_aci_is_refused_and_not_kept(void **state)
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         assert_true(add(all[i], ARCHIVE_FILTER_NONE, key) < 0);
     cleanup_close int fd = open("/proc/self/exe", O_RDONLY);
-    assert_int_equal(store_add_aci(s, fd, false, key, &e), -EBADMSG);
+    assert_int_equal(store_add_aci(s, fd, false, NULL, key, &e), -EBADMSG);
     good(store_list(s, &arena, &list, &n, &e));
     assert_int_equal(n, 0);
 }

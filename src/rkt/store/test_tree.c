@@ -241,7 +241,7 @@ static void put_aci(const char *manifest, const char *const *files, struct image
     buf_init(&b, 64 << 20);
     test_archive(entries, &b);
     cleanup_close int fd = test_fd(&b);
-    good(store_add_aci(s, fd, false, key, &e));
+    good(store_add_aci(s, fd, false, NULL, key, &e));
     good(store_find_key(s, &arena, key, ret, &e));
 }
 

@@ -1,0 +1,66 @@
+#include "rkt/runlog/anchor.h"
+
+#include "rkt/runlog/tail.h"
+#include "tpm/ak.h"
+#include "tpm/counter.h"
+
+/* Reads the counter, and makes up for an increment that a crash has prevented. */
+static int next_counter(struct tpm *tpm, const struct runlog_tail *t, uint64_t *ret, struct err *e)
+{
+    const int r = tpm_counter_read(tpm, RUNLOG_COUNTER, ret, e);
+
+    assert(t->fd >= 0);
+    if (r < 0 || *ret != t->last.counter)
+        return r;
+    if (fdatasync(t->fd) < 0)
+        return err_set(e, -errno, "sync %s", t->path);
+    ++*ret;
+    return tpm_counter_increment(tpm, RUNLOG_COUNTER, e);
+}
+
+static int sign_and_append(struct tpm *tpm, struct runlog_tail *t, struct runlog_entry *anchor,
+                           struct err *e)
+{
+    uint8_t digest[SHA256_BYTES];
+    struct tpm_pcrs pcrs = {0};
+    struct arena a;
+
+    arena_init(&a, RUNLOG_ARENA_MAX);
+    runlog_anchor_digest(anchor, digest);
+    const struct slice nonce = slice_of(digest, sizeof digest);
+    int r = tpm_quote(tpm, &a, 1U << RUNLOG_PCR, nonce, &pcrs, &anchor->quote, e)
+                ?: tpm_counter_certify(tpm, &a, RUNLOG_COUNTER, nonce, &anchor->certification, e);
+    memcpy(anchor->pcr, pcrs.value[RUNLOG_PCR], sizeof anchor->pcr);
+    r = r ?: runlog_tail_append(t, anchor, e);
+    arena_deinit(&a);
+    return r;
+}
+
+int runlog_anchor(struct tpm *tpm, const char *path, struct slice nonce,
+                  struct runlog_anchored *ret, struct err *e)
+{
+    cleanup_runlog_tail struct runlog_tail t = {.fd = -1};
+    struct runlog_entry anchor = {.kind = RUNLOG_ANCHOR, .has_tpm = true, .nonce = nonce};
+
+    assert(nonce.n <= RUNLOG_TEXT_MAX);
+    /* As in a start, the TPM comes before the lock. It may serve one connection at a time. */
+    int r = tpm_reset_count(tpm, &anchor.boot, e) ?: runlog_tail_open(&t, path, e);
+    if (r < 0)
+        return r;
+    runlog_tail_link(&t, &anchor);
+    r = next_counter(tpm, &t, &anchor.counter, e);
+    const uint64_t before = t.last.counter;
+    const bool follows = !before || anchor.counter == before + 1;
+    const bool is_current = t.last.kind == RUNLOG_ANCHOR && t.last.boot == anchor.boot;
+    if (r == 0 && (!is_current || !follows || nonce.n))
+        r = sign_and_append(tpm, &t, &anchor, e) ?: tpm_counter_increment(tpm, RUNLOG_COUNTER, e);
+    *ret = (struct runlog_anchored){t.last.line, t.last.counter};
+    if (r == 0 && !follows)
+        return err_say(
+            e, ERR_NOT_TRUSTED,
+            "the TPM's counter was at %" PRIu64 " after anchor %" PRIu64 ": the log was "
+            "cut off or restored, or the TPM was cleared or replaced. To begin a new log, "
+            "rename %s and run `rkt log key`",
+            anchor.counter, before, path);
+    return r;
+}

@@ -1,0 +1,31 @@
+/*
+ * tail: the end of the log's file, locked for one writer.
+ *
+ * The last entry has all that the next one needs, so a writer reads a bounded part of the file and
+ * there is no other state. Nothing is overwritten or cut off: a torn line stays, and the next entry
+ * covers it with its hash. Functions return 0, or a negative code with a message.
+ */
+#ifndef RKT_RUNLOG_TAIL_H
+#define RKT_RUNLOG_TAIL_H
+
+#include "rkt/runlog/entry.h"
+
+struct runlog_tail {
+    int fd;
+    const char *path;
+    struct runlog_entry last; /* It is zeroed if there is none, and its slices are not valid. */
+    uint64_t lines;
+    uint8_t head[SHA256_BYTES]; /* the next entry's prev */
+};
+
+/* Opens or creates the file, and waits for its lock. The path is borrowed. */
+int runlog_tail_open(struct runlog_tail *t, const char *path, struct err *e);
+void runlog_tail_close(struct runlog_tail *t);
+#define cleanup_runlog_tail __attribute__((cleanup(runlog_tail_close)))
+
+/* Sets the line, time, prev and counter of the entry that is appended next. */
+void runlog_tail_link(const struct runlog_tail *t, struct runlog_entry *entry);
+/* Writes and syncs a linked entry. Afterwards t->head is the hash of its line. */
+int runlog_tail_append(struct runlog_tail *t, const struct runlog_entry *entry, struct err *e);
+
+#endif

@@ -1,0 +1,197 @@
+#include "rkt/runlog/verify.h"
+
+struct verifier {
+    const struct runlog_expected *expected;
+    struct runlog_verdict *verdict;
+    struct buf *notes;
+    uint64_t line;
+    uint64_t last_line;     /* of the last entry, or 0 */
+    const uint8_t *last_at; /* where that entry begins, or the log */
+    struct {                /* the last entry that has read the TPM */
+        uint64_t line;
+        uint32_t boot;
+        uint8_t before[SHA256_BYTES], after[SHA256_BYTES];
+    } pcr;
+};
+
+static bool same(const uint8_t *a, const uint8_t *b)
+{
+    return memcmp(a, b, SHA256_BYTES) == 0;
+}
+
+static int note(const struct verifier *v, uint64_t line, const char *text)
+{
+    return buf_printf(v->notes, "Line %" PRIu64 " %s.\n", line, text);
+}
+
+static int check_chain(struct verifier *v, const struct runlog_entry *entry, const uint8_t *at,
+                       struct err *e)
+{
+    uint8_t head[SHA256_BYTES];
+
+    if (entry->line != v->line)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "line %" PRIu64 " was written as line %" PRIu64
+                       ": lines were removed, inserted or moved here",
+                       v->line, entry->line);
+    sha256(slice_of(v->last_at, (size_t)(at - v->last_at)), head);
+    if (!same(head, entry->prev)) {
+        const uint64_t first = MAX(v->last_line, 1U);
+
+        return first + 1 == v->line
+                   ? err_say(e, ERR_NOT_TRUSTED,
+                             "line %" PRIu64 " was changed, or its hash in the next line", first)
+                   : err_say(e, ERR_NOT_TRUSTED,
+                             "one of the lines %" PRIu64 " to %" PRIu64 " was changed", first,
+                             v->line);
+    }
+    v->last_at = at;
+    v->last_line = v->line;
+    return 0;
+}
+
+static int check_signatures(const struct verifier *v, const struct runlog_entry *anchor,
+                            struct err *e)
+{
+    struct tpm_pcrs pcrs = {.mask = 1U << RUNLOG_PCR};
+    struct tpm_attest quoted, certified;
+    uint8_t digest[SHA256_BYTES];
+    EVP_PKEY *key = v->expected->key;
+
+    runlog_anchor_digest(anchor, digest);
+    memcpy(pcrs.value[RUNLOG_PCR], anchor->pcr, SHA256_BYTES);
+    const struct slice nonce = slice_of(digest, sizeof digest);
+    int r = tpm_quote_verify(key, &anchor->quote, nonce, &pcrs, &quoted, e)
+                ?: tpm_counter_verify(key, &anchor->certification, nonce, RUNLOG_COUNTER,
+                                      &certified, e);
+    if (r == 0 && (certified.counter != anchor->counter || quoted.reset_count != anchor->boot))
+        r = err_say(e, ERR_NOT_TRUSTED, "the TPM has signed another counter or boot");
+    if (r == 0)
+        return 0;
+    return err_wrap(e, r, "%sone of the lines %" PRIu64 " to %" PRIu64 " was rewritten",
+                    v->verdict->anchored_line ? "" : "the key is another machine's, or ",
+                    v->verdict->anchored_line + 1, v->line);
+}
+
+static int check_counter(const struct verifier *v, uint64_t counter, struct err *e)
+{
+    const uint64_t before = v->verdict->counter, known = v->expected->anchor;
+
+    if (!before && known && counter > known)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the log was replaced or begun anew: its first anchor is %" PRIu64
+                       ", and the key was taken at anchor %" PRIu64,
+                       counter, known);
+    if (before && counter != before + 1)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "anchor %" PRIu64 " in line %" PRIu64 " follows anchor %" PRIu64
+                       " in line %" PRIu64
+                       ": the log was cut off between them, or the TPM was cleared",
+                       counter, v->line, before, v->verdict->anchored_line);
+    return 0;
+}
+
+/* Anchors prove their boot, and boots only rise, so a gap cannot hide behind an invented reboot. */
+static int check_pcr(const struct verifier *v, const struct runlog_entry *entry, struct err *e)
+{
+    if (!entry->has_tpm)
+        return note(v, v->line, "was written without the TPM");
+    if (!v->pcr.line || entry->boot > v->pcr.boot)
+        return 0;
+    if (entry->boot < v->pcr.boot)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "line %" PRIu64 " has an earlier boot than line %" PRIu64
+                       ": one was rewritten, or the TPM was cleared",
+                       v->line, v->pcr.line);
+    if (same(entry->pcr, v->pcr.after))
+        return 0;
+    if (same(entry->pcr, v->pcr.before))
+        return note(v, v->pcr.line, "did not reach PCR 15, so its app may not have started");
+    if (v->expected->exclusive_pcr)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "PCR 15 in line %" PRIu64 " does not follow from line %" PRIu64
+                       ": a start was removed or changed here",
+                       v->line, v->pcr.line);
+    return note(v, v->line,
+                "has an unexplained PCR 15: another program extended it, or a start was removed or "
+                "changed before it was anchored");
+}
+
+static void follow_pcr(struct verifier *v, const struct runlog_entry *entry, struct slice line)
+{
+    uint8_t digest[SHA256_BYTES];
+
+    v->pcr.line = v->line;
+    v->pcr.boot = entry->boot;
+    memcpy(v->pcr.before, entry->pcr, SHA256_BYTES);
+    memcpy(v->pcr.after, entry->pcr, SHA256_BYTES);
+    if (entry->kind == RUNLOG_START) {
+        sha256(line, digest);
+        tpm_pcr_extend(v->pcr.after, digest);
+    }
+}
+
+static int check_line(struct verifier *v, struct arena *a, struct slice line, struct err *e)
+{
+    struct runlog_entry entry;
+    int r = runlog_entry_parse(a, line, &entry);
+
+    v->line++;
+    if (r == ERR_MALFORMED)
+        return note(v, v->line, "is not an entry; a crash or a full disk can leave such a line");
+    r = r ?: check_chain(v, &entry, line.p, e);
+    if (r == 0 && entry.kind == RUNLOG_ANCHOR)
+        r = check_signatures(v, &entry, e) ?: check_counter(v, entry.counter, e);
+    r = r ?: check_pcr(v, &entry, e);
+    if (r == 0 && entry.has_tpm)
+        follow_pcr(v, &entry, line);
+    if (r < 0 || entry.kind != RUNLOG_ANCHOR)
+        return r;
+    const bool has_nonce = entry.nonce.n && slice_eq(entry.nonce, v->expected->nonce);
+    *v->verdict = (struct runlog_verdict){v->line, entry.time_ns, entry.counter,
+                                          has_nonce ? v->line : v->verdict->nonce_line};
+    return 0;
+}
+
+static int check_end(const struct verifier *v, struct err *e)
+{
+    if (v->verdict->counter < v->expected->anchor)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the log ends before anchor %" PRIu64
+                       ", at which the key was taken: it was cut off, or is an older copy",
+                       v->expected->anchor);
+    if (!v->verdict->anchored_line)
+        return err_say(e, ERR_NOT_TRUSTED, "the log has no anchor, so it proves nothing");
+    if (v->expected->nonce.n && !v->verdict->nonce_line)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "no anchor has this nonce: the log was cut off, or is an older copy");
+    return 0;
+}
+
+static bool is_converted(struct slice log)
+{
+    const struct slice first = runlog_take_line(&log);
+
+    return slice_starts(first, SLICE_LIT("\xef\xbb\xbf")) ||
+           slice_starts(first, SLICE_LIT("\xff\xfe")) || memmem(first.p, first.n, "}\r\n", 3);
+}
+
+int runlog_verify(struct slice log, const struct runlog_expected *expected,
+                  struct runlog_verdict *ret, struct buf *notes, struct err *e)
+{
+    struct verifier v = {expected, ret, notes, .last_at = log.p};
+    struct arena a;
+    int r = 0;
+
+    *ret = (struct runlog_verdict){0};
+    if (log.n && is_converted(log))
+        return err_say(e, ERR_MALFORMED,
+                       "the log has CRLF line ends or a byte order mark; copy it byte for byte");
+    arena_init(&a, RUNLOG_ARENA_MAX);
+    while (r == 0 && log.n)
+        r = check_line(&v, &a, runlog_take_line(&log), e);
+    arena_deinit(&a);
+    if (r < 0 && r != ERR_NOT_TRUSTED)
+        return err_set(e, r, "verify line %" PRIu64, v.line);
+    return r ?: check_end(&v, e);
+}
