@@ -13,6 +13,8 @@
 #include "tpm/attest.h"
 #include "tpm/device.h"
 
+/* A chip that has not stored its EK derives it here and in tpm_activate_credential, which can take
+ * much longer than TPM_TIMEOUT_MS. */
 int tpm_ek_public(struct tpm *t, struct tpm_public *ret, struct err *e);
 /* Reads the EK's certificate in DER. The slice is empty if the TPM says that it has none. */
 int tpm_ek_certificate(struct tpm *t, struct arena *a, struct slice *ret, struct err *e);

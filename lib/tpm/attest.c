@@ -1,6 +1,6 @@
 #include "tpm/attest.h"
 
-#include <openssl/err.h>
+#include "crypto/signature.h"
 
 #define GENERATED_VALUE 0xff544347 /* An AK refuses to sign foreign data that begins with this. */
 #define ALG_SHA256      0x000b
@@ -72,18 +72,6 @@ int tpm_attest_parse(struct slice message, struct tpm_attest *ret)
     return c.failed || c.rest.n ? ERR_MALFORMED : 0;
 }
 
-static bool is_signed_by(EVP_PKEY *ak, const struct tpm_signed *s)
-{
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    const bool good =
-        ctx && EVP_DigestVerifyInit(ctx, NULL, EVP_sha256(), NULL, ak) == 1 &&
-        EVP_DigestVerify(ctx, s->signature.p, s->signature.n, s->message.p, s->message.n) == 1;
-
-    EVP_MD_CTX_free(ctx);
-    ERR_clear_error();
-    return good;
-}
-
 static int verify(EVP_PKEY *ak, const struct tpm_signed *s, enum tpm_attest_type type,
                   struct slice nonce, struct tpm_attest *ret, struct err *e)
 {
@@ -91,7 +79,7 @@ static int verify(EVP_PKEY *ak, const struct tpm_signed *s, enum tpm_attest_type
 
     if (tpm_attest_parse(s->message, ret) < 0 || ret->type != type)
         return err_say(e, ERR_NOT_TRUSTED, "the %s is malformed", what);
-    if (!is_signed_by(ak, s))
+    if (!signature_verifies(ak, EVP_sha256(), s->message, s->signature))
         return err_say(e, ERR_NOT_TRUSTED, "the %s is not signed by this attestation key", what);
     if (!crypto_equal(ret->nonce, nonce))
         return err_say(e, ERR_NOT_TRUSTED, "the %s was made for another nonce", what);

@@ -71,11 +71,15 @@ static const struct {
     {TPM2_RC_HIERARCHY, ERR_CONFIG,
      "a hierarchy is disabled; enable it in the firmware's settings"},
     {TPM2_RC_LOCALITY, ERR_CONFIG, "the operating system may not change this PCR; choose another"},
+    {TPM2_RC_COMMAND_CODE, ERR_CONFIG, "it lacks a command for that; look for newer firmware"},
     {TPM2_RC_NV_SPACE, ERR_CONFIG, "its memory is full; tpm2_nvreadpublic lists what it holds"},
 };
 
 TSS2_RC tpm_rc_base(TSS2_RC rc)
 {
+    /* The kernel's resource manager responds in the TPM's place to a command that it lacks. */
+    if ((rc & TSS2_RC_LAYER_MASK) == TSS2_RESMGR_RC_LAYER)
+        rc &= ~TSS2_RC_LAYER_MASK;
     bool numbered = !(rc & TSS2_RC_LAYER_MASK) && rc & TPM2_RC_FMT1;
 
     return numbered ? rc & ~(TPM2_RC_N_MASK | TPM2_RC_P) : rc;

@@ -6,9 +6,9 @@
  *
  * Every function that talks to a TPM fails with one of these, and a message that says what to do:
  *
- *     ERR_UNAVAILABLE  The TPM is absent, inaccessible, busy or locked out. A later try may
- * succeed. ERR_DEADLINE     It did not respond in time. All later calls on the connection fail at
- * once. ERR_NOT_TRUSTED  It refused a policy, a signature, or data that was made for another TPM.
+ *     ERR_UNAVAILABLE  It is absent, inaccessible, busy or locked out. A later try may succeed.
+ *     ERR_DEADLINE     It did not respond in time. All later calls on the connection fail at once.
+ *     ERR_NOT_TRUSTED  It refused a policy, a signature, or data that was made for another TPM.
  *     ERR_CONFIG       The library is missing, or the TPM is set up in a way that cannot be used.
  *     ERR_INTERNAL     It gave any other response code.
  */

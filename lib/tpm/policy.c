@@ -6,6 +6,8 @@
 #include "base/hex.h"
 #include "base/rfc3339.h"
 #include "base/utf8.h"
+#include "crypto/signature.h"
+#include "tpm/public.h"
 #include "wire/json/json.h"
 #include "wire/json/json_indent.h"
 
@@ -107,11 +109,9 @@ int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *
 
 static int check_key(const EVP_PKEY *key, struct err *e)
 {
-    if (pkey_curve_of_key(key) == pkey_curve_of_bits(256) ||
-        (EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) == 2048))
-        return 0;
-    return err_say(e, ERR_MALFORMED,
-                   "a policy's key must be P-256 or RSA 2048, which every TPM can load");
+    if (tpm_public_from_key(key, TPM_KEY_EXTERNAL, &(struct tpm_public){0}, e) < 0)
+        return err_wrap(e, ERR_MALFORMED, "not every TPM can load this key");
+    return 0;
 }
 
 int tpm_policy_read_key(struct slice pem, EVP_PKEY **ret, struct err *e)
@@ -172,13 +172,7 @@ int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tp
         return err_say(e, ERR_NOT_TRUSTED, "the policy is not signed: type 'stead trust sign'");
     if (write_compact(&p, SLICE_EMPTY, &message) < 0)
         return too_large(e);
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    const bool good =
-        ctx && EVP_DigestVerifyInit(ctx, NULL, EVP_sha256(), NULL, key) == 1 &&
-        EVP_DigestVerify(ctx, p.signature.p, p.signature.n, message.p, message.n) == 1;
-    EVP_MD_CTX_free(ctx);
-    ERR_clear_error();
-    if (!good)
+    if (!signature_verifies(key, EVP_sha256(), buf_slice(&message), p.signature))
         return err_say(e, ERR_NOT_TRUSTED,
                        "the policy was signed with another key, or has been changed since");
     *ret = p;

@@ -42,7 +42,8 @@ static void responses_become_values_or_sentences(void **state)
         {SLICE_LIT(HEADER("\0\x0a", "\x09\x21")), ERR_UNAVAILABLE, "locked out"},
         {SLICE_LIT(HEADER("\0\x0a", "\x09\x02")), ERR_UNAVAILABLE, "no free slot"},
         {SLICE_LIT(HEADER("\0\x0a", "\x09\x9d")), ERR_NOT_TRUSTED, "not in the state"},
-        {SLICE_LIT(HEADER("\0\x0a", "\x01\x43")), ERR_INTERNAL, "error 0x143"},
+        {SLICE_LIT(HEADER("\0\x0a", "\x01\x42")), ERR_INTERNAL, "error 0x142"},
+        {SLICE_LIT("\x80\x01\0\0\0\x0a\0\x0b\x01\x43"), ERR_CONFIG, "lacks a command"},
         {SLICE_LIT(HEADER("\0\x09", "\0\0")), ERR_UNAVAILABLE, "Protocol error"},
         {SLICE_LIT(HEADER("\xff\xff", "\0\0")), ERR_UNAVAILABLE, "Protocol error"},
     };

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include <cmocka.h>
+#include <openssl/core_names.h>
 
 #include "base/arena_testing.h"
 
@@ -84,11 +85,29 @@ static void a_release_matches_as_a_whole_until_its_end(void **state)
     }
 }
 
+static void a_key_needs_the_usual_exponent(void **state)
+{
+    unsigned exponent = 3;
+    const OSSL_PARAM params[] = {OSSL_PARAM_uint(OSSL_PKEY_PARAM_RSA_E, &exponent), OSSL_PARAM_END};
+    EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_from_name(NULL, "RSA", NULL);
+    cleanup_pkey EVP_PKEY *key = NULL, *public = NULL;
+    struct err e = {0};
+
+    assert_true(EVP_PKEY_keygen_init(ctx) == 1 && EVP_PKEY_CTX_set_params(ctx, params) == 1 &&
+                EVP_PKEY_generate(ctx, &key) == 1 && EVP_PKEY_get_bits(key) == 2048);
+    EVP_PKEY_CTX_free(ctx);
+    assert_int_equal(tpm_policy_sign(&arena, &policy, key, &e), ERR_MALFORMED);
+    assert_int_equal(tpm_policy_read_key(pkey_pem(&arena, key, PKEY_SPKI), &public, &e),
+                     ERR_MALFORMED);
+    assert_non_null(strstr(e.msg, "65537"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_layout_may_change_after_signing),
         cmocka_unit_test(a_release_matches_as_a_whole_until_its_end),
+        cmocka_unit_test(a_key_needs_the_usual_exponent),
     };
 
     return cmocka_run_group_tests(tests, setup_arena, teardown_arena);

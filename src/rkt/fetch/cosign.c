@@ -1,9 +1,8 @@
 #include "rkt/fetch/cosign.h"
 
-#include <openssl/err.h>
-
 #include "base/base64.h"
 #include "base/buf.h"
+#include "crypto/signature.h"
 
 #define SIMPLE_TYPE    "application/vnd.dev.cosign.simplesigning.v1+json"
 #define BUNDLE_TYPE    "application/vnd.dev.sigstore.bundle" /* A version follows. */
@@ -65,17 +64,6 @@ static struct slice decode(struct arena *a, struct slice text)
     return out && base64_decode_any(text, out, &n) == 0 ? slice_of(out, n) : SLICE_EMPTY;
 }
 
-static bool verify(EVP_PKEY *key, const EVP_MD *md, struct slice message, struct slice signature)
-{
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    const bool good = ctx && EVP_DigestVerifyInit(ctx, NULL, md, NULL, key) == 1 &&
-                      EVP_DigestVerify(ctx, signature.p, signature.n, message.p, message.n) == 1;
-
-    EVP_MD_CTX_free(ctx);
-    ERR_clear_error();
-    return good;
-}
-
 /* cosign 2 hashes with SHA-256 for every key, and cosign 3 with the hash that fits the curve. */
 static const struct cosign_key *find_signer(const struct cosign_keys *keys, struct slice message,
                                             struct slice signature)
@@ -83,10 +71,10 @@ static const struct cosign_key *find_signer(const struct cosign_keys *keys, stru
     for (size_t i = 0; signature.n && i < keys->n; i++) {
         EVP_PKEY *key = keys->v[i].key;
         const struct pkey_curve *curve = pkey_curve_of_key(key);
-        if (verify(key, EVP_sha256(), message, signature) ||
+        if (signature_verifies(key, EVP_sha256(), message, signature) ||
             (curve && curve->hash_bits > 256 &&
-             verify(key, curve->hash_bits == 384 ? EVP_sha384() : EVP_sha512(), message,
-                    signature)))
+             signature_verifies(key, curve->hash_bits == 384 ? EVP_sha384() : EVP_sha512(), message,
+                                signature)))
             return &keys->v[i];
     }
     return NULL;

@@ -6,6 +6,7 @@
 #include <openssl/rsa.h>
 
 #include "crypto/ecdsa.h"
+#include "crypto/signature.h"
 #include "vault/engine/transit/transit_crypto.h"
 
 #define SIGNATURE_MAX 512 /* RSA of 4096 bits; ECDSA of 521 takes 139 */
@@ -244,11 +245,7 @@ static int verify_hash(const struct transit_key *k, EVP_PKEY *pkey,
 
 static int verify_ed25519(EVP_PKEY *pkey, struct slice msg, struct slice sig, bool *ret)
 {
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-
-    *ret = ctx && EVP_DigestVerifyInit(ctx, NULL, NULL, NULL, pkey) == 1 &&
-           EVP_DigestVerify(ctx, sig.p, sig.n, msg.p, msg.n) == 1;
-    EVP_MD_CTX_free(ctx);
+    *ret = signature_verifies(pkey, NULL, msg, sig);
     return 0;
 }
 
