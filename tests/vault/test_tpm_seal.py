@@ -156,17 +156,42 @@ def test_a_change_while_it_runs_is_reported_and_a_rekey_does_not_adopt_it(v):
     opens(reboot(v))
 
 
-def test_a_tpm_that_comes_late_is_used(equip, new_vault):
-    v = equip(new_vault())
-    device = v.dir / "late"
-    v.settings = block(device, pcrs="7,11")
-    logs(v.start().init_and_unseal(), "it does not exist")
-    device.symlink_to(v.tpm.path)
-    logs(v, WRITTEN)
-    device.unlink()
-    stays_sealed(reboot(v), "it does not exist")
-    device.symlink_to(v.tpm.path)
+@contextlib.contextmanager
+def unplugged(tpm):
+    hidden = tpm.path.rename(tpm.dir / "hidden")
+    yield
+    hidden.rename(tpm.path)
+
+
+def test_a_tpm_that_comes_late_is_used(v):
+    v.stop()
+    with unplugged(v.tpm):
+        stays_sealed(v.start(), "it does not exist")
     opens(v)
+
+
+def test_shares_do_not_admit_the_state_in_which_a_tpm_returns(v):
+    v.stop()
+    boot(v.tpm, "2")
+    with unplugged(v.tpm):
+        logs(v.start().unseal(), "have not sealed the key anew")
+    logs(v, "state has changed in PCR 11.")
+    boot(v.tpm, "1")
+    logs(v, "the seal works again")
+    rekey(v)
+    opens(reboot(v, "1"))
+
+
+def test_a_register_may_be_zero_only_if_it_is_for_additions(equip, new_vault):
+    v = equip(new_vault(), pcrs="7,8,11,12")
+    logs(v.start().init_and_unseal(), "measured nothing into PCR 8,")
+    assert v.stop() == 0 and not v.key_file.exists()
+    v.settings = block(v.tpm.path, pcrs="12")
+    stays_sealed(v.start(), "measured nothing into PCR 12,")
+    v.settings = block(v.tpm.path, pcrs="7,11,12")
+    opens(reboot(reboot(v).unseal())).stop()
+    v.tpm.power_cycle()
+    stays_sealed(v.start(), "state has changed in PCR 7,11.")
 
 
 def test_a_frozen_tpm_holds_up_no_request(v):
@@ -319,11 +344,23 @@ def test_only_what_the_company_has_signed_opens_it(equip, new_vault, tmp_path):
     opens(reboot(v))
 
 
+def test_shares_admit_the_policy_key_of_their_moment(equip, new_vault, tmp_path):
+    company = Company(tmp_path).announce("1")
+    v, meant = equip(new_vault(), **company.settings), {path: path.read_bytes() for path in company.settings.values()}
+    with unplugged(v.tpm):
+        logs(v.start().init_and_unseal(), "seal the root key: TPM")
+        Company(tmp_path).announce("1")
+    stays_sealed(reboot(v), "sealed to another policy_key")
+    for path, content in meant.items():
+        path.write_bytes(content)
+    opens(v)
+
+
 # ---- with the rest of vault ----
 
 def test_the_block_comes_and_goes_without_a_migration(equip, fresh):
     v = equip(fresh)
-    stays_sealed(reboot(v), "unseal with the key shares to create it").unseal()
+    stays_sealed(reboot(v), "does not exist; unseal with the key shares (restart").unseal()
     opens(reboot(v))
     for v.settings in "", block(v.tpm.path, disabled="true"):
         logs(reboot(v), "may still open the root key in this file")

@@ -11,12 +11,16 @@
 
 static_assert(SEAL_KEY_BYTES == TPM_SEAL_KEY_BYTES, "the TPM seals a root key");
 
+/* PCRs 12 to 14 get only what is added to a boot, such as a command line beside the image's own, so
+ * zero is a good value there. Elsewhere it means that the boot does not use the register. */
+#define ADDITION_PCRS 0x7000U
+
 struct tpm_seal {
     const struct tpm_seal_conf *conf;
-    atomic_bool may_bind; /* The shares were given, and the file has not been written since. */
-    bool is_bound;        /* The next two are those of the file, as it was fetched or written. */
+    atomic_bool may_bind; /* The shares were given since the last tpm_seal_update. */
+    bool is_bound;        /* The shares have admitted this binding, or it has opened the file. */
     struct tpm_binding binding;
-    uint8_t root_hash[SHA256_BYTES];
+    uint8_t root_hash[SHA256_BYTES]; /* It is of the key in the file, or zero if a write is due. */
 };
 
 struct tpm_seal *tpm_seal_new(const struct tpm_seal_conf *c)
@@ -75,40 +79,49 @@ static int bind_to_authority(struct machine *m, const char *path, struct err *e)
 
 static int bind_to_pcrs(struct machine *m, uint32_t mask, struct err *e)
 {
-    char list[TPM_PCR_MASK_TEXT_MAX];
     int r = tpm_read_pcrs(m->tpm, mask, &m->state.pcrs, e);
 
     if (r < 0)
         return r;
-    if (!tpm_pcrs_differing(&m->state.pcrs, &(struct tpm_pcrs){.mask = mask}))
-        return err_say(e, ERR_CONFIG,
-                       "this boot has measured nothing into PCR %s, so any system could get a key "
-                       "that is bound to that; enable measured boot, or choose other pcrs",
-                       tpm_pcr_mask_format(mask, list));
     m->binding.pcrs = m->state.pcrs;
     tpm_pcrs_policy_digest(&m->binding.pcrs, m->binding.policy);
     return 0;
 }
 
+static int check_measured(const struct tpm_pcrs *pcrs, struct err *e)
+{
+    uint32_t measured = tpm_pcrs_differing(pcrs, &(struct tpm_pcrs){.mask = pcrs->mask});
+    uint32_t unused = measured ? pcrs->mask & ~measured & ~ADDITION_PCRS : pcrs->mask;
+    char list[TPM_PCR_MASK_TEXT_MAX];
+
+    if (!unused)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "this boot has measured nothing into PCR %s, so that would not protect the key; "
+                   "enable measured boot, or choose other pcrs, such as 4,7,8,9 with GRUB or "
+                   "4,7,11,12 with a unified kernel image",
+                   tpm_pcr_mask_format(unused, list));
+}
+
+/* For a policy, this needs no TPM, and find_release opens it. */
 static int machine_open(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
 {
     arena_init(&m->arena, TPM_POLICY_ARENA_MAX);
-    int r = tpm_open(c->device, TPM_TIMEOUT_MS, &m->tpm, e);
-
-    if (r < 0)
-        return r;
-    return c->policy ? bind_to_authority(m, c->policy_key, e) : bind_to_pcrs(m, c->pcrs, e);
+    if (c->policy)
+        return bind_to_authority(m, c->policy_key, e);
+    return tpm_open(c->device, TPM_TIMEOUT_MS, &m->tpm, e) ?: bind_to_pcrs(m, c->pcrs, e);
 }
 
 /* Completes the state by the release of the policy that the machine runs. */
-static int find_release(struct machine *m, const char *path, struct err *e)
+static int find_release(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
 {
     int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
     cleanup_buf struct buf text = {0};
     const struct tpm_release *release;
     struct tpm_policy policy;
     struct tpm_pcrs pcrs;
-    int r = read_file(path, TPM_POLICY_MAX, &text, e);
+    int r = tpm_open(c->device, TPM_TIMEOUT_MS, &m->tpm, e)
+                ?: read_file(c->policy, TPM_POLICY_MAX, &text, e);
 
     if (r == 0)
         r = tpm_read_pcrs(m->tpm, TPM_PCR_ALL, &pcrs, e);
@@ -118,18 +131,22 @@ static int find_release(struct machine *m, const char *path, struct err *e)
     if (r == 0)
         r = tpm_policy_match(&policy, &pcrs, now_s, &release, e);
     if (r != 0)
-        return err_wrap(e, r, "policy '%s'", path);
+        return err_wrap(e, r, "policy '%s'", c->policy);
     m->state.pcrs = release->pcrs;
     m->state.signature = release->signature;
     return 0;
 }
 
+static int check_fit(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
+{
+    return c->policy ? find_release(m, c, e) : check_measured(&m->binding.pcrs, e);
+}
+
 int tpm_seal_probe(const struct tpm_seal *t, struct err *e)
 {
     cleanup_machine struct machine m = {0};
-    int r = machine_open(&m, t->conf, e);
 
-    return r == 0 && t->conf->policy ? find_release(&m, t->conf->policy, e) : r;
+    return machine_open(&m, t->conf, e) ?: check_fit(&m, t->conf, e);
 }
 
 /*
@@ -144,7 +161,7 @@ static int load_key_file(const char *path, struct tpm_file *ret, struct err *e)
     if (r == 0)
         r = tpm_file_decode(buf_slice(&bytes), ret);
     if (r == -ENOENT)
-        return err_say(e, r, "'%s' does not exist; unseal with the key shares to create it", path);
+        return err_say(e, r, "'%s' does not exist; " TPM_SEAL_ADVICE, path);
     if (r == ERR_DATA_DAMAGED || r == -EFBIG)
         return err_say(e, ERR_DATA_DAMAGED, "'%s' is damaged; " TPM_SEAL_ADVICE, path);
     return r;
@@ -182,12 +199,15 @@ static int unseal(struct machine *m, const struct tpm_seal_conf *c, uint8_t *ret
     struct tpm_file file = {0};
     int r = machine_open(m, c, e);
 
-    if (r == 0)
-        r = load_key_file(c->key_file, &file, e);
+    if (r < 0)
+        return r;
+    r = load_key_file(c->key_file, &file, e);
+    if (r == -ENOENT) /* Nobody should be asked for shares that would not help. */
+        return check_fit(m, c, e) ?: r;
     if (r == 0)
         r = advise(compare_bindings(&file.binding, &m->binding, e), e);
     if (r == 0 && c->policy)
-        r = find_release(m, c->policy, e);
+        r = find_release(m, c, e);
     return r < 0 ? r : advise(tpm_unseal(m->tpm, &file.sealed, &m->state, ret_root, e), e);
 }
 
@@ -208,34 +228,49 @@ int tpm_seal_fetch(struct tpm_seal *t, uint8_t ret_root[SEAL_KEY_BYTES], struct 
     return r;
 }
 
-int tpm_seal_check(const struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struct err *e)
+int tpm_seal_check(struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struct err *e)
 {
     cleanup_locked uint8_t *found = locked_alloc(SEAL_KEY_BYTES);
     cleanup_machine struct machine m = {0};
     int r = found ? unseal(&m, t->conf, found, e) : err_set(e, -ENOMEM, "make room for a key");
 
-    if (r < 0 || crypto_equal(slice_of(root, SEAL_KEY_BYTES), slice_of(found, SEAL_KEY_BYTES)))
+    if (r < 0)
         return r;
-    return err_say(e, ERR_DATA_DAMAGED, "'%s' holds another key; " TPM_SEAL_ADVICE,
-                   t->conf->key_file);
+    if (!crypto_equal(slice_of(root, SEAL_KEY_BYTES), slice_of(found, SEAL_KEY_BYTES)))
+        return err_say(e, ERR_DATA_DAMAGED, "'%s' holds another key; " TPM_SEAL_ADVICE,
+                       t->conf->key_file);
+    remember(t, &m.binding, root);
+    return 0;
 }
 
 /*
  * Writing the key.
  */
 
-static int write_key_file(struct tpm_seal *t, bool binds, const uint8_t *root, struct err *e)
+static int admit_present_binding(struct tpm_seal *t, struct err *e)
+{
+    cleanup_machine struct machine m = {0};
+    int r = machine_open(&m, t->conf, e) ?: check_measured(&m.binding.pcrs, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "the shares have not sealed the key anew");
+    t->is_bound = true;
+    t->binding = m.binding;
+    memset(t->root_hash, 0, sizeof t->root_hash);
+    return 0;
+}
+
+static int write_key_file(struct tpm_seal *t, const uint8_t *root, struct err *e)
 {
     const struct tpm_seal_conf *c = t->conf;
-    cleanup_machine struct machine m = {0};
+    struct tpm_file file = {.binding = t->binding};
+    cleanup_tpm struct tpm *tpm = NULL;
     uint8_t bytes[TPM_FILE_MAX];
-    int r = machine_open(&m, c, e);
-    struct tpm_file file = {.binding = binds ? m.binding : t->binding};
+    int r = tpm_open(c->device, TPM_TIMEOUT_MS, &tpm, e)
+                ?: tpm_seal(tpm, file.binding.policy, root, &file.sealed, e);
 
-    if (r == 0)
-        r = tpm_seal(m.tpm, file.binding.policy, root, &file.sealed, e);
     if (r < 0)
-        return r;
+        return err_wrap(e, r, "seal the root key");
     r = file_write(AT_FDCWD, c->key_file, tpm_file_encode(&file, bytes), 0600);
     if (r < 0)
         return err_set(e, r, "write '%s'", c->key_file);
@@ -246,14 +281,11 @@ static int write_key_file(struct tpm_seal *t, bool binds, const uint8_t *root, s
 
 int tpm_seal_update(struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struct err *e)
 {
-    bool binds = atomic_exchange(&t->may_bind, false);
+    int r = atomic_exchange(&t->may_bind, false) ? admit_present_binding(t, e) : 0;
     uint8_t hash[SHA256_BYTES];
 
+    if (r < 0 || !t->is_bound)
+        return r;
     sha256(slice_of(root, SEAL_KEY_BYTES), hash);
-    bool rekeyed = t->is_bound && memcmp(hash, t->root_hash, sizeof hash) != 0;
-    int r = binds || rekeyed ? write_key_file(t, binds, root, e) : 0;
-
-    if (r < 0 && binds)
-        tpm_seal_allow_binding(t);
-    return r;
+    return memcmp(hash, t->root_hash, sizeof hash) != 0 ? write_key_file(t, root, e) : 0;
 }

@@ -1,11 +1,8 @@
 /* conf_tpm: the block seal "tpm" of the configuration. */
 #include "tpm/device.h"
+#include "tpm/policy.h"
 #include "vault/core/field.h"
 #include "vault/server/conf_internal.h"
-
-/* These describe the boot. IMA extends 10 and pods extend 15 while the system runs, and those from
- * 16 on can be reset. */
-#define BOOT_PCRS 0x7bffU
 
 #define T(field) offsetof(struct tpm_seal_conf, field)
 static const struct conf_key keys[] = {
@@ -50,10 +47,10 @@ int conf_take_tpm(struct server_conf *c, const char *file, const struct json *ki
             return conf_bad(e, file, json_get(kind, k->name), "a path");
     t->device = t->device ?: TPM_DEVICE_DEFAULT;
     t->pcrs = pcrs ? mask_of(&c->arena, pcrs) : 0;
-    if (pcrs && (!t->pcrs || t->pcrs & ~BOOT_PCRS))
+    if (pcrs && (!t->pcrs || t->pcrs & ~TPM_POLICY_PCRS))
         return conf_bad(e, file, pcrs,
-                        "a list such as \"7,11\" of the PCRs that describe the boot, which are 0 "
-                        "to 9 and 11 to 14");
+                        "a list such as \"7,11\" of the PCRs that describe the boot, which "
+                        "are " TPM_POLICY_PCRS_TEXT);
     if (pcrs ? t->policy || t->policy_key : !t->policy || !t->policy_key)
         return conf_bad(e, file, kind, "either pcrs, or both policy and policy_key");
     return 0;
