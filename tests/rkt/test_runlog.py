@@ -4,6 +4,7 @@ import hashlib
 import hmac
 import itertools
 import json
+import os
 import shutil
 import socket
 import subprocess
@@ -38,7 +39,7 @@ class Log:
 
     def configure(self, mode="require", **more):
         settings = {"rktKind": "log", "rktVersion": "v1", "mode": mode, "file": self.file, "tpm": self.tpm.path, "timeout": "1m", **more}
-        (self.rkt.config / "log.d/log.json").write_text(json.dumps(settings, default=str))
+        (self.rkt.config / "log.d/log.json").write_text(json.dumps(settings, default=str), encoding="utf-8-sig")
 
     def take_key(self):
         self.key.write_text(self.rkt("log", "key").out)
@@ -126,6 +127,9 @@ def test_signers_are_named(rkt, log, registry, tmp_path_factory):
     [trusted] = rkt.config.glob("trustedkeys/**/team/*")
     assert [(s["signer"], s["digest"]) for s in log.starts] == [(signer.fingerprint, ""), (trusted.name, image.digest)]
     assert "team/app:v1" in log.verify().out
+    os.chown(rkt.data / "cas/image" / log.image, 65534, -1)  # A member of the group could have written such a record.
+    log.run()
+    assert log.starts[-1]["signer"] == ""
 
 
 def test_the_manifest_is_hashed_with_a_salt(rkt, log):
@@ -335,8 +339,8 @@ def test_mistakes_are_explained(rkt, log):
     log.key.write_bytes(b"\xef\xbb\xbf" + log.key.read_bytes().replace(b"\n", b"\r\n"))
     assert "names no anchor" not in log.verify().out
     assert "--nonce" in log.verify("--nonce=", status=254).err
+    assert "another file" in rkt("log", "verify", f"--key={log.key}", __file__, status=1).err
     assert "--key is missing" in rkt("log", "verify", log.file, status=254).err
-    assert "rkt logs" in rkt("log", "5f3c9e21", status=254).err
     log.key = test_cosign.Key(rkt.dir / "other").public
     assert "another machine's" in log.verify(status=1).err
     log.lines = [line.replace(b"\n", b"\r\n") for line in log.lines]
@@ -348,3 +352,22 @@ def test_mistakes_are_explained(rkt, log):
     for key, value in ("mode", "on"), ("file", "relative"), ("timeout", "0s"), ("timeout", 5), ("pcr", 16):
         log.configure(**{key: value})
         assert f'"{key}"' in log.run(status=254).err
+
+
+def test_log_is_short_for_logs_unless_a_subcommand_follows(rkt, log):
+    log.run()
+    uuid = log.starts[0]["pod"]
+    for words in ("log", uuid), ("lo", uuid), ("log", "--app", "a", uuid):
+        assert rkt(*words).out == "ran\n"
+    for words in ["a"], ["k"], []:  # A pod's UUID may begin as `anchor` does.
+        short, whole = rkt("log", *words, status=None), rkt("logs", *words, status=None)
+        assert (short.status, short.out, short.err) == (whole.status, whole.out, whole.err)
+    assert "verify" in rkt("help", "log").out and "+TPM" in rkt("version").out
+
+
+def test_the_version_of_an_image_cannot_hide_or_forge_a_row(rkt, log):
+    for version in "\x1b[2K\r\n7\tanchored\x9b", "x" + "é" * 300:
+        log.aci.write_bytes(aci("example.com/a", busybox(), pack="", version=version))
+        rkt("run", "--net=host", "--insecure-options=image", log.aci, "--exec=/bin/sh")
+    result = log.verify()
+    assert states(result) == ["pending"] * 2 and "[2K" in result.out and not set(result.out) & set("\x1b\r\x9b")

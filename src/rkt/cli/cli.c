@@ -208,8 +208,6 @@ static int unknown_command(const struct call *c, struct slice family)
             (int)family.n, (const char *)family.p);
     if (near)
         fprintf(stderr, "\nDid you mean this?\n\t%s\n\n", near);
-    else if (slice_eq_str(family, "log"))
-        fputs("'rkt logs' shows the output of a pod.\n", stderr);
     fputs("Run 'rkt --help' for usage.\n", stderr);
     return EXIT_RKT;
 }
@@ -268,13 +266,26 @@ static int call_command(const struct call *c, const struct command *cmd, int use
     return status;
 }
 
+/* `rkt lo` and `rkt log` are short for `rkt logs`. The commands of the family "log" count only if
+ * they are spelled out, because a pod's UUID or name may begin as they do. */
+static const struct command *find_log_or_logs(const struct call *c, int *ret_used)
+{
+    char **argv = c->argv + c->word, logs[] = "logs";
+
+    if (strcmp(argv[0], "lo") != 0 && strcmp(argv[0], "log") != 0)
+        return NULL;
+    return command_exact(c->groups, c->argc - c->word, argv, ret_used)
+               ?: command_exact(c->groups, 1, (char *[]){logs}, ret_used);
+}
+
 static int dispatch_full(const struct call *c)
 {
     int argc = c->argc - c->word, used;
     char **argv = c->argv + c->word;
-    struct slice family;
+    struct slice family = SLICE_EMPTY;
 
-    const struct command *cmd = command_find(c->groups, argc, argv, &used, &family);
+    const struct command *cmd =
+        find_log_or_logs(c, &used) ?: command_find(c->groups, argc, argv, &used, &family);
     if (cmd)
         return call_command(c, cmd, used);
     if (family.n == 0 || (argc > 1 && argv[1][0] != '-'))

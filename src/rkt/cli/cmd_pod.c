@@ -75,7 +75,7 @@ static const struct opt logs_opts[] = {
 static int run_version(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
 {
     printf("rkt Version: " RKT_VERSION "\nappc Version: " APPC_VERSION "\nGo Version: none (C)\n"
-           "Go OS/Arch: %s/%s\nFeatures: -TPM -SDJOURNAL\nstead Version: " STEAD_VERSION "\n",
+           "Go OS/Arch: %s/%s\nFeatures: +TPM -SDJOURNAL\nstead Version: " STEAD_VERSION "\n",
            ac_os(), ac_go_arch());
     return 0;
 }
@@ -149,7 +149,8 @@ const struct command commands_pod[] = {
     {.name = "logs",
      .arguments = "UUID",
      .help = "Print what the apps of a pod have printed",
-     .text = "Of several apps, each line begins with the app's name.",
+     .text = "Of several apps, each line begins with the app's name.\n"
+             "`rkt help log` lists the commands for the log of what ran.",
      .opts = logs_opts,
      .size = sizeof(struct logs_flags),
      .run = logs_run},

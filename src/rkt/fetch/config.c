@@ -4,6 +4,7 @@
 
 #include "base/base64.h"
 #include "base/file.h"
+#include "base/utf8.h"
 #include "rkt/fetch/config_internal.h"
 #include "tpm/device.h"
 
@@ -72,7 +73,7 @@ static int read_one(struct config *c, int dirfd, const char *name, const char *f
     buf_wipe(&text);
     if (!copy.p)
         return err_set(e, -ENOMEM, "keep it");
-    r = json_parse(&c->arena, copy, &v, e);
+    r = json_parse(&c->arena, utf8_skip_mark(copy), &v, e);
     return r < 0 ? r : config_take(c, folder, v, origin, e);
 }
 

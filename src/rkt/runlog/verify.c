@@ -155,6 +155,10 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, st
 
 static int check_end(const struct verifier *v, struct err *e)
 {
+    if (v->line && !v->last_line)
+        return err_say(
+            e, ERR_NOT_TRUSTED,
+            "no line is an entry: this is another file, or the log was compressed or reformatted");
     if (v->verdict->counter < v->expected->anchor)
         return err_say(e, ERR_NOT_TRUSTED,
                        "the log ends before anchor %" PRIu64
