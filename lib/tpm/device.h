@@ -29,7 +29,7 @@ struct tpm;
 int tpm_load(struct err *e);
 
 /* Connects without sending a command. timeout_ms, which is positive, limits connecting and each
- * command. A kernel driver may hold a call beyond that, until its own timeout for the command. */
+ * command. In a program with threads, tpm_close waits until the kernel has ended a late command. */
 int tpm_open(const char *path, unsigned timeout_ms, struct tpm **ret, struct err *e);
 void tpm_close(struct tpm *tpm);
 static inline void cleanup_tpm_p(struct tpm **tpm)

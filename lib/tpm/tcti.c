@@ -2,9 +2,12 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/epoll.h>
+#include <sys/single_threaded.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 
 #include "base/clock.h"
 
@@ -12,12 +15,12 @@
 #define HEADER_BYTES 10
 #define SIZE_OFFSET  2
 
-static int wait_readable(int fd, uint64_t deadline_ns)
+static int wait_readable(int epoll_fd, uint64_t deadline_ns)
 {
     for (;;) {
         uint64_t now_ns = clock_mono_ns(&clock_system);
         int left_ms = now_ns < deadline_ns ? (int)((deadline_ns - now_ns) / NS_PER_MS) : 0;
-        int ready = poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, left_ms);
+        int ready = epoll_wait(epoll_fd, &(struct epoll_event){0}, 1, left_ms);
 
         if (ready >= 0)
             return ready ? 0 : -ETIMEDOUT;
@@ -32,7 +35,7 @@ static int read_response(struct tpm_tcti *t)
     size_t have = 0, size = HEADER_BYTES;
 
     while (have < size) {
-        int r = wait_readable(t->fd, deadline_ns);
+        int r = wait_readable(t->epoll_fd, deadline_ns);
 
         if (r < 0)
             return r;
@@ -100,6 +103,16 @@ static int connect_socket(struct tpm_tcti *t, const char *path)
     return 0;
 }
 
+/* Linux holds a lock while a command runs, and poll waits for that lock beyond its timeout. An
+ * edge-triggered epoll that was set up beforehand asks the driver only after the command's end. */
+static int watch(struct tpm_tcti *t)
+{
+    struct epoll_event event = {.events = t->is_socket ? EPOLLIN : EPOLLIN | EPOLLET};
+
+    t->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    return t->epoll_fd < 0 || epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, t->fd, &event) < 0 ? -errno : 0;
+}
+
 int tpm_tcti_init(struct tpm_tcti *t, const char *path, unsigned timeout_ms)
 {
     struct stat st;
@@ -108,21 +121,42 @@ int tpm_tcti_init(struct tpm_tcti *t, const char *path, unsigned timeout_ms)
     *t = (struct tpm_tcti){
         .common = {.version = 1, .transmit = transmit, .receive = receive},
         .fd = -1,
+        .epoll_fd = -1,
         .timeout_ms = timeout_ms,
     };
     if (stat(path, &st) < 0)
         return -errno;
     t->is_socket = S_ISSOCK(st.st_mode);
     if (t->is_socket)
-        return connect_socket(t, path);
+        return connect_socket(t, path) ?: watch(t);
     if (!S_ISCHR(st.st_mode))
         return -ENOTTY;
     t->fd = open(path, O_RDWR | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-    return t->fd < 0 ? -errno : 0;
+    return t->fd < 0 ? -errno : watch(t);
+}
+
+/* The last close of a device waits for its command, also in exit and exec. So an orphan keeps it
+ * open until then. If a fork fails, the caller merely has to wait. */
+static void leave_to_orphan(const struct tpm_tcti *t)
+{
+    pid_t child = fork();
+
+    if (child == 0) {
+        if (dup2(t->fd, 0) == 0 && close_range(1, ~0U, 0) == 0 && fork() == 0)
+            (void)poll(&(struct pollfd){.fd = 0, .events = POLLIN}, 1, (int)t->timeout_ms);
+        _exit(0);
+    }
+    if (child > 0)
+        TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
 }
 
 void tpm_tcti_deinit(struct tpm_tcti *t)
 {
+    /* A server's thread can wait, and its retries would pile up copies of the server's secrets. */
+    if (t->failure == -ETIMEDOUT && !t->is_socket && __libc_single_threaded)
+        leave_to_orphan(t);
+    if (t->epoll_fd >= 0)
+        close(take_fd(&t->epoll_fd));
     if (t->fd >= 0)
         close(take_fd(&t->fd));
     explicit_bzero(t->response, sizeof t->response);

@@ -14,7 +14,7 @@
 
 struct tpm_tcti {
     TSS2_TCTI_CONTEXT_COMMON_V1 common; /* The library expects this first. */
-    int fd;
+    int fd, epoll_fd;
     bool is_socket;
     unsigned timeout_ms;
     int failure; /* It is 0, -ETIMEDOUT or another negated errno. */
