@@ -140,7 +140,10 @@ static void round_done(struct work *work)
     /* After a start, vault and etcd need a moment, and the machine is not whole until then. */
     const uint64_t wait_ms = period_ms[agent->view.self.role] / (job->problem.code ? 4 : 1);
     agent_reload(agent);
-    agent_attest(agent);
+    const bool sealed = agent->view.self.role == ROLE_SERVER && job->problem.code == ERR_SEALED;
+    agent_attest(agent, sealed);
+    if (sealed && agent->attester.unsealing.code == ERR_SEALED)
+        job->problem = agent->attester.unsealing;
     /* Once the certificates have ended, the round's failure would hide its cause. */
     const int refusal = agent->attester.problem.code;
     if (!job->problem.code ||

@@ -1,18 +1,24 @@
 /* The agent's attestations. They have a thread of their own, so that no round waits for the TPM. */
 #include "fleet/agent_internal.h"
 
+#include "base/rng.h"
 #include "fleet/ca.h"
 #include "fleet/reconcile.h"
 
 /* A machine that is refused leaves its TPM to others most of the time. */
 #define PAUSE_MIN_MS UINT64_C(500)
 #define PAUSE_MAX_MS UINT64_C(30000)
+/* A new policy brings five attestations a second, which one server of 1,000 machines can judge
+ * without delaying other requests. */
+#define SPREAD_MS_PER_MACHINE 200
+#define SPREAD_MACHINES_MIN   50 /* The workers' rounds spread fewer as widely. */
 
 struct attest_job {
     struct work work;
     struct agent *agent;
     bool anyway; /* The agent or the policy is new, so it attests even if nothing is due. */
-    struct err problem;
+    bool sealed; /* The last round has found vault sealed. */
+    struct err problem, unsealing;
 };
 
 static void run(struct work *work, size_t thread)
@@ -25,6 +31,8 @@ static void run(struct work *work, size_t thread)
     fleet_init(&f);
     int r = fleet_load(&f, &e);
     if (r == 0 && f.stage != STAGE_NONE && f.stage != STAGE_LEAVING) {
+        if (job->sealed && reconcile_unseal(&f, &e) < 0)
+            job->unsealing = e;
         r = reconcile_certificates(&f, &e);
         if (r == 0 && job->anyway)
             r = ca_sign_anywhere(&f, json_obj(&f.a), &none, &e);
@@ -40,32 +48,62 @@ static void done(struct work *work)
     struct attester *at = &job->agent->attester;
 
     /* The end of a round makes the problem known. */
-    if (at->problem.code != job->problem.code)
+    if (at->problem.code != job->problem.code || (job->sealed && !job->unsealing.code))
         agent_hurry(job->agent);
     at->running = false;
     at->problem = job->problem;
-    at->ended_ms = uv_now(&job->agent->loop);
-    at->pause_ms = at->problem.code ? MIN(2 * at->pause_ms + PAUSE_MIN_MS, PAUSE_MAX_MS) : 0;
+    at->unsealing = job->unsealing;
+    const bool failed = at->problem.code || at->unsealing.code;
+    at->pause_ms = failed ? MIN(2 * at->pause_ms + PAUSE_MIN_MS, PAUSE_MAX_MS) : 0;
+    at->next_ms = uv_now(&job->agent->loop) + at->pause_ms;
     if (!at->problem.code)
-        at->passed_serial = at->tried_serial;
+        at->passed_serial = at->serial;
 }
 
-void agent_attest(struct agent *agent)
+const char *agent_unattested(const struct agent *agent)
+{
+    const struct settings_trust *trust = &agent->view.roster.settings.trust;
+    const struct attester *at = &agent->attester;
+    const bool refused = at->problem.code && at->problem.code != ERR_UNAVAILABLE;
+
+    if (!trust->required || (at->passed_serial == trust->serial && !refused))
+        return "";
+    return at->problem.code ? at->problem.msg : "the agent or the policy is new, so try again soon";
+}
+
+/* Returns how long this machine waits before it attests under a new policy. */
+static uint64_t choose_delay_ms(const struct agent *agent)
+{
+    const int64_t n = MIN(agent->view.roster.settings.trust.machines, (int64_t)MACHINES_MAX);
+    struct rng rng;
+
+    if (n < SPREAD_MACHINES_MIN || agent->view.self.role == ROLE_SERVER || !agent->counts.rounds)
+        return 0;
+    rng_seed_os(&rng);
+    return rng_below(&rng, (uint64_t)n * SPREAD_MS_PER_MACHINE);
+}
+
+void agent_attest(struct agent *agent, bool sealed)
 {
     const struct settings_trust *trust = &agent->view.roster.settings.trust;
     struct attester *at = &agent->attester;
 
     if (!trust->required)
-        at->problem = (struct err){0};
-    if (trust->serial != at->tried_serial)
+        at->problem = at->unsealing = (struct err){0};
+    if (!trust->required || at->running)
+        return;
+    if (trust->serial != at->serial || sealed != at->sealed) {
+        at->serial = trust->serial;
+        at->sealed = sealed;
         at->pause_ms = 0;
-    if (!trust->required || at->running || uv_now(&agent->loop) < at->ended_ms + at->pause_ms)
+        at->next_ms = uv_now(&agent->loop) + choose_delay_ms(agent);
+    }
+    if (uv_now(&agent->loop) < at->next_ms)
         return;
     if (!at->queue && work_queue_new(&agent->loop, 1, &at->queue, &at->problem) < 0)
         return;
     struct attest_job *job = xmalloc(sizeof *job);
-    *job = (struct attest_job){{run, done}, agent, trust->serial != at->passed_serial};
-    at->tried_serial = trust->serial;
+    *job = (struct attest_job){{run, done}, agent, trust->serial != at->passed_serial, sealed};
     at->running = true;
     work_queue_add(at->queue, &job->work);
 }

@@ -25,13 +25,13 @@ struct agent_counts {
     uint64_t denied, busy, invalid; /* Requests that were refused. */
 };
 
-/* The renewal of certificates in a fleet that requires attestation. */
+/* The renewal of certificates, and the unsealing of vault, in a fleet that requires attestation. */
 struct attester {
-    struct work_queue *queue;            /* It is made at its first use. */
-    int64_t tried_serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
-    uint64_t pause_ms, ended_ms;         /* The pause is 0 unless the last task has failed. */
-    struct err problem;
-    bool running;
+    struct work_queue *queue;      /* It is made at its first use. */
+    int64_t serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
+    uint64_t pause_ms, next_ms;    /* The pause is 0 unless the last task has failed. */
+    struct err problem, unsealing; /* The failures of the last task. */
+    bool sealed, running;
 };
 
 struct agent {
@@ -59,8 +59,12 @@ struct agent {
 void agent_reload(struct agent *agent);
 /* Starts the next round now, unless one is running. */
 void agent_hurry(struct agent *agent);
-/* Starts a task that attests this machine and renews its certificates, if one is due. */
-void agent_attest(struct agent *agent);
+/* Starts a task that attests this machine, unseals its vault if that is sealed, and renews its
+ * certificates, if one is due. */
+void agent_attest(struct agent *agent, bool sealed);
+/* Returns "" if this agent has been attested under the present policy or need not be, and otherwise
+ * why not. */
+const char *agent_unattested(const struct agent *agent);
 http_handler agent_handle;
 /* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);

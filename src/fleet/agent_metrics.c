@@ -13,6 +13,7 @@
 #include "fleet/https.h"
 #include "fleet/identity.h"
 #include "fleet/report.h"
+#include "fleet/trust.h"
 
 #define SCRAPER_NAME     "stead-metrics"
 #define SCRAPES_MAX      16   /* waiting at once: both pages for a few scrapers */
@@ -23,7 +24,7 @@ struct scrape {
     struct work work;
     struct http_exchange *exchange; /* NULL once the client has gone. */
     struct agent_counts counts;
-    bool of_vault, round_failing;
+    bool of_vault, round_failing, unattested;
     struct buf page;
     const char *last_name; /* of the page's metrics */
     struct err error;
@@ -68,6 +69,8 @@ static void put_gauge(struct scrape *s, const char *name, const char *help, int6
 static void put_counts(struct scrape *s, const struct fleet *f)
 {
     static const char refused[] = "Requests that the agent has refused.";
+    static const char judged[] = "Attestations that this server has judged.";
+    const struct trust_counts verdicts = trust_counts();
     const struct agent_counts *c = &s->counts;
     /* clang-format off */
     const struct metric rows[] = {
@@ -78,6 +81,9 @@ static void put_counts(struct scrape *s, const struct fleet *f)
         {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->denied), METRIC_LABELS({"reason", "denied"})},
         {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->busy), METRIC_LABELS({"reason", "busy"})},
         {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->invalid), METRIC_LABELS({"reason", "invalid"})},
+        {PREFIX "attestations_total", judged, METRIC_COUNTER, METRIC_U64(&verdicts.passed), METRIC_LABELS({"result", "passed"})},
+        {PREFIX "attestations_total", judged, METRIC_COUNTER, METRIC_U64(&verdicts.refused), METRIC_LABELS({"result", "refused"})},
+        {PREFIX "unattested", "Whether this machine lacks an attestation that the fleet requires.", METRIC_GAUGE, METRIC_BOOL(&s->unattested)},
         {PREFIX "certificate_ttl_seconds", "The fleet's lifetime of certificates.", METRIC_GAUGE, METRIC_I64(&f->roster.settings.cert_ttl_s)},
     };
     /* clang-format on */
@@ -198,9 +204,13 @@ bool agent_serve_metrics(struct agent *agent, struct http_exchange *x)
         http_reply(x, 429, "text/plain", SLICE_LIT("too many requests are waiting\n"));
     } else {
         struct scrape *s = xmalloc(sizeof *s);
-        *s = (struct scrape){
-            {run, done},          x, agent->counts, of_vault, agent->problem.code != 0,
-            {.max = RESPONSE_MAX}};
+        *s = (struct scrape){{run, done},
+                             x,
+                             agent->counts,
+                             of_vault,
+                             agent->problem.code != 0,
+                             *agent_unattested(agent) != 0,
+                             {.max = RESPONSE_MAX}};
         x->user = s;
         x->on_abort = on_abort;
         work_queue_add(agent->scrapes, &s->work);

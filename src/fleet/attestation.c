@@ -85,6 +85,13 @@ int attestation_challenge(struct arena *a, const struct verifier *v, const struc
     return 0;
 }
 
+struct slice attestation_subject(struct arena *a, const struct json *body)
+{
+    const struct json *csrs = json_get(body, "csrs");
+
+    return csrs ? json_text(a, csrs) : SUBJECT_SECRET;
+}
+
 void attestation_nonce(struct slice secret, const struct purpose *purpose,
                        uint8_t out[static SHA256_BYTES])
 {

@@ -2,10 +2,9 @@
  * attestation: the messages by which a machine proves its TPM and what it has booted, and the
  * decision that follows (docs/components/fleet.md). The module does no I/O.
  *
- *     machine                                    server
- *     claim: EK, AK, PCRs                ->
- *                                        <-      challenge: a ticket, and a secret for that EK and
- * AK proof: claim, ticket, quote        ->
+ *     machine -> server    claim: EK, AK and PCRs
+ *     machine <- server    challenge: a ticket, and a secret for that EK and AK
+ *     machine -> server    proof: claim, ticket and quote
  *
  * The quote's nonce is made from the secret, the machine's key and the subject of its request. The
  * server derives the secret from the ticket again, so a challenge takes none of its memory. Until
@@ -38,9 +37,14 @@ struct json *claim_json(struct arena *a, const struct claim *c);
 /* What a proof is good for. */
 struct purpose {
     const char *machine_key; /* The fingerprint of the key that sends the request. */
-    struct slice subject;    /* SUBJECT_JOIN, or the JSON of the certificate requests. */
+    struct slice subject;    /* One of those below, or the JSON of the certificate requests. */
 };
-#define SUBJECT_JOIN SLICE_LIT("join")
+#define SUBJECT_JOIN   SLICE_LIT("join")
+#define SUBJECT_SECRET SLICE_LIT("secret") /* It asks for one. */
+#define SUBJECT_UNSEAL SLICE_LIT("unseal") /* Another server is about to send it the shares. */
+
+/* Returns the subject of a member's request with that body. */
+struct slice attestation_subject(struct arena *a, const struct json *body);
 
 struct verifier {
     uint8_t key[SHA256_BYTES]; /* Random and secret. */
@@ -63,7 +67,7 @@ struct applicant {
     int64_t now_s;             /* Since 1970. */
 };
 
-/* Decides whether the policy lets machine m join or get certificates. If it does so for a claim,
+/* Decides whether the policy lets machine m join or get anything secret. If it does so for a claim,
  * m->tpm is updated. Returns 0, ERR_PERMISSION_DENIED, or ERR_IN_USE if the TPM is another's. */
 int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
                        const struct applicant *who, struct machine *m, struct err *e);

@@ -127,8 +127,8 @@ int ca_generate(struct fleet *f, const char **ret_pem, const char **ret_issuer, 
     return configure_issuer(f, *ret_issuer, e);
 }
 
-static int issue(struct fleet *f, const struct machine *m, const struct json *csrs,
-                 struct json **ret, struct err *e)
+int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, struct json **ret,
+            struct err *e)
 {
     const struct settings *s = &f->roster.settings;
     struct arena *a = &f->a;
@@ -157,36 +157,19 @@ static int issue(struct fleet *f, const struct machine *m, const struct json *cs
     return 0;
 }
 
-int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs,
-            const struct claim *proven, struct json **ret, struct err *e)
-{
-    return trust_check_renewal(f, m->key, csrs, proven, e) ?: issue(f, m, csrs, ret, e);
-}
-
 int ca_sign_for_recovery(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
 {
-    return issue(f, &f->self, csrs, ret, e);
+    return ca_sign(f, &f->self, csrs, ret, e);
 }
 
 static int sign_here(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
 {
     const bool required = f->roster.settings.trust.required;
     struct claim claim;
-    const int r = required ? trust_verify_self(f, json_text(&f->a, csrs), &claim, e) : 0;
+    int r = required ? trust_verify_self(f, json_text(&f->a, csrs), &claim, e) : 0;
 
-    return r ?: ca_sign(f, &f->self, csrs, required ? &claim : NULL, ret, e);
-}
-
-static int send_with_proof(struct fleet *f, const struct https_request *rq, struct json **ret,
-                           struct err *e)
-{
-    struct json *body = json_clone(&f->a, rq->body), *proof = NULL;
-    struct https_request proven = *rq;
-    const int r = prover_prove(f, rq, json_text(&f->a, json_get(body, "csrs")), &proof, e);
-
-    json_set_cstr(body, "proof", proof);
-    proven.body = body;
-    return r ?: api_send(f, &proven, ret, e);
+    r = r ?: trust_check_member(f, &f->self, csrs, required ? &claim : NULL, e);
+    return r ?: ca_sign(f, &f->self, csrs, ret, e);
 }
 
 int ca_sign_anywhere(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
@@ -197,8 +180,7 @@ int ca_sign_anywhere(struct fleet *f, const struct json *csrs, struct json **ret
     if (f->self.role == ROLE_SERVER && sign_here(f, csrs, ret, &own) == 0)
         return 0;
     json_set_cstr(request, "csrs", json_clone(&f->a, csrs));
-    api_sender *send = f->roster.settings.trust.required ? send_with_proof : api_send;
-    const int r = api_call_servers_by(f, send, "/v1/sign", request, &response, e);
+    const int r = prover_call_servers(f, "/v1/sign", request, &response, e);
     if (r == ERR_NOT_FOUND && f->self.role == ROLE_SERVER)
         return err_say(e, own.code, "%s", own.msg);
     *ret = json_get(response, "certs");

@@ -7,7 +7,6 @@
 #ifndef FLEET_CA_H
 #define FLEET_CA_H
 
-#include "fleet/attestation.h"
 #include "fleet/cert.h"
 
 #define CA_KEY_FILE STATE_DIR "/ca-key.pem"
@@ -23,10 +22,9 @@ int ca_generate(struct fleet *f, const char **ret_pem, const char **ret_issuer, 
 
 /* Has this server's vault sign the requests of a machine. Only their keys are used: names and
  * lifetimes follow from the identity and the machine. An identity that the machine does not have
- * gives ERR_PERMISSION_DENIED. The machine has to pass trust_check_renewal with the claim that it
- * has proven, which may be NULL. */
-int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs,
-            const struct claim *proven, struct json **ret, struct err *e);
+ * gives ERR_PERMISSION_DENIED. The machine must have passed trust_check_member. */
+int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, struct json **ret,
+            struct err *e);
 /* Has this machine's requests signed by its own vault, or else by a server's. */
 cert_signer ca_sign_anywhere;
 /* Has this server's vault sign its requests whatever the fleet's policy says. The operator must

@@ -147,11 +147,12 @@ static bool check_health(struct doctor *d)
         }
         const struct slice why =
             r->failure ? slice_str(r->failure) : json_get_str(r->json, "agent_problem");
-        if (why.n && !r->failure && d->f->roster.settings.trust.required)
+        const struct slice unattested = json_get_str(r->json, "attestation_problem");
+        if (why.n && unattested.n)
             doctor_problem(d,
                            "Certificates need a quote that fits the policy: 'stead trust check "
                            "POLICY' compares this machine with it.",
-                           "the agent fails: %s", status_clean(a, why));
+                           "it is not attested: %s", status_clean(a, unattested));
         else if (why.n && d->problems == before)
             doctor_problem(d, "'journalctl -e -u stead-fleet' has its log.", "the agent fails: %s",
                            status_clean(a, why));

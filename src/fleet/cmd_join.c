@@ -114,7 +114,7 @@ static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, s
         .timeout_ms = API_TIMEOUT_MS};
     struct json *response = NULL, *proof = text_object(&f->a, "type", "token", NULL);
     struct roster roster = {0};
-    int r = j->attests ? prover_prove(f, &rq, SUBJECT_JOIN, &proof, e) : 0;
+    int r = j->attests ? prover_prove(f, &rq, "/v1/join/challenge", SUBJECT_JOIN, &proof, e) : 0;
 
     if (r < 0)
         return r;

@@ -1,4 +1,5 @@
 #include "base/clock.h"
+#include "fleet/api.h"
 #include "fleet/command.h"
 #include "fleet/etcd.h"
 #include "fleet/kubernetes.h"
@@ -21,7 +22,14 @@ static const struct opt table[] = {
 
 static int check_healthy(struct fleet *f, struct err *e)
 {
-    return report_check(report_make(f), e);
+    struct json *report = NULL;
+
+    if (!f->roster.settings.trust.required)
+        return report_check(report_make(f), e);
+    /* Only the agent knows whether the fleet has accepted what this machine has booted. */
+    if (api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
+        return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
+    return report_check(report, e);
 }
 
 static int check_other_vault_serves(struct fleet *f, struct err *e)

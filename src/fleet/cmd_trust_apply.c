@@ -128,6 +128,7 @@ static int store(struct fleet *f, void *change, struct err *e)
     struct settings settings = f->roster.settings;
 
     settings.trust = c->trust;
+    settings.trust.machines = (int64_t)f->roster.n;
     return r ?: registry_put_policy(f, &settings, c->text, e) ?: registry_refresh(f, NULL, e) ?: trust_mirror(f, e);
 }
 

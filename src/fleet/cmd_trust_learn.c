@@ -98,6 +98,11 @@ static int add_release(struct fleet *f, struct tpm_policy *p, struct tpm_release
         if (known->pcrs.mask != release->pcrs.mask ||
             tpm_pcrs_differing(&known->pcrs, &release->pcrs))
             continue;
+        if (known->not_after_s && known->not_after_s < fleet_now_s())
+            return err_say(e, ERR_CONFIG,
+                           "this machine has booted the policy's release '%s', which has ended: "
+                           "change its not_after, or start a newer release",
+                           known->name);
         if (release->name && strcmp(release->name, known->name) != 0)
             return err_say(e, ERR_CONFIG,
                            "this machine has booted the policy's release '%s': leave out "

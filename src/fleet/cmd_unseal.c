@@ -1,6 +1,6 @@
-#include "fleet/api.h"
 #include "fleet/command.h"
 #include "fleet/report.h"
+#include "fleet/trust.h"
 #include "fleet/vault.h"
 
 #define START_WAIT_S  30 /* After a power cut, vault listens only once etcd has a quorum. */
@@ -25,12 +25,11 @@ static int keep_shares(struct fleet *f, void *ctx, struct err *e)
 static int unseal_one(struct fleet *f, const struct machine *m, const struct json *shares,
                       struct err *e)
 {
-    struct json *body = json_obj(&f->a), *response = NULL;
+    struct json *response = NULL;
 
     if (strcmp(m->name, f->self.name) == 0)
         return vault_try_shares(f, shares, e);
-    json_set_cstr(body, "keys", json_clone(&f->a, shares));
-    const int r = api_call(f, m, "/v1/unseal", body, API_TIMEOUT_MS, &response, e);
+    const int r = trust_send_shares(f, m, shares, &response, e);
     return r ?: json_get_bool(response, "keys_used", false) ? 0 : VAULT_UNSEALED;
 }
 

@@ -5,6 +5,7 @@
 #include "fleet/report.h"
 #include "fleet/root_token.h"
 #include "fleet/service.h"
+#include "fleet/trust.h"
 #include "fleet/vault.h"
 
 struct options {
@@ -53,10 +54,8 @@ static int replace_process(struct fleet *f, void *ctx, struct err *e)
 static int unseal(struct fleet *f, void *ctx, struct err *e)
 {
     const struct turn *turn = ctx;
-    struct json *body = json_obj(&f->a);
 
-    json_set_cstr(body, "keys", json_clone(&f->a, turn->shares));
-    return api_call(f, turn->machine, "/v1/unseal", body, API_TIMEOUT_MS, NULL, e);
+    return trust_send_shares(f, turn->machine, turn->shares, NULL, e);
 }
 
 static int check_healthy(struct fleet *f, void *machine, struct err *e)

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "crypto/pkey.h"
 #include "fleet/access.h"
-#include "fleet/api.h"
+#include "fleet/prover.h"
 #include "fleet/ca.h"
 #include "fleet/host.h"
 #include "fleet/identity.h"
@@ -192,7 +192,7 @@ static int write_account_key(struct fleet *f, struct err *e)
     int r = kubernetes_account_key(f, &pem, e);
 
     if (r < 0 && roster_count_servers(&f->roster) > 1) {
-        r = api_call_servers(f, "/v1/account-key", NULL, &response, e);
+        r = prover_call_servers(f, "/v1/account-key", NULL, &response, e);
         pem = text_member(&f->a, response, "key");
     }
     if (r == 0 && pkey_read_private_pem(slice_str(pem), &key) < 0)

@@ -20,11 +20,16 @@ int policy_file_write(struct fleet *f, const char *path, const struct tpm_policy
 {
     struct tpm_policy again;
     struct slice text = {0};
+    cleanup_free char *real = realpath(path, NULL);
+
+    if (real && strcmp(real, TPM_POLICY_FILE) == 0 && access(ROSTER_FILE, F_OK) == 0)
+        return err_say(e, ERR_CONFIG,
+                       "a fleet's agent restores " TPM_POLICY_FILE ": change a copy");
     const int r =
         tpm_policy_write(&f->a, p, &text, e) ?: tpm_policy_read_unverified(&f->a, text, &again, e);
 
     return r < 0 ? err_wrap(e, r, "the new text of %s", path)
-                 : fleet_write_file(f, path, (const char *)text.p, 0644, NULL, e);
+                 : fleet_write_file(f, real ?: path, (const char *)text.p, 0644, NULL, e);
 }
 
 int policy_file_read_key(struct fleet *f, const char *path, EVP_PKEY **ret, struct err *e)

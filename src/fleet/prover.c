@@ -75,8 +75,8 @@ int prover_respond(struct fleet *f, const struct claim *claim, const struct json
     return 0;
 }
 
-int prover_prove(struct fleet *f, const struct https_request *rq, struct slice subject,
-                 struct json **ret, struct err *e)
+int prover_prove(struct fleet *f, const struct https_request *rq, const char *path,
+                 struct slice subject, struct json **ret, struct err *e)
 {
     struct https_request first = *rq;
     struct json *challenge = NULL;
@@ -85,8 +85,28 @@ int prover_prove(struct fleet *f, const struct https_request *rq, struct slice s
 
     if (r < 0)
         return r;
-    first.path = text_fmt(&f->a, "%s/challenge", rq->path);
+    first.path = path;
     first.body = claim_json(&f->a, &claim);
     return api_send(f, &first, &challenge, e)
                ?: prover_respond(f, &claim, challenge, subject, ret, e);
+}
+
+static int send_with_proof(struct fleet *f, const struct https_request *rq, struct json **ret,
+                           struct err *e)
+{
+    struct json *body = json_clone(&f->a, rq->body), *proof = NULL;
+    struct https_request proven = *rq;
+    const int r = prover_prove(f, rq, "/v1/challenge", attestation_subject(&f->a, body), &proof, e);
+
+    json_set_cstr(body, "proof", proof);
+    proven.body = body;
+    return r ?: api_send(f, &proven, ret, e);
+}
+
+int prover_call_servers(struct fleet *f, const char *path, const struct json *body,
+                        struct json **ret, struct err *e)
+{
+    api_sender *send = f->roster.settings.trust.required ? send_with_proof : api_send;
+
+    return api_call_servers_by(f, send, path, body, ret, e);
 }

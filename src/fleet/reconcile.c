@@ -5,6 +5,7 @@
 #include "fleet/ca.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/prover.h"
 #include "fleet/registry.h"
 #include "fleet/trust.h"
 #include "fleet/unit.h"
@@ -16,13 +17,14 @@
 struct round {
     struct fleet *f;
     bool confirmed, sealed;
+    bool may_use_tpm;
     struct members members; /* Only if confirmed. */
 };
 
 static int unseal_from_peers(struct fleet *f, const char *process, struct err *e)
 {
     struct json *response = NULL;
-    int r = api_call_servers(f, "/v1/shares", NULL, &response, e);
+    int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
 
     if (r < 0)
         return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (%s)", e->msg);
@@ -60,12 +62,19 @@ static int unseal(struct round *round, struct err *e)
         r = r < 0 && r != -ENOENT ? r : unit_show(f, VAULT_UNIT, "InvocationID", &after, e);
         if (r == 0 && strcmp(seen, after) == 0)
             r = err_say(e, ERR_SEALED, "vault has been sealed or rekeyed: type 'stead unseal'");
+        if (r == 0 && f->roster.settings.trust.required && !round->may_use_tpm)
+            r = err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
         r = r ?: unseal_from_peers(f, after, e);
         if (r < 0)
             return r;
         round->sealed = false;
     }
     return fleet_write_file(f, UNSEALED_FILE, before, 0600, NULL, e);
+}
+
+int reconcile_unseal(struct fleet *f, struct err *e)
+{
+    return unseal(&(struct round){f, .may_use_tpm = true}, e);
 }
 
 /* It comes before the roster is refreshed, so that after a boot it notes the CAs that were on the

@@ -12,8 +12,9 @@
 
 /* Returns 0, or the first failure. *ret_confirmed says whether the roster has come from etcd. */
 int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e);
-/* Renews the certificates that are due. A round does so unless the fleet requires attestation,
- * because it must not wait for a TPM. */
+/* These renew the certificates that are due, and unseal a server's vault with another's keys. A
+ * round does both unless the fleet requires attestation, because it must not wait for a TPM. */
 int reconcile_certificates(struct fleet *f, struct err *e);
+int reconcile_unseal(struct fleet *f, struct err *e);
 
 #endif

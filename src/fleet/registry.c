@@ -7,7 +7,8 @@
 #define MACHINE_PREFIX REGISTRY_PREFIX "machines/"
 #define TOKEN_PREFIX   "/stead/tokens/"
 #define POLICY_KEY     "/stead/trust/policy" /* It is too large to be read with each roster. */
-#define LOCK_WAIT_MS   15000                 /* The holder may be waiting for etcd. */
+#define TPM_PREFIX     "/stead/trust/tpms/"
+#define LOCK_WAIT_MS   15000 /* The holder may be waiting for etcd. */
 
 static int parse(struct fleet *f, const struct key_entry *entry, struct json **ret, struct err *e)
 {
@@ -30,20 +31,29 @@ static int read_machine(struct fleet *f, const struct key_entry *entry, struct m
     return 0;
 }
 
+static int read_settings(struct fleet *f, const struct key_entry *entry, struct settings *ret,
+                         struct err *e)
+{
+    struct json *obj;
+
+    if (!entry)
+        return err_say(e, ERR_CONFIG, "etcd has no key " SETTINGS_KEY);
+    if (parse(f, entry, &obj, e) < 0 || settings_read(&f->a, obj, ret, e) < 0)
+        return damaged(entry, e);
+    if (strcmp(ret->id, f->roster.settings.id) != 0)
+        return err_say(e, ERR_CONFIG, "etcd holds the fleet %s, and this machine belongs to %s",
+                       ret->id, f->roster.settings.id);
+    ret->revision = entry->mod_revision;
+    return 0;
+}
+
 static int read_roster(struct fleet *f, const struct key_tree *keys, struct roster *ret,
                        struct err *e)
 {
-    const struct key_entry *settings = key_tree_get(keys, SLICE_LIT(SETTINGS_KEY));
-    struct json *obj;
+    const int r = read_settings(f, key_tree_get(keys, SLICE_LIT(SETTINGS_KEY)), &ret->settings, e);
 
-    if (!settings)
-        return err_say(e, ERR_CONFIG, "etcd has no key " SETTINGS_KEY);
-    if (parse(f, settings, &obj, e) < 0 || settings_read(&f->a, obj, &ret->settings, e) < 0)
-        return damaged(settings, e);
-    if (strcmp(ret->settings.id, f->roster.settings.id) != 0)
-        return err_say(e, ERR_CONFIG, "etcd holds the fleet %s, and this machine belongs to %s",
-                       ret->settings.id, f->roster.settings.id);
-    ret->settings.revision = settings->mod_revision;
+    if (r < 0)
+        return r;
     ret->machines = arena_alloc(&f->a, keys->n * sizeof *ret->machines);
     assert(ret->machines);
     key_tree_for_prefix (entry, keys, SLICE_LIT(MACHINE_PREFIX))
@@ -91,6 +101,14 @@ static int get(struct fleet *f, struct slice key, struct key_entry **ret, struct
     const int r = etcd_connect(f, &kv, e);
 
     return r < 0 ? r : kv_get(kv, key, ret, e);
+}
+
+int registry_get_settings(struct fleet *f, struct settings *ret, struct err *e)
+{
+    cleanup_free struct key_entry *entry = NULL;
+    const int r = get(f, SLICE_LIT(SETTINGS_KEY), &entry, e);
+
+    return r < 0 ? err_wrap(e, r, "etcd") : read_settings(f, entry, ret, e);
 }
 
 int registry_get_machine(struct fleet *f, const char *name, struct machine *ret, struct err *e)
@@ -151,13 +169,13 @@ static Etcdserverpb__Compare is_unchanged(struct slice key, int64_t revision)
     return compare;
 }
 
-/* Makes one or two writes at once, if the first one's key is still at *revision, and if the
- * condition holds, which may be NULL. */
+/* Makes one or two writes at once, if the first one's key is still at *revision, and if up to two
+ * more conditions hold. */
 static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,
-                      Etcdserverpb__Compare *condition, int64_t *revision, struct err *e)
+                      Etcdserverpb__Compare *conditions, size_t n_conditions, int64_t *revision,
+                      struct err *e)
 {
-    Etcdserverpb__Compare own = is_unchanged(writes[0].key, *revision),
-                          *compares[] = {&own, condition};
+    Etcdserverpb__Compare own = is_unchanged(writes[0].key, *revision), *compares[3] = {&own};
     Etcdserverpb__PutRequest change[] = {ETCDSERVERPB__PUT_REQUEST__INIT,
                                          ETCDSERVERPB__PUT_REQUEST__INIT};
     Etcdserverpb__RequestOp op[] = {ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__REQUEST_OP__INIT};
@@ -165,7 +183,9 @@ static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,
     Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
     cleanup_response Etcdserverpb__TxnResponse *done = NULL;
 
-    assert(n <= ARRAY_LEN(ops));
+    assert(n <= ARRAY_LEN(ops) && n_conditions < ARRAY_LEN(compares));
+    for (size_t i = 0; i < n_conditions; i++)
+        compares[1 + i] = &conditions[i];
     for (size_t i = 0; i < n; i++) {
         change[i].key = PB_BYTES(writes[i].key);
         change[i].value = PB_BYTES(writes[i].value);
@@ -173,7 +193,7 @@ static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,
         op[i].request_put = &change[i];
     }
     q.compare = compares;
-    q.n_compare = condition ? 2 : 1;
+    q.n_compare = 1 + n_conditions;
     q.success = ops;
     q.n_success = n;
     const int r =
@@ -192,7 +212,7 @@ static int put_machine_if(struct fleet *f, struct machine *m, Etcdserverpb__Comp
 {
     const struct kv_write w = {machine_key(f, m->name), json_text(&f->a, machine_json(&f->a, m))};
 
-    return put_all_if(f, &w, 1, &condition, &m->revision, e);
+    return put_all_if(f, &w, 1, &condition, 1, &m->revision, e);
 }
 
 int registry_put_machine_if(struct fleet *f, struct machine *m, const struct machine *other,
@@ -201,30 +221,60 @@ int registry_put_machine_if(struct fleet *f, struct machine *m, const struct mac
     return put_machine_if(f, m, is_unchanged(machine_key(f, other->name), other->revision), e);
 }
 
-static Etcdserverpb__Compare no_machine_is_written(const struct roster *since)
+/* A TPM's key names the last machine that has had it, and counts only while that machine's record
+ * agrees. So nothing has to delete it. */
+static int check_tpm_is_free(struct fleet *f, const struct key_entry *entry,
+                             const struct machine *m, struct err *e)
 {
-    Etcdserverpb__Compare compare = is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
+    struct machine last;
+    struct json *obj;
 
-    compare.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
-    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
-    roster_each (known, since)
-        compare.mod_revision = MAX(compare.mod_revision, known->revision + 1);
-    return compare;
+    if (parse(f, entry, &obj, e) < 0)
+        return damaged(entry, e);
+    const int r = registry_get_machine(f, text_member(&f->a, obj, "name"), &last, e);
+    if (r != 0)
+        return r == ERR_NOT_FOUND ? 0 : r;
+    return roster_check_tpm(&(struct roster){.machines = &last, .n = 1}, m, m->tpm.ek, e);
+}
+
+/* Writes m together with its TPM's key. The condition may be NULL. */
+static int bind_tpm_if(struct fleet *f, struct machine *m, const Etcdserverpb__Compare *condition,
+                       struct err *e)
+{
+    struct arena *a = &f->a;
+    const struct slice key = slice_str(text_fmt(a, TPM_PREFIX "%s", m->tpm.ek));
+    const struct kv_write writes[] = {{machine_key(f, m->name), json_text(a, machine_json(a, m))},
+                                      {key, json_text(a, text_object(a, "name", m->name, NULL))}};
+    cleanup_free struct key_entry *entry = NULL;
+    int r = get(f, key, &entry, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "etcd");
+    Etcdserverpb__Compare conditions[2] = {is_unchanged(key, entry ? entry->mod_revision : 0)};
+    if (condition)
+        conditions[1] = *condition;
+    r = entry ? check_tpm_is_free(f, entry, m, e) : 0;
+    return r
+               ?: put_all_if(f, writes, ARRAY_LEN(writes), conditions, condition ? 2 : 1,
+                             &m->revision, e);
 }
 
 int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e)
 {
-    return put_machine_if(f, m, no_machine_is_written(&f->roster), e);
+    return bind_tpm_if(f, m, NULL, e);
 }
 
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e)
 {
-    Etcdserverpb__Compare none_is_new = no_machine_is_written(&f->roster);
+    Etcdserverpb__Compare none_is_new = is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
 
-    /* Both revisions are members of one union. */
+    none_is_new.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
+    none_is_new.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
     none_is_new.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
     none_is_new.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    return m->tpm.ek ? registry_bind_tpm(f, m, e) : put_machine_if(f, m, none_is_new, e);
+    roster_each (known, &f->roster)
+        none_is_new.create_revision = MAX(none_is_new.create_revision, known->revision + 1);
+    return m->tpm.ek ? bind_tpm_if(f, m, &none_is_new, e) : put_machine_if(f, m, none_is_new, e);
 }
 
 int registry_put_policy(struct fleet *f, struct settings *s, const char *text, struct err *e)
@@ -233,7 +283,7 @@ int registry_put_policy(struct fleet *f, struct settings *s, const char *text, s
         {SLICE_LIT(SETTINGS_KEY), json_text(&f->a, settings_json(&f->a, s))},
         {SLICE_LIT(POLICY_KEY), slice_str(text)}};
 
-    return put_all_if(f, writes, ARRAY_LEN(writes), NULL, &s->revision, e);
+    return put_all_if(f, writes, ARRAY_LEN(writes), NULL, 0, &s->revision, e);
 }
 
 int registry_get_policy(struct fleet *f, const char **ret, struct err *e)

@@ -17,6 +17,8 @@
 /* Replaces f->roster and the machine's copy of it by what etcd has. ret_members may be NULL.
  * ERR_CONFIG means that etcd holds no fleet, or another. */
 int registry_refresh(struct fleet *f, struct members *ret_members, struct err *e);
+/* Reads only the settings, and leaves f->roster as it is. */
+int registry_get_settings(struct fleet *f, struct settings *ret, struct err *e);
 /* Reads one machine. ERR_NOT_FOUND means that there is none of that name. */
 int registry_get_machine(struct fleet *f, const char *name, struct machine *ret, struct err *e);
 /* Returns ERR_NOT_FOUND if a machine with another key has m's name now. A removal asks this before
@@ -33,8 +35,7 @@ int registry_put_machine_if(struct fleet *f, struct machine *m, const struct mac
 /* Creates m only if no machine has been added since registry_refresh, so that what was checked
  * against f->roster still holds when another server admits one at the same time. */
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e);
-/* Writes m only if no machine has been written since registry_refresh, so that no other can have
- * got the same TPM. */
+/* Writes m with a TPM that is new to it. ERR_IN_USE means that another machine has that TPM. */
 int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e);
 int registry_delete_machine(struct fleet *f, const struct machine *m, struct err *e);
 

@@ -220,7 +220,11 @@ struct json *report_make(struct fleet *f)
 int report_check(const struct json *report, struct err *e)
 {
     const struct json *problems = json_get(report, "problems");
+    const struct slice unattested = json_get_str(report, "attestation_problem");
 
+    if (unattested.n)
+        return err_say(e, ERR_UNAVAILABLE, "it is not attested: %.*s", (int)unattested.n,
+                       unattested.p);
     if (!problems)
         return err_say(e, ERR_UNAVAILABLE, "there is no report");
     if (!problems->first)

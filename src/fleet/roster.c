@@ -113,7 +113,8 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
     if (trust)
         ret->trust = (struct settings_trust){
             json_get_i64(trust, "serial", 0), json_get_bool(trust, "required", true),
-            text_member(a, trust, "digest"), text_member(a, trust, "key")};
+            text_member(a, trust, "digest"), text_member(a, trust, "key"),
+            json_get_i64(trust, "machines", 0)};
     if (version > FORMAT_VERSION)
         return err_say(e, ERR_MALFORMED, "the fleet's settings need a newer release of stead");
     if (version != FORMAT_VERSION || storage < 0 || !*ret->id || !*ret->ca ||
@@ -205,6 +206,7 @@ struct json *settings_json(struct arena *a, const struct settings *s)
         json_set_cstr(part, "required", json_bool(a, s->trust.required));
         json_set_cstr(part, "digest", json_cstr(a, s->trust.digest));
         json_set_cstr(part, "key", json_cstr(a, s->trust.key));
+        json_set_cstr(part, "machines", json_i64(a, s->trust.machines));
     }
     return obj;
 }

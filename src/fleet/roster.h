@@ -40,6 +40,7 @@ struct settings_trust {
     bool required;
     const char *digest; /* The SHA-256 of its text. */
     const char *key;    /* The company's public key as PEM. */
+    int64_t machines;   /* How many the fleet had when it took the policy. */
 };
 
 struct settings {

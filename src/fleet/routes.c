@@ -34,6 +34,7 @@ static int report(struct fleet *f, const struct request *rq, struct json **ret, 
 {
     *ret = report_make(f);
     json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
+    json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
     return 0;
 }
 
@@ -64,6 +65,15 @@ static int claim(struct fleet *f, const struct request *rq, struct json **ret, s
     return r;
 }
 
+/* The quote holds only for this machine's key and SUBJECT_UNSEAL, so it gets the caller nothing. */
+static int unseal_proof(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct claim own;
+
+    return prover_claim(f, NULL, &own, e)
+               ?: prover_respond(f, &own, rq->body, SUBJECT_UNSEAL, ret, e);
+}
+
 static int check_role(const struct machine *m, enum role allowed, struct err *e)
 {
     return m->role == allowed ? 0
@@ -75,9 +85,12 @@ static int prove_by_token(struct fleet *f, const struct json *proof, const struc
                           struct applicant *ret, struct err *e)
 {
     enum role role = ROLE_WORKER;
+
+    /* A machine that was admitted may complete its joining after the token has ended. */
+    if (ret->invited)
+        return 0;
     const int r = registry_check_token(f, text_member(&f->a, proof, "secret"), &role, e)
                       ?: check_role(m, role, e);
-
     ret->invited = r == 0;
     return r;
 }
@@ -104,19 +117,21 @@ static int check_proof(struct fleet *f, const struct request *rq, struct machine
                      struct applicant *ret, struct err *e);
     } kinds[] = {{"token", prove_by_token}, {"tpm", prove_by_tpm}};
     const struct json *proof = json_get(rq->body, "proof");
-    struct applicant who = {.now_s = fleet_now_s()};
     struct machine known = {0};
-    struct tpm_policy policy;
-    /* A machine that was admitted may complete its joining after the token has ended. */
-    int r = find_own_record(f, rq, &known, e);
+    int r = find_own_record(f, rq, &known, e) ?: check_role(m, known.role, e);
+    struct applicant who = {.invited = r == 0};
 
-    if (r != ERR_NOT_FOUND)
-        return r ?: check_role(m, known.role, e);
+    if (r < 0 && r != ERR_NOT_FOUND)
+        return r;
+    if (who.invited && !f->roster.settings.trust.required)
+        return 0;
+    if (who.invited)
+        m->tpm = known.tpm;
     r = err_say(e, ERR_PERMISSION_DENIED, "this server takes no such proof");
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (slice_eq_str(json_get_str(proof, "type"), kinds[i].type))
             r = kinds[i].check(f, proof, m, &who, e);
-    return r ?: trust_load(f, &policy, e) ?: attestation_decide(&policy, &f->roster, &who, m, e);
+    return r ?: trust_decide(f, who.claim, who.invited, m, e);
 }
 
 /* vault will trust this certificate, and take its common name for the machine's. */
@@ -170,13 +185,9 @@ static int leave(struct fleet *f, const struct request *rq, struct json **ret, s
 
 static int sign(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
-    const struct json *csrs = json_get(rq->body, "csrs"), *proof = json_get(rq->body, "proof");
-    const struct purpose purpose = {rq->key, json_text(rq->a, csrs)};
     struct json *certs = NULL;
-    struct claim proven;
-    int r = proof ? trust_verify(f, proof, &purpose, &proven, e) : 0;
+    const int r = ca_sign(f, rq->caller, json_get(rq->body, "csrs"), &certs, e);
 
-    r = r ?: ca_sign(f, rq->caller, csrs, proof ? &proven : NULL, &certs, e);
     json_set_cstr(*ret, "certs", certs);
     return r;
 }
@@ -235,14 +246,16 @@ static const struct route routes[] = {
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
-    {"/v1/sign/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
+    {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},
-    {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true},
-    {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
-     .needs_quorum = true},
+    {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
+     .attested = true},
+    {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
+     .attested = true},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
-     .needs_quorum = true},
+     .needs_quorum = true, .attested = true},
+    {"/v1/unseal/proof", unseal_proof, CALLER_SERVER, QUEUE_TPM, .servers_only = true},
     {"/v1/unseal", unseal, CALLER_SERVER, QUEUE_OPERATOR, .servers_only = true},
 };
 
@@ -273,6 +286,16 @@ int route_authorize(const struct fleet *f, const struct route *route, struct req
     return check_caller(route, rq->caller, rq->key, e);
 }
 
+static int check_attested(struct fleet *f, const struct request *rq, struct err *e)
+{
+    const struct json *csrs = json_get(rq->body, "csrs"), *proof = json_get(rq->body, "proof");
+    const struct purpose purpose = {rq->key, attestation_subject(rq->a, rq->body)};
+    struct claim proven;
+    const int r = proof ? trust_verify(f, proof, &purpose, &proven, e) : 0;
+
+    return r ?: trust_check_member(f, rq->caller, csrs, proof ? &proven : NULL, e);
+}
+
 int route_serve(struct fleet *f, const struct route *route, struct request *rq, struct json **ret,
                 struct err *e)
 {
@@ -284,6 +307,8 @@ int route_serve(struct fleet *f, const struct route *route, struct request *rq, 
         if (r == 0 || r == ERR_NOT_FOUND)
             r = check_caller(route, r == 0 ? &now : NULL, rq->key, e);
     }
+    if (r == 0 && route->attested)
+        r = check_attested(f, rq, e);
     *ret = json_obj(rq->a);
     return r ?: route->handle(f, rq, ret, e);
 }

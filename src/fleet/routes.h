@@ -26,6 +26,7 @@ struct request {
     const char *key;   /* The fingerprint of that key, or "". */
     const struct machine *caller; /* NULL for CALLER_ANYONE. */
     const char *problem;          /* What the agent's last round has failed at, or "". */
+    const char *unattested;       /* What agent_unattested returns. */
     bool confirmed;               /* This server has read the roster from etcd a moment ago. */
 };
 
@@ -38,6 +39,8 @@ struct route {
     bool servers_only; /* A worker does not serve it. */
     /* It uses vault, and the caller is looked up in etcd too, so a removal counts at once. */
     bool needs_quorum;
+    bool
+        attested; /* It gives out certificates or secrets, for which a fleet may require a quote. */
 };
 
 /* Returns NULL if this machine serves no such path. */

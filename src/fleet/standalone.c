@@ -188,7 +188,9 @@ int standalone_vault_dir(struct fleet *f, const char **ret, struct err *e)
                        "storage into one",
                        path);
     if (json_get(conf, "seal"))
-        return err_say(e, ERR_CONFIG, "%s has a seal, and a fleet's vault is unsealed with shares",
+        return err_say(e, ERR_CONFIG,
+                       "%s has a seal, and a fleet's vault is unsealed with shares; a seal \"tpm\" "
+                       "can be taken out now and put back afterwards",
                        path);
     return 0;
 }

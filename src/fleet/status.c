@@ -334,6 +334,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
 {
     const struct json *reported = json_get(r->json, "problems"), *own = json_get(row, "problems");
     const struct slice round = json_get_str(r->json, "agent_problem");
+    const struct slice unattested = json_get_str(r->json, "attestation_problem");
     const int64_t end_s = certificates_end_s(r), skew_s = status_clock_skew_s(r);
     const char *renewal = j->vault_serves ? ASK_DOCTOR : "They are renewed once vault is unsealed.";
 
@@ -358,6 +359,11 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     }
     if (of_server(r, "disk_free") && (uint64_t)number(r->json, "disk_free") < SPACE_MIN)
         add_problem(j, row, r->machine, "the disk of etcd is full, or nearly so", ASK_DOCTOR);
+    /* While the agent's work succeeds, an attestation is only under way. */
+    if (unattested.n && round.n && j->quorum && j->vault_serves)
+        add_problem(j, row, r->machine,
+                    text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
+                    ASK_DOCTOR);
     /* Rounds fail as a consequence of most other problems. */
     if (round.n && !own->n && j->quorum && j->vault_serves)
         add_problem(j, row, r->machine,

@@ -11,9 +11,6 @@
 #include "fleet/attestation.h"
 #include "fleet/fleet.h"
 
-/* Gives the verified policy that f's settings name. A fleet without one has an empty policy, which
- * requires nothing and lists no TPM. */
-int trust_load(struct fleet *f, struct tpm_policy *ret, struct err *e);
 /* Brings TPM_POLICY_FILE and TPM_POLICY_KEY_FILE up to date, if the fleet has a policy. */
 int trust_mirror(struct fleet *f, struct err *e);
 
@@ -24,10 +21,23 @@ int trust_verify(struct fleet *f, const struct json *proof, const struct purpose
 /* Gives the claim of this server's own TPM, after that has proven it like any other. */
 int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, struct err *e);
 
-/* Decides whether the member with that key gets these certificates, and records its attestation.
- * proven is NULL if it has shown no proof. Returns 0, a failure of etcd, or what attestation_decide
- * does. */
-int trust_check_renewal(struct fleet *f, const char *key, const struct json *csrs,
-                        const struct claim *proven, struct err *e);
+/* Calls attestation_decide with the policy that f's settings name. proven is NULL if the machine
+ * has shown no proof. It also fails if that policy cannot be read. */
+int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
+                 struct err *e);
+/* Decides whether a member gets these certificates, or a secret if csrs is NULL, and records its
+ * attestation. Returns 0, ERR_USER_NOT_FOUND, a failure of etcd, or what trust_decide does. */
+int trust_check_member(struct fleet *f, const struct machine *member, const struct json *csrs,
+                       const struct claim *proven, struct err *e);
+/* Sends vault's shares to a server's agent, after attesting it if the fleet requires that. It needs
+ * neither etcd nor vault. Returns ERR_PERMISSION_DENIED, or what api_call does. */
+int trust_send_shares(struct fleet *f, const struct machine *to, const struct json *shares,
+                      struct json **ret, struct err *e);
+
+struct trust_counts {
+    uint64_t passed, refused;
+};
+/* Returns how many attestations this process has judged. */
+struct trust_counts trust_counts(void);
 
 #endif

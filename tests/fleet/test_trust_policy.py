@@ -91,3 +91,16 @@ def test_mistakes_leave_the_policy_as_it_is(tpm):
             ("sign", "--key public", 1, "no private key"), ("check", "--key key", 2, "public key")]:
         assert reason in trust(tpm, verb, flags, status)
         assert policy_of(tpm) == before
+
+
+def test_a_release_that_has_ended_is_not_taken_for_learnt(tpm):
+    trust(tpm, "learn", "--release one")
+    sh(tpm, """sed -i 's/"name": "one",/& "not_after": "2020-01-01T00:00:00Z",/' policy""")
+    assert "which has ended" in trust(tpm, "learn", status=1)
+
+
+def test_a_policy_is_changed_through_a_symbolic_link(tpm):
+    trust(tpm, "learn")
+    sh(tpm, "mv policy kept; ln -s kept policy")
+    trust(tpm, "learn", "--role server")
+    assert '"server"' in (tpm.dir / "kept").read_text()

@@ -1,5 +1,10 @@
 """A fleet on throw-away machines, made with `stead init` and `stead join`."""
+import contextlib
 import re
+
+from harness.eventlog import boot
+from harness.machines import Machines
+from harness.swtpm import Swtpm, maker
 
 
 class Fleet:
@@ -31,6 +36,19 @@ def found(machines, servers="abc", workers="w", options=()):
     fleet.join("server", *booted[1:len(servers)])
     fleet.join("worker", *booted[len(servers):])
     return fleet, *booted
+
+
+@contextlib.contextmanager
+def machines_with_tpms(*names):
+    """New machines. Each has a software TPM as `tpm`, which has measured a boot."""
+    with Machines() as machines, contextlib.ExitStack() as chips:
+        booted = machines.boot_all(*names)
+        for machine in booted:
+            machine.tpm = chips.enter_context(Swtpm(maker().chip(machine.name)))
+            machine.tpm.path = machine.root / "var/lib/tpm.sock"
+            boot(machine.tpm.start())
+            machine.sh("ln -s /var/lib/tpm.sock /etc/stead/tpm")
+        yield booted
 
 
 def wait_ready(*machines):

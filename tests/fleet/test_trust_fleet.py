@@ -1,5 +1,4 @@
 """A fleet that requires attestation, on machines with a software TPM each. The tests build on each other."""
-import contextlib
 import hashlib
 import hmac
 import json
@@ -9,8 +8,8 @@ import types
 import pytest
 
 from harness.eventlog import boot
-from harness.fleet import Fleet, refusal
-from harness.machines import Machines
+from harness.fleet import Fleet, machines_with_tpms, refusal, wait_ready
+from harness.monitored import issue_scraper
 from harness.swtpm import Swtpm, maker
 
 pytestmark = pytest.mark.slow
@@ -23,13 +22,7 @@ APPLY = f"{SIGN}; stead trust apply policy"
 @pytest.fixture(scope="module")
 def site():
     """The server a, and b and w, which are in no fleet yet."""
-    with Machines() as machines, contextlib.ExitStack() as chips:
-        a, b, w = machines.boot_all("a", "b", "w")
-        for machine in a, b, w:
-            machine.tpm = chips.enter_context(Swtpm(maker().chip(machine.name)))
-            machine.tpm.path = machine.root / "var/lib/tpm.sock"
-            boot(machine.tpm.start())
-            machine.sh("ln -s /var/lib/tpm.sock /etc/stead/tpm")
+    with machines_with_tpms("a", "b", "w") as (a, b, w):
         a.sh("cd /root; openssl genpkey -algorithm EC -pkeyopt group:P-256 -out key; openssl pkey -in key -pubout -out public")
         yield types.SimpleNamespace(fleet=Fleet(a, "--services=locksmith"), a=a, b=b, w=w)
 
@@ -109,6 +102,7 @@ def test_a_listed_machine_joins_without_a_token(site):
     b.sh(line)
     for copy, original in ("policy.json", "policy"), ("policy-key.pem", "public"):
         assert b.until(f"setpriv --reuid 65534 cat /etc/stead/trust/{copy}") == a.sh(f"cat /root/{original}")
+    assert "change a copy" in refusal(a, "cd /etc/stead/trust; stead trust sign policy.json --key /root/key")
 
 
 def prove_with_tools(site, subject):
@@ -125,7 +119,7 @@ def prove_with_tools(site, subject):
     for words in "readpublic -c ak.ctx -o ak", "readpublic -c 0x81010001 -o ek", f"pcrread {pcrs} -o pcrs":
         tool(words)
     claim = {"ek": read("ek", 2), "ak": read("ak", 2), "ek_cert": read("ek-rsa2048.crt"), "pcrs": read("pcrs")}
-    challenge = post(site, site.w, "sign/challenge", claim)
+    challenge = post(site, site.w, "challenge", claim)
     (tpm.dir / "blob").write_bytes(struct.pack(">IIH68sH256s", 0xbadcc0de, 1, 68, bytes.fromhex(challenge["id_object"]),
                                                256, bytes.fromhex(challenge["seed"])))
     for words in ("startauthsession --policy-session -S session", "policysecret -S session -c e",
@@ -150,11 +144,61 @@ def test_a_proof_holds_only_for_its_machine_and_request(site):
     assert post(site, site.w, "claim", {})["error"] == "denied"
 
 
+def test_etcd_refuses_a_tpm_that_the_servers_copy_of_the_roster_shows_as_free(site):
+    a, key = site.a, "/stead/fleet/machines/"
+    record = json.loads(a.sh(f"stead etcdctl get --print-value-only {key}w"))
+    other, index = {**record, "name": "x", "key": "0" * 64}, "/stead/trust/tpms/" + record.pop("tpm")["ek"]
+    body = {"csrs": {}, "proof": prove_with_tools(site, b"{}")}
+    a.sh("systemd-run --unit=stale flock /run/stead-fleet/roster.lock sh -c 'touch /run/stale; sleep infinity'")
+    a.until("test -e /run/stale")
+    for name, value in (key + "w", record), (key + "x", other), (index, {"name": "x"}):
+        a.sh(f"stead etcdctl put {name}", stdin=json.dumps(value))
+    assert "belongs to the machine x" in post(site, site.w, "sign", body)["message"]
+    a.sh(f"stead etcdctl del {key}x")
+    assert post(site, site.w, "sign", body) == {"certs": {}}
+    assert a.sh(f"systemctl stop stale; stead etcdctl get --print-value-only {index}") == '{"name":"w"}'
+
+
+def test_a_server_that_no_longer_fits_gets_no_secret_and_is_not_ready(site):
+    def metric(machine, name):
+        return int(a.sh(f"curl -s {scraper} https://{machine.address}:2390/metrics | grep '^stead_fleet_{name}'").split()[1])
+
+    def restart(kernel):
+        b.sh("systemctl stop stead-fleet")
+        boot(b.tpm, kernel)
+        b.sh("systemctl restart stead-vault stead-fleet")
+
+    a, b, keys = site.a, site.b, "\n".join(site.fleet.keys)
+    scraper = issue_scraper(site.fleet, a)
+    refused = metric(a, "attestations_total.*refused")
+    restart(b"kernel 2")
+    wait_problem(b, "sealed.*PCR 4 is")
+    assert metric(a, "attestations_total.*refused") > refused and metric(b, "unattested") == 1
+    again = {"name": "b", "address": b.address, "role": "server", "proof": {"type": "token"}}
+    for path, body in ("shares", {}), ("account-key", {}), ("join", again):
+        assert "requires the quote" in post(site, b, path, body)["message"]
+    assert "PCR 4 is" in refusal(b, site.fleet.join_line["server"])
+    assert "b: is not attested" in refusal(a, "stead status >&2")
+    assert "b: it was not sent the keys" in refusal(a, "stead unseal >&2", stdin=keys)
+    b.sh("stead vault status", status=2)
+    site.fleet.unseal(b)
+    assert "PCR 4 is" in refusal(b, "stead ready")
+    assert "not attested" in refusal(a, "stead upgrade --timeout 1s", stdin=keys)
+    passed = metric(a, "attestations_total.*passed")
+    restart(b"kernel 1")
+    wait_ready(b)
+    assert metric(a, "attestations_total.*passed") > passed and metric(b, "unattested") == 0
+    a.sh("stead token --revoke")
+    assert "already" in b.sh(site.fleet.join_line["server"])
+
+
 def test_machines_that_no_longer_fit_are_not_renewed_until_a_policy_admits_them(site):
     a, w = site.a, site.w
     boot(w.tpm, b"kernel 2")
     w.sh(f"rm {CLIENT}; systemctl start stead-fleet")
     wait_problem(w, "PCR 4 is")
+    assert "not attested" in refusal(w, "stead ready")
+    w.sh("stead ready --to-stop")
     boot(a.tpm, b"kernel 2")
     a.sh("rm /etc/stead/pki/locksmith.pem")
     wait_problem(a, "renew certificates: .*PCR 4 is")
@@ -165,6 +209,8 @@ def test_machines_that_no_longer_fit_are_not_renewed_until_a_policy_admits_them(
     learn(site, a, "--release two")
     a.sh(APPLY)
     wait_listed(site, "a", "two")
+    settings = json.loads(a.sh("stead etcdctl get --print-value-only /stead/fleet/settings"))
+    assert settings["trust"]["machines"] == 3
     w.sh("systemctl stop stead-fleet")  # Its next round might be ten seconds away.
     boot(w.tpm, b"kernel 2")
     w.sh("systemctl start stead-fleet")
