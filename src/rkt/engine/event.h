@@ -16,6 +16,7 @@ enum event_kind {
     EVENT_TERMINAL, /* fd: the master side of an app's terminal */
     EVENT_OVERDUE,  /* The app has not ended within its time limit, and is being killed. */
     EVENT_READY,    /* The supervisor of a mutable pod has given up its privileges. */
+    EVENT_OOM,      /* The kernel of a virtual machine has killed a process of the app. */
     EVENT_CONTROL = 100, /* This one comes from the host: control.h. */
 };
 #define EVENT_POD UINT32_MAX /* as app: it concerns the pod */

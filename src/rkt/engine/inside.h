@@ -33,6 +33,8 @@ struct inside {
 
 /* PID 1 of the pod. */
 noreturn void supervisor_main(const struct inside *p);
+/* Its first step: it ties its life to the parent's, and leaves the host's root for p->world. */
+int supervisor_set_up(const struct inside *p, struct err *e);
 /* An app, from its first moment to execve. ready: a pipe whose writing end is closed by each
  * process of ours that has given up its rights; none executes anything before all have. */
 noreturn void app_main(const struct inside *p, uint32_t index, const int ready[2]);

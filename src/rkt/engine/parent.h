@@ -17,6 +17,7 @@ struct watched_app {
     int stopped;  /* its code when it ends because it was told to */
     int notices;  /* where it says that it is ready (ready.h), or -1 */
     bool overdue; /* It was killed because it had not ended within its time limit. */
+    bool oom;     /* EVENT_OOM has come. */
     bool awaited; /* it has not said so yet */
 };
 struct parent {
@@ -32,6 +33,7 @@ struct parent {
     int exit_code;          /* of the first app that failed; 0 until then */
     struct console console; /* of an interactive app */
     bool wants_terminal;    /* the app will send its terminal */
+    bool remote_apps;       /* The supervisor passes signals on to them. */
     bool failed;            /* the pod could not be set up */
     bool asked;             /* to end */
     bool stops;             /* by SIGTERM: as whoever runs it wants it, so that is no failure */
@@ -39,5 +41,7 @@ struct parent {
 
 /* Follows the pod to its end: writes logs and states, passes on signals. The pod's exit code. */
 int parent_watch(struct parent *p);
+/* Sends the signal to each app that still runs. */
+void parent_signal_apps(const struct parent *p, int signal);
 
 #endif

@@ -216,6 +216,8 @@ static int start_supervisor(struct run *run, struct err *e)
         close(run->parent.events);
         if (run->parent.up >= 0)
             close(run->parent.up);
+        if (run->hooks.supervisor)
+            _exit(run->hooks.supervisor(run));
         supervisor_main(&run->inside);
     }
     failpoint();
@@ -240,6 +242,8 @@ static int start(struct run *run, struct err *e)
         r = run_network_up(run, e);
     if (r == 0)
         r = run_open_apps(run, e);
+    if (r == 0 && run->hooks.opened)
+        r = run->hooks.opened(run, e);
     if (r == 0)
         r = open_channels(run, e);
     if (r == 0)
@@ -301,22 +305,32 @@ static int run_pod(struct run *run, const char *uuid, struct err *e)
         if (!run->settings->is_mutable)
             record_pod(run->parent.podfd, run->parent.supervisor);
         run_network_check_firewall(run);
-        r = run->settings->is_mutable ? sandbox_watch(run) : parent_watch(&run->parent);
+        if (run->hooks.watch)
+            r = run->hooks.watch(run);
+        else
+            r = run->settings->is_mutable ? sandbox_watch(run) : parent_watch(&run->parent);
     }
     clean_up(run, started);
     arena_deinit(&run->arena);
     return r;
 }
 
-int engine_run(const struct settings *s, const char *uuid, struct err *e)
+int run_with_hooks(const struct settings *s, const char *uuid, struct run_hooks hooks,
+                   struct err *e)
 {
     cleanup_free char *hostname =
         s->hostname && *s->hostname ? xstrdup(s->hostname) : xasprintf("rkt-%s", uuid);
     struct run run = {
+        .hooks = hooks,
         .settings = s,
         .inside = {.settings = s, .hostname = hostname, .caps_max = confine_bounding()}};
 
     return run_pod(&run, uuid, e);
+}
+
+int engine_run(const struct settings *s, const char *uuid, struct err *e)
+{
+    return run_with_hooks(s, uuid, (struct run_hooks){0}, e);
 }
 
 int engine_fly(const struct settings *s, const char *uuid, struct err *e)

@@ -113,6 +113,10 @@ static int open_app(struct run *run, struct plan_app *app, struct watched_app *w
     int r = w ? open_stdio(run, app, w, e) : 0;
     if (r == 0)
         r = open_mounts(run, app, e);
+    if (run->hooks.supervisor) {
+        app->cgroups = (struct cgroup_set){.v2 = -1, .v2_procs = -1};
+        return r;
+    }
     if (r == 0)
         r = cgroup_make(&run->cgroups, app, s->best_effort_limits,
                         run->inside.fly || app->options.privileged, &app->cgroups, e);

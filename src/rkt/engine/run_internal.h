@@ -10,7 +10,23 @@
 #include "rkt/engine/users.h"
 #include "rkt/net/info.h"
 
+struct run;
+
+/* A pod in a virtual machine is run twice: on the host with another supervisor, and in the guest
+ * with another parent. Each hook may be NULL. */
+struct run_hooks {
+    /* Is called when the network, the mounts and the pipes are open, before any process starts. */
+    int (*opened)(struct run *run, struct err *e);
+    /* Replaces supervisor_main, and returns its exit status. The apps then run elsewhere, and get
+     * no control groups here. */
+    int (*supervisor)(struct run *run);
+    /* Replaces parent_watch. */
+    int (*watch)(struct run *run);
+    void *ctx;
+};
+
 struct run {
+    struct run_hooks hooks;
     const struct settings *settings;
     const char *title; /* what `ps` shows of the parent */
     const char *uuid;
@@ -27,6 +43,10 @@ struct run {
     struct parent parent;
     int events; /* the pod's side of the socket */
 };
+
+/* As engine_run. */
+int run_with_hooks(const struct settings *s, const char *uuid, struct run_hooks hooks,
+                   struct err *e);
 
 /* Opens what the apps need from the host, and makes their control groups. */
 int run_open_apps(struct run *run, struct err *e);

@@ -107,7 +107,7 @@ static int set_sysctls(const struct inside *p, struct err *e)
     return r;
 }
 
-static int set_up(const struct inside *p, struct err *e)
+int supervisor_set_up(const struct inside *p, struct err *e)
 {
     int r = follow_parent(p, e);
 
@@ -311,7 +311,7 @@ noreturn void supervisor_main(const struct inside *shared)
     sigaddset(&signals, SIGCHLD);
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_SETMASK, &signals, NULL);
-    if (set_up(&p, &e) < 0)
+    if (supervisor_set_up(&p, &e) < 0)
         inside_fail(&p, EVENT_POD, &e);
     if (p.settings->is_mutable)
         stand(&p, &e);

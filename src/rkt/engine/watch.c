@@ -65,7 +65,7 @@ static void explain_failure(struct parent *p, const struct watched_app *app, int
                 "it longer\n",
                 plan->name);
         record_reason(p->podfd, plan->name, "stop-timeout");
-    } else if (cgroup_ran_out_of_memory(&plan->cgroups)) {
+    } else if (app->oom || cgroup_ran_out_of_memory(&plan->cgroups)) {
         fprintf(stderr, "run: %sapp \"%s\" was killed for lack of memory",
                 killed ? "" : "a process of ", plan->name);
         if (plan->limits.memory_bytes)
@@ -118,6 +118,8 @@ static void on_event(struct parent *p, const struct event *ev, pid_t pid, int fd
         on_exited(p, app, ev->value);
     else if (app && ev->kind == EVENT_OVERDUE)
         app->overdue = true;
+    else if (app && ev->kind == EVENT_OOM)
+        app->oom = true;
     else if (ev->kind == EVENT_TERMINAL && fd >= 0 && p->wants_terminal)
         take_terminal(p, take_fd(&fd));
     if (fd >= 0)
@@ -154,6 +156,15 @@ static void on_stop(struct parent *p, const struct signalfd_siginfo *info)
     p->asked = true;
 }
 
+void parent_signal_apps(const struct parent *p, int signal)
+{
+    if (p->remote_apps)
+        kill(p->supervisor, signal);
+    else
+        for (size_t i = 0; i < p->n; i++)
+            (void)signals_send(p->supervisor, p->apps[i].plan->name, signal);
+}
+
 /* A terminal that changes its size sends SIGWINCH, which would shut down Apache's httpd. So only
  * one that a process has sent is passed on. */
 static void on_signal(struct parent *p)
@@ -168,8 +179,7 @@ static void on_signal(struct parent *p)
     else if (signal == SIGWINCH && p->console.terminal >= 0)
         console_resize(&p->console);
     else if (signal != SIGWINCH || info.ssi_code != SI_KERNEL)
-        for (size_t i = 0; i < p->n; i++)
-            (void)signals_send(p->supervisor, p->apps[i].plan->name, signal);
+        parent_signal_apps(p, signal);
 }
 
 static void one_less_awaited(struct parent *p)
