@@ -52,6 +52,8 @@ rkt_programs += executable('rkt-full', '../src/rkt/cli/main_full.c', dependencie
   install: true, install_dir: libexec)
 rkt_programs += executable('rkt-stage1', rkt_stage1_sources, dependencies: dep_rkt_engine, include_directories: inc,
   link_args: engine_static ? ['-static-pie'] : [], install: true, install_dir: libexec)
+rkt_programs += executable('rkt-stage1-kvm', '../src/rkt/vm/main.c', dependencies: dep_rkt_vm, include_directories: inc,
+  link_args: engine_static ? ['-static-pie'] : [], install: true, install_dir: libexec)
 subdir('rkt-plugins')
 subdir('man')
 if get_option('tests')

@@ -12,6 +12,7 @@ subdir('mds')     # tells pods who they are
 subdir('prepare') # from images and wishes to a pod
 subdir('net')     # CNI, and our plugins
 subdir('engine')  # what runs a pod: rkt-stage1
+subdir('vm')      # pods in virtual machines: rkt-stage1-kvm
 subdir('cri')     # serves a kubelet
 subdir('api')     # the read-only gRPC API
 subdir('cli')     # the command line

@@ -19,12 +19,14 @@ import subprocess
 import time
 import uuid as uuids
 
+from harness import vm
 from harness.mounts import mount_points, remove_folder
 from harness.process import scratch_dir
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUSYBOX = "/bin/busybox"
-TIMEOUT_S = 60
+IN_VMS = os.environ.get("RKT_STAGE1") == "kvm"  # Pods that name no stage1 then run in emulated virtual machines.
+TIMEOUT_S = vm.GUEST_TIMEOUT_S if IN_VMS else 60
 PR_SET_CHILD_SUBREAPER = 36
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -89,6 +91,8 @@ class Rkt:
         self.started = []
         for folder in (self.data, self.config):
             folder.mkdir(mode=0o755)
+        if IN_VMS:
+            vm.configure(self.config)
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
     def __enter__(self):
@@ -100,6 +104,9 @@ class Rkt:
     # ---- commands ------------------------------------------------------------------------------
 
     def argv(self, *args):
+        command = next((i for i, word in enumerate(args) if not str(word).startswith("-")), 0) + 1
+        if IN_VMS and args[command - 1:command] in [("run",), ("prepare",)] and "--stage1" not in str(args):
+            args = (*args[:command], "--stage1-name=kvm", *args[command:])
         return [self.binary, f"--dir={self.data}", f"--local-config={self.config}",
                 f"--system-config={self.dir}/usr", *map(str, args)]
 
@@ -136,6 +143,9 @@ class Rkt:
         pod = self.data / "pods/prepared" / uuid
         pod.mkdir(parents=True)
         (pod / "pod-created").touch()
+        if IN_VMS:
+            (pod / "engine").write_text("kvm")
+            (pod / "private-users-prepared").write_text("65536:65536")
         sections = []
         for name, app in apps.items():
             app = app if isinstance(app, dict) else {"exec": app}

@@ -75,7 +75,7 @@ def type_yes(question, seen):
 @pytest.mark.skipif(not REGISTRY or not shutil.which("skopeo"), reason="docker-registry or skopeo is not there")
 @pytest.mark.parametrize("page,section", [("docs/guides/rkt.md", None), ("docs/guides/tour.md", "A tour of pods"),
                                           ("docs/guides/rkt-apps.md", None), ("docs/guides/kubernetes.md", None),
-                                          ("docs/guides/rkt-log.md", None),
+                                          ("docs/guides/rkt-log.md", None), ("docs/guides/rkt-vm.md", None),
                                           pytest.param("docs/guides/rkt-fetch.md", None, marks=pytest.mark.slow),
                                           pytest.param("docs/guides/rkt-network.md", None, marks=pytest.mark.slow)])
 def test_commands_work_as_typed(page, section, request):

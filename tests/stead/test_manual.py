@@ -30,7 +30,7 @@ def test_the_page_of_differences_is_up_to_date():
 
 
 @plain_build
-@pytest.mark.parametrize("program", [*manual["PROGRAMS"], "rkt-stage1"])
+@pytest.mark.parametrize("program", [*manual["PROGRAMS"], "rkt-stage1", "rkt-stage1-kvm"])
 def test_help_fits_a_terminal(program):
     """Of each command that has a heading on the program's page, which the test above holds to the program."""
     page = ROOT / f"docs/settings/{program}.md"

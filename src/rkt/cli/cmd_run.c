@@ -70,7 +70,7 @@ static int check_flags(const struct making *m)
 
 /* ---- the engine ------------------------------------------------------------------------------ */
 
-/* Upstream's engines were images; two of their names mean ours. NULL: the usual one. */
+/* Upstream's engines were images; three of their names mean ours. NULL: the usual one. */
 static int engine_by_name(struct making *m, const char *name)
 {
     const char *slash = strrchr(name, '/');
@@ -80,13 +80,17 @@ static int engine_by_name(struct making *m, const char *name)
         m->engine = xstrdup("fly");
         return 0;
     }
+    if (strncmp(base, "stage1-kvm", strlen("stage1-kvm")) == 0 || strcmp(name, "kvm") == 0) {
+        m->engine = xstrdup("kvm");
+        return 0;
+    }
     if (strncmp(base, "stage1-coreos", strlen("stage1-coreos")) == 0)
         return 0;
-    return err_say(
-        m->e, ERR_CONFIG,
-        "there is no engine \"%s\": known are stage1-coreos and stage1-fly; another is a "
-        "program, given by --stage1-path",
-        name);
+    return err_say(m->e, ERR_CONFIG,
+                   "there is no engine \"%s\": known are stage1-coreos, stage1-fly and stage1-kvm; "
+                   "another is a "
+                   "program, given by --stage1-path",
+                   name);
 }
 
 static int choose_engine(struct making *m)
@@ -136,6 +140,8 @@ static int make(const struct rkt *r, struct run_flags *f, const struct opt *rows
         result = check_flags(&m);
     if (result == 0)
         result = choose_engine(&m);
+    if (m.engine && strcmp(m.engine, "kvm") == 0)
+        f->private_users = true; /* QEMU and virtiofsd run as these users. */
     if (result == 0 && f->service)
         service_remove_old_pods(r, f->service);
     if (result == 0)

@@ -17,11 +17,11 @@ int engine_find(const struct rkt *r, const struct pod *p, struct engine *ret, st
     struct slice name = slice_of(text.p, text.n);
     while (name.n && name.p[name.n - 1] == '\n')
         name.n--;
-    bool fly = slice_eq_str(name, "fly");
+    bool fly = slice_eq_str(name, "fly"), kvm = slice_eq_str(name, "kvm");
     ret->run = fly ? "fly" : "run";
-    ret->ours = name.n == 0 || fly;
-    ret->path = name.n && !fly ? xasprintf("%.*s", (int)name.n, (const char *)name.p)
-                               : xasprintf("%s/rkt-stage1", r->libexec);
+    ret->ours = name.n == 0 || fly || kvm;
+    ret->path = !ret->ours ? xasprintf("%.*s", (int)name.n, (const char *)name.p)
+                           : xasprintf("%s/rkt-stage1%s", r->libexec, kvm ? "-kvm" : "");
     return 0;
 }
 

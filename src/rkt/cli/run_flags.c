@@ -105,12 +105,12 @@ static const char *const policies[] = {"new", "update", "never", NULL};
                  .help = "path to an environment variables file"),                                 \
         OPT_STR("stage1-from-dir", struct run_flags, stage1_from_dir,                              \
                 .help = "engine by the file name upstream gave it: stage1-coreos.aci, "            \
-                        "stage1-fly.aci"),                                                         \
+                        "stage1-fly.aci, stage1-kvm.aci"),                                         \
         OPT_STR("stage1-hash", struct run_flags, stage1_hash, .hidden = true,                      \
                 .help = "refused: use --stage1-path"),                                             \
         OPT_STR("stage1-name", struct run_flags, stage1_name,                                      \
                 .help = "engine by the name upstream gave it: coreos.com/rkt/stage1-coreos, "      \
-                        "coreos.com/rkt/stage1-fly"),                                              \
+                        "coreos.com/rkt/stage1-fly, coreos.com/rkt/stage1-kvm (or kvm)"),          \
         OPT_STR("stage1-path", struct run_flags, stage1_path,                                      \
                 .help = "program to use as the engine of this pod"),                               \
         OPT_STR("stage1-url", struct run_flags, stage1_url, .hidden = true,                        \

@@ -1,0 +1,40 @@
+/*
+ * host: the host's side of a pod in a virtual machine (docs/components/rkt-vm.md).
+ *
+ * The engine opens the pod's network, roots and volumes as for --private-users. They are put into
+ * the jail, which is the root directory of the proxy, QEMU and virtiofsd.
+ */
+#ifndef RKT_VM_HOST_H
+#define RKT_VM_HOST_H
+
+#include "rkt/vm/config.h"
+#include "rkt/vm/guest.h"
+
+/* These are users of the pod's user namespace. virtiofsd is its root. */
+#define VM_QEMU_UID  65534
+#define VM_PROXY_UID 65533
+
+#define JAIL_KERNEL    "kernel"
+#define JAIL_INITRAMFS "initramfs"
+
+struct vm {
+    struct vm_config config;
+    struct guest_spec spec;
+    uint64_t memory_mib, cpus;
+    int taps[NICS_MAX]; /* one for each interface of the spec */
+    int sessions;
+    int terminal[2]; /* of terminal_open, or -1 */
+};
+
+/* As engine_run. */
+int vm_run(const struct settings *s, const char *uuid, struct err *e);
+
+/* Appends a cpio archive with this program, the kernel's modules, the spec and the pod's
+ * description. Returns 0 or a negative code. */
+int initramfs_write(struct run *run, const struct vm *vm, struct buf *out, struct err *e);
+/* Returns the jail as a detached, read-only mount, which the caller closes, or a negative code. */
+int jail_make(struct run *run, const struct vm *vm, struct err *e);
+/* The hook `supervisor`: starts virtiofsd and QEMU, and becomes the proxy. */
+int machine_main(struct run *run);
+
+#endif
