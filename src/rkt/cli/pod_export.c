@@ -126,11 +126,26 @@ static int open_root(struct export *x)
     return r;
 }
 
+/* With private users, the files of the app's own layer have the host's ids. */
+static int read_shift(struct export *x, struct id_shift *ret)
+{
+    cleanup_buf struct buf text = {.max = IDS_MAX};
+    const int r = file_read(x->pod->fd, "private-users-prepared", &text);
+    char *rest;
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : err_set(x->e, r, "read the pod's private users");
+    ret->first = (uint32_t)strtoul(buf_cstr(&text), &rest, 10);
+    ret->count = *rest == ':' ? (uint32_t)strtoul(rest + 1, NULL, 10) : 0;
+    return ret->count ? 0 : err_say(x->e, -EBADMSG, "the pod's private users are not SHIFT:COUNT");
+}
+
 static int write_image(struct export *x, const char *path, bool overwrite)
 {
     cleanup_output struct output out = {0};
     struct image_manifest manifest;
-    int r = read_manifest(x, &manifest);
+    struct id_shift shift = {0};
+    int r = read_manifest(x, &manifest) ?: read_shift(x, &shift);
 
     r = r < 0 ? r : output_file(&out, path, "target file", overwrite, x->e);
     if (r < 0)
@@ -138,7 +153,7 @@ static int write_image(struct export *x, const char *path, bool overwrite)
     cleanup_close int back = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC), root = open_root(x);
     if (root < 0 || fchdir(back) < 0) /* the output's name may be a relative one */
         return root < 0 ? root : err_set(x->e, -errno, "return to the working directory");
-    struct build b = {.manifest = &manifest, .from = root, .mtime = TAR_KEEP_TIMES};
+    struct build b = {.manifest = &manifest, .from = root, .mtime = TAR_KEEP_TIMES, .shift = shift};
     r = build_aci(&b, out.fd, x->e);
     return r < 0 ? err_wrap(x->e, r, "error building aci") : output_finish(&out, NULL, x->e);
 }

@@ -7,6 +7,7 @@ static int write_content(const struct build *b, struct tar_out *t, const char *p
 {
     t->mtime = b->mtime;
     t->owned_by_root = b->owned_by_root;
+    t->shift = b->shift;
     return b->from_archive ? tar_out_archive(t, b->from, prefix, e)
                            : tar_out_folder(t, b->from, prefix, e);
 }

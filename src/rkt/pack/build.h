@@ -9,10 +9,11 @@
 
 struct build {
     const struct image_manifest *manifest;
-    int from;           /* the root's folder, or an archive of it */
-    bool from_archive;  /* plain or compressed */
-    int64_t mtime;      /* of all files, seconds since 1970; or TAR_KEEP_TIMES */
-    bool owned_by_root; /* all files; else their owners stay */
+    int from;              /* the root's folder, or an archive of it */
+    bool from_archive;     /* plain or compressed */
+    int64_t mtime;         /* of all files, seconds since 1970; or TAR_KEEP_TIMES */
+    bool owned_by_root;    /* all files; else their owners stay */
+    struct id_shift shift; /* of a folder's owners */
     /* OCI images only: what stays and what words after the image replace. NULL: all of exec stays.
      */
     const char *const *entrypoint, *const *cmd;

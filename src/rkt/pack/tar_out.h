@@ -15,13 +15,19 @@
 
 #define TAR_KEEP_TIMES INT64_MIN
 
+/* Owners from first to first + count - 1 are written as 0 to count - 1, and others as they are. */
+struct id_shift {
+    uint32_t first, count;
+};
+
 struct tar_out {
     struct sink to;
     struct archive *archive;
-    int64_t mtime;      /* of every entry, seconds since 1970; TAR_KEEP_TIMES: the files' own */
-    bool owned_by_root; /* else by who owns the files */
-    struct map links;   /* files with several names, by device and inode */
-    int failure;        /* of `to` */
+    int64_t mtime;         /* of every entry, seconds since 1970; TAR_KEEP_TIMES: the files' own */
+    bool owned_by_root;    /* else by who owns the files */
+    struct id_shift shift; /* for tar_out_folder */
+    struct map links;      /* files with several names, by device and inode */
+    int failure;           /* of `to` */
     /* Names are UTF-8 whatever the user's locale; this thread's own is put back at the end. */
     locale_t utf8, before;
 };

@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
@@ -43,7 +44,22 @@ static const char *linked_name(struct tar_out *t, const struct stat *st, const c
     return NULL;
 }
 
-static void add_xattrs(struct archive_entry *entry, int fd, uint8_t *value)
+static uint32_t unshift(struct id_shift shift, uint32_t id)
+{
+    return id >= shift.first && id - shift.first < shift.count ? id - shift.first : id;
+}
+
+/* Capabilities that were set in a user namespace end with the id of its root, and hold only there
+ * (capabilities(7), version 3). Returns the new size. */
+static ssize_t unshift_capabilities(struct id_shift shift, uint8_t *value, ssize_t size)
+{
+    if (size != XATTR_CAPS_SZ_3 || unshift(shift, get_le32(value + XATTR_CAPS_SZ_2)) != 0)
+        return size;
+    put_le32(value, (get_le32(value) & VFS_CAP_FLAGS_MASK) | VFS_CAP_REVISION_2);
+    return XATTR_CAPS_SZ_2;
+}
+
+static void add_xattrs(struct id_shift shift, struct archive_entry *entry, int fd, uint8_t *value)
 {
     char names[XATTR_NAMES_MAX];
     ssize_t n = fd < 0 ? 0 : flistxattr(fd, names, sizeof(names));
@@ -52,6 +68,8 @@ static void add_xattrs(struct archive_entry *entry, int fd, uint8_t *value)
         if (strncmp(name, "user.", 5) != 0 && strcmp(name, "security.capability") != 0)
             continue;
         ssize_t size = fgetxattr(fd, name, value, XATTR_MAX);
+        if (strcmp(name, "security.capability") == 0)
+            size = unshift_capabilities(shift, value, size);
         if (size >= 0)
             libarchive()->entry_xattr_add_entry(entry, name, value, (size_t)size);
     }
@@ -82,6 +100,8 @@ static int describe(struct walk *w, struct archive_entry *entry, int dir, const 
 
     libarchive()->entry_copy_pathname(entry, *path ? path : ".");
     libarchive()->entry_copy_stat(entry, st);
+    libarchive()->entry_set_uid(entry, unshift(w->t->shift, st->st_uid));
+    libarchive()->entry_set_gid(entry, unshift(w->t->shift, st->st_gid));
     libarchive()->entry_set_size(entry, S_ISREG(st->st_mode) ? st->st_size : 0);
     if (link) {
         libarchive()->entry_set_size(entry, 0);
@@ -105,7 +125,7 @@ static int add_entry(struct walk *w, int dir, const char *name, const char *path
     int linked = describe(w, entry, dir, name, path, st);
 
     if (linked == 0)
-        add_xattrs(entry, fd, w->piece);
+        add_xattrs(w->t->shift, entry, fd, w->piece);
     int r = linked < 0 ? linked : tar_out_header(w->t, entry, w->e);
     libarchive()->entry_free(entry);
     return r < 0 || linked || !S_ISREG(st->st_mode) ? r : add_content(w, fd, path, st->st_size);
