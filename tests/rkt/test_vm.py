@@ -1,6 +1,7 @@
 """Pods in virtual machines. The guests are emulated, which is slow, so each boot checks many things. PEER_KERNEL names
 the guest's kernel; without it, the one that ./dev has unpacked is used."""
 import fcntl
+import json
 import os
 import pathlib
 import pty
@@ -10,6 +11,7 @@ import signal
 import socket
 import struct
 import subprocess
+import tarfile
 import termios
 
 import pytest
@@ -201,6 +203,30 @@ def test_the_pod_fails_when_virtiofsd_dies(pods):
     os.kill(processes(pod)[1], signal.SIGKILL)
     said = end(pod)
     assert said.status == 254 and "the virtual machine ended before the pod" in said.err
+    assert "PCI: Fatal" not in said.err  # Every boot prints this.
+
+
+@pytest.mark.parametrize("members", [{"name": "coreos.com/rkt/stage1-kvm", "version": "1.30.0"}, {"location": "/opt/stage1-kvm.aci"}])
+def test_the_configuration_makes_machines_the_default(rkt, pods, members):
+    (rkt.config / "stage1.d").mkdir()
+    (rkt.config / "stage1.d/vm.json").write_text(json.dumps({"rktKind": "stage1", "rktVersion": "v1", **members}))
+    assert "a virtual machine has its own kernel" in pods.run("--ipc=parent", *pods.app("true"), status=254).err
+    assert "stage1.d asks for virtual machines" in rkt("app", "sandbox", "--net=none", status=254).err
+    pods.run("--stage1-name=stage1-coreos", "--ipc=parent", *pods.app("true"))
+    (rkt.config / "stage1.d/vm.json").write_text("{")
+    assert "vm.json" in pods.run(*pods.app("true"), status=254).err
+
+
+def test_an_export_has_the_ids_that_a_pod_with_private_users_saw(rkt, pods):
+    pod = pods.begin("--private-users", *pods.app("touch /a /b; chown 5:65535 /b"))
+    assert pod.end().status == 0
+    file = rkt.folder(pod.uuid) / "overlay/sh/upper/a"
+    os.setxattr(file, "security.capability", struct.pack("<6I", 0x3000001, 1, 0, 0, 0, file.stat().st_uid))  # as the pod's setcap does
+    rkt("export", pod.uuid, rkt.dir / "out.aci")
+    with tarfile.open(rkt.dir / "out.aci") as image:
+        assert [(m.name, m.uid, m.gid) for m in image if m.uid or m.gid] == [("rootfs/b", 5, 65535)]
+        capabilities = image.getmember("rootfs/a").pax_headers["SCHILY.xattr.security.capability"]
+    assert capabilities.encode() == struct.pack("<5I", 0x2000001, 1, 0, 0, 0)
 
 
 @pytest.mark.parametrize("flags, settings, message", [
@@ -209,6 +235,7 @@ def test_the_pod_fails_when_virtiofsd_dies(pods):
     (["--net=none", "--volume=v,kind=host,source=/dev/null", "--mount=volume=v,target=/v"], "", "only directories and regular files"),
     (["--net=none"], "RKT_KVM_BOOT_TIMEOUT=10ms\r\n", "did not boot within 0.01 s"),
     (["--net=none"], "RKT_KVM_MEMORY=1\n", "line 4: unknown setting RKT_KVM_MEMORY"),
+    (["--net=none"], "tcg\n", "kvm.env: line 4: expected NAME=VALUE"),
     (["--net=none"], "RKT_KVM_KERNEL=/none/vmlinuz-1\n", "read the kernel /none/vmlinuz-1"),
 ])
 def test_what_cannot_work_fails_with_the_reason(rkt, pods, flags, settings, message):

@@ -7,6 +7,7 @@
 #include "rkt/cli/cmd_app.h"
 #include "rkt/cli/make_pod.h"
 #include "rkt/cli/service.h"
+#include "rkt/fetch/config.h"
 #include "rkt/fetch/fetch.h"
 #include "rkt/pod/name.h"
 
@@ -70,6 +71,12 @@ static int check_flags(const struct making *m)
 
 /* ---- the engine ------------------------------------------------------------------------------ */
 
+static bool means_kvm(const char *name)
+{
+    return name && (slice_starts(slice_str(basename(name)), SLICE_LIT("stage1-kvm")) ||
+                    strcmp(name, "kvm") == 0);
+}
+
 /* Upstream's engines were images; three of their names mean ours. NULL: the usual one. */
 static int engine_by_name(struct making *m, const char *name)
 {
@@ -80,7 +87,7 @@ static int engine_by_name(struct making *m, const char *name)
         m->engine = xstrdup("fly");
         return 0;
     }
-    if (strncmp(base, "stage1-kvm", strlen("stage1-kvm")) == 0 || strcmp(name, "kvm") == 0) {
+    if (means_kvm(name)) {
         m->engine = xstrdup("kvm");
         return 0;
     }
@@ -91,6 +98,20 @@ static int engine_by_name(struct making *m, const char *name)
                    "another is a "
                    "program, given by --stage1-path",
                    name);
+}
+
+/* The configuration can only add confinement, so any other stage1 in it means the usual one. */
+static int engine_by_config(struct making *m)
+{
+    cleanup_config struct config c;
+    const int r = config_load(m->r, CONFIG_STAGE1, &c, m->e);
+
+    if (r < 0 || !(means_kvm(c.stage1_name.text) || means_kvm(c.stage1_location.text)))
+        return r;
+    if (m->f->is_mutable)
+        return err_say(m->e, ERR_CONFIG,
+                       "stage1.d asks for virtual machines, in which a pod cannot be mutable");
+    return engine_by_name(m, "kvm");
 }
 
 static int choose_engine(struct making *m)
@@ -110,7 +131,7 @@ static int choose_engine(struct making *m)
     if (name)
         return engine_by_name(m, name);
     if (!f->stage1_path)
-        return 0;
+        return engine_by_config(m);
     m->engine = realpath(f->stage1_path, NULL);
     if (!m->engine || access(m->engine, X_OK) < 0) {
         int r = -errno;

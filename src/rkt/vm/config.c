@@ -60,8 +60,10 @@ static int read_file(struct opt_set *set, const char *path, struct err *e)
         r = slice_starts(f.name, SLICE_LIT(ENV_PREFIX))
                 ? apply(set, (char *[]){variable, NULL}, e)
                 : err_say(e, ERR_CONFIG, "the names of settings begin with " ENV_PREFIX);
+        if (r < 0)
+            err_wrap(e, r, "line %u", f.line);
     }
-    return r < 0 ? err_wrap(e, r, "%s, line %u", path, f.line) : 0;
+    return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
 /* Returns the path with the highest version, which the caller frees, or NULL. */

@@ -71,6 +71,7 @@ static bool is_allowed(const struct proxy *p, const struct frame *f)
 
 static void on_booted(struct proxy *p)
 {
+    buf_consume(&p->tail, p->tail.n); /* The boot's messages do not explain a later failure. */
     p->state = RUNNING;
     p->deadline_ns = MUX_NEVER;
     if (p->c->input == INPUT_PIPE)
