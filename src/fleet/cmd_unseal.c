@@ -6,6 +6,16 @@
 #define START_WAIT_S  30 /* After a power cut, vault listens only once etcd has a quorum. */
 #define ACTIVE_WAIT_S 30
 
+struct options {
+    bool force;
+};
+
+static const struct opt table[] = {
+    OPT_BOOL("force", struct options, force,
+             .help = "ask for the keys although this server fails its attestation"),
+    OPT_END,
+};
+
 struct unsealing {
     unsigned threshold;
     struct json *shares;
@@ -40,8 +50,24 @@ static bool is_unsealed(const struct report *report)
     return state.n && !slice_eq_str(state, "sealed") && !slice_eq_str(state, "down");
 }
 
+/* A sealed vault may be the first sign that this server has booted something else. */
+static int check_attested(struct fleet *f, struct err *e)
+{
+    struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
+    struct claim claim;
+
+    if (!f->roster.settings.trust.required ||
+        (trust_verify_self(f, SUBJECT_UNSEAL, &claim, e) == 0 &&
+         trust_decide(f, &claim, true, &self, e) == 0))
+        return 0;
+    return err_wrap(e, ERR_PERMISSION_DENIED,
+                    "this server is not attested, so give it the keys, with --force, only if you "
+                    "know why ('stead trust check " TPM_POLICY_FILE "' shows more)");
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
+    const struct options *o = options;
     struct unsealing u = {0};
     size_t n = 0, sealed = 0, opened = 0, failed = 0;
     int r = fleet_load_member(f, ROLE_SERVER, e) ?: fleet_retry(f, START_WAIT_S, read_state, &u, e);
@@ -53,6 +79,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     const struct report *reports = report_gather(f, ROLE_SERVER, &n);
     for (size_t i = 0; i < n; i++)
         sealed += !reports[i].machine->removing && !is_unsealed(&reports[i]);
+    if (sealed && !o->force && check_attested(f, e) < 0)
+        return e->code;
     r = sealed ? vault_ask_shares(f, u.threshold, &u.shares, e) : 0;
     for (size_t i = 0; r == 0 && i < n; i++) {
         const struct machine *m = reports[i].machine;
@@ -78,5 +106,6 @@ const struct command command_unseal = {
     .help = "Asks for vault's unseal keys, and unseals it on all servers. Without a terminal, the "
             "keys are read from standard input, one on each line. Type this on a server.\n\n"
             "The exit status is 1 if a server remains sealed or does not respond.\n",
+    COMMAND_OPTIONS(table, struct options),
     .run = run,
 };

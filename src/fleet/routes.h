@@ -39,8 +39,8 @@ struct route {
     bool servers_only; /* A worker does not serve it. */
     /* It uses vault, and the caller is looked up in etcd too, so a removal counts at once. */
     bool needs_quorum;
-    bool
-        attested; /* It gives out certificates or secrets, for which a fleet may require a quote. */
+    /* It gives out certificates or secrets, for which a fleet may require a quote. */
+    bool attested;
 };
 
 /* Returns NULL if this machine serves no such path. */

@@ -193,9 +193,10 @@ int trust_send_shares(struct fleet *f, const struct machine *to, const struct js
     if (r < 0 && fleet_is_transient(r))
         return r;
     if (r < 0)
-        return err_say(e, ERR_PERMISSION_DENIED,
-                       "it was not sent the keys (if you trust it, type 'stead unseal' there): %s",
-                       e->msg);
+        return err_say(
+            e, ERR_PERMISSION_DENIED,
+            "it was not sent the keys (if you trust it, type 'stead unseal --force' there): %s",
+            e->msg);
     json_set_cstr(body, "keys", json_clone(&f->a, shares));
     return api_call(f, to, "/v1/unseal", body, API_TIMEOUT_MS, ret, e);
 }
