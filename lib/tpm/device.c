@@ -22,7 +22,7 @@ static void load(void)
     else
         err_say(&load_failure, ERR_CONFIG,
                 "a TPM needs tpm2-tss, so install libtss2-esys-3.0.2-0 (on Debian 13, "
-                "libtss2-esys-3.0.2-0t64): %s",
+                "libtss2-esys-3.0.2-0t64) and restart this program: %s",
                 dlerror());
 }
 
@@ -104,9 +104,9 @@ static int explain_errno(int error, unsigned timeout_ms, struct err *e)
                        "enabled, and that PrivateDevices= does not hide it from a service");
     case -EACCES:
     case -EPERM:
-        return err_say(
-            e, ERR_UNAVAILABLE,
-            "permission denied; a user needs the group tss, and a service needs DeviceAllow=");
+        return err_say(e, ERR_UNAVAILABLE,
+                       "permission denied; a user needs the group tss, and a service needs "
+                       "DeviceAllow=, which vault gets from the drop-in vault-tpm.conf");
     case -ENOTTY:
         return err_say(e, ERR_CONFIG, "it is neither a character device nor a socket");
     default:

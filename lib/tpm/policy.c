@@ -173,8 +173,9 @@ int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tp
     if (write_compact(&p, SLICE_EMPTY, &message) < 0)
         return too_large(e);
     if (!signature_verifies(key, EVP_sha256(), buf_slice(&message), p.signature))
-        return err_say(e, ERR_NOT_TRUSTED,
-                       "the policy was signed with another key, or has been changed since");
+        return err_say(
+            e, ERR_NOT_TRUSTED,
+            "the policy was signed with another key, or has been changed since 'stead trust sign'");
     *ret = p;
     return 0;
 }

@@ -66,7 +66,8 @@ static int explain(struct fleet *f, const struct tpm_release *wanted, const stru
         print_first_difference(f, pcr, wanted, &booted);
         tpm_eventlog_replay(log, TPM_BANK_SHA256, pcr, replayed);
         if (memcmp(replayed, pcrs->value[pcr], SHA256_BYTES) != 0)
-            puts("The event log does not account for this value: the PCR was extended later, or "
+            puts("The event log does not account for this value: the PCR was extended later, as "
+                 "systemd does with 11, or "
                  "the log is wrong.");
     }
     return r;
