@@ -294,6 +294,9 @@ int upstream_write(struct db *db, MDB_txn *view, const struct facts *facts, stru
     while (r == 0 && (r = upstream_writer_next(x, &chunk)) > 0) {
         *ret_bytes += chunk.bytes.n;
         r = upstream_chunk_write(&chunk, fd);
+        /* If the kernel flushed the whole file in one go, the log's syncs would wait behind it. */
+        if (r == 0 && chunk.bytes.n >= CHUNK_BYTES)
+            r = file_write_back(fd);
     }
     upstream_writer_free(x);
     return r < 0 ? r : lseek(fd, 0, SEEK_SET) < 0 ? -errno : 0;
