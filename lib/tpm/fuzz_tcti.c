@@ -1,4 +1,5 @@
 /* Whatever a TPM sends, it is refused, or is one whole response of the size that it states. */
+#include <sys/epoll.h>
 #include <sys/socket.h>
 
 #include "base/file.h"
@@ -15,6 +16,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     shutdown(pair[1], SHUT_WR);
     t.fd = pair[0];
+    t.epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (epoll_ctl(t.epoll_fd, EPOLL_CTL_ADD, t.fd, &(struct epoll_event){.events = EPOLLIN}) < 0)
+        abort();
     if (t.common.transmit((TSS2_TCTI_CONTEXT *)&t, 1, (const uint8_t *)"") == TSS2_RC_SUCCESS)
         assert(t.response_size == get_be32(data + 2) &&
                memcmp(t.response, data, t.response_size) == 0);
