@@ -612,12 +612,6 @@ def test_members_judge_alike(version):
         first = c.start()[0]
         ours = c.join(learner=True)
         root = guard(first)
-        if version == "3.4":
-            eventually(lambda: '"etcdcluster":"3.4' in ours.page("/version"))
-            with refused(Code.FAILED_PRECONDITION):
-                login(ours, "root").UserAdd(name="bob", password="p")
-        add_user(root if version == "3.4" else login(ours, "root"), "bob", "WRITE", b"in/bob/")
-        root = login(first, "root")  # The learner may have applied those changes before the leader has.
 
         # Upstream's 3.5 sometimes refuses even root just after a change of users. Hash makes it commit its store.
         def has_committed():
@@ -625,6 +619,13 @@ def test_members_judge_alike(version):
                 return root.Hash()
             except grpc.RpcError as error:
                 assert version and error.code() == DENIED[0], error
+        eventually(has_committed)
+        if version == "3.4":
+            eventually(lambda: '"etcdcluster":"3.4' in ours.page("/version"))
+            with refused(Code.FAILED_PRECONDITION):
+                login(ours, "root").UserAdd(name="bob", password="p")
+        add_user(root if version == "3.4" else login(ours, "root"), "bob", "WRITE", b"in/bob/")
+        root = login(first, "root")  # The learner may have applied those changes before the leader has.
         eventually(has_committed)
         root.Put(key=b"out", lease=root.LeaseGrant(ID=1, TTL=600).ID)
         for m, other in (first, ours), (ours, first):

@@ -61,11 +61,12 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
                 said = json.load(answer)
             return 200, json.dumps({**said, "hash": said["hash"] ^ 1})
 
-        ctl = c.ctl()
+        # The third member decides the vote, so it must have both hashes before the mock gives its own.
+        ctl = c.ctl(next(m for m in c.members if m not in (leader, wrong)))
+        for i in range(5):
+            ctl("put", "a", str(i))
+        ctl("compaction", "--physical", "8")
         with mock_peer(wrong, another_hash):
-            for i in range(5):
-                ctl.run("put", "a", str(i))  # refused from the alarm on, which may come at once
-            ctl.run("compaction", "8")
             wait(lambda: CORRUPT in ctl("alarm", "list"))
         assert ctl.lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
         assert "corrupt cluster" in ctl.run("put", "a", "b").stderr

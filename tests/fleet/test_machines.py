@@ -19,8 +19,8 @@ def machines():
 
 def test_machine_looks_as_after_installing_the_packages(machines):
     one = machines.boot("one")
-    one.until("systemctl is-active stead-etcd")
-    assert one.sh("hostname; systemctl is-active stead-vault; stat -c %U /var/lib/stead-etcd").split() == ["one", "active", "stead-etcd"]
+    one.until("systemctl is-active stead-etcd && systemctl is-active stead-vault")
+    assert one.sh("hostname; stat -c %U /var/lib/stead-etcd").split() == ["one", "stead-etcd"]
     assert one.sh("systemctl --failed --no-legend") == ""
     private = set(re.findall(r"/etc/stead/(\S+)", (ROOT / "debian/rules").read_text()))
     assert set(one.sh("find /etc/stead -type f -perm 600 -printf '%f\n'").split()) == private

@@ -11,7 +11,7 @@ def test_a_single_node_becomes_the_first_server_with_its_data():
     with Machines() as machines:
         a, b = machines.boot_all("a", "b")
         for machine in a, b:
-            machine.until("stead etcdctl put k mine")
+            machine.until("systemctl is-active stead-vault && stead etcdctl put k mine")
         key, token = a.until("""export VAULT_ADDR=http://127.0.0.1:8200
             stead vault operator init -key-shares=1 -key-threshold=1 | sed -n 's/^Unseal Key 1: //p; s/^Initial Root Token: //p'""").split()
         a.sh(f"""export VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN={token}
