@@ -207,6 +207,9 @@ def test_by_the_command_line(fresh):
     assert r.returncode == 0 and "Restored" in r.stdout, r
     r = vault("server", f"-config={fresh.config_path}", f"-restore={file}")
     assert r.returncode == 0 and "Restored" in r.stdout, r
+    with subprocess.Popen(["cat", file], stdout=subprocess.PIPE) as pipe:
+        r = vault("server", f"-config={fresh.config_path}", "-restore=-", stdin=pipe.stdout)
+    assert r.returncode == 0 and "Restored" in r.stdout, r
     fresh.start().unseal()
     assert fresh.client.read("kv/2").data == {"value": "before-2"}
 

@@ -172,6 +172,26 @@ void snapshot_close(struct snapshot *s)
 
 /* --- without a server ---------------------------------------------------------------------- */
 
+/* A pipe cannot be mapped, so its content goes into a scratch file, which replaces *io_fd. */
+static int spool_unless_regular(int *io_fd, const char *dir, struct err *e)
+{
+    struct stat st;
+
+    if (fstat(*io_fd, &st) == 0 && S_ISREG(st.st_mode))
+        return 0;
+    cleanup_close int source = *io_fd;
+    cleanup_free uint8_t *piece = xmalloc(PIECE_BYTES);
+    *io_fd = scratch_file(dir, e);
+    if (*io_fd < 0)
+        return *io_fd;
+    for (ssize_t n; (n = read(source, piece, PIECE_BYTES)) != 0;) {
+        int r = n < 0 ? -errno : write_all(*io_fd, piece, (size_t)n);
+        if (r < 0 && r != -EINTR)
+            return err_set(e, r, "copy the snapshot to '%s'", dir);
+    }
+    return 0;
+}
+
 int snapshot_open_path(const char *path, const char *dir, struct snapshot *ret, struct err *e)
 {
     bool from_stdin = !strcmp(path, "-"); /* who runs the server may not open what root saved */
@@ -181,6 +201,8 @@ int snapshot_open_path(const char *path, const char *dir, struct snapshot *ret, 
     if (fd < 0)
         return err_set(e, -errno, "read '%s'", path);
     int r = store_make_dir(dir, e);
+    if (r >= 0)
+        r = spool_unless_regular(&fd, dir, e);
     cleanup_close int scratch = r < 0 ? r : scratch_file(dir, e);
     return scratch < 0 ? scratch : snapshot_open_file(fd, scratch, ret, e);
 }
