@@ -13,6 +13,7 @@
 #include "fleet/https.h"
 #include "fleet/identity.h"
 #include "fleet/report.h"
+#include "fleet/rollout.h"
 #include "fleet/trust.h"
 
 #define SCRAPER_NAME     "stead-metrics"
@@ -126,6 +127,24 @@ static void put_backup(struct scrape *s, struct fleet *f)
               json_get_i64(backup, "size", 0));
 }
 
+static void put_update(struct scrape *s, struct fleet *f)
+{
+    const struct machine *own = roster_find_key(&f->roster, f->self.key);
+    const struct update_progress p = update_progress_of(&f->a, own ?: &f->self);
+    struct rollout rollout;
+
+    if (p.phase != UPDATE_UNSUPPORTED)
+        put_row(s,
+                &(struct metric){
+                    PREFIX "os_info",
+                    "The release that this machine runs, and the phase of its update.",
+                    METRIC_GAUGE, METRIC_ONE,
+                    METRIC_LABELS({"release", p.release}, {"phase", update_phase_names[p.phase]})});
+    put_gauge(s, PREFIX "rollout_failed", "Whether the fleet's roll-out has stopped by itself.",
+              rollout_read(&f->a, &f->roster.settings, &rollout, &(struct err){0}) < 0 ||
+                  *rollout.reason);
+}
+
 /* Only the listener on loopback serves them without a token, which a standby could not check. */
 static int fetch_vault(struct scrape *s, struct fleet *f, struct err *e)
 {
@@ -163,6 +182,7 @@ static void run(struct work *work, size_t thread)
     const int64_t pods = report_count_pods(&f);
     put_counts(s, &f);
     put_certificates(s, &f);
+    put_update(s, &f);
     if (pods >= 0)
         put_gauge(s, PREFIX "pods", "Pods that run on this machine.", pods);
     if (f.self.role == ROLE_SERVER)

@@ -1,5 +1,4 @@
 #include "base/clock.h"
-#include "fleet/api.h"
 #include "fleet/command.h"
 #include "fleet/etcd.h"
 #include "fleet/kubernetes.h"
@@ -19,18 +18,6 @@ static const struct opt table[] = {
              .help = "check instead that the fleet can do without this machine for a while"),
     OPT_END,
 };
-
-static int check_healthy(struct fleet *f, struct err *e)
-{
-    struct json *report = NULL;
-
-    if (!f->roster.settings.trust.required)
-        return report_check(report_make(f), e);
-    /* Only the agent knows whether the fleet has accepted what this machine has booted. */
-    if (api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
-        return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
-    return report_check(report, e);
-}
 
 static int check_other_vault_serves(struct fleet *f, struct err *e)
 {
@@ -81,7 +68,7 @@ static int attempt(struct fleet *unused, void *to_stop, struct err *e)
 
     fleet_init(&f);
     const int r = fleet_load_member(&f, ROLE_WORKER, e);
-    return r ?: *(bool *)to_stop ? check_to_stop(&f, e) : check_healthy(&f, e);
+    return r ?: *(bool *)to_stop ? check_to_stop(&f, e) : report_check_self(&f, e);
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)

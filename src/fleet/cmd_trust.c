@@ -6,7 +6,7 @@
 #include "fleet/policy_file.h"
 #include "fleet/registry.h"
 
-#define SUBCOMMANDS "learn|sign|check|apply|machines"
+#define SUBCOMMANDS "learn|admit|sign|check|apply|machines"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -20,6 +20,7 @@ const struct command command_trust = {
     "fleet admits machines by it, and can require a TPM's quote for every certificate.\n\n"
     "subcommands:\n"
     "  learn     add this machine and what it has booted to a policy\n"
+    "  admit     add a release that no machine has booted yet\n"
     "  sign      sign a policy with the company's key\n"
     "  check     say whether this machine fits a policy, or why not\n"
     "  apply     give the fleet a signed policy\n"

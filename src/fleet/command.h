@@ -19,11 +19,17 @@ struct command {
     int failure_status; /* If set, the exit status of every failure, also of a usage error. */
     bool exclusive;     /* It changes the machine or the fleet, so only one runs at a time. */
     bool anywhere; /* Some of its uses need neither root nor systemd, so it checks for itself. */
+    /* If set, that program runs the command, and gets the words from its last one on. */
+    const char *program;
 };
 
 #define COMMAND_OPTIONS(table, type) .options = (table), .options_size = sizeof(type)
 #define OPT_DRY_RUN(type)                                                                          \
     OPT_BOOL("dry-run", type, dry_run, .help = "say what would change, and change nothing")
+#define OPT_TRIAL_TIME(type)                                                                       \
+    OPT_DURATION("trial-time", type, trial_ns, .def = "10m", .min = NS_PER_S,                      \
+                 .max = TRIAL_MAX_S * NS_PER_S,                                                    \
+                 .help = "how long a machine has to become healthy before it falls back")
 
 extern const struct command command_agent;
 extern const struct command command_backup;
@@ -39,12 +45,22 @@ extern const struct command command_status;
 extern const struct command command_restore;
 extern const struct command command_token;
 extern const struct command command_trust;
+extern const struct command command_trust_admit;
 extern const struct command command_trust_apply;
 extern const struct command command_trust_check;
 extern const struct command command_trust_learn;
 extern const struct command command_trust_machines;
 extern const struct command command_trust_sign;
 extern const struct command command_unseal;
+extern const struct command command_update;
+extern const struct command command_update_build;
+extern const struct command command_update_daemon;
+extern const struct command command_update_disk;
+extern const struct command command_update_install;
+extern const struct command command_update_keep;
+extern const struct command command_update_start;
+extern const struct command command_update_status;
+extern const struct command command_update_stop;
 extern const struct command command_upgrade;
 
 #endif

@@ -38,8 +38,8 @@
 /* A request to an agent holds at most twenty certificate requests of under a kilobyte, and a TPM's
  * proof of some 6 KB. */
 #define REQUEST_MAX (32u * 1024)
-/* The largest response and file is the roster, with 300 to 700 bytes for each machine. */
-#define RESPONSE_MAX (2u * 1024 * 1024)
+/* The largest response and file is the roster, with 300 to 1,300 bytes for each machine. */
+#define RESPONSE_MAX (4u * 1024 * 1024)
 /* A parsed text takes at most 50 times its size, and a task reads few of the largest. */
 #define ARENA_MAX (1024u * 1024 * 1024)
 

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "base/beside.h"
 #include "base/help.h"
 #include "crypto/locked.h"
 #include "fleet/command.h"
@@ -22,6 +23,7 @@ static const struct command *const commands[] = {
     &command_rotate_ca,
     &command_status,
     &command_token,
+    &command_trust_admit,
     &command_trust_apply,
     &command_trust_check,
     &command_trust_learn,
@@ -29,6 +31,15 @@ static const struct command *const commands[] = {
     &command_trust_sign,
     &command_trust, /* It comes after its subcommands, because the first match counts. */
     &command_unseal,
+    &command_update_build,
+    &command_update_daemon,
+    &command_update_disk,
+    &command_update_install,
+    &command_update_keep,
+    &command_update_start,
+    &command_update_status,
+    &command_update_stop,
+    &command_update,
     &command_upgrade,
     NULL,
 };
@@ -83,6 +94,21 @@ static int parse_and_run(const struct command *c, int argc, char **argv, struct 
     return r;
 }
 
+/* argv[0] is free to be replaced, and argv[1] is the command's last word. */
+static int pass_on(const struct command *c, char **argv, struct err *e)
+{
+    cleanup_free char *path = beside_program(c->program);
+
+    if (!path)
+        return err_set(e, -errno, "find %s", c->program);
+    argv[0] = path;
+    (void)signal(SIGPIPE, SIG_DFL);
+    execv(path, argv);
+    if (errno == ENOENT)
+        return err_say(e, ERR_CONFIG, "this command needs the package %s", c->program);
+    return err_set(e, -errno, "run %s", path);
+}
+
 /* Returns how many of the words after the program's name are the command's name, or 0. */
 static int match(const struct command *c, int argc, char **argv)
 {
@@ -103,7 +129,8 @@ int main(int argc, char **argv)
         const int words = match(*c, argc, argv);
         if (words == 0)
             continue;
-        int r = parse_and_run(*c, argc - words, argv + words, &e);
+        int r = (*c)->program ? pass_on(*c, argv + words - 1, &e)
+                              : parse_and_run(*c, argc - words, argv + words, &e);
         if (fflush(stdout) != 0 && r >= 0)
             r = err_set(&e, -errno, "write to standard output");
         if (r < 0)

@@ -6,6 +6,7 @@ lib_fleet = static_library('fleet_core',
   'membership.c', 'merge.c', 'plan.c', 'quorum.c', 'reconcile.c', 'registry.c', 'report.c', 'report_gather.c',
   'roster.c', 'routes.c', 'service.c', 'service_table.c', 'standalone.c', 'text.c', 'token.c', 'unit.c', 'vault.c',
   'attestation.c', 'prover.c', 'trust.c',
+  'admission.c', 'firmware.c', 'release.c', 'release_source.c', 'rollout.c', 'rollout_server.c', 'slot.c', 'updater.c',
   'status.c', 'status_print.c',
   'archive.c', 'backup_timer.c', 'restore.c', 'root_token.c', 'snapshot.c',
   include_directories: inc, dependencies: fleet_deps)
@@ -28,19 +29,24 @@ fleet_sources = files(
   'cmd_restore.c',
   'cmd_token.c',
   'cmd_trust.c',
+  'cmd_trust_admit.c',
   'cmd_trust_apply.c',
   'cmd_trust_check.c',
   'cmd_trust_learn.c',
   'cmd_unseal.c',
+  'cmd_update.c',
+  'cmd_update_daemon.c',
+  'cmd_update_start.c',
+  'cmd_update_status.c',
   'cmd_upgrade.c',
   'doctor_machine.c',
   'doctor_network.c',
   'main.c',
   'policy_file.c',
 )
-foreach name : ['attestation', 'merge', 'quorum', 'roster', 'status']
+foreach name : ['admission', 'attestation', 'merge', 'quorum', 'rollout', 'roster', 'status', 'updater']
   unit_tests += [['fleet', 'fleet_' + name, files('test_' + name + '.c'), dep_fleet]]
 endforeach
-foreach name : ['archive', 'attestation', 'merge', 'roster']
+foreach name : ['archive', 'attestation', 'merge', 'release', 'roster']
   fuzz_targets += [['fleet', 'fleet_' + name, files('fuzz_' + name + '.c'), dep_fleet]]
 endforeach

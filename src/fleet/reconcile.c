@@ -7,6 +7,7 @@
 #include "fleet/membership.h"
 #include "fleet/prover.h"
 #include "fleet/registry.h"
+#include "fleet/rollout_server.h"
 #include "fleet/trust.h"
 #include "fleet/unit.h"
 #include "fleet/vault.h"
@@ -180,14 +181,20 @@ static int promote(struct round *round, struct err *e)
     return round->confirmed && quorum_next_voter(members) ? membership_promote(round->f, e) : 0;
 }
 
+static int roll_out(struct round *round, struct err *e)
+{
+    return round->confirmed ? rollout_step(round->f, e) : 0;
+}
+
 int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
 {
     static const struct {
         int (*run)(struct round *round, struct err *e);
         bool servers_only;
     } parts[] = {
-        {unseal, true}, {follow_cas, true},   {refresh_roster},          {mirror_policy, true},
-        {renew},        {publish_seal, true}, {complete_removals, true}, {promote, true},
+        {unseal, true},   {follow_cas, true},   {refresh_roster},          {mirror_policy, true},
+        {renew},          {publish_seal, true}, {complete_removals, true}, {promote, true},
+        {roll_out, true},
     };
     struct round round = {f};
     int first = 0;

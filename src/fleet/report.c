@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <sys/statvfs.h>
 
+#include "fleet/api.h"
 #include "fleet/cert.h"
 #include "fleet/etcd.h"
 #include "fleet/identity.h"
@@ -231,6 +232,18 @@ int report_check(const struct json *report, struct err *e)
         return 0;
     return err_say(e, ERR_UNAVAILABLE, "%.*s", (int)problems->first->text.n,
                    problems->first->text.p);
+}
+
+int report_check_self(struct fleet *f, struct err *e)
+{
+    struct json *report = NULL;
+
+    if (!f->roster.settings.trust.required)
+        return report_check(report_make(f), e);
+    /* Only the agent knows whether the fleet has accepted what this machine has booted. */
+    if (api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
+        return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
+    return report_check(report, e);
 }
 
 int report_until_healthy(struct fleet *f, const void *ctx, struct err *e)

@@ -17,6 +17,8 @@ int64_t report_count_pods(struct fleet *f);
 struct json *report_last_backup(struct fleet *f);
 /* Returns 0 if a report has no problems, or ERR_UNAVAILABLE with the first. */
 int report_check(const struct json *report, struct err *e);
+/* The same for this machine, which also has to be attested if the fleet requires that. */
+int report_check_self(struct fleet *f, struct err *e);
 /* A plan's last step, which passes once this machine has no problem. A vault that is unsealed by
  * hand may still be sealed on a server that joins. */
 int report_until_healthy(struct fleet *f, const void *ctx, struct err *e);

@@ -14,6 +14,7 @@
 #include "fleet/found.h"
 #include "fleet/identity.h"
 #include "fleet/registry.h"
+#include "fleet/rollout_server.h"
 #include "fleet/root_token.h"
 #include "fleet/service.h"
 #include "fleet/snapshot.h"
@@ -266,8 +267,11 @@ static int enter_self(struct fleet *f, struct err *e)
 
 int restore_registry(struct fleet *f, const void *ctx, struct err *e)
 {
-    int r = registry_revoke_tokens(f, e) ?: enter_self(f, e) ?: registry_refresh(f, NULL, e);
+    struct rollout rollout;
+    /* The backup's roll-out may be of a release that is older than what the machines run now. */
+    int r = rollout_stop(f, "the fleet was restored from a backup", &rollout, e);
 
+    r = r ?: registry_revoke_tokens(f, e) ?: enter_self(f, e) ?: registry_refresh(f, NULL, e);
     roster_each (m, &f->roster)
         if (r == 0 && strcmp(m->key, f->self.key) != 0 &&
             (m->role == ROLE_SERVER || strcmp(m->address, f->self.address) == 0))

@@ -9,6 +9,7 @@
 #include "fleet/prover.h"
 #include "fleet/registry.h"
 #include "fleet/report.h"
+#include "fleet/rollout_server.h"
 #include "fleet/service.h"
 #include "fleet/trust.h"
 #include "fleet/unit.h"
@@ -238,6 +239,11 @@ static int restart(struct fleet *f, const struct request *rq, struct json **ret,
     return r < 0 ? ERR_UNAVAILABLE : 0;
 }
 
+static int update(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return rollout_record(f, rq->caller, rq->body, e);
+}
+
 static const struct route routes[] = {
     {"/v1/hello", hello, CALLER_ANYONE, QUEUE_NONE},
     {"/v1/join/challenge", challenge, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
@@ -252,6 +258,7 @@ static const struct route routes[] = {
      .attested = true},
     {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
      .attested = true},
+    {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},

@@ -2,6 +2,8 @@
 
 #include <fnmatch.h>
 
+#include "fleet/rollout.h"
+
 #define HOUR_S INT64_C(3600)
 #define DAY_S  (24 * HOUR_S)
 
@@ -29,12 +31,7 @@ struct judge {
 
 static const char *clean_to(struct arena *a, struct slice foreign, size_t max)
 {
-    const size_t n = MIN(foreign.n, max);
-    char text[TEXT_MAX + 1] = "";
-
-    for (size_t i = 0; i < n; i++)
-        text[i] = (char)(foreign.p[i] >= ' ' && foreign.p[i] <= '~' ? foreign.p[i] : '?');
-    return text_fmt(a, "%s%s", text, n < foreign.n ? "..." : "");
+    return text_fmt(a, "%s%s", text_ascii(a, foreign, max), max < foreign.n ? "..." : "");
 }
 
 const char *status_clean(struct arena *a, struct slice foreign)
@@ -434,6 +431,27 @@ static void judge_rotation(struct judge *j)
             "Unless it is at work, type it again on a server.");
 }
 
+static void judge_rollout(struct judge *j)
+{
+    struct rollout rollout;
+    struct err e = {0};
+
+    if (rollout_read(j->a, j->in->settings, &rollout, &e) < 0)
+        add(j, j->notes, NULL, text_fmt(j->a, "%s", e.msg), "");
+    else if (*rollout.reason)
+        add(j, j->problems, NULL,
+            text_fmt(j->a, "the roll-out of '%s' has stopped: %s", rollout.release,
+                     status_clean(j->a, slice_str(rollout.reason))),
+            "Mend that, and type 'stead update start'. Or give it up with 'stead update stop'.");
+    else if (rollout.state == ROLLOUT_RUNNING)
+        add(j, j->notes, NULL, text_fmt(j->a, "the release '%s' is rolling out", rollout.release),
+            "'stead update status' shows how far.");
+    for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++)
+        if (update_progress_of(j->a, r->machine).phase == UPDATE_ELSEWHERE)
+            add(j, j->notes, r->machine, "has booted a release that it does not keep",
+                "Type 'stead update status' there.");
+}
+
 /* The servers come first, so that no worker can push their problems off the screen. */
 static void judge_machines(struct judge *j)
 {
@@ -512,6 +530,7 @@ enum health status_judge(struct arena *a, const struct status_input *in, struct 
     judge_locks(&j);
     judge_backups(&j);
     judge_rotation(&j);
+    judge_rollout(&j);
     judge_machines(&j);
     /* During an alarm etcd refuses writes, but serves reads. */
     const enum health health = !j.quorum || !j.vault_serves ? HEALTH_DOWN

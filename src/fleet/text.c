@@ -78,6 +78,18 @@ const char *text_printable(struct arena *a, const char *s)
     return copy;
 }
 
+const char *text_ascii(struct arena *a, struct slice s, size_t max)
+{
+    const size_t n = MIN(s.n, max);
+    char *copy = arena_alloc(a, n + 1);
+
+    assert(copy);
+    for (size_t i = 0; i < n; i++)
+        copy[i] = (char)(s.p[i] >= ' ' && s.p[i] <= '~' ? s.p[i] : '?');
+    copy[n] = 0;
+    return copy;
+}
+
 struct json *text_object(struct arena *a, ...)
 {
     struct json *obj = json_obj(a);

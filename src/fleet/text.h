@@ -23,6 +23,8 @@ const char *text_sha256(struct arena *a, const char *s);
 const char *text_join(struct arena *a, const char *list, const char *separator, const char *item);
 /* Replaces the control characters of a text that another machine has sent by question marks. */
 const char *text_printable(struct arena *a, const char *s);
+/* Cuts a foreign text to max bytes, and replaces all but printable ASCII by question marks. */
+const char *text_ascii(struct arena *a, struct slice s, size_t max);
 /* Makes an object of strings from keys and values in turn, which end with NULL and are borrowed. */
 struct json *text_object(struct arena *a, ...) __attribute__((sentinel));
 

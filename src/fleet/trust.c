@@ -24,8 +24,7 @@ static int get_text(struct fleet *f, const char **ret, struct err *e)
     return r;
 }
 
-/* A fleet without a policy has an empty one, which requires nothing and lists no TPM. */
-static int load(struct fleet *f, struct tpm_policy *ret, struct err *e)
+int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e)
 {
     cleanup_pkey EVP_PKEY *key = NULL;
     const char *text = NULL;
@@ -107,7 +106,7 @@ int trust_decide(struct fleet *f, const struct claim *proven, bool invited, stru
 {
     const struct applicant who = {proven, invited, fleet_now_s()};
     struct tpm_policy policy;
-    int r = load(f, &policy, e);
+    int r = trust_read_policy(f, &policy, e);
 
     if (r < 0)
         return r;

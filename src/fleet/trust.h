@@ -11,6 +11,9 @@
 #include "fleet/attestation.h"
 #include "fleet/fleet.h"
 
+/* Reads and verifies the policy that f's settings name. A fleet without one has an empty policy,
+ * which requires nothing and lists no TPM. Returns what tpm_policy_read does, or etcd's failure. */
+int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e);
 /* Brings TPM_POLICY_FILE and TPM_POLICY_KEY_FILE up to date, if the fleet has a policy. */
 int trust_mirror(struct fleet *f, struct err *e);
 

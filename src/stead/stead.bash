@@ -20,7 +20,7 @@ _stead() {
         [[ $word =~ ^[a-z][a-z-]*$ ]] && command+=("$word")
     done
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
-    1:*) words='init join status doctor repair token leave remove unseal upgrade rotate-ca trust backup restore ready
+    1:*) words='init join status doctor repair token leave remove unseal upgrade rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
         announce --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
@@ -33,8 +33,9 @@ _stead() {
         local line=${COMP_WORDS[*]:1:COMP_CWORD}
         words=$(env COMP_LINE="$line" COMP_POINT=${#line} stead vault 2>/dev/null)
         ;;
-    2:trust:*) words='learn sign check apply machines' ;;
-    *:trust:*:-*) words=$(_stead_flags "$current" trust "${command[@]:0:1}") ;;
+    2:trust:*) words='learn admit sign check apply machines' ;;
+    2:update:*) words='build disk install keep start stop status' ;;
+    *:trust:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;
     *:etcdctl:*:-*) words=$(_stead_flags "$current" etcdctl "${command[@]:0:2}") ;;
     *:-*) words=$(_stead_flags "$current" "$tool") ;;
     *) words=$(_stead_commands "$tool" "${command[@]}") ;;

@@ -16,6 +16,7 @@ const struct tool fleet_commands[] = {
     {"upgrade", "restart the services of one machine after the other"},
     {"rotate-ca", "replace the certificate authority"},
     {"trust", "admit machines by their TPM and by what they have booted"},
+    {"update", "make releases of the operating system, and roll them out"},
     {"backup", "save the fleet's data in one verified file"},
     {"restore", "rebuild a fleet from such a file"},
     {"ready", "check that this machine is healthy, or that it may stop"},

@@ -1,0 +1,153 @@
+#include "fleet/admission.h"
+
+#define BIT(pcr) (1u << (pcr))
+/* The kernel extends it by its command line and initrd, in a way that differs between versions.
+ * The image has both, so the other two registers cover them. */
+#define PCR_KERNEL_INPUTS 9
+#define CHANGING_PCRS     (BIT(PCR_BOOT_PROGRAMS) | BIT(PCR_KERNEL_INPUTS) | BIT(PCR_KERNEL_IMAGE))
+/* These hold the order of the boot entries, and the partitions of the disk that was booted. */
+#define UNPREDICTABLE_PCRS (BIT(1) | BIT(5))
+
+static bool is_same(const uint8_t a[SHA256_BYTES], const uint8_t b[SHA256_BYTES])
+{
+    return memcmp(a, b, SHA256_BYTES) == 0;
+}
+
+static bool has_program(const struct tpm_release *entry, const uint8_t digest[SHA256_BYTES])
+{
+    for (size_t i = 0; i < entry->n_events; i++)
+        if (entry->events[i].pcr == PCR_BOOT_PROGRAMS && is_same(entry->events[i].digest, digest))
+            return true;
+    return false;
+}
+
+/* Whether nothing in the entry rules out the release. Without events, only PCR 11 can tell. */
+static bool describes(const struct tpm_release *entry, const struct release_measurements *m)
+{
+    const uint32_t mask = entry->pcrs.mask;
+
+    if (mask & BIT(PCR_KERNEL_IMAGE) && !is_same(entry->pcrs.value[PCR_KERNEL_IMAGE], m->pcr))
+        return false;
+    if (mask & BIT(PCR_BOOT_PROGRAMS) && entry->n_events)
+        return has_program(entry, m->image);
+    return mask & BIT(PCR_KERNEL_IMAGE) || !(mask & CHANGING_PCRS);
+}
+
+static bool has_ended(const struct tpm_release *entry, int64_t now_s)
+{
+    return entry->not_after_s && now_s > entry->not_after_s;
+}
+
+static bool has_successor(const struct tpm_policy *p, const struct tpm_release *last,
+                          const struct release_measurements *next, int64_t now_s)
+{
+    for (const struct tpm_release *entry = p->releases; entry < p->releases + p->n_releases;
+         entry++)
+        if (describes(entry, next) && !has_ended(entry, now_s) &&
+            !(tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~CHANGING_PCRS))
+            return true;
+    return false;
+}
+
+bool admission_covers(const struct tpm_policy *p, const char *name,
+                      const struct release_measurements *next, int64_t now_s)
+{
+    bool found = false;
+
+    for (size_t i = 0; i < p->n_releases; i++) {
+        if (strcmp(p->releases[i].name, name) != 0 || has_ended(&p->releases[i], now_s))
+            continue;
+        if (!has_successor(p, &p->releases[i], next, now_s))
+            return false;
+        found = true;
+    }
+    return found;
+}
+
+static void replay_programs(const struct tpm_release *entry, uint8_t out[SHA256_BYTES])
+{
+    memset(out, 0, SHA256_BYTES);
+    for (size_t i = 0; i < entry->n_events; i++)
+        if (entry->events[i].pcr == PCR_BOOT_PROGRAMS)
+            tpm_pcr_extend(out, entry->events[i].digest);
+}
+
+static int check_predictable(const struct tpm_release *entry, struct err *e)
+{
+    uint8_t replayed[SHA256_BYTES];
+
+    if (entry->pcrs.mask & UNPREDICTABLE_PCRS)
+        return err_say(e, ERR_CONFIG,
+                       "the entry '%s' has PCR 1 or 5, whose next values are unknown: delete it, "
+                       "and type 'stead trust learn' with other --pcrs",
+                       entry->name);
+    replay_programs(entry, replayed);
+    if (entry->pcrs.mask & BIT(PCR_BOOT_PROGRAMS) &&
+        !is_same(replayed, entry->pcrs.value[PCR_BOOT_PROGRAMS]))
+        return err_say(e, ERR_CONFIG,
+                       "the events of the entry '%s' do not give its PCR 4: delete it, and type "
+                       "'stead trust learn' where the firmware's event log can be read",
+                       entry->name);
+    return 0;
+}
+
+static struct tpm_release derive(struct arena *a, const struct tpm_release *entry,
+                                 const struct release *last, const struct release *next)
+{
+    struct tpm_release r = {next->name, .pcrs = entry->pcrs};
+
+    r.pcrs.mask &= ~BIT(PCR_KERNEL_INPUTS);
+    r.events = arena_alloc(a, (entry->n_events + next->n_events) * sizeof *r.events);
+    assert(r.events);
+    for (size_t i = 0; i < entry->n_events; i++) {
+        struct tpm_measurement event = entry->events[i];
+        if (event.pcr == PCR_BOOT_PROGRAMS && is_same(event.digest, last->measurements.image))
+            memcpy(event.digest, next->measurements.image, SHA256_BYTES);
+        else if (event.pcr == PCR_BOOT_PROGRAMS && is_same(event.digest, last->kernel))
+            memcpy(event.digest, next->kernel, SHA256_BYTES);
+        if (event.pcr != PCR_KERNEL_INPUTS && event.pcr != PCR_KERNEL_IMAGE)
+            r.events[r.n_events++] = event;
+    }
+    for (size_t i = 0; r.pcrs.mask & BIT(PCR_KERNEL_IMAGE) && i < next->n_events; i++)
+        r.events[r.n_events++] = next->events[i];
+    replay_programs(&r, r.pcrs.value[PCR_BOOT_PROGRAMS]);
+    memcpy(r.pcrs.value[PCR_KERNEL_IMAGE], next->measurements.pcr, SHA256_BYTES);
+    return r;
+}
+
+static bool is_listed(const struct tpm_release *entries, size_t n, const struct tpm_pcrs *pcrs)
+{
+    for (size_t i = 0; i < n; i++)
+        if (entries[i].pcrs.mask == pcrs->mask && !tpm_pcrs_differing(&entries[i].pcrs, pcrs))
+            return true;
+    return false;
+}
+
+int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
+                  const struct release *next, struct err *e)
+{
+    struct tpm_release *all = arena_alloc(a, (2 * p->n_releases + 1) * sizeof *all);
+    size_t n = p->n_releases, found = 0;
+
+    assert(all);
+    for (size_t i = 0; i < p->n_releases; i++)
+        all[i] = p->releases[i];
+    for (const struct tpm_release *entry = all; entry < all + p->n_releases; entry++) {
+        if (!(entry->pcrs.mask & CHANGING_PCRS) || !describes(entry, &last->measurements))
+            continue;
+        if (check_predictable(entry, e) < 0)
+            return ERR_CONFIG;
+        found++;
+        all[n] = derive(a, entry, last, next);
+        n += !is_listed(all, n, &all[n].pcrs);
+    }
+    if (!found)
+        return err_say(e, ERR_CONFIG,
+                       "no entry of the policy has PCR 4 or 11 of the release '%s': type 'stead "
+                       "trust learn' on a machine that runs it",
+                       last->name);
+    const size_t added = n - p->n_releases;
+    p->releases = all;
+    p->n_releases = n;
+    return (int)added;
+}

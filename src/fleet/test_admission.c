@@ -1,0 +1,146 @@
+#include "fleet/admission.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "fleet/fleet_limits.h"
+#include "fleet/release_testing.h"
+
+#define BIT(pcr) (1u << (pcr))
+#define USUAL    (BIT(0) | BIT(4) | BIT(7) | BIT(9) | BIT(11))
+
+static struct arena arena;
+
+static struct release named(const char *name)
+{
+    return release_for_test(&arena, name, NULL, NULL);
+}
+
+/* What `stead trust learn` finds on a model of machine that has booted the release. */
+static struct tpm_release boot(const char *model, const char *name, uint32_t mask)
+{
+    const struct {
+        unsigned pcr;
+        const char *text;
+    } log[] = {
+        {0, model},
+        {7, "keys"},
+        {4, "Calling EFI Application from Boot Option"},
+        {4, text_fmt(&arena, "image %s", name)},
+        {11, ".linux"},
+        {11, text_fmt(&arena, "section %s", name)},
+        {4, text_fmt(&arena, "kernel %s", name)},
+        {9, text_fmt(&arena, "initrd %s", name)},
+        {1, "boot order"},
+    };
+    struct tpm_release entry = {name, .pcrs.mask = mask};
+
+    entry.events = arena_alloc(&arena, ARRAY_LEN(log) * sizeof *entry.events);
+    for (size_t i = 0; i < ARRAY_LEN(log); i++) {
+        struct tpm_measurement event = {log[i].pcr, .description = ""};
+        sha256(slice_str(log[i].text), event.digest);
+        tpm_pcr_extend(entry.pcrs.value[event.pcr], event.digest);
+        if (mask & BIT(event.pcr))
+            entry.events[entry.n_events++] = event;
+    }
+    return entry;
+}
+
+static bool fits(const struct tpm_policy *p, const char *model, const char *name)
+{
+    const struct tpm_release booted = boot(model, name, TPM_POLICY_PCRS), *entry;
+
+    return tpm_policy_match(p, &booted.pcrs, 0, &entry, &(struct err){0}) == 0;
+}
+
+static void the_next_release_fits_before_it_has_booted(void **state)
+{
+    static const uint32_t masks[] = {USUAL, BIT(0) | BIT(4), BIT(0) | BIT(7) | BIT(11)};
+    const struct release one = named("1"), two = named("2"), three = named("3");
+
+    for (size_t i = 0; i < ARRAY_LEN(masks); i++) {
+        struct tpm_release entries[] = {boot("x", "1", masks[i]), boot("y", "1", masks[i]),
+                                        boot("z", "0", masks[i])};
+        struct tpm_policy p = {.releases = entries, .n_releases = ARRAY_LEN(entries)};
+        struct err e = {0};
+        assert_false(admission_covers(&p, "1", &two.measurements, 0));
+        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), 2);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), 0);
+        assert_true(fits(&p, "x", "2") && fits(&p, "y", "2") && fits(&p, "x", "1"));
+        assert_false(fits(&p, "z", "2") || fits(&p, "x", "3"));
+        assert_true(admission_covers(&p, "1", &two.measurements, 0));
+        assert_true(admission_covers(&p, "2", &one.measurements, 0));
+        assert_false(admission_covers(&p, "0", &two.measurements, 0));
+        assert_false(admission_covers(&p, "unknown", &two.measurements, 0));
+        /* An entry that was computed serves for the one after it. */
+        assert_int_equal(admission_add(&arena, &p, &two, &three, &e), 2);
+        assert_true(fits(&p, "y", "3"));
+    }
+}
+
+static void one_model_without_the_release_is_not_covered(void **state)
+{
+    struct tpm_release entries[] = {boot("x", "1", USUAL), boot("x", "2", USUAL),
+                                    boot("y", "1", USUAL)};
+    struct tpm_policy p = {.releases = entries, .n_releases = 2};
+    const struct release two = named("2");
+
+    assert_true(admission_covers(&p, "1", &two.measurements, 100));
+    entries[1].not_after_s = 99;
+    assert_false(admission_covers(&p, "1", &two.measurements, 100));
+    p.n_releases = 3;
+    assert_false(admission_covers(&p, "1", &two.measurements, 99));
+}
+
+static void a_policy_that_ignores_the_kernel_covers_every_release(void **state)
+{
+    struct tpm_release entry = boot("x", "1", BIT(0) | BIT(7));
+    const struct tpm_policy p = {.releases = &entry, .n_releases = 1};
+    const struct release two = named("2");
+
+    assert_true(admission_covers(&p, "1", &two.measurements, 0));
+}
+
+static void what_cannot_be_computed_is_refused(void **state)
+{
+    static const struct {
+        const char *learned;
+        uint32_t mask;
+        bool without_events;
+        const char *message;
+    } cases[] = {
+        {"0", USUAL, false, "no entry"},
+        {"1", BIT(0) | BIT(7), false, "no entry"},
+        {"1", USUAL | BIT(1), false, "PCR 1 or 5"},
+        {"1", USUAL, true, "do not give its PCR 4"},
+    };
+    const struct release one = named("1"), two = named("2");
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tpm_release entry = boot("x", cases[i].learned, cases[i].mask);
+        struct tpm_policy p = {.releases = &entry, .n_releases = 1};
+        struct err e = {0};
+        if (cases[i].without_events)
+            entry.n_events = 0;
+        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), ERR_CONFIG);
+        assert_non_null(strstr(e.msg, cases[i].message));
+        assert_int_equal(p.n_releases, 1);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_next_release_fits_before_it_has_booted),
+        cmocka_unit_test(one_model_without_the_release_is_not_covered),
+        cmocka_unit_test(a_policy_that_ignores_the_kernel_covers_every_release),
+        cmocka_unit_test(what_cannot_be_computed_is_refused),
+    };
+
+    arena_init(&arena, ARENA_MAX);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_deinit(&arena);
+    return failed;
+}
