@@ -4,6 +4,7 @@
 #include "fleet/kubernetes.h"
 #include "fleet/registry.h"
 #include "fleet/report.h"
+#include "fleet/updater.h"
 #include "fleet/vault.h"
 
 struct options {
@@ -61,14 +62,27 @@ static int check_to_stop(struct fleet *f, struct err *e)
     return own && quorum_check_stop(&members, own, e) < 0 ? err_wrap(e, ERR_UNHEALTHY, "vault") : r;
 }
 
+/* locksmithd keeps its lock throughout a trial, because that may end in another reboot. */
+static int check_no_trial(struct fleet *f, struct err *e)
+{
+    struct updater u;
+    const int r = updater_load(f, &updater_system, &u, e);
+
+    if (r == 0 && updater_phase(&u) == UPDATE_TRIAL)
+        return err_say(e, ERR_UNAVAILABLE, "the trial of the release '%s' has not ended",
+                       u.running.name);
+    return r == ERR_CONFIG ? 0 : r;
+}
+
 /* Each attempt is a task of its own, so that a long wait takes no memory. */
 static int attempt(struct fleet *unused, void *to_stop, struct err *e)
 {
     cleanup_fleet struct fleet f;
 
     fleet_init(&f);
-    const int r = fleet_load_member(&f, ROLE_WORKER, e);
-    return r ?: *(bool *)to_stop ? check_to_stop(&f, e) : report_check_self(&f, e);
+    int r = fleet_load_member(&f, ROLE_WORKER, e);
+    r = r ?: *(bool *)to_stop ? check_to_stop(&f, e) : report_check_self(&f, e);
+    return r ?: check_no_trial(&f, e);
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)

@@ -65,7 +65,12 @@ static int check_health(struct updater *u, struct err *e)
     /* A release that cuts the machine off from its fleet could never be replaced. */
     if (r == 0 && f->stage == STAGE_MEMBER)
         r = send_progress(f, &p, e) ?: report_check_self(f, e);
-    return r ?: unit_do(f, UNIT_START, "boot-complete.target", CHECK_WAIT_S, e);
+    if (r < 0)
+        return r;
+    r = unit_do(f, UNIT_START, "boot-complete.target", CHECK_WAIT_S, e);
+    return r < 0 ? err_say(e, r, "a unit that boot-complete.target requires %s",
+                           r == ERR_DEADLINE ? "has not finished" : "has failed")
+                 : 0;
 }
 
 static int judge_trial(const struct daemon *d, struct updater *u, struct err *e)

@@ -12,7 +12,7 @@
 #define VARIABLE(name)  "os/efivars/" name "-8be4df61-93ca-11d2-aa0d-00e098032b8c"
 #define PARTITION_BYTES ((size_t)256 * 1024)
 
-static const struct updater_paths paths = {"os", "state", "boot_id"};
+static const struct updater_paths paths = {"os", "state"};
 static struct fleet fleet;
 static struct updater u;
 static struct err e;
@@ -60,7 +60,7 @@ static enum update_phase load(void)
 static enum update_phase boot_slot(const char *slot)
 {
     put("os/slot", slice_str(text_fmt(&fleet.a, "%s\n", slot)));
-    put("boot_id", slice_str(fleet_random_hex(&fleet, 8)));
+    assert_int_equal(fleet_remove_file("os/armed", &e), 0);
     return load();
 }
 

@@ -5,30 +5,22 @@
 #include "fleet/release_source.h"
 
 #define FORMAT_VERSION 1
+#define ARMED_FILE     "armed"
 /* The initrd forces a reboot this long after the trial's time, in case the service cannot. The
  * service counts from its own start, and needs time for an orderly shutdown. */
 #define GUARD_MARGIN_S 300
 
-const struct updater_paths updater_system = {UPDATER_OS_DIR, "/var/lib/stead-update",
-                                             "/proc/sys/kernel/random/boot_id"};
+const struct updater_paths updater_system = {UPDATER_OS_DIR, "/var/lib/stead-update"};
 
 static const char *path_in(const struct updater *u, const char *dir, const char *name)
 {
     return text_fmt(&u->f->a, "%s/%s", dir, name);
 }
 
-static bool parse_slot(const char *name, enum slot *ret)
+static bool parse_slot(struct slice name, enum slot *ret)
 {
-    *ret = strcmp(name, slot_names[SLOT_A]) == 0 ? SLOT_A : SLOT_B;
-    return strcmp(name, slot_names[*ret]) == 0;
-}
-
-static int read_line(struct fleet *f, const char *path, const char **ret, struct err *e)
-{
-    const int r = fleet_read_file(f, path, ret, e);
-
-    *ret = text_copy(&f->a, slice_trim(slice_str(*ret), "\n"));
-    return r;
+    *ret = slice_eq_str(name, slot_names[SLOT_A]) ? SLOT_A : SLOT_B;
+    return slice_eq_str(name, slot_names[*ret]);
 }
 
 static int read_state(struct updater *u, struct err *e)
@@ -47,10 +39,9 @@ static int read_state(struct updater *u, struct err *e)
     u->stored = p.phase;
     u->rollout = p.rollout;
     u->reason = p.reason;
-    u->armed_in_boot = text_member(a, obj, "boot_id");
     u->trial_s = json_get_i64(obj, "trial_s", -1);
     if (json_get_i64(obj, "version", 0) != FORMAT_VERSION || u->trial_s < 0 ||
-        u->trial_s > TRIAL_MAX_S || !parse_slot(text_member(a, obj, "kept"), &u->kept) ||
+        u->trial_s > TRIAL_MAX_S || !parse_slot(json_get_str(obj, "kept"), &u->kept) ||
         (p.phase != UPDATE_IDLE && p.phase != UPDATE_STAGED && p.phase != UPDATE_ARMED))
         return err_say(e, ERR_MALFORMED, "%s is damaged, or needs a newer release of stead", path);
     return 0;
@@ -61,18 +52,19 @@ int updater_load(struct fleet *f, const struct updater_paths *paths, struct upda
 {
     const char *slot;
 
-    *ret = (struct updater){
-        f, paths, .stored = UPDATE_IDLE, .rollout = "", .reason = "", .armed_in_boot = ""};
+    *ret = (struct updater){f, paths, .stored = UPDATE_IDLE, .rollout = "", .reason = ""};
     const char *path = path_in(ret, paths->os_dir, "slot");
-    int r = read_line(f, path, &slot, e);
+    int r = fleet_read_file(f, path, &slot, e);
     if (r == -ENOENT)
         return err_say(e, ERR_CONFIG,
                        "this machine has not booted a release of 'stead update build', so its "
                        "package manager updates it");
-    if (r == 0 && !parse_slot(slot, &ret->booted))
+    if (r == 0 && !parse_slot(slice_trim(slice_str(slot), "\n"), &ret->booted))
         return err_say(e, ERR_MALFORMED, "%s names no slot", path);
     ret->kept = ret->booted;
-    r = r ?: read_line(f, paths->boot_id, &ret->this_boot, e) ?: read_state(ret, e);
+    r = r ?: read_state(ret, e);
+    /* It is looked for after the state, as it is made before it. */
+    ret->armed_in_this_boot = access(path_in(ret, paths->os_dir, ARMED_FILE), F_OK) == 0;
     return r ?: slot_read(f, paths->os_dir, ret->booted, &ret->running, e);
 }
 
@@ -80,7 +72,7 @@ enum update_phase updater_phase(const struct updater *u)
 {
     if (u->booted != u->kept)
         return u->stored == UPDATE_ARMED ? UPDATE_TRIAL : UPDATE_ELSEWHERE;
-    if (u->stored == UPDATE_ARMED && strcmp(u->armed_in_boot, u->this_boot) != 0)
+    if (u->stored == UPDATE_ARMED && !u->armed_in_this_boot)
         return UPDATE_FAILED;
     return u->stored;
 }
@@ -110,7 +102,7 @@ static int write_state(const struct updater *u, struct err *e)
     struct arena *a = &u->f->a;
     struct json *obj =
         text_object(a, "kept", slot_names[u->kept], "phase", update_phase_names[u->stored],
-                    "rollout", u->rollout, "reason", u->reason, "boot_id", u->armed_in_boot, NULL);
+                    "rollout", u->rollout, "reason", u->reason, NULL);
 
     json_set_cstr(obj, "trial_s", json_i64(a, u->trial_s));
     json_set_cstr(obj, "version", json_i64(a, FORMAT_VERSION));
@@ -143,7 +135,7 @@ static int settle(struct updater *u, enum update_phase phase, struct err *e)
 {
     assert(phase != UPDATE_ARMED);
     u->stored = phase;
-    u->reason = u->armed_in_boot = "";
+    u->reason = "";
     return sync_firmware(u, e) ?: write_state(u, e) ?: sync_guard(u, e);
 }
 
@@ -177,9 +169,10 @@ int updater_arm(struct updater *u, int64_t trial_s, struct err *e)
 {
     assert(updater_phase(u) == UPDATE_STAGED && trial_s > 0 && trial_s <= TRIAL_MAX_S);
     u->stored = UPDATE_ARMED;
-    u->armed_in_boot = u->this_boot;
+    u->armed_in_this_boot = true;
     u->trial_s = trial_s;
-    const int r = write_state(u, e) ?: updater_sync(u, e);
+    int r = fleet_write_file(u->f, path_in(u, u->paths->os_dir, ARMED_FILE), "", 0600, NULL, e);
+    r = r ?: write_state(u, e) ?: updater_sync(u, e);
     /* Otherwise the machine would seem ready for a trial that the next boot does not make. */
     if (r < 0)
         (void)settle(u, UPDATE_STAGED, &(struct err){0});

@@ -20,7 +20,8 @@
 #define UPDATER_KEY_NAME     "key.pem"
 
 struct updater_paths {
-    const char *os_dir, *state_dir, *boot_id;
+    const char *os_dir; /* Each boot makes it anew. */
+    const char *state_dir;
 };
 extern const struct updater_paths updater_system;
 
@@ -33,7 +34,7 @@ struct updater {
     enum update_phase stored;
     const char *rollout; /* The id of the roll-out that has staged the other slot, or "". */
     const char *reason;  /* Why the trial was given up, or "". */
-    const char *armed_in_boot, *this_boot;
+    bool armed_in_this_boot;
     int64_t trial_s;
 };
 

@@ -59,17 +59,16 @@ def test_a_rollout_needs_machines_with_a_release_and_a_source_that_all_may_know(
 
 
 def test_the_first_machine_that_falls_back_stops_the_rollout(site):
-    a, others = site.a, site.machines[1:]
-    boots = [m.boot_id() for m in others]
-    a.sh("stead update start --trial-time 5s /srv/sick")
+    boots = {m.name: m.boot_id() for m in site.machines}
+    site.a.sh("stead update start --trial-time 5s /srv/sick")
     seen = wait_for(site.b, lambda seen: seen.get("rollout", {}).get("state") == "stopped")
-    assert seen["rollout"]["reason"].startswith("a has fallen back: ")
-    assert phases(seen)["a"] == ("1", "failed")
-    wait_ready(a)
-    assert "the roll-out of 'sick' has stopped: a has fallen back" in site.b.run("stead", "status", status=1).stdout
+    first, _, reason = seen["rollout"]["reason"].partition(" has fallen back: ")
+    assert reason and first in "abc" and phases(seen)[first] == ("1", "failed")
+    wait_ready(*site.machines)
+    assert f"the roll-out of 'sick' has stopped: {first} has fallen back" in site.b.run("stead", "status", status=1).stdout
     site.b.sh("stead update stop")
     assert "roll-out" not in site.b.run("stead", "status", status=None).stdout
-    assert [m.boot_id() for m in others] == boots
+    assert [m.name for m in site.machines if m.boot_id() != boots[m.name]] == [first]
     site.b.until("stead locksmithctl status | grep -x 'Available: 1'")
 
 
@@ -88,12 +87,16 @@ def test_a_release_goes_round_servers_first_and_waits_for_a_machine_that_cannot_
 
 
 def test_a_stop_withdraws_the_trial_of_a_machine_that_waits_for_its_reboot(site):
-    a = site.a
-    a.sh("systemctl stop stead-locksmithd; stead update start /srv/1")
-    wait_for(a, lambda seen: seen["self"]["phase"] == "armed")
-    a.sh("stead update stop")
-    wait_for(a, lambda seen: seen["self"]["phase"] == "staged")
-    a.sh("! ls /run/stead-os/efivars/BootNext-* && rm /run/reboot-required && systemctl start stead-locksmithd")
+    for m in site.machines:
+        m.sh("systemctl stop stead-locksmithd")
+    site.a.sh("stead update start /srv/1")
+    seen = wait_for(site.a, lambda seen: ("2", "armed") in phases(seen).values())
+    first = getattr(site, seen["rollout"]["turns"][0])
+    first.sh("ls /run/stead-os/efivars/BootNext-* /run/reboot-required; stead update stop")
+    wait_for(first, lambda seen: seen["self"]["phase"] == "staged")
+    first.sh("! ls /run/stead-os/efivars/BootNext-*")
+    for m in site.machines:
+        m.sh("rm -f /run/reboot-required; systemctl start stead-locksmithd")
 
 
 def test_a_release_that_the_policy_lacks_is_not_started(site):
