@@ -49,19 +49,24 @@ static bool has_successor(const struct tpm_policy *p, const struct tpm_release *
     return false;
 }
 
-bool admission_covers(const struct tpm_policy *p, const char *name,
-                      const struct release_measurements *next, int64_t now_s)
+int admission_check(const struct tpm_policy *p, const char *name,
+                    const struct release_measurements *next, int64_t now_s)
 {
-    bool found = false;
+    const struct tpm_release *const end = p->releases + p->n_releases;
+    bool current = false;
+    int r = ERR_NOT_FOUND;
 
-    for (size_t i = 0; i < p->n_releases; i++) {
-        if (strcmp(p->releases[i].name, name) != 0 || has_ended(&p->releases[i], now_s))
+    for (const struct tpm_release *entry = p->releases; entry < end; entry++)
+        current |= strcmp(entry->name, name) == 0 && !has_ended(entry, now_s);
+    /* When the whole release has ended, its entries still say which models there are. */
+    for (const struct tpm_release *entry = p->releases; entry < end; entry++) {
+        if (strcmp(entry->name, name) != 0 || (current && has_ended(entry, now_s)))
             continue;
-        if (!has_successor(p, &p->releases[i], next, now_s))
-            return false;
-        found = true;
+        if (!has_successor(p, entry, next, now_s))
+            return ERR_PERMISSION_DENIED;
+        r = 0;
     }
-    return found;
+    return r;
 }
 
 static void replay_programs(const struct tpm_release *entry, uint8_t out[SHA256_BYTES])
@@ -115,19 +120,26 @@ static struct tpm_release derive(struct arena *a, const struct tpm_release *entr
     return r;
 }
 
-static bool is_listed(const struct tpm_release *entries, size_t n, const struct tpm_pcrs *pcrs)
+static const struct tpm_release *find(const struct tpm_release *entries, size_t n,
+                                      const struct tpm_pcrs *pcrs)
 {
     for (size_t i = 0; i < n; i++)
         if (entries[i].pcrs.mask == pcrs->mask && !tpm_pcrs_differing(&entries[i].pcrs, pcrs))
-            return true;
-    return false;
+            return &entries[i];
+    return NULL;
+}
+
+static int refuse_ended(const char *name, struct err *e)
+{
+    return err_say(e, ERR_CONFIG, "the policy's release '%s' has ended: change its not_after",
+                   name);
 }
 
 int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
-                  const struct release *next, struct err *e)
+                  const struct release *next, int64_t now_s, struct err *e)
 {
     struct tpm_release *all = arena_alloc(a, (2 * p->n_releases + 1) * sizeof *all);
-    size_t n = p->n_releases, found = 0;
+    size_t n = p->n_releases, found = 0, ended = 0;
 
     assert(all);
     for (size_t i = 0; i < p->n_releases; i++)
@@ -135,12 +147,22 @@ int admission_add(struct arena *a, struct tpm_policy *p, const struct release *l
     for (const struct tpm_release *entry = all; entry < all + p->n_releases; entry++) {
         if (!(entry->pcrs.mask & CHANGING_PCRS) || !describes(entry, &last->measurements))
             continue;
+        /* It may have been ended because of its firmware, which must not come back. */
+        if (has_ended(entry, now_s)) {
+            ended++;
+            continue;
+        }
         if (check_predictable(entry, e) < 0)
             return ERR_CONFIG;
         found++;
         all[n] = derive(a, entry, last, next);
-        n += !is_listed(all, n, &all[n].pcrs);
+        const struct tpm_release *listed = find(all, n, &all[n].pcrs);
+        if (listed && has_ended(listed, now_s))
+            return refuse_ended(listed->name, e);
+        n += !listed;
     }
+    if (!found && ended)
+        return refuse_ended(last->name, e);
     if (!found)
         return err_say(e, ERR_CONFIG,
                        "no entry of the policy has PCR 4 or 11 of the release '%s': type 'stead "

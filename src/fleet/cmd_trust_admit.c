@@ -34,7 +34,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     r = r ?: read_release(f, o->from, &last, e) ?: read_release(f, args[1], &next, e);
     if (r != 0)
         return r;
-    const int added = admission_add(&f->a, &policy, &last, &next, e);
+    const int added = admission_add(&f->a, &policy, &last, &next, fleet_now_s(), e);
     r = added > 0 ? policy_file_write(f, args[0], &policy, e) : added;
     if (r < 0)
         return r;

@@ -34,10 +34,15 @@ const struct command command_update_build = {"update build", .program = "stead-r
 const struct command command_update_disk = {"update disk", .program = "stead-release"};
 
 struct install_options {
+    char *release;
     uint64_t trial_ns;
 };
 
-static const struct opt install_table[] = {OPT_TRIAL_TIME(struct install_options), OPT_END};
+static const struct opt install_table[] = {
+    OPT_RELEASE(struct install_options),
+    OPT_TRIAL_TIME(struct install_options),
+    OPT_END,
+};
 
 /* The service would replace the release by that of the roll-out. */
 static int check_no_rollout(struct fleet *f, struct err *e)
@@ -66,6 +71,7 @@ static int run_install(struct fleet *f, const void *options, char **args, struct
     cleanup_close int lock = fleet_lock(UPDATER_LOCK, UPDATER_LOCK_WAIT_MS, e);
     r = lock < 0 ? lock : updater_load(f, &updater_system, &u, e);
     r = r ?: updater_fetch_manifest(&u, args[0], &release, e);
+    r = r ?: release_source_check_name(args[0], o->release, &release, e);
     if (r != 0)
         return r;
     if (u.booted == u.kept && strcmp(release.digest, u.running.digest) == 0) {
@@ -74,7 +80,7 @@ static int run_install(struct fleet *f, const void *options, char **args, struct
             printf("This machine runs '%s' already, and its next boot will too.\n", release.name);
         return r;
     }
-    r = updater_stage(&u, args[0], &release, "", e)
+    r = updater_stage(&u, &(struct release_source){args[0]}, &release, "", e)
             ?: updater_arm(&u, (int64_t)(o->trial_ns / NS_PER_S), e);
     if (r == 0)
         printf("Slot %s has the release '%s'. The next boot tries it, and falls back to '%s' "
@@ -101,11 +107,13 @@ static int run_keep(struct fleet *f, const void *options, char **args, struct er
 {
     cleanup_close int lock = fleet_lock(UPDATER_LOCK, UPDATER_LOCK_WAIT_MS, e);
     struct updater u;
-    int r = lock < 0 ? lock : updater_load(f, &updater_system, &u, e);
 
-    if (r != 0)
+    if (lock < 0)
+        return lock;
+    int r = updater_load(f, &updater_system, &u, e);
+    if (r != 0 && r != ERR_FORMAT)
         return r;
-    const bool kept = u.booted == u.kept;
+    const bool kept = r == 0 && u.booted == u.kept;
     r = kept ? 0 : updater_keep(&u, e);
     if (r == 0)
         printf("The release '%s' is kept%s.\n", u.running.name, kept ? " already" : "");

@@ -21,11 +21,19 @@
 /* A fetch that has failed is repeated after this time, which doubles up to the limit. */
 #define FETCH_PAUSE_MIN_NS (5 * NS_PER_S)
 #define FETCH_PAUSE_MAX_NS (600 * NS_PER_S)
-#define REBOOT_SENTINEL    "/run/reboot-required"
+/* Each try may wear the firmware's flash memory. */
+#define FIRMWARE_PAUSE_NS (600 * NS_PER_S)
+#define REBOOT_SENTINEL   "/run/reboot-required"
+
+struct retry {
+    uint64_t next_ns;
+    struct err failure;
+};
 
 struct daemon {
     uint64_t start_ns;
-    bool synced; /* The firmware has been brought in line since the start. */
+    struct retry sync; /* Its time is UINT64_MAX once the firmware has been brought in line. */
+    struct retry arming;
     struct {
         char rollout[64];
         uint64_t next_ns, pause_ns;
@@ -89,17 +97,31 @@ static int judge_trial(const struct daemon *d, struct updater *u, struct err *e)
                  LOG_STR("release", u->running.name));
         return 0;
     }
-    if (clock_mono_ns(&clock_system) - d->start_ns < (uint64_t)u->trial_s * NS_PER_S)
+    /* A release that cannot be kept, as on a full disk, falls back at once. */
+    if (!healthy && clock_mono_ns(&clock_system) - d->start_ns < (uint64_t)u->trial_s * NS_PER_S)
         return err_say(e, ERR_UNAVAILABLE, "the trial has not passed yet: %s", why.msg);
     log_error("update", "the trial has failed, so the machine falls back",
               LOG_STR("release", u->running.name), LOG_STR("error", why.msg));
     r = updater_load(u->f, u->paths, u, e);
     if (r < 0 || updater_phase(u) != UPDATE_TRIAL)
         return r;
-    /* The kept slot has been the first since before the trial, so a failure here changes nothing.
+    /* Firmware that refuses changes still has the order from before the trial.
      */
     (void)updater_give_up(u, why.msg, e);
     return unit_queue(u->f, UNIT_START, "reboot.target", e);
+}
+
+static int check_wanted(const void *id, struct err *e)
+{
+    cleanup_fleet struct fleet f;
+    struct rollout now = {.id = ""};
+
+    fleet_init(&f);
+    const int r =
+        fleet_load_member(&f, ROLE_WORKER, e) ?: rollout_read(&f.a, &f.roster.settings, &now, e);
+    if (r == 0 && (now.state != ROLLOUT_RUNNING || strcmp(now.id, id) != 0))
+        return err_say(e, ERR_CANCELED, "the roll-out has been stopped");
+    return r;
 }
 
 static int stage(struct updater *u, const struct rollout *r, struct err *e)
@@ -110,7 +132,9 @@ static int stage(struct updater *u, const struct rollout *r, struct err *e)
     if (result == 0 && strcmp(release.digest, r->digest) != 0)
         return err_say(e, ERR_CONFIG,
                        "the source has another release than at 'stead update start'");
-    return result ?: updater_stage(u, r->source, &release, r->id, e);
+    return result
+               ?: updater_stage(u, &(struct release_source){r->source, check_wanted, r->id},
+                                &release, r->id, e);
 }
 
 static int fetch(struct daemon *d, struct updater *u, const struct rollout *r, struct err *e)
@@ -135,6 +159,16 @@ static int fetch(struct daemon *d, struct updater *u, const struct rollout *r, s
     return ERR_UNAVAILABLE;
 }
 
+static int arm(struct daemon *d, struct updater *u, const struct rollout *r, struct err *e)
+{
+    if (clock_mono_ns(&clock_system) < d->arming.next_ns)
+        return err_say(e, d->arming.failure.code, "%s", d->arming.failure.msg);
+    const int result = updater_arm(u, r->trial_s, e);
+    if (result < 0)
+        d->arming = (struct retry){clock_mono_ns(&clock_system) + FIRMWARE_PAUSE_NS, *e};
+    return result;
+}
+
 static int follow_rollout(struct daemon *d, struct updater *u, struct err *e)
 {
     struct fleet *f = u->f;
@@ -150,14 +184,16 @@ static int follow_rollout(struct daemon *d, struct updater *u, struct err *e)
     if (p.phase == UPDATE_ARMED && *u->rollout && !turn)
         r = updater_disarm(u, e);
     else if (p.phase == UPDATE_STAGED && turn)
-        r = updater_arm(u, rollout.trial_s, e);
-    else if (rollout.state == ROLLOUT_RUNNING && !ours && !rollout_has_reached(&rollout, &p) &&
-             p.phase != UPDATE_ARMED && p.phase != UPDATE_ELSEWHERE)
+        r = arm(d, u, &rollout, e);
+    else if (rollout.state == ROLLOUT_RUNNING && !ours &&
+             rollout_concerns(&rollout, &f->self, &p) && p.phase != UPDATE_ARMED &&
+             p.phase != UPDATE_ELSEWHERE)
         return fetch(d, u, &rollout, e);
     if (r == 0 && turn && updater_phase(u) == UPDATE_ARMED && access(REBOOT_SENTINEL, F_OK) < 0) {
         log_info("update", "asking locksmithd for the reboot", LOG_STR("release", rollout.release));
-        r = fleet_write_file(f, REBOOT_SENTINEL, "*** System restart required ***\n", 0644, NULL,
-                             e);
+        r = updater_sync(u, e)
+                ?: fleet_write_file(f, REBOOT_SENTINEL, "*** System restart required ***\n", 0644,
+                                    NULL, e);
     }
     if (r < 0) {
         p.reason = text_fmt(&f->a, "%s", e->msg);
@@ -172,14 +208,16 @@ static int run_round(struct daemon *d, struct err *e)
 {
     cleanup_fleet struct fleet f;
     cleanup_close int lock = fleet_lock(UPDATER_LOCK, UPDATER_LOCK_WAIT_MS, e);
-    struct err unsynced = {0};
     struct updater u;
 
     fleet_init(&f);
     int r = lock < 0 ? lock : updater_load(&f, &updater_system, &u, e);
     if (r != 0)
         return r;
-    d->synced = d->synced || updater_sync(&u, &unsynced) == 0;
+    if (clock_mono_ns(&clock_system) >= d->sync.next_ns)
+        d->sync.next_ns = updater_sync(&u, &d->sync.failure) < 0
+                              ? clock_mono_ns(&clock_system) + FIRMWARE_PAUSE_NS
+                              : UINT64_MAX;
     if (updater_phase(&u) == UPDATE_TRIAL) {
         close(take_fd(&lock));
         return judge_trial(d, &u, e);
@@ -187,7 +225,11 @@ static int run_round(struct daemon *d, struct err *e)
     r = fleet_load(&f, e);
     if (r == 0 && f.stage == STAGE_MEMBER)
         r = follow_rollout(d, &u, e);
-    return r == 0 && !d->synced ? err_say(e, unsynced.code, "%s", unsynced.msg) : r;
+    else if (r == 0 && updater_phase(&u) == UPDATE_ARMED && *u.rollout)
+        r = updater_disarm(&u, e);
+    if (r == 0 && d->sync.next_ns != UINT64_MAX)
+        return err_say(e, d->sync.failure.code, "%s", d->sync.failure.msg);
+    return r;
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)

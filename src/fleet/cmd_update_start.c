@@ -9,6 +9,7 @@
 #define WAIT_S 30 /* An election of etcd passes within this time. */
 
 struct options {
+    char *release, **skip;
     int64_t parallel;
     uint64_t trial_ns;
     bool dry_run;
@@ -17,6 +18,8 @@ struct options {
 /* clang-format off */
 static const struct opt table[] = {
     OPT_I64("parallel", struct options, parallel, .def = "1", .min = 1, .max = ROLLOUT_PARALLEL_MAX, .help = "workers that may have the turn at once; locksmith's semaphore limits their reboots too"),
+    OPT_LIST("skip", struct options, skip, .arg = "NAME,...", .help = "machines to leave alone"),
+    OPT_RELEASE(struct options),
     OPT_TRIAL_TIME(struct options),
     OPT_DRY_RUN(struct options),
     OPT_END,
@@ -25,7 +28,7 @@ static const struct opt table[] = {
 
 struct start {
     struct rollout rollout;
-    bool dry_run;
+    const struct options *options;
     size_t to_update, servers_to_update, unsupported;
 };
 
@@ -45,6 +48,30 @@ static int check_source(struct fleet *f, const char *source, struct err *e)
     return 0;
 }
 
+/* A trial of another roll-out has no turn in this one, so its failure would stop nothing. */
+static int check_at_rest(const struct machine *m, const struct update_progress *p, struct err *e)
+{
+    if (p->phase != UPDATE_ARMED && p->phase != UPDATE_TRIAL && p->phase != UPDATE_ELSEWHERE)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "the phase of %s is '%s', which 'stead update status' there explains: wait for "
+                   "its end, or give --skip %s",
+                   m->name, update_phase_names[p->phase], m->name);
+}
+
+static int read_skip(struct fleet *f, struct start *s, struct err *e)
+{
+    s->rollout.skip = "";
+    for (char *const *name = s->options->skip; name && *name; name++) {
+        if (!roster_find_name(&f->roster, *name))
+            return err_say(e, ERR_USAGE, "--skip: the fleet has no machine %s", *name);
+        s->rollout.skip = text_join(&f->a, s->rollout.skip, ",", *name);
+        if (strlen(s->rollout.skip) > ROLLOUT_SKIP_MAX)
+            return err_say(e, ERR_USAGE, "--skip has at most %d characters", ROLLOUT_SKIP_MAX);
+    }
+    return 0;
+}
+
 static int check_machines(struct fleet *f, struct start *s, struct err *e)
 {
     struct tpm_policy *policy = NULL;
@@ -53,9 +80,10 @@ static int check_machines(struct fleet *f, struct start *s, struct err *e)
     roster_each (m, &f->roster) {
         const struct update_progress p = update_progress_of(&f->a, m);
         s->unsupported += p.phase == UPDATE_UNSUPPORTED;
-        if (m->removing || p.phase == UPDATE_UNSUPPORTED || rollout_has_reached(&s->rollout, &p))
+        if (!rollout_concerns(&s->rollout, m, &p))
             continue;
-        const int r = rollout_check_admitted(f, &s->rollout, m, &policy, e);
+        const int r =
+            check_at_rest(m, &p, e) ?: rollout_check_admitted(f, &s->rollout, m, &policy, e);
         if (r < 0)
             return r;
         s->to_update++;
@@ -86,9 +114,10 @@ static int store_start(struct fleet *f, void *ctx, struct err *e)
         return err_say(e, ERR_CONFIG,
                        "this fleet has no locksmith for the reboots: type 'stead update install' "
                        "on one machine after the other");
-    r = check_machines(f, s, e);
-    if (r < 0 || s->dry_run || !s->to_update)
+    r = read_skip(f, s, e) ?: check_machines(f, s, e);
+    if (r < 0 || s->options->dry_run)
         return r;
+    s->rollout.state = s->to_update ? ROLLOUT_RUNNING : ROLLOUT_DONE;
     rollout_write(&f->a, &s->rollout, &settings);
     return registry_put_settings(f, &settings, e);
 }
@@ -97,7 +126,7 @@ static void print_start(const struct fleet *f, const struct start *s)
 {
     if (!s->to_update)
         printf("No machine needs the release '%s'.\n", s->rollout.release);
-    else if (s->dry_run)
+    else if (s->options->dry_run)
         printf("The release '%s' would go to %zu of %zu machines.\n", s->rollout.release,
                s->to_update, f->roster.n);
     else
@@ -124,12 +153,13 @@ static int run_start(struct fleet *f, const void *options, char **args, struct e
     r = r
             ?: release_source_manifest(f, args[0], access(key_file, F_OK) == 0 ? key_file : NULL,
                                        &release, e);
+    r = r ?: release_source_check_name(args[0], o->release, &release, e);
     if (r != 0)
         return r;
     struct start s = {{ROLLOUT_RUNNING, fleet_random_hex(f, 8), args[0], release.name,
                        release.digest, release.measurements, o->parallel,
                        (int64_t)(o->trial_ns / NS_PER_S), .reason = ""},
-                      o->dry_run};
+                      o};
     r = fleet_retry(f, WAIT_S, store_start, &s, e);
     if (r == 0)
         print_start(f, &s);

@@ -26,6 +26,9 @@ struct command {
 #define COMMAND_OPTIONS(table, type) .options = (table), .options_size = sizeof(type)
 #define OPT_DRY_RUN(type)                                                                          \
     OPT_BOOL("dry-run", type, dry_run, .help = "say what would change, and change nothing")
+#define OPT_RELEASE(type)                                                                          \
+    OPT_STR("release", type, release, .arg = "NAME",                                               \
+            .help = "the name that the release must have (default: the last part of a URL)")
 #define OPT_TRIAL_TIME(type)                                                                       \
     OPT_DURATION("trial-time", type, trial_ns, .def = "10m", .min = NS_PER_S,                      \
                  .max = TRIAL_MAX_S * NS_PER_S,                                                    \

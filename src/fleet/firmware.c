@@ -15,6 +15,7 @@
 #define GUID_BYTES   16
 /* In an EFI_LOAD_OPTION, the attributes and the length of the device path come first. */
 #define DESCRIPTION_OFFSET 6
+#define LOAD_OPTION_ACTIVE 1u
 
 #if defined(__aarch64__)
 #define BOOT_PROGRAM "\\EFI\\BOOT\\BOOTAA64.EFI"
@@ -63,7 +64,7 @@ static int set(const struct firmware *fw, const char *name, struct slice value, 
     const size_t n = ATTRIBUTES.n + value.n;
     struct slice old;
     struct stat st;
-    const int r = get(fw, name, &old, e);
+    int r = get(fw, name, &old, e);
 
     if (r < 0 || slice_eq(old, value))
         return r;
@@ -76,8 +77,11 @@ static int set(const struct firmware *fw, const char *name, struct slice value, 
     errno = fd < 0 ? errno : EIO;
     if (fd < 0 || write(fd, file, n) != (ssize_t)n || fstat(fd, &st) < 0 ||
         ((size_t)st.st_size > n && ftruncate(fd, (off_t)n) < 0))
-        return err_set(e, -errno, "set the firmware's variable %s", name);
-    return 0;
+        r = err_set(e, -errno, "set the firmware's variable %s", name);
+    /* A new variable that the firmware has refused stays as an empty file. */
+    if (r < 0 && fd >= 0 && !old.n)
+        (void)unlink(path_of(fw, name));
+    return r;
 }
 
 static struct slice put(struct entry *entry, const void *p, size_t n)
@@ -138,7 +142,7 @@ static int make_entry(const struct firmware *fw, enum slot slot, struct entry *r
     }
     if (!parse_guid(text, guid))
         return err_say(e, ERR_MALFORMED, "%s does not describe a partition", path);
-    put_number(ret, 1, 4); /* LOAD_OPTION_ACTIVE */
+    put_number(ret, LOAD_OPTION_ACTIVE, 4);
     put_number(ret, drive_bytes + file_bytes + end_bytes, 2);
     ret->description = put_utf16(ret, text_fmt(&fw->f->a, "stead %s", slot_names[slot]));
     put(ret, "\4\1", 2); /* A hard drive, section 10.3.5.1. */
@@ -200,7 +204,9 @@ static int ensure_entry(const struct firmware *fw, enum slot slot, uint16_t *ret
         if (taken[i] && get(fw, entry_name(fw, i), &option, NULL) == 0 &&
             is_entry(option, &entry)) {
             *ret = (uint16_t)i;
-            return 0;
+            return option.p[0] & LOAD_OPTION_ACTIVE
+                       ? 0
+                       : set(fw, entry_name(fw, i), slice_of(entry.option, entry.n), e);
         }
     }
     while (number < ENTRIES && taken[number])
@@ -226,18 +232,21 @@ static int put_first(const struct firmware *fw, const uint16_t first[SLOTS], str
     return r ?: set(fw, "BootOrder", slice_of(order, n * sizeof *order), e);
 }
 
-int firmware_choose(struct fleet *f, const char *dir, enum slot kept, bool try_other, struct err *e)
+int firmware_choose(struct fleet *f, const char *dir, enum slot kept, enum slot next, struct err *e)
 {
     const struct firmware fw = {f, dir};
     uint16_t numbers[SLOTS] = {0};
-    const struct slice other = slice_of(&numbers[1], sizeof numbers[1]);
-    struct slice next = SLICE_EMPTY;
-    int r = ensure_entry(&fw, kept, &numbers[0], e)
-                ?: ensure_entry(&fw, slot_other(kept), &numbers[1], e);
+    struct slice old = SLICE_EMPTY;
+    int r = 0;
 
-    r = r ?: put_first(&fw, numbers, e);
-    if (r == 0 && try_other)
-        return set(&fw, "BootNext", other, e);
-    r = r ?: get(&fw, "BootNext", &next, e);
-    return r == 0 && slice_eq(next, other) ? fleet_remove_file(path_of(&fw, "BootNext"), e) : r;
+    for (enum slot slot = 0; r == 0 && slot < SLOTS; slot++)
+        r = ensure_entry(&fw, slot, &numbers[slot], e);
+    r = r ?: put_first(&fw, (uint16_t[]){numbers[kept], numbers[slot_other(kept)]}, e);
+    if (r == 0 && next != NO_SLOT)
+        return set(&fw, "BootNext", slice_of(&numbers[next], sizeof *numbers), e);
+    r = r ?: get(&fw, "BootNext", &old, e);
+    for (enum slot slot = 0; r == 0 && slot < SLOTS; slot++)
+        if (slice_eq(old, slice_of(&numbers[slot], sizeof *numbers)))
+            r = fleet_remove_file(path_of(&fw, "BootNext"), e);
+    return r;
 }

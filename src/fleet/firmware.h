@@ -10,11 +10,13 @@
 
 #include "fleet/slot.h"
 
+#define NO_SLOT SLOTS
+
 /* Gives each slot a boot entry, and puts them first in BootOrder, the kept one before the other.
- * With try_other, the next boot starts the other slot instead; without, that is withdrawn. The
- * entries of other systems stay as they are, and nothing is written that is right already. Returns
- * 0, a negated errno, ERR_MALFORMED or ERR_LIMIT. */
-int firmware_choose(struct fleet *f, const char *dir, enum slot kept, bool try_other,
+ * The next boot alone starts `next` instead; NO_SLOT withdraws such a choice. The entries of other
+ * systems stay as they are, and nothing is written that is right already. Returns 0, a negated
+ * errno, ERR_MALFORMED or ERR_LIMIT. */
+int firmware_choose(struct fleet *f, const char *dir, enum slot kept, enum slot next,
                     struct err *e);
 
 #endif

@@ -113,7 +113,28 @@ int release_source_manifest(struct fleet *f, const char *source, const char *key
     return r;
 }
 
+int release_source_check_name(const char *source, const char *expected,
+                              const struct release *release, struct err *e)
+{
+    struct slice name = slice_str(expected);
+
+    if (!expected && !release_source_is_url(source))
+        return 0;
+    if (!expected) {
+        name = slice_trim(slice_str(source), "/");
+        for (const uint8_t *slash; (slash = memchr(name.p, '/', name.n));)
+            name = slice_skip(name, (size_t)(slash + 1 - name.p));
+    }
+    if (slice_eq_str(name, release->name))
+        return 0;
+    return err_say(e, ERR_NOT_TRUSTED,
+                   "the source has the release '%s', which %s does not name: if you mean that one, "
+                   "give it as --release",
+                   release->name, expected ? "--release" : "its URL");
+}
+
 struct transfer {
+    const struct release_source *source;
     const char *name;
     release_sink *sink;
     void *ctx;
@@ -131,16 +152,20 @@ static int pass_on(struct http_download *d, uint64_t offset, const void *p, size
         fprintf(stderr, "%s: %" PRIu64 " of %" PRIu64 " MB\n", t->name, offset / 1000000,
                 d->size / 1000000);
         t->show_ns = now_ns + PROGRESS_NS;
+        const int r = t->source->check_wanted ? t->source->check_wanted(t->source->ctx, e) : 0;
+        if (r < 0)
+            return r;
     }
     return t->sink(t->ctx, offset, slice_of(p, n), e);
 }
 
-int release_source_image(struct fleet *f, const char *source, const struct release *release,
-                         enum release_image image, release_sink *sink, void *ctx, struct err *e)
+int release_source_image(struct fleet *f, const struct release_source *source,
+                         const struct release *release, enum release_image image,
+                         release_sink *sink, void *ctx, struct err *e)
 {
-    struct transfer t = {text_fmt(&f->a, "%s.img", release_image_names[image]), sink, ctx,
+    struct transfer t = {source, text_fmt(&f->a, "%s.img", release_image_names[image]), sink, ctx,
                          clock_mono_ns(&clock_system) + PROGRESS_NS};
     struct http_download d = {.size = release->images[image].size, .write = pass_on, .ctx = &t};
 
-    return fetch(f, source, t.name, &d, e);
+    return fetch(f, source->place, t.name, &d, e);
 }

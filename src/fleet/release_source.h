@@ -17,11 +17,23 @@ bool release_source_is_url(const char *source);
 int release_source_manifest(struct fleet *f, const char *source, const char *key_file,
                             struct release *ret, struct err *e);
 
+/* A server could respond with any release that was ever signed. So the release has to have the
+ * expected name, or if that is NULL the last part of a URL. Returns 0 or ERR_NOT_TRUSTED. */
+int release_source_check_name(const char *source, const char *expected,
+                              const struct release *release, struct err *e);
+
+struct release_source {
+    const char *place;
+    /* If set, it is called every few seconds of a long transfer, and its failure ends that. */
+    int (*check_wanted)(const void *ctx, struct err *e);
+    const void *ctx;
+};
 /* Takes bytes at an offset within the image's size. The same offsets may come again. */
 typedef int release_sink(void *ctx, uint64_t offset, struct slice bytes, struct err *e);
 /* Passes an image to the sink, and shows on standard error how far it is if that takes long. It
  * checks the size, but not the checksum. Returns 0, the sink's failure, or one as above. */
-int release_source_image(struct fleet *f, const char *source, const struct release *release,
-                         enum release_image image, release_sink *sink, void *ctx, struct err *e);
+int release_source_image(struct fleet *f, const struct release_source *source,
+                         const struct release *release, enum release_image image,
+                         release_sink *sink, void *ctx, struct err *e);
 
 #endif

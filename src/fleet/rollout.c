@@ -52,7 +52,8 @@ int rollout_read(struct arena *a, const struct settings *s, struct rollout *ret,
         .digest = ascii(a, obj, "digest", DIGEST_HEX),
         .parallel = json_get_i64(obj, "parallel", 0),
         .trial_s = json_get_i64(obj, "trial_s", 0),
-        .reason = ascii(a, obj, "reason", ERR_MSG_MAX)};
+        .reason = ascii(a, obj, "reason", ERR_MSG_MAX),
+        .skip = ascii(a, obj, "skip", ROLLOUT_SKIP_MAX)};
     if (!obj)
         return 0;
     if (ret->state == ROLLOUT_NONE || !*ret->id || strlen(ret->digest) != DIGEST_HEX ||
@@ -62,7 +63,8 @@ int rollout_read(struct arena *a, const struct settings *s, struct rollout *ret,
         !release_read_digest(obj, "image_sha256", ret->measurements.image) ||
         !release_read_digest(obj, "pcr_11", ret->measurements.pcr))
         return err_say(e, ERR_MALFORMED,
-                       "the fleet's roll-out is damaged, or needs a newer release of stead");
+                       "the fleet's roll-out is damaged, or needs a newer release of stead: "
+                       "'stead update stop' removes it");
     json_each (name, turns)
         ret->turns[ret->n_turns++] = text_ascii(a, name->text, MACHINE_NAME_MAX);
     return 0;
@@ -82,6 +84,7 @@ bool rollout_write(struct arena *a, const struct rollout *r, struct settings *s)
         {"image_sha256", text_hex(a, slice_of(r->measurements.image, SHA256_BYTES))},
         {"pcr_11", text_hex(a, slice_of(r->measurements.pcr, SHA256_BYTES))},
         {"reason", r->reason},
+        {"skip", r->skip},
     };
 
     assert(s->known && r->state != ROLLOUT_NONE);
@@ -112,6 +115,18 @@ bool rollout_has_reached(const struct rollout *r, const struct update_progress *
 {
     return strcmp(p->digest, r->digest) == 0 && p->phase != UPDATE_ARMED &&
            p->phase != UPDATE_TRIAL && p->phase != UPDATE_ELSEWHERE;
+}
+
+bool rollout_concerns(const struct rollout *r, const struct machine *m,
+                      const struct update_progress *p)
+{
+    for (const char *name = r->skip; *name; name += *name == ',') {
+        const size_t n = strcspn(name, ",");
+        if (slice_eq_str(slice_of(name, n), m->name))
+            return false;
+        name += n;
+    }
+    return !m->removing && p->phase != UPDATE_UNSUPPORTED && !rollout_has_reached(r, p);
 }
 
 static bool is_in(const struct rollout *r, const struct update_progress *p, enum update_phase phase)
@@ -152,7 +167,7 @@ const struct machine *rollout_advance(struct arena *a, struct rollout *r,
         return NULL;
     roster_each (m, roster) {
         const struct update_progress p = update_progress_of(a, m);
-        if (m->removing || p.phase == UPDATE_UNSUPPORTED || rollout_has_reached(r, &p))
+        if (!rollout_concerns(r, m, &p))
             continue;
         left[m->role]++;
         if (!staged[m->role] && is_in(r, &p, UPDATE_STAGED) && !rollout_has_turn(r, m->name))

@@ -16,6 +16,7 @@
 #define ROLLOUT_REASON_MAX 200 /* It is part of the roster, once for each machine. */
 /* The names of those that have the turn go to every machine with each roster. */
 #define ROLLOUT_PARALLEL_MAX 100
+#define ROLLOUT_SKIP_MAX     4096 /* bytes, which likewise go to every machine */
 #define TRIAL_MAX_S          INT64_C(86400)
 
 /*
@@ -55,6 +56,7 @@ struct rollout {
     const char *turns[ROLLOUT_PARALLEL_MAX];
     size_t n_turns;
     const char *reason; /* Why it has stopped by itself, or "". */
+    const char *skip;   /* The names of machines that it leaves out, between commas. */
 };
 
 /* obj may be NULL. What cannot be read has the phase UPDATE_UNSUPPORTED. */
@@ -70,6 +72,9 @@ bool rollout_write(struct arena *a, const struct rollout *r, struct settings *s)
 bool rollout_has_turn(const struct rollout *r, const char *name);
 /* Whether the machine runs the roll-out's release, and would after a reboot. */
 bool rollout_has_reached(const struct rollout *r, const struct update_progress *p);
+/* Whether the roll-out has yet to update the machine, whose progress is p. */
+bool rollout_concerns(const struct rollout *r, const struct machine *m,
+                      const struct update_progress *p);
 /* Ends the turns that are over, and the roll-out itself at a failure or when no machine is left.
  * Returns the machine that may have the next turn, or NULL. Servers come first, one at a time. */
 const struct machine *rollout_advance(struct arena *a, struct rollout *r,

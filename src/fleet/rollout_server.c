@@ -18,9 +18,15 @@ int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struc
             return result;
         *policy = p;
     }
-    if (!m->tpm.release)
-        return err_say(e, ERR_PERMISSION_DENIED, "%s has not been attested", m->name);
-    if (!admission_covers(*policy, m->tpm.release, &r->measurements, fleet_now_s()))
+    const int verdict =
+        m->tpm.release ? admission_check(*policy, m->tpm.release, &r->measurements, fleet_now_s())
+                       : ERR_NOT_FOUND;
+    if (verdict == ERR_NOT_FOUND)
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "%s has not been attested with a release that the policy has: mend that, or "
+                       "give 'stead update start' --skip %s",
+                       m->name, m->name);
+    if (verdict < 0)
         return err_say(
             e, ERR_PERMISSION_DENIED,
             "the policy would refuse %s with the release '%s': type 'stead trust admit', "
@@ -76,16 +82,23 @@ int rollout_step(struct fleet *f, struct err *e)
 
 int rollout_stop(struct fleet *f, const char *reason, struct rollout *ret, struct err *e)
 {
-    const int r = registry_refresh(f, NULL, e) ?: rollout_read(&f->a, &f->roster.settings, ret, e);
+    const int r = registry_refresh(f, NULL, e);
     struct settings settings = f->roster.settings;
 
-    if (r != 0 || ret->state == ROLLOUT_NONE || ret->state == ROLLOUT_DONE)
+    if (r != 0)
         return r;
-    if (ret->state == ROLLOUT_RUNNING || !*reason)
-        ret->reason = reason;
-    ret->state = ROLLOUT_STOPPED;
-    if (!rollout_write(&f->a, ret, &settings))
-        return 0;
+    if (rollout_read(&f->a, &settings, ret, e) < 0) {
+        ret->state = ROLLOUT_STOPPED;
+        json_remove(settings.known, SLICE_LIT("update"));
+    } else {
+        if (ret->state == ROLLOUT_NONE || ret->state == ROLLOUT_DONE)
+            return 0;
+        if (ret->state == ROLLOUT_RUNNING || !*reason)
+            ret->reason = reason;
+        ret->state = ROLLOUT_STOPPED;
+        if (!rollout_write(&f->a, ret, &settings))
+            return 0;
+    }
     return registry_put_settings(f, &settings, e) ?: registry_refresh(f, NULL, e);
 }
 

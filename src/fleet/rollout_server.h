@@ -16,7 +16,8 @@ int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struc
  * or a failure of etcd. */
 int rollout_step(struct fleet *f, struct err *e);
 /* Stops a roll-out that is running, and gives it. The operator's reason is "", which also clears
- * that of one which has stopped before. Returns what rollout_step does. */
+ * that of one which has stopped before. One that cannot be read is removed. Returns 0 or a failure
+ * of etcd. */
 int rollout_stop(struct fleet *f, const char *reason, struct rollout *ret, struct err *e);
 /* Stores the progress in the machine's record. Returns 0, ERR_USAGE, ERR_USER_NOT_FOUND, or a
  * failure of etcd. */

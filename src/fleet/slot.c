@@ -3,7 +3,6 @@
 #include <openssl/evp.h>
 
 #include "base/file.h"
-#include "fleet/release_source.h"
 
 /* etcd has its log on the same disk, and must not wait for a whole image to be written. */
 #define WRITE_BACK_BYTES ((uint64_t)4 * 1024 * 1024)
@@ -156,7 +155,7 @@ static int take(void *ctx, uint64_t offset, struct slice bytes, struct err *e)
     return r;
 }
 
-static int write_image(struct fleet *f, struct partition *p, const char *source,
+static int write_image(struct fleet *f, struct partition *p, const struct release_source *source,
                        const struct release *release, enum release_image i, struct err *e)
 {
     const int r = release_source_image(f, source, release, i, take, p, e) ?: flush(p, e);
@@ -178,8 +177,8 @@ static bool has_release(struct fleet *f, struct partition *const parts[IMAGES],
     return same;
 }
 
-int slot_write(struct fleet *f, const char *dir, enum slot slot, const char *source,
-               const struct release *release, struct err *e)
+int slot_write(struct fleet *f, const char *dir, enum slot slot,
+               const struct release_source *source, const struct release *release, struct err *e)
 {
     static const uint8_t zeros[RELEASE_MANIFEST_MAX];
     cleanup_partition struct partition root = {.fd = -1}, boot = {.fd = -1};

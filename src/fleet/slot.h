@@ -7,8 +7,7 @@
 #ifndef FLEET_SLOT_H
 #define FLEET_SLOT_H
 
-#include "fleet/fleet.h"
-#include "fleet/release.h"
+#include "fleet/release_source.h"
 
 enum slot { SLOT_A, SLOT_B, SLOTS };
 extern const char *const slot_names[SLOTS];
@@ -27,7 +26,7 @@ int slot_check_room(struct fleet *f, const char *dir, enum slot slot, const stru
 /* Writes a release, whose manifest the caller has verified, and reads it back. A slot that has it
  * already is only read. After a failure the slot is empty or as it was. Returns 0,
  * ERR_DATA_DAMAGED, or what slot_check_room and release_source_image do. */
-int slot_write(struct fleet *f, const char *dir, enum slot slot, const char *source,
-               const struct release *release, struct err *e);
+int slot_write(struct fleet *f, const char *dir, enum slot slot,
+               const struct release_source *source, const struct release *release, struct err *e);
 
 #endif

@@ -446,10 +446,18 @@ static void judge_rollout(struct judge *j)
     else if (rollout.state == ROLLOUT_RUNNING)
         add(j, j->notes, NULL, text_fmt(j->a, "the release '%s' is rolling out", rollout.release),
             "'stead update status' shows how far.");
-    for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++)
-        if (update_progress_of(j->a, r->machine).phase == UPDATE_ELSEWHERE)
+    for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
+        const struct update_progress p = update_progress_of(j->a, r->machine);
+        if (p.phase == UPDATE_ELSEWHERE)
             add(j, j->notes, r->machine, "has booted a release that it does not keep",
                 "Type 'stead update status' there.");
+        else if (rollout.state == ROLLOUT_DONE && p.phase != UPDATE_UNSUPPORTED &&
+                 strcmp(p.digest, rollout.digest) != 0)
+            add(j, j->notes, r->machine,
+                text_fmt(j->a, "does not run the release '%s' of the last roll-out",
+                         rollout.release),
+                "");
+    }
 }
 
 /* The servers come first, so that no worker can push their problems off the screen. */

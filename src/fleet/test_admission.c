@@ -55,6 +55,12 @@ static bool fits(const struct tpm_policy *p, const char *model, const char *name
     return tpm_policy_match(p, &booted.pcrs, 0, &entry, &(struct err){0}) == 0;
 }
 
+static bool covers(const struct tpm_policy *p, const char *name,
+                   const struct release_measurements *next, int64_t now_s)
+{
+    return admission_check(p, name, next, now_s) == 0;
+}
+
 static void the_next_release_fits_before_it_has_booted(void **state)
 {
     static const uint32_t masks[] = {USUAL, BIT(0) | BIT(4), BIT(0) | BIT(7) | BIT(11)};
@@ -65,17 +71,17 @@ static void the_next_release_fits_before_it_has_booted(void **state)
                                         boot("z", "0", masks[i])};
         struct tpm_policy p = {.releases = entries, .n_releases = ARRAY_LEN(entries)};
         struct err e = {0};
-        assert_false(admission_covers(&p, "1", &two.measurements, 0));
-        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), 2);
-        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), 0);
+        assert_false(covers(&p, "1", &two.measurements, 0));
+        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 2);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 0);
         assert_true(fits(&p, "x", "2") && fits(&p, "y", "2") && fits(&p, "x", "1"));
         assert_false(fits(&p, "z", "2") || fits(&p, "x", "3"));
-        assert_true(admission_covers(&p, "1", &two.measurements, 0));
-        assert_true(admission_covers(&p, "2", &one.measurements, 0));
-        assert_false(admission_covers(&p, "0", &two.measurements, 0));
-        assert_false(admission_covers(&p, "unknown", &two.measurements, 0));
+        assert_true(covers(&p, "1", &two.measurements, 0));
+        assert_true(covers(&p, "2", &one.measurements, 0));
+        assert_false(covers(&p, "0", &two.measurements, 0));
+        assert_false(covers(&p, "unknown", &two.measurements, 0));
         /* An entry that was computed serves for the one after it. */
-        assert_int_equal(admission_add(&arena, &p, &two, &three, &e), 2);
+        assert_int_equal(admission_add(&arena, &p, &two, &three, 100, &e), 2);
         assert_true(fits(&p, "y", "3"));
     }
 }
@@ -87,11 +93,33 @@ static void one_model_without_the_release_is_not_covered(void **state)
     struct tpm_policy p = {.releases = entries, .n_releases = 2};
     const struct release two = named("2");
 
-    assert_true(admission_covers(&p, "1", &two.measurements, 100));
+    assert_true(covers(&p, "1", &two.measurements, 100));
     entries[1].not_after_s = 99;
-    assert_false(admission_covers(&p, "1", &two.measurements, 100));
+    assert_false(covers(&p, "1", &two.measurements, 100));
     p.n_releases = 3;
-    assert_false(admission_covers(&p, "1", &two.measurements, 99));
+    assert_false(covers(&p, "1", &two.measurements, 99));
+}
+
+static void an_entry_that_has_ended_gets_no_successor_but_can_be_left(void **state)
+{
+    struct tpm_release entries[] = {boot("x", "1", USUAL), boot("old firmware", "1", USUAL)};
+    struct tpm_policy p = {.releases = entries, .n_releases = 2};
+    const struct release one = named("1"), two = named("2");
+    struct err e = {0};
+
+    entries[1].not_after_s = 99;
+    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 1);
+    assert_false(fits(&p, "old firmware", "2"));
+    assert_true(covers(&p, "1", &two.measurements, 100));
+    p.releases[1].name = "0";
+    p.releases[0].not_after_s = 99;
+    assert_true(covers(&p, "1", &two.measurements, 100));
+    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
+    assert_non_null(strstr(e.msg, "'1' has ended"));
+    p.releases[0].not_after_s = 0;
+    p.releases[2].not_after_s = 99;
+    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
+    assert_non_null(strstr(e.msg, "'2' has ended"));
 }
 
 static void a_policy_that_ignores_the_kernel_covers_every_release(void **state)
@@ -100,7 +128,7 @@ static void a_policy_that_ignores_the_kernel_covers_every_release(void **state)
     const struct tpm_policy p = {.releases = &entry, .n_releases = 1};
     const struct release two = named("2");
 
-    assert_true(admission_covers(&p, "1", &two.measurements, 0));
+    assert_true(covers(&p, "1", &two.measurements, 0));
 }
 
 static void what_cannot_be_computed_is_refused(void **state)
@@ -124,7 +152,7 @@ static void what_cannot_be_computed_is_refused(void **state)
         struct err e = {0};
         if (cases[i].without_events)
             entry.n_events = 0;
-        assert_int_equal(admission_add(&arena, &p, &one, &two, &e), ERR_CONFIG);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
         assert_non_null(strstr(e.msg, cases[i].message));
         assert_int_equal(p.n_releases, 1);
     }
@@ -135,6 +163,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_release_fits_before_it_has_booted),
         cmocka_unit_test(one_model_without_the_release_is_not_covered),
+        cmocka_unit_test(an_entry_that_has_ended_gets_no_successor_but_can_be_left),
         cmocka_unit_test(a_policy_that_ignores_the_kernel_covers_every_release),
         cmocka_unit_test(what_cannot_be_computed_is_refused),
     };

@@ -47,8 +47,8 @@ static struct roster roster_of(const char *letters)
 
 static struct rollout running(int64_t parallel, const char *turns)
 {
-    struct rollout r = {ROLLOUT_RUNNING,      "now", "/r",        "2", NEW,
-                        .parallel = parallel, 600,   .reason = ""};
+    struct rollout r = {ROLLOUT_RUNNING,      "now", "/r",         "2",       NEW,
+                        .parallel = parallel, 600,   .reason = "", .skip = ""};
 
     for (; *turns; turns++)
         r.turns[r.n_turns++] = text_copy(&arena, slice_of(turns, 1));
@@ -106,6 +106,18 @@ static void a_stopped_rollout_gives_no_turn(void **state)
     assert_false(rollout_has_turn(&r, "2"));
 }
 
+static void skipped_machines_get_no_turn_and_hold_up_nobody(void **state)
+{
+    const struct roster roster = roster_of("DIsdddddddds");
+    struct rollout r = running(1, "");
+
+    r.skip = "1,2";
+    assert_ptr_equal(rollout_advance(&arena, &r, &roster), &roster.machines[11]);
+    r.skip = "2,11,1";
+    assert_null(rollout_advance(&arena, &r, &roster));
+    assert_int_equal(r.state, ROLLOUT_DONE);
+}
+
 static void the_settings_keep_a_rollout(void **state)
 {
     struct settings s = {.known = json_obj(&arena)};
@@ -139,6 +151,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(turns_follow_the_machines_progress),
         cmocka_unit_test(a_stopped_rollout_gives_no_turn),
+        cmocka_unit_test(skipped_machines_get_no_turn_and_hold_up_nobody),
         cmocka_unit_test(the_settings_keep_a_rollout),
         cmocka_unit_test(a_machines_words_are_short_and_printable),
     };

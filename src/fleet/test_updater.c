@@ -10,6 +10,7 @@
 #include "fleet/release_testing.h"
 
 #define VARIABLE(name)  "os/efivars/" name "-8be4df61-93ca-11d2-aa0d-00e098032b8c"
+#define FROM(dir)       (&(struct release_source){(dir)})
 #define PARTITION_BYTES ((size_t)256 * 1024)
 
 static const struct updater_paths paths = {"os", "state"};
@@ -82,7 +83,7 @@ static int stage(const char *name)
 {
     const struct release release = make_release(name);
 
-    return updater_stage(&u, name, &release, "id", &e);
+    return updater_stage(&u, FROM(name), &release, "id", &e);
 }
 
 static void arm(const char *name)
@@ -113,7 +114,7 @@ static int setup(void **state)
     put(VARIABLE("Boot0003"), SLICE_LIT("\7\0\0\0"));
     put(VARIABLE("BootOrder"), SLICE_LIT("\7\0\0\0\1\0\0\0"));
     const struct release first = make_release("1");
-    assert_int_equal(slot_write(&fleet, "os", SLOT_A, "1", &first, &e), 0);
+    assert_int_equal(slot_write(&fleet, "os", SLOT_A, FROM("1"), &first, &e), 0);
     assert_int_equal(boot_slot("a"), UPDATE_IDLE);
     return updater_sync(&u, &e);
 }
@@ -191,7 +192,7 @@ static void a_damaged_image_leaves_a_slot_that_cannot_start(void **state)
         const bool cut = i >= ARRAY_LEN(files);
         arm("2");
         put(files[i % 2], slice_skip(slice_str(image("4", "root")), cut));
-        assert_int_equal(updater_stage(&u, "3", &release, "id", &e),
+        assert_int_equal(updater_stage(&u, FROM("3"), &release, "id", &e),
                          cut ? ERR_MALFORMED : ERR_DATA_DAMAGED);
         assert_int_equal(slot_read(&fleet, "os", SLOT_B, &other, &e), ERR_NOT_FOUND);
         assert_true(slice_starts(get("os/boot-b"), SLICE_LIT("\0\0\0\0")));
@@ -205,9 +206,9 @@ static void a_slot_is_fetched_only_if_it_lacks_the_release(void **state)
     const struct release release = make_release("2");
 
     assert_int_equal(stage("2"), 0);
-    assert_int_equal(updater_stage(&u, "gone", &release, "id", &e), 0);
+    assert_int_equal(updater_stage(&u, FROM("gone"), &release, "id", &e), 0);
     put("os/root-b", slice_str(image("x", "root")));
-    assert_int_equal(updater_stage(&u, "gone", &release, "id", &e), -ENOENT);
+    assert_int_equal(updater_stage(&u, FROM("gone"), &release, "id", &e), -ENOENT);
 }
 
 static void a_release_that_does_not_fit_changes_nothing(void **state)
@@ -217,8 +218,8 @@ static void a_release_that_does_not_fit_changes_nothing(void **state)
     arm("2");
     large.images[IMAGE_BOOT].size = PARTITION_BYTES - RELEASE_MANIFEST_MAX + 1;
     foreign.architecture = "arm64";
-    assert_int_equal(updater_stage(&u, "3", &large, "id", &e), ERR_LIMIT);
-    assert_int_equal(updater_stage(&u, "3", &foreign, "id", &e), ERR_CONFIG);
+    assert_int_equal(updater_stage(&u, FROM("3"), &large, "id", &e), ERR_LIMIT);
+    assert_int_equal(updater_stage(&u, FROM("3"), &foreign, "id", &e), ERR_CONFIG);
     assert_int_equal(reboot(), UPDATE_TRIAL);
 }
 
@@ -242,13 +243,61 @@ static void firmware_that_refuses_leaves_nothing_armed(void **state)
     assert_int_equal(updater_arm(&u, 60, &e), -ENOENT);
     assert_int_equal(load(), UPDATE_STAGED);
     assert_int_equal(get("state/trial").n, 0);
+    /* Then the way back is refused too. */
+    assert_int_equal(unlink(VARIABLE("BootOrder")) ?: mkdir(VARIABLE("BootOrder"), 0700), 0);
+    assert_int_equal(updater_arm(&u, 60, &e), -EISDIR);
+    assert_int_equal(load(), UPDATE_STAGED);
+}
+
+static void firmware_that_forgets_the_order_still_falls_back(void **state)
+{
+    arm("2");
+    assert_int_equal(reboot(), UPDATE_TRIAL);
+    assert_int_equal(updater_sync(&u, &e), 0);
+    put(VARIABLE("BootOrder"), SLICE_LIT("\7\0\0\0\4\0"));
+    assert_int_equal(reboot(), UPDATE_FAILED);
+}
+
+static void an_entry_that_was_disabled_is_enabled(void **state)
+{
+    const struct slice entry = get(VARIABLE("Boot0002"));
+    uint8_t *disabled = arena_dup(&fleet.a, entry.p, entry.n);
+
+    disabled[4] = 0;
+    put(VARIABLE("Boot0002"), slice_of(disabled, entry.n));
+    assert_int_equal(updater_sync(&u, &e), 0);
+    assert_true(slice_eq(get(VARIABLE("Boot0002")), entry));
+}
+
+static void a_url_names_its_release(void **state)
+{
+    static const struct {
+        const char *source, *expected;
+        int result;
+    } cases[] = {
+        {"http://host/r/2", NULL, 0},
+        {"HTTPS://host/2//", NULL, 0},
+        {"/srv/new", NULL, 0},
+        {"http://host/latest", "2", 0},
+        {"http://host/3", NULL, ERR_NOT_TRUSTED},
+        {"http://host/12", NULL, ERR_NOT_TRUSTED},
+        {"/srv/2", "3", ERR_NOT_TRUSTED},
+    };
+    const struct release release = make_release("2");
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_int_equal(
+            release_source_check_name(cases[i].source, cases[i].expected, &release, &e),
+            cases[i].result);
 }
 
 static void a_damaged_state_is_not_taken_for_none(void **state)
 {
     assert_int_equal(stage("2"), 0);
     put("state/state.json", SLICE_EMPTY);
-    assert_int_equal(updater_load(&fleet, &paths, &u, &e), ERR_MALFORMED);
+    assert_int_equal(updater_load(&fleet, &paths, &u, &e), ERR_FORMAT);
+    assert_int_equal(updater_keep(&u, &e), 0);
+    assert_int_equal(load(), UPDATE_IDLE);
 }
 
 int main(void)
@@ -264,6 +313,9 @@ int main(void)
         TEST(a_release_that_does_not_fit_changes_nothing),
         TEST(new_firmware_learns_which_slot_is_kept),
         TEST(firmware_that_refuses_leaves_nothing_armed),
+        TEST(firmware_that_forgets_the_order_still_falls_back),
+        TEST(an_entry_that_was_disabled_is_enabled),
+        TEST(a_url_names_its_release),
         TEST(a_damaged_state_is_not_taken_for_none),
     };
 

@@ -27,14 +27,14 @@ static int read_state(struct updater *u, struct err *e)
 {
     const char *path = path_in(u, u->paths->state_dir, "state.json"), *text;
     struct arena *a = &u->f->a;
-    struct json *obj;
+    struct json *obj = NULL;
     const int r = fleet_read_file(u->f, path, &text, e);
 
     /* A machine that has never been updated has only the slot that it has booted. */
-    if (r < 0)
+    if (r < 0 && r != ERR_MALFORMED)
         return r == -ENOENT ? 0 : r;
-    if (json_parse_object(a, slice_str(text), &obj, e) < 0)
-        return err_wrap(e, ERR_MALFORMED, "%s", path);
+    if (r < 0 || json_parse_object(a, slice_str(text), &obj, e) < 0)
+        obj = NULL;
     const struct update_progress p = update_progress_read(a, obj);
     u->stored = p.phase;
     u->rollout = p.rollout;
@@ -43,7 +43,10 @@ static int read_state(struct updater *u, struct err *e)
     if (json_get_i64(obj, "version", 0) != FORMAT_VERSION || u->trial_s < 0 ||
         u->trial_s > TRIAL_MAX_S || !parse_slot(json_get_str(obj, "kept"), &u->kept) ||
         (p.phase != UPDATE_IDLE && p.phase != UPDATE_STAGED && p.phase != UPDATE_ARMED))
-        return err_say(e, ERR_MALFORMED, "%s is damaged, or needs a newer release of stead", path);
+        return err_say(e, ERR_FORMAT,
+                       "%s is damaged, or needs a newer release of stead: 'stead update keep' "
+                       "replaces it, and keeps the running release",
+                       path);
     return 0;
 }
 
@@ -62,10 +65,10 @@ int updater_load(struct fleet *f, const struct updater_paths *paths, struct upda
     if (r == 0 && !parse_slot(slice_trim(slice_str(slot), "\n"), &ret->booted))
         return err_say(e, ERR_MALFORMED, "%s names no slot", path);
     ret->kept = ret->booted;
-    r = r ?: read_state(ret, e);
+    r = r ?: slot_read(f, paths->os_dir, ret->booted, &ret->running, e) ?: read_state(ret, e);
     /* It is looked for after the state, as it is made before it. */
     ret->armed_in_this_boot = access(path_in(ret, paths->os_dir, ARMED_FILE), F_OK) == 0;
-    return r ?: slot_read(f, paths->os_dir, ret->booted, &ret->running, e);
+    return r;
 }
 
 enum update_phase updater_phase(const struct updater *u)
@@ -119,9 +122,13 @@ static int sync_guard(const struct updater *u, struct err *e)
                       e);
 }
 
+/* Some firmware changes BootOrder by itself, so the way back uses BootNext too. */
 static int sync_firmware(const struct updater *u, struct err *e)
 {
-    return firmware_choose(u->f, u->paths->os_dir, u->kept, updater_phase(u) == UPDATE_ARMED, e);
+    const bool leaves = u->booted != u->kept || updater_phase(u) == UPDATE_ARMED;
+
+    return firmware_choose(u->f, u->paths->os_dir, u->kept,
+                           leaves ? slot_other(u->booted) : NO_SLOT, e);
 }
 
 int updater_sync(const struct updater *u, struct err *e)
@@ -146,8 +153,8 @@ int updater_fetch_manifest(const struct updater *u, const char *source, struct r
                                    ret, e);
 }
 
-int updater_stage(struct updater *u, const char *source, const struct release *release,
-                  const char *rollout, struct err *e)
+int updater_stage(struct updater *u, const struct release_source *source,
+                  const struct release *release, const char *rollout, struct err *e)
 {
     const enum slot other = slot_other(u->booted);
 
@@ -174,8 +181,8 @@ int updater_arm(struct updater *u, int64_t trial_s, struct err *e)
     int r = fleet_write_file(u->f, path_in(u, u->paths->os_dir, ARMED_FILE), "", 0600, NULL, e);
     r = r ?: write_state(u, e) ?: updater_sync(u, e);
     /* Otherwise the machine would seem ready for a trial that the next boot does not make. */
-    if (r < 0)
-        (void)settle(u, UPDATE_STAGED, &(struct err){0});
+    if (r < 0 && settle(u, UPDATE_STAGED, &(struct err){0}) < 0)
+        (void)(write_state(u, &(struct err){0}) ?: sync_guard(u, &(struct err){0}));
     return r;
 }
 
@@ -189,8 +196,8 @@ int updater_keep(struct updater *u, struct err *e)
 {
     struct updater before = *u;
 
-    assert(u->booted != u->kept);
     u->kept = u->booted;
+    u->trial_s = 0;
     u->rollout = "";
     const int r = settle(u, UPDATE_IDLE, e);
     /* While the file names the old slot, the initrd's guard has to get there. */

@@ -38,7 +38,8 @@ struct updater {
     int64_t trial_s;
 };
 
-/* Returns ERR_CONFIG on a machine that has not booted a release. */
+/* Returns ERR_CONFIG on a machine that has not booted a release. After ERR_FORMAT, which means that
+ * the file is damaged, only updater_keep may follow. */
 int updater_load(struct fleet *f, const struct updater_paths *paths, struct updater *ret,
                  struct err *e);
 enum update_phase updater_phase(const struct updater *u);
@@ -51,8 +52,8 @@ int updater_fetch_manifest(const struct updater *u, const char *source, struct r
                            struct err *e);
 /* Writes such a release to the other slot. Returns ERR_CONFIG if that slot is the kept one, or the
  * release is for another architecture. */
-int updater_stage(struct updater *u, const char *source, const struct release *release,
-                  const char *rollout, struct err *e);
+int updater_stage(struct updater *u, const struct release_source *source,
+                  const struct release *release, const char *rollout, struct err *e);
 /* Has the next boot try the staged slot, which gets trial_s seconds to become healthy. */
 int updater_arm(struct updater *u, int64_t trial_s, struct err *e);
 int updater_disarm(struct updater *u, struct err *e);

@@ -53,9 +53,10 @@ def test_a_rollout_needs_machines_with_a_release_and_a_source_that_all_may_know(
     for m in site.machines:
         boot_release(m, site.signer, "1")
     wait_for(site.a, lambda seen: set(phases(seen).values()) == {("1", "idle")})
-    assert "No machine needs" in site.a.sh("stead update start /srv/1")
+    assert "would go to 3 of 4" in site.a.sh("stead update start --dry-run --skip w /srv/2")
     assert "would go to 4 of 4" in site.a.sh("stead update start --dry-run /srv/2")
     assert "rollout" not in status(site.a)
+    assert "No machine needs" in site.a.sh("stead update start /srv/1")
 
 
 def test_the_first_machine_that_falls_back_stops_the_rollout(site):
@@ -95,6 +96,7 @@ def test_a_stop_withdraws_the_trial_of_a_machine_that_waits_for_its_reboot(site)
     first.sh("ls /run/stead-os/efivars/BootNext-* /run/reboot-required; stead update stop")
     wait_for(first, lambda seen: seen["self"]["phase"] == "staged")
     first.sh("! ls /run/stead-os/efivars/BootNext-*")
+    wait_for(site.a, lambda seen: ("2", "armed") not in phases(seen).values())
     for m in site.machines:
         m.sh("rm -f /run/reboot-required; systemctl start stead-locksmithd")
 
