@@ -1,75 +1,52 @@
 #include "tpm/attest.h"
 
 #include "crypto/signature.h"
+#include "tpm/reader.h"
 
 #define GENERATED_VALUE 0xff544347 /* An AK refuses to sign foreign data that begins with this. */
 #define ALG_SHA256      0x000b
 
-struct cursor {
-    struct slice rest;
-    bool failed;
-};
-
-static struct slice take(struct cursor *c, size_t n)
+static struct slice take_sized(struct tpm_reader *r)
 {
-    c->failed |= n > c->rest.n;
-    const struct slice taken = slice_of(c->rest.p, c->failed ? 0 : n);
-
-    c->rest = slice_skip(c->rest, taken.n);
-    return taken;
+    return tpm_take(r, tpm_take_be(r, 2));
 }
 
-static uint64_t take_number(struct cursor *c, size_t bytes)
+static void expect(struct tpm_reader *r, size_t bytes, uint64_t value)
 {
-    const struct slice s = take(c, bytes);
-    uint64_t v = 0;
-
-    for (size_t i = 0; i < s.n; i++)
-        v = v << 8 | s.p[i];
-    return v;
-}
-
-static struct slice take_sized(struct cursor *c)
-{
-    return take(c, take_number(c, 2));
-}
-
-static void expect(struct cursor *c, size_t bytes, uint64_t value)
-{
-    if (take_number(c, bytes) != value)
-        c->failed = true;
+    if (tpm_take_be(r, bytes) != value)
+        r->failed = true;
 }
 
 int tpm_attest_parse(struct slice message, struct tpm_attest *ret)
 {
-    struct cursor c = {message};
+    struct tpm_reader r = {message};
 
-    expect(&c, 4, GENERATED_VALUE);
-    *ret = (struct tpm_attest){.type = (uint16_t)take_number(&c, 2)};
-    take_sized(&c); /* qualifiedSigner */
-    ret->nonce = take_sized(&c);
-    take(&c, 8); /* clock */
-    ret->reset_count = (uint32_t)take_number(&c, 4);
-    take(&c, 4 + 1 + 8); /* restartCount, safe, firmwareVersion */
+    expect(&r, 4, GENERATED_VALUE);
+    *ret = (struct tpm_attest){.type = (uint16_t)tpm_take_be(&r, 2)};
+    take_sized(&r); /* qualifiedSigner */
+    ret->nonce = take_sized(&r);
+    tpm_take(&r, 8); /* clock */
+    ret->reset_count = (uint32_t)tpm_take_be(&r, 4);
+    tpm_take(&r, 4 + 1 + 8); /* restartCount, safe, firmwareVersion */
     switch (ret->type) {
     case TPM_ATTEST_QUOTE:
-        expect(&c, 4, 1); /* the number of banks */
-        expect(&c, 2, ALG_SHA256);
-        expect(&c, 1, TPM_PCR_COUNT / 8);
+        expect(&r, 4, 1); /* the number of banks */
+        expect(&r, 2, ALG_SHA256);
+        expect(&r, 1, TPM_PCR_COUNT / 8);
         for (unsigned shift = 0; shift < TPM_PCR_COUNT; shift += 8)
-            ret->pcr_mask |= (uint32_t)take_number(&c, 1) << shift;
-        ret->pcr_digest = take_sized(&c);
+            ret->pcr_mask |= (uint32_t)tpm_take_be(&r, 1) << shift;
+        ret->pcr_digest = take_sized(&r);
         break;
     case TPM_ATTEST_NV:
-        ret->index_name = take_sized(&c);
-        expect(&c, 2, 0); /* offset */
-        expect(&c, 2, sizeof ret->counter);
-        ret->counter = take_number(&c, sizeof ret->counter);
+        ret->index_name = take_sized(&r);
+        expect(&r, 2, 0); /* offset */
+        expect(&r, 2, sizeof ret->counter);
+        ret->counter = tpm_take_be(&r, sizeof ret->counter);
         break;
     default:
         return ERR_MALFORMED;
     }
-    return c.failed || c.rest.n ? ERR_MALFORMED : 0;
+    return r.failed || r.rest.n ? ERR_MALFORMED : 0;
 }
 
 static int verify(EVP_PKEY *ak, const struct tpm_signed *s, enum tpm_attest_type type,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "tpm/pcr.h"
+#include "tpm/reader.h"
 
 #define EV_NO_ACTION       3
 #define EV_EFI_HCRTM_EVENT 0x80000010
@@ -15,34 +16,6 @@ static const struct {
 } banks[TPM_BANKS] = {
     {0x04, DIGEST_SHA1}, {0x0b, DIGEST_SHA2_256}, {0x0c, DIGEST_SHA2_384}, {0x0d, DIGEST_SHA2_512}};
 
-/* After a failure, all that is taken is empty or zero. */
-struct reader {
-    struct slice rest;
-    bool failed;
-};
-
-static struct slice take(struct reader *r, uint64_t n)
-{
-    const struct slice all = r->rest;
-
-    r->failed |= n > all.n;
-    if (r->failed)
-        return SLICE_EMPTY;
-    r->rest = slice_skip(all, n);
-    return slice_of(all.p, n);
-}
-
-/* Unlike the TPM's own structures, a log is little-endian. */
-static uint32_t take_number(struct reader *r, size_t size)
-{
-    const struct slice bytes = take(r, size);
-    uint32_t value = 0;
-
-    for (size_t i = bytes.n; i--;)
-        value = value << 8 | bytes.p[i];
-    return value;
-}
-
 /* The algorithms that a log announces. The older format announces none. */
 struct algorithms {
     uint32_t n, id[ALGORITHMS_MAX], size[ALGORITHMS_MAX];
@@ -51,29 +24,30 @@ struct algorithms {
 /* TCG_EfiSpecIdEvent, 10.4.5.1 */
 static bool read_algorithms(struct slice data, struct algorithms *ret)
 {
-    struct reader r = {data};
+    struct tpm_reader r = {data};
 
-    take(&r, 24); /* The signature, the platform's class and the versions. */
-    ret->n = take_number(&r, 4);
+    tpm_take(&r, 24); /* The signature, the platform's class and the versions. */
+    ret->n = tpm_take_le(&r, 4);
     if (ret->n == 0 || ret->n > ALGORITHMS_MAX)
         return false;
     for (size_t i = 0; i < ret->n; i++) {
-        ret->id[i] = take_number(&r, 2);
-        ret->size[i] = take_number(&r, 2);
+        ret->id[i] = tpm_take_le(&r, 2);
+        ret->size[i] = tpm_take_le(&r, 2);
     }
     return !r.failed;
 }
 
-static bool read_digest(struct reader *r, const struct algorithms *known, struct tpm_event *event)
+static bool read_digest(struct tpm_reader *r, const struct algorithms *known,
+                        struct tpm_event *event)
 {
-    const uint32_t id = take_number(r, 2);
+    const uint32_t id = tpm_take_le(r, 2);
     size_t i = 0;
 
     while (i < known->n && known->id[i] != id)
         i++;
     if (i == known->n)
         return false;
-    const struct slice digest = take(r, known->size[i]);
+    const struct slice digest = tpm_take(r, known->size[i]);
     for (size_t bank = 0; bank < TPM_BANKS; bank++) {
         if (banks[bank].algorithm != id)
             continue;
@@ -85,16 +59,16 @@ static bool read_digest(struct reader *r, const struct algorithms *known, struct
 }
 
 /* TCG_PCClientPCREvent, 10.2.1, or TCG_PCR_EVENT2, 10.2.2 */
-static bool read_event(struct reader *r, const struct algorithms *known, struct tpm_event *ret)
+static bool read_event(struct tpm_reader *r, const struct algorithms *known, struct tpm_event *ret)
 {
-    ret->pcr = take_number(r, 4);
-    ret->type = take_number(r, 4);
+    ret->pcr = tpm_take_le(r, 4);
+    ret->type = tpm_take_le(r, 4);
     if (known->n == 0)
-        ret->digests[TPM_BANK_SHA1] = take(r, digest_bytes(DIGEST_SHA1));
-    for (uint32_t left = known->n ? take_number(r, 4) : 0; left; left--)
+        ret->digests[TPM_BANK_SHA1] = tpm_take(r, digest_bytes(DIGEST_SHA1));
+    for (uint32_t left = known->n ? tpm_take_le(r, 4) : 0; left; left--)
         if (!read_digest(r, known, ret))
             return false;
-    ret->data = take(r, take_number(r, 4));
+    ret->data = tpm_take(r, tpm_take_le(r, 4));
     return !r->failed && (ret->pcr < TPM_PCR_COUNT || ret->type == EV_NO_ACTION);
 }
 
@@ -114,7 +88,7 @@ int tpm_eventlog_read(struct arena *a, struct slice bytes, struct tpm_eventlog *
 {
     struct tpm_event **end = &ret->first;
     struct algorithms known = {0};
-    struct reader r = {bytes};
+    struct tpm_reader r = {bytes};
 
     *ret = (struct tpm_eventlog){0};
     while (r.rest.n) {
@@ -157,37 +131,37 @@ size_t tpm_eventlog_replay(const struct tpm_eventlog *log, enum tpm_bank bank, u
 
 /* --- descriptions: each of these finds the text in an event's data --- */
 
-static struct slice whole(struct reader *r)
+static struct slice whole(struct tpm_reader *r)
 {
     return r->rest;
 }
 
 /* TCG_PCClientTaggedEvent, in which Linux names its initrd and command line. */
-static struct slice tagged_text(struct reader *r)
+static struct slice tagged_text(struct tpm_reader *r)
 {
-    take(r, 4);
-    return take(r, take_number(r, 4));
+    tpm_take(r, 4);
+    return tpm_take(r, tpm_take_le(r, 4));
 }
 
 /* UEFI_VARIABLE_DATA, 10.2.6: a GUID, two lengths of 64 bits, and the name. */
-static struct slice variable_name(struct reader *r)
+static struct slice variable_name(struct tpm_reader *r)
 {
-    take(r, 16);
-    const uint64_t characters = take_number(r, 4);
-    take(r, 12);
-    return take(r, 2 * characters);
+    tpm_take(r, 16);
+    const uint64_t characters = tpm_take_le(r, 4);
+    tpm_take(r, 12);
+    return tpm_take(r, 2 * characters);
 }
 
 /* UEFI_IMAGE_LOAD_EVENT, 10.2.3: four numbers of 64 bits, and the nodes of a device path. */
-static struct slice image_file(struct reader *r)
+static struct slice image_file(struct tpm_reader *r)
 {
     const uint32_t file_path_node = 0x0404, header_size = 4;
     struct slice file = SLICE_EMPTY;
 
-    take(r, 32);
+    tpm_take(r, 32);
     while (!r->failed) {
-        const uint32_t kind = take_number(r, 2), size = take_number(r, 2);
-        const struct slice content = take(r, (uint64_t)size - header_size);
+        const uint32_t kind = tpm_take_le(r, 2), size = tpm_take_le(r, 2);
+        const struct slice content = tpm_take(r, (uint64_t)size - header_size);
         if (kind == file_path_node)
             file = content;
     }
@@ -198,7 +172,7 @@ static struct slice image_file(struct reader *r)
 static const struct {
     uint32_t type;
     const char *name;
-    struct slice (*text)(struct reader *r);
+    struct slice (*text)(struct tpm_reader *r);
 } types[] = {
     {0x01, "EV_POST_CODE"},
     {0x04, "EV_SEPARATOR"},
@@ -237,7 +211,7 @@ void tpm_event_describe(const struct tpm_event *event, char out[static TPM_EVENT
         if (types[i].type != event->type)
             continue;
         if (types[i].text)
-            text = types[i].text(&(struct reader){event->data});
+            text = types[i].text(&(struct tpm_reader){event->data});
         snprintf(out, TPM_EVENT_DESCRIPTION_CHARS, "%s%s", types[i].name, text.n ? " " : "");
     }
     /* Without its zero bytes, ASCII in UTF-16 is ASCII. */
