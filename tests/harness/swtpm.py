@@ -10,6 +10,7 @@ import contextlib
 import functools
 import hashlib
 import os
+import re
 import shutil
 import signal
 import socket
@@ -116,6 +117,14 @@ class Swtpm(Process):
     def switch_off_sha256(self):
         self.tool("pcrallocate", "sha1:all+sha256:none")
         self.power_cycle()
+
+    def lock_out(self):
+        """What wrong passwords do, until `tpm2_dictionarylockout -c`."""
+        self.tool("dictionarylockout", "--setup-parameters", "--max-tries=1", "--recovery-time=86400")
+        self.tool("nvdefine", "1", "--size=1", "--index-auth=right", "--attributes=authread|authwrite")
+        with contextlib.suppress(AssertionError):
+            self.tool("nvread", "1", "--auth=wrong")
+        assert re.search(rb"inLockout: +1", self.tool("getcap", "properties-variable"))
 
     def loaded(self):
         """The handles of the objects and sessions that programs have left behind."""

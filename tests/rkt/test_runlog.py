@@ -295,6 +295,13 @@ def test_the_mode_decides_what_a_failing_tpm_means(rkt, log):
     assert log.verify().out.count("without the TPM") == len(log.starts) == 3
 
 
+def test_a_tpm_that_is_locked_out_still_measures_and_anchors(log):
+    log.tpm.lock_out()
+    log.run()
+    log.anchor()
+    assert states(log.verify("--exclusive-pcr")) == ["anchored"]
+
+
 def test_a_full_disk_leaves_the_log_whole(log):
     with small_disk(log.file.parent):
         log.take_key()

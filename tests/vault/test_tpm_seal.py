@@ -113,6 +113,11 @@ def test_it_opens_by_itself_after_each_power_cut(v):
     assert v.stop() == 0 and v.tpm.loaded() == []
 
 
+def test_wrong_passwords_of_others_do_not_keep_it_sealed(v):
+    v.tpm.lock_out()
+    opens(reboot(v))
+
+
 def test_another_state_needs_the_shares_once(v):
     stays_sealed(reboot(v, "2"), "state has changed in PCR 11.")
     opens(reboot(v, "1"))
