@@ -1,5 +1,9 @@
 #include "tpm/pcr.h"
 
+/* PCRs 12 to 14 get only what is added to a boot, such as a command line beside the image's own, so
+ * zero is a good value there. Elsewhere it means that the boot does not use the register. */
+#define ADDITION_PCRS 0x7000U
+
 void tpm_pcr_extend(uint8_t value[SHA256_BYTES], const uint8_t digest[SHA256_BYTES])
 {
     uint8_t both[2 * SHA256_BYTES];
@@ -46,6 +50,26 @@ uint32_t tpm_pcrs_differing(const struct tpm_pcrs *expected, const struct tpm_pc
         if (both >> i & 1 && memcmp(expected->value[i], found->value[i], SHA256_BYTES) != 0)
             differing |= 1U << i;
     return differing;
+}
+
+uint32_t tpm_pcrs_measured(const struct tpm_pcrs *pcrs)
+{
+    return tpm_pcrs_differing(pcrs, &(struct tpm_pcrs){.mask = pcrs->mask});
+}
+
+int tpm_pcrs_check_measured(const struct tpm_pcrs *pcrs, struct err *e)
+{
+    uint32_t measured = tpm_pcrs_measured(pcrs);
+    uint32_t unused = measured ? pcrs->mask & ~measured & ~ADDITION_PCRS : pcrs->mask;
+    char list[TPM_PCR_MASK_TEXT_MAX];
+
+    if (!unused)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "this boot has measured nothing into PCR %s, so that would protect nothing; "
+                   "enable measured boot, or choose other pcrs, such as 4,7,8,9 with GRUB or "
+                   "4,7,11,12 with a unified kernel image",
+                   tpm_pcr_mask_format(unused, list));
 }
 
 /* Returns the number of a register, or -1. */

@@ -2,6 +2,7 @@
 #include "crypto/x509/read.h"
 #include "fleet/command.h"
 #include "fleet/policy_file.h"
+#include "fleet/unit.h"
 
 struct options {
     char *release, *pcrs, *role, *ek_ca, *tpm, *event_log;
@@ -10,6 +11,7 @@ struct options {
 /* The firmware's code, the programs that it starts, the keys of Secure Boot, and the kernel, initrd
  * and command line as GRUB and systemd-stub measure them. */
 #define DEFAULT_PCRS "0,2,4,7,8,9,11,12"
+#define PHASES_PCR   11 /* systemd-pcrphase(8) */
 
 /* clang-format off */
 static const struct opt table[] = {
@@ -80,11 +82,17 @@ static int choose_pcrs(const struct tpm_policy *p, const char *list, struct tpm_
              pcrs->mask & ~TPM_POLICY_PCRS)
         return err_say(e, ERR_USAGE,
                        "--pcrs is a list such as 7,11 of the PCRs " TPM_POLICY_PCRS_TEXT);
-    if (!tpm_pcrs_differing(pcrs, &(struct tpm_pcrs){TPM_PCR_ALL}))
-        return err_say(e, ERR_CONFIG,
-                       "these PCRs are all zero, so they say nothing about the boot: turn on "
-                       "measured boot in the firmware, or choose other --pcrs");
-    return 0;
+    /* The default serves GRUB and unified kernel images, and each leaves some of it at zero. */
+    return list || !tpm_pcrs_measured(pcrs) ? tpm_pcrs_check_measured(pcrs, e) : 0;
+}
+
+/* systemd extends its register only if the kernel image has done so before. */
+static int check_final(const struct tpm_pcrs *pcrs, const struct err *booting, struct err *e)
+{
+    if (!booting->code || !(tpm_pcrs_measured(pcrs) >> PHASES_PCR & 1))
+        return 0;
+    return err_say(e, booting->code, "PCR %d has its value only at the end of the boot: %s",
+                   PHASES_PCR, booting->msg);
 }
 
 /* Adds the release unless the policy has it, and gives it a name if it has none. */
@@ -123,10 +131,13 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     struct tpm_policy policy = {.required = true};
     struct tpm_eventlog log;
     struct claim claim;
+    struct err booting = {0};
     enum role role = ROLE_WORKER;
 
     if (o->role && role_parse(o->role, &role, e) < 0)
         return ERR_USAGE;
+    /* It is asked first, because the boot may end while the PCRs are read. */
+    (void)unit_check_booted(f, &booting);
     int r = policy_file_read(f, args[0], NULL, &policy, e);
     if (r == 0 || r == -ENOENT)
         r = prover_claim(f, o->tpm, &claim, e)
@@ -137,7 +148,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     struct tpm_policy_machine *machine = add_machine(f, &policy, &claim);
     if (o->role)
         machine->server = role == ROLE_SERVER;
-    r = choose_pcrs(&policy, o->pcrs, &release.pcrs, e);
+    r = choose_pcrs(&policy, o->pcrs, &release.pcrs, e) ?: check_final(&release.pcrs, &booting, e);
     r = r ?: tpm_release_set_events(&f->a, &release, &log, e) ?: add_release(f, &policy, &release, e);
     if (r == 0 && o->ek_ca)
         r = add_cas(f, &policy, o->ek_ca, e);

@@ -10,6 +10,7 @@
 #define MANAGER SYSTEMD, "/org/freedesktop/systemd1", SYSTEMD ".Manager"
 /* systemctl uses it too when root runs it. Unlike the system bus, it is there from the boot on. */
 #define SYSTEMD_SOCKET "unix:path=/run/systemd/private"
+#define SYSTEMD_MARK   "/run/systemd/system" /* sd_booted(3) */
 
 #define cleanup_bus     __attribute__((cleanup(sd_bus_close_unrefp)))
 #define cleanup_message __attribute__((cleanup(sd_bus_message_unrefp)))
@@ -30,7 +31,7 @@ int unit_check_system(struct err *e)
 {
     if (geteuid() != 0)
         return err_say(e, ERR_CONFIG, "this command needs root");
-    if (access("/run/systemd/system", F_OK) < 0)
+    if (access(SYSTEMD_MARK, F_OK) < 0)
         return err_say(e, ERR_CONFIG,
                        "a fleet's services are units of systemd, which does not run here; "
                        "'stead up' runs etcd and vault without it");
@@ -102,7 +103,8 @@ int unit_show(struct fleet *f, const char *unit, const char *property, const cha
     int r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", full_name(f, unit), &path);
 
     *ret = "";
-    r = r < 0 ? r : connect_systemd(QUERY_S, &bus);
+    if (r >= 0)
+        r = geteuid() == 0 ? connect_systemd(QUERY_S, &bus) : sd_bus_open_system(&bus);
     r = r < 0 ? r : get_property(bus, path, SYSTEMD ".Unit", property, &reply);
     /* sd-bus gives EBADR for a property that the interface does not have. */
     if (r == -EBADR || r == -ENOENT)
@@ -119,6 +121,21 @@ int unit_is_running(struct fleet *f, const char *unit, struct err *e)
     const int r = unit_show(f, unit, "ActiveState", &state, e);
 
     return r < 0 ? r : strcmp(state, "inactive") != 0 && strcmp(state, "failed") != 0;
+}
+
+/* systemd's own state will not do: it stays "starting" while etcd waits for other servers. */
+int unit_check_booted(struct fleet *f, struct err *e)
+{
+    const char *state;
+
+    if (access(SYSTEMD_MARK, F_OK) < 0 && errno == ENOENT)
+        return 0;
+    const int r = unit_show(f, "multi-user.target", "ActiveState", &state, e);
+    if (r < 0 || strcmp(state, "active") == 0)
+        return r;
+    return err_say(e, ERR_UNAVAILABLE,
+                   "systemd has not reached multi-user.target; 'systemctl list-jobs' shows what "
+                   "it waits for");
 }
 
 /* Gives the result of the job at that path, such as "done" or "failed". systemd sends its signals

@@ -36,10 +36,13 @@ int unit_disable(struct fleet *f, const char *unit, struct err *e);
 int unit_reload(struct fleet *f, struct err *e);
 
 /* Gives a text, a 32-bit number or an id of a unit, such as ActiveState, MainPID or InvocationID,
- * as `systemctl show` prints it. */
+ * as `systemctl show` prints it. Any user but root asks through the system bus. */
 int unit_show(struct fleet *f, const char *unit, const char *property, const char **ret,
               struct err *e);
 /* Returns 1 if the unit runs or is starting, 0 if not, or a failure of unit_show. */
 int unit_is_running(struct fleet *f, const char *unit, struct err *e);
+/* Returns 0 if the boot has ended, or systemd does not run here. Returns ERR_UNAVAILABLE during the
+ * boot, a shutdown or a rescue, or a failure of unit_show. */
+int unit_check_booted(struct fleet *f, struct err *e);
 
 #endif

@@ -2,15 +2,20 @@
 import base64
 import hashlib
 import json
+import os
+import pathlib
+import re
 import subprocess
 
 import pytest
 
 from harness.eventlog import boot
+from harness.fleet import machines_with_tpms
 from harness.ring import program
 from harness.swtpm import Swtpm, maker
 
 P256, RSA = "EC -pkeyopt group:P-256", "RSA -pkeyopt bits:2048"
+REAL_LOGS = sorted(pathlib.Path(os.environ["PEER_EVENT_LOGS"]).resolve().iterdir()) if "PEER_EVENT_LOGS" in os.environ else []
 
 
 @pytest.fixture
@@ -85,7 +90,8 @@ def test_mistakes_leave_the_policy_as_it_is(tpm):
     trust(tpm, "learn", "--release one")
     before = policy_of(tpm)
     for verb, flags, status, reason in [
-            ("learn", "--pcrs 7,16", 3, "0 to 9"), ("learn", "--pcrs 1", 1, "all zero"), ("learn", "--release two", 1, "release 'one'"),
+            ("learn", "--pcrs 7,16", 3, "0 to 9"), ("learn", "--pcrs 12", 1, "nothing into PCR 12,"),
+            ("learn", "--pcrs 4,8,11,12", 1, "nothing into PCR 8,11,"), ("learn", "--release two", 1, "release 'one'"),
             ("learn", "--pcrs 7 --release ''", 1, "with a name"), ("learn", "--ek-ca ek-rsa2048.crt", 1, "converts DER"),
             ("learn", "--event-log key", 1, "at byte 0"), ("learn", "--tpm absent", 1, "absent"), ("sign", "--key key", 1, "P-256"),
             ("sign", "--key public", 1, "no private key"), ("check", "--key key", 2, "public key")]:
@@ -104,3 +110,35 @@ def test_a_policy_is_changed_through_a_symbolic_link(tpm):
     sh(tpm, "mv policy kept; ln -s kept policy")
     trust(tpm, "learn", "--role server")
     assert '"server"' in (tpm.dir / "kept").read_text()
+
+
+def test_a_boot_that_has_measured_nothing_is_not_learnt(tpm):
+    tpm.power_cycle()
+    assert "nothing into PCR 0,2,4," in trust(tpm, "learn", status=1)
+    assert not (tpm.dir / "policy").exists()
+
+
+@pytest.mark.slow
+def test_pcr_11_is_learnt_only_after_the_boot():
+    learn = "stead trust learn /tmp/policy"
+    with machines_with_tpms("a", certified=False) as (a,):
+        a.tpm.measure(11, b"image")
+        a.tpm.path.chmod(0o666)
+        (a.root / "etc/systemd/system/early.service").write_text(
+            f"[Service]\nType=oneshot\nStandardOutput=append:/root/said\nExecStart=-{learn}\nExecStart={learn} --pcrs 4,7 --release early\n")
+        a.sh("systemctl add-wants multi-user.target early.service")
+        a.reboot()
+        said = a.sh("cat /root/said; rm /tmp/policy")
+        assert "PCR 11 has its value only at the end of the boot" in said and "release 'early'" in said
+        a.sh(f"{learn}; rm /tmp/policy; setpriv --reuid 65534 {learn}")
+
+
+@pytest.mark.parametrize("log", ["events", *REAL_LOGS], ids=os.path.basename)
+def test_events_are_those_that_tpm2_eventlog_reads(tpm, log):
+    pcrs = [*range(10), 12, 13, 14]  # 11 would make it depend on the host's systemd.
+    tpm.tool("pcrextend", *(f"{pcr}:sha256={'0' * 64}" for pcr in pcrs))
+    trust(tpm, "learn", f"--pcrs {','.join(map(str, pcrs))} --event-log {log}")
+    theirs = re.findall(r"PCRIndex: (\d+)\n  EventType: (.*)\n(?:  .*\n)*?  - AlgorithmId: sha256\n    Digest: \"(\w+)\"",
+                        tpm.tool("eventlog", log).decode(errors="replace"))
+    ours = [(event["pcr"], event["description"].split()[0], event["sha256"]) for event in policy_of(tpm)["releases"][0]["events"]]
+    assert ours and ours == [(int(pcr), kind, digest) for pcr, kind, digest in theirs if int(pcr) in pcrs and kind != "EV_NO_ACTION"]

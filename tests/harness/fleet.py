@@ -39,14 +39,16 @@ def found(machines, servers="abc", workers="w", options=()):
 
 
 @contextlib.contextmanager
-def machines_with_tpms(*names):
-    """New machines. Each has a software TPM as `tpm`, which has measured a boot."""
+def machines_with_tpms(*names, certified=True):
+    """New machines. Each has a software TPM as `tpm`, which has measured a boot. One that no maker has certified is quicker to make."""
     with Machines() as machines, contextlib.ExitStack() as chips:
         booted = machines.boot_all(*names)
         for machine in booted:
-            machine.tpm = chips.enter_context(Swtpm(maker().chip(machine.name)))
+            machine.tpm = chips.enter_context(Swtpm(maker().chip(machine.name) if certified else None))
             machine.tpm.path = machine.root / "var/lib/tpm.sock"
             boot(machine.tpm.start())
+            if not certified:
+                machine.tpm.tool("createek", "-c", "0x81010001")
             machine.sh("ln -s /var/lib/tpm.sock /etc/stead/tpm")
         yield booted
 
@@ -54,6 +56,11 @@ def machines_with_tpms(*names):
 def wait_ready(*machines):
     for machine in machines:
         machine.sh("stead ready --wait 4m")
+
+
+def wait_problem(machine, pattern):
+    """Waits until the agent's last round has failed with such a message."""
+    machine.until(f"systemctl show -p StatusText stead-fleet | grep '{pattern}'")
 
 
 def refusal(machine, commands, **kw):

@@ -11,10 +11,6 @@
 
 static_assert(SEAL_KEY_BYTES == TPM_SEAL_KEY_BYTES, "the TPM seals a root key");
 
-/* PCRs 12 to 14 get only what is added to a boot, such as a command line beside the image's own, so
- * zero is a good value there. Elsewhere it means that the boot does not use the register. */
-#define ADDITION_PCRS 0x7000U
-
 struct tpm_seal {
     const struct tpm_seal_conf *conf;
     atomic_bool may_bind; /* The shares were given since the last tpm_seal_update. */
@@ -88,21 +84,6 @@ static int bind_to_pcrs(struct machine *m, uint32_t mask, struct err *e)
     return 0;
 }
 
-static int check_measured(const struct tpm_pcrs *pcrs, struct err *e)
-{
-    uint32_t measured = tpm_pcrs_differing(pcrs, &(struct tpm_pcrs){.mask = pcrs->mask});
-    uint32_t unused = measured ? pcrs->mask & ~measured & ~ADDITION_PCRS : pcrs->mask;
-    char list[TPM_PCR_MASK_TEXT_MAX];
-
-    if (!unused)
-        return 0;
-    return err_say(e, ERR_CONFIG,
-                   "this boot has measured nothing into PCR %s, so that would not protect the key; "
-                   "enable measured boot, or choose other pcrs, such as 4,7,8,9 with GRUB or "
-                   "4,7,11,12 with a unified kernel image",
-                   tpm_pcr_mask_format(unused, list));
-}
-
 /* For a policy, this needs no TPM, and find_release opens it. */
 static int machine_open(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
 {
@@ -139,7 +120,7 @@ static int find_release(struct machine *m, const struct tpm_seal_conf *c, struct
 
 static int check_fit(struct machine *m, const struct tpm_seal_conf *c, struct err *e)
 {
-    return c->policy ? find_release(m, c, e) : check_measured(&m->binding.pcrs, e);
+    return c->policy ? find_release(m, c, e) : tpm_pcrs_check_measured(&m->binding.pcrs, e);
 }
 
 int tpm_seal_probe(const struct tpm_seal *t, struct err *e)
@@ -250,7 +231,7 @@ int tpm_seal_check(struct tpm_seal *t, const uint8_t root[SEAL_KEY_BYTES], struc
 static int admit_present_binding(struct tpm_seal *t, struct err *e)
 {
     cleanup_machine struct machine m = {0};
-    int r = machine_open(&m, t->conf, e) ?: check_measured(&m.binding.pcrs, e);
+    int r = machine_open(&m, t->conf, e) ?: tpm_pcrs_check_measured(&m.binding.pcrs, e);
 
     if (r < 0)
         return err_wrap(e, r, "the shares have not sealed the key anew");
