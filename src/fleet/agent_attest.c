@@ -53,6 +53,8 @@ static void done(struct work *work)
     at->running = false;
     at->problem = job->problem;
     at->unsealing = job->unsealing;
+    if (job->problem.code != ERR_UNAVAILABLE)
+        at->refusal = job->problem;
     const bool failed = at->problem.code || at->unsealing.code;
     at->pause_ms = failed ? MIN(2 * at->pause_ms + PAUSE_MIN_MS, PAUSE_MAX_MS) : 0;
     at->next_ms = uv_now(&job->agent->loop) + at->pause_ms;
@@ -60,13 +62,19 @@ static void done(struct work *work)
         at->passed_serial = at->serial;
 }
 
+bool agent_is_refused(const struct agent *agent)
+{
+    return agent->view.roster.settings.trust.required && agent->attester.refusal.code;
+}
+
 const char *agent_unattested(const struct agent *agent)
 {
     const struct settings_trust *trust = &agent->view.roster.settings.trust;
     const struct attester *at = &agent->attester;
-    const bool refused = at->problem.code && at->problem.code != ERR_UNAVAILABLE;
 
-    if (!trust->required || (at->passed_serial == trust->serial && !refused))
+    if (agent_is_refused(agent))
+        return at->refusal.msg;
+    if (!trust->required || at->passed_serial == trust->serial)
         return "";
     return at->problem.code ? at->problem.msg : "the agent or the policy is new, so try again soon";
 }
@@ -89,7 +97,7 @@ void agent_attest(struct agent *agent, bool sealed)
     struct attester *at = &agent->attester;
 
     if (!trust->required)
-        at->problem = at->unsealing = (struct err){0};
+        at->problem = at->unsealing = at->refusal = (struct err){0};
     if (!trust->required || at->running)
         return;
     if (trust->serial != at->serial || sealed != at->sealed) {

@@ -125,6 +125,7 @@ static int read_request(struct agent *agent, struct job *job)
         .key = cert ? cert_fingerprint(f, cert) : "",
         .problem = text_fmt(&f->a, "%s", agent->problem.msg),
         .unattested = text_fmt(&f->a, "%s", agent_unattested(agent)),
+        .refused = agent_is_refused(agent),
         .confirmed =
             agent->confirmed_ms && uv_now(&agent->loop) - agent->confirmed_ms < CONFIRMED_FOR_MS,
     };

@@ -31,6 +31,7 @@ struct attester {
     int64_t serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
     uint64_t pause_ms, next_ms;    /* The pause is 0 unless the last task has failed. */
     struct err problem, unsealing; /* The failures of the last task. */
+    struct err refusal; /* The last problem that was no outage. Only a success ends it. */
     bool sealed, running;
 };
 
@@ -65,6 +66,8 @@ void agent_attest(struct agent *agent, bool sealed);
 /* Returns "" if this agent has been attested under the present policy or need not be, and otherwise
  * why not. */
 const char *agent_unattested(const struct agent *agent);
+/* Whether that reason is a refusal or a failure of the TPM, which waiting does not end. */
+bool agent_is_refused(const struct agent *agent);
 http_handler agent_handle;
 /* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);

@@ -181,7 +181,9 @@ int ca_sign_anywhere(struct fleet *f, const struct json *csrs, struct json **ret
         return 0;
     json_set_cstr(request, "csrs", json_clone(&f->a, csrs));
     const int r = prover_call_servers(f, "/v1/sign", request, &response, e);
-    if (r == ERR_NOT_FOUND && f->self.role == ROLE_SERVER)
+    /* That the other servers are away must not hide that this one does not fit the policy. */
+    const bool refused = f->roster.settings.trust.required && own.code == ERR_PERMISSION_DENIED;
+    if ((r == ERR_NOT_FOUND && f->self.role == ROLE_SERVER) || (refused && fleet_is_transient(r)))
         return err_say(e, own.code, "%s", own.msg);
     *ret = json_get(response, "certs");
     return r;

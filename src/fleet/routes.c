@@ -36,6 +36,7 @@ static int report(struct fleet *f, const struct request *rq, struct json **ret, 
     *ret = report_make(f);
     json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
     json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
+    json_set_cstr(*ret, "attestation_refused", json_bool(rq->a, rq->refused));
     return 0;
 }
 

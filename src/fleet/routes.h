@@ -27,6 +27,7 @@ struct request {
     const struct machine *caller; /* NULL for CALLER_ANYONE. */
     const char *problem;          /* What the agent's last round has failed at, or "". */
     const char *unattested;       /* What agent_unattested returns. */
+    bool refused;                 /* What agent_is_refused returns. */
     bool confirmed;               /* This server has read the roster from etcd a moment ago. */
 };
 

@@ -356,8 +356,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     }
     if (of_server(r, "disk_free") && (uint64_t)number(r->json, "disk_free") < SPACE_MIN)
         add_problem(j, row, r->machine, "the disk of etcd is full, or nearly so", ASK_DOCTOR);
-    /* While the agent's work succeeds, an attestation is only under way. */
-    if (unattested.n && round.n && j->quorum && j->vault_serves)
+    if (json_get_bool(r->json, "attestation_refused", false))
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
                     ASK_DOCTOR);

@@ -14,6 +14,7 @@
 #define ENDED                                                                                      \
     "'etcd':null,'vault':'sealed','certificates':{'client':{'end_s':999740800}},"                  \
     "'problems':['the certificate of client has ended','vault is sealed']"
+#define UNFIT   "'agent_problem':'PCR 4','attestation_problem':'PCR 4','attestation_refused':true"
 #define OFF     "off"
 #define REFUSES "refuses"
 
@@ -117,6 +118,10 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{ENDED, ENDED, ENDED}, HEALTH_DOWN, {"because certificates", "stead unseal", "ended 3 days ago"}, "lost"},
         {{[3] = "'certificates':{'x':{'end_s':1000086400}}"}, HEALTH_DEGRADED, {"w1: certificates end soon"}},
         {{[3] = "'agent_problem':'no room'"}, HEALTH_DEGRADED, {"w1: the agent's work fails: no room"}},
+        {{[3] = UNFIT}, HEALTH_DEGRADED, {"w1: is not attested: PCR 4"}, "work fails"},
+        {{SEALED, SEALED, SEALED, UNFIT}, HEALTH_DOWN, {"w1: is not attested: PCR 4"}},
+        {{LEADERLESS("a") "," UNFIT, OFF, OFF}, HEALTH_DOWN, {"a: is not attested: PCR 4"}},
+        {{[1] = SEALED ",'agent_problem':'sealed','attestation_problem':'try again'"}, HEALTH_DEGRADED, .not_shown = "attested"},
         {{[1] = "'disk_free':0"}, HEALTH_DEGRADED, {"b: the disk of etcd is full"}},
         {{[1] = "'disk_free':200000000"}, HEALTH_GOOD},
         {{[3] = "'version':'0.0.1'"}, HEALTH_GOOD, {"w1: runs another release"}},

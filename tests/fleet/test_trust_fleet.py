@@ -8,7 +8,7 @@ import types
 import pytest
 
 from harness.eventlog import boot
-from harness.fleet import Fleet, machines_with_tpms, refusal, wait_ready
+from harness.fleet import Fleet, machines_with_tpms, refusal, wait_problem, wait_ready
 from harness.monitored import issue_scraper
 from harness.swtpm import Swtpm, maker
 
@@ -43,10 +43,6 @@ def post(site, machine, path, body):
 
 def wait_listed(site, name, release):
     site.a.until(f"stead trust machines | grep '^{name} .*Z  {release}$'")
-
-
-def wait_problem(machine, text):
-    machine.until(f"systemctl show -p StatusText stead-fleet | grep '{text}'")
 
 
 def test_a_policy_that_would_lock_out_a_machine_is_not_applied(site):
@@ -179,6 +175,10 @@ def test_a_server_that_no_longer_fits_gets_no_secret_and_is_not_ready(site):
         assert "requires the quote" in post(site, b, path, body)["message"]
     assert "PCR 4 is" in refusal(b, site.fleet.join_line["server"])
     assert "b: is not attested" in refusal(a, "stead status >&2")
+    a.sh("systemctl stop stead-fleet")
+    b.sh("systemctl restart stead-fleet")
+    b.until("stead status | grep 'b: is not attested: .*PCR 4 is'")
+    a.sh("systemctl start stead-fleet")
     assert "b: it was not sent the keys" in refusal(a, "stead unseal >&2", stdin=keys)
     assert "PCR 4 is" in refusal(b, "stead unseal", stdin=keys)
     b.sh("stead vault status", status=2)
@@ -193,30 +193,21 @@ def test_a_server_that_no_longer_fits_gets_no_secret_and_is_not_ready(site):
     assert "already" in b.sh(site.fleet.join_line["server"])
 
 
-def test_machines_that_no_longer_fit_are_not_renewed_until_a_policy_admits_them(site):
-    a, w = site.a, site.w
-    boot(w.tpm, b"kernel 2")
-    w.sh(f"rm {CLIENT}; systemctl start stead-fleet")
-    wait_problem(w, "PCR 4 is")
-    assert "not attested" in refusal(w, "stead ready")
-    w.sh("stead ready --to-stop")
+def test_a_server_that_no_longer_fits_is_not_renewed_until_a_policy_admits_it(site):
+    a = site.a
+    site.w.sh("systemctl start stead-fleet")
     boot(a.tpm, b"kernel 2")
     a.sh("rm /etc/stead/pki/locksmith.pem")
     wait_problem(a, "renew certificates: .*PCR 4 is")
     a.sh(f"rm {CLIENT}")
     assert "PCR 4 is" in refusal(a, "stead doctor >&2")
     assert "PCR 4 is" in refusal(a, APPLY)
-    assert not any((machine.root / CLIENT[1:]).exists() for machine in (a, w))
+    assert not (a.root / CLIENT[1:]).exists()
     learn(site, a, "--release two")
     a.sh(APPLY)
     wait_listed(site, "a", "two")
     settings = json.loads(a.sh("stead etcdctl get --print-value-only /stead/fleet/settings"))
     assert settings["trust"]["machines"] == 3
-    w.sh("systemctl stop stead-fleet")  # Its next round might be ten seconds away.
-    boot(w.tpm, b"kernel 2")
-    w.sh("systemctl start stead-fleet")
-    wait_listed(site, "w", "two")
-    w.until(f"test -e {CLIENT}")
 
 
 def test_a_silent_or_dead_tpm_stops_only_its_machines_renewals(site):

@@ -61,6 +61,7 @@ def test_the_servers_unseal_themselves_after_a_long_power_cut(site):
 def test_a_policy_brings_back_a_fleet_that_was_refused_until_its_certificates_ended(site):
     a = site.a
     restart(site, b"kernel 2", days=20)
+    a.until("stead status --all | grep 'b.*: is not attested: .*PCR 4 is'")
     said = refusal(a, "stead unseal --force >&2", stdin="\n".join(site.fleet.keys))
     assert "a: unsealed" in said and "b: it was not sent the keys" in said
     refusal(a, "stead etcdctl --command-timeout 300ms get key")
