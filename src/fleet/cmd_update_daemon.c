@@ -64,12 +64,8 @@ static int check_health(struct updater *u, struct err *e)
 {
     const struct update_progress p = updater_progress(u);
     struct fleet *f = u->f;
-    const char *state;
-    int r = unit_show(f, "multi-user.target", "ActiveState", &state, e);
+    int r = unit_check_booted(f, e) ?: fleet_load(f, e);
 
-    if (r == 0 && strcmp(state, "active") != 0)
-        return err_say(e, ERR_UNAVAILABLE, "the boot has not reached multi-user.target");
-    r = r ?: fleet_load(f, e);
     /* A release that cuts the machine off from its fleet could never be replaced. */
     if (r == 0 && f->stage == STAGE_MEMBER)
         r = send_progress(f, &p, e) ?: report_check_self(f, e);
