@@ -44,6 +44,8 @@ def why_no_pods():
         return "busybox-static is not installed"
     if not shutil.which("unshare"):
         return "unshare is not installed"
+    if IN_VMS and vm.why_no_vms():
+        return vm.why_no_vms()
     made = subprocess.run(["unshare", "-mpuin", "--fork", "mount", "-t", "tmpfs", "x", "/mnt"], capture_output=True,
                           text=True)
     return None if made.returncode == 0 else f"namespaces are refused here: {made.stderr.strip()}"

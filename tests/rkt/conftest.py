@@ -10,10 +10,15 @@ import pytest  # noqa: E402
 
 from harness.mounts import enter_shared_namespace  # noqa: E402
 from harness.net import Host, why_not  # noqa: E402
-from harness.rkt import Rkt, rkt_binary, why_no_pods  # noqa: E402
+from harness.rkt import IN_VMS, Rkt, rkt_binary, why_no_pods  # noqa: E402
 
 if not os.access(rkt_binary(), os.X_OK):
     pytest.exit(f"no rkt at {rkt_binary()}: ./dev build makes it, RKT_BIN names another", 2)
+
+
+def pytest_runtest_setup(item):
+    if IN_VMS and (mark := item.get_closest_marker("not_in_vm")):
+        pytest.skip(f"does not apply to a virtual machine: {mark.kwargs['reason']}")
 
 
 @pytest.fixture(scope="session", autouse=True)
