@@ -113,6 +113,11 @@ static struct tsc_sample sample_tsc(void)
     return best;
 }
 
+/* The self-tests of the kernel's ciphers and the files for tracing it take a fifth of an emulated
+ * boot. */
+#define EMULATED_SHORTCUTS                                                                         \
+    "cryptomgr.notests initcall_blacklist=trace_eval_init,tracer_init_tracefs,init_blk_tracer"
+
 /* An emulated guest reads the host's time stamp counter. On a busy host it would measure that
  * counter's rate wrongly, and take the late timer for broken. */
 static char *emulated_clock_options(void)
@@ -138,7 +143,7 @@ static int write_qemu_options(struct buf *out, const struct vm *vm, bool debug)
         "-accel %s\n-cpu %s\n-smp %" PRIu64 "\n-m %" PRIu64 "M\n"
         "-object memory-backend-memfd,id=ram,share=on,size=%" PRIu64 "M\n"
         "-kernel " JAIL_KERNEL "\n-initrd " JAIL_INITRAMFS "\n"
-        "-append console=ttyS0 panic=-1 reboot=t pci=off rdinit=" GUEST_INIT " %s %s\n"
+        "-append console=ttyS0 panic=-1 reboot=t pci=off rdinit=" GUEST_INIT " %s %s %s\n"
         "-global virtio-mmio.force-legacy=false\n"
         "-chardev socket,id=fs,fd=3\n"
         "-device vhost-user-fs-device,chardev=fs,tag=" GUEST_SHARE "\n"
@@ -146,7 +151,8 @@ static int write_qemu_options(struct buf *out, const struct vm *vm, bool debug)
         "-device virtio-serial-device,max_ports=2\n"
         "-device virtserialport,chardev=port,nr=1",
         kvm ? "kvm" : "tcg,tb-size=64", kvm ? "host,vmx=off,svm=off" : "max,la57=off", vm->cpus,
-        vm->memory_mib, vm->memory_mib, debug ? "" : "quiet", clock ?: "");
+        vm->memory_mib, vm->memory_mib, debug ? "" : "quiet", clock ?: "",
+        kvm ? "" : EMULATED_SHORTCUTS);
 
     for (size_t i = 0; r == 0 && i < vm->spec.nnics; i++)
         r = buf_printf(out,
