@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 #
 # stead-demo-rkt: pods, shown on real input. Builds an image of busybox, signs it, is refused until the signer is trusted,
-# runs it in pods with limits, fetches the same from a registry as docker://, and cleans up. All data lies in a temporary
-# directory; pods have no network but their own loopback. Exit status 0 when every check held.
+# runs it in pods with limits, fetches the same from a registry as docker://, logs what runs with a TPM in software, runs a pod
+# in an emulated virtual machine, and cleans up. All data lies in a temporary directory; pods have no network but their own
+# loopback. Exit status 0 when every check held.
 #
 # usage: stead demo rkt [--keep]
-# RKT_BIN names another program to show than the one installed beside this one, PEER_REGISTRY the registry's program.
+# RKT_BIN names another program to show than the one installed beside this one, PEER_REGISTRY the registry's program, and
+# PEER_KERNEL the virtual machine's kernel in place of one in /boot.
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
 
@@ -137,6 +139,71 @@ YAML
     check "words after -- take the place of its command, as with docker" answer_has ': hello from a registry'
 }
 
+scene_log() {
+    title "A log of what ran, which not even root can rewrite"
+    local name nonce=$SRANDOM$SRANDOM
+    if ! command -v swtpm >/dev/null; then
+        note "swtpm is not installed: this scene is left out"
+        return
+    fi
+    mkdir tpm etc/log.d
+    swtpm socket --tpm2 --tpmstate dir=tpm --server type=unixio,path=tpm/sock --flags not-need-init,startup-clear >tpm.log 2>&1 &
+    jobs_started+=($!)
+    wait_for 10 test -S tpm/sock
+    cat >etc/log.d/log.json <<JSON
+{"rktKind": "log", "rktVersion": "v1", "mode": "require", "file": "$DIR/log/log.jsonl", "tpm": "$DIR/tpm/sock"}
+JSON
+    note "log.d/log.json turns the log on, with swtpm in place of the machine's TPM; rkt log key >machine.pem"
+    "$RKT" "${flags[@]}" log key >machine.pem
+    for name in backup report; do
+        show run --net=none --uuid-file-save=uuid example.com/busybox --name=$name
+        pods+=("$(cat uuid)")
+    done
+    show log anchor --nonce="$nonce"
+    show log verify --key=machine.pem --nonce="$nonce" log/log.jsonl
+    check "the log is as the TPM signed it" ended_with 0
+    check "it has both pods" test "$(grep -cE 'anchored.*(backup|report)' <<<"$ANSWER")" = 2
+    note "sed -i s/backup/update/ log/log.jsonl"
+    sed -i s/backup/update/ log/log.jsonl
+    show log verify --key=machine.pem log/log.jsonl
+    check "a changed log fails" ended_with 1
+    check "and the line is named" answer_has 'line 2 was changed'
+    rm etc/log.d/log.json
+}
+
+# Prints what this machine lacks for pods in virtual machines, or nothing.
+why_no_vm() {
+    if [ "$(uname -m)" != x86_64 ]; then
+        echo "virtual machines need an x86-64 host"
+    elif [ ! -x /usr/bin/qemu-system-x86_64 ] || [[ ! -x /usr/libexec/virtiofsd && ! -x /usr/lib/qemu/virtiofsd ]]; then
+        echo "qemu-system-x86 or virtiofsd is not installed"
+    elif [ -z "${PEER_KERNEL:-}" ] && ! compgen -G '/boot/vmlinuz-*' >/dev/null; then
+        echo "/boot has no kernel for the guest, and PEER_KERNEL names none"
+    elif ! quiet run --net=none --private-users example.com/busybox || ! ended_with 0; then
+        echo "virtual machines need private users, which fail here (${ANSWER##*$'\n'})"
+    fi
+}
+
+scene_vm() {
+    title "A pod in a virtual machine, with a kernel of its own"
+    local why boot=/proc/sys/kernel/random/boot_id
+    why=$(why_no_vm)
+    if [ -n "$why" ]; then
+        note "$why: this scene is left out"
+        return
+    fi
+    printf '%s\n' RKT_KVM_ACCEL=tcg RKT_KVM_BOOT_TIMEOUT=400s ${PEER_KERNEL:+"RKT_KVM_KERNEL=$PEER_KERNEL"} >etc/kvm.env
+    note "kvm.env asks for emulation, which works without KVM but takes some seconds"
+    note "the host runs Linux $(uname -r), boot $(cat $boot)"
+    show run --stage1-name=kvm --net=none --uuid-file-save=uuid example.com/busybox --exec=/bin/sh -- \
+        -c "echo Linux \$(/bin/busybox uname -r), boot \$(cat $boot); exit 7"
+    pods+=("$(cat uuid)")
+    check "the app has run" answer_has ', boot '
+    check "on another kernel than the host's" test "${ANSWER##*, boot }" != "$(cat $boot)"
+    check "and its exit status is rkt's" ended_with 7
+    note "exit status $STATUS"
+}
+
 scene_gc() {
     title "Nothing stays behind"
     show list
@@ -172,6 +239,8 @@ main() {
     scene_pod
     scene_limit
     scene_registry
+    scene_log
+    scene_vm
     scene_gc
     summary pod.log "'stead rkt' is the command line; docs/guides/rkt.md goes on from there."
 }
