@@ -143,7 +143,9 @@ static int write_qemu_options(struct buf *out, const struct vm *vm, bool debug)
         "-accel %s\n-cpu %s\n-smp %" PRIu64 "\n-m %" PRIu64 "M\n"
         "-object memory-backend-memfd,id=ram,share=on,size=%" PRIu64 "M\n"
         "-kernel " JAIL_KERNEL "\n-initrd " JAIL_INITRAMFS "\n"
-        "-append console=ttyS0 panic=-1 reboot=t pci=off rdinit=" GUEST_INIT " %s %s %s\n"
+        /* As in any pod, an app may reserve more memory than its limit, which sizes the machine. */
+        "-append sysctl.vm.overcommit_memory=1 "
+        "console=ttyS0 panic=-1 reboot=t pci=off rdinit=" GUEST_INIT " %s %s %s\n"
         "-global virtio-mmio.force-legacy=false\n"
         "-chardev socket,id=fs,fd=3\n"
         "-device vhost-user-fs-device,chardev=fs,tag=" GUEST_SHARE "\n"
