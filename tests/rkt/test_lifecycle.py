@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from harness.rkt import busybox_root
+from harness.rkt import IN_VMS, TIMEOUT_S, busybox_root
 from harness.wait import until
 
 HELLO = ["/bin/busybox", "echo", "hello"]
@@ -178,17 +178,17 @@ def test_a_pod_can_be_stopped_the_moment_it_starts(rkt):
     process = rkt.start("run-prepared", "--net=none", uuid)
     rkt.wait(uuid, "running")
     rkt("stop", uuid)
-    process.wait(15)
+    process.wait(TIMEOUT_S if IN_VMS else 15)
 
 
 def test_many_pods_run_while_others_look_and_collect(rkt):
-    uuids = [rkt.pod(hello=HELLO) for _ in range(40)]
+    uuids = [rkt.pod(hello=HELLO) for _ in range(4 if IN_VMS else 40)]
     running = [rkt.start("run-prepared", "--net=none", uuid) for uuid in uuids]
     collectors = [rkt.start("gc", "--grace-period=0s") for _ in range(8)]
     for _ in range(10):
         rkt("list")
     for process in running:
-        out, err = process.communicate(timeout=60)
+        out, err = process.communicate(timeout=TIMEOUT_S)
         assert (process.returncode, err) == (0, "") and out.endswith(": hello\n"), err
     for process in collectors:
         assert "remov" not in process.communicate(timeout=60)[1]

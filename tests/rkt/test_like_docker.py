@@ -18,6 +18,7 @@ GROUP = b"root:x:0:\nadm:x:4:web\nwheel:x:10:root\nwww:x:44:\nweb:x:50:\n"
 WHO = "echo $(id -u) $(id -g) $(grep Groups /proc/self/status) $HOME"
 MAY_BIND = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0).decode()  # cap_net_bind_service=ep
 PROGRAM = object()  # stands for the bytes of busybox
+HOST_NETWORK = pytest.mark.not_in_vm(reason="it cannot share the host's network")
 
 
 def link(to):
@@ -149,7 +150,7 @@ def runtime():
         yield Podman(rkt.dir) if os.environ.get("PODMAN") else Ours(rkt)
 
 
-@pytest.mark.parametrize("name", ROWS)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[HOST_NETWORK] * (row.net == "host")) for name, row in ROWS.items()])
 def test_an_app_sees(runtime, tmp_path_factory, name):
     row = ROWS[name]
     done = subprocess.run(runtime.run(layout_of(row, tmp_path_factory.mktemp("image")), row), stdin=subprocess.DEVNULL,

@@ -6,6 +6,8 @@ import shutil
 import urllib.error
 import urllib.request
 
+import pytest
+
 from harness.rkt import Rkt
 from test_lifecycle import sleeper
 
@@ -62,8 +64,17 @@ def test_it_starts_before_the_first_pod(rkt):
     assert service.wait(60) == 0
 
 
+@pytest.mark.not_in_vm(reason="it cannot share the host's network")
 def test_apps_get_the_url(rkt):
     uuid = rkt.pod(asks=["/bin/busybox", "env"])
     out = rkt("run-prepared", "--net=host", "--mds-register", uuid).out
     token = (rkt.folder(uuid) / "mds-token").read_text()
     assert f"AC_METADATA_URL=http://127.0.0.1:18112/{token}\n" in out
+
+
+def test_apps_with_a_network_get_the_url_at_their_gateway(rkt, host):
+    uuid = rkt.pod(asks=["/bin/busybox", "env"])
+    out = host.run(*rkt.argv("run-prepared", "--mds-register", uuid))
+    token = (rkt.folder(uuid) / "mds-token").read_text()
+    assert f"AC_METADATA_URL=http://172.16.28.1:18112/{token}\n" in out
+    host.run(*rkt.argv("gc", "--grace-period=0s"))

@@ -8,7 +8,7 @@ import pytest
 from harness.images import aci
 from harness.mounts import mount, mount_points, remove_folder
 from harness.process import scratch_dir
-from harness.rkt import BUSYBOX, ROOT
+from harness.rkt import BUSYBOX, IN_VMS, ROOT
 
 FLY = "--stage1-name=coreos.com/rkt/stage1-fly"
 MAY_MOUNT = "--insecure-options=image,capabilities,seccomp,paths"
@@ -85,9 +85,11 @@ def test_a_start_mounts_nothing_on_the_host(rkt, image, volume, flavour, root, l
 @pytest.mark.parametrize("root", [[], ["--no-overlay"]], ids=["overlay", "copy"])
 def test_what_an_app_mounts_and_unmounts_stays_in_its_pod(rkt, image, volume, root):
     before = mount_points()
-    script = ("set -e; umount /v/sub; for d in /v/new /empty /tmp /sys/fs /dev/shm; do mount -t tmpfs none $d; done;"
+    # A guest mounts what is below a volume when that is first used.
+    script = ("set -e; cat /v/sub/file; umount /v/sub; for d in /v/new /empty /tmp /sys/fs /dev/shm; do mount -t tmpfs none $d; done;"
               "mount --bind /v/file /etc/hosts")
-    rkt(*run_words(image, script, MAY_MOUNT, "--ipc=parent", *root, v=(host(volume), "/v"), e=("kind=empty", "/empty")))
+    ipc = [] if IN_VMS else ["--ipc=parent"]
+    rkt(*run_words(image, script, MAY_MOUNT, *ipc, *root, v=(host(volume), "/v"), e=("kind=empty", "/empty")))
     assert mount_points() == before
 
 

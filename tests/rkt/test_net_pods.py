@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from harness.pods import WAITS, Pods
+from harness.wait import until
 
 SERVES = "while :; do echo hello | nc -l -p 80; done & until netstat -ltn | grep -q ':80 '; do sleep 0.01; done; " + WAITS
 
@@ -21,6 +22,7 @@ while True:
     time.sleep(0.02)
 """
 RECEIVER = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 8125)); s.recv(1)"
+UNDELIVERED = "awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp"  # It counts datagrams for ports where nobody listens.
 
 
 @pytest.fixture
@@ -81,13 +83,13 @@ def send(host, address, netns=None):
 
 
 @pytest.mark.parametrize("address", ["192.0.2.1", "127.0.0.1"])
-def test_a_steady_udp_sender_reaches_whoever_has_the_port(pods, host, address):
+def test_a_steady_udp_sender_reaches_whoever_has_the_port(rkt, pods, host, address):
     outside = host.neighbour()
     host.shell("nft 'add table ip t; add chain ip t c { type nat hook input priority 0; }; add rule ip t c ct state new counter'")
     send(host, address, outside if address == "192.0.2.1" else None)
     for _ in range(2):
         pod = pods.start("--port=8125-udp:8125", *pods.app(WAITS))
-        host.run(sys.executable, "-c", RECEIVER, netns=f"/run/netns/cni-{pod.uuid}")
+        until(lambda: int(rkt("enter", pod.uuid, "/bin/sh", "-c", UNDELIVERED).out) > 0)
         pod.process.terminate()
         pod.end()
     host.run(sys.executable, "-c", RECEIVER)

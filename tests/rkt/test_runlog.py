@@ -19,13 +19,14 @@ from harness.cri import CREATED, Cri
 from harness.images import Layered, aci
 from harness.mounts import full_disk, small_disk
 from harness.pods import busybox
-from harness.rkt import TIMEOUT_S
+from harness.rkt import IN_VMS, TIMEOUT_S
 from harness.swtpm import Swtpm
 from harness.wait import until
 
 pytestmark = pytest.mark.skipif(not shutil.which("swtpm") or not shutil.which("tpm2_pcrread"), reason="swtpm or tpm2-tools is not there")
 new_pod, registry = test_app.new_pod, test_cosign.registry
 COUNTER = "0x1726b74"
+NET = "--net=none" if IN_VMS else "--net=host"
 
 
 class Log:
@@ -45,7 +46,7 @@ class Log:
         self.key.write_text(self.rkt("log", "key").out)
 
     def run(self, *flags, status=0):
-        result = self.rkt("run", "--net=host", self.image, *flags, status=status)
+        result = self.rkt("run", NET, self.image, *flags, status=status)
         assert ("ran" in result.out) == (result.status == 0)
         return result
 
@@ -102,7 +103,7 @@ def test_every_way_to_start_is_logged_and_measured(rkt, log, new_pod):
     with Cri(rkt) as cri:
         container = cri.start(cri.sandbox(), "true")
     assert [start["app"] for start in log.starts] == ["one", "two", "prepared", "flies", app, app, container]
-    assert [log.starts[2][key] for key in ("pod", "image", "signer", "stage1")] == [uuid, log.image, "", ""]
+    assert [log.starts[2][key] for key in ("pod", "image", "signer", "stage1")] == [uuid, log.image, "", "kvm" if IN_VMS else ""]
     assert log.starts[3]["stage1"] == "fly"
     pcr = bytes(32)
     for line in log.lines[1:]:
@@ -119,11 +120,11 @@ def test_signers_are_named(rkt, log, registry, tmp_path_factory):
     subprocess.run(["gpgconf", "--homedir", signer.home, "--kill", "all"], check=True)
     until(lambda: not any("gpg-agent" in process for process in rkt.left_processes()))
     test_cosign.trust(rkt, "example.com", signer.public)
-    rkt("run", "--net=host", log.aci)
+    rkt("run", NET, log.aci)
     key, image = test_cosign.Key(rkt.dir / "key"), Layered(busybox(), pack="")
     test_cosign.trust(rkt, f"{registry.host}/team", key.public)
     test_cosign.attach(registry, image.digest, "sig", key.payload(image.digest))
-    rkt("run", "--net=host", "--insecure-options=http", registry.put("team/app", "v1", image), "--exec=/bin/sh")
+    rkt("run", NET, "--insecure-options=http", registry.put("team/app", "v1", image), "--exec=/bin/sh")
     [trusted] = rkt.config.glob("trustedkeys/**/team/*")
     assert [(s["signer"], s["digest"]) for s in log.starts] == [(signer.fingerprint, ""), (trusted.name, image.digest)]
     assert "team/app:v1" in log.verify().out
@@ -254,7 +255,7 @@ def kill_at_command(log, number, *words):
 
 @pytest.mark.slow
 def test_a_crash_at_any_command_is_no_alarm(log):
-    for words in ("run", "--net=host", log.image), ("log", "anchor", "--nonce=x"):
+    for words in ("run", NET, log.image), ("log", "anchor", "--nonce=x"):
         for number in itertools.count(1):
             if not kill_at_command(log, number, *words):
                 break
@@ -375,6 +376,6 @@ def test_log_is_short_for_logs_unless_a_subcommand_follows(rkt, log):
 def test_the_version_of_an_image_cannot_hide_or_forge_a_row(rkt, log):
     for version in "\x1b[2K\r\n7\tanchored\x9b", "x" + "é" * 300:
         log.aci.write_bytes(aci("example.com/a", busybox(), pack="", version=version))
-        rkt("run", "--net=host", "--insecure-options=image", log.aci, "--exec=/bin/sh")
+        rkt("run", NET, "--insecure-options=image", log.aci, "--exec=/bin/sh")
     result = log.verify()
     assert states(result) == ["pending"] * 2 and "[2K" in result.out and not set(result.out) & set("\x1b\r\x9b")

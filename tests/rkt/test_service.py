@@ -6,7 +6,8 @@ import struct
 import pytest
 
 from harness.images import aci
-from harness.rkt import BUSYBOX, children
+from harness.pods import WAITS, Pods
+from harness.rkt import BUSYBOX, IN_VMS, TIMEOUT_S, children
 
 RUN = ["/bin/busybox"]
 
@@ -43,11 +44,13 @@ def test_a_pod_is_ready_when_all_its_apps_run(rkt, manager, handlers):
     apps = {"one": {"exec": [*RUN, "sleep", "100"]}, "two": {"exec": [*RUN, "sleep", "100"], "eventHandlers": handlers}}
     uuid = rkt.pod(**apps)
     process = rkt.start("run-prepared", "--net=none", uuid, env={**os.environ, **manager.env})
-    assert manager.told(10) == ("READY=1", process.pid)
-    running = (rkt.folder(uuid) / "stage1/rootfs/rkt/status/two-started").read_text()
-    children = open(f"/proc/{running}/task/{running}/children").read().split()
-    names = [open(f"/proc/{pid}/comm").read().strip() for pid in (running, *children)]
-    assert "busybox" in names
+    assert manager.told(TIMEOUT_S) == ("READY=1", process.pid)
+    if IN_VMS:
+        assert rkt("enter", "--app=two", uuid, *RUN, "ps").out.count("sleep 100") >= 2
+    else:
+        running = (rkt.folder(uuid) / "stage1/rootfs/rkt/status/two-started").read_text()
+        children = open(f"/proc/{running}/task/{running}/children").read().split()
+        assert "busybox" in [open(f"/proc/{pid}/comm").read().strip() for pid in (running, *children)]
     process.terminate()
     process.wait(20)
     assert manager.told(0) == ("STOPPING=1", process.pid)
@@ -71,6 +74,19 @@ def test_run_tells_too_and_apps_do_not_learn_whom(rkt, manager):
     assert manager.told(5)[0] == "READY=1"
 
 
+def test_an_app_says_from_within_that_it_is_ready(rkt, manager):
+    """Of busybox's tools only logger sends a datagram, and only to /dev/log."""
+    pods = Pods(rkt)
+    script = "ln -s $NOTIFY_SOCKET /dev/log; trap \"logger '\nREADY=1'\" USR1; " + WAITS
+    pod = pods.start(*pods.app(script, "--annotation=appc.io/executor/supports-systemd-notify=true"), env={**os.environ, **manager.env})
+    assert manager.told(0) is None
+    rkt("kill", "-USR1", pod.uuid)
+    assert manager.told(TIMEOUT_S) == ("READY=1", pod.process.pid)
+    pod.process.terminate()
+    assert pod.end().status == 0
+
+
+@pytest.mark.not_in_vm(reason="the host cannot reach the sockets of its apps")
 @pytest.mark.parametrize("flags", [[], ["--private-users"]])
 def test_apps_that_say_when_they_are_ready_are_waited_for(rkt, manager, flags):
     notifies = "appc.io/executor/supports-systemd-notify"

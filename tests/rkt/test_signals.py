@@ -6,7 +6,6 @@ import pytest
 
 from harness.pods import WAITS, Pods
 from harness.reach import need_others_reach
-from harness.rkt import state
 from harness.wait import until
 
 DEAF = f"trap 'echo told' TERM; {WAITS}"  # It does not end at its stop signal.
@@ -61,11 +60,15 @@ def test_kill_sends_any_signal_to_one_app_or_all(rkt, pods):
     assert {pod.line(), pod.line()} == {"a1", "b1"}
     rkt("kill", "--signal=15", "--app=b", pod.uuid)
     assert pod.line() == "b15"
-    pid = int((rkt.folder(pod.uuid) / "stage1/rootfs/rkt/status/a-started").read_text())
+
+    def paused():
+        """The apps of which a process is stopped."""
+        script = "for p in $(grep -l '^State:.T' /proc/[0-9]*/status); do grep -o 'echo .1' ${p%/*}/cmdline; done; true"
+        return {line[-2] for line in rkt("enter", "--app=b", pod.uuid, "/bin/sh", "-c", script).out.splitlines()}
     rkt("kill", "-s", "sigstop", "--app=a", pod.uuid)
-    until(lambda: state(pid) == "T")
+    until(lambda: paused() == {"a"})
     rkt("kill", "-s", "CONT", pod.uuid)
-    until(lambda: state(pid) != "T")
+    until(lambda: not paused())
     assert 'no running app "c"' in rkt("kill", "--app=c", pod.uuid, status=254).err
     assert "expected a signal" in rkt("kill", "-s", "HUPP", pod.uuid, status=254).err
     rkt("kill", pod.uuid)
