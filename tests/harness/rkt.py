@@ -27,6 +27,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUSYBOX = "/bin/busybox"
 IN_VMS = os.environ.get("RKT_STAGE1") == "kvm"  # Pods that name no stage1 then run in emulated virtual machines.
 TIMEOUT_S = vm.GUEST_TIMEOUT_S if IN_VMS else 60
+WAIT_READY = f"--wait-ready={TIMEOUT_S - 10}s"
 PR_SET_CHILD_SUBREAPER = 36
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

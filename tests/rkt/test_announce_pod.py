@@ -5,6 +5,7 @@ import pytest
 
 from harness.pods import Pods
 from harness.ring import program
+from harness.rkt import TIMEOUT_S
 from harness.wait import PATIENCE_S, until
 
 KEY = "/skydns/b/a/"
@@ -35,7 +36,7 @@ def test_a_pod_is_announced_until_it_is_stopped(rkt, host, announced, way):
     words = {"run": lambda: ["run", *app], "an old UUID file": lambda: ["run", "--uuid-file-save", rkt.dir / "uuid", *app],
              "run-prepared": lambda: ["run-prepared", rkt("prepare", "--quiet", *app).out.strip()]}[way]()
     process = start(rkt, host, *words, TMPDIR=temporary)
-    assert [key.rpartition("-")[0] for key in until(announced)] == [KEY + "172-16-28-2-80"]
+    assert [key.rpartition("-")[0] for key in until(announced, TIMEOUT_S)] == [KEY + "172-16-28-2-80"]
     assert not list(temporary.iterdir())
     process.terminate()
     process.wait(PATIENCE_S)

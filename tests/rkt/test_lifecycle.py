@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from harness.rkt import IN_VMS, TIMEOUT_S, busybox_root
+from harness.rkt import IN_VMS, TIMEOUT_S, WAIT_READY, busybox_root
 from harness.wait import until
 
 HELLO = ["/bin/busybox", "echo", "hello"]
@@ -14,7 +14,7 @@ def sleeper(rkt, *flags):
     """A pod that runs until it is ended."""
     uuid = rkt.pod(sleeper=["/bin/busybox", "sleep", "1000"])
     process = rkt.start("run-prepared", "--net=none", *flags, uuid)
-    rkt("status", "--wait-ready=50s", uuid)
+    rkt("status", WAIT_READY, uuid)
     return uuid, process
 
 
@@ -127,7 +127,7 @@ def test_logs_are_kept_and_joined_by_time(rkt):
     script = "for i in 1 2 3; do until [ -e /$i ]; do sleep 0.01; done; echo $0 $i; done; sleep 1000"
     uuid = rkt.pod(a=["/bin/busybox", "sh", "-c", script, "eh"], b=["/bin/busybox", "sh", "-c", script, "bee"])
     process = rkt.start("run-prepared", "--net=none", uuid)
-    rkt("status", "--wait-ready=50s", uuid)
+    rkt("status", WAIT_READY, uuid)
     follower = rkt.start("logs", "--follow", uuid)
     lines = ["a: eh 1", "b: bee 1", "b: bee 2", "a: eh 2", "a: eh 3", "b: bee 3"]
     for line in lines:

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from harness.images import aci
-from harness.rkt import busybox_root
+from harness.rkt import IN_VMS, busybox_root
 
 MEMBER = 65534
 
@@ -46,7 +46,7 @@ def test_programs_that_apps_have_left_are_out_of_reach(rkt, image):
         rkt("run", "--net=none", *flags, "--volume=v,kind=empty", "example.com/app", "--mount=volume=v,target=/v",
             "--", "-c", plant)
     find = "find pods -perm -4000"
-    assert len(subprocess.check_output(find.split(), cwd=rkt.data).split()) == 6
+    assert len(subprocess.check_output(find.split(), cwd=rkt.data).split()) == (4 if IN_VMS else 6)  # A guest has a copy of /etc/hosts.
     seen = as_member(rkt, find)
     assert seen.stdout == "" and "pods/run/" in seen.stderr  # it has looked
     assert "pod-created" in as_member(rkt, "ls pods/run/*").stdout  # as `rkt list` needs it

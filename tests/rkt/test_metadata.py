@@ -8,7 +8,7 @@ import urllib.request
 
 import pytest
 
-from harness.rkt import Rkt
+from harness.rkt import TIMEOUT_S, Rkt
 from test_lifecycle import sleeper
 
 
@@ -74,7 +74,7 @@ def test_apps_get_the_url(rkt):
 
 def test_apps_with_a_network_get_the_url_at_their_gateway(rkt, host):
     uuid = rkt.pod(asks=["/bin/busybox", "env"])
-    out = host.run(*rkt.argv("run-prepared", "--mds-register", uuid))
+    out = host.run(*rkt.argv("run-prepared", "--mds-register", uuid), timeout=TIMEOUT_S)
     token = (rkt.folder(uuid) / "mds-token").read_text()
     assert f"AC_METADATA_URL=http://172.16.28.1:18112/{token}\n" in out
     host.run(*rkt.argv("gc", "--grace-period=0s"))

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.net import OURS, THEIRS, lan
+from harness.rkt import TIMEOUT_S, WAIT_READY
 from harness.wait import until
 
 MASQUERADED = "192.0.2.1"  # the host's address towards the neighbour
@@ -384,7 +385,7 @@ def test_a_plugins_errors_have_the_specifications_codes(host, change, code):
 
 def on(host, rkt, *args):
     """Runs rkt on that host."""
-    done = host.run(*rkt.argv(*args), check=False)
+    done = host.run(*rkt.argv(*args), check=False, timeout=TIMEOUT_S)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -416,7 +417,7 @@ def web(rkt, host):
 
 def test_a_pods_port_is_reached_while_it_runs(rkt, host):
     uuid, running = web(rkt, host)
-    on(host, rkt, "status", "--wait-ready=50s", uuid)
+    on(host, rkt, "status", WAIT_READY, uuid)
     assert until(lambda: host.ask("127.0.0.1", 8080)) == "hello from the app"  # once the app listens
     _, second = web(rkt, host)
     assert "port 8080/tcp of the host is in use" in second.communicate(timeout=20)[1]
@@ -427,7 +428,7 @@ def test_a_pods_port_is_reached_while_it_runs(rkt, host):
 
 def test_a_pod_that_is_killed_leaves_no_network_after_gc(rkt, host):
     uuid, running = web(rkt, host)
-    on(host, rkt, "status", "--wait-ready=50s", uuid)
+    on(host, rkt, "status", WAIT_READY, uuid)
     running.kill()
     running.communicate(timeout=20)
     on(host, rkt, "status", "--wait=50s", uuid)
