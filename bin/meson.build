@@ -37,7 +37,7 @@ executable('announce', '../src/announce/main.c', dependencies: dep_announce, inc
 executable('stead-fleet', fleet_sources, dependencies: dep_fleet, include_directories: inc,
   install: true, install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)
-foreach name, script : stead_demo
+foreach name, script : stead_demo + stead_release
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,
     install_mode: 'rwxr-xr-x')
 endforeach

@@ -1,0 +1,122 @@
+"""Installs the packages with mmdebstrap, and keeps the result for later builds if asked to."""
+import collections
+import hashlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+from shell import Error, environment, run, sha256_of
+
+# Nobody reads manuals on such a machine, but the licences must stay.
+DPKG_OPTIONS = ("path-exclude=/usr/share/man/*/*.gz", "path-exclude=/usr/share/info/*", "path-exclude=/usr/share/locale/*/*",
+                "path-exclude=/usr/share/doc/*/*", "path-include=/usr/share/doc/*/copyright", "path-include=/usr/share/doc/stead/*",
+                "force-unsafe-io")
+
+
+@dataclass
+class Bootstrap:
+    suite: str
+    sources: list[str]  # Lines of a sources.list.
+    packages: list[str]
+    debs: list[Path]
+    epoch: int
+
+
+def mirror_of_apt(label: str) -> str:
+    """Where this machine's apt has the archive with that label from, or an empty string."""
+    found = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Origin: Debian", f"Label: {label}",
+                "Component: main")
+    return found.decode().partition("\n")[0]
+
+
+def sources_for(mirrors: list[str], suite: str) -> list[str]:
+    if mirrors:
+        lines = [mirror if mirror.startswith("deb ") else f"deb {mirror} {suite} main" for mirror in mirrors]
+    else:
+        main, security = mirror_of_apt("Debian"), mirror_of_apt("Debian-Security")
+        if not main:
+            raise Error("apt knows no mirror of Debian: run 'apt-get update', or give --mirror")
+        if not security:
+            print("apt knows no mirror of Debian's security updates, so the release will lack them.", file=sys.stderr)
+        lines = [f"deb {main} {suite} main", *([f"deb {security} {suite}-security main"] if security else [])]
+    # dpkg runs within the new root, where it would not find the files of a local mirror.
+    return [line.replace(" file:", " copy:") for line in lines]
+
+
+def index_of(source: str, work: Path) -> str:
+    """The digest of the file that determines all packages of a source."""
+    uri, suite = source.rpartition("] ")[2].removeprefix("deb ").split()[:2]
+    url = f"{uri.rstrip('/')}/{suite}InRelease" if suite.endswith("/") else f"{uri.rstrip('/')}/dists/{suite}/InRelease"
+    index = work / "InRelease"
+    index.unlink(missing_ok=True)
+    run("/usr/lib/apt/apt-helper", "-o", "APT::Sandbox::User=root", "download-file", url, index)
+    return sha256_of(index)
+
+
+def cache_name(job: Bootstrap, work: Path) -> str:
+    """It covers all that the result depends on, this file included."""
+    inputs = [job.suite, job.sources, job.packages, job.epoch, [sha256_of(deb) for deb in job.debs], sha256_of(Path(__file__)),
+              [index_of(source, work) for source in job.sources], run("mmdebstrap", "--version")]
+    return hashlib.sha256(repr(inputs).encode()).hexdigest() + ".tar"
+
+
+def follow(command: list[str], variables: dict[str, str]) -> None:
+    """Runs mmdebstrap, and shows its steps."""
+    last: collections.deque[str] = collections.deque(maxlen=25)
+    with subprocess.Popen(command, env=environment(variables), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True) as process:
+        assert process.stdout
+        try:
+            for line in process.stdout:
+                last.append(line.rstrip())
+                if line.startswith(("I: downloading", "I: extracting", "I: installing", "I: creating tarball")):
+                    print("      " + line[3:], end="", file=sys.stderr, flush=True)
+        except BaseException:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.stdout.read()
+            raise
+    if process.returncode:
+        raise Error("\n  ".join(["the packages could not be installed:", *last]))
+
+
+def install(job: Bootstrap, archive: Path, work: Path) -> None:
+    # apt runs outside the new root and dpkg within, so a .deb must have the same path in both.
+    with tempfile.TemporaryDirectory(prefix="stead-debs-", dir="/var/tmp") as shared:
+        debs = [str(shutil.copyfile(deb, f"{shared}/{number}.deb")) for number, deb in enumerate(job.debs)]
+        # In namespaces of its own, no mount and no process of a package's script outlives it.
+        command = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+                   "mmdebstrap", "--mode=root", "--variant=essential", "--format=tar", "--architectures=amd64",
+                   '--aptopt=APT::Sandbox::User "root"', *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
+                   f'--setup-hook=mkdir -p "$1/var/tmp" && cp -R {shared} "$1/var/tmp/"', f'--customize-hook=rm -r "$1{shared}"',
+                   *(["--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr"] if job.suite == "bookworm" else []),
+                   *(f"--include={package}" for package in job.packages + debs), job.suite, str(archive), *job.sources]
+        # With INITRD=No, the kernel's package does not make an initrd of its own.
+        follow(command, {"SOURCE_DATE_EPOCH": str(job.epoch), "TMPDIR": str(work), "INITRD": "No"})
+
+
+def unpack(job: Bootstrap, root: Path, work: Path, cache: Path | None) -> None:
+    """Makes the directory ROOT, with the packages installed in it."""
+    archive = work / "root.tar"
+    if cache is None:
+        install(job, archive, work)
+    else:
+        cache.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if cache.stat().st_uid != 0 or cache.stat().st_mode & 0o022:
+            raise Error(f"what is in {cache} gets signed, so only root may be able to write to it")
+        archive = cache / cache_name(job, work)
+        if archive.exists():
+            print("      the cache has them", file=sys.stderr)
+        else:
+            with tempfile.NamedTemporaryFile(dir=cache, prefix=".new-") as new:
+                install(job, Path(new.name), work)
+                os.fsync(new.fileno())
+                if not archive.exists():
+                    os.link(new.name, archive)
+    root.mkdir()
+    run("tar", "--extract", "--numeric-owner", "--xattrs", "--xattrs-include=security.capability", "--exclude=./dev/*", "--file",
+        archive, "--directory", root)

@@ -1,0 +1,196 @@
+"""stead update build: from a list of packages to a signed release."""
+import glob
+import os
+import re
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+import bootstrap
+import initrd
+import manifest
+import package_list
+import pe
+import rootfs
+from shell import MIB, Error, Progress, require, round_up, run, sha256_of
+
+TOOLS = {"mmdebstrap": "mmdebstrap", "mksquashfs": "squashfs-tools", "veritysetup": "cryptsetup-bin", "objcopy": "binutils",
+         "osslsigncode": "osslsigncode", "openssl": "openssl", "mkfs.fat": "dosfstools", "mcopy": "mtools", "lz4": "lz4", "depmod": "kmod"}
+SUITES = ("bookworm", "trixie")
+DEFAULT_EPOCH = 1704067200  # 2024-01-01, the time of all files unless SOURCE_DATE_EPOCH gives another.
+BLOCK = 4096
+STUB = "usr/lib/systemd/boot/efi/linuxx64.efi.stub"
+# No failure may end in a shell or a halt, and systemd must not mount partitions that it finds.
+COMMAND_LINE = "panic=10 systemd.crash_reboot systemd.gpt_auto=0"
+COMMAND_LINE_MAX = 1800  # The kernel cuts it off at 2047 bytes, and the root's hash comes last.
+
+
+@dataclass
+class Options:
+    list_file: Path
+    directory: Path
+    name: str
+    key: Path
+    cert: Path
+    suite: str
+    mirrors: list[str]
+    files: Path | None
+    cmdline: str
+    cache: Path | None
+
+
+def source_date_epoch() -> int:
+    text = os.environ.get("SOURCE_DATE_EPOCH") or str(DEFAULT_EPOCH)
+    # FAT has no earlier times, and squashfs no later ones.
+    if not re.fullmatch("[0-9]{9,10}", text) or not 315532800 <= int(text) < 1 << 32:
+        raise Error("SOURCE_DATE_EPOCH must be the seconds since 1970 of a time from 1980 to 2105")
+    return int(text)
+
+
+def check_cmdline(text: str) -> None:
+    if not re.fullmatch("[ -~]*", text) or len(text) > COMMAND_LINE_MAX or text.count('"') % 2:
+        raise Error(f"--cmdline must be at most {COMMAND_LINE_MAX} printable ASCII characters, with quotes in pairs")
+    for word in text.split():
+        if word.partition("=")[0] in ("--", "panic", "root", "init", "rdinit", "stead.root"):
+            raise Error(f"--cmdline cannot have '{word}', because the release decides how it boots")
+
+
+def public_key(key: Path, cert: Path) -> bytes:
+    """Firmware is only sure to know RSA with 2048 bits."""
+    if b"ENCRYPTED" in key.read_bytes():
+        raise Error(f"{key} has a passphrase; give a copy without one")
+    public = run("openssl", "pkey", "-in", key, "-pubout")
+    if b"-----BEGIN CERTIFICATE-----" not in cert.read_bytes():
+        raise Error(f"{cert} is not a certificate in PEM")
+    if run("openssl", "x509", "-in", cert, "-noout", "-pubkey") != public:
+        raise Error(f"{cert} is not a certificate of {key}")
+    if not re.search(rb"\(2048 bit\)\s+Modulus", run("openssl", "pkey", "-pubin", "-noout", "-text", stdin=public)):
+        raise Error(f"{key} is not an RSA key of 2048 bits")
+    return public
+
+
+def find_debs(patterns: list[str], directory: Path) -> dict[str, Path]:
+    """The files by the names of their packages, sorted. A relative path begins at DIRECTORY."""
+    debs: dict[str, Path] = {}
+    for pattern in patterns:
+        paths = [directory / name for name in glob.glob(pattern, root_dir=directory)]
+        if not paths:
+            raise Error(f"there is no file {directory / pattern}")
+        for path in paths:
+            name = run("dpkg-deb", "--field", path.absolute(), "Package").decode().strip()
+            if not debs.setdefault(name, path).samefile(path):
+                raise Error(f"both {debs[name]} and {path} are the package {name}")
+    return dict(sorted(debs.items()))
+
+
+def read_kernel(root: Path) -> tuple[str, bytes]:
+    """Its version and its file."""
+    kernels = sorted(root.glob("boot/vmlinuz-*"))
+    if len(kernels) != 1:
+        raise Error(f"a release needs one kernel, but the packages have {len(kernels)}: {' '.join(path.name for path in kernels)}")
+    return kernels[0].name.removeprefix("vmlinuz-"), kernels[0].read_bytes()
+
+
+def make_root_image(root: Path, image: Path, epoch: int) -> str:
+    """Returns what the initrd needs to verify it: the root hash, and the number of blocks before the tree."""
+    run("mksquashfs", root, image, "-comp", "lz4", "-noappend", "-no-progress", "-exit-on-error", "-xattrs", "-mkfs-time", epoch,
+        "-all-time", epoch)
+    size = round_up(image.stat().st_size, BLOCK)
+    os.truncate(image, size)
+    said = run("veritysetup", "format", "--no-superblock", "--salt=-", "--hash=sha256", f"--data-block-size={BLOCK}",
+               f"--hash-block-size={BLOCK}", f"--data-blocks={size // BLOCK}", f"--hash-offset={size}", image, image)
+    root_hash = re.search(r"Root hash:\s*([0-9a-f]{64})", said.decode())
+    if not root_hash:
+        raise Error("veritysetup did not print the root hash")
+    return f"{root_hash[1]},{size // BLOCK}"
+
+
+def make_uki(stub: Path, sections: dict[str, bytes], options: Options, epoch: int, work: Path) -> Path:
+    flags = []
+    addresses = pe.Image(stub.read_bytes()).addresses_for([len(content) for content in sections.values()])
+    for (name, content), address in zip(sections.items(), addresses):
+        (work / name).write_bytes(content)
+        flags += ["--add-section", f"{name}={work / name}", "--change-section-vma", f"{name}={address:#x}"]
+    run("objcopy", "--strip-all", *flags, stub, work / "unsigned.efi", env={"SOURCE_DATE_EPOCH": str(epoch)})
+    signed = work / "BOOTX64.EFI"
+    run("osslsigncode", "sign", "-h", "sha256", "-time", epoch, "-key", options.key, "-certs", options.cert,
+        "-in", work / "unsigned.efi", "-out", signed)
+    return signed
+
+
+def make_boot_image(uki: Path, image: Path, epoch: int) -> None:
+    size = round_up(uki.stat().st_size * 101 // 100 + MIB // 4, MIB)
+    if size > manifest.MAX_BOOT_SIZE:
+        raise Error("the kernel and the initrd are larger than a boot partition")
+    variables = {"SOURCE_DATE_EPOCH": str(epoch), "MTOOLS_SKIP_CHECK": "1"}
+    run("mkfs.fat", "--invariant", "-C", image, size // 1024)
+    run("mmd", "-i", image, "::EFI", "::EFI/BOOT", env=variables)
+    run("mcopy", "-i", image, uki, "::EFI/BOOT/BOOTX64.EFI", env=variables)
+
+
+def describe(path: Path) -> manifest.File:
+    return manifest.File(path.stat().st_size, sha256_of(path))
+
+
+def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int], key: bytes, out: Path, work: Path) -> None:
+    progress = Progress(5)
+    root = work / "root"
+    progress.step(f"Installing the packages of Debian {job.suite}")
+    bootstrap.unpack(job, root, work, options.cache)
+    progress.step("Preparing the root and the initrd")
+    packages = run("chroot", root, "dpkg-query", "--show", "--showformat=${Package}=${Version}\n")
+    (out / "packages.txt").write_bytes(packages)
+    version, kernel = read_kernel(root)
+    stub_version = int(run("chroot", root, "dpkg-query", "--show", "--showformat=${Version}", "systemd-boot-efi")[:3])
+    rootfs.finish(root, options.name, key, options.files, ids, job.epoch)
+    ramdisk = initrd.make(root, version, work)
+    progress.step("Writing root.img")
+    verity = make_root_image(root, out / "root.img", job.epoch)
+    progress.step("Writing boot.img")
+    cmdline = f"{options.cmdline} {COMMAND_LINE} stead.root={verity}".strip()
+    # The kernel comes last, because it may use the memory behind it.
+    sections = {".osrel": (root / "usr/lib/os-release").read_bytes(), ".cmdline": cmdline.encode(), ".initrd": ramdisk, ".linux": kernel}
+    uki = make_uki(root / STUB, sections, options, job.epoch, work)
+    make_boot_image(uki, out / "boot.img", job.epoch)
+    progress.step("Signing release.json")
+    image = pe.Image(uki.read_bytes())
+    release = manifest.Manifest(options.name, describe(out / "root.img"), describe(out / "boot.img"))
+    (out / "release.json").write_bytes(
+        manifest.encode(release, image.authenticode(), pe.Image(kernel).authenticode(), image.events(stub_version)))
+    run("openssl", "dgst", "-sha256", "-sign", options.key, "-out", out / "release.json.sig", out / "release.json")
+
+
+def check_options(options: Options) -> None:
+    if not manifest.NAME.fullmatch(options.name):
+        raise Error("--name must be 1 to 64 letters, digits and characters of ._+~-")
+    if options.suite not in SUITES:
+        raise Error(f"--suite must be {' or '.join(SUITES)}")
+    check_cmdline(options.cmdline)
+    if options.files:
+        rootfs.check_files(options.files)
+    if options.directory.exists() and any(options.directory.iterdir()):
+        raise Error(f"{options.directory} is not empty")
+    if os.uname().machine != "x86_64":
+        raise Error("releases can only be made on and for amd64")
+
+
+def build(options: Options) -> None:
+    listed = package_list.parse(options.list_file.read_bytes(), str(options.list_file))
+    epoch = source_date_epoch()
+    check_options(options)
+    debs = find_debs(listed.debs, options.list_file.parent)
+    key = public_key(options.key, options.cert)
+    require(TOOLS)
+    job = bootstrap.Bootstrap(options.suite, bootstrap.sources_for(options.mirrors, options.suite),
+                              package_list.with_needs(listed.packages, list(debs)), list(debs.values()), epoch)
+    directory = options.directory.resolve()
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with (tempfile.TemporaryDirectory(prefix="stead-release-", dir=os.environ.get("TMPDIR") or "/var/tmp") as work,
+          tempfile.TemporaryDirectory(prefix=f".{directory.name}-", dir=directory.parent) as beside):
+        out = Path(beside, "release")
+        out.mkdir()
+        make_release(options, job, listed.ids, key, out, Path(work).resolve())
+        run("sync", *out.iterdir(), out)
+        out.rename(directory)
+    size = sum(path.stat().st_size for path in directory.iterdir())
+    print(f"The release {options.name} is in {options.directory} ({round_up(size, MIB) // MIB} MiB).")

@@ -1,0 +1,98 @@
+"""The command line of `stead update build` and `stead update disk`."""
+import argparse
+import os
+import platform
+import signal
+import sys
+from pathlib import Path
+from typing import NoReturn
+
+import build
+import disk
+import layout
+from shell import Error
+
+USAGE_STATUS = 3
+
+
+class Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        self.exit(USAGE_STATUS, f"{self.prog}: {message}; see '{self.prog} --help'\n")
+
+    def format_help(self) -> str:
+        """scripts/manual reads the options as fields, as lib/base/help.h describes."""
+        if os.environ.get("STEAD_HELP") != "manual":
+            return super().format_help()
+        rows = [f"@listed\t{action.option_strings[0]} {action.metavar or ''}".strip() + f"\t\t\t{action.help}\n"
+                for action in self._actions if action.option_strings and action.dest != "help"]
+        return f"usage: {self.usage}\n\n{self.description}\n\noptions:\n{''.join(rows)}"
+
+
+def size(text: str) -> int:
+    try:
+        return layout.parse_size(text)
+    except Error as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
+def build_parser() -> Parser:
+    parser = Parser("stead update build", "stead update build [OPTION]... LIST DIR", allow_abbrev=False, description=(
+        "Makes a signed release in the new directory DIR. LIST is a file with one Debian package in each line: NAME, NAME=VERSION "
+        "or FILE.deb. The same inputs give the same bytes. It needs root."))
+    add = parser.add_argument
+    add("list_file", metavar="LIST", type=Path, help=argparse.SUPPRESS)
+    add("directory", metavar="DIR", type=Path, help=argparse.SUPPRESS)
+    add("--name", metavar="NAME", required=True, help="the release's name, such as 2027.1; required")
+    add("--key", metavar="FILE", required=True, type=Path, help="the private key, RSA 2048 in PEM; required")
+    add("--cert", metavar="FILE", required=True, type=Path, help="its certificate, which the machines' firmware holds; required")
+    add("--suite", metavar="NAME", default=platform.freedesktop_os_release().get("VERSION_CODENAME", ""),
+        help="bookworm or trixie; by default this machine's")
+    add("--mirror", dest="mirrors", metavar="MIRROR", action="append", default=[],
+        help="a URL or a line of sources.list, and may be repeated; by default where apt has Debian and its security updates from")
+    add("--files", metavar="TREE", type=Path, help="files to add for all machines, such as TREE/etc/motd")
+    add("--cmdline", metavar="TEXT", default="", help="more of the kernel's command line, such as console=ttyS0")
+    add("--cache", metavar="DIR", type=Path, help="keep the installed packages there, and reuse them while list and mirror are unchanged")
+    return parser
+
+
+def disk_parser() -> Parser:
+    parser = Parser("stead update disk", "stead update disk [OPTION]... RELEASE TARGET", allow_abbrev=False, description=(
+        "Partitions the disk of a new machine, and writes the release in the directory RELEASE to it. TARGET is a whole disk, or "
+        "an image file, which is made if it is missing. It needs root."))
+    add = parser.add_argument
+    add("release", metavar="RELEASE", type=Path, help=argparse.SUPPRESS)
+    add("target", metavar="TARGET", type=Path, help=argparse.SUPPRESS)
+    add("--size", metavar="SIZE", type=size, help="of the image file; by default its present size, or 16G")
+    add("--root-size", metavar="SIZE", type=size, default="2G", help="of each slot, which limits all later releases; by default 2G")
+    add("--files", metavar="TREE", type=Path, help="this machine's own files, in TREE/etc, root, home, srv, opt and var")
+    add("--hostname", metavar="NAME", help="the machine's name")
+    add("--erase", action="store_true", help="destroy the data that the target has")
+    return parser
+
+
+def main() -> int:
+    parsers = {"build": build_parser, "disk": disk_parser}
+    command, *words = sys.argv[1:] or [""]
+    if command not in parsers:
+        asked = command in ("-h", "--help")
+        print("usage: stead update build|disk [--help]", file=sys.stdout if asked else sys.stderr)
+        return 0 if asked else USAGE_STATUS
+    options = vars(parsers[command]().parse_args(words))
+    os.umask(0o022)
+    # An exception removes the temporary files on its way.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, lambda received, _: sys.exit(128 + received))
+    try:
+        if command == "build":
+            build.build(build.Options(**options))
+        else:
+            disk.install(disk.Options(**options))
+    except Error as error:
+        reason = str(error)
+    except OSError as error:
+        reason = f"{error.filename}: {error.strerror}" if error.filename else str(error)
+    else:
+        return 0
+    print(f"stead update {command}: {reason}", file=sys.stderr)
+    return 1
