@@ -5,7 +5,8 @@ stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo
               'stead-demo-etcd': files('demo/etcd.sh'), 'stead-demo-vault': files('demo/vault.sh'),
               'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh'),
               'stead-demo-net': files('demo/net.sh'), 'stead-demo-kubernetes': files('demo/kubernetes.sh'),
-              'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh')}
+              'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh'),
+              'stead-demo-trust': files('demo/trust.sh'), 'stead-demo-vms': files('demo/vms.sh')}
 dep_stead = dep_hcl
 
 lib_stead_service = static_library('stead_service', 'port.c', 'service.c', include_directories: inc)

@@ -3,28 +3,30 @@
 # stead-demo: each part of stead does its main job on real input, one after the other, and cleans up. Exit status 0
 # when every check of every part held.
 #
-# usage: stead demo [etcd|vault|rkt|tools|net|fleet|kubernetes] [--keep]
+# usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]
 
 HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 
 case ${1:-} in
-etcd | vault | rkt | tools | net | fleet | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
+etcd | vault | rkt | tools | net | fleet | trust | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
 '' | --keep) ;;
 -h | -help | --help)
     cat <<'TEXT'
-usage: stead demo [etcd|vault|rkt|tools|net|fleet|kubernetes] [--keep]
+usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]
 
 Shows each part, or the one that is named, on real input in a temporary
 directory. It checks every answer, and removes what it made unless --keep is
-given. The parts rkt, net, fleet and kubernetes need root. The last two run
-only if they are named. The part fleet boots five machines with systemd-nspawn.
+given. The parts rkt, net, fleet, trust and kubernetes need root. The last three
+run only if they are named. The part fleet boots five machines with
+systemd-nspawn. The part trust makes two releases from Debian's mirror, and
+boots four virtual machines, which takes long without KVM.
 The part kubernetes needs the programs of Kubernetes, on the PATH or in the
 directory KUBERNETES_BIN, and says how to get them.
 TEXT
     exit 0
     ;;
 *)
-    echo "stead demo: there is no part '$1'; choose etcd, vault, rkt, tools, net, fleet or kubernetes" >&2
+    echo "stead demo: there is no part '$1'; choose etcd, vault, rkt, tools, net, fleet, trust or kubernetes" >&2
     exit 3
     ;;
 esac

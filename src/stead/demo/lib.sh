@@ -121,7 +121,7 @@ begin() {
     '') ;;
     --keep) keep=true ;;
     *)
-        echo "usage: stead demo [etcd|vault|rkt|tools|net|fleet|kubernetes] [--keep]" >&2
+        echo "usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]" >&2
         exit 3
         ;;
     esac

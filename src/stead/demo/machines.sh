@@ -34,6 +34,7 @@ usage() {
 usage: stead-demo-machines VERB [ARGUMENT]...
 
   check                   say why this host cannot run machines, if it cannot
+  usr DIR                 copy to DIR what stead's packages have in /usr
   up DIR [PID]            make a network without machines in DIR, which must be
                           new or empty; all is removed when process PID ends
                           (default: the caller)
@@ -141,8 +142,9 @@ files_of_installation() {
     done
 }
 
-make_usr() {
-    local usr=$DIR/image/usr list prefix source path
+# copy_stead USR
+copy_stead() {
+    local usr=$1 list prefix source path
     if [ -d "$HERE/../meson-info" ]; then list=$(files_of_build); else list=$(files_of_installation); fi
     prefix=${list%%$'\n'*}
     while IFS=$'\t' read -r source path; do
@@ -153,6 +155,11 @@ make_usr() {
     done <<<"${list#*$'\n'}"
     [[ -x $usr/bin/stead && -d $usr/share/stead/settings ]] || die "found no stead with its default settings beside $HERE"
     find "$usr/lib/systemd/system" -type f -exec sed -i -E "s#$prefix/(bin/stead|libexec/stead|share/doc/stead)#/usr/\1#g" {} +
+}
+
+make_usr() {
+    local usr=$DIR/image/usr
+    copy_stead "$usr"
     mkdir -p "$usr"/local/{bin,sbin} "$DIR/image/hidden"
     chmod -R go+rX "$usr"
     # A whiteout hides the host's /usr/local, which may hold settings and another stead.
@@ -450,6 +457,7 @@ main() {
     case $verb:$# in
     -h:1 | --help:1) usage && return ;;
     check:1) verb_check; return ;;
+    usr:2) copy_stead "$2"; return ;;
     up:[23] | down:2 | _keep:4 | boot:[345] | wait:[34] | link:4 | reboot:3 | poweroff:3 | destroy:3 | _power:3) ;;
     *) [[ $verb = run && $# -ge 4 ]] || { usage >&2 && exit 3; } ;;
     esac
