@@ -17,7 +17,7 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 SELF=$(readlink -f "${BASH_SOURCE[0]}")
 HERE=${SELF%/*}
 
-WAIT_S=${STEAD_VMS_WAIT_S:-900} # For a boot or a command, in emulation on a busy host.
+WAIT_S=${STEAD_VMS_WAIT_S:-1800} # For a boot or a command, in emulation on a busy host.
 GATEWAY=10.0.0.254
 SHELL_PORT=23
 OVMF=/usr/share/OVMF
@@ -33,7 +33,7 @@ MASKED=(getty.target systemd-{resolved,timesyncd,binfmt,pstore,update-utmp,updat
     {dev-hugepages,dev-mqueue,sys-kernel-debug,sys-kernel-tracing,sys-kernel-config,sys-fs-fuse-connections}.mount
     proc-sys-fs-binfmt_misc.automount systemd-tmpfiles-clean.timer)
 GENERATORS=(cryptsetup debug fstab getty gpt-auto hibernate-resume integritysetup rc-local run system-update sysv veritysetup)
-CMDLINE='console=ttyS0 quiet mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 no_timer_check tsc=reliable lsm=lockdown'
+CMDLINE='console=ttyS0 quiet mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 no_timer_check tsc=reliable systemd.default_timeout_start_sec=15min'
 CMDLINE+=' initcall_blacklist=trace_eval_init,tracer_init_tracefs,init_blk_tracer,i8042_init rodata=off net.ifnames=0'
 
 usage() {
@@ -179,6 +179,11 @@ verb_release() {
     for unit in "${GENERATORS[@]}"; do
         ln -s /dev/null "$tree/etc/systemd/system-generators/systemd-$unit-generator"
     done
+    # Compiling the filters of systemd's own services costs seconds in emulation. Those of stead's stay.
+    mkdir "$tree/etc/systemd/system/systemd-.service.d"
+    printf '%s\n' '[Service]' WatchdogSec=0 SystemCall{Filter,Architectures}= RestrictAddressFamilies= \
+        Restrict{Namespaces,Realtime,SUIDSGID}=no Protect{Clock,Hostname,KernelLogs,KernelModules}=no \
+        {LockPersonality,MemoryDenyWriteExecute}=no >"$tree/etc/systemd/system/systemd-.service.d/demo.conf"
     # udev has to see only the network and the TPM. The initrd has loaded the disk's driver.
     printf '%s\n' '[Service]' ExecStart= 'ExecStart=udevadm trigger --action=add -s virtio -s tpmrm -s net' \
         >"$tree/etc/systemd/system/systemd-udev-trigger.service.d/demo.conf"
@@ -236,7 +241,7 @@ ask() {
 has_booted() {
     is_on || die "$NAME is off; its console ends with:"$'\n'"$(tail -q -n 15 "$MACHINE"/{console,log})"
     # shellcheck disable=SC2016 # The shell within the machine expands it.
-    ask 30 'read -r id </proc/sys/kernel/random/boot_id; [ "$id" != '"${1@Q}"' ] &&
+    ask 120 'read -r id </proc/sys/kernel/random/boot_id; [ "$id" != '"${1@Q}"' ] &&
         systemctl --quiet is-active multi-user.target' >/dev/null
 }
 
