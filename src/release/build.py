@@ -12,10 +12,10 @@ import manifest
 import package_list
 import pe
 import rootfs
-from shell import MIB, Error, Progress, require, round_up, run, sha256_of
+from shell import MIB, Error, Progress, require, require_root, round_up, run, sha256_of
 
 TOOLS = {"mmdebstrap": "mmdebstrap", "mksquashfs": "squashfs-tools", "veritysetup": "cryptsetup-bin", "objcopy": "binutils",
-         "osslsigncode": "osslsigncode", "openssl": "openssl", "mkfs.fat": "dosfstools", "mcopy": "mtools", "lz4": "lz4", "depmod": "kmod"}
+         "osslsigncode": "osslsigncode", "mkfs.fat": "dosfstools", "mcopy": "mtools", "lz4": "lz4", "depmod": "kmod"}
 SUITES = ("bookworm", "trixie")
 DEFAULT_EPOCH = 1704067200  # 2024-01-01, the time of all files unless SOURCE_DATE_EPOCH gives another.
 BLOCK = 4096
@@ -179,8 +179,10 @@ def build(options: Options) -> None:
     epoch = source_date_epoch()
     check_options(options)
     debs = find_debs(listed.debs, options.list_file.parent)
+    require({"openssl": "openssl"})
     key = public_key(options.key, options.cert)
     require(TOOLS)
+    require_root()
     job = bootstrap.Bootstrap(options.suite, bootstrap.sources_for(options.mirrors, options.suite),
                               package_list.with_needs(listed.packages, list(debs)), list(debs.values()), epoch)
     directory = options.directory.resolve()

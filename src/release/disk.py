@@ -13,7 +13,7 @@ from typing import BinaryIO
 
 import layout
 import manifest
-from shell import MIB, Error, Progress, is_directory, require, run, sha256_of, walk
+from shell import MIB, Error, Progress, is_directory, require, require_root, run, sha256_of, walk
 
 TOOLS = {"sfdisk": "fdisk", "mke2fs": "e2fsprogs"}
 DEFAULT_IMAGE_SIZE = 16 << 30
@@ -197,6 +197,7 @@ def write_new(options: Options, described: bytes, data: Path, progress: Progress
 
 def install(options: Options) -> None:
     require(TOOLS)
+    require_root()
     progress = Progress(4)
     with tempfile.TemporaryDirectory(prefix="stead-disk-") as work:
         data = Path(work, "data")

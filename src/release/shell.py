@@ -44,10 +44,13 @@ def run(*words: object, stdin: bytes = b"", env: Mapping[str, str] | None = None
 
 
 def require(packages: Mapping[str, str]) -> None:
-    """Refuses to go on without root, or without one of the programs, which are the keys."""
+    """Refuses to go on without one of the programs, which are the keys."""
     missing = sorted({package for program, package in packages.items() if not shutil.which(program, path=ENVIRONMENT["PATH"])})
     if missing:
         raise Error(f"some tools are missing: apt-get install {' '.join(missing)}")
+
+
+def require_root() -> None:
     if os.geteuid() != 0:
         raise Error("this command needs root")
 

@@ -370,6 +370,12 @@ def test_the_agent_is_off_outside_a_fleet(m):
 
 
 @step
+def test_the_maker_of_releases_finds_its_modules(m):
+    install(m, "stead-release")
+    assert m.sh("stead update build --help").startswith("usage: stead update build")
+
+
+@step
 def test_the_usual_names(m):
     m.shell.section("The usual names")
     assert m.sh("dpkg -L stead-commands | xargs -I{} find {} -maxdepth 0 -xtype l") == ""
