@@ -134,7 +134,9 @@ guard() {
         set +e
         echo -1000 >/proc/self/oom_score_adj
         read -r -t "$1" _ <&3
-        [ -e trial ] || exit 0
+        # By now this slot may have been kept, and the file may be for the next trial.
+        read -r slot _ <trial
+        [ -e trial ] && [ "$slot" = "$SLOT" ] || exit 0
         echo "<2>stead initrd: the trial was not kept within $1 s, so the machine reboots" >&5
         echo s >&4
         read -r -t 3 _ <&3

@@ -112,11 +112,14 @@ def test_the_first_boot_is_verified_and_measured_as_release_json_says(m):
 
 
 def test_a_kernel_that_the_firmware_refuses(m):
+    pcrs = "grep . /sys/class/tpm/tpm0/pcr-sha256/{0,2,4,7,9,11,12}"
+    before = m.sh(pcrs)
     m.install("2")
     m.sh("printf changed | dd of=/run/stead-os/boot-b bs=1 seek=10M conv=fsync")
     m.reboot()
     assert "Access Denied" in m.console() and "slot b" not in m.console()
     assert m.state() == ("1", "a", "failed")
+    assert m.sh(pcrs) == before
 
 
 def test_a_damaged_root(m):
@@ -149,14 +152,14 @@ def test_an_unhealthy_trial(m):
 def test_a_power_cut_during_the_write(m):
     # The rest of root.img never comes, so the write has begun and cannot end.
     m.release("2")
-    slow = m.dir / "www/cgi-bin/slow"
+    slow = m.dir / "www/cgi-bin/2"
     slow.parent.mkdir()
     slow.write_text(f"""#!/bin/sh
         printf 'Content-Type: application/octet-stream\\r\\n\\r\\n'
         [ $PATH_INFO = /root.img ] || exec cat {m.dir}/www/2$PATH_INFO
         head -c 40M {m.dir}/www/2/root.img; touch {m.dir}/begun; exec sleep infinity""")
     slow.chmod(0o755)
-    m.sh(f"stead update install {WEB}/cgi-bin/slow &>/dev/null </dev/null &")
+    m.sh(f"stead update install {WEB}/cgi-bin/2 &>/dev/null </dev/null &")
     deadline = time.monotonic() + WAIT_S
     while not (m.dir / "begun").exists():
         assert time.monotonic() < deadline
