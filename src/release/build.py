@@ -111,10 +111,11 @@ def make_uki(stub: Path, sections: dict[str, bytes], options: Options, epoch: in
     for (name, content), address in zip(sections.items(), addresses):
         (work / name).write_bytes(content)
         flags += ["--add-section", f"{name}={work / name}", "--change-section-vma", f"{name}={address:#x}"]
-    run("objcopy", "--strip-all", *flags, stub, work / "unsigned.efi", env={"SOURCE_DATE_EPOCH": str(epoch)})
-    signed = work / "BOOTX64.EFI"
-    run("osslsigncode", "sign", "-h", "sha256", "-time", epoch, "-key", options.key, "-certs", options.cert,
-        "-in", work / "unsigned.efi", "-out", signed)
+    unsigned, signed = work / "unsigned.efi", work / "BOOTX64.EFI"
+    run("objcopy", "--strip-all", *flags, stub, unsigned)
+    # The objcopy of Debian 12 ignores SOURCE_DATE_EPOCH.
+    unsigned.write_bytes(pe.Image(unsigned.read_bytes()).with_time(epoch))
+    run("osslsigncode", "sign", "-h", "sha256", "-time", epoch, "-key", options.key, "-certs", options.cert, "-in", unsigned, "-out", signed)
     return signed
 
 

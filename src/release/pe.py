@@ -51,6 +51,13 @@ class Image:
         digest.update(self.data[hashed:len(self.data) - self.signature_size])
         return digest.hexdigest()
 
+    def with_time(self, seconds: int) -> bytes:
+        """The file with that time in its header, and without the checksum that covered the old one."""
+        data = bytearray(self.data)
+        struct.pack_into("<I", data, self.optional - 16, seconds)
+        struct.pack_into("<I", data, self.optional + 64, 0)
+        return bytes(data)
+
     def loaded(self, section: Section) -> bytes:
         return self.data[section.offset:section.offset + min(section.size, section.raw_size)].ljust(section.size, b"\0")
 
