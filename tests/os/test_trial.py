@@ -133,15 +133,15 @@ def test_a_damaged_root(m):
 def test_an_init_that_hangs(m):
     m.install("hangs")
     # The guard would otherwise wait five minutes longer than the trial.
-    m.sh("systemctl stop stead-update; grep '^b ' /var/lib/stead-update/trial; echo b 30 >/var/lib/stead-update/trial")
+    m.sh("systemctl stop stead-update; grep '^b ' /var/lib/stead-update/trial; echo b 15 >/var/lib/stead-update/trial")
     m.reboot()
-    assert "init hangs" in m.console() and "the trial was not kept within 30 s" in m.console()
+    assert "init hangs" in m.console() and "the trial was not kept within 15 s" in m.console()
     assert m.state() == ("1", "a", "failed")
 
 
 def test_an_unhealthy_trial(m):
     m.sh("touch /root/sick")
-    m.install("2", "--trial-time 1m")
+    m.install("2", "--trial-time 40s")
     m.reboot(until="slot a")
     m.vms("wait", "m")
     assert "slot b" in m.console() and "was not kept" not in m.console()

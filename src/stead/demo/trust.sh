@@ -53,7 +53,7 @@ show() {
 silently() { quiet "$@" || ! indent <<<"$ANSWER"; }
 
 # eventually MACHINE SCRIPT: repeats it on the machine until it succeeds.
-eventually() { silently "$1" "until $2; do sleep 5; done >/dev/null 2>&1"; }
+eventually() { silently "$1" "until $2; do sleep 2; done >/dev/null 2>&1"; }
 
 fails() { ! "$@"; }
 succeeds_with() { "${@:2}" && answer_has "$1"; } # TEXT COMMAND...
@@ -99,7 +99,7 @@ scene_machines() {
     must "d's kernel is changed" change_kernel d
     must "d's firmware is reset" vms clear-keys d
     note "Somebody changes one byte of d's kernel. Its firmware would refuse that, so they also turn Secure Boot off."
-    note "The machines boot. Without KVM, that takes minutes."
+    note "The machines boot. Without KVM, that takes minutes, and their clocks are slowed down to suit."
     for machine in "${FLEET[@]}" d; do
         must "$machine starts" vms start "$machine"
     done
@@ -150,7 +150,7 @@ scene_founding() {
     local machine
     title "The machines join by a quote of their TPM, without a secret"
     for machine in "${FLEET[@]}"; do
-        must "locksmithd is quick" silently "$machine" "printf 'LOCKSMITHD_%s_INTERVAL=3s\n' SENTINEL RETRY >>/etc/stead/locksmithd.env"
+        must "locksmithd is quick" silently "$machine" "printf 'LOCKSMITHD_%s_INTERVAL=1s\n' SENTINEL RETRY >>/etc/stead/locksmithd.env"
     done
     must "a founds the fleet" show a 'stead init --services=locksmith --key-shares=1'
     root_token=$(sed -n 's/^Initial Root Token: //p' <<<"$ANSWER")

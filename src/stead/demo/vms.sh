@@ -21,6 +21,10 @@ WAIT_S=${STEAD_VMS_WAIT_S:-1800} # For a boot or a command, in emulation on a bu
 GATEWAY=10.0.0.254
 SHELL_PORT=23
 OVMF=/usr/share/OVMF
+FAKETIME_LIBRARY=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
+# An emulated machine's clock runs at this speed. At the true one, TLS handshakes outlast the fleet's time limits and are repeated,
+# until the machines do nothing else.
+EMULATED_SPEED=0.25
 TOOLS=(qemu-system-x86_64:qemu-system-x86 swtpm:swtpm swtpm_setup:swtpm-tools flash-var:efitools ip:iproute2 busybox:busybox-static
     openssl:openssl strip:binutils "$HERE/stead-release:stead-release")
 # The libraries of stead's programs, and what the demo types. The packages of stead would bring the former.
@@ -62,7 +66,8 @@ usage: stead-demo-vms VERB [ARGUMENT]...
   down DIR                remove all machines, the network and DIR
 
 STEAD_VMS_CACHE names a directory that keeps Debian's part of the releases from
-run to run. STEAD_VMS_ACCEL=tcg emulates even where there is KVM.
+run to run. STEAD_VMS_ACCEL=tcg emulates even where there is KVM. The clock of
+an emulated machine runs at a quarter of the true speed.
 TEXT
 }
 
@@ -200,10 +205,13 @@ verb_release() {
 # Some hosts have /dev/kvm without the processor's support, and an ordinary kernel crawls on those.
 has_kvm() { [[ ${STEAD_VMS_ACCEL:-} != tcg && -w /dev/kvm ]] && grep -qwE 'vmx|svm' /proc/cpuinfo; }
 
-# Runs while the machine is on, within the keeper's namespaces. It and its children hold the lock.
+# Runs while the machine is on, within the keeper's namespaces and a mount namespace. It and its children hold the lock.
 power() {
     local host processor=(-accel 'tcg,tb-size=256' -cpu 'qemu64,+rdrand,-svm')
-    ! has_kvm || processor=(-accel kvm -cpu host)
+    local clock=(env LD_PRELOAD="$FAKETIME_LIBRARY" FAKETIME="+0 x$EMULATED_SPEED")
+    ! has_kvm || processor=(-accel kvm -cpu host) clock=()
+    # libfaketime would leave its files there at each power cut.
+    mount -t tmpfs none /dev/shm
     cd "$MACHINE"
     host=$(<address) && host=${host##*.}
     rm -f tpm.socket
@@ -212,7 +220,7 @@ power() {
     ip link show "tap$host" &>/dev/null || ip tuntap add "tap$host" mode tap
     ip link set "tap$host" up master switch
     echo $$ >pid
-    exec qemu-system-x86_64 -nodefaults -display none -machine q35,smm=on,sata=off "${processor[@]}" -m 768 \
+    exec "${clock[@]}" qemu-system-x86_64 -nodefaults -display none -machine q35,smm=on,sata=off "${processor[@]}" -m 768 \
         -global driver=cfi.pflash01,property=secure,value=on -global ICH9-LPC.disable_s3=1 \
         -drive "if=pflash,format=raw,readonly=on,file=$OVMF/OVMF_CODE_4M.secboot.fd" -drive if=pflash,format=raw,file=variables.fd \
         -fw_cfg name=opt/org.tianocore/IPv4PXESupport,string=n -fw_cfg name=opt/org.tianocore/IPv6PXESupport,string=n \
@@ -255,6 +263,7 @@ verb_check() {
         command -v "${tool%:*}" >/dev/null || die "virtual machines need ${tool%:*}: apt-get install ${tool##*:}"
     done
     [ -e $OVMF/OVMF_CODE_4M.secboot.fd ] || die "virtual machines need firmware: apt-get install ovmf"
+    has_kvm || [ -e $FAKETIME_LIBRARY ] || die "emulated machines need a slower clock: apt-get install libfaketime"
     why=$(unshare --net --pid --fork sh -ec 'ip link add switch type bridge; ip tuntap add tap mode tap' 2>&1) ||
         die "virtual machines need namespaces, bridges and tap devices: ${why%%$'\n'*}"
 }
@@ -299,7 +308,7 @@ verb_start() {
     (
         exec 8<"$MACHINE/address"
         flock 8
-        in_keeper setsid --fork "$SELF" _power "$DIR" "$NAME" </dev/null &>>"$MACHINE/log"
+        in_keeper unshare --mount setsid --fork "$SELF" _power "$DIR" "$NAME" </dev/null &>>"$MACHINE/log"
     )
 }
 
