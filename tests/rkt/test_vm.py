@@ -211,7 +211,7 @@ def test_the_configuration_makes_machines_the_default(rkt, pods, members):
     (rkt.config / "stage1.d").mkdir()
     (rkt.config / "stage1.d/vm.json").write_text(json.dumps({"rktKind": "stage1", "rktVersion": "v1", **members}))
     assert "a virtual machine has its own kernel" in pods.run("--ipc=parent", *pods.app("true"), status=254).err
-    assert "stage1.d asks for virtual machines" in rkt("app", "sandbox", "--net=none", status=254).err
+    assert "a virtual machine has its own kernel" in rkt("app", "sandbox", "--net=none", "--ipc=parent", status=254).err
     pods.run("--stage1-name=stage1-coreos", "--ipc=parent", *pods.app("true"))
     (rkt.config / "stage1.d/vm.json").write_text("{")
     assert "vm.json" in pods.run(*pods.app("true"), status=254).err

@@ -108,9 +108,6 @@ static int engine_by_config(struct making *m)
 
     if (r < 0 || !(means_kvm(c.stage1_name.text) || means_kvm(c.stage1_location.text)))
         return r;
-    if (m->f->is_mutable)
-        return err_say(m->e, ERR_CONFIG,
-                       "stage1.d asks for virtual machines, in which a pod cannot be mutable");
     return engine_by_name(m, "kvm");
 }
 

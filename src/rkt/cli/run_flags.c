@@ -146,6 +146,8 @@ const struct opt sandbox_rows[] = {
     NO_OVERLAY_ROW,
     POD_NAME_ROW,
     PRIVATE_USERS_ROW,
+    OPT_STR("stage1-name", struct run_flags, stage1_name,
+            .help = "stage1-coreos for an ordinary pod, or kvm for one in a virtual machine"),
     VOLUME_ROW,
     UUID_FILE_ROW,
     OPT_LIST("port", struct run_flags, pod.ports, .whole = true,

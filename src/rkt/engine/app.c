@@ -129,6 +129,23 @@ static void add_usual_files(const struct plan_app *app)
         (void)mknodat(app->root, ".dockerenv", S_IFREG | 0644, 0);
 }
 
+void app_make_mount_points(const struct plan_app *app)
+{
+    static const struct {
+        const char *name;
+        mode_t mode;
+    } tops[] = {{"tmp", 01777}, {"dev", 0755}, {"sys", 0755}, {"proc", 0755}};
+    struct stat st;
+
+    add_usual_files(app);
+    for (size_t i = 0; i < ARRAY_LEN(tops); i++)
+        cleanup_close_p(&(int){target_open_top(app->root, tops[i].name, tops[i].mode)});
+    for (const struct plan_mount *m = app->mounts; m < app->mounts + app->nmounts; m++)
+        if (fstat(m->fd, &st) == 0)
+            cleanup_close_p(&(int){target_open(app->root, m->target, S_ISDIR(st.st_mode))});
+    make_working_dir(app);
+}
+
 static int enter_root(const struct inside *p, const struct plan_app *app, struct err *e)
 {
     int r = mnt_attach(app->root, AT_FDCWD, "/root");

@@ -46,6 +46,9 @@ int app_set_oom_score(const struct settings *s, const struct app_limits *l, bool
                       struct err *e);
 /* Changes to the app's root, puts its user into c, and connects its input and output. */
 int app_enter(const struct inside *p, uint32_t index, struct confine *c, struct err *e);
+/* Makes what app_enter would make in the root, so that the root can be read-only before that.
+ * What cannot be made is left for app_enter to report. */
+void app_make_mount_points(const struct plan_app *app);
 /* Closes all but the standard descriptors and these, at most three, which get the next numbers. */
 void app_keep_only(int *fds, int n);
 /* Applies the masked and read-only paths of the app's options, before its root is entered. */

@@ -2,7 +2,7 @@
 engine_static = get_option('b_sanitize') == 'none'
 
 rkt_engine_sources = files(
-  'account.c', 'app.c', 'apparmor.c', 'cgroup.c', 'cgroup_devices.c', 'cgroup_hierarchy.c', 'cgroup_limits.c', 'cgroup_remove.c',
+  'account.c', 'app.c', 'app_process.c', 'apparmor.c', 'cgroup.c', 'cgroup_devices.c', 'cgroup_hierarchy.c', 'cgroup_limits.c', 'cgroup_remove.c',
   'cgroup_tree.c', 'confine.c', 'console.c', 'control.c', 'launch.c', 'mask.c', 'monitor.c', 'relay.c', 'sandbox.c',
   'diagnose.c', 'enter.c', 'event.c', 'gc.c', 'guard.c', 'host_cgroups.c', 'host_copy.c', 'host_dev.c', 'host_order.c', 'host_root.c', 'host_volume.c', 'load.c', 'mnt.c',
   'output.c', 'plan.c', 'program.c', 'ready.c', 'record.c', 'run.c', 'run_apps.c', 'run_network.c', 'signals.c', 'stage1.c', 'stop.c', 'supervisor.c',

@@ -166,7 +166,7 @@ int run_open_later_app(struct run *run, struct err *e)
     p->world = -1;
     p->dev = host_dev(run->users.first, run->users.first, e);
     int r = MIN(p->dev, 0);
-    if (r == 0 && app->options.privileged)
+    if (r == 0 && app->options.privileged && !run->hooks.launch)
         r = host_dev_add_all(p->dev, e);
     return r ?: open_app(run, app, NULL, e);
 }

@@ -4,11 +4,15 @@
 #ifndef RKT_ENGINE_RUN_INTERNAL_H
 #define RKT_ENGINE_RUN_INTERNAL_H
 
+#include "base/clock.h"
 #include "rkt/engine/cgroup.h"
 #include "rkt/engine/inside.h"
 #include "rkt/engine/parent.h"
 #include "rkt/engine/users.h"
 #include "rkt/net/info.h"
+
+/* The time that a guest has, beyond an app's own, to deliver its last output and its status. */
+#define REMOTE_STOP_GRACE_NS (10 * NS_PER_S)
 
 struct run;
 
@@ -22,6 +26,13 @@ struct run_hooks {
     int (*supervisor)(struct run *run);
     /* Replaces parent_watch. */
     int (*watch)(struct run *run);
+    /* A monitor calls these three. The first replaces launch_app. Its process stands in for the
+     * app, and passes on the value of a queued SIGRTMIN as a signal. */
+    pid_t (*launch)(struct run *run, int supervisor, struct err *e);
+    /* Replaces cgroup_update. */
+    int (*update)(struct run *run, const struct plan_app *app, struct err *e);
+    /* Is called before the exit code is written, also if the app has not started. */
+    void (*ended)(struct run *run);
     void *ctx;
 };
 

@@ -23,6 +23,12 @@
 #define MUTABLE_CNI_ARGS    "stead/cni-args"
 #define MUTABLE_CNI_RUNTIME "stead/cni-runtime-config"
 
+/* Annotations that give the size of a pod's virtual machine, as quantities: the memory and the
+ * processors of all apps, and the memory that may be used beyond that. */
+#define MUTABLE_VM_MEMORY   "stead/vm-memory"
+#define MUTABLE_VM_CPU      "stead/vm-cpu"
+#define MUTABLE_VM_OVERHEAD "stead/vm-overhead"
+
 /* A pod with this file is a kubelet's, which decides when it is removed. */
 #define MUTABLE_CRI_FILE "cri-sandbox"
 

@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include "base/utf8.h"
+#include "rkt/vm/usage.h"
 
 /* The other kinds have neither a value nor a payload. */
 static const struct {
@@ -17,6 +18,9 @@ static const struct {
     [FRAME_SIGNAL] = {NSIG - 1, FRAME_PAYLOAD_MAX},
     [FRAME_RESIZE] = {UINT32_MAX, 0},
     [FRAME_ENTER] = {UINT32_MAX, FRAME_PAYLOAD_MAX},
+    [FRAME_START] = {UINT32_MAX, FRAME_PAYLOAD_MAX},
+    [FRAME_FORWARD] = {UINT16_MAX, 0},
+    [FRAME_USAGE] = {0, USAGE_VALUES * sizeof(uint64_t)},
 };
 
 static bool is_valid(uint32_t kind, uint32_t value, size_t length)

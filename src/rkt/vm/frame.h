@@ -38,6 +38,12 @@ enum frame_kind {
     FRAME_RESIZE,  /* The value has the rows in its upper half, and the columns in its lower. */
     FRAME_SESSION, /* The id is a new stream, which carries the frames of a session. */
     FRAME_ENTER,   /* See session.c. */
+    FRAME_START,   /* See guest_app.h, as for the next. */
+    FRAME_UPDATE,
+    FRAME_FORWARD, /* The value is a TCP port of the guest's loopback interface. */
+
+    /* This comes from the guest. The payload is the values of usage.h. */
+    FRAME_USAGE,
     FRAME_KINDS
 };
 

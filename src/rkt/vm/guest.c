@@ -68,11 +68,13 @@ static int open_port(void)
 static int on_opened(struct run *run, struct err *e)
 {
     struct guest *g = run->hooks.ctx;
-    int *input = &run->inside.plan.apps[0].stdio[STDIN_FILENO], ends[2];
+    int ends[2];
 
     run->inside.own_net = true; /* The pod may set the sysctls of the machine's network. */
-    if (g->spec.input != INPUT_NONE)
-        close(take_fd(input)); /* An app without an input opens a terminal. */
+    if (g->spec.input == INPUT_NONE)
+        return 0;
+    int *input = &run->inside.plan.apps[0].stdio[STDIN_FILENO];
+    close(take_fd(input)); /* An app without an input opens a terminal. */
     if (g->spec.input != INPUT_PIPE)
         return 0;
     if (pipe2(ends, O_CLOEXEC) < 0)

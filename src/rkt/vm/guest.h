@@ -7,6 +7,7 @@
 #ifndef RKT_VM_GUEST_H
 #define RKT_VM_GUEST_H
 
+#include <inttypes.h>
 #include <sys/resource.h>
 
 #include "rkt/engine/run_internal.h"
@@ -19,8 +20,10 @@
 #define GUEST_UUID    "pod"
 #define GUEST_POD     "/" GUEST_UUID
 /* virtiofsd exports this directory of the jail, and the guest mounts it at the same path. It has
- * apps/APP/rootfs and volumes/VOLUME. */
-#define GUEST_SHARE "/share"
+ * apps/APP/rootfs and volumes/VOLUME, or for a mutable pod volumes/NUMBER (share.h). */
+#define GUEST_SHARE  "/share"
+#define GUEST_EXPORT GUEST_SHARE "/volumes/%" PRIu32
+#define GUEST_ROOTS  "stage1/rootfs/opt/stage2" /* The engine looks there, as with --no-overlay. */
 
 /* The ids of the streams. A terminal takes the place of the first app's standard input. */
 #define STREAM_OF_APP(app, fd) ((uint32_t)(3 * (app) + (fd)))

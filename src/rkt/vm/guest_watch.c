@@ -12,6 +12,7 @@
 #define SESSIONS_WAIT_NS (5 * NS_PER_S)
 
 struct watch {
+    struct run *run;
     struct parent *pod;
     struct mux *mux;
     int terminal; /* The master side, or -1. */
@@ -27,6 +28,8 @@ static void on_event(struct watch *w, const struct event *ev, pid_t pid, int fd)
 
     if (ev->kind == EVENT_FAILED) {
         mux_send(w->mux, (struct frame){FRAME_FAILED, .payload = slice_str(ev->text)});
+    } else if (ev->kind == EVENT_READY) {
+        mux_send(w->mux, (struct frame){FRAME_BOOTED});
     } else if (app && ev->kind == EVENT_STARTED && ev->value >= 0) {
         record_started(w->pod->podfd, app->name, pid);
         mux_send(w->mux, (struct frame){FRAME_STARTED, ev->app, (uint32_t)ev->value});
@@ -99,7 +102,7 @@ static void start_session(struct watch *w, uint32_t id)
         return;
     }
     if (fork() == 0)
-        session_serve(pair[1], w->pod->supervisor);
+        session_serve(pair[1], w->run);
     close(pair[1]);
     mux_add(w->mux, id, pair[0], MUX_BOTH);
 }
@@ -132,13 +135,16 @@ int guest_watch(struct run *run)
 {
     struct guest *g = run->hooks.ctx;
     struct parent *p = &run->parent;
-    struct watch w = {p, &g->mux, .terminal = -1, .terminal_size = g->spec.terminal_size};
+    struct watch w = {run, p, &g->mux, .terminal = -1, .terminal_size = g->spec.terminal_size};
     cleanup_free struct pollfd *fds = xcalloc(2 + p->n, sizeof *fds);
     struct frame f;
     int r = 0;
 
     (void)signal(SIGCHLD, SIG_IGN); /* The kernel reaps sessions and orphans. */
-    mux_send(w.mux, (struct frame){FRAME_BOOTED});
+    if (run->settings->is_mutable)  /* It has booted when its supervisor is ready. */
+        record_pod(p->podfd, p->supervisor);
+    else
+        mux_send(w.mux, (struct frame){FRAME_BOOTED});
     for (size_t i = 0; i < p->n; i++)
         fds[2 + i] = (struct pollfd){p->apps[i].notices, POLLIN};
     while (r == 0 && clock_mono_ns(&clock_system) < finish_at_ns(&w)) {

@@ -5,16 +5,8 @@
 #include <sys/utsname.h>
 
 #include "rkt/net/net.h"
-#include "rkt/vm/session.h"
 
-#define MIB (1ULL << 20)
-/* Debian's kernel needs about this much to unpack itself, and later a part of all memory. */
-#define KERNEL_MIB      160
-#define KERNEL_FRACTION 32
-#define MONITOR_MIB     256    /* for QEMU and virtiofsd themselves, and the host's page cache */
-#define CPUS_MAX        255    /* More would need an IOMMU. */
-#define CPU_SHARES_MAX  262144 /* the kernel's limit */
-#define OPEN_FILES_MAX  ((rlim_t)1 << 20) /* the kernel's default for fs.nr_open */
+#define OPEN_FILES_MAX ((rlim_t)1 << 20) /* the kernel's default for fs.nr_open */
 
 static int check_settings(const struct settings *s, struct err *e)
 {
@@ -33,7 +25,6 @@ static int check_settings(const struct settings *s, struct err *e)
     } refusals[] = {
         {net == NET_HOST, "has its own kernel, so --net=host cannot work: use --port"},
         {s->ipc == IPC_PARENT, "has its own kernel, so --ipc=parent cannot work"},
-        {s->is_mutable, "gets its apps when it boots, so the pod cannot be mutable"},
         {users.count <= VM_QEMU_UID, "needs --private-users, which --stage1-name=kvm implies"},
         {uname(&system) < 0 || strcmp(system.machine, "x86_64") != 0, "needs an x86-64 host"},
     };
@@ -41,25 +32,6 @@ static int check_settings(const struct settings *s, struct err *e)
         if (refusals[i].applies)
             return err_say(e, ERR_CONFIG, "a virtual machine %s", refusals[i].reason);
     return 0;
-}
-
-/* The guest enforces the limits of each app. The machine's size bounds a guest that does not. */
-static struct app_limits choose_size(struct vm *vm, const struct plan *plan)
-{
-    uint64_t mib = 0, milli = 0, shares = 0;
-    const long online = MIN(sysconf(_SC_NPROCESSORS_ONLN), CPUS_MAX);
-
-    for (size_t i = 0; i < plan->n; i++) {
-        const struct app_limits *l = &plan->apps[i].limits;
-        mib += howmany(l->memory_bytes, MIB) ?: vm->config.app_memory_mib;
-        milli += l->cpu_milli ?: vm->config.app_cpus * 1000;
-        shares += l->cpu_shares;
-    }
-    vm->memory_mib = mib + mib / KERNEL_FRACTION + KERNEL_MIB;
-    vm->cpus = MIN(howmany(milli, 1000), (uint64_t)online);
-    return (struct app_limits){.memory_bytes =
-                                   (vm->memory_mib + mib / KERNEL_FRACTION + MONITOR_MIB) * MIB,
-                               .cpu_shares = MIN(shares, (uint64_t)CPU_SHARES_MAX)};
 }
 
 /* Gives QEMU a node of its own in the pod's /dev. Returns a descriptor of the device. */
@@ -77,21 +49,31 @@ static int open_kvm(const struct run *run, struct err *e)
     return take_fd(&fd);
 }
 
-/* The groups are kept as the first app's, so that the engine closes and removes them. */
+/* The groups are kept as the first app's, so that the engine closes and removes them. In a mutable
+ * pod it finds them by their name, which no app can have. */
 static int make_cgroups(struct run *run, struct vm *vm, struct err *e)
 {
+    const bool is_mutable = run->settings->is_mutable;
+    const uint64_t online = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
     cleanup_close int kvm = -1;
+    int r = 0;
 
-    if (vm->config.accel == ACCEL_KVM && (kvm = open_kvm(run, e)) < 0)
-        return kvm;
-    const struct plan_app machine = {.name = "vm",
-                                     .limits = choose_size(vm, &run->inside.plan),
+    if (is_mutable)
+        r = size_of_sandbox(&vm->config, &run->manifest.annotations, online, &vm->size, e);
+    else
+        vm->size = size_of_plan(&vm->config, &run->inside.plan, online);
+    if (r < 0 || (vm->config.accel == ACCEL_KVM && (kvm = open_kvm(run, e)) < 0))
+        return r ?: kvm;
+    const struct plan_app machine = {.name = is_mutable ? "_vm" : "vm",
+                                     .limits = vm->size.on_host,
                                      .mounts = &(struct plan_mount){.fd = kvm},
                                      .nmounts = 1};
     /* Of the user's limits, only the shares depend on the host's controllers. */
     const bool lenient = run->settings->best_effort_limits || !machine.limits.cpu_shares;
-    return cgroup_make(&run->cgroups, &machine, lenient, false, &run->inside.plan.apps[0].cgroups,
-                       e);
+    r = cgroup_make(&run->cgroups, &machine, lenient, false, &vm->cgroups, e);
+    if (!is_mutable)
+        run->inside.plan.apps[0].cgroups = vm->cgroups;
+    return r;
 }
 
 static int export_networks(const struct run *run, struct vm *vm, struct err *e)
@@ -125,11 +107,12 @@ static int fill_spec(const struct run *run, struct vm *vm, struct err *e)
     struct guest_spec *spec = &vm->spec;
 
     spec->settings.no_capability_limits = s->no_capability_limits;
+    spec->settings.is_mutable = s->is_mutable;
     spec->settings.no_path_limits = s->no_path_limits;
     spec->settings.best_effort_limits = s->best_effort_limits;
     /* The supervisor's set-up refuses a name that is too long for this. */
     snprintf(spec->hostname, sizeof spec->hostname, "%s", run->inside.hostname);
-    spec->notifies = slice_str(getenv("NOTIFY_SOCKET")).n > 0;
+    spec->notifies = !s->is_mutable && slice_str(getenv("NOTIFY_SOCKET")).n > 0;
     if (s->interactive)
         spec->input = run->parent.wants_terminal ? INPUT_TERMINAL : INPUT_PIPE;
     spec->terminal_size = terminal_size(STDIN_FILENO);
@@ -146,9 +129,12 @@ static int on_opened(struct run *run, struct err *e)
     if (r < 0)
         return r;
     run->parent.remote_apps = true;
-    vm->sessions = session_listen(e);
-    if (vm->sessions < 0)
-        return vm->sessions;
+    for (enum session_kind k = 0; k < SESSION_KINDS; k++) {
+        vm->sessions[k] = -1;
+        if ((k == SESSION_COMMAND || run->settings->is_mutable) &&
+            (vm->sessions[k] = session_listen(k, e)) < 0)
+            return vm->sessions[k];
+    }
     close(run->inside.world);
     run->inside.world = jail_make(run, vm, e);
     return MIN(run->inside.world, 0);
@@ -157,7 +143,12 @@ static int on_opened(struct run *run, struct err *e)
 int vm_run(const struct settings *s, const char *uuid, struct err *e)
 {
     static struct vm vm; /* The guest gets the spec's padding too, so that has to be zero. */
-    const struct run_hooks hooks = {.opened = on_opened, .supervisor = machine_main, .ctx = &vm};
+    const struct run_hooks hooks = {.opened = on_opened,
+                                    .supervisor = machine_main,
+                                    .launch = host_app_launch,
+                                    .update = host_app_update,
+                                    .ended = host_app_ended,
+                                    .ctx = &vm};
     int r = check_settings(s, e);
 
     if (r < 0)

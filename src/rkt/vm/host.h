@@ -9,6 +9,9 @@
 
 #include "rkt/vm/config.h"
 #include "rkt/vm/guest.h"
+#include "rkt/vm/session.h"
+#include "rkt/vm/share.h"
+#include "rkt/vm/size.h"
 
 /* These are users of the pod's user namespace. virtiofsd is its root. */
 #define VM_QEMU_UID  65534
@@ -20,9 +23,11 @@
 struct vm {
     struct vm_config config;
     struct guest_spec spec;
-    uint64_t memory_mib, cpus;
-    int taps[NICS_MAX]; /* one for each interface of the spec */
-    int sessions;
+    struct vm_size size;
+    struct cgroup_set cgroups; /* of QEMU and virtiofsd */
+    struct share share;        /* of a mutable pod */
+    int taps[NICS_MAX];        /* one for each interface of the spec */
+    int sessions[SESSION_KINDS];
     int terminal[2]; /* of terminal_open, or -1 */
 };
 
@@ -33,8 +38,15 @@ int vm_run(const struct settings *s, const char *uuid, struct err *e);
  * description. Returns 0 or a negative code. */
 int initramfs_write(struct run *run, const struct vm *vm, struct buf *out, struct err *e);
 /* Returns the jail as a detached, read-only mount, which the caller closes, or a negative code. */
-int jail_make(struct run *run, const struct vm *vm, struct err *e);
+int jail_make(struct run *run, struct vm *vm, struct err *e);
 /* The hook `supervisor`: starts virtiofsd and QEMU, and becomes the proxy. */
 int machine_main(struct run *run);
+/* Closes all other descriptors, also the standard ones. The array is sorted, and may contain -1. */
+void close_all_but(int *kept, size_t n);
+
+/* The hooks `launch`, `update` and `ended` of a mutable pod. */
+pid_t host_app_launch(struct run *run, int supervisor, struct err *e);
+int host_app_update(struct run *run, const struct plan_app *app, struct err *e);
+void host_app_ended(struct run *run);
 
 #endif

@@ -112,6 +112,8 @@ static int put_manifest(struct archive *a, struct run *run, struct err *e)
 
     if (r < 0)
         return r;
+    if (run->settings->is_mutable) /* Each app brings its own volumes. */
+        m = (struct pod_manifest){m.version, .isolators = m.isolators, .nisolators = m.nisolators};
     for (size_t i = 0; i < m.nvolumes; i++) {
         struct ac_volume *v = &m.volumes[i];
         cleanup_free char *source = xasprintf(GUEST_SHARE "/volumes/%s", v->name);
@@ -130,7 +132,9 @@ static int put_manifest(struct archive *a, struct run *run, struct err *e)
 
 static int put_pod(struct archive *a, struct run *run, struct err *e)
 {
-    static const char *const files[] = {"etc/resolv.conf", "etc/hosts", "etc/hostname"};
+    /* The engine moves these into etc when it opens the first app. */
+    static const char *const files[] = {"etc/resolv.conf", "etc/hosts", "etc/hostname",
+                                        "resolv.conf",     "hosts",     "hostname"};
     const struct plan *plan = &run->inside.plan;
     int r = put_manifest(a, run, e);
 
@@ -142,8 +146,10 @@ static int put_pod(struct archive *a, struct run *run, struct err *e)
         cleanup_free char *to = xasprintf(GUEST_POD "/appsinfo/%s/seccomp", plan->apps[i].name);
         put(a, to, S_IFREG | 0600, plan->apps[i].seccomp);
     }
-    /* The engine finds the roots there, as it does with --no-overlay. */
-    put(a, GUEST_POD "/stage1/rootfs/opt/stage2", S_IFLNK | 0777, SLICE_LIT(GUEST_SHARE "/apps"));
+    if (run->settings->is_mutable)
+        put(a, GUEST_POD "/" MUTABLE_FILE, S_IFREG | 0600, SLICE_EMPTY);
+    else
+        put(a, GUEST_POD "/" GUEST_ROOTS, S_IFLNK | 0777, SLICE_LIT(GUEST_SHARE "/apps"));
     return r;
 }
 

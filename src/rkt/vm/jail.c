@@ -15,10 +15,6 @@ static int attach(int mount, const char *path, struct err *e)
     struct stat st;
     int r = fstat(mount, &st) < 0 ? -errno : 0;
 
-    if (r == 0 && !S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
-        return err_say(
-            e, ERR_CONFIG,
-            "a virtual machine can share only directories and regular files with the host");
     if (r == 0)
         r = S_ISDIR(st.st_mode) ? file_make_dirs(AT_FDCWD, path, 0755)
                                 : file_write(AT_FDCWD, path, SLICE_EMPTY, 0);
@@ -43,15 +39,11 @@ static int share_volume(const struct plan *plan, const struct ac_volume *v, stru
     cleanup_free char *path = xasprintf(JAIL GUEST_SHARE "/volumes/%s", v->name);
     const struct plan_mount *chosen = NULL;
 
-    if (v->propagation && strcmp(v->propagation, "private") != 0)
-        return err_say(e, ERR_CONFIG, "mounts cannot propagate to or from a virtual machine");
-    if (v->recursive_read_only_given && !v->recursive_read_only)
-        return err_say(e, ERR_CONFIG, "recursiveReadOnly=false does not work in a virtual machine");
     for (const struct plan_app *app = plan->apps; app < plan->apps + plan->n; app++)
         for (const struct plan_mount *m = app->mounts; m < app->mounts + app->nmounts; m++)
             if (m->volume == v && (!chosen || chosen->read_only))
                 chosen = m;
-    return chosen ? attach(chosen->fd, path, e) : 0;
+    return share_check(v, chosen ? chosen->fd : -1, e) ?: chosen ? attach(chosen->fd, path, e) : 0;
 }
 
 static int fill_share(const struct run *run, struct err *e)
@@ -65,7 +57,7 @@ static int fill_share(const struct run *run, struct err *e)
         return err_set(e, -errno, "make " JAIL GUEST_SHARE);
     for (size_t i = 0; r == 0 && i < plan->n; i++) {
         cleanup_free char *path = xasprintf(JAIL GUEST_SHARE "/apps/%s/rootfs", plan->apps[i].name);
-        r = attach(plan->apps[i].root, path, e);
+        r = share_prepare_root(run, &plan->apps[i], e) ?: attach(plan->apps[i].root, path, e);
     }
     for (size_t i = 0; r == 0 && i < run->manifest.nvolumes; i++)
         if ((r = share_volume(plan, &run->manifest.volumes[i], e)) < 0)
@@ -100,7 +92,7 @@ static int copy_read_only(struct err *e)
     return fd < 0 ? err_set(e, fd, "copy the mounts of " JAIL) : fd;
 }
 
-int jail_make(struct run *run, const struct vm *vm, struct err *e)
+int jail_make(struct run *run, struct vm *vm, struct err *e)
 {
     assert(run->inside.own_users);
     cleanup_close int top =
@@ -109,7 +101,10 @@ int jail_make(struct run *run, const struct vm *vm, struct err *e)
 
     if (r < 0)
         return r;
-    r = fill(run, vm, e) ?: copy_read_only(e);
+    r = fill(run, vm, e);
+    if (r == 0 && run->settings->is_mutable)
+        r = share_init(&vm->share, JAIL, e);
+    r = r ?: copy_read_only(e);
     if (umount2(JAIL, MNT_DETACH) == 0)
         (void)rmdir(JAIL);
     return r;

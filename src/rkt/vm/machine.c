@@ -13,9 +13,8 @@
 #include "rkt/engine/signals.h"
 #include "rkt/vm/proxy.h"
 
-#define STOP_GRACE_NS (10 * NS_PER_S) /* for the guest to deliver the last output and statuses */
-#define FIRST_FD      3
-#define QEMU_FDS_MAX  (2 + NICS_MAX)
+#define FIRST_FD     3
+#define QEMU_FDS_MAX (2 + NICS_MAX)
 
 /* These hold in the pod's user namespace only. Without CAP_SYS_ADMIN no mount can be changed. */
 #define VIRTIOFSD_CAPS                                                                             \
@@ -57,9 +56,9 @@ static int execute(const struct child *c, struct err *e)
     return err_set(e, -errno, "execute it");
 }
 
-static int start_child(const struct run *run, const struct child *c, struct err *e)
+static int start_child(const struct vm *vm, const struct child *c, struct err *e)
 {
-    const pid_t pid = cgroup_fork(&run->inside.plan.apps[0].cgroups, 0);
+    const pid_t pid = cgroup_fork(&vm->cgroups, 0);
 
     if (pid != 0)
         return pid < 0 ? err_set(e, -errno, "start %s", c->argv[0]) : 0;
@@ -71,7 +70,7 @@ static int start_child(const struct run *run, const struct child *c, struct err 
 /* Returns a socket that is connected to it. The kernel picks an abstract name in the pod's network.
  * The guest checks permissions. virtiofsd does not learn a user's supplementary groups, so it has
  * to keep its capabilities while it creates a file as that user. */
-static int start_virtiofsd(const struct run *run, const struct vm *vm, int output, struct err *e)
+static int start_virtiofsd(const struct vm *vm, int output, struct err *e)
 {
     cleanup_close int server = socket(AF_UNIX, SOCK_STREAM, 0),
                       client = socket(AF_UNIX, SOCK_STREAM, 0);
@@ -88,7 +87,7 @@ static int start_virtiofsd(const struct run *run, const struct vm *vm, int outpu
         listen(server, 1) < 0 || getsockname(server, at, &size) < 0 ||
         connect(client, at, size) < 0)
         return err_set(e, -errno, "make the socket of virtiofsd");
-    return start_child(run, &c, e) ?: take_fd(&client);
+    return start_child(vm, &c, e) ?: take_fd(&client);
 }
 
 struct tsc_sample {
@@ -152,8 +151,8 @@ static int write_qemu_options(struct buf *out, const struct vm *vm, bool debug)
         "-chardev socket,id=port,fd=4\n"
         "-device virtio-serial-device,max_ports=2\n"
         "-device virtserialport,chardev=port,nr=1",
-        kvm ? "kvm" : "tcg,tb-size=64", kvm ? "host,vmx=off,svm=off" : "max,la57=off", vm->cpus,
-        vm->memory_mib, vm->memory_mib, debug ? "" : "quiet", clock ?: "",
+        kvm ? "kvm" : "tcg,tb-size=64", kvm ? "host,vmx=off,svm=off" : "max,la57=off",
+        vm->size.cpus, vm->size.memory_mib, vm->size.memory_mib, debug ? "" : "quiet", clock ?: "",
         kvm ? "" : EMULATED_SHORTCUTS);
 
     for (size_t i = 0; r == 0 && i < vm->spec.nnics; i++)
@@ -184,7 +183,7 @@ static int start_qemu(const struct run *run, const struct vm *vm, int fs, int ou
     }
     for (size_t i = 0; i < vm->spec.nnics; i++)
         c.fds[c.nfds++] = vm->taps[i];
-    return start_child(run, &c, e) ?: take_fd(&ours);
+    return start_child(vm, &c, e) ?: take_fd(&ours);
 }
 
 static int start(const struct run *run, const struct vm *vm, struct proxy_conf *c, struct err *e)
@@ -202,7 +201,7 @@ static int start(const struct run *run, const struct vm *vm, struct proxy_conf *
         (c->input == INPUT_TERMINAL && ioctl(c->terminal[1], TIOCSCTTY, 0) < 0))
         return err_set(e, -errno, "open the proxy's descriptors");
     c->console = console[0];
-    cleanup_close int output = console[1], fs = start_virtiofsd(run, vm, output, e);
+    cleanup_close int output = console[1], fs = start_virtiofsd(vm, output, e);
     c->port = fs < 0 ? fs : start_qemu(run, vm, fs, output, e);
     return MIN(c->port, 0);
 }
@@ -212,24 +211,39 @@ static int compare_fds(const void *a, const void *b)
     return *(const int *)a - *(const int *)b;
 }
 
-/* This process is a copy of the parent, so it has the pod's directory and more of the host open. */
-static void close_others(const struct proxy_conf *c)
+void close_all_but(int *kept, size_t n)
 {
-    const struct plan *plan = &c->pod->plan;
-    const int own[] = {c->pod->events, c->pod->up, c->port,        c->signals,    c->sessions,
-                       c->console,     c->debug,   c->terminal[0], c->terminal[1]};
-    const size_t n = ARRAY_LEN(own) + 3 * plan->n;
-    cleanup_free int *kept = xcalloc(n, sizeof *kept);
     int next = 0;
 
-    memcpy(kept, own, sizeof own);
-    for (size_t i = 0; i < plan->n; i++)
-        memcpy(kept + ARRAY_LEN(own) + 3 * i, plan->apps[i].stdio, sizeof plan->apps[i].stdio);
     qsort(kept, n, sizeof *kept, compare_fds);
     for (size_t i = 0; i < n; next = kept[i++] + 1)
         if (kept[i] > next)
             close_range((unsigned)next, (unsigned)kept[i] - 1, 0);
     close_range((unsigned)next, ~0U, 0);
+}
+
+/* This process is a copy of the parent, so it has the pod's directory and more of the host open. */
+static void close_others(const struct proxy_conf *c)
+{
+    const struct plan *plan = &c->pod->plan;
+    const int own[] = {c->pod->events,
+                       c->pod->up,
+                       c->port,
+                       c->signals,
+                       c->console,
+                       c->debug,
+                       c->terminal[0],
+                       c->terminal[1],
+                       c->sessions[SESSION_COMMAND],
+                       c->sessions[SESSION_APP],
+                       c->sessions[SESSION_FORWARD]};
+    const size_t n = ARRAY_LEN(own) + 3 * plan->n;
+    cleanup_free int *kept = xcalloc(n, sizeof *kept);
+
+    memcpy(kept, own, sizeof own);
+    for (size_t i = 0; i < plan->n; i++)
+        memcpy(kept + ARRAY_LEN(own) + 3 * i, plan->apps[i].stdio, sizeof plan->apps[i].stdio);
+    close_all_but(kept, n);
 }
 
 /* This is process 1 of the pod's namespace, so QEMU and virtiofsd are killed when it ends. */
@@ -241,12 +255,11 @@ int machine_main(struct run *run)
         .uid = VM_PROXY_UID, .gid = VM_PROXY_UID, .no_new_privs = true, .parent = 1};
     struct proxy_conf c = {
         .pod = &run->inside,
-        .sessions = vm->sessions,
         .debug = run->settings->debug ? STDERR_FILENO : -1,
         .terminal = {vm->terminal[0], vm->terminal[1]},
         .input = vm->spec.input,
         .boot_timeout_ns = vm->config.boot_timeout_ns,
-        .grace_ns = STOP_GRACE_NS,
+        .grace_ns = REMOTE_STOP_GRACE_NS,
         .boot_advice =
             vm->config.accel == ACCEL_KVM
                 ? ". If KVM does not work on this host, RKT_KVM_ACCEL=tcg emulates a machine"
@@ -255,8 +268,9 @@ int machine_main(struct run *run)
     struct inside jail = run->inside;
     struct err e = {0};
 
-    /* The apps' sysctls and --insecure-options apply in the guest, and not to the jail. */
-    jail.plan.n = 0;
+    memcpy(c.sessions, vm->sessions, sizeof c.sessions);
+    /* The pod's sysctls and --insecure-options apply in the guest, and not to the jail. */
+    jail.plan.n = jail.sysctls.n = 0;
     jail.settings = &(struct settings){0};
     guard_retitle("rkt-vm-proxy");
     int r = supervisor_set_up(&jail, &e) ?: start(run, vm, &c, &e);

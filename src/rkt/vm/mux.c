@@ -54,6 +54,11 @@ static struct mux_stream *find(const struct mux *m, uint32_t id)
     return NULL;
 }
 
+bool mux_is_open(const struct mux *m, uint32_t id)
+{
+    return find(m, id);
+}
+
 void mux_add_shared(struct mux *m, uint32_t id, int fd, enum mux_mode mode)
 {
     assert(!find(m, id));

@@ -38,6 +38,7 @@ void mux_deinit(struct mux *m);
 void mux_add(struct mux *m, uint32_t id, int fd, enum mux_mode mode);
 /* The same for a descriptor that other processes share, and that therefore stays blocking. */
 void mux_add_shared(struct mux *m, uint32_t id, int fd, enum mux_mode mode);
+bool mux_is_open(const struct mux *m, uint32_t id);
 /* Counts the open streams with ids from first to last that this end reads. */
 size_t mux_count(const struct mux *m, uint32_t first, uint32_t last);
 /* Marks what can be read from the stream now. mux_delivered tells whether the peer has written out

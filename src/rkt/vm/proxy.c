@@ -8,12 +8,12 @@
 #include "base/notify.h"
 #include "base/utf8.h"
 #include "rkt/appc/stopping.h"
-#include "rkt/vm/session.h"
 
 #define TAIL_MAX     600        /* bytes of the console that fit into an error message */
 #define CONSOLE_READ (64 << 10) /* One read empties the pipe. */
 #define BIT(kind)    (1U << (kind))
-#define OVER         1 /* A handler returns this when the pod has ended. */
+#define SESSION_IDS  (1U << 30) /* of each kind; ids are never reused */
+#define OVER         1          /* A handler returns this when the pod has ended. */
 
 struct proxy {
     const struct proxy_conf *c;
@@ -22,7 +22,7 @@ struct proxy {
     enum { BOOTING, RUNNING, STOPPING } state;
     uint64_t deadline_ns; /* of that state */
     uint32_t *seen;       /* For each app, a bit for each kind of frame that has come. */
-    uint32_t next_session;
+    uint32_t sessions[SESSION_KINDS]; /* How many there have been. */
     int console;
     struct buf tail;
 };
@@ -45,10 +45,12 @@ static bool all_have(const struct proxy *p, enum frame_kind kind)
 /* The one place that decides what the guest may say, and when. */
 static bool is_allowed(const struct proxy *p, const struct frame *f)
 {
-    if (f->id >= p->plan->n || p->seen[f->id] & BIT(f->kind))
+    if (f->id >= (p->plan->n ?: 1) || p->seen[f->id] & BIT(f->kind))
         return false;
     if (p->state == BOOTING)
         return f->kind == FRAME_BOOTED || f->kind == FRAME_FAILED;
+    if (p->plan->n == 0) /* The apps of a mutable pod have sessions of their own. */
+        return f->kind == FRAME_FAILED || f->kind == FRAME_DONE;
     switch (f->kind) {
     case FRAME_STARTED:
     case FRAME_FAILED:
@@ -74,7 +76,9 @@ static void on_booted(struct proxy *p)
     buf_consume(&p->tail, p->tail.n); /* The boot's messages do not explain a later failure. */
     p->state = RUNNING;
     p->deadline_ns = MUX_NEVER;
-    if (p->c->input == INPUT_PIPE)
+    if (p->plan->n == 0)
+        tell(p, EVENT_READY, 0, 0);
+    else if (p->c->input == INPUT_PIPE)
         mux_add(&p->mux, STREAM_OF_APP(0, STDIN_FILENO), p->plan->apps->stdio[0], MUX_READ);
 }
 
@@ -186,14 +190,23 @@ static int on_signal(struct proxy *p)
     return 0;
 }
 
-static void accept_session(struct proxy *p)
+static bool accepts(const struct proxy *p, enum session_kind kind)
 {
-    const int fd = accept4(p->c->sessions, NULL, NULL, SOCK_CLOEXEC);
+    const uint32_t first = STREAM_FIRST_SESSION + kind * SESSION_IDS;
+
+    return p->state != BOOTING && all_have(p, FRAME_STARTED) && p->sessions[kind] < SESSION_IDS &&
+           mux_count(&p->mux, first, first + SESSION_IDS - 1) < session_limit(kind);
+}
+
+static void accept_session(struct proxy *p, enum session_kind kind)
+{
+    const int fd = accept4(p->c->sessions[kind], NULL, NULL, SOCK_CLOEXEC);
 
     if (fd < 0)
         return;
-    mux_send(&p->mux, (struct frame){FRAME_SESSION, p->next_session});
-    mux_add(&p->mux, p->next_session++, fd, MUX_BOTH);
+    const uint32_t id = STREAM_FIRST_SESSION + kind * SESSION_IDS + p->sessions[kind]++;
+    mux_send(&p->mux, (struct frame){FRAME_SESSION, id});
+    mux_add(&p->mux, id, fd, MUX_BOTH);
 }
 
 static void read_console(struct proxy *p)
@@ -214,25 +227,25 @@ static void read_console(struct proxy *p)
 
 static int step(struct proxy *p, struct err *e)
 {
-    enum { PARENT, SIGNALS, SESSIONS, CONSOLE };
-    const bool accepts = all_have(p, FRAME_STARTED) &&
-                         mux_count(&p->mux, STREAM_FIRST_SESSION, UINT32_MAX) < SESSIONS_MAX;
-    struct pollfd fds[] = {
+    enum { PARENT, SIGNALS, CONSOLE, SESSIONS };
+    struct pollfd fds[SESSIONS + SESSION_KINDS] = {
         [PARENT] = {p->c->pod->events, 0},
         [SIGNALS] = {p->c->signals, POLLIN},
-        [SESSIONS] = {accepts ? p->c->sessions : -1, POLLIN},
         [CONSOLE] = {p->console, POLLIN},
     };
     struct frame f;
     int r;
 
+    for (enum session_kind k = 0; k < SESSION_KINDS; k++)
+        fds[SESSIONS + k] = (struct pollfd){accepts(p, k) ? p->c->sessions[k] : -1, POLLIN};
     mux_wait(&p->mux, fds, ARRAY_LEN(fds), p->deadline_ns);
     if (fds[PARENT].revents)
         return OVER;
     if (fds[CONSOLE].revents)
         read_console(p);
-    if (fds[SESSIONS].revents)
-        accept_session(p);
+    for (enum session_kind k = 0; k < SESSION_KINDS; k++)
+        if (fds[SESSIONS + k].revents)
+            accept_session(p, k);
     while ((r = mux_next(&p->mux, &f)) == 1 && (r = on_frame(p, &f, e)) == 0)
         continue;
     if (r == 0 && fds[SIGNALS].revents)
@@ -261,12 +274,11 @@ static void explain(struct proxy *p, int r, struct err *e)
 
 int proxy_run(const struct proxy_conf *c, struct err *e)
 {
-    cleanup_free uint32_t *seen = xcalloc(c->pod->plan.n, sizeof *seen);
+    cleanup_free uint32_t *seen = xcalloc(c->pod->plan.n ?: 1, sizeof *seen);
     struct proxy p = {.c = c,
                       .plan = &c->pod->plan,
                       .deadline_ns = clock_mono_ns(&clock_system) + c->boot_timeout_ns,
                       .seen = seen,
-                      .next_session = STREAM_FIRST_SESSION,
                       .console = c->console,
                       .tail.max = TAIL_MAX + CONSOLE_READ};
     int r = 0;

@@ -9,16 +9,17 @@
 #define RKT_VM_PROXY_H
 
 #include "rkt/vm/guest.h"
+#include "rkt/vm/session.h"
 
 /* The descriptors after `port` may be -1. */
 struct proxy_conf {
-    const struct inside *pod; /* Its events, up and the apps' stdio are used. */
-    int port;                 /* The connection to the guest. */
-    int signals;              /* A signalfd. */
-    int sessions;             /* The socket of session_listen. */
-    int console;              /* What the guest's kernel, QEMU and virtiofsd print. */
-    int debug;                /* Gets a copy of that. */
-    int terminal[2];          /* For INPUT_TERMINAL: the parent's side, and ours. */
+    const struct inside *pod;    /* Its events, up and the apps' stdio are used. */
+    int port;                    /* The connection to the guest. */
+    int signals;                 /* A signalfd. */
+    int sessions[SESSION_KINDS]; /* The sockets of session_listen. */
+    int console;                 /* What the guest's kernel, QEMU and virtiofsd print. */
+    int debug;                   /* Gets a copy of that. */
+    int terminal[2];             /* For INPUT_TERMINAL: the parent's side, and ours. */
     enum guest_input input;
     uint64_t boot_timeout_ns;
     uint64_t grace_ns;       /* The time that the guest has beyond the apps' own to stop. */

@@ -1,7 +1,7 @@
 /*
- * session: `enter` and `kill` for a pod in a virtual machine.
+ * session: what is asked of a guest that runs: commands, signals, apps and connections.
  *
- * The command connects to a socket in the pod's directory. The proxy passes the connection's bytes
+ * The client connects to a socket in the pod's directory. The proxy passes the connection's bytes
  * to a new process in the guest, which calls the ordinary engine. The two exchange frames.
  */
 #ifndef RKT_VM_SESSION_H
@@ -9,17 +9,30 @@
 
 #include <stdnoreturn.h>
 
-#include "rkt/engine/engine.h"
+#include "rkt/engine/run_internal.h"
+#include "rkt/vm/mux.h"
 
-#define SESSIONS_MAX 64 /* Each costs the guest three processes. Further ones wait. */
+/* Each kind has a socket and a limit of its own, so that none holds up another. */
+enum session_kind { SESSION_COMMAND, SESSION_APP, SESSION_FORWARD, SESSION_KINDS };
 
-/* Makes the socket in the working directory, for root alone. Returns it, or a negated errno. */
-int session_listen(struct err *e);
+/* How many the proxy takes at a time. Further ones wait. */
+size_t session_limit(enum session_kind kind);
+/* These make the socket in the working directory, for root alone, and connect to it. They return a
+ * socket that the caller closes, or a negated errno. */
+int session_listen(enum session_kind kind, struct err *e);
+int session_connect(enum session_kind kind, struct err *e);
+/* Gives up root for that user, and takes the connection for *ret. Returns 0 or a negative code. */
+int session_begin(int connection, uid_t user, struct mux *ret, struct err *e);
+/* Connects, begins as nobody, and sends the request. */
+int session_open(enum session_kind kind, struct frame request, struct mux *ret, struct err *e);
+/* Returns the exit status, or a negative code. resizes is a signalfd for SIGWINCH, or -1. */
+int session_await(struct mux *m, int resizes, uint64_t deadline_ns, struct err *e);
+
 /* As engine_enter and engine_kill. They give up root before they read from the guest. */
 int session_enter(const struct settings *s, char **argv, struct err *e);
 int session_kill(const struct settings *s, const char *uuid, struct err *e);
 /* Serves one session in a new process of the guest. */
-noreturn void session_serve(int connection, pid_t supervisor);
+noreturn void session_serve(int connection, struct run *run);
 
 /* Opens the master and the slave of a raw terminal, which the caller closes. Returns 0 or a negated
  * errno. Sizes are as in FRAME_RESIZE, and 0 if unknown. */

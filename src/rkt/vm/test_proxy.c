@@ -21,6 +21,7 @@ static const struct script {
     int result;
     int status; /* The parent is told this of the app, or -1. */
     enum { HANGS_UP, STAYS, IS_STOPPED } then;
+    bool is_mutable; /* The pod then has no app. */
 } scripts[] = {
     {"an ordinary end", WORDS(RUNS, SAY(EXITED, 0, 7), SAY(DONE, 0, 0)), 0, 7},
     {"an end without a status", WORDS(RUNS, SAY(DONE, 0, 0)), 0, 137},
@@ -41,6 +42,8 @@ static const struct script {
     {"a long frame", WORDS(RUNS, FRAME_DATA, 1, 0, FRAME_PAYLOAD_MAX + 1), -EBADMSG, -1},
     {"data before the acknowledgement", WORDS(RUNS, DATA(1), DATA(1)), -EBADMSG, -1},
     {"data for the input", WORDS(RUNS, DATA(0)), -EBADMSG, -1},
+    {"the end of a mutable pod", WORDS(SAY(BOOTED, 0, 0), SAY(DONE, 0, 0)), 0, -1, HANGS_UP, true},
+    {"an app of a mutable pod", WORDS(RUNS), -EBADMSG, -1, HANGS_UP, true},
 };
 
 static int last_status(int events)
@@ -73,9 +76,9 @@ static void follow(void **state)
         close(port[1]);
     if (s->then == IS_STOPPED)
         assert_int_equal(write(signals[1], &stop, sizeof stop), sizeof stop);
-    const struct inside pod = {.plan = {&app, 1}, .events = events[1], .up = -1};
+    const struct inside pod = {.plan = {&app, !s->is_mutable}, .events = events[1], .up = -1};
     const struct proxy_conf c = {
-        &pod,          port[0],     signals[0],          .sessions = -1,
+        &pod,          port[0],     signals[0],          .sessions = {-1, -1, -1},
         .console = -1, .debug = -1, .input = INPUT_PIPE, .boot_advice = ""};
     assert_int_equal(proxy_run(&c, &e), s->result);
     assert_int_equal(e.code, s->result);

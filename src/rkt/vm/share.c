@@ -1,0 +1,154 @@
+#include "rkt/vm/share.h"
+
+#include <sched.h>
+#include <sys/file.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+
+#include "base/file.h"
+#include "base/process.h"
+#include "rkt/engine/mnt.h"
+#include "rkt/vm/guest.h"
+
+#define EXPORTS "exports"
+
+struct share_use {
+    char *path; /* of its file in EXPORTS */
+    int lock;
+    uint32_t number;
+};
+
+int share_check(const struct ac_volume *v, int mount, struct err *e)
+{
+    struct stat st = {.st_mode = S_IFDIR};
+
+    if (v->propagation && strcmp(v->propagation, "private") != 0)
+        return err_say(e, ERR_CONFIG, "mounts cannot propagate to or from a virtual machine");
+    if (v->recursive_read_only_given && !v->recursive_read_only)
+        return err_say(e, ERR_CONFIG, "recursiveReadOnly=false does not work in a virtual machine");
+    if (mount >= 0 && fstat(mount, &st) < 0)
+        return err_set(e, -errno, "look at it");
+    if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
+        return err_say(
+            e, ERR_CONFIG,
+            "a virtual machine can share only directories and regular files with the host");
+    return 0;
+}
+
+/* The child exits with 0 or an errno. */
+static int await_child(pid_t pid)
+{
+    const int status = pid < 0 ? -errno : process_wait(pid);
+
+    return status < 0 ? status : WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+/* The mount points are made by the pod's root, as in any pod. */
+int share_prepare_root(const struct run *run, const struct plan_app *app, struct err *e)
+{
+    if (!app->read_only)
+        return 0;
+    const pid_t pid = fork();
+    if (pid == 0) {
+        if (setns(run->users_ns, CLONE_NEWUSER) < 0 || inside_become_root(&run->inside, NULL) < 0)
+            _exit(errno);
+        app_make_mount_points(app);
+        _exit(0);
+    }
+    const int r = await_child(pid) ?: mnt_set(app->root, "", MOUNT_ATTR_RDONLY, false);
+    return r < 0 ? err_set(e, r, "make the root of app \"%s\" read-only", app->name) : 0;
+}
+
+int share_init(struct share *ret, const char *jail, struct err *e)
+{
+    *ret = (struct share){.jail = mnt_copy(AT_FDCWD, jail, false)};
+    if (ret->jail < 0 || mkdirat(ret->jail, EXPORTS, 0700) < 0)
+        return err_set(e, ret->jail < 0 ? ret->jail : -errno, "open %s for later apps", jail);
+    return 0;
+}
+
+static int lock_exports(const struct share *s)
+{
+    cleanup_close int fd = openat(s->jail, EXPORTS, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return fd < 0 || flock(fd, LOCK_EX) < 0 ? -errno : take_fd(&fd);
+}
+
+/* An export that is there becomes writable for an app that may write. The mounts below it stay as
+ * they are, since they may be read-only on the host. */
+static int attach_here(int mount, const char *path, bool writable)
+{
+    const struct mount_attr plain = {.attr_set = MOUNT_ATTR_NODEV, .propagation = MS_PRIVATE};
+    struct statx st;
+
+    if (statx(AT_FDCWD, path, 0, 0, &st) < 0)
+        return -errno;
+    if (!(st.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+        return mnt_setattr(mount, "", &plain, true) ?: mnt_attach(mount, AT_FDCWD, path);
+    return writable ? mnt_setattr(AT_FDCWD, path,
+                                  &(struct mount_attr){.attr_clr = MOUNT_ATTR_RDONLY}, false)
+                    : 0;
+}
+
+static int attach(const struct share *s, int proxy, int mount, mode_t type, uint32_t number)
+{
+    cleanup_free char *path = xasprintf(GUEST_EXPORT, number);
+    struct statvfs fs;
+
+    if (fstatvfs(mount, &fs) < 0)
+        return -errno;
+    if ((S_ISDIR(type) ? mkdirat(s->jail, path + 1, 0) : mknodat(s->jail, path + 1, S_IFREG, 0)) &&
+        errno != EEXIST)
+        return -errno;
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(setns(proxy, CLONE_NEWNS) < 0 ? errno
+                                            : -attach_here(mount, path, !(fs.f_flag & ST_RDONLY)));
+    return await_child(pid);
+}
+
+/* The mount keeps its inode in use, so no other file can get these numbers meanwhile. */
+static int add(struct share *s, int proxy, int mount, bool recursive, uint32_t *ret_number)
+{
+    struct stat source, file;
+    cleanup_close int all = fstat(mount, &source) < 0 ? -errno : lock_exports(s);
+
+    if (all < 0)
+        return all;
+    cleanup_free char *path = xasprintf(EXPORTS "/%ju-%ju-%d", (uintmax_t)source.st_dev,
+                                        (uintmax_t)source.st_ino, recursive);
+    cleanup_close int lock = openat(s->jail, path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (lock < 0 || flock(lock, LOCK_SH) < 0 || fstat(lock, &file) < 0)
+        return -errno;
+    *ret_number = (uint32_t)file.st_ino;
+    s->uses = xrealloc(s->uses, (s->n + 1) * sizeof *s->uses);
+    s->uses[s->n++] = (struct share_use){take_ptr(&path), take_fd(&lock), *ret_number};
+    return attach(s, proxy, mount, source.st_mode, *ret_number);
+}
+
+int share_add(struct share *s, int proxy, int mount, bool recursive, uint32_t *ret_number,
+              struct err *e)
+{
+    const int r = add(s, proxy, mount, recursive, ret_number);
+
+    return r < 0 ? err_set(e, r, "export it to the virtual machine") : 0;
+}
+
+/* Removing a mount point detaches what another mount namespace has mounted on it. What cannot be
+ * removed goes with the pod. */
+void share_release(struct share *s)
+{
+    cleanup_close int all = lock_exports(s);
+
+    for (; s->n; s->n--) {
+        const struct share_use *use = &s->uses[s->n - 1];
+        cleanup_free char *path = xasprintf(GUEST_EXPORT, use->number);
+
+        if (all >= 0 && flock(use->lock, LOCK_EX | LOCK_NB) == 0 &&
+            (unlinkat(s->jail, path + 1, 0) == 0 || unlinkat(s->jail, path + 1, AT_REMOVEDIR) == 0))
+            (void)unlinkat(s->jail, use->path, 0);
+        close(use->lock);
+        free(use->path);
+    }
+    free(take_ptr(&s->uses));
+}

@@ -1,0 +1,24 @@
+/*
+ * stand_in: the process on the host that stands in for an app of a mutable pod in a guest.
+ *
+ * To its monitor it looks like the app: it has the app's input and output, takes its signals, and
+ * exits with its status. The guest is not trusted, and can report only on this app, in order.
+ */
+#ifndef RKT_VM_STAND_IN_H
+#define RKT_VM_STAND_IN_H
+
+#include "rkt/vm/mux.h"
+
+struct stand_in_conf {
+    int stdio[3]; /* Each may be -1. With a terminal, the output is its slave side. */
+    int events;   /* as in struct inside */
+    int up;       /* as in struct inside */
+    int signals;  /* A signalfd, or -1. */
+    int usage;    /* The file of usage.h. */
+};
+
+/* Follows a session in which FRAME_START has been sent, and returns the status to exit with. It
+ * takes `stdio` and `up`. */
+int stand_in_run(struct mux *m, const struct stand_in_conf *c);
+
+#endif
