@@ -11,6 +11,7 @@
 #include "rkt/appc/accounts.h"
 #include "rkt/appc/docker.h"
 #include "rkt/cri/calls.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/engine/apparmor.h"
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/filter.h"
@@ -141,6 +142,8 @@ static int choose_apparmor(const struct container_spec *s, struct app_flags *f)
 
     if (security->privileged || (profile ? profile->profile_type == CRI__PROFILE_TYPE__UNCONFINED
                                          : strcmp(name, "unconfined") == 0))
+        return 0;
+    if (in_vm(s->sandbox->request)) /* A profile that is named has been refused. */
         return 0;
     if (!profile && !*name) {
         const int r = apparmor_check(APPARMOR_DEFAULT_PROFILE, s->e);

@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "rkt/cri/calls.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/net/dns.h"
 #include "rkt/prepare/limits.h"
 
@@ -121,7 +122,8 @@ static int mount_volume(const struct container_spec *s, const Cri__Mount *m, str
                               .read_only = m->readonly,
                               .propagation = propagations[m->propagation],
                               .recursive_read_only = m->recursive_read_only,
-                              .recursive_read_only_given = true};
+                              /* In a virtual machine, all that is read-only is so recursively. */
+                              .recursive_read_only_given = !in_vm(s->sandbox->request)};
     return 0;
 }
 
@@ -231,10 +233,13 @@ int container_spec_make(struct container_spec *s)
     struct compose c = {.a = s->a, .flags = &(struct pod_flags){0}, .e = s->e};
     struct app_wish wish = {.flags = {.name = s->id, .oom_score_adj = oom_score(resources, s->a)}};
     struct app_flags *f = &wish.flags;
+    const bool is_in_vm = in_vm(s->sandbox->request);
 
+    if (is_in_vm && in_vm_check_container(s->config, s->e) < 0)
+        return ERR_CONFIG;
     set_command(s, &wish);
     if (resources)
-        resources_to_flags(resources, s->a, f);
+        resources_to_flags(resources, is_in_vm, s->a, f);
     int r = set_stop_signal(s, f) ?: set_streams(s, f) ?: set_pid(s, f) ?: security_to_flags(s, f);
     r = r ?: set_volumes(s, &c) ?: set_env(s, &c);
     if (r == 0 && arena_failed(s->a))

@@ -29,8 +29,10 @@ int container_spec_make(struct container_spec *s);
 /* As prepare.set_user: gives the app the numbers of its user and groups, and fills s->user. */
 int container_spec_set_user(void *s, int root, struct ac_app *app, struct err *e);
 
-/* Sets memory, cpu_shares and cgroup_conf by the resources that are not 0. */
-void resources_to_flags(const Cri__Resources *r, struct arena *a, struct app_flags *f);
+/* Sets memory, cpu_shares and cgroup_conf by the resources that are not 0. A guest has cgroups
+ * of version 2, whatever the host has. */
+void resources_to_flags(const Cri__Resources *r, bool in_guest, struct arena *a,
+                        struct app_flags *f);
 /* Takes over the fields of an update that are not 0. Strings and lists are borrowed. */
 void resources_merge(Cri__Resources *to, const Cri__Resources *update);
 

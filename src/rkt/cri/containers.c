@@ -13,6 +13,7 @@
 #include "crypto/digest.h"
 #include "rkt/cri/container_spec.h"
 #include "rkt/cri/images.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/engine/change.h"
 #include "rkt/engine/control.h"
 #include "rkt/prepare/apps.h"
@@ -282,11 +283,13 @@ static int update_container(const struct task *t, const struct pod *p, struct er
 
     if (!update)
         return 0;
+    if (in_vm(t->sandbox->request) && in_vm_check_resources(update, e) < 0)
+        return ERR_CONFIG;
     if (status.resources && status.resources->on_linux)
         merged = *status.resources->on_linux;
     resources_merge(&merged, update);
     arena_init(&a, JOB_ARENA_MAX);
-    resources_to_flags(&merged, &a, &flags);
+    resources_to_flags(&merged, in_vm(t->sandbox->request), &a, &flags);
     holder.on_linux = &merged;
     status.resources = &holder;
     return change_limits(p, t->container->id, &flags, e) ?: store_status(p, status, e);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "base/file.h"
+#include "rkt/cri/in_vm.h"
 
 #define INTERFACE_LINE " eth0:"
 
@@ -17,6 +18,25 @@ bool counters_read(struct buf *text, const char *path)
     buf_clear(text);
     return buf_append_byte(text, '\n') == 0 && file_read(AT_FDCWD, path, text) == 0 &&
            buf_cstr(text);
+}
+
+const struct vm_usage *counters_of_guest(const struct cri *cri, const struct container *c,
+                                         struct vm_usage *ret)
+{
+    cleanup_pod struct pod *p = NULL;
+
+    if (!in_vm(c->sandbox->request))
+        return NULL;
+    const bool runs = c->status->state == CRI__CONTAINER_STATE__RUNNING &&
+                      sandbox_open(cri, c->sandbox, &p, NULL) == 0;
+    usage_load(runs ? p->fd : -1, c->id, ret);
+    return ret;
+}
+
+bool counters_read_guest(struct buf *text, const struct vm_usage *u, const char *file)
+{
+    buf_clear(text);
+    return buf_append_byte(text, '\n') == 0 && usage_print(u, file, text) && buf_cstr(text);
 }
 
 bool counters_find(struct buf *text, const char *key, uint64_t *ret)

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "rkt/cri/pods.h"
+#include "rkt/vm/usage.h"
 
 #define COUNTERS_MAX (1 << 20) /* bytes of a file, such as a list of 16,384 processes */
 
@@ -26,6 +27,12 @@ enum net_column {
 char *counters_group_of(const struct container *c);
 /* Replaces the text with a line break and the file's content. Returns whether it could be read. */
 bool counters_read(struct buf *text, const char *path);
+/* If the container is in a virtual machine, loads what the guest has last reported and returns ret.
+ * Otherwise it returns NULL. */
+const struct vm_usage *counters_of_guest(const struct cri *cri, const struct container *c,
+                                         struct vm_usage *ret);
+/* As counters_read, for a file of version 2 of which a guest has reported. */
+bool counters_read_guest(struct buf *text, const struct vm_usage *u, const char *file);
 /* Gives the number that follows the key at the beginning of a line of such a text. The key is ""
  * for a file that is one number. Returns false if there is no such line or no number. */
 bool counters_find(struct buf *text, const char *key, uint64_t *ret);

@@ -7,6 +7,7 @@
 
 #include "base/process.h"
 #include "base/utf8.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/cri/stream_fd.h"
 #include "rkt/cri/streams.h"
 #include "rkt/engine/engine.h"
@@ -217,7 +218,9 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
 
     if (r != 0)
         return r;
-    cleanup_free char *path = xasprintf("/proc/%d/fd/%d", (int)getpid(), cri->stage1);
+    cleanup_free char *path = in_vm(c->sandbox->request)
+                                  ? in_vm_stage1(cri)
+                                  : xasprintf("/proc/%d/fd/%d", (int)getpid(), cri->stage1);
     cleanup_free char *pid = xasprintf("--pid=%d", (int)c->sandbox->pid);
     cleanup_free char *app = xasprintf("--appname=%s", c->id);
     const char *const first[] = {"rkt-stage1", "enter", pid, app, "--as-app", "--report", "--"};

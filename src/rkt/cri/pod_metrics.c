@@ -118,11 +118,14 @@ static const struct family of_network[NET_COLUMNS] = {
 
 /* One call. */
 struct scrape {
+    struct cri *cri;
     struct hierarchy hierarchies[CG_CONTROLLERS];
     struct arena a;
     struct buf text;
     uint64_t now_ns;
     bool layers_are_old;
+    const struct vm_usage
+        *guest; /* It takes the place of the cgroup that is being read, or is NULL. */
 };
 
 /* The series of one container or pod, and the messages that they point to. */
@@ -154,6 +157,8 @@ static bool read_number(struct scrape *k, char **loaded, const char *dir, const 
 {
     cleanup_free char *path = xasprintf("%s/%s", dir, file);
 
+    if (k->guest)
+        return counters_read_guest(&k->text, k->guest, file) && counters_find(&k->text, key, ret);
     if (!*loaded || strcmp(*loaded, path) != 0) {
         free(*loaded);
         *loaded = counters_read(&k->text, path) ? take_ptr(&path) : NULL;
@@ -168,11 +173,12 @@ static void add_cgroup(struct scrape *k, struct series *s)
 
     for (size_t i = 0; i < ARRAY_LEN(of_cgroup); i++) {
         const struct hierarchy *h = &k->hierarchies[of_cgroup[i].controller];
-        const struct source *from = &of_cgroup[i].sources[h->version != 1];
+        const struct source *from = &of_cgroup[i].sources[k->guest || h->version != 1];
         cleanup_free char *dir = xasprintf("%s%s", h->path, s->labels[L_ID]);
         uint64_t value, less = 0;
 
-        if (h->version && read_number(k, &loaded, dir, from->file, from->key, &value) &&
+        if ((k->guest || h->version) &&
+            read_number(k, &loaded, dir, from->file, from->key, &value) &&
             (!from->less || read_number(k, &loaded, dir, "memory.stat", from->less, &less)))
             add(s, &of_cgroup[i].family, L_INTERFACE,
                 (value - MIN(less, value)) / (from->per_unit ?: 1));
@@ -198,13 +204,16 @@ static Cri__ContainerMetrics *read_container(struct scrape *k, const struct cont
     const Cri__Resources *limits = st->resources ? st->resources->on_linux : NULL;
     cleanup_free char *group = counters_group_of(c);
     struct series *s = new_series(k, c->sandbox, group);
+    struct vm_usage reported;
 
     if (!s)
         return NULL;
     s->labels[L_CONTAINER] = st->metadata->name;
     s->labels[L_IMAGE] = st->image ? st->image->image : "";
     s->labels[L_NAME] = c->id;
+    k->guest = counters_of_guest(k->cri, c, &reported);
     add_cgroup(k, s);
+    k->guest = NULL;
     add(s, &of_container[START_TIME], L_INTERFACE, (uint64_t)st->started_at / NS_PER_S);
     add(s, &of_container[LAST_SEEN], L_INTERFACE, k->now_ns / NS_PER_S);
     if (c->layer_measured_ns)
@@ -252,9 +261,9 @@ static int add_sandbox(struct scrape *k, const struct sandbox *sandbox, struct b
 
 void pod_metrics_list(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw)
 {
-    struct scrape k = {.text.max = COUNTERS_MAX, .now_ns = clock_wall_ns(&clock_system)};
-    cleanup_buf struct buf list = {.max = LIST_BYTES_MAX};
     struct cri *cri = grpc_call_app(call);
+    struct scrape k = {cri, .text.max = COUNTERS_MAX, .now_ns = clock_wall_ns(&clock_system)};
+    cleanup_buf struct buf list = {.max = LIST_BYTES_MAX};
     int r = 0;
 
     for (enum controller c = 0; c < CG_CONTROLLERS; c++)

@@ -12,11 +12,16 @@
 #define CPU_SHARES_MIN        2
 #define CPU_SHARES_MAX        262144
 
-static void add_cpu(const Cri__Resources *r, struct word_list *conf)
+static bool is_v1(enum controller c, bool in_guest)
+{
+    return !in_guest && hierarchy_of(c).version == 1;
+}
+
+static void add_cpu(const Cri__Resources *r, bool in_guest, struct word_list *conf)
 {
     const int64_t period = r->cpu_period > 0 ? r->cpu_period : CPU_PERIOD_DEFAULT_US;
 
-    if (r->cpu_quota && hierarchy_of(CG_CPU).version == 1) {
+    if (r->cpu_quota && is_v1(CG_CPU, in_guest)) {
         word_add(conf, "cpu.cfs_period_us=%" PRId64, period);
         word_add(conf, "cpu.cfs_quota_us=%" PRId64, MAX(r->cpu_quota, -1));
     } else if (r->cpu_quota > 0) {
@@ -32,10 +37,10 @@ static void add_cpu(const Cri__Resources *r, struct word_list *conf)
 
 /* The request's limit is that of memory and swap together, and without one there is no swap. A
  * kernel may have neither swap nor huge pages, and kubelet names both all the same. */
-static void add_memory(const Cri__Resources *r, struct word_list *conf)
+static void add_memory(const Cri__Resources *r, bool in_guest, struct word_list *conf)
 {
     const int64_t memory = r->memory_limit_in_bytes, both = r->memory_swap_limit_in_bytes ?: memory;
-    const bool v1 = hierarchy_of(CG_MEMORY).version == 1;
+    const bool v1 = is_v1(CG_MEMORY, in_guest);
 
     if (memory > 0 && v1)
         word_add(conf, "-memory.memsw.limit_in_bytes=%" PRId64, MAX(both, -1));
@@ -45,11 +50,12 @@ static void add_memory(const Cri__Resources *r, struct word_list *conf)
         word_add(conf, "-memory.swap.max=%" PRId64, MAX(both - memory, 0));
     for (size_t i = 0; i < r->n_hugepage_limits; i++)
         word_add(conf, "-hugetlb.%s.%s=%" PRIu64, r->hugepage_limits[i]->page_size,
-                 hierarchy_of(CG_HUGETLB).version == 1 ? "limit_in_bytes" : "max",
+                 is_v1(CG_HUGETLB, in_guest) ? "limit_in_bytes" : "max",
                  r->hugepage_limits[i]->limit);
 }
 
-void resources_to_flags(const Cri__Resources *r, struct arena *a, struct app_flags *f)
+void resources_to_flags(const Cri__Resources *r, bool in_guest, struct arena *a,
+                        struct app_flags *f)
 {
     struct word_list conf = {a};
 
@@ -58,8 +64,8 @@ void resources_to_flags(const Cri__Resources *r, struct arena *a, struct app_fla
     if (r->cpu_shares > 0)
         f->cpu_shares =
             text_printf(a, "%" PRId64, MIN(MAX(r->cpu_shares, CPU_SHARES_MIN), CPU_SHARES_MAX));
-    add_cpu(r, &conf);
-    add_memory(r, &conf);
+    add_cpu(r, in_guest, &conf);
+    add_memory(r, in_guest, &conf);
     for (size_t i = 0; i < r->n_unified; i++)
         word_add(&conf, "%s%s=%s", strcmp(r->unified[i]->key, "memory.swap.max") == 0 ? "-" : "",
                  r->unified[i]->key, r->unified[i]->value);

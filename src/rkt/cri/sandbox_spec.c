@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "rkt/appc/types.h"
 #include "rkt/cri/calls.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/net/conf.h"
 #include "rkt/net/down.h"
 #include "rkt/net/exec.h"
@@ -155,9 +156,13 @@ static int check_request(const Cri__RunSandboxRequest *request, struct err *e)
     const Cri__LinuxSandboxConfig *on_linux = request->config->on_linux;
     const Cri__SandboxSecurity *security = on_linux ? on_linux->security_context : NULL;
 
-    if (*request->runtime_handler)
-        return err_say(e, ERR_CONFIG, "there is no runtime handler \"%.64s\"",
+    if (*request->runtime_handler && !in_vm(request))
+        return err_say(e, ERR_CONFIG,
+                       "there is no runtime handler \"%.64s\"; the only named one is \"" VM_HANDLER
+                       "\"",
                        request->runtime_handler);
+    if (in_vm(request) && in_vm_check_sandbox(request->config, e) < 0)
+        return ERR_CONFIG;
     if (security && security->run_as_group && !security->run_as_user)
         return err_say(e, ERR_CONFIG, "run_as_group is given without run_as_user");
     return check_users(sandbox_namespaces(request->config), e);
@@ -273,12 +278,15 @@ int sandbox_spec_make(const struct cri_conf *conf, const Cri__RunSandboxRequest 
     struct word_list ports = {a}, annotations = {a};
 
     *ret = (struct sandbox_spec){.host_network = namespaces->network == CRI__NAMESPACE_MODE__NODE,
-                                 .host_ipc = namespaces->ipc == CRI__NAMESPACE_MODE__NODE};
+                                 .host_ipc = namespaces->ipc == CRI__NAMESPACE_MODE__NODE,
+                                 .in_vm = in_vm(request)};
     int r = check_request(request, e) ?: sandbox_hostname(config, ret->hostname, e);
     if (r == 0 && !ret->host_network)
         r = list_ports(config, &ports, e) ?: choose_network(conf, config, a, &annotations, e);
     if (r < 0)
         return r;
+    if (ret->in_vm)
+        in_vm_add_size(config, &annotations);
     ret->flags.annotations = annotations.v;
     ret->flags.sysctls = list_sysctls(config, ret, a);
     r = compose_sandbox(&(struct compose){a, &(struct pod_flags){.ports = ports.v}, .e = e},

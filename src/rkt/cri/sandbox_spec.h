@@ -13,7 +13,7 @@ struct sandbox_spec {
     struct sandbox_flags flags;
     struct composed composed;
     char hostname[HOSTNAME_TEXT];
-    bool host_network, host_ipc;
+    bool host_network, host_ipc, in_vm;
     words command; /* It runs the pod once that is prepared. */
 };
 

@@ -17,12 +17,14 @@
 #include "base/log.h"
 #include "base/process.h"
 #include "rkt/cri/cgroup_driver.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/cri/sandbox_spec.h"
 #include "rkt/pod/remove.h"
 #include "rkt/prepare/prepare.h"
 #include "wire/pb/pb.h"
 
 #define MESSAGES_FILE "cri-messages" /* what the pod's stage1 and its CNI plugins have printed */
+#define OOM_SCORE     "/proc/self/oom_score_adj"
 /* A pod that stays locked for these ten seconds is left to `rkt gc`. */
 #define SWEEP_TRIES    1000
 #define SWEEP_PAUSE_US 10000
@@ -72,6 +74,8 @@ static int place_pod(const struct cri *cri, const Cri__SandboxConfig *config, co
         return r;
     word_add(&command, "%s/rkt", cri->rkt->libexec);
     word_add(&command, "--dir=%s", cri->rkt->dir);
+    if (spec->in_vm) /* kvm.env is there. */
+        word_add(&command, "--local-config=%s", cri->rkt->local_config);
     word_add(&command, "run-prepared");
     word_add(&command, "--hostname=%s", spec->hostname);
     word_add(&command, "--dns=none");
@@ -97,8 +101,13 @@ static int prepare(const struct cri *cri, const Cri__RunSandboxRequest *request,
         return err_set(e, -errno, "close %s to others", p->path);
     r = place_pod(cri, request->config, p->uuid, a, spec, e);
     r = r ?: sandbox_spec_finish(spec, request->config, p, a, e) ?: cri_store(p, SANDBOX_FILE, &request->base, e);
+    cleanup_store struct store *store = NULL; /* Private users need its trees. */
+    if (r == 0 && spec->in_vm)
+        r = store_open(cri->rkt, &store, e);
     return r
-               ?: prepare_pod(&(struct prepare){cri->rkt, .a = a, .pod = &spec->composed,
+               ?: prepare_pod(&(struct prepare){cri->rkt, store, a, &spec->composed,
+                                                .engine = spec->in_vm ? VM_HANDLER : NULL,
+                                                .private_users = spec->in_vm,
                                                 .sandbox = &spec->flags},
                               *ret, e);
 }
@@ -147,6 +156,10 @@ static int start(const struct sandbox_spec *spec, const struct pod *p, struct er
 
     if (notify < 0 || log < 0 || dup2(log, STDERR_FILENO) < 0 || flock(p->fd, LOCK_UN) < 0)
         return err_set(e, notify < 0 ? notify : -errno, "start the sandbox");
+    /* The machine would inherit the server's score, and be spared when the node lacks memory. */
+    cleanup_close int score = spec->in_vm ? open(OOM_SCORE, O_WRONLY | O_CLOEXEC) : -1;
+    if (spec->in_vm && (score < 0 || write(score, "0", 1) < 0) && errno != EACCES)
+        return err_set(e, -errno, "write " OOM_SCORE);
     const struct process_conf conf = {.argv = spec->command,
                                       .env_extra = (const char *const[]){variable, NULL},
                                       .output = PROCESS_OUTPUT_TO_STDERR,

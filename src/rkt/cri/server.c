@@ -12,6 +12,7 @@
 #include "io/server.h"
 #include "io/unix_socket.h"
 #include "rkt/cri/calls.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/cri/images.h"
 #include "rkt/cri/job.h"
 #include "rkt/cri/metrics.h"
@@ -73,8 +74,8 @@ static void on_status(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     struct arena *a = grpc_call_arena(c);
     Cri__Condition runtime = CRI__CONDITION__INIT, network = CRI__CONDITION__INIT;
     Cri__RuntimeStatus status = CRI__RUNTIME_STATUS__INIT;
-    Cri__HandlerFeatures of_handler = CRI__HANDLER_FEATURES__INIT;
-    Cri__Handler handler = CRI__HANDLER__INIT;
+    Cri__HandlerFeatures of_handler = CRI__HANDLER_FEATURES__INIT, of_vm = of_handler;
+    Cri__Handler handler = CRI__HANDLER__INIT, vm = handler;
     Cri__RuntimeFeatures features = CRI__RUNTIME_FEATURES__INIT;
     Cri__KeyValue config = CRI__KEY_VALUE__INIT;
     Cri__RuntimeStatusResponse response = CRI__RUNTIME_STATUS_RESPONSE__INIT;
@@ -91,14 +92,17 @@ static void on_status(struct grpc_call *c, const ProtobufCMessage *msg, struct s
     status.n_conditions = 2;
     of_handler.recursive_read_only_mounts = of_handler.user_namespaces = true;
     handler.features = &of_handler;
+    of_vm.recursive_read_only_mounts = true;
+    vm.name = pb_text(VM_HANDLER);
+    vm.features = &of_vm;
     features.supplemental_groups_policy = true;
     json_set_cstr(settings, "stateDir", json_cstr(a, cri->rkt->dir));
     const struct slice text = json_text(a, settings);
     config.key = pb_text("config");
     config.value = arena_dup(a, text.p, text.n);
     response.status = &status;
-    response.runtime_handlers = (Cri__Handler *[]){&handler};
-    response.n_runtime_handlers = 1;
+    response.runtime_handlers = (Cri__Handler *[]){&handler, &vm};
+    response.n_runtime_handlers = 2;
     response.features = &features;
     response.info = (Cri__KeyValue *[]){&config};
     response.n_info = ((const Cri__RuntimeStatusRequest *)msg)->verbose;

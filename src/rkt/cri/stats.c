@@ -49,14 +49,22 @@ struct counting {
     struct buf text, list;
     int result;
     bool layers_are_old;
+    const struct vm_usage
+        *guest; /* It takes the place of the cgroup that is being read, or is NULL. */
 };
+
+static bool is_v1(const struct counting *k, const struct hierarchy *h)
+{
+    return !k->guest && h->version == 1;
+}
 
 static bool read_file(struct counting *k, const struct hierarchy *h, const char *group,
                       const char *v1, const char *v2)
 {
     cleanup_free char *path = xasprintf("%s/%s/%s", h->path, group, h->version == 1 ? v1 : v2);
 
-    return h->version && counters_read(&k->text, path);
+    return k->guest ? counters_read_guest(&k->text, k->guest, v2)
+                    : h->version && counters_read(&k->text, path);
 }
 
 /* The number after the beginning of a line, which is "" for a file that is one number. */
@@ -69,27 +77,27 @@ static uint64_t counter(struct counting *k, const char *name)
 
 static void usage_init(const struct counting *k, struct usage *u)
 {
+    const int64_t at = (int64_t)(k->guest ? k->guest->taken_ns : k->now_ns);
     Cri__UInt64Value *v = u->v;
 
     *u = (struct usage){.cpu = CRI__CPU_USAGE__INIT, .memory = CRI__MEMORY_USAGE__INIT};
     for (size_t i = 0; i < VALUES; i++)
         cri__uint64_value__init(&v[i]);
-    u->cpu = (Cri__CpuUsage){u->cpu.base, (int64_t)k->now_ns, &v[CPU_NS]};
-    u->memory = (Cri__MemoryUsage){u->memory.base, (int64_t)k->now_ns, &v[WORKING_SET],
-                                   &v[AVAILABLE],  &v[USAGE],          &v[RSS],
-                                   &v[FAULTS],     &v[MAJOR_FAULTS]};
+    u->cpu = (Cri__CpuUsage){u->cpu.base, at, &v[CPU_NS]};
+    u->memory = (Cri__MemoryUsage){u->memory.base, at,      &v[WORKING_SET], &v[AVAILABLE],
+                                   &v[USAGE],      &v[RSS], &v[FAULTS],      &v[MAJOR_FAULTS]};
 }
 
 static void read_usage(struct counting *k, const char *group, struct usage *u)
 {
-    const bool v1 = k->memory.version == 1;
+    const bool v1 = is_v1(k, &k->memory);
     Cri__UInt64Value *v = u->v;
 
     usage_init(k, u);
     u->has_cpu = read_file(k, &k->cpu, group, "cpuacct.usage", "cpu.stat");
     if (u->has_cpu)
         v[CPU_NS].value =
-            k->cpu.version == 1 ? counter(k, "") : counter(k, "usage_usec ") * NS_PER_US;
+            is_v1(k, &k->cpu) ? counter(k, "") : counter(k, "usage_usec ") * NS_PER_US;
     if (!read_file(k, &k->memory, group, "memory.usage_in_bytes", "memory.current"))
         return;
     v[USAGE].value = counter(k, "");
@@ -132,9 +140,11 @@ static void read_container(struct counting *k, const struct container *c,
     const uint64_t limit = limits ? (uint64_t)MAX(limits->memory_limit_in_bytes, 0) : 0;
     cleanup_free char *group = counters_group_of(c);
     struct usage *u = &ret->usage;
+    struct vm_usage reported;
 
     *ret = (struct container_stats){CRI__CONTAINER_STATS__INIT, CRI__CONTAINER_ATTRIBUTES__INIT,
                                     CRI__FILESYSTEM_ID__INIT, CRI__FILESYSTEM_USAGE__INIT};
+    k->guest = counters_of_guest(k->cri, c, &reported);
     read_usage(k, group, u);
     u->v[AVAILABLE].value = limit - MIN(u->v[WORKING_SET].value, limit);
     u->v[LAYER_BYTES].value = c->layer_bytes;
@@ -151,6 +161,7 @@ static void read_container(struct counting *k, const struct container *c,
         (Cri__ContainerStats){ret->stats.base, &ret->attributes, u->has_cpu ? &u->cpu : NULL,
                               u->has_memory ? &u->memory : NULL, &ret->layer};
     ret->stats.swap = read_swap(k, group, ret);
+    k->guest = NULL;
 }
 
 static void add_container(struct counting *k, const struct container *c)
@@ -166,8 +177,11 @@ static void add_container(struct counting *k, const struct container *c)
 static uint64_t count_processes(struct counting *k, const struct container *c)
 {
     cleanup_free char *group = counters_group_of(c);
+    struct vm_usage reported;
     uint64_t lines = 0;
 
+    if (counters_of_guest(k->cri, c, &reported))
+        return counters_read_guest(&k->text, &reported, "cgroup.procs") ? counter(k, "") : 0;
     if (!read_file(k, &k->cpu, group, "cgroup.procs", "cgroup.procs"))
         return 0;
     for (size_t i = 1; i < k->text.n; i++)

@@ -5,7 +5,7 @@
 #include <sched.h>
 
 #include "base/file.h"
-#include "rkt/cri/pods.h"
+#include "rkt/cri/in_vm.h"
 #include "rkt/cri/stream_session.h"
 
 #define FORWARDS_MAX   256   /* connections of one session; each has a descriptor */
@@ -22,7 +22,7 @@ struct forward {
     char request_id[REQUEST_ID_MAX];
     uint32_t data, error; /* the ids of its streams */
     uint16_t port;        /* 0 if the client has named no valid one */
-    enum { AWAITS_STREAM, CONNECTS_IPV4, CONNECTS_IPV6, CONNECTED } phase;
+    enum { AWAITS_STREAM, CONNECTS_IPV4, CONNECTS_IPV6, CONNECTS_GUEST, CONNECTED } phase;
     struct stream_fd *sock;
     int refusal; /* the negated errno of the attempt with IPv4 */
     bool client_ended, pod_ended;
@@ -158,6 +158,45 @@ static void connect_next(struct session *s, struct forward *f)
     forward_end(s, f, e.msg);
 }
 
+/* A guest has a loopback interface of its own, and tries both addresses itself. */
+static void connect_first(struct session *s, struct forward *f)
+{
+    struct sandbox *sandbox;
+    struct err e = {0};
+
+    if (!f->port || pods_find_sandbox(s->cri->pods, s->request->id, &sandbox, NULL) < 0 ||
+        !in_vm(sandbox->request)) {
+        connect_next(s, f);
+        return;
+    }
+    const int sock = in_vm_dial(s->cri, sandbox, f->port, &e);
+    if (sock < 0) {
+        forward_end(s, f, e.msg);
+        return;
+    }
+    f->phase = CONNECTS_GUEST;
+    f->sock = stream_fd_new(&s->cri->loop, sock, session_step, s);
+    f->active_ms = session_now_ms(s);
+    stream_fd_poll(f->sock, true);
+}
+
+static void await_guest(struct session *s, struct forward *f)
+{
+    uint8_t error = ECONNRESET;
+    struct err e = {0};
+
+    if (stream_fd_read(f->sock, &error, 1) == -EAGAIN) {
+        if (session_now_ms(s) - f->active_ms >= STREAM_OPEN_MS)
+            forward_end(s, f, "timed out connecting");
+    } else if (error) {
+        err_set(&e, -(int)error, "connect to localhost");
+        forward_end(s, f, e.msg);
+    } else {
+        f->phase = CONNECTED;
+        s->again = true;
+    }
+}
+
 static void forwards_init(struct session *s)
 {
     list_init(&((struct forwards *)s->state)->all);
@@ -169,7 +208,7 @@ static void forwards_init(struct session *s)
         const uint8_t port[] = {(uint8_t)f->port, (uint8_t)(f->port >> 8)};
         session_send(s, f->data, slice_of(port, sizeof port));
         session_send(s, f->error, slice_of(port, sizeof port));
-        connect_next(s, f);
+        connect_first(s, f);
     }
 }
 
@@ -212,7 +251,7 @@ static bool forwards_open(struct session *s, uint32_t id, struct slice headers)
     if (is_data)
         f->port = parse_port(spdy_header(headers, "port"));
     if (f->data != NOT_OPEN && f->error != NOT_OPEN)
-        connect_next(s, f);
+        connect_first(s, f);
     return true;
 }
 
@@ -285,6 +324,8 @@ static void forward_step(struct session *s, struct forward *f)
 
     if (f->phase == CONNECTED) {
         relay_from_pod(s, f);
+    } else if (f->phase == CONNECTS_GUEST) {
+        await_guest(s, f);
     } else if (!f->sock || f->sock->full) {
         if (session_now_ms(s) - f->active_ms >= STREAM_OPEN_MS)
             forward_end(s, f, f->sock ? "timed out connecting" : "timed out waiting for a stream");
@@ -312,7 +353,9 @@ static void forwards_step(struct session *s)
         forward_step(s, container_of(it, struct forward, link));
     list_for_each (it, &all->all) {
         struct forward *f = container_of(it, struct forward, link);
-        stream_fd_poll(f->sock, f->phase == CONNECTED && !f->pod_ended && session_has_room(s));
+        stream_fd_poll(f->sock,
+                       f->phase == CONNECTS_GUEST ||
+                           (f->phase == CONNECTED && !f->pod_ended && session_has_room(s)));
     }
     if (s->protocol->websocket && all->n == 0)
         session_finish(s);
