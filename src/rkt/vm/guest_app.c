@@ -147,6 +147,7 @@ int guest_app_run(struct mux *m, const struct frame *request, struct run *run)
 
     r = r < 0 ? err_set(failure, r, "keep the seccomp filter")
               : receive_manifest(m, run, &one, failure);
+    assert(r != 0 || one.apps);
     if (r == 0 && guest_pod_add(run, &one, root, buf_slice(&seccomp), failure) == 0) {
         code = run_app(&a, one.apps->name);
         if (guest_pod_remove(run, one.apps->name, root, &e) < 0)

@@ -53,8 +53,10 @@ static int open_manifest(struct run *run, const struct pod_manifest *m, struct e
 {
     const struct slice text = pod_manifest_text(&run->arena, m, false);
     cleanup_close int fd = memfd_create("manifest", MFD_CLOEXEC);
-    int r = fd < 0 ? -errno : arena_failed(&run->arena) ? -ENOMEM : file_write_fd(fd, text);
 
+    if (fd < 0)
+        return err_set(e, -errno, "make a file for the guest's manifest");
+    int r = arena_failed(&run->arena) ? -ENOMEM : file_write_fd(fd, text);
     if (r == 0 && lseek(fd, 0, SEEK_SET) < 0)
         r = -errno;
     return r < 0 ? err_set(e, r, "write the guest's manifest") : take_fd(&fd);
