@@ -126,6 +126,16 @@ def containers_end_with_their_output_and_status(m):
     assert "Seccomp:\t2" in seen and " web " in seen
 
 
+def a_killed_monitor_leaves_no_export(m):
+    before = m.exports()
+    container = m.waiting(mounts=[mount(m.volume("killed"), "/v")], resources=dict(oom_score_adj=-997))
+    assert m.shell(container, "cat /proc/self/oom_score_adj") == "0"
+    stand_in = (m.cri.rkt.folder(m.sandbox) / f"stage1/rootfs/rkt/status/{container}-started").read_text().strip()
+    os.kill(int(pathlib.Path(f"/proc/{stand_in}/stat").read_text().rpartition(")")[2].split()[1]), signal.SIGKILL)
+    m.cri.exited(container)
+    assert ("killed", True) not in m.exports() and set(m.exports()) <= set(before)
+
+
 def a_stop_has_its_grace(m):
     cri = m.cri
     polite, deaf = m.waiting("trap 'echo bye; exit 3' TERM; "), m.waiting("trap '' TERM; ")
@@ -271,7 +281,8 @@ def a_stop_ends_the_machine(m):
     pytest.param([the_pod_has_its_own_kernel_and_its_settings, no_process_that_reads_from_the_guest_is_root,
                   volumes_are_shared_and_read_only_on_the_host, what_a_guest_cannot_have_is_refused], id="isolation"),
     pytest.param([containers_end_with_their_output_and_status, a_stop_has_its_grace, commands_run_as_the_container_does, clients_attach,
-                  ports_are_reached, limits_and_figures_are_those_of_the_guest, the_pod_outlives_the_server], id="use", marks=pytest.mark.vm)])
+                  ports_are_reached, limits_and_figures_are_those_of_the_guest, a_killed_monitor_leaves_no_export,
+                  the_pod_outlives_the_server], id="use", marks=pytest.mark.vm)])
 def test_a_sandbox_in_a_virtual_machine(machines, cri, steps):
     size = dict(resources=dict(memory_limit_in_bytes=128 * MIB), overhead=dict(memory_limit_in_bytes=448 * MIB))
     m = Machine(cri, hostname="web", dns_config=dict(servers=["10.0.0.10"]), port_mappings=[dict(container_port=80, host_port=8080)],

@@ -91,14 +91,17 @@ static int set_pid(const struct container_spec *s, struct app_flags *f)
 }
 
 /* The score is always set, or the container would have the server's. Without CAP_SYS_RESOURCE, as
- * in a container, it cannot be lower than that. */
-static const char *oom_score(const Cri__Resources *r, struct arena *a)
+ * in a container, it cannot be lower than that. In a guest that lacks memory, a negative score
+ * would have the pod's supervisor killed in the container's place. */
+static const char *oom_score(const Cri__Resources *r, bool in_guest, struct arena *a)
 {
     cleanup_buf struct buf own = {.max = 32};
     int64_t score = r ? r->oom_score_adj : 0;
 
-    if (prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) == 0 &&
-        file_read(AT_FDCWD, "/proc/self/oom_score_adj", &own) == 0 && buf_cstr(&own))
+    if (in_guest)
+        score = MAX(score, 0);
+    else if (prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) == 0 &&
+             file_read(AT_FDCWD, "/proc/self/oom_score_adj", &own) == 0 && buf_cstr(&own))
         score = MAX(score, strtoll(buf_cstr(&own), NULL, 10));
     return text_printf(a, "%" PRId64, score);
 }
@@ -231,9 +234,10 @@ int container_spec_make(struct container_spec *s)
 {
     const Cri__Resources *resources = s->config->on_linux ? s->config->on_linux->resources : NULL;
     struct compose c = {.a = s->a, .flags = &(struct pod_flags){0}, .e = s->e};
-    struct app_wish wish = {.flags = {.name = s->id, .oom_score_adj = oom_score(resources, s->a)}};
-    struct app_flags *f = &wish.flags;
     const bool is_in_vm = in_vm(s->sandbox->request);
+    struct app_wish wish = {
+        .flags = {.name = s->id, .oom_score_adj = oom_score(resources, is_in_vm, s->a)}};
+    struct app_flags *f = &wish.flags;
 
     if (is_in_vm && in_vm_check_container(s->config, s->e) < 0)
         return ERR_CONFIG;

@@ -101,7 +101,8 @@ static int64_t limit_milli(const Cri__Resources *r)
 }
 
 /* kubelet limits the pod's cgroup to the containers' memory plus the overhead, and the machine has
- * to fit into that. Without a limit on processors, the pod gets at least those that it requests. */
+ * to fit into that. The pod gets at least the processors that it requests, since kubelet's sum of
+ * the limits leaves out the containers that have none. */
 void in_vm_add_size(const Cri__SandboxConfig *config, struct word_list *annotations)
 {
     const Cri__Resources *r = config->on_linux ? config->on_linux->resources : NULL;
@@ -116,7 +117,8 @@ void in_vm_add_size(const Cri__SandboxConfig *config, struct word_list *annotati
     }
     if (limit_milli(r))
         word_add(annotations, MUTABLE_VM_CPU "=%" PRId64 "m",
-                 limit_milli(r) + limit_milli(overhead));
+                 MAX(limit_milli(r), MIN(r->cpu_shares, INT32_MAX) * 1000 / SHARES_PER_CPU) +
+                     limit_milli(overhead));
     else if (r->cpu_shares > SHARES_PER_CPU)
         word_add(annotations, MUTABLE_VM_CPU "=%" PRId64, (r->cpu_shares - 1) / SHARES_PER_CPU + 1);
 }

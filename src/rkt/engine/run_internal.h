@@ -31,7 +31,8 @@ struct run_hooks {
     pid_t (*launch)(struct run *run, int supervisor, struct err *e);
     /* Replaces cgroup_update. */
     int (*update)(struct run *run, const struct plan_app *app, struct err *e);
-    /* Is called before the exit code is written, also if the app has not started. */
+    /* Is called before the exit code is written, also if the app has not started. The parent calls
+     * it for a monitor that was killed. */
     void (*ended)(struct run *run);
     void *ctx;
 };

@@ -51,6 +51,8 @@ static void reap_monitor(struct sandbox *s, struct child *m)
     if (process_wait(m->pid) != 0) {
         if (cgroup_remove_app(&s->run->cgroups, m->app, &e) < 0)
             fprintf(stderr, "run: %s\n", e.msg);
+        if (s->run->hooks.ended)
+            s->run->hooks.ended(s->run);
         if (!record_has_exited(m->app))
             record_exited_reserved(s->run->parent.podfd, m->app, APP_UNKNOWN_CODE);
     }

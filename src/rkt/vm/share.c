@@ -1,5 +1,6 @@
 #include "rkt/vm/share.h"
 
+#include <dirent.h>
 #include <sched.h>
 #include <sys/file.h>
 #include <sys/statvfs.h>
@@ -11,12 +12,6 @@
 #include "rkt/vm/guest.h"
 
 #define EXPORTS "exports"
-
-struct share_use {
-    char *path; /* of its file in EXPORTS */
-    int lock;
-    uint32_t number;
-};
 
 int share_check(const struct ac_volume *v, int mount, struct err *e)
 {
@@ -121,8 +116,8 @@ static int add(struct share *s, int proxy, int mount, bool recursive, uint32_t *
     if (lock < 0 || flock(lock, LOCK_SH) < 0 || fstat(lock, &file) < 0)
         return -errno;
     *ret_number = (uint32_t)file.st_ino;
-    s->uses = xrealloc(s->uses, (s->n + 1) * sizeof *s->uses);
-    s->uses[s->n++] = (struct share_use){take_ptr(&path), take_fd(&lock), *ret_number};
+    s->locks = xrealloc(s->locks, (s->n + 1) * sizeof *s->locks);
+    s->locks[s->n++] = take_fd(&lock);
     return attach(s, proxy, mount, source.st_mode, *ret_number);
 }
 
@@ -136,19 +131,32 @@ int share_add(struct share *s, int proxy, int mount, bool recursive, uint32_t *r
 
 /* Removing a mount point detaches what another mount namespace has mounted on it. What cannot be
  * removed goes with the pod. */
+static void remove_if_unused(const struct share *s, int exports, const char *name)
+{
+    cleanup_close int lock = openat(exports, name, O_RDONLY | O_CLOEXEC);
+    struct stat file;
+
+    if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0 || fstat(lock, &file) < 0)
+        return;
+    cleanup_free char *path = xasprintf(GUEST_EXPORT, (uint32_t)file.st_ino);
+    if (unlinkat(s->jail, path + 1, 0) == 0 || unlinkat(s->jail, path + 1, AT_REMOVEDIR) == 0)
+        (void)unlinkat(exports, name, 0);
+}
+
+/* All exports are looked at, since a monitor that was killed has not removed its own. */
 void share_release(struct share *s)
 {
     cleanup_close int all = lock_exports(s);
+    struct dirent **files = NULL;
 
-    for (; s->n; s->n--) {
-        const struct share_use *use = &s->uses[s->n - 1];
-        cleanup_free char *path = xasprintf(GUEST_EXPORT, use->number);
-
-        if (all >= 0 && flock(use->lock, LOCK_EX | LOCK_NB) == 0 &&
-            (unlinkat(s->jail, path + 1, 0) == 0 || unlinkat(s->jail, path + 1, AT_REMOVEDIR) == 0))
-            (void)unlinkat(s->jail, use->path, 0);
-        close(use->lock);
-        free(use->path);
+    for (; s->n; s->n--)
+        close(s->locks[s->n - 1]);
+    free(take_ptr(&s->locks));
+    const int n = all < 0 ? 0 : scandirat(all, ".", &files, NULL, NULL);
+    for (int i = 0; i < n; i++) {
+        if (files[i]->d_name[0] != '.')
+            remove_if_unused(s, all, files[i]->d_name);
+        free(files[i]);
     }
-    free(take_ptr(&s->uses));
+    free(files);
 }

@@ -16,7 +16,7 @@
 /* Each monitor has a copy. */
 struct share {
     int jail; /* A writable mount of the jail's top, which no other process gets. */
-    struct share_use *uses;
+    int *locks;
     size_t n;
 };
 
