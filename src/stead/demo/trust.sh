@@ -78,7 +78,7 @@ make_release() {
     mkdir -p "$DIR/files/etc"
     echo "This is the release $1." >"$DIR/files/etc/motd"
     say office "stead update build packages www/$1 --name $1 --key company.key --cert company.pem --files files"
-    vms release "$1" "$DIR/files" 2>&1 | indent
+    vms release "$1" "$DIR/files" 2>&1 | sed -u 's/^/    /'
 }
 
 # One byte of the kernel's version, in the first boot partition.
