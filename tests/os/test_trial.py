@@ -181,7 +181,8 @@ def test_a_power_cut_during_the_trial(m):
 
 def test_a_healthy_trial_is_kept_with_the_machines_files_and_boots_with_a_full_disk(m):
     own = "cat /etc/machine-id /etc/hostname; id -u alice; stat -c %U /srv/orders"
-    before = m.sh(f"useradd alice; install -o stead-etcd /dev/null /srv/orders; {own}")
+    m.sh("useradd alice; install -o stead-etcd /dev/null /srv/orders")
+    before = m.sh(own)
     m.install("2")
     m.reboot()
     m.sh("while [ -e /var/lib/stead-update/trial ]; do sleep 2; done")

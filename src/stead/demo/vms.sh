@@ -157,7 +157,8 @@ serve_shell() {
     local request
     read -r request
     eval "set -- $request"
-    printf %s "$2" | HOME=/root bash -eo pipefail -c "$1" 2>&1
+    # busybox's nc ignores SIGCHLD, and a program that inherits this cannot wait for its children.
+    printf %s "$2" | env --default-signal=CHLD HOME=/root bash -eo pipefail -c "$1" 2>&1
     printf '\n%s\n' "status ${PIPESTATUS[1]}"
 }
 
