@@ -25,7 +25,7 @@ static int read_release(struct fleet *f, const char *dir, struct release *ret, s
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
-    struct release last, next;
+    struct release last = {0}, next = {0};
     struct tpm_policy policy;
 
     if (!o->from)

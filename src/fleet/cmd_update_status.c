@@ -118,7 +118,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (self)
         print_self(&f->a, self);
     if (self && member)
-        putchar('\n');
+        (void)putchar('\n');
     if (member)
         print_fleet(f, &rollout);
     return 0;

@@ -10,9 +10,10 @@ const char *const rollout_state_names[ROLLOUT_STATES] = {"none", "running", "sto
 /* Returns the index of the member's text among the names, or 0. */
 static size_t choice(const struct json *obj, const char *key, const char *const *names, size_t n)
 {
-    while (--n > 0 && !slice_eq_str(json_get_str(obj, key), names[n]))
-        continue;
-    return n;
+    for (size_t i = 1; i < n; i++)
+        if (slice_eq_str(json_get_str(obj, key), names[i]))
+            return i;
+    return 0;
 }
 
 static const char *ascii(struct arena *a, const struct json *obj, const char *key, size_t max)

@@ -102,13 +102,14 @@ static bool read_output(struct monitor *m, int i)
 }
 
 /* SIGCONT goes to the app's whole process group. */
-static int signal_app(const struct monitor *m, int signal)
+static void signal_app(const struct monitor *m, int signal)
 {
     const pid_t pid = m->process.pid;
 
     if (m->run->hooks.launch)
-        return sigqueue(pid, SIGRTMIN, (union sigval){signal});
-    return kill(signal == SIGCONT ? -pid : pid, signal);
+        (void)sigqueue(pid, SIGRTMIN, (union sigval){signal});
+    else
+        (void)kill(signal == SIGCONT ? -pid : pid, signal);
 }
 
 /* The signal is sent once. A later request can only shorten the time. */
