@@ -6,6 +6,7 @@ import types
 
 import pytest
 
+from harness.api import ROOT
 from harness.fleet import refusal
 from harness.machines import Machines
 from harness.releases import Signer, boot_release, digest, status, store
@@ -40,13 +41,14 @@ def test_only_a_whole_release_with_the_right_signature_is_installed(site, tmp_pa
 
 
 def test_a_healthy_trial_is_kept(site):
-    m = site.m
-    store(m.root / "srv/2", site.signer.release("2"))
-    assert "The next boot tries it" in m.sh("stead update install /srv/2/")
+    m, guide = site.m, (ROOT / "docs/guides/update.md").read_text()
+    install, reboot = guide.partition("## One machine")[2].split("```")[1].splitlines()[1:]
+    store(m.root / "srv/releases/2027.2", site.signer.release("2027.2"))
+    assert "The next boot tries it" in m.sh(install) and reboot == "reboot"
     m.reboot()
     m.until("stead update status --json | grep -F '\"phase\":\"idle\"'")
-    assert m.sh("stead update status") == "This machine runs the release '2' from slot b. The other slot has '1'."
-    assert "already" in m.sh("stead update install /srv/2")
+    assert m.sh("stead update status") == "This machine runs the release '2027.2' from slot b. The other slot has '1'."
+    assert "already" in m.sh("stead update install /srv/releases/2027.2/")
 
 
 def extended(*digests):
