@@ -4,6 +4,7 @@ lib_etcd_peer = static_library('etcd_peer',
 dep_etcd_peer = declare_dependency(link_with: lib_etcd_peer, dependencies: [dep_http_client, dep_raft])
 unit_tests += [
   ['etcd', 'peer_frames', files('test_frames.c'), dep_etcd_peer],
+  ['etcd', 'peer_out', files('test_peer_out.c'), dep_etcd_peer],
   ['etcd', 'peers', files('test_peers.c'), dep_etcd_peer],
   ['etcd', 'peers_tls', files('test_peers_tls.c'), dep_etcd_peer],
   ['etcd', 'peers_upstream', files('test_peers_upstream.c'), [dep_etcd_cluster, dep_etcd_peer]],

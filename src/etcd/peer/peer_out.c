@@ -38,10 +38,22 @@ bool stream_out_add(struct stream_out *s, const struct raft_message *m)
     return s->waiting + s->now.n < WAITING_MAX && frames_write(&s->frames, m, &s->now) == 0;
 }
 
+/* Records whether the member has taken bytes since the last call. It must also run before each
+ * write, because the new bytes hide that the earlier ones have left. */
+static void note_progress(struct stream_out *s, uint64_t now_ns)
+{
+    const size_t waiting = s->x->ops->waiting(s->x);
+
+    if (!waiting || waiting < s->waiting)
+        s->taken_ns = now_ns;
+    s->waiting = waiting;
+}
+
 void stream_out_flush(struct stream_out *s)
 {
     if (!s->now.n || !s->x)
         return;
+    note_progress(s, peers_now_ns(s->member->peers));
     int r = s->x->ops->send(s->x, buf_slice(&s->now));
     s->member->counts.sent += r < 0 ? 0 : s->now.n;
     buf_shrink(&s->now, NOW_KEEP);
@@ -58,13 +70,10 @@ void stream_out_tick(struct stream_out *s, uint64_t now_ns)
 {
     if (!s->x)
         return;
-    size_t waiting = s->x->ops->waiting(s->x);
-    if (!waiting || waiting < s->waiting)
-        s->taken_ns = now_ns;
-    s->waiting = waiting;
+    note_progress(s, now_ns);
     if (now_ns - s->taken_ns > PEER_SILENCE_MS * NS_PER_MS) {
         log_warn(COMPONENT, "a member takes nothing that is sent to it",
-                 LOG_HEX("remote-peer-id", s->member->id), LOG_U64("bytes-waiting", waiting));
+                 LOG_HEX("remote-peer-id", s->member->id), LOG_U64("bytes-waiting", s->waiting));
         stream_out_close(s);
         peer_lost(s->member);
         return;
