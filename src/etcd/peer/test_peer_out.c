@@ -46,7 +46,7 @@ static uint64_t closed_after_ms(size_t taken)
     struct peers peers = {.conf.loop = &loop};
     /* The loss of a member that is gone is not reported, so the loop never has to run. */
     struct member member = {.peers = &peers, .id = 2, .gone = true};
-    struct stream_out s = {.member = &member, .frames.kind = FRAMES_MESSAGE};
+    struct stream_out s = {.member = &member, .frames.kind = FRAMES_MESSAGE, .now.max = 1024};
     struct connection c = {.x.ops = &ops};
 
     stream_out_attach(&s, &c.x);
