@@ -65,11 +65,11 @@ struct cli_command {
 /* The rows of each family, ended by one without a name. */
 extern const struct cli_command logical_commands[], kv_commands[], kv_version_commands[],
     kv_metadata_commands[], mount_commands[], audit_commands[], audit_verify_commands[],
-    policy_commands[], token_commands[], lease_commands[], login_commands[], operator_commands[],
-    init_commands[], rekey_commands[], root_commands[], status_commands[], plugin_commands[],
-    transit_commands[], raft_commands[], monitor_commands[], misc_commands[], old_commands[],
-    old_mount_commands[], import_commands[], migrate_commands[], autopilot_commands[],
-    ssh_commands[];
+    audit_who_commands[], policy_commands[], token_commands[], lease_commands[], login_commands[],
+    operator_commands[], init_commands[], rekey_commands[], root_commands[], status_commands[],
+    plugin_commands[], transit_commands[], raft_commands[], monitor_commands[], misc_commands[],
+    old_commands[], old_mount_commands[], import_commands[], migrate_commands[],
+    autopilot_commands[], ssh_commands[];
 extern const struct cli_command *const cli_families[]; /* NULL-terminated */
 
 /* The command whose words stand at the front of argv, the longest; *ret_words says how many. NULL:

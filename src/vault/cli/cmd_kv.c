@@ -1,5 +1,5 @@
 /* kv get, put, patch, list, delete and enable-versioning: both versions of the engine alike. */
-#include "vault/cli/kv_path.h"
+#include "vault/cli/kv_walk.h"
 #include "vault/cli/kvargs.h"
 #include "vault/cli/output.h"
 
@@ -205,6 +205,8 @@ static int cmd_list(struct cli *c, int argc, char **argv)
     int r = kv_resolve(c, argc ? argv[0] : "", &p);
     if (r)
         return r;
+    if (c->f.recursive)
+        return kv_list_recursive(c, &p);
     char *path = p.v2 ? kv_api_path(c, &p, "metadata") : cli_fmt(c, "%s", p.key);
     r = api_list(c, path, &s);
     if (r < 0)
@@ -259,7 +261,12 @@ static const struct opt patch_rows[] = {
     OPT_STR("method", F(method), .help = "patch: HTTP PATCH only; rw: read, change, write"),
     OPT_LIST("remove-data", F(remove_data), .help = "A key to remove; may be repeated"),
     OPT_END};
-static const struct opt list_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, CLI_MOUNT_ROW, OPT_END};
+static const struct opt list_rows[] = {
+    CLI_HTTP_ROWS, CLI_FORMAT_ROWS, CLI_MOUNT_ROW,
+    OPT_BOOL("recursive", F(recursive),
+             .help = "The secrets of all directories below it that you may list"),
+    OPT_END};
+static const struct opt search_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, CLI_MOUNT_ROW, OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 
 const struct cli_command kv_commands[] = {
@@ -280,6 +287,11 @@ const struct cli_command kv_commands[] = {
      1, CLI_ARGS_ANY, CLI_PATH_ARG, patch_rows, cmd_patch},
     {"kv list", "[options] PATH", "List data or secrets", "      $ vault kv list secret/my-app/\n",
      0, 1, CLI_PATH_ARG, list_rows, cmd_list},
+    {"kv search", "[options] PATTERN [PATH]", "Finds secrets by their names",
+     "  Prints the paths that contain PATTERN in any letter case, where * stands for any text.\n"
+     "  Without a PATH, all kv mounts are searched. No secret is read.\n\n"
+     "      $ vault kv search postgres\n      $ vault kv search 'prod*key' secret/team-a\n",
+     1, 2, 0, search_rows, kv_search},
     {"kv enable-versioning", "[options] PATH", "Turns on versioning for a KV store",
      "      $ vault kv enable-versioning secret\n", 1, 1, CLI_PATH_ARG, http_rows,
      cmd_enable_versioning},

@@ -36,7 +36,7 @@ struct cli_flags {
     char **versions, **remove_data, **custom_metadata, **remove_custom_metadata;
     char *delete_version_after;
     int64_t max_versions;
-    bool cas_required;
+    bool cas_required, recursive;
     /* token */
     char *id, *display_name, *ttl, *explicit_max_ttl, *period, *role, *entity_alias;
     char **metadata, **policy;
@@ -62,8 +62,8 @@ struct cli_flags {
     bool no_exec;
     /* monitor */
     char *log_level, *log_format;
-    /* audit verify */
-    char *key;
+    /* audit verify, audit who */
+    char *key, *by;
     /* operator import */
     char **configs;
     bool dry_run, accept_omissions;

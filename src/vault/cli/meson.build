@@ -1,11 +1,11 @@
 # The vault command line. Everything but main() is a library, for the tests; bin/ makes the program.
 lib_vault_cli = static_library('vault_cli',
-  'api.c', 'cli.c', 'cmd_audit.c', 'cmd_audit_verify.c', 'cmd_autopilot.c',
+  'api.c', 'cli.c', 'cmd_audit.c', 'cmd_audit_verify.c', 'cmd_audit_who.c', 'cmd_autopilot.c',
   'cmd_import.c', 'cmd_init.c', 'cmd_kv.c', 'cmd_kv_metadata.c',
   'cmd_kv_versions.c', 'cmd_lease.c', 'cmd_logical.c', 'cmd_login.c', 'cmd_migrate.c', 'cmd_misc.c', 'cmd_monitor.c', 'cmd_mount.c',
   'cmd_old.c', 'cmd_old_mount.c', 'cmd_operator.c', 'cmd_plugin.c', 'cmd_policy.c', 'cmd_raft.c', 'cmd_rekey.c',
   'cmd_root.c', 'cmd_ssh.c', 'cmd_status.c', 'cmd_token.c', 'cmd_transit.c', 'complete.c', 'dispatch.c', 'env.c', 'gotext.c',
-  'gowrap.c', 'hcl_format.c', 'help.c', 'key_input.c', 'kv_path.c', 'kvargs.c',
+  'gowrap.c', 'hcl_format.c', 'help.c', 'key_input.c', 'kv_path.c', 'kv_walk.c', 'kvargs.c',
   'login.c', 'login_mfa.c', 'login_oidc.c', 'mount_body.c', 'output.c', 'output_json.c', 'output_list.c', 'pgp_file.c',
   'prompt.c', 'secret.c', 'shown.c', 'table.c', 'token_file.c', 'unseal_nodes.c', 'yaml.c',
   include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_http_client, dep_yaml])

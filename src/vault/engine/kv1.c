@@ -1,5 +1,6 @@
 /* kv version 1: one value a path. */
 #include "vault/core/mount.h"
+#include "vault/core/page.h"
 #include "vault/engine/kv.h"
 #include "vault/engine/kv_ttl.h"
 
@@ -45,30 +46,24 @@ static int delete_secret(struct request *rq)
     return view_delete(&rq->view, key_of(rq));
 }
 
-static int list_below(struct request *rq, struct slice dir)
-{
-    struct json *keys;
-    int r = view_list(&rq->view, dir, SLICE_EMPTY, 0, &keys);
-
-    return r < 0 ? r : out_keys(rq, keys);
-}
-
 static int list_root(struct request *rq)
 {
-    return list_below(rq, slice_str("data/"));
+    return page_list(rq, &rq->view, slice_str("data/"));
 }
 
 static int list_secrets(struct request *rq)
 {
-    return list_below(rq, key_of(rq));
+    return page_list(rq, &rq->view, key_of(rq));
 }
 
-static const struct route routes[] = {{"", .list = list_root, .help = "Names at the root"},
-                                      {"*path", .read = read_secret, .list = list_secrets,
-                                       .write = write_secret, .del = delete_secret,
-                                       .exists = exists, .free_form = true,
-                                       .help = "A secret: any JSON object"},
-                                      {NULL}};
+static const struct field root_fields[] = {PAGE_FIELDS, {NULL, F_END}};
+
+static const struct route routes[] = {
+    {"", .list = list_root, .fields = root_fields, .help = "Names at the root"},
+    {"*path", .read = read_secret, .list = list_secrets, .write = write_secret,
+     .del = delete_secret, .exists = exists, .free_form = true,
+     .help = "A secret: any JSON object"},
+    {NULL}};
 
 const struct engine kv1_engine = {.type = "kv",
                                   .version = 1,

@@ -1,6 +1,7 @@
 /* kv_metadata: what version 2 tells and keeps of secrets beside their values, and the mount's
  * settings. */
 #include "base/clock.h"
+#include "vault/core/page.h"
 #include "vault/engine/kv.h"
 
 static struct slice path_of(struct request *rq)
@@ -179,33 +180,35 @@ static int is_deleted(const struct request *rq, struct slice dir, struct slice n
     return r;
 }
 
-/* Keeps directories, and the secrets whose newest version is not deleted. */
-static int exclude_deleted(struct request *rq, struct slice dir, struct json **keys)
+/* Lists directories, and the secrets whose newest version is not deleted. */
+static int list_undeleted(struct request *rq, struct slice path, struct slice dir)
 {
-    struct json *kept = json_arr(rq->arena);
+    struct json *kept = json_arr(rq->arena), *keys = NULL;
+    struct page page;
+    int r = page_read(rq, &page);
 
-    json_each (key, *keys) {
-        bool is_dir = key->text.p[key->text.n - 1] == '/';
-        int r = is_dir ? 0 : is_deleted(rq, dir, key->text);
-        if (r < 0)
-            return r;
-        if (r == 0)
-            json_add(kept, json_str(rq->arena, key->text));
+    /* A page that is short means the end, so the names that are left out are made up for. */
+    while (r >= 0 && (r = view_list(&rq->view, dir, page.after, page.limit, &keys)) == 0) {
+        json_each (key, keys) {
+            r = key->text.p[key->text.n - 1] == '/' ? 0 : is_deleted(rq, path, key->text);
+            if (r < 0)
+                return r;
+            if (r == 0 && (!page.limit || kept->n < page.limit))
+                json_add(kept, json_str(rq->arena, key->text));
+            page.after = key->text;
+        }
+        if (!page.limit || keys->n < page.limit || kept->n == page.limit)
+            return out_keys(rq, kept);
     }
-    *keys = kept;
-    return 0;
+    return r;
 }
 
 static int list_below(struct request *rq, struct slice path)
 {
-    struct json *keys;
-    int r =
-        view_list(&rq->view, view_keyf(&rq->view, "meta/%.*s", (int)path.n, (const char *)path.p),
-                  SLICE_EMPTY, 0, &keys);
+    struct slice dir = view_keyf(&rq->view, "meta/%.*s", SLICE_ARG(path));
 
-    if (r == 0 && req_bool(rq, "exclude_deleted"))
-        r = exclude_deleted(rq, path, &keys);
-    return r < 0 ? r : out_keys(rq, keys);
+    return req_bool(rq, "exclude_deleted") ? list_undeleted(rq, path, dir)
+                                           : page_list(rq, &rq->view, dir);
 }
 
 static int list_root(struct request *rq)
@@ -263,6 +266,7 @@ static const struct field metadata_fields[] = {
     {"delete_version_after", F_SECONDS, NULL, "New versions are deleted after this"},
     {"custom_metadata", F_MAP, NULL, "Strings of the client's own"},
     {"exclude_deleted", F_BOOL, NULL, "A list leaves out secrets whose newest version is deleted"},
+    PAGE_FIELDS,
     {NULL, F_END, NULL, NULL}};
 
 const struct route kv_metadata_routes[] = {

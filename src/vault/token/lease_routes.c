@@ -1,5 +1,6 @@
 /* lease_routes: sys/leases/..., and the older sys/renew, sys/revoke... */
 #include "vault/core/mount.h"
+#include "vault/core/page.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
@@ -51,11 +52,15 @@ static int list(struct request *rq)
 {
     struct view v = lease_view(rq);
     struct slice dir = view_keyf(&v, "id/%.*s", SLICE_ARG(req_str(rq, "prefix")));
-    struct json *keys;
+    struct json *keys = NULL;
+    struct page page;
 
     if (dir.n && dir.p[dir.n - 1] != '/')
         dir = view_keyf(&v, "%.*s/", SLICE_ARG(dir));
-    int r = view_list(&v, dir, SLICE_EMPTY, LEASES_LISTED, &keys);
+    int r = page_read(rq, &page);
+    if (r == 0)
+        r = view_list(&v, dir, page.after, MIN(page.limit ?: LEASES_LISTED, (size_t)LEASES_LISTED),
+                      &keys);
     if (r == -EINVAL)
         return REQ_NOTHING;
     return r < 0 ? r : out_keys(rq, keys);
@@ -218,6 +223,8 @@ static const struct field renew_fields[] = {
 static const struct field revoke_fields[] = {LEASE_ID_FIELDS, SYNC_FIELD, {NULL, F_END}};
 static const struct field prefix_fields[] = {
     {"prefix", F_STR, NULL, "What the lease identifiers begin with."}, SYNC_FIELD, {NULL, F_END}};
+static const struct field list_fields[] = {
+    {"prefix", F_STR, NULL, "What the lease identifiers begin with."}, PAGE_FIELDS, {NULL, F_END}};
 static const struct field bad_fields[] = {
     {"type", F_LOWER, NULL, "Which leases: irrevocable."},
     {"include_child_namespaces", F_BOOL, NULL, "Accepted, without effect."},
@@ -247,9 +254,9 @@ static const struct field bad_fields[] = {
 
 const struct route lease_routes[] = {
     {"leases/lookup", .write = lookup, .fields = id_fields, .help = "View lease metadata."},
-    {"leases/lookup/", .list = list, .fields = prefix_fields, .sudo = true,
+    {"leases/lookup/", .list = list, .fields = list_fields, .sudo = true,
      .help = "List lease identifiers."},
-    {"leases/lookup/*prefix", .list = list, .fields = prefix_fields, .sudo = true,
+    {"leases/lookup/*prefix", .list = list, .fields = list_fields, .sudo = true,
      .help = "List lease identifiers."},
     LEASE_CALLS("leases/"),
     {"leases/tidy", .write = tidy, .help = "Clean up the lease store."},

@@ -4,6 +4,7 @@
 
 #include "base/util.h"
 #include "crypto/pem.h"
+#include "vault/core/page.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_crl.h"
 #include "vault/engine/pki/pki_revoke.h"
@@ -291,24 +292,32 @@ static int issuer_crl(struct request *rq)
     return 0;
 }
 
+static int respell(struct request *rq, struct slice *serial, char from, char to)
+{
+    char *text = serial->n ? arena_dup(rq->arena, serial->p, serial->n) : NULL;
+
+    if (!text)
+        return serial->n ? -ENOMEM : 0;
+    for (size_t i = 0; i < serial->n; i++)
+        if (text[i] == from)
+            text[i] = to;
+    serial->p = (const uint8_t *)text;
+    return 0;
+}
+
 /* Serial numbers are kept with '-' and shown with ':'. */
 static int list_serials(struct request *rq, struct slice dir)
 {
-    struct json *keys;
-    int r = view_list(&rq->view, dir, SLICE_EMPTY, 0, &keys);
+    struct json *keys = NULL;
+    struct page page;
+    int r = page_read(rq, &page) ?: respell(rq, &page.after, ':', '-');
 
+    r = r ?: view_list(&rq->view, dir, page.after, page.limit, &keys);
     if (r < 0)
         return r;
-    json_each (it, keys) {
-        char *text = arena_dup(rq->arena, it->text.p, it->text.n);
-
-        if (!text)
+    json_each (it, keys)
+        if (respell(rq, &it->text, '-', ':') < 0)
             return -ENOMEM;
-        for (size_t i = 0; i < it->text.n; i++)
-            if (text[i] == '-')
-                text[i] = ':';
-        it->text.p = (const uint8_t *)text;
-    }
     return out_keys(rq, keys);
 }
 
@@ -322,6 +331,8 @@ static int revoked_list(struct request *rq)
     return list_serials(rq, SLICE_LIT("revoked/"));
 }
 
+static const struct field page_fields[] = {PAGE_FIELDS, {NULL, F_END}};
+
 const struct route pki_fetch_routes[] = {
     {"ca", .read = ca_der, .anon = true, .help = "The default issuer's certificate, DER."},
     {"ca/pem", .read = ca_pem, .anon = true, .help = "The default issuer's certificate, PEM."},
@@ -330,8 +341,10 @@ const struct route pki_fetch_routes[] = {
     {"crl/pem", .read = crl_pem, .anon = true, .help = "The default issuer's CRL, PEM."},
     {"crl/delta", .read = delta_der, .anon = true, .help = "Its delta CRL, DER."},
     {"crl/delta/pem", .read = delta_pem, .anon = true, .help = "Its delta CRL, PEM."},
-    {"certs/?", .list = certs_list, .help = "Serial numbers of what was issued."},
-    {"certs/revoked/?", .list = revoked_list, .help = "Serial numbers of what was revoked."},
+    {"certs/?", .list = certs_list, .fields = page_fields,
+     .help = "Serial numbers of what was issued."},
+    {"certs/revoked/?", .list = revoked_list, .fields = page_fields,
+     .help = "Serial numbers of what was revoked."},
     {"cert/*serial", .read = cert, .anon = true,
      .help = "A certificate by serial number, or ca, ca_chain, crl, delta-crl; SERIAL/raw and "
              "SERIAL/raw/pem."},
