@@ -17,6 +17,7 @@
 #include "fleet/identity.h"
 #include "fleet/reconcile.h"
 #include "fleet/unit.h"
+#include "fleet/usage_file.h"
 #include "fleet/vault.h"
 #include "io/tls.h"
 
@@ -125,6 +126,8 @@ static void run_round(struct work *work, size_t thread)
         if (job->first && f.self.role == ROLE_SERVER && unit_is_running(&f, VAULT_UNIT, &e) > 0)
             (void)unit_do(&f, UNIT_RELOAD, VAULT_UNIT, 1, &e);
         r = reconcile(&f, &job->confirmed, &e);
+        /* Only the plots depend on it, and whoever asks for them gets the failure. */
+        (void)usage_store_if_due(&f, &(struct err){0});
     }
     job->problem = r < 0 ? e : (struct err){0};
 }

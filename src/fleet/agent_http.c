@@ -10,11 +10,9 @@
 /* A server passes its roster on for this long after it has last read it from etcd. */
 #define CONFIRMED_FOR_MS 10000
 
-static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
-                                          [QUEUE_MEMBERS] = 3,
-                                          [QUEUE_REPORTS] = 2,
-                                          [QUEUE_OPERATOR] = 1,
-                                          [QUEUE_TPM] = 1};
+static const size_t threads_of[QUEUES] = {
+    [QUEUE_STRANGERS] = 1, [QUEUE_MEMBERS] = 3, [QUEUE_REPORTS] = 2,
+    [QUEUE_OPERATOR] = 1,  [QUEUE_TPM] = 1,     [QUEUE_PODS] = 1};
 
 struct job {
     struct work work;
@@ -62,7 +60,7 @@ static void run(struct work *work, size_t thread)
     job->result =
         job->result ?: route_serve(f, job->route, &job->request, &job->response, &job->error);
     /* Strangers must not fill the log. Admissions and removals are logged where they are made. */
-    if (job->result == 0 && job->route->queue != QUEUE_REPORTS &&
+    if (job->result == 0 && job->route->queue != QUEUE_REPORTS && job->route->queue != QUEUE_PODS &&
         job->route->caller != CALLER_ANYONE)
         log_info("agent", "served a request", LOG_STR("path", job->route->path),
                  LOG_STR("machine", job->request.caller->name), LOG_STR("from", job->address));

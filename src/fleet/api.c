@@ -81,6 +81,15 @@ int api_call(struct fleet *f, const struct machine *to, const char *path, const 
     return api_send(f, &rq, ret, e);
 }
 
+int api_call_large(struct fleet *f, const struct machine *to, const char *path,
+                   const struct json *body, unsigned timeout_ms, struct json **ret, struct err *e)
+{
+    struct https_request rq = request_to(f, to, path, body, timeout_ms);
+
+    rq.response_max = RESPONSE_MAX;
+    return api_send(f, &rq, ret, e);
+}
+
 int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct json **ret,
               struct err *e)
 {

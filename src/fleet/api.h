@@ -19,6 +19,9 @@
  * https_send, or the agent's own code with its message. */
 int api_call(struct fleet *f, const struct machine *to, const char *path, const struct json *body,
              unsigned timeout_ms, struct json **ret, struct err *e);
+/* The same, and a worker's response may be as large as a server's. It is for asking one machine. */
+int api_call_large(struct fleet *f, const struct machine *to, const char *path,
+                   const struct json *body, unsigned timeout_ms, struct json **ret, struct err *e);
 /* The same for a request that the caller has put together. */
 typedef int api_sender(struct fleet *f, const struct https_request *rq, struct json **ret,
                        struct err *e);

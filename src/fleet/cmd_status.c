@@ -1,18 +1,18 @@
-#include <fnmatch.h>
 #include <poll.h>
 
 #include "base/clock.h"
-#include "fleet/cert.h"
 #include "fleet/command.h"
-#include "fleet/etcd.h"
-#include "fleet/status.h"
+#include "fleet/status_look.h"
+#include "fleet/web.h"
 
 #define EXIT_UNKNOWN 3 /* as for the plugins of Nagios */
+#define PORT_WEB     "2394"
 #define CLEAR_SCREEN "\033[H\033[2J"
 
 struct options {
     bool all, json, prometheus;
     uint64_t watch_ns;
+    char *web;
 };
 
 static const struct opt table[] = {
@@ -23,47 +23,10 @@ static const struct opt table[] = {
                  .help = "repeat until interrupted, with this pause or one of 2s"),
     OPT_BOOL("prometheus", struct options, prometheus,
              .help = "print instead what there is to scrape, as a file for file_sd_configs"),
+    OPT_STR("web", struct options, web, .bare = PORT_WEB, .arg = "PORT",
+            .help = "serve a page for a browser on 127.0.0.1, at this port or " PORT_WEB),
     OPT_END,
 };
-
-/* Only the members that have just reported a leader are asked, so nothing waits for the others. */
-static void read_semaphores(struct fleet *f, struct status_input *in)
-{
-    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
-    struct machine usable[SERVERS_MAX];
-    cleanup_fleet struct fleet reader;
-    struct json *semaphores = json_obj(&f->a);
-    struct kv *kv = NULL;
-    struct err e = {0};
-
-    fleet_init(&reader);
-    reader.self = f->self;
-    reader.roster.machines = usable;
-    for (const struct report *r = in->reports; r < in->reports + in->n; r++)
-        if (status_knows_leader(r) && r->machine->voter && reader.roster.n < SERVERS_MAX)
-            usable[reader.roster.n++] = *r->machine;
-    if (reader.roster.n == 0)
-        return;
-    if (etcd_connect(&reader, &kv, &e) < 0 || kv_list(kv, SLICE_LIT(LOCK_PREFIX), &keys, &e) < 0) {
-        in->semaphores_failure = text_fmt(&f->a, "%s", e.msg);
-        return;
-    }
-    key_tree_for_prefix (entry, &keys, SLICE_LIT(LOCK_PREFIX)) {
-        const char *key = text_copy(&f->a, slice_of(entry->bytes, entry->key_len));
-        const struct slice value = key_entry_value(entry);
-        struct json *semaphore = NULL;
-        if (fnmatch("*/semaphore", key, 0) != 0)
-            continue;
-        /* Any worker can write here, and must not be able to fill the arena. */
-        if (f->a.used > ARENA_MAX / 4 || value.n > RESPONSE_MAX ||
-            json_parse_object(&f->a, slice_str(text_copy(&f->a, value)), &semaphore, NULL) < 0) {
-            in->semaphores_failure = text_fmt(&f->a, "%s is no semaphore", key);
-            break;
-        }
-        json_set_cstr(semaphores, key + strlen(LOCK_PREFIX), semaphore);
-    }
-    in->semaphores = in->semaphores_failure ? NULL : semaphores;
-}
 
 /* Each look is a task of its own, so that a long watch takes no memory. Returns the exit status. */
 static int look(const struct options *o)
@@ -78,13 +41,7 @@ static int look(const struct options *o)
         fprintf(stderr, "stead status: %s\n", e.msg);
         return EXIT_UNKNOWN;
     }
-    cleanup_x509 X509 *ca = x509_read_pem(slice_str(f.roster.settings.ca));
-    struct status_input in = {&f.roster.settings, &f.self,
-                              .ca_end_s = ca ? x509_time_s(X509_get0_notAfter(ca)) : 0};
-    in.reports = report_gather(&f, ROLE_WORKER, &in.n);
-    read_semaphores(&f, &in);
-    in.now_s = fleet_now_s();
-    const enum health health = status_judge(&f.a, &in, &status);
+    const enum health health = status_look(&f, &status);
     printf("%s", clear);
     if (o->json)
         puts(text_copy(&f.a, json_text(&f.a, status)));
@@ -127,12 +84,25 @@ static int print_targets(struct fleet *f, struct err *e)
     return 0;
 }
 
+static int serve(struct fleet *f, const char *port, struct err *e)
+{
+    const unsigned long number = strtoul(port, NULL, 10);
+
+    if (!*port || port[strspn(port, "0123456789")] || number > UINT16_MAX)
+        return err_say(e, ERR_USAGE,
+                       "--web takes only a port, because it serves this machine alone");
+    return web_serve(f, (uint16_t)number, e);
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
 
-    if (o->prometheus && (o->all || o->json || o->watch_ns))
-        return err_say(e, ERR_USAGE, "--prometheus goes with no other option");
+    if (o->prometheus + !!o->web + (o->all || o->json || o->watch_ns) > 1)
+        return err_say(e, ERR_USAGE, "--%s goes with no other option",
+                       o->prometheus ? "prometheus" : "web");
+    if (o->web)
+        return serve(f, o->web, e);
     if (o->prometheus)
         return print_targets(f, e);
     for (;;) {

@@ -7,10 +7,11 @@ lib_fleet = static_library('fleet_core',
   'roster.c', 'routes.c', 'service.c', 'service_table.c', 'standalone.c', 'text.c', 'token.c', 'unit.c', 'vault.c',
   'attestation.c', 'prover.c', 'trust.c',
   'admission.c', 'firmware.c', 'release.c', 'release_source.c', 'rollout.c', 'rollout_server.c', 'slot.c', 'updater.c',
-  'status.c', 'status_print.c',
+  'status.c', 'status_look.c', 'status_print.c',
+  'pods.c', 'usage.c', 'usage_file.c',
   'archive.c', 'backup_timer.c', 'restore.c', 'root_token.c', 'snapshot.c',
   include_directories: inc, dependencies: fleet_deps)
-dep_fleet = declare_dependency(link_with: lib_fleet, dependencies: fleet_deps)
+dep_fleet = declare_dependency(link_with: [lib_fleet, lib_web], dependencies: fleet_deps)
 fleet_sources = files(
   'agent.c',
   'agent_attest.c',
@@ -43,10 +44,16 @@ fleet_sources = files(
   'doctor_network.c',
   'main.c',
   'policy_file.c',
+  'web.c',
+  'web_routes.c',
 )
-foreach name : ['admission', 'attestation', 'merge', 'quorum', 'rollout', 'roster', 'status', 'updater']
+ui_files = files('ui/api.js', 'ui/etcd.js', 'ui/index.html', 'ui/key.js', 'ui/keys.js', 'ui/live.js', 'ui/machine.js', 'ui/main.js',
+  'ui/overview.js', 'ui/plot.js')
+fleet_sources += custom_target(input: ui_files + web_files, output: 'ui_files.c', capture: true,
+  command: [embed, 'fleet_ui_files', '@INPUT@'])
+foreach name : ['admission', 'attestation', 'merge', 'quorum', 'rollout', 'roster', 'status', 'updater', 'usage']
   unit_tests += [['fleet', 'fleet_' + name, files('test_' + name + '.c'), dep_fleet]]
 endforeach
-foreach name : ['archive', 'attestation', 'merge', 'release', 'roster']
+foreach name : ['archive', 'attestation', 'merge', 'release', 'roster', 'usage']
   fuzz_targets += [['fleet', 'fleet_' + name, files('fuzz_' + name + '.c'), dep_fleet]]
 endforeach

@@ -1,9 +1,6 @@
 #include "fleet/report.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <openssl/x509v3.h>
-#include <sys/file.h>
 #include <sys/statvfs.h>
 
 #include "fleet/api.h"
@@ -11,13 +8,12 @@
 #include "fleet/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
+#include "fleet/pods.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "fleet/unit.h"
 #include "fleet/vault.h"
 #include "net/subnet_env.h"
-
-#define RUNNING_PODS_DIR "/var/lib/rkt/pods/run"
 
 static void add_problem(struct fleet *f, struct json *report, const char *text)
 {
@@ -149,26 +145,11 @@ static void add_kubernetes(struct fleet *f, struct json *report)
         add_problem(f, report, e.msg);
 }
 
-/* A pod runs while its directory is locked (docs/formats/rkt-pod.md). */
 int64_t report_count_pods(struct fleet *f)
 {
-    DIR *dir = opendir(RUNNING_PODS_DIR);
-    bool known = dir || errno == ENOENT;
-    int64_t n = 0;
+    struct json *uuids = NULL;
 
-    for (const struct dirent *entry; dir && (entry = readdir(dir));) {
-        if (entry->d_name[0] == '.')
-            continue;
-        const char *path = text_fmt(&f->a, RUNNING_PODS_DIR "/%s", entry->d_name);
-        cleanup_close int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (fd < 0)
-            known &= errno == ENOENT || errno == ENOTDIR;
-        else
-            n += flock(fd, LOCK_SH | LOCK_NB) < 0 && errno == EWOULDBLOCK;
-    }
-    if (dir)
-        closedir(dir);
-    return known ? n : -1;
+    return pods_list(f, &uuids, NULL) < 0 ? -1 : (int64_t)uuids->n;
 }
 
 static void add_pod_subnet(struct fleet *f, struct json *report)

@@ -6,6 +6,7 @@
 #include "fleet/ca.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/pods.h"
 #include "fleet/prover.h"
 #include "fleet/registry.h"
 #include "fleet/report.h"
@@ -13,6 +14,7 @@
 #include "fleet/service.h"
 #include "fleet/trust.h"
 #include "fleet/unit.h"
+#include "fleet/usage_file.h"
 #include "fleet/vault.h"
 
 static int hello(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
@@ -245,6 +247,21 @@ static int update(struct fleet *f, const struct request *rq, struct json **ret, 
     return rollout_record(f, rq->caller, rq->body, e);
 }
 
+static int usage(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return usage_measure(f, json_get_bool(rq->body, "pods", false), ret, e);
+}
+
+static int pod_log(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *text = "";
+    const int r = pod_read_log(f, text_member(rq->a, rq->body, "pod"),
+                               text_member(rq->a, rq->body, "app"), &text, e);
+
+    *ret = text_object(rq->a, "text", text, NULL);
+    return r;
+}
+
 static const struct route routes[] = {
     {"/v1/hello", hello, CALLER_ANYONE, QUEUE_NONE},
     {"/v1/join/challenge", challenge, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
@@ -252,6 +269,8 @@ static const struct route routes[] = {
     {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
+    {"/v1/usage", usage, CALLER_SERVER, QUEUE_PODS},
+    {"/v1/log", pod_log, CALLER_SERVER, QUEUE_PODS},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
     {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},

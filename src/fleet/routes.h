@@ -13,6 +13,7 @@ enum queue {
     QUEUE_REPORTS,
     QUEUE_OPERATOR,
     QUEUE_TPM,
+    QUEUE_PODS,
     QUEUE_NONE, /* The handler does not block, and runs on the event loop. */
 };
 #define QUEUES QUEUE_NONE

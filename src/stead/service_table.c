@@ -149,7 +149,7 @@ static int vault_prepare(const struct up_conf *c, const char *data_dir, struct e
         "# For other machines: tls_cert_file and tls_key_file instead of tls_disable.\n\n"
         "storage \"file\" {\n  path = \"%s/data\"\n}\n\n"
         "listener \"tcp\" {\n  address     = \"%s\"\n  tls_disable = true\n}\n\n"
-        "disable_mlock = true # keys are locked into memory in any case\n",
+        "ui = true\n\ndisable_mlock = true # keys are locked into memory in any case\n",
         whole ? whole : data_dir, place ? place + 3 : addr);
     if (close(fd) < 0 || n < 0)
         return err_set(e, -errno, "write '%s'", path);

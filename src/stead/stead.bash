@@ -25,7 +25,7 @@ _stead() {
         announce --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
     *:up:--services:*) words='etcd vault etcd,vault' ;;
-    *:demo:*) words='etcd vault rkt tools net fleet trust kubernetes --keep' ;;
+    *:demo:*) words='etcd vault rkt tools net fleet trust kubernetes --keep --web' ;;
     *:confd:-backend:*) words='etcd etcdv2 vault file env' ;;
     2:confd:*:[a-z]*) words=validate ;;
     *:rkt:*) words=$(stead rkt __complete -- "${COMP_WORDS[@]:2:COMP_CWORD-1}" 2>/dev/null) ;;

@@ -41,6 +41,11 @@ class Machine:
         return self.run("timeout", WAIT_S, "bash", "-c", 'until out=$(bash -ec "$0"); do sleep 0.1; done; echo "$out"', commands,
                         timeout=2 * WAIT_S).stdout.strip()
 
+    def network(self):
+        """The path of its network namespace."""
+        top = pathlib.Path((self.dir / "cgroups").read_text().splitlines()[0])
+        return f"/proc/{(top / f'{self.name}.machine/boot/payload/init.scope/cgroup.procs').read_text().split()[0]}/ns/net"
+
     def boot_id(self):
         return self.sh("cat /proc/sys/kernel/random/boot_id")
 

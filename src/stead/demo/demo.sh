@@ -3,16 +3,16 @@
 # stead-demo: each part of stead does its main job on real input, one after the other, and cleans up. Exit status 0
 # when every check of every part held.
 #
-# usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]
+# usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep] [--web]
 
 HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 
 case ${1:-} in
 etcd | vault | rkt | tools | net | fleet | trust | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
-'' | --keep) ;;
+'' | --keep | --web) ;;
 -h | -help | --help)
     cat <<'TEXT'
-usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]
+usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep] [--web]
 
 Shows each part, or the one that is named, on real input in a temporary
 directory. It checks every answer, and removes what it made unless --keep is
@@ -22,6 +22,7 @@ systemd-nspawn. The part trust makes two releases from Debian's mirror, and
 boots four virtual machines, which takes long without KVM.
 The part kubernetes needs the programs of Kubernetes, on the PATH or in the
 directory KUBERNETES_BIN, and says how to get them.
+With --web, the parts vault and fleet wait while you use their web UIs.
 TEXT
     exit 0
     ;;

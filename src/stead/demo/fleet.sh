@@ -4,7 +4,7 @@
 # server dies and is replaced, and while all of them reboot. Then all are destroyed, and restored from a backup. A fifth
 # machine, `office`, is no part of the fleet, and has the database and the clients. Exit status 0 when every check held.
 #
-# usage: stead demo fleet [--keep]
+# usage: stead demo fleet [--keep] [--web]
 
 # Conditions are called through check, and some quoted scripts are for another shell.
 # shellcheck disable=SC2317,SC2016
@@ -225,6 +225,18 @@ scene_status() {
     title "The whole fleet on one screen"
     check "the fleet is healthy" is_healthy
     show a 'stead status'
+    ! $web || must "the page is served" serve_page
+    offer_page fleet "'stead status --web' runs on a. Open $ANSWER"
+}
+
+# Leaves the page's address in $ANSWER. The host cannot reach the machines, so each connection to it runs a command in one.
+serve_page() {
+    local port
+    port=$(free_port)
+    systemd-socket-activate --listen "127.0.0.1:$port" --accept --inetd \
+        "$HERE/stead-demo-machines" run "$DIR/machines" a busybox nc 127.0.0.1 "$port" </dev/null &>/dev/null &
+    jobs_started+=($!)
+    silently a "systemd-run --quiet -p StandardOutput=file:/run/web stead status --web=$port" && eventually a "grep -o 'http:.*' /run/web"
 }
 
 is_healthy() { eventually a 'stead status'; }

@@ -11,7 +11,7 @@ PART=${PART:-}
 # On a machine of a fleet, the tools would otherwise reach the fleet.
 export STEAD_CLIENT_SETTINGS=
 
-keep=false
+keep=false web=false
 checks=0 failed_checks=()
 jobs_started=()
 
@@ -117,17 +117,31 @@ clean_up() {
 
 # begin ARGUMENT...: flags, a directory of our own, the traps.
 begin() {
-    case ${1:-} in
-    '') ;;
-    --keep) keep=true ;;
-    *)
-        echo "usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep]" >&2
-        exit 3
-        ;;
-    esac
+    local flag
+    for flag; do
+        case $flag in
+        --keep) keep=true ;;
+        --web) web=true ;;
+        *)
+            echo "usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep] [--web]" >&2
+            exit 3
+            ;;
+        esac
+    done
     DIR=$(mktemp -d "${TMPDIR:-/var/tmp}/stead-demo-XXXXXX") || die "no temporary directory"
     trap clean_up EXIT
     trap 'exit 130' INT TERM
+}
+
+# offer_page PART TEXT: with --web, says how to open a page, and waits.
+offer_page() {
+    if $web; then
+        note "$2"
+        note "Press Enter to go on."
+        read -r || true
+    else
+        note "'stead demo $1 --web' waits here, so that you can open the page."
+    fi
 }
 
 # summary LOG NEXT: counts; the end of the log when something failed. Its status is ours.

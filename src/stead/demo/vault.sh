@@ -5,7 +5,7 @@
 # line and curl, prints every command with its answer, checks the answers, and cleans up. Exit status 0 when every
 # check held.
 #
-# usage: stead demo vault [--keep]
+# usage: stead demo vault [--keep] [--web]
 # VAULT_BIN names another program to show than the one installed beside this one.
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
@@ -66,6 +66,7 @@ listener "tcp" {
   tls_cert_file = "$DIR/server.pem"
   tls_key_file  = "$DIR/server-key.pem"
 }
+ui            = true
 disable_mlock = true
 HCL
     "$VAULT" server -config="$DIR/vault.hcl" >>"$DIR/log" 2>&1 &
@@ -299,6 +300,18 @@ scene_audit() {
     sed 's/"secret\/card"/"secret\/calm"/' "$DIR/audit.log" >"$DIR/forged.log"
     show audit verify "$DIR/forged.log"
     check "a forged line is found" answer_has "was changed"
+    show audit who secret/card
+    check "it says who has read the secret" answer_has "read"
+}
+
+scene_page() {
+    title "Finding a secret, on the command line and in a browser"
+    show kv search card
+    check "the search finds it" answer_has secret/card
+    note "The web UI is at $VAULT_ADDR/ui/"
+    ANSWER=$(curl -s --cacert "$VAULT_CACERT" "$VAULT_ADDR/ui/")
+    check "the page is served" answer_has '<title>vault'
+    offer_page vault "Accept the demo's own certificate there, and sign in with the token $VAULT_TOKEN"
 }
 
 scene_kill() {
@@ -409,6 +422,7 @@ main() {
     scene_ssh
     scene_postgres
     scene_audit
+    scene_page
     scene_kill
     scene_cluster
     summary "$DIR/log" "'stead up' runs it here; docs/guides/vault.md goes on from there."

@@ -11,6 +11,7 @@
 #include "vault/server/listener.h"
 #include "vault/server/read_index.h"
 #include "vault/server/standby.h"
+#include "vault/server/ui.h"
 #include "vault/core/upload.h"
 #include "vault/sys/cors.h"
 #include "vault/sys/snapshot.h"
@@ -385,13 +386,19 @@ static void answer_elsewhere(struct front *f, struct http_exchange *x)
     struct slice body = SLICE_LIT("{\"errors\":[]}\n");
     bool robots = slice_eq_str(x->req->path, "/robots.txt");
     int status = robots ? 200 : 404;
+    const struct listener_conf *listener = listener_of(f, x->peer ? x->peer->listener : 0);
 
+    if (ui_serve(f->vault, listener, x))
+        return;
+    if (!f->vault->conf.ui &&
+        (slice_eq_str(x->req->path, "/ui") || slice_starts(x->req->path, SLICE_LIT("/ui/"))))
+        body =
+            SLICE_LIT("{\"errors\":[\"the web UI is off: the setting ui = true turns it on\"]}\n");
     if (robots) {
         h[0].value = SLICE_LIT("text/plain");
         body = SLICE_LIT("User-agent: *\nDisallow: /\n");
     }
-    size_t n = listener_headers(listener_of(f, x->peer ? x->peer->listener : 0), status, h, 1,
-                                ARRAY_LEN(h));
+    size_t n = listener_headers(listener, status, h, 1, ARRAY_LEN(h));
     x->ops->reply(x, status, h, n, body);
 }
 

@@ -297,7 +297,7 @@ static int read_settings(struct daemon *d, struct err *e)
     if (d->flags.dev) {
         cleanup_free char *text = xasprintf("storage \"inmem\" {}\ndisable_mlock = true\n"
                                             "listener \"tcp\" { address = \"%s\" tls_disable = "
-                                            "true }\nraw_storage_endpoint = true\n",
+                                            "true }\nraw_storage_endpoint = true\nui = true\n",
                                             d->flags.dev_listen_address);
         r = server_conf_parse(&d->conf, "-dev", slice_str(text), e);
     } else if (!d->flags.config) {

@@ -1,9 +1,10 @@
-/* ui_headers: headers for a web interface, kept as upstream keeps them; there is no interface here
- * that would send them. */
+#include "vault/sys/ui_headers.h"
+
 #include "vault/core/vault.h"
 #include "vault/sys/tables.h"
 
-#define STORED "sys/config/ui/headers" /* {name: [value, ...]} */
+#define STORED           "sys/config/ui/headers" /* {name: [value, ...]} */
+#define STORED_BYTES_MAX 8192                    /* Proxies refuse responses with more. */
 
 static int load(struct request *rq, struct json **ret)
 {
@@ -18,6 +19,33 @@ static int load(struct request *rq, struct json **ret)
 static int save(struct request *rq, const struct json *headers)
 {
     return view_put_json(&rq->root, slice_str(STORED), headers);
+}
+
+/* The name is in lower case. Some headers say what the body is, and only the server knows that. */
+static bool may_be_sent(struct slice name)
+{
+    static const char *const servers_own[] = {
+        "connection", "content-encoding", "content-length",    "content-type",
+        "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"};
+
+    for (size_t i = 0; i < ARRAY_LEN(servers_own); i++)
+        if (slice_eq_str(name, servers_own[i]))
+            return false;
+    return true;
+}
+
+size_t ui_headers_get(struct request *rq, struct http_header ret[UI_HEADERS_MAX])
+{
+    struct json *headers = NULL;
+    size_t n = 0;
+
+    if (load(rq, &headers) < 0)
+        return 0;
+    json_each (header, headers)
+        json_each (value, header)
+            if (n < UI_HEADERS_MAX && may_be_sent(header->key))
+                ret[n++] = (struct http_header){header->key, value->text};
+    return n;
 }
 
 static int list(struct request *rq)
@@ -61,10 +89,18 @@ static int write_one(struct request *rq)
         return req_fail(rq, 400, "values cannot be empty");
     if (slice_starts(name, SLICE_LIT("x-vault-")))
         return req_fail(rq, 400, "X-Vault headers cannot be set");
+    if (!may_be_sent(name))
+        return req_fail(rq, 400, "the header %.*s is set by the server alone", SLICE_ARG(name));
     int r = load(rq, &headers);
     if (r < 0)
         return r;
     json_set(headers, name, json_strs(rq->arena, values, n));
+    n = 0;
+    json_each (header, headers)
+        n += header->n;
+    if (n > UI_HEADERS_MAX || json_text(rq->arena, headers).n > STORED_BYTES_MAX)
+        return req_fail(rq, 400, "the web UI's headers may have %d values and %d bytes in all",
+                        UI_HEADERS_MAX, STORED_BYTES_MAX);
     return save(rq, headers);
 }
 

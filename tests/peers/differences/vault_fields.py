@@ -168,7 +168,7 @@ DIFFERENCES = {
               "mfa/method/*", "namespaces/*", "policies/egp/*", "policies/rgp/*", "quotas/lease-count/*", "replication/*", "reporting/*",
               "sealwrap/*", "storage/raft/snapshot-auto/*", "namespace of *", "drbg of *"),
         lacks("There are no plugins: the engines are built in.", "plugins/*", "well-known*"),
-        lacks("There is no web UI, and clients are not counted.", "internal/ui/*", "internal/counters/activity/export"),
+        lacks("The paths that only upstream's web UI uses are missing, and clients are not counted.", "internal/ui/*", "internal/counters/activity/export"),
         lacks("The router can be inspected only with introspection_endpoint. Vault describes the path even without it.", "internal/inspect/*"),
         lacks("Cancelling a rekey needs no nonce.", "nonce of rekey/init"),
         unsupported("* identity_token_key", "* delegated_auth_accessors", "* entropy_source", "* group_by", "* secondary_rate", "* drbg",
