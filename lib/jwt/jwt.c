@@ -138,20 +138,34 @@ int jwt_decode(struct arena *a, struct slice text, const struct jws_key *k, stru
 int jwt_encode(struct arena *a, const struct json *claims, const struct jws_key *k,
                struct slice *ret)
 {
+    return jwt_encode_kid(a, claims, k, SLICE_EMPTY, ret);
+}
+
+static struct slice header_text(struct arena *a, const struct jws_key *k, struct slice kid)
+{
+    struct json *header = json_obj(a);
+
+    json_set_cstr(header, "alg", json_cstr(a, k->alg->name));
+    if (kid.n)
+        json_set_cstr(header, "kid", json_str(a, kid));
+    json_set_cstr(header, "typ", json_cstr(a, "JWT"));
+    return json_text(a, header);
+}
+
+int jwt_encode_kid(struct arena *a, const struct json *claims, const struct jws_key *k,
+                   struct slice kid, struct slice *ret)
+{
     uint8_t signature[PKEY_SIGNATURE_MAX];
-    char header[sizeof "{\"alg\":\"RS256\",\"typ\":\"JWT\"}"];
-    int len = snprintf(header, sizeof header, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", k->alg->name);
-    struct slice payload = json_text(a, claims);
-    char *text = arena_alloc(a, base64_encoded_len(sizeof header) + base64_encoded_len(payload.n) +
+    struct slice header = header_text(a, k, kid), payload = json_text(a, claims);
+    char *text = arena_alloc(a, base64_encoded_len(header.n) + base64_encoded_len(payload.n) +
                                     base64_encoded_len(sizeof signature) + 2);
 
-    assert(len > 0 && (size_t)len < sizeof header);
-    if (!payload.n || !text || arena_failed(a))
+    if (!header.n || !payload.n || !text || arena_failed(a))
         return -ENOMEM;
-    size_t n = base64url_encode(header, (size_t)len, text);
+    size_t n = base64url_encode(header.p, header.n, text);
     text[n++] = '.';
     n += base64url_encode(payload.p, payload.n, text + n);
-    len = jws_sign(k, slice_of(text, n), signature);
+    int len = jws_sign(k, slice_of(text, n), signature);
     if (len < 0)
         return len;
     text[n++] = '.';

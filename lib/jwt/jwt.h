@@ -37,5 +37,8 @@ int jwt_decode(struct arena *a, struct slice text, const struct jws_key *k, stru
  * -ENOMEM if the arena is full or was when claims was built, or -EIO. */
 int jwt_encode(struct arena *a, const struct json *claims, const struct jws_key *k,
                struct slice *ret);
+/* The same with the key's id in the header (RFC 7515 section 4.1.4), unless kid is empty. */
+int jwt_encode_kid(struct arena *a, const struct json *claims, const struct jws_key *k,
+                   struct slice kid, struct slice *ret);
 
 #endif

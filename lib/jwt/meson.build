@@ -1,8 +1,8 @@
-lib_jwt = static_library('jwt', 'jws.c', 'jwt.c', 'keys.c', include_directories: inc,
+lib_jwt = static_library('jwt', 'jwk.c', 'jws.c', 'jwt.c', 'keys.c', include_directories: inc,
                          dependencies: [dep_crypto, dep_json])
 dep_jwt = declare_dependency(link_with: lib_jwt, dependencies: [dep_crypto, dep_json])
 
-foreach name : ['jws', 'jwt']
+foreach name : ['jwk', 'jws', 'jwt']
   unit_tests += [['jwt', name, files('test_' + name + '.c'), dep_jwt]]
 endforeach
 fuzz_targets += [['jwt', 'jwt', files('fuzz_jwt.c'), dep_jwt]]
