@@ -309,7 +309,12 @@ static int read_settings(struct daemon *d, struct err *e)
         r = take_flags(d, e);
     if (r == 0 && d->flags.dev && server_conf_is_etcd(&d->conf))
         return err_set(e, ERR_CONFIG, "-dev does not work with storage \"etcd\"");
-    return r == 0 ? server_conf_check(&d->conf, e) : r;
+    if (r == 0)
+        r = server_conf_check(&d->conf, e);
+    if (r == 0 && d->flags.dev && !d->conf.api_addr) /* The issuers of tokens begin with it. */
+        d->conf.api_addr =
+            (const char *)arena_fmt(&d->conf.arena, "http://%s", d->flags.dev_listen_address).p;
+    return r;
 }
 
 static int set_up_log(struct daemon *d, struct err *e)
