@@ -38,6 +38,8 @@ ANYONE = {
                ("json", "pem", "der", "crl", "crl/der", "crl/pem", "crl/delta", "crl/delta/der",
                 "crl/delta/pem"))},
     "ssh/": {"public_key", "verify"},
+    "identity/": {"oidc/.well-known/keys/?", "oidc/.well-known/openid-configuration/?",
+                  *(f"oidc/provider/:name/{x}" for x in (".well-known/keys", ".well-known/openid-configuration", "token", "userinfo"))},
     "auth/approle/": {"login"},
     "auth/userpass/": {"login/@username"},
     "auth/app-id/": {"login", "login/*app_id"},
@@ -224,6 +226,7 @@ def test_the_default_policy_lets_a_token_see_to_itself_and_nothing_else(mounted,
         "GET sys/internal/ui/resultant-acl", "POST sys/renew", "POST sys/leases/renew",
         "POST sys/leases/lookup", "GET cubbyhole/x1", "POST cubbyhole/x1", "DELETE cubbyhole/x1",
         "LIST cubbyhole/x1", "LIST cubbyhole/", "POST sys/wrapping/wrap", "POST sys/tools/hash", "POST sys/tools/hash/x1",
+        "GET identity/oidc/provider/x1/authorize", "POST identity/oidc/provider/x1/authorize",
         "POST sys/policies/explain"}, allowed
     assert root.write("auth/token/revoke-self", by=token).status == 204
 
@@ -333,7 +336,8 @@ def test_root_may_everything(mounted, root):
     calls = [c for c in CALLS if c[1] not in ENDS and
              not (c[1].startswith(("sys/auth", "sys/mounts", "sys/remount")) and c[0] == "DELETE")]
     bad = [f"{m} {p}: {a}" for m, p, a in ask(root, calls)
-           if a.status not in (200, 202, 204, 400, 404) and a.errors not in OWN_REFUSALS]
+           if a.status not in (200, 202, 204, 400, 404) and not p.endswith("/userinfo")  # It takes only access tokens.
+           and a.errors not in OWN_REFUSALS]
     assert bad == []
 
 

@@ -80,7 +80,7 @@ static const struct parameter ldap[] = {
 };
 
 static const struct parameter sys[] = {
-    {"identity_token_key", "there are no identity tokens", .within = "config"},
+    {"identity_token_key", "engines and auth methods get no identity tokens", .within = "config"},
     {"delegated_auth_accessors", "no engine delegates logins", .within = "config"},
     {"trim_request_trailing_slashes", "write to the path without the slash", .within = "config"},
     {"namespace", "there are no namespaces", {"root", "/"}},

@@ -1,5 +1,6 @@
 /* lookup: identity/lookup: an entity or a group by anything that names it. */
 #include "vault/identity/mfa_internal.h"
+#include "vault/identity/oidc/oidc.h"
 
 /* What was asked by; exactly one of id, name, alias_id, or both halves of an alias. */
 static int check_query(struct request *rq)
@@ -78,13 +79,20 @@ const struct route lookup_routes[] = {
  */
 
 static const struct route *const tables[] = {
-    alias_routes, group_routes,      group_alias_routes,     lookup_routes,
-    merge_routes, mfa_method_routes, mfa_enforcement_routes, NULL};
+    alias_routes,          group_routes,       group_alias_routes,     lookup_routes,
+    merge_routes,          mfa_method_routes,  mfa_enforcement_routes, oidc_key_routes,
+    oidc_role_routes,      oidc_issuer_routes, oidc_client_routes,     oidc_provider_routes,
+    oidc_authorize_routes, oidc_token_routes,  oidc_userinfo_routes,   NULL};
+
+static int tick(struct request *rq)
+{
+    return mfa_tick(rq) ?: oidc_codes_tick(rq) ?: oidc_keys_tick(rq);
+}
 
 const struct engine identity_engine = {
     .type = "identity",
     .description = "identity store",
     .routes = entity_routes,
     .more = tables,
-    .tick = mfa_tick,
+    .tick = tick,
 };

@@ -4,3 +4,4 @@ vault_sources += files('alias.c', 'common.c', 'effective.c', 'entity.c', 'group.
 foreach name : ['identity', 'lockout']
   vault_tests += [[name, files('test_' + name + '.c')]]
 endforeach
+subdir('oidc')

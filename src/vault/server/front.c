@@ -331,13 +331,22 @@ static void on_abort(struct http_exchange *x)
 
 #define HEADERS_OWN 4 /* beside those a response may add */
 
+static bool sets_cache_control(const struct response *a)
+{
+    for (size_t i = 0; i < a->nheaders; i++)
+        if (http_token_is(a->headers[i].name, "cache-control"))
+            return true;
+    return false;
+}
+
 static void reply(struct call *c)
 {
     const struct response *a = &c->rq.resp;
     struct http_header h[HEADERS_OWN + ARRAY_LEN(a->headers) + CONF_HEADERS_MAX];
     size_t n = 0;
 
-    h[n++] = (struct http_header){SLICE_LIT("Cache-Control"), SLICE_LIT("no-store")};
+    if (!sets_cache_control(a))
+        h[n++] = (struct http_header){SLICE_LIT("Cache-Control"), SLICE_LIT("no-store")};
     if (c->body.n || c->rq.stream)
         h[n++] = (struct http_header){SLICE_LIT("Content-Type"),
                                       slice_str(a->raw_type ? a->raw_type : "application/json")};

@@ -26,7 +26,7 @@ struct world {
     enum pool_lane lane; /* where the last one has ended */
 };
 
-static int set_up(void **state)
+static int set_up_with_clock(void **state, const struct clock *clock)
 {
     static const struct vault_conf conf = {
         .default_ttl_s = SYSTEM_TTL_S, .max_ttl_s = SYSTEM_TTL_S, .storage_type = "inmem"};
@@ -34,12 +34,17 @@ static int set_up(void **state)
     struct world *w = xcalloc(1, sizeof *w);
 
     assert_int_equal(store_open(&store, &w->store, NULL), 0);
-    assert_int_equal(vault_new(&conf, w->store, &clock_system, &w->v, NULL), 0);
+    assert_int_equal(vault_new(&conf, w->store, clock, &w->v, NULL), 0);
     assert_int_equal(dev_start(w->v, &(struct dev_conf){.kv_v1 = true}, &w->key, &w->root, NULL),
                      0);
     arena_init(&w->arena, 64u << 20);
     *state = w;
     return 0;
+}
+
+UNUSED static int set_up(void **state)
+{
+    return set_up_with_clock(state, &clock_system);
 }
 
 UNUSED static int tear_down(void **state)
