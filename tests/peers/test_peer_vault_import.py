@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 PATIENCE_S = 120
 READS = ["kv1/before", "kv1/_x", "kv1/a/déjà vu", "kv1/large", "kv1/last", "moved/config", "moved/metadata/a/b", "moved/data/a/b",
          "moved/metadata/empty", "upgraded/data/old", "upgraded/metadata/old", "sys/mounts/kv1/tune", "sys/mounts/moved/tune",
-         "sys/auth/userpass/tune", "sys/auth/token/tune", "sys/audit"]
+         "sys/auth/userpass/tune", "sys/auth/token/tune", "sys/audit", "identity/oidc/config"]
 
 
 class Original(OriginalVault):
@@ -58,6 +58,7 @@ def fill(old):
     write("sys/auth/userpass", type="userpass", local=True, config={"token_type": "batch"})
     write("sys/auth/userpass/tune", user_lockout_config={"lockout_threshold": "7", "lockout_duration": "3m",
                                                          "lockout_counter_reset_duration": "4m"})
+    write("identity/oidc/config", issuer="https://vault.example")  # Backends differ in the path that they store it at.
     write("kv1/before", n=12345678901234567890123, text="<é>\n", nested={"a": [1.50, None]})
     write("sys/rotate")
     old.mount("kv2", "kv", options={"version": "2"})

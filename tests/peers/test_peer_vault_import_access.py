@@ -344,9 +344,8 @@ def test_what_cannot_be_imported_gives_nobody_more(servers):
     # Nobody logs in at the original, so it never calls this host.
     method = source.write("identity/mfa/method/duo", secret_key="s", integration_key="i", api_hostname="127.0.0.1:1")["data"]["method_id"]
     source.write("identity/mfa/login-enforcement/all", mfa_method_ids=[method], auth_method_accessors=[accessor])
-    source.write("identity/oidc/role/app", key="default")
     report = import_into(ours, original, "-accept-omissions")
-    for words in "policy guarded is replaced", f"MFA method {method} of type duo", "enforcement all has no method", "identity tokens (1)":
+    for words in "policy guarded is replaced", f"MFA method {method} of type duo", "enforcement all has no method":
         assert words in report
     assert [ours.client.read(f"secret/{name}", by=token).status for name in "ab"] == [403, 200]
     assert not ours.client.write("auth/userpass/login/ann", password="x", by="").auth["client_token"]

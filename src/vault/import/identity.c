@@ -464,18 +464,8 @@ static int import_buckets(const struct import_mount *m, const struct import_moun
 
 int import_identity(const struct import_mount *m)
 {
-    /* Vault makes the OIDC records by itself. They have no use without a role or a client. */
-    static const char *const unused[] = {"oidc_tokens/", "oidc_provider/", "casesensitivity"};
     const struct import_mount *sys = import_mount_at(m->import, SLICE_LIT("sys/"));
     int r = sys ? import_mfa(sys) : import_damaged(m, SLICE_EMPTY, "there is no mount sys/");
 
-    if (r == 0)
-        r = import_buckets(m, sys);
-    if (r == 0)
-        r = import_omit_all(m, "oidc_tokens/roles/", "roles for identity tokens");
-    if (r == 0)
-        r = import_omit_all(m, "oidc_provider/client/", "clients of the OIDC provider");
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(unused); i++)
-        r = import_ignore(m, unused[i]);
-    return r;
+    return r ?: import_buckets(m, sys) ?: import_oidc(m) ?: import_ignore(m, "casesensitivity");
 }

@@ -16,5 +16,7 @@ int import_mfa(const struct import_mount *sys);
 /* Imports the TOTP keys of an entity. */
 int import_mfa_secrets(struct request *rq, const struct import_mount *sys,
                        const Vaultidentity__Entity *entity);
+/* Imports what lies below identity/oidc/. */
+int import_oidc(const struct import_mount *m);
 
 #endif

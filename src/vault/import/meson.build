@@ -15,6 +15,7 @@ vault_sources += files(
   'mfa.c',
   'mount_table.c',
   'objects.c',
+  'oidc.c',
   'omissions.c',
   'pki.c',
   'pki_members.c',

@@ -57,6 +57,20 @@ static void mark_read(struct import *im, size_t i)
     im->was_read[i / 8] |= (uint8_t)(1u << i % 8);
 }
 
+/* Vault encrypts one record under a path that ends with a slash, which the file and etcd backends
+ * then drop. */
+static int decrypt_record(struct import *im, struct arena *a, struct slice path,
+                          struct slice sealed, struct slice *ret)
+{
+    const struct slice end = SLICE_LIT("/oidc_tokens/config");
+    const int r = source_keys_decrypt(im->job.keys, a, path, sealed, ret);
+
+    if (r != ERR_DATA_DAMAGED || path.n < end.n || !slice_eq(slice_skip(path, path.n - end.n), end))
+        return r;
+    const struct slice whole = arena_fmt(a, "%.*s/", SLICE_ARG(path));
+    return whole.p ? source_keys_decrypt(im->job.keys, a, whole, sealed, ret) : -ENOMEM;
+}
+
 /* -ENOENT for the leftover of a crash. */
 static int read_record(struct import *im, size_t i, struct arena *a, struct slice *ret_path,
                        struct slice *ret)
@@ -65,7 +79,7 @@ static int read_record(struct import *im, size_t i, struct arena *a, struct slic
     int r = source_record(im->job.source, i, a, ret_path, &sealed);
 
     if (r == 0)
-        r = source_keys_decrypt(im->job.keys, a, *ret_path, sealed, ret);
+        r = decrypt_record(im, a, *ret_path, sealed, ret);
     mark_read(im, i);
     if (r != ERR_DATA_DAMAGED)
         return r;

@@ -145,7 +145,7 @@ DIFFERENCES = {
         strict("* creation_statements: *", "* rotation_schedule: also 12"),
     ],
     "vault fields of identity": [
-        lacks("Identity tokens and the OIDC provider are missing.", "oidc/*"),
+        lacks("Engines and auth methods get no identity tokens, so there is no issuer for them.", "oidc/{child}/*"),
         lacks("MFA has only TOTP. Duo, Okta and PingID are missing.", "mfa/method/duo*", "mfa/method/okta*", "mfa/method/pingid*"),
         lacks("SCIM and self-enrollment in MFA are missing, so their parameters are refused.",
               "external_id of *", "issuer of *", "enable_self_enrollment of *"),
@@ -157,6 +157,7 @@ DIFFERENCES = {
           "renames and changes the other entity.", ["entity/name/{name} id: *"], [STRICT, "write.data: extra"]),
         D("A second MFA method of the same name is refused. Vault changes the first one.", ["* method_name: twice"], [STRICT]),
         empty_or_null("*metadata: *null", "entity-alias", "entity-alias/id/{id} name: *", "* member_*_ids: *"),
+        null_is_default("oidc/client/{name} client_type", "oidc/client/{name} key"),
         null_is_default("* algorithm", "* digits", "* key_size", "* qr_size", "* skew"),
         kept("entity-alias custom_metadata: then absent"),
         lenient("*metadata: empty", "group id: *", "group name: *", "group-alias id: *"),

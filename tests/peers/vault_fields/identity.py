@@ -1,10 +1,13 @@
-"""Entities, groups, their aliases, and the methods of MFA."""
+"""Entities, groups, their aliases, the methods of MFA, and what lies below oidc/."""
 from vault_fields.table import Engine, Resource
 
 
 def prepare(client):
     if "users/" not in client.read("sys/auth").data:
         client.must(client.write("sys/auth/users", type="userpass"))
+    client.must(client.write("identity/oidc/key/quick", algorithm="EdDSA"))
+    for scope in "first", "second":
+        client.must(client.write(f"identity/oidc/scope/{scope}", template="{}"))
     return {"accessor": client.read("sys/auth").data["users/"]["accessor"],
             "method": client.write("identity/mfa/method/totp", issuer="stead").data["method_id"]}
 
@@ -14,6 +17,10 @@ def others(client, name):
     return {"entity": client.write("identity/entity", name=f"{name}-entity").data["id"],
             "group": client.write("identity/group", name=f"{name}-group").data["id"],
             "external": client.write("identity/group", name=f"{name}-external", type="external").data["id"]}
+
+
+def no_issuer(client, _):
+    client.must(client.write("identity/oidc/config", issuer=""))
 
 
 def with_alias(kind, owner):
@@ -31,6 +38,9 @@ ALIAS = {"name": "$name", "mount_accessor": "$accessor", "canonical_id": "$entit
 GROUP_ALIAS = {**ALIAS, "canonical_id": "$external"}
 EXTERNAL = {"external_id": "$name-id"}
 TOTP = {"algorithm": "SHA256", "digits": 8, "skew": 1, "key_size": 32, "qr_size": 100, "method_name": "$name-method"}
+TEMPLATE = {"template": '{"name": {{identity.entity.name}} }'}
+ISSUER = {"issuer": "https://vault.example:8200"}
+ISSUERS = ["http://[::1]", "https://a/", "https://a?b", "https://a#b", "https://u@a", "ftp://a", "https://"]
 
 ENGINES = [
     Engine("identity", "identity", None, setup=prepare, resources=[
@@ -48,5 +58,13 @@ ENGINES = [
         Resource("mfa/method/totp", {"issuer": "$name"}, samples=TOTP, read="mfa/method/totp/$data_method_id"),
         Resource("mfa/login-enforcement/{name}", {"mfa_method_ids": ["$method"], "auth_method_types": ["userpass"]}, setup=others,
                  samples={"auth_method_accessors": ["$accessor"], "identity_entity_ids": ["$entity"], "identity_group_ids": ["$group"]}),
-    ], actions=("lookup/*", "entity/merge", "entity/batch-delete", "mfa/method/totp/*", "alias*", "persona*")),
+        Resource("oidc/config", samples=ISSUER, also={"issuer": ISSUERS}, same_mount=True, setup=no_issuer),
+        Resource("oidc/key/{name}", {"algorithm": "EdDSA"}, samples={"rotation_period": 172800}),
+        Resource("oidc/role/{name}", {"key": "quick"}, samples=TEMPLATE, varies=("client_id",)),
+        Resource("oidc/scope/{name}", samples=TEMPLATE),
+        Resource("oidc/assignment/{name}"),
+        Resource("oidc/client/{name}", {"key": "quick"}, samples={"assignments": ["allow_all"], "client_type": "public"},
+                 varies=("client_id", "client_secret")),
+        Resource("oidc/provider/{name}", samples={**ISSUER, "scopes_supported": ["first", "second"]}),
+    ], actions=("oidc/introspect", "oidc/*/rotate", "oidc/provider/*/*", "lookup/*", "entity/merge", "entity/batch-delete", "mfa/method/totp/*", "alias*", "persona*")),
 ]
