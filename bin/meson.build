@@ -19,8 +19,8 @@ executable('confd', '../src/confd/main.c', dependencies: dep_confd, include_dire
   install: true, install_dir: libexec)
 executable('consul-template', '../src/consul-template/main.c', dependencies: dep_consul_template, include_directories: inc,
   install: true, install_dir: libexec)
-executable('vault-agent', '../src/consul-template/agent_main.c', dependencies: dep_consul_template, include_directories: inc,
-  install: true, install_dir: libexec)
+executable('vault-agent', '../src/consul-template/agent_main.c', '../lib/base/zero_free.c', dependencies: dep_consul_template,
+  include_directories: inc, install: true, install_dir: libexec)
 executable('vulcand', '../src/vulcand/main.c', '../src/vulcand/conf.c',
   dependencies: [dep_vulcand_api, dep_vulcand_hosts, dep_vulcand_proxy, dep_vulcand_report, dep_vulcand_store],
   include_directories: inc, install: true, install_dir: libexec)
@@ -41,7 +41,7 @@ foreach name, script : stead_demo + stead_release
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,
     install_mode: 'rwxr-xr-x')
 endforeach
-executable('vault', vault_cli_sources, '../src/vault/server/zero_free.c', dependencies: dep_vault_cli, include_directories: inc,
+executable('vault', vault_cli_sources, '../lib/base/zero_free.c', dependencies: dep_vault_cli, include_directories: inc,
   install: true, install_dir: libexec)
 # rkt is static, so that it starts at once; rkt-full has what links libraries.
 static_link = get_option('b_sanitize') == 'none' ? ['-static'] : []

@@ -8,7 +8,7 @@ dep_base = declare_dependency(link_with: lib_base, include_directories: inc)
 
 foreach name : ['arena', 'backoff', 'base64', 'buf', 'client_env', 'clock', 'crc32c', 'duration', 'env_file', 'err', 'file', 'goquote', 'help', 'hex', 'json_write', 'list', 'log', 'log_file', 'log_format',
                 'map', 'map_fault', 'mempool', 'metrics', 'notify', 'opt', 'percent', 'process', 'rfc3339', 'rng', 'shell', 'slice',
-                'utf8']
+                'utf8', 'zero_free']
   unit_tests += [['base', name, files('test_' + name + '.c'), dep_base]]
 endforeach
 foreach name : ['base64', 'client_env', 'duration', 'json_write', 'lmdb_pages', 'rfc3339']

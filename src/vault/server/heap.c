@@ -7,12 +7,11 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "base/util.h"
+#include "base/heap_block.h"
 
 #define ARENAS       4            /* more cost memory and win nothing on few processors */
 #define MAPPED_BYTES (128 * 1024) /* from here on a block is mapped by itself: glibc's default */
 #define WORTH_BYTES  (1 << 20)    /* less is not worth the threads and system calls */
-#define IS_MMAPPED   2            /* a bit of a block's size: glibc's malloc.c */
 #define PIECE_MAX    (32u << 20)  /* half of an arena's largest heap */
 
 extern void __libc_free(void *p); /* ours would zero the pages, and so bring them back */
@@ -24,12 +23,6 @@ void heap_setup(void)
     mallopt(M_ARENA_MAX, ARENAS);
     /* Never: locked pages that glibc takes for given back would be out of our reach. */
     mallopt(M_TRIM_THRESHOLD, -1);
-}
-
-/* glibc says so in the word before the block. Where a block ends does not tell since 2.43. */
-bool heap_is_mapped(void *p)
-{
-    return *(const size_t *)((uintptr_t)p - sizeof(size_t)) & IS_MMAPPED;
 }
 
 struct piece {

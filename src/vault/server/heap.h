@@ -8,14 +8,10 @@
 #ifndef VAULT_SERVER_HEAP_H
 #define VAULT_SERVER_HEAP_H
 
-#include <stdbool.h>
-
 /* Before the first thread starts. */
 void heap_setup(void);
 /* Does nothing unless a megabyte has come free since it last did something. From one thread at a
  * time; it may take milliseconds. */
 void heap_give_back(void);
-/* Whether a block of malloc's has a mapping of its own. */
-bool heap_is_mapped(void *p);
 
 #endif

@@ -1,16 +1,15 @@
 /*
- * zero_free: in the vault program no freed memory keeps its content. Whatever a library allocates
+ * zero_free: in vault and vault-agent no freed memory keeps its content. Whatever a library allocates
  * for a while (TLS records, JSON, keys being computed) is zeroed when it is freed, so that a look
  * into the process, once sealed, finds nothing.
  *
- * Part of the program only, not of the library, and not of sanitizer builds, which have an
+ * Part of those programs only, not of the library, and not of sanitizer builds, which have an
  * allocator of their own.
  */
 #include <malloc.h>
 #include <string.h>
 
-#include "base/util.h"
-#include "vault/server/heap.h"
+#include "base/heap_block.h"
 
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "vault/server/zero_free.c"
+#include "base/zero_free.c"
 
 #define ODD_BYTES 1001 /* less than the block that malloc gives for it */
 
