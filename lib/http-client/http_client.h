@@ -25,6 +25,10 @@ struct http_client_conf {
     struct tls_context *tls; /* a client's, of http1_only; borrowed; NULL: https:// is refused */
     size_t idle_max;         /* connections kept without a call; 0: HTTP_CLIENT_IDLE */
     uint32_t idle_ms;        /* how long; 0: 30 s, as servers close theirs after a minute or more */
+    /* Both are borrowed, and may be NULL. */
+    const char *server_name; /* Certificates must be for this name instead of the URL's host. */
+    const char *unix_socket; /* Every request goes to this socket, whatever its URL's host. */
+    bool wipe;               /* The buffers that are kept hold nothing of earlier calls. */
 };
 #define HTTP_CLIENT_IDLE 16
 

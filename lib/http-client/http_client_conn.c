@@ -118,11 +118,18 @@ static void read_file(struct http_conn *c)
     }
 }
 
+static void drop_sent(const struct http_conn *c, struct buf *sent)
+{
+    if (c->client->conf.wipe)
+        buf_wipe(sent);
+    buf_shrink(sent, OUTPUT_KEEP);
+}
+
 static void on_written(uv_write_t *req, int status)
 {
     struct http_conn *c = req->handle->data;
 
-    buf_shrink(&c->writing, OUTPUT_KEEP);
+    drop_sent(c, &c->writing);
     if (c->state == CLIENT_CLOSED)
         return;
     c->since_ns = client_time_ns(c->client);
@@ -175,7 +182,7 @@ static void push(struct http_conn *c)
             write_rest(c, out, n < 0 ? 0 : (size_t)n);
             return;
         }
-        buf_shrink(out, OUTPUT_KEEP);
+        drop_sent(c, out);
     }
     if (!c->tls || tls_conn_ready(c->tls))
         read_file(c);
@@ -288,6 +295,8 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         got_encrypted(c, slice_of(b->base, (size_t)n));
     else
         got_plain(c, slice_of(b->base, (size_t)n));
+    if (n > 0 && c->client->conf.wipe)
+        explicit_bzero(b->base, (size_t)n);
 }
 
 void http_conn_begin(struct http_conn *c)
@@ -296,7 +305,7 @@ void http_conn_begin(struct http_conn *c)
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, KEEPALIVE_S);
     if (c->is_tls)
-        c->tls = tls_conn_new(c->client->conf.tls, c->host);
+        c->tls = tls_conn_new(c->client->conf.tls, c->client->conf.server_name ?: c->host);
     int r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
     if (r < 0)
         http_conn_fail_uv(c, "read", r);

@@ -25,7 +25,9 @@ static void on_retry(uv_handle_t *h)
 static void connect_failed(struct http_conn *c, int r)
 {
     if (!c->addr || !c->addr->ai_next) {
-        cleanup_free char *what = xasprintf("connect to %s:%u", c->host, c->port);
+        const char *path = c->client->conf.unix_socket;
+        cleanup_free char *what = path ? xasprintf("connect to %s", path)
+                                       : xasprintf("connect to %s:%u", c->host, c->port);
         http_conn_fail_uv(c, what, r);
         return;
     }
@@ -145,7 +147,9 @@ void http_conn_open(struct http_call *call)
 {
     struct http_conn *c = conn_new(call);
 
-    if (c->is_unix)
+    if (c->client->conf.unix_socket)
+        connect_to_path(c, slice_str(c->client->conf.unix_socket));
+    else if (c->is_unix)
         connect_to_path(c, call->to.authority);
     else if (uv_ip4_addr(c->host, c->port, (struct sockaddr_in *)&c->numeric) == 0 ||
              uv_ip6_addr(c->host, c->port, (struct sockaddr_in6 *)&c->numeric) == 0)

@@ -129,6 +129,7 @@ struct method {
         size_t at;
         bool optional;
     } sends[3];
+    bool by_user; /* The name of the user ends the path. */
 };
 #define OPTION(name, member) name, offsetof(struct vault_conf, member)
 static const struct method methods[] = {
@@ -140,7 +141,8 @@ static const struct method methods[] = {
      "app-id",
      {{"app_id", OPTION("app-id", app_id)}, {"user_id", OPTION("user-id", user_id)}}},
     {"github", "github", {{"token", OPTION("auth-token", token)}}},
-    {"userpass", "userpass", {{"password", OPTION("password", password)}}},
+    {"userpass", "userpass", {{"password", OPTION("password", password)}}, .by_user = true},
+    {"ldap", "ldap", {{"password", OPTION("password", password)}}, .by_user = true},
     {"kubernetes",
      "kubernetes",
      {{"role", OPTION("role-id", role_id)}, {"jwt", OPTION("jwt", jwt), true}}},
@@ -181,7 +183,7 @@ static int make_body(const struct vault_conf *c, const struct method *m, struct 
     }
     if (strcmp(m->type, "kubernetes") == 0 && !is_set(c->jwt))
         return add_jwt(a, body, e);
-    if (strcmp(m->type, "userpass") == 0 && !is_set(c->username))
+    if (m->by_user && !is_set(c->username))
         return err_set(e, ERR_CONFIG, "username is missing from configuration");
     return 0;
 }
@@ -206,10 +208,9 @@ static int log_in_by(struct vault *v, const struct vault_conf *c, struct arena *
 
     if (r < 0)
         return r;
-    bool user = strcmp(m->type, "userpass") == 0;
     cleanup_free char *typed =
-        xasprintf("auth/%s/login%s%s", is_set(c->mount) ? c->mount : m->mount, user ? "/" : "",
-                  user ? c->username : "");
+        xasprintf("auth/%s/login%s%s", is_set(c->mount) ? c->mount : m->mount,
+                  m->by_user ? "/" : "", m->by_user ? c->username : "");
     const char *path = vault_path_clean(a, slice_str(typed));
     r = vault_ask_with(v, a, VAULT_TOKEN_HEADER, path, body, &answer, e); /* with none */
     if (r < 0)
@@ -228,7 +229,7 @@ int vault_check_method(const char *type, struct err *e)
         return 0;
     return err_set(e, ERR_CONFIG,
                    "auth type '%s': expected token, app-role, userpass, github, kubernetes, jwt, "
-                   "cert or app-id",
+                   "cert, ldap or app-id",
                    type);
 }
 

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "consul-template/conf_item.h"
 #include "consul-template/conf_value.h"
+#include "consul-template/proxy/conf_read.h"
 
 #define METHOD "auto_auth.method."
 #define SINK   "auto_auth.sink."
@@ -49,7 +50,8 @@ static const struct json *unlabel(const struct json *v, struct slice *ret_type)
 
 static int read_method(struct reader *r, const struct json *v)
 {
-    static const char *const types[] = {"approle", "cert", "jwt", "kubernetes", "token_file"};
+    static const char *const types[] = {"approle",    "cert", "jwt",
+                                        "kubernetes", "ldap", "token_file"};
     struct slice type;
     const struct json *block = unlabel(v, &type);
 
@@ -59,11 +61,13 @@ static int read_method(struct reader *r, const struct json *v)
         if (slice_eq_str(type, types[i])) {
             opt_set_value(r->set, "vault-auth-method", types[i], OPT_FROM_FILE, r->e);
             r->c->remove_jwt = slice_eq_str(type, "jwt");
+            r->c->remove_password = slice_eq_str(type, "ldap");
             return read_block(r, METHOD, block);
         }
     return err_say(
         r->e, ERR_CONFIG,
-        "line %u: method: expected the type approle, cert, jwt, kubernetes or token_file", v->line);
+        "line %u: method: expected the type approle, cert, jwt, kubernetes, ldap or token_file",
+        v->line);
 }
 
 static int read_mount(struct reader *r, const struct json *v)
@@ -124,7 +128,7 @@ static int read_sink_group(struct reader *r, const struct json *v)
 
 static int read_reauth(struct reader *r, const struct json *v)
 {
-    return conf_store(r->c, CONF_TRUTH, &r->c->follow_jwt, v, r->e);
+    return conf_store(r->c, CONF_TRUTH, &r->c->reauth, v, r->e);
 }
 
 static int read_sink_wrap(struct reader *r, const struct json *v)
@@ -184,13 +188,41 @@ static int read_restart(struct reader *r, const struct json *v)
                : conf_wrong(v, "always or never", r->e);
 }
 
+/* The proxy needs these two apart from those of the method cert, which set the same options. */
+static int read_client_cert(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_TEXT, &r->c->proxy.client_cert, v, r->e)
+               ?: conf_set(r->c, r->set, "vault-ssl-cert", v, r->e);
+}
+
+static int read_client_key(struct reader *r, const struct json *v)
+{
+    return conf_store(r->c, CONF_TEXT, &r->c->proxy.client_key, v, r->e)
+               ?: conf_set(r->c, r->set, "vault-ssl-key", v, r->e);
+}
+
+static int read_listener(struct reader *r, const struct json *v)
+{
+    return proxy_conf_read_listener(r->c, v, r->e);
+}
+
+static int read_api_proxy(struct reader *r, const struct json *v)
+{
+    return proxy_conf_read_api_proxy(r->c, v, r->e);
+}
+
+static int read_cache(struct reader *r, const struct json *v)
+{
+    return proxy_conf_read_cache(r->c, v, r->e);
+}
+
 /*
  * All settings. One that has nothing but its name was read with its block.
  */
 
-#define NO_PROXY       "this agent passes no requests on"
 #define NO_ENCRYPTION  "tokens are not encrypted here"
 #define ONE_CONNECTION "there is one connection to Vault"
+#define KEEPS_IDLE     "idle connections to Vault are kept for a while"
 static const struct setting {
     const char *name;
     const char *option; /* the flag of consul-template that it is */
@@ -210,8 +242,8 @@ static const struct setting {
     {"vault.namespace", "vault-namespace"},
     {"vault.ca_cert", "vault-ssl-ca-cert"},
     {"vault.ca_path", "vault-ssl-ca-path"},
-    {"vault.client_cert", "vault-ssl-cert"},
-    {"vault.client_key", "vault-ssl-key"},
+    {"vault.client_cert", .read = read_client_cert},
+    {"vault.client_key", .read = read_client_key},
     {"vault.tls_server_name", "vault-ssl-server-name"},
     {"vault.tls_skip_verify", .read = read_skip_verify},
     {"vault.retry.num_retries", .read = read_retries},
@@ -233,6 +265,11 @@ static const struct setting {
     {METHOD "config.remove_jwt_after_reading", "vault-remove-jwt-file"},
     {METHOD "config.remove_jwt_follows_symlinks", .idle = "the link itself is removed"},
     {METHOD "config.jwt_read_period", .idle = "the file is read at each login"},
+    {METHOD "config.username", "vault-username"},
+    {METHOD "config.password_file_path", "vault-password-file"},
+    {METHOD "config.remove_password_after_reading", "vault-remove-password-file"},
+    {METHOD "config.remove_password_follows_symlinks", .idle = "the link itself is removed"},
+    {METHOD "config.password_read_period", .idle = "the file is read at each login"},
     {METHOD "config.name", "vault-role-id"},
     {METHOD "config.ca_cert", "vault-ssl-ca-cert"},
     {METHOD "config.client_cert", "vault-ssl-cert"},
@@ -259,12 +296,12 @@ static const struct setting {
     {"exec.command", "exec"},
     {"exec.restart_on_secret_changes", .read = read_restart},
     {"exec.restart_stop_signal", "exec-kill-signal"},
-    {"listener", .refused = NO_PROXY "; let programs ask Vault with the token of a sink"},
-    {"api_proxy", .idle = NO_PROXY},
-    {"cache", .idle = NO_PROXY},
-    {"telemetry", .idle = "this agent keeps no metrics"},
-    {"disable_idle_connections", .idle = ONE_CONNECTION},
-    {"disable_keep_alives", .idle = ONE_CONNECTION},
+    {"listener", .read = read_listener},
+    {"api_proxy", .read = read_api_proxy},
+    {"cache", .read = read_cache},
+    {"telemetry", .idle = "every listener serves the metrics, and none are sent anywhere"},
+    {"disable_idle_connections", .idle = KEEPS_IDLE},
+    {"disable_keep_alives", .idle = KEEPS_IDLE},
 };
 
 static int apply(struct reader *r, const struct setting *s, const struct json *v)
@@ -285,6 +322,16 @@ static int apply(struct reader *r, const struct setting *s, const struct json *v
     return failure;
 }
 
+static bool is_for_templates(const char *name)
+{
+    static const char *const names[] = {"template", "template_config", "env_template", "exec"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return false;
+}
+
 static int read_member(struct reader *r, const char *prefix, const struct json *v)
 {
     cleanup_free char *name = conf_name(prefix, v);
@@ -292,6 +339,11 @@ static int read_member(struct reader *r, const char *prefix, const struct json *
     const bool plain =
         !strchr(name + strlen(prefix), '.'); /* or it would pass for one in a block */
 
+    if (r->c->proxy.is_proxy && is_for_templates(name)) {
+        log_printf(LOG_WARN, "line %u: %s has no effect: only vault agent has templates", v->line,
+                   name);
+        return 0;
+    }
     for (size_t i = 0; plain && i < ARRAY_LEN(settings); i++) {
         if (strcmp(settings[i].name, name) == 0)
             return v->kind == JSON_NULL ? 0 : apply(r, &settings[i], v);
@@ -328,29 +380,50 @@ int agent_conf_take(struct conf *c, struct opt_set *set, struct slice text, stru
     return r < 0 ? r : read_block(&(struct reader){.c = c, .set = set, .e = e}, "", root);
 }
 
-int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
+static int check_auto_auth(const struct conf *c, struct err *e)
 {
     const struct {
         const char *method, *name, *value;
     } needs[] = {{"approle", "role_id_file_path", c->role_id_file},
                  {"jwt", "path", c->jwt_file},
                  {"kubernetes", "role", c->role_id},
+                 {"ldap", "username", c->username},
+                 {"ldap", "password_file_path", c->password_file},
                  {"token_file", "token_file_path", c->token_file}};
+    const bool lends = c->proxy.nlisteners && c->proxy.token_use != PROXY_TOKEN_NEVER;
 
     if (!*c->auth_method)
-        return err_say(e, ERR_CONFIG, "auto_auth with a method is missing");
+        return c->proxy.nlisteners && !lends && !c->sinks && !c->nitems && !*c->exec
+                   ? 0
+                   : err_say(e, ERR_CONFIG, "auto_auth with a method is missing");
     for (size_t i = 0; i < ARRAY_LEN(needs); i++)
         if (strcmp(c->auth_method, needs[i].method) == 0 && !*needs[i].value)
             return err_say(e, ERR_CONFIG, "method %s: config.%s is missing", needs[i].method,
                            needs[i].name);
-    if (!c->sinks && !c->nitems)
-        return err_say(e, ERR_CONFIG, "auto_auth needs a sink or a template");
+    if (!c->sinks && !c->nitems && !lends)
+        return err_say(
+            e, ERR_CONFIG,
+            "auto_auth needs a sink%s, or a listener with use_auto_auth_token in api_proxy",
+            c->proxy.is_proxy ? "" : " or a template");
+    return 0;
+}
+
+int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
+{
+    int r = check_auto_auth(c, e);
+
+    if (r < 0)
+        return r;
     for (size_t i = 0; i < c->nitems; i++)
         if (c->items[i].is_variable && !*c->exec)
             return err_say(e, ERR_CONFIG, "env_template needs exec with a command");
-    c->follow_jwt &= strcmp(c->auth_method, "jwt") == 0;
+    c->auto_auth = *c->auth_method;
+    if (c->once && !c->auto_auth)
+        log_printf(LOG_WARN, "exit_after_auth has no effect without auto_auth");
+    c->once &= c->auto_auth;
+    c->reauth &= strcmp(c->auth_method, "jwt") == 0 || strcmp(c->auth_method, "ldap") == 0;
     if (strcmp(c->auth_method, "token_file") == 0)
         *c->auth_method = 0; /* no login: the token is given */
     c->template_fatal = c->lookup_fatal;
-    return conf_finish(c, set, e);
+    return conf_finish(c, set, e) ?: proxy_conf_finish(c, set, e);
 }

@@ -1,13 +1,13 @@
 /*
- * agent_conf: the configuration of `vault agent`, read into that of consul-template, whose work it
- * is.
+ * agent_conf: the configuration of `vault agent` and `vault proxy`, read into that of
+ * consul-template, whose work it is.
  */
 #ifndef CONSUL_TEMPLATE_AGENT_CONF_H
 #define CONSUL_TEMPLATE_AGENT_CONF_H
 
 #include "consul-template/conf.h"
 
-/* conf_init, with an agent's defaults. */
+/* conf_init, with an agent's defaults. For `vault proxy`, set c->proxy.is_proxy afterwards. */
 void agent_conf_init(struct conf *c, struct opt_set *set);
 /* One file's text. 0, or negative with the line. */
 int agent_conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e);

@@ -1,18 +1,21 @@
 /*
- * vault-agent: what `vault agent` becomes. It logs in, keeps the token in files, and makes files or
- * a program's environment of secrets. A program of its own, so that the secrets server carries
+ * vault-agent: what `vault agent` becomes, and `vault proxy`, which calls it by the name
+ * vault-proxy. It logs in, keeps the token in files, passes requests on to Vault, and makes files
+ * or a program's environment of secrets. A program of its own, so that the secrets server carries
  * neither templates nor a client of etcd.
  */
+#include <sys/prctl.h>
+
 #include "base/log.h"
 #include "consul-template/agent_conf.h"
-#include "consul-template/runner.h"
+#include "consul-template/proxy/proxy.h"
 
 /* Each flag is one of consul-template's. */
 static const struct {
     const char *name, *option, *help;
 } flags[] = {
     {"config", "config"},
-    {"exit-after-auth", "once", "write sinks and templates once, and end"},
+    {"exit-after-auth", "once", "write all files once, and end"},
     {"address", "vault-addr"},
     {"namespace", "vault-namespace"},
     {"ca-cert", "vault-ssl-ca-cert"},
@@ -49,8 +52,10 @@ static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv
     if (r < 0)
         return r;
     if (c->help) {
-        printf("Usage: vault agent -config=PATH [options]\n\n  Logs in to Vault, keeps the token "
-               "in files, and makes files of secrets.\n\n");
+        printf("Usage: vault %s -config=PATH [options]\n\n  %s\n\n", proxy_conf_command(&c->proxy),
+               c->proxy.is_proxy
+                   ? "Passes requests on to Vault, with a token of its own and a cache."
+                   : "Logs in to Vault, keeps the token in files, and makes files of secrets.");
         opt_print_help(rows, stdout);
         return 0;
     }
@@ -78,9 +83,13 @@ static int run(struct conf *c, struct opt_set *set, int argc, char **argv, struc
         r = conf_read_path(c, set, *at, agent_conf_take, e);
     if (r == 0)
         r = agent_conf_finish(c, set, e);
-    struct runner_state state = {0};
+    struct proxy *proxy = NULL;
+    if (r == 0 && c->proxy.nlisteners)
+        r = proxy_new(c, &proxy, e);
+    struct runner_state state = {.service = proxy ? proxy_service(proxy) : NULL};
     r = r < 0 ? RUNNER_FAILED : runner_run(c, &state, e);
     runner_state_deinit(&state);
+    proxy_free(proxy);
     return r;
 }
 
@@ -91,11 +100,15 @@ int main(int argc, char **argv)
     struct err e = {0};
 
     log_setup(LOG_WARN, LOG_CONSUL_TEMPLATE, STDERR_FILENO);
+    /* There is no core file then. Unlike a limit on its size, this does not reach the children. */
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     agent_conf_init(&c, &set);
+    c.proxy.is_proxy = strcmp(basename(argv[0]), "vault-proxy") == 0;
+    const char *command = proxy_conf_command(&c.proxy);
     int code = run(&c, &set, argc, argv, &e);
     conf_free(&c, &set);
     if (code != RUNNER_FAILED)
         return MAX(code, 0);
-    fprintf(stderr, "vault agent: %s\n", e.msg);
+    fprintf(stderr, "vault %s: %s\n", command, e.msg);
     return 1;
 }

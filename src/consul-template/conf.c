@@ -203,6 +203,13 @@ int conf_read_path(struct conf *c, struct opt_set *set, const char *path, conf_t
  * All together.
  */
 
+const char *conf_vault_address(const struct conf *c)
+{
+    if (c->vault_added.addresses)
+        return c->vault_added.addresses[0];
+    return *c->vault_addr ? c->vault_addr : "https://127.0.0.1:8200";
+}
+
 uint64_t conf_pause_ns(const struct conf *c, unsigned failures)
 {
     const struct backoff retry = {.first = MAX(c->vault_backoff_ns, PAUSE_MIN_NS),

@@ -10,6 +10,7 @@
 #include "base/client_env.h"
 #include "base/err.h"
 #include "base/opt.h"
+#include "consul-template/proxy/conf.h"
 #include "wire/json/json.h"
 
 /* Exit codes of upstream. */
@@ -80,9 +81,9 @@ struct conf {
     char *vault_addr, *vault_namespace, *vault_token, *token_file, *vault_threshold;
     char *ca_cert, *ca_path, *ca_bytes, *user_agent, *cert, *key, *server_name;
     char *auth_method, *auth_mount, *role_id, *secret_id, *username, *password;
-    char *role_id_file, *secret_id_file, *wrapping_path, *jwt, *jwt_file;
-    bool remove_secret_id, remove_jwt;
-    bool follow_jwt; /* A new token in jwt_file leads to a new login. */
+    char *role_id_file, *secret_id_file, *wrapping_path, *jwt, *jwt_file, *password_file;
+    bool remove_secret_id, remove_jwt, remove_password;
+    bool reauth; /* New content in jwt_file or password_file leads to a new login. */
     bool vault_verify, vault_renew, vault_unwrap, vault_retry;
     uint64_t vault_attempts, vault_backoff_ns, vault_max_backoff_ns, vault_lease_ns;
     /* What the machine's client settings add. It is kept apart, so that commands do not get it as
@@ -91,10 +92,12 @@ struct conf {
     char **etcd_endpoints;
     char *etcd_user, *etcd_cacert, *etcd_cert, *etcd_key;
 
-    bool agent;           /* it is `vault agent`: logs in unasked, and takes SIGTERM for itself */
+    bool agent;           /* It is `vault agent` or `vault proxy`, and takes SIGTERM for itself. */
+    bool auto_auth;       /* It logs in unasked, and renders nothing before. */
     bool non_interactive; /* A flag of every vault command. The agent never prompts anyway. */
     bool child_stays;     /* whatever changes */
     const struct sink *sinks;
+    struct proxy_conf proxy;
     struct wait wait_all;
     struct arena arena;
     struct item *items;
@@ -118,6 +121,8 @@ int conf_finish(struct conf *c, struct opt_set *set, struct err *e);
 /* Settings as a file has them. 0, or negative with the line. */
 int conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e);
 void conf_free(struct conf *c, struct opt_set *set);
+/* The address of Vault, which is valid as long as c. */
+const char *conf_vault_address(const struct conf *c);
 /* The longest pause before Vault is asked again, after so many failures before this one. */
 uint64_t conf_pause_ns(const struct conf *c, unsigned failures);
 /* "SIGHUP" or "HUP": its number, 0 of "" and "SIGNULL", or -EINVAL. */

@@ -5,8 +5,11 @@
 #include "base/rng.h"
 #include "consul-template/credential.h"
 
-#define MEMORY_MAX  ((size_t)16 << 20) /* of the answers of one step */
-#define FILES_NS    NS_PER_S /* how often the token's file is looked at, and a sink tried again */
+#define MEMORY_MAX ((size_t)16 << 20) /* of the answers of one step */
+#define FILES_NS   NS_PER_S /* how often the token's file is looked at, and a sink tried again */
+#define DOUBT_NS                                                                                   \
+    NS_PER_S /* Clients that are refused cause no more than one lookup in this time.               \
+              */
 #define YOUNG_NS    (60 * NS_PER_S) /* a younger token that is refused lacks a right, not time */
 #define LEASE_MAX_S (100LL * 365 * 86400) /* so that nanoseconds fit */
 
@@ -16,38 +19,35 @@ struct login {
     struct vault *vault;
     struct arena arena; /* of one step */
     struct rng rng;
-    struct buf given, role_id, secret_id, wrapped, jwt; /* as their files last had them */
-    struct buf settings;                                /* those that decide whose token it is */
-    struct buf saved; /* the token, while the login is suspended */
+    struct buf given, role_id, secret_id, wrapped, jwt, password; /* as their files last had them */
+    struct buf settings; /* those that decide whose token it is */
+    struct buf saved;    /* the token, while the login is suspended */
 
     enum { ENTER, RENEW } next; /* what is done at next_ns */
     uint64_t next_ns;
     unsigned failures;
     struct err failure; /* of the last login */
 
-    uint64_t count;
-    uint64_t since_ns, end_ns; /* of the token */
-    uint64_t lease_ns;         /* its whole time; 0: not known */
-    bool sees_itself;          /* its policies let it ask whether it lives */
+    uint64_t count, refusals;      /* of logins that have succeeded, and that have not */
+    uint64_t since_ns, end_ns;     /* of the token */
+    uint64_t lease_ns;             /* its whole time; 0: not known */
+    bool sees_itself;              /* its policies let it ask whether it lives */
+    struct buf accessor, path;     /* as it has seen them */
+    uint64_t doubt_ns, doubted_ns; /* when to ask whether it lives, and when that was last done */
+    login_observer *observer;
+    void *observer_ctx;
 
     uint64_t files_ns;
     const struct sink *unwritten; /* the first that lacks the token */
     struct err sink_failure;      /* why it does */
 };
 #define CREDENTIALS(l)                                                                             \
-    {&(l)->given, &(l)->role_id,  &(l)->secret_id, &(l)->wrapped,                                  \
-     &(l)->jwt,   &(l)->settings, &(l)->saved}
-
-static const char *address_of(const struct conf *c)
-{
-    if (c->vault_added.addresses)
-        return c->vault_added.addresses[0];
-    return *c->vault_addr ? c->vault_addr : "https://127.0.0.1:8200";
-}
+    {&(l)->given,    &(l)->role_id, &(l)->secret_id, &(l)->wrapped,  &(l)->jwt,                    \
+     &(l)->settings, &(l)->saved,   &(l)->password,  &(l)->accessor, &(l)->path}
 
 static void write_settings(const struct conf *c, struct buf *out)
 {
-    const char *const texts[] = {address_of(c),
+    const char *const texts[] = {conf_vault_address(c),
                                  c->vault_namespace,
                                  c->vault_token,
                                  c->token_file,
@@ -62,6 +62,7 @@ static void write_settings(const struct conf *c, struct buf *out)
                                  c->wrapping_path,
                                  c->jwt,
                                  c->jwt_file,
+                                 c->password_file,
                                  c->vault_added.cert ?: c->cert,
                                  c->vault_added.key ?: c->key,
                                  c->vault_unwrap ? "unwrap" : "",
@@ -107,14 +108,18 @@ struct login *login_new(const struct conf *c, struct asker *asker, struct login 
     struct login *l = xcalloc(1, sizeof *l);
     struct buf *const all[] = CREDENTIALS(l);
 
-    *l = (struct login){
-        .conf = c, .asker = asker, .next_ns = c->agent ? 0 : UINT64_MAX, .files_ns = UINT64_MAX};
+    *l = (struct login){.conf = c,
+                        .asker = asker,
+                        .next_ns = c->auto_auth ? 0 : UINT64_MAX,
+                        .doubt_ns = UINT64_MAX,
+                        .files_ns = UINT64_MAX};
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_init(all[i], CREDENTIAL_MAX);
     buf_append_str(&l->given, *c->token_file ? "" : c->vault_token);
     buf_append_str(&l->role_id, c->role_id);
     buf_append_str(&l->secret_id, c->secret_id);
     buf_append_str(&l->jwt, c->jwt);
+    buf_append_str(&l->password, c->password);
     arena_init(&l->arena, MEMORY_MAX);
     rng_seed_os(&l->rng);
     write_settings(c, &l->settings);
@@ -145,7 +150,7 @@ static int reach_vault(struct login *l, struct err *e)
 {
     const struct conf *c = l->conf;
     const struct vault_conf conf = {
-        .address = address_of(c),
+        .address = conf_vault_address(c),
         .name_space = c->vault_namespace,
         .user_agent = c->user_agent,
         .ca_cert = c->vault_added.ca ?: c->ca_cert,
@@ -180,11 +185,23 @@ static int unwrap_token(struct login *l, struct slice *token, struct err *e)
     return token->n ? 0 : err_set(e, ERR_CONFIG, "what was unwrapped is no token");
 }
 
+/* What was seen of the token before this one no longer holds. */
+static void forget_lookup(struct login *l)
+{
+    buf_wipe(&l->accessor);
+    buf_wipe(&l->path);
+}
+
 static int look_at_itself(struct login *l, struct err *e)
 {
     struct json *answer;
+    int r = vault_ask(l->vault, &l->arena, "GET", "auth/token/lookup-self", NULL, &answer, e);
 
-    return vault_ask(l->vault, &l->arena, "GET", "auth/token/lookup-self", NULL, &answer, e);
+    if (r == 0 && !l->accessor.n && !l->path.n) {
+        buf_append_slice(&l->accessor, json_get_str(json_get(answer, "data"), "accessor"));
+        buf_append_slice(&l->path, json_get_str(json_get(answer, "data"), "path"));
+    }
+    return r;
 }
 
 static int take_given(struct login *l, struct err *e)
@@ -203,6 +220,7 @@ static int take_given(struct login *l, struct err *e)
     if (r < 0)
         return r;
     vault_set_token(l->vault, token);
+    forget_lookup(l);
     return l->conf->agent ? look_at_itself(l, e) : 0; /* sinks get no token that is dead */
 }
 
@@ -234,6 +252,8 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
         r = read_secret_id(l, e);
     if (r >= 0)
         r = credential_read(c->jwt_file, c->remove_jwt, &l->jwt, e);
+    if (r >= 0)
+        r = credential_read(c->password_file, c->remove_password, &l->password, e);
     if (r < 0)
         return r;
     const struct vault_conf how = {
@@ -241,12 +261,14 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
         .mount = c->auth_mount,
         .token = c->vault_token,
         .username = c->username,
-        .password = c->password,
+        .password = buf_cstr(&l->password),
         .role_id = buf_cstr(&l->role_id),
         .secret_id = buf_cstr(&l->secret_id),
         .jwt = buf_cstr(&l->jwt),
     };
     r = vault_log_in(l->vault, &how, ret_lease_s, e);
+    if (r == 0)
+        forget_lookup(l);
     if (r == 0 && !c->once)
         l->sees_itself = look_at_itself(l, &(struct err){0}) != ERR_NOT_TRUSTED;
     return r;
@@ -284,6 +306,7 @@ static int enter(struct login *l, struct err *e)
     if (r == 0)
         r = *c->auth_method ? log_in(l, &lease_s, e) : take_given(l, e);
     l->failure = r < 0 ? *e : (struct err){0};
+    l->refusals += r < 0;
     if (r < 0)
         return r;
     log_printf(LOG_INFO, "(vault) took the new token");
@@ -321,11 +344,28 @@ static int renew(struct login *l, struct err *e)
     return 0;
 }
 
+static void tell_observer(const struct login *l)
+{
+    /* A given token that Vault has refused is set in the client all the same. */
+    const bool usable = l->count && (*l->conf->auth_method || !l->failure.code);
+    const struct login_status status = {.token = usable ? vault_token(l->vault) : SLICE_EMPTY,
+                                        .accessor = buf_slice(&l->accessor),
+                                        .path = buf_slice(&l->path),
+                                        .end_ns = l->lease_ns ? l->end_ns : UINT64_MAX,
+                                        .successes = l->count,
+                                        .failures = l->refusals};
+
+    if (l->observer)
+        l->observer(l->observer_ctx, &status);
+}
+
 static void step(struct login *l)
 {
     struct err e = {0};
+    const int r = l->next == ENTER ? enter(l, &e) : renew(l, &e);
 
-    if ((l->next == ENTER ? enter(l, &e) : renew(l, &e)) == 0) {
+    tell_observer(l);
+    if (r == 0) {
         l->failures = 0;
         return;
     }
@@ -342,7 +382,9 @@ static void tend_files(struct login *l)
     struct err e;
 
     if (credential_read(c->token_file, false, &l->given, &e) == 1 ||
-        (c->follow_jwt && credential_read(c->jwt_file, c->remove_jwt, &l->jwt, &e) == 1)) {
+        (c->reauth &&
+         (credential_read(c->jwt_file, c->remove_jwt, &l->jwt, &e) == 1 ||
+          credential_read(c->password_file, c->remove_password, &l->password, &e) == 1))) {
         l->next = ENTER;
         l->next_ns = 0;
     }
@@ -351,7 +393,7 @@ static void tend_files(struct login *l)
     l->sink_failure = l->unwritten ? e : (struct err){0};
     if (l->unwritten)
         log_printf(LOG_ERROR, "(vault) %s", e.msg);
-    l->files_ns = l->unwritten || *c->token_file || c->follow_jwt
+    l->files_ns = l->unwritten || *c->token_file || c->reauth
                       ? clock_mono_ns(&clock_system) + FILES_NS
                       : UINT64_MAX;
 }
@@ -360,6 +402,11 @@ bool login_tick(struct login *l)
 {
     if (clock_mono_ns(&clock_system) < login_next_ns(l))
         return false;
+    if (clock_mono_ns(&clock_system) >= l->doubt_ns) {
+        l->doubt_ns = UINT64_MAX;
+        l->doubted_ns = clock_mono_ns(&clock_system);
+        login_doubt(l);
+    }
     if (clock_mono_ns(&clock_system) >= l->next_ns)
         step(l);
     if (l->next_ns == 0) /* a given token is renewed at once, also with -once */
@@ -394,9 +441,23 @@ void login_doubt(struct login *l)
     arena_reset_wipe(&l->arena);
 }
 
+void login_doubt_later(struct login *l)
+{
+    l->doubt_ns = l->doubted_ns + DOUBT_NS;
+    asker_poke(l->asker);
+}
+
+void login_observe(struct login *l, login_observer *fn, void *ctx)
+{
+    l->observer = fn;
+    l->observer_ctx = ctx;
+}
+
 uint64_t login_next_ns(const struct login *l)
 {
-    return MIN(l->next_ns, l->files_ns);
+    const uint64_t token_ns = MIN(l->next_ns, l->doubt_ns);
+
+    return MIN(token_ns, l->files_ns);
 }
 
 uint64_t login_count(const struct login *l)

@@ -10,6 +10,15 @@
 #include "consul-template/conf.h"
 #include "vault-client/vault.h"
 
+/* What is known after each attempt to log in and each renewal. It is valid during the call. */
+struct login_status {
+    struct slice token;           /* It is empty before the first login. */
+    struct slice accessor, path;  /* Of the token, and where it was made. Empty if not known. */
+    uint64_t end_ns;              /* When the token expires (monotonic), or UINT64_MAX. */
+    uint64_t successes, failures; /* Of all attempts to log in. */
+};
+typedef void login_observer(void *ctx, const struct login_status *status);
+
 struct login;
 /* Asks nothing yet. An agent's logs in at its first tick, another when it is first needed.
  * login_get, login_doubt and login_tick are for the asker's thread.
@@ -26,6 +35,10 @@ void login_free(struct login *l);
 int login_get(struct login *l, struct vault **ret, struct err *e);
 /* Vault has refused something: finds out whether the token has ended. */
 void login_doubt(struct login *l);
+/* The same from the main thread, without a request: a later tick finds it out. */
+void login_doubt_later(struct login *l);
+/* fn is called on the asker's thread, before the sinks get a new token. It must not wait. */
+void login_observe(struct login *l, login_observer *fn, void *ctx);
 /* Does what is due, and tells whether anything was. Failures are logged and tried again. */
 bool login_tick(struct login *l);
 /* When something is due next (monotonic); UINT64_MAX: never. */

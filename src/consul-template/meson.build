@@ -5,6 +5,8 @@ lib_consul_template = static_library('consul_template_core',
   'asker.c', 'child.c', 'conf.c', 'conf_item.c', 'deps.c', 'funcs.c', 'funcs_data.c', 'funcs_files.c', 'funcs_foreign.c', 'funcs_maths.c',
   'funcs_sockaddr.c', 'funcs_spew.c', 'funcs_store.c', 'funcs_text.c', 'funcs_vault.c', 'pems.c',
   'agent_conf.c', 'conf_rows.c', 'conf_value.c', 'credential.c', 'dest.c', 'funcs_toml.c', 'login.c',
+  'proxy/cache.c', 'proxy/conf_listener.c', 'proxy/conf_read.c', 'proxy/endpoints.c', 'proxy/eviction.c', 'proxy/forward.c',
+  'proxy/message.c', 'proxy/proxy.c', 'proxy/renew.c', 'proxy/sealed.c', 'proxy/upstream.c', 'proxy/upstream_tls.c',
   'render.c', 'runner.c', 'secret_wait.c', 'secrets.c',
   'sprig/certificates.c', 'sprig/crypto.c', 'sprig/dates.c', 'sprig/decimal.c', 'sprig/dicts.c', 'sprig/encoding.c', 'sprig/lists.c',
   'sprig/numbers.c', 'sprig/paths.c', 'sprig/regex.c', 'sprig/semver.c', 'sprig/sprig.c', 'sprig/strings.c', 'sprig/urls.c',
@@ -16,7 +18,9 @@ dep_consul_template = declare_dependency(link_with: lib_consul_template,
 unit_tests += [
   ['consul-template', 'consul_template_conf', files('test_conf.c'), dep_consul_template],
   ['consul-template', 'consul_template_secret_wait', files('test_secret_wait.c'), dep_consul_template],
+  ['consul-template', 'vault_proxy_cache', files('proxy/test_cache.c'), dep_consul_template],
 ]
 fuzz_targets += [['consul-template', 'consul_template_conf', files('fuzz_conf.c'), dep_consul_template]]
 fuzz_targets += [['consul-template', 'vault_agent_conf', files('fuzz_agent_conf.c'), dep_consul_template]]
+fuzz_targets += [['consul-template', 'vault_proxy_cache', files('proxy/fuzz_cache.c'), dep_consul_template]]
 fuzz_targets += [['consul-template', 'sprig', files('sprig/fuzz_sprig.c'), dep_consul_template]]

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/signalfd.h>
 
 #include "base/backoff.h"
@@ -28,6 +29,8 @@ struct quiet {
 };
 struct runner {
     const struct conf *conf;
+    const struct runner_service *service; /* once it has started */
+    struct login *login;
     struct asker *asker;
     struct deps *deps;
     struct target *targets;
@@ -322,6 +325,8 @@ static int woken(struct runner *r)
 
     if (code != GO_ON)
         return code;
+    if (r->service && eventfd_read(r->service->doubt_fd, &(eventfd_t){0}) == 0)
+        login_doubt_later(r->login);
     code = child_ended(&r->child);
     if (code < 0)
         return GO_ON;
@@ -359,9 +364,8 @@ static void retry(struct runner *r)
 static int work(struct runner *r, struct err *e)
 {
     const struct conf *c = r->conf;
-    const struct login *login = secrets_login(deps_secrets(r->deps));
 
-    if (c->agent && !login_count(login))
+    if (c->auto_auth && !login_count(r->login))
         return 0;
     if (clock_mono_ns(&clock_system) >= r->retry_ns)
         retry(r);
@@ -376,7 +380,7 @@ static int work(struct runner *r, struct err *e)
         deps_want(r->deps))
         return failure;
     failure = tend_child(r, e);
-    if (failure == 0 && !r->told_ready && (!c->agent || login_is_settled(login))) {
+    if (failure == 0 && !r->told_ready && (!c->auto_auth || login_is_settled(r->login))) {
         notify_send("READY=1");
         r->told_ready = true;
     }
@@ -468,13 +472,23 @@ static void restore_owed(struct runner *r, const struct runner_state *s)
                 t->command = COMMAND_OWED;
 }
 
+static int start_service(struct runner *r, const struct runner_service *s, struct err *e)
+{
+    if (s->start(s->ctx, e) < 0)
+        return RUNNER_FAILED;
+    r->service = s;
+    login_observe(r->login, s->on_login, s->ctx);
+    watch(r, s->doubt_fd);
+    return 0;
+}
+
 static int run(const struct conf *c, struct runner_state *state, int signals, struct err *e)
 {
     struct runner r = {.conf = c, .signals = signals, .ending = GO_ON, .retry_ns = UINT64_MAX};
     int code = 0;
 
     r.asker = asker_new();
-    state->login = login_new(c, r.asker, state->login);
+    r.login = state->login = login_new(c, r.asker, state->login);
     r.deps = deps_new(c, r.asker, state->login);
     r.targets = xcalloc(c->nitems + 1, sizeof *r.targets);
     r.quiets = xcalloc(c->nitems + 1, sizeof *r.quiets);
@@ -486,11 +500,15 @@ static int run(const struct conf *c, struct runner_state *state, int signals, st
         if (target_open(&r.targets[r.n], &c->items[r.n], c, e) < 0)
             code = RUNNER_FAILED;
     restore_owed(&r, state);
+    if (code == 0 && state->service)
+        code = start_service(&r, state->service, e);
     if (code == 0 && !c->parse_only)
         code = loop(&r, e);
     save_owed(&r, state);
     child_stop(&r.child);
     asker_free(r.asker);
+    if (r.service)
+        r.service->stop(r.service->ctx);
     login_suspend(state->login);
     for (size_t i = 0; i < r.n; i++)
         target_close(&r.targets[i]);

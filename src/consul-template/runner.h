@@ -4,7 +4,7 @@
 #ifndef CONSUL_TEMPLATE_RUNNER_H
 #define CONSUL_TEMPLATE_RUNNER_H
 
-#include "consul-template/conf.h"
+#include "consul-template/login.h"
 
 enum {
     RUNNER_RELOAD = -1,      /* the configuration is to be read anew */
@@ -12,8 +12,19 @@ enum {
     RUNNER_INTERRUPTED = -3, /* by a signal */
 };
 
+/* What works beside the templates with the same token: the listeners of an agent. */
+struct runner_service {
+    /* Called once the log is open and the signals are taken. 0, or negative with e. */
+    int (*start)(void *ctx, struct err *e);
+    void (*stop)(void *ctx); /* It follows a start that has succeeded. */
+    login_observer *on_login;
+    void *ctx;
+    int doubt_fd; /* An eventfd that does not block. It is raised when Vault refuses the token. */
+};
+
 /* What lasts over a reload. It is zeroed before the first run. */
 struct runner_state {
+    const struct runner_service *service; /* It is the caller's, or NULL. */
     struct login *login;
     char **owed; /* the files whose commands have not yet run with success */
     size_t nowed;

@@ -80,11 +80,6 @@ void secrets_free(struct secrets *s)
     free(s);
 }
 
-const struct login *secrets_login(const struct secrets *s)
-{
-    return s->login;
-}
-
 bool secrets_keep_only(struct secrets *s, secret_is_used *is_used, void *ctx)
 {
     struct secret **at = &s->all, *one;

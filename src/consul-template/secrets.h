@@ -47,7 +47,6 @@ struct secrets;
 struct secrets *secrets_new(const struct conf *c, struct asker *asker, struct login *login);
 /* After the asker has ended. */
 void secrets_free(struct secrets *s);
-const struct login *secrets_login(const struct secrets *s);
 /* Whether a template uses the secret, which is known by the address of its version. */
 typedef bool secret_is_used(void *ctx, const uint64_t *version);
 /* Frees the others. False: one of them is being asked for, and has to stay until a later call. */

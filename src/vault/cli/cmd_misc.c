@@ -17,15 +17,18 @@ static int cmd_server(struct cli *c, int argc, char **argv)
     return vault_server_main(argc, argv);
 }
 
+/* The program tells by its name which of the two commands it is. */
 static int cmd_agent(struct cli *c, int argc, char **argv)
 {
     cleanup_free char *path = beside_program("vault-agent");
+    const char *command = c->cmd->name;
+    char proxy[] = "vault-proxy";
 
     if (path) {
-        argv[0] = path;
+        argv[0] = strcmp(command, "proxy") == 0 ? proxy : path;
         execv(path, argv);
     }
-    return cli_fail(c, 1, "vault agent needs the program vault-agent beside this one: %s",
+    return cli_fail(c, 1, "vault %s needs the program vault-agent beside this one: %s", command,
                     strerror(errno));
 }
 
@@ -52,7 +55,8 @@ const struct cli_command misc_commands[] = {
      CLI_COMMON | CLI_ALL_ARGS, NULL, cmd_server},
     {"agent", "[options]", "Start a Vault agent", NULL, 0, CLI_ARGS_ANY, CLI_COMMON | CLI_ALL_ARGS,
      NULL, cmd_agent},
-    MISSING("proxy"),
+    {"proxy", "[options]", "Start a Vault proxy", NULL, 0, CLI_ARGS_ANY, CLI_COMMON | CLI_ALL_ARGS,
+     NULL, cmd_agent},
     MISSING("debug"),
     MISSING("namespace"),
     MISSING("events"),

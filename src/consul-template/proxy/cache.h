@@ -1,0 +1,69 @@
+/*
+ * proxy/cache: the tokens and leases that were made through the proxy, with the responses that
+ * brought them. Pure. Times are monotonic nanoseconds.
+ *
+ * The entries form a forest. A lease or a child token is kept only below the token that made it,
+ * and ends with it. The roots are orphan tokens, which logins give, and the auto-auth token. A
+ * response is found only by the fingerprint of its request, which covers the token. No secret is
+ * kept in the clear (sealed.h).
+ */
+#ifndef CONSUL_TEMPLATE_PROXY_CACHE_H
+#define CONSUL_TEMPLATE_PROXY_CACHE_H
+
+#include "consul-template/proxy/eviction.h"
+#include "consul-template/proxy/sealed.h"
+
+/* A full cache takes nothing new. It makes no room, because an entry that goes is no longer renewed
+ * while its secret may be in use. */
+#define CACHE_ENTRIES_MAX 16384 /* A machine's programs hold some hundred leases. */
+#define CACHE_BYTES_MAX                                                                            \
+    ((size_t)64 << 20) /* An entry has about 2 kB, one with a certificate 8.                       \
+                        */
+
+struct cache;
+/* The seal is borrowed until cache_free. */
+struct cache *cache_new(struct seal *seal, size_t entries_max, size_t bytes_max);
+void cache_free(struct cache *c);
+size_t cache_count(const struct cache *c);
+
+/* The token of auto-auth, which somebody else renews. */
+struct cache_auto_token {
+    struct slice token;
+    struct slice accessor, path; /* Either may be empty. */
+    uint64_t end_ns;             /* It may be UINT64_MAX. */
+};
+/* Makes it a root, or updates its end. What an earlier one has made stays until that one ends. */
+void cache_set_auto_token(struct cache *c, const struct cache_auto_token *t);
+
+/* Returns whether a response for that request is there, and decrypts it into the arena. One whose
+ * lease is in the last tenth of its first TTL is no longer given out. */
+bool cache_get(struct cache *c, const struct fingerprint *request, uint64_t now_ns, struct arena *a,
+               struct proxy_response *ret, uint64_t *ret_age_ns);
+/* Looks at a response to a request that was sent at sent_ns. It keeps a renewable token or lease,
+ * and notes a client's own renewal. The arena is for its work. Returns 1 if something was kept, 0,
+ * or ERR_LIMIT if the cache is full. */
+int cache_put(struct cache *c, struct arena *a, const struct proxy_request *rq,
+              const struct proxy_response *rs, uint64_t sent_ns);
+/* Takes time in proportion to all entries for a prefix or a path, and else to those that go. */
+void cache_evict(struct cache *c, const struct eviction *what);
+
+/* A renewal that is due. Its texts are valid until the cache is changed or the arena is reset. */
+struct cache_renewal {
+    struct fingerprint id;
+    struct slice token;    /* The request is sent with it. */
+    struct slice lease_id; /* It is empty if the token itself is renewed. */
+    struct slice name_space;
+};
+/* Evicts what has expired, and gives out at most max renewals that are due. Each stays under way
+ * until cache_renewed. Returns their number. */
+size_t cache_tick(struct cache *c, uint64_t now_ns, struct arena *a, struct cache_renewal *ret,
+                  size_t max);
+/* No tick has anything to do before this time, which may be UINT64_MAX. */
+uint64_t cache_next_ns(const struct cache *c);
+/* The outcome of a renewal that was sent at sent_ns. rs is NULL if no response came. A refusal
+ * evicts the entry. If Vault is unreachable or sealed, the entry stays, and is tried again until it
+ * expires. Returns whether it was renewed. */
+bool cache_renewed(struct cache *c, struct arena *a, const struct fingerprint *id,
+                   const struct proxy_response *rs, uint64_t sent_ns, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,44 @@
+/*
+ * proxy/conf: what the blocks listener, api_proxy and cache say. Texts lie in the arena of the
+ * struct conf that holds this.
+ */
+#ifndef CONSUL_TEMPLATE_PROXY_CONF_H
+#define CONSUL_TEMPLATE_PROXY_CONF_H
+
+#include "base/util.h"
+
+#define PROXY_LISTENERS_MAX 32 /* Real configurations have up to four. */
+
+struct proxy_listener {
+    const char *path; /* Of a Unix socket. If it is NULL, host and port count. */
+    const char *host;
+    uint16_t port;
+    int64_t mode, uid, gid; /* Of the Unix socket. Each is -1 if it is not given. */
+    bool tls_disable, tls_require_client_cert, tls_no_client_certs, tls12_only, tls13_only;
+    const char *cert, *key, *client_ca; /* Each may be NULL. */
+    char **ciphers;                     /* It ends with NULL, or is NULL. */
+    bool require_request_header, metrics_only, enable_quit;
+};
+
+/* Which requests are sent with the token of auto-auth. */
+enum proxy_token_use { PROXY_TOKEN_NEVER, PROXY_TOKEN_IF_NONE, PROXY_TOKEN_ALWAYS };
+
+struct proxy_conf {
+    bool is_proxy; /* The command is `vault proxy`, and not `vault agent`. */
+    struct proxy_listener listeners[PROXY_LISTENERS_MAX];
+    size_t nlisteners;
+    enum proxy_token_use token_use;
+    bool has_api_proxy, has_cache; /* The block was given. */
+    bool cache_disabled;
+    /* The certificate that Vault sees with requests that are passed on, or NULL. It is never that
+     * of the method cert or of the machine, because any client could log in with it. */
+    const char *client_cert, *client_key;
+    const char *unsupported; /* The first setting that a listener cannot go with, or NULL. */
+};
+
+static inline const char *proxy_conf_command(const struct proxy_conf *c)
+{
+    return c->is_proxy ? "proxy" : "agent";
+}
+
+#endif

@@ -1,0 +1,40 @@
+/*
+ * proxy/upstream: requests to Vault on the event loop, each with its whole response in memory.
+ *
+ * A request is repeated only while no connection comes about, so that Vault never gets it twice.
+ * One redirect of a standby is followed. Callbacks come from the loop.
+ */
+#ifndef CONSUL_TEMPLATE_PROXY_UPSTREAM_H
+#define CONSUL_TEMPLATE_PROXY_UPSTREAM_H
+
+#include <uv.h>
+
+#include "consul-template/conf.h"
+#include "consul-template/proxy/message.h"
+
+struct upstream;
+struct tls_context;
+
+/* The configuration and tls are borrowed. Returns 0, or ERR_CONFIG for a malformed address. */
+int upstream_new(uv_loop_t *loop, const struct conf *c, struct tls_context *tls,
+                 struct upstream **ret, struct err *e);
+/* Fails all requests. Once the loop has run to its end, it may be freed. */
+void upstream_stop(struct upstream *u);
+void upstream_free(struct upstream *u);
+
+struct upstream_result {
+    const struct proxy_response *response; /* It is NULL if none came. */
+    const char *why;                       /* Why none came. It holds no secret. */
+    bool reached;                          /* Vault may have carried the request out. */
+    uint64_t sent_ns;                      /* When it was last sent (monotonic). */
+};
+/* The result is valid during the call. */
+typedef void upstream_done(void *ctx, const struct upstream_result *result);
+
+/* The request is borrowed until done is called, which happens once. A request that is not to be
+ * repeated has one try, and the others have those of vault.retry.num_retries. Not after
+ * upstream_stop. */
+void upstream_send(struct upstream *u, const struct proxy_request *rq, bool repeat,
+                   upstream_done *done, void *ctx);
+
+#endif

@@ -1,0 +1,67 @@
+#include "consul-template/proxy/upstream_tls.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+
+#define BUNDLE_BYTES_MAX ((size_t)16 << 20) /* All authorities of Debian take 220 kB. */
+
+/* Appends every regular file of the directory, whatever its name, as upstream's client does. */
+static int append_directory(const char *path, struct buf *out, struct err *e)
+{
+    DIR *dir = opendir(path);
+    int r = dir ? 0 : -errno;
+    struct stat st;
+
+    for (const struct dirent *d; r == 0 && dir && (d = readdir(dir));)
+        if (fstatat(dirfd(dir), d->d_name, &st, 0) == 0 && S_ISREG(st.st_mode)) {
+            cleanup_buf struct buf one = {.max = BUNDLE_BYTES_MAX};
+            r = file_read(dirfd(dir), d->d_name, &one) ?: buf_append_slice(out, buf_slice(&one)) ?: buf_append_byte(out, '\n');
+        }
+    if (dir)
+        closedir(dir);
+    return r < 0 ? err_set(e, r, "read the authorities in %s", path) : 0;
+}
+
+/* A context reads its authorities from one file, so those of a variable or a directory are put into
+ * a file in memory. Returns its descriptor, or negative. */
+static int open_bundle(const struct conf *c, const char *file, struct err *e)
+{
+    cleanup_buf struct buf text = {.max = BUNDLE_BYTES_MAX};
+    int r = *c->ca_bytes ? buf_append_str(&text, c->ca_bytes)
+            : *file      ? file_read(AT_FDCWD, file, &text)
+                         : 0;
+
+    if (r < 0 || (r = buf_append_byte(&text, '\n')) < 0)
+        return err_set(e, r, "read the authorities in %s",
+                       *c->ca_bytes ? "VAULT_CACERT_BYTES" : file);
+    if (*c->ca_path && (r = append_directory(c->ca_path, &text, e)) < 0)
+        return r;
+    cleanup_close int fd = memfd_create("authorities", MFD_CLOEXEC);
+    r = fd < 0 ? -errno : file_write_fd(fd, buf_slice(&text));
+    return r < 0 ? err_set(e, r, "keep the authorities in memory") : take_fd(&fd);
+}
+
+int upstream_tls_new(const struct conf *c, struct tls_context **ret, int *ret_fd, struct err *e)
+{
+    const char *ca = c->vault_added.ca ?: c->ca_cert;
+    const bool bundled = *c->ca_bytes || *c->ca_path;
+    cleanup_close int fd = bundled ? open_bundle(c, ca, e) : -1;
+
+    if (bundled && fd < 0)
+        return fd;
+    cleanup_free char *bundle = xasprintf("/proc/self/fd/%d", fd);
+    const struct tls_files files = {.trusted_ca = bundled ? bundle : ca,
+                                    .cert = c->proxy.client_cert,
+                                    .key = c->proxy.client_key,
+                                    .skip_verify = !c->vault_verify,
+                                    .http1_only = true};
+    int r = tls_client_context(&files, ret, e);
+    if (r < 0)
+        return bundled ? err_wrap(e, r, "%s", *c->ca_bytes ? "VAULT_CACERT_BYTES" : c->ca_path) : r;
+    *ret_fd = take_fd(&fd);
+    return 0;
+}
