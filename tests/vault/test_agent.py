@@ -1,12 +1,14 @@
 """vault agent logs in, keeps its token in files, and makes files or a program's environment of secrets."""
 import json
+import os
 import signal
 import time
 
 import pytest
 
-from auth_stubs import SigningKey
+from auth_stubs import SigningKey, Stub, b64url
 from harness.ring import tool, until  # noqa: F401
+from harness.slapd import Slapd, password_of
 from harness.vault import VaultServer, vault_binary
 
 SINK = 'sink "file" { config { path = "DIR/sink" } }'
@@ -138,6 +140,45 @@ def test_a_new_signed_token_leads_to_a_new_login(agent, server):
     until(lambda: agent.read("sink") != first)
 
 
+def test_kubernetes_reads_its_token_for_each_login(agent, server):
+    def offer(serial):
+        claims = {"jti": serial, "kubernetes.io": {"namespace": "shop", "serviceaccount": {"name": "web", "uid": "u"}}}
+        offered.append(".".join(b64url(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims, "signature")))
+        agent.replace("jwt", offered[-1])
+
+    def review(path, query, headers, body):
+        reviewed.append(body["spec"]["token"])
+        return 201, {"status": {"authenticated": True, "user": {"username": "system:serviceaccount:shop:web", "uid": "u"}}}
+    offered, reviewed = [], []
+    with Stub(review) as api:
+        write(server, "sys/auth/kubernetes", type="kubernetes")
+        write(server, "auth/kubernetes/config", kubernetes_host=api.url, disable_local_ca_jwt=True)
+        write(server, "auth/kubernetes/role/web", bound_service_account_names="web", bound_service_account_namespaces="shop", token_policies="app")
+        offer("first")
+        agent.start(*conf(agent, 'method "kubernetes" { config { role = "web" token_path = "DIR/jwt" } }', TEMPLATE + OFTEN))
+        first = until(lambda: agent.read("sink"))
+        offer("second")
+        write(server, "auth/token/revoke", token=first)
+        until(lambda: agent.read("sink") != first)
+    assert reviewed == offered
+
+
+def test_ldap(agent, server):
+    with Slapd() as slapd:
+        write(server, "sys/auth/ldap", type="ldap")
+        write(server, "auth/ldap/config", **slapd.start().config(token_policies="app"))
+        agent.path("password").write_text(password_of("ann") + "\n")
+        agent.run("-exit-after-auth", *conf(agent, 'method "ldap" { exit_on_err = true config { username = "ann" password_file_path = "DIR/password" } }'))
+    assert agent.read("out") == "first" and agent.read("password") is None
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="giving files away needs root")
+def test_a_sink_has_its_owner(agent, server):
+    agent.run("-exit-after-auth", *conf(agent, approle(agent, server), "", 'sink "file" { config { path = "DIR/sink" owner = 65534 group = 65533 mode = 0400 } }'))
+    stat = agent.path("sink").stat()
+    assert (stat.st_uid, stat.st_gid, stat.st_mode & 0o777) == (65534, 65533, 0o400)
+
+
 def test_certificates(agent, server):
     server.tls.issue(agent.path("cert"), agent.path("key"), "web", "extendedKeyUsage=clientAuth")
     write(server, "auth/cert/certs/web", certificate=server.tls.ca.read_text(), token_policies="app")
@@ -177,7 +218,7 @@ def test_a_program_gets_secrets_in_its_environment(agent, server):
 
 
 @pytest.mark.parametrize("text,words", [
-    ("", "auto_auth with a method is missing"), ('\nlistener "tcp" {}', "line 2: listener is not supported"), ("vault { adress = 1 }", "no setting 'vault.adress'"),
+    ("", "auto_auth with a method is missing"), ('\nlistener "tcp" {}', "line 2: listener: tls_cert_file"), ("vault { adress = 1 }", "no setting 'vault.adress'"),
     ('auto_auth { method "other" {} }', "expected the type approle"), ('auto_auth { method "jwt" {} }', "config.path is missing"),
     ('auto_auth { method "cert" {} }', "needs a sink or a template"), ('auto_auth { sink "file" { dh_type = "curve25519" } }', "not encrypted here"),
     ('"auto_auth.sink.wrap_ttl" = 1', "there is no setting"), ('env_template "A-B" { contents = "x" }', "letters, digits and _")])
