@@ -151,6 +151,11 @@ bool http_call_reached_server(const struct http_call *c)
     return c->reached;
 }
 
+bool http_call_failed_handshake(const struct http_call *c)
+{
+    return c->in_handshake;
+}
+
 void client_call_free(struct http_call *call)
 {
     list_del(&call->node);
@@ -253,6 +258,7 @@ void client_call_done(struct http_conn *c, int r, const char *why, bool spent)
     struct http_call *call = c->call;
 
     call->reached |= is_open(c);
+    call->in_handshake = c->state == CLIENT_OPEN && !is_open(c);
     if (r < 0 && may_repeat(c)) {
         c->call = NULL;
         http_conn_close(c);

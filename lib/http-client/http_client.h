@@ -68,6 +68,8 @@ struct http_call *http_client_ask(struct http_client *c, const struct http_ask *
 void *http_call_user(const struct http_call *c);
 /* For on_done: false if no connection was made, so that the server cannot have the request. */
 bool http_call_reached_server(const struct http_call *c);
+/* For on_done: true if the server took a connection and the TLS handshake has not completed. */
+bool http_call_failed_handshake(const struct http_call *c);
 /* Ends the call and its connection; none of its callbacks comes any more. Not after on_done. */
 void http_call_cancel(struct http_call *c);
 

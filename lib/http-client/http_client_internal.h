@@ -41,9 +41,10 @@ struct http_call {
     struct buf request; /* head and body; until the answer's head comes */
     int file;           /* until the connection takes it; -1: none */
     uint64_t file_bytes;
-    bool reached;  /* A connection stood when it ended. */
-    bool answered; /* its head has come */
-    bool again;    /* this is its second connection */
+    bool reached;      /* A connection stood when it ended. */
+    bool in_handshake; /* It ended during the handshake of TLS. */
+    bool answered;     /* its head has come */
+    bool again;        /* this is its second connection */
 };
 
 /*

@@ -135,14 +135,16 @@ static void on_done(struct http_call *call, int r, const char *why)
 {
     struct fetch *f = http_call_user(call);
     const bool reached = http_call_reached_server(call);
+    /* A certificate that is refused would be refused again. */
+    const bool away = (r == ERR_UNAVAILABLE || r == ERR_DEADLINE) && !reached &&
+                      !http_call_failed_handshake(call);
     const bool in_time = uv_now(f->upstream->loop) + PAUSE_MS < f->deadline_ms;
 
     f->call = NULL;
     if (r == 0 && follow_redirect(f)) {
         drop_response(f);
         begin(f);
-    } else if ((r == ERR_UNAVAILABLE || r == ERR_DEADLINE) && !reached && in_time &&
-               --f->tries_left) {
+    } else if (away && in_time && --f->tries_left) {
         free(take_ptr(&f->location)); /* Another node may be the active one by then. */
         uv_timer_start(&f->timer, on_pause_over, PAUSE_MS, 0);
     } else {
