@@ -51,8 +51,7 @@ def run(server, requests):
         for field in request.varies:
             body[field] = type(body.get(field)).__name__
         lengths = {f"length of {path}": len(field_at(path, body)) for path in request.measure}
-        header = "Content-Type of a 204" if response.status == 204 else "Content-Type"
-        yield {"HTTP status": response.status, header: kind, **lengths, **stable(body)}
+        yield {"HTTP status": response.status, "Content-Type": kind, **lengths, **stable(body)}
 
 
 def test_same_requests_get_the_same_responses():

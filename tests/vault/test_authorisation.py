@@ -484,10 +484,8 @@ def test_status_and_text_as_documented(mounted, root, method, path, body, status
         assert a.status == status, a
     assert text in a.text, a
     assert a.headers["Cache-Control"] == "no-store"
-    if a.status == 204:
-        assert a.body == b"" and "Content-Type" not in a.headers
-    else:
-        assert a.headers["Content-Type"] == "application/json" and a.body.endswith(b"\n")
+    assert a.headers["Content-Type"] == "application/json"
+    assert a.body == b"" if a.status == 204 else a.body.endswith(b"\n")
 
 
 def test_every_mount_is_walked():

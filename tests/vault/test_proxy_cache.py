@@ -1,9 +1,11 @@
 """The cache of vault proxy and vault agent. src/consul-template/proxy/test_cache.c has its rules case by case."""
 import concurrent.futures
+import email.utils
 import json
 import os
 import pathlib
 import socket
+import time
 
 import pytest
 
@@ -60,6 +62,13 @@ def test_a_response_is_cached_for_its_request_and_token_only(c, vault):
     assert [is_hit(c.write("auth/token/renew-self", by=child)) for _ in range(2)] == [False, False]
     wrapping = c.write("auth/approle/login", vault.login, headers={"X-Vault-Wrap-TTL": "1h"}).json["wrap_info"]["token"]
     assert [c.write("sys/wrapping/unwrap", by=wrapping).status for _ in range(2)] == [200, 400]
+
+
+def test_the_server_sends_the_fields_that_the_cache_of_hashicorp_needs(vault):
+    before = time.time() - 2
+    response = vault.client.write("auth/token/revoke-self", by=vault.token("all")["client_token"])
+    assert (response.status, response.headers["Content-Type"]) == (204, "application/json")
+    assert before <= email.utils.parsedate_to_datetime(response.headers["Date"]).timestamp() <= time.time()
 
 
 def test_a_token_in_authorization_counts_too(proxy, vault):

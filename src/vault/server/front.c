@@ -329,7 +329,22 @@ static void on_abort(struct http_exchange *x)
     c->forward.abandoned = true;
 }
 
-#define HEADERS_OWN 4 /* beside those a response may add */
+#define HEADERS_OWN 5 /* beside those a response may add */
+
+/* The field Date (RFC 9110, section 6.6.1). Without it, HashiCorp's agent and proxy fail on every
+ * response that they have cached. The text is made once a second. */
+static struct http_header date_header(void)
+{
+    static _Thread_local char text[32];
+    static _Thread_local time_t made;
+    const time_t now = time(NULL);
+    struct tm tm;
+
+    if (now != made)
+        strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
+    made = now;
+    return (struct http_header){SLICE_LIT("Date"), slice_str(text)};
+}
 
 static bool sets_cache_control(const struct response *a)
 {
@@ -347,7 +362,9 @@ static void reply(struct call *c)
 
     if (!sets_cache_control(a))
         h[n++] = (struct http_header){SLICE_LIT("Cache-Control"), SLICE_LIT("no-store")};
-    if (c->body.n || c->rq.stream)
+    h[n++] = date_header();
+    /* HashiCorp's agent and proxy overlook a revocation whose 204 has no type. */
+    if (c->body.n || c->rq.stream || a->status == 204)
         h[n++] = (struct http_header){SLICE_LIT("Content-Type"),
                                       slice_str(a->raw_type ? a->raw_type : "application/json")};
     if (a->location)

@@ -10,7 +10,6 @@ DIFFERENCES = {
           ["errors/patch without type"], ["HTTP status: 415 instead of 400", 'errors.0: "PATCH requires Content-Type *" instead of *']),
 
         # The shape of a response differs.
-        D("A response without a body has no content type.", ["*"], ['Content-Type of a 204: null instead of "application/json"']),
         D("Token accessors are longer.", ["tokens/create"], ["length of auth.accessor: 31 instead of 24"]),
         D("Where nothing is set, one server gives null and the other an empty list or object. Clients treat them alike.",
           ["kv1/read mount", "tokens/read role", "approle/read role"],
