@@ -52,8 +52,8 @@ const struct opt conf_rows[] = {
             .help = "find nodes in DNS, at _BACKEND._tcp.DOMAIN."),
     OPT_STR("srv-record", struct conf, srv_record, .def = "", .help = "find nodes at this name"),
     OPT_STR("auth-type", struct conf, auth_type, .def = "",
-            .help =
-                "login to Vault: token, app-role, userpass, github, kubernetes, jwt, cert, app-id"),
+            .help = "login to Vault: token, app-role, userpass, github, kubernetes, jwt, cert, "
+                    "ldap, app-id"),
     OPT_STR("auth-token", struct conf, auth_token, .def = "", .help = "token for Vault"),
     OPT_STR("app-id", struct conf, app_id, .def = "", .help = "app id for -auth-type app-id"),
     OPT_STR("user-id", struct conf, user_id, .def = "", .help = "user id for -auth-type app-id"),

@@ -56,6 +56,15 @@ DIFFERENCES = {
         Difference("Commas separate the patterns of `-exec-env-allowlist` and `-exec-env-denylist`. For upstream a comma is part of the pattern.",
                    ["-exec-env-*list=A*,B*"], ["stdout: *"]),
     ],
+    "vault proxy": [
+        Difference("The cache of agent and proxy never answers a renewal or an unwrap. Upstream's does, so that a token is not renewed, "
+                   "and a wrapping token works twice.", ["renew-self", "unwrap"], ['result.1: * instead of "200 HIT Age"']),
+        Difference("`socket_mode`, `socket_user` and `socket_group` of a listener each have their effect. Upstream ignores `socket_mode` without the other two.",
+                   ["mode of the socket"], ["result: true instead of false"]),
+        Difference("The metric `vault_agent_cache_entries` is an extension.", ["names of metrics"], ["result.vault_agent_cache_entries: extra"]),
+        Difference("`cache-clear` refuses a missing value with 400, and a GET with 405. Upstream responds with 500, and with 200 without clearing anything.",
+                   ["cache-clear *"], ["result: 400 instead of 500", "result: 405 instead of 200"]),
+    ],
     "vault agent settings": [
         Difference("More spellings are taken than upstream takes: numbers and truth values with or without quotes, days in every duration, "
                    "and a block of JSON without a list around it.",
