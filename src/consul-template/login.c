@@ -5,11 +5,9 @@
 #include "base/rng.h"
 #include "consul-template/credential.h"
 
-#define MEMORY_MAX ((size_t)16 << 20) /* of the answers of one step */
-#define FILES_NS   NS_PER_S /* how often the token's file is looked at, and a sink tried again */
-#define DOUBT_NS                                                                                   \
-    NS_PER_S /* Clients that are refused cause no more than one lookup in this time.               \
-              */
+#define MEMORY_MAX  ((size_t)16 << 20) /* of the answers of one step */
+#define FILES_NS    NS_PER_S /* how often the token's file is looked at, and a sink tried again */
+#define DOUBT_NS    NS_PER_S /* Refused clients cause at most one lookup in this time. */
 #define YOUNG_NS    (60 * NS_PER_S) /* a younger token that is refused lacks a right, not time */
 #define LEASE_MAX_S (100LL * 365 * 86400) /* so that nanoseconds fit */
 

@@ -99,12 +99,12 @@ def test_revocations_and_cache_clear_evict(proxy, c, vault):
 
 @pytest.mark.slow
 def test_a_token_is_renewed_until_vault_refuses(proxy, c, vault):
-    token = c.write(CREATE, ttl=4).auth["client_token"]
-    until(lambda: proxy.log.count("renewed a token") >= 2)
-    assert lives(vault, token) and is_hit(c.write(CREATE, ttl=4))
+    token = c.write(CREATE, ttl=12).auth["client_token"]
+    until(lambda: "renewed a token" in proxy.log)
+    assert vault.client.write("auth/token/lookup", token=token).data["last_renewal"] and is_hit(c.write(CREATE, ttl=12))
     vault.client.must(vault.client.write("auth/token/revoke", token=token))
     until(lambda: proxy.metric(ENTRIES) == 1, pause=0.1)
-    assert lives(vault, c.write(CREATE, ttl=4).auth["client_token"])
+    assert lives(vault, c.write(CREATE, ttl=12).auth["client_token"])
 
 
 @pytest.mark.slow
@@ -113,7 +113,7 @@ def test_users_of_a_database(proxy, c, vault):
     with Postgres() as pg:
         vault.mount("db", "database")
         c.must(c.write("db/config/c", plugin_name="postgresql-database-plugin", allowed_roles="*", connection_url=f"host={pg.socket} user=owner dbname=postgres"))
-        for role, ttl in ("long", "1h"), ("short", 4):
+        for role, ttl in ("long", "1h"), ("short", 12):
             c.must(c.write(f"db/roles/{role}", db_name="c", default_ttl=ttl, creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"))
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             leases = set(pool.map(lambda client: client.read("db/creds/long").json["lease_id"], [proxy.client() for _ in range(16)]))

@@ -15,10 +15,8 @@
 
 /* A full cache takes nothing new. It makes no room, because an entry that goes is no longer renewed
  * while its secret may be in use. */
-#define CACHE_ENTRIES_MAX 16384 /* A machine's programs hold some hundred leases. */
-#define CACHE_BYTES_MAX                                                                            \
-    ((size_t)64 << 20) /* An entry has about 2 kB, one with a certificate 8.                       \
-                        */
+#define CACHE_ENTRIES_MAX 16384              /* A machine's programs hold some hundred leases. */
+#define CACHE_BYTES_MAX   ((size_t)64 << 20) /* An entry has 2 to 8 kB. */
 
 struct cache;
 /* The seal is borrowed until cache_free. */

@@ -76,7 +76,7 @@ static int write_json(const struct sample *samples, size_t n, struct buf *out)
     char stamp[48];
     struct tm tm;
 
-    strftime(stamp, sizeof stamp, "%Y-%m-%d %H:%M:%S +0000 UTC", gmtime_r(&now, &tm));
+    (void)strftime(stamp, sizeof stamp, "%Y-%m-%d %H:%M:%S +0000 UTC", gmtime_r(&now, &tm));
     buf_printf(out, "{\"Timestamp\":\"%s\",\"Gauges\":[", stamp);
     write_json_list(samples, n, METRIC_GAUGE, out);
     buf_append_str(out, "],\"Points\":[],\"Counters\":[");

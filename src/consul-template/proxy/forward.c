@@ -14,9 +14,9 @@
 #include "base/log.h"
 
 #define FLIGHTS_MAX 4096 /* Each takes a descriptor, and about 12 kB beside its body. */
-#define HEAD_BYTES_MAX                                                                             \
-    ((size_t)8 * (LIMIT_REQUEST_LINE + LIMIT_HEADER_BYTES)) /* With all its copies. */
-#define NO_HIT UINT64_MAX
+/* The memory for a request's line and fields, with all their copies. */
+#define HEAD_BYTES_MAX ((size_t)8 * (LIMIT_REQUEST_LINE + LIMIT_HEADER_BYTES))
+#define NO_HIT         UINT64_MAX
 
 struct flight {
     struct list node;

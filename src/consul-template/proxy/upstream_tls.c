@@ -14,13 +14,14 @@ static int append_directory(const char *path, struct buf *out, struct err *e)
 {
     DIR *dir = opendir(path);
     int r = dir ? 0 : -errno;
-    struct stat st;
 
-    for (const struct dirent *d; r == 0 && dir && (d = readdir(dir));)
-        if (fstatat(dirfd(dir), d->d_name, &st, 0) == 0 && S_ISREG(st.st_mode)) {
-            cleanup_buf struct buf one = {.max = BUNDLE_BYTES_MAX};
-            r = file_read(dirfd(dir), d->d_name, &one) ?: buf_append_slice(out, buf_slice(&one)) ?: buf_append_byte(out, '\n');
-        }
+    for (const struct dirent *d; r == 0 && dir && (d = readdir(dir));) {
+        cleanup_free char *file = xasprintf("%s/%s", path, d->d_name);
+        cleanup_buf struct buf one = {.max = BUNDLE_BYTES_MAX};
+        struct stat st;
+        if (stat(file, &st) == 0 && S_ISREG(st.st_mode))
+            r = file_read(AT_FDCWD, file, &one) ?: buf_append_slice(out, buf_slice(&one)) ?: buf_append_byte(out, '\n');
+    }
     if (dir)
         closedir(dir);
     return r < 0 ? err_set(e, r, "read the authorities in %s", path) : 0;

@@ -341,7 +341,7 @@ static struct http_header date_header(void)
     struct tm tm;
 
     if (now != made)
-        strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
+        (void)strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
     made = now;
     return (struct http_header){SLICE_LIT("Date"), slice_str(text)};
 }
