@@ -7,6 +7,7 @@ import pytest
 
 from auth_stubs import SigningKey, Stub
 from harness.browser import Browser, Tab, needs_chromium
+from harness import oidc_provider
 from harness.postgres import Postgres, binaries
 from harness.slapd import Slapd, password_of
 from harness.vault import VaultServer, b64
@@ -287,6 +288,35 @@ def test_oidc(vault, root, ui, tmp_path):
         mount.role(allowed_redirect_uris=[callback])
         ui.press("Sign in").shows("oidc-ann", "Ask about a path")
         ui.press("Sign out").shows("Method").open(f"{callback}?state=a&code=b").shows("not begun in this tab")
+
+
+def test_an_application_signs_its_users_in_at_vaults_provider(vault, root, ui):
+    with Stub(lambda *_: (200, b"the application", ("Content-Type", "text/plain"))) as app:
+        back = f"{app.url}/cb?own=1"
+        provider = oidc_provider.Provider(vault, "wiki", redirect_uris=[back])
+        endpoint = root.read(f"{provider.path}/.well-known/openid-configuration").json["authorization_endpoint"]
+
+        def authorize(**fields):
+            fields = dict(client_id=provider.client_id, redirect_uri=back, response_type="code", scope="openid", state="a b") | fields
+            return ui.open(f"{endpoint}?{urllib.parse.urlencode(fields)}")
+
+        def returned():
+            return dict(urllib.parse.parse_qsl(ui.shows("the application").address.partition("?")[2]))
+
+        authorize(prompt="none").shows("You are not signed in")
+        authorize().type("Token", provider.token).key("Enter")
+        query = returned()
+        assert (query["own"], query["state"]) == ("1", "a b")
+        root.must(root.write(f"{provider.path}/token", by="", client_id=provider.client_id, client_secret=provider.secret,
+                             grant_type="authorization_code", code=query["code"], redirect_uri=back), 200)
+        authorize(scope="other")
+        assert returned()["error"] == "invalid_request"
+        authorize(prompt="login").type("Token", provider.token).key("Enter")
+        assert "code" in returned()
+        app.requests.clear()
+        authorize(redirect_uri=f"{app.url}/other").shows("redirect_uri is not allowed")
+        authorize(client_id="none", scope="other").shows("not found")
+        assert not [path for path in app.requests if "favicon" not in path]
 
 
 def test_unsealing_shows_the_shares_of_all_holders_and_a_server_that_is_away_is_named(new_vault, ui):
