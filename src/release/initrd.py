@@ -81,4 +81,5 @@ def make(root: Path, kernel: str, work: Path) -> bytes:
     shutil.copyfile(Path(__file__).with_name("init.sh"), tree / "init")
     add_programs(root, tree)
     add_modules(root, tree, kernel)
-    return run("lz4", "-l", "-3", "-c", stdin=cpio(entry(path, tree) for path in walk(tree)))
+    # This format has no mark for its end. Without the zeros, the kernel takes what systemd-stub appends for a damaged block.
+    return run("lz4", "-l", "-3", "-c", stdin=cpio(entry(path, tree) for path in walk(tree))) + bytes(4)

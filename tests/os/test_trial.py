@@ -106,7 +106,8 @@ def assert_measured(m, name):
 
 def test_the_first_boot_is_verified_and_measured_as_release_json_says(m):
     assert m.state() == ("1", "a", "idle")
-    assert "Secure boot enabled" in m.sh("dmesg")
+    log = m.sh("dmesg")
+    assert "Secure boot enabled" in log and "Initramfs unpacking failed" not in log
     assert m.sh("systemctl --failed --no-legend") == ""
     assert_measured(m, "1")
 
