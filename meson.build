@@ -43,6 +43,7 @@ dep_libyaml = dependency('yaml-0.1')
 dep_curl = dependency('libcurl')
 dep_pcre2 = dependency('libpcre2-8')
 dep_pq = dependency('libpq')
+dep_mariadb = dependency('libmariadb', version: '>=3.3', include_type: 'system')
 dep_ldap = [dependency('ldap'), dependency('lber')]
 dep_gpgme = dependency('gpgme')
 dep_crypt = dependency('libcrypt')

@@ -233,8 +233,8 @@ def database(s):
     s.checks.append(rotations_keep_their_times)
     s.later("GET", "database/creds/r", varies=("username", "password"))
     s.later("POST", "database/rotate-role/s1")
-    s.write("database/config/my", plugin_name="mysql-database-plugin", connection_url=f"u:p@unix({s.server.dir}/none)/", verify_connection=False)
-    s.omitted.append("config/my")
+    s.write("database/config/ms", plugin_name="mssql-database-plugin", connection_url="sqlserver://u:p@127.0.0.1:1", verify_connection=False)
+    s.omitted.append("config/ms")
 
 
 @part

@@ -125,8 +125,8 @@ def test_a_connection_that_does_not_work_is_refused_without_its_password(root, p
     assert root.read(f"{name}/config/c").status == 404
     a = root.must(root.write(f"{name}/config/c", plugin_name="postgresql-database-plugin",
                              connection_url="host=/nowhere", verify_connection=False))
-    a = root.write(f"{name}/config/d", plugin_name="mysql-database-plugin", connection_url="x")
-    assert a.status == 400
+    a = root.write(f"{name}/config/d", plugin_name="mssql-database-plugin", connection_url="x")
+    assert a.status == 400 and "unknown plugin" in a.text
 
 
 # ---- users and leases -----------------------------------------------------------------------------
@@ -643,7 +643,6 @@ def test_a_static_role_that_cannot_be_set_up_does_not_stay(db, pg, person):
 
 @pytest.mark.slow
 def test_a_static_role_is_rotated_when_its_time_has_come(db, pg, person):
-    """Vault looks about once a minute."""
     c, path = db.client, db.path
     c.must(c.write(f"{path}/static-roles/s", db_name="c", username=person, rotation_period=5))
     first = c.read(f"{path}/static-creds/s").data["password"]

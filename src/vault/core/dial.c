@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
+#include <sys/un.h>
 
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
@@ -87,6 +88,26 @@ int dial_open(struct dial *d, const char *host, const char *port)
             dial_close(d);
     }
     freeaddrinfo(found);
+    return r;
+}
+
+int dial_open_unix(struct dial *d, const char *path)
+{
+    struct sockaddr_un un = {.sun_family = AF_UNIX};
+    const size_t n = strlen(path);
+    const struct addrinfo address = {.ai_family = AF_UNIX,
+                                     .ai_addr = (struct sockaddr *)&un,
+                                     .ai_addrlen =
+                                         (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n)};
+
+    if (n >= sizeof un.sun_path)
+        return fail(d, ERR_UNAVAILABLE, "connect", strerror(ENAMETOOLONG));
+    memcpy(un.sun_path, path, n + 1);
+    if (*path == '@')
+        un.sun_path[0] = 0;
+    const int r = connect_to(d, &address, d->deadline_ns);
+    if (r != 0)
+        dial_close(d);
     return r;
 }
 

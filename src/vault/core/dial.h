@@ -35,6 +35,8 @@ struct dial_tls {
 
 /* Tries the host's addresses in turn, each for its share of the time that is left. */
 int dial_open(struct dial *d, const char *host, const char *port);
+/* Connects to a Unix socket instead. A path that begins with "@" is in the abstract namespace. */
+int dial_open_unix(struct dial *d, const char *path);
 /* Makes the handshake, and verifies that the certificate is for the host, a name or an address. */
 int dial_start_tls(struct dial *d, const char *host, const struct dial_tls *conf);
 /* Reads from 1 to n bytes. The end of the stream is a failure. */

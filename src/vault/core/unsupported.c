@@ -65,9 +65,9 @@ static const struct parameter database[] = {
     {"self_managed", BY_PASSWORD},
     {"self_managed_password", BY_PASSWORD},
     {"auth_type", BY_PASSWORD},
-    {"tls_ca", "use sslrootcert in connection_url"},
-    {"tls_certificate", "use sslcert in connection_url"},
-    {"private_key", "use sslkey in connection_url"},
+    {"service_account_json", BY_PASSWORD},
+    {"tls_certificate", "use sslcert in connection_url, or tls_certificate_key for MySQL"},
+    {"private_key", "use sslkey in connection_url, or tls_certificate_key for MySQL"},
     {NULL},
 };
 

@@ -6,7 +6,7 @@
 #include "vault/core/mount.h"
 #include "vault/engine/db_template.h"
 #include "vault/engine/db_text.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/db_call.h"
 #include "vault/token/lease.h"
 #include "vault/token/token.h"
 
@@ -120,7 +120,8 @@ static int load_both(struct request *rq, const struct json **role, const struct 
     return r;
 }
 
-static struct secret *new_secret(struct request *rq, const struct json *role, struct slice user)
+static struct secret *new_secret(struct request *rq, const struct json *role,
+                                 const struct db_user *u)
 {
     struct secret *s = arena_alloc(rq->arena, sizeof *s);
     struct json *internal = json_obj(rq->arena);
@@ -131,7 +132,9 @@ static struct secret *new_secret(struct request *rq, const struct json *role, st
                          .max_ttl_s = json_get_i64(role, "max_ttl", 0),
                          .renewable = true,
                          .internal = internal};
-    json_set_cstr(internal, "username", json_str(rq->arena, user));
+    json_set_cstr(internal, "username", json_str(rq->arena, u->name));
+    if (u->hosts)
+        json_set_cstr(internal, "hosts", json_clone(rq->arena, u->hosts));
     json_set_cstr(internal, "db_name", json_str(rq->arena, json_get_str(role, "db_name")));
     /* The role may be gone by the time the lease ends. */
     if (json_get(role, "revocation_statements"))
@@ -156,15 +159,21 @@ static void name_user(struct request *rq, const struct json *config, struct db_u
 {
     struct slice template = json_get_str(config, "username_template");
     struct db_who who = {rq->token ? rq->token->display_name : slice_str(""), name_of(rq),
-                         rq->now_ns};
+                         rq->now_ns, u->server.driver->name_max};
     struct err e = {0};
 
     u->templated = template.n && db_template_name(rq->arena, template, &who, &u->name, &e) == 0;
     if (template.n && !u->templated)
         req_warn(rq, "the connection's username_template was not used: %s", e.msg);
     if (!u->templated)
-        u->name = db_user_name(rq->arena, who.display, who.role, ident_base62(rq->arena, 20),
-                               rq->now_ns / NS_PER_S);
+        u->name = db_user_name(rq->arena, &db_config_plugin(config)->names, who.display, who.role,
+                               ident_base62(rq->arena, 20), rq->now_ns / NS_PER_S);
+}
+
+static const struct json *hosts_of(struct request *rq, const struct db_driver *driver,
+                                   const struct json *role)
+{
+    return driver->hosts ? driver->hosts(rq->arena, json_get(role, "creation_statements")) : NULL;
 }
 
 static int read_creds(struct request *rq)
@@ -176,14 +185,15 @@ static int read_creds(struct request *rq)
     if (r < 0)
         return r;
     struct db_user u = {
-        .conninfo = db_config_conninfo(rq, config),
+        .server = db_config_server(rq, config),
         .password = db_new_password(rq, config),
         .hashed = db_hashes_passwords(config),
         .expires_ns = expiry(rq, lease_ttl(rq, json_get_i64(role, "default_ttl", 0),
                                            json_get_i64(role, "max_ttl", 0))),
     };
     name_user(rq, config, &u);
-    r = pg_place(rq, u.conninfo, &e);
+    u.hosts = hosts_of(rq, u.server.driver, role);
+    r = db_place(rq, &u.server, &e);
     if (r == 0)
         r = db_wal_begin(rq, &u, json_get_str(role, "db_name"),
                          json_get(role, "revocation_statements"), &e);
@@ -193,7 +203,7 @@ static int read_creds(struct request *rq)
         return db_failed(rq, "error creating credentials", r, &e);
     out_str(rq, "username", u.name);
     out_str(rq, "password", u.password);
-    rq->resp.secret = new_secret(rq, role, u.name);
+    rq->resp.secret = new_secret(rq, role, &u);
     return rq->resp.secret ? db_wal_end(rq, u.name) : -ENOMEM;
 }
 
@@ -228,15 +238,21 @@ static int statements_source(struct request *rq, const struct json *internal,
     return 0;
 }
 
-static int leased_user(struct request *rq, const struct json *internal, struct db_user *u)
+static int server_of(struct request *rq, struct slice name, struct db_server *ret)
 {
     const struct json *config;
-    int r = db_config(rq, json_get_str(internal, "db_name"), &config);
+    int r = db_config(rq, name, &config);
 
     if (r == 0)
-        *u = (struct db_user){.conninfo = db_config_conninfo(rq, config),
-                              .name = json_get_str(internal, "username")};
+        *ret = db_config_server(rq, config);
     return r;
+}
+
+static int leased_user(struct request *rq, const struct json *internal, struct db_user *u)
+{
+    *u = (struct db_user){.name = json_get_str(internal, "username"),
+                          .hosts = json_get(internal, "hosts")};
+    return server_of(rq, json_get_str(internal, "db_name"), &u->server);
 }
 
 static int end_lease(struct request *rq, const struct json *internal, struct err *e)
@@ -250,6 +266,8 @@ static int end_lease(struct request *rq, const struct json *internal, struct err
     r = statements_source(rq, internal, &source);
     if (r < 0)
         return err_set(e, r, "the role the user was made with");
+    if (!u.hosts) /* An imported lease has none. */
+        u.hosts = hosts_of(rq, u.server.driver, source);
     return db_user_drop(rq, &u, json_get(source, "revocation_statements"), e);
 }
 
@@ -283,23 +301,16 @@ static int renew(struct request *rq, const struct json *internal)
     return r < 0 ? db_failed(rq, "failed to renew the user", r, &e) : 0;
 }
 
-static const char *conninfo_of(struct request *rq, struct slice name)
-{
-    const struct json *config;
-
-    return db_config(rq, name, &config) == 0 ? db_config_conninfo(rq, config) : NULL;
-}
-
 static int unmounted(struct request *rq)
 {
-    return db_wal_unmounted(rq, conninfo_of);
+    return db_wal_unmounted(rq, server_of);
 }
 
 static int tick(struct request *rq)
 {
-    int r = db_wal_tick(rq, conninfo_of);
+    int r = db_wal_tick(rq, server_of);
 
-    pg_pool_expire(rq->vault, rq->now_ns);
+    db_pool_expire(rq->vault, rq->now_ns);
     return r == 0 ? db_static_tick(rq) : r;
 }
 
@@ -308,7 +319,7 @@ static const struct field role_fields[] = {
     {"creation_statements", F_ANY, NULL, "How a user is made"},
     {"revocation_statements", F_ANY, NULL, "How it is dropped; empty: all grants, then the user"},
     {"rollback_statements", F_ANY, NULL, "Kept and shown"},
-    {"renew_statements", F_ANY, NULL, "How its end is moved; empty: VALID UNTIL"},
+    {"renew_statements", F_ANY, NULL, "How its end is moved; empty: VALID UNTIL in PostgreSQL"},
     {"default_ttl", F_SECONDS, NULL, "How long a lease lives"},
     {"max_ttl", F_SECONDS, NULL, "How long it can be renewed to"},
     {"credential_type", F_STR, "password", "password"},
@@ -332,4 +343,4 @@ const struct engine database_engine = {.type = "database",
                                        .renew_ttls = renew_ttls,
                                        .renew = renew,
                                        .tick = tick,
-                                       .sealed = pg_pool_clear};
+                                       .sealed = db_pool_clear};

@@ -3,7 +3,7 @@
 #include "vault/engine/database.h"
 #include "vault/engine/db_template.h"
 #include "vault/engine/db_text.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/db_call.h"
 
 static struct slice name_of(struct request *rq)
 {
@@ -15,31 +15,51 @@ static struct slice config_key(struct request *rq, struct slice name)
     return view_keyf(&rq->view, "config/%.*s", (int)name.n, (const char *)name.p);
 }
 
+static struct slice plugin_name(const struct json *config)
+{
+    return json_get_str(config, "plugin_name");
+}
+
+/* A later release may have stored the connection of a plugin that this one lacks. */
+static int check_stored(const struct json *config)
+{
+    return db_plugin_find(plugin_name(config)) ? 0 : -ENOTSUP;
+}
+
 int db_config(struct request *rq, struct slice name, const struct json **ret)
 {
-    return memo_get_json(&rq->view, config_key(rq, name), ret);
+    return memo_get_json(&rq->view, config_key(rq, name), ret) ?: check_stored(*ret);
+}
+
+const struct db_plugin *db_config_plugin(const struct json *config)
+{
+    const struct db_plugin *plugin = db_plugin_find(plugin_name(config));
+
+    assert(plugin);
+    return plugin;
 }
 
 /* While a rotation is under way there are two passwords: the one that is kept for after it is tried
  * when the old one no longer works (see rotate_root). */
-static const char *conninfo_with(struct request *rq, const struct json *config,
-                                 const char *password)
+static struct db_server server_with(struct request *rq, const struct json *config,
+                                    const char *password)
 {
-    struct slice s = db_conninfo(rq->arena, json_get_str(config, "connection_url"),
-                                 json_get_str(config, "username"), json_get_str(config, password),
-                                 json_get_bool(config, "disable_escaping", false));
+    const struct db_driver *driver = db_config_plugin(config)->driver;
+    struct slice s = driver->conninfo(
+        rq->arena, json_get_str(config, "connection_url"), json_get_str(config, "username"),
+        json_get_str(config, password), json_get_bool(config, "disable_escaping", false));
 
-    return s.p ? (const char *)s.p : "";
+    return (struct db_server){driver, s.p ? (const char *)s.p : "", config};
 }
 
-const char *db_config_conninfo(struct request *rq, const struct json *config)
+struct db_server db_config_server(struct request *rq, const struct json *config)
 {
-    const char *now = conninfo_with(rq, config, "password");
+    const struct db_server now = server_with(rq, config, "password");
     struct err e = {0};
 
-    if (!json_get_str(config, "next_password").n || pg_ping(rq, now, &e) == 0)
+    if (!json_get_str(config, "next_password").n || db_login(rq, &now, &e) == 0)
         return now;
-    return conninfo_with(rq, config, "next_password");
+    return server_with(rq, config, "next_password");
 }
 
 bool db_may_use(const struct json *config, struct slice role)
@@ -98,18 +118,21 @@ static const struct {
                {"max_connection_lifetime", true},
                {"username_template", true},
                {"disable_escaping", true},
-               {"password_authentication", true}};
+               {"password_authentication", true},
+               {"tls_ca", true},
+               {"tls_certificate_key", false},
+               {"tls_server_name", true},
+               {"tls_skip_verify", true}};
 
 static int check_plugin(struct request *rq, struct slice plugin)
 {
     if (!plugin.n)
         return req_fail(rq, 400, "invalid plugin name: plugin_name is required");
-    if (!slice_eq_str(plugin, "postgresql-database-plugin"))
-        return req_fail(
-            rq, 400,
-            "unknown plugin \"%.*s\": expected postgresql-database-plugin, the only one "
-            "there is",
-            (int)plugin.n, (const char *)plugin.p);
+    if (!db_plugin_find(plugin))
+        return req_fail(rq, 400,
+                        "unknown plugin \"%.*s\": expected one for PostgreSQL or MySQL, as "
+                        "sys/plugins/catalog/database lists them",
+                        SLICE_ARG(plugin));
     return 0;
 }
 
@@ -199,8 +222,13 @@ static int store_config(struct request *rq, bool verify)
         json_remove(c, slice_str("next_password")); /* whatever it was, this is what is meant now */
     if (!json_get_str(c, "connection_url").n)
         return req_fail(rq, 400, "error creating database object: connection_url cannot be empty");
+    struct db_server server = server_with(rq, c, "password");
+    r = server.driver->check(rq, &server);
+    if (r < 0)
+        return r;
     if (verify) {
-        r = pg_ping(rq, db_config_conninfo(rq, c), &e);
+        server = db_config_server(rq, c);
+        r = db_ping(rq, &server, &e);
         if (r < 0)
             return req_fail(
                 rq, 400, "error creating database object: error verifying connection: %s", e.msg);
@@ -228,7 +256,8 @@ static struct json *shown_details(struct request *rq, const struct json *c)
             json_set_cstr(o, details[i].name, json_clone(rq->arena, v));
     }
     json_set_cstr(o, "connection_url",
-                  json_str(rq->arena, db_mask_url(rq->arena, json_get_str(c, "connection_url"))));
+                  json_str(rq->arena, db_config_plugin(c)->driver->mask(
+                                          rq->arena, json_get_str(c, "connection_url"))));
     return o;
 }
 
@@ -286,23 +315,30 @@ static int reset(struct request *rq)
     if (r == -ENOENT)
         return req_fail(rq, 400, "failed to find entry for connection with name: \"%s\"",
                         req_cstr(rq, "name"));
-    pg_pool_clear(rq->vault);
+    db_pool_clear(rq->vault);
     return r;
 }
 
-/* Every connection is of the one plugin. */
 static int reload(struct request *rq)
 {
-    struct json *names;
+    struct json *names, *own = json_arr(rq->arena);
     int r = check_plugin(rq, req_str(rq, "plugin_name"));
 
     if (r == 0)
         r = view_list(&rq->view, slice_str("config/"), SLICE_EMPTY, 0, &names);
     if (r < 0)
         return r;
-    pg_pool_clear(rq->vault);
-    out_json(rq, "connections", names);
-    out_i64(rq, "count", (int64_t)names->n);
+    json_each (name, names) {
+        const struct json *c;
+        r = db_config(rq, name->text, &c);
+        if (r < 0)
+            return r;
+        if (slice_eq(plugin_name(c), req_str(rq, "plugin_name")))
+            json_add(own, json_str(rq->arena, name->text));
+    }
+    db_pool_clear(rq->vault);
+    out_json(rq, "connections", own);
+    out_i64(rq, "count", own ? (int64_t)own->n : 0);
     return 0;
 }
 
@@ -345,10 +381,16 @@ static int forget_next(struct request *rq, void *ctx)
 
     rq->view = view_sub_slice(&rq->root, n->mount_storage);
     int r = view_get_json(&rq->view, config_key(rq, n->name), &c);
-    if (r < 0)
+    /* Another request may have begun a rotation of its own meanwhile. */
+    if (r < 0 || !slice_eq(json_get_str(c, "next_password"), n->password))
         return r;
     json_remove(c, slice_str("next_password"));
     return view_put_json(&rq->view, config_key(rq, n->name), c);
+}
+
+static int load_config(struct request *rq, struct json **ret)
+{
+    return db_load(rq, config_key(rq, name_of(rq)), ret) ?: check_stored(*ret);
 }
 
 /* A rotation that stopped half-way is ended first: its password must not be overwritten while the
@@ -356,27 +398,43 @@ static int forget_next(struct request *rq, void *ctx)
 static int end_last_rotation(struct request *rq, const struct json *c, struct err *e)
 {
     struct next last = {rq->view.prefix, name_of(rq), json_get_str(c, "next_password")};
+    const struct db_server old = server_with(rq, c, "password"),
+                           next = server_with(rq, c, "next_password");
 
-    if (!last.password.n || pg_ping(rq, conninfo_with(rq, c, "password"), e) == 0)
+    if (!last.password.n)
         return 0;
-    int r = pg_ping(rq, conninfo_with(rq, c, "next_password"), e);
-    return r < 0 ? r : vault_internal(rq->vault, settle_next, &last);
+    if (db_login(rq, &old, e) == 0)
+        return vault_internal(rq->vault, forget_next, &last);
+    return db_login(rq, &next, e) ?: vault_internal(rq->vault, settle_next, &last);
+}
+
+/* Without transactions, the statements before the refused one may have changed the password. */
+static void end_refused_rotation(struct request *rq, const struct db_driver *driver,
+                                 struct next *next)
+{
+    struct err ignored = {0};
+    struct json *c;
+
+    if (driver->transactional)
+        (void)vault_internal(rq->vault, forget_next, next);
+    else if (load_config(rq, &c) == 0)
+        (void)end_last_rotation(rq, c, &ignored);
 }
 
 static int rotate(struct request *rq, struct err *e)
 {
     struct next next = {.mount_storage = rq->view.prefix, .name = name_of(rq)};
     struct json *c;
-    int r = db_load(rq, config_key(rq, next.name), &c);
+    int r = load_config(rq, &c);
 
     if (r == 0)
         r = end_last_rotation(rq, c, e);
     if (r == 0) /* as it is now */
-        r = db_load(rq, config_key(rq, next.name), &c);
+        r = load_config(rq, &c);
     if (r < 0)
         return r;
     next.password = db_new_password(rq, c);
-    struct db_user u = {.conninfo = db_config_conninfo(rq, c),
+    struct db_user u = {.server = db_config_server(rq, c),
                         .name = json_get_str(c, "username"),
                         .password = next.password,
                         .hashed = db_hashes_passwords(c)};
@@ -386,8 +444,8 @@ static int rotate(struct request *rq, struct err *e)
     r = db_user_password(rq, &u, json_get(c, "root_rotation_statements"), e);
     if (r == 0)
         return vault_internal(rq->vault, settle_next, &next);
-    if (r == ERR_INTERNAL) /* refused, so the server never learned it */
-        (void)vault_internal(rq->vault, forget_next, &next);
+    if (r == ERR_INTERNAL)
+        end_refused_rotation(rq, u.server.driver, &next);
     return r;
 }
 
@@ -405,7 +463,7 @@ static int rotate_root(struct request *rq)
 {
     struct json *c;
     struct err e = {0};
-    int r = db_load(rq, config_key(rq, name_of(rq)), &c);
+    int r = load_config(rq, &c);
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "failed to find entry for connection with name: \"%s\"",
@@ -423,14 +481,15 @@ static int rotate_root(struct request *rq)
 }
 
 static const struct field config_fields[] = {
-    {"plugin_name", F_STR, NULL, "postgresql-database-plugin"},
+    {"plugin_name", F_STR, NULL, "postgresql-database-plugin, mysql-database-plugin or the like"},
     {"plugin_version", F_STR, NULL, "Accepted"},
     {"verify_connection", F_BOOL, "true", "Log in before storing"},
     {"disable_automated_rotation", F_BOOL, NULL, "Kept and shown; only rotate-root rotates"},
     {"allowed_roles", F_LIST, NULL, "Roles that may use it; a * stands for anything"},
     {"root_rotation_statements", F_ANY, NULL, "How the own password is changed"},
     {"password_policy", F_NAME, NULL, "Of sys/policies/password: makes the passwords"},
-    {"connection_url", F_STR, NULL, "URL or key=value text, with {{username}} and {{password}}"},
+    {"connection_url", F_STR, NULL,
+     "URL, key=value text or DSN, with {{username}} and {{password}}"},
     {"username", F_STR, NULL, "For {{username}}"},
     {"password", F_STR, NULL, "For {{password}}; never shown"},
     {"max_open_connections", F_INT, NULL, "Kept and shown"},
@@ -439,6 +498,10 @@ static const struct field config_fields[] = {
     {"username_template", F_STR, NULL, "Names the users; empty: v-TOKEN-ROLE-RANDOM-TIME"},
     {"disable_escaping", F_BOOL, NULL, "Put user and password in as they are"},
     {"password_authentication", F_STR, NULL, "password, or scram-sha-256: only hashes are sent"},
+    {"tls_ca", F_STR, NULL, "MySQL: the CAs to trust, in PEM; it enables TLS"},
+    {"tls_certificate_key", F_STR, NULL, "MySQL: a client certificate and its key; never shown"},
+    {"tls_server_name", F_STR, NULL, "MySQL: the name in the server's certificate"},
+    {"tls_skip_verify", F_BOOL, NULL, "MySQL: accept any certificate"},
     {NULL, F_END, NULL, NULL}};
 
 const struct route db_config_routes[] = {

@@ -30,14 +30,25 @@ static int role_exists(struct request *rq)
 
 struct rotation {
     struct slice storage, name, next;
+    struct arena *arena; /* The caller's, which outlives each step. */
 };
 
+/* A rotation that has begun meanwhile may have told the server its password, so that one is used.
+ */
 static int keep_next(struct request *rq, void *ctx)
 {
-    const struct rotation *t = ctx;
+    struct rotation *t = ctx;
+    struct json *role;
 
     rq->view = view_sub_slice(&rq->root, t->storage);
-    return db_keep_next_password(rq, static_key(rq, t->name), t->next);
+    int r = view_get_json(&rq->view, static_key(rq, t->name), &role);
+    if (r < 0)
+        return r;
+    const struct slice kept = json_get_str(role, "next_password");
+    if (!kept.n)
+        return db_keep_next_password(rq, static_key(rq, t->name), t->next);
+    t->next = slice_of(arena_dup(t->arena, kept.p, kept.n), kept.n);
+    return t->next.p ? 0 : -ENOMEM;
 }
 
 static int settle_next(struct request *rq, void *ctx)
@@ -71,13 +82,14 @@ static int rotate(struct request *rq, struct slice name, const struct json *role
         return err_set(e, ERR_INTERNAL, "\"%.*s\" is not an allowed role", (int)name.n,
                        (const char *)name.p);
     struct slice kept = json_get_str(role, "next_password");
-    struct rotation t = {rq->view.prefix, name, kept.n ? kept : db_new_password(rq, config)};
-    struct db_user u = {.conninfo = db_config_conninfo(rq, config),
+    struct rotation t = {rq->view.prefix, name, kept.n ? kept : db_new_password(rq, config),
+                         rq->arena};
+    struct db_user u = {.server = db_config_server(rq, config),
                         .hashed = db_hashes_passwords(config),
-                        .name = json_get_str(role, "username"),
-                        .password = t.next};
+                        .name = json_get_str(role, "username")};
     if (!kept.n)
         r = vault_internal(rq->vault, keep_next, &t);
+    u.password = t.next;
     if (r == 0)
         r = db_user_password(rq, &u, json_get(role, "rotation_statements"), e);
     return r == 0 ? vault_internal(rq->vault, settle_next, &t) : r;
@@ -303,7 +315,15 @@ static bool due(const struct request *rq, const struct json *role)
     return next_rotation_s(rq, role) <= (int64_t)(rq->now_ns / NS_PER_S);
 }
 
-int db_static_tick(struct request *rq)
+static bool is_first_attempt(struct request *rq, struct slice name, const struct json *role)
+{
+    const struct json *config;
+
+    return !json_get(role, "next_password") &&
+           db_config(rq, json_get_str(role, "db_name"), &config) == 0 && db_may_use(config, name);
+}
+
+static int rotate_all_due(struct request *rq, bool again)
 {
     struct json *names;
     struct err e = {0};
@@ -313,7 +333,8 @@ int db_static_tick(struct request *rq)
         return r;
     json_each (name, names) {
         struct json *role;
-        if (db_load(rq, static_key(rq, name->text), &role) < 0 || !due(rq, role))
+        if (db_load(rq, static_key(rq, name->text), &role) < 0 || !due(rq, role) ||
+            (!again && !is_first_attempt(rq, name->text, role)))
             continue;
         r = rotate(rq, name->text, role, &e);
         if (r == ERR_NOT_LEADER)
@@ -325,13 +346,23 @@ int db_static_tick(struct request *rq)
     return 0;
 }
 
+int db_static_tick(struct request *rq)
+{
+    return rotate_all_due(rq, true);
+}
+
+int db_static_rotate_due(struct request *rq)
+{
+    return rotate_all_due(rq, false);
+}
+
 static const struct field role_fields[] = {
     {"db_name", F_STR, NULL, "The connection"},
     {"username", F_STR, NULL, "The user that exists already"},
     {"rotation_period", F_SECONDS, NULL, "How long a password is good for, 5 seconds at least"},
     {"rotation_schedule", F_STR, NULL, "Instead of a period: five fields as in a crontab, in UTC"},
     {"rotation_window", F_SECONDS, NULL, "How late a scheduled rotation may be; an hour at least"},
-    {"rotation_statements", F_ANY, NULL, "How it is changed; empty: ALTER ROLE"},
+    {"rotation_statements", F_ANY, NULL, "How it is changed; empty: ALTER ROLE or ALTER USER"},
     {"credential_type", F_STR, "password", "password"},
     {"credential_config", F_ANY, NULL, "Accepted"},
     {NULL, F_END, NULL, NULL}};

@@ -9,7 +9,7 @@
 #include "vault/core/vault.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/db_call.h"
 #include "vault/policy/password.h"
 #include "vault/store/store_log.h"
 
@@ -67,26 +67,29 @@ static int scram_verifier(struct arena *a, struct slice password, struct slice *
 }
 
 static int run(struct request *rq, const struct db_user *u, const struct slice *texts, size_t n,
-               struct err *e)
+               bool keep_going, struct err *e)
 {
     struct db_fill f = {
         .name = u->name, .password = u->password, .expiration = db_time(rq->arena, u->expires_ns)};
-    struct slice *filled = arena_alloc(rq->arena, (n + 1) * sizeof *filled);
+    struct json *filled = json_arr(rq->arena);
     int r = u->hashed ? scram_verifier(rq->arena, u->password, &f.password, e) : 0;
 
-    if (r < 0 || !filled)
-        return r < 0 ? r : -ENOMEM;
-    for (size_t i = 0; i < n; i++) {
-        filled[i] = db_fill_sql(rq->arena, texts[i], &f);
-        if (!filled[i].n && texts[i].n)
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < n; i++)
+        if (u->server.driver->fill(rq->arena, texts[i], &f, filled) < 0)
             return err_set(e, ERR_INTERNAL,
                            "statement %zu is too long, or has a name or password with quotes in it "
-                           "elsewhere than alone between quotes, as in \"{{name}}\"",
-                           i + 1);
-    }
-    return pg_run(rq, u->conninfo, filled, n, e);
+                           "elsewhere than alone between quotes, as in \"{{name}}\"%s",
+                           i + 1, u->server.driver->hosts ? ", or with a backslash in it" : "");
+    if (arena_failed(rq->arena))
+        return -ENOMEM;
+    if (!filled->n)
+        return err_set(e, ERR_INTERNAL, "the statements hold no SQL");
+    return db_run(rq, &u->server, &(struct db_script){filled, u->password, keep_going}, e);
 }
 
+/* Without statements and without a fallback there is nothing to do. */
 static int run_or(struct request *rq, const struct db_user *u, const struct json *statements,
                   const char *fallback, struct err *e)
 {
@@ -95,9 +98,9 @@ static int run_or(struct request *rq, const struct db_user *u, const struct json
 
     if (!texts)
         return -ENOMEM;
-    if (!n)
+    if (!n && fallback)
         texts[n++] = slice_str(fallback);
-    return run(rq, u, texts, n, e);
+    return n ? run(rq, u, texts, n, false, e) : 0;
 }
 
 int db_user_make(struct request *rq, const struct db_user *u, const struct json *statements,
@@ -106,93 +109,48 @@ int db_user_make(struct request *rq, const struct db_user *u, const struct json 
     size_t n;
     struct slice *texts = db_statements_decode(rq->arena, statements, &n);
 
-    return texts ? run(rq, u, texts, n, e) : -ENOMEM;
+    return texts ? run(rq, u, texts, n, false, e) : -ENOMEM;
 }
 
 int db_user_extend(struct request *rq, const struct db_user *u, const struct json *statements,
                    struct err *e)
 {
-    return run_or(rq, u, statements, "ALTER ROLE \"{{name}}\" VALID UNTIL '{{expiration}}'", e);
+    return run_or(rq, u, statements, u->server.driver->extend_sql, e);
 }
 
 int db_user_password(struct request *rq, const struct db_user *u, const struct json *statements,
                      struct err *e)
 {
-    return run_or(rq, u, statements, "ALTER ROLE \"{{name}}\" WITH PASSWORD '{{password}}'", e);
-}
-
-/*
- * Dropping. A role with any grant left cannot be dropped, so all it was granted is taken back
- * first: only that, since to revoke on what is none of vault's business is an error for all but
- * superusers. The names come from the server and are quoted by it.
- */
-
-static const char user_query[] = "SELECT rolname FROM pg_roles WHERE rolname = $1";
-
-static const char grants_query[] =
-    "WITH me AS (SELECT oid FROM pg_roles WHERE rolname = $1), "
-    "granted AS ("
-    "SELECT format('%s %I.%I', CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, nspname,"
-    "  relname) AS what, relacl AS acl"
-    "  FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace "
-    "UNION ALL SELECT format('TABLE %I.%I', nspname, relname), attacl"
-    "  FROM pg_attribute JOIN pg_class c ON c.oid = attrelid"
-    "  JOIN pg_namespace n ON n.oid = relnamespace "
-    "UNION ALL SELECT format('ROUTINE %s', oid::regprocedure), proacl FROM pg_proc "
-    "UNION ALL SELECT format('TYPE %s', oid::regtype), typacl FROM pg_type "
-    "UNION ALL SELECT format('LANGUAGE %I', lanname), lanacl FROM pg_language "
-    "UNION ALL SELECT format('SCHEMA %I', nspname), nspacl FROM pg_namespace "
-    "UNION ALL SELECT format('DATABASE %I', datname), datacl FROM pg_database), "
-    "mine AS (SELECT DISTINCT what FROM granted, aclexplode(acl) a, me WHERE a.grantee = me.oid) "
-    "SELECT text FROM ("
-    "SELECT 1, format('REVOKE ALL ON %s FROM %I', what, $1::text) FROM mine "
-    "UNION ALL SELECT 2, format('DROP ROLE IF EXISTS %I', $1::text)) AS t (turn, text) "
-    "ORDER BY turn";
-
-/* 1, 0, or negative. */
-static int user_exists(struct request *rq, const struct db_user *u, const char *name, struct err *e)
-{
-    struct slice *rows;
-    size_t n;
-    int r = pg_column(rq, u->conninfo, user_query, name, rq->arena, &rows, &n, e);
-
-    return r < 0 ? r : n > 0;
-}
-
-static int drop_by_default(struct request *rq, const struct db_user *u, const char *name,
-                           struct err *e)
-{
-    struct slice *rows;
-    size_t n;
-    int r = user_exists(rq, u, name, e);
-
-    if (r <= 0) /* gone already: what was wanted */
-        return r;
-    r = pg_column(rq, u->conninfo, grants_query, name, rq->arena, &rows, &n, e);
-    return r < 0 ? r : pg_run(rq, u->conninfo, rows, n, e);
+    return run_or(rq, u, statements, u->server.driver->password_sql, e);
 }
 
 /* Statements of the operator's may fail because all was done before: by an attempt whose commit to
- * the store did not come about, or by somebody else. */
-static int drop_by(struct request *rq, const struct db_user *u, const char *name,
-                   const struct slice *texts, size_t n, struct err *e)
+ * the store did not come about, or by somebody else. Without transactions, a user may also be half
+ * made or half dropped, so a REVOKE that fails must not keep the DROP USER behind it from running.
+ */
+static int drop_by(struct request *rq, const struct db_user *u, const struct slice *texts, size_t n,
+                   struct err *e)
 {
+    const struct db_driver *driver = u->server.driver;
     struct err ignored;
-    int r = run(rq, u, texts, n, e);
+    int r = run(rq, u, texts, n, !driver->transactional, e);
 
-    return r == ERR_INTERNAL && user_exists(rq, u, name, &ignored) == 0 ? 0 : r;
+    if (r != ERR_INTERNAL || driver->user_exists(rq, u, &ignored) != 0)
+        return r;
+    log_info("database", "a revocation statement failed, but its user is gone",
+             LOG_STR("error", e ? e->msg : ""));
+    return 0;
 }
 
 int db_user_drop(struct request *rq, const struct db_user *u, const struct json *statements,
                  struct err *e)
 {
-    cleanup_free char *name = xasprintf("%.*s", (int)u->name.n, (const char *)u->name.p);
     size_t n;
     struct slice *texts = db_statements_decode(rq->arena, statements, &n);
 
     if (!texts)
         return -ENOMEM;
-    return n ? drop_by(rq, u, name, texts, n, e) : drop_by_default(rq, u, name, e);
+    return n ? drop_by(rq, u, texts, n, e) : u->server.driver->user_drop(rq, u, e);
 }
 
 /*
@@ -201,7 +159,7 @@ int db_user_drop(struct request *rq, const struct db_user *u, const struct json 
 
 struct wal {
     struct slice storage, user, config;
-    const struct json *revocation;
+    const struct json *revocation, *hosts;
     uint64_t now_ns;
     bool alone; /* no other request may be at a user of that name */
 };
@@ -225,6 +183,8 @@ static int wal_put(struct request *rq, void *ctx)
     json_set_cstr(o, "made", json_i64(rq->arena, (int64_t)w->now_ns));
     if (w->revocation)
         json_set_cstr(o, "revocation", json_clone(rq->arena, w->revocation));
+    if (w->hosts)
+        json_set_cstr(o, "hosts", json_clone(rq->arena, w->hosts));
     return view_put_json(&rq->view, wal_key(rq, w->user), o);
 }
 
@@ -270,8 +230,7 @@ static int taken(const struct db_user *u, struct err *e)
 
 static int check_free(struct request *rq, const struct db_user *u, struct err *e)
 {
-    cleanup_free char *name = xasprintf("%.*s", (int)u->name.n, (const char *)u->name.p);
-    int r = u->templated ? user_exists(rq, u, name, e) : 0;
+    int r = u->templated ? u->server.driver->user_exists(rq, u, e) : 0;
 
     return r > 0 ? taken(u, e) : r;
 }
@@ -295,7 +254,8 @@ static int note_alone(struct request *rq, const struct db_user *u, struct wal *w
 int db_wal_begin(struct request *rq, const struct db_user *u, struct slice config,
                  const struct json *revocation, struct err *e)
 {
-    struct wal w = {rq->view.prefix, u->name, config, revocation, rq->now_ns, u->templated};
+    struct wal w = {rq->view.prefix, u->name,    config,      revocation,
+                    u->hosts,        rq->now_ns, u->templated};
     struct undo_user *undo = arena_alloc(rq->arena, sizeof *undo);
     int r = undo ? note_alone(rq, u, &w, e) : -ENOMEM;
 
@@ -331,7 +291,7 @@ static int note_old(void *ctx, struct slice key, struct slice value)
     return 0;
 }
 
-static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t before_ns, size_t limit)
+static int drop_old(struct request *rq, db_server_of *server_of, uint64_t before_ns, size_t limit)
 {
     struct slice dir = slice_str("wal/");
     struct scan s = {rq, before_ns, json_obj(rq->arena)};
@@ -342,8 +302,12 @@ static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t befor
         return r;
     json_each (w, s.old) {
         struct slice user = slice_starts(w->key, dir) ? slice_skip(w->key, dir.n) : w->key;
-        struct db_user u = {.conninfo = conninfo(rq, json_get_str(w, "config")), .name = user};
-        r = u.conninfo ? db_user_drop(rq, &u, json_get(w, "revocation"), &e) : 0;
+        struct db_user u = {.name = user, .hosts = json_get(w, "hosts")};
+        r = server_of(rq, json_get_str(w, "config"), &u.server);
+        if (r == 0)
+            r = db_user_drop(rq, &u, json_get(w, "revocation"), &e);
+        else if (r == -ENOENT)
+            r = 0;
         if (r == ERR_NOT_LEADER) /* An unmount must not go on to delete the record. */
             return r;
         if (r < 0) {
@@ -358,15 +322,15 @@ static int drop_old(struct request *rq, db_conninfo_of *conninfo, uint64_t befor
     return 0;
 }
 
-int db_wal_tick(struct request *rq, db_conninfo_of *conninfo)
+int db_wal_tick(struct request *rq, db_server_of *server_of)
 {
     const uint64_t patience_ns = DB_WAL_PATIENCE_S * NS_PER_S;
 
-    return rq->now_ns > patience_ns ? drop_old(rq, conninfo, rq->now_ns - patience_ns, WAL_BATCH)
+    return rq->now_ns > patience_ns ? drop_old(rq, server_of, rq->now_ns - patience_ns, WAL_BATCH)
                                     : 0;
 }
 
-int db_wal_unmounted(struct request *rq, db_conninfo_of *conninfo)
+int db_wal_unmounted(struct request *rq, db_server_of *server_of)
 {
-    return drop_old(rq, conninfo, UINT64_MAX, 0);
+    return drop_old(rq, server_of, UINT64_MAX, 0);
 }

@@ -125,7 +125,7 @@ int db_template_name(struct arena *a, struct slice text, const struct db_who *wh
         r = render_respaced(text, *who, &out);
     if (r < 0)
         return err_say(e, ERR_CONFIG, "%s", why.msg);
-    const size_t n = utf8_prefix_len(buf_slice(&out), DB_NAME_MAX);
+    const size_t n = utf8_prefix_len(buf_slice(&out), who->name_max ?: DB_NAME_MAX);
     if (!n)
         return err_set(e, ERR_CONFIG, "expected a template that makes a name");
     uint8_t *p = arena_dup(a, out.p, n);

@@ -19,9 +19,10 @@
 struct db_who {
     struct slice display, role; /* {{.DisplayName}}, {{.RoleName}} */
     uint64_t now_ns;            /* since 1970 */
+    size_t name_max;            /* In bytes. 0 means DB_NAME_MAX. */
 };
 
-/* Makes a user's name in the arena. The name is cut to DB_NAME_MAX as the database would cut it,
+/* Makes a user's name in the arena. The name is cut to name_max as the database would cut it,
  * and has '-' in place of control characters and '/'. Returns 0, -ENOMEM, or ERR_CONFIG if the
  * template is wrong, exceeds a limit or makes an empty name; then e says what and where. */
 int db_template_name(struct arena *a, struct slice text, const struct db_who *who,

@@ -168,17 +168,15 @@ static struct slice plain(struct arena *a, struct slice s, size_t max)
     return slice_of(p, p ? n : 0);
 }
 
-#define PART_MAX 8
-
-struct slice db_user_name(struct arena *a, struct slice display, struct slice role,
-                          struct slice random, uint64_t now_s)
+struct slice db_user_name(struct arena *a, const struct db_name_form *form, struct slice display,
+                          struct slice role, struct slice random, uint64_t now_s)
 {
-    struct slice d = plain(a, display, PART_MAX), r = plain(a, role, PART_MAX);
+    struct slice d = plain(a, display, form->display_max), r = plain(a, role, form->role_max);
     struct slice s =
-        arena_fmt(a, "v-%.*s-%.*s-%.*s-%" PRIu64, (int)d.n, (const char *)d.p, (int)r.n,
-                  (const char *)r.p, (int)random.n, (const char *)random.p, now_s);
+        arena_fmt(a, "v-%.*s%s%.*s-%.*s-%" PRIu64, SLICE_ARG(d), form->display_max ? "-" : "",
+                  SLICE_ARG(r), SLICE_ARG(random), now_s);
 
-    return slice_of(s.p, MIN(s.n, (size_t)DB_NAME_MAX));
+    return slice_of(s.p, MIN(s.n, form->name_max));
 }
 
 /* libpq's rules for "key = 'value'". */

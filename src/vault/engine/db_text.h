@@ -15,6 +15,11 @@ struct db_fill {
     struct slice expiration; /* {{expiration}} */
 };
 
+/* How many bytes a user's name and its parts have at most. A part of 0 bytes is left out. */
+struct db_name_form {
+    size_t display_max, role_max, name_max;
+};
+
 /* The text with its placeholders replaced, blanks within the braces allowed; unknown ones stay.
  * Empty when it grows past a MiB or the arena is used up: nothing to be run then. */
 struct slice db_fill_text(struct arena *a, struct slice text, const struct db_fill *f);
@@ -22,10 +27,10 @@ struct slice db_fill_text(struct arena *a, struct slice text, const struct db_fi
  * value would go on as SQL: one with quotes that does not stand alone between two, or outside of
  * quotes one that is not a single word. */
 struct slice db_fill_sql(struct arena *a, struct slice text, const struct db_fill *f);
-/* "v-token-role-RANDOM-1690000000": display and role cut to 8, at most DB_NAME_MAX, and nothing in
- * it that SQL would notice. random: 20 letters and digits. */
-struct slice db_user_name(struct arena *a, struct slice display, struct slice role,
-                          struct slice random, uint64_t now_s);
+/* "v-token-role-RANDOM-1690000000", cut as the form says, and with nothing in it that SQL would
+ * notice. random: 20 letters and digits. */
+struct slice db_user_name(struct arena *a, const struct db_name_form *form, struct slice display,
+                          struct slice role, struct slice random, uint64_t now_s);
 /* The connection text with user and password put in; percent-encoded in a URL, quoted in
  * "key=value" texts. raw: put in as they are. */
 struct slice db_conninfo(struct arena *a, struct slice url, struct slice user,

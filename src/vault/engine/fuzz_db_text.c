@@ -28,7 +28,8 @@ static void check_mask(struct arena *a, struct slice in)
 
 static void check_name(struct arena *a, struct slice in)
 {
-    struct slice s = db_user_name(a, in, in, SLICE_LIT("ABCDEFGHIJKLMNOPQRST"), 1690000000);
+    struct slice s = db_user_name(a, &(struct db_name_form){8, 8, DB_NAME_MAX}, in, in,
+                                  SLICE_LIT("ABCDEFGHIJKLMNOPQRST"), 1690000000);
 
     assert(s.n && s.n <= DB_NAME_MAX);
     for (size_t i = 0; i < s.n; i++)

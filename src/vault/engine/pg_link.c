@@ -2,7 +2,7 @@
 
 #include <poll.h>
 
-#include "vault/engine/db_text.h"
+#include "vault/engine/db_driver.h"
 #include "vault/engine/pg_hosts.h"
 
 #define LOOK_MS 200 /* how often it is looked whether this server is to end */
@@ -121,7 +121,7 @@ static int give_up(struct pg_link *l, const char *conninfo, struct err *e)
 
 int pg_link_open(struct pg_link *l, const char *conninfo, struct err *e)
 {
-    uint64_t deadline_ns = deadline(PG_CONNECT_MS);
+    uint64_t deadline_ns = deadline(DB_CONNECT_MS);
     char limit[64];
     int r = find_and_start(l, conninfo, deadline_ns, e);
 
@@ -133,8 +133,8 @@ int pg_link_open(struct pg_link *l, const char *conninfo, struct err *e)
     /* More words would quote the statement, with the password in it. */
     PQsetErrorVerbosity(l->conn, PQERRORS_TERSE);
     PQsetErrorContextVisibility(l->conn, PQSHOW_CONTEXT_NEVER);
-    snprintf(limit, sizeof limit, "SET statement_timeout = %d", PG_STATEMENT_MS);
-    PQclear(pg_link_exec(l, limit, NULL, PG_PROMPT_MS));
+    snprintf(limit, sizeof limit, "SET statement_timeout = %d", DB_STATEMENT_MS);
+    PQclear(pg_link_exec(l, limit, NULL, DB_PROMPT_MS));
     return l->silent ? give_up(l, conninfo, e) : 0;
 }
 

@@ -10,13 +10,6 @@
 #include "base/err.h"
 #include "vault/core/outside.h"
 
-#define PG_CONNECT_MS   10000 /* until there is a session */
-#define PG_PROMPT_MS    5000  /* for what costs the server nothing: BEGIN, ROLLBACK, settings */
-#define PG_STATEMENT_MS 30000 /* the server ends a statement that takes longer */
-#define PG_PATIENCE_MS                                                                             \
-    32000 /* for a statement: the server is to say first that it took too long                     \
-           */
-
 struct pg_link {
     PGconn *conn;
     const struct outside *end; /* whether to give up; may be NULL */

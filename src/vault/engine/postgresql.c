@@ -4,7 +4,7 @@
 #include "vault/core/mount.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/db_call.h"
 #include "vault/token/lease.h"
 #include "vault/token/token.h"
 
@@ -20,14 +20,25 @@ static int connection(struct request *rq, const struct json **ret)
     return memo_get_json(&rq->view, slice_str(CONNECTION_KEY), ret);
 }
 
-static const char *conninfo_of(struct request *rq, struct slice name)
+static int server_of(struct request *rq, struct slice name, struct db_server *ret)
 {
     const struct json *c;
+    int r = connection(rq, &c);
 
-    if (connection(rq, &c) < 0)
-        return NULL;
+    if (r < 0)
+        return r;
     struct slice url = json_get_str(c, "url");
-    return arena_dup(rq->arena, url.p, url.n);
+    *ret = (struct db_server){&pg_driver, arena_dup(rq->arena, url.p, url.n)};
+    return ret->conninfo ? 0 : -ENOMEM;
+}
+
+static int configured_server(struct request *rq, struct db_server *ret)
+{
+    int r = server_of(rq, SLICE_EMPTY, ret);
+
+    return r == -ENOENT
+               ? req_fail(rq, 400, "configure the DB connection with config/connection first")
+               : r;
 }
 
 static int write_connection(struct request *rq)
@@ -40,14 +51,15 @@ static int write_connection(struct request *rq)
         url = req_str(rq, "value");
     if (!url.n)
         return req_fail(rq, 400, "connection_url parameter must be supplied");
-    if (req_bool(rq, "verify_connection") && pg_ping(rq, (const char *)url.p, &e) < 0)
+    if (req_bool(rq, "verify_connection") &&
+        db_ping(rq, &(struct db_server){&pg_driver, (const char *)url.p}, &e) < 0)
         return req_fail(rq, 400, "Error validating connection info: %s", e.msg);
     json_set_cstr(c, "url", json_str(rq->arena, url));
     json_set_cstr(c, "max_open_connections",
                   json_i64(rq->arena, req_int(rq, "max_open_connections")));
     json_set_cstr(c, "max_idle_connections",
                   json_i64(rq->arena, req_int(rq, "max_idle_connections")));
-    pg_pool_clear(rq->vault);
+    db_pool_clear(rq->vault);
     return view_put_json(&rq->view, slice_str(CONNECTION_KEY), c);
 }
 
@@ -188,14 +200,13 @@ static int read_creds(struct request *rq)
         r = memo_get_json(&rq->view, slice_str(LEASE_KEY), &lease);
     if (r < 0 && r != -ENOENT)
         return r;
-    struct db_user u = {.conninfo = conninfo_of(rq, SLICE_EMPTY),
-                        .name = user_name(rq),
+    struct db_user u = {.name = user_name(rq),
                         .password = ident_uuid_arena(rq->arena),
                         .expires_ns = expiry(rq, lease_ttl(rq, json_get_i64(lease, "lease", 0),
                                                            json_get_i64(lease, "lease_max", 0)))};
-    if (!u.conninfo)
-        return req_fail(rq, 400, "configure the DB connection with config/connection first");
-    r = pg_place(rq, u.conninfo, &e);
+    r = configured_server(rq, &u.server);
+    if (r == 0)
+        r = db_place(rq, &u.server, &e);
     if (r == 0)
         r = db_wal_begin(rq, &u, SLICE_EMPTY, json_get(role, "revocation_sql"), &e);
     if (r == 0)
@@ -210,13 +221,13 @@ static int read_creds(struct request *rq)
 
 static int end_lease(struct request *rq, const struct json *internal, struct err *e)
 {
-    struct db_user u = {.conninfo = conninfo_of(rq, SLICE_EMPTY),
-                        .name = json_get_str(internal, "username")};
-
-    if (!u.conninfo)
-        return err_set(e, -ENOENT, "the connection the user was made with");
+    struct db_user u = {.name = json_get_str(internal, "username")};
     const struct json *role;
-    int r = db_lease_role(rq, &role);
+    int r = server_of(rq, SLICE_EMPTY, &u.server);
+
+    if (r < 0)
+        return err_set(e, r, "the connection the user was made with");
+    r = db_lease_role(rq, &role);
     if (r < 0 && r != -ENOENT)
         return err_set(e, r, "the role the user was made with");
     return db_user_drop(rq, &u, json_get(r == 0 ? role : internal, "revocation_sql"), e);
@@ -237,25 +248,24 @@ static int renew_ttls(struct request *rq, struct secret *secret)
 static int renew(struct request *rq, const struct json *internal)
 {
     struct err e = {0};
-    struct db_user u = {.conninfo = conninfo_of(rq, SLICE_EMPTY),
-                        .name = json_get_str(internal, "username"),
+    struct db_user u = {.name = json_get_str(internal, "username"),
                         .expires_ns = expiry(rq, rq->resp.secret->ttl_s)};
+    int r = configured_server(rq, &u.server);
 
-    if (!u.conninfo)
-        return req_fail(rq, 400, "configure the DB connection with config/connection first");
-    int r = db_user_extend(rq, &u, NULL, &e);
+    if (r == 0)
+        r = db_user_extend(rq, &u, NULL, &e);
     return r < 0 ? db_failed(rq, "failed to renew the user", r, &e) : 0;
 }
 
 static int unmounted(struct request *rq)
 {
-    return db_wal_unmounted(rq, conninfo_of);
+    return db_wal_unmounted(rq, server_of);
 }
 
 static int tick(struct request *rq)
 {
-    pg_pool_expire(rq->vault, rq->now_ns);
-    return db_wal_tick(rq, conninfo_of);
+    db_pool_expire(rq->vault, rq->now_ns);
+    return db_wal_tick(rq, server_of);
 }
 
 static const struct field connection_fields[] = {
@@ -294,4 +304,4 @@ const struct engine postgresql_engine = {.type = "postgresql",
                                          .renew_ttls = renew_ttls,
                                          .renew = renew,
                                          .tick = tick,
-                                         .sealed = pg_pool_clear};
+                                         .sealed = db_pool_clear};

@@ -9,17 +9,18 @@
 
 #include "vault/engine/database.h"
 #include "vault/engine/engine_testing.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/db_call.h"
 
 static struct rig *g;
 static const char *reach; /* what the left-overs' connection is; NULL: its config is gone */
 static unsigned asked;
 
-static const char *conninfo(struct request *rq, struct slice config)
+static int server_of(struct request *rq, struct slice config, struct db_server *ret)
 {
     assert_true(slice_eq_str(config, "c"));
     asked++;
-    return reach;
+    *ret = (struct db_server){&pg_driver, reach};
+    return reach ? 0 : -ENOENT;
 }
 
 static void begin(void)
@@ -32,7 +33,7 @@ static void begin(void)
 /* Vault dies after the server's commit: neither the lease nor an undo comes about. */
 static void die_half_way(const char *user)
 {
-    struct db_user u = {.conninfo = "host=/nowhere", .name = slice_str(user)};
+    struct db_user u = {.server = {&pg_driver, "host=/nowhere"}, .name = slice_str(user)};
 
     begin();
     assert_int_equal(db_wal_begin(&g->rq, &u, SLICE_LIT("c"), NULL, NULL), 0);
@@ -51,11 +52,11 @@ static size_t left_over(void)
     return n;
 }
 
-static void look(int (*fn)(struct request *rq, db_conninfo_of *conninfo))
+static void look(int (*fn)(struct request *rq, db_server_of *server_of))
 {
     begin();
     asked = 0;
-    assert_int_equal(vault_internal_end(&g->rq, fn(&g->rq, conninfo)), 0);
+    assert_int_equal(vault_internal_end(&g->rq, fn(&g->rq, server_of)), 0);
 }
 
 static void a_left_over_user_is_looked_for_when_its_request_must_have_ended(void **state)
@@ -87,7 +88,7 @@ static void all_are_looked_for_before_the_mount_goes(void **state)
 
 static void a_request_that_goes_well_leaves_nothing(void **state)
 {
-    struct db_user u = {.conninfo = "host=/nowhere", .name = SLICE_LIT("v-1")};
+    struct db_user u = {.server = {&pg_driver, "host=/nowhere"}, .name = SLICE_LIT("v-1")};
 
     begin();
     assert_int_equal(db_wal_begin(&g->rq, &u, SLICE_LIT("c"), NULL, NULL), 0);
@@ -169,7 +170,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    pg_pool_free(&g->vault);
+    db_pool_free(&g->vault);
     rig_free(g);
     return 0;
 }

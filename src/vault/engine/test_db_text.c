@@ -107,12 +107,14 @@ static void user_names_hold_nothing_sql_would_notice(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct slice s = db_user_name(&arena, slice_str(cases[i].display), slice_str(cases[i].role),
+        struct slice s = db_user_name(&arena, &(struct db_name_form){8, 8, DB_NAME_MAX},
+                                      slice_str(cases[i].display), slice_str(cases[i].role),
                                       SLICE_LIT("ABCDEFGHIJKLMNOPQRST"), 1690000000);
         assert_string_equal(shown(s), cases[i].name);
         assert_uint_in_range(s.n, 1, DB_NAME_MAX);
     }
-    assert_int_equal(db_user_name(&arena, SLICE_LIT("12345678"), SLICE_LIT("12345678"),
+    assert_int_equal(db_user_name(&arena, &(struct db_name_form){8, 8, DB_NAME_MAX},
+                                  SLICE_LIT("12345678"), SLICE_LIT("12345678"),
                                   SLICE_LIT("ABCDEFGHIJKLMNOPQRSTABCDEFGHIJKLMNOPQRST"), UINT64_MAX)
                          .n,
                      DB_NAME_MAX);

@@ -15,6 +15,10 @@ static const struct member detail_members[] = {
     {"username_template", MEMBER_ANY},
     {"disable_escaping", MEMBER_ANY},
     {"password_authentication", MEMBER_ANY},
+    {"tls_ca", MEMBER_ANY},
+    {"tls_certificate_key", MEMBER_ANY},
+    {"tls_server_name", MEMBER_ANY},
+    {"tls_skip_verify", MEMBER_ANY},
     /* Terraform's provider sends these two. */
     {"backend", MEMBER_IGNORED},
     {"name", MEMBER_IGNORED},

@@ -66,7 +66,7 @@ static void databases_are_not_contacted(void **state)
     put("config/pg", "{'plugin_name':'postgresql-database-plugin','verify_connection':true,"
                      "'allowed_roles':['*'],'connection_details':{'password':'SECRET1',"
                      "'connection_url':'host=127.0.0.1 port=1'}}");
-    put("config/my", "{'plugin_name':'mysql-database-plugin'}");
+    put("config/my", "{'plugin_name':'mssql-database-plugin'}");
     put("role/old", "{'db_name':'pg','statements':{'creation_statements':'SELECT 1'}}");
     put("role/keys", "{'db_name':'pg','statements':{'creation':['x']},'credential_type':1}");
     put_static_role("period", "pg", "'rotation_period':6000000000000000000");

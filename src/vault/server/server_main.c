@@ -22,7 +22,9 @@
 #include "vault/server/conf.h"
 #include "vault/server/dev.h"
 #include "vault/server/front.h"
+#include "vault/engine/mysql/mysql_link.h"
 #include "vault/server/heap.h"
+#include "vault/server/rotations.h"
 #include "vault/server/server_main.h"
 #include "vault/server/storage.h"
 #include "vault/sys/loggers.h"
@@ -95,6 +97,7 @@ struct daemon {
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
     struct chore tick, sweep, reopen;
+    uint64_t ticked_ns; /* When the periodic work of all mounts last began. Monotonic. */
     bool ending;
 };
 
@@ -135,8 +138,16 @@ static void chore_start(struct daemon *d, struct chore *c, void (*work)(struct d
     uv_timer_start(&c->timer, on_chore, every_ms, every_ms);
 }
 
+/* Both are one chore, so that they never rotate the same password at once. */
 static void tick(struct daemon *d)
 {
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+
+    if ((now_ns - d->ticked_ns) / NS_PER_MS < TICK_MS - ROTATIONS_MS / 2) {
+        vault_rotate_due(d->vault);
+        return;
+    }
+    d->ticked_ns = now_ns;
     vault_tick(d->vault);
 }
 
@@ -618,7 +629,8 @@ static void catch_signals(struct daemon *d)
         d->signals[i].data = d;
         uv_signal_start(&d->signals[i], on_signal, numbers[i]);
     }
-    chore_start(d, &d->tick, tick, TICK_MS);
+    d->ticked_ns = clock_mono_ns(&clock_system);
+    chore_start(d, &d->tick, tick, ROTATIONS_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
     d->reopen = (struct chore){.daemon = d, .work = reopen};
     uv_timer_init(&d->loop, &d->reopen.timer);
@@ -750,6 +762,7 @@ int vault_server_main(int argc, char **argv)
     struct err e = {0};
 
     heap_setup();
+    mysql_link_clear_environment();
     log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     map_fault_install();
     server_conf_init(&d.conf);

@@ -5,9 +5,11 @@
 #include "vault/audit/audit.h"
 #include "vault/cluster/cluster.h"
 #include "vault/core/outside.h"
-#include "vault/engine/pg.h"
+#include "vault/engine/database.h"
+#include "vault/engine/db_call.h"
 #include "vault/identity/lockout.h"
 #include "vault/seal/seal.h"
+#include "vault/server/rotations.h"
 #include "vault/sys/cors.h"
 #include "vault/sys/mounts.h"
 #include "vault/sys/quota.h"
@@ -51,7 +53,7 @@ void vault_free(struct vault *v)
     vault_seal(v);
     cluster_stop(v->cluster);
     lease_manager_reap(&v->halted, true);
-    pg_pool_free(v);
+    db_pool_free(v);
     audit_free(v->audit);
     quotas_free(v->quotas);
     cors_free(v->cors);
@@ -251,30 +253,49 @@ int vault_follow_keys(struct vault *v, struct err *e)
  * Once a minute.
  */
 
+typedef int (*mount_work)(struct request *rq);
+
+/* Which work a mount has, or NULL. */
+typedef mount_work (*work_of)(const struct mount *m);
+
+struct tick {
+    struct slice path;
+    work_of work;
+};
+
+static mount_work minute_work(const struct mount *m)
+{
+    return m->engine ? m->engine->tick : NULL;
+}
+
+static mount_work rotation_work(const struct mount *m)
+{
+    return m->engine == &database_engine ? db_static_rotate_due : NULL;
+}
+
 static int tick_mount(struct request *rq, void *ctx)
 {
-    const struct slice *path = ctx;
+    const struct tick *t = ctx;
     const struct mounts *mounts;
     int r = mounts_get(&rq->root, &mounts);
 
     if (r < 0)
         return r;
-    rq->mount = mounts_at(mounts, *path);
-    if (!rq->mount || !rq->mount->engine || !rq->mount->engine->tick || rq->mount->tainted)
+    rq->mount = mounts_at(mounts, t->path);
+    if (!rq->mount || !t->work(rq->mount) || rq->mount->tainted)
         return 0;
     rq->path = rq->mount->path;
     rq->view = view_sub_slice(&rq->root, rq->mount->storage);
-    return rq->mount->engine->tick(rq);
+    return t->work(rq->mount)(rq);
 }
 
-static int run_ticks(struct vault *v, const struct mounts *mounts)
+static int run_ticks(struct vault *v, const struct mounts *mounts, work_of work)
 {
     for (size_t i = 0; i < mounts_count(mounts); i++) {
         const struct mount *m = mounts_nth(mounts, i);
-        if (!m->engine || !m->engine->tick)
+        if (!work(m))
             continue;
-        struct slice path = m->path;
-        int r = vault_internal(v, tick_mount, &path);
+        int r = vault_internal(v, tick_mount, &(struct tick){m->path, work});
         if (r == ERR_SEALED || r == ERR_NOT_LEADER)
             return r;
         if (r < 0)
@@ -289,17 +310,12 @@ static int tick_seal(struct request *rq, void *ctx)
     return seal_tick(rq);
 }
 
-void vault_tick(struct vault *v)
+static void tick_mounts(struct vault *v, work_of work)
 {
     struct arena a;
     struct request rq = {0};
     const struct mounts *mounts;
 
-    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster))
-        return;
-    (void)vault_internal(v, tick_seal, NULL);
-    if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST))
-        mounts_finish(v);
     arena_init(&a, REQUEST_ARENA_BYTES);
     int r = vault_internal_begin(v, &a, &rq);
     if (r == 0) {
@@ -307,8 +323,24 @@ void vault_tick(struct vault *v)
         r = mounts_get(&rq.root, &mounts);
         vault_internal_end(&rq, -ECANCELED);
         if (r == 0)
-            run_ticks(v, mounts);
+            run_ticks(v, mounts, work);
     }
     memo_release(v->memo, &rq.held);
     arena_deinit(&a);
+}
+
+void vault_tick(struct vault *v)
+{
+    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster))
+        return;
+    (void)vault_internal(v, tick_seal, NULL);
+    if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST))
+        mounts_finish(v);
+    tick_mounts(v, minute_work);
+}
+
+void vault_rotate_due(struct vault *v)
+{
+    if (!barrier_sealed(v->barrier) && cluster_leads(v->cluster))
+        tick_mounts(v, rotation_work);
 }

@@ -1,6 +1,7 @@
 /* plugins: the catalogue: all of them are built in, and it says so. */
 #include "vault/core/ident.h"
 #include "vault/core/vault.h"
+#include "vault/engine/db_driver.h"
 #include "vault/sys/tables.h"
 
 #define BUILTIN_VERSION "v" VAULT_VERSION "+builtin.vault"
@@ -15,9 +16,6 @@ static bool is_own(const struct engine *e)
             return true;
     return false;
 }
-
-/* The plugins of the database engine. */
-static const char *const databases[] = {"postgresql-database-plugin"};
 
 struct plugin_walk {
     struct request *rq;
@@ -37,8 +35,8 @@ static struct json *names_of(struct request *rq, struct slice type)
     bool auth = slice_eq_str(type, "auth");
 
     if (slice_eq_str(type, "database")) {
-        for (size_t i = 0; i < ARRAY_LEN(databases); i++)
-            add_name(&w, databases[i]);
+        for (const struct db_plugin *p = db_plugins; p->name; p++)
+            add_name(&w, p->name);
     } else if (auth || slice_eq_str(type, "secret")) {
         for (const struct engine *const *e = engines; *e; e++)
             if ((*e)->auth == auth && !is_own(*e))

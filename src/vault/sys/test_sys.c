@@ -412,7 +412,10 @@ static void plugins_are_built_in_and_stay_so(void **state)
     struct rig *g = *state;
 
     rig_does(g, 200, OP_READ, "plugins/catalog", NULL);
-    has(g, "database", "[\"postgresql-database-plugin\"]");
+    has(g, "database",
+        "[\"mysql-aurora-database-plugin\",\"mysql-database-plugin\",\"mysql-legacy-database-"
+        "plugin\","
+        "\"mysql-rds-database-plugin\",\"postgresql-database-plugin\"]");
     rig_does(g, 200, OP_READ, "plugins/catalog/secret/kv", NULL);
     has(g, "builtin", "true");
     rig_does(g, 404, OP_READ, "plugins/catalog/secret/system", NULL);
