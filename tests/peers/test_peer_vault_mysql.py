@@ -1,5 +1,6 @@
 """HashiCorp's Vault and ours use the same MariaDB, and ours has imported that Vault's connections, roles and leases."""
 import re
+import time
 import types
 
 import pytest
@@ -81,3 +82,17 @@ def test_the_same_connections_work(world):
              dict(rotation_schedule="0 3 * * *"), dict(rotation_period="1h")]
     ours, theirs = ([(case, c.write(f"secure/config/n{n}", world.config | case).status < 300) for n, case in enumerate(cases)] for c in world.clients)
     assert ours == theirs and {works for _, works in ours} == {True, False}
+
+
+def test_schedules_have_the_same_next_time(world):
+    """Both accept a time zone and ignore it."""
+    world.maria.sql("CREATE USER scheduled")
+    month = (time.gmtime().tm_mon + 4) % 12 + 1
+    for zone in ("TZ=UTC", "CRON_TZ=Europe/Paris", "TZ=Australia/Lord_Howe"):
+        due = []
+        for c in world.clients:
+            c.must(c.write("secure/static-roles/z", db_name="c", username="scheduled", rotation_schedule=f"{zone} 15 12 9 {month} *"))
+            c.must(c.write("secure/rotate-role/z"))
+            due.append(c.must(c.read("secure/static-creds/z")).data["ttl"] + time.time())
+            c.must(c.delete("secure/static-roles/z"))
+        assert abs(due[0] - due[1]) < 600 and time.gmtime(due[0]).tm_hour == 12, zone

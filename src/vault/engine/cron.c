@@ -117,14 +117,22 @@ int64_t cron_next(const struct cron *c, int64_t after_s)
     return 0;
 }
 
+/* Takes "TZ=NAME" or "CRON_TZ=NAME" off the start, and returns whether it is other than UTC. */
+static bool take_zone(struct slice *s)
+{
+    const uint8_t *blank = s->n ? memchr(s->p, ' ', s->n) : NULL;
+    const struct slice word = slice_of(s->p, blank ? (size_t)(blank - s->p) : 0);
+    const char *prefix = slice_starts(word, SLICE_LIT("TZ=")) ? "TZ=" : "CRON_TZ=";
+
+    if (!slice_starts(word, slice_str(prefix)))
+        return false;
+    *s = slice_skip(*s, word.n);
+    return !slice_eq_str(slice_skip(word, strlen(prefix)), "UTC");
+}
+
 int cron_parse(struct slice text, struct cron *ret, struct err *e)
 {
-    static const char *const zones[] = {"TZ=UTC ", "CRON_TZ=UTC "};
-
-    *ret = (struct cron){0};
-    for (size_t i = 0; i < ARRAY_LEN(zones); i++)
-        if (slice_starts(text, slice_str(zones[i])))
-            text = slice_skip(text, strlen(zones[i]));
+    *ret = (struct cron){.other_zone = take_zone(&text)};
     for (enum cron_field i = 0; i < CRON_FIELDS; i++) {
         text = slice_trim(text, " \t\r\n");
         if (!take_field(&text, i, ret))

@@ -13,6 +13,7 @@ enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CR
 struct cron {
     uint64_t values[CRON_FIELDS]; /* bit n is set if the field matches n */
     bool any[CRON_FIELDS];        /* the field has a '*' or '?' without a step */
+    bool other_zone;              /* The text names a time zone. As in Vault, that has no effect. */
 };
 
 /* A field is a list of '*', numbers and ranges, each with an optional "/step". Months and weekdays

@@ -123,6 +123,8 @@ static int take_schedule(struct request *rq, struct json *role, struct slice tex
                         "specified; only one of them can be provided");
     if (cron_parse(text, &schedule, &e) < 0)
         return req_fail(rq, 400, "could not parse rotation_schedule: %s", e.msg);
+    if (schedule.other_zone)
+        req_warn(rq, "the time zone of rotation_schedule has no effect: its times are in UTC");
     /* A new schedule does not make up for its times in the past. */
     if (!slice_eq(text, json_get_str(role, "rotation_schedule")))
         json_set_cstr(role, "scheduled_s", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));

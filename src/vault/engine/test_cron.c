@@ -37,6 +37,7 @@ static void the_next_time_is_found(void **state)
         {"0 0 15 * fri", "2025-03-07T00:00:00Z"},
         {"0 0 6 * fri", "2025-03-06T00:00:00Z"},
         {"0 0 */10 * fri", "2025-03-07T00:00:00Z"},
+        {"TZ=Europe/Paris 0 3 * * *", "2025-03-06T03:00:00Z"},
         {"CRON_TZ=UTC 0 3 * * *", "2025-03-06T03:00:00Z"},
     };
     struct err e = {0};
@@ -50,23 +51,10 @@ static void the_next_time_is_found(void **state)
 
 static void what_is_no_schedule_is_refused(void **state)
 {
-    static const char *const cases[] = {"",
-                                        "* * * *",
-                                        "* * * * * *",
-                                        "60 * * * *",
-                                        "* 24 * * *",
-                                        "* * 0 * *",
-                                        "* * * 13 *",
-                                        "* * * * 7",
-                                        "5-1 * * * *",
-                                        "*/0 * * * *",
-                                        "1, * * * *",
-                                        "1- * * * *",
-                                        "1x * * * *",
-                                        "0 0 30 2 *",
-                                        "@daily",
-                                        "* * * * monday",
-                                        "TZ=Europe/Paris 0 3 * * *"};
+    static const char *const cases[] = {
+        "",           "* * * *",    "* * * * * *", "60 * * * *",     "* 24 * * *",     "* * 0 * *",
+        "* * * 13 *", "* * * * 7",  "5-1 * * * *", "*/0 * * * *",    "1, * * * *",     "1- * * * *",
+        "1x * * * *", "0 0 30 2 *", "@daily",      "* * * * monday", "TZ=Europe/Paris"};
     struct err e = {0};
     struct cron c;
 
