@@ -127,6 +127,8 @@ def test_a_connection_that_does_not_work_is_refused_without_its_password(root, p
                              connection_url="host=/nowhere", verify_connection=False))
     a = root.write(f"{name}/config/d", plugin_name="mssql-database-plugin", connection_url="x")
     assert a.status == 400 and "unknown plugin" in a.text
+    a = root.write(f"{name}/config/c", tls_ca="x", verify_connection=False)
+    assert a.status == 400 and "use sslrootcert" in a.text
 
 
 # ---- users and leases -----------------------------------------------------------------------------

@@ -148,7 +148,7 @@ UNSUPPORTED = [
     *((f"{path}/random", "drbg", "hmacdrbg", "") for path in ("transit", "sys/tools")),
     ("database/config/c", "rotation_period", "24h", "0s"),
     *(("database/config/c", name, "x", "") for name in (
-        "rotation_policy", "rotation_schedule", "auth_type", "tls_ca", "tls_certificate", "private_key")),
+        "rotation_policy", "rotation_schedule", "auth_type", "service_account_json", "tls_certificate", "private_key")),
     *(("database/config/c", name, True, False) for name in ("self_managed", "skip_static_role_import_rotation")),
     *(("database/static-roles/s", name, "x", "") for name in ("password", "self_managed_password")),
     ("database/config/c", "rotation_window", 3600, 0),
