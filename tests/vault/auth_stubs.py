@@ -87,7 +87,7 @@ class GitHub:
         lists = {"/user/orgs": account["orgs"], "/user/teams": account["teams"]}
         if path not in lists:
             return 404, {"message": "Not Found"}
-        size, page = min(int(query["per_page"][0]), self.page_max), int(query["page"][0])
+        size, page = min(int(query["per_page"][0]), self.page_max), int(query.get("page", [1])[0])
         more = [("Link", f'<https://api.example.com{path}?per_page={size}&page={page + 1}>; rel="next", '
                          f'<https://api.example.com{path}?page=99>; rel="last"')]
         return 200, lists[path][(page - 1) * size:page * size], *(more if self.says_next and page * size < len(lists[path]) else [])

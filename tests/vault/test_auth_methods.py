@@ -142,6 +142,12 @@ def test_github_that_is_not_there(vault, root, github):
             "error parsing given base_url")
 
 
+def test_github_warns_only_of_plain_http_to_another_machine(root, github):
+    _, _, path = github
+    for host, status in (("localhost:1", 204), ("[::1]", 204), ("localhost.example.com", 200)):
+        root.must(root.write(f"{path}/config", organization="acme", organization_id=1, base_url=f"http://{host}/"), status)
+
+
 def test_github_maps_are_listed_and_deleted(root, github):
     _, _, path = github
     assert root.list(f"{path}/map/teams").status == 404
@@ -149,7 +155,7 @@ def test_github_maps_are_listed_and_deleted(root, github):
     assert root.read(f"{path}/map/teams/ops").data == {"key": "ops", "value": "ops"}
     assert root.list(f"{path}/map/teams").data == {"keys": ["ops"]}
     root.must(root.delete(f"{path}/map/teams/ops"), 204)
-    assert root.read(f"{path}/map/teams/ops").status == 404
+    assert root.must(root.read(f"{path}/map/teams/ops"), 200).data is None
 
 
 # ---- jwt ------------------------------------------------------------------------------------------

@@ -1,7 +1,9 @@
 /* github: the configuration, the login, and the engine's row. */
 #include "vault/auth/github.h"
 
+#include "net/ip.h"
 #include "vault/auth/params.h"
+#include "wire/http/http_url.h"
 
 #define NOWN 3 /* the first rows are the method's own */
 
@@ -12,6 +14,17 @@ static const struct field config_fields[] = {
     AUTH_PARAM_FIELDS,
     {NULL, F_END, NULL, NULL}};
 
+static bool is_on_this_machine(struct request *rq, struct slice text)
+{
+    const char *copy = arena_dup(rq->arena, text.p, text.n);
+    struct http_url url;
+    struct ip address;
+
+    return copy && http_url_parse(copy, &url) == 0 &&
+           (!strcmp(url.host, "localhost") ||
+            (ip_parse(slice_str(url.host), &address) == 0 && ip_is_loopback(&address)));
+}
+
 static int check_base_url(struct request *rq, const struct json *config)
 {
     struct slice url = json_get_str(config, "base_url");
@@ -20,7 +33,8 @@ static int check_base_url(struct request *rq, const struct json *config)
         return 0;
     if (!slice_starts(url, slice_str("http://")))
         return req_fail(rq, 400, "error parsing given base_url: expected https://HOST/PATH");
-    req_warn(rq, "base_url is not https: tokens of users travel readable");
+    if (!is_on_this_machine(rq, url))
+        req_warn(rq, "base_url is not https: tokens of users travel readable");
     return 0;
 }
 

@@ -53,7 +53,10 @@ static int each(struct request *rq, const struct json *config, const char *token
     for (int page = 1, n = 0; n < GITHUB_PAGES_MAX; n++) {
         struct slice link = SLICE_EMPTY;
         struct json *list;
-        struct slice at = arena_fmt(rq->arena, "%s?per_page=%d&page=%d", path, GITHUB_PAGE, page);
+        /* As in Vault, the first page has no number. Stand-ins for GitHub know only that URL. */
+        struct slice at =
+            page == 1 ? arena_fmt(rq->arena, "%s?per_page=%d", path, GITHUB_PAGE)
+                      : arena_fmt(rq->arena, "%s?per_page=%d&page=%d", path, GITHUB_PAGE, page);
         int r = at.p ? get(rq, config, token, (const char *)at.p, &list, &link) : -ENOMEM;
         if (r < 0)
             return r;

@@ -26,8 +26,12 @@ static int read_entry(struct request *rq)
     int r =
         map ? memo_get_json(&rq->view, key_of(rq, map, req_str(rq, "key")), &entry) : REQ_FAILED;
 
+    if (r == -ENOENT) { /* Vault responds with null for data, and hvac relies on it. */
+        rq->resp.data = json_null(rq->arena);
+        return 0;
+    }
     if (r < 0)
-        return r == -ENOENT ? REQ_NOTHING : r;
+        return r;
     out_str(rq, "key", req_str(rq, "key"));
     out_str(rq, "value", json_get_str(entry, "value"));
     return 0;

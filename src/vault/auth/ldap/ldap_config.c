@@ -91,6 +91,8 @@ static int check_tls(struct request *rq, const struct json *config)
     if (tls.max_version < tls.min_version)
         return req_fail(rq, 400,
                         "'tls_max_version' must be greater than or equal to 'tls_min_version'");
+    if (!tls.cert_pem.n != !tls.key_pem.n)
+        return req_fail(rq, 400, "both client_tls_cert and client_tls_key must be set");
     return dial_tls_check(&tls, &e) < 0 ? req_fail(rq, 400, "%s", e.msg) : 0;
 }
 

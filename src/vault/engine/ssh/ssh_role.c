@@ -38,8 +38,16 @@ static const struct field role_fields[] = {
     {"ttl", F_SECONDS, NULL, "How long a certificate is valid; by default the mount's"},
     {"max_ttl", F_SECONDS, NULL, "The most that a client may ask for; by default the mount's"},
     {"not_before_duration", F_SECONDS, "30", "How long before its signing it is valid"},
+    /* These were for dynamic keys, which Vault 1.13 has removed. hvac sends them with every role.
+     */
+    {"key", F_ANY, NULL, "Ignored"},
+    {"key_bits", F_ANY, NULL, "Ignored"},
+    {"key_option_specs", F_ANY, NULL, "Ignored"},
+    {"admin_user", F_ANY, NULL, "Ignored"},
+    {"install_script", F_ANY, NULL, "Ignored"},
     {NULL}};
-#define CA_FIELDS (ARRAY_LEN(role_fields) - 1 - OTP_ONLY_FIELDS)
+#define IGNORED_FIELDS 5
+#define CA_FIELDS      (ARRAY_LEN(role_fields) - 1 - OTP_ONLY_FIELDS - IGNORED_FIELDS)
 
 static struct slice role_key(struct request *rq, struct slice name)
 {
