@@ -135,6 +135,14 @@ def test_many_requests_at_once_leave_as_many_users_as_leases(vault, root, db, ma
     assert maria.users() == before
 
 
+def test_statements_and_results_may_be_long_up_to_a_limit(db, maria):
+    maria.sql("CREATE PROCEDURE app.twice() BEGIN SELECT 1; SELECT 2; END", f"GRANT EXECUTE ON app.* TO '{db.admin}'")
+    assert maria.works(*db.role(creation_statements=f"SELECT '{'x' * 600_000}' AS x; CALL app.twice(); {CREATE}").creds()[:2])
+    before = maria.users()
+    db.role(creation_statements=CREATE + "SELECT REPEAT('x', 600000) UNION SELECT REPEAT('y', 600000)")
+    assert "too large" in db.read("creds/r", 500).errors[0] and maria.users() == before
+
+
 def test_a_kept_connection_that_has_died_is_replaced(db, maria):
     db.role().creds()
     maria.sql(f"KILL USER '{db.admin}'")
@@ -143,7 +151,7 @@ def test_a_kept_connection_that_has_died_is_replaced(db, maria):
 
 @pytest.mark.slow
 def test_a_user_that_a_crash_has_left_is_dropped(fresh, maria):
-    db = Mount(fresh.client, maria, "crash").role(creation_statements=CREATE_LOCAL + "SELECT SLEEP(25)")
+    Mount(fresh.client, maria, "crash").role(creation_statements=CREATE_LOCAL + "SELECT SLEEP(25)")
     before = maria.users()
     with fresh.new_client() as c, concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(c.read, "crash/creds/r")
@@ -162,6 +170,7 @@ def test_secrets_of_a_connection_are_not_shown(db, maria):
     db.write("config/c", connection_url=f"{db.admin}:{db.config['password']}@tcp(127.0.0.1:{maria.port})/", tls_ca=maria.pki.ca.read_text(), tls_certificate_key=own)
     assert db.read("config/c").data["connection_details"] == dict(
         connection_url=f"{db.admin}:*****@tcp(127.0.0.1:{maria.port})/", tls_ca=maria.pki.ca.read_text(), username=db.admin)
+    assert "connection_url" in db.write("config/c", 400, plugin_name="postgresql-database-plugin", tls_ca="", verify_connection=False).errors[0]
 
 
 def test_settings_have_their_effect_or_are_refused(db, maria):

@@ -199,6 +199,19 @@ static int check_authentication(struct request *rq)
     return 0;
 }
 
+/* Another driver would not know where the password is in the old text, and would show it. */
+static int take_plugin(struct request *rq, struct json *c)
+{
+    const struct db_plugin *before = db_plugin_find(plugin_name(c));
+
+    if (req_given(rq, "plugin_name"))
+        json_set_cstr(c, "plugin_name", json_str(rq->arena, req_str(rq, "plugin_name")));
+    const int r = check_plugin(rq, plugin_name(c));
+    if (r == 0 && before && before->driver != db_config_plugin(c)->driver)
+        json_remove(c, SLICE_LIT("connection_url"));
+    return r;
+}
+
 static int store_config(struct request *rq, bool verify)
 {
     struct json *c;
@@ -207,9 +220,7 @@ static int store_config(struct request *rq, bool verify)
 
     if (r < 0)
         return r;
-    if (req_given(rq, "plugin_name"))
-        json_set_cstr(c, "plugin_name", json_str(rq->arena, req_str(rq, "plugin_name")));
-    r = check_plugin(rq, json_get_str(c, "plugin_name"));
+    r = take_plugin(rq, c);
     if (r == 0)
         r = check_template(rq);
     if (r == 0)

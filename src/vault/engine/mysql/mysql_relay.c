@@ -49,7 +49,7 @@ static int give(struct mysql_relay *r, const uint8_t *bytes, size_t n)
 
 static int pass_response(struct mysql_relay *r)
 {
-    uint8_t bytes[HEADER_BYTES + CHUNK_BYTES];
+    uint8_t bytes[HEADER_BYTES + CHUNK_BYTES] = {0};
     const size_t header = r->body_left ? 0 : HEADER_BYTES;
     const int result = read_exactly(r, bytes, header);
 
@@ -224,7 +224,7 @@ static bool log_in(struct mysql_relay *r, const struct mysql_dsn *d, struct slic
 bool mysql_relay_connect(struct mysql_relay *r, const struct mysql_dsn *d,
                          const struct mysql_upgrade *upgrade)
 {
-    uint8_t greeting[HEADER_BYTES + GREETING_MAX];
+    uint8_t greeting[HEADER_BYTES + GREETING_MAX] = {0};
     size_t n = 0;
 
     r->upgrade = upgrade;
