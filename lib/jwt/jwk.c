@@ -241,3 +241,24 @@ struct json *jwk_write_public(struct arena *a, const struct jws_key *k, struct s
     ERR_clear_error();
     return written && !arena_failed(a) ? jwk : NULL;
 }
+
+struct json *jwk_required_members(struct arena *a, const struct json *jwk)
+{
+    static const struct {
+        const char *kty, *names[5];
+    } kinds[] = {
+        {"RSA", {"e", "kty", "n"}}, {"EC", {"crv", "kty", "x", "y"}}, {"OKP", {"crv", "kty", "x"}}};
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (!slice_eq_str(json_get_str(jwk, "kty"), kinds[i].kty))
+            continue;
+        struct json *required = json_obj(a);
+        for (const char *const *name = kinds[i].names; *name; name++) {
+            if (!json_get_str(jwk, *name).n)
+                return NULL;
+            json_set_cstr(required, *name, json_str(a, json_get_str(jwk, *name)));
+        }
+        return arena_failed(a) ? NULL : required;
+    }
+    return NULL;
+}

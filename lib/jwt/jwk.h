@@ -18,5 +18,8 @@ EVP_PKEY *jwk_read_private(const struct json *jwk);
 /* Returns the public half with "use", "kid" and "alg", in the arena. kid is not copied. Returns
  * NULL for a shared secret, or if memory is short. */
 struct json *jwk_write_public(struct arena *a, const struct jws_key *k, struct slice kid);
+/* Returns a new object with the members that a thumbprint covers, in their order (RFC 7638 section
+ * 3.2), or NULL if one is missing. */
+struct json *jwk_required_members(struct arena *a, const struct json *jwk);
 
 #endif

@@ -104,6 +104,34 @@ int jwt_parse(struct arena *a, struct slice text, struct jwt *ret, struct err *e
     return r < 0 ? r : check_header(ret, e);
 }
 
+int jwt_parse_flattened(struct arena *a, const struct json *jws, struct jwt *ret, struct err *e)
+{
+    const struct parts p = {json_get_str(jws, "protected"), json_get_str(jws, "payload"),
+                            json_get_str(jws, "signature")};
+    const struct json *payload = json_get(jws, "payload");
+
+    *ret = (struct jwt){0};
+    if (!p.header.n || !p.signature.n || !payload || payload->kind != JSON_STR)
+        return err_set(e, ERR_MALFORMED, "expected protected, payload and signature");
+    if (json_get(jws, "header") || json_get(jws, "signatures"))
+        return err_set(e, ERR_MALFORMED, "expected one signature and no unprotected header");
+    if (p.header.n + p.payload.n + p.signature.n > JWT_TEXT_MAX)
+        return err_set(e, ERR_LIMIT, "longer than %zu bytes", JWT_TEXT_MAX);
+    uint8_t *text = arena_alloc(a, p.header.n + 1 + p.payload.n);
+    if (!text)
+        return err_set(e, ERR_LIMIT, "there is no memory for it");
+    memcpy(text, p.header.p, p.header.n);
+    text[p.header.n] = '.';
+    if (p.payload.n)
+        memcpy(text + p.header.n + 1, p.payload.p, p.payload.n);
+    ret->signed_part = slice_of(text, p.header.n + 1 + p.payload.n);
+    int r = p.payload.n ? parse_objects(a, &p, ret, e)
+                        : part_object(a, p.header, "header", &ret->header, e);
+    if (r == 0)
+        r = decode_part(a, p.signature, "signature", &ret->signature, e);
+    return r < 0 ? r : check_header(ret, e);
+}
+
 int jwt_verify_key(const struct jwt *t, const struct jws_key *k)
 {
     bool ok = slice_eq_str(t->alg, k->alg->name) && jws_verify(k, t->signed_part, t->signature);

@@ -25,6 +25,9 @@ struct jwt {
 /* Checks the form but not the signature, for a caller that chooses the key by the header (keys.h).
  * Returns 0, ERR_MALFORMED or ERR_LIMIT. */
 int jwt_parse(struct arena *a, struct slice text, struct jwt *ret, struct err *e);
+/* The same for an object with "protected", "payload" and "signature" (RFC 7515 section 7.2.2). The
+ * payload may be empty, and claims is NULL then. An unprotected header is refused. */
+int jwt_parse_flattened(struct arena *a, const struct json *jws, struct jwt *ret, struct err *e);
 /* Returns 0 if the header names the key's algorithm and the signature is right, or -EBADMSG. */
 int jwt_verify_key(const struct jwt *t, const struct jws_key *k);
 

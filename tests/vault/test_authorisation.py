@@ -36,7 +36,11 @@ ANYONE = {
              "cert/*serial", "issuers/?", "ocsp", "ocsp/*req",
              *(f"issuer/:issuer_ref/{x}" for x in
                ("json", "pem", "der", "crl", "crl/der", "crl/pem", "crl/delta", "crl/delta/der",
-                "crl/delta/pem"))},
+                "crl/delta/pem")),
+             *(f"{issuer}{role}acme/{x}" for issuer in ("", "issuer/:issuer_ref/") for role in ("", "roles/:role/") for x in
+               ("directory", "new-nonce", "new-account", "account/:kid", "key-change", "new-order", "orders", "order/:order_id",
+                "authorization/:auth_id", "challenge/:auth_id/:challenge_type", "order/:order_id/finalize", "order/:order_id/cert",
+                "revoke-cert"))},
     "ssh/": {"public_key", "verify"},
     "identity/": {"oidc/.well-known/keys/?", "oidc/.well-known/openid-configuration/?",
                   *(f"oidc/provider/:name/{x}" for x in (".well-known/keys", ".well-known/openid-configuration", "token", "userinfo"))},

@@ -17,7 +17,7 @@ vault_sources += files(
   'objects.c',
   'oidc.c',
   'omissions.c',
-  'pki.c',
+  'pki.c', 'pki_acme.c',
   'pki_members.c',
   'policies.c',
   'progress.c',

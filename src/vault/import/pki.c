@@ -11,6 +11,7 @@
 #include "vault/engine/pki/pki_revoke.h"
 #include "vault/import/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/pki_acme.h"
 #include "vault/import/pki_members.h"
 
 #define MIGRATION_LOG "config/legacyMigrationBundleLog"
@@ -143,16 +144,6 @@ static int import_crls(struct import_record *record)
     return pki_crl_import(rq, SLICE_EMPTY, SLICE_EMPTY, last);
 }
 
-static int report_acme(struct import_record *record)
-{
-    struct json *config;
-    int r = import_json(record, &config);
-
-    if (r < 0 || !json_get_bool(config, "enabled", false))
-        return r;
-    return import_omit_record(record, "config/acme", "ACME is not supported");
-}
-
 static const struct import_kind kinds[] = {
     {"config/crl", pki_crl_members, "config/crl"},
     {"config/cluster", pki_cluster_members, "config/cluster"},
@@ -168,7 +159,6 @@ static const struct import_kind kinds[] = {
     {"certs/", .handler = import_certificate},
     {"revoked/", .handler = import_revocation},
     {"crls/config", .handler = import_crls},
-    {"config/acme", .handler = report_acme},
     /* These are copies, notes of Vault's own work, and lists that are built anew. */
     {MIGRATION_LOG},
     {"config/ca_bundle.bak"},
@@ -221,5 +211,7 @@ int import_pki(const struct import_mount *m)
 {
     int r = import_objects(m, kinds, NULL);
 
+    if (r >= 0)
+        r = import_pki_acme(m);
     return r < 0 ? r : import_once(m, build_chains_and_crls, NULL);
 }

@@ -98,12 +98,12 @@ static void issuers_keep_their_ids_and_crls_go_on(void **state)
         format("{'new_rule':true,'certificate':%s}", member(root, "certificate")));
     put("config/issuers", "{'default':'i1'}");
     put("config/keys", "{'default':''}");
-    put("config/acme", "{'enabled':true}");
+    put("config/acme", "{'enabled':true,'new_limit':1}");
     put("crls/config", "{'issuer_id_crl_map':{'i1':'c1'},'crl_number_map':{'c1':500,'c2':9}}");
     put("config/legacyMigrationBundleLog", "{}");
     put_bundle();
     put_revoked_leaf();
-    IMPORT_OMITTING("new_rule", "ACME");
+    IMPORT_OMITTING("new_rule", "new_limit");
     expect("LIST", "issuers", NULL, 200, "'keys':['i1','i2']");
     expect("GET", "issuer/root", NULL, 200, "issuing-certificates,ocsp-signing");
     expect("GET", "issuer/i2", NULL, 200, "'usage':'crl-signing,ocsp-signing,read-only'");

@@ -69,6 +69,8 @@ static const struct way {
     {"auth/at-kubernetes0/role/:name"},
     /* tests/vault/test_database.py, with a database. */
     {"at-database0/roles/:name"},
+    /* tests/vault/test_acme.py */
+    {"at-pki0/config/acme"},
     /* engine/ssh/test_ssh_decide.c */
     {"at-ssh0/roles/@role"},
     /* Leases of secrets: the same bound as tokens of sys/auth. */

@@ -112,6 +112,7 @@ static const struct {
     {"at-pki0/roles/:name", "{}"},
     {"at-pki0/issuer/:issuer_ref", NULL},
     {"at-pki0/key/:key_ref", NULL},
+    {"at-pki0/acme/mgmt/account/keyid/:keyid", NULL},
     {"auth/at-app-id0/map/:map/*key", "{\"value\":\"a\"}"},
     {"auth/at-approle0/role/:role_name", "{}"},
     {"auth/at-approle0/role/:role_name/:setting", NULL},

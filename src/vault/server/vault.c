@@ -7,6 +7,7 @@
 #include "vault/core/outside.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_call.h"
+#include "vault/engine/pki/acme/acme.h"
 #include "vault/identity/lockout.h"
 #include "vault/seal/seal.h"
 #include "vault/server/rotations.h"
@@ -53,6 +54,7 @@ void vault_free(struct vault *v)
     vault_seal(v);
     cluster_stop(v->cluster);
     lease_manager_reap(&v->halted, true);
+    acme_validations_join(v);
     db_pool_free(v);
     audit_free(v->audit);
     quotas_free(v->quotas);

@@ -9,7 +9,6 @@ NULL = null_is_default("*")._replace(findings=["*"])
 DIFFERENCES = {
     "vault fields of pki": [
         NULL,
-        D("There is no ACME. `config/acme` can be read, and says that it is off.", ["paths"], ["lacks *acme*", "lacks * eab/*"]),
         D("Managed keys, certificate metadata and CMPv2 exist only in Vault's enterprise edition. Here `cert_metadata` and the key "
           "type `kms` are refused, the names of managed keys are ignored with a warning, and their tidying finds nothing to do.",
           ["paths", "* managed_key_*", "* cert_metadata: *", "* tidy_cert_metadata: *", "* tidy_cmpv2_nonce_store: *"],

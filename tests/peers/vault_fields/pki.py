@@ -43,6 +43,10 @@ def new_leaf(client, _):
     return {"serial": data["serial_number"], "leaf": data["certificate"], "leaf_key": data["private_key"]}
 
 
+def cluster_path(client, _):
+    client.must(client.write("pki/config/cluster", path="https://a.example.com/v1/pki"))
+
+
 def current_crl(client, _):
     return {"crl": client.read("pki/issuer/root/crl").data["crl"]}
 
@@ -122,6 +126,11 @@ PKI = [
              samples={"expiry": "48h", "ocsp_expiry": "1h", "auto_rebuild_grace_period": "1h", "delta_rebuild_interval": "1h"},
              also={"expiry": ["2d", 3600, "0"], "ocsp_expiry": ["0"], "max_crl_entries": [-2]}),
     Resource("config/cluster", {"path": "https://a.example.com/v1/pki"}, {"aia_path": "http://a.example.com/v1/pki"}, {"path": ["no URL"]}),
+    Resource("config/acme", {"enabled": False}, setup=cluster_path,
+             samples={"allowed_roles": ["any"], "allowed_issuers": ["root"], "default_directory_policy": "role:any", "dns_resolver": "127.0.0.1:5353",
+                      "eab_policy": "always-required", "challenge_permitted_ip_ranges": ["10.0.0.0/8", "::1"],
+                      "challenge_excluded_ip_ranges": ["10.1.0.0/16", "10.0.0.1"]},
+             also={"default_directory_policy": ["forbid", "role:none", "external-policy"], "dns_resolver": ["[::1]:53", "10.0.0.1", "a:53"]}),
     Resource("config/issuers", {"default": "root"}),
     Resource("config/keys", {"default": "root"}),
     Resource("config/auto-tidy", {"tidy_cert_store": True},
@@ -132,7 +141,8 @@ PKI = [
 # These are other paths to the handlers above.
 PKI_ALIASES = ("issuer/{issuer_ref}/issue/*", "issuer/{issuer_ref}/sign/*", "issuer/{issuer_ref}/sign-verbatim*", "sign-verbatim/*",
                "issuer/{issuer_ref}/sign-intermediate", "root/sign-self-issued", "root/rotate/*", "root/replace", "issuers/generate/*",
-               "issuers/import/cert", "config/ca", "intermediate/cross-sign", "keys/generate/internal", "keys/generate/kms")
+               "issuers/import/cert", "config/ca", "intermediate/cross-sign", "keys/generate/internal", "keys/generate/kms",
+               "acme/*", "*/acme/*")  # test_peer_vault_acme.py compares the last two.
 
 
 def transit_keys(client):

@@ -9,3 +9,4 @@ endforeach
 foreach name : ['pki_csr']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
+subdir('acme')

@@ -1,5 +1,6 @@
 #include "vault/engine/pki/pki.h"
 
+#include "vault/engine/pki/acme/acme.h"
 #include "vault/engine/pki/pki_ca.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_crl.h"
@@ -16,13 +17,16 @@ static const struct route *const more[] = {
     pki_self_issued_routes, pki_config_routes, pki_url_routes,
     pki_role_routes,        pki_revoke_routes, pki_crl_routes,
     pki_crl_sign_routes,    pki_ocsp_routes,   pki_tidy_routes,
-    pki_issuer_routes,      pki_key_routes,    NULL,
+    pki_issuer_routes,      pki_key_routes,    acme_config_routes,
+    acme_admin_routes,      acme_routes,       NULL,
 };
 
 static int tick(struct request *rq)
 {
     int r = pki_crl_tick(rq);
 
+    if (r >= 0)
+        r = acme_tick(rq);
     return r < 0 ? r : pki_tidy_tick(rq);
 }
 

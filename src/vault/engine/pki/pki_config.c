@@ -254,13 +254,6 @@ static int crl_write(struct request *rq)
     return conflict ? req_fail(rq, 400, "%s", conflict) : pki_crl_rebuild_all(rq);
 }
 
-/* There is no ACME. `vault pki health-check` of upstream asks whether it is on. */
-static int acme_read(struct request *rq)
-{
-    out_bool(rq, "enabled", false);
-    return 0;
-}
-
 static const struct field issuers_fields[] = {
     {"default", F_STR, NULL, "Issuer of references to \"default\""},
     {"default_follows_latest_issuer", F_BOOL, NULL, "Whether a new issuer becomes the default"},
@@ -328,7 +321,6 @@ static int keys_write(struct request *rq)
 const struct route pki_config_routes[] = {
     {"config/crl", .read = crl_read, .write = crl_write, .fields = crl_fields,
      .help = "How CRLs and OCSP answers are made."},
-    {"config/acme", .read = acme_read, .help = "Says that ACME is off; it is not supported."},
     {"config/issuers", .read = issuers_read, .write = issuers_write, .fields = issuers_fields,
      .help = "The default issuer."},
     {"root/replace", .write = issuers_write, .fields = issuers_fields,

@@ -127,21 +127,29 @@ static void lease(struct request *rq, const struct pki_issuer *issuer, const str
     rq->resp.secret = s;
 }
 
-/* The one corridor: decide, make, keep, answer. */
-static int issue(struct request *rq, const struct pki_role *role, const struct pki_ca *ca,
-                 const struct pki_ask *ask, struct x509_cert *cert, const struct pkey_public *pub,
-                 const EVP_PKEY *key)
+int pki_issue(struct request *rq, const struct pki_role *role, const struct pki_ca *ca,
+              const struct pki_ask *ask, const struct pkey_public *pub, struct x509_cert *cert,
+              struct slice *ret_der)
 {
     struct pki_role own;
-    struct slice der;
     int r = pki_role_resolve(rq, role, &own);
 
     if (r == 0)
         r = pki_decide(rq, &own, ask, ca->issuer, cert);
     if (r == 0)
-        r = pki_make(rq, ca, pub, role, cert, &der);
+        r = pki_make(rq, ca, pub, role, cert, ret_der);
     if (r == 0 && !role->no_store)
-        r = pki_store(rq, cert, der);
+        r = pki_store(rq, cert, *ret_der);
+    return r;
+}
+
+static int issue(struct request *rq, const struct pki_role *role, const struct pki_ca *ca,
+                 const struct pki_ask *ask, struct x509_cert *cert, const struct pkey_public *pub,
+                 const EVP_PKEY *key)
+{
+    struct slice der = SLICE_EMPTY;
+    int r = pki_issue(rq, role, ca, ask, pub, cert, &der);
+
     if (r == 0)
         r = pki_answer(rq, cert, der, ca, key);
     if (r == 0)

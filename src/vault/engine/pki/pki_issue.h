@@ -45,6 +45,12 @@ int pki_make(struct request *rq, const struct pki_ca *ca, const struct pkey_publ
 /* Keeps it under its serial number. */
 int pki_store(struct request *rq, const struct x509_cert *cert, struct slice der);
 
+/* Decides by the role, then makes the certificate and stores it. Every certificate that a role
+ * governs is made here. Returns 0, REQ_FAILED if the role or the issuer refuses, or an error. */
+int pki_issue(struct request *rq, const struct pki_role *role, const struct pki_ca *ca,
+              const struct pki_ask *ask, const struct pkey_public *pub, struct x509_cert *cert,
+              struct slice *ret_der);
+
 /* certificate, issuing_ca, ca_chain, serial_number, expiration, private_key. key NULL: none.
  * ca NULL: its own issuer. */
 int pki_answer(struct request *rq, const struct x509_cert *cert, struct slice der,

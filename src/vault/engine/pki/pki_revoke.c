@@ -231,18 +231,23 @@ static int refuse_issuers(struct request *rq, struct slice der)
     return r;
 }
 
-static int revoke_one(struct request *rq)
+int pki_revoke(struct request *rq, struct slice der)
 {
     cleanup_x509 X509 *cert = NULL;
-    struct slice der;
-    int r = find(rq, &der);
+    int r = refuse_issuers(rq, der);
 
-    if (r == 0)
-        r = refuse_issuers(rq, der);
     if (r != 0)
         return r;
     cert = x509_read_der(der);
     return cert ? revoke_cert(rq, der, cert) : ERR_DATA_DAMAGED;
+}
+
+static int revoke_one(struct request *rq)
+{
+    struct slice der;
+    int r = find(rq, &der);
+
+    return r != 0 ? r : pki_revoke(rq, der);
 }
 
 /* Who has the key may revoke, whatever policies say of others' certificates. */

@@ -9,6 +9,10 @@
 /* The engine's revoke: the end of a certificate's lease. */
 int pki_lease_revoke(struct request *rq, const struct json *internal, struct err *e);
 
+/* Revokes a certificate of this mount that is no issuer, and responds as the route "revoke" does.
+ * Returns 0, REQ_FAILED or an error. */
+int pki_revoke(struct request *rq, struct slice der);
+
 /* A stored certificate by its key ("aa-bb"): 0 or -ENOENT. */
 int pki_cert_get(const struct view *v, struct slice key, struct slice *ret_der);
 /* Stores a certificate under its key, unless one is there. */

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/util.h"
 #include "vault/core/field.h"
+#include "vault/engine/pki/acme/acme.h"
 #include "vault/engine/pki/pki_config.h"
 #include "vault/engine/pki/pki_revoke.h"
 
@@ -21,10 +22,10 @@
         {"tidy_move_legacy_ca_bundle", F_BOOL, NULL, "Nothing to do"},                             \
         {"tidy_revocation_queue", F_BOOL, NULL, "Nothing to do: one cluster"},                     \
         {"tidy_cross_cluster_revoked_certs", F_BOOL, NULL, "Nothing to do: one cluster"},          \
-        {"tidy_acme", F_BOOL, NULL, "Nothing to do"},                                              \
+        {"tidy_acme", F_BOOL, NULL, "Expired ACME orders, and accounts without orders"},           \
         {"tidy_cert_metadata", F_BOOL, NULL, "Nothing to do"},                                     \
         {"tidy_cmpv2_nonce_store", F_BOOL, NULL, "Nothing to do"},                                 \
-        {"acme_account_safety_buffer", F_SECONDS, "2592000", "Accepted and of no meaning"},        \
+        {"acme_account_safety_buffer", F_SECONDS, "2592000", "Until such an account is revoked"},  \
         {"revocation_queue_safety_buffer", F_SECONDS, "172800", "Accepted and of no meaning"},     \
         {"safety_buffer", F_SECONDS, "259200", "How long past the end, 72h"},                      \
         {"issuer_safety_buffer", F_SECONDS, "31536000", "The same of issuers, a year"},            \
@@ -107,11 +108,14 @@ static int look(void *ctx, struct slice key, struct slice value)
 struct phase {
     const char *option, *old_option, *dir, *count;
     int64_t (*end_of)(struct step *st, struct slice value);
+    int (*step)(struct request *rq, struct json *s, bool *ret_done); /* It replaces phase_step. */
 };
 static const struct phase phases[] = {
     {"tidy_cert_store", NULL, "certs/", "cert_store_deleted_count", cert_end},
     {"tidy_revoked_certs", "tidy_revocation_list", "revoked/", "revoked_cert_deleted_count",
      revoked_end},
+    {"tidy_acme", .step = acme_tidy_orders},
+    {"tidy_acme", .step = acme_tidy_accounts},
 };
 
 static bool wanted(const struct json *s, const struct phase *p)
@@ -194,8 +198,10 @@ static int run(struct request *rq, struct json *s, size_t limit)
     int r = 0;
 
     while (r == 0 && done && phase < (int64_t)ARRAY_LEN(phases)) {
-        if (wanted(s, &phases[phase]))
-            r = phase_step(rq, s, &phases[phase], limit, &done);
+        const struct phase *p = &phases[phase];
+
+        if (wanted(s, p))
+            r = p->step ? p->step(rq, s, &done) : phase_step(rq, s, p, limit, &done);
         phase += done;
     }
     json_set_cstr(s, "phase", json_i64(rq->arena, phase));
@@ -280,7 +286,9 @@ static void out_time(struct request *rq, const char *name, const struct json *s,
 
 static int status_of(struct request *rq, const struct json *s)
 {
-    static const char *const counts[] = {"cert_store_deleted_count", "revoked_cert_deleted_count"};
+    static const char *const counts[] = {"cert_store_deleted_count",   "revoked_cert_deleted_count",
+                                         "total_acme_account_count",   "acme_account_revoked_count",
+                                         "acme_account_deleted_count", "acme_orders_deleted_count"};
     static const char *const zeros[] = {"missing_issuer_cert_count",
                                         "revocation_queue_deleted_count",
                                         "cross_revoked_cert_deleted_count"};
