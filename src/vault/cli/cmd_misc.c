@@ -60,6 +60,5 @@ const struct cli_command misc_commands[] = {
     MISSING("debug"),
     MISSING("namespace"),
     MISSING("events"),
-    MISSING("pki"),
     {0},
 };

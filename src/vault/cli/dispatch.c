@@ -32,6 +32,7 @@ const struct cli_command *const cli_families[] = {
     import_commands,
     migrate_commands,
     ssh_commands,
+    pki_commands,
     NULL,
 };
 

@@ -60,6 +60,10 @@ struct cli_flags {
     char *public_key_path, *private_key_path, *valid_principals;
     char *host_key_mount_point, *host_key_hostnames;
     bool no_exec;
+    /* pki */
+    char *issuer_name, *health_config, *return_indicator;
+    bool subject_match, key_id_match, path_match, direct_sign, indirect_sign, use_names;
+    bool default_disabled, list;
     /* monitor */
     char *log_level, *log_format;
     /* audit verify, audit who */

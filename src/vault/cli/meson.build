@@ -6,6 +6,7 @@ lib_vault_cli = static_library('vault_cli',
   'cmd_old.c', 'cmd_old_mount.c', 'cmd_operator.c', 'cmd_plugin.c', 'cmd_policy.c', 'cmd_raft.c', 'cmd_rekey.c',
   'cmd_root.c', 'cmd_ssh.c', 'cmd_status.c', 'cmd_token.c', 'cmd_transit.c', 'complete.c', 'dispatch.c', 'env.c', 'gotext.c',
   'gowrap.c', 'hcl_format.c', 'help.c', 'key_input.c', 'kv_path.c', 'kv_walk.c', 'kvargs.c',
+  'cmd_pki.c', 'pki_checks.c', 'pki_checks_issuers.c', 'pki_health.c', 'pki_issue.c', 'pki_issuer.c',
   'login.c', 'login_mfa.c', 'login_oidc.c', 'mount_body.c', 'output.c', 'output_json.c', 'output_list.c', 'pgp_file.c',
   'prompt.c', 'secret.c', 'shown.c', 'table.c', 'token_file.c', 'unseal_nodes.c', 'yaml.c',
   include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_http_client, dep_yaml])

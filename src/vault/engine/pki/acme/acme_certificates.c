@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 
 #include "crypto/pem.h"
+#include "jwt/jwk.h"
 #include "vault/core/place.h"
 #include "vault/engine/pki/acme/acme_request.h"
 #include "vault/engine/pki/pki_issue.h"

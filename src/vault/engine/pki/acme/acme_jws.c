@@ -2,6 +2,7 @@
 
 #include "base/base64.h"
 #include "crypto/digest.h"
+#include "jwt/jwk.h"
 #include "vault/core/request.h"
 
 struct slice acme_base64(struct arena *a, struct slice bytes)
