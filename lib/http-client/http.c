@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "http-client/http_authorities.h"
 #include "http-client/http_session.h"
 
 /* Go's client waits one to one and a half seconds between attempts. */
@@ -10,6 +11,7 @@
 struct http {
     struct http_conf conf;
     struct http_session *session;
+    struct buf authorities; /* The files of ca_path, if they are read here. */
     char *base;
     char *connect_to; /* "name:port:host:port", when the certificate bears another name */
     const char *unix_socket;
@@ -42,6 +44,7 @@ static void use_server_name(struct http *h)
     h->connect_to =
         xasprintf("%s:%s:%.*s:%s", h->conf.tls_server_name, digits, host_len, host, digits);
     char *base = xasprintf("https://%s:%s", h->conf.tls_server_name, digits);
+    buf_deinit(&h->authorities);
     free(h->base);
     h->base = base;
 }
@@ -68,6 +71,18 @@ static int set_address(struct http *h, struct err *e)
     return 0;
 }
 
+/* libcurl finds a CA in a directory only under the hash of its name. */
+static int read_ca_path(struct http *h, struct err *e)
+{
+    const struct http_conf *c = &h->conf;
+
+    buf_init(&h->authorities, HTTP_AUTHORITIES_MAX);
+    if (!c->ca_path || c->ca_cert || c->ca_bytes || c->skip_verify || !is_https(h->base) ||
+        http_authorities_are_hashed(c->ca_path))
+        return 0;
+    return http_authorities_read(c->ca_path, &h->authorities, e);
+}
+
 static int open_session(struct http *h, struct err *e)
 {
     const struct http_conf *c = &h->conf;
@@ -77,7 +92,7 @@ static int open_session(struct http *h, struct err *e)
         .proxy = c->proxy,
         .unix_socket = h->unix_socket,
         .connect_to = h->connect_to,
-        .ca_pem = slice_str(c->ca_bytes),
+        .ca_pem = h->authorities.n ? buf_slice(&h->authorities) : slice_str(c->ca_bytes),
         .ca_file = c->ca_cert,
         .ca_dir = c->ca_path,
         .client_cert = c->client_cert,
@@ -96,6 +111,8 @@ int http_new(const struct http_conf *conf, struct http **ret, struct err *e)
 
     h->conf = *conf;
     int r = set_address(h, e);
+    if (r == 0)
+        r = read_ca_path(h, e);
     if (r == 0)
         r = open_session(h, e);
     if (r < 0) {

@@ -475,7 +475,10 @@ def test_who_names_an_authority_trusts_no_other(cli, tmp_path):
                               capture_output=True, text=True, timeout=20)
     assert read().stdout == "1"
     assert read(VAULT_CACERT=str(server)).stdout == "1"
-    for env in ({"VAULT_CACERT": str(other)}, {"VAULT_CACERT_BYTES": other.read_text()}, {"VAULT_CAPATH": str(tmp_path)}):
+    assert read(VAULT_CAPATH=str(tmp_path)).stdout == "1"
+    (tmp_path / "others").mkdir()
+    (tmp_path / "others/other.pem").write_text(other.read_text())
+    for env in ({"VAULT_CACERT": str(other)}, {"VAULT_CACERT_BYTES": other.read_text()}, {"VAULT_CAPATH": str(tmp_path / "others")}):
         done = read(**env)
         assert done.returncode == 2 and "certificate" in done.stderr, done
 

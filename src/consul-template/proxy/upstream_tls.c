@@ -1,37 +1,16 @@
 #include "consul-template/proxy/upstream_tls.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 
 #include "base/file.h"
-
-#define BUNDLE_BYTES_MAX ((size_t)16 << 20) /* All authorities of Debian take 220 kB. */
-
-/* Appends every regular file of the directory, whatever its name, as upstream's client does. */
-static int append_directory(const char *path, struct buf *out, struct err *e)
-{
-    DIR *dir = opendir(path);
-    int r = dir ? 0 : -errno;
-
-    for (const struct dirent *d; r == 0 && dir && (d = readdir(dir));) {
-        cleanup_free char *file = xasprintf("%s/%s", path, d->d_name);
-        cleanup_buf struct buf one = {.max = BUNDLE_BYTES_MAX};
-        struct stat st;
-        if (stat(file, &st) == 0 && S_ISREG(st.st_mode))
-            r = file_read(AT_FDCWD, file, &one) ?: buf_append_slice(out, buf_slice(&one)) ?: buf_append_byte(out, '\n');
-    }
-    if (dir)
-        closedir(dir);
-    return r < 0 ? err_set(e, r, "read the authorities in %s", path) : 0;
-}
+#include "http-client/http_authorities.h"
 
 /* A context reads its authorities from one file, so those of a variable or a directory are put into
  * a file in memory. Returns its descriptor, or negative. */
 static int open_bundle(const struct conf *c, const char *file, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = BUNDLE_BYTES_MAX};
+    cleanup_buf struct buf text = {.max = HTTP_AUTHORITIES_MAX};
     int r = *c->ca_bytes ? buf_append_str(&text, c->ca_bytes)
             : *file      ? file_read(AT_FDCWD, file, &text)
                          : 0;
@@ -39,7 +18,7 @@ static int open_bundle(const struct conf *c, const char *file, struct err *e)
     if (r < 0 || (r = buf_append_byte(&text, '\n')) < 0)
         return err_set(e, r, "read the authorities in %s",
                        *c->ca_bytes ? "VAULT_CACERT_BYTES" : file);
-    if (*c->ca_path && (r = append_directory(c->ca_path, &text, e)) < 0)
+    if (*c->ca_path && (r = http_authorities_read(c->ca_path, &text, e)) < 0)
         return r;
     cleanup_close int fd = memfd_create("authorities", MFD_CLOEXEC);
     r = fd < 0 ? -errno : file_write_fd(fd, buf_slice(&text));
