@@ -35,13 +35,14 @@ class VaultProxy:
     def log(self):
         return (self.dir / "log").read_text()
 
-    def spawn(self, config, address, command="proxy", binary=None, **env):
+    def spawn(self, config, address, command="proxy", binary=None, descriptors=None, **env):
+        limit = ["prlimit", f"--nofile={descriptors}"] if descriptors else []
         for index, port in enumerate(self.ports):
             config = config.replace(f"PORT{index}", str(port))
         (self.dir / "conf").write_text(config)
         with open(self.dir / "log", "wb") as log:
-            self.process = subprocess.Popen([binary or vault_binary(), command, "-config=conf", "-log-level=debug"], cwd=self.dir, stdout=log, stderr=log,
-                                            env={**inherited_environment(), **VAULT_ENVIRONMENT, "HOME": str(self.dir), "VAULT_ADDR": address, **env})
+            self.process = subprocess.Popen([*limit, binary or vault_binary(), command, "-config=conf", "-log-level=debug"], cwd=self.dir, stdout=log,
+                                            stderr=log, env={**inherited_environment(), **VAULT_ENVIRONMENT, "HOME": str(self.dir), "VAULT_ADDR": address, **env})
         return self
 
     def start(self, config, address, command="proxy", binary=None, **env):

@@ -59,7 +59,7 @@ def conf(agent, method, rest=TEMPLATE, sink=SINK):
 
 def test_once(agent, server):
     wrapping = 'sink { type = "file" wrap_ttl = "1h" config { path = "DIR/wrapped" mode = 0600 } }'
-    said = agent.run("-exit-after-auth", *conf(agent, approle(agent, server), TEMPLATE + "cache {}", SINK + wrapping)).stderr
+    said = agent.run("-exit-after-auth", *conf(agent, approle(agent, server), TEMPLATE + 'cache { use_auto_auth_token = "yes" }', SINK + wrapping)).stderr
     assert agent.read("out") == "first" and lives(server, agent.read("sink")) and agent.read("id") is None
     assert [agent.path(name).stat().st_mode & 0o777 for name in ("sink", "wrapped")] == [0o640, 0o600]
     assert write(server, "sys/wrapping/unwrap", token=json.loads(agent.read("wrapped"))["token"]).data == {"token": agent.read("sink")}

@@ -142,6 +142,25 @@ def test_a_listener_with_tls_takes_a_new_certificate(proxy, stub):
     until(lambda: ssl.get_server_certificate(("127.0.0.1", proxy.ports[0])) == tls.cert.read_text(), pause=0.2)
 
 
+def test_auto_auth_finds_its_ca_in_a_directory_under_any_name(proxy, vault):
+    (proxy.dir / "cas").mkdir()
+    (proxy.dir / "cas/ours.pem").write_text(vault.tls.ca.read_text())
+    c = proxy.start(APPROLE + LISTENER + "api_proxy { use_auto_auth_token = true }", vault.url, VAULT_CAPATH="cas")
+    assert c.read(SELF).status == 200
+
+
+def test_authorization_passes_only_beside_the_forced_token(proxy, stub):
+    server = stub({"GET /v1/" + SELF: (200, {"data": {}})})
+    proxy.spawn(BY_FILE + LISTENER + 'api_proxy { use_auto_auth_token = "force" }', server.url)
+    until(lambda: "listening on" in proxy.log)
+    proxy.client().read("before", headers={"Authorization": "Bearer own"})
+    (proxy.dir / "token").write_text("forced")
+    until(lambda: proxy.metric("vault_proxy_authenticated"))
+    proxy.client().read("after", headers={"Authorization": "Basic b3du"})
+    asked = {a["path"]: (a["headers"].get("Authorization"), a["headers"].get("X-Vault-Token")) for a in server.asked}
+    assert (asked["/v1/before"], asked["/v1/after"]) == ((None, None), ("Basic b3du", "forced"))
+
+
 def test_only_the_redirect_of_a_standby_is_followed(proxy, stub):
     active = stub({"PUT /v1/x": (200, {"from": "active"})})
     standby = stub({"PUT /v1/x": (307, None, {"Location": active.url + "/v1/x"}), "GET /v1/y": (302, None, {"Location": active.url + "/v1/y"})})
@@ -164,6 +183,26 @@ def test_a_request_is_repeated_only_until_vault_has_it(proxy):
         with server.accept()[0] as connection:
             assert connection.recv(4096).startswith(b"POST /v1/x ")
         assert response.result().status == 500
+
+
+def test_a_request_is_not_repeated_once_its_client_has_left(proxy):
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        proxy.start(LISTENER, "http://127.0.0.1:%d" % server.getsockname()[1])
+        with socket.create_connection(("127.0.0.1", proxy.ports[0])) as client:
+            client.sendall(b"PUT /v1/old HTTP/1.1\r\nHost: x\r\n\r\n")
+        until(lambda: "a request has failed" in proxy.log)
+    assert "before the client left" in proxy.log
+
+
+def test_waiting_requests_leave_descriptors_for_the_rest(proxy, silent):
+    """Of 100 descriptors, 20 are for connections to Vault. They stay in use when their clients leave."""
+    proxy.start(LISTENER, silent.url, descriptors=100)
+    for _ in range(20):
+        with socket.create_connection(("127.0.0.1", proxy.ports[0])) as client:
+            client.sendall(b"GET /v1/waits HTTP/1.1\r\nHost: x\r\n\r\n")
+            silent.accept()
+    assert proxy.client().read("more").status == 503 and proxy.metric("vault_agent_proxy_error") == 1
 
 
 def test_a_silent_vault_and_a_slow_client_hold_up_nothing(proxy, silent):

@@ -79,6 +79,14 @@ def test_a_token_in_authorization_counts_too(proxy, vault):
     assert c.write(CREATE, headers=one).status == 403
 
 
+def test_a_path_with_two_slashes_at_its_start_is_recognised(c, vault):
+    token = c.write(CREATE).auth["client_token"]
+    c.must(c.raw("POST", "//v1/auth/token/revoke-self", by=token))
+    assert not is_hit(c.write(CREATE))
+    wrapping = c.write("auth/approle/login", vault.login, headers={"X-Vault-Wrap-TTL": "1h"}).json["wrap_info"]["token"]
+    assert [c.raw("POST", "//v1/sys/wrapping/unwrap", by=wrapping).status for _ in range(2)] == [200, 400]
+
+
 def test_revocations_and_cache_clear_evict(proxy, c, vault):
     def clear(kind, value=""):
         return c.raw("POST", "/proxy/v1/cache-clear", json.dumps({"type": kind, "value": value}))

@@ -33,7 +33,7 @@ struct proxy_conf {
     /* The certificate that Vault sees with requests that are passed on, or NULL. It is never that
      * of the method cert or of the machine, because any client could log in with it. */
     const char *client_cert, *client_key;
-    const char *unsupported; /* The first setting that a listener cannot go with, or NULL. */
+    const char *unsupported; /* The first fault in api_proxy or cache, or NULL. */
 };
 
 static inline const char *proxy_conf_command(const struct proxy_conf *c)

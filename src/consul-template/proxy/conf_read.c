@@ -80,18 +80,13 @@ static const struct setting {
     {"cache.static_secret_token_capability_refresh_behavior", .idle = NO_STATIC},
 };
 
-/* An agent without a listener starts with these, and the listener may stand in a later file. */
-static int note_unsupported(struct conf *c, const struct setting *s, const struct json *v,
-                            struct err *e)
+static int check_off(const struct setting *s, const struct json *v, struct err *e)
 {
     bool on = true;
 
-    if (c->proxy.unsupported || (proxy_conf_truth(v, &on, &(struct err){0}) == 0 && !on))
+    if (proxy_conf_truth(v, &on, &(struct err){0}) == 0 && !on)
         return 0;
-    cleanup_free char *text =
-        xasprintf("line %u: %s is not supported: %s", v->line, s->name, s->refused);
-    c->proxy.unsupported = arena_dup(&c->arena, text, strlen(text));
-    return c->proxy.unsupported ? 0 : err_set(e, ERR_LIMIT, "the configuration is too large");
+    return err_say(e, ERR_CONFIG, "line %u: %s is not supported: %s", v->line, s->name, s->refused);
 }
 
 static int read_member(struct conf *c, const char *block, const struct json *v, struct err *e)
@@ -104,12 +99,14 @@ static int read_member(struct conf *c, const char *block, const struct json *v, 
             continue;
         if (s->idle)
             log_printf(LOG_WARN, "line %u: %s has no effect: %s", v->line, name, s->idle);
-        return s->read ? s->read(c, v, e) : s->refused ? note_unsupported(c, s, v, e) : 0;
+        return s->read ? s->read(c, v, e) : s->refused ? check_off(s, v, e) : 0;
     }
     proxy_conf_warn_unknown(block, v);
     return 0;
 }
 
+/* An agent without a listener starts whatever the block holds. The listener may stand in a later
+ * file, so a fault is only noted here. */
 static int read_block(struct conf *c, const char *block, const struct json *v, struct err *e)
 {
     int r = v->kind == JSON_OBJ ? 0 : conf_wrong(v, "a block", e);
@@ -117,7 +114,10 @@ static int read_block(struct conf *c, const char *block, const struct json *v, s
     json_each (it, v)
         if (r == 0 && it->kind != JSON_NULL)
             r = read_member(c, block, it, e);
-    return r;
+    if (r == 0 || c->proxy.unsupported)
+        return 0;
+    c->proxy.unsupported = arena_dup(&c->arena, e->msg, strlen(e->msg));
+    return c->proxy.unsupported ? 0 : err_set(e, ERR_LIMIT, "the configuration is too large");
 }
 
 int proxy_conf_read_api_proxy(struct conf *c, const struct json *v, struct err *e)

@@ -3,8 +3,8 @@
  *
  * With a cache, the first of several identical requests leads, and the others wait for it. They get
  * its response if that was cached or is a failure of the server, and are otherwise sent themselves.
- * A request stays under way when its client has gone, so that its secret is cached for the client's
- * next try and its revocation is noticed.
+ * A request that was sent stays under way when its client has gone, so that its secret is cached
+ * for the client's next try and its revocation is noticed.
  */
 #include "consul-template/proxy/internal.h"
 
@@ -13,7 +13,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define FLIGHTS_MAX 4096 /* Each takes a descriptor, and about 12 kB beside its body. */
 /* The memory for a request's line and fields, with all their copies. */
 #define HEAD_BYTES_MAX ((size_t)8 * (LIMIT_REQUEST_LINE + LIMIT_HEADER_BYTES))
 #define NO_HIT         UINT64_MAX
@@ -54,6 +53,14 @@ static void on_abort(struct http_exchange *x)
     f->exchange = NULL;
     if (!list_empty(&f->waiting))
         land(f);
+}
+
+/* A write that its client has given up could otherwise undo a later one, once Vault is back. */
+static bool is_awaited(void *flight)
+{
+    const struct flight *f = flight;
+
+    return f->exchange || !list_empty(&f->followers);
 }
 
 static void fail(struct flight *f, int status, const char *why)
@@ -179,7 +186,7 @@ static void release_followers(struct flight *leader, const struct upstream_resul
         if (failed || respond_from_cache(f))
             land(f);
         else
-            upstream_send(p->upstream, &f->request, true, on_result, f);
+            upstream_send(p->upstream, &f->request, is_awaited, on_result, f);
     }
 }
 
@@ -220,7 +227,7 @@ static void take_off(struct flight *f)
     }
     if (p->cache)
         map_put(&p->leaders, key, f);
-    upstream_send(p->upstream, &f->request, true, on_result, f);
+    upstream_send(p->upstream, &f->request, is_awaited, on_result, f);
 }
 
 /* Returns whether the request was dealt with, so that it need not be sent. */
@@ -241,8 +248,8 @@ static bool respond_at_once(struct flight *f)
         if (respond_from_cache(f))
             return true;
     }
-    const bool busy =
-        p->nflights == FLIGHTS_MAX || p->flight_bytes + f->request.body.n > PROXY_BODIES_BYTES_MAX;
+    const bool busy = p->nflights == p->flights_max ||
+                      p->flight_bytes + f->request.body.n > PROXY_BODIES_BYTES_MAX;
     if (busy || p->stopping)
         fail(f, 503, busy ? "too many requests are waiting for Vault" : "the proxy is stopping");
     return busy || p->stopping;

@@ -58,7 +58,7 @@ struct proxy {
     size_t nrenewals;    /* Under way. */
 
     struct list flights; /* The requests of clients that await a response. */
-    size_t nflights, flight_bytes;
+    size_t nflights, flights_max, flight_bytes;
     struct map leaders;   /* By fingerprint, the flights that identical requests wait for. */
     struct arena scratch; /* It is wiped before each callback returns. */
 

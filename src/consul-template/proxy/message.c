@@ -43,15 +43,15 @@ static bool is_hop_by_hop(struct slice name, struct slice connection)
  * Requests.
  */
 
-static bool is_passed_on(struct slice name, struct slice connection, enum proxy_token_use use)
+static bool is_passed_on(struct slice name, struct slice connection, bool without_token)
 {
     static const char *const replaced[] = {"accept-encoding", "expect", "host", "x-vault-token"};
 
     for (size_t i = 0; i < ARRAY_LEN(replaced); i++)
         if (http_token_is(name, replaced[i]))
             return false;
-    /* Before the first login, a token in that field would count. */
-    if (use == PROXY_TOKEN_ALWAYS && http_token_is(name, "authorization"))
+    /* Vault takes a token from that field if X-Vault-Token has none. */
+    if (without_token && http_token_is(name, "authorization"))
         return false;
     return !is_hop_by_hop(name, connection);
 }
@@ -81,6 +81,9 @@ static int set_target(struct arena *a, const struct http_request *in, struct pro
     if (!slice_starts(in->path, SLICE_LIT("/")) || http_percent_decode(in->path, false, &out) < 0)
         return -EINVAL;
     rq->path = copy(a, buf_slice(&out));
+    /* An address that ends with a slash gives "//v1/", which the server takes for "/v1/". */
+    while (slice_starts(rq->path, SLICE_LIT("//")))
+        rq->path = slice_skip(rq->path, 1);
     buf_clear(&out);
     append_to_target(&out, in->path);
     if (in->query.n)
@@ -101,7 +104,7 @@ int proxy_request_make(struct arena *a, const struct http_request *in, enum prox
     if (set_target(a, in, ret) < 0)
         return -EINVAL;
     for (const struct http_header *h = in->headers; h < in->headers + in->nheaders; h++)
-        if (is_passed_on(h->name, connection, use))
+        if (is_passed_on(h->name, connection, use == PROXY_TOKEN_ALWAYS && !auto_token.n))
             ret->headers[ret->nheaders++] =
                 (struct http_header){copy(a, h->name), copy(a, h->value)};
     if (use == PROXY_TOKEN_ALWAYS || (use == PROXY_TOKEN_IF_NONE && !token.n))

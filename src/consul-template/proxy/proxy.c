@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/log.h"
@@ -10,6 +11,8 @@
 
 #define GRACE_MS     1000 /* For responses that are still being written at the end. */
 #define TLS_CHECK_MS 1000 /* How often the files of certificates are looked at. */
+#define FLIGHTS_MAX  4096 /* Each takes about 12 kB beside its body. */
+#define FILES_KEPT   150  /* Descriptors for renewals, the login, sinks, templates and commands. */
 #define VAULT_TLS    PROXY_LISTENERS_MAX
 
 /*
@@ -125,13 +128,29 @@ static int listen_on_socket(struct proxy *p, const struct proxy_listener *l,
     return 0;
 }
 
+/* Returns how many descriptors the connections of clients and those to Vault may have together. */
+static size_t spare_descriptors(void)
+{
+    struct rlimit l = {RLIM_INFINITY, RLIM_INFINITY};
+
+    (void)getrlimit(RLIMIT_NOFILE, &l);
+    const size_t all = (size_t)MIN(l.rlim_cur, (rlim_t)INT32_MAX);
+    return all - MIN(all / 2, (size_t)FILES_KEPT);
+}
+
 static int listen_all(struct proxy *p, struct err *e)
 {
+    const size_t spare = spare_descriptors();
+
+    /* Clients get the larger part, so that there is room to tell them that the proxy is busy. */
+    p->flights_max = MIN(spare * 2 / 5, (size_t)FLIGHTS_MAX);
+    const size_t clients = MIN(spare - p->flights_max, (size_t)LIMIT_CONNECTIONS);
     const struct io_server_conf conf = {.loop = &p->loop,
                                         .http = endpoints_serve,
                                         .http_ctx = p,
                                         .body_max = PROXY_BODY_BYTES_MAX,
                                         .bodies_max = PROXY_BODIES_BYTES_MAX,
+                                        .connections_max = (uint32_t)clients,
                                         .wipe = true};
     int r = io_server_new(&conf, &p->server, e);
 

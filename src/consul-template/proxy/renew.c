@@ -64,7 +64,7 @@ static void send_renewal(struct proxy *p, const struct cache_renewal *due)
         r->request.body = json_text(&r->arena, body);
     }
     p->nrenewals++;
-    upstream_send(p->upstream, &r->request, false, on_result, r);
+    upstream_send(p->upstream, &r->request, NULL, on_result, r);
 }
 
 static void on_timer(uv_timer_t *timer)

@@ -28,6 +28,7 @@ struct fetch {
     struct list node;
     struct upstream *upstream;
     const struct proxy_request *request;
+    upstream_wanted *wanted;
     upstream_done *done;
     void *ctx;
     struct http_call *call; /* It is NULL between two tries. */
@@ -123,7 +124,12 @@ static void begin(struct fetch *f);
 
 static void on_pause_over(uv_timer_t *timer)
 {
-    begin(timer->data);
+    struct fetch *f = timer->data;
+
+    if (f->wanted(f->ctx))
+        begin(f);
+    else
+        finish(f, "Vault was not reached before the client left", false);
 }
 
 static void on_deadline(uv_timer_t *timer)
@@ -173,7 +179,7 @@ static void begin(struct fetch *f)
     uv_timer_start(&f->timer, on_deadline, f->deadline_ms - MIN(now_ms, f->deadline_ms), 0);
 }
 
-void upstream_send(struct upstream *u, const struct proxy_request *rq, bool repeat,
+void upstream_send(struct upstream *u, const struct proxy_request *rq, upstream_wanted *wanted,
                    upstream_done *done, void *ctx)
 {
     struct fetch *f = xmalloc(sizeof *f);
@@ -181,10 +187,11 @@ void upstream_send(struct upstream *u, const struct proxy_request *rq, bool repe
     assert(!u->stopped);
     *f = (struct fetch){.upstream = u,
                         .request = rq,
+                        .wanted = wanted,
                         .done = done,
                         .ctx = ctx,
                         .deadline_ms = uv_now(u->loop) + DEADLINE_MS,
-                        .tries_left = repeat ? u->tries : 1};
+                        .tries_left = wanted ? u->tries : 1};
     arena_init(&f->head, HEAD_BYTES_MAX);
     buf_init(&f->body, BODIES_BYTES_MAX);
     uv_timer_init(u->loop, &f->timer);

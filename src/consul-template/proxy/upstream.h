@@ -30,11 +30,13 @@ struct upstream_result {
 };
 /* The result is valid during the call. */
 typedef void upstream_done(void *ctx, const struct upstream_result *result);
+/* Returns whether somebody still waits for a request that has not reached Vault. */
+typedef bool upstream_wanted(void *ctx);
 
-/* The request is borrowed until done is called, which happens once. A request that is not to be
- * repeated has one try, and the others have those of vault.retry.num_retries. Not after
+/* The request is borrowed until done is called, which happens once. It has one try if wanted is
+ * NULL, and otherwise those of vault.retry.num_retries while it is wanted. Not after
  * upstream_stop. */
-void upstream_send(struct upstream *u, const struct proxy_request *rq, bool repeat,
+void upstream_send(struct upstream *u, const struct proxy_request *rq, upstream_wanted *wanted,
                    upstream_done *done, void *ctx);
 
 #endif
