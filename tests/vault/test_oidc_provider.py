@@ -225,6 +225,29 @@ def test_scopes_must_not_share_a_claim_and_count_only_while_supported(provider, 
     assert provider.userinfo(token).json == {"sub": provider.entity}
 
 
+def test_a_code_is_wrapped_on_request_and_public_keys_are_not(provider, root):
+    def authorize(**more):
+        return root.read(f"{provider.path}/authorize", by=provider.token, headers=wrapped, client_id=provider.client_id, redirect_uri=REDIRECT, **more)
+    wrapped = {"X-Vault-Wrap-TTL": "1m"}
+    assert refusal(authorize()) == (400, "invalid_request")
+    response = authorize(response_type="code", scope="openid")
+    code = root.write("sys/wrapping/unwrap", by=response.json["wrap_info"]["token"]).json["code"]
+    assert code not in response.text and provider.exchange(code).status == 200
+    assert list(root.read(f"{provider.path}/.well-known/keys", by="", headers=wrapped).json) == ["keys"]
+
+
+def test_blanks_around_the_items_of_a_list_are_dropped(provider, name):
+    provider.put(f"{OIDC}/client/{name}", redirect_uris=[f" {REDIRECT}\n"], assignments=[f" {name}"])
+    provider.put(f"{OIDC}/key/{name}", allowed_client_ids=[provider.client_id + "\n"])
+    assert "id_token" in provider.tokens()
+
+
+def test_an_access_token_outlives_a_rotation_of_the_barrier(provider):
+    token = provider.tokens()["access_token"]
+    provider.put("sys/rotate")
+    assert provider.userinfo(token).json["sub"] == provider.entity
+
+
 def test_no_secret_reaches_a_log(provider, vault, root, name):
     audit = vault.dir / "audit.log"
     provider.put(f"sys/audit/{name}", type="file", options={"file_path": str(audit)})

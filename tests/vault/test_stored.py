@@ -4,6 +4,7 @@ import lzma
 import pathlib
 import tarfile
 
+from harness.oidc_provider import Provider
 from harness.vault import VaultServer
 
 STORES = pathlib.Path(__file__).parent / "stores"
@@ -50,6 +51,8 @@ def test_a_store_of_format_1_opens_whole():
         for token in (ann["client_token"], "hvs.VedjcEmvauuDm1fqVmcr9s2gAe92Cse"):
             assert c.read("flat/a", by=token).data == {"bar": "bacon"}
             assert c.write("flat/a", {"bar": "x"}, by=token).status == 403
+        provider = Provider(server, "app", assignments="allow_all")
+        assert "id_token" in provider.tokens(by=ann["client_token"])
 
 
 def test_a_raft_member_of_format_1_opens_whole(raft):

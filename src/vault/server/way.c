@@ -185,10 +185,25 @@ static bool answers_something(const struct response *a)
            a->lease_id.n;
 }
 
+/* An engine's JSON without an envelope, such as an authorization code. Public documents are left
+ * out, because each wrapped response is stored. */
+static bool is_raw_secret(const struct request *rq)
+{
+    const struct response *a = &rq->resp;
+
+    return a->raw_type && strcmp(a->raw_type, "application/json") == 0 && a->status == 200 &&
+           !rq->route->anon && rq->mount->engine != &sys_engine;
+}
+
 static int wrap(struct request *rq)
 {
     struct response *a = &rq->resp;
 
+    if (rq->wrap_ttl_s && is_raw_secret(rq)) {
+        a->raw_type = NULL;
+        return token_wrap(rq, a->raw, rq->wrap_ttl_s, request_shown_path(rq, rq->arena),
+                          SLICE_EMPTY);
+    }
     if (!rq->wrap_ttl_s || !(a->data || a->auth) || a->raw_type || a->bare)
         return 0;
     if (a->auth && a->auth->mfa_requirement) /* no secret, and the caller must see it */
