@@ -5,6 +5,7 @@ import types
 
 import pytest
 
+from harness import vault_operators
 from harness.kubernetes_server import ApiServer
 from harness.pki import openssl
 from harness.vault import VaultServer
@@ -99,6 +100,14 @@ def test_names_namespaces_and_labels(world):
     changed = base64.urlsafe_b64decode(claims + "==").replace(b"bank", b"shop")
     assert json.loads(changed)["kubernetes.io"]["namespace"] == "shop"
     login(world, "plain", "any", f"{head}.{base64.urlsafe_b64encode(changed).decode().rstrip('=')}.{signature}", 403)
+
+
+def test_the_requests_of_external_secrets_and_cert_manager(world, tmp_path):
+    for c in world.clients:
+        c.must(c.write("auth/plain/role/operator", WEB, token_policies=vault_operators.prepare(c.server), audience="vault://shop/issuer"))
+        until(lambda: c.read("apps/config").status == 200)  # HashiCorp's kv is not ready at once.
+        vault_operators.external_secrets(c, "auth/plain", "operator", world.web("vault://shop/issuer"))
+        vault_operators.cert_manager(c, "auth/plain", "operator", world.web("vault://shop/issuer", c.server.url), tmp_path)
 
 
 def test_a_deleted_account_is_refused(world):

@@ -5,6 +5,7 @@ import types
 import pytest
 
 from auth_stubs import Stub, b64url
+from harness import vault_operators
 from harness.ports import free_port
 
 CLAIMS = {"aud": ["vault"], "kubernetes.io": {"namespace": "shop", "serviceaccount": {"name": "web", "uid": "u1"}}}
@@ -44,6 +45,17 @@ def test_a_reviewed_token_logs_in_and_is_renewed_while_its_role_exists(root, clu
     root.must(root.write("auth/token/renew-self", by=auth["client_token"]))
     root.must(root.delete(f"{cluster.path}/role/web"))
     root.must(root.write("auth/token/renew-self", by=auth["client_token"]), 400)
+
+
+def test_blanks_around_names_and_namespaces_are_dropped(root, cluster):
+    root.must(root.write(f"{cluster.path}/role/web", bound_service_account_names=["db", " web"], bound_service_account_namespaces=["shop\n"]))
+    root.must(cluster.login())
+
+
+def test_the_requests_of_external_secrets_and_cert_manager(vault, root, cluster, tmp_path):
+    root.must(root.write(f"{cluster.path}/role/web", token_policies=vault_operators.prepare(vault), audience="vault"))
+    vault_operators.external_secrets(root, cluster.path, "web", token())
+    vault_operators.cert_manager(root, cluster.path, "web", token(aud=["vault", "vault://shop/issuer", vault.url]), tmp_path)
 
 
 def test_what_its_claims_refuse_is_not_reviewed(root, cluster):
