@@ -44,7 +44,6 @@ static void use_server_name(struct http *h)
     h->connect_to =
         xasprintf("%s:%s:%.*s:%s", h->conf.tls_server_name, digits, host_len, host, digits);
     char *base = xasprintf("https://%s:%s", h->conf.tls_server_name, digits);
-    buf_deinit(&h->authorities);
     free(h->base);
     h->base = base;
 }
@@ -128,6 +127,7 @@ void http_free(struct http *h)
     if (!h)
         return;
     http_session_free(h->session);
+    buf_deinit(&h->authorities);
     free(h->base);
     free(h->connect_to);
     free(h);

@@ -42,18 +42,11 @@ static int check_config(struct request *rq, const struct json *config)
     return 0;
 }
 
-static void trim_items(struct json *list)
-{
-    json_each (item, list)
-        item->text = slice_trim(item->text, " \t\r\n");
-}
-
 static int write_config(struct request *rq)
 {
     struct json *config = json_obj(rq->arena);
 
     fields_store(rq, config_fields, CONFIG_FIELDS, config);
-    trim_items(json_get(config, "pem_keys"));
     if (json_get_str(config, "issuer").n && json_get_bool(config, "disable_iss_validation", true))
         req_warn(rq, "issuer is only checked with disable_iss_validation=false");
     return check_config(rq, config) ?: view_put_json(&rq->view, slice_str("config"), config);
@@ -151,8 +144,6 @@ static int write_role(struct request *rq)
     /* Unlike the other settings, Vault does not keep this one through a write that lacks it. */
     json_remove(role, SLICE_LIT(SELECTOR));
     fields_store(rq, role_fields, ROLE_FIELDS, role);
-    trim_items(json_get(role, "bound_service_account_names"));
-    trim_items(json_get(role, "bound_service_account_namespaces"));
     if (is_new && !json_get_str(role, "alias_name_source").n)
         json_set_cstr(role, "alias_name_source", json_cstr(rq->arena, "serviceaccount_uid"));
     if (req_given(rq, "num_uses"))

@@ -166,7 +166,19 @@ static int to_time(struct arena *a, struct json *v, struct field_value *ret)
     return 0;
 }
 
-/* The items are parts of s, which is ours: a comma or blank behind each becomes its NUL. */
+/* Drops the blanks around an item of a list, as Vault does. The text is our own copy, and the byte
+ * behind the result becomes its NUL. */
+static struct slice trim_item(struct slice text)
+{
+    const struct slice item = slice_trim(text, " \t\n\r");
+
+    if (!item.n)
+        return slice_str("");
+    ((char *)(uintptr_t)item.p)[item.n] = 0;
+    return item;
+}
+
+/* The items are parts of s, which is ours. */
 static int split_list(struct arena *a, struct slice s, struct field_value *ret)
 {
     size_t n = 1;
@@ -179,12 +191,10 @@ static int split_list(struct arena *a, struct slice s, struct field_value *ret)
     while (s.n) {
         const uint8_t *comma = memchr(s.p, ',', s.n);
         size_t len = comma ? (size_t)(comma - s.p) : s.n;
-        struct slice item = slice_trim(slice_of(s.p, len), " \t\n\r");
+        const struct slice item = trim_item(slice_of(s.p, len));
         s = slice_skip(s, comma ? len + 1 : len);
-        if (!item.n)
-            continue;
-        ((char *)(uintptr_t)item.p)[item.n] = 0;
-        ret->list[ret->n++] = item;
+        if (item.n)
+            ret->list[ret->n++] = item;
     }
     return 0;
 }
@@ -197,9 +207,11 @@ static int to_list(struct arena *a, struct json *v, struct field_value *ret)
         ret->list = arena_alloc(a, (v->n + 1) * sizeof *ret->list);
         if (!ret->list)
             return 0;
-        json_each (item, v)
-            if (arena_overdrawn(a) || as_text(a, item, &ret->list[ret->n++]) < 0)
+        json_each (item, v) {
+            if (arena_overdrawn(a) || as_text(a, item, &text) < 0)
                 return arena_overdrawn(a) ? 0 : -EINVAL;
+            ret->list[ret->n++] = trim_item(text);
+        }
         return 0;
     }
     if (as_text(a, v, &text) < 0)
@@ -215,7 +227,7 @@ static int to_names(struct arena *a, struct json *v, struct field_value *ret)
     if (to_list(a, v, ret) < 0)
         return -EINVAL;
     for (size_t i = 0; i < ret->n; i++) {
-        struct slice name = arena_lower(a, slice_trim(ret->list[i], " \t\n\r"));
+        struct slice name = arena_lower(a, ret->list[i]);
         if (name.n)
             ret->list[n++] = name;
     }

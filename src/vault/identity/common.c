@@ -74,7 +74,7 @@ static int spell_as_sent(struct request *rq, struct names *lower)
     if (!spelled)
         return -ENOMEM;
     for (size_t i = got.n; i-- > 0;) {
-        const struct slice name = slice_trim(got.list[i], " \t\n\r");
+        const struct slice name = got.list[i];
         const struct slice key = arena_lower(rq->arena, name);
         const struct slice *at = bsearch(&key, lower->v, lower->n, sizeof key, by_name);
         if (at)

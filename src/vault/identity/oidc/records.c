@@ -161,9 +161,6 @@ int oidc_edit(struct request *rq, struct json **ret, const struct json **ret_old
             return req_fail(rq, 400, "%s cannot be negative", f->name);
     *ret = old ? json_clone(rq->arena, old) : json_obj(rq->arena);
     fields_store(rq, rq->route->fields, count_fields(rq), *ret);
-    for (const struct field *f = rq->route->fields; f->name; f++)
-        json_each (item, f->type == F_LIST ? json_get(*ret, f->name) : NULL)
-            item->text = slice_trim(item->text, " \t\r\n");
     if (ret_old)
         *ret_old = old;
     return arena_failed(rq->arena) ? -ENOMEM : 0;
