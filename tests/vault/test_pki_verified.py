@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from harness.vault import vault_binary
 from harness.wait import until
 
 EC = {"key_type": "ec"}
@@ -405,3 +406,15 @@ def test_a_bundle_over_the_limit_is_refused_as_too_large(m):
     assert len(m.write("issuers/import/bundle", pem_bundle=root * 100 + key)["imported_issuers"]) == 1
     with pytest.raises(Refused, match="may have 100 certificates"):
         m.write("issuers/import/bundle", pem_bundle=root * 101)
+
+
+@pytest.mark.parametrize("subject, copied", [("/O=Example, Inc./CN=old", True), ("/DC=test/DC=example/CN=old", False)])
+def test_reissue_copies_the_subject_or_warns(vault, root, tmp_path, subject, copied):
+    m = Mount(vault, root, tmp_path)
+    m.root()
+    old = m.outside("-x509", "-days", "1", "-subj", subject)
+    m.name(m.write("config/ca", pem_bundle=(m.dir / "key").read_text() + old), "old")
+    done = subprocess.run([vault_binary(), "pki", "reissue", "-type=existing", "-format=json", f"{m.path}/issuer/root", f"{m.path}/issuer/old", m.path],
+                          env={"VAULT_ADDR": vault.url, "VAULT_TOKEN": vault.root_token}, capture_output=True, text=True, check=True)
+    before, after = (m.openssl("x509", "-noout", "-subject", stdin=pem) for pem in (old, json.loads(done.stdout)["data"]["certificate"]))
+    assert (before == after) == copied == ("subject" not in done.stderr)

@@ -69,16 +69,22 @@ static void take_subject(struct cli *c, const X509_NAME *name, struct json *o)
         {NID_stateOrProvinceName, false, "province"}, {NID_streetAddress, false, "street_address"},
         {NID_postalCode, false, "postal_code"},
     };
+    int left = X509_NAME_entry_count(name);
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         for (int at = -1; (at = X509_NAME_get_index_by_NID(name, parts[i].nid, at)) >= 0;) {
             const char *text = text_of(c, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
 
+            left -= !parts[i].single || !json_get(o, parts[i].parameter);
             if (parts[i].single)
                 json_set_cstr(o, parts[i].parameter, json_cstr(&c->a, text));
             else
                 append(c, o, parts[i].parameter, text);
         }
+    if (left)
+        cli_warn(c, "A part of the template's subject, such as DC or emailAddress, cannot be "
+                    "copied. The new issuer has another name, so what the template has signed does "
+                    "not verify with it.");
 }
 
 /* In a name constraint, an address is followed by its mask. Returns NULL if it is malformed. */
