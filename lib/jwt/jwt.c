@@ -108,12 +108,12 @@ int jwt_parse_flattened(struct arena *a, const struct json *jws, struct jwt *ret
 {
     const struct parts p = {json_get_str(jws, "protected"), json_get_str(jws, "payload"),
                             json_get_str(jws, "signature")};
-    const struct json *payload = json_get(jws, "payload");
+    const struct json *payload = json_get(jws, "payload"), *unprotected = json_get(jws, "header");
 
     *ret = (struct jwt){0};
     if (!p.header.n || !p.signature.n || !payload || payload->kind != JSON_STR)
         return err_set(e, ERR_MALFORMED, "expected protected, payload and signature");
-    if (json_get(jws, "header") || json_get(jws, "signatures"))
+    if ((unprotected && (unprotected->n || unprotected->text.n)) || json_get(jws, "signatures"))
         return err_set(e, ERR_MALFORMED, "expected one signature and no unprotected header");
     if (p.header.n + p.payload.n + p.signature.n > JWT_TEXT_MAX)
         return err_set(e, ERR_LIMIT, "longer than %zu bytes", JWT_TEXT_MAX);

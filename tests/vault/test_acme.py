@@ -3,6 +3,7 @@ import concurrent.futures
 import datetime
 import ipaddress
 import os
+import socket
 import socketserver
 import time
 
@@ -87,6 +88,18 @@ def test_an_address_is_proven_over_http(vault, shared, hosts):
     order = account.ready(hosts, hosts.address, kind="ip", by="http-01")
     assert names_of(account.finalize(order, csr([x509.IPAddress(ipaddress.ip_address(hosts.address))]))) == [hosts.address]
     assert problem(shared.ask(hosts.address, kind="ip")) == (400, "rejectedIdentifier")
+
+
+def test_an_ipv6_address_may_be_the_common_name(vault, root, mount, hosts):
+    try:
+        hosts.serve(type("Server", (socketserver.TCPServer,), {"address_family": socket.AF_INET6}), ("::1", 80), hosts.web().servers[80].RequestHandlerClass)
+    except OSError as e:
+        pytest.skip(f"cannot listen on port 80 of ::1: {e}")
+    root.must(root.write(f"{mount}/config/acme", challenge_permitted_ip_ranges="::1"))
+    account = Account(vault, mount).register()
+    order = account.ready(hosts, "0:0::1", kind="ip", by="http-01")
+    certificate = account.finalize(order, csr([x509.IPAddress(ipaddress.ip_address("::1"))], common_name="::1"))
+    assert hosts.fetched[-1][0] == "[::1]" and names_of(certificate) == ["::1"] and certificate.subject.rfc4514_string() == "CN=::1"
 
 
 @pytest.mark.parametrize("by, change, options, expected", [
@@ -216,6 +229,7 @@ def test_a_request_counts_once_for_its_url_and_its_account(vault, shared):
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         responses = sorted(pool.map(send, range(6)), key=lambda r: r.status)
     assert responses[0].status == 201 and {problem(r) for r in responses[1:]} == {(400, "badNonce")}
+    assert "JWS has an invalid anti-replay nonce" in responses[1].json["detail"]  # Only then does acme.sh repeat its request.
     assert problem(shared.send("POST", f"{shared.base}/orders", message)) == (401, "unauthorized")
     other, order = Account(vault, "shared", ROLE).register(), responses[0]
     for theirs in (order.headers["Location"], order.json["authorizations"][0]):
@@ -225,6 +239,12 @@ def test_a_request_counts_once_for_its_url_and_its_account(vault, shared):
     for unknown in ("", "x", "a\0b", "x" * 600):
         assert problem(other.post("orders", kid=f"{shared.base}/account/{unknown}")) == (400, "accountDoesNotExist")
     assert problem(shared.post(url.replace(ROLE, "acme"), {})) == (400, "malformed")
+
+
+@pytest.mark.parametrize("header, status", [(None, 200), ({}, 200), ({"alg": "ES256"}, 400)])
+def test_an_unprotected_header_must_be_empty(shared, header, status):
+    url = f"{shared.base}/orders"
+    assert shared.send("POST", url, {**shared.message(url), "header": header}).status == status
 
 
 def test_requests_that_conflict_keep_their_nonces(vault, root, mount):
@@ -241,7 +261,8 @@ def test_the_life_of_an_account(vault, root, shared):
     assert problem(account.post("new-account", {"onlyReturnExisting": True})) == (400, "accountDoesNotExist")
     account.register(contact=["mailto:a@example.test"])
     assert account.must(account.url).json["contact"] == ["mailto:a@example.test"]
-    assert problem(account.post(account.url, {"contact": ["x" * 400]})) == (400, "invalidContact")
+    for large in (["x" * 1100], ["\x01" * 300], ["x" * 300] * 4):
+        assert problem(account.post(account.url, {"contact": large})) == (400, "invalidContact")
     assert account.must(account.url, {"contact": ["mailto:b@example.test"]}).json["contact"] == ["mailto:b@example.test"]
 
     def change(key):

@@ -3,9 +3,8 @@
 #include "vault/core/place.h"
 #include "vault/engine/pki/acme/acme_request.h"
 
-/* These keep the record of an account small. */
-#define CONTACTS_MAX      10
-#define CONTACT_BYTES_MAX 320
+/* It keeps the record of an account small, and counts the list as it is stored, with escapes. */
+#define CONTACT_BYTES_MAX 1024
 
 static void set_location(const struct acme_request *ar, const struct acme_account *account)
 {
@@ -42,16 +41,14 @@ static int take_contact(struct acme_request *ar, struct acme_account *account)
 
     if (!list)
         return 0;
-    bool strings = list->kind == JSON_ARR, small = list->n <= CONTACTS_MAX;
-    json_each (url, list) {
+    bool strings = list->kind == JSON_ARR;
+    json_each (url, list)
         strings &= url->kind == JSON_STR;
-        small &= url->text.n <= CONTACT_BYTES_MAX;
-    }
     if (!strings)
         return acme_refuse(&ar->problem, ACME_MALFORMED, "contact must be a list of strings");
-    if (!small)
+    if (json_text(ar->rq->arena, list).n > CONTACT_BYTES_MAX)
         return acme_refuse(&ar->problem, ACME_INVALID_CONTACT,
-                           "an account has at most %d contacts of at most %d bytes", CONTACTS_MAX,
+                           "the contacts of an account may take %d bytes in all",
                            CONTACT_BYTES_MAX);
     account->contact = list;
     return 0;

@@ -8,13 +8,23 @@
 #include "vault/core/request.h"
 
 #define CNAMES_MAX          16 /* A longer chain is a loop. */
+#define MAPPED_PREFIX_BITS  96 /* IPv4 addresses are mapped to ::ffff:0:0/96. */
 #define ACME_IDENTIFIER_OID "1.3.6.1.5.5.7.1.31"
 
+/* An IPv4 address counts as its mapped IPv6 form, but "::/0" does not mean all of IPv4 as well. */
 static bool among(const struct slice_list *networks, const char *address)
 {
-    for (size_t i = 0; i < networks->n; i++)
+    const bool v4 = cidr_matches(SLICE_LIT("0.0.0.0/0"), address);
+
+    for (size_t i = 0; i < networks->n; i++) {
+        struct cidr network;
+
+        if (cidr_parse_lenient(networks->v[i], &network) < 0 ||
+            (v4 && network.ip.family == AF_INET6 && network.bits < MAPPED_PREFIX_BITS))
+            continue;
         if (cidr_matches(networks->v[i], address))
             return true;
+    }
     return false;
 }
 

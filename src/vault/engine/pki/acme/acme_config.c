@@ -134,6 +134,7 @@ static int verbatim_role(struct arena *a, const struct acme_config *c, struct pk
                            "default_directory_policy forbids directories without a role");
     pki_role_defaults(a, ret);
     ret->allow_any_name = true;
+    ret->enforce_hostnames = false; /* The common name may be an IPv6 address. */
     ret->require_cn = ret->client_flag = false;
     ret->key_type = SLICE_LIT("any");
     return 0;

@@ -5,6 +5,7 @@
 #include "crypto/digest.h"
 #include "vault/core/field.h"
 #include "vault/core/ident.h"
+#include "vault/core/place.h"
 #include "vault/engine/pki/acme/acme_validations.h"
 
 #define TOKEN_BYTES 24 /* Section 8.1 asks for at least 16. */
@@ -118,13 +119,16 @@ int acme_read_order(struct acme_request *ar)
     return r != 0 ? r : acme_order_respond(ar, 200, &order);
 }
 
-/* Section 7.1.2.1 asks only for pending orders, whose number is limited. */
+/* Section 7.1.2.1 asks only for pending orders, whose number is limited. They may still take
+ * megabytes, so a stranger must not have them read on a worker for quick requests. */
 int acme_list_orders(struct acme_request *ar)
 {
     struct request *rq = ar->rq;
     struct json *ids = NULL, *o = json_obj(rq->arena), *urls = json_arr(rq->arena);
-    int r = acme_order_list(&rq->view, ACME_OPEN_DIR, ar->account.id, 0, &ids);
+    int r = place_long(rq);
 
+    if (r == 0)
+        r = acme_order_list(&rq->view, ACME_OPEN_DIR, ar->account.id, 0, &ids);
     for (const struct json *id = r == 0 ? ids->first : NULL; r == 0 && id; id = id->next) {
         struct acme_order order = {0};
 

@@ -86,8 +86,11 @@ static int redeem_nonce(struct acme_request *ar)
     if (!nonce)
         return -ENOMEM;
     nonce->rq = ar->rq;
+    /* acme.sh ignores the type, and repeats its request only if it finds these first words. */
     if (!acme_nonce_redeem(ar->jws.nonce, &nonce->serial))
-        return acme_refuse(&ar->problem, ACME_BAD_NONCE, "the nonce is unknown or was used before");
+        return acme_refuse(
+            &ar->problem, ACME_BAD_NONCE,
+            "the JWS has an invalid anti-replay nonce, which is unknown or was used before");
     request_on_undo(ar->rq, restore_nonce, nonce);
     return 0;
 }

@@ -4,21 +4,32 @@
 #include "vault/core/field.h"
 #include "vault/engine/pki/acme/acme_store.h"
 
-/* A step is one transaction. So many of the largest orders still fit into its memory. */
-#define STEP 1000
+/* A step is one transaction, which it shares with the rebuilding of CRLs. Strangers choose the size
+ * of orders, so the number of records alone does not bound its memory. It ends at the first of
+ * these limits, each of which keeps it within about 20 MiB. */
+#define STEP_RECORDS     1000
+#define STEP_BYTES       ((size_t)4 << 20) /* of the records that tidy looks at */
+#define STEP_IDENTIFIERS 10000             /* of the orders that the tick removes */
+
+#define SCAN_FULL 1
 
 struct scan {
     struct request *rq;
     struct json *keys;
+    size_t bytes;
 };
 
+/* Returns SCAN_FULL once there are enough keys for a step. */
 static int keep_key(void *ctx, struct slice key, struct slice value)
 {
     struct scan *s = ctx;
     struct arena *a = s->rq->arena;
 
     json_add(s->keys, json_str(a, slice_of(arena_dup(a, key.p, key.n), key.n)));
-    return arena_failed(a) ? -ENOMEM : 0;
+    s->bytes += value.n;
+    if (arena_failed(a))
+        return -ENOMEM;
+    return s->keys->n >= STEP_RECORDS || s->bytes >= STEP_BYTES ? SCAN_FULL : 0;
 }
 
 /* name is "ACCOUNT/ID". */
@@ -43,22 +54,26 @@ static int keep_if_due(void *ctx, struct slice key, struct slice value)
 
     if (field_i64(value, &due_s) < 0)
         return ERR_DATA_DAMAGED;
-    return due_s <= acme_now_s(s->rq) && s->keys->n < STEP ? keep_key(ctx, key, value) : 0;
+    return due_s <= acme_now_s(s->rq) ? keep_key(ctx, key, value) : 0;
 }
 
 int acme_tick(struct request *rq)
 {
     struct scan s = {rq, json_arr(rq->arena)};
+    size_t identifiers = 0;
 
     if (!s.keys)
         return -ENOMEM;
     int r = view_scan(&rq->view, SLICE_LIT(ACME_OPEN_DIR), SLICE_EMPTY, 0, keep_if_due, &s);
-    for (const struct json *key = s.keys->first; r == 0 && key; key = key->next) {
+    r = MIN(r, 0);
+    for (const struct json *key = s.keys->first; r == 0 && key && identifiers < STEP_IDENTIFIERS;
+         key = key->next) {
         struct acme_order order = {0};
 
         r = get_order(rq, slice_skip(key->text, strlen(ACME_OPEN_DIR)), &order);
         if (r == 0)
             r = acme_order_delete(&rq->view, &order);
+        identifiers += order.n;
     }
     return r;
 }
@@ -80,10 +95,11 @@ static int step(struct request *rq, struct json *state, const char *dir,
 
     if (!s.keys)
         return -ENOMEM;
-    int r = view_scan(&rq->view, slice_str(dir), json_get_str(state, "after"), STEP, keep_key, &s);
+    int r = view_scan(&rq->view, slice_str(dir), json_get_str(state, "after"), 0, keep_key, &s);
+    *ret_done = r != SCAN_FULL;
+    r = MIN(r, 0);
     for (const struct json *key = s.keys->first; r == 0 && key; key = key->next)
         r = visit(rq, state, slice_skip(key->text, strlen(dir)));
-    *ret_done = s.keys->n < STEP;
     json_set_cstr(state, "after",
                   json_str(rq->arena, *ret_done ? slice_str("") : s.keys->last->text));
     return r;

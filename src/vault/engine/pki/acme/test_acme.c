@@ -245,6 +245,11 @@ static void addresses_are_allowed_by_the_ranges(void **state)
         {"192.0.2.1", "10.0.0.0/8"},
         {"10.1.0.1", "10.0.0.0/8", "10.1.0.0/16"},
         {"::ffff:10.1.0.1", NULL, "10.1.0.0/16"},
+        {"192.0.2.1", NULL, "::/0", .allowed = true},
+        {"2001:db8::1", NULL, "::/0"},
+        {"127.0.0.1", "::/0"},
+        {"::ffff:127.0.0.1", "::/0"},
+        {"10.1.0.1", NULL, "::ffff:10.1.0.0/112"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -366,6 +371,53 @@ static void orders_and_accounts_go_in_their_time(void **state)
     assert_int_equal(vault_internal_end(&f->rq, 0), 0);
 }
 
+/* They have the most names, and each name is long and has failed. */
+static void add_largest_orders(struct pki_fixture *f, int count, const char *serial)
+{
+    struct acme_authorization all[ACME_IDENTIFIERS_MAX];
+    struct acme_problem failure;
+
+    for (int i = 0; i < count; i++) {
+        pki_begin(f);
+        const struct slice name = arena_fmt(&f->arena, "%0250d", i);
+        acme_problem_set(&failure, ACME_DNS, "cannot look up %.*s", SLICE_ARG(name));
+        for (size_t k = 0; k < ARRAY_LEN(all); k++)
+            all[k] = (struct acme_authorization){.identifier.value = name,
+                                                 .status = ACME_INVALID,
+                                                 .error = acme_problem_json(&f->arena, &failure)};
+        const struct acme_order o = {.account = SLICE_LIT("used"),
+                                     .id = arena_fmt(&f->arena, "%s-%d", serial, i),
+                                     .expires_s = TEST_NOW_S + ACME_ORDER_LIFE_S,
+                                     .authorizations = all,
+                                     .n = ARRAY_LEN(all),
+                                     .serial = slice_str(serial),
+                                     .not_after_s = TEST_NOW_S};
+        assert_int_equal(vault_internal_end(&f->rq, acme_order_put(&f->rq, &o)), 0);
+    }
+}
+
+/* The tick also rebuilds CRLs, so it must never run out of memory. */
+static void large_orders_go_in_small_steps(void **state)
+{
+    struct pki_fixture *f = *state;
+
+    pki_begin(f);
+    add_account(f, "used");
+    assert_int_equal(vault_internal_end(&f->rq, 0), 0);
+    add_largest_orders(f, 120, "");
+    add_largest_orders(f, 120, "01");
+    f->manual.wall_ns += (uint64_t)4 * DAY_S * NS_PER_S;
+    pass(f, 0);
+    assert_int_equal(json_get(account(f), "orders")->n, 140);
+    pki_ok(f, OP_UPDATE, "tidy", "{\"tidy_acme\":true}");
+    assert_in_range(json_get(account(f), "orders")->n, 60, 139);
+    for (int i = 0; i < 3; i++)
+        pass(f, 60);
+    assert_int_equal(json_get(account(f), "orders")->n, 0);
+    assert_true(
+        slice_eq_str(json_get_str(pki_ok(f, OP_READ, "tidy-status", NULL), "state"), "Finished"));
+}
+
 static void strangers_cannot_fill_the_mount_or_lock_bound_accounts_out(void **state)
 {
     struct pki_fixture *f = *state;
@@ -408,6 +460,7 @@ int main(void)
         cmocka_unit_test(a_redirect_leads_to_http_or_https),
         cmocka_unit_test_setup_teardown(orders_and_accounts_go_in_their_time, pki_setup,
                                         pki_teardown),
+        cmocka_unit_test_setup_teardown(large_orders_go_in_small_steps, pki_setup, pki_teardown),
         cmocka_unit_test_setup_teardown(strangers_cannot_fill_the_mount_or_lock_bound_accounts_out,
                                         pki_setup, pki_teardown),
     };
