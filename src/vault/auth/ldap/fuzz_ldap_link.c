@@ -23,6 +23,11 @@ int dial_open(struct dial *d, const char *host, const char *port)
     return d->fd < 0 ? ERR_UNAVAILABLE : 0;
 }
 
+int dial_open_unix(struct dial *d, const char *path)
+{
+    return ERR_UNAVAILABLE;
+}
+
 int dial_start_tls(struct dial *d, const char *host, const struct dial_tls *conf)
 {
     return 0;
