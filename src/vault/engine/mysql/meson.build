@@ -7,3 +7,4 @@ foreach name : ['mysql_dsn', 'mysql_sql']
   vault_tests += [[name, files('test_' + name + '.c')]]
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
+vault_fuzz += [['mysql_relay', files('fuzz_mysql_relay.c')]]
