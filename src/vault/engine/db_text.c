@@ -74,10 +74,10 @@ static bool has_any(struct slice s, const char *bytes)
 }
 
 /* What is no more than a word or a time, wherever it stands. */
-static bool is_harmless(struct slice v, uint8_t quote)
+static bool is_harmless(struct slice v, uint8_t quote, bool mysql)
 {
     if (quote)
-        return !has_any(v, "\"'\\$");
+        return !has_any(v, "\"'\\") && !has_any(v, mysql ? "`" : "$");
     for (size_t i = 0; i < v.n; i++) {
         uint8_t c = v.p[i];
         bool word = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
@@ -139,12 +139,12 @@ struct slice db_fill_sql(struct arena *a, struct slice text, const struct db_fil
         int r;
         if (!v) {
             took = 1;
-            if (!quote && (*rest.p == '"' || *rest.p == '\''))
+            if (!quote && (*rest.p == '"' || *rest.p == '\'' || (*rest.p == '`' && f->mysql)))
                 quote = *rest.p;
             else if (*rest.p == quote)
                 quote = 0;
             r = buf_append_byte(&b, *rest.p);
-        } else if (v == &f->expiration || is_harmless(*v, quote)) {
+        } else if (v == &f->expiration || is_harmless(*v, quote, f->mysql)) {
             r = buf_append_slice(&b, *v);
         } else {
             bool good = stands_alone(text, rest, took, quote) && is_plain_sql(text);

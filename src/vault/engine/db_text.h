@@ -13,6 +13,7 @@ struct db_fill {
     struct slice name;       /* {{name}}, {{username}} */
     struct slice password;   /* {{password}} */
     struct slice expiration; /* {{expiration}} */
+    bool mysql;              /* Its dialect: backticks are quotes, and dollar signs are not. */
 };
 
 /* How many bytes a user's name and its parts have at most. A part of 0 bytes is left out. */

@@ -73,7 +73,7 @@ static struct slice without_backslash(struct slice value)
 int mysql_sql_fill(struct arena *a, struct slice text, const struct db_fill *f, struct json *list)
 {
     const struct db_fill safe = {without_backslash(f->name), without_backslash(f->password),
-                                 f->expiration};
+                                 f->expiration, .mysql = true};
     uint8_t *copy = arena_alloc(a, text.n + 1);
 
     while (copy && text.n) {
