@@ -129,6 +129,9 @@ def test_a_connection_that_does_not_work_is_refused_without_its_password(root, p
     assert a.status == 400 and "unknown plugin" in a.text
     a = root.write(f"{name}/config/c", tls_ca="x", verify_connection=False)
     assert a.status == 400 and "use sslrootcert" in a.text
+    for setting in ("tls_certificate_key", "tls_server_name", "tls_skip_verify"):
+        a = root.must(root.write(f"{name}/config/c", {setting: "true", "verify_connection": False}))
+        assert f"{setting} has no effect with PostgreSQL" in a.json["warnings"]
 
 
 # ---- users and leases -----------------------------------------------------------------------------
@@ -495,6 +498,13 @@ def test_a_rotation_cut_by_kill_9_locks_nobody_out(fresh, pg, rotated, server_kn
     db.client.must(db.client.write("db/rotate-root/c"), 204)
     assert not pg.works(rotated, "one")
     db.revoke(db.creds())
+
+
+def test_disable_escaping_may_be_a_string(db, pg):
+    """The command line sends it so."""
+    escaped = urllib.parse.quote(ADMIN_PASSWORD, "")
+    assert db.client.write(f"{db.path}/config/c", password=escaped, disable_escaping="false").status == 400
+    db.client.must(db.client.write(f"{db.path}/config/c", password=escaped, disable_escaping="true"))
 
 
 # ---- static roles --------------------------------------------------------------------------------------

@@ -121,6 +121,13 @@ def test_a_template_takes_nobodys_name_and_injects_nothing(vault, root, db, mari
     assert "backslash" in db.read("creds/r", 400).errors[0]
 
 
+def test_a_name_may_stand_in_backticks(root, db, maria):
+    """The role's name is cut behind its dash, and two dashes would begin a comment outside quotes."""
+    db.write("config/c", plugin_name="mysql-rds-database-plugin")
+    user, password, _ = db.role("app-ro", creation_statements=CREATE.replace("'{{name}}'", "`{{name}}`")).creds("app-ro")
+    assert "--" in user and maria.works(user, password)
+
+
 def test_many_requests_at_once_leave_as_many_users_as_leases(vault, root, db, maria):
     def creds(n):
         with vault.new_client() as c:
@@ -184,11 +191,16 @@ def test_settings_have_their_effect_or_are_refused(db, maria):
     assert "'a b'" in db.role(creation_statements="SET sql_mode = @greeting").read("creds/r", 400).errors[0]
 
 
+def test_a_password_may_be_a_number(db, maria):
+    """YAML makes one of it."""
+    db.write("config/c", **maria.admin("4711", "20240101") | dict(username=4711, password=20240101))
+    assert maria.works(*db.role().creds()[:2])
+
+
 def test_tls_is_verified(db, maria, tmp_path):
     ca, own = maria.pki.ca.read_text(), maria.cert.read_text() + maria.key.read_text()
     other = Pki(tmp_path).ca.read_text()
     maria.sql(f"ALTER USER '{db.admin}' REQUIRE SSL")
-    db.write("reset/c")
     for fields, error in [({}, "Error 1045"), (dict(tls_ca=ca), None), (dict(tls_ca=other), "certificate"),
                           (dict(tls_ca=other, tls_skip_verify="true"), None), (dict(tls_ca=other, tls_skip_verify=False), "certificate"),
                           (dict(tls_ca=ca, tls_server_name=CERTIFIED_NAME), None), (dict(tls_ca=ca, tls_server_name="other"), "mismatch"),
@@ -198,7 +210,6 @@ def test_tls_is_verified(db, maria, tmp_path):
         said = db.connects(**fields)
         assert error in said if error else not said, (fields, said)
     maria.sql(f"ALTER USER '{db.admin}' REQUIRE SUBJECT '/CN=server'")
-    db.write("reset/c")
     assert "Error 1045" in db.connects(tls_ca=ca)
     db.write("config/c", tls_ca=ca, tls_certificate_key=own)
     assert maria.works(*db.role().creds()[:2])
@@ -306,6 +317,63 @@ def test_a_rotation_that_fails_half_way_locks_nobody_out(db, maria, statements, 
     assert maria.works(db.admin, db.config["password"]) != changed and maria.works(*db.role().creds()[:2])
 
 
+def test_a_setup_that_is_run_again_does_not_bring_the_first_password_back(db, maria):
+    db.write("rotate-root/c")
+    assert "Error 1045" in db.write("config/c", 400, **db.config).errors[0]
+    db.write("reset/c")
+    assert maria.works(*db.role().creds()[:2])
+
+
+def test_a_rotation_of_another_hosts_account_locks_nobody_out(db, maria):
+    """vault logs in to the account of 127.0.0.1, and the default statement changes that of %."""
+    account = f"'{db.admin}'@'127.0.0.1'"
+    maria.sql(f"CREATE USER {account} IDENTIFIED BY '{db.config['password']}'", f"GRANT ALL ON *.* TO {account} WITH GRANT OPTION")
+    assert "root_rotation_statements" in db.write("rotate-root/c", 400).errors[0]
+    db.write("reset/c")
+    db.role().creds()
+    db.write("config/c", root_rotation_statements="SET PASSWORD = PASSWORD('{{password}}')")
+    db.write("rotate-root/c")
+    assert "Error 1045" in db.connects()
+    db.creds()
+
+
+@contextlib.contextmanager
+def held_rotation(vault, db, maria, path):
+    """Begins a rotation whose statements end with HELD, and holds it there. Yields a function that begins another."""
+    def rotate():
+        with vault.new_client() as c:
+            return c.write(f"{db.path}/{path}").status
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        holder = pool.submit(maria.sql, "DO GET_LOCK('held', 60)", "DO SLEEP(60)")
+        [sleeper] = until(lambda: maria.sql("SELECT IS_USED_LOCK('held') FROM DUAL WHERE NOT IS_FREE_LOCK('held')"), 60)
+        rotations = [pool.submit(rotate)]
+        until(lambda: maria.sql("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User lock'"), 60)
+        yield lambda: (rotations.append(pool.submit(rotate)), concurrent.futures.wait(rotations[1:], 0.5))
+        maria.sql(f"KILL {sleeper}")
+        holder.exception()
+        assert {r.result() for r in rotations} == {204}
+
+
+HELD = f"{CHANGE}; DO GET_LOCK('held', 20); DO RELEASE_LOCK('held')"
+
+
+def test_rotations_of_a_connection_take_turns(vault, db, maria):
+    db.write("config/c", root_rotation_statements=HELD)
+    with held_rotation(vault, db, maria, "rotate-root/c") as another:
+        db.write("config/c", root_rotation_statements=CHANGE)
+        another()
+    db.write("reset/c")
+    assert maria.works(*db.role().creds()[:2])
+
+
+def test_a_rotation_leaves_the_password_of_a_new_user_alone(vault, db, maria):
+    db.write("config/c", root_rotation_statements=HELD)
+    with held_rotation(vault, db, maria, "rotate-root/c"):
+        db.write("config/c", **maria.admin("successor"))
+    assert maria.works(*db.role().creds()[:2])
+
+
 def static_role(db, maria, **times):
     user = f"own-{db.admin}"
     maria.sql(f"CREATE USER '{user}' IDENTIFIED BY 'known'")
@@ -319,6 +387,47 @@ def test_a_static_roles_password_is_vaults(db, maria):
     assert maria.works(user, first) and not maria.works(user, "known")
     db.write("rotate-role/s")
     assert maria.works(user, password()) and not maria.works(user, first)
+
+
+def test_a_static_role_may_be_created_by_many_at_once(vault, db, maria):
+    def create(_):
+        with vault.new_client() as c:
+            c.must(c.write(f"{db.path}/static-roles/s", db_name="c", username="wanted", rotation_period="1h"))
+    maria.sql("CREATE USER wanted")
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(create, range(8)))
+    assert maria.works("wanted", db.read("static-creds/s").data["password"])
+
+
+def test_a_corrected_password_policy_takes_effect(root, db, maria):
+    def policy(charset):
+        root.must(root.write(f"sys/policies/password/{db.path}", policy=f'length = 20\nrule "charset" {{ charset = "{charset}" }}'))
+        db.write("config/c", password_policy=db.path)
+    user, password = static_role(db, maria, rotation_period="1h")
+    policy("\\\\")
+    assert "backslash" in db.write("rotate-role/s", 400).errors[0]
+    policy("$")
+    db.write("static-roles/s", rotation_statements=f'EXECUTE IMMEDIATE "{CHANGE}"')
+    db.write("rotate-role/s")
+    assert password() == "$" * 20 and maria.works(user, password())
+
+
+def test_rotations_of_a_static_role_take_turns(vault, db, maria):
+    user, password = static_role(db, maria, rotation_period="1h", rotation_statements=HELD)
+    with held_rotation(vault, db, maria, "rotate-role/s") as another:
+        db.write("static-roles/s", rotation_statements=CHANGE)
+        another()
+        another()
+    assert maria.works(user, password())
+
+
+@pytest.mark.slow
+def test_a_rotation_on_request_that_fails_half_way_is_repeated(db, maria):
+    user, password = static_role(db, maria, rotation_period="24h")
+    db.write("static-roles/s", rotation_statements=f"{CHANGE}; nonsense")
+    db.write("rotate-role/s", 400)
+    db.write("static-roles/s", rotation_statements=CHANGE)
+    until(lambda: maria.works(user, password()), 180, pause=0.5)
 
 
 @pytest.mark.slow

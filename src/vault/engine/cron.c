@@ -108,11 +108,12 @@ int64_t cron_next(const struct cron *c, int64_t after_s)
     for (int64_t day = after_s / DAY_S; day <= after_s / DAY_S + SEARCH_DAYS_MAX; day++) {
         if (!is_day(c, day))
             continue;
-        for (int64_t minute = 0; minute < DAY_S / 60; minute++) {
-            int64_t t = day * DAY_S + minute * 60;
-            if (t > after_s && has(c, CRON_HOUR, minute / 60) && has(c, CRON_MINUTE, minute % 60))
-                return t;
-        }
+        for (int64_t hour = 0; hour < 24; hour++)
+            for (int64_t minute = 0; minute < 60 && has(c, CRON_HOUR, hour); minute++) {
+                int64_t t = day * DAY_S + (hour * 60 + minute) * 60;
+                if (t > after_s && has(c, CRON_MINUTE, minute))
+                    return t;
+            }
     }
     return 0;
 }

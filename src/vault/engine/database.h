@@ -12,6 +12,7 @@
 
 #include "vault/core/engine.h"
 #include "vault/engine/db_driver.h"
+#include "vault/engine/db_lock.h"
 #include "vault/engine/db_statements.h"
 
 extern const struct engine database_engine, postgresql_engine;
@@ -30,6 +31,9 @@ int db_load(struct request *rq, struct slice key, struct json **ret);
 const struct db_plugin *db_config_plugin(const struct json *config);
 /* Its server. The connection text is in the arena, and is a secret. */
 struct db_server db_config_server(struct request *rq, const struct json *config);
+/* As db_lock, for a password in the config's server. */
+int db_config_lock(struct db_lock *lock, struct request *rq, struct slice key,
+                   const struct json *config, struct err *e);
 /* Tells the client what the server said, without the connection text. */
 int db_failed(struct request *rq, const char *what, int r, const struct err *e);
 extern const struct route db_config_routes[];

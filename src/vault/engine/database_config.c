@@ -4,6 +4,7 @@
 #include "vault/engine/db_template.h"
 #include "vault/engine/db_text.h"
 #include "vault/engine/db_call.h"
+#include "vault/engine/db_lock.h"
 
 static struct slice name_of(struct request *rq)
 {
@@ -60,6 +61,14 @@ struct db_server db_config_server(struct request *rq, const struct json *config)
     if (!json_get_str(config, "next_password").n || db_login(rq, &now, &e) == 0)
         return now;
     return server_with(rq, config, "next_password");
+}
+
+int db_config_lock(struct db_lock *lock, struct request *rq, struct slice key,
+                   const struct json *config, struct err *e)
+{
+    const struct db_server server = server_with(rq, config, "password");
+
+    return db_lock(lock, rq, key, &server, e);
 }
 
 bool db_may_use(const struct json *config, struct slice role)
@@ -136,15 +145,20 @@ static int check_plugin(struct request *rq, struct slice plugin)
     return 0;
 }
 
+/* Vault shows them as they were sent, and takes a number for its digits. */
 static void take_details(struct request *rq, struct json *c)
 {
     for (size_t i = 0; i < ARRAY_LEN(details); i++) {
         const struct json *sent = json_get(rq->data, details[i].name);
-        if (sent && sent->kind == JSON_STR)
-            json_set_cstr(c, details[i].name, json_str(rq->arena, sent->text));
+        if (sent && route_field(rq->route, slice_str(details[i].name))->type == F_STR)
+            json_set_cstr(c, details[i].name, json_str(rq->arena, req_str(rq, details[i].name)));
         else if (sent)
             json_set_cstr(c, details[i].name, json_clone(rq->arena, sent));
     }
+    /* A string that an earlier release has stored stays without effect, so its login goes on. */
+    if (req_given(rq, "disable_escaping"))
+        json_set_cstr(c, "disable_escaping",
+                      json_bool(rq->arena, req_bool(rq, "disable_escaping")));
 }
 
 static int load_or_new(struct request *rq, struct json **ret)
@@ -214,7 +228,7 @@ static int take_plugin(struct request *rq, struct json *c)
 
 static int store_config(struct request *rq, bool verify)
 {
-    struct json *c;
+    struct json *c = NULL;
     struct err e = {0};
     int r = load_or_new(rq, &c);
 
@@ -239,7 +253,7 @@ static int store_config(struct request *rq, bool verify)
         return r;
     if (verify) {
         server = db_config_server(rq, c);
-        r = db_ping(rq, &server, &e);
+        r = db_login(rq, &server, &e);
         if (r < 0)
             return req_fail(
                 rq, 400, "error creating database object: error verifying connection: %s", e.msg);
@@ -332,7 +346,7 @@ static int reset(struct request *rq)
 
 static int reload(struct request *rq)
 {
-    struct json *names, *own = json_arr(rq->arena);
+    struct json *names = NULL, *own = json_arr(rq->arena);
     int r = check_plugin(rq, req_str(rq, "plugin_name"));
 
     if (r == 0)
@@ -361,24 +375,38 @@ static int reload(struct request *rq)
 
 struct next {
     struct slice mount_storage, name, password;
+    const struct json *config; /* As it was when the rotation began. */
 };
+
+static bool is_same_account(const struct json *a, const struct json *b)
+{
+    return slice_eq(json_get_str(a, "username"), json_get_str(b, "username")) &&
+           slice_eq(json_get_str(a, "connection_url"), json_get_str(b, "connection_url"));
+}
 
 static int keep_next(struct request *rq, void *ctx)
 {
     const struct next *n = ctx;
+    struct json *c = NULL;
 
     rq->view = view_sub_slice(&rq->root, n->mount_storage);
-    return db_keep_next_password(rq, config_key(rq, n->name), n->password);
+    int r = view_get_json(&rq->view, config_key(rq, n->name), &c);
+    if (r < 0)
+        return r;
+    return is_same_account(c, n->config)
+               ? db_keep_next_password(rq, config_key(rq, n->name), n->password)
+               : -ESTALE;
 }
 
 static int settle_next(struct request *rq, void *ctx)
 {
     const struct next *n = ctx;
-    struct json *c;
+    struct json *c = NULL;
 
     rq->view = view_sub_slice(&rq->root, n->mount_storage);
     int r = view_get_json(&rq->view, config_key(rq, n->name), &c);
-    if (r < 0)
+    /* The connection may have been given another account and its password meanwhile. */
+    if (r < 0 || (!json_get(c, "next_password") && !is_same_account(c, n->config)))
         return r;
     json_set_cstr(c, "password", json_str(rq->arena, n->password));
     json_remove(c, slice_str("next_password"));
@@ -388,12 +416,11 @@ static int settle_next(struct request *rq, void *ctx)
 static int forget_next(struct request *rq, void *ctx)
 {
     const struct next *n = ctx;
-    struct json *c;
+    struct json *c = NULL;
 
     rq->view = view_sub_slice(&rq->root, n->mount_storage);
     int r = view_get_json(&rq->view, config_key(rq, n->name), &c);
-    /* Another request may have begun a rotation of its own meanwhile. */
-    if (r < 0 || !slice_eq(json_get_str(c, "next_password"), n->password))
+    if (r < 0)
         return r;
     json_remove(c, slice_str("next_password"));
     return view_put_json(&rq->view, config_key(rq, n->name), c);
@@ -408,7 +435,7 @@ static int load_config(struct request *rq, struct json **ret)
  * server may know no other. */
 static int end_last_rotation(struct request *rq, const struct json *c, struct err *e)
 {
-    struct next last = {rq->view.prefix, name_of(rq), json_get_str(c, "next_password")};
+    struct next last = {rq->view.prefix, name_of(rq), json_get_str(c, "next_password"), c};
     const struct db_server old = server_with(rq, c, "password"),
                            next = server_with(rq, c, "next_password");
 
@@ -424,7 +451,7 @@ static void end_refused_rotation(struct request *rq, const struct db_driver *dri
                                  struct next *next)
 {
     struct err ignored = {0};
-    struct json *c;
+    struct json *c = NULL;
 
     if (driver->transactional)
         (void)vault_internal(rq->vault, forget_next, next);
@@ -432,10 +459,26 @@ static void end_refused_rotation(struct request *rq, const struct db_driver *dri
         (void)end_last_rotation(rq, c, &ignored);
 }
 
+/* Statements can succeed and change another account, such as that of the same name for another
+ * host. Both passwords are kept then, since a proxy may only be late in learning the new one. */
+static int check_changed(struct request *rq, struct json *c, struct slice password, struct err *e)
+{
+    struct err ignored = {0};
+
+    json_set_cstr(c, "next_password", json_str(rq->arena, password));
+    const struct db_server old = server_with(rq, c, "password"),
+                           next = server_with(rq, c, "next_password");
+    if (db_login(rq, &next, &ignored) == 0 || db_login(rq, &old, &ignored) != 0)
+        return 0;
+    return err_say(e, ERR_INTERNAL,
+                   "the old password still works and the new one does not, so both are kept: "
+                   "root_rotation_statements must change the account that vault logs in to");
+}
+
 static int rotate(struct request *rq, struct err *e)
 {
     struct next next = {.mount_storage = rq->view.prefix, .name = name_of(rq)};
-    struct json *c;
+    struct json *c = NULL;
     int r = load_config(rq, &c);
 
     if (r == 0)
@@ -444,6 +487,7 @@ static int rotate(struct request *rq, struct err *e)
         r = load_config(rq, &c);
     if (r < 0)
         return r;
+    next.config = c;
     next.password = db_new_password(rq, c);
     struct db_user u = {.server = db_config_server(rq, c),
                         .name = json_get_str(c, "username"),
@@ -451,10 +495,12 @@ static int rotate(struct request *rq, struct err *e)
                         .hashed = db_hashes_passwords(c)};
     r = vault_internal(rq->vault, keep_next, &next);
     if (r < 0)
-        return r;
+        return r == -ESTALE ? err_say(e, ERR_UNAVAILABLE, "the connection has just been changed")
+                            : r;
     r = db_user_password(rq, &u, json_get(c, "root_rotation_statements"), e);
     if (r == 0)
-        return vault_internal(rq->vault, settle_next, &next);
+        return check_changed(rq, c, next.password, e)
+                   ?: vault_internal(rq->vault, settle_next, &next);
     if (r == ERR_INTERNAL)
         end_refused_rotation(rq, u.server.driver, &next);
     return r;
@@ -472,7 +518,8 @@ static bool uses_password(struct request *rq, const struct json *config)
 
 static int rotate_root(struct request *rq)
 {
-    struct json *c;
+    cleanup_db_lock struct db_lock lock = {0};
+    struct json *c = NULL;
     struct err e = {0};
     int r = load_config(rq, &c);
 
@@ -487,7 +534,7 @@ static int rotate_root(struct request *rq)
         return req_fail(rq, 400,
                         "unable to rotate root credentials: connection_url has no {{password}}, so "
                         "nobody could log in with the new one");
-    r = rotate(rq, &e);
+    r = db_config_lock(&lock, rq, config_key(rq, name_of(rq)), c, &e) ?: rotate(rq, &e);
     return r < 0 ? db_failed(rq, "unable to rotate root credentials", r, &e) : 0;
 }
 

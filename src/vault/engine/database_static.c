@@ -3,17 +3,20 @@
  *
  * A rotation first keeps the new password beside the old one, then tells the server, then lets it
  * take the old one's place, each step in a commit of its own. When it stops half-way, the next
- * attempt tells the server the kept one again.
+ * attempt tells the server the kept one again, or a new one after a refusal. The role is locked
+ * meanwhile (db_lock.h).
  */
 #include "base/clock.h"
 #include "base/log.h"
+#include "crypto/digest.h"
 #include "vault/core/vault.h"
 #include "vault/engine/cron.h"
 #include "vault/engine/database.h"
 #include "vault/engine/db_text.h"
 
 #define ROTATION_MIN_S 5
-#define WINDOW_MIN_S   3600 /* as in Vault; it leaves time for many attempts */
+#define WINDOW_MIN_S   3600     /* as in Vault; it leaves time for many attempts */
+#define SLOW_NS        NS_PER_S /* A failure that takes longer is due to a time limit. */
 
 static struct slice static_key(struct request *rq, struct slice name)
 {
@@ -30,31 +33,20 @@ static int role_exists(struct request *rq)
 
 struct rotation {
     struct slice storage, name, next;
-    struct arena *arena; /* The caller's, which outlives each step. */
 };
 
-/* A rotation that has begun meanwhile may have told the server its password, so that one is used.
- */
 static int keep_next(struct request *rq, void *ctx)
 {
-    struct rotation *t = ctx;
-    struct json *role;
+    const struct rotation *t = ctx;
 
     rq->view = view_sub_slice(&rq->root, t->storage);
-    int r = view_get_json(&rq->view, static_key(rq, t->name), &role);
-    if (r < 0)
-        return r;
-    const struct slice kept = json_get_str(role, "next_password");
-    if (!kept.n)
-        return db_keep_next_password(rq, static_key(rq, t->name), t->next);
-    t->next = slice_of(arena_dup(t->arena, kept.p, kept.n), kept.n);
-    return t->next.p ? 0 : -ENOMEM;
+    return db_keep_next_password(rq, static_key(rq, t->name), t->next);
 }
 
 static int settle_next(struct request *rq, void *ctx)
 {
     struct rotation *t = ctx;
-    struct json *role;
+    struct json *role = NULL;
 
     rq->view = view_sub_slice(&rq->root, t->storage);
     int r = view_get_json(&rq->view, static_key(rq, t->name), &role);
@@ -66,33 +58,52 @@ static int settle_next(struct request *rq, void *ctx)
     return view_put_json(&rq->view, static_key(rq, t->name), role);
 }
 
-/* Writes nothing in the request's own transaction. */
-static int rotate(struct request *rq, struct slice name, const struct json *role, struct err *e)
+static int config_of(struct request *rq, struct slice name, const struct json *role,
+                     const struct json **ret, struct err *e)
 {
-    const struct json *config;
-    int r = db_config(rq, json_get_str(role, "db_name"), &config);
+    int r = db_config(rq, json_get_str(role, "db_name"), ret);
 
     if (r == -ENOENT)
         return err_set(e, r, "failed to find entry for connection with name: \"%.*s\"",
-                       (int)json_get_str(role, "db_name").n,
-                       (const char *)json_get_str(role, "db_name").p);
+                       SLICE_ARG(json_get_str(role, "db_name")));
+    if (r == 0 && !db_may_use(*ret, name))
+        return err_set(e, ERR_INTERNAL, "\"%.*s\" is not an allowed role", SLICE_ARG(name));
+    return r;
+}
+
+static int lock_role(struct db_lock *lock, struct request *rq, struct slice name,
+                     const struct json *role, struct err *e)
+{
+    const struct json *config = NULL;
+
+    return config_of(rq, name, role, &config, e)
+               ?: db_config_lock(lock, rq, static_key(rq, name), config, e);
+}
+
+/* The role has been read under its lock. Nothing is written in the request's own transaction. */
+static int rotate(struct request *rq, struct slice name, const struct json *role, struct err *e)
+{
+    const struct json *config = NULL;
+    int r = config_of(rq, name, role, &config, e);
+
     if (r < 0)
         return r;
-    if (!db_may_use(config, name))
-        return err_set(e, ERR_INTERNAL, "\"%.*s\" is not an allowed role", (int)name.n,
-                       (const char *)name.p);
     struct slice kept = json_get_str(role, "next_password");
-    struct rotation t = {rq->view.prefix, name, kept.n ? kept : db_new_password(rq, config),
-                         rq->arena};
+    struct rotation t = {rq->view.prefix, name, kept.n ? kept : db_new_password(rq, config)};
     struct db_user u = {.server = db_config_server(rq, config),
                         .hashed = db_hashes_passwords(config),
-                        .name = json_get_str(role, "username")};
+                        .name = json_get_str(role, "username"),
+                        .password = t.next};
     if (!kept.n)
         r = vault_internal(rq->vault, keep_next, &t);
-    u.password = t.next;
     if (r == 0)
         r = db_user_password(rq, &u, json_get(role, "rotation_statements"), e);
-    return r == 0 ? vault_internal(rq->vault, settle_next, &t) : r;
+    if (r != ERR_INTERNAL)
+        return r ?: vault_internal(rq->vault, settle_next, &t);
+    /* The password itself may be what was refused. An empty one still marks the failure. */
+    t.next = SLICE_LIT("");
+    (void)vault_internal(rq->vault, keep_next, &t);
+    return r;
 }
 
 /* When the role is to be rotated next, in seconds since 1970; a time in the past means now. A
@@ -216,10 +227,35 @@ static int forget_role(struct request *rq, void *ctx)
     return view_delete(&rq->view, static_key(rq, t->name));
 }
 
+/* The role is stored before its first rotation, which must find it. */
+static int create_role(struct request *rq, const struct json *role)
+{
+    cleanup_db_lock struct db_lock lock = {0};
+    struct rotation t = {rq->view.prefix, req_str(rq, "name"), json_text(rq->arena, role)};
+    struct json *other = NULL;
+    struct err e = {0};
+    int r = lock_role(&lock, rq, t.name, role, &e);
+
+    if (r < 0)
+        return db_failed(rq, "error setting the first password", r, &e);
+    r = db_load(rq, static_key(rq, t.name), &other);
+    /* Another request was first. This write conflicts, so that the request is run again. */
+    if (r == 0)
+        return view_put_json(&rq->view, static_key(rq, t.name), role);
+    if (r == -ENOENT)
+        r = vault_internal(rq->vault, save_role, &t);
+    if (r < 0)
+        return r;
+    r = rotate(rq, t.name, role, &e);
+    if (r == 0)
+        return 0;
+    (void)vault_internal(rq->vault, forget_role, &t);
+    return db_failed(rq, "error setting the first password", r, &e);
+}
+
 static int write_role(struct request *rq)
 {
-    struct json *role;
-    struct err e = {0};
+    struct json *role = NULL;
     int r = view_get_json(&rq->view, static_key(rq, req_str(rq, "name")), &role);
     bool fresh = r == -ENOENT;
 
@@ -230,23 +266,13 @@ static int write_role(struct request *rq)
     r = take(rq, role);
     if (r < 0)
         return r;
-    if (!fresh)
-        return view_put_json(&rq->view, static_key(rq, req_str(rq, "name")), role);
-    /* The role is stored before its first rotation, which must find it. */
-    struct rotation t = {rq->view.prefix, req_str(rq, "name"), json_text(rq->arena, role)};
-    r = vault_internal(rq->vault, save_role, &t);
-    if (r < 0)
-        return r;
-    r = rotate(rq, t.name, role, &e);
-    if (r == 0)
-        return 0;
-    (void)vault_internal(rq->vault, forget_role, &t);
-    return db_failed(rq, "error setting the first password", r, &e);
+    return fresh ? create_role(rq, role)
+                 : view_put_json(&rq->view, static_key(rq, req_str(rq, "name")), role);
 }
 
 static int read_role(struct request *rq)
 {
-    struct json *role;
+    struct json *role = NULL;
     size_t n;
     int r = view_get_json(&rq->view, static_key(rq, req_str(rq, "name")), &role);
 
@@ -277,7 +303,7 @@ static int list_roles(struct request *rq)
 
 static int read_creds(struct request *rq)
 {
-    struct json *role;
+    struct json *role = NULL;
     int r = view_get_json(&rq->view, static_key(rq, req_str(rq, "name")), &role);
 
     if (r == -ENOENT)
@@ -285,7 +311,7 @@ static int read_creds(struct request *rq)
     if (r < 0)
         return r;
     /* The only copy of the password stays readable when its connection has been deleted. */
-    const struct json *config;
+    const struct json *config = NULL;
     r = db_config(rq, json_get_str(role, "db_name"), &config);
     if (r < 0 && r != -ENOENT)
         return r;
@@ -301,49 +327,105 @@ static int read_creds(struct request *rq)
 
 static int rotate_role(struct request *rq)
 {
-    struct json *role;
+    cleanup_db_lock struct db_lock lock = {0};
+    const struct slice name = req_str(rq, "name");
+    struct json *role = NULL;
     struct err e = {0};
-    int r = db_load(rq, static_key(rq, req_str(rq, "name")), &role);
+    int r = db_load(rq, static_key(rq, name), &role);
 
     if (r == -ENOENT)
         return req_fail(rq, 400, "no static role found for role name");
-    if (r == 0)
-        r = rotate(rq, req_str(rq, "name"), role, &e);
+    r = r ?: lock_role(&lock, rq, name, role, &e);
+    r = r ?: db_load(rq, static_key(rq, name), &role);
+    r = r ?: rotate(rq, name, role, &e);
     return r < 0 ? db_failed(rq, "unable to rotate the password", r, &e) : 0;
 }
 
-static bool due(const struct request *rq, const struct json *role)
+/*
+ * The periodic work.
+ */
+
+/* One pass over the static roles of a mount. */
+struct round {
+    struct request *rq;
+    bool again; /* Rotations that have failed are repeated. */
+    struct json
+        *slow; /* Its keys are the connections that are left out for the rest of the pass. */
+    struct slice name; /* The role whose turn it is. */
+    struct err error;
+};
+
+/* After a failure the server may have either password, so even a rotation on request is repeated,
+ * unless a window says when that may be. */
+static bool is_due(struct request *rq, const struct round *round, const struct json *role)
 {
-    return next_rotation_s(rq, role) <= (int64_t)(rq->now_ns / NS_PER_S);
+    const bool failed = json_get(role, "next_password");
+    const struct json *config = NULL;
+
+    if (failed && !round->again)
+        return false;
+    if (next_rotation_s(rq, role) > (int64_t)(rq->now_ns / NS_PER_S) &&
+        (!failed || json_get_i64(role, "rotation_window", 0)))
+        return false;
+    json_each (slow, round->slow)
+        if (slice_eq(slow->key, json_get_str(role, "db_name")))
+            return false;
+    return round->again || config_of(rq, round->name, role, &config, NULL) == 0;
 }
 
-static bool is_first_attempt(struct request *rq, struct slice name, const struct json *role)
+/* Each role has a request of its own, so that memory does not grow with their number. */
+static int rotate_if_due(struct request *rq, void *ctx)
 {
-    const struct json *config;
+    cleanup_db_lock struct db_lock lock = {0};
+    struct round *round = ctx;
+    struct json *role = NULL;
 
-    return !json_get(role, "next_password") &&
-           db_config(rq, json_get_str(role, "db_name"), &config) == 0 && db_may_use(config, name);
+    rq->view = view_sub_slice(&rq->root, round->rq->view.prefix);
+    int r = view_get_json(&rq->view, static_key(rq, round->name), &role);
+    if (r < 0 || !is_due(rq, round, role))
+        return r == -ENOENT ? 0 : r;
+    r = lock_role(&lock, rq, round->name, role, &round->error);
+    if (r < 0)
+        return r == -EBUSY ? 0 : r;
+    r = db_load(rq, static_key(rq, round->name), &role);
+    if (r < 0 || !is_due(rq, round, role))
+        return r == -ENOENT ? 0 : r;
+    const uint64_t start_ns = clock_mono_ns(&clock_system);
+    r = rotate(rq, round->name, role, &round->error);
+    if (r < 0 && clock_mono_ns(&clock_system) - start_ns > SLOW_NS) {
+        struct arena *a = round->rq->arena;
+        json_set(round->slow, arena_fmt(a, "%.*s", SLICE_ARG(json_get_str(role, "db_name"))),
+                 json_null(a));
+    }
+    return r;
 }
 
 static int rotate_all_due(struct request *rq, bool again)
 {
+    struct round round = {rq, again, json_obj(rq->arena)};
     struct json *names;
-    struct err e = {0};
+    size_t n, start;
     int r = view_list(&rq->view, slice_str("static-role/"), SLICE_EMPTY, 0, &names);
 
     if (r < 0)
         return r;
-    json_each (name, names) {
-        struct json *role;
-        if (db_load(rq, static_key(rq, name->text), &role) < 0 || !due(rq, role) ||
-            (!again && !is_first_attempt(rq, name->text, role)))
-            continue;
-        r = rotate(rq, name->text, role, &e);
-        if (r == ERR_NOT_LEADER)
+    const struct slice *all = db_statements(rq->arena, names, &n);
+    /* A role that always fails slowly must not always be the first of its connection. */
+    crypto_random(&start, sizeof start);
+    for (size_t i = 0; i < n; i++) {
+        round.name = all[(start % n + i) % n];
+        round.error.msg[0] = 0;
+        r = vault_internal(rq->vault, rotate_if_due, &round);
+        if (r == ERR_NOT_LEADER || r == ERR_SEALED)
             return r;
         if (r < 0)
-            log_warn("database", "a static role could not be rotated, tried again in a minute",
-                     LOG_STR("error", e.msg));
+            log_warn(
+                "database", "a static role could not be rotated, tried again in a minute",
+                LOG_STR("role", (const char *)arena_fmt(rq->arena, "%.*sstatic-roles/%.*s",
+                                                        SLICE_ARG(rq->path), SLICE_ARG(round.name))
+                                        .p
+                                    ?: ""),
+                LOG_STR("error", round.error.msg[0] ? round.error.msg : err_text(r)));
     }
     return 0;
 }

@@ -255,11 +255,6 @@ int db_ask(struct request *rq, const struct db_server *s, struct db_query *q, st
     return r == 0 && q->arena && arena_failed(q->arena) ? -ENOMEM : r;
 }
 
-int db_ping(struct request *rq, const struct db_server *s, struct err *e)
-{
-    return call(rq, s, &(struct call){ping_fn}, e);
-}
-
 int db_login(struct request *rq, const struct db_server *s, struct err *e)
 {
     return call(rq, s, &(struct call){ping_fn, .fresh = true}, e);

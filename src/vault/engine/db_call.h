@@ -36,9 +36,8 @@ int db_run(struct request *rq, const struct db_server *s, const struct db_script
            struct err *e);
 /* Runs a query that changes nothing, with the time limit of a statement. */
 int db_ask(struct request *rq, const struct db_server *s, struct db_query *q, struct err *e);
-/* Whether the server can be used with these settings. The result does not depend on who leads. */
-int db_ping(struct request *rq, const struct db_server *s, struct err *e);
-/* Whether the password is valid now. A kept connection outlives its password, so none is used. */
+/* Whether the server can be used with these settings now. A kept connection outlives its password,
+ * so none is used. The result does not depend on who leads. */
 int db_login(struct request *rq, const struct db_server *s, struct err *e);
 
 #endif

@@ -151,7 +151,7 @@ static int check(struct request *rq, const struct db_server *s)
                         "tls_ca is not supported by this server: use sslrootcert in "
                         "connection_url");
     for (size_t i = 0; i < ARRAY_LEN(of_mysql); i++)
-        if (req_str(rq, of_mysql[i]).n)
+        if (json_get_str(s->config, of_mysql[i]).n)
             req_warn(rq, "%s has no effect with PostgreSQL", of_mysql[i]);
     if (req_bool(rq, "tls_skip_verify"))
         req_warn(rq, "tls_skip_verify has no effect with PostgreSQL");

@@ -52,7 +52,7 @@ static int write_connection(struct request *rq)
     if (!url.n)
         return req_fail(rq, 400, "connection_url parameter must be supplied");
     if (req_bool(rq, "verify_connection") &&
-        db_ping(rq, &(struct db_server){&pg_driver, (const char *)url.p}, &e) < 0)
+        db_login(rq, &(struct db_server){&pg_driver, (const char *)url.p}, &e) < 0)
         return req_fail(rq, 400, "Error validating connection info: %s", e.msg);
     json_set_cstr(c, "url", json_str(rq->arena, url));
     json_set_cstr(c, "max_open_connections",
