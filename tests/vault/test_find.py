@@ -105,3 +105,14 @@ def test_who_has_used_a_path(fresh):
     assert "damaged" in cli(fresh, "audit", "who", "secret/card", status=1).stderr
     assert who("secret/card", "-", stdin="cut off\n" + log.read_text(), status=2) == used
     assert "No line" in cli(fresh, "audit", "who", "a", str(fresh.config_path), status=1).stderr
+
+    c.patch("secret/data/gone", {"data": {}})
+    c.write("secret/data/gone", data={"n": "1"})
+    c.delete("secret/data/gone")
+    c.read("secret/data/gone")
+    c.read("secret/subkeys/gone")
+    c.patch("secret/metadata/gone", {"max_versions": 3})
+    assert [row[2] for row in who("secret/gone", log)] == ["not found", "ok", "ok", "not found", "not found", "ok"]
+    theirs = {"type": "response", "time": "2027-01-01T00:00:00Z", "request": {"operation": "read", "path": "a"},
+              "response": {"data": {"http_content_type": "hash", "http_raw_body": "hash", "http_status_code": 404}}}
+    assert who("a", "-", stdin=json.dumps(theirs)) == [("", "read", "not found", 1)]

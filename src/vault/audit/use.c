@@ -7,7 +7,30 @@ const char *const audit_result_names[] = {
     [AUDIT_DENIED] = "denied", [AUDIT_FAILED] = "failed",
 };
 
-static enum audit_result result_of(const struct json *entry, struct slice operation)
+/* Some responses with the status 404 have data, which is all that the log says about them. */
+static bool is_data_of_404(const struct json *data)
+{
+    const int64_t status = json_get_i64(data, "http_status_code", 0);
+
+    /* HashiCorp's Vault logs the status, the content type and the body. */
+    if (status == 404 && data->n <= 3 && json_get(data, "http_content_type"))
+        return true;
+    /* Ours logs the metadata of a deleted version of kv, beside a null. */
+    const struct json *secret = json_get(data, "data") ?: json_get(data, "subkeys");
+    return secret && secret->kind == JSON_NULL && data->n == 2 &&
+           json_get(json_get(data, "metadata"), "destroyed");
+}
+
+/* A patch of a secret's metadata has no data when it succeeds, but one of the secret has. */
+static bool needs_data(const struct audit_use *use)
+{
+    if (slice_eq_str(use->operation, "patch"))
+        return use->kv_mount.n && slice_starts(use->path, use->kv_mount) &&
+               slice_starts(slice_skip(use->path, use->kv_mount.n), SLICE_LIT("data/"));
+    return slice_eq_str(use->operation, "read") || slice_eq_str(use->operation, "list");
+}
+
+static enum audit_result result_of(const struct json *entry, const struct audit_use *use)
 {
     static const char denied[] = "permission denied";
     const struct json *response = json_get(entry, "response"), *data = json_get(response, "data");
@@ -17,8 +40,9 @@ static enum audit_result result_of(const struct json *entry, struct slice operat
         return memmem(error.p, error.n, denied, sizeof denied - 1) ? AUDIT_DENIED : AUDIT_FAILED;
     if (json_get(response, "wrap_info"))
         return AUDIT_WRAPPED;
-    const bool reads = slice_eq_str(operation, "read") || slice_eq_str(operation, "list");
-    return reads && !data && !json_get(response, "auth") ? AUDIT_EMPTY : AUDIT_OK;
+    if (data)
+        return is_data_of_404(data) ? AUDIT_EMPTY : AUDIT_OK;
+    return needs_data(use) && !json_get(response, "auth") ? AUDIT_EMPTY : AUDIT_OK;
 }
 
 /* The auth methods have two names for the role in a token's metadata. */
@@ -58,7 +82,7 @@ int audit_use_read(struct arena *a, struct slice line, struct audit_use *ret)
         .kv_mount =
             slice_eq_str(mount_type, "kv") ? json_get_str(request, "mount_point") : SLICE_EMPTY,
     };
-    ret->result = result_of(entry, ret->operation);
+    ret->result = result_of(entry, ret);
     return ret->operation.n && rfc3339_read(ret->time, &ret->time_ns) == 0 ? 0 : ERR_MALFORMED;
 }
 
