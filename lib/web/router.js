@@ -19,7 +19,9 @@ const UNSAVED = 'Your changes are not saved. Leave this page?';
 
 /** @type {(visit: Visit) => Outcome} */
 let resolve;
-let visiting = new AbortController(), unsaved = false, shownAddress = '';
+let visiting = new AbortController(), shownAddress = '';
+/** @type {Element | null} The form that was last typed into, which counts only while it is on the screen. */
+let typedInto = null;
 
 export const here = () => location.pathname + location.search;
 
@@ -42,14 +44,41 @@ export const encodePath = path => /(^|\/)\.\.?(\/|$)/.test(path) ? encodeURIComp
 
 /** Makes leaving the page ask first, once something was typed into the element. @template {Element} E @param {E} element */
 export function guarded(element) {
-  element.addEventListener('input', () => unsaved = true);
+  element.addEventListener('input', () => typedInto = element);
   return element;
 }
 
-/** Goes to another page without asking. @param {string} address @param {boolean} replace Whether Back skips the present one. */
-export function go(address, replace = false) {
+/** Whether there are changes that are neither saved nor being saved. */
+const isTyping = () => typedInto?.isConnected && !typedInto.querySelector('[aria-disabled]');
+
+const mayLeave = () => !typedInto?.isConnected || confirm(UNSAVED);
+
+/** @param {string} address @param {boolean} replace Whether Back skips the present page. */
+function visit(address, replace) {
   history[replace ? 'replaceState' : 'pushState'](null, '', address);
-  return refresh();
+  return load();
+}
+
+/**
+ * Goes to another page. A slow action of an earlier page may call this or `refresh`, so both do nothing while the user is typing.
+ * @param {string} address
+ * @param {boolean} replace Whether Back skips the present page.
+ */
+export const go = async (address, replace = false) => isTyping() || visit(address, replace);
+
+/** Draws the present address anew. */
+export const refresh = async () => isTyping() || load();
+
+/** A question must not stay above another page than the one that it is about. */
+function closeDialogs() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+}
+
+/** Takes all off the screen at once, however long the next page takes. */
+export function clearPage() {
+  visiting.abort();
+  closeDialogs();
+  put(byId('main'));
 }
 
 /** @param {Page} page */
@@ -68,12 +97,13 @@ function draw({title, body, above, tabs, actions, narrow}) {
   shownAddress = here();
 }
 
-/** Draws the present address anew. A page that is slow cannot replace a later one. @returns {Promise<void>} */
-export async function refresh() {
+/** A page that is slow cannot replace a later one. @returns {Promise<void>} */
+async function load() {
   visiting.abort();
   const {signal} = visiting = new AbortController();
   let outcome;
-  unsaved = false;
+  typedInto = null;
+  closeDialogs();
   byId('main').ariaBusy = 'true';
   try {
     outcome = await resolve({args: {}, query: new URLSearchParams(location.search), signal});
@@ -81,7 +111,8 @@ export async function refresh() {
     outcome = {title: 'This page cannot be shown', body: [notice('bad', messageOf(error)), bar(button('Try again', refresh))]};
   }
   if (signal.aborted) return;
-  if (typeof outcome === 'string') return go(outcome, true);
+  if (typeof outcome === 'string') return visit(outcome, true);
+  closeDialogs();
   draw(outcome);
   byId('main').ariaBusy = null;
 }
@@ -91,15 +122,15 @@ function follow(event) {
   const href = event.target instanceof Element && event.target.closest('a')?.getAttribute('href');
   if (!href || !href.startsWith('/ui/') || event.button || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
   event.preventDefault();
-  if (!unsaved || confirm(UNSAVED)) go(href, href === here());
+  if (mayLeave()) visit(href, href === here());
 }
 
 /** @param {typeof resolve} pageOf Gives the page for the present address. */
 export function start(pageOf) {
   resolve = pageOf;
   addEventListener('click', follow);
-  addEventListener('popstate', () => unsaved && !confirm(UNSAVED) ? history.pushState(null, '', shownAddress) : refresh());
-  addEventListener('beforeunload', event => unsaved && event.preventDefault());
+  addEventListener('popstate', () => mayLeave() ? load() : history.pushState(null, '', shownAddress));
+  addEventListener('beforeunload', event => typedInto?.isConnected && event.preventDefault());
   byId('skip').addEventListener('click', () => byId('main').querySelector('h1')?.focus());
-  refresh();
+  load();
 }

@@ -55,6 +55,21 @@ class Ui(Tab):
         return self.until(name, lambda: self.js(
             f"[...document.querySelectorAll('dt')].find(dt => dt.textContent === {json.dumps(name)})?.parentNode.querySelector('pre').textContent"))
 
+    def hold(self, pattern):
+        """Requests whose method and address match wait for release()."""
+        self.js("""{const send = fetch, released = new Promise(resolve => window.release = resolve);
+            window.fetch = async (url, options) => {
+                if (new RegExp(%s).test(`${options.method} ${url}`)) window.held = true, await released;
+                return send(url, options);
+            }; null}""" % json.dumps(pattern))
+        return self
+
+    def release(self, meanwhile=lambda: None):
+        self.until("request", lambda: self.js("window.held"))
+        meanwhile()
+        self.js("release()")
+        return self
+
     @property
     def token(self):
         return self.js("JSON.parse(localStorage['vault-session'] ?? '{}').token")
@@ -127,6 +142,43 @@ def test_nobodys_change_is_overwritten(vault, root, ui, kind):
     assert "theirs" in root.read(path).text
 
 
+def test_only_the_version_on_the_screen_is_deleted(vault, root, ui):
+    put(root, "moving", k="seen")
+    ui.enter(vault, "secrets/secret/kv/moving/details").hold("DELETE|POST").confirm("Delete")
+    ui.release(lambda: put(root, "moving", k="new")).shows("Version 1 is deleted")
+    assert [root.read("secret/data/moving", version=n).status for n in (1, 2)] == [404, 200]
+
+
+def test_a_policy_may_allow_only_the_newest_version(vault, root, ui):
+    put(root, "newest", k="v")
+    vault.policy("newest", 'path "secret/data/*" { capabilities = ["read", "delete"] denied_parameters = {"version" = []} }')
+    ui.enter(vault, "secrets/secret/kv/newest/details", vault.token("newest")["client_token"]).confirm("Delete").shows("Version 1 is deleted. “")
+
+
+def test_a_question_ends_with_its_page(vault, root, ui):
+    put(root, "asked/a", k="v")
+    ui.enter(vault, "secrets/secret/kv/list/asked/").press("a").press("Delete").shows("until it is undeleted").js("history.back()")
+    assert "until it is undeleted" not in ui.shows("Create secret").text
+
+
+def test_a_slow_action_does_not_take_away_what_is_typed_elsewhere(vault, ui):
+    ui.enter(vault, f"policy/acl/{vault.policy('slow', TEAM)}").hold("DELETE").confirm("Delete")
+    ui.press("Policies").press("Create policy").type("Name", "typed").release().shows("The policy is deleted")
+    assert ui.js("document.querySelector('input')?.value") == "typed"
+
+
+def test_the_links_of_hashicorps_ui_lead_to_the_secret(vault, root, ui):
+    for text in "12":
+        put(root, "linked/a", k=text)
+    ui.enter(vault, "auth?redirect_to=/vault/secrets/secret/kv/linked%252Fa")
+    reached = [ui.shows("Details").address]
+    links = {"kv/linked%2Fa/metadata": "details", "kv/linked%2Fa/paths": "details", "edit/linked/a": "details/edit",
+             "show/linked/a?version=1": "details?version=1", "kv/linked%2Fa?version=1": "details?version=1"}
+    reached += [ui.visit(vault, f"secrets/secret/{link}").shows("Sign out").address for link in [*links, "kv/linked%2F/directory"]]
+    assert [address.removeprefix("/ui/vault/secrets/secret/kv/") for address in reached] == [
+        f"linked%2Fa/{page}" for page in ["details", *links.values()]] + ["list/linked/"]
+
+
 def test_a_long_list_comes_page_by_page(vault, root, ui):
     for i in range(120):
         put(root, f"many/k{i:03}", v="1")
@@ -172,6 +224,15 @@ def test_a_certificate_is_issued_and_revoked(vault, root, ui, tmp_path):
     serial = ui.js("[...document.querySelectorAll('tr')].find(row => row.innerText.includes('a.example.com')).cells[0].innerText")
     ui.press(serial).shows("10.0.0.1, fd00:0:0:0:0:0:0:1", "Example CA").confirm("Revoke").shows("Revoked")
     assert root.list("pki/certs/revoked").data["keys"] == [serial]
+
+
+def test_certificates_are_found_by_the_beginning_of_their_serial_numbers(vault, root, ui):
+    vault.mount("serials", "pki")
+    root.must(root.write("serials/root/generate/internal", common_name="ca", key_type="ec", ttl="2h"))
+    root.must(root.write("serials/roles/r", allow_any_name=True, key_type="ec", ttl="1h"))
+    serials = [root.write("serials/issue/r", common_name="a").data["serial_number"] for _ in range(10)]
+    ui.enter(vault, "secrets/serials/pki/certificates").type("Name begins with", serials[0][:12]).key("Enter")
+    ui.until("one row", lambda: ui.text.strip().endswith("1 to 1") and serials[0] in ui.text)
 
 
 def test_transit(vault, root, ui):
@@ -250,6 +311,23 @@ def test_a_token_that_was_typed_is_not_revoked_and_a_root_token_stays_in_its_tab
     assert vault.root_token not in ui.js("JSON.stringify(localStorage)")
     ui.press("Sign out").shows("Method")
     assert ui.js("sessionStorage.length") == 0 and root.read("auth/token/lookup-self").status == 200
+
+
+def test_tabs_follow_each_others_logins_and_none_is_left_behind(vault, root, browser, ui):
+    root.must(root.write("sys/auth/tabs", type="userpass"))
+    root.must(root.write("auth/tabs/users/bo", password="pw"))
+    ui.enter(vault, "secrets", vault.token("team", display_name="ann")["client_token"]).shows("token-ann")
+    with Ui(browser, beside=ui) as second:
+        second.visit(vault, "auth?with=userpass").type("Username", "bo").type("Password", "pw").type("Mount path", "tabs").key("Enter")
+        token = ui.shows("tabs-bo").token
+        second.enter(vault, "auth").press("Sign out").shows("Method")
+    assert root.read("auth/token/lookup-self", by=token).status == 403
+
+
+def test_signing_out_does_not_wait_for_the_server_to_clear_the_screen(vault, root, ui):
+    put(root, "visible", k="on the screen")
+    ui.enter(vault, "secrets/secret/kv/visible/details").press("Show k").shows("on the screen").hold("").press("Sign out")
+    assert "on the screen" not in ui.text
 
 
 def test_approle_with_a_second_factor(vault, root, ui):

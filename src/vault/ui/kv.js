@@ -62,7 +62,7 @@ export class Secret {
    * @returns {Promise<{data: Record<string, unknown> | null, metadata?: any} | null>}
    */
   async read(version = 0) {
-    const response = await call('GET', this.api('data'), {query: this.versioned ? {version} : {}})
+    const response = await call('GET', this.api('data'), {query: this.versioned && version ? {version} : {}})
       .catch(error => hasStatus(error, 404) && error.body?.data ? error.body : absent(error));
     return response && (this.versioned ? response.data : {data: response.data});
   }
@@ -77,10 +77,12 @@ function deleteButton(secret, version) {
       await go(secret.parents.at(-1)?.address('list') ?? '');
     });
   }
-  // Many policies allow only the deletion of the newest version.
   return dangerButton('Delete', `Version ${version} of ${secret.name} can no longer be read, until it is undeleted.`, async () => {
-    if ((await secret.read())?.metadata.version === version) await call('DELETE', secret.api('data'));
-    else await write(secret.api('delete'), {versions: [version]});
+    await write(secret.api('delete'), {versions: [version]}).catch(async error => {
+      // Many policies allow only the deletion of whichever version is the newest.
+      if (!hasStatus(error, 403) || (await secret.read())?.metadata.version !== version) throw error;
+      await call('DELETE', secret.api('data'));
+    });
     toast(`Version ${version} is deleted.`);
     await refresh();
   });
@@ -120,11 +122,16 @@ export const kv1Routes = [['list/*name', of(listPage)], ['create/*name', of(crea
 /** A directory's address ends with a slash, which tells "list/details/" from the page of a secret that is called "list". */
 const notDirectory = '(?!/)';
 
+/** The query stays, because it may name a version. @param {'list' | 'show' | 'edit'} page */
+const leadTo = page => of((secret, {query}) => secret.address(page) + (query.size ? `?${query}` : ''));
+
 /** @type {import('./mounts.js').MountRoutes} */
 export const kv2Routes = [
   ['kv/list', of(listPage)], ['kv/create', of(createPage)],
   [`kv/:name/details${notDirectory}`, of(showPage)], [`kv/:name/details/edit${notDirectory}`, of(editPage)],
   [`kv/:name/metadata/versions${notDirectory}`, of(versionsPage)], [`kv/:name/metadata/diff${notDirectory}`, of(comparePage)],
-  ['kv/list/*name', of(listPage)], ['kv/:name', of(secret => secret.address('show'))],
-  ['show/*name', of(secret => secret.address('show'))], ['list/*name', of(secret => secret.address('list'))],
+  ['kv/list/*name', of(listPage)],
+  // These are further addresses of HashiCorp's UI, some of them of its earlier releases.
+  ['kv/:name/directory', leadTo('list')], ['kv/:name(/.*)?', leadTo('show')],
+  ['show/*name', leadTo('show')], ['list/*name', leadTo('list')], ['edit/*name', leadTo('edit')],
 ];

@@ -1,8 +1,8 @@
 // Signing in with each auth method, also with a second factor, and signing out.
 import {hasStatus, send} from './api.js';
 import {card, h, notice, put} from './dom.js';
-import {go, here, url} from './router.js';
-import {forgetSession, keepSession, renewalTime, session} from './session.js';
+import {clearPage, go, here, url} from './router.js';
+import {forgetSession, keepSession, renewalTime} from './session.js';
 import {dialog, field, form, input, select, toast} from './widgets.js';
 
 /** @typedef {import('./router.js').Visit} Visit */
@@ -29,8 +29,8 @@ const METHODS = {
 };
 const LAST_METHOD = 'vault-last-method', OIDC_LOGIN = 'vault-oidc-login';
 
-/** Only a page of this UI can follow a login. @param {string | null} address */
-const ownPage = address => address?.startsWith('/ui/vault/') ? address : '/ui/';
+/** Only a page of this UI can follow a login. HashiCorp's links leave out "/ui". @param {string | null} address */
+const ownPage = address => address && /^(\/ui)?\/vault\//.test(address) ? address.replace(/^(\/ui)?/, '/ui') : '/ui/';
 
 /** @param {string} token @param {boolean} made @param {any} auth What the login has said, if there was one. */
 async function begin(token, made, auth = null) {
@@ -157,8 +157,8 @@ export async function loginDialog() {
 }
 
 export async function signOut() {
-  const old = session();
-  forgetSession();
+  const old = forgetSession();
+  clearPage();
   if (old?.made) {
     await send('POST', 'auth/token/revoke-self', {body: {}, token: old.token}).catch(error => {
       if (!error.message.includes('invalid token')) toast(`Your token could not be revoked, and works until it ends. ${error.message}`);

@@ -6,7 +6,7 @@ import {leasePage, leasesPage} from './leases.js';
 import {loginAddress, loginDialog, loginPage, oidcCallback, signOut} from './login.js';
 import {mountPage, mountsPage} from './mounts.js';
 import {explainPage, policiesPage, policyEditPage, policyPage} from './policies.js';
-import {here, match, refresh, start} from './router.js';
+import {clearPage, here, match, refresh, start} from './router.js';
 import {sealStatus, sealedPage, serverPage, unsealDialog} from './seal.js';
 import {session} from './session.js';
 import {button} from './widgets.js';
@@ -59,6 +59,12 @@ async function pageOf(visit) {
 
 remedies.signIn = () => loginDialog().finally(() => drawBar(session()));
 remedies.unseal = unsealDialog;
-// Signing out in one tab takes the secrets off the screen in all.
-addEventListener('storage', () => !session() && byId('user').hasChildNodes() && refresh());
+// All tabs show who is signed in now, and signing out in one takes the secrets off the screen in all.
+addEventListener('storage', () => {
+  if (!byId('user').hasChildNodes()) return;
+  drawBar(session());
+  if (session()) return;
+  clearPage();
+  refresh();
+});
 start(pageOf);

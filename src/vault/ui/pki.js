@@ -55,7 +55,9 @@ function issuePage(mount, {args: {role}}) {
 
 /** @param {Mount} mount */
 async function certificatesPage(mount) {
-  return {...frame(mount), body: [await pagedList(pagesOf(`${mount.path}certs`), ['Serial number', 'Name', 'Valid until', 'State'], async serial => {
+  /** @type {import('./pager.js').Source} The server sorts a colon as a hyphen, so a prefix must not end with one. */
+  const serials = (prefix, after, limit) => pagesOf(`${mount.path}certs`)(prefix.replace(/:$/, ''), after, limit);
+  return {...frame(mount), body: [await pagedList(serials, ['Serial number', 'Name', 'Valid until', 'State'], async serial => {
     const stored = await read(`${mount.path}cert/${serial}`).catch(absent), certificate = stored && readCertificate(stored.certificate);
     return [link(addressOf(mount, serial), serial), certificate?.subject || certificate?.altNames[0], time(certificate?.until), stored && stateOf(stored, certificate)];
   }, 'No certificate has been stored yet.')]};

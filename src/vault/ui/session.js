@@ -19,9 +19,12 @@ export function keepSession(value, root = KEY in sessionStorage) {
   (root ? sessionStorage : localStorage).setItem(KEY, JSON.stringify(value));
 }
 
+/** Ends this tab's session and the shared one. It returns the shared one, since no login makes a root token. */
 export function forgetSession() {
   sessionStorage.removeItem(KEY);
+  const shared = session();
   localStorage.removeItem(KEY);
+  return shared;
 }
 
 /** A token is renewed when it is used in the second half of its time. @param {boolean} renewable @param {number} seconds */
