@@ -1,5 +1,6 @@
 // A sorted list of names, page by page. No more than one page is fetched or drawn at a time.
 import {bar, h, notice, table, update} from './dom.js';
+import {here} from './router.js';
 import {button, input, lineForm} from './widgets.js';
 
 /** @typedef {import('./dom.js').Child} Child */
@@ -32,6 +33,8 @@ export async function pagedList(source, columns, row, empty, tool) {
   const filterForm = lineForm('Name begins with', filter, 'Filter', () => load({prefix: filter.value, trail: []}));
   /** The place that was last asked for, which a reload must not take back. */
   let wanted = place, turns = 0, last = '';
+  /** The list stays on the screen while the next page loads, whose entry in the history is not the list's. */
+  const address = here();
 
   /** @param {typeof place} next */
   async function load(next) {
@@ -47,7 +50,7 @@ export async function pagedList(source, columns, row, empty, tool) {
     update(status, names.length > 0 && `${(first + 1).toLocaleString('en')} to ${(first + names.length).toLocaleString('en')}`);
     update(buttons, trail.length > 0 && button('Previous', () => turnTo(place.trail.slice(0, -1))),
       found.length > PAGE_SIZE && button('Next', () => turnTo([...place.trail, last])));
-    if (rows.isConnected && JSON.stringify(history.state?.list) !== JSON.stringify(place)) history.replaceState({list: place}, '');
+    if (rows.isConnected && here() === address && JSON.stringify(history.state?.list) !== JSON.stringify(place)) history.replaceState({list: place}, '');
   }
 
   /** @param {string[]} trail */

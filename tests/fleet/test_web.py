@@ -69,6 +69,8 @@ END
         other.check("fleet")
     site.w.sh("systemctl stop rkt-pod@shop")
     tab.shows("The pod does not run")
+    tab.js("window.fetch = () => Promise.reject(); null")
+    assert "tick 3" in tab.until("two warnings", lambda: tab.text.count("does not respond") == 2 and tab.text)
 
 
 def test_keys_are_browsed_and_followed(site):
@@ -100,6 +102,25 @@ def test_a_key_is_changed_only_if_nobody_else_has(site):
     site.a.sh(f"stead etcdctl compact {stored()['mod_revision']}")
     tab.open(f"{ORIGIN}{tab.address}").press("Show earlier versions").shows("have been compacted").confirm("Delete").shows("The key is deleted")
     assert stored() == {}
+
+
+def test_a_key_is_created_in_the_directory_on_the_screen(site):
+    site.tab.open(f"{ORIGIN}/ui/keys/create?in=/%C3%BF/").js("document.querySelector('input').value += 'a'")
+    site.tab.type("Value", "inside").press("Save").shows("The key is saved")
+    assert site.a.sh("stead etcdctl get --print-value-only $'/\\xff/a'") == "inside"
+
+
+def test_a_worker_that_lies_does_not_stop_the_table_of_machines(site):
+    for samples in "Array(400000).fill([1, 1, 1])", "[[{toString: 1}, 1, 1]]":
+        site.tab.open(f"{ORIGIN}/ui/keys").js("""{const send = fetch; window.fetch = async (url, options) =>
+            options.body === '{"machine":"w"}' ? Response.json({samples: %s}) : send(url, options); null}""" % samples)
+        site.tab.press("Fleet").shows("cores")
+
+
+def test_the_place_in_one_list_is_not_carried_to_the_next(site):
+    tab = site.tab.open(f"{ORIGIN}/ui/keys?in=/app/many/").press("Next").shows("51 to 100")
+    tab.js("document.querySelector('form').requestSubmit(); history.pushState(null, '', '/ui/keys')")
+    assert tab.shows("1 to 50").js("history.state") is None
 
 
 def test_a_machine_that_goes_away_and_the_end_of_the_command_are_shown(site):

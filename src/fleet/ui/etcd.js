@@ -81,7 +81,8 @@ export async function compareAndSwap(key, read, operation) {
 export const watch = (range, revision, signal, changed) => repeat(signal, WATCH_PAUSE_MS, async () => {
   const hidden = new AbortController();
   document.addEventListener('visibilitychange', () => hidden.abort(), {signal: hidden.signal});
-  const response = await call('watch', {create_request: {...range, start_revision: revision + 1}}, AbortSignal.any([signal, hidden.signal]))
+  // One revision can have a million events. Only its first fragment comes, and the rest of it is skipped.
+  const response = await call('watch', {create_request: {...range, start_revision: revision + 1, fragment: true}}, AbortSignal.any([signal, hidden.signal]))
     .catch(error => hidden.signal.aborted ? {} : Promise.reject(error)).finally(() => hidden.abort());
   const {events = [], canceled, compact_revision: compacted} = response;
   if (canceled && !compacted) throw new Error(`etcd has ended the watch: ${response.cancel_reason}`);

@@ -77,7 +77,9 @@ export async function editPage({query}) {
   const text = fromBase64(found?.value ?? ''), isText = text !== null && !/[^\P{Cc}\n\t]/u.test(text);
   const name = input(textOf(directory), {required: true, autofocus: true}), content = textarea(isText ? text : found?.value, {rows: 12, autofocus: Boolean(key)});
   return {...frameOf(key ?? `${directory}New key`), body: [ownedNotice(key ?? directory), card('', guarded(form('Save', async () => {
-    const target = key ?? keyOf(name.value);
+    // The directory's name may be shown with escapes, which must not become part of the key.
+    const shown = textOf(directory), typed = name.value;
+    const target = key ?? (typed.startsWith(shown) ? directory + keyOf(typed.slice(shown.length)) : keyOf(typed));
     await compareAndSwap(target, found, {request_put: {key: btoa(target), value: isText ? toBase64(content.value) : content.value, ignore_lease: Boolean(found?.lease)}});
     toast('The key is saved.');
     await go(keyAddress(target), true);

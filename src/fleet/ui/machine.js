@@ -63,16 +63,17 @@ function readable(log) {
 async function logCard(machine, uuid, apps, signal) {
   const app = select(apps), lines = h('pre', {class: 'log', tabindex: 0, role: 'region', 'aria-label': 'Log'});
 
-  /** Whoever has scrolled up or selected something is reading, so the text then stays as it is. */
+  /** Whoever has scrolled up or selected something is reading, so the text then stays as it is. It also outlasts a failure. */
   async function load(forced = false) {
     if (!forced && (lines.scrollHeight - lines.scrollTop > lines.clientHeight + 8 || getSelection()?.toString())) return;
-    const asked = app.value, text = await call('log', {machine, pod: uuid, app: asked}, signal).then(log => readable(log.text) || 'The app has printed nothing.', messageOf);
+    const asked = app.value, text = await call('log', {machine, pod: uuid, app: asked}, signal).then(log => readable(log.text) || 'The log is empty.',
+      error => forced ? messageOf(error) : Promise.reject(error));
     if (asked === app.value) update(lines, text);
     requestAnimationFrame(() => lines.scrollTop = lines.scrollHeight);
   }
 
   app.addEventListener('change', () => load(true));
-  await load();
+  await load(true);
   return card('Log', repeat(signal, LOG_PAUSE_MS, load), apps.length > 1 && field('App', app), lines);
 }
 

@@ -3,7 +3,7 @@ import {call} from './api.js';
 import {badge, card, duration, h, link, notice, plural, update} from './dom.js';
 import {repeat} from './live.js';
 import {pagedList, sourceOf} from './pager.js';
-import {CPU, MEMORY, bytes, spark} from './plot.js';
+import {CPU, MEMORY, bytes, checkedUsage, spark} from './plot.js';
 import {url} from './router.js';
 
 /** Each look asks every machine. */
@@ -66,9 +66,9 @@ export async function overviewPage({signal}) {
     if (state === 'unreachable') return null;
     if (Date.now() - known.askedAt > USAGE_KEPT_MS) {
       usages.set(name, Object.assign(known, {askedAt: Date.now()}));
-      call('usage', {machine: name}, signal).then(usage => known.usage = usage, () => known.usage = undefined).then(() => list?.reload());
+      call('usage', {machine: name}, signal).then(checkedUsage).then(usage => known.usage = usage, () => known.usage = undefined).then(() => list?.reload());
     }
-    return Array.isArray(known.usage?.samples) && known.usage.samples.every(Array.isArray) ? known.usage : null;
+    return known.usage;
   }
 
   await look();

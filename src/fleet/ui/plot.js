@@ -8,6 +8,13 @@ const WIDTH = 1000, HEIGHT = 100;
 /** Samples come every 30 to 40 s, so a longer gap means that the agent has not run. */
 const GAP_S = 120;
 
+/** An hour has 121 samples at most. */
+const SAMPLES_MAX = 200;
+
+/** A worker may say anything. This gives a usage that can be plotted, or throws. @param {any} said @returns {Usage} */
+export const checkedUsage = ({samples, cores, memory}) => ({cores: Number(cores) || 0, memory: Number(memory) || 0,
+  samples: Array.from(samples.slice(-SAMPLES_MAX), ([at, load, size]) => [Number(at), load === null ? null : Number(load), Number(size)])});
+
 /** @param {number} count */
 export function bytes(count) {
   const power = Math.min(Math.floor(Math.log2(Math.max(count, 1)) / 10), 4), scaled = count / 1024 ** power;
@@ -15,9 +22,9 @@ export function bytes(count) {
 }
 
 /** @param {number} thousandths */
-const cores = thousandths => `${(thousandths / 1000).toFixed(2)} cores`;
+const coresText = thousandths => `${(thousandths / 1000).toFixed(2)} cores`;
 
-export const CPU = {title: 'CPU', column: 1, text: cores, least: 100, limit: (/** @type {Usage} */ usage) => 1000 * (usage.cores ?? 0)};
+export const CPU = {title: 'CPU', column: 1, text: coresText, least: 100, limit: (/** @type {Usage} */ usage) => 1000 * (usage.cores ?? 0)};
 export const MEMORY = {title: 'Memory', column: 2, text: bytes, least: 2 ** 20, limit: (/** @type {Usage} */ usage) => usage.memory ?? 0};
 
 /** @param {string} tag @param {import('./dom.js').Attributes} attributes @param {Element[]} children */
