@@ -19,7 +19,7 @@ from harness.process import scratch_dir
 CHROMIUM = shutil.which(os.environ.get("CHROMIUM", "chromium"))
 needs_chromium = pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 
-WAIT_S = int(os.environ.get("W", 90))
+WAIT_S = 90
 WIDE, NARROW = 1200, 375
 # It resolves no name, and so reaches only addresses that a test gives.
 FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",

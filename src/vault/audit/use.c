@@ -7,18 +7,19 @@ const char *const audit_result_names[] = {
     [AUDIT_DENIED] = "denied", [AUDIT_FAILED] = "failed",
 };
 
-/* Some responses with the status 404 have data, which is all that the log says about them. */
-static bool is_data_of_404(const struct json *data)
+/* Some failures have data and no error, such as the refusals of ACME and OAuth. */
+static enum audit_result result_of_data(const struct json *data)
 {
     const int64_t status = json_get_i64(data, "http_status_code", 0);
 
-    /* HashiCorp's Vault logs the status, the content type and the body. */
-    if (status == 404 && data->n <= 3 && json_get(data, "http_content_type"))
-        return true;
-    /* Ours logs the metadata of a deleted version of kv, beside a null. */
+    /* A response without an envelope is logged as its status, its content type and its body. */
+    if (status >= 400 && data->n <= 3 && json_get(data, "http_content_type"))
+        return status == 404 ? AUDIT_EMPTY : AUDIT_FAILED;
+    /* A deleted version of kv is logged as its metadata beside a null. */
     const struct json *secret = json_get(data, "data") ?: json_get(data, "subkeys");
-    return secret && secret->kind == JSON_NULL && data->n == 2 &&
-           json_get(json_get(data, "metadata"), "destroyed");
+    const bool deleted = secret && secret->kind == JSON_NULL && data->n == 2 &&
+                         json_get(json_get(data, "metadata"), "destroyed");
+    return deleted ? AUDIT_EMPTY : AUDIT_OK;
 }
 
 /* A patch of a secret's metadata has no data when it succeeds, but one of the secret has. */
@@ -41,7 +42,7 @@ static enum audit_result result_of(const struct json *entry, const struct audit_
     if (json_get(response, "wrap_info"))
         return AUDIT_WRAPPED;
     if (data)
-        return is_data_of_404(data) ? AUDIT_EMPTY : AUDIT_OK;
+        return result_of_data(data);
     return needs_data(use) && !json_get(response, "auth") ? AUDIT_EMPTY : AUDIT_OK;
 }
 
