@@ -71,6 +71,7 @@ END
     tab.shows("The pod does not run")
     tab.js("window.fetch = () => Promise.reject(); null")
     assert "tick 3" in tab.until("two warnings", lambda: tab.text.count("does not respond") == 2 and tab.text)
+    tab.open(f"{ORIGIN}/ui/")
 
 
 def test_keys_are_browsed_and_followed(site):

@@ -382,7 +382,7 @@ def test_an_application_signs_its_users_in_at_vaults_provider(vault, root, ui):
             return dict(urllib.parse.parse_qsl(ui.shows("the application").address.partition("?")[2]))
 
         authorize(prompt="none").shows("You are not signed in")
-        authorize().type("Token", provider.token).key("Enter")
+        authorize().choose("Method", "token").type("Token", provider.token).key("Enter")
         query = returned()
         assert (query["own"], query["state"]) == ("1", "a b")
         root.must(root.write(f"{provider.path}/token", by="", client_id=provider.client_id, client_secret=provider.secret,
