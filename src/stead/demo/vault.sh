@@ -66,6 +66,7 @@ listener "tcp" {
   tls_cert_file = "$DIR/server.pem"
   tls_key_file  = "$DIR/server-key.pem"
 }
+api_addr      = "https://127.0.0.1:$port"
 ui            = true
 disable_mlock = true
 HCL
@@ -199,6 +200,55 @@ scene_policy() {
     check "she does not write" answer_has 'permission denied'
     show policy explain -capability=update secret/foo
     VAULT_TOKEN=$root
+}
+
+scene_identity() {
+    title "vault vouches for her to another service"
+    local token jwt
+    printf 'path "identity/oidc/token/billing" { capabilities = ["read"] }\n' >"$DIR/billing.hcl"
+    quiet policy write billing "$DIR/billing.hcl"
+    quiet write auth/userpass/users/ann policies=reader,billing
+    show write identity/oidc/key/services algorithm=ES256 allowed_client_ids=billing
+    show write identity/oidc/role/billing key=services client_id=billing ttl=10m
+    token=$("$VAULT" login -no-store -token-only -method=userpass username=ann password=correct-horse)
+    jwt=$(VAULT_TOKEN=$token "$VAULT" read -field=token identity/oidc/token/billing)
+    note "her identity token says $(cut -d. -f2 <<<"$jwt" | tr _- /+ | base64 -d 2>/dev/null)"
+    show auth enable jwt
+    quiet write auth/jwt/config jwks_url="$VAULT_ADDR/v1/identity/oidc/.well-known/keys" jwks_ca_pem=@"$VAULT_CACERT"
+    quiet write auth/jwt/role/billing role_type=jwt user_claim=sub bound_audiences=billing
+    note "the auth method jwt stands for that service, and knows only the public keys"
+    check "it accepts the token" quiet write auth/jwt/login role=billing jwt="$jwt"
+}
+
+scene_proxy() {
+    title "A program without a token reads its secret through a proxy"
+    show auth enable approle
+    show write auth/approle/role/shop token_policies=reader
+    "$VAULT" read -field=role_id auth/approle/role/shop/role-id >"$DIR/role-id"
+    "$VAULT" write -f -field=secret_id auth/approle/role/shop/secret-id >"$DIR/secret-id"
+    local address
+    address=127.0.0.1:$(free_port)
+    cat >"$DIR/proxy.hcl" <<HCL
+auto_auth {
+  method "approle" {
+    config = {
+      role_id_file_path   = "$DIR/role-id"
+      secret_id_file_path = "$DIR/secret-id"
+    }
+  }
+}
+api_proxy { use_auto_auth_token = true }
+listener "tcp" {
+  address     = "$address"
+  tls_disable = true
+}
+HCL
+    env -u VAULT_TOKEN "$VAULT" proxy -config="$DIR/proxy.hcl" >>"$DIR/log" 2>&1 &
+    jobs_started+=($!)
+    ask_proxy() { ANSWER=$(curl -s "http://$address/v1/$1") && answer_has "$2"; }
+    check "the proxy adds its token" wait_for $PATIENCE_S ask_proxy secret/foo bacon
+    note "curl http://$address/v1/secret/foo gives $ANSWER"
+    check "the proxy's policy holds" ask_proxy secret/other 'permission denied'
 }
 
 scene_transit() {
@@ -417,6 +467,8 @@ main() {
     scene_unseal
     scene_secret
     scene_policy
+    scene_identity
+    scene_proxy
     scene_transit
     scene_pki
     scene_ssh
