@@ -12,7 +12,8 @@ etcd | vault | rkt | tools | net | fleet | trust | kubernetes) exec "$HERE/stead
 '' | --keep | --web) ;;
 -h | -help | --help)
     cat <<'TEXT'
-usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes] [--keep] [--web]
+usage: stead demo [etcd|vault|rkt|tools|net|fleet|trust|kubernetes]
+                  [--keep] [--web]
 
 Shows each part, or the one that is named, on real input in a temporary
 directory. It checks every answer, and removes what it made unless --keep is
