@@ -174,6 +174,15 @@ static void a_trial_that_is_not_kept_falls_back(void **state)
     }
 }
 
+static void a_reason_that_is_cut_off_says_so(void **state)
+{
+    arm("2");
+    assert_int_equal(reboot(), UPDATE_TRIAL);
+    assert_int_equal(updater_give_up(&u, text_fmt(&fleet.a, "%0300d", 0), &e), 0);
+    assert_int_equal(reboot(), UPDATE_FAILED);
+    assert_string_equal(updater_progress(&u).reason + ROLLOUT_REASON_MAX - 4, "0...");
+}
+
 static void a_trial_can_be_withdrawn(void **state)
 {
     arm("2");
@@ -307,6 +316,7 @@ int main(void)
         TEST(boot_entries_are_made_once_and_others_stay),
         TEST(a_kept_trial_lasts_and_the_slots_alternate),
         TEST(a_trial_that_is_not_kept_falls_back),
+        TEST(a_reason_that_is_cut_off_says_so),
         TEST(a_trial_can_be_withdrawn),
         TEST(a_damaged_image_leaves_a_slot_that_cannot_start),
         TEST(a_slot_is_fetched_only_if_it_lacks_the_release),

@@ -208,8 +208,11 @@ int updater_keep(struct updater *u, struct err *e)
 
 int updater_give_up(struct updater *u, const char *reason, struct err *e)
 {
+    const size_t max = ROLLOUT_REASON_MAX - strlen("...");
+
     assert(updater_phase(u) == UPDATE_TRIAL);
-    u->reason = text_ascii(&u->f->a, slice_str(reason), ROLLOUT_REASON_MAX);
+    u->reason = text_fmt(&u->f->a, "%s%s", text_ascii(&u->f->a, slice_str(reason), max),
+                         strlen(reason) > max ? "..." : "");
     (void)write_state(u, &(struct err){0});
     return sync_firmware(u, e);
 }
