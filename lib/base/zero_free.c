@@ -1,7 +1,7 @@
 /*
- * zero_free: in vault and vault-agent no freed memory keeps its content. Whatever a library allocates
- * for a while (TLS records, JSON, keys being computed) is zeroed when it is freed, so that a look
- * into the process, once sealed, finds nothing.
+ * zero_free: in vault and vault-agent no freed memory keeps its content. Whatever a library
+ * allocates for a while (TLS records, JSON, keys being computed) is zeroed when it is freed, so
+ * that a look into the process, once sealed, finds nothing.
  *
  * Part of those programs only, not of the library, and not of sanitizer builds, which have an
  * allocator of their own.
