@@ -62,8 +62,9 @@ static void print_fleet(struct fleet *f, const struct rollout *r)
     memcpy(cells, heads, sizeof heads);
     roster_each (m, &f->roster) {
         const struct update_progress p = update_progress_of(&f->a, m);
-        const char *turn =
-            p.phase == UPDATE_ARMED ? "has the turn, and is to reboot" : "has the turn";
+        const char *turn = p.phase == UPDATE_ARMED
+                               ? "has the turn, and is to reboot or has not come back"
+                               : "has the turn";
         const char *const row[ARRAY_LEN(heads)] = {
             m->name, role_names[m->role], *p.release ? p.release : "-", update_phase_names[p.phase],
             *p.reason                      ? p.reason

@@ -444,7 +444,10 @@ static void judge_rollout(struct judge *j)
         add(j, j->problems, NULL,
             text_fmt(j->a, "the roll-out of '%s' has stopped: %s", rollout.release,
                      status_clean(j->a, slice_str(rollout.reason))),
-            "Mend that, and type 'stead update start'. Or give it up with 'stead update stop'.");
+            text_fmt(j->a,
+                     "Mend that and type 'stead update start %s', or start a mended release. Or "
+                     "give it up with 'stead update stop'.",
+                     rollout.source));
     else if (rollout.state == ROLLOUT_RUNNING)
         add(j, j->notes, NULL, text_fmt(j->a, "the release '%s' is rolling out", rollout.release),
             "'stead update status' shows how far.");

@@ -66,7 +66,8 @@ def test_the_first_machine_that_falls_back_stops_the_rollout(site):
     first, _, reason = seen["rollout"]["reason"].partition(" has fallen back: ")
     assert reason and first in "abc" and phases(seen)[first] == ("1", "failed")
     wait_ready(*site.machines)
-    assert f"the roll-out of 'sick' has stopped: {first} has fallen back" in site.b.run("stead", "status", status=1).stdout
+    said = " ".join(site.b.run("stead", "status", status=1).stdout.split())
+    assert f"the roll-out of 'sick' has stopped: {first} has fallen back" in said and "'stead update start /srv/sick'" in said
     site.b.sh("stead update stop")
     assert "roll-out" not in site.b.run("stead", "status", status=None).stdout
     assert [m.name for m in site.machines if m.boot_id() != boots[m.name]] == [first]
