@@ -218,6 +218,13 @@ def test_the_command_line_asks_where_a_path_lies(vault, root, name):
     assert f"{name}/" not in root.read("sys/internal/ui/mounts", by=other).data["secret"]
 
 
+def test_asking_with_a_token_that_has_ended_says_so(vault, root):
+    token = vault.token("default")["client_token"]
+    root.must(root.write("auth/token/revoke", token=token))
+    a = root.read("sys/internal/ui/mounts/cubbyhole/a", by=token)
+    assert a.status == 403 and "invalid token" in a.text
+
+
 def test_asking_where_a_path_lies_takes_no_use(vault, root, name):
     root.must(root.write(f"sys/mounts/{name}", type="kv"))
     root.must(root.write(f"{name}/a", x=1))

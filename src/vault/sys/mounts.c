@@ -6,6 +6,7 @@
 #include "vault/policy/policy.h"
 #include "vault/sys/tune.h"
 #include "vault/token/lease.h"
+#include "vault/token/token.h"
 
 static const char running_version[] = "v" VAULT_VERSION "+builtin.vault";
 
@@ -419,6 +420,14 @@ static struct json *ui_describe(struct request *rq, const struct mount *m)
     return o;
 }
 
+static bool has_unknown_token(struct request *rq)
+{
+    const struct token *token;
+
+    return rq->token_id.n && !rq->is_root && !rq->acl &&
+           token_lookup(rq, rq->token_id, &token) == -ENOENT;
+}
+
 static int ui_mount(struct request *rq)
 {
     struct slice path = any_path(rq, "path");
@@ -427,6 +436,10 @@ static int ui_mount(struct request *rq)
 
     if (r < 0)
         return r;
+    /* 'vault kv' asks this first, and a proxy logs in again only when it reads these words. */
+    if (has_unknown_token(rq))
+        return req_fail(rq, 403,
+                        "2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n");
     const struct mount *m = mounts_find(mounts, path);
     if (!m || !may_see(rq, m))
         return req_fail(rq, 403,
