@@ -77,6 +77,16 @@ def test_a_search_stays_within_the_policy(filled):
     assert "sees no mount" in search("db", token="hvs.none", status=2).stderr
 
 
+def test_who_on_a_node_of_a_cluster_that_has_only_rotated_files(raft):
+    node = raft.first()
+    log = node.dir / "audit.log"
+    node.client.must(node.client.write("sys/audit/file", type="file", options={"file_path": str(log)}))
+    node.client.read("cubbyhole/card")
+    log.rename(node.dir / "audit.log.1")
+    done = cli(node, "audit", "who", "cubbyhole/card")
+    assert "cubbyhole/card" in done.stdout and "files of all nodes" in done.stderr
+
+
 def test_who_has_used_a_path(fresh):
     def who(*words, **kw):
         rows = json.loads(cli(fresh, "audit", "who", "-format=json", *map(str, words), **kw).stdout)

@@ -200,17 +200,31 @@ static const char *log_of_server(struct cli *c)
     return NULL;
 }
 
+static void warn_of_other_nodes(struct cli *c)
+{
+    struct api_answer a;
+
+    if (api_call(c, &(struct api_call){"GET", "sys/leader", .aside = true}, &a) == 0 &&
+        json_get_bool(a.json, "ha_enabled", false))
+        cli_warn(c, "Each node of a cluster has its own log, and this reads only the one on this "
+                    "machine. For all uses, name the files of all nodes after the path.");
+}
+
 /* logrotate appends a number or a date to the name. */
 static int read_log_of_server(struct search *s)
 {
     const char *file = log_of_server(s->c);
     glob_t rotated = {0};
-    int r = file ? read_file(s, file) : 1;
+    int r = 0;
 
-    if (r)
-        return r;
+    if (!file)
+        return 1;
+    warn_of_other_nodes(s->c);
     const int found = glob(cli_fmt(s->c, "%s[.-][0-9]*", file), GLOB_ERR, NULL, &rotated);
-    if (found != 0 && found != GLOB_NOMATCH)
+    /* After a rotation, a standby makes no new file until it has an entry. */
+    if (found != 0 || access(file, F_OK) == 0)
+        r = read_file(s, file);
+    if (r == 0 && found != 0 && found != GLOB_NOMATCH)
         r = cli_fail(s->c, 1, "%s: its directory cannot be listed", file);
     for (size_t i = 0; r == 0 && i < rotated.gl_pathc; i++)
         r = read_file(s, rotated.gl_pathv[i]);
