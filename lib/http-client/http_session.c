@@ -274,9 +274,16 @@ static int end_request(struct http_transfer *t, CURLcode code, struct err *e)
     const bool only_body_lost = redirected && (t->skipped > REDIRECT_BODY_MAX ||
                                                failure_of(code) == HTTP_FAILURE_INTERRUPTED);
     if (code != CURLE_OK && !only_body_lost) {
+        const char *socket = t->session->conf.unix_socket;
+
         t->result.failure = failure_of(code);
-        err_say(&t->result.error, ERR_UNAVAILABLE, "%s",
-                t->detail[0] ? t->detail : libcurl.easy_strerror(code));
+        /* libcurl would name the URL's host and port, which are not used with a socket. */
+        if (socket && code == CURLE_COULDNT_CONNECT)
+            err_say(&t->result.error, ERR_UNAVAILABLE, "Failed to connect to the socket %s",
+                    socket);
+        else
+            err_say(&t->result.error, ERR_UNAVAILABLE, "%s",
+                    t->detail[0] ? t->detail : libcurl.easy_strerror(code));
         return 0;
     }
     if (!redirected)

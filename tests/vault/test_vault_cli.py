@@ -454,6 +454,12 @@ def test_tls_checks_the_certificate_and_its_name(cli, tmp_path):
     assert cli.run(stub, *read, "secret/x", VAULT_SKIP_VERIFY="true").stdout == "1"
 
 
+def test_a_socket_that_is_missing_is_named(tmp_path):
+    done = subprocess.run([VAULT, "status"], env={"HOME": str(tmp_path), "VAULT_ADDR": "unix:///none/vault.sock", "VAULT_MAX_RETRIES": "0"},
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and "connect to the socket /none/vault.sock" in done.stderr
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting needs root")
 def test_who_names_an_authority_trusts_no_other(cli, tmp_path):
     """The server's certificate is one of the system's authorities, in a file and by its hash."""

@@ -78,7 +78,8 @@ int dial_open(struct dial *d, const char *host, const char *port)
     place_wait(d->vault, false);
     if (r < 0)
         return fail(d, r == -ETIMEDOUT ? r : ERR_UNAVAILABLE, "look the name up",
-                    r == -EHOSTUNREACH ? "there is no such host" : strerror(-r));
+                    r == -EHOSTUNREACH ? "there is no such host, or the name servers have failed"
+                                       : strerror(-r));
     for (const struct addrinfo *a = found; a; a = a->ai_next)
         left++;
     for (const struct addrinfo *a = found; a && left && d->fd < 0; a = a->ai_next, left--) {
