@@ -75,7 +75,7 @@ int pod_describe(struct fleet *f, const char *uuid, struct json **ret, int64_t *
 {
     struct arena *a = &f->a;
     struct json *manifest = NULL, *apps = json_arr(a);
-    const char *pid = NULL, *given = "";
+    const char *pid = "", *given = "";
     struct stat st;
     const int r = read_manifest(f, uuid, &manifest, NULL)
                       ?: fleet_read_file(f, pod_file(f, uuid, "ppid"), &pid, NULL);

@@ -162,15 +162,13 @@ def test_identical_requests_share_only_what_is_cached(proxy, silent, cacheable):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may read the memory of a process that leaves no core file")
+@pytest.mark.no_sanitizer(reason="a sanitizer's allocator does not zero what is freed")
 def test_cached_secrets_are_not_in_memory_in_the_clear(proxy, vault):
     def memory():
         with open(f"/proc/{proxy.process.pid}/mem", "rb", 0) as mem:
             for start, end in ([int(n, 16) for n in line.split()[0].split("-")] for line in maps.splitlines() if line.split()[1] == "rw-p"):
                 yield os.pread(mem.fileno(), end - start, start)
     c = proxy.start(CACHE, vault.url, LD_BIND_NOW="1")  # Lazy binding saves registers on the stack.
-    maps = pathlib.Path(f"/proc/{proxy.process.pid}/maps").read_text()
-    if "libasan" in maps or "libtsan" in maps:
-        pytest.skip("a sanitizer's allocator does not zero what is freed")
     token = c.write("auth/approle/login", vault.login).auth["client_token"]
     child = c.write(CREATE, by=token).auth["client_token"]
     assert is_hit(c.write(CREATE, by=token)) and proxy.metric(ENTRIES) == 3

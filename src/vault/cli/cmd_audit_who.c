@@ -293,7 +293,7 @@ static int report(struct search *s)
         r = output_data(c, list);
     else if (s->n_rows)
         print_table(c, list);
-    fflush(c->out);
+    (void)fflush(c->out);
     fprintf(c->err, "%s %" PRIu64 " responses from %s to %s.\n",
             s->n_rows ? "The log has" : "Nothing matches among", s->all.count,
             time_text(c, s->all.first_ns), time_text(c, s->all.last_ns));
