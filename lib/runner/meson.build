@@ -1,0 +1,1 @@
+# The protocol of the runner, and its client.

@@ -1,0 +1,1 @@
+# Sources of stead-check; the program itself is made in bin/.

@@ -1,0 +1,1 @@
+# Sources of stead-drill; the program itself is made in bin/.

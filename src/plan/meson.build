@@ -1,0 +1,1 @@
+# Sources of stead-plan; the program itself is made in bin/.

@@ -1,0 +1,1 @@
+# Sources of stead-runner; the program itself is made in bin/.
