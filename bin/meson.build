@@ -54,6 +54,11 @@ rkt_programs += executable('rkt-stage1', rkt_stage1_sources, dependencies: dep_r
   link_args: engine_static ? ['-static-pie'] : [], install: true, install_dir: libexec)
 rkt_programs += executable('rkt-stage1-kvm', '../src/rkt/vm/main.c', dependencies: dep_rkt_vm, include_directories: inc,
   link_args: engine_static ? ['-static-pie'] : [], install: true, install_dir: libexec)
+# The runner is static, because it is copied to machines and pods that may have no libraries. Each architecture's has a
+# directory of its own, so that one machine can check the others.
+executable('stead-runner', '../src/runner/main.c', dependencies: dep_runner_ops, include_directories: inc,
+  link_args: static_link + ['-Wl,--gc-sections'], install: true,
+  install_dir: get_option('libexecdir') / 'stead/runner' / host_machine.cpu_family())
 subdir('rkt-plugins')
 subdir('man')
 if get_option('tests')
@@ -72,6 +77,7 @@ if get_option('tests')
   executable('rkt-probe', '../tests/rkt/probe.c', include_directories: inc, override_options: ['b_sanitize=none'],
     link_args: ['-static']) # tries to break out of a pod: tests/rkt/test_escape.py
   executable('mock-machine', '../tests/tools/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
+  executable('runner-call', '../tests/runner/call.c', dependencies: dep_runner, include_directories: inc)
   executable('store-put', '../tests/etcd/store_put.c', dependencies: dep_etcd_store, include_directories: inc)
   executable('follow-keys', '../tests/tools/follow/main.c', dependencies: dep_etcd_client, include_directories: inc)
   executable('kv-steps', '../tests/tools/kv/main.c', dependencies: dep_etcd_client, include_directories: inc)

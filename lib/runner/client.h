@@ -18,6 +18,9 @@ struct runner_conf {
     const char *const *ssh_options; /* Further arguments for ssh, which end with NULL. */
     bool sudo;                      /* The runner is started by `sudo -n`. */
     uint64_t connect_timeout_ns;    /* Until the greeting. 0: 30 seconds. */
+    uint64_t call_timeout_ns;       /* For a response, on top of its timeout_ms. 0: two minutes. */
+    bool batch; /* ssh never prompts, even if there is a terminal, and Ctrl-C does not reach it. */
+    const char *const *rkt_options; /* Global flags of rkt, such as --dir, which end with NULL. */
 };
 
 struct runner_response {

@@ -1,0 +1,32 @@
+/*
+ * bootstrap: finds the runner's executables, and brings one to a target that has only a shell.
+ *
+ * One line of sh looks for the runner in a cache on the target, asks for it if it is missing, and
+ * executes it. docs/components/runner.md describes the exchange.
+ */
+#ifndef RUNNER_BOOTSTRAP_H
+#define RUNNER_BOOTSTRAP_H
+
+#include "runner/channel.h"
+
+#define BOOTSTRAP_ARCHES 2
+
+struct bootstrap {
+    struct buf script;                        /* Ends with a NUL. */
+    struct buf executables[BOOTSTRAP_ARCHES]; /* Empty if that runner is not installed. */
+};
+
+/* The path of the runner for this machine, which the caller frees. Returns 0 or ERR_UNAVAILABLE. */
+int bootstrap_find_native(char **ret, struct err *e);
+
+/* Reads the installed runners and makes the script. The script has no newline, backslash, single
+ * quote or exclamation mark, so in single quotes every login shell leaves it alone. Returns 0 or
+ * ERR_UNAVAILABLE, and needs bootstrap_deinit either way. */
+int bootstrap_init(struct bootstrap *b, struct err *e);
+void bootstrap_deinit(struct bootstrap *b);
+
+/* Serves the script, which runs at the other end, until the runner's greeting is next to be read.
+ * Returns 0 or ERR_UNAVAILABLE. */
+int bootstrap_serve(const struct bootstrap *b, struct channel *c, struct err *e);
+
+#endif

@@ -1,0 +1,79 @@
+#include "runner/op.h"
+
+#include "runner/root.h"
+
+static const struct {
+    const char *name;
+    int (*handler)(struct op_call *c);
+    bool needs_live; /* It has no meaning for the files of an image. */
+} ops[] = {
+    {"stat", op_stat},         {"realpath", op_realpath},
+    {"read", op_read},         {"digest", op_digest},
+    {"list", op_list},         {"glob", op_glob},
+    {"access", op_access},     {"user", op_user},
+    {"group", op_group},       {"run", op_run, .needs_live = true},
+    {"which", op_which},       {"env", op_env, .needs_live = true},
+    {"packages", op_packages}, {"service", op_service},
+};
+
+int op_perform(struct op_call *c)
+{
+    const char *name = NULL;
+    const int r = op_member(c, "op", &name);
+
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
+        if (strcmp(name, ops[i].name) != 0)
+            continue;
+        if (ops[i].needs_live && !root_is_live())
+            return err_say(c->err, -ENOSYS, "the target is only files, so nothing runs in it");
+        return ops[i].handler(c);
+    }
+    return err_say(c->err, -ENOSYS, "the runner has no operation \"%s\"", name);
+}
+
+int op_string(struct op_call *c, const struct json *value, const char *what, const char **ret)
+{
+    *ret = "";
+    if (!value || value->kind != JSON_STR ||
+        (value->text.n && memchr(value->text.p, 0, value->text.n)))
+        return err_say(c->err, -EINVAL, "\"%s\" must be a string without NUL", what);
+    const char *copy = arena_dup(c->arena, value->text.p, value->text.n);
+    if (!copy)
+        return err_set(c->err, -ENOMEM, "%s", what);
+    *ret = copy;
+    return 0;
+}
+
+int op_member(struct op_call *c, const char *name, const char **ret)
+{
+    return op_string(c, json_get(c->request, name), name, ret);
+}
+
+struct json *op_copy(struct arena *a, struct slice text)
+{
+    const char *copy = arena_dup(a, text.p, text.n);
+
+    return copy ? json_str(a, slice_of(copy, text.n)) : NULL;
+}
+
+void op_set(struct op_call *c, const char *name, struct json *value)
+{
+    json_set_cstr(c->response, name, value);
+}
+
+void op_set_text(struct op_call *c, const char *name, struct slice text)
+{
+    op_set(c, name, op_copy(c->arena, text));
+}
+
+void op_set_number(struct op_call *c, const char *name, int64_t number)
+{
+    op_set(c, name, json_i64(c->arena, number));
+}
+
+void op_set_bool(struct op_call *c, const char *name, bool truth)
+{
+    op_set(c, name, json_bool(c->arena, truth));
+}
