@@ -32,6 +32,7 @@ CONNECTIONS = 64
 KEYS = 1024  # As many as in the one-node rows, and so many that no two requests meet at one key.
 VALUE = {"value": "x" * 256}
 SETTLE_S = 2
+IDLE_S = 12  # The server gives memory back every ten seconds.
 RETRY_S = 0.01
 PATIENCE_S = 600
 MIB = 1 << 20
@@ -235,7 +236,7 @@ def without_leases(args: argparse.Namespace, peer: str | None) -> Iterator[Figur
             join(start_node(cluster, peer), first)
         nodes = settled(cluster.nodes)
         token = prepare(nodes[0])
-        time.sleep(SETTLE_S)
+        time.sleep(IDLE_S)
         for who, node in zip(("the active node", "the first standby", "the second standby"), nodes):
             yield Figure(f"RSS of {who}, idle", memory(node.pid, "Rss") / MIB, "MiB", "20 MiB")
         yield from load(nodes, 1, token, False, args.seconds, "kv read at a standby", "8 times Vault's")

@@ -107,6 +107,16 @@ def resident_mib(server):
 
 
 @pytest.mark.slow
+@pytest.mark.no_sanitizer(reason="a sanitizer has memory of its own")
+def test_the_code_that_only_the_start_needs_is_given_back():
+    with VaultServer(tls=True) as server:
+        server.start().init_and_unseal()
+        before = resident_mib(server)
+        until(lambda: resident_mib(server) < before - 4)
+        server.mount("later", "kv")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("piece", [b'"%x":1', b"[]"], ids=["names", "lists"])
 def test_who_has_no_token_cannot_use_up_the_memory(served, root, piece):
     """Small things of which each takes more room than its text, on a path open to anyone."""

@@ -1,5 +1,6 @@
 #include "vault/server/heap.h"
 
+#include <link.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -29,11 +30,14 @@ struct piece {
     struct piece *next;
 };
 
-static void discard(struct piece *p, size_t bytes, size_t page)
+/* Discards the whole pages between two addresses. */
+static void discard(uintptr_t from, uintptr_t to)
 {
-    uintptr_t from = ((uintptr_t)(p + 1) + page - 1) & -page, to = ((uintptr_t)p + bytes) & -page;
+    const size_t page = (size_t)getpagesize();
 
-    if (madvise((void *)from, to - from, MADV_DONTNEED_LOCKED) < 0)
+    from = (from + page - 1) & -page;
+    to &= -page;
+    if (from < to && madvise((void *)from, to - from, MADV_DONTNEED_LOCKED) < 0)
         (void)madvise((void *)from, to - from, MADV_DONTNEED);
 }
 
@@ -50,7 +54,7 @@ static void discard_free(size_t left)
             taken = p;
             if (heap_is_mapped(p))
                 break;
-            discard(p, bytes, page);
+            discard((uintptr_t)(p + 1), (uintptr_t)p + bytes);
         }
     while ((p = taken)) {
         taken = p->next;
@@ -106,4 +110,31 @@ void heap_give_back(void)
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
     malloc_trim(0); /* the first arena's end, which goes back on any kernel */
     least = idle_bytes();
+}
+
+/* The dynamic linker has written into an object with text relocations, so that one must stay. */
+static bool has_text_relocations(const struct dl_phdr_info *object, const ElfW(Phdr) * dynamic)
+{
+    for (const ElfW(Dyn) *d = (void *)(object->dlpi_addr + dynamic->p_vaddr); d->d_tag; d++)
+        if (d->d_tag == DT_TEXTREL || (d->d_tag == DT_FLAGS && (d->d_un.d_val & DF_TEXTREL)))
+            return true;
+    return false;
+}
+
+static int discard_code(struct dl_phdr_info *object, size_t size, void *ctx)
+{
+    const ElfW(Phdr) *end = object->dlpi_phdr + object->dlpi_phnum;
+
+    for (const ElfW(Phdr) *s = object->dlpi_phdr; s < end; s++)
+        if (s->p_type == PT_DYNAMIC && has_text_relocations(object, s))
+            return 0;
+    for (const ElfW(Phdr) *s = object->dlpi_phdr; s < end; s++)
+        if (s->p_type == PT_LOAD && !(s->p_flags & PF_W))
+            discard(object->dlpi_addr + s->p_vaddr, object->dlpi_addr + s->p_vaddr + s->p_filesz);
+    return 0;
+}
+
+void heap_give_back_code(void)
+{
+    (void)dl_iterate_phdr(discard_code, NULL);
 }

@@ -13,5 +13,9 @@ void heap_setup(void);
 /* Does nothing unless a megabyte has come free since it last did something. From one thread at a
  * time; it may take milliseconds. */
 void heap_give_back(void);
+/* Gives back the pages of code and constants that have been read so far, of the program and its
+ * libraries. Locking would keep them for ever, and most were needed only to start. The kernel maps
+ * again what is used later. They hold no secret, since they cannot be written. */
+void heap_give_back_code(void);
 
 #endif

@@ -98,6 +98,7 @@ struct daemon {
     struct log_file *log_file; /* NULL: none */
     struct chore tick, sweep, reopen;
     uint64_t ticked_ns; /* When the periodic work of all mounts last began. Monotonic. */
+    bool settled;       /* The code that starting and unsealing needed has been given back. */
     bool ending;
 };
 
@@ -155,6 +156,10 @@ static void sweep(struct daemon *d)
 {
     memo_sweep(d->vault->memo, d->storage.store);
     heap_give_back();
+    if (!d->settled && !vault_sealed(d->vault)) {
+        d->settled = true;
+        heap_give_back_code();
+    }
 }
 
 static void on_log_tick(uv_timer_t *t)
