@@ -109,6 +109,18 @@ static void add_disk(struct fleet *f, struct json *report)
         json_set_cstr(report, "disk_free", json_i64(&f->a, (int64_t)(fs.f_bavail * fs.f_frsize)));
 }
 
+/* vault knows only how its last request fared, so one more shows whether the cause is still there.
+ */
+static bool audit_fails(struct fleet *f)
+{
+    struct json *health = NULL;
+    struct err e = {0};
+
+    return vault_call_anonymous(f, "GET", "sys/health", NULL, &health, &e) == 0 &&
+           json_get_bool(health, "audit_failing", false) &&
+           vault_call_anonymous(f, "GET", "sys/internal/ui/mounts", NULL, NULL, &e) < 0;
+}
+
 static void add_vault(struct fleet *f, struct json *report)
 {
     struct json *leader = NULL, *seal = NULL;
@@ -128,6 +140,8 @@ static void add_vault(struct fleet *f, struct json *report)
     } else {
         word = json_get_bool(leader, "is_self", false) ? "active" : "standby";
     }
+    if (strcmp(word, "active") == 0 && audit_fails(f))
+        add_problem(f, report, "vault refuses all requests, because it cannot write its audit log");
     json_set_cstr(report, "vault", json_cstr(&f->a, word));
     /* It is not among the problems, because a dead TPM must not stop a machine that serves. */
     if (state == VAULT_UNSEALED &&

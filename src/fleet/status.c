@@ -316,6 +316,8 @@ const char *status_advice(const char *problem)
         {"the certificate of * has ended",
          "If the date is right, it is renewed once vault is unsealed."},
         {"vault has no active node", "It needs etcd's quorum, or with Raft most nodes unsealed."},
+        {"*cannot write its audit log",
+         "'journalctl -u stead-vault' there has the cause, such as a full disk."},
         {"etcd has an alarm: *NOSPACE*",
          "Delete keys, compact, defragment and disarm it, as in docs/guides/store.md."},
         {"etcd has an alarm: *", "See \"When members fail\" in docs/guides/cluster.md."},

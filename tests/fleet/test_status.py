@@ -55,6 +55,20 @@ def test_status_shows_a_full_disk(fleet):
     assert "disk" not in a.until("stead status")
 
 
+def test_status_shows_an_audit_log_that_cannot_be_written(fleet):
+    made, *servers, _ = fleet
+    a, log = servers[0], "/var/log/stead-vault/audit.log"
+    made.vault(a, f"audit enable file file_path={log}")
+    for server in servers:
+        server.sh(f"ln -sf /dev/full {log}; systemctl reload stead-vault")
+    a.until("! VAULT_MAX_RETRIES=0 stead vault read sys/internal/ui/mounts")
+    assert "cannot write its audit log" in status(a, 1)
+    for server in servers:
+        server.sh(f"rm {log}; systemctl reload stead-vault")
+    status(a, 0)
+    made.vault(a, "audit disable file")
+
+
 def doctor(machine, break_it, mend_it="", options=""):
     """What `stead doctor` prints between the two commands. Without mend_it, its own advice is typed."""
     machine.sh(break_it)

@@ -268,7 +268,14 @@ static int tell_all(struct audit *a, const struct request *rq, struct audit_fact
         arena_reset(&scratch);
     }
     arena_deinit(&scratch);
+    if (a->failing != (r < 0))
+        a->failing = r < 0;
     return r;
+}
+
+bool audit_failing(struct audit *a)
+{
+    return audit_enabled(a) && a->failing;
 }
 
 static int tell(struct audit *a, const struct request *rq, struct slice error, bool response)

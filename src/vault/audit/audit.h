@@ -25,6 +25,8 @@ int audit_load(struct audit *a, struct request *rq, struct err *e);
 int audit_has_chain(struct request *rq);
 void audit_unload(struct audit *a);  /* at seal */
 bool audit_enabled(struct audit *a); /* cheap: no device at all */
+/* Returns whether no device has taken the last entry, so that its request has failed. */
+bool audit_failing(struct audit *a);
 /* error: the text a refused request gets, or empty. 0, or negative: no device took it; the request
  * must fail with 500. */
 int audit_request(struct audit *a, struct request *rq, struct slice error);

@@ -11,8 +11,9 @@
 
 struct audit {
     struct vault *vault;
-    uint8_t seed[32];    /* what new devices' secrets are derived from, with the request's id */
-    _Atomic bool active; /* there is a device, or there was one when it was sealed */
+    uint8_t seed[32];     /* what new devices' secrets are derived from, with the request's id */
+    _Atomic bool active;  /* there is a device, or there was one when it was sealed */
+    _Atomic bool failing; /* No device has taken the last entry. */
     pthread_rwlock_t lock;
     /* Under the lock; entries hold it for reading while they are written. */
     struct device **devices;

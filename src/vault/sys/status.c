@@ -1,5 +1,6 @@
 /* status: is it there, is it open, who leads, and the word that seals it. */
 #include "base/clock.h"
+#include "vault/audit/audit.h"
 #include "vault/cluster/cluster.h"
 #include "vault/core/field.h"
 #include "vault/core/listener_conf.h"
@@ -93,6 +94,8 @@ static int health(struct request *rq)
         out_bool(rq, "ha_connection_healthy", ha.connected);
     if (!sealed)
         cluster_names(rq);
+    if (!sealed && audit_failing(rq->vault->audit))
+        out_bool(rq, "audit_failing", true);
     if (raft_node_of(rq->vault))
         out_bool(rq, "removed_from_cluster", ha.removed);
     seal_status_redact(rq, out(rq));
