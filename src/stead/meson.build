@@ -3,6 +3,7 @@ stead_src = files('instances.c', 'main.c', 'port.c', 'readiness.c', 'service.c',
 # The demo: shell scripts, one a part.
 stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo/lib.sh'),
               'stead-demo-etcd': files('demo/etcd.sh'), 'stead-demo-vault': files('demo/vault.sh'),
+              'stead-demo-vault-services': files('demo/vault_services.sh'),
               'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh'),
               'stead-demo-net': files('demo/net.sh'), 'stead-demo-kubernetes': files('demo/kubernetes.sh'),
               'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh'),

@@ -213,6 +213,37 @@ scene_deployment() {
     check "a command runs in a pod" answer_is "hello from ${pods[0]}"
 }
 
+log_in_to_vault() { kubectl create token "$1" --audience=vault | vault write -field=token auth/kubernetes/login role=shop jwt=-; }
+
+scene_vault() {
+    local token
+    local -x VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=root
+    title "A service account logs in to vault"
+    [ -x "$HERE/vault" ] || {
+        note "vault is not installed (package stead-vault): its scene is left out"
+        return
+    }
+    say vault server -dev '&'
+    start vault server -dev -dev-root-token-id=root -dev-no-store-token
+    await "vault responds" vault quiet vault kv put secret/shop password=bacon
+    vault policy write shop - >/dev/null <<<'path "secret/data/shop" { capabilities = ["read"] }'
+    show kubectl create serviceaccount vault
+    show kubectl create clusterrolebinding vault --clusterrole=system:auth-delegator --serviceaccount=default:vault
+    show kubectl create serviceaccount shop
+    kubectl create token vault >reviewer.jwt
+    show vault auth enable kubernetes
+    show vault write auth/kubernetes/config "kubernetes_host=https://$ADDRESS:6443" kubernetes_ca_cert=@cert.pem token_reviewer_jwt=@reviewer.jwt
+    show vault write auth/kubernetes/role/shop bound_service_account_names=shop bound_service_account_namespaces=default \
+        audience=vault token_policies=shop
+    await "the account shop logs in" vault quiet log_in_to_vault shop
+    token=$ANSWER
+    note "as the account shop:"
+    VAULT_TOKEN=$token show vault kv get -field=password secret/shop
+    check "it reads its secret" answer_is bacon
+    quiet log_in_to_vault default
+    check "another account is refused" answer_has 'not authorized'
+}
+
 scene_kill() {
     local before
     title "The runtime's server is killed, and the pods go on"
@@ -302,6 +333,7 @@ run_node() {
     scene_control_plane
     scene_node
     scene_deployment
+    scene_vault
     scene_kill
     finish
 }

@@ -9,6 +9,7 @@
 # VAULT_BIN names another program to show than the one installed beside this one.
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
+source "$HERE/stead-demo-vault-services"
 
 VAULT=${VAULT_BIN:-$HERE/vault}
 PG_BIN=${PG_BIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1)}
@@ -467,12 +468,15 @@ main() {
     scene_unseal
     scene_secret
     scene_policy
+    scene_ldap
     scene_identity
     scene_proxy
     scene_transit
     scene_pki
+    scene_acme
     scene_ssh
     scene_postgres
+    scene_mariadb
     scene_audit
     scene_page
     scene_kill
