@@ -80,6 +80,8 @@ def test_settings_as_people_have_them_work_or_get_their_cause(root, ldap, slapd)
     ldap.configure(url=f"{slapd.url}/{BASE}", userfilter="\ufeff((uid={{.Username}}))\r\n", request_timeout="1d")
     ldap.login()
     assert "groupfilter" in root.must(root.write(f"{ldap.path}/config", groupfilter="(member={{.UserDN}}"), 400).text
+    root.must(root.write(f"{ldap.path}/config", groupfilter="(member={{.UserDN}}", use_token_groups=True), 204)
+    assert "groupfilter" in root.must(root.write(f"{ldap.path}/config", use_token_groups=False), 400).text
     assert "newline" in root.write(f"{ldap.path}/config", bindpass="service-secret\n").warnings[0]
 
 

@@ -113,7 +113,7 @@ def test_github_refuses_strangers(vault, root, github):
     api, _, path = github
     api.accounts["t"] = {"login": "bob", "orgs": [OTHER], "teams": []}
     with anonymous(vault) as c:
-        refused(c.write(f"{path}/login", token="t"), "user is not part of required org")
+        refused(c.write(f"{path}/login", token="t"), "user is not part of required org", 500)
         refused(c.write(f"{path}/login", token="wrong"), "401 Bad credentials")
         refused(c.write(f"{path}/login"), "missing token")
         refused(c.write(f"{path}/login", token="a\r\nX-Other: b"), "line end")
@@ -129,7 +129,7 @@ def test_github_asks_again_at_renewal(vault, root, github):
         ann["teams"] = []
         refused(c.write("auth/token/renew-self", by=token), "policies have changed, not renewing")
         ann["teams"], ann["orgs"] = [api.team("ops")], []
-        refused(c.write("auth/token/renew-self", by=token), "user is not part of required org")
+        refused(c.write("auth/token/renew-self", by=token), "user is not part of required org", 500)
 
 
 def test_github_that_is_not_there(vault, root, github):

@@ -22,6 +22,7 @@ class Provider:
 
     def __init__(self, key):
         self.key, self.url, self.codes, self.wants_header, self.user_info = key, None, {}, True, {}
+        self.discovery = {}
 
     def id_token(self, query, key=None, **claims):
         claims = dict(iss=self.url, sub="ann", aud="vault", iat=int(time.time()), exp=int(time.time()) + 300, nonce=query["nonce"]) | claims
@@ -44,7 +45,7 @@ class Provider:
             return 200, {"id_token": token, "access_token": "access"}
         return 200, {"/keys": {"keys": [self.key.jwk]}, "/info": self.user_info}.get(path, {
             "issuer": self.url, "jwks_uri": f"{self.url}/keys", "authorization_endpoint": f"{self.url}/authorize?tenant=1",
-            "token_endpoint": f"{self.url}/token", "userinfo_endpoint": f"{self.url}/info"})
+            "token_endpoint": f"{self.url}/token", "userinfo_endpoint": f"{self.url}/info"} | self.discovery)
 
 
 class Mount:
@@ -83,6 +84,13 @@ def mount(vault, root, name, keys):
     with Stub(provider) as stub:
         provider.url, provider.requests = stub.url, stub.requests
         yield Mount(vault, root, name, provider)
+
+
+def test_a_provider_without_an_authorization_endpoint_is_named(root, mount):
+    mount.provider.discovery["authorization_endpoint"] = None
+    mount.configure()
+    response = root.must(root.write(f"{mount.path}/oidc/auth_url", by="", redirect_uri=CALLBACK))
+    assert response.data["auth_url"].startswith("?client_id=") and "no authorization_endpoint" in response.text
 
 
 def test_a_state_serves_one_login_of_its_own_client(vault, root, mount):

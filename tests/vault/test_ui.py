@@ -179,6 +179,11 @@ def test_the_links_of_hashicorps_ui_lead_to_the_secret(vault, root, ui):
         f"linked%2Fa/{page}" for page in ["details", *links.values()]] + ["list/linked/"]
 
 
+def test_a_link_to_logout_asks_first(vault, ui):
+    ui.enter(vault, "secrets").visit(vault, "logout").shows("Sign out").visit(vault, "secrets").shows("Secrets engines")
+    assert ui.visit(vault, "logout").shows("Sign out").press("Sign out").shows("Method").address == "/ui/vault/auth"
+
+
 def test_a_long_list_comes_page_by_page(vault, root, ui):
     for i in range(120):
         put(root, f"many/k{i:03}", v="1")

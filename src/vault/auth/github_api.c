@@ -39,6 +39,9 @@ static int get(struct request *rq, const struct json *config, const char *token,
         return req_fail(rq, 400, "GET %s: 401 Bad credentials []", f.url);
     if (status != 200)
         return req_fail(rq, 400, "GET %s: %ld", f.url, status);
+    /* Vault takes an empty body for an empty list. For organizations, that can only refuse. */
+    if (!body.n && slice_starts(slice_str(path), SLICE_LIT("user/orgs")))
+        body = SLICE_LIT("[]");
     if (json_parse(rq->arena, body, ret, NULL) < 0)
         return req_fail(rq, 400, "GET %s: the answer is no JSON", f.url);
     return 0;
@@ -132,7 +135,7 @@ int github_ask(struct request *rq, const struct json *config, const char *token,
     if (r < 0)
         return r;
     if (!f.org_id || !f.org.n)
-        return req_fail(rq, 400, "user is not part of required org");
+        return req_fail(rq, 500, "user is not part of required org");
     ret->org = f.org;
     r = each(rq, config, token, "user/teams", take_team, &f);
     if (r == 0)

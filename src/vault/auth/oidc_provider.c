@@ -85,9 +85,12 @@ int oidc_provider_auth_url(const struct oidc_login *l, struct slice *ret)
     struct slice url = SLICE_EMPTY;
     const int r = endpoint(l, "authorization_endpoint", &url);
 
-    if (r != 0 || !url.n)
-        return r ?: fail_upstream(l, "its discovery document has no authorization_endpoint");
-    form_append(&query, memchr(url.p, '?', url.n) ? "&client_id=" : "?client_id=",
+    if (r != 0)
+        return r;
+    /* Vault responds with the bare query, which leads nowhere. */
+    if (!url.n)
+        req_warn(l->rq, "the provider's discovery document has no authorization_endpoint");
+    form_append(&query, url.n && memchr(url.p, '?', url.n) ? "&client_id=" : "?client_id=",
                 json_get_str(l->config, "oidc_client_id"));
     form_append(&query, "&redirect_uri=", l->state.redirect_uri);
     form_append(&query, "&response_type=", slice_str(implicit ? "id_token" : "code"));

@@ -259,6 +259,8 @@ static int fetch_auth_url(struct waiting *w, const char **ret)
         return cli_fail(c, 2,
                         "Error authenticating: the role's allowed_redirect_uris has to list %s",
                         redirect);
+    if (**ret == '?')
+        return cli_fail(c, 2, "Error authenticating: the provider has no authorization_endpoint");
     const char *query = strchr(*ret, '?');
     w->state = query ? parameter(c, slice_str(query + 1), "state") : "";
     if (!*w->state || (strncmp(*ret, "https://", 8) != 0 && strncmp(*ret, "http://", 7) != 0))

@@ -67,7 +67,8 @@ struct route {
     bool anon; /* needs no token: logins, health */
     /* anon for some requests only; NULL: as anon says. */
     bool (*anon_if)(const struct request *rq);
-    /* With anon: a good token widens the answer, a bad one is as none. */
+    /* With anon: a good token widens the response. A bad one is refused, unless sealed_ok is set.
+     */
     bool token_helps;
     /* Whether this server has the route at all; NULL: it has. */
     bool (*there)(const struct vault *v);

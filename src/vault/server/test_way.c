@@ -169,15 +169,16 @@ static void a_rule_holds_for_every_spelling_of_its_path(void **state)
 static void who_is_no_caller_sees_public_mounts_only(void **state)
 {
     struct world *w = *state;
-    static const char *const tokens[] = {"", "hvs.unknown"};
 
     call(w, w->root, "PUT", "sys/auth/userpass",
          "{\"type\":\"userpass\",\"config\":{\"listing_visibility\":\"unauth\"}}");
-    for (size_t i = 0; i < ARRAY_LEN(tokens); i++) {
-        assert_int_equal(call(w, tokens[i], "GET", "sys/internal/ui/mounts", ""), 200);
-        assert_int_equal(json_get(data(w), "secret")->n, 0);
-        assert_int_equal(json_get(data(w), "auth")->n, 1);
-    }
+    assert_int_equal(call(w, "", "GET", "sys/internal/ui/mounts", ""), 200);
+    assert_int_equal(json_get(data(w), "secret")->n, 0);
+    assert_int_equal(json_get(data(w), "auth")->n, 1);
+    assert_int_equal(call(w, "hvs.unknown", "GET", "sys/internal/ui/mounts", ""), 403);
+    assert_int_equal(call(w, "hvs.unknown", "GET", "sys/internal/specs/openapi", ""), 403);
+    assert_int_equal(call(w, "hvs.unknown", "GET", "sys/health", ""), 200);
+    assert_int_equal(call(w, "hvs.unknown", "GET", "sys/seal-status", ""), 200);
 }
 
 static void a_use_is_not_spent_from_a_foreign_address(void **state)

@@ -293,7 +293,8 @@ static int recognise(struct request *rq)
         return 0;
     int r = authenticate(rq);
     rq->token = NULL; /* whose rights are known; no use of it is spent */
-    if (r != REQ_FAILED)
+    /* A health check must not fail because its token has ended. */
+    if (r != REQ_FAILED || !rq->route->sealed_ok)
         return r;
     rq->resp.errors = NULL;
     rq->resp.status = 0;

@@ -71,6 +71,7 @@ async function finish(response) {
 async function leaveForProvider(mount, role, next) {
   const nonce = crypto.getRandomValues(new Uint32Array(6)).join('-'), back = `${location.origin}/ui/vault/auth/${mount}/oidc/callback`;
   const {data} = await send('POST', `auth/${mount}/oidc/auth_url`, {body: {role, redirect_uri: back, client_nonce: nonce}});
+  if (data.auth_url.startsWith('?')) throw new Error('The provider has no authorization_endpoint.');
   if (!/^https?:/.test(data.auth_url)) throw new Error(`The role does not exist, or its allowed_redirect_uris lack ${back}`);
   sessionStorage.setItem(OIDC_LOGIN, JSON.stringify({mount, nonce, next}));
   location.assign(data.auth_url);

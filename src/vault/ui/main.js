@@ -20,6 +20,8 @@ const HOME = '/ui/vault/secrets';
 const OPEN = [
   ['auth', loginPage], ['auth/.+/oidc/callback', oidcCallback], ['identity/oidc/provider/:name/authorize', authorizePage],
   ['(unseal|init)', () => HOME],
+  // Any site can link here, so the address alone ends nothing.
+  ['logout', () => session() ? {title: 'Sign out', body: [h('p', {}, button('Sign out', signOut, {class: 'primary'}))]} : '/ui/vault/auth'],
 ];
 /** @type {Routes} */
 const SIGNED_IN = [

@@ -1,5 +1,5 @@
 // The list of secrets engines, and which pages each type of them has.
-import {hasStatus, read} from './api.js';
+import {read} from './api.js';
 import {databaseRoutes} from './database.js';
 import {badge, code, link, notice} from './dom.js';
 import {kv1Routes, kv2Routes} from './kv.js';
@@ -26,12 +26,7 @@ const ROUTES = {kv2: kv2Routes, kv: kv1Routes, generic: kv1Routes, cubbyhole: kv
 
 /** @returns {Promise<Map<string, Mount>>} */
 async function mounts() {
-  let {secret} = await read('sys/internal/ui/mounts');
-  // That path takes a token that has ended for none. This one refuses it, which brings the dialog.
-  if (!Object.values(secret).some(mount => mount.accessor)) {
-    await read('auth/token/lookup-self').catch(error => hasStatus(error, 403) || Promise.reject(error));
-    ({secret} = await read('sys/internal/ui/mounts'));
-  }
+  const {secret} = await read('sys/internal/ui/mounts');
   return new Map(Object.entries(secret).filter(([, {type}]) => type !== 'system' && type !== 'identity').map(([path, {type, description, options}]) => {
     const name = path.slice(0, -1), address = SECRETS + url`/${name}`;
     /** @type {[string, string][]} */

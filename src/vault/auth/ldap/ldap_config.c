@@ -120,7 +120,10 @@ static int check_config(struct request *rq, const struct json *config)
     int r = check_urls(rq, config, "url", 1) ?: check_urls(rq, config, "rotation_url", 0);
 
     r = r ?: check_filter(rq, config, "userfilter", "UserAttr");
-    r = r ?: check_filter(rq, config, "groupfilter", "UserDN") ?: check_tls(rq, config);
+    /* With tokenGroups the filter is not used. It is checked when that setting is turned off. */
+    if (!json_get_bool(config, "use_token_groups", false))
+        r = r ?: check_filter(rq, config, "groupfilter", "UserDN");
+    r = r ?: check_tls(rq, config);
     r = r ?: check_choice(rq, config, "schema", schemas, ARRAY_LEN(schemas));
     r = r
             ?: check_choice(rq, config, "dereference_aliases", ldap_deref_names,

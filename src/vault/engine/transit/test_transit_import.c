@@ -346,9 +346,9 @@ static void backups_come_back(void **state)
     cleanup_free char *text = NULL, *backup = NULL, *body = NULL, *forced = NULL, *open = NULL;
 
     rig_does(g, 200, OP_UPDATE, "keys/a", NULL);
-    rig_refuses(g, 400, "exporting is disallowed on the policy", OP_READ, "backup/a", NULL);
+    rig_refuses(g, 500, "exporting is disallowed on the policy", OP_READ, "backup/a", NULL);
     rig_does(g, 200, OP_UPDATE, "keys/a/config", "{\"exportable\":true,\"deletion_allowed\":true}");
-    rig_refuses(g, 400, "plaintext backup is disallowed on the policy", OP_READ, "backup/a", NULL);
+    rig_refuses(g, 500, "plaintext backup is disallowed on the policy", OP_READ, "backup/a", NULL);
     rig_does(g, 200, OP_UPDATE, "keys/a/config", "{\"allow_plaintext_backup\":true}");
     rig_does(g, 200, OP_UPDATE, "encrypt/a", "{\"plaintext\":\"" HELLO "\"}");
     text = rig_str(g, "ciphertext");
@@ -359,7 +359,7 @@ static void backups_come_back(void **state)
     body = xasprintf("{\"backup\":\"%s\"}", backup);
     forced = xasprintf("{\"backup\":\"%s\",\"force\":true}", backup);
     open = xasprintf("{\"ciphertext\":\"%s\"}", text);
-    rig_refuses(g, 400, "key \"a\" already exists", OP_UPDATE, "restore", body);
+    rig_refuses(g, 500, "key \"a\" already exists", OP_UPDATE, "restore", body);
     rig_does(g, 204, OP_UPDATE, "restore", forced);
     rig_does(g, 204, OP_UPDATE, "restore/b", body);
     rig_does(g, 200, OP_UPDATE, "decrypt/b", open);

@@ -194,9 +194,9 @@ int transit_backup_read(struct request *rq)
     if (r < 0)
         return r;
     if (!json_get_bool(tree, "exportable", false))
-        return req_fail(rq, 400, "exporting is disallowed on the policy");
+        return req_fail(rq, 500, "exporting is disallowed on the policy");
     if (!json_get_bool(tree, "allow_plaintext_backup", false))
-        return req_fail(rq, 400, "plaintext backup is disallowed on the policy");
+        return req_fail(rq, 500, "plaintext backup is disallowed on the policy");
     json_set_cstr(tree, "backup_time", json_i64(rq->arena, (int64_t)rq->now_ns));
     json_set_cstr(tree, "backup_version",
                   json_i64(rq->arena, json_get_i64(tree, "latest_version", 0)));
@@ -271,7 +271,7 @@ int transit_restore_write(struct request *rq)
         return req_fail(rq, 400, "failed to decode the backup: it names no key");
     r = transit_get(rq, name, &k);
     if (r == 0 && !req_bool(rq, "force"))
-        return req_fail(rq, 400, "key \"%.*s\" already exists", (int)name.n, (const char *)name.p);
+        return req_fail(rq, 500, "key \"%.*s\" already exists", (int)name.n, (const char *)name.p);
     if (r < 0 && r != -ENOENT)
         return r;
     json_set_cstr(tree, "name", json_str(rq->arena, name));
