@@ -36,6 +36,11 @@ executable('announce', '../src/announce/main.c', dependencies: dep_announce, inc
   install: true, install_dir: libexec)
 executable('stead-fleet', fleet_sources, dependencies: dep_fleet, include_directories: inc,
   install: true, install_dir: libexec)
+stead_check = executable('stead-check', '../src/check/main.c', dependencies: dep_check, include_directories: inc,
+  install: true, install_dir: libexec)
+custom_target('inspec', output: 'inspec', depends: stead_check, build_by_default: true,
+  command: ['ln', '-sf', 'stead-check', '@OUTPUT@'])
+install_symlink('inspec', pointing_to: 'stead-check', install_dir: libexec)
 executable('stead', stead_src, dependencies: dep_stead, include_directories: inc, install: true)
 foreach name, script : stead_demo + stead_release
   configure_file(input: script, output: name, copy: true, install: true, install_dir: libexec,

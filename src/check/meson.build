@@ -1,1 +1,18 @@
 # Sources of stead-check; the program itself is made in bin/.
+mrbc = find_program('mrbc', native: true)
+# The layout of mruby's structures depends on how Debian has built it, and its headers do not say.
+mruby_version = cc.get_define('MRUBY_RELEASE_MINOR', prefix: '#include <mruby.h>').to_int()
+mruby_args = ['-DMRB_USE_RATIONAL', '-DMRB_USE_COMPLEX'] + (mruby_version >= 3 ? ['-DMRB_USE_BIGINT', '-DMRB_USE_DEBUG_HOOK'] : [])
+dep_mruby = declare_dependency(compile_args: mruby_args + '-DMRB_NO_PRESYM',
+  dependencies: [cc.find_library('mruby', static: true), cc.find_library('m')])
+
+check_sources = files('command.c', 'conf.c', 'dialect.c', 'host.c', 'host_code.c', 'host_data.c', 'host_regexp.c',
+  'host_system.c', 'targets.c', 'unpack.c')
+check_deps = [dep_json, dep_mruby, dep_pcre2, dep_runner, dep_yaml]
+
+subdir('ruby')
+check_bytecode = custom_target('check_bytecode', input: check_ruby, output: 'bytecode.c',
+  command: [mrbc, '-g', '-B', 'check_bytecode', '-o', '@OUTPUT@', '@INPUT@'])
+
+lib_check = static_library('check_core', check_sources, check_bytecode, include_directories: inc, dependencies: check_deps)
+dep_check = declare_dependency(link_with: lib_check, dependencies: check_deps)

@@ -1,0 +1,45 @@
+/*
+ * conf: the command line of stead-check, which is that of `inspec`.
+ */
+#ifndef CHECK_CONF_H
+#define CHECK_CONF_H
+
+#include "base/opt.h"
+
+/* Lists end with NULL, and are NULL if their flag was not given. */
+struct check_conf {
+    struct opt_set set;
+    char **words; /* The arguments that are not flags: the command, then the profiles. */
+    int n_words;
+    bool help;
+
+    char **targets, *targets_file;
+    uint64_t parallel, target_timeout_ns, connect_timeout_s, command_timeout_s;
+    char *user, **key_files, **ssh_config_files, *proxy_command;
+    char *bastion_host, *bastion_user;
+    uint64_t port, bastion_port;
+    bool sudo;
+
+    char **controls, **tags, **inputs, **input_files, **waiver_files, **reporters, *format;
+    bool filter_waived_controls, enhanced_outcomes, no_distinct_exit, no_backend_cache;
+    char *gossfile, **vars, *vars_inline;
+    bool color, no_color, version;
+};
+
+extern const struct opt check_options[];
+
+/* Reads the command line into a zeroed conf, which borrows argv. Returns 0 or ERR_USAGE. Either
+ * way the caller ends with check_conf_deinit. */
+int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e);
+void check_conf_deinit(struct check_conf *c);
+
+/* Adds the targets of --targets-file to c->targets, or local:// if none is named, and checks the
+ * form of each. Returns 0, ERR_USAGE or a negated errno. */
+int check_conf_resolve_targets(struct check_conf *c, struct err *e);
+
+/* Returns the arguments that the flags stand for on ssh's command line. The caller frees the list
+ * with check_list_free. */
+char **check_conf_ssh_options(const struct check_conf *c);
+void check_list_free(char **list);
+
+#endif

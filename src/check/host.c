@@ -1,0 +1,128 @@
+#include "check/host.h"
+
+#include <mruby/irep.h>
+
+#include "check/targets.h"
+#include "wire/config/yaml.h"
+
+extern const uint8_t check_bytecode[]; /* mrbc makes it from ruby/. */
+
+/* Sends a request, given as JSON text, and returns the response's head with its body. The loss of
+ * the connection ends the process, so that no `rescue` in a profile can hide it. */
+static mrb_value stead_request(mrb_state *mrb, mrb_value self)
+{
+    struct runner *runner = host_of(mrb)->runner;
+    struct arena *a = host_scratch(mrb);
+    struct runner_response response;
+    mrb_value text, body, head;
+    struct json *request;
+    struct err e = {0};
+
+    mrb_get_args(mrb, "SS", &text, &body);
+    if (!runner)
+        mrb_raise(mrb, E_RUNTIME_ERROR, "there is no target to ask");
+    if (json_parse_object(a, host_slice(text), &request, &e) < 0)
+        mrb_raise(mrb, E_ARGUMENT_ERROR, e.msg);
+    if (runner_call(runner, a, request, host_slice(body), &response, &e) < 0)
+        target_fail(e.msg);
+    head = host_json_to_ruby(mrb, response.head);
+    mrb_hash_set(mrb, head, mrb_str_new_cstr(mrb, "body"), host_string(mrb, response.body));
+    return head;
+}
+
+static mrb_value stead_facts(mrb_state *mrb, mrb_value self)
+{
+    const struct runner *runner = host_of(mrb)->runner;
+
+    if (!runner)
+        mrb_raise(mrb, E_RUNTIME_ERROR, "there is no target to ask");
+    return host_json_to_ruby(mrb, runner_facts(runner));
+}
+
+static void target_define(mrb_state *mrb)
+{
+    struct RClass *stead = mrb_define_module(mrb, "Stead");
+
+    mrb_define_const(mrb, stead, "VERSION", mrb_str_new_cstr(mrb, STEAD_VERSION));
+    mrb_define_class_method(mrb, stead, "__request", stead_request, MRB_ARGS_REQ(2));
+    mrb_define_class_method(mrb, stead, "__facts", stead_facts, MRB_ARGS_NONE());
+}
+
+static void (*const definitions[])(mrb_state *) = {
+    target_define,
+    host_code_define,
+    host_data_define,
+    host_regexp_define,
+    host_system_define,
+};
+
+/* Moves a pending exception into e. */
+static int take_exception(mrb_state *mrb, struct err *e)
+{
+    mrb_value exception, text;
+
+    if (!mrb->exc)
+        return 0;
+    exception = mrb_obj_value(mrb->exc);
+    mrb_gc_protect(mrb, exception);
+    mrb->exc = NULL;
+    text = mrb_funcall(mrb, exception, "full_message", 0);
+    if (mrb->exc || !mrb_string_p(text)) {
+        mrb->exc = NULL;
+        text = mrb_inspect(mrb, exception);
+    }
+    return err_say(e, -EINVAL, "%.*s", (int)RSTRING_LEN(text), RSTRING_PTR(text));
+}
+
+int host_open(mrb_state **ret, struct err *e)
+{
+    mrb_state *mrb = *ret = mrb_open();
+    struct host *host;
+
+    if (!mrb)
+        return err_set(e, -ENOMEM, "start mruby");
+    mrb->ud = host = xcalloc(1, sizeof *host);
+    arena_init(&host->scratch, YAML_ARENA_MAX);
+    /* Nearly all that is loaded stays alive, so collecting meanwhile would only cost time. */
+    mrb->gc.disabled = true;
+    for (size_t i = 0; i < ARRAY_LEN(definitions); i++)
+        definitions[i](mrb);
+    mrb_load_irep(mrb, check_bytecode);
+    mrb->gc.disabled = false;
+    mrb_gc_arena_restore(mrb, 0);
+    return take_exception(mrb, e);
+}
+
+void host_close(mrb_state *mrb)
+{
+    struct host *host;
+
+    if (!mrb)
+        return;
+    host = host_of(mrb);
+    mrb_close(mrb);
+    arena_deinit(&host->scratch);
+    free(host);
+}
+
+int host_call_main(mrb_state *mrb, const char *method, mrb_int argc, const mrb_value *argv,
+                   mrb_value *ret, struct err *e)
+{
+    struct RClass *module = mrb_module_get_under(mrb, mrb_module_get(mrb, "Stead"), "Main");
+
+    *ret = mrb_funcall_argv(mrb, mrb_obj_value(module), mrb_intern_cstr(mrb, method), argc, argv);
+    return take_exception(mrb, e);
+}
+
+struct arena *host_scratch(mrb_state *mrb)
+{
+    struct arena *a = &host_of(mrb)->scratch;
+
+    arena_reset(a);
+    return a;
+}
+
+void host_raise(mrb_state *mrb, const char *module, const char *name, const char *message)
+{
+    mrb_raise(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, module), name), message);
+}

@@ -1,0 +1,66 @@
+/*
+ * host: the mruby interpreter with stead's Ruby loaded, and what its methods in C share.
+ *
+ * A Ruby exception leaves C functions by longjmp, which skips cleanup attributes. So a method in C
+ * keeps its memory in the host's scratch arena, or frees it before it raises.
+ */
+#ifndef CHECK_HOST_H
+#define CHECK_HOST_H
+
+#include <mruby.h>
+#include <mruby/array.h>
+#include <mruby/hash.h>
+#include <mruby/string.h>
+#include <mruby/variable.h>
+
+#include "runner/client.h"
+
+struct host {
+    struct arena scratch;
+    struct runner *runner; /* It is set only in a target's child process. */
+};
+
+/* Returns 0, or -EINVAL if the embedded Ruby raised. Either way the caller ends with host_close. */
+int host_open(mrb_state **ret, struct err *e);
+void host_close(mrb_state *mrb);
+
+/* Calls a method of Stead::Main. Returns 0, or -EINVAL with the exception's message in e. */
+int host_call_main(mrb_state *mrb, const char *method, mrb_int argc, const mrb_value *argv,
+                   mrb_value *ret, struct err *e);
+
+static inline struct host *host_of(mrb_state *mrb)
+{
+    return mrb->ud;
+}
+
+/* Returns the scratch arena, emptied. */
+struct arena *host_scratch(mrb_state *mrb);
+
+/* Raises the exception class `name` of the top-level module `module`. */
+_Noreturn void host_raise(mrb_state *mrb, const char *module, const char *name, const char *message);
+
+/* A view of a Ruby string, which is valid until that is changed or collected. */
+static inline struct slice host_slice(mrb_value string)
+{
+    return slice_of(RSTRING_PTR(string), (size_t)RSTRING_LEN(string));
+}
+
+static inline mrb_value host_string(mrb_state *mrb, struct slice s)
+{
+    return mrb_str_new(mrb, s.n ? (const char *)s.p : "", (mrb_int)s.n);
+}
+
+static inline mrb_value host_string_or_nil(mrb_state *mrb, const char *s)
+{
+    return s ? mrb_str_new_cstr(mrb, s) : mrb_nil_value();
+}
+
+mrb_value host_json_to_ruby(mrb_state *mrb, const struct json *v);
+
+/* Each of these defines the methods of the file with the same name. */
+void host_code_define(mrb_state *mrb);
+void host_data_define(mrb_state *mrb);
+void host_regexp_define(mrb_state *mrb);
+void host_system_define(mrb_state *mrb);
+
+#endif

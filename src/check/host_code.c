@@ -1,0 +1,121 @@
+/* Compiles and evaluates a profile's Ruby, and guards against a defect of mruby's method_missing. */
+#include "check/host.h"
+
+#include <mruby/class.h>
+#include <mruby/compile.h>
+#include <mruby/proc.h>
+
+#define ARGUMENTS_PACKED 15 /* This count says that the arguments are in one array or hash. */
+
+/* mruby exports this for its own gems, and has no public way to continue a call in another method. */
+mrb_value mrb_exec_irep(mrb_state *mrb, mrb_value self, struct RProc *p);
+
+/* Stead.compile(source, file) returns the code without running it. */
+static mrb_value stead_compile(mrb_state *mrb, mrb_value self)
+{
+    struct mrb_parser_state *parser;
+    struct RProc *code = NULL;
+    mrbc_context *context;
+    struct err e = {0};
+    const char *file;
+    mrb_value source;
+
+    mrb_get_args(mrb, "Sz", &source, &file);
+    context = mrbc_context_new(mrb);
+    context->capture_errors = true;
+    mrbc_filename(mrb, context, file);
+    parser = mrb_parse_nstring(mrb, RSTRING_PTR(source), (size_t)RSTRING_LEN(source), context);
+    if (parser && parser->nerr)
+        err_say(&e, -EINVAL, "%s:%d: %s", file, MAX(parser->error_buffer[0].lineno, 1),
+                parser->error_buffer[0].message);
+    else if (!parser || !(code = mrb_generate_code(mrb, parser)))
+        err_say(&e, -EINVAL, "%s: mruby cannot compile this file", file);
+    if (parser)
+        mrb_parser_free(parser);
+    mrbc_context_free(mrb, context);
+    if (!code)
+        host_raise(mrb, "Stead", "ProfileError", e.msg);
+    code->c = mrb->proc_class;
+    return mrb_obj_value(code);
+}
+
+/* Stead.evaluate(code, receiver, module) runs compiled code with that self. The methods and
+ * constants that it defines go to the module. */
+static mrb_value stead_evaluate(mrb_state *mrb, mrb_value self)
+{
+    mrb_value code, receiver, module;
+
+    mrb_get_args(mrb, "ooC", &code, &receiver, &module);
+    mrb_check_type(mrb, code, MRB_TT_PROC);
+    MRB_PROC_SET_TARGET_CLASS(mrb_proc_ptr(code), mrb_class_ptr(module));
+    return mrb_yield_with_class(mrb, code, 0, NULL, receiver, mrb_class_ptr(module));
+}
+
+/* If a missing method is called with keywords alone, mruby 3.1 to 3.3 overwrite them with the array
+ * of the other arguments. A filter such as where(name: 'x') would then select everything. */
+static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
+{
+    const mrb_callinfo *call = mrb->c->ci;
+
+    if (call->cci) { /* C has called us, as for `send`, and mrb_exec_irep would drop the arguments. */
+        const mrb_value *argv;
+        mrb_value block;
+        mrb_int argc;
+
+        mrb_get_args(mrb, "*&", &argv, &argc, &block);
+        return mrb_funcall_with_block(mrb, self, mrb_intern_lit(mrb, "__method_missing"), argc, argv, block);
+    }
+    if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED && !mrb_hash_p(call->stack[2]))
+        mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
+                   "'%v' is not defined, and method_missing cannot receive keywords alone: check "
+                   "the name, or put the keywords in braces",
+                   mrb_ary_entry(call->stack[1], 0));
+    return mrb_exec_irep(mrb, self, mrb_proc_ptr(mrb_proc_cfunc_env_get(mrb, 0)));
+}
+
+static void guard_method_missing(mrb_state *mrb, struct RClass *owner, mrb_sym name)
+{
+    struct RClass *found = owner;
+    mrb_method_t method;
+    mrb_value original;
+
+    if (name != mrb_intern_lit(mrb, "method_missing"))
+        return;
+    method = mrb_method_search_vm(mrb, &found, name);
+    if (MRB_METHOD_UNDEF_P(method) || MRB_METHOD_CFUNC_P(method))
+        return;
+    original = mrb_obj_value(MRB_METHOD_PROC(method));
+    mrb_alias_method(mrb, owner, mrb_intern_lit(mrb, "__method_missing"), name);
+    MRB_METHOD_FROM_PROC(method,
+                         mrb_proc_new_cfunc_with_env(mrb, guarded_method_missing, 1, &original));
+    mrb_define_method_raw(mrb, owner, name, method);
+}
+
+static mrb_value module_method_added(mrb_state *mrb, mrb_value self)
+{
+    mrb_sym name;
+
+    mrb_get_args(mrb, "n", &name);
+    guard_method_missing(mrb, mrb_class_ptr(self), name);
+    return mrb_nil_value();
+}
+
+static mrb_value object_singleton_method_added(mrb_state *mrb, mrb_value self)
+{
+    mrb_sym name;
+
+    mrb_get_args(mrb, "n", &name);
+    guard_method_missing(mrb, mrb_class_ptr(mrb_singleton_class(mrb, self)), name);
+    return mrb_nil_value();
+}
+
+void host_code_define(mrb_state *mrb)
+{
+    struct RClass *stead = mrb_define_module(mrb, "Stead");
+
+    mrb_define_class_method(mrb, stead, "compile", stead_compile, MRB_ARGS_REQ(2));
+    mrb_define_class_method(mrb, stead, "evaluate", stead_evaluate, MRB_ARGS_REQ(3));
+    mrb_define_method(mrb, mrb->module_class, "method_added", module_method_added, MRB_ARGS_REQ(1));
+    mrb_define_method(mrb, mrb->object_class, "singleton_method_added",
+                      object_singleton_method_added, MRB_ARGS_REQ(1));
+}

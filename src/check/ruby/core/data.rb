@@ -1,0 +1,137 @@
+# JSON, YAML and Shellwords. The parsers of the first two are in host_data.c.
+module JSON
+  class JSONError < StandardError; end
+  class ParserError < JSONError; end
+  class GeneratorError < JSONError; end
+
+  class << self
+    def parse(text, options = {})
+      value = __parse(text)
+      options[:symbolize_names] ? __symbolize(value) : value
+    end
+    alias load parse
+    alias dump generate
+
+    def pretty_generate(value, indent = '')
+      return generate(value) unless (value.is_a?(Hash) || value.is_a?(Array)) && !value.empty?
+
+      inner = "#{indent}  "
+      return "[\n#{value.map { |item| inner + pretty_generate(item, inner) }.join(",\n")}\n#{indent}]" if value.is_a?(Array)
+
+      members = value.map { |key, item| "#{inner}#{generate(key.to_s)}: #{pretty_generate(item, inner)}" }
+      "{\n#{members.join(",\n")}\n#{indent}}"
+    end
+
+    def __symbolize(value)
+      return value.map { |item| __symbolize(item) } if value.is_a?(Array)
+      return value unless value.is_a?(Hash)
+
+      value.to_h { |key, item| [key.is_a?(String) ? key.to_sym : key, __symbolize(item)] }
+    end
+  end
+end
+
+module YAML
+  class SyntaxError < StandardError; end
+
+  WORDS = { '' => nil, '~' => nil, 'null' => nil, 'true' => true, 'yes' => true, 'on' => true,
+            'false' => false, 'no' => false, 'off' => false, '.inf' => Float::INFINITY,
+            '-.inf' => -Float::INFINITY, '.nan' => Float::NAN }.freeze
+
+  class << self
+    # Returns the first document. No tag makes an object, so the options that allow classes change nothing.
+    def safe_load(text, *options)
+      value = load_stream(text).first
+      options.last.is_a?(Hash) && options.last[:symbolize_names] ? JSON.__symbolize(value) : value
+    end
+    alias load safe_load
+
+    def load_file(path, *options)
+      safe_load(Stead.read_file(path), *options)
+    end
+    alias safe_load_file load_file
+
+    # Returns the line on which a key of a loaded mapping stands, or nil.
+    def line_of(mapping, key)
+      mapping.instance_variable_get(:@lines)&.fetch(key, nil)
+    end
+
+    # Gives a plain scalar the type that Ruby's YAML gives it.
+    def __scalar(text)
+      return WORDS[text.downcase] if text.size <= 5 && WORDS.key?(text.downcase)
+      return text unless text.match?(/\A[-+.:\d]/)
+
+      __number(text.delete('_')) || __other(text)
+    rescue ArgumentError, RangeError
+      text
+    end
+
+    private
+
+    def __number(text)
+      return Integer(text) if text.match?(/\A[-+]?(?:0[0-7]*|[1-9]\d*|0x\h+|0b[01]+)\z/)
+
+      text.to_f if text.match?(/\A[-+]?(?:\d+\.\d*|\.\d+)(?:[eE][-+]\d+)?\z/)
+    end
+
+    def __other(text)
+      return text[1..].to_sym if text.match?(/\A:\w/)
+      return Date.parse(text) if text.match?(/\A\d{4}-\d\d?-\d\d?\z/)
+
+      text.match?(/\A\d{4}-\d\d?-\d\d?[Tt ]\d\d?:\d\d:\d\d/) ? Time.parse(text) : text
+    end
+  end
+end
+Psych = YAML
+
+module Shellwords
+  class << self
+    def escape(word)
+      return "''" if word.to_s.empty?
+
+      word.to_s.__replace(%r{[^\w.,:+/@\x80-\xff-]}, false) { |found| found[0] == "\n" ? "'\n'" : "\\#{found[0]}" }
+    end
+    alias shellescape escape
+
+    def join(words)
+      words.map { |word| escape(word) }.join(' ')
+    end
+    alias shelljoin join
+
+    def split(line)
+      words = []
+      /(?:[^\s\\'"]++|'[^']*+'|"(?:[^"\\]++|\\.)*+"|\\.?)++|(\S)/m.__each_match(line) do |found|
+        raise ArgumentError, 'Unmatched quote' if found[1]
+
+        words << __unquote(found[0])
+      end
+      words
+    end
+    alias shellsplit split
+    alias shellwords split
+
+    private
+
+    def __unquote(word)
+      word.__replace(/'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)/m, false) do |part|
+        part[1] || part[3] || part[2].__replace(/\\([$`"\\\n])/, false) { |escape| escape[1] }
+      end
+    end
+  end
+end
+
+class String
+  def shellescape
+    Shellwords.escape(self)
+  end
+
+  def shellsplit
+    Shellwords.split(self)
+  end
+end
+
+class Array
+  def shelljoin
+    Shellwords.join(self)
+  end
+end

@@ -1,0 +1,127 @@
+# Date and DateTime of the Gregorian calendar, as seconds since 1970 in UTC.
+class Date
+  include Comparable
+
+  class Error < ArgumentError; end
+
+  DAY = 86_400
+  MONTHS = %w[jan feb mar apr may jun jul aug sep oct nov dec].freeze
+
+  class << self
+    def today
+      Time.now.to_date
+    end
+
+    # Reads 2026-12-31, 2026/12/31, 20261231, "Dec 31, 2026" and "31 Dec 2026", also within other text.
+    def parse(text)
+      numeric = %r{\b(\d{4})[-/](\d\d?)[-/](\d\d?)(?!\d)}.__match(text) || /\A(\d{4})(\d\d)(\d\d)\z/.__match(text)
+      return new(*numeric.captures.map(&:to_i)) if numeric
+
+      month = "(?<month>#{MONTHS.join('|')})[a-z]*"
+      found = /\b(?:(?<day>\d\d?)[ -]#{month}|#{month} +(?<day>\d\d?)\b).*\b(?<year>\d{4})\b/i.__match(text)
+      raise Error, 'invalid date' unless found
+
+      new(found[:year].to_i, MONTHS.index(found[:month].downcase) + 1, found[:day].to_i)
+    end
+    alias iso8601 parse
+
+    def __at(seconds)
+      new(1970, 1, 1).__shift(seconds)
+    end
+  end
+
+  def initialize(year, month = 1, day = 1)
+    shifted = month <= 2 ? year - 1 : year # A year that begins in March has its leap day at the end.
+    leap_days = shifted.div(4) - shifted.div(100) + shifted.div(400)
+    @seconds = ((shifted * 365) + leap_days + ((153 * ((month + 9) % 12)) + 2).div(5) + day - 719_469) * DAY
+    raise Error, 'invalid date' unless self.month == month && self.day == day
+  end
+
+  { year: '%Y', month: '%m', mon: '%m', day: '%d', mday: '%d', wday: '%w', yday: '%j' }.each do |name, format|
+    define_method(name) { strftime(format).to_i }
+  end
+
+  def +(other)
+    dup.__shift((other * DAY).to_i)
+  end
+
+  def -(other)
+    other.is_a?(Date) ? Rational(@seconds - other.__seconds, DAY) : self + -other
+  end
+
+  def <=>(other)
+    @seconds <=> other.__seconds if other.is_a?(Date)
+  end
+
+  def eql?(other)
+    self == other
+  end
+
+  def hash
+    @seconds.hash
+  end
+
+  def strftime(format = '%F')
+    Stead.strftime(format, @seconds, true)
+  end
+
+  def to_s
+    strftime
+  end
+
+  def iso8601
+    to_s
+  end
+
+  def inspect
+    "#<#{self.class}: #{self}>"
+  end
+
+  def to_date
+    Date.new(year, month, day)
+  end
+
+  def to_time
+    Time.local(year, month, day)
+  end
+
+  def __seconds
+    @seconds
+  end
+
+  def __shift(seconds)
+    @seconds += seconds
+    self
+  end
+end
+
+class DateTime < Date
+  class << self
+    def now
+      __at(Time.now.to_i)
+    end
+
+    # A time without an offset is taken for UTC.
+    def parse(text)
+      date = Date.parse(text)
+      time = /(\d\d?):(\d\d)(?::(\d\d))?(?:\.\d+)? ?(?:([-+])(\d\d):?(\d\d)?)?/.__match(text)
+      return __at(date.__seconds) unless time
+
+      offset = ((time[5].to_i * 60) + time[6].to_i) * (time[4] == '-' ? -60 : 60)
+      new(date.year, date.month, date.day, time[1].to_i, time[2].to_i, time[3].to_i).__shift(-offset)
+    end
+  end
+
+  def initialize(year, month = 1, day = 1, hour = 0, minute = 0, second = 0)
+    super(year, month, day)
+    __shift((((hour * 60) + minute) * 60) + second)
+  end
+
+  def to_s
+    strftime('%FT%T+00:00')
+  end
+
+  def to_time
+    Time.at(@seconds).utc
+  end
+end

@@ -1,0 +1,171 @@
+# Everyday methods of Ruby that mruby 3.1 or 3.3 lacks.
+class LoadError < ScriptError; end
+
+class Exception
+  def full_message(*)
+    "#{backtrace&.first}: #{message} (#{self.class})"
+  end
+end
+
+class Module
+  def private_constant(*); end
+  def private_class_method(*); end
+end
+
+module Kernel
+  def public_send(name, *arguments, &block)
+    __send__(name, *arguments, &block)
+  end
+
+  def warn(*messages)
+    messages.flatten.each { |message| Stead.print_error(message.to_s) }
+    nil
+  end
+
+  def sleep(seconds)
+    Stead.sleep(seconds)
+  end
+
+  def pp(*values)
+    p(*values)
+  end
+
+  def to_json(*)
+    JSON.generate(self)
+  end
+end
+
+module Enumerable
+  def sum(initial = 0)
+    inject(initial) { |total, item| total + (block_given? ? yield(item) : item) }
+  end
+
+  def grep_v(pattern, &block)
+    rest = to_a.reject { |item| pattern === item }
+    block ? rest.map(&block) : rest
+  end
+
+  def each_entry(&block)
+    each(&block)
+  end
+
+  def slice_when
+    to_a.each_with_object([]) do |item, slices|
+      slices.empty? || yield(slices.last.last, item) ? slices << [item] : slices.last << item
+    end
+  end
+
+  def chunk_while
+    slice_when { |before, after| !yield(before, after) }
+  end
+
+  def slice_before(pattern = nil)
+    slice_when { |_, item| block_given? ? yield(item) : pattern === item }
+  end
+
+  def to_set
+    Set.new(self)
+  end
+end
+
+class Array
+  def sort_by!(&block)
+    replace(sort_by(&block))
+  end
+
+  def to_ary
+    self
+  end
+end
+
+class Hash
+  def to_h(&block)
+    block ? map { |key, value| block.call(key, value) }.to_h : self
+  end
+
+  def to_hash
+    self
+  end
+end
+
+class Integer
+  def even?
+    (self & 1).zero?
+  end
+
+  def odd?
+    !even?
+  end
+
+  def pred
+    self - 1
+  end
+
+  def [](bit)
+    (self >> bit) & 1
+  end
+
+  def integer?
+    true
+  end
+
+  alias ord to_i
+end
+
+class Time
+  def strftime(format)
+    Stead.strftime(format, to_i, utc?)
+  end
+
+  def iso8601
+    utc? ? strftime('%FT%TZ') : strftime('%FT%T%z').insert(-3, ':')
+  end
+
+  def to_date
+    Date.new(year, month, day)
+  end
+
+  def to_time
+    self
+  end
+
+  def self.parse(text)
+    DateTime.parse(text).to_time
+  end
+end
+
+# File, Dir and ENV mean the machine that runs stead-check, as they do in InSpec.
+ENV = Stead.environment
+
+class File
+  def self.readable?(path)
+    File.open(path).close
+    true
+  rescue StandardError
+    false
+  end
+
+  def self.readlines(path)
+    read(path).lines
+  end
+end
+
+class Dir
+  def self.glob(pattern)
+    raise ArgumentError, 'Dir.glob does not support **' if pattern.include?('**')
+
+    Stead.glob(pattern)
+  end
+
+  def self.[](pattern)
+    glob(pattern)
+  end
+
+  def self.exist?(path)
+    File.directory?(path)
+  end
+
+  def self.pwd
+    File.expand_path('.')
+  end
+end

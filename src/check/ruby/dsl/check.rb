@@ -1,0 +1,123 @@
+module Stead
+  # A result in the form of the json reporter.
+  module Result
+    class << self
+      # Runs the block, and returns a result that says how it ended. `place` is the "FILE:LINE" for an error without one.
+      def of(place)
+        started = Time.now
+        Stead.notes = []
+        result = begin
+          yield
+          { 'status' => 'passed' }
+        rescue Exception => e
+          from_exception(e, place)
+        end
+        result['notes'] = Stead.notes unless Stead.notes.empty?
+        Stead.notes = nil
+        result.merge!('run_time' => (Time.now - started).round(6), 'start_time' => timestamp(started))
+      end
+
+      # Fills in the texts, and hides the values of sensitive inputs in them.
+      def finish(result, title, text, subject = nil)
+        result['code_desc'] = [title, text].reject(&:empty?).join(' ')
+        result['resource_title'] = title
+        result['resource'] = title if result['status'] == 'skipped'
+        identify(result, subject) if subject.is_a?(Inspec::Resource)
+        result.each_key do |key|
+          result[key] = Stead.mask(result[key]) if result[key].is_a?(String) && !%w[status start_time].include?(key)
+        end
+        result['notes']&.map! { |note| Stead.mask(note) }
+        result
+      end
+
+      def skipped(title, message)
+        finish(of(nil) { raise Example::Skipped, message }, title, '')
+      end
+
+      private
+
+      def from_exception(error, place)
+        case error
+        when Failure, Inspec::Exceptions::ResourceFailed then { 'status' => 'failed', 'message' => error.message }
+        when Example::Skipped, Inspec::Exceptions::ResourceSkipped then { 'status' => 'skipped', 'skip_message' => error.message }
+        else
+          { 'status' => 'failed', 'message' => Stead.explain(error, place), 'exception' => error.class.to_s,
+            'backtrace' => Code.places(error.backtrace).uniq }
+        end
+      end
+
+      def identify(result, resource)
+        result['resource_class'] = resource.class.name
+        result['resource_params'] = resource.__arguments.inspect
+        result['resource_id'] = resource.resource_id.to_s
+      rescue StandardError, ScriptError
+        result['resource_id'] = ''
+      end
+
+      def timestamp(time)
+        @timestamp = [time.to_i, time.strftime('%FT%T%z').insert(-3, ':')] unless @timestamp&.first == time.to_i
+        @timestamp.last
+      end
+    end
+  end
+
+  # One `describe` of a control. Its block runs only when the control does.
+  class Check
+    def initialize(base, arguments, block)
+      raise ProfileError, 'describe needs a subject and a block' if arguments.empty? || !block
+
+      @base = base
+      @arguments = arguments
+      @block = block
+    end
+
+    def results
+      group = nil
+      outcome = Result.of(place_of(@block)) do
+        Resources.ensure_usable(@arguments.first)
+        group = @base.__group(@arguments, @block)
+      end
+      group ? run_group(group) : [Result.finish(outcome, title, '', @arguments.first)]
+    end
+
+    private
+
+    def title
+      @arguments.first.to_s
+    rescue StandardError, ScriptError
+      @arguments.first.class.name.to_s
+    end
+
+    def place_of(block)
+      place = block&.source_location
+      place.join(':') if place && Code[place.first]
+    end
+
+    def run_group(group)
+      group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
+    end
+
+    def run_test(group, test)
+      example = group.new(test)
+      result = Result.of(place_of(test.block)) { example.__run }
+      result['message'] = '*** sensitive output suppressed ***' if result['message'] && group.__sensitive?
+      Result.finish(result, group.__text, example.__text, group.__described)
+    end
+  end
+
+  # describe.one: the alternatives that pass are reported, or all of them if none does.
+  class OneOf
+    def initialize(checks)
+      @checks = checks
+    end
+
+    def results
+      all = @checks.map(&:results)
+      passing = all.select { |results| !results.empty? && results.all? { |result| result['status'] == 'passed' } }
+      return all.flatten if passing.empty?
+
+      # A mistake in the profile is reported even though another alternative has passed.
+      passing.flatten + all.flatten.select { |result| result['exception'] == ProfileError.to_s }
+    end
+  end
+end

@@ -1,0 +1,135 @@
+module Stead
+  # A profile's Ruby file, compiled.
+  class Code
+    # `require` has nothing to do for these, since they are built in.
+    BUILT_IN = %w[date json psych rubygems rubygems/version set shellwords time yaml English pp].freeze
+    BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
+
+    @files = {}
+    @required = {}
+
+    class << self
+      def load(path)
+        @files[path] ||= new(path)
+      end
+
+      def [](path)
+        @files[path]
+      end
+
+      # Returns "FILE:LINE" for each frame of a backtrace that lies in a profile.
+      def places(backtrace)
+        (backtrace || []).filter_map do |frame|
+          place = frame.split(':in ').first
+          place if @files.key?(place.rpartition(':').first)
+        end
+      end
+
+      # Returns the file and line of the profile's code that is being run.
+      def position
+        path, _, line = (places(caller(0)).first || ':0').rpartition(':')
+        [path, line.to_i]
+      end
+
+      # Runs a library once. What it defines is visible everywhere.
+      def require_file(path)
+        return false if @required[path]
+
+        @required[path] = true
+        load(path).run(Library.new, Object)
+        true
+      end
+
+      def forget_required
+        @required.clear
+      end
+
+      def require_name(name)
+        path = Profile.current&.library(name)
+        return require_file(path) if path
+        return false if BUILT_IN.include?(name) || name.match?(%r{\A(inspec|rspec|utils|resources)(/|\z)})
+
+        raise LoadError, "cannot load '#{name}': it is not in the profile's libraries, and gems are not supported"
+      end
+    end
+
+    attr_reader :path, :text
+
+    def initialize(path)
+      @path = path
+      @text = Files.text(path)
+      @compiled = Stead.compile(with_defined(with_escapes_kept(text)), path)
+    end
+
+    def run(receiver, scope)
+      # mruby loses keywords on the way to method_missing, so matchers get real methods beforehand.
+      /\b(?:be|have)_\w+/.__each_match(text) { |name| Matchers.define_predicate(name[0]) }
+      Stead.evaluate(@compiled, receiver, scope)
+    end
+
+    # Returns the text from a line to the `end` that is indented alike.
+    def block_at(line)
+      @lines ||= text.lines
+      first = @lines[line - 1] or return ''
+      return first if first.match?(/(\bend|\})\s*\z/)
+
+      closing = /\A#{/\A[ \t]*/.__match(first)}(end\b|\})/
+      last = (line...@lines.size).find { |number| closing.match?(@lines[number]) }
+      @lines[(line - 1)..(last || (line - 1))].join
+    end
+
+    private
+
+    # In %r{...} mruby drops the backslash before a brace, which turns \{2\} into a quantifier. The same holds for other
+    # delimiters. Doubling the escape is not possible, so the character is written by its number.
+    def with_escapes_kept(source)
+      return source unless source.include?('%r')
+
+      literal = /%r(?:(\{(?:[^\\{}]++|\\.|\g<1>)*+\})|(\((?:[^\\()]++|\\.|\g<2>)*+\))|(\[(?:[^\\\[\]]++|\\.|\g<3>)*+\])|
+                 \|(?:[^\\|]++|\\.)*+\|)/mx
+      source.__replace(literal, false) do |found|
+        delimiters = [found[0][2], BRACKETS[found[0][2]]]
+        found[0].__replace(/\\(.)/m, false) do |escape|
+          delimiters.include?(escape[1]) ? format('\x%02x', escape[1].ord) : escape[0]
+        end
+      end
+    end
+
+    # In mruby `defined?` is no keyword, so its argument would be evaluated and raise.
+    def with_defined(source)
+      return source unless source.include?('defined?')
+
+      source.__replace(/(?<![\w.:])defined\?(?:\( *([\w:.@$?]+) *\)| +(@\w+|[A-Z][\w:]*(?= *(?:$|[&|?)]))))/, false) do |found|
+        name = found[1] || found[2]
+        next "(instance_variable_defined?(:#{name}) || nil)" if name.match?(/\A@\w+\z/)
+        next "(global_variables.include?(:#{name}) || nil)" if name.start_with?('$')
+
+        "(Stead::Code.resolves { #{name} })"
+      end
+    end
+
+    def self.resolves
+      yield
+      'expression'
+    rescue NameError, ProfileError
+      nil
+    end
+  end
+end
+
+module Kernel
+  def require(name)
+    Stead::Code.require_name(name.to_s)
+  end
+
+  def require_relative(name)
+    path = Stead::Files.join(File.dirname(Stead::Code.position.first), name.end_with?('.rb') ? name : "#{name}.rb")
+    raise LoadError, "cannot load such file: #{path}" unless Stead::Files.file?(path)
+
+    Stead::Code.require_file(path)
+  end
+
+  def __dir__
+    File.expand_path(File.dirname(Stead::Code.position.first))
+  end
+end

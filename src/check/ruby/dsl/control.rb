@@ -1,0 +1,151 @@
+module Stead
+  # What is known about a control. Its block runs in a ControlContext, which fills this in.
+  class Control
+    IMPACTS = { 'none' => 0.0, 'low' => 0.1, 'medium' => 0.4, 'high' => 0.7, 'critical' => 0.9 }.freeze
+
+    attr_reader :id, :file, :descriptions, :tags, :refs, :impact
+    attr_accessor :title, :checks, :skip_message
+
+    def initialize(id, file, position)
+      @id = id
+      @file = file
+      @path, @line = position
+      @impact = 0.5
+      @descriptions = {}
+      @tags = {}
+      @refs = []
+      @checks = []
+    end
+
+    def impact=(value)
+      number = value.is_a?(Numeric) ? value : IMPACTS[value.to_s.downcase] || (value.to_s.match?(/\A[\d.]+\z/) && value.to_f)
+      raise ProfileError, "impact is a number from 0 to 1, or one of #{IMPACTS.keys.join(', ')}" unless number && number.between?(0, 1)
+
+      @impact = number.to_f
+    end
+
+    # Runs the control's block. An exception in it becomes the control's only result, and other controls go on.
+    def evaluate(file, block)
+      outcome = Result.of("#{@path}:#{@line}") { file.control_class.new(self, file).instance_eval(&block) }
+      return if outcome['status'] == 'passed'
+
+      place = outcome['backtrace']&.first || "#{@path}:#{@line}"
+      @outcome = Result.finish(outcome, outcome['exception'] ? "Control Source Code Error #{place}" : id, '')
+    end
+
+    # A profile that includes this control may change it. Tests of its own replace the earlier ones.
+    def amend(file, block)
+      earlier = [@checks, @outcome]
+      @checks = []
+      @outcome = nil
+      evaluate(file, block)
+      @checks, @outcome = earlier if @checks.empty? && !@outcome
+    end
+
+    def report(waiver)
+      code = Code[@path]&.block_at(@line)
+      { 'id' => id, 'title' => Stead.mask(title&.to_s), 'desc' => Stead.mask(descriptions['default']),
+        'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => Stead.mask(text) } },
+        'impact' => impact, 'refs' => refs, 'tags' => tags, 'code' => Stead.mask(code.to_s),
+        'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {},
+        'results' => results(waiver) }
+    end
+
+    private
+
+    def results(waiver)
+      reason = waiver&.skip_message || skip_message || file.skip_message
+      return [Result.skipped('No-op', reason)] if reason
+
+      @outcome ? [@outcome] : checks.flat_map(&:results)
+    end
+  end
+
+  # This is self within `control`.
+  class ControlContext
+    include Vocabulary
+
+    # This is what `describe` returns without arguments.
+    Alternatives = Struct.new(:run) do
+      def one(&block)
+        raise ProfileError, 'describe.one needs a block' unless block
+
+        run.call(block)
+      end
+    end
+
+    def self.skip_message(condition, message)
+      "Skipped control due to #{condition} condition#{message ? ": #{message}" : '.'}"
+    end
+
+    def initialize(control, file)
+      @__control = control
+      @__file = file
+    end
+
+    def id
+      @__control.id
+    end
+
+    def title(text = nil)
+      text.nil? ? @__control.title : @__control.title = text
+    end
+
+    def impact(value = nil)
+      value.nil? ? @__control.impact : @__control.impact = value
+    end
+
+    def desc(*arguments)
+      return @__control.descriptions['default'] if arguments.empty?
+
+      text = arguments.last.to_s
+      indent = text.include?("\n") ? text.lines.filter_map { |line| /\A( +)\S/.__match(line)&.end(1) }.min : nil
+      text = text.__replace(/^ {#{indent}}/, false) { '' }.strip if indent
+      @__control.descriptions[arguments.size > 1 ? arguments.first.to_s : 'default'] = text
+    end
+
+    def tag(*items)
+      items.each { |item| item.is_a?(Hash) ? item.each { |key, value| @__control.tags[key.to_s] = value } : @__control.tags[item.to_s] ||= nil }
+      @__control.tags
+    end
+
+    def ref(name = nil, options = {})
+      @__control.refs << (name.is_a?(Hash) ? name : options.merge(ref: name)) if name
+    end
+
+    def only_if(message = nil, options = {}, &condition)
+      raise ProfileError, 'only_if needs a block' unless condition
+      return only_if(nil, message, &condition) if message.is_a?(Hash)
+      return if @__control.skip_message || condition.call
+
+      @__control.skip_message = ControlContext.skip_message('only_if', message)
+      impact(options[:impact])
+    end
+
+    def only_applicable_if(message = nil, &condition)
+      raise ProfileError, 'only_applicable_if needs a block' unless condition
+      return if @__control.skip_message || condition.call
+
+      @__control.skip_message = "N/A control due to only_applicable_if condition#{message ? ": #{message}" : '.'}"
+      impact(0)
+    end
+
+    def describe(*arguments, &block)
+      return Alternatives.new(->(alternatives) { __one_of(alternatives) }) if arguments.empty? && !block
+
+      @__control.checks << Check.new(@__file.example_class, arguments, block)
+      nil
+    end
+
+    private
+
+    def __one_of(block)
+      outer = @__control.checks
+      @__control.checks = []
+      instance_eval(&block)
+      outer << OneOf.new(@__control.checks)
+    ensure
+      @__control.checks = outer
+    end
+  end
+end

@@ -1,0 +1,136 @@
+module Stead
+  # One file of controls while it is run. The methods and constants that it defines are visible in that file alone.
+  class ControlFile
+    attr_reader :profile, :path, :control_class, :example_class
+    attr_accessor :title, :skip_message
+
+    def initialize(profile, path)
+      @profile = profile
+      @path = path
+      @scope = scope = Module.new
+      scope.define_method(:__profile) { profile }
+      @control_class = Class.new(ControlContext).include(scope)
+      @example_class = Class.new(Example).include(scope).extend(scope)
+    end
+
+    def run
+      context = FileContext.new(self).extend(@scope)
+      return Code.load(path).run(context, @scope) unless Profile.goss?(path)
+
+      Goss.load(path, context, Stead.options['vars'], Stead.options['vars-inline'])
+    end
+
+    def position
+      found = Code.position
+      found.first.empty? ? [path, 1] : found
+    end
+
+    # Two controls with one id are one control with the tests of both.
+    def add_control(id, block)
+      raise ProfileError, "the control '#{id}' needs a block" unless block
+      return unless Selection.current.id?(id)
+
+      (profile.controls[id] ||= Control.new(id, self, position)).evaluate(self, block)
+    end
+
+    def add_anonymous(&block)
+      file, line = position
+      digest = Stead.sha256("#{file}:#{line}:#{profile.controls.size}")[0, 32]
+      add_control("(generated from #{File.basename(file)}:#{line} #{digest})", block)
+    end
+  end
+
+  # This is self at the top of a file of controls.
+  class FileContext
+    include Vocabulary
+
+    def initialize(file)
+      @__file = file
+    end
+
+    def title(text)
+      @__file.title = text
+    end
+
+    def control(id, _options = nil, &block)
+      @__file.add_control(id.to_s, block)
+    end
+    alias rule control
+
+    def describe(*arguments, &block)
+      return @__file.add_anonymous { describe(*arguments, &block) } unless arguments.empty? && !block
+
+      ControlContext::Alternatives.new(->(alternatives) { @__file.add_anonymous { describe.one(&alternatives) } })
+    end
+
+    def only_if(message = nil, &condition)
+      raise ProfileError, 'only_if needs a block' unless condition
+
+      @__file.skip_message = ControlContext.skip_message('only_if', message) unless @__file.skip_message || condition.call
+    end
+
+    def skip_control(id)
+      __profile.skipped_ids << id.to_s
+    end
+
+    def include_controls(name, &block)
+      Inclusion.new(@__file, name, block).__include_all
+    end
+
+    def require_controls(name, &block)
+      raise ProfileError, 'require_controls needs a block that names controls' unless block
+
+      Inclusion.new(@__file, name, block).__include_named
+    end
+
+    def require_resource(options)
+      Resources.register((options[:as] || options[:resource]).to_s, Resources.classes.fetch(options[:resource].to_s))
+    end
+
+    def include(*modules)
+      modules.each { |extension| [singleton_class, @__file.control_class, @__file.example_class].each { |c| c.include(extension) } }
+    end
+  end
+
+  # This is self within include_controls and require_controls.
+  class Inclusion
+    include Vocabulary
+
+    def initialize(file, name, block)
+      @__file = file
+      @__dependency = file.profile.dependency(name.to_s)
+      @__named = []
+      @__skipped = []
+      @__dependency.evaluate
+      instance_eval(&block) if block
+    end
+
+    def control(id, &block)
+      found = @__dependency.offered.select { |control| control.id == id.to_s }
+      if found.empty? && @__dependency.status == 'loaded' && Selection.current.id?(id.to_s)
+        raise ProfileError, "the profile #{@__dependency.name} has no control '#{id}'"
+      end
+
+      found.each { |control| control.amend(@__file, block) } if block
+      @__named.concat(found)
+    end
+
+    def skip_control(id)
+      @__skipped << id.to_s
+    end
+
+    def __include_all
+      __add(@__dependency.offered)
+    end
+
+    def __include_named
+      __add(@__named)
+    end
+
+    private
+
+    def __add(controls)
+      @__file.profile.included.concat(controls.reject { |control| @__skipped.include?(control.id) })
+    end
+  end
+end

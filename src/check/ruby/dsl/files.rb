@@ -1,0 +1,96 @@
+module Stead
+  # The files of profiles. An archive that has been opened appears as a directory at its own path.
+  module Files
+    DEPTH_MAX = 32 # A symbolic link to a parent would otherwise be followed without end.
+
+    @unpacked = {}
+
+    class << self
+      # Returns the path without "." and without the ".." that can be resolved by name.
+      def clean(path)
+        parts = path.split('/').each_with_object([]) do |part, kept|
+          next if ['', '.'].include?(part)
+
+          part == '..' && kept.any? && kept.last != '..' ? kept.pop : kept << part
+        end
+        path.start_with?('/') ? "/#{parts.join('/')}" : (parts.empty? ? ['.'] : parts).join('/')
+      end
+
+      def join(directory, path)
+        clean(path.start_with?('/') ? path : "#{directory}/#{path}")
+      end
+
+      def archive?(path)
+        path.end_with?('.tar.gz', '.tgz', '.tar', '.zip') && file?(path)
+      end
+
+      # Opens an archive, and returns the directory in it that holds the profile.
+      def unpack(path)
+        files = Stead.unpack(read(path)).transform_keys { |name| join(path, "./#{name}") }
+        raise FileError, 'a path in the archive leads out of it' unless files.keys.all? { |name| name.start_with?("#{path}/") }
+
+        @unpacked.merge!(files)
+        metadata = files.keys.select { |name| name.end_with?('/inspec.yml') }.min_by(&:size)
+        metadata ? File.dirname(metadata) : path
+      rescue FileError => e
+        raise FileError, "#{path}: #{e.message}"
+      end
+
+      def file?(path)
+        @unpacked.key?(path) || (File.exist?(path) && !directory?(path))
+      end
+
+      def directory?(path)
+        File.directory?(path) || @unpacked.keys.any? { |name| name.start_with?("#{path}/") }
+      end
+
+      def read(path)
+        @unpacked[path]&.dup || Stead.read_file(path)
+      end
+
+      # Returns the text without a byte order mark and with plain line ends.
+      def text(path)
+        content = read(path)
+        raise FileError, "#{path} is in UTF-16; save it as UTF-8" if content.start_with?("\xff\xfe", "\xfe\xff")
+
+        content = content.delete_prefix("\xef\xbb\xbf")
+        content.include?("\r\n") ? content.split("\r\n", -1).join("\n") : content
+      end
+
+      # Returns the paths in a directory, sorted and without hidden ones.
+      def children(path)
+        return [] unless directory?(path)
+
+        names = if File.directory?(path)
+                  Stead.list_directory(path)
+                else
+                  @unpacked.keys.filter_map { |name| name[(path.size + 1)..].split('/').first if name.start_with?("#{path}/") }
+                end
+        names.uniq.sort.reject { |name| name.start_with?('.') }.map { |name| join(path, name) }
+      end
+
+      def ruby_files(path, depth = 0)
+        raise FileError, "#{path}: directories are nested too deeply" if depth > DEPTH_MAX
+
+        children(path).flat_map { |child| directory?(child) ? ruby_files(child, depth + 1) : child.end_with?('.rb') ? [child] : [] }
+      end
+
+      # Reads a YAML file that holds a mapping. A mistake raises `error` with the file and the line.
+      def mapping(path, error)
+        documents = YAML.load_stream(text(path)).compact
+        raise error, "#{path}: expected one YAML document, found #{documents.size}" if documents.size > 1
+        raise error, "#{path}:1: expected a mapping of names to values" unless documents.all?(Hash)
+
+        documents.first || {}
+      rescue YAML::SyntaxError => e
+        raise error, "#{path}: #{e.message}"
+      rescue FileError => e
+        raise error, e.message
+      end
+
+      def place(path, mapping, key)
+        "#{path}:#{YAML.line_of(mapping, key) || YAML.line_of(mapping, mapping.keys.first) || 1}"
+      end
+    end
+  end
+end

@@ -1,0 +1,167 @@
+module Stead
+  # A directory, an archive or a single file, with its dependencies. Making one reads and compiles all of its files, and
+  # needs no target. `evaluate` then runs them.
+  class Profile
+    class << self
+      attr_accessor :current
+
+      def goss?(path)
+        path.end_with?('.yaml', '.yml', '.json')
+      end
+    end
+
+    # `controls` are its own by id, and `included` those that it takes from its dependencies.
+    attr_reader :path, :metadata, :inputs, :controls, :included, :skipped_ids, :status, :backend, :code_paths
+
+    def initialize(path, settings, parent = nil)
+      @path = Files.clean(path)
+      @parent = parent
+      @controls = {}
+      @included = []
+      @skipped_ids = []
+      @files = []
+      @backend = Backend.new(self)
+      find_files(path)
+      @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
+      @inputs = Inputs.new(settings)
+      @dependencies = metadata.depends.to_h { |entry| [entry['name'].to_s, open_dependency(entry, settings)] }
+      metadata.inputs.each { |entry| declare_input(entry) }
+    end
+
+    def name
+      metadata['name']
+    end
+
+    # Returns this profile and all that it depends on.
+    def family
+      [self] + @dependencies.values.flat_map(&:family)
+    end
+
+    # Returns the directories of this profile and of those that depend on it.
+    def lineage
+      [@directory] + (@parent ? @parent.lineage : [])
+    end
+
+    def dependency(name)
+      @dependencies[name] or raise ProfileError, "'#{name}' is not among the depends of inspec.yml#{Stead.suggestion(name, @dependencies.keys)}"
+    end
+
+    def file(name)
+      Files.read(Files.join(@directory, "files/#{name}"))
+    end
+
+    # Returns the path of the library that `require` means by this name, or nil.
+    def library(name)
+      own = Files.join(@directory, "libraries/#{name.delete_suffix('.rb')}.rb")
+      @libraries.include?(own) ? own : @dependencies.values.filter_map { |profile| profile.library(name) }.first
+    end
+
+    def as_current
+      outer = Profile.current
+      Profile.current = self
+      yield
+    ensure
+      Profile.current = outer
+    end
+
+    # Runs the libraries and the files of controls, but not yet their tests.
+    def evaluate
+      return if status
+
+      @status = Stead.platform.supports?(metadata.supports) ? 'loaded' : 'skipped'
+      return @status_message = "Skipping profile: '#{name}' on unsupported platform: '#{Stead.platform}'." if status == 'skipped'
+
+      load_libraries
+      as_current { @control_paths.each { |file| (@files << ControlFile.new(self, file)).last.run } }
+    end
+
+    def load_libraries
+      return unless Stead.platform.supports?(metadata.supports)
+
+      @dependencies.each_value(&:load_libraries)
+      as_current { @libraries.each { |file| Code.require_file(file) } }
+    end
+
+    def mark_failed(message)
+      @status = 'failed'
+      @status_message = message
+    end
+
+    # Returns the controls that run when this profile does.
+    def offered
+      status == 'loaded' ? (controls.values + included).uniq.reject { |control| skipped_ids.include?(control.id) } : []
+    end
+
+    # Returns the profile's part of the json report. `reports` maps its controls to theirs.
+    def report(reports)
+      Metadata::TEXTS.to_h { |key| [key, metadata[key]] }.merge(
+        'sha256' => digest, 'supports' => metadata.supports, 'attributes' => inputs.report, 'parent_profile' => @parent&.name,
+        'depends' => metadata.depends.empty? ? nil : metadata.depends.map { |entry| dependency_report(entry) },
+        'groups' => groups(reports.keys), 'controls' => reports.values, 'status' => status || 'loaded',
+        'status_message' => @status_message.to_s
+      ).compact
+    end
+
+    private
+
+    def find_files(label)
+      raise UsageError, "#{label}: profiles are not fetched; download it, and name the copy" if label.match?(%r{\A(\w+://|git@)})
+
+      root = Files.archive?(path) ? Files.unpack(path) : path
+      root = File.dirname(root) if File.basename(root) == 'inspec.yml'
+      return find_single_file(label) unless Files.directory?(root)
+
+      @directory = root
+      yml, libraries, controls = %w[inspec.yml libraries controls].map { |name| Files.join(root, name) }
+      @metadata = Metadata.new(Files.file?(yml) ? yml : nil, label)
+      @libraries = Files.ruby_files(libraries)
+      @control_paths = Files.ruby_files(metadata.path || Files.directory?(controls) ? controls : root) - @libraries
+    end
+
+    def find_single_file(label)
+      raise UsageError, "#{label}: no such file or directory" unless Files.file?(path)
+
+      @directory = File.dirname(path)
+      @metadata = Metadata.new(nil, label)
+      @libraries = []
+      @control_paths = [path]
+    end
+
+    def open_dependency(entry, settings)
+      found = metadata.locate(entry, lineage)
+      if lineage.any? { |directory| real_path(directory) == real_path(found) }
+        metadata.mistake(entry, 'name', "the dependency '#{entry['name']}' depends on itself")
+      end
+      Profile.new(found, settings, self)
+    end
+
+    def real_path(name)
+      File.exist?(name) ? File.realpath(name) : name
+    end
+
+    def declare_input(entry)
+      owner = entry['profile'] && (@dependencies[entry['profile']] || family.find { |profile| profile.name == entry['profile'] })
+      raise ProfileError, "there is no dependency '#{entry['profile']}'" if entry['profile'] && !owner
+
+      (owner || self).inputs.declare(entry['name'].to_s, entry.transform_keys { |key| key.to_s.to_sym }, owner ? :wrapper : :metadata)
+    rescue ProfileError => e
+      metadata.mistake(entry, 'name', e.message)
+    end
+
+    def dependency_report(entry)
+      entry.slice('name', 'path', 'branch', 'tag', 'commit').merge('status' => dependency(entry['name'].to_s).status || 'loaded')
+    end
+
+    def groups(reported)
+      ids = reported.group_by(&:file)
+      @files.select { |file| ids[file] }.map do |file|
+        { 'id' => file.path.delete_prefix("#{@directory}/"), 'controls' => ids[file].map(&:id), 'title' => file.title }.compact
+      end
+    end
+
+    def digest
+      texts = [metadata.path, *@libraries, *@control_paths].compact.map { |file| Code[file]&.text || Files.text(file) }
+      Stead.sha256(texts.map { |text| Stead.sha256(text) }.join)
+    end
+  end
+end

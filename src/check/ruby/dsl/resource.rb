@@ -1,0 +1,201 @@
+# The base class of all resources, stead's own and those of profiles.
+module Inspec
+  VERSION = '5.22.3'.freeze # This is the release whose language the profiles find here.
+
+  module Exceptions
+    class ResourceSkipped < StandardError; end
+    class ResourceFailed < StandardError; end
+  end
+
+  def self.resource(version)
+    raise Stead::ProfileError, 'only Inspec.resource(1) exists' unless version == 1
+
+    Resource
+  end
+
+  class Resource
+    class << self
+      def name(word = nil)
+        return @name || to_s unless word
+
+        @name = word.to_s
+        Stead::Resources.register(@name, self)
+      end
+
+      def desc(text = nil)
+        text ? @desc = text : @desc
+      end
+
+      def example(text = nil)
+        text ? @example = text : @example
+      end
+
+      def supports(conditions)
+        __supported << conditions
+      end
+
+      def __supported
+        @__supported ||= []
+      end
+
+      # A resource whose `initialize` says that it is skipped or has failed still exists, and tells `describe` so.
+      def new(*arguments, **keywords, &block)
+        resource = allocate
+        resource.__arguments = keywords.empty? ? arguments : arguments + [keywords]
+        unless Stead.platform.supports?(__supported)
+          raise Exceptions::ResourceSkipped, "Resource `#{name}` is not supported on platform #{Stead.platform}."
+        end
+
+        keywords.empty? ? resource.__send__(:initialize, *arguments, &block) : resource.__send__(:initialize, *arguments, **keywords, &block)
+        resource
+      rescue Exceptions::ResourceSkipped => e
+        resource.tap { resource.skip_resource(e.message) }
+      rescue Exceptions::ResourceFailed => e
+        resource.tap { resource.fail_resource(e.message) }
+      end
+    end
+
+    attr_accessor :__arguments
+    attr_reader :resource_exception_message
+
+    def inspec
+      Stead::Profile.current.backend
+    end
+
+    def skip_resource(message)
+      @resource_skipped = true
+      @resource_exception_message = message
+      nil
+    end
+
+    def fail_resource(message)
+      @resource_failed = true
+      @resource_exception_message = message
+      nil
+    end
+
+    def resource_skipped?
+      @resource_skipped == true
+    end
+
+    def resource_failed?
+      @resource_failed == true
+    end
+
+    def resource_id
+      ''
+    end
+
+    def to_s
+      self.class.name
+    end
+
+    def inspect
+      to_s
+    end
+
+    def method_missing(name, *)
+      known = self.class.instance_methods - Resource.instance_methods
+      raise Stead::ProfileError, "the resource #{self.class.name} has no property '#{name}'#{Stead.suggestion(name, known)}"
+    end
+  end
+end
+
+module Stead
+  # Has a method for each resource. Controls, tests and `inspec` include it.
+  module Resources
+    @classes = {}
+
+    class << self
+      attr_accessor :classes
+
+      def register(name, resource_class)
+        classes[name] = resource_class
+        define_method(name) do |*arguments, **keywords, &block|
+          found = Resources.classes[name] or raise ProfileError, "unknown resource '#{name}'"
+          Regexp.__keeping_last_match do
+            keywords.empty? ? found.new(*arguments, &block) : found.new(*arguments, **keywords, &block)
+          end
+        end
+      end
+
+      # Raises what a skipped or failed resource stands for. Any other value passes.
+      def ensure_usable(value)
+        return unless value.respond_to?(:resource_exception_message)
+        raise Inspec::Exceptions::ResourceFailed, value.resource_exception_message.to_s if value.resource_failed?
+        raise Inspec::Exceptions::ResourceSkipped, value.resource_exception_message.to_s if value.resource_skipped?
+      end
+    end
+  end
+
+  # This is what `inspec` returns.
+  class Backend
+    include Resources
+
+    ProfileFiles = Struct.new(:owner) do
+      def file(name)
+        owner.file(name)
+      end
+    end
+
+    def initialize(profile)
+      @profile = profile
+    end
+
+    def profile
+      ProfileFiles.new(@profile)
+    end
+
+    def version
+      Inspec::VERSION
+    end
+
+    def backend
+      self
+    end
+
+    def run_command(line)
+      command(line)
+    end
+
+    def inspect
+      'inspec'
+    end
+
+    def method_missing(name, *)
+      raise ProfileError, "unknown resource '#{name}'#{Stead.suggestion(name, Resources.classes.keys)}"
+    end
+  end
+
+  # What a profile's code can call in every place.
+  module Vocabulary
+    include Resources
+
+    def inspec
+      __profile.backend
+    end
+
+    def input(name, options = {})
+      __profile.inputs.read(name.to_s, options)
+    end
+    alias attribute input
+
+    def __profile
+      Profile.current
+    end
+
+    def method_missing(name, *)
+      known = Resources.classes.keys + (methods - Object.instance_methods)
+      raise ProfileError, "unknown resource, matcher or method '#{name}'#{Stead.suggestion(name, known)}"
+    end
+  end
+
+  # This is self at the top of a library.
+  class Library
+    include Vocabulary
+
+    def include(*modules)
+      Object.include(*modules)
+    end
+  end
+end
