@@ -1,7 +1,7 @@
 lib_template = static_library('template',
   'builtin.c', 'call.c', 'compare.c', 'eval.c', 'exec.c', 'format.c', 'format_float.c', 'format_number.c',
   'format_printf.c', 'gotime.c', 'gotime_parse.c', 'lex.c', 'number.c', 'parse.c', 'parse_pipe.c', 'parser.c', 'paths.c',
-  'redact.c',
+  'redact.c', 'func.c',
   'text.c', 'tree.c', 'value.c',
   include_directories: inc, dependencies: [dep_json, dep_threads])
 dep_template = declare_dependency(link_with: lib_template, dependencies: [dep_json, dep_threads])

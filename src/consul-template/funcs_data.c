@@ -266,7 +266,7 @@ static int bound(struct template_call *c, size_t i, int64_t *ret)
         return 0;
     }
     if (v.kind == VALUE_STR) {
-        const char *text = run_text(c, i);
+        const char *text = func_text(c, i);
         char *end = NULL;
         *ret = text ? strtoll(text, &end, 10) : 0;
         if (text && !*end)
@@ -406,8 +406,8 @@ const struct template_func data_funcs[] = {
     {"explode", "[]" PAIR_TYPE, call_explode},
     {"explodeMap", ANY_MAP, call_explode_map},
     {"byKey", "[]" PAIR_TYPE, call_by_key},
-    {"mergeMap", ANY_MAP "," ANY_MAP, run_merge},
-    {"mergeMapWithOverride", ANY_MAP "," ANY_MAP, run_merge_overwrite},
+    {"mergeMap", ANY_MAP "," ANY_MAP, func_merge},
+    {"mergeMapWithOverride", ANY_MAP "," ANY_MAP, func_merge_overwrite},
     {"splitToMap", "string,string,string", call_split_to_map},
     {"toJSON", VALUE_ANY, call_to_json},
     {"toJSONPretty", VALUE_ANY, call_to_json_pretty},

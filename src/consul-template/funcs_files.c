@@ -72,11 +72,11 @@ static int write_out(const struct item *it, struct slice content, bool append)
 static int call_write(struct template_call *c)
 {
     const struct run *run = c->ctx;
-    const char *perms = run_text(c, 3), *flags = c->n == 6 ? run_text(c, 4) : "";
-    struct item it = {.dest = run_text(c, 0),
+    const char *perms = func_text(c, 3), *flags = c->n == 6 ? func_text(c, 4) : "";
+    struct item it = {.dest = func_text(c, 0),
                       .label = template_label(c, 0),
-                      .user = run_text(c, 1),
-                      .group = run_text(c, 2),
+                      .user = func_text(c, 1),
+                      .group = func_text(c, 2),
                       .uid = -1,
                       .gid = -1,
                       .make_dirs = true};

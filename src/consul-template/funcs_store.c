@@ -197,7 +197,7 @@ static int call_file(struct template_call *c)
 
 static int env(struct template_call *c, const char *otherwise)
 {
-    const char *name = run_text(c, 0), *v = name ? getenv(name) : NULL;
+    const char *name = func_text(c, 0), *v = name ? getenv(name) : NULL;
 
     c->ret = value_cstr(v ? v : otherwise);
     return !name ? -ENOBUFS : v || otherwise ? 0 : 1;

@@ -1,5 +1,6 @@
 /* Texts, their sums and codes, and what is read from them. */
 #include "consul-template/funcs.h"
+#include "sprig/sprig.h"
 
 #include <ctype.h>
 #include <openssl/evp.h>
@@ -33,7 +34,7 @@ static int call_split(struct template_call *c)
 {
     const struct slice s = text_trim_space(arg(c, 1));
 
-    return s.n ? text_split(c, s, arg(c, 0)) : run_return_list(c, "string", NULL, 0);
+    return s.n ? text_split(c, s, arg(c, 0)) : func_return_list(c, "string", NULL, 0);
 }
 
 static int call_join(struct template_call *c)
@@ -189,12 +190,12 @@ static int return_hex(struct template_call *c, const uint8_t *sum, unsigned n)
 
 static int call_md5sum(struct template_call *c)
 {
-    return run_return_digest(c, "MD5");
+    return sprig_return_digest(c, "MD5");
 }
 
 static int call_sha256(struct template_call *c)
 {
-    return run_return_digest(c, "SHA256");
+    return sprig_return_digest(c, "SHA256");
 }
 
 /* hmacSHA256Hex MESSAGE KEY */
@@ -234,7 +235,7 @@ static int call_parse_bool(struct template_call *c)
 
 static int call_parse_int(struct template_call *c)
 {
-    const char *text = run_text(c, 0);
+    const char *text = func_text(c, 0);
     int64_t v = 0;
     struct err e;
     int r = !text ? -ENOBUFS : *text ? go_parse_int(text, 10, &v, &e) : 0;
@@ -244,7 +245,7 @@ static int call_parse_int(struct template_call *c)
 
 static int call_parse_uint(struct template_call *c)
 {
-    const char *text = run_text(c, 0);
+    const char *text = func_text(c, 0);
     uint64_t v = 0;
     struct err e;
     int r = !text ? -ENOBUFS : *text ? go_parse_uint(text, 10, &v, &e) : 0;
@@ -254,7 +255,7 @@ static int call_parse_uint(struct template_call *c)
 
 static int call_parse_float(struct template_call *c)
 {
-    const char *text = run_text(c, 0);
+    const char *text = func_text(c, 0);
     char *end = NULL;
 
     if (!text)

@@ -133,7 +133,7 @@ static int keep_strings(struct template_call *c, struct value *v)
     struct value_list *l = value_list_new(c->arena, "string", v->list->n);
 
     for (size_t i = 0; l && i < l->n; i++)
-        l->items[i] = value_str(run_print(c, v->list->items[i]));
+        l->items[i] = value_str(func_print(c, v->list->items[i]));
     *v = value_of_list(l);
     return l ? 0 : -ENOBUFS;
 }

@@ -1,6 +1,6 @@
 # Sources of consul-template and vault-agent; the programs themselves are made in bin/.
 consul_template_needs = [dep_etcd_client, dep_vault_client, dep_template_regex, dep_template_yaml, dep_hcl, dep_crypto, dep_bcrypt,
-  dep_sockaddr, dep_threads, cc.find_library('m')]
+  dep_sockaddr, dep_sprig_all, dep_threads, cc.find_library('m')]
 lib_consul_template = static_library('consul_template_core',
   'asker.c', 'child.c', 'conf.c', 'conf_item.c', 'deps.c', 'funcs.c', 'funcs_data.c', 'funcs_files.c', 'funcs_foreign.c', 'funcs_maths.c',
   'funcs_sockaddr.c', 'funcs_spew.c', 'funcs_store.c', 'funcs_text.c', 'funcs_vault.c', 'pems.c',
@@ -8,9 +8,6 @@ lib_consul_template = static_library('consul_template_core',
   'proxy/cache.c', 'proxy/conf_listener.c', 'proxy/conf_read.c', 'proxy/endpoints.c', 'proxy/eviction.c', 'proxy/forward.c',
   'proxy/message.c', 'proxy/proxy.c', 'proxy/renew.c', 'proxy/sealed.c', 'proxy/upstream.c', 'proxy/upstream_tls.c',
   'render.c', 'runner.c', 'secret_wait.c', 'secrets.c',
-  'sprig/certificates.c', 'sprig/crypto.c', 'sprig/dates.c', 'sprig/decimal.c', 'sprig/dicts.c', 'sprig/encoding.c', 'sprig/lists.c',
-  'sprig/numbers.c', 'sprig/paths.c', 'sprig/regex.c', 'sprig/semver.c', 'sprig/sprig.c', 'sprig/strings.c', 'sprig/urls.c',
-  'sprig/values.c', 'sprig/words.c',
   include_directories: inc,
   dependencies: consul_template_needs)
 dep_consul_template = declare_dependency(link_with: lib_consul_template,
@@ -23,4 +20,3 @@ unit_tests += [
 fuzz_targets += [['consul-template', 'consul_template_conf', files('fuzz_conf.c'), dep_consul_template]]
 fuzz_targets += [['consul-template', 'vault_agent_conf', files('fuzz_agent_conf.c'), dep_consul_template]]
 fuzz_targets += [['consul-template', 'vault_proxy_cache', files('proxy/fuzz_cache.c'), dep_consul_template]]
-fuzz_targets += [['consul-template', 'sprig', files('sprig/fuzz_sprig.c'), dep_consul_template]]

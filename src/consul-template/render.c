@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "consul-template/dest.h"
 #include "consul-template/pems.h"
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "template/regex.h"
 
 #define MEMORY_MAX ((size_t)1 << 30) /* of one execution */
@@ -22,7 +22,9 @@ static const struct template_func *const tables[] = {store_funcs,
                                                      sprig_certificate_funcs,
                                                      sprig_crypto_funcs,
                                                      sprig_date_funcs,
+                                                     sprig_decimal_funcs,
                                                      sprig_dict_funcs,
+                                                     sprig_digest_funcs,
                                                      sprig_encoding_funcs,
                                                      sprig_list_funcs,
                                                      sprig_number_funcs,

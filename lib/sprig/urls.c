@@ -2,7 +2,7 @@
 #include <ctype.h>
 
 #include "base/percent.h"
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "template/text.h"
 #include "wire/http/http.h"
 

@@ -1,6 +1,6 @@
 /* Sprig's functions on lists. None changes its argument. */
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 #include "template/text.h"
 
 static int check_list(struct template_call *c, struct value v)
@@ -161,7 +161,7 @@ static int call_slice(struct template_call *c)
     c->ret = value_nil();
     if (l->n && (from > to || to > l->n))
         return template_fail(c, ERR_CONFIG, "slice index out of bounds");
-    return l->n ? run_return_list(c, l->of, l->items + from, to - from) : 0;
+    return l->n ? func_return_list(c, l->of, l->items + from, to - from) : 0;
 }
 
 static int call_chunk(struct template_call *c)
@@ -276,7 +276,7 @@ static int return_strings(struct template_call *c, struct value v)
     for (size_t i = 0; i < n; i++) {
         const struct value one = v.kind == VALUE_LIST ? v.list->items[i] : v;
         if (one.kind != VALUE_NONE)
-            l->items[l->n++] = value_str(run_print(c, one));
+            l->items[l->n++] = value_str(func_print(c, one));
     }
     c->ret = value_of_list(l);
     return 0;

@@ -3,7 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "crypto/bcrypt.h"
 #include "crypto/digest.h"
 #include "template/text.h"

@@ -1,7 +1,7 @@
 /* Sprig's functions that cut, join, search and pad strings. Positions and lengths are in bytes. */
 #include "base/goquote.h"
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 #include "template/text.h"
 
 static struct slice arg(const struct template_call *c, size_t i)
@@ -197,7 +197,7 @@ static int quote(struct template_call *c, const char *mark)
     for (size_t i = 0, n = 0; i < c->n; i++) {
         if (c->args[i].kind == VALUE_NONE)
             continue;
-        const struct slice s = run_print(c, c->args[i]);
+        const struct slice s = func_print(c, c->args[i]);
         builder_put_str(&b, n++ ? " " : "");
         if (*mark == '"') {
             b.is_full |= go_quote(&b.buf, s) < 0;
@@ -232,7 +232,7 @@ static int call_plural(struct template_call *c)
 
 static int call_to_string(struct template_call *c)
 {
-    const struct slice s = run_print(c, c->args[0]);
+    const struct slice s = func_print(c, c->args[0]);
 
     return s.p ? sprig_return_str(c, s) : -ENOBUFS;
 }
@@ -272,7 +272,7 @@ static int call_splitn(struct template_call *c)
 
 static int call_env(struct template_call *c)
 {
-    const char *name = run_text(c, 0), *v = name ? getenv(name) : NULL;
+    const char *name = func_text(c, 0), *v = name ? getenv(name) : NULL;
 
     c->ret = value_cstr(v ? v : "");
     return name ? 0 : -ENOBUFS;

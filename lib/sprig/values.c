@@ -1,6 +1,6 @@
 /* Sprig's functions on values of any type: defaults, types, comparing and copying. */
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 
 /*
  * Defaults.

@@ -1,8 +1,9 @@
-#include "consul-template/sprig/decimal.h"
+#include "sprig/decimal.h"
 
 #include <math.h>
 #include <openssl/bn.h>
 
+#include "sprig/sprig.h"
 #include "template/format.h"
 
 #define QUOTIENT_PLACES 16
@@ -89,3 +90,53 @@ int decimal_fold(enum decimal_operation op, const double *numbers, size_t n, dou
     BN_CTX_free(ctx);
     return r;
 }
+
+/* Applies the operation to all arguments, and then to `last`, which may leave the result as it is.
+ */
+static int fold(struct template_call *c, enum decimal_operation op, const double *last)
+{
+    cleanup_free double *numbers = xcalloc(c->n + 1, sizeof *numbers);
+
+    for (size_t i = 0; i < c->n; i++)
+        numbers[i] = sprig_to_float(c->args[i]);
+    numbers[c->n] = last ? *last : 0;
+    c->ret = value_float(0);
+    int r = decimal_fold(op, numbers, c->n + (last != NULL), &c->ret.f);
+    if (r == -ERANGE)
+        return template_fail(c, ERR_LIMIT, "the result has too many digits");
+    return r < 0 ? template_fail(c, ERR_CONFIG, "division by zero, or a number is not finite") : 0;
+}
+
+static int call_addf(struct template_call *c)
+{
+    return fold(c, DECIMAL_ADD, &(double){0});
+}
+
+static int call_add1f(struct template_call *c)
+{
+    return fold(c, DECIMAL_ADD, &(double){1});
+}
+
+static int call_subf(struct template_call *c)
+{
+    return fold(c, DECIMAL_SUBTRACT, NULL);
+}
+
+static int call_mulf(struct template_call *c)
+{
+    return fold(c, DECIMAL_MULTIPLY, NULL);
+}
+
+static int call_divf(struct template_call *c)
+{
+    return fold(c, DECIMAL_DIVIDE, NULL);
+}
+
+const struct template_func sprig_decimal_funcs[] = {
+    {"sprig_addf", "..." VALUE_ANY, call_addf},
+    {"sprig_add1f", VALUE_ANY, call_add1f},
+    {"sprig_subf", VALUE_ANY ",..." VALUE_ANY, call_subf},
+    {"sprig_mulf", VALUE_ANY ",..." VALUE_ANY, call_mulf},
+    {"sprig_divf", VALUE_ANY ",..." VALUE_ANY, call_divf},
+    {NULL},
+};

@@ -1,7 +1,7 @@
 /* Sprig's regular expressions. The pattern comes first, and then the text. */
 #include "template/regex.h"
 
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "template/text.h"
 
 static int call_match(struct template_call *c)

@@ -1,7 +1,7 @@
 /* Sprig's semver and semverCompare: versions after semver.org, and ranges of them. */
 #include <ctype.h>
 
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 
 #define VERSION_TYPE "*semver.Version"
 

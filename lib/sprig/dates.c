@@ -2,8 +2,8 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotext.h"
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 #include "template/gotime.h"
 
 #define DAY_S      86400
@@ -12,7 +12,7 @@
 /* Go's syntax, with its sign. *ret_ns is 0 if the text is malformed. */
 static bool parse_duration(struct template_call *c, int64_t *ret_ns)
 {
-    const char *text = run_text(c, 0) ?: "";
+    const char *text = func_text(c, 0) ?: "";
     uint64_t ns = 0;
     const bool good = duration_parse(text + (*text == '-'), &ns) == 0;
 
@@ -52,7 +52,7 @@ static int call_duration(struct template_call *c)
     int64_t seconds = v.kind == VALUE_INT64 ? v.i : 0;
 
     if (v.kind == VALUE_STR && !v.is_number &&
-        go_parse_int(run_text(c, 0) ?: "", 10, &seconds, NULL) < 0)
+        go_parse_int(func_text(c, 0) ?: "", 10, &seconds, NULL) < 0)
         seconds = 0;
     return return_duration(c, seconds);
 }
@@ -114,7 +114,7 @@ static int call_unix_epoch(struct template_call *c)
     int64_t seconds = 0;
 
     gotime_unix(c->args[0], &seconds);
-    return sprig_return_str(c, run_print(c, value_int(seconds)));
+    return sprig_return_str(c, func_print(c, value_int(seconds)));
 }
 
 const struct template_func sprig_date_funcs[] = {

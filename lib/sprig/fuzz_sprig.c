@@ -1,4 +1,4 @@
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 
 #define MEMORY_MAX ((size_t)16 << 20)
 
@@ -16,13 +16,9 @@ static const char *const texts[] = {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct template_func *const tables[] = {sprig_url_funcs,
-                                                         sprig_dict_funcs,
-                                                         sprig_semver_funcs,
-                                                         sprig_date_funcs,
-                                                         sprig_word_funcs,
-                                                         sprig_number_funcs,
-                                                         NULL};
+    static const struct template_func *const tables[] = {
+        sprig_url_funcs,  sprig_dict_funcs,   sprig_semver_funcs,  sprig_date_funcs,
+        sprig_word_funcs, sprig_number_funcs, sprig_decimal_funcs, NULL};
     const uint8_t *end = size ? memchr(data, '\n', size) : NULL;
     const struct slice all = slice_of(data, size),
                        first = slice_of(data, end ? (size_t)(end - data) : size);

@@ -1,13 +1,13 @@
 /*
- * sprig: the functions of the Go library Sprig that consul-template offers, each with the prefix
- * "sprig_". There is one table for each subject.
+ * sprig: the functions of the Go library Sprig, each with the prefix "sprig_" that it has in
+ * consul-template. There is one table for each subject.
  *
  * Sprig has many functions twice, as `first` and `mustFirst`. Both end the template when they fail,
  * so they share one implementation. Where Sprig returns the text of an error as its result, these
  * functions fail, because that text would end up in a configuration file.
  */
-#ifndef CONSUL_TEMPLATE_SPRIG_H
-#define CONSUL_TEMPLATE_SPRIG_H
+#ifndef SPRIG_SPRIG_H
+#define SPRIG_SPRIG_H
 
 #include "template/template.h"
 
@@ -17,10 +17,12 @@
 
 #define ANY_MAP "map[string]" VALUE_ANY
 
+/* These need large libraries such as OpenSSL, and are only in dep_sprig_all. */
 extern const struct template_func sprig_certificate_funcs[], sprig_crypto_funcs[],
-    sprig_date_funcs[], sprig_dict_funcs[], sprig_encoding_funcs[], sprig_list_funcs[],
-    sprig_number_funcs[], sprig_path_funcs[], sprig_regex_funcs[], sprig_semver_funcs[],
-    sprig_string_funcs[], sprig_url_funcs[], sprig_value_funcs[], sprig_word_funcs[];
+    sprig_decimal_funcs[], sprig_digest_funcs[], sprig_url_funcs[];
+extern const struct template_func sprig_date_funcs[], sprig_dict_funcs[], sprig_encoding_funcs[],
+    sprig_list_funcs[], sprig_number_funcs[], sprig_path_funcs[], sprig_regex_funcs[],
+    sprig_semver_funcs[], sprig_string_funcs[], sprig_value_funcs[], sprig_word_funcs[];
 
 /* A string that is being built; it starts zeroed. What does not fit is reported at the end. */
 struct builder {
@@ -41,6 +43,9 @@ int sprig_return_bool(struct template_call *c, bool v);
 /* Returns a struct of that type with a copy of the fields, or -ENOBUFS. */
 int sprig_return_struct(struct template_call *c, const struct value_type *type,
                         const struct value *fields, size_t n);
+
+/* Returns the digest of the first argument in hexadecimal. The name is OpenSSL's, such as "MD5". */
+int sprig_return_digest(struct template_call *c, const char *name);
 
 /* Sprig's conversions, for which anything that is no number is 0. */
 int64_t sprig_to_int(struct value v);

@@ -1,4 +1,4 @@
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 
 #include "base/utf8.h"
 

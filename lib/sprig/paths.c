@@ -1,7 +1,7 @@
 /* Sprig's functions on paths. On Linux those with the prefix "os" are the same as the others. */
 #include "template/paths.h"
 
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 
 static int call_base(struct template_call *c)
 {

@@ -3,9 +3,8 @@
 #include <math.h>
 
 #include "base/rng.h"
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/decimal.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 
 #define NUMBER_TEXT_MAX 400 /* A longer text is no number. */
 
@@ -132,7 +131,7 @@ static int call_atoi(struct template_call *c)
 /* Reads octal digits, such as the mode of a file. */
 static int call_to_decimal(struct template_call *c)
 {
-    const struct slice text = run_print(c, c->args[0]);
+    const struct slice text = func_print(c, c->args[0]);
 
     errno = 0;
     const int64_t n = parse_digits(text, 8);
@@ -228,47 +227,6 @@ static int call_rand_int(struct template_call *c)
 /*
  * Fractions.
  */
-
-/* Applies the operation to all arguments, and then to `last`, which may leave the result as it is.
- */
-static int fold(struct template_call *c, enum decimal_operation op, const double *last)
-{
-    cleanup_free double *numbers = xcalloc(c->n + 1, sizeof *numbers);
-
-    for (size_t i = 0; i < c->n; i++)
-        numbers[i] = sprig_to_float(c->args[i]);
-    numbers[c->n] = last ? *last : 0;
-    c->ret = value_float(0);
-    int r = decimal_fold(op, numbers, c->n + (last != NULL), &c->ret.f);
-    if (r == -ERANGE)
-        return template_fail(c, ERR_LIMIT, "the result has too many digits");
-    return r < 0 ? template_fail(c, ERR_CONFIG, "division by zero, or a number is not finite") : 0;
-}
-
-static int call_addf(struct template_call *c)
-{
-    return fold(c, DECIMAL_ADD, &(double){0});
-}
-
-static int call_add1f(struct template_call *c)
-{
-    return fold(c, DECIMAL_ADD, &(double){1});
-}
-
-static int call_subf(struct template_call *c)
-{
-    return fold(c, DECIMAL_SUBTRACT, NULL);
-}
-
-static int call_mulf(struct template_call *c)
-{
-    return fold(c, DECIMAL_MULTIPLY, NULL);
-}
-
-static int call_divf(struct template_call *c)
-{
-    return fold(c, DECIMAL_DIVIDE, NULL);
-}
 
 static int extreme_float(struct template_call *c, double (*choose)(double, double))
 {
@@ -375,11 +333,6 @@ const struct template_func sprig_number_funcs[] = {
     {"sprig_biggest", VALUE_ANY ",..." VALUE_ANY, call_max},
     {"sprig_min", VALUE_ANY ",..." VALUE_ANY, call_min},
     {"sprig_randInt", "int,int", call_rand_int},
-    {"sprig_addf", "..." VALUE_ANY, call_addf},
-    {"sprig_add1f", VALUE_ANY, call_add1f},
-    {"sprig_subf", VALUE_ANY ",..." VALUE_ANY, call_subf},
-    {"sprig_mulf", VALUE_ANY ",..." VALUE_ANY, call_mulf},
-    {"sprig_divf", VALUE_ANY ",..." VALUE_ANY, call_divf},
     {"sprig_maxf", VALUE_ANY ",..." VALUE_ANY, call_maxf},
     {"sprig_minf", VALUE_ANY ",..." VALUE_ANY, call_minf},
     {"sprig_floor", VALUE_ANY, call_floor},

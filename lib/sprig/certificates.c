@@ -4,7 +4,7 @@
 #include <openssl/err.h>
 
 #include "base/clock.h"
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "crypto/pem.h"
 #include "crypto/x509/issue.h"
 #include "crypto/x509/read.h"

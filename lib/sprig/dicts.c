@@ -1,6 +1,6 @@
 /* Sprig's functions on maps. set, unset and the merges change their first argument. */
-#include "consul-template/funcs.h"
-#include "consul-template/sprig/sprig.h"
+#include "template/func.h"
+#include "sprig/sprig.h"
 
 /* Makes an empty map the result. */
 static int begin_result(struct template_call *c)
@@ -14,7 +14,7 @@ static int call_dict(struct template_call *c)
     int r = begin_result(c);
 
     for (size_t i = 0; i < c->n && r == 0; i += 2)
-        r = value_map_set(c->arena, c->ret.map, run_print(c, c->args[i]),
+        r = value_map_set(c->arena, c->ret.map, func_print(c, c->args[i]),
                           value_boxed(i + 1 < c->n ? c->args[i + 1] : value_cstr("")));
     return r;
 }
@@ -146,9 +146,9 @@ const struct template_func sprig_dict_funcs[] = {
     {"sprig_omit", ANY_MAP ",...string", call_omit},
     {"sprig_keys", "..." ANY_MAP, call_keys},
     {"sprig_values", "..." ANY_MAP, call_values},
-    {"sprig_merge", ANY_MAP ",..." ANY_MAP, run_merge},
-    {"sprig_mustMerge", ANY_MAP ",..." ANY_MAP, run_merge},
-    {"sprig_mergeOverwrite", ANY_MAP ",..." ANY_MAP, run_merge_overwrite},
-    {"sprig_mustMergeOverwrite", ANY_MAP ",..." ANY_MAP, run_merge_overwrite},
+    {"sprig_merge", ANY_MAP ",..." ANY_MAP, func_merge},
+    {"sprig_mustMerge", ANY_MAP ",..." ANY_MAP, func_merge},
+    {"sprig_mergeOverwrite", ANY_MAP ",..." ANY_MAP, func_merge_overwrite},
+    {"sprig_mustMergeOverwrite", ANY_MAP ",..." ANY_MAP, func_merge_overwrite},
     {NULL},
 };

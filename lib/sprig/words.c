@@ -1,7 +1,7 @@
 /* Sprig's functions on letters and words. They work on characters, not on bytes. */
 #include "base/rng.h"
 #include "base/utf8.h"
-#include "consul-template/sprig/sprig.h"
+#include "sprig/sprig.h"
 #include "template/text.h"
 
 #define is(class, c) (isw##class##_l(c, text_locale()) != 0)

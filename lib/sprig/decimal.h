@@ -2,8 +2,8 @@
  * decimal: arithmetic on the decimal digits of numbers, as Sprig's addf, subf, mulf and divf do it.
  * The sum of 0.1 and 0.2 is then 0.3.
  */
-#ifndef CONSUL_TEMPLATE_DECIMAL_H
-#define CONSUL_TEMPLATE_DECIMAL_H
+#ifndef SPRIG_DECIMAL_H
+#define SPRIG_DECIMAL_H
 
 #include <stddef.h>
 
