@@ -2,6 +2,7 @@
 
 #include <mruby/irep.h>
 
+#include "check/goss.h"
 #include "check/targets.h"
 #include "wire/config/yaml.h"
 
@@ -49,11 +50,8 @@ static void target_define(mrb_state *mrb)
 }
 
 static void (*const definitions[])(mrb_state *) = {
-    target_define,
-    host_code_define,
-    host_data_define,
-    host_regexp_define,
-    host_system_define,
+    target_define,      host_code_define, host_data_define,     host_regexp_define,
+    host_system_define, goss_define,      goss_template_define,
 };
 
 /* Moves a pending exception into e. */

@@ -1,0 +1,122 @@
+# Users and groups.
+module Inspec::Resources
+  class User < Inspec.resource(1)
+    name 'user'
+
+    def initialize(username)
+      @name = username.to_s
+    end
+
+    def exists?() = !account.nil?
+    alias exist? exists?
+
+    { username: 'name', uid: 'uid', gid: 'gid', group: 'group', groupname: 'group', groups: 'groups', home: 'home',
+      shell: 'shell' }.each do |property, field|
+      define_method(property) do
+        Stead.note("There is no user #{@name}") unless account
+        account && account[field]
+      end
+    end
+
+    { mindays: 'min_days', maxdays: 'max_days', warndays: 'warn_days' }.each do |property, field|
+      define_method(property) do
+        days = shadow_entry[field].to_s
+        days.empty? ? -1 : days.to_i if exists?
+      end
+    end
+    alias minimum_days_between_password_change mindays
+    alias maximum_days_between_password_change maxdays
+
+    def encrypted_password() = shadow_entry['password']
+    def has_uid?(wanted) = uid == wanted
+    def has_home_directory?(wanted) = home == wanted
+    def has_login_shell?(wanted) = shell == wanted
+    def belongs_to_primary_group?(wanted) = group == wanted
+    def belongs_to_group?(wanted) = (groups || []).include?(wanted)
+    def to_s() = "User #{@name}"
+    def resource_id() = @name
+
+    def has_authorized_key?(key)
+      exists? && Stead::Target.read("#{home}/.ssh/authorized_keys").to_s.split("\n").map(&:strip).include?(key.strip)
+    end
+
+    private
+
+    def account() = Stead::Target.find('user', name: @name)
+
+    def shadow_entry
+      return {} unless exists?
+
+      Shadow.new.params.find { |row| row['user'] == @name } || Stead::Target.unknown("#{@name} is not in /etc/shadow")
+    end
+  end
+
+  class Users < Inspec.resource(1)
+    name 'users'
+
+    table = FilterTable.create.register_columns(usernames: :username, uids: :uid, gids: :gid, homes: :home, shells: :shell)
+    { groupnames: :groupname, groups: :groups, mindays: :mindays, maxdays: :maxdays, warndays: :warndays }.each do |column, field|
+      table.register_column(column, field: field, lazy: ->(row, _, _) { row[field] = User.new(row[:username]).__send__(field) })
+    end
+    table.register_custom_matcher(:exists?) { |rows| rows.exist? }.install_filter_methods_on_resource(self, :rows)
+
+    def to_s() = 'Users'
+
+    private
+
+    def rows
+      @rows ||= Passwd.new.params.map do |row|
+        { username: row['user'], uid: row['uid'].to_i, gid: row['gid'].to_i, home: row['home'], shell: row['shell'] }
+      end
+    end
+  end
+
+  class Group < Inspec.resource(1)
+    name 'group'
+
+    def initialize(group_name)
+      @name = group_name.to_s
+    end
+
+    def exists?() = !Stead::Target.find('group', name: @name).nil?
+    alias exist? exists?
+    def gid() = entry['gid']
+    def has_gid?(wanted) = gid == wanted
+    def to_s() = "Group #{@name}"
+    def resource_id() = @name
+
+    # The users whose primary group this is are members too, although /etc/group does not list them.
+    def members
+      return [] unless gid
+
+      entry['members'] | Passwd.new.params.select { |row| row['gid'] == gid.to_s }.map { |row| row['user'] }
+    end
+    alias members_array members
+
+    private
+
+    def entry
+      Stead.note("There is no group #{@name}") unless exists?
+      Stead::Target.find('group', name: @name) || {}
+    end
+  end
+
+  class Groups < Inspec.resource(1)
+    name 'groups'
+
+    FilterTable.create
+               .register_columns(names: 'name', gids: 'gid')
+               .register_columns({ members: 'members', members_array: 'members' },
+                                 { style: :simple, lazy: ->(row, _, _) { row['members'] = Group.new(row['name']).members } })
+               .register_custom_matcher(:exists?) { |table| table.exist? }
+               .install_filter_methods_on_resource(self, :rows)
+
+    def to_s() = 'Groups'
+
+    private
+
+    def rows
+      @rows ||= EtcGroup.new.rows.map { |row| { 'name' => row['name'], 'gid' => row['gid'] } }
+    end
+  end
+end

@@ -1,0 +1,87 @@
+# /etc/passwd, /etc/shadow and /etc/group as tables.
+module Stead
+  # A password's hash. A failure's message shows its method, such as $y$, and not the rest.
+  class PasswordHash < String
+    def inspect
+      (size <= 3 ? String.new(self) : "#{self[/\A[!*]*(\$\w{1,8}\$)?/]}...").inspect
+    end
+  end
+end
+
+module Inspec::Resources
+  # A file whose lines have the subclass's `field_names`, between colons.
+  class AccountFile < Inspec.resource(1)
+    include FileReader
+
+    def initialize(path = nil)
+      @path = (path || default_path).to_s
+      content
+    end
+
+    def content() = read_file_content(@path, true)
+    def lines() = content.split("\n").reject { |line| line.strip.empty? || line.start_with?('#') }
+    def to_s() = @path
+    def resource_id() = @path
+
+    def params
+      @params ||= lines.map do |line|
+        # Empty fields at the end of a line are nil.
+        row = field_names.zip(line.split(':')).to_h
+        row.merge('password' => Stead::PasswordHash.new(row['password'].to_s))
+      end
+    end
+  end
+
+  class Passwd < AccountFile
+    name 'passwd'
+
+    def default_path() = '/etc/passwd'
+    def field_names() = %w[user password uid gid desc home shell]
+
+    FilterTable.create
+               .register_columns(users: 'user', passwords: 'password', uids: 'uid', gids: 'gid', descs: 'desc', homes: 'home', shells: 'shell')
+               .install_filter_methods_on_resource(self, :params)
+  end
+
+  class Shadow < AccountFile
+    name 'shadow'
+
+    def default_path() = '/etc/shadow'
+    def field_names() = %w[user password last_change min_days max_days warn_days inactive_days expiry_date reserved]
+
+    FilterTable.create
+               .register_columns(users: 'user', passwords: 'password', last_changes: 'last_change', min_days: 'min_days',
+                                 max_days: 'max_days', warn_days: 'warn_days', inactive_days: 'inactive_days',
+                                 expiry_dates: 'expiry_date', reserved: 'reserved')
+               .register_columns(user: 'user', password: 'password', last_change: 'last_change', expiry_date: 'expiry_date')
+               .install_filter_methods_on_resource(self, :params)
+    alias filter where
+  end
+
+  class EtcGroup < AccountFile
+    name 'etc_group'
+
+    def default_path() = '/etc/group'
+    def field_names() = %w[name password gid members]
+
+    FilterTable.create
+               .register_columns(groups: 'name', gids: 'gid', passwords: 'password', members: 'members', group_names: 'group_name',
+                                 group_ids: 'group_id')
+               .register_custom_property(:users) { |table| table.members.flat_map { |names| names.to_s.split(',') } }
+               .install_filter_methods_on_resource(self, :rows)
+
+    def rows
+      @rows ||= params.map do |row|
+        gid = row['gid'].to_s.match?(/\A\d+\z/) ? row['gid'].to_i : row['gid']
+        row.merge('gid' => gid, 'group_id' => gid, 'group_name' => row['name'], 'users' => row['members'])
+      end
+    end
+
+    # Profiles give a group's number as a string too.
+    alias where_exactly where
+    def where(conditions = {}, &block)
+      numbers = conditions.select { |field, wanted| %w[gid group_id].include?(field.to_s) && wanted.is_a?(String) && wanted.match?(/\A\d+\z/) }
+      where_exactly(conditions.merge(numbers.transform_values(&:to_i)), &block)
+    end
+  end
+end

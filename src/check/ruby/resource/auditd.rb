@@ -1,0 +1,41 @@
+# The audit rules that the kernel has loaded. A rule has one row for each of its system calls.
+module Inspec::Resources
+  class AuditDaemon < Inspec.resource(1)
+    name 'auditd'
+
+    FIELDS = %w[file list action fields fields_nokey syscall key arch path permissions exit].freeze
+
+    FilterTable.create.register_columns(FIELDS.zip(FIELDS)).install_filter_methods_on_resource(self, :params)
+
+    def lines() = Stead::Target.output_of(%w[auditctl -l]).split("\n")
+    def params() = lines.flat_map { |line| rows_of(line) }
+    def to_s() = 'Auditd Rules'
+
+    def status(key = nil)
+      all = Stead::Target.output_of(%w[auditctl -s]).scan(/^(\S+) (.*)$/).to_h
+      key ? all[key] : all
+    end
+
+    private
+
+    def rows_of(line)
+      flags = Hash.new { |all, flag| all[flag] = [] }
+      line.scan(/(?:\A| )-(\w) +(\S+)/).each { |flag, value| flags[flag] << value }
+      return [{ 'file' => flags['w'][0], 'key' => flags['k'][0], 'permissions' => flags['p'].join.chars }] unless flags['w'].empty?
+      return [] if flags['a'].empty?
+
+      row = rule(flags)
+      calls = flags['S'].join(',').split(',')
+      calls.empty? ? [row] : calls.map { |call| row.merge('syscall' => call) }
+    end
+
+    def rule(flags)
+      fields = flags['F'] + flags['C']
+      values = fields.map { |field| field.partition('=') }.to_h { |name, _, value| [name, value] }
+      actions, lists = flags['a'][0].split(',').partition { |word| %w[always never].include?(word) }
+      { 'action' => actions[0], 'list' => lists[0], 'fields' => fields, 'fields_nokey' => fields.reject { |field| field.start_with?('key=') },
+        'key' => values['key'] || flags['k'][0], 'arch' => values['arch'], 'path' => values['path'], 'file' => values['path'],
+        'permissions' => values['perm']&.chars, 'exit' => values['exit'] }
+    end
+  end
+end

@@ -1,0 +1,134 @@
+# Configuration files with one setting on each line.
+module Inspec::Resources
+  # A subclass gives its `default_path` and the `config_syntax` for SimpleConfig.
+  class ConfigFile < Inspec.resource(1)
+    include FileReader
+    include Stead::Settings
+
+    def initialize(path = nil)
+      @path = (path || default_path).to_s
+      read_file_content(@path)
+    end
+
+    def content
+      Stead::Target.read(@path)
+    end
+
+    def params(*keys)
+      Stead::Settings.dig(parsed_config.params, keys)
+    end
+
+    def setting_named(key)
+      line = parsed_config.lines[key]
+      Stead.note(line ? "#{key} is set in #{@path}:#{line}" : "#{@path} does not exist") if @path && (line || !content)
+      parsed_config.params[key]
+    end
+
+    def resource_id
+      @path
+    end
+
+    private
+
+    def parsed_config
+      @parsed_config ||= SimpleConfig.new(content, config_syntax)
+    end
+  end
+
+  class ParseConfig < ConfigFile
+    name 'parse_config'
+
+    def initialize(content = nil, options = nil)
+      @content = content
+      self.__arguments = [] # Reports would repeat the whole text in each result.
+      @config_syntax = Stead::Target.options(options, SimpleConfig::OPTIONS)
+      raise Inspec::Exceptions::ResourceSkipped, 'There is no text to parse' if content.nil?
+    end
+
+    attr_reader :content
+
+    def to_s
+      'Parse Config '
+    end
+
+    private
+
+    attr_reader :config_syntax
+  end
+
+  class ParseConfigFile < ConfigFile
+    name 'parse_config_file'
+
+    def initialize(path, options = nil)
+      @config_syntax = Stead::Target.options(options, SimpleConfig::OPTIONS)
+      super(path)
+    end
+
+    def to_s
+      "Parse Config File #{@path}"
+    end
+
+    private
+
+    attr_reader :config_syntax
+  end
+
+  class LoginDefs < ConfigFile
+    name 'login_defs'
+
+    def to_s() = 'login.defs'
+    def default_path() = '/etc/login.defs'
+    def config_syntax() = { assignment_regex: /^\s*(\S+)\s+(.*?)\s*$/ }
+  end
+
+  class AuditDaemonConf < ConfigFile
+    name 'auditd_conf'
+
+    def to_s() = 'Audit Daemon Config'
+    def default_path() = '/etc/audit/auditd.conf'
+    def config_syntax() = {}
+  end
+
+  class NtpConf < ConfigFile
+    name 'ntp_conf'
+
+    def to_s() = 'ntp.conf'
+    def config_syntax() = { assignment_regex: /^\s*(\S+)\s+(.*?)\s*$/, multiple_values: true }
+
+    # Debian's ntp is NTPsec, which reads a file of its own.
+    def default_path
+      Stead::Target.exist?('/etc/ntpsec/ntp.conf') ? '/etc/ntpsec/ntp.conf' : '/etc/ntp.conf'
+    end
+
+    def setting_named(key)
+      values = super
+      values&.size == 1 ? values[0] : values
+    end
+  end
+
+  class InetdConf < ConfigFile
+    name 'inetd_conf'
+
+    def to_s() = 'inetd.conf'
+    def default_path() = '/etc/inetd.conf'
+
+    # A service that inetd provides itself has no arguments in the last column.
+    def config_syntax
+      { assignment_regex: /^\s*(\S+)\s+(\S+)\s+(\S+)\s+(\S+)\s+(\S+)\s+(\S+)\s*(.*?)\s*$/, key_values: 6 }
+    end
+
+    # This is the name of a service as well as of a method of Kernel.
+    def exec() = setting_named('exec')
+  end
+
+  class LimitsConf < ConfigFile
+    name 'limits_conf'
+
+    def to_s() = 'limits.conf'
+    def default_path() = '/etc/security/limits.conf'
+
+    def config_syntax
+      { assignment_regex: /^\s*(\S+)\s+(\S+)\s+(\S+)\s+(.*?)\s*$/, key_values: 3, multiple_values: true }
+    end
+  end
+end

@@ -1,0 +1,75 @@
+# Containers and images, as the target's `docker` reports them.
+module Inspec::Resources
+  # A subclass gives the `listing` command and says which of its lines is `wanted?`.
+  class DockerObject < Inspec.resource(1)
+    def exist?() = !object.empty?
+    def id() = object['ID']
+    def resource_id() = @name.to_s
+
+    private
+
+    def object
+      @object ||= Stead::Target.output_of(['docker', *listing, '--no-trunc', '--format', '{{json .}}'])
+                               .split("\n").map { |line| JSON.parse(line) }.find { |found| wanted?(found) } || {}
+    end
+
+    # Returns the repository and the tag. A colon before the last slash belongs to a registry's port.
+    def split_image(image)
+      match = %r{\A(.*):([^:/]*)\z}.match(image.to_s)
+      match ? [match[1], match[2]] : [image, nil]
+    end
+  end
+
+  class DockerContainer < DockerObject
+    name 'docker_container'
+
+    def initialize(wanted)
+      @wanted = wanted.is_a?(Hash) ? Stead::Target.options(wanted, %i[name id]) : { name: wanted, id: wanted }
+      @name = @wanted[:name] || @wanted[:id]
+    end
+
+    def running?() = status.to_s.start_with?('Up')
+    def status() = object['Status']
+    def image() = object['Image']
+    def repo() = split_image(image)[0]
+    def tag() = split_image(image)[1]
+    def ports() = object['Ports']
+    def labels() = object['Labels']&.split(',')
+    def command() = object['Command']&.delete_prefix('"')&.delete_suffix('"')
+    def to_s() = "Docker Container #{@name}"
+
+    private
+
+    def listing() = %w[ps --all]
+
+    def wanted?(found)
+      found['Names'].to_s.split(',').include?(@wanted[:name]) || (@wanted[:id].to_s.size >= 12 && found['ID'].start_with?(@wanted[:id]))
+    end
+  end
+
+  class DockerImage < DockerObject
+    name 'docker_image'
+
+    def initialize(wanted)
+      wanted = wanted.is_a?(Hash) ? Stead::Target.options(wanted, %i[image repo tag id]) : { image: wanted }
+      @id = wanted[:id] || wanted[:image].to_s[/\A(sha256:)?\h{12,64}\z/]
+      repository, tag = split_image(wanted[:image] || wanted[:repo])
+      @name = @id || "#{repository}:#{wanted[:tag] || tag || 'latest'}"
+    end
+
+    def repo() = object['Repository']
+    def tag() = object['Tag']
+    def image() = exist? ? "#{repo}:#{tag}" : nil
+    def to_s() = "Docker Image #{@name}"
+
+    private
+
+    def listing() = %w[images]
+
+    def wanted?(found)
+      return "#{found['Repository']}:#{found['Tag']}" == @name unless @id
+
+      found['ID'].delete_prefix('sha256:').start_with?(@id.delete_prefix('sha256:'))
+    end
+  end
+end

@@ -1,0 +1,70 @@
+# JSON, YAML and INI documents, from a file, a command's output or a string.
+module Inspec::Resources
+  class JsonConfig < Inspec.resource(1)
+    name 'json'
+    include FileReader
+    include Stead::Settings
+
+    def initialize(source)
+      @source = source.is_a?(Hash) ? Stead::Target.options(source, %i[command content path]) : { path: source.to_s }
+      params
+    end
+
+    def raw_content
+      return read_file_content(@source[:path]) if @source[:path]
+      return @source[:content] || Stead::Target.unknown('There is no content to parse') unless @source[:command]
+
+      output = Stead::Target.run(shell: @source[:command])
+      Stead::Target.unknown("The command printed nothing: #{output.stderr.strip}") if output.stdout.strip.empty?
+      output.stdout
+    end
+
+    def params
+      @params ||= parse_document(raw_content.delete_prefix("\xEF\xBB\xBF"))
+    end
+
+    # Follows a path of keys and indexes. On an array, a name such as 'first' or 'length' is its method.
+    def value(keys)
+      Array(keys).inject(params) do |inner, key|
+        case inner
+        when Hash then inner.key?(key.to_s) ? inner[key.to_s] : inner[key]
+        when Array then key.is_a?(Integer) ? inner[key] : inner.__send__(key.to_sym)
+        end
+      end
+    end
+
+    def [](*keys) = value(keys.flatten)
+    def dig(*keys) = value(keys)
+    def setting_named(key) = value([key])
+    def resource_id() = @source[:path] || @source[:command] || format_name
+
+    def to_s
+      "#{format_name} #{@source[:path] || (@source[:command] ? "from command: #{@source[:command]}" : 'content')}"
+    end
+
+    private
+
+    def format_name() = 'JSON'
+    def parse(text) = JSON.parse(text)
+
+    def parse_document(text)
+      parse(text)
+    rescue StandardError => e
+      Stead::Target.unknown("Unable to parse #{self}: #{e.message}")
+    end
+  end
+
+  class YamlConfig < JsonConfig
+    name 'yaml'
+
+    def format_name() = 'YAML'
+    def parse(text) = YAML.load(text)
+  end
+
+  class IniConfig < JsonConfig
+    name 'ini'
+
+    def format_name() = 'INI'
+    def parse(text) = SimpleConfig.new(text.gsub(/^[ \t]*;.*$/, '')).params
+  end
+end

@@ -1,0 +1,257 @@
+# FilterTable gives a resource that holds rows its columns, `where`, `entries`, `count` and `exist?`.
+module FilterTable
+  # The argument of a column or property that was called without one.
+  module NoCriteriaProvided
+  end
+
+  Property = Struct.new(:field, :block, :options)
+
+  # Stands in for a row while a block of `where` runs once more, and writes down what the block asks.
+  class Trace < BasicObject
+    def initialize(words, names = nil)
+      @words = words
+      @names = names
+    end
+
+    def method_missing(name, *args)
+      @names << name if @names
+      shown = args.map(&:inspect)
+      @words << (shown.size > 1 ? "#{name}(#{shown.join(', ')})" : [name, *shown].join(' '))
+      ::FilterTable::Trace.new(@words)
+    end
+
+    %i[== !=].each { |name| define_method(name) { |other| method_missing(name, other) } }
+
+    def inspect
+      '...'
+    end
+  end
+
+  # Each table has a subclass of this, with a method for each field.
+  class Row
+    def initialize(table, fields)
+      @table = table
+      @fields = fields
+    end
+
+    def [](field)
+      @table.value(@fields, @table.checked(field))
+    end
+
+    def to_h
+      @fields
+    end
+
+    def to_s
+      "#{@table} one entry"
+    end
+    alias inspect to_s
+  end
+
+  # Each table has a subclass of this, with a method for each column and property.
+  class Table
+    attr_reader :resource_instance, :criteria_string
+    alias resource resource_instance
+
+    # `rows` is an exception if they could not be had. Whatever needs them raises it again.
+    def initialize(factory, resource, rows, criteria_string)
+      @factory = factory
+      @resource_instance = resource
+      @rows = rows || []
+      @criteria_string = criteria_string
+    end
+
+    def raw_data
+      raise @rows.class, @rows.message if @rows.is_a?(Exception)
+
+      @rows
+    end
+    alias params raw_data
+
+    def where(conditions = {}, &block)
+      conditions ||= {}
+      raise ArgumentError, "where takes a hash or a block, not #{conditions.inspect}" unless conditions.is_a?(Hash)
+
+      text = criteria_string + conditions.map { |field, wanted| " #{checked(field)} == #{wanted.inspect}" }.join
+      text += trace(block) if block
+      return self.class.new(@factory, resource, @rows, text) if @rows.is_a?(Exception)
+
+      rows = @rows.select { |row| conditions.all? { |field, wanted| matches?(value(row, field, wanted), wanted) } }
+      rows = rows.select { |row| @factory.row_class.new(self, row).instance_eval(&block) } if block
+      self.class.new(@factory, resource, rows, text)
+    end
+
+    def entries
+      raw_data.map { |row| @factory.row_class.new(self, row) }
+    end
+
+    def get_column_values(field)
+      raw_data.map { |row| value(row, field) }
+    end
+
+    # Returns a row's field, which a lazy column computes when it is first needed.
+    def value(row, field, criterion = NoCriteriaProvided)
+      key = key_in(row, field)
+      fill(field, criterion, row) unless key
+      row[key || key_in(row, field)]
+    end
+
+    # Returns the name of a field that the table has.
+    def checked(field)
+      return field if @factory.fields.include?(field.to_s)
+      return field if @rows.is_a?(Array) && @rows.any? { |row| key_in(row, field) }
+
+      raise ArgumentError, "#{resource} has no column '#{field}'; it has #{@factory.fields.join(', ')}"
+    end
+
+    def resource_skipped?
+      @rows.is_a?(Inspec::Exceptions::ResourceSkipped)
+    end
+
+    def resource_failed?
+      @rows.is_a?(Inspec::Exceptions::ResourceFailed)
+    end
+
+    def resource_exception_message
+      @rows.message if @rows.is_a?(Exception)
+    end
+
+    def to_s
+      "#{resource}#{criteria_string}"
+    end
+    alias inspect to_s
+
+    private
+
+    def key_in(row, field)
+      return field.to_s if row.key?(field.to_s)
+
+      field.to_sym if row.key?(field.to_sym)
+    end
+
+    def fill(field, criterion, row)
+      options = @factory.lazy[field.to_s] or return
+      filler = options[:lazy] || options[:lazy_instance]
+      return resource.__send__(filler, row, criterion, self) if filler.is_a?(Symbol)
+
+      filler.call(row, criterion, options[:lazy] ? self : resource)
+    end
+
+    def matches?(actual, wanted)
+      case wanted
+      when Regexp then wanted.match?(actual.to_s)
+      when Integer then actual.to_s.match?(/\A[-+]?\d+\z/) && actual.to_i == wanted
+      when Float then actual.to_s.match?(/\A[-+]?(\d+\.?\d*|\.\d+)\z/) && actual.to_f == wanted
+      else wanted === actual
+      end
+    end
+
+    # Returns the block as words. A misspelt field is found here, even if there is no row to try it on.
+    def trace(block)
+      words = []
+      names = []
+      begin
+        Trace.new(words, names).instance_eval(&block)
+      rescue StandardError
+        # The block does something that only a real value allows. The words up to there are enough.
+      end
+      names.each { |name| checked(name) unless @factory.row_class.method_defined?(name) }
+      words.map { |word| " #{word}" }.join
+    end
+  end
+
+  # Collects a table's columns and properties, and installs them.
+  class Factory
+    attr_reader :fields, :lazy
+
+    def initialize
+      @methods = %i[where entries raw_data]
+      @properties = {}
+      @fields = []
+      @lazy = {}
+      register_custom_matcher(:exist?) { |table| !table.raw_data.empty? }
+      register_custom_property(:count) { |table| table.raw_data.size }
+    end
+
+    def register_filter_method(name)
+      @methods |= [name.to_sym]
+      self
+    end
+    alias add_accessor register_filter_method
+
+    # Without a block it is a column, and its options are `field`, `style`, `lazy` and `lazy_instance`.
+    def register_custom_property(name, options = {}, &block)
+      field = (options[:field] || name).to_s
+      @properties[name.to_sym] ||= Property.new(field, block, options)
+      @fields |= [field] unless block
+      @lazy[field] = options if options[:lazy] || options[:lazy_instance]
+      self
+    end
+    alias add register_custom_property
+    alias register_column register_custom_property
+    alias register_custom_matcher register_custom_property
+
+    # Registers a column for each pair of its name and its field.
+    def register_columns(columns, options = {})
+      columns.each { |name, field| register_column(name, options.merge(field: field)) }
+      self
+    end
+
+    # `source` names the resource's method that returns the rows, as an array of hashes.
+    def install_filter_methods_on_resource(resource_class, source)
+      factory = self
+      (@methods + @properties.keys).each do |name|
+        resource_class.__send__(:define_method, name) do |*args, &block|
+          factory.table_of(self, source).__send__(name, *args, &block)
+        end
+      end
+    end
+    alias connect install_filter_methods_on_resource
+
+    def table_of(resource, source)
+      table_class.new(self, resource, rows_of(resource, source), ' with')
+    end
+
+    def row_class
+      @row_class ||= Class.new(Row).tap do |made|
+        @fields.each { |field| made.__send__(:define_method, field.to_sym) { @table.value(@fields, field) } }
+      end
+    end
+
+    private
+
+    def rows_of(resource, source)
+      if resource.respond_to?(:resource_skipped?)
+        raise Inspec::Exceptions::ResourceSkipped, resource.resource_exception_message if resource.resource_skipped?
+        raise Inspec::Exceptions::ResourceFailed, resource.resource_exception_message if resource.resource_failed?
+      end
+      resource.__send__(source)
+    rescue Inspec::Exceptions::ResourceSkipped, Inspec::Exceptions::ResourceFailed => e
+      e
+    end
+
+    # The classes are made at the first use, which keeps the program's start short.
+    def table_class
+      @table_class ||= Class.new(Table).tap do |made|
+        @properties.each { |name, property| define_property(made, name, property) }
+      end
+    end
+
+    def define_property(table_class, name, property)
+      table_class.__send__(:define_method, name) do |*args, &block|
+        if property.block
+          property.block.call(self, args.empty? ? NoCriteriaProvided : args[0])
+        elsif args.empty? && !block
+          values = get_column_values(property.field)
+          property.options[:style] == :simple ? values.flatten.uniq.compact : values
+        else
+          where(args.empty? ? {} : { property.field => args[0] }, &block)
+        end
+      end
+    end
+  end
+
+  def self.create
+    Factory.new
+  end
+end

@@ -1,0 +1,116 @@
+# What is mounted, and what /etc/fstab says should be.
+module Stead
+  module Mounts
+    # `options` belong to the mount, and `super_options` to its file system.
+    Entry = Struct.new(:path, :options, :type, :device, :super_options)
+
+    def self.all
+      Target.read_proc('/proc/self/mountinfo').to_s.split("\n").map do |line|
+        mount, filesystem = line.split(' - ', 2).map { |part| part.split(/ /) }
+        Entry.new(unescape(mount[4]), split_options(mount[5]), filesystem[0], unescape(filesystem[1]), split_options(filesystem[2]))
+      end
+    end
+
+    # The last mount on a path hides the others.
+    def self.on(path)
+      real = Target.find('realpath', path: path)&.fetch('path')
+      all.select { |entry| entry.path == real }
+    end
+
+    def self.unescape(text)
+      text.include?('\\') ? text.gsub(/\\[0-3][0-7][0-7]/) { |code| code[1..-1].to_i(8).chr } : text
+    end
+
+    def self.split_options(text)
+      text.to_s.include?('"') ? text.scan(/(?:"[^"]*"|[^,])+/) : text.to_s.split(',')
+    end
+  end
+end
+
+module Inspec::Resources
+  class Mount < Inspec.resource(1)
+    name 'mount'
+
+    def initialize(path)
+      @path = path.to_s
+    end
+
+    def count() = mounts.size
+    def device() = visible&.device
+    def type() = visible&.type
+    def to_s() = "Mount #{@path}"
+    def resource_id() = @path
+
+    # As mount(8) prints them: read-only if either the mount or its file system is.
+    def options
+      return nil unless visible
+
+      all = visible.options | visible.super_options
+      [all.include?('ro') ? 'ro' : 'rw'] + (all - %w[ro rw])
+    end
+
+    # `wanted` may have `device`, `type` and `options`, which is a hash such as { rw: true, mode: '620' }.
+    def mounted?(wanted = nil, exactly = false)
+      return !mounts.empty? if wanted.nil? || mounts.empty?
+
+      actual = options.to_h { |option| option.include?('=') ? option.split('=', 2) : [option, 'true'] }
+      Stead::Target.options(wanted, %i[device type options]).all? do |key, value|
+        next __send__(key) == value unless key == :options
+
+        named = value.to_h { |option, setting| [option.to_s, setting.to_s] }
+        exactly ? named == actual : named.all? { |option, setting| actual[option] == setting }
+      end
+    end
+
+    private
+
+    def mounts() = @mounts ||= Stead::Mounts.on(@path)
+
+    def visible
+      Stead.note("Nothing is mounted on #{@path}") if mounts.empty?
+      mounts.last
+    end
+  end
+
+  class EtcFstab < Inspec.resource(1)
+    name 'etc_fstab'
+    include FileReader
+
+    FIELDS = %w[device_name mount_point file_system_type mount_options dump_options file_system_options].freeze
+
+    def initialize(path = nil)
+      @path = path || '/etc/fstab'
+      params
+    end
+
+    FilterTable.create
+               .register_columns(FIELDS.zip(FIELDS))
+               .register_custom_matcher(:configured?) { |table| table.exist? }
+               .install_filter_methods_on_resource(self, :params)
+
+    def params
+      @params ||= read_file_content(@path).split("\n").filter_map do |line|
+        words = line.split(' ').map { |word| Stead::Mounts.unescape(word) }
+        next if words.empty? || words[0].start_with?('#')
+
+        FIELDS.zip([words[0], words[1], words[2], Stead::Mounts.split_options(words[3] || 'defaults'), words[4].to_i, words[5].to_i]).to_h
+      end
+    end
+
+    def nfs_file_systems() = where(file_system_type: /nfs/)
+    def home_mount_options() = where(mount_point: '/home').mount_options[0]
+    def to_s() = 'File System Table File (fstab)'
+    def resource_id() = @path
+  end
+end
+
+RSpec::Matchers.define(:be_mounted) do
+  match { |path| @wanted ? path.mounted?(@wanted, @exactly) : path.mounted? }
+  chain(:with) { |wanted| @wanted = wanted }
+  chain(:only_with) do |wanted|
+    @wanted = wanted
+    @exactly = true
+  end
+  description { 'be mounted' }
+  failure_message { |path| "\n#{path} is not mounted#{" with #{@wanted}" if @wanted}\n" }
+end

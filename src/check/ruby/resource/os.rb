@@ -1,0 +1,79 @@
+# The operating system, and what it runs on.
+module Inspec::Resources
+  class PlatformResource < Inspec.resource(1)
+    name 'platform'
+
+    def name() = Stead.platform.name
+    def release() = Stead.platform.release
+    def families() = Stead.platform.families
+    def family() = families[0]
+    def arch() = Stead.facts['arch']
+    def in_family?(wanted) = families.include?(wanted.to_s)
+    def platform?(wanted) = name == wanted.to_s || in_family?(wanted)
+    def params() = { name: name, families: families, release: release, arch: arch }
+    def to_s() = 'Platform Detection'
+    def resource_id() = name
+
+    def [](key)
+      raise ArgumentError, "#{self} has no property '#{key}'" unless %w[name family families release arch].include?(key.to_s)
+
+      __send__(key.to_sym)
+    end
+  end
+
+  class OSResource < PlatformResource
+    name 'os'
+
+    %w[aix bsd darwin debian hpux linux redhat solaris suse unix windows].each do |family|
+      define_method("#{family}?") { in_family?(family) }
+    end
+
+    def to_s() = 'Operating System Detection'
+  end
+
+  class Virtualization < Inspec.resource(1)
+    name 'virtualization'
+
+    # Files that a container engine or hypervisor leaves, in the order in which they count.
+    MARKERS = { '/.dockerenv' => 'docker', '/run/.containerenv' => 'podman', '/dev/lxd/sock' => 'lxd' }.freeze
+    VENDORS = { 'KVM' => 'kvm', 'QEMU' => 'kvm', 'Amazon EC2' => 'kvm', 'Google' => 'kvm', 'VMware' => 'vmware',
+                'VirtualBox' => 'vbox', 'Xen' => 'xen', 'Microsoft Corporation Virtual' => 'hyper-v',
+                'OpenStack' => 'openstack', 'Parallels' => 'parallels' }.freeze
+
+    def system() = params[:system]
+    def role() = params[:role]
+    def virtual_system?() = role == 'guest'
+    def physical_system?() = !virtual_system?
+    def to_s() = 'Virtualization Detection'
+    def resource_id() = system || 'virtualization'
+
+    def params
+      @params ||= if (guest = container || hypervisor) then { system: guest, role: 'guest' }
+                  elsif Stead::Target.exist?('/dev/kvm') then { system: 'kvm', role: 'host' }
+                  else {}
+                  end
+    end
+
+    private
+
+    def container
+      Stead::Target.need_proc
+      marker = MARKERS.keys.find { |path| Stead::Target.exist?(path) }
+      return MARKERS[marker] if marker
+
+      # Only root may read the first process's environment, and systemd copies the value to /run for the others.
+      environment = Stead::Target.request('read', { path: '/proc/1/environ' }, %w[EACCES EPERM ENOENT])&.fetch('body')
+      Stead::Target.read('/run/systemd/container')&.strip ||
+        environment.to_s.split("\0").find { |entry| entry.start_with?('container=') }&.delete_prefix('container=') ||
+        Stead::Target.read('/proc/self/cgroup').to_s[%r{/(docker|lxc|kubepods)[/.-]}, 1]
+    end
+
+    def hypervisor
+      firmware = %w[sys_vendor product_name].map { |name| Stead::Target.read("/sys/class/dmi/id/#{name}").to_s.strip }.join(' ')
+      vendor = VENDORS.keys.find { |text| firmware.include?(text) }
+      return VENDORS[vendor] if vendor
+
+      'unknown' if Stead::Target.read('/proc/cpuinfo').to_s.match?(/^flags.* hypervisor\b/)
+    end
+  end
+end

@@ -1,0 +1,142 @@
+# Packages, and the repositories that they come from.
+module Inspec::Resources
+  class Package < Inspec.resource(1)
+    name 'package'
+
+    def initialize(package_name, options = {})
+      @name = package_name.to_s
+      Stead::Target.options(options, [])
+    end
+
+    def installed?() = !installed.empty?
+    def held?() = installed.any? { |package| package['held'] }
+    def version() = versions[0]
+    # There is one for each architecture, and with rpm for each kernel.
+    def versions() = installed.map { |package| package['version'] }
+    def info() = installed? ? { name: @name, installed: true, held: held?, version: version } : {}
+    def to_s() = "System Package #{@name}"
+    def resource_id() = @name
+
+    private
+
+    def installed
+      name, architecture = @name.split(':', 2)
+      Stead::Target.request('packages', name: name.to_s)['packages'].select do |package|
+        package['installed'] && (architecture.nil? || package['arch'] == architecture)
+      end
+    end
+  end
+
+  class Packages < Inspec.resource(1)
+    name 'packages'
+
+    def initialize(pattern)
+      raise ArgumentError, 'packages takes a name or a regular expression' unless pattern.is_a?(String) || pattern.is_a?(Regexp)
+
+      @pattern = pattern
+    end
+
+    FilterTable.create
+               .register_columns(names: 'name', versions: 'version', architectures: 'architecture')
+               .register_column(:statuses, field: 'status', style: :simple)
+               .register_custom_matcher(:installed?) { |table| table.statuses.include?('installed') }
+               .install_filter_methods_on_resource(self, :rows)
+
+    def to_s() = "Packages #{@pattern.is_a?(String) ? @pattern : @pattern.inspect}"
+
+    private
+
+    def rows
+      pattern = @pattern.is_a?(String) ? Regexp.new(Regexp.escape(@pattern)) : @pattern
+      Stead::Target.request('packages')['packages'].select { |package| pattern.match?(package['name']) }.map do |package|
+        { 'name' => package['name'], 'version' => package['version'], 'architecture' => package['arch'],
+          'status' => package['installed'] ? 'installed' : 'deinstalled' }
+      end
+    end
+  end
+
+  class AptRepository < Inspec.resource(1)
+    name 'apt'
+
+    def initialize(address)
+      @address = address.to_s
+      @url = @address
+      @urls = [@address.chomp('/')]
+      unless @address.match?(%r{\A[\w+]+:/})
+        owner, archive = @address.delete_prefix('ppa:').split('/')
+        @urls = %w[http://ppa.launchpad.net https://ppa.launchpadcontent.net].map { |host| "#{host}/#{owner}/#{archive || 'ppa'}/ubuntu" }
+        @url = @urls[0]
+      end
+      raise Inspec::Exceptions::ResourceSkipped, 'The target does not use apt' unless Stead::Target.exist?('/etc/apt')
+    end
+
+    def exists?() = !states.empty?
+    alias exist? exists?
+    def enabled?() = states.any?
+    def to_s() = "Apt Repository #{@url}"
+    def resource_id() = @url
+
+    private
+
+    # Returns for each entry of the repository whether it is enabled.
+    def states
+      lists = ['/etc/apt/sources.list'] + Stead::Target.glob('/etc/apt/sources.list.d/*.list')
+      entries = lists.flat_map { |path| one_line_entries(Stead::Target.read(path).to_s) } +
+                Stead::Target.glob('/etc/apt/sources.list.d/*.sources').flat_map { |path| deb822_entries(Stead::Target.read(path).to_s) }
+      entries.select { |url, _| @urls.include?(url.delete('"').chomp('/')) }.map(&:last)
+    end
+
+    def one_line_entries(text)
+      text.scan(/^([# \t]*)deb[ \t]+(?:\[[^\]]*\][ \t]*)?(\S+)/).map { |prefix, url| [url, !prefix.include?('#')] }
+    end
+
+    def deb822_entries(text)
+      text.gsub(/^#.*\n?/, '').split(/\n\s*\n/).flat_map do |paragraph|
+        fields = paragraph.gsub(/\n[ \t]+/, ' ').scan(/^([\w-]+):(.*)$/).to_h { |key, value| [key.downcase, value.split(' ')] }
+        next [] unless fields['types']&.include?('deb')
+
+        enabled = !%w[no false off 0 disable without].include?(fields['enabled']&.first&.downcase)
+        (fields['uris'] || []).map { |url| [url, enabled] }
+      end
+    end
+  end
+
+  class Yum < Inspec.resource(1)
+    name 'yum'
+
+    def initialize
+      raise Inspec::Exceptions::ResourceSkipped, 'The target does not use yum' unless Stead::Target.exist?('/etc/yum.repos.d')
+    end
+
+    def repositories
+      Stead::Target.glob('/etc/yum.repos.d/*.repo').flat_map do |path|
+        config = SimpleConfig.new(Stead::Target.read(path), standalone_comments: true)
+        config.groups.uniq.map do |id|
+          fields = config.params[id].to_a.to_h
+          fields.merge('id' => id, 'status' => %w[0 no false off].include?(fields['enabled']&.downcase) ? 'disabled' : 'enabled')
+        end
+      end
+    end
+
+    def repos() = repositories.map { |repository| repository['id'] }
+    def repo(id) = YumRepo.new(self, id.to_s)
+    def to_s() = 'Yum Repository'
+
+    include Stead::Settings
+    alias setting_named repo
+  end
+
+  class YumRepo
+    def initialize(yum, id)
+      @yum = yum
+      @id = id
+    end
+
+    def info() = @yum.repositories.find { |repository| repository['id'] == @id.split('/')[0] } || {}
+    def exist?() = !info.empty?
+    def enabled?() = info['status'] == 'enabled'
+    def to_s() = "YumRepo #{@id}"
+
+    %w[id name status baseurl mirrorlist metalink gpgcheck gpgkey].each { |key| define_method(key) { info[key] } }
+  end
+end

@@ -1,0 +1,86 @@
+# The sockets that listen, from /proc/net.
+module Stead
+  module Address
+    # Returns the text of an address of 4 or 16 bytes, in the form of RFC 5952.
+    def self.format(bytes)
+      return bytes.bytes.join('.') if bytes.bytesize == 4
+
+      groups = bytes.unpack('n8')
+      return "::ffff:#{format(bytes.byteslice(12, 4))}" if groups.first(6) == [0, 0, 0, 0, 0, 0xffff]
+
+      text = ":#{groups.map { |group| group.to_s(16) }.join(':')}:"
+      zeros = 8.downto(2).map { |count| ":#{'0:' * count}" }.find { |run| text.include?(run) }
+      text = text.sub(zeros, '::') if zeros
+      text[(text.start_with?('::') ? 0 : 1)..(text.end_with?('::') ? -1 : -2)]
+    end
+
+    def self.numeric?(text)
+      text.include?(':') || text.match?(/\A\d+(\.\d+){3}\z/)
+    end
+  end
+
+  module Sockets
+    # The state of a socket that waits for clients: LISTEN, or for UDP not connected.
+    LISTENING = { 'tcp' => '0A', 'tcp6' => '0A', 'udp' => '07', 'udp6' => '07' }.freeze
+
+    def self.listening(protocols = LISTENING.keys)
+      protocols.flat_map do |protocol|
+        # The files of IPv6 are missing where it is switched off.
+        text = Target.read_proc("/proc/net/#{protocol}") || (protocol.end_with?('6') ? '' : Target.unknown('/proc/net is hidden on the target'))
+        text.scan(/^ *\d+: (\h+):(\h+) \S+ #{LISTENING[protocol]} +\S+ +\S+ +\S+ +\S+ +\S+ +(\d+)/).map do |address, port, inode|
+          # The kernel prints each four bytes as a little-endian number.
+          { 'port' => port.to_i(16), 'address' => Address.format([address].pack('H*').unpack('N*').pack('V*')),
+            'protocol' => protocol, 'inode' => inode }
+        end
+      end
+    end
+
+    # Returns the first process that has each socket open, by the socket's inode.
+    def self.owners
+      Target.request('links', pattern: '/proc/[0-9]*/fd/*')['links'].each_with_object({}) do |(path, target), owners|
+        next unless target.start_with?('socket:[')
+
+        inode = target[8..-2]
+        owners[inode] = [path.split('/')[2].to_i, owners[inode]].compact.min
+      end
+    end
+  end
+end
+
+module Inspec::Resources
+  class Port < Inspec.resource(1)
+    name 'port'
+
+    # Takes nothing, a port, or an address and a port.
+    def initialize(*args)
+      @port = args.last
+      @address = args[0] if args.size > 1
+      raise ArgumentError, "#{@port.inspect} is not the number of a port" unless args.empty? || @port.to_s.match?(/\A\d+\z/)
+    end
+
+    FilterTable.create
+               .register_columns({ ports: 'port', addresses: 'address', protocols: 'protocol' }, { style: :simple })
+               .register_columns({ pids: 'pid', processes: 'process' }, { style: :simple, lazy_instance: :find_owner })
+               .register_custom_matcher(:listening?) { |table| table.exist? }
+               .install_filter_methods_on_resource(self, :rows)
+
+    def to_s() = "Port #{@port}"
+    def resource_id() = [@address, @port].compact.join(':')
+
+    private
+
+    def rows
+      @rows ||= Stead::Sockets.listening.select do |row|
+        (@port.nil? || row['port'] == @port.to_i) && (@address.nil? || row['address'] == @address)
+      end
+    end
+
+    # For root, a socket without a process belongs to the kernel or to another namespace of processes.
+    def find_owner(row, _criterion, _table)
+      pid = (@owners ||= Stead::Sockets.owners)[row['inode']]
+      Stead::Target.unknown("Only root can see which process listens on port #{row['port']}") unless pid || Stead::Target.root?
+      row['pid'] = pid
+      row['process'] = pid && Stead::Target.read("/proc/#{pid}/comm")&.chomp
+    end
+  end
+end

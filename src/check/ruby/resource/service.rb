@@ -1,0 +1,44 @@
+# Services of systemd or of SysV init.
+module Inspec::Resources
+  class Service < Inspec.resource(1)
+    name 'service'
+
+    def initialize(service_name)
+      @name = service_name.to_s
+    end
+
+    %w[installed enabled running].each do |state|
+      define_method("#{state}?") do
+        known = info[state]
+        Stead::Target.unknown("Whether #{@name} is #{state} cannot be known on this target") if known.nil?
+        Stead.note("There is no service #{@name}") if state != 'installed' && info['installed'] == false
+        known
+      end
+    end
+
+    def name() = @name
+    def type() = info['manager']
+    def params() = SimpleConfig::Section.new.merge!(info['properties'] || {})
+    def description() = params['Description']
+    def to_s() = "Service #{@name}"
+    def resource_id() = @name
+
+    # Returns the runlevels in which SysV init starts the service.
+    def start_levels
+      Stead::Target.glob('/etc/rc[0-6S].d/S[0-9][0-9]*').select { |path| path[14..-1] == @name }.map { |path| path[7] }
+    end
+
+    private
+
+    def info() = Stead::Target.request('service', name: @name)
+  end
+
+  # These two are for profiles that name the service manager. The target's own manager responds in either case.
+  class SystemdService < Service
+    name 'systemd_service'
+  end
+
+  class SysVService < Service
+    name 'sysv_service'
+  end
+end

@@ -1,0 +1,136 @@
+# What the resources ask of the target. This is the one place that tells "it is not there" from "it cannot be known".
+# The first gives nil. The second raises ResourceFailed, which no matcher can turn into a pass.
+module Inspec
+  module Resources
+  end
+end
+
+module Stead
+  module Target
+    ABSENT = %w[ENOENT ENOTDIR].freeze
+    # An ordinary user's PATH often lacks the directories of iptables, sshd and their like.
+    SYSTEM_DIRECTORIES = %w[/usr/local/sbin /usr/sbin /sbin].freeze
+
+    Output = Struct.new(:stdout, :stderr, :exit_status)
+
+    class << self
+      # Runs the block with requests that are not served from the cache.
+      def afresh
+        before = @afresh
+        @afresh = true
+        yield
+      ensure
+        @afresh = before
+      end
+
+      def unknown(reason)
+        raise Inspec::Exceptions::ResourceFailed, reason
+      end
+
+      # Returns the response, or nil if the request fails with one of the errors in `expected`.
+      def request(op, members = {}, expected = [])
+        members = members.merge(cache: false) if @afresh
+        Stead.call(op, **members)
+      rescue Stead::TargetError => e
+        return nil if expected.include?(e.errno)
+
+        subject = members[:path] || members[:pattern] || members[:name] || members[:argv]&.first
+        unknown(subject && !e.message.include?(subject.to_s) ? "#{subject}: #{e.message}" : e.message)
+      end
+
+      def find(op, members)
+        request(op, members, ABSENT)
+      end
+
+      def stat(path, follow = true)
+        find('stat', path: path, follow: follow)
+      end
+
+      def exist?(path)
+        !stat(path).nil?
+      end
+
+      def read(path)
+        find('read', path: path)&.fetch('body')
+      end
+
+      def list(path)
+        find('list', path: path)&.fetch('names') || []
+      end
+
+      def glob(pattern)
+        request('glob', pattern: pattern)['paths']
+      end
+
+      # Returns the contents of all files that match, by their paths.
+      def read_all(pattern)
+        response = request('read_all', pattern: pattern)
+        offset = 0
+        response['files'].to_h do |file|
+          offset += file['size']
+          [file['path'], response['body'].byteslice(offset - file['size'], file['size'])]
+        end
+      end
+
+      def live?
+        Stead.facts['live']
+      end
+
+      def root?
+        Stead.facts['uid'] == 0
+      end
+
+      def need_proc
+        unknown('The target is an image, in which nothing runs') unless live?
+        unknown('/proc is not mounted on the target') unless exist?('/proc/version')
+      end
+
+      # Reads a file below /proc. It gives nil only if /proc is there and the file is not.
+      def read_proc(path)
+        need_proc
+        read(path)
+      end
+
+      # Returns the path of a program, or nil.
+      def which(name)
+        found = find('which', name: name)
+        return found['path'] if found
+        return nil if name.include?('/')
+
+        SYSTEM_DIRECTORIES.map { |directory| "#{directory}/#{name}" }.find { |path| exist?(path) }
+      end
+
+      # `members` has `shell` or `argv`. A command that passes its time limit has no result.
+      def run(members)
+        response = request('run', members)
+        unknown('The command timed out') if response['timed_out']
+        body = response['body']
+        size = response['stdout_size']
+        Output.new(body.byteslice(0, size), body.byteslice(size, body.bytesize - size) || '', response['status'])
+      end
+
+      # Runs a program that has to be installed, without a shell.
+      def run_program(argv, members = {})
+        path = which(argv[0]) || unknown("`#{argv[0]}` is not installed on the target")
+        run(members.merge(argv: [path] + argv.drop(1).map(&:to_s)))
+      end
+
+      # Returns the standard output of a program that has to succeed.
+      def output_of(argv, members = {})
+        output = run_program(argv, members)
+        return output.stdout if output.exit_status == 0
+
+        unknown("`#{argv[0]}` exited with status #{output.exit_status}: #{output.stderr.strip}")
+      end
+
+      # Returns a resource's options with symbols as keys, and refuses those that it does not have.
+      def options(given, known)
+        given = (given || {}).transform_keys(&:to_sym)
+        extra = given.keys - known
+        raise ArgumentError, "unknown option '#{extra[0]}'; the options are #{known.join(', ')}" unless extra.empty?
+
+        given
+      end
+    end
+  end
+end

@@ -1,0 +1,267 @@
+"""The resources that read files, on a host whose files the test has written. stat, getent and dpkg-query are the judges."""
+import hashlib
+import os
+
+from harness.checked_host import AS_ANN, host  # noqa: F401
+
+
+def test_file_agrees_with_stat(host):
+    os.chown(host.write("/etc/app.conf", "a = 1\n", 0o640), 1000, 4)
+    host.write("/etc/tool", "", 0o4755)
+    host.path("/etc/link").symlink_to("app.conf")
+    host.path("/etc/dangling").symlink_to("nowhere")
+    os.mkfifo(host.path("/etc/pipe"))
+    mode, owner, group, uid, gid, size, mtime = host.output("stat -c '%a %U %G %u %g %s %Y' /etc/app.conf").split()
+    host.holds(f"""
+        file('/etc/app.conf') | be_file
+        file('/etc/app.conf') | not be_directory
+        file('/etc/app.conf') | mode | cmp '0{mode}'
+        file('/etc/app.conf') | be_owned_by '{owner}'
+        file('/etc/app.conf') | be_grouped_into '{group}'
+        file('/etc/app.conf') | uid | eq {uid}
+        file('/etc/app.conf') | gid | eq {gid}
+        file('/etc/app.conf') | size | eq {size}
+        file('/etc/app.conf') | mtime | eq {mtime}
+        file('/etc/app.conf') | content | match(/^a = 1$/)
+        file('/etc/app.conf') | sha256sum | eq '{hashlib.sha256(b"a = 1" + bytes([10])).hexdigest()}'
+        file('/etc/app.conf') | be_readable.by('group')
+        file('/etc/app.conf') | not be_readable.by('others')
+        file('/etc/app.conf') | not be_executable
+        file('/etc/app.conf') | be_readable.by_user('bob')
+        file('/etc/app.conf') | not be_writable.by_user('bob')
+        file('/etc/app.conf') | be_more_permissive_than('0600')
+        file('/etc/app.conf') | not be_more_permissive_than('0644')
+        file('/etc/tool') | suid | eq true
+        file('/etc/tool') | not be_sticky
+        file('/etc/link') | be_symlink
+        file('/etc/link') | be_file
+        file('/etc/link') | link_path | eq '/etc/app.conf'
+        file('/etc/dangling') | not exist
+        file('/etc/dangling') | be_symlink
+        file('/etc/pipe') | type | eq :pipe
+        file('/etc/none') | content | be_nil
+        directory('/etc') | exist
+        directory('/etc/tool') | not exist
+    """)
+
+
+def test_a_pass_on_a_missing_file_says_so(host):
+    host.write("/mnt/a.rb", "describe(file('/etc/none')) { it { should_not be_writable }; its('content') { should_not match(/x/) } }")
+    assert host.output("stead-check exec a.rb").count("/etc/none does not exist") == 2
+
+
+def test_what_cannot_be_read_is_no_pass(host):
+    host.write("/etc/shadow", "root:*:1::::::\n", 0o600)
+    host.write("/etc/private/a.conf", "a = 1\n").parent.chmod(0o700)
+    host.write("/etc/ssh/sshd_config", "Include /etc/private/*.conf\nPermitRootLogin no\n")
+    host.cannot_know("""
+        file('/etc/shadow') | content | match(/x/)
+        file('/etc/private/a.conf') | exist
+        file('/etc/private/a.conf') | be_writable.by('other')
+        shadow | passwords | include ''
+        shadow.where(user: 'root') | exist
+        user('root') | maxdays | eq 1
+        parse_config_file('/etc/private/a.conf') | a | be_nil
+        json('/etc/shadow') | a | be_nil
+        sshd_config | PermitRootLogin | eq 'no'
+    """, "denied", prefix=AS_ANN)
+
+
+def test_mistakes_in_a_profile_are_errors(host):
+    host.write("/etc/login.defs", "UMASK 027\n")
+    host.cannot_know("""
+        file('/etc/passwd') | misspelt | be_nil
+        file('/etc/passwd') | be_misspelt
+        file('/etc/passwd') | be_readable.by('misspelt')
+        login_defs | be_misspelt
+        mount('/') | misspelt | be_nil
+        os[:misspelt] | be_nil
+        passwd.where(misspelt: 1) | exist
+        passwd.where(user: 'none').where(misspelt: 1) | exist
+        passwd.where(user: 'none').where { misspelt == 1 } | exist
+        passwd.users('root') | misspelt | be_nil
+        iptables(misspelt: 1) | have_rule('x')
+        parse_config('a', misspelt: 1) | a | be_nil
+    """, "misspelt")
+
+
+def test_missing_files_skip(host):
+    host.skips("""
+        parse_config_file('/etc/none') | a | be_nil
+        json('/etc/none') | a | be_nil
+        sshd_config | Port | be_nil
+        ntp_conf | server | be_nil
+        etc_fstab.where { mount_point == '/' } | be_configured
+        xinetd_conf.services('echo') | be_disabled
+        postgres_hba_conf('/etc/none').where { type == 'local' } | auth_method | include 'trust'
+        shadow.users('root') | passwords | include ''
+    """, "Can't find file")
+
+
+def test_accounts_agree_with_getent(host):
+    host.write("/etc/shadow", "root:*:19000:0:99999:7:::\nann:$y$j9T$salt$digest:19000:1:90:14:30::\nbob::19000::::::\n", 0o640)
+    _, _, uid, gid, _, home, shell = host.output("getent passwd ann").strip().split(":")
+    host.holds(f"""
+        user('ann') | exist
+        user('eve') | not exist
+        user('ann') | uid | eq {uid}
+        user('ann') | gid | eq {gid}
+        user('ann') | home | eq '{home}'
+        user('ann') | shell | eq '{shell}'
+        user('ann') | groups | match_array {host.output("id -Gn ann").split()}
+        user('ann') | maxdays | eq 90
+        user('bob') | maxdays | eq(-1)
+        users.where {{ uid >= 1000 }} | usernames | eq %w[ann bob]
+        users.where {{ groups.include?('staff') && shell =~ /nologin/ }} | usernames | eq %w[bob]
+        group('staff') | gid | eq {host.output("getent group staff").split(":")[2]}
+        group('staff') | members | eq %w[ann bob]
+        group('none') | not exist
+        groups.where {{ members.include?('bob') }} | names | eq %w[adm staff]
+        passwd | users | eq %w[root sshd ann bob]
+        passwd.uids(0) | users | cmp 'root'
+        passwd.where {{ uid.to_i >= 1000 }} | count | eq 2
+        passwd.shells(/nologin/).entries[0] | home | eq '/run/sshd'
+        shadow | passwords | include ''
+        shadow.users('ann') | inactive_days | cmp 30
+        shadow.where(user: 'root') | passwords | cmp(/^[*!]/)
+        etc_group | gids | include 50
+        etc_group.where(name: 'adm') | users | eq %w[ann bob]
+        etc_group.where(gid: '50') | groups | eq %w[staff]
+    """)
+    host.write("/mnt/a.rb", """describe(shadow) { its('passwords') { should_not include '' } }
+        describe(shadow.users('ann')) { its('passwords') { should cmp '*' } }""")
+    shown = host.run("stead-check exec a.rb").stdout
+    assert shown.count("$y$") == 2 and "digest" not in shown
+
+
+def test_a_table_names_its_conditions(host):
+    (_, result, _), = host.results("passwd.where(user: 'ann').where { uid.to_i >= 5 && shell !~ /x/ } | exist")
+    assert result["code_desc"] == '/etc/passwd with user == "ann" uid to_i >= 5 shell !~ /x/ is expected to exist'
+
+
+def test_packages_agree_with_dpkg(host):
+    version = host.output("dpkg-query -W -f '${Version}' web")
+    assert host.output("dpkg-query -W -f '${db:Status-Status}' old") == "config-files"
+    host.holds(f"""
+        package('web') | be_installed
+        package('web') | version | eq '{version}'
+        package('web') | not be_held
+        package('web-doc') | be_held
+        package('old') | not be_installed
+        package('none') | version | be_nil
+        packages(/^web/) | names | eq %w[web web-doc]
+        packages(/^x/) | names | be_empty
+    """)
+    host.path("/var/lib/dpkg/status").unlink()
+    host.cannot_know("package('web') | be_installed\npackages(/x/) | names | be_empty", "package")
+
+
+def test_repositories(host):
+    host.skips("apt('http://a.test') | exist\nyum.repo('base') | exist", "does not use")
+    host.write("/etc/apt/sources.list", "deb [arch=amd64] http://a.test/debian/ stable main\n# deb http://b.test stable main\n")
+    host.write("/etc/apt/sources.list.d/c.sources", "Types: deb\nURIs: http://c.test\n\nTypes: deb\nURIs:\n http://d.test\nEnabled: no\n")
+    host.write("/etc/yum.repos.d/a.repo", "[base]\nbaseurl=http://a.test/\n[extra]\nenabled=0\n")
+    host.holds("""
+        apt('http://a.test/debian') | be_enabled
+        apt('http://b.test') | exist
+        apt('http://b.test') | not be_enabled
+        apt('http://c.test') | be_enabled
+        apt('http://d.test') | exist
+        apt('http://d.test') | not be_enabled
+        apt('ppa:some/thing') | not exist
+        yum | repos | eq %w[base extra]
+        yum.repo('base') | be_enabled
+        yum.repo('base') | baseurl | eq 'http://a.test/'
+        yum.repo('extra') | not be_enabled
+        yum.repo('none') | not exist
+    """)
+
+
+def test_configuration_files(host):
+    host.write("/etc/a.conf", "\ufeffuser = www # who\r\nflag\r\nn = 1\r\nn = 2\r\n[Journal]\r\nStorage=persistent\r\n")
+    host.write("/etc/login.defs", "# UMASK 000\nUMASK\t\t027\nUID_MIN 1000\n")
+    host.write("/etc/audit/auditd.conf", "log_format = RAW\n")
+    host.write("/etc/ntp.conf", "server a iburst\nrestrict default kod\nrestrict ::1\n")
+    host.write("/etc/inetd.conf", "echo stream tcp nowait root internal\n#exec stream tcp nowait root /bin/x x\n")
+    host.write("/etc/security/limits.conf", "* hard core 0\n* soft nofile 1024\n")
+    host.write("/etc/a.json", '{"name": "x", "list": [{"id": 1}, {"id": 2}]}')
+    host.write("/etc/a.yaml", "db:\n  port: 5432\n")
+    host.write("/etc/a.ini", "; port = 1\n[db]\nport = 5432\n")
+    host.holds(r"""
+        parse_config_file('/etc/a.conf') | user | eq 'www'
+        parse_config_file('/etc/a.conf') | flag | eq ''
+        parse_config_file('/etc/a.conf') | n | eq '2'
+        parse_config_file('/etc/a.conf') | group | be_nil
+        parse_config_file('/etc/a.conf') | Journal | include('Storage' => 'persistent')
+        parse_config_file('/etc/a.conf') | Journal.Storage | eq 'persistent'
+        parse_config_file('/etc/a.conf', multiple_values: true) | n | eq %w[1 2]
+        parse_config("a: 1 ; x\nformat: b", assignment_regex: /^(\w+): (\S+)/, comment_char: ';') | a | cmp 1
+        parse_config("format = b\nopen = c\nmethod = d") | format | eq 'b'
+        parse_config("a = b") | open | be_nil
+        parse_config("a = b") | syntax | be_nil
+        login_defs | UMASK | eq '027'
+        login_defs.UID_MIN.to_i | eq 1000
+        auditd_conf | log_format | cmp 'raw'
+        ntp_conf | server | eq 'a iburst'
+        ntp_conf | restrict | include '::1'
+        inetd_conf | echo | include 'internal'
+        inetd_conf | exec | be_nil
+        limits_conf | * | include %w[hard core 0]
+        json('/etc/a.json') | name | eq 'x'
+        json('/etc/a.json') | ['list', 1, 'id'] | eq 2
+        json('/etc/a.json') | ['none', 'id'] | be_nil
+        json(command: 'cat /etc/a.json') | name | eq 'x'
+        json(content: '{"a": 1}') | a | eq 1
+        yaml('/etc/a.yaml') | ['db', 'port'] | eq 5432
+        ini('/etc/a.ini') | db.port | eq '5432'
+    """)
+    host.cannot_know("json('/etc/a.yaml') | a | be_nil", "Unable to parse")
+
+
+def test_tables_of_configuration_files(host):
+    host.write("/etc/fstab", "# root\nUUID=1 / ext4 defaults 0 1\nnas:/a /mnt/my\\040disk nfs4 ro,nosuid\n")
+    host.write("/etc/xinetd.conf", "defaults\n{\n disabled = time\n}\nincludedir /etc/xinetd.d\n")
+    host.write("/etc/xinetd.d/all", "service echo\n{\n disable = yes\n socket_type = dgram\n}\nservice tftp\n{\n wait = yes\n}\nservice time\n{\n}\n")
+    host.write("/etc/xinetd.d/echo.old", "service echo\n{\n disable = no\n}\n")
+    host.write("/etc/postgresql/15/main/postgresql.conf", "data_directory = '/srv/pg'\n")
+    host.write("/etc/postgresql/9.6/main/postgresql.conf", "")
+    host.write("/etc/postgresql/15/main/pg_hba.conf", "local all all peer map=a # x\nhost all all 10.0.0.0 255.0.0.0 md5\ninclude more\n")
+    host.write("/etc/postgresql/15/main/more", 'hostssl "my db" all ::1/128 trust\n')
+    host.write("/etc/default/grub", 'GRUB_DEFAULT=1\nGRUB_TIMEOUT=5\n')
+    host.write("/boot/grub/grub.cfg", "".join(f"menuentry '{name}' --class os {{\n\tinsmod ext2\n\tlinux /{name} ro {flag}\n\tinitrd /initrd\n}}\n"
+                                              for name, flag in [("first", "quiet"), ("second", "audit=1")]))
+    host.holds("""
+        etc_fstab.where { file_system_type == 'ext4' } | be_configured
+        etc_fstab.where { file_system_type == 'vfat' } | not be_configured
+        etc_fstab.nfs_file_systems | mount_point | eq ['/mnt/my disk']
+        etc_fstab.nfs_file_systems | mount_options | eq [%w[ro nosuid]]
+        xinetd_conf.services('echo') | be_disabled
+        xinetd_conf.services('echo') | protocols | eq %w[udp]
+        xinetd_conf.services('time') | be_disabled
+        xinetd_conf.services('tftp') | not be_disabled
+        xinetd_conf.services('none') | not be_enabled
+        postgres | conf_dir | eq '/etc/postgresql/15/main'
+        postgres | data_dir | eq '/srv/pg'
+        postgres | version | eq '15'
+        postgres_hba_conf | auth_method | eq %w[peer md5 trust]
+        postgres_hba_conf.where { type == 'local' } | auth_params | eq %w[map=a]
+        grub_conf | kernel | include 'audit=1'
+        grub_conf | GRUB_TIMEOUT | cmp 5
+        grub_conf('/boot/grub/grub.cfg', 'first') | kernel | not include 'audit=1'
+    """)
+
+
+def test_an_image_has_files_but_nothing_that_runs(host):
+    image = f"-t dir://{host.dir}"
+    host.holds("package('web') | be_installed\nuser('ann') | uid | eq 1000\nos | release | eq '12.11'", flags=image)
+    host.cannot_know("""
+        command('true') | exit_status | eq 0
+        port(22) | be_listening
+        processes('sshd') | exist
+        kernel_parameter('kernel.ostype') | value | be_nil
+        kernel_module('udf') | be_loaded
+        mount('/') | be_mounted
+        service('ssh') | be_running
+        os_env('PATH') | split | include '.'
+        virtualization | role | be_nil
+    """, "target", flags=image)

@@ -1,0 +1,117 @@
+"""sshd_config and ssh_config beside OpenSSH's own reading of the same files: `sshd -T` and `ssh -G`."""
+import os
+
+import pytest
+
+from harness.checked_host import host  # noqa: F401
+from harness.sshd import SSHD, keygen, needs_ssh
+
+pytestmark = needs_ssh
+
+SERVER = {
+    "/etc/ssh/sshd_config": """Include /etc/ssh/sshd_config.d/*.conf relative.conf none/*.conf
+PermitRootLogin no
+x11forwarding=yes\r
+X11Forwarding no
+  MaxAuthTries = 3 # Three are enough.
+Banner "/etc/my banner"
+ChallengeResponseAuthentication no
+KbdInteractiveAuthentication yes
+Port 22
+Port 2222
+AllowUsers ann
+AllowUsers bob
+MaxSessions 5
+ClientAliveInterval 10
+ForceCommand echo "a" # b
+Match User ann
+    PasswordAuthentication yes
+    Include conditional.conf
+Match all
+    MaxSessions 7
+""",
+    "/etc/ssh/sshd_config.d/10-a.conf": "PermitRootLogin yes\nPasswordAuthentication no\nMatch Address 10.0.0.0/8\n  MaxAuthTries 9\n",
+    "/etc/ssh/sshd_config.d/20-b.conf": "PermitRootLogin forced-commands-only\nLogLevel VERBOSE\n",
+    "/etc/ssh/relative.conf": "LoginGraceTime 30\n",
+    "/etc/ssh/conditional.conf": "PermitTTY no\nMatch all\nClientAliveInterval 99\n",
+}
+SERVER_KEYWORDS = ["PermitRootLogin", "X11Forwarding", "MaxAuthTries", "Banner", "KbdInteractiveAuthentication", "Port", "AllowUsers",
+                   "MaxSessions", "ClientAliveInterval", "ForceCommand", "PasswordAuthentication", "LogLevel", "LoginGraceTime"]
+CLIENT = {
+    "/etc/ssh/ssh_config": """Include /etc/ssh/ssh_config.d/*.conf
+Host db* !db9
+    User=postgres
+    Port 2200
+Match host web,mail
+    User www
+Host *
+    User "every one"
+    Port 22
+    ForwardAgent yes
+    IdentityFile /a
+    IdentityFile /b
+""",
+    "/etc/ssh/ssh_config.d/a.conf": "ForwardAgent no\nMatch final all\n  Port 1\n  ConnectTimeout 7\n",
+}
+
+
+def settings(printed):
+    found = {}
+    for line in printed.splitlines():
+        keyword, _, value = line.partition(" ")
+        found.setdefault(keyword, []).append(value)
+    return found
+
+
+def claims(subject, judged, keywords):
+    values = {keyword: judged[keyword.lower()] for keyword in keywords}
+    return "\n".join(f"{subject} | {keyword} | eq {found if len(found) > 1 else found[0]!r}" for keyword, found in values.items())
+
+
+@pytest.fixture
+def judged(host):
+    if not os.access(SSHD, os.X_OK):
+        pytest.skip("sshd is not installed, and PEER_OPENSSH_SERVER names none")
+    for path, text in SERVER.items():
+        host.write(path, text)
+    host.path("/run/sshd").mkdir()
+    keygen(host.path("/etc/ssh/key"))
+    return settings(host.output(f"{SSHD} -T -h /etc/ssh/key"))
+
+
+def test_sshd_config_agrees_with_sshd(host, judged):
+    assert judged["permitrootlogin"] == ["yes"] and judged["maxsessions"] == ["7"] and judged["permittty"] == ["yes"]
+    host.holds(claims("sshd_config", judged, SERVER_KEYWORDS) + """
+        sshd_config | ChallengeResponseAuthentication | eq 'no'
+        sshd_config | PermitTTY | be_nil
+        sshd_config.params('port') | eq %w[22 2222]
+        sshd_active_config | PermitRootLogin | eq 'yes'""")
+
+
+def test_every_keyword_of_openssh_is_known(host, judged):
+    host.write("/etc/ssh/empty", "# nothing\n")
+    client = settings(host.output("ssh -G -F none somewhere"))
+    host.holds("\n".join([*(f"sshd_config('/etc/ssh/empty') | {keyword} | be_nil" for keyword in judged),
+                          *(f"ssh_config('/etc/ssh/empty') | {keyword} | be_nil" for keyword in client)]))
+
+
+def test_a_result_names_the_line_and_the_blocks_that_differ(host, judged):
+    host.write("/mnt/a.rb", "describe(sshd_config) { its('PasswordAuthentication') { should eq 'no' } }")
+    shown = host.output("stead-check exec a.rb")
+    assert "/etc/ssh/sshd_config.d/10-a.conf:2" in shown
+    assert "/etc/ssh/sshd_config:17 sets PasswordAuthentication to yes for Match User ann" in shown
+
+
+@pytest.mark.parametrize("text, reason", [("Port 22\n", "no keyword 'PermitRootLogn'"), ("Include /etc/ssh/sshd_config\n", "nested"),
+                                          ('Port 22\nBanner "a\n', "sshd_config:2: a quote")])
+def test_mistakes_are_errors(host, text, reason):
+    host.write("/etc/ssh/sshd_config", text)
+    host.cannot_know("sshd_config | PermitRootLogn | be_nil", reason)
+
+
+def test_ssh_config_agrees_with_ssh(host):
+    for path, text in CLIENT.items():
+        host.write(path, text)
+    subjects = {"elsewhere": "ssh_config", **{name: f"ssh_config(nil, host: '{name}')" for name in ("db1", "db9", "mail")}}
+    host.holds("\n".join(claims(subject, settings(host.output(f"ssh -G -F /etc/ssh/ssh_config {name}")),
+                                ["User", "Port", "ForwardAgent", "IdentityFile", "ConnectTimeout"]) for name, subject in subjects.items()))

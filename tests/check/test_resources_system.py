@@ -1,0 +1,226 @@
+"""The resources that ask the kernel or a program, on a host with the test's own processes, mounts and network."""
+import base64
+import json
+import shutil
+
+import pytest
+
+from harness import checked_servers, postgres
+from harness.checked_host import AS_ANN, host  # noqa: F401
+from harness.pki import Pki
+
+START_NAPPER = f"cp /bin/sleep /mnt/napper\n{AS_ANN} /mnt/napper 600 &\nuntil grep -qx napper /proc/$!/comm; do :; done\n"
+
+
+def test_commands_and_the_system(host):
+    host.write("/run/systemd/container", "lxc\n")
+    host.holds("""
+        command('echo out; echo err >&2; exit 3') | stdout | eq "out\\n"
+        command('echo out; echo err >&2; exit 3') | stderr | eq "err\\n"
+        command('echo out; echo err >&2; exit 3') | exit_status | eq 3
+        command('sh') | exist
+        command('no-such-program') | not exist
+        command('echo -p secret -q', redact_regex: /(-p ).*( -q)/).to_s | eq 'Command: `echo -p REDACTED -q`'
+        bash('[[ a == a ]]') | exit_status | eq 0
+        os_env('PATH') | split | include '/mnt/bin'
+        os_env('UNSET') | content | be_nil
+        os | name | eq 'debian'
+        os | release | eq '12.11'
+        os[:family] | eq 'debian'
+        os | be_debian
+        os | not be_redhat
+        platform | be_in_family 'unix'
+        virtualization | role | eq 'guest'
+    """)
+    host.cannot_know("command('sleep 60', timeout: 0.05) | stdout | eq ''", "timed out")
+
+
+def test_processes_agree_with_ps(host):
+    host.setup = START_NAPPER
+    host.holds("""
+        processes('napper') | users | eq %w[ann]
+        processes('napper') | commands | eq ['/mnt/napper 600']
+        processes('napper') | pids | eq [command('pgrep -x napper').stdout.to_i]
+        processes('napper') | time | eq %w[00:00:00]
+        processes('napper') | tty | eq %w[?]
+        processes('napper').where { rss > 0 && vsz > 0 && cpu && mem && label } | exist
+        processes('napper') | be_running
+        processes('napper 600') | entries.length | eq 1
+        processes('napp') | not exist
+        processes(/napp/).where { user == 'root' && command !~ /sh -c/ } | not exist
+    """)
+
+
+def test_hidden_processes_are_no_pass(host):
+    host.setup = "mount -t proc -o hidepid=2 proc /proc"
+    host.cannot_know("processes('sh') | exist", "hidepid", prefix=AS_ANN)
+
+
+@pytest.mark.no_sanitizer(reason="the sanitizer reads /proc")
+def test_nothing_is_known_without_proc(host):
+    # The program finds its runner by this link.
+    host.setup = "mount -t tmpfs none /proc; mkdir /proc/self; ln -s /mnt/bin/stead-check /proc/self/exe"
+    host.cannot_know("""
+        processes('sh') | exist
+        port(22) | be_listening
+        kernel_parameter('kernel.ostype') | value | be_nil
+        kernel_module('udf') | be_loaded
+        mount('/') | be_mounted
+    """, "/proc is not mounted")
+
+
+def test_kernel(host):
+    host.setup = "echo 1234 >/proc/sys/net/core/somaxconn"
+    host.write("/etc/modprobe.d/a.conf", "install usb-storage /bin/true\nblacklist dccp\n# install udf /bin/true\ninstall sctp /sbin/insmod x\n")
+    host.write("/etc/modprobe.d/b.conf", "install sctp /bin/false\n")
+    host.write("/run/modprobe.d/a.conf", "install udf /bin/false\n")
+    host.holds("""
+        kernel_parameter('net.core.somaxconn') | value | eq 1234
+        kernel_parameter('net/core/somaxconn') | value | eq 1234
+        kernel_parameter('kernel.ostype') | value | eq 'Linux'
+        kernel_parameter('kernel.none') | value | be_nil
+        kernel_module('usb_storage') | be_disabled
+        kernel_module('dccp') | be_blacklisted
+        kernel_module('dccp') | not be_disabled
+        kernel_module('sctp') | not be_disabled
+        kernel_module('udf') | not be_disabled
+        kernel_module('no_such_module') | not be_loaded
+    """)
+
+
+def test_mounts_agree_with_findmnt(host):
+    host.setup = "mkdir -p '/mnt/my disk'; mount -t tmpfs -o nodev below '/mnt/my disk'; mount -t tmpfs -o noexec,mode=750 above '/mnt/my disk'"
+    options = host.output("findmnt -n -o OPTIONS '/mnt/my disk'").split()[-1].split(",")
+    host.holds(f"""
+        mount('/mnt/my disk') | be_mounted
+        mount('/mnt/my disk') | options | eq {options}
+        mount('/mnt/my disk') | device | eq 'above'
+        mount('/mnt/my disk') | count | eq 2
+        mount('/mnt/my disk') | be_mounted.with(type: 'tmpfs', options: {{ noexec: true, mode: 750 }})
+        file('/mnt/my disk') | not be_mounted.with(options: {{ nodev: true }})
+        mount('/mnt/bin') | not be_mounted
+    """)
+
+
+def test_services(host):
+    host.write("/etc/init.d/web", "#!/bin/sh\nexit 0\n", 0o755)
+    host.write("/etc/init.d/idle", "#!/bin/sh\nexit 3\n", 0o755)
+    host.write("/etc/rc2.d/S01web", "")
+    host.holds("""
+        service('web') | be_installed
+        service('web') | be_enabled
+        service('web') | be_running
+        service('idle') | not be_enabled
+        sysv_service('idle') | not be_running
+        systemd_service('none') | not be_installed
+    """)
+
+
+def test_ports(host):
+    host.setup = checked_servers.SETUP
+    host.holds("""
+        port(8080) | be_listening
+        port(8081) | not be_listening
+        port(8080) | addresses | eq %w[127.0.0.1]
+        port(53) | protocols | eq %w[udp]
+        port(8080) | processes | include(/python/)
+        port(8080) | pids | eq [command('ss -Hltnp').stdout[/pid=(\\d+)/, 1].to_i]
+        port('0.0.0.0', 8080) | not be_listening
+        port.where { protocol =~ /tcp/ } | ports | eq [8080]
+        port(8080).where { address !~ /^127/ } | entries | be_empty
+    """)
+    host.cannot_know("port(8080) | processes | include 'x'", "Only root", prefix=AS_ANN)
+
+
+@pytest.mark.parametrize("base", ["http://localhost:8080", "https://localhost:8443"])
+def test_http(host, base):
+    if base.startswith("https") and not shutil.which("curl"):
+        pytest.skip("curl is not installed")
+    host.setup = " ".join([checked_servers.SETUP, *map(str, Pki(host.dir).issue("server", "server"))])
+    login = "ssl_verify: false, auth: { user: 'ann', pass: 'se\"cret' }"
+    host.holds(f"""
+        http('{base}/echo', ssl_verify: false) | status | eq 200
+        http('{base}/echo', ssl_verify: false) | headers.X-Served-By | eq 'test'
+        http('{base}/missing', ssl_verify: false) | status | eq 404
+        http('{base}/moved', ssl_verify: false) | status | eq 302
+        http('{base}/chunks', ssl_verify: false) | body | eq 'one two'
+        http('{base}/e', ssl_verify: false, params: {{ q: 'a b' }}, headers: {{ 'X-Tag' => 'x' }}) | body | match(/e.q=a%20b.*tag x/m)
+        http('{base}/e', ssl_verify: false, method: 'POST', data: "@a\\n\\"b") | body | match(/^POST.*body @a\\n"b/m)
+        http('{base}/moved', {login}, max_redirects: 1) | body | include '{base64.b64encode(b'ann:se"cret').decode()}'
+        http('{base}/away', {login}, max_redirects: 1) | body | include 'login None'
+        http('http://ann:secret@localhost/').to_s | not include 'secret'
+    """)
+    host.cannot_know(f"http('{base[:-1]}9/') | status | eq 200\nhttp('{base}/short') | body | match(/x/)", "")
+
+
+def test_iptables(host):
+    if not shutil.which("iptables-nft", path="/usr/sbin") or host.run("iptables-nft -S && ip6tables-nft -S").returncode:
+        pytest.skip("iptables is not installed, or the kernel lacks nf_tables")
+    for name in ("iptables", "ip6tables"):
+        host.mock(name, f'exec {name}-nft "$@"')
+    host.setup = "iptables -P FORWARD DROP; iptables -A INPUT -i lo -j ACCEPT"
+    host.holds("""
+        iptables | have_rule('-P FORWARD DROP')
+        iptables(chain: 'INPUT') | have_rule('-A INPUT -i lo -j ACCEPT')
+        iptables(table: 'filter', chain: 'INPUT') | not have_rule('-P FORWARD DROP')
+        ip6tables | not have_rule('-P FORWARD DROP')
+    """)
+    host.cannot_know("iptables | have_rule('-P INPUT ACCEPT')", "exited with status", prefix=AS_ANN)
+
+
+def test_programs_that_are_mocked(host):
+    host.mock("firewall-cmd", """case "$*" in
+        --state|*=public\\ --query-service=ssh) ;;
+        --get-default-zone) echo public;;
+        --get-zones) echo drop public;;
+        --get-active-zones) printf 'public\\n  interfaces: eth0\\n';;
+        *--list-all) printf 'public (active)\\n  target: default\\n  services: ssh http\\n';;
+        *=none\\ *) echo INVALID_ZONE >&2; exit 112;;
+        *) exit 1;; esac""")
+    host.mock("auditctl", """[ "$1" = -s ] && echo 'enabled 2' && exit
+        echo '-w /etc/passwd -p wa -k identity'; echo '-a always,exit -F arch=b64 -S chmod,fchmod -F auid>=1000 -F key=perm'""")
+    container = json.dumps({"ID": "a" * 64, "Names": "web", "Image": "reg:5000/nginx:1.2", "Status": "Up 2 hours", "Command": '"nginx"'})
+    image = json.dumps({"ID": "sha256:" + "b" * 64, "Repository": "alpine", "Tag": "latest"})
+    host.mock("docker", f"[ $1 = ps ] && echo '{container}' || echo '{image}'")
+    host.holds("""
+        firewalld | be_running
+        firewalld | have_zone('drop')
+        firewalld | have_service_enabled_in_zone('ssh')
+        firewalld | not have_port_enabled_in_zone('80/tcp', 'public')
+        firewalld.where { zone == 'public' } | services | eq [%w[ssh http]]
+        auditd.file('/etc/passwd') | permissions | eq [%w[w a]]
+        auditd.syscall('fchmod').where { arch == 'b64' } | key | eq %w[perm]
+        auditd.syscall('open') | not exist
+        auditd.status('enabled') | eq '2'
+        docker_container('web') | be_running
+        docker_container(name: 'web') | repo | eq 'reg:5000/nginx'
+        docker_container('web') | command | eq 'nginx'
+        docker_container('db') | not exist
+        docker_image('alpine') | exist
+        docker_image('alpine:3') | not exist
+    """)
+    host.mock("docker", "echo 'Cannot connect' >&2; exit 1")
+    host.cannot_know("firewalld | have_port_enabled_in_zone('80/tcp', 'none')\ndocker_container('db') | exist", "exited with status")
+
+
+@pytest.mark.slow
+def test_postgres_session(host):
+    if not postgres.binaries():
+        pytest.skip("PostgreSQL is not installed")
+    host.mock("psql", f'echo "$@" >>/mnt/arguments; exec {postgres.binaries()}/psql "$@"' if (postgres.binaries() / "psql").exists()
+              else f'echo "$@" >>/mnt/arguments; exec {shutil.which("psql")} "$@"')
+    with postgres.Postgres() as server:
+        server.sql("CREATE USER ann PASSWORD 'it''s $ecret'")
+        session = f"postgres_session('ann', %s, nil, nil, '{server.socket}').query(%s, ['postgres'])"
+        host.holds(session % ('"it\'s $ecret"', "\"SELECT '$(id)' UNION SELECT 'b' ORDER BY 1\"") + " | lines | match_array %w[$(id) b]")
+        host.cannot_know(session % ("'wrong'", "'SELECT 1'") + " | output | eq '0'", "authentication failed")
+        host.cannot_know(session % ('"it\'s $ecret"', "'SELEKT'") + " | output | eq '0'", "syntax error")
+    assert "ecret" not in host.path("/mnt/arguments").read_text()
+
+
+def test_mysql_session_keeps_the_password_out_of_arguments_and_results(host):
+    host.mock("mariadb", '[ "$MYSQL_PWD" = secret ] || { echo Access denied >&2; exit 1; }; echo "$@"; cat')
+    claim = "mysql_session('ann', 'secret', 'db').query('SELECT 1', 'app') | lines | eq ['--user=ann --host=db --database=app --silent', 'SELECT 1']"
+    host.holds(claim)
+    assert "secret" not in json.dumps(host.results(claim)[0][1:])
+    host.cannot_know("mysql_session('ann', 'wrong').query('SELECT 1') | output | eq '1'", "Access denied")
