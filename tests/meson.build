@@ -7,6 +7,7 @@ part_of = {
   'rkt': 'rkt',
   'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools', 'announce': 'tools',
   'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
+  'runner': 'check', 'check': 'check',
   'fleet': 'fleet', 'stead': 'stead',
 }
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.

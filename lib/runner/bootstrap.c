@@ -28,7 +28,7 @@ static const struct {
 static const char script_end[] =
     "u=$(id -u); w=$PWD; "
     "if [ \"$u\" = 0 ]; then set -- /var/cache /run; "
-    "else set -- \"${XDG_CACHE_HOME:-$HOME/.cache}\" \"/run/user/$u\"; fi; "
+    "else set -- \"${XDG_CACHE_HOME:-$HOME/.cache}\"; fi; "
     "for b in \"$@\" /var/tmp /tmp /dev/shm; do "
     "d=$b/stead-runner-$u; "
     "[ -d \"$d\" ] || (umask 077; mkdir -p \"$d\") 2>/dev/null; "

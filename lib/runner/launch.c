@@ -52,7 +52,7 @@ static void command_rkt(struct launch *l)
     add_sudo(l);
     ADD(l, l->owned && access(l->owned, X_OK) == 0 ? l->owned : "rkt");
     add_words(l, l->conf->rkt_options);
-    ADD(l, "enter", "--as-app", "--from-host");
+    ADD(l, "app", "exec", "--as-app", "--from-host");
     if (*l->target.app)
         ADD(l, "--app", l->target.app);
     ADD(l, l->target.name, l->runner);

@@ -1,5 +1,5 @@
-# The protocol of the runner, and its client. Both take only SHA-2 from libsodium, which is linked statically so that no
-# library has to be loaded for it.
+# The protocol of the runner, and its client. The client takes only SHA-256 from libsodium, which is linked statically so
+# that no library has to be loaded for it.
 dep_sha2 = dependency('libsodium', static: true)
 lib_runner = static_library('runner', 'bootstrap.c', 'channel.c', 'client.c', 'launch.c', 'message.c', 'target.c',
   include_directories: inc, dependencies: [dep_json, dep_sha2])

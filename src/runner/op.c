@@ -7,13 +7,25 @@ static const struct {
     int (*handler)(struct op_call *c);
     bool needs_live; /* It has no meaning for the files of an image. */
 } ops[] = {
-    {"stat", op_stat},         {"realpath", op_realpath},
-    {"read", op_read},         {"digest", op_digest},
-    {"list", op_list},         {"glob", op_glob},
-    {"access", op_access},     {"user", op_user},
-    {"group", op_group},       {"run", op_run, .needs_live = true},
-    {"which", op_which},       {"env", op_env, .needs_live = true},
-    {"packages", op_packages}, {"service", op_service},
+    {"stat", op_stat},
+    {"realpath", op_realpath},
+    {"read", op_read},
+    {"digest", op_digest},
+    {"list", op_list},
+    {"glob", op_glob},
+    {"read_all", op_read_all},
+    {"links", op_links},
+    {"statfs", op_statfs},
+    {"access", op_access},
+    {"user", op_user},
+    {"group", op_group},
+    {"run", op_run, .needs_live = true},
+    {"which", op_which},
+    {"env", op_env, .needs_live = true},
+    {"packages", op_packages},
+    {"service", op_service},
+    {"connect", op_connect, .needs_live = true},
+    {"addresses", op_addresses, .needs_live = true},
 };
 
 int op_perform(struct op_call *c)

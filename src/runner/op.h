@@ -42,6 +42,9 @@ int op_read(struct op_call *c);
 int op_digest(struct op_call *c);
 int op_list(struct op_call *c);
 int op_glob(struct op_call *c);
+int op_read_all(struct op_call *c);
+int op_links(struct op_call *c);
+int op_statfs(struct op_call *c);
 int op_access(struct op_call *c);
 int op_user(struct op_call *c);
 int op_group(struct op_call *c);
@@ -50,6 +53,8 @@ int op_which(struct op_call *c);
 int op_env(struct op_call *c);
 int op_packages(struct op_call *c);
 int op_service(struct op_call *c);
+int op_connect(struct op_call *c);
+int op_addresses(struct op_call *c);
 
 /* Fills the response with the greeting. */
 int op_greeting(struct op_call *c);

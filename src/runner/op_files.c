@@ -2,16 +2,12 @@
  * The operations on files and directories.
  */
 #include <dirent.h>
-#include <sodium/crypto_hash_sha256.h>
-#include <sodium/crypto_hash_sha512.h>
+#include <sys/vfs.h>
 
-#include "base/hex.h"
 #include "base/utf8.h"
 #include "runner/accounts.h"
 #include "runner/op.h"
 #include "runner/root.h"
-
-#define READ_SIZE 65536
 
 static const char *const type_names[(S_IFMT >> 12) + 1] = {
     [S_IFREG >> 12] = "file",         [S_IFDIR >> 12] = "directory",
@@ -82,12 +78,6 @@ int op_realpath(struct op_call *c)
     return check_name(c, real);
 }
 
-static int fail_read(struct op_call *c, int r, const char *path)
-{
-    return r == -EINVAL ? err_say(c->err, r, "%s is not a regular file that can be read", path)
-                        : err_set(c->err, r, "%s", path);
-}
-
 int op_read(struct op_call *c)
 {
     const char *path = NULL;
@@ -96,44 +86,7 @@ int op_read(struct op_call *c)
     if (r < 0)
         return r;
     r = root_read(path, c->body);
-    return r < 0 ? fail_read(c, r, path) : 0;
-}
-
-int op_digest(struct op_call *c)
-{
-    const char *path = NULL, *algorithm = NULL;
-    crypto_hash_sha256_state sha256;
-    crypto_hash_sha512_state sha512;
-    uint8_t bytes[READ_SIZE], hash[crypto_hash_sha512_BYTES];
-    char hex[2 * sizeof hash];
-    const int r = op_member(c, "path", &path) ?: op_member(c, "algorithm", &algorithm);
-
-    if (r < 0)
-        return r;
-    const bool is_256 = strcmp(algorithm, "sha256") == 0;
-    if (!is_256 && strcmp(algorithm, "sha512") != 0)
-        return err_say(c->err, -EINVAL, "\"algorithm\" must be sha256 or sha512");
-    cleanup_close int fd = root_open_file(path);
-    if (fd < 0)
-        return fail_read(c, fd, path);
-    crypto_hash_sha256_init(&sha256);
-    crypto_hash_sha512_init(&sha512);
-    for (ssize_t n; (n = read(fd, bytes, sizeof bytes)) != 0;) {
-        if (n < 0)
-            return fail_read(c, -errno, path);
-        if (is_256)
-            crypto_hash_sha256_update(&sha256, bytes, (size_t)n);
-        else
-            crypto_hash_sha512_update(&sha512, bytes, (size_t)n);
-    }
-    if (is_256)
-        crypto_hash_sha256_final(&sha256, hash);
-    else
-        crypto_hash_sha512_final(&sha512, hash);
-    const size_t size = is_256 ? crypto_hash_sha256_BYTES : crypto_hash_sha512_BYTES;
-    hex_encode(hash, size, hex);
-    op_set_text(c, "hex", slice_of(hex, 2 * size));
-    return 0;
+    return r < 0 ? root_fail_read(r, path, c->err) : 0;
 }
 
 static int is_not_dots(const struct dirent *entry)
@@ -163,9 +116,29 @@ int op_list(struct op_call *c)
     return r;
 }
 
-int op_glob(struct op_call *c)
+int op_statfs(struct op_call *c)
 {
-    struct json *paths = json_arr(c->arena);
+    const char *path = NULL;
+    struct statfs st;
+    const int r = op_member(c, "path", &path);
+
+    if (r < 0)
+        return r;
+    cleanup_close int fd = root_open(path, O_PATH);
+    if (fd < 0 || fstatfs(fd, &st) < 0)
+        return err_set(c->err, fd < 0 ? fd : -errno, "%s", path);
+    op_set_number(c, "block_size", st.f_frsize);
+    op_set_number(c, "blocks", (int64_t)st.f_blocks);
+    op_set_number(c, "free", (int64_t)st.f_bfree);
+    op_set_number(c, "available", (int64_t)st.f_bavail);
+    return 0;
+}
+
+/* Calls `add` for each path that matches the request's pattern, and sets the member to `result`. */
+static int for_matches(struct op_call *c, bool skip_forbidden, const char *member,
+                       struct json *result,
+                       int (*add)(struct op_call *c, const char *path, struct json *result))
+{
     const char *pattern = NULL;
     glob_t found;
     int r = op_member(c, "pattern", &pattern);
@@ -173,13 +146,69 @@ int op_glob(struct op_call *c)
     if (r < 0)
         return r;
     r = root_glob(pattern, &found);
+    r = r == -EACCES && skip_forbidden ? 0 : r;
     if (r < 0)
         err_set(c->err, r, "%s", pattern);
-    for (size_t i = 0; r == 0 && i < found.gl_pathc; i++) {
-        r = check_name(c, found.gl_pathv[i]);
-        json_add(paths, op_copy(c->arena, slice_str(found.gl_pathv[i])));
-    }
+    for (size_t i = 0; r == 0 && i < found.gl_pathc; i++)
+        r = check_name(c, found.gl_pathv[i]) ?: add(c, found.gl_pathv[i], result);
     globfree(&found);
-    op_set(c, "paths", paths);
+    op_set(c, member, result);
     return r;
+}
+
+static int add_path(struct op_call *c, const char *path, struct json *paths)
+{
+    json_add(paths, op_copy(c->arena, slice_str(path)));
+    return 0;
+}
+
+int op_glob(struct op_call *c)
+{
+    return for_matches(c, false, "paths", json_arr(c->arena), add_path);
+}
+
+static int add_content(struct op_call *c, const char *path, struct json *files)
+{
+    const size_t before = c->body->n;
+    const int r = root_read(path, c->body);
+
+    if (r < 0) {
+        c->body->n = before;
+        return root_is_absent(r) || r == -ESRCH ? 0 : root_fail_read(r, path, c->err);
+    }
+    struct json *file = json_obj(c->arena);
+    json_set_cstr(file, "path", op_copy(c->arena, slice_str(path)));
+    json_set_cstr(file, "size", json_i64(c->arena, (int64_t)(c->body->n - before)));
+    json_add(files, file);
+    return 0;
+}
+
+int op_read_all(struct op_call *c)
+{
+    return for_matches(c, false, "files", json_arr(c->arena), add_content);
+}
+
+/* The paths differ, so each is appended without the search that json_set would make. */
+static int add_link(struct op_call *c, const char *path, struct json *links)
+{
+    char link[PATH_MAX];
+    cleanup_close int fd = root_open(path, O_PATH | O_NOFOLLOW);
+    const ssize_t n = fd < 0 ? -1 : readlinkat(fd, "", link, sizeof link);
+    const int r = fd < 0 ? fd : n < 0 ? -errno : 0;
+
+    if (r < 0)
+        return root_is_absent(r) || r == -ESRCH || r == -EACCES ? 0
+                                                                : err_set(c->err, r, "%s", path);
+    struct json *name = op_copy(c->arena, slice_str(path));
+    struct json *target = op_copy(c->arena, slice_of(link, (size_t)n));
+    if (name && target) {
+        target->key = name->text;
+        json_add(links, target);
+    }
+    return 0;
+}
+
+int op_links(struct op_call *c)
+{
+    return for_matches(c, true, "links", json_obj(c->arena), add_link);
 }

@@ -81,7 +81,9 @@ static int read_rpm(struct query *q)
         "rpm", "-qa", "--nodigest", "--nosignature", "--qf", PACKAGE_RPM_FORMAT, NULL};
     struct command_result result;
 
-    if (!root_is_live())
+    /* busybox has a command of this name, but no database. */
+    if (!root_is_live() ||
+        (access("/var/lib/rpm", F_OK) < 0 && access("/usr/lib/sysimage/rpm", F_OK) < 0))
         return 0;
     const int r = command_ask(q->call->arena, argv, &result, q->call->err);
     if (r < 0)

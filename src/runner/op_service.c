@@ -148,6 +148,6 @@ int op_service(struct op_call *c)
     op_set_text(c, "manager", slice_str(s.manager));
     op_set_bool(c, "installed", s.installed);
     op_set_bool(c, "enabled", s.enabled);
-    op_set_bool(c, "running", s.running);
+    op_set(c, "running", root_is_live() ? json_bool(c->arena, s.running) : json_null(c->arena));
     return r;
 }

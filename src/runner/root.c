@@ -105,6 +105,12 @@ int root_read(const char *path, struct buf *out)
     return r == -ENOBUFS ? -EFBIG : r;
 }
 
+int root_fail_read(int r, const char *path, struct err *e)
+{
+    return r == -EINVAL ? err_say(e, r, "%s is not a regular file that can be read", path)
+                        : err_set(e, r, "%s", path);
+}
+
 int root_read_optional(struct arena *a, const char *path, struct slice *ret, struct err *e)
 {
     cleanup_buf struct buf text;
@@ -113,7 +119,7 @@ int root_read_optional(struct arena *a, const char *path, struct slice *ret, str
     buf_init(&text, RUNNER_BODY_MAX);
     const int r = root_read(path, &text);
     if (r < 0)
-        return root_is_absent(r) ? 0 : err_set(e, r, "read %s", path);
+        return root_is_absent(r) ? 0 : root_fail_read(r, path, e);
     const char *copy = arena_dup(a, text.p, text.n);
     if (!copy)
         return err_set(e, -ENOMEM, "read %s", path);
@@ -123,13 +129,14 @@ int root_read_optional(struct arena *a, const char *path, struct slice *ret, str
 
 /*
  * glob(3) takes a failure of stat for a missing file, and its callbacks have no context. So they
- * note the first real failure here.
+ * note a real failure here. ESRCH comes from /proc, for a process that has just ended.
  */
 static int glob_failure;
 
 static int note_failure(int r)
 {
-    if (r < 0 && !root_is_absent(r) && r != -ELOOP && !glob_failure)
+    if (r < 0 && !root_is_absent(r) && r != -ELOOP && r != -ESRCH &&
+        (!glob_failure || glob_failure == -EACCES))
         glob_failure = r;
     errno = -r;
     return r < 0 ? -1 : 0;

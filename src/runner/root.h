@@ -26,10 +26,12 @@ int root_stat(const char *path, bool follow, struct stat *ret);
 int root_realpath(const char *path, char ret[PATH_MAX]);
 /* Appends the whole file to `out`. It gives -EFBIG if that has no room. */
 int root_read(const char *path, struct buf *out);
-/* The same into the arena, with a NUL after it. A missing file is empty, with ret->p NULL. */
+/* Returns r, which root_open_file or root_read has given, with a message. */
+int root_fail_read(int r, const char *path, struct err *e);
+/* Reads a file into the arena, with a NUL after it. A missing file is empty, with ret->p NULL. */
 int root_read_optional(struct arena *a, const char *path, struct slice *ret, struct err *e);
 /* Finds the paths that match, sorted. A directory that cannot be read is a failure, and no match is
- * not. The caller calls globfree in any case. */
+ * not. After -EACCES, the result has what could be found. The caller calls globfree in any case. */
 int root_glob(const char *pattern, glob_t *ret);
 
 /* Whether a result means that there is no such file. */

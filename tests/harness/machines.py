@@ -58,6 +58,12 @@ class Machine:
     def reboot(self):
         self.verb("reboot")
 
+    def start_sshd(self):
+        """Root on any machine that has one can then log in to the others by address. It skips the test if there is no sshd."""
+        if (check := script("check", "ssh", status=None)).returncode != 0:
+            pytest.skip(check.stderr.strip())
+        self.verb("ssh")
+
     def link(self, up):
         self.verb("link", "up" if up else "down")
 

@@ -42,18 +42,38 @@ class Sshd:
         (directory / "pam.d").mkdir()
         (directory / "passwd").write_text(f"ann:x:1000:1000::{directory}:/bin/sh\n")
 
-    def options(self, settings, pam=""):
-        """The options with which ssh reaches a server that has these settings, and nothing else."""
+    def options(self, settings, pam="", before=""):
+        """The options with which ssh reaches a server that has these settings, and nothing else. The commands `before` run first,
+        in the server's mount namespace."""
         d = self.dir
         # From OpenSSH 9.8 on, the server consists of several programs.
         parts = "".join(f"Sshd{part.name[5:].title()}Path {part}\n" for part in SSHD.parent.parent.glob("lib/openssh/sshd-*"))
         (d / "sshd_config").write_text(f"{settings}\nHostKey {d}/host\nStrictModes no\nAuthorizedKeysFile none\n{parts}")
         (d / "pam.d/sshd").write_text(pam)
-        script = (f"mount --bind {d}/passwd /etc/passwd && mount --bind {d}/pam.d /etc/pam.d && "
+        script = (f"{before}\nmount --bind {d}/passwd /etc/passwd && mount --bind {d}/pam.d /etc/pam.d && "
                   f"exec {SSHD} -i -f {d}/sshd_config -E {d}/log")
         return ["-F", "/dev/null", "-o", "IdentityAgent=none", "-o", "IdentitiesOnly=yes", "-o", "NumberOfPasswordPrompts=1",
-                "-o", "ProxyCommand=" + shlex.join([*AS_ANN, "sh", "-c", script])]
+                "-o", "ProxyCommand=" + shlex.join([*AS_ANN, "sh", "-c", script.strip().replace("\n", "; ")])]
 
     @property
     def log(self):
         return (self.dir / "log").read_text()
+
+
+class SshHost(Sshd):
+    """A server that `ssh HOST` reaches under any name without options, if the environment is `env`. That has a script named ssh first
+    on its PATH, which adds only -F. The host sees this machine's files as the user ann, whose home is `dir`."""
+
+    def __init__(self, directory, shell="/bin/sh", settings="", before=""):
+        super().__init__(directory)
+        d = directory
+        (d / "passwd").write_text(f"ann:x:1000:1000::{d}:{shell}\n")
+        (d / "authorized").write_text(keygen(d / "key"))
+        (d / "known_hosts").write_text(f"* {self.host_key}")
+        options = self.options(f"{settings}\nAuthorizedKeysFile {d}/authorized\nKexAlgorithms curve25519-sha256", before=before)
+        lines = ["User ann", f"IdentityFile {d}/key", f"UserKnownHostsFile {d}/known_hosts", "GlobalKnownHostsFile /dev/null"]
+        (d / "ssh_config").write_text("\n".join(lines + options[3::2]) + "\n")
+        (d / "bin").mkdir()
+        (d / "bin/ssh").write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {d}/ssh_config "$@"\n')
+        (d / "bin/ssh").chmod(0o755)
+        self.env = {**os.environ, "PATH": f"{d}/bin:{os.environ['PATH']}"}

@@ -162,6 +162,8 @@ static const struct opt exec_opts[] = {
     OPT_STR("app", struct enter_flags, app, .help = "the app, unless the pod has only one"),
     OPT_BOOL("as-app", struct enter_flags, as_app,
              .help = "run with the app's user, groups and working directory, and not as root"),
+    OPT_BOOL("from-host", struct enter_flags, from_host,
+             .help = "the command is the absolute path of a static program on the host"),
     OPT_END,
 };
 

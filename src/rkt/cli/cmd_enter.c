@@ -40,8 +40,8 @@ static const char *const any_shell[] = {
     "/bin/sh", "-c", "[ -x " DEFAULT_COMMAND " ] && exec " DEFAULT_COMMAND "; exec /bin/sh"};
 
 /* Becomes the command, beside the app. */
-static int enter(const struct rkt *r, const struct pod *p, const char *app, bool as_app, int argc,
-                 char **argv, struct err *e)
+static int enter(const struct rkt *r, const struct pod *p, const char *app,
+                 const struct enter_flags *f, int argc, char **argv, struct err *e)
 {
     cleanup_engine struct engine g = {0};
     cleanup_free char *name = xasprintf("--appname=%s", app);
@@ -51,8 +51,13 @@ static int enter(const struct rkt *r, const struct pod *p, const char *app, bool
     if (pid < 0)
         return err_set(e, pid, "get the PID of pod \"%s\"", p->uuid);
     snprintf(number, sizeof(number), "--pid=%d", pid);
-    const char *front[] = {"rkt-stage1", "enter", number, name, as_app ? "--as-app" : "--", "--"};
-    const size_t nfront = ARRAY_LEN(front) - !as_app;
+    const char *front[7] = {"rkt-stage1", "enter", number, name};
+    size_t nfront = 4;
+    if (f->as_app)
+        front[nfront++] = "--as-app";
+    if (f->from_host)
+        front[nfront++] = "--from-host";
+    front[nfront++] = "--";
     cleanup_free const char **words =
         xcalloc(ARRAY_LEN(front) + (size_t)argc + ARRAY_LEN(any_shell) + 1, sizeof(*words));
     memcpy(words, front, nfront * sizeof(*front));
@@ -75,6 +80,8 @@ int enter_run(const struct rkt *r, void *flags, int argc, char **argv, struct er
 
     if (argc == 0)
         return ERR_USAGE;
+    if (f->from_host && (argc < 2 || argv[1][0] != '/'))
+        return err_say(e, -EINVAL, "--from-host needs the absolute path of a program");
     int rc = pod_from_args(r, 1, argv, NULL, &p, e);
     if (rc < 0)
         return rc;
@@ -85,7 +92,7 @@ int enter_run(const struct rkt *r, void *flags, int argc, char **argv, struct er
     if (rc == 0)
         rc = choose_app(&m, f->app, "enter", &app, e);
     if (rc == 0)
-        rc = enter(r, p, app, f->as_app, argc - 1, argv + 1, e);
+        rc = enter(r, p, app, f, argc - 1, argv + 1, e);
     arena_deinit(&a);
     return rc;
 }

@@ -36,7 +36,7 @@ struct cat_flags {
 };
 struct enter_flags {
     char *app;
-    bool as_app;
+    bool as_app, from_host;
 };
 struct logs_flags {
     char *app;

@@ -53,6 +53,7 @@ struct settings {
     uint64_t signal;         /* kill */
     uint64_t pid;            /* enter */
     bool as_app;             /* enter */
+    bool from_host;          /* enter */
     bool reports;            /* enter */
     char *appname;
 };

@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/sendfile.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -232,6 +234,27 @@ static int visit(struct visit *v, struct err *e)
     return attend(&h, pid);
 }
 
+/* The pod can open the executable of any process in it. So it gets a sealed copy in memory, and no
+ * way to the host's file. Returns the descriptor. */
+static int copy_program(const char *path, struct err *e)
+{
+    cleanup_close int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct stat st;
+    ssize_t n = 1;
+
+    if (file < 0 || fstat(file, &st) < 0)
+        return err_set(e, -errno, "open the host's \"%s\"", path);
+    if (!S_ISREG(st.st_mode))
+        return err_say(e, -EINVAL, "the host's \"%s\" is not a regular file", path);
+    cleanup_close int copy = memfd_create("program", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    while (copy >= 0 && n > 0)
+        n = sendfile(copy, file, NULL, (size_t)st.st_size);
+    if (copy < 0 || n < 0 ||
+        fcntl(copy, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
+        return err_set(e, -errno, "copy the host's \"%s\"", path);
+    return take_fd(&copy);
+}
+
 /* They outlive guard_retitle. */
 static const char *const *copy_words(char **argv)
 {
@@ -253,6 +276,7 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
     struct arena a;
 
     v.as_app = s->as_app;
+    v.program = -1;
     v.report = s->reports ? ENTER_REPORT_FD : -1;
     arena_init(&a, PLAN_MAX);
     int r =
@@ -268,6 +292,8 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
     if (r >= 0 && s->as_app)
         r = app_set_oom_score(&(struct settings){.best_effort_limits = true}, &app->limits, false,
                               e);
+    if (r >= 0 && s->from_host)
+        r = v.program = copy_program(argv[0], e);
     if (r >= 0)
         r = join_cgroups(&v, e);
     if (r >= 0)

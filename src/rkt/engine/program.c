@@ -81,8 +81,17 @@ static noreturn void find_and_execute(const struct plan_app *app, const char *co
     execute(app, path, argv);
 }
 
+static noreturn void execute_fd(const struct plan_app *app, int fd, const char *const *argv)
+{
+    struct err e = {0};
+
+    syscall(SYS_execveat, fd, "", argv, app->env, AT_EMPTY_PATH);
+    err_set(&e, -errno, "execute the host's \"%s\", which must be linked statically", argv[0]);
+    fail(&e, EXIT_EXEC);
+}
+
 noreturn void program_visit(const struct plan_app *app, const struct confine *c,
-                            const char *const *argv, int go, int report, pid_t *ret)
+                            const char *const *argv, int program_fd, int go, int report, pid_t *ret)
 {
     char path[PATH_MAX], begin;
     struct err e = {0};
@@ -93,8 +102,11 @@ noreturn void program_visit(const struct plan_app *app, const struct confine *c,
     if (confine_self(c, NULL, &e) < 0)
         fail(&e, EXIT_ENGINE);
     pid_t pid = confine_clone(ret);
-    if (pid == 0 && read(go, &begin, 1) == 1)
+    if (pid == 0 && read(go, &begin, 1) == 1) {
+        if (program_fd >= 0)
+            execute_fd(app, program_fd, argv);
         execute(app, path, argv);
+    }
     if (pid >= 0)
         _exit(0);
     err_set(&e, -errno, "start the command");

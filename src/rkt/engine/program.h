@@ -24,8 +24,10 @@ noreturn void program_join(const struct plan_app *app, const struct confine *c, 
 /* Any one command, found as the app's own would be, as a new child of this process' parent, born
  * with no more rights than it will have. Ends with 0 when there is one, whose number is in *ret
  * then, and which begins at a byte from go; when there comes none it ends. c has may_clone. The
- * reason of a failure goes to report, or to stderr if that is -1. */
+ * reason of a failure goes to report, or to stderr if that is -1. Unless program_fd is -1, that
+ * file is executed instead of argv[0]. */
 noreturn void program_visit(const struct plan_app *app, const struct confine *c,
-                            const char *const *argv, int go, int report, pid_t *ret);
+                            const char *const *argv, int program_fd, int go, int report,
+                            pid_t *ret);
 
 #endif

@@ -44,6 +44,8 @@ static const struct opt options[] = {
     OPT_U64("pid", struct settings, pid, .help = "enter: the pod's process"),
     OPT_BOOL("as-app", struct settings, as_app,
              .help = "enter: with the app's user, groups and working directory"),
+    OPT_BOOL("from-host", struct settings, from_host,
+             .help = "enter: the command is a static program of the host"),
     OPT_BOOL("report", struct settings, reports,
              .help = "enter: say on descriptor 3 whether the command was executed"),
     OPT_STR("appname", struct settings, appname, .help = "enter, kill: the app"),

@@ -94,9 +94,10 @@ static noreturn void maker_main(const struct visit *v, int go)
 
     if ((v->as_app && take_account(v->app, &c, &e) < 0) || prepare_maker(v, &e) < 0)
         visit_fail(v->report, &e);
-    int kept[] = {go, v->report};
-    app_keep_only(kept, v->report < 0 ? 1 : 2);
-    program_visit(v->app, &c, v->argv, kept[0], kept[1], (pid_t *)(uintptr_t)command);
+    int kept[] = {go, v->report < 0 ? go : v->report, v->program < 0 ? go : v->program};
+    app_keep_only(kept, ARRAY_LEN(kept));
+    program_visit(v->app, &c, v->argv, v->program < 0 ? -1 : kept[2], kept[0],
+                  v->report < 0 ? -1 : kept[1], (pid_t *)(uintptr_t)command);
 }
 
 /* The pod cannot end until the command is reaped, and our ancestors may never do that. So the maker

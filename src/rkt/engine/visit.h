@@ -18,7 +18,8 @@ struct visit {
     int target; /* pidfd of the app's process */
     int pid_ns; /* the app's PID namespace */
     int events, stdio[3];
-    int report; /* ENTER_REPORT_FD or -1 */
+    int report;  /* ENTER_REPORT_FD or -1 */
+    int program; /* A sealed copy of a program of the host, or -1 for one in the pod. */
     struct cgroup_set cgroups;
     uint64_t caps_max;
     bool own_users;

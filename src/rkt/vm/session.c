@@ -158,6 +158,8 @@ static int enter(const struct settings *s, char **argv, struct err *e)
     sigset_t winch;
     struct mux m;
 
+    if (s->from_host)
+        return err_say(e, ERR_USAGE, "a pod in a virtual machine cannot run a program of the host");
     int r = append_word(&words, s->appname) ?: append_word(&words, getenv("TERM"));
     for (; r == 0 && *argv; argv++)
         r = append_word(&words, *argv);

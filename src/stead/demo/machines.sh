@@ -28,12 +28,14 @@ HOST_ETC=(alternatives ld.so.cache os-release debian_version protocols services 
 MASKED=(console-getty.service getty.target ldconfig.service systemd-{hwdb-update,journal-catalog-update,firstboot}.service)
 # LeakSanitizer needs ptrace, which the units forbid.
 SANITIZER=ASAN_OPTIONS=detect_leaks=0
+# It may be only unpacked, because its package would start a server on the host.
+SSHD=${PEER_OPENSSH_SERVER:-/usr/sbin/sshd}
 
 usage() {
     cat <<'TEXT'
 usage: stead-demo-machines VERB [ARGUMENT]...
 
-  check                   say why this host cannot run machines, if it cannot
+  check [ssh]             say why this host cannot run machines, if it cannot
   usr DIR                 copy to DIR what stead's packages have in /usr
   up DIR [PID]            make a network without machines in DIR, which must be
                           new or empty; all is removed when process PID ends
@@ -43,6 +45,8 @@ usage: stead-demo-machines VERB [ARGUMENT]...
                           and stead-vault are enabled unless --no-servers
   boot DIR NAME [ADDRESS] boot a machine that is off
   run DIR NAME COMMAND... run a command in it as root
+  ssh DIR NAME            start OpenSSH's server on it; root on any such machine
+                          can log in to the others by their addresses
   reboot DIR NAME         systemctl reboot, and wait until it is back
   wait DIR NAME [BOOT_ID] wait until it has booted, in another boot than BOOT_ID
   link DIR NAME down|up   pull its network cable, or plug it in
@@ -358,6 +362,45 @@ verb_check() {
         die "machines need namespaces, overlayfs, bridges and veth: ${why%%$'\n'*}"
 }
 
+check_ssh() {
+    [ -x /usr/bin/ssh ] || die "logins need ssh: apt-get install openssh-client"
+    [ -x "$SSHD" ] || die "logins need sshd: apt-get install openssh-server, or name an unpacked one in PEER_OPENSSH_SERVER"
+}
+
+# All machines of a network share one host key and one key of root's, so a new machine is known at once.
+make_ssh_keys() {
+    local key
+    for key in host id_ed25519; do
+        [ -e "$DIR/image/$key" ] || ssh-keygen -q -t ed25519 -N '' -C '' -f "$DIR/image/$key"
+    done
+}
+
+verb_ssh() {
+    local root=$MACHINE/root part
+    check_ssh
+    { flock 7 && make_ssh_keys; } 7<"$DIR/image"
+    mkdir -p -m 700 "$root/root/.ssh"
+    install -m 600 "$DIR/image/id_ed25519" "$root/root/.ssh/"
+    cp "$DIR/image/id_ed25519.pub" "$root/root/.ssh/authorized_keys"
+    install -D -m 600 "$DIR/image/host" "$root/etc/ssh/ssh_host_ed25519_key"
+    echo "* $(<"$DIR/image/host.pub")" >"$root/etc/ssh/ssh_known_hosts"
+    # The default key exchange takes a tenth of a second of CPU on each side.
+    printf '%s\n' 'HostKey /etc/ssh/ssh_host_ed25519_key' 'PasswordAuthentication no' 'KbdInteractiveAuthentication no' \
+        'KexAlgorithms curve25519-sha256' "SetEnv $SANITIZER" >"$root/etc/ssh/sshd_config"
+    install -D "$SSHD" "$root/opt/ssh/sshd"
+    # From OpenSSH 9.8 on, the server consists of several programs.
+    for part in "${SSHD%/sbin/*}"/lib/openssh/sshd-*; do
+        install "$part" "$root/opt/ssh/"
+        echo "Sshd${part##*-}Path /opt/ssh/${part##*/}" >>"$root/etc/ssh/sshd_config"
+    done
+    # Without this line, nss-systemd says that root is locked.
+    grep -q ^root: "$root/etc/shadow" || echo 'root:*:::::::' >>"$root/etc/shadow"
+    grep -q ^sshd: "$root/etc/passwd" || echo 'sshd:*:99:65534::/run/sshd:/usr/sbin/nologin' >>"$root/etc/passwd"
+    printf '%s\n' '[Service]' Type=notify RuntimeDirectory=sshd KillMode=process 'ExecStart=/opt/ssh/sshd -D' \
+        '[Install]' WantedBy=multi-user.target >"$root/etc/systemd/system/ssh.service"
+    verb_run systemctl --quiet enable --now ssh
+}
+
 verb_up() {
     local owner=${1:-$PPID} start
     start=$(start_of "$owner")
@@ -457,8 +500,9 @@ main() {
     case $verb:$# in
     -h:1 | --help:1) usage && return ;;
     check:1) verb_check; return ;;
+    check:2) verb_check; check_ssh; return ;;
     usr:2) copy_stead "$2"; return ;;
-    up:[23] | down:2 | _keep:4 | boot:[345] | wait:[34] | link:4 | reboot:3 | poweroff:3 | destroy:3 | _power:3) ;;
+    up:[23] | down:2 | _keep:4 | boot:[345] | wait:[34] | link:4 | ssh:3 | reboot:3 | poweroff:3 | destroy:3 | _power:3) ;;
     *) [[ $verb = run && $# -ge 4 ]] || { usage >&2 && exit 3; } ;;
     esac
     DIR=$(readlink -m "$2")
