@@ -64,6 +64,8 @@ rkt_programs += executable('rkt-stage1-kvm', '../src/rkt/vm/main.c', dependencie
 executable('stead-runner', '../src/runner/main.c', dependencies: dep_runner_ops, include_directories: inc,
   link_args: static_link + ['-Wl,--gc-sections'], install: true,
   install_dir: get_option('libexecdir') / 'stead/runner' / host_machine.cpu_family())
+executable('stead-drill', drill_sources, dependencies: dep_drill, include_directories: inc,
+  install: true, install_dir: libexec)
 subdir('rkt-plugins')
 subdir('man')
 if get_option('tests')

@@ -17,7 +17,7 @@
     X(easy_strerror) X(multi_init) X(multi_cleanup) X(multi_add_handle) \
     X(multi_remove_handle) X(multi_perform) X(multi_poll) X(multi_info_read) \
     X(slist_append) X(slist_free_all) X(url) X(url_dup) \
-    X(url_cleanup) X(url_get) X(url_set)
+    X(url_cleanup) X(url_get) X(url_set) X(easy_nextheader)
 /* clang-format on */
 
 /* curl_easy_init is libcurl.easy_init, once libcurl_load has succeeded. */

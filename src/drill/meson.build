@@ -1,1 +1,12 @@
 # Sources of stead-drill; the program itself is made in bin/.
+drill_core_deps = [dep_json, dep_yaml, dep_template_regex, dep_runner]
+lib_drill_core = static_library('drill_core',
+  'document.c', 'experiment.c', 'fault_types.c', 'jsonpath.c', 'machines.c', 'postmortem.c', 'redact.c', 'settings.c',
+  'timing.c', 'tolerance.c', 'variables.c',
+  include_directories: inc, dependencies: drill_core_deps)
+dep_drill_core = declare_dependency(link_with: lib_drill_core, dependencies: drill_core_deps)
+
+drill_sources = files('activity.c', 'cmd_run.c', 'cmd_status.c', 'conf.c', 'drill.c', 'journal.c', 'load.c', 'lock.c', 'main.c',
+  'provider_fault.c', 'provider_http.c', 'provider_manual.c', 'provider_process.c', 'remote.c', 'run.c')
+dep_drill = [dep_drill_core, dep_etcd_client, dep_http_client, dep_vault_client, dependency('threads')]
+subdir('drills')

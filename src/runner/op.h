@@ -53,6 +53,9 @@ int op_which(struct op_call *c);
 int op_env(struct op_call *c);
 int op_packages(struct op_call *c);
 int op_service(struct op_call *c);
+int op_defer(struct op_call *c);
+int op_deferred(struct op_call *c);
+int op_fire(struct op_call *c);
 int op_connect(struct op_call *c);
 int op_addresses(struct op_call *c);
 

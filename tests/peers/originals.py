@@ -20,6 +20,7 @@ PROGRAMS = {
     "PEER_CONFD": "upstream's confd 0.17",
     "PEER_SKYDNS": "SkyDNS 2.5",
     "PEER_COREDNS": "CoreDNS 1.15 with the plugins etcd and bind",
+    "PEER_CHAOS": "chaos of Chaos Toolkit 1.19 (pip install chaostoolkit jsonpath2)",
     "PEER_GOSS": "Goss 0.4 (Debian 13's package is goss)",
     "PEER_PODMAN": "podman (Debian's package is podman)",
     "PEER_PROMETHEUS": "Prometheus (Debian's package is prometheus)",

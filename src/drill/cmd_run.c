@@ -1,0 +1,212 @@
+/*
+ * The commands run, validate and report.
+ */
+#include <signal.h>
+#include <sys/eventfd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/utf8.h"
+#include "drill/drill_limits.h"
+#include "drill/load.h"
+#include "drill/lock.h"
+#include "drill/postmortem.h"
+#include "drill/redact.h"
+
+#define FREQUENCY_MIN_NS (10 * NS_PER_MS) /* Anything quicker would be a test of load. */
+
+static int signal_fd = -1;
+
+static void on_signal(UNUSED int number)
+{
+    const int saved = errno;
+
+    (void)eventfd_write(signal_fd, 1);
+    errno = saved;
+}
+
+static void catch_signals(void)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
+    struct sigaction old;
+
+    /* Under nohup, a drill goes on when its terminal has gone. */
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (numbers[i] != SIGHUP || (sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler != SIG_IGN))
+            (void)sigaction(numbers[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART}, NULL);
+}
+
+static int load(const struct invocation *in, struct experiment *x, struct drill *d, struct err *e)
+{
+    struct json *patterns = NULL;
+    int r = load_experiment(in->arena, in->conf, in->args[0], x, &patterns, e);
+
+    *d = (struct drill){.conf = in->conf, .experiment = x, .patterns = patterns, .round_lock = PTHREAD_MUTEX_INITIALIZER};
+    json_each (warning, r == 0 ? x->warnings : NULL)
+        drill_say(d, "warning: %s", document_text(in->arena, warning));
+    return r;
+}
+
+int cmd_validate(const struct invocation *in, struct err *e)
+{
+    struct experiment x = {0};
+    struct drill d;
+    int r = load(in, &x, &d, e);
+
+    if (r == 0)
+        printf("%s is valid.\n", in->args[0]);
+    return r;
+}
+
+static int check_terminal(const struct conf *conf, const struct activities *list, struct err *e)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->items[i].provider == PROVIDER_MANUAL && !activity_is_dry(conf, &list->items[i]) &&
+            !conf->tick && !isatty(STDIN_FILENO))
+            return document_fail(e, list->items[i].source, "a manual step needs a terminal, or --tick NAME");
+    return 0;
+}
+
+/* A flag comes before the experiment's "runtime". */
+static int settle_flags(const struct invocation *in, const struct experiment *x, struct err *e)
+{
+    struct conf *conf = in->conf;
+    struct json *flag = json_obj(in->arena);
+
+    if (!opt_given(in->flags, "hypothesis-strategy"))
+        conf->hypothesis_strategy = x->hypothesis_strategy;
+    if (!opt_given(in->flags, "rollback-strategy"))
+        conf->rollback_strategy = x->rollback_strategy;
+    json_set_cstr(flag, "--hypothesis-frequency", json_cstr(in->arena, conf->frequency));
+    if (document_duration(flag, "--hypothesis-frequency", &conf->frequency_ns, e) < 0)
+        return ERR_USAGE;
+    conf->frequency_ns = MAX(conf->frequency_ns, FREQUENCY_MIN_NS);
+    if (conf->fail_fast && conf->hypothesis_strategy < HYPOTHESIS_DURING)
+        fputs("stead drill: warning: --fail-fast has an effect only with continuous probing\n", stderr);
+    if (conf->tick && !*conf->tick)
+        return err_say(e, ERR_USAGE, "--tick needs a name");
+    if (check_terminal(conf, &x->method, e) < 0 || check_terminal(conf, &x->rollbacks, e) < 0)
+        return err_wrap(e, ERR_CONFIG, "%s", in->args[0]);
+    return 0;
+}
+
+/* A value that --var-file has replaced is not among the patterns, but may be a secret all the same. */
+static void hide_literals(struct json *v)
+{
+    if (json_get(v, "type") && (slice_eq_str(json_get_str(v, "type"), "env") || slice_eq_str(json_get_str(v, "type"), "vault")))
+        v = json_get(v, "default");
+    if (v && (v->kind == JSON_STR || v->kind == JSON_NUM)) {
+        v->kind = JSON_STR;
+        v->text = SLICE_LIT(REDACTED);
+    }
+    json_each (item, v)
+        hide_literals(item);
+}
+
+static struct json *experiment_for_journal(struct arena *a, const struct drill *d)
+{
+    struct json *copy = redact_source(a, d->patterns, d->experiment->source);
+
+    hide_literals(json_get(copy, "secrets"));
+    hide_literals(json_get(json_get(copy, "configuration"), "vault_token"));
+    hide_literals(json_get(json_get(copy, "configuration"), "vault_role_secret"));
+    json_set_cstr(copy, "title", redact_text(a, d->patterns, slice_str(d->experiment->title), JOURNAL_TEXT_MAX));
+    json_set_cstr(copy, "dry", d->conf->dry ? json_cstr(a, dry_names[d->conf->dry]) : json_null(a));
+    return arena_failed(a) ? NULL : copy;
+}
+
+/* path is NULL for the standard output. */
+static int write_postmortem(const struct json *journal, const char *path, struct err *e)
+{
+    cleanup_buf struct buf text;
+    struct arena a;
+    int r;
+
+    buf_init(&text, JOURNAL_BYTES_MAX);
+    arena_init(&a, JOURNAL_BYTES_MAX);
+    r = postmortem_write(&a, journal, &text, e);
+    arena_deinit(&a);
+    if (r < 0 || path)
+        return r ?: journal_write_file(path, buf_slice(&text), e);
+    r = file_write_fd(STDOUT_FILENO, buf_slice(&text));
+    return r < 0 ? err_set(e, r, "write the postmortem") : 0;
+}
+
+/* A file that could not be written would otherwise be noticed only after the whole game day. */
+static int check_postmortem_path(const char *path, struct err *e)
+{
+    cleanup_free char *dir = xstrdup(path);
+    char *slash = strrchr(dir, '/');
+    struct stat st;
+
+    if (slash)
+        slash[1] = 0;
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
+        return S_ISDIR(st.st_mode) ? err_set(e, -EISDIR, "write %s", path) : 0;
+    return access(slash ? dir : ".", W_OK) < 0 ? err_set(e, -errno, "write %s", path) : 0;
+}
+
+static int run_locked(struct drill *d, const struct json *experiment, struct err *e)
+{
+    const struct conf *conf = d->conf;
+    int status = EXIT_NOT_PASSED, r;
+
+    journal_init(&d->journal, conf->journal_path, experiment);
+    r = journal_save(&d->journal, false, e);
+    if (r == 0) {
+        catch_signals();
+        status = drill_run(d);
+        r = journal_save(&d->journal, true, e);
+        /* The postmortem may lie on another disk than a journal that could not be written. */
+        if (conf->postmortem && write_postmortem(d->journal.root, conf->postmortem, e) < 0)
+            r = ERR_CONFIG;
+    }
+    journal_deinit(&d->journal);
+    if (r < 0)
+        drill_say(d, "ERROR: %s", e->msg);
+    return r < 0 ? MAX(status, (int)EXIT_NOT_PASSED) : status;
+}
+
+int cmd_run(const struct invocation *in, struct err *e)
+{
+    const struct conf *conf = in->conf;
+    cleanup_close int halt_fd = eventfd(0, EFD_CLOEXEC);
+    const struct json *experiment;
+    struct experiment x = {0};
+    struct lock *lock = NULL;
+    struct drill d;
+    int r = load(in, &x, &d, e) ?: settle_flags(in, &x, e);
+
+    if (r == 0 && conf->postmortem)
+        r = check_postmortem_path(conf->postmortem, e);
+    if (r < 0)
+        return r;
+    experiment = experiment_for_journal(in->arena, &d);
+    d.halt_fd = halt_fd;
+    d.signal_fd = signal_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (!experiment || halt_fd < 0 || signal_fd < 0)
+        return err_set(e, experiment ? -errno : -ENOMEM, "begin the drill");
+    if (x.machines.n && !conf->no_lock && conf->dry != DRY_ACTIONS && conf->dry != DRY_ACTIVITIES)
+        r = lock_take(&d, &lock, e);
+    if (r < 0)
+        return r;
+    d.locked = lock != NULL;
+    r = run_locked(&d, experiment, e);
+    lock_release(lock, d.undo_failed);
+    return r;
+}
+
+int cmd_report(const struct invocation *in, struct err *e)
+{
+    struct json *journal = NULL;
+    struct slice text = {0};
+    struct arena a;
+    int r;
+
+    arena_init(&a, 2 * JOURNAL_BYTES_MAX);
+    r = conf_read_file(&a, in->args[0], JOURNAL_BYTES_MAX, &text, e);
+    if (r == 0 && (r = json_parse_object(&a, utf8_skip_mark(text), &journal, e) ?: write_postmortem(journal, NULL, e)) < 0)
+        (void)err_wrap(e, r, "%s", in->args[0]);
+    arena_deinit(&a);
+    return r;
+}

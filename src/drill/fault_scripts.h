@@ -1,0 +1,178 @@
+/*
+ * fault_scripts: the shell scripts of the table in fault_types.c. They run as root with `sh -eu`.
+ */
+#ifndef DRILL_FAULT_SCRIPTS_H
+#define DRILL_FAULT_SCRIPTS_H
+
+#include "drill/fault_types.h"
+
+/* clang-format off */
+
+/* This comes before each script. On the controller's own machine, its variables could otherwise
+ * point stead's tools at another server. */
+#define SCRIPT_PRELUDE \
+    "export LC_ALL=C PATH=\"$PATH:/usr/sbin:/sbin\"\n" \
+    "unset $(env | sed -nE 's/^((VAULT|ETCDCTL|STEAD_CLIENT)_[A-Z_]*)=.*/\\1/p')\n" \
+    "fail() { echo \"$*\" >&2; exit 1; }\n" \
+    "need() { command -v \"$1\" >/dev/null || fail \"the machine lacks the program $1\"; }\n" \
+    "show() { systemctl show --value -p \"$1\" -- \"$2\"; }\n"
+
+/* A service. The check takes its name, and prints the name of its unit. */
+#define SERVICE_CHECK \
+    "[ -d /run/systemd/system ] || fail 'the machine does not run systemd'\n" \
+    "unit=$(show Id \"$1\")\n" \
+    "case $unit in\n" \
+    "stead-deferred-* | dbus*) fail \"undoing a fault depends on $unit\" ;;\n" \
+    "*.service) ;;\n" \
+    "*) fail \"$unit is not a service\" ;;\n" \
+    "esac\n" \
+    "[ \"$(show SubState \"$unit\")\" = running ] || fail \"$unit is not running\"\n" \
+    "! grep -qF \"/$unit\" /proc/self/cgroup || fail \"the drill itself runs in $unit\"\n" \
+    "echo \"$unit\"\n"
+#define SERVICE_CHECK_RESTART \
+    SERVICE_CHECK \
+    "[ \"$(show CanStart \"$unit\")\" = yes ] && [ \"$(show Transient \"$unit\")\" = no ] ||\n" \
+    "    fail \"$unit could not be started again\"\n" \
+    "case $unit in stead-vault.service | vault.service) echo " FAULT_SEALS_VAULT " ;; esac\n"
+#define SERVICE_STOP "systemctl stop -- \"$1\"\n"
+/* The undo must not take a unit for running whose end systemd has yet to notice. */
+#define UNIT_REMEMBER "run=$(show InvocationID \"$1\")\n"
+#define UNIT_AWAIT_END \
+    "for _ in $(seq 100); do\n" \
+    "    [ \"$(show InvocationID \"$1\") $(show SubState \"$1\")\" = \"$run running\" ] || break\n" \
+    "    sleep 0.1\n" \
+    "done\n"
+#define SERVICE_KILL \
+    UNIT_REMEMBER "systemctl kill -s KILL -- \"$1\" || [ \"$(show MainPID \"$1\")\" = 0 ]\n" UNIT_AWAIT_END
+#define SERVICE_FREEZE "systemctl kill -s STOP -- \"$1\"\n"
+#define SERVICE_THAW   "systemctl kill -s CONT -- \"$1\" || [ \"$(show MainPID \"$1\")\" = 0 ]\n"
+#define VAULT_AWAIT_UNSEALED \
+    "for _ in $(seq 80); do\n" \
+    "    ! stead vault status >/dev/null 2>&1 || exit 0\n" \
+    "    sleep 1\n" \
+    "done\n" \
+    "fail \"vault is still sealed: type 'stead unseal'\"\n"
+/* A member of etcd runs, but does not become ready, while the others are away. */
+#define SERVICE_START \
+    "systemctl reset-failed -- \"$1\" 2>/dev/null || true\n" \
+    "timeout 20 systemctl start -- \"$1\" || [ $? = 124 ]\n" \
+    "systemctl -q is-active -- \"$1\" || [ \"$(show MainPID \"$1\")\" != 0 ] || fail \"$1 has not started\"\n" \
+    "[ \"${2:-}\" = " FAULT_SEALS_VAULT " ] || exit 0\n" \
+    VAULT_AWAIT_UNSEALED
+
+/* A worker passes these ports on to the servers, so the service has to run on the machine itself. */
+#define ETCD_IS_LEADER \
+    "systemctl -q is-active stead-etcd || exit 0\n" \
+    "status=$(stead etcdctl --endpoints=127.0.0.1:2379 endpoint status -w fields)\n" \
+    "field() { echo \"$status\" | sed -n \"s/^\\\"$1\\\" : //p\"; }\n" \
+    "[ \"$(field Leader)\" != \"$(field MemberID | grep .)\" ] || [ -z \"$status\" ] || echo leader\n"
+#define VAULT_IS_LEADER \
+    "systemctl -q is-active stead-vault || exit 0\n" \
+    "status=$(stead vault status -format=json) || [ $? = 2 ]\n" \
+    "case $status in *'\"is_self\": true'*) echo leader ;; esac\n"
+
+/* The token comes on the standard input. The fleet's agent unseals only a vault that has restarted. */
+#define VAULT_SEAL \
+    "VAULT_TOKEN=$(cat) stead vault operator seal\n"
+#define VAULT_UNSEAL \
+    "! stead vault status >/dev/null 2>&1 || exit 0\n" \
+    "systemctl restart -- \"$1\"\n" \
+    VAULT_AWAIT_UNSEALED
+
+/* A pod. Its first process is known by its id and its start time, since an id may be used again. */
+#define POD_FUNCTIONS \
+    "stat_field() { sed 's/.*) //' \"/proc/$1/stat\" 2>/dev/null | cut -d ' ' -f \"$2\"; }\n" \
+    "is_alive() { [ \"$(stat_field \"$1\" 20)\" = \"$2\" ]; }\n" \
+    "signal_tree() {\n" \
+    "    kill \"-$1\" \"$2\" 2>/dev/null || return 0\n" \
+    "    for child in $(grep -ls \"^PPid:.$2\\$\" /proc/[0-9]*/status | cut -d / -f 3); do\n" \
+    "        signal_tree \"$1\" \"$child\"\n" \
+    "    done\n" \
+    "}\n"
+#define POD_FIND \
+    POD_FUNCTIONS \
+    "status=$(stead rkt status \"$1\")\n" \
+    "pid=$(echo \"$status\" | sed -n 's/^pid=//p')\n" \
+    "echo \"$status\" | grep -qx state=running && [ \"${pid:-0}\" -gt 1 ] || fail \"the pod $1 is not running\"\n" \
+    "parent=$(stat_field \"$pid\" 2)\n" \
+    "! readlink \"/proc/$pid/exe\" \"/proc/$parent/exe\" | grep -q stage1-kvm ||\n" \
+    "    fail 'a pod in a virtual machine is not supported'\n"
+#define POD_PRINT        "echo \"$pid\"\nstat_field \"$pid\" 20\n"
+#define POD_CHECK_FREEZE POD_FIND POD_PRINT
+#define POD_CHECK_KILL \
+    POD_FIND \
+    "unit=$(sed -nE 's|.*/system.slice/(.*/)?([^/]*[.]service)(/.*)?$|\\2|p' \"/proc/$parent/cgroup\" | head -n 1)\n" \
+    "[ -n \"$unit\" ] && { [ \"$(show MainPID \"$unit\")\" = \"$parent\" ] || show ExecStart \"$unit\" | grep -qw rkt; } &&\n" \
+    "    [ \"$(show Transient \"$unit\")\" = no ] || fail \"no service would start the pod $1 again\"\n" \
+    "echo \"$unit\"\n" \
+    POD_PRINT
+#define POD_KILL \
+    POD_FUNCTIONS UNIT_REMEMBER \
+    "is_alive \"$2\" \"$3\" || fail 'the pod has ended'\n" \
+    "kill -KILL \"$2\"\n" \
+    UNIT_AWAIT_END
+#define POD_FREEZE POD_FUNCTIONS "is_alive \"$1\" \"$2\" || fail 'the pod has ended'\nsignal_tree STOP \"$1\"\n"
+#define POD_THAW   POD_FUNCTIONS "! is_alive \"$1\" \"$2\" || signal_tree CONT \"$1\"\n"
+
+/* A link. The check takes the target and the addresses of the peers. It prints the address and the
+ * port of the controller's ssh, which sudo hides from our own environment, and then the peers. */
+#define LINK_CHECK \
+    "need nft\n" \
+    "nft list tables >/dev/null\n" \
+    "pid=$$ ssh=\n" \
+    "while [ -z \"$ssh\" ] && [ \"${pid:-0}\" -gt 1 ]; do\n" \
+    "    ssh=$(tr '\\0' '\\n' 2>/dev/null <\"/proc/$pid/environ\" | sed -n 's/^SSH_CONNECTION=//p')\n" \
+    "    pid=$(sed -n 's/^PPid:.//p' \"/proc/$pid/status\")\n" \
+    "done\n" \
+    "[ -n \"$ssh\" ] || [ \"$1\" = local:// ] || fail 'the address of the controller is unknown, so it would be cut off'\n" \
+    "client=${ssh:-none} port=${ssh:-none}\n" \
+    "shift\n" \
+    "printf '%s\\n' \"${client%%[ %]*}\" \"${port##* }\" \"$@\"\n"
+#define LINK_CUT \
+    "client=$1 port=$2\n" \
+    "shift 2\n" \
+    "family() { case $1 in *:*) echo ip6 ;; *) echo ip ;; esac; }\n" \
+    "chain() {\n" \
+    "    echo \"chain $1 { type filter hook $1 priority -350; $2 lo accept\"\n" \
+    "    echo 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-advert } accept'\n" \
+    "    [ \"$client\" = none ] || echo \"$(family \"$client\") $3 $client tcp $4 $port accept\"\n" \
+    "    for peer in $peers; do echo \"$(family \"$peer\") $3 $peer drop\"; done\n" \
+    "    [ -n \"$peers\" ] || echo drop\n" \
+    "    echo '}'\n" \
+    "}\n" \
+    "peers=$*\n" \
+    "printf '%s\\n' \"table inet $0 {\" \"$(chain prerouting iif saddr dport)\" \\\n" \
+    "    \"$(chain postrouting oif daddr sport)\" '}' | nft -f -\n"
+#define LINK_RESTORE "nft \"add table inet $0; delete table inet $0\"\n"
+
+/* A disk. The check takes a directory and a size in bytes, and prints both and the mount point. */
+#define DISK_CHECK \
+    "need fallocate\n" \
+    "[ -d \"$1\" ] || fail \"there is no directory $1\"\n" \
+    "dir=$(realpath -- \"$1\")\n" \
+    "printf '%s\\n' \"$dir\" \"$2\" \"$(stat -c %m \"$dir\")\"\n" \
+    "case $(stat -f -c %T \"$dir\") in\n" \
+    "tmpfs) ;;\n" \
+    "nfs* | cifs | smb* | ceph | fuse* | v9fs | gfs* | ocfs2 | lustre) fail \"other machines may share $1\" ;;\n" \
+    "*) echo " FAULT_PERSISTENT " ;;\n" \
+    "esac\n"
+/* The file is allocated through its descriptor, because others may write to the directory. */
+#define DISK_FILL \
+    "umask 077\n" \
+    "set -C\n" \
+    "exec 4>\"$1/.$0\"\n" \
+    "block=$(stat -f -c %S \"$1\") size=0 step=$2\n" \
+    "while free=$(($(stat -f -c %a \"$1\") * block)); do\n" \
+    "    [ \"$step\" -le \"$free\" ] || step=$free\n" \
+    "    [ \"$step\" -le $(($2 - size)) ] || step=$(($2 - size))\n" \
+    "    [ \"$step\" -ge \"$block\" ] || break\n" \
+    "    if why=$(fallocate -o \"$size\" -l \"$step\" /proc/self/fd/4 2>&1); then size=$((size + step)); else step=$((step / 2)); fi\n" \
+    "done\n" \
+    "[ \"$size\" -gt 0 ] || [ \"$free\" = 0 ] || fail \"nothing could be allocated: ${why:-}\"\n"
+#define DISK_FREE \
+    "[ \"$(stat -c %m \"$3\")\" = \"$3\" ] || [ \"${4:-}\" != " FAULT_PERSISTENT " ] || fail \"$3 is not mounted\"\n" \
+    "rm -f -- \"$1/.$0\"\n"
+
+/* clang-format on */
+
+#endif

@@ -1,0 +1,149 @@
+#include "drill/fault_types.h"
+
+#include <ctype.h>
+
+#include "base/clock.h"
+#include "drill/fault_scripts.h"
+
+/* It is larger than any disk, and leaves the shell's arithmetic some room. */
+#define FILL_BYTES_MAX (INT64_C(1) << 60)
+#define FILL_BYTES_MIN (INT64_C(1) << 16) /* No file system has larger blocks. */
+
+/* Without these characters a name is neither a flag nor a pattern that matches several units. */
+static int name_argument(struct arena *a, UNUSED const struct experiment *x,
+                         const struct activity *act, struct json *list, struct err *e)
+{
+    const struct json *name = json_get(act->settings, act->fault->key);
+
+    for (size_t i = 0; i < name->text.n; i++)
+        if (!isalnum(name->text.p[i]) && (i == 0 || !strchr("-_.:@\\", name->text.p[i])))
+            return document_fail(e, name, "this is not the name of a %s", act->fault->key);
+    json_add(list, json_clone(a, name));
+    return 0;
+}
+
+static int server_argument(struct arena *a, UNUSED const struct experiment *x,
+                           const struct activity *act, struct json *list, UNUSED struct err *e)
+{
+    json_add(list, json_fmt(a, "stead-%s", act->fault->of ?: "vault"));
+    return 0;
+}
+
+static int link_arguments(struct arena *a, const struct experiment *x, const struct activity *act,
+                          struct json *list, struct err *e)
+{
+    const struct json *peers = document_get(act->settings, "peers");
+
+    json_add(list, json_cstr(a, act->machine.target));
+    json_each (peer, document_words(a, peers)) {
+        const char *address = machine_address(a, &x->roster, document_text(a, peer));
+
+        if (!address)
+            return document_fail(e, peers, "'%s' is neither a machine of the fleet nor an IP address",
+                                 document_text(a, peer));
+        json_add(list, json_cstr(a, address));
+    }
+    if (json_get(act->settings, "peers") && list->n < 2)
+        return document_fail(e, json_get(act->settings, "peers"),
+                             "'peers' is empty; leave it out to cut all links");
+    return 0;
+}
+
+/* Returns the bytes of a text such as "512M", or -1. */
+static int64_t parse_size(const char *text)
+{
+    static const char units[] = "KMGT";
+    char *end;
+    int64_t size = strtoll(text, &end, 10);
+    const char *unit = *end ? strchr(units, toupper((unsigned char)*end)) : NULL;
+    int shift = unit ? 10 * (int)(unit - units + 1) : 0;
+
+    if (unit)
+        end += strcmp(end + 1, "iB") == 0 ? 3 : 1;
+    return *end || size < 0 || size > FILL_BYTES_MAX >> shift ? -1 : size << shift;
+}
+
+static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
+                          const struct activity *act, struct json *list, struct err *e)
+{
+    const struct json *path = json_get(act->settings, "path"),
+                      *size = json_get(act->settings, "size");
+    int64_t bytes = size ? parse_size(document_text(a, size)) : FILL_BYTES_MAX;
+
+    if (path->text.p[0] != '/' || memchr(path->text.p, '\n', path->text.n))
+        return document_fail(e, path, "'path' must be an absolute path");
+    if (bytes < FILL_BYTES_MIN)
+        return document_fail(e, size, "'size' must be bytes or a size like 512M or 2G, from 64K up");
+    json_add(list, json_clone(a, path));
+    json_add(list, json_fmt(a, "%lld", (long long)bytes));
+    return 0;
+}
+
+/* clang-format off */
+#define COMMON     {"type", IS_TEXT, true}, {"fault", IS_TEXT, true}, {"duration", IS_DURATION, true}
+#define ON_MACHINE COMMON, {"machine", IS_TEXT, true}
+#define OF(what)   .key = what, .arguments = name_argument, .members = {ON_MACHINE, {what, IS_TEXT, true}}
+#define LEADER(of_, script) .key = "of", .of = of_, .find_leader = script, .arguments = server_argument, \
+                            .members = {COMMON, {"of", IS_TEXT, true}}
+
+static const struct fault_type types[] = {
+    {"stop",        .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, OF("service")},
+    {"kill",        .check = SERVICE_CHECK_RESTART, .cause = SERVICE_KILL,   .undo = SERVICE_START, OF("service")},
+    {"kill",        .check = POD_CHECK_KILL,        .cause = POD_KILL,       .undo = SERVICE_START, OF("pod")},
+    {"freeze",      .check = SERVICE_CHECK,         .cause = SERVICE_FREEZE, .undo = SERVICE_THAW,  OF("service")},
+    {"freeze",      .check = POD_CHECK_FREEZE,      .cause = POD_FREEZE,     .undo = POD_THAW,      OF("pod")},
+    {"stop-leader", .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("etcd", ETCD_IS_LEADER)},
+    {"stop-leader", .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("vault", VAULT_IS_LEADER)},
+    {"seal-vault",  .check = SERVICE_CHECK_RESTART, .cause = VAULT_SEAL,     .undo = VAULT_UNSEAL,
+     .find_leader = VAULT_IS_LEADER, .arguments = server_argument, .members = {COMMON, {"token", IS_TEXT, true}}},
+    {"cut-link",    .check = LINK_CHECK,            .cause = LINK_CUT,       .undo = LINK_RESTORE,
+     .arguments = link_arguments, .members = {ON_MACHINE, {"peers", IS_LIST | IS_TEXT, false}}},
+    {"fill-disk",   .check = DISK_CHECK,            .cause = DISK_FILL,      .undo = DISK_FREE,
+     .arguments = disk_arguments, .members = {ON_MACHINE, {"path", IS_TEXT, true}, {"size", IS_NUMBER | IS_TEXT, false}}},
+};
+/* clang-format on */
+
+static int find_type(const struct json *settings, const struct fault_type **ret, struct err *e)
+{
+    const struct fault_type *named = NULL;
+
+    for (const struct fault_type *t = types; t < types + ARRAY_LEN(types); t++) {
+        if (!slice_eq_str(json_get_str(settings, "fault"), t->name))
+            continue;
+        named = t;
+        if (!t->key || (document_get(settings, t->key) &&
+                        (!t->of || slice_eq_str(json_get_str(settings, t->key), t->of)))) {
+            *ret = t;
+            return 0;
+        }
+    }
+    if (!named)
+        return document_fail(e, json_get(settings, "fault") ?: settings,
+                             "'fault' is stop, kill, freeze, stop-leader, seal-vault, cut-link or "
+                             "fill-disk");
+    return document_fail(e, settings, "the fault %s needs %s", named->name,
+                         named->of                        ? "'of', which is etcd or vault"
+                         : strcmp(named->key, "pod") == 0 ? "'service' or 'pod'"
+                                                          : "'service'");
+}
+
+int fault_load(struct arena *a, const struct experiment *x, struct activity *act, struct err *e)
+{
+    const struct json *s = act->settings, *machine = document_get(s, "machine");
+    struct json *arguments = json_arr(a);
+    int r = arguments ? find_type(s, &act->fault, e) : ERR_LIMIT;
+
+    r = r ?: document_check(s, act->fault->members, "this fault", e);
+    r = r ?: document_duration(s, "duration", &act->duration_ns, e);
+    if (r < 0)
+        return r;
+    if (act->duration_ns < NS_PER_S)
+        return document_fail(e, json_get(s, "duration"), "a fault lasts at least one second");
+    if (!x->machines.n)
+        return document_fail(e, s, "an experiment with faults has to name its 'machines'");
+    if (machine && (machine_resolve(a, &x->roster, document_text(a, machine), &act->machine, e) < 0 ||
+                    machines_permit(&x->machines, &act->machine, e) < 0))
+        return document_fail(e, machine, "%s", e->msg);
+    act->fault_arguments = arguments;
+    return act->fault->arguments(a, x, act, arguments, e);
+}

@@ -1,0 +1,286 @@
+/*
+ * The providers fault and undo.
+ *
+ * One request to the runner stores the undo and then causes the fault. A fault is on our list and
+ * in the journal before that request is sent, because a lost response says nothing about it.
+ */
+#include <sys/random.h>
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "drill/drill.h"
+#include "drill/drill_limits.h"
+#include "drill/fault_types.h"
+#include "drill/redact.h"
+#include "drill/remote.h"
+
+/* Prints a line for each of the addresses whose vault is unsealed, or "auto" if ours needs no keys. */
+#define COUNT_UNSEALED                                                                             \
+    "case $(stead vault status -format=json 2>/dev/null) in\n"                                     \
+    "*'\"recovery_seal\": true'*) echo auto; exit ;;\n"                                            \
+    "esac\n"                                                                                       \
+    "systemctl -q is-active stead-fleet || exit 0\n"                                               \
+    "for host; do\n"                                                                               \
+    "    case $host in *:*) host=[$host] ;; esac\n"                                                \
+    "    ! timeout 5 stead vault status -address=\"https://$host:8200\" >/dev/null 2>&1 || echo unsealed\n" \
+    "done\n"
+
+struct fault {
+    struct fault *next;
+    const struct activity *activity;
+    struct machine machine;
+    char id[sizeof REMOTE_ID_PREFIX + 16];
+    struct json *entry; /* In the journal. */
+    bool confirmed;     /* The target has said that it caused the fault. */
+    int undo_result;
+    struct err undo_error;
+};
+
+struct search {
+    struct drill *drill;
+    const char *script;
+    pthread_mutex_t lock;
+    size_t leaders, leader;
+    struct err failure; /* Of a machine that could not be asked. */
+};
+
+static void ask_for_leader(void *ctx, size_t i)
+{
+    struct search *s = ctx;
+    const struct machine *m = &s->drill->experiment->machines.items[i];
+    cleanup_runner struct runner *runner = NULL;
+    struct json *lines = NULL;
+    struct err e = {0};
+    struct arena a;
+    int r;
+
+    arena_init(&a, ACTIVITY_ARENA_MAX);
+    r = remote_open(s->drill->conf, m, &runner, &e) ?: remote_run(runner, &a, s->script, NULL, &lines, &e);
+    pthread_mutex_lock(&s->lock);
+    if (r < 0)
+        (void)err_say(&s->failure, r, "%s could not be asked: %s", m->name, e.msg);
+    if (r == 0 && lines->first && slice_eq_str(lines->first->text, "leader")) {
+        s->leaders++;
+        s->leader = i;
+    }
+    pthread_mutex_unlock(&s->lock);
+    arena_deinit(&a);
+}
+
+/* Only the named machines are asked, so nothing is run on any other. */
+static int find_leader(struct drill *d, const char *script, struct machine *ret, struct err *e)
+{
+    struct search s = {.drill = d, .script = script, .lock = PTHREAD_MUTEX_INITIALIZER};
+
+    remote_in_parallel(d->experiment->machines.n, ask_for_leader, &s);
+    if (s.leaders > 1)
+        return err_say(e, ERR_CONFIG, "%zu of the 'machines' say that they are the leader", s.leaders);
+    if (!s.leaders)
+        return err_say(e, ERR_CONFIG, "none of the 'machines' says that it is the leader%s%s",
+                       s.failure.code ? "; " : "", s.failure.msg);
+    *ret = d->experiment->machines.items[s.leader];
+    return 0;
+}
+
+/* *ret is NULL if the machine is in no fleet. */
+static int read_roster(struct runner *runner, struct arena *a, struct json **ret, struct err *e)
+{
+    struct json *request = remote_request(a, "read");
+    struct runner_response response;
+    int r;
+
+    json_set_cstr(request, "path", json_cstr(a, ROSTER_PATH));
+    r = remote_call(runner, a, request, SLICE_EMPTY, &response, e);
+    return r == -ENOENT ? 0 : r ?: json_parse_object(a, response.body, ret, e);
+}
+
+/* A vault is unsealed again by its TPM or key service, or by the fleet's agent, which gets the keys
+ * from the other servers. This one is still unsealed, and so it is among those that are counted. */
+static int check_vault_returns(struct runner *runner, struct arena *a, const struct json *roster,
+                               struct err *e)
+{
+    const struct json *settings = json_get(roster, "settings");
+    struct json *servers = json_arr(a), *lines = NULL;
+    size_t needed = 1;
+    int r;
+
+    json_each (m, json_get(roster, "machines"))
+        if (slice_eq_str(json_get_str(m, "role"), "server"))
+            json_add(servers, json_str(a, json_get_str(m, "address")));
+    r = remote_run(runner, a, COUNT_UNSEALED, servers, &lines, e);
+    if (r < 0 || (lines->first && slice_eq_str(lines->first->text, "auto")))
+        return r;
+    if (json_get_bool(settings, "manual_unseal", true))
+        return err_say(e, ERR_CONFIG, "this vault is unsealed by hand, so the fault could not be undone");
+    if (slice_eq_str(json_get_str(settings, "vault_storage"), "raft"))
+        needed = servers->n / 2 + 1;
+    if (lines->n <= needed)
+        return err_say(e, ERR_CONFIG, "the fault could not be undone: that takes the machine's agent, "
+                       "and an unsealed vault on %zu of the other servers", needed);
+    return 0;
+}
+
+static bool ends_with(const struct json *words, const char *word)
+{
+    return words->last && slice_eq_str(words->last->text, word);
+}
+
+static int check_fault(struct drill *d, struct runner *runner, struct arena *a,
+                       const struct activity *act, struct json **ret_words, struct err *e)
+{
+    struct json *roster = NULL;
+    int r = read_roster(runner, a, &roster, e);
+
+    if (r == 0 && roster && !d->locked && !d->conf->no_lock)
+        return err_say(e, ERR_CONFIG, "it belongs to a fleet whose lock this drill does not hold; "
+                                      "run it on a server, or give --endpoints or --no-lock");
+    r = r ?: remote_run(runner, a, act->fault->check, act->fault_arguments, ret_words, e);
+    if (r == 0 && ends_with(*ret_words, FAULT_SEALS_VAULT))
+        r = check_vault_returns(runner, a, roster, e);
+    return r;
+}
+
+static struct json *redacted(struct drill *d, struct arena *a, const char *text)
+{
+    return redact_text(a, d->patterns, slice_str(text), JOURNAL_TEXT_MAX);
+}
+
+static struct fault *record_fault(struct drill *d, struct arena *a, const struct activity *act,
+                                  const struct machine *m, uint64_t number)
+{
+    const uint64_t now_ns = clock_wall_ns(&clock_system);
+    struct fault *f = xmalloc(sizeof *f);
+    struct json *entry = json_obj(a);
+
+    *f = (struct fault){.next = d->faults, .activity = act, .machine = *m};
+    (void)snprintf(f->id, sizeof f->id, REMOTE_ID_PREFIX "%016llx", (unsigned long long)number);
+    json_set_cstr(entry, "id", json_cstr(a, f->id));
+    json_set_cstr(entry, "name", redacted(d, a, act->name));
+    json_set_cstr(entry, "fault", json_cstr(a, act->fault->name));
+    json_set_cstr(entry, "machine", redacted(d, a, m->name));
+    json_set_cstr(entry, "start", journal_time(a, now_ns));
+    json_set_cstr(entry, "deadline", journal_time(a, now_ns + act->duration_ns));
+    json_set_cstr(entry, "state", json_cstr(a, "pending"));
+    f->entry = journal_add(&d->journal, "stead.faults", entry);
+    d->faults = f;
+    return f;
+}
+
+static int cause_fault(struct drill *d, struct arena *a, const struct activity *act,
+                       const struct machine *m, struct json **ret, struct err *e)
+{
+    struct json *request = remote_request(a, "defer"), *words = NULL;
+    cleanup_runner struct runner *runner = NULL;
+    struct runner_response response;
+    struct fault *f;
+    uint64_t number;
+    int r = machines_permit(&d->experiment->machines, m, e);
+
+    r = r ?: remote_open(d->conf, m, &runner, e);
+    r = r ?: check_fault(d, runner, a, act, &words, e);
+    if (r < 0)
+        return r;
+    if (drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
+        return err_say(e, ERR_CANCELED, "the drill was stopped before the fault began");
+    if (getrandom(&number, sizeof number, 0) != sizeof number)
+        return err_set(e, -errno, "get random bytes");
+    f = record_fault(d, a, act, m, number);
+    json_set_cstr(request, "id", json_cstr(a, f->id));
+    json_set_cstr(request, "label", redacted(d, a, act->name));
+    json_set_cstr(request, "delay_ms", json_i64(a, (int64_t)(act->duration_ns / NS_PER_MS)));
+    json_set_cstr(request, "persistent", json_bool(a, ends_with(words, FAULT_PERSISTENT)));
+    json_set_cstr(request, "argv", remote_script(a, act->fault->undo, f->id, words));
+    json_set_cstr(request, "first", remote_script(a, act->fault->cause, f->id, words));
+    r = remote_call(runner, a, request, json_get_str(act->settings, "token"), &response, e);
+    f->confirmed = r == 0;
+    *ret = json_obj(a);
+    json_set_cstr(*ret, "machine", json_cstr(a, m->name));
+    json_set_cstr(*ret, "id", json_cstr(a, f->id));
+    return r;
+}
+
+int provider_fault(struct drill *d, struct arena *a, const struct activity *act, struct json **ret,
+                   struct err *e)
+{
+    struct machine m = act->machine;
+    char duration[DURATION_CHARS];
+    int r = act->fault->find_leader ? find_leader(d, act->fault->find_leader, &m, e) : 0;
+
+    if (r == 0 && (r = cause_fault(d, a, act, &m, ret, e)) < 0)
+        (void)err_wrap(e, r, "%s", m.name);
+    if (r < 0) {
+        /* The rest of the method would test a system that has no fault. */
+        drill_halt(d, DRILL_ABORTED);
+        return r;
+    }
+    drill_say(d, "  The fault has begun on %s, which undoes it by itself after %s", m.name,
+              duration_format(act->duration_ns, duration));
+    return 0;
+}
+
+static void report_undo(struct drill *d, struct arena *a, const struct fault *f)
+{
+    const char *name = f->activity->name, *machine = f->machine.name, *state = "undone";
+    struct json *changes = json_obj(a);
+
+    if (f->undo_result == 0) {
+        drill_say(d, "  '%s' is undone on %s", name, machine);
+    } else if (f->undo_result != -ENOENT) {
+        state = "undo-failed";
+        json_set_cstr(changes, "error", redacted(d, a, f->undo_error.msg));
+        drill_say(d, "  ERROR: '%s' IS NOT UNDONE on %s: %s", name, machine, f->undo_error.msg);
+        drill_say(d, "  The machine keeps trying from its deadline on. See 'stead drill status %s'.", machine);
+    } else if (f->confirmed) {
+        state = "expired";
+        drill_say(d, "  '%s' had already ended on %s", name, machine);
+    } else {
+        state = "not-begun";
+    }
+    json_set_cstr(changes, "state", json_cstr(a, state));
+    json_set_cstr(changes, "end", journal_time(a, clock_wall_ns(&clock_system)));
+    journal_update(&d->journal, f->entry, changes);
+}
+
+static void undo_one(void *ctx, size_t i)
+{
+    struct drill *d = ctx;
+    cleanup_runner struct runner *runner = NULL;
+    struct fault *f = d->faults;
+    struct arena a;
+
+    while (i--)
+        f = f->next;
+    arena_init(&a, ACTIVITY_ARENA_MAX);
+    if (remote_open(d->conf, &f->machine, &runner, &f->undo_error) < 0)
+        f->undo_result = ERR_UNAVAILABLE;
+    else
+        f->undo_result = remote_fire(runner, &a, slice_str(f->id), &f->undo_error);
+    arena_reset(&a);
+    report_undo(d, &a, f);
+    arena_deinit(&a);
+}
+
+/* All are undone at the same time, because one undo may wait for what another brings back. */
+int provider_undo(struct drill *d, UNUSED struct arena *a, const struct activity *act,
+                  UNUSED struct json **ret, struct err *e)
+{
+    size_t n = 0;
+    int r = 0;
+
+    for (const struct fault *f = d->faults; f; f = f->next)
+        n++;
+    if (n && !act)
+        drill_say(d, "Undoing the faults");
+    remote_in_parallel(n, undo_one, d);
+    while (d->faults) {
+        cleanup_free struct fault *f = d->faults;
+
+        d->faults = f->next;
+        if (f->undo_result < 0 && f->undo_result != -ENOENT)
+            r = err_say(e, f->undo_result, "a fault is not undone on %s", f->machine.name);
+    }
+    d->undo_failed |= r < 0;
+    if (r < 0 && act)
+        drill_halt(d, DRILL_ABORTED);
+    return r;
+}

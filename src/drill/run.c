@@ -1,0 +1,148 @@
+/*
+ * The course of a run: the hypothesis, the method, the hypothesis again, the undo, the rollbacks.
+ */
+#include <sys/eventfd.h>
+
+#include "base/clock.h"
+#include "drill/drill.h"
+#include "drill/timing.h"
+
+static const char *const status_names[] = {"completed", "failed", "aborted", "interrupted"};
+
+static const struct {
+    bool before, during, after;
+} schedules[] = {
+    [HYPOTHESIS_DEFAULT] = {true, false, true},     [HYPOTHESIS_BEFORE] = {true, false, false},
+    [HYPOTHESIS_AFTER] = {false, false, true},      [HYPOTHESIS_DURING] = {false, true, false},
+    [HYPOTHESIS_CONTINUOUSLY] = {true, true, true}, [HYPOTHESIS_MISSPELLED] = {true, true, true},
+};
+
+struct prober {
+    struct drill *drill;
+    int done_fd;
+};
+
+static void *probe_continuously(void *arg)
+{
+    const struct prober *p = arg;
+    struct drill *d = p->drill;
+
+    do {
+        if (hypothesis_probe(d, "during").failed && d->conf->fail_fast)
+            drill_halt(d, DRILL_FAILED);
+    } while (d->status == DRILL_COMPLETED && drill_wait(d, d->conf->frequency_ns, p->done_fd));
+    return NULL;
+}
+
+static void play_method(struct drill *d, bool probing)
+{
+    cleanup_close int done_fd = eventfd(0, EFD_CLOEXEC);
+    struct prober prober = {d, done_fd};
+    struct background *threads;
+    pthread_t thread = {0};
+
+    if (probing && (done_fd < 0 || pthread_create(&thread, NULL, probe_continuously, &prober) != 0)) {
+        drill_say(d, "There is no thread for continuous probing");
+        drill_halt(d, DRILL_ABORTED);
+        return;
+    }
+    threads = activities_start(d, &d->experiment->method, "run");
+    /* A drill that is stopped does not leave its faults until the background has ended. */
+    if (d->status != DRILL_COMPLETED)
+        (void)provider_undo(d, NULL, NULL, NULL, &(struct err){0});
+    activities_join(threads);
+    if (probing) {
+        (void)eventfd_write(done_fd, 1);
+        pthread_join(thread, NULL);
+    }
+}
+
+/* Returns whether the steady state is met. */
+static bool check_steady_state(struct drill *d, const char *when)
+{
+    const struct verdict verdict = hypothesis_probe(d, when);
+
+    if (verdict.error)
+        drill_halt(d, DRILL_FAILED);
+    return !verdict.failed || d->status == DRILL_INTERRUPTED;
+}
+
+static void play_rollbacks(struct drill *d)
+{
+    const bool wanted[] = {
+        [ROLLBACK_DEFAULT] = d->status != DRILL_FAILED && d->status != DRILL_INTERRUPTED,
+        [ROLLBACK_ALWAYS] = true, [ROLLBACK_NEVER] = false, [ROLLBACK_DEVIATED] = d->deviated};
+    eventfd_t signals;
+
+    if (!wanted[d->conf->rollback_strategy]) {
+        if (d->experiment->rollbacks.n)
+            drill_say(d, "The rollbacks are left out; --rollback-strategy=always would play them");
+        return;
+    }
+    /* Only a further signal stops the rollbacks. */
+    (void)eventfd_read(d->signal_fd, &signals);
+    activities_join(activities_start(d, &d->experiment->rollbacks, "rollbacks"));
+    (void)drill_is_interrupted(d);
+}
+
+static const char *outcome_of(const struct drill *d, bool healthy)
+{
+    if (d->undo_failed)
+        return "undo-failed";
+    if (!healthy)
+        return "unhealthy";
+    if (d->deviated)
+        return "deviated";
+    if (d->status != DRILL_COMPLETED)
+        return status_names[d->status];
+    return d->step_failed ? "step-failed" : "passed";
+}
+
+static void say_timing(struct drill *d)
+{
+    const struct timing t = timing_of(d->journal.root, SLICE_EMPTY);
+
+    if (t.noticed)
+        drill_say(d, "Time to notice: %.1f s", t.notice_s);
+    if (t.recovered)
+        drill_say(d, "Time to recover: %.1f s", t.recover_s);
+}
+
+static int finish(struct drill *d, const char *outcome)
+{
+    struct json *changes;
+    struct arena a;
+
+    arena_init(&a, 4096);
+    changes = json_obj(&a);
+    json_set_cstr(changes, "status", json_cstr(&a, status_names[d->status]));
+    json_set_cstr(changes, "deviated", json_bool(&a, d->deviated));
+    json_set_cstr(changes, "end", journal_time(&a, clock_wall_ns(&clock_system)));
+    json_set_cstr(changes, "duration", journal_seconds(&a, clock_mono_ns(&clock_system) - d->journal.start_ns));
+    journal_set(&d->journal, "stead", "outcome", json_cstr(&a, outcome));
+    journal_update(&d->journal, d->journal.root, changes);
+    arena_deinit(&a);
+    say_timing(d);
+    drill_say(d, "%s", timing_describe_outcome(slice_str(outcome)));
+    return d->undo_failed ? EXIT_UNDO_FAILED : strcmp(outcome, "passed") == 0 ? EXIT_PASSED : EXIT_NOT_PASSED;
+}
+
+int drill_run(struct drill *d)
+{
+    const int strategy = d->conf->hypothesis_strategy;
+    const bool probes = d->experiment->probes.n > 0;
+    bool healthy = true;
+
+    drill_say(d, "Experiment: %s", d->experiment->title);
+    if (probes && schedules[strategy].before)
+        healthy = check_steady_state(d, "before");
+    if (healthy && !drill_is_interrupted(d))
+        play_method(d, probes && schedules[strategy].during);
+    if (healthy && probes && schedules[strategy].after && !drill_is_interrupted(d) &&
+        d->status <= DRILL_FAILED && !check_steady_state(d, "after"))
+        d->deviated = true;
+    (void)provider_undo(d, NULL, NULL, NULL, &(struct err){0});
+    (void)drill_is_interrupted(d);
+    play_rollbacks(d);
+    return finish(d, outcome_of(d, healthy));
+}

@@ -1,0 +1,154 @@
+"""Faults and their undo on a target without systemd, and the lock. tests/fleet/test_drills.py has the faults of a whole fleet."""
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from harness.ctl import Ctl
+from harness.drill import Drill, experiment, fault, probe, shell, step
+from harness.ring import needs, program
+from harness.wait import until
+
+pytestmark = needs("stead-drill")
+HERE = {"machines": ["local://"]}
+FILL = {"machine": "local://", "path": "/run"}
+DIE = shell("die", "kill -9 $PPID")
+WRITABLE = "head -c 100000 /dev/zero >/run/probe; status=$?; rm -f /run/probe; exit $status"
+
+
+@pytest.fixture
+def box(tmp_path):
+    """stead-drill in namespaces of its own. Its /run is a small file system, which also holds the deferred commands."""
+    if os.geteuid() != 0:
+        pytest.skip("faults need root")
+    with subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec",
+                           "mount -t tmpfs -o size=4m none /run; mount -t tmpfs none /var/lib; ip link set lo up; echo up; exec cat"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as keeper:
+        if keeper.stdout.readline() != b"up\n":
+            pytest.skip("this machine allows no namespaces")
+        spaces = f"/proc/{keeper.pid}/ns"
+        enter = ["nsenter", f"--mount={spaces}/mnt", f"--net={spaces}/net", f"--pid={spaces}/pid_for_children", f"--wdns={tmp_path}"]
+        drill = Drill(tmp_path, *enter, program("stead-drill"))
+        drill.sh = lambda script, stdin="": subprocess.run([*enter, "sh", "-c", script], input=stdin, capture_output=True, text=True, timeout=120)
+        yield drill
+
+
+def ask_runner(box, **request):
+    return box.sh(f"{program('runner-call')} local://", json.dumps(request) + "\n").stdout
+
+
+def states(drill):
+    return [entry["state"] for entry in drill.journal["stead"]["faults"]]
+
+
+def test_a_full_disk_is_noticed_and_freed_whatever_the_rollback_strategy(box):
+    box.sh("echo mine >/run/other")
+    box.run(experiment(fault("fill-disk", **FILL), probes=[probe(WRITABLE)], **HERE), "--rollback-strategy=never", status=1)
+    assert box.journal["deviated"] and states(box) == ["undone"]
+    assert box.sh(WRITABLE).returncode == 0 and box.sh("find /run -type f").stdout == "/run/other\n"
+
+
+def test_the_undo_fires_from_the_full_disk_after_the_controller_was_killed(box):
+    box.run(experiment(fault("fill-disk", 2, **FILL), shell("look", f"({WRITABLE}) || touch was-full"), DIE, **HERE), status=None)
+    assert box.status != 0 and box.has("was-full") and states(box) == ["pending"]
+    until(lambda: box.sh("find /run -type f").stdout == "", pause=0.2)
+    assert box.call("status") == "local://: no faults\n"
+
+
+def test_status_shows_a_fault_and_undo_ends_it(box):
+    box.run(experiment(fault("fill-disk", size="1M", **FILL), DIE, **HERE), status=None)
+    assert box.sh("stat -c %s /run/.stead_drill_*").stdout == "1048576\n"
+    assert "local://: fill-disk: is undone in " in box.call("status")
+    assert box.call("undo") == "local://: fill-disk: undone\n" and box.call("undo") == "local://: no faults\n"
+    assert box.sh("find /run -type f").stdout == ""
+
+
+def test_a_failed_undo_is_loud_and_stays_on_the_machine(box):
+    box.sh("mkdir /var/lib/disk && mount -t tmpfs -o size=1m none /var/lib/disk")
+    method = fault("fill-disk", machine="local://", path="/var/lib/disk"), shell("spoil", "mount -o remount,ro /var/lib/disk")
+    assert "IS NOT UNDONE on local://" in box.run(experiment(*method, **HERE), status=4)
+    assert states(box) == ["undo-failed"] and "Read-only file system" in box.call("status", status=4)
+    box.sh("mount -o remount,rw /var/lib/disk")
+    assert "undone" in box.call("undo") and box.sh("ls -A /var/lib/disk").stdout == ""
+
+
+def test_a_signal_undoes_the_faults_at_once(box):
+    box.run(experiment(fault("fill-disk", **FILL), shell("stop", "kill -INT $PPID", pauses={"after": 600}), **HERE), status=1)
+    assert box.journal["status"] == "interrupted" and states(box) == ["undone"]
+
+
+def test_a_fault_whose_undo_cannot_be_stored_does_not_begin(box):
+    box.sh("mkdir /var/lib/disk && mount -t tmpfs -o size=1m none /var/lib/disk; cat /dev/zero >/run/all")
+    said = box.run(experiment(fault("fill-disk", machine="local://", path="/var/lib/disk"), shell("next", "touch next"), **HERE), status=1)
+    assert "No space left" in said and states(box) == ["not-begun"] and box.journal["status"] == "aborted"
+    assert not box.has("next") and box.sh("ls -A /var/lib/disk").stdout == ""
+
+
+@pytest.mark.parametrize("refused, reason", [
+    (fault("stop", machine="local://", service="web"), "does not run systemd"),
+    (fault("fill-disk", machine="local://", path="/run/missing"), "no directory /run/missing"),
+    (fault("stop-leader", of="etcd"), "none of the 'machines' says that it is the leader")])
+def test_a_fault_that_fails_its_check_aborts_the_drill(box, refused, reason):
+    assert reason in box.run(experiment(refused, **HERE), status=1) and states(box) == []
+
+
+def test_a_dry_run_causes_no_fault(box):
+    box.run(experiment(fault("fill-disk", **FILL), probes=[probe(WRITABLE)], **HERE), "--dry=actions")
+    assert states(box) == []
+
+
+@pytest.mark.skipif(not shutil.which("nft"), reason="nft is not installed")
+def test_a_cut_link_spares_other_peers_and_other_rules(box):
+    box.sh("ip link add one up type veth peer name two; ip link set two up; ip address add 10.9.0.1/24 dev one; nft add table inet mine")
+
+    def send(name, address):
+        return shell(name, f"bash -c 'echo >/dev/udp/{address}/9'")
+    box.run(experiment(fault("cut-link", machine="local://", peers=["10.9.0.2"]), send("cut", "10.9.0.2"), send("other", "10.9.0.3"),
+                       step("undo"), send("restored", "10.9.0.2"), **HERE))
+    assert [run["output"]["status"] for run in box.journal["run"] if run["activity"]["provider"]["type"] == "process"] == [1, 0, 0]
+    assert box.sh("nft list tables").stdout == "table inet mine\n"
+
+
+def test_a_deferred_command_waits_for_the_first_and_runs_once(box):
+    def note(word):
+        return ["sh", "-c", f'sleep 0.2; echo "$0" >>{box.dir}/order', word]
+    ask_runner(box, op="defer", id="a", delay_ms=0, argv=note("it's $second"), first=note("first"))
+    until(lambda: '"commands":[]' in ask_runner(box, op="deferred").replace(" ", ""), pause=0.1)
+    assert box.read("order") == "first\nit's $second\n"
+    assert "ENOENT" in ask_runner(box, op="fire", id="a") and "EINVAL" in ask_runner(box, op="fire", id="../a")
+    assert "ENOSYS" in ask_runner(box, op="defer", id="b", delay_ms=0, argv=["true"], persistent=True)
+
+
+def test_one_drill_at_a_time_even_while_etcd_is_away(drill, fresh, tmp_path):
+    (tmp_path / "second").mkdir()
+    second, etcd = Drill(tmp_path / "second"), f"--endpoints={fresh.url}"
+    brief = experiment(shell("act", "touch acted"), **HERE)
+    with drill.started(experiment(shell("long", "touch begun; until [ -e go ]; do sleep 0.02; done"), **HERE), etcd) as process:
+        until(lambda: drill.has("begun"))
+        fresh.restart()
+        assert f"another drill holds the fleet's lock: process {process.pid} " in second.run(brief, etcd, status=1)
+        assert not second.has("acted")
+        drill.write("", "go")
+        assert process.wait(60) == 0
+    second.run(brief, etcd)
+
+
+@pytest.mark.slow
+def test_etcd_that_is_down_stops_a_new_drill_but_not_a_running_one(drill, fresh):
+    etcd = f"--endpoints={fresh.url}"
+    with drill.started(experiment(shell("long", "touch begun", pauses={"after": 7}), **HERE), etcd) as process:
+        until(lambda: drill.has("begun"))
+        fresh.kill()
+        assert "take the fleet's lock" in drill.call("run", etcd, "x.json", status=1)
+        assert process.wait(120) == 0 and "lock stays for up to 30 s" in drill.read("log")
+
+
+@pytest.mark.slow
+def test_a_drill_stops_when_another_has_its_lock(drill, fresh):
+    with drill.started(experiment(shell("long", "touch begun", pauses={"after": 600}), **HERE), f"--endpoints={fresh.url}") as process:
+        until(lambda: drill.has("begun"))
+        Ctl(fresh)("put", "/stead/drill/lock", "somebody else")
+        assert process.wait(60) == 1 and drill.journal["status"] == "aborted"
+    assert "somebody else" in Ctl(fresh)("get", "/stead/drill/lock")

@@ -1,0 +1,172 @@
+"""stead drill run: the course of an experiment, its providers, its journal, and its secrets."""
+import json
+import os
+import pty
+import re
+import signal
+import urllib.parse
+
+import pytest
+
+from harness.drill import experiment, probe, shell, step
+from harness.ring import needs
+from harness.vault import VaultServer
+from harness.wait import until
+
+pytestmark = needs("stead-drill")
+BREAKS = {"probes": [probe("test ! -e broken")], "rollbacks": [shell("mend", "rm -f broken; touch mended")]}
+CONTINUOUSLY = "--hypothesis-strategy=continuously", "--hypothesis-frequency=0.02"
+
+
+def test_a_deviation_fails_the_run_and_is_rolled_back(drill):
+    drill.run(experiment(shell("break", "touch broken; echo done"), **BREAKS), status=1)
+    journal = drill.journal
+    assert (journal["status"], journal["deviated"], journal["stead"]["outcome"]) == ("completed", True, "deviated")
+    assert journal["run"][0]["output"] == {"status": 0, "stdout": "done\n", "stderr": ""}
+    assert [journal["steady_states"][when]["steady_state_met"] for when in ("before", "after")] == [True, False]
+    assert drill.has("mended")
+
+
+def test_a_system_that_is_unhealthy_beforehand_is_no_success(drill):
+    drill.write("", "broken")
+    assert "not met beforehand" in drill.run(experiment(shell("act", "touch acted"), **BREAKS), status=1)
+    assert not drill.has("acted") and drill.journal["stead"]["outcome"] == "unhealthy"
+
+
+def test_a_mistake_is_reported_before_anything_runs(drill):
+    text = """title: t\ndescription: d\nmethod:
+- {type: action, name: first, provider: {type: process, path: touch, arguments: [ran]}}
+- {type: action, name: second, provider: {type: process, path: no-such-program}}"""
+    for variant in text, "\ufeff" + text.replace("\n", "\r\n"):
+        assert "x.yaml: line 5: the program 'no-such-program' is missing" in drill.run(variant, status=1)
+    for flag in "--journal-path=no/such", "--postmortem=no/such":
+        assert "no/such: No such file" in drill.run(experiment(shell("act", "touch ran")), flag, status=1)
+    assert not drill.has("ran") and not drill.has("journal.json")
+
+
+def test_http_sends_its_arguments_and_judges_the_response(drill, url):
+    post = step("http", url="${url}/p", method="post", headers={"Content-Type": "application/json"}, arguments={"n": "${n}"})
+    checks = [{**post, "tolerance": {"type": "jsonpath", "target": "body", "path": "$.body.n", "expect": 7}},
+              {**step("http", url="${url}/moved"), "tolerance": {"type": "range", "target": "body", "range": [41, 42]}}]
+    drill.run(experiment(step("http", url="${url}/q", arguments={"a": ["b c", 1]}), step("http", url="${url}/silent", timeout=0.1),
+                         probes=checks, configuration={"url": url, "n": 0}), "--var", "n:int=7")
+    query, silent = drill.journal["run"]
+    assert query["output"]["body"]["path"] == "/q?a=b+c&a=1" and silent["status"] == "failed"
+
+
+def test_outputs_are_bounded_and_a_cut_one_is_not_judged(drill, url):
+    judged = probe("head -c 9000000 /dev/zero | tr '\\0' x", {"type": "regex", "target": "stdout", "pattern": "x"})
+    said = drill.run(experiment(step("http", url=url + "/endless"), probes=[judged]), "--hypothesis-strategy=after-method-only", status=1)
+    assert "too large to be judged" in said and len(drill.read("journal.json")) < 50_000
+    assert drill.journal["run"][0]["output"]["truncated"]
+
+
+def test_a_timeout_ends_the_process_and_its_children(drill):
+    slow = shell("slow", "mkfifo held; sleep 600 3<>held & wait")
+    slow["provider"]["timeout"] = 0.5
+    drill.run(experiment(slow))
+    assert drill.journal["run"][0]["status"] == "failed"
+
+    def has_no_reader():
+        try:
+            os.close(os.open(drill.dir / "held", os.O_WRONLY | os.O_NONBLOCK))
+        except OSError:
+            return True
+    until(has_no_reader)
+
+
+def test_the_background_runs_beside_the_method(drill):
+    drill.run(experiment(shell("wait", "until [ -e go ]; do sleep 0.01; done; echo seen", background=True), shell("go", "touch go")))
+    assert {run["activity"]["name"]: run["output"]["stdout"] for run in drill.journal["run"]} == {"wait": "seen\n", "go": ""}
+
+
+@pytest.mark.parametrize("number, flags, mended", [(signal.SIGINT, [], False), (signal.SIGTERM, ["--rollback-strategy=always"], True)])
+def test_a_signal_interrupts_the_method(drill, number, flags, mended):
+    with drill.started(experiment(shell("long", "touch begun; exec sleep 600"), shell("next", "touch next"), **BREAKS), *flags) as process:
+        until(lambda: drill.has("begun"))
+        process.send_signal(number)
+        assert process.wait(60) == 1
+    assert (drill.journal["status"], drill.has("next"), drill.has("mended")) == ("interrupted", False, mended)
+
+
+def test_the_journal_of_a_killed_controller_is_whole_as_far_as_it_got(drill):
+    drill.run(experiment(shell("first", "echo one"), shell("fatal", "kill -9 $PPID")), status=-9)
+    assert [run.get("status") for run in drill.journal["run"]] == ["succeeded", None]
+    report = drill.call("report", "journal.json")
+    assert "its controller was killed" in report and "fatal (has not ended)" in report and "    one\n" in report
+
+
+def test_continuous_probing_gives_the_times_to_notice_and_to_recover(drill):
+    checks = [probe("test ! -e broken || { echo >>noticed; false; }")]
+    method = shell("break", "touch broken noticed; until [ $(wc -l <noticed) -gt 2 ]; do sleep 0.01; done; rm broken")
+    said = drill.run(experiment(method, step("recovery", timeout=60), probes=checks), *CONTINUOUSLY, "--postmortem=draft.md")
+    assert "Time to notice" in said and "Time to recover" in said
+    assert re.search(r"the whole steady state \| [\d.]+ s \| [\d.]+ s", drill.read("draft.md"))
+    assert drill.read("draft.md") == drill.call("report", "journal.json")
+
+
+def test_a_recovery_that_comes_too_late_is_a_deviation(drill):
+    method = shell("break", "touch broken"), step("recovery", timeout=0.05), shell("mend", "rm broken")
+    assert "no recovery within 50ms" in drill.run(experiment(*method, **BREAKS), "--hypothesis-frequency=0.02", status=1)
+    assert drill.journal["deviated"] and drill.journal["steady_states"]["after"]["steady_state_met"]
+
+
+def test_fail_fast_cuts_a_pause_short(drill):
+    drill.run(experiment(shell("break", "touch broken", pauses={"after": 600}), shell("next", "touch next"), **BREAKS),
+              *CONTINUOUSLY, "--fail-fast", status=1)
+    assert drill.journal["status"] == "failed" and not drill.has("next")
+
+
+def test_a_checklist_records_who_ticked_and_how_long_it_took(drill):
+    checklist = experiment(step("manual", "page", expected="10m"), step("manual", "restore", expected=0))
+    assert "needs a terminal, or --tick" in drill.run(checklist, status=1)
+    ours, theirs = pty.openpty()
+    with drill.started(checklist, "--postmortem=draft.md", stdin=theirs) as process:
+        for prompts, line in enumerate([b"what?\n", b"done alice: the pager | rang\n", b"failed bob\n"], 1):
+            until(lambda: drill.read("log").count("Type 'done'") == prompts)
+            os.write(ours, line)
+        assert process.wait(60) == 1
+    os.close(ours)
+    os.close(theirs)
+    assert re.search(r"\| page \| 600.0 s \| [\d.]+ s \| in time \| alice \| the pager \\\| rang \|\n\| restore .* \*\*failed\*\* \| bob",
+                     drill.read("draft.md"))
+    drill.run(checklist, "--tick", "carol")
+    assert [(run["output"]["by"], run["output"]["through"]) for run in drill.journal["run"]] == [("carol", "flag")] * 2
+
+
+def test_secrets_are_used_but_never_shown(drill, url):
+    values = {"inline": "in-the-file", "env": 'from "the" env/&', "vault": "kept-in-vault", "given": "from-a-var-file"}
+    with VaultServer(dev=True) as vault:
+        vault.start()
+        assert vault.client.write("secret/data/app", data={"word": values["vault"]}).status == 200
+        secrets = {"app": {"inline": values["inline"], "env": {"type": "env", "key": "WORD"},
+                           "vault": {"type": "vault", "path": "app", "key": "word"}}, "other": {"given": "replaced-literal"}}
+        tell = step("process", path="sh", arguments=["-c", 'printf "%s\\n" "$@" | tee used; exit 1', "sh", *(f"${{{name}}}" for name in values)])
+        content = experiment(tell, step("http", url=url, headers={"X-Key": "${env}"}, arguments={"q": "${env}"}), title="for ${vault}",
+                             secrets=secrets, configuration={"vault_addr": vault.url, "vault_token": vault.root_token})
+        said = drill.run(content, "--postmortem=draft.md", "--var-file", drill.write({"secrets": {"other": {"given": values["given"]}}}, "v.json"),
+                         WORD=values["env"])
+        content["machines"] = ["ftp://${vault}"]
+        said += drill.run(content, WORD="word", status=1)
+    assert drill.read("used").splitlines() == list(values.values()) and "ftp://***" in said
+    shown = said + drill.read("journal.json") + drill.read("draft.md")
+    for value in *values.values(), "replaced-literal", vault.root_token:
+        for form in value, json.dumps(value)[1:-1], urllib.parse.quote_plus(value):
+            assert form not in shown
+
+
+def test_a_journal_that_is_no_regular_file_is_written_into_once(drill):
+    (drill.dir / "link").symlink_to("/proc/self/fd/1")
+    assert drill.run(experiment(shell("act", "true")), "--journal-path=link").count('"chaoslib-version"') == 1
+    assert (drill.dir / "link").is_symlink()
+
+
+@needs("stead-check")
+def test_a_profile_is_the_steady_state(drill):
+    drill.write(f"control 'intact' do\n  describe file('{drill.dir}/broken') do\n    it {{ should_not exist }}\n  end\nend\n", "profile.rb")
+    checked = experiment(shell("break", "touch broken"), probes=[{**step("profile", path="profile.rb"), "tolerance": 0}])
+    drill.run(checked, status=1)
+    assert [drill.journal["steady_states"][when]["probes"][0]["output"] for when in ("before", "after")] == [
+        {"status": 0, "passed": 1, "skipped": 0, "failed": []}, {"status": 100, "passed": 0, "skipped": 0, "failed": ["intact"]}]
+    drill.write("describe (", "profile.rb")
+    assert "gave no report" in drill.run(checked, status=1)

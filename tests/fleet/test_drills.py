@@ -1,0 +1,135 @@
+"""stead drill on a fleet: the drills that come with it, and each fault with a controller that is killed."""
+import json
+import os
+import shutil
+import types
+
+import pytest
+
+from harness.drill import experiment, fault, shell, step
+from harness.fleet import found, refusal, wait_ready
+from harness.machines import Machines
+from harness.rkt import why_no_pods
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("nft"), reason="nft is not installed")]
+DIE = shell("die", "kill -9 $PPID")
+TICKER = "while :; do echo >>/data/ticks; sleep 0.05; done"
+
+
+@pytest.fixture(scope="module")
+def world():
+    with Machines() as machines:
+        fleet, a, b, c = found(machines, workers="")
+        for machine in a, b, c:
+            machine.start_sshd()
+        wait_ready(a, b, c)
+        yield types.SimpleNamespace(fleet=fleet, a=a, b=b, c=c)
+
+
+def run(world, *method, machines="b", status=0, flags=""):
+    """Runs the method on a, and returns its messages."""
+    (world.a.root / "root/x.json").write_text(json.dumps(experiment(*method, machines=machines)))
+    return world.a.sh(f"cd /root; stead drill run {flags} x.json 2>&1; exit", status=status)
+
+
+def journal(world):
+    return json.loads((world.a.root / "root/journal.json").read_text())
+
+
+def on_b(script):
+    return step("process", "look", path="ssh", arguments=["10.0.0.2", script])
+
+
+def seen(world):
+    return [record["output"]["stdout"].strip() for record in journal(world)["run"] if record["activity"]["name"] == "look"]
+
+
+def is_clean(machine):
+    machine.until('test -z "$(find /run/stead-runner /var/lib/stead-runner -type f 2>/dev/null; find /{run,etc}/systemd/system -name "stead-deferred*")"')
+    return True
+
+
+@pytest.mark.parametrize("name, variable", [("etcd-leader", "machines=a,b,c"), ("vault-seal", "machines=a,b,c"), ("server-cut-off", "machine=c")])
+def test_the_drills_that_come_with_it_pass(world, name, variable):
+    world.a.until("stead status")
+    said = world.a.sh(f"cd /root; VAULT_TOKEN={world.fleet.root_token} stead drill run {name} --var {variable} 2>&1")
+    assert "Time to notice" in said and "Time to recover" in said and "The drill has passed" in said
+    assert [entry["state"] for entry in journal(world)["stead"]["faults"]] == ["undone"]
+    assert world.fleet.root_token not in said + json.dumps(journal(world))
+
+
+def test_a_leader_that_is_not_named_is_left_alone(world):
+    for server, question in ("etcd", "stead etcdctl --endpoints=127.0.0.1:2379 endpoint status | cut -d, -f 5- | grep -E '(^|%,) true'"), \
+                            ("vault", "stead vault status | grep -E 'HA Mode +active'"):
+        others = [m.name for m in (world.a, world.b, world.c) if m.run("sh", "-c", question, status=None).returncode]
+        assert len(others) == 2
+        assert "none of the 'machines' says" in run(world, fault("stop-leader", of=server), machines=others, status=1)
+    run(world, fault("stop-leader", of="vault"), machines="a,b,c")
+    assert [entry["state"] for entry in journal(world)["stead"]["faults"]] == ["undone"]
+
+
+def test_the_last_unsealed_vault_and_one_that_is_unsealed_by_hand_are_not_stopped(world):
+    said = run(world, *(fault("stop", machine=name, service="stead-vault") for name in "abc"), machines="a,b,c", status=1)
+    assert "c: the fault could not be undone" in said and [entry["state"] for entry in journal(world)["stead"]["faults"]] == ["undone"] * 2
+    roster = "/var/lib/stead-fleet/roster.json"
+    world.b.sh(f"""systemctl kill -s STOP stead-fleet; cp {roster} /root; sed -i -E 's/("manual_unseal": ?)false/\\1true/' {roster}""")
+    said = run(world, fault("kill", machine="b", service="stead-vault"), status=1)
+    world.b.sh(f"cp /root/roster.json {roster}; systemctl kill -s CONT stead-fleet")
+    assert "unsealed by hand" in said
+
+
+def test_a_service_is_stopped_killed_and_frozen(world):
+    world.b.sh(r"printf '[Service]\nExecStart=sleep infinity\n' >/etc/systemd/system/idle.service; systemctl start idle")
+    look = on_b("systemctl is-active idle; cut -d ' ' -f 3 /proc/$(systemctl show --value -p MainPID idle)/stat")
+    run(world, *(one for kind in ("stop", "kill", "freeze") for one in (fault(kind, machine="b", service="idle"), look, step("undo"))), look)
+    assert [text.split() for text in seen(world)][:3] == [["inactive"], ["failed"], ["active", "T"]] and seen(world)[3] in ("active\nS", "active\nR")
+    world.b.sh("systemctl stop idle")
+    assert "idle.service is not running" in run(world, fault("kill", machine="b", service="idle"), status=1)
+
+
+def test_a_pod_is_frozen_and_killed(world):
+    if why := why_no_pods():
+        pytest.skip(why)
+    world.b.sh(f"""mkdir -p /opt/pod/bin /srv/data; cp {shutil.which("busybox")} /opt/pod/bin; cd /opt
+        stead rkt image build --name=example.com/ticker --output=pod.aci pod /bin/busybox sh -c '{TICKER}'
+        stead rkt --insecure-options=image fetch pod.aci
+        printf '[Service]\\nExecStart=stead rkt run --service=ticker --net=none -v /srv/data:/data example.com/ticker\\n' >/etc/systemd/system/ticker.service
+        systemctl start ticker""")
+    ticks = "n=$(wc -l </srv/data/ticks); sleep 0.5; [ $(wc -l </srv/data/ticks) != $n ]"
+    look, wait = on_b(f"if {ticks}; then echo runs; else echo stands; fi"), on_b(f"until {ticks}; do :; done; echo runs")
+    world.b.until(ticks)
+    run(world, *(one for kind in ("freeze", "kill") for one in (fault(kind, machine="b", pod="ticker"), look, step("undo"), wait)))
+    assert seen(world) == ["stands", "runs"] * 2
+    world.b.sh("systemctl stop ticker; systemd-run stead rkt run --name=loose --net=none -v /srv/data:/data example.com/ticker")
+    world.b.until(ticks)
+    assert "no service would start the pod loose again" in run(world, fault("kill", machine="b", pod="loose"), status=1)
+    world.b.sh("stead rkt stop --force loose")
+
+
+def test_a_cut_link_leaves_only_the_controllers_ssh_open(world):
+    reach = "timeout 1 bash -c '</dev/tcp/{}' && echo open || echo cut"
+    run(world, fault("cut-link", machine="b"), on_b(reach.format("10.0.0.3/22")), on_b(reach.format("10.0.0.1/22")),
+        step("process", "look", path="ssh", arguments=["10.0.0.3", reach.format("10.0.0.2/22")]), shell("look", reach.format("10.0.0.2/2379")))
+    assert seen(world) == ["cut"] * 4 and "stead_drill" not in world.b.sh("nft list tables; bash -c '</dev/tcp/10.0.0.3/22'")
+
+
+def test_the_faults_of_a_killed_controller_end_at_their_deadlines(world):
+    world.a.until("stead status")
+    run(world, fault("seal-vault", 8, token=world.fleet.root_token), fault("freeze", 5, machine="b", service="stead-skydns"),
+        fault("stop", 5, machine="b", service="stead-etcd"), fault("cut-link", 5, machine="b"), DIE, machines="a,b,c", status=137)
+    assert [entry["state"] for entry in journal(world)["stead"]["faults"]] == ["pending"] * 4
+    assert all(is_clean(machine) for machine in (world.a, world.b, world.c))
+    world.a.until("stead status")
+    assert "is removed" in world.a.sh("stead drill undo --unlock") or "No drill holds" in world.a.sh("stead drill status")
+
+
+def test_a_filled_disk_is_freed_after_a_reboot(world):
+    if os.statvfs(world.b.root).f_bavail * os.statvfs(world.b.root).f_frsize < 1 << 30:
+        pytest.skip("the machines share the host's disk, which has little room")
+    run(world, fault("fill-disk", 3600, machine="b", path="/srv", size="1M"), DIE, status=137)
+    assert world.b.sh("stat -c %s /srv/.stead_drill_*") == "1048576" and "b: fill-disk: is undone in" in world.a.sh("stead drill status")
+    assert "another drill holds the fleet's lock" in refusal(world.a, "stead drill run etcd-leader --var machines=a,b,c")
+    world.b.reboot()
+    assert is_clean(world.b) and world.b.sh("find /srv -name '.stead_drill_*'") == ""
+    assert "lock is removed" in world.a.sh("stead drill undo --unlock")
+    assert "whose lock this drill does not hold" in world.a.sh("cd /root; STEAD_CLIENT_SETTINGS= stead drill run x.json 2>&1", status=1)
