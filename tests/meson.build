@@ -8,6 +8,7 @@ part_of = {
   'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools', 'announce': 'tools',
   'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
   'runner': 'check', 'check': 'check',
+  'drill': 'drill',
   'fleet': 'fleet', 'stead': 'stead',
 }
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.

@@ -38,6 +38,7 @@ const struct tool tools[] = {
     {"vulcand", "an HTTP load balancer that is configured in etcd"},
     {"vctl", "its command-line client"},
     {"flanneld", "a network that joins the pods of several machines"},
+    {"drill", "game days: faults with an undo, checklists and postmortems", "stead-drill"},
     {"announce", "keeps a service in skydns and vulcand while it runs"},
     {NULL, NULL},
 };
@@ -60,11 +61,11 @@ int tool_find(const char *name, char **ret_path, struct err *e)
                    path ?: name, name);
 }
 
-static bool is_in(const struct tool *table, const char *name)
+static const struct tool *find_in(const struct tool *table, const char *name)
 {
     while (table->name && strcmp(table->name, name) != 0)
         table++;
-    return table->name;
+    return table->name ? table : NULL;
 }
 
 static int unknown(const char *name, struct err *e)
@@ -84,16 +85,19 @@ static int unknown(const char *name, struct err *e)
 int tool_exec(char **argv, struct err *e)
 {
     static char fleet[] = "stead-fleet", demo[] = "stead-demo";
+    const struct tool *tool = find_in(tools, argv[1]);
     cleanup_free char *path = NULL;
 
-    if (is_in(fleet_commands, argv[1]))
+    if (find_in(fleet_commands, argv[1]))
         argv[0] = fleet;
     else if (strcmp(argv[1], "demo") == 0 || strcmp(argv[1], demo) == 0)
         *++argv = demo;
-    else if (is_in(tools, argv[1]))
-        argv++;
-    else
+    else if (!tool)
         return unknown(argv[1], e);
+    else if (!tool->is_command)
+        argv++;
+    if (tool)
+        argv[0] = (char *)(uintptr_t)(tool->program ?: tool->name);
     const int r = tool_find(argv[0], &path, e);
     if (r < 0)
         return r;

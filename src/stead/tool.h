@@ -10,6 +10,8 @@
 struct tool {
     const char *name;
     const char *help;
+    const char *program; /* NULL if the program has the tool's name. */
+    bool is_command;     /* The name is one of the program's commands, and is passed on. */
 };
 
 /* All there are, in the order of --help; ends with name NULL. */
