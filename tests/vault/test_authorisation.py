@@ -75,7 +75,8 @@ CONDITIONAL = {"sys/metrics", "sys/raw/?", "sys/raw/*path", "sys/internal/inspec
                   "join", "bootstrap/challenge", "bootstrap/answer"))}
 MOUNTS = {"kv1": {"type": "kv"}, "kv2": {"type": "kv-v2"}, "transit": {"type": "transit"},
           "totp": {"type": "totp"}, "database": {"type": "database"},
-          "postgresql": {"type": "postgresql"}, "pki": {"type": "pki"}, "ssh": {"type": "ssh"}}
+          "postgresql": {"type": "postgresql"}, "pki": {"type": "pki"}, "ssh": {"type": "ssh"},
+          "terraform": {"type": "terraform-state"}}
 METHODS = ["approle", "userpass", "app-id", "cert", "github", "jwt", "kubernetes", "ldap"]
 
 ENDS = {"auth/token/revoke-self", "sys/seal"}  # of the token, of the answers

@@ -28,7 +28,7 @@ static bool printable(struct slice s)
     return true;
 }
 
-static int take_path(struct request *rq)
+int parse_path(struct request *rq)
 {
     struct slice raw = slice_skip(rq->http->path, sizeof PREFIX - 1);
     cleanup_buf struct buf b;
@@ -261,15 +261,20 @@ static int take_headers(struct request *rq)
     return 0;
 }
 
+int parse_after_path(struct request *rq)
+{
+    return take_op(rq) ?: parse_settle_path(rq) ?: take_headers(rq) ?: take_data(rq);
+}
+
+int parse_without_body(struct request *rq, enum vault_op op)
+{
+    rq->op = op;
+    rq->data = json_obj(rq->arena);
+    const int r = take_op(rq) ?: parse_settle_path(rq) ?: take_headers(rq);
+    return r ?: take_pairs(rq, rq->http->query) ?: rq->data ? check_value(rq, rq->data, 1) : 0;
+}
+
 int parse_request(struct request *rq)
 {
-    int r = take_path(rq);
-
-    if (r == 0)
-        r = take_op(rq);
-    if (r == 0)
-        r = parse_settle_path(rq);
-    if (r == 0)
-        r = take_headers(rq);
-    return r == 0 ? take_data(rq) : r;
+    return parse_path(rq) ?: parse_after_path(rq);
 }

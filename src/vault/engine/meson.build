@@ -11,4 +11,5 @@ endforeach
 subdir('mysql')
 subdir('pki')
 subdir('ssh')
+subdir('tfstate')
 subdir('transit')

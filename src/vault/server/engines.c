@@ -13,6 +13,7 @@
 #include "vault/engine/kv.h"
 #include "vault/engine/pki/pki.h"
 #include "vault/engine/ssh/ssh.h"
+#include "vault/engine/tfstate/tfstate.h"
 #include "vault/engine/totp.h"
 #include "vault/engine/transit/transit.h"
 #include "vault/identity/identity.h"
@@ -39,14 +40,26 @@ const struct engine *engine_find(const char *type, bool auth, int version)
     return NULL;
 }
 
-const struct engine *const engines[] = {&sys_engine,        &cubbyhole_engine,
-                                        &identity_engine,   &token_engine,
-                                        &kv1_engine,        &kv2_engine,
-                                        &transit_engine,    &totp_engine,
-                                        &database_engine,   &pki_engine,
-                                        &postgresql_engine, &app_id_engine,
-                                        &approle_engine,    &userpass_engine,
-                                        &cert_engine,       &github_engine,
-                                        &jwt_engine,        &oidc_engine,
-                                        &kubernetes_engine, &ssh_engine,
-                                        &ldap_engine,       NULL};
+const struct engine *const engines[] = {&sys_engine,
+                                        &cubbyhole_engine,
+                                        &identity_engine,
+                                        &token_engine,
+                                        &kv1_engine,
+                                        &kv2_engine,
+                                        &transit_engine,
+                                        &totp_engine,
+                                        &database_engine,
+                                        &pki_engine,
+                                        &postgresql_engine,
+                                        &app_id_engine,
+                                        &approle_engine,
+                                        &userpass_engine,
+                                        &cert_engine,
+                                        &github_engine,
+                                        &jwt_engine,
+                                        &oidc_engine,
+                                        &kubernetes_engine,
+                                        &ssh_engine,
+                                        &ldap_engine,
+                                        &tfstate_engine,
+                                        NULL};

@@ -11,6 +11,7 @@
 #include "vault/server/listener.h"
 #include "vault/server/read_index.h"
 #include "vault/server/standby.h"
+#include "vault/server/state_backend.h"
 #include "vault/server/ui.h"
 #include "vault/core/upload.h"
 #include "vault/sys/cors.h"
@@ -223,7 +224,7 @@ static bool parse(struct call *c)
     if (begin(c) < 0 || cors_answers(c->front->vault, rq))
         return false;
     rq->job = &c->job;
-    c->parsed = parse_request(rq) == 0 &&
+    c->parsed = state_backend_parse(c->front->vault, rq) == 0 &&
                 listener_check_sizes(listener_of(c->front, c->peer.listener), rq) == 0;
     if (!c->parsed)
         cors_headers(c->front->vault, rq);

@@ -11,6 +11,7 @@
 #include "vault/core/inflight.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/engine/tfstate/tfstate.h"
 #include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
@@ -231,6 +232,17 @@ static void add_store(struct request *rq, struct report *r)
     counter(r, "store.conflicts", s.conflicts);
 }
 
+/* A record that the engine cannot read must not cost the server all its other metrics. */
+static void add_terraform(struct request *rq, struct report *r)
+{
+    struct tfstate_counts counts;
+
+    if (tfstate_count(rq, &counts) < 0 || !counts.mounts)
+        return;
+    gauge(r, "terraform.locks", (double)counts.locks);
+    gauge(r, "terraform.held_plans", (double)counts.held_plans);
+}
+
 static int add_all(struct request *rq, struct report *r)
 {
     int e = add_vault(rq, r);
@@ -240,6 +252,7 @@ static int add_all(struct request *rq, struct report *r)
     add_certificate(rq->vault, r);
     add_memory(r);
     add_store(rq, r);
+    add_terraform(rq, r);
     if (raft_node_of(rq->vault))
         add_raft(rq->vault, r);
     for (int i = 0; i < METRIC_COUNTS; i++)

@@ -1,0 +1,155 @@
+#include "vault/engine/tfstate/blob.h"
+
+#include "vault/core/ident.h"
+#include "vault/core/place.h"
+#include "vault/core/vault.h"
+#include "vault/engine/tfstate/record.h"
+
+/* A commit of this size takes about as long as a small one, and is one request to etcd. */
+#define PIECE_BYTES  ((size_t)256 << 10)
+#define ID_CHARS     32
+#define UPLOAD_MAX_S 3600 /* No client waits that long for its response. */
+#define ATTEMPTS_MAX 200  /* Each conflict means that another request got ahead. */
+
+struct upload {
+    const struct mount *mount;
+    struct slice id, content;
+    size_t index, last; /* of the pieces */
+};
+
+static struct slice piece_key(struct request *rq, struct slice blob, size_t index)
+{
+    return view_keyf(&rq->view, "blob/%.*s/%zu", SLICE_ARG(blob), index);
+}
+
+/* What is written after the mount was removed would stay in the storage for ever. */
+static int enter_mount(struct request *rq, const struct mount *mount)
+{
+    const struct mounts *mounts;
+    const int r = mounts_get(&rq->root, &mounts);
+
+    if (r < 0)
+        return r;
+    const struct mount *now = mounts_by_accessor(mounts, mount->accessor);
+    if (!now || now->tainted)
+        return ERR_UNAVAILABLE;
+    rq->view = view_sub_slice(&rq->root, mount->storage);
+    return 0;
+}
+
+static int put_piece(struct request *rq, const struct upload *u)
+{
+    const struct slice rest = slice_skip(u->content, u->index * PIECE_BYTES);
+
+    return view_put(&rq->view, piece_key(rq, u->id, u->index),
+                    slice_of(rest.p, MIN(rest.n, PIECE_BYTES)));
+}
+
+static int store_early_piece(struct request *rq, void *ctx)
+{
+    const struct upload *u = ctx;
+    struct json *record = json_obj(rq->arena);
+    int r = enter_mount(rq, u->mount);
+
+    json_set_cstr(record, "created", tf_record_now(rq));
+    if (r == 0)
+        r = u->index ? tf_record_get(rq, "upload", u->id, &record)
+                     : tf_record_put(rq, "upload", u->id, record);
+    return r ?: put_piece(rq, u);
+}
+
+static int remove_upload(struct request *rq, struct slice id)
+{
+    struct json *record;
+    const int r = tf_record_get(rq, "upload", id, &record);
+
+    /* Without the record, the last commit has been made after all, and the blob is in use. */
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    return blob_delete(rq, id) ?: tf_record_delete(rq, "upload", id);
+}
+
+static int abandon(struct request *rq, void *ctx)
+{
+    const struct upload *u = ctx;
+
+    return enter_mount(rq, u->mount) ?: remove_upload(rq, u->id);
+}
+
+static int finish(struct request *rq, const struct upload *u, blob_decide_fn *decide, void *ctx)
+{
+    struct json *record;
+    int r = enter_mount(rq, u->mount);
+
+    if (r == 0 && u->last)
+        r = tf_record_get(rq, "upload", u->id, &record);
+    if (r == 0)
+        r = decide(rq, u->id, ctx);
+    if (r != BLOB_KEEP)
+        return r ?: remove_upload(rq, u->id);
+    return put_piece(rq, u) ?: u->last ? tf_record_delete(rq, "upload", u->id) : 0;
+}
+
+int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide, void *ctx)
+{
+    assert(content.n && !rq->root.txn);
+    struct upload u = {rq->mount, ident_hex(rq->arena, ID_CHARS), content,
+                       .last = (content.n - 1) / PIECE_BYTES};
+    int r = u.id.n ? 0 : -ENOMEM;
+
+    for (; r == 0 && u.index < u.last; u.index++)
+        r = vault_internal(rq->vault, store_early_piece, &u);
+    for (unsigned i = 0; i == 0 ? r == 0 : r == -EAGAIN && i < ATTEMPTS_MAX; i++) {
+        rq->resp = (struct response){0};
+        r = vault_internal_begin(rq->vault, rq->arena, rq)
+                ?: vault_internal_end(rq, finish(rq, &u, decide, ctx));
+    }
+    if (r < 0 && u.last) /* If this fails as well, blob_tidy removes the pieces. */
+        (void)vault_internal(rq->vault, abandon, &u);
+    return r;
+}
+
+int blob_read(struct request *rq, struct slice blob, int64_t bytes, struct slice *ret)
+{
+    if (bytes <= 0)
+        return ERR_DATA_DAMAGED;
+    const size_t n = (size_t)bytes;
+    int r = place_for_bytes(rq, n);
+    if (r < 0)
+        return r;
+    uint8_t *content = arena_alloc(rq->arena, n);
+    if (!content)
+        return -ENOMEM;
+    for (size_t at = 0; at < n; at += PIECE_BYTES) {
+        const size_t wanted = MIN(n - at, PIECE_BYTES);
+        struct slice piece;
+        r = view_get(&rq->view, piece_key(rq, blob, at / PIECE_BYTES), &piece);
+        if (r < 0 || piece.n < wanted)
+            return r < 0 && r != -ENOENT ? r : ERR_DATA_DAMAGED;
+        memcpy(content + at, piece.p, wanted);
+    }
+    *ret = slice_of(content, n);
+    return 0;
+}
+
+int blob_delete(struct request *rq, struct slice blob)
+{
+    if (blob.n != ID_CHARS)
+        return ERR_DATA_DAMAGED;
+    const struct slice dir = view_keyf(&rq->view, "blob/%.*s/", SLICE_ARG(blob));
+    if (!dir.n)
+        return -ENOMEM;
+    const struct view pieces = view_sub_slice(&rq->view, dir);
+    return view_delete_all(&pieces);
+}
+
+int blob_tidy(struct request *rq)
+{
+    struct json *uploads;
+    int r = tf_record_all(rq, "upload", &uploads);
+
+    json_each (upload, uploads)
+        if (r == 0 && tf_record_time_passed(rq, upload, "created", UPLOAD_MAX_S))
+            r = remove_upload(rq, upload->key);
+    return r;
+}

@@ -1,0 +1,18 @@
+/*
+ * tfstate: the secrets engine "terraform-state". It is the http backend of OpenTofu and Terraform,
+ * and keeps the plans that wait for approval (docs/formats/terraform-state.md).
+ */
+#ifndef VAULT_ENGINE_TFSTATE_H
+#define VAULT_ENGINE_TFSTATE_H
+
+#include "vault/core/engine.h"
+
+extern const struct engine tfstate_engine;
+
+struct tfstate_counts {
+    uint64_t mounts, locks, held_plans;
+};
+/* Counts over all mounts of this engine. Returns 0, or the storage's error. */
+int tfstate_count(struct request *rq, struct tfstate_counts *ret);
+
+#endif

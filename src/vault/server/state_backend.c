@@ -1,0 +1,83 @@
+#include "vault/server/state_backend.h"
+
+#include "base/base64.h"
+#include "vault/cluster/cluster.h"
+#include "vault/core/parse.h"
+#include "vault/engine/tfstate/tfstate.h"
+#include "vault/server/standby.h"
+
+static const char *const directories[] = {"/state/", "/lock/"};
+
+static bool may_be_backend(struct slice path)
+{
+    for (size_t i = 0; i < ARRAY_LEN(directories); i++)
+        if (path.n && memmem(path.p, path.n, directories[i], strlen(directories[i])))
+            return true;
+    return false;
+}
+
+enum target { TARGET_OTHER, TARGET_STATE, TARGET_LOCK };
+
+/* Returns an enum target, or the storage's error. */
+static int find_target(struct request *rq, void *ctx)
+{
+    const struct slice *path = ctx;
+    const struct mounts *mounts;
+    const int r = mounts_get(&rq->root, &mounts);
+
+    if (r < 0)
+        return r;
+    const struct mount *m = mounts_find(mounts, *path);
+    if (!m || m->engine != &tfstate_engine || m->tainted)
+        return TARGET_OTHER;
+    const struct slice rest = slice_skip(*path, MIN(m->path.n, path->n));
+    if (slice_starts(rest, SLICE_LIT("state/")))
+        return TARGET_STATE;
+    return slice_starts(rest, SLICE_LIT("lock/")) ? TARGET_LOCK : TARGET_OTHER;
+}
+
+/* RFC 7617. The user name is ignored. */
+static struct slice basic_password(struct request *rq)
+{
+    const struct slice scheme = SLICE_LIT("Basic ");
+    const struct slice value = http_header_get(rq->http, "authorization");
+    size_t n;
+
+    if (value.n <= scheme.n || strncasecmp((const char *)value.p, "Basic ", scheme.n) != 0)
+        return SLICE_EMPTY;
+    uint8_t *text = arena_alloc(rq->arena, base64_decoded_max(value.n));
+    if (!text || base64_decode(slice_skip(value, scheme.n), text, &n) < 0)
+        return SLICE_EMPTY;
+    const uint8_t *colon = memchr(text, ':', n);
+    return colon ? slice_skip(slice_of(text, n), (size_t)(colon - text) + 1) : SLICE_EMPTY;
+}
+
+static enum vault_op lock_operation(struct slice method)
+{
+    if (slice_eq_str(method, "LOCK"))
+        return OP_UPDATE;
+    return slice_eq_str(method, "UNLOCK") ? OP_DELETE : 0;
+}
+
+int state_backend_parse(struct vault *v, struct request *rq)
+{
+    int r = parse_path(rq);
+
+    if (r < 0 || !may_be_backend(rq->path))
+        return r ?: parse_after_path(rq);
+    const enum vault_op lock_op = lock_operation(rq->http->method);
+    int target = vault_sealed(v) ? ERR_SEALED : vault_internal(v, find_target, &rq->path);
+    /* A standby may not have the mount yet. It forwards other methods without knowing it. */
+    if (lock_op && target == TARGET_OTHER && !cluster_is_active(v->cluster)) {
+        standby_catch_up(v);
+        target = vault_internal(v, find_target, &rq->path);
+    }
+    if (lock_op && target < 0) /* Clients try again after this status. */
+        return req_fail(rq, 503, "Vault is sealed, or cannot read its storage");
+    if (target <= TARGET_OTHER)
+        return parse_after_path(rq);
+    r = parse_without_body(rq, target == TARGET_LOCK ? lock_op : 0);
+    if (!rq->token_id.n)
+        rq->token_id = basic_password(rq);
+    return r;
+}
