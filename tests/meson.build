@@ -9,6 +9,7 @@ part_of = {
   'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
   'runner': 'check', 'check': 'check',
   'drill': 'drill',
+  'plan': 'plan',
   'fleet': 'fleet', 'stead': 'stead',
 }
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.

@@ -40,6 +40,8 @@ const struct tool tools[] = {
     {"flanneld", "a network that joins the pods of several machines"},
     {"drill", "game days: faults with an undo, checklists and postmortems", "stead-drill"},
     {"announce", "keeps a service in skydns and vulcand while it runs"},
+    {"plan", "plans of OpenTofu and Terraform that are approved in vault", "stead-plan"},
+    {"approve", "shows such a plan, and approves it", "stead-plan", .is_command = true},
     {NULL, NULL},
 };
 

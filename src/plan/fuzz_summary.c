@@ -1,0 +1,37 @@
+/* Any output of `show -json` gives a summary or an error. Whatever is printed as a summary, made
+ * here or stored by a stranger, has no control character but line ends. */
+#include "plan/print.h"
+#include "plan/summary.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void print(struct arena *a, struct slice text)
+{
+    cleanup_free char *printed = NULL;
+    struct json *summary;
+    size_t n;
+
+    if (json_parse(a, text, &summary, NULL) < 0)
+        return;
+    FILE *f = open_memstream(&printed, &n);
+    assert(f);
+    print_plan(f, a, summary);
+    print_summary(f, a, summary);
+    fclose(f);
+    for (size_t i = 0; i < n; i++)
+        assert(printed[i] == '\n' || (uint8_t)printed[i] >= ' ');
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct summary_input in = {SLICE_LIT("s"), 1, SLICE_LIT("file"), slice_of(data, size)};
+    struct slice summary;
+    struct arena a;
+
+    arena_init(&a, 64 << 20);
+    if (summary_make(&a, &in, &summary, NULL) == 0)
+        print(&a, summary);
+    print(&a, in.shown);
+    arena_deinit(&a);
+    return 0;
+}

@@ -1,0 +1,134 @@
+/* run: the commands that run tofu. */
+#include "base/base64.h"
+#include "plan/commands.h"
+#include "plan/print.h"
+#include "plan/tofu.h"
+
+#define TOFU_HAS_CHANGES 2 /* Its exit status with -detailed-exitcode. */
+
+/* Whether the flag is among the arguments, with one dash or two, and with or without a value. */
+static bool has_flag(int argc, char **argv, const char *name)
+{
+    for (int i = 0; i < argc; i++) {
+        const char *word = argv[i] + strspn(argv[i], "-");
+        if (word != argv[i] && slice_eq_str(slice_of(word, strcspn(word, "=")), name))
+            return true;
+    }
+    return false;
+}
+
+static int submit(struct session *s, struct slice file, struct slice summary, struct json **ret)
+{
+    char *encoded = arena_alloc(&s->arena, base64_encoded_len(file.n));
+    struct json *body = json_obj(&s->arena);
+
+    if (!encoded)
+        return err_set(&s->err, -ENOMEM, "encode the plan file");
+    base64_encode(file.p, file.n, encoded);
+    json_set_cstr(body, "summary", json_str(&s->arena, summary));
+    json_set_cstr(body, "file", json_str(&s->arena, slice_of(encoded, base64_encoded_len(file.n))));
+    const int r = session_ask(s, "PUT", "submit", s->options.state, body, ret);
+    return r < 0 ? err_wrap(&s->err, r, "the plan was not stored") : 0;
+}
+
+/* Another mount has to be named again in the commands that are suggested. */
+static const char *mount_option(struct session *s)
+{
+    return strcmp(s->options.mount, "terraform") == 0
+               ? ""
+               : session_text(s, "--mount %s ", s->options.mount);
+}
+
+static void print_next_step(struct session *s, const struct json *plan)
+{
+    const char *id = print_member(&s->arena, plan, "id");
+
+    putchar('\n');
+    print_plan(stdout, &s->arena, plan);
+    if (slice_eq_str(json_get_str(plan, "status"), "held"))
+        printf("\nSomebody else has to run:  stead approve %s%s", mount_option(s), id);
+    printf("\nTo apply it, run:          stead plan apply %s%s\n", mount_option(s), id);
+}
+
+int command_plan(struct session *s, int argc, char **argv)
+{
+    const char *state = s->options.state;
+    cleanup_tofu struct tofu tofu = {0};
+    struct json *versions = NULL, *plan = NULL;
+    struct slice file, summary;
+
+    if (has_flag(argc, argv, "out"))
+        return err_say(&s->err, ERR_USAGE, "-out cannot be used, because vault keeps the plan");
+    int r = tofu_open(s, state, NULL, &tofu);
+    /* If the state moves after this, the server refuses the plan. */
+    r = r ?: session_ask(s, "GET", "versions", state, NULL, &versions);
+    r = r ?: tofu_prepare_directory(&tofu);
+    if (r < 0)
+        return r;
+    const char *const last[] = {"-detailed-exitcode", session_text(s, "-out=%s", tofu.plan_path),
+                                NULL};
+    r = tofu_run(&tofu, "plan", argc, argv, last);
+    if (r != TOFU_HAS_CHANGES)
+        return r;
+    fputs("\nStoring the plan in vault...\n", stderr);
+    r = tofu_summarize(&tofu, state, json_get_i64(versions, "current_version", -1), &file,
+                       &summary);
+    r = r ?: submit(s, file, summary, &plan);
+    if (r < 0)
+        return r;
+    print_next_step(s, plan);
+    return has_flag(argc, argv, "detailed-exitcode") ? TOFU_HAS_CHANGES : 0;
+}
+
+/* The server decides at the lock. This only saves the time until then. */
+static int check_ready(struct session *s, const struct stored_plan *plan)
+{
+    const char *status = print_member(&s->arena, plan->record, "status");
+
+    if (strcmp(status, "passed") == 0 || strcmp(status, "approved") == 0)
+        return 0;
+    if (strcmp(status, "held") == 0)
+        return err_say(&s->err, ERR_NOT_TRUSTED,
+                       "the plan waits for approval; ask somebody else to run 'stead approve %s%s'",
+                       mount_option(s), plan->id);
+    if (strcmp(status, "applying") == 0)
+        return err_say(
+            &s->err, ERR_IN_USE,
+            "the plan is being applied; if that process has died, 'stead plan' shows its "
+            "lock and how to release it");
+    return err_say(&s->err, ERR_NOT_TRUSTED, "the plan is %s; 'stead plan' makes a new one",
+                   status);
+}
+
+int command_apply(struct session *s, int argc, char **argv)
+{
+    cleanup_tofu struct tofu tofu = {0};
+    struct stored_plan plan;
+
+    if (argc < 1 || argv[0][0] == '-')
+        return err_say(&s->err, ERR_USAGE, "expected the id of a plan, and then tofu's options");
+    if (has_flag(argc, argv, "lock"))
+        return err_say(&s->err, ERR_USAGE, "-lock cannot be used, because a write needs the lock");
+    int r = session_read_plan(s, argv[0], &plan) ?: check_ready(s, &plan);
+    if (r == 0 && s->options.state && strcmp(s->options.state, plan.state) != 0)
+        r = err_say(&s->err, ERR_USAGE, "the plan is for the state %s, but %s is selected",
+                    plan.state, s->options.state);
+    r = r ?: tofu_open(s, plan.state, strrchr(plan.id, '/') + 1, &tofu);
+    if (r < 0)
+        return r;
+    fputs("Checking the plan file against its summary...\n", stderr);
+    /* The last -lock counts, whatever TF_CLI_ARGS says. */
+    const char *const last[] = {"-lock=true", tofu.plan_path, NULL};
+    return tofu_verify(&tofu, &plan) ?: tofu_exec(&tofu, "apply", argc - 1, argv + 1, last);
+}
+
+int command_tofu(struct session *s, int argc, char **argv)
+{
+    cleanup_tofu struct tofu tofu = {0};
+
+    if (argc < 1)
+        return err_say(&s->err, ERR_USAGE, "expected a command of tofu, such as init or output");
+    const int r = tofu_open(s, s->options.state, NULL, &tofu);
+    tofu_close(&tofu);
+    return r ?: tofu_exec(&tofu, argv[0], argc - 1, argv + 1, (const char *const[]){NULL});
+}

@@ -1,0 +1,162 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "plan/diff.h"
+#include "plan/print.h"
+#include "plan/summary.h"
+
+#define PLAN(more, change)                                                                         \
+    "{'format_version':'1.2'," more                                                                \
+    "'resource_changes':[{'address':'t.a','type':'t','change':{" change "}}]}"
+#define UPDATE(more) "'actions':['update']," more
+
+static struct arena arena;
+
+/* The cases are written with single quotes. */
+static int make(const char *plan, struct slice *ret)
+{
+    char *text = arena_dup(&arena, plan, strlen(plan));
+
+    for (char *c = text; (c = strchr(c, '\''));)
+        *c = '"';
+    const struct summary_input in = {SLICE_LIT("s"), 1, SLICE_LIT("file"), slice_str(text)};
+    return summary_make(&arena, &in, ret, NULL);
+}
+
+static struct json *summary_of(const char *plan)
+{
+    struct json *summary;
+    struct slice text;
+
+    assert_int_equal(make(plan, &text), 0);
+    assert_int_equal(json_parse(&arena, text, &summary, NULL), 0);
+    return summary;
+}
+
+static const char *printed(const char *plan)
+{
+    cleanup_free char *text = NULL;
+    size_t n;
+    FILE *f = open_memstream(&text, &n);
+
+    print_summary(f, &arena, summary_of(plan));
+    fclose(f);
+    for (char *c = text; (c = strchr(c, '"'));)
+        *c = '\'';
+    return arena_dup(&arena, text, n);
+}
+
+static void only_changed_attributes_are_shown_and_secrets_are_masked(void **state)
+{
+    static const char *const cases[][2] = {
+        {PLAN("",
+              UPDATE(
+                  "'before':{'a':1,'b':[1,2],'c':'x'},'after':{'d':{},'a':1,'b':[1,3],'c':null}")),
+         "      ~ b.1 = 2 -> 3\n      - c = 'x'\n      + d = {}\n"},
+        {PLAN("", UPDATE("'before':{'o':{'x':1},'o-p':1},'after':{},'after_unknown':{'o':true}")),
+         "      + o = (known after apply)\n      - o-p = 1\n"},
+        {PLAN("", UPDATE("'before':{'p':'old1'},'after':{'p':'new1'},"
+                         "'before_sensitive':{'p':true},'after_sensitive':{'p':true}")),
+         "      ~ p = (sensitive) -> (sensitive)\n"},
+        /* Copies without a mark: inside a text, as a key, and of a secret that another begins with.
+         */
+        {PLAN("", UPDATE("'after':{'p':['hunter','hunter22','pin',12345],'url':'db://u:hunter22@h',"
+                         "'m':{'hunter':true},'short':'pin','word':'pine','n':'x12345'},"
+                         "'after_sensitive':{'p':true}")),
+         "      + m.(sensitive) = true\n      + n = (sensitive)\n      + p = (sensitive)\n"
+         "      + short = (sensitive)\n      + url = (sensitive)\n      + word = 'pine'\n"},
+        {PLAN("", UPDATE("'after':{'l':['a','bbbb']},'after_sensitive':{'l':[false,true]}")),
+         "      + l.0 = 'a'\n      + l.1 = (sensitive)\n"},
+        {PLAN("",
+              UPDATE("'after':{},'after_sensitive':{'m':true},'after_unknown':{'m':{'k':true}}")),
+         "      + m = (known after apply)\n"},
+        {PLAN("'variables':{'v':{'value':'from-var'}},"
+              "'configuration':{'root_module':{'variables':{'v':{'sensitive':true}}}},",
+              UPDATE("'after':{'a':'from-var'}")),
+         "      + a = (sensitive)\n"},
+        {PLAN("'prior_state':{'values':{'root_module':{'child_modules':[{'resources':"
+              "[{'values':{'k':'from-state'},'sensitive_values':{'k':true}}]}]}}},",
+              UPDATE("'after':{'a':'from-state'}")),
+         "      + a = (sensitive)\n"},
+        {PLAN("", UPDATE("'after':{'a\\n\\u001b[2J':'\\u001b'}")), "      + a??[2J = '\\u001b'\n"},
+    };
+    static const char head[] = "\nResources (1):\n  update t.a\n";
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *text = printed(cases[i][0]);
+        assert_memory_equal(text, head, strlen(head));
+        assert_string_equal(text + strlen(head), cases[i][1]);
+    }
+}
+
+static void each_list_of_actions_has_its_word(void **state)
+{
+    static const char *const cases[][2] = {
+        {PLAN("", "'actions':['create','delete']"), "\nResources (1):\n  replace t.a\n"},
+        {PLAN("", "'actions':['forget']"), "\nResources (1):\n  forget t.a\n"},
+        {PLAN("", "'actions':['no-op'],'importing':{'id':'i-1'}"),
+         "\nResources (1):\n  import t.a, imported from i-1\n"},
+        {"Warning\n" PLAN("", "'actions':['no-op']"), ""},
+        {PLAN("'output_changes':{'o':{'actions':['create'],'after':'x','after_sensitive':true}},",
+              "'actions':['no-op']"),
+         "\nOutputs (1):\n  create o\n      + value = (sensitive)\n"},
+        {PLAN("'configuration':{'root_module':{'module_calls':{'m':{'module':{'resources':"
+              "[{'address':'t.b','provisioners':[{}]}]}}}}},",
+              "'actions':['no-op']"),
+         "\nThese resources have provisioners, whose commands are not shown:\n  module.m.t.b\n"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_string_equal(printed(cases[i][0]), cases[i][1]);
+}
+
+static void empty_and_unknown_attributes_are_not_set(void **state)
+{
+    const struct json *summary = summary_of(
+        PLAN("", UPDATE("'before':{'t':{'a':'x'}},'after':{'t':{'a':'x','b':''},'f':false,'l':[]},"
+                        "'after_unknown':{'u':true}")));
+
+    assert_string_equal(json_text(&arena, json_get(json_get(summary, "changes")->first, "set")).p,
+                        "[\"f\",\"t.a\"]");
+}
+
+static void a_long_value_says_that_it_is_cut(void **state)
+{
+    cleanup_free char *plan = xasprintf(PLAN("", UPDATE("'after':{'a':'%0*d'}")), 5000, 0);
+    const char *text = printed(plan);
+
+    assert_non_null(strstr(text, "'... (cut; 5000 bytes in all)\n"));
+    assert_true(strlen(text) < DIFF_VALUE_MAX + 100);
+}
+
+static void what_cannot_be_shown_is_refused(void **state)
+{
+    static const char *const cases[] = {"", "{'format_version':'2.0'}",
+                                        PLAN("", "'actions':['explode']"),
+                                        PLAN("'errored':true,", "'actions':['create']"),
+                                        PLAN("'action_invocations':[{}],", "'actions':['create']")};
+    struct slice text;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_true(make(cases[i], &text) < 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_changed_attributes_are_shown_and_secrets_are_masked),
+        cmocka_unit_test(each_list_of_actions_has_its_word),
+        cmocka_unit_test(empty_and_unknown_attributes_are_not_set),
+        cmocka_unit_test(a_long_value_says_that_it_is_cut),
+        cmocka_unit_test(what_cannot_be_shown_is_refused),
+    };
+
+    arena_init(&arena, 16 << 20);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_deinit(&arena);
+    return failed;
+}

@@ -1,0 +1,288 @@
+#include "plan/tofu.h"
+
+#include <signal.h>
+#include <sys/mman.h>
+
+#include "base/base64.h"
+#include "base/file.h"
+#include "base/percent.h"
+#include "base/process.h"
+#include "plan/summary.h"
+
+#define PEM_MAX      (120u << 10)        /* Linux takes 128 KiB for one variable. */
+#define SETTINGS_MAX ((size_t)1 << 20)   /* The backend's settings have about 1 KiB. */
+#define SHOWN_MAX    ((size_t)512 << 20) /* The JSON of a plan holds the state up to four times. */
+/* With pauses of 1, 2, 4, 8, 16, 30 and 30 s, a write outlasts an election or a restart. */
+#define RETRY_MAX "7"
+
+static bool is_on_path(struct session *s, const char *name)
+{
+    for (const char *dir = getenv("PATH") ?: ""; *dir; dir += *dir == ':') {
+        const size_t n = strcspn(dir, ":");
+        if (n && access(session_text(s, "%.*s/%s", (int)n, dir, name), X_OK) == 0)
+            return true;
+        dir += n;
+    }
+    return false;
+}
+
+/* A variable that the user has set for some other backend must not stay in effect. */
+static int set_variable(struct session *s, const char *name, const char *value)
+{
+    return (value ? setenv(name, value, 1) : unsetenv(name)) < 0
+               ? err_set(&s->err, -errno, "set %s", name)
+               : 0;
+}
+
+static int set_from_file(struct session *s, const char *name, const char *path)
+{
+    cleanup_buf struct buf text = {.max = PEM_MAX};
+    int r = path ? file_read(AT_FDCWD, path, &text) : 0;
+
+    if (r < 0 || (path && !buf_cstr(&text)))
+        return err_set(&s->err, r ?: -ENOBUFS, "read %s", path);
+    r = set_variable(s, name, path ? buf_cstr(&text) : NULL);
+    buf_wipe(&text);
+    return r;
+}
+
+static int set_tls(struct session *s)
+{
+    static const char ca[] = "TF_HTTP_CLIENT_CA_CERTIFICATE_PEM";
+    const struct vault_conf *c = &s->conf;
+
+    if (strncmp(c->address, "http://", strlen("http://")) == 0)
+        return 0;
+    if (strncmp(c->address, "https://", strlen("https://")) != 0)
+        return err_say(&s->err, ERR_CONFIG, "tofu needs an address with http:// or https://");
+    if (c->insecure || c->server_name || (c->ca_path && !c->ca_cert && !c->ca_bytes))
+        return err_say(&s->err, ERR_CONFIG,
+                       "VAULT_SKIP_VERIFY, VAULT_TLS_SERVER_NAME and VAULT_CAPATH cannot be passed "
+                       "on to tofu; use VAULT_CACERT and a name that is in vault's certificate");
+    int r = c->ca_bytes ? set_variable(s, ca, c->ca_bytes) : set_from_file(s, ca, c->ca_cert);
+    r = r ?: set_from_file(s, "TF_HTTP_CLIENT_CERTIFICATE_PEM", c->client_cert);
+    return r ?: set_from_file(s, "TF_HTTP_CLIENT_PRIVATE_KEY_PEM", c->client_key);
+}
+
+static const char *url_of(struct session *s, const char *route, const char *state)
+{
+    const struct slice address = slice_trim(slice_str(s->conf.address), "/");
+    cleanup_buf struct buf path = {.max = SIZE_MAX};
+
+    percent_encode(&path, slice_str(session_text(s, "%s/%s/%s", s->options.mount, route, state)),
+                   "/");
+    return session_text(s, "%.*s/v1/%s", (int)address.n, (const char *)address.p, buf_cstr(&path));
+}
+
+static int set_backend(struct session *s, const char *state, const char *plan)
+{
+    const struct slice token = vault_token(s->vault);
+    const char *lock = url_of(s, "lock", state);
+    const char *const variables[][2] = {
+        {"TF_HTTP_ADDRESS", url_of(s, "state", state)},
+        {"TF_HTTP_LOCK_ADDRESS", plan ? session_text(s, "%s?plan=%s", lock, plan) : lock},
+        {"TF_HTTP_UNLOCK_ADDRESS", lock},
+        {"TF_HTTP_USERNAME", "vault"},
+        {"TF_HTTP_PASSWORD", session_text(s, "%.*s", (int)token.n, (const char *)token.p)},
+        {"TF_HTTP_RETRY_MAX", session_text(s, "%s", getenv("TF_HTTP_RETRY_MAX") ?: RETRY_MAX)},
+        {"TF_HTTP_UPDATE_METHOD"},
+        {"TF_HTTP_LOCK_METHOD"},
+        {"TF_HTTP_UNLOCK_METHOD"},
+        /* It then suggests no commands of its own, which would not work without these variables. */
+        {"TF_IN_AUTOMATION", "1"},
+    };
+    int r = set_tls(s);
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(variables); i++)
+        r = set_variable(s, variables[i][0], variables[i][1]);
+    return r;
+}
+
+int tofu_open(struct session *s, const char *state, const char *plan, struct tofu *ret)
+{
+    *ret = (struct tofu){s, s->options.tofu, .plan_fd = -1};
+    if (!state)
+        return err_say(&s->err, ERR_USAGE,
+                       "name the state with --state or STEAD_PLAN_STATE, such as shop/database");
+    if (!ret->program)
+        ret->program = is_on_path(s, "tofu")        ? "tofu"
+                       : is_on_path(s, "terraform") ? "terraform"
+                                                    : NULL;
+    if (!ret->program)
+        return err_say(&s->err, ERR_CONFIG,
+                       "neither tofu nor terraform is on the PATH; install one "
+                       "(https://opentofu.org), or name it with --tofu");
+    ret->plan_fd = memfd_create("plan", 0);
+    if (ret->plan_fd < 0)
+        return err_set(&s->err, -errno, "create the plan file in memory");
+    ret->plan_path = session_text(s, "/dev/fd/%d", ret->plan_fd);
+    return set_backend(s, state, plan);
+}
+
+void tofu_close(struct tofu *t)
+{
+    if (t->session && t->plan_fd >= 0)
+        close(take_fd(&t->plan_fd));
+}
+
+/* The caller frees the array. */
+static const char **command_line(const struct tofu *t, const char *first, int argc, char **argv,
+                                 const char *const *last)
+{
+    size_t n = 0;
+
+    while (last[n])
+        n++;
+    const char **words = xcalloc((size_t)argc + n + 3, sizeof *words);
+    words[0] = t->program;
+    words[1] = first;
+    for (int i = 0; i < argc; i++)
+        words[2 + i] = argv[i];
+    memcpy(words + 2 + argc, last, n * sizeof *words);
+    return words;
+}
+
+static void on_interrupt(int signal_number)
+{
+}
+
+/* Ctrl-C reaches the program too, which needs a moment to release the lock. */
+static int run(struct tofu *t, const char *const *words, struct buf *out)
+{
+    const struct process_conf conf = {.argv = words,
+                                      .inherit_stdin = true,
+                                      .inherit_fds = true,
+                                      .output =
+                                          out ? PROCESS_CAPTURE_STDOUT : PROCESS_OUTPUT_INHERIT,
+                                      .parent_death_signal = SIGTERM};
+    const struct process_limits limits = {PROCESS_NO_TIMEOUT};
+    struct sigaction old, waiting = {.sa_handler = on_interrupt, .sa_flags = SA_RESTART};
+    struct process_result result;
+
+    fflush(stdout);
+    sigaction(SIGINT, &waiting, &old);
+    const int r = process_run(&conf, &limits, out, &result, &t->session->err);
+    sigaction(SIGINT, &old, NULL);
+    if (r == 0 && result.truncated)
+        return err_say(&t->session->err, ERR_LIMIT, "%s prints more than %zu MiB", t->program,
+                       SHOWN_MAX >> 20);
+    return r ?: process_exit_code(result.status);
+}
+
+int tofu_run(struct tofu *t, const char *first, int argc, char **argv, const char *const *last)
+{
+    cleanup_free const char **words = command_line(t, first, argc, argv, last);
+
+    return run(t, words, NULL);
+}
+
+int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const char *const *last)
+{
+    cleanup_free const char **words = command_line(t, first, argc, argv, last);
+
+    fflush(stdout);
+    signal(SIGPIPE, SIG_DFL);
+    execvp(t->program, (char *const *)(uintptr_t)words);
+    return err_set(&t->session->err, -errno, "run %s", t->program);
+}
+
+/* What the configuration or -backend-config sets overrides the environment. */
+static int check_backend(struct session *s, const struct json *backend)
+{
+    static const char *const ours[] = {"address", "lock_address", "unlock_address", "username",
+                                       "password"};
+
+    if (!slice_eq_str(json_get_str(backend, "type"), "http"))
+        return err_say(
+            &s->err, ERR_CONFIG,
+            "this directory does not use the http backend: put 'backend \"http\" {}' into "
+            "its terraform block, and run 'stead plan tofu init -migrate-state'");
+    for (size_t i = 0; i < ARRAY_LEN(ours); i++)
+        if (json_get_str(json_get(backend, "config"), ours[i]).p)
+            return err_say(&s->err, ERR_CONFIG,
+                           "the backend's configuration sets %s, which would override stead plan: "
+                           "remove it, and run 'stead plan tofu init -migrate-state'",
+                           ours[i]);
+    return 0;
+}
+
+int tofu_prepare_directory(struct tofu *t)
+{
+    struct session *s = t->session;
+    const char *dir =
+        client_env_is_set(getenv("TF_DATA_DIR")) ? getenv("TF_DATA_DIR") : ".terraform";
+    const char *path = session_text(s, "%s/terraform.tfstate", dir);
+    cleanup_buf struct buf text = {.max = SETTINGS_MAX};
+    struct json *settings;
+    int r = 0;
+
+    if (access(dir, F_OK) < 0 && errno == ENOENT)
+        r = tofu_run(t, "init", 0, NULL, (const char *const[]){"-input=false", NULL});
+    if (r != 0)
+        return r < 0 ? r : err_say(&s->err, ERR_CONFIG, "'%s init' has failed", t->program);
+    r = file_read(AT_FDCWD, path, &text);
+    if (r < 0 && r != -ENOENT)
+        return err_set(&s->err, r, "read %s", path);
+    r = json_parse_object(&s->arena, buf_slice(&text), &settings, &s->err);
+    return r < 0 ? err_wrap(&s->err, r, "%s", path)
+                 : check_backend(s, json_get(settings, "backend"));
+}
+
+int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, struct slice *ret_file,
+                   struct slice *ret_summary)
+{
+    struct session *s = t->session;
+    cleanup_buf struct buf file = {.max = PLAN_FILE_MAX};
+    cleanup_buf struct buf shown = {.max = SHOWN_MAX};
+    int r = lseek(t->plan_fd, 0, SEEK_SET) < 0 ? -errno : file_read_fd(t->plan_fd, &file);
+
+    if (r == -ENOBUFS)
+        return err_say(&s->err, ERR_LIMIT, "the plan file is larger than %zu MiB; split the state",
+                       PLAN_FILE_MAX >> 20);
+    *ret_file = slice_of(r == 0 && file.n ? arena_dup(&s->arena, file.p, file.n) : NULL, file.n);
+    if (!ret_file->p)
+        return err_set(&s->err, r ?: -ENODATA, "read the plan file");
+    r = run(t, (const char *const[]){t->program, "show", "-json", t->plan_path, NULL}, &shown);
+    if (r > 0)
+        return err_say(
+            &s->err, ERR_CONFIG,
+            "'%s show' cannot read the plan; it needs the release and the providers that "
+            "have made it",
+            t->program);
+    const struct summary_input in = {slice_str(state), state_version, *ret_file, buf_slice(&shown)};
+    return r ?: summary_make(&s->arena, &in, ret_summary, &s->err);
+}
+
+static int fetch_file(struct tofu *t, const struct stored_plan *plan)
+{
+    struct session *s = t->session;
+    struct json *data;
+    size_t n;
+    int r = session_ask(s, "GET", "plan-file", plan->id, NULL, &data);
+
+    if (r < 0)
+        return r;
+    const struct slice encoded = json_get_str(data, "file");
+    uint8_t *file = arena_alloc(&s->arena, base64_decoded_max(encoded.n));
+    if (!file || base64_decode(encoded, file, &n) < 0 ||
+        !slice_eq_str(json_get_str(plan->summary, "plan_sha256"),
+                      summary_hash(&s->arena, slice_of(file, n))))
+        return err_say(&s->err, ERR_DATA_DAMAGED, "the plan file does not match its hash");
+    r = file_write_fd(t->plan_fd, slice_of(file, n));
+    return r < 0 ? err_set(&s->err, r, "write the plan file") : 0;
+}
+
+int tofu_verify(struct tofu *t, const struct stored_plan *plan)
+{
+    const int64_t version = json_get_i64(plan->summary, "state_version", -1);
+    struct slice file, summary = SLICE_EMPTY;
+    int r = tofu_prepare_directory(t) ?: fetch_file(t, plan);
+
+    r = r ?: tofu_summarize(t, plan->state, version, &file, &summary);
+    if (r < 0 || slice_eq(summary, plan->summary_text))
+        return r;
+    return err_say(&t->session->err, ERR_NOT_TRUSTED,
+                   "the plan file of %s does not give its stored summary: either the summary is "
+                   "false, or it was made with other releases of %s or its providers",
+                   plan->id, t->program);
+}

@@ -1,0 +1,42 @@
+/*
+ * tofu: runs the user's tofu or terraform with vault as its http backend.
+ *
+ * The token reaches it in the environment. A plan file has secrets, so it lives in memory only
+ * (memfd_create), and is gone when the last process ends, in whatever way.
+ */
+#ifndef PLAN_TOFU_H
+#define PLAN_TOFU_H
+
+#include "plan/session.h"
+
+/* In base64 and with its summary, it must fit a request to vault, which has up to 32 MiB. */
+#define PLAN_FILE_MAX ((size_t)23 << 20)
+
+struct tofu {
+    struct session *session;
+    const char *program;
+    const char *plan_path; /* The name under which it finds the plan file. */
+    int plan_fd;
+};
+
+/* Finds the program, makes an empty plan file, and sets TF_HTTP_* in our own environment. plan is
+ * the last part of the id of the plan to apply, or NULL. tofu_close must follow in any case. */
+int tofu_open(struct session *s, const char *state, const char *plan, struct tofu *ret);
+void tofu_close(struct tofu *t);
+#define cleanup_tofu __attribute__((cleanup(tofu_close)))
+
+/* Runs init if the directory has never had it, and checks that its backend is the one that the
+ * environment names. */
+int tofu_prepare_directory(struct tofu *t);
+/* The arguments of both are the first word, then argv, then `last`, which ends with NULL. tofu_run
+ * returns the exit status. tofu_exec replaces this process, so that signals reach the program just
+ * once and it can save its state; it returns only after a failure. */
+int tofu_run(struct tofu *t, const char *first, int argc, char **argv, const char *const *last);
+int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const char *const *last);
+/* Gives the plan file and its summary, both in the session's arena. */
+int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, struct slice *ret_file,
+                   struct slice *ret_summary);
+/* Fetches the plan file, and checks that it gives exactly the stored summary. */
+int tofu_verify(struct tofu *t, const struct stored_plan *plan);
+
+#endif

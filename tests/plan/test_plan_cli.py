@@ -1,0 +1,160 @@
+"""stead plan and stead approve, with a real vault and a stand-in for tofu. tests/peers/test_peer_plan.py has the real one."""
+import json
+import os
+import pathlib
+import pty
+import subprocess
+
+import pytest
+
+from harness.ring import program
+from harness.tfstate import Person, login, set_up, submit
+from harness.vault import VaultServer
+
+STUB = str(pathlib.Path(__file__).with_name("tofu_stub.py"))
+SECRET = "hunter2-secret"
+
+
+@pytest.fixture(scope="module")
+def vault():
+    with VaultServer() as server:
+        set_up(server.start().init_and_unseal()).client.write("terraform/rules/shop")
+        yield server
+
+
+@pytest.fixture
+def state(request):
+    return "shop/" + request.node.originalname
+
+
+@pytest.fixture
+def ann(vault, state, tmp_path):
+    write_plan(tmp_path, "delete", "create")
+    return Person(vault, login(vault, "ann", "developer"), tmp_path, STEAD_PLAN_TOFU=STUB, STEAD_PLAN_STATE=state)
+
+
+@pytest.fixture
+def olga(vault, tmp_path):
+    return Person(vault, login(vault, "olga", "operator"), tmp_path, STEAD_PLAN_TOFU=STUB)
+
+
+def write_plan(directory, *actions):
+    change = {"actions": actions, "before": {"size": 1}, "after": {"size": 2, "password": SECRET, "url": f"db://{SECRET}@x"},
+              "after_sensitive": {"password": True}}
+    plan = {"format_version": "1.2", "resource_changes": [{"address": "db.main", "type": "db", "change": change}]}
+    (directory / "plan.json").write_text(json.dumps(plan))
+
+
+def calls(person):
+    path = person.dir / "calls.jsonl"
+    return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
+
+
+def test_plan_approve_apply(ann, olga, vault, state):
+    plan = ann.plan("-var", "size=2")
+    assert "waits for approval" in ann.run("plan", "apply", plan, status=1)
+    assert f"{plan}  held" in olga.run("plan", "list")
+    shown = olga.run("approve", "--yes", "--comment", "fine", plan)
+    assert "db.main is replaced" in shown and "~ size = 1 -> 2" in shown and "+ url = (sensitive)" in shown
+    assert SECRET not in shown + olga.run("plan", "show", "--json", plan)
+    ann.run("plan", "apply", plan, "-parallelism=2")
+    made = calls(ann)
+    assert [call["argv"][0] for call in made] == ["init", "plan", "show", "show", "apply"]
+    assert made[1]["argv"][:3] == ["plan", "-var", "size=2"] and made[-1]["argv"][:3] == ["apply", "-parallelism=2", "-lock=true"]
+    assert made[-1]["file"] == (ann.dir / "plan.json").read_text()
+    assert made[-1]["env"]["TF_HTTP_LOCK_ADDRESS"] == f"{vault.url}/v1/terraform/lock/{state}?plan={plan.rpartition('/')[2]}"
+    assert made[-1]["env"]["TF_HTTP_PASSWORD"] == ann.token and ann.token not in str([call["argv"] for call in made])
+    assert {path.name for path in ann.dir.iterdir()} == {".terraform", "calls.jsonl", "plan.json"}
+
+
+def test_a_false_summary_is_found_before_the_apply(ann, olga, vault, state):
+    plan = submit(vault, ann.token, state, "create", file=(ann.dir / "plan.json").read_bytes()).data
+    assert plan["status"] == "passed" and "comes from the requester" in olga.run("plan", "show", plan["id"])
+    assert "does not give its stored summary" in olga.run("plan", "show", "--verify", plan["id"], status=1)
+    assert "does not give its stored summary" in ann.run("plan", "apply", plan["id"], status=1)
+    assert "apply" not in [call["argv"][0] for call in calls(ann)]
+    assert "gives exactly this summary" in olga.run("plan", "show", "--verify", ann.plan())
+
+
+def test_an_approval_needs_a_yes_and_the_expected_hash(ann, olga):
+    plan = ann.plan()
+    assert "--yes approves without" in olga.run("approve", plan, status=3)
+    assert "another hash" in olga.run("approve", "--yes", "--hash", "0" * 64, plan, status=1)
+    assert "403" in ann.run("approve", "--yes", plan, status=1)
+    for typed, status in (b"y\n", "held"), (b"yes\n", "approved"):
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, typed)
+        olga.start("approve", plan, stdin=terminal).communicate()
+        os.close(keyboard)
+        os.close(terminal)
+        assert json.loads(olga.run("plan", "show", "--json", plan))["status"] == status
+
+
+def test_a_rejected_plan_leaves_the_list(ann, olga):
+    plan = ann.plan()
+    olga.run("plan", "reject", plan, "--comment", "not on a Friday")
+    assert "No plan is open" in ann.run("plan", "list")
+    assert [(p["id"], p["comment"]) for p in json.loads(ann.run("plan", "list", "--all", "--json"))] == [(plan, "not on a Friday")]
+    assert "the plan is rejected" in ann.run("plan", "apply", plan.rpartition("/")[2], status=1)
+
+
+def test_the_exit_status_follows_tofu(ann):
+    ann.run("plan", "-detailed-exitcode", status=2)
+    for status in 0, 1:
+        ann.env["STUB_STATUS"] = str(status)
+        assert "Storing" not in ann.run("plan", status=status)
+    ann.run("plan", "tofu", "--state", "shop/x", "output", "--state=theirs", "--help", status=1)
+    assert calls(ann)[-1]["argv"] == ["output", "--state=theirs", "--help"]
+    assert calls(ann)[-1]["env"]["TF_HTTP_ADDRESS"].endswith("/v1/terraform/state/shop/x")
+
+
+def test_rules_are_set_shown_and_deleted(olga):
+    shown = olga.run("plan", "rules", "bank", "pass_types=aws_s3*,aws_iam*", "plan_ttl=1h")
+    assert "  pass_types=aws_s3*,aws_iam*\n" in shown and "  plan_ttl=3600\n" in shown
+    assert "  plan_ttl=3600\n" in olga.run("plan", "rules", "bank", "hold_all=true")
+    assert olga.run("plan", "rules").count("protected=true") == 2
+    assert 'there is no rule "hold"' in olga.run("plan", "rules", "bank", "hold=true", status=1)
+    olga.run("plan", "rules", "--delete", "bank")
+    assert "no rules of its own" in olga.run("plan", "rules", "bank", status=1)
+
+
+@pytest.mark.parametrize("words, env, status, message", [
+    (["-out=x"], {}, 3, "-out cannot be used"),
+    (["apply", "shop/a/0", "-lock=false"], {}, 3, "-lock cannot be used"),
+    (["apply", "shop/a/0"], {}, 1, "there is no such plan"),
+    (["aply"], {}, 3, "did you mean 'apply'"),
+    (["list", "--yes"], {}, 3, "yes"),
+    ([], {"STEAD_PLAN_STATE": ""}, 3, "name the state with --state"),
+    (["--state", "shop/a b"], {}, 1, "the name of a state has"),
+    ([], {"VAULT_TOKEN": ""}, 1, "stead vault login"),
+    ([], {"STEAD_PLAN_TOFU": "", "PATH": "/nowhere"}, 1, "neither tofu nor terraform")])
+def test_mistakes_are_named_before_tofu_runs(ann, words, env, status, message):
+    ann.env |= env
+    assert message in ann.run("plan", *words, status=status) and not calls(ann)
+
+
+@pytest.mark.parametrize("backend, message", [({"type": "s3"}, "does not use the http backend"),
+                                              ({"type": "http", "config": {"lock_address": "x"}}, "sets lock_address")])
+def test_another_backend_is_refused(ann, backend, message):
+    (ann.dir / ".terraform").mkdir()
+    (ann.dir / ".terraform/terraform.tfstate").write_text(json.dumps({"backend": backend}))
+    assert message in ann.run("plan", status=1) and not calls(ann)
+
+
+def test_the_machines_settings_and_the_token_file_reach_tofu(tmp_path):
+    with VaultServer(tls=True) as server:
+        set_up(server.start().init_and_unseal())
+        (tmp_path / "client.env").write_text(f"VAULT_ADDR={server.url}\nVAULT_CACERT={server.tls.ca}\n")
+        (tmp_path / ".vault-token").write_text(server.root_token + "\r\n")
+        write_plan(tmp_path, "create")
+        person = Person(server, "", tmp_path, VAULT_ADDR="", STEAD_CLIENT_SETTINGS=str(tmp_path / "client.env"))
+        assert "passed (the state had no rules)" in person.run("plan", "--state=a", "--tofu", STUB)
+        env = calls(person)[0]["env"]
+        assert (env["TF_HTTP_CLIENT_CA_CERTIFICATE_PEM"], env["TF_HTTP_PASSWORD"]) == (server.tls.ca.read_text(), server.root_token)
+        assert "nothing is mounted at tf/" in person.run("plan", "list", "--mount", "tf/", status=1)
+
+
+@pytest.mark.slow
+def test_the_demo_runs_without_tofu():
+    done = subprocess.run([program("stead"), "demo", "plan"], capture_output=True, text=True, env={**os.environ, "TOFU_BIN": ""})
+    assert done.returncode == 0 and "opentofu.org" in done.stdout, done.stdout + done.stderr
