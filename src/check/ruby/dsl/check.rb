@@ -5,14 +5,15 @@ module Stead
       # Runs the block, and returns a result that says how it ended. `place` is the "FILE:LINE" for an error without one.
       def of(place)
         started = Time.now
-        Stead.notes = []
+        Stead.notes = {}
         result = begin
           yield
           { 'status' => 'passed' }
         rescue Exception => e
           from_exception(e, place)
         end
-        result['notes'] = Stead.notes unless Stead.notes.empty?
+        notes = Stead.notes.keys.reject { |note| Stead.notes[note] && result['status'] != 'failed' }
+        result['notes'] = notes unless notes.empty?
         Stead.notes = nil
         result.merge!('run_time' => (Time.now - started).round(6), 'start_time' => timestamp(started))
       end

@@ -51,9 +51,9 @@ module Stead
       @platform ||= Host.new(facts)
     end
 
-    # Attaches a remark to the result that is being evaluated.
-    def note(text)
-      notes << text.to_s if notes && !notes.include?(text.to_s)
+    # Attaches a remark to the result that is being evaluated. With on_failure, a result that passes drops it.
+    def note(text, on_failure: false)
+      notes[text.to_s] = on_failure if notes
       nil
     end
 
