@@ -118,7 +118,7 @@ def test_exit_codes(check, source, distinct, plain):
     ("exec test.rb --reporter html", "no reporter 'html'"), ("exec test.rb --reporter cli json", "only one reporter"),
     ("exec test.rb --reporter json:test.rb/x", "write test.rb/x"), ("exec test.rb --password x", "use a key"),
     ("exec test.rb --contrls a", "did you mean"), ("exec test.rb --input a", "NAME=VALUE"), ("exec test.rb --input-file no.yml", "no.yml"),
-    ("exec test.rb -t winrm://x", "winrm"), ("exec test.rb --targets-file empty", "names no target"),
+    ("exec test.rb -t winrm://x", "a target is"), ("exec test.rb --targets-file empty", "names no target"),
     ("exec test.rb --format json", "does not take --format"), ("detect --controls a", "does not take --controls"),
 ])
 def test_what_cannot_be_done_is_refused(check, arguments, cause):

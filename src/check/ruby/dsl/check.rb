@@ -2,15 +2,16 @@ module Stead
   # A result in the form of the json reporter.
   module Result
     class << self
-      # Runs the block, and returns a result that says how it ended. `place` is the "FILE:LINE" for an error without one.
-      def of(place)
+      # Runs the block, and returns a result that says how it ended. An error that has no place in a profile gets that of
+      # `origin`, which is a block of the profile or nil.
+      def of(origin)
         started = Time.now
         Stead.notes = {}
         result = begin
           yield
           { 'status' => 'passed' }
         rescue Exception => e
-          from_exception(e, place)
+          from_exception(e, origin)
         end
         notes = Stead.notes.keys.reject { |note| Stead.notes[note] && result['status'] != 'failed' }
         result['notes'] = notes unless notes.empty?
@@ -37,12 +38,14 @@ module Stead
 
       private
 
-      def from_exception(error, place)
+      def from_exception(error, origin)
         case error
-        when Failure, Inspec::Exceptions::ResourceFailed then { 'status' => 'failed', 'message' => error.message }
+        when Failure then { 'status' => 'failed', 'message' => error.message }
+        when Inspec::Exceptions::ResourceFailed then { 'status' => 'failed', 'message' => error.message, 'exception' => error.class.to_s }
         when Example::Skipped, Inspec::Exceptions::ResourceSkipped then { 'status' => 'skipped', 'skip_message' => error.message }
         else
-          { 'status' => 'failed', 'message' => Stead.explain(error, place), 'exception' => error.class.to_s,
+          path, line = origin&.source_location
+          { 'status' => 'failed', 'message' => Stead.explain(error, Code[path]&.place(line)), 'exception' => error.class.to_s,
             'backtrace' => Code.places(error.backtrace).uniq }
         end
       end
@@ -74,7 +77,7 @@ module Stead
 
     def results
       group = nil
-      outcome = Result.of(place_of(@block)) do
+      outcome = Result.of(@block) do
         Resources.ensure_usable(@arguments.first)
         group = @base.__group(@arguments, @block)
       end
@@ -89,18 +92,13 @@ module Stead
       @arguments.first.class.name.to_s
     end
 
-    def place_of(block)
-      place = block&.source_location
-      place.join(':') if place && Code[place.first]
-    end
-
     def run_group(group)
       group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
     end
 
     def run_test(group, test)
       example = group.new(test)
-      result = Result.of(place_of(test.block)) { example.__run }
+      result = Result.of(test.block) { example.__run }
       result['message'] = '*** sensitive output suppressed ***' if result['message'] && group.__sensitive?
       Result.finish(result, group.__text, example.__text, group.__described)
     end

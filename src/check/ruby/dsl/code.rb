@@ -20,8 +20,8 @@ module Stead
       # Returns "FILE:LINE" for each frame of a backtrace that lies in a profile.
       def places(backtrace)
         (backtrace || []).filter_map do |frame|
-          place = frame.split(':in ').first
-          place if @files.key?(place.rpartition(':').first)
+          path, _, line = frame.split(':in ').first.rpartition(':')
+          @files[path]&.place(line.to_i)
         end
       end
 
@@ -67,15 +67,28 @@ module Stead
       Stead.evaluate(@compiled, receiver, scope)
     end
 
+    def lines
+      @lines ||= text.split("\n").map { |line| "#{line}\n" }
+    end
+
+    # Returns "FILE:LINE". For a call with a block, mruby 3.1 names the line of its `end`, so this looks for the beginning.
+    def place(line)
+      closing = /\A([ \t]*)end\b/.__match(lines[line - 1].to_s) or return "#{path}:#{line}"
+
+      opening = /\A#{closing[1]}(?:(?:control|describe)[ (]*(?:['"]|\w+\()|\S.* do(?: \|.*\|)? *(?:#.*)?$)/
+      first = line - 1
+      first -= 1 while first.positive? && !opening.match?(lines[first - 1])
+      "#{path}:#{first.positive? ? first : line}"
+    end
+
     # Returns the text from a line to the `end` that is indented alike.
     def block_at(line)
-      @lines ||= text.lines
-      first = @lines[line - 1] or return ''
+      first = lines[line - 1] or return ''
       return first if first.match?(/(\bend|\})\s*\z/)
 
       closing = /\A#{/\A[ \t]*/.__match(first)}(end\b|\})/
-      last = (line...@lines.size).find { |number| closing.match?(@lines[number]) }
-      @lines[(line - 1)..(last || (line - 1))].join
+      last = (line...lines.size).find { |number| closing.match?(lines[number]) }
+      lines[(line - 1)..(last || (line - 1))].join
     end
 
     private

@@ -172,7 +172,7 @@ module Stead
     end
 
     def bare(value)
-      value.is_a?(String) && !value.empty? ? Stead.shorten(value) : Stead.show(value)
+      value.instance_of?(String) && !value.empty? ? Stead.shorten(value) : Stead.show(value)
     end
   end
 

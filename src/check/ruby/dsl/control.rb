@@ -26,11 +26,11 @@ module Stead
 
     # Runs the control's block. An exception in it becomes the control's only result, and other controls go on.
     def evaluate(file, block)
-      outcome = Result.of("#{@path}:#{@line}") { file.control_class.new(self, file).instance_eval(&block) }
+      outcome = Result.of(block) { file.control_class.new(self, file).instance_eval(&block) }
       return if outcome['status'] == 'passed'
 
       place = outcome['backtrace']&.first || "#{@path}:#{@line}"
-      @outcome = Result.finish(outcome, outcome['exception'] ? "Control Source Code Error #{place}" : id, '')
+      @outcome = Result.finish(outcome, outcome['backtrace'] ? "Control Source Code Error #{place}" : id, '')
     end
 
     # A profile that includes this control may change it. Tests of its own replace the earlier ones.

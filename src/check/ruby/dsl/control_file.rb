@@ -17,7 +17,7 @@ module Stead
       context = FileContext.new(self).extend(@scope)
       return Code.load(path).run(context, @scope) unless Profile.goss?(path)
 
-      Goss.load(path, context, Stead.options['vars'], Stead.options['vars-inline'])
+      Goss.load(path, context)
     end
 
     def position

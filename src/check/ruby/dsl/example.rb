@@ -25,10 +25,12 @@ module Stead
     def verify(matcher, message, negated)
       raise ProfileError, "expected a matcher such as eq(...), found #{Stead.show(matcher)}" unless matcher.respond_to?(:matches?)
 
-      @example.__verifying(matcher, negated)
+      @example.__verified
+      @example.__describe_by(matcher, negated)
       actual = @actual.call
       Resources.ensure_usable(actual)
       met = negated ? refutes?(matcher, actual) : matcher.matches?(actual)
+      @example.__describe_by(matcher, negated) # A matcher may have had expectations of its own.
       Resources.ensure_usable(actual) # A resource may find out only now that it has to be skipped.
       return true if met
 
@@ -221,8 +223,11 @@ module Stead
       @__begun += 1
     end
 
-    def __verifying(matcher, negated)
+    def __verified
       @__verified += 1
+    end
+
+    def __describe_by(matcher, negated)
       @__matcher = matcher
       @__negated = negated
     end

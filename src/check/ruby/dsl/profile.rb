@@ -23,6 +23,7 @@ module Stead
       @backend = Backend.new(self)
       find_files(path)
       @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
+      Goss.parse(@path) if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
       @dependencies = metadata.depends.to_h { |entry| [entry['name'].to_s, open_dependency(entry, settings)] }
       metadata.inputs.each { |entry| declare_input(entry) }

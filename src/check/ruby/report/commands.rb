@@ -165,9 +165,12 @@ module Stead
 
   # Reads and compiles a profile, and runs none of it.
   class CheckCommand < RecordCommand
+    def flags
+      %w[vars vars-inline]
+    end
+
     def prepare
       raise UsageError, 'check takes one profile' unless @arguments.size == 1
-      raise UsageError, "check reads InSpec's profiles; try a Goss file with exec" if Profile.goss?(@arguments.first)
 
       errors, warnings = findings
       summary = { valid: errors.empty?, location: @arguments.first, profile: @profile&.name, timestamp: Time.now.iso8601 }
@@ -183,7 +186,7 @@ module Stead
     def findings
       @profile = Profile.new(@arguments.first, [])
       codes = @profile.family.flat_map(&:code_paths).map { |path| Code[path] }
-      [codes.empty? ? ["#{@profile.path} has no controls"] : [], unknown_resources(codes)]
+      [codes.empty? && !Profile.goss?(@profile.path) ? ["#{@profile.path} has no controls"] : [], unknown_resources(codes)]
     rescue ProfileError, FileError => e
       [[e.message], []]
     end
@@ -193,7 +196,7 @@ module Stead
       own = codes.flat_map { |code| code.text.scan(/\b(?:name[ (]+['":]|def +|as: *['":])(\w+)/).flatten }
       known = Resources.classes.keys + own + (Vocabulary.instance_methods + Object.instance_methods).map(&:to_s)
       codes.flat_map do |code|
-        code.text.lines.each_with_index.filter_map do |line, index|
+        code.lines.each_with_index.filter_map do |line, index|
           name = line[/\A\s*describe[ (]+([a-z_]\w*)\(/, 1]
           "#{code.path}:#{index + 1}: unknown resource '#{name}'#{Stead.suggestion(name, known)}" if name && !known.include?(name)
         end
