@@ -128,7 +128,6 @@ int check_command(const struct check_conf *conf, const char *const *targets,
 
     if (r == 0)
         r = run(&c, targets, &e);
-    host_close(c.mrb);
     if (r < 0)
         fprintf(stderr, "stead check: %s\n", e.msg);
     return r < 0 ? EXIT_FAILURE : r;

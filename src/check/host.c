@@ -4,9 +4,8 @@
 
 #include "check/goss.h"
 #include "check/targets.h"
+#include "check/units.h"
 #include "wire/config/yaml.h"
-
-extern const uint8_t check_bytecode[]; /* mrbc makes it from ruby/. */
 
 /* Sends a request, given as JSON text, and returns the response's head with its body. The loss of
  * the connection ends the process, so that no `rescue` in a profile can hide it. */
@@ -74,9 +73,12 @@ static int take_exception(mrb_state *mrb, struct err *e)
 
 int host_open(mrb_state **ret, struct err *e)
 {
-    mrb_state *mrb = *ret = mrb_open();
+    static mrb_state *volatile opened; /* A leak check finds the interpreter through this. */
     struct host *host;
+    mrb_state *mrb;
 
+    assert(!opened);
+    opened = *ret = mrb = mrb_open();
     if (!mrb)
         return err_set(e, -ENOMEM, "start mruby");
     mrb->ud = host = xcalloc(1, sizeof *host);
@@ -85,22 +87,10 @@ int host_open(mrb_state **ret, struct err *e)
     mrb->gc.disabled = true;
     for (size_t i = 0; i < ARRAY_LEN(definitions); i++)
         definitions[i](mrb);
-    mrb_load_irep(mrb, check_bytecode);
+    mrb_load_irep(mrb, ruby_at_start);
     mrb->gc.disabled = false;
     mrb_gc_arena_restore(mrb, 0);
     return take_exception(mrb, e);
-}
-
-void host_close(mrb_state *mrb)
-{
-    struct host *host;
-
-    if (!mrb)
-        return;
-    host = host_of(mrb);
-    mrb_close(mrb);
-    arena_deinit(&host->scratch);
-    free(host);
 }
 
 int host_call_main(mrb_state *mrb, const char *method, mrb_int argc, const mrb_value *argv,

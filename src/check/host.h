@@ -20,9 +20,9 @@ struct host {
     struct runner *runner; /* It is set only in a target's child process. */
 };
 
-/* Returns 0, or -EINVAL if the embedded Ruby raised. Either way the caller ends with host_close. */
+/* Returns 0, or -EINVAL if the embedded Ruby raised. It is called once. The interpreter lives as
+ * long as the process, since freeing it would add a tenth to a short run. */
 int host_open(mrb_state **ret, struct err *e);
-void host_close(mrb_state *mrb);
 
 /* Calls a method of Stead::Main. Returns 0, or -EINVAL with the exception's message in e. */
 int host_call_main(mrb_state *mrb, const char *method, mrb_int argc, const mrb_value *argv,
@@ -37,7 +37,8 @@ static inline struct host *host_of(mrb_state *mrb)
 struct arena *host_scratch(mrb_state *mrb);
 
 /* Raises the exception class `name` of the top-level module `module`. */
-_Noreturn void host_raise(mrb_state *mrb, const char *module, const char *name, const char *message);
+_Noreturn void host_raise(mrb_state *mrb, const char *module, const char *name,
+                          const char *message);
 
 /* A view of a Ruby string, which is valid until that is changed or collected. */
 static inline struct slice host_slice(mrb_value string)

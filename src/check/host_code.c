@@ -1,13 +1,18 @@
-/* Compiles and evaluates a profile's Ruby, and guards against a defect of mruby's method_missing. */
+/* Compiles and evaluates a profile's Ruby, and guards against a defect of mruby's method_missing.
+ */
 #include "check/host.h"
 
 #include <mruby/class.h>
 #include <mruby/compile.h>
+#include <mruby/irep.h>
 #include <mruby/proc.h>
+
+#include "check/units.h"
 
 #define ARGUMENTS_PACKED 15 /* This count says that the arguments are in one array or hash. */
 
-/* mruby exports this for its own gems, and has no public way to continue a call in another method. */
+/* mruby exports this for its own gems, and has no public way to continue a call in another method.
+ */
 mrb_value mrb_exec_irep(mrb_state *mrb, mrb_value self, struct RProc *p);
 
 /* Stead.compile(source, file) returns the code without running it. */
@@ -47,8 +52,36 @@ static mrb_value stead_evaluate(mrb_state *mrb, mrb_value self)
 
     mrb_get_args(mrb, "ooC", &code, &receiver, &module);
     mrb_check_type(mrb, code, MRB_TT_PROC);
+    mrb_proc_ptr(code)->c = mrb->proc_class;
     MRB_PROC_SET_TARGET_CLASS(mrb_proc_ptr(code), mrb_class_ptr(module));
     return mrb_yield_with_class(mrb, code, 0, NULL, receiver, mrb_class_ptr(module));
+}
+
+/* Returns the constants, resources and needs of each unit. */
+static mrb_value stead_units(mrb_state *mrb, mrb_value self)
+{
+    mrb_value units = mrb_ary_new(mrb);
+
+    for (const struct ruby_unit *unit = ruby_units; unit < ruby_units + ruby_unit_count; unit++) {
+        mrb_value lists[] = {mrb_str_new_cstr(mrb, unit->constants),
+                             mrb_str_new_cstr(mrb, unit->resources),
+                             mrb_str_new_cstr(mrb, unit->needs)};
+
+        mrb_ary_push(mrb, units, mrb_ary_new_from_values(mrb, ARRAY_LEN(lists), lists));
+    }
+    return units;
+}
+
+/* Stead.__unit(index) returns a unit's code for Stead.evaluate. */
+static mrb_value stead_unit(mrb_state *mrb, mrb_value self)
+{
+    mrbc_context context = {.no_exec = true};
+    mrb_int index;
+
+    mrb_get_args(mrb, "i", &index);
+    if (index < 0 || (size_t)index >= ruby_unit_count)
+        mrb_raise(mrb, E_INDEX_ERROR, "no such unit");
+    return mrb_load_irep_cxt(mrb, ruby_units[index].bytecode, &context);
 }
 
 /* If a missing method is called with keywords alone, mruby 3.1 to 3.3 overwrite them with the array
@@ -57,13 +90,15 @@ static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
 {
     const mrb_callinfo *call = mrb->c->ci;
 
-    if (call->cci) { /* C has called us, as for `send`, and mrb_exec_irep would drop the arguments. */
+    if (call->cci) { /* C has called us, as for `send`, and mrb_exec_irep would drop the arguments.
+                      */
         const mrb_value *argv;
         mrb_value block;
         mrb_int argc;
 
         mrb_get_args(mrb, "*&", &argv, &argc, &block);
-        return mrb_funcall_with_block(mrb, self, mrb_intern_lit(mrb, "__method_missing"), argc, argv, block);
+        return mrb_funcall_with_block(mrb, self, mrb_intern_lit(mrb, "__method_missing"), argc,
+                                      argv, block);
     }
     if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED && !mrb_hash_p(call->stack[2]))
         mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
@@ -115,6 +150,8 @@ void host_code_define(mrb_state *mrb)
 
     mrb_define_class_method(mrb, stead, "compile", stead_compile, MRB_ARGS_REQ(2));
     mrb_define_class_method(mrb, stead, "evaluate", stead_evaluate, MRB_ARGS_REQ(3));
+    mrb_define_class_method(mrb, stead, "__units", stead_units, MRB_ARGS_NONE());
+    mrb_define_class_method(mrb, stead, "__unit", stead_unit, MRB_ARGS_REQ(1));
     mrb_define_method(mrb, mrb->module_class, "method_added", module_method_added, MRB_ARGS_REQ(1));
     mrb_define_method(mrb, mrb->object_class, "singleton_method_added",
                       object_singleton_method_added, MRB_ARGS_REQ(1));

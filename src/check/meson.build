@@ -11,8 +11,8 @@ check_sources = files('command.c', 'conf.c', 'dialect.c', 'host.c', 'host_code.c
 check_deps = [dep_json, dep_mruby, dep_pcre2, dep_runner, dep_yaml]
 
 subdir('ruby')
-check_bytecode = custom_target('check_bytecode', input: check_ruby, output: 'bytecode.c',
-  command: [mrbc, '-g', '-B', 'check_bytecode', '-o', '@OUTPUT@', '@INPUT@'])
+check_bytecode = custom_target('check_bytecode', output: 'bytecode.c', capture: true,
+  command: [find_program('../../scripts/embed-ruby'), mrbc, check_ruby_at_start, '--on-demand', check_ruby_on_demand])
 
 lib_check = static_library('check_core', check_sources, check_bytecode, include_directories: inc, dependencies: check_deps)
 dep_check = declare_dependency(link_with: lib_check, dependencies: check_deps)

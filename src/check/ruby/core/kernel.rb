@@ -73,6 +73,10 @@ class Array
     replace(sort_by(&block))
   end
 
+  def shelljoin
+    Shellwords.join(self)
+  end
+
   def to_ary
     self
   end
@@ -167,5 +171,15 @@ class Dir
 
   def self.pwd
     File.expand_path('.')
+  end
+end
+
+class String
+  def shellescape
+    Shellwords.escape(self)
+  end
+
+  def shellsplit
+    Shellwords.split(self)
   end
 end

@@ -1,6 +1,4 @@
-# mruby 3.3 has a Set and 3.1 has none. This one replaces it, so that both behave alike.
-Object.remove_const(:Set) if Object.const_defined?(:Set)
-
+# A set that keeps the order in which its items were added.
 class Set
   include Enumerable
 

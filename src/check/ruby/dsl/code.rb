@@ -64,6 +64,8 @@ module Stead
     def run(receiver, scope)
       # mruby loses keywords on the way to method_missing, so matchers get real methods beforehand.
       /\b(?:be|have)_\w+/.__each_match(text) { |name| Matchers.define_predicate(name[0]) }
+      # A class that the file reopens has to be there first.
+      /^ *(?:class|module) +(?:\w*::)*(\w+)/.__each_match(text) { |name| Units.load_constant(name[1]) }
       Stead.evaluate(@compiled, receiver, scope)
     end
 

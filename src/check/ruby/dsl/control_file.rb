@@ -84,7 +84,7 @@ module Stead
     end
 
     def require_resource(options)
-      Resources.register((options[:as] || options[:resource]).to_s, Resources.classes.fetch(options[:resource].to_s))
+      Resources.register((options[:as] || options[:resource]).to_s, Resources.find(options[:resource].to_s))
     end
 
     def include(*modules)

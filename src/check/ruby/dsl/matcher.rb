@@ -233,6 +233,7 @@ module Stead
   module Matchers
     class << self
       def define(name, &definition)
+        Units.load_matcher(name.to_s) # It would otherwise replace this one later.
         define_method(name) do |*arguments, &block|
           DefinedMatcher.new(name, arguments, self, block).tap { |matcher| matcher.__run(arguments, definition) }
         end
@@ -248,11 +249,12 @@ module Stead
       end
 
       # Returns whether the name is that of a matcher afterwards.
-      def define_predicate(name, methods = nil)
+      def define_predicate(name)
+        Units.load_matcher(name)
         return true if method_defined?(name)
 
         found = /\A(?:be_(?:an?_)?(\w+)|have_(\w+))\z/.__match(name)
-        methods ||= found && (found[1] ? ["#{found[1]}?", "#{found[1]}s?"] : ["has_#{found[2]}?"])
+        methods = found && (found[1] ? ["#{found[1]}?", "#{found[1]}s?"] : ["has_#{found[2]}?"])
         return false unless methods
 
         define_method(name) { |*arguments, **keywords, &block| Predicate.new(name, methods, arguments, keywords, block) }

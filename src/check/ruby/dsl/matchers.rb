@@ -69,7 +69,7 @@ module Stead
       case @actual
       when String then item.is_a?(Regexp) ? item.match?(@actual) : @actual.include?(item)
       when Hash then @actual.any? { |key, value| item.is_a?(Hash) ? Matcher.fits?(item.first, [key, value]) : Matcher.fits?(item, key) }
-      when Array, Set then @actual.any? { |member| Matcher.fits?(item, member) }
+      when Array then @actual.any? { |member| Matcher.fits?(item, member) }
       else @actual.include?(item)
       end
     end

@@ -23,7 +23,7 @@ module Stead
       @backend = Backend.new(self)
       find_files(path)
       @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
-      Goss.parse(@path) if Profile.goss?(@path) && @code_paths.empty?
+      parse_goss if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
       @dependencies = metadata.depends.to_h { |entry| [entry['name'].to_s, open_dependency(entry, settings)] }
       metadata.inputs.each { |entry| declare_input(entry) }
@@ -126,6 +126,11 @@ module Stead
       @metadata = Metadata.new(nil, label)
       @libraries = []
       @control_paths = [path]
+    end
+
+    def parse_goss
+      Units.load_constant('Goss') # C has already made the module, so its name alone loads nothing.
+      Goss.parse(path)
     end
 
     def open_dependency(entry, settings)

@@ -2,6 +2,8 @@
 module Inspec
   VERSION = '5.22.3'.freeze # This is the release whose language the profiles find here.
 
+  module Resources; end
+
   module Exceptions
     class ResourceSkipped < StandardError; end
     class ResourceFailed < StandardError; end
@@ -104,19 +106,36 @@ end
 module Stead
   # Has a method for each resource. Controls, tests and `inspec` include it.
   module Resources
-    @classes = {}
+    @built_in = {}
+    @custom = {}
 
     class << self
-      attr_accessor :classes
-
+      # A profile's own resource takes the place of a built-in one with the same name.
       def register(name, resource_class)
-        classes[name] = resource_class
+        (Units.loading ? @built_in : @custom)[name] = resource_class
+        declare(name) unless method_defined?(name)
+      end
+
+      def declare(name)
         define_method(name) do |*arguments, **keywords, &block|
-          found = Resources.classes[name] or raise ProfileError, "unknown resource '#{name}'"
           Regexp.__keeping_last_match do
+            found = Resources.find(name)
             keywords.empty? ? found.new(*arguments, &block) : found.new(*arguments, **keywords, &block)
           end
         end
+      end
+
+      def find(name)
+        Units.load_resource(name) unless @custom[name] || @built_in[name]
+        @custom[name] || @built_in[name] or raise ProfileError, "unknown resource '#{name}'"
+      end
+
+      def names
+        Units.resource_names | @built_in.keys | @custom.keys
+      end
+
+      def forget_custom
+        @custom.clear
       end
 
       # Raises what a skipped or failed resource stands for. Any other value passes.
@@ -126,6 +145,8 @@ module Stead
         raise Inspec::Exceptions::ResourceSkipped, value.resource_exception_message.to_s if value.resource_skipped?
       end
     end
+
+    Units.resource_names.each { |name| declare(name) }
   end
 
   # This is what `inspec` returns.
@@ -163,7 +184,7 @@ module Stead
     end
 
     def method_missing(name, *)
-      raise ProfileError, "unknown resource '#{name}'#{Stead.suggestion(name, Resources.classes.keys)}"
+      raise ProfileError, "unknown resource '#{name}'#{Stead.suggestion(name, Resources.names)}"
     end
   end
 
@@ -185,7 +206,7 @@ module Stead
     end
 
     def method_missing(name, *)
-      known = Resources.classes.keys + (methods - Object.instance_methods)
+      known = Resources.names + (methods - Object.instance_methods)
       raise ProfileError, "unknown resource, matcher or method '#{name}'#{Stead.suggestion(name, known)}"
     end
   end

@@ -29,9 +29,8 @@ module Stead
 
     def document(target)
       started = Time.now
-      built_in = Resources.classes
       reports = @profiles.flat_map do |profile|
-        Resources.classes = built_in.dup # One profile's resources do not replace those of the next.
+        Resources.forget_custom # One profile's resources do not replace those of the next.
         Code.forget_required
         run(profile)
       end

@@ -1,10 +1,12 @@
 module Stead
   # The methods that command.c calls.
   module Main
-    COMMANDS = { 'exec' => ExecCommand, 'validate' => ValidateCommand, 'check' => CheckCommand, 'detect' => DetectCommand,
-                 'version' => VersionCommand }.freeze
+    COMMANDS = { 'exec' => :ExecCommand, 'validate' => :ValidateCommand, 'check' => :CheckCommand, 'detect' => :DetectCommand,
+                 'version' => :VersionCommand }.freeze
     UNSUPPORTED = %w[archive artifact automate clear_cache compliance env export habitat init json license plugin schema shell sign
                      supermarket vendor add autoadd render serve].freeze
+
+    PRELOAD_TARGETS = 3 # For more, loading everything once costs less than loading what is needed in each child.
 
     class << self
       def prepare(words, options, targets)
@@ -13,6 +15,7 @@ module Stead
         @outcomes = targets.map { |target| Outcome.new(target, nil, 'its result was lost') }
         @done = 0
         @progress = Progress.new('targets', targets.size > 1)
+        Units.load_all if targets.size > PRELOAD_TARGETS
         @command = command(options['version'] ? 'version' : words.first, words.drop(1), options)
         @command.prepare
       rescue ProfileError, FileError => e
@@ -46,7 +49,7 @@ module Stead
         raise UsageError, "the command '#{name}' is not supported; there are #{COMMANDS.keys.join(', ')}" if UNSUPPORTED.include?(name)
         raise UsageError, "unknown command '#{name}'; a profile runs with 'stead check exec PROFILE'" unless COMMANDS.key?(name)
 
-        COMMANDS[name].new(arguments, options).tap do |command|
+        Stead.const_get(COMMANDS[name]).new(arguments, options).tap do |command|
           flag = (options['given'] & command.refused_flags).first
           raise UsageError, "#{name} does not take --#{flag}" if flag
         end

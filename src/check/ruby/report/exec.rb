@@ -1,0 +1,85 @@
+# The commands of stead-check. Each has `prepare`, which returns an exit code, or nil if it needs its targets. In that
+# case `run` is called in each target's process, and `report` in the parent with all outcomes.
+module Stead
+  class ExecCommand
+    REPORTERS = { 'cli' => :CliReporter, 'json' => :JsonReporter, 'junit2' => :JunitReporter, 'prometheus' => :PrometheusReporter }.freeze
+
+    def initialize(paths, options)
+      @paths = paths
+      @options = options
+    end
+
+    def refused_flags
+      %w[format gossfile]
+    end
+
+    def prepare
+      raise UsageError, "exec needs a profile; name it before flags such as --controls, which take all following words" if @paths.empty?
+      raise UsageError, '--vars and --vars-inline are for Goss files' if goss_variables? && @paths.none? { |path| Profile.goss?(path) }
+
+      @reporters = reporters
+      Selection.current = Selection.new(@options)
+      @settings = Inputs.from_command_line(@options)
+      @profiles = @paths.map { |path| Profile.new(path, @settings) }
+      @profiles.each { |profile| validate(profile) }
+      nil
+    end
+
+    def run(target, alone)
+      Run.new(@profiles, @settings, Progress.new('controls', alone)).document(target)
+    end
+
+    def report(outcomes)
+      outcomes.each do |outcome|
+        outcome.profiles.each { |profile| Main.complain(profile['status_message']) if profile['status'] == 'failed' }
+      end
+      written = @reporters.map { |name, path| write(name, path, outcomes) }
+      exit_code(written.all? ? Outcome.worst(outcomes.map(&:exit_code)) : Outcome::ERROR)
+    end
+
+    def exit_code(code)
+      return code unless @options['no-distinct-exit']
+
+      [Outcome::PASSED, Outcome::SKIPPED].include?(code) ? 0 : 1
+    end
+
+    private
+
+    def goss_variables?
+      !@options['vars'].empty? || @options['vars-inline']
+    end
+
+    def validate(profile)
+      raise ProfileError, "#{profile.path} has no controls" if profile.code_paths.empty? && !Profile.goss?(profile.path)
+
+      profile.inputs.declared.each { |name| profile.inputs.validate(name) }
+    end
+
+    # Returns pairs of a name and a path, which is "-" for standard output.
+    def reporters
+      pairs = (@options['reporter'].empty? ? ['cli'] : @options['reporter']).map do |word|
+        name, _, path = word.partition(':')
+        raise UsageError, "there is no reporter '#{name}'; there are #{REPORTERS.keys.join(', ')}" unless REPORTERS.key?(name)
+
+        [name, path.empty? ? '-' : path]
+      end
+      shared = pairs.map(&:last).tally.find { |_, count| count > 1 }&.first
+      raise UsageError, "only one reporter can write to #{shared == '-' ? 'standard output' : shared}" if shared
+
+      pairs
+    end
+
+    def write(name, path, outcomes)
+      reporter = name == 'cli' ? CliReporter.new(color?(path)) : Stead.const_get(REPORTERS[name]).new
+      Stead.write_file(path, reporter.render(outcomes))
+      true
+    rescue FileError => e
+      Main.complain(e.message)
+      false
+    end
+
+    def color?(path)
+      !@options['no-color'] && (@options['color'] || (path == '-' && $stdout.tty? && ENV['NO_COLOR'].to_s.empty?))
+    end
+  end
+end

@@ -1,0 +1,24 @@
+/*
+ * units: the bytecode of ruby/, which scripts/embed-ruby makes at build time.
+ *
+ * mruby's time to load code grows with the square of the number of symbols. So most files are
+ * units of their own, which ruby/core/units.rb loads when they are first needed.
+ */
+#ifndef CHECK_UNITS_H
+#define CHECK_UNITS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* The lists are words with spaces between them. */
+struct ruby_unit {
+    const uint8_t *bytecode;
+    const char *constants, *resources; /* What it defines. */
+    const char *needs;                 /* The indexes of the units whose constants it uses. */
+};
+
+extern const uint8_t *const ruby_at_start;
+extern const struct ruby_unit ruby_units[];
+extern const size_t ruby_unit_count;
+
+#endif
