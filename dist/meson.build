@@ -13,6 +13,7 @@ foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead
 endforeach
 # Not into /etc/stead, where the units look: a second `meson install` would overwrite what was changed there.
 install_subdir('settings', install_dir: get_option('datadir') / 'stead')
+install_subdir('profiles', install_dir: get_option('datadir') / 'stead')
 install_subdir('monitoring', install_dir: get_option('datadir') / 'stead')
 install_data('vault-tpm.conf', install_dir: get_option('datadir') / 'stead/systemd')
 install_data('stead-rkt.apparmor', rename: 'stead-rkt', install_dir: get_option('datadir') / 'stead/apparmor')

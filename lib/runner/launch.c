@@ -28,9 +28,10 @@ static void add_words(struct launch *l, const char *const *words)
 }
 #define ADD(l, ...) add_words(l, (const char *const[]){__VA_ARGS__, NULL})
 
+/* For a command on this machine. Root needs no sudo, which may not be installed. */
 static void add_sudo(struct launch *l)
 {
-    if (l->conf->sudo)
+    if (l->conf->sudo && geteuid() != 0)
         ADD(l, "sudo", "-n", "--");
 }
 
@@ -61,7 +62,8 @@ static void command_rkt(struct launch *l)
 static void command_docker(struct launch *l)
 {
     ADD(l, "docker", "exec", "-i", l->target.name);
-    add_sudo(l);
+    if (l->conf->sudo)
+        ADD(l, "sudo", "-n", "--");
     ADD(l, "sh", "-c", (const char *)l->bootstrap.script.p);
 }
 

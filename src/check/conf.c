@@ -1,5 +1,6 @@
 #include "check/conf.h"
 
+#include "base/beside.h"
 #include "base/file.h"
 #include "runner/client.h"
 
@@ -13,6 +14,9 @@ const struct opt check_options[] = {
                      "or rkt://POD. May be repeated"),
     OPT_STR("targets-file", C, targets_file, .arg = "FILE",
             .help = "A file with one target on each line"),
+    OPT_STR("fleet", C, fleet, .bare = "", .arg = "NAME",
+            .help = "Check every machine of this server's fleet, show what has changed, and keep "
+                    "the results in etcd under the profile's file name or NAME"),
     OPT_U64("parallel", C, parallel, .def = "64", .min = 1, .max = PARALLEL_MAX,
             .help = "How many targets are checked at once"),
     OPT_DURATION("target-timeout", C, target_timeout_ns, .def = "1h",
@@ -69,13 +73,13 @@ const struct opt check_options[] = {
     OPT_IGNORED("no-enable-telemetry", .arg = "", .hidden = true),
     OPT_IGNORED("no-show-progress", .arg = "", .hidden = true),
     OPT_IGNORED("show-progress", .arg = "", .hidden = true),
-    OPT_IGNORED("log-level", .letter = 'l', .arg = "LEVEL", .hidden = true),
-    OPT_END};
+    OPT_IGNORED("log-level", .letter = 'l', .arg = "LEVEL", .hidden = true), OPT_END};
 #undef C
 
 /* As in InSpec, each of these takes all words up to the next flag. */
-static const char *const list_flags[] = {"--controls",    "--tags",     "--input",     "--input-file",
-                                         "--waiver-file", "--reporter", "--key-files", "-i"};
+static const char *const list_flags[] = {
+    "--controls",    "--tags",     "--input",     "--input-file",
+    "--waiver-file", "--reporter", "--key-files", "-i"};
 
 static const struct {
     const char *flag, *advice;
@@ -129,6 +133,36 @@ static int repeat_list_flags(int argc, char **argv, char **out)
     return n;
 }
 
+/* The list takes the item over. */
+static void list_add(char ***list, size_t *n, char *item)
+{
+    *list = xrealloc(*list, (*n + 2) * sizeof **list);
+    (*list)[(*n)++] = item;
+    (*list)[*n] = NULL;
+}
+
+/* A bare name that is no file stands for the profile of that name that comes with stead. */
+static void find_shipped_profiles(struct check_conf *c)
+{
+    static const char *const installed_or_built[] = {"../../../share/stead", "../../dist"};
+    size_t n = 0;
+
+    for (int i = 1; i < c->n_words; i++) {
+        if (!*c->words[i] || strpbrk(c->words[i], "/.") || access(c->words[i], F_OK) == 0)
+            continue;
+        for (size_t k = 0; k < ARRAY_LEN(installed_or_built); k++) {
+            cleanup_free char *name =
+                xasprintf("%s/profiles/%s", installed_or_built[k], c->words[i]);
+            cleanup_free char *path = beside_program(name);
+            char *real = path ? realpath(path, NULL) : NULL;
+            if (real) {
+                list_add(&c->shipped, &n, c->words[i] = real);
+                break;
+            }
+        }
+    }
+}
+
 int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
 {
     cleanup_free char **expanded = xcalloc(2 * (size_t)argc + 1, sizeof *expanded);
@@ -144,6 +178,7 @@ int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
     r = opt_parse_args(&c->set, n, expanded, false, c->words, &c->n_words, &c->help, e);
     if (r < 0)
         return r;
+    find_shipped_profiles(c);
     if (c->sudo && opt_given(&c->set, "no-sudo"))
         return err_say(e, ERR_USAGE, "--sudo and --no-sudo exclude each other");
     if (!c->bastion_host && (c->bastion_user || c->bastion_port))
@@ -159,6 +194,7 @@ void check_conf_deinit(struct check_conf *c)
 {
     opt_free(&c->set);
     free(c->words);
+    check_list_free(c->shipped);
 }
 
 static size_t list_length(char *const *list)
@@ -168,14 +204,6 @@ static size_t list_length(char *const *list)
     while (list && list[n])
         n++;
     return n;
-}
-
-/* The list takes the item over. */
-static void list_add(char ***list, size_t *n, char *item)
-{
-    *list = xrealloc(*list, (*n + 2) * sizeof **list);
-    (*list)[(*n)++] = item;
-    (*list)[*n] = NULL;
 }
 
 void check_list_free(char **list)

@@ -14,6 +14,8 @@ struct check_conf {
     bool help;
 
     char **targets, *targets_file;
+    char *fleet;    /* The name of --fleet, which is empty if it has none. NULL without the flag. */
+    char **shipped; /* The paths that have replaced short names among the words. */
     uint64_t parallel, target_timeout_ns, connect_timeout_s, command_timeout_s;
     char *user, **key_files, **ssh_config_files, *proxy_command;
     char *bastion_host, *bastion_user;

@@ -1,6 +1,7 @@
 /* stead-check: runs InSpec's profiles and Goss's files against machines, containers and pods. */
 #include <signal.h>
 
+#include "base/beside.h"
 #include "base/help.h"
 #include "check/command.h"
 
@@ -21,17 +22,28 @@ static void print_help(void)
     opt_print_help(check_options, stdout);
 }
 
+/* Returns only on failure. */
+static int execute_fleet(char **argv, struct err *e)
+{
+    cleanup_free char *path = beside_program("stead-check-fleet");
+
+    if (path)
+        execv(path, argv);
+    return err_set(e, -errno, "run %s", path ?: "stead-check-fleet");
+}
+
 static int run(struct check_conf *conf, int argc, char **argv)
 {
     struct err e = {0};
     int r = check_conf_parse(conf, argc, argv, &e);
 
-    if (r == 0 && (conf->help || (conf->n_words ? !strcmp(conf->words[0], "help") : !conf->version))) {
+    if (r == 0 &&
+        (conf->help || (conf->n_words ? !strcmp(conf->words[0], "help") : !conf->version))) {
         print_help();
         return conf->help || conf->n_words || argc == 1 ? EXIT_SUCCESS : EXIT_FAILURE;
     }
     if (r == 0)
-        r = check_conf_resolve_targets(conf, &e);
+        r = conf->fleet ? execute_fleet(argv, &e) : check_conf_resolve_targets(conf, &e);
     if (r < 0) {
         fprintf(stderr, "stead check: %s\n", e.msg);
         return EXIT_FAILURE;

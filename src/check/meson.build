@@ -16,3 +16,6 @@ check_bytecode = custom_target('check_bytecode', output: 'bytecode.c', capture: 
 
 lib_check = static_library('check_core', check_sources, check_bytecode, include_directories: inc, dependencies: check_deps)
 dep_check = declare_dependency(link_with: lib_check, dependencies: check_deps)
+
+check_fleet_sources = files('fleet_changes.c', 'fleet_main.c', 'fleet_store.c')
+unit_tests += [['check', 'check_fleet_changes', files('fleet_changes.c', 'test_fleet_changes.c'), dep_json]]

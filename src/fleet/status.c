@@ -528,6 +528,18 @@ static void judge_backups(struct judge *j)
             "Type 'systemctl start stead-backup' on a server, and check stead-backup.timer.");
 }
 
+/* Results tell of the past and of the operator's own rules, so they do not decide the health. */
+static void judge_checks(struct judge *j)
+{
+    if (j->in->checks_failure)
+        add(j, j->notes, NULL,
+            text_fmt(j->a, "the results of 'stead check' cannot be read: %s",
+                     status_clean(j->a, slice_str(j->in->checks_failure))),
+            "");
+    if (j->in->checks)
+        json_set_cstr(j->status, "checks", status_judge_checks(j->a, j->in));
+}
+
 enum health status_judge(struct arena *a, const struct status_input *in, struct json **ret)
 {
     static const char *const names[] = {"healthy", "degraded", "down"};
@@ -547,6 +559,7 @@ enum health status_judge(struct arena *a, const struct status_input *in, struct 
     judge_rotation(&j);
     judge_rollout(&j);
     judge_machines(&j);
+    judge_checks(&j);
     /* During an alarm etcd refuses writes, but serves reads. */
     const enum health health = !j.quorum || !j.vault_serves ? HEALTH_DOWN
                                : j.problems->n              ? HEALTH_DEGRADED

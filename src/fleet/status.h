@@ -11,7 +11,8 @@
 
 #include "fleet/report.h"
 
-#define LOCK_PREFIX "/coreos.com/updateengine/rebootlock/"
+#define LOCK_PREFIX  "/coreos.com/updateengine/rebootlock/"
+#define CHECK_PREFIX "/stead/checks/"
 /* Times are read in whole seconds, and a clock that is set by NTP is far nearer than this. */
 #define CLOCK_SKEW_MAX_S 5
 
@@ -27,11 +28,19 @@ struct status_input {
     /* locksmith's semaphores by their keys without LOCK_PREFIX, or NULL if they were not read. */
     const struct json *semaphores;
     const char *semaphores_failure; /* Why reading them has failed, or NULL. */
+    /* The records of `stead check --fleet` by profile and machine, or NULL if they were not read.
+     */
+    const struct json *checks;
+    const char *checks_failure;
 };
 
 /* Gives the object that `stead status --json` prints (docs/guides/fleet-status.md). */
 enum health status_judge(struct arena *a, const struct status_input *in, struct json **ret);
-/* Prints that object. Unless all is set, its length does not depend on the number of workers. */
+/* Gives its member `checks`, in which each machine has one of these states. They end with NULL. */
+struct json *status_judge_checks(struct arena *a, const struct status_input *in);
+extern const char *const status_check_states[];
+/* Prints the whole object. Unless all is set, its length does not depend on the number of workers.
+ */
 void status_print(struct arena *a, const struct json *status, bool all, FILE *out);
 
 /* Says what to do about one of a report's problems, or returns NULL if that takes more checks. */

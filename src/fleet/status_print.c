@@ -7,6 +7,7 @@
 #define WORKERS_SHOWN  5
 #define PROBLEMS_SHOWN 5
 #define NOTES_SHOWN    3
+#define CHECKS_SHOWN   3
 #define NAMES_SHOWN    3
 
 static const char *const heads[] = {"MACHINE", "ADDRESS", "ROLE", "STATE", "ETCD",
@@ -126,6 +127,38 @@ static void print_summary(const struct screen *s)
         fprintf(s->out, "last backup   none known\n");
 }
 
+static void print_check(const struct screen *s, const struct json *check)
+{
+    const char *states = "";
+
+    for (const char *const *state = status_check_states; *state; state++) {
+        struct json *names = json_arr(s->a);
+        json_each (m, json_get(check, "machines"))
+            if (is(m, "state", *state))
+                json_add(names, json_cstr(s->a, word(s, m, "name")));
+        if (names->n == 0)
+            continue;
+        states = text_join(s->a, states, ", ", text_fmt(s->a, "%zu %s", names->n, *state));
+        if (strcmp(*state, "passed") != 0)
+            states = text_fmt(s->a, "%s (%s)", states, list(s, names));
+    }
+    fprintf(s->out, "check         %s, %s ago%s: %s\n", word(s, check, "name"),
+            status_span(s->a, from_now_s(s, check, "time_s")),
+            json_get_bool(check, "is_old", false) ? ", OUT OF DATE" : "", states);
+}
+
+static void print_checks(const struct screen *s)
+{
+    const struct json *checks = json_get(s->status, "checks");
+    size_t n = 0;
+
+    json_each (check, checks)
+        if (n++ < CHECKS_SHOWN || s->all)
+            print_check(s, check);
+    if (n > CHECKS_SHOWN && !s->all)
+        fprintf(s->out, "              and %zu more; --all lists them\n", n - CHECKS_SHOWN);
+}
+
 static void fill_row(const struct screen *s, const struct json *m, const char **cells)
 {
     const int64_t left_s = from_now_s(s, m, "certificates_end_s");
@@ -197,6 +230,7 @@ void status_print(struct arena *a, const struct json *status, bool all, FILE *ou
     print_machines(&s, workers);
     fprintf(out, "\n");
     print_summary(&s);
+    print_checks(&s);
     print_findings(&s, "problems", "PROBLEM", PROBLEMS_SHOWN);
     print_findings(&s, "notes", "note", NOTES_SHOWN);
 }

@@ -26,7 +26,7 @@ struct scene {
     const char *semaphores;
     size_t workers; /* 0 means one. */
     bool all;
-    const char *settings;
+    const char *settings, *checks;
 };
 
 static struct json *parse(struct arena *a, const char *members)
@@ -48,7 +48,8 @@ static struct report report_of(struct arena *a, struct machine *m, size_t i, con
                                       ETCD("c", "a", 71) ",'vault':'standby'", "'pods':2"};
 
     *m = (struct machine){i < 3 ? text_fmt(a, "%c", (int)('a' + i)) : text_fmt(a, "w%zu", i - 2),
-                          "10.0.0.1", .role = i < 3 ? ROLE_SERVER : ROLE_WORKER, .voter = i < 3};
+                          "10.0.0.1", .key = "k", .role = i < 3 ? ROLE_SERVER : ROLE_WORKER,
+                          .voter = i < 3};
     if (strcmp(changes, OFF) == 0 || strcmp(changes, REFUSES) == 0)
         return (struct report){m, .failure = changes,
                                .code = *changes == 'o' ? ERR_UNAVAILABLE : ERR_USER_NOT_FOUND};
@@ -81,8 +82,14 @@ static size_t check(const struct scene *s)
     settings.known = parse(&a, s->settings ?: "");
     for (size_t i = 0; i < n; i++)
         reports[i] = report_of(&a, &machines[i], i, s->changes[MIN(i, 3u)] ?: "");
-    const struct status_input in = {
-        &settings, machines, reports, n, NOW, NOW + 5 * YEAR_S, parse(&a, s->semaphores ?: "")};
+    const struct status_input in = {&settings,
+                                    machines,
+                                    reports,
+                                    n,
+                                    NOW,
+                                    NOW + 5 * YEAR_S,
+                                    parse(&a, s->semaphores ?: ""),
+                                    .checks = parse(&a, s->checks ?: "")};
     const enum health health = status_judge(&a, &in, &status);
     FILE *out = open_memstream(&screen, &size);
     status_print(&a, status, s->all, out);
@@ -169,6 +176,27 @@ static void a_worker_speaks_only_for_itself_and_never_raw(void **state)
         check(&scenes[i]);
 }
 
+#define RECORD(name, time, rest) "'" name "':{'version':1,'key':'k','tried_s':" time ",'time_s':" time ",'passed':3," rest "}"
+#define FRESH "999999700"
+#define STALE "999000000"
+
+static void only_a_recent_check_that_reached_the_machine_passes(void **state)
+{
+    static const struct scene scenes[] = {
+        {{0}, HEALTH_GOOD, {"check         base, 5 min ago: 1 passed, 1 failed (b), 2 unchecked (c, w1)\n"},
+         .checks = "'base':{" RECORD("a", FRESH, "'failed':0") "," RECORD("b", FRESH, "'failed':2") ","
+                   RECORD("c", FRESH, "'failed':0,'error':'off'") "," RECORD("gone", FRESH, "'failed':1") "}"},
+        {{0}, HEALTH_GOOD, {"base, 11 days ago, OUT OF DATE: 1 failed (b), 2 unchecked (c, w1), 1 old (a)\n"},
+         .checks = "'base':{" RECORD("a", STALE, "'failed':0") "," RECORD("b", STALE, "'failed':1") "}"},
+        {{0}, HEALTH_GOOD, {"1 skipped (c), 3 unchecked (a, b, w1)"},
+         .checks = "'ba\\u001bse':{" RECORD("a", FRESH, "'failed':0,'key':'earlier'") "," RECORD("b", FRESH, "'failed':0,'version':2") ","
+                   RECORD("c", FRESH, "'failed':0,'passed':0") "}"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(scenes); i++)
+        check(&scenes[i]);
+}
+
 static void a_thousand_workers_fit_on_a_screen(void **state)
 {
     static const struct scene healthy = {{0}, HEALTH_GOOD, {"and 1000 healthy workers", "2000 running"}, .workers = 1000},
@@ -189,6 +217,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_state_has_its_health_and_its_advice),
         cmocka_unit_test(a_worker_speaks_only_for_itself_and_never_raw),
+        cmocka_unit_test(only_a_recent_check_that_reached_the_machine_passes),
         cmocka_unit_test(a_thousand_workers_fit_on_a_screen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from harness.fleet import found
+from harness.fleet import found, refusal
 from harness.machines import Machines
 from harness.monitored import issue_scraper
 
@@ -43,6 +43,40 @@ def test_a_healthy_fleet_with_a_pod_a_lock_and_a_backup(fleet):
     for failing in "stead status --jsno", "stead status --json --prometheus", "setpriv --reuid 65534 stead status", "stead status >/dev/full":
         a.run("bash", "-c", failing, status=3)
     assert a.sh("stead status --watch=100ms --json | head -2 | grep -c '\"reboot_locks\":\\[\\]'") == "2"
+
+
+def test_check_says_what_has_changed_and_status_shows_it(fleet):
+    _, a, b, c, w = fleet
+    for machine in a, b, c, w:
+        machine.start_sshd()
+    a.until("stead status")
+
+    def check(code, flags=""):
+        return a.sh(f"stead check exec stead-machine --fleet {flags}", status=code)
+
+    def states():
+        found, = json.loads(b.until("stead status --json"))["checks"]
+        return {m["name"]: (m["state"], m.get("failing")) for m in found["machines"] if m["state"] != "passed"}
+    assert check(0) == "Of 4 machines, 4 passed and 0 failed." and states() == {}
+    w.sh("chmod 644 /etc/stead/pki/flannel.pem; systemctl disable stead-locksmithd")
+    said = check(100)
+    assert said.startswith("Newly failing\n  service-stead-locksmithd: w\n") and "  keys: w\n      File /etc/stead/pki/flannel.pem" in said
+    assert re.search(r"check +stead-machine, .* ago: 3 passed, 1 failed \(w\)", a.until("stead status"))
+    w.sh("chmod 600 /etc/stead/pki/flannel.pem; systemctl enable stead-locksmithd; systemctl stop ssh")
+    a.sh("stead etcdctl put /stead/checks/stead-machine/removed {}")
+    assert re.search(r"Not checked\n  w .* when 2 failed\n\nOf 4 machines, 3 passed", check(1))
+    assert states() == {"w": ("unchecked", ["service-stead-locksmithd", "keys"])}
+    assert [key.split("/")[-1] for key in a.sh("stead etcdctl get --prefix --keys-only /stead/checks/").split()] == list("abcw")
+    w.sh("systemctl start ssh")
+    assert check(0).startswith("Fixed\n  service-stead-locksmithd: w\n  keys: w\n") and states() == {}
+    a.sh("echo ETCD_ENDPOINTS=http://127.0.0.1:1 >/tmp/nowhere.env")
+    done = a.run("bash", "-c", "STEAD_CLIENT_SETTINGS=/tmp/nowhere.env stead check exec stead-machine --fleet --reporter json", status=1)
+    assert len(done.stdout.splitlines()) == 4 and "4 passed" in done.stderr and "were not stored" in done.stderr
+    assert "--fleet=NAME" in refusal(a, "stead check exec stead-machine --fleet --controls keys")
+    assert "is a worker" in refusal(w, "stead check exec stead-machine --fleet")
+    assert "permission denied" in refusal(w, "stead etcdctl get /stead/checks/stead-machine/a")
+    a.sh("stead etcdctl del --prefix /stead/checks/stead-machine/")
+    assert json.loads(a.until("stead status --json"))["checks"] == []
 
 
 def test_status_shows_a_full_disk(fleet):

@@ -111,9 +111,10 @@ def test_half_a_runner_is_not_kept(fake_ssh, tmp_path):
 def test_sudo_never_prompts(fake_ssh, tmp_path):
     script(tmp_path / "bin/sudo", '[ "$1 $2" = "-n --" ] && shift 2 && SUDO_USER=ann exec "$@"')
     env = fake_ssh('exec sh -c "$command"')
-    for target in "ssh://web1", "local://":
+    env.pop("SUDO_USER", None)
+    for target, uses_sudo in ("ssh://web1", True), ("local://", os.geteuid() != 0):
         with Runner("--sudo", target, env=env) as runner:
-            assert runner("env")["env"]["SUDO_USER"] == "ann"
+            assert ("SUDO_USER" in runner("env")["env"]) == uses_sudo
     script(tmp_path / "bin/sudo", "echo sudo: a password is required >&2; exit 1")
     assert refusal("--sudo", "ssh://web1", env=env).endswith("sudo: a password is required")
 

@@ -239,6 +239,25 @@ serve_page() {
     silently a "systemd-run --quiet -p StandardOutput=file:/run/web stead status --web=$port" && eventually a "grep -o 'http:.*' /run/web"
 }
 
+start_sshd() { machines ssh "$1"; }
+has_failed_controls() { show "$@"; [ $? = 100 ]; }
+
+scene_check() {
+    local why command='stead check exec stead-machine --fleet'
+    title "Is every machine as it should be? One command checks them all over ssh, and says what has changed"
+    if ! why=$("$HERE/stead-demo-machines" check ssh 2>&1); then
+        note "This is left out, because ${why#*: }"
+        return
+    fi
+    must "the machines take logins" for_all start_sshd "${FLEET[@]}"
+    check "all machines pass" show a "$command"
+    must "a key is exposed" show w 'chmod 644 /etc/stead/pki/flannel.pem'
+    check "the check finds it" has_failed_controls a "$command"
+    check "status shows it" show b "stead status | grep '^check.*failed (w)'"
+    must "the key is protected" show w 'chmod 600 /etc/stead/pki/flannel.pem'
+    check "all machines pass again" show a "$command"
+}
+
 is_healthy() { eventually a 'stead status'; }
 
 # ---- the clients -----------------------------------------------------------------------------------
@@ -423,6 +442,7 @@ main() {
     scene_founding
     scene_service
     scene_status
+    scene_check
     scene_replacement
     scene_reboots
     scene_result

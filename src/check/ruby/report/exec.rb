@@ -57,7 +57,7 @@ module Stead
 
     # Returns pairs of a name and a path, which is "-" for standard output.
     def reporters
-      pairs = (@options['reporter'].empty? ? ['cli'] : @options['reporter']).map do |word|
+      pairs = (@options['reporter'].empty? && !@options['fleet'] ? ['cli'] : @options['reporter']).map do |word|
         name, _, path = word.partition(':')
         raise UsageError, "there is no reporter '#{name}'; there are #{REPORTERS.keys.join(', ')}" unless REPORTERS.key?(name)
 
