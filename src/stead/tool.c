@@ -38,6 +38,7 @@ const struct tool tools[] = {
     {"vulcand", "an HTTP load balancer that is configured in etcd"},
     {"vctl", "its command-line client"},
     {"flanneld", "a network that joins the pods of several machines"},
+    {"check", "tests machines and pods with InSpec's profiles and Goss's files", "stead-check"},
     {"drill", "game days: faults with an undo, checklists and postmortems", "stead-drill"},
     {"announce", "keeps a service in skydns and vulcand while it runs"},
     {"plan", "plans of OpenTofu and Terraform that are approved in vault", "stead-plan"},

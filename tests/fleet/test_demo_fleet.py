@@ -26,6 +26,7 @@ def test_a_server_dies_all_reboot_and_all_are_restored(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"Writes: [1-9]\d+ acknowledged, 0 of them lost", done.stdout)
     assert re.search(r"Requests: [1-9]\d+ served, 0 failed", done.stdout)
+    assert "Newly failing" in done.stdout or script("check", "ssh", status=None).returncode
     assert not re.search(r"stead1-(server|worker)-\w|(Key \d|Token): \w", done.stdout), "a secret is shown"
 
 

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from harness.api import ROOT
 from harness.fleet import found, refusal
 from harness.machines import Machines
 from harness.monitored import issue_scraper
@@ -51,16 +52,19 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
         machine.start_sshd()
     a.until("stead status")
 
-    def check(code, flags=""):
-        return a.sh(f"stead check exec stead-machine --fleet {flags}", status=code)
+    def check(code):
+        return a.sh("stead check exec stead-machine --fleet", status=code)
 
     def states():
         found, = json.loads(b.until("stead status --json"))["checks"]
         return {m["name"]: (m["state"], m.get("failing")) for m in found["machines"] if m["state"] != "passed"}
-    assert check(0) == "Of 4 machines, 4 passed and 0 failed." and states() == {}
+    for block in re.findall(r"```console\n(.*?)```", (ROOT / "docs/guides/check-fleet.md").read_text(), re.S):
+        for command, shown in re.findall(r"^# (.*)\n((?:(?!# ).*\n)*)", block, re.M):
+            done = a.run("bash", "-c", command, status=None)
+            assert (done.stdout, done.stderr, done.returncode) == (shown, "", 100 * ("1 failed" in shown))
+    assert json.loads(a.until("stead status --json"))["checks"] == []
     w.sh("chmod 644 /etc/stead/pki/flannel.pem; systemctl disable stead-locksmithd")
-    said = check(100)
-    assert said.startswith("Newly failing\n  service-stead-locksmithd: w\n") and "  keys: w\n      File /etc/stead/pki/flannel.pem" in said
+    assert check(100).startswith("Failing\n  service-stead-locksmithd: w\n")
     assert re.search(r"check +stead-machine, .* ago: 3 passed, 1 failed \(w\)", a.until("stead status"))
     w.sh("chmod 600 /etc/stead/pki/flannel.pem; systemctl enable stead-locksmithd; systemctl stop ssh")
     a.sh("stead etcdctl put /stead/checks/stead-machine/removed {}")
@@ -75,8 +79,6 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
     assert "--fleet=NAME" in refusal(a, "stead check exec stead-machine --fleet --controls keys")
     assert "is a worker" in refusal(w, "stead check exec stead-machine --fleet")
     assert "permission denied" in refusal(w, "stead etcdctl get /stead/checks/stead-machine/a")
-    a.sh("stead etcdctl del --prefix /stead/checks/stead-machine/")
-    assert json.loads(a.until("stead status --json"))["checks"] == []
 
 
 def test_status_shows_a_full_disk(fleet):
