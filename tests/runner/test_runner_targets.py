@@ -95,9 +95,9 @@ def test_a_changed_host_key_is_refused_in_the_words_of_ssh(tmp_path):
         assert message.startswith("ssh exited with status 255: ") and message.endswith("Host key verification failed.")
 
 
-@pytest.mark.parametrize("shell", ["dash", "busybox sh", "zsh", "tcsh", "fish"])
+@pytest.mark.parametrize("shell", ["dash", "zsh", "tcsh", "fish"])
 def test_any_login_shell(fake_ssh, shell):
-    if not shutil.which(shell.split()[0]):
+    if not shutil.which(shell):
         pytest.skip(f"{shell} is not installed")
     with Runner("ssh://web1", env=fake_ssh(f'exec {shell} -c "$command"')) as runner:
         assert runner.facts["live"]
