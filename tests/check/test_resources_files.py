@@ -153,7 +153,7 @@ def test_packages_agree_with_dpkg(host):
         packages(/^x/) | names | be_empty
     """)
     host.path("/var/lib/dpkg/status").unlink()
-    host.cannot_know("package('web') | be_installed\npackages(/x/) | names | be_empty", "package")
+    host.cannot_know("package('web') | be_installed\npackages(/x/) | names | be_empty", "no database")
 
 
 def test_repositories(host):

@@ -96,9 +96,9 @@ def test_every_keyword_of_openssh_is_known(host, judged):
 
 
 def test_a_result_names_the_line_and_the_blocks_that_differ(host, judged):
-    host.write("/mnt/a.rb", "describe(sshd_config) { its('PasswordAuthentication') { should eq 'no' } }")
-    shown = host.output("stead-check exec a.rb")
-    assert "/etc/ssh/sshd_config.d/10-a.conf:2" in shown
+    host.write("/mnt/a.rb", "describe(sshd_config) { its('PasswordAuthentication') { should eq 'no' }; its('PermitRootLogin') { should eq 'no' } }")
+    shown = host.run("stead-check exec a.rb").stdout
+    assert "PermitRootLogin is set in /etc/ssh/sshd_config.d/10-a.conf:1" in shown
     assert "/etc/ssh/sshd_config:17 sets PasswordAuthentication to yes for Match User ann" in shown
 
 

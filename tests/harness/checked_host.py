@@ -108,7 +108,7 @@ class CheckedHost:
     def expect(self, claims, outcomes, reason="", **how):
         wrong = [f"{claim}\n    {[outcome(r) for r in results]} {results[0].get('message') or results[0].get('skip_message')}"
                  for claim, *results in self.results(claims, **how)
-                 if [outcome(r) for r in results] != outcomes or any(reason not in json.dumps(r) for r in results)]
+                 if [outcome(r) for r in results] != outcomes or any(reason not in r.get("message", r.get("skip_message", "")) for r in results)]
         assert not wrong, "\n" + "\n".join(wrong)
 
     def holds(self, claims, **how):

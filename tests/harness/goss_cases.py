@@ -125,6 +125,7 @@ def prepare(host):
 
 
 def verdicts(controls):
-    """Returns the status of each result by its type in lower case without dashes, its key and its attribute."""
-    return {(control["id"].split(":")[0].replace("-", ""), control["id"].split(":", 1)[1], result["code_desc"].split()[-1]): result["status"]
+    """Returns the status of each result by its type, key and attribute. Goss's report has no dashes in the first and last."""
+    return {(control["id"].split(":")[0].replace("-", ""), control["id"].split(":", 1)[1], result["code_desc"].split()[-1].replace("-", "")):
+            result["status"]
             for control in controls for result in control["results"]}

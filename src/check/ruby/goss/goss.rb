@@ -33,7 +33,7 @@ module Stead
         end
       end
 
-      def load(path, context, *)
+      def load(path, context)
         parse(path).each do |entry|
           context.control(entry.id) do
             title entry.attributes['title'] if entry.attributes['title']

@@ -20,7 +20,8 @@ module Inspec::Resources
 
     def setting_named(key)
       line = parsed_config.lines[key]
-      Stead.note(line ? "#{key} is set in #{@path}:#{line}" : "#{@path} does not exist") if @path && (line || !content)
+      Stead.note("#{key} is set in #{@path}:#{line}", on_failure: true) if @path && line
+      Stead.note("#{@path} does not exist") if @path && !line && !content
       parsed_config.params[key]
     end
 

@@ -135,15 +135,6 @@ module Inspec::Resources
                  enable_remote_worker].freeze
     TIMEOUT_SECONDS = 60 # The default for connecting, and again for reading.
 
-    # A response's headers, by their names in any case.
-    class Headers < Hash
-      def [](name) = super(name.to_s.downcase)
-
-      def method_missing(name, *args)
-        args.empty? && Stead::Settings.key?(name) ? self[name] : super
-      end
-    end
-
     def initialize(url, options = {})
       @url = url.to_s
       self.__arguments = [resource_id] # Reports show these, and the options may hold credentials.
@@ -156,8 +147,10 @@ module Inspec::Resources
     def resource_id() = Stead::HttpClient.without_password(@url)
     def to_s() = "HTTP #{http_method} on #{resource_id}"
 
+    # The names are in lower case, and are found in any case.
     def headers
-      response.headers.each_with_object(Headers.new) do |(name, value), all|
+      empty = SimpleConfig::Section.new { |all, name| all.fetch(name.to_s.downcase, nil) }
+      response.headers.each_with_object(empty) do |(name, value), all|
         all[name.downcase] = [all[name], value].compact.join(', ')
       end
     end

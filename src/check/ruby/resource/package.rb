@@ -104,11 +104,9 @@ module Inspec::Resources
   class Yum < Inspec.resource(1)
     name 'yum'
 
-    def initialize
-      raise Inspec::Exceptions::ResourceSkipped, 'The target does not use yum' unless Stead::Target.exist?('/etc/yum.repos.d')
-    end
-
     def repositories
+      raise Inspec::Exceptions::ResourceSkipped, 'The target does not use yum' unless Stead::Target.exist?('/etc/yum.repos.d')
+
       Stead::Target.glob('/etc/yum.repos.d/*.repo').flat_map do |path|
         config = SimpleConfig.new(Stead::Target.read(path), standalone_comments: true)
         config.groups.uniq.map do |id|
@@ -136,6 +134,7 @@ module Inspec::Resources
     def exist?() = !info.empty?
     def enabled?() = info['status'] == 'enabled'
     def to_s() = "YumRepo #{@id}"
+    alias inspect to_s
 
     %w[id name status baseurl mirrorlist metalink gpgcheck gpgkey].each { |key| define_method(key) { info[key] } }
   end

@@ -120,7 +120,7 @@ module Inspec::Resources
 
     # A verdict holds for connections that no special block matches, so the blocks that say otherwise are named.
     def explain(name, keyword, lines)
-      Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}") unless lines.empty?
+      Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}", on_failure: true) unless lines.empty?
       (lines_by_keyword[keyword] || []).each do |line|
         block = line.blocks.find { |opening| !applies?(opening) } or next
         next if lines.any? { |counting| counting.words == line.words }
