@@ -10,3 +10,11 @@ drill_sources = files('activity.c', 'cmd_run.c', 'cmd_status.c', 'conf.c', 'dril
   'provider_fault.c', 'provider_http.c', 'provider_manual.c', 'provider_process.c', 'remote.c', 'run.c')
 dep_drill = [dep_drill_core, dep_etcd_client, dep_http_client, dep_vault_client, dependency('threads')]
 subdir('drills')
+
+foreach name : ['experiment', 'postmortem', 'redact', 'tolerance']
+  unit_tests += [['drill', 'drill_' + name, files('test_' + name + '.c'), dep_drill_core]]
+endforeach
+fuzz_targets += [
+  ['drill', 'drill_experiment', files('fuzz_experiment.c'), dep_drill_core],
+  ['drill', 'drill_postmortem', files('fuzz_postmortem.c'), dep_drill_core],
+]

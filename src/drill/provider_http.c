@@ -10,9 +10,10 @@
 #include "drill/drill_limits.h"
 #include "http-client/http_headers.h"
 
-static const struct http_redirect_rules redirects = {
-    .max = 30, .follow = HTTP_FOLLOW_GET, .scheme = HTTP_SCHEME_EITHER,
-    .credentials = HTTP_CREDENTIALS_SAME_ORIGIN};
+static const struct http_redirect_rules redirects = {.max = 30,
+                                                     .follow = HTTP_FOLLOW_GET,
+                                                     .scheme = HTTP_SCHEME_EITHER,
+                                                     .credentials = HTTP_CREDENTIALS_SAME_ORIGIN};
 
 struct exchange {
     struct arena *arena;
@@ -52,10 +53,23 @@ static int encode_form(struct arena *a, const struct json *arguments, struct buf
     return r;
 }
 
-static int make_request(struct exchange *x, const struct json *settings, struct http_transfer_conf *c)
+/* Escapes what no URL may have, and keeps the escapes that it has already. */
+static int append_url(struct buf *out, struct slice text)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < text.n && r == 0; i++)
+        r = text.p[i] == '%' ? buf_append_byte(out, '%')
+                             : percent_encode(out, slice_of(text.p + i, 1), "!$&'()*+,/:;=?@[]");
+    return r;
+}
+
+static int make_request(struct exchange *x, const struct json *settings,
+                        struct http_transfer_conf *c)
 {
     struct arena *a = x->arena;
-    const struct json *arguments = document_get(settings, "arguments"), *given = document_get(settings, "headers");
+    const struct json *arguments = document_get(settings, "arguments"),
+                      *given = document_get(settings, "headers");
     const char *url = document_text(a, json_get(settings, "url"));
     struct slice name = json_get_str(settings, "method");
     char *method = name.n ? arena_dup(a, name.p, name.n) : arena_dup(a, "GET", 3);
@@ -72,7 +86,9 @@ static int make_request(struct exchange *x, const struct json *settings, struct 
     json_each (header, given) {
         if (header->kind == JSON_NULL)
             continue;
-        headers[n] = document_text(a, json_fmt(a, "%.*s: %s", (int)header->key.n, (const char *)header->key.p, document_text(a, header)));
+        headers[n] =
+            document_text(a, json_fmt(a, "%.*s: %s", (int)header->key.n,
+                                      (const char *)header->key.p, document_text(a, header)));
         typed |= strncasecmp(headers[n++], "Content-Type:", strlen("Content-Type:")) == 0;
     }
     if (!get && arguments && slice_eq_str(json_get_str(given, "Content-Type"), "application/json"))
@@ -82,10 +98,10 @@ static int make_request(struct exchange *x, const struct json *settings, struct 
     if (!get && !typed && arguments && arguments->first)
         headers[n++] = "Content-Type: application/x-www-form-urlencoded";
     headers[n] = NULL;
-    r = r ?: percent_encode(&x->url, slice_of(url, strcspn(url, "#")), "!$%&'()*+,/:;=?@[]");
+    r = r ?: append_url(&x->url, slice_of(url, strcspn(url, "#")));
     if (r == 0 && get && x->request.n)
         r = buf_append_byte(&x->url, strchr(url, '?') ? '&' : '?')
-                ?: percent_encode(&x->url, buf_slice(&x->request), "!$%&'()*+,/:;=?@[]");
+                ?: append_url(&x->url, buf_slice(&x->request));
     c->method = method;
     c->headers = headers;
     c->url = buf_cstr(&x->url);
@@ -110,13 +126,16 @@ static void on_header(void *ctx, const char *name, struct slice value)
     const char *key = arena_dup(x->arena, name, strlen(name));
 
     if (key)
-        json_set_cstr(x->headers, key, json_fmt(x->arena, "%s%s%.*s", document_text(x->arena, old), old ? ", " : "", (int)value.n, (const char *)value.p));
+        json_set_cstr(x->headers, key,
+                      json_fmt(x->arena, "%s%s%.*s", document_text(x->arena, old), old ? ", " : "",
+                               (int)value.n, (const char *)value.p));
 }
 
 static struct json *make_output(struct exchange *x, const struct http_transfer *t)
 {
     struct arena *a = x->arena;
-    struct json *output = json_obj(a), *body = json_clone(a, json_str(a, buf_slice(&x->response))), *parsed;
+    struct json *output = json_obj(a), *body = json_clone(a, json_str(a, buf_slice(&x->response))),
+                *parsed;
 
     x->headers = json_obj(a);
     http_transfer_each_header(t, on_header, x);
@@ -161,13 +180,17 @@ int provider_http(struct drill *d, struct arena *a, const struct activity *act, 
 {
     const struct json *verify = document_get(act->settings, "verify_tls");
     const struct http_session_conf session = {
-        .redirects = &redirects, .user_agent = "stead-drill/" STEAD_VERSION,
+        .redirects = &redirects,
+        .user_agent = "stead-drill/" STEAD_VERSION,
         .skip_verify = !json_get_bool(act->settings, "verify_tls", true),
         .ca_file = verify && verify->kind == JSON_STR ? document_text(a, verify) : NULL,
-        .cancelled = is_cancelled, .ctx = d};
+        .cancelled = is_cancelled,
+        .ctx = d};
     struct exchange x = {.arena = a};
-    struct http_transfer_conf conf = {
-        .timeout_ms = (unsigned)((act->timeout_ns + NS_PER_MS - 1) / NS_PER_MS), .on_body = on_body, .user = &x};
+    struct http_transfer_conf conf = {.timeout_ms =
+                                          (unsigned)((act->timeout_ns + NS_PER_MS - 1) / NS_PER_MS),
+                                      .on_body = on_body,
+                                      .user = &x};
     int r;
 
     buf_init(&x.url, OUTPUT_BYTES_MAX);
@@ -175,9 +198,11 @@ int provider_http(struct drill *d, struct arena *a, const struct activity *act, 
     buf_init(&x.response, OUTPUT_BYTES_MAX);
     r = make_request(&x, act->settings, &conf);
     if (r < 0)
-        r = err_say(e, ERR_CONFIG, r == -EINVAL ? "the arguments are not pairs" : "the request is too large");
+        r = err_say(e, ERR_CONFIG,
+                    r == -EINVAL ? "the arguments are not pairs" : "the request is too large");
     else
-        r = send_request(&x, &session, &conf, json_get_i64(act->settings, "max_retries", 0), ret, e);
+        r = send_request(&x, &session, &conf, json_get_i64(act->settings, "max_retries", 0), ret,
+                         e);
     buf_deinit(&x.url);
     buf_deinit(&x.request);
     buf_deinit(&x.response);

@@ -8,8 +8,8 @@ import urllib.parse
 
 import pytest
 
-from harness.drill import experiment, probe, shell, step
-from harness.ring import needs
+from harness.drill import Drill, experiment, probe, shell, step
+from harness.ring import needs, program
 from harness.vault import VaultServer
 from harness.wait import until
 
@@ -136,8 +136,9 @@ def test_a_checklist_records_who_ticked_and_how_long_it_took(drill):
 
 def test_secrets_are_used_but_never_shown(drill, url):
     values = {"inline": "in-the-file", "env": 'from "the" env/&', "vault": "kept-in-vault", "given": "from-a-var-file"}
-    with VaultServer(dev=True) as vault:
+    with VaultServer(dev=True, args=["-dev-root-token-id=the-root-token"]) as vault:
         vault.start()
+        vault.root_token = "the-root-token"
         assert vault.client.write("secret/data/app", data={"word": values["vault"]}).status == 200
         secrets = {"app": {"inline": values["inline"], "env": {"type": "env", "key": "WORD"},
                            "vault": {"type": "vault", "path": "app", "key": "word"}}, "other": {"given": "replaced-literal"}}
@@ -170,3 +171,17 @@ def test_a_profile_is_the_steady_state(drill):
         {"status": 0, "passed": 1, "skipped": 0, "failed": []}, {"status": 100, "passed": 0, "skipped": 0, "failed": ["intact"]}]
     drill.write("describe (", "profile.rb")
     assert "gave no report" in drill.run(checked, status=1)
+
+
+@pytest.mark.slow
+def test_the_demo_passes(tmp_path):
+    demo = Drill(tmp_path, program("stead"), "demo")
+    assert "5 of 5 checks held" in demo.call("drill", TMPDIR=str(tmp_path)) and not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("name, variable", [("etcd-leader", "machines=a,b"), ("vault-seal", "machines=a,b"), ("server-cut-off", "machine=a")])
+def test_the_drills_that_come_with_it_are_found_by_name(drill, name, variable):
+    env = {"VAULT_TOKEN": "token", "PATH": os.path.dirname(program("stead"))}
+    roster = drill.write({"machines": [{"name": "a", "address": "192.0.2.1"}, {"name": "b", "address": "192.0.2.2"}]})
+    assert "give --var machine" in drill.call("validate", name, status=1, **env)
+    assert drill.call("validate", name, "--var", variable, "--roster", roster, **env) == f"{name} is valid.\n"
