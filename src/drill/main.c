@@ -57,7 +57,7 @@ static const struct command {
 
 static void print_usage(FILE *out)
 {
-    help_printf(out, "Usage: stead drill COMMAND [FLAGS] [ARGUMENTS]\n\n"
+    help_printf(out, "Usage: stead-drill COMMAND [FLAGS] [ARGUMENTS]\n\n"
                      "Runs game days. An experiment is a file in Chaos Toolkit's format, or one of "
                      "the drills etcd-leader, vault-seal and server-cut-off.\n\nCommands:\n");
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
@@ -78,7 +78,7 @@ static int invoke(const struct command *c, int argc, char **argv, struct err *e)
     opt_init(&flags, c->flags, &conf, NULL);
     r = opt_parse_args(&flags, argc, argv, false, args, &in.n_args, &help, e);
     if (help) {
-        help_printf(stdout, "Usage: stead drill %s [FLAGS] %s\n\n%s.\n%s", c->name, c->arguments,
+        help_printf(stdout, "Usage: stead-drill %s [FLAGS] %s\n\n%s.\n%s", c->name, c->arguments,
                     c->help, c->flags == no_flags ? "" : "\nFlags:\n");
         opt_print_help(c->flags, stdout);
     } else if (r == 0 && (in.n_args < c->min_args || in.n_args > c->max_args)) {

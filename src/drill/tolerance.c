@@ -9,15 +9,19 @@
 static int apply_regex(struct arena *a, const struct json *t, const struct json *value,
                        struct err *e)
 {
+    const char *pattern = document_text(a, json_get(t, "pattern"));
     struct regex *regex;
     struct slice text;
-    int r = regex_new_bounded(slice_str(document_text(a, json_get(t, "pattern"))), &regex, e);
+    int r = regex_new_bounded(slice_str(pattern), &regex, e);
 
     if (r < 0)
         return r;
     if (value) {
         text = value->kind == JSON_STR ? value->text : json_text(a, value);
         r = regex_match(regex, text.p ? text : SLICE_LIT(""), e);
+        /* Python's $ also matches before a last line end, and that of regex.h does not. */
+        if (r == 0 && text.n && text.p[text.n - 1] == '\n' && strchr(pattern, '$'))
+            r = regex_match(regex, slice_of(text.p, text.n - 1), e);
     }
     regex_free(regex);
     return r;
@@ -78,13 +82,19 @@ static const struct tolerance_type {
     int (*apply)(struct arena *a, const struct json *t, const struct json *value, struct err *e);
     struct member members[6];
 } types[] = {
-    {"regex", apply_regex,
+    {"regex",
+     apply_regex,
      {{"type", IS_TEXT, true}, {"target", IS_TEXT, true}, {"pattern", IS_TEXT | IS_NUMBER, true}}},
-    {"range", apply_range,
+    {"range",
+     apply_range,
      {{"type", IS_TEXT, true}, {"target", IS_TEXT, true}, {"range", IS_LIST, true}}},
-    {"jsonpath", apply_jsonpath,
-     {{"type", IS_TEXT, true}, {"target", IS_TEXT, false}, {"path", IS_TEXT, true},
-      {"expect", IS_ANY, false}, {"count", IS_NUMBER, false}}},
+    {"jsonpath",
+     apply_jsonpath,
+     {{"type", IS_TEXT, true},
+      {"target", IS_TEXT, false},
+      {"path", IS_TEXT, true},
+      {"expect", IS_ANY, false},
+      {"count", IS_NUMBER, false}}},
 };
 
 static const struct tolerance_type *type_of(const struct json *t)

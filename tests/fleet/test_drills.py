@@ -14,6 +14,7 @@ from harness.rkt import why_no_pods
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("nft"), reason="nft is not installed")]
 DIE = shell("die", "kill -9 $PPID")
 TICKER = "while :; do echo >>/data/ticks; sleep 0.05; done"
+POD = "--volume=data,kind=host,source=/srv/data example.com/ticker --mount=volume=data,target=/data"
 
 
 @pytest.fixture(scope="module")
@@ -93,14 +94,14 @@ def test_a_pod_is_frozen_and_killed(world):
     world.b.sh(f"""mkdir -p /opt/pod/bin /srv/data; cp {shutil.which("busybox")} /opt/pod/bin; cd /opt
         stead rkt image build --name=example.com/ticker --output=pod.aci pod /bin/busybox sh -c '{TICKER}'
         stead rkt --insecure-options=image fetch pod.aci
-        printf '[Service]\\nExecStart=stead rkt run --service=ticker --net=none -v /srv/data:/data example.com/ticker\\n' >/etc/systemd/system/ticker.service
+        printf '[Service]\\nExecStart=stead rkt run --service=ticker --net=none {POD}\\n' >/etc/systemd/system/ticker.service
         systemctl start ticker""")
     ticks = "n=$(wc -l </srv/data/ticks); sleep 0.5; [ $(wc -l </srv/data/ticks) != $n ]"
     look, wait = on_b(f"if {ticks}; then echo runs; else echo stands; fi"), on_b(f"until {ticks}; do :; done; echo runs")
     world.b.until(ticks)
     run(world, *(one for kind in ("freeze", "kill") for one in (fault(kind, machine="b", pod="ticker"), look, step("undo"), wait)))
     assert seen(world) == ["stands", "runs"] * 2
-    world.b.sh("systemctl stop ticker; systemd-run stead rkt run --name=loose --net=none -v /srv/data:/data example.com/ticker")
+    world.b.sh(f"systemctl stop ticker; systemd-run stead rkt run --name=loose --net=none {POD}")
     world.b.until(ticks)
     assert "no service would start the pod loose again" in run(world, fault("kill", machine="b", pod="loose"), status=1)
     world.b.sh("stead rkt stop --force loose")

@@ -248,6 +248,12 @@ def test_the_tools(m):
 
 
 @step
+def test_a_drill_finds_its_files_and_the_runner(m):
+    assert "is valid" in m.sh("stead drill validate etcd-leader --var machines=local://")
+    assert "local://: no faults" in m.sh("stead drill status")
+
+
+@step
 def test_names_balancing_and_the_network(m):
     m.shell.section("Names, balancing and the network")
     m.sh("""stead vctl frontend upsert -id web -b web -route 'Path("/busybox")'

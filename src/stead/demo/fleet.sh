@@ -260,6 +260,29 @@ scene_check() {
 
 is_healthy() { eventually a 'stead status'; }
 
+# ---- game days -------------------------------------------------------------------------------------
+
+start_sshd() { machines ssh "$1" </dev/null; }
+
+# drill NAME VARIABLE ENVIRONMENT
+drill() { check "the drill $1 passes" show a "$3stead drill run $1 --var $2 2>&1 | grep -v ' Probe: '"; }
+
+scene_drills() {
+    local why
+    title "Three game days, with faults that the machines would undo by themselves if a died"
+    if [ ! -x "$HERE/stead-drill" ] || ! command -v nft >/dev/null; then
+        note "They are left out, because they need the packages stead-drill and nftables."
+    elif ! why=$("$HERE/stead-demo-machines" check ssh 2>&1); then
+        note "They are left out, because ${why#*: }"
+    else
+        must "the servers take ssh" for_all start_sshd a b c
+        drill etcd-leader machines=a,b,c ''
+        drill vault-seal machines=a,b,c 'VAULT_TOKEN=$(stead vault print token) '
+        drill server-cut-off machine=c ''
+        check "every pod gets requests" all_pods_serve
+    fi
+}
+
 # ---- the clients -----------------------------------------------------------------------------------
 
 # The next two functions run on office until /run/enough exists. Each writes a line for every attempt.
@@ -443,6 +466,7 @@ main() {
     scene_service
     scene_status
     scene_check
+    scene_drills
     scene_replacement
     scene_reboots
     scene_result
