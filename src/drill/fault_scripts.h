@@ -71,6 +71,18 @@
     "status=$(stead vault status -format=json) || [ $? = 2 ]\n" \
     "case $status in *'\"is_self\": true'*) echo leader ;; esac\n"
 
+/* Prints a line for each of the addresses whose vault is unsealed, or "auto" if ours needs no keys. */
+#define VAULT_COUNT_UNSEALED \
+    "case $(stead vault status -format=json 2>/dev/null) in\n" \
+    "*'\"recovery_seal\": true'*) echo auto; exit ;;\n" \
+    "esac\n" \
+    "systemctl -q is-active stead-fleet || exit 0\n" \
+    "export VAULT_CACERT=/etc/stead/pki/ca.pem\n" \
+    "for host; do\n" \
+    "    case $host in *:*) host=[$host] ;; esac\n" \
+    "    ! timeout 5 stead vault status -address=\"https://$host:8200\" >/dev/null 2>&1 || echo unsealed\n" \
+    "done\n"
+
 /* The token comes on the standard input. The fleet's agent unseals only a vault that has restarted. */
 #define VAULT_SEAL \
     "VAULT_TOKEN=$(cat) stead vault operator seal\n"

@@ -10,20 +10,9 @@
 #include "base/duration.h"
 #include "drill/drill.h"
 #include "drill/drill_limits.h"
-#include "drill/fault_types.h"
+#include "drill/fault_scripts.h"
 #include "drill/redact.h"
 #include "drill/remote.h"
-
-/* Prints a line for each of the addresses whose vault is unsealed, or "auto" if ours needs no keys. */
-#define COUNT_UNSEALED                                                                             \
-    "case $(stead vault status -format=json 2>/dev/null) in\n"                                     \
-    "*'\"recovery_seal\": true'*) echo auto; exit ;;\n"                                            \
-    "esac\n"                                                                                       \
-    "systemctl -q is-active stead-fleet || exit 0\n"                                               \
-    "for host; do\n"                                                                               \
-    "    case $host in *:*) host=[$host] ;; esac\n"                                                \
-    "    ! timeout 5 stead vault status -address=\"https://$host:8200\" >/dev/null 2>&1 || echo unsealed\n" \
-    "done\n"
 
 struct fault {
     struct fault *next;
@@ -55,7 +44,8 @@ static void ask_for_leader(void *ctx, size_t i)
     int r;
 
     arena_init(&a, ACTIVITY_ARENA_MAX);
-    r = remote_open(s->drill->conf, m, &runner, &e) ?: remote_run(runner, &a, s->script, NULL, &lines, &e);
+    r = remote_open(s->drill->conf, m, &runner, &e)
+            ?: remote_run(runner, &a, s->script, NULL, &lines, &e);
     pthread_mutex_lock(&s->lock);
     if (r < 0)
         (void)err_say(&s->failure, r, "%s could not be asked: %s", m->name, e.msg);
@@ -74,7 +64,8 @@ static int find_leader(struct drill *d, const char *script, struct machine *ret,
 
     remote_in_parallel(d->experiment->machines.n, ask_for_leader, &s);
     if (s.leaders > 1)
-        return err_say(e, ERR_CONFIG, "%zu of the 'machines' say that they are the leader", s.leaders);
+        return err_say(e, ERR_CONFIG, "%zu of the 'machines' say that they are the leader",
+                       s.leaders);
     if (!s.leaders)
         return err_say(e, ERR_CONFIG, "none of the 'machines' says that it is the leader%s%s",
                        s.failure.code ? "; " : "", s.failure.msg);
@@ -107,16 +98,19 @@ static int check_vault_returns(struct runner *runner, struct arena *a, const str
     json_each (m, json_get(roster, "machines"))
         if (slice_eq_str(json_get_str(m, "role"), "server"))
             json_add(servers, json_str(a, json_get_str(m, "address")));
-    r = remote_run(runner, a, COUNT_UNSEALED, servers, &lines, e);
+    r = remote_run(runner, a, VAULT_COUNT_UNSEALED, servers, &lines, e);
     if (r < 0 || (lines->first && slice_eq_str(lines->first->text, "auto")))
         return r;
     if (json_get_bool(settings, "manual_unseal", true))
-        return err_say(e, ERR_CONFIG, "this vault is unsealed by hand, so the fault could not be undone");
+        return err_say(e, ERR_CONFIG,
+                       "this vault is unsealed by hand, so the fault could not be undone");
     if (slice_eq_str(json_get_str(settings, "vault_storage"), "raft"))
         needed = servers->n / 2 + 1;
     if (lines->n <= needed)
-        return err_say(e, ERR_CONFIG, "the fault could not be undone: that takes the machine's agent, "
-                       "and an unsealed vault on %zu of the other servers", needed);
+        return err_say(e, ERR_CONFIG,
+                       "the fault could not be undone: that takes the machine's agent, "
+                       "and an unsealed vault on %zu of the other servers",
+                       needed);
     return 0;
 }
 
@@ -132,8 +126,9 @@ static int check_fault(struct drill *d, struct runner *runner, struct arena *a,
     int r = read_roster(runner, a, &roster, e);
 
     if (r == 0 && roster && !d->locked && !d->conf->no_lock)
-        return err_say(e, ERR_CONFIG, "it belongs to a fleet whose lock this drill does not hold; "
-                                      "run it on a server, or give --endpoints or --no-lock");
+        return err_say(e, ERR_CONFIG,
+                       "it belongs to a fleet whose lock this drill does not hold; "
+                       "run it on a server, or give --endpoints or --no-lock");
     r = r ?: remote_run(runner, a, act->fault->check, act->fault_arguments, ret_words, e);
     if (r == 0 && ends_with(*ret_words, FAULT_SEALS_VAULT))
         r = check_vault_returns(runner, a, roster, e);
@@ -229,7 +224,9 @@ static void report_undo(struct drill *d, struct arena *a, const struct fault *f)
         state = "undo-failed";
         json_set_cstr(changes, "error", redacted(d, a, f->undo_error.msg));
         drill_say(d, "  ERROR: '%s' IS NOT UNDONE on %s: %s", name, machine, f->undo_error.msg);
-        drill_say(d, "  The machine keeps trying from its deadline on. See 'stead drill status %s'.", machine);
+        drill_say(d,
+                  "  The machine keeps trying from its deadline on. See 'stead drill status %s'.",
+                  machine);
     } else if (f->confirmed) {
         state = "expired";
         drill_say(d, "  '%s' had already ended on %s", name, machine);

@@ -64,6 +64,9 @@ static bool check_steady_state(struct drill *d, const char *when)
 
     if (verdict.error)
         drill_halt(d, DRILL_FAILED);
+    /* In Chaos Toolkit a deviation replaces the failure of --fail-fast, so the rollbacks follow. */
+    else if (verdict.failed)
+        atomic_compare_exchange_strong(&d->status, &(enum drill_status){DRILL_FAILED}, DRILL_COMPLETED);
     return !verdict.failed || d->status == DRILL_INTERRUPTED;
 }
 

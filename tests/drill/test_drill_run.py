@@ -114,7 +114,7 @@ def test_a_recovery_that_comes_too_late_is_a_deviation(drill):
 def test_fail_fast_cuts_a_pause_short(drill):
     drill.run(experiment(shell("break", "touch broken", pauses={"after": 600}), shell("next", "touch next"), **BREAKS),
               *CONTINUOUSLY, "--fail-fast", status=1)
-    assert drill.journal["status"] == "failed" and not drill.has("next")
+    assert drill.journal["deviated"] and drill.has("mended") and not drill.has("next")
 
 
 def test_a_checklist_records_who_ticked_and_how_long_it_took(drill):

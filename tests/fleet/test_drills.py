@@ -60,7 +60,7 @@ def test_the_drills_that_come_with_it_pass(world, name, variable):
 
 
 def test_a_leader_that_is_not_named_is_left_alone(world):
-    for server, question in ("etcd", "stead etcdctl --endpoints=127.0.0.1:2379 endpoint status | cut -d, -f 5- | grep -E '(^|%,) true'"), \
+    for server, question in ("etcd", "stead etcdctl --endpoints=127.0.0.1:2379 endpoint status | grep ', true,'"), \
                             ("vault", "stead vault status | grep -E 'HA Mode +active'"):
         others = [m.name for m in (world.a, world.b, world.c) if m.run("sh", "-c", question, status=None).returncode]
         assert len(others) == 2
@@ -101,7 +101,7 @@ def test_a_pod_is_frozen_and_killed(world):
     world.b.until(ticks)
     run(world, *(one for kind in ("freeze", "kill") for one in (fault(kind, machine="b", pod="ticker"), look, step("undo"), wait)))
     assert seen(world) == ["stands", "runs"] * 2
-    world.b.sh(f"systemctl stop ticker; systemd-run stead rkt run --name=loose --net=none {POD}")
+    world.b.sh(f"systemctl stop ticker; systemd-run stead rkt run --pod-name=loose --net=none {POD}")
     world.b.until(ticks)
     assert "no service would start the pod loose again" in run(world, fault("kill", machine="b", pod="loose"), status=1)
     world.b.sh("stead rkt stop --force loose")

@@ -17,7 +17,7 @@ steady-state-hypothesis:
   probes:
     - name: a vault is active
       type: probe
-      tolerance: {type: jsonpath, target: stdout, path: '$.machines[*].vault', expect: active}
+      tolerance: {type: regex, target: stdout, pattern: '"vault": ?"active"'}
       provider: {type: process, path: stead, arguments: [status, --json], timeout: 60}
     - name: stead status finds no problem
       type: probe
