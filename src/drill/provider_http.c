@@ -95,8 +95,11 @@ static int make_request(struct exchange *x, const struct json *settings,
         r = buf_append_slice(&x->request, json_text(a, arguments));
     else
         r = encode_form(a, arguments, &x->request);
-    if (!get && !typed && arguments && arguments->first)
-        headers[n++] = "Content-Type: application/x-www-form-urlencoded";
+    /* A header without a value keeps libcurl from calling every body a form. */
+    if (!get && !typed)
+        headers[n++] = arguments && arguments->first
+                           ? "Content-Type: application/x-www-form-urlencoded"
+                           : "Content-Type:";
     headers[n] = NULL;
     r = r ?: append_url(&x->url, slice_of(url, strcspn(url, "#")));
     if (r == 0 && get && x->request.n)
