@@ -243,6 +243,20 @@ static int read_targets_file(struct check_conf *c, struct err *e)
     return n > before ? 0 : err_say(e, ERR_USAGE, "%s names no target", c->targets_file);
 }
 
+/* With a forgotten -t, the flags for ssh would have no effect, and this machine would be checked. */
+static int check_ssh_flags(const struct check_conf *c, struct err *e)
+{
+    static const char *const flags[] = {"user", "port", "key-files", "ssh-config-file", "proxy-command", "bastion-host"};
+
+    for (size_t i = 0; c->targets[i]; i++)
+        if (slice_starts(slice_str(c->targets[i]), SLICE_LIT("ssh://")))
+            return 0;
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        if (opt_given(&c->set, flags[i]))
+            return err_say(e, ERR_USAGE, "--%s needs a target such as -t ssh://HOST", flags[i]);
+    return 0;
+}
+
 int check_conf_resolve_targets(struct check_conf *c, struct err *e)
 {
     size_t n = 0;
@@ -257,7 +271,7 @@ int check_conf_resolve_targets(struct check_conf *c, struct err *e)
         if (r < 0)
             return r;
     }
-    return 0;
+    return check_ssh_flags(c, e);
 }
 
 char **check_conf_ssh_options(const struct check_conf *c)

@@ -26,6 +26,7 @@ static int parent_fd = -1; /* In a child, this is the pipe to its parent. */
 static _Noreturn void child_exit(struct slice output, int status)
 {
     assert(parent_fd >= 0);
+    fflush(stdout);
     _exit(file_write_fd(parent_fd, output) < 0 ? EXIT_FAILURE : status);
 }
 

@@ -7,6 +7,7 @@ stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo
               'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh'),
               'stead-demo-net': files('demo/net.sh'), 'stead-demo-kubernetes': files('demo/kubernetes.sh'),
               'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh'),
+              'stead-demo-check': files('demo/check.sh'),
               'stead-demo-drill': files('demo/drill.sh'),
               'stead-demo-plan': files('demo/plan.sh'),
               'stead-demo-trust': files('demo/trust.sh'), 'stead-demo-vms': files('demo/vms.sh')}

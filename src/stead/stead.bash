@@ -22,10 +22,10 @@ _stead() {
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
     1:*) words='init join status doctor repair token leave remove unseal upgrade rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
-        announce drill plan approve --help --version' ;;
+        announce check drill plan approve --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
     *:up:--services:*) words='etcd vault etcd,vault' ;;
-    *:demo:*) words='etcd vault rkt tools net plan drill fleet trust kubernetes --keep --web' ;;
+    *:demo:*) words='etcd vault rkt tools net check plan drill fleet trust kubernetes --keep --web' ;;
     *:confd:-backend:*) words='etcd etcdv2 vault file env' ;;
     2:confd:*:[a-z]*) words=validate ;;
     *:rkt:*) words=$(stead rkt __complete -- "${COMP_WORDS[@]:2:COMP_CWORD-1}" 2>/dev/null) ;;

@@ -1,6 +1,9 @@
 """The command line, the reporters, the exit codes, and several targets at once."""
 import json
+import os
+import pathlib
 import re
+import subprocess
 import xml.etree.ElementTree as ElementTree
 
 import pytest
@@ -119,6 +122,7 @@ def test_exit_codes(check, source, distinct, plain):
     ("exec test.rb --reporter json:test.rb/x", "write test.rb/x"), ("exec test.rb --password x", "use a key"),
     ("exec test.rb --contrls a", "did you mean"), ("exec test.rb --input a", "NAME=VALUE"), ("exec test.rb --input-file no.yml", "no.yml"),
     ("exec test.rb -t winrm://x", "a target is"), ("exec test.rb --targets-file empty", "names no target"),
+    ("exec test.rb -i key", "--key-files needs a target"),
     ("exec test.rb --format json", "does not take --format"), ("detect --controls a", "does not take --controls"),
 ])
 def test_what_cannot_be_done_is_refused(check, arguments, cause):
@@ -200,3 +204,10 @@ def test_the_flags_for_ssh_reach_it(check):
     assert done.returncode == 1 and "no way" in done.stderr
     assert {"-ik1", "-ik2", "-oUser=u", "-oPort=2222", "-Fconf", "-oProxyJump=j@b.invalid"} <= set(
         (check.directory / "arguments").read_text().splitlines())
+
+
+def test_the_demo_passes(check):
+    demo = pathlib.Path(check.program).with_name("stead-demo-check")
+    done = subprocess.run([demo], env={**os.environ, "TMPDIR": str(check.directory)}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and "6 of 6 checks held" in done.stdout, done.stdout + done.stderr
+    assert list(check.directory.iterdir()) == []

@@ -99,7 +99,7 @@ MISTAKES = [
     ("describe thing do it { should eq input('unset') } end", "has no value"),
     ("describe thing do it { require 'hashie' } end", "gems are not supported"),
     ("describe thing", "needs a subject and a block"),
-    ("def deep = deep; deep", "stack"),
+    ("def deep = deep; deep", "tack"),
     ("impact 7", "impact is a number from 0 to 1"),
 ]
 

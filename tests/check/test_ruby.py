@@ -1,10 +1,13 @@
 """What stead-check adds to mruby behaves as Ruby does."""
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 
 import pytest
+
+from harness.api import ROOT
 
 CASES = [line.rsplit(" #=> ", 1) for line in pathlib.Path(__file__).with_name("ruby_cases.txt").read_text().splitlines()[1:]]
 PROGRAM = "%w[json yaml set date shellwords].each { |name| require name }\nvalues = []\n" + "".join(
@@ -49,3 +52,37 @@ def test_bytes_that_are_not_utf8_still_match(check):
 def test_a_pattern_that_cannot_be_translated_is_refused(check, pattern, cause):
     [result] = check.results(f"describe('a') {{ it {{ should_not match Regexp.new('{pattern}') }} }}")
     assert result["status"] == "failed" and cause in result["message"]
+
+
+def test_each_method_of_the_contract_exists(check):
+    owners, source = [], ""
+    for line in (ROOT / "src/check/ruby/contract.rbs").read_text().splitlines():
+        if found := re.match(r"( *)(?:module|class|def) (self\.)?([\w?]+)", line):
+            owners[len(found[1]) // 2:] = [found[3]]
+            if line.lstrip().startswith("def "):
+                owner = "::".join(owners[:-1]) + (".singleton_class" if found[2] else "")
+                source += f"describe({owner}) {{ it {{ should be_method_defined :{found[3]} }} }}\n"
+    assert set(check.statuses(source)) == {"passed"}
+
+
+def test_every_resource_can_be_loaded_on_demand(check):
+    assert check.statuses("""
+        listed = Stead::Resources.names
+        describe('each') { it { expect(listed.reverse.map { |name| Stead::Resources.find(name).name }).to eq listed.reverse } }
+        describe('all') { it { Stead::Units.load_all; expect(Stead::Resources.names).to eq listed } }
+    """) == ["passed"] * 2
+
+
+def test_what_a_profile_defines_survives_loading_on_demand(check):
+    assert check.statuses("""
+        class Mine < Inspec.resource(1)
+          name 'directory'
+          def mine? = true
+        end
+        RSpec::Matchers.define(:be_mounted) { match { |actual| actual == 1 } }
+        class Date
+          def mine? = year == 2000
+        end
+        describe(mount('/')) { it { expect(directory).to be_mine; expect(1).to be_mounted; expect(Date.new(2000)).to be_mine } }
+        describe(file('/')) { it { expect(directory).to be_mine } }
+    """) == ["passed"] * 2

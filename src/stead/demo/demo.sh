@@ -3,16 +3,16 @@
 # stead-demo: each part of stead does its main job on real input, one after the other, and cleans up. Exit status 0
 # when every check of every part held.
 #
-# usage: stead demo [etcd|vault|rkt|tools|net|plan|drill|fleet|trust|kubernetes] [--keep] [--web]
+# usage: stead demo [etcd|vault|rkt|tools|net|check|plan|drill|fleet|trust|kubernetes] [--keep] [--web]
 
 HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 
 case ${1:-} in
-etcd | vault | rkt | tools | net | plan | drill | fleet | trust | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
+etcd | vault | rkt | tools | net | check | plan | drill | fleet | trust | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
 '' | --keep | --web) ;;
 -h | -help | --help)
     cat <<'TEXT'
-usage: stead demo [etcd|vault|rkt|tools|net|plan|drill|fleet|trust|kubernetes]
+usage: stead demo [etcd|vault|rkt|tools|net|check|plan|drill|fleet|trust|kubernetes]
                   [--keep] [--web]
 
 Shows each part, or the one that is named, on real input in a temporary
@@ -29,7 +29,7 @@ TEXT
     exit 0
     ;;
 *)
-    echo "stead demo: there is no part '$1'; choose etcd, vault, rkt, tools, net, plan, drill, fleet, trust or kubernetes" >&2
+    echo "stead demo: there is no part '$1'; choose etcd, vault, rkt, tools, net, check, plan, drill, fleet, trust or kubernetes" >&2
     exit 3
     ;;
 esac
@@ -40,6 +40,7 @@ failed=0
 "$HERE/stead-demo-rkt" "$@" || failed=1
 "$HERE/stead-demo-tools" "$@" || failed=1
 "$HERE/stead-demo-net" "$@" || failed=1
+"$HERE/stead-demo-check" "$@" || failed=1
 "$HERE/stead-demo-plan" "$@" || failed=1
 "$HERE/stead-demo-drill" "$@" || failed=1
 printf '\n%s\n' "'stead demo fleet' shows all parts as one system on four machines. It needs root, and two minutes."

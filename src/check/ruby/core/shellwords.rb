@@ -4,7 +4,7 @@ module Shellwords
     def escape(word)
       return "''" if word.to_s.empty?
 
-      word.to_s.__replace(%r{[^\w.,:+/@\x80-\xff-]}, false) { |found| found[0] == "\n" ? "'\n'" : "\\#{found[0]}" }
+      word.to_s.__replace(%r{[^\w.,:+/@\x80-\xff-]}n, false) { |found| found[0] == "\n" ? "'\n'" : "\\#{found[0]}" }
     end
     alias shellescape escape
 

@@ -143,7 +143,7 @@ class String
   end
 
   def ascii_only?
-    !match?(/[\x80-\xff]/)
+    !match?(/[\x80-\xff]/n)
   end
 
   def valid_encoding?
@@ -151,7 +151,7 @@ class String
   end
 
   def scrub(replacement = "\xef\xbf\xbd")
-    character = /([\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3})|[\x80-\xff]/
+    character = /([\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3})|[\x80-\xff]/n
     __replace(character, false) { |found| found[1] || replacement }
   end
 

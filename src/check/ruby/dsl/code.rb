@@ -40,6 +40,14 @@ module Stead
         true
       end
 
+      # This stands in for `defined?`.
+      def resolves
+        yield
+        'expression'
+      rescue NameError, ProfileError
+        nil
+      end
+
       def forget_required
         @required.clear
       end
@@ -121,13 +129,6 @@ module Stead
 
         "(Stead::Code.resolves { #{name} })"
       end
-    end
-
-    def self.resolves
-      yield
-      'expression'
-    rescue NameError, ProfileError
-      nil
     end
   end
 end

@@ -105,7 +105,7 @@ module Stead
     end
 
     def tag(*items)
-      items.each { |item| item.is_a?(Hash) ? item.each { |key, value| @__control.tags[key.to_s] = value } : @__control.tags[item.to_s] ||= nil }
+      items.each { |item| @__control.tags.merge!(item.is_a?(Hash) ? item.transform_keys(&:to_s) : { item.to_s => nil }) }
       @__control.tags
     end
 

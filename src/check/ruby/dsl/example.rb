@@ -243,14 +243,15 @@ module Stead
     def __property(owner, property)
       return __step(owner) { owner[*property] } if property.is_a?(Array)
 
-      property.to_s.split('.').inject(owner) do |value, name|
-        __step(value) do
-          next value[name] if value.is_a?(Hash) && value.key?(name)
-          next value.method_missing(name.to_sym) if PRIVATE.include?(name) && [Kernel, Object].include?(value.method(name).owner)
+      property.to_s.split('.').inject(owner) { |value, name| __step(value) { __member(value, name) } }
+    end
 
-          value.__send__(name)
-        end
-      end
+    def __member(value, name)
+      return value[name] if value.is_a?(Hash) && value.key?(name)
+      raise NoMethodError.new("the value is nil, which has no '#{name}'", name.to_sym) if value.nil? && !value.respond_to?(name)
+
+      hidden = PRIVATE.include?(name) && Object.method_defined?(name) && [Kernel, Object].include?(value.method(name).owner)
+      hidden ? value.method_missing(name.to_sym) : value.__send__(name)
     end
 
     def __step(owner)

@@ -4,6 +4,7 @@ module Stead
     DEPTH_MAX = 32 # A symbolic link to a parent would otherwise be followed without end.
 
     @unpacked = {}
+    @listings = {} # These are the names in each directory of an archive.
 
     class << self
       # Returns the path without "." and without the ".." that can be resolved by name.
@@ -30,6 +31,7 @@ module Stead
         raise FileError, 'a path in the archive leads out of it' unless files.keys.all? { |name| name.start_with?("#{path}/") }
 
         @unpacked.merge!(files)
+        files.each_key { |name| enter(name, path) }
         metadata = files.keys.select { |name| name.end_with?('/inspec.yml') }.min_by(&:size)
         metadata ? File.dirname(metadata) : path
       rescue FileError => e
@@ -41,7 +43,7 @@ module Stead
       end
 
       def directory?(path)
-        File.directory?(path) || @unpacked.keys.any? { |name| name.start_with?("#{path}/") }
+        File.directory?(path) || @listings.key?(path)
       end
 
       def read(path)
@@ -61,12 +63,8 @@ module Stead
       def children(path)
         return [] unless directory?(path)
 
-        names = if File.directory?(path)
-                  Stead.list_directory(path)
-                else
-                  @unpacked.keys.filter_map { |name| name[(path.size + 1)..].split('/').first if name.start_with?("#{path}/") }
-                end
-        names.uniq.sort.reject { |name| name.start_with?('.') }.map { |name| join(path, name) }
+        names = @listings[path]&.keys || Stead.list_directory(path)
+        names.sort.reject { |name| name.start_with?('.') }.map { |name| join(path, name) }
       end
 
       def ruby_files(path, depth = 0)
@@ -90,6 +88,15 @@ module Stead
 
       def place(path, mapping, key)
         "#{path}:#{YAML.line_of(mapping, key) || YAML.line_of(mapping, mapping.keys.first) || 1}"
+      end
+
+      private
+
+      def enter(name, archive)
+        until name == archive
+          name, _, base = name.rpartition('/')
+          (@listings[name] ||= {})[base] = true
+        end
       end
     end
   end

@@ -82,7 +82,8 @@ module Stead
     def report
       declared.map do |name|
         input = @inputs[name]
-        options = input.options.merge(value: input.options[:sensitive] ? '***' : value_of(input))
+        text = value_of(input).inspect # Another profile may have declared the same input as sensitive.
+        options = input.options.merge(value: input.options[:sensitive] || Stead.mask(text) != text ? '***' : value_of(input))
         options[:type] = options[:type]&.capitalize
         { 'name' => name, 'options' => options.compact }
       end

@@ -121,7 +121,7 @@ module Stead
         raise ProfileError, "unknown matcher '#{@name}': #{actual} has no '#{@methods.first}'" \
                             "#{Stead.suggestion(@methods.first, actual.methods)}"
       end
-      @answer = @keywords.empty? ? actual.__send__(@method, *@arguments, &@block) : actual.__send__(@method, *@arguments, **@keywords, &@block)
+      @answer = Stead.forward(actual, @method, @arguments, @keywords, @block)
       true
     end
 

@@ -44,7 +44,9 @@ module Stead
     end
 
     def dependency(name)
-      @dependencies[name] or raise ProfileError, "'#{name}' is not among the depends of inspec.yml#{Stead.suggestion(name, @dependencies.keys)}"
+      @dependencies.fetch(name) do
+        raise ProfileError, "'#{name}' is not among the depends of inspec.yml#{Stead.suggestion(name, @dependencies.keys)}"
+      end
     end
 
     def file(name)

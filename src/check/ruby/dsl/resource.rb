@@ -48,7 +48,7 @@ module Inspec
           raise Exceptions::ResourceSkipped, "Resource `#{name}` is not supported on platform #{Stead.platform}."
         end
 
-        keywords.empty? ? resource.__send__(:initialize, *arguments, &block) : resource.__send__(:initialize, *arguments, **keywords, &block)
+        Stead.forward(resource, :initialize, arguments, keywords, block)
         resource
       rescue Exceptions::ResourceSkipped => e
         resource.tap { resource.skip_resource(e.message) }
@@ -118,10 +118,7 @@ module Stead
 
       def declare(name)
         define_method(name) do |*arguments, **keywords, &block|
-          Regexp.__keeping_last_match do
-            found = Resources.find(name)
-            keywords.empty? ? found.new(*arguments, &block) : found.new(*arguments, **keywords, &block)
-          end
+          Regexp.__keeping_last_match { Stead.forward(Resources.find(name), :new, arguments, keywords, block) }
         end
       end
 

@@ -57,6 +57,11 @@ module Stead
       nil
     end
 
+    # Calls a method. mruby would pass empty keywords on as one more argument.
+    def forward(receiver, name, arguments, keywords, block)
+      keywords.empty? ? receiver.__send__(name, *arguments, &block) : receiver.__send__(name, *arguments, **keywords, &block)
+    end
+
     # Returns a deep copy, so that a profile which changes a value does not change what the next one sees.
     def copy(value)
       case value
@@ -114,7 +119,7 @@ module Stead
 
     # Replaces the control characters that a terminal would obey, apart from tabs and line ends.
     def printable(text)
-      text.__replace(/[\x00-\x08\x0b-\x1f\x7f]|\xc2[\x80-\x9f]/, false) { |found| format('\x%02x', found[0].bytes.last) }
+      text.__replace(/[\x00-\x08\x0b-\x1f\x7f]|\xc2[\x80-\x9f]/n, false) { |found| format('\x%02x', found[0].bytes.last) }
     end
 
     def print_error(text)

@@ -57,7 +57,8 @@ module Stead
       anonymous.each { |control| add_anonymous(control) }
       return unless named.empty? && anonymous.empty?
 
-      add("     #{profile['status_message'].empty? ? 'No tests executed.' : profile['status_message']}", MARKS[profile['status']] && profile['status'])
+      message = profile['status_message']
+      message.empty? ? add('     No tests executed.') : add("     #{message}", profile['status'])
     end
 
     def add_header(profile, outcome)

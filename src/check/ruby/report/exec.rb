@@ -30,7 +30,7 @@ module Stead
     end
 
     def report(outcomes)
-      outcomes.each do |outcome|
+      outcomes.select { |outcome| outcome.exit_code == Outcome::NOT_LOADED }.each do |outcome|
         outcome.profiles.each { |profile| Main.complain(profile['status_message']) if profile['status'] == 'failed' }
       end
       written = @reporters.map { |name, path| write(name, path, outcomes) }

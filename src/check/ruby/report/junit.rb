@@ -5,12 +5,12 @@ module Stead
                  "\t" => '&#9;' }.freeze
 
     def render(outcomes)
-      suites = outcomes.flat_map do |outcome|
-        next [[outcome, 'stead check', [error_case('stead check', outcome.error)]]] if outcome.error
+      id = 0
+      lines = outcomes.map do |outcome|
+        next suite(outcome, 'stead check', [error_case('stead check', outcome.error)], id += 1) if outcome.error
 
-        outcome.profiles.map { |profile| [outcome, profile['name'], cases(profile)] }
+        outcome.profiles.map { |profile| suite(outcome, profile['name'], cases(profile), id += 1) }
       end
-      lines = suites.each_with_index.map { |(outcome, name, cases), index| suite(outcome, name, cases, index + 1) }
       ["<?xml version='1.0'?>", '<testsuites>', *lines.flatten, "</testsuites>\n"].join("\n")
     end
 
@@ -57,7 +57,7 @@ module Stead
     # XML cannot hold control characters, U+FFFE or U+FFFF, not even as references.
     def attributes(pairs)
       pairs.map do |name, value|
-        text = Stead.printable(value.to_s).__replace(/[&<>'"\n\t]|\xef\xbf[\xbe\xbf]/, false) { |found| ENTITIES.fetch(found[0], '?') }
+        text = Stead.printable(value.to_s).__replace(/[&<>'"\n\t]|\xef\xbf[\xbe\xbf]/n, false) { |found| ENTITIES.fetch(found[0], '?') }
         "#{name}='#{text}'"
       end.join(' ')
     end

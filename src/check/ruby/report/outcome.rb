@@ -9,6 +9,12 @@ module Stead
     SEVERITY = [PASSED, SKIPPED, FAILED, NOT_LOADED, ERROR].freeze
 
     class << self
+      # Only one document is kept in parsed form, since those of a thousand targets would fill the memory.
+      def parse(text)
+        @parsed = [text, JSON.parse(text)] unless @parsed&.first.equal?(text)
+        @parsed.last
+      end
+
       # Returns a control's status, or nil if it has no results.
       def status(control)
         statuses = control['results'].map { |result| result['status'] }
@@ -42,7 +48,7 @@ module Stead
     end
 
     def document
-      @document ||= error ? { 'profiles' => [] } : JSON.parse(text)
+      error ? { 'profiles' => [] } : Outcome.parse(text)
     end
 
     def profiles
@@ -50,15 +56,21 @@ module Stead
     end
 
     def controls
-      @controls ||= profiles.flat_map { |profile| profile['controls'] }
+      profiles.flat_map { |profile| profile['controls'] }
     end
 
     def results
-      @results ||= controls.flat_map { |control| control['results'] }
+      controls.flat_map { |control| control['results'] }
     end
 
-    # A run in which nothing was tested has not passed. A dependency for another platform does not count as a skip.
     def exit_code
+      @exit_code ||= judge
+    end
+
+    private
+
+    # A run in which nothing was tested has not passed. A dependency for another platform does not count as a skip.
+    def judge
       return ERROR if error
 
       statuses = profiles.reject { |profile| profile['parent_profile'] }.map { |profile| profile['status'] }
