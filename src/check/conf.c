@@ -10,8 +10,9 @@
 #define C struct check_conf
 const struct opt check_options[] = {
     OPT_LIST("target", C, targets, .letter = 't', .whole = true, .arg = "URI",
-             .help = "What to check: local:// (the default), ssh://[USER@]HOST[:PORT], docker://ID "
-                     "or rkt://POD. May be repeated"),
+             .help =
+                 "What to check: local:// (the default), ssh://[USER@]HOST[:PORT], docker://ID, "
+                 "rkt://POD or dir://PATH. May be repeated"),
     OPT_STR("targets-file", C, targets_file, .arg = "FILE",
             .help = "A file with one target on each line"),
     OPT_STR("fleet", C, fleet, .bare = "", .arg = "NAME",
@@ -243,10 +244,12 @@ static int read_targets_file(struct check_conf *c, struct err *e)
     return n > before ? 0 : err_say(e, ERR_USAGE, "%s names no target", c->targets_file);
 }
 
-/* With a forgotten -t, the flags for ssh would have no effect, and this machine would be checked. */
+/* With a forgotten -t, the flags for ssh would have no effect, and this machine would be checked.
+ */
 static int check_ssh_flags(const struct check_conf *c, struct err *e)
 {
-    static const char *const flags[] = {"user", "port", "key-files", "ssh-config-file", "proxy-command", "bastion-host"};
+    static const char *const flags[] = {
+        "user", "port", "key-files", "ssh-config-file", "proxy-command", "bastion-host"};
 
     for (size_t i = 0; c->targets[i]; i++)
         if (slice_starts(slice_str(c->targets[i]), SLICE_LIT("ssh://")))

@@ -5,20 +5,37 @@
 #include "base/help.h"
 #include "check/command.h"
 
-static void print_help(void)
+static const struct {
+    const char *name, *arguments, *help;
+} commands[] = {
+    {"exec", " PROFILE...", "Run the controls of the profiles"},
+    {"validate", "", "Run a Goss file, with Goss's exit codes"},
+    {"check", " PROFILE", "Compile a profile and look for mistakes, without running it"},
+    {"detect", "", "Show the target's operating system"},
+    {"version", "", "Show the version"},
+};
+
+/* `name` is that of a command, or anything else for the help of the whole program. */
+static void print_help(const char *name)
 {
-    help_printf(stdout,
-                "Usage: stead check COMMAND [FLAGS]\n\n"
-                "Tests that machines, containers and pods are as a profile describes them. A "
-                "profile is a directory or archive in InSpec's format, one Ruby file, or Goss's "
-                "YAML.\n\n"
-                "Commands:\n"
-                "  exec PROFILE...  Run the profiles' controls\n"
-                "  validate         Run a Goss file, with Goss's exit codes\n"
-                "  check PROFILE    Look for mistakes in a profile, without running it\n"
-                "  detect           Show the target's operating system\n"
-                "  version          Show the version\n\n"
-                "Flags:\n");
+    size_t i = 0;
+
+    while (i < ARRAY_LEN(commands) && strcmp(commands[i].name, name) != 0)
+        i++;
+    if (i < ARRAY_LEN(commands)) {
+        help_printf(stdout, "Usage: stead-check %s%s [FLAGS]\n\n%s.\n", name, commands[i].arguments,
+                    commands[i].help);
+    } else {
+        help_printf(
+            stdout,
+            "Usage: stead-check COMMAND [FLAGS]\n\n"
+            "Tests that machines, containers and pods are as a profile describes them. A "
+            "profile is a directory or archive in InSpec's format, one Ruby file, or Goss's "
+            "YAML.\n\nCommands:\n");
+        for (i = 0; i < ARRAY_LEN(commands); i++)
+            help_printf(stdout, "  %-9s %s\n", commands[i].name, commands[i].help);
+    }
+    help_printf(stdout, "\nFlags:\n");
     opt_print_help(check_options, stdout);
 }
 
@@ -39,7 +56,7 @@ static int run(struct check_conf *conf, int argc, char **argv)
 
     if (r == 0 &&
         (conf->help || (conf->n_words ? !strcmp(conf->words[0], "help") : !conf->version))) {
-        print_help();
+        print_help(conf->n_words ? conf->words[conf->help ? 0 : conf->n_words - 1] : "");
         return conf->help || conf->n_words || argc == 1 ? EXIT_SUCCESS : EXIT_FAILURE;
     }
     if (r == 0)
