@@ -170,7 +170,7 @@ static int run_locked(struct drill *d, const struct json *experiment, struct err
 int cmd_run(const struct invocation *in, struct err *e)
 {
     const struct conf *conf = in->conf;
-    cleanup_close int halt_fd = eventfd(0, EFD_CLOEXEC);
+    cleanup_close int halt_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     const struct json *experiment;
     struct experiment x = {0};
     struct lock *lock = NULL;

@@ -29,6 +29,13 @@
     "[ \"$(show SubState \"$unit\")\" = running ] || fail \"$unit is not running\"\n" \
     "! grep -qF \"/$unit\" /proc/self/cgroup || fail \"the drill itself runs in $unit\"\n" \
     "echo \"$unit\"\n"
+/* systemd would also stop the units that these properties list, and the undo would not start them. */
+#define UNIT_CHECK_DEPENDENTS(properties) \
+    "for other in $(show " properties " \"$unit\"); do\n" \
+    "    ! systemctl -q is-active -- \"$other\" || fail \"$other would end with $unit, and not be started again\"\n" \
+    "done\n"
+#define SERVICE_CHECK_STOP SERVICE_CHECK_RESTART UNIT_CHECK_DEPENDENTS("RequiredBy,BoundBy,ConsistsOf,PropagatesStopTo")
+#define SERVICE_CHECK_KILL SERVICE_CHECK_RESTART UNIT_CHECK_DEPENDENTS("BoundBy")
 #define SERVICE_CHECK_RESTART \
     SERVICE_CHECK \
     "[ \"$(show CanStart \"$unit\")\" = yes ] && [ \"$(show Transient \"$unit\")\" = no ] ||\n" \
@@ -116,6 +123,7 @@
     "unit=$(sed -nE 's|.*/system.slice/(.*/)?([^/]*[.]service)(/.*)?$|\\2|p' \"/proc/$parent/cgroup\" | head -n 1)\n" \
     "[ -n \"$unit\" ] && { [ \"$(show MainPID \"$unit\")\" = \"$parent\" ] || show ExecStart \"$unit\" | grep -qw rkt; } &&\n" \
     "    [ \"$(show Transient \"$unit\")\" = no ] || fail \"no service would start the pod $1 again\"\n" \
+    UNIT_CHECK_DEPENDENTS("BoundBy") \
     "echo \"$unit\"\n" \
     POD_PRINT
 #define POD_KILL \
@@ -161,6 +169,7 @@
 #define DISK_CHECK \
     "need fallocate\n" \
     "[ -d \"$1\" ] || fail \"there is no directory $1\"\n" \
+    "[ \"$(realpath -- \"$1\" | wc -l)\" = 1 ] || fail \"$1 leads to a name with a line end\"\n" \
     "dir=$(realpath -- \"$1\")\n" \
     "printf '%s\\n' \"$dir\" \"$2\" \"$(stat -c %m \"$dir\")\"\n" \
     "case $(stat -f -c %T \"$dir\") in\n" \

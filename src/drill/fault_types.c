@@ -87,13 +87,13 @@ static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
                             .members = {COMMON, {"of", IS_TEXT, true}}
 
 static const struct fault_type types[] = {
-    {"stop",        .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, OF("service")},
-    {"kill",        .check = SERVICE_CHECK_RESTART, .cause = SERVICE_KILL,   .undo = SERVICE_START, OF("service")},
+    {"stop",        .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START, OF("service")},
+    {"kill",        .check = SERVICE_CHECK_KILL,    .cause = SERVICE_KILL,   .undo = SERVICE_START, OF("service")},
     {"kill",        .check = POD_CHECK_KILL,        .cause = POD_KILL,       .undo = SERVICE_START, OF("pod")},
     {"freeze",      .check = SERVICE_CHECK,         .cause = SERVICE_FREEZE, .undo = SERVICE_THAW,  OF("service")},
     {"freeze",      .check = POD_CHECK_FREEZE,      .cause = POD_FREEZE,     .undo = POD_THAW,      OF("pod")},
-    {"stop-leader", .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("etcd", ETCD_IS_LEADER)},
-    {"stop-leader", .check = SERVICE_CHECK_RESTART, .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("vault", VAULT_IS_LEADER)},
+    {"stop-leader", .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("etcd", ETCD_IS_LEADER)},
+    {"stop-leader", .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START, LEADER("vault", VAULT_IS_LEADER)},
     {"seal-vault",  .check = SERVICE_CHECK_RESTART, .cause = VAULT_SEAL,     .undo = VAULT_UNSEAL,
      .find_leader = VAULT_IS_LEADER, .arguments = server_argument, .members = {COMMON, {"token", IS_TEXT, true}}},
     {"cut-link",    .check = LINK_CHECK,            .cause = LINK_CUT,       .undo = LINK_RESTORE,
@@ -144,6 +144,9 @@ int fault_load(struct arena *a, const struct experiment *x, struct activity *act
     if (machine && (machine_resolve(a, &x->roster, document_text(a, machine), &act->machine, e) < 0 ||
                     machines_permit(&x->machines, &act->machine, e) < 0))
         return document_fail(e, machine, "%s", e->msg);
+    /* A token is a secret, wherever it has come from. */
+    if (document_get(s, "token"))
+        json_add(x->variables.secrets, json_clone(a, json_get(s, "token")));
     act->fault_arguments = arguments;
     return act->fault->arguments(a, x, act, arguments, e);
 }

@@ -19,7 +19,7 @@
     OPT_STR("roster", struct conf, roster, .arg = "FILE", .help = "A copy of the fleet's roster.json, for a controller outside the fleet")
 #define MACHINE_FLAGS \
     ROSTER_FLAG, \
-    OPT_LIST("ssh-option", struct conf, ssh_options, .whole = true, .arg = "ARGUMENT", .help = "One more argument for ssh, such as -lroot"), \
+    OPT_LIST("ssh-option", struct conf, ssh_options, .whole = true, .arg = "ARGUMENT", .help = "One more argument for ssh, such as -lroot; a profile takes its own"), \
     OPT_BOOL("sudo", struct conf, sudo, .help = "Become root on the machines with sudo"), \
     OPT_LIST("endpoints", struct conf, endpoints, .arg = "URLS", .help = "The etcd that has the lock, if it is not that of this machine's fleet")
 

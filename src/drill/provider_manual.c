@@ -31,7 +31,7 @@ static bool parse_tick(const char *line, struct tick *ret)
 
 static int ask(struct drill *d, char line[LINE_MAX_BYTES], struct tick *ret, struct err *e)
 {
-    struct pollfd fds[] = {{d->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    struct pollfd fds[] = {{d->signal_fd, POLLIN, 0}, {d->halt_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
 
     /* What was typed earlier was not meant for this step. */
     (void)tcflush(STDIN_FILENO, TCIFLUSH);
@@ -41,8 +41,8 @@ static int ask(struct drill *d, char line[LINE_MAX_BYTES], struct tick *ret, str
         drill_say(d, "  Type 'done' or 'failed'. A name and a note may follow: done alice: a note");
         while (poll(fds, ARRAY_LEN(fds), -1) <= 0)
             continue;
-        if (fds[0].revents)
-            return err_say(e, ERR_CANCELED, "the drill was interrupted");
+        if (fds[0].revents || fds[1].revents)
+            return err_say(e, ERR_CANCELED, "the drill was stopped");
         n = read(STDIN_FILENO, line, LINE_MAX_BYTES - 1);
         if (n <= 0) {
             drill_halt(d, DRILL_ABORTED);

@@ -84,6 +84,7 @@ static void play_rollbacks(struct drill *d)
     }
     /* Only a further signal stops the rollbacks. */
     (void)eventfd_read(d->signal_fd, &signals);
+    (void)eventfd_read(d->halt_fd, &signals);
     activities_join(activities_start(d, &d->experiment->rollbacks, "rollbacks"));
     (void)drill_is_interrupted(d);
 }

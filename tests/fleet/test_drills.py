@@ -84,6 +84,8 @@ def test_a_service_is_stopped_killed_and_frozen(world):
     look = on_b("systemctl is-active idle; cut -d ' ' -f 3 /proc/$(systemctl show --value -p MainPID idle)/stat")
     run(world, *(one for kind in ("stop", "kill", "freeze") for one in (fault(kind, machine="b", service="idle"), look, step("undo"))), look)
     assert [text.split() for text in seen(world)][:3] == [["inactive"], ["failed"], ["active", "T"]] and seen(world)[3] in ("active\nS", "active\nR")
+    world.b.sh("systemd-run --unit=user-of-idle -p Requires=idle.service sleep infinity")
+    assert "user-of-idle.service would end with" in run(world, fault("stop", machine="b", service="idle"), status=1)
     world.b.sh("systemctl stop idle")
     assert "idle.service is not running" in run(world, fault("kill", machine="b", service="idle"), status=1)
 
@@ -101,6 +103,9 @@ def test_a_pod_is_frozen_and_killed(world):
     world.b.until(ticks)
     run(world, *(one for kind in ("freeze", "kill") for one in (fault(kind, machine="b", pod="ticker"), look, step("undo"), wait)))
     assert seen(world) == ["stands", "runs"] * 2
+    for kind in "freeze", "kill":
+        run(world, fault(kind, 2, machine="b", pod="ticker"), DIE, flags="--no-lock", status=137)
+        world.b.until(ticks)
     world.b.sh(f"systemctl stop ticker; systemd-run stead rkt run --pod-name=loose --net=none {POD}")
     world.b.until(ticks)
     assert "no service would start the pod loose again" in run(world, fault("kill", machine="b", pod="loose"), status=1)
@@ -119,9 +124,10 @@ def test_the_faults_of_a_killed_controller_end_at_their_deadlines(world):
     run(world, fault("seal-vault", 8, token=world.fleet.root_token), fault("freeze", 5, machine="b", service="stead-skydns"),
         fault("stop", 5, machine="b", service="stead-etcd"), fault("cut-link", 5, machine="b"), DIE, machines="a,b,c", status=137)
     assert [entry["state"] for entry in journal(world)["stead"]["faults"]] == ["pending"] * 4
+    assert world.fleet.root_token not in json.dumps(journal(world))
     assert all(is_clean(machine) for machine in (world.a, world.b, world.c))
     world.a.until("stead status")
-    assert "is removed" in world.a.sh("stead drill undo --unlock") or "No drill holds" in world.a.sh("stead drill status")
+    assert world.a.sh("stead drill undo --unlock").count("no faults") == 3
 
 
 def test_a_filled_disk_is_freed_after_a_reboot(world):

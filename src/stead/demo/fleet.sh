@@ -262,11 +262,10 @@ is_healthy() { eventually a 'stead status'; }
 
 # ---- game days -------------------------------------------------------------------------------------
 
-start_sshd() { machines ssh "$1" </dev/null; }
-
 # drill NAME VARIABLE ENVIRONMENT
 drill() { check "the drill $1 passes" show a "$3stead drill run $1 --var $2 2>&1 | grep -v ' Probe: '"; }
 
+# It uses the logins that scene_check has set up.
 scene_drills() {
     local why
     title "Three game days, with faults that the machines would undo by themselves if a died"
@@ -275,7 +274,6 @@ scene_drills() {
     elif ! why=$("$HERE/stead-demo-machines" check ssh 2>&1); then
         note "They are left out, because ${why#*: }"
     else
-        must "the servers take ssh" for_all start_sshd a b c
         drill etcd-leader machines=a,b,c ''
         drill vault-seal machines=a,b,c 'VAULT_TOKEN=$(stead vault print token) '
         drill server-cut-off machine=c ''
