@@ -19,10 +19,6 @@ def test_every_type_and_matcher(host):
 @pytest.mark.parametrize("text, message", [
     ("files:\n  /a: {exists: true}", "goss.yaml:3: there is no type 'files'"),
     ("file:\n  /a:\n    exists: true\n    ownr: root", "goss.yaml:6: File has no attribute 'ownr'"),
-    ("file:\n  /a: {mode: '0644'}", "goss.yaml:4: /a lacks the attribute 'exists'"),
-    ("file:\n  /a: {exists: true, size: {gte: 1}}", "goss.yaml:4: size: there is no matcher 'gte'"),
-    ("file:\n  /a: {exists: true, size: {gt: 1, lt: 5}}", "goss.yaml:4: size: one matcher is expected"),
-    ("file:\n  /a: {exists: true, contents: ['/(/']}", "goss.yaml:4: contents: "),
     ("file:\n  /a: {exists: true, skip: perhaps}", "goss.yaml:4: skip has to be true or false"),
     ("port:\n  tpc:22: {listening: false}", "goss.yaml:4: a port is written as"),
     ("command: {}", "goss.yaml:3: 'command' is already given in goss.yaml:1"),
@@ -37,6 +33,19 @@ def test_a_mistake_is_found_before_anything_runs(host, text, message):
     done = host.run("stead-check validate -g goss.yaml")
     assert done.returncode == 78 and message in done.stderr, done.stderr
     assert not host.path("/mnt/ran").exists()
+
+
+@pytest.mark.parametrize("attributes, message", [
+    ("mode: '0644'", "goss.yaml:2: exists: a value is missing"),
+    ("exists: true, size: {not: {gte: 1}}", "goss.yaml:2: size: there is no matcher 'gte'"),
+    ("exists: true, size: {gt: 1, lt: 5000}", "goss.yaml:2: size: one matcher is expected"),
+    ("exists: true, contents: ['!/(/']", "goss.yaml:2: contents: "),
+])
+def test_a_wrong_expectation_is_reported_at_once_and_fails_alone(host, attributes, message):
+    host.write("/mnt/goss.yaml", f"file:\n  /etc/passwd: {{{attributes}}}\n  /etc: {{exists: true}}\n")
+    done = host.run("stead-check validate")
+    assert done.returncode == 1 and message in done.stderr and message in done.stdout
+    assert "1 successful control, 1 control failure" in done.stdout
 
 
 def test_validate_has_the_exit_codes_of_goss(host):

@@ -182,6 +182,7 @@ def test_configuration_files(host):
     host.write("/etc/login.defs", "# UMASK 000\nUMASK\t\t027\nUID_MIN 1000\n")
     host.write("/etc/audit/auditd.conf", "log_format = RAW\n")
     host.write("/etc/ntp.conf", "server a iburst\nrestrict default kod\nrestrict ::1\n")
+    host.write("/etc/chrony/chrony.conf", "pool b iburst\n")
     host.write("/etc/inetd.conf", "echo stream tcp nowait root internal\n#exec stream tcp nowait root /bin/x x\n")
     host.write("/etc/security/limits.conf", "* hard core 0\n* soft nofile 1024\n")
     host.write("/etc/a.json", '{"name": "x", "list": [{"id": 1}, {"id": 2}]}')
@@ -204,6 +205,7 @@ def test_configuration_files(host):
         auditd_conf | log_format | cmp 'raw'
         ntp_conf | server | eq 'a iburst'
         ntp_conf | restrict | include '::1'
+        chrony_conf | pool | eq 'b iburst'
         inetd_conf | echo | include 'internal'
         inetd_conf | exec | be_nil
         limits_conf | * | include %w[hard core 0]
@@ -227,6 +229,7 @@ def test_tables_of_configuration_files(host):
     host.write("/etc/postgresql/9.6/main/postgresql.conf", "")
     host.write("/etc/postgresql/15/main/pg_hba.conf", "local all all peer map=a # x\nhost all all 10.0.0.0 255.0.0.0 md5\ninclude more\n")
     host.write("/etc/postgresql/15/main/more", 'hostssl "my db" all ::1/128 trust\n')
+    host.write("/etc/cron.d/backup", "MAILTO=ann\n# 1 1 * * * root old\n30 2 * * 1-5 root backup  --all\n@weekly ann report\n")
     host.write("/etc/default/grub", 'GRUB_DEFAULT=1\nGRUB_TIMEOUT=5\n')
     host.write("/boot/grub/grub.cfg", "".join(f"menuentry '{name}' --class os {{\n\tinsmod ext2\n\tlinux /{name} ro {flag}\n\tinitrd /initrd\n}}\n"
                                               for name, flag in [("first", "quiet"), ("second", "audit=1")]))
@@ -245,6 +248,9 @@ def test_tables_of_configuration_files(host):
         postgres | version | eq '15'
         postgres_hba_conf | auth_method | eq %w[peer md5 trust]
         postgres_hba_conf.where { type == 'local' } | auth_params | eq %w[map=a]
+        crontab(path: '/etc/cron.d/backup') | commands | eq ['backup  --all', 'report']
+        crontab(path: '/etc/cron.d/backup').where(user: 'ann') | weekdays | cmp 0
+        crontab('bob') | not exist
         grub_conf | kernel | include 'audit=1'
         grub_conf | GRUB_TIMEOUT | cmp 5
         grub_conf('/boot/grub/grub.cfg', 'first') | kernel | not include 'audit=1'

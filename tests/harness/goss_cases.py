@@ -86,6 +86,7 @@ MATCHERS = [
     ("word", "{or: [x, {have-prefix: wo}]}", "{or: [x, {have-suffix: wo}]}"), ("word", "{contain-substring: or}", "{have-len: 3}"),
     ('"a\\nb\\n"', "{match-regexp: '(?m)^b$'}", "{match-regexp: '^b$'}"), ('"a\\nb"', "{contain-element: b}", "[b]"),
     ('"a\\nb"', "{have-patterns: [a, '!c', '\\b']}", "{have-patterns: ['!/^b/']}"), ("[a, b]", "[b, a]", "[a, a]"),
+    ("a.b-c", r"{match-regexp: '^*[\w-.]{5}'}", r"{match-regexp: '^[\d-.]'}"),
     ("[ab, ac]", "{consist-of: [{have-prefix: a}, ab]}", "{consist-of: [ab]}"), ("[a, b]", "{equal: [a, b]}", "{equal: [b, a]}"),
     ("[x, 5]", "{contain-element: {gt: 4}}", "{contain-elements: [x, 6]}"), ("{a: 1}", "{have-key: a}", "{have-key: {have-prefix: b}}"),
     ("1.2.3", "{semver-constraint: '>5.0.0 || >= 1.2.3 !=1.5.0'}", "{semver-constraint: '<1.2.3'}"),

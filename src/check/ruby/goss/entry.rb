@@ -105,19 +105,19 @@ module Stead
 
       # An empty list of patterns tests nothing.
       def compile_tests
-        if @type.required && !@attributes.key?(@type.required)
-          return { @type.required => nil } if @attributes['skip']
-
-          Goss.mistake(place, "#{shown(@key)} lacks the attribute '#{@type.required}'")
+        tested = @type.tests.select do |name|
+          name == @type.required || (@attributes.key?(name) && !(TEXTS.include?(name) && @attributes[name] == []))
         end
-        tested = @type.tests.select { |name| @attributes.key?(name) && !(TEXTS.include?(name) && @attributes[name] == []) }
         tested.to_h { |name| [name, compile(name)] }
       end
 
+      # As in Goss, a wrong expectation fails its own test and no other. Published suites rely on that.
       def compile(name)
         patterns?(name) ? Expectations.have_patterns(@attributes[name]) : Expectations.compile(@attributes[name])
       rescue ArgumentError => e
-        Goss.mistake(@places[name], "#{name}: #{e.message}")
+        message = "#{@places[name] || place}: #{name}: #{e.message}"
+        Stead.print_error("stead check: #{message}") unless @attributes['skip']
+        ->(_) { Target.unknown(message) }
       end
     end
   end

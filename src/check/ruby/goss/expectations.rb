@@ -84,8 +84,20 @@ module Stead
         end
 
         def match_regexp(pattern)
+          source = compilable(pattern)
+          ->(actual) { Goss.any_match?(source, [text(actual)]) }
+        end
+
+        # Go allows a repeated ^, and a hyphen after a class such as \w within brackets. PCRE2 needs both spelt out.
+        def compilable(pattern)
           Goss.any_match?(pattern, [])
-          ->(actual) { Goss.any_match?(pattern, [text(actual)]) }
+          pattern
+        rescue ArgumentError
+          source = pattern.gsub(/\\[dswDSW]-|\\.|\[\^|\^(?=[*+?])/) do |part|
+            part == '^' ? '(?:^)' : part.sub(/(?<=\w)-/) { '\\-' }
+          end
+          Goss.any_match?(source, [])
+          source
         end
 
         def not_of(expected)
@@ -175,8 +187,7 @@ module Stead
           word = pattern.sub(%r{\A[\\/!]+}, '')
           return [pattern, ->(lines) { pattern.empty? || lines.any? { |line| line.include?(word) } }] unless match
 
-          source = match[2].empty? ? match[1] : "(?#{match[2]})#{match[1]}"
-          Goss.any_match?(source, [])
+          source = compilable(match[2].empty? ? match[1] : "(?#{match[2]})#{match[1]}")
           [pattern, ->(lines) { Goss.any_match?(source, lines) }]
         end
 

@@ -17,6 +17,7 @@ module Inspec::Resources
     def params(*keys)
       Stead::Settings.dig(parsed_config.params, keys)
     end
+    alias read_params params
 
     def setting_named(key)
       line = parsed_config.lines[key]
@@ -105,6 +106,13 @@ module Inspec::Resources
       values = super
       values&.size == 1 ? values[0] : values
     end
+  end
+
+  class ChronyConf < NtpConf
+    name 'chrony_conf'
+
+    def to_s() = 'chrony.conf'
+    def default_path() = Stead::Target.exist?('/etc/chrony.conf') ? '/etc/chrony.conf' : '/etc/chrony/chrony.conf'
   end
 
   class InetdConf < ConfigFile
