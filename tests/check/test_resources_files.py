@@ -259,7 +259,7 @@ def test_tables_of_configuration_files(host):
 
 def test_an_image_has_files_but_nothing_that_runs(host):
     image = f"-t dir://{host.dir}"
-    host.holds("package('web') | be_installed\nuser('ann') | uid | eq 1000\nos | release | eq '12.11'", flags=image)
+    host.holds("package('web') | be_installed\nuser('ann') | uid | eq 1000\nvirtualization | system | eq 'image'", flags=image)
     host.cannot_know("""
         command('true') | exit_status | eq 0
         port(22) | be_listening
@@ -269,5 +269,4 @@ def test_an_image_has_files_but_nothing_that_runs(host):
         mount('/') | be_mounted
         service('ssh') | be_running
         os_env('PATH') | split | include '.'
-        virtualization | role | be_nil
     """, "target", flags=image)

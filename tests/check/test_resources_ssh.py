@@ -27,6 +27,8 @@ ForceCommand echo "a" # b
 Match User ann
     PasswordAuthentication yes
     Include conditional.conf
+Match User *,!root
+    X11Forwarding no
 Match all
     MaxSessions 7
 """,

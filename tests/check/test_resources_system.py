@@ -47,7 +47,8 @@ def test_processes_agree_with_ps(host):
         processes('napper') | be_running
         processes('napper 600') | entries.length | eq 1
         processes('napp') | not exist
-        processes(/napp/).where { user == 'root' && command !~ /sh -c/ } | not exist
+        processes(/napp/).where { user == 'root' } | not exist
+        processes(/claims/) | not exist
     """)
 
 

@@ -88,16 +88,9 @@ module Stead
           ->(actual) { Goss.any_match?(source, [text(actual)]) }
         end
 
-        # Go allows a repeated ^, and a hyphen after a class such as \w within brackets. PCRE2 needs both spelt out.
+        # Go allows a repeated ^, which PCRE2 takes only as a group. A pattern that is wrong for both raises.
         def compilable(pattern)
-          Goss.any_match?(pattern, [])
-          pattern
-        rescue ArgumentError
-          source = pattern.gsub(/\\[dswDSW]-|\\.|\[\^|\^(?=[*+?])/) do |part|
-            part == '^' ? '(?:^)' : part.sub(/(?<=\w)-/) { '\\-' }
-          end
-          Goss.any_match?(source, [])
-          source
+          pattern.sub(/\A\^(?=[*+?])/, '(?:^)').tap { |source| Goss.any_match?(source, []) }
         end
 
         def not_of(expected)

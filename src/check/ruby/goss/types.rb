@@ -108,7 +108,7 @@ module Stead
 
       NAME_MAX = 15 # The kernel keeps this many bytes of a program's name.
 
-      def running() = ProcessTable.names.values.any? { |name| name == @name || name == @name[0, NAME_MAX] }
+      def running() = ProcessInfo.each_file('comm').value?("#{@name[0, NAME_MAX]}\n")
     end
 
     class UserType < Type

@@ -48,7 +48,7 @@ module Inspec::Resources
     def resource_id() = system || 'virtualization'
 
     def params
-      @params ||= if (guest = container || hypervisor) then { system: guest, role: 'guest' }
+      @params ||= if (guest = Stead::Target.live? ? container || hypervisor : 'image') then { system: guest, role: 'guest' }
                   elsif Stead::Target.exist?('/dev/kvm') then { system: 'kvm', role: 'host' }
                   else {}
                   end

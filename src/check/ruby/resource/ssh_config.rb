@@ -166,11 +166,9 @@ module Inspec::Resources
     def known_keywords() = Stead::SshKeywords::SERVER
     def list_keywords() = Stead::SshKeywords::SERVER_LISTS
 
-    # `Match all` applies to every connection, and so does `Match User *`.
+    # `Match all` applies to every connection, and so does `Match User *`, unless it has exceptions.
     def applies?(line)
-      criteria_of(line).all? do |name, patterns|
-        name == 'all' || (%w[user group host address localaddress].include?(name) && fits?(nil, patterns))
-      end
+      criteria_of(line).all? { |name, patterns| name == 'all' || (name != 'rdomain' && patterns == %w[*]) }
     end
 
     # What a Match block sets replaces the global setting, even one that comes before it.
