@@ -226,14 +226,15 @@ static size_t print_unchecked(const struct fleet_machine *machines, size_t n, FI
 
     for (const struct fleet_machine *m = machines; m < machines + n; m++) {
         const time_t time_s = json_get_i64(m->record, "time_s", 0);
+        const int64_t failed = json_get_i64(m->record, "failed", 0);
         char when[64] = "";
         struct tm parts;
         if (!json_get(m->record, "error"))
             continue;
         fprintf(out, "%s  %s (%s): ", count++ ? "" : "Not checked\n", m->name, m->address);
         if (time_s && gmtime_r(&time_s, &parts) && strftime(when, sizeof when, "%F %R", &parts))
-            fprintf(out, "its last result is from %s UTC, when %" PRId64 " failed\n", when,
-                    json_get_i64(m->record, "failed", 0));
+            fprintf(out, "its last result, from %s UTC, has %" PRId64 " failed control%s\n", when,
+                    failed, failed == 1 ? "" : "s");
         else
             fputs("it has no earlier result\n", out);
     }

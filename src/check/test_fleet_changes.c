@@ -15,8 +15,8 @@ static struct slice document_of(struct arena *a, const char *letters)
     buf_append_str(&text, "{\"profiles\":[{\"status\":\"loaded\",\"controls\":[");
     for (size_t i = 0; letters[i]; i++)
         buf_printf(&text,
-                   "%s{\"id\":\"c%zu\",\"results\":[{\"status\":\"passed\"},"
-                   "{\"status\":\"%s\",\"code_desc\":\"two\\nlines\\u001b\"}]}",
+                   "%s{\"id\":\"c%zu\",\"results\":[{\"status\":\"passed\"},{\"status\":\"%s\","
+                   "\"code_desc\":\"two\\nlines\\u001b\"}]}",
                    i ? "," : "", i,
                    letters[i] == 'p'   ? "passed"
                    : letters[i] == 's' ? "skipped"
@@ -54,18 +54,23 @@ static void each_run_says_what_has_changed(void **state)
                "Of 1 machine, 0 passed and 0 failed; 1 could not be checked.\n"},
         {"pff", "Failing\n  c1: a\n      two lines?\n  c2: a\n      two lines?\n\n"
                 "Of 1 machine, 0 passed and 1 failed.\n"},
-        {"pff", "Still failing\n  c1: a\n  c2: a\n\nOf 1 machine, 0 passed and 1 failed. "
-                "No failure has come or gone since the last run.\n"},
-        {NULL, "Not checked\n  a (10.0.0.1): its last result is from 1970-01-04 00:00 UTC, when 2 "
-               "failed\n\nOf 1 machine, 0 passed and 0 failed; 1 could not be checked.\n"},
-        {"fps", "Newly failing\n  c0: a\n      two lines?\n\nFixed\n  c1: a\n\n"
-                "No longer tested\n  c2: a\n\nOf 1 machine, 0 passed and 1 failed.\n"},
-        {"", "No longer tested\n  c0: a\n\nOf 1 machine, 0 passed and 0 failed; 1 skipped "
-             "everything.\n"},
+        {"pff",
+         "Still failing\n  c1: a\n  c2: a\n\n"
+         "Of 1 machine, 0 passed and 1 failed. No failure has come or gone since the last run.\n"},
+        {NULL, "Not checked\n  a (10.0.0.1): its last result, from 1970-01-04 00:00 UTC, has 2 "
+               "failed controls\n\n"
+               "Of 1 machine, 0 passed and 0 failed; 1 could not be checked.\n"},
+        {"fps", "Newly failing\n  c0: a\n      two lines?\n\n"
+                "Fixed\n  c1: a\n\n"
+                "No longer tested\n  c2: a\n\n"
+                "Of 1 machine, 0 passed and 1 failed.\n"},
+        {"", "No longer tested\n  c0: a\n\n"
+             "Of 1 machine, 0 passed and 0 failed; 1 skipped everything.\n"},
         {"ps",
          "Of 1 machine, 1 passed and 0 failed. No failure has come or gone since the last run.\n"},
-        {NULL, "Not checked\n  a (10.0.0.1): its last result is from 1970-01-08 00:00 UTC, when 0 "
-               "failed\n\nOf 1 machine, 0 passed and 0 failed; 1 could not be checked.\n"},
+        {NULL, "Not checked\n  a (10.0.0.1): its last result, from 1970-01-08 00:00 UTC, has 0 "
+               "failed controls\n\n"
+               "Of 1 machine, 0 passed and 0 failed; 1 could not be checked.\n"},
     };
     struct fleet_machine m = {"a", "10.0.0.1", "key"};
     struct arena a;

@@ -68,7 +68,7 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
     assert re.search(r"check +stead-machine, .* ago: 3 passed, 1 failed \(w\)", a.until("stead status"))
     w.sh("chmod 600 /etc/stead/pki/flannel.pem; systemctl enable stead-locksmithd; systemctl stop ssh")
     a.sh("stead etcdctl put /stead/checks/stead-machine/removed {}")
-    assert re.search(r"Not checked\n  w .* when 2 failed\n\nOf 4 machines, 3 passed", check(1))
+    assert re.search(r"Not checked\n  w .* has 2 failed controls\n\nOf 4 machines, 3 passed", check(1))
     assert states() == {"w": ("unchecked", ["service-stead-locksmithd", "keys"])}
     assert [key.split("/")[-1] for key in a.sh("stead etcdctl get --prefix --keys-only /stead/checks/").split()] == list("abcw")
     w.sh("systemctl start ssh")
