@@ -214,7 +214,7 @@ static void print_control(const struct json *entry, FILE *out)
             fprintf(out, "%s %.*s", n > 1 ? "," : "", (int)name->key.n, (const char *)name->key.p);
     if (n > MACHINES_SHOWN)
         fprintf(out, " and %zu more", n - MACHINES_SHOWN);
-    fputc('\n', out);
+    (void)fputc('\n', out);
     if (example.n && !slice_eq(example, entry->key))
         fprintf(out, "      %.*s\n", (int)example.n, (const char *)example.p);
 }
@@ -236,9 +236,9 @@ static size_t print_unchecked(const struct fleet_machine *machines, size_t n, FI
             fprintf(out, "its last result, from %s UTC, has %" PRId64 " failed control%s\n", when,
                     failed, failed == 1 ? "" : "s");
         else
-            fputs("it has no earlier result\n", out);
+            (void)fputs("it has no earlier result\n", out);
     }
-    fputs(count ? "\n" : "", out);
+    (void)fputs(count ? "\n" : "", out);
     return count;
 }
 
@@ -255,7 +255,7 @@ void fleet_changes_print(const struct fleet_changes *c, const struct fleet_machi
         fprintf(out, "%s\n", headings[kind]);
         json_each (entry, c->controls[kind])
             print_control(entry, out);
-        fputc('\n', out);
+        (void)fputc('\n', out);
     }
     const size_t unchecked = print_unchecked(machines, n, out);
     for (const struct fleet_machine *m = machines; m < machines + n; m++) {
@@ -272,5 +272,5 @@ void fleet_changes_print(const struct fleet_changes *c, const struct fleet_machi
         fprintf(out, "; %zu skipped everything", n - passed - failed - unchecked);
     if (unchecked)
         fprintf(out, "; %zu could not be checked", unchecked);
-    fputs(is_same ? ". No failure has come or gone since the last run.\n" : ".\n", out);
+    (void)fputs(is_same ? ". No failure has come or gone since the last run.\n" : ".\n", out);
 }

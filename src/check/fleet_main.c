@@ -117,7 +117,7 @@ int main(int argc, char **argv)
     cleanup_free char *name = NULL;
     struct err e = {0};
 
-    signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
     arena_init(&run.arena, ARENA_MAX);
     fleet_changes_init(&run.changes, &run.arena);
     int r = check_conf_parse(&conf, argc, argv, &e) ?: choose_name(&conf, &name, &e);

@@ -38,7 +38,7 @@ static char *run(struct arena *a, struct fleet_machine *m, const char *letters)
     fleet_changes_add(&changes, m, document_of(a, letters ?: ""), letters ? NULL : "no route",
                       json_get_i64(m->previous, "tried_s", 0) + DAY_S);
     fleet_changes_print(&changes, m, 1, out);
-    fclose(out);
+    assert_int_equal(fclose(out), 0);
     fleet_changes_deinit(&changes);
     char *copy = arena_dup(a, text, size);
     free(text);

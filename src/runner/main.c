@@ -118,11 +118,11 @@ int main(int argc, char **argv)
         if (chdir(argv[2]) < 0 && chdir("/") < 0)
             r = err_set(&e, -errno, "enter /");
     } else if (argc != 1 || isatty(STDIN_FILENO)) {
-        fputs(USAGE, stderr);
+        (void)fputs(USAGE, stderr);
         return err_exit(ERR_USAGE);
     }
     setenv("PATH", DEFAULT_PATH, !root_is_live());
-    signal(SIGINT, on_interrupt);
+    (void)signal(SIGINT, on_interrupt);
     r = r ?: serve(&e);
     if (r < 0)
         fprintf(stderr, "stead-runner: %s\n", e.msg);

@@ -89,7 +89,7 @@ static int try_access(const struct account *user, const uint32_t *gids, size_t n
 
 int op_access(struct op_call *c)
 {
-    const char *path = NULL, *name = NULL, *letter = NULL;
+    const char *path = NULL, *name = NULL, *letter = "";
     struct account user = {0};
     struct stat st;
     uint32_t *gids = NULL;

@@ -13,7 +13,7 @@ static void print(struct arena *a, const struct json *value)
     const struct slice text = json_text(a, value);
 
     printf("%.*s\n", (int)text.n, (const char *)text.p);
-    fflush(stdout);
+    (void)fflush(stdout);
 }
 
 static int call(struct runner *runner, struct arena *a, const char *line, struct err *e)

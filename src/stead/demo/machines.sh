@@ -379,7 +379,7 @@ verb_ssh() {
     local root=$MACHINE/root part
     check_ssh
     { flock 7 && make_ssh_keys; } 7<"$DIR/image"
-    mkdir -p -m 700 "$root/root/.ssh"
+    install -d -m 700 "$root/root/.ssh"
     install -m 600 "$DIR/image/id_ed25519" "$root/root/.ssh/"
     cp "$DIR/image/id_ed25519.pub" "$root/root/.ssh/authorized_keys"
     install -D -m 600 "$DIR/image/host" "$root/etc/ssh/ssh_host_ed25519_key"
