@@ -1,4 +1,4 @@
-/* JSON and YAML for Ruby, on the parsers of lib/wire. */
+/* JSON and YAML for Ruby, on the parsers of lib/wire, and Array#include?. */
 #include <math.h>
 
 #include "check/host.h"
@@ -170,10 +170,22 @@ static mrb_value ruby_yaml_load_stream(mrb_state *mrb, mrb_value self)
     return documents;
 }
 
+/* mruby has this only in Ruby, where it took a sixth of a run. */
+static mrb_value array_include(mrb_state *mrb, mrb_value self)
+{
+    mrb_value wanted = mrb_get_arg1(mrb);
+
+    for (mrb_int i = 0; i < RARRAY_LEN(self); i++)
+        if (mrb_equal(mrb, mrb_ary_entry(self, i), wanted))
+            return mrb_true_value();
+    return mrb_false_value();
+}
+
 void host_data_define(mrb_state *mrb)
 {
     struct RClass *json = mrb_define_module(mrb, "JSON"), *yaml = mrb_define_module(mrb, "YAML");
 
+    mrb_define_method(mrb, mrb->array_class, "include?", array_include, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, json, "__parse", ruby_json_parse, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, json, "generate", ruby_json_generate, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, yaml, "load_stream", ruby_yaml_load_stream, MRB_ARGS_REQ(1));

@@ -20,7 +20,7 @@ def demo(check):
           impact 'high'
           title 'One'
           desc 'why'
-          desc 'fix', 'how'
+          desc 'fix', "\\n  how\\n    to\\n"
           tag 'x', sev: 'hi'
           ref 'Doc', url: 'https://example.invalid'
           describe 'Name' do
@@ -74,7 +74,7 @@ def test_the_json_reporter_has_inspecs_members(check, demo):
     assert (profile["name"], profile["status"], len(profile["sha256"]), "license" in profile) == ("demo", "loaded", 64, False)
     results, code = first.pop("results"), first.pop("code")
     assert first == {
-        "id": "c1", "title": "One", "desc": "why", "descriptions": [{"label": "default", "data": "why"}, {"label": "fix", "data": "how"}],
+        "id": "c1", "title": "One", "desc": "why", "descriptions": [{"label": "default", "data": "why"}, {"label": "fix", "data": "how\n  to"}],
         "impact": 0.7, "refs": [{"url": "https://example.invalid", "ref": "Doc"}], "tags": {"x": None, "sev": "hi"},
         "source_location": {"line": 2, "ref": "demo/controls/a.rb"}, "waiver_data": {}}
     assert code.startswith("control 'c1' do\n") and code.endswith("  end\nend\n")

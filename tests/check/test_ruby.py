@@ -80,7 +80,7 @@ def test_what_a_profile_defines_survives_loading_on_demand(check):
           def mine? = true
         end
         RSpec::Matchers.define(:be_mounted) { match { |actual| actual == 1 } }
-        class Date
+        class ::Date
           def mine? = year == 2000
         end
         describe(mount('/')) { it { expect(directory).to be_mine; expect(1).to be_mounted; expect(Date.new(2000)).to be_mine } }

@@ -12,8 +12,10 @@ etcd | vault | rkt | tools | net | check | plan | drill | fleet | trust | kubern
 '' | --keep | --web) ;;
 -h | -help | --help)
     cat <<'TEXT'
-usage: stead demo [etcd|vault|rkt|tools|net|check|plan|drill|fleet|trust|kubernetes]
-                  [--keep] [--web]
+usage: stead demo [PART] [--keep] [--web]
+
+The parts are etcd, vault, rkt, tools, net, check, plan, drill, fleet, trust and
+kubernetes.
 
 Shows each part, or the one that is named, on real input in a temporary
 directory. It checks every answer, and removes what it made unless --keep is

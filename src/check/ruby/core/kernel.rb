@@ -69,6 +69,27 @@ module Enumerable
 end
 
 class Array
+  # mruby's own versions of these three are made for any Enumerable, and take several times as long.
+  def map
+    return to_enum(:map) unless block_given?
+
+    result = []
+    result << yield(self[result.size]) while result.size < size
+    result
+  end
+
+  def flat_map(&block)
+    block ? map(&block).flatten(1) : to_enum(:flat_map)
+  end
+
+  def find(fallback = nil)
+    return to_enum(:find, fallback) unless block_given?
+
+    i = 0
+    i += 1 until i >= size || yield(self[i])
+    i < size ? self[i] : fallback&.call
+  end
+
   def sort_by!(&block)
     replace(sort_by(&block))
   end

@@ -21,14 +21,11 @@ module Stead
 
       # Fills in the texts, and hides the values of sensitive inputs in them.
       def finish(result, title, text, subject = nil)
-        result['code_desc'] = [title, text].reject(&:empty?).join(' ')
+        result['code_desc'] = title.empty? || text.empty? ? title + text : "#{title} #{text}"
         result['resource_title'] = title
         result['resource'] = title if result['status'] == 'skipped'
         identify(result, subject) if subject.is_a?(Inspec::Resource)
-        result.each_key do |key|
-          result[key] = Stead.mask(result[key]) if result[key].is_a?(String) && !%w[status start_time].include?(key)
-        end
-        result['notes']&.map! { |note| Stead.mask(note) }
+        mask(result) if Stead.secrets?
         result
       end
 
@@ -37,6 +34,13 @@ module Stead
       end
 
       private
+
+      def mask(result)
+        result.each_key do |key|
+          result[key] = Stead.mask(result[key]) if result[key].is_a?(String) && !%w[status start_time exception].include?(key)
+        end
+        result['notes']&.map! { |note| Stead.mask(note) }
+      end
 
       def from_exception(error, origin)
         case error

@@ -3,6 +3,9 @@ module Stead
   class Code
     # `require` has nothing to do for these, since they are built in.
     BUILT_IN = %w[date json psych rubygems rubygems/version set shellwords time yaml English pp].freeze
+    # These are missing. Libraries often require them for one rare branch, so only the use of their constants is an error.
+    MISSING = %w[base64 csv digest forwardable hashie ipaddr nokogiri openssl ostruct pathname rexml securerandom uri].freeze
+    FRAME = /:\d+(?::in |\z)/.freeze
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
 
     @files = {}
@@ -19,16 +22,21 @@ module Stead
 
       # Returns "FILE:LINE" for each frame of a backtrace that lies in a profile.
       def places(backtrace)
-        (backtrace || []).filter_map do |frame|
-          path, _, line = frame.split(':in ').first.rpartition(':')
-          @files[path]&.place(line.to_i)
-        end
+        (backtrace || []).filter_map { |frame| locate(frame)&.join(':') }
       end
 
-      # Returns the file and line of the profile's code that is being run.
+      # Returns the file and line of the profile's code that is being run, or nil.
       def position
-        path, _, line = (places(caller(0)).first || ':0').rpartition(':')
-        [path, line.to_i]
+        caller(0).each { |frame| locate(frame)&.then { |found| return found } }
+        nil
+      end
+
+      # Returns the file and line of a frame, if it lies in a profile.
+      def locate(frame)
+        offsets = FRAME.__search(frame, 0) or return
+        code = @files[frame.byteslice(0, offsets[0])] or return
+
+        [code.path, code.first_line(frame.byteslice(offsets[0] + 1, frame.size).to_i)]
       end
 
       # Runs a library once. What it defines is visible everywhere.
@@ -48,6 +56,10 @@ module Stead
         nil
       end
 
+      def index_all
+        @files.each_value(&:offsets)
+      end
+
       def forget_required
         @required.clear
       end
@@ -55,7 +67,7 @@ module Stead
       def require_name(name)
         path = Profile.current&.library(name)
         return require_file(path) if path
-        return false if BUILT_IN.include?(name) || name.match?(%r{\A(inspec|rspec|utils|resources)(/|\z)})
+        return false if BUILT_IN.include?(name) || (MISSING + %w[inspec rspec utils resources]).include?(name.split('/').first)
 
         raise LoadError, "cannot load '#{name}': it is not in the profile's libraries, and gems are not supported"
       end
@@ -81,14 +93,18 @@ module Stead
       @lines ||= text.split("\n").map { |line| "#{line}\n" }
     end
 
-    # Returns "FILE:LINE". For a call with a block, mruby 3.1 names the line of its `end`, so this looks for the beginning.
     def place(line)
-      closing = /\A([ \t]*)end\b/.__match(lines[line - 1].to_s) or return "#{path}:#{line}"
+      "#{path}:#{first_line(line)}"
+    end
+
+    # For a call with a block, mruby 3.1 names the line of its `end`, so this looks for the beginning.
+    def first_line(line)
+      closing = /\A([ \t]*)end\b/.__match(lines[line - 1].to_s) or return line
 
       opening = /\A#{closing[1]}(?:(?:control|describe)[ (]*(?:['"]|\w+\()|\S.* do(?: \|.*\|)? *(?:#.*)?$)/
       first = line - 1
       first -= 1 while first.positive? && !opening.match?(lines[first - 1])
-      "#{path}:#{first.positive? ? first : line}"
+      first.positive? ? first : line
     end
 
     # Returns the text from a line to the `end` that is indented alike.
@@ -96,9 +112,13 @@ module Stead
       first = lines[line - 1] or return ''
       return first if first.match?(/(\bend|\})\s*\z/)
 
-      closing = /\A#{/\A[ \t]*/.__match(first)}(end\b|\})/
-      last = (line...lines.size).find { |number| closing.match?(lines[number]) }
-      lines[(line - 1)..(last || (line - 1))].join
+      closing = /^#{/\A[ \t]*/.__match(first)}(?:end\b|\}).*\n?/.__search(text, offsets[line - 1])
+      closing ? text.byteslice(offsets[line - 1], closing[1] - offsets[line - 1]) : first
+    end
+
+    # Returns where each line begins.
+    def offsets
+      @offsets ||= lines.each_with_object([0]) { |line, all| all << (all.last + line.size) }
     end
 
     private
@@ -139,13 +159,13 @@ module Kernel
   end
 
   def require_relative(name)
-    path = Stead::Files.join(File.dirname(Stead::Code.position.first), name.end_with?('.rb') ? name : "#{name}.rb")
+    path = Stead::Files.join(File.dirname(Stead::Code.position&.first.to_s), name.end_with?('.rb') ? name : "#{name}.rb")
     raise LoadError, "cannot load such file: #{path}" unless Stead::Files.file?(path)
 
     Stead::Code.require_file(path)
   end
 
   def __dir__
-    File.expand_path(File.dirname(Stead::Code.position.first))
+    File.expand_path(File.dirname(Stead::Code.position&.first.to_s))
   end
 end

@@ -99,8 +99,8 @@ module Stead
       return @__control.descriptions['default'] if arguments.empty?
 
       text = arguments.last.to_s
-      indent = text.include?("\n") ? text.lines.filter_map { |line| /\A( +)\S/.__match(line)&.end(1) }.min : nil
-      text = text.__replace(/^ {#{indent}}/, false) { '' }.strip if indent
+      indent = text.include?("\n ") && (1..80).find { |width| /^ {#{width}}\S/.match?(text) }
+      text = "\n#{text}".split("\n#{' ' * indent}").join("\n").strip if indent
       @__control.descriptions[arguments.size > 1 ? arguments.first.to_s : 'default'] = text
     end
 

@@ -21,8 +21,7 @@ module Stead
     end
 
     def position
-      found = Code.position
-      found.first.empty? ? [path, 1] : found
+      Code.position || [path, 1]
     end
 
     # Two controls with one id are one control with the tests of both.

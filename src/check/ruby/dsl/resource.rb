@@ -185,6 +185,8 @@ module Stead
     end
   end
 
+  NamedInput = Struct.new(:name, :value)
+
   # What a profile's code can call in every place.
   module Vocabulary
     include Resources
@@ -197,6 +199,10 @@ module Stead
       __profile.inputs.read(name.to_s, options)
     end
     alias attribute input
+
+    def input_object(name)
+      NamedInput.new(name.to_s, input(name))
+    end
 
     def __profile
       Profile.current

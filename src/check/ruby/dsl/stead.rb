@@ -83,8 +83,14 @@ module Stead
       @secrets = (@secrets | forms | forms.map { |form| form.inspect[1..-2] }).sort_by { |secret| -secret.size }
     end
 
+    def secrets?
+      !@secrets.empty?
+    end
+
     def mask(text)
-      text && @secrets.inject(text) { |masked, secret| masked.gsub(secret, '***') }
+      return text if text.nil? || !secrets?
+
+      @secrets.inject(text) { |masked, secret| masked.gsub(secret, '***') }
     end
 
     # Returns a value as it appears in a result's text.

@@ -114,7 +114,7 @@ module Stead
       known = Resources.names + own + (Vocabulary.instance_methods + Object.instance_methods).map(&:to_s)
       codes.flat_map do |code|
         code.lines.each_index.filter_map do |index|
-          name = code.lines[index][/\A\s*describe[ (]+([a-z_]\w*)\(/, 1]
+          name = code.lines[index].include?('describe') && code.lines[index][/\A\s*describe[ (]+([a-z_]\w*)\(/, 1]
           "#{code.path}:#{index + 1}: unknown resource '#{name}'#{Stead.suggestion(name, known)}" if name && !known.include?(name)
         end
       end

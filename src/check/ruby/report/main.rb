@@ -15,9 +15,8 @@ module Stead
         @outcomes = targets.map { |target| Outcome.new(target, nil, 'its result was lost') }
         @done = 0
         @progress = Progress.new('targets', targets.size > 1)
-        Units.load_all if targets.size > PRELOAD_TARGETS
         @command = command(options['version'] ? 'version' : words.first, words.drop(1), options)
-        @command.prepare
+        @command.prepare.tap { preload if targets.size > PRELOAD_TARGETS }
       rescue ProfileError, FileError => e
         complain(e.message)
         e.is_a?(UsageError) || !@command ? Outcome::ERROR : @command.exit_code(Outcome::NOT_LOADED)
@@ -44,6 +43,11 @@ module Stead
       end
 
       private
+
+      def preload
+        Units.load_all
+        Code.index_all
+      end
 
       def command(name, arguments, options)
         raise UsageError, "the command '#{name}' is not supported; there are #{COMMANDS.keys.join(', ')}" if UNSUPPORTED.include?(name)
