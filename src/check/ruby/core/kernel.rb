@@ -79,7 +79,11 @@ class Array
   end
 
   def flat_map(&block)
-    block ? map(&block).flatten(1) : to_enum(:flat_map)
+    return to_enum(:flat_map) unless block
+
+    result = []
+    map(&block).each { |part| part.is_a?(Array) ? result.concat(part) : result << part }
+    result
   end
 
   def find(fallback = nil)

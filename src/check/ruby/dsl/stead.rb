@@ -129,7 +129,7 @@ module Stead
     end
 
     def print_error(text)
-      $stderr.write("#{printable(mask(text))}\n")
+      $stderr.write("#{printable(mask(text).scrub)}\n")
     end
 
     private
