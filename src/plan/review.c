@@ -62,7 +62,8 @@ int command_list(struct session *s, int argc, char **argv)
     else if (plans->n)
         print_table(s, plans);
     else
-        puts(s->options.all ? "There are no plans." : "No plan is open; --all shows earlier ones.");
+        printf("There is no %splan%s%s.\n", s->options.all ? "" : "open ",
+               s->options.state ? " for " : "", s->options.state ?: "");
     return 0;
 }
 

@@ -9,8 +9,8 @@ static int print_rules(struct session *s, const char *path)
     const int r = session_ask(s, "GET", "rules", path, NULL, &rules);
 
     if (r == ERR_NOT_FOUND)
-        return err_say(&s->err, r, "%s has no rules of its own; 'stead plan rules' lists all",
-                       path);
+        return err_say(&s->err, r,
+                       "%s has no rules of its own; protected=true sets the default ones", path);
     if (r < 0)
         return r;
     printf("%s\n", print_safe(&s->arena, slice_str(path)));

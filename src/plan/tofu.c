@@ -147,13 +147,13 @@ static void on_interrupt(int signal_number)
 }
 
 /* Ctrl-C reaches the program too, which needs a moment to release the lock. */
-static int run(struct tofu *t, const char *const *words, struct buf *out)
+static int run(struct tofu *t, const char *const *words, enum process_output output,
+               struct buf *out)
 {
     const struct process_conf conf = {.argv = words,
                                       .inherit_stdin = true,
                                       .inherit_fds = true,
-                                      .output =
-                                          out ? PROCESS_CAPTURE_STDOUT : PROCESS_OUTPUT_INHERIT,
+                                      .output = output,
                                       .parent_death_signal = SIGTERM};
     const struct process_limits limits = {PROCESS_NO_TIMEOUT};
     struct sigaction old, waiting = {.sa_handler = on_interrupt, .sa_flags = SA_RESTART};
@@ -173,7 +173,7 @@ int tofu_run(struct tofu *t, const char *first, int argc, char **argv, const cha
 {
     cleanup_free const char **words = command_line(t, first, argc, argv, last);
 
-    return run(t, words, NULL);
+    return run(t, words, PROCESS_OUTPUT_INHERIT, NULL);
 }
 
 int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const char *const *last)
@@ -217,7 +217,8 @@ int tofu_prepare_directory(struct tofu *t)
     int r = 0;
 
     if (access(dir, F_OK) < 0 && errno == ENOENT)
-        r = tofu_run(t, "init", 0, NULL, (const char *const[]){"-input=false", NULL});
+        r = run(t, (const char *const[]){t->program, "init", "-input=false", NULL},
+                PROCESS_OUTPUT_TO_STDERR, NULL);
     if (r != 0)
         return r < 0 ? r : err_say(&s->err, ERR_CONFIG, "'%s init' has failed", t->program);
     r = file_read(AT_FDCWD, path, &text);
@@ -242,7 +243,8 @@ int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, str
     *ret_file = slice_of(r == 0 && file.n ? arena_dup(&s->arena, file.p, file.n) : NULL, file.n);
     if (!ret_file->p)
         return err_set(&s->err, r ?: -ENODATA, "read the plan file");
-    r = run(t, (const char *const[]){t->program, "show", "-json", t->plan_path, NULL}, &shown);
+    r = run(t, (const char *const[]){t->program, "show", "-json", t->plan_path, NULL},
+            PROCESS_CAPTURE_STDOUT, &shown);
     if (r > 0)
         return err_say(
             &s->err, ERR_CONFIG,

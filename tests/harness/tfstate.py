@@ -107,7 +107,7 @@ class Person:
         """Returns both outputs."""
         with self.start(*words) as process:
             output = process.communicate()[0]
-        assert process.returncode == status, output
+        assert process.returncode == status, output[-3000:]
         return output
 
     def plan(self, *words):

@@ -12,7 +12,7 @@ import pytest
 from harness.api import ROOT
 from harness.ring import program
 from harness.tfstate import Person, login, set_up
-from harness.typed import steps_of, type_steps, types_a_page
+from harness.typed import Step, steps_of, type_steps, types_a_page
 from harness.vault import VaultServer, scratch_dir
 from harness.vault_raft import RaftCluster
 from harness.wait import until
@@ -103,7 +103,7 @@ def test_racing_applies_of_one_plan_run_it_once(vault, tmp_path):
 def test_a_protected_state_changes_only_by_an_approved_plan(vault, tmp_path):
     configuration = 'variable "v" { sensitive = true }\nresource "terraform_data" "a" { input = { password = var.v } }\n'
     ann, olga = person(vault, tmp_path / "ann", configuration), person(vault, tmp_path / "olga", configuration, "olga", "operator")
-    olga.run("plan", "rules", "shop")
+    olga.run("plan", "rules", "shop", "protected=true")
     ann.run("plan", "apply", ann.plan("-var=v=first-secret"))
     (ann.dir / "copy").write_text(json.dumps({**json.loads(tofu(ann, "state", "pull")), "serial": 9}))
     for words in (("apply", "-auto-approve", "-var=v=x"), ("state", "push", "copy"), ("import", "-var=v=x", "terraform_data.a", "x"),
@@ -121,7 +121,7 @@ def test_a_protected_state_changes_only_by_an_approved_plan(vault, tmp_path):
 
 def test_after_kill_9_of_tofu_the_advice_leads_on(vault, tmp_path):
     ann, olga = person(vault, tmp_path, PAUSED), person(vault, tmp_path / "olga", name="olga", policy="operator")
-    olga.run("plan", "rules", "shop")
+    olga.run("plan", "rules", "shop", "protected=true")
     plan = ann.plan()
     assert "terraform_data.a has a provisioner" in olga.run("approve", "--yes", plan)
     process = pause_apply(ann, "apply", plan)
@@ -167,20 +167,62 @@ def test_an_apply_through_a_standby_outlasts_a_failover(tmp_path):
 
 
 def test_a_state_of_20_mb(vault, tmp_path):
+    """A plan file has the state several times, compressed. Random bytes would make it too large."""
     configuration = 'resource "terraform_data" "big" {\n  count = 100\n  input = file("${count.index}.txt")\n}\n'
     for i in range(100):
-        (tmp_path / f"{i}.txt").write_text(os.urandom(52_000).hex())
+        lines = (f"allow role {os.urandom(8).hex()} to read the objects of the bucket of the shop's orders; " for _ in range(1300))
+        (tmp_path / f"{i}.txt").write_text("".join(lines))
     ann = person(vault, tmp_path, configuration + SIMPLE)
     ann.run("plan", "apply", ann.plan())
     assert "0 added, 1 changed" in ann.run("plan", "apply", ann.plan("-var=v=two"))
     assert versions(vault)[-1]["bytes"] > 20e6
 
 
+def test_a_local_state_moves_in_and_blocks_replace_the_state_commands(vault, tmp_path):
+    ann = person(vault, tmp_path)
+    (tmp_path / "main.tf").write_text('resource "terraform_data" "a" {}\nresource "terraform_data" "b" {}\n')
+    tofu(ann, "apply", "-auto-approve")
+    (tmp_path / "main.tf").write_text(BACKEND + """
+resource "terraform_data" "c" {}
+resource "terraform_data" "d" {}
+moved {
+  from = terraform_data.a
+  to   = terraform_data.c
+}
+removed { from = terraform_data.b }
+import {
+  to = terraform_data.d
+  id = "x"
+}""")
+    tofu(ann, "init", "-migrate-state", "-force-copy")
+    plan = ann.plan()
+    changes = json.loads(ann.run("plan", "show", "--json", plan))["summary"]["changes"]
+    assert [change["action"] for change in changes] == ["forget", "move", "import"]
+    ann.run("plan", "apply", plan)
+    assert tofu(ann, "state", "list") == "terraform_data.c terraform_data.d"
+
+
+def test_a_state_that_could_not_be_saved_is_pushed_later(vault, tmp_path):
+    ann = person(vault, tmp_path, PAUSED)
+    ann.env["TF_HTTP_RETRY_MAX"] = "0"
+    process = pause_apply(ann, "apply", ann.plan())
+    vault.kill()
+    (tmp_path / "go").touch()
+    assert "errored.tfstate" in process.communicate()[0]
+    lock = vault.start().unseal().client.read(f"terraform/lock/{STATE}").data
+    tofu(ann, "force-unlock", "-force", lock["id"])
+    tofu(ann, "state", "push", "errored.tfstate")
+    assert "No changes" in ann.run("plan")
+
+
 def test_a_state_that_tofu_encrypts(vault, tmp_path):
     ann = person(vault, tmp_path, SIMPLE + """
 terraform {
   encryption {
-    key_provider "pbkdf2" "k" { passphrase = "correct horse battery staple" }
+    key_provider "pbkdf2" "k" {
+      passphrase = "correct horse battery staple"
+      iterations = 200000
+    }
     method "aes_gcm" "m" { keys = key_provider.pbkdf2.k }
     state { method = method.aes_gcm.m }
     plan { method = method.aes_gcm.m }
@@ -198,10 +240,9 @@ def test_the_demo_uses_tofu():
 
 @types_a_page
 def test_the_guide_works_as_typed():
-    home = scratch_dir("page")
+    tofu_path, home = original("PEER_TOFU"), scratch_dir("page")
+    setup = Step(0, f"export CHECKPOINT_DISABLE=1 STEAD_PLAN_TOFU={tofu_path}; touch ~/.terraformrc")
     try:
-        type_steps(steps_of(ROOT / "docs/guides/plan.md"), home,
-                   before=f"export CHECKPOINT_DISABLE=1 STEAD_PLAN_TOFU={original('PEER_TOFU')}\n",
-                   answer=lambda question, seen: "yes" if question.startswith("Approve") else None)
+        type_steps([setup, *steps_of(ROOT / "docs/guides/plan.md")], home)
     finally:
         shutil.rmtree(home, ignore_errors=True)

@@ -93,7 +93,7 @@ def test_an_approval_needs_a_yes_and_the_expected_hash(ann, olga):
 def test_a_rejected_plan_leaves_the_list(ann, olga):
     plan = ann.plan()
     olga.run("plan", "reject", plan, "--comment", "not on a Friday")
-    assert "No plan is open" in ann.run("plan", "list")
+    assert "There is no open plan for shop/" in ann.run("plan", "list")
     assert [(p["id"], p["comment"]) for p in json.loads(ann.run("plan", "list", "--all", "--json"))] == [(plan, "not on a Friday")]
     assert "the plan is rejected" in ann.run("plan", "apply", plan.rpartition("/")[2], status=1)
 
