@@ -17,7 +17,7 @@ static void print(struct arena *a, struct slice text)
     assert(f);
     print_plan(f, a, summary);
     print_summary(f, a, summary);
-    fclose(f);
+    (void)fclose(f);
     for (size_t i = 0; i < n; i++)
         assert(printed[i] == '\n' || (uint8_t)printed[i] >= ' ');
 }

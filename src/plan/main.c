@@ -189,7 +189,7 @@ static void print_help(const struct line *l)
         help_printf(stdout, "Commands:\n");
         for (size_t i = 1; i < ARRAY_LEN(commands); i++)
             help_printf(stdout, "  %-7s  %s\n", commands[i].name, commands[i].help);
-        putchar('\n');
+        (void)putchar('\n');
     }
     help_printf(stdout, "Options:\n");
     opt_print_help(l->rows, stdout);

@@ -74,7 +74,7 @@ static void print_changes(FILE *out, struct arena *a, const char *title, const s
             fprintf(out, ", moved from %s", print_member(a, change, "moved_from"));
         if (json_get(change, "imported_from"))
             fprintf(out, ", imported from %s", print_member(a, change, "imported_from"));
-        fputc('\n', out);
+        (void)fputc('\n', out);
         json_each (row, json_get(change, "attributes"))
             print_attribute(out, a, row);
     }
@@ -88,7 +88,7 @@ void print_summary(FILE *out, struct arena *a, const struct json *summary)
     print_changes(out, a, "Resources", json_get(summary, "changes"));
     print_changes(out, a, "Outputs", json_get(summary, "outputs"));
     if (provisioners && provisioners->n)
-        fputs("\nThese resources have provisioners, whose commands are not shown:\n", out);
+        (void)fputs("\nThese resources have provisioners, whose commands are not shown:\n", out);
     json_each (address, provisioners)
         fprintf(out, "  %s\n", print_safe(a, address->text));
 }

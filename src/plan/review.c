@@ -112,8 +112,8 @@ static int confirm(struct session *s)
     if (!isatty(STDIN_FILENO))
         return err_say(&s->err, ERR_USAGE,
                        "there is no terminal to ask at; --yes approves without");
-    fputs("\nApprove this plan? Only 'yes' does: ", stdout);
-    fflush(stdout);
+    (void)fputs("\nApprove this plan? Only 'yes' does: ", stdout);
+    (void)fflush(stdout);
     cleanup_free char *line = ask_line(NULL);
     return strcmp(line, "yes") == 0 ? 0 : err_say(&s->err, ERR_CANCELED, "nothing was approved");
 }

@@ -17,10 +17,10 @@ static int print_rules(struct session *s, const char *path)
     json_each (rule, rules) {
         printf("  %s=", print_safe(&s->arena, rule->key));
         if (rule->kind != JSON_ARR)
-            fputs(print_safe(&s->arena, json_text(&s->arena, rule)), stdout);
+            (void)fputs(print_safe(&s->arena, json_text(&s->arena, rule)), stdout);
         json_each (item, rule)
             printf("%s%s", print_safe(&s->arena, item->text), item->next ? "," : "");
-        putchar('\n');
+        (void)putchar('\n');
     }
     return 0;
 }

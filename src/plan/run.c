@@ -43,7 +43,7 @@ static void print_next_step(struct session *s, const struct json *plan)
 {
     const char *id = print_member(&s->arena, plan, "id");
 
-    putchar('\n');
+    (void)putchar('\n');
     print_plan(stdout, &s->arena, plan);
     if (slice_eq_str(json_get_str(plan, "status"), "held"))
         printf("\nSomebody else has to run:  stead approve %s%s", mount_option(s), id);
@@ -70,7 +70,7 @@ int command_plan(struct session *s, int argc, char **argv)
     r = tofu_run(&tofu, "plan", argc, argv, last);
     if (r != TOFU_HAS_CHANGES)
         return r;
-    fputs("\nStoring the plan in vault...\n", stderr);
+    (void)fputs("\nStoring the plan in vault...\n", stderr);
     r = tofu_summarize(&tofu, state, json_get_i64(versions, "current_version", -1), &file,
                        &summary);
     r = r ?: submit(s, file, summary, &plan);
@@ -116,7 +116,7 @@ int command_apply(struct session *s, int argc, char **argv)
     r = r ?: tofu_open(s, plan.state, strrchr(plan.id, '/') + 1, &tofu);
     if (r < 0)
         return r;
-    fputs("Checking the plan file against its summary...\n", stderr);
+    (void)fputs("Checking the plan file against its summary...\n", stderr);
     /* The last -lock counts, whatever TF_CLI_ARGS says. */
     const char *const last[] = {"-lock=true", tofu.plan_path, NULL};
     return tofu_verify(&tofu, &plan) ?: tofu_exec(&tofu, "apply", argc - 1, argv + 1, last);

@@ -1,6 +1,7 @@
 #include "plan/session.h"
 
 #include <stdarg.h>
+#include <stdio.h>
 
 #include "base/file.h"
 #include "plan/summary.h"

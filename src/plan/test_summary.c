@@ -44,7 +44,7 @@ static const char *printed(const char *plan)
     FILE *f = open_memstream(&text, &n);
 
     print_summary(f, &arena, summary_of(plan));
-    fclose(f);
+    (void)fclose(f);
     for (char *c = text; (c = strchr(c, '"'));)
         *c = '\'';
     return arena_dup(&arena, text, n);

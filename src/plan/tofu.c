@@ -1,6 +1,7 @@
 #include "plan/tofu.h"
 
 #include <signal.h>
+#include <stdio.h>
 #include <sys/mman.h>
 
 #include "base/base64.h"
@@ -159,7 +160,7 @@ static int run(struct tofu *t, const char *const *words, enum process_output out
     struct sigaction old, waiting = {.sa_handler = on_interrupt, .sa_flags = SA_RESTART};
     struct process_result result;
 
-    fflush(stdout);
+    (void)fflush(stdout);
     sigaction(SIGINT, &waiting, &old);
     const int r = process_run(&conf, &limits, out, &result, &t->session->err);
     sigaction(SIGINT, &old, NULL);
@@ -180,8 +181,8 @@ int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const ch
 {
     cleanup_free const char **words = command_line(t, first, argc, argv, last);
 
-    fflush(stdout);
-    signal(SIGPIPE, SIG_DFL);
+    (void)fflush(stdout);
+    (void)signal(SIGPIPE, SIG_DFL);
     execvp(t->program, (char *const *)(uintptr_t)words);
     return err_set(&t->session->err, -errno, "run %s", t->program);
 }
@@ -209,8 +210,7 @@ static int check_backend(struct session *s, const struct json *backend)
 int tofu_prepare_directory(struct tofu *t)
 {
     struct session *s = t->session;
-    const char *dir =
-        client_env_is_set(getenv("TF_DATA_DIR")) ? getenv("TF_DATA_DIR") : ".terraform";
+    const char *named = getenv("TF_DATA_DIR"), *dir = named && *named ? named : ".terraform";
     const char *path = session_text(s, "%s/terraform.tfstate", dir);
     cleanup_buf struct buf text = {.max = SETTINGS_MAX};
     struct json *settings;

@@ -376,6 +376,12 @@ def test_the_agent_is_off_outside_a_fleet(m):
 
 
 @step
+def test_stead_finds_the_program_for_plans(m):
+    install(m, "stead-plan")
+    assert m.sh("stead approve --help").startswith("usage: stead-plan approve")
+
+
+@step
 def test_the_maker_of_releases_finds_its_modules(m):
     install(m, "stead-release")
     assert m.sh("stead update build --help").startswith("usage: stead update build")

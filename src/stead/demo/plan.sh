@@ -7,6 +7,10 @@
 # usage: stead demo plan [--keep]
 # TOFU_BIN names the tofu to use. If it is empty, none is used.
 
+# Most functions are called through show and check.
+# shellcheck disable=SC2317
+
+# shellcheck source=src/stead/demo/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
 
 TOFU=${TOFU_BIN-$(command -v tofu)}
@@ -117,9 +121,9 @@ ask_with_curl() {
  "changes": [{"address": "terraform_data.store[\"orders\"]", "type": "terraform_data", "action": "create",
    "attributes": [{"path": "input.engine", "after": "\"postgres\""}, {"path": "input.size_gb", "after": "20"}]}]}
 END
-    must "the plan is stored" show vault write -field=id terraform/submit/$STATE summary=@summary.json "file=$(printf example | base64)"
+    must "the plan is stored" show vault write -field=id "terraform/submit/$STATE" summary=@summary.json "file=$(printf example | base64)"
     plan=$ANSWER
-    backend LOCK lock/$STATE "$(lock_body first)"
+    backend LOCK "lock/$STATE" "$(lock_body first)"
     check "an apply without a plan is refused at the lock" answer_has "This state is protected"
     backend LOCK "lock/$STATE?plan=${plan##*/}" "$(lock_body first)"
     check "so is one without approval" answer_has "waits for approval"
@@ -130,7 +134,7 @@ apply_with_curl() {
     check "the approved plan gets the lock" answer_has "status 200"
     backend POST "state/$STATE?ID=second" '{"version":4,"serial":1,"lineage":"example","resources":[]}'
     check "the state is written" answer_has "status 200"
-    backend UNLOCK lock/$STATE "$(lock_body second)"
+    backend UNLOCK "lock/$STATE" "$(lock_body second)"
     check "the lock is released" answer_has "status 200"
 }
 
@@ -155,6 +159,6 @@ person=developer
 "apply_with_$with"
 show stead plan apply "$plan"
 check "a second apply is refused" answer_has "the plan is used"
-show vault read -field=current_version terraform/versions/$STATE
+show vault read -field=current_version "terraform/versions/$STATE"
 check "vault has the state" answer_is 1
 finish

@@ -266,9 +266,8 @@ int parse_after_path(struct request *rq)
     return take_op(rq) ?: parse_settle_path(rq) ?: take_headers(rq) ?: take_data(rq);
 }
 
-int parse_without_body(struct request *rq, enum vault_op op)
+int parse_without_body(struct request *rq)
 {
-    rq->op = op;
     rq->data = json_obj(rq->arena);
     const int r = take_op(rq) ?: parse_settle_path(rq) ?: take_headers(rq);
     return r ?: take_pairs(rq, rq->http->query) ?: rq->data ? check_value(rq, rq->data, 1) : 0;

@@ -20,9 +20,9 @@ int parse_request(struct request *rq);
 /* The two steps of parse_request, for a caller that needs rq->path to choose the second. */
 int parse_path(struct request *rq);
 int parse_after_path(struct request *rq);
-/* Another second step: the data is the query, and the handler reads the body itself. op is the
- * operation of a method that vault does not know otherwise, or 0. */
-int parse_without_body(struct request *rq, enum vault_op op);
+/* Another second step: the data is the query, and the handler reads the body itself. For a method
+ * that vault does not know otherwise, the caller has set rq->op. */
+int parse_without_body(struct request *rq);
 /* The part of it that looks at rq->path, decoded already: refuses what no request may ask for, and
  * ends a list's with '/'. 0, or REQ_FAILED. */
 int parse_settle_path(struct request *rq);

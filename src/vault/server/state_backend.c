@@ -52,31 +52,27 @@ static struct slice basic_password(struct request *rq)
     return colon ? slice_skip(slice_of(text, n), (size_t)(colon - text) + 1) : SLICE_EMPTY;
 }
 
-static enum vault_op lock_operation(struct slice method)
-{
-    if (slice_eq_str(method, "LOCK"))
-        return OP_UPDATE;
-    return slice_eq_str(method, "UNLOCK") ? OP_DELETE : 0;
-}
-
 int state_backend_parse(struct vault *v, struct request *rq)
 {
     int r = parse_path(rq);
 
     if (r < 0 || !may_be_backend(rq->path))
         return r ?: parse_after_path(rq);
-    const enum vault_op lock_op = lock_operation(rq->http->method);
+    const bool locks = slice_eq_str(rq->http->method, "LOCK");
+    const bool lock_method = locks || slice_eq_str(rq->http->method, "UNLOCK");
     int target = vault_sealed(v) ? ERR_SEALED : vault_internal(v, find_target, &rq->path);
     /* A standby may not have the mount yet. It forwards other methods without knowing it. */
-    if (lock_op && target == TARGET_OTHER && !cluster_is_active(v->cluster)) {
+    if (lock_method && target == TARGET_OTHER && !cluster_is_active(v->cluster)) {
         standby_catch_up(v);
         target = vault_internal(v, find_target, &rq->path);
     }
-    if (lock_op && target < 0) /* Clients try again after this status. */
+    if (lock_method && target < 0) /* Clients try again after this status. */
         return req_fail(rq, 503, "Vault is sealed, or cannot read its storage");
     if (target <= TARGET_OTHER)
         return parse_after_path(rq);
-    r = parse_without_body(rq, target == TARGET_LOCK ? lock_op : 0);
+    if (lock_method && target == TARGET_LOCK)
+        rq->op = locks ? OP_UPDATE : OP_DELETE;
+    r = parse_without_body(rq);
     if (!rq->token_id.n)
         rq->token_id = basic_password(rq);
     return r;

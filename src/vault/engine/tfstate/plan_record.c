@@ -36,7 +36,7 @@ static void set_status(struct request *rq, struct plan *p, enum plan_status stat
 
 int plan_from_record(struct request *rq, struct json *record, struct plan *ret)
 {
-    struct history h;
+    struct history h = {0};
     size_t i = 0;
 
     while (!slice_eq_str(json_get_str(record, "status"), statuses[i].name))
@@ -91,7 +91,7 @@ int plan_check_rules(struct request *rq, struct slice state, const struct json *
     struct json *rules;
     const int r = rules_find(rq, state, &rules);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     *ret_reasons = rules ? rules_check(rq->arena, rules, summary) : json_arr(rq->arena);
     return arena_failed(rq->arena) ? -ENOMEM : 0;
@@ -106,7 +106,7 @@ static int check_again(struct request *rq, struct plan *p)
 
     if (r == 0)
         r = plan_check_rules(rq, json_get_str(p->record, "state"), summary, &reasons);
-    if (r < 0 || !reasons->n)
+    if (r != 0 || !reasons->n)
         return r;
     json_set_cstr(p->record, "reasons", reasons);
     return plan_save(rq, p, PLAN_HELD);
@@ -114,7 +114,7 @@ static int check_again(struct request *rq, struct plan *p)
 
 int plan_begin_apply(struct request *rq, struct slice id, const char **ret_refusal)
 {
-    struct plan p;
+    struct plan p = {0};
     int r = plan_load(rq, id, &p);
 
     *ret_refusal = NULL;
@@ -143,7 +143,7 @@ int plan_begin_apply(struct request *rq, struct slice id, const char **ret_refus
 
 int plan_end_apply(struct request *rq, struct slice id, enum plan_status status)
 {
-    struct plan p;
+    struct plan p = {0};
     const int r = plan_load(rq, id, &p);
 
     /* A lock must not outlive its plan for want of the record. */
@@ -156,7 +156,7 @@ int plan_tidy(struct request *rq)
     int r = tf_record_all(rq, "plan", &records);
 
     json_each (record, records) {
-        struct plan p;
+        struct plan p = {0};
         if (r < 0 || !tf_record_time_passed(rq, record, "expires", KEPT_S))
             continue;
         r = plan_load(rq, record->key, &p);

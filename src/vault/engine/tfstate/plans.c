@@ -78,12 +78,12 @@ static struct json *new_record(struct request *rq, const struct submission *s,
 static int add_plan(struct request *rq, const struct submission *s, struct slice blob)
 {
     struct json *rules, *reasons;
-    struct history h;
+    struct history h = {0};
     int r = history_load(rq, s->state, &h) ?: rules_find(rq, s->state, &rules);
 
     if (r == 0)
         r = plan_check_rules(rq, s->state, s->summary, &reasons);
-    if (r < 0)
+    if (r != 0)
         return r;
     if (h.current != json_get_i64(s->summary, "state_version", -1))
         return req_fail(rq, 409, "the state has changed while the plan was made; plan again");
@@ -105,7 +105,7 @@ static int add_plan(struct request *rq, const struct submission *s, struct slice
 static int decide_plan(struct request *rq, struct slice blob, void *ctx)
 {
     const struct submission *s = ctx;
-    struct plan p;
+    struct plan p = {0};
     const int r = plan_load(rq, s->id, &p);
 
     if (r < 0)
@@ -159,8 +159,8 @@ static int load_named(struct request *rq, struct plan *ret)
 
 static int read_plan(struct request *rq)
 {
-    struct slice summary;
-    struct plan p;
+    struct slice summary = {0};
+    struct plan p = {0};
     const int r = load_named(rq, &p) ?: plan_read_summary(rq, &p, &summary);
 
     if (r < 0)
@@ -172,14 +172,14 @@ static int read_plan(struct request *rq)
 
 static int read_plan_file(struct request *rq)
 {
-    struct slice content;
-    struct plan p;
+    struct slice content = {0};
+    struct plan p = {0};
     int r = load_named(rq, &p);
 
     if (r == 0)
         r = blob_read(rq, json_get_str(p.record, "blob"), json_get_i64(p.record, "bytes", 0),
                       &content);
-    if (r < 0)
+    if (r != 0)
         return r;
     content = slice_skip(content, (size_t)json_get_i64(p.record, "summary_bytes", 0));
     char *encoded = arena_alloc(rq->arena, base64_encoded_len(content.n));
@@ -197,7 +197,7 @@ static int read_plans(struct request *rq)
     int r = tf_record_all(rq, "plan", &records);
 
     json_each (record, records) {
-        struct plan p;
+        struct plan p = {0};
         if (r >= 0)
             r = caller_may(rq, CAP_READ, "plan", record->key);
         if (r > 0 && (r = plan_from_record(rq, record, &p)) == 0)
@@ -212,7 +212,7 @@ static int read_plans(struct request *rq)
 static int check_other_person(struct request *rq, const struct plan *p)
 {
     const struct slice id = json_get_str(json_get(p->record, "requested_by"), "entity_id");
-    struct policy_subject requester, approver;
+    struct policy_subject requester = {0}, approver = {0};
     const int r = identity_subject(rq, id, &requester)
                       ?: identity_subject(rq, rq->token->entity_id, &approver);
 
@@ -243,7 +243,7 @@ static int review(struct request *rq, struct plan *p, enum plan_status status)
 
 static int approve_plan(struct request *rq)
 {
-    struct plan p;
+    struct plan p = {0};
     const int r = load_named(rq, &p);
 
     if (r < 0)
@@ -257,7 +257,7 @@ static int approve_plan(struct request *rq)
 
 static int reject_plan(struct request *rq)
 {
-    struct plan p;
+    struct plan p = {0};
     const int r = load_named(rq, &p);
 
     if (r < 0)

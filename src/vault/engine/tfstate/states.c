@@ -36,10 +36,10 @@ static int find_asked(struct request *rq, const struct history *h, const struct 
 /* A client takes 404 for a state that does not exist yet, so nothing else may give that status. */
 static int read_state(struct request *rq)
 {
-    struct history h;
+    struct history h = {0};
     int r = load_named(rq, &h);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     const struct json *version = history_find(&h, h.current);
     if (req_given(rq, "version"))
@@ -107,10 +107,10 @@ static int decide_write(struct request *rq, struct slice blob, void *ctx)
 {
     const struct write *w = ctx;
     struct json *lock = NULL;
-    struct history h;
+    struct history h = {0};
     const int r = load_named(rq, &h) ?: lock_load(rq, h.name, &lock);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     const struct json *current = history_find(&h, h.current);
     if (slice_eq(json_get_str(current, "sha256"), w->sha256)) { /* The client repeats a request. */
@@ -151,7 +151,7 @@ static int store_state(struct request *rq)
     struct write w = {.sha256 = tf_record_sha256(rq, body)};
     const int r = w.sha256.n ? check_md5(rq) : -ENOMEM;
 
-    if (r < 0)
+    if (r != 0)
         return r;
     if (state_head_read(body, &w.head) < 0)
         return req_fail(rq, 400, "the body is not a state: a JSON object with serial and lineage");
@@ -173,7 +173,7 @@ static int load_unlocked(struct request *rq, struct history *ret)
     const int r = load_named(rq, ret)
                       ?: lock_load(rq, ret->name, &lock) ?: rules_find(rq, ret->name, &rules);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     if (rules)
         return req_fail(rq, 409,
@@ -185,12 +185,12 @@ static int load_unlocked(struct request *rq, struct history *ret)
 
 static int delete_state(struct request *rq)
 {
-    struct history h;
+    struct history h = {0};
 
     if (req_given(rq, "version"))
         return req_fail(rq, 400, "a single version is deleted below versions/");
     const int r = load_unlocked(rq, &h);
-    if (r < 0)
+    if (r != 0)
         return r;
     out_i64(rq, "deleted_version", h.current);
     h.current = 0;
@@ -200,10 +200,10 @@ static int delete_state(struct request *rq)
 static int restore_version(struct request *rq)
 {
     const struct json *old = NULL;
-    struct history h;
+    struct history h = {0};
     const int r = load_unlocked(rq, &h) ?: find_asked(rq, &h, &old);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     struct json *version = json_clone(rq->arena, old);
     if (!version)
@@ -220,10 +220,10 @@ static int restore_version(struct request *rq)
 static int read_versions(struct request *rq)
 {
     struct json *shown = json_arr(rq->arena);
-    struct history h;
+    struct history h = {0};
     const int r = load_named(rq, &h);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     json_each (version, h.versions)
         json_add(shown, tf_record_shown(rq, version));
@@ -235,10 +235,10 @@ static int read_versions(struct request *rq)
 static int delete_version(struct request *rq)
 {
     const struct json *version = NULL;
-    struct history h;
+    struct history h = {0};
     const int r = load_named(rq, &h) ?: find_asked(rq, &h, &version);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     if (req_int(rq, "version") == h.current)
         return req_fail(rq, 409, "that is the current version; delete the state first");
