@@ -9,9 +9,10 @@
 /* clang-format off */
 
 /* This comes before each script. On the controller's own machine, its variables could otherwise
- * point stead's tools at another server. */
+ * point stead's tools at another server. The PATH is that of a deferred command, so that a check
+ * finds the same programs as the undo will. */
 #define SCRIPT_PRELUDE \
-    "export LC_ALL=C PATH=\"$PATH:/usr/sbin:/sbin\"\n" \
+    "export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n" \
     "unset $(env | sed -nE 's/^((VAULT|ETCDCTL|STEAD_CLIENT)_[A-Z_]*)=.*/\\1/p')\n" \
     "fail() { echo \"$*\" >&2; exit 1; }\n" \
     "need() { command -v \"$1\" >/dev/null || fail \"the machine lacks the program $1\"; }\n" \

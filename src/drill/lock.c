@@ -26,7 +26,8 @@ struct lock {
 /* *ret stays NULL if no etcd is configured. */
 static int connect_to_etcd(const struct conf *conf, struct kv **ret, struct err *e)
 {
-    const char *ca = getenv("ETCDCTL_CACERT"), *cert = getenv("ETCDCTL_CERT"), *key = getenv("ETCDCTL_KEY");
+    const char *ca = getenv("ETCDCTL_CACERT"), *cert = getenv("ETCDCTL_CERT"),
+               *key = getenv("ETCDCTL_KEY");
     const struct client_env_given given = {
         CLIENT_ENV_ETCD, (const char *const *)conf->endpoints, .ca = client_env_is_set(ca),
         .cert = client_env_is_set(cert) || client_env_is_set(key)};
@@ -34,23 +35,27 @@ static int connect_to_etcd(const struct conf *conf, struct kv **ret, struct err 
     int r = client_env_read(&given, &env, e);
 
     if (r == 0 && (conf->endpoints || env.addresses))
-        r = kv_new(&(struct client_conf){.endpoints = (const char *const *)(conf->endpoints ?: env.addresses),
+        r = kv_new(&(struct client_conf){.endpoints = (const char *const *)(conf->endpoints
+                                                                                ?: env.addresses),
                                          .cacert = given.ca ? ca : env.ca,
                                          .cert = given.cert ? cert : env.cert,
                                          .key = given.cert ? key : env.key,
-                                         .dial_timeout_ns = TIMEOUT_NS, .command_timeout_ns = TIMEOUT_NS},
+                                         .dial_timeout_ns = TIMEOUT_NS,
+                                         .command_timeout_ns = TIMEOUT_NS},
                    KV_V3, ret, e);
     client_env_deinit(&env);
     return r;
 }
 
 /* Returns 0 with the key's entry and its value as harmless text, KV_ABSENT, or a negative code. */
-static int read_holder(struct kv *kv, struct key_entry **ret, char holder[HOLDER_MAX], struct err *e)
+static int read_holder(struct kv *kv, struct key_entry **ret, char holder[HOLDER_MAX],
+                       struct err *e)
 {
     int r = kv_get(kv, SLICE_LIT(LOCK_KEY), ret, e);
 
     if (r == 0) {
-        (void)snprintf(holder, HOLDER_MAX, "%.*s", (int)(*ret)->value_len, (const char *)(*ret)->bytes + (*ret)->key_len);
+        (void)snprintf(holder, HOLDER_MAX, "%.*s", (int)(*ret)->value_len,
+                       (const char *)(*ret)->bytes + (*ret)->key_len);
         utf8_tame(holder, strlen(holder), false);
     }
     return r;
@@ -104,7 +109,8 @@ int lock_take(struct drill *d, struct lock **ret, struct err *e)
 {
     cleanup_free struct lock *l = xcalloc(1, sizeof *l);
     cleanup_close int done_fd = eventfd(0, EFD_CLOEXEC);
-    int r = done_fd < 0 ? err_set(e, -errno, "make an eventfd") : connect_to_etcd(d->conf, &l->kv, e);
+    int r =
+        done_fd < 0 ? err_set(e, -errno, "make an eventfd") : connect_to_etcd(d->conf, &l->kv, e);
 
     *ret = NULL;
     if (r == 0 && !l->kv)
@@ -113,7 +119,8 @@ int lock_take(struct drill *d, struct lock **ret, struct err *e)
     l->done_fd = done_fd;
     for (size_t i = 0; i < d->experiment->method.n; i++)
         if (d->experiment->method.items[i].fault)
-            l->ttl_s = MAX(l->ttl_s, (int64_t)(d->experiment->method.items[i].duration_ns / NS_PER_S));
+            l->ttl_s =
+                MAX(l->ttl_s, (int64_t)(d->experiment->method.items[i].duration_ns / NS_PER_S));
     l->ttl_s += MARGIN_S;
     describe_holder(l->holder);
     r = r ?: hold(l, e);
@@ -121,7 +128,9 @@ int lock_take(struct drill *d, struct lock **ret, struct err *e)
         (void)err_set(e, r, "start a thread");
     if (r < 0) {
         kv_free(l->kv);
-        return r == ERR_IN_USE ? r : err_wrap(e, r, "take the fleet's lock in etcd");
+        if (r == ERR_IN_USE)
+            return err_say(e, r, "%s; if that has died, type 'stead drill undo --unlock'", e->msg);
+        return err_wrap(e, r, "take the fleet's lock in etcd");
     }
     (void)take_fd(&done_fd);
     *ret = take_ptr(&l);
@@ -144,7 +153,8 @@ void lock_release(struct lock *l, bool keep_key)
     if (r == 0 && strcmp(holder, l->holder) == 0)
         r = kv_delete(l->kv, SLICE_LIT(LOCK_KEY), entry->mod_revision, &e);
     if (r < 0 || keep_key)
-        drill_say(l->drill, "The fleet's lock stays for up to %lld s%s%s", (long long)l->ttl_s, r < 0 ? ": " : "", r < 0 ? e.msg : "");
+        drill_say(l->drill, "The fleet's lock stays for up to %lld s%s%s", (long long)l->ttl_s,
+                  r < 0 ? ": " : "", r < 0 ? e.msg : "");
     kv_free(l->kv);
     close(l->done_fd);
     free(l);
