@@ -11,6 +11,9 @@
 /* The release of Chaos Toolkit's library whose journal this is. */
 #define CHAOSLIB_VERSION "1.44.0"
 
+/* Up to this size, a journal is saved at each change, which takes a few milliseconds. */
+#define SAVE_AT_ONCE_BYTES ((size_t)128 << 10)
+
 struct json *journal_time(struct arena *a, uint64_t wall_ns)
 {
     char text[RFC3339_CHARS];
@@ -38,12 +41,15 @@ void journal_init(struct journal *j, const char *path, const struct json *experi
     struct arena *a = &j->arena;
     struct utsname host = {0};
 
-    *j = (struct journal){.lock = PTHREAD_MUTEX_INITIALIZER, .path = path,
+    *j = (struct journal){.lock = PTHREAD_MUTEX_INITIALIZER,
+                          .ended = PTHREAD_COND_INITIALIZER,
+                          .path = path,
                           .start_ns = clock_mono_ns(&clock_system)};
     arena_init(a, JOURNAL_BYTES_MAX);
     (void)json_parse(a, SLICE_LIT(skeleton), &j->root, &(struct err){0});
     (void)uname(&host);
-    json_set_cstr(j->root, "platform", json_fmt(a, "%s-%s-%s", host.sysname, host.release, host.machine));
+    json_set_cstr(j->root, "platform",
+                  json_fmt(a, "%s-%s-%s", host.sysname, host.release, host.machine));
     json_set_cstr(j->root, "node", json_fmt(a, "%s", host.nodename));
     json_set_cstr(j->root, "experiment", json_clone(a, experiment));
     json_set_cstr(j->root, "start", journal_time(a, clock_wall_ns(&clock_system)));
@@ -52,6 +58,7 @@ void journal_init(struct journal *j, const char *path, const struct json *experi
 
 void journal_deinit(struct journal *j)
 {
+    assert(!j->has_thread);
     arena_deinit(&j->arena);
 }
 
@@ -76,7 +83,7 @@ int journal_write_file(const char *path, struct slice text, struct err *e)
     return r < 0 ? err_set(e, r, "write %s", path) : 0;
 }
 
-int journal_save(struct journal *j, bool last, struct err *e)
+static int save(struct journal *j, bool last, struct err *e)
 {
     cleanup_buf struct buf text;
     struct arena scratch;
@@ -96,18 +103,58 @@ int journal_save(struct journal *j, bool last, struct err *e)
         r = err_say(e, ERR_LIMIT, "the journal is too large");
     else
         r = journal_write_file(j->path, buf_slice(&text), e);
+    j->saved_bytes = text.n;
     arena_deinit(&scratch);
     return r;
 }
 
-static void save_and_unlock(struct journal *j)
+int journal_save(struct journal *j, bool last, struct err *e)
+{
+    if (last && j->has_thread) {
+        pthread_mutex_lock(&j->lock);
+        j->has_thread = false;
+        pthread_cond_signal(&j->ended);
+        pthread_mutex_unlock(&j->lock);
+        pthread_join(j->thread, NULL);
+    }
+    return save(j, last, e);
+}
+
+static void save_or_warn(struct journal *j)
 {
     struct err e = {0};
 
-    if (journal_save(j, false, &e) < 0 && !j->warned) {
+    j->unsaved = false;
+    if (save(j, false, &e) < 0 && !j->warned) {
         fprintf(stderr, "stead drill: warning: %s; the drill goes on\n", e.msg);
         j->warned = true;
     }
+}
+
+static void *save_each_second(void *arg)
+{
+    struct journal *j = arg;
+
+    pthread_mutex_lock(&j->lock);
+    while (j->has_thread) {
+        struct timespec due;
+
+        (void)clock_gettime(CLOCK_MONOTONIC, &due);
+        due.tv_sec++;
+        if (pthread_cond_clockwait(&j->ended, &j->lock, CLOCK_MONOTONIC, &due) != 0 && j->unsaved)
+            save_or_warn(j);
+    }
+    pthread_mutex_unlock(&j->lock);
+    return NULL;
+}
+
+static void save_and_unlock(struct journal *j, bool at_once)
+{
+    if (!j->has_thread && j->saved_bytes > SAVE_AT_ONCE_BYTES)
+        j->has_thread = pthread_create(&j->thread, NULL, save_each_second, j) == 0;
+    j->unsaved = true;
+    if (at_once || !j->has_thread)
+        save_or_warn(j);
     pthread_mutex_unlock(&j->lock);
 }
 
@@ -125,7 +172,7 @@ void journal_set(struct journal *j, const char *where, const char *name, const s
     pthread_mutex_lock(&j->lock);
     if (value)
         json_set_cstr(find(j, where), name, json_clone(&j->arena, value));
-    save_and_unlock(j);
+    save_and_unlock(j, false);
 }
 
 struct json *journal_add(struct journal *j, const char *where, const struct json *item)
@@ -135,7 +182,8 @@ struct json *journal_add(struct journal *j, const char *where, const struct json
     pthread_mutex_lock(&j->lock);
     copy = item ? json_clone(&j->arena, item) : NULL;
     json_add(find(j, where), copy);
-    save_and_unlock(j);
+    /* A fault is in the file before it begins. */
+    save_and_unlock(j, strcmp(where, "stead.faults") == 0);
     return copy;
 }
 
@@ -148,7 +196,7 @@ void journal_update(struct journal *j, struct json *item, const struct json *cha
         if (name)
             json_set_cstr(item, name, json_clone(&j->arena, change));
     }
-    save_and_unlock(j);
+    save_and_unlock(j, false);
 }
 
 bool journal_add_round(struct journal *j, const struct json *state, size_t failed)
@@ -165,7 +213,7 @@ bool journal_add_round(struct journal *j, const struct json *state, size_t faile
         json_add(rounds, json_clone(&j->arena, state));
     /* Saving each round would cost the square of their number. */
     if (changed)
-        save_and_unlock(j);
+        save_and_unlock(j, false);
     else
         pthread_mutex_unlock(&j->lock);
     return changed;

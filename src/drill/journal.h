@@ -3,6 +3,7 @@
  * (docs/formats/drill-journal.md).
  *
  * The file is replaced as a whole after each step, so a killed controller leaves a valid journal.
+ * That would cost the square of their number, so a thread saves a large one once a second instead.
  * All threads share one journal. What is put into it must have been redacted, and is copied.
  */
 #ifndef DRILL_JOURNAL_H
@@ -21,7 +22,12 @@ struct journal {
     struct json *root;
     uint64_t start_ns;  /* By the monotonic clock. */
     size_t last_failed; /* The number of the probe that the last round failed at, or 0. */
-    bool warned;        /* A failure to write the file has been reported. */
+    size_t saved_bytes; /* The size of the file. */
+    bool unsaved;       /* It has changes that the thread is to save. */
+    bool has_thread;
+    pthread_t thread;
+    pthread_cond_t ended; /* Signalled when has_thread is cleared. */
+    bool warned;          /* A failure to write the file has been reported. */
 };
 
 /* The time of day as a string, as Python's isoformat writes it. */
@@ -42,12 +48,14 @@ struct json *journal_add(struct journal *j, const char *where, const struct json
 void journal_update(struct journal *j, struct json *item, const struct json *changes);
 
 /* Adds a round of continuous probing, within the limits of drill_limits.h. `failed` is the number
- * of the probe that it failed at, from 1, or 0. Returns whether that differs from the last round. */
+ * of the probe that it failed at, from 1, or 0. Returns whether that differs from the last round.
+ */
 bool journal_add_round(struct journal *j, const struct json *state, size_t failed);
 /* Whether it is so large that further outputs are left out. */
 bool journal_is_full(struct journal *j);
 
-/* Writes the file. One that is not a regular file, such as /dev/stdout, is written only if `last`
+/* Writes the file, and with `last` ends the thread first. No other thread may use the journal.
+ * One that is not a regular file, such as /dev/stdout, is written only if `last`
  * is set. Returns 0 or a negative code. */
 int journal_save(struct journal *j, bool last, struct err *e);
 

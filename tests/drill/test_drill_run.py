@@ -96,6 +96,11 @@ def test_the_journal_of_a_killed_controller_is_whole_as_far_as_it_got(drill):
     assert "its controller was killed" in report and "fatal (has not ended)" in report and "    one\n" in report
 
 
+def test_a_large_journal_is_saved_while_a_step_runs(drill):
+    with drill.started(experiment(*[shell("long", "seq 3000")] * 12, shell("last", "true", pauses={"after": 600}))):
+        until(lambda: drill.has("journal.json") and [run.get("status") for run in drill.journal["run"]] == ["succeeded"] * 13, pause=0.1)
+
+
 def test_continuous_probing_gives_the_times_to_notice_and_to_recover(drill):
     checks = [probe("test ! -e broken || { echo >>noticed; false; }")]
     method = shell("break", "touch broken noticed; until [ $(wc -l <noticed) -gt 2 ]; do sleep 0.01; done; rm broken")
