@@ -270,3 +270,24 @@ def test_an_image_has_files_but_nothing_that_runs(host):
         service('ssh') | be_running
         os_env('PATH') | split | include '.'
     """, "target", flags=image)
+
+
+def test_a_library_can_use_the_helpers_of_resources(host):
+    host.write("/etc/pets", "rex = dog\ntom = cat\n")
+    host.write("/mnt/pets/libraries/pets.rb", """require 'inspec/utils/filter'
+        class Pets < Inspec.resource(1)
+          name 'pets'
+          include FileReader
+          FilterTable.create.register_column(:names, field: :name).register_column(:kinds, field: :kind)
+            .register_column(:lengths, field: :length, lazy: ->(_, _, table) { table.raw_data.each { |row| row[:length] = row[:name].size } })
+            .register_custom_matcher(:barking?) { |table| table.kinds.include?('dog') }
+            .install_filter_methods_on_resource(self, :rows)
+          def rows
+            SimpleConfig.new(read_file_content('/etc/pets')).params.map { |name, kind| { name: name, kind: kind } }
+          end
+        end""")
+    host.write("/mnt/pets/controls/a.rb", """control 'pets' do
+          describe(pets.where(kind: 'dog')) { it { should be_barking }; its('lengths') { should eq [3] } }
+          describe(pets.where { name =~ /tom/ }) { it { should be_barking } }
+        end""")
+    assert [result["status"] for result in host.controls("pets")[0]["results"]] == ["passed", "passed", "failed"]

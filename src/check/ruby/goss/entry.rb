@@ -5,8 +5,10 @@ module Stead
       COMMON = { 'title' => String, 'meta' => Hash, 'skip' => TrueClass }.freeze
       # A list given for one of these holds patterns for its lines.
       TEXTS = %w[contains contents stdout stderr body headers].freeze
-      KINDS = { String => 'text', Integer => 'a whole number', TrueClass => 'true or false', Array => 'a list', Hash => 'a mapping' }.freeze
-      TRUTHS = { 'y' => true, 'yes' => true, 'on' => true, 'true' => true, 'n' => false, 'no' => false, 'off' => false, 'false' => false }.freeze
+      KINDS = { String => 'text', Integer => 'a whole number', TrueClass => 'true or false',
+                Array => 'a list', Hash => 'a mapping' }.freeze
+      TRUTHS = { 'y' => true, 'yes' => true, 'on' => true, 'true' => true,
+                 'n' => false, 'no' => false, 'off' => false, 'false' => false }.freeze
       SECONDS = { 'ms' => 0.001, 's' => 1, 'm' => 60, 'h' => 3600 }.freeze
       SHOWN_MAX = 400 # This many bytes of what was found appear in a failure's message.
 
@@ -99,7 +101,9 @@ module Stead
         return delay / 1000.0 if delay.is_a?(Numeric) && delay >= 0
 
         parts = delay.to_s.scan(/([\d.]+)(ms|s|m|h)/)
-        Goss.mistake(@places['retry_delay'], 'retry_delay has to be milliseconds, or a time such as 2s') if parts.empty? || parts.join != delay
+        if parts.empty? || parts.join != delay
+          Goss.mistake(@places['retry_delay'], 'retry_delay has to be milliseconds, or a time such as 2s')
+        end
         parts.map { |count, unit| count.to_f * SECONDS[unit] }.inject(:+)
       end
 

@@ -143,9 +143,15 @@ module Stead
           end
         end
 
+        # Gives an expectation a free item, or one whose owner can take another.
         def assign(wanting, fitting, owners, tried)
-          index = fitting[wanting].find { |candidate| !owners.key?(candidate) } ||
-                  fitting[wanting].find { |candidate| !tried[candidate] && (tried[candidate] = true) && assign(owners[candidate], fitting, owners, tried) }
+          index = fitting[wanting].find { |candidate| !owners.key?(candidate) }
+          index ||= fitting[wanting].find do |candidate|
+            next false if tried[candidate]
+
+            tried[candidate] = true
+            assign(owners[candidate], fitting, owners, tried)
+          end
           owners[index] = wanting if index
           !index.nil?
         end

@@ -14,7 +14,8 @@ module Stead
         # A dot goes on within each item of an array, and a bar goes on with the whole result.
         @stages = [[]]
         path.scan(/(?:\\.|\((?:"(?:\\.|[^"\\])*"|[^)])*\)|[^.|\\])+|\|/).each { |step| step == '|' ? @stages << [] : @stages.last << step }
-        refused = @stages.flatten.find { |step| step.match?(/\A[\[{!]|\A@\w+:|\A@(pretty|ugly|valid|join|tostr|fromstr|group|dig)\z|\A#\([^"]*[(~]/) }
+        unsupported = /\A[\[{!]|\A@\w+:|\A@(pretty|ugly|valid|join|tostr|fromstr|group|dig)\z|\A#\([^"]*[(~]/
+        refused = @stages.flatten.find { |step| unsupported.match?(step) }
         raise ArgumentError, "'#{refused}' of gjson's syntax is not supported" if refused
       end
 

@@ -62,7 +62,9 @@ module Stead
         document = Document.read(path, vars)
         entries = {}
         (document.keys - ['gossfile']).each do |type|
-          mistake(document.places[type], "there is no type '#{type}'; the types are #{TYPES.keys.sort.join(', ')} and gossfile") unless TYPES.key?(type)
+          unless TYPES.key?(type)
+            mistake(document.places[type], "there is no type '#{type}'; the types are #{TYPES.keys.sort.join(', ')} and gossfile")
+          end
           section = section_of(document, type)
           section.each { |key, attributes| entries[[type, key]] = Entry.new(type, key, attributes, section.places[key]) }
         end

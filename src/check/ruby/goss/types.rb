@@ -242,8 +242,9 @@ module Stead
 
     class HttpType < Type
       declare 'http', 'HTTP', 'url', %w[status headers body],
-              %w[method request-body username password ca-file cert-file key-file proxy].to_h { |key| [key, String] }
-                .merge('timeout' => Integer, 'request-headers' => Array, 'allow-insecure' => TrueClass, 'no-follow-redirects' => TrueClass)
+              { 'method' => String, 'request-body' => String, 'request-headers' => Array, 'username' => String, 'password' => String,
+                'ca-file' => String, 'cert-file' => String, 'key-file' => String, 'proxy' => String, 'timeout' => Integer,
+                'allow-insecure' => TrueClass, 'no-follow-redirects' => TrueClass }
 
       REDIRECTS_MAX = 10 # Go's client has the same limit.
 

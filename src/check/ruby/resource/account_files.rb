@@ -39,7 +39,8 @@ module Inspec::Resources
     def field_names() = %w[user password uid gid desc home shell]
 
     FilterTable.create
-               .register_columns(users: 'user', passwords: 'password', uids: 'uid', gids: 'gid', descs: 'desc', homes: 'home', shells: 'shell')
+               .register_columns(users: 'user', passwords: 'password', uids: 'uid', gids: 'gid', descs: 'desc',
+                                 homes: 'home', shells: 'shell')
                .install_filter_methods_on_resource(self, :params)
   end
 
@@ -80,7 +81,7 @@ module Inspec::Resources
     # Profiles give a group's number as a string too.
     alias where_exactly where
     def where(conditions = {}, &block)
-      numbers = conditions.select { |field, wanted| %w[gid group_id].include?(field.to_s) && wanted.is_a?(String) && wanted.match?(/\A\d+\z/) }
+      numbers = conditions.select { |field, wanted| %w[gid group_id].include?(field.to_s) && wanted.to_s.match?(/\A\d+\z/) }
       where_exactly(conditions.merge(numbers.transform_values(&:to_i)), &block)
     end
   end

@@ -33,7 +33,8 @@ module Inspec::Resources
       fields = flags['F'] + flags['C']
       values = fields.map { |field| field.partition('=') }.to_h { |name, _, value| [name, value] }
       actions, lists = flags['a'][0].split(',').partition { |word| %w[always never].include?(word) }
-      { 'action' => actions[0], 'list' => lists[0], 'fields' => fields, 'fields_nokey' => fields.reject { |field| field.start_with?('key=') },
+      { 'action' => actions[0], 'list' => lists[0], 'fields' => fields,
+        'fields_nokey' => fields.reject { |field| field.start_with?('key=') },
         'key' => values['key'] || flags['k'][0], 'arch' => values['arch'], 'path' => values['path'], 'file' => values['path'],
         'permissions' => values['perm']&.chars, 'exit' => values['exit'] }
     end

@@ -58,7 +58,7 @@ module Inspec::Resources
     name 'yaml'
 
     def format_name() = 'YAML'
-    def parse(text) = YAML.load(text)
+    def parse(text) = YAML.safe_load(text)
   end
 
   class IniConfig < JsonConfig

@@ -141,7 +141,7 @@ module FilterTable
       case wanted
       when Regexp then wanted.match?(actual.to_s)
       when Integer then actual.to_s.match?(/\A[-+]?\d+\z/) && actual.to_i == wanted
-      when Float then actual.to_s.match?(/\A[-+]?(\d+\.?\d*|\.\d+)\z/) && actual.to_f == wanted
+      when Float then actual.to_s.match?(/\A[-+]?(\d+\.?\d*|\.\d+)\z/) && (actual.to_f <=> wanted) == 0
       else wanted === actual
       end
     end

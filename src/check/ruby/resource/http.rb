@@ -1,6 +1,8 @@
 # HTTP requests, sent from the target. The runner carries plain HTTP itself; TLS and proxies need curl there.
 module Stead
   class HttpClient
+    TRY_NEXT_ADDRESS = %w[ECONNREFUSED ENETUNREACH EADDRNOTAVAIL EAFNOSUPPORT].freeze
+
     Response = Struct.new(:status, :headers, :body)
     Url = Struct.new(:scheme, :userinfo, :host, :port, :authority, :target)
 
@@ -52,7 +54,8 @@ module Stead
     # Credentials go only to the server that the test names, wherever a redirect leads.
     def headers_for(url, first)
       headers = @options[:headers].map { |name, value| [name.to_s, value.to_s] }
-      login = @options[:user] ? "#{@options[:user]}:#{@options[:password]}" : first.userinfo&.gsub(/%\h\h/) { |code| code[1, 2].to_i(16).chr }
+      login = first.userinfo&.gsub(/%\h\h/) { |code| code[1, 2].to_i(16).chr }
+      login = "#{@options[:user]}:#{@options[:password]}" if @options[:user]
       headers << ['Authorization', "Basic #{[login].pack('m0')}"] if login
       unless url.host == first.host && (url.scheme == 'https' || first.scheme == 'http')
         headers = headers.reject { |name, _| %w[authorization cookie host].include?(name.downcase) }
@@ -75,7 +78,7 @@ module Stead
       Target.unknown("The name #{url.host} is not known on the target") if addresses.empty?
       addresses.each_with_index do |address, index|
         members = { protocol: 'tcp', address: address, port: url.port, timeout_ms: @options[:timeout_ms], body: request }
-        response = Target.request('connect', members, index + 1 < addresses.size ? %w[ECONNREFUSED ENETUNREACH EADDRNOTAVAIL EAFNOSUPPORT] : [])
+        response = Target.request('connect', members, index + 1 < addresses.size ? TRY_NEXT_ADDRESS : [])
         return response['body'] if response
       end
     end

@@ -110,9 +110,11 @@ module Inspec::Resources
     def chosen_entry
       wanted = @entry == 'default' ? default_entry : @entry
       entries = read_file_content(@path).scan(/^([ \t]*)menuentry\s+(['"])(.*?)\2(.*?)\{[ \t]*\n((?:.*\n)*?)\1\}/)
-      found = if wanted.match?(/\A\d+\z/) then entries.select { |entry| entry[0].empty? }[wanted.to_i]
-              else entries.find { |entry| entry[2] == wanted.split('>').last || entry[3].include?("'#{wanted.split('>').last}'") }
-              end
+      title = wanted.split('>').last
+      found = entries.find { |entry| entry[2] == title || entry[3].include?("'#{title}'") }
+      # A submenu has a number too, and is no entry.
+      numbered = read_file_content(@path).scan(/^(?:menuentry|submenu)\s+(['"])(.*?)\1/).map(&:last)
+      found = entries.find { |entry| entry[2] == numbered[wanted.to_i] } if wanted.match?(/\A\d+\z/)
       found ? parse_entry(found[2], found[4]) : Stead::Target.unknown("#{@path} has no entry '#{wanted}'")
     end
 

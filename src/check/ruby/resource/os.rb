@@ -48,10 +48,10 @@ module Inspec::Resources
     def resource_id() = system || 'virtualization'
 
     def params
-      @params ||= if (guest = Stead::Target.live? ? container || hypervisor : 'image') then { system: guest, role: 'guest' }
-                  elsif Stead::Target.exist?('/dev/kvm') then { system: 'kvm', role: 'host' }
-                  else {}
-                  end
+      guest = Stead::Target.live? ? container || hypervisor : 'image'
+      return { system: guest, role: 'guest' } if guest
+
+      Stead::Target.exist?('/dev/kvm') ? { system: 'kvm', role: 'host' } : {}
     end
 
     private

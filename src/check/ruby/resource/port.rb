@@ -26,8 +26,9 @@ module Stead
     def self.listening(protocols = LISTENING.keys)
       protocols.flat_map do |protocol|
         # The files of IPv6 are missing where it is switched off.
-        text = Target.read_proc("/proc/net/#{protocol}") || (protocol.end_with?('6') ? '' : Target.unknown('/proc/net is hidden on the target'))
-        text.scan(/^ *\d+: (\h+):(\h+) \S+ #{LISTENING[protocol]} +\S+ +\S+ +\S+ +\S+ +\S+ +(\d+)/).map do |address, port, inode|
+        text = Target.read_proc("/proc/net/#{protocol}")
+        Target.unknown('/proc/net is hidden on the target') unless text || protocol.end_with?('6')
+        text.to_s.scan(/^ *\d+: (\h+):(\h+) \S+ #{LISTENING[protocol]} +\S+ +\S+ +\S+ +\S+ +\S+ +(\d+)/).map do |address, port, inode|
           # The kernel prints each four bytes as a little-endian number.
           { 'port' => port.to_i(16), 'address' => Address.format([address].pack('H*').unpack('N*').pack('V*')),
             'protocol' => protocol, 'inode' => inode }
