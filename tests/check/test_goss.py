@@ -71,7 +71,7 @@ def test_a_command_runs_for_each_entry_and_each_retry(host):
 
 
 def test_what_cannot_be_known_is_no_pass(host):
-    host.setup = checked_servers.SETUP
+    host.setup = checked_servers.start()
     host.write("/etc/private/a", "").parent.chmod(0o700)
     host.path("/var/lib/dpkg/status").unlink()
     host.write("/mnt/goss.yaml", """file: {/etc/private/a: {exists: false}}

@@ -118,7 +118,7 @@ def test_services(host):
 
 
 def test_ports(host):
-    host.setup = checked_servers.SETUP
+    host.setup = checked_servers.start()
     host.holds("""
         port(8080) | be_listening
         port(8081) | not be_listening
@@ -137,7 +137,7 @@ def test_ports(host):
 def test_http(host, base):
     if base.startswith("https") and not shutil.which("curl"):
         pytest.skip("curl is not installed")
-    host.setup = " ".join([checked_servers.SETUP, *map(str, Pki(host.dir).issue("server", "server"))])
+    host.setup = checked_servers.start(*Pki(host.dir).issue("server", "server"))
     login = "ssl_verify: false, auth: { user: 'ann', pass: 'se\"cret' }"
     host.holds(f"""
         http('{base}/echo', ssl_verify: false) | status | eq 200

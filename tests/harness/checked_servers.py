@@ -1,4 +1,4 @@
-"""The servers of a CheckedHost. Run as a program in its namespaces, this returns once they listen.
+"""The servers of a CheckedHost. This runs as a program in its namespaces.
 
 HTTP is on 127.0.0.1:8080, DNS on 127.0.0.1:53, and with a certificate and key as arguments HTTPS on 127.0.0.1:8443."""
 import http.server
@@ -9,7 +9,10 @@ import struct
 import sys
 import threading
 
-SETUP = f"{sys.executable} -IS {os.path.abspath(__file__)}"
+
+def start(*tls_files):
+    """Returns the shell command that starts the servers, and ends once they listen."""
+    return f"({sys.executable} -IS {os.path.abspath(__file__)} {' '.join(map(str, tls_files))} &) | read -r ready"
 
 
 def name(text):
@@ -76,10 +79,10 @@ def main():
         tls.load_cert_chain(*sys.argv[1:])
         servers.append(Server(("127.0.0.1", 8443), Handler))
         servers[1].socket = tls.wrap_socket(servers[1].socket, server_side=True)
-    if os.fork() == 0:
-        for server in servers:
-            threading.Thread(target=server.serve_forever).start()
-        serve_dns(dns)
+    for server in servers:
+        threading.Thread(target=server.serve_forever).start()
+    print("ready", flush=True)
+    serve_dns(dns)
 
 
 if __name__ == "__main__":

@@ -115,7 +115,7 @@ def prepare(host):
     host.write("/etc/init.d/web", "#!/bin/sh\nexit 0\n", 0o755)
     host.write("/etc/init.d/idle", "#!/bin/sh\nexit 3\n", 0o755)
     host.write("/etc/rc2.d/S01web", "")
-    host.setup = (f"{checked_servers.SETUP}\nmkdir -p disk; mount -t tmpfs -o noexec,size=1m disk disk\n"
+    host.setup = (f"{checked_servers.start()}\nmkdir -p disk; mount -t tmpfs -o noexec,size=1m disk disk\n"
                   "head -c 262144 /dev/zero >disk/quarter")
     host.write("/mnt/vars.yaml", f"big: 1000000\ninline: replaced\nrecords: {RECORDS}\n")
     host.write("/mnt/goss.yaml", SYSTEM % {name: hashlib.new(name, content.encode()).hexdigest() for name in ("md5", "sha256")})
