@@ -125,7 +125,7 @@ int pki_ca_get(struct request *rq, struct slice ref, unsigned usage, struct pki_
     int r = pki_issuer_find(&rq->view, ref, &id);
 
     if (r == -ENOENT && !slice_eq_str(ref, "default"))
-        return req_fail(rq, 500,
+        return req_fail(rq, 400,
                         "could not fetch the CA certificate (was one set?): unable to find PKI "
                         "issuer for reference: %.*s",
                         (int)ref.n, ref.p);

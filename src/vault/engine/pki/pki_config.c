@@ -277,8 +277,6 @@ static int issuers_write(struct request *rq)
                         "Invalid issuer specification; must be non-empty and can't be "
                         "'default'.");
     r = pki_issuer_resolve(rq, ref, &i);
-    if (r == REQ_FAILED)
-        rq->resp.status = 400; /* Vault has 500 on the other paths. */
     if (r == 0)
         r = pki_default_issuer_set(rq, i->id);
     if (r != 0)

@@ -194,7 +194,7 @@ int pki_issuer_resolve(struct request *rq, struct slice ref, const struct pki_is
         return req_fail(rq, 500,
                         "error fetching CA certificate: no default issuer currently "
                         "configured");
-    return req_fail(rq, 500, "unable to find PKI issuer for reference: %.*s", (int)ref.n, ref.p);
+    return req_fail(rq, 400, "unable to find PKI issuer for reference: %.*s", (int)ref.n, ref.p);
 }
 
 int pki_issuers_all(const struct view *v, const struct pki_issuer ***ret, size_t *n)

@@ -86,6 +86,8 @@ static int issuer_read(struct request *rq)
     const struct pki_issuer *i;
     int r = pki_issuer_resolve(rq, req_str(rq, "issuer_ref"), &i);
 
+    if (r == REQ_FAILED) /* Clients take Vault's status here to mean that the issuer is gone. */
+        rq->resp.status = 500;
     return r != 0 ? r : pki_issuer_answer(rq, i->id);
 }
 
