@@ -73,9 +73,10 @@ class Side:
         return paths
 
     def outcome(self, response, resource, name):
-        """The original has the status 500 for many mistakes of the client. Ours may not."""
+        """The original has the status 500 for many mistakes of the client. Ours has it only where clients depend on that."""
         if response.status >= 400:
-            return f"{'failed' if response.status >= 500 and not self.original else 'refused'}: {response.text.strip()}"
+            failed = response.status >= 500 and not self.original and not re.search(r'key \S+ already exists', response.text)
+            return f"{'failed' if failed else 'refused'}: {response.text.strip()}"
         body = json.loads(response.text.replace(name, "$name")) if response.body else {}
         result = {key: body[key] for key in ("data", "auth") if body.get(key) is not None}
         if any("unrecognized parameters" in warning for warning in body.get("warnings") or ()):
