@@ -73,7 +73,7 @@ int main(int argc, char **argv)
     struct check_conf conf = {0};
     int code;
 
-    signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
     code = run(&conf, argc, argv);
     check_conf_deinit(&conf);
     return code;

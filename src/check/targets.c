@@ -26,7 +26,7 @@ static int parent_fd = -1; /* In a child, this is the pipe to its parent. */
 static _Noreturn void child_exit(struct slice output, int status)
 {
     assert(parent_fd >= 0);
-    fflush(stdout);
+    (void)fflush(stdout);
     _exit(file_write_fd(parent_fd, output) < 0 ? EXIT_FAILURE : status);
 }
 
@@ -55,7 +55,7 @@ static int child_start(const struct targets_conf *conf, struct child *c, size_t 
         return -errno;
     cleanup_close int read_end = fds[0], write_end = fds[1];
 
-    fflush(NULL);
+    (void)fflush(NULL);
     pid = fork();
     if (pid < 0)
         return -errno;
@@ -150,7 +150,7 @@ void targets_run(const struct targets_conf *conf)
     size_t next = 0;
 
     assert(conf->parallel > 0);
-    signal(SIGCHLD, SIG_DFL); /* If it were ignored, the children's statuses would be lost. */
+    (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the children's statuses would be lost. */
     do {
         for (size_t i = 0; i < conf->parallel && conf->targets[next]; i++) {
             struct err e = {0};

@@ -192,6 +192,7 @@ def test_a_target_that_never_ends_is_given_up(check):
     assert done.returncode == 1 and "no result within the time of --target-timeout" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_command_is_stopped_at_its_time_limit(check):
     source = "describe(Stead.call('run', argv: %w[sleep 600])) { its('timed_out') { should be true } }"
     assert check.statuses(source, "--command-timeout", "1") == ["passed"]

@@ -248,6 +248,14 @@ def test_the_tools(m):
 
 
 @step
+def test_a_check_finds_the_runner_and_reads_an_archive(m):
+    install(m, "stead-check", "stead-runner")
+    assert "1 successful, 0 failures" in m.sh("""
+        cd "$(mktemp -d)" && echo "describe(package('stead-check')) { it { should be_installed } }" >a.rb
+        tar -czf a.tgz a.rb && stead check exec a.tgz --no-color""")
+
+
+@step
 def test_a_drill_finds_its_files_and_the_runner(m):
     assert "is valid" in m.sh("stead drill validate etcd-leader --var machines=local://")
     assert "local://: no faults" in m.sh("stead drill status")

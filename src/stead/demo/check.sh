@@ -5,6 +5,10 @@
 #
 # usage: stead demo check [--keep]
 
+# Conditions are called through check.
+# shellcheck disable=SC2317
+
+# shellcheck source=src/stead/demo/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
 
 say() { printf '  %s$ stead check%s%s\n' "$bold" "$(quoted "$@")" "$plain"; }
