@@ -32,8 +32,11 @@ static void catch_signals(void)
 
     /* Under nohup, a drill goes on when its terminal has gone. */
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (numbers[i] != SIGHUP || (sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler != SIG_IGN))
-            (void)sigaction(numbers[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART}, NULL);
+        if (numbers[i] != SIGHUP ||
+            (sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler != SIG_IGN))
+            (void)sigaction(numbers[i],
+                            &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART},
+                            NULL);
 }
 
 static int load(const struct invocation *in, struct experiment *x, struct drill *d, struct err *e)
@@ -41,7 +44,10 @@ static int load(const struct invocation *in, struct experiment *x, struct drill 
     struct json *patterns = NULL;
     int r = load_experiment(in->arena, in->conf, in->args[0], x, &patterns, e);
 
-    *d = (struct drill){.conf = in->conf, .experiment = x, .patterns = patterns, .round_lock = PTHREAD_MUTEX_INITIALIZER};
+    *d = (struct drill){.conf = in->conf,
+                        .experiment = x,
+                        .patterns = patterns,
+                        .round_lock = PTHREAD_MUTEX_INITIALIZER};
     json_each (warning, r == 0 ? x->warnings : NULL)
         drill_say(d, "warning: %s", document_text(in->arena, warning));
     return r;
@@ -63,7 +69,8 @@ static int check_terminal(const struct conf *conf, const struct activities *list
     for (size_t i = 0; i < list->n; i++)
         if (list->items[i].provider == PROVIDER_MANUAL && !activity_is_dry(conf, &list->items[i]) &&
             !conf->tick && !isatty(STDIN_FILENO))
-            return document_fail(e, list->items[i].source, "a manual step needs a terminal, or --tick NAME");
+            return document_fail(e, list->items[i].source,
+                                 "a manual step needs a terminal, or --tick NAME");
     return 0;
 }
 
@@ -82,7 +89,9 @@ static int settle_flags(const struct invocation *in, const struct experiment *x,
         return ERR_USAGE;
     conf->frequency_ns = MAX(conf->frequency_ns, FREQUENCY_MIN_NS);
     if (conf->fail_fast && conf->hypothesis_strategy < HYPOTHESIS_DURING)
-        fputs("stead drill: warning: --fail-fast has an effect only with continuous probing\n", stderr);
+        (void)fputs(
+            "stead drill: warning: --fail-fast has an effect only with continuous probing\n",
+            stderr);
     if (conf->tick && !*conf->tick)
         return err_say(e, ERR_USAGE, "--tick needs a name");
     if (check_terminal(conf, &x->method, e) < 0 || check_terminal(conf, &x->rollbacks, e) < 0)
@@ -90,10 +99,12 @@ static int settle_flags(const struct invocation *in, const struct experiment *x,
     return 0;
 }
 
-/* A value that --var-file has replaced is not among the patterns, but may be a secret all the same. */
+/* A value that --var-file has replaced is not among the patterns, but may be a secret all the same.
+ */
 static void hide_literals(struct json *v)
 {
-    if (json_get(v, "type") && (slice_eq_str(json_get_str(v, "type"), "env") || slice_eq_str(json_get_str(v, "type"), "vault")))
+    if (json_get(v, "type") && (slice_eq_str(json_get_str(v, "type"), "env") ||
+                                slice_eq_str(json_get_str(v, "type"), "vault")))
         v = json_get(v, "default");
     if (v && (v->kind == JSON_STR || v->kind == JSON_NUM)) {
         v->kind = JSON_STR;
@@ -110,7 +121,8 @@ static struct json *experiment_for_journal(struct arena *a, const struct drill *
     hide_literals(json_get(copy, "secrets"));
     hide_literals(json_get(json_get(copy, "configuration"), "vault_token"));
     hide_literals(json_get(json_get(copy, "configuration"), "vault_role_secret"));
-    json_set_cstr(copy, "title", redact_text(a, d->patterns, slice_str(d->experiment->title), JOURNAL_TEXT_MAX));
+    json_set_cstr(copy, "title",
+                  redact_text(a, d->patterns, slice_str(d->experiment->title), JOURNAL_TEXT_MAX));
     json_set_cstr(copy, "dry", d->conf->dry ? json_cstr(a, dry_names[d->conf->dry]) : json_null(a));
     return arena_failed(a) ? NULL : copy;
 }
@@ -205,7 +217,8 @@ int cmd_report(const struct invocation *in, struct err *e)
 
     arena_init(&a, 2 * JOURNAL_BYTES_MAX);
     r = conf_read_file(&a, in->args[0], JOURNAL_BYTES_MAX, &text, e);
-    if (r == 0 && (r = json_parse_object(&a, utf8_skip_mark(text), &journal, e) ?: write_postmortem(journal, NULL, e)) < 0)
+    if (r == 0 && (r = json_parse_object(&a, utf8_skip_mark(text), &journal, e)
+                           ?: write_postmortem(journal, NULL, e)) < 0)
         (void)err_wrap(e, r, "%s", in->args[0]);
     arena_deinit(&a);
     return r;

@@ -39,7 +39,8 @@ static int link_arguments(struct arena *a, const struct experiment *x, const str
         const char *address = machine_address(a, &x->roster, document_text(a, peer));
 
         if (!address)
-            return document_fail(e, peers, "'%s' is neither a machine of the fleet nor an IP address",
+            return document_fail(e, peers,
+                                 "'%s' is neither a machine of the fleet nor an IP address",
                                  document_text(a, peer));
         json_add(list, json_cstr(a, address));
     }
@@ -73,7 +74,8 @@ static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
     if (path->text.p[0] != '/' || memchr(path->text.p, '\n', path->text.n))
         return document_fail(e, path, "'path' must be an absolute path");
     if (bytes < FILL_BYTES_MIN)
-        return document_fail(e, size, "'size' must be bytes or a size like 512M or 2G, from 64K up");
+        return document_fail(e, size,
+                             "'size' must be bytes or a size like 512M or 2G, from 64K up");
     json_add(list, json_clone(a, path));
     json_add(list, json_fmt(a, "%lld", (long long)bytes));
     return 0;
@@ -82,8 +84,8 @@ static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
 /* clang-format off */
 #define COMMON     {"type", IS_TEXT, true}, {"fault", IS_TEXT, true}, {"duration", IS_DURATION, true}
 #define ON_MACHINE COMMON, {"machine", IS_TEXT, true}
-#define OF(what)   .key = what, .arguments = name_argument, .members = {ON_MACHINE, {what, IS_TEXT, true}}
-#define LEADER(of_, script) .key = "of", .of = of_, .find_leader = script, .arguments = server_argument, \
+#define OF(what)   .key = (what), .arguments = name_argument, .members = {ON_MACHINE, {what, IS_TEXT, true}}
+#define LEADER(of_, script) .key = "of", .of = (of_), .find_leader = (script), .arguments = server_argument, \
                             .members = {COMMON, {"of", IS_TEXT, true}}
 
 static const struct fault_type types[] = {
@@ -141,8 +143,9 @@ int fault_load(struct arena *a, const struct experiment *x, struct activity *act
         return document_fail(e, json_get(s, "duration"), "a fault lasts at least one second");
     if (!x->machines.n)
         return document_fail(e, s, "an experiment with faults has to name its 'machines'");
-    if (machine && (machine_resolve(a, &x->roster, document_text(a, machine), &act->machine, e) < 0 ||
-                    machines_permit(&x->machines, &act->machine, e) < 0))
+    if (machine &&
+        (machine_resolve(a, &x->roster, document_text(a, machine), &act->machine, e) < 0 ||
+         machines_permit(&x->machines, &act->machine, e) < 0))
         return document_fail(e, machine, "%s", e->msg);
     /* A token is a secret, wherever it has come from. */
     if (document_get(s, "token"))

@@ -28,7 +28,8 @@ int machine_resolve(struct arena *a, const struct roster *roster, const char *na
     else if (strncmp(name, "ssh://", strlen("ssh://")) == 0)
         target = name;
     else if (strstr(name, "://"))
-        return err_say(e, ERR_CONFIG, "a machine is a name, local:// or ssh://HOST, not '%s'", name);
+        return err_say(e, ERR_CONFIG, "a machine is a name, local:// or ssh://HOST, not '%s'",
+                       name);
     else if (roster->unreadable)
         return err_say(e, ERR_CONFIG, "look up the machine '%s': %s", name, roster->unreadable);
     else if (!host && roster->machines)
@@ -67,6 +68,7 @@ int machines_resolve(struct arena *a, const struct roster *roster, const struct 
 
 int machines_permit(const struct machines *named, const struct machine *m, struct err *e)
 {
+    assert(m->target);
     for (size_t i = 0; i < named->n; i++)
         if (strcmp(named->items[i].target, m->target) == 0)
             return 0;

@@ -35,13 +35,15 @@ PRINTF_LIKE(2, 3) static void put(struct draft *d, const char *fmt, ...)
 
 static char *excerpt(struct draft *d, const struct json *v)
 {
-    struct slice text = !v || v->kind == JSON_NULL ? SLICE_EMPTY : v->kind == JSON_STR ? v->text : json_text(d->arena, v);
+    struct slice text = !v || v->kind == JSON_NULL ? SLICE_EMPTY
+                        : v->kind == JSON_STR      ? v->text
+                                                   : json_text(d->arena, v);
     size_t n = utf8_prefix_len(text, EXCERPT_MAX);
     char *copy = arena_alloc(d->arena, n + sizeof "[cut]");
 
     if (!copy)
         return NULL;
-    if (n)
+    if (text.p)
         memcpy(copy, text.p, n);
     utf8_tame(copy, n, false);
     (void)snprintf(copy + n, sizeof "[cut]", "%s", n < text.n ? "[cut]" : "");
@@ -59,7 +61,7 @@ static const char *plain(struct draft *d, const struct json *v)
     for (; *text; text++) {
         if (strchr("\\`*_[]<>|&#~$@", *text))
             *to++ = '\\';
-        *to++ = *text == '\n' || *text == '\t' ? (char)' ' : *text;
+        *to++ = (char)(*text == '\n' || *text == '\t' ? ' ' : *text);
     }
     *to = 0;
     return line;
@@ -98,7 +100,8 @@ static struct slice outcome_of(const struct json *journal)
         return SLICE_LIT("unhealthy");
     if (json_get_bool(journal, "deviated", false))
         return SLICE_LIT("deviated");
-    return has(journal, "status", "completed") ? SLICE_LIT("passed") : json_get_str(journal, "status");
+    return has(journal, "status", "completed") ? SLICE_LIT("passed")
+                                               : json_get_str(journal, "status");
 }
 
 static void put_timing(struct draft *d, const char *what, struct slice probe)
@@ -123,7 +126,8 @@ static void put_summary(struct draft *d)
         member(d, experiment, "description"), timing_describe_outcome(outcome_of(d->journal)));
     if (document_get(experiment, "dry"))
         put(d, "This was a dry run (%s).\n\n", member(d, experiment, "dry"));
-    put(d, "It was run from %s, and began at %s.\n\n", member(d, d->journal, "node"), member(d, d->journal, "start"));
+    put(d, "It was run from %s, and began at %s.\n\n", member(d, d->journal, "node"),
+        member(d, d->journal, "start"));
     if (!timing_of(d->journal, SLICE_EMPTY).probed)
         return;
     put(d, "| probe | time to notice | time to recover |\n|---|---|---|\n");
@@ -139,7 +143,8 @@ static void put_summary(struct draft *d)
 
 static void add_event(struct draft *d, uint64_t ns, struct json *text)
 {
-    const struct json *key = json_fmt(d->arena, "%020llu%08zu", (unsigned long long)ns, d->events->n);
+    const struct json *key =
+        json_fmt(d->arena, "%020llu%08zu", (unsigned long long)ns, d->events->n);
 
     if (ns && key && text) {
         json_add(d->events, text);
@@ -159,11 +164,14 @@ static void show_output(struct draft *d, const struct json *record)
 static void add_activities(struct draft *d, const char *list, const char *word)
 {
     json_each (record, json_get(d->journal, list)) {
-        const char *end = !json_get(record, "status") ? "has not ended" : has(record, "status", "failed") ? "failed" : "ended";
+        const char *end = !json_get(record, "status")       ? "has not ended"
+                          : has(record, "status", "failed") ? "failed"
+                                                            : "ended";
 
         add_event(d, timing_read(record, "start"),
                   json_get(record, "status")
-                      ? json_fmt(d->arena, "%s: %s (%s after %.1f s)", word, name_of(d, record), end, seconds(record, "duration"))
+                      ? json_fmt(d->arena, "%s: %s (%s after %.1f s)", word, name_of(d, record),
+                                 end, seconds(record, "duration"))
                       : json_fmt(d->arena, "%s: %s (%s)", word, name_of(d, record), end));
         show_output(d, record);
     }
@@ -171,7 +179,8 @@ static void add_activities(struct draft *d, const char *list, const char *word)
 
 /* Returns the name of the probe that the round failed at, or "". It is an event unless that is the
  * same as `before`. */
-static const char *add_round(struct draft *d, const struct json *state, const char *when, const char *before)
+static const char *add_round(struct draft *d, const struct json *state, const char *when,
+                             const char *before)
 {
     const struct json *probes = json_get(state, "probes"), *last = probes ? probes->last : NULL;
     const bool met = json_get_bool(state, "steady_state_met", false);
@@ -179,7 +188,9 @@ static const char *add_round(struct draft *d, const struct json *state, const ch
 
     if (!last || (before && strcmp(before, failed) == 0))
         return failed;
-    add_event(d, timing_read(last, "end"), json_fmt(d->arena, "Steady state %s the method: %s%s", when, met ? "met" : "**not met** at ", failed));
+    add_event(d, timing_read(last, "end"),
+              json_fmt(d->arena, "Steady state %s the method: %s%s", when,
+                       met ? "met" : "**not met** at ", failed));
     if (!met)
         show_output(d, last);
     return failed;
@@ -193,15 +204,20 @@ static void add_faults(struct draft *d)
 
         if (has(f, "state", "not-begun"))
             continue;
-        add_event(d, timing_read(f, "start"), json_fmt(d->arena, "Fault %s on %s: %s", member(d, f, "fault"), machine, name));
+        add_event(d, timing_read(f, "start"),
+                  json_fmt(d->arena, "Fault %s on %s: %s", member(d, f, "fault"), machine, name));
         if (has(f, "state", "undone"))
             add_event(d, end_ns, json_fmt(d->arena, "Undone on %s: %s", machine, name));
         else if (has(f, "state", "undo-failed"))
-            add_event(d, end_ns, json_fmt(d->arena, "**Not undone** on %s: %s: %s", machine, name, member(d, f, "error")));
+            add_event(d, end_ns,
+                      json_fmt(d->arena, "**Not undone** on %s: %s: %s", machine, name,
+                               member(d, f, "error")));
         else if (has(f, "state", "expired"))
-            add_event(d, MIN(end_ns, deadline_ns), json_fmt(d->arena, "Ended on %s by now: %s", machine, name));
+            add_event(d, MIN(end_ns, deadline_ns),
+                      json_fmt(d->arena, "Ended on %s by now: %s", machine, name));
         else
-            add_event(d, deadline_ns, json_fmt(d->arena, "The undo was due on %s: %s", machine, name));
+            add_event(d, deadline_ns,
+                      json_fmt(d->arena, "The undo was due on %s: %s", machine, name));
     }
 }
 
@@ -235,14 +251,16 @@ static void put_timeline(struct draft *d)
 
 static void put_checklist(struct draft *d)
 {
-    const char *heading = "\n## Expected and actual times\n\n| step | expected | actual | result | by | note |\n|---|---|---|---|---|---|\n";
+    const char *heading = "\n## Expected and actual times\n\n| step | expected | actual | result | "
+                          "by | note |\n|---|---|---|---|---|---|\n";
 
     json_each (record, d->shown) {
         const struct json *output = json_get(record, "output");
         const double expected = seconds(output, "expected"), actual = seconds(output, "actual");
-        const char *result = has(record, "status", "failed") ? "**failed**"
+        const char *result = has(record, "status", "failed")  ? "**failed**"
                              : has(output, "through", "flag") ? "ticked by a flag"
-                             : actual > expected              ? "**late**" : "in time";
+                             : actual > expected              ? "**late**"
+                                                              : "in time";
 
         if (!json_get(output, "through"))
             continue;
@@ -267,7 +285,8 @@ static void put_outputs(struct draft *d)
                 continue;
             put(d, "%s\nFrom %s (%s):\n\n", heading, name_of(d, record), names[i]);
             heading = "";
-            for (const char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+            for (const char *line = strtok_r(text, "\n", &rest); line;
+                 line = strtok_r(NULL, "\n", &rest))
                 put(d, "    %s\n", line);
         }
 }
@@ -285,7 +304,8 @@ int postmortem_write(struct arena *a, const struct json *journal, struct buf *ou
         put_timeline(&d);
         put_checklist(&d);
         put_outputs(&d);
-        put(&d, "\n## What went well\n\n## What went badly\n\n## Action items\n\n| action | owner | due |\n|---|---|---|\n");
+        put(&d, "\n## What went well\n\n## What went badly\n\n## Action items\n\n| action | owner "
+                "| due |\n|---|---|---|\n");
     }
     return d.full || arena_failed(a) ? err_say(e, ERR_LIMIT, "the postmortem is too large") : 0;
 }

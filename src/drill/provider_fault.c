@@ -116,7 +116,7 @@ static int check_vault_returns(struct runner *runner, struct arena *a, const str
 
 static bool ends_with(const struct json *words, const char *word)
 {
-    return words->last && slice_eq_str(words->last->text, word);
+    return words && words->last && slice_eq_str(words->last->text, word);
 }
 
 static int check_fault(struct drill *d, struct runner *runner, struct arena *a,

@@ -11,14 +11,18 @@
 #define SCRIPT_TIMEOUT_MS  60000 /* A check asks a few local programs. */
 /* The runner may wait for an attempt at an undo, and then makes one of its own. */
 #define CALL_TIMEOUT_NS (280 * NS_PER_S)
-#define REASON_MAX      600 /* With its context, a reason fits into a struct err. */
+#define REASON_MAX      600                /* With its context, a reason fits into a struct err. */
 #define LINES_MAX       (MACHINES_MAX + 8) /* No check prints more than the peers of a link. */
 
-int remote_open(const struct conf *conf, const struct machine *m, struct runner **ret, struct err *e)
+int remote_open(const struct conf *conf, const struct machine *m, struct runner **ret,
+                struct err *e)
 {
-    const struct runner_conf runner = {
-        .target = m->target, .ssh_options = (const char *const *)conf->ssh_options, .sudo = conf->sudo,
-        .connect_timeout_ns = CONNECT_TIMEOUT_NS, .call_timeout_ns = CALL_TIMEOUT_NS, .batch = true};
+    const struct runner_conf runner = {.target = m->target,
+                                       .ssh_options = (const char *const *)conf->ssh_options,
+                                       .sudo = conf->sudo,
+                                       .connect_timeout_ns = CONNECT_TIMEOUT_NS,
+                                       .call_timeout_ns = CALL_TIMEOUT_NS,
+                                       .batch = true};
     int r = runner_open(&runner, ret, e);
 
     if (r < 0 || json_get_i64(runner_facts(*ret), "uid", -1) == 0)
@@ -52,7 +56,8 @@ struct json *remote_script(struct arena *a, const char *script, const char *id,
 static int fail_with(struct err *e, int code, struct slice reason, const char *otherwise)
 {
     reason = slice_trim(reason, " \r\n");
-    reason = reason.n ? slice_skip(reason, reason.n - MIN(reason.n, (size_t)REASON_MAX)) : slice_str(otherwise);
+    reason = reason.n ? slice_skip(reason, reason.n - MIN(reason.n, (size_t)REASON_MAX))
+                      : slice_str(otherwise);
     return err_say(e, code, "%.*s", (int)reason.n, (const char *)reason.p);
 }
 
@@ -66,13 +71,15 @@ int remote_call(struct runner *r, struct arena *a, const struct json *request, s
     if (result < 0)
         return result;
     if (json_get(ret->head, "error"))
-        return fail_with(e, slice_eq_str(json_get_str(ret->head, "error"), "ENOENT") ? -ENOENT : ERR_CONFIG,
-                         json_get_str(ret->head, "message"), "the runner has failed");
+        return fail_with(
+            e, slice_eq_str(json_get_str(ret->head, "error"), "ENOENT") ? -ENOENT : ERR_CONFIG,
+            json_get_str(ret->head, "message"), "the runner has failed");
     size = MIN((size_t)json_get_i64(ret->head, "stdout_size", -1), ret->body.n);
     if (json_get_bool(ret->head, "timed_out", false))
         return err_say(e, ERR_CONFIG, "a command took too long");
     if (json_get_i64(ret->head, "status", 0) != 0)
-        return fail_with(e, ERR_CONFIG, slice_skip(ret->body, size), "a command has failed without a message");
+        return fail_with(e, ERR_CONFIG, slice_skip(ret->body, size),
+                         "a command has failed without a message");
     ret->body.n = size;
     return 0;
 }
@@ -102,7 +109,7 @@ int remote_run(struct runner *r, struct arena *a, const char *script, const stru
 int remote_fire(struct runner *r, struct arena *a, struct slice id, struct err *e)
 {
     struct json *request = remote_request(a, "fire");
-    struct runner_response response;
+    struct runner_response response = {0};
 
     json_set_cstr(request, "id", json_str(a, id));
     return remote_call(r, a, request, SLICE_EMPTY, &response, e);

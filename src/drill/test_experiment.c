@@ -61,12 +61,12 @@ static void a_mistake_is_told_with_its_line(void **state)
         {TOLERANCE("{type: regex, target: body, pattern: x}"), "line 7: the probe's output has no member 'body'"},
         {TOLERANCE("{type: regex, target: stdout, pattern: '('}"), "line 7: "},
         {TOLERANCE("{type: range, target: stdout, range: [1]}"), "line 7: a range is a list of two numbers"},
-        {TOLERANCE("{type: jsonpath, path: '$[?(@.a)]'}"), "line 7: a JSON path may have"},
+        {TOLERANCE("{type: jsonpath, path: '$[?(@.a = 1 or @.b)]'}"), "line 7: a JSON path may have"},
     };
     /* clang-format on */
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct experiment x;
+        struct experiment x = {0};
         struct err e = {0};
         struct arena a;
 
@@ -79,34 +79,45 @@ static void a_mistake_is_told_with_its_line(void **state)
 
 static void variables_are_substituted_as_in_python(void **state)
 {
-    static const char text[] =
-        BEGIN STEP("{type: process, path: x, timeout: '${n}', arguments: "
-                   "['${n}', '$n', '$n1 ${n}1 $$n ${ $', '${list}', '$word', '$hidden']}")
-        "configuration: {n: {type: env, key: SET, env_var_type: int}, list: [yes], hidden: shown}\n"
-        "secrets: {app: {type: vault, path: p}, other: {hidden: secret}}\n";
-    struct experiment x;
+    static const char text[] = BEGIN STEP("{type: process, path: x, timeout: '${n}', arguments: "
+                                          "['${n}', '$n', '$n1 ${n}1 $$n ${ $', '${list}', "
+                                          "'$word', '$hidden']}") "configuration: {n: {type: env, "
+                                                                  "key: SET, env_var_type: int}, "
+                                                                  "list: [yes], hidden: shown}\n"
+                                                                  "secrets: {app: {type: vault, "
+                                                                  "path: p}, other: {hidden: "
+                                                                  "secret}}\n";
+    struct experiment x = {0};
     struct err e = {0};
     struct arena a;
 
     arena_init(&a, 1 << 20);
     assert_int_equal(testing_load(&a, slice_str(text), &x, &e), 0);
+    assert(x.method.items);
     assert_string_equal(document_text(&a, json_get(x.method.items[0].settings, "arguments")),
                         "[42,\"42\",\"$n1 421 $n ${ $\",[true],\"from vault\",\"shown\"]");
     assert_int_equal(x.method.items[0].timeout_ns, 42 * NS_PER_S);
-    assert_string_equal(document_text(&a, x.variables.secrets), "[{\"word\":\"from vault\"},\"secret\"]");
+    assert_string_equal(document_text(&a, x.variables.secrets),
+                        "[{\"word\":\"from vault\"},\"secret\"]");
     arena_deinit(&a);
 }
 
 static void a_fault_is_permitted_by_what_its_machine_resolves_to(void **state)
 {
-    struct experiment x;
+    struct experiment x = {0};
     struct err e = {0};
     struct arena a;
 
     arena_init(&a, 1 << 20);
-    assert_int_equal(testing_load(&a, slice_str(FAULT("fault: cut-link, machine: 10.0.0.2, peers: 'a, ::1'")), &x, &e), 0);
-    assert_string_equal(document_text(&a, x.method.items[0].fault_arguments), "[\"ssh://10.0.0.2\",\"10.0.0.1\",\"::1\"]");
-    assert_int_equal(machines_permit(&x.machines, &(struct machine){"b", "local://"}, &e), ERR_CONFIG);
+    assert_int_equal(
+        testing_load(&a, slice_str(FAULT("fault: cut-link, machine: 10.0.0.2, peers: 'a, ::1'")),
+                     &x, &e),
+        0);
+    assert(x.method.items);
+    assert_string_equal(document_text(&a, x.method.items[0].fault_arguments),
+                        "[\"ssh://10.0.0.2\",\"10.0.0.1\",\"::1\"]");
+    assert_int_equal(machines_permit(&x.machines, &(struct machine){"b", "local://"}, &e),
+                     ERR_CONFIG);
     arena_deinit(&a);
 }
 

@@ -20,7 +20,7 @@ static int apply_regex(struct arena *a, const struct json *t, const struct json 
         text = value->kind == JSON_STR ? value->text : json_text(a, value);
         r = regex_match(regex, text.p ? text : SLICE_LIT(""), e);
         /* Python's $ also matches before a last line end, and that of regex.h does not. */
-        if (r == 0 && text.n && text.p[text.n - 1] == '\n' && strchr(pattern, '$'))
+        if (r == 0 && text.p && text.n && text.p[text.n - 1] == '\n' && strchr(pattern, '$'))
             r = regex_match(regex, slice_of(text.p, text.n - 1), e);
     }
     regex_free(regex);
@@ -37,17 +37,6 @@ static int apply_range(UNUSED struct arena *a, const struct json *t, const struc
         !document_number(range->last, &high))
         return err_say(e, ERR_CONFIG, "a range is a list of two numbers");
     return document_number(value, &number) && low <= number && number <= high;
-}
-
-static bool values_equal(const struct json *a, const struct json *b)
-{
-    double x, y;
-
-    /* 1.0 equals 1, but two long whole numbers may differ in digits that a double lacks. */
-    if (a->kind == JSON_NUM && b->kind == JSON_NUM && document_number(a, &x) &&
-        document_number(b, &y) && x < 1e15 && x > -1e15)
-        return !(x < y || x > y);
-    return json_equal(a, b);
 }
 
 static int apply_jsonpath(struct arena *a, const struct json *t, const struct json *value,
@@ -67,10 +56,10 @@ static int apply_jsonpath(struct arena *a, const struct json *t, const struct js
     if (!expect)
         return found->n > 0;
     if (expect->kind != JSON_ARR)
-        return found->n == 1 && values_equal(found->first, expect);
+        return found->n == 1 && jsonpath_equal(found->first, expect);
     item = found->first;
     json_each (wanted, expect) {
-        if (!item || !values_equal(item, wanted))
+        if (!item || !jsonpath_equal(item, wanted))
             return 0;
         item = item->next;
     }
@@ -152,9 +141,9 @@ bool tolerance_met(struct arena *a, const struct json *t, const struct json *out
     if (t->kind != JSON_OBJ) {
         (void)err_say(why, ERR_CONFIG, "its status is %s", document_text(a, status));
         json_each (item, t)
-            if (values_equal(item, status))
+            if (jsonpath_equal(item, status))
                 return true;
-        return values_equal(t, status);
+        return jsonpath_equal(t, status);
     }
     if (*target)
         value = json_get(output, target);

@@ -61,7 +61,7 @@ static int read_argv(struct op_call *c, const char *name, const char ***ret)
 /* The deadline is counted by the uptime, so that setting the clock does not move it. */
 static int set_deadline(struct op_call *c, int64_t delay_ms, struct defer_plan *plan)
 {
-    struct slice uptime, boot;
+    struct slice uptime = {0}, boot = {0};
     int r = root_read_optional(c->arena, "/proc/uptime", &uptime, c->err)
                 ?: root_read_optional(c->arena, "/proc/sys/kernel/random/boot_id", &boot, c->err);
 
@@ -69,7 +69,8 @@ static int set_deadline(struct op_call *c, int64_t delay_ms, struct defer_plan *
         return r;
     if (!uptime.n || !boot.n)
         return err_say(c->err, -ENOSYS, "a deferred command needs /proc");
-    plan->deadline_cs = (uint64_t)(strtod((const char *)uptime.p, NULL) * 100) + (uint64_t)delay_ms / 10;
+    plan->deadline_cs =
+        (uint64_t)(strtod((const char *)uptime.p, NULL) * 100) + (uint64_t)delay_ms / 10;
     plan->boot_id = arena_dup(c->arena, boot.p, strspn((const char *)boot.p, "0123456789abcdef-"));
     return arena_failed(c->arena) ? err_set(c->err, -ENOMEM, "defer a command") : 0;
 }
@@ -87,11 +88,14 @@ static int write_files(struct op_call *c, const struct defer_plan *plan, int64_t
     json_set_cstr(request, "deadline_ms", json_i64(c->arena, now_ms + delay_ms));
     r = defer_write_script(plan, &text);
     r = r ?: file_write(AT_FDCWD, path_of(c, plan->dir, "fire", ""), buf_slice(&text), 0600);
-    r = r ?: file_write(AT_FDCWD, path_of(c, plan->dir, "request.json", ""), json_text(c->arena, request), 0600);
+    r = r
+            ?: file_write(AT_FDCWD, path_of(c, plan->dir, "request.json", ""),
+                          json_text(c->arena, request), 0600);
     r = r ?: file_sync_parent(AT_FDCWD, plan->dir);
     buf_clear(&text);
     if (r == 0 && *plan->unit)
-        r = defer_write_unit(plan, &text) ?: file_write(AT_FDCWD, plan->unit, buf_slice(&text), 0644);
+        r = defer_write_unit(plan, &text)
+                ?: file_write(AT_FDCWD, plan->unit, buf_slice(&text), 0644);
     if (r == 0 && *plan->link)
         r = symlink(plan->unit, plan->link) < 0 ? -errno : file_sync_parent(AT_FDCWD, plan->link);
     return r < 0 ? err_set(c->err, r, "store %s", plan->dir) : 0;
@@ -123,13 +127,16 @@ static int start_detached(struct op_call *c, const char *script)
     return process_wait(pid) == 0 ? 0 : err_say(c->err, -EIO, "%s could not be started", script);
 }
 
-/* Stores the command in its new directory, takes its lock, and starts what waits for the deadline. */
+/* Stores the command in its new directory, takes its lock, and starts what waits for the deadline.
+ */
 static int arm(struct op_call *c, const struct defer_plan *plan, int64_t delay_ms, int *ret_lock)
 {
     const char *script = path_of(c, plan->dir, "fire", "");
     int r = write_files(c, plan, delay_ms);
 
-    r = r ?: ask(c, "the test of sleep, flock, timeout and tail", (const char *[]){"/bin/sh", script, "check", NULL});
+    r = r
+            ?: ask(c, "the test of sleep, flock, timeout and tail",
+                   (const char *[]){"/bin/sh", script, "check", NULL});
     if (r < 0)
         return r;
     *ret_lock = open(plan->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -140,7 +147,8 @@ static int arm(struct op_call *c, const struct defer_plan *plan, int64_t delay_m
         return err_set(c->err, -ECANCELED, "store %s", script);
     if (!*plan->unit)
         return start_detached(c, script);
-    return ask(c, "systemctl start", (const char *[]){"systemctl", "start", strrchr(plan->unit, '/') + 1, NULL});
+    return ask(c, "systemctl start",
+               (const char *[]){"systemctl", "start", strrchr(plan->unit, '/') + 1, NULL});
 }
 
 static int run_and_report(struct op_call *c, struct process_conf conf, uint64_t timeout_s)
@@ -185,7 +193,7 @@ int op_defer(struct op_call *c)
 {
     const int64_t delay_ms = json_get_i64(c->request, "delay_ms", -1);
     const char *id = NULL, **argv = NULL, **first = NULL;
-    struct defer_plan plan = {0};
+    struct defer_plan plan = {.dir = "", .unit = "", .link = ""};
     cleanup_close int lock = -1;
     int r = read_id(c, &id) ?: read_argv(c, "argv", &argv);
 
@@ -235,10 +243,11 @@ int op_fire(struct op_call *c)
 
 static int describe(struct op_call *c, const struct store *store, const char *id, struct json *list)
 {
-    struct slice text, failure;
+    struct slice text = {0}, failure = {0};
     struct json *entry = NULL;
     int r = root_read_optional(c->arena, path_of(c, store->dir, id, "/request.json"), &text, c->err)
-                ?: root_read_optional(c->arena, path_of(c, store->dir, id, "/failure"), &failure, c->err);
+                ?: root_read_optional(c->arena, path_of(c, store->dir, id, "/failure"), &failure,
+                                      c->err);
 
     if (r < 0 || !text.p)
         return r;
@@ -257,7 +266,8 @@ int op_deferred(struct op_call *c)
     struct json *list = json_arr(c->arena);
     int r = 0;
 
-    for (const struct store *store = stores; r == 0 && store < stores + ARRAY_LEN(stores); store++) {
+    for (const struct store *store = stores; r == 0 && store < stores + ARRAY_LEN(stores);
+         store++) {
         struct dirent **names = NULL;
         int n = scandir(store->dir, &names, NULL, alphasort);
 

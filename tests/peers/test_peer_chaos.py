@@ -72,7 +72,9 @@ CASES = {
         judged([1, 2]), judged([-1, 1]), judged([0, 1, 2]), judged({"type": "regex", "target": "stdout", "pattern": r"^4\d\.5$"}),
         judged({"type": "regex", "target": "stderr", "pattern": "${word}"}), judged({"type": "range", "target": "stdout", "range": [41, 41.5]}),
         judged({"type": "range", "target": "stdout", "range": [1, 2]}, "many"), jsonpath("$.a[*].b", expect=[1, 2]), jsonpath("$.a[*].b", expect=1),
-        jsonpath("$..b", count=3), jsonpath('$["a"][1].c.b', expect="${word}"), jsonpath("$.z")])},
+        jsonpath("$..b", count=3), jsonpath('$["a"][1].c.b', expect="${word}"), jsonpath("$.z"),
+        jsonpath("$.a[*][?(@.b > 1)].b", expect=2), jsonpath('$.a.*[?(@.c.b="a b")]', count=1), jsonpath("$.a[?(@.b = 1)]"),
+        jsonpath("$.a[*][?(@.c)]", count=1), jsonpath('$.a[*][?(@.c.b != "x")]', count=1), jsonpath('$.a[*][?(@.c.b >= "a b")]')])},
 }
 
 
