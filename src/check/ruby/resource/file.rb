@@ -97,7 +97,7 @@ module Inspec::Resources
     private
 
     def status(follow = true)
-      found = Stead::Target.stat(path, follow)
+      found = (@status ||= {})[follow] ||= Stead::Target.stat(path, follow)
       Stead.note("#{path} does not exist") unless found
       found || {}
     end

@@ -16,28 +16,40 @@ module Stead
         Target.read_all("/proc/[0-9]*/#{name}").to_h { |path, content| [path.split('/')[2].to_i, content] }
       end
 
-      # A process that ends meanwhile is left out. So is the check itself, whose arguments may look like what it searches for.
-      def all
-        cmdlines, statuses = %w[cmdline status].map { |name| each_file(name) }
-        found = each_file('stat').filter_map do |pid, text|
-          close = text.rindex(')') # The name may hold any character.
-          next unless close && cmdlines[pid] && statuses[pid]
+      # Returns those whose name or command line has the pattern. A process that ends meanwhile is left out. So is the check
+      # itself, whose arguments may look like what it searches for.
+      def matching(pattern)
+        names = each_file('comm')
+        found = each_file('cmdline').filter_map { |pid, cmdline| names[pid] && new(pid, names[pid].chomp, cmdline) }
+        found = found.select { |process| pattern.match?(process.command) || pattern.match?(process.name) }
+        return [] if found.empty?
 
-          [pid, new(pid, text[text.index('(') + 1...close], cmdlines[pid], text[close + 2..-1].split(' '), statuses[pid])]
+        stats, statuses = %w[stat status].map { |name| each_file(name) }
+        ancestors = ancestors_in(stats)
+        found.sort_by(&:pid).select do |process|
+          process.stat = fields_of(stats[process.pid])
+          process.status = statuses[process.pid]
+          process.stat && process.status && !(ancestors.include?(process.pid) && process.command.match?(/stead[ -](check|runner)|inspec /))
         end
-        without_own(found.to_h).values.sort_by(&:pid)
       end
 
       private
 
-      def without_own(processes)
-        others = processes.dup
-        process = processes.delete(Target.stat('/proc/self', false)&.fetch('link').to_i)
-        while process
-          others.delete(process.pid) if process.command.match?(/stead[ -](check|runner)|inspec /)
-          process = processes.delete(process.stat[1].to_i)
+      # The name before the fields may hold any character.
+      def fields_of(stat)
+        close = stat&.rindex(')')
+        close && stat[close + 2..-1].split(' ')
+      end
+
+      # Returns the ids of the runner and of the processes above it.
+      def ancestors_in(stats)
+        chain = []
+        pid = Target.stat('/proc/self', false)&.fetch('link').to_i
+        while !chain.include?(pid) && (fields = fields_of(stats[pid]))
+          chain << pid
+          pid = fields[1].to_i
         end
-        others
+        chain
       end
     end
 
@@ -116,7 +128,7 @@ module Inspec::Resources
     def rows
       @rows ||= begin
         pattern = @pattern.is_a?(String) ? Regexp.new("\\A(?:/.*)?#{@pattern}(?:\\s|\\z)") : @pattern
-        Stead::ProcessInfo.all.select { |process| pattern.match?(process.command) || pattern.match?(process.name) }.map do |process|
+        Stead::ProcessInfo.matching(pattern).map do |process|
           { 'pid' => process.pid, 'command' => process.command, 'process_name' => process.name, 'stat' => process.state, 'info' => process }
         end
       end

@@ -83,7 +83,7 @@ module Inspec::Resources
       content
     end
 
-    def content() = read_file_content(@path)
+    def content() = @content ||= read_file_content(@path)
     def resource_id() = @path
 
     # Returns an array of values for each keyword, in lower case.
@@ -94,13 +94,13 @@ module Inspec::Resources
 
     def setting_named(name)
       keyword = Stead::SshKeywords.canonical(name)
-      known = "#{Stead::SshKeywords::SHARED} #{known_keywords}".split(' ') unless lines_by_keyword.key?(keyword)
-      if known && !known.include?(keyword)
-        raise Stead::ProfileError, "OpenSSH has no keyword '#{name}' for #{@path}#{Stead.suggestion(keyword, known)}"
+      unless lines_by_keyword.key?(keyword) || Stead::SshKeywords.words_of(known_keywords).key?(keyword)
+        suggestion = Stead.suggestion(keyword, Stead::SshKeywords.words_of(known_keywords).keys)
+        raise Stead::ProfileError, "OpenSSH has no keyword '#{name}' for #{@path}#{suggestion}"
       end
 
       lines = counted(keyword)
-      explain(name, keyword, lines)
+      explain(name, keyword, lines) if lines_by_keyword.key?(keyword)
       values = lines.map { |line| line.words.join(' ') }
       values.size > 1 ? values : values[0]
     end
@@ -121,7 +121,7 @@ module Inspec::Resources
     # A verdict holds for connections that no special block matches, so the blocks that say otherwise are named.
     def explain(name, keyword, lines)
       Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}", on_failure: true) unless lines.empty?
-      (lines_by_keyword[keyword] || []).each do |line|
+      lines_by_keyword[keyword].each do |line|
         block = line.blocks.find { |opening| !applies?(opening) } or next
         next if lines.any? { |counting| counting.words == line.words }
 

@@ -57,6 +57,11 @@ module Stead
     VERBATIM = %w[authorizedkeyscommand authorizedprincipalscommand forcecommand knownhostscommand localcommand proxycommand
                   remotecommand versionaddendum].freeze
 
+    # Returns the keywords of SERVER or CLIENT with the shared ones, as the keys of a hash.
+    def self.words_of(list)
+      (@words ||= {})[list.object_id] ||= "#{SHARED} #{list}".split(' ').to_h { |word| [word, true] }
+    end
+
     def self.canonical(keyword)
       ALIASES[keyword.downcase] || keyword.downcase
     end
