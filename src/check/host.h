@@ -15,6 +15,14 @@
 
 #include "runner/client.h"
 
+/* Gives a literal's symbol, which is looked up only once, since mruby may search its whole table. A
+ * process has one interpreter. */
+#define HOST_SYMBOL(mrb, literal)                                                                  \
+    ({                                                                                             \
+        static mrb_sym symbol_;                                                                    \
+        symbol_ ?: (symbol_ = mrb_intern_lit(mrb, literal));                                       \
+    })
+
 struct host {
     struct arena scratch;
     struct runner *runner; /* It is set only in a target's child process. */

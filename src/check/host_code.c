@@ -97,8 +97,8 @@ static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
         mrb_int argc;
 
         mrb_get_args(mrb, "*&", &argv, &argc, &block);
-        return mrb_funcall_with_block(mrb, self, mrb_intern_lit(mrb, "__method_missing"), argc,
-                                      argv, block);
+        return mrb_funcall_with_block(mrb, self, HOST_SYMBOL(mrb, "__method_missing"), argc, argv,
+                                      block);
     }
     if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED && !mrb_hash_p(call->stack[2]))
         mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
@@ -114,13 +114,13 @@ static void guard_method_missing(mrb_state *mrb, struct RClass *owner, mrb_sym n
     mrb_method_t method;
     mrb_value original;
 
-    if (name != mrb_intern_lit(mrb, "method_missing"))
+    if (name != HOST_SYMBOL(mrb, "method_missing"))
         return;
     method = mrb_method_search_vm(mrb, &found, name);
     if (MRB_METHOD_UNDEF_P(method) || MRB_METHOD_CFUNC_P(method))
         return;
     original = mrb_obj_value(MRB_METHOD_PROC(method));
-    mrb_alias_method(mrb, owner, mrb_intern_lit(mrb, "__method_missing"), name);
+    mrb_alias_method(mrb, owner, HOST_SYMBOL(mrb, "__method_missing"), name);
     MRB_METHOD_FROM_PROC(method,
                          mrb_proc_new_cfunc_with_env(mrb, guarded_method_missing, 1, &original));
     mrb_define_method_raw(mrb, owner, name, method);

@@ -36,7 +36,7 @@ mrb_value host_json_to_ruby(mrb_state *mrb, const struct json *v)
         return host_string(mrb, v->text);
     result = v->kind == JSON_ARR ? mrb_ary_new(mrb) : mrb_hash_new(mrb);
     mark = mrb_gc_arena_save(mrb);
-    json_each(item, v) {
+    json_each (item, v) {
         mrb_value value = host_json_to_ruby(mrb, item);
 
         if (v->kind == JSON_ARR)
@@ -130,12 +130,12 @@ static mrb_value yaml_to_ruby(mrb_state *mrb, mrb_value yaml, const struct yaml_
         result = host_string(mrb, node->text);
         if (node->tag ? !strcmp(node->tag, "tag:yaml.org,2002:str") : node->style != YAML_PLAIN)
             return result;
-        return mrb_funcall(mrb, yaml, "__scalar", 1, result);
+        return mrb_funcall_argv(mrb, yaml, HOST_SYMBOL(mrb, "__scalar"), 1, &result);
     }
     result = node->kind == YAML_SEQUENCE ? mrb_ary_new(mrb) : mrb_hash_new(mrb);
     if (node->kind == YAML_MAPPING) {
         lines = mrb_hash_new(mrb);
-        mrb_iv_set(mrb, result, mrb_intern_lit(mrb, "@lines"), lines);
+        mrb_iv_set(mrb, result, HOST_SYMBOL(mrb, "@lines"), lines);
     }
     mark = mrb_gc_arena_save(mrb);
     for (const struct yaml_node *item = node->first; item; item = item->next) {

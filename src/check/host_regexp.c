@@ -8,9 +8,9 @@
 
 #include "check/dialect.h"
 
-#define PATTERN_MAX    ((size_t)1 << 20) /* PCRE2 cannot compile longer ones anyway. */
-#define MATCH_STEPS_MAX 50000000         /* A pattern that backtracks without end stops in a second. */
-#define MATCH_HEAP_KIB  (256 * 1024)     /* This allows a repeated group over a file of a megabyte. */
+#define PATTERN_MAX     ((size_t)1 << 20) /* PCRE2 cannot compile longer ones anyway. */
+#define MATCH_STEPS_MAX 50000000     /* A pattern that backtracks without end stops in a second. */
+#define MATCH_HEAP_KIB  (256 * 1024) /* This allows a repeated group over a file of a megabyte. */
 
 enum { RUBY_IGNORECASE = 1, RUBY_EXTENDED = 2, RUBY_MULTILINE = 4 };
 
@@ -59,7 +59,8 @@ static int compile(struct slice source, mrb_int options, pcre2_code **ret, struc
              (options & RUBY_MULTILINE ? PCRE2_DOTALL : 0) |
              (traits.needs_utf ? PCRE2_UTF | PCRE2_MATCH_INVALID_UTF : 0) |
              (traits.has_names ? PCRE2_NO_AUTO_CAPTURE : 0);
-    *ret = pcre2_compile(pattern.n ? pattern.p : (PCRE2_SPTR) "", pattern.n, flags, &r, &offset, NULL);
+    *ret =
+        pcre2_compile(pattern.n ? pattern.p : (PCRE2_SPTR) "", pattern.n, flags, &r, &offset, NULL);
     return *ret ? 0 : pcre2_failure(e, r);
 }
 
@@ -122,7 +123,7 @@ static mrb_value regexp_search(mrb_state *mrb, mrb_value self)
         return mrb_nil_value();
     if (r < 0) {
         pcre2_failure(&e, r);
-        raise_error(mrb, &e, mrb_iv_get(mrb, self, mrb_intern_lit(mrb, "@source")));
+        raise_error(mrb, &e, mrb_iv_get(mrb, self, HOST_SYMBOL(mrb, "@source")));
     }
     offsets = mrb_ary_new_capa(mrb, n);
     for (uint32_t i = 0; i < n; i++)
@@ -153,14 +154,16 @@ static mrb_value regexp_groups(mrb_state *mrb, mrb_value self)
 /* Regexp.__publish(match, groups) sets $~, $& and $1 to $9, which Ruby code cannot assign. */
 static mrb_value regexp_publish(mrb_state *mrb, mrb_value self)
 {
+    static mrb_sym variables[10]; /* They are looked up once, as with HOST_SYMBOL. */
     mrb_value match, groups;
 
     mrb_get_args(mrb, "oA", &match, &groups);
-    mrb_gv_set(mrb, mrb_intern_lit(mrb, "$~"), match);
+    mrb_gv_set(mrb, HOST_SYMBOL(mrb, "$~"), match);
     for (int i = 0; i <= 9; i++) {
         char name[] = {'$', "&123456789"[i]};
 
-        mrb_gv_set(mrb, mrb_intern(mrb, name, sizeof name), mrb_ary_entry(groups, i));
+        variables[i] = variables[i] ?: mrb_intern(mrb, name, sizeof name);
+        mrb_gv_set(mrb, variables[i], mrb_ary_entry(groups, i));
     }
     return match;
 }
