@@ -3,6 +3,11 @@ module Inspec::Resources
   class PlatformResource < Inspec.resource(1)
     name 'platform'
 
+    # Libraries that extend this class read the variable.
+    def initialize
+      @platform = Stead.platform
+    end
+
     def name() = Stead.platform.name
     def release() = Stead.platform.release
     def families() = Stead.platform.families

@@ -59,7 +59,7 @@ module Stead
 
     # Returns the keywords of SERVER or CLIENT with the shared ones, as the keys of a hash.
     def self.words_of(list)
-      (@words ||= {})[list.object_id] ||= "#{SHARED} #{list}".split(' ').to_h { |word| [word, true] }
+      (@words ||= {})[list] ||= "#{SHARED} #{list}".split(' ').to_h { |word| [word, true] }
     end
 
     def self.canonical(keyword)
