@@ -9,9 +9,9 @@
 #include "drill/tolerance.h"
 
 static PROVIDER((*const providers[])) = {
-    [PROVIDER_PROCESS] = provider_process, [PROVIDER_HTTP] = provider_http,
-    [PROVIDER_PROFILE] = provider_profile, [PROVIDER_MANUAL] = provider_manual,
-    [PROVIDER_FAULT] = provider_fault,     [PROVIDER_UNDO] = provider_undo,
+    [PROVIDER_PROCESS] = provider_process,  [PROVIDER_HTTP] = provider_http,
+    [PROVIDER_PROFILE] = provider_profile,  [PROVIDER_MANUAL] = provider_manual,
+    [PROVIDER_FAULT] = provider_fault,      [PROVIDER_UNDO] = provider_undo,
     [PROVIDER_RECOVERY] = provider_recovery};
 
 struct background {
@@ -68,7 +68,8 @@ static int perform(struct drill *d, struct arena *a, const struct activity *act,
         json_set_cstr(record, "exception", lines);
     }
     json_set_cstr(record, "end", journal_time(kept, clock_wall_ns(&clock_system)));
-    json_set_cstr(record, "duration", journal_seconds(kept, clock_mono_ns(&clock_system) - start_ns));
+    json_set_cstr(record, "duration",
+                  journal_seconds(kept, clock_mono_ns(&clock_system) - start_ns));
     return r;
 }
 
@@ -83,8 +84,14 @@ static void run_activity(struct drill *d, const struct activity *act, const char
 
     if (!pause_for(d, act, act->before_ns, halt_fd, false))
         return;
-    drill_say(d, "%s: %s%s", rollback ? "Rollback" : act->is_action ? "Action" : "Probe", act->name,
-              activity_is_dry(d->conf, act) ? " (dry)" : act->background ? " (in the background)" : "");
+    drill_say(d, "%s: %s%s",
+              rollback         ? "Rollback"
+              : act->is_action ? "Action"
+                               : "Probe",
+              act->name,
+              activity_is_dry(d->conf, act) ? " (dry)"
+              : act->background             ? " (in the background)"
+                                            : "");
     arena_init(&a, ACTIVITY_ARENA_MAX);
     arena_init(&kept, ACTIVITY_ARENA_MAX);
     record = begin_record(d, &kept, act);
@@ -93,7 +100,8 @@ static void run_activity(struct drill *d, const struct activity *act, const char
         drill_say(d, "  '%s' has failed: %s", act->name, e.msg);
     status = json_get_i64(output, "status", 0);
     if (act->provider == PROVIDER_HTTP ? status >= 400 : status != 0)
-        drill_say(d, "  warning: '%s' has ended with the status %lld", act->name, (long long)status);
+        drill_say(d, "  warning: '%s' has ended with the status %lld", act->name,
+                  (long long)status);
     journal_update(&d->journal, entry, record);
     arena_deinit(&a);
     arena_deinit(&kept);
@@ -146,7 +154,8 @@ void activities_join(struct background *threads)
     }
 }
 
-/* Returns 1 if the probe is met, 0 if it is not, or a negative code if it could not be performed. */
+/* Returns 1 if the probe is met, 0 if it is not, or a negative code if it could not be performed.
+ */
 static int run_probe(struct drill *d, struct arena *kept, const struct activity *act, bool quiet,
                      struct json *records, struct err *why)
 {
@@ -201,7 +210,8 @@ struct verdict hypothesis_probe(struct drill *d, const char *when)
     else
         journal_set(&d->journal, "steady_states", when, state);
     if (news && verdict.failed)
-        drill_say(d, "  The probe '%s' is not met: %s", probes->items[verdict.failed - 1].name, why.msg);
+        drill_say(d, "  The probe '%s' is not met: %s", probes->items[verdict.failed - 1].name,
+                  why.msg);
     else if (news)
         drill_say(d, "  The steady state is met%s", during ? " again" : "");
     pthread_mutex_unlock(&d->round_lock);

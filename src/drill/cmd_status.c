@@ -7,7 +7,7 @@
 #include "drill/lock.h"
 #include "drill/remote.h"
 
-#define LINE_MAX_BYTES 1500 /* A label and a reason fit. */
+#define LINE_MAX_BYTES 1500                         /* A label and a reason fit. */
 #define FAULTS_MAX     (4 * (size_t)ACTIVITIES_MAX) /* More than a few drills could have left. */
 
 struct survey {
@@ -17,11 +17,13 @@ struct survey {
     atomic_bool unreachable, failed;
 };
 
-static void print_line(const struct machine *m, const char *label, const char *state, const char *detail)
+static void print_line(const struct machine *m, const char *label, const char *state,
+                       const char *detail)
 {
     char line[LINE_MAX_BYTES];
 
-    (void)snprintf(line, sizeof line, "%s: %.200s%s%s%s", m->name, label, *label ? ": " : "", state, detail);
+    (void)snprintf(line, sizeof line, "%s: %.200s%s%s%s", m->name, label, *label ? ": " : "", state,
+                   detail);
     utf8_tame(line, strlen(line), false);
     for (char *p = line; (p = strchr(p, '\n'));)
         *p = ' ';
@@ -62,9 +64,11 @@ static void visit_machine(void *ctx, size_t i)
     int r;
 
     arena_init(&a, ACTIVITY_ARENA_MAX);
-    r = remote_open(s->conf, m, &runner, &e) ?: remote_call(runner, &a, remote_request(&a, "deferred"), SLICE_EMPTY, &response, &e);
+    r = remote_open(s->conf, m, &runner, &e)
+            ?: remote_call(runner, &a, remote_request(&a, "deferred"), SLICE_EMPTY, &response, &e);
     json_each (command, json_get(response.head, "commands"))
-        if (slice_starts(json_get_str(command, "id"), SLICE_LIT(REMOTE_ID_PREFIX)) && n++ < FAULTS_MAX)
+        if (slice_starts(json_get_str(command, "id"), SLICE_LIT(REMOTE_ID_PREFIX)) &&
+            n++ < FAULTS_MAX)
             visit_fault(s, m, runner, &a, command, json_get_i64(response.head, "now_ms", 0));
     if (r < 0) {
         s->unreachable = true;

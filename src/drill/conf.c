@@ -47,7 +47,8 @@ int conf_read_roster(struct arena *a, const struct conf *conf, struct roster *re
     ret->machines = json_get(roster, "machines");
     if (!ret->machines)
         return err_say(e, ERR_CONFIG, "%s lists no machines", conf->roster ?: ROSTER_PATH);
-    /* A roster that was named may be another fleet's, in which our own name means another machine. */
+    /* A roster that was named may be another fleet's, in which our own name means another machine.
+     */
     if (conf->roster)
         return 0;
     r = read_object(a, "/var/lib/stead-fleet/machine.json", &self, e);

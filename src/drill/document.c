@@ -103,8 +103,10 @@ struct json *document_get(const struct json *object, const char *name)
 
 static int fail_kind(const struct json *v, const struct member *m, struct err *e)
 {
-    static const char *const words[] = {[JSON_BOOL] = "true or false", [JSON_NUM] = "a number",
-                                        [JSON_STR] = "a text", [JSON_ARR] = "a list",
+    static const char *const words[] = {[JSON_BOOL] = "true or false",
+                                        [JSON_NUM] = "a number",
+                                        [JSON_STR] = "a text",
+                                        [JSON_ARR] = "a list",
                                         [JSON_OBJ] = "a mapping"};
     cleanup_buf struct buf expected;
 

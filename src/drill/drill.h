@@ -25,7 +25,8 @@ struct drill {
     struct journal journal;
     bool locked; /* The lock in etcd has been taken. */
 
-    /* Both stay readable until the rollbacks. A signal stops what runs, and a halt only ends waits. */
+    /* Both stay readable until the rollbacks. A signal stops what runs, and a halt only ends waits.
+     */
     int signal_fd, halt_fd;
     _Atomic enum drill_status status;
     pthread_mutex_t round_lock; /* Rounds of probing do not overlap. */

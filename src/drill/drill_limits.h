@@ -1,5 +1,6 @@
 /*
- * drill_limits: the bounds of what an experiment and its targets can make stead-drill keep or wait for.
+ * drill_limits: the bounds of what an experiment and its targets can make stead-drill keep or wait
+ * for.
  */
 #ifndef DRILL_LIMITS_H
 #define DRILL_LIMITS_H

@@ -20,13 +20,20 @@ static inline int testing_read_vault(struct arena *a, UNUSED const struct json *
     return json_parse(a, SLICE_LIT("{\"word\": \"from vault\"}"), ret, e);
 }
 
-static inline int testing_load(struct arena *a, struct slice text, struct experiment *ret, struct err *e)
+static inline int testing_load(struct arena *a, struct slice text, struct experiment *ret,
+                               struct err *e)
 {
-    const struct variable_sources sources = {.getenv = testing_getenv, .read_vault = testing_read_vault};
+    const struct variable_sources sources = {.getenv = testing_getenv,
+                                             .read_vault = testing_read_vault};
     struct json *machines = NULL;
-    int r = json_parse(a, SLICE_LIT("[{\"name\": \"a\", \"address\": \"10.0.0.1\"}, {\"name\": \"b\", \"address\": \"10.0.0.2\"}]"), &machines, e);
+    int r = json_parse(a,
+                       SLICE_LIT("[{\"name\": \"a\", \"address\": \"10.0.0.1\"}, {\"name\": \"b\", "
+                                 "\"address\": \"10.0.0.2\"}]"),
+                       &machines, e);
 
-    return r ?: experiment_load(a, text, &sources, &(struct roster){.machines = machines, .self = "a"}, ret, e);
+    return r
+               ?: experiment_load(a, text, &sources,
+                                  &(struct roster){.machines = machines, .self = "a"}, ret, e);
 }
 
 #endif

@@ -5,33 +5,43 @@
 #include "drill/tolerance.h"
 
 /* Chaos Toolkit still accepts the misspelling at the end. */
-const char *const hypothesis_strategies[] = {"default", "before-method-only", "after-method-only",
-    "during-method-only", "continuously", "continously", NULL};
+const char *const hypothesis_strategies[] = {"default",
+                                             "before-method-only",
+                                             "after-method-only",
+                                             "during-method-only",
+                                             "continuously",
+                                             "continously",
+                                             NULL};
 const char *const rollback_strategies[] = {"default", "always", "never", "deviated", NULL};
 
-static const struct member experiment_members[] = {
-    {"title", IS_TEXT, true},
-    {"description", IS_TEXT, true},
-    {"method", IS_LIST, true},
-    {"version", IS_TEXT | IS_NUMBER, false},
-    {"tags", IS_LIST, false},
-    {"contributions", IS_MAP, false},
-    {"extensions", IS_LIST, false},
-    {"configuration", IS_MAP, false},
-    {"secrets", IS_MAP, false},
-    {"machines", IS_LIST | IS_TEXT, false},
-    {"runtime", IS_MAP, false},
-    {"controls", IS_LIST, false},
-    {"steady-state-hypothesis", IS_MAP, false},
-    {"rollbacks", IS_LIST, false},
-    {0}};
+static const struct member experiment_members[] = {{"title", IS_TEXT, true},
+                                                   {"description", IS_TEXT, true},
+                                                   {"method", IS_LIST, true},
+                                                   {"version", IS_TEXT | IS_NUMBER, false},
+                                                   {"tags", IS_LIST, false},
+                                                   {"contributions", IS_MAP, false},
+                                                   {"extensions", IS_LIST, false},
+                                                   {"configuration", IS_MAP, false},
+                                                   {"secrets", IS_MAP, false},
+                                                   {"machines", IS_LIST | IS_TEXT, false},
+                                                   {"runtime", IS_MAP, false},
+                                                   {"controls", IS_LIST, false},
+                                                   {"steady-state-hypothesis", IS_MAP, false},
+                                                   {"rollbacks", IS_LIST, false},
+                                                   {0}};
 static const struct member hypothesis_members[] = {
     {"title", IS_TEXT, true}, {"probes", IS_LIST, false}, {"controls", IS_LIST, false}, {0}};
-static const struct member activity_members[] = {
-    {"type", IS_TEXT, true},         {"name", IS_TEXT, true},       {"provider", IS_MAP, true},
-    {"description", IS_TEXT, false}, {"tolerance", IS_ANY, false},  {"pauses", IS_MAP, false},
-    {"background", IS_BOOL, false},  {"timeout", IS_NUMBER, false}, {"controls", IS_LIST, false},
-    {"secrets", IS_LIST | IS_TEXT, false}, {0}};
+static const struct member activity_members[] = {{"type", IS_TEXT, true},
+                                                 {"name", IS_TEXT, true},
+                                                 {"provider", IS_MAP, true},
+                                                 {"description", IS_TEXT, false},
+                                                 {"tolerance", IS_ANY, false},
+                                                 {"pauses", IS_MAP, false},
+                                                 {"background", IS_BOOL, false},
+                                                 {"timeout", IS_NUMBER, false},
+                                                 {"controls", IS_LIST, false},
+                                                 {"secrets", IS_LIST | IS_TEXT, false},
+                                                 {0}};
 static const struct member reference_members[] = {
     {"ref", IS_TEXT, true},       {"type", IS_TEXT, false},       {"name", IS_TEXT, false},
     {"tolerance", IS_ANY, false}, {"background", IS_BOOL, false}, {0}};
@@ -54,9 +64,8 @@ static int check_without_controls(const struct json *v, const struct member *tab
 /* Of several activities with one name the last counts, and the probes come after the method. */
 static const struct json *find_activity(const struct json *source, struct slice name)
 {
-    const struct json *lists[] = {
-        json_get(source, "method"),
-        json_get(json_get(source, "steady-state-hypothesis"), "probes")};
+    const struct json *lists[] = {json_get(source, "method"),
+                                  json_get(json_get(source, "steady-state-hypothesis"), "probes")};
     const struct json *found = NULL;
 
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
@@ -85,7 +94,8 @@ static int load_source(struct arena *a, const struct experiment *x, const struct
     type = json_get_str(act->source, "type");
     act->is_action = slice_eq_str(type, "action");
     if (!act->is_action && !slice_eq_str(type, "probe"))
-        return document_fail(e, json_get(act->source, "type"), "an activity is a probe or an action");
+        return document_fail(e, json_get(act->source, "type"),
+                             "an activity is a probe or an action");
     act->name = document_text(a, json_get(act->source, "name"));
     act->background = json_get_bool(item, "background", false);
     if (!ref && document_get(item, "timeout"))
@@ -156,19 +166,27 @@ static int load_parts(struct arena *a, struct experiment *x, struct err *e)
 
     if (r == 0 && hypothesis)
         r = check_without_controls(hypothesis, hypothesis_members, "the hypothesis", e);
-    x->title = document_text(a, variables_substitute(a, &x->variables, json_get(x->source, "title")));
+    x->title =
+        document_text(a, variables_substitute(a, &x->variables, json_get(x->source, "title")));
     x->hypothesis_title = document_text(a, json_get(hypothesis, "title"));
-    r = r ?: load_strategy(document_get(runtime, "hypothesis"), hypothesis_strategies,
-                           &x->hypothesis_strategy, e);
-    r = r ?: load_strategy(document_get(runtime, "rollbacks"), rollback_strategies,
-                           &x->rollback_strategy, e);
-    r = r ?: machines_resolve(a, &x->roster,
-                              variables_substitute(a, &x->variables, document_get(x->source, "machines")),
-                              &x->machines, e);
-    r = r ?: load_activities(a, x, document_get(hypothesis, "probes"), IN_HYPOTHESIS, &x->probes, e);
+    r = r
+            ?: load_strategy(document_get(runtime, "hypothesis"), hypothesis_strategies,
+                             &x->hypothesis_strategy, e);
+    r = r
+            ?: load_strategy(document_get(runtime, "rollbacks"), rollback_strategies,
+                             &x->rollback_strategy, e);
+    r = r
+            ?: machines_resolve(
+                   a, &x->roster,
+                   variables_substitute(a, &x->variables, document_get(x->source, "machines")),
+                   &x->machines, e);
+    r = r
+            ?: load_activities(a, x, document_get(hypothesis, "probes"), IN_HYPOTHESIS, &x->probes,
+                               e);
     r = r ?: load_activities(a, x, document_get(x->source, "method"), IN_METHOD, &x->method, e);
-    return r ?: load_activities(a, x, document_get(x->source, "rollbacks"), IN_ROLLBACKS,
-                                &x->rollbacks, e);
+    return r
+               ?: load_activities(a, x, document_get(x->source, "rollbacks"), IN_ROLLBACKS,
+                                  &x->rollbacks, e);
 }
 
 int experiment_load(struct arena *a, struct slice text, const struct variable_sources *sources,
@@ -184,7 +202,8 @@ int experiment_load(struct arena *a, struct slice text, const struct variable_so
     json_each (given, sources->configuration)
         if (!json_get_slice(json_get(source, "configuration"), given->key))
             json_add(ret->warnings,
-                     json_fmt(a, "the variable '%.*s' has no effect, because 'configuration' lacks it",
+                     json_fmt(a,
+                              "the variable '%.*s' has no effect, because 'configuration' lacks it",
                               (int)given->key.n, (const char *)given->key.p));
     if (arena_failed(a))
         return err_say(e, ERR_LIMIT, "the experiment is too large once it is expanded");

@@ -11,12 +11,25 @@
 #include "drill/machines.h"
 #include "drill/variables.h"
 
-enum provider { PROVIDER_PROCESS, PROVIDER_HTTP, PROVIDER_PROFILE, PROVIDER_MANUAL, PROVIDER_FAULT,
-                PROVIDER_UNDO, PROVIDER_RECOVERY };
+enum provider {
+    PROVIDER_PROCESS,
+    PROVIDER_HTTP,
+    PROVIDER_PROFILE,
+    PROVIDER_MANUAL,
+    PROVIDER_FAULT,
+    PROVIDER_UNDO,
+    PROVIDER_RECOVERY
+};
 
 /* In the order of the two lists of names, which end with NULL. */
-enum hypothesis_strategy { HYPOTHESIS_DEFAULT, HYPOTHESIS_BEFORE, HYPOTHESIS_AFTER,
-                           HYPOTHESIS_DURING, HYPOTHESIS_CONTINUOUSLY, HYPOTHESIS_MISSPELLED };
+enum hypothesis_strategy {
+    HYPOTHESIS_DEFAULT,
+    HYPOTHESIS_BEFORE,
+    HYPOTHESIS_AFTER,
+    HYPOTHESIS_DURING,
+    HYPOTHESIS_CONTINUOUSLY,
+    HYPOTHESIS_MISSPELLED
+};
 enum rollback_strategy { ROLLBACK_DEFAULT, ROLLBACK_ALWAYS, ROLLBACK_NEVER, ROLLBACK_DEVIATED };
 extern const char *const hypothesis_strategies[], *const rollback_strategies[];
 

@@ -22,11 +22,15 @@ static int open_vault(struct arena *a, const struct json *configuration, struct 
                       struct vault **ret, struct err *e)
 {
     const char *address = setting(a, configuration, "vault_addr", getenv("VAULT_ADDR"));
-    struct vault_conf c = {.ca_cert = getenv("VAULT_CACERT"), .name_space = getenv("VAULT_NAMESPACE"),
+    struct vault_conf c = {.ca_cert = getenv("VAULT_CACERT"),
+                           .name_space = getenv("VAULT_NAMESPACE"),
                            .role_id = setting(a, configuration, "vault_role_id", NULL),
                            .secret_id = setting(a, configuration, "vault_role_secret", NULL)};
-    int r = client_env_read(&(struct client_env_given){CLIENT_ENV_VAULT, address ? (const char *[]){address, NULL} : NULL,
-                                                       .ca = client_env_is_set(c.ca_cert)}, env, e);
+    int r =
+        client_env_read(&(struct client_env_given){CLIENT_ENV_VAULT,
+                                                   address ? (const char *[]){address, NULL} : NULL,
+                                                   .ca = client_env_is_set(c.ca_cert)},
+                        env, e);
 
     if (r < 0)
         return r;
@@ -37,7 +41,9 @@ static int open_vault(struct arena *a, const struct json *configuration, struct 
     if (!c.address)
         return err_say(e, ERR_CONFIG, "set vault_addr in the configuration, or VAULT_ADDR");
     if (document_get(configuration, "vault_sa_role") || (!c.token && (!c.role_id || !c.secret_id)))
-        return err_say(e, ERR_CONFIG, "log in with vault_token, with vault_role_id and vault_role_secret, or with VAULT_TOKEN");
+        return err_say(e, ERR_CONFIG,
+                       "log in with vault_token, with vault_role_id and vault_role_secret, or with "
+                       "VAULT_TOKEN");
     return vault_open(&c, ret, e);
 }
 
@@ -45,12 +51,14 @@ static int read_vault(struct arena *a, const struct json *configuration, const c
                       struct json **ret, struct err *e)
 {
     const bool v1 = strcmp(setting(a, configuration, "vault_kv_version", "2"), "1") == 0;
-    const char *full = document_text(a, json_fmt(a, "%s/%s%s", setting(a, configuration, "vault_secrets_mount_point", "secret"),
-                                                 v1 ? "" : "data/", path + strspn(path, "/")));
+    const char *full = document_text(
+        a, json_fmt(a, "%s/%s%s", setting(a, configuration, "vault_secrets_mount_point", "secret"),
+                    v1 ? "" : "data/", path + strspn(path, "/")));
     struct client_env env = {0};
     struct json *response = NULL;
     struct vault *vault = NULL;
-    int r = open_vault(a, configuration, &env, &vault, e) ?: vault_ask(vault, a, "GET", full, NULL, &response, e);
+    int r = open_vault(a, configuration, &env, &vault, e)
+                ?: vault_ask(vault, a, "GET", full, NULL, &response, e);
 
     if (vault)
         vault_close(vault);
@@ -82,9 +90,11 @@ static int read_env_file(struct arena *a, struct slice text, struct err *e)
     return 0;
 }
 
-static int read_var_file(struct arena *a, const char *path, struct variable_sources *sources, struct err *e)
+static int read_var_file(struct arena *a, const char *path, struct variable_sources *sources,
+                         struct err *e)
 {
-    static const struct member members[] = {{"configuration", IS_MAP, false}, {"secrets", IS_MAP, false}, {0}};
+    static const struct member members[] = {
+        {"configuration", IS_MAP, false}, {"secrets", IS_MAP, false}, {0}};
     const char *suffix = strrchr(path, '.') ?: "";
     struct json *root = NULL;
     struct slice text = {0};
@@ -93,7 +103,8 @@ static int read_var_file(struct arena *a, const char *path, struct variable_sour
     if (r < 0)
         return r;
     if (strcmp(suffix, ".json") == 0 || strcmp(suffix, ".yaml") == 0 || strcmp(suffix, ".yml") == 0)
-        r = document_parse(a, text, &root, e) ?: document_check(root, members, "a file of variables", e);
+        r = document_parse(a, text, &root, e)
+                ?: document_check(root, members, "a file of variables", e);
     else
         r = read_env_file(a, text, e);
     if (r < 0)
@@ -111,7 +122,8 @@ static const char *find_file(struct arena *a, const char *name)
     static const char *const dirs[] = {"../../../share/stead/drills", "../src/drill/drills"};
 
     for (size_t i = 0; i < ARRAY_LEN(dirs) && !strchr(name, '/') && access(name, F_OK) < 0; i++) {
-        cleanup_free char *relative = xasprintf("%s/%s.yaml", dirs[i], name), *path = beside_program(relative);
+        cleanup_free char *relative = xasprintf("%s/%s.yaml", dirs[i], name),
+                          *path = beside_program(relative);
 
         if (path && access(path, F_OK) == 0)
             return document_text(a, json_cstr(a, path));
@@ -157,6 +169,8 @@ int load_experiment(struct arena *a, const struct conf *conf, const char *name,
     r = experiment_load(a, text, &sources, &roster, ret, e) ?: check_programs(a, ret, e);
     *ret_patterns = redact_patterns(a, ret->variables.secrets);
     if (r < 0)
-        (void)err_say(e, r, "%s: %s", name, document_text(a, redact_text(a, *ret_patterns, slice_str(e->msg), ERR_MSG_MAX)));
+        (void)err_say(
+            e, r, "%s: %s", name,
+            document_text(a, redact_text(a, *ret_patterns, slice_str(e->msg), ERR_MSG_MAX)));
     return arena_failed(a) ? err_say(e, ERR_LIMIT, "%s is too large once it is expanded", name) : r;
 }

@@ -7,8 +7,9 @@
 #include "drill/conf.h"
 #include "drill/experiment.h"
 
-/* name is a path, or the name of a drill that comes with stead. Also checks that its programs exist.
- * *ret_patterns are those for redact.h. Returns 0, or a negative code with a redacted message. */
+/* name is a path, or the name of a drill that comes with stead. Also checks that its programs
+ * exist. *ret_patterns are those for redact.h. Returns 0, or a negative code with a redacted
+ * message. */
 int load_experiment(struct arena *a, const struct conf *conf, const char *name,
                     struct experiment *ret, struct json **ret_patterns, struct err *e);
 

@@ -12,7 +12,7 @@
 struct roster {
     const struct json *machines; /* Each has "name" and "address". NULL outside a fleet. */
     const char *self;            /* The name of the machine that we run on, or NULL. */
-    const char *unreadable; /* Why this user may not read the roster, or NULL. */
+    const char *unreadable;      /* Why this user may not read the roster, or NULL. */
 };
 
 struct machine {

@@ -31,7 +31,8 @@ static bool parse_tick(const char *line, struct tick *ret)
 
 static int ask(struct drill *d, char line[LINE_MAX_BYTES], struct tick *ret, struct err *e)
 {
-    struct pollfd fds[] = {{d->signal_fd, POLLIN, 0}, {d->halt_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    struct pollfd fds[] = {
+        {d->signal_fd, POLLIN, 0}, {d->halt_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
 
     /* What was typed earlier was not meant for this step. */
     (void)tcflush(STDIN_FILENO, TCIFLUSH);
@@ -75,7 +76,8 @@ int provider_manual(struct drill *d, struct arena *a, const struct activity *act
     if (r < 0)
         return r;
     *ret = json_obj(a);
-    json_set_cstr(*ret, "by", json_clone(a, json_str(a, tick.by.n ? tick.by : slice_str(user_name()))));
+    json_set_cstr(*ret, "by",
+                  json_clone(a, json_str(a, tick.by.n ? tick.by : slice_str(user_name()))));
     json_set_cstr(*ret, "at", journal_time(a, clock_wall_ns(&clock_system)));
     json_set_cstr(*ret, "through", json_cstr(a, d->conf->tick ? "flag" : "terminal"));
     json_set_cstr(*ret, "expected", journal_seconds(a, act->duration_ns));

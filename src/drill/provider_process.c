@@ -40,7 +40,8 @@ const char *provider_find_program(struct arena *a, const struct activity *act, s
         if (!check || !is_program(check))
             (void)document_fail(e, at, "a profile needs the package stead-check");
         else if (access(path, R_OK) < 0)
-            (void)document_fail(e, at, "the profile '%s' cannot be read: %s", path, strerror(errno));
+            (void)document_fail(e, at, "the profile '%s' cannot be read: %s", path,
+                                strerror(errno));
         else
             return document_text(a, json_cstr(a, check));
         return NULL;
@@ -68,7 +69,8 @@ static void read_output(struct pollfd *fd, struct buf *out, bool *truncated)
 
     if (n == 0 || (n < 0 && errno != EINTR))
         fd->fd = -1;
-    if (n > 0 && buf_append(out, piece, MIN((size_t)n, out->max - out->n)) == 0 && out->n == out->max)
+    if (n > 0 && buf_append(out, piece, MIN((size_t)n, out->max - out->n)) == 0 &&
+        out->n == out->max)
         *truncated = true;
 }
 
@@ -78,8 +80,10 @@ static int collect(struct drill *d, pid_t pid, const int pipes[2], uint64_t time
 {
     const uint64_t end_ns = clock_mono_ns(&clock_system) + timeout_ns;
     cleanup_close int ended = process_watch(pid);
-    struct pollfd fds[] = {
-        {pipes[0], POLLIN, 0}, {pipes[1], POLLIN, 0}, {ended, POLLIN, 0}, {d->signal_fd, POLLIN, 0}};
+    struct pollfd fds[] = {{pipes[0], POLLIN, 0},
+                           {pipes[1], POLLIN, 0},
+                           {ended, POLLIN, 0},
+                           {d->signal_fd, POLLIN, 0}};
 
     if (ended < 0)
         return err_set(e, ended, "watch the process");
@@ -88,7 +92,8 @@ static int collect(struct drill *d, pid_t pid, const int pipes[2], uint64_t time
 
         if (timeout_ns && now_ns >= end_ns)
             return err_say(e, ERR_DEADLINE, "the process took longer than its timeout");
-        if (poll(fds, ARRAY_LEN(fds), timeout_ns ? (int)((end_ns - now_ns) / NS_PER_MS) + 1 : -1) <= 0)
+        if (poll(fds, ARRAY_LEN(fds), timeout_ns ? (int)((end_ns - now_ns) / NS_PER_MS) + 1 : -1) <=
+            0)
             continue;
         if (fds[3].revents)
             return err_say(e, ERR_CANCELED, "the drill was interrupted");
@@ -105,12 +110,17 @@ static int run_program(struct drill *d, const char *const *argv, uint64_t timeou
                        struct capture *c, struct err *e)
 {
     int out[2] = {-1, -1}, errors[2] = {-1, -1}, status;
-    int r = pipe2(out, O_CLOEXEC) < 0 || pipe2(errors, O_CLOEXEC) < 0 ? err_set(e, -errno, "make a pipe") : 0;
+    int r = pipe2(out, O_CLOEXEC) < 0 || pipe2(errors, O_CLOEXEC) < 0
+                ? err_set(e, -errno, "make a pipe")
+                : 0;
     cleanup_close int out_reader = out[0], errors_reader = errors[0];
     pid_t pid = 0;
 
-    r = r ?: process_start(&(struct process_conf){.argv = argv, .own_group = true,
-                                                  .stdio = (const int[]){-1, out[1], errors[1]}}, &pid, e);
+    r = r
+            ?: process_start(&(struct process_conf){.argv = argv,
+                                                    .own_group = true,
+                                                    .stdio = (const int[]){-1, out[1], errors[1]}},
+                             &pid, e);
     cleanup_close_p(&out[1]);
     cleanup_close_p(&errors[1]);
     if (r < 0)
@@ -212,9 +222,15 @@ int provider_profile(struct drill *d, struct arena *a, const struct activity *ac
                      struct json **ret, struct err *e)
 {
     const char *check = provider_find_program(a, act, e);
-    const char *first[] = {check, "exec", document_text(a, json_get(act->settings, "path")),
-                           "--reporter", "json", "--target", act->machine.target,
-                           d->conf->sudo ? "--sudo" : NULL, NULL};
+    const char *first[] = {check,
+                           "exec",
+                           document_text(a, json_get(act->settings, "path")),
+                           "--reporter",
+                           "json",
+                           "--target",
+                           act->machine.target,
+                           d->conf->sudo ? "--sudo" : NULL,
+                           NULL};
     struct json *process = NULL, *report = NULL, *failed = json_arr(a);
     int64_t status, passed = 0, skipped = 0;
     int r = check ? run_with(d, a, act, first, &process, e) : ERR_CONFIG;
@@ -226,7 +242,8 @@ int provider_profile(struct drill *d, struct arena *a, const struct activity *ac
         json_parse_object(a, json_get_str(process, "stdout"), &report, e) < 0 ||
         !json_get(report, "profiles")) {
         *ret = process;
-        return err_say(e, ERR_CONFIG, "stead check gave no report; its messages are in the journal");
+        return err_say(e, ERR_CONFIG,
+                       "stead check gave no report; its messages are in the journal");
     }
     json_each (profile, json_get(report, "profiles"))
         json_each (control, json_get(profile, "controls"))

@@ -83,7 +83,8 @@ static struct json *redact_tree(struct arena *a, const struct json *patterns, co
         return json_clone(a, v);
     copy = v->kind == JSON_ARR ? json_arr(a) : json_obj(a);
     json_each (item, v) {
-        const struct json *key = redact_text(a, keys ? patterns : NULL, item->key, JOURNAL_TEXT_MAX);
+        const struct json *key =
+            redact_text(a, keys ? patterns : NULL, item->key, JOURNAL_TEXT_MAX);
 
         if (v->kind == JSON_ARR)
             json_add(copy, redact_tree(a, patterns, item, keys));

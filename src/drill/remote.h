@@ -11,7 +11,8 @@
 #define REMOTE_ID_PREFIX "stead_drill_"
 
 /* Starts the runner as root. Returns 0, or a negative code with the reason. */
-int remote_open(const struct conf *conf, const struct machine *m, struct runner **ret, struct err *e);
+int remote_open(const struct conf *conf, const struct machine *m, struct runner **ret,
+                struct err *e);
 
 static inline void cleanup_runner_p(struct runner **r)
 {

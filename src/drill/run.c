@@ -41,7 +41,8 @@ static void play_method(struct drill *d, bool probing)
     struct background *threads;
     pthread_t thread = {0};
 
-    if (probing && (done_fd < 0 || pthread_create(&thread, NULL, probe_continuously, &prober) != 0)) {
+    if (probing &&
+        (done_fd < 0 || pthread_create(&thread, NULL, probe_continuously, &prober) != 0)) {
         drill_say(d, "There is no thread for continuous probing");
         drill_halt(d, DRILL_ABORTED);
         return;
@@ -66,15 +67,18 @@ static bool check_steady_state(struct drill *d, const char *when)
         drill_halt(d, DRILL_FAILED);
     /* In Chaos Toolkit a deviation replaces the failure of --fail-fast, so the rollbacks follow. */
     else if (verdict.failed)
-        atomic_compare_exchange_strong(&d->status, &(enum drill_status){DRILL_FAILED}, DRILL_COMPLETED);
+        atomic_compare_exchange_strong(&d->status, &(enum drill_status){DRILL_FAILED},
+                                       DRILL_COMPLETED);
     return !verdict.failed || d->status == DRILL_INTERRUPTED;
 }
 
 static void play_rollbacks(struct drill *d)
 {
-    const bool wanted[] = {
-        [ROLLBACK_DEFAULT] = d->status != DRILL_FAILED && d->status != DRILL_INTERRUPTED,
-        [ROLLBACK_ALWAYS] = true, [ROLLBACK_NEVER] = false, [ROLLBACK_DEVIATED] = d->deviated};
+    const bool wanted[] = {[ROLLBACK_DEFAULT] =
+                               d->status != DRILL_FAILED && d->status != DRILL_INTERRUPTED,
+                           [ROLLBACK_ALWAYS] = true,
+                           [ROLLBACK_NEVER] = false,
+                           [ROLLBACK_DEVIATED] = d->deviated};
     eventfd_t signals;
 
     if (!wanted[d->conf->rollback_strategy]) {
@@ -122,13 +126,16 @@ static int finish(struct drill *d, const char *outcome)
     json_set_cstr(changes, "status", json_cstr(&a, status_names[d->status]));
     json_set_cstr(changes, "deviated", json_bool(&a, d->deviated));
     json_set_cstr(changes, "end", journal_time(&a, clock_wall_ns(&clock_system)));
-    json_set_cstr(changes, "duration", journal_seconds(&a, clock_mono_ns(&clock_system) - d->journal.start_ns));
+    json_set_cstr(changes, "duration",
+                  journal_seconds(&a, clock_mono_ns(&clock_system) - d->journal.start_ns));
     journal_set(&d->journal, "stead", "outcome", json_cstr(&a, outcome));
     journal_update(&d->journal, d->journal.root, changes);
     arena_deinit(&a);
     say_timing(d);
     drill_say(d, "%s", timing_describe_outcome(slice_str(outcome)));
-    return d->undo_failed ? EXIT_UNDO_FAILED : strcmp(outcome, "passed") == 0 ? EXIT_PASSED : EXIT_NOT_PASSED;
+    return d->undo_failed                   ? EXIT_UNDO_FAILED
+           : strcmp(outcome, "passed") == 0 ? EXIT_PASSED
+                                            : EXIT_NOT_PASSED;
 }
 
 int drill_run(struct drill *d)

@@ -43,7 +43,8 @@ static int load_http(struct arena *a, UNUSED const struct experiment *x, struct 
         return document_fail(e, s, "'max_retries' must be between 0 and %d", RETRIES_MAX);
     json_each (header, document_get(s, "headers"))
         if (!is_token(header->key) || strpbrk(document_text(a, header), "\r\n"))
-            return document_fail(e, header, "a header has a word as its name, and one line as its value");
+            return document_fail(e, header,
+                                 "a header has a word as its name, and one line as its value");
     if (!timeout || timeout->kind != JSON_ARR)
         return document_duration(s, "timeout", &act->timeout_ns, e);
     /* The two times for connecting and for reading become one for the whole request. */
@@ -149,7 +150,8 @@ int settings_load(struct arena *a, const struct experiment *x, const struct json
     if (act->provider == PROVIDER_FAULT && !act->is_action)
         return document_fail(e, item, "a fault must be an action");
     /* Without any variable, Chaos Toolkit leaves even $$ as it is. */
-    act->settings = x->variables.values->n ? variables_substitute(a, &x->variables, source) : source;
+    act->settings =
+        x->variables.values->n ? variables_substitute(a, &x->variables, source) : source;
     if (arena_failed(a))
         return ERR_LIMIT;
     if (type->members[0].name)

@@ -9,7 +9,8 @@
 enum place { IN_HYPOTHESIS = 1, IN_METHOD = 2, IN_ROLLBACKS = 4 };
 
 /* Fills the provider's fields of act from act->source. item is the entry of the list, which may be
- * a reference. x needs its variables, machines and probes. Returns 0, or ERR_CONFIG with the line. */
+ * a reference. x needs its variables, machines and probes. Returns 0, or ERR_CONFIG with the line.
+ */
 int settings_load(struct arena *a, const struct experiment *x, const struct json *item,
                   enum place place, struct activity *act, struct err *e);
 

@@ -8,7 +8,8 @@
 #include "drill/postmortem.h"
 
 #define AT(second) "'2030-01-01T00:00:" second "+00:00'"
-#define PROBE(name, met, second) "{activity: {name: " name "}, tolerance_met: " met ", end: " AT(second) "}"
+#define PROBE(name, met, second)                                                                   \
+    "{activity: {name: " name "}, tolerance_met: " met ", end: " AT(second) "}"
 
 /* clang-format off */
 static const char journal[] =
@@ -32,7 +33,8 @@ static void a_draft_has_the_times_and_shows_foreign_text_as_text(void **state)
     static const char *const expected[] = {
         "# Postmortem: \\# \\<b\\>\n",
         "| the whole steady state | 2.0 s | it did not recover |\n| p | 2.0 s | 7.0 s |\n",
-        "| 00:00:20 | 20.0 s | Step: a\\|b c (ended after 1.0 s) |\n| 00:00:30 | 30.0 s | Undone on m: f |\n",
+        "| 00:00:20 | 20.0 s | Step: a\\|b c (ended after 1.0 s) |\n| 00:00:30 | 30.0 s | Undone "
+        "on m: f |\n",
         "| page | 60.0 s | 90.0 s | **late** | \\[x\\](y) |",
         "\n\n    ```\n    <i>?[2J # x\n",
     };
@@ -55,7 +57,8 @@ static void a_draft_has_the_times_and_shows_foreign_text_as_text(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_draft_has_the_times_and_shows_foreign_text_as_text)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_draft_has_the_times_and_shows_foreign_text_as_text)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

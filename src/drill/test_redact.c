@@ -23,9 +23,14 @@ static void no_part_of_a_secret_is_left(void **state)
     struct arena a;
 
     arena_init(&a, 1 << 20);
-    assert_int_equal(json_parse(&a, SLICE_LIT("[\"abcd\", {\"k\": [\"cdef\", 1234, \"\"]}, \"x\\\"y z\\n\"]"), &secrets, NULL), 0);
+    assert_int_equal(
+        json_parse(&a, SLICE_LIT("[\"abcd\", {\"k\": [\"cdef\", 1234, \"\"]}, \"x\\\"y z\\n\"]"),
+                   &secrets, NULL),
+        0);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_string_equal(document_text(&a, redact_text(&a, redact_patterns(&a, secrets), slice_str(cases[i].text), cases[i].max)), cases[i].expected);
+        assert_string_equal(document_text(&a, redact_text(&a, redact_patterns(&a, secrets),
+                                                          slice_str(cases[i].text), cases[i].max)),
+                            cases[i].expected);
     arena_deinit(&a);
 }
 
@@ -36,7 +41,9 @@ static void keys_and_numbers_of_a_response_are_redacted(void **state)
 
     arena_init(&a, 1 << 20);
     assert_int_equal(json_parse(&a, SLICE_LIT("[\"abcd\", 200]"), &secrets, NULL), 0);
-    assert_int_equal(json_parse(&a, SLICE_LIT("{\"status\": 200, \"body\": {\"abcd\": [200, 7]}}"), &output, NULL), 0);
+    assert_int_equal(json_parse(&a, SLICE_LIT("{\"status\": 200, \"body\": {\"abcd\": [200, 7]}}"),
+                                &output, NULL),
+                     0);
     assert_string_equal(document_text(&a, redact_output(&a, redact_patterns(&a, secrets), output)),
                         "{\"status\":200,\"body\":{\"***\":[\"***\",7]}}");
     arena_deinit(&a);

@@ -22,7 +22,8 @@ static uint64_t start_of(const struct json *journal)
 }
 
 /* A round ends at its first probe that is not met, so its last probe has the round's verdict. */
-static void add_round(struct timing *t, const struct json *state, struct slice probe, uint64_t start_ns)
+static void add_round(struct timing *t, const struct json *state, struct slice probe,
+                      uint64_t start_ns)
 {
     const struct json *probes = json_get(state, "probes"), *record = NULL;
     uint64_t end_ns;

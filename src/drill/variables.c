@@ -5,9 +5,11 @@
 
 #include "drill/drill_limits.h"
 
-static const struct member env_members[] = {{"type", IS_TEXT, true}, {"key", IS_TEXT, true},
+static const struct member env_members[] = {{"type", IS_TEXT, true},
+                                            {"key", IS_TEXT, true},
                                             {"default", IS_ANY, false},
-                                            {"env_var_type", IS_TEXT, false}, {0}};
+                                            {"env_var_type", IS_TEXT, false},
+                                            {0}};
 static const struct member vault_members[] = {
     {"type", IS_TEXT, true}, {"path", IS_TEXT, true}, {"key", IS_TEXT, false}, {0}};
 
@@ -197,8 +199,8 @@ static size_t find_reference(struct slice text, struct slice *ret_name)
 
     if (!text.n || text.p[0] != '$')
         return 0;
-    while (end < text.n && (text.p[end] == '_' || isalpha(text.p[end]) ||
-                            (end > start && isdigit(text.p[end]))))
+    while (end < text.n &&
+           (text.p[end] == '_' || isalpha(text.p[end]) || (end > start && isdigit(text.p[end]))))
         end++;
     if (end == start || (start == 2 && (end == text.n || text.p[end] != '}')))
         return 0;

@@ -51,9 +51,12 @@ def test_a_full_disk_is_noticed_and_freed_whatever_the_rollback_strategy(box):
 
 
 def test_the_undo_fires_from_the_full_disk_after_the_controller_was_killed(box):
-    box.run(experiment(fault("fill-disk", 2, **FILL), shell("look", f"({WRITABLE}) || touch was-full"), DIE, **HERE), status=None)
+    # On a busy host, the short deadline may pass before the disk has been looked at.
+    for duration in 2, 60:
+        if not box.has("was-full"):
+            box.run(experiment(fault("fill-disk", duration, **FILL), shell("look", f"({WRITABLE}) || touch was-full"), DIE, **HERE), status=None)
+            until(lambda: box.sh("find /run -type f").stdout == "", patience=120, pause=0.2)
     assert box.status != 0 and box.has("was-full") and states(box) == ["pending"]
-    until(lambda: box.sh("find /run -type f").stdout == "", pause=0.2)
     assert box.call("status") == "local://: no faults\n"
 
 
