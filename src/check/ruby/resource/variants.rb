@@ -1,0 +1,39 @@
+# A setting can have several values at once, such as one for each Match block of sshd. A test has to hold for all of them.
+module Stead
+  module Variants
+    # `remark` says when the value applies. One that is `only_negated` counts only against should_not.
+    Variant = Struct.new(:value, :remark, :only_negated)
+
+    class << self
+      # Runs a test with the usual values, and once more for each variant of a setting that it has read. The block raises
+      # if the test fails, and otherwise returns whether it is negated.
+      def each
+        @found = {}
+        negated = yield
+        @found.to_a.each do |key, variants|
+          variants.each do |variant|
+            @chosen = [key, variant]
+            yield if negated || !variant.only_negated
+          end
+        end
+      ensure
+        @found = @chosen = nil
+      end
+
+      def in_test?() = !@found.nil?
+
+      # Returns the value of a setting for this run of the test. Outside a test only one value can be returned.
+      def pick(key, usual, variants)
+        if @chosen && @chosen[0] == key
+          Stead.notes.clear
+          Stead.note(@chosen[1].remark, on_failure: true)
+          return @chosen[1].value
+        end
+        return usual.tap { @found[key] = variants } if in_test?
+
+        other = variants.find { |variant| !variant.only_negated }
+        other ? Target.unknown("The setting has more than one value: #{other.remark}") : usual
+      end
+    end
+  end
+end
