@@ -101,8 +101,8 @@ module Stead
     end
 
     def run_test(group, test)
-      example = group.new(test)
-      result = Result.of(test.block) { example.__run }
+      example = nil
+      result = Result.of(test.block) { Variants.each { (example = group.new(test)).tap(&:__run).__negated } }
       result['message'] = '*** sensitive output suppressed ***' if result['message'] && group.__sensitive?
       Result.finish(result, group.__text, example.__text, group.__described)
     end

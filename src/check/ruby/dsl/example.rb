@@ -149,6 +149,8 @@ module Stead
       alias should_not should
     end
 
+    attr_reader :__negated
+
     def initialize(test)
       @__test = test
       @__values = {}
