@@ -95,8 +95,10 @@ def test_force_unlock_is_a_right_of_its_own(tofu, root, state):
     assert tofu("bob").force_unlock(holder.id).status == 403
     assert tofu("bob").send("UNLOCK", "lock").status == 403
     assert tofu("olga").force_unlock("another").status == 409
+    assert tofu("olga").send("UNLOCK", "lock", "?ID=another").status == 409
     assert tofu("olga").force_unlock(holder.id).data == {"released": True, "forced": True}
     releases = (lambda: tofu("ann").force_unlock(holder.id), lambda: tofu("olga").send("UNLOCK", "lock"),
+                lambda: tofu("ann").send("UNLOCK", "lock"), lambda: tofu("ann").send("UNLOCK", "lock", f"?ID={holder.id}"),
                 lambda: root.write(f"terraform/force-unlock/{state}", id=holder.id))
     for release in releases:
         assert holder.lock().status == 200 and release().data["released"]
@@ -111,6 +113,17 @@ def test_a_token_that_could_not_finish_is_refused_at_the_lock(vault, tofu, name,
     refused = t.lock()
     assert refused.status == 423 and "ID" not in refused.json and lacks in refused.json["Info"]
     assert t.lock(PLAN).status == (200 if "delete" in lock else 423)
+
+
+def test_a_token_with_few_uses_is_refused_at_the_lock(vault, tofu):
+    assert "too few uses left" in tofu(vault.token("developer", num_uses=2)["client_token"]).lock().json["Info"]
+    tofu(vault.token("developer", num_uses=100)["client_token"]).apply(state_text(1))
+
+
+def test_a_sealed_vault_lets_the_client_try_again_whatever_the_state_holds(fresh):
+    t = Backend(fresh, fresh.root_token, "a")
+    fresh.seal()
+    assert t.post(state_text(1, values=[0] * 1_000_001)).status == 503
 
 
 def test_of_many_who_lock_at_once_one_wins(tofu):

@@ -60,13 +60,16 @@ int state_backend_parse(struct vault *v, struct request *rq)
         return r ?: parse_after_path(rq);
     const bool locks = slice_eq_str(rq->http->method, "LOCK");
     const bool lock_method = locks || slice_eq_str(rq->http->method, "UNLOCK");
+    const struct slice password = basic_password(rq);
+    /* Parsed as any other request, these could get a status after which the client gives up. */
+    const bool from_backend = lock_method || password.n;
     int target = vault_sealed(v) ? ERR_SEALED : vault_internal(v, find_target, &rq->path);
-    /* A standby may not have the mount yet. It forwards other methods without knowing it. */
-    if (lock_method && target == TARGET_OTHER && !cluster_is_active(v->cluster)) {
+    /* A standby may not have the mount yet. */
+    if (from_backend && target == TARGET_OTHER && !cluster_is_active(v->cluster)) {
         standby_catch_up(v);
         target = vault_internal(v, find_target, &rq->path);
     }
-    if (lock_method && target < 0) /* Clients try again after this status. */
+    if (from_backend && target < 0) /* Clients try again after this status. */
         return req_fail(rq, 503, "Vault is sealed, or cannot read its storage");
     if (target <= TARGET_OTHER)
         return parse_after_path(rq);
@@ -74,6 +77,6 @@ int state_backend_parse(struct vault *v, struct request *rq)
         rq->op = locks ? OP_UPDATE : OP_DELETE;
     r = parse_without_body(rq);
     if (!rq->token_id.n)
-        rq->token_id = basic_password(rq);
+        rq->token_id = password;
     return r;
 }

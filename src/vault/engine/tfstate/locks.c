@@ -1,12 +1,14 @@
 #include "vault/engine/tfstate/locks.h"
 
 #include "vault/core/mount.h"
+#include "vault/core/token_data.h"
 #include "vault/engine/tfstate/plan_record.h"
 #include "vault/engine/tfstate/record.h"
 #include "vault/engine/tfstate/rules.h"
 #include "vault/policy/policy.h"
 
 #define BODY_MAX 16384 /* A client's description of its lock has about 200 bytes. */
+#define USES_MIN 100   /* An apply saves its state every 20 s, so these last for half an hour. */
 
 int lock_load(struct request *rq, struct slice name, struct json **ret)
 {
@@ -84,6 +86,11 @@ static int check_capabilities(struct request *rq, struct slice name, bool writes
         bool only_writers;
     } needs[] = {{CAP_READ, "state"}, {CAP_DELETE, "lock"}, {CAP_UPDATE, "state", true}};
 
+    if (rq->token->num_uses > 0 && rq->token->num_uses < USES_MIN) {
+        *ret_refusal = "This token has too few uses left to be sure of saving the state and "
+                       "releasing the lock. Ask for one without num_uses.";
+        return 0;
+    }
     for (size_t i = 0; i < ARRAY_LEN(needs); i++) {
         const int r = needs[i].only_writers && !writes
                           ? 1
@@ -202,17 +209,18 @@ static int check_id(struct request *rq, const struct json *lock, struct slice id
                : 0;
 }
 
-/* OpenTofu's force-unlock sends the ID and nothing else, and Terraform's may send no body. */
+/* OpenTofu's force-unlock sends the ID and nothing else. Terraform's sends no body, so stead plan
+ * puts the ID into the query, and without that any lock is meant. */
 static int unlock(struct request *rq)
 {
     struct json *claim = NULL, *lock = NULL;
     struct slice name;
     int r = request_state_name(rq, &name) ?: read_claim(rq, &claim) ?: lock_load(rq, name, &lock);
-    const struct slice id = json_get_str(claim, "ID");
+    const struct slice claimed = json_get_str(claim, "ID");
 
-    if (r < 0 || (r = check_id(rq, lock, id)) < 0)
+    if (r < 0 || (r = check_id(rq, lock, claimed.n ? claimed : req_str(rq, "ID"))) < 0)
         return r;
-    if (!lock || is_holder(rq, lock, id))
+    if (!lock || caller_is(rq, json_get(lock, "held_by")))
         return release(rq, name, lock, !json_get_str(claim, "Operation").n);
     r = caller_may(rq, CAP_UPDATE, "force-unlock", name);
     if (r == 0)
@@ -248,7 +256,9 @@ static int read_lock(struct request *rq)
 }
 
 static const struct field lock_fields[] = {
-    {"plan", F_STR, NULL, "In the query: the last part of the id of the plan to apply"}, {NULL}};
+    {"plan", F_STR, NULL, "In the query: the last part of the id of the plan to apply"},
+    {"ID", F_STR, NULL, "In the query: the ID of the lock to release, if the body has none"},
+    {NULL}};
 static const struct field force_fields[] = {{"id", F_STR, NULL, "The ID of the lock"}, {NULL}};
 
 const struct route lock_routes[] = {

@@ -34,9 +34,28 @@ static void set_status(struct request *rq, struct plan *p, enum plan_status stat
     json_set_cstr(p->record, "status", json_cstr(rq->arena, statuses[status].name));
 }
 
+/* Returns 1, 0, or the storage's error. A list asks this for every open plan, and a history is far
+ * larger than a plan's record, so it is read into memory that is freed at once. */
+static int is_stale(const struct request *rq, const struct json *record)
+{
+    struct request reader = *rq;
+    struct history h = {0};
+    struct arena scratch;
+
+    arena_init(&scratch, REQUEST_ARENA_BYTES);
+    reader.arena = reader.view.arena = &scratch;
+    int r = history_load(&reader, json_get_str(record, "state"), &h);
+    /* The numbers begin anew after all versions were deleted, so the content is compared too. */
+    if (r == 0)
+        r = h.current != json_get_i64(record, "state_version", -1) ||
+            !slice_eq(json_get_str(history_find(&h, h.current), "sha256"),
+                      json_get_str(record, "state_sha256"));
+    arena_deinit(&scratch);
+    return r;
+}
+
 int plan_from_record(struct request *rq, struct json *record, struct plan *ret)
 {
-    struct history h = {0};
     size_t i = 0;
 
     while (!slice_eq_str(json_get_str(record, "status"), statuses[i].name))
@@ -49,15 +68,10 @@ int plan_from_record(struct request *rq, struct json *record, struct plan *ret)
         set_status(rq, ret, PLAN_EXPIRED);
         return 0;
     }
-    const int r = history_load(rq, json_get_str(record, "state"), &h);
-    if (r < 0)
-        return r;
-    /* The numbers begin anew after all versions were deleted, so the content is compared too. */
-    if (h.current != json_get_i64(record, "state_version", -1) ||
-        !slice_eq(json_get_str(history_find(&h, h.current), "sha256"),
-                  json_get_str(record, "state_sha256")))
+    const int r = is_stale(rq, record);
+    if (r > 0)
         set_status(rq, ret, PLAN_STALE);
-    return 0;
+    return MIN(r, 0);
 }
 
 int plan_load(struct request *rq, struct slice id, struct plan *ret)

@@ -25,6 +25,8 @@ static int count_mount(struct request *rq, struct tfstate_counts *counts)
     counts->locks += locks->n;
     json_each (record, plans) {
         struct plan p;
+        if (!slice_eq_str(json_get_str(record, "status"), "held"))
+            continue;
         r = plan_from_record(rq, record, &p);
         if (r < 0)
             return r;
