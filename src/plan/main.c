@@ -154,6 +154,12 @@ static int split(struct line *l, char **argv, struct err *e)
     return 0;
 }
 
+static void drop_last_slashes(char *path)
+{
+    for (size_t end = path ? strlen(path) : 0; end && path[end - 1] == '/'; end--)
+        path[end - 1] = 0;
+}
+
 static int parse(struct line *l, struct options *target, struct err *e)
 {
     const struct opt_set all = {.rows = options};
@@ -171,8 +177,8 @@ static int parse(struct line *l, struct options *target, struct err *e)
         if (client_env_is_set(value) && opt_find(&l->set, variables[i][0]))
             r = opt_set_value(&l->set, variables[i][0], value, OPT_FROM_ENV, e);
     }
-    for (size_t end = strlen(target->mount); end && target->mount[end - 1] == '/'; end--)
-        target->mount[end - 1] = 0;
+    drop_last_slashes(target->mount);
+    drop_last_slashes(target->state);
     return r;
 }
 

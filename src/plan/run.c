@@ -70,9 +70,14 @@ int command_plan(struct session *s, int argc, char **argv)
     r = tofu_run(&tofu, "plan", argc, argv, last);
     if (r != TOFU_HAS_CHANGES)
         return r;
+    const int64_t version = json_get_i64(versions, "current_version", -1);
+    if (version == 0)
+        fprintf(stderr,
+                "\nvault has no state %s yet. If these resources exist already, check that name, "
+                "or move their state into vault first.\n",
+                state);
     (void)fputs("\nStoring the plan in vault...\n", stderr);
-    r = tofu_summarize(&tofu, state, json_get_i64(versions, "current_version", -1), &file,
-                       &summary);
+    r = tofu_summarize(&tofu, state, version, &file, &summary);
     r = r ?: submit(s, file, summary, &plan);
     if (r < 0)
         return r;
@@ -100,6 +105,12 @@ static int check_ready(struct session *s, const struct stored_plan *plan)
                    status);
 }
 
+/* Without the lock, the resources would change, and vault would then refuse the state. */
+static int refuse_lock_flag(struct session *s)
+{
+    return err_say(&s->err, ERR_USAGE, "-lock cannot be used, because a write needs the lock");
+}
+
 int command_apply(struct session *s, int argc, char **argv)
 {
     cleanup_tofu struct tofu tofu = {0};
@@ -108,7 +119,7 @@ int command_apply(struct session *s, int argc, char **argv)
     if (argc < 1 || argv[0][0] == '-')
         return err_say(&s->err, ERR_USAGE, "expected the id of a plan, and then tofu's options");
     if (has_flag(argc, argv, "lock"))
-        return err_say(&s->err, ERR_USAGE, "-lock cannot be used, because a write needs the lock");
+        return refuse_lock_flag(s);
     int r = session_read_plan(s, argv[0], &plan) ?: check_ready(s, &plan);
     if (r == 0 && s->options.state && strcmp(s->options.state, plan.state) != 0)
         r = err_say(&s->err, ERR_USAGE, "the plan is for the state %s, but %s is selected",
@@ -122,13 +133,33 @@ int command_apply(struct session *s, int argc, char **argv)
     return tofu_verify(&tofu, &plan) ?: tofu_exec(&tofu, "apply", argc - 1, argv + 1, last);
 }
 
+/* Without these checks, a command could work on another state than the one that was named. */
+static int prepare_command(struct tofu *t, int argc, char **argv)
+{
+    static const char *const use_state[] = {"apply",  "console", "destroy", "force-unlock",
+                                            "import", "output",  "plan",    "refresh",
+                                            "show",   "state",   "taint",   "untaint"};
+
+    if (strcmp(argv[0], "init") == 0)
+        return has_flag(argc, argv, "reconfigure") ? 0 : tofu_check_old_backend(t);
+    if (strcmp(argv[0], "force-unlock") == 0 && argc > 1 && tofu_name_lock(t, argv[argc - 1]) < 0)
+        return t->session->err.code;
+    for (size_t i = 0; i < ARRAY_LEN(use_state); i++)
+        if (strcmp(argv[0], use_state[i]) == 0 && !has_flag(argc, argv, "help"))
+            return tofu_prepare_directory(t);
+    return 0;
+}
+
 int command_tofu(struct session *s, int argc, char **argv)
 {
     cleanup_tofu struct tofu tofu = {0};
 
     if (argc < 1)
         return err_say(&s->err, ERR_USAGE, "expected a command of tofu, such as init or output");
-    const int r = tofu_open(s, s->options.state, NULL, &tofu);
+    if ((strcmp(argv[0], "apply") == 0 || strcmp(argv[0], "destroy") == 0) &&
+        has_flag(argc, argv, "lock"))
+        return refuse_lock_flag(s);
+    const int r = tofu_open(s, s->options.state, NULL, &tofu) ?: prepare_command(&tofu, argc, argv);
     tofu_close(&tofu);
     return r ?: tofu_exec(&tofu, argv[0], argc - 1, argv + 1, (const char *const[]){NULL});
 }

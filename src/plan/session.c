@@ -97,10 +97,15 @@ int session_ask(struct session *s, const char *method, const char *route, const 
 
     *ret = json_get(response, "data");
     if (r < 0 && strstr(s->err.msg, "no handler for route"))
-        return err_say(&s->err, r,
+        return err_say(&s->err, ERR_CONFIG,
                        "nothing is mounted at %s/: name another mount with --mount, or run 'stead "
                        "vault secrets enable -path=%s terraform-state'",
                        s->options.mount, s->options.mount);
+    const struct slice type = json_get_str(response, "mount_type");
+    if (r == 0 && type.n && !slice_eq_str(type, "terraform-state"))
+        return err_say(&s->err, ERR_CONFIG,
+                       "%s/ is not a mount of terraform-state; name another one with --mount",
+                       s->options.mount);
     return r;
 }
 

@@ -120,6 +120,16 @@ int tofu_open(struct session *s, const char *state, const char *plan, struct tof
     return set_backend(s, state, plan);
 }
 
+int tofu_name_lock(struct tofu *t, const char *id)
+{
+    static const char name[] = "TF_HTTP_UNLOCK_ADDRESS";
+    struct session *s = t->session;
+    cleanup_buf struct buf query = {.max = SIZE_MAX};
+
+    percent_encode(&query, slice_str(id), "");
+    return set_variable(s, name, session_text(s, "%s?ID=%s", getenv(name), buf_cstr(&query)));
+}
+
 void tofu_close(struct tofu *t)
 {
     if (t->session && t->plan_fd >= 0)
@@ -188,45 +198,84 @@ int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const ch
 }
 
 /* What the configuration or -backend-config sets overrides the environment. */
-static int check_backend(struct session *s, const struct json *backend)
+static int check_http_settings(struct session *s, const struct json *config)
 {
     static const char *const ours[] = {"address", "lock_address", "unlock_address", "username",
                                        "password"};
+    const struct slice unlock = json_get_str(config, "unlock_method");
+    /* With POST or PUT, vault would take it for the request to lock, and the lock would stay. */
+    const char *found =
+        unlock.p && !slice_eq_str(unlock, "UNLOCK") && !slice_eq_str(unlock, "DELETE")
+            ? "unlock_method"
+            : NULL;
 
-    if (!slice_eq_str(json_get_str(backend, "type"), "http"))
-        return err_say(
-            &s->err, ERR_CONFIG,
-            "this directory does not use the http backend: put 'backend \"http\" {}' into "
-            "its terraform block, and run 'stead plan tofu init -migrate-state'");
-    for (size_t i = 0; i < ARRAY_LEN(ours); i++)
-        if (json_get_str(json_get(backend, "config"), ours[i]).p)
-            return err_say(&s->err, ERR_CONFIG,
-                           "the backend's configuration sets %s, which would override stead plan: "
-                           "remove it, and run 'stead plan tofu init -migrate-state'",
-                           ours[i]);
-    return 0;
+    for (size_t i = 0; !found && i < ARRAY_LEN(ours); i++)
+        if (json_get_str(config, ours[i]).p)
+            found = ours[i];
+    if (!found)
+        return 0;
+    /* init -migrate-state would send vault's token to the old address. */
+    return err_say(&s->err, ERR_CONFIG,
+                   "the backend's configuration sets %s, which would override stead plan: empty "
+                   "its block, and run 'stead plan tofu init -reconfigure'. If the state is on "
+                   "another server, save it first with 'tofu state pull >old.tfstate', and load it "
+                   "afterwards with 'stead plan tofu state push old.tfstate'",
+                   found);
+}
+
+/* Gives what init has recorded about the backend, or NULL if it has recorded nothing. */
+static int read_backend(struct session *s, const struct json **ret)
+{
+    const char *named = getenv("TF_DATA_DIR"), *dir = named && *named ? named : ".terraform";
+    const char *path = session_text(s, "%s/terraform.tfstate", dir);
+    cleanup_buf struct buf text = {.max = SETTINGS_MAX};
+    struct json *settings = NULL;
+    int r = file_read(AT_FDCWD, path, &text);
+
+    if (r < 0 && r != -ENOENT)
+        return err_set(&s->err, r, "read %s", path);
+    const char *copy = session_text(s, "%.*s", (int)text.n, text.n ? (const char *)text.p : "");
+    r = json_parse_object(&s->arena, slice_str(copy), &settings,
+                          &s->err); /* It points into copy. */
+    *ret = json_get(settings, "backend");
+    return r < 0 ? err_wrap(&s->err, r, "%s", path) : 0;
+}
+
+static bool is_http(const struct json *backend)
+{
+    return slice_eq_str(json_get_str(backend, "type"), "http");
+}
+
+int tofu_check_old_backend(struct tofu *t)
+{
+    const struct json *backend = NULL;
+    const int r = read_backend(t->session, &backend);
+
+    return r < 0 || !is_http(backend)
+               ? r
+               : check_http_settings(t->session, json_get(backend, "config"));
 }
 
 int tofu_prepare_directory(struct tofu *t)
 {
     struct session *s = t->session;
-    const char *named = getenv("TF_DATA_DIR"), *dir = named && *named ? named : ".terraform";
-    const char *path = session_text(s, "%s/terraform.tfstate", dir);
-    cleanup_buf struct buf text = {.max = SETTINGS_MAX};
-    struct json *settings;
-    int r = 0;
+    const struct json *backend = NULL;
+    int r = read_backend(s, &backend);
 
-    if (access(dir, F_OK) < 0 && errno == ENOENT)
+    if (r == 0 && !backend)
         r = run(t, (const char *const[]){t->program, "init", "-input=false", NULL},
-                PROCESS_OUTPUT_TO_STDERR, NULL);
-    if (r != 0)
-        return r < 0 ? r : err_say(&s->err, ERR_CONFIG, "'%s init' has failed", t->program);
-    r = file_read(AT_FDCWD, path, &text);
-    if (r < 0 && r != -ENOENT)
-        return err_set(&s->err, r, "read %s", path);
-    r = json_parse_object(&s->arena, buf_slice(&text), &settings, &s->err);
-    return r < 0 ? err_wrap(&s->err, r, "%s", path)
-                 : check_backend(s, json_get(settings, "backend"));
+                PROCESS_OUTPUT_TO_STDERR, NULL)
+                ?: read_backend(s, &backend);
+    if (r > 0)
+        return err_say(&s->err, ERR_CONFIG,
+                       "'%s init' has failed; 'stead plan tofu init' runs it with your options",
+                       t->program);
+    if (r == 0 && !is_http(backend))
+        return err_say(
+            &s->err, ERR_CONFIG,
+            "this directory does not use the http backend: put 'backend \"http\" {}' into "
+            "its terraform block, and run 'stead plan tofu init -migrate-state'");
+    return r ?: check_http_settings(s, json_get(backend, "config"));
 }
 
 int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, struct slice *ret_file,
@@ -249,7 +298,7 @@ int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, str
         return err_say(
             &s->err, ERR_CONFIG,
             "'%s show' cannot read the plan; it needs the release and the providers that "
-            "have made it",
+            "have made it, which 'stead plan tofu init' installs",
             t->program);
     const struct summary_input in = {slice_str(state), state_version, *ret_file, buf_slice(&shown)};
     return r ?: summary_make(&s->arena, &in, ret_summary, &s->err);

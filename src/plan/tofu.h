@@ -22,12 +22,16 @@ struct tofu {
 /* Finds the program, makes an empty plan file, and sets TF_HTTP_* in our own environment. plan is
  * the last part of the id of the plan to apply, or NULL. tofu_close must follow in any case. */
 int tofu_open(struct session *s, const char *state, const char *plan, struct tofu *ret);
+/* Makes vault release only the lock with this ID, which Terraform's force-unlock does not send. */
+int tofu_name_lock(struct tofu *t, const char *id);
 void tofu_close(struct tofu *t);
 #define cleanup_tofu __attribute__((cleanup(tofu_close)))
 
-/* Runs init if the directory has never had it, and checks that its backend is the one that the
- * environment names. */
+/* Runs init if that has not set up a backend in the directory yet, and checks that its backend is
+ * the one that the environment names. */
 int tofu_prepare_directory(struct tofu *t);
+/* Fails if init would use the token for an http backend with settings of its own. */
+int tofu_check_old_backend(struct tofu *t);
 /* The arguments of both are the first word, then argv, then `last`, which ends with NULL. tofu_run
  * returns the exit status. tofu_exec replaces this process, so that signals reach the program just
  * once and it can save its state; it returns only after a failure. */

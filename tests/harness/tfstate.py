@@ -16,6 +16,7 @@ path "terraform/+/shop/*"      { capabilities = ["read", "list"] }
 path "terraform/state/shop/*"  { capabilities = ["read", "list", "update"] }
 path "terraform/lock/shop/*"   { capabilities = ["read", "update", "delete"] }
 path "terraform/submit/shop/*" { capabilities = ["update"] }
+path "terraform/reject/shop/*" { capabilities = ["update"] }
 """
 OPERATOR = 'path "terraform/*" { capabilities = ["read", "list", "update", "delete"] }'
 APPLY, PLAN = "OperationTypeApply", "OperationTypePlan"

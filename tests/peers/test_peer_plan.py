@@ -110,7 +110,8 @@ def test_a_protected_state_changes_only_by_an_approved_plan(vault, tmp_path):
                   ("state", "rm", "terraform_data.a")):
         assert "This state is protected" in tofu(ann, *words, status=1)
     assert "409" in tofu(ann, "state", "push", "-lock=false", "copy", status=1)
-    assert "409" in tofu(ann, "apply", "-auto-approve", "-lock=false", "-var=v=x", status=1)
+    ann.env["TF_CLI_ARGS_apply"] = "-lock=false"
+    assert "409" in tofu(ann, "apply", "-auto-approve", "-var=v=x", status=1)
     assert ["refused" in v for v in versions(vault)] == [False, True, True]
     plan = ann.plan("-var=v=second-secret", "-replace=terraform_data.a")
     shown = olga.run("approve", "--verify", "--yes", plan)
@@ -181,7 +182,7 @@ def test_a_state_of_20_mb(vault, tmp_path):
 def test_a_local_state_moves_in_and_blocks_replace_the_state_commands(vault, tmp_path):
     ann = person(vault, tmp_path)
     (tmp_path / "main.tf").write_text('resource "terraform_data" "a" {}\nresource "terraform_data" "b" {}\n')
-    tofu(ann, "apply", "-auto-approve")
+    subprocess.run([ann.env["STEAD_PLAN_TOFU"], "apply", "-auto-approve"], cwd=tmp_path, env=ann.env, check=True)
     (tmp_path / "main.tf").write_text(BACKEND + """
 resource "terraform_data" "c" {}
 resource "terraform_data" "d" {}

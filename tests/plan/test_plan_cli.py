@@ -121,6 +121,7 @@ def test_rules_are_set_shown_and_deleted(olga):
 @pytest.mark.parametrize("words, env, status, message", [
     (["-out=x"], {}, 3, "-out cannot be used"),
     (["apply", "shop/a/0", "-lock=false"], {}, 3, "-lock cannot be used"),
+    (["tofu", "destroy", "-lock=false"], {}, 3, "-lock cannot be used"),
     (["apply", "shop/a/0"], {}, 1, "there is no such plan"),
     (["aply"], {}, 3, "did you mean 'apply'"),
     (["list", "--yes"], {}, 3, "yes"),
@@ -134,11 +135,31 @@ def test_mistakes_are_named_before_tofu_runs(ann, words, env, status, message):
 
 
 @pytest.mark.parametrize("backend, message", [({"type": "s3"}, "does not use the http backend"),
-                                              ({"type": "http", "config": {"lock_address": "x"}}, "sets lock_address")])
+                                              ({"type": "http", "config": {"lock_address": "x"}}, "sets lock_address"),
+                                              ({"type": "http", "config": {"unlock_method": "POST"}}, "sets unlock_method")])
 def test_another_backend_is_refused(ann, backend, message):
     (ann.dir / ".terraform").mkdir()
     (ann.dir / ".terraform/terraform.tfstate").write_text(json.dumps({"backend": backend}))
-    assert message in ann.run("plan", status=1) and not calls(ann)
+    assert message in ann.run("plan", status=1) and message in ann.run("plan", "tofu", "apply", status=1) and not calls(ann)
+    ann.run("plan", "tofu", "init", "-migrate-state", status=int(backend["type"] == "http"))
+    ann.run("plan", "tofu", "init", "-reconfigure")
+
+
+def test_a_directory_whose_init_left_out_the_backend_gets_one(ann, state):
+    (ann.dir / ".terraform").mkdir()
+    assert f"vault has no state {state} yet" in ann.run("plan") and calls(ann)[0]["argv"][0] == "init"
+    assert state in ann.run("plan", "list", "--state", "shop/")
+
+
+def test_force_unlock_names_the_lock_in_the_address(ann):
+    ann.run("plan", "tofu", "force-unlock", "-force", "a&b")
+    assert calls(ann)[-1]["env"]["TF_HTTP_UNLOCK_ADDRESS"].endswith("?ID=a%26b")
+
+
+def test_a_wrong_mount_is_not_taken_for_one_without_rules(ann, vault):
+    ann.env["VAULT_TOKEN"] = vault.root_token
+    assert "nothing is mounted at missing/" in ann.run("plan", "rules", "--mount", "missing", status=1)
+    assert "not a mount of terraform-state" in ann.run("plan", "rules", "--mount", "cubbyhole", "shop", "hold_all=true", status=1)
 
 
 def test_the_machines_settings_and_the_token_file_reach_tofu(tmp_path):

@@ -9,7 +9,7 @@ command, last = sys.argv[1], sys.argv[-1]
 call = {"argv": sys.argv[1:], "env": {k: v for k, v in os.environ.items() if k.startswith("TF_HTTP_")}}
 status = int(os.environ.get("STUB_STATUS", 2 if command == "plan" else 0))
 if command == "init":
-    os.mkdir(".terraform")
+    os.makedirs(".terraform", exist_ok=True)
     pathlib.Path(".terraform/terraform.tfstate").write_text('{"backend": {"type": "http", "config": {"address": null}}}')
 elif command == "plan":
     pathlib.Path(last.removeprefix("-out=")).write_bytes(pathlib.Path("plan.json").read_bytes())

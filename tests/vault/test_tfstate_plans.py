@@ -174,7 +174,7 @@ def test_the_list_has_only_what_the_caller_may_read(team, vault, root):
 def test_a_state_has_a_limited_number_of_plans(team, vault, root):
     plans = [team.plan("create") for _ in range(32)]
     assert "32 open plans" in submit(vault, team.ann, team.name, "create").errors[0]
-    root.must(root.write(f"terraform/reject/{plans[5]['id']}"))
+    root.must(root.write(f"terraform/reject/{plans[5]['id']}", by=team.ann))
     team.plan("create")
     assert [root.read(f"terraform/plan/{plan['id']}").status for plan in plans[4:7]] == [200, 404, 200]
 
