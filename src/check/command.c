@@ -126,6 +126,7 @@ int check_command(const struct check_conf *conf, const char *const *targets,
     struct err e = {0};
     int r = host_open(&c.mrb, &e);
 
+    assert(targets[0]);
     if (r == 0)
         r = run(&c, targets, &e);
     if (r < 0)

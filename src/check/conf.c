@@ -134,6 +134,23 @@ static int repeat_list_flags(int argc, char **argv, char **out)
     return n;
 }
 
+/* An unset variable in a script would otherwise empty the list, and something else would be tested.
+ */
+static int refuse_empty_values(int argc, char **argv, struct err *e)
+{
+    static const char *const flags[] = {"-t", "--target", "--input-file"};
+
+    for (int i = 1; i < argc; i++)
+        for (size_t k = 0; k < ARRAY_LEN(flags); k++) {
+            if (!is_flag(argv[i], flags[k]))
+                continue;
+            const char *value = strchr(argv[i], '=') ? strchr(argv[i], '=') + 1 : argv[i + 1];
+            if (value && !*value)
+                return err_say(e, ERR_USAGE, "the value of %s is empty", flags[k]);
+        }
+    return 0;
+}
+
 /* The list takes the item over. */
 static void list_add(char ***list, size_t *n, char *item)
 {
@@ -176,7 +193,8 @@ int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
             if (is_flag(argv[i], refused_flags[k].flag))
                 return err_say(e, ERR_USAGE, "%s is not supported: %s", refused_flags[k].flag,
                                refused_flags[k].advice);
-    r = opt_parse_args(&c->set, n, expanded, false, c->words, &c->n_words, &c->help, e);
+    r = refuse_empty_values(n, expanded, e)
+            ?: opt_parse_args(&c->set, n, expanded, false, c->words, &c->n_words, &c->help, e);
     if (r < 0)
         return r;
     find_shipped_profiles(c);

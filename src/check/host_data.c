@@ -1,4 +1,6 @@
-/* JSON and YAML for Ruby, on the parsers of lib/wire, and Array#include?. */
+/* JSON and YAML for Ruby, on the parsers of lib/wire, and two methods that replace those of mruby.
+ */
+#include <float.h>
 #include <math.h>
 
 #include "check/host.h"
@@ -9,7 +11,8 @@ static struct slice without_bom(struct slice text)
     return slice_starts(text, SLICE_LIT("\xef\xbb\xbf")) ? slice_skip(text, 3) : text;
 }
 
-/* An integer beyond 64 bits becomes a Float, as not every mruby has larger ones. */
+/* An integer beyond 64 bits becomes a Float, as not every mruby has larger ones. mruby's reading
+ * of a fraction can differ from strtod's in the last bit, and the value has to equal a literal. */
 static mrb_value number_to_ruby(mrb_state *mrb, const struct json *v)
 {
     mrb_value text = host_string(mrb, v->text);
@@ -18,7 +21,7 @@ static mrb_value number_to_ruby(mrb_state *mrb, const struct json *v)
 
     if (!strpbrk(digits, ".eE") && json_to_i64(v, &whole) == 0)
         return mrb_int_value(mrb, whole);
-    return mrb_float_value(mrb, strtod(digits, NULL));
+    return mrb_float_value(mrb, mrb_str_to_dbl(mrb, text, false));
 }
 
 mrb_value host_json_to_ruby(mrb_state *mrb, const struct json *v)
@@ -181,11 +184,36 @@ static mrb_value array_include(mrb_state *mrb, mrb_value self)
     return mrb_false_value();
 }
 
+/* Gives the shortest text that mruby reads as this value. Its floats lack the last two bits, so
+ * that its own to_s writes 9.1 as 9.09999999999999.
+ */
+static mrb_value float_to_s(mrb_state *mrb, mrb_value self)
+{
+    const double value = mrb_float(self);
+    char digits[32];
+
+    if (!isfinite(value))
+        return mrb_str_new_cstr(mrb, isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity");
+    for (int precision = fabs(value) < 1e14 ? 14 : 15; precision <= DBL_DECIMAL_DIG; precision++) {
+        (void)snprintf(digits, sizeof digits, "%.*g", precision, value);
+        const double read = mrb_str_to_dbl(mrb, mrb_str_new_cstr(mrb, digits), false);
+        if (mrb_float(mrb_float_value(mrb, read)) == value)
+            break;
+    }
+    const size_t mantissa = strcspn(digits, "e");
+    const mrb_value text = mrb_str_new(mrb, digits, (mrb_int)mantissa);
+
+    mrb_str_cat_cstr(mrb, text, strchr(digits, '.') ? "" : ".0");
+    return mrb_str_cat_cstr(mrb, text, digits + mantissa);
+}
+
 void host_data_define(mrb_state *mrb)
 {
     struct RClass *json = mrb_define_module(mrb, "JSON"), *yaml = mrb_define_module(mrb, "YAML");
 
     mrb_define_method(mrb, mrb->array_class, "include?", array_include, MRB_ARGS_REQ(1));
+    mrb_define_method(mrb, mrb->float_class, "to_s", float_to_s, MRB_ARGS_NONE());
+    mrb_define_method(mrb, mrb->float_class, "inspect", float_to_s, MRB_ARGS_NONE());
     mrb_define_class_method(mrb, json, "__parse", ruby_json_parse, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, json, "generate", ruby_json_generate, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, yaml, "load_stream", ruby_yaml_load_stream, MRB_ARGS_REQ(1));

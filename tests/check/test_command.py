@@ -58,6 +58,7 @@ Target ID: UUID
 
   Other
      ✔  is expected to match /^O/
+     Controls without tests here: empty
 
 Profile Summary: 0 successful controls, 1 control failure, 1 control skipped
 Test Summary: 2 successful, 1 failure, 1 skipped
@@ -122,6 +123,7 @@ def test_exit_codes(check, source, distinct, plain):
     ("exec test.rb --reporter json:test.rb/x", "write test.rb/x"), ("exec test.rb --password x", "use a key"),
     ("exec test.rb --contrls a", "did you mean"), ("exec test.rb --input a", "NAME=VALUE"), ("exec test.rb --input-file no.yml", "no.yml"),
     ("exec test.rb -t winrm://x", "a target is"), ("exec test.rb --targets-file empty", "names no target"),
+    ("exec test.rb --target=", "--target is empty"), ("exec test.rb --reporter json:x junit2:./x", "only one reporter"),
     ("exec test.rb -i key", "--key-files needs a target"),
     ("exec test.rb --format json", "does not take --format"), ("detect --controls a", "does not take --controls"),
 ])
@@ -130,6 +132,13 @@ def test_what_cannot_be_done_is_refused(check, arguments, cause):
     check.write("empty", "# nothing\n")
     done = check.run(*arguments.split())
     assert done.returncode == 1 and cause in done.stderr
+
+
+@pytest.mark.parametrize("arguments", [("test.rb", "-t", ""), ("test.rb", "--input-file", ""), ("",)])
+def test_an_unset_variable_of_a_script_does_not_pass(check, arguments):
+    check.write("test.rb", PASSES)
+    done = check.run("exec", *arguments)
+    assert done.returncode == 1 and "is empty" in done.stderr
 
 
 def test_check_reads_a_profile_without_running_it(check, demo):

@@ -28,8 +28,8 @@ CMP = [
     ('"2"', "2", True), ('"02"', "2", False), ('"1.0"', "1", False), ('"2\\n"', "2", True), ('"10"', ">= 9", True),
     ('"18446744073692774399"', "> 1", True), ('"1"', "1.0", True), ("1", "1.0", True), ('"x"', "0.0", False), ("nil", "0.0", False),
     (":a", '"A"', True), ("420", '"0644"', True), ("420", '"0640"', False), ("384", '<= "0644"', True),
-    ("nil", '""', False), ("%w[a b]", "(%w[A B])", False), ("%w[a b]", "(%w[a b])", True), ('"x"', "> 1", False), ("nil", "<= 4", False),
-    ("%w[YES]", '"yes"', True), ("%w[a]", "(%w[a])", True), ("%w[a a]", '"a"', False), ("nil", "nil", True),
+    ("nil", '""', False), ("%w[a b]", "(%w[A B])", False), ("%w[a b]", "(%w[a b])", True), ('"yes"', '!= "YES"', False),
+    ("%w[YES]", '"yes"', True), ("%w[a]", "(%w[a])", True), ("nil", "nil", True),
 ]
 
 # The subject, the matcher, the verdicts of `should` and `should_not`, and the matcher's text.
@@ -38,7 +38,8 @@ MATCHERS = [
     (":a", "equal :a", "pf", "equal :a"), ("true", "be true", "pf", "equal true"), ("1", "be", "pf", "be"),
     ("420", 'cmp "0644"', "pf", 'cmp == "0644"'), ("22", "cmp >= 22", "pf", "cmp >= 22"),
     ("6", "be > 10", "fp", "be > 10"), ("nil", "be > 10", "ff", "be > 10"), ('"6"', "be <= 10", "ff", "be <= 10"),
-    ("1", "== 1", "pf", "== 1"),
+    ("1", "== 1", "pf", "== 1"), ('"a"', "!~ /a/", "fp", "!~ /a/"),
+    ('"x"', "cmp > 1", "ff", "cmp > 1"), ("nil", "cmp <= 4", "ff", "cmp <= 4"), ("[0, 1]", "cmp 0", "ff", "cmp == 0"), ("[1, 2]", "cmp 0", "fp", "cmp == 0"),
     ('"abc"', "match(/^a/)", "pf", "match /^a/"), ('"abc"', 'match "a.c"', "pf", 'match "a.c"'), ("nil", "match(/a/)", "fp", "match /a/"),
     ("%w[cbc ctr]", "match(/cbc/)", "ff", "match /cbc/"), ("%w[ctr]", "match(/cbc/)", "fp", "match /cbc/"), ("1", "match(/1/)", "ff", "match /1/"),
     ('"abc"', 'include "a"', "pf", 'include "a"'), ("%w[a b]", 'include "a", "c"', "ff", 'include "a" and "c"'),
@@ -73,6 +74,10 @@ MESSAGES = [
 
 # A test's source, and a part of its error.
 MISTAKES = [
+    ("describe(thing) { it { should_not eq 'x' } }", "name a property"), ("describe(thing) { it { should_not cmp 0 } }", "name a property"),
+    ("describe(1) { it { expect { false }.to be_truthy } }", "not expect { ... }"),
+    ("describe(1) { it { begin; should eq 2; rescue Exception; end } }", "a 'rescue' has hidden"),
+    ("describe(1) { it { expect { raise 'other' }.to raise_error(TypeError) } }", "other"),
     ("describe thnig do it { should exist } end", "unknown resource, matcher or method 'thnig'; did you mean 'thing'?"),
     ("describe thing do it { should_not be_borken } end", "unknown matcher 'be_borken'"),
     ("describe settings do it { should_not be_enabled } end", "unknown matcher 'be_enabled'"),

@@ -202,6 +202,32 @@ def test_requiring_an_unknown_control_is_an_error(check):
     assert refusal(check, "p") == (102, "p/controls/a.rb:2: the profile base has no control 'x'")
 
 
+def test_a_dependency_that_has_failed_is_not_hidden_by_rescue(check):
+    profile(check, "base", controls="raise 'broken'")
+    profile(check, "p", "depends:\n- path: base\n", f"{PASSES}; include_controls('base') rescue nil")
+    assert refusal(check, "p") == (102, "base/controls/a.rb:1: broken")
+    (check.directory / "base/controls").rename(check.directory / "base/control")
+    assert refusal(check, "p") == (102, "p/controls/a.rb:1: base has no controls")
+    profile(check, "p", "depends:\n- path: base\n- path: base\n")
+    assert refusal(check, "p") == (102, "p/inspec.yml:4: two dependencies have the name 'base'")
+
+
+@pytest.mark.parametrize("source, expected", [
+    (f"control('a') {{ return }}; control('b') {{ {FAILS} }}", ["failed"]),
+    (f"control('a') {{ {FAILS}; raise Inspec::Exceptions::ResourceSkipped, 'x' }}", ["failed", "skipped"]),
+    (f"{PASSES}; describe(1) {{ }}", ["passed", "skipped"]), ("describe.one { }", ["failed"]), (f"# Old line ends.\r{FAILS}", ["failed"]),
+    ("describe %w[a].select { |word| word.include? 'a' } do it { should be_empty } end", ["failed"])])
+def test_no_test_is_dropped_in_silence(check, source, expected):
+    assert check.statuses(source) == expected
+
+
+def test_a_waived_control_runs_no_command(check):
+    check.write("w.yml", "9.10: {run: false}")
+    source = f"control('9.10') {{ command('touch {check.directory}/ran').stdout }}; control('9.1') {{ {FAILS} }}"
+    assert check.statuses(source, "--waiver-file", "w.yml") == ["skipped", "failed"]
+    assert not (check.directory / "ran").exists()
+
+
 def test_the_input_with_the_highest_priority_wins(check):
     declared = "".join(f"- name: {name}\n  value: metadata\n" for name in "bcdef")
     profile(check, "base", f"inputs:\n{declared}- name: g\n  type: String\n", """
@@ -220,12 +246,16 @@ def test_the_input_with_the_highest_priority_wins(check):
 
 def test_a_sensitive_input_is_in_no_report(check):
     profile(check, "p", "inputs:\n- name: password\n  sensitive: true\n", """
-        control 'c' do
+        title input('password')
+        control "c-#{input('password')}" do
+          tag account: [input('password')]
+          ref 'x', url: input('password')
+          describe('a') { it { should match(/#{input('password')}/) } }
           describe("login #{input('password')}") { it { should eq 'x' * 95 + input('password') + 'y' * 300 } }
           describe(1) { it { raise "wrong: #{[input('password')]}" } }
         end
     """)
-    check.write("inputs.yml", "password: 'hunt\"er2'\n")
+    check.write("inputs.yml", "password: 'hunt\"e/r2'\n")
     done = check.run("exec", "p", "--input-file", "inputs.yml", "--reporter", "cli", "json:j", "junit2:x")
     texts = [done.stdout, (check.directory / "j").read_text(), (check.directory / "x").read_text()]
     assert done.returncode == 100 and all("***" in text and "hunt" not in text for text in texts)

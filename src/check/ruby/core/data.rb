@@ -78,7 +78,7 @@ module YAML
       return text[1..].to_sym if text.match?(/\A:\w/)
       return Date.parse(text) if text.match?(/\A\d{4}-\d\d?-\d\d?\z/)
 
-      text.match?(/\A\d{4}-\d\d?-\d\d?[Tt ]\d\d?:\d\d:\d\d/) ? Time.parse(text) : text
+      text.match?(/\A\d{4}-\d\d?-\d\d?[Tt ]\d\d?:\d\d:\d\d/) ? DateTime.parse(text).to_time : text
     end
   end
 end

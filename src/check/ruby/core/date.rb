@@ -96,6 +96,10 @@ class Date
 end
 
 class DateTime < Date
+  CLOCK = /(\d\d?):(\d\d)(?::(\d\d))?(?:\.\d+)? *(?:([ap])m\b)? *(?:(?:UTC|GMT)?([-+])(\d\d):?(\d\d)?|([a-z]+)\b)?/i.freeze
+  ZONE_HOURS = { 'Z' => 0, 'UTC' => 0, 'GMT' => 0, 'CET' => 1, 'CEST' => 2, 'EST' => -5, 'EDT' => -4, 'CST' => -6, 'CDT' => -5,
+                 'MST' => -7, 'MDT' => -6, 'PST' => -8, 'PDT' => -7 }.freeze
+
   class << self
     def now
       __at(Time.now.to_i)
@@ -104,11 +108,19 @@ class DateTime < Date
     # A time without an offset is taken for UTC.
     def parse(text)
       date = Date.parse(text)
-      time = /(\d\d?):(\d\d)(?::(\d\d))?(?:\.\d+)? ?(?:([-+])(\d\d):?(\d\d)?)?/.__match(text)
+      time = CLOCK.__match(text)
       return __at(date.__seconds) unless time
 
-      offset = ((time[5].to_i * 60) + time[6].to_i) * (time[4] == '-' ? -60 : 60)
-      new(date.year, date.month, date.day, time[1].to_i, time[2].to_i, time[3].to_i).__shift(-offset)
+      hour = time[4] ? (time[1].to_i % 12) + (time[4].downcase == 'p' ? 12 : 0) : time[1].to_i
+      new(date.year, date.month, date.day, hour, time[2].to_i, time[3].to_i).__shift(-__offset(text).to_i)
+    end
+
+    # Returns the seconds east of UTC, or nil if the text names no zone that is known here.
+    def __offset(text)
+      time = CLOCK.__match(text) or return
+      return ZONE_HOURS[time[8].to_s.upcase]&.*(3600) unless time[5]
+
+      ((time[6].to_i * 60) + time[7].to_i) * (time[5] == '-' ? -60 : 60)
     end
   end
 

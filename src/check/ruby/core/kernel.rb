@@ -3,7 +3,7 @@ class LoadError < ScriptError; end
 
 class Exception
   def full_message(*)
-    "#{backtrace&.first}: #{message} (#{self.class})"
+    Stead.mask("#{backtrace&.first}: #{message} (#{self.class})")
   end
 end
 
@@ -115,6 +115,26 @@ class Hash
   def to_hash
     self
   end
+
+  # mruby would give a block with one parameter the pair instead of the key.
+  %i[select filter reject select! filter! reject! keep_if].each do |name|
+    alias_method :"__pairs_#{name}", name
+    define_method(name) { |&block| block ? __send__(:"__pairs_#{name}") { |key, value| block.call(key, value) } : to_enum(name) }
+  end
+end
+
+class Range
+  alias __cover_value? cover?
+
+  def cover?(value)
+    value.is_a?(Range) ? value.minmax.all? { |edge| __cover_value?(edge) } : __cover_value?(value)
+  end
+
+  # A range of strings includes what it counts through, so '5' is in '1'..'10'.
+  def include?(value)
+    self.begin.is_a?(String) && self.end ? to_a.include?(value) : __cover_value?(value)
+  end
+  alias member? include?
 end
 
 class Integer
@@ -124,6 +144,14 @@ class Integer
 
   def odd?
     !even?
+  end
+
+  def div(other)
+    (self / other).floor
+  end
+
+  def fdiv(other)
+    to_f / other
   end
 
   def pred
@@ -159,7 +187,8 @@ class Time
   end
 
   def self.parse(text)
-    DateTime.parse(text).to_time
+    time = DateTime.parse(text).to_time
+    DateTime.__offset(text) ? time : local(time.year, time.month, time.day, time.hour, time.min, time.sec)
   end
 end
 

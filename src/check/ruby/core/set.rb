@@ -102,6 +102,11 @@ class Set
   def ==(other)
     other.is_a?(Set) && size == other.size && subset?(other)
   end
+  alias eql? ==
+
+  def hash
+    inject(0) { |all, item| all ^ item.hash }
+  end
 
   def join(separator = nil)
     to_a.join(separator)

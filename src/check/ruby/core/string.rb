@@ -1,9 +1,22 @@
 # The methods of String that take a Regexp, and those about encodings. Strings are bytes.
 class String
-  %i[[] []= slice! index rindex split sub gsub partition rpartition start_with? inspect].each do |name|
+  %i[[] []= slice! index rindex split sub gsub partition rpartition start_with? inspect lines].each do |name|
     alias_method :"__plain_#{name}", name
   end
   alias __plain_slice []
+
+  # mruby leaves out the last character of a range such as 0-9, so that is named once more.
+  %i[count delete delete! squeeze squeeze!].each do |name|
+    alias_method :"__plain_#{name}", name
+    define_method(name) do |*sets|
+      whole = sets.map { |set| set.include?('-') ? set.__replace(/\A\^|\\.|.-([^-\\^])/m, false) { |part| "#{part[1]}#{part}" } : set }
+      __send__(:"__plain_#{name}", *whole)
+    end
+  end
+
+  def lines(options = {})
+    options.fetch(:chomp, false) ? __plain_lines.map(&:chomp) : __plain_lines
+  end
 
   def =~(other)
     raise TypeError, 'wrong argument type String (expected Regexp)' if other.is_a?(String)

@@ -97,6 +97,8 @@ module Stead
     end
 
     def run_group(group)
+      return [Result.skipped(group.__text, "#{group.__text} has no test: its describe has no 'it'")] if group.__entries.empty?
+
       group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
     end
 
@@ -115,8 +117,10 @@ module Stead
     end
 
     def results
+      return [Result.finish(Result.of(nil) { raise Failure, 'it has no alternative' }, 'describe.one', '')] if @checks.empty?
+
       all = @checks.map(&:results)
-      passing = all.select { |results| !results.empty? && results.all? { |result| result['status'] == 'passed' } }
+      passing = all.select { |results| results.all? { |result| result['status'] == 'passed' } }
       return all.flatten if passing.empty?
 
       # A mistake in the profile is reported even though another alternative has passed.

@@ -78,7 +78,7 @@ module Stead
     def initialize(path)
       @path = path
       @text = Files.text(path)
-      @compiled = Stead.compile(with_defined(with_escapes_kept(text)), path)
+      @compiled = compile(with_defined(with_escapes_kept(text)))
     end
 
     def run(receiver, scope)
@@ -122,6 +122,13 @@ module Stead
     end
 
     private
+
+    # mruby cannot parse `describe x.where { y.include? z } do`, unless the subject is in parentheses.
+    def compile(source)
+      Stead.compile(source, path)
+    rescue ProfileError
+      Stead.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)
+    end
 
     # In %r{...} mruby drops the backslash before a brace, which turns \{2\} into a quantifier. The same holds for other
     # delimiters. Doubling the escape is not possible, so the character is written by its number.

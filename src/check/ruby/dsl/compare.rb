@@ -27,7 +27,7 @@ module Stead
 
   # `be` alone, and `be > 1`. Values that cannot be compared fail with and without a negation.
   class Be < Matcher
-    %i[== != < <= > >= === =~].each do |operator|
+    %i[== != < <= > >= === =~ !~].each do |operator|
       define_method(operator) { |expected| Comparison.new(operator, expected) }
     end
 
@@ -93,8 +93,15 @@ module Stead
     def matches?(actual)
       raise ProfileError, 'cmp needs a value to compare with' unless @operator
 
-      @actual = actual.is_a?(Array) && actual.size == 1 && !@expected.is_a?(Array) ? actual.first : actual
+      @actual = list?(actual) && actual.size == 1 ? actual.first : actual
       compare(@actual.is_a?(Symbol) && @expected.is_a?(String) ? @actual.to_s : @actual)
+    end
+
+    # No item of a list may match, and values that have no order fail as they do without the negation.
+    def does_not_match?(actual)
+      refuted = list?(actual) ? actual.all? { |item| matches?(item) == false } : super && !matches?(actual).nil?
+      @actual = actual if list?(actual) && actual.size != 1
+      refuted
     end
 
     def description
@@ -113,6 +120,11 @@ module Stead
 
     private
 
+    def list?(actual)
+      actual.is_a?(Array) && !@expected.is_a?(Array)
+    end
+
+    # Returns nil if the values cannot be compared.
     def compare(actual)
       if @expected.is_a?(Regexp) && (actual.is_a?(String) || actual.is_a?(Integer))
         raise ProfileError, "cmp #{@operator} cannot take a regular expression" unless %i[== !=].include?(@operator)
@@ -123,7 +135,7 @@ module Stead
       begin
         left.__send__(@operator, right) ? true : false
       rescue ArgumentError, NoMethodError, TypeError
-        false
+        nil
       end
     end
 
@@ -139,7 +151,7 @@ module Stead
 
     def string_operands(actual, expected)
       if actual.is_a?(String)
-        return [actual.downcase, expected.downcase] if @operator == :==
+        return [actual.downcase, expected.downcase] if @operator == :== || (@operator == :!= && actual.casecmp?(expected))
 
         versions = [actual, expected].all? { |text| !text.strip.empty? && Gem::Version.correct?(text) }
         versions ? [Gem::Version.new(actual), Gem::Version.new(expected)] : [actual, expected]

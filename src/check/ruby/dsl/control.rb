@@ -2,6 +2,9 @@ module Stead
   # What is known about a control. Its block runs in a ControlContext, which fills this in.
   class Control
     IMPACTS = { 'none' => 0.0, 'low' => 0.1, 'medium' => 0.4, 'high' => 0.7, 'critical' => 0.9 }.freeze
+    ANONYMOUS = '(generated from '.freeze
+
+    class Returned < Exception; end
 
     attr_reader :id, :file, :descriptions, :tags, :refs, :impact
     attr_accessor :title, :checks, :skip_message
@@ -26,7 +29,9 @@ module Stead
 
     # Runs the control's block. An exception in it becomes the control's only result, and other controls go on.
     def evaluate(file, block)
-      outcome = Result.of(block) { file.control_class.new(self, file).instance_eval(&block) }
+      Stead.waived = Selection.current.waivers[id]&.skips?
+      outcome = Result.of(block) { without_return { file.control_class.new(self, file).instance_eval(&block) } }
+      Stead.waived = false
       return if outcome['status'] == 'passed'
 
       place = outcome['backtrace']&.first || "#{@path}:#{@line}"
@@ -44,20 +49,43 @@ module Stead
 
     def report(waiver)
       code = Code[@path]&.block_at(@line)
-      { 'id' => id, 'title' => Stead.mask(title&.to_s), 'desc' => Stead.mask(descriptions['default']),
-        'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => Stead.mask(text) } },
-        'impact' => impact, 'refs' => refs, 'tags' => tags, 'code' => Stead.mask(code.to_s),
-        'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {},
-        'results' => results(waiver) }
+      texts = { 'title' => title&.to_s, 'desc' => descriptions['default'],
+                'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => text } },
+                'impact' => impact, 'refs' => refs, 'tags' => tags, 'code' => code.to_s }
+      { 'id' => shown_id }.merge!(Stead.mask(texts)).merge!(
+        'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {}, 'results' => results(waiver)
+      )
+    end
+
+    # An id that stands in the profile's text is no secret, even if a short secret is a part of it.
+    def shown_id
+      !Stead.secrets? || id.start_with?(ANONYMOUS) || Code[@path]&.text&.include?(id) ? id : Stead.mask(id)
     end
 
     private
 
+    # A `return` in a control would leave the whole file, and drop the controls after it. Here it ends only this one.
+    def without_return
+      begin
+        ended = false
+        yield
+        ended = true
+      rescue Exception => e
+        ended = true
+        raise e
+      ensure
+        raise Returned unless ended
+      end
+    rescue Returned
+      nil
+    end
+
     def results(waiver)
       reason = waiver&.skip_message || skip_message || file.skip_message
       return [Result.skipped('No-op', reason)] if reason
+      return [@outcome] if @outcome && @outcome['status'] == 'failed'
 
-      @outcome ? [@outcome] : checks.flat_map(&:results)
+      checks.flat_map(&:results) + [@outcome].compact # A skip half-way does not hide the tests before it.
     end
   end
 

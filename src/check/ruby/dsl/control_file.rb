@@ -35,7 +35,7 @@ module Stead
     def add_anonymous(&block)
       file, line = position
       digest = Stead.sha256("#{file}:#{line}:#{profile.controls.size}")[0, 32]
-      add_control("(generated from #{File.basename(file)}:#{line} #{digest})", block)
+      add_control("#{Control::ANONYMOUS}#{File.basename(file)}:#{line} #{digest})", block)
     end
   end
 
@@ -100,6 +100,8 @@ module Stead
       @__dependency = file.profile.dependency(name.to_s)
       @__named = []
       @__skipped = []
+      raise ProfileError, "#{@__dependency.path} has no controls" if @__dependency.family.all?(&:empty?)
+
       @__dependency.evaluate
       instance_eval(&block) if block
     end

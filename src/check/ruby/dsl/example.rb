@@ -1,8 +1,9 @@
 module Stead
   # This is what `expect` returns. Until `to` or `not_to` is called, it counts as a mistake.
   class Expectation
-    def initialize(example, &actual)
+    def initialize(example, of_block = false, &actual)
       @example = example
+      @of_block = of_block
       @actual = actual
       example.__begun
     end
@@ -24,6 +25,9 @@ module Stead
 
     def verify(matcher, message, negated)
       raise ProfileError, "expected a matcher such as eq(...), found #{Stead.show(matcher)}" unless matcher.respond_to?(:matches?)
+      if @of_block && !(matcher.is_a?(DefinedMatcher) && matcher.supports_block_expectations?)
+        raise ProfileError, 'this matcher needs a value: write expect(...), not expect { ... }'
+      end
 
       @example.__verified
       @example.__describe_by(matcher, negated)
@@ -32,7 +36,7 @@ module Stead
       met = negated ? refutes?(matcher, actual) : matcher.matches?(actual)
       @example.__describe_by(matcher, negated) # A matcher may have had expectations of its own.
       Resources.ensure_usable(actual) # A resource may find out only now that it has to be skipped.
-      return true if met
+      return @example.__met if met
 
       message = message.call if message.is_a?(Proc)
       raise Failure, (message || (negated ? matcher.failure_message_when_negated : matcher.failure_message)).to_s
@@ -50,7 +54,7 @@ module Stead
       @verb = verb
     end
 
-    %i[== != < <= > >= === =~].each do |operator|
+    %i[== != < <= > >= === =~ !~].each do |operator|
       define_method(operator) { |expected| @expectation.__send__(@verb, Comparison.new(operator, expected, '')) }
     end
   end
@@ -132,6 +136,11 @@ module Stead
         before { __send__(name) }
       end
 
+      def subject!(name = nil, &block)
+        subject(name, &block)
+        before { __subject }
+      end
+
       def subject(name = nil, &block)
         raise ProfileError, 'subject needs a block here' unless block
 
@@ -174,7 +183,7 @@ module Stead
     def expect(*values, &block)
       raise ProfileError, 'expect takes one value or a block' unless values.size == (block ? 0 : 1)
 
-      Expectation.new(self) { block || values.first }
+      Expectation.new(self, !block.nil?) { block || values.first }
     end
 
     def is_expected
@@ -211,6 +220,7 @@ module Stead
       instance_exec(&@__test.block)
       raise ProfileError, "an 'expect' or 'should' of this test has no matcher" if @__begun > @__verified
       raise ProfileError, "this test asserts nothing: it needs 'should' or 'expect(...).to'" if @__verified.zero?
+      raise ProfileError, "a 'rescue' has hidden that no expectation of this test was met" unless @__met
     ensure
       self.class.__hooks(:after).reverse_each { |hook| instance_exec(&hook) } unless @__test.skip_message
     end
@@ -227,6 +237,10 @@ module Stead
 
     def __verified
       @__verified += 1
+    end
+
+    def __met
+      @__met = true
     end
 
     def __describe_by(matcher, negated)

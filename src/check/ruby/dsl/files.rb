@@ -56,7 +56,8 @@ module Stead
         raise FileError, "#{path} is in UTF-16; save it as UTF-8" if content.start_with?("\xff\xfe", "\xfe\xff")
 
         content = content.delete_prefix("\xef\xbb\xbf")
-        content.include?("\r\n") ? content.split("\r\n", -1).join("\n") : content
+        line_end = content.include?("\n") ? "\r\n" : "\r"
+        content.include?(line_end) ? content.split(line_end, -1).join("\n") : content
       end
 
       # Returns the paths in a directory, sorted and without hidden ones.

@@ -15,8 +15,12 @@ module Stead
       end
     end
 
+    # A resource equals no text or number, so such a negation would pass whatever the machine is like.
     def does_not_match?(actual)
-      !matches?(actual)
+      return false if matches?(actual)
+      return true unless actual.is_a?(Inspec::Resource) && [String, Numeric, Regexp].any? { |kind| @expected.is_a?(kind) }
+
+      raise ProfileError, "'#{description}' needs a value; name a property of #{actual} with 'its'"
     end
 
     def failure_message
@@ -168,7 +172,14 @@ module Stead
     end
 
     def diffable; end
-    def supports_block_expectations; end
+
+    def supports_block_expectations
+      @__for_blocks = true
+    end
+
+    def supports_block_expectations?
+      @__for_blocks
+    end
 
     def description(&block)
       __text(:description, block) { "#{@__name.tr('_', ' ')}#{Stead.show_list(@__arguments)}" }

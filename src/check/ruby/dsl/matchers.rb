@@ -203,13 +203,14 @@ module Stead
     end
 
     define :raise_error do |*wanted|
+      supports_block_expectations
       match do |code|
         raise ProfileError, 'raise_error needs expect { ... }' unless code.is_a?(Proc)
 
         code.call
         false
       rescue StandardError => e
-        wanted.all? { |item| item === (item.is_a?(Class) ? e : e.message) } or raise
+        wanted.all? { |item| item === (item.is_a?(Class) ? e : e.message) } or raise e
       end
     end
     alias_matcher :raise_exception, :raise_error

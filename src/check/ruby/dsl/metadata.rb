@@ -29,14 +29,15 @@ module Stead
 
     # Returns the path of a dependency. One that would have to be fetched is looked for in the directories' vendor/.
     def locate(entry, directories)
-      if entry['path']
-        found = Files.join(directories.first, entry['path'].to_s)
-        return found if Files.file?(found) || Files.directory?(found)
-      end
+      # The tests of Test Kitchen give paths from the current directory.
+      paths = entry['path'] ? [directories.first, '.'].map { |directory| Files.join(directory, entry['path'].to_s) } : []
+      found = paths.find { |path| Files.file?(path) || Files.directory?(path) }
+      return found if found
+
       vendored = directories.filter_map { |directory| vendored(entry, directory) }.first
       return Files.join(vendored, entry.fetch('relative_path', '.').to_s) if vendored
 
-      mistake(entry, 'path', "#{found} does not exist") if found
+      mistake(entry, 'path', "#{paths.first} does not exist") if entry['path']
       mistake(entry, SOURCES.find { |key| entry[key] },
               "the dependency '#{entry['name']}' is not fetched: put a copy in vendor/#{entry['name']}, or name one with 'path:'")
     end
@@ -52,7 +53,7 @@ module Stead
     def named_entries(key)
       list(key).each do |entry|
         mistake(@data, key, "each entry of #{key} has to be a mapping") unless entry.is_a?(Hash)
-        mistake(entry, 'name', "this entry of #{key} has no name") unless entry['name']
+        mistake(entry, 'name', "this entry of #{key} has no name") unless entry['name'] || (key == 'depends' && entry['path'])
       end
     end
 
@@ -62,7 +63,7 @@ module Stead
       known = entry.except('inspec')
       unknown = known.keys.find { |key| !Host::KEYS.key?(key.to_s.tr('_', '-')) }
       mistake(entry, unknown, "supports has no condition '#{unknown}'#{Stead.suggestion(unknown, Host::KEYS.keys)}") if unknown
-      known
+      known.transform_values(&:to_s)
     end
 
     # `inspec vendor` names each copy after the commit or checksum that it writes to inspec.lock.

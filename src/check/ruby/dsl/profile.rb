@@ -25,12 +25,17 @@ module Stead
       @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
       parse_goss if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
-      @dependencies = metadata.depends.to_h { |entry| [entry['name'].to_s, open_dependency(entry, settings)] }
+      @dependencies = {}
+      metadata.depends.each { |entry| add_dependency(entry, settings) }
       metadata.inputs.each { |entry| declare_input(entry) }
     end
 
     def name
       metadata['name']
+    end
+
+    def empty?
+      @libraries.empty? && @control_paths.empty?
     end
 
     # Returns this profile and all that it depends on.
@@ -76,6 +81,11 @@ module Stead
 
       load_libraries
       as_current { @control_paths.each { |file| (@files << ControlFile.new(self, file)).last.run } }
+    rescue Exception => e
+      # This stays even if the profile that includes this one has a `rescue`.
+      @status = 'failed'
+      @status_message = Stead.explain(e)
+      raise e
     end
 
     def load_libraries
@@ -83,11 +93,6 @@ module Stead
 
       @dependencies.each_value(&:load_libraries)
       as_current { @libraries.each { |file| Code.require_file(file) } }
-    end
-
-    def mark_failed(message)
-      @status = 'failed'
-      @status_message = message
     end
 
     # Returns the controls that run when this profile does.
@@ -109,6 +114,7 @@ module Stead
 
     def find_files(label)
       raise UsageError, "#{label}: profiles are not fetched; download it, and name the copy" if label.match?(%r{\A(\w+://|git@)})
+      raise UsageError, 'the name of the profile is empty' if label.empty?
 
       root = Files.archive?(path) ? Files.unpack(path) : path
       root = File.dirname(root) if File.basename(root) == 'inspec.yml'
@@ -135,12 +141,15 @@ module Stead
       Goss.parse(path)
     end
 
-    def open_dependency(entry, settings)
+    def add_dependency(entry, settings)
       found = metadata.locate(entry, lineage)
       if lineage.any? { |directory| real_path(directory) == real_path(found) }
         metadata.mistake(entry, 'name', "the dependency '#{entry['name']}' depends on itself")
       end
-      Profile.new(found, settings, self)
+      profile = Profile.new(found, settings, self)
+      name = (entry['name'] ||= profile.name).to_s
+      metadata.mistake(entry, 'name', "two dependencies have the name '#{name}'") if @dependencies[name]
+      @dependencies[name] = profile
     end
 
     def real_path(name)
@@ -163,7 +172,8 @@ module Stead
     def groups(reported)
       ids = reported.group_by(&:file)
       @files.select { |file| ids[file] }.map do |file|
-        { 'id' => file.path.delete_prefix("#{@directory}/"), 'controls' => ids[file].map(&:id), 'title' => file.title }.compact
+        { 'id' => file.path.delete_prefix("#{@directory}/"), 'controls' => ids[file].map(&:shown_id),
+          'title' => Stead.mask(file.title&.to_s) }.compact
       end
     end
 

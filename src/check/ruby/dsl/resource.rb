@@ -9,6 +9,11 @@ module Inspec
     class ResourceFailed < StandardError; end
   end
 
+  module Log
+    %i[warn error fatal].each { |level| define_singleton_method(level) { |text| Stead.print_error("#{level.upcase}: #{text}") } }
+    %i[debug info].each { |level| define_singleton_method(level) { |*| nil } }
+  end
+
   def self.resource(version)
     raise Stead::ProfileError, 'only Inspec.resource(1) exists' unless version == 1
 
@@ -84,8 +89,8 @@ module Inspec
       @resource_failed == true
     end
 
-    def resource_id
-      ''
+    def resource_id(value = nil)
+      value.to_s
     end
 
     def to_s

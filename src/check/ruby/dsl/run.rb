@@ -56,8 +56,8 @@ module Stead
 
     def evaluate(profile)
       profile.evaluate
-    rescue Exception => e
-      profile.mark_failed(Stead.explain(e))
+    rescue Exception
+      nil # The profile has kept the message for its report.
     end
 
     def report(control)

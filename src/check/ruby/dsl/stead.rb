@@ -30,10 +30,13 @@ module Stead
   @secrets = []
 
   class << self
-    attr_accessor :options, :notes
+    # `waived` is true while the block of a control runs whose waiver says that it must not.
+    attr_accessor :options, :notes, :waived
 
     # Sends a request to the runner (docs/formats/runner.md), and returns the response's head with its "body".
     def call(operation, **members)
+      raise Example::Skipped if waived && operation.to_s == 'run'
+
       cached = members.delete(:cache) != false && !options['no-backend-cache']
       body = members.delete(:body).to_s
       request = encode(operation.to_s, members)
@@ -79,7 +82,8 @@ module Stead
       return if [nil, true, false].include?(value) || value.to_s.empty?
 
       text = value.to_s
-      forms = [text, text.inspect[1..-2], Shellwords.escape(text), Regexp.escape(text)]
+      forms = [text, text.inspect[1..-2], Shellwords.escape(text), Regexp.escape(text), JSON.generate(text)[1..-2]]
+      forms |= forms.map { |form| form.gsub('/', '\\/') } # This is how a pattern is shown.
       @secrets = (@secrets | forms | forms.map { |form| form.inspect[1..-2] }).sort_by { |secret| -secret.size }
     end
 
@@ -87,20 +91,28 @@ module Stead
       !@secrets.empty?
     end
 
-    def mask(text)
-      return text if text.nil? || !secrets?
+    # Hides the secrets in a text, or in the texts within a list or mapping.
+    def mask(value)
+      return value unless secrets?
 
-      @secrets.inject(text) { |masked, secret| masked.gsub(secret, '***') }
+      case value
+      when String then @secrets.inject(value) { |masked, secret| masked.gsub(secret, '***') }
+      when Array then value.map { |item| mask(item) }
+      when Hash then value.to_h { |key, item| [key, mask(item)] }
+      else value
+      end
     end
 
     # Returns a value as it appears in a result's text.
     def show(value)
+      # Escaping all of a large output would take seconds.
+      value = shorten(value, 4 * SHOWN_MAX).scrub if value.is_a?(String) && value.size > 4 * SHOWN_MAX
       shorten(value.is_a?(Matcher) ? value.description : value.inspect)
     end
 
-    def shorten(text)
+    def shorten(text, max = SHOWN_MAX)
       text = mask(text)
-      text.size < SHOWN_MAX ? text : "#{text[0..(SHOWN_MAX >> 1)]}...#{text[-(SHOWN_MAX >> 1)..]}"
+      text.size < max ? text : "#{text[0..(max >> 1)]}...#{text[-(max >> 1)..]}"
     end
 
     # Returns "a", "a and b" or "a, b, and c", after a space.

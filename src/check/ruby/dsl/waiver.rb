@@ -12,9 +12,15 @@ module Stead
         entries.each do |id, entry|
           raise UsageError, "#{Files.place(path, entries, id)}: a waiver is a mapping of #{KEYS.join(', ')}" unless entry.is_a?(Hash)
 
-          waivers[id.to_s] = new(path, entry)
+          waivers[id.is_a?(Float) ? written_number(path, entries, id) : id.to_s] = new(path, entry)
         end
       end
+    end
+
+    # YAML reads the id 9.10 as 9.1, which is another control.
+    def self.written_number(path, entries, id)
+      written = Files.text(path).scan(/^ *(\d+\.\d+) *:/).flatten.select { |text| text.to_f == id }.uniq
+      written.size == 1 ? written.first : raise(UsageError, "#{Files.place(path, entries, id)}: put this id in quotes")
     end
 
     def initialize(path, entry)

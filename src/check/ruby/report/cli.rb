@@ -55,6 +55,8 @@ module Stead
       named.each { |control| add_control(control) }
       add unless named.empty? || anonymous.empty?
       anonymous.each { |control| add_anonymous(control) }
+      untested = profile['controls'].filter_map { |control| control['id'] if control['results'].empty? }
+      add("     Controls without tests here: #{untested.join(', ')}", 'skipped') unless untested.empty?
       return unless named.empty? && anonymous.empty?
 
       message = profile['status_message']

@@ -31,7 +31,8 @@ module Stead
 
     def report(outcomes)
       outcomes.select { |outcome| outcome.exit_code == Outcome::NOT_LOADED }.each do |outcome|
-        outcome.profiles.each { |profile| Main.complain(profile['status_message']) if profile['status'] == 'failed' }
+        messages = outcome.profiles.filter_map { |profile| profile['status_message'] if profile['status'] == 'failed' }
+        messages.uniq.each { |message| Main.complain(outcomes.size > 1 ? "#{outcome.target}: #{message}" : message) }
       end
       written = @reporters.map { |name, path| write(name, path, outcomes) }
       exit_code(written.all? ? Outcome.worst(outcomes.map(&:exit_code)) : Outcome::ERROR)
@@ -50,7 +51,7 @@ module Stead
     end
 
     def validate(profile)
-      raise ProfileError, "#{profile.path} has no controls" if profile.code_paths.empty? && !Profile.goss?(profile.path)
+      raise ProfileError, "#{profile.path} has no controls" if profile.empty?
 
       profile.inputs.declared.each { |name| profile.inputs.validate(name) }
     end
@@ -63,7 +64,7 @@ module Stead
 
         [name, path.empty? ? '-' : path]
       end
-      shared = pairs.map(&:last).tally.find { |_, count| count > 1 }&.first
+      shared = pairs.map { |_, path| Files.clean(path) }.tally.find { |_, count| count > 1 }&.first
       raise UsageError, "only one reporter can write to #{shared == '-' ? 'standard output' : shared}" if shared
 
       pairs

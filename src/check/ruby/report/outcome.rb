@@ -31,7 +31,7 @@ module Stead
       end
 
       def anonymous?(control)
-        control['id'].start_with?('(generated from ')
+        control['id'].start_with?(Control::ANONYMOUS)
       end
 
       def worst(codes)
@@ -72,10 +72,9 @@ module Stead
     # A run in which nothing was tested has not passed. A dependency for another platform does not count as a skip.
     def judge
       return ERROR if error
+      return NOT_LOADED if profiles.any? { |profile| profile['status'] == 'failed' }
 
       statuses = profiles.reject { |profile| profile['parent_profile'] }.map { |profile| profile['status'] }
-      return NOT_LOADED if statuses.include?('failed')
-
       statuses += results.map { |result| result['status'] }
       return FAILED if statuses.include?('failed')
 
