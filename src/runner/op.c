@@ -26,6 +26,7 @@ static const struct {
     {"service", op_service},
     {"connect", op_connect, .needs_live = true},
     {"addresses", op_addresses, .needs_live = true},
+    {"dual_stack", op_dual_stack, .needs_live = true},
     {"defer", op_defer, .needs_live = true},
     {"deferred", op_deferred, .needs_live = true},
     {"fire", op_fire, .needs_live = true},

@@ -58,6 +58,7 @@ int op_deferred(struct op_call *c);
 int op_fire(struct op_call *c);
 int op_connect(struct op_call *c);
 int op_addresses(struct op_call *c);
+int op_dual_stack(struct op_call *c);
 
 /* Fills the response with the greeting. */
 int op_greeting(struct op_call *c);

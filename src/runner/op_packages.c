@@ -41,6 +41,7 @@ static void add_records(struct query *q, struct slice text,
         json_set_cstr(item, "version", json_str(a, p.version));
         json_set_cstr(item, "arch", json_str(a, p.arch));
         json_set_cstr(item, "installed", json_bool(a, p.installed));
+        json_set_cstr(item, "partial", json_bool(a, p.partial));
         json_set_cstr(item, "held", json_bool(a, p.held));
     }
 }

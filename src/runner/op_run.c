@@ -66,11 +66,15 @@ int op_run(struct op_call *c)
     return 0;
 }
 
-static bool is_program(const char *path)
+/* Returns 0, -ENOENT if there is no program, or the failure that keeps it from being seen. */
+static int find_program(const char *path)
 {
     struct stat st = {0};
+    const int r = root_stat(path, true, &st);
 
-    return root_stat(path, true, &st) == 0 && S_ISREG(st.st_mode) && (st.st_mode & 0111);
+    if (r < 0 && !root_is_absent(r))
+        return r;
+    return r == 0 && S_ISREG(st.st_mode) && (st.st_mode & 0111) ? 0 : -ENOENT;
 }
 
 int op_which(struct op_call *c)
@@ -80,14 +84,15 @@ int op_which(struct op_call *c)
 
     if (r < 0)
         return r;
-    if (strchr(name, '/') && is_program(name)) {
+    if (strchr(name, '/')) {
+        const int found = find_program(name);
         op_set_text(c, "path", slice_str(name));
-        return 0;
+        return found < 0 ? err_set(c->err, found, "%s", name) : 0;
     }
-    for (struct slice dirs = slice_str(strchr(name, '/') ? "" : getenv("PATH")); dirs.n;) {
+    for (struct slice dirs = slice_str(getenv("PATH")); dirs.n;) {
         const struct slice dir = text_cut(&dirs, ':');
         cleanup_free char *path = xasprintf("%.*s/%s", (int)dir.n, (const char *)dir.p, name);
-        if (dir.n && is_program(path)) {
+        if (dir.n && find_program(path) == 0) {
             op_set_text(c, "path", slice_str(path));
             return 0;
         }

@@ -13,6 +13,7 @@ static void parse_status(struct slice status, struct package *p)
     /* A package that waits for a trigger has been unpacked and configured. */
     p->installed =
         slice_eq_str(status, "installed") || slice_starts(status, SLICE_LIT("triggers-"));
+    p->partial = slice_eq_str(status, "unpacked") || slice_starts(status, SLICE_LIT("half-"));
 }
 
 /* Records are lines of "NAME: value", with an empty line between two of them. */

@@ -12,6 +12,7 @@
 struct package {
     struct slice name, version, arch;
     bool installed, held;
+    bool partial; /* dpkg has unpacked files of it, but has not configured it. */
 };
 
 /* Reads dpkg's status file. A record without a Status, as distroless images have, is installed. */

@@ -17,7 +17,13 @@ int root_set(const char *path, struct err *e)
     if (image < 0)
         return err_set(e, -errno, "open the directory '%s'", path);
     cleanup_close int fd = root_open("/", O_PATH);
-    return fd < 0 ? err_set(e, fd, "look into '%s', which needs Linux 5.6", path) : 0;
+    if (fd < 0)
+        return err_set(e, fd, "look into '%s', which needs Linux 5.6", path);
+    /* Every test that something is absent would pass in a mount point without its mount. */
+    glob_t found;
+    const bool is_empty = root_glob("/*", &found) == 0 && found.gl_pathc == 0;
+    globfree(&found);
+    return is_empty ? err_say(e, -ENOENT, "the directory '%s' is empty", path) : 0;
 }
 
 bool root_is_live(void)

@@ -48,6 +48,12 @@ def test_a_wrong_expectation_is_reported_at_once_and_fails_alone(host, attribute
     assert "1 successful control, 1 control failure" in done.stdout
 
 
+def test_what_only_seems_so_fails(host):
+    host.setup = "cp /bin/sleep ended; sh -c './ended 0.2 & exec sleep 600' &\nuntil pgrep -r Z ended >/dev/null; do sleep 0.01; done"
+    host.write("/mnt/goss.yaml", "process: {ended: {running: true}}\npackage: {web*: {installed: false}}\nmount: {/none: {exists: false}}")
+    assert list(goss_cases.verdicts(host.controls("goss.yaml")).values()) == ["failed"] * 3
+
+
 def test_validate_has_the_exit_codes_of_goss(host):
     host.write("/mnt/goss.yaml", "\ufeffuser:\r\n  eve:\r\n    exists: false\r\n    uid: 1\r\n")
     host.write("/mnt/fails.json", '{\n\t"user": {"eve": {"exists": true}}\n}')

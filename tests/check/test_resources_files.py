@@ -64,6 +64,8 @@ def test_what_cannot_be_read_is_no_pass(host):
         parse_config_file('/etc/private/a.conf') | a | be_nil
         json('/etc/shadow') | a | be_nil
         sshd_config | PermitRootLogin | eq 'no'
+        command('/etc/private/tool') | exist
+        command('grep x /etc/shadow|sort') | stdout | be_empty
     """, "denied", prefix=AS_ANN)
 
 
@@ -83,6 +85,28 @@ def test_mistakes_in_a_profile_are_errors(host):
         iptables(misspelt: 1) | have_rule('x')
         parse_config('a', misspelt: 1) | a | be_nil
     """, "misspelt")
+
+
+def test_a_number_selects_rows_or_is_an_error(host):
+    host.holds("users.where(uid: '0') | exist\npasswd.where { uid == '0' } | exist\npasswd.where { uid.to_i == 0 } | exist")
+    host.write("/etc/shadow", "root:*:1:0:::::\n")
+    host.cannot_know("passwd.where { uid == 0 } | exist\nusers.where { gid == '0' } | exist\nshadow.where { min_days == 0 } | exist", "never true")
+
+
+def test_what_cannot_be_read_as_it_is_written_is_no_pass(host):
+    host.path("/etc/wide").write_text("a = 1\n", encoding="utf-16")
+    host.cannot_know("parse_config_file('/etc/wide') | a | be_nil", "UTF-16")
+    host.path("/etc/caf\udce9").touch()
+    host.cannot_know("file(command('echo /etc/caf*').stdout.chomp) | exist", "UTF-8")
+
+
+def test_an_authorized_key_is_found_with_any_comment(host):
+    host.write("/mnt/ann/.ssh/authorized_keys", "# ssh-rsa AAAAold\nno-pty ssh-ed25519 AAAAone ann@a\r\n")
+    host.holds("""
+        user('ann') | have_authorized_key('ssh-ed25519 AAAAone laptop')
+        user('ann') | not have_authorized_key('restrict ssh-ed25519 AAAAone')
+        user('ann') | not have_authorized_key('ssh-rsa AAAAold')
+    """)
 
 
 def test_missing_files_skip(host):
@@ -151,7 +175,11 @@ def test_packages_agree_with_dpkg(host):
         package('none') | version | be_nil
         packages(/^web/) | names | eq %w[web web-doc]
         packages(/^x/) | names | be_empty
+        packages(/^web$/) | versions | eq %w[2.4-1]
+        package('w*-doc') | be_installed
     """)
+    host.write("/var/lib/dpkg/status", "Package: web\nStatus: install ok unpacked\nVersion: 1\n")
+    host.cannot_know("package('web') | be_installed\npackages(/web/) | be_installed", "only in part")
     host.path("/var/lib/dpkg/status").unlink()
     host.cannot_know("package('web') | be_installed\npackages(/x/) | names | be_empty", "no database")
 
@@ -269,6 +297,9 @@ def test_an_image_has_files_but_nothing_that_runs(host):
         mount('/') | be_mounted
         service('ssh') | be_running
         os_env('PATH') | split | include '.'
+        file('/proc/cmdline') | content | match(/x/)
+        file('/sys/module/udf') | exist
+        os | arch | eq 'x86_64'
     """, "target", flags=image)
 
 

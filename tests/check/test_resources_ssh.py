@@ -83,9 +83,9 @@ def judged(host):
 
 def test_sshd_config_agrees_with_sshd(host, judged):
     assert judged["permitrootlogin"] == ["yes"] and judged["maxsessions"] == ["7"] and judged["permittty"] == ["yes"]
-    host.holds(claims("sshd_config", judged, SERVER_KEYWORDS) + """
+    host.holds(claims("sshd_config(match: false)", judged, SERVER_KEYWORDS) + """
         sshd_config | ChallengeResponseAuthentication | eq 'no'
-        sshd_config | PermitTTY | be_nil
+        sshd_config(match: false) | PermitTTY.nil? | eq true
         sshd_config.params('port') | eq %w[22 2222]
         sshd_active_config | PermitRootLogin | eq 'yes'""")
 
@@ -95,6 +95,42 @@ def test_every_keyword_of_openssh_is_known(host, judged):
     client = settings(host.output("ssh -G -F none somewhere"))
     host.holds("\n".join([*(f"sshd_config('/etc/ssh/empty') | {keyword} | be_nil" for keyword in judged),
                           *(f"ssh_config('/etc/ssh/empty') | {keyword} | be_nil" for keyword in client)]))
+
+
+def test_a_test_holds_for_each_match_block(host, judged):
+    for connection, keyword, value in [("user=ann", "passwordauthentication", "yes"), ("addr=10.0.0.1", "maxauthtries", "9")]:
+        assert settings(host.output(f"{SSHD} -T -h /etc/ssh/key -C {connection}"))[keyword] == [value] != judged[keyword]
+    host.expect("""
+        sshd_config | PasswordAuthentication | eq 'no'
+        sshd_config | MaxAuthTries | cmp <= 4
+        sshd_config | PermitTTY | eq 'no'
+    """, ["failed", "failed"])
+    host.holds("sshd_config | MaxAuthTries | cmp <= 9\nsshd_config.params('maxauthtries') | eq %w[3 9]")
+    host.write("/mnt/a.rb", "control('a') { describe(sshd_config.PasswordAuthentication) { it { should eq 'no' } } }")
+    assert "more than one value: /etc/ssh/sshd_config:17" in host.controls("a.rb")[0]["results"][0]["message"]
+
+
+def test_a_negation_also_holds_for_the_default(host, judged):
+    host.write("/etc/ssh/sshd_config", "X11Forwarding Yes\n")
+    defaults = settings(host.output(f"{SSHD} -T -h /etc/ssh/key"))
+    plain = [keyword for keyword, values in defaults.items() if values[0] in ("yes", "no") and not keyword.startswith(("gssapi", "hostbased"))]
+    host.expect(claims("sshd_config", defaults, [*plain, "Port", "MaxAuthTries", "Banner", "LoginGraceTime"]), ["failed", "failed"])
+    host.expect("sshd_config | MACs | match(/sha1/)", ["failed", "error"])
+    host.holds("sshd_config | PermitRootLogin | not eq 'yes'")
+
+
+def test_the_options_of_the_running_sshd_come_first(host, judged):
+    host.setup = f"{SSHD} -h /etc/ssh/key -oLogLevel=QUIET -o 'MaxStartups 5' -p 2200\nuntil [ -s /run/sshd.pid ]; do sleep 0.01; done"
+    host.holds("""
+        sshd_active_config | LogLevel | eq 'QUIET'
+        sshd_active_config | MaxStartups | eq '5'
+        sshd_active_config | Port | eq '2200'
+        sshd_active_config | LoginGraceTime | eq '30'
+    """)
+
+
+def test_a_missing_file_is_no_nil(host):
+    host.skips("sshd_config.PermitRootLogin | eq 'yes'", "Can't find file")
 
 
 def test_a_result_names_the_line_and_the_blocks_that_differ(host, judged):

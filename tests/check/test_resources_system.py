@@ -2,6 +2,8 @@
 import base64
 import json
 import shutil
+import socket
+import sys
 
 import pytest
 
@@ -33,6 +35,7 @@ def test_commands_and_the_system(host):
         virtualization | role | eq 'guest'
     """)
     host.cannot_know("command('sleep 60', timeout: 0.05) | stdout | eq ''", "timed out")
+    host.cannot_know("command('no-such-program|sort') | stdout | eq ''\nbash('/no/such') | stdout | eq ''", "printed nothing")
 
 
 def test_processes_agree_with_ps(host):
@@ -67,6 +70,7 @@ def test_nothing_is_known_without_proc(host):
         kernel_parameter('kernel.ostype') | value | be_nil
         kernel_module('udf') | be_loaded
         mount('/') | be_mounted
+        file('/proc/cmdline') | exist
     """, "/proc is not mounted")
 
 
@@ -91,6 +95,7 @@ def test_kernel(host):
 
 def test_mounts_agree_with_findmnt(host):
     host.setup = "mkdir -p '/mnt/my disk'; mount -t tmpfs -o nodev below '/mnt/my disk'; mount -t tmpfs -o noexec,mode=750 above '/mnt/my disk'"
+    host.setup += "\nmkdir -p /mnt/a/b; mount -t tmpfs early /mnt/a/b; mount -t tmpfs late /mnt/a; mkdir /mnt/a/b"
     options = host.output("findmnt -n -o OPTIONS '/mnt/my disk'").split()[-1].split(",")
     host.holds(f"""
         mount('/mnt/my disk') | be_mounted
@@ -100,6 +105,7 @@ def test_mounts_agree_with_findmnt(host):
         mount('/mnt/my disk') | be_mounted.with(type: 'tmpfs', options: {{ noexec: true, mode: 750 }})
         file('/mnt/my disk') | not be_mounted.with(options: {{ nodev: true }})
         mount('/mnt/bin') | not be_mounted
+        mount('/mnt/a/b') | not be_mounted
     """)
 
 
@@ -114,7 +120,37 @@ def test_services(host):
         service('idle') | not be_enabled
         sysv_service('idle') | not be_running
         systemd_service('none') | not be_installed
+        service('none') | not be_running
     """)
+    host.write("/etc/init.d/mute", "#!/bin/sh\necho Usage: start or stop >&2; exit 3\n", 0o755)
+    host.write("/etc/systemd/system/app.service", "[Service]\n")
+    host.cannot_know("service('mute') | be_running\nservice('app') | be_running", "cannot be known, because")
+
+
+def test_systemd_is_not_believed_where_it_lags(host):
+    host.path("/run/systemd/system").mkdir(parents=True)
+    host.mock("systemctl", """[ $1 = is-enabled ] && echo enabled && exit
+        printf '%s\\n' LoadState=loaded UnitFileState=disabled ActiveState=deactivating MainPID=7""")
+    host.holds("service('web') | be_enabled")
+    host.cannot_know("service('web') | be_running", "deactivating")
+
+
+def test_an_ipv6_socket_may_take_ipv4(host):
+    if not socket.has_dualstack_ipv6():
+        pytest.skip("the kernel has no IPv6")
+    host.write("/mnt/listen.py", """import os, socket, time
+kept = [socket.create_server((address, port), family=socket.AF_INET6, dualstack_ipv6=port != 82)
+        for address, port in [("::", 81), ("::", 82), ("::ffff:127.0.0.1", 83)]]
+os.closerange(0, 3)
+time.sleep(600)""")
+    host.setup = f"{sys.executable} listen.py &\nuntil ss -Hltn | grep -q :83; do sleep 0.01; done"
+    host.holds("""
+        port(81) | addresses | eq %w[0.0.0.0 ::]
+        port(81) | protocols | include 'tcp'
+        port('0.0.0.0', 82) | not be_listening
+        port('127.0.0.1', 83) | be_listening
+    """, prefix=AS_ANN)
+    host.cannot_know("port(81) | processes | include 'x'", "hidden", prefix="unshare --pid --fork --mount-proc")
 
 
 def test_ports(host):

@@ -12,11 +12,11 @@ from harness.sshd import keygen
 PROFILES = ["linux-baseline", "ssh-baseline", "nginx-baseline", "postgres-baseline", "cis-dil-benchmark"]
 # Only programs and libraries are in it, and those cannot be written.
 ROOT = """mkdir -p /run/root; mount -t tmpfs -o mode=755 root /run/root; cd /run/root
-mkdir -p etc mnt proc dev tmp root var/log var/lib/dpkg usr profile run
+mkdir -p etc mnt proc sys dev tmp root var/log var/lib/dpkg usr profile run
 for d in /usr/bin /usr/sbin /usr/lib/*-linux-gnu /usr/lib64; do [ ! -d $d ] || { mkdir -p .$d; mount --bind -o ro $d .$d; }; done
 for d in bin sbin lib lib64; do ln -s usr/$d $d; done
 for d in etc mnt var/lib/dpkg; do mount --bind /$d $d; done
-touch dev/null; mount --bind /dev/null dev/null; mount -t proc proc proc
+touch dev/null; mount --bind /dev/null dev/null; mount -t proc proc proc; mount -t sysfs -o ro sys sys
 """
 FILES = {
     "/etc/shadow": "root:*:19000:0:99999:7:::\nann:$y$a$b$c:19000:1:90:14:30::\n",
@@ -33,7 +33,7 @@ FILES = {
     "/etc/postgresql/15/main/pg_hba.conf": "local all all peer\n",
 }
 MOCKS = {"nginx": "cat /etc/nginx/nginx.conf", "psql": '[ "$1" = -V ] && echo "psql (PostgreSQL) 15.1" || echo on', "ntpd": "",
-         "iptables": "echo -P INPUT DROP", "ip6tables": "echo -P INPUT DROP", "sshd": "", "awk": 'exec mawk "$@"'}
+         "iptables": "echo -P INPUT DROP", "ip6tables": "echo -P INPUT DROP", "sshd": "", "sestatus": "", "awk": 'exec mawk "$@"'}
 
 
 @pytest.mark.slow

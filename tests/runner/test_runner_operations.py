@@ -192,7 +192,10 @@ def test_packages_and_services_of_an_image(tmp_path):
         "debian/var/lib/dpkg/status": record("held", "hold ok installed") + record("removed", "deinstall ok config-files")
         + record("broken", "install ok installed"),
         "debian/var/lib/dpkg/updates/0001": record("broken", "install reinstreq half-installed"),
-        **{f"debian/lib/systemd/system/{name}.service": "[Service]" for name in ("on", "off", "masked", "pod@")},
+        **{f"debian/lib/systemd/system/{name}.service": "[Install]\nWantedBy=a.target" for name in ("on", "off", "masked", "pod@")},
+        "debian/lib/systemd/system/static.service": "[Service]",
+        "debian/lib/systemd/system/named.service": "[Install]\nAlias=alias.service",
+        "debian/etc/systemd/system/alias.service": pathlib.Path("/lib/systemd/system/named.service"),
         "debian/etc/systemd/system/masked.service": pathlib.Path("/dev/null"),
         "debian/etc/systemd/system/multi-user.target.wants/on.service": pathlib.Path("/lib/systemd/system/on.service"),
         "debian/etc/init.d/old": "#!/bin/sh", "debian/etc/rc2.d/S01old": pathlib.Path("../init.d/old"),
@@ -200,10 +203,13 @@ def test_packages_and_services_of_an_image(tmp_path):
     with Runner(f"dir://{tmp_path}/debian") as image:
         assert [(p["name"], p["version"], p["installed"], p["held"]) for p in image("packages")["packages"]] == [
             ("held", "1", True, True), ("removed", "1", False, False), ("broken", "1", False, False)]
-        for name, state in dict(on=(1, 1), off=(1, 0), masked=(0, 0), old=(1, 1), none=(0, 0), **{"pod@a": (1, 0)}).items():
+        for name, state in dict(on=(1, 1), off=(1, 0), masked=(0, 0), old=(1, 1), none=(0, 0), static=(1, 1), alias=(1, 1), named=(1, 1),
+                                **{"pod@a": (1, 0)}).items():
             got = image("service", name=name)
             assert (got["installed"], got["enabled"], got["running"]) == (*state, None), name
         assert image("service", name="o*")["error"] == "EINVAL"
+    (tmp_path / "empty").mkdir()
+    assert "is empty" in refusal(f"dir://{tmp_path}/empty")
     with Runner(f"dir://{tmp_path}/alpine") as image:
         assert image("packages", name="musl")["packages"][0]["version"] == "1.2.4-r2"
 

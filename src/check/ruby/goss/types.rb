@@ -108,7 +108,7 @@ module Stead
 
       NAME_MAX = 15 # The kernel keeps this many bytes of a program's name.
 
-      def running() = ProcessInfo.each_file('comm').value?("#{@name[0, NAME_MAX]}\n")
+      def running() = ProcessInfo.running?(@name[0, NAME_MAX])
     end
 
     class UserType < Type
@@ -159,7 +159,7 @@ module Stead
     class MountType < Type
       declare 'mount', 'Mount', 'mountpoint', %w[exists opts vfs-opts source filesystem usage], { 'timeout' => Integer }
 
-      def exists() = !mount.nil?
+      def exists() = Target.exist?(@name) ? !mount.nil? : Target.unknown("#{@name} does not exist")
       def opts() = mount.options
       def vfs_opts() = mount.super_options
       def source() = mount.device

@@ -36,8 +36,13 @@ module Inspec::Resources
     def to_s() = "User #{@name}"
     def resource_id() = @name
 
+    # The key is authorized whatever comment follows it, and whatever options come before it.
     def has_authorized_key?(key)
-      exists? && Stead::Target.read("#{home}/.ssh/authorized_keys").to_s.split("\n").map(&:strip).include?(key.strip)
+      wanted = " #{key[/\A.*? AAAA\S+/] || key.strip} "
+      exists? && %w[authorized_keys authorized_keys2].any? do |name|
+        lines = Stead::Target.read("#{home}/.ssh/#{name}").to_s.split("\n").map { |line| " #{line.split(' ').join(' ')} " }
+        lines.any? { |line| !line.start_with?(' #') && line.include?(wanted) }
+      end
     end
 
     private
@@ -47,7 +52,7 @@ module Inspec::Resources
     def shadow_entry
       return {} unless exists?
 
-      Shadow.new.params.find { |row| row['user'] == @name } || Stead::Target.unknown("#{@name} is not in /etc/shadow")
+      Shadow.new.row_of(@name) || Stead::Target.unknown("#{@name} is not in /etc/shadow")
     end
   end
 
@@ -89,7 +94,7 @@ module Inspec::Resources
     def members
       return [] unless gid
 
-      entry['members'] | Passwd.new.params.select { |row| row['gid'] == gid.to_s }.map { |row| row['user'] }
+      entry['members'] | Passwd.new.content.scan(/^([^#:\n]+):[^:\n]*:\d+:#{gid}:/).flatten
     end
     alias members_array members
 

@@ -23,12 +23,20 @@ module Inspec::Resources
     def to_s() = @path
     def resource_id() = @path
 
-    def params
-      @params ||= lines.map do |line|
-        # Empty fields at the end of a line are nil.
-        row = field_names.zip(line.split(':')).to_h
-        row.merge('password' => Stead::PasswordHash.new(row['password'].to_s))
-      end
+    def params() = @params ||= lines.map { |line| parse_line(line) }
+
+    # Returns the first row with that name, without the cost of parsing the others.
+    def row_of(name)
+      line = content[/^#{Regexp.escape(name)}:.*/]
+      line && parse_line(line)
+    end
+
+    private
+
+    # Empty fields at the end of a line are nil. The C library skips blanks at its start.
+    def parse_line(line)
+      row = field_names.zip(line.lstrip.split(':')).to_h
+      row.merge('password' => Stead::PasswordHash.new(row['password'].to_s))
     end
   end
 

@@ -7,16 +7,22 @@ module Inspec::Resources
 
     FilterTable.create.register_columns(FIELDS.zip(FIELDS)).install_filter_methods_on_resource(self, :params)
 
-    def lines() = Stead::Target.output_of(%w[auditctl -l]).split("\n")
+    def lines() = ask('-l').split("\n")
     def params() = lines.flat_map { |line| rows_of(line) }
     def to_s() = 'Auditd Rules'
 
     def status(key = nil)
-      all = Stead::Target.output_of(%w[auditctl -s]).scan(/^(\S+) (.*)$/).to_h
-      key ? all[key] : all
+      all = ask('-s').scan(/^(\S+) (.*)$/).to_h
+      key ? all[key] || raise(ArgumentError, "auditctl has no status '#{key}'; it has #{all.keys.join(', ')}") : all
     end
 
     private
+
+    # auditctl says "No rules" if there are none. Silence means that it has not reached the kernel, whatever its exit status.
+    def ask(flag)
+      text = Stead::Target.output_of(['auditctl', flag])
+      text.empty? ? Stead::Target.unknown("`auditctl #{flag}` printed nothing") : text
+    end
 
     def rows_of(line)
       flags = Hash.new { |all, flag| all[flag] = [] }

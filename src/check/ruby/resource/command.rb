@@ -3,6 +3,9 @@ module Inspec::Resources
   class Cmd < Inspec.resource(1)
     name 'command'
 
+    NOT_FOUND = /^\S*sh: .*: (command )?not found$|^\S*bash: (line \d+: )?\S+: No such file or directory$/
+    FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
+
     attr_reader :command
 
     def initialize(command, options = {})
@@ -17,7 +20,16 @@ module Inspec::Resources
       @result ||= Stead::Target.run(@options[:timeout] ? invocation.merge(timeout_ms: (@options[:timeout] * 1000).to_i) : invocation)
     end
 
-    def stdout() = result.stdout
+    # A test must not pass on the silence of a command that could not do its work.
+    def stdout
+      if result.stdout.empty? && Stead::Variants.in_test?
+        cause = stderr[NOT_FOUND] || (!Stead::Target.root? && stderr[FORBIDDEN])
+        Stead::Target.unknown("The command printed nothing: #{@options[:redact_regex] ? 'it has failed' : cause}") if cause
+        Stead.note("The command printed only to stderr, and exited with status #{exit_status}") unless stderr.empty?
+      end
+      result.stdout
+    end
+
     def stderr() = result.stderr
     def exit_status() = result.exit_status
     def exist?() = !@command.empty? && !Stead::Target.which(@command).nil?

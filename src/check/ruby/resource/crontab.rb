@@ -8,7 +8,7 @@ module Inspec::Resources
     # Profiles expect -1 in every column for a job that runs at boot.
     NICKNAMES = { '@hourly' => '0 * * * *', '@daily' => '0 0 * * *', '@midnight' => '0 0 * * *', '@weekly' => '0 0 * * 0',
                   '@monthly' => '0 0 1 * *', '@yearly' => '0 0 1 1 *', '@annually' => '0 0 1 1 *', '@reboot' => '-1 -1 -1 -1 -1' }.freeze
-    SPOOLS = %w[/var/spool/cron/crontabs /var/spool/cron /etc/crontabs].freeze
+    SPOOLS = %w[/var/spool/cron/crontabs /var/spool/cron/tabs /var/spool/cron /etc/crontabs].freeze
 
     # Takes a user's name, `user:` or `path:`. Without any it is the crontab of the user who runs the check.
     def initialize(source = nil)

@@ -134,6 +134,7 @@ module Inspec::Resources
     def rule(words)
       words.insert(3, '') if words[0] == 'local'
       words[3, 2] = ["#{words[3]} #{words[4]}"] if words[4] && Stead::Address.numeric?(words[4])
+      [0, 4].each { |index| words[index] &&= words[index].delete('"') }
       FIELDS.zip(words.first(5)).to_h.merge('auth_params' => words.drop(5).join(' '))
     end
   end

@@ -95,6 +95,7 @@ module Stead
 
         listed = in_hosts(name)
         return listed unless listed.empty?
+        return %w[127.0.0.1 ::1] if name == 'localhost' # Many images have no /etc/hosts.
 
         config = Target.read('/etc/resolv.conf').to_s
         servers = config.scan(/^nameserver\s+(\S+)/).flatten

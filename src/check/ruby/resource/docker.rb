@@ -24,7 +24,7 @@ module Inspec::Resources
     name 'docker_container'
 
     def initialize(wanted)
-      @wanted = wanted.is_a?(Hash) ? Stead::Target.options(wanted, %i[name id]) : { name: wanted, id: wanted }
+      @wanted = wanted.is_a?(Hash) ? Stead::Target.options(wanted, %i[name id]) : { name: wanted, id: wanted[/\A\h{12,}\z/] }
       @name = @wanted[:name] || @wanted[:id]
     end
 
@@ -43,7 +43,7 @@ module Inspec::Resources
     def listing() = %w[ps --all]
 
     def wanted?(found)
-      found['Names'].to_s.split(',').include?(@wanted[:name]) || (@wanted[:id].to_s.size >= 12 && found['ID'].start_with?(@wanted[:id]))
+      found['Names'].to_s.split(',').include?(@wanted[:name]) || (@wanted[:id] && found['ID'].start_with?(@wanted[:id]))
     end
   end
 

@@ -34,7 +34,7 @@ module Inspec::Resources
     alias setgid? sgid
     alias sticky? sticky
 
-    def mode?(wanted) = mode == wanted
+    def mode?(wanted) = mode == (wanted.is_a?(String) ? wanted.to_i(8) : wanted)
     def owned_by?(name) = owner == name
     def grouped_into?(name) = group == name
     def symlink?() = !shallow_link_path.nil?

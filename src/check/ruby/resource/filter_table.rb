@@ -8,16 +8,19 @@ module FilterTable
 
   # Stands in for a row while a block of `where` runs once more, and writes down what the block asks.
   class Trace < BasicObject
-    def initialize(words, names = nil)
+    # `uses` gets an array for each field that the block reads: its name, then the method called on it with its arguments.
+    def initialize(words, uses = nil, use = nil)
       @words = words
-      @names = names
+      @uses = uses
+      @use = use
     end
 
     def method_missing(name, *args)
-      @names << name if @names
+      @use&.push(name, *args)
+      @uses&.push([name])
       shown = args.map(&:inspect)
       @words << (shown.size > 1 ? "#{name}(#{shown.join(', ')})" : [name, *shown].join(' '))
-      ::FilterTable::Trace.new(@words)
+      ::FilterTable::Trace.new(@words, nil, @uses&.last)
     end
 
     %i[== !=].each { |name| define_method(name) { |other| method_missing(name, other) } }
@@ -142,6 +145,7 @@ module FilterTable
       when Regexp then wanted.match?(actual.to_s)
       when Integer then actual.to_s.match?(/\A[-+]?\d+\z/) && actual.to_i == wanted
       when Float then actual.to_s.match?(/\A[-+]?(\d+\.?\d*|\.\d+)\z/) && (actual.to_f <=> wanted) == 0
+      when String then wanted == (actual.is_a?(Integer) ? actual.to_s : actual)
       else wanted === actual
       end
     end
@@ -149,14 +153,31 @@ module FilterTable
     # Returns the block as words. A misspelt field is found here, even if there is no row to try it on.
     def trace(block)
       words = []
-      names = []
+      uses = []
       begin
-        Trace.new(words, names).instance_eval(&block)
+        Trace.new(words, uses).instance_eval(&block)
       rescue StandardError
         # The block does something that only a real value allows. The words up to there are enough.
       end
-      names.each { |name| checked(name) unless @factory.row_class.method_defined?(name) }
+      uses.each do |name, operator, operand|
+        checked(name) unless @factory.row_class.method_defined?(name)
+        check_comparison(name, operand) if operator == :== && @rows.is_a?(Array)
+      end
       words.map { |word| " #{word}" }.join
+    end
+
+    # Some tables have their numbers as strings. A comparison with the other kind would select no row, whatever they hold.
+    def check_comparison(field, operand)
+      other = case operand
+              when Integer then operand.to_s
+              when String then operand.to_i if operand.match?(/\A\d{1,18}\z/)
+              end
+      return unless other
+
+      values = @rows.map { |row| row[key_in(row, field)] }.compact
+      return if values.empty? || !values.all? { |found| found.is_a?(other.class) }
+
+      raise ArgumentError, "#{field} == #{operand.inspect} is never true in #{resource}; compare with #{other.inspect}"
     end
   end
 

@@ -53,7 +53,8 @@ module Inspec::Resources
     def resource_id() = @module
 
     def version
-      text = Stead::Target.read("/sys/module/#{@key}/version") || Stead::Target.output_of(['modinfo', '-F', 'version', '--', @module])
+      text = Stead::Target.read_all("/sys/module/#{@key}/version").values[0] ||
+             Stead::Target.output_of(['modinfo', '-F', 'version', '--', @module])
       text.strip unless text.strip.empty?
     end
 

@@ -2,19 +2,29 @@
 module Stead
   module Mounts
     # `options` belong to the mount, and `super_options` to its file system.
-    Entry = Struct.new(:path, :options, :type, :device, :super_options)
+    Entry = Struct.new(:path, :options, :type, :device, :super_options, :id, :parent)
 
     def self.all
       Target.read_proc('/proc/self/mountinfo').to_s.split("\n").map do |line|
         mount, filesystem = line.split(' - ', 2).map { |part| part.split(/ /) }
-        Entry.new(unescape(mount[4]), split_options(mount[5]), filesystem[0], unescape(filesystem[1]), split_options(filesystem[2]))
+        Entry.new(unescape(mount[4]), split_options(mount[5]), filesystem[0], unescape(filesystem[1]), split_options(filesystem[2]),
+                  mount[0], mount[1])
       end
     end
 
     # The last mount on a path hides the others.
     def self.on(path)
       real = Target.find('realpath', path: path)&.fetch('path')
-      all.select { |entry| entry.path == real }
+      entries = all
+      entries.select { |entry| entry.path == real && !hidden?(entry, entries) }
+    end
+
+    # A later mount on a directory above hides a mount too. One on / does not, because a process keeps its root.
+    def self.hidden?(entry, entries)
+      return true if entries.any? { |other| other.parent == entry.parent && entry.path.start_with?("#{other.path}/") }
+
+      parent = entries.find { |other| other.id == entry.parent && other.id != entry.id }
+      !parent.nil? && hidden?(parent, entries)
     end
 
     def self.unescape(text)

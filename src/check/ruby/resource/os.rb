@@ -12,7 +12,7 @@ module Inspec::Resources
     def release() = Stead.platform.release
     def families() = Stead.platform.families
     def family() = families[0]
-    def arch() = Stead.facts['arch']
+    def arch() = Stead::Target.live? ? Stead.facts['arch'] : Stead::Target.unknown('The target is an image, which has no kernel')
     def in_family?(wanted) = families.include?(wanted.to_s)
     def platform?(wanted) = name == wanted.to_s || in_family?(wanted)
     def params() = { name: name, families: families, release: release, arch: arch }
@@ -53,7 +53,7 @@ module Inspec::Resources
     def resource_id() = system || 'virtualization'
 
     def params
-      guest = Stead::Target.live? ? container || hypervisor : 'image'
+      guest = Stead::Target.live? ? container || hypervisor || ('unknown' if Stead::Target.own_pid_namespace?) : 'image'
       return { system: guest, role: 'guest' } if guest
 
       Stead::Target.exist?('/dev/kvm') ? { system: 'kvm', role: 'host' } : {}
@@ -74,7 +74,8 @@ module Inspec::Resources
     end
 
     def hypervisor
-      firmware = %w[sys_vendor product_name].map { |name| Stead::Target.read("/sys/class/dmi/id/#{name}").to_s.strip }.join(' ')
+      files = Stead::Target.read_all('/sys/class/dmi/id/sys_vendor').merge(Stead::Target.read_all('/sys/class/dmi/id/product_name'))
+      firmware = files.values.map(&:strip).join(' ')
       vendor = VENDORS.keys.find { |text| firmware.include?(text) }
       return VENDORS[vendor] if vendor
 

@@ -20,10 +20,28 @@ module Inspec::Resources
     private
 
     def installed
+      found = records
+      Stead::Target.unknown("dpkg has installed or removed #{@name} only in part") if found.any? { |package| package['partial'] }
+      found.select { |package| package['installed'] }
+    end
+
+    # dpkg-query takes wildcards, and rpm a name with its version or architecture.
+    def records
       name, architecture = @name.split(':', 2)
-      Stead::Target.request('packages', name: name.to_s)['packages'].select do |package|
-        package['installed'] && (architecture.nil? || package['arch'] == architecture)
+      response = Stead::Target.request('packages', name: name.to_s)
+      found = response['packages']
+      if found.empty? && name.match?(response['manager'] == 'rpm' ? /[*?.]|-\d/ : /[*?]/)
+        pattern = Regexp.new("\\A#{Regexp.escape(name).gsub('\\*', '.*').gsub('\\?', '.')}\\z")
+        found = Stead::Target.request('packages')['packages'].select do |package|
+          (response['manager'] == 'rpm' ? labels_of(package) : [package['name']]).any? { |label| pattern.match?(label) }
+        end
       end
+      found.select { |package| architecture.nil? || package['arch'] == architecture }
+    end
+
+    def labels_of(package)
+      name, version = package.values_at('name', 'version')
+      [name, "#{name}-#{version.split('-')[0]}", "#{name}-#{version}"].flat_map { |label| [label, "#{label}.#{package['arch']}"] }
     end
   end
 
@@ -49,7 +67,8 @@ module Inspec::Resources
     def rows
       pattern = @pattern.is_a?(String) ? Regexp.new(Regexp.escape(@pattern)) : @pattern
       Stead::Target.request('packages')['packages'].select { |package| pattern.match?(package['name']) }.map do |package|
-        { 'name' => package['name'], 'version' => package['version'], 'architecture' => package['arch'],
+        Stead::Target.unknown("dpkg has installed or removed #{package['name']} only in part") if package['partial']
+        { 'name' => package['name'], 'version' => package['version'].split(':').last, 'architecture' => package['arch'],
           'status' => package['installed'] ? 'installed' : 'deinstalled' }
       end
     end

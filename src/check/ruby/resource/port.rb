@@ -57,10 +57,12 @@ module Inspec::Resources
       @port = args.last
       @address = args[0] if args.size > 1
       raise ArgumentError, "#{@port.inspect} is not the number of a port" unless args.empty? || @port.to_s.match?(/\A\d+\z/)
+      raise ArgumentError, "#{@address.inspect} is not an IP address" if @address && !Stead::Address.numeric?(@address.to_s)
     end
 
     FilterTable.create
-               .register_columns({ ports: 'port', addresses: 'address', protocols: 'protocol' }, { style: :simple })
+               .register_column(:ports, field: 'port', style: :simple)
+               .register_columns({ addresses: 'address', protocols: 'protocol' }, { style: :simple, lazy_instance: :raise_failure })
                .register_columns({ pids: 'pid', processes: 'process' }, { style: :simple, lazy_instance: :find_owner })
                .register_custom_matcher(:listening?) { |table| table.exist? }
                .install_filter_methods_on_resource(self, :rows)
@@ -71,15 +73,33 @@ module Inspec::Resources
     private
 
     def rows
-      @rows ||= Stead::Sockets.listening.select do |row|
-        (@port.nil? || row['port'] == @port.to_i) && (@address.nil? || row['address'] == @address)
+      @rows ||= begin
+        found = Stead::Sockets.listening.select { |row| @port.nil? || row['port'] == @port.to_i }.flat_map { |row| with_ipv4(row) }
+        found.select { |row| @address.nil? || (row['address'] || raise_failure(row)) == @address }
       end
     end
 
-    # For root, a socket without a process belongs to the kernel or to another namespace of processes.
+    # An IPv6 socket may be bound to an IPv4 address, or to all addresses of both kinds. If the kernel does not say which, the
+    # port still listens, and only the address and protocol of its second row are unknown.
+    def with_ipv4(row)
+      protocol = row['protocol'].delete_suffix('6')
+      mapped = row['address'][/\A::ffff:(.*\..*)/, 1]
+      return [row.merge('address' => mapped, 'protocol' => protocol)] if mapped
+      return [row] unless row['address'] == '::'
+
+      both = Stead::Target.request('dual_stack', protocol: protocol)['inodes'].include?(row['inode'].to_i)
+      both ? [row.merge('address' => '0.0.0.0', 'protocol' => protocol), row] : [row]
+    rescue Inspec::Exceptions::ResourceFailed => e
+      [row, { 'port' => row['port'], 'inode' => row['inode'], 'failure' => e.message }]
+    end
+
+    def raise_failure(row, *) = Stead::Target.unknown(row['failure'])
+
+    # A socket without a process is the kernel's, but only for root outside a container.
     def find_owner(row, _criterion, _table)
       pid = (@owners ||= Stead::Sockets.owners)[row['inode']]
       Stead::Target.unknown("Only root can see which process listens on port #{row['port']}") unless pid || Stead::Target.root?
+      Stead::Target.unknown("The process on port #{row['port']} is hidden from the target") if !pid && Stead::Target.own_pid_namespace?
       row['pid'] = pid
       row['process'] = pid && Stead::Target.read("/proc/#{pid}/comm")&.chomp
     end

@@ -16,6 +16,11 @@ module Stead
         Target.read_all("/proc/[0-9]*/#{name}").to_h { |path, content| [path.split('/')[2].to_i, content] }
       end
 
+      # Whether a process of that name lives. A zombie has ended.
+      def running?(name)
+        each_file('stat').any? { |pid, stat| stat.start_with?("#{pid} (#{name}) ") && fields_of(stat)[0] != 'Z' }
+      end
+
       # Returns those whose name or command line has the pattern. A process that ends meanwhile is left out. So is the check
       # itself, whose arguments may look like what it searches for.
       def matching(pattern)

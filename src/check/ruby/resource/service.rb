@@ -10,7 +10,7 @@ module Inspec::Resources
     %w[installed enabled running].each do |state|
       define_method("#{state}?") do
         known = info[state]
-        Stead::Target.unknown("Whether #{@name} is #{state} cannot be known on this target") if known.nil?
+        Stead::Target.unknown("Whether #{@name} is #{state} cannot be known#{obstacle}") if known.nil?
         Stead.note("There is no service #{@name}") if state != 'installed' && info['installed'] == false
         known
       end
@@ -18,8 +18,8 @@ module Inspec::Resources
 
     def name() = @name
     def type() = info['manager']
-    def params() = SimpleConfig::Section.new.merge!(info['properties'] || {})
-    def description() = params['Description']
+    def params() = SimpleConfig::Section.new.merge!(info['properties'] || Stead::Target.unknown('systemd does not run on the target'))
+    def description() = info.dig('properties', 'Description')
     def to_s() = "Service #{@name}"
     def resource_id() = @name
 
@@ -31,6 +31,13 @@ module Inspec::Resources
     private
 
     def info() = Stead::Target.request('service', name: @name)
+
+    def obstacle
+      return ', because the target is an image' unless Stead::Target.live?
+      return " while it is #{params['ActiveState']}" if info['properties']
+
+      type == 'systemd' ? ', because systemd does not run on the target' : ', because its init script reports no status'
+    end
   end
 
   # These two are for profiles that name the service manager. The target's own manager responds in either case.

@@ -23,6 +23,7 @@ class SimpleConfig
     @section = @params = {}
     @groups = []
     @lines = {}
+    Stead::Target.unknown('The text is in UTF-16') if text.to_s.start_with?("\xFF\xFE", "\xFE\xFF")
     text = text.to_s.delete_prefix("\xEF\xBB\xBF")
     text = text.tr(@options[:line_separator], "\n") if @options[:line_separator]
     text.split("\n").each_with_index do |line, index|

@@ -88,7 +88,7 @@ module Inspec::Resources
 
     # Returns an array of values for each keyword, in lower case.
     def params(*keys)
-      all = lines_by_keyword.keys.to_h { |keyword| [keyword, counted(keyword).map { |line| line.words.join(' ') }] }
+      all = lines_by_keyword.keys.to_h { |keyword| [keyword, all_values(keyword)] }
       Stead::Settings.dig(all.reject { |_, values| values.empty? }, keys.map { |key| Stead::SshKeywords.canonical(key.to_s) })
     end
 
@@ -100,33 +100,47 @@ module Inspec::Resources
       end
 
       lines = counted(keyword)
-      explain(name, keyword, lines) if lines_by_keyword.key?(keyword)
-      values = lines.map { |line| line.words.join(' ') }
-      values.size > 1 ? values : values[0]
+      Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}", on_failure: true) unless lines.empty?
+      Stead::Variants.pick([@path, keyword], value_of(lines), variants(name, keyword, lines))
     end
 
     private
 
     def lines_by_keyword
-      @lines_by_keyword ||= Stead::SshConfigReader.lines_by_keyword(@path, include_directory)
+      @lines_by_keyword ||= content && Stead::SshConfigReader.lines_by_keyword(@path, include_directory)
     end
+
+    def all_values(keyword) = texts_of(counted(keyword))
+    def texts_of(lines) = lines.map { |line| line.words.join(' ') }
+    def value_of(lines) = lines.size > 1 ? texts_of(lines) : texts_of(lines)[0]
 
     def include_directory() = '/etc/ssh'
 
-    def counted(keyword)
-      lines = in_effect(lines_by_keyword[keyword] || [])
+    # Returns the lines that count, if the `assumed` blocks apply besides those that always do.
+    def counted(keyword, assumed = [])
+      applied = (lines_by_keyword[keyword] || []).select do |line|
+        line.blocks.all? { |block| applies?(block) || assumed.any? { |other| other.words == block.words } }
+      end
+      lines = in_effect(applied)
       list_keywords.include?(keyword) ? lines : lines.first(1)
     end
 
-    # A verdict holds for connections that no special block matches, so the blocks that say otherwise are named.
-    def explain(name, keyword, lines)
-      Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}", on_failure: true) unless lines.empty?
-      lines_by_keyword[keyword].each do |line|
+    # Returns a variant for each block that gives some connections another value than the usual lines.
+    def exceptions(name, keyword, usual)
+      (lines_by_keyword[keyword] || []).filter_map do |line|
         block = line.blocks.find { |opening| !applies?(opening) } or next
-        next if lines.any? { |counting| counting.words == line.words }
+        lines = counted(keyword, line.blocks)
+        next if texts_of(lines) == texts_of(usual) || lines.none? { |counting| counting.equal?(line) }
 
-        Stead.note("#{line.place} sets #{name} to #{line.words.join(' ')} for #{block.keyword.capitalize} #{block.words.join(' ')}")
+        remark = "#{line.place} sets #{name} to #{line.words.join(' ')} for #{block.keyword.capitalize} #{block.words.join(' ')}"
+        Stead::Variants::Variant.new(value_of(lines), remark)
       end
+    end
+
+    # Names the blocks that a test does not look at.
+    def variants(name, keyword, usual)
+      exceptions(name, keyword, usual).each { |variant| Stead.note(variant.remark) }
+      []
     end
 
     # Whether a name fits a list of patterns. A name of nil fits only *, and so stands for any unnamed host or user.
@@ -155,7 +169,10 @@ module Inspec::Resources
   class SshdConfig < OpenSshConfig
     name 'sshd_config'
 
-    def initialize(path = nil)
+    # With `match: false`, tests look only at connections that no special Match block applies to.
+    def initialize(path = nil, options = {})
+      path, options = nil, path if path.is_a?(Hash)
+      @match = Stead::Target.options(options, %i[match])[:match] != false
       super(path || '/etc/ssh/sshd_config')
     end
 
@@ -166,6 +183,27 @@ module Inspec::Resources
     def known_keywords() = Stead::SshKeywords::SERVER
     def list_keywords() = Stead::SshKeywords::SERVER_LISTS
 
+    def all_values(keyword)
+      @match ? super | exceptions(keyword, keyword, counted(keyword)).flat_map(&:value) : super
+    end
+
+    def variants(name, keyword, usual)
+      (@match ? exceptions(name, keyword, usual) : super) + as_sshd_takes_it(name, keyword, usual)
+    end
+
+    # `should_not eq 'yes'` must not pass on a nil or a `Yes` that means yes to sshd.
+    def as_sshd_takes_it(name, keyword, usual)
+      defaults = Stead::SshKeywords.server_defaults
+      if usual.empty? && defaults.key?(keyword)
+        default = defaults[keyword]
+        remark = "#{name} is not set, and sshd's default #{default ? "is #{Array(default).join(' and ')}" : 'depends on its build'}"
+        return [Stead::Variants::Variant.new(default, remark, true)]
+      end
+      texts_of(usual).grep(/\A(?!yes|no)(?i:yes|no)\z/).map do |text|
+        Stead::Variants::Variant.new(text.downcase, "#{usual[0].place} sets #{name} to #{text}", true)
+      end
+    end
+
     # `Match all` applies to every connection, and so does `Match User *`, unless it has exceptions.
     def applies?(line)
       criteria_of(line).all? { |name, patterns| name == 'all' || (name != 'rdomain' && patterns == %w[*]) }
@@ -173,26 +211,41 @@ module Inspec::Resources
 
     # What a Match block sets replaces the global setting, even one that comes before it.
     def in_effect(lines)
-      global, matched = lines.select { |line| line.blocks.all? { |block| applies?(block) } }.partition { |line| line.blocks.empty? }
+      global, matched = lines.partition { |line| line.blocks.empty? }
       return global + matched if matched.empty? || %w[include port listenaddress hostkey subsystem].include?(matched[0].keyword)
 
       matched
     end
   end
 
-  # The file that the running sshd was started with.
+  # The file and the options that the running sshd was started with.
   class SshdActiveConfig < SshdConfig
     name 'sshd_active_config'
 
-    def initialize
+    def initialize(options = {})
       commands = Stead::Target.live? ? Processes.new(%r{\A(sshd: )?(\S*/)?sshd( -|\z)}).commands : []
       paths = commands.map { |command| command[/ -[a-zA-Z]*f ?(\S+)/, 1] || '/etc/ssh/sshd_config' }.uniq
       Stead::Target.unknown("Several sshd run, with #{paths.join(' and ')}; name one with sshd_config") if paths.size > 1
-      super(paths[0])
+      Stead::Target.unknown("sshd was started with the relative path #{paths[0]}") if paths[0] && !paths[0].start_with?('/')
+      @command = commands.join(' ')
+      super(paths[0], options)
     end
 
     def active_path() = @path
     def to_s() = "SSHD Active Configuration (active path: #{@path})"
+
+    private
+
+    # An option comes before all lines, and -p replaces each Port.
+    def lines_by_keyword
+      @lines_by_keyword ||= begin
+        given = @command.scan(/ -[46DdeiqR]*(?:o ?(\w+)[= ]+|p ?)(.+?)(?= -\w| \[listener| sshd: |\z)/).uniq.map do |name, value|
+          Stead::SshConfigReader::Line.new(Stead::SshKeywords.canonical(name || 'port'), value.split(' '), "sshd's command line", [])
+        end
+        from_file = @command.match?(/ -[46DdeiqR]*p/) ? super.reject { |keyword, _| keyword == 'port' } : super
+        from_file.merge(given.group_by(&:keyword)) { |_, lines, options| options + lines }
+      end
+    end
   end
 
   class SshConfig < OpenSshConfig
@@ -225,8 +278,7 @@ module Inspec::Resources
 
     # `Match final` applies in a second pass, so all other lines come first.
     def in_effect(lines)
-      applied = lines.select { |line| line.blocks.all? { |block| applies?(block) } }
-      applied.partition { |line| line.blocks.none? { |block| block.keyword == 'match' && block.words.include?('final') } }.inject(:+)
+      lines.partition { |line| line.blocks.none? { |block| block.keyword == 'match' && block.words.include?('final') } }.inject(:+)
     end
   end
 end

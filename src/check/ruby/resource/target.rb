@@ -10,6 +10,8 @@ module Stead
     ABSENT = %w[ENOENT ENOTDIR].freeze
     # An ordinary user's PATH often lacks the directories of iptables, sshd and their like.
     SYSTEM_DIRECTORIES = %w[/usr/local/sbin /usr/sbin /sbin].freeze
+    KERNEL_FILES = { 'proc' => '/proc/version', 'sys' => '/sys/kernel' }.freeze
+    FIRST_PID_NAMESPACE = 'pid:[4026531836]' # The kernel gives it this number on every machine.
 
     Output = Struct.new(:stdout, :stderr, :exit_status)
 
@@ -32,10 +34,19 @@ module Stead
         members = members.merge(cache: false) if @afresh
         Stead.call(op, **members)
       rescue Stead::TargetError => e
+        check_absence(members[:path]) if e.errno == 'ENOENT' && members[:path]
         return nil if expected.include?(e.errno)
 
         subject = members[:path] || members[:pattern] || members[:name] || members[:argv]&.first
         unknown(subject && !e.message.include?(subject.to_s) ? "#{subject}: #{e.message}" : e.message)
+      end
+
+      # A file of the kernel is only missing if its file system is there, and JSON cannot carry every name.
+      def check_absence(path)
+        unknown("The name #{path.inspect} is not UTF-8") unless path.scrub == path
+        top = path[%r{\A/(proc|sys)/}, 1] or return
+        unknown('The target is an image, in which nothing runs') unless live?
+        unknown("/#{top} is not mounted on the target") if path == KERNEL_FILES[top] || !exist?(KERNEL_FILES[top])
       end
 
       def find(op, members)
@@ -82,7 +93,13 @@ module Stead
 
       def need_proc
         unknown('The target is an image, in which nothing runs') unless live?
-        unknown('/proc is not mounted on the target') unless exist?('/proc/version')
+        stat(KERNEL_FILES['proc'])
+      end
+
+      # Whether the target sees only some of the machine's processes, as a container does.
+      def own_pid_namespace?
+        need_proc
+        ![nil, FIRST_PID_NAMESPACE].include?(stat('/proc/self/ns/pid', false)&.fetch('link'))
       end
 
       # Reads a file below /proc. It gives nil only if /proc is there and the file is not.
@@ -127,9 +144,9 @@ module Stead
       def options(given, known)
         given = (given || {}).transform_keys(&:to_sym)
         extra = given.keys - known
-        raise ArgumentError, "unknown option '#{extra[0]}'; the options are #{known.join(', ')}" unless extra.empty?
+        return given if extra.empty?
 
-        given
+        raise ArgumentError, "unknown option '#{extra[0]}'#{"; the options are #{known.join(', ')}" unless known.empty?}"
       end
     end
   end

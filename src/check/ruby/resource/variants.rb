@@ -1,7 +1,8 @@
 # A setting can have several values at once, such as one for each Match block of sshd. A test has to hold for all of them.
 module Stead
   module Variants
-    # `remark` says when the value applies. One that is `only_negated` counts only against should_not.
+    # `value` is nil if it is not known, and `remark` says when it applies. One that is `only_negated` counts only against
+    # should_not.
     Variant = Struct.new(:value, :remark, :only_negated)
 
     class << self
@@ -25,13 +26,15 @@ module Stead
       # Returns the value of a setting for this run of the test. Outside a test only one value can be returned.
       def pick(key, usual, variants)
         if @chosen && @chosen[0] == key
-          Stead.notes.clear
-          Stead.note(@chosen[1].remark, on_failure: true)
-          return @chosen[1].value
+          variant = @chosen[1]
+          Target.unknown(variant.remark) unless variant.value
+          Stead.notes.reject! { |_, on_failure| on_failure } # These are about the usual value.
+          Stead.note(variant.remark, on_failure: true)
+          return variant.value
         end
         return usual.tap { @found[key] = variants } if in_test?
 
-        other = variants.find { |variant| !variant.only_negated }
+        other = variants.reject(&:only_negated)[0]
         other ? Target.unknown("The setting has more than one value: #{other.remark}") : usual
       end
     end

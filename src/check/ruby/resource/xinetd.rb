@@ -23,13 +23,15 @@ module Inspec::Resources
 
     private
 
-    # A service is enabled unless it says otherwise, or the defaults list it as disabled.
+    # A service is enabled unless it says otherwise, or the defaults list it as disabled or only others as enabled.
     def rows
       text = expanded(@path, 0)
-      disabled = text[/^\s*defaults\s*\{([^}]*)\}/, 1].to_s.scan(/^\s*disabled\s*\+?=(.*)$/).join(' ').split(' ')
+      defaults = text[/^\s*defaults\s*\{([^}]*)\}/, 1].to_s
+      disabled, enabled = %w[disabled enabled].map { |list| defaults.scan(/^\s*#{list}\s*\+?=(.*)$/).join(' ').split(' ') }
       text.scan(/^\s*service\s+([^\s{]+)\s*\{([^}]*)\}/).map do |service, body|
         row = SimpleConfig.new(body, assignment_regex: /^\s*(\w+)\s*[-+]?=\s*(.*?)\s*$/).params
-        row['disable'] = 'yes' if disabled.include?(row['id'] || service)
+        id = row['id'] || service
+        row['disable'] = 'yes' if disabled.include?(id) || !(enabled.empty? || enabled.include?(id))
         { 'service' => service, 'disable' => 'no',
           'protocol' => { 'stream' => 'tcp', 'dgram' => 'udp' }[row['socket_type']] || 'unknown' }.merge(row)
       end
