@@ -248,14 +248,14 @@ def test_a_sensitive_input_is_in_no_report(check):
     profile(check, "p", "inputs:\n- name: password\n  sensitive: true\n", """
         title input('password')
         control "c-#{input('password')}" do
-          tag account: [input('password')]
+          tag account: [input('password').strip]
           ref 'x', url: input('password')
           describe('a') { it { should match(/#{input('password')}/) } }
           describe("login #{input('password')}") { it { should eq 'x' * 95 + input('password') + 'y' * 300 } }
           describe(1) { it { raise "wrong: #{[input('password')]}" } }
         end
     """)
-    check.write("inputs.yml", "password: 'hunt\"e/r2'\n")
+    check.write("inputs.yml", "password: |\n  hunt\"e/r2\n")
     done = check.run("exec", "p", "--input-file", "inputs.yml", "--reporter", "cli", "json:j", "junit2:x")
     texts = [done.stdout, (check.directory / "j").read_text(), (check.directory / "x").read_text()]
     assert done.returncode == 100 and all("***" in text and "hunt" not in text for text in texts)

@@ -74,7 +74,8 @@ class Array
     return to_enum(:map) unless block_given?
 
     result = []
-    result << yield(self[result.size]) while result.size < size
+    i = -1
+    result << yield(self[i]) while (i += 1) < size
     result
   end
 
@@ -135,6 +136,13 @@ class Range
     self.begin.is_a?(String) && self.end ? to_a.include?(value) : __cover_value?(value)
   end
   alias member? include?
+end
+
+class NilClass
+  # mruby does not say that the receiver is nil, which is the usual cause: a file or a setting is missing.
+  def method_missing(name, *)
+    raise NoMethodError.new("undefined method '#{name}' for nil", name)
+  end
 end
 
 class Integer

@@ -8,15 +8,18 @@ class Regexp
   SPECIAL = '.*?+^$|\\(){}[]-# '.freeze
   CACHE_MAX = 2000 # Patterns made from a target's data would otherwise pile up.
 
-  @cache = {}
+  @caches = {} # There is one for each set of flags.
 
   class << self
     # mruby calls this each time that it evaluates a literal.
     def compile(source, flags = nil, _encoding = nil)
       return new(source, flags) unless source.is_a?(String)
 
-      @cache.clear if @cache.size > CACHE_MAX
-      @cache[flags ? "#{flags}/#{source}" : "/#{source}"] ||= new(source, flags)
+      cache = @caches[flags] ||= {}
+      cache[source] || begin
+        cache.clear if cache.size > CACHE_MAX
+        cache[source] = new(source, flags)
+      end
     end
 
     def escape(text)
@@ -113,7 +116,7 @@ class Regexp
 
   # Returns a MatchData or nil, and leaves $~ alone.
   def __match(text, position = 0)
-    offsets = __search(text, position.negative? ? position + text.size : position)
+    offsets = __search(text, position < 0 ? position + text.size : position)
     offsets && MatchData.new(self, text.dup, offsets)
   end
 

@@ -74,6 +74,8 @@ class String
   end
 
   def start_with?(*prefixes)
+    return __plain_start_with?(prefixes[0]) if prefixes.size == 1 && prefixes[0].is_a?(String)
+
     prefixes.any? { |prefix| prefix.is_a?(Regexp) ? index(prefix)&.zero? : __plain_start_with?(prefix) }
   end
 

@@ -21,11 +21,11 @@ module Stead
       end
 
       def load_constant(name)
-        load([@by_constant[name]].compact)
+        load_one(@by_constant[name])
       end
 
       def load_resource(name)
-        load([@by_resource[name]].compact)
+        load_one(@by_resource[name])
       end
 
       def load_matcher(name)
@@ -44,6 +44,10 @@ module Stead
       end
 
       private
+
+      def load_one(unit)
+        load([unit]) if unit && !@loaded[unit]
+      end
 
       # Units run in the order of the build's lists, in which each needs only earlier ones while it is loaded.
       def load(units)

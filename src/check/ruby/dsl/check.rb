@@ -13,10 +13,11 @@ module Stead
         rescue Exception => e
           from_exception(e, origin)
         end
-        notes = Stead.notes.keys.reject { |note| Stead.notes[note] && result['status'] != 'failed' }
-        result['notes'] = notes unless notes.empty?
+        Stead.notes.each { |note, on_failure| (result['notes'] ||= []) << note if !on_failure || result['status'] == 'failed' }
         Stead.notes = nil
-        result.merge!('run_time' => (Time.now - started).round(6), 'start_time' => timestamp(started))
+        result['run_time'] = (Time.now - started).round(6)
+        result['start_time'] = timestamp(started)
+        result
       end
 
       # Fills in the texts, and hides the values of sensitive inputs in them.

@@ -9,6 +9,7 @@ module Stead
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
 
     @files = {}
+    @frames = {}
     @required = {}
 
     class << self
@@ -33,10 +34,11 @@ module Stead
 
       # Returns the file and line of a frame, if it lies in a profile.
       def locate(frame)
-        offsets = FRAME.__search(frame, 0) or return
-        code = @files[frame.byteslice(0, offsets[0])] or return
-
-        [code.path, code.first_line(frame.byteslice(offsets[0] + 1, frame.size).to_i)]
+        @frames.fetch(frame) do
+          offsets = FRAME.__search(frame, 0)
+          code = offsets && @files[frame.byteslice(0, offsets[0])]
+          @frames[frame] = code && [code.path, code.first_line(frame.byteslice(offsets[0] + 1, frame.size).to_i)]
+        end
       end
 
       # Runs a library once. What it defines is visible everywhere.
@@ -56,8 +58,8 @@ module Stead
         nil
       end
 
-      def index_all
-        @files.each_value(&:offsets)
+      def prepare_all
+        @files.each_value(&:prepare).each_value(&:index_blocks)
       end
 
       def forget_required
@@ -78,15 +80,29 @@ module Stead
     def initialize(path)
       @path = path
       @text = Files.text(path)
+      @first_lines = {}
+      @blocks = {}
       @compiled = compile(with_defined(with_escapes_kept(text)))
     end
 
     def run(receiver, scope)
+      prepare
+      Stead.evaluate(@compiled, receiver, scope)
+    end
+
+    def prepare
+      return if @prepared
+
+      @prepared = true
       # mruby loses keywords on the way to method_missing, so matchers get real methods beforehand.
       /\b(?:be|have)_\w+/.__each_match(text) { |name| Matchers.define_predicate(name[0]) }
       # A class that the file reopens has to be there first.
       /^ *(?:class|module) +(?:\w*::)*(\w+)/.__each_match(text) { |name| Units.load_constant(name[1]) }
-      Stead.evaluate(@compiled, receiver, scope)
+    end
+
+    # Finds the text of each control, and the line that mruby names for it.
+    def index_blocks
+      lines.each_index { |index| block_at(first_line(index + 1)) if lines[index].start_with?('end') }
     end
 
     def lines
@@ -99,6 +115,17 @@ module Stead
 
     # For a call with a block, mruby 3.1 names the line of its `end`, so this looks for the beginning.
     def first_line(line)
+      @first_lines[line] ||= find_first_line(line)
+    end
+
+    # Returns the text from a line to the `end` that is indented alike.
+    def block_at(line)
+      @blocks[line] ||= find_block(line)
+    end
+
+    private
+
+    def find_first_line(line)
       closing = /\A([ \t]*)end\b/.__match(lines[line - 1].to_s) or return line
 
       opening = /\A#{closing[1]}(?:(?:control|describe)[ (]*(?:['"]|\w+\()|\S.* do(?: \|.*\|)? *(?:#.*)?$)/
@@ -107,8 +134,7 @@ module Stead
       first.positive? ? first : line
     end
 
-    # Returns the text from a line to the `end` that is indented alike.
-    def block_at(line)
+    def find_block(line)
       first = lines[line - 1] or return ''
       return first if first.match?(/(\bend|\})\s*\z/)
 
@@ -120,8 +146,6 @@ module Stead
     def offsets
       @offsets ||= lines.each_with_object([0]) { |line, all| all << (all.last + line.size) }
     end
-
-    private
 
     # mruby cannot parse `describe x.where { y.include? z } do`, unless the subject is in parentheses.
     def compile(source)

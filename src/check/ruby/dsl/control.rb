@@ -49,12 +49,11 @@ module Stead
 
     def report(waiver)
       code = Code[@path]&.block_at(@line)
-      texts = { 'title' => title&.to_s, 'desc' => descriptions['default'],
-                'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => text } },
-                'impact' => impact, 'refs' => refs, 'tags' => tags, 'code' => code.to_s }
-      { 'id' => shown_id }.merge!(Stead.mask(texts)).merge!(
-        'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {}, 'results' => results(waiver)
-      )
+      { 'id' => shown_id, 'title' => Stead.mask(title&.to_s), 'desc' => Stead.mask(descriptions['default']),
+        'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => Stead.mask(text) } },
+        'impact' => impact, 'refs' => Stead.mask(refs), 'tags' => Stead.mask(tags), 'code' => Stead.mask(code.to_s),
+        'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {},
+        'results' => results(waiver) }
     end
 
     # An id that stands in the profile's text is no secret, even if a short secret is a part of it.

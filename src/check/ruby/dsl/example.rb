@@ -83,11 +83,12 @@ module Stead
       end
 
       def __define(arguments, block)
-        @__sensitive = arguments.drop(1).include?(:sensitive)
+        @__sensitive = arguments[1..].include?(:sensitive)
         nested = superclass.__entries
         @__described = nested && arguments.first.is_a?(String) ? superclass.__described : arguments.first
-        words = [arguments.first, *arguments.drop(1).grep(String)].map(&:to_s)
-        @__text = [superclass.__text, *words].compact.join(' ')
+        words = [superclass.__text, arguments.first.to_s]
+        words.concat(arguments[1..].grep(String)) if arguments.size > 1
+        @__text = words.compact.join(' ')
         @__entries = []
         class_exec(&block)
       end
@@ -97,7 +98,8 @@ module Stead
       end
 
       def __hooks(kind)
-        (self == Example ? [] : superclass.__hooks(kind)) + (@__hooks&.fetch(kind, nil) || [])
+        outer = self == Example ? [] : superclass.__hooks(kind)
+        @__hooks ? outer + @__hooks.fetch(kind, []) : outer
       end
 
       def describe(*arguments, &block)
@@ -228,7 +230,7 @@ module Stead
     # Returns the part of the result's text that follows the subject.
     def __text
       own = @__test.text || (@__matcher && "is expected #{'not ' if @__negated}to #{__description}")
-      [@__test.property, own].compact.map(&:to_s).join(' ')
+      @__test.property && own ? "#{@__test.property} #{own}" : (@__test.property || own).to_s
     end
 
     def __begun
@@ -259,7 +261,8 @@ module Stead
     def __property(owner, property)
       return __step(owner) { owner[*property] } if property.is_a?(Array)
 
-      property.to_s.split('.').inject(owner) { |value, name| __step(value) { __member(value, name) } }
+      property.to_s.split('.').each { |name| owner = __step(owner) { __member(owner, name) } }
+      owner
     end
 
     def __member(value, name)

@@ -110,6 +110,12 @@ module Stead
       ).compact
     end
 
+    def digest
+      @digest ||= Stead.sha256([metadata.path, *@libraries, *@control_paths].compact.map do |file|
+        Stead.sha256(Code[file]&.text || Files.text(file))
+      end.join)
+    end
+
     private
 
     def find_files(label)
@@ -175,11 +181,6 @@ module Stead
         { 'id' => file.path.delete_prefix("#{@directory}/"), 'controls' => ids[file].map(&:shown_id),
           'title' => Stead.mask(file.title&.to_s) }.compact
       end
-    end
-
-    def digest
-      texts = [metadata.path, *@libraries, *@control_paths].compact.map { |file| Code[file]&.text || Files.text(file) }
-      Stead.sha256(texts.map { |text| Stead.sha256(text) }.join)
     end
   end
 end

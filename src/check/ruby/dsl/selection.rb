@@ -18,11 +18,11 @@ module Stead
 
     # A control that is left out by its id is not even evaluated.
     def id?(id)
-      matches?('controls', @ids, [id]) && !(@filter_waived && waivers[id]&.skips?)
+      (@ids.empty? || matches?('controls', @ids, [id])) && !(@filter_waived && waivers[id]&.skips?)
     end
 
     def tags?(control)
-      matches?('tags', @tags, control.tags.to_a.flatten.compact.map(&:to_s))
+      @tags.empty? || matches?('tags', @tags, control.tags.to_a.flatten.compact.map(&:to_s))
     end
 
     def ensure_all_matched
@@ -43,7 +43,7 @@ module Stead
     def matches?(flag, patterns, texts)
       found = patterns.keys.select { |word| texts.any? { |text| patterns[word] === text } }
       found.each { |word| @matched[[flag, word]] = true }
-      patterns.empty? || !found.empty?
+      !found.empty?
     end
   end
 end

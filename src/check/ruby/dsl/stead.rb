@@ -79,9 +79,10 @@ module Stead
     def conceal(value)
       return value.each { |item| conceal(item) } if value.is_a?(Array)
       return conceal(value.values) if value.is_a?(Hash)
-      return if [nil, true, false].include?(value) || value.to_s.empty?
 
-      text = value.to_s
+      text = value.to_s.strip # A block of YAML ends with a line end, which profiles often remove.
+      return if [nil, true, false].include?(value) || text.empty?
+
       forms = [text, text.inspect[1..-2], Shellwords.escape(text), Regexp.escape(text), JSON.generate(text)[1..-2]]
       forms |= forms.map { |form| form.gsub('/', '\\/') } # This is how a pattern is shown.
       @secrets = (@secrets | forms | forms.map { |form| form.inspect[1..-2] }).sort_by { |secret| -secret.size }

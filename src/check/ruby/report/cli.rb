@@ -18,24 +18,35 @@ module Stead
 
     def initialize(color)
       @color = color
+      @parts = {}
+    end
+
+    # Makes a target's part as soon as that has ended, while the others still run.
+    def record(outcome)
+      @parts[outcome] = written { add_target(outcome) } unless outcome.error
     end
 
     def render(outcomes)
-      @lines = []
-      outcomes.reject(&:error).each { |outcome| add_target(outcome) }
-      add_targets(outcomes) if outcomes.size > 1
-      @lines.map { |line| "#{line}\n" }.join
+      outcomes.map { |outcome| @parts[outcome] }.join + written { add_targets(outcomes) if outcomes.size > 1 }
     end
 
     private
 
+    # Without colors, all lines are made printable at once.
+    def written
+      @text = ''
+      yield
+      @color ? @text : Stead.printable(@text)
+    end
+
     def paint(status, text)
-      text = Stead.printable(text)
-      @color && status ? "\e[38;5;#{COLORS[status]}m#{text}\e[0m" : text
+      return text unless @color
+
+      status ? "\e[38;5;#{COLORS[status]}m#{Stead.printable(text)}\e[0m" : Stead.printable(text)
     end
 
     def add(text = '', status = nil)
-      @lines << paint(status, text)
+      @text << paint(status, text) << "\n"
     end
 
     def add_target(outcome)
@@ -72,9 +83,9 @@ module Stead
 
     def add_control(control)
       results = control['results']
-      counts = results.map { |result| result['status'] }.tally
-      status = control['status'] || %w[skipped failed passed].find { |candidate| counts[candidate] }
-      remarks = results.size > 1 ? %w[failed skipped].filter_map { |kind| "#{counts[kind]} #{kind}" if counts[kind] } : []
+      statuses = results.map { |result| result['status'] }
+      status = control['status'] || %w[skipped failed passed].find { |candidate| statuses.include?(candidate) }
+      remarks = results.size > 1 ? (%w[failed skipped] & statuses).map { |kind| "#{statuses.count(kind)} #{kind}" } : []
       title = control['title'] || results.first['resource_title']
       add("  #{MARKS[status]}  #{control['id']}: #{title}#{" (#{remarks.join(', ')})" unless remarks.empty?}", status)
       waiver = control['waiver_data']['message'].to_s
@@ -92,7 +103,8 @@ module Stead
 
     def add_result(result, text)
       status = result['status']
-      lines = "#{MARKS[status]}  #{result['skip_message'] || text}".split("\n") + result['message'].to_s.split("\n")
+      lines = "#{MARKS[status]}  #{result['skip_message'] || text}".split("\n")
+      lines.concat(result['message'].split("\n")) if result['message']
       lines.each { |line| line.empty? ? add : add("     #{line}", status) }
       result['notes']&.each { |note| add("        #{note}", 'skipped') }
     end
@@ -103,7 +115,7 @@ module Stead
         count = counts.fetch(status, 0)
         paint(count.positive? ? status : nil, "#{count} #{count == 1 ? one : several}")
       end
-      @lines << "#{label} Summary: #{parts.join(', ')}"
+      @text << "#{label} Summary: #{parts.join(', ')}\n"
     end
 
     def add_targets(outcomes)

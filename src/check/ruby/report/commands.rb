@@ -71,6 +71,9 @@ module Stead
       { name: host.name, families: host.families, release: host.release, arch: host.arch }
     end
 
+    def preload; end
+    def record(_outcome); end
+
     def report(outcomes)
       outcomes.reject(&:error).each do |outcome|
         record = outcomes.size > 1 ? { 'target' => outcome.target }.merge(outcome.document) : outcome.document

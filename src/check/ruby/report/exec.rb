@@ -1,5 +1,5 @@
 # The commands of stead-check. Each has `prepare`, which returns an exit code, or nil if it needs its targets. In that
-# case `run` is called in each target's process, and `report` in the parent with all outcomes.
+# case `run` is called in each target's process, and in the parent `record` with each outcome and `report` with all.
 module Stead
   class ExecCommand
     REPORTERS = { 'cli' => :CliReporter, 'json' => :JsonReporter, 'junit2' => :JunitReporter, 'prometheus' => :PrometheusReporter }.freeze
@@ -17,7 +17,7 @@ module Stead
       raise UsageError, "exec needs a profile; name it before flags such as --controls, which take all following words" if @paths.empty?
       raise UsageError, '--vars and --vars-inline are for Goss files' if goss_variables? && @paths.none? { |path| Profile.goss?(path) }
 
-      @reporters = reporters
+      @reporters = reporters.map { |name, path| [reporter(name, path), path] }
       Selection.current = Selection.new(@options)
       @settings = Inputs.from_command_line(@options)
       @profiles = @paths.map { |path| Profile.new(path, @settings) }
@@ -25,8 +25,21 @@ module Stead
       nil
     end
 
+    # Does once what each target's process would repeat.
+    def preload
+      Units.load_all
+      Code.prepare_all
+      @profiles.flat_map(&:family).each(&:digest)
+    end
+
     def run(target, alone)
       Run.new(@profiles, @settings, Progress.new('controls', alone)).document(target)
+    end
+
+    # The outcome's document is parsed only once for the exit code and the cli reporter.
+    def record(outcome)
+      outcome.exit_code
+      @reporters.each { |reporter, _| reporter.record(outcome) if reporter.respond_to?(:record) }
     end
 
     def report(outcomes)
@@ -34,7 +47,7 @@ module Stead
         messages = outcome.profiles.filter_map { |profile| profile['status_message'] if profile['status'] == 'failed' }
         messages.uniq.each { |message| Main.complain(outcomes.size > 1 ? "#{outcome.target}: #{message}" : message) }
       end
-      written = @reporters.map { |name, path| write(name, path, outcomes) }
+      written = @reporters.map { |reporter, path| write(reporter, path, outcomes) }
       exit_code(written.all? ? Outcome.worst(outcomes.map(&:exit_code)) : Outcome::ERROR)
     end
 
@@ -70,8 +83,11 @@ module Stead
       pairs
     end
 
-    def write(name, path, outcomes)
-      reporter = name == 'cli' ? CliReporter.new(color?(path)) : Stead.const_get(REPORTERS[name]).new
+    def reporter(name, path)
+      name == 'cli' ? CliReporter.new(color?(path)) : Stead.const_get(REPORTERS[name]).new
+    end
+
+    def write(reporter, path, outcomes)
       Stead.write_file(path, reporter.render(outcomes))
       true
     rescue FileError => e

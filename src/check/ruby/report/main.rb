@@ -16,7 +16,7 @@ module Stead
         @done = 0
         @progress = Progress.new('targets', targets.size > 1)
         @command = command(options['version'] ? 'version' : words.first, words.drop(1), options)
-        @command.prepare.tap { preload if targets.size > PRELOAD_TARGETS }
+        @command.prepare.tap { |code| @command.preload if !code && targets.size > PRELOAD_TARGETS }
       rescue ProfileError, FileError => e
         complain(e.message)
         e.is_a?(UsageError) || !@command ? Outcome::ERROR : @command.exit_code(Outcome::NOT_LOADED)
@@ -27,7 +27,7 @@ module Stead
       end
 
       def record(index, document, error)
-        @outcomes[index] = Outcome.new(@targets[index], document, error)
+        @outcomes[index] = Outcome.new(@targets[index], document, error).tap { |outcome| @command.record(outcome) }
         @progress.clear
         complain("#{@targets[index]}: #{error}") if error
         @progress.show(@done += 1, @targets.size)
@@ -43,11 +43,6 @@ module Stead
       end
 
       private
-
-      def preload
-        Units.load_all
-        Code.index_all
-      end
 
       def command(name, arguments, options)
         raise UsageError, "the command '#{name}' is not supported; there are #{COMMANDS.keys.join(', ')}" if UNSUPPORTED.include?(name)
