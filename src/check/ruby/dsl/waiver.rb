@@ -19,7 +19,7 @@ module Stead
 
     # YAML reads the id 9.10 as 9.1, which is another control.
     def self.written_number(path, entries, id)
-      written = Files.text(path).scan(/^ *(\d+\.\d+) *:/).flatten.select { |text| text.to_f == id }.uniq
+      written = Files.text(path).scan(/^ *(\d+\.\d+) *:/).flatten.select { |text| YAML.__scalar(text) == id }.uniq
       written.size == 1 ? written.first : raise(UsageError, "#{Files.place(path, entries, id)}: put this id in quotes")
     end
 
