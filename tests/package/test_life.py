@@ -257,6 +257,7 @@ def test_a_check_finds_the_runner_and_reads_an_archive(m):
 
 @step
 def test_a_drill_finds_its_files_and_the_runner(m):
+    install(m, "stead-drill")
     assert "is valid" in m.sh("stead drill validate etcd-leader --var machines=local://")
     assert "local://: no faults" in m.sh("stead drill status")
 
