@@ -179,7 +179,9 @@ static int run_probe(struct drill *d, struct arena *kept, const struct activity 
     return r;
 }
 
-struct verdict hypothesis_probe(struct drill *d, const char *when)
+/* If the first `needed` probes are met, *ret_met_ns is the monotonic time of that. */
+static struct verdict probe_round(struct drill *d, const char *when, size_t needed,
+                                  uint64_t *ret_met_ns)
 {
     const struct activities *probes = &d->experiment->probes;
     const bool during = strcmp(when, "during") == 0;
@@ -200,6 +202,8 @@ struct verdict hypothesis_probe(struct drill *d, const char *when)
 
         if (r <= 0)
             verdict = (struct verdict){i + 1, r < 0};
+        else if (i + 1 == needed)
+            *ret_met_ns = clock_mono_ns(&clock_system);
     }
     json_set_cstr(state, "steady_state_met", json_bool(&kept, !verdict.failed));
     json_set_cstr(state, "probes", records);
@@ -219,6 +223,13 @@ struct verdict hypothesis_probe(struct drill *d, const char *when)
     return verdict;
 }
 
+struct verdict hypothesis_probe(struct drill *d, const char *when)
+{
+    return probe_round(d, when, 0, &(uint64_t){0});
+}
+
+/* A probe may hang for as long as a fault lasts, so being met is not enough: it has to be in time.
+ */
 int provider_recovery(struct drill *d, UNUSED struct arena *a, const struct activity *act,
                       UNUSED struct json **ret, struct err *e)
 {
@@ -226,9 +237,10 @@ int provider_recovery(struct drill *d, UNUSED struct arena *a, const struct acti
     char text[DURATION_CHARS];
 
     do {
-        struct verdict verdict = hypothesis_probe(d, "during");
+        uint64_t met_ns = UINT64_MAX;
 
-        if (!verdict.failed || verdict.failed > act->probes_needed)
+        (void)probe_round(d, "during", act->probes_needed, &met_ns);
+        if (met_ns <= end_ns)
             return 0;
         if (clock_mono_ns(&clock_system) >= end_ns) {
             d->deviated = true;

@@ -17,6 +17,13 @@ struct survey {
     atomic_bool unreachable, failed;
 };
 
+struct visit {
+    struct survey *survey;
+    const struct machine *machine;
+    int64_t now_ms; /* By the machine's clock. */
+    const struct json *faults[FAULTS_MAX];
+};
+
 static void print_line(const struct machine *m, const char *label, const char *state,
                        const char *detail)
 {
@@ -30,14 +37,14 @@ static void print_line(const struct machine *m, const char *label, const char *s
     puts(line);
 }
 
-static void visit_fault(struct survey *s, const struct machine *m, struct runner *runner,
-                        struct arena *a, const struct json *command, int64_t now_ms)
+static void visit_fault(struct survey *s, const struct machine *m, struct arena *a,
+                        const struct json *command, int64_t now_ms)
 {
     const char *label = document_text(a, json_get(command, "label"));
     const int64_t left_s = json_get_i64(command, "deadline_ms", 0) / 1000 - now_ms / 1000;
     char left[DURATION_CHARS];
     struct err e = {0};
-    int r = s->undo ? remote_fire(runner, a, json_get_str(command, "id"), &e) : 0;
+    int r = s->undo ? remote_fire(s->conf, m, json_get_str(command, "id"), &e) : 0;
 
     if (!s->undo && json_get(command, "failure"))
         r = err_say(&e, ERR_CONFIG, "%s", document_text(a, json_get(command, "failure")));
@@ -52,12 +59,23 @@ static void visit_fault(struct survey *s, const struct machine *m, struct runner
     }
 }
 
+static void visit_one(void *ctx, size_t i)
+{
+    const struct visit *v = ctx;
+    struct arena a;
+
+    arena_init(&a, ACTIVITY_ARENA_MAX);
+    visit_fault(v->survey, v->machine, &a, v->faults[i], v->now_ms);
+    arena_deinit(&a);
+}
+
 static void visit_machine(void *ctx, size_t i)
 {
     struct survey *s = ctx;
     const struct machine *m = &s->machines.items[i];
     cleanup_runner struct runner *runner = NULL;
     struct runner_response response = {0};
+    struct visit v = {.survey = s, .machine = m};
     struct err e = {0};
     struct arena a;
     size_t n = 0;
@@ -68,8 +86,11 @@ static void visit_machine(void *ctx, size_t i)
             ?: remote_call(runner, &a, remote_request(&a, "deferred"), SLICE_EMPTY, &response, &e);
     json_each (command, json_get(response.head, "commands"))
         if (slice_starts(json_get_str(command, "id"), SLICE_LIT(REMOTE_ID_PREFIX)) &&
-            n++ < FAULTS_MAX)
-            visit_fault(s, m, runner, &a, command, json_get_i64(response.head, "now_ms", 0));
+            n < FAULTS_MAX)
+            v.faults[n++] = command;
+    v.now_ms = json_get_i64(response.head, "now_ms", 0);
+    /* One undo may wait for what another brings back. */
+    remote_in_parallel(n, visit_one, &v);
     if (r < 0) {
         s->unreachable = true;
         print_line(m, "", "could not be asked: ", e.msg);

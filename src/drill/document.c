@@ -6,8 +6,10 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/opt.h"
+#include "base/percent.h"
 #include "base/utf8.h"
 #include "drill/drill_limits.h"
+#include "drill/jsonpath.h"
 #include "wire/config/yaml.h"
 
 #define NUMBER_CHARS 64 /* No number or duration that people write is longer. */
@@ -44,6 +46,30 @@ static struct json *scalar_from_yaml(struct arena *a, const struct yaml_node *n)
     return json_str(a, n->text);
 }
 
+/* A forgotten dash joins two activities, and the first would be lost without a word. */
+static int check_repeated(struct slice key, const struct json *earlier, const struct json *later,
+                          struct err *e)
+{
+    if (!earlier || earlier == later || jsonpath_equal(earlier, later))
+        return 0;
+    return document_fail(e, later, "'%.*s' has another value in line %u", (int)key.n,
+                         key.n ? (const char *)key.p : "", earlier->line);
+}
+
+static int check_json_keys(const struct json *v, struct err *e)
+{
+    int r = 0;
+
+    if (v->kind == JSON_OBJ && v->n > VARIABLES_MAX)
+        return document_fail(e, v, "a mapping may have %d keys", VARIABLES_MAX);
+    for (const struct json *item = v->first; item && r == 0; item = item->next) {
+        if (v->kind == JSON_OBJ)
+            r = check_repeated(item->key, item, json_get_slice(v, item->key), e);
+        r = r ?: check_json_keys(item, e);
+    }
+    return r;
+}
+
 static int from_yaml(struct arena *a, const struct yaml_node *n, struct json **ret, struct err *e)
 {
     struct json *v = n->kind == YAML_SCALAR     ? scalar_from_yaml(a, n)
@@ -53,14 +79,18 @@ static int from_yaml(struct arena *a, const struct yaml_node *n, struct json **r
     if (!v)
         return err_say(e, ERR_LIMIT, "line %u: the document is too large", n->line);
     v->line = n->key ? n->key->line : n->line;
+    /* The tag is not quoted, because it may be a password that lacks its quotes. */
     if (n->tag && strncmp(n->tag, "tag:yaml.org,2002:", strlen("tag:yaml.org,2002:")) != 0)
-        return document_fail(e, v, "the tag %s is not supported", n->tag);
+        return document_fail(e, v,
+                             "tags are not supported; put quotes around a text that begins with !");
     if (n->kind == YAML_MAPPING && n->count > VARIABLES_MAX)
         return document_fail(e, v, "a mapping may have %d keys", VARIABLES_MAX);
     for (const struct yaml_node *item = n->first; item; item = item->next) {
         struct json *child = NULL;
         int r = from_yaml(a, item, &child, e);
 
+        if (r == 0 && item->key && item->key->kind == YAML_SCALAR)
+            r = check_repeated(item->key->text, json_get_slice(v, item->key->text), child, e);
         if (r < 0)
             return r;
         if (!item->key)
@@ -82,7 +112,7 @@ int document_parse(struct arena *a, struct slice text, struct json **ret, struct
     int r;
 
     if (like_json && json_parse_exact(a, utf8_skip_mark(text), ret, e) == 0)
-        return 0;
+        return check_json_keys(*ret, e);
     /* YAML may begin with a brace too. If both readers fail, JSON's error is the useful one. */
     r = yaml_parse_all(a, text, &document, like_json ? &(struct err){0} : e);
     if (r < 0)
@@ -232,4 +262,14 @@ struct json *document_words(struct arena *a, const struct json *v)
         text += n;
     }
     return words;
+}
+
+int document_append_url(struct buf *out, struct slice text)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < text.n && r == 0; i++)
+        r = text.p[i] == '%' ? buf_append_byte(out, '%')
+                             : percent_encode(out, slice_of(text.p + i, 1), "!$&'()*+,/:;=?@[]");
+    return r;
 }

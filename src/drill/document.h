@@ -52,5 +52,8 @@ int document_duration(const struct json *object, const char *name, uint64_t *ret
 /* A list as it is, or the words of a text that has commas or blanks between them, as an array of
  * its own. NULL gives an empty one. */
 struct json *document_words(struct arena *a, const struct json *v);
+/* Escapes what no URL may have, and keeps the escapes that it has already. Returns 0 or -ENOBUFS.
+ */
+int document_append_url(struct buf *out, struct slice text);
 
 #endif

@@ -117,6 +117,10 @@ static int load_activity(struct arena *a, const struct experiment *x, const stru
     r = r ?: document_duration(pauses, "before", &act->before_ns, e);
     r = r ?: document_duration(pauses, "after", &act->after_ns, e);
     r = r ?: settings_load(a, x, item, place, act, e);
+    if (r == 0 && place != IN_HYPOTHESIS && document_get(item, "tolerance"))
+        json_add(x->warnings,
+                 json_fmt(a, "line %u: a tolerance has an effect only in the hypothesis",
+                          json_get(item, "tolerance")->line));
     if (r < 0 || place != IN_HYPOTHESIS)
         return r;
     act->tolerance = variables_substitute(a, &x->variables, document_get(item, "tolerance"));
@@ -189,6 +193,16 @@ static int load_parts(struct arena *a, struct experiment *x, struct err *e)
                                   &x->rollbacks, e);
 }
 
+static void warn_of_unused(struct arena *a, const struct experiment *x, const char *part,
+                           const struct json *variables)
+{
+    json_each (given, variables)
+        if (!json_get_slice(json_get(x->source, part), given->key))
+            json_add(x->warnings,
+                     json_fmt(a, "the variable '%.*s' has no effect, because '%s' lacks it",
+                              (int)given->key.n, (const char *)given->key.p, part));
+}
+
 int experiment_load(struct arena *a, struct slice text, const struct variable_sources *sources,
                     const struct roster *roster, struct experiment *ret, struct err *e)
 {
@@ -199,12 +213,8 @@ int experiment_load(struct arena *a, struct slice text, const struct variable_so
     r = r ?: check_without_controls(source, experiment_members, "an experiment", e);
     r = r ?: variables_load(a, source, sources, &ret->variables, e);
     r = r ?: load_parts(a, ret, e);
-    json_each (given, sources->configuration)
-        if (!json_get_slice(json_get(source, "configuration"), given->key))
-            json_add(ret->warnings,
-                     json_fmt(a,
-                              "the variable '%.*s' has no effect, because 'configuration' lacks it",
-                              (int)given->key.n, (const char *)given->key.p));
+    warn_of_unused(a, ret, "configuration", sources->configuration);
+    warn_of_unused(a, ret, "secrets", sources->secrets);
     if (arena_failed(a))
         return err_say(e, ERR_LIMIT, "the experiment is too large once it is expanded");
     return r;

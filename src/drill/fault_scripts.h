@@ -18,12 +18,17 @@
     "need() { command -v \"$1\" >/dev/null || fail \"the machine lacks the program $1\"; }\n" \
     "show() { systemctl show --value -p \"$1\" -- \"$2\"; }\n"
 
+/* The tools of a worker reach the servers' vaults, and those of any machine may be set up so. */
+#define VAULT_CHECK_OWN \
+    "! grep -s '^[^#]*VAULT_ADDR=' /etc/stead/client.env | grep -qvE '//(127[.]0[.]0[.]1|localhost):8200' ||\n" \
+    "    fail 'VAULT_ADDR in /etc/stead/client.env is not 127.0.0.1:8200, so it may be the vault of another machine'\n"
+
 /* A service. The check takes its name, and prints the name of its unit. */
 #define SERVICE_CHECK \
     "[ -d /run/systemd/system ] || fail 'the machine does not run systemd'\n" \
     "unit=$(show Id \"$1\")\n" \
     "case $unit in\n" \
-    "stead-deferred-* | dbus*) fail \"undoing a fault depends on $unit\" ;;\n" \
+    "stead-deferred-* | dbus* | ssh[.@]* | sshd[.@]* | dropbear[.@]*) fail \"undoing a fault depends on $unit\" ;;\n" \
     "*.service) ;;\n" \
     "*) fail \"$unit is not a service\" ;;\n" \
     "esac\n" \
@@ -37,11 +42,19 @@
     "done\n"
 #define SERVICE_CHECK_STOP SERVICE_CHECK_RESTART UNIT_CHECK_DEPENDENTS("RequiredBy,BoundBy,ConsistsOf,PropagatesStopTo")
 #define SERVICE_CHECK_KILL SERVICE_CHECK_RESTART UNIT_CHECK_DEPENDENTS("BoundBy")
-#define SERVICE_CHECK_RESTART \
-    SERVICE_CHECK \
+#define SERVICE_CHECK_RESTART SERVICE_CHECK UNIT_CHECK_RESTART
+#define UNIT_CHECK_RESTART \
     "[ \"$(show CanStart \"$unit\")\" = yes ] && [ \"$(show Transient \"$unit\")\" = no ] ||\n" \
     "    fail \"$unit could not be started again\"\n" \
-    "case $unit in stead-vault.service | vault.service) echo " FAULT_SEALS_VAULT " ;; esac\n"
+    "case $unit in stead-vault.service | vault.service)\n" \
+    VAULT_CHECK_OWN \
+    "    ! systemctl -q is-active stead-vault || [ \"$unit\" = stead-vault.service ] || fail \"nothing would unseal $unit\"\n" \
+    "    stead vault status >/dev/null || fail \"'stead vault status' does not say that vault is unsealed\"\n" \
+    "    echo " FAULT_SEALS_VAULT "\n" \
+    "esac\n"
+/* The undo would also wake a process that something else has stopped. */
+#define CHECK_AWAKE "! grep -qs '^State:.T' \"/proc/$pid/status\" || fail \"$1 is frozen already\"\n"
+#define SERVICE_CHECK_FREEZE SERVICE_CHECK "pid=$(show MainPID \"$unit\")\n" CHECK_AWAKE
 #define SERVICE_STOP "systemctl stop -- \"$1\"\n"
 /* The undo must not take a unit for running whose end systemd has yet to notice. */
 #define UNIT_REMEMBER "run=$(show InvocationID \"$1\")\n"
@@ -54,19 +67,19 @@
     UNIT_REMEMBER "systemctl kill -s KILL -- \"$1\" || [ \"$(show MainPID \"$1\")\" = 0 ]\n" UNIT_AWAIT_END
 #define SERVICE_FREEZE "systemctl kill -s STOP -- \"$1\"\n"
 #define SERVICE_THAW   "systemctl kill -s CONT -- \"$1\" || [ \"$(show MainPID \"$1\")\" = 0 ]\n"
-#define VAULT_AWAIT_UNSEALED \
+#define VAULT_AWAIT_UNSEALED(if_sealed) \
     "for _ in $(seq 80); do\n" \
-    "    ! stead vault status >/dev/null 2>&1 || exit 0\n" \
+    "    if stead vault status >/dev/null 2>&1; then exit 0; elif [ $? = 2 ]; then " if_sealed "; fi\n" \
     "    sleep 1\n" \
     "done\n" \
-    "fail \"vault is still sealed: type 'stead unseal'\"\n"
+    "fail \"vault is still sealed: type 'stead unseal', or bring back its key service if it has one\"\n"
 /* A member of etcd runs, but does not become ready, while the others are away. */
 #define SERVICE_START \
     "systemctl reset-failed -- \"$1\" 2>/dev/null || true\n" \
     "timeout 20 systemctl start -- \"$1\" || [ $? = 124 ]\n" \
     "systemctl -q is-active -- \"$1\" || [ \"$(show MainPID \"$1\")\" != 0 ] || fail \"$1 has not started\"\n" \
     "[ \"${2:-}\" = " FAULT_SEALS_VAULT " ] || exit 0\n" \
-    VAULT_AWAIT_UNSEALED
+    VAULT_AWAIT_UNSEALED(":")
 
 /* A worker passes these ports on to the servers, so the service has to run on the machine itself. */
 #define ETCD_IS_LEADER \
@@ -76,6 +89,7 @@
     "[ \"$(field Leader)\" != \"$(field MemberID | grep .)\" ] || [ -z \"$status\" ] || echo leader\n"
 #define VAULT_IS_LEADER \
     "systemctl -q is-active stead-vault || exit 0\n" \
+    VAULT_CHECK_OWN \
     "status=$(stead vault status -format=json) || [ $? = 2 ]\n" \
     "case $status in *'\"is_self\": true'*) echo leader ;; esac\n"
 
@@ -91,13 +105,15 @@
     "    ! timeout 5 stead vault status -address=\"https://$host:8200\" >/dev/null 2>&1 || echo unsealed\n" \
     "done\n"
 
-/* The token comes on the standard input. The fleet's agent unseals only a vault that has restarted. */
+/* The token comes on the standard input. The fleet's agent unseals only a vault that has restarted.
+ * The undo restarts only the process that was sealed, and only if that says so, since any further
+ * restart could seal a good vault, or drop the keys that a person is typing. */
+#define VAULT_CHECK_SEAL SERVICE_CHECK "show InvocationID \"$unit\"\n" UNIT_CHECK_RESTART
 #define VAULT_SEAL \
     "VAULT_TOKEN=$(cat) stead vault operator seal\n"
 #define VAULT_UNSEAL \
-    "! stead vault status >/dev/null 2>&1 || exit 0\n" \
-    "systemctl restart -- \"$1\"\n" \
-    VAULT_AWAIT_UNSEALED
+    "systemctl start --no-block -- \"$1\"\n" \
+    VAULT_AWAIT_UNSEALED("[ \"$(show InvocationID \"$1\")\" != \"$2\" ] || systemctl restart -- \"$1\"")
 
 /* A pod. Its first process is known by its id and its start time, since an id may be used again. */
 #define POD_FUNCTIONS \
@@ -118,7 +134,7 @@
     "! readlink \"/proc/$pid/exe\" \"/proc/$parent/exe\" | grep -q stage1-kvm ||\n" \
     "    fail 'a pod in a virtual machine is not supported'\n"
 #define POD_PRINT        "echo \"$pid\"\nstat_field \"$pid\" 20\n"
-#define POD_CHECK_FREEZE POD_FIND POD_PRINT
+#define POD_CHECK_FREEZE POD_FIND CHECK_AWAKE POD_PRINT
 #define POD_CHECK_KILL \
     POD_FIND \
     "unit=$(sed -nE 's|.*/system.slice/(.*/)?([^/]*[.]service)(/.*)?$|\\2|p' \"/proc/$parent/cgroup\" | head -n 1)\n" \
@@ -166,13 +182,14 @@
     "    \"$(chain postrouting oif daddr sport)\" '}' | nft -f -\n"
 #define LINK_RESTORE "nft \"add table inet $0; delete table inet $0\"\n"
 
-/* A disk. The check takes a directory and a size in bytes, and prints both and the mount point. */
+/* A disk. The check takes a directory and a size in bytes. It prints both, the mount point and the
+ * directory's inode. */
 #define DISK_CHECK \
     "need fallocate\n" \
     "[ -d \"$1\" ] || fail \"there is no directory $1\"\n" \
     "[ \"$(realpath -- \"$1\" | wc -l)\" = 1 ] || fail \"$1 leads to a name with a line end\"\n" \
     "dir=$(realpath -- \"$1\")\n" \
-    "printf '%s\\n' \"$dir\" \"$2\" \"$(stat -c %m \"$dir\")\"\n" \
+    "printf '%s\\n' \"$dir\" \"$2\" \"$(stat -c %m \"$dir\")\" \"$(stat -c %i \"$dir\")\"\n" \
     "case $(stat -f -c %T \"$dir\") in\n" \
     "tmpfs) ;;\n" \
     "nfs* | cifs | smb* | ceph | fuse* | v9fs | gfs* | ocfs2 | lustre) fail \"other machines may share $1\" ;;\n" \
@@ -191,9 +208,12 @@
     "    if why=$(fallocate -o \"$size\" -l \"$step\" /proc/self/fd/4 2>&1); then size=$((size + step)); else step=$((step / 2)); fi\n" \
     "done\n" \
     "[ \"$size\" -gt 0 ] || [ \"$free\" = 0 ] || fail \"nothing could be allocated: ${why:-}\"\n"
+/* The file is sought by its name, which no other has, if its directory has been moved or replaced. */
 #define DISK_FREE \
-    "[ \"$(stat -c %m \"$3\")\" = \"$3\" ] || [ \"${4:-}\" != " FAULT_PERSISTENT " ] || fail \"$3 is not mounted\"\n" \
-    "rm -f -- \"$1/.$0\"\n"
+    "[ \"$(stat -c %m \"$3\")\" = \"$3\" ] || [ \"${5:-}\" != " FAULT_PERSISTENT " ] || fail \"$3 is not mounted\"\n" \
+    "rm -f -- \"$1/.$0\"\n" \
+    "[ \"$(stat -c %i \"$1\" 2>/dev/null)\" = \"$4\" ] ||\n" \
+    "    timeout 100 find \"$3\" -xdev -type f -name \".$0\" -delete -quit || true\n"
 
 /* clang-format on */
 

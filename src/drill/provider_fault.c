@@ -241,18 +241,13 @@ static void report_undo(struct drill *d, struct arena *a, const struct fault *f)
 static void undo_one(void *ctx, size_t i)
 {
     struct drill *d = ctx;
-    cleanup_runner struct runner *runner = NULL;
     struct fault *f = d->faults;
     struct arena a;
 
     while (i--)
         f = f->next;
+    f->undo_result = remote_fire(d->conf, &f->machine, slice_str(f->id), &f->undo_error);
     arena_init(&a, ACTIVITY_ARENA_MAX);
-    if (remote_open(d->conf, &f->machine, &runner, &f->undo_error) < 0)
-        f->undo_result = ERR_UNAVAILABLE;
-    else
-        f->undo_result = remote_fire(runner, &a, slice_str(f->id), &f->undo_error);
-    arena_reset(&a);
     report_undo(d, &a, f);
     arena_deinit(&a);
 }

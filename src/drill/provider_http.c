@@ -53,17 +53,6 @@ static int encode_form(struct arena *a, const struct json *arguments, struct buf
     return r;
 }
 
-/* Escapes what no URL may have, and keeps the escapes that it has already. */
-static int append_url(struct buf *out, struct slice text)
-{
-    int r = 0;
-
-    for (size_t i = 0; i < text.n && r == 0; i++)
-        r = text.p[i] == '%' ? buf_append_byte(out, '%')
-                             : percent_encode(out, slice_of(text.p + i, 1), "!$&'()*+,/:;=?@[]");
-    return r;
-}
-
 static int make_request(struct exchange *x, const struct json *settings,
                         struct http_transfer_conf *c)
 {
@@ -101,10 +90,10 @@ static int make_request(struct exchange *x, const struct json *settings,
                            ? "Content-Type: application/x-www-form-urlencoded"
                            : "Content-Type:";
     headers[n] = NULL;
-    r = r ?: append_url(&x->url, slice_of(url, strcspn(url, "#")));
+    r = r ?: document_append_url(&x->url, slice_of(url, strcspn(url, "#")));
     if (r == 0 && get && x->request.n)
         r = buf_append_byte(&x->url, strchr(url, '?') ? '&' : '?')
-                ?: append_url(&x->url, buf_slice(&x->request));
+                ?: document_append_url(&x->url, buf_slice(&x->request));
     c->method = method;
     c->headers = headers;
     c->url = buf_cstr(&x->url);

@@ -2,6 +2,7 @@
 
 #include "base/percent.h"
 #include "base/utf8.h"
+#include "drill/document.h"
 #include "drill/drill_limits.h"
 
 static void add_pattern(struct arena *a, struct json *patterns, struct slice text)
@@ -26,6 +27,9 @@ static void add_patterns(struct arena *a, struct json *patterns, const struct js
     if (v->kind == JSON_STR && quoted.n > 2)
         add_pattern(a, patterns, slice_of(quoted.p + 1, quoted.n - 2));
     if (percent_encode(&encoded, v->text, "") == 0)
+        add_pattern(a, patterns, buf_slice(&encoded));
+    buf_wipe(&encoded);
+    if (document_append_url(&encoded, v->text) == 0)
         add_pattern(a, patterns, buf_slice(&encoded));
     buf_wipe(&encoded);
     if (percent_encode_query(&encoded, v->text) == 0)

@@ -8,7 +8,8 @@
 #include "drill/fault_scripts.h"
 
 #define CONNECT_TIMEOUT_NS (20 * NS_PER_S)
-#define SCRIPT_TIMEOUT_MS  60000 /* A check asks a few local programs. */
+#define RETRY_NS           (16 * NS_PER_S) /* An undo tries up to five logins in this time. */
+#define SCRIPT_TIMEOUT_MS  60000           /* A check asks a few local programs. */
 /* The runner may wait for an attempt at an undo, and then makes one of its own. */
 #define CALL_TIMEOUT_NS (280 * NS_PER_S)
 #define REASON_MAX      600                /* With its context, a reason fits into a struct err. */
@@ -106,13 +107,37 @@ int remote_run(struct runner *r, struct arena *a, const char *script, const stru
     return result;
 }
 
-int remote_fire(struct runner *r, struct arena *a, struct slice id, struct err *e)
+/* sshd drops some logins while ten others are under way, as with many faults on one machine. */
+static int open_with_retries(const struct conf *conf, const struct machine *m, struct runner **ret,
+                             struct err *e)
 {
-    struct json *request = remote_request(a, "fire");
-    struct runner_response response = {0};
+    const uint64_t end_ns = clock_mono_ns(&clock_system) + RETRY_NS;
 
-    json_set_cstr(request, "id", json_str(a, id));
-    return remote_call(r, a, request, SLICE_EMPTY, &response, e);
+    for (unsigned pause_s = 1;; pause_s *= 2) {
+        int r = remote_open(conf, m, ret, e);
+
+        if (r != ERR_UNAVAILABLE || clock_mono_ns(&clock_system) + pause_s * NS_PER_S > end_ns)
+            return r;
+        (void)sleep(pause_s);
+    }
+}
+
+int remote_fire(const struct conf *conf, const struct machine *m, struct slice id, struct err *e)
+{
+    cleanup_runner struct runner *runner = NULL;
+    struct runner_response response = {0};
+    struct json *request;
+    struct arena a;
+    int r;
+
+    if (open_with_retries(conf, m, &runner, e) < 0)
+        return ERR_UNAVAILABLE;
+    arena_init(&a, ACTIVITY_ARENA_MAX);
+    request = remote_request(&a, "fire");
+    json_set_cstr(request, "id", json_str(&a, id));
+    r = remote_call(runner, &a, request, SLICE_EMPTY, &response, e);
+    arena_deinit(&a);
+    return r;
 }
 
 struct pool {

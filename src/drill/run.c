@@ -103,6 +103,10 @@ static const char *outcome_of(const struct drill *d, bool healthy)
         return "deviated";
     if (d->status != DRILL_COMPLETED)
         return status_names[d->status];
+    /* Chaos Toolkit's journal does not call this a deviation, but no later round has the verdict.
+     */
+    if (!schedules[d->conf->hypothesis_strategy].after && d->journal.last_failed)
+        return "deviated";
     return d->step_failed ? "step-failed" : "passed";
 }
 

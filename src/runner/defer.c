@@ -178,9 +178,11 @@ static int make_directory(struct op_call *c, const char *id, struct defer_plan *
         return err_say(c->err, -ENOSYS, "without systemd, nothing would run after a reboot");
     plan->dir = path_of(c, store->dir, id, "");
     plan->unit = systemd && *unit ? path_of(c, store->units, unit + 1, ".service") : "";
-    plan->link = persistent && *unit ? path_of(c, wants, unit + 1, ".service") : "";
+    /* A unit in /run is enabled too, because a soft reboot stops it and keeps the kernel's state.
+     */
+    plan->link = systemd && *unit ? path_of(c, wants, unit + 1, ".service") : "";
     r = arena_failed(c->arena) ? -ENOMEM : file_make_dirs(AT_FDCWD, store->dir, 0700);
-    if (r == 0 && persistent)
+    if (r == 0 && systemd)
         r = file_make_dirs(AT_FDCWD, wants, 0755) ?: file_sync_parent(AT_FDCWD, store->dir);
     if (r == 0 && access(path_of(c, stores[!persistent].dir, id, ""), F_OK) == 0)
         r = -EEXIST;

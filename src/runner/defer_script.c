@@ -70,11 +70,13 @@ int defer_write_unit(const struct defer_plan *plan, struct buf *out)
                       "[Unit]\n"
                       "Description=A deferred command of stead-runner\n"
                       "StartLimitIntervalSec=0\n"
+                      "IgnoreOnIsolate=yes\n"
                       "RequiresMountsFor=%s\n"
                       "[Service]\n"
                       "Type=exec\n"
                       "ExecStart=/bin/sh %s/fire wait\n"
                       "Restart=on-failure\n"
+                      "RestartForceExitStatus=SIGHUP SIGINT SIGTERM SIGPIPE\n"
                       "RestartSec=1\n"
                       "OOMScoreAdjust=-900\n"
                       "KillMode=process\n",

@@ -77,6 +77,20 @@ def test_a_failed_undo_is_loud_and_stays_on_the_machine(box):
     assert "undone" in box.call("undo") and box.sh("ls -A /var/lib/disk").stdout == ""
 
 
+def test_a_disk_is_freed_after_its_directory_was_moved(box):
+    box.sh("mkdir /run/data")
+    box.run(experiment(fault("fill-disk", machine="local://", path="/run/data", size="1M"), shell("move", "mv /run/data /run/old"), **HERE))
+    assert states(box) == ["undone"] and box.sh("find /run -type f").stdout == ""
+
+
+def test_an_undo_logs_in_again_when_sshd_drops_it(box):
+    box.sh("""mkdir bin; printf '%s\\n' '#!/bin/sh' 'rm drop 2>/dev/null && exit 255' 'for last; do :; done; exec sh -c "$last"' >bin/ssh
+        chmod +x bin/ssh; mount -t tmpfs none /var/cache""")
+    method = fault("fill-disk", machine="ssh://box", path="/run", size="1M"), shell("spoil", "touch drop")
+    box.run(experiment(*method, machines=["ssh://box"]), PATH=f"{box.dir}/bin:{box.env['PATH']}")
+    assert states(box) == ["undone"] and not box.has("drop")
+
+
 def test_a_signal_undoes_the_faults_at_once(box):
     box.run(experiment(fault("fill-disk", **FILL), shell("stop", "kill -INT $PPID", pauses={"after": 600}), **HERE), status=1)
     assert box.journal["status"] == "interrupted" and states(box) == ["undone"]

@@ -116,6 +116,36 @@ def test_a_recovery_that_comes_too_late_is_a_deviation(drill):
     assert drill.journal["deviated"] and drill.journal["steady_states"]["after"]["steady_state_met"]
 
 
+def test_a_probe_that_hangs_past_the_timeout_is_no_recovery(drill):
+    drill.run(experiment(step("recovery", timeout=0.05), probes=[probe("sleep 0.1")]), "--hypothesis-strategy=after-method-only", status=1)
+    assert drill.journal["deviated"]
+
+
+def test_without_a_round_after_the_method_the_last_one_during_it_decides(drill):
+    drill.run(experiment(probes=[probe("false")]), "--hypothesis-strategy=during-method-only", status=1)
+    assert drill.journal["stead"]["outcome"] == "deviated"
+    drill.run(experiment(probes=[probe("true")]), "--hypothesis-strategy=during-method-only")
+
+
+def test_what_would_have_no_effect_gets_a_warning(drill):
+    said = drill.call("validate", "--var-file", drill.write({"secrets": {"typo": {}}}, "v.json"), drill.write(experiment(probe("false"))))
+    assert "a tolerance has an effect only in the hypothesis" in said and "'typo' has no effect, because 'secrets' lacks it" in said
+
+
+@pytest.mark.parametrize("text, reason", [
+    ("method:\n- name: one\n  type: probe\n  type: probe\n  name: two", "line 5: 'name' has another value in line 2"),
+    ('{"method": [{"name": "one",\n"name": "two"}]}', "line 2: 'name' has another value in line 1"),
+    ("secrets: {app: {word: !hunter2 }}", "line 1: tags are not supported")])
+def test_a_repeated_key_and_a_tag_are_refused(drill, text, reason):
+    said = drill.run(text, status=1)
+    assert reason in said and "hunter2" not in said
+
+
+def test_a_secret_in_a_url_is_not_shown(drill, url):
+    drill.run(experiment(step("http", url=url + "/${word}"), secrets={"app": {"word": "p@ss wörd"}}))
+    assert drill.journal["run"][0]["output"]["body"]["path"] == "/***"
+
+
 def test_fail_fast_cuts_a_pause_short(drill):
     drill.run(experiment(shell("break", "touch broken", pauses={"after": 600}), shell("next", "touch next"), **BREAKS),
               *CONTINUOUSLY, "--fail-fast", status=1)

@@ -79,11 +79,26 @@ def test_the_last_unsealed_vault_and_one_that_is_unsealed_by_hand_are_not_stoppe
     assert "unsealed by hand" in said
 
 
+def test_a_machine_whose_tools_reach_the_vault_of_another_is_not_trusted(world):
+    world.b.sh("sed -i.old -E '/^VAULT_ADDR=/s/127.0.0.1/10.0.0.1/' /etc/stead/client.env")
+    said = [run(world, one, status=1) for one in (fault("seal-vault", token=world.fleet.root_token), fault("stop", machine="b", service="stead-vault"))]
+    world.b.sh("mv /etc/stead/client.env.old /etc/stead/client.env")
+    assert all("may be the vault of another machine" in text for text in said)
+
+
+def test_the_timer_of_an_undo_survives_sigterm(world):
+    run(world, fault("cut-link", 5, machine="b", peers=["10.9.0.1"]),
+        on_b("systemctl show --value -p IgnoreOnIsolate 'stead-deferred-*'; systemctl kill 'stead-deferred-*'"), DIE, flags="--no-lock", status=137)
+    assert is_clean(world.b) and seen(world) in (["yes"], [""])  # On a busy host, the deadline may come first.
+
+
 def test_a_service_is_stopped_killed_and_frozen(world):
     world.b.sh(r"printf '[Service]\nExecStart=sleep infinity\n' >/etc/systemd/system/idle.service; systemctl start idle")
     look = on_b("systemctl is-active idle; cut -d ' ' -f 3 /proc/$(systemctl show --value -p MainPID idle)/stat")
     run(world, *(one for kind in ("stop", "kill", "freeze") for one in (fault(kind, machine="b", service="idle"), look, step("undo"))), look)
     assert [text.split() for text in seen(world)][:3] == [["inactive"], ["failed"], ["active", "T"]] and seen(world)[3] in ("active\nS", "active\nR")
+    assert "idle is frozen already" in run(world, *[fault("freeze", machine="b", service="idle")] * 2, status=1)
+    assert "depends on ssh.service" in run(world, fault("stop", machine="b", service="ssh"), status=1)
     world.b.sh("systemd-run --unit=user-of-idle -p Requires=idle.service sleep infinity")
     assert "user-of-idle.service would end with" in run(world, fault("stop", machine="b", service="idle"), status=1)
     world.b.sh("systemctl stop idle")
