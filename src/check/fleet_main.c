@@ -45,6 +45,8 @@ static int choose_name(const struct check_conf *conf, char **ret, struct err *e)
         return err_say(e, ERR_USAGE,
                        "the results of some controls would replace those of the whole profile: "
                        "give them a name of their own with --fleet=NAME");
+    if (!*conf->fleet && strcmp(basename(conf->words[1]), "inspec.yml") == 0)
+        return err_say(e, ERR_USAGE, "the results are named after the profile: give its directory");
     *ret = *conf->fleet ? xstrdup(conf->fleet) : name_of(conf->words[1]);
     if (!**ret || strlen(*ret) > NAME_MAX_BYTES || (*ret)[strspn(*ret, NAME_BYTES)])
         return err_say(e, ERR_USAGE,

@@ -141,6 +141,13 @@ def test_an_unset_variable_of_a_script_does_not_pass(check, arguments):
     assert done.returncode == 1 and "is empty" in done.stderr
 
 
+def test_the_results_of_all_profiles_do_not_share_the_name_inspec(check):
+    if not os.access(f"{check.program}-fleet", os.X_OK):
+        pytest.skip("no stead-check-fleet")
+    done = check.run("exec", "p/inspec.yml", "--fleet")
+    assert done.returncode == 1 and "give its directory" in done.stderr
+
+
 def test_check_reads_a_profile_without_running_it(check, demo):
     check.write("demo/controls/b.rb", "File.open('ran', 'w').close\ndescribe regsitry('x') do end")
     done = check.run("check", demo)
