@@ -244,12 +244,18 @@ def test_the_input_with_the_highest_priority_wins(check):
     assert done.stderr == "stead check: warning: no profile has used the input 'typo'\n"
 
 
+def test_a_skip_after_a_test_does_not_hide_its_failure(check):
+    check.write("a.rb", "describe(1) { after { skip }; it { should eq 2 } }")
+    assert check.run("exec", "a.rb").returncode == 100
+
+
 def test_a_sensitive_input_is_in_no_report(check):
     profile(check, "p", "inputs:\n- name: password\n  sensitive: true\n", """
         title input('password')
         control "c-#{input('password')}" do
           tag account: [input('password').strip]
           ref 'x', url: input('password')
+          desc input('password'), 'a label'
           describe('a') { it { should match(/#{input('password')}/) } }
           describe("login #{input('password')}") { it { should eq 'x' * 95 + input('password') + 'y' * 300 } }
           describe(1) { it { raise "wrong: #{[input('password')]}" } }

@@ -50,7 +50,7 @@ module Stead
     def report(waiver)
       code = Code[@path]&.block_at(@line)
       { 'id' => shown_id, 'title' => Stead.mask(title&.to_s), 'desc' => Stead.mask(descriptions['default']),
-        'descriptions' => descriptions.map { |label, text| { 'label' => label, 'data' => Stead.mask(text) } },
+        'descriptions' => descriptions.map { |label, text| { 'label' => Stead.mask(label), 'data' => Stead.mask(text) } },
         'impact' => impact, 'refs' => Stead.mask(refs), 'tags' => Stead.mask(tags), 'code' => Stead.mask(code.to_s),
         'source_location' => { 'line' => @line, 'ref' => @path }, 'waiver_data' => waiver ? waiver.report : {},
         'results' => results(waiver) }

@@ -224,7 +224,14 @@ module Stead
       raise ProfileError, "this test asserts nothing: it needs 'should' or 'expect(...).to'" if @__verified.zero?
       raise ProfileError, "a 'rescue' has hidden that no expectation of this test was met" unless @__met
     ensure
-      self.class.__hooks(:after).reverse_each { |hook| instance_exec(&hook) } unless @__test.skip_message
+      __run_after_hooks unless @__test.skip_message
+    end
+
+    # A skip here would take the place of the test's failure.
+    def __run_after_hooks
+      self.class.__hooks(:after).reverse_each { |hook| instance_exec(&hook) }
+    rescue Skipped, Inspec::Exceptions::ResourceSkipped
+      raise ProfileError, "a test cannot be skipped in 'after'"
     end
 
     # Returns the part of the result's text that follows the subject.
