@@ -57,7 +57,7 @@ static mrb_value goss_yaml_tree(mrb_state *mrb, mrb_value self)
     int r;
 
     mrb_get_args(mrb, "zS", &name, &text);
-    r = yaml_parse_all(host_scratch(mrb), host_slice(text), &first, &e);
+    r = yaml_parse_all_own_keys(host_scratch(mrb), host_slice(text), &first, &e);
     for (const struct yaml_document *d = r == 0 && first ? first->next : NULL; d && r == 0;
          d = d->next)
         if (d->root->first || d->root->text.n)

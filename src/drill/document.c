@@ -114,7 +114,7 @@ int document_parse(struct arena *a, struct slice text, struct json **ret, struct
     if (like_json && json_parse_exact(a, utf8_skip_mark(text), ret, e) == 0)
         return check_json_keys(*ret, e);
     /* YAML may begin with a brace too. If both readers fail, JSON's error is the useful one. */
-    r = yaml_parse_all(a, text, &document, like_json ? &(struct err){0} : e);
+    r = yaml_parse_all_own_keys(a, text, &document, like_json ? &(struct err){0} : e);
     if (r < 0)
         return r;
     if (!document || document->root->kind != YAML_MAPPING)

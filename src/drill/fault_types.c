@@ -42,7 +42,9 @@ static int link_arguments(struct arena *a, const struct experiment *x, const str
             return document_fail(e, peers,
                                  "'%s' is neither a machine of the fleet nor an IP address",
                                  document_text(a, peer));
-        json_add(list, json_cstr(a, address));
+        /* Packets never have an IPv4-mapped address. */
+        const bool mapped = strncasecmp(address, "::ffff:", 7) == 0 && strchr(address, '.');
+        json_add(list, json_cstr(a, mapped ? strrchr(address, ':') + 1 : address));
     }
     if (json_get(act->settings, "peers") && list->n < 2)
         return document_fail(e, json_get(act->settings, "peers"),

@@ -102,6 +102,22 @@ static void variables_are_substituted_as_in_python(void **state)
     arena_deinit(&a);
 }
 
+static void a_merge_does_not_override_the_keys_before_it(void **state)
+{
+    static const char text[] =
+        FAULT("fault: cut-link, machine: b, peers: '::ffff:10.0.0.3', <<: {machine: a}");
+    struct experiment x = {0};
+    struct err e = {0};
+    struct arena a;
+
+    arena_init(&a, 1 << 20);
+    assert_int_equal(testing_load(&a, slice_str(text), &x, &e), 0);
+    assert(x.method.items);
+    assert_string_equal(document_text(&a, x.method.items[0].fault_arguments),
+                        "[\"ssh://10.0.0.2\",\"10.0.0.3\"]");
+    arena_deinit(&a);
+}
+
 static void a_fault_is_permitted_by_what_its_machine_resolves_to(void **state)
 {
     struct experiment x = {0};
@@ -126,6 +142,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_mistake_is_told_with_its_line),
         cmocka_unit_test(variables_are_substituted_as_in_python),
+        cmocka_unit_test(a_merge_does_not_override_the_keys_before_it),
         cmocka_unit_test(a_fault_is_permitted_by_what_its_machine_resolves_to),
     };
 

@@ -23,6 +23,7 @@ struct reader {
     struct map anchors;            /* of the current document; the values are struct anchor */
     size_t values, repeated_bytes; /* so far, in all documents */
     uint64_t seed[2];              /* of hash tables */
+    bool own_keys_win;             /* A merge never overrides what the mapping itself says. */
     struct err *e;
 };
 
@@ -220,15 +221,18 @@ static int merge_value(struct reader *r, struct merge *m, const struct yaml_node
 
 static int merge_mapping(struct reader *r, struct yaml_node *n)
 {
-    const struct yaml_node *item = n->first;
+    const struct yaml_node *const written = n->first;
     struct merge m = {.mapping = n};
     int rc = 0;
 
     n->first = NULL;
     n->count = 0;
     map_init(&m.by_key, r->seed);
-    for (; item && rc == 0; item = item->next)
+    for (const struct yaml_node *item = written; item && rc == 0; item = item->next)
         rc = is_merge(item) ? merge_value(r, &m, item) : merge_item(r, &m, item);
+    for (const struct yaml_node *item = written; item && rc == 0; item = item->next)
+        if (r->own_keys_win && !is_merge(item) && item->key->kind == YAML_SCALAR)
+            rc = merge_item(r, &m, item);
     map_deinit(&m.by_key);
     return rc;
 }
@@ -355,10 +359,11 @@ static int read_stream(struct reader *r, size_t documents_max, const struct yaml
     return rc;
 }
 
-static int parse(struct arena *a, struct slice text, size_t documents_max,
+static int parse(struct arena *a, struct slice text, size_t documents_max, bool own_keys_win,
                  const struct yaml_document **ret, struct err *e)
 {
-    struct reader r = {.a = a, .text = text.n ? text : SLICE_LIT(""), .e = e};
+    struct reader r = {
+        .a = a, .text = text.n ? text : SLICE_LIT(""), .own_keys_win = own_keys_win, .e = e};
     const struct yaml_document *first = NULL;
 
     *ret = NULL;
@@ -378,13 +383,19 @@ static int parse(struct arena *a, struct slice text, size_t documents_max,
 int yaml_parse_all(struct arena *a, struct slice text, const struct yaml_document **ret,
                    struct err *e)
 {
-    return parse(a, text, SIZE_MAX, ret, e);
+    return parse(a, text, SIZE_MAX, false, ret, e);
+}
+
+int yaml_parse_all_own_keys(struct arena *a, struct slice text, const struct yaml_document **ret,
+                            struct err *e)
+{
+    return parse(a, text, SIZE_MAX, true, ret, e);
 }
 
 int yaml_parse_first(struct arena *a, struct slice text, const struct yaml_document **ret,
                      struct err *e)
 {
-    return parse(a, text, 1, ret, e);
+    return parse(a, text, 1, false, ret, e);
 }
 
 static bool is_one_of(struct slice text, const char *const *words)

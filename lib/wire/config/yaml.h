@@ -64,7 +64,10 @@ struct yaml_document {
  */
 int yaml_parse_all(struct arena *a, struct slice text, const struct yaml_document **ret,
                    struct err *e);
-/* The same for the first document alone. What follows it is not checked. */
+/* The same, but a mapping's own keys win over "<<" wherever it stands, as in PyYAML and yaml.v3. */
+int yaml_parse_all_own_keys(struct arena *a, struct slice text, const struct yaml_document **ret,
+                            struct err *e);
+/* As yaml_parse_all, for the first document alone. What follows it is not checked. */
 int yaml_parse_first(struct arena *a, struct slice text, const struct yaml_document **ret,
                      struct err *e);
 
