@@ -1,4 +1,5 @@
 """Signals to a pod and its apps, the time limit for stopping, the app as process 1, and why an app was killed."""
+import os
 import pathlib
 import signal
 
@@ -122,6 +123,15 @@ def test_an_app_that_does_not_stop_in_time_is_killed(rkt, pods, flags, config, s
 def test_a_paused_app_gets_its_stop_signal(rkt, pods, flags, section):
     pod = pods.start(*pods.app(f"trap 'echo told; exit' TERM; {WAITS}", "--stop-timeout=50s", *flags, **section))
     rkt("kill", "-s", "STOP", pod.uuid)
+    assert "told" in stopped(rkt, pod).out
+
+
+def test_a_pod_whose_supervisor_is_frozen_can_be_stopped(rkt, pods):
+    """stead drill freezes all processes of a pod, and a reboot waits for the pod without a time limit."""
+    pod = pods.start(*pods.app(f"trap 'echo told; exit' TERM; {WAITS}", "--stop-timeout=50s"))
+    status = dict(line.split("=", 1) for line in rkt("status", pod.uuid).out.splitlines())
+    rkt("kill", "-s", "STOP", pod.uuid)
+    os.kill(int(status["pid"]), signal.SIGSTOP)
     assert "told" in stopped(rkt, pod).out
 
 

@@ -154,6 +154,7 @@ static void on_stop(struct parent *p, const struct signalfd_siginfo *info)
     if (has_timeout)
         (void)send(p->events, &timeout_ns, sizeof(timeout_ns), MSG_NOSIGNAL | MSG_DONTWAIT);
     kill(p->supervisor, p->asked && !has_timeout ? SIGKILL : SIGTERM);
+    kill(p->supervisor, SIGCONT); /* If it is frozen, nothing else would enforce the time limit. */
     p->stops |= !p->asked && info->ssi_signo == SIGTERM;
     p->asked = true;
 }
