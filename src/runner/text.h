@@ -9,10 +9,11 @@
 /* Returns what precedes the first separator, or everything, and moves *rest past it. */
 static inline struct slice text_cut(struct slice *rest, char separator)
 {
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    const struct slice part = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->n);
+    struct slice part = slice_of(rest->p, 0);
 
-    *rest = slice_skip(*rest, part.n + (end != NULL));
+    while (part.n < rest->n && rest->p[part.n] != (uint8_t)separator)
+        part.n++;
+    *rest = slice_skip(*rest, part.n < rest->n ? part.n + 1 : part.n);
     return part;
 }
 
