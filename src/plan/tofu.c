@@ -256,7 +256,7 @@ int tofu_check_old_backend(struct tofu *t)
                : check_http_settings(t->session, json_get(backend, "config"));
 }
 
-int tofu_prepare_directory(struct tofu *t)
+static int prepare_directory(struct tofu *t, const char *advice)
 {
     struct session *s = t->session;
     const struct json *backend = NULL;
@@ -271,11 +271,16 @@ int tofu_prepare_directory(struct tofu *t)
                        "'%s init' has failed; 'stead plan tofu init' runs it with your options",
                        t->program);
     if (r == 0 && !is_http(backend))
-        return err_say(
-            &s->err, ERR_CONFIG,
-            "this directory does not use the http backend: put 'backend \"http\" {}' into "
-            "its terraform block, and run 'stead plan tofu init -migrate-state'");
+        return err_say(&s->err, ERR_CONFIG, "this directory does not use the http backend: %s",
+                       advice);
     return r ?: check_http_settings(s, json_get(backend, "config"));
+}
+
+int tofu_prepare_directory(struct tofu *t)
+{
+    return prepare_directory(t, "if it has the configuration of this state, put 'backend \"http\" "
+                                "{}' into its terraform block, and run 'stead plan tofu init "
+                                "-migrate-state'");
 }
 
 int tofu_summarize(struct tofu *t, const char *state, int64_t state_version, struct slice *ret_file,
@@ -327,8 +332,10 @@ int tofu_verify(struct tofu *t, const struct stored_plan *plan)
 {
     const int64_t version = json_get_i64(plan->summary, "state_version", -1);
     struct slice file, summary = SLICE_EMPTY;
-    int r = tofu_prepare_directory(t) ?: fetch_file(t, plan);
+    /* A migration would move the state of some other configuration into the plan's state. */
+    int r = prepare_directory(t, "go to a checkout of the plan's configuration");
 
+    r = r ?: fetch_file(t, plan);
     r = r ?: tofu_summarize(t, plan->state, version, &file, &summary);
     if (r < 0 || slice_eq(summary, plan->summary_text))
         return r;

@@ -145,6 +145,14 @@ def test_another_backend_is_refused(ann, backend, message):
     ann.run("plan", "tofu", "init", "-reconfigure")
 
 
+def test_an_apply_in_another_directory_does_not_advise_a_migration(ann, olga):
+    plan = ann.plan()
+    olga.run("approve", "--yes", plan)
+    (ann.dir / ".terraform/terraform.tfstate").write_text(json.dumps({"backend": {"type": "s3"}}))
+    said = ann.run("plan", "apply", plan, status=1)
+    assert "go to a checkout" in said and "migrate" not in said
+
+
 def test_a_directory_whose_init_left_out_the_backend_gets_one(ann, state):
     (ann.dir / ".terraform").mkdir()
     assert f"vault has no state {state} yet" in ann.run("plan") and calls(ann)[0]["argv"][0] == "init"
