@@ -153,7 +153,7 @@ static void judge_etcd(struct judge *j)
     set_number(j, etcd, "quota", quota);
     if (quota && size > quota / 5 * 4 && !alarms->n)
         add(j, j->problems, NULL, "etcd uses over 80% of its quota",
-            "Delete keys, compact and defragment, as in docs/guides/store.md.");
+            "Compact and defragment it, as in docs/guides/fleet.md, \"When etcd is full\".");
 }
 
 static void judge_vault(struct judge *j)
@@ -319,7 +319,7 @@ const char *status_advice(const char *problem)
         {"*cannot write its audit log",
          "'journalctl -u stead-vault' there has the cause, such as a full disk."},
         {"etcd has an alarm: *NOSPACE*",
-         "Delete keys, compact, defragment and disarm it, as in docs/guides/store.md."},
+         "Compact, defragment and disarm it, as in docs/guides/fleet.md, \"When etcd is full\"."},
         {"etcd has an alarm: *", "See \"When members fail\" in docs/guides/cluster.md."},
     };
 
