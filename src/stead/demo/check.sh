@@ -85,6 +85,7 @@ RUBY
     check "the run fails" exited_with 100
 }
 
+[ -x "$HERE/stead-check" ] || { note "the package stead-check is not installed: this part is left out" && exit; }
 begin "$@"
 cd "$DIR" || die "cannot enter $DIR"
 scene_this_machine
