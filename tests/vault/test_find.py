@@ -74,7 +74,7 @@ def test_a_search_stays_within_the_policy(filled):
     assert done.stdout.split()[2:] == ["two/team/db"] and "Not listed: two/metadata/: permission denied" in done.stderr
     # A token that ends on the way must not pass for a complete result.
     assert "invalid token" in search("db", token=filled.token("root", num_uses=3)["client_token"], status=2).stderr
-    assert "sees no mount" in search("db", token="hvs.none", status=2).stderr
+    assert "invalid token" in search("db", token="hvs.none", status=2).stderr
 
 
 def test_who_on_a_node_of_a_cluster_that_has_only_rotated_files(raft):

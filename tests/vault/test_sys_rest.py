@@ -145,7 +145,7 @@ def test_openapi_lists_the_mounts_and_their_fields(fresh):
     assert "/sys/raw/{path}" not in doc["paths"]  # the settings do not allow it
     with fresh.new_client("") as nobody, fresh.new_client("no-such-token") as wrong:
         assert nobody.read("sys/internal/specs/openapi").json["paths"] == {}
-        assert wrong.read("sys/internal/specs/openapi").status == 200
+        assert wrong.read("sys/internal/specs/openapi").status == 403
 
 
 def test_counters_that_are_not_kept_say_nothing(root):
