@@ -7,8 +7,8 @@
 #include "check/unpack.h"
 #include "check/host.h"
 
-#define LOCAL_FILE_MAX ((size_t)64 << 20) /* Profiles' files, inputs and waivers are far smaller.  \
-                                           */
+/* Profiles' files, inputs and waivers are far smaller. */
+#define LOCAL_FILE_MAX ((size_t)64 << 20)
 
 static _Noreturn void raise_errno(mrb_state *mrb, int code, const char *verb, const char *path)
 {

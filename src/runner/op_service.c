@@ -59,8 +59,9 @@ static int is_enabled_in_sysv(struct op_call *c, const char *name, bool *ret)
 static int ask_enabled(struct op_call *c, const char *name, bool *enabled)
 {
     struct command_result result;
-    const int r = command_ask(
-        c->arena, (const char *const[]){"systemctl", "is-enabled", "--", name, NULL}, &result, c->err);
+    const int r =
+        command_ask(c->arena, (const char *const[]){"systemctl", "is-enabled", "--", name, NULL},
+                    &result, c->err);
 
     if (r == 0 && result.out.n)
         *enabled = is_one_of(slice_trim(result.out, "\n"), enabled_states);
@@ -215,6 +216,8 @@ int op_service(struct op_call *c)
     op_set_text(c, "manager", slice_str(s.manager));
     op_set_bool(c, "installed", s.installed);
     op_set_bool(c, "enabled", s.enabled);
-    op_set(c, "running", s.running == RUNNING_UNKNOWN ? json_null(c->arena) : json_bool(c->arena, s.running == RUNNING_YES));
+    op_set(c, "running",
+           s.running == RUNNING_UNKNOWN ? json_null(c->arena)
+                                        : json_bool(c->arena, s.running == RUNNING_YES));
     return r;
 }
