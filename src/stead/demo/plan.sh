@@ -138,6 +138,9 @@ apply_with_curl() {
     check "the lock is released" answer_has "status 200"
 }
 
+for name in stead-plan vault; do
+    [ -x "$HERE/$name" ] || { note "$name is not installed (packages stead-plan and stead-vault): this part is left out" && exit; }
+done
 begin "$@"
 cd "$DIR" || die "cannot enter $DIR"
 with=tofu
