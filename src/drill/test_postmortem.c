@@ -33,8 +33,8 @@ static void a_draft_has_the_times_and_shows_foreign_text_as_text(void **state)
     static const char *const expected[] = {
         "# Postmortem: \\# \\<b\\>\n",
         "| the whole steady state | 2.0 s | it did not recover |\n| p | 2.0 s | 7.0 s |\n",
-        "| 00:00:20 | 20.0 s | Step: a\\|b c (ended after 1.0 s) |\n| 00:00:30 | 30.0 s | Undone "
-        "on m: f |\n",
+        "| 00:00:20 | 20.0 s | Step: a\\|b c (ended after 1.0 s) |\n",
+        "| 00:00:30 | 30.0 s | Undone on m: f |\n",
         "| page | 60.0 s | 90.0 s | **late** | \\[x\\](y) |",
         "\n\n    ```\n    <i>?[2J # x\n",
     };
