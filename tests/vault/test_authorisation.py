@@ -18,7 +18,8 @@ OWN_REFUSALS = [["bad token"], ["invalid accessor"],
                 ["preflight capability check returned 403, please ensure client's policies grant "
                  "access to path \"x1/\""],
                 ["error fetching CA certificate: no default issuer currently configured"],
-                ["unable to find PKI issuer for reference: x1"]]
+                ["unable to find PKI issuer for reference: x1"],
+                ["exporting is disallowed on the policy"]]
 SEALED_503 = ["Vault is sealed"]
 
 # What answers without a token, by mount: logins, what unseals, what tells the state, what the world
