@@ -9,13 +9,14 @@ from harness.api import ROOT
 MACROS = (("LEAF", "string,[]any,[]any,int"), ("TWO", "any,any"), ("ANY_MAP", "map"), ("VALUE_ANY", "any"), ("reflect.Value", "any"), ("[]PAIR", "pairs"))
 BATCH = 1000  # templates in one run
 FAILS = "(fails)"
+SOURCES = {"confd": ["src/confd"], "consul-template": ["src/consul-template", "lib/sprig"]}
 
 
-def functions(*folders):
+def functions(program):
     """The name and the types of the arguments of every row in the tables of functions and methods."""
     found = set()
-    for folder in (ROOT / "lib/template", *(ROOT / "src" / f for f in folders)):
-        for path in folder.rglob("*.c"):
+    for folder in ("lib/template", *SOURCES[program]):
+        for path in (ROOT / folder).rglob("*.c"):
             if path.name.startswith(("test_", "fuzz_")):
                 continue
             text = path.read_text()
