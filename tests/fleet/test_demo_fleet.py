@@ -23,7 +23,9 @@ def test_a_server_dies_all_reboot_and_all_are_restored(tmp_path):
     if why := script("check", status=None).stderr or why_no_pods() or lacks("vxlan"):
         pytest.skip(why)
     done = demo(tmp_path)
-    assert done.returncode == 0, done.stdout + done.stderr
+    # CI shows only the end of a failure, so what the failed checks have printed is repeated there.
+    failures = re.findall(r"(?:.*\n){0,3}.*CHECK FAILED.*(?:\n.*){0,10}", done.stdout)
+    assert done.returncode == 0, "\n".join([done.stdout, done.stderr, *failures])
     assert re.search(r"Writes: [1-9]\d+ acknowledged, 0 of them lost", done.stdout)
     assert re.search(r"Requests: [1-9]\d+ served, 0 failed", done.stdout)
     assert "Newly failing" in done.stdout or script("check", "ssh", status=None).returncode

@@ -74,3 +74,17 @@ def test_pods_of_two_machines_reach_each_other_over_flannel(machines):
     assert "from one" in two.until(f"stead rkt run --net=pods example.com/web -- wget -qO- http://{address}/")
     # Only the settings of the machine's own network can be written.
     assert one.sh("for d in /proc/sys /proc/sys/net /sys; do findmnt -no VFS-OPTIONS $d | tail -n1 | cut -c1-2; done").split() == ["ro", "rw", "ro"]
+
+
+@pytest.mark.slow
+def test_after_a_boot_vulcand_takes_no_request_before_flannel_has_its_routes(machines):
+    one = machines.boot("one")
+    one.sh("systemctl enable stead-flanneld stead-vulcand")
+    one.reboot()
+    one.until("stead etcdctl endpoint health; systemctl show --value -p StatusText stead-flanneld | grep -i config")
+    assert one.sh("systemctl is-active stead-vulcand", status=3) == "inactive"
+    one.sh("""stead etcdctl put /coreos.com/network/config '{"Network":"10.244.0.0/16","Backend":{"Type":"vxlan"}}'""")
+    one.until("systemctl is-active stead-vulcand")
+    # Where flanneld does not run, vulcand does not wait for it.
+    one.sh("systemctl stop stead-flanneld; systemctl restart stead-vulcand")
+    assert one.sh("systemctl is-active stead-flanneld", status=3) == "inactive"
