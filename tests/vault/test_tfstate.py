@@ -199,6 +199,15 @@ def test_history_is_limited_and_leaves_no_pieces_behind(new_vault):
     assert c.write("terraform/config", max_versions=0).status == 400
 
 
+def test_a_usual_state_takes_a_fraction_of_its_size_in_the_storage(fresh):
+    resources = [{"mode": "managed", "type": "aws_instance", "name": f"web_{n}", "provider": 'provider["hashicorp/aws"]',
+                  "instances": [{"schema_version": 1, "attributes": {"id": f"i-{n * 7919:017x}", "instance_type": "t3.micro"}}]} for n in range(10000)]
+    t, text, store = Backend(set_up(fresh), fresh.root_token, "a"), state_text(1, resources=resources), fresh.storage / "store.db"
+    before = store.stat().st_size
+    t.apply(text)
+    assert t.get().body == text and store.stat().st_size - before < len(text) / 4
+
+
 def test_a_lock_outlives_the_server_and_nothing_is_in_clear(fresh):
     log = fresh.dir / "audit"
     set_up(fresh).client.must(fresh.client.write("sys/audit/file", type="file", options={"file_path": str(log)}))

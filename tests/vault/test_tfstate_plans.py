@@ -1,11 +1,14 @@
 """Rules, approvals and the single use of a plan, as the engine terraform-state enforces them."""
 import concurrent.futures
+import json
 import lzma
+import os
 import pathlib
 
 import pytest
 
 from harness.tfstate import PLAN, Backend, login, set_up, state_text, submit
+from harness.vault import b64
 from harness.wait import until
 
 
@@ -177,6 +180,15 @@ def test_a_state_has_a_limited_number_of_plans(team, vault, root):
     root.must(root.write(f"terraform/reject/{plans[5]['id']}", by=team.ann))
     team.plan("create")
     assert [root.read(f"terraform/plan/{plan['id']}").status for plan in plans[4:7]] == [200, 404, 200]
+
+
+@pytest.mark.parametrize("changes", [1, 6000])
+@pytest.mark.parametrize("content", [bytes, os.urandom])
+def test_a_summary_and_its_file_come_back_whether_or_not_their_pieces_shrink(team, root, changes, content):
+    file = content(600_000)
+    plan = team.plan(*["create"] * changes, file=file)
+    assert len(json.loads(root.read(f"terraform/plan/{plan['id']}").data["summary"])["changes"]) == changes
+    assert root.read(f"terraform/plan-file/{plan['id']}").data == {"file": b64(file)}
 
 
 def test_records_of_format_1_open(new_vault):

@@ -1,5 +1,7 @@
 #include "vault/engine/tfstate/blob.h"
 
+#include <zlib.h>
+
 #include "vault/core/ident.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
@@ -15,11 +17,50 @@ struct upload {
     const struct mount *mount;
     struct slice id, content;
     size_t index, last; /* of the pieces */
+    struct slice piece; /* This is the one at `index`, as it is stored. */
+    uint8_t *packed;    /* This is the room for a compressed piece. */
 };
 
-static struct slice piece_key(struct request *rq, struct slice blob, size_t index)
+static struct slice piece_key(struct request *rq, struct slice blob, size_t index, bool is_packed)
 {
-    return view_keyf(&rq->view, "blob/%.*s/%zu", SLICE_ARG(blob), index);
+    return view_keyf(&rq->view, "blob/%.*s/%zu%s", SLICE_ARG(blob), index, is_packed ? ".z" : "");
+}
+
+/* etcd keeps each write until its next compaction, and a state shrinks to a fraction. A piece that
+ * would not become smaller stays as it is. */
+static void choose_piece(struct upload *u, size_t index)
+{
+    const struct slice rest = slice_skip(u->content, index * PIECE_BYTES);
+    const struct slice plain = slice_of(rest.p, MIN(rest.n, PIECE_BYTES));
+    uLongf n = plain.n - 1;
+
+    u->index = index;
+    u->piece = compress2(u->packed, &n, plain.p, plain.n, Z_BEST_SPEED) == Z_OK
+                   ? slice_of(u->packed, n)
+                   : plain;
+}
+
+/* Fills `out` with the first `wanted` bytes of a piece. */
+static int read_piece(struct request *rq, struct slice blob, size_t index, uint8_t *out,
+                      size_t wanted)
+{
+    struct slice piece;
+    uLongf n = wanted;
+    int r = view_get(&rq->view, piece_key(rq, blob, index, true), &piece);
+
+    if (r == 0) {
+        /* Z_BUF_ERROR means that the piece has more than is wanted. */
+        r = uncompress(out, &n, piece.p, piece.n);
+        if (r == Z_MEM_ERROR)
+            return -ENOMEM;
+        return (r == Z_OK || r == Z_BUF_ERROR) && n == wanted ? 0 : ERR_DATA_DAMAGED;
+    }
+    if (r == -ENOENT)
+        r = view_get(&rq->view, piece_key(rq, blob, index, false), &piece);
+    if (r < 0 || piece.n < wanted)
+        return r < 0 && r != -ENOENT ? r : ERR_DATA_DAMAGED;
+    memcpy(out, piece.p, wanted);
+    return 0;
 }
 
 /* What is written after the mount was removed would stay in the storage for ever. */
@@ -39,10 +80,7 @@ static int enter_mount(struct request *rq, const struct mount *mount)
 
 static int put_piece(struct request *rq, const struct upload *u)
 {
-    const struct slice rest = slice_skip(u->content, u->index * PIECE_BYTES);
-
-    return view_put(&rq->view, piece_key(rq, u->id, u->index),
-                    slice_of(rest.p, MIN(rest.n, PIECE_BYTES)));
+    return view_put(&rq->view, piece_key(rq, u->id, u->index, u->piece.p == u->packed), u->piece);
 }
 
 static int store_early_piece(struct request *rq, void *ctx)
@@ -94,11 +132,15 @@ int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide,
 {
     assert(content.n && !rq->root.txn);
     struct upload u = {rq->mount, ident_hex(rq->arena, ID_CHARS), content,
-                       .last = (content.n - 1) / PIECE_BYTES};
-    int r = u.id.n ? 0 : -ENOMEM;
+                       .last = (content.n - 1) / PIECE_BYTES,
+                       .packed = arena_alloc(rq->arena, MIN(content.n, PIECE_BYTES))};
+    int r = u.id.n && u.packed ? 0 : -ENOMEM;
 
-    for (; r == 0 && u.index < u.last; u.index++)
-        r = vault_internal(rq->vault, store_early_piece, &u);
+    for (size_t i = 0; r == 0 && i <= u.last; i++) {
+        choose_piece(&u, i);
+        if (i < u.last)
+            r = vault_internal(rq->vault, store_early_piece, &u);
+    }
     for (unsigned i = 0; i == 0 ? r == 0 : r == -EAGAIN && i < ATTEMPTS_MAX; i++) {
         rq->resp = (struct response){0};
         r = vault_internal_begin(rq->vault, rq->arena, rq)
@@ -120,16 +162,11 @@ int blob_read(struct request *rq, struct slice blob, int64_t bytes, struct slice
     uint8_t *content = arena_alloc(rq->arena, n);
     if (!content)
         return -ENOMEM;
-    for (size_t at = 0; at < n; at += PIECE_BYTES) {
-        const size_t wanted = MIN(n - at, PIECE_BYTES);
-        struct slice piece;
-        r = view_get(&rq->view, piece_key(rq, blob, at / PIECE_BYTES), &piece);
-        if (r < 0 || piece.n < wanted)
-            return r < 0 && r != -ENOENT ? r : ERR_DATA_DAMAGED;
-        memcpy(content + at, piece.p, wanted);
-    }
-    *ret = slice_of(content, n);
-    return 0;
+    for (size_t at = 0; r == 0 && at < n; at += PIECE_BYTES)
+        r = read_piece(rq, blob, at / PIECE_BYTES, content + at, MIN(n - at, PIECE_BYTES));
+    if (r == 0)
+        *ret = slice_of(content, n);
+    return r;
 }
 
 int blob_delete(struct request *rq, struct slice blob)

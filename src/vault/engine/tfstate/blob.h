@@ -1,5 +1,5 @@
 /*
- * blob: large content, stored in pieces.
+ * blob: large content, stored in compressed pieces.
  *
  * Each piece is a transaction of its own, so other requests commit between them. The last piece is
  * committed together with the record that refers to the blob. Until then the blob has a record in
