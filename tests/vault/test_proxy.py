@@ -242,3 +242,21 @@ def test_what_cannot_be_is_refused(tmp_path, config, words):
         assert proxy.process.wait(PATIENCE_S) == 1 and words in proxy.log
     finally:
         proxy.stop()
+
+
+@pytest.mark.parametrize("listener,address", [
+    (LISTENER, "http://127.0.0.1:PORT0"), (LISTENER, "http://LocalHost:PORT0/"), (LISTENER.replace("127.0.0.1", "0.0.0.0"), "http://127.0.0.1:PORT0"),
+    (LISTENER.replace("127.0.0.1", "127.0.0.2"), "http://127.0.0.2:PORT0"), ('listener "unix" { address = "s" tls_disable = true }', "unix://DIR/s")])
+def test_a_proxy_does_not_take_itself_for_vault(tmp_path, listener, address):
+    proxy = VaultProxy(tmp_path)
+    try:
+        proxy.spawn(listener, address.replace("PORT0", str(proxy.ports[0])).replace("DIR", str(tmp_path)))
+        assert proxy.process.wait(PATIENCE_S) == 1 and "is that of a listener of this proxy" in proxy.log
+    finally:
+        proxy.stop()
+
+
+def test_a_listener_may_have_the_port_of_vault_at_another_address(proxy, stub):
+    server = stub({"GET /v1/x": (204, None)})
+    port = server.url.rpartition(":")[2]
+    assert proxy.start(LISTENER + LISTENER.replace("127.0.0.1:PORT0", f"127.0.0.2:{port}"), server.url).read("x").status == 204

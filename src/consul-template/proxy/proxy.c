@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "consul-template/proxy/upstream_tls.h"
 #include "crypto/locked.h"
+#include "wire/http/http_url.h"
 
 #define GRACE_MS     1000 /* For responses that are still being written at the end. */
 #define TLS_CHECK_MS 1000 /* How often the files of certificates are looked at. */
@@ -138,6 +139,35 @@ static size_t spare_descriptors(void)
     return all - MIN(all / 2, (size_t)FILES_KEPT);
 }
 
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat one, other;
+
+    return stat(a, &one) == 0 && stat(b, &other) == 0 && one.st_dev == other.st_dev &&
+           one.st_ino == other.st_ino;
+}
+
+static bool is_loopback(const char *host)
+{
+    return strcmp(host, "127.0.0.1") == 0 || strcasecmp(host, "localhost") == 0;
+}
+
+/* Whether the address of Vault leads to a listener that is open. No name is looked up for that. */
+static bool leads_to(const char *address, const struct proxy_listener *l)
+{
+    static const char unix_scheme[] = "unix://";
+    struct http_url url;
+
+    if (l->path)
+        return slice_starts(slice_str(address), slice_str(unix_scheme)) &&
+               is_same_file(address + strlen(unix_scheme), l->path);
+    if (http_url_parse(address, &url) < 0 || url.port != l->port)
+        return false;
+    if (is_loopback(url.host))
+        return is_loopback(l->host) || !*l->host || strcmp(l->host, "0.0.0.0") == 0;
+    return strcasecmp(url.host, l->host) == 0;
+}
+
 static int listen_all(struct proxy *p, struct err *e)
 {
     const size_t spare = spare_descriptors();
@@ -162,6 +192,11 @@ static int listen_all(struct proxy *p, struct err *e)
         if (r == 0)
             r = l->path ? listen_on_socket(p, l, &at, e)
                         : io_server_listen_at(p->server, &at, &p->ports[i], e);
+        if (r == 0 && leads_to(conf_vault_address(p->conf), l))
+            r = err_say(e, ERR_CONFIG,
+                        "the address of Vault is that of a listener of this %s, so requests would "
+                        "never reach Vault; check VAULT_ADDR and the block vault",
+                        proxy_conf_command(&p->conf->proxy));
     }
     return r;
 }
