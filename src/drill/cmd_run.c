@@ -10,6 +10,7 @@
 #include "drill/drill_limits.h"
 #include "drill/load.h"
 #include "drill/lock.h"
+#include "drill/metrics.h"
 #include "drill/postmortem.h"
 #include "drill/redact.h"
 
@@ -92,6 +93,8 @@ static int settle_flags(const struct invocation *in, const struct experiment *x,
         (void)fputs(
             "stead drill: warning: --fail-fast has an effect only with continuous probing\n",
             stderr);
+    if (conf->metrics && conf->dry)
+        return err_say(e, ERR_USAGE, "--metrics would report a run with --dry as a real one");
     if (conf->tick && !*conf->tick)
         return err_say(e, ERR_USAGE, "--tick needs a name");
     if (check_terminal(conf, &x->method, e) < 0 || check_terminal(conf, &x->rollbacks, e) < 0)
@@ -139,13 +142,28 @@ static int write_postmortem(const struct json *journal, const char *path, struct
     r = postmortem_write(&a, journal, &text, e);
     arena_deinit(&a);
     if (r < 0 || path)
-        return r ?: journal_write_file(path, buf_slice(&text), e);
+        return r ?: journal_write_file(path, buf_slice(&text), 0600, e);
     r = file_write_fd(STDOUT_FILENO, buf_slice(&text));
     return r < 0 ? err_set(e, r, "write the postmortem") : 0;
 }
 
+/* Others may read the file, because the node exporter runs as a user of its own. */
+static int write_metrics(const struct json *journal, const char *path, struct err *e)
+{
+    cleanup_buf struct buf text;
+    struct arena a;
+    int r;
+
+    buf_init(&text, JOURNAL_BYTES_MAX);
+    arena_init(&a, JOURNAL_BYTES_MAX);
+    r = drill_metrics_write(&a, journal, &text);
+    arena_deinit(&a);
+    return r < 0 ? err_set(e, r, "write %s", path)
+                 : journal_write_file(path, buf_slice(&text), 0644, e);
+}
+
 /* A file that could not be written would otherwise be noticed only after the whole game day. */
-static int check_postmortem_path(const char *path, struct err *e)
+static int check_output_path(const char *path, struct err *e)
 {
     cleanup_free char *dir = xstrdup(path);
     char *slash = strrchr(dir, '/');
@@ -172,6 +190,8 @@ static int run_locked(struct drill *d, const struct json *experiment, struct err
         /* The postmortem may lie on another disk than a journal that could not be written. */
         if (conf->postmortem && write_postmortem(d->journal.root, conf->postmortem, e) < 0)
             r = ERR_CONFIG;
+        if (conf->metrics && write_metrics(d->journal.root, conf->metrics, e) < 0)
+            r = ERR_CONFIG;
     }
     journal_deinit(&d->journal);
     if (r < 0)
@@ -190,7 +210,9 @@ int cmd_run(const struct invocation *in, struct err *e)
     int r = load(in, &x, &d, e) ?: settle_flags(in, &x, e);
 
     if (r == 0 && conf->postmortem)
-        r = check_postmortem_path(conf->postmortem, e);
+        r = check_output_path(conf->postmortem, e);
+    if (r == 0 && conf->metrics)
+        r = check_output_path(conf->metrics, e);
     if (r < 0)
         return r;
     experiment = experiment_for_journal(in->arena, &d);

@@ -14,7 +14,7 @@ enum dry { DRY_NONE, DRY_PROBES, DRY_ACTIONS, DRY_ACTIVITIES, DRY_PAUSE };
 extern const char *const dry_names[];
 
 struct conf {
-    char *journal_path, *postmortem, *tick, *frequency, *roster;
+    char *journal_path, *postmortem, *metrics, *tick, *frequency, *roster;
     char **vars, **var_files, **ssh_options, **endpoints;
     int dry, hypothesis_strategy, rollback_strategy;
     bool fail_fast, no_lock, sudo, unlock;

@@ -69,16 +69,16 @@ static bool is_special(const char *path)
     return lstat(path, &st) == 0 && !S_ISREG(st.st_mode);
 }
 
-int journal_write_file(const char *path, struct slice text, struct err *e)
+int journal_write_file(const char *path, struct slice text, mode_t mode, struct err *e)
 {
     cleanup_close int fd = -1;
     int r;
 
     if (is_special(path)) {
-        fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
         r = fd < 0 ? -errno : file_write_fd(fd, text);
     } else {
-        r = file_write(AT_FDCWD, path, text, 0600);
+        r = file_write(AT_FDCWD, path, text, mode);
     }
     return r < 0 ? err_set(e, r, "write %s", path) : 0;
 }
@@ -102,7 +102,7 @@ static int save(struct journal *j, bool last, struct err *e)
         buf_append_byte(&text, '\n') < 0)
         r = err_say(e, ERR_LIMIT, "the journal is too large");
     else
-        r = journal_write_file(j->path, buf_slice(&text), e);
+        r = journal_write_file(j->path, buf_slice(&text), 0600, e);
     j->saved_bytes = text.n;
     arena_deinit(&scratch);
     return r;

@@ -59,7 +59,8 @@ bool journal_is_full(struct journal *j);
  * is set. Returns 0 or a negative code. */
 int journal_save(struct journal *j, bool last, struct err *e);
 
-/* Replaces a regular file at once, or writes into anything else. Returns 0 or a negated errno. */
-int journal_write_file(const char *path, struct slice text, struct err *e);
+/* Replaces a regular file at once, or writes into anything else. A new file gets `mode`. Returns 0
+ * or a negated errno. */
+int journal_write_file(const char *path, struct slice text, mode_t mode, struct err *e);
 
 #endif

@@ -26,6 +26,7 @@
 static const struct opt run_flags[] = {
     OPT_STR("journal-path", struct conf, journal_path, .def = "./journal.json", .arg = "FILE", .help = "Where the journal is written"),
     OPT_STR("postmortem", struct conf, postmortem, .arg = "FILE", .help = "Also write the draft of a postmortem"),
+    OPT_STR("metrics", struct conf, metrics, .arg = "FILE", .help = "Also write the result for the textfile collector of Prometheus' node exporter"),
     OPT_ENUM("dry", struct conf, dry, .choices = dry_names, .help = "What is left out"),
     OPT_ENUM("rollback-strategy", struct conf, rollback_strategy, .choices = rollback_strategies, .help = "When the rollbacks are played; faults are always undone"),
     OPT_ENUM("hypothesis-strategy", struct conf, hypothesis_strategy, .choices = hypothesis_strategies, .arg = "NAME",

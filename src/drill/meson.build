@@ -1,8 +1,8 @@
 # Sources of stead-drill; the program itself is made in bin/.
 drill_core_deps = [dep_json, dep_yaml, dep_template_regex, dep_runner]
 lib_drill_core = static_library('drill_core',
-  'document.c', 'experiment.c', 'fault_types.c', 'jsonpath.c', 'machines.c', 'postmortem.c', 'redact.c', 'settings.c',
-  'timing.c', 'tolerance.c', 'variables.c',
+  'document.c', 'experiment.c', 'fault_types.c', 'jsonpath.c', 'machines.c', 'metrics.c', 'postmortem.c', 'redact.c',
+  'settings.c', 'timing.c', 'tolerance.c', 'variables.c',
   include_directories: inc, dependencies: drill_core_deps)
 dep_drill_core = declare_dependency(link_with: lib_drill_core, dependencies: drill_core_deps)
 

@@ -4,6 +4,7 @@ import os
 import pty
 import re
 import signal
+import time
 import urllib.parse
 
 import pytest
@@ -39,7 +40,7 @@ def test_a_mistake_is_reported_before_anything_runs(drill):
 - {type: action, name: second, provider: {type: process, path: no-such-program}}"""
     for variant in text, "\ufeff" + text.replace("\n", "\r\n"):
         assert "x.yaml: line 5: the program 'no-such-program' is missing" in drill.run(variant, status=1)
-    for flag in "--journal-path=no/such", "--postmortem=no/such":
+    for flag in "--journal-path=no/such", "--postmortem=no/such", "--metrics=no/such":
         assert "no/such: No such file" in drill.run(experiment(shell("act", "touch ran")), flag, status=1)
     assert not drill.has("ran") and not drill.has("journal.json")
 
@@ -108,6 +109,25 @@ def test_continuous_probing_gives_the_times_to_notice_and_to_recover(drill):
     assert "Time to notice" in said and "Time to recover" in said
     assert re.search(r"the whole steady state \| [\d.]+ s \| [\d.]+ s", drill.read("draft.md"))
     assert drill.read("draft.md") == drill.call("report", "journal.json")
+
+
+def test_metrics_tell_the_result_and_only_the_times_that_were_measured(drill):
+    def gauges(*method, status):
+        checks = [probe("test ! -e broken || { echo >>noticed; false; }")]
+        drill.run({**experiment(*method, probes=checks), "title": 'a "b"'}, *CONTINUOUSLY, "--metrics=m.prom", status=status)
+        found = re.findall(r'^stead_drill_(\w+)\{drill="a \\"b\\""\} (\S+)$', drill.read("m.prom"), re.M)
+        return {name.removesuffix("_seconds"): float(value) for name, value in found}
+
+    breaks = shell("break", "touch broken; until test -s noticed; do sleep 0.01; done; sleep 0.1")
+    began = time.time()
+    got = gauges(breaks, shell("mend", "rm broken noticed"), step("recovery", timeout=60), status=0)
+    assert (got["passed"], got["undo_failed"]) == (1, 0) and began <= got["last_run_timestamp"] <= time.time()
+    assert 0 < got["time_to_notice"] < got["time_to_recover"] < got["duration"]
+    assert (drill.dir / "m.prom").stat().st_mode & 0o777 == 0o644
+    assert gauges(shell("nothing", "true"), status=0).keys() == {"passed", "undo_failed", "last_run_timestamp", "duration"}
+    got = gauges(breaks, status=1)
+    assert got["passed"] == 0 and "time_to_notice" in got and "time_to_recover" not in got
+    assert "--dry" in drill.run(experiment(breaks), "--dry=actions", "--metrics=m.prom", status=3)
 
 
 def test_a_recovery_that_comes_too_late_is_a_deviation(drill):
