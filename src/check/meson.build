@@ -21,5 +21,6 @@ check_fleet_sources = files('fleet_changes.c', 'fleet_main.c', 'fleet_store.c')
 unit_tests += [['check', 'check_fleet_changes', files('fleet_changes.c', 'test_fleet_changes.c'), dep_json]]
 fuzz_targets += [
   ['check', 'check_dialect', files('dialect.c', 'fuzz_dialect.c'), [dep_base, dep_pcre2]],
+  ['check', 'check_resources', files('fuzz_resources.c'), dep_check],
   ['check', 'check_unpack', files('fuzz_unpack.c', 'unpack.c'), dep_base],
 ]

@@ -153,3 +153,8 @@ def test_ssh_config_agrees_with_ssh(host):
     subjects = {"elsewhere": "ssh_config", **{name: f"ssh_config(nil, host: '{name}')" for name in ("db1", "db9", "mail")}}
     host.holds("\n".join(claims(subject, settings(host.output(f"ssh -G -F /etc/ssh/ssh_config {name}")),
                                 ["User", "Port", "ForwardAgent", "IdentityFile", "ConnectTimeout"]) for name, subject in subjects.items()))
+
+
+def test_a_host_pattern_in_latin_1_is_only_another_name(host):
+    host.write("/etc/ssh/ssh_config", "").write_bytes(b"Host m\xfcller\n  Port 1\nHost db\n  Port 2\n")
+    host.holds("ssh_config(nil, host: 'db') | Port | eq '2'")

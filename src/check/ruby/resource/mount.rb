@@ -7,6 +7,7 @@ module Stead
     def self.all
       Target.read_proc('/proc/self/mountinfo').to_s.split("\n").map do |line|
         mount, filesystem = line.split(' - ', 2).map { |part| part.split(/ /) }
+        Target.unknown('/proc/self/mountinfo has a line that is cut short') unless mount&.at(4) && filesystem&.at(1)
         Entry.new(unescape(mount[4]), split_options(mount[5]), filesystem[0], unescape(filesystem[1]), split_options(filesystem[2]),
                   mount[0], mount[1])
       end
@@ -24,7 +25,7 @@ module Stead
       return true if entries.any? { |other| other.parent == entry.parent && entry.path.start_with?("#{other.path}/") }
 
       parent = entries.find { |other| other.id == entry.parent && other.id != entry.id }
-      !parent.nil? && hidden?(parent, entries)
+      !parent.nil? && hidden?(parent, entries.reject { |other| other.equal?(entry) })
     end
 
     def self.unescape(text)

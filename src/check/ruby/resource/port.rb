@@ -29,6 +29,7 @@ module Stead
         text = Target.read_proc("/proc/net/#{protocol}")
         Target.unknown('/proc/net is hidden on the target') unless text || protocol.end_with?('6')
         text.to_s.scan(/^ *\d+: (\h+):(\h+) \S+ #{LISTENING[protocol]} +\S+ +\S+ +\S+ +\S+ +\S+ +(\d+)/).map do |address, port, inode|
+          Target.unknown("/proc/net/#{protocol} has a malformed address") unless [8, 32].include?(address.size)
           # The kernel prints each four bytes as a little-endian number.
           { 'port' => port.to_i(16), 'address' => Address.format([address].pack('H*').unpack('N*').pack('V*')),
             'protocol' => protocol, 'inode' => inode }

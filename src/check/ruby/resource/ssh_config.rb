@@ -144,12 +144,14 @@ module Inspec::Resources
     end
 
     # Whether a name fits a list of patterns. A name of nil fits only *, and so stands for any unnamed host or user.
+    # ssh compares bytes, so a pattern need not be UTF-8.
     def fits?(name, patterns)
       negated, plain = patterns.partition { |pattern| pattern.start_with?('!') }
       fit = lambda do |pattern|
         next pattern.delete('*').empty? if name.nil?
 
-        Regexp.new("\\A#{Regexp.escape(pattern).gsub('\\*', '.*').gsub('\\?', '.')}\\z").match?(name)
+        source = pattern.chars.map { |char| { '*' => '.*', '?' => '.' }[char] || format('\x%02x', char.getbyte(0)) }.join
+        Regexp.new("\\A#{source}\\z").match?(name)
       end
       plain.any?(&fit) && negated.none? { |pattern| fit.call(pattern[1..-1]) }
     end
