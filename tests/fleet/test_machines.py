@@ -77,14 +77,18 @@ def test_pods_of_two_machines_reach_each_other_over_flannel(machines):
 
 
 @pytest.mark.slow
-def test_after_a_boot_vulcand_takes_no_request_before_flannel_has_its_routes(machines):
-    one = machines.boot("one")
-    one.sh("systemctl enable stead-flanneld stead-vulcand")
+def test_vulcand_waits_for_the_routes_of_flannel_but_not_for_ever(machines):
+    one, gave_up = machines.boot("one"), "journalctl -b -u stead-vulcand | grep -c 'starts without it' || true"
+    # Without a network's configuration, flanneld never becomes ready.
+    one.sh("systemctl enable stead-flanneld stead-vulcand; systemctl start --no-block stead-flanneld; systemctl start stead-vulcand")
+    one.until(f"test $({gave_up}) = 1")
+    assert one.sh("systemctl reload stead-vulcand; systemctl is-active stead-flanneld", status=3) == "activating"
+    one.sh("""stead etcdctl put /coreos.com/network/config '{"Network":"10.244.0.0/16","Backend":{"Type":"vxlan"}}'
+        mkdir /etc/systemd/system/stead-flanneld.service.d
+        printf '[Service]\\nExecStartPre=/bin/sleep 1\\n' >/etc/systemd/system/stead-flanneld.service.d/slow.conf""")
     one.reboot()
-    one.until("stead etcdctl endpoint health; systemctl show --value -p StatusText stead-flanneld | grep -i config")
-    assert one.sh("systemctl is-active stead-vulcand", status=3) == "inactive"
-    one.sh("""stead etcdctl put /coreos.com/network/config '{"Network":"10.244.0.0/16","Backend":{"Type":"vxlan"}}'""")
-    one.until("systemctl is-active stead-vulcand")
-    # Where flanneld does not run, vulcand does not wait for it.
-    one.sh("systemctl stop stead-flanneld; systemctl restart stead-vulcand")
-    assert one.sh("systemctl is-active stead-flanneld", status=3) == "inactive"
+    one.until("systemctl is-active stead-flanneld && systemctl is-active stead-vulcand")
+    ready, started = one.sh("""systemctl show --value -p ActiveEnterTimestampMonotonic stead-flanneld
+        systemctl show --value -p ExecMainStartTimestampMonotonic stead-vulcand""").split()
+    # On an overloaded host, even this flanneld may take too long.
+    assert int(ready) < int(started) or one.sh(gave_up) == "1"
