@@ -246,6 +246,7 @@ def test_what_cannot_be_is_refused(tmp_path, config, words):
 
 @pytest.mark.parametrize("listener,address", [
     (LISTENER, "http://127.0.0.1:PORT0"), (LISTENER, "http://LocalHost:PORT0/"), (LISTENER.replace("127.0.0.1", "0.0.0.0"), "http://127.0.0.1:PORT0"),
+    (LISTENER.replace("127.0.0.1", ""), "http://127.0.0.2:PORT0"), (LISTENER, "http://0.0.0.0:PORT0"),
     (LISTENER.replace("127.0.0.1", "127.0.0.2"), "http://127.0.0.2:PORT0"), ('listener "unix" { address = "s" tls_disable = true }', "unix://DIR/s")])
 def test_a_proxy_does_not_take_itself_for_vault(tmp_path, listener, address):
     proxy = VaultProxy(tmp_path)

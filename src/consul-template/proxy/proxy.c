@@ -1,6 +1,7 @@
 #include "consul-template/proxy/internal.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -147,10 +148,12 @@ static bool is_same_file(const char *a, const char *b)
            one.st_ino == other.st_ino;
 }
 
-static bool is_loopback(const char *host)
-{
-    return strcmp(host, "127.0.0.1") == 0 || strcasecmp(host, "localhost") == 0;
-}
+/* Each row has the host of a listener, and a pattern of other hosts that lead to it. */
+static const char *const own_hosts[][2] = {
+    {"127.0.0.1", "localhost"}, {"127.0.0.1", "0.0.0.0"},  {"localhost", "127.0.0.1"},
+    {"0.0.0.0", "localhost"},   {"0.0.0.0", "127.*[0-9]"}, {"::", "localhost"},
+    {"::", "127.*[0-9]"},       {"::", "0.0.0.0"},         {"::", "::1"},
+};
 
 /* Whether the address of Vault leads to a listener that is open. No name is looked up for that. */
 static bool leads_to(const char *address, const struct proxy_listener *l)
@@ -163,9 +166,12 @@ static bool leads_to(const char *address, const struct proxy_listener *l)
                is_same_file(address + strlen(unix_scheme), l->path);
     if (http_url_parse(address, &url) < 0 || url.port != l->port)
         return false;
-    if (is_loopback(url.host))
-        return is_loopback(l->host) || !*l->host || strcmp(l->host, "0.0.0.0") == 0;
-    return strcasecmp(url.host, l->host) == 0;
+    const char *host = *l->host ? l->host : "0.0.0.0";
+    for (size_t i = 0; i < ARRAY_LEN(own_hosts); i++)
+        if (strcasecmp(host, own_hosts[i][0]) == 0 &&
+            fnmatch(own_hosts[i][1], url.host, FNM_CASEFOLD) == 0)
+            return true;
+    return strcasecmp(url.host, host) == 0;
 }
 
 static int listen_all(struct proxy *p, struct err *e)
