@@ -169,6 +169,8 @@ static int check_output_path(const char *path, struct err *e)
     char *slash = strrchr(dir, '/');
     struct stat st;
 
+    if (!*path)
+        return err_say(e, ERR_USAGE, "--metrics and --postmortem need the name of a file");
     if (slash)
         slash[1] = 0;
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))

@@ -56,6 +56,11 @@ static size_t longest_match(const struct json *patterns, struct slice text)
     return n;
 }
 
+static bool continues_character(uint8_t byte)
+{
+    return (byte & 0xc0) == 0x80;
+}
+
 struct json *redact_text(struct arena *a, const struct json *patterns, struct slice text,
                          size_t max)
 {
@@ -64,7 +69,8 @@ struct json *redact_text(struct arena *a, const struct json *patterns, struct sl
 
     buf_init(&out, max + sizeof REDACTED + sizeof "[cut]" + UTF8_MAX);
     /* Every position is tried, because secrets may overlap. */
-    for (; at < text.n && out.n < max; at++) {
+    for (; at < text.n && out.n < max + (continues_character(text.p[at]) ? UTF8_MAX - 1 : 0);
+         at++) {
         size_t n = longest_match(patterns, slice_skip(text, at));
 
         if (at >= hidden_until)

@@ -18,6 +18,7 @@ static void no_part_of_a_secret_is_left(void **state)
         {"<abcd> <abcdef> <1234>", 99, "<***> <***> <***>"},
         {"x\"y z, x\\\"y z\\n, x%22y%20z%0A, x%22y+z%0A", 99, "***, ***, ***, ***"},
         {"..abcd and more", 4, "..***[cut]"},
+        {"x\u20ac\u20ac", 2, "x\u20ac[cut]"},
     };
     struct json *secrets;
     struct arena a;

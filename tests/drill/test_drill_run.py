@@ -42,6 +42,7 @@ def test_a_mistake_is_reported_before_anything_runs(drill):
         assert "x.yaml: line 5: the program 'no-such-program' is missing" in drill.run(variant, status=1)
     for flag in "--journal-path=no/such", "--postmortem=no/such", "--metrics=no/such":
         assert "no/such: No such file" in drill.run(experiment(shell("act", "touch ran")), flag, status=1)
+    assert "the name of a file" in drill.run(experiment(shell("act", "touch ran")), "--metrics=", status=3)
     assert not drill.has("ran") and not drill.has("journal.json")
 
 
