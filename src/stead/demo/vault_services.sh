@@ -121,7 +121,7 @@ get_acme_certificate() {
     echo 127.0.0.1 www.demo.internal >hosts && mount --bind hosts /etc/hosts || return
     "$VAULT" server -dev -dev-root-token-id=root -dev-no-store-token >/dev/null 2>>log &
     busybox httpd -f -p 127.0.0.1:80 -h www &
-    wait_for "$PATIENCE_S" quiet secrets enable pki || return
+    wait_for "$PATIENCE_S" quiet secrets enable pki || { indent <<<"$ANSWER" && return 1; }
     "$VAULT" write -field=certificate pki/root/generate/internal common_name=Demo key_type=ec ttl=24h >acme-ca.pem
     quiet write pki/roles/web allowed_domains=demo.internal allow_subdomains=true key_type=any ttl=1h
     quiet write pki/config/cluster "path=$VAULT_ADDR/v1/pki"
@@ -136,7 +136,7 @@ END
 
 # The challenge needs a name and port 80, so this scene has a network, a hosts file and a vault of its own.
 scene_acme() {
-    local isolated=(unshare --user --map-root-user --mount --net --pid --fork --kill-child)
+    local isolated=(unshare --user --map-root-user --net --pid --fork --kill-child --mount-proc)
     title "An ACME client gets a certificate without a token"
     if ! PATH=$PATH:/usr/sbin:/sbin type uacme busybox ip >/dev/null 2>&1 || ! "${isolated[@]}" true 2>/dev/null; then
         note "it needs user namespaces and the packages uacme, busybox-static and iproute2: this scene is left out"
