@@ -345,7 +345,7 @@ verb_check() {
     local program group why
     [ "$(id -u)" = 0 ] || die "machines need root"
     for program in systemd-nspawn:systemd-container /usr/lib/systemd/systemd:systemd ip:iproute2 nsenter:util-linux \
-        dbus-daemon:dbus-daemon; do
+        dbus-daemon:dbus-daemon /bin/kill:procps; do
         command -v "${program%:*}" >/dev/null || die "machines need ${program%:*}: apt-get install ${program#*:}"
     done
     [ -e /usr/share/dbus-1/system.conf ] || die "machines need a system bus: apt-get install dbus-system-bus-common"
