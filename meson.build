@@ -10,7 +10,7 @@ cc = meson.get_compiler('c')
 add_project_arguments(
   '-D_GNU_SOURCE',
   '-DSTEAD_VERSION="' + meson.project_version() + '"',
-  '-include', 'base/banned.h',
+  '-include', 'base/libc.h', '-include', 'base/banned.h', '-pthread',
   '-fno-strict-aliasing', '-fno-common', '-fstack-protector-strong',
   language: 'c')
 add_project_arguments(cc.get_supported_arguments(
@@ -18,6 +18,9 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wcast-qual', '-Wpointer-arith', '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wundef',
   '-Wno-unused-parameter', '-Wno-missing-field-initializers', '-Wno-pedantic',
   '-ftrivial-auto-var-init=zero'), language: 'c')
+if cc.get_id() == 'gcc' # See scripts/precompile. The few targets with flags of their own cannot use its header.
+  add_project_arguments('-fpch-deps', '-Wno-invalid-pch', language: 'c')
+endif
 if get_option('b_sanitize') == 'none' and get_option('optimization') != '0'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'c')
 endif
