@@ -4,7 +4,7 @@ import os
 import pytest
 
 from harness.checked_host import host  # noqa: F401
-from harness.sshd import SSHD, keygen, needs_ssh
+from harness.sshd import PROGRAM_PATHS, SSHD, keygen, needs_ssh
 
 pytestmark = needs_ssh
 
@@ -119,10 +119,23 @@ def test_a_negation_also_holds_for_the_default(host, judged):
     host.holds("sshd_config | PermitRootLogin | not eq 'yes'")
 
 
+def start_sshd(host, options):
+    """sshd stays in the foreground and logs to stderr, so that a failure to start ends the setup with its cause."""
+    host.write("/etc/ssh/sshd_config.d/00-programs.conf", PROGRAM_PATHS)
+    host.setup = f"{SSHD} -D -e -h /etc/ssh/key {options} &\nuntil [ -s /run/sshd.pid ]; do kill -0 $!; sleep 0.01; done"
+
+
+def test_an_sshd_that_does_not_start_shows_why(host, judged):
+    start_sshd(host, "-p 2200")
+    host.path("/run/sshd").rmdir()
+    with pytest.raises(AssertionError, match="Missing privilege separation directory"):
+        host.run("true")
+
+
 def test_the_options_of_the_running_sshd_come_first(host, judged):
-    host.setup = f"{SSHD} -h /etc/ssh/key -oLogLevel=QUIET -o 'MaxStartups 5' -p 2200\nuntil [ -s /run/sshd.pid ]; do sleep 0.01; done"
+    start_sshd(host, "-oLogLevel=ERROR -o 'MaxStartups 5' -p 2200")
     host.holds("""
-        sshd_active_config | LogLevel | eq 'QUIET'
+        sshd_active_config | LogLevel | eq 'ERROR'
         sshd_active_config | MaxStartups | eq '5'
         sshd_active_config | Port | eq '2200'
         sshd_active_config | LoginGraceTime | eq '30'

@@ -16,6 +16,7 @@ OWN_DIRECTORIES = ["etc", "run", "boot", "mnt", "var/lib/dpkg"]
 NAMESPACES = ["unshare", "--mount", "--propagation", "private", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 AS_ANN = "setpriv --reuid=1000 --regid=1000 --clear-groups"
 TIMEOUT_S = 600
+SETUP_FAILED = "The setup of the host has failed."
 FILES = {
     "/etc/passwd": "root:x:0:0:root:/root:/bin/bash\nsshd:x:101:65534::/run/sshd:/usr/sbin/nologin\n"
                    "ann:x:1000:1000:Ann:/mnt/ann:/bin/sh\nbob:x:1001:50::/mnt/bob:/usr/sbin/nologin\n",
@@ -40,6 +41,10 @@ def describe(claim, negated):
 
 def outcome(result):
     return "error" if "exception" in result else result["status"]
+
+
+def failure(command, done):
+    return f"exit status {done.returncode} from: {command}\n{done.stdout + done.stderr or 'It printed nothing.'}"
 
 
 class CheckedHost:
@@ -83,18 +88,22 @@ class CheckedHost:
     def run(self, command):
         mounts = "".join(f"mount --no-mtab --bind {self.dir / name} /{name}\n" for name in OWN_DIRECTORIES)
         environment = {**{k: v for k, v in os.environ.items() if k.endswith("SAN_OPTIONS")}, "PATH": "/mnt/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-        script = f"set -e\n{mounts}ip link set lo up\ncd /mnt\n{self.setup}\nset +e\n{command}\nexit $?"
-        return subprocess.run([*NAMESPACES, "sh", "-c", script], env=environment, text=True, errors="replace", capture_output=True,
+        script = (f"trap 'echo {SETUP_FAILED} >&2' EXIT\nset -e\n{mounts}ip link set lo up\ncd /mnt\n{self.setup}\n"
+                  f"set +e\ntrap - EXIT\n{command}\nexit $?")
+        done = subprocess.run([*NAMESPACES, "sh", "-c", script], env=environment, text=True, errors="replace", capture_output=True,
                               stdin=subprocess.DEVNULL, timeout=TIMEOUT_S)
+        assert SETUP_FAILED not in done.stderr, failure(self.setup, done)
+        return done
 
     def output(self, command):
         done = self.run(command)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode == 0, failure(command, done)
         return done.stdout
 
     def controls(self, profile, flags="", prefix=""):
-        done = self.run(f"{prefix} stead-check exec {profile} --reporter json {flags}")
-        assert done.returncode in (0, 100, 101), done.stdout + done.stderr
+        command = f"{prefix} stead-check exec {profile} --reporter json {flags}"
+        done = self.run(command)
+        assert done.returncode in (0, 100, 101), failure(command, done)
         return [control for found in json.loads(done.stdout)["profiles"] for control in found["controls"]]
 
     def results(self, claims, **how):

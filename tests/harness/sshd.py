@@ -8,6 +8,8 @@ import subprocess
 import pytest
 
 SSHD = pathlib.Path(os.environ.get("PEER_OPENSSH_SERVER", "/usr/sbin/sshd"))
+# From OpenSSH 9.8 on, the server consists of several programs. One that is only unpacked needs these settings to find them.
+PROGRAM_PATHS = "".join(f"Sshd{part.name[5:].title()}Path {part}\n" for part in SSHD.parent.parent.glob("lib/openssh/sshd-*"))
 AS_ANN = ["unshare", "--map-user=1000", "--map-group=1000", "--mount", "--keep-caps"]
 needs_ssh = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="OpenSSH's client is not installed")
 
@@ -46,9 +48,7 @@ class Sshd:
         """The options with which ssh reaches a server that has these settings, and nothing else. The commands `before` run first,
         in the server's mount namespace."""
         d = self.dir
-        # From OpenSSH 9.8 on, the server consists of several programs.
-        parts = "".join(f"Sshd{part.name[5:].title()}Path {part}\n" for part in SSHD.parent.parent.glob("lib/openssh/sshd-*"))
-        (d / "sshd_config").write_text(f"{settings}\nHostKey {d}/host\nStrictModes no\nAuthorizedKeysFile none\n{parts}")
+        (d / "sshd_config").write_text(f"{settings}\nHostKey {d}/host\nStrictModes no\nAuthorizedKeysFile none\n{PROGRAM_PATHS}")
         (d / "pam.d/sshd").write_text(pam)
         script = (f"{before}\nmount --bind {d}/passwd /etc/passwd && mount --bind {d}/pam.d /etc/pam.d && "
                   f"exec {SSHD} -i -f {d}/sshd_config -E {d}/log")
