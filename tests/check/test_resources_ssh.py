@@ -113,10 +113,46 @@ def test_a_test_holds_for_each_match_block(host, judged):
 def test_a_negation_also_holds_for_the_default(host, judged):
     host.write("/etc/ssh/sshd_config", "X11Forwarding Yes\n")
     defaults = settings(host.output(f"{SSHD} -T -h /etc/ssh/key"))
-    plain = [keyword for keyword, values in defaults.items() if values[0] in ("yes", "no") and not keyword.startswith(("gssapi", "hostbased"))]
+    plain = [keyword for keyword, values in defaults.items() if values[0] in ("yes", "no")]
     host.expect(claims("sshd_config", defaults, [*plain, "Port", "MaxAuthTries", "Banner", "LoginGraceTime"]), ["failed", "failed"])
     host.expect("sshd_config | MACs | match(/sha1/)", ["failed", "error"])
     host.holds("sshd_config | PermitRootLogin | not eq 'yes'")
+
+
+@pytest.mark.parametrize("resource, command", [("sshd_config", f"{SSHD} -T -h /etc/ssh/key"), ("ssh_config", "ssh -G -F none somewhere")],
+                         ids=["sshd", "ssh"])
+def test_no_default_of_openssh_can_be_denied(host, judged, resource, command):
+    host.write(f"/etc/ssh/{resource}", "# nothing\n")
+    # The three that are left out are printed as no file would have them.
+    defaults = {keyword.lower(): [{"true": "yes", "false": "no"}.get(value, value) for value in values]
+                for keyword, values in settings(host.output(command)).items() if keyword not in ("host", "listenaddress", "logverbose")}
+    assert len(defaults) > 60
+    assert [claim for claim, _, denied in host.results(claims(resource, defaults, defaults)) if denied["status"] != "failed"] == []
+
+
+@pytest.mark.parametrize("resource, text, claim, negated", [
+    ("sshd_config", "", "RefuseConnection | eq 'no'", "failed"),
+    ("sshd_config", "", "RefuseConnection | eq 'yes'", "passed"),
+    ("sshd_config", "", "Protocol | cmp 1", "passed"),
+    ("sshd_config", "", "DenyUsers | match(/ann/)", "passed"),
+    ("sshd_config", "", "PerSourcePenalties | eq 'no'", "error"),
+    ("sshd_config", "FutureKeyword no", "FutureKeyword | eq 'yes'", "passed"),
+    ("sshd_config", "Match User ann\nFutureKeyword no", "FutureKeyword | eq 'yes'", "error"),
+    ("sshd_config", "MACs -hmac-md5", "MACs | match(/sha1/)", "error"),
+    ("sshd_config", "MACs hmac-sha2-512", "MACs | match(/sha1/)", "passed"),
+    ("sshd_config", "Match User ann\nX11Forwarding Yes", "X11Forwarding | eq 'yes'", "failed"),
+    ("sshd_config", "AllowTcpForwarding all", "AllowTcpForwarding | eq 'yes'", "failed"),
+    ("ssh_config", "", "PasswordAuthentication | eq 'yes'", "failed"),
+    ("ssh_config", "", "ForwardAgent | eq 'yes'", "passed"),
+    ("ssh_config", "", "ProxyCommand | match(/nc/)", "passed"),
+    ("ssh_config", "", "ForwardX11Trusted | eq 'yes'", "error"),
+    ("ssh_config", "Ciphers ^aes256-ctr", "Ciphers | match(/chacha/)", "error"),
+    ("ssh_config", "ForwardAgent True", "ForwardAgent | eq 'yes'", "failed"),
+    ("ssh_config", "StrictHostKeyChecking off", "StrictHostKeyChecking | eq 'no'", "failed"),
+])
+def test_a_negation_passes_only_on_a_known_value(host, resource, text, claim, negated):
+    host.write(f"/etc/ssh/{resource}", f"{text}\n")
+    host.expect(f"{resource} | {claim}", ["failed", negated])
 
 
 def start_sshd(host, options):

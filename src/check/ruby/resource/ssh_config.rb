@@ -73,7 +73,7 @@ module Stead
 end
 
 module Inspec::Resources
-  # A subclass says which lines count, with `in_effect`, and gives its `known_keywords` and `list_keywords`.
+  # A subclass says which lines count, with `in_effect`, and gives its `known_keywords`, `list_keywords` and `default_table`.
   class OpenSshConfig < Inspec.resource(1)
     include FileReader
     include Stead::Settings
@@ -101,7 +101,8 @@ module Inspec::Resources
 
       lines = counted(keyword)
       Stead.note("#{name} is set in #{lines.map(&:place).join(', ')}", on_failure: true) unless lines.empty?
-      Stead::Variants.pick([@path, keyword], value_of(lines), variants(name, keyword, lines))
+      others = variants(name, keyword, lines)
+      Stead::Variants.pick([@path, keyword], value_of(lines), others + implied(name, keyword, lines, others))
     end
 
     private
@@ -141,6 +142,23 @@ module Inspec::Resources
     def variants(name, keyword, usual)
       exceptions(name, keyword, usual).each { |variant| Stead.note(variant.remark) }
       []
+    end
+
+    # Returns what OpenSSH makes of the lines, since `should_not eq 'yes'` must not pass on a nil or a `Yes` that means yes.
+    def implied(name, keyword, usual, others)
+      default = default_table[keyword]
+      unset = usual.empty? && default != :nothing ? [Stead::Variants.default(name, default)] : []
+      written = usual.zip(texts_of(usual)).map { |line, text| Stead::Variants::Variant.new(text, "#{line.place} sets #{name} to #{text}") }
+      unset + (unset + written + others).flat_map { |variant| meanings(keyword, variant) }
+    end
+
+    def meanings(keyword, variant)
+      return [] unless variant.value.is_a?(String)
+      if keyword.match?(/\A(ciphers|macs|.*algorithms)\z/) && variant.value.start_with?('+', '-', '^')
+        return [Stead::Variants::Variant.new(nil, "#{variant.remark}, which changes a default that is not known", true)]
+      end
+
+      Stead::SshKeywords.synonyms(keyword, variant.value).map { |text| Stead::Variants::Variant.new(text, variant.remark, true) }
     end
 
     # Whether a name fits a list of patterns. A name of nil fits only *, and so stands for any unnamed host or user.
@@ -184,27 +202,13 @@ module Inspec::Resources
 
     def known_keywords() = Stead::SshKeywords::SERVER
     def list_keywords() = Stead::SshKeywords::SERVER_LISTS
+    def default_table() = Stead::SshDefaults.server
 
     def all_values(keyword)
       @match ? super | exceptions(keyword, keyword, counted(keyword)).flat_map(&:value) : super
     end
 
-    def variants(name, keyword, usual)
-      (@match ? exceptions(name, keyword, usual) : super) + as_sshd_takes_it(name, keyword, usual)
-    end
-
-    # `should_not eq 'yes'` must not pass on a nil or a `Yes` that means yes to sshd.
-    def as_sshd_takes_it(name, keyword, usual)
-      defaults = Stead::SshKeywords.server_defaults
-      if usual.empty? && defaults.key?(keyword)
-        default = defaults[keyword]
-        remark = "#{name} is not set, and sshd's default #{default ? "is #{Array(default).join(' and ')}" : 'depends on its build'}"
-        return [Stead::Variants::Variant.new(default, remark, true)]
-      end
-      texts_of(usual).grep(/\A(?!yes|no)(?i:yes|no)\z/).map do |text|
-        Stead::Variants::Variant.new(text.downcase, "#{usual[0].place} sets #{name} to #{text}", true)
-      end
-    end
+    def variants(name, keyword, usual) = @match ? exceptions(name, keyword, usual) : super
 
     # `Match all` applies to every connection, and so does `Match User *`, unless it has exceptions.
     def applies?(line)
@@ -265,6 +269,7 @@ module Inspec::Resources
 
     def known_keywords() = Stead::SshKeywords::CLIENT
     def list_keywords() = Stead::SshKeywords::CLIENT_LISTS
+    def default_table() = Stead::SshDefaults.client
     def include_directory() = @path.to_s[%r{\A.*/\.ssh(?=/)}] || super
 
     def applies?(line)

@@ -53,20 +53,11 @@ module Stead
                       port subsystem].freeze
     CLIENT_LISTS = %w[certificatefile dynamicforward host identityfile include localforward match remoteforward sendenv].freeze
 
-    # What sshd uses for a keyword that is not set, in OpenSSH 8 to 10. The lists of algorithms differ between its builds.
-    SERVER_DEFAULTS = { 'yes' => 'allowagentforwarding allowstreamlocalforwarding allowtcpforwarding compression debianbanner
-                          gssapicleanupcredentials gssapistrictacceptorcheck ignorerhosts kbdinteractiveauthentication
-                          kerberosorlocalpasswd kerberosticketcleanup passwordauthentication permittty permituserrc printlastlog
-                          printmotd pubkeyauthentication strictmodes tcpkeepalive x11uselocalhost',
-                        'no' => 'disableforwarding exposeauthinfo gatewayports gssapiauthentication hostbasedauthentication
-                          ignoreuserknownhosts kerberosauthentication permitemptypasswords permittunnel permituserenvironment
-                          streamlocalbindunlink usedns usepam x11forwarding',
-                        'any' => 'addressfamily authenticationmethods permitlisten permitopen',
-                        'none' => 'banner chrootdirectory forcecommand', 'prohibit-password' => 'permitrootlogin',
-                        'INFO' => 'loglevel', 'AUTH' => 'syslogfacility', '22' => 'port', '0' => 'clientaliveinterval',
-                        '3' => 'clientalivecountmax', '6' => 'maxauthtries', '10' => 'maxsessions', '120' => 'logingracetime',
-                        '10:30:100' => 'maxstartups', %w[0.0.0.0 ::] => 'listenaddress',
-                        nil => 'ciphers hostkeyalgorithms kexalgorithms macs pubkeyacceptedalgorithms' }.freeze
+    # Values that mean the same as another, for one keyword and for any.
+    SYNONYMS = { 'permitrootlogin' => { 'without-password' => 'prohibit-password', 'prohibit-password' => 'without-password' },
+                 'compression' => { 'delayed' => 'yes' }, 'stricthostkeychecking' => { 'off' => 'no' },
+                 'allowtcpforwarding' => { 'all' => 'yes' }, 'allowstreamlocalforwarding' => { 'all' => 'yes' } }.freeze
+    FLAGS = { 'yes' => 'yes', 'true' => 'yes', 'no' => 'no', 'false' => 'no' }.freeze
 
     # These take the rest of the line as it is, with its quotes and any #.
     VERBATIM = %w[authorizedkeyscommand authorizedprincipalscommand forcecommand knownhostscommand localcommand proxycommand
@@ -77,8 +68,8 @@ module Stead
       (@words ||= {})[list] ||= "#{SHARED} #{list}".split(' ').to_h { |word| [word, true] }
     end
 
-    def self.server_defaults
-      @server_defaults ||= SERVER_DEFAULTS.flat_map { |value, words| words.split(' ').map { |word| [word, value] } }.to_h
+    def self.synonyms(keyword, value)
+      [SYNONYMS.dig(keyword, value.downcase) || FLAGS[value.downcase]].compact - [value]
     end
 
     def self.canonical(keyword)

@@ -23,6 +23,11 @@ module Stead
 
       def in_test?() = !@found.nil?
 
+      # Returns the variant for a setting that is not set. `value` is its default, or nil if that is not known.
+      def default(name, value)
+        Variant.new(value, "#{name} is not set, and its default is #{value ? Array(value).join(' and ') : 'not known'}", true)
+      end
+
       # Returns the value of a setting for this run of the test. Outside a test only one value can be returned.
       def pick(key, usual, variants)
         if @chosen && @chosen[0] == key
