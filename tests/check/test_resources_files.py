@@ -248,6 +248,32 @@ def test_configuration_files(host):
     host.cannot_know("json('/etc/a.yaml') | a | be_nil", "Unable to parse")
 
 
+def test_a_negation_does_not_pass_on_an_unknown_default(host):
+    for path in ("/etc/login.defs", "/etc/audit/auditd.conf", "/etc/ntp.conf", "/etc/chrony.conf", "/etc/inetd.conf",
+                 "/etc/security/limits.conf", "/boot/grub/grub.cfg"):
+        host.write(path, "# nothing\n")
+    host.write("/etc/yum.repos.d/a.repo", "[base]\nname=Base\n")
+    host.expect("""
+        login_defs | ENCRYPT_METHOD | eq 'DES'
+        auditd_conf | disk_full_action | cmp 'ignore'
+        ntp_conf | tinker | match(/panic/)
+        chrony_conf | user | eq 'root'
+        grub_conf | GRUB_DISABLE_OS_PROBER | eq 'false'
+        yum.repo('base') | gpgcheck | eq '0'
+    """, ["failed", "error"])
+    host.expect("login_defs | UMASK | eq '022'\ngrub_conf | GRUB_TIMEOUT | eq '5'", ["failed", "failed"])
+    host.holds("""
+        login_defs | ENCRYPT_METHOD | be_nil
+        login_defs | UMASK | not eq '000'
+        ntp_conf | server | not match(/a/)
+        chrony_conf | allow | not eq 'all'
+        grub_conf | GRUB_CMDLINE_LINUX | not match(/audit=0/)
+        inetd_conf | telnet | not match(/tcp/)
+        limits_conf | ann | not match(/core/)
+        parse_config('a = 1') | b | not eq '1'
+    """)
+
+
 def test_tables_of_configuration_files(host):
     host.write("/etc/fstab", "# root\nUUID=1 / ext4 defaults 0 1\nnas:/a /mnt/my\\040disk nfs4 ro,nosuid\n")
     host.write("/etc/xinetd.conf", "defaults\n{\n disabled = time\n}\nincludedir /etc/xinetd.d\n")

@@ -23,7 +23,7 @@ module Inspec::Resources
       line = parsed_config.lines[key]
       Stead.note("#{key} is set in #{@path}:#{line}", on_failure: true) if @path && line
       Stead.note("#{@path} does not exist") if @path && !line && !content
-      parsed_config.params[key]
+      parsed_config.params[key] || Stead::Variants.unset(@path, key, default_of(key))
     end
 
     def resource_id
@@ -31,6 +31,9 @@ module Inspec::Resources
     end
 
     private
+
+    # A subclass for a program with defaults of its own returns that of the key, or nil if it is not known.
+    def default_of(_key) = :nothing
 
     def parsed_config
       @parsed_config ||= SimpleConfig.new(content, config_syntax)
@@ -78,7 +81,10 @@ module Inspec::Resources
   class LoginDefs < ConfigFile
     name 'login_defs'
 
+    DEFAULTS = { 'UMASK' => '022', 'UID_MIN' => '1000', 'UID_MAX' => '60000', 'GID_MIN' => '1000', 'GID_MAX' => '60000' }.freeze
+
     def to_s() = 'login.defs'
+    def default_of(key) = DEFAULTS[key]
     def default_path() = '/etc/login.defs'
     def config_syntax() = { assignment_regex: /^\s*(\S+)\s+(.*?)\s*$/ }
   end
@@ -87,6 +93,7 @@ module Inspec::Resources
     name 'auditd_conf'
 
     def to_s() = 'Audit Daemon Config'
+    def default_of(_key) = nil
     def default_path() = '/etc/audit/auditd.conf'
     def config_syntax() = {}
   end
@@ -94,7 +101,14 @@ module Inspec::Resources
   class NtpConf < ConfigFile
     name 'ntp_conf'
 
+    # Each of these directives of ntpd or chronyd adds or enables something, so that there is nothing without it.
+    WITHOUT_DEFAULT = %w[allow broadcast broadcastclient cmdallow cmddeny confdir controlkey deny disable driftfile fudge include
+                         includefile initstepslew interface keyfile keys leapfile leapsectz local log makestep manual manycastclient
+                         manycastserver multicastclient peer pool refclock requestkey restrict rtcsync server sourcedir statistics
+                         trustedkey].freeze
+
     def to_s() = 'ntp.conf'
+    def default_of(key) = WITHOUT_DEFAULT.include?(key) ? :nothing : nil
     def config_syntax() = { assignment_regex: /^\s*(\S+)\s+(.*?)\s*$/, multiple_values: true }
 
     # Debian's ntp is NTPsec, which reads a file of its own.

@@ -82,6 +82,7 @@ module Inspec::Resources
     include Stead::Settings
 
     ENTRY_KEYS = %w[name kernel initrd root insmod].freeze
+    WHEN_UNSET = { 'GRUB_DEFAULT' => '0', 'GRUB_TIMEOUT' => '5', 'GRUB_DISABLE_RECOVERY' => 'false' }.freeze
 
     def initialize(path = nil, entry = nil)
       @path = path || (Stead::Target.exist?('/boot/grub2/grub.cfg') ? '/boot/grub2/grub.cfg' : '/boot/grub/grub.cfg')
@@ -94,7 +95,7 @@ module Inspec::Resources
       return chosen_entry[key] if ENTRY_KEYS.include?(key)
       raise Stead::ProfileError, "the resource grub_conf has no property '#{key}'" unless key.start_with?('GRUB_')
 
-      defaults[key]
+      defaults[key] || Stead::Variants.unset(@path, key, key.start_with?('GRUB_CMDLINE_') ? :nothing : WHEN_UNSET[key])
     end
 
     def name() = setting_named('name')

@@ -155,6 +155,9 @@ module Inspec::Resources
     def to_s() = "YumRepo #{@id}"
     alias inspect to_s
 
-    %w[id name status baseurl mirrorlist metalink gpgcheck gpgkey].each { |key| define_method(key) { info[key] } }
+    %w[id name status baseurl mirrorlist metalink gpgkey].each { |key| define_method(key) { info[key] } }
+
+    # A repository that does not say inherits this from the package manager.
+    def gpgcheck() = info['gpgcheck'] || Stead::Variants.unset(to_s, 'gpgcheck', exist? ? nil : :nothing)
   end
 end

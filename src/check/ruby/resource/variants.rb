@@ -28,6 +28,12 @@ module Stead
         Variant.new(value, "#{name} is not set, and its default is #{value ? Array(value).join(' and ') : 'not known'}", true)
       end
 
+      # Returns nil for a setting that is not set in `place`, and makes a negated test hold for its default too.
+      # A `value` of :nothing says that the setting then has none.
+      def unset(place, name, value = nil)
+        value == :nothing ? nil : pick([place, name], nil, [default(name, value)])
+      end
+
       # Returns the value of a setting for this run of the test. Outside a test only one value can be returned.
       def pick(key, usual, variants)
         if @chosen && @chosen[0] == key
