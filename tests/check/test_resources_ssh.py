@@ -3,7 +3,7 @@ import os
 
 import pytest
 
-from harness.checked_host import host  # noqa: F401
+from harness.checked_host import host, outcome  # noqa: F401
 from harness.sshd import PROGRAM_PATHS, SSHD, keygen, needs_ssh
 
 pytestmark = needs_ssh
@@ -153,6 +153,15 @@ def test_no_default_of_openssh_can_be_denied(host, judged, resource, command):
 def test_a_negation_passes_only_on_a_known_value(host, resource, text, claim, negated):
     host.write(f"/etc/ssh/{resource}", f"{text}\n")
     host.expect(f"{resource} | {claim}", ["failed", negated])
+
+
+@pytest.mark.parametrize("body", ["should cmp != 'yes'", "should be != 'yes'", "should be !~ /yes/", "should differ_from 'yes'",
+                                  "should_not eq 'yes'; should be_nil", "should be_nil; should_not eq 'yes'"])
+def test_each_form_of_negation_holds_for_the_default(host, body):
+    host.write("/etc/ssh/sshd_config", "Port 22\n")
+    tests = "; ".join(f"its('{keyword}') {{ {body} }}" for keyword in ("UseDNS", "PermitTTY", "MACs"))
+    host.write("/mnt/a.rb", f"RSpec::Matchers.define_negated_matcher :differ_from, :eq\ncontrol('a') {{ describe(sshd_config) {{ {tests} }} }}")
+    assert [outcome(result) for result in host.controls("a.rb")[0]["results"]] == ["passed", "failed", "error"]
 
 
 def start_sshd(host, options):

@@ -105,7 +105,7 @@ module Stead
 
     def run_test(group, test)
       example = nil
-      result = Result.of(test.block) { Variants.each { (example = group.new(test)).tap(&:__run).__negated } }
+      result = Result.of(test.block) { Variants.each { (example = group.new(test)).__run } }
       result['message'] = '*** sensitive output suppressed ***' if result['message'] && group.__sensitive?
       Result.finish(result, group.__text, example.__text, group.__described)
     end

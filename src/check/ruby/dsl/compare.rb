@@ -71,6 +71,7 @@ module Stead
     private
 
     def outcome(actual)
+      Variants.negation if %i[!= !~].include?(@operator)
       (@actual = actual).__send__(@operator, @expected) ? true : false
     rescue ArgumentError, NoMethodError, TypeError
       nil
@@ -126,6 +127,7 @@ module Stead
 
     # Returns nil if the values cannot be compared.
     def compare(actual)
+      Variants.negation if @operator == :!=
       if @expected.is_a?(Regexp) && (actual.is_a?(String) || actual.is_a?(Integer))
         raise ProfileError, "cmp #{@operator} cannot take a regular expression" unless %i[== !=].include?(@operator)
 

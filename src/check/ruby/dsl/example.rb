@@ -9,11 +9,11 @@ module Stead
     end
 
     def to(matcher = nil, message = nil)
-      verify(matcher, message, false)
+      Variants.expectation { verify(matcher, message, false) }
     end
 
     def not_to(matcher = nil, message = nil)
-      verify(matcher, message, true)
+      Variants.expectation { verify(matcher, message, true) }
     end
     alias to_not not_to
 
@@ -34,6 +34,7 @@ module Stead
       actual = @actual.call
       Resources.ensure_usable(actual)
       met = negated ? refutes?(matcher, actual) : matcher.matches?(actual)
+      Variants.negation if negated
       @example.__describe_by(matcher, negated) # A matcher may have had expectations of its own.
       Resources.ensure_usable(actual) # A resource may find out only now that it has to be skipped.
       return @example.__met if met
@@ -159,8 +160,6 @@ module Stead
       end
       alias should_not should
     end
-
-    attr_reader :__negated
 
     def initialize(test)
       @__test = test

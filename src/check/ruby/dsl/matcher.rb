@@ -256,7 +256,9 @@ module Stead
       end
 
       def define_negated_matcher(name, original)
-        define(name) { |*arguments| match { |value| @__context.__send__(original, *arguments).does_not_match?(value) } }
+        define(name) do |*arguments|
+          match { |value| @__context.__send__(original, *arguments).does_not_match?(value).tap { Variants.negation } }
+        end
       end
 
       # Returns whether the name is that of a matcher afterwards.

@@ -2,23 +2,45 @@
 module Stead
   module Variants
     # `value` is nil if it is not known, and `remark` says when it applies. One that is `only_negated` counts only against
-    # should_not.
+    # a negation, such as should_not or !=.
     Variant = Struct.new(:value, :remark, :only_negated)
 
     class << self
       # Runs a test with the usual values, and once more for each variant of a setting that it has read. The block raises
-      # if the test fails, and otherwise returns whether it is negated.
+      # if the test fails.
       def each
         @found = {}
-        negated = yield
+        @before_negation = []
+        yield
         @found.to_a.each do |key, variants|
           variants.each do |variant|
             @chosen = [key, variant]
-            yield if negated || !variant.only_negated
+            yield if !variant.only_negated || @before_negation.include?(key)
           end
         end
       ensure
         @found = @chosen = nil
+      end
+
+      # Runs an expectation. One that a matcher has within it counts as a part of the outer one.
+      def expectation
+        return yield if @in_expectation
+
+        begin
+          @in_expectation = true
+          @negated = false
+          yield
+        rescue Failure => e
+          raise e if @negated || !@chosen&.last&.only_negated
+        ensure
+          @in_expectation = false
+        end
+      end
+
+      # Marks the current expectation as a negation, which may be about any setting that the test has read so far.
+      def negation
+        @negated = true
+        @before_negation = @found.keys if in_test?
       end
 
       def in_test?() = !@found.nil?
