@@ -48,13 +48,13 @@ static int unseal(struct round *round, struct err *e)
     const char *before = "", *after = "", *seen = "";
 
     if (f->roster.settings.manual_unseal) {
-        const int state = vault_state(f, NULL, e);
+        const int state = vault_probe(f, e);
         round->sealed = state != VAULT_UNSEALED;
         if (state < 0 || !round->sealed)
             return MIN(state, 0);
         return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
     }
-    int r = unit_show(f, VAULT_UNIT, "InvocationID", &before, e) ?: vault_state(f, NULL, e);
+    int r = unit_show(f, VAULT_UNIT, "InvocationID", &before, e) ?: vault_probe(f, e);
     round->sealed = r != VAULT_UNSEALED;
     if (r < 0)
         return r;

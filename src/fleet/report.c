@@ -125,7 +125,7 @@ static void add_vault(struct fleet *f, struct json *report)
 {
     struct json *leader = NULL, *seal = NULL;
     struct err e = {0};
-    const int state = vault_state(f, NULL, &e);
+    const int state = vault_probe(f, &e);
     const char *word = "sealed";
 
     if (state < 0) {

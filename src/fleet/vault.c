@@ -6,9 +6,9 @@
 #include "fleet/identity.h"
 #include "fleet/token.h"
 
-#define TIMEOUT_MS        10000 /* vault waits up to 7.5 s for etcd. */
-#define STATUS_TIMEOUT_MS 1500
-#define SHARES_PATH       VAULT_STORE "/unseal"
+#define TIMEOUT_MS       10000 /* vault waits up to 7.5 s for etcd. */
+#define PROBE_TIMEOUT_MS 1500
+#define SHARES_PATH      VAULT_STORE "/unseal"
 
 static int failure_of(struct fleet *f, const char *path, int status, const struct json *response,
                       struct err *e)
@@ -85,10 +85,10 @@ int vault_call(struct fleet *f, const char *method, const char *path, const stru
     return r ?: request(f, rq, ret, e);
 }
 
-int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e)
+static int read_state(struct fleet *f, unsigned timeout_ms, unsigned *ret_threshold, struct err *e)
 {
     const struct https_request rq = {
-        .method = "GET", .path = "sys/seal-status", .timeout_ms = STATUS_TIMEOUT_MS};
+        .method = "GET", .path = "sys/seal-status", .timeout_ms = timeout_ms};
     struct json *status = NULL;
     const int r = request(f, rq, &status, e);
 
@@ -99,6 +99,16 @@ int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e)
     if (!json_get_bool(status, "initialized", false))
         return VAULT_UNINITIALIZED;
     return json_get_bool(status, "sealed", true) ? VAULT_SEALED : VAULT_UNSEALED;
+}
+
+int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e)
+{
+    return read_state(f, TIMEOUT_MS, ret_threshold, e);
+}
+
+int vault_probe(struct fleet *f, struct err *e)
+{
+    return read_state(f, PROBE_TIMEOUT_MS, NULL, e);
 }
 
 static int join_raft(struct fleet *f, struct err *e)

@@ -32,7 +32,9 @@ def test_a_single_node_becomes_the_first_server_with_its_data():
         assert "without a scheme or a port" in refusal(b, fleet.join_line["server"].replace(a.address, f"{a.address}:2390"))
         assert "--set-data-aside" in refusal(b, fleet.join_line["server"])
         assert "sealed until" in b.sh(fleet.join_line["server"] + " --set-data-aside")
-        fleet.unseal(a)
+        # The command waits for a vault that is slow, as one is after a boot.
+        b.sh("systemctl kill -s STOP stead-vault; systemd-run sh -c 'sleep 6; systemctl kill -s CONT stead-vault'")
+        assert "b: unsealed" in fleet.unseal(a)
         wait_ready(b)
         assert b.sh("stead etcdctl get --print-value-only k") == fleet.vault(b, "read -field=text secret/s") == "mine"
         b.until("stead vault login -method=cert -path=stead name=b")

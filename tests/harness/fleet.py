@@ -22,11 +22,7 @@ class Fleet:
             machine.sh(self.join_line[role])
 
     def unseal(self, server, status=0):
-        """On a busy host, a vault that has just started may respond too late. Then the command is typed again."""
-        for _ in range(3):
-            done = server.run("bash", "-ec", "stead unseal", stdin="\n".join(self.keys) + "\n", status=None)
-            if done.returncode == status or "has not responded within" not in done.stdout:
-                break
+        done = server.run("bash", "-ec", "stead unseal", stdin="\n".join(self.keys) + "\n", status=None)
         assert done.returncode == status, done.stdout + done.stderr
         return done.stdout.strip()
 
