@@ -1,5 +1,6 @@
 #include "fleet/report.h"
 
+#include <libgen.h>
 #include <openssl/x509v3.h>
 #include <sys/statvfs.h>
 
@@ -99,13 +100,27 @@ static void add_etcd(struct fleet *f, struct json *report)
     }
 }
 
+/* The agent may not enter etcd's directories, so it takes the nearest one that it can look up. */
+static int stat_disk(const char *dir, struct statvfs *ret, struct err *e)
+{
+    cleanup_free char *copy = xstrdup(dir);
+
+    for (char *path = copy; statvfs(path, ret) < 0; path = dirname(path))
+        if (errno != EACCES || strlen(path) <= 1)
+            return err_set(e, -errno, "%s", dir);
+    return 0;
+}
+
 /* etcd raises no alarm for a full disk: the member only refuses its own clients' writes. */
 static void add_disk(struct fleet *f, struct json *report)
 {
     const char *dir = f->etcd_dir;
     struct statvfs fs;
+    struct err e = {0};
 
-    if ((*dir || standalone_etcd_dir(f, &dir, &(struct err){0}) == 0) && statvfs(dir, &fs) == 0)
+    if ((!*dir && standalone_etcd_dir(f, &dir, &e) < 0) || stat_disk(dir, &fs, &e) < 0)
+        json_set_cstr(report, "disk_error", json_fmt(&f->a, "%s", e.msg));
+    else
         json_set_cstr(report, "disk_free", json_i64(&f->a, (int64_t)(fs.f_bavail * fs.f_frsize)));
 }
 

@@ -358,6 +358,11 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     }
     if (of_server(r, "disk_free") && (uint64_t)number(r->json, "disk_free") < SPACE_MIN)
         add_problem(j, row, r->machine, "the disk of etcd is full, or nearly so", ASK_DOCTOR);
+    if (of_server(r, "disk_error"))
+        add_problem(j, row, r->machine,
+                    text_fmt(j->a, "the disk of etcd cannot be checked: %s",
+                             status_clean(j->a, json_get_str(r->json, "disk_error"))),
+                    "Check data-dir in /etc/stead/etcd.yaml there.");
     if (json_get_bool(r->json, "seal_fails", false))
         add_problem(j, row, r->machine, "vault would not unseal by itself after a restart",
                     "'journalctl -u stead-vault' there has the cause.");

@@ -132,6 +132,7 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{[1] = "'seal_fails':true"}, HEALTH_DEGRADED, {"b: vault would not unseal by itself"}},
         {{[1] = "'disk_free':0"}, HEALTH_DEGRADED, {"b: the disk of etcd is full"}},
         {{[1] = "'disk_free':200000000"}, HEALTH_GOOD},
+        {{[1] = "'disk_error':'gone'"}, HEALTH_DEGRADED, {"etcd cannot be checked: gone"}},
         {{[3] = "'version':'0.0.1'"}, HEALTH_GOOD, {"w1: runs another release"}},
         {{[3] = "'time_s':1000000006"}, HEALTH_DEGRADED, {"w1: its clock"}},
         {{[3] = "'time_s':999999988"}, HEALTH_DEGRADED, {"w1: its clock"}},

@@ -83,11 +83,15 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
 
 def test_status_shows_a_full_disk(fleet):
     _, a, b, *_ = fleet
-    # etcd has its own view of the mounts, and is not disturbed. The agent's differs too, so the test asks on b itself.
-    seen = b.sh("""systemctl stop stead-fleet
-        unshare -m sh -ec 'data=$(echo /var/lib/stead-etcd/fleet-*); mount -t tmpfs -o size=1m full $data; ! stead status'
-        systemctl start stead-fleet""")
-    assert "b: the disk of etcd is full" in seen
+    # Only the running agent sees the small disk, so etcd is not disturbed. The first server finds the path in etcd's settings.
+    beside_agent = "nsenter -m -t $(systemctl show --value -p MainPID stead-fleet)"
+    for server in a, b:
+        server.sh(f"{beside_agent} mount -t tmpfs -o size=1m,mode=0700,uid=$(id -u stead-etcd) full /var/lib/stead-etcd")
+    try:
+        assert "a, b: the disk of etcd is full" in a.until("stead status | grep 'a, b:'")
+    finally:
+        for server in a, b:
+            server.sh(f"{beside_agent} umount /var/lib/stead-etcd")
     assert "disk" not in a.until("stead status")
 
 
