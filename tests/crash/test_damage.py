@@ -75,6 +75,7 @@ class Outcome:
 
     def check_exit(self):
         """An end is a decision: never by a signal, always with words."""
+        assert self.started or self.exit is not None, f"it neither serves nor ends:\n{self.log[-3000:]}"
         if self.exit is not None:
             assert self.exit > 0, f"died of signal {-self.exit}:\n{self.log[-3000:]}"
 
@@ -263,6 +264,7 @@ def test_transactions_are_whole_after_any_torn_tail(fresh):
         try:
             fresh.wait_ready()
         except AssertionError:
+            assert (fresh.process.poll() or 0) > 0, fresh.fresh_log()[-2000:]
             fresh.kill()
             continue  # refused: then the store already held more than the log
         state = read(fresh.api)

@@ -203,6 +203,7 @@ def test_continuation_flood_of_empty_frames(shared):
         for _ in range(100):
             if not p.send(flood):
                 break
+        assert not OURS or p.ended()
 
 
 @needs_ours

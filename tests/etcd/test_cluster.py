@@ -139,9 +139,7 @@ def test_a_member_whose_disk_has_stalled_still_speaks():
         with c[0].stalled("snap/db"):
             time.sleep(0.7)  # a checkpoint has begun
             puts = [api.future("Put", timeout=60, key=b"k%d" % i, value=b"x" * 1_000_000) for i in range(40)]
-            deadline = time.monotonic() + PATIENCE_S
-            while sum(p.done() for p in puts) < 10 and time.monotonic() < deadline:
-                time.sleep(0.05)
+            eventually(lambda: sum(p.done() for p in puts) >= 10)
             time.sleep(0.5)
             assert not all(p.done() for p in puts)
             assert api.Range(key=b"a", serializable=True).kvs[0].value == b"1"

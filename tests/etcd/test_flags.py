@@ -10,6 +10,7 @@ import subprocess
 import threading
 import time
 
+import grpc
 import pytest
 
 from harness.api import Api
@@ -256,13 +257,12 @@ def test_values_are_read_as_leniently_as_upstream_reads_them(new_server, flag, u
 def test_log_level_hides_what_is_below(new_server):
     s = new_server(args=["--log-level", "error"])
     s.spawn()
-    for _ in range(200):
-        try:
-            with Api(s.target) as api:
-                api.Put(key=b"k", value=b"")
-            break
-        except Exception:
-            assert s.alive()
+
+    def serves():
+        assert s.alive()
+        with Api(s.target) as api:
+            return not api.future("Put", key=b"k", value=b"").exception()
+    until(serves)
     assert '"level":"info"' not in s.log
 
 
@@ -395,7 +395,7 @@ def test_plain_http_on_a_port_of_its_own(new_server):
         out = subprocess.run(["curl", "-sS", f"http://127.0.0.1:{asked}/health"], check=True,
                              capture_output=True, text=True).stdout
         assert '"health":"true"' in out
-    with Api(f"127.0.0.1:{port}") as api, pytest.raises(Exception):
+    with Api(f"127.0.0.1:{port}") as api, pytest.raises(grpc.RpcError):
         api.Put(key=b"k", value=b"v", timeout=2)
     assert s.stop() == 0
 

@@ -1,7 +1,9 @@
 """Maintenance, cluster, health, quota and alarms, automatic compaction."""
 import hashlib
+import os
 import pathlib
 import random
+import struct
 import subprocess
 import time
 
@@ -12,7 +14,7 @@ from harness.api import refused
 from harness.ctl import Ctl
 from harness.marks import VERSION, needs_36, needs_ours
 from harness.server import etcd_binary, peer_binary, version_of
-from harness.wait import PATIENCE_S
+from harness.wait import PATIENCE_S, until
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 
@@ -217,10 +219,23 @@ def test_corrupt_alarm_stops_writes(fresh):
             call()
 
 
-def test_auto_compaction_by_revision(new_server):
-    """Its period is five minutes: only that the server takes the flags can be seen quickly."""
-    s = new_server(args=["--auto-compaction-mode=revision", "--auto-compaction-retention=10"]).start()
-    s.api.Put(key=b"k", value=b"")
+@needs_ours
+def test_auto_compaction_by_revision(new_server, tmp_path):
+    """Its period is five minutes, so the server's clock is put forward (tests/rkt/clock.c)."""
+    clock = tmp_path / "clock"
+    clock.write_bytes(struct.pack("q", 0))
+    env = dict(LD_PRELOAD=str(pathlib.Path(etcd_binary()).with_name("rkt-clock.so")), CLOCK_FILE=str(clock),
+               ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+    s = new_server(args=["--auto-compaction-mode=revision", "--auto-compaction-retention=10"], env=env).start()
+    for _ in range(20):
+        revision = s.api.Put(key=b"k", value=b"").header.revision
+    assert s.api.Range(key=b"k", revision=2).count == 1
+    with clock.open("r+b") as file:  # It is mapped, and must not shrink.
+        file.write(struct.pack("q", 300))
+    until(lambda: s.api.future("Range", key=b"k", revision=2).exception(), pause=0.05)
+    with refused(grpc.StatusCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"):
+        s.api.Range(key=b"k", revision=revision - 11)
+    assert s.api.Range(key=b"k", revision=revision - 10).count == 1
 
 
 @pytest.mark.slow

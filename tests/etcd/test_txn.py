@@ -245,21 +245,13 @@ def test_duplicate_keys(api, key, n):
         api.txn(**txn)
 
 
-@pytest.mark.slow
-def test_deeply_nested_txn_is_answered_or_refused_but_never_hurts(api, key):
-    m = message("etcdserverpb.TxnRequest")(success=[op_put(key, b"deep")])
-    try:
-        for _ in range(2000):
-            outer = message("etcdserverpb.TxnRequest")()
-            outer.success.add().request_txn.CopyFrom(m)
-            m = outer
-    except Exception:
-        pass  # python's own protobuf depth limit: what could be built is sent
-    try:
+@needs_ours
+def test_deeply_nested_txn_is_refused_and_changes_nothing(api, key):
+    with refused(grpc.StatusCode.INTERNAL):
         api.raw("/etcdserverpb.KV/Txn", _nest(2000, key))
-    except grpc.RpcError:
-        pass
-    assert api.Put(key=key + b"alive", value=b"").header.revision > 0
+    assert api.Range(key=key).count == 0
+    api.raw("/etcdserverpb.KV/Txn", _nest(10, key))
+    assert api.Range(key=key).count == 1
 
 
 def _nest(depth, key):
